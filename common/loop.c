@@ -12,6 +12,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
+
 #define MAX_SIGNALS 8
 #define EVENTS_PER_ROUND 64
 
@@ -98,29 +100,21 @@ static void heap_fix(struct loop *loop, size_t i, struct loop_timer *timer) {
     heap_down(loop, i, timer);
 }
 
-int loop_timer_at(struct loop *loop, struct loop_timer *timer, int64_t at, struct err *err) {
+void loop_timer_at(struct loop *loop, struct loop_timer *timer, int64_t at) {
   timer->at = at;
   if (timer->slot) {
     heap_fix(loop, timer->slot - 1, timer);
-    return 0;
+    return;
   }
-  if (loop->heap_len == loop->heap_size) {
-    size_t size = loop->heap_size ? loop->heap_size * 2 : 32;
-    struct loop_timer **heap = reallocarray(loop->heap, size, sizeof(struct loop_timer *));
-    if (!heap)
-      return err_set(err, ERR_MEMORY, "no memory for a timer");
-    loop->heap = heap;
-    loop->heap_size = size;
-  }
+  loop->heap = xgrow(loop->heap, &loop->heap_size, loop->heap_len + 1, sizeof(struct loop_timer *));
   heap_up(loop, loop->heap_len++, timer);
-  return 0;
 }
 
-int loop_timer_in(struct loop *loop, struct loop_timer *timer, int64_t delay, struct err *err) {
+void loop_timer_in(struct loop *loop, struct loop_timer *timer, int64_t delay) {
   int64_t at;
   if (__builtin_add_overflow(loop->now, delay, &at))
     at = INT64_MAX;
-  return loop_timer_at(loop, timer, at, err);
+  loop_timer_at(loop, timer, at);
 }
 
 void loop_timer_cancel(struct loop *loop, struct loop_timer *timer) {

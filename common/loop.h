@@ -60,8 +60,8 @@ struct loop_timer {
   int64_t at;
   size_t slot; /* place in the heap + 1; 0 when not set */
 };
-int loop_timer_at(struct loop *loop, struct loop_timer *timer, int64_t at, struct err *err);
-int loop_timer_in(struct loop *loop, struct loop_timer *timer, int64_t delay, struct err *err);
+void loop_timer_at(struct loop *loop, struct loop_timer *timer, int64_t at);
+void loop_timer_in(struct loop *loop, struct loop_timer *timer, int64_t delay);
 void loop_timer_cancel(struct loop *loop, struct loop_timer *timer);
 static inline bool loop_timer_is_set(const struct loop_timer *timer) {
   return timer->slot != 0;

@@ -102,8 +102,8 @@ static void set_tick(struct agent *a) {
   int64_t at = agent_core_next(&a->core);
   if (at == INT64_MAX)
     loop_timer_cancel(a->loop, &a->tick);
-  else if (loop_timer_at(a->loop, &a->tick, at, NULL) < 0)
-    log_error("no memory for a timer");
+  else
+    loop_timer_at(a->loop, &a->tick, at);
 }
 
 void agent_event(struct agent *a, const struct agent_event *ev) {

@@ -58,11 +58,10 @@ struct acme {
 };
 
 static void schedule_next_order(struct acme *a, int64_t ns) {
-  struct err err;
   loop_timer_cancel(a->api->loop, &a->next);
   a->next_at = loop_now(a->api->loop) + ns;
-  if (!a->closing && loop_timer_in(a->api->loop, &a->next, ns, &err) < 0)
-    log_error("no certificates will be ordered", "error", err.msg);
+  if (!a->closing)
+    loop_timer_in(a->api->loop, &a->next, ns);
 }
 
 void acme_changed(struct acme *a) {
@@ -276,12 +275,11 @@ static bool is_served(const struct acme *a) {
 
 static void on_proxies(void *arg) {
   struct acme *a = arg;
-  struct err err;
   if (!is_served(a)) {
     if (loop_now(a->api->loop) >= a->proxies_until)
       fail_order(a, "a connected proxy did not load the challenge within 10 s: see its log", 0);
-    else if (loop_timer_in(a->api->loop, &a->proxies, PROXIES_AGAIN, &err) < 0)
-      fail_order(a, err.msg, 0);
+    else
+      loop_timer_in(a->api->loop, &a->proxies, PROXIES_AGAIN);
   } else if (write(a->in, "ready\n", 6) != 6) {
     fail_order(a, "orca-acme does not listen", 0);
   }
@@ -428,8 +426,8 @@ static void start_order(struct acme *a) {
   if (a->task == SITE_ORDER)
     log_info("ordering a certificate", "name", a->name);
   fcntl(a->out, F_SETFL, O_NONBLOCK);
-  if (loop_io_add(a->api->loop, &a->io, a->out, EPOLLIN, &err) < 0 || loop_timer_in(a->api->loop, &a->limit, ORDER_LIMIT, &err) < 0 ||
-      send_request(a, &err) < 0)
+  loop_timer_in(a->api->loop, &a->limit, ORDER_LIMIT);
+  if (loop_io_add(a->api->loop, &a->io, a->out, EPOLLIN, &err) < 0 || send_request(a, &err) < 0)
     fail_order(a, err.msg, 0);
 }
 

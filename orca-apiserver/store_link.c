@@ -244,9 +244,7 @@ static void retry_bootstrap(void *arg) {
 
 static void schedule_bootstrap(struct store_link *link, const struct err *why) {
   log_warn("could not initialize the cluster's records yet", "why", why->msg);
-  struct err err;
-  if (loop_timer_in(link->api->loop, &link->again, AGAIN, &err) < 0)
-    log_error("no timer", "error", err.msg);
+  loop_timer_in(link->api->loop, &link->again, AGAIN);
 }
 
 static void on_bootstrap_done(void *arg, bool succeeded, uint64_t revision, const struct err *err) {

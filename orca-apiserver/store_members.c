@@ -44,10 +44,8 @@ bool store_members_missing(const struct api_cache *cache, const Store__Members *
 }
 
 static void again(struct store_members *m) {
-  struct err err;
   m->asking = false;
-  if (loop_timer_in(m->api->loop, &m->again, AGAIN, &err) < 0)
-    log_error("no timer", "error", err.msg);
+  loop_timer_in(m->api->loop, &m->again, AGAIN);
 }
 
 static void on_added(void *arg, const Store__Reply *reply, const struct err *err) {

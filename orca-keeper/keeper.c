@@ -162,14 +162,13 @@ static void cancel_attempts(struct item *item) {
 /* Carries out the result of a target's step: starts attempts, sets the timer, reports a change. */
 static void apply_step(struct item *item, const struct keeper_target_step *step) {
   struct keeper *k = item->keeper;
-  struct err err;
   for (int kind = 0; kind < KEEPER_PROBE_KINDS; kind++)
     if (step->tries & 1u << kind)
       enqueue(k, &item->probe_slot[kind]);
   if (step->next_at == KEEPER_NEVER)
     loop_timer_cancel(k->loop, &item->timer);
-  else if (loop_timer_at(k->loop, &item->timer, step->next_at, &err) < 0)
-    log_error("timer", "error", err.msg);
+  else
+    loop_timer_at(k->loop, &item->timer, step->next_at);
   if (!item->target.verdict.live)
     cancel_attempts(item);
   if (step->changed) {

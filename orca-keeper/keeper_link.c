@@ -22,9 +22,7 @@ struct keeper_link {
 };
 
 static void retry_later(struct keeper_link *r) {
-  struct err err;
-  if (loop_timer_in(r->loop, &r->retry_timer, RETRY_NS, &err) < 0)
-    log_error("timer", "error", err.msg);
+  loop_timer_in(r->loop, &r->retry_timer, RETRY_NS);
 }
 
 /* ---- targets in ---- */

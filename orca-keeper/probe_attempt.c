@@ -63,7 +63,7 @@ static void finish_in_loop(struct probe_attempt *t, bool success, const char *re
   t->immediate = true;
   t->immediate_success = success;
   snprintf(t->immediate_reason, sizeof t->immediate_reason, "%.250s", reason);
-  t->broken = loop_timer_in(t->context.loop, &t->timer, 0, NULL) < 0;
+  loop_timer_in(t->context.loop, &t->timer, 0);
 }
 
 /* ---- http ---- */
@@ -209,8 +209,10 @@ static void start_tcp(struct probe_attempt *t, const struct probe_attempt_params
     finish_in_loop(t, true, "");
   } else {
     t->io = (struct loop_io){.cb = on_connected, .arg = t};
-    if (loop_io_add(t->context.loop, &t->io, t->fd, EPOLLOUT, &err) < 0 || loop_timer_in(t->context.loop, &t->timer, params->timeout, &err) < 0)
+    if (loop_io_add(t->context.loop, &t->io, t->fd, EPOLLOUT, &err) < 0)
       finish_in_loop(t, false, err.msg);
+    else
+      loop_timer_in(t->context.loop, &t->timer, params->timeout);
   }
 }
 
@@ -247,8 +249,10 @@ static void start_grpc(struct probe_attempt *t, const struct probe_attempt_param
     return;
   }
   t->health = grpc_health_start(t->context.loop, (const struct sockaddr *)&to, len, authority, params->probe->grpc, on_health, t, &err);
-  if (t->health && loop_timer_in(t->context.loop, &t->timer, params->timeout, &err) == 0)
+  if (t->health) {
+    loop_timer_in(t->context.loop, &t->timer, params->timeout);
     return;
+  }
   snprintf(reason, sizeof reason, "grpc %.60s: %.120s", t->subject, err.msg);
   finish_in_loop(t, false, reason);
 }

@@ -67,9 +67,7 @@ static void set_fault(struct certificate *c, const char *fault) {
 }
 
 static void wake_at(struct certificate *c, int64_t in_ns) {
-  struct err err;
-  if (loop_timer_in(c->loop, &c->timer, in_ns, &err) < 0)
-    log_error("no timer for the certificate", "error", err.msg);
+  loop_timer_in(c->loop, &c->timer, in_ns);
 }
 
 /* ---- using a certificate ---- */

@@ -98,8 +98,8 @@ void control_dns_follow(struct control *c) {
   bool works = !address || ((c->dns.server || open_server(c, address, &err) == 0) && dns_server_listen(c->dns.server, &err) == 0);
   close_adopted(c);
   set_fault(c, works ? "" : err.msg);
-  if (!works && loop_timer_in(c->loop, &c->dns.again, OPEN_AGAIN, &err) < 0)
-    log_error("no timer", "error", err.msg);
+  if (!works)
+    loop_timer_in(c->loop, &c->dns.again, OPEN_AGAIN);
 }
 
 static void on_open_again(void *arg) {

@@ -152,7 +152,7 @@ struct bus_conn *control_link_conn(const struct control *c);                /* t
 struct bus_conn *control_link_connected(const struct control *c, size_t i); /* the i-th connected master; NULL: there are fewer */
 
 /* control_stats.c: adds up and reports the counters. */
-int control_stats_start(struct control *c, struct err *err);
+void control_stats_start(struct control *c);
 void control_stats_close(struct control *c);
 void control_stats_follow(struct control *c); /* call it after a change of the routes: a service may be watched now */
 void control_stats_waiting(void *arg);        /* worker_events: on a worker's thread */

@@ -16,9 +16,8 @@ struct bus_conn *control_link_connected(const struct control *c, size_t i) {
 }
 
 static void retry_later(struct control *c) {
-  struct err err;
-  if (!loop_timer_is_set(&c->link.retry) && loop_timer_in(c->loop, &c->link.retry, RETRY_DELAY, &err) < 0)
-    log_error("no retry", "error", err.msg);
+  if (!loop_timer_is_set(&c->link.retry))
+    loop_timer_in(c->loop, &c->link.retry, RETRY_DELAY);
 }
 
 /* ---- acknowledgements, to all masters ---- */
@@ -254,7 +253,8 @@ int control_connect(struct control *c, struct err *err) {
     return 0;
   if (!(c->link.bus = daemon_bus(c->daemon, err)) || !(c->link.masters = master_links_open(c->daemon, c->link.bus, "proxy", &ops, c, err)))
     return -1;
-  return control_stats_start(c, err);
+  control_stats_start(c);
+  return 0;
 }
 
 void control_link_init(struct control *c) {

@@ -112,8 +112,8 @@ static bool follow_api(struct control *c, bool wait_if_taken, struct err *fault)
     changed |= !had;
     keep[kept++] = keep[i];
   }
-  if (n < count && loop_timer_in(c->loop, &c->listen.again, LOOK_AGAIN, &err) < 0) /* the machine may get the address later */
-    log_error("no timer", "error", err.msg);
+  if (n < count)
+    loop_timer_in(c->loop, &c->listen.again, LOOK_AGAIN);
   return listen_close_others(&c->sockets, FRONT_API, keep, kept, fdstore_remove) || changed;
 }
 
@@ -140,8 +140,8 @@ void control_listen_follow(struct control *c) {
     control_listen_store(c);
   const struct err *fault = http.code != ERR_NONE ? &http : &api;
   set_fault(c, fault->code != ERR_NONE ? fault->msg : "");
-  if (fault->code != ERR_NONE && loop_timer_in(c->loop, &c->listen.again, LISTEN_AGAIN, &err) < 0)
-    log_error("no timer", "error", err.msg);
+  if (fault->code != ERR_NONE)
+    loop_timer_in(c->loop, &c->listen.again, LISTEN_AGAIN);
 }
 
 static void on_listen_again(void *arg) {
@@ -170,8 +170,8 @@ int control_listen_open(struct control *c, struct err *err) {
     log_error("not on the port that cluster.toml names", "port", log_u64(port), "error", err->msg);
     port = c->daemon->config.port_http;
     rc = listen_for_http(c, port, true, err);
-    if (rc == 0 && loop_timer_in(c->loop, &c->listen.again, LISTEN_AGAIN, err) < 0)
-      return -1;
+    if (rc == 0)
+      loop_timer_in(c->loop, &c->listen.again, LISTEN_AGAIN);
   }
   if (rc < 0)
     return -1;
@@ -182,8 +182,7 @@ int control_listen_open(struct control *c, struct err *err) {
   control_udp_follow(c, &api);
   if (api.code != ERR_NONE && !*c->listen.fault) {
     snprintf(c->listen.fault, sizeof c->listen.fault, "%.250s", api.msg);
-    if (loop_timer_in(c->loop, &c->listen.again, LISTEN_AGAIN, err) < 0)
-      return -1;
+    loop_timer_in(c->loop, &c->listen.again, LISTEN_AGAIN);
   }
   listen_close_unclaimed(&c->sockets, fdstore_remove);
   return 0;

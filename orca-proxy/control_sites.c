@@ -87,8 +87,7 @@ static void rotate_tickets(void *arg) {
   if (rc > 0)
     save_tickets(c, &keys);
   crypto_wipe(&keys, sizeof keys);
-  if (loop_timer_in(c->loop, &c->tickets_timer, TICKETS_CHECK, &err) < 0)
-    log_error("the key of TLS tickets stays the same", "error", err.msg);
+  loop_timer_in(c->loop, &c->tickets_timer, TICKETS_CHECK);
 }
 
 int control_tickets_open(struct control *c, struct err *err) {

@@ -46,22 +46,20 @@ static void send_spans(const struct control *c, struct request_span *list, size_
 static void on_timer(void *arg) {
   struct control *c = arg;
   struct request_span *list = malloc(SPANS_MAX * sizeof *list);
-  struct err err;
   uint64_t dropped = 0;
   size_t count = list ? spans_take(c->shared.spans, list, SPANS_MAX, &dropped) : 0;
   if (count || dropped)
     send_spans(c, list, count, dropped);
   free(list);
-  if (atomic_load_explicit(&c->shared.traces, memory_order_relaxed) && loop_timer_in(c->loop, &c->spans_timer, EVERY, &err) < 0)
-    log_error("no more spans", "error", err.msg);
+  if (atomic_load_explicit(&c->shared.traces, memory_order_relaxed))
+    loop_timer_in(c->loop, &c->spans_timer, EVERY);
 }
 
 void control_spans_follow(struct control *c) {
-  struct err err;
   bool on = c->shared.spans && routes_traces(c->routes);
   atomic_store_explicit(&c->shared.traces, on, memory_order_relaxed);
   c->spans_timer.cb = on_timer;
   c->spans_timer.arg = c;
-  if (on && !loop_timer_is_set(&c->spans_timer) && loop_timer_in(c->loop, &c->spans_timer, EVERY, &err) < 0)
-    log_error("no spans", "error", err.msg);
+  if (on && !loop_timer_is_set(&c->spans_timer))
+    loop_timer_in(c->loop, &c->spans_timer, EVERY);
 }

@@ -197,10 +197,8 @@ static int64_t interval(const struct control *c) {
 
 static void on_stats(void *arg) {
   struct control *c = arg;
-  struct err err;
   report(c);
-  if (loop_timer_in(c->loop, &c->stats.next, interval(c), &err) < 0)
-    log_error("no more counters", "error", err.msg);
+  loop_timer_in(c->loop, &c->stats.next, interval(c));
 }
 
 void control_stats_watch(struct control *c, const Node__WatchFigures *watch) {
@@ -208,16 +206,13 @@ void control_stats_watch(struct control *c, const Node__WatchFigures *watch) {
   bool began = now < c->stats.watched_until;
   c->stats.watched_every = every < WATCHED_EVERY_MIN ? WATCHED_EVERY_MIN : every > STATS_EVERY ? STATS_EVERY : every;
   c->stats.watched_until = now + (length > WATCHED_FOR_MAX ? WATCHED_FOR_MAX : length);
-  struct err err;
-  if (!began && loop_timer_in(c->loop, &c->stats.next, 0, &err) < 0)
-    log_error("no more counters", "error", err.msg);
+  if (!began)
+    loop_timer_in(c->loop, &c->stats.next, 0);
 }
 
 void control_stats_follow(struct control *c) {
-  struct err err;
-  if (loop_timer_is_set(&c->stats.next) && c->stats.next.at > loop_now(c->loop) + interval(c) &&
-      loop_timer_in(c->loop, &c->stats.next, interval(c), &err) < 0)
-    log_error("no more counters", "error", err.msg);
+  if (loop_timer_is_set(&c->stats.next) && c->stats.next.at > loop_now(c->loop) + interval(c))
+    loop_timer_in(c->loop, &c->stats.next, interval(c));
 }
 
 static void report_now(void *arg) {
@@ -230,9 +225,9 @@ void control_stats_waiting(void *arg) {
     log_warn("a waiting request is reported late", "error", "out of memory");
 }
 
-int control_stats_start(struct control *c, struct err *err) {
+void control_stats_start(struct control *c) {
   c->stats.next = (struct loop_timer){.cb = on_stats, .arg = c};
-  return loop_timer_in(c->loop, &c->stats.next, STATS_EVERY, err);
+  loop_timer_in(c->loop, &c->stats.next, STATS_EVERY);
 }
 
 void control_stats_close(struct control *c) {

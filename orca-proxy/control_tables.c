@@ -188,8 +188,8 @@ void control_tables_save(struct control *c) {
   struct buf file = BUF_INIT(ROUTES_FILE_MAX + 64);
   if (routes_to_file(c->routes, &file, &err) < 0 || state_write(c->state, ROUTES_FILE, &file, 0600, &err) < 0) {
     log_error("the route table could not be saved", "error", err.msg);
-    if (!c->ending && loop_timer_in(c->loop, &c->tables.save, SAVE_AGAIN, &err) < 0)
-      log_error("the route table will not be saved", "error", err.msg);
+    if (!c->ending)
+      loop_timer_in(c->loop, &c->tables.save, SAVE_AGAIN);
   }
   buf_free(&file);
 }
@@ -199,9 +199,8 @@ static void on_save(void *arg) {
 }
 
 static void save_soon(struct control *c) {
-  struct err err;
-  if (!loop_timer_is_set(&c->tables.save) && loop_timer_in(c->loop, &c->tables.save, SAVE_DELAY, &err) < 0)
-    log_error("the route table will not be saved", "error", err.msg);
+  if (!loop_timer_is_set(&c->tables.save))
+    loop_timer_in(c->loop, &c->tables.save, SAVE_DELAY);
 }
 
 static int load(struct control *c, struct err *err) {

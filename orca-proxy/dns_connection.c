@@ -59,14 +59,14 @@ static void add_message(struct dns_connection *c, const uint8_t *message, size_t
 static int answer_next(struct dns_connection *c) {
   uint8_t out[DNS_MESSAGE_MAX];
   size_t len = c->in.len < PREFIX ? 0 : (size_t)c->in.data[0] << 8 | c->in.data[1], answer_len;
-  struct err err;
   if (len > DNS_QUERY_MAX)
     return -1;
   if (c->in.len < PREFIX + len || c->in.len < PREFIX)
     return 0;
   enum dns_reply reply = c->all->answer(c->all->arg, &c->client, c->in.data + PREFIX, len, out, &answer_len, &c->request);
-  if (reply == DNS_REPLY_NONE || loop_timer_in(c->all->loop, &c->idle, IDLE, &err) < 0)
+  if (reply == DNS_REPLY_NONE)
     return -1;
+  loop_timer_in(c->all->loop, &c->idle, IDLE);
   if (reply == DNS_REPLY_WRITTEN)
     add_message(c, out, answer_len);
   buf_consume(&c->in, PREFIX + len);
@@ -134,8 +134,10 @@ void dns_connections_add(struct dns_connections *all, int fd, const struct socka
   if (all->first)
     all->first->at = &c->next;
   all->first = c;
-  if (loop_io_add(all->loop, &c->io, fd, EPOLLIN, &err) < 0 || loop_timer_in(all->loop, &c->idle, IDLE, &err) < 0)
+  if (loop_io_add(all->loop, &c->io, fd, EPOLLIN, &err) < 0)
     end(c);
+  else
+    loop_timer_in(all->loop, &c->idle, IDLE);
 }
 
 struct dns_connections *dns_connections_new(struct loop *loop, dns_answer *answer, void *arg) {

@@ -131,7 +131,6 @@ static int open_socket(struct dns_request *r, const union table_addr *server) {
 /* Asks the next server. Returns -1 when all tries are used. */
 static int ask_next(struct dns_request *r) {
   struct dns_forwarder *f = r->forwarder;
-  struct err err;
   while (r->tries < TRIES && f->server_count) {
     unsigned server = r->tries++ % f->server_count;
     /* A UDP socket to the only server stays: an answer to the first try may still come. */
@@ -143,7 +142,8 @@ static int ask_next(struct dns_request *r) {
     }
     if (!r->client.connection && send(r->io.fd, r->query + PREFIX, r->len, 0) < 0)
       continue;
-    return loop_timer_in(f->loop, &r->timer, TRY_TIME, &err);
+    loop_timer_in(f->loop, &r->timer, TRY_TIME);
+    return 0;
   }
   return -1;
 }

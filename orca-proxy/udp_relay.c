@@ -151,8 +151,7 @@ static void sweep(void *arg) {
   struct udp_relay *r = arg;
   while (r->oldest && r->oldest->used + IDLE_LIMIT < loop_now(r->loop))
     close_client(r, r->oldest);
-  if (loop_timer_in(r->loop, &r->sweep, SWEEP_EVERY, NULL) < 0)
-    log_error("no memory for a timer: clients of UDP are not forgotten");
+  loop_timer_in(r->loop, &r->sweep, SWEEP_EVERY);
 }
 
 /* Answers go from the address that the client has sent to. */
@@ -524,7 +523,8 @@ struct udp_relay *udp_relay_new(const char *node_address, const struct buf *clie
   buf_add(&r->before, clients->data, clients->len);
   r->sweep = (struct loop_timer){.cb = sweep, .arg = r};
   r->loop = loop_new(NULL, err);
-  if (r->loop && loop_timer_in(r->loop, &r->sweep, SWEEP_EVERY, err) == 0) {
+  if (r->loop) {
+    loop_timer_in(r->loop, &r->sweep, SWEEP_EVERY);
     sigset_t all, before; /* signals are for the main thread */
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);

@@ -132,8 +132,8 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
 
 static void retry_later(struct master *m) {
   m->hello = NULL;
-  if (bus_conn_is_up(m->conn) && loop_timer_in(m->link->loop, &m->retry, RETRY, NULL) < 0)
-    log_error("no memory for a timer");
+  if (bus_conn_is_up(m->conn))
+    loop_timer_in(m->link->loop, &m->retry, RETRY);
 }
 
 static void hello_done(void *arg, const uint8_t *body, size_t len) {

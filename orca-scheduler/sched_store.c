@@ -57,9 +57,7 @@ static void report_status(struct sched_store *s, const char *text) {
 }
 
 static void set_timer(struct sched_store *s, int64_t at) {
-  struct err err;
-  if (loop_timer_at(s->loop, &s->timer, at, &err) < 0)
-    log_error("timer", "error", err.msg);
+  loop_timer_at(s->loop, &s->timer, at);
 }
 
 static void retry_later(struct sched_store *s) {

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 
+#include "common/alloc.h"
 #include "common/bus/internal.h"
 #include "common/crypto/crypto.h"
 
@@ -29,11 +30,9 @@ struct bus_slot *bus_table_find(const struct bus_table *t, uint64_t key) {
   return s;
 }
 
-static int grow(struct bus_table *t) {
+static void grow(struct bus_table *t) {
   struct bus_table bigger = {.bits = t->bits ? t->bits + 1 : 4, .count = t->count, .multiplier = t->multiplier ? t->multiplier : bus_random() | 1};
-  bigger.heads = calloc((size_t)1 << bigger.bits, sizeof(struct bus_slot *));
-  if (!bigger.heads)
-    return -1;
+  bigger.heads = xcalloc((size_t)1 << bigger.bits, sizeof(struct bus_slot *));
   for (size_t i = 0; t->bits && i < (size_t)1 << t->bits; i++)
     for (struct bus_slot *s = t->heads[i], *next; s; s = next) {
       next = s->next;
@@ -43,18 +42,16 @@ static int grow(struct bus_table *t) {
     }
   free(t->heads);
   *t = bigger;
-  return 0;
 }
 
-int bus_table_add(struct bus_table *t, struct bus_slot *slot, uint64_t key) {
-  if ((!t->bits || t->count >= (size_t)2 << t->bits) && grow(t) < 0 && !t->bits)
-    return -1; /* a full table that cannot grow still works */
+void bus_table_add(struct bus_table *t, struct bus_slot *slot, uint64_t key) {
+  if (!t->bits || t->count >= (size_t)2 << t->bits)
+    grow(t);
   slot->key = key;
   size_t b = bucket(t, key);
   slot->next = t->heads[b];
   t->heads[b] = slot;
   t->count++;
-  return 0;
 }
 
 void bus_table_remove(struct bus_table *t, struct bus_slot *slot) {
@@ -322,8 +319,8 @@ static void flush_queued(struct bus *bus) {
  * this one, the loop could sleep although that message has arrived. */
 void bus_touched(struct bus *bus, struct bus_socket *s) {
   s->check_events = true;
-  if (!bus->in_hook && !loop_timer_is_set(&bus->again) && loop_timer_in(bus->loop, &bus->again, 0, NULL) < 0)
-    bus->worked = true;
+  if (!bus->in_hook && !loop_timer_is_set(&bus->again))
+    loop_timer_in(bus->loop, &bus->again, 0);
 }
 
 static void on_again(void *arg) {

@@ -113,7 +113,7 @@ struct bus_call_ops {
 };
 /* Sends body (any message with a descriptor). timeout_ns > 0: a plain call, which fails with ERR_TIMEOUT after that time; 0: a stream without a
  * deadline. When the connection is not up, the loop soon calls `failed` with ERR_UNAVAILABLE. The handle is valid until done or failed has returned.
- * Returns NULL only when memory runs out (nothing will be called). */
+ * Never returns NULL. */
 struct bus_call *bus_call(struct bus_conn *conn, const ProtobufCMessage *body, int64_t timeout_ns, const struct bus_call_ops *ops, void *arg);
 void bus_call_cancel(struct bus_call *call); /* ends the call without a callback */
 /* Streams: pause and resume the callback `item`. Items that arrive meanwhile are kept, and the sender runs out of credit. */

@@ -45,8 +45,7 @@ static void on_tick(void *arg) {
   /* Send pings also while calls are open: a slow answer must not look like a silent peer. */
   if (now - conn->last_sent >= almost || now - conn->last_received >= almost)
     send_ping(conn);
-  if (loop_timer_in(bus->loop, &conn->tick, bus->heartbeat, NULL) < 0)
-    bus_conn_break(conn, ERR_MEMORY, "no memory to watch over it");
+  loop_timer_in(bus->loop, &conn->tick, bus->heartbeat);
 }
 
 static int configure(struct bus_conn *conn, const struct bus_address *to, struct err *err) {
@@ -76,8 +75,10 @@ static void start(struct bus_conn *conn) {
   conn->peer_session = 0;
   conn->last_received = conn->last_sent = loop_now(bus->loop);
   if (bus_socket_open(bus, &conn->socket, ZMQ_DEALER, &err) < 0 || bus_socket_monitor(bus, &conn->socket, &conn->monitor, EVENTS, &err) < 0 ||
-      configure(conn, &conn->addresses[conn->address_at], &err) < 0 || loop_timer_in(bus->loop, &conn->retry, BUS_SILENT * bus->heartbeat, &err) < 0)
+      configure(conn, &conn->addresses[conn->address_at], &err) < 0)
     bus_conn_break(conn, err.code, "%s", err.msg);
+  else
+    loop_timer_in(bus->loop, &conn->retry, BUS_SILENT * bus->heartbeat);
 }
 
 static void on_retry(void *arg) {
@@ -95,8 +96,7 @@ static void note_up(struct bus_conn *conn) {
   conn->tick_on = true;
   conn->up_since = loop_now(conn->bus->loop);
   loop_timer_cancel(conn->bus->loop, &conn->retry);
-  if (loop_timer_in(conn->bus->loop, &conn->tick, conn->bus->heartbeat, NULL) < 0)
-    bus_conn_break(conn, ERR_MEMORY, "no memory to watch over it");
+  loop_timer_in(conn->bus->loop, &conn->tick, conn->bus->heartbeat);
 }
 
 static bool read_batch(struct bus_conn *conn) {
@@ -184,8 +184,7 @@ void bus_connector_lost(struct bus_conn *conn) {
     conn->backoff = BACKOFF_MAX;
   int64_t delay =
       conn->backoff + (int64_t)(bus_random() % (uint64_t)(conn->backoff / 4)); /* randomized, so that many nodes do not reconnect at the same time */
-  if (loop_timer_in(bus->loop, &conn->retry, delay, NULL) < 0)
-    bus_conn_break(conn, ERR_MEMORY, "no memory to reconnect"); /* handled in the next round, which tries again */
+  loop_timer_in(bus->loop, &conn->retry, delay);
 }
 
 /* ---- the connector itself ---- */

@@ -42,7 +42,7 @@ struct bus_table {
   uint64_t multiplier;
 };
 struct bus_slot *bus_table_find(const struct bus_table *t, uint64_t key);
-int bus_table_add(struct bus_table *t, struct bus_slot *slot, uint64_t key); /* -1: no memory */
+void bus_table_add(struct bus_table *t, struct bus_slot *slot, uint64_t key);
 void bus_table_remove(struct bus_table *t, struct bus_slot *slot);
 struct bus_slot *bus_table_any(const struct bus_table *t);
 void bus_table_free(struct bus_table *t);

@@ -59,8 +59,8 @@ static void on_tick(void *arg) {
   struct bus *bus = conn->bus;
   if (bus_conn_silent(conn))
     bus_conn_break(conn, ERR_UNAVAILABLE, "silent for %lld ms", (long long)(BUS_SILENT * bus->heartbeat / NS_PER_MS));
-  else if (loop_timer_at(bus->loop, &conn->tick, conn->last_received + BUS_SILENT * bus->heartbeat + 1, NULL) < 0)
-    bus_conn_break(conn, ERR_MEMORY, "no memory to watch over it");
+  else
+    loop_timer_at(bus->loop, &conn->tick, conn->last_received + BUS_SILENT * bus->heartbeat + 1);
 }
 
 static struct bus_conn *new_peer(struct bus_listener *listener, uint64_t routing, const char *key, const uint8_t *header, size_t len,
@@ -108,11 +108,8 @@ static struct bus_conn *new_peer(struct bus_listener *listener, uint64_t routing
   conn->transmit = transmit;
   snprintf(conn->key, sizeof conn->key, "%s", key);
   conn->tick = (struct loop_timer){.cb = on_tick, .arg = conn};
-  if (loop_timer_in(bus->loop, &conn->tick, BUS_SILENT * bus->heartbeat + 1, NULL) < 0 || bus_table_add(&listener->peers, &conn->slot, routing) < 0) {
-    loop_timer_cancel(bus->loop, &conn->tick);
-    free(conn);
-    return NULL;
-  }
+  loop_timer_in(bus->loop, &conn->tick, BUS_SILENT * bus->heartbeat + 1);
+  bus_table_add(&listener->peers, &conn->slot, routing);
   conn->next = listener->conns;
   if (conn->next)
     conn->next->prev = conn;
@@ -174,9 +171,10 @@ bool bus_listener_pump(struct bus_listener *listener) {
       zmq_msg_close(&parts[i]);
   }
   uint32_t value;
-  while (!listener->gone && bus_monitor_next(&listener->monitor, &value))
-    if (!loop_timer_is_set(&listener->probe) && loop_timer_in(listener->bus->loop, &listener->probe, PROBE_AFTER, NULL) < 0)
-      break; /* the heartbeats will tell, later */
+  while (!listener->gone && bus_monitor_next(&listener->monitor, &value)) {
+    if (!loop_timer_is_set(&listener->probe))
+      loop_timer_in(listener->bus->loop, &listener->probe, PROBE_AFTER);
+  }
   return worked;
 }
 

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+
 #define MAX_DEPTH 32
 
 bool pb_utf8_valid(const char *s, size_t len) {
@@ -171,7 +173,7 @@ ProtobufCMessage *pb_clone(const ProtobufCMessage *msg) {
   if (pb_pack(msg, &packed) == 0)
     copy = protobuf_c_message_unpack(msg->descriptor, NULL, packed.len, packed.data);
   buf_free(&packed);
-  return copy;
+  return allocated(copy);
 }
 
 bool pb_equal(const ProtobufCMessage *a, const ProtobufCMessage *b) {

@@ -24,7 +24,7 @@ ProtobufCMessage *pb_unpack(const ProtobufCMessageDescriptor *desc, const uint8_
 /* Appends the packed message. Returns -1 when the buffer is full or memory runs out. */
 int pb_pack(const ProtobufCMessage *msg, struct buf *to);
 
-/* A deep copy (by packing), unknown fields included. NULL when memory runs out. */
+/* A deep copy (by packing), unknown fields included. Never NULL. */
 ProtobufCMessage *pb_clone(const ProtobufCMessage *msg);
 /* Equal as packed bytes, unknown fields included. NULLs are equal to each other only. */
 bool pb_equal(const ProtobufCMessage *a, const ProtobufCMessage *b);

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+
 /* One connection. A call of ours:
  *
  *   bus_call() ─▶ open ─▶ ITEM* ─▶ REPLY | ERROR | deadline | loss | cancel ─▶ ended
@@ -256,16 +258,12 @@ static struct bus_call *make_orphan(struct bus_call *call, enum err_code code, c
   if (call->next_orphan)
     call->next_orphan->prev_orphan = call;
   call->bus->orphans = call;
-  if (loop_timer_in(call->bus->loop, &call->timer, 0, NULL) == 0)
-    return call;
-  end(call);
-  return NULL;
+  loop_timer_in(call->bus->loop, &call->timer, 0);
+  return call;
 }
 
 struct bus_call *bus_call(struct bus_conn *conn, const ProtobufCMessage *body, int64_t timeout_ns, const struct bus_call_ops *ops, void *arg) {
-  struct bus_call *call = calloc(1, sizeof *call);
-  if (!call)
-    return NULL;
+  struct bus_call *call = xcalloc(1, sizeof *call);
   call->bus = conn->bus;
   call->conn = conn;
   call->ours = true;
@@ -283,13 +281,9 @@ struct bus_call *bus_call(struct bus_conn *conn, const ProtobufCMessage *body, i
   int rc = pack(body, &msg);
   if (rc)
     return make_orphan(call, (enum err_code)rc, rc == ERR_TOO_LARGE ? "the call is too large for the bus" : "no memory for the call");
-  if (bus_table_add(&conn->calls, &call->slot, conn->last_id + 1) < 0 ||
-      (timeout_ns > 0 && loop_timer_in(conn->bus->loop, &call->timer, timeout_ns, NULL) < 0)) {
-    zmq_msg_close(&msg);
-    bus_table_remove(&conn->calls, &call->slot);
-    free(call);
-    return NULL;
-  }
+  bus_table_add(&conn->calls, &call->slot, conn->last_id + 1);
+  if (timeout_ns > 0)
+    loop_timer_in(conn->bus->loop, &call->timer, timeout_ns);
   conn->last_id++;
   struct bus_frame frame = {.kind = BUS__KIND__CALL, .id = call->slot.key};
   if (timeout_ns > 0) {
@@ -486,12 +480,8 @@ static void on_call(struct bus_conn *conn, const struct bus_frame *frame, const 
     send_error(conn, frame->id, ERR_BUSY, "too many calls at once");
     return;
   }
-  struct bus_call *call = calloc(1, sizeof *call);
-  if (!call || bus_table_add(&conn->answers, &call->slot, frame->id) < 0) {
-    free(call);
-    send_error(conn, frame->id, ERR_MEMORY, "no memory for the call");
-    return;
-  }
+  struct bus_call *call = xcalloc(1, sizeof *call);
+  bus_table_add(&conn->answers, &call->slot, frame->id);
   call->bus = conn->bus;
   call->conn = conn;
   call->items_tail = &call->items;

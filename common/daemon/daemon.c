@@ -76,20 +76,18 @@ static void notify(const char *text) {
 static void feed_watchdog(void *arg) {
   struct daemon *d = arg;
   notify("WATCHDOG=1");
-  struct err err;
-  if (loop_timer_in(d->loop, &d->watchdog, d->watchdog_ns, &err) < 0)
-    log_error("watchdog", "error", err.msg);
+  loop_timer_in(d->loop, &d->watchdog, d->watchdog_ns);
 }
 
-static int start_watchdog(struct daemon *d, struct err *err) {
+static void start_watchdog(struct daemon *d) {
   const char *usec = getenv("WATCHDOG_USEC"), *pid = getenv("WATCHDOG_PID");
   if (!usec || (pid && strtol(pid, NULL, 10) != getpid()))
-    return 0;
+    return;
   d->watchdog_ns = (int64_t)(strtoull(usec, NULL, 10) / 3) * NS_PER_US;
   if (d->watchdog_ns <= 0)
-    return 0;
+    return;
   d->watchdog = (struct loop_timer){.cb = feed_watchdog, .arg = d};
-  return loop_timer_in(d->loop, &d->watchdog, d->watchdog_ns, err);
+  loop_timer_in(d->loop, &d->watchdog, d->watchdog_ns);
 }
 
 static int read_config(struct daemon *d, const char *file) {
@@ -172,11 +170,12 @@ bool daemon_start(struct daemon *d, int argc, char **argv, const char *name) {
   struct err err;
   d->loop = loop_new(NULL, &err);
   if (!d->loop || loop_signal(d->loop, SIGTERM, on_stop, d, &err) < 0 || loop_signal(d->loop, SIGINT, on_stop, d, &err) < 0 ||
-      loop_signal(d->loop, SIGHUP, on_hup, d, &err) < 0 || start_watchdog(d, &err) < 0) {
+      loop_signal(d->loop, SIGHUP, on_hup, d, &err) < 0) {
     daemon_fail(d, &err);
     daemon_fini(d);
     return false;
   }
+  start_watchdog(d);
   return true;
 }
 

@@ -32,8 +32,8 @@ struct master_links {
 
 static void hello_again(struct link *l) {
   l->hello = NULL;
-  if (bus_conn_is_up(l->conn) && loop_timer_in(l->all->daemon->loop, &l->again, HELLO_AGAIN, NULL) < 0)
-    log_error("no memory for a timer");
+  if (bus_conn_is_up(l->conn))
+    loop_timer_in(l->all->daemon->loop, &l->again, HELLO_AGAIN);
 }
 
 static void on_hello_done(void *arg, const uint8_t *body, size_t len) {
@@ -225,8 +225,7 @@ void master_links_follow(struct master_links *m, const struct master_list *list)
   m->known = *list;
   if (master_list_write(m->path, list, &err) < 0)
     log_warn("the list of masters could not be saved", "error", err.msg); /* node.toml has at least one of them */
-  if (loop_timer_in(m->daemon->loop, &m->follow, 0, &err) < 0)
-    log_error("no connection to new masters", "error", err.msg);
+  loop_timer_in(m->daemon->loop, &m->follow, 0);
 }
 
 struct bus_conn *master_links_primary(const struct master_links *m) {

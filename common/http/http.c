@@ -400,21 +400,18 @@ static void receive(struct http_request *r) {
   }
 }
 
-static int set_timer(struct http_request *r, struct err *err) {
+static void set_timer(struct http_request *r) {
   int64_t at = r->stage == STAGE_CONNECT && r->connect_deadline < r->deadline ? r->connect_deadline : r->deadline;
   if (at != INT64_MAX)
-    return loop_timer_at(r->client->loop, &r->timer, at, err);
-  loop_timer_cancel(r->client->loop, &r->timer);
-  return 0;
+    loop_timer_at(r->client->loop, &r->timer, at);
+  else
+    loop_timer_cancel(r->client->loop, &r->timer);
 }
 
 static void connected(struct http_request *r) {
-  struct err err;
   r->stage = STAGE_EXCHANGE;
-  if (set_timer(r, &err) == 0)
-    send_more(r);
-  else
-    finish(r, &err);
+  set_timer(r);
+  send_more(r);
 }
 
 static void on_io(void *arg, uint32_t events) {
@@ -450,11 +447,13 @@ static int begin(struct http_request *r, struct err *err) {
   socklen_t len = family == AF_UNIX ? sizeof c->to.un : family == AF_INET6 ? sizeof c->to.in6 : sizeof c->to.in;
   if (connect(c->fd, &c->to.sa, len) == 0)
     r->stage = STAGE_EXCHANGE; /* the first write is the loop's: it may end the request */
-  else if (errno == EAGAIN && family == AF_UNIX)
-    return loop_timer_in(loop, &r->timer, CONNECT_RETRY, err);
-  else if (errno != EINPROGRESS)
+  else if (errno == EAGAIN && family == AF_UNIX) {
+    loop_timer_in(loop, &r->timer, CONNECT_RETRY);
+    return 0;
+  } else if (errno != EINPROGRESS)
     return err_set(err, ERR_UNAVAILABLE, "%s", strerror(errno));
-  return set_timer(r, err) < 0 ? -1 : loop_io_add(loop, &c->io, c->fd, EPOLLOUT, err);
+  set_timer(r);
+  return loop_io_add(loop, &c->io, c->fd, EPOLLOUT, err);
 }
 
 static int connect_anew(struct http_request *r, struct err *err) {
@@ -472,7 +471,9 @@ static void on_timer(void *arg) {
   struct err err = r->err;
   if (err.code == ERR_NONE && (now >= r->deadline || (r->stage == STAGE_CONNECT && now >= r->connect_deadline)))
     fail(r, ERR_TIMEOUT, "no answer in time");
-  else if (err.code != ERR_NONE || (r->stage == STAGE_CONNECT ? begin(r, &err) : set_timer(r, &err)) < 0)
+  else if (err.code == ERR_NONE && r->stage != STAGE_CONNECT)
+    set_timer(r);
+  else if (err.code != ERR_NONE || begin(r, &err) < 0)
     finish(r, &err);
 }
 
@@ -558,7 +559,7 @@ static int write_request(struct http_request *r, const struct http_options *o, c
   return buf_failed(&r->out) ? err_set(err, ERR_MEMORY, "no memory for a request") : 0;
 }
 
-static int begin_or_report(struct http_request *r, struct err *ret) {
+static void begin_or_report(struct http_request *r) {
   struct err err;
   r->connection = r->fresh ? NULL : idle_take(r->client, &r->to);
   r->reused = r->connection != NULL;
@@ -566,14 +567,15 @@ static int begin_or_report(struct http_request *r, struct err *ret) {
   if (r->reused) {
     r->connection->request = r;
     r->stage = STAGE_EXCHANGE;
-    rc = set_timer(r, &err) < 0 ? -1 : loop_io_change(r->client->loop, &r->connection->io, EPOLLIN | EPOLLOUT, &err);
+    set_timer(r);
+    rc = loop_io_change(r->client->loop, &r->connection->io, EPOLLIN | EPOLLOUT, &err);
   } else {
     rc = connect_anew(r, &err);
   }
   if (rc == 0)
-    return 0;
+    return;
   r->err = err; /* its owner is told from the loop, never from within http_start() */
-  return loop_timer_in(r->client->loop, &r->timer, 0, ret);
+  loop_timer_in(r->client->loop, &r->timer, 0);
 }
 
 struct http_request *http_start(struct http_client *client, const struct http_options *options, struct err *err) {
@@ -604,10 +606,11 @@ struct http_request *http_start(struct http_client *client, const struct http_op
   client->requests = r;
   const char *host = "";
   size_t host_len = 0;
-  if (parse_target(r, options, &host, &host_len, err) < 0 || write_request(r, options, host, host_len, err) < 0 || begin_or_report(r, err) < 0) {
+  if (parse_target(r, options, &host, &host_len, err) < 0 || write_request(r, options, host, host_len, err) < 0) {
     request_free(r);
     return NULL;
   }
+  begin_or_report(r);
   return r;
 }
 

@@ -167,9 +167,8 @@ static void on_timer(void *arg) {
     return;
   }
   l->sent = 0;
-  if (loop_timer_in(l->loop, &l->timer, TIMEOUT, &err) < 0) {
-    fail(l, &err);
-  } else if (l->process.pid) {
+  loop_timer_in(l->loop, &l->timer, TIMEOUT);
+  if (l->process.pid) {
     if (l->head.data)
       crypto_wipe(l->head.data, l->head.size); /* the login */
     buf_reset(&l->head);
@@ -187,8 +186,7 @@ void post_link_send(struct post_link *l, const char *path, const struct buf *bod
   l->path = path;
   l->body = body;
   l->sent = SIZE_MAX;
-  if (loop_timer_in(l->loop, &l->timer, 0, NULL) < 0) /* it was set before, so this needs no memory */
-    l->body = NULL;
+  loop_timer_in(l->loop, &l->timer, 0);
 }
 
 struct post_link *post_link_new(struct loop *loop, const char *url, const struct post_link_ops *ops, void *arg) {

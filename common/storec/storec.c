@@ -81,9 +81,7 @@ static void op_finish(struct storec_op *op, const Store__Reply *reply, const str
 }
 
 static void op_retry_later(struct storec_op *op) {
-  struct err err;
-  if (loop_timer_in(op->c->loop, &op->again, RETRY_NS, &err) < 0)
-    op_finish(op, NULL, &err);
+  loop_timer_in(op->c->loop, &op->again, RETRY_NS);
 }
 
 static bool needs_leader(const Store__Call *call) {
@@ -167,7 +165,6 @@ static void op_end(void *arg) {
 
 struct storec_op *storec_op_new(struct storec *c, Store__Call *call, int64_t timeout_ns, storec_reply_fn *done, void *arg) {
   struct storec_op *op = calloc(1, sizeof *op);
-  struct err err;
   if (!op) {
     store__call__free_unpacked(call, NULL);
     return NULL;
@@ -179,10 +176,7 @@ struct storec_op *storec_op_new(struct storec *c, Store__Call *call, int64_t tim
   if (op->next)
     op->next->prev = op;
   c->first = op;
-  if (loop_timer_at(c->loop, &op->end, op->deadline, &err) < 0) {
-    op_free(op);
-    return NULL;
-  }
+  loop_timer_at(c->loop, &op->end, op->deadline);
   op_send(op);
   return op;
 }
@@ -212,12 +206,10 @@ static void report_refusal(void *arg) {
 
 static void refuse(struct storec *c, const struct err *err, storec_reply_fn *done, void *arg) {
   struct refusal *r = calloc(1, sizeof *r);
-  struct err ignored;
   if (r) {
     *r = (struct refusal){.timer = {.cb = report_refusal, .arg = r}, .c = c, .err = *err, .done = done, .arg = arg};
-    if (loop_timer_in(c->loop, &r->timer, 0, &ignored) == 0)
-      return;
-    free(r);
+    loop_timer_in(c->loop, &r->timer, 0);
+    return;
   }
   done(arg, NULL, err);
 }

@@ -32,10 +32,7 @@ static void destroy(struct storec_lease *l) {
 }
 
 static void set_timer(struct storec_lease *l, struct loop_timer *t, int64_t at) {
-  struct err err;
-  /* No memory for a timer: the other one, or the next answer, comes by here again. */
-  if (loop_timer_at(l->c->loop, t, at, &err) < 0 && t == &l->next)
-    loop_timer_at(l->c->loop, &l->end, at, &err);
+  loop_timer_at(l->c->loop, t, at);
 }
 
 static void ended(struct storec_lease *l) {
@@ -153,10 +150,7 @@ struct storec_lease *storec_lease_new(struct storec *c, int64_t ttl_ns, const st
   *l = (struct storec_lease){.c = c, .ttl = ttl_ns, .ops = *ops, .arg = arg};
   l->next = (struct loop_timer){.cb = on_next, .arg = l};
   l->end = (struct loop_timer){.cb = on_end, .arg = l};
-  if (loop_timer_in(c->loop, &l->next, 0, err) < 0) {
-    free(l);
-    return NULL;
-  }
+  loop_timer_in(c->loop, &l->next, 0);
   return l;
 }
 

@@ -192,14 +192,8 @@ static void failed(struct storec_mirror *m, const struct err *why) {
   } else {
     notify_lost(m, why);
   }
-  struct err err;
-  if (!m->dead && bus_conn_is_up(m->c->conn) &&
-      loop_timer_in(m->c->loop, &m->retry,
-                    why->code == ERR_COMPACTED ? 0
-                    : why->code == ERR_DENIED  ? DENIED_AGAIN_NS
-                                               : AGAIN_NS,
-                    &err) < 0)
-    bus_conn_cut(m->c->conn); /* no memory for a timer: then the reconnection starts it again */
+  if (!m->dead && bus_conn_is_up(m->c->conn))
+    loop_timer_in(m->c->loop, &m->retry, why->code == ERR_COMPACTED ? 0 : why->code == ERR_DENIED ? DENIED_AGAIN_NS : AGAIN_NS);
 }
 
 static void out_of_memory(struct storec_mirror *m) {
@@ -425,10 +419,7 @@ struct storec_mirror *storec_mirror_new(struct storec *c, const char *const *pre
   m->retry = (struct loop_timer){.cb = retry, .arg = m};
   m->user = (struct storec_user){.up = on_up, .down = on_down, .arg = m};
   /* Never from within this call: the first word comes from the loop. */
-  if (loop_timer_in(c->loop, &m->retry, 0, err) < 0) {
-    destroy(m);
-    return NULL;
-  }
+  loop_timer_in(c->loop, &m->retry, 0);
   storec_user_add(c, &m->user);
   return m;
 no_memory:

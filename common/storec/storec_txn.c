@@ -218,12 +218,10 @@ static void report_refusal(void *arg) {
 /* From the loop, as all answers are, unless memory ran out altogether. */
 static void refuse(struct storec *c, const struct err *err, storec_txn_fn *done, void *arg) {
   struct commit_refusal *r = calloc(1, sizeof *r);
-  struct err ignored;
   if (r) {
     *r = (struct commit_refusal){.timer = {.cb = report_refusal, .arg = r}, .err = *err, .done = done, .arg = arg};
-    if (loop_timer_in(c->loop, &r->timer, 0, &ignored) == 0)
-      return;
-    free(r);
+    loop_timer_in(c->loop, &r->timer, 0);
+    return;
   }
   done(arg, false, 0, err);
 }

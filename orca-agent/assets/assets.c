@@ -195,8 +195,10 @@ static int start(struct assets *all, const Model__Asset *asset, assets_done_fn *
     return -1;
   }
   all->running = f;
-  if (loop_io_add(all->a->loop, &f->io, f->process.ended, EPOLLIN, err) == 0 && loop_timer_in(all->a->loop, &f->limit, FETCH_TIMEOUT, err) == 0)
+  if (loop_io_add(all->a->loop, &f->io, f->process.ended, EPOLLIN, err) == 0) {
+    loop_timer_in(all->a->loop, &f->limit, FETCH_TIMEOUT);
     return 0;
+  }
   subprocess_finish(&f->process, NULL);
   free_fetch(f);
   return -1;
@@ -322,8 +324,7 @@ static void on_refresh_timer(void *arg) {
   struct assets *all = arg;
   const struct agent_core *core = &all->a->core;
   int64_t now_s = loop_wall(all->a->loop) / NS_PER_SEC;
-  if (loop_timer_in(all->a->loop, &all->refresh_timer, LOOK_EVERY, NULL) < 0)
-    log_error("no memory for a timer: assets are not fetched again");
+  loop_timer_in(all->a->loop, &all->refresh_timer, LOOK_EVERY);
   for (size_t n = 0; n < core->count; n++) {
     const Model__ServiceSpec *spec = agent_instance_spec(core->instances[n]);
     for (size_t k = 0; spec && k < spec->n_assets; k++)
@@ -342,10 +343,8 @@ struct assets *assets_open(struct agent *a, struct err *err) {
   all->a = a;
   all->refresh_timer = (struct loop_timer){.cb = on_refresh_timer, .arg = all};
   snprintf(all->dir, sizeof all->dir, "%.3000s", files_dir(a->files));
-  if (loop_timer_in(a->loop, &all->refresh_timer, LOOK_EVERY, err) == 0)
-    return all;
-  free(all);
-  return NULL;
+  loop_timer_in(a->loop, &all->refresh_timer, LOOK_EVERY);
+  return all;
 }
 
 void assets_close(struct assets *all) {

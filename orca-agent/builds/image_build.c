@@ -334,8 +334,7 @@ static int start(struct image_build *b, const Node__BuildImage *m, struct err *e
   add_args(&b->query, m);
   if (buf_failed(&b->query))
     return err_set(err, ERR_INVALID, "the build arguments are too long");
-  if (loop_timer_in(b->a->loop, &b->deadline, (int64_t)b->timeout_ms * NS_PER_MS, err) < 0)
-    return -1;
+  loop_timer_in(b->a->loop, &b->deadline, (int64_t)b->timeout_ms * NS_PER_MS);
   b->buildkit = m->n_secrets || PB_GET(m, buildkit, false);
   b->order = b->buildkit ? (Node__BuildImage *)(void *)pb_clone(&m->base) : NULL;
   const struct build_limits limits = {.memory = b->memory, .cpu_milli = b->cpu_milli, .timeout_ms = b->timeout_ms};

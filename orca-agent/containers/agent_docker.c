@@ -525,7 +525,8 @@ static bool on_pull_data(void *arg, const uint8_t *data, size_t len) {
     p->said_at = now;
     answer(p->a, &p->act, AGENT_EV_IMAGE_PROGRESS, ERR_NONE, text);
   }
-  return loop_timer_in(p->a->loop, &p->idle, PULL_IDLE, NULL) == 0;
+  loop_timer_in(p->a->loop, &p->idle, PULL_IDLE);
+  return true;
 }
 
 static void on_pull_done(void *arg, const struct docker_reply *reply) {
@@ -559,10 +560,11 @@ static void begin_pull(struct pulling *p) {
       a->docker,
       &(struct docker_options){
           .method = "POST", .path = path, .headers = headers, .timeout_ns = PULL_TIMEOUT, .data = on_pull_data, .done = on_pull_done, .arg = p});
-  if (!p->call || loop_timer_in(a->loop, &p->idle, PULL_IDLE, NULL) < 0) {
+  if (!p->call) {
     docker_cancel(p->call);
     pull_end(p, ERR_MEMORY, "no memory");
-  }
+  } else
+    loop_timer_in(a->loop, &p->idle, PULL_IDLE);
 }
 
 static void on_login(void *arg, const char *user, const char *secret, const char *why) {

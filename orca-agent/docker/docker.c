@@ -194,10 +194,8 @@ struct docker_call *docker_call(struct docker *d, const struct docker_options *o
       .arg = call,
   };
   call->request = http_start(d->http, &options, &call->err);
-  if (!call->request && loop_timer_in(d->loop, &call->timer, 0, NULL) < 0) {
-    call_free(call);
-    call = NULL;
-  }
+  if (!call->request)
+    loop_timer_in(d->loop, &call->timer, 0);
   free(body);
   buf_free(&url);
   return call;
@@ -271,8 +269,7 @@ static void link_lost(struct docker *d, const char *why) {
   d->retry_ns = d->retry_ns ? d->retry_ns * 2 : RETRY_FIRST;
   if (d->retry_ns > RETRY_MAX)
     d->retry_ns = RETRY_MAX;
-  if (loop_timer_in(d->loop, &d->retry, d->retry_ns, NULL) < 0)
-    d->retry_ns = RETRY_MAX;
+  loop_timer_in(d->loop, &d->retry, d->retry_ns);
   if (was_up || !d->told_down) {
     d->told_down = true;
     d->ops->down(d->ops_arg, text);
@@ -330,8 +327,7 @@ static void on_events_end(void *arg, const struct docker_reply *reply) {
 /* The link is not up yet; the call that ends here frees itself. */
 static void contact_failed(struct docker *d, const char *why) {
   d->retry_ns = d->retry_ns ? d->retry_ns : RETRY_FIRST;
-  if (loop_timer_in(d->loop, &d->retry, d->retry_ns, NULL) < 0)
-    return;
+  loop_timer_in(d->loop, &d->retry, d->retry_ns);
   d->retry_ns = d->retry_ns * 2 < RETRY_MAX ? d->retry_ns * 2 : RETRY_MAX;
   if (!d->told_down) {
     d->told_down = true;
@@ -359,8 +355,7 @@ static void read_events(struct docker *d) {
   d->lines = DOCKER_LINES_INIT;
   d->events = docker_call(d, &(struct docker_options){.method = "GET", .path = path, .data = on_event_data, .done = on_events_end, .arg = d});
   if (!d->events) {
-    if (loop_timer_in(d->loop, &d->retry, RETRY_MAX, NULL) < 0)
-      d->retry_ns = RETRY_MAX;
+    loop_timer_in(d->loop, &d->retry, RETRY_MAX);
     return;
   }
   d->up = true;
@@ -393,11 +388,15 @@ static void on_version(void *arg, const struct docker_reply *reply) {
 
 static void ping(void *arg) {
   struct docker *d = arg;
-  if (!docker_call(d,
-                   &(struct docker_options){
-                       .method = "GET", .path = "/version", .any_version = true, .timeout_ns = PING_TIMEOUT, .done = on_version, .arg = d}) &&
-      loop_timer_in(d->loop, &d->retry, RETRY_MAX, NULL) < 0)
-    d->retry_ns = RETRY_MAX;
+  if (!docker_call(d, &(struct docker_options){
+                          .method = "GET",
+                          .path = "/version",
+                          .any_version = true,
+                          .timeout_ns = PING_TIMEOUT,
+                          .done = on_version,
+                          .arg = d,
+                      }))
+    loop_timer_in(d->loop, &d->retry, RETRY_MAX);
 }
 
 int docker_link_start(struct docker *d, const char *filters, const struct docker_link_ops *ops, void *arg, struct err *err) {
@@ -407,5 +406,6 @@ int docker_link_start(struct docker *d, const char *filters, const struct docker
   d->ops = ops;
   d->ops_arg = arg;
   d->retry = (struct loop_timer){.cb = ping, .arg = d};
-  return loop_timer_in(d->loop, &d->retry, 0, err);
+  loop_timer_in(d->loop, &d->retry, 0);
+  return 0;
 }

@@ -117,11 +117,12 @@ int docker_helper_get(struct docker_helpers *list, const char *name, const char 
     free(h);
     return -1;
   }
-  if (loop_io_add(list->loop, &h->io, h->process.ended, EPOLLIN, err) < 0 || loop_timer_in(list->loop, &h->timer, DOCKER_HELPER_TIMEOUT, err) < 0) {
+  if (loop_io_add(list->loop, &h->io, h->process.ended, EPOLLIN, err) < 0) {
     kill_process(h);
     free(h);
     return -1;
   }
+  loop_timer_in(list->loop, &h->timer, DOCKER_HELPER_TIMEOUT);
   list->running = h;
   return 0;
 }

@@ -150,8 +150,7 @@ static void on_timeout(void *arg) {
 }
 
 void exec_command_end(struct exec_command *e) {
-  if (loop_timer_in(e->a->loop, &e->timer, 0, NULL) < 0) /* a timer that is set already is only moved */
-    e->timed_out = true;
+  loop_timer_in(e->a->loop, &e->timer, 0);
 }
 
 static json_t *strings(char *const *list, size_t count) {
@@ -188,11 +187,9 @@ struct exec_command *exec_command_start(struct agent *a, const struct exec_comma
   snprintf(e->container, sizeof e->container, "%s", options->container);
   e->timer = (struct loop_timer){.cb = on_timeout, .arg = e};
   snprintf(path, sizeof path, "/containers/%s/exec", e->container);
-  if (loop_timer_in(a->loop, &e->timer, options->timeout_ns, NULL) == 0)
-    e->docker = docker_call(
-        a->docker, &(struct docker_options){.method = "POST", .path = path, .body = body, .timeout_ns = QUICK, .done = on_created, .arg = e});
-  else
-    json_decref(body);
+  loop_timer_in(a->loop, &e->timer, options->timeout_ns);
+  e->docker = docker_call(a->docker,
+                          &(struct docker_options){.method = "POST", .path = path, .body = body, .timeout_ns = QUICK, .done = on_created, .arg = e});
   if (e->docker)
     return e;
   loop_timer_cancel(a->loop, &e->timer);

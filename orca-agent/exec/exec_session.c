@@ -151,8 +151,7 @@ static void session_free(struct session *s) {
 }
 
 static void set_timer(struct session *s, int64_t in) {
-  if (loop_timer_in(s->execs->a->loop, &s->timer, in, NULL) < 0)
-    log_error("no memory for a timer");
+  loop_timer_in(s->execs->a->loop, &s->timer, in);
 }
 
 /* Fails the call, and ends the command if it may already run. */
@@ -169,8 +168,7 @@ static void give_up(struct session *s, enum err_code code, const char *why) {
 /* ---- ending abandoned commands ---- */
 
 static void hangup_again(struct session *s, int64_t in) {
-  if (loop_timer_in(s->execs->a->loop, &s->timer, in, NULL) < 0)
-    session_free(s);
+  loop_timer_in(s->execs->a->loop, &s->timer, in);
 }
 
 static void on_hangup_inspected(void *arg, const struct docker_reply *reply) {

@@ -291,7 +291,8 @@ static int connect_port(struct pipe_session *s, const struct agent_instance *i, 
   if (s->fd < 0 ||
       (connect(s->fd, is_v4 ? (struct sockaddr *)&v4 : (struct sockaddr *)&v6, is_v4 ? sizeof v4 : sizeof v6) < 0 && errno != EINPROGRESS))
     return err_errno(err, errno, "%s port %u", i->id, port);
-  return loop_timer_in(s->all->a->loop, &s->timer, CONNECT_TIMEOUT, err);
+  loop_timer_in(s->all->a->loop, &s->timer, CONNECT_TIMEOUT);
+  return 0;
 }
 
 /* "/containers/ID/archive?path=…", or "/images/ID/get". */

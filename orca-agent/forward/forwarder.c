@@ -72,8 +72,7 @@ static uint64_t limit_of(const struct forwarder *f) {
 }
 
 static void set_timer(struct target *t, struct loop_timer *timer, int64_t delay) {
-  if (loop_timer_in(t->forwarder->a->loop, timer, delay, NULL) < 0)
-    log_error("no memory for a timer: logs are not forwarded", "target", t->url);
+  loop_timer_in(t->forwarder->a->loop, timer, delay);
 }
 
 /* ---- positions ---- */

@@ -74,10 +74,8 @@ static void fail(struct syslog_link *l, int number) {
 }
 
 static void check_later(struct syslog_link *l) {
-  struct err err;
   l->check = l->check * 2 < CHECK_MAX ? l->check * 2 : CHECK_MAX;
-  if (loop_timer_in(l->loop, &l->timer, l->check, &err) < 0)
-    finish(l, &err);
+  loop_timer_in(l->loop, &l->timer, l->check);
 }
 
 static void on_io(void *arg, uint32_t events) {
@@ -127,9 +125,10 @@ static void on_timer(void *arg) {
     l->started = true;
     if (l->io.fd >= 0 && is_closed(l))
       disconnect(l);
-    if ((l->io.fd < 0 && start_connection(l, &err) < 0) || loop_io_add(l->loop, &l->io, l->io.fd, EPOLLOUT, &err) < 0 ||
-        loop_timer_at(l->loop, &l->timer, l->deadline, &err) < 0)
+    if ((l->io.fd < 0 && start_connection(l, &err) < 0) || loop_io_add(l->loop, &l->io, l->io.fd, EPOLLOUT, &err) < 0)
       finish(l, &err);
+    else
+      loop_timer_at(l->loop, &l->timer, l->deadline);
   } else if (loop_now(l->loop) >= l->deadline) {
     fail(l, ETIMEDOUT);
   } else if (is_closed(l)) {
@@ -147,8 +146,7 @@ void syslog_link_send(struct syslog_link *l, const struct buf *body) {
   l->started = false;
   l->check = CHECK_MIN;
   l->deadline = loop_now(l->loop) + TIMEOUT;
-  if (loop_timer_in(l->loop, &l->timer, 0, NULL) < 0) /* it was set before, so this needs no memory */
-    l->body = NULL;
+  loop_timer_in(l->loop, &l->timer, 0);
 }
 
 struct syslog_link *syslog_link_new(struct loop *loop, const char *url, syslog_done_fn *done, void *arg, struct err *err) {

@@ -142,8 +142,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
 }
 
 static void retry_later(struct gateway *g) {
-  if (loop_timer_in(g->a->loop, &g->retry, RETRY, NULL) < 0)
-    log_error("no memory for a timer");
+  loop_timer_in(g->a->loop, &g->retry, RETRY);
 }
 
 /* A master that can't store reports, since it has lost the others: another one may. */
@@ -277,8 +276,7 @@ static void on_first_report(void *arg) {
 }
 
 static void plan_full_report(struct gateway *g) {
-  if (loop_timer_in(g->a->loop, &g->full_report, FULL_REPORT_EVERY, NULL) < 0)
-    log_error("no memory for a timer");
+  loop_timer_in(g->a->loop, &g->full_report, FULL_REPORT_EVERY);
 }
 
 static void on_full_report(void *arg) {
@@ -459,8 +457,7 @@ static void on_primary(void *arg, struct bus_conn *conn) {
   g->up_since = loop_now(g->a->loop);
   g->said_hello_failed = false;
   loop_timer_cancel(g->a->loop, &g->retry);
-  if (loop_timer_in(g->a->loop, &g->first_report, FIRST_REPORT_WAIT, NULL) < 0)
-    log_error("no memory for a timer");
+  loop_timer_in(g->a->loop, &g->first_report, FIRST_REPORT_WAIT);
   plan_full_report(g);
   report_restart(&g->a->report);
   send_hello(g);

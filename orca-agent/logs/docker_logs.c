@@ -133,24 +133,25 @@ void docker_logs_pause(struct docker_logs *d) {
 }
 
 void docker_logs_resume(struct docker_logs *d) {
-  if (!d->over && loop_timer_in(d->loop, &d->timer, 0, &d->why) < 0)
-    finish(d);
+  if (!d->over)
+    loop_timer_in(d->loop, &d->timer, 0);
 }
 
 /* ---- connecting ---- */
 
 static int begin(struct docker_logs *d, struct err *err) {
   if (connect(d->io.fd, (struct sockaddr *)&d->address, sizeof d->address) < 0) {
-    if (errno == EAGAIN) /* Docker's queue of connections is full */
-      return loop_timer_in(d->loop, &d->timer, CONNECT_RETRY, err);
+    if (errno == EAGAIN) /* Docker's queue of connections is full */ {
+      loop_timer_in(d->loop, &d->timer, CONNECT_RETRY);
+      return 0;
+    }
     return err_set(err, ERR_UNAVAILABLE, "Docker: %s", strerror(errno));
   }
   d->connected = true;
   size_t len = strlen(d->request);
   if (send(d->io.fd, d->request, len, MSG_NOSIGNAL) != (ssize_t)len) /* the buffer of a new socket takes all of it */
     return err_set(err, ERR_UNAVAILABLE, "Docker: %s", strerror(errno));
-  if (loop_timer_in(d->loop, &d->timer, HEAD_TIMEOUT, err) < 0)
-    return -1;
+  loop_timer_in(d->loop, &d->timer, HEAD_TIMEOUT);
   return loop_io_add(d->loop, &d->io, d->io.fd, EPOLLIN, err);
 }
 
@@ -165,9 +166,10 @@ static void read_file(struct docker_logs *d) {
   if ((got = log_file_read(d->file, to, room, rest, &d->why)) <= 0) {
     d->why.code = got ? d->why.code : ERR_NONE;
     finish(d);
-  } else if (!log_lines_received(&d->lines, (size_t)got) || loop_timer_in(d->loop, &d->timer, 0, &d->why) < 0) {
+  } else if (!log_lines_received(&d->lines, (size_t)got)) {
     finish(d);
-  }
+  } else
+    loop_timer_in(d->loop, &d->timer, 0);
 }
 
 static void on_timer(void *arg) {
@@ -199,10 +201,8 @@ struct docker_logs *docker_logs_open(struct loop *loop, const struct docker_logs
   if (o->file) {
     d->file = o->file;
     d->lines.records = true;
-    if (loop_timer_in(loop, &d->timer, 0, err) == 0)
-      return d;
-    free(d);
-    return NULL;
+    loop_timer_in(loop, &d->timer, 0);
+    return d;
   }
   char tail[32] = "all", since[64] = "", api[DOCKER_API_PREFIX];
   docker_api_prefix(o->docker, api);

@@ -61,9 +61,8 @@ static json_t *body(const struct agent_core *core, const Model__ServiceSpec *spe
 }
 
 static void wait_for(struct log_files *f, int64_t delay) {
-  struct err err;
-  if (!f->a->closing && loop_timer_in(f->a->loop, &f->timer, delay, &err) < 0)
-    log_warn("log files will not be rotated", "error", err.msg);
+  if (!f->a->closing)
+    loop_timer_in(f->a->loop, &f->timer, delay);
 }
 
 static void on_ended(void *arg, const struct docker_reply *reply) {

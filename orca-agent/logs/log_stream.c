@@ -150,9 +150,7 @@ static int push_chunk(const struct log_stream *s, Node__LogChunk *chunk) {
 }
 
 static void again_in(struct log_stream *s, int64_t delay) {
-  struct err err;
-  if (loop_timer_in(s->all->a->loop, &s->again, delay, &err) < 0)
-    fail_stream(s, &err);
+  loop_timer_in(s->all->a->loop, &s->again, delay);
 }
 
 static const struct agent_instance *instance_of(const struct log_stream *s) {
@@ -271,8 +269,7 @@ static int push_some(struct log_stream *s) {
       from->at = at;
       s->starved = true;
       docker_logs_pause(s->read);
-      if (loop_timer_in(s->all->a->loop, &s->pause_timer, PAUSE_LIMIT, NULL) < 0)
-        stop_reading(s);
+      loop_timer_in(s->all->a->loop, &s->pause_timer, PAUSE_LIMIT);
       return -1;
     }
     s->lost = false;
@@ -529,10 +526,7 @@ static struct log_stream *stream_new(struct log_streams *all, const char *instan
   }
   s->again = (struct loop_timer){.cb = on_again, .arg = s};
   s->pause_timer = (struct loop_timer){.cb = on_patience, .arg = s};
-  if (loop_timer_in(all->a->loop, &s->again, 0, err) < 0) {
-    free(s);
-    return NULL;
-  }
+  loop_timer_in(all->a->loop, &s->again, 0);
   s->next = all->streams;
   if (s->next)
     s->next->prev = s;
@@ -631,8 +625,10 @@ static void on_limit(void *arg) {
   uint64_t taken = lines_taken(h->all, h->removal.instance);
   bool slow = taken != h->lines && ++h->waits < REMOVAL_WAITS;
   h->lines = taken;
-  if (!slow || loop_timer_in(h->all->a->loop, &h->limit, REMOVAL_WAIT, NULL) < 0)
+  if (!slow)
     release(h->all, false, h);
+  else
+    loop_timer_in(h->all->a->loop, &h->limit, REMOVAL_WAIT);
 }
 
 bool log_streams_hold(struct log_streams *all, const struct agent_action *removal) {
@@ -644,16 +640,13 @@ bool log_streams_hold(struct log_streams *all, const struct agent_action *remova
     return false;
   *h = (struct held){.all = all, .removal = *removal, .lines = lines_taken(all, removal->instance), .next = all->held};
   h->limit = (struct loop_timer){.cb = on_limit, .arg = h};
-  if (loop_timer_in(all->a->loop, &h->limit, REMOVAL_WAIT, NULL) < 0) {
-    free(h);
-    return false;
-  }
+  loop_timer_in(all->a->loop, &h->limit, REMOVAL_WAIT);
   all->held = h;
   for (struct log_stream *s = all->streams; s; s = s->next)
     if (strcmp(s->instance, removal->instance) == 0) {
       s->caught_up = false;
-      if (!s->read && !s->starved && loop_timer_in(all->a->loop, &s->again, 0, NULL) < 0)
-        s->caught_up = true;
+      if (!s->read && !s->starved)
+        loop_timer_in(all->a->loop, &s->again, 0);
     }
   return true;
 }

@@ -104,8 +104,7 @@ static void finish(struct reading *r) {
   log_tail_lines_end(&r->lines);
   lines = r->lines;
   drop(r);
-  if (loop_timer_in(w->a->loop, &w->slot, 0, NULL) < 0)
-    log_error("no memory for a timer");
+  loop_timer_in(w->a->loop, &w->slot, 0);
   report_tail(w->a, &act, lines.text, lines.len);
 }
 
@@ -140,8 +139,10 @@ static void begin(struct reading *r) {
   r->all->waiting--;
   r->logs = docker_logs_open(
       a->loop, &(struct docker_logs_options){a->docker, a->daemon->config.docker, r->act.container, TAIL, 0, false, &ops, r, NULL}, &err);
-  if (!r->logs || loop_timer_in(a->loop, &r->timer, TIMEOUT, &err) < 0)
+  if (!r->logs)
     finish(r);
+  else
+    loop_timer_in(a->loop, &r->timer, TIMEOUT);
 }
 
 static void on_turn(void *arg) {
@@ -152,8 +153,7 @@ static void on_turn(void *arg) {
   if (!r || w->count >= AT_ONCE)
     return;
   begin(r); /* r may have been freed */
-  if (loop_timer_in(w->a->loop, &w->slot, 0, NULL) < 0)
-    log_error("no memory for a timer");
+  loop_timer_in(w->a->loop, &w->slot, 0);
 }
 
 void log_tail_read(struct log_tail *w, const struct agent_action *act) {
@@ -172,8 +172,8 @@ void log_tail_read(struct log_tail *w, const struct agent_action *act) {
   w->waiting++;
   if (w->count < AT_ONCE)
     begin(r);
-  else if (loop_timer_in(w->a->loop, &r->timer, TURN_TIMEOUT, NULL) < 0)
-    finish(r);
+  else
+    loop_timer_in(w->a->loop, &r->timer, TURN_TIMEOUT);
 }
 
 struct log_tail *log_tail_open(struct agent *a, struct err *err) {

@@ -133,9 +133,10 @@ static void run_hook(struct shared *s, bool take) {
     return;
   }
   s->hook_runs = true;
-  if (loop_io_add(s->all->a->loop, &s->hook_io, s->hook.ended, EPOLLIN, &err) < 0 ||
-      loop_timer_in(s->all->a->loop, &s->hook_limit, HOOK_LIMIT, &err) < 0)
+  if (loop_io_add(s->all->a->loop, &s->hook_io, s->hook.ended, EPOLLIN, &err) < 0)
     finish_hook(s, false);
+  else
+    loop_timer_in(s->all->a->loop, &s->hook_limit, HOOK_LIMIT);
 }
 
 /* ---- the address ---- */
@@ -352,8 +353,7 @@ static void on_time(void *arg) {
   for (size_t i = 0; i < all->count; i++)
     decide(all->list[i]);
   send_beats(all);
-  if (loop_timer_in(all->a->loop, &all->beat, ELECTION_BEAT, NULL) < 0)
-    log_error("no memory for a timer: shared addresses don't move");
+  loop_timer_in(all->a->loop, &all->beat, ELECTION_BEAT);
 }
 
 /* ---- the settings ---- */

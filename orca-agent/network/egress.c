@@ -113,9 +113,10 @@ static void look_up_next(struct egress *e) {
       return;
     }
     e->asked = n;
-    if (loop_io_add(e->a->loop, &e->lookup_io, e->lookup.ended, EPOLLIN, &err) < 0 ||
-        loop_timer_in(e->a->loop, &e->lookup_limit, LOOKUP_LIMIT, &err) < 0)
+    if (loop_io_add(e->a->loop, &e->lookup_io, e->lookup.ended, EPOLLIN, &err) < 0)
       finish_lookup(e);
+    else
+      loop_timer_in(e->a->loop, &e->lookup_limit, LOOKUP_LIMIT);
   }
 }
 
@@ -257,9 +258,8 @@ static int replace(struct egress *e, struct buf *rules, struct err *err) {
 
 static void on_change(void *arg) {
   struct egress *e = arg;
-  if (e->watch.rules_changed && (!loop_timer_is_set(&e->compare) || e->compare.at > loop_now(e->a->loop) + COMPARE_SOON) &&
-      loop_timer_in(e->a->loop, &e->compare, COMPARE_SOON, NULL) < 0)
-    log_error("no memory for a timer");
+  if (e->watch.rules_changed && (!loop_timer_is_set(&e->compare) || e->compare.at > loop_now(e->a->loop) + COMPARE_SOON))
+    loop_timer_in(e->a->loop, &e->compare, COMPARE_SOON);
 }
 
 static void arm(struct egress *e) {
@@ -271,8 +271,8 @@ static void arm(struct egress *e) {
     log_warn("changes of [service.egress] by others are seen after 10 s only", "error", err.msg);
   else
     e->watching = true;
-  if (!loop_timer_is_set(&e->compare) && loop_timer_in(e->a->loop, &e->compare, COMPARE_EVERY, NULL) < 0)
-    log_error("no memory for a timer");
+  if (!loop_timer_is_set(&e->compare))
+    loop_timer_in(e->a->loop, &e->compare, COMPARE_EVERY);
 }
 
 /* needed: by a container that is to be created. */
@@ -335,8 +335,7 @@ static void on_compare(void *arg) {
   buf_free(&now);
   e->watch.rules_changed = false;
   look_up_next(e);
-  if (loop_timer_in(e->a->loop, &e->compare, COMPARE_EVERY, NULL) < 0)
-    log_error("no memory for a timer");
+  loop_timer_in(e->a->loop, &e->compare, COMPARE_EVERY);
 }
 
 /* ---- life ---- */

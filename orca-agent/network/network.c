@@ -212,8 +212,8 @@ static int compare_links(struct network *network, const struct network_plan *pla
 /* ---- the comparison ---- */
 
 static void compare_by(struct network *network, int64_t at) {
-  if ((!loop_timer_is_set(&network->compare) || network->compare.at > at) && loop_timer_at(network->a->loop, &network->compare, at, NULL) < 0)
-    log_error("no memory for a timer");
+  if ((!loop_timer_is_set(&network->compare) || network->compare.at > at))
+    loop_timer_at(network->a->loop, &network->compare, at);
 }
 
 static void on_kernel_change(void *arg) {

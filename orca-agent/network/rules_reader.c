@@ -33,9 +33,10 @@ int rules_reader_start(struct rules_reader *reader, const char *lists, struct er
   reader->running = true;
   reader->io = (struct loop_io){.cb = on_end, .arg = reader};
   reader->deadline = (struct loop_timer){.cb = finish, .arg = reader};
-  if (loop_io_add(reader->loop, &reader->io, reader->nft.ended, EPOLLIN, err) == 0 &&
-      loop_timer_in(reader->loop, &reader->deadline, DEADLINE, err) == 0)
+  if (loop_io_add(reader->loop, &reader->io, reader->nft.ended, EPOLLIN, err) == 0) {
+    loop_timer_in(reader->loop, &reader->deadline, DEADLINE);
     return 0;
+  }
   rules_reader_cancel(reader);
   return -1;
 }

@@ -91,8 +91,8 @@ static bool has_order(void) {
 }
 
 static void look_again(struct packages *p) {
-  if ((p->search || is_working(p) || has_order()) && loop_timer_in(p->a->loop, &p->timer, LOOK_EVERY, NULL) < 0)
-    log_error("no memory for a timer");
+  if ((p->search || is_working(p) || has_order()))
+    loop_timer_in(p->a->loop, &p->timer, LOOK_EVERY);
 }
 
 static void on_timer(void *arg) {

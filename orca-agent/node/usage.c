@@ -140,8 +140,7 @@ static void sample_all(struct usage *u) {
 }
 
 static void set_timer(struct usage *u, int64_t in) {
-  if (loop_timer_in(u->a->loop, &u->timer, in, NULL) < 0)
-    log_error("no memory for a timer");
+  loop_timer_in(u->a->loop, &u->timer, in);
 }
 
 static void on_timer(void *arg) {

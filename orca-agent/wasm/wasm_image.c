@@ -95,8 +95,10 @@ int wasm_image_import(struct loop *loop, const char *docker_socket, const char *
     free(i);
     return -1;
   }
-  if (loop_io_add(loop, &i->io, i->process.ended, EPOLLIN, err) == 0 && loop_timer_in(loop, &i->timer, TIMEOUT, err) == 0)
+  if (loop_io_add(loop, &i->io, i->process.ended, EPOLLIN, err) == 0) {
+    loop_timer_in(loop, &i->timer, TIMEOUT);
     return 0;
+  }
   loop_io_remove(loop, &i->io);
   subprocess_finish(&i->process, NULL);
   free(i);

@@ -218,8 +218,7 @@ static void diagnose_next(struct alerts *a) {
 
 static void on_timer(void *arg) {
   struct alerts *a = arg;
-  if (loop_timer_in(a->api->loop, &a->timer, EVERY, NULL) < 0)
-    log_error("no memory for a timer: no alerts");
+  loop_timer_in(a->api->loop, &a->timer, EVERY);
   bool works = a->api->store_connected && a->api->gateway && api_leads(a->api) && api_now_ms(a->api) > a->api->started_ms + START_MS;
   if (!works || a->storing || a->notifier.running || update_records(a) || (a->diagnosis.over && store_diagnosis(a)))
     return;
@@ -261,10 +260,8 @@ struct alerts *alerts_open(struct api *api, struct err *err) {
   a->timer = (struct loop_timer){.cb = on_timer, .arg = a};
   notifier_init(&a->notifier, api);
   diagnosis_init(&a->diagnosis, api);
-  if (loop_timer_in(api->loop, &a->timer, EVERY, err) == 0)
-    return a;
-  free(a);
-  return NULL;
+  loop_timer_in(api->loop, &a->timer, EVERY);
+  return a;
 }
 
 void alerts_close(struct alerts *a) {

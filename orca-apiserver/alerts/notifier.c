@@ -117,8 +117,10 @@ int notifier_send(struct notifier *n, const Model__Alert *alert, enum notifier_s
   n->running = true;
   n->done = done;
   n->arg = arg;
-  if (loop_io_add(n->api->loop, &n->io, n->process.ended, EPOLLIN, err) == 0 && loop_timer_in(n->api->loop, &n->limit, LIMIT, err) == 0)
+  if (loop_io_add(n->api->loop, &n->io, n->process.ended, EPOLLIN, err) == 0) {
+    loop_timer_in(n->api->loop, &n->limit, LIMIT);
     return 0;
+  }
   struct buf output = BUF_INIT(OUTPUT_MAX + 1);
   end_process(n, &output);
   buf_free(&output);

@@ -275,7 +275,9 @@ int conversation_say(struct conversation *c, const char *text, struct err *err) 
   c->calls = NULL;
   if (add_message(c, json_pack("{s:s, s:o}", "role", "user", "content", clean(c, text, QUESTION_MAX)), err) < 0)
     return -1;
-  return loop_timer_at(c->options.api->loop, &c->limit, c->deadline, err) < 0 ? -1 : loop_timer_in(c->options.api->loop, &c->next, 0, err);
+  loop_timer_at(c->options.api->loop, &c->limit, c->deadline);
+  loop_timer_in(c->options.api->loop, &c->next, 0);
+  return 0;
 }
 
 static void count_day(struct api *api) {

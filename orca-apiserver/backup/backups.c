@@ -41,8 +41,8 @@ struct backups {
 };
 
 static void schedule(struct backups *b, int64_t ns) {
-  if (!b->closing && loop_timer_in(b->api->loop, &b->timer, ns, NULL) < 0)
-    log_error("no memory for a timer: backups wait");
+  if (!b->closing)
+    loop_timer_in(b->api->loop, &b->timer, ns);
 }
 
 static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {

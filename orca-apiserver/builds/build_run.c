@@ -133,9 +133,8 @@ static void report_status(struct build_run *run, const char *state, const char *
 /* ---- the record ---- */
 
 static void store_soon(struct build_run *run, int64_t ns) {
-  struct err err;
-  if (!loop_timer_is_set(&run->timer) && loop_timer_in(run->api->loop, &run->timer, ns, &err) < 0)
-    log_error("a build's record is not stored", "error", err.msg);
+  if (!loop_timer_is_set(&run->timer))
+    loop_timer_in(run->api->loop, &run->timer, ns);
 }
 
 static void change(struct build_run *run) {

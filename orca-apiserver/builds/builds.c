@@ -29,11 +29,10 @@ struct builds {
 };
 
 static void run_in(struct builds *b, int64_t ns) {
-  struct err err;
   if (loop_timer_is_set(&b->timer) && b->timer.at <= loop_now(b->api->loop) + ns)
     return;
-  if (!b->closing && loop_timer_in(b->api->loop, &b->timer, ns, &err) < 0)
-    log_error("images are no longer built", "error", err.msg);
+  if (!b->closing)
+    loop_timer_in(b->api->loop, &b->timer, ns);
 }
 
 static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {

@@ -65,11 +65,9 @@ static const struct bus_conn_ops conn_ops = {.up = peer_up, .down = peer_down, .
 /* ---- the loop's rounds ---- */
 
 void gw_schedule_check(struct gateway *g, int64_t at) {
-  struct err err;
   if (at == INT64_MAX || (loop_timer_is_set(&g->timer) && g->timer.at <= at))
     return;
-  if (loop_timer_at(g->api->loop, &g->timer, at, &err) < 0)
-    log_error("no timer", "error", err.msg);
+  loop_timer_at(g->api->loop, &g->timer, at);
 }
 
 static void on_check_timer(void *arg) {

@@ -125,8 +125,7 @@ static void on_written(void *arg, bool succeeded, uint64_t revision, const struc
     return;
   log_warn("the other masters were not told of this one's conversations", "error", err->msg);
   start_over(l);
-  if (loop_timer_in(l->api->loop, &l->again, RETRY, NULL) < 0)
-    log_error("no memory for a timer");
+  loop_timer_in(l->api->loop, &l->again, RETRY);
 }
 
 static void on_again(void *arg) { /* the end of this round writes */
@@ -173,8 +172,8 @@ static void on_revision(void *arg, bool succeeded, uint64_t revision, const stru
   if (!l->granted)
     return;
   l->current = err ? 0 : revision;
-  if (err && loop_timer_in(l->api->loop, &l->ask, RETRY, NULL) < 0)
-    log_error("no memory for a timer");
+  if (err)
+    loop_timer_in(l->api->loop, &l->ask, RETRY);
   use_lease(l);
 }
 

@@ -80,15 +80,13 @@ static void retry(void *arg) {
 
 static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
   struct gw_network_indexes *indexes = arg;
-  struct err failed;
   (void)succeeded; /* an index that another apiserver was first to take is chosen anew */
   if (!err) {
     api_wait_for_revision(indexes->api, revision, NS_PER_SEC, retry, indexes);
     return;
   }
   log_warn("could not store the index of a network yet", "why", err->msg);
-  if (loop_timer_in(indexes->api->loop, &indexes->again, RETRY_AFTER, &failed) < 0)
-    log_error("no timer", "error", failed.msg);
+  loop_timer_in(indexes->api->loop, &indexes->again, RETRY_AFTER);
 }
 
 static bool store_index(struct gw_network_indexes *indexes, const char *name) {

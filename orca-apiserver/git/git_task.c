@@ -75,8 +75,10 @@ struct git_task *git_task_start(struct loop *loop, json_t *request, git_task_fn 
   t->arg = arg;
   t->io = (struct loop_io){.cb = on_ended, .arg = t};
   t->limit = (struct loop_timer){.cb = on_limit, .arg = t};
-  if (loop_io_add(loop, &t->io, t->process.ended, EPOLLIN, err) == 0 && loop_timer_in(loop, &t->limit, LIMIT, err) == 0)
+  if (loop_io_add(loop, &t->io, t->process.ended, EPOLLIN, err) == 0) {
+    loop_timer_in(loop, &t->limit, LIMIT);
     return t;
+  }
   git_task_cancel(t);
   return NULL;
 }

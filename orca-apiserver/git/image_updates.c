@@ -35,9 +35,8 @@ static void free_updates(struct image_updates *u) {
 }
 
 static void run_in(struct image_updates *u, int64_t ns) {
-  struct err err;
-  if (!u->closing && loop_timer_in(u->api->loop, &u->timer, ns, &err) < 0)
-    log_error("images are no longer updated", "error", err.msg);
+  if (!u->closing)
+    loop_timer_in(u->api->loop, &u->timer, ns);
 }
 
 static const Model__ServiceSpec *spec_of(const struct api_cache *cache, const Model__Service *s) {

@@ -48,9 +48,8 @@ static const char *text_of(const json_t *object, const char *key) {
 }
 
 static void run_in(struct infra_sync *s, int64_t ns) {
-  struct err err;
-  if (!s->closing && loop_timer_in(s->api->loop, &s->timer, ns, &err) < 0)
-    log_error("the infra repository is no longer looked at", "error", err.msg);
+  if (!s->closing)
+    loop_timer_in(s->api->loop, &s->timer, ns);
 }
 
 /* The current task is over. */

@@ -211,8 +211,10 @@ static void start(struct api_request *r, const char *login, const char *code) {
     return;
   }
   r->api->sign_ons++;
-  if (loop_io_add(r->api->loop, &s->io, s->process.ended, EPOLLIN, &err) < 0 || loop_timer_in(r->api->loop, &s->limit, LIMIT, &err) < 0)
+  if (loop_io_add(r->api->loop, &s->io, s->process.ended, EPOLLIN, &err) < 0)
     on_ended(s, 0);
+  else
+    loop_timer_in(r->api->loop, &s->limit, LIMIT);
 }
 
 static bool is_on(struct api_request *r) {

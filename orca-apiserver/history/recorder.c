@@ -71,8 +71,7 @@ static void on_timer(void *arg) {
   struct recorder *r = arg;
   const struct api_cache *cache = &r->api->cache;
   size_t count;
-  if (loop_timer_in(r->api->loop, &r->timer, HISTORY_FINE_MS * NS_PER_MS, NULL) < 0)
-    log_error("no memory for a timer: no history of metrics");
+  loop_timer_in(r->api->loop, &r->timer, HISTORY_FINE_MS * NS_PER_MS);
   history_advance(&r->history, api_now_ms(r->api));
   const struct api_smap_entry *all = api_cache_all(cache, API_NODES, &count);
   for (size_t i = 0; i < count; i++)
@@ -90,12 +89,13 @@ struct recorder *recorder_open(struct api *api, struct err *err) {
     return NULL;
   }
   *r = (struct recorder){.api = api, .timer = {.cb = on_timer, .arg = r}};
-  if (!(api->otlp = otlp_sender_new(api, err)) || loop_timer_in(api->loop, &r->timer, 2 * NS_PER_SEC, err) < 0) { /* nodes have reported by then */
+  if (!(api->otlp = otlp_sender_new(api, err))) {
     otlp_sender_free(api->otlp);
     api->otlp = NULL;
     free(r);
     return NULL;
   }
+  loop_timer_in(api->loop, &r->timer, 2 * NS_PER_SEC); /* nodes have reported by then */
   api->history = &r->history;
   api->take_spans = otlp_sender_spans;
   return r;

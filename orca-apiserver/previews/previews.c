@@ -32,11 +32,10 @@ struct previews {
 };
 
 static void run_in(struct previews *p, int64_t ns) {
-  struct err err;
   if (loop_timer_is_set(&p->timer) && p->timer.at <= loop_now(p->api->loop) + ns)
     return;
-  if (!p->closing && loop_timer_in(p->api->loop, &p->timer, ns, &err) < 0)
-    log_error("previews are no longer made", "error", err.msg);
+  if (!p->closing)
+    loop_timer_in(p->api->loop, &p->timer, ns);
 }
 
 static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {

@@ -72,11 +72,10 @@ static void set_timer(struct api *api) {
   for (struct api_waiter *w = api->waiters; w; w = w->next)
     if (w->deadline < first)
       first = w->deadline;
-  struct err err;
   if (!api->waiters)
     loop_timer_cancel(api->loop, &api->waiters_timer);
-  else if (loop_timer_at(api->loop, &api->waiters_timer, first, &err) < 0)
-    log_error("no timer", "error", err.msg);
+  else
+    loop_timer_at(api->loop, &api->waiters_timer, first);
 }
 
 static void wake_waiters(struct api *api) {

@@ -150,7 +150,6 @@ void api_audit_change(const struct api_request *r, struct storec_txn *txn) {
 /* ---- deferred entries ---- */
 
 static void set_timer(struct api_audit *a, int64_t not_before_ms) {
-  struct err err;
   int64_t at = audit_fold_due(&a->fold, SOON_MS), now = api_now_ms(a->api);
   if (a->flushing || at == INT64_MAX)
     return;
@@ -158,8 +157,7 @@ static void set_timer(struct api_audit *a, int64_t not_before_ms) {
     at = not_before_ms;
   if (at > now + AUDIT_MINUTE_MS) /* the clock was set back */
     at = now + AUDIT_MINUTE_MS;
-  if (loop_timer_in(a->api->loop, &a->timer, at > now ? (at - now) * NS_PER_MS : 0, &err) < 0)
-    log_error("no timer for the audit log", "error", err.msg);
+  loop_timer_in(a->api->loop, &a->timer, at > now ? (at - now) * NS_PER_MS : 0);
 }
 
 static void on_lines_written(void *arg, bool succeeded, uint64_t revision, const struct err *err) {

@@ -8,9 +8,8 @@
 #define LOOK_EVERY (10 * NS_PER_SEC)
 
 static void schedule_check(struct api_header_timeouts *heads) {
-  struct err err;
-  if (!loop_timer_is_set(&heads->timer) && loop_timer_in(heads->loop, &heads->timer, LOOK_EVERY, &err) < 0)
-    log_warn("no timer for slow clients", "error", err.msg);
+  if (!loop_timer_is_set(&heads->timer))
+    loop_timer_in(heads->loop, &heads->timer, LOOK_EVERY);
 }
 
 static void close_overdue(void *arg) {

@@ -131,9 +131,8 @@ static ssize_t next_piece(void *cls, uint64_t pos, char *to, size_t max) {
 }
 
 static void start_ping(struct api_http *h) {
-  struct err err;
-  if (!loop_timer_is_set(&h->ping) && loop_timer_in(h->api->loop, &h->ping, STREAM_PING, &err) < 0)
-    log_warn("no timer for streams", "error", err.msg);
+  if (!loop_timer_is_set(&h->ping))
+    loop_timer_in(h->api->loop, &h->ping, STREAM_PING);
 }
 
 static bool has_too_many(const struct api *api, const struct api_principal *who) {
@@ -147,9 +146,7 @@ static bool has_too_many(const struct api *api, const struct api_principal *who)
 
 static void run_soon(struct api_http *h) {
   /* Without its own thread, MHD can't wake itself: it runs in the loop's next round. */
-  struct err err;
-  if (loop_timer_in(h->api->loop, &h->timer, 0, &err) < 0)
-    log_error("no timer for HTTP", "error", err.msg);
+  loop_timer_in(h->api->loop, &h->timer, 0);
 }
 
 void api_socket_close(struct api_socket *s) {
@@ -494,11 +491,10 @@ static bool before_wait(void *arg) {
     run(h);
     return true;
   }
-  struct err err;
   int64_t at = loop_now(h->api->loop) + (int64_t)ms * NS_PER_MS;
   /* An early timer only checks again, which costs less than moving it for every request. */
-  if ((!loop_timer_is_set(&h->timer) || h->timer.at > at) && loop_timer_at(h->api->loop, &h->timer, at, &err) < 0)
-    log_warn("no timer for HTTP", "error", err.msg);
+  if ((!loop_timer_is_set(&h->timer) || h->timer.at > at))
+    loop_timer_at(h->api->loop, &h->timer, at);
   return false;
 }
 

@@ -99,12 +99,10 @@ int api_listen_on(const char *text, uint16_t *ret_port, struct err *err) {
 /* ---- accepting ---- */
 
 static void set_timer(struct api_listeners *l, int64_t in) {
-  struct err err;
   int64_t at = loop_now(l->api->loop) + in;
   if (loop_timer_is_set(&l->timer) && l->timer.at <= at)
     return;
-  if (loop_timer_at(l->api->loop, &l->timer, at, &err) < 0)
-    log_error("no timer", "error", err.msg);
+  loop_timer_at(l->api->loop, &l->timer, at);
 }
 
 static void set_paused(struct api_listeners *l, bool paused) {

@@ -20,9 +20,8 @@ struct own_request {
 };
 
 static void run_soon(struct own_request *own) {
-  struct err err;
   if (!own->ended && !loop_timer_is_set(&own->next))
-    loop_timer_in(own->request->api->loop, &own->next, 0, &err); /* without memory for it the next wake tries again */
+    loop_timer_in(own->request->api->loop, &own->next, 0);
 }
 
 static void on_wake(struct api_request *r) {
@@ -110,8 +109,8 @@ struct own_request *own_request_new(struct api *api, const char *method, const c
     snprintf(r->who.name, sizeof r->who.name, "%s", actor);
     r->transport = own;
     r->wake = on_wake;
-    if (loop_timer_in(api->loop, &own->next, 0, err) == 0)
-      return own;
+    loop_timer_in(api->loop, &own->next, 0);
+    return own;
   } else {
     json_decref(body);
     err_set(err, ERR_MEMORY, "no memory for a request");

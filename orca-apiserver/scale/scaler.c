@@ -368,8 +368,7 @@ static void run(struct scaler *s) {
 
 static void on_timer(void *arg) {
   struct scaler *s = arg;
-  if (loop_timer_in(s->api->loop, &s->timer, EVERY, NULL) < 0)
-    log_error("no memory for a timer: no autoscaling");
+  loop_timer_in(s->api->loop, &s->timer, EVERY);
   run(s);
 }
 
@@ -381,12 +380,9 @@ struct scaler *scaler_open(struct api *api, struct err *err) {
   }
   s->api = api;
   s->timer = (struct loop_timer){.cb = on_timer, .arg = s};
-  if (loop_timer_in(api->loop, &s->timer, EVERY, err) == 0) {
-    api->wake_scaler = run;
-    return s;
-  }
-  free(s);
-  return NULL;
+  loop_timer_in(api->loop, &s->timer, EVERY);
+  api->wake_scaler = run;
+  return s;
 }
 
 void scaler_close(struct scaler *s) {

@@ -364,14 +364,12 @@ static bool in_kernel(int fd) {
 
 static void on_tick(void *arg) {
   struct exec_relay *x = arg;
-  struct err err;
   x->ticks++;
   if (x->closing && ws_queued(x->ws) == 0 && !in_kernel(x->fd) && ++x->closing > CLOSING_TICKS) {
     relay_free(x);
     return;
   }
-  if (loop_timer_in(x->api->loop, &x->tick, TICK, &err) < 0)
-    log_error("no timer for an exec", "error", err.msg);
+  loop_timer_in(x->api->loop, &x->tick, TICK);
   uint64_t heard = ws_frames(x->ws);
   x->silent = heard != x->heard || ws_is_held(x->ws) ? 0 : x->silent + 1;
   x->heard = heard;
@@ -425,11 +423,12 @@ static void on_open(void *arg, struct api_socket *socket, int fd, const void *ea
   x->tick = (struct loop_timer){.cb = on_tick, .arg = x};
   keep_alive(fd);
   if (!(x->ws = ws_new(WS_SERVER, EXEC_MESSAGE_MAX, &ops, x)) || ws_give(x->ws, early, len) < 0 ||
-      loop_io_add(x->api->loop, &x->io, fd, EPOLLIN | EPOLLRDHUP, &err) < 0 || loop_timer_in(x->api->loop, &x->tick, TICK, &err) < 0) {
+      loop_io_add(x->api->loop, &x->io, fd, EPOLLIN | EPOLLRDHUP, &err) < 0) {
     log_error("no memory for an exec", "instance", x->instance);
     relay_free(x);
     return;
   }
+  loop_timer_in(x->api->loop, &x->tick, TICK);
   start_stream(x);
   record_event(x, "exec.started", PB_GET(x->start, tty, false) ? "on a terminal" : "");
   if (len && !ws_read(x->ws)) {

@@ -594,11 +594,10 @@ static enum api_piece fill(void *arg, struct buf *out) {
   for (size_t i = 0; i < r->count; i++)
     if (!r->sources[i]->call && !r->sources[i]->over && r->sources[i]->retry_at < at)
       at = r->sources[i]->retry_at;
-  struct err err;
   if (at == INT64_MAX)
     loop_timer_cancel(loop, &r->timer);
-  else if (loop_timer_at(loop, &r->timer, at, &err) < 0)
-    return API_PIECE_LAST; /* the client reconnects */
+  else
+    loop_timer_at(loop, &r->timer, at);
   return out->len ? API_PIECE_SOME : API_PIECE_NONE;
 }
 

@@ -43,8 +43,7 @@ struct triggers {
 };
 
 static void wake_in(struct triggers *t, int64_t delay) {
-  if (loop_timer_in(t->api->loop, &t->timer, delay, NULL) < 0)
-    log_error("no memory for a timer: no triggers");
+  loop_timer_in(t->api->loop, &t->timer, delay);
 }
 
 /* Once nothing calls back any more. */
@@ -251,8 +250,10 @@ struct triggers *triggers_open(struct api *api, struct err *err) {
   }
   t->api = api;
   t->timer = (struct loop_timer){.cb = on_timer, .arg = t};
-  if ((t->http = http_client_new(api->loop, err)) && loop_timer_in(api->loop, &t->timer, EVERY, err) == 0)
+  if ((t->http = http_client_new(api->loop, err))) {
+    loop_timer_in(api->loop, &t->timer, EVERY);
     return t;
+  }
   http_client_free(t->http);
   free(t);
   return NULL;

@@ -177,8 +177,7 @@ static void fail(struct volume_move *m, const char *why) {
 }
 
 static void go_on_in(struct volume_move *m, int64_t ns) {
-  if (loop_timer_in(m->api->loop, &m->timer, ns, NULL) < 0)
-    log_error("no memory for a timer: a move of volumes hangs");
+  loop_timer_in(m->api->loop, &m->timer, ns);
 }
 
 static void on_seen(void *arg) {

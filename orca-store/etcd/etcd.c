@@ -493,7 +493,7 @@ static void grant_ended(void *arg, int status, const char *why) {
   struct err err;
   char text[300];
   e->granting = NULL;
-  loop_timer_in(e->o.loop, &e->grant_again, status ? NS_PER_SEC : MARK_LEASE_EVERY, &err);
+  loop_timer_in(e->o.loop, &e->grant_again, status ? NS_PER_SEC : MARK_LEASE_EVERY);
   if (status) {
     etcd_error(status, why, &err);
     if (strcmp(e->why, err.msg) != 0)
@@ -509,14 +509,13 @@ static void grant_ended(void *arg, int status, const char *why) {
 static void grant_mark_lease(void *arg) {
   static const struct grpc_call_ops ops = {.message = grant_message, .ended = grant_ended};
   struct etcd *e = arg;
-  struct err err;
   ProtobufCMessage *request = e->granting ? NULL : new_grant(0, MARK_SECONDS);
   if (!request)
     return;
   e->granting = grpc_start(e->grpc, "/etcdserverpb.Lease/LeaseGrant", request, false, &ops, e);
   protobuf_c_message_free_unpacked(request, NULL);
   if (!e->granting && grpc_is_up(e->grpc))
-    loop_timer_in(e->o.loop, &e->grant_again, NS_PER_SEC, &err);
+    loop_timer_in(e->o.loop, &e->grant_again, NS_PER_SEC);
 }
 
 static void on_up(void *arg) {

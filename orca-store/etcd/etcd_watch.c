@@ -96,8 +96,7 @@ static void tick_ended(void *arg, int status, const char *why) {
 static void tick(struct etcd_watches *all) {
   static const struct grpc_call_ops ops = {.message = tick_message, .ended = tick_ended};
   Etcd__PutRequest put = ETCD__PUT_REQUEST__INIT;
-  struct err err;
-  loop_timer_in(all->loop, &all->timer, TICK_EVERY, &err);
+  loop_timer_in(all->loop, &all->timer, TICK_EVERY);
   if (all->ticking) {
     all->again = true;
     return;
@@ -109,11 +108,10 @@ static void tick(struct etcd_watches *all) {
 
 static void on_timer(void *arg) {
   struct etcd_watches *all = arg;
-  struct err err;
   if (all->count)
     tick(all);
   else
-    loop_timer_in(all->loop, &all->timer, TICK_EVERY, &err);
+    loop_timer_in(all->loop, &all->timer, TICK_EVERY);
 }
 
 /* ---- items ---- */
@@ -353,13 +351,14 @@ size_t etcd_watch_count(const struct etcd_watches *all) {
 
 struct etcd_watches *etcd_watches_new(struct loop *loop, struct grpc *grpc, const char *prefix, const char *node) {
   struct etcd_watches *all = calloc(1, sizeof *all);
-  struct err err;
   if (!all)
     return NULL;
   *all = (struct etcd_watches){.loop = loop, .grpc = grpc, .timer = {.cb = on_timer, .arg = all}};
   if (asprintf(&all->prefix, "%s/kv", prefix) >= 0 && asprintf(&all->tick, "%s/tick/%s", prefix, node) >= 0 &&
-      asprintf(&all->end, "%s/txn0", prefix) >= 0 && loop_timer_in(loop, &all->timer, TICK_EVERY, &err) == 0)
+      asprintf(&all->end, "%s/txn0", prefix) >= 0) {
+    loop_timer_in(loop, &all->timer, TICK_EVERY);
     return all;
+  }
   etcd_watches_free(all);
   return NULL;
 }

@@ -83,8 +83,7 @@ static void end_call(struct grpc_call *call, int status, const char *why) {
 /* ---- the connection ---- */
 
 static void again(struct grpc *g, int64_t delay) {
-  struct err err;
-  loop_timer_in(g->o.loop, &g->timer, delay, &err); /* without memory for a timer nothing else works either */
+  loop_timer_in(g->o.loop, &g->timer, delay);
 }
 
 static void disconnect(struct grpc *g, const char *why) {
@@ -346,8 +345,10 @@ struct grpc *grpc_new(const struct grpc_options *options, struct err *err) {
   *g = (struct grpc){.o = *options, .fd = -1, .out = BUF_INIT(GRPC_MESSAGE_MAX)};
   g->io = (struct loop_io){.cb = on_event, .arg = g, .fd = -1};
   g->timer = (struct loop_timer){.cb = on_timer, .arg = g};
-  if (load_tls(g, err) == 0 && loop_timer_in(g->o.loop, &g->timer, 0, err) == 0)
+  if (load_tls(g, err) == 0) {
+    loop_timer_in(g->o.loop, &g->timer, 0);
     return g;
+  }
   SSL_CTX_free(g->tls);
   free(g);
   return NULL;

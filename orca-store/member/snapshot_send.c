@@ -77,13 +77,14 @@ static int send_chunk(struct snapshot_sending *sending) {
 static void on_again(void *arg) {
   struct snapshot_sending *sending = arg;
   struct store *s = sending->s;
-  struct err err;
   if (!store_is_leader(s)) {
     end(sending);
     return;
   }
-  if (++sending->tries > TRIES || sending->fd < 0 || send_chunk(sending) < 0 || loop_timer_in(s->loop, &sending->again, AGAIN_NS, &err) < 0)
+  if (++sending->tries > TRIES || sending->fd < 0 || send_chunk(sending) < 0)
     fail(sending);
+  else
+    loop_timer_in(s->loop, &sending->again, AGAIN_NS);
 }
 
 void snapshot_send(struct store *s, uint64_t to) {

@@ -29,11 +29,10 @@ void store_note_fault(struct store *s, const struct err *err) {
 }
 
 void store_set_timer(struct store *s, struct loop_timer *timer, int64_t at) {
-  struct err err;
   if (at == INT64_MAX)
     loop_timer_cancel(s->loop, timer);
-  else if (loop_timer_at(s->loop, timer, at, &err) < 0)
-    store_fatal(s, &err);
+  else
+    loop_timer_at(s->loop, timer, at);
 }
 
 struct kv *store_kv(struct store *s) {

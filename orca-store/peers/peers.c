@@ -104,10 +104,9 @@ static void on_message(void *arg, const uint8_t *body, size_t len) {
 }
 
 static void listen_again(struct peer *peer) {
-  struct err err;
   peer->heard = NULL;
-  if (bus_conn_is_up(peer->conn) && loop_timer_in(peer->peers->loop, &peer->again, LISTEN_AGAIN_NS, &err) < 0)
-    bus_conn_cut(peer->conn); /* it listens again when it is up */
+  if (bus_conn_is_up(peer->conn))
+    loop_timer_in(peer->peers->loop, &peer->again, LISTEN_AGAIN_NS);
 }
 
 static void on_refused(void *arg, const struct err *why) {

@@ -75,13 +75,12 @@ static void watching_ready(void *arg) {
 }
 
 static void wait_for_credit(struct watching *w) {
-  struct err err;
   if (w->waits)
     return;
   w->waits = true;
   w->waits_since = loop_now(w->rpc->loop);
-  if (!loop_timer_is_set(&w->rpc->stall) && loop_timer_in(w->rpc->loop, &w->rpc->stall, STALL_CHECK_NS, &err) < 0)
-    w->waits_since = INT64_MAX / 2; /* never found stalled, then: compaction or the next check gets it */
+  if (!loop_timer_is_set(&w->rpc->stall))
+    loop_timer_in(w->rpc->loop, &w->rpc->stall, STALL_CHECK_NS);
 }
 
 static bool send_watch(void *owner, const Store__WatchItem *watch_item) {
@@ -218,10 +217,9 @@ static void check_stalled(void *arg, struct watcher *watcher) {
 
 static void on_stall(void *arg) {
   struct stalled st = {.rpc = arg};
-  struct err err;
   watch_each(st.rpc->watches, check_stalled, &st);
   if (st.some)
-    loop_timer_in(st.rpc->loop, &st.rpc->stall, STALL_CHECK_NS, &err); /* failing: the next one to wait sets it */
+    loop_timer_in(st.rpc->loop, &st.rpc->stall, STALL_CHECK_NS);
 }
 
 int watch_rpc_check(struct watch_rpc *rpc, enum acl_role role, const Store__WatchRequest *q, struct err *err) {

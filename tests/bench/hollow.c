@@ -52,8 +52,8 @@ static void die(const char *what, const struct err *err) {
 
 static void on_refused(void *arg, const struct err *why) {
   struct node *n = arg;
-  if (why->code != ERR_UNAVAILABLE && loop_timer_in(loop, &n->again, RETRY, NULL) < 0)
-    die(n->name, why);
+  if (why->code != ERR_UNAVAILABLE)
+    loop_timer_in(loop, &n->again, RETRY);
 }
 
 static void send_report(struct node *n, Node__StatusReport *report) {
@@ -150,7 +150,7 @@ static void on_figures(void *arg) {
     send_report(n, &m);
   free(usage);
   free(list);
-  loop_timer_in(loop, &n->figures, FIGURES_EVERY, NULL);
+  loop_timer_in(loop, &n->figures, FIGURES_EVERY);
 }
 
 /* ---- the desired state ---- */
@@ -262,8 +262,10 @@ static void connect_all(void) {
     n->figures = (struct loop_timer){.cb = on_figures, .arg = n};
     n->again = (struct loop_timer){.cb = on_again, .arg = n};
     /* Spread, as machines that were started one by one are. */
-    if (!n->conn || loop_timer_in(loop, &n->figures, FIGURES_EVERY / (int64_t)node_count * (int64_t)i + RETRY, &err) < 0)
+    if (!n->conn)
       die(n->name, &err);
+    else
+      loop_timer_in(loop, &n->figures, FIGURES_EVERY / (int64_t)node_count * (int64_t)i + RETRY);
   }
 }
 

@@ -331,7 +331,7 @@ static void look_at_containers(void *arg) {
         house_fault("%s still runs, and its agent has known for %d s that it is to end", c->c.name, (int)(END_TIME / NS_PER_SEC));
     }
   }
-  loop_timer_in(time_world(), &k.container_timer, 5 * NS_PER_SEC, NULL);
+  loop_timer_in(time_world(), &k.container_timer, 5 * NS_PER_SEC);
 }
 
 /* ---- requests ---- */
@@ -446,7 +446,7 @@ void checks_begin(struct house_result *ret) {
   memset(&k, 0, sizeof k);
   k.result = ret;
   k.container_timer = (struct loop_timer){.cb = look_at_containers};
-  loop_timer_in(time_world(), &k.container_timer, 5 * NS_PER_SEC, NULL);
+  loop_timer_in(time_world(), &k.container_timer, 5 * NS_PER_SEC);
 }
 
 void checks_end(void) {

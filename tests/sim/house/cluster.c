@@ -88,7 +88,7 @@ static void on_restart(void *arg) {
 void process_restart(struct process *p, bool killed) {
   process_stop(p, killed);
   p->restart = (struct loop_timer){.cb = on_restart, .arg = p};
-  loop_timer_in(time_world(), &p->restart, sim_delay(50 * NS_PER_MS, 10 * NS_PER_SEC), NULL);
+  loop_timer_in(time_world(), &p->restart, sim_delay(50 * NS_PER_MS, 10 * NS_PER_SEC));
 }
 
 /* ---- machines ---- */
@@ -117,7 +117,7 @@ void node_crash(struct node *node, int64_t for_ns) {
     process_stop(&node->processes[k], true);
   }
   engine_stop(node->engine, true);
-  loop_timer_in(time_world(), &node->power_on, for_ns, NULL);
+  loop_timer_in(time_world(), &node->power_on, for_ns);
 }
 
 void node_set_clock(struct node *node, int64_t ahead) {
@@ -139,7 +139,7 @@ void node_restart_engine(struct node *node, bool with_containers) {
   house_say("Docker on %s restarts%s", node->name, with_containers ? ", and its containers end" : "");
   node_disturbed(node);
   engine_stop(node->engine, with_containers);
-  loop_timer_in(time_world(), &node->engine_on, sim_delay(100 * NS_PER_MS, 30 * NS_PER_SEC), NULL);
+  loop_timer_in(time_world(), &node->engine_on, sim_delay(100 * NS_PER_MS, 30 * NS_PER_SEC));
 }
 
 static void set_parts(uint32_t nodes) {
@@ -159,7 +159,7 @@ static void on_heal(void *arg) {
 
 void cluster_part(uint32_t nodes, int64_t for_ns) {
   set_parts(nodes);
-  loop_timer_in(time_world(), &cluster.heal, for_ns, NULL);
+  loop_timer_in(time_world(), &cluster.heal, for_ns);
 }
 
 void cluster_cut(struct node *a, struct node *b, int64_t for_ns) {
@@ -167,7 +167,7 @@ void cluster_cut(struct node *a, struct node *b, int64_t for_ns) {
   node_disturbed(a);
   node_disturbed(b);
   net_cut((unsigned)(a - cluster.nodes), (unsigned)(b - cluster.nodes), true);
-  loop_timer_in(time_world(), &cluster.heal, for_ns, NULL);
+  loop_timer_in(time_world(), &cluster.heal, for_ns);
 }
 
 void cluster_heal(void) {

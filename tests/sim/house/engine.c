@@ -80,7 +80,7 @@ static void notify(struct engine *e, enum agent_container_event what, const stru
   while (*last)
     last = &(*last)->next;
   *last = n;
-  loop_timer_at(e->loop, &n->timer, e->last_event, NULL);
+  loop_timer_at(e->loop, &n->timer, e->last_event);
 }
 
 static void end(struct engine_container *c, int32_t code) {
@@ -147,7 +147,7 @@ static enum err_code start(struct engine *e, struct engine_container *c) {
     snprintf(c->c.address, sizeof c->c.address, "172.18.%u.%u", e->machine, 2 + (unsigned)sim_random(250));
   notify(e, AGENT_CE_START, &c->c);
   if (c->behaviour == CRASHES)
-    loop_timer_in(time_world(), &c->crash, sim_delay(0, 4 * NS_PER_SEC), NULL);
+    loop_timer_in(time_world(), &c->crash, sim_delay(0, 4 * NS_PER_SEC));
   all.started(e, c);
   return ERR_NONE;
 }
@@ -332,7 +332,7 @@ static void on_effect(void *arg) {
     return;
   }
   call->timer.cb = on_answer;
-  loop_timer_in(e->loop, &call->timer, sim_delay(NS_PER_MS / 10, 10 * NS_PER_MS), NULL);
+  loop_timer_in(e->loop, &call->timer, sim_delay(NS_PER_MS / 10, 10 * NS_PER_MS));
 }
 
 static int64_t duration(const struct engine_call *call) {
@@ -358,7 +358,7 @@ void engine_do(struct engine *e, const struct agent_action *act, const struct ag
   e->calls = call;
   call->outcome = e->faults && sim_chance(3) ? (sim_chance(50) ? ERR_TIMEOUT : ERR_INTERNAL) : ERR_NONE;
   call->timer = (struct loop_timer){.cb = on_effect, .arg = call};
-  loop_timer_in(time_world(), &call->timer, duration(call), NULL);
+  loop_timer_in(time_world(), &call->timer, duration(call));
 }
 
 /* ---- the agent ---- */

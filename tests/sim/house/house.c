@@ -155,7 +155,7 @@ static void on_request_time(void *arg) {
   const char *instance = node->processes[PROXY].part ? house_proxy_request(node->processes[PROXY].part, host, &version) : NULL;
   if (instance)
     checks_requested(node, instance, version);
-  loop_timer_in(time_world(), &h.request, sim_delay(10 * NS_PER_MS, 4 * NS_PER_SEC), NULL);
+  loop_timer_in(time_world(), &h.request, sim_delay(10 * NS_PER_MS, 4 * NS_PER_SEC));
 }
 
 /* ---- faults ---- */
@@ -328,7 +328,7 @@ void house_run(uint64_t seed, bool trace, struct house_result *ret) {
   run_until(5 * NS_PER_SEC);
   choose_kinds();
   h.request = (struct loop_timer){.cb = on_request_time};
-  loop_timer_in(time_world(), &h.request, 0, NULL);
+  loop_timer_in(time_world(), &h.request, 0);
   unsigned faults = sim_chance(20) ? 0 : 10 + (unsigned)sim_random(40); /* percent of what happens */
   store_set_faults(faults);
   for (unsigned i = 0; i < nodes; i++)

@@ -103,7 +103,7 @@ static bool reaches_peer(const struct bus_conn *c) {
 
 static void watch(struct bus_conn *c, int64_t delay) {
   if (!loop_timer_is_set(&c->watch))
-    loop_timer_in(c->bus->loop, &c->watch, delay, NULL);
+    loop_timer_in(c->bus->loop, &c->watch, delay);
 }
 
 static void look_at_connections(void) {
@@ -148,7 +148,7 @@ static void send_frame(struct bus_conn *c, enum frame_kind kind, uint64_t id, co
   *to->inbox_end = f;
   to->inbox_end = &f->next;
   if (to->inbox == f)
-    loop_timer_at(to->bus->loop, &to->arrival, f->due, NULL);
+    loop_timer_at(to->bus->loop, &to->arrival, f->due);
 }
 
 /* ---- the ends of calls ---- */
@@ -216,7 +216,7 @@ static void conn_free(struct bus_conn *c) {
 }
 
 static void try_later(struct bus_conn *c) {
-  loop_timer_in(c->bus->loop, &c->connect, c->retry + sim_delay(0, c->retry), NULL);
+  loop_timer_in(c->bus->loop, &c->connect, c->retry + sim_delay(0, c->retry));
   c->retry = c->retry * 2 < NS_PER_SEC ? c->retry * 2 : NS_PER_SEC;
 }
 
@@ -299,7 +299,7 @@ static void on_accept(void *arg) {
   }
   c->up = true;
   peer->last_due = time_now() + sim_delay(NS_PER_MS / 10, 3 * NS_PER_MS);
-  loop_timer_at(peer->bus->loop, &peer->connect, peer->last_due, NULL);
+  loop_timer_at(peer->bus->loop, &peer->connect, peer->last_due);
   if (c->ops->up)
     c->ops->up(c->arg, c);
 }
@@ -330,7 +330,7 @@ static void on_connect(void *arg) {
   other->peer = c;
   other->connect = (struct loop_timer){.cb = on_accept, .arg = other};
   c->peer = other;
-  loop_timer_in(l->bus->loop, &other->connect, sim_delay(NS_PER_MS / 10, 3 * NS_PER_MS), NULL);
+  loop_timer_in(l->bus->loop, &other->connect, sim_delay(NS_PER_MS / 10, 3 * NS_PER_MS));
 }
 
 struct bus_conn *bus_connect(struct bus *bus, const struct bus_address *addresses, size_t count, const struct bus_conn_ops *ops, void *arg,
@@ -345,7 +345,7 @@ struct bus_conn *bus_connect(struct bus *bus, const struct bus_address *addresse
   }
   snprintf(c->who, sizeof c->who, "%s", addresses[0].endpoint);
   c->connect = (struct loop_timer){.cb = on_connect, .arg = c};
-  loop_timer_in(bus->loop, &c->connect, sim_delay(NS_PER_MS / 10, 3 * NS_PER_MS), NULL);
+  loop_timer_in(bus->loop, &c->connect, sim_delay(NS_PER_MS / 10, 3 * NS_PER_MS));
   return c;
 }
 
@@ -363,7 +363,7 @@ void bus_conn_cut(struct bus_conn *c) {
   struct bus_conn *peer = c->peer;
   c->peer = NULL;
   loop_timer_cancel(c->bus->loop, &c->watch);
-  loop_timer_in(c->bus->loop, &c->watch, 0, NULL);
+  loop_timer_in(c->bus->loop, &c->watch, 0);
   if (peer) {
     peer->peer = NULL;
     loop_timer_cancel(peer->bus->loop, &peer->watch);
@@ -450,12 +450,12 @@ struct bus_call *bus_call(struct bus_conn *c, const ProtobufCMessage *body, int6
   call->end = (struct loop_timer){.cb = on_end, .arg = call};
   c->calls = call;
   if (!c->up) {
-    loop_timer_in(c->bus->loop, &call->end, 0, NULL);
+    loop_timer_in(c->bus->loop, &call->end, 0);
     return call;
   }
   call->deadline = timeout_ns ? time_now() + timeout_ns : INT64_MAX;
   if (timeout_ns)
-    loop_timer_at(c->bus->loop, &call->end, call->deadline, NULL);
+    loop_timer_at(c->bus->loop, &call->end, call->deadline);
   send_frame(c, FRAME_CALL, call->id, body, NULL, call->deadline);
   return call;
 }
@@ -572,13 +572,13 @@ static void take_frame(struct bus_conn *c, const struct frame *f) {
 static void on_arrival(void *arg) {
   struct bus_conn *c = arg;
   if (c->peer && !reaches_peer(c)) { /* it is sent again until it arrives */
-    loop_timer_in(c->bus->loop, &c->arrival, 50 * NS_PER_MS, NULL);
+    loop_timer_in(c->bus->loop, &c->arrival, 50 * NS_PER_MS);
     return;
   }
   struct frame *f = c->inbox;
   c->inbox = f->next;
   if (c->inbox)
-    loop_timer_at(c->bus->loop, &c->arrival, c->inbox->due, NULL);
+    loop_timer_at(c->bus->loop, &c->arrival, c->inbox->due);
   else
     c->inbox_end = &c->inbox;
   take_frame(c, f); /* may free the connection */

@@ -202,7 +202,7 @@ static void wake_mirrors(void) {
   for (struct storec *c = s.clients; c; c = c->next)
     for (struct storec_mirror *m = c->mirrors; m; m = m->next)
       if (m->read && !loop_timer_is_set(&m->timer))
-        loop_timer_in(c->loop, &m->timer, sim_delay(100 * NS_PER_US, sim_chance(1) ? NS_PER_SEC : 5 * NS_PER_MS), NULL);
+        loop_timer_in(c->loop, &m->timer, sim_delay(100 * NS_PER_US, sim_chance(1) ? NS_PER_SEC : 5 * NS_PER_MS));
 }
 
 void store_put(const char *key, const ProtobufCMessage *value) {
@@ -302,11 +302,11 @@ static void on_request(void *arg) {
     return;
   }
   if ((!op->decided || !reaches) && time_now() < op->deadline) {
-    loop_timer_in(time_world(), &op->timer, 20 * NS_PER_MS, NULL);
+    loop_timer_in(time_world(), &op->timer, 20 * NS_PER_MS);
     return;
   }
   op->timer.cb = answer;
-  loop_timer_in(op->c->loop, &op->timer, sim_delay(200 * NS_PER_US, 5 * NS_PER_MS), NULL);
+  loop_timer_in(op->c->loop, &op->timer, sim_delay(200 * NS_PER_US, 5 * NS_PER_MS));
 }
 
 static struct op *op_new(const struct op *values, int64_t delay) {
@@ -321,7 +321,7 @@ static struct op *op_new(const struct op *values, int64_t delay) {
     op->c->ops = op;
   }
   op->timer.arg = op;
-  loop_timer_in(time_world(), &op->timer, delay, NULL);
+  loop_timer_in(time_world(), &op->timer, delay);
   return op;
 }
 
@@ -366,7 +366,7 @@ static void on_back(void *arg) {
   struct storec *c = arg;
   c->away = false;
   for (struct storec_mirror *m = c->mirrors; m; m = m->next)
-    loop_timer_in(c->loop, &m->timer, NS_PER_MS, NULL);
+    loop_timer_in(c->loop, &m->timer, NS_PER_MS);
 }
 
 struct storec *storec_new(struct bus *bus, struct loop *loop, const struct bus_address *stores, size_t count, struct err *err) {
@@ -394,7 +394,7 @@ void storec_free(struct storec *c) {
     op->c = NULL;
     if (op->timer.cb == answer) { /* only the answer is lost */
       op->timer.cb = on_request;
-      loop_timer_at(time_world(), &op->timer, time_now(), NULL);
+      loop_timer_at(time_world(), &op->timer, time_now());
     }
     op->done(op->arg, false, 0, &err);
   }
@@ -461,7 +461,7 @@ static void mirror_destroy(struct storec_mirror *m) {
 static void on_mirror(void *arg) {
   struct storec_mirror *m = arg;
   if (m->c->away || !has_quorum(m->c->machine)) {
-    loop_timer_in(m->c->loop, &m->timer, 100 * NS_PER_MS, NULL);
+    loop_timer_in(m->c->loop, &m->timer, 100 * NS_PER_MS);
     return;
   }
   m->calling = true;
@@ -488,7 +488,7 @@ struct storec_mirror *storec_mirror_new(struct storec *c, const char *const *pre
   *m = (struct storec_mirror){.c = c, .prefixes = m->prefixes, .count = count, .ops = *ops, .arg = arg, .next = c->mirrors};
   m->timer = (struct loop_timer){.cb = on_mirror, .arg = m};
   c->mirrors = m;
-  loop_timer_in(c->loop, &m->timer, sim_delay(NS_PER_MS, 50 * NS_PER_MS), NULL);
+  loop_timer_in(c->loop, &m->timer, sim_delay(NS_PER_MS, 50 * NS_PER_MS));
   return m;
 }
 
@@ -512,7 +512,7 @@ void store_restart(unsigned machine) {
     if (c->machine != machine || c->away)
       continue;
     c->away = true;
-    loop_timer_in(c->loop, &c->back, sim_delay(50 * NS_PER_MS, 4 * NS_PER_SEC), NULL);
+    loop_timer_in(c->loop, &c->back, sim_delay(50 * NS_PER_MS, 4 * NS_PER_SEC));
     loop_enter(c->loop);
     for (struct storec_mirror *m = c->mirrors; m; m = m->next) {
       m->lost = m->read;
@@ -561,13 +561,13 @@ static void on_expiry(void *arg) {
 static void on_renew(void *arg) {
   struct storec_lease *l = arg;
   bool reaches = has_quorum(l->c->machine) && !l->c->away;
-  loop_timer_in(l->c->loop, &l->renew, reaches ? l->ttl / 3 : 100 * NS_PER_MS, NULL);
+  loop_timer_in(l->c->loop, &l->renew, reaches ? l->ttl / 3 : 100 * NS_PER_MS);
   if (reaches) {
     bool fresh = !l->id;
     if (fresh)
       l->id = ++s.next_lease;
     l->good_until = time_now() + l->ttl;
-    loop_timer_in(time_world(), &l->expiry, l->ttl + sim_delay(NS_PER_MS, 100 * NS_PER_MS), NULL);
+    loop_timer_in(time_world(), &l->expiry, l->ttl + sim_delay(NS_PER_MS, 100 * NS_PER_MS));
     if (fresh)
       l->ops.granted(l->arg, l->id);
   } else if (l->id && time_now() >= l->good_until) {
@@ -577,7 +577,7 @@ static void on_renew(void *arg) {
       abort();
     *old = (struct storec_lease){.id = l->id, .expiry = {.cb = on_expiry, .arg = old}, .next = s.leases};
     s.leases = old;
-    loop_timer_at(time_world(), &old->expiry, l->expiry.at, NULL);
+    loop_timer_at(time_world(), &old->expiry, l->expiry.at);
     loop_timer_cancel(time_world(), &l->expiry);
     l->id = 0;
     if (l->ops.lost)
@@ -594,7 +594,7 @@ struct storec_lease *storec_lease_new(struct storec *c, int64_t ttl_ns, const st
   l->renew = (struct loop_timer){.cb = on_renew, .arg = l};
   l->expiry = (struct loop_timer){.cb = on_expiry, .arg = l};
   s.leases = l;
-  loop_timer_in(c->loop, &l->renew, NS_PER_MS, NULL);
+  loop_timer_in(c->loop, &l->renew, NS_PER_MS);
   return l;
 }
 
@@ -607,7 +607,7 @@ void storec_lease_free(struct storec_lease *l) {
     return;
   }
   if (!house_is_crashing()) /* revoked */
-    loop_timer_in(time_world(), &l->expiry, NS_PER_MS, NULL);
+    loop_timer_in(time_world(), &l->expiry, NS_PER_MS);
   l->c = NULL;
 }
 

@@ -96,8 +96,7 @@ static void take_out(size_t i) {
 
 /* ---- timers ---- */
 
-int loop_timer_at(struct loop *loop, struct loop_timer *timer, int64_t at, struct err *err) {
-  (void)err;
+void loop_timer_at(struct loop *loop, struct loop_timer *timer, int64_t at) {
   if (timer->slot)
     take_out(timer->slot - 1);
   if (t.count == t.size) {
@@ -109,11 +108,10 @@ int loop_timer_at(struct loop *loop, struct loop_timer *timer, int64_t at, struc
   timer->at = at;
   put_at(t.count, (struct due){.at = at > t.now ? at : t.now, .seq = ++t.seq, .loop = loop, .timer = timer});
   sift(t.count++);
-  return 0;
 }
 
-int loop_timer_in(struct loop *loop, struct loop_timer *timer, int64_t delay, struct err *err) {
-  return loop_timer_at(loop, timer, t.now + delay, err);
+void loop_timer_in(struct loop *loop, struct loop_timer *timer, int64_t delay) {
+  loop_timer_at(loop, timer, t.now + delay);
 }
 
 void loop_timer_cancel(struct loop *loop, struct loop_timer *timer) {
@@ -183,7 +181,8 @@ int loop_post(struct loop *loop, void (*cb)(void *arg), void *arg) {
     return -1;
   *p = (struct posted){cb, arg, loop, {.cb = run_posted, .arg = p}, loop->posted};
   loop->posted = p;
-  return loop_timer_at(loop, &p->timer, t.now, NULL);
+  loop_timer_at(loop, &p->timer, t.now);
+  return 0;
 }
 
 void loop_post_cancel(struct loop *loop, void (*cb)(void *arg), void *arg) {

@@ -52,7 +52,7 @@ static void time_is_up(void *arg) {
 void bare_agent_run(struct agent *a, int64_t ns) {
   struct err err;
   struct loop_timer limit = {.cb = time_is_up, .arg = a->loop};
-  assert_int_equal(loop_timer_in(a->loop, &limit, ns, &err), 0);
+  loop_timer_in(a->loop, &limit, ns);
   assert_int_equal(loop_run(a->loop, &err), 0);
   loop_timer_cancel(a->loop, &limit);
 }

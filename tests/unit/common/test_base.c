@@ -6,11 +6,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 #include <malloc.h>
 
+#include "common/alloc.h"
 #include "common/buf.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
@@ -274,15 +277,49 @@ static void unknown_fields_survive_a_round_trip(void **state) {
   protobuf_c_message_free_unpacked(copy, NULL);
 }
 
+static void arrays_grow_and_keep_their_items(void **state) {
+  (void)state;
+  size_t *list = NULL, count = 0, capacity = 0;
+  for (size_t i = 0; i < 1000; i++)
+    ARRAY_PUSH(list, count, capacity) = i * 3;
+  assert_int_equal(count, 1000);
+  assert_in_range(capacity, 1000, 2000);
+  for (size_t i = 0; i < count; i++)
+    assert_int_equal(list[i], i * 3);
+  free(list);
+}
+
+static void an_impossible_allocation_ends_the_process(void **state) {
+  (void)state;
+  int status;
+  pid_t pid = fork();
+  if (pid == 0) {
+    size_t capacity = 0;
+    xgrow(NULL, &capacity, SIZE_MAX, 8);
+    _exit(0);
+  }
+  assert_int_equal(waitpid(pid, &status, 0), pid);
+  assert_true(WIFEXITED(status));
+  assert_int_equal(WEXITSTATUS(status), 1);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(err_carries_code_text_and_context),   cmocka_unit_test(err_context_never_crowds_out_the_cause),
-      cmocka_unit_test(err_codes_survive_the_wire),          cmocka_unit_test(buf_grows_up_to_its_cap_and_stays_failed),
-      cmocka_unit_test(hashes_and_base64_are_the_standards), cmocka_unit_test(sealed_opens_only_as_it_was),
-      cmocka_unit_test(crc32c_has_the_values_of_rfc_3720),   cmocka_unit_test(random_ids_are_long_and_differ),
-      cmocka_unit_test(utf8_is_checked_as_unicode_has_it),   cmocka_unit_test(texts_are_made_utf8),
-      cmocka_unit_test(hostile_messages_are_refused),        cmocka_unit_test(what_would_take_too_long_or_too_much_to_unpack_is_refused),
+      cmocka_unit_test(err_carries_code_text_and_context),
+      cmocka_unit_test(err_context_never_crowds_out_the_cause),
+      cmocka_unit_test(err_codes_survive_the_wire),
+      cmocka_unit_test(buf_grows_up_to_its_cap_and_stays_failed),
+      cmocka_unit_test(hashes_and_base64_are_the_standards),
+      cmocka_unit_test(sealed_opens_only_as_it_was),
+      cmocka_unit_test(crc32c_has_the_values_of_rfc_3720),
+      cmocka_unit_test(random_ids_are_long_and_differ),
+      cmocka_unit_test(utf8_is_checked_as_unicode_has_it),
+      cmocka_unit_test(texts_are_made_utf8),
+      cmocka_unit_test(hostile_messages_are_refused),
+      cmocka_unit_test(what_would_take_too_long_or_too_much_to_unpack_is_refused),
       cmocka_unit_test(unknown_fields_survive_a_round_trip),
+      cmocka_unit_test(arrays_grow_and_keep_their_items),
+      cmocka_unit_test(an_impossible_allocation_ends_the_process),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -50,10 +50,10 @@ static void timers_fire_in_order_at_their_time(void **state) {
   fired_count = 0;
   for (int i = 0; i < MANY; i++) {
     timers[i] = (struct noted){.timer = {.cb = note, .arg = &timers[i]}, .loop = loop};
-    loop_timer_in(loop, &timers[i].timer, rand_r(&seed) % 100000, NULL);
+    loop_timer_in(loop, &timers[i].timer, rand_r(&seed) % 100000);
   }
   for (int i = 0; i < MANY; i += 5) /* move some, cancel some */
-    loop_timer_in(loop, &timers[i].timer, rand_r(&seed) % 100000, NULL);
+    loop_timer_in(loop, &timers[i].timer, rand_r(&seed) % 100000);
   for (int i = 0; i < MANY; i += 7)
     loop_timer_cancel(loop, &timers[i].timer);
   size_t left = 0;
@@ -74,7 +74,7 @@ struct again {
 static void rearm(void *arg) {
   struct again *a = arg;
   if (--a->left)
-    loop_timer_in(a->loop, &a->timer, 0, NULL);
+    loop_timer_in(a->loop, &a->timer, 0);
   else
     loop_stop(a->loop);
 }
@@ -83,7 +83,7 @@ static void a_timer_set_for_now_does_not_starve_the_rest(void **state) {
   (void)state;
   struct loop *loop = loop_new(NULL, NULL);
   struct again a = {.timer = {.cb = rearm, .arg = &a}, .loop = loop, .left = 100};
-  loop_timer_in(loop, &a.timer, 0, NULL);
+  loop_timer_in(loop, &a.timer, 0);
   assert_int_equal(loop_run(loop, NULL), 0);
   assert_int_equal(a.left, 0);
   loop_free(loop);

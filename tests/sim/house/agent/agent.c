@@ -234,7 +234,7 @@ void *house_agent_open(const struct house_place *place) {
   loop_hook_add(a->loop, &a->hook);
   int64_t alone = alone_since(config->state_dir);
   agent_event(a, &(struct agent_event){.kind = AGENT_EV_MASTERS, .time_ns = alone ? alone : time_now()});
-  loop_timer_in(a->loop, &p->start, NS_PER_MS, NULL);
+  loop_timer_in(a->loop, &p->start, NS_PER_MS);
   return p;
 }
 

@@ -121,7 +121,7 @@ static void on_answer(void *arg, int status, const json_t *answer) {
   r->done(r->arg, status, PB_STR(text));
   r->done = NULL;
   free(text);
-  loop_timer_in(r->part->api.loop, &r->end, 0, NULL); /* it is not freed from within its own call */
+  loop_timer_in(r->part->api.loop, &r->end, 0); /* it is not freed from within its own call */
 }
 
 void house_apiserver_ask(void *apiserver, const char *method, const char *path, const char *body, house_answer_fn *done, void *arg) {

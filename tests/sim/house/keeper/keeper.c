@@ -47,7 +47,7 @@ struct probe_attempt *probe_attempt_start(const struct probe_attempt_context *co
   *t = (struct probe_attempt){.engine = (struct engine *)(void *)context->http, .done = done, .arg = arg, .loop = context->loop};
   snprintf(t->container, sizeof t->container, "%s", params->container_id);
   t->timer = (struct loop_timer){.cb = on_result, .arg = t};
-  loop_timer_in(context->loop, &t->timer, sim_delay(NS_PER_MS / 10, 20 * NS_PER_MS), NULL);
+  loop_timer_in(context->loop, &t->timer, sim_delay(NS_PER_MS / 10, 20 * NS_PER_MS));
   return t;
 }
 

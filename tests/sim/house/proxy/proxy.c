@@ -91,10 +91,8 @@ void control_stats_watch(struct control *c, const Node__WatchFigures *watch) {
   (void)watch;
 }
 
-int control_stats_start(struct control *c, struct err *err) {
+void control_stats_start(struct control *c) {
   (void)c;
-  (void)err;
-  return 0;
 }
 
 int control_sites_apply(struct control *c, const Node__Sites *message, struct err *err) {
@@ -161,7 +159,7 @@ static void on_wake(void *arg) {
 
 void worker_wake(struct worker *w) {
   if (!loop_timer_is_set(&w->wake))
-    loop_timer_in(w->control->loop, &w->wake, sim_delay(10 * NS_PER_US, sim_chance(2) ? NS_PER_SEC : 2 * NS_PER_MS), NULL);
+    loop_timer_in(w->control->loop, &w->wake, sim_delay(10 * NS_PER_US, sim_chance(2) ? NS_PER_SEC : 2 * NS_PER_MS));
 }
 
 static void request_free(struct exchange *x) {
@@ -212,7 +210,7 @@ const char *house_proxy_request(void *proxy, const char *host, uint64_t *ret_ver
   *x = (struct exchange){.worker = w, .slot = to->slot, .end = {.cb = on_request_end, .arg = x}, .next = w->requests};
   w->requests = x;
   snprintf(x->instance, sizeof x->instance, "%s", to->instance);
-  loop_timer_in(p->control.loop, &x->end, sim_delay(NS_PER_MS, 10 * NS_PER_SEC), NULL);
+  loop_timer_in(p->control.loop, &x->end, sim_delay(NS_PER_MS, 10 * NS_PER_SEC));
   *ret_version = w->table->version;
   return to->instance;
 }
