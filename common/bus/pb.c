@@ -167,6 +167,17 @@ int pb_pack(const ProtobufCMessage *msg, struct buf *to) {
   return 0;
 }
 
+void *pb_new(const ProtobufCMessageDescriptor *desc) {
+  void *msg = xmalloc(desc->sizeof_message);
+  protobuf_c_message_init(desc, msg);
+  return msg;
+}
+
+void pb_free(void *msg) {
+  if (msg)
+    protobuf_c_message_free_unpacked(msg, NULL);
+}
+
 ProtobufCMessage *pb_clone(const ProtobufCMessage *msg) {
   struct buf packed = BUF_INIT(SIZE_MAX / 2);
   ProtobufCMessage *copy = NULL;

@@ -24,6 +24,12 @@ ProtobufCMessage *pb_unpack(const ProtobufCMessageDescriptor *desc, const uint8_
 /* Appends the packed message. Returns -1 when the buffer is full or memory runs out. */
 int pb_pack(const ProtobufCMessage *msg, struct buf *to);
 
+/* An empty message of this type, and its release with all that it points to. pb_free() accepts NULL. */
+void *pb_new(const ProtobufCMessageDescriptor *desc) __attribute__((returns_nonnull));
+void pb_free(void *msg);
+/* Messages have no const fields: for what a message only borrows until it is packed. */
+#define PB_BORROW(p) ((void *)(uintptr_t)(p))
+
 /* A deep copy (by packing), unknown fields included. Never NULL. */
 ProtobufCMessage *pb_clone(const ProtobufCMessage *msg);
 /* Equal as packed bytes, unknown fields included. NULLs are equal to each other only. */

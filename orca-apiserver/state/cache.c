@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/buf.h"
 #include "common/bus/pb.h"
 
@@ -48,11 +49,7 @@ void api_cache_fini(struct api_cache *cache) {
 
 static struct api_object *object_new(int kind, const uint8_t *value, size_t len, uint64_t mod, struct err *err) {
   size_t kept = kinds[kind].keep == API_KEEP_BYTES ? len : 0;
-  struct api_object *object = calloc(1, sizeof *object + kept);
-  if (!object) {
-    err_set(err, ERR_MEMORY, "no memory for a cached object");
-    return NULL;
-  }
+  struct api_object *object = xcalloc(1, sizeof *object + kept);
   object->mod = mod;
   object->size = len;
   object->len = kept;
@@ -75,10 +72,6 @@ int api_cache_put(struct api_cache *cache, const char *key, const uint8_t *value
     return err_context(err, "%s", key);
   }
   void **slot = api_smap_slot(&cache->tables[kind], key);
-  if (!slot) {
-    object_free(object);
-    return err_set(err, ERR_MEMORY, "no memory for %s", key);
-  }
   struct api_object *old = *slot;
   *slot = object;
   if (mod > cache->latest)

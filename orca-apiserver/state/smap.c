@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+
 size_t api_smap_lower(const struct api_smap *map, const char *key) {
   /* Most insertions are in order: check the end first. */
   if (map->count && strcmp(map->list[map->count - 1].key, key) < 0)
@@ -27,21 +29,23 @@ void **api_smap_slot(struct api_smap *map, const char *key) {
   size_t i = api_smap_lower(map, key);
   if (holds(map, i, key))
     return &map->list[i].value;
-  if (map->count == map->size) {
-    size_t size = map->size ? map->size * 2 : 8;
-    struct api_smap_entry *list = reallocarray(map->list, size, sizeof *list);
-    if (!list)
-      return NULL;
-    map->list = list;
-    map->size = size;
-  }
-  char *copy = strdup(key);
-  if (!copy)
-    return NULL;
+  map->list = xgrow(map->list, &map->size, map->count + 1, sizeof *map->list);
+  char *copy = xstrdup(key);
   memmove(&map->list[i + 1], &map->list[i], (map->count - i) * sizeof map->list[0]);
   map->list[i] = (struct api_smap_entry){.key = copy};
   map->count++;
   return &map->list[i].value;
+}
+
+void *api_smap_record(struct api_smap *map, const char *key, size_t size) {
+  void **slot = api_smap_slot(map, key);
+  if (!*slot)
+    *slot = xcalloc(1, size);
+  return *slot;
+}
+
+bool api_smap_has(const struct api_smap *map, const char *key) {
+  return holds(map, api_smap_lower(map, key), key);
 }
 
 void *api_smap_get(const struct api_smap *map, const char *key) {

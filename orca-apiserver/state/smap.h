@@ -5,6 +5,7 @@
 #ifndef ORCA_APISERVER_SMAP_H
 #define ORCA_APISERVER_SMAP_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 struct api_smap_entry {
@@ -16,8 +17,11 @@ struct api_smap {
   size_t count, size;
 };
 
-/* Returns the place of the key's value, which is NULL for a new key. Valid until the next change. NULL: no memory. */
+/* Returns the place of the key's value, which is NULL for a new key. Valid until the next change. */
 void **api_smap_slot(struct api_smap *map, const char *key);
+/* Returns the key's value; for a new key, `size` bytes of zeroes that free() releases. */
+void *api_smap_record(struct api_smap *map, const char *key, size_t size);
+bool api_smap_has(const struct api_smap *map, const char *key); /* also when its value is NULL */
 void *api_smap_get(const struct api_smap *map, const char *key);
 void *api_smap_take(struct api_smap *map, const char *key);         /* removes the entry; its value, NULL when there was none */
 size_t api_smap_lower(const struct api_smap *map, const char *key); /* index of the first entry that is not before key */

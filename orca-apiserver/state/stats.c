@@ -25,25 +25,12 @@ static void proxy_free(void *value) {
   free(p);
 }
 
-static void figures_free(void *value) {
-  if (value)
-    node__node_figures__free_unpacked(value, NULL);
-}
-
 void api_stats_fini(struct api_stats *f) {
-  api_smap_clear(&f->figures, figures_free);
+  api_smap_clear(&f->figures, pb_free);
   api_smap_clear(&f->usage, free);
   api_smap_clear(&f->peaks, free);
   api_smap_clear(&f->nodes, free);
   api_smap_clear(&f->proxies, proxy_free);
-}
-
-/* Without memory, statistics are dropped. */
-static void *record(struct api_smap *map, const char *key, size_t size) {
-  void **slot = api_smap_slot(map, key);
-  if (slot && !*slot)
-    *slot = calloc(1, size);
-  return slot ? *slot : NULL;
 }
 
 static uint64_t rate(uint64_t now, uint64_t before, int64_t ms) {
@@ -54,9 +41,7 @@ void api_stats_set_instance(struct api_stats *f, const char *project, const char
                             int64_t now_ms) {
   char key[KEY_MAX];
   key_numbered(key, "", project, service, number);
-  struct api_usage *u = record(&f->usage, key, sizeof *u);
-  if (!u)
-    return;
+  struct api_usage *u = api_smap_record(&f->usage, key, sizeof *u);
   struct api_usage next = {.cpu_ns = usage->cpu_ns,
                            .memory = usage->memory,
                            .cpu_milli = usage->cpu_milli,
@@ -85,9 +70,7 @@ void api_stats_remove_instance(struct api_stats *f, const char *project, const c
 }
 
 void api_stats_set_node(struct api_stats *f, const char *node, uint64_t cpu_ns, uint64_t memory, int64_t now_ms) {
-  struct api_node_use *u = record(&f->nodes, node, sizeof *u);
-  if (!u)
-    return;
+  struct api_node_use *u = api_smap_record(&f->nodes, node, sizeof *u);
   if (u->at_ms && now_ms > u->at_ms && cpu_ns >= u->cpu_ns)
     u->cpu_milli = (uint32_t)((cpu_ns - u->cpu_ns) / 1000 / (uint64_t)(now_ms - u->at_ms));
   if (cpu_ns) {
@@ -108,20 +91,17 @@ static bool leads_out(const char *device) {
 }
 
 void api_stats_set_figures(struct api_stats *f, const char *node, const Node__NodeFigures *figures, int64_t now_ms) {
-  struct api_node_use *u = record(&f->nodes, node, sizeof *u);
+  struct api_node_use *u = api_smap_record(&f->nodes, node, sizeof *u);
   void **slot = api_smap_slot(&f->figures, node);
   uint64_t rx = 0, tx = 0;
-  if (slot) {
-    figures_free(*slot);
-    *slot = pb_clone(&figures->base);
-  }
+
+  pb_free(*slot);
+  *slot = pb_clone(&figures->base);
   for (size_t i = 0; i < figures->n_networks; i++)
     if (leads_out(PB_STR(figures->networks[i]->device))) {
       rx += figures->networks[i]->rx_bytes;
       tx += figures->networks[i]->tx_bytes;
     }
-  if (!u)
-    return;
   u->has_rates = u->net_ms && now_ms > u->net_ms;
   u->rx_rate = rate(rx, u->net_rx, now_ms - u->net_ms);
   u->tx_rate = rate(tx, u->net_tx, now_ms - u->net_ms);
@@ -175,10 +155,8 @@ static void revisions(struct api_traffic *t, const Node__ServiceStats *now, cons
 static void traffic(struct api_proxy_stats *p, const Node__ServiceStats *stats) {
   char id[160];
   snprintf(id, sizeof id, "%.64s/%.64s", PB_STR(stats->project), PB_STR(stats->service));
-  struct api_traffic *t = record(&p->services, id, sizeof *t);
-  Node__ServiceStats *copy = t ? (Node__ServiceStats *)(void *)pb_clone(&stats->base) : NULL;
-  if (!copy)
-    return;
+  struct api_traffic *t = api_smap_record(&p->services, id, sizeof *t);
+  Node__ServiceStats *copy = (Node__ServiceStats *)(void *)pb_clone(&stats->base);
   const Node__ServiceStats none = NODE__SERVICE_STATS__INIT, *old = t->last ? t->last : &none;
   bool anew = copy->requests < old->requests;
   t->seq = p->seq;
@@ -198,15 +176,12 @@ static void traffic(struct api_proxy_stats *p, const Node__ServiceStats *stats) 
     add_latency(&t->totals, copy->latency, copy->n_latency, old->latency, old->n_latency, anew);
     revisions(t, copy, old, anew);
   }
-  if (t->last)
-    node__service_stats__free_unpacked(t->last, NULL);
+  pb_free(t->last);
   t->last = copy;
 }
 
 void api_stats_set_proxy(struct api_stats *f, const char *node, const Node__ProxyStats *stats, int64_t now_ms) {
-  struct api_proxy_stats *p = record(&f->proxies, node, sizeof *p);
-  if (!p)
-    return;
+  struct api_proxy_stats *p = api_smap_record(&f->proxies, node, sizeof *p);
   int64_t since = p->at_ms ? now_ms - p->at_ms : 0;
   p->interval_ms = since > REPORTS_MS ? REPORTS_MS : since;
   p->at_ms = now_ms;
