@@ -13,6 +13,12 @@ void buf_free(struct buf *b) {
   *b = BUF_INIT(b->cap);
 }
 
+void buf_wipe(struct buf *b) {
+  if (b->data)
+    explicit_bzero(b->data, b->size);
+  buf_free(b);
+}
+
 void buf_reset(struct buf *b) {
   b->len = 0;
   b->failed = false;

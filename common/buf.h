@@ -20,6 +20,7 @@ struct buf {
 #define BUF_INIT(cap_) ((struct buf){.cap = (cap_)})
 
 void buf_free(struct buf *b); /* takes an initialised buf or one of all zeroes; usable again after */
+void buf_wipe(struct buf *b); /* overwrites the bytes, then buf_free() */
 void buf_reset(struct buf *b);
 int buf_reserve(struct buf *b, size_t more); /* reserves space for `more` bytes after len */
 int buf_add(struct buf *b, const void *data, size_t len);

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <string.h>
@@ -96,7 +97,7 @@ int subprocess_beside(const char *program, char out[PATH_MAX], struct err *err) 
 }
 
 int subprocess_start(struct subprocess *ret, const struct subprocess_options *options, struct err *err) {
-  int in = options->input_fd ? options->input_fd : input_file(options->input), reader = -1;
+  int in = options->input_fd ? options->input_fd : input_file(options->input ? options->input : ""), reader = -1;
   int out = in < 0 ? -1 : options->pipe ? output_pipe(&reader) : output_file(options->output_max);
   int why = out < 0 ? errno : spawn(options, in, out, &ret->pid);
   if (in >= 0 && in != options->input_fd)
@@ -121,9 +122,17 @@ int subprocess_start(struct subprocess *ret, const struct subprocess_options *op
 int subprocess_finish(struct subprocess *process, struct buf *output) {
   int status = end(process->pid);
   off_t len = lseek(process->output, 0, SEEK_CUR); /* the program's own offset */
-  if (len > 0 && lseek(process->output, 0, SEEK_SET) == 0)
+  if (output && len > 0 && lseek(process->output, 0, SEEK_SET) == 0)
     buf_read(output, process->output, (size_t)len); /* one that fails marks the buffer */
   close(process->ended);
   close(process->output);
   return status;
+}
+
+int subprocess_wait(struct subprocess *process, int limit_ms, struct buf *output) {
+  int ready;
+  while ((ready = poll(&(struct pollfd){.fd = process->ended, .events = POLLIN}, 1, limit_ms)) < 0 && errno == EINTR)
+    ;
+  int status = subprocess_finish(process, output);
+  return ready > 0 ? status : -1;
 }

@@ -1,7 +1,7 @@
 /* Runs another program without a shell: a text is its stdin, and what it prints is kept up to a limit.
  *
- * The caller waits until `ended` is readable, in its loop or by poll(2), and sets the deadline: subprocess_finish() also ends a program that still
- * runs. Threads: any; each struct has one owner. */
+ * The caller waits until `ended` is readable, in its loop (common/child.h) or by poll(2), and sets the deadline: subprocess_finish() also ends a
+ * program that still runs. Threads: any; each struct has one owner. */
 #ifndef ORCA_COMMON_SUBPROCESS_H
 #define ORCA_COMMON_SUBPROCESS_H
 
@@ -20,11 +20,11 @@ struct subprocess {
 
 struct subprocess_options {
   const char *const *argv; /* ends with NULL; argv[0] is looked up in PATH */
-  const char *input;
-  int input_fd;      /* instead of a text, when it is not 0; the caller closes it */
-  size_t output_max; /* writes beyond it fail in the program */
-  bool errors_too;   /* keep what it prints to stderr; else that is dropped */
-  bool pipe;         /* the caller reads `output` while the program runs; output_max doesn't count */
+  const char *input;       /* NULL: empty */
+  int input_fd;            /* instead of a text, when it is not 0; the caller closes it */
+  size_t output_max;       /* writes beyond it fail in the program */
+  bool errors_too;         /* keep what it prints to stderr; else that is dropped */
+  bool pipe;               /* the caller reads `output` while the program runs; output_max doesn't count */
 };
 
 /* The path of a program in the folder of this one. */
@@ -33,7 +33,9 @@ int subprocess_beside(const char *program, char out[PATH_MAX], struct err *err);
 /* -1 with sys_errno: ENOENT when there is no such program. */
 int subprocess_start(struct subprocess *ret, const struct subprocess_options *options, struct err *err);
 /* Kills the program, if it still runs, and the child processes that it left. Appends its output, in one allocation when the buffer is empty. Returns
- * its status as waitpid(2) gives it. */
+ * its status as waitpid(2) gives it. output may be NULL. */
 int subprocess_finish(struct subprocess *process, struct buf *output);
+/* Blocks until the program ends, then does the same. -1: it was killed at the limit. */
+int subprocess_wait(struct subprocess *process, int limit_ms, struct buf *output);
 
 #endif

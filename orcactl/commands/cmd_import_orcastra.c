@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/file.h"
 #include "common/spec/spec.h"
-#include "orcactl/connect/files.h"
 #include "orcactl/core/ctl.h"
 #include "orcactl/import/orcastra.h"
 #include "orcactl/import/write_project.h"
@@ -16,11 +16,11 @@ static int change_file(const struct spec_place *place, const char *dir, const js
   char path[PATH_MAX];
   struct buf text = BUF_INIT(IMPORT_FILE_MAX), out = BUF_INIT(2 * IMPORT_FILE_MAX);
   snprintf(path, sizeof path, "%s/%s", dir, place->file);
-  int rc = files_read(path, false, &text, err);
+  int rc = file_read(path, 0, &text, err);
   if (rc == 0)
     rc = orcastra_add_anchor(&text, place->line, keys, &out, err);
   if (rc == 0 && !dry)
-    rc = files_write(path, out.data, out.len, 0644, err);
+    rc = file_write(path, out.data, out.len, 0644, err);
   buf_free(&text);
   buf_free(&out);
   return rc;
@@ -48,7 +48,7 @@ static int add_settings(const char *dir, const json_t *cluster, bool dry, struct
   char path[PATH_MAX];
   struct buf old = BUF_INIT(IMPORT_FILE_MAX), new = BUF_INIT(IMPORT_FILE_MAX);
   snprintf(path, sizeof path, "%s/cluster.toml", dir);
-  int rc = files_read(path, false, &old, err);
+  int rc = file_read(path, 0, &old, err);
   if (rc == 0 && spec_json_to_toml(cluster, &new) < 0)
     rc = err_set(err, ERR_MEMORY, "no memory");
   bool there = strstr(buf_str(&old), "[[node]]") || strstr(buf_str(&old), "[rebalance]");
@@ -57,7 +57,7 @@ static int add_settings(const char *dir, const json_t *cluster, bool dry, struct
     buf_add_byte(&old, '\n');
     buf_add(&old, new.data, new.len);
     if (!dry && !there)
-      rc = files_write(path, old.data, old.len, 0644, err);
+      rc = file_write(path, old.data, old.len, 0644, err);
   }
   buf_free(&old);
   buf_free(&new);

@@ -8,11 +8,11 @@
 #include <unistd.h>
 
 #include "common/crypto/crypto.h"
+#include "common/file.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_table.h"
 #include "orcactl/commands/token_join.h"
 #include "orcactl/connect/context.h"
-#include "orcactl/connect/files.h"
 #include "orcactl/core/api.h"
 #include "orcactl/setup/run_program.h"
 #include "orcactl/setup/server.h"
@@ -153,10 +153,10 @@ static int write_file(const char *dir, const char *below, const char *text, stru
   snprintf(path, sizeof path, "%s/%s", dir, below);
   char *slash = strrchr(path, '/');
   *slash = 0;
-  if (files_mkdir_p(path, 0755, err) < 0)
+  if (file_mkdir_p(path, 0755, err) < 0)
     return -1;
   *slash = '/';
-  return files_write(path, text, strlen(text), 0644, err);
+  return file_write(path, text, strlen(text), 0644, err);
 }
 
 static int write_infra(const struct ctl *ctl, const char *dir, const struct server *first, struct err *err) {

@@ -10,8 +10,8 @@
 
 #include "common/buf.h"
 #include "common/crypto/crypto.h"
+#include "common/file.h"
 #include "common/spec/spec.h"
-#include "orcactl/connect/files.h"
 
 static int home_path(char out[PATH_MAX], const char *below, struct err *err) {
   const char *own = getenv("ORCA_HOME"), *home = getenv("HOME");
@@ -35,7 +35,7 @@ static json_t *read_config(struct err *err) {
   struct buf text = BUF_INIT(1 << 20);
   json_t *config = NULL;
   struct err why;
-  if (files_read(path, false, &text, &why) < 0) {
+  if (file_read(path, 0, &text, &why) < 0) {
     if (why.code == ERR_NOT_FOUND)
       config = json_pack("{s:{}}", "contexts");
     else if (err)
@@ -66,7 +66,7 @@ static int read_token(struct context *c, struct err *err) {
   if (token_path(path, c->name, err) < 0)
     return -1;
   struct buf text = BUF_INIT(sizeof c->token - 1);
-  int rc = files_read(path, true, &text, err);
+  int rc = file_read(path, FILE_SECRET, &text, err);
   if (rc == 0) {
     while (text.len && (text.data[text.len - 1] == '\n' || text.data[text.len - 1] == ' '))
       text.len--;
@@ -128,7 +128,7 @@ static int write_config(json_t *config, struct err *err) {
   if (rc == 0 && !text)
     return err_set(err, ERR_MEMORY, "no memory");
   if (rc == 0)
-    rc = files_write(path, text, strlen(text), 0600, err);
+    rc = file_write(path, text, strlen(text), 0600, err);
   free(text);
   return rc;
 }
@@ -142,7 +142,7 @@ static void make_current(json_t *config, const char *name) {
 
 int context_save(const struct context *c, bool use, struct err *err) {
   char path[PATH_MAX], folder[PATH_MAX];
-  if (home_path(folder, "tokens", err) < 0 || files_mkdir_p(folder, 0700, err) < 0 || token_path(path, c->name, err) < 0)
+  if (home_path(folder, "tokens", err) < 0 || file_mkdir_p(folder, 0700, err) < 0 || token_path(path, c->name, err) < 0)
     return -1;
   json_t *config = read_config(err);
   if (!config)
@@ -165,7 +165,7 @@ int context_save(const struct context *c, bool use, struct err *err) {
   json_object_set_new(contexts, c->name, entry);
   if (use || !json_is_string(json_object_get(config, "current")))
     make_current(config, c->name);
-  return write_config(config, err) < 0 ? -1 : files_write(path, c->token, strlen(c->token), 0400, err);
+  return write_config(config, err) < 0 ? -1 : file_write(path, c->token, strlen(c->token), 0400, err);
 }
 
 int context_save_masters(const struct context *c, struct err *err) {

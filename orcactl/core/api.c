@@ -10,9 +10,9 @@
 
 #include "common/crypto/crypto.h"
 #include "common/daemon/daemon.h"
+#include "common/file.h"
 #include "common/http/http.h"
 #include "common/spec/spec.h"
-#include "orcactl/connect/files.h"
 #include "orcactl/connect/loopback.h"
 #include "common/http/sse.h"
 #include "orcactl/core/api_curl.h"
@@ -212,7 +212,7 @@ static bool can_trust(struct context *c, const char *url) {
   if (strncmp(url, "https://", 8) != 0 || *c->ca)
     return true;
   if (slash && snprintf(path, sizeof path, "%.*s/keys/ca.pem", (int)(slash - c->node), c->node) < (int)sizeof path &&
-      files_read(path, false, &pem, &err) == 0)
+      file_read(path, 0, &pem, &err) == 0)
     memcpy(c->ca, buf_str(&pem), pem.len + 1);
   buf_free(&pem);
   return *c->ca;

@@ -11,8 +11,8 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/envfile/envfile.h"
+#include "common/file.h"
 #include "common/spec/spec.h"
-#include "orcactl/connect/files.h"
 #include "orcactl/import/write_project.h"
 
 #define TEXT_MAX ((size_t)1 << 20)
@@ -40,7 +40,7 @@ static json_t *described(const char *path, struct err *err) {
   struct buf text = BUF_INIT(TEXT_MAX);
   const char *name = strrchr(path, '/') + 1;
   json_t *one = NULL;
-  if (files_read(path, false, &text, err) == 0) {
+  if (file_read(path, 0, &text, err) == 0) {
     const char *line = buf_str(&text) + strspn(buf_str(&text), "# ");
     one = json_pack("{s:s%, s:s%}", "name", name, (size_t)(strrchr(name, '.') - name), "summary", line, strcspn(line, "\n"));
   }
@@ -77,7 +77,7 @@ int template_read(const char *folder, const char *name, struct buf *to, struct e
   snprintf(path, sizeof path, "%s/%s%s%.64s.toml", root, folder, *folder ? "/" : "", name);
   if (!spec_name_valid(name) || access(path, F_OK) < 0)
     return err_set(err, ERR_NOT_FOUND, "there is no template %.64s", name);
-  return files_read(path, false, to, err);
+  return file_read(path, 0, to, err);
 }
 
 void template_replace(struct buf *text, const char *from, const char *to) {
@@ -113,8 +113,7 @@ static int collect_secrets(const char *folder, const struct spec_set *set, json_
   int rc = 0;
   snprintf(path, sizeof path, "%s/.env", folder);
   if (access(path, F_OK) == 0)
-    rc = files_read(path, false, &old, err) < 0 || envfile_parse(buf_str(&old), old.len, keep_secret, secrets, err) < 0 ? err_context(err, "%s", path)
-                                                                                                                        : 0;
+    rc = file_read(path, 0, &old, err) < 0 || envfile_parse(buf_str(&old), old.len, keep_secret, secrets, err) < 0 ? err_context(err, "%s", path) : 0;
   for (size_t i = 0; rc == 0 && i < set->service_count; i++)
     if (spec_secret_names(set->services[i], add_secret, secrets) < 0)
       rc = err_set(err, ERR_INTERNAL, "cannot make a random secret");
@@ -154,7 +153,7 @@ int template_add(const char *dir, const char *project, const struct buf *text, j
                   (size_t)snprintf(path, sizeof path, "%s/services/%s/service.toml", dir, project) >= sizeof path))
     rc = err_set(err, ERR_INVALID, "path too long: %s", dir);
   if (rc == 0 && access(path, F_OK) == 0)
-    rc = files_read(path, false, &all, err) < 0 ? -1 : parse(path, &all, project, &old, err);
+    rc = file_read(path, 0, &all, err) < 0 ? -1 : parse(path, &all, project, &old, err);
   if (rc == 0)
     rc = parse("the template", text, project, &new, err);
   if (rc == 0)
@@ -164,11 +163,11 @@ int template_add(const char *dir, const char *project, const struct buf *text, j
   if (rc == 0) {
     buf_add_str(&all, all.len ? "\n" : "");
     buf_add(&all, text->data, text->len);
-    rc = buf_failed(&all) ? err_set(err, ERR_TOO_LARGE, "%s is too large", path) : files_mkdir_p(folder, 0755, err);
+    rc = buf_failed(&all) ? err_set(err, ERR_TOO_LARGE, "%s is too large", path) : file_mkdir_p(folder, 0755, err);
   }
   if (rc == 0)
     rc = import_write_shared(&shared, dir, *ret_written, err);
-  if (rc == 0 && (rc = files_write(path, all.data, all.len, 0644, err)) == 0)
+  if (rc == 0 && (rc = file_write(path, all.data, all.len, 0644, err)) == 0)
     json_array_insert_new(*ret_written, 0, json_sprintf("services/%s/service.toml", project));
   json_decref(shared.secrets);
   json_decref(shared.policy);

@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 #include "common/crypto/crypto.h"
+#include "common/file.h"
 #include "common/spec/read_file.h"
 #include "common/spec/spec.h"
-#include "orcactl/connect/files.h"
 
 #define DEPTH_MAX 16
 #define FILES_MAX 1000u
@@ -54,14 +54,14 @@ static int place(const struct writer *w, const char *below, char out[PATH_MAX]) 
     return err_set(w->err, ERR_INVALID, "path too long: %s", below);
   char *slash = strrchr(out, '/');
   *slash = 0;
-  int rc = files_mkdir_p(out, 0755, w->err);
+  int rc = file_mkdir_p(out, 0755, w->err);
   *slash = '/';
   return rc;
 }
 
 static int write_text(const struct writer *w, const char *below, const void *data, size_t len, mode_t mode) {
   char path[PATH_MAX];
-  if (place(w, below, path) < 0 || files_write(path, data, len, mode, w->err) < 0)
+  if (place(w, below, path) < 0 || file_write(path, data, len, mode, w->err) < 0)
     return -1;
   json_array_append_new(w->written, json_string(below));
   return 0;
@@ -126,7 +126,7 @@ static int write_secrets(struct writer *w, const struct import_project *project)
   int rc = text.len ? write_text(w, below, text.data, text.len, 0600) : 0;
   if (rc == 0 && text.len && (rc = place(w, ".gitignore", path)) == 0) {
     if (access(path, F_OK) == 0)
-      rc = files_read(path, false, &ignored, w->err);
+      rc = file_read(path, 0, &ignored, w->err);
     if (rc == 0 && !strstr(buf_str(&ignored), ".env")) {
       buf_add_str(&ignored, ignored.len && ignored.data[ignored.len - 1] != '\n' ? "\n.env\n" : ".env\n");
       rc = write_text(w, ".gitignore", ignored.data, ignored.len, 0644);

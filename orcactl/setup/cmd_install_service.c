@@ -5,9 +5,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/file.h"
 #include "common/spec/faults.h"
 #include "common/spec/node_config.h"
-#include "orcactl/connect/files.h"
 #include "orcactl/core/ctl.h"
 #include "orcactl/setup/run_program.h"
 #include "orcactl/setup/systemd_units.h"
@@ -98,9 +98,9 @@ static int install(bool master, bool start, const char *folder, struct err *err)
     char path[PATH_MAX], *text = unit_text(&unit_files[i], folder);
     snprintf(path, sizeof path, "%s", unit_files[i].path);
     *strrchr(path, '/') = 0;
-    int rc = !text                                ? err_set(err, ERR_MEMORY, "no memory")
-             : files_mkdir_p(path, 0755, err) < 0 ? -1
-                                                  : files_write(unit_files[i].path, text, strlen(text), 0644, err);
+    int rc = !text                               ? err_set(err, ERR_MEMORY, "no memory")
+             : file_mkdir_p(path, 0755, err) < 0 ? -1
+                                                 : file_write(unit_files[i].path, text, strlen(text), 0644, err);
     free(text);
     if (rc < 0)
       return -1;

@@ -7,10 +7,10 @@
 #include <unistd.h>
 
 #include "common/crypto/crypto.h"
+#include "common/file.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_table.h"
 #include "orcactl/connect/ca_pin.h"
-#include "orcactl/connect/files.h"
 #include "orcactl/core/api.h"
 #include "orcactl/setup/join_word.h"
 #include "orcactl/setup/node_setup.h"
@@ -129,7 +129,7 @@ static int write_files(struct node_setup *node, const json_t *reply, struct err 
     free(masters);
     return -1;
   }
-  int rc = node_setup_exists(node->key_dir, "ca.pem", path, err) < 0 || files_write(path, ca, strlen(ca), 0444, err) < 0 ||
+  int rc = node_setup_exists(node->key_dir, "ca.pem", path, err) < 0 || file_write(path, ca, strlen(ca), 0444, err) < 0 ||
                    node_setup_finish(node, masters, count, err) < 0
                ? -1
                : 0;

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "orcactl/connect/files.h"
+#include "common/file.h"
 #include "orcactl/core/ctl.h"
 #include "orcactl/setup/node_address.h"
 #include "orcactl/setup/node_setup.h"
@@ -32,10 +32,10 @@ static int check(const char *address, struct err *err) {
 
 static int change_file(const char *address, struct err *err) {
   struct buf before = BUF_INIT((size_t)1 << 20), after = BUF_INIT((size_t)1 << 20);
-  int rc = files_read(NODE_TOML, false, &before, err);
+  int rc = file_read(NODE_TOML, 0, &before, err);
   if (rc == 0)
     rc = node_address_change(buf_str(&before), before.len, address, &after, err);
-  if (rc > 0 && files_write(NODE_TOML, after.data, after.len, 0644, err) < 0)
+  if (rc > 0 && file_write(NODE_TOML, after.data, after.len, 0644, err) < 0)
     rc = -1;
   buf_free(&before);
   buf_free(&after);

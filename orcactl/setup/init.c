@@ -11,11 +11,11 @@
 
 #include "common/buf.h"
 #include "common/crypto/crypto.h"
+#include "common/file.h"
 #include "common/spec/node_config.h"
 #include "common/spec/spec.h"
 #include "common/tls/cert.h"
 #include "orcactl/connect/context.h"
-#include "orcactl/connect/files.h"
 
 #define CA_DAYS 3650
 #define TOKEN_LETTERS 52 /* of 5 bits: 260 */
@@ -70,7 +70,7 @@ static int make_master_key(const struct node_setup *node, struct err *err) {
   if (crypto_random(key, sizeof key, err) < 0)
     return -1;
   crypto_hex(key, sizeof key, hex);
-  int rc = files_write(path, hex, sizeof hex - 1, 0400, err);
+  int rc = file_write(path, hex, sizeof hex - 1, 0400, err);
   crypto_wipe(key, sizeof key);
   crypto_wipe(hex, sizeof hex);
   return rc;
@@ -109,7 +109,7 @@ static X509 *sign_ca(EVP_PKEY *key, const char *cluster_id) {
 static int save_pem(BIO *bio, const char *path, mode_t mode, struct err *err) {
   char *text;
   long len = BIO_get_mem_data(bio, &text);
-  int rc = len > 0 ? files_write(path, text, (size_t)len, mode, err) : err_set(err, ERR_INTERNAL, "no PEM was made for %s", path);
+  int rc = len > 0 ? file_write(path, text, (size_t)len, mode, err) : err_set(err, ERR_INTERNAL, "no PEM was made for %s", path);
   if (len > 0)
     crypto_wipe(text, (size_t)len);
   return rc;
@@ -153,7 +153,7 @@ static int make_first_token(const struct plan *plan, bool use, struct err *err) 
   crypto_wipe(letters, sizeof letters);
   crypto_sha256(context.token, strlen(context.token), hash);
   crypto_hex(hash, sizeof hash, hex);
-  int rc = context_save(&context, use, err) < 0 || files_write(path, hex, 64, 0400, err) < 0 ? -1 : 0;
+  int rc = context_save(&context, use, err) < 0 || file_write(path, hex, 64, 0400, err) < 0 ? -1 : 0;
   context_free(&context);
   return rc;
 }
@@ -162,7 +162,7 @@ static int read_ca_hash(const struct node_setup *node, char ret[65], struct err 
   char path[PATH_MAX];
   struct buf pem = BUF_INIT(TLS_PEM_MAX);
   struct tls_certificate ca;
-  int rc = node_setup_exists(node->key_dir, "ca.pem", path, err) < 0 || files_read(path, false, &pem, err) < 0 ||
+  int rc = node_setup_exists(node->key_dir, "ca.pem", path, err) < 0 || file_read(path, 0, &pem, err) < 0 ||
                    tls_certificate_read(buf_str(&pem), pem.len, &ca, err) < 0
                ? -1
                : 0;

@@ -17,9 +17,9 @@
 
 #include "common/buf.h"
 #include "common/crypto/crypto.h"
+#include "common/file.h"
 #include "common/spec/node_config.h"
 #include "common/spec/spec.h"
-#include "orcactl/connect/files.h"
 
 static const char *const port_names[PORT_COUNT] = {"api", "gateway", "store", "raft", "gossip", "http", "https"};
 static const struct {
@@ -65,7 +65,7 @@ static int plan_root_dirs(struct node_setup *plan, const char *root, struct err 
     return 0;
   }
   char absolute[PATH_MAX];
-  if (files_mkdir_p(root, 0755, err) < 0)
+  if (file_mkdir_p(root, 0755, err) < 0)
     return -1;
   if (!realpath(root, absolute))
     return err_errno(err, errno, "%s", root);
@@ -201,7 +201,7 @@ int node_setup_public_key(const struct node_setup *plan, const char *name, char 
   char file[80], path[PATH_MAX];
   struct buf text = BUF_INIT(BUS_KEY_LEN + 2);
   snprintf(file, sizeof file, "%s.pub", name);
-  int rc = join_text(path, plan->key_dir, file, err) < 0 ? -1 : files_read(path, false, &text, err);
+  int rc = join_text(path, plan->key_dir, file, err) < 0 ? -1 : file_read(path, 0, &text, err);
   if (rc == 0 && strcspn(buf_str(&text), "\n") != BUS_KEY_LEN)
     rc = err_set(err, ERR_INVALID, "%s is not a public key", path);
   if (rc == 0)
@@ -276,7 +276,7 @@ static int write_node_toml(const struct node_setup *plan, const struct node_setu
   buf_add_str(&text, "]\n\n[ports]\n");
   for (unsigned i = 0; i < PORT_COUNT; i++)
     buf_printf(&text, "%s = %u\n", port_names[i], plan->ports[i]);
-  int rc = buf_failed(&text) ? err_set(err, ERR_MEMORY, "no memory") : files_write(plan->node_toml, text.data, text.len, 0644, err);
+  int rc = buf_failed(&text) ? err_set(err, ERR_MEMORY, "no memory") : file_write(plan->node_toml, text.data, text.len, 0644, err);
   buf_free(&text);
   return rc;
 }
@@ -325,9 +325,9 @@ int node_setup_again(const struct node_setup_options *options, const char *maste
 }
 
 int node_setup_make_keys(const struct node_setup *setup, struct err *err) {
-  return files_mkdir_p(setup->config_dir, 0755, err) < 0 || files_mkdir_p(setup->key_dir, 0700, err) < 0 ||
-                 (!setup->worker && files_mkdir_p(setup->api_dir, 0700, err) < 0) || files_mkdir_p(setup->state_dir, 0700, err) < 0 ||
-                 files_mkdir_p(setup->run_dir, 0755, err) < 0 || make_bus_keys(setup, err) < 0
+  return file_mkdir_p(setup->config_dir, 0755, err) < 0 || file_mkdir_p(setup->key_dir, 0700, err) < 0 ||
+                 (!setup->worker && file_mkdir_p(setup->api_dir, 0700, err) < 0) || file_mkdir_p(setup->state_dir, 0700, err) < 0 ||
+                 file_mkdir_p(setup->run_dir, 0755, err) < 0 || make_bus_keys(setup, err) < 0
              ? -1
              : 0;
 }

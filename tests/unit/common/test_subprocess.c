@@ -5,12 +5,12 @@
 #include <stdint.h>
 #include <cmocka.h>
 #include <errno.h>
-#include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <time.h>
 
+#include "common/child.h"
 #include "common/subprocess.h"
 
 #define WAIT_MS 10000
@@ -22,8 +22,7 @@ static int run(const char *script, const char *input, size_t max, struct buf *ou
   struct err err;
   assert_int_equal(
       subprocess_start(&process, &(struct subprocess_options){.argv = argv, .input = input, .output_max = max, .errors_too = true}, &err), 0);
-  assert_int_equal(poll(&(struct pollfd){.fd = process.ended, .events = POLLIN}, 1, WAIT_MS), 1);
-  return subprocess_finish(&process, output);
+  return subprocess_wait(&process, WAIT_MS, output);
 }
 
 static void test_output(void **state) {
@@ -62,7 +61,45 @@ static void test_end(void **state) {
   assert_string_equal(err.msg, "orca-no-such-program: No such file or directory");
 }
 
+struct watched {
+  struct child child;
+  int calls, status;
+  bool late;
+  char output[16];
+};
+
+static void on_done(void *arg, const struct child_result *result) {
+  struct watched *w = arg;
+  assert_false(w->child.running);
+  w->calls++;
+  w->status = result->status;
+  w->late = result->late;
+  memcpy(w->output, result->output, result->len + 1);
+}
+
+static void test_in_the_loop(void **state) {
+  (void)state;
+  const struct subprocess_options cat = {.argv = (const char *[]){"cat", NULL}, .input = "full", .output_max = 4};
+  const struct subprocess_options slow = {.argv = (const char *[]){"sleep", "1000", NULL}}, none = {.argv = (const char *[]){"/none", NULL}};
+  struct watched ends = {0}, late = {0}, cancelled = {0}, missing = {0};
+  struct loop *loop = loop_new(NULL, NULL);
+  assert_int_equal(child_start(&ends.child, loop, &cat, 0, on_done, &ends, NULL), 0);
+  assert_int_equal(child_start(&late.child, loop, &slow, 2 * NS_PER_MS, on_done, &late, NULL), 0);
+  assert_int_equal(child_start(&cancelled.child, loop, &slow, NS_PER_MS, on_done, &cancelled, NULL), 0);
+  assert_int_equal(child_start(&missing.child, loop, &none, NS_PER_MS, on_done, &missing, NULL), -1);
+  child_cancel(&missing.child);
+  child_cancel(&cancelled.child);
+  assert_int_equal(kill(cancelled.child.process.pid, 0), -1);
+  while (ends.child.running || late.child.running)
+    assert_int_equal(loop_once(loop, -1, NULL), 0);
+  assert_true(ends.calls == 1 && ends.status == 0 && !ends.late);
+  assert_string_equal(ends.output, "full");
+  assert_true(late.calls == 1 && WIFSIGNALED(late.status) && late.late);
+  assert_int_equal(cancelled.calls + missing.calls, 0);
+  loop_free(loop);
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(test_output), cmocka_unit_test(test_end)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(test_output), cmocka_unit_test(test_end), cmocka_unit_test(test_in_the_loop)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

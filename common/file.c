@@ -1,17 +1,17 @@
-#include "orcactl/connect/files.h"
+#include "common/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/crypto/crypto.h"
 #include "common/crypto/key_file.h"
 
-int files_mkdir_p(const char *path, mode_t mode, struct err *err) {
+int file_mkdir_p(const char *path, mode_t mode, struct err *err) {
   char part[PATH_MAX];
   size_t len = strlen(path);
   if (len == 0 || len >= sizeof part)
@@ -48,7 +48,7 @@ static int sync_folder_of(const char *path, struct err *err) {
   return rc;
 }
 
-static int write_all(int fd, const void *data, size_t len) {
+int file_write_all(int fd, const void *data, size_t len) {
   const char *p = data;
   while (len) {
     ssize_t n = write(fd, p, len);
@@ -62,7 +62,7 @@ static int write_all(int fd, const void *data, size_t len) {
   return 0;
 }
 
-int files_write(const char *path, const void *data, size_t len, mode_t mode, struct err *err) {
+static int replace(const char *path, const void *data, size_t len, mode_t mode, bool sync, struct err *err) {
   char temporary[PATH_MAX];
   if ((size_t)snprintf(temporary, sizeof temporary, "%s.new", path) >= sizeof temporary)
     return err_set(err, ERR_INVALID, "path too long: %s", path);
@@ -71,7 +71,7 @@ int files_write(const char *path, const void *data, size_t len, mode_t mode, str
   int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode);
   if (fd < 0)
     return err_errno(err, errno, "write %s", temporary);
-  int failed = fchmod(fd, mode) < 0 || write_all(fd, data, len) < 0 || fsync(fd) < 0 ? errno : 0;
+  int failed = fchmod(fd, mode) < 0 || file_write_all(fd, data, len) < 0 || (sync && fsync(fd) < 0) ? errno : 0;
   if (close(fd) < 0 && !failed)
     failed = errno;
   if (!failed && rename(temporary, path) < 0)
@@ -80,11 +80,20 @@ int files_write(const char *path, const void *data, size_t len, mode_t mode, str
     unlink(temporary);
     return err_errno(err, failed, "write %s", path);
   }
-  return sync_folder_of(path, err);
+  return sync ? sync_folder_of(path, err) : 0;
 }
 
-int files_read(const char *path, bool secret, struct buf *to, struct err *err) {
-  int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | (secret ? O_NONBLOCK : 0));
+int file_write(const char *path, const void *data, size_t len, mode_t mode, struct err *err) {
+  return replace(path, data, len, mode, true, err);
+}
+
+int file_write_unsynced(const char *path, const void *data, size_t len, mode_t mode, struct err *err) {
+  return replace(path, data, len, mode, false, err);
+}
+
+int file_read(const char *path, unsigned flags, struct buf *to, struct err *err) {
+  bool secret = flags & FILE_SECRET;
+  int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | (flags ? O_NONBLOCK : 0) | (flags & FILE_NO_LINK ? O_NOFOLLOW : 0));
   if (fd < 0)
     return err_errno(err, errno, "read %s", path);
   int rc = secret ? key_file_check(fd, path, err) : 0;
@@ -99,7 +108,27 @@ int files_read(const char *path, bool secret, struct buf *to, struct err *err) {
       rc = err_set(err, ERR_TOO_LARGE, "%s is larger than %zu bytes", path, to->cap);
   }
   if (secret)
-    crypto_wipe(piece, sizeof piece);
+    explicit_bzero(piece, sizeof piece);
   close(fd);
   return rc;
+}
+
+ssize_t file_read_start(const char *path, char *out, size_t size) {
+  int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+  ssize_t n = fd < 0 ? -1 : read(fd, out, size - 1);
+  if (fd >= 0)
+    close(fd);
+  out[n > 0 ? n : 0] = 0;
+  return n;
+}
+
+static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw) {
+  (void)st;
+  (void)type;
+  (void)ftw;
+  return remove(path);
+}
+
+int file_remove_tree(const char *path) {
+  return nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
 }
