@@ -361,11 +361,7 @@ struct bus *bus_new(struct loop *loop, const struct bus_config *config, struct e
     return NULL;
   }
   crypto_wipe(raw, sizeof raw);
-  struct bus *bus = calloc(1, sizeof *bus);
-  if (!bus) {
-    err_set(err, ERR_MEMORY, "no memory for a bus");
-    return NULL;
-  }
+  struct bus *bus = xcalloc(1, sizeof *bus);
   bus->loop = loop;
   bus->keys = *config->keys;
   bus->heartbeat = config->heartbeat_ns > 0 ? config->heartbeat_ns : NS_PER_SEC;

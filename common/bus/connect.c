@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+
 /* DEALER: one socket per connection, never reconnected by libzmq:
  *
  *   waiting ──retry──▶ connecting ──handshake, PING, PONG──▶ up
@@ -189,14 +191,6 @@ void bus_connector_lost(struct bus_conn *conn) {
 
 /* ---- the connector itself ---- */
 
-static void free_addresses(struct bus_address *addresses, size_t count) {
-  for (size_t i = 0; i < count; i++) {
-    free((char *)(uintptr_t)addresses[i].endpoint);
-    free((char *)(uintptr_t)addresses[i].server_key);
-  }
-  free(addresses);
-}
-
 static bool key_is_valid(const char *key) {
   uint8_t raw[32];
   return key && strlen(key) == BUS_KEY_LEN && zmq_z85_decode(raw, key);
@@ -213,21 +207,10 @@ struct bus_conn *bus_connect(struct bus *bus, const struct bus_address *addresse
     err_set(err, ERR_INVALID, "connect: no address");
     return NULL;
   }
-  struct bus_conn *conn = calloc(1, sizeof *conn);
-  if (conn)
-    conn->addresses = calloc(count, sizeof *conn->addresses);
-  for (size_t i = 0; conn && conn->addresses && i < count; i++) {
-    conn->addresses[i] = (struct bus_address){strdup(addresses[i].endpoint), strdup(addresses[i].server_key)};
-    if (conn->addresses[i].endpoint && conn->addresses[i].server_key)
-      conn->address_count++;
-  }
-  if (!conn || conn->address_count < count) {
-    if (conn && conn->addresses)
-      free_addresses(conn->addresses, count);
-    free(conn);
-    err_set(err, ERR_MEMORY, "no memory to connect to %s", addresses[0].endpoint);
-    return NULL;
-  }
+  struct bus_conn *conn = xcalloc(1, sizeof *conn);
+  conn->addresses = xcalloc(count, sizeof *conn->addresses);
+  for (size_t i = 0; i < count; i++)
+    conn->addresses[conn->address_count++] = (struct bus_address){xstrdup(addresses[i].endpoint), xstrdup(addresses[i].server_key)};
   bus_conn_init(conn, bus);
   conn->ops = ops;
   conn->arg = arg;

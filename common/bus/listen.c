@@ -7,6 +7,8 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 
+#include "common/alloc.h"
+
 /* ROUTER: one socket, many peers. A peer's routing id is libzmq's own (a zero byte and a number of 32 bits, never used again within a
  * socket's life); a peer that chose its id itself is refused, and so is one that comes under another's id with another key. */
 
@@ -81,9 +83,7 @@ static struct bus_conn *new_peer(struct bus_listener *listener, uint64_t routing
       refuse(listener, routing, ERR_UNAVAILABLE, "no conversation here: connect again");
     return NULL;
   }
-  struct bus_conn *conn = calloc(1, sizeof *conn);
-  if (!conn)
-    return NULL;
+  struct bus_conn *conn = xcalloc(1, sizeof *conn);
   if (!listener->allow(listener->arg, key, conn->who, &conn->tag)) {
     bus->counters.refused_unauthorized++;
     refuse(listener, routing, ERR_DENIED, "not on the allow-list");
@@ -248,11 +248,7 @@ static int configure(struct bus_listener *l, const char *endpoint, struct err *e
 
 struct bus_listener *bus_listen(struct bus *bus, const char *endpoint, bus_allow_fn *allow, const struct bus_conn_ops *ops, void *arg,
                                 struct err *err) {
-  struct bus_listener *l = calloc(1, sizeof *l);
-  if (!l) {
-    err_set(err, ERR_MEMORY, "no memory to listen on %s", endpoint);
-    return NULL;
-  }
+  struct bus_listener *l = xcalloc(1, sizeof *l);
   l->bus = bus;
   l->allow = allow;
   l->ops = ops;

@@ -55,17 +55,13 @@ static void sent(struct bus_conn *conn) {
 
 static void enqueue(struct bus_conn *conn, const uint8_t *header, size_t len, zmq_msg_t *body) {
   size_t size = sizeof(struct bus_out) + len + zmq_msg_size(body);
-  struct bus_out *out = NULL;
   if (conn->queued + size > BUS_MAX_QUEUED) {
     conn->bus->counters.cut_slow++;
     bus_conn_break(conn, ERR_UNAVAILABLE, "does not read: %zu bytes wait for it", conn->queued);
-  } else if (!(out = malloc(sizeof *out + len))) {
-    bus_conn_break(conn, ERR_MEMORY, "no memory for what waits for it");
-  }
-  if (!out) {
     zmq_msg_close(body);
     return;
   }
+  struct bus_out *out = xmalloc(sizeof *out + len);
   out->next = NULL;
   out->header_len = len;
   memcpy(out->header, header, len);
@@ -90,11 +86,9 @@ static void notify_ready(struct bus_conn *conn) {
   conn->push_waits = false;
   /* `ready` may push, reply or fail, which changes the table: collect the ids first. */
   size_t count = 0, at = 0;
-  uint64_t *ids = conn->answers.count ? malloc(conn->answers.count * sizeof *ids) : NULL;
-  if (!ids) {
-    conn->push_waits = conn->answers.count != 0;
+  if (!conn->answers.count)
     return;
-  }
+  uint64_t *ids = xcalloc(conn->answers.count, sizeof *ids);
   for (size_t i = 0; i < (size_t)1 << conn->answers.bits; i++)
     for (struct bus_slot *s = conn->answers.heads[i]; s; s = s->next)
       if (OWNER(s)->starved && OWNER(s)->credit)
@@ -160,7 +154,7 @@ static int pack(const ProtobufCMessage *from, zmq_msg_t *to) {
   if (len > BUS_MAX_MESSAGE)
     return ERR_TOO_LARGE;
   if (zmq_msg_init_size(to, len) != 0)
-    return ERR_MEMORY;
+    out_of_memory();
   if (from)
     protobuf_c_message_pack(from, zmq_msg_data(to));
   return 0;
@@ -171,7 +165,7 @@ void bus_conn_send(struct bus_conn *conn, const struct bus_frame *frame, const P
   if (pack(body, &msg) == 0)
     transmit(conn, frame, &msg);
   else
-    bus_conn_break(conn, ERR_MEMORY, "no memory for a message to it");
+    bus_conn_break(conn, ERR_TOO_LARGE, "a message to it is too large");
 }
 
 static void send_error(struct bus_conn *conn, uint64_t id, enum err_code code, const char *msg) {
@@ -280,7 +274,7 @@ struct bus_call *bus_call(struct bus_conn *conn, const ProtobufCMessage *body, i
   zmq_msg_t msg;
   int rc = pack(body, &msg);
   if (rc)
-    return make_orphan(call, (enum err_code)rc, rc == ERR_TOO_LARGE ? "the call is too large for the bus" : "no memory for the call");
+    return make_orphan(call, (enum err_code)rc, "the call is too large for the bus");
   bus_table_add(&conn->calls, &call->slot, conn->last_id + 1);
   if (timeout_ns > 0)
     loop_timer_in(conn->bus->loop, &call->timer, timeout_ns);
@@ -340,13 +334,11 @@ static void finish(struct bus_call *call, bool well, const uint8_t *body, size_t
 }
 
 static struct bus_held *keep(const uint8_t *body, size_t len) {
-  struct bus_held *item = malloc(sizeof *item + len);
-  if (item) {
-    item->next = NULL;
-    item->len = len;
-    if (len)
-      memcpy(item->body, body, len);
-  }
+  struct bus_held *item = xmalloc(sizeof *item + len);
+  item->next = NULL;
+  item->len = len;
+  if (len)
+    memcpy(item->body, body, len);
   return item;
 }
 
@@ -414,7 +406,7 @@ void bus_reply(struct bus_call *call, const ProtobufCMessage *body) {
   if (rc == 0)
     transmit(conn, &frame, &msg);
   else
-    send_error(conn, frame.id, (enum err_code)rc, rc == ERR_TOO_LARGE ? "the answer is too large for the bus" : "no memory for the answer");
+    send_error(conn, frame.id, (enum err_code)rc, "the answer is too large for the bus");
 }
 
 void bus_fail(struct bus_call *call, const struct err *why) {
@@ -435,13 +427,8 @@ int bus_push(struct bus_call *call, const ProtobufCMessage *item) {
     return 1;
   }
   zmq_msg_t msg;
-  int rc = pack(item, &msg);
-  if (rc == ERR_TOO_LARGE)
+  if (pack(item, &msg) != 0)
     return -1;
-  if (rc) {
-    bus_conn_break(call->conn, ERR_MEMORY, "no memory for a message to it");
-    return 1;
-  }
   struct bus_frame frame = {.kind = BUS__KIND__ITEM, .id = call->slot.key};
   call->credit--;
   transmit(call->conn, &frame, &msg);
@@ -503,15 +490,8 @@ static void on_item(struct bus_call *call, const uint8_t *body, size_t len) {
   call->allowed--;
   if (call->held || call->items) {
     struct bus_held *item = keep(body, len);
-    if (item) {
-      *call->items_tail = item;
-      call->items_tail = &item->next;
-      return;
-    }
-    struct err why;
-    err_set(&why, ERR_MEMORY, "no memory for the stream from %s", bus_peer_name(conn));
-    send_cancel(call);
-    bus_call_fail(call, &why);
+    *call->items_tail = item;
+    call->items_tail = &item->next;
     return;
   }
   call->used++;
@@ -531,10 +511,8 @@ static void on_end(struct bus_call *call, const struct bus_frame *frame, const u
   call->finished_well = well;
   if (!well)
     call->why = frame->error;
-  if (well && len && !(call->last = keep(body, len))) {
-    call->finished_well = false;
-    err_set(&call->why, ERR_MEMORY, "no memory for the answer");
-  }
+  if (well && len)
+    call->last = keep(body, len);
 }
 
 static void on_answer(struct bus_conn *conn, const struct bus_frame *frame, const uint8_t *body, size_t len) {

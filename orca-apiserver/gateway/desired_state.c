@@ -4,14 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/gateway/masters_message.h"
 #include "orca-apiserver/gateway/overlay_message.h"
-
-/* Unpacked messages have no const; what is borrowed here is only packed. */
-#define BORROW(type, p) ((type *)(uintptr_t)(const void *)(p))
 
 void api_desired_init(struct api_desired *d, const char *node) {
   *d = (struct api_desired){.full = true};
@@ -25,11 +23,7 @@ void api_desired_fini(struct api_desired *d) {
 void api_desired_mark(struct api_desired *d, const char *instance) {
   if (d->full && !d->part)
     return; /* it comes with everything */
-  if (!api_smap_slot(&d->dirty, instance)) {
-    api_smap_clear(&d->dirty, NULL);
-    d->full = true;
-    d->part = 0;
-  }
+  api_smap_slot(&d->dirty, instance);
 }
 
 bool api_desired_pending(const struct api_desired *d) {
@@ -37,14 +31,11 @@ bool api_desired_pending(const struct api_desired *d) {
 }
 
 /* What an agent needs to know after its own restart: how often the instance was restarted and how it ended; for a job, that it was started. */
-static int add_past(Node__Assignment *a, const Model__InstanceStatus *status) {
+static void add_past(Node__Assignment *a, const Model__InstanceStatus *status) {
   if (!status || (!status->restarts && !status->ended_ms && !PB_GET(a->instance, job, false)))
-    return 0;
-  a->status = malloc(sizeof *a->status);
-  if (!a->status)
-    return -1;
+    return;
+  a->status = xmalloc(sizeof *a->status);
   *a->status = *status;
-  return 0;
 }
 
 static bool is_release(const Model__Instance *instance) {
@@ -53,15 +44,10 @@ static bool is_release(const Model__Instance *instance) {
 
 /* The revision as the job that runs its release command; free it with free_release(). */
 static Model__Revision *release_of(const Model__Revision *revision) {
-  Model__Revision *copy = malloc(sizeof *copy);
-  if (copy) {
-    *copy = *revision;
-    copy->spec = spec_release_job(revision->spec);
-  }
-  if (copy && copy->spec)
-    return copy;
-  free(copy);
-  return NULL;
+  Model__Revision *copy = xmalloc(sizeof *copy);
+  *copy = *revision;
+  copy->spec = allocated(spec_release_job(revision->spec));
+  return copy;
 }
 
 static void free_release(Model__Revision *revision) {
@@ -70,30 +56,22 @@ static void free_release(Model__Revision *revision) {
   free(revision);
 }
 
-static int add_assignment(Node__DesiredState *state, const struct api_cache *cache, const Model__Instance *instance, size_t *size) {
+static void add_assignment(Node__DesiredState *state, const struct api_cache *cache, const Model__Instance *instance, size_t *size) {
   const Model__Revision *revision = api_cache_revision(cache, PB_STR(instance->project), PB_STR(instance->service), instance->revision);
   const Model__RevisionStatus *resolved = api_cache_revision_status(cache, PB_STR(instance->project), PB_STR(instance->service), instance->revision);
-  Node__Assignment *a = malloc(sizeof *a);
-  if (!a)
-    return -1;
-  node__assignment__init(a);
-  a->instance = BORROW(Model__Instance, instance);
+  Node__Assignment *a = pb_new(&node__assignment__descriptor);
+  a->instance = PB_BORROW(instance);
   bool release = is_release(instance) && revision && revision->spec && revision->spec->release;
-  a->revision = release ? release_of(revision) : BORROW(Model__Revision, revision);
+  a->revision = release ? release_of(revision) : PB_BORROW(revision);
   a->image = resolved ? resolved->image : NULL;
   a->containers = resolved ? resolved->containers : NULL;
   a->n_containers = resolved ? resolved->n_containers : 0;
-  if ((release && !a->revision) || (state->full && add_past(a, api_cache_instance_status(cache, instance)) < 0) ||
-      (revision && revision->spec && secrets_versions(cache, revision->spec, &a->secrets, &a->n_secrets) < 0)) {
-    if (release)
-      free_release(a->revision);
-    free(a->status);
-    free(a);
-    return -1;
-  }
+  if (state->full)
+    add_past(a, api_cache_instance_status(cache, instance));
+  if (revision && revision->spec && secrets_versions(cache, revision->spec, &a->secrets, &a->n_secrets) < 0)
+    out_of_memory();
   state->assigned[state->n_assigned++] = a;
   *size += node__assignment__get_packed_size(a);
-  return 0;
 }
 
 static const Model__Instance *assigned(const struct api_desired *d, const struct api_cache *cache, const char *id) {
@@ -106,71 +84,64 @@ static const Model__Instance *assigned(const struct api_desired *d, const struct
 }
 
 /* Agents don't get the hashes of tokens. */
-static int add_cluster(Node__DesiredState *state, const Model__ClusterSpec *cluster) {
+static void add_cluster(Node__DesiredState *state, const Model__ClusterSpec *cluster) {
   if (!cluster)
-    return 0;
-  state->cluster = malloc(sizeof *state->cluster);
-  if (!state->cluster)
-    return -1;
+    return;
+  state->cluster = xmalloc(sizeof *state->cluster);
   *state->cluster = *cluster;
   state->cluster->n_tokens = 0;
   state->cluster->tokens = NULL;
-  return 0;
 }
 
 /* Adds the next part of the full state. */
-static int add_part(Node__DesiredState *state, const struct api_desired *d, const struct api_cache *cache) {
+static void add_part(Node__DesiredState *state, const struct api_desired *d, const struct api_cache *cache) {
   const struct api_smap *map = &cache->tables[API_INSTANCES];
   size_t count, size = 0;
   const struct api_smap_entry *all = api_cache_all(cache, API_INSTANCES, &count);
   size_t i = d->part ? api_smap_lower(map, d->after) : 0;
   if (d->part && i < count && strcmp(all[i].key, d->after) == 0)
     i++;
-  state->assigned = calloc(count - i + 1, sizeof(Node__Assignment *));
-  if (!state->assigned)
-    return -1;
+  state->assigned = xcalloc(count - i + 1, sizeof(Node__Assignment *));
   PB_SET(state, part, d->part);
   for (; i < count && size < API_DESIRED_BYTES; i++) {
     const Model__Instance *instance = API_MSG(&all[i], Model__Instance);
-    if (strcmp(PB_STR(instance->node), d->node) == 0 && add_assignment(state, cache, instance, &size) < 0)
-      return -1;
+    if (strcmp(PB_STR(instance->node), d->node) == 0)
+      add_assignment(state, cache, instance, &size);
   }
   PB_SET(state, more, i < count);
-  return 0;
 }
 
-static int add_changes(Node__DesiredState *state, const struct api_desired *d, const struct api_cache *cache) {
-  state->assigned = calloc(d->dirty.count + 1, sizeof(Node__Assignment *));
-  state->removed = calloc(d->dirty.count + 1, sizeof(char *));
-  if (!state->assigned || !state->removed)
-    return -1;
+static void add_changes(Node__DesiredState *state, const struct api_desired *d, const struct api_cache *cache) {
+  state->assigned = xcalloc(d->dirty.count + 1, sizeof(Node__Assignment *));
+  state->removed = xcalloc(d->dirty.count + 1, sizeof(char *));
   for (size_t i = 0, size = 0; i < d->dirty.count && size < API_DESIRED_BYTES; i++) {
     const char *id = d->dirty.list[i].key;
     const Model__Instance *instance = assigned(d, cache, id);
-    if (instance && add_assignment(state, cache, instance, &size) < 0)
-      return -1;
-    if (!instance) {
-      state->removed[state->n_removed++] = BORROW(char, id);
+    if (instance) {
+      add_assignment(state, cache, instance, &size);
+    } else {
+      state->removed[state->n_removed++] = PB_BORROW(id);
       size += strlen(id);
     }
   }
-  return 0;
 }
 
 Node__DesiredState *api_desired_build(const struct api_desired *d, const struct api_cache *cache) {
-  Node__DesiredState *state = malloc(sizeof *state);
-  if (!state)
-    return NULL;
-  node__desired_state__init(state);
+  Node__DesiredState *state = pb_new(&node__desired_state__descriptor);
   PB_SET(state, full, d->full && !(d->part && d->dirty.count));
   PB_SET(state, version, cache->revision);
   bool first = state->full && !d->part;
-  if ((state->full ? add_part(state, d, cache) : add_changes(state, d, cache)) == 0 &&
-      (!(d->cluster || first) || add_cluster(state, api_cache_cluster(cache, NULL)) == 0) &&
-      (!(d->overlay || first) || ((state->overlay = api_overlay_build(cache)) && (state->masters = api_masters_build(cache)))))
-    return state;
-  api_desired_free(state);
-  return NULL;
+  if (state->full)
+    add_part(state, d, cache);
+  else
+    add_changes(state, d, cache);
+  if (d->cluster || first)
+    add_cluster(state, api_cache_cluster(cache, NULL));
+  if (d->overlay || first) {
+    state->overlay = api_overlay_build(cache);
+    state->masters = api_masters_build(cache);
+  }
+  return state;
 }
 
 void api_desired_free(Node__DesiredState *state) {
@@ -179,8 +150,6 @@ void api_desired_free(Node__DesiredState *state) {
   api_masters_free(state->masters);
   for (size_t i = 0; state->assigned && i < state->n_assigned; i++) {
     Node__Assignment *a = state->assigned[i];
-    if (!a)
-      continue;
     secrets_versions_free(a->secrets, a->n_secrets);
     if (is_release(a->instance) && a->revision && a->revision->spec && a->revision->spec->job)
       free_release(a->revision);

@@ -26,10 +26,10 @@ struct api_desired {
 
 void api_desired_init(struct api_desired *d, const char *node); /* starts with the full state */
 void api_desired_fini(struct api_desired *d);
-/* Marks an instance that is, was or will be assigned to this node as changed. Without memory the full state is sent again. */
+/* Marks an instance that is, was or will be assigned to this node as changed. */
 void api_desired_mark(struct api_desired *d, const char *instance);
 bool api_desired_pending(const struct api_desired *d);
-/* Returns the next message, or NULL without memory. It borrows from the cache: send and free it before the cache changes. */
+/* Returns the next message. It borrows from the cache: send and free it before the cache changes. */
 Node__DesiredState *api_desired_build(const struct api_desired *d, const struct api_cache *cache);
 void api_desired_free(Node__DesiredState *state);
 /* Call it after the message was sent: removes its changes. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "orca-apiserver/access/site_certs.h"
@@ -31,7 +32,9 @@ static bool allow(void *arg, const char *public_key, char who[64], uint64_t *tag
 static void peer_up(void *arg, struct bus_conn *conn) {
   struct gateway *g = arg;
   const struct node_key *key = node_keys_find(&g->keys, bus_peer_key(conn));
-  if (!key || !gw_peer_new(&g->peers, conn, key->role, key->node))
+  if (key)
+    gw_peer_new(&g->peers, conn, key->role, key->node);
+  else
     bus_conn_cut(conn);
 }
 
@@ -117,11 +120,7 @@ static bool end_of_loop_round(void *arg) {
 /* ---- open and close ---- */
 
 struct gateway *gateway_open(struct api *api, const char *endpoint, struct err *err) {
-  struct gateway *g = calloc(1, sizeof *g);
-  if (!g) {
-    err_set(err, ERR_MEMORY, "no memory for the gateway");
-    return NULL;
-  }
+  struct gateway *g = xcalloc(1, sizeof *g);
   g->api = api;
   api_report_batch_init(&g->round, &api->cache);
   gw_peers_init(&g->peers, api, &g->table);
@@ -136,7 +135,7 @@ struct gateway *gateway_open(struct api *api, const char *endpoint, struct err *
   size_t count;
   const struct api_smap_entry *all = api_cache_all(&api->cache, API_NODES, &count);
   for (size_t i = 0; i < count; i++)
-    gw_changes_follow_keys(g, NULL, API_MSG(&all[i], Model__Node));
+    node_keys_follow(&g->keys, NULL, API_MSG(&all[i], Model__Node));
   gw_changes_mark_all(g);
   gw_schedule_check(g, gw_node_timeouts_start_absent(&g->lost, START_GRACE)); /* unless it connects before that */
   gw_schedule_check(g, loop_now(api->loop) + API_PROXY_GRACE);
@@ -208,8 +207,7 @@ bool gateway_sites_served(const struct gateway *g) {
 bool gateway_is_routed(const struct gateway *g, const char *project, const char *name) {
   char id[130];
   snprintf(id, sizeof id, "%s/%s", project, name);
-  size_t at = api_smap_lower(&g->changes.dirty_services, id);
-  if (at < g->changes.dirty_services.count && strcmp(g->changes.dirty_services.list[at].key, id) == 0)
+  if (api_smap_has(&g->changes.dirty_services, id))
     return false;
   uint64_t changed = route_table_changed_at(&g->table, id);
   for (size_t i = 0; i < g->table.proxies.count; i++) {

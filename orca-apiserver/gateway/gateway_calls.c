@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
@@ -73,8 +74,7 @@ static void record_event(struct gateway *g, const struct gw_peer *p, const char 
   event.message = message;
   event.severity = severity;
   event.actor = actor;
-  if (api_report_batch_add_event(&g->round, &event) < 0)
-    log_error("no memory for an event", "kind", kind);
+  api_report_batch_add_event(&g->round, &event);
 }
 
 #define LOST_AFTER (5 * NS_PER_SEC) /* longer than the three heartbeats after which a dead connection ends */
@@ -171,12 +171,10 @@ static void on_proxy_stats(struct gateway *g, struct gw_peer *p, struct bus_call
 }
 
 static void on_find_needed(struct gateway *g, struct bus_call *call, const Node__FindNeeded *what) {
-  Node__Needed *needed = malloc(sizeof *needed);
+  Node__Needed *needed = pb_new(&node__needed__descriptor);
   Node__Reply reply = NODE__REPLY__INIT;
   struct err err;
-  if (needed)
-    node__needed__init(needed);
-  if (!needed || !g->api->find_needed) {
+  if (!g->api->find_needed) {
     reject_call(g, call, ERR_UNAVAILABLE, "this master can't say which images are needed");
   } else if (g->api->find_needed(&g->api->cache, what, needed, &err) < 0) {
     reject_call(g, call, err.code, err.msg);
@@ -185,8 +183,7 @@ static void on_find_needed(struct gateway *g, struct bus_call *call, const Node_
     reply.needed = needed;
     bus_reply(call, &reply.base);
   }
-  if (needed)
-    node__needed__free_unpacked(needed, NULL);
+  pb_free(needed);
 }
 
 static bool call_allowed(enum gw_role role, Node__Call__BodyCase what) {
@@ -209,23 +206,9 @@ static bool call_allowed(enum gw_role role, Node__Call__BodyCase what) {
     return role == GW_AGENT || role == GW_PROXY;
   case NODE__CALL__BODY_SCHEDULER_HELLO:
     return role == GW_SCHEDULER;
-  case NODE__CALL__BODY_CHANGE_PACKAGES:
-  case NODE__CALL__BODY_FIND_VERSION:
-  case NODE__CALL__BODY_CLEAN_UP:
-  case NODE__CALL__BODY_STEP_BACK: /* only the gateway sends these */
-  case NODE__CALL__BODY_READ_LOGS:
-  case NODE__CALL__BODY_START_EXEC:
-  case NODE__CALL__BODY_EXEC_INPUT:
-  case NODE__CALL__BODY_DIAGNOSE:
-  case NODE__CALL__BODY_LOOK_AT_IMAGES:
-  case NODE__CALL__BODY_RUN_BACKUP:
-  case NODE__CALL__BODY_PLAN:
-  case NODE__CALL__BODY_WATCH_FIGURES:
-  case NODE__CALL__BODY__NOT_SET:
-  case _NODE__CALL__BODY__CASE_IS_INT_SIZE:
-    break;
+  default: /* only the gateway sends the others */
+    return false;
   }
-  return false;
 }
 
 static void dispatch(struct gateway *g, struct gw_peer *p, struct bus_call *call, const Node__Call *said) {
@@ -274,23 +257,9 @@ static void dispatch(struct gateway *g, struct gw_peer *p, struct bus_call *call
   case NODE__CALL__BODY_FETCH_IMAGE:
     gw_image_fetch(g->api, p->node, call, said->fetch_image);
     return;
-  case NODE__CALL__BODY_CHANGE_PACKAGES:
-  case NODE__CALL__BODY_FIND_VERSION:
-  case NODE__CALL__BODY_CLEAN_UP:
-  case NODE__CALL__BODY_STEP_BACK:
-  case NODE__CALL__BODY_READ_LOGS:
-  case NODE__CALL__BODY_START_EXEC:
-  case NODE__CALL__BODY_EXEC_INPUT:
-  case NODE__CALL__BODY_DIAGNOSE:
-  case NODE__CALL__BODY_LOOK_AT_IMAGES:
-  case NODE__CALL__BODY_RUN_BACKUP:
-  case NODE__CALL__BODY_PLAN:
-  case NODE__CALL__BODY_WATCH_FIGURES:
-  case NODE__CALL__BODY__NOT_SET:
-  case _NODE__CALL__BODY__CASE_IS_INT_SIZE:
-    break;
+  default:
+    reject_call(g, call, ERR_UNSUPPORTED, "unknown call");
   }
-  reject_call(g, call, ERR_UNSUPPORTED, "unknown call");
 }
 
 void gw_peer_call(void *arg, struct bus_conn *conn, struct bus_call *call, const uint8_t *body, size_t len) {
@@ -307,6 +276,5 @@ void gw_peer_call(void *arg, struct bus_conn *conn, struct bus_call *call, const
   } else {
     dispatch(g, p, call, said);
   }
-  if (said)
-    node__call__free_unpacked(said, NULL);
+  pb_free(said);
 }

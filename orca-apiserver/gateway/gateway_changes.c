@@ -24,8 +24,7 @@ static void mark_instance(struct gateway *g, const Model__Instance *instance, co
 static void mark_service(struct gateway *g, const char *project, const char *name) {
   char id[INSTANCE_ID_MAX];
   snprintf(id, sizeof id, "%s/%s", project, name);
-  if (!api_smap_slot(&g->changes.dirty_services, id))
-    log_error("no memory to record a changed service", "service", id);
+  api_smap_slot(&g->changes.dirty_services, id);
   g->changes.revision = g->api->cache.latest;
 }
 
@@ -52,8 +51,7 @@ static void instance_changed(struct gateway *g, const Model__Instance *old, cons
   if (now && *PB_STR(now->node))
     gw_network_indexes_add(&g->networks, now);
   if (now && now->desired == MODEL__DESIRED__DESIRED_DRAIN) {
-    if (!api_smap_slot(&g->changes.draining, id))
-      log_error("no memory to record a draining instance", "instance", id);
+    api_smap_slot(&g->changes.draining, id);
     g->changes.check_drains = g->changes.drains = true;
   } else {
     api_smap_take(&g->changes.draining, id);
@@ -110,11 +108,6 @@ static bool same_keys(const Model__Node *old, const Model__Node *now) {
   return true;
 }
 
-void gw_changes_follow_keys(struct gateway *g, const Model__Node *old, const Model__Node *now) {
-  if (node_keys_follow(&g->keys, old, now) < 0)
-    log_error("no memory for a node's keys: it can't connect here", "node", PB_STR(now->name));
-}
-
 /* Nodes without a place in the private network are not in what agents are told of it. */
 static bool is_in_overlay(const void *of) {
   return of && PB_GET((const Model__Node *)of, index, 0);
@@ -151,9 +144,8 @@ static const char *wireguard_key(const void *of) {
 static void correct_status(struct gateway *g, const Model__NodeStatus *status) {
   Node__StatusReport nothing_new = NODE__STATUS_REPORT__INIT; /* but that its agent is connected */
   if (status && status->state != MODEL__NODE_STATE__NODE_READY && gw_links_may_take_reports(&g->links) &&
-      gw_peers_reports(&g->peers, PB_STR(status->name)) &&
-      api_report_batch_add(&g->round, PB_STR(status->name), &nothing_new, api_now_ms(g->api)) < 0)
-    log_error("no memory to record a node that is connected", "node", PB_STR(status->name));
+      gw_peers_reports(&g->peers, PB_STR(status->name)))
+    api_report_batch_add(&g->round, PB_STR(status->name), &nothing_new, api_now_ms(g->api));
 }
 
 void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
@@ -199,7 +191,7 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
     break;
   case API_NODES:
     if (!same_keys((const Model__Node *)(const void *)old, (const Model__Node *)(const void *)now)) {
-      gw_changes_follow_keys(g, (const Model__Node *)(const void *)old, (const Model__Node *)(const void *)now);
+      node_keys_follow(&g->keys, (const Model__Node *)(const void *)old, (const Model__Node *)(const void *)now);
       if (g->listener && old) /* a new key takes nothing from others */
         bus_listener_recheck(g->listener);
     }
@@ -307,8 +299,8 @@ static void finish_drains(struct gateway *g) {
       continue;
     if (!route_table_drained(&g->table, &g->api->cache, g->api->config->name, instance, now, &again))
       gw_schedule_check(g, again);
-    else if (api_report_batch_add_drained(&g->round, instance) < 0)
-      log_error("no memory to record a drained instance", "instance", g->changes.draining.list[i].key);
+    else
+      api_report_batch_add_drained(&g->round, instance);
   }
 }
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/rest/api.h"
@@ -69,7 +70,7 @@ int gw_file_get(struct api *api, const char *node, struct bus_call *call, const 
     return err_set(err, ERR_INVALID, "sha256: 64 hex digits");
   if (!gw_file_is_of(&api->cache, node, sha))
     return err_set(err, ERR_DENIED, "no service on this node uses this file");
-  struct gw_file *f = api->store ? calloc(1, sizeof *f) : NULL;
+  struct gw_file *f = api->store ? xcalloc(1, sizeof *f) : NULL;
   if (!f)
     return err_set(err, ERR_UNAVAILABLE, "files cannot be read now");
   f->call = call;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/image_ref.h"
@@ -23,8 +24,7 @@ static void transfer_free(struct transfer *t) {
   if (t->source)
     bus_call_cancel(t->source);
   api_smap_clear(&t->tried, NULL);
-  if (t->held)
-    node__item__free_unpacked(t->held, NULL);
+  pb_free(t->held);
   free(t);
 }
 
@@ -76,8 +76,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
     bus_call_hold(t->source);
     return;
   }
-  if (item)
-    node__item__free_unpacked(item, NULL);
+  pb_free(item);
 }
 
 static void on_ready(void *arg) {
@@ -156,7 +155,7 @@ void gw_image_fetch(struct api *api, const char *node, struct bus_call *call, co
   static const struct bus_answer_ops ops = {.cancelled = on_cancelled, .ready = on_ready};
   const char *id = PB_STR(what->image);
   struct err err;
-  struct transfer *t = image_ref_is_id(id) && is_needed(&api->cache, node, id) ? calloc(1, sizeof *t) : NULL;
+  struct transfer *t = image_ref_is_id(id) && is_needed(&api->cache, node, id) ? xcalloc(1, sizeof *t) : NULL;
   if (!t) {
     err_set(&err, ERR_DENIED, "this node runs nothing of that image");
     bus_fail(call, &err);

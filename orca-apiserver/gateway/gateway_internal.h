@@ -49,8 +49,7 @@ void gw_schedule_check(struct gateway *g, int64_t at);
 void gw_peer_call(void *arg, struct bus_conn *conn, struct bus_call *call, const uint8_t *body, size_t len);
 
 /* gateway_changes.c */
-void gw_changes_mark_all(struct gateway *g);                                                    /* marks all that the cache contains as changed */
-void gw_changes_follow_keys(struct gateway *g, const Model__Node *old, const Model__Node *now); /* who may connect */
+void gw_changes_mark_all(struct gateway *g); /* marks all that the cache contains as changed */
 void gw_changes_fini(struct gw_changes *changes);
 void gw_changes_mark_drains(struct gateway *g); /* an instance may have finished draining: checks them at the end of this round */
 void gw_changes_end_round(struct gateway *g);   /* derives routes, finishes drains, sends updates to peers */

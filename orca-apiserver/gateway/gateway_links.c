@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/mutant.h"
@@ -12,14 +13,9 @@
 
 #define RETRY (200 * NS_PER_MS)
 
-static void record_free(void *record) {
-  if (record)
-    model__node_link__free_unpacked(record, NULL);
-}
-
 void gw_links_changed(struct gw_links *l, const char *node) {
-  if (l->lease && !api_smap_slot(&l->changed, node))
-    log_error("no memory to record a changed node", "node", node);
+  if (l->lease)
+    api_smap_slot(&l->changed, node);
 }
 
 static void mark_connected(struct gw_links *l) {
@@ -52,7 +48,7 @@ void gw_links_bind(const struct gw_links *l, struct storec_txn *txn) {
 
 /* ---- writing ---- */
 
-/* Puts the node's record, or deletes it; nothing when it is in the store already. Memory that runs out is found when the transaction is sent. */
+/* Puts the node's record, or deletes it; nothing when it is in the store already. */
 static void write_link(struct gw_links *l, struct storec_txn *txn, const char *node) {
   char key[KEY_MAX];
   Model__NodeLink record = MODEL__NODE_LINK__INIT;
@@ -63,8 +59,8 @@ static void write_link(struct gw_links *l, struct storec_txn *txn, const char *n
   PB_SET(&record, agent, agent);
   PB_SET(&record, proxy, takes_routes);
   PB_SET(&record, reports, gw_peers_reports(l->peers, node));
-  if (takes_routes && proxy && proxy->acked_any && l->drains && node_links_proxy_is_missed(&l->api->cache, l->api->config->name, node) &&
-      (draining = calloc(proxy->draining.count + 1, sizeof *draining))) {
+  if (takes_routes && proxy && proxy->acked_any && l->drains && node_links_proxy_is_missed(&l->api->cache, l->api->config->name, node)) {
+    draining = xcalloc(proxy->draining.count + 1, sizeof *draining);
     PB_SET(&record, routes_version, proxy->acked);
     for (size_t i = 0; i < proxy->draining.count; i++)
       draining[record.n_draining++] = proxy->draining.list[i].key;
@@ -74,24 +70,20 @@ static void write_link(struct gw_links *l, struct storec_txn *txn, const char *n
   if (!agent && !takes_routes) {
     if (written)
       storec_delete(txn, key);
-    record_free(api_smap_take(&l->written, node));
+    pb_free(api_smap_take(&l->written, node));
   } else if (!pb_equal(&record.base, written ? &written->base : NULL)) {
     void **slot = api_smap_slot(&l->written, node);
     storec_put_message(txn, key, &record.base, l->lease_id);
-    if (slot) {
-      record_free(*slot);
-      *slot = pb_clone(&record.base);
-    }
+    pb_free(*slot);
+    *slot = pb_clone(&record.base);
   }
   free(draining);
 }
 
 static void take_stored(struct gw_links *l, const char *node, const Model__NodeLink *record) {
   void **slot = api_smap_slot(&l->written, node);
-  if (slot) {
-    record_free(*slot);
-    *slot = record ? pb_clone(&record->base) : NULL;
-  }
+  pb_free(*slot);
+  *slot = record ? pb_clone(&record->base) : NULL;
   gw_links_changed(l, node);
 }
 
@@ -107,7 +99,7 @@ static void start_over(struct gw_links *l) {
   size_t count;
   const struct api_smap_entry *all = api_cache_all(&l->api->cache, API_NODE_LINKS, &count);
   l->unsure = true;
-  api_smap_clear(&l->written, record_free);
+  api_smap_clear(&l->written, pb_free);
   for (size_t i = 0; i < count; i++) {
     const struct node_link link = node_link_read(&all[i]);
     if (strcmp(link.master, l->api->config->name) == 0)
@@ -162,7 +154,7 @@ static void use_lease(void *arg) {
   l->lease_id = l->granted;
   l->granted = 0;
   l->unsure = false;
-  api_smap_clear(&l->written, record_free); /* what an earlier lease held is gone, or soon will be */
+  api_smap_clear(&l->written, pb_free); /* what an earlier lease held is gone, or soon will be */
   mark_connected(l);
 }
 
@@ -216,5 +208,5 @@ void gw_links_close(struct gw_links *l) {
     loop_timer_cancel(l->api->loop, &l->ask);
   }
   api_smap_clear(&l->changed, NULL);
-  api_smap_clear(&l->written, record_free);
+  api_smap_clear(&l->written, pb_free);
 }

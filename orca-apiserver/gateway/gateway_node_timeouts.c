@@ -37,12 +37,7 @@ static int64_t unreachable_at(const struct gw_node_timeouts *lost, const struct 
 }
 
 static int64_t start(struct gw_node_timeouts *lost, const char *node, int64_t grace, bool disconnected) {
-  void **slot = api_smap_slot(&lost->nodes, node);
-  if (slot && !*slot)
-    *slot = malloc(sizeof(struct gw_node_timeout));
-  if (!slot || !*slot)
-    return INT64_MAX;
-  struct gw_node_timeout *entry = *slot;
+  struct gw_node_timeout *entry = api_smap_record(&lost->nodes, node, sizeof *entry);
   *entry = (struct gw_node_timeout){.since = loop_now(lost->api->loop), .grace = grace, .lost = disconnected};
   return unreachable_at(lost, entry);
 }
@@ -86,9 +81,8 @@ int64_t gw_node_timeouts_check(struct gw_node_timeouts *lost, struct api_report_
       i++;
       continue;
     }
-    if (!here && api_cache_node(&lost->api->cache, node, NULL) &&
-        api_report_batch_set_unreachable(round, node, is_connected(lost, GW_PROXY, node, entry->lost), api_now_ms(lost->api)) < 0)
-      log_error("no memory to record an unreachable node", "node", node);
+    if (!here && api_cache_node(&lost->api->cache, node, NULL))
+      api_report_batch_set_unreachable(round, node, is_connected(lost, GW_PROXY, node, entry->lost), api_now_ms(lost->api));
     free(api_smap_take(&lost->nodes, node));
   }
   return next;

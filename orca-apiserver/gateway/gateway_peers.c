@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "orca-apiserver/access/site_certs.h"
@@ -21,12 +22,7 @@ struct gw_lines {
 };
 
 bool gw_peers_may_log(struct gw_peers *peers, const struct bus_conn *conn) {
-  void **slot = api_smap_slot(&peers->lines, bus_peer_name(conn)); /* names come from the allow-list, so there are few */
-  if (slot && !*slot)
-    *slot = calloc(1, sizeof(struct gw_lines));
-  if (!slot || !*slot)
-    return false;
-  struct gw_lines *lines = *slot;
+  struct gw_lines *lines = api_smap_record(&peers->lines, bus_peer_name(conn), sizeof *lines); /* names come from the allow-list, so there are few */
   int64_t now = loop_now(peers->api->loop);
   if (!lines->count || now - lines->since > 60 * NS_PER_SEC)
     *lines = (struct gw_lines){.since = now};
@@ -53,8 +49,6 @@ static void send_desired_state(struct gw_peer *p) {
   const struct api_cache *cache = &p->all->api->cache;
   while (p->stream && !p->no_credit && api_desired_pending(&p->desired)) {
     Node__DesiredState *state = api_desired_build(&p->desired, cache);
-    if (!state)
-      return;
     Node__Item item = NODE__ITEM__INIT;
     item.body_case = NODE__ITEM__BODY_DESIRED;
     item.desired = state;
@@ -200,19 +194,8 @@ void gw_peer_open(struct gw_peer *p, struct bus_call *call, enum gw_hello hello,
 
 /* ---- statistics ---- */
 
-static void ignore_reply(void *arg, const uint8_t *body, size_t len) {
-  (void)arg;
-  (void)body;
-  (void)len;
-}
-
-static void wish_failed(void *arg, const struct err *why) { /* an older daemon: its figures come as they always do */
-  (void)arg;
-  (void)why;
-}
-
 void gw_peers_watch_stats(struct gw_peers *peers) {
-  static const struct bus_call_ops ops = {.done = ignore_reply, .failed = wish_failed};
+  static const struct bus_call_ops ops = {0}; /* an older daemon refuses, and sends its figures at the usual interval */
   int64_t now = loop_now(peers->api->loop);
   if (now < peers->watched_until - GATEWAY_WATCH_FOR / 2)
     return;
@@ -285,10 +268,8 @@ size_t gw_peers_count(const struct gw_peers *peers, enum gw_role role) {
   return count;
 }
 
-int gw_peers_add(struct gw_peers *peers, struct gw_peer *p) {
+void gw_peers_add(struct gw_peers *peers, struct gw_peer *p) {
   void **first = api_smap_slot(&peers->nodes, p->node);
-  if (!first)
-    return -1;
   p->all = peers;
   p->next_of_node = *first;
   *first = p;
@@ -296,7 +277,6 @@ int gw_peers_add(struct gw_peers *peers, struct gw_peer *p) {
   if (p->next)
     p->next->prev = p;
   peers->list = p;
-  return 0;
 }
 
 void gw_peers_remove(struct gw_peers *peers, struct gw_peer *p) {
@@ -317,16 +297,11 @@ void gw_peers_remove(struct gw_peers *peers, struct gw_peer *p) {
 }
 
 struct gw_peer *gw_peer_new(struct gw_peers *peers, struct bus_conn *conn, enum gw_role role, const char *node) {
-  struct gw_peer *p = calloc(1, sizeof *p);
-  if (!p)
-    return NULL;
+  struct gw_peer *p = xcalloc(1, sizeof *p);
   p->conn = conn;
   p->role = role;
   snprintf(p->node, sizeof p->node, "%s", node);
-  if (gw_peers_add(peers, p) < 0) {
-    free(p);
-    return NULL;
-  }
+  gw_peers_add(peers, p);
   api_desired_init(&p->desired, p->node);
   bus_conn_set_data(conn, p);
   return p;

@@ -50,11 +50,11 @@ struct gw_peers {
 void gw_peers_init(struct gw_peers *peers, const struct api *api, const struct route_table *table);
 void gw_peers_fini(struct gw_peers *peers); /* once all peers are gone */
 
-/* Allocates the data of a new connection; NULL: no memory. */
+/* Allocates the data of a new connection. */
 struct gw_peer *gw_peer_new(struct gw_peers *peers, struct bus_conn *conn, enum gw_role role, const char *node);
 void gw_peer_free(struct gw_peer *p); /* the conversation is over */
-/* The parts of both that don't concern the connection. -1: no memory. */
-int gw_peers_add(struct gw_peers *peers, struct gw_peer *p);
+/* The parts of both that don't concern the connection. */
+void gw_peers_add(struct gw_peers *peers, struct gw_peer *p);
 void gw_peers_remove(struct gw_peers *peers, struct gw_peer *p);
 
 enum gw_hello { GW_REPORTS, GW_STANDBY };

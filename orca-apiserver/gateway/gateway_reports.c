@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/log.h"
 #include "orca-apiserver/rest/api.h"
 
@@ -28,7 +29,7 @@ void gw_reports_init(struct gw_reports *r, struct api *api, struct api_report_ba
 
 static struct gw_batch *current_batch(struct gw_reports *r) {
   if (!r->gathering)
-    r->gathering = calloc(1, sizeof *r->gathering);
+    r->gathering = xcalloc(1, sizeof *r->gathering);
   return r->gathering;
 }
 
@@ -80,13 +81,11 @@ static void answer_reports(struct gw_batch *batch, const struct err *err) {
 
 int gw_reports_add(struct gw_reports *r, const char *node, struct bus_call *call, const Node__StatusReport *report, struct err *err) {
   struct gw_batch *batch = current_batch(r);
-  bool full = batch && (batch->count >= REPORTS_MAX || api_report_batch_is_full(r->round));
-  struct gw_report *waits = batch && !full ? calloc(1, sizeof *waits) : NULL;
   r->reports++;
-  if (!waits || api_report_batch_add(r->round, node, report, api_now_ms(r->api)) < 0) {
-    free(waits);
-    return err_set(err, full ? ERR_BUSY : ERR_MEMORY, "reports cannot be taken now");
-  }
+  if (batch->count >= REPORTS_MAX || api_report_batch_is_full(r->round))
+    return err_set(err, ERR_BUSY, "reports cannot be taken now");
+  api_report_batch_add(r->round, node, report, api_now_ms(r->api));
+  struct gw_report *waits = xmalloc(sizeof *waits);
   *waits = (struct gw_report){.call = call, .batch = batch, .next = batch->reports};
   if (waits->next)
     waits->next->prev = waits;
@@ -169,13 +168,10 @@ static void send_batch(struct gw_reports *r) {
 }
 
 static void commit_batch(struct gw_reports *r) {
-  struct gw_batch *batch = calloc(1, sizeof *batch);
+  struct gw_batch *batch = xcalloc(1, sizeof *batch);
   Model__Event *events[API_TAKE_EVENTS];
   size_t count;
-  if (!batch || api_report_batch_take(r->round, events, &count) < 0) {
-    free(batch);
-    return; /* the next loop round tries again */
-  }
+  api_report_batch_take(r->round, events, &count);
   r->refused += r->round->refused;
   r->round->refused = 0;
   if (r->gathering && api_report_batch_is_empty(r->round)) { /* else a part of the reports is still to be stored */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "common/log.h"
@@ -33,18 +34,13 @@ static int open_one(void *arg, const char *name, bool file) {
     return err_set(a->err, ERR_NOT_FOUND, "secret %s is missing", name);
   if (a->reply.n_secrets == a->size) {
     size_t size = a->size ? a->size * 2 : 4;
-    Node__SecretValue **list = reallocarray(a->reply.secrets, size, sizeof *list);
-    if (!list)
-      return err_set(a->err, ERR_MEMORY, "no memory for secrets");
+    Node__SecretValue **list = xreallocarray(a->reply.secrets, size, sizeof *list);
     a->reply.secrets = list;
     a->size = size;
   }
-  Node__SecretValue *value = malloc(sizeof *value);
-  if (!value)
-    return err_set(a->err, ERR_MEMORY, "no memory for secrets");
-  node__secret_value__init(value);
+  Node__SecretValue *value = pb_new(&node__secret_value__descriptor);
   a->reply.secrets[a->reply.n_secrets++] = value;
-  value->name = strdup(name);
+  value->name = xstrdup(name);
   PB_SET(value, version, secret->version);
   PB_SET(value, global, !*PB_STR(secret->project));
   struct buf plain = BUF_INIT(SECRETS_VALUE_MAX);
@@ -55,8 +51,6 @@ static int open_one(void *arg, const char *name, bool file) {
   value->has_value = 1;
   value->value.data = buf_take(&plain, &value->value.len);
   a->bytes += value->value.len + SEAL_OVERHEAD + SPEC_SECRET_NAME_MAX;
-  if (!value->name)
-    return err_set(a->err, ERR_MEMORY, "no memory for secrets");
   return a->bytes <= ANSWER_MAX ? 0 : err_set(a->err, ERR_TOO_LARGE, "its secrets are larger than %zu MiB", ANSWER_MAX >> 20);
 }
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/key_seal.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
@@ -12,9 +13,7 @@
 #include "orca-apiserver/gateway/certificate.h"
 
 static int seal(const char *public_key, const void *data, size_t len, ProtobufCBinaryData *ret, struct err *err) {
-  uint8_t *sealed = malloc(len + KEY_SEAL_OVERHEAD);
-  if (!sealed)
-    return err_set(err, ERR_MEMORY, "no memory for a sealed key");
+  uint8_t *sealed = xmalloc(len + KEY_SEAL_OVERHEAD);
   if (key_seal(public_key, data, len, sealed, err) < 0) {
     free(sealed);
     return -1;
@@ -47,15 +46,13 @@ int master_keys_rotate(const struct api *api, const struct keyring_key *key, str
     if (strcmp(PB_STR(master->name), api->config->name) == 0)
       continue;
     Model__Master *copy = (Model__Master *)(void *)pb_clone(&master->base);
-    int rc = copy ? seal(PB_STR(copy->gateway_key), key->key, sizeof key->key, &copy->sealed_master_key, err)
-                  : err_set(err, ERR_MEMORY, "no memory for a master's record");
+    int rc = seal(PB_STR(copy->gateway_key), key->key, sizeof key->key, &copy->sealed_master_key, err);
     if (rc == 0) {
       copy->has_sealed_master_key = 1;
       storec_if_mod_revision(txn, all[i].key, ((const struct api_object *)all[i].value)->mod);
       storec_put_message(txn, all[i].key, &copy->base, 0);
     }
-    if (copy)
-      model__master__free_unpacked(copy, NULL);
+    pb_free(copy);
     if (rc < 0)
       return -1;
   }
@@ -83,7 +80,7 @@ static int take_ca_key(struct api *api, const struct bus_key_pair *pair, const P
   if (!missing)
     return rc;
   size_t len = sealed->len - KEY_SEAL_OVERHEAD;
-  uint8_t *pem = sealed->len > KEY_SEAL_OVERHEAD ? malloc(len) : NULL;
+  uint8_t *pem = sealed->len > KEY_SEAL_OVERHEAD ? xmalloc(len) : NULL;
   if (!pem)
     return err_set(err, ERR_CORRUPT, "the CA's key in this master's record is empty");
   rc = key_open(pair, sealed->data, sealed->len, pem, err);

@@ -5,7 +5,7 @@
 #include "orca-apiserver/state/cache.h"
 #include "proto/node.pb-c.h"
 
-/* NULL: no memory. It borrows from the cache. */
+/* It borrows from the cache. */
 Node__Masters *api_masters_build(const struct api_cache *cache);
 void api_masters_free(Node__Masters *masters);
 

@@ -132,8 +132,8 @@ void gw_network_indexes_add(struct gw_network_indexes *indexes, const Model__Ins
   if (!node || !PB_GET(node, index, 0))
     return;
   network_of(cache, instance, name);
-  if (*name && !api_network_has_index(cache, name) && !api_smap_slot(&indexes->missing, name))
-    log_error("no memory for the index of a network", "network", name);
+  if (*name && !api_network_has_index(cache, name))
+    api_smap_slot(&indexes->missing, name);
 }
 
 void gw_network_indexes_end_round(struct gw_network_indexes *indexes) {

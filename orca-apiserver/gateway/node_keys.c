@@ -12,30 +12,22 @@ const char *node_key_role(enum gw_role role) {
   return roles[role];
 }
 
-static int add(struct api_smap *keys, const Model__Node *node, const Model__NodeKey *key) {
+static void add(struct api_smap *keys, const Model__Node *node, const Model__NodeKey *key) {
   size_t role = GW_AGENT;
   while (role < sizeof roles / sizeof *roles && strcmp(PB_STR(key->role), roles[role]) != 0)
     role++;
   if (role == sizeof roles / sizeof *roles || !*PB_STR(key->key)) /* of a later version */
-    return 0;
-  void **slot = api_smap_slot(keys, key->key);
-  if (slot && !*slot)
-    *slot = malloc(sizeof(struct node_key));
-  if (!slot || !*slot)
-    return -1;
-  struct node_key *to = *slot;
+    return;
+  struct node_key *to = api_smap_record(keys, key->key, sizeof *to);
   to->role = (enum gw_role)role;
   snprintf(to->node, sizeof to->node, "%s", PB_STR(node->name));
-  return 0;
 }
 
-int node_keys_follow(struct api_smap *keys, const Model__Node *old, const Model__Node *now) {
-  int rc = 0;
+void node_keys_follow(struct api_smap *keys, const Model__Node *old, const Model__Node *now) {
   for (size_t i = 0; old && i < old->n_keys; i++)
     free(api_smap_take(keys, PB_STR(old->keys[i]->key)));
   for (size_t i = 0; now && i < now->n_keys; i++)
-    rc |= add(keys, now, now->keys[i]);
-  return rc;
+    add(keys, now, now->keys[i]);
 }
 
 const struct node_key *node_keys_find(const struct api_smap *keys, const char *public_key) {

@@ -11,8 +11,8 @@ struct node_key {
   char node[64];
 };
 
-/* Follows a change of a node's record; old or now may be NULL. Returns -1 when memory runs out: a key is missing then. */
-int node_keys_follow(struct api_smap *keys, const Model__Node *old, const Model__Node *now);
+/* Follows a change of a node's record; old or now may be NULL. */
+void node_keys_follow(struct api_smap *keys, const Model__Node *old, const Model__Node *now);
 const struct node_key *node_keys_find(const struct api_smap *keys, const char *public_key); /* NULL: nobody's */
 void node_keys_fini(struct api_smap *keys);
 const char *node_key_role(enum gw_role role); /* "agent" */

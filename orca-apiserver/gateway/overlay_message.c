@@ -2,11 +2,9 @@
 
 #include <stdlib.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/overlay/overlay.h"
-
-/* Unpacked messages have no const; what is borrowed here is only packed. */
-#define BORROW(type, p) ((type *)(uintptr_t)(const void *)(p))
 
 void api_overlay_free(Node__Overlay *overlay) {
   if (!overlay)
@@ -18,41 +16,29 @@ void api_overlay_free(Node__Overlay *overlay) {
   free(overlay);
 }
 
-static int add_overlay_node(Node__Overlay *overlay, const Model__Node *node, const Model__NodeStatus *status) {
-  Node__OverlayNode *one = malloc(sizeof *one);
-  if (!one)
-    return -1;
-  node__overlay_node__init(one);
+static void add_overlay_node(Node__Overlay *overlay, const Model__Node *node, const Model__NodeStatus *status) {
+  Node__OverlayNode *one = pb_new(&node__overlay_node__descriptor);
   one->name = node->name;
   one->address = node->address;
   if (status)
     one->wireguard_key = status->wireguard_key;
   PB_SET(one, index, node->index);
   overlay->nodes[overlay->n_nodes++] = one;
-  return 0;
 }
 
 Node__Overlay *api_overlay_build(const struct api_cache *cache) {
   const Model__ClusterSpec *cluster = api_cache_cluster(cache, NULL);
   size_t nodes, networks;
   const struct api_smap_entry *all = api_cache_all(cache, API_NODES, &nodes), *all_networks = api_cache_all(cache, API_NETWORKS, &networks);
-  Node__Overlay *overlay = malloc(sizeof *overlay);
-  if (!overlay)
-    return NULL;
-  node__overlay__init(overlay);
-  overlay->nodes = calloc(nodes + 1, sizeof(Node__OverlayNode *));
-  overlay->networks = calloc(networks + 1, sizeof(Model__Network *));
-  bool ok = overlay->nodes && overlay->networks;
-  for (size_t i = 0; i < nodes && ok; i++)
-    ok = !PB_GET(API_MSG(&all[i], Model__Node), index, 0) ||
-         add_overlay_node(overlay, API_MSG(&all[i], Model__Node), api_cache_node_status(cache, PB_STR(API_MSG(&all[i], Model__Node)->name))) == 0;
-  if (!ok) {
-    api_overlay_free(overlay);
-    return NULL;
-  }
+  Node__Overlay *overlay = pb_new(&node__overlay__descriptor);
+  overlay->nodes = xcalloc(nodes + 1, sizeof(Node__OverlayNode *));
+  overlay->networks = xcalloc(networks + 1, sizeof(Model__Network *));
+  for (size_t i = 0; i < nodes; i++)
+    if (PB_GET(API_MSG(&all[i], Model__Node), index, 0))
+      add_overlay_node(overlay, API_MSG(&all[i], Model__Node), api_cache_node_status(cache, PB_STR(API_MSG(&all[i], Model__Node)->name)));
   if (!overlay->n_nodes)
     return overlay;
-  overlay->subnet = BORROW(char, cluster &&*PB_STR(cluster->overlay_subnet) ? cluster->overlay_subnet : OVERLAY_SUBNET);
+  overlay->subnet = PB_BORROW(cluster && *PB_STR(cluster->overlay_subnet) ? cluster->overlay_subnet : OVERLAY_SUBNET);
   if (cluster) { /* borrowed as a whole */
     overlay->encrypt = cluster->overlay_encrypt;
     if (PB_GET(cluster, overlay_ipv6, false))
@@ -61,6 +47,6 @@ Node__Overlay *api_overlay_build(const struct api_cache *cache) {
     overlay->n_addresses = cluster->n_addresses;
   }
   for (size_t i = 0; i < networks; i++)
-    overlay->networks[overlay->n_networks++] = BORROW(Model__Network, API_MSG(&all_networks[i], Model__Network));
+    overlay->networks[overlay->n_networks++] = PB_BORROW(API_MSG(&all_networks[i], Model__Network));
   return overlay;
 }

@@ -5,7 +5,7 @@
 #include "orca-apiserver/state/cache.h"
 #include "proto/node.pb-c.h"
 
-/* Without nodes and subnet where all nodes have loopback addresses. NULL: no memory. It borrows from the cache. */
+/* Without nodes and subnet where all nodes have loopback addresses. It borrows from the cache. */
 Node__Overlay *api_overlay_build(const struct api_cache *cache);
 void api_overlay_free(Node__Overlay *overlay);
 

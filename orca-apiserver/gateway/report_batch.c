@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/gateway/node_claims.h"
@@ -20,18 +21,13 @@
 #define NODE_STATUS_MAX ((size_t)256 << 10) /* bytes of a node's */
 #define IMAGE_MAX 512u
 
-static void message_free(void *value) {
-  if (value)
-    protobuf_c_message_free_unpacked(value, NULL);
-}
-
 void api_report_batch_init(struct api_report_batch *r, const struct api_cache *cache) {
   *r = (struct api_report_batch){.cache = cache};
 }
 
 void api_report_batch_fini(struct api_report_batch *r) {
-  api_smap_clear(&r->writes, message_free);
-  api_smap_clear(&r->in_flight, message_free);
+  api_smap_clear(&r->writes, pb_free);
+  api_smap_clear(&r->in_flight, pb_free);
   api_smap_clear(&r->bases, NULL);
   api_smap_clear(&r->flight_bases, NULL);
   for (size_t i = 0; i < r->event_count; i++)
@@ -67,32 +63,23 @@ static uint64_t stored_revision(const struct api_report_batch *r, const char *ke
   return 0;
 }
 
-/* The place of a write; NULL: no memory. */
+/* The place of a write. */
 static void **write_slot(struct api_report_batch *r, const char *key) {
   size_t before = r->bases.count;
   void **base = api_smap_slot(&r->bases, key);
-  if (!base)
-    return NULL;
-  if (r->bases.count != before) {
-    size_t at = api_smap_lower(&r->in_flight, key);
-    bool own = at < r->in_flight.count && strcmp(r->in_flight.list[at].key, key) == 0;
-    *base = own ? (void *)OWN_WRITE : (void *)(uintptr_t)stored_revision(r, key);
-  }
+  if (r->bases.count != before)
+    *base = api_smap_has(&r->in_flight, key) ? (void *)OWN_WRITE : (void *)(uintptr_t)stored_revision(r, key);
   return api_smap_slot(&r->writes, key);
 }
 
-/* Moves the revision with its write. Without memory the write is bound to the record as it is now. */
+/* Moves the revision with its write. */
 static void take_base(struct api_report_batch *r, const char *key) {
   uintptr_t base = (uintptr_t)api_smap_take(&r->bases, key);
-  void **slot = api_smap_slot(&r->flight_bases, key);
-  if (slot)
-    *slot = base == OWN_WRITE ? (void *)(uintptr_t)stored_revision(r, key) : (void *)base;
+  *api_smap_slot(&r->flight_bases, key) = base == OWN_WRITE ? (void *)(uintptr_t)stored_revision(r, key) : (void *)base;
 }
 
 static uint64_t base_in_flight(const struct api_report_batch *r, const char *key) {
-  size_t at = api_smap_lower(&r->flight_bases, key);
-  bool found = at < r->flight_bases.count && strcmp(r->flight_bases.list[at].key, key) == 0;
-  return found ? (uint64_t)(uintptr_t)r->flight_bases.list[at].value : stored_revision(r, key);
+  return (uintptr_t)api_smap_get(&r->flight_bases, key);
 }
 
 void api_report_batch_add_conditions(const struct api_report_batch *r, struct storec_txn *txn) {
@@ -112,22 +99,17 @@ size_t api_report_batch_drop_conflicts(struct api_report_batch *r, bool *ret_rep
     /* The first resolved image is kept, and its revision's instances all run that one. */
     *ret_reported |= strncmp(key, KEY_REVISION_STATUS, strlen(KEY_REVISION_STATUS)) != 0;
     api_smap_take(&r->flight_bases, key);
-    message_free(api_smap_take(&r->in_flight, key));
+    pb_free(api_smap_take(&r->in_flight, key));
     dropped++;
   }
   return dropped;
 }
 
-int api_report_batch_take(struct api_report_batch *r, Model__Event *events[API_TAKE_EVENTS], size_t *ret_count) {
+void api_report_batch_take(struct api_report_batch *r, Model__Event *events[API_TAKE_EVENTS], size_t *ret_count) {
   size_t bytes = 0;
   while (r->writes.count && r->in_flight.count < TAKE_WRITES && bytes < TAKE_BYTES) {
     const struct api_smap_entry *last = &r->writes.list[r->writes.count - 1]; /* the last entry: removal moves no other */
-    void **slot = api_smap_slot(&r->in_flight, last->key);
-    if (!slot && !r->in_flight.count)
-      return -1;
-    if (!slot)
-      break; /* send what fits */
-    *slot = last->value;
+    *api_smap_slot(&r->in_flight, last->key) = last->value;
     take_base(r, last->key);
     bytes += KEY_MAX + (last->value ? protobuf_c_message_get_packed_size(last->value) : 0);
     api_smap_take(&r->writes, last->key);
@@ -137,17 +119,16 @@ int api_report_batch_take(struct api_report_batch *r, Model__Event *events[API_T
     memcpy(events, r->events, *ret_count * sizeof(Model__Event *));
     drop_events(r, *ret_count);
   }
-  return 0;
 }
 
 void api_report_batch_committed(struct api_report_batch *r) {
-  api_smap_clear(&r->in_flight, message_free);
+  api_smap_clear(&r->in_flight, pb_free);
   api_smap_clear(&r->flight_bases, NULL);
 }
 
 void api_report_batch_failed(struct api_report_batch *r) {
   api_report_batch_committed(r);
-  api_smap_clear(&r->writes, message_free);
+  api_smap_clear(&r->writes, pb_free);
   api_smap_clear(&r->bases, NULL);
   for (size_t i = 0; i < r->event_count; i++)
     model__event__free_unpacked(r->events[i], NULL);
@@ -167,18 +148,13 @@ static const ProtobufCMessage *seen(const struct api_report_batch *r, enum api_k
   return object ? object->msg : NULL;
 }
 
-static int write_message(struct api_report_batch *r, enum api_kind kind, const char *key, const ProtobufCMessage *msg) {
+static void write_message(struct api_report_batch *r, enum api_kind kind, const char *key, const ProtobufCMessage *msg) {
   if (pb_equal(seen(r, kind, key), msg))
-    return 0;
-  ProtobufCMessage *copy = pb_clone(msg);
-  void **slot = copy ? write_slot(r, key) : NULL;
-  if (!slot) {
-    message_free(copy);
-    return -1;
-  }
-  message_free(*slot);
+    return;
+  ProtobufCMessage *copy = pb_clone(msg); /* msg may borrow from the write that it replaces */
+  void **slot = write_slot(r, key);
+  pb_free(*slot);
   *slot = copy;
-  return 0;
 }
 
 /* Cuts a peer's text and replaces control characters, in place: people read it in their terminals. */
@@ -199,15 +175,12 @@ static void sanitize_text(char *text, size_t max) {
   }
 }
 
-static int delete_key(struct api_report_batch *r, enum api_kind kind, const char *key) {
+static void delete_key(struct api_report_batch *r, enum api_kind kind, const char *key) {
   if (!seen(r, kind, key))
-    return 0;
+    return;
   void **slot = write_slot(r, key);
-  if (!slot)
-    return -1;
-  message_free(*slot);
+  pb_free(*slot);
   *slot = NULL;
-  return 0;
 }
 
 /* ---- instances ---- */
@@ -241,7 +214,7 @@ static void refuse_address(struct api_report_batch *r, Model__InstanceStatus *st
   r->refused++;
 }
 
-static int take_status(struct api_report_batch *r, const char *node, Model__InstanceStatus *status) {
+static void take_status(struct api_report_batch *r, const char *node, Model__InstanceStatus *status) {
   char key[KEY_MAX], refusal[256];
   const char *project = PB_STR(status->project), *service = PB_STR(status->service);
   const Model__Instance *instance =
@@ -249,7 +222,7 @@ static int take_status(struct api_report_batch *r, const char *node, Model__Inst
   if (!instance || instance->epoch != status->epoch || strcmp(PB_STR(instance->node), node) != 0 ||
       (*PB_STR(status->address) && !is_address(status->address))) {
     r->refused++;
-    return 0;
+    return;
   }
   sanitize_text(status->reason, 512);
   sanitize_text(status->progress, 256);
@@ -262,11 +235,11 @@ static int take_status(struct api_report_batch *r, const char *node, Model__Inst
   }
   if (!is_tail_of_log(&status->last_lines)) {
     r->refused++;
-    return 0;
+    return;
   }
   if (protobuf_c_message_get_packed_size(&status->base) > STATUS_MAX) {
     r->refused++;
-    return 0;
+    return;
   }
   key_numbered(key, KEY_INSTANCE_STATUS, project, service, status->number);
   const Model__InstanceStatus *before = (const Model__InstanceStatus *)(const void *)seen(r, API_INSTANCE_STATUS, key);
@@ -283,42 +256,40 @@ static int take_status(struct api_report_batch *r, const char *node, Model__Inst
     refuse_address(r, &whole, refusal);
   if (*PB_STR(whole.address6) && !node_may_have_address6(r->cache, node, whole.address6))
     whole.address6 = NULL;
-  int rc = write_message(r, API_INSTANCE_STATUS, key, &whole.base);
+  write_message(r, API_INSTANCE_STATUS, key, &whole.base);
   status->node = named;
-  return rc;
 }
 
 /* Keeps the output of a failed revision after its instances are removed, for `deploy` and `explain`. */
-static int keep_output(struct api_report_batch *r, const Model__InstanceStatus *status) {
+static void keep_output(struct api_report_batch *r, const Model__InstanceStatus *status) {
   const char *project = PB_STR(status->project), *service = PB_STR(status->service);
   const Model__Instance *instance = api_cache_instance(r->cache, project, service, status->number);
   if (!instance || !status->has_last_lines || !status->last_lines.len || !api_revision_failed(r->cache, project, service, instance->revision))
-    return 0;
+    return;
   char key[KEY_MAX];
   key_numbered(key, KEY_REVISION_STATUS, project, service, instance->revision);
   const Model__RevisionStatus *before = (const Model__RevisionStatus *)(const void *)seen(r, API_REVISION_STATUS, key);
   if (!before)
-    return 0; /* without an image, nothing has run */
+    return; /* without an image, nothing has run */
   Model__RevisionStatus after = *before;
   after.has_last_lines = 1;
   after.last_lines = status->last_lines;
-  return write_message(r, API_REVISION_STATUS, key, &after.base);
+  write_message(r, API_REVISION_STATUS, key, &after.base);
 }
 
-static int take_gone(struct api_report_batch *r, const char *node, const char *id) {
+static void take_gone(struct api_report_batch *r, const char *node, const char *id) {
   char project[64], service[64], key[KEY_MAX];
   uint64_t number;
   if (!instance_id_parse(id, project, service, &number)) {
     r->refused++;
-    return 0;
+    return;
   }
   key_numbered(key, KEY_INSTANCE_STATUS, project, service, number);
   const Model__InstanceStatus *status = (const Model__InstanceStatus *)(const void *)seen(r, API_INSTANCE_STATUS, key);
   if (!status || strcmp(PB_STR(status->node), node) != 0)
-    return 0;
-  if (keep_output(r, status) < 0)
-    return -1;
-  return delete_key(r, API_INSTANCE_STATUS, key);
+    return;
+  keep_output(r, status);
+  delete_key(r, API_INSTANCE_STATUS, key);
 }
 
 static bool is_reported(const Node__StatusReport *report, const Model__InstanceStatus *status) {
@@ -332,7 +303,7 @@ static bool is_reported(const Node__StatusReport *report, const Model__InstanceS
 }
 
 /* Removes the status of instances that a full report no longer contains, except those that should run on the node: its agent will create them. */
-static int sweep(struct api_report_batch *r, const char *node, const Node__StatusReport *report) {
+static void sweep(struct api_report_batch *r, const char *node, const Node__StatusReport *report) {
   size_t count;
   const struct api_smap_entry *all = api_cache_all(r->cache, API_INSTANCE_STATUS, &count);
   for (size_t i = 0; i < count; i++) {
@@ -342,10 +313,9 @@ static int sweep(struct api_report_batch *r, const char *node, const Node__Statu
     const Model__Instance *instance = api_cache_instance(r->cache, PB_STR(status->project), PB_STR(status->service), status->number);
     bool wanted = instance && instance->desired != MODEL__DESIRED__DESIRED_STOP && instance->epoch == status->epoch &&
                   strcmp(PB_STR(instance->node), node) == 0;
-    if (!wanted && delete_key(r, API_INSTANCE_STATUS, all[i].key) < 0)
-      return -1;
+    if (!wanted)
+      delete_key(r, API_INSTANCE_STATUS, all[i].key);
   }
-  return 0;
 }
 
 /* ---- images, nodes, events ---- */
@@ -357,7 +327,7 @@ static bool is_resolved(const Model__RevisionStatus *status, const char *contain
   return !*container && *PB_STR(status->image);
 }
 
-static int take_image(struct api_report_batch *r, const char *node, const Node__ImageResolved *image, int64_t now_ms) {
+static void take_image(struct api_report_batch *r, const char *node, const Node__ImageResolved *image, int64_t now_ms) {
   char key[KEY_MAX], own[64];
   const char *project = PB_STR(image->project), *service = PB_STR(image->service);
   const Model__Revision *revision =
@@ -365,7 +335,7 @@ static int take_image(struct api_report_batch *r, const char *node, const Node__
   if (!revision || (image->has_created_ms && image->created_ms != PB_GET(revision, created_ms, 0)) || !*PB_STR(image->image) ||
       strlen(image->image) > IMAGE_MAX || !node_may_resolve(r->cache, node, revision, PB_STR(image->container), image->image)) {
     r->refused++;
-    return 0;
+    return;
   }
   key_numbered(key, KEY_REVISION_STATUS, project, service, image->revision);
   const Model__RevisionStatus *before = (const Model__RevisionStatus *)(const void *)seen(r, API_REVISION_STATUS, key);
@@ -373,27 +343,25 @@ static int take_image(struct api_report_batch *r, const char *node, const Node__
   if (before)
     status = *before;
   if (is_resolved(&status, PB_STR(image->container)))
-    return 0; /* the first report is kept */
+    return; /* the first report is kept */
   snprintf(own, sizeof own, "%s", node);
   status.node = own;
   PB_SET(&status, resolved_ms, now_ms);
   Model__Pair pair = MODEL__PAIR__INIT;
   if (!*PB_STR(image->container)) {
     status.image = image->image;
-    return write_message(r, API_REVISION_STATUS, key, &status.base);
+    write_message(r, API_REVISION_STATUS, key, &status.base);
+    return;
   }
-  Model__Pair **containers = calloc(status.n_containers + 1, sizeof(Model__Pair *));
-  if (!containers)
-    return -1;
+  Model__Pair **containers = xcalloc(status.n_containers + 1, sizeof(Model__Pair *));
   if (status.n_containers)
     memcpy(containers, status.containers, status.n_containers * sizeof(Model__Pair *));
   pair.key = image->container;
   pair.value = image->image;
   containers[status.n_containers++] = &pair;
   status.containers = containers;
-  int rc = write_message(r, API_REVISION_STATUS, key, &status.base);
+  write_message(r, API_REVISION_STATUS, key, &status.base);
   free(containers);
-  return rc;
 }
 
 static const Model__NodeStatus *node_status(const struct api_report_batch *r, const char *node, char key[KEY_MAX]) {
@@ -401,7 +369,7 @@ static const Model__NodeStatus *node_status(const struct api_report_batch *r, co
   return (const Model__NodeStatus *)(const void *)seen(r, API_NODE_STATUS, key);
 }
 
-static int node_event(struct api_report_batch *r, const char *node, const char *kind, const char *message, const char *severity, int64_t now_ms) {
+static void node_event(struct api_report_batch *r, const char *node, const char *kind, const char *message, const char *severity, int64_t now_ms) {
   char copies[4][256];
   api_text_copy(copies[0], sizeof copies[0], kind);
   api_text_copy(copies[1], sizeof copies[1], node);
@@ -415,12 +383,12 @@ static int node_event(struct api_report_batch *r, const char *node, const char *
   event.message = copies[2];
   event.severity = copies[3];
   event.actor = actor;
-  return api_report_batch_add_event(r, &event);
+  api_report_batch_add_event(r, &event);
 }
 
 /* Stores the agent's report of its node with the state that the gateway determined. */
-static int put_node(struct api_report_batch *r, const char *node, const Model__NodeStatus *said, Model__NodeState state, const char *reason,
-                    int64_t now_ms) {
+static void put_node(struct api_report_batch *r, const char *node, const Model__NodeStatus *said, Model__NodeState state, const char *reason,
+                     int64_t now_ms) {
   char key[KEY_MAX], own[64], why[256];
   const Model__NodeStatus *before = node_status(r, node, key);
   Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
@@ -437,40 +405,27 @@ static int put_node(struct api_report_batch *r, const char *node, const Model__N
   status.reason = why;
   PB_SET(&status, state, state);
   PB_SET(&status, since_ms, same_state && before->since_ms ? before->since_ms : now_ms);
-  if (write_message(r, API_NODE_STATUS, key, &status.base) < 0)
-    return -1;
+  write_message(r, API_NODE_STATUS, key, &status.base);
   if (same_state)
-    return 0;
+    return;
   bool ready = state == MODEL__NODE_STATE__NODE_READY;
-  return node_event(r, node, ready ? "node.ready" : "node.unreachable", ready ? "its agent is connected and has reported" : reason,
-                    ready ? "info" : "warn", now_ms);
+  node_event(r, node, ready ? "node.ready" : "node.unreachable", ready ? "its agent is connected and has reported" : reason, ready ? "info" : "warn",
+             now_ms);
 }
 
-int api_report_batch_set_unreachable(struct api_report_batch *r, const char *node, bool machine_answers, int64_t now_ms) {
+void api_report_batch_set_unreachable(struct api_report_batch *r, const char *node, bool machine_answers, int64_t now_ms) {
   char key[KEY_MAX];
   const Model__NodeStatus *before = node_status(r, node, key);
   Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
   if (before)
     status = *before;
   PB_SET(&status, machine_answers, machine_answers);
-  return put_node(r, node, &status, MODEL__NODE_STATE__NODE_UNREACHABLE,
-                  machine_answers ? "its agent is not connected, other daemons of it are" : "none of its daemons is connected", now_ms);
+  put_node(r, node, &status, MODEL__NODE_STATE__NODE_UNREACHABLE,
+           machine_answers ? "its agent is not connected, other daemons of it are" : "none of its daemons is connected", now_ms);
 }
 
-int api_report_batch_add_event(struct api_report_batch *r, const Model__Event *event) {
-  if (r->event_count == r->event_size) {
-    size_t size = r->event_size ? r->event_size * 2 : 16;
-    Model__Event **events = reallocarray(r->events, size, sizeof(Model__Event *));
-    if (!events)
-      return -1;
-    r->events = events;
-    r->event_size = size;
-  }
-  Model__Event *copy = (Model__Event *)(void *)pb_clone(&event->base);
-  if (!copy)
-    return -1;
-  r->events[r->event_count++] = copy;
-  return 0;
+void api_report_batch_add_event(struct api_report_batch *r, const Model__Event *event) {
+  ARRAY_PUSH(r->events, r->event_count, r->event_size) = (Model__Event *)(void *)pb_clone(&event->base);
 }
 
 static bool is_kind(const char *text) {
@@ -479,12 +434,12 @@ static bool is_kind(const char *text) {
 }
 
 /* Stores an agent's event with limited length and its own node's name. */
-static int take_event(struct api_report_batch *r, const char *node, const Model__Event *said, int64_t now_ms) {
+static void take_event(struct api_report_batch *r, const char *node, const Model__Event *said, int64_t now_ms) {
   const char *project = PB_STR(said->project), *service = PB_STR(said->service), *severity = PB_STR(said->severity);
   if (!is_kind(PB_STR(said->kind)) || (*project && !spec_name_valid(project)) || (*service && !spec_name_valid(service)) ||
       ((*project || *service) && !node_runs_service(r->cache, node, project, service))) {
     r->refused++;
-    return 0;
+    return;
   }
   bool known = strcmp(severity, "info") == 0 || strcmp(severity, "warn") == 0 || strcmp(severity, "error") == 0;
   char own[64], message[512], info[] = "info", actor[80];
@@ -502,7 +457,7 @@ static int take_event(struct api_report_batch *r, const char *node, const Model_
   /* An event with a wrong time would be deleted at once, or never. */
   if (said->ms < now_ms - 3600000 || said->ms > now_ms + 60000)
     PB_SET(&event, ms, now_ms);
-  return api_report_batch_add_event(r, &event);
+  api_report_batch_add_event(r, &event);
 }
 
 static const Model__NodeStatus *sanitize_node(struct api_report_batch *r, const char *node, Model__NodeStatus *said) {
@@ -527,35 +482,32 @@ static const Model__NodeStatus *sanitize_node(struct api_report_batch *r, const 
   return NULL; /* the earlier report is kept */
 }
 
-int api_report_batch_add(struct api_report_batch *r, const char *node, const Node__StatusReport *report, int64_t now_ms) {
-  int rc = 0;
-  for (size_t i = 0; i < report->n_instances && rc == 0; i++)
-    rc = take_status(r, node, report->instances[i]);
-  for (size_t i = 0; i < report->n_gone && rc == 0; i++)
-    rc = take_gone(r, node, report->gone[i]);
-  for (size_t i = 0; i < report->n_images && rc == 0; i++)
-    rc = take_image(r, node, report->images[i], now_ms);
-  for (size_t i = 0; i < report->n_events && rc == 0; i++) {
+void api_report_batch_add(struct api_report_batch *r, const char *node, const Node__StatusReport *report, int64_t now_ms) {
+  for (size_t i = 0; i < report->n_instances; i++)
+    take_status(r, node, report->instances[i]);
+  for (size_t i = 0; i < report->n_gone; i++)
+    take_gone(r, node, report->gone[i]);
+  for (size_t i = 0; i < report->n_images; i++)
+    take_image(r, node, report->images[i], now_ms);
+  for (size_t i = 0; i < report->n_events; i++) {
     if (i >= API_REPORT_EVENTS_MAX)
       r->refused++;
     else
-      rc = take_event(r, node, report->events[i], now_ms);
+      take_event(r, node, report->events[i], now_ms);
   }
-  if (rc == 0 && report->full)
-    rc = sweep(r, node, report);
+  if (report->full)
+    sweep(r, node, report);
   /* An agent that reports is connected. */
-  if (rc == 0)
-    rc = put_node(r, node, sanitize_node(r, node, report->node), MODEL__NODE_STATE__NODE_READY, "", now_ms);
-  return rc;
+  put_node(r, node, sanitize_node(r, node, report->node), MODEL__NODE_STATE__NODE_READY, "", now_ms);
 }
 
-int api_report_batch_add_drained(struct api_report_batch *r, const Model__Instance *instance) {
+void api_report_batch_add_drained(struct api_report_batch *r, const Model__Instance *instance) {
   char key[KEY_MAX];
   key_numbered(key, KEY_INSTANCE_STATUS, PB_STR(instance->project), PB_STR(instance->service), instance->number);
   const Model__InstanceStatus *before = (const Model__InstanceStatus *)(const void *)seen(r, API_INSTANCE_STATUS, key);
   if (!before || before->drained || before->epoch != instance->epoch)
-    return 0;
+    return;
   Model__InstanceStatus status = *before;
   PB_SET(&status, drained, 1);
-  return write_message(r, API_INSTANCE_STATUS, key, &status.base);
+  write_message(r, API_INSTANCE_STATUS, key, &status.base);
 }

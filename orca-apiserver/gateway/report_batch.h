@@ -37,9 +37,9 @@ bool api_report_batch_is_empty(const struct api_report_batch *r);
 bool api_report_batch_is_full(const struct api_report_batch *r); /* takes no more reports until some of it has been sent */
 
 /* Call it only when in_flight is empty. The caller stores r->in_flight and the events, at most API_TAKE_EVENTS, and frees the events with
- * model__event__free_unpacked(). -1: out of memory, nothing was taken. */
+ * model__event__free_unpacked(). */
 #define API_TAKE_EVENTS 60u /* as many as each transaction may trim away */
-int api_report_batch_take(struct api_report_batch *r, Model__Event *events[API_TAKE_EVENTS], size_t *ret_count);
+void api_report_batch_take(struct api_report_batch *r, Model__Event *events[API_TAKE_EVENTS], size_t *ret_count);
 /* Binds the transaction to the records that the writes in flight were compared with. */
 void api_report_batch_add_conditions(const struct api_report_batch *r, struct storec_txn *txn);
 /* Call it when the conditions did not hold, and the cache shows why. Returns the number of removed writes; *ret_reported: one was a status, which its
@@ -48,11 +48,10 @@ size_t api_report_batch_drop_conflicts(struct api_report_batch *r, bool *ret_rep
 void api_report_batch_committed(struct api_report_batch *r);
 void api_report_batch_failed(struct api_report_batch *r);
 
-/* -1: out of memory: don't acknowledge the report. */
-int api_report_batch_add(struct api_report_batch *r, const char *node, const Node__StatusReport *report, int64_t now_ms);
+void api_report_batch_add(struct api_report_batch *r, const char *node, const Node__StatusReport *report, int64_t now_ms);
 /* The node is unreachable. machine_answers: other daemons of it are connected. */
-int api_report_batch_set_unreachable(struct api_report_batch *r, const char *node, bool machine_answers, int64_t now_ms);
-int api_report_batch_add_drained(struct api_report_batch *r, const Model__Instance *instance);
-int api_report_batch_add_event(struct api_report_batch *r, const Model__Event *event); /* copied */
+void api_report_batch_set_unreachable(struct api_report_batch *r, const char *node, bool machine_answers, int64_t now_ms);
+void api_report_batch_add_drained(struct api_report_batch *r, const Model__Instance *instance);
+void api_report_batch_add_event(struct api_report_batch *r, const Model__Event *event); /* copied */
 
 #endif

@@ -18,7 +18,7 @@ bool route_asked_service(const Model__ServiceSpec *spec, char project[64], char 
   return true;
 }
 
-int route_asked_services(const struct api_cache *cache, struct api_smap *ret) {
+void route_asked_services(const struct api_cache *cache, struct api_smap *ret) {
   size_t count;
   const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
   for (size_t i = 0; i < count; i++) {
@@ -28,8 +28,6 @@ int route_asked_services(const struct api_cache *cache, struct api_smap *ret) {
     if (!r || !route_asked_service(r->spec, project, name))
       continue;
     snprintf(id, sizeof id, "%s/%s", project, name);
-    if (!api_smap_slot(ret, id))
-      return -1;
+    api_smap_slot(ret, id);
   }
-  return 0;
 }

@@ -6,7 +6,7 @@
 
 /* The service that forward_auth asks, when it is one of the cluster: "auth" or "auth.PROJECT". */
 bool route_asked_service(const Model__ServiceSpec *spec, char project[64], char name[64]);
-/* Fills an empty map with all services that others ask, as PROJECT/NAME: proxies need their addresses, also without a domain. -1: no memory. */
-int route_asked_services(const struct api_cache *cache, struct api_smap *ret);
+/* Fills an empty map with all services that others ask, as PROJECT/NAME: proxies need their addresses, also without a domain. */
+void route_asked_services(const struct api_cache *cache, struct api_smap *ret);
 
 #endif

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/mutant.h"
 #include "common/spec/spec.h"
@@ -13,8 +14,6 @@
 #include "orca-apiserver/gateway/overlay_message.h"
 #include "orca-apiserver/gateway/route_rules.h"
 #include "orca-apiserver/state/json_out.h"
-
-#define BORROW(type, p) ((type *)(uintptr_t)(const void *)(p))
 
 struct held {
   uint64_t changed;
@@ -83,49 +82,33 @@ static const Model__ServiceSpec *routed_spec(const struct api_cache *cache, cons
 }
 
 static char **copy_texts(char **from, size_t count) {
-  char **to = calloc(count + 1, sizeof(char *));
-  for (size_t i = 0; to && i < count; i++)
-    if (!(to[i] = strdup(from[i]))) {
-      while (i-- > 0)
-        free(to[i]);
-      free(to);
-      return NULL;
-    }
+  char **to = xcalloc(count + 1, sizeof(char *));
+  for (size_t i = 0; i < count; i++)
+    to[i] = xstrdup(from[i]);
   return to;
 }
 
 static char **ascii_domains(const Model__ServiceSpec *spec) {
-  char **to = calloc(spec->n_domains + 1, sizeof(char *));
-  for (size_t i = 0; to && i < spec->n_domains; i++) {
+  char **to = xcalloc(spec->n_domains + 1, sizeof(char *));
+  for (size_t i = 0; i < spec->n_domains; i++) {
     char ascii[SPEC_DOMAIN_MAX];
-    if (!(to[i] = strdup(spec_domain_ascii(spec->domains[i], ascii) ? ascii : spec->domains[i]))) {
-      while (i-- > 0)
-        free(to[i]);
-      free(to);
-      return NULL;
-    }
+    to[i] = xstrdup(spec_domain_ascii(spec->domains[i], ascii) ? ascii : spec->domains[i]);
   }
   return to;
 }
 
 static Model__Endpoint *endpoint(const Model__Instance *instance, const Model__InstanceStatus *status, uint32_t port) {
-  Model__Endpoint *e = malloc(sizeof *e);
+  Model__Endpoint *e = pb_new(&model__endpoint__descriptor);
   char id[INSTANCE_ID_MAX];
-  if (!e)
-    return NULL;
-  model__endpoint__init(e);
   instance_id(id, PB_STR(instance->project), PB_STR(instance->service), instance->number);
-  e->instance = strdup(id);
-  e->address = strdup(status->address);
-  e->node = strdup(PB_STR(instance->node));
+  e->instance = xstrdup(id);
+  e->address = xstrdup(status->address);
+  e->node = xstrdup(PB_STR(instance->node));
   if (*PB_STR(status->address6))
-    e->address6 = strdup(status->address6);
+    e->address6 = xstrdup(status->address6);
   PB_SET(e, port, port);
   PB_SET(e, revision, PB_GET(instance, revision, 0));
-  if (e->instance && e->address && e->node)
-    return e;
-  model__endpoint__free_unpacked(e, NULL);
-  return NULL;
+  return e;
 }
 
 /* The share of the revision that is a canary now, which *ret_revision tells; 0: there is none. */
@@ -135,12 +118,10 @@ static uint32_t canary_weight(const struct api_cache *cache, const Model__Servic
   return rollout ? PB_GET(rollout, canary_weight, 0) : 0;
 }
 
-static int add_endpoints(const struct api_cache *cache, const Model__Service *service, Node__Route *route) {
+static void add_endpoints(const struct api_cache *cache, const Model__Service *service, Node__Route *route) {
   size_t count;
   const struct api_smap_entry *list = api_cache_of_service(cache, API_INSTANCES, service->project, service->name, &count);
-  route->endpoints = calloc(count + 1, sizeof(Model__Endpoint *));
-  if (!route->endpoints)
-    return -1;
+  route->endpoints = xcalloc(count + 1, sizeof(Model__Endpoint *));
   uint64_t canary;
   uint32_t weight = canary_weight(cache, service, &canary);
   const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
@@ -160,13 +141,10 @@ static int add_endpoints(const struct api_cache *cache, const Model__Service *se
                                   revision->spec->port  ? revision->spec->port
                                   : route->n_node_ports ? route->node_ports[0]->container_port
                                                         : 0);
-    if (!e)
-      return -1;
     if (weight && instance->revision == canary)
       PB_SET(e, canary, 1);
     route->endpoints[route->n_endpoints++] = e;
   }
-  return 0;
 }
 
 /* Counters of each revision are wanted each second during a rollout, and always where their number decides. */
@@ -195,67 +173,54 @@ static uint32_t network_index(const struct api_cache *cache, const Model__Servic
   return 0;
 }
 
-/* Whether a rule of another service names it. -1: out of memory. */
-static int is_asked(struct route_table *t, const struct api_cache *cache, const char *project, const char *name) {
+/* Whether a rule of another service names it. */
+static bool is_asked(struct route_table *t, const struct api_cache *cache, const char *project, const char *name) {
   char id[130];
-  size_t count;
   snprintf(id, sizeof id, "%s/%s", project, name);
-  if (!t->asked_known && route_asked_services(cache, &t->asked) < 0)
-    return -1;
+  if (!t->asked_known)
+    route_asked_services(cache, &t->asked);
   t->asked_known = true;
-  const struct api_smap_entry *found = api_smap_prefix(&t->asked, id, &count);
-  return count && strcmp(found->key, id) == 0;
+  return api_smap_has(&t->asked, id);
 }
 
-/* NULL in *ret: no route. -1: out of memory. */
-static int derive(struct route_table *t, const struct api_cache *cache, const char *project, const char *name, Node__Route **ret) {
-  *ret = NULL;
+/* NULL: the service has no route. */
+static Node__Route *derive(struct route_table *t, const struct api_cache *cache, const char *project, const char *name) {
   const Model__Service *service = api_cache_service(cache, project, name, NULL);
   const Model__ServiceSpec *spec = service ? routed_spec(cache, service) : NULL;
   uint32_t network = spec ? network_index(cache, spec) : 0;
   bool serves_http = spec && spec->n_domains && spec->port;
   uint32_t node_port = spec && spec->port ? PB_GET(spec, node_port, 0) : 0;
-  if (!serves_http && !node_port && !(spec && spec->n_node_ports) && !network) {
-    int asked = spec ? is_asked(t, cache, project, name) : 0;
-    if (asked <= 0)
-      return asked;
-  }
-  char *default_paths[] = {BORROW(char, "/*")};
-  Node__Route *r = malloc(sizeof *r);
-  if (!r)
-    return -1;
-  node__route__init(r);
-  r->project = strdup(project);
-  r->service = strdup(name);
-  if ((r->domains = ascii_domains(spec)) && serves_http)
+  if (!spec || (!serves_http && !node_port && !spec->n_node_ports && !network && !is_asked(t, cache, project, name)))
+    return NULL;
+  char *default_paths[] = {PB_BORROW("/*")};
+  Node__Route *r = pb_new(&node__route__descriptor);
+  r->project = xstrdup(project);
+  r->service = xstrdup(name);
+  if (serves_http) {
+    r->domains = ascii_domains(spec);
     r->n_domains = spec->n_domains;
+  }
   if (network)
     PB_SET(r, network, network);
   if (node_port)
     PB_SET(r, node_port, node_port);
-  r->node_ports = calloc(spec->n_node_ports + 1, sizeof *r->node_ports);
-  for (size_t i = 0; r->node_ports && i < spec->n_node_ports && (r->node_ports[i] = (Model__PortMap *)(void *)pb_clone(&spec->node_ports[i]->base));
-       i++)
-    r->n_node_ports++;
-  if ((r->aliases = copy_texts(spec->aliases, spec->n_aliases)))
-    r->n_aliases = spec->n_aliases;
+  r->node_ports = xcalloc(spec->n_node_ports + 1, sizeof *r->node_ports);
+  for (size_t i = 0; i < spec->n_node_ports; i++)
+    r->node_ports[r->n_node_ports++] = (Model__PortMap *)(void *)pb_clone(&spec->node_ports[i]->base);
+  r->aliases = copy_texts(spec->aliases, spec->n_aliases);
+  r->n_aliases = spec->n_aliases;
   size_t paths = spec->n_routes ? spec->n_routes : 1;
-  if ((r->paths = copy_texts(spec->n_routes ? spec->routes : default_paths, paths)))
-    for (; r->n_paths < paths; r->n_paths++)
-      spec_unescape_text(r->paths[r->n_paths]);
+  r->paths = copy_texts(spec->n_routes ? spec->routes : default_paths, paths);
+  for (; r->n_paths < paths; r->n_paths++)
+    spec_unescape_text(r->paths[r->n_paths]);
   PB_SET(r, strip_prefix, spec->strip_prefix);
   r->rules = spec->proxy ? (Model__ProxyRules *)(void *)pb_clone(&spec->proxy->base) : NULL;
   if (r->rules)
     spec_unescape_rules(r->rules);
-  if (r->n_node_ports < spec->n_node_ports || !r->node_ports || !r->project || !r->service || !r->domains || !r->paths || !r->aliases ||
-      (spec->proxy && !r->rules) || add_endpoints(cache, service, r) < 0) {
-    node__route__free_unpacked(r, NULL);
-    return -1;
-  }
+  add_endpoints(cache, service, r);
   if (serves_http)
     set_scaling(cache, service, r);
-  *ret = r;
-  return 0;
+  return r;
 }
 
 static bool has_endpoint(const Node__Route *route, const char *instance) {
@@ -288,7 +253,7 @@ static void forget_removals(struct route_table *t) {
 void route_table_begin(struct route_table *t, uint64_t revision) {
   api_smap_clear(&t->asked, NULL);
   t->asked_known = false;
-  t->next = revision > t->version ? revision : t->version + 1; /* not greater: a change that failed for want of memory is made now */
+  t->next = revision > t->version ? revision : t->version + 1;
 }
 
 void route_table_advance(struct route_table *t) {
@@ -298,32 +263,18 @@ void route_table_advance(struct route_table *t) {
 bool route_table_update(struct route_table *t, const struct api_cache *cache, const char *project, const char *name) {
   char id[INSTANCE_ID_MAX];
   snprintf(id, sizeof id, "%s/%s", project, name);
-  Node__Route *route;
-  if (derive(t, cache, project, name, &route) < 0)
-    return false; /* the next change tries again */
+  Node__Route *route = derive(t, cache, project, name);
   struct held *h = api_smap_get(&t->routes, id);
   const Node__Route *old = h ? h->route : NULL;
   if (old || route ? pb_equal(old ? &old->base : NULL, route ? &route->base : NULL) : true) {
-    if (route)
-      node__route__free_unpacked(route, NULL);
+    pb_free(route);
     return false;
   }
-  if (!h) {
-    void **slot = api_smap_slot(&t->routes, id);
-    h = slot ? calloc(1, sizeof *h) : NULL;
-    if (!h) {
-      if (slot)
-        api_smap_take(&t->routes, id);
-      node__route__free_unpacked(route, NULL);
-      return false;
-    }
-    *slot = h;
-  } else if (!h->route) {
+  if (h && !h->route)
     t->removed_count--;
-  }
+  h = api_smap_record(&t->routes, id, sizeof *h);
   t->version = t->next;
-  if (h->route)
-    node__route__free_unpacked(h->route, NULL);
+  pb_free(h->route);
   h->route = route;
   h->changed = t->version;
   if (!route) {
@@ -353,16 +304,9 @@ Node__RouteTable *route_table_changes_since(const struct route_table *t, const s
   bool full = since == 0 || since < t->first || since <= t->forgotten;
   if (!full && since >= t->version)
     return NULL;
-  Node__RouteTable *m = malloc(sizeof *m);
-  if (!m)
-    return NULL;
-  node__route_table__init(m);
-  m->routes = calloc(t->routes.count + 1, sizeof(Node__Route *));
-  m->removed = calloc(t->routes.count + 1, sizeof(char *));
-  if (!m->routes || !m->removed) {
-    route_table_changes_free(m);
-    return NULL;
-  }
+  Node__RouteTable *m = pb_new(&node__route_table__descriptor);
+  m->routes = xcalloc(t->routes.count + 1, sizeof(Node__Route *));
+  m->removed = xcalloc(t->routes.count + 1, sizeof(char *));
   for (size_t i = 0; i < t->routes.count; i++) {
     const struct held *h = t->routes.list[i].value;
     if (h->route && (full || h->changed > since))
@@ -382,21 +326,14 @@ Node__RouteTable *route_table_changes_since(const struct route_table *t, const s
     PB_SET(m, traces, cluster && *PB_STR(cluster->otlp_endpoint));
     if (cluster && cluster->has_https_port)
       PB_SET(m, https_port, cluster->https_port);
-    if (!(m->api_listen = api_addresses(cache, &m->n_api_listen))) {
-      route_table_changes_free(m);
-      return NULL;
-    }
+    m->api_listen = allocated(api_addresses(cache, &m->n_api_listen));
     m->n_trusted_proxies = cluster ? cluster->n_trusted_proxies : 0;
-    m->trusted_proxies = cluster ? BORROW(char *, cluster->trusted_proxies) : NULL;
-    if (!(m->overlay = api_overlay_build(cache)) || !(m->masters = api_masters_build(cache))) {
-      route_table_changes_free(m);
-      return NULL;
-    }
+    m->trusted_proxies = cluster ? PB_BORROW(cluster->trusted_proxies) : NULL;
+    m->overlay = api_overlay_build(cache);
+    m->masters = api_masters_build(cache);
     char domain[SPEC_DOMAIN_MAX];
-    if (spec_api_domain(cluster, domain) && !(m->api_domain = strdup(domain))) {
-      route_table_changes_free(m);
-      return NULL;
-    }
+    if (spec_api_domain(cluster, domain))
+      m->api_domain = xstrdup(domain);
   }
   return m;
 }
@@ -416,11 +353,8 @@ void route_table_changes_free(Node__RouteTable *m) {
 /* ---- proxies ---- */
 
 static struct api_proxy *proxy_of(struct route_table *t, const char *node) {
-  void **slot = api_smap_slot(&t->proxies, node);
-  if (slot && !*slot)
-    *slot = calloc(1, sizeof(struct api_proxy));
-  struct api_proxy *p = slot ? *slot : NULL;
-  if (p && !p->name[0])
+  struct api_proxy *p = api_smap_record(&t->proxies, node, sizeof *p);
+  if (!p->name[0])
     snprintf(p->name, sizeof p->name, "%s", node);
   return p;
 }
@@ -431,8 +365,6 @@ bool route_table_is_revision(uint64_t version) {
 
 void route_table_proxy_up(struct route_table *t, const char *node) {
   struct api_proxy *p = proxy_of(t, node);
-  if (!p)
-    return;
   p->connected = true;
   p->acked_any = false; /* it may have been restarted: older acknowledgements don't count */
   p->acked = 0;
@@ -440,8 +372,6 @@ void route_table_proxy_up(struct route_table *t, const char *node) {
 
 void route_table_proxy_ack(struct route_table *t, const char *node, uint64_t version, char *const *draining, size_t count) {
   struct api_proxy *p = proxy_of(t, node);
-  if (!p)
-    return;
   p->acked_any = true;
   p->acked = route_table_is_revision(version) ? version : 0;
   api_smap_clear(&p->draining, NULL);
@@ -453,7 +383,7 @@ bool route_table_proxy_fault(struct route_table *t, const char *node, const char
   struct api_proxy *p = proxy_of(t, node);
   char text[sizeof p->fault];
   api_text_copy(text, sizeof text, fault);
-  if (!p || strcmp(p->fault, text) == 0)
+  if (strcmp(p->fault, text) == 0)
     return false;
   memcpy(p->fault, text, sizeof text);
   return true;
@@ -468,8 +398,7 @@ void route_table_proxy_down(struct route_table *t, const char *node, int64_t now
 }
 
 bool route_table_proxy_drains(const struct api_proxy *p, const char *id) {
-  size_t at = api_smap_lower(&p->draining, id);
-  return at < p->draining.count && strcmp(p->draining.list[at].key, id) == 0;
+  return api_smap_has(&p->draining, id);
 }
 
 static bool was_ever_routed(const struct api_cache *cache, const Model__Instance *instance) {
@@ -509,7 +438,7 @@ bool route_table_drained(const struct route_table *t, const struct api_cache *ca
   bool all = true;
   for (size_t i = 0; i < t->proxies.count; i++) {
     const struct api_proxy *p = t->proxies.list[i].value;
-    if (!p || (!p->connected && !is_waited_for(cache, master, p, now)) || is_acknowledged(p, drains_since, id))
+    if ((!p->connected && !is_waited_for(cache, master, p, now)) || is_acknowledged(p, drains_since, id))
       continue;
     all = false;
     if (!p->connected && p->lost_at + API_PROXY_GRACE < *again)

@@ -57,7 +57,7 @@ uint64_t route_table_changed_at(const struct route_table *t, const char *service
 bool route_table_proxy_drains(const struct api_proxy *proxy, const char *instance);
 void route_table_settings_changed(struct route_table *t);
 
-/* The changes for a proxy that has version `since`; 0: the full table. NULL: no changes, or no memory. Borrows from the table and the cache. */
+/* The changes for a proxy that has version `since`; 0: the full table. NULL: no changes. Borrows from the table and the cache. */
 Node__RouteTable *route_table_changes_since(const struct route_table *t, const struct api_cache *cache, uint64_t since);
 void route_table_changes_free(Node__RouteTable *message);
 

@@ -109,8 +109,8 @@ static void a_reconnected_agent_stops_the_timeout(void **state) {
   gw_node_timeouts_start(&l->lost, "n1");
   gw_node_timeouts_start(&l->lost, "n2");
   gw_node_timeouts_start(&l->lost, "gone"); /* no node of the cluster any more */
-  assert_int_equal(gw_peers_add(&l->peers, &agent), 0);
-  assert_int_equal(gw_peers_add(&l->peers, &proxy), 0);
+  gw_peers_add(&l->peers, &agent);
+  gw_peers_add(&l->peers, &proxy);
   pass(l, NS_PER_SEC);
   assert_int_equal(gw_node_timeouts_check(&l->lost, &l->round), INT64_MAX);
   assert_int_equal(l->round.writes.count, 1);
@@ -125,7 +125,7 @@ static void agents_that_never_connected_time_out(void **state) {
   put_node(l, "here", MODEL__NODE_STATE__NODE_READY);
   put_node(l, "away", MODEL__NODE_STATE__NODE_READY);
   put_node(l, "lost", MODEL__NODE_STATE__NODE_UNREACHABLE);
-  assert_int_equal(gw_peers_add(&l->peers, &agent), 0);
+  gw_peers_add(&l->peers, &agent);
   assert_int_equal(gw_node_timeouts_start_absent(&l->lost, 10 * NS_PER_SEC), now_ns + 10 * NS_PER_SEC);
   pass(l, 10 * NS_PER_SEC);
   gw_node_timeouts_check(&l->lost, &l->round);
@@ -195,8 +195,8 @@ static void a_second_machine_with_the_same_key_is_recognized(void **state) {
   struct lost_world *l = *state;
   int call;
   struct gw_peer first = {.role = GW_AGENT, .node = "n2", .boot = "boot 1"}, second = {.role = GW_AGENT, .node = "n2"};
-  assert_int_equal(gw_peers_add(&l->peers, &first), 0);
-  assert_int_equal(gw_peers_add(&l->peers, &second), 0);
+  gw_peers_add(&l->peers, &first);
+  gw_peers_add(&l->peers, &second);
   assert_null(gw_peer_original(&second, "boot 2")); /* the first one has not said hello */
   first.stream = (struct bus_call *)(void *)&call;
   assert_ptr_equal(gw_peer_original(&second, "boot 2"), &first);

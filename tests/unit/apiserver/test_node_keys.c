@@ -31,15 +31,15 @@ static void test_keys_follow_their_node(void **state) {
   Model__NodeKey before[] = {agent, later}, after[] = {proxy, agent};
   after[1].key = (char *)(uintptr_t) "B";
   Model__Node old = node_with(before, first, 2), now = node_with(after, second, 2);
-  assert_int_equal(node_keys_follow(&keys, NULL, &old), 0);
+  node_keys_follow(&keys, NULL, &old);
   assert_int_equal(node_keys_find(&keys, "A")->role, GW_AGENT);
   assert_string_equal(node_keys_find(&keys, "A")->node, "n1");
   assert_null(node_keys_find(&keys, "L"));
-  assert_int_equal(node_keys_follow(&keys, &old, &now), 0);
+  node_keys_follow(&keys, &old, &now);
   assert_null(node_keys_find(&keys, "A"));
   assert_int_equal(node_keys_find(&keys, "B")->role, GW_AGENT);
   assert_int_equal(node_keys_find(&keys, "P")->role, GW_PROXY);
-  assert_int_equal(node_keys_follow(&keys, &now, NULL), 0);
+  node_keys_follow(&keys, &now, NULL);
   assert_int_equal(keys.count, 0);
   node_keys_fini(&keys);
 }

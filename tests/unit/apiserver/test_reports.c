@@ -37,7 +37,7 @@ static Node__StatusReport *has_status(struct said *s, const char *project, const
 static size_t take(struct world *w, const char *node, const Node__StatusReport *report) {
   struct api_report_batch r;
   api_report_batch_init(&r, &w->api.cache);
-  assert_int_equal(api_report_batch_add(&r, node, report, T0), 0);
+  api_report_batch_add(&r, node, report, T0);
   size_t writes = r.writes.count;
   for (size_t i = 0; i < writes; i++) {
     if (r.writes.list[i].value)
@@ -79,10 +79,10 @@ static void reports_do_not_change_drained(void **state) {
   take(w, "n1", has_status(&s, "shop", "api", 1, 1, "10.0.0.1"));
   struct api_report_batch r;
   api_report_batch_init(&r, &w->api.cache);
-  assert_int_equal(api_report_batch_add_drained(&r, api_cache_instance(&w->api.cache, "shop", "api", 1)), 0);
+  api_report_batch_add_drained(&r, api_cache_instance(&w->api.cache, "shop", "api", 1));
   assert_int_equal(r.writes.count, 1);
   put(w, r.writes.list[0].key, r.writes.list[0].value);
-  assert_int_equal(api_report_batch_add_drained(&r, api_cache_instance(&w->api.cache, "shop", "api", 1)), 0);
+  api_report_batch_add_drained(&r, api_cache_instance(&w->api.cache, "shop", "api", 1));
   api_report_batch_fini(&r);
   assert_true(status(w, 1)->drained);
   has_status(&s, "shop", "api", 1, 1, "10.0.0.1");
@@ -215,9 +215,9 @@ static void events_are_of_the_nodes_own_instances(void **state) {
   event.service = TEXT("api");
   put_instance(w, "shop", "api", 1, 1, "n1", RUN);
   api_report_batch_init(&r, &w->api.cache);
-  assert_int_equal(api_report_batch_add(&r, "n2", &report, T0), 0);
+  api_report_batch_add(&r, "n2", &report, T0);
   assert_int_equal(r.refused, 1);
-  assert_int_equal(api_report_batch_add(&r, "n1", &report, T0), 0);
+  api_report_batch_add(&r, "n1", &report, T0);
   assert_int_equal(r.refused, 1);
   api_report_batch_fini(&r);
 }
@@ -263,7 +263,7 @@ static void events_get_the_reporting_nodes_name(void **state) {
   event.severity = TEXT("loud");
   PB_SET(&event, ms, T0 * 2);
   api_report_batch_init(&r, &w->api.cache);
-  assert_int_equal(api_report_batch_add(&r, "n1", &report, T0), 0);
+  api_report_batch_add(&r, "n1", &report, T0);
   assert_int_equal(r.event_count, API_REPORT_EVENTS_MAX + 1); /* and that the node is ready */
   assert_int_equal(r.refused, 5);
   assert_string_equal(r.events[0]->node, "n1");
@@ -272,7 +272,7 @@ static void events_get_the_reporting_nodes_name(void **state) {
   assert_true(r.events[0]->ms == T0);
   report.n_events = 1;
   event.kind = TEXT("bad kind\n");
-  assert_int_equal(api_report_batch_add(&r, "n1", &report, T0), 0);
+  api_report_batch_add(&r, "n1", &report, T0);
   assert_int_equal(r.refused, 6);
   api_report_batch_fini(&r);
 }
@@ -291,7 +291,7 @@ static void a_node_is_ready_while_it_reports(void **state) {
   assert_string_equal(s->name, "n1");
   struct api_report_batch r;
   api_report_batch_init(&r, &w->api.cache);
-  assert_int_equal(api_report_batch_set_unreachable(&r, "n1", false, T0), 0);
+  api_report_batch_set_unreachable(&r, "n1", false, T0);
   assert_int_equal(r.event_count, 1);
   put(w, r.writes.list[0].key, r.writes.list[0].value);
   api_report_batch_fini(&r);
@@ -318,17 +318,17 @@ static void reports_are_compared_with_writes_in_flight(void **state) {
   put_status(w, "shop", "api", 1, "n1", RUNNING, false);
   api_report_batch_init(&r, &w->api.cache);
   has_status(&s, "shop", "api", 1, 1, "10.0.0.1");
-  assert_int_equal(api_report_batch_add(&r, "n1", &s.report, T0), 0);
-  assert_int_equal(api_report_batch_take(&r, events, &count), 0);
+  api_report_batch_add(&r, "n1", &s.report, T0);
+  api_report_batch_take(&r, events, &count);
   for (size_t i = 0; i < count; i++)
     model__event__free_unpacked(events[i], NULL);
   assert_true(api_report_batch_is_empty(&r));
   assert_int_equal(r.in_flight.count, 2); /* the instance, the node */
   /* The same again says nothing new; the opposite does, though the cache still has it. */
-  assert_int_equal(api_report_batch_add(&r, "n1", &s.report, T0), 0);
+  api_report_batch_add(&r, "n1", &s.report, T0);
   assert_int_equal(r.writes.count, 0);
   PB_SET(&s.status, ready, 0);
-  assert_int_equal(api_report_batch_add(&r, "n1", &s.report, T0), 0);
+  api_report_batch_add(&r, "n1", &s.report, T0);
   assert_int_equal(r.writes.count, 1);
   assert_false(((const Model__InstanceStatus *)r.writes.list[0].value)->ready);
   /* What was judged by a lost part goes with it. */
@@ -341,7 +341,7 @@ static void reports_are_compared_with_writes_in_flight(void **state) {
 static void take_for_commit(struct api_report_batch *r) {
   Model__Event *events[API_TAKE_EVENTS];
   size_t count;
-  assert_int_equal(api_report_batch_take(r, events, &count), 0);
+  api_report_batch_take(r, events, &count);
   for (size_t i = 0; i < count; i++)
     model__event__free_unpacked(events[i], NULL);
 }
@@ -363,7 +363,7 @@ static void what_another_master_stored_is_not_overwritten(void **state) {
   put_instance(w, "shop", "api", 1, 1, "n1", RUN);
   put_status(w, "shop", "api", 1, "n1", RUNNING, false);
   api_report_batch_init(&r, &w->api.cache);
-  assert_int_equal(api_report_batch_add(&r, "n1", has_status(&s, "shop", "api", 1, 1, "10.0.0.1"), T0), 0);
+  api_report_batch_add(&r, "n1", has_status(&s, "shop", "api", 1, 1, "10.0.0.1"), T0);
   put_status(w, "shop", "api", 1, "n1", RUNNING, true); /* by another master, to which the agent has turned */
   take_for_commit(&r);
   assert_false(conditions_hold(w, &r));
@@ -375,7 +375,7 @@ static void what_another_master_stored_is_not_overwritten(void **state) {
 
   /* A write that follows one in flight is bound to what that one has stored. */
   PB_SET(&s.status, ready, 0);
-  assert_int_equal(api_report_batch_add(&r, "n1", &s.report, T0), 0);
+  api_report_batch_add(&r, "n1", &s.report, T0);
   for (size_t i = 0; i < r.in_flight.count; i++)
     put(w, r.in_flight.list[i].key, r.in_flight.list[i].value);
   api_report_batch_committed(&r);
@@ -392,11 +392,11 @@ static void large_batches_are_split(void **state) {
   api_report_batch_init(&r, &w->api.cache);
   for (uint64_t n = 1; n <= 1500; n++) {
     put_instance(w, "shop", "api", n, 1, "n1", RUN);
-    assert_int_equal(api_report_batch_add(&r, "n1", has_status(&s, "shop", "api", n, 1, "10.0.0.1"), T0), 0);
+    api_report_batch_add(&r, "n1", has_status(&s, "shop", "api", n, 1, "10.0.0.1"), T0);
   }
   size_t all = 0, parts = 0, count;
   for (; !api_report_batch_is_empty(&r); parts++) {
-    assert_int_equal(api_report_batch_take(&r, events, &count), 0);
+    api_report_batch_take(&r, events, &count);
     assert_true(r.in_flight.count <= 900); /* the store takes 10,000 operations per transaction, events included */
     for (size_t i = 0; i < count; i++)
       model__event__free_unpacked(events[i], NULL);
