@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-scheduler/node_loss.h"
 #include "orca-scheduler/placement_constraints.h"
@@ -20,15 +21,13 @@ static bool is_settled(const struct sched_instance *instance) {
          PB_GET(instance->record, desired, MODEL__DESIRED__DESIRED_RUN) == MODEL__DESIRED__DESIRED_RUN && !node_is_lost(instance->counted);
 }
 
-int anchor_gather(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
-                  const struct sched_revision *revision) {
+void anchor_gather(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
+                   const struct sched_revision *revision) {
   char id[NEEDS_NAME_MAX];
   if (!*PB_STR(revision->spec->anchor))
-    return 0;
+    return;
   const struct sched_service *anchor = anchor_of(state, service, revision, id);
-  constraints->at_anchor = calloc(state->nodes.count + 1, sizeof *constraints->at_anchor);
-  if (!constraints->at_anchor)
-    return -1;
+  constraints->at_anchor = xcalloc(state->nodes.count, sizeof *constraints->at_anchor);
   const char *node = NULL;
   for (size_t i = 0; anchor && i < anchor->instance_count; i++)
     if (is_settled(anchor->instances[i])) {
@@ -39,7 +38,6 @@ int anchor_gather(struct placement_constraints *constraints, const struct sched_
            node ? node : "");
   constraints->request.at_anchor = constraints->at_anchor;
   constraints->request.anchor = constraints->anchor;
-  return 0;
 }
 
 int64_t anchor_next_try(int64_t since_ms, int64_t now_ms) {
@@ -53,11 +51,10 @@ int64_t anchor_next_try(int64_t since_ms, int64_t now_ms) {
 static bool has_room(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision) {
   struct placement_constraints constraints;
   struct place_answer answer = {0};
-  if (placement_constraints_init(&constraints, state, service, revision) < 0)
-    return false; /* no memory: it is tried again */
-  bool placed = place_instance(&state->nodes, &constraints.request, &answer) == 0 && answer.node;
+  placement_constraints_init(&constraints, state, service, revision);
+  place_instance(&state->nodes, &constraints.request, &answer);
   placement_constraints_fini(&constraints);
-  return placed;
+  return answer.node;
 }
 
 const char *anchor_replaces(const struct sched_state *state, const struct sched_instance *instance, int64_t now_ms, int64_t *ret_next_ms) {

@@ -16,9 +16,9 @@
 
 struct placement_constraints;
 
-/* Sets which nodes the anchor allows, for placement. -1: no memory. */
-int anchor_gather(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
-                  const struct sched_revision *revision);
+/* Sets which nodes the anchor allows, for placement. */
+void anchor_gather(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
+                   const struct sched_revision *revision);
 
 /* Returns why the instance is to be replaced, a literal; NULL: it stays, and is looked at again at *ret_next_ms at the latest (ROLLOUT_NEVER). */
 const char *anchor_replaces(const struct sched_state *state, const struct sched_instance *instance, int64_t now_ms, int64_t *ret_next_ms);

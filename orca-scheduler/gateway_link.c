@@ -1,4 +1,5 @@
 #include "common/daemon/masters.h"
+#include "common/alloc.h"
 #include "orca-scheduler/gateway_link.h"
 
 #include <stdlib.h>
@@ -90,22 +91,19 @@ static void on_plan(struct gateway_link *link, struct bus_call *call, const Node
   for (; *end; end = &(*end)->next)
     in_progress++;
   const struct sched_core *core = sched_store_core(link->store);
-  struct planning *p = NULL;
+  struct sched_plan *plan = NULL;
   if (!core)
     err_set(&err, ERR_UNAVAILABLE, "this scheduler is not in touch with the store");
   else if (in_progress >= PLANS_MAX)
     err_set(&err, ERR_BUSY, "%u plans are being made already", PLANS_MAX);
-  else if (!(p = calloc(1, sizeof *p)))
-    err_set(&err, ERR_MEMORY, "no memory for a plan");
   else
-    p->plan = sched_plan_new(core, ask, sched_store_now_ms(link->store), &err);
-  if (!p || !p->plan) {
-    free(p);
+    plan = sched_plan_new(core, ask, sched_store_now_ms(link->store), &err);
+  if (!plan) {
     bus_fail(call, &err);
     return;
   }
-  p->link = link;
-  p->call = call;
+  struct planning *p = xmalloc(sizeof *p);
+  *p = (struct planning){.link = link, .call = call, .plan = plan};
   *end = p;
   bus_answer_on(call, &ops, p);
 }
@@ -156,8 +154,6 @@ static void send_hello(struct master *m) {
   call.body_case = NODE__CALL__BODY_SCHEDULER_HELLO;
   call.scheduler_hello = &hello;
   m->hello = bus_call(m->conn, &call.base, 0, &ops, m);
-  if (!m->hello)
-    retry_later(m);
 }
 
 static void on_up(void *arg, struct bus_conn *conn) {
@@ -177,11 +173,7 @@ static void on_retry(void *arg) {
 struct gateway_link *gateway_link_open(struct loop *loop, struct bus *bus, const struct node_config *config, const struct sched_store *store,
                                        struct err *err) {
   static const struct bus_conn_ops ops = {.up = on_up, .call = on_call};
-  struct gateway_link *link = calloc(1, sizeof *link);
-  if (!link) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
+  struct gateway_link *link = xcalloc(1, sizeof *link);
   link->loop = loop;
   link->store = store;
   link->hook = (struct loop_hook){.cb = on_round, .arg = link};
@@ -197,11 +189,9 @@ struct gateway_link *gateway_link_open(struct loop *loop, struct bus *bus, const
     else
       rc = -1;
   }
-  if (rc == 0) {
-    masters_free(&masters);
-    return link;
-  }
   masters_free(&masters);
+  if (rc == 0)
+    return link;
   gateway_link_close(link);
   return NULL;
 }

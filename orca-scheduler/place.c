@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 
@@ -48,19 +49,9 @@ static void renumber(struct place_table *table, size_t from) {
 }
 
 struct place_node *place_node_add(struct place_table *table, const char *name) {
-  if (table->count == table->size) {
-    size_t size = table->size ? table->size * 2 : 16;
-    struct place_node **nodes = reallocarray(table->nodes, size, sizeof(struct place_node *));
-    if (!nodes)
-      return NULL;
-    table->nodes = nodes;
-    table->size = size;
-  }
-  struct place_node *node = calloc(1, sizeof *node);
-  if (!node || !(node->name = strdup(name))) {
-    free(node);
-    return NULL;
-  }
+  table->nodes = xgrow(table->nodes, &table->size, table->count + 1, sizeof(struct place_node *));
+  struct place_node *node = xcalloc(1, sizeof *node);
+  node->name = xstrdup(name);
   bool found;
   size_t at = position(table, name, &found);
   memmove(table->nodes + at + 1, table->nodes + at, (table->count - at) * sizeof(struct place_node *));
@@ -93,22 +84,12 @@ static struct place_ports *ports_find(const struct place_node *node, const Model
   return NULL;
 }
 
-static int ports_take(struct place_node *node, const Model__ServiceSpec *spec) {
+static void ports_take(struct place_node *node, const Model__ServiceSpec *spec) {
   struct place_ports *there = ports_find(node, spec);
-  if (there) {
+  if (there)
     there->users++;
-    return 0;
-  }
-  if (node->port_count == node->port_size) {
-    size_t size = node->port_size ? node->port_size * 2 : 4;
-    struct place_ports *ports = reallocarray(node->ports, size, sizeof *ports);
-    if (!ports)
-      return -1;
-    node->ports = ports;
-    node->port_size = size;
-  }
-  node->ports[node->port_count++] = (struct place_ports){spec, 1};
-  return 0;
+  else
+    ARRAY_PUSH(node->ports, node->port_count, node->port_size) = (struct place_ports){spec, 1};
 }
 
 static void ports_release(struct place_node *node, const Model__ServiceSpec *spec) {
@@ -154,9 +135,9 @@ static int gpu_choose(const struct place_node *node, const Model__Gpu *wanted, b
   return best;
 }
 
-int place_take(struct place_node *node, const struct place_need *need, int *gpu_group) {
-  if (need->ports_of && ports_take(node, need->ports_of) < 0)
-    return -1;
+void place_take(struct place_node *node, const struct place_need *need, int *gpu_group) {
+  if (need->ports_of)
+    ports_take(node, need->ports_of);
   node->memory_used += need->memory;
   node->cpu_used += need->cpu_milli;
   node->pids_used += need->pids;
@@ -169,7 +150,6 @@ int place_take(struct place_node *node, const struct place_need *need, int *gpu_
     if (*gpu_group >= 0)
       node->gpus_used[*gpu_group] += PB_GET(need->gpu, count, 1);
   }
-  return 0;
 }
 
 void place_release(struct place_node *node, const struct place_need *need, int gpu_group) {
@@ -438,16 +418,10 @@ static int order_by_value(const void *a, const void *b) {
   return strcmp(x->value, y->value);
 }
 
-/* Returns, for each node, the number of the service's instances on nodes with the same label value. The caller frees it. NULL when memory runs
- * out. */
+/* Returns, for each node, the number of the service's instances on nodes with the same label value. The caller frees it. */
 static uint32_t *spread_counts(const struct place_table *table, const struct place_request *request, const char *label) {
-  struct by_value *list = calloc(table->count, sizeof *list);
-  uint32_t *counts = calloc(table->count, sizeof *counts);
-  if (!list || !counts) {
-    free(list);
-    free(counts);
-    return NULL;
-  }
+  struct by_value *list = xcalloc(table->count, sizeof *list);
+  uint32_t *counts = xcalloc(table->count, sizeof *counts);
   for (size_t i = 0; i < table->count; i++)
     list[i] = (struct by_value){label_of(table->nodes[i], label), request->own ? request->own[i] : 0, i};
   qsort(list, table->count, sizeof *list, order_by_value);
@@ -478,12 +452,10 @@ static bool ranks_higher(const struct rank *a, const struct rank *b) {
   return a->own < b->own; /* equal: the node that comes first by name wins */
 }
 
-int place_instance(const struct place_table *table, const struct place_request *request, struct place_answer *ret) {
+void place_instance(const struct place_table *table, const struct place_request *request, struct place_answer *ret) {
   const char *label = request->placement ? request->placement->spread : NULL;
   bool by_label = label && *label && strcmp(label, "node") != 0;
-  uint32_t *shared = NULL;
-  if (by_label && table->count && !(shared = spread_counts(table, request, label)))
-    return -1;
+  uint32_t *shared = by_label ? spread_counts(table, request, label) : NULL;
   size_t counts[PLACE_REASON_COUNT] = {0};
   struct rank best = {0};
   ret->node = NULL;
@@ -510,5 +482,4 @@ int place_instance(const struct place_table *table, const struct place_request *
   for (size_t i = 0; i < table->count && ret->verdict_count < PLACE_VERDICTS; i++)
     if (table->nodes[i] != ret->node)
       add_verdict(ret, table->nodes[i], request, check_node(table->nodes[i], request));
-  return 0;
 }

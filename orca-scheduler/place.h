@@ -53,13 +53,12 @@ struct place_table {
 };
 
 void place_table_fini(struct place_table *table);
-struct place_node *place_node_add(struct place_table *table, const char *name); /* NULL when memory runs out; the name must be new */
+struct place_node *place_node_add(struct place_table *table, const char *name); /* the name must be new */
 void place_node_remove(struct place_table *table, struct place_node *node);     /* frees the node; no instance may be counted on it */
 struct place_node *place_node_find(const struct place_table *table, const char *name);
 
-/* Add and remove the resources of an instance. place_take() sets *gpu_group (-1: none), which place_release() needs; it returns -1 when memory runs
- * out. */
-int place_take(struct place_node *node, const struct place_need *need, int *gpu_group);
+/* Add and remove the resources of an instance. place_take() sets *gpu_group (-1: none), which place_release() needs. */
+void place_take(struct place_node *node, const struct place_need *need, int *gpu_group);
 void place_release(struct place_node *node, const struct place_need *need, int gpu_group);
 
 enum place_reason {
@@ -120,7 +119,6 @@ struct place_answer {
 /* Whether the node may run services of the project, by `projects` of its [[node]]. */
 bool place_node_allows(const struct place_node *node, const char *project);
 
-/* Returns 0 also when no node fits; -1 when memory runs out. `ret` is written only on success. */
-int place_instance(const struct place_table *table, const struct place_request *request, struct place_answer *ret);
+void place_instance(const struct place_table *table, const struct place_request *request, struct place_answer *ret);
 
 #endif

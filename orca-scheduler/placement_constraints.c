@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-scheduler/anchor.h"
@@ -56,13 +57,11 @@ static bool is_avoided(const struct sched_service *owner, const Model__Placement
   return false;
 }
 
-static int gather_avoid(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
-                        const struct sched_revision *revision) {
+static void gather_avoid(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
+                         const struct sched_revision *revision) {
   if (!state->avoiding)
-    return 0;
-  constraints->avoid = calloc(state->nodes.count + 1, sizeof(char *));
-  if (!constraints->avoid)
-    return -1;
+    return;
+  constraints->avoid = xcalloc(state->nodes.count, sizeof(char *));
   constraints->request.avoid = constraints->avoid;
   const Model__Placement *placement = revision->spec->placement;
   for (size_t i = 0; placement && i < placement->n_avoid; i++) {
@@ -81,7 +80,6 @@ static int gather_avoid(struct placement_constraints *constraints, const struct 
         constraints->avoid[instance->counted->index] = strcmp(other->project, service->project) == 0 ? other->id : "a service of another project";
     }
   }
-  return 0;
 }
 
 /* ---- volumes ---- */
@@ -121,18 +119,13 @@ static size_t mark_nodes_with_users(bool *on_node, const struct sched_state *sta
   return found;
 }
 
-static int gather_volumes(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
-                          const struct sched_revision *revision) {
+static void gather_volumes(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
+                           const struct sched_revision *revision) {
   if (!spec_volumes_bind(revision->spec) || constraints->request.one_per_node) /* then each node has volumes of its own */
-    return 0;
+    return;
   size_t count = state->nodes.count;
-  bool *on_node = calloc(count + 1, sizeof *on_node);
-  bool *on_all = calloc(count + 1, sizeof *on_all);
-  if (!on_node || !on_all) {
-    free(on_node);
-    free(on_all);
-    return -1;
-  }
+  bool *on_node = xcalloc(count, sizeof *on_node);
+  bool *on_all = xcalloc(count, sizeof *on_all);
   bool bound = false;
   for (size_t v = 0; v < revision->spec->n_volumes; v++) {
     const char *source = PB_STR(revision->spec->volumes[v]->source);
@@ -161,27 +154,24 @@ static int gather_volumes(struct placement_constraints *constraints, const struc
   free(on_node);
   if (!bound) {
     free(on_all);
-    return 0;
+    return;
   }
   constraints->has_volumes = on_all;
   constraints->request.has_volumes = on_all;
   constraints->request.volume = constraints->volume;
-  return 0;
 }
 
 /* ---- labels of what runs on a node ---- */
 
-static int gather_services(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
-                           const struct sched_revision *revision) {
+static void gather_services(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
+                            const struct sched_revision *revision) {
   const Model__Placement *placement = revision->spec->placement;
   for (size_t i = 0; placement && i < placement->n_labels; i++) {
     const char *key = PB_STR(placement->labels[i]->key);
     char id[NEEDS_NAME_MAX];
     if (strncmp(key, PLACE_SERVICE_LABEL, strlen(PLACE_SERVICE_LABEL)) != 0)
       continue;
-    bool *on = calloc(state->nodes.count + 1, sizeof *on);
-    if (!on)
-      return -1;
+    bool *on = xcalloc(state->nodes.count, sizeof *on);
     const char *name = key + strlen(PLACE_SERVICE_LABEL);
     const struct sched_service *other = needs_full_name(service->project, name, id) ? sched_state_service(state, id) : NULL;
     for (size_t k = 0; other && k < other->instance_count; k++)
@@ -192,13 +182,12 @@ static int gather_services(struct placement_constraints *constraints, const stru
     free(constraints->has_services);
     constraints->request.has_services = constraints->has_services = on;
   }
-  return 0;
 }
 
 /* ---- all constraints ---- */
 
-int placement_constraints_init(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
-                               const struct sched_revision *revision) {
+void placement_constraints_init(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
+                                const struct sched_revision *revision) {
   *constraints = (struct placement_constraints){0};
   /* The spec as written, without defaults: an explicit spread takes precedence over the best fit, the default one only breaks ties. */
   constraints->request.placement = revision->record->spec ? revision->record->spec->placement : NULL;
@@ -207,12 +196,11 @@ int placement_constraints_init(struct placement_constraints *constraints, const 
   constraints->request.only = move_target(service);
   constraints->request.one_per_node =
       service->record && PB_GET(service->record, replicas_mode, MODEL__REPLICAS_MODE__REPLICAS_FIXED) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;
-  constraints->own = calloc(state->nodes.count + 1, sizeof *constraints->own);
-  if (!constraints->own || gather_avoid(constraints, state, service, revision) < 0 || gather_volumes(constraints, state, service, revision) < 0 ||
-      anchor_gather(constraints, state, service, revision) < 0 || gather_services(constraints, state, service, revision) < 0) {
-    placement_constraints_fini(constraints);
-    return -1;
-  }
+  constraints->own = xcalloc(state->nodes.count, sizeof *constraints->own);
+  gather_avoid(constraints, state, service, revision);
+  gather_volumes(constraints, state, service, revision);
+  anchor_gather(constraints, state, service, revision);
+  gather_services(constraints, state, service, revision);
   constraints->request.own = constraints->own;
   for (size_t k = 0; k < service->instance_count; k++) {
     const struct sched_instance *instance = service->instances[k];
@@ -221,18 +209,17 @@ int placement_constraints_init(struct placement_constraints *constraints, const 
         PB_GET(instance->record, desired, MODEL__DESIRED__DESIRED_RUN) == MODEL__DESIRED__DESIRED_RUN)
       constraints->own[instance->counted->index]++;
   }
-  return 0;
 }
 
-int placement_constraints_add_instance(struct placement_constraints *constraints, const struct sched_state *state,
-                                       const struct sched_service *service, const struct sched_revision *revision, const struct place_node *node) {
+void placement_constraints_add_instance(struct placement_constraints *constraints, const struct sched_state *state,
+                                        const struct sched_service *service, const struct sched_revision *revision, const struct place_node *node) {
   constraints->own[node->index]++;
   if (!spec_volumes_bind(revision->spec) || constraints->request.one_per_node)
-    return 0;
+    return;
   free(constraints->has_volumes);
   constraints->has_volumes = NULL;
   constraints->request.has_volumes = NULL;
-  return gather_volumes(constraints, state, service, revision);
+  gather_volumes(constraints, state, service, revision);
 }
 
 void placement_constraints_fini(struct placement_constraints *constraints) {

@@ -14,12 +14,12 @@ struct placement_constraints {
   char volume[PLACE_TEXT], anchor[PLACE_TEXT];
 };
 
-/* Valid until the state changes by anything but placement_constraints_add_instance(). Returns -1 when memory runs out. */
-int placement_constraints_init(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
-                               const struct sched_revision *revision);
-int placement_constraints_add_instance(struct placement_constraints *constraints, const struct sched_state *state,
-                                       const struct sched_service *service, const struct sched_revision *revision,
-                                       const struct place_node *node); /* counts a new instance of the revision on `node` */
+/* Valid until the state changes by anything but placement_constraints_add_instance(). */
+void placement_constraints_init(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
+                                const struct sched_revision *revision);
+void placement_constraints_add_instance(struct placement_constraints *constraints, const struct sched_state *state,
+                                        const struct sched_service *service, const struct sched_revision *revision,
+                                        const struct place_node *node); /* counts a new instance of the revision on `node` */
 void placement_constraints_fini(struct placement_constraints *constraints);
 
 /* Returns false, with "waiting for db" in `why`, while a service of depends_on has too few ready instances. *ret_held: that service waits for a

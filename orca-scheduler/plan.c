@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/ids.h"
 #include "orca-scheduler/sched_map.h"
@@ -30,62 +31,33 @@ struct sched_plan {
 
 /* ---- steps ---- */
 
-static void free_step(Node__PlanStep *step) {
-  node__plan_step__free_unpacked(step, NULL);
-}
-
 static Node__PlanStep *add_step(struct sched_plan *plan, const char *what, const char *instance, const char *node, const char *reason,
                                 uint64_t revision) {
-  if (plan->planned.n_steps == plan->size) {
-    size_t size = plan->size ? plan->size * 2 : 64;
-    Node__PlanStep **list = reallocarray(plan->planned.steps, size, sizeof(Node__PlanStep *));
-    if (!list)
-      return NULL;
-    plan->planned.steps = list;
-    plan->size = size;
-  }
-  Node__PlanStep *step = malloc(sizeof *step);
-  if (!step)
-    return NULL;
+  Node__PlanStep *step = xmalloc(sizeof *step);
   node__plan_step__init(step);
-  step->what = strdup(what);
-  step->instance = strdup(instance);
-  step->node = strdup(node);
-  step->reason = strdup(reason);
+  step->what = xstrdup(what);
+  step->instance = xstrdup(instance);
+  step->node = xstrdup(node);
+  step->reason = xstrdup(reason);
   if (revision)
     PB_SET(step, revision, revision);
-  if (!step->what || !step->instance || !step->node || !step->reason) {
-    free_step(step);
-    return NULL;
-  }
-  plan->planned.steps[plan->planned.n_steps++] = step;
+  ARRAY_PUSH(plan->planned.steps, plan->planned.n_steps, plan->size) = step;
   return step;
 }
 
-static int copy_verdicts(Node__PlanStep *step, const Model__Instance *record) {
-  step->verdicts = calloc(record->n_verdicts + 1, sizeof(Model__NodeVerdict *));
-  if (!step->verdicts)
-    return -1;
-  for (size_t i = 0; i < record->n_verdicts; i++) {
-    Model__NodeVerdict *copy = (Model__NodeVerdict *)(void *)pb_clone(&record->verdicts[i]->base);
-    if (!copy)
-      return -1;
-    step->verdicts[step->n_verdicts++] = copy;
-  }
-  return 0;
+static void copy_verdicts(Node__PlanStep *step, const Model__Instance *record) {
+  step->verdicts = xcalloc(record->n_verdicts, sizeof(Model__NodeVerdict *));
+  for (size_t i = 0; i < record->n_verdicts; i++)
+    step->verdicts[step->n_verdicts++] = (Model__NodeVerdict *)(void *)pb_clone(&record->verdicts[i]->base);
 }
 
 static struct tracked *track_instance(struct sched_plan *plan, const char *id) {
   struct tracked *t = sched_map_get(&plan->tracked, id);
   if (t)
     return t;
-  t = calloc(1, sizeof *t);
-  if (!t || !(t->id = strdup(id)) || sched_map_put(&plan->tracked, t->id, t) < 0) {
-    if (t)
-      free(t->id);
-    free(t);
-    return NULL;
-  }
+  t = xcalloc(1, sizeof *t);
+  t->id = xstrdup(id);
+  sched_map_put(&plan->tracked, t->id, t);
   t->next = plan->all;
   plan->all = t;
   return t;
@@ -96,50 +68,27 @@ static bool is_terminating(const Model__Instance *record) {
 }
 
 /* Adds a step for the core's decision on an instance, unless an earlier step shows it already. */
-static int add_instance_step(struct sched_plan *plan, const struct sched_instance *instance) {
+static void add_instance_step(struct sched_plan *plan, const struct sched_instance *instance) {
   const Model__Instance *record = instance->record;
   char id[INSTANCE_ID_MAX];
   instance_id(id, instance->service->project, instance->service->name, instance->number);
   struct tracked *t = track_instance(plan, id);
-  if (!t)
-    return -1;
   const char *node = PB_STR(record->node), *reason = PB_STR(record->reason);
   uint64_t revision = PB_GET(record, revision, 0);
   if (is_terminating(record)) {
-    if (t->terminating)
-      return 0;
+    if (t->placed && !t->terminating)
+      add_step(plan, "stop", id, node, reason, revision);
     t->terminating = true;
-    return !t->placed || add_step(plan, "stop", id, node, reason, revision) ? 0 : -1;
-  }
-  if (*node && !t->placed) {
+  } else if (*node && !t->placed) {
     t->placed = true;
-    Node__PlanStep *step = add_step(plan, "create", id, node, reason, revision);
-    return step ? copy_verdicts(step, record) : -1;
-  }
-  if (!*node && !t->waited && strncmp(reason, "waiting", 7) == 0) {
+    copy_verdicts(add_step(plan, "create", id, node, reason, revision), record);
+  } else if (!*node && !t->waited && strncmp(reason, "waiting", 7) == 0) {
     t->waited = true;
-    return add_step(plan, "wait", id, "", reason, revision) ? 0 : -1;
+    add_step(plan, "wait", id, "", reason, revision);
   }
-  return 0;
 }
 
 /* ---- simulated nodes ---- */
-
-static int step_core(struct sched_plan *plan, const char *key, const ProtobufCMessage *message, struct err *err) {
-  struct sched_actions none = {0};
-  struct buf packed = BUF_INIT((size_t)8 << 20);
-  struct sched_event event = {.kind = message ? SCHED_EVENT_PUT : SCHED_EVENT_DELETE, .key = key};
-  if (message && pb_pack(message, &packed) < 0) {
-    buf_free(&packed);
-    return err_set(err, ERR_MEMORY, "no memory for a plan");
-  }
-  event.value = packed.data;
-  event.len = packed.len;
-  int rc = sched_core_step(plan->core, &event, plan->now, &none, err);
-  sched_actions_fini(&none);
-  buf_free(&packed);
-  return rc;
-}
 
 static bool node_is_healthy(const struct sched_plan *plan, const char *name) {
   const struct place_node *node = place_node_find(&sched_core_state(plan->core)->nodes, name);
@@ -167,7 +116,7 @@ static bool will_be_ready(const struct sched_instance *instance, const Model__In
   return false;
 }
 
-static int report_ready(struct sched_plan *plan, const struct sched_instance *instance, const char *key, struct err *err) {
+static void report_ready(struct sched_plan *plan, const struct sched_instance *instance, const char *key) {
   Model__InstanceStatus status = MODEL__INSTANCE_STATUS__INIT;
   status.project = instance->record->project;
   status.service = instance->record->service;
@@ -178,38 +127,39 @@ static int report_ready(struct sched_plan *plan, const struct sched_instance *in
   PB_SET(&status, ready, 1);
   PB_SET(&status, started, 1);
   PB_SET(&status, ready_since_ms, plan->now);
-  return step_core(plan, key, &status.base, err);
+  sched_core_set(plan->core, key, &status.base, plan->now);
 }
 
-static int report_drained(struct sched_plan *plan, const Model__InstanceStatus *status, const char *key, struct err *err) {
-  Model__InstanceStatus *copy = (Model__InstanceStatus *)(void *)pb_clone(&status->base);
-  if (!copy)
-    return err_set(err, ERR_MEMORY, "no memory for a plan");
-  PB_SET(copy, drained, 1);
-  int rc = step_core(plan, key, &copy->base, err);
-  model__instance_status__free_unpacked(copy, NULL);
-  return rc;
+static void report_drained(struct sched_plan *plan, const Model__InstanceStatus *status, const char *key) {
+  Model__InstanceStatus drained = *status;
+  PB_SET(&drained, drained, 1);
+  sched_core_set(plan->core, key, &drained, plan->now);
 }
 
 /* Feeds the core the status that the instance's node would report. */
-static int simulate_node(struct sched_plan *plan, const struct sched_instance *instance, struct err *err) {
+static void simulate_node(struct sched_plan *plan, const struct sched_instance *instance) {
   const Model__Instance *record = instance->record;
   if (!record || PB_GET(record, job, 0) || !*PB_STR(record->node) || !node_is_healthy(plan, record->node))
-    return 0;
+    return;
   const Model__InstanceStatus *status = sched_instance_status(instance);
   char key[KEY_MAX];
   key_numbered(key, KEY_INSTANCE_STATUS, instance->service->project, instance->service->name, instance->number);
   switch (PB_GET(record, desired, MODEL__DESIRED__DESIRED_RUN)) {
   case MODEL__DESIRED__DESIRED_RUN:
-    return will_be_ready(instance, status) ? report_ready(plan, instance, key, err) : 0;
+    if (will_be_ready(instance, status))
+      report_ready(plan, instance, key);
+    break;
   case MODEL__DESIRED__DESIRED_DRAIN:
-    return status && !PB_GET(status, drained, 0) ? report_drained(plan, status, key, err) : 0;
+    if (status && !PB_GET(status, drained, 0))
+      report_drained(plan, status, key);
+    break;
   case MODEL__DESIRED__DESIRED_STOP:
-    return instance->status ? step_core(plan, key, NULL, err) : 0;
+    if (instance->status)
+      sched_core_set(plan->core, key, NULL, plan->now);
+    break;
   case _MODEL__DESIRED_IS_INT_SIZE:
     break;
   }
-  return 0;
 }
 
 static struct sched_instance *instance_of(const struct sched_plan *plan, const char *key) {
@@ -228,7 +178,7 @@ static struct sched_instance *instance_of(const struct sched_plan *plan, const c
 
 /* ---- initial state ---- */
 
-static int record_current_state(struct sched_plan *plan, struct err *err) {
+static void record_current_state(struct sched_plan *plan) {
   const struct sched_state *state = sched_core_state(plan->core);
   for (size_t i = 0; i < state->count; i++)
     for (size_t k = 0; k < state->list[i]->instance_count; k++) {
@@ -238,8 +188,6 @@ static int record_current_state(struct sched_plan *plan, struct err *err) {
       char id[INSTANCE_ID_MAX];
       instance_id(id, instance->service->project, instance->service->name, instance->number);
       struct tracked *t = track_instance(plan, id);
-      if (!t)
-        return err_set(err, ERR_MEMORY, "no memory for a plan");
       t->placed = *PB_STR(instance->record->node) != 0;
       t->terminating = is_terminating(instance->record);
       t->waited = !t->placed;
@@ -247,9 +195,7 @@ static int record_current_state(struct sched_plan *plan, struct err *err) {
   /* simulate_node() changes only statuses, so the lists stay valid. */
   for (size_t i = 0; i < state->count; i++)
     for (size_t k = 0; k < state->list[i]->instance_count; k++)
-      if (simulate_node(plan, state->list[i]->instances[k], err) < 0)
-        return -1;
-  return 0;
+      simulate_node(plan, state->list[i]->instances[k]);
 }
 
 static int set_node(struct sched_plan *plan, const char *name, const Model__NodeStatus *reported, bool up, struct err *err) {
@@ -260,19 +206,16 @@ static int set_node(struct sched_plan *plan, const char *name, const Model__Node
   Model__Node record = MODEL__NODE__INIT;
   record.name = (char *)(uintptr_t)name;
   key_named(key, KEY_NODES, name);
-  if (up && (!there || !there->record) && step_core(plan, key, &record.base, err) < 0)
-    return -1;
+  if (up && (!there || !there->record))
+    sched_core_set(plan->core, key, &record.base, plan->now);
   const Model__NodeStatus none = MODEL__NODE_STATUS__INIT, *from = reported ? reported : there && there->status ? there->status : &none;
-  Model__NodeStatus *status = (Model__NodeStatus *)(void *)pb_clone(&from->base);
-  if (!status)
-    return err_set(err, ERR_MEMORY, "no memory for a plan");
-  PB_SET(status, state, up ? MODEL__NODE_STATE__NODE_READY : MODEL__NODE_STATE__NODE_UNREACHABLE);
+  Model__NodeStatus status = *from;
+  PB_SET(&status, state, up ? MODEL__NODE_STATE__NODE_READY : MODEL__NODE_STATE__NODE_UNREACHABLE);
   if (up)
-    PB_SET(status, docker_ok, 1);
+    PB_SET(&status, docker_ok, 1);
   key_named(key, KEY_NODE_STATUS, name);
-  int rc = step_core(plan, key, &status->base, err);
-  model__node_status__free_unpacked(status, NULL);
-  return rc;
+  sched_core_set(plan->core, key, &status, plan->now);
+  return 0;
 }
 
 static int drain_node(struct sched_plan *plan, const char *name, struct err *err) {
@@ -280,14 +223,11 @@ static int drain_node(struct sched_plan *plan, const char *name, struct err *err
   char key[KEY_MAX];
   if (!node || !node->record)
     return err_set(err, ERR_NOT_FOUND, "there is no node %.64s", name);
-  Model__Node *record = (Model__Node *)(void *)pb_clone(&node->record->base);
-  if (!record)
-    return err_set(err, ERR_MEMORY, "no memory for a plan");
-  PB_SET(record, drain, true);
+  Model__Node record = *node->record;
+  PB_SET(&record, drain, true);
   key_named(key, KEY_NODES, name);
-  int rc = step_core(plan, key, &record->base, err);
-  model__node__free_unpacked(record, NULL);
-  return rc;
+  sched_core_set(plan->core, key, &record, plan->now);
+  return 0;
 }
 
 static int apply_change(struct sched_plan *plan, const Node__PlannedChange *c, struct err *err) {
@@ -297,28 +237,23 @@ static int apply_change(struct sched_plan *plan, const Node__PlannedChange *c, s
     return err_set(err, ERR_INVALID, "a change of the plan names no service");
   if (c->revision) {
     key_numbered(key, KEY_REVISIONS, project, name, PB_GET(c->revision, number, 0));
-    if (step_core(plan, key, &c->revision->base, err) < 0)
-      return -1;
+    sched_core_set(plan->core, key, &c->revision->base, plan->now);
   }
   key_service(key, KEY_SERVICES, project, name);
-  return step_core(plan, key, c->service ? &c->service->base : NULL, err);
+  sched_core_set(plan->core, key, c->service, plan->now);
+  return 0;
 }
 
 struct sched_plan *sched_plan_new(const struct sched_core *core, const Node__Plan *ask, int64_t now_ms, struct err *err) {
-  struct sched_plan *plan = calloc(1, sizeof *plan);
-  if (!plan) {
-    err_set(err, ERR_MEMORY, "no memory for a plan");
-    return NULL;
-  }
+  struct sched_plan *plan = xcalloc(1, sizeof *plan);
   node__planned__init(&plan->planned);
   plan->now = plan->started_ms = now_ms;
   if (ask->n_changes + ask->n_nodes + ask->n_nodes_down + ask->n_nodes_drained > PLAN_MAX_CHANGES) {
     err_set(err, ERR_TOO_LARGE, "a plan of more than %u changes", PLAN_MAX_CHANGES);
     goto failed;
   }
-  plan->core = sched_core_copy(core, now_ms, err);
-  if (!plan->core || record_current_state(plan, err) < 0)
-    goto failed;
+  plan->core = sched_core_copy(core, now_ms);
+  record_current_state(plan);
   for (size_t i = 0; i < ask->n_nodes; i++)
     if (set_node(plan, PB_STR(ask->nodes[i]->name), ask->nodes[i], true, err) < 0)
       goto failed;
@@ -340,7 +275,7 @@ failed:
 /* ---- rounds ---- */
 
 /* Adds a step for each instance that still has no node at the end. */
-static int add_blocked_steps(struct sched_plan *plan) {
+static void add_blocked_steps(struct sched_plan *plan) {
   const struct sched_state *state = sched_core_state(plan->core);
   for (size_t i = 0; i < state->count; i++)
     for (size_t k = 0; k < state->list[i]->instance_count && plan->planned.n_steps < PLAN_MAX_STEPS; k++) {
@@ -351,10 +286,8 @@ static int add_blocked_steps(struct sched_plan *plan) {
       char id[INSTANCE_ID_MAX];
       instance_id(id, instance->service->project, instance->service->name, instance->number);
       Node__PlanStep *step = add_step(plan, "blocked", id, "", PB_STR(record->reason), PB_GET(record, revision, 0));
-      if (!step || copy_verdicts(step, record) < 0)
-        return -1;
+      copy_verdicts(step, record);
     }
-  return 0;
 }
 
 static bool same_service(const char *a, const char *b) {
@@ -363,14 +296,11 @@ static bool same_service(const char *a, const char *b) {
 }
 
 /* Pairs the n-th new instance of a service with its n-th old one. When their nodes differ, the "create" step becomes a "move". */
-static int join_moves(struct sched_plan *plan) {
+static void join_moves(struct sched_plan *plan) {
   Node__PlanStep **steps = plan->planned.steps;
   size_t count = plan->planned.n_steps;
-  bool *used = calloc(count + 1, sizeof *used);
-  if (!used)
-    return -1;
-  int rc = 0;
-  for (size_t i = 0; i < count && rc == 0; i++) {
+  bool *used = xcalloc(count + 1, sizeof *used);
+  for (size_t i = 0; i < count; i++) {
     if (strcmp(steps[i]->what, "create") != 0)
       continue;
     for (size_t k = 0; k < count; k++) {
@@ -379,23 +309,21 @@ static int join_moves(struct sched_plan *plan) {
       used[k] = true;
       if (strcmp(steps[i]->node, steps[k]->node) != 0) {
         free(steps[i]->what);
-        steps[i]->what = strdup("move");
-        steps[i]->from = strdup(steps[k]->node);
-        rc = steps[i]->what && steps[i]->from ? 0 : -1;
+        steps[i]->what = xstrdup("move");
+        steps[i]->from = xstrdup(steps[k]->node);
       }
       break;
     }
   }
   free(used);
-  return rc;
 }
 
-static int finish(struct sched_plan *plan, bool cut, struct err *err) {
+static void finish(struct sched_plan *plan, bool cut) {
   plan->finished = true;
-  if (join_moves(plan) < 0 || add_blocked_steps(plan) < 0 ||
-      (cut && !add_step(plan, "more", "", "", "what follows is left out: it would be too long to show", 0)))
-    return err_set(err, ERR_MEMORY, "no memory for a plan");
-  return 0;
+  join_moves(plan);
+  add_blocked_steps(plan);
+  if (cut)
+    add_step(plan, "more", "", "", "what follows is left out: it would be too long to show", 0);
 }
 
 static int run_round(struct sched_plan *plan, struct err *err) {
@@ -407,10 +335,8 @@ static int run_round(struct sched_plan *plan, struct err *err) {
     const struct sched_instance *instance = action->kind == SCHED_ACTION_PUT ? instance_of(plan, action->key) : NULL;
     if (!instance)
       continue;
-    if (add_instance_step(plan, instance) < 0)
-      return err_set(err, ERR_MEMORY, "no memory for a plan");
-    if (simulate_node(plan, instance, err) < 0)
-      return -1;
+    add_instance_step(plan, instance);
+    simulate_node(plan, instance);
   }
   if (plan->actions.count || plan->actions.more)
     return 1;
@@ -425,8 +351,10 @@ int sched_plan_advance(struct sched_plan *plan, unsigned rounds, struct err *err
   while (!plan->finished && rounds-- > 0) {
     bool cut = ++plan->rounds > PLAN_MAX_ROUNDS || plan->planned.n_steps > PLAN_MAX_STEPS;
     int rc = cut ? 0 : run_round(plan, err);
-    if (rc < 0 || (rc == 0 && finish(plan, cut, err) < 0))
+    if (rc < 0)
       return -1;
+    if (rc == 0)
+      finish(plan, cut);
   }
   return plan->finished ? 0 : 1;
 }
@@ -448,7 +376,7 @@ void sched_plan_free(struct sched_plan *plan) {
     free(t);
   }
   for (size_t i = 0; i < plan->planned.n_steps; i++)
-    free_step(plan->planned.steps[i]);
+    node__plan_step__free_unpacked(plan->planned.steps[i], NULL);
   free(plan->planned.steps);
   free(plan);
 }

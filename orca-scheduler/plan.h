@@ -18,7 +18,7 @@
 
 struct sched_plan;
 
-/* Copies the core and the request. Returns NULL and sets *err when the changes are malformed or too many, or memory runs out. The caller frees the
+/* Copies the core and the request. Returns NULL and sets *err when the changes are malformed or too many. The caller frees the
  * plan. */
 struct sched_plan *sched_plan_new(const struct sched_core *core, const Node__Plan *ask, int64_t now_ms, struct err *err);
 /* Runs at most `rounds` rounds. Returns 1 when more are needed, 0 when sched_plan_result() is complete, -1 on failure. */

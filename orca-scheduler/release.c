@@ -3,7 +3,6 @@
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-scheduler/job_core.h"
-#include "orca-scheduler/sched_jobs.h"
 
 /* Runs of a deleted service of this name don't count. */
 static bool has_own_runs(const struct sched_service *service) {

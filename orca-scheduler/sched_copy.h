@@ -6,7 +6,7 @@
 
 #include "orca-scheduler/sched_state.h"
 
-/* `to` must be initialised and empty. Returns -1 when memory runs out; the caller must free `to` in that case as well. */
-int sched_state_copy(struct sched_state *to, const struct sched_state *from, int64_t now_ms, struct err *err);
+/* `to` must be initialised and empty. */
+void sched_state_copy(struct sched_state *to, const struct sched_state *from, int64_t now_ms);
 
 #endif

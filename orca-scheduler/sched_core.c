@@ -1,11 +1,11 @@
 #include "orca-scheduler/sched_core.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/mutant.h"
 #include "orca-scheduler/anchor.h"
@@ -31,16 +31,13 @@ struct sched_core {
   struct sched_state state;
   struct rollout_instance *scratch;
   struct sched_instance **scratch_of; /* the instances that `scratch` describes */
-  size_t scratch_size;
-  int64_t last_event_ms;
-  uint32_t last_event_seq;
+  size_t scratch_size, scratch_of_size;
   bool ignore_deadlines; /* a copy for simulations: rollouts do not time out */
 };
 
 struct sched_core *sched_core_new(void) {
-  struct sched_core *core = calloc(1, sizeof *core);
-  if (core)
-    sched_state_init(&core->state);
+  struct sched_core *core = xcalloc(1, sizeof *core);
+  sched_state_init(&core->state);
   return core;
 }
 
@@ -53,18 +50,15 @@ void sched_core_free(struct sched_core *core) {
   free(core);
 }
 
-struct sched_core *sched_core_copy(const struct sched_core *core, int64_t now_ms, struct err *err) {
+struct sched_core *sched_core_copy(const struct sched_core *core, int64_t now_ms) {
   struct sched_core *copy = sched_core_new();
-  if (!copy) {
-    err_set(err, ERR_MEMORY, "no memory for a core");
-    return NULL;
-  }
-  if (sched_state_copy(&copy->state, &core->state, now_ms, err) < 0) {
-    sched_core_free(copy);
-    return NULL;
-  }
+  sched_state_copy(&copy->state, &core->state, now_ms);
   copy->ignore_deadlines = true;
   return copy;
+}
+
+void sched_core_set(struct sched_core *core, const char *key, const void *message, int64_t now_ms) {
+  sched_state_set(&core->state, key, message, now_ms);
 }
 
 void sched_core_zones(struct sched_core *core, struct zone *(*load)(const char *name, struct err *err)) {
@@ -75,179 +69,39 @@ const struct sched_state *sched_core_state(const struct sched_core *core) {
   return &core->state;
 }
 
-/* ---- actions ---- */
-
-static void clear(struct sched_actions *actions) {
-  for (size_t i = 0; i < actions->count; i++)
-    free(actions->list[i].value);
-  actions->count = 0;
-  actions->next_ms = ROLLOUT_NEVER;
-  actions->more = false;
-}
-
-void sched_actions_fini(struct sched_actions *actions) {
-  clear(actions);
-  free(actions->list);
-  *actions = (struct sched_actions){0};
-}
-
-static struct sched_action *add(struct run *run, enum sched_action_kind kind) {
-  struct sched_actions *actions = run->actions;
-  if (actions->count == actions->size) {
-    size_t size = actions->size ? actions->size * 2 : 32;
-    struct sched_action *list = reallocarray(actions->list, size, sizeof *list);
-    if (!list)
-      return NULL;
-    actions->list = list;
-    actions->size = size;
-  }
-  struct sched_action *action = &actions->list[actions->count++];
-  action->kind = kind;
-  action->value = NULL;
-  action->len = 0;
-  return action;
-}
-
-static int pack_into(struct sched_action *action, const ProtobufCMessage *message) {
-  size_t len = protobuf_c_message_get_packed_size(message);
-  action->value = malloc(len ? len : 1);
-  if (!action->value)
-    return -1;
-  action->len = protobuf_c_message_pack(message, action->value);
-  return 0;
-}
-
-static int put_instance(struct run *run, const struct sched_instance *instance) {
-  struct sched_action *action = add(run, SCHED_ACTION_PUT);
-  if (!action)
-    return -1;
-  key_numbered(action->key, KEY_INSTANCES, instance->service->project, instance->service->name, instance->number);
-  return pack_into(action, &instance->record->base);
-}
-
-static int put_rollout(struct run *run, const struct sched_service *service) {
-  struct sched_action *action = add(run, SCHED_ACTION_PUT);
-  if (!action)
-    return -1;
-  key_service(action->key, KEY_ROLLOUTS, service->project, service->name);
-  return pack_into(action, &service->rollout->base);
-}
-
-static int set_text(char **field, const char *text) {
-  if (*field && strcmp(*field, text) == 0)
-    return 0;
-  if (!*field && !*text)
-    return 0;
-  char *copy = strdup(text);
-  if (!copy)
-    return -1;
-  free(*field);
-  *field = copy;
-  return 0;
-}
-
 /* ---- history events ---- */
 
-static int trim_history(struct run *run) {
-  struct sched_state *state = &run->core->state;
-  if (state->history_count <= SCHED_MAX_HISTORY)
-    return 0;
-  struct sched_action *action = add(run, SCHED_ACTION_DELETE);
-  if (!action)
-    return -1;
-  const struct sched_event_key *oldest = &state->history[state->history_first];
-  key_event(action->key, KEY_HISTORY_SCHEDULER, oldest->ms, oldest->seq);
-  state->history_first = (state->history_first + 1) % state->history_size;
-  state->history_count--;
-  return 0;
-}
-
-/* Adds an event to the history. number: the instance, 0 for an event of the whole service. */
-static int record_event(struct run *run, const struct sched_service *service, uint64_t number, const char *severity, const char *kind,
-                        const char *fmt, ...) __attribute__((format(printf, 6, 7)));
-static int record_event(struct run *run, const struct sched_service *service, uint64_t number, const char *severity, const char *kind,
-                        const char *fmt, ...) {
-  struct sched_core *core = run->core;
-  struct sched_state *state = &core->state;
-  if (state->history_count) {
-    const struct sched_event_key *newest = &state->history[(state->history_first + state->history_count - 1) % state->history_size];
-    if (newest->ms > core->last_event_ms || (newest->ms == core->last_event_ms && newest->seq > core->last_event_seq)) {
-      core->last_event_ms = newest->ms;
-      core->last_event_seq = newest->seq;
-    }
-  }
-  /* Keys must increase even when the clock does not. */
-  if (run->now > core->last_event_ms) {
-    core->last_event_ms = run->now;
-    core->last_event_seq = 0;
-  } else {
-    core->last_event_seq++;
-  }
-  char message[2 * ROLLOUT_TEXT];
-  va_list ap;
-  va_start(ap, fmt);
-  vsnprintf(message, sizeof message, fmt, ap);
-  va_end(ap);
-  Model__Event event = MODEL__EVENT__INIT;
-  PB_SET(&event, ms, run->now);
-  event.kind = (char *)(uintptr_t)kind;
-  event.project = (char *)(uintptr_t)service->project;
-  event.service = (char *)(uintptr_t)service->name;
-  if (number)
-    PB_SET(&event, instance, number);
-  event.message = message;
-  event.severity = (char *)(uintptr_t)severity;
-  event.actor = (char *)(uintptr_t) "scheduler";
-  struct sched_action *action = add(run, SCHED_ACTION_PUT);
-  if (!action)
-    return -1;
-  key_event(action->key, KEY_HISTORY_SCHEDULER, core->last_event_ms, core->last_event_seq);
-  if (pack_into(action, &event.base) < 0 || sched_history_add(state, core->last_event_ms, core->last_event_seq) < 0)
-    return -1;
-  return trim_history(run);
-}
-
-static int record_rollout_event(struct run *run, const struct sched_service *service, const struct rollout *rollout, enum rollout_event event) {
+static void record_rollout_event(struct run *run, const struct sched_service *service, const struct rollout *rollout, enum rollout_event event) {
   uint64_t revision = rollout->revision;
   switch (event) {
   case ROLLOUT_STARTED:
     if (rollout->stable_revision && rollout->stable_revision != revision)
-      return record_event(run, service, 0, "info", "rollout.started", "revision %" PRIu64 " replaces %" PRIu64, revision, rollout->stable_revision);
-    return record_event(run, service, 0, "info", "rollout.started", "revision %" PRIu64, revision);
+      run_record_event(run, service, 0, "info", "rollout.started", "revision %" PRIu64 " replaces %" PRIu64, revision, rollout->stable_revision);
+    else
+      run_record_event(run, service, 0, "info", "rollout.started", "revision %" PRIu64, revision);
+    break;
   case ROLLOUT_COMPLETED:
-    return record_event(run, service, 0, "info", "rollout.completed", "revision %" PRIu64, revision);
+    run_record_event(run, service, 0, "info", "rollout.completed", "revision %" PRIu64, revision);
+    break;
   case ROLLOUT_FAILED_EVENT:
-    return record_event(run, service, 0, "error", "rollout.failed", "revision %" PRIu64 ": %s", revision, rollout->reason);
+    run_record_event(run, service, 0, "error", "rollout.failed", "revision %" PRIu64 ": %s", revision, rollout->reason);
+    break;
   case ROLLOUT_ROLLBACK_STARTED:
-    return record_event(run, service, 0, "error", "rollout.rolling_back", "revision %" PRIu64 " goes back to %" PRIu64 ": %s", revision,
-                        rollout->stable_revision, rollout->reason);
+    run_record_event(run, service, 0, "error", "rollout.rolling_back", "revision %" PRIu64 " goes back to %" PRIu64 ": %s", revision,
+                     rollout->stable_revision, rollout->reason);
+    break;
   case ROLLOUT_CANARY_READY:
-    return record_event(run, service, 0, "info", "rollout.canary", "revision %" PRIu64 " gets %" PRIu32 " %% of the requests", revision,
-                        rollout->canary_weight);
+    run_record_event(run, service, 0, "info", "rollout.canary", "revision %" PRIu64 " gets %" PRIu32 " %% of the requests", revision,
+                     rollout->canary_weight);
+    break;
   case ROLLOUT_ROLLBACK_DONE:
-    return record_event(run, service, 0, "warn", "rollout.rolled_back", "revision %" PRIu64 " went back to %" PRIu64 ": %s", revision,
-                        rollout->stable_revision, rollout->reason);
+    run_record_event(run, service, 0, "warn", "rollout.rolled_back", "revision %" PRIu64 " went back to %" PRIu64 ": %s", revision,
+                     rollout->stable_revision, rollout->reason);
+    break;
   }
-  return 0;
 }
 
 /* ---- a service's instances as input for rollout.c ---- */
-
-static int make_room(struct sched_core *core, size_t count) {
-  if (count <= core->scratch_size)
-    return 0;
-  size_t size = count * 2;
-  struct rollout_instance *scratch = reallocarray(core->scratch, size, sizeof *scratch);
-  if (scratch)
-    core->scratch = scratch;
-  struct sched_instance **of = reallocarray(core->scratch_of, size, sizeof(struct sched_instance *));
-  if (of)
-    core->scratch_of = of;
-  if (!scratch || !of)
-    return -1;
-  core->scratch_size = size;
-  return 0;
-}
 
 static bool waits_for_secret(const Model__InstanceStatus *status) {
   for (size_t i = 0; status && i < status->n_secrets; i++)
@@ -316,6 +170,8 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
 }
 
 static size_t describe_all(struct sched_core *core, const struct sched_service *service, int64_t now) {
+  core->scratch = xgrow(core->scratch, &core->scratch_size, service->instance_count + 1, sizeof *core->scratch);
+  core->scratch_of = xgrow(core->scratch_of, &core->scratch_of_size, service->instance_count + 1, sizeof(struct sched_instance *));
   size_t count = 0;
   for (size_t i = 0; i < service->instance_count; i++)
     if (service->instances[i]->record && !PB_GET(service->instances[i]->record, job, 0)) {
@@ -351,17 +207,16 @@ static void read_rollout(const struct sched_service *service, struct rollout *re
 }
 
 /* Updates the record in place: it keeps fields that this version does not know. */
-static int write_rollout(struct run *run, struct sched_service *service, const struct rollout *rollout, uint64_t next_number) {
+static void write_rollout(struct run *run, struct sched_service *service, const struct rollout *rollout, uint64_t next_number) {
   if (!service->rollout) {
     Model__Rollout empty = MODEL__ROLLOUT__INIT;
     service->rollout = (Model__Rollout *)pb_clone(&empty.base);
-    if (!service->rollout)
-      return -1;
   }
   Model__Rollout *r = service->rollout;
-  if (set_text(&r->project, service->project) < 0 || set_text(&r->service, service->name) < 0 || set_text(&r->reason, rollout->reason) < 0 ||
-      set_text(&r->phase, rollout->phase) < 0)
-    return -1;
+  run_set_text(&r->project, service->project);
+  run_set_text(&r->service, service->name);
+  run_set_text(&r->reason, rollout->reason);
+  run_set_text(&r->phase, rollout->phase);
   PB_SET(r, state, rollout->state);
   PB_SET(r, revision, rollout->revision);
   PB_SET(r, generation, rollout->generation);
@@ -369,7 +224,7 @@ static int write_rollout(struct run *run, struct sched_service *service, const s
   PB_SET(r, stable_generation, rollout->stable_generation);
   PB_SET(r, started_ms, rollout->started_ms);
   PB_SET(r, progress_ms, rollout->progress_ms);
-  run->core->state.retry |= PB_GET(r, held, false) != rollout->held; /* services that depend on it are held as well */
+  run->state->retry |= PB_GET(r, held, false) != rollout->held; /* services that depend on it are held as well */
   PB_SET(r, held, rollout->held);
   PB_SET(r, canary_weight, rollout->canary_weight);
   PB_SET(r, canary_ready, rollout->canary_ready);
@@ -380,7 +235,7 @@ static int write_rollout(struct run *run, struct sched_service *service, const s
   PB_SET(r, next_number, next_number);
   PB_SET(r, updated_ms, run->now);
   service->rollout_is_old = false;
-  return put_rollout(run, service);
+  run_write(run, KEY_ROLLOUTS, service, r);
 }
 
 static uint64_t next_number(const struct sched_service *service) {
@@ -392,223 +247,18 @@ static uint64_t next_number(const struct sched_service *service) {
   return next > last ? next : last + 1;
 }
 
-/* ---- placement ---- */
-
-static void free_verdicts(Model__Instance *record) {
-  for (size_t i = 0; i < record->n_verdicts; i++)
-    protobuf_c_message_free_unpacked(&record->verdicts[i]->base, NULL);
-  free(record->verdicts);
-  record->verdicts = NULL;
-  record->n_verdicts = 0;
-}
-
-static Model__NodeVerdict *new_verdict(const struct place_verdict *from) {
-  Model__NodeVerdict *verdict = malloc(sizeof *verdict);
-  if (!verdict)
-    return NULL;
-  model__node_verdict__init(verdict);
-  verdict->node = strdup(from->node);
-  verdict->reason = strdup(from->reason);
-  if (from->chosen)
-    PB_SET(verdict, chosen, 1);
-  PB_SET(verdict, fits, from->fits);
-  if (verdict->node && verdict->reason)
-    return verdict;
-  protobuf_c_message_free_unpacked(&verdict->base, NULL);
-  return NULL;
-}
-
-static int set_verdicts(Model__Instance *record, const struct place_answer *answer) {
-  free_verdicts(record);
-  if (!answer->verdict_count)
-    return 0;
-  record->verdicts = calloc(answer->verdict_count, sizeof(Model__NodeVerdict *));
-  if (!record->verdicts)
-    return -1;
-  while (record->n_verdicts < answer->verdict_count) {
-    Model__NodeVerdict *verdict = new_verdict(&answer->verdicts[record->n_verdicts]);
-    if (!verdict)
-      return -1;
-    record->verdicts[record->n_verdicts++] = verdict;
-  }
-  return 0;
-}
-
-static bool same_verdicts(const Model__Instance *record, const struct place_answer *answer) {
-  if (record->n_verdicts != answer->verdict_count)
-    return false;
-  for (size_t i = 0; i < record->n_verdicts; i++)
-    if (strcmp(PB_STR(record->verdicts[i]->node), answer->verdicts[i].node) != 0 ||
-        strcmp(PB_STR(record->verdicts[i]->reason), answer->verdicts[i].reason) != 0)
-      return false;
-  return true;
-}
-
-/* Leaves the instance without a node and stores the reason. fresh: it was created in this step and must be written in any case. */
-static int keep_pending(struct run *run, struct sched_instance *instance, const struct place_answer *answer, bool fresh) {
-  Model__Instance *record = instance->record;
-  bool first = !*PB_STR(record->reason);
-  if (!fresh && strcmp(PB_STR(record->reason), answer->reason) == 0 && same_verdicts(record, answer))
-    return 0;
-  if (set_text(&record->reason, answer->reason) < 0 || set_verdicts(record, answer) < 0 || put_instance(run, instance) < 0)
-    return -1;
-  return first ? record_event(run, instance->service, instance->number, "warn", "instance.pending", "%s", answer->reason) : 0;
-}
-
-static int assign_node(struct run *run, struct sched_instance *instance, const struct place_answer *answer) {
-  Model__Instance *record = instance->record;
-  if (sched_instance_place(&run->core->state, instance, answer->node) < 0 || set_text(&record->reason, "") < 0 || set_verdicts(record, answer) < 0)
-    return -1;
-  PB_SET(record, desired_since_ms, run->now);
-  if ((record->anchor_instance = anchor_newest_instance(&run->core->state, instance)))
-    record->has_anchor_instance = 1;
-  return put_instance(run, instance);
-}
-
-static bool is_pending(const struct sched_instance *instance) {
-  return instance->record && !instance->being_deleted && !*PB_STR(instance->record->node) &&
-         PB_GET(instance->record, desired, MODEL__DESIRED__DESIRED_RUN) == MODEL__DESIRED__DESIRED_RUN;
-}
-
-/* Places the pending instances of one service, one revision after another. */
-struct placing {
-  const struct sched_revision *revision; /* the revision that `constraints` describe */
-  struct placement_constraints constraints;
-  struct place_answer answer;
-  bool open, blocked; /* blocked: the revision fits on no node, or waits for a dependency; `answer` has the reason */
-};
-
-static int open_placing(struct run *run, struct placing *p, const struct sched_service *service, const struct sched_revision *revision) {
-  if (p->open)
-    placement_constraints_fini(&p->constraints);
-  p->open = p->blocked = false;
-  if (placement_constraints_init(&p->constraints, &run->core->state, service, revision) < 0)
-    return -1;
-  p->open = true;
-  p->revision = revision;
-  char why[ROLLOUT_TEXT];
-  bool held;
-  if (sched_dependencies_ready(&run->core->state, service, revision, why, &held))
-    return 0;
-  p->blocked = true;
-  p->answer.verdict_count = 0;
-  snprintf(p->answer.reason, sizeof p->answer.reason, "%.150s", why);
-  return 0;
-}
-
-static int keep_on_hold(struct run *run, struct sched_instance *instance, bool fresh) {
-  struct place_answer answer;
-  answer.verdict_count = 0;
-  snprintf(answer.reason, sizeof answer.reason, "waits for what still runs of the job");
-  return keep_pending(run, instance, &answer, fresh);
-}
-
-static int place_one(struct run *run, struct placing *p, struct sched_instance *instance, bool fresh) {
-  struct sched_state *state = &run->core->state;
-  if (instance->on_hold)
-    return keep_on_hold(run, instance, fresh);
-  const struct sched_service *service = instance->service;
-  const struct sched_revision *revision = sched_instance_revision(instance);
-  if (!revision)
-    return 0;
-  if ((!p->open || p->revision != revision) && open_placing(run, p, service, revision) < 0)
-    return -1;
-  if (p->blocked)
-    return keep_pending(run, instance, &p->answer, fresh);
-  if (place_instance(&state->nodes, &p->constraints.request, &p->answer) < 0)
-    return -1;
-  if (p->answer.node) {
-    if (assign_node(run, instance, &p->answer) < 0)
-      return -1;
-    return placement_constraints_add_instance(&p->constraints, state, service, revision, p->answer.node);
-  }
-  if (keep_pending(run, instance, &p->answer, fresh) < 0)
-    return -1;
-  /* No resources become free within a step: skip the other instances of this revision, and store the verdicts only once. */
-  p->blocked = true;
-  p->answer.verdict_count = 0;
-  return 0;
-}
-
-static bool is_full(const struct run *run) {
-  return run->actions->count >= SCHED_MAX_ACTIONS;
-}
-
-/* jobs: place the instances of the job of this name, else those of the service. */
-static int place_pending(struct run *run, struct sched_service *service, bool jobs, uint64_t fresh_from) {
-  struct placing p = {0};
-  int rc = 0;
-  for (size_t i = 0; i < service->instance_count && rc == 0; i++) {
-    struct sched_instance *instance = service->instances[i];
-    if (!is_pending(instance) || !!PB_GET(instance->record, job, 0) != jobs)
-      continue;
-    bool fresh = instance->number >= fresh_from;
-    if (!fresh && is_full(run))
-      run->actions->more = true;
-    else
-      rc = place_one(run, &p, instance, fresh);
-    service->pending += is_pending(instance);
-  }
-  if (p.open)
-    placement_constraints_fini(&p.constraints);
-  if (run->actions->more)
-    sched_state_touch(&run->core->state, service);
-  return rc;
-}
-
 /* ---- one service ---- */
 
-static int apply_action(struct run *run, struct sched_instance *instance, const struct rollout_instance *decided) {
-  Model__Instance *record = instance->record;
-  if (decided->action == ROLLOUT_DELETE) {
-    struct sched_action *action = add(run, SCHED_ACTION_DELETE);
-    if (!action)
-      return -1;
-    key_numbered(action->key, KEY_INSTANCES, instance->service->project, instance->service->name, instance->number);
-    sched_instance_drop(&run->core->state, instance);
-    return 0;
+/* Stops when the transaction is full. */
+static void apply_actions(struct sched_core *core, struct run *run, size_t count) {
+  for (size_t i = 0; i < count && !run_is_full(run); i++) {
+    const struct rollout_instance *decided = &core->scratch[i];
+    if (decided->action == ROLLOUT_DELETE)
+      run_delete_instance(run, core->scratch_of[i]);
+    else if (decided->action != ROLLOUT_KEEP)
+      run_end_instance(run, core->scratch_of[i], decided->action == ROLLOUT_DRAIN ? MODEL__DESIRED__DESIRED_DRAIN : MODEL__DESIRED__DESIRED_STOP,
+                       decided->why);
   }
-  PB_SET(record, desired, decided->action == ROLLOUT_DRAIN ? MODEL__DESIRED__DESIRED_DRAIN : MODEL__DESIRED__DESIRED_STOP);
-  PB_SET(record, desired_since_ms, run->now);
-  if (set_text(&record->reason, decided->why) < 0)
-    return -1;
-  return put_instance(run, instance);
-}
-
-/* Returns 1 when the transaction is full before all actions are applied. */
-static int apply_actions(struct run *run, size_t count) {
-  struct sched_core *core = run->core;
-  for (size_t i = 0; i < count; i++) {
-    if (core->scratch[i].action == ROLLOUT_KEEP)
-      continue;
-    if (is_full(run))
-      return 1;
-    if (apply_action(run, core->scratch_of[i], &core->scratch[i]) < 0)
-      return -1;
-  }
-  return 0;
-}
-
-static int create(struct run *run, struct sched_service *service, uint64_t number, uint64_t revision, uint64_t generation) {
-  Model__Instance empty = MODEL__INSTANCE__INIT;
-  Model__Instance *record = (Model__Instance *)pb_clone(&empty.base);
-  if (!record)
-    return -1;
-  record->project = strdup(service->project);
-  record->service = strdup(service->name);
-  record->node = strdup("");
-  if (!record->project || !record->service || !record->node) {
-    protobuf_c_message_free_unpacked(&record->base, NULL);
-    return -1;
-  }
-  PB_SET(record, number, number);
-  PB_SET(record, revision, revision);
-  PB_SET(record, generation, generation);
-  PB_SET(record, epoch, 1);
-  PB_SET(record, desired, MODEL__DESIRED__DESIRED_RUN);
-  PB_SET(record, created_ms, run->now);
-  PB_SET(record, desired_since_ms, run->now);
-  return sched_state_add(&run->core->state, service, number, record) ? 0 : -1;
 }
 
 /* 0: the revision's strategy is another. */
@@ -662,16 +312,6 @@ static void fill_input(const struct sched_core *core, const struct sched_service
   ret->release_reason = release.reason;
 }
 
-static int forget_rollout(struct run *run, struct sched_service *service) {
-  struct sched_action *action = add(run, SCHED_ACTION_DELETE);
-  if (!action)
-    return -1;
-  key_service(action->key, KEY_ROLLOUTS, service->project, service->name);
-  protobuf_c_message_free_unpacked(&service->rollout->base, NULL);
-  service->rollout = NULL;
-  return 0;
-}
-
 static size_t record_count(const struct sched_service *service) {
   size_t count = 0;
   for (size_t i = 0; i < service->instance_count; i++)
@@ -679,7 +319,7 @@ static size_t record_count(const struct sched_service *service) {
   return count;
 }
 
-static int advance(struct run *run, struct sched_service *service, struct rollout *rollout, const struct rollout_output *out) {
+static void advance(struct run *run, struct sched_service *service, struct rollout *rollout, const struct rollout_output *out) {
   uint64_t first = next_number(service), next = first;
   size_t room = SCHED_MAX_ACTIONS - run->actions->count, want = out->create;
   if (want > room) {
@@ -687,71 +327,16 @@ static int advance(struct run *run, struct sched_service *service, struct rollou
     want = room;
   }
   for (size_t i = 0; i < want; i++)
-    if (create(run, service, next++, out->create_revision, out->create_generation) < 0)
-      return -1;
-  if (place_pending(run, service, false, first) < 0)
-    return -1;
-  if ((out->changed || next != first) && write_rollout(run, service, rollout, next) < 0)
-    return -1;
+    run_create_instance(run, service, next++, out->create_revision, out->create_generation);
+  run_place_pending(run, service, false, first);
+  if ((out->changed || next != first))
+    write_rollout(run, service, rollout, next);
   for (size_t i = 0; i < out->event_count; i++)
-    if (record_rollout_event(run, service, rollout, out->events[i]) < 0)
-      return -1;
-  return 0;
+    record_rollout_event(run, service, rollout, out->events[i]);
 }
 
-/* ---- for sched_jobs.c ---- */
-
-int run_put(struct run *run, const char *key, const ProtobufCMessage *message) {
-  struct sched_action *action = add(run, SCHED_ACTION_PUT);
-  if (!action)
-    return -1;
-  snprintf(action->key, sizeof action->key, "%s", key);
-  return pack_into(action, message);
-}
-
-int run_delete(struct run *run, const char *key) {
-  struct sched_action *action = add(run, SCHED_ACTION_DELETE);
-  if (!action)
-    return -1;
-  snprintf(action->key, sizeof action->key, "%s", key);
-  return 0;
-}
-
-int run_put_instance(struct run *run, const struct sched_instance *instance) {
-  return put_instance(run, instance);
-}
-
-int run_set_text(char **field, const char *text) {
-  return set_text(field, text);
-}
-
-int run_record_event(struct run *run, const struct sched_service *service, uint64_t number, const char *severity, const char *kind, const char *fmt,
-                     ...) {
-  char message[2 * ROLLOUT_TEXT];
-  va_list ap;
-  va_start(ap, fmt);
-  vsnprintf(message, sizeof message, fmt, ap);
-  va_end(ap);
-  return record_event(run, service, number, severity, kind, "%s", message);
-}
-
-struct sched_instance *run_create_instance(struct run *run, struct sched_service *service, uint64_t number, uint64_t revision, uint64_t generation) {
-  return create(run, service, number, revision, generation) < 0 ? NULL : sched_service_instance(service, number);
-}
-
-int run_place_pending(struct run *run, struct sched_service *service, uint64_t fresh_from) {
-  return place_pending(run, service, true, fresh_from);
-}
-
-struct sched_state *run_state(struct run *run) {
-  return &run->core->state;
-}
-
-static int step_service(struct run *run, struct sched_service *service) {
-  struct sched_core *core = run->core;
+static void step_service(struct sched_core *core, struct run *run, struct sched_service *service) {
   service->pending = 0;
-  if (make_room(core, service->instance_count + 1) < 0)
-    return -1;
   struct rollout rollout;
   read_rollout(service, &rollout);
   struct rollout_input input;
@@ -764,51 +349,46 @@ static int step_service(struct run *run, struct sched_service *service) {
   for (size_t i = 0; i < count; i++)
     if (core->scratch[i].look_again_ms && core->scratch[i].look_again_ms < service->wake_ms)
       service->wake_ms = core->scratch[i].look_again_ms;
-  int rc = apply_actions(run, count);
-  if (rc < 0)
-    return -1;
-  if (rc == 1 || is_full(run)) {
-    /* The transaction is full: the rest is decided again after it is stored. */
+  apply_actions(core, run, count);
+  if (run_is_full(run)) {
+    /* The rest is decided again after the transaction is stored. */
     run->actions->more = true;
     sched_state_touch(&core->state, service);
-    return 0;
+  } else if (input.exists && input.revision_known) {
+    advance(run, service, &rollout, &out);
+  } else if (!input.exists && service->rollout && record_count(service) == 0) {
+    run_write(run, KEY_ROLLOUTS, service, NULL);
+    model__rollout__free_unpacked(service->rollout, NULL);
+    service->rollout = NULL;
   }
-  if (input.exists && input.revision_known)
-    return advance(run, service, &rollout, &out);
-  if (!input.exists && service->rollout && record_count(service) == 0)
-    return forget_rollout(run, service);
-  return 0;
 }
 
-/* A simulation does not run jobs. */
-static int step_job(struct run *run, struct sched_service *service) {
-  if (run->core->ignore_deadlines)
-    return 0;
-  if (!run->actions->more && run->actions->count <= SCHED_MAX_ACTIONS / 2)
-    return sched_jobs_step(run, service);
+static void step_job(struct run *run, struct sched_service *service) {
+  if (!run->actions->more && run->actions->count <= SCHED_MAX_ACTIONS / 2) {
+    sched_jobs_step(run, service);
+    return;
+  }
   if (service->job || release_status(service).due) { /* a job's step may need the other half of the transaction */
     run->actions->more = true;
-    sched_state_touch(&run->core->state, service);
+    sched_state_touch(run->state, service);
   }
-  return 0;
 }
 
-static int run_all(struct run *run) {
-  struct sched_state *state = &run->core->state;
+static void run_all(struct sched_core *core, struct run *run) {
+  struct sched_state *state = run->state;
   for (size_t i = 0; i < state->count; i++) {
     struct sched_service *service = state->list[i];
     if (service->wake_ms <= run->now || sched_jobs_due(service, run->now, run->wall) || (state->retry && (service->pending || service->anchored)))
       sched_state_touch(state, service);
   }
   state->retry = false;
-  while (!is_full(run) && !run->actions->more) {
+  while (!run_is_full(run) && !run->actions->more) {
     struct sched_service *service = sched_state_next(state);
     if (!service)
       break;
-    if (step_service(run, service) < 0)
-      return -1;
-    if (step_job(run, service) < 0)
-      return -1;
+    step_service(core, run, service);
+    if (!core->ignore_deadlines) /* a simulation does not run jobs */
+      step_job(run, service);
     sched_state_tidy(state, service);
   }
   /* This step has freed resources: try the pending instances again. */
@@ -820,11 +400,10 @@ static int run_all(struct run *run) {
     if (next < run->actions->next_ms)
       run->actions->next_ms = next;
   }
-  return 0;
 }
 
 int sched_core_step(struct sched_core *core, const struct sched_event *event, int64_t now_ms, struct sched_actions *actions, struct err *err) {
-  clear(actions);
+  sched_actions_clear(actions);
   switch (event->kind) {
   case SCHED_EVENT_PUT:
     return sched_state_put(&core->state, event->key, event->value, event->len, now_ms, err);
@@ -835,8 +414,9 @@ int sched_core_step(struct sched_core *core, const struct sched_event *event, in
     core->state.synced_ms = now_ms;
     return 0;
   case SCHED_EVENT_RUN: {
-    struct run run = {core, actions, now_ms, event->wall_ms ? event->wall_ms : now_ms};
-    return run_all(&run) < 0 ? err_set(err, ERR_MEMORY, "no memory to decide with") : 0;
+    struct run run = {&core->state, actions, now_ms, event->wall_ms ? event->wall_ms : now_ms};
+    run_all(core, &run);
+    return 0;
   }
   }
   return 0;

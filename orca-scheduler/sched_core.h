@@ -18,11 +18,7 @@
 #include <stdint.h>
 
 #include "common/err.h"
-#include "common/spec/ids.h"
-#include "orca-scheduler/sched_state.h"
-
-#define SCHED_MAX_ACTIONS 512u  /* writes of one step */
-#define SCHED_MAX_HISTORY 5000u /* events that are kept */
+#include "orca-scheduler/sched_run.h"
 
 enum sched_event_kind { SCHED_EVENT_PUT, SCHED_EVENT_DELETE, SCHED_EVENT_SYNCED, SCHED_EVENT_RUN };
 
@@ -34,33 +30,17 @@ struct sched_event {
   int64_t wall_ms; /* RUN: the wall clock, for schedules; 0: the same as now */
 };
 
-enum sched_action_kind { SCHED_ACTION_PUT, SCHED_ACTION_DELETE };
-
-struct sched_action {
-  enum sched_action_kind kind;
-  char key[KEY_MAX];
-  uint8_t *value; /* PUT; owned */
-  size_t len;
-};
-
-struct sched_actions {
-  struct sched_action *list;
-  size_t count, size;
-  int64_t next_ms; /* send RUN at this time at the latest; ROLLOUT_NEVER */
-  bool more;
-};
-void sched_actions_fini(struct sched_actions *actions);
-
 struct sched_core;
 struct sched_core *sched_core_new(void);
 void sched_core_free(struct sched_core *core);
 /* Sets the function that loads time zones. Without it only UTC is available. */
 void sched_core_zones(struct sched_core *core, struct zone *(*load)(const char *name, struct err *err));
-/* Returns a copy of the core for simulations (plan.h), in which rollouts do not time out. The caller frees it. NULL: no memory. */
-struct sched_core *sched_core_copy(const struct sched_core *core, int64_t now_ms, struct err *err);
-const struct sched_state *sched_core_state(const struct sched_core *core); /* read-only; valid until the next step */
+/* Returns a copy of the core for simulations (plan.h), in which rollouts do not time out. The caller frees it. */
+struct sched_core *sched_core_copy(const struct sched_core *core, int64_t now_ms);
+void sched_core_set(struct sched_core *core, const char *key, const void *message, int64_t now_ms); /* sched_state_set() on such a copy */
+const struct sched_state *sched_core_state(const struct sched_core *core);                          /* read-only; valid until the next step */
 
-/* Returns -1 when a PUT or DELETE is malformed (it is ignored), or with ERR_MEMORY: the caller must replace the core. */
+/* Returns -1 when a PUT or DELETE is malformed (it is ignored). */
 int sched_core_step(struct sched_core *core, const struct sched_event *event, int64_t now_ms, struct sched_actions *actions, struct err *err);
 
 #endif

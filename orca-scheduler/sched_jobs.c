@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cron/zone.h"
 #include "common/spec/spec.h"
@@ -13,115 +14,6 @@
 
 #define CLOCK_CHECK_MS 60000
 #define EXIT_UNKNOWN 255
-
-static void free_message(void *message) {
-  if (message)
-    protobuf_c_message_free_unpacked(message, NULL);
-}
-
-/* ---- the state ---- */
-
-static struct sched_job *get_or_create_job(struct sched_service *service) {
-  if (!service->job && (service->job = calloc(1, sizeof *service->job)))
-    service->job->wake_ms = service->job->wake_wall_ms = JOB_NEVER;
-  return service->job;
-}
-
-static size_t run_position(const struct sched_job *job, uint64_t number, bool *found) {
-  size_t i = job->run_count;
-  while (i > 0 && PB_GET(job->runs[i - 1], number, 0) > number)
-    i--;
-  *found = i > 0 && PB_GET(job->runs[i - 1], number, 0) == number;
-  return *found ? i - 1 : i;
-}
-
-/* Takes record. */
-static int put_run(struct sched_job *job, Model__JobRun *record) {
-  bool found;
-  size_t at = run_position(job, PB_GET(record, number, 0), &found);
-  if (found && job->runs) {
-    free_message(job->runs[at]);
-    job->runs[at] = record;
-    return 0;
-  }
-  if (job->run_count == job->run_size || !job->runs) {
-    size_t size = job->run_size ? job->run_size * 2 : 8;
-    Model__JobRun **list = reallocarray(job->runs, size, sizeof(Model__JobRun *));
-    if (!list) {
-      free_message(record);
-      return -1;
-    }
-    job->runs = list;
-    job->run_size = size;
-  }
-  memmove(job->runs + at + 1, job->runs + at, (job->run_count++ - at) * sizeof(Model__JobRun *));
-  job->runs[at] = record;
-  return 0;
-}
-
-static void drop_run(struct sched_job *job, uint64_t number) {
-  bool found;
-  size_t at = run_position(job, number, &found);
-  if (!found)
-    return;
-  free_message(job->runs[at]);
-  memmove(job->runs + at, job->runs + at + 1, (--job->run_count - at) * sizeof(Model__JobRun *));
-}
-
-int sched_jobs_put(struct sched_service *service, ProtobufCMessage *message) {
-  struct sched_job *job = get_or_create_job(service);
-  if (!job) {
-    free_message(message);
-    return -1;
-  }
-  if (message->descriptor == &model__job__descriptor) {
-    free_message(job->record);
-    job->record = (Model__Job *)message;
-  } else if (message->descriptor == &model__job_state__descriptor) {
-    free_message(job->state);
-    job->state = (Model__JobState *)message;
-  } else {
-    return put_run(job, (Model__JobRun *)message);
-  }
-  return 0;
-}
-
-void sched_jobs_delete(struct sched_service *service, const ProtobufCMessageDescriptor *what, uint64_t number) {
-  struct sched_job *job = service->job;
-  if (!job)
-    return;
-  if (what == &model__job__descriptor) {
-    free_message(job->record);
-    job->record = NULL;
-  } else if (what == &model__job_state__descriptor) {
-    free_message(job->state);
-    job->state = NULL;
-  } else {
-    drop_run(job, number);
-  }
-}
-
-void sched_jobs_free(struct sched_job *job) {
-  if (!job)
-    return;
-  for (size_t i = 0; i < job->run_count; i++)
-    free_message(job->runs[i]);
-  free(job->runs);
-  free_message(job->record);
-  free_message(job->state);
-  zone_free(job->zone);
-  free(job);
-}
-
-void sched_jobs_revision_gone(struct sched_service *service, const Model__Revision *record) {
-  if (service->job && service->job->rules_of == record)
-    service->job->rules_of = NULL;
-}
-
-bool sched_jobs_is_empty(const struct sched_service *service) {
-  const struct sched_job *job = service->job;
-  return !job || (!job->record && !job->state && !job->run_count);
-}
 
 /* ---- timing ---- */
 
@@ -153,7 +45,7 @@ uint64_t sched_jobs_next_instance(const struct sched_service *service) {
 
 /* ---- records → input of job_core ---- */
 
-static int load_rules(struct run *run, struct sched_job *job, const struct sched_revision *revision, struct job_rules *ret) {
+static void load_rules(struct run *run, struct sched_job *job, const struct sched_revision *revision, struct job_rules *ret) {
   const Model__JobRules none = MODEL__JOB_RULES__INIT, *rules = revision->spec->job ? revision->spec->job : &none;
   *ret = (struct job_rules){.scheduled = *PB_STR(rules->schedule) != 0,
                             .overlap = PB_GET(rules, overlap, MODEL__OVERLAP__OVERLAP_FORBID),
@@ -169,14 +61,13 @@ static int load_rules(struct run *run, struct sched_job *job, const struct sched
     job->rules_of = revision->record;
     if (ret->scheduled && cron_parse(rules->schedule, &job->cron, &err) < 0)
       snprintf(job->error, sizeof job->error, "schedule: %.140s", err.msg);
-    else if (ret->scheduled && strcmp(zone, "UTC") != 0 && !(run_state(run)->load_zone && (job->zone = run_state(run)->load_zone(zone, &err))))
+    else if (ret->scheduled && strcmp(zone, "UTC") != 0 && !(run->state->load_zone && (job->zone = run->state->load_zone(zone, &err))))
       snprintf(job->error, sizeof job->error, "the time zone %.100s is not known to this master", zone);
   }
   ret->cron = job->cron;
   ret->offset = job->zone ? zone_offset : NULL;
   ret->offset_arg = job->zone;
   ret->error = job->error[0] ? job->error : NULL;
-  return 0;
 }
 
 static uint64_t last_instance(const struct sched_service *service) {
@@ -265,7 +156,7 @@ static bool is_of_job(const struct sched_instance *instance) {
 static void fill_instance(struct run *run, const struct sched_instance *from, struct job_instance *ret) {
   const Model__Instance *record = from->record;
   const Model__InstanceStatus *status = sched_instance_status(from);
-  const struct place_node *node = *PB_STR(record->node) ? place_node_find(&run_state(run)->nodes, record->node) : NULL;
+  const struct place_node *node = *PB_STR(record->node) ? place_node_find(&run->state->nodes, record->node) : NULL;
   Model__Phase phase = status ? PB_GET(status, phase, MODEL__PHASE__PHASE_WAITING) : MODEL__PHASE__PHASE_WAITING;
   bool placed = *PB_STR(record->node) != 0;
   bool known = node && node->record && node->status;
@@ -293,14 +184,15 @@ static void fill_instance(struct run *run, const struct sched_instance *from, st
 
 /* ---- output of job_core → records ---- */
 
-static int write_state(struct run *run, struct sched_service *service, const struct job_state *from) {
+static void write_state(struct run *run, struct sched_service *service, const struct job_state *from) {
   struct sched_job *job = service->job;
   Model__JobState empty = MODEL__JOB_STATE__INIT;
-  if (!job->state && !(job->state = (Model__JobState *)pb_clone(&empty.base)))
-    return -1;
+  if (!job->state)
+    job->state = (Model__JobState *)pb_clone(&empty.base);
   Model__JobState *s = job->state;
-  if (run_set_text(&s->project, service->project) < 0 || run_set_text(&s->name, service->name) < 0 || run_set_text(&s->error, from->error) < 0)
-    return -1;
+  run_set_text(&s->project, service->project);
+  run_set_text(&s->name, service->name);
+  run_set_text(&s->error, from->error);
   PB_SET(s, handled, from->handled);
   PB_SET(s, last_tick_ms, from->last_tick_ms);
   PB_SET(s, next_tick_ms, from->next_tick_ms);
@@ -311,72 +203,50 @@ static int write_state(struct run *run, struct sched_service *service, const str
   PB_SET(s, created_ms, from->created_ms);
   PB_SET(s, last_success_ms, from->last_success_ms);
   if (s->n_ended < JOB_STATES) {
-    uint64_t *counts = calloc(JOB_STATES, sizeof *counts);
-    if (!counts)
-      return -1;
-    free(s->ended);
-    s->ended = counts;
+    s->ended = xreallocarray(s->ended, JOB_STATES, sizeof *s->ended);
     s->n_ended = JOB_STATES;
   }
   memcpy(s->ended, from->ended, sizeof from->ended);
-  char key[KEY_MAX];
-  key_service(key, KEY_JOB_STATE, service->project, service->name);
-  return run_put(run, key, &s->base);
+  run_write(run, KEY_JOB_STATE, service, s);
 }
 
-static Model__JobRun *record_of(struct sched_service *service, uint64_t number) {
-  bool found;
-  size_t at = run_position(service->job, number, &found);
-  if (found)
-    return service->job->runs[at];
-  Model__JobRun empty = MODEL__JOB_RUN__INIT, *record = (Model__JobRun *)pb_clone(&empty.base);
-  if (!record)
-    return NULL;
-  PB_SET(record, number, number);
-  if (run_set_text(&record->project, service->project) < 0 || run_set_text(&record->name, service->name) < 0) {
-    free_message(record);
-    return NULL;
-  }
-  return put_run(service->job, record) < 0 ? NULL : record;
-}
-
-/* Copies the node and the last log lines from the instance. Returns 1 when one of them has changed. */
-static int copy_from_instance(Model__JobRun *record, const struct sched_instance *instance) {
+/* Copies the node and the last log lines from the instance. Returns whether one of them has changed. */
+static bool copy_from_instance(Model__JobRun *record, const struct sched_instance *instance) {
   const Model__InstanceStatus *status = instance ? sched_instance_status(instance) : NULL;
-  int changed = 0;
+  bool changed = false;
   if (instance && instance->record && *PB_STR(instance->record->node) && strcmp(PB_STR(record->node), instance->record->node) != 0) {
-    if (run_set_text(&record->node, instance->record->node) < 0)
-      return -1;
-    changed = 1;
+    run_set_text(&record->node, instance->record->node);
+    changed = true;
   }
   if (status && status->has_last_lines && PB_GET(status, phase, 0) == MODEL__PHASE__PHASE_EXITED && status->last_lines.len &&
       (record->last_lines.len != status->last_lines.len || memcmp(record->last_lines.data, status->last_lines.data, status->last_lines.len) != 0)) {
-    uint8_t *copy = malloc(status->last_lines.len);
-    if (!copy)
-      return -1;
-    memcpy(copy, status->last_lines.data, status->last_lines.len);
     free(record->last_lines.data);
     record->has_last_lines = 1;
-    record->last_lines.data = copy;
+    record->last_lines.data = xmemdup(status->last_lines.data, status->last_lines.len);
     record->last_lines.len = status->last_lines.len;
-    changed = 1;
+    changed = true;
   }
   return changed;
 }
 
-static int write_run(struct run *run, struct sched_service *service, const struct job_run *from) {
-  char key[KEY_MAX];
-  key_numbered(key, KEY_JOB_RUNS, service->project, service->name, from->number);
+static void write_run(struct run *run, struct sched_service *service, const struct job_run *from) {
   if (from->forget) {
-    drop_run(service->job, from->number);
-    return run_delete(run, key);
+    sched_job_drop_run(service->job, from->number);
+    run_write_numbered(run, KEY_JOB_RUNS, service, from->number, NULL);
+    return;
   }
-  Model__JobRun *r = record_of(service, from->number);
-  int copied = r ? copy_from_instance(r, from->instance ? sched_service_instance(service, from->instance) : NULL) : -1;
-  if (copied < 0 || run_set_text(&r->reason, from->reason) < 0)
-    return -1;
+  Model__JobRun *r = sched_job_run(service->job, from->number);
+  if (!r) {
+    r = xmalloc(sizeof *r);
+    model__job_run__init(r);
+    r->project = xstrdup(service->project);
+    r->name = xstrdup(service->name);
+    sched_job_put_run(service->job, from->number, r);
+  }
+  bool copied = copy_from_instance(r, from->instance ? sched_service_instance(service, from->instance) : NULL);
+  run_set_text(&r->reason, from->reason);
   if (!from->changed && !copied)
-    return 0;
+    return;
   PB_SET(r, revision, from->revision);
   PB_SET(r, state, from->state);
   PB_SET(r, scheduled_ms, from->scheduled_ms);
@@ -391,21 +261,7 @@ static int write_run(struct run *run, struct sched_service *service, const struc
   if (from->generation)
     PB_SET(r, generation, from->generation);
   PB_SET(r, instance, from->instance);
-  return run_put(run, key, &r->base);
-}
-
-static int write_instance(struct run *run, struct sched_instance *instance, const struct job_instance *decided) {
-  char key[KEY_MAX];
-  if (decided->drop) {
-    key_numbered(key, KEY_INSTANCES, instance->service->project, instance->service->name, instance->number);
-    sched_instance_drop(run_state(run), instance);
-    return run_delete(run, key);
-  }
-  if (!decided->stop)
-    return 0;
-  PB_SET(instance->record, desired, MODEL__DESIRED__DESIRED_STOP);
-  PB_SET(instance->record, desired_since_ms, run->now);
-  return run_set_text(&instance->record->reason, decided->why) < 0 ? -1 : run_put_instance(run, instance);
+  run_write_numbered(run, KEY_JOB_RUNS, service, from->number, r);
 }
 
 /* Returns "release.failed" for "job.failed" when the run is of a service's release command. */
@@ -416,37 +272,42 @@ static const char *event_kind(const struct job_run *run, const char *kind, char 
   return out;
 }
 
-static int record_job_event(struct run *run, const struct sched_service *service, const struct job_run *runs, size_t count,
-                            const struct job_event *event) {
+static void record_job_event(struct run *run, const struct sched_service *service, const struct job_run *runs, size_t count,
+                             const struct job_event *event) {
   const struct job_run *r = NULL;
   for (size_t i = 0; i < count; i++)
     if (runs[i].number == event->run)
       r = &runs[i];
   if (!r)
-    return 0;
+    return;
   uint64_t n = r->number;
   char kind[32];
   switch (event->kind) {
   case JOB_STARTED:
-    return run_record_event(run, service, r->instance, "info", event_kind(r, "job.started", kind), "run %" PRIu64 ", revision %" PRIu64, n,
-                            r->revision);
+    run_record_event(run, service, r->instance, "info", event_kind(r, "job.started", kind), "run %" PRIu64 ", revision %" PRIu64, n, r->revision);
+    break;
   case JOB_SUCCEEDED:
-    return run_record_event(run, service, r->instance, "info", event_kind(r, "job.succeeded", kind), "run %" PRIu64, n);
+    run_record_event(run, service, r->instance, "info", event_kind(r, "job.succeeded", kind), "run %" PRIu64, n);
+    break;
   case JOB_FAILED:
-    return run_record_event(run, service, r->instance, "error", event_kind(r, "job.failed", kind), "run %" PRIu64 ": %s (%" PRIu32 " attempts)", n,
-                            r->reason, r->attempts);
+    run_record_event(run, service, r->instance, "error", event_kind(r, "job.failed", kind), "run %" PRIu64 ": %s (%" PRIu32 " attempts)", n,
+                     r->reason, r->attempts);
+    break;
   case JOB_TIMED_OUT:
-    return run_record_event(run, service, r->instance, "error", event_kind(r, "job.timed_out", kind), "run %" PRIu64 " %s (%" PRIu32 " attempts)", n,
-                            r->reason, r->attempts);
+    run_record_event(run, service, r->instance, "error", event_kind(r, "job.timed_out", kind), "run %" PRIu64 " %s (%" PRIu32 " attempts)", n,
+                     r->reason, r->attempts);
+    break;
   case JOB_SKIPPED:
-    return run_record_event(run, service, 0, "warn", event_kind(r, "job.skipped", kind), "run %" PRIu64 ": %s", n, r->reason);
+    run_record_event(run, service, 0, "warn", event_kind(r, "job.skipped", kind), "run %" PRIu64 ": %s", n, r->reason);
+    break;
   case JOB_RETRIED:
-    return run_record_event(run, service, 0, "warn", event_kind(r, "job.retried", kind), "run %" PRIu64 ", attempt %" PRIu32 ": %s", n, r->attempts,
-                            r->reason);
+    run_record_event(run, service, 0, "warn", event_kind(r, "job.retried", kind), "run %" PRIu64 ", attempt %" PRIu32 ": %s", n, r->attempts,
+                     r->reason);
+    break;
   case JOB_STOPPED:
-    return run_record_event(run, service, 0, "info", event_kind(r, "job.stopped", kind), "run %" PRIu64 ": %s", n, r->reason);
+    run_record_event(run, service, 0, "info", event_kind(r, "job.stopped", kind), "run %" PRIu64 ": %s", n, r->reason);
+    break;
   }
-  return 0;
 }
 
 /* ---- the step ---- */
@@ -459,13 +320,11 @@ struct parts {
   size_t instance_count;
 };
 
-static int collect_parts(struct run *run, struct sched_service *service, struct parts *p) {
+static void collect_parts(struct run *run, struct sched_service *service, struct parts *p) {
   const struct sched_job *job = service->job;
-  p->runs = calloc(job->run_count + JOB_NEW_RUNS, sizeof *p->runs);
-  p->instances = calloc(service->instance_count + 1, sizeof *p->instances);
-  p->of = calloc(service->instance_count + 1, sizeof(struct sched_instance *));
-  if (!p->runs || !p->instances || !p->of)
-    return -1;
+  p->runs = xcalloc(job->run_count + JOB_NEW_RUNS, sizeof *p->runs);
+  p->instances = xcalloc(service->instance_count, sizeof *p->instances);
+  p->of = xcalloc(service->instance_count, sizeof(struct sched_instance *));
   for (size_t i = 0; i < job->run_count; i++)
     fill_run(service, job->runs[i], &p->runs[p->run_count++]);
   for (size_t i = 0; i < service->instance_count; i++)
@@ -473,22 +332,18 @@ static int collect_parts(struct run *run, struct sched_service *service, struct 
       p->of[p->instance_count] = service->instances[i];
       fill_instance(run, service->instances[i], &p->instances[p->instance_count++]);
     }
-  return 0;
 }
 
-static int apply_output(struct run *run, struct sched_service *service, const struct parts *p, const struct job_state *state,
-                        const struct job_output *out) {
+static void apply_output(struct run *run, struct sched_service *service, const struct parts *p, const struct job_state *state,
+                         const struct job_output *out) {
   uint64_t fresh = UINT64_MAX;
   for (size_t i = 0; i < out->event_count; i++)
-    if (record_job_event(run, service, p->runs, p->run_count, &out->events[i]) < 0)
-      return -1;
+    record_job_event(run, service, p->runs, p->run_count, &out->events[i]);
   for (size_t i = 0; i < p->run_count; i++) {
     const struct job_run *r = &p->runs[i];
     if (!r->create)
       continue;
     struct sched_instance *instance = run_create_instance(run, service, r->instance, r->revision, 0);
-    if (!instance)
-      return -1;
     PB_SET(instance->record, job, 1);
     if (r->generation)
       PB_SET(instance->record, release, 1);
@@ -498,24 +353,17 @@ static int apply_output(struct run *run, struct sched_service *service, const st
     p->of[i]->on_hold = p->instances[i].on_hold;
     p->of[i]->being_deleted = p->instances[i].drop;
   }
-  if (run_place_pending(run, service, fresh) < 0)
-    return -1;
+  run_place_pending(run, service, true, fresh);
   for (size_t i = 0; i < p->run_count; i++)
-    if (write_run(run, service, &p->runs[i]) < 0)
-      return -1;
+    write_run(run, service, &p->runs[i]);
   /* Must be last: deleting a record may free its sched_instance. */
   for (size_t i = 0; i < p->instance_count; i++)
-    if (write_instance(run, p->of[i], &p->instances[i]) < 0)
-      return -1;
-  return out->state_changed ? write_state(run, service, state) : 0;
-}
-
-static int forget_job(struct run *run, struct sched_service *service) {
-  char key[KEY_MAX];
-  key_service(key, KEY_JOB_STATE, service->project, service->name);
-  free_message(service->job->state);
-  service->job->state = NULL;
-  return run_delete(run, key);
+    if (p->instances[i].drop)
+      run_delete_instance(run, p->of[i]);
+    else if (p->instances[i].stop)
+      run_end_instance(run, p->of[i], MODEL__DESIRED__DESIRED_STOP, p->instances[i].why);
+  if (out->state_changed)
+    write_state(run, service, state);
 }
 
 /* The revision of the job, or the one that has the service's release command. */
@@ -526,8 +374,7 @@ static const struct sched_revision *wanted_revision(const struct sched_service *
   return revision && revision->release ? revision->release : revision;
 }
 
-int sched_jobs_step(struct run *run, struct sched_service *service) {
-  struct sched_job *job = service->job;
+void sched_jobs_step(struct run *run, struct sched_service *service) {
   struct parts p = {0};
   struct job_input input;
   struct job_state state;
@@ -538,32 +385,29 @@ int sched_jobs_step(struct run *run, struct sched_service *service) {
     for (size_t i = 0; i < service->instance_count; i++)
       left |= is_of_job(service->instances[i]);
     if (!left)
-      return 0;
-    if (!(job = get_or_create_job(service)))
-      return -1;
+      return;
   }
-  if (!job && !(job = get_or_create_job(service)))
-    return -1;
+  struct sched_job *job = sched_service_job(service);
   const struct sched_revision *revision = wanted_revision(service);
   fill_input(service, revision, &input);
-  int rc = collect_parts(run, service, &p);
-  if (rc == 0 && input.revision_known)
-    rc = load_rules(run, job, revision, &input.rules);
-  if (rc == 0) {
-    fill_state(job->state, &state);
-    job_step(&input, &state, p.runs, &p.run_count, p.instances, p.instance_count, run->now, run->wall, &out);
-    job->wake_ms = out.next_ms;
-    job->wake_wall_ms = out.next_wall_ms;
-    rc = apply_output(run, service, &p, &state, &out);
-    if (rc == 0 && out.forget && job->state)
-      rc = forget_job(run, service);
-    if (out.more || (out.state_changed && service->record)) { /* a rollout waits for its release command */
-      run->actions->more = true;
-      sched_state_touch(run_state(run), service);
-    }
+  collect_parts(run, service, &p);
+  if (input.revision_known)
+    load_rules(run, job, revision, &input.rules);
+  fill_state(job->state, &state);
+  job_step(&input, &state, p.runs, &p.run_count, p.instances, p.instance_count, run->now, run->wall, &out);
+  job->wake_ms = out.next_ms;
+  job->wake_wall_ms = out.next_wall_ms;
+  apply_output(run, service, &p, &state, &out);
+  if (out.forget && job->state) {
+    run_write(run, KEY_JOB_STATE, service, NULL);
+    model__job_state__free_unpacked(job->state, NULL);
+    job->state = NULL;
+  }
+  if (out.more || (out.state_changed && service->record)) { /* a rollout waits for its release command */
+    run->actions->more = true;
+    sched_state_touch(run->state, service);
   }
   free(p.runs);
   free(p.instances);
   free(p.of);
-  return rc;
 }

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+
 static uint32_t hash_of(const char *key) {
   uint32_t h = 2166136261u; /* FNV-1a: keys are names that the API has checked, not a peer's choice of collisions */
   for (; *key; key++)
@@ -26,26 +28,22 @@ void *sched_map_get(const struct sched_map *map, const char *key) {
   return map->size ? map->slots[find(map, key, hash_of(key))].value : NULL;
 }
 
-static int grow(struct sched_map *map) {
+static void grow(struct sched_map *map) {
   size_t size = map->size ? map->size * 2 : 64;
-  struct sched_map bigger = {.slots = calloc(size, sizeof *bigger.slots), .size = size, .count = map->count};
-  if (!bigger.slots)
-    return -1;
+  struct sched_map bigger = {.slots = xcalloc(size, sizeof *bigger.slots), .size = size, .count = map->count};
   for (size_t i = 0; i < map->size; i++)
     if (map->slots[i].key)
       bigger.slots[find(&bigger, map->slots[i].key, map->slots[i].hash)] = map->slots[i];
   free(map->slots);
   *map = bigger;
-  return 0;
 }
 
-int sched_map_put(struct sched_map *map, const char *key, void *value) {
-  if (map->count * 4 >= map->size * 3 && grow(map) < 0)
-    return -1;
+void sched_map_put(struct sched_map *map, const char *key, void *value) {
+  if (map->count * 4 >= map->size * 3)
+    grow(map);
   uint32_t hash = hash_of(key);
   map->slots[find(map, key, hash)] = (struct sched_map_slot){key, value, hash};
   map->count++;
-  return 0;
 }
 
 void sched_map_remove(struct sched_map *map, const char *key) {

@@ -21,7 +21,7 @@ struct sched_map {
 
 void sched_map_fini(struct sched_map *map); /* does not free the values */
 void *sched_map_get(const struct sched_map *map, const char *key);
-int sched_map_put(struct sched_map *map, const char *key, void *value); /* the key must not be in it; -1 when memory runs out */
+void sched_map_put(struct sched_map *map, const char *key, void *value); /* the key must not be in it */
 void sched_map_remove(struct sched_map *map, const char *key);
 
 #endif

@@ -5,10 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cron/zone.h"
 #include "common/spec/ids.h"
 #include "common/spec/spec.h"
-#include "orca-scheduler/sched_jobs.h"
 
 #define DRAIN_EXTRA_MS 5000u /* beyond the proxy's own time limit for a request */
 
@@ -38,12 +39,10 @@ static struct place_node *get_or_create_node(struct sched_state *state, const ch
   return node ? node : place_node_add(&state->nodes, name);
 }
 
-static int count_on(struct sched_instance *instance, struct place_node *node, const struct sched_revision *revision) {
-  if (place_take(node, &revision->need, &instance->gpu_group) < 0)
-    return -1;
+static void count_on(struct sched_instance *instance, struct place_node *node, const struct sched_revision *revision) {
+  place_take(node, &revision->need, &instance->gpu_group);
   instance->counted = node;
   instance->counted_as = revision;
-  return 0;
 }
 
 const struct sched_revision *sched_instance_revision(const struct sched_instance *instance) {
@@ -51,15 +50,80 @@ const struct sched_revision *sched_instance_revision(const struct sched_instance
   return revision && revision->release && PB_GET(instance->record, job, false) ? revision->release : revision;
 }
 
-static int count(struct sched_state *state, struct sched_instance *instance) {
+static void count(struct sched_state *state, struct sched_instance *instance) {
   const Model__Instance *record = instance->record;
   if (instance->counted || !record || !*PB_STR(record->node))
-    return 0;
+    return;
   const struct sched_revision *revision = sched_instance_revision(instance);
   if (!revision)
-    return 0; /* counted when the revision comes */
-  struct place_node *node = get_or_create_node(state, record->node);
-  return node ? count_on(instance, node, revision) : -1;
+    return; /* counted when the revision comes */
+  count_on(instance, get_or_create_node(state, record->node), revision);
+}
+
+/* ---- jobs ---- */
+
+struct sched_job *sched_service_job(struct sched_service *service) {
+  if (!service->job) {
+    service->job = xcalloc(1, sizeof *service->job);
+    service->job->wake_ms = service->job->wake_wall_ms = INT64_MAX;
+  }
+  return service->job;
+}
+
+static size_t run_position(const struct sched_job *job, uint64_t number, bool *found) {
+  size_t i = job->run_count;
+  while (i > 0 && PB_GET(job->runs[i - 1], number, 0) > number)
+    i--;
+  *found = i > 0 && PB_GET(job->runs[i - 1], number, 0) == number;
+  return *found ? i - 1 : i;
+}
+
+void sched_job_drop_run(struct sched_job *job, uint64_t number) {
+  bool found;
+  size_t at = run_position(job, number, &found);
+  if (!found)
+    return;
+  free_message(job->runs[at]);
+  memmove(job->runs + at, job->runs + at + 1, (--job->run_count - at) * sizeof(Model__JobRun *));
+}
+
+bool sched_jobs_is_empty(const struct sched_service *service) {
+  const struct sched_job *job = service->job;
+  return !job || (!job->record && !job->state && !job->run_count);
+}
+
+/* Clears references to a record that is about to be freed. */
+static void forget_job_rules(struct sched_service *service, const Model__Revision *record) {
+  if (service->job && service->job->rules_of == record)
+    service->job->rules_of = NULL;
+}
+
+Model__JobRun *sched_job_run(const struct sched_job *job, uint64_t number) {
+  bool found;
+  size_t at = run_position(job, number, &found);
+  return found ? job->runs[at] : NULL;
+}
+
+void sched_job_put_run(struct sched_job *job, uint64_t number, Model__JobRun *record) {
+  bool found;
+  PB_SET(record, number, number);
+  sched_job_drop_run(job, number);
+  size_t at = run_position(job, number, &found);
+  job->runs = xgrow(job->runs, &job->run_size, job->run_count + 1, sizeof(Model__JobRun *));
+  memmove(job->runs + at + 1, job->runs + at, (job->run_count++ - at) * sizeof(Model__JobRun *));
+  job->runs[at] = record;
+}
+
+static void free_job(struct sched_job *job) {
+  if (!job)
+    return;
+  for (size_t i = 0; i < job->run_count; i++)
+    free_message(job->runs[i]);
+  free(job->runs);
+  free_message(job->record);
+  free_message(job->state);
+  zone_free(job->zone);
+  free(job);
 }
 
 /* ---- services ---- */
@@ -68,33 +132,19 @@ struct sched_service *sched_state_service(const struct sched_state *state, const
   return sched_map_get(&state->services, id);
 }
 
-static struct sched_service *get_or_create_service(struct sched_state *state, const char *project, const char *name) {
+static struct sched_service *find_service(struct sched_state *state, const char *project, const char *name, bool create) {
   char id[NEEDS_NAME_MAX];
   snprintf(id, sizeof id, "%s/%s", project, name);
   struct sched_service *service = sched_state_service(state, id);
-  if (service)
+  if (service || !create)
     return service;
-  if (state->count == state->size) {
-    size_t size = state->size ? state->size * 2 : 64;
-    struct sched_service **list = reallocarray(state->list, size, sizeof(struct sched_service *));
-    if (!list)
-      return NULL;
-    state->list = list;
-    state->size = size;
-  }
-  service = calloc(1, sizeof *service);
-  if (!service)
-    return NULL;
-  service->id = strdup(id);
+  service = xcalloc(1, sizeof *service);
+  service->id = xstrdup(id);
   snprintf(service->project, sizeof service->project, "%s", project);
   snprintf(service->name, sizeof service->name, "%s", name);
   service->wake_ms = ROLLOUT_NEVER;
-  if (!service->id || sched_map_put(&state->services, service->id, service) < 0) {
-    free(service->id);
-    free(service);
-    return NULL;
-  }
-  state->list[state->count++] = service;
+  sched_map_put(&state->services, service->id, service);
+  ARRAY_PUSH(state->list, state->count, state->size) = service;
   return service;
 }
 
@@ -125,7 +175,7 @@ static void free_service(struct sched_state *state, struct sched_service *servic
     free_revision(state, service->revisions[i]);
   free_message(service->record);
   free_message(service->rollout);
-  sched_jobs_free(service->job);
+  free_job(service->job);
   free(service->instances);
   free(service->revisions);
   free(service->id);
@@ -165,7 +215,7 @@ void sched_state_tidy(struct sched_state *state, struct sched_service *service) 
       i++;
       continue;
     }
-    sched_jobs_revision_gone(service, revision->record);
+    forget_job_rules(service, revision->record);
     free_revision(state, revision);
     memmove(service->revisions + i, service->revisions + i + 1, (--service->revision_count - i) * sizeof(struct sched_revision *));
   }
@@ -197,29 +247,21 @@ const struct sched_revision *sched_service_revision(const struct sched_service *
 }
 
 /* It borrows the record: placement reads the spec as written there. */
-static int add_release(struct sched_revision *revision) {
+static void add_release(struct sched_revision *revision) {
   if (!revision->spec->release || revision->spec->job)
-    return 0;
-  revision->release = calloc(1, sizeof *revision->release);
-  if (!revision->release || !(revision->release->spec = spec_release_job(revision->spec)))
-    return -1;
+    return;
+  revision->release = xcalloc(1, sizeof *revision->release);
+  revision->release->spec = allocated(spec_release_job(revision->spec));
   revision->release->number = revision->number;
   revision->release->record = revision->record;
   needs_resources(revision->release->spec, &revision->release->need);
-  return 0;
 }
 
 static struct sched_revision *new_revision(struct sched_state *state, uint64_t number, Model__Revision *record) {
-  struct sched_revision *revision = calloc(1, sizeof *revision);
-  if (!revision)
-    return NULL;
+  struct sched_revision *revision = xcalloc(1, sizeof *revision);
   revision->number = number;
   Model__ServiceSpec empty = MODEL__SERVICE_SPEC__INIT;
   revision->spec = (Model__ServiceSpec *)pb_clone(record->spec ? &record->spec->base : &empty.base);
-  if (!revision->spec) {
-    free(revision);
-    return NULL;
-  }
   Model__ServiceSpec *spec = revision->spec;
   spec_fill_defaults(spec);
   if (spec->placement && spec->placement->n_avoid)
@@ -240,20 +282,13 @@ static struct sched_revision *new_revision(struct sched_state *state, uint64_t n
   uint64_t request_limit = spec->proxy ? PB_GET(spec->proxy, timeout_ms, 60000) : 60000;
   revision->drain_limit_ms = request_limit > UINT64_MAX - DRAIN_EXTRA_MS ? UINT64_MAX : request_limit + DRAIN_EXTRA_MS;
   revision->record = record;
-  if (add_release(revision) == 0)
-    return revision;
-  revision->record = NULL; /* the caller frees it */
-  free_revision(state, revision);
-  return NULL;
+  add_release(revision);
+  return revision;
 }
 
 /* Takes record. */
-static int put_revision(struct sched_state *state, struct sched_service *service, uint64_t number, Model__Revision *record) {
+static void put_revision(struct sched_state *state, struct sched_service *service, uint64_t number, Model__Revision *record) {
   struct sched_revision *revision = new_revision(state, number, record);
-  if (!revision) {
-    free_message(record);
-    return -1;
-  }
   bool found;
   size_t at = revision_position(service, number, &found);
   if (found) {
@@ -262,27 +297,16 @@ static int put_revision(struct sched_state *state, struct sched_service *service
       if (service->instances[i]->counted_as == old || (old->release && service->instances[i]->counted_as == old->release))
         uncount(state, service->instances[i]);
     service->revisions[at] = revision;
-    sched_jobs_revision_gone(service, old->record);
+    forget_job_rules(service, old->record);
     free_revision(state, old);
   } else {
-    if (service->revision_count == service->revision_size) {
-      size_t size = service->revision_size ? service->revision_size * 2 : 4;
-      struct sched_revision **list = reallocarray(service->revisions, size, sizeof(struct sched_revision *));
-      if (!list) {
-        free_revision(state, revision);
-        return -1;
-      }
-      service->revisions = list;
-      service->revision_size = size;
-    }
+    service->revisions = xgrow(service->revisions, &service->revision_size, service->revision_count + 1, sizeof(struct sched_revision *));
     memmove(service->revisions + at + 1, service->revisions + at, (service->revision_count++ - at) * sizeof(struct sched_revision *));
     service->revisions[at] = revision;
   }
   service->anchored |= *PB_STR(revision->spec->anchor) != 0;
   for (size_t i = 0; i < service->instance_count; i++)
-    if (count(state, service->instances[i]) < 0)
-      return -1;
-  return 0;
+    count(state, service->instances[i]);
 }
 
 static void delete_revision(struct sched_service *service, uint64_t number) {
@@ -318,17 +342,8 @@ static struct sched_instance *get_or_create_instance(struct sched_service *servi
   size_t at = instance_position(service, number, &found);
   if (found)
     return service->instances[at];
-  if (service->instance_count == service->instance_size) {
-    size_t size = service->instance_size ? service->instance_size * 2 : 4;
-    struct sched_instance **list = reallocarray(service->instances, size, sizeof(struct sched_instance *));
-    if (!list)
-      return NULL;
-    service->instances = list;
-    service->instance_size = size;
-  }
-  struct sched_instance *instance = calloc(1, sizeof *instance);
-  if (!instance)
-    return NULL;
+  service->instances = xgrow(service->instances, &service->instance_size, service->instance_count + 1, sizeof(struct sched_instance *));
+  struct sched_instance *instance = xcalloc(1, sizeof *instance);
   instance->service = service;
   instance->number = number;
   instance->gpu_group = -1;
@@ -362,22 +377,16 @@ const Model__InstanceStatus *sched_instance_status(const struct sched_instance *
       PB_SET(m, field, now);                                                                                                                         \
   } while (0)
 
-/* Takes record. */
-static int put_instance(struct sched_state *state, struct sched_service *service, uint64_t number, Model__Instance *record) {
+struct sched_instance *sched_state_add(struct sched_state *state, struct sched_service *service, uint64_t number, Model__Instance *record) {
   struct sched_instance *instance = get_or_create_instance(service, number);
-  if (!instance) {
-    free_message(record);
-    return -1;
-  }
   struct place_node *before = instance->counted;
   uncount(state, instance);
   free_message(instance->record);
   instance->record = record;
-  if (count(state, instance) < 0)
-    return -1;
+  count(state, instance);
   if (before && before != instance->counted)
     drop_node_if_unused(state, before);
-  return 0;
+  return instance;
 }
 
 void sched_instance_drop(struct sched_state *state, struct sched_instance *instance) {
@@ -390,27 +399,16 @@ void sched_instance_drop(struct sched_state *state, struct sched_instance *insta
   forget_instance_if_empty(instance);
 }
 
-struct sched_instance *sched_state_add(struct sched_state *state, struct sched_service *service, uint64_t number, Model__Instance *record) {
-  return put_instance(state, service, number, record) < 0 ? NULL : sched_service_instance(service, number);
-}
-
-int sched_instance_place(struct sched_state *state, struct sched_instance *instance, struct place_node *node) {
-  char *name = strdup(node->name);
-  if (!name)
-    return -1;
+void sched_instance_place(struct sched_state *state, struct sched_instance *instance, struct place_node *node) {
   free(instance->record->node);
-  instance->record->node = name;
-  return count(state, instance);
+  instance->record->node = xstrdup(node->name);
+  count(state, instance);
 }
 
 /* Takes status. Readiness is dated by the scheduler's own clock when it sees the change, so that min_ready does not depend on how well
  * clocks agree; what was ready before the scheduler came is dated by its agent. */
-static int put_status(struct sched_state *state, struct sched_service *service, uint64_t number, Model__InstanceStatus *status, int64_t now) {
+static void put_status(struct sched_state *state, struct sched_service *service, uint64_t number, Model__InstanceStatus *status, int64_t now) {
   struct sched_instance *instance = get_or_create_instance(service, number);
-  if (!instance) {
-    free_message(status);
-    return -1;
-  }
   const Model__InstanceStatus *old = instance->status;
   instance->was_reported = true;
   bool ready = PB_GET(status, ready, 0), was_ready = instance->ready_since_ms != 0;
@@ -429,7 +427,6 @@ static int put_status(struct sched_state *state, struct sched_service *service, 
     state->retry = true; /* somebody may depend on it */
   free_message(instance->status);
   instance->status = status;
-  return 0;
 }
 
 static void delete_status(struct sched_state *state, struct sched_service *service, uint64_t number) {
@@ -456,7 +453,7 @@ static bool same_gpus(const Model__Node *a, const Model__Node *b) {
 }
 
 /* Counts every GPU of the node again: its groups have changed. */
-static int recount(struct sched_state *state, struct place_node *node) {
+static void recount(struct sched_state *state, struct place_node *node) {
   memset(node->gpus_used, 0, sizeof node->gpus_used);
   for (size_t i = 0; i < state->count; i++)
     for (size_t k = 0; k < state->list[i]->instance_count; k++) {
@@ -466,10 +463,8 @@ static int recount(struct sched_state *state, struct place_node *node) {
       const struct sched_revision *revision = instance->counted_as;
       instance->gpu_group = -1;
       uncount(state, instance);
-      if (count_on(instance, node, revision) < 0)
-        return -1;
+      count_on(instance, node, revision);
     }
-  return 0;
 }
 
 /* A node has come, gone, or is being drained: its instances may have to move, and others may follow from it (node_loss.h). */
@@ -480,21 +475,19 @@ static void touch_all(struct sched_state *state) {
 }
 
 /* Takes record; NULL: it is gone. */
-static int set_node(struct sched_state *state, const char *name, Model__Node *record) {
+static void set_node(struct sched_state *state, const char *name, Model__Node *record) {
   struct place_node *node = record ? get_or_create_node(state, name) : place_node_find(&state->nodes, name);
-  if (!node) {
-    free_message(record);
-    return record ? -1 : 0;
-  }
+  if (!node)
+    return;
   Model__Node *old = (Model__Node *)(uintptr_t)node->record;
   bool gpus_changed = !same_gpus(old, record);
   node->record = record;
-  int rc = gpus_changed ? recount(state, node) : 0;
+  if (gpus_changed)
+    recount(state, node);
   free_message(old);
   state->retry = true;
   touch_all(state);
   drop_node_if_unused(state, node);
-  return rc;
 }
 
 static bool same_volumes(const Model__NodeStatus *a, const Model__NodeStatus *b) {
@@ -518,12 +511,10 @@ static bool is_unreachable(const Model__NodeStatus *status) {
 }
 
 /* Takes status; NULL: it is gone. */
-static int set_node_status(struct sched_state *state, const char *name, Model__NodeStatus *status, int64_t now) {
+static void set_node_status(struct sched_state *state, const char *name, Model__NodeStatus *status, int64_t now) {
   struct place_node *node = status ? get_or_create_node(state, name) : place_node_find(&state->nodes, name);
-  if (!node) {
-    free_message(status);
-    return status ? -1 : 0;
-  }
+  if (!node)
+    return;
   Model__NodeStatus *old = (Model__NodeStatus *)(uintptr_t)node->status;
   if (room_changed(old, status))
     state->retry = true;
@@ -535,17 +526,14 @@ static int set_node_status(struct sched_state *state, const char *name, Model__N
   node->status = status;
   free_message(old);
   drop_node_if_unused(state, node);
-  return 0;
 }
 
 /* ---- history: keys of the scheduler's own events, so that it can trim them ---- */
 
-int sched_history_add(struct sched_state *state, int64_t ms, uint32_t seq) {
+void sched_history_add(struct sched_state *state, int64_t ms, uint32_t seq) {
   if (state->history_count == state->history_size) {
     size_t size = state->history_size ? state->history_size * 2 : 64;
-    struct sched_event_key *ring = calloc(size, sizeof *ring);
-    if (!ring)
-      return -1;
+    struct sched_event_key *ring = xcalloc(size, sizeof *ring);
     for (size_t i = 0; i < state->history_count; i++)
       ring[i] = state->history[(state->history_first + i) % state->history_size];
     free(state->history);
@@ -554,7 +542,6 @@ int sched_history_add(struct sched_state *state, int64_t ms, uint32_t seq) {
     state->history_first = 0;
   }
   state->history[(state->history_first + state->history_count++) % state->history_size] = (struct sched_event_key){ms, seq};
-  return 0;
 }
 
 static bool later(const struct sched_event_key *a, const struct sched_event_key *b) {
@@ -572,20 +559,19 @@ static bool parse_event_key(const char *text, struct sched_event_key *ret) {
   return *end == 0;
 }
 
-static int add_mirrored_event(struct sched_state *state, const char *text) {
+static void add_mirrored_event(struct sched_state *state, const char *text) {
   struct sched_event_key key;
   if (!parse_event_key(text, &key))
-    return 0;
+    return;
   /* Its own come back after they were written: those are known. */
   if (state->history_count && !later(&key, &state->history[(state->history_first + state->history_count - 1) % state->history_size]))
-    return 0;
-  return sched_history_add(state, key.ms, key.seq);
+    return;
+  sched_history_add(state, key.ms, key.seq);
 }
 
 /* ---- the mirror ---- */
 
 enum key_kind {
-  KEY_OTHER,
   KEY_IS_SERVICE,
   KEY_IS_REVISION,
   KEY_IS_ROLLOUT,
@@ -595,15 +581,30 @@ enum key_kind {
   KEY_IS_JOB_STATE,
   KEY_IS_JOB_RUN,
   KEY_IS_NODE,
-  KEY_IS_NODE_STATUS,
-  KEY_IS_EVENT
+  KEY_IS_NODE_STATUS
+};
+
+static const struct {
+  const char *prefix;
+  const ProtobufCMessageDescriptor *type;
+  int parts; /* 1: NAME, 2: PROJECT/NAME, 3: PROJECT/NAME/NUMBER */
+} key_kinds[] = {
+    [KEY_IS_SERVICE] = {KEY_SERVICES, &model__service__descriptor, 2},
+    [KEY_IS_REVISION] = {KEY_REVISIONS, &model__revision__descriptor, 3},
+    [KEY_IS_ROLLOUT] = {KEY_ROLLOUTS, &model__rollout__descriptor, 2},
+    [KEY_IS_INSTANCE] = {KEY_INSTANCES, &model__instance__descriptor, 3},
+    [KEY_IS_STATUS] = {KEY_INSTANCE_STATUS, &model__instance_status__descriptor, 3},
+    [KEY_IS_JOB] = {KEY_JOBS, &model__job__descriptor, 2},
+    [KEY_IS_JOB_STATE] = {KEY_JOB_STATE, &model__job_state__descriptor, 2},
+    [KEY_IS_JOB_RUN] = {KEY_JOB_RUNS, &model__job_run__descriptor, 3},
+    [KEY_IS_NODE] = {KEY_NODES, &model__node__descriptor, 1},
+    [KEY_IS_NODE_STATUS] = {KEY_NODE_STATUS, &model__node_status__descriptor, 1},
 };
 
 struct parsed_key {
   enum key_kind kind;
   char project[64], name[64]; /* name alone for nodes */
   uint64_t number;
-  const char *rest;
 };
 
 static bool copy_part(const char **at, char out[64], char end) {
@@ -624,194 +625,136 @@ static bool parse_number(const char *text, uint64_t *ret) {
   return *end == 0;
 }
 
-static bool parse_key(const char *key, struct parsed_key *ret) {
-  static const struct {
-    const char *prefix;
-    enum key_kind kind;
-  } kinds[] = {{KEY_SERVICES, KEY_IS_SERVICE},        {KEY_REVISIONS, KEY_IS_REVISION},      {KEY_ROLLOUTS, KEY_IS_ROLLOUT},
-               {KEY_INSTANCES, KEY_IS_INSTANCE},      {KEY_INSTANCE_STATUS, KEY_IS_STATUS},  {KEY_NODES, KEY_IS_NODE},
-               {KEY_NODE_STATUS, KEY_IS_NODE_STATUS}, {KEY_HISTORY_SCHEDULER, KEY_IS_EVENT}, {KEY_JOBS, KEY_IS_JOB},
-               {KEY_JOB_STATE, KEY_IS_JOB_STATE},     {KEY_JOB_RUNS, KEY_IS_JOB_RUN}};
+/* Returns 1, or 0 for a key that the scheduler does not need, or -1. */
+static int parse_key(const char *key, struct parsed_key *ret, struct err *err) {
   *ret = (struct parsed_key){0};
-  const char *at = NULL;
-  for (size_t i = 0; i < sizeof kinds / sizeof *kinds && !at; i++)
-    if (strncmp(key, kinds[i].prefix, strlen(kinds[i].prefix)) == 0) {
-      ret->kind = kinds[i].kind;
-      at = key + strlen(kinds[i].prefix);
-    }
-  switch (ret->kind) {
-  case KEY_OTHER:
-    return true;
-  case KEY_IS_EVENT:
-    ret->rest = at;
-    return true;
-  case KEY_IS_NODE:
-  case KEY_IS_NODE_STATUS:
-    return copy_part(&at, ret->name, 0);
-  case KEY_IS_SERVICE:
-  case KEY_IS_ROLLOUT:
-  case KEY_IS_JOB:
-  case KEY_IS_JOB_STATE:
-    return copy_part(&at, ret->project, '/') && copy_part(&at, ret->name, 0);
-  case KEY_IS_REVISION:
-  case KEY_IS_INSTANCE:
-  case KEY_IS_STATUS:
-  case KEY_IS_JOB_RUN:
-    return copy_part(&at, ret->project, '/') && copy_part(&at, ret->name, '/') && parse_number(at, &ret->number);
+  for (size_t i = 0; i < sizeof key_kinds / sizeof *key_kinds; i++) {
+    size_t len = strlen(key_kinds[i].prefix);
+    if (strncmp(key, key_kinds[i].prefix, len) != 0)
+      continue;
+    const char *at = key + len;
+    int parts = key_kinds[i].parts;
+    ret->kind = (enum key_kind)i;
+    bool valid = (parts < 2 || copy_part(&at, ret->project, '/')) && copy_part(&at, ret->name, parts < 3 ? 0 : '/') &&
+                 (parts < 3 || parse_number(at, &ret->number));
+    return valid ? 1 : err_set(err, ERR_INVALID, "%.200s: not a key of this kind", key);
   }
-  return false;
+  return 0;
 }
 
-static const ProtobufCMessageDescriptor *message_of(enum key_kind kind) {
-  switch (kind) {
-  case KEY_IS_SERVICE:
-    return &model__service__descriptor;
-  case KEY_IS_REVISION:
-    return &model__revision__descriptor;
-  case KEY_IS_ROLLOUT:
-    return &model__rollout__descriptor;
-  case KEY_IS_INSTANCE:
-    return &model__instance__descriptor;
-  case KEY_IS_STATUS:
-    return &model__instance_status__descriptor;
-  case KEY_IS_JOB:
-    return &model__job__descriptor;
-  case KEY_IS_JOB_STATE:
-    return &model__job_state__descriptor;
-  case KEY_IS_JOB_RUN:
-    return &model__job_run__descriptor;
-  case KEY_IS_NODE:
-    return &model__node__descriptor;
-  case KEY_IS_NODE_STATUS:
-    return &model__node_status__descriptor;
-  case KEY_OTHER:
-  case KEY_IS_EVENT:
-    break;
-  }
-  return NULL;
+/* Takes record; NULL: the service is gone. Its instances then do not belong to the next service of its name, even when that comes before the
+ * scheduler has acted. */
+static void set_service(struct sched_state *state, struct sched_service *service, Model__Service *record) {
+  free_message(service->record);
+  service->record = record;
+  state->retry = true;
+  service->rollout_is_old |= !record;
+  for (size_t i = 0; !record && i < service->instance_count; i++)
+    if (service->instances[i]->record)
+      service->instances[i]->orphan = true;
 }
 
-/* Takes message. */
-static int put_parsed(struct sched_state *state, const struct parsed_key *key, ProtobufCMessage *message, int64_t now) {
-  if (key->kind == KEY_IS_NODE)
-    return set_node(state, key->name, (Model__Node *)message);
-  if (key->kind == KEY_IS_NODE_STATUS)
-    return set_node_status(state, key->name, (Model__NodeStatus *)message, now);
-  struct sched_service *service = get_or_create_service(state, key->project, key->name);
-  if (!service) {
-    free_message(message);
-    return -1;
+static void set_rollout(struct sched_service *service, Model__Rollout *record, int64_t now) {
+  free_message(service->rollout);
+  service->rollout = record;
+  if (!record)
+    return;
+  NOT_AHEAD(record, started_ms, now);
+  NOT_AHEAD(record, progress_ms, now);
+}
+
+static void set_instance(struct sched_state *state, struct sched_service *service, uint64_t number, Model__Instance *record, int64_t now) {
+  struct sched_instance *instance;
+  if (record) {
+    NOT_AHEAD(record, desired_since_ms, now);
+    sched_state_add(state, service, number, record);
+  } else if ((instance = sched_service_instance(service, number))) {
+    sched_instance_drop(state, instance);
   }
+}
+
+/* Takes message; NULL: the key was deleted. */
+static void set_record(struct sched_state *state, const struct parsed_key *key, void *message, int64_t now) {
+  if (key->kind == KEY_IS_NODE) {
+    set_node(state, key->name, message);
+    return;
+  }
+  if (key->kind == KEY_IS_NODE_STATUS) {
+    set_node_status(state, key->name, message, now);
+    return;
+  }
+  struct sched_service *service = find_service(state, key->project, key->name, message != NULL);
+  if (!service)
+    return;
   sched_state_touch(state, service);
   switch (key->kind) {
   case KEY_IS_SERVICE:
-    free_message(service->record);
-    service->record = (Model__Service *)message;
-    state->retry = true;
-    return 0;
+    set_service(state, service, message);
+    break;
   case KEY_IS_ROLLOUT:
-    free_message(service->rollout);
-    service->rollout = (Model__Rollout *)message;
-    NOT_AHEAD(service->rollout, started_ms, now);
-    NOT_AHEAD(service->rollout, progress_ms, now);
-    return 0;
+    set_rollout(service, message, now);
+    break;
   case KEY_IS_REVISION:
-    return put_revision(state, service, key->number, (Model__Revision *)message);
+    if (message)
+      put_revision(state, service, key->number, message);
+    else
+      delete_revision(service, key->number);
+    break;
   case KEY_IS_INSTANCE:
-    NOT_AHEAD((Model__Instance *)message, desired_since_ms, now);
-    return put_instance(state, service, key->number, (Model__Instance *)message);
+    set_instance(state, service, key->number, message, now);
+    break;
   case KEY_IS_STATUS:
-    return put_status(state, service, key->number, (Model__InstanceStatus *)message, now);
+    if (message)
+      put_status(state, service, key->number, message, now);
+    else
+      delete_status(state, service, key->number);
+    break;
   case KEY_IS_JOB:
+    free_message(sched_service_job(service)->record);
+    service->job->record = message;
+    break;
   case KEY_IS_JOB_STATE:
+    free_message(sched_service_job(service)->state);
+    service->job->state = message;
+    break;
   case KEY_IS_JOB_RUN:
-    if (key->kind == KEY_IS_JOB_RUN)
-      PB_SET((Model__JobRun *)message, number, key->number); /* the key's is the one that counts */
-    return sched_jobs_put(service, message);
+    if (message)
+      sched_job_put_run(sched_service_job(service), key->number, message);
+    else
+      sched_job_drop_run(sched_service_job(service), key->number);
+    break;
   case KEY_IS_NODE:
   case KEY_IS_NODE_STATUS:
-  case KEY_IS_EVENT:
-  case KEY_OTHER:
     break;
   }
-  return 0;
 }
 
 int sched_state_put(struct sched_state *state, const char *key, const uint8_t *value, size_t len, int64_t now, struct err *err) {
   struct parsed_key parsed;
-  if (!parse_key(key, &parsed))
-    return err_set(err, ERR_INVALID, "%.200s: not a key of this kind", key);
-  if (parsed.kind == KEY_OTHER)
-    return 0;
-  if (parsed.kind == KEY_IS_EVENT)
-    return add_mirrored_event(state, parsed.rest) < 0 ? err_set(err, ERR_MEMORY, "no memory for the history") : 0;
-  ProtobufCMessage *message = pb_unpack(message_of(parsed.kind), value, len, err);
+  if (strncmp(key, KEY_HISTORY_SCHEDULER, strlen(KEY_HISTORY_SCHEDULER)) == 0)
+    add_mirrored_event(state, key + strlen(KEY_HISTORY_SCHEDULER));
+  int rc = parse_key(key, &parsed, err);
+  if (rc <= 0)
+    return rc;
+  ProtobufCMessage *message = pb_unpack(key_kinds[parsed.kind].type, value, len, err);
   if (!message)
     return err_context(err, "%.200s", key);
-  if (put_parsed(state, &parsed, message, now) < 0)
-    return err_set(err, ERR_MEMORY, "%.200s: no memory", key);
+  set_record(state, &parsed, message, now);
   return 0;
-}
-
-/* The service is gone. What runs of it is not of the next service under its name, even when that comes before the scheduler has acted. */
-static void delete_service(struct sched_state *state, struct sched_service *service) {
-  free_message(service->record);
-  service->record = NULL;
-  service->rollout_is_old = true;
-  for (size_t i = 0; i < service->instance_count; i++)
-    if (service->instances[i]->record)
-      service->instances[i]->orphan = true;
-  state->retry = true;
 }
 
 int sched_state_delete(struct sched_state *state, const char *key, struct err *err) {
   struct parsed_key parsed;
-  if (!parse_key(key, &parsed))
-    return err_set(err, ERR_INVALID, "%.200s: not a key of this kind", key);
-  if (parsed.kind == KEY_OTHER || parsed.kind == KEY_IS_EVENT)
-    return 0;
-  if (parsed.kind == KEY_IS_NODE || parsed.kind == KEY_IS_NODE_STATUS) {
-    int rc = parsed.kind == KEY_IS_NODE ? set_node(state, parsed.name, NULL) : set_node_status(state, parsed.name, NULL, 0);
-    return rc < 0 ? err_set(err, ERR_MEMORY, "%.200s: no memory", key) : 0;
-  }
-  char id[NEEDS_NAME_MAX];
-  snprintf(id, sizeof id, "%s/%s", parsed.project, parsed.name);
-  struct sched_service *service = sched_state_service(state, id);
-  if (!service)
-    return 0;
-  sched_state_touch(state, service);
-  switch (parsed.kind) {
-  case KEY_IS_SERVICE:
-    delete_service(state, service);
-    break;
-  case KEY_IS_ROLLOUT:
-    free_message(service->rollout);
-    service->rollout = NULL;
-    break;
-  case KEY_IS_REVISION:
-    delete_revision(service, parsed.number);
-    break;
-  case KEY_IS_INSTANCE: {
-    struct sched_instance *instance = sched_service_instance(service, parsed.number);
-    if (instance)
-      sched_instance_drop(state, instance);
-    break;
-  }
-  case KEY_IS_STATUS:
-    delete_status(state, service, parsed.number);
-    break;
-  case KEY_IS_JOB:
-  case KEY_IS_JOB_STATE:
-  case KEY_IS_JOB_RUN:
-    sched_jobs_delete(service, message_of(parsed.kind), parsed.number);
-    break;
-  case KEY_IS_NODE:
-  case KEY_IS_NODE_STATUS:
-  case KEY_IS_EVENT:
-  case KEY_OTHER:
-    break;
-  }
-  return 0;
+  int rc = parse_key(key, &parsed, err);
+  if (rc > 0)
+    set_record(state, &parsed, NULL, 0);
+  return rc < 0 ? -1 : 0;
+}
+
+void sched_state_set(struct sched_state *state, const char *key, const void *message, int64_t now) {
+  struct parsed_key parsed;
+  if (parse_key(key, &parsed, NULL) > 0)
+    set_record(state, &parsed, message ? pb_clone(message) : NULL, now);
 }
 
 void sched_state_init(struct sched_state *state) {

@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/cron/cron.h"
 #include "common/err.h"
 #include "orca-scheduler/needs.h"
 #include "orca-scheduler/place.h"
@@ -16,7 +17,6 @@
 #include "orca-scheduler/sched_map.h"
 #include "proto/model.pb-c.h"
 
-struct sched_job;
 struct zone;
 
 struct sched_revision {
@@ -44,6 +44,18 @@ struct sched_instance {
   struct place_node *counted;             /* the node that its resources are counted on; NULL: none */
   const struct sched_revision *counted_as;
   int gpu_group;
+};
+
+struct sched_job {
+  Model__Job *record; /* NULL: there is none (any more) */
+  Model__JobState *state;
+  Model__JobRun **runs; /* sorted by number */
+  size_t run_count, run_size;
+  const Model__Revision *rules_of; /* the revision whose schedule is parsed below */
+  struct cron cron;
+  struct zone *zone;
+  char error[160];               /* why the schedule cannot be used; "" */
+  int64_t wake_ms, wake_wall_ms; /* INT64_MAX */
 };
 
 struct sched_service {
@@ -87,10 +99,11 @@ struct sched_state {
 void sched_state_init(struct sched_state *state);
 void sched_state_fini(struct sched_state *state);
 
-/* Applies one change of the mirror. Keys that the scheduler does not need are ignored. Returns -1 when the key or value is malformed, or with
- * ERR_MEMORY: the state is then incomplete and must be replaced. */
+/* Applies one change of the mirror. Keys that the scheduler does not need are ignored. Returns -1 when the key or value is malformed. */
 int sched_state_put(struct sched_state *state, const char *key, const uint8_t *value, size_t len, int64_t now_ms, struct err *err);
 int sched_state_delete(struct sched_state *state, const char *key, struct err *err);
+/* The same for a copy of the state: the key is well-formed, and the message, which is copied, is of its type. NULL deletes the key. */
+void sched_state_set(struct sched_state *state, const char *key, const void *message, int64_t now_ms);
 
 struct sched_service *sched_state_service(const struct sched_state *state, const char *id); /* NULL when unknown */
 const struct sched_revision *sched_service_revision(const struct sched_service *service, uint64_t number);
@@ -101,11 +114,17 @@ void sched_state_tidy(struct sched_state *state, struct sched_service *service);
 
 /* Changes by the scheduler itself. */
 struct sched_instance *sched_state_add(struct sched_state *state, struct sched_service *service, uint64_t number,
-                                       Model__Instance *record); /* takes record; NULL: no memory */
-int sched_instance_place(struct sched_state *state, struct sched_instance *instance,
-                         struct place_node *node);                                    /* sets its node and counts its resources there */
+                                       Model__Instance *record); /* takes record */
+void sched_instance_place(struct sched_state *state, struct sched_instance *instance,
+                          struct place_node *node);                                   /* sets its node and counts its resources there */
 void sched_instance_drop(struct sched_state *state, struct sched_instance *instance); /* its record is deleted; the instance may be freed */
-int sched_history_add(struct sched_state *state, int64_t ms, uint32_t seq);
+void sched_history_add(struct sched_state *state, int64_t ms, uint32_t seq);
+
+struct sched_job *sched_service_job(struct sched_service *service); /* creates it if there is none */
+bool sched_jobs_is_empty(const struct sched_service *service);
+Model__JobRun *sched_job_run(const struct sched_job *job, uint64_t number);            /* NULL when unknown */
+void sched_job_put_run(struct sched_job *job, uint64_t number, Model__JobRun *record); /* takes record, and sets its number */
+void sched_job_drop_run(struct sched_job *job, uint64_t number);
 
 /* Returns the revision that the instance runs, or its release command; NULL when unknown. */
 const struct sched_revision *sched_instance_revision(const struct sched_instance *instance);

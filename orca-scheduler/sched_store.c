@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cron/zone.h"
 #include "common/log.h"
@@ -80,11 +81,8 @@ static void stop_leading(struct sched_store *s, const char *why) {
 
 static void step_core(struct sched_store *s, const struct sched_event *event) {
   struct err err;
-  if (sched_core_step(s->core, event, now_ms(s), &s->actions, &err) == 0)
-    return;
-  log_warn("a record is not understood", "key", event->key, "error", err.msg);
-  if (err.code == ERR_MEMORY)
-    s->stale = true;
+  if (sched_core_step(s->core, event, now_ms(s), &s->actions, &err) < 0)
+    log_warn("a record is not understood", "key", event->key, "error", err.msg);
 }
 
 static void leader_changed(struct sched_store *s, uint64_t mod_revision, bool this_node) {
@@ -167,8 +165,6 @@ static int reset_core(struct sched_store *s, struct err *err) {
   s->leader_mod = 0;
   s->leader_is_this_node = false;
   s->core = sched_core_new();
-  if (!s->core)
-    return err_set(err, ERR_MEMORY, "no memory for the core");
   sched_core_zones(s->core, zone_load);
   s->mirror = storec_mirror_new(s->storec, mirrored, sizeof mirrored / sizeof *mirrored, &ops, s, err);
   return s->mirror ? 0 : -1;
@@ -193,10 +189,6 @@ static void acquire_done(void *arg, bool succeeded, uint64_t revision, const str
 
 static void acquire_leadership(struct sched_store *s) {
   struct storec_txn *txn = storec_txn_new();
-  if (!txn) {
-    retry_later(s);
-    return;
-  }
   Model__Leader leader = MODEL__LEADER__INIT;
   leader.node = s->node;
   PB_SET(&leader, since_ms, now_ms(s));
@@ -243,12 +235,6 @@ static void commit_done(void *arg, bool succeeded, uint64_t revision, const stru
 
 static void commit(struct sched_store *s) {
   struct storec_txn *txn = storec_txn_new();
-  if (!txn) {
-    s->stale = true;
-    s->my_mod = 0;
-    retry_later(s);
-    return;
-  }
   if (!MUTANT(UNFENCED))
     storec_if_mod_revision(txn, KEY_SCHEDULER_LEADER, s->my_mod);
   for (size_t i = 0; i < s->actions.count; i++) {
@@ -271,14 +257,7 @@ static void log_actions(const struct sched_store *s) {
 
 static void run_core(struct sched_store *s) {
   const struct sched_event event = {.kind = SCHED_EVENT_RUN, .wall_ms = loop_wall(s->loop) / NS_PER_MS};
-  struct err err;
-  if (sched_core_step(s->core, &event, now_ms(s), &s->actions, &err) < 0) {
-    log_error("no decision", "error", err.msg);
-    s->stale = true;
-    s->my_mod = 0;
-    retry_later(s);
-    return;
-  }
+  step_core(s, &event);
   loop_timer_cancel(s->loop, &s->timer);
   if (s->actions.next_ms != ROLLOUT_NEVER)
     set_timer(s, s->base_mono + (s->actions.next_ms - s->base_ms) * NS_PER_MS);
@@ -340,12 +319,8 @@ static void on_timer(void *arg) {
 
 struct sched_store *sched_store_new(struct loop *loop, struct bus *bus, const struct sched_store_config *config, struct err *err) {
   static const struct storec_lease_ops lease_ops = {on_granted, on_lease_lost};
-  struct sched_store *s = calloc(1, sizeof *s);
-  if (!s || !(s->node = strdup(config->node))) {
-    free(s);
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
+  struct sched_store *s = xcalloc(1, sizeof *s);
+  s->node = xstrdup(config->node);
   s->loop = loop;
   s->status = config->status;
   s->status_arg = config->status_arg;
