@@ -97,12 +97,9 @@ bool acme_lock_take(struct acme_lock *lock) {
   static const struct storec_lease_ops ops = {.granted = on_granted, .lost = on_lost};
   const Model__Certificate *record = site_cert_get(&lock->api->cache, SITE_ORDER_RECORD, NULL);
   const char *holder = record && record->order ? PB_STR(record->order->node) : "";
-  struct err err;
   /* A record of this node is a previous process's: there is one apiserver on a node. */
   if (lock->held || lock->lease || lock->writing || (*holder && strcmp(holder, lock->api->config->name) != 0))
     return lock->held;
-  lock->lease = storec_lease_new(lock->api->store, LEASE_NS, &ops, lock, &err);
-  if (!lock->lease)
-    log_error("no lease for certificate orders", "error", err.msg);
+  lock->lease = storec_lease_new(lock->api->store, LEASE_NS, &ops, lock);
   return false;
 }

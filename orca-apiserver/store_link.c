@@ -434,7 +434,7 @@ struct store_link *store_link_open(struct api *api, const struct bus_address *st
       prefixes[i] = api_kind_prefix((enum api_kind)i);
     api->commit = commit;
     api->commit_arg = api->store;
-    link->mirror = storec_mirror_new(api->store, prefixes, API_KIND_COUNT, &mirror_ops, link, err);
+    link->mirror = storec_mirror_new(api->store, prefixes, API_KIND_COUNT, &mirror_ops, link);
   }
   if (link->mirror)
     return link;

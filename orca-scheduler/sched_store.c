@@ -155,10 +155,9 @@ static void on_lost(void *arg, const struct err *why) {
 }
 
 /* Replaces core and mirror; the new mirror loads the current state from the store. */
-static int reset_core(struct sched_store *s, struct err *err) {
+static void reset_core(struct sched_store *s) {
   static const struct storec_mirror_ops ops = {on_put, on_del, on_end_of_revision, on_synced, on_lost};
   storec_mirror_free(s->mirror);
-  s->mirror = NULL;
   sched_core_free(s->core);
   s->synced = s->stale = false;
   s->mirror_revision = 0;
@@ -166,8 +165,7 @@ static int reset_core(struct sched_store *s, struct err *err) {
   s->leader_is_this_node = false;
   s->core = sched_core_new();
   sched_core_zones(s->core, zone_load);
-  s->mirror = storec_mirror_new(s->storec, mirrored, sizeof mirrored / sizeof *mirrored, &ops, s, err);
-  return s->mirror ? 0 : -1;
+  s->mirror = storec_mirror_new(s->storec, mirrored, sizeof mirrored / sizeof *mirrored, &ops, s);
 }
 
 /* ---- leadership ---- */
@@ -268,19 +266,10 @@ static void run_core(struct sched_store *s) {
   commit(s);
 }
 
-static void restart_core(struct sched_store *s) {
-  struct err err;
-  if (reset_core(s, &err) == 0)
-    return;
-  log_error("cannot begin anew", "error", err.msg);
-  s->stale = true;
-  retry_later(s);
-}
-
 static void run_or_acquire(struct sched_store *s) {
   if (s->stale && (!s->leader_is_this_node || leads(s))) {
     /* The unknown transaction is fenced, by this process's new leadership or by another scheduler's. */
-    restart_core(s);
+    reset_core(s);
   } else if (!s->lease_id) {
     s->due = false;
   } else if (!leads(s)) {
@@ -310,9 +299,6 @@ static bool on_round_end(void *arg) {
 static void on_timer(void *arg) {
   struct sched_store *s = arg;
   s->due = true;
-  struct err err;
-  if (!s->mirror && reset_core(s, &err) < 0)
-    retry_later(s);
 }
 
 /* ---- */
@@ -330,10 +316,12 @@ struct sched_store *sched_store_new(struct loop *loop, struct bus *bus, const st
   s->hook = (struct loop_hook){.cb = on_round_end, .arg = s};
   loop_hook_add(loop, &s->hook);
   s->storec = storec_new(bus, loop, config->stores, config->store_count, err);
-  if (!s->storec || reset_core(s, err) < 0 || !(s->lease = storec_lease_new(s->storec, LEASE_NS, &lease_ops, s, err))) {
+  if (!s->storec) {
     sched_store_free(s);
     return NULL;
   }
+  reset_core(s);
+  s->lease = storec_lease_new(s->storec, LEASE_NS, &lease_ops, s);
   return s;
 }
 

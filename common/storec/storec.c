@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/storec/storec_int.h"
@@ -23,20 +24,14 @@ struct storec_op {
 
 /* ---------------------------------------------------------------- bytes */
 
-bool storec_bytes(ProtobufCBinaryData *to, const void *data, size_t len) {
-  to->data = malloc(len ? len : 1);
-  to->len = len;
-  if (to->data && len)
-    memcpy(to->data, data, len);
-  return to->data != NULL;
+ProtobufCBinaryData storec_bytes(const void *data, size_t len) {
+  return (ProtobufCBinaryData){len, xmemdup(data, len)};
 }
 
-bool storec_prefix_range(const char *prefix, ProtobufCBinaryData *key, ProtobufCBinaryData *end) {
+void storec_prefix_range(const char *prefix, ProtobufCBinaryData *key, ProtobufCBinaryData *end) {
   size_t n = strlen(prefix);
-  if (n == 0)
-    return storec_bytes(key, "", 1) && storec_bytes(end, "", 1);
-  if (!storec_bytes(key, prefix, n) || !storec_bytes(end, prefix, n))
-    return false;
+  *key = storec_bytes(prefix, n ? n : 1);
+  *end = storec_bytes(prefix, n);
   while (end->len && end->data[end->len - 1] == 0xff)
     end->len--;
   if (end->len) {
@@ -45,13 +40,11 @@ bool storec_prefix_range(const char *prefix, ProtobufCBinaryData *key, ProtobufC
     end->data[0] = 0; /* everything from the key on */
     end->len = 1;
   }
-  return true;
 }
 
 Store__Call *storec_new_call(void) {
-  Store__Call *call = malloc(sizeof *call);
-  if (call)
-    store__call__init(call);
+  Store__Call *call = xmalloc(sizeof *call);
+  store__call__init(call);
   return call;
 }
 
@@ -145,8 +138,6 @@ static void op_send(struct storec_op *op) {
   if (left <= 0)
     return; /* its timer is due in this round */
   op->sent = bus_call(c->conn, &op->call->base, left, &ops, op);
-  if (!op->sent)
-    op_retry_later(op);
 }
 
 static void op_again(void *arg) {
@@ -164,11 +155,11 @@ static void op_end(void *arg) {
 }
 
 struct storec_op *storec_op_new(struct storec *c, Store__Call *call, int64_t timeout_ns, storec_reply_fn *done, void *arg) {
-  struct storec_op *op = calloc(1, sizeof *op);
-  if (!op) {
-    store__call__free_unpacked(call, NULL);
-    return NULL;
+  if (call->body_case == STORE__CALL__BODY_TXN && !call->txn->has_id) { /* an id makes it safe to send again */
+    c->last_id[1]++;
+    PB_SET(call->txn, id, storec_bytes(c->last_id, sizeof c->last_id));
   }
+  struct storec_op *op = xcalloc(1, sizeof *op);
   *op = (struct storec_op){.c = c, .call = call, .deadline = loop_now(c->loop) + timeout_ns, .done = done, .arg = arg};
   op->end = (struct loop_timer){.cb = op_end, .arg = op};
   op->again = (struct loop_timer){.cb = op_again, .arg = op};
@@ -189,48 +180,8 @@ void storec_op_cancel(struct storec_op *op) {
   op_free(op);
 }
 
-/* Reports a refusal from the loop, like all answers. */
-struct refusal {
-  struct loop_timer timer;
-  struct storec *c;
-  struct err err;
-  storec_reply_fn *done;
-  void *arg;
-};
-
-static void report_refusal(void *arg) {
-  struct refusal *r = arg;
-  r->done(r->arg, NULL, &r->err);
-  free(r);
-}
-
-static void refuse(struct storec *c, const struct err *err, storec_reply_fn *done, void *arg) {
-  struct refusal *r = calloc(1, sizeof *r);
-  if (r) {
-    *r = (struct refusal){.timer = {.cb = report_refusal, .arg = r}, .c = c, .err = *err, .done = done, .arg = arg};
-    loop_timer_in(c->loop, &r->timer, 0);
-    return;
-  }
-  done(arg, NULL, err);
-}
-
 void storec_call(struct storec *c, const Store__Call *call, int64_t timeout_ns, storec_reply_fn *done, void *arg) {
-  struct err err;
-  Store__Call *copy = (Store__Call *)pb_clone(&call->base);
-  if (copy && copy->body_case == STORE__CALL__BODY_TXN && !copy->txn->has_id) {
-    /* An id makes it safe to send again. */
-    uint8_t id[16];
-    if (crypto_random(id, sizeof id, &err) < 0 || !storec_bytes(&copy->txn->id, id, sizeof id)) {
-      store__call__free_unpacked(copy, NULL);
-      copy = NULL;
-    } else {
-      copy->txn->has_id = 1;
-    }
-  }
-  if (copy && storec_op_new(c, copy, timeout_ns, done, arg))
-    return;
-  err_set(&err, ERR_MEMORY, "out of memory");
-  refuse(c, &err, done, arg);
+  storec_op_new(c, (Store__Call *)pb_clone(&call->base), timeout_ns, done, arg);
 }
 
 /* ---------------------------------------------------------------- the connection */
@@ -278,16 +229,11 @@ static void conn_down(void *arg, struct bus_conn *conn, const struct err *why) {
 
 struct storec *storec_new(struct bus *bus, struct loop *loop, const struct bus_address *stores, size_t count, struct err *err) {
   static const struct bus_conn_ops ops = {.up = conn_up, .down = conn_down};
-  struct storec *c = calloc(1, sizeof *c);
-  if (!c) {
-    err_set(err, ERR_MEMORY, "out of memory");
-    return NULL;
-  }
+  struct storec *c = xcalloc(1, sizeof *c);
   c->bus = bus;
   c->loop = loop;
   c->stores = count;
-  c->conn = bus_connect(bus, stores, count, &ops, c, err);
-  if (!c->conn) {
+  if (crypto_random(c->last_id, sizeof c->last_id, err) < 0 || !(c->conn = bus_connect(bus, stores, count, &ops, c, err))) {
     free(c);
     return NULL;
   }
@@ -347,19 +293,11 @@ static void stream_failed(void *arg, const struct err *why) {
   s->done(s->arg, why);
 }
 
-struct storec_stream *storec_stream_new(struct storec *c, const Store__Call *call, storec_item_fn *item, storec_end_fn *done, void *arg,
-                                        struct err *err) {
+struct storec_stream *storec_stream_new(struct storec *c, const Store__Call *call, storec_item_fn *item, storec_end_fn *done, void *arg) {
   static const struct bus_call_ops ops = {.done = stream_done, .failed = stream_failed, .item = stream_item};
-  struct storec_stream *s = calloc(1, sizeof *s);
-  if (s) {
-    *s = (struct storec_stream){.c = c, .item = item, .done = done, .arg = arg};
-    s->call = bus_call(c->conn, &call->base, 0, &ops, s);
-  }
-  if (!s || !s->call) {
-    free(s);
-    err_set(err, ERR_MEMORY, "out of memory");
-    return NULL;
-  }
+  struct storec_stream *s = xcalloc(1, sizeof *s);
+  *s = (struct storec_stream){.c = c, .item = item, .done = done, .arg = arg};
+  s->call = bus_call(c->conn, &call->base, 0, &ops, s);
   return s;
 }
 

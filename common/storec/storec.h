@@ -25,8 +25,8 @@ bool storec_has_no_leader(const struct storec *c);
 /* ---- transactions, built piece by piece; all data is copied ---- */
 
 struct storec_txn;
-struct storec_txn *storec_txn_new(void);      /* NULL when memory runs out; a txn that failed to grow fails when it is sent */
-void storec_txn_free(struct storec_txn *txn); /* frees a transaction that was not committed */
+struct storec_txn *storec_txn_new(void);                                                     /* never NULL */
+void storec_txn_free(struct storec_txn *txn);                                                /* frees a transaction that was not committed */
 void storec_if_mod_revision(struct storec_txn *txn, const char *key, uint64_t mod_revision); /* 0: must not exist */
 void storec_if_exists(struct storec_txn *txn, const char *key);
 /* One key is changed once in a txn: a later put or delete of the same key takes the place of an earlier one. */
@@ -50,8 +50,7 @@ void storec_call(struct storec *c, const Store__Call *call, int64_t timeout_ns, 
 struct storec_stream;
 typedef void storec_item_fn(void *arg, const Store__Item *item);
 typedef void storec_end_fn(void *arg, const struct err *err);
-struct storec_stream *storec_stream_new(struct storec *c, const Store__Call *call, storec_item_fn *item, storec_end_fn *done, void *arg,
-                                        struct err *err);
+struct storec_stream *storec_stream_new(struct storec *c, const Store__Call *call, storec_item_fn *item, storec_end_fn *done, void *arg);
 void storec_stream_free(struct storec_stream *s);
 
 /* ---- a mirror: the state of some prefixes, then every change, in order (one watch over all of them) ----
@@ -67,8 +66,7 @@ struct storec_mirror_ops {
   void (*lost)(void *arg, const struct err *why); /* the connection is lost; the mirrored state may be stale. May be NULL */
 };
 struct storec_mirror;
-struct storec_mirror *storec_mirror_new(struct storec *c, const char *const *prefixes, size_t count, const struct storec_mirror_ops *ops, void *arg,
-                                        struct err *err);
+struct storec_mirror *storec_mirror_new(struct storec *c, const char *const *prefixes, size_t count, const struct storec_mirror_ops *ops, void *arg);
 void storec_mirror_free(struct storec_mirror *m);
 
 /* ---- leases ---- a lease kept alive for as long as the handle lives; `lost` when it has ended (then it is granted again: `granted` again). */
@@ -77,7 +75,7 @@ struct storec_lease_ops {
   void (*lost)(void *arg);
 };
 struct storec_lease;
-struct storec_lease *storec_lease_new(struct storec *c, int64_t ttl_ns, const struct storec_lease_ops *ops, void *arg, struct err *err);
+struct storec_lease *storec_lease_new(struct storec *c, int64_t ttl_ns, const struct storec_lease_ops *ops, void *arg);
 void storec_lease_free(struct storec_lease *l); /* revokes it */
 
 #endif

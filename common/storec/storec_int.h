@@ -17,6 +17,7 @@ struct storec {
   struct loop *loop;
   struct bus_conn *conn;
   size_t stores;
+  uint64_t last_id[2];     /* of a transaction: counts up from a random start */
   struct storec_op *first; /* calls that have not been answered */
   int64_t no_leader_since; /* 0: the leader answered last */
   struct storec_user *users, *users_next;
@@ -25,14 +26,13 @@ struct storec {
 void storec_user_add(struct storec *c, struct storec_user *u);
 void storec_user_remove(struct storec *c, struct storec_user *u);
 
-/* A call in its own words: retried over reconnections until its deadline. Takes call. The handle is good until done was called. NULL: memory ran out,
- * done was not and will not be called. */
+/* A call in its own words: retried over reconnections until its deadline. Takes call. The handle is good until done was called. */
 struct storec_op *storec_op_new(struct storec *c, Store__Call *call, int64_t timeout_ns, storec_reply_fn *done, void *arg);
 void storec_op_cancel(struct storec_op *op); /* frees it without a callback */
 
-/* [prefix, the first key behind it) in the wire's terms; bytes are malloced. false when memory runs out. */
-bool storec_prefix_range(const char *prefix, ProtobufCBinaryData *key, ProtobufCBinaryData *end);
-bool storec_bytes(ProtobufCBinaryData *to, const void *data, size_t len);
+/* [prefix, the first key behind it) in the wire's terms; bytes are malloced. */
+void storec_prefix_range(const char *prefix, ProtobufCBinaryData *key, ProtobufCBinaryData *end);
+ProtobufCBinaryData storec_bytes(const void *data, size_t len);
 Store__Call *storec_new_call(void);
 
 #endif

@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/storec/storec_int.h"
 
@@ -31,17 +32,13 @@ static void destroy(struct storec_lease *l) {
   free(l);
 }
 
-static void set_timer(struct storec_lease *l, struct loop_timer *t, int64_t at) {
-  loop_timer_at(l->c->loop, t, at);
-}
-
 static void ended(struct storec_lease *l) {
   loop_timer_cancel(l->c->loop, &l->end);
   storec_op_cancel(l->op);
   l->op = NULL;
   bool held = l->id != 0;
   l->id = 0;
-  set_timer(l, &l->next, loop_now(l->c->loop));
+  loop_timer_at(l->c->loop, &l->next, loop_now(l->c->loop));
   if (held && l->ops.lost) {
     l->calling++;
     l->ops.lost(l->arg);
@@ -66,21 +63,21 @@ static void on_next(void *arg) {
 
 static void renewed(struct storec_lease *l) {
   l->good_until = l->sent_at + l->ttl;
-  set_timer(l, &l->end, l->good_until);
-  set_timer(l, &l->next, l->sent_at + l->ttl / 3);
+  loop_timer_at(l->c->loop, &l->end, l->good_until);
+  loop_timer_at(l->c->loop, &l->next, l->sent_at + l->ttl / 3);
 }
 
 static void granted(void *arg, const Store__Reply *reply, const struct err *err) {
   struct storec_lease *l = arg;
   l->op = NULL;
   if (err || reply->body_case != STORE__REPLY__BODY_LEASE || !PB_GET(reply->lease, id, 0)) {
-    set_timer(l, &l->next, loop_now(l->c->loop) + AGAIN_NS);
+    loop_timer_at(l->c->loop, &l->next, loop_now(l->c->loop) + AGAIN_NS);
     return;
   }
   uint64_t id = reply->lease->id;
   if (l->sent_at + l->ttl <= loop_now(l->c->loop)) {
     /* The answer took longer than the lease lives. */
-    set_timer(l, &l->next, loop_now(l->c->loop) + AGAIN_NS);
+    loop_timer_at(l->c->loop, &l->next, loop_now(l->c->loop) + AGAIN_NS);
     return;
   }
   l->id = id;
@@ -95,7 +92,7 @@ static void kept(void *arg, const Store__Reply *reply, const struct err *err) {
   struct storec_lease *l = arg;
   l->op = NULL;
   if (err && err->code != ERR_NOT_FOUND) {
-    set_timer(l, &l->next, loop_now(l->c->loop) + AGAIN_NS);
+    loop_timer_at(l->c->loop, &l->next, loop_now(l->c->loop) + AGAIN_NS);
     return; /* `end` reports it */
   }
   if (err || reply->body_case != STORE__REPLY__BODY_LEASE || !PB_GET(reply->lease, ttl_ms, 0))
@@ -107,18 +104,11 @@ static void kept(void *arg, const Store__Reply *reply, const struct err *err) {
 static void send_call(struct storec_lease *l, Store__Call *call, int64_t timeout, storec_reply_fn *done) {
   l->sent_at = loop_now(l->c->loop);
   l->op = storec_op_new(l->c, call, timeout, done, l);
-  if (!l->op)
-    set_timer(l, &l->next, l->sent_at + AGAIN_NS);
 }
 
 static void grant(struct storec_lease *l) {
   Store__Call *call = storec_new_call();
-  Store__LeaseGrant *g = call ? malloc(sizeof *g) : NULL;
-  if (!g) {
-    free(call);
-    set_timer(l, &l->next, loop_now(l->c->loop) + AGAIN_NS);
-    return;
-  }
+  Store__LeaseGrant *g = xmalloc(sizeof *g);
   store__lease_grant__init(g);
   PB_SET(g, ttl_ms, (uint64_t)(l->ttl / NS_PER_MS));
   call->body_case = STORE__CALL__BODY_LEASE_GRANT;
@@ -128,12 +118,7 @@ static void grant(struct storec_lease *l) {
 
 static void keep_alive(struct storec_lease *l) {
   Store__Call *call = storec_new_call();
-  Store__LeaseKeepAlive *k = call ? malloc(sizeof *k) : NULL;
-  if (!k) {
-    free(call);
-    set_timer(l, &l->next, loop_now(l->c->loop) + AGAIN_NS);
-    return;
-  }
+  Store__LeaseKeepAlive *k = xmalloc(sizeof *k);
   store__lease_keep_alive__init(k);
   PB_SET(k, id, l->id);
   call->body_case = STORE__CALL__BODY_LEASE_KEEP_ALIVE;
@@ -141,12 +126,8 @@ static void keep_alive(struct storec_lease *l) {
   send_call(l, call, l->ttl / 3 + AGAIN_NS, kept);
 }
 
-struct storec_lease *storec_lease_new(struct storec *c, int64_t ttl_ns, const struct storec_lease_ops *ops, void *arg, struct err *err) {
-  struct storec_lease *l = calloc(1, sizeof *l);
-  if (!l) {
-    err_set(err, ERR_MEMORY, "out of memory");
-    return NULL;
-  }
+struct storec_lease *storec_lease_new(struct storec *c, int64_t ttl_ns, const struct storec_lease_ops *ops, void *arg) {
+  struct storec_lease *l = xcalloc(1, sizeof *l);
   *l = (struct storec_lease){.c = c, .ttl = ttl_ns, .ops = *ops, .arg = arg};
   l->next = (struct loop_timer){.cb = on_next, .arg = l};
   l->end = (struct loop_timer){.cb = on_end, .arg = l};
@@ -165,16 +146,12 @@ void storec_lease_free(struct storec_lease *l) {
     return;
   if (l->id) {
     Store__Call *call = storec_new_call();
-    Store__LeaseRevoke *r = call ? malloc(sizeof *r) : NULL;
-    if (r) {
-      store__lease_revoke__init(r);
-      PB_SET(r, id, l->id);
-      call->body_case = STORE__CALL__BODY_LEASE_REVOKE;
-      call->lease_revoke = r;
-      storec_op_new(l->c, call, REVOKE_TIMEOUT, revoked, NULL);
-    } else {
-      free(call);
-    }
+    Store__LeaseRevoke *r = xmalloc(sizeof *r);
+    store__lease_revoke__init(r);
+    PB_SET(r, id, l->id);
+    call->body_case = STORE__CALL__BODY_LEASE_REVOKE;
+    call->lease_revoke = r;
+    storec_op_new(l->c, call, REVOKE_TIMEOUT, revoked, NULL);
   }
   l->dead = true;
   if (!l->calling)

@@ -1,6 +1,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/storec/storec_int.h"
 
@@ -60,18 +61,16 @@ static struct known *slot(struct known *table, size_t size, const char *key, siz
   return &table[i];
 }
 
-static int make_room(struct storec_mirror *m) {
+static void make_room(struct storec_mirror *m) {
   if (2 * (m->known_used + 1) <= m->known_size)
-    return 0;
+    return;
   size_t live = 0;
   for (size_t i = 0; i < m->known_size; i++)
     live += m->known[i].key && m->known[i].mod_revision;
   size_t size = 32;
   while (size < 4 * (live + 1))
     size *= 2;
-  struct known *fresh = calloc(size, sizeof *fresh);
-  if (!fresh)
-    return -1;
+  struct known *fresh = xcalloc(size, sizeof *fresh);
   for (size_t i = 0; i < m->known_size; i++) {
     struct known *k = &m->known[i];
     if (k->key && k->mod_revision)
@@ -83,19 +82,17 @@ static int make_room(struct storec_mirror *m) {
   m->known = fresh;
   m->known_size = size;
   m->known_used = live;
-  return 0;
 }
 
 static struct known *known_get(struct storec_mirror *m, const char *key, size_t len, bool make) {
-  if (make && make_room(m) < 0)
-    return NULL;
+  if (make)
+    make_room(m);
   if (!m->known_size)
     return NULL;
   struct known *k = slot(m->known, m->known_size, key, len);
   if (k->key || !make)
     return k->key ? k : NULL;
-  if (!(k->key = strndup(key, len)))
-    return NULL;
+  k->key = xstrndup(key, len);
   m->known_used++;
   return k;
 }
@@ -143,19 +140,16 @@ static bool is_text_key(const ProtobufCBinaryData *key) {
   return key->len && !memchr(key->data, 0, key->len);
 }
 
-static int notify_put(struct storec_mirror *m, const Store__KeyValue *kv) {
+static void notify_put(struct storec_mirror *m, const Store__KeyValue *kv) {
   if (!is_text_key(&kv->key))
-    return 0;
+    return;
   struct known *k = known_get(m, (const char *)kv->key.data, kv->key.len, true);
-  if (!k)
-    return -1;
   uint64_t mod = PB_GET(kv, mod_revision, 0);
   k->generation = m->generation;
   if (k->mod_revision == mod)
-    return 0;
+    return;
   k->mod_revision = mod;
   m->ops.put(m->arg, k->key, kv->value.data, kv->value.len, mod);
-  return 0;
 }
 
 static void notify_delete(struct storec_mirror *m, const ProtobufCBinaryData *key, uint64_t mod_revision) {
@@ -196,14 +190,6 @@ static void failed(struct storec_mirror *m, const struct err *why) {
     loop_timer_in(m->c->loop, &m->retry, why->code == ERR_COMPACTED ? 0 : why->code == ERR_DENIED ? DENIED_AGAIN_NS : AGAIN_NS);
 }
 
-static void out_of_memory(struct storec_mirror *m) {
-  struct err err;
-  err_set(&err, ERR_MEMORY, "out of memory");
-  /* What was told may have a gap now: read again. */
-  m->revision = 0;
-  failed(m, &err);
-}
-
 /* ---------------------------------------------------------------- watching */
 
 static void watch_failed(void *arg, const struct err *why) {
@@ -234,19 +220,16 @@ static void watch_item(void *arg, const uint8_t *body, size_t len) {
   } else {
     const Store__WatchItem *w = item->watch;
     uint64_t revision = PB_GET(w, revision, 0);
-    bool ok = true;
-    for (size_t i = 0; i < w->n_events && ok && !m->dead && revision > m->revision; i++) {
+    for (size_t i = 0; i < w->n_events && !m->dead && revision > m->revision; i++) {
       const Store__WatchEvent *e = w->events[i];
       if (!e->kv)
         continue;
       if (PB_GET(e, type, STORE__EVENT_TYPE__PUT) == STORE__EVENT_TYPE__DELETE)
         notify_delete(m, &e->kv->key, PB_GET(e->kv, mod_revision, revision));
       else
-        ok = notify_put(m, e->kv) == 0;
+        notify_put(m, e->kv);
     }
-    if (!ok) {
-      out_of_memory(m);
-    } else if (!m->dead) {
+    if (!m->dead) {
       bool fresh = revision > m->revision;
       if (fresh)
         m->revision = revision;
@@ -265,30 +248,25 @@ static void watch(struct storec_mirror *m) {
   static const struct bus_call_ops ops = {.done = watch_done, .failed = watch_failed, .item = watch_item};
   Store__Call call = STORE__CALL__INIT;
   Store__WatchRequest request = STORE__WATCH_REQUEST__INIT;
-  Store__KeyRange *ranges = calloc(m->count, sizeof *ranges), **list = calloc(m->count, sizeof(Store__KeyRange *));
-  bool ok = ranges && list;
-  for (size_t i = 0; ok && i < m->count; i++) {
+  Store__KeyRange *ranges = xcalloc(m->count, sizeof *ranges), **list = xcalloc(m->count, sizeof(Store__KeyRange *));
+  for (size_t i = 0; i < m->count; i++) {
     store__key_range__init(&ranges[i]);
     list[i] = &ranges[i];
     ranges[i].has_key = ranges[i].has_range_end = 1;
-    ok = storec_prefix_range(m->prefixes[i], &ranges[i].key, &ranges[i].range_end);
+    storec_prefix_range(m->prefixes[i], &ranges[i].key, &ranges[i].range_end);
   }
-  if (ok) {
-    request.n_ranges = m->count;
-    request.ranges = list;
-    PB_SET(&request, start_revision, m->revision + 1);
-    call.body_case = STORE__CALL__BODY_WATCH;
-    call.watch = &request;
-    m->watch = bus_call(m->c->conn, &call.base, 0, &ops, m);
-  }
-  for (size_t i = 0; ranges && i < m->count; i++) {
+  request.n_ranges = m->count;
+  request.ranges = list;
+  PB_SET(&request, start_revision, m->revision + 1);
+  call.body_case = STORE__CALL__BODY_WATCH;
+  call.watch = &request;
+  m->watch = bus_call(m->c->conn, &call.base, 0, &ops, m);
+  for (size_t i = 0; i < m->count; i++) {
     free(ranges[i].key.data);
     free(ranges[i].range_end.data);
   }
   free(ranges);
   free(list);
-  if (!m->watch)
-    out_of_memory(m);
 }
 
 /* ---------------------------------------------------------------- reading: all prefixes as of one revision, page by page */
@@ -328,12 +306,9 @@ static void read_page(void *arg, const Store__Reply *reply, const struct err *er
   const Store__RangeReply *r = reply->range;
   if (!m->read_revision)
     m->read_revision = PB_GET(r, revision, 0);
-  bool ok = true;
-  for (size_t i = 0; i < r->n_kvs && ok && !m->dead; i++)
-    ok = notify_put(m, r->kvs[i]) == 0;
-  if (!ok) {
-    out_of_memory(m);
-  } else if (!m->dead) {
+  for (size_t i = 0; i < r->n_kvs && !m->dead; i++)
+    notify_put(m, r->kvs[i]);
+  if (!m->dead) {
     buf_reset(&m->from);
     if (PB_GET(r, more, false) && r->n_kvs) {
       const ProtobufCBinaryData *last = &r->kvs[r->n_kvs - 1]->key;
@@ -352,29 +327,19 @@ static void read_page(void *arg, const Store__Reply *reply, const struct err *er
 
 static void read_on(struct storec_mirror *m) {
   Store__Call *call = storec_new_call();
-  Store__RangeRequest *r = call ? malloc(sizeof *r) : NULL;
-  if (!r) {
-    free(call);
-    out_of_memory(m);
-    return;
-  }
+  Store__RangeRequest *r = xmalloc(sizeof *r);
   store__range_request__init(r);
   call->body_case = STORE__CALL__BODY_RANGE;
   call->range = r;
   r->has_key = r->has_range_end = 1;
-  bool ok = storec_prefix_range(m->prefixes[m->prefix], &r->key, &r->range_end);
-  if (ok && m->from.len) {
+  storec_prefix_range(m->prefixes[m->prefix], &r->key, &r->range_end);
+  if (m->from.len) {
     free(r->key.data);
-    ok = storec_bytes(&r->key, m->from.data, m->from.len);
+    r->key = storec_bytes(m->from.data, m->from.len);
   }
   if (m->read_revision)
     PB_SET(r, revision, m->read_revision);
-  if (ok)
-    m->reading = storec_op_new(m->c, call, READ_TIMEOUT, read_page, m);
-  else
-    store__call__free_unpacked(call, NULL);
-  if (!m->reading)
-    out_of_memory(m);
+  m->reading = storec_op_new(m->c, call, READ_TIMEOUT, read_page, m);
 }
 
 static void start(struct storec_mirror *m) {
@@ -407,26 +372,17 @@ static void on_down(void *arg, const struct err *why) {
   leave(m);
 }
 
-struct storec_mirror *storec_mirror_new(struct storec *c, const char *const *prefixes, size_t count, const struct storec_mirror_ops *ops, void *arg,
-                                        struct err *err) {
-  struct storec_mirror *m = calloc(1, sizeof *m);
-  if (!m || !(m->prefixes = calloc(count ? count : 1, sizeof *m->prefixes)))
-    goto no_memory;
-  *m = (struct storec_mirror){.c = c, .prefixes = m->prefixes, .ops = *ops, .arg = arg, .from = BUF_INIT(1024)};
+struct storec_mirror *storec_mirror_new(struct storec *c, const char *const *prefixes, size_t count, const struct storec_mirror_ops *ops, void *arg) {
+  struct storec_mirror *m = xcalloc(1, sizeof *m);
+  *m = (struct storec_mirror){.c = c, .prefixes = xcalloc(count, sizeof(char *)), .ops = *ops, .arg = arg, .from = BUF_INIT(1024)};
   for (; m->count < count; m->count++)
-    if (!(m->prefixes[m->count] = strdup(prefixes[m->count])))
-      goto no_memory;
+    m->prefixes[m->count] = xstrdup(prefixes[m->count]);
   m->retry = (struct loop_timer){.cb = retry, .arg = m};
   m->user = (struct storec_user){.up = on_up, .down = on_down, .arg = m};
   /* Never from within this call: the first word comes from the loop. */
   loop_timer_in(c->loop, &m->retry, 0);
   storec_user_add(c, &m->user);
   return m;
-no_memory:
-  err_set(err, ERR_MEMORY, "out of memory");
-  if (m)
-    destroy(m);
-  return NULL;
 }
 
 void storec_mirror_free(struct storec_mirror *m) {

@@ -139,7 +139,8 @@ struct gateway *gateway_open(struct api *api, const char *endpoint, struct err *
   gw_changes_mark_all(g);
   gw_schedule_check(g, gw_node_timeouts_start_absent(&g->lost, START_GRACE)); /* unless it connects before that */
   gw_schedule_check(g, loop_now(api->loop) + API_PROXY_GRACE);
-  if (gw_links_open(&g->links, err) < 0 || !(g->listener = bus_listen(api->bus, endpoint, allow, &conn_ops, g, err))) {
+  gw_links_open(&g->links);
+  if (!(g->listener = bus_listen(api->bus, endpoint, allow, &conn_ops, g, err))) {
     gateway_close(g);
     return NULL;
   }

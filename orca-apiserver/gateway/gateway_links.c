@@ -190,13 +190,12 @@ static void on_lost(void *arg) {
   l->lost(l->arg);
 }
 
-int gw_links_open(struct gw_links *l, struct err *err) {
+void gw_links_open(struct gw_links *l) {
   static const struct storec_lease_ops ops = {.granted = on_granted, .lost = on_lost};
   l->again = (struct loop_timer){.cb = on_again, .arg = l};
   l->ask = (struct loop_timer){.cb = ask_for_revision, .arg = l};
-  if (l->api->store && !(l->lease = storec_lease_new(l->api->store, GW_LINKS_TTL, &ops, l, err)))
-    return -1;
-  return 0;
+  if (l->api->store)
+    l->lease = storec_lease_new(l->api->store, GW_LINKS_TTL, &ops, l);
 }
 
 void gw_links_close(struct gw_links *l) {

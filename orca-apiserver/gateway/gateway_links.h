@@ -33,7 +33,7 @@ struct gw_links {
   struct loop_timer again;
 };
 
-int gw_links_open(struct gw_links *l, struct err *err); /* the first five fields are set */
+void gw_links_open(struct gw_links *l); /* the first five fields are set */
 void gw_links_close(struct gw_links *l);
 
 /* A connection, a hello or an acknowledgement of a daemon of this node has come or gone. */

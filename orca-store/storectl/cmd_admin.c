@@ -210,8 +210,8 @@ static int save_map(struct sctl *ctl, struct saving *s) {
   Store__Snapshot q = STORE__SNAPSHOT__INIT;
   call.body_case = STORE__CALL__BODY_SNAPSHOT;
   call.snapshot = &q;
-  struct storec_stream *stream = storec_stream_new(ctl->store, &call, on_chunk, on_saved, s, &err);
-  int rc = stream ? sctl_wait(ctl) : sctl_fail(&err);
+  struct storec_stream *stream = storec_stream_new(ctl->store, &call, on_chunk, on_saved, s);
+  int rc = sctl_wait(ctl);
   storec_stream_free(stream);
   return rc;
 }

@@ -443,8 +443,8 @@ int sctl_watch(struct sctl *ctl) {
       PB_SET(&watch, start_revision, ctl->revision);
     call.body_case = STORE__CALL__BODY_WATCH;
     call.watch = &watch;
-    struct storec_stream *s = storec_stream_new(ctl->store, &call, on_item, on_end, ctl, &err);
-    rc = s ? sctl_wait(ctl) : sctl_fail(&err);
+    struct storec_stream *s = storec_stream_new(ctl->store, &call, on_item, on_end, ctl);
+    rc = sctl_wait(ctl);
     storec_stream_free(s);
   }
   free(range.key.data);

@@ -253,8 +253,7 @@ static void watch(struct history *h, struct watching *w, uint64_t start) {
   call.watch = &q;
   w->caught_up = false;
   w->ended = ERR_NONE;
-  if (!(w->stream = storec_stream_new(h->store, &call, on_item, on_end, w, &h->err)))
-    fail(h->err.msg);
+  w->stream = storec_stream_new(h->store, &call, on_item, on_end, w);
   while (!w->caught_up && !w->ended)
     turn(h);
 }

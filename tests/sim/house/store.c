@@ -478,9 +478,7 @@ static void on_mirror(void *arg) {
     mirror_destroy(m);
 }
 
-struct storec_mirror *storec_mirror_new(struct storec *c, const char *const *prefixes, size_t count, const struct storec_mirror_ops *ops, void *arg,
-                                        struct err *err) {
-  (void)err;
+struct storec_mirror *storec_mirror_new(struct storec *c, const char *const *prefixes, size_t count, const struct storec_mirror_ops *ops, void *arg) {
   struct storec_mirror *m = calloc(1, sizeof *m);
   if (!m || !(m->prefixes = calloc(count, sizeof *m->prefixes)))
     abort();
@@ -585,8 +583,7 @@ static void on_renew(void *arg) {
   }
 }
 
-struct storec_lease *storec_lease_new(struct storec *c, int64_t ttl_ns, const struct storec_lease_ops *ops, void *arg, struct err *err) {
-  (void)err;
+struct storec_lease *storec_lease_new(struct storec *c, int64_t ttl_ns, const struct storec_lease_ops *ops, void *arg) {
   struct storec_lease *l = calloc(1, sizeof *l);
   if (!l)
     abort();

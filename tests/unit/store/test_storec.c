@@ -273,11 +273,10 @@ static void test_txn(void **state) {
 static void test_mirror(void **state) {
   struct rig *r = *state;
   static const char *const prefixes[] = {"/m/", "/n/"};
-  struct err err;
   put(r, "/m/1", "one");
   put(r, "/n/1", "eins");
   put(r, "/o/1", "not ours");
-  struct storec_mirror *m = storec_mirror_new(r->c, prefixes, 2, &mirror_ops, r, &err);
+  struct storec_mirror *m = storec_mirror_new(r->c, prefixes, 2, &mirror_ops, r);
   assert_non_null(m);
   until(r, r->synced == 1);
   assert_int_equal(r->puts, 2);
@@ -353,11 +352,10 @@ static void propose_put(struct rig *r, const char *key, const char *value) {
 static void test_mirror_after_compaction(void **state) {
   struct rig *r = *state;
   static const char *const prefixes[] = {"/m/"};
-  struct err err;
   put(r, "/m/stays", "1");
   put(r, "/m/changes", "1");
   put(r, "/m/goes", "1");
-  struct storec_mirror *m = storec_mirror_new(r->c, prefixes, 1, &mirror_ops, r, &err);
+  struct storec_mirror *m = storec_mirror_new(r->c, prefixes, 1, &mirror_ops, r);
   until(r, r->synced == 1);
   assert_int_equal(r->puts, 3);
   stop_store(r);
@@ -401,9 +399,8 @@ static void test_lease(void **state) {
   struct rig *r = *state;
   static const struct storec_lease_ops ops = {l_granted, l_lost};
   static const char *const prefixes[] = {"/l/"};
-  struct err err;
-  struct storec_mirror *m = storec_mirror_new(r->c, prefixes, 1, &mirror_ops, r, &err);
-  struct storec_lease *l = storec_lease_new(r->c, 1000 * NS_PER_MS, &ops, r, &err);
+  struct storec_mirror *m = storec_mirror_new(r->c, prefixes, 1, &mirror_ops, r);
+  struct storec_lease *l = storec_lease_new(r->c, 1000 * NS_PER_MS, &ops, r);
   until(r, r->granted == 1 && r->synced);
   struct storec_txn *txn = storec_txn_new();
   storec_put(txn, "/l/held", "x", 1, r->lease);

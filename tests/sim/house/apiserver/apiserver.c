@@ -95,7 +95,7 @@ void *house_apiserver_open(const struct house_place *place) {
   api->store = storec_new(place->bus, api->loop, NULL, 0, &err);
   api->commit = commit;
   api->commit_arg = api->store;
-  p->mirror = storec_mirror_new(api->store, prefixes, API_KIND_COUNT, &mirror_ops, api, &err);
+  p->mirror = storec_mirror_new(api->store, prefixes, API_KIND_COUNT, &mirror_ops, api);
   return p;
 }
 
