@@ -465,7 +465,7 @@ static void stop_lost(struct step *s) {
       continue;
     if (i->node_exists && (is_wanted(s, i) ? placed + lost-- <= s->wanted : !replaced))
       continue;
-    set_action(i, ROLLOUT_STOP, "its node is unreachable: another instance replaces it");
+    set_action(i, ROLLOUT_STOP, ROLLOUT_WHY_LOST);
   }
 }
 

@@ -40,6 +40,7 @@
 #include "proto/model.pb-c.h"
 
 #define ROLLOUT_TEXT 320
+#define ROLLOUT_WHY_LOST "its node is unreachable: another instance replaces it"
 #define ROLLOUT_NEVER INT64_MAX
 #define ROLLOUT_CRASHES 5u  /* restarts after which an instance that was never available fails the rollout */
 #define ROLLOUT_FAILURES 3u /* the same when its container cannot be created */
@@ -62,6 +63,7 @@ struct rollout_instance {
   bool reported;    /* its agent has reported a status */
   bool running, ready, drained, cannot_start;
   bool lost;               /* its node is gone, and it may run elsewhere: stopped once its replacement is placed */
+  bool fenced;             /* used by the caller alone: lost, and its agent has ended it (on_partition = "stop") */
   int64_t lost_from_ms;    /* it will be lost then; 0: no */
   int64_t look_again_ms;   /* used by the caller alone: when to describe it again */
   const char *leaving_why; /* a literal; NULL: its node is being drained */

@@ -25,6 +25,8 @@
 
 #define UNSEEN_MS 15000 /* how long an instance that was stopped before its agent reported it counts as running: reports may be late */
 
+#define FENCED_KEPT 64 /* fenced instances of a service that wait for a replacement: one transaction must hold their stops */
+
 #define CANARY_WEIGHT 10 /* percent */
 
 struct sched_core {
@@ -117,9 +119,9 @@ static void describe_node(const struct sched_core *core, const struct place_node
     return;
   bool removed = !node || !node->record, may_move = node_loss_may_move(revision);
   ret->lost = removed || (may_move && node_is_lost(node) && !node_loss_is_suspicious(&core->state.nodes) && !MUTANT(KEEP_LOST));
-  if (ret->lost && !removed && revision && PB_GET(revision->spec, on_partition, 0) == MODEL__ON_PARTITION__ON_PARTITION_STOP &&
-      now < node->unreachable_since_ms + NODE_LOSS_STOPPED_MS && !MUTANT(REPLACE_EARLY)) {
-    ret->lost = false;
+  ret->fenced = ret->lost && !removed && revision && PB_GET(revision->spec, on_partition, 0) == MODEL__ON_PARTITION__ON_PARTITION_STOP;
+  if (ret->fenced && now < node->unreachable_since_ms + NODE_LOSS_STOPPED_MS && !MUTANT(REPLACE_EARLY)) {
+    ret->lost = ret->fenced = false;
     ret->lost_from_ms = node->unreachable_since_ms + NODE_LOSS_STOPPED_MS;
   }
   ret->leaving = !ret->lost && may_move && !MUTANT(KEEP_DRAINED) && (PB_GET(node->record, drain, false) || !place_node_allows(node, project));
@@ -249,12 +251,29 @@ static uint64_t next_number(const struct sched_service *service) {
 
 /* ---- one service ---- */
 
+static bool may_start_again(const struct rollout_instance *instance) {
+  return instance->fenced && instance->desired == MODEL__DESIRED__DESIRED_RUN && instance->action == ROLLOUT_KEEP;
+}
+
+/* An agent starts a fenced instance again once its node is stored as ready. So the stop is stored only if the node is still lost. */
+static void stop_fenced(struct run *run, struct sched_instance *instance, const char *why) {
+  struct sched_actions *actions = run->actions;
+  key_named(ARRAY_PUSH(actions->unchanged, actions->unchanged_count, actions->unchanged_size), KEY_NODE_STATUS, instance->record->node);
+  run_end_instance(run, instance, MODEL__DESIRED__DESIRED_STOP, why);
+}
+
 /* Stops when the transaction is full. */
 static void apply_actions(struct sched_core *core, struct run *run, size_t count) {
-  for (size_t i = 0; i < count && !run_is_full(run); i++) {
-    const struct rollout_instance *decided = &core->scratch[i];
+  for (size_t i = 0, kept = 0; i < count && !run_is_full(run); i++) {
+    struct rollout_instance *decided = &core->scratch[i];
+    if (may_start_again(decided) && ++kept > FENCED_KEPT) {
+      decided->action = ROLLOUT_STOP;
+      decided->why = ROLLOUT_WHY_LOST;
+    }
     if (decided->action == ROLLOUT_DELETE)
       run_delete_instance(run, core->scratch_of[i]);
+    else if (decided->action == ROLLOUT_STOP && decided->fenced)
+      stop_fenced(run, core->scratch_of[i], decided->why);
     else if (decided->action != ROLLOUT_KEEP)
       run_end_instance(run, core->scratch_of[i], decided->action == ROLLOUT_DRAIN ? MODEL__DESIRED__DESIRED_DRAIN : MODEL__DESIRED__DESIRED_STOP,
                        decided->why);
@@ -319,7 +338,8 @@ static size_t record_count(const struct sched_service *service) {
   return count;
 }
 
-static void advance(struct run *run, struct sched_service *service, struct rollout *rollout, const struct rollout_output *out) {
+/* Returns whether an instance has got a node. */
+static bool advance(struct run *run, struct sched_service *service, struct rollout *rollout, const struct rollout_output *out) {
   uint64_t first = next_number(service), next = first;
   size_t room = SCHED_MAX_ACTIONS - run->actions->count, want = out->create;
   if (want > room) {
@@ -328,11 +348,12 @@ static void advance(struct run *run, struct sched_service *service, struct rollo
   }
   for (size_t i = 0; i < want; i++)
     run_create_instance(run, service, next++, out->create_revision, out->create_generation);
-  run_place_pending(run, service, false, first);
+  bool placed = run_place_pending(run, service, false, first);
   if ((out->changed || next != first))
     write_rollout(run, service, rollout, next);
   for (size_t i = 0; i < out->event_count; i++)
     record_rollout_event(run, service, rollout, out->events[i]);
+  return placed;
 }
 
 static void step_service(struct sched_core *core, struct run *run, struct sched_service *service) {
@@ -355,7 +376,10 @@ static void step_service(struct sched_core *core, struct run *run, struct sched_
     run->actions->more = true;
     sched_state_touch(&core->state, service);
   } else if (input.exists && input.revision_known) {
-    advance(run, service, &rollout, &out);
+    bool placed = advance(run, service, &rollout, &out);
+    for (size_t i = 0; placed && i < count; i++) /* in the transaction of the replacement: the node may be back before the next one */
+      if (may_start_again(&core->scratch[i]))
+        stop_fenced(run, core->scratch_of[i], ROLLOUT_WHY_LOST);
   } else if (!input.exists && service->rollout && record_count(service) == 0) {
     run_write(run, KEY_ROLLOUTS, service, NULL);
     model__rollout__free_unpacked(service->rollout, NULL);

@@ -14,7 +14,7 @@
 void sched_actions_clear(struct sched_actions *actions) {
   for (size_t i = 0; i < actions->count; i++)
     free(actions->list[i].value);
-  actions->count = 0;
+  actions->count = actions->unchanged_count = 0;
   actions->next_ms = ROLLOUT_NEVER;
   actions->more = false;
 }
@@ -22,6 +22,7 @@ void sched_actions_clear(struct sched_actions *actions) {
 void sched_actions_fini(struct sched_actions *actions) {
   sched_actions_clear(actions);
   free(actions->list);
+  free(actions->unchanged);
   *actions = (struct sched_actions){0};
 }
 
@@ -238,8 +239,9 @@ static void place_one(struct run *run, struct placing *p, struct sched_instance 
   p->answer.verdict_count = 0;
 }
 
-void run_place_pending(struct run *run, struct sched_service *service, bool jobs, uint64_t fresh_from) {
+bool run_place_pending(struct run *run, struct sched_service *service, bool jobs, uint64_t fresh_from) {
   struct placing p = {0};
+  bool placed = false;
   for (size_t i = 0; i < service->instance_count; i++) {
     struct sched_instance *instance = service->instances[i];
     if (!is_pending(instance) || !!PB_GET(instance->record, job, 0) != jobs)
@@ -250,8 +252,10 @@ void run_place_pending(struct run *run, struct sched_service *service, bool jobs
     else
       place_one(run, &p, instance, fresh);
     service->pending += is_pending(instance);
+    placed |= !is_pending(instance);
   }
   placement_constraints_fini(&p.constraints);
   if (run->actions->more)
     sched_state_touch(run->state, service);
+  return placed;
 }

@@ -20,6 +20,8 @@ struct sched_action {
 struct sched_actions {
   struct sched_action *list;
   size_t count, size;
+  char (*unchanged)[KEY_MAX]; /* the transaction must fail if one of these keys has changed since the core's last event */
+  size_t unchanged_count, unchanged_size;
   int64_t next_ms; /* send RUN at this time at the latest; ROLLOUT_NEVER */
   bool more;
 };
@@ -44,8 +46,8 @@ void run_record_event(struct run *run, const struct sched_service *service, uint
 /* Creates the instance in the state only; run_place_pending() stores it. */
 struct sched_instance *run_create_instance(struct run *run, struct sched_service *service, uint64_t number, uint64_t revision, uint64_t generation);
 /* Places each instance of the service, or of the job of its name, that has no node. Instances numbered fresh_from and above are new and stored in any
- * case. */
-void run_place_pending(struct run *run, struct sched_service *service, bool jobs, uint64_t fresh_from);
+ * case. Returns whether one has got a node. */
+bool run_place_pending(struct run *run, struct sched_service *service, bool jobs, uint64_t fresh_from);
 void run_end_instance(struct run *run, struct sched_instance *instance, Model__Desired desired, const char *why); /* DRAIN or STOP */
 void run_delete_instance(struct run *run, struct sched_instance *instance);                                       /* may free it */
 

@@ -221,7 +221,7 @@ static void commit_done(void *arg, bool succeeded, uint64_t revision, const stru
     return;
   }
   /* The core's state may differ from the store's. Acquiring the leadership again fences the transaction, in case it is still in flight. */
-  log_warn("a decision was not stored", "reason", err ? err->msg : "the leadership has changed");
+  log_warn("a decision was not stored", "reason", err ? err->msg : "the leadership has changed, or a lost node is back");
   s->stale = !MUTANT(KEEP_STALE_CORE);
   s->my_mod = 0;
   stop_leading(s, "a decision was not stored");
@@ -235,6 +235,8 @@ static void commit(struct sched_store *s) {
   struct storec_txn *txn = storec_txn_new();
   if (!MUTANT(UNFENCED))
     storec_if_mod_revision(txn, KEY_SCHEDULER_LEADER, s->my_mod);
+  for (size_t i = 0; i < s->actions.unchanged_count; i++)
+    storec_if_unchanged_since(txn, s->actions.unchanged[i], s->mirror_revision);
   for (size_t i = 0; i < s->actions.count; i++) {
     const struct sched_action *action = &s->actions.list[i];
     if (action->kind == SCHED_ACTION_PUT)

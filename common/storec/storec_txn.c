@@ -42,6 +42,10 @@ void storec_if_mod_revision(struct storec_txn *txn, const char *key, uint64_t mo
   add_compare(txn, key, STORE__COMPARE_RESULT__EQUAL, mod_revision);
 }
 
+void storec_if_unchanged_since(struct storec_txn *txn, const char *key, uint64_t revision) {
+  add_compare(txn, key, STORE__COMPARE_RESULT__LESS, revision + 1);
+}
+
 void storec_if_exists(struct storec_txn *txn, const char *key) {
   add_compare(txn, key, STORE__COMPARE_RESULT__GREATER, 0);
 }

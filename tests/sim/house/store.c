@@ -44,7 +44,7 @@ struct op {         /* a transaction on its way */
   struct storec_txn *txn;
   storec_txn_fn *done;
   void *arg;
-  int64_t deadline;
+  int64_t sent_at, deadline;
   bool decided, succeeded;
   uint64_t revision;
   unsigned machine;
@@ -80,6 +80,7 @@ static struct {
   void (*changed)(const char *key, const uint8_t *value, size_t len);
   uint64_t revision, next_lease;
   bool faults;
+  int64_t sent_at;
   struct store_record **records; /* by key */
   size_t count, size;
   struct change *changes;
@@ -228,8 +229,10 @@ static bool conditions_hold(const Store__TxnRequest *t) {
     char key[KEY_MAX];
     text_of(&t->compare[i]->key, key);
     const struct store_record *r = find(key);
-    bool exists = t->compare[i]->result == STORE__COMPARE_RESULT__GREATER; /* storec_if_exists() */
-    if (exists ? !r : (r ? r->mod : 0) != t->compare[i]->mod_revision)
+    uint64_t mod = r ? r->mod : 0, than = t->compare[i]->mod_revision;
+    if (t->compare[i]->result != (mod < than   ? STORE__COMPARE_RESULT__LESS
+                                  : mod > than ? STORE__COMPARE_RESULT__GREATER
+                                               : STORE__COMPARE_RESULT__EQUAL))
       return false;
   }
   return true;
@@ -259,6 +262,7 @@ static void decide(struct op *op) {
   op->decided = true;
   if (op->succeeded && t->n_success) {
     s.revision++;
+    s.sent_at = op->sent_at;
     for (size_t i = 0; i < t->n_success; i++)
       apply_op(op->role, t->success[i]);
     wake_mirrors();
@@ -325,6 +329,10 @@ static struct op *op_new(const struct op *values, int64_t delay) {
   return op;
 }
 
+int64_t store_sent_at(void) {
+  return s.sent_at;
+}
+
 void store_set_faults(bool faults) {
   s.faults = faults;
 }
@@ -334,6 +342,7 @@ void storec_commit(struct storec *c, struct storec_txn *txn, int64_t timeout_ns,
                   .txn = txn,
                   .done = done,
                   .arg = arg,
+                  .sent_at = time_now(),
                   .deadline = time_now() + timeout_ns,
                   .machine = c->machine,
                   .role = c->role,

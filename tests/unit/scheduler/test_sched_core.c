@@ -2,6 +2,7 @@
  * under the same name, history that is trimmed, unknown fields that survive. */
 #include <time.h>
 
+#include "orca-scheduler/node_loss.h"
 #include "tests/unit/scheduler/core_rig.h"
 
 /* What it writes when it decides at a moment of its own; all else happens at NOW. */
@@ -299,9 +300,31 @@ static void test_stop_before_the_first_report(void **state) {
   assert_int_equal(run(r, NOW + 15000), 1);
 }
 
+static void test_singleton_is_stopped_with_its_replacement(void **state) {
+  struct rig *r = *state;
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  PB_SET(&spec, on_partition, MODEL__ON_PARTITION__ON_PARTITION_STOP);
+  put_node(r, "n1", 1 << 30);
+  rig_put_revision(r, "db", 1, &spec, 0);
+  put_service(r, "db", 1, 1);
+  rig_run(r);
+  rig_put_running(r, "db", 1, "n1");
+  rig_put_node_status(r, "n1", false, 1 << 30, 0);
+  run(r, NOW + NODE_LOSS_STOPPED_MS);
+  assert_string_equal(rig_instance(r, "db", 2)->record->node, "");
+  assert_int_equal(rig_instance(r, "db", 1)->record->desired, MODEL__DESIRED__DESIRED_RUN);
+  put_node(r, "n2", 1 << 30);
+  run(r, NOW + NODE_LOSS_STOPPED_MS);
+  assert_string_equal(rig_instance(r, "db", 2)->record->node, "n2");
+  assert_int_equal(rig_instance(r, "db", 1)->record->desired, MODEL__DESIRED__DESIRED_STOP);
+  assert_int_equal(r->actions.unchanged_count, 1);
+  assert_string_equal(r->actions.unchanged[0], KEY_NODE_STATUS "n1");
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(test_many, rig_setup, rig_teardown),
+      cmocka_unit_test_setup_teardown(test_singleton_is_stopped_with_its_replacement, rig_setup, rig_teardown),
       cmocka_unit_test_setup_teardown(test_malformed, rig_setup, rig_teardown),
       cmocka_unit_test_setup_teardown(test_a_service_created_again_under_its_name, rig_setup, rig_teardown),
       cmocka_unit_test_setup_teardown(test_removal_leaves_nothing, rig_setup, rig_teardown),
