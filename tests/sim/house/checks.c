@@ -99,7 +99,7 @@ static bool is_on_ready_node(const struct instance *i) {
 static void on_instance(struct service *s, struct instance *i, const char *key, const uint8_t *value, size_t len) {
   Model__Instance *m = value ? unpack(&model__instance__descriptor, key, value, len) : NULL;
   bool ended = i->exists && i->desired == MODEL__DESIRED__DESIRED_RUN && (!m || m->desired != MODEL__DESIRED__DESIRED_RUN);
-  if (ended && i->ready && time_now() - i->ready_since > NEWS_TIME && i->revision != s->idle && is_on_ready_node(i))
+  if (ended && i->ready && store_sent_at() - i->ready_since > NEWS_TIME && i->revision != s->idle && is_on_ready_node(i))
     s->ended_ready = k.any_ended = true;
   if (m && m->epoch != i->epoch)
     i->ready = i->drained = false;
@@ -259,7 +259,7 @@ void checks_changed(const char *key, const uint8_t *value, size_t len) {
 
 /* The scheduler ends what is ready only while enough others are. */
 static void check_budget(const struct service *s) {
-  int64_t now = time_now();
+  int64_t now = store_sent_at(); /* the time of the decision: the store may apply it much later */
   uint32_t ready = 0, budget = s->replicas > s->max_unavailable ? s->replicas - s->max_unavailable : 0;
   if (now - s->changed_at < NEWS_TIME || now - k.nodes_changed_at < NEWS_TIME)
     return;
