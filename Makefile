@@ -39,7 +39,7 @@ HARDEN := -fstack-protector-strong -fstack-clash-protection $(if $(filter x86_64
 ifeq ($(SAN)$(COV),)
 HARDEN += -D_FORTIFY_SOURCE=2 -fno-asynchronous-unwind-tables # nothing unwinds in C; debuggers have .debug_frame
 # What is not asked thousands of times a second is made small instead of fast.
-SMALL := $(addsuffix /%,orca-agent orca-keeper orca-scheduler orcactl orca-store/storectl $(addprefix common/,cron daemon doctor envfile spec tls toml))
+SMALL := $(addsuffix /%,orca-agent orca-keeper orcactl orca-store/storectl $(addprefix common/,cron daemon doctor envfile spec tls toml))
 endif
 CPPFLAGS := -D_GNU_SOURCE -I. -I$(B)/gen
 CFLAGS := -std=gnu17 -O2 -g -ffunction-sections -fdata-sections $(WARN) $(HARDEN)
@@ -190,7 +190,7 @@ $(foreach s,$(patsubst $(B)/tests/%-sim,%,$(SIMS)),$(eval $(call SIM_RULE,$(s)))
 
 BENCH_C := $(wildcard tests/bench/*.c)
 BENCH := $(BENCH_C:%.c=$(B)/%)
-$(BENCH): $(B)/tests/bench/%: $(B)/tests/bench/%.o $(B)/libcommon.a
+$(BENCH): $(B)/tests/bench/%: $(B)/tests/bench/%.o $(B)/orca-scheduler.a $(B)/libcommon.a
 	$(call say,LD)
 	$(Q)$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
 OBJECTS += $(BENCH_C:%.c=$(B)/%.o)

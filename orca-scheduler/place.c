@@ -9,6 +9,35 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
+#include "orca-scheduler/place_index.h"
+#include "orca-scheduler/sched_map.h"
+
+/* The nodes, grouped by their value of a label. Those without the label are one group. */
+struct groups {
+  char *label;         /* NULL: not grouped */
+  uint32_t *of_node;   /* by the node's index */
+  uint32_t *instances; /* of the service that is being placed, by group */
+  size_t count;
+};
+
+/* Each part is built by the first decision that needs it. */
+struct place_cache {
+  struct place_index *index;
+  struct groups groups;
+};
+
+static void groups_fini(struct groups *groups) {
+  free(groups->label);
+  free(groups->of_node);
+  free(groups->instances);
+  *groups = (struct groups){0};
+}
+
+static void clear_cache(struct place_cache *cache) {
+  place_index_free(cache->index);
+  cache->index = NULL;
+  groups_fini(&cache->groups);
+}
 
 /* ---- the table ---- */
 
@@ -40,10 +69,14 @@ void place_table_fini(struct place_table *table) {
   for (size_t i = 0; i < table->count; i++)
     node_free(table->nodes[i]);
   free(table->nodes);
+  if (table->cache)
+    clear_cache(table->cache);
+  free(table->cache);
   *table = (struct place_table){0};
 }
 
 static void renumber(struct place_table *table, size_t from) {
+  clear_cache(table->cache);
   for (size_t i = from; i < table->count; i++)
     table->nodes[i]->index = i;
 }
@@ -52,6 +85,9 @@ struct place_node *place_node_add(struct place_table *table, const char *name) {
   table->nodes = xgrow(table->nodes, &table->size, table->count + 1, sizeof(struct place_node *));
   struct place_node *node = xcalloc(1, sizeof *node);
   node->name = xstrdup(name);
+  if (!table->cache)
+    table->cache = xcalloc(1, sizeof *table->cache);
+  node->cache = table->cache;
   bool found;
   size_t at = position(table, name, &found);
   memmove(table->nodes + at + 1, table->nodes + at, (table->count - at) * sizeof(struct place_node *));
@@ -76,6 +112,49 @@ struct place_node *place_node_find(const struct place_table *table, const char *
 }
 
 /* ---- usage ---- */
+
+static uint64_t room(uint64_t capacity, uint64_t used) {
+  return capacity > used ? capacity - used : 0;
+}
+
+/* The checks that do not depend on the instance. */
+static enum place_reason check_state(const struct place_node *node) {
+  const Model__NodeStatus *status = node->status;
+  if (!node->record)
+    return PLACE_NOT_REGISTERED;
+  if (!status || PB_GET(status, state, MODEL__NODE_STATE__NODE_UNREACHABLE) != MODEL__NODE_STATE__NODE_READY)
+    return PLACE_NOT_READY;
+  if (!PB_GET(status, docker_ok, 0))
+    return PLACE_DOCKER;
+  if (PB_GET(node->record, drain, 0))
+    return PLACE_DRAINING;
+  return PLACE_FITS;
+}
+
+static void update_index(const struct place_node *node) {
+  struct place_index *index = node->cache->index;
+  if (!index)
+    return;
+  if (check_state(node) != PLACE_FITS) {
+    place_index_set(index, node->index, NULL);
+    return;
+  }
+  uint64_t memory = PB_GET(node->status, memory, 0), cpu = PB_GET(node->status, cpu_milli, 0);
+  uint64_t thousandth = memory / 1000 + 1; /* as in place_fullness() */
+  double per_byte = memory ? 1 / (double)thousandth : 0, per_milli = cpu ? 1000 / (double)cpu : 0;
+  const struct place_load load = {.free = {(double)room(memory, node->memory_used), (double)room(cpu, node->cpu_used)},
+                                  .share = {(double)node->memory_used * per_byte, (double)node->cpu_used * per_milli},
+                                  .scale = {per_byte, per_milli}};
+  place_index_set(index, node->index, &load);
+}
+
+void place_node_set(struct place_node *node, const Model__Node *record, const Model__NodeStatus *status) {
+  if (record != node->record)
+    groups_fini(&node->cache->groups);
+  node->record = record;
+  node->status = status;
+  update_index(node);
+}
 
 static struct place_ports *ports_find(const struct place_node *node, const Model__ServiceSpec *spec) {
   for (size_t i = 0; i < node->port_count; i++)
@@ -142,6 +221,7 @@ void place_take(struct place_node *node, const struct place_need *need, int *gpu
   node->cpu_used += need->cpu_milli;
   node->pids_used += need->pids;
   node->instances++;
+  update_index(node);
   *gpu_group = -1;
   if (need->gpu && node->record) {
     bool matches;
@@ -159,6 +239,7 @@ void place_release(struct place_node *node, const struct place_need *need, int g
   node->cpu_used -= need->cpu_milli;
   node->pids_used -= need->pids;
   node->instances--;
+  update_index(node);
   if (gpu_group >= 0)
     node->gpus_used[gpu_group] -= PB_GET(need->gpu, count, 1);
 }
@@ -184,10 +265,6 @@ static const Model__Pair *label_missing(const struct place_node *node, const Mod
   return NULL;
 }
 
-static uint64_t room(uint64_t capacity, uint64_t used) {
-  return capacity > used ? capacity - used : 0;
-}
-
 static uint32_t port_conflict(const struct place_node *node, const struct place_need *need, Model__Protocol *ret_protocol) {
   uint32_t port = 0;
   for (size_t i = 0; !port && i < node->port_count; i++)
@@ -206,14 +283,9 @@ static enum place_reason check_node(const struct place_node *node, const struct 
   const struct place_need *need = request->need;
   const Model__Placement *placement = request->placement;
   const Model__NodeStatus *status = node->status;
-  if (!node->record)
-    return PLACE_NOT_REGISTERED;
-  if (!status || PB_GET(status, state, MODEL__NODE_STATE__NODE_UNREACHABLE) != MODEL__NODE_STATE__NODE_READY)
-    return PLACE_NOT_READY;
-  if (!PB_GET(status, docker_ok, 0))
-    return PLACE_DOCKER;
-  if (PB_GET(node->record, drain, 0))
-    return PLACE_DRAINING;
+  enum place_reason reason = check_state(node);
+  if (reason != PLACE_FITS)
+    return reason;
   if (placement && placement->node && *placement->node && strcmp(placement->node, node->name) != 0)
     return PLACE_OTHER_NODE;
   if (request->only && strcmp(request->only, node->name) != 0)
@@ -249,8 +321,7 @@ static enum place_reason check_node(const struct place_node *node, const struct 
   return PLACE_FITS;
 }
 
-/* Returns the share of the node's CPU and memory that would be requested with the instance, in thousandths. */
-static uint32_t fullness(const struct place_node *node, const struct place_need *need) {
+uint32_t place_fullness(const struct place_node *node, const struct place_need *need) {
   uint64_t memory = PB_GET(node->status, memory, 0), cpu = PB_GET(node->status, cpu_milli, 0);
   uint64_t m = memory ? (node->memory_used + need->memory) / (memory / 1000 + 1) : 0;
   uint64_t c = cpu ? (node->cpu_used + need->cpu_milli) * 1000 / cpu : 0;
@@ -265,7 +336,7 @@ static void verdict_text(const struct place_node *node, const struct place_reque
   const Model__NodeStatus *status = node->status;
   switch (reason) {
   case PLACE_FITS:
-    snprintf(out, PLACE_TEXT, "fits: %" PRIu32 " %% full with it", fullness(node, need) / 10);
+    snprintf(out, PLACE_TEXT, "fits: %" PRIu32 " %% full with it", place_fullness(node, need) / 10);
     return;
   case PLACE_NOT_REGISTERED:
     snprintf(out, PLACE_TEXT, "node: not registered");
@@ -370,8 +441,7 @@ static const char *reason_word(enum place_reason reason) {
 }
 
 /* "no node fits: n1: memory: …" for one node, "none of 5 nodes fits: memory 3, labels 2" for more. */
-static void pending_text(const struct place_table *table, const struct place_request *request, const size_t counts[PLACE_REASON_COUNT],
-                         char out[PLACE_TEXT]) {
+static void pending_text(const struct place_table *table, const struct place_request *request, char out[PLACE_TEXT]) {
   if (table->count == 0) {
     snprintf(out, PLACE_TEXT, "there is no node yet");
     return;
@@ -382,6 +452,9 @@ static void pending_text(const struct place_table *table, const struct place_req
     snprintf(out, PLACE_TEXT, "no node fits: %.40s: %.100s", table->nodes[0]->name, why);
     return;
   }
+  size_t counts[PLACE_REASON_COUNT] = {0};
+  for (size_t i = 0; i < table->count; i++)
+    counts[check_node(table->nodes[i], request)]++;
   int used = snprintf(out, PLACE_TEXT, "none of %zu nodes fits", table->count);
   const char *separator = ": ";
   for (int r = 1; r < PLACE_REASON_COUNT && used < PLACE_TEXT; r++) {
@@ -398,88 +471,127 @@ static void add_verdict(struct place_answer *answer, const struct place_node *no
   verdict->chosen = node == answer->node;
   verdict->fits = reason == PLACE_FITS;
   if (verdict->chosen)
-    snprintf(verdict->reason, sizeof verdict->reason, "best fit: %" PRIu32 " %% full with it", fullness(node, request->need) / 10);
+    snprintf(verdict->reason, sizeof verdict->reason, "best fit: %" PRIu32 " %% full with it", place_fullness(node, request->need) / 10);
   else
     verdict_text(node, request, reason, verdict->reason);
 }
 
 /* ---- spread: instances of the service by the value of a label ---- */
 
-struct by_value {
-  const char *value; /* NULL: nodes without the label are one value together */
-  uint32_t count;
-  size_t node;
-};
-
-static int order_by_value(const void *a, const void *b) {
-  const struct by_value *x = a, *y = b;
-  if (!x->value || !y->value)
-    return (x->value != NULL) - (y->value != NULL);
-  return strcmp(x->value, y->value);
+/* NULL: the service is spread over the nodes. */
+static const char *spread_label(const struct place_request *request) {
+  const char *label = request->placement ? request->placement->spread : NULL;
+  return label && *label && strcmp(label, "node") != 0 && request->own ? label : NULL;
 }
 
-/* Returns, for each node, the number of the service's instances on nodes with the same label value. The caller frees it. */
-static uint32_t *spread_counts(const struct place_table *table, const struct place_request *request, const char *label) {
-  struct by_value *list = xcalloc(table->count, sizeof *list);
-  uint32_t *counts = xcalloc(table->count, sizeof *counts);
-  for (size_t i = 0; i < table->count; i++)
-    list[i] = (struct by_value){label_of(table->nodes[i], label), request->own ? request->own[i] : 0, i};
-  qsort(list, table->count, sizeof *list, order_by_value);
-  for (size_t from = 0, to; from < table->count; from = to) {
-    uint32_t sum = 0;
-    for (to = from; to < table->count && order_by_value(&list[from], &list[to]) == 0; to++)
-      sum += list[to].count;
-    for (size_t i = from; i < to; i++)
-      counts[list[i].node] = sum;
+static void group_nodes(struct groups *groups, const struct place_table *table, const char *label) {
+  struct sched_map first = {0}; /* node with each value */
+  const struct place_node *first_without = NULL;
+  groups_fini(groups);
+  *groups = (struct groups){.label = xstrdup(label), .of_node = xcalloc(table->count, sizeof(uint32_t))};
+  for (size_t i = 0; i < table->count; i++) {
+    const char *value = label_of(table->nodes[i], label);
+    const struct place_node *same = value ? sched_map_get(&first, value) : first_without;
+    groups->of_node[i] = same ? groups->of_node[same->index] : (uint32_t)groups->count++;
+    if (!same && value)
+      sched_map_put(&first, value, table->nodes[i]);
+    else if (!same)
+      first_without = table->nodes[i];
   }
-  free(list);
-  return counts;
+  groups->instances = xcalloc(groups->count, sizeof(uint32_t));
+  sched_map_fini(&first);
+}
+
+static void count_by_group(struct groups *groups, const struct place_table *table, const char *label, const uint32_t *own) {
+  if (!groups->label || strcmp(groups->label, label) != 0)
+    group_nodes(groups, table, label);
+  memset(groups->instances, 0, groups->count * sizeof(uint32_t));
+  for (size_t i = 0; i < table->count; i++)
+    if (own[i])
+      groups->instances[groups->of_node[i]] += own[i];
+}
+
+/* Counts the instance that was just placed, and returns the lowest count of a group that may have room: those that had fewer than its group have
+ * none. */
+static uint32_t add_to_group(struct groups *groups, const struct place_node *node) {
+  uint32_t before = groups->instances[groups->of_node[node->index]]++;
+  for (size_t i = 0; i < groups->count; i++)
+    if (groups->instances[i] == before)
+      return before;
+  return before + 1;
 }
 
 /* ---- the decision ---- */
 
-struct rank {
-  uint32_t spread_count; /* instances of the service on the node, or with its value of the label that the spec names */
-  uint32_t full;         /* more is better */
-  uint32_t own;
+struct decision {
+  const struct place_table *table;
+  const struct place_request *request;
+  const struct groups *groups; /* NULL: spread over the nodes */
 };
 
-static bool ranks_higher(const struct rank *a, const struct rank *b) {
-  if (a->spread_count != b->spread_count)
-    return a->spread_count < b->spread_count;
-  if (a->full != b->full)
-    return a->full > b->full;
-  return a->own < b->own; /* equal: the node that comes first by name wins */
+static struct place_rank rank_node(const void *arg, size_t i) {
+  const struct decision *d = arg;
+  const struct place_node *node = d->table->nodes[i];
+  if (check_node(node, d->request) != PLACE_FITS)
+    return PLACE_EXCLUDED;
+  uint32_t own = d->request->own ? d->request->own[i] : 0;
+  return (struct place_rank){d->groups ? d->groups->instances[d->groups->of_node[i]] : own, place_fullness(node, d->request->need), own};
+}
+
+struct place_node *place_exact(const struct place_table *table, const struct place_request *request) {
+  const char *label = spread_label(request);
+  struct groups groups = {0};
+  const struct decision decision = {table, request, label ? &groups : NULL};
+  struct place_rank best = PLACE_EXCLUDED;
+  struct place_node *node = NULL;
+  if (label)
+    count_by_group(&groups, table, label, request->own);
+  for (size_t i = 0; i < table->count; i++) {
+    struct place_rank rank = rank_node(&decision, i);
+    if (place_ranks_higher(rank, best)) {
+      best = rank;
+      node = table->nodes[i];
+    }
+  }
+  groups_fini(&groups);
+  return node;
+}
+
+static struct place_node *search_index(const struct place_table *table, const struct place_request *request) {
+  const char *named = request->placement && *PB_STR(request->placement->node) ? request->placement->node : request->only;
+  if (named) {
+    struct place_node *node = place_node_find(table, named);
+    return node && check_node(node, request) == PLACE_FITS ? node : NULL;
+  }
+  struct place_cache *cache = table->cache;
+  if (!cache->index) {
+    cache->index = place_index_new(table->count);
+    for (size_t i = 0; i < table->count; i++)
+      update_index(table->nodes[i]);
+  }
+  const char *label = spread_label(request);
+  const struct decision decision = {table, request, label ? &cache->groups : NULL};
+  struct place_query query = {
+      .need = {(double)request->need->memory, request->need->cpu_milli}, .continues = request->previous != NULL, .rank = rank_node, .arg = &decision};
+  if (label && request->previous)
+    query.least_spread = add_to_group(&cache->groups, request->previous);
+  else if (label)
+    count_by_group(&cache->groups, table, label, request->own);
+  size_t found = place_index_search(cache->index, &query);
+  return found == SIZE_MAX ? NULL : table->nodes[found];
 }
 
 void place_instance(const struct place_table *table, const struct place_request *request, struct place_answer *ret) {
-  const char *label = request->placement ? request->placement->spread : NULL;
-  bool by_label = label && *label && strcmp(label, "node") != 0;
-  uint32_t *shared = by_label ? spread_counts(table, request, label) : NULL;
-  size_t counts[PLACE_REASON_COUNT] = {0};
-  struct rank best = {0};
-  ret->node = NULL;
+  bool small = table->count <= PLACE_EXACT_NODES;
+  ret->node = small ? place_exact(table, request) : search_index(table, request);
   ret->reason[0] = 0;
   ret->verdict_count = 0;
-  for (size_t i = 0; i < table->count; i++) {
-    struct place_node *node = table->nodes[i];
-    enum place_reason reason = check_node(node, request);
-    counts[reason]++;
-    if (reason != PLACE_FITS)
-      continue;
-    uint32_t own = request->own ? request->own[i] : 0;
-    struct rank rank = {.spread_count = shared ? shared[i] : own, .full = fullness(node, request->need), .own = own};
-    if (ret->node && !ranks_higher(&rank, &best))
-      continue;
-    ret->node = node;
-    best = rank;
-  }
-  free(shared);
   if (ret->node)
     add_verdict(ret, ret->node, request, PLACE_FITS);
   else
-    pending_text(table, request, counts, ret->reason);
-  for (size_t i = 0; i < table->count && ret->verdict_count < PLACE_VERDICTS; i++)
+    pending_text(table, request, ret->reason);
+  /* In a large cluster the first nodes by name do not explain a choice, and their verdicts would be nine tenths of the stored record. */
+  for (size_t i = 0; (small || !ret->node) && i < table->count && ret->verdict_count < PLACE_VERDICTS; i++)
     if (table->nodes[i] != ret->node)
       add_verdict(ret, table->nodes[i], request, check_node(table->nodes[i], request));
 }

@@ -5,7 +5,10 @@
  * after); ties go to the node with the fewest instances of the service, then to the first by name. The same state gives the same result on every
  * master.
  *
- * Cost: one pass over the nodes for a decision (some tens of ns each); texts are made only for the verdicts that are kept.
+ * Up to PLACE_EXACT_NODES nodes, a decision reads them all. With more it uses place_index.h: the spread is the same, the fit is at most 2 % worse,
+ * and a placed instance gets only the verdict of its own node. All nodes are still read when none fits, to count the reasons, and once for each
+ * request that spreads by a label.
+ *
  * Threads: none; no clock; the table is its owner's. */
 #ifndef ORCA_SCHEDULER_PLACE_H
 #define ORCA_SCHEDULER_PLACE_H
@@ -16,6 +19,7 @@
 
 #include "proto/model.pb-c.h"
 
+#define PLACE_EXACT_NODES 256
 #define PLACE_VERDICTS 32
 #define PLACE_TEXT 160
 #define PLACE_GPU_GROUPS 16 /* at most so many [[node.gpus]] are used; further ones are ignored */
@@ -45,17 +49,22 @@ struct place_node {
   struct place_ports *ports; /* specs whose instances here bind ports, in no order */
   size_t port_count, port_size;
   uint32_t instances;
+  struct place_cache *cache; /* the table's */
 };
 
 struct place_table {
   struct place_node **nodes; /* sorted by name */
   size_t count, size;
+  struct place_cache *cache; /* what decisions derive from the nodes and keep */
 };
 
 void place_table_fini(struct place_table *table);
 struct place_node *place_node_add(struct place_table *table, const char *name); /* the name must be new */
 void place_node_remove(struct place_table *table, struct place_node *node);     /* frees the node; no instance may be counted on it */
 struct place_node *place_node_find(const struct place_table *table, const char *name);
+
+/* Once the table has made a decision, a node's record and status change only through this function. */
+void place_node_set(struct place_node *node, const Model__Node *record, const Model__NodeStatus *status);
 
 /* Add and remove the resources of an instance. place_take() sets *gpu_group (-1: none), which place_release() needs. */
 void place_take(struct place_node *node, const struct place_need *need, int *gpu_group);
@@ -98,6 +107,8 @@ struct place_request {
   const char *anchor;                /* for the message: "db is on n1" */
   const bool *has_services;          /* nodes with the services of its labels orca.service/NAME; NULL: it has none */
   const char *only;                  /* the only node that it may run on now; NULL: any */
+  /* The node of the table's last decision, if that was for this request and the only change since is that instance; else NULL. */
+  const struct place_node *previous;
 };
 
 struct place_verdict {
@@ -120,5 +131,9 @@ struct place_answer {
 bool place_node_allows(const struct place_node *node, const char *project);
 
 void place_instance(const struct place_table *table, const struct place_request *request, struct place_answer *ret);
+/* The exact best fit, from a pass over all nodes; NULL: none fits. It uses no earlier decision, and does not count as one. */
+struct place_node *place_exact(const struct place_table *table, const struct place_request *request);
+/* Returns the share of the node's CPU and memory that would be requested with the instance, in thousandths. */
+uint32_t place_fullness(const struct place_node *node, const struct place_need *need);
 
 #endif

@@ -214,6 +214,7 @@ void placement_constraints_init(struct placement_constraints *constraints, const
 void placement_constraints_add_instance(struct placement_constraints *constraints, const struct sched_state *state,
                                         const struct sched_service *service, const struct sched_revision *revision, const struct place_node *node) {
   constraints->own[node->index]++;
+  constraints->request.previous = node;
   if (!spec_volumes_bind(revision->spec) || constraints->request.one_per_node)
     return;
   free(constraints->has_volumes);

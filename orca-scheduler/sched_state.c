@@ -166,11 +166,10 @@ static void free_instance(struct sched_instance *instance) {
   free(instance);
 }
 
+/* Its instances stay counted on their nodes: it has some only when the whole state is freed. */
 static void free_service(struct sched_state *state, struct sched_service *service) {
-  for (size_t i = 0; i < service->instance_count; i++) {
-    uncount(state, service->instances[i]);
+  for (size_t i = 0; i < service->instance_count; i++)
     free_instance(service->instances[i]);
-  }
   for (size_t i = 0; i < service->revision_count; i++)
     free_revision(state, service->revisions[i]);
   free_message(service->record);
@@ -481,7 +480,7 @@ static void set_node(struct sched_state *state, const char *name, Model__Node *r
     return;
   Model__Node *old = (Model__Node *)(uintptr_t)node->record;
   bool gpus_changed = !same_gpus(old, record);
-  node->record = record;
+  place_node_set(node, record, node->status);
   if (gpus_changed)
     recount(state, node);
   free_message(old);
@@ -523,7 +522,7 @@ static void set_node_status(struct sched_state *state, const char *name, Model__
     touch_all(state);
   if (status && is_unreachable(status) && !(old && is_unreachable(old)))
     node->unreachable_since_ms = now;
-  node->status = status;
+  place_node_set(node, node->record, status);
   free_message(old);
   drop_node_if_unused(state, node);
 }
