@@ -10,7 +10,9 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/child.h"
 #include "common/cidr.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
@@ -56,26 +58,20 @@ struct egress {
   bool watching;
   struct name *names;
   size_t name_count;
-  struct subprocess lookup; /* getent */
-  struct loop_io lookup_io;
-  struct loop_timer lookup_limit;
-  struct name *asked; /* NULL: none is looked up */
+  struct child lookup; /* getent */
+  struct name *asked;  /* while it runs */
 };
 
 /* ---- names ---- */
 
 static void look_up_next(struct egress *e);
 
-static void finish_lookup(void *arg) {
+static void on_found(void *arg, const struct child_result *result) {
   struct egress *e = arg;
-  struct buf output = BUF_INIT((size_t)1 << 16);
-  int64_t now = loop_now(e->a->loop);
-  loop_io_remove(e->a->loop, &e->lookup_io);
-  loop_timer_cancel(e->a->loop, &e->lookup_limit);
-  subprocess_finish(&e->lookup, &output);
   struct name *n = e->asked;
-  e->asked = NULL;
-  for (char *rest = (char *)(uintptr_t)buf_str(&output), *line; (line = strsep(&rest, "\n"));) { /* "192.0.2.7  STREAM name" */
+  int64_t now = loop_now(e->a->loop);
+  char *lines = xstrdup(result->output);
+  for (char *rest = lines, *line; (line = strsep(&rest, "\n"));) { /* "192.0.2.7 STREAM name" */
     struct in_addr in;
     size_t i = 0;
     line[strcspn(line, " \t")] = 0;
@@ -89,34 +85,25 @@ static void finish_lookup(void *arg) {
     n->list[i].address = ntohl(in.s_addr);
     n->list[i].found = now;
   }
-  buf_free(&output);
+  free(lines);
   egress_follow(e);
   look_up_next(e);
-}
-
-static void on_looked_up(void *arg, uint32_t events) {
-  (void)events;
-  finish_lookup(arg);
 }
 
 static void look_up_next(struct egress *e) {
   int64_t now = loop_now(e->a->loop);
   struct err err;
-  for (size_t i = 0; i < e->name_count && !e->asked; i++) {
+  for (size_t i = 0; i < e->name_count && !e->lookup.running; i++) {
     struct name *n = &e->names[i];
     const char *const argv[] = {"getent", "ahostsv4", n->text, NULL};
     if (n->looked_up && now < n->looked_up + LOOKUP_EVERY)
       continue;
     n->looked_up = now;
-    if (subprocess_start(&e->lookup, &(struct subprocess_options){.argv = argv, .input = "", .output_max = (size_t)1 << 16}, &err) < 0) {
+    if (child_start(&e->lookup, e->a->loop, &(struct subprocess_options){.argv = argv, .output_max = 65536}, LOOKUP_LIMIT, on_found, e, &err) < 0) {
       log_warn("names of [service.egress] can't be looked up", "error", err.msg);
       return;
     }
     e->asked = n;
-    if (loop_io_add(e->a->loop, &e->lookup_io, e->lookup.ended, EPOLLIN, &err) < 0)
-      finish_lookup(e);
-    else
-      loop_timer_in(e->a->loop, &e->lookup_limit, LOOKUP_LIMIT);
   }
 }
 
@@ -351,8 +338,6 @@ struct egress *egress_open(struct agent *a, struct err *err) {
   e->a = a;
   e->rules = e->listed = BUF_INIT(RULES_MAX);
   e->compare = (struct loop_timer){.cb = on_compare, .arg = e};
-  e->lookup_io = (struct loop_io){.cb = on_looked_up, .arg = e, .fd = -1};
-  e->lookup_limit = (struct loop_timer){.cb = finish_lookup, .arg = e};
   if (remembered(e)) { /* until the specs are known, limited containers reach nothing new, and what the last process allowed */
     int there = list_table(e, &listed, err);
     egress_write(a->core.cluster_id, NULL, 0, &rules);
@@ -368,13 +353,7 @@ struct egress *egress_open(struct agent *a, struct err *err) {
 void egress_close(struct egress *e) {
   if (!e)
     return;
-  if (e->asked) {
-    struct buf output = BUF_INIT((size_t)1 << 16);
-    loop_io_remove(e->a->loop, &e->lookup_io);
-    loop_timer_cancel(e->a->loop, &e->lookup_limit);
-    subprocess_finish(&e->lookup, &output);
-    buf_free(&output);
-  }
+  child_cancel(&e->lookup);
   loop_timer_cancel(e->a->loop, &e->compare);
   if (e->watching)
     change_watch_close(&e->watch);
