@@ -50,3 +50,9 @@ void *xgrow(void *items, size_t *capacity, size_t needed, size_t item_size) {
   *capacity = size;
   return xreallocarray(items, size, item_size);
 }
+
+void free_strings(char **list, size_t count) {
+  for (size_t n = 0; n < count; n++)
+    free(list[n]);
+  free(list);
+}

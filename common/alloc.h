@@ -36,6 +36,8 @@ char *xstrndup(const char *s, size_t most) __attribute__((returns_nonnull));
 void *xmemdup(const void *data, size_t len) __attribute__((returns_nonnull)); /* followed by a NUL that len does not count */
 char *xasprintf(const char *fmt, ...) __attribute__((format(printf, 1, 2), returns_nonnull));
 
+void free_strings(char **list, size_t count); /* each of them, and the list */
+
 /* Returns the array with room for at least `needed` items, doubled as often as that takes. New items are not initialized. */
 void *xgrow(void *items, size_t *capacity, size_t needed, size_t item_size) __attribute__((returns_nonnull));
 

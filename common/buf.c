@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 void buf_free(struct buf *b) {
@@ -83,6 +84,17 @@ ssize_t buf_read(struct buf *b, int fd, size_t most) {
     b->len += (size_t)n;
   b->data[b->len] = 0;
   return n;
+}
+
+int buf_send(struct buf *b, int fd) {
+  while (b->len) {
+    ssize_t n = send(fd, b->data, b->len, MSG_NOSIGNAL);
+    if (n >= 0)
+      buf_consume(b, (size_t)n);
+    else if (errno != EINTR)
+      return errno == EAGAIN ? 0 : -1;
+  }
+  return 0;
 }
 
 int buf_vprintf(struct buf *b, const char *fmt, va_list ap) {

@@ -28,6 +28,7 @@ int buf_add_str(struct buf *b, const char *s);
 int buf_add_byte(struct buf *b, uint8_t c);
 int buf_printf(struct buf *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 ssize_t buf_read(struct buf *b, int fd, size_t most); /* read(2) to its end: bytes, 0 at the end, -1 with errno (EFBIG: the cap) */
+int buf_send(struct buf *b, int fd);                  /* sends and drops what a non-blocking socket takes; -1 with errno */
 int buf_vprintf(struct buf *b, const char *fmt, va_list ap) __attribute__((format(printf, 2, 0)));
 void buf_consume(struct buf *b, size_t n); /* drops the first n bytes */
 bool buf_failed(const struct buf *b);

@@ -115,11 +115,14 @@ int file_read(const char *path, unsigned flags, struct buf *to, struct err *err)
 
 ssize_t file_read_start(const char *path, char *out, size_t size) {
   int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
-  ssize_t n = fd < 0 ? -1 : read(fd, out, size - 1);
+  size_t len = 0;
+  ssize_t n = -1;
+  while (fd >= 0 && len < size - 1 && (n = read(fd, out + len, size - 1 - len)) > 0)
+    len += (size_t)n;
   if (fd >= 0)
     close(fd);
-  out[n > 0 ? n : 0] = 0;
-  return n;
+  out[len] = 0;
+  return len ? (ssize_t)len : n;
 }
 
 static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw) {
@@ -131,4 +134,12 @@ static int remove_one(const char *path, const struct stat *st, int type, struct 
 
 int file_remove_tree(const char *path) {
   return nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+}
+
+DIR *file_open_dir(int parent, const char *name) {
+  int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+  DIR *dir = fd < 0 ? NULL : fdopendir(fd);
+  if (!dir && fd >= 0)
+    close(fd);
+  return dir;
 }

@@ -2,7 +2,7 @@
 #ifndef ORCA_COMMON_FILE_H
 #define ORCA_COMMON_FILE_H
 
-#include <stdbool.h>
+#include <dirent.h>
 #include <stddef.h>
 #include <sys/types.h>
 
@@ -16,7 +16,7 @@ enum file_flags {
 
 /* Appends the whole file. ERR_TOO_LARGE beyond the buffer's cap; sys_errno is ENOENT when there is no file. */
 int file_read(const char *path, unsigned flags, struct buf *to, struct err *err);
-/* One read(2) of at most size - 1 bytes, followed by a NUL: for /proc, /sys and files of one line. Returns the length, or -1 with errno and "". */
+/* Reads at most size - 1 bytes, followed by a NUL: for /proc, /sys and files of one line. Returns the length, or -1 with errno and "". */
 ssize_t file_read_start(const char *path, char *out, size_t size);
 
 /* Replaces the file atomically: writes and syncs PATH.new, renames it and syncs the folder. The umask does not change the mode. */
@@ -26,6 +26,8 @@ int file_write_unsynced(const char *path, const void *data, size_t len, mode_t m
 /* Writes everything to a blocking descriptor. -1 with errno. */
 int file_write_all(int fd, const void *data, size_t len);
 
+/* opendir(3) of a name in a folder, without following a link. NULL with errno. */
+DIR *file_open_dir(int parent, const char *name);
 /* Makes a folder with this mode, and missing folders above it with 0755. */
 int file_mkdir_p(const char *path, mode_t mode, struct err *err);
 /* Removes a file, or a folder with its contents. Follows no link and stays on one file system. -1 with errno at the first failure. */

@@ -160,6 +160,13 @@ int loop_io_change(struct loop *loop, struct loop_io *io, uint32_t events, struc
   return 0;
 }
 
+int loop_io_set(struct loop *loop, struct loop_io *io, int fd, uint32_t events, struct err *err) {
+  if (events)
+    return io->active ? loop_io_change(loop, io, events, err) : loop_io_add(loop, io, fd, events, err);
+  loop_io_remove(loop, io);
+  return 0;
+}
+
 void loop_io_remove(struct loop *loop, struct loop_io *io) {
   if (!io->active)
     return;

@@ -51,6 +51,8 @@ struct loop_io {
 };
 int loop_io_add(struct loop *loop, struct loop_io *io, int fd, uint32_t events, struct err *err);
 int loop_io_change(struct loop *loop, struct loop_io *io, uint32_t events, struct err *err);
+/* Adds, changes or, without events, removes the watch: a closed connection would wake the loop constantly. */
+int loop_io_set(struct loop *loop, struct loop_io *io, int fd, uint32_t events, struct err *err);
 void loop_io_remove(struct loop *loop, struct loop_io *io);
 
 /* One-shot timers in a heap: set again from the callback to repeat. Setting a set timer moves it. */

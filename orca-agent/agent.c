@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/log.h"
 #include "orca-agent/assets/assets.h"
 #include "orca-agent/node/diagnose.h"
@@ -119,10 +120,14 @@ void agent_event(struct agent *a, const struct agent_event *ev) {
   }
   a->queue.count = a->queue_at = 0;
   if (a->queue.failed)
-    log_error("no memory: some actions were left out");
+    log_error("too many actions at once: some were left out");
   a->queue.failed = false;
   a->draining = false;
   set_tick(a);
+}
+
+void agent_done(struct agent *a, const struct agent_action *act, enum err_code code, const char *text) {
+  agent_event(a, &(struct agent_event){.kind = AGENT_EV_DONE, .op = act->op, .instance = act->instance, .code = code, .text = text});
 }
 
 static void on_tick(void *arg) {
@@ -154,6 +159,7 @@ int agent_open(struct agent *a, struct daemon *d, struct err *err) {
   *a = (struct agent){.daemon = d, .loop = d->loop, .login_helpers.loop = d->loop};
   const struct node_config *config = &d->config;
   long cores = sysconf(_SC_NPROCESSORS_ONLN);
+  json_set_alloc_funcs(xmalloc, free);
   a->tick = (struct loop_timer){.cb = on_tick, .arg = a};
   a->hook = (struct loop_hook){.cb = on_round, .arg = a};
   if (agent_core_init(&a->core, config->name, config->cluster_id, cores > 0 ? (unsigned)cores : 1, err) < 0)
@@ -164,15 +170,27 @@ int agent_open(struct agent *a, struct daemon *d, struct err *err) {
   agent_node_status_init(a);
   secret_files_open(&a->secret_files, config->run_dir, a->core.cluster8, a->core.node);
   if (!(a->files = files_open(config->state_dir, err)) || !(a->verdicts = verdicts_open(a, err)) || !(a->bus = daemon_bus(d, err)) ||
-      !(a->http = http_client_new(a->loop, err)) || !(a->docker = docker_new(a->loop, a->http, config->docker, err)) ||
-      !(a->usage = usage_open(a, err)) || !(a->packages = packages_open(a, err)) || !(a->logs = log_streams_open(a, err)) ||
-      !(a->log_tail = log_tail_open(a, err)) || !(a->forwarder = forwarder_open(a, err)) || !(a->assets = assets_open(a, err)) ||
-      !(a->log_files = log_files_open(a, err)) || !(a->keeper = keeper_open(a, err)) ||
-      !(a->exec_marks = exec_marks_open(files_dir(a->files), err)) || !(a->execs = exec_sessions_open(a, err)) ||
-      !(a->pipes = pipe_sessions_open(a, err)) || !(a->wireguard = wireguard_open(a, err)) || !(a->addresses = addresses_open(a, err)) ||
-      !(a->network = network_open(a, err)) || !(a->egress = egress_open(a, err)) || !(a->cleaner = cleaner_open(a, needed_query, err)) ||
-      !(a->gateway = gateway_open(a, err)) || agent_docker_start(a, err) < 0)
+      !(a->http = http_client_new(a->loop, err)) || !(a->keeper = keeper_open(a, err)) ||
+      !(a->exec_marks = exec_marks_open(files_dir(a->files), err)))
     return -1;
+  a->docker = docker_new(a->loop, a->http, config->docker);
+  a->usage = usage_open(a);
+  a->packages = packages_open(a);
+  a->logs = log_streams_open(a);
+  a->log_tail = log_tail_open(a);
+  a->forwarder = forwarder_open(a);
+  a->assets = assets_open(a);
+  a->log_files = log_files_open(a);
+  a->execs = exec_sessions_open(a);
+  a->pipes = pipe_sessions_open(a);
+  if (!(a->wireguard = wireguard_open(a, err)) || !(a->addresses = addresses_open(a, err)))
+    return -1;
+  a->network = network_open(a);
+  a->egress = egress_open(a);
+  a->cleaner = cleaner_open(a, needed_query);
+  if (!(a->gateway = gateway_open(a, err)))
+    return -1;
+  agent_docker_start(a);
   loop_hook_add(a->loop, &a->hook);
   int64_t alone = alone_since(config->state_dir); /* no master answers yet */
   agent_event(a, &(struct agent_event){.kind = AGENT_EV_MASTERS, .time_ns = alone ? alone : loop_now(a->loop)});
@@ -199,7 +217,6 @@ void agent_close(struct agent *a) {
   egress_close(a->egress);
   addresses_close(a->addresses);
   wireguard_close(a->wireguard);
-  diagnose_close(a);
   keeper_close(a->keeper);
   packages_close(a->packages);
   usage_close(a->usage);

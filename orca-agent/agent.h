@@ -14,28 +14,6 @@
 #include "orca-agent/report.h"
 #include "orca-agent/secrets/secret_files.h"
 
-struct gateway;
-struct keeper_link;
-struct log_tail;
-struct network;
-struct egress;
-struct addresses;
-struct wireguard;
-struct log_streams;
-struct usage;
-struct verdicts;
-struct diagnosis;
-struct exec_sessions;
-struct exec_marks;
-struct pipe_sessions;
-struct image_build;
-struct backup_run;
-struct cleaner;
-struct forwarder;
-struct assets;
-struct log_files;
-struct packages;
-
 struct agent {
   struct daemon *daemon;
   struct loop *loop;
@@ -61,7 +39,6 @@ struct agent {
   struct log_streams *logs;
   struct log_tail *log_tail;
   struct verdicts *verdicts;
-  struct diagnosis *diagnoses; /* in progress */
   struct exec_marks *exec_marks;
   struct exec_sessions *execs;
   struct pipe_sessions *pipes;
@@ -90,12 +67,13 @@ void agent_close(struct agent *a);
 
 /* Passes an event to the core and carries out its actions. Must not be called from within a core step. */
 void agent_event(struct agent *a, const struct agent_event *ev);
+void agent_done(struct agent *a, const struct agent_action *act, enum err_code code, const char *text); /* AGENT_EV_DONE for the action */
 bool agent_knows(void *agent, const char *container); /* returns whether the container's name belongs to an instance of this agent */
 struct agent_now agent_now(const struct agent *a);
 
 /* agent_docker.c */
 void agent_docker_do(struct agent *a, const struct agent_action *act);
-int agent_docker_start(struct agent *a, struct err *err);
+void agent_docker_start(struct agent *a);
 void agent_docker_start_container(struct agent *a, const struct agent_action *act); /* starts the container; its secret files must exist */
 /* agent_prepare.c */
 void agent_prepare(struct agent *a, const struct agent_action *act);

@@ -14,8 +14,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/file.h"
 
 #define MAX_FILES 10000u
 
@@ -61,11 +63,7 @@ static int take_lock(struct files *f, struct err *err) {
 }
 
 struct files *files_open(const char *state_dir, struct err *err) {
-  struct files *f = calloc(1, sizeof *f);
-  if (!f) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
+  struct files *f = xcalloc(1, sizeof *f);
   char real[PATH_MAX], path[PATH_MAX];
   /* Docker binds by absolute path. */
   if ((mkdir(state_dir, 0755) < 0 && errno != EEXIST) || !realpath(state_dir, real)) {
@@ -110,19 +108,7 @@ static int write_file(const char *path, const void *data, size_t len, mode_t mod
   int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
   if (fd < 0)
     return err_errno(err, errno, "create %s", path);
-  const uint8_t *p = data;
-  int rc = 0;
-  while (len && rc == 0) {
-    ssize_t n = write(fd, p, len);
-    if (n < 0 && errno == EINTR)
-      continue;
-    if (n < 0) {
-      rc = err_errno(err, errno, "write %s", path);
-      break;
-    }
-    p += n;
-    len -= (size_t)n;
-  }
+  int rc = file_write_all(fd, data, len) < 0 ? err_errno(err, errno, "write %s", path) : 0;
   if (rc == 0 && fchmod(fd, mode) < 0)
     rc = err_errno(err, errno, "chmod %s", path);
   if (close(fd) < 0 && rc == 0)
@@ -132,77 +118,35 @@ static int write_file(const char *path, const void *data, size_t len, mode_t mod
   return rc;
 }
 
-int files_put(struct files *f, const char *sha256, const void *content, size_t len, struct err *err) {
-  uint8_t digest[32];
-  char hex[65], path[PATH_MAX], temporary[PATH_MAX];
-  if (!sha_valid(sha256) || len > FILES_MAX)
-    return err_set(err, ERR_INVALID, "a file's name is not a SHA-256, or it is too large");
-  crypto_sha256(content, len, digest);
-  crypto_hex(digest, sizeof digest, hex);
-  if (strcmp(hex, sha256) != 0)
-    return err_set(err, ERR_CORRUPT, "the content of %.12s… is not what its name says", sha256);
-  if (path_join(path, err, "%s/content/%s", f->dir, sha256) < 0 || path_join(temporary, err, "%s/content/new", f->dir) < 0)
-    return -1;
-  unlink(temporary);
-  if (write_file(temporary, content, len, 0600, err) < 0)
-    return -1;
-  if (rename(temporary, path) < 0)
-    return err_errno(err, errno, "rename %s", path);
-  return 0;
-}
-
-static int read_content(const struct files *f, const char *sha256, uint8_t **ret, size_t *ret_len, struct err *err) {
-  char path[PATH_MAX];
-  if (!sha_valid(sha256))
-    return err_set(err, ERR_INVALID, "a file's name is not a SHA-256");
-  if (path_join(path, err, "%s/content/%s", f->dir, sha256) < 0)
-    return -1;
-  int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-  struct stat st;
-  if (fd < 0 || fstat(fd, &st) < 0 || st.st_size < 0 || (size_t)st.st_size > FILES_MAX) {
-    err_errno(err, fd < 0 ? errno : EIO, "open %s", path);
-    if (fd >= 0)
-      close(fd);
-    return -1;
-  }
-  size_t len = (size_t)st.st_size, got = 0;
-  uint8_t *data = malloc(len ? len : 1);
-  while (data && got < len) {
-    ssize_t n = read(fd, data + got, len - got);
-    if (n < 0 && errno == EINTR)
-      continue;
-    if (n <= 0)
-      break;
-    got += (size_t)n;
-  }
-  close(fd);
-  if (!data || got < len) {
-    free(data);
-    return err_set(err, data ? ERR_IO : ERR_MEMORY, "read %s", path);
-  }
+static bool has_hash(const void *data, size_t len, const char *sha256) {
   uint8_t digest[32];
   char hex[65];
   crypto_sha256(data, len, digest);
   crypto_hex(digest, sizeof digest, hex);
-  if (strcmp(hex, sha256) != 0) {
-    free(data);
-    unlink(path); /* damaged on disk: it will be fetched again */
-    return err_set(err, ERR_CORRUPT, "the stored content of %.12s… was damaged", sha256);
-  }
-  *ret = data;
-  *ret_len = len;
-  return 0;
+  return strcmp(hex, sha256) == 0;
 }
 
-static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw) {
-  (void)st;
-  (void)type;
-  (void)ftw;
-  return remove(path);
+int files_put(struct files *f, const char *sha256, const void *content, size_t len, struct err *err) {
+  char path[PATH_MAX];
+  if (!sha_valid(sha256) || len > FILES_MAX)
+    return err_set(err, ERR_INVALID, "a file's name is not a SHA-256, or it is too large");
+  if (!has_hash(content, len, sha256))
+    return err_set(err, ERR_CORRUPT, "the content of %.12s… is not what its name says", sha256);
+  if (path_join(path, err, "%s/content/%s", f->dir, sha256) < 0)
+    return -1;
+  return file_write_unsynced(path, content, len, 0600, err);
 }
 
-static void remove_tree(const char *path) {
-  nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+static int read_content(const struct files *f, const char *sha256, struct buf *to, struct err *err) {
+  char path[PATH_MAX];
+  if (!sha_valid(sha256))
+    return err_set(err, ERR_INVALID, "a file's name is not a SHA-256");
+  if (path_join(path, err, "%s/content/%s", f->dir, sha256) < 0 || file_read(path, FILE_NO_LINK, to, err) < 0)
+    return -1;
+  if (has_hash(buf_str(to), to->len, sha256))
+    return 0;
+  unlink(path); /* damaged on disk: it will be fetched again */
+  return err_set(err, ERR_CORRUPT, "the stored content of %.12s… was damaged", sha256);
 }
 
 /* Returns whether the path stays below its mount: it is relative, without empty parts, "." or "..". */
@@ -234,15 +178,15 @@ static bool is_single(const Model__Mount *mount) {
 static int lay_one(struct files *f, const char *root, const Model__Mount *mount, const Model__MountFile *file, struct err *err) {
   char path[PATH_MAX];
   const char *relative = is_single(mount) ? "file" : PB_STR(file->path);
-  uint8_t *data = NULL;
-  size_t len = 0;
+  struct buf content = BUF_INIT(FILES_MAX);
   if (!relative_valid(relative))
     return err_set(err, ERR_INVALID, "mount %s: a file's path leaves it", PB_STR(mount->target));
-  if (make_parents(root, relative, err) < 0 || path_join(path, err, "%s/%s", root, relative) < 0 ||
-      read_content(f, PB_STR(file->sha256), &data, &len, err) < 0)
+  if (make_parents(root, relative, err) < 0 || path_join(path, err, "%s/%s", root, relative) < 0)
     return -1;
-  int rc = write_file(path, data, len, PB_GET(file, mode, 0644) & 0777, err);
-  free(data);
+  int rc = read_content(f, PB_STR(file->sha256), &content, err);
+  if (rc == 0)
+    rc = write_file(path, content.data, content.len, PB_GET(file, mode, 0644) & 0777, err);
+  buf_free(&content);
   return rc;
 }
 
@@ -252,7 +196,7 @@ int files_lay(struct files *f, const char *container, size_t index, const Model_
     return err_set(err, ERR_TOO_LARGE, "mount %s: more than %u files", PB_STR(mount->target), MAX_FILES);
   if (path_join(folder, err, "%s/mounts/%s", f->dir, container) < 0 || path_join(root, err, "%s/mounts/%s/%zu", f->dir, container, index) < 0)
     return -1;
-  remove_tree(root);
+  file_remove_tree(root);
   if (make_dir(folder, 0711, err) < 0 || make_dir(root, 0755, err) < 0)
     return -1;
   for (size_t n = 0; n < mount->n_files; n++)
@@ -304,7 +248,7 @@ int files_source(const struct files *f, const char *container, size_t index, con
 void files_drop(struct files *f, const char *container) {
   char path[PATH_MAX];
   if (*container && !strchr(container, '/') && container[0] != '.' && path_join(path, NULL, "%s/mounts/%s", f->dir, container) == 0)
-    remove_tree(path);
+    file_remove_tree(path);
 }
 
 static void sweep_mounts(struct files *f, bool (*known)(void *arg, const char *container), void *arg) {

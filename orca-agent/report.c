@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/loop.h"
 #include "common/mutant.h"
@@ -10,25 +11,13 @@
 
 /* ---- lists; their first entries may be in flight ---- */
 
-static int grow(void **list, size_t *size, size_t count, size_t item) {
-  if (count < *size)
-    return 0;
-  size_t more = *size ? *size * 2 : 16;
-  void *bigger = reallocarray(*list, more, item);
-  if (!bigger)
-    return -1;
-  *list = bigger;
-  *size = more;
-  return 0;
-}
-
 void report_fini(struct report *r) {
   for (size_t n = 0; n < r->gone_count; n++)
     free(r->gone[n]);
   for (size_t n = 0; n < r->image_count; n++)
-    node__image_resolved__free_unpacked(r->images[n], NULL);
+    pb_free(r->images[n]);
   for (size_t n = 0; n < r->event_count; n++)
-    model__event__free_unpacked(r->events[n], NULL);
+    pb_free(r->events[n]);
   free(r->gone);
   free(r->images);
   free(r->events);
@@ -37,69 +26,51 @@ void report_fini(struct report *r) {
 
 /* Copies a message of Docker, a probe or the system, truncated and made valid UTF-8. */
 static char *copy_text(const char *text) {
-  char *copy = strdup(text);
-  if (copy)
-    pb_make_utf8(copy);
+  char *copy = xstrdup(text);
+  pb_make_utf8(copy);
   return copy;
 }
 
 void report_gone(struct report *r, const char *instance) {
-  void *list = r->gone;
-  char *copy = strdup(instance);
-  if (!copy || MUTANT(FORGET_GONE) || grow(&list, &r->gone_size, r->gone_count, sizeof *r->gone) < 0) {
-    free(copy); /* the next full report contains it again */
-    return;
-  }
-  r->gone = list;
-  r->gone[r->gone_count++] = copy;
+  if (!MUTANT(FORGET_GONE))
+    ARRAY_PUSH(r->gone, r->gone_count, r->gone_size) = xstrdup(instance);
 }
 
 void report_image(struct report *r, const struct agent_action *act) {
-  void *list = r->images;
-  Node__ImageResolved *image = malloc(sizeof *image);
-  if (!image || grow(&list, &r->image_size, r->image_count, sizeof *r->images) < 0) {
-    free(image);
-    return;
-  }
-  node__image_resolved__init(image);
-  image->project = strdup(act->project);
-  image->service = strdup(act->service);
-  image->image = strdup(act->name);
+  Node__ImageResolved *image = pb_new(&node__image_resolved__descriptor);
+  image->project = xstrdup(act->project);
+  image->service = xstrdup(act->service);
+  image->image = xstrdup(act->name);
   if (*act->container)
-    image->container = strdup(act->container);
+    image->container = xstrdup(act->container);
   PB_SET(image, revision, act->number);
   PB_SET(image, created_ms, act->created_ms);
-  r->images = list;
-  r->images[r->image_count++] = image;
+  ARRAY_PUSH(r->images, r->image_count, r->image_size) = image;
 }
 
 void report_event(struct report *r, const struct agent_action *act, const char *node, int64_t wall_ms) {
-  void *list = r->events;
   if (r->event_count >= REPORT_MAX_EVENTS && r->event_sent == 0) {
-    model__event__free_unpacked(r->events[0], NULL);
+    pb_free(r->events[0]);
     memmove(r->events, r->events + 1, --r->event_count * sizeof *r->events);
     r->event_dropped++;
   }
-  Model__Event *event = malloc(sizeof *event);
-  if (!event || r->event_count >= 2 * REPORT_MAX_EVENTS || grow(&list, &r->event_size, r->event_count, sizeof *r->events) < 0) {
-    free(event);
+  if (r->event_count >= 2 * REPORT_MAX_EVENTS) {
     r->event_dropped++;
     return;
   }
-  r->events = list;
-  model__event__init(event);
+  Model__Event *event = pb_new(&model__event__descriptor);
   PB_SET(event, ms, wall_ms);
-  event->kind = strdup(act->name);
-  event->node = strdup(node);
+  event->kind = xstrdup(act->name);
+  event->node = xstrdup(node);
   event->message = copy_text(act->text);
-  event->severity = strdup(act->severity ? act->severity : "info");
-  event->actor = strdup("agent");
+  event->severity = xstrdup(act->severity ? act->severity : "info");
+  event->actor = xstrdup("agent");
   if (*act->instance) {
-    event->project = strdup(act->project);
-    event->service = strdup(act->service);
+    event->project = xstrdup(act->project);
+    event->service = xstrdup(act->service);
     PB_SET(event, instance, act->number);
   }
-  r->events[r->event_count++] = event;
+  ARRAY_PUSH(r->events, r->event_count, r->event_size) = event;
 }
 
 bool report_pending(const struct report *r, const struct agent_core *core) {
@@ -122,9 +93,9 @@ void report_acked(struct report *r) {
   for (size_t n = 0; n < r->gone_sent; n++)
     free(r->gone[n]);
   for (size_t n = 0; n < r->image_sent; n++)
-    node__image_resolved__free_unpacked(r->images[n], NULL);
+    pb_free(r->images[n]);
   for (size_t n = 0; n < r->event_sent; n++)
-    model__event__free_unpacked(r->events[n], NULL);
+    pb_free(r->events[n]);
   r->gone_count -= r->gone_sent;
   r->image_count -= r->image_sent;
   r->event_count -= r->event_sent;
@@ -140,14 +111,9 @@ void report_acked(struct report *r) {
 /* ---- the message ---- */
 
 static void add_secret(Model__InstanceStatus *st, const char *name, uint64_t version, bool global) {
-  Model__SecretVersion **list = reallocarray(st->secrets, st->n_secrets + 1, sizeof *list);
-  Model__SecretVersion *one = list ? malloc(sizeof *one) : NULL;
-  if (list)
-    st->secrets = list;
-  if (!one)
-    return;
-  model__secret_version__init(one);
-  one->name = strdup(name);
+  st->secrets = xreallocarray(st->secrets, st->n_secrets + 1, sizeof *st->secrets);
+  Model__SecretVersion *one = pb_new(&model__secret_version__descriptor);
+  one->name = xstrdup(name);
   PB_SET(one, version, version);
   PB_SET(one, global, global);
   st->secrets[st->n_secrets++] = one;
@@ -167,14 +133,9 @@ static void add_secrets(Model__InstanceStatus *st, const struct agent_instance *
 static void add_sidecars(Model__InstanceStatus *st, const struct agent_core *core, const struct agent_instance *i) {
   size_t at = 0;
   for (const struct agent_instance *sidecar; (sidecar = agent_core_next_sidecar(core, i, &at));) {
-    Model__ContainerStatus **list = reallocarray(st->containers, st->n_containers + 1, sizeof *list);
-    Model__ContainerStatus *one = list ? malloc(sizeof *one) : NULL;
-    if (list)
-      st->containers = list;
-    if (!one)
-      return;
-    model__container_status__init(one);
-    one->name = strdup(sidecar->sidecar);
+    st->containers = xreallocarray(st->containers, st->n_containers + 1, sizeof *st->containers);
+    Model__ContainerStatus *one = pb_new(&model__container_status__descriptor);
+    one->name = xstrdup(sidecar->sidecar);
     PB_SET(one, phase, sidecar->phase);
     PB_SET(one, restarts, sidecar->restarts);
     one->reason = copy_text(sidecar->reason);
@@ -186,26 +147,23 @@ static void add_sidecars(Model__InstanceStatus *st, const struct agent_core *cor
 }
 
 Model__InstanceStatus *report_instance(const struct agent_core *core, const struct agent_instance *i) {
-  Model__InstanceStatus *st = malloc(sizeof *st);
-  if (!st)
-    return NULL;
-  model__instance_status__init(st);
-  st->project = strdup(i->project);
-  st->service = strdup(i->service);
+  Model__InstanceStatus *st = pb_new(&model__instance_status__descriptor);
+  st->project = xstrdup(i->project);
+  st->service = xstrdup(i->service);
   PB_SET(st, number, i->number);
   PB_SET(st, epoch, i->assigned ? i->assigned->instance->epoch : i->c.epoch);
-  st->node = strdup(core->node);
+  st->node = xstrdup(core->node);
   PB_SET(st, phase, i->phase);
   PB_SET(st, ready, i->ready);
   PB_SET(st, started, i->started);
   if (i->c.id[0])
-    st->container_id = strdup(i->c.id);
+    st->container_id = xstrdup(i->c.id);
   const char *address = i->c.host_network ? core->address : i->c.address;
   if (*address)
-    st->address = strdup(address);
+    st->address = xstrdup(address);
   const Model__ServiceSpec *spec = agent_instance_spec(i);
   if (*i->c.address6 && spec && !spec->egress) /* with [service.egress] a container has none, although Docker gives it one */
-    st->address6 = strdup(i->c.address6);
+    st->address6 = xstrdup(i->c.address6);
   PB_SET(st, restarts, i->restarts);
   if (i->exit_handled_ns) {
     PB_SET(st, exit_code, i->last_exit);
@@ -223,11 +181,8 @@ Model__InstanceStatus *report_instance(const struct agent_core *core, const stru
     PB_SET(st, ended_ms, i->ended_ms);
     st->ended_by = copy_text(i->ended_by);
   }
-  if (i->last_lines && (st->last_lines.data = malloc(i->last_lines_len))) {
-    memcpy(st->last_lines.data, i->last_lines, i->last_lines_len);
-    st->last_lines.len = i->last_lines_len;
-    st->has_last_lines = true;
-  }
+  if (i->last_lines)
+    PB_SET(st, last_lines, ((ProtobufCBinaryData){i->last_lines_len, xmemdup(i->last_lines, i->last_lines_len)}));
   if (i->progress[0])
     st->progress = copy_text(i->progress);
   add_secrets(st, i);
@@ -241,16 +196,14 @@ static bool is_gone(const struct agent_instance *i) {
 
 static void add_instances(struct report *r, const struct agent_core *core, Node__StatusReport *m) {
   size_t lines = 0;
-  m->instances = calloc(core->count ? core->count : 1, sizeof *m->instances);
-  for (size_t n = 0; m->instances && n < core->count; n++) {
+  m->instances = xcalloc(core->count, sizeof *m->instances);
+  for (size_t n = 0; n < core->count; n++) {
     const struct agent_instance *i = core->instances[n];
     /* Report once how a removed instance ended. */
     bool old = i->status_seq <= r->acked_seq;
     if (*i->sidecar || i->want == AGENT_WANT_NONE || (is_gone(i) && (old || !i->last_lines)) || (!r->full && old))
       continue;
     Model__InstanceStatus *st = report_instance(core, i);
-    if (!st)
-      continue;
     if ((lines += st->last_lines.len) > REPORT_LINES)
       st->has_last_lines = false;
     m->instances[m->n_instances++] = st;
@@ -259,39 +212,31 @@ static void add_instances(struct report *r, const struct agent_core *core, Node_
 
 static void add_gone(struct report *r, const struct agent_core *core, Node__StatusReport *m) {
   size_t extra = r->full ? core->count : 0;
-  m->gone = calloc(r->gone_count + extra + 1, sizeof *m->gone);
-  if (!m->gone)
-    return;
+  m->gone = xcalloc(r->gone_count + extra + 1, sizeof *m->gone);
   for (size_t n = 0; n < r->gone_count; n++)
-    if ((m->gone[m->n_gone] = strdup(r->gone[n])))
-      m->n_gone++;
+    m->gone[m->n_gone++] = xstrdup(r->gone[n]);
   r->gone_sent = r->gone_count;
   for (size_t n = 0; n < extra; n++)
-    if (!*core->instances[n]->sidecar && is_gone(core->instances[n]) && (m->gone[m->n_gone] = strdup(core->instances[n]->id)))
-      m->n_gone++;
+    if (!*core->instances[n]->sidecar && is_gone(core->instances[n]))
+      m->gone[m->n_gone++] = xstrdup(core->instances[n]->id);
 }
 
 Node__StatusReport *report_build(struct report *r, const struct agent_core *core, const Model__NodeStatus *node) {
-  Node__StatusReport *m = malloc(sizeof *m);
-  if (!m)
-    return NULL;
-  node__status_report__init(m);
+  Node__StatusReport *m = pb_new(&node__status_report__descriptor);
   PB_SET(m, full, r->full);
   if (r->node_dirty || r->full)
     m->node = (Model__NodeStatus *)pb_clone(&node->base);
   add_instances(r, core, m);
   add_gone(r, core, m);
-  m->images = calloc(r->image_count + 1, sizeof *m->images);
-  for (size_t n = 0; m->images && n < r->image_count; n++)
-    if ((m->images[m->n_images] = (Node__ImageResolved *)pb_clone(&r->images[n]->base)))
-      m->n_images++;
-  r->image_sent = m->images ? r->image_count : 0;
+  m->images = xcalloc(r->image_count + 1, sizeof *m->images);
+  for (size_t n = 0; n < r->image_count; n++)
+    m->images[m->n_images++] = (Node__ImageResolved *)pb_clone(&r->images[n]->base);
+  r->image_sent = r->image_count;
   size_t events = r->event_count < REPORT_EVENTS ? r->event_count : REPORT_EVENTS;
-  m->events = calloc(events + 1, sizeof *m->events);
-  for (size_t n = 0; m->events && n < events; n++)
-    if ((m->events[m->n_events] = (Model__Event *)pb_clone(&r->events[n]->base)))
-      m->n_events++;
-  r->event_sent = m->events ? events : 0;
+  m->events = xcalloc(events + 1, sizeof *m->events);
+  for (size_t n = 0; n < events; n++)
+    m->events[m->n_events++] = (Model__Event *)pb_clone(&r->events[n]->base);
+  r->event_sent = events;
   r->sent_seq = core->status_seq;
   return m;
 }

@@ -29,7 +29,7 @@ void report_event(struct report *r, const struct agent_action *act, const char *
 bool report_pending(const struct report *r, const struct agent_core *core);
 /* After a new connection: the next report contains everything. */
 void report_restart(struct report *r);
-/* Builds the next report; the caller frees it. node: the node's status, copied and sent only if it has changed. Returns NULL when memory runs out. */
+/* Builds the next report; the caller frees it. node: the node's status, copied and sent only if it has changed. */
 Node__StatusReport *report_build(struct report *r, const struct agent_core *core, const Model__NodeStatus *node);
 void report_acked(struct report *r);
 void report_failed(struct report *r);

@@ -9,6 +9,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/subprocess.h"
@@ -190,9 +191,7 @@ void post_link_send(struct post_link *l, const char *path, const struct buf *bod
 }
 
 struct post_link *post_link_new(struct loop *loop, const char *url, const struct post_link_ops *ops, void *arg) {
-  struct post_link *l = calloc(1, sizeof *l);
-  if (!l)
-    return NULL;
+  struct post_link *l = xcalloc(1, sizeof *l);
   *l = (struct post_link){.loop = loop,
                           .in = {.cb = on_writable, .arg = l, .fd = -1},
                           .out = {.cb = on_readable, .arg = l, .fd = -1},

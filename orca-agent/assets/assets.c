@@ -11,8 +11,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/child.h"
 #include "common/crypto/crypto.h"
+#include "common/file.h"
+#include "common/list.h"
 #include "common/log.h"
 #include "common/subprocess.h"
 
@@ -26,9 +30,7 @@
 struct fetch {
   struct assets *all;
   Model__Asset *asset; /* a copy */
-  struct subprocess process;
-  struct loop_io io;
-  struct loop_timer limit;
+  struct child process;
   assets_done_fn *done; /* NULL: a refresh */
   void *arg;
   struct fetch *next;
@@ -75,18 +77,6 @@ static void path_of(const struct assets *all, const Model__Asset *asset, char ou
 
 /* ---- one fetch ---- */
 
-static void free_fetch(struct fetch *f) {
-  for (struct fetch **at = &f->all->running; *at; at = &(*at)->next)
-    if (*at == f) {
-      *at = f->next;
-      break;
-    }
-  loop_io_remove(f->all->a->loop, &f->io);
-  loop_timer_cancel(f->all->a->loop, &f->limit);
-  model__asset__free_unpacked(f->asset, NULL);
-  free(f);
-}
-
 static void on_signalled(void *arg, const struct docker_reply *reply) {
   (void)arg;
   if (reply->code != ERR_NONE)
@@ -94,13 +84,11 @@ static void on_signalled(void *arg, const struct docker_reply *reply) {
 }
 
 static void tell_instance(struct agent *a, const struct agent_instance *i, const Model__Asset *asset) {
-  char path[AGENT_CONTAINER_ID + 80];
   if (i->c.state != AGENT_C_RUNNING)
     return;
   if (asset->on_change == MODEL__ASSET_CHANGE__ASSET_CHANGE_SIGNAL) {
-    snprintf(path, sizeof path, "/containers/%s/kill?signal=%.20s", i->c.id, asset->signal ? asset->signal : "SIGHUP");
-    if (!docker_call(a->docker, &(struct docker_options){.method = "POST", .path = path, .timeout_ns = 30 * NS_PER_SEC, .done = on_signalled}))
-      log_error("no memory to signal a container");
+    docker_ask(a->docker, on_signalled, NULL, 30 * NS_PER_SEC, NULL, "POST", "/containers/%s/kill?signal=%.20s", i->c.id,
+               asset->signal ? asset->signal : "SIGHUP");
   } else if (asset->on_change == MODEL__ASSET_CHANGE__ASSET_CHANGE_RESTART) {
     struct agent_event ev = {.kind = AGENT_EV_VERDICT, .instance = i->id, .container_id = i->c.id, .started_ms = i->c.started_ns / NS_PER_MS};
     ev.verdict = i->verdict;
@@ -124,37 +112,26 @@ static void tell_users(struct agent *a, const Model__Asset *asset) {
   }
 }
 
-static void end(struct fetch *f, bool late) {
-  struct buf output = BUF_INIT(OUTPUT_MAX);
+static void on_ended(void *fetch, const struct child_result *result) {
+  struct fetch *f = fetch;
   struct agent *a = f->all->a;
-  int status = subprocess_finish(&f->process, &output);
   char why[500], text[400];
-  snprintf(text, sizeof text, "%.390s", late ? "it takes longer than an hour" : buf_str(&output));
-  buf_free(&output);
+  LIST_UNLINK(f->all->running, f);
+  snprintf(text, sizeof text, "%.390s", result->late ? "it takes longer than an hour" : result->output);
   text[strcspn(text, "\n")] = 0;
   pb_make_utf8(text);
-  bool well = !late && WIFEXITED(status) && WEXITSTATUS(status) == 0;
+  bool well = !result->late && result->status == 0;
   snprintf(why, sizeof why, "asset %.90s: %s", PB_STR(f->asset->url), *text ? text : PROGRAM " has failed");
-  assets_done_fn *done = f->done;
-  void *arg = f->arg;
-  if (!done && !well)
+  if (f->done) {
+    f->done(f->arg, well ? ERR_NONE : ERR_UNAVAILABLE, well ? "" : why);
+  } else if (!well) {
     log_warn("an asset was not fetched again", "error", why);
-  else if (!done && strcmp(text, "changed") == 0 && !a->closing) {
+  } else if (strcmp(text, "changed") == 0 && !a->closing) {
     log_info("an asset has changed", "url", f->asset->url);
     tell_users(a, f->asset);
   }
-  free_fetch(f);
-  if (done)
-    done(arg, well ? ERR_NONE : ERR_UNAVAILABLE, well ? "" : why);
-}
-
-static void on_ended(void *arg, uint32_t events) {
-  (void)events;
-  end(arg, false);
-}
-
-static void on_late(void *arg) {
-  end(arg, true);
+  pb_free(f->asset);
+  free(f);
 }
 
 static int make_folder(const struct assets *all, const Model__Asset *asset, struct err *err) {
@@ -169,39 +146,23 @@ static int make_folder(const struct assets *all, const Model__Asset *asset, stru
 }
 
 static int start(struct assets *all, const Model__Asset *asset, assets_done_fn *done, void *arg, struct err *err) {
-  char program[PATH_MAX], path[PATH_MAX], *input = NULL;
-  struct fetch *f = calloc(1, sizeof *f);
-  Model__Asset *copy = f ? (Model__Asset *)(void *)pb_clone(&asset->base) : NULL;
+  char program[PATH_MAX], path[PATH_MAX];
+  if (make_folder(all, asset, err) < 0 || subprocess_beside(PROGRAM, program, err) < 0)
+    return -1;
   path_of(all, asset, path);
-  int rc = copy && asprintf(&input, "%s\n%s\n%s\n", PB_STR(asset->url), PB_STR(asset->sha256), path) >= 0 ? 0 : err_set(err, ERR_MEMORY, "no memory");
-  if (rc == 0)
-    rc = make_folder(all, asset, err) < 0 || subprocess_beside(PROGRAM, program, err) < 0 ? -1 : 0;
-  if (rc == 0) {
-    const char *const argv[] = {program, NULL};
-    *f = (struct fetch){.all = all,
-                        .asset = copy,
-                        .io = {.cb = on_ended, .arg = f},
-                        .limit = {.cb = on_late, .arg = f},
-                        .done = done,
-                        .arg = arg,
-                        .next = all->running};
-    rc = subprocess_start(&f->process, &(struct subprocess_options){.argv = argv, .input = input, .output_max = OUTPUT_MAX, .errors_too = true}, err);
-  }
+  char *input = xasprintf("%s\n%s\n%s\n", PB_STR(asset->url), PB_STR(asset->sha256), path);
+  const struct subprocess_options options = {.argv = (const char *[]){program, NULL}, .input = input, .output_max = OUTPUT_MAX, .errors_too = true};
+  struct fetch *f = xmalloc(sizeof *f);
+  *f = (struct fetch){.all = all, .done = done, .arg = arg, .next = all->running};
+  int rc = child_start(&f->process, all->a->loop, &options, FETCH_TIMEOUT, on_ended, f, err);
   free(input);
   if (rc < 0) {
-    if (copy)
-      model__asset__free_unpacked(copy, NULL);
     free(f);
     return -1;
   }
+  f->asset = (Model__Asset *)pb_clone(&asset->base);
   all->running = f;
-  if (loop_io_add(all->a->loop, &f->io, f->process.ended, EPOLLIN, err) == 0) {
-    loop_timer_in(all->a->loop, &f->limit, FETCH_TIMEOUT);
-    return 0;
-  }
-  subprocess_finish(&f->process, NULL);
-  free_fetch(f);
-  return -1;
+  return 0;
 }
 
 /* ---- before a container is created ---- */
@@ -217,11 +178,9 @@ struct wanted {
 static void fetch_next(struct wanted *w);
 
 static void finish(struct wanted *w, enum err_code code, const char *why) {
-  assets_done_fn *done = w->done;
-  void *arg = w->arg;
-  model__service_spec__free_unpacked(w->spec, NULL);
+  w->done(w->arg, code, why);
+  pb_free(w->spec);
   free(w);
-  done(arg, code, why);
 }
 
 static void on_fetched(void *arg, enum err_code code, const char *why) {
@@ -249,14 +208,8 @@ static void fetch_next(struct wanted *w) {
 }
 
 void assets_fetch(struct assets *all, const Model__ServiceSpec *spec, assets_done_fn *done, void *arg) {
-  struct wanted *w = spec->n_assets ? calloc(1, sizeof *w) : NULL;
-  Model__ServiceSpec *copy = w ? (Model__ServiceSpec *)(void *)pb_clone(&spec->base) : NULL;
-  if (!copy) {
-    free(w);
-    done(arg, spec->n_assets ? ERR_MEMORY : ERR_NONE, spec->n_assets ? "no memory" : "");
-    return;
-  }
-  *w = (struct wanted){.all = all, .spec = copy, .done = done, .arg = arg};
+  struct wanted *w = xmalloc(sizeof *w);
+  *w = (struct wanted){.all = all, .spec = (Model__ServiceSpec *)pb_clone(&spec->base), .done = done, .arg = arg};
   fetch_next(w);
 }
 
@@ -296,17 +249,6 @@ static bool is_used(const struct assets *all, const char *folder) {
   return false;
 }
 
-static void remove_folder(int parent, const char *name) {
-  int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-  DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-  for (struct dirent *e; dir && (e = readdir(dir));)
-    if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
-      unlinkat(dirfd(dir), e->d_name, 0);
-  if (dir)
-    closedir(dir);
-  unlinkat(parent, name, AT_REMOVEDIR);
-}
-
 static void sweep(const struct assets *all, int64_t now_s) {
   char path[PATH_MAX];
   struct stat st;
@@ -314,8 +256,10 @@ static void sweep(const struct assets *all, int64_t now_s) {
   DIR *dir = opendir(path);
   for (struct dirent *e; dir && (e = readdir(dir));)
     if (strlen(e->d_name) == 32 && !is_used(all, e->d_name) && fstatat(dirfd(dir), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
-        now_s - st.st_mtim.tv_sec > UNUSED_S)
-      remove_folder(dirfd(dir), e->d_name);
+        now_s - st.st_mtim.tv_sec > UNUSED_S) {
+      snprintf(path, sizeof path, "%.3000s/assets/%s", all->dir, e->d_name);
+      file_remove_tree(path);
+    }
   if (dir)
     closedir(dir);
 }
@@ -334,12 +278,8 @@ static void on_refresh_timer(void *arg) {
     sweep(all, now_s);
 }
 
-struct assets *assets_open(struct agent *a, struct err *err) {
-  struct assets *all = calloc(1, sizeof *all);
-  if (!all) {
-    err_set(err, ERR_MEMORY, "no memory for assets");
-    return NULL;
-  }
+struct assets *assets_open(struct agent *a) {
+  struct assets *all = xcalloc(1, sizeof *all);
   all->a = a;
   all->refresh_timer = (struct loop_timer){.cb = on_refresh_timer, .arg = all};
   snprintf(all->dir, sizeof all->dir, "%.3000s", files_dir(a->files));
@@ -350,8 +290,10 @@ struct assets *assets_open(struct agent *a, struct err *err) {
 void assets_close(struct assets *all) {
   if (!all)
     return;
-  while (all->running)
-    end(all->running, true);
+  while (all->running) {
+    child_cancel(&all->running->process);
+    on_ended(all->running, &(struct child_result){.late = true});
+  }
   loop_timer_cancel(all->a->loop, &all->refresh_timer);
   free(all);
 }

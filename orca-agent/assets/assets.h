@@ -11,7 +11,7 @@
 
 struct assets;
 
-struct assets *assets_open(struct agent *a, struct err *err);
+struct assets *assets_open(struct agent *a);
 void assets_close(struct assets *all);
 
 /* The folder on the node that is mounted at the asset's target. dir: files_dir(). */

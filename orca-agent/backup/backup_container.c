@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "orca-agent/tools/tool_container.h"
@@ -22,20 +23,11 @@ void backup_volume_name(const struct agent_core *core, const Node__RunBackup *ta
     agent_volume_name(core, PB_STR(task->project), volume->to ? volume->to : PB_STR(volume->name), out);
 }
 
-static int add(json_t *array, json_t *item) { /* takes item */
-  return item ? json_array_append_new(array, item) : -1;
-}
-
 /* The node's files are in the only volume, beside the state's copy; orca-storectl finds the keys where node.toml says. */
-static int add_cluster(const struct backup_files *files, json_t *mounts) {
-  const char *const pairs[][2] = {{files->node_toml, "/volumes/cluster/node.toml"},
-                                  {files->key_dir, "/volumes/cluster/keys"},
-                                  {files->key_dir, files->key_dir},
-                                  {files->storectl, "/bin/orca-storectl"}};
-  for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++)
-    if (add(mounts, json_pack("{s:s, s:s, s:s, s:b}", "Type", "bind", "Source", pairs[i][0], "Target", pairs[i][1], "ReadOnly", 1)) < 0)
-      return -1;
-  return 0;
+static json_t *cluster_files(const struct backup_files *files) {
+  return json_pack("[o, o, o, o]", tool_container_bind(files->node_toml, "/volumes/cluster/node.toml", true),
+                   tool_container_bind(files->key_dir, "/volumes/cluster/keys", true), tool_container_bind(files->key_dir, files->key_dir, true),
+                   tool_container_bind(files->storectl, "/bin/orca-storectl", true));
 }
 
 /* A restore may go to a volume that isn't there yet: it gets the labels of a service's volume. A scratch volume belongs to no project. */
@@ -47,38 +39,37 @@ static json_t *labels(const struct agent_core *core, const Node__RunBackup *task
 }
 
 /* systemd's sockets, by which systemctl reaches the machine's own one. */
-static int add_systemd(json_t *mounts) {
+static json_t *systemd_sockets(void) {
+  json_t *mounts = json_array();
   static const char *const folders[] = {"/run/systemd", "/run/dbus"};
   for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
-    if (access(folders[i], F_OK) == 0 && add(mounts, json_pack("{s:s, s:s, s:s}", "Type", "bind", "Source", folders[i], "Target", folders[i])) < 0)
-      return -1;
-  return 0;
+    if (access(folders[i], F_OK) == 0)
+      json_array_append_new(mounts, tool_container_bind(folders[i], folders[i], false));
+  return mounts;
 }
 
-static int add_volumes(const struct agent_core *core, const Node__RunBackup *task, json_t *mounts) {
+static json_t *volumes(const struct agent_core *core, const Node__RunBackup *task) {
+  json_t *mounts = json_array();
   bool read_only = PB_GET(task, work, NODE__BACKUP_WORK__WORK_BACKUP) == NODE__BACKUP_WORK__WORK_BACKUP;
   for (size_t i = 0; i < task->n_volumes; i++) {
     char name[AGENT_NAME_MAX], target[256];
     backup_volume_name(core, task, task->volumes[i], name);
     snprintf(target, sizeof target, "/volumes/%s", PB_STR(task->volumes[i]->name));
-    if (add(mounts, json_pack("{s:s, s:s, s:s, s:b, s:{s:b, s:o}}", "Type", "volume", "Source", name, "Target", target, "ReadOnly", read_only,
-                              "VolumeOptions", "NoCopy", 1, "Labels", labels(core, task, task->volumes[i]))) < 0)
-      return -1;
+    json_array_append_new(mounts, json_pack("{s:s, s:s, s:s, s:b, s:{s:b, s:o}}", "Type", "volume", "Source", name, "Target", target, "ReadOnly",
+                                            read_only, "VolumeOptions", "NoCopy", 1, "Labels", labels(core, task, task->volumes[i])));
   }
-  return 0;
+  return mounts;
 }
 
 /* Folders of local targets are binds, which Docker creates when they are missing. */
 static json_t *folders(const Node__RunBackup *task, bool *ret_remote) {
   json_t *binds = json_array();
   *ret_remote = false;
-  for (size_t i = 0; binds && i < task->n_repositories; i++) {
+  for (size_t i = 0; i < task->n_repositories; i++) {
     const char *folder = PB_STR(task->repositories[i]->folder);
     *ret_remote = *ret_remote || !*folder;
-    if (*folder && add(binds, json_sprintf("%s:/repositories/%zu", folder, i)) < 0) {
-      json_decref(binds);
-      return NULL;
-    }
+    if (*folder)
+      json_array_append_new(binds, json_sprintf("%s:/repositories/%zu", folder, i));
   }
   return binds;
 }
@@ -86,31 +77,18 @@ static json_t *folders(const Node__RunBackup *task, bool *ret_remote) {
 json_t *backup_container_json(const struct agent_core *core, const Node__RunBackup *task, const struct backup_files *files) {
   bool reboot = PB_GET(task, work, NODE__BACKUP_WORK__WORK_BACKUP) == NODE__BACKUP_WORK__WORK_REBOOT;
   bool cluster = PB_GET(task, cluster, false), remote, writes = PB_GET(task, work, NODE__BACKUP_WORK__WORK_BACKUP) != NODE__BACKUP_WORK__WORK_BACKUP;
-  json_t *mounts = json_array(), *binds = folders(task, &remote);
+  json_t *mounts = reboot ? systemd_sockets() : cluster ? cluster_files(files) : volumes(core, task), *binds = folders(task, &remote);
   char cache[AGENT_NAME_MAX];
-  int rc = mounts && binds ? 0 : -1;
-  if (rc == 0)
-    rc = tool_container_add_programs(mounts);
-  if (rc == 0)
-    rc = reboot ? add_systemd(mounts) : cluster ? add_cluster(files, mounts) : add_volumes(core, task, mounts);
   snprintf(cache, sizeof cache, "orca-%s-%s-backup-cache", core->cluster8, core->node);
-  if (rc == 0 && remote)
-    rc = add(mounts, json_pack("{s:s, s:s, s:s, s:{s:{s:s}}}", "Type", "volume", "Source", cache, "Target", "/cache", "VolumeOptions", "Labels",
-                               AGENT_LABEL_CLUSTER, core->cluster_id));
+  if (remote)
+    json_array_append_new(mounts, json_pack("{s:s, s:s, s:s, s:{s:{s:s}}}", "Type", "volume", "Source", cache, "Target", "/cache", "VolumeOptions",
+                                            "Labels", AGENT_LABEL_CLUSTER, core->cluster_id));
   json_t *capabilities = reboot   ? json_pack("[s, s]", "SYS_BOOT", "SYS_ADMIN")
                          : writes ? json_pack("[s, s, s, s]", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID")
                                   : json_pack("[s]", "DAC_READ_SEARCH");
-  json_t *host = rc == 0
-                     ? json_pack("{s:O, s:O, s:s, s:b, s:b, s:{s:s, s:s*}, s:[s], s:O, s:[s]}", "Mounts", mounts, "Binds", binds, "NetworkMode",
-                                 remote || cluster ? "host" : "none", "AutoRemove", 1, "ReadonlyRootfs", 1, "Tmpfs", "/tmp", "", "/volumes/cluster",
-                                 cluster ? "" : NULL, "CapDrop", "ALL", "CapAdd", capabilities, "SecurityOpt", "no-new-privileges")
-                     : NULL;
-  json_decref(mounts);
-  json_decref(binds);
-  json_decref(capabilities);
-  return host ? json_pack("{s:s, s:[s], s:[s], s:s, s:{s:s}, s:o}", "Image", TOOL_IMAGE, "Entrypoint", "/usr/bin/sleep", "Cmd", LONGEST, "User",
-                          "0:0", "Labels", AGENT_LABEL_CLUSTER, core->cluster_id, "HostConfig", host)
-              : NULL;
+  json_t *host = json_pack("{s:o, s:s, s:b, s:{s:s, s:s*}, s:o}", "Binds", binds, "NetworkMode", remote || cluster ? "host" : "none", "AutoRemove", 1,
+                           "Tmpfs", "/tmp", "", "/volumes/cluster", cluster ? "" : NULL, "CapAdd", capabilities);
+  return tool_container_json(core, "/usr/bin/sleep", json_pack("[s]", LONGEST), mounts, host);
 }
 
 /* ---- the environment of restic ---- */
@@ -123,7 +101,7 @@ void backup_environment_free(char *env[BACKUP_ENV_MAX]) {
   }
 }
 
-int backup_environment(const Node__RunBackup *task, size_t repository, char *env[BACKUP_ENV_MAX]) {
+void backup_environment(const Node__RunBackup *task, size_t repository, char *env[BACKUP_ENV_MAX]) {
   const Node__BackupRepository *r = task->repositories[repository];
   char folder[64];
   snprintf(folder, sizeof folder, "/repositories/%zu", repository);
@@ -141,15 +119,7 @@ int backup_environment(const Node__RunBackup *task, size_t repository, char *env
   };
   size_t count = 0;
   memset(env, 0, BACKUP_ENV_MAX * sizeof *env);
-  for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
-    if (!*all[i].value)
-      continue;
-    if (asprintf(&env[count], "%s=%s", all[i].name, all[i].value) < 0) {
-      env[count] = NULL;
-      backup_environment_free(env);
-      return -1;
-    }
-    count++;
-  }
-  return 0;
+  for (size_t i = 0; i < sizeof all / sizeof *all; i++)
+    if (*all[i].value)
+      env[count++] = xasprintf("%s=%s", all[i].name, all[i].value);
 }

@@ -15,12 +15,12 @@ void backup_volume_name(const struct agent_core *core, const Node__RunBackup *ta
 struct backup_files { /* of this master, for a backup of the cluster */
   const char *node_toml, *key_dir, *storectl;
 };
-/* The body of POST /containers/create. NULL: no memory. */
+/* The body of POST /containers/create. */
 json_t *backup_container_json(const struct agent_core *core, const Node__RunBackup *task, const struct backup_files *files);
 
-/* Environment of a restic command: the repository, its password and keys. Ends with NULL. -1: no memory. */
+/* Environment of a restic command: the repository, its password and keys. Ends with NULL. */
 #define BACKUP_ENV_MAX 10u
-int backup_environment(const Node__RunBackup *task, size_t repository, char *env[BACKUP_ENV_MAX]);
+void backup_environment(const Node__RunBackup *task, size_t repository, char *env[BACKUP_ENV_MAX]);
 void backup_environment_free(char *env[BACKUP_ENV_MAX]);
 
 #endif

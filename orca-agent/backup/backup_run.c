@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/subprocess.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
@@ -15,6 +16,7 @@
 #include "orca-agent/backup/backup_steps.h"
 #include "orca-agent/backup/restic_output.h"
 #include "orca-agent/backup/verify_hook.h"
+#include "orca-agent/replies.h"
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/exec/exec_command.h"
 
@@ -47,15 +49,8 @@ static void run_free(struct backup_run *run) {
   run->a->backup = NULL;
   restic_output_fini(&run->output);
   backup_plan_fini(&run->plan);
-  node__run_backup__free_unpacked(run->task, NULL);
+  pb_free(run->task);
   free(run);
-}
-
-static int push(const struct backup_run *run, Node__BackupItem *item) {
-  Node__Item all = NODE__ITEM__INIT;
-  all.body_case = NODE__ITEM__BODY_BACKUP;
-  all.backup = item;
-  return bus_push(run->call, &all.base);
 }
 
 /* Progress may be left out while the master has given no credit. */
@@ -68,7 +63,7 @@ static void report_progress(struct backup_run *run, unsigned percent) {
   item.step = what;
   PB_SET(&item, percent, percent);
   if (run->call)
-    push(run, &item);
+    bus_push(run->call, NODE_ITEM(BACKUP, .backup = &item));
 }
 
 static void answer(struct backup_run *run) {
@@ -94,7 +89,7 @@ static void answer(struct backup_run *run) {
   result.kept = out->kept;
   result.n_kept = out->kept_count;
   item.result = &result;
-  if (push(run, &item) == 1)
+  if (bus_push(run->call, NODE_ITEM(BACKUP, .backup = &item)) == 1)
     return; /* on_credit() sends it again */
   struct bus_call *call = run->call;
   run_free(run);
@@ -144,15 +139,6 @@ static void on_volume_removed(void *arg, const struct docker_reply *reply) {
   clean_up(run);
 }
 
-static void remove_volume(struct backup_run *run) {
-  char name[AGENT_NAME_MAX], path[AGENT_NAME_MAX + 32];
-  backup_volume_name(&run->a->core, run->task, run->task->volumes[run->scratch], name);
-  snprintf(path, sizeof path, "/volumes/%s", name);
-  struct docker_options o = {.method = "DELETE", .path = path, .timeout_ns = QUICK, .done = on_volume_removed, .arg = run};
-  if (!docker_call(run->a->docker, &o))
-    finish(run);
-}
-
 static void on_container_removed(void *arg, const struct docker_reply *reply) {
   struct backup_run *run = arg;
   (void)reply; /* one that stays is removed before the next backup, and ends by itself */
@@ -166,28 +152,20 @@ static bool is_work(const struct backup_run *run, Node__BackupWork work) {
 
 /* Removes the container, then the scratch volumes of a proof. */
 static void clean_up(struct backup_run *run) {
-  char path[AGENT_NAME_MAX + 64];
+  char name[AGENT_NAME_MAX];
   run->a->held_container[0] = 0;
   run->step = NULL;
   if (!run->a->closing && run->container[0]) {
-    snprintf(path, sizeof path, "/containers/%s?force=1&v=1", run->container);
-    struct docker_options o = {.method = "DELETE", .path = path, .timeout_ns = QUICK, .done = on_container_removed, .arg = run};
-    if (!docker_call(run->a->docker, &o))
-      finish(run);
+    docker_ask(run->a->docker, on_container_removed, run, QUICK, NULL, "DELETE", "/containers/%s?force=1&v=1", run->container);
   } else if (!run->a->closing && is_work(run, NODE__BACKUP_WORK__WORK_VERIFY) && run->scratch < run->task->n_volumes) {
-    remove_volume(run);
+    backup_volume_name(&run->a->core, run->task, run->task->volumes[run->scratch], name);
+    docker_ask(run->a->docker, on_volume_removed, run, QUICK, NULL, "DELETE", "/volumes/%s", name);
   } else {
     finish(run);
   }
 }
 
-static void fail(struct backup_run *run, const char *why) {
-  if (!run->error[0])
-    snprintf(run->error, sizeof run->error, "%s", why);
-  clean_up(run);
-}
-
-static void on_hook_ended(void *arg, const char *error) {
+static void end_with(void *arg, const char *error) {
   struct backup_run *run = arg;
   snprintf(run->error, sizeof run->error, "%s", error);
   clean_up(run);
@@ -234,7 +212,7 @@ static void next_step(struct backup_run *run) {
   char *words[512], *env[BACKUP_ENV_MAX] = {NULL};
   if (!step) {
     if (!run->plan.error[0] && is_work(run, NODE__BACKUP_WORK__WORK_VERIFY) && rules && rules->n_verify_hook)
-      verify_hook_run(run->a, run->task, on_hook_ended, run);
+      verify_hook_run(run->a, run->task, end_with, run);
     else
       clean_up(run);
     return;
@@ -251,11 +229,10 @@ static void next_step(struct backup_run *run) {
                                          .done = on_command_ended,
                                          .arg = run};
   report_progress(run, 0);
-  if (step->repository == BACKUP_NO_REPOSITORY || backup_environment(run->task, step->repository, env) == 0)
-    run->command = exec_command_start(run->a, &options);
+  if (step->repository != BACKUP_NO_REPOSITORY)
+    backup_environment(run->task, step->repository, env);
+  run->command = exec_command_start(run->a, &options);
   backup_environment_free(env);
-  if (!run->command)
-    fail(run, "no memory for a backup");
 }
 
 /* ---- the container ---- */
@@ -264,7 +241,7 @@ static void on_started(void *arg, const char *id, const char *error) {
   struct backup_run *run = arg;
   snprintf(run->container, sizeof run->container, "%s", id);
   if (*error) {
-    fail(run, error);
+    end_with(run, error);
     return;
   }
   for (size_t i = 0; is_work(run, NODE__BACKUP_WORK__WORK_RESTORE) && i < run->task->n_volumes; i++) {
@@ -279,7 +256,7 @@ static void on_started(void *arg, const char *id, const char *error) {
     item.step = ready;
     run->holds = true;
     memcpy(run->a->held_container, run->container, sizeof run->container);
-    push(run, &item); /* the first item: there is credit */
+    bus_push(run->call, NODE_ITEM(BACKUP, .backup = &item)); /* the first item: there is credit */
   } else {
     clean_up(run);
   }
@@ -330,20 +307,14 @@ static int check(const struct agent *a, const Node__RunBackup *task, struct err 
 }
 
 static struct backup_run *run_new(struct agent *a, const Node__RunBackup *task, struct err *err) {
-  struct backup_run *run = calloc(1, sizeof *run);
-  if (run)
-    run->task = (Node__RunBackup *)(void *)pb_clone(&task->base);
-  if (!run || !run->task) {
-    free(run);
-    err_set(err, ERR_MEMORY, "no memory for a backup");
-    return NULL;
-  }
+  struct backup_run *run = xcalloc(1, sizeof *run);
+  run->task = (Node__RunBackup *)(void *)pb_clone(&task->base);
   run->a = a;
   restic_output_init(&run->output);
   backup_container_name(&a->core, run->name);
   if (backup_plan_init(&run->plan, run->task, err) == 0)
     return run;
-  node__run_backup__free_unpacked(run->task, NULL);
+  pb_free(run->task);
   free(run);
   return NULL;
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 
@@ -14,18 +15,16 @@
 
 /* ---- building ---- */
 
-static struct backup_step *add(struct backup_plan *plan, const struct backup_step *step, size_t words) {
-  struct backup_step *list = reallocarray(plan->steps, plan->count + 1, sizeof *list);
-  if (!list)
-    return NULL;
-  plan->steps = list;
-  list[plan->count] = *step;
-  list[plan->count].argv = calloc(words + 1, sizeof(char *));
-  return list[plan->count].argv ? &list[plan->count++] : NULL;
+static void add(struct backup_plan *plan, struct backup_step step, const char *const *words, size_t count) {
+  step.argv = xcalloc(count + 1, sizeof(char *));
+  for (size_t i = 0; i < count; i++)
+    step.argv[i] = xstrdup(words[i]);
+  plan->steps = xreallocarray(plan->steps, plan->count + 1, sizeof step);
+  plan->steps[plan->count++] = step;
 }
 
 /* Adds a command; the words end with NULL, and are copied. */
-static int command(struct backup_plan *plan, struct backup_step step, ...) {
+static void command(struct backup_plan *plan, struct backup_step step, ...) {
   const char *words[WORDS_MAX];
   size_t count = 0;
   va_list list;
@@ -33,25 +32,16 @@ static int command(struct backup_plan *plan, struct backup_step step, ...) {
   for (const char *word; count < WORDS_MAX && (word = va_arg(list, const char *));)
     words[count++] = word;
   va_end(list);
-  struct backup_step *added = add(plan, &step, count);
-  for (size_t i = 0; added && i < count; i++)
-    if (!(added->argv[i] = strdup(words[i])))
-      return -1;
-  return added ? 0 : -1;
+  add(plan, step, words, count);
 }
 
-static int hook(struct backup_plan *plan, const char *what, bool always, char *const *words, size_t count) {
-  if (!count || !plan->task->container)
-    return 0;
-  struct backup_step *added =
-      add(plan, &(struct backup_step){.kind = BACKUP_STEP_HOOK, .repository = BACKUP_NO_REPOSITORY, .always = always, .what = what}, count);
-  for (size_t i = 0; added && i < count; i++)
-    if (!(added->argv[i] = strdup(words[i])))
-      return -1;
-  return added ? 0 : -1;
+static void hook(struct backup_plan *plan, const char *what, bool always, char *const *words, size_t count) {
+  const struct backup_step step = {.kind = BACKUP_STEP_HOOK, .repository = BACKUP_NO_REPOSITORY, .always = always, .what = what};
+  if (count && plan->task->container)
+    add(plan, step, (const char *const *)words, count);
 }
 
-static int forget(struct backup_plan *plan, size_t repository) {
+static void forget(struct backup_plan *plan, size_t repository) {
   const Model__BackupPolicy *policy = plan->task->policy;
   static const Model__BackupPolicy none = MODEL__BACKUP_POLICY__INIT;
   char within[32], newest[32], daily[32], weekly[32], monthly[32];
@@ -62,19 +52,18 @@ static int forget(struct backup_plan *plan, size_t repository) {
   snprintf(daily, sizeof daily, "--keep-daily=%u", PB_GET(policy, keep_daily, 0));
   snprintf(weekly, sizeof weekly, "--keep-weekly=%u", PB_GET(policy, keep_weekly, 0));
   snprintf(monthly, sizeof monthly, "--keep-monthly=%u", PB_GET(policy, keep_monthly, 0));
-  return command(plan, (struct backup_step){.kind = BACKUP_STEP_FORGET, .repository = repository, .what = "removing old backups", .last = true},
-                 RESTIC, "forget", "--json", "--group-by=host", "--prune", within, newest, daily, weekly, monthly, NULL);
+  command(plan, (struct backup_step){.kind = BACKUP_STEP_FORGET, .repository = repository, .what = "removing old backups", .last = true}, RESTIC,
+          "forget", "--json", "--group-by=host", "--prune", within, newest, daily, weekly, monthly, NULL);
 }
 
-static int plan_backup(struct backup_plan *plan) {
+static void plan_backup(struct backup_plan *plan) {
   const Node__RunBackup *task = plan->task;
   const Model__ServiceBackup *rules = task->rules;
-  if (rules && hook(plan, "pre_hook", false, rules->pre_hook, rules->n_pre_hook) < 0)
-    return -1;
+  if (rules)
+    hook(plan, "pre_hook", false, rules->pre_hook, rules->n_pre_hook);
   const struct backup_step copy = {.repository = BACKUP_NO_REPOSITORY, .what = "copying the state"};
-  if (PB_GET(task, cluster, false) &&
-      command(plan, copy, "orca-storectl", "-c", "/volumes/cluster/node.toml", "snapshot", "save", "/volumes/cluster/state.snapshot", NULL) < 0)
-    return -1;
+  if (PB_GET(task, cluster, false))
+    command(plan, copy, "orca-storectl", "-c", "/volumes/cluster/node.toml", "snapshot", "save", "/volumes/cluster/state.snapshot", NULL);
   for (size_t i = 0; i < task->n_repositories; i++) {
     struct backup_step step = {.repository = i, .what = "opening the repository"}, probe = step, init = step, save = step;
     probe.kind = BACKUP_STEP_PROBE;
@@ -82,34 +71,32 @@ static int plan_backup(struct backup_plan *plan) {
     init.what = "creating the repository";
     save.kind = BACKUP_STEP_SAVE;
     save.what = "saving";
-    if (command(plan, probe, RESTIC, "cat", "config", NULL) < 0 || command(plan, init, RESTIC, "init", NULL) < 0 ||
-        command(plan, step, RESTIC, "unlock", "--remove-all", NULL) < 0 ||
-        command(plan, save, RESTIC, "backup", "--json", "--host=orca", "--exclude=/volumes/*/" STAGE, "/volumes", NULL) < 0 || forget(plan, i) < 0)
-      return -1;
+    command(plan, probe, RESTIC, "cat", "config", NULL);
+    command(plan, init, RESTIC, "init", NULL);
+    command(plan, step, RESTIC, "unlock", "--remove-all", NULL);
+    command(plan, save, RESTIC, "backup", "--json", "--host=orca", "--exclude=/volumes/*/" STAGE, "/volumes", NULL);
+    forget(plan, i);
   }
-  return rules ? hook(plan, "post_hook", true, rules->post_hook, rules->n_post_hook) : 0;
+  if (rules)
+    hook(plan, "post_hook", true, rules->post_hook, rules->n_post_hook);
 }
 
 /* Restores each volume into a folder in itself, and compares every file with the repository. */
-static int stage_volumes(struct backup_plan *plan, size_t repository) {
+static void stage_volumes(struct backup_plan *plan, size_t repository) {
   const Node__RunBackup *task = plan->task;
   for (size_t v = 0; v < task->n_volumes; v++) {
     char stage[256], source[256];
     snprintf(stage, sizeof stage, "/volumes/%s/" STAGE, task->volumes[v]->name);
     snprintf(source, sizeof source, "/volumes/%s", task->volumes[v]->name);
     struct backup_step step = {.repository = repository, .what = "restoring"};
-    if (command(plan, step, "rm", "-rf", stage, NULL) < 0)
-      return -1;
+    command(plan, step, "rm", "-rf", stage, NULL);
     step.last = v + 1 == task->n_volumes;
-    if (command(plan, step, RESTIC, "restore", task->repositories[repository]->snapshot, "--verify", "--target", stage, "--include", source, NULL) <
-        0)
-      return -1;
+    command(plan, step, RESTIC, "restore", task->repositories[repository]->snapshot, "--verify", "--target", stage, "--include", source, NULL);
   }
-  return 0;
 }
 
 /* Replaces the content of each volume by what was restored. */
-static int replace_content(struct backup_plan *plan) {
+static void replace_content(struct backup_plan *plan) {
   const Node__RunBackup *task = plan->task;
   const struct backup_step step = {.repository = BACKUP_NO_REPOSITORY, .what = "replacing the volume's content"};
   for (size_t v = 0; v < task->n_volumes; v++) {
@@ -118,45 +105,43 @@ static int replace_content(struct backup_plan *plan) {
     snprintf(stage, sizeof stage, "%s/" STAGE, volume);
     snprintf(restored, sizeof restored, "%s%s", stage, volume);
     snprintf(owner, sizeof owner, "--reference=%s", restored);
-    if (command(plan, step, "find", volume, "-mindepth", "1", "-maxdepth", "1", "!", "-name", STAGE, "-exec", "rm", "-rf", "{}", "+", NULL) < 0 ||
-        command(plan, step, "find", restored, "-mindepth", "1", "-maxdepth", "1", "-exec", "mv", "-t", volume, "{}", "+", NULL) < 0 ||
-        command(plan, step, "chown", owner, volume, NULL) < 0 || command(plan, step, "chmod", owner, volume, NULL) < 0)
-      return -1;
+    command(plan, step, "find", volume, "-mindepth", "1", "-maxdepth", "1", "!", "-name", STAGE, "-exec", "rm", "-rf", "{}", "+", NULL);
+    command(plan, step, "find", restored, "-mindepth", "1", "-maxdepth", "1", "-exec", "mv", "-t", volume, "{}", "+", NULL);
+    command(plan, step, "chown", owner, volume, NULL);
+    command(plan, step, "chmod", owner, volume, NULL);
   }
-  return 0;
 }
 
-static int remove_stages(struct backup_plan *plan) {
+static void remove_stages(struct backup_plan *plan) {
   for (size_t v = 0; v < plan->task->n_volumes; v++) {
     char stage[256];
     snprintf(stage, sizeof stage, "/volumes/%s/" STAGE, plan->task->volumes[v]->name);
     const struct backup_step step = {.repository = BACKUP_NO_REPOSITORY, .always = true, .what = "cleaning up"};
-    if (command(plan, step, "rm", "-rf", stage, NULL) < 0)
-      return -1;
+    command(plan, step, "rm", "-rf", stage, NULL);
   }
-  return 0;
 }
 
-static int plan_restore(struct backup_plan *plan) {
+static void plan_restore(struct backup_plan *plan) {
   for (size_t i = 0; i < plan->task->n_repositories; i++)
-    if (stage_volumes(plan, i) < 0)
-      return -1;
-  return replace_content(plan) < 0 ? -1 : remove_stages(plan);
+    stage_volumes(plan, i);
+  replace_content(plan);
+  remove_stages(plan);
 }
 
-static int plan_verify(struct backup_plan *plan) {
+static void plan_verify(struct backup_plan *plan) {
   for (size_t i = 0; i < plan->task->n_repositories; i++) {
     struct backup_step step = {.repository = i, .what = "opening the repository"}, check = step;
     check.what = "reading every byte";
-    if (command(plan, step, RESTIC, "unlock", "--remove-all", NULL) < 0 || command(plan, check, RESTIC, "check", "--read-data", NULL) < 0 ||
-        stage_volumes(plan, i) < 0)
-      return -1;
+    command(plan, step, RESTIC, "unlock", "--remove-all", NULL);
+    command(plan, check, RESTIC, "check", "--read-data", NULL);
+    stage_volumes(plan, i);
   }
-  return replace_content(plan) < 0 ? -1 : remove_stages(plan);
+  replace_content(plan);
+  remove_stages(plan);
 }
 
-static int plan_reboot(struct backup_plan *plan) {
-  return command(plan, (struct backup_step){.repository = BACKUP_NO_REPOSITORY, .what = "rebooting"}, "systemctl", "reboot", NULL);
+static void plan_reboot(struct backup_plan *plan) {
+  command(plan, (struct backup_step){.repository = BACKUP_NO_REPOSITORY, .what = "rebooting"}, "systemctl", "reboot", NULL);
 }
 
 static int check_task(const Node__RunBackup *task, struct err *err) {
@@ -182,27 +167,23 @@ int backup_plan_init(struct backup_plan *plan, const Node__RunBackup *task, stru
   *plan = (struct backup_plan){.task = task};
   if (check_task(task, err) < 0)
     return -1;
-  int rc = -1;
   switch (PB_GET(task, work, NODE__BACKUP_WORK__WORK_BACKUP)) {
   case NODE__BACKUP_WORK__WORK_BACKUP:
-    rc = plan_backup(plan);
+    plan_backup(plan);
     break;
   case NODE__BACKUP_WORK__WORK_RESTORE:
-    rc = plan_restore(plan);
+    plan_restore(plan);
     break;
   case NODE__BACKUP_WORK__WORK_VERIFY:
-    rc = plan_verify(plan);
+    plan_verify(plan);
     break;
   case NODE__BACKUP_WORK__WORK_REBOOT:
-    rc = plan_reboot(plan);
+    plan_reboot(plan);
     break;
-  case _NODE__BACKUP_WORK_IS_INT_SIZE:
-    break;
+  default:
+    return err_set(err, ERR_UNSUPPORTED, "not a backup task that this agent knows");
   }
-  if (rc == 0)
-    return 0;
-  backup_plan_fini(plan);
-  return err_set(err, ERR_MEMORY, "no memory for a backup");
+  return 0;
 }
 
 void backup_plan_fini(struct backup_plan *plan) {

@@ -51,7 +51,7 @@ struct backup_plan {
   char errors[BACKUP_REPOSITORIES_MAX][400]; /* of each repository */
 };
 
-/* -1: the task is invalid, or no memory. */
+/* -1: the task is invalid. */
 int backup_plan_init(struct backup_plan *plan, const Node__RunBackup *task, struct err *err);
 void backup_plan_fini(struct backup_plan *plan);
 /* The step to run now; NULL: it is over, and plan->error says why it failed ("": it didn't). */

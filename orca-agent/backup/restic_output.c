@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/json.h"
 #include "orca-agent/docker/docker_parse.h"
 
 #define KEPT_MAX 100000u
@@ -13,20 +15,16 @@ void restic_output_init(struct restic_output *out) {
 }
 
 void restic_output_fini(struct restic_output *out) {
-  for (size_t i = 0; i < out->kept_count; i++)
-    free(out->kept[i]);
-  free(out->kept);
+  free_strings(out->kept, out->kept_count);
   docker_lines_fini(&out->lines);
 }
 
 static void add_kept(struct restic_output *out, const json_t *snapshot) {
-  const char *id = json_string_value(json_object_get(snapshot, "short_id"));
-  char **list = id && strlen(id) < 16 && out->kept_count < KEPT_MAX ? reallocarray(out->kept, out->kept_count + 1, sizeof *list) : NULL;
-  if (!list)
+  const char *id = json_text_or_null(snapshot, "short_id");
+  if (!id || strlen(id) >= 16 || out->kept_count >= KEPT_MAX)
     return;
-  out->kept = list;
-  if ((list[out->kept_count] = strdup(id)))
-    out->kept_count++;
+  out->kept = xreallocarray(out->kept, out->kept_count + 1, sizeof *out->kept);
+  out->kept[out->kept_count++] = xstrdup(id);
 }
 
 /* The answer of `forget`: a group for each host. */
@@ -37,9 +35,8 @@ static void read_groups(struct restic_output *out, const json_t *groups) {
 }
 
 static void read_summary(struct restic_output *out, const json_t *line) {
-  const char *id = json_string_value(json_object_get(line, "snapshot_id"));
-  json_int_t size = json_integer_value(json_object_get(line, "total_bytes_processed")),
-             added = json_integer_value(json_object_get(line, "data_added"));
+  const char *id = json_text_or_null(line, "snapshot_id");
+  json_int_t size = json_int(line, "total_bytes_processed"), added = json_int(line, "data_added");
   if (id && strlen(id) >= 8)
     snprintf(out->snapshots[out->repository], sizeof out->snapshots[0], "%.8s", id);
   out->size = size > 0 ? (uint64_t)size : 0;
@@ -50,7 +47,7 @@ static void read_summary(struct restic_output *out, const json_t *line) {
 static bool on_line(void *arg, const char *text, size_t len) {
   struct restic_output *out = arg;
   json_t *line = docker_parse_json(text, len);
-  const char *type = json_string_value(json_object_get(line, "message_type"));
+  const char *type = json_text_or_null(line, "message_type");
   if (json_is_array(line)) {
     read_groups(out, line);
   } else if (type && strcmp(type, "summary") == 0) {

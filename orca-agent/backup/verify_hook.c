@@ -4,7 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/json.h"
 #include "common/spec/spec.h"
 #include "orca-agent/backup/backup_container.h"
 #include "orca-agent/docker/docker_frames.h"
@@ -22,8 +24,6 @@ struct hook {
   struct docker_frames frames;
 };
 
-static void call(struct hook *h, const char *method, const char *tail, json_t *body, int64_t timeout, docker_done_fn *done);
-
 static void finish(void *arg, const struct docker_reply *reply) {
   struct hook *h = arg;
   (void)reply; /* of the removal: a container that stays is removed before the next proof */
@@ -31,9 +31,18 @@ static void finish(void *arg, const struct docker_reply *reply) {
   free(h);
 }
 
+static void call(struct hook *h, const char *method, const char *tail, int64_t timeout, docker_done_fn *done) {
+  if (h->a->closing) {
+    snprintf(h->error, sizeof h->error, "verify_hook: the agent ends");
+    finish(h, NULL);
+  } else {
+    docker_ask(h->a->docker, done, h, timeout, NULL, method, "/containers/%s%s", h->name, tail);
+  }
+}
+
 static void fail(struct hook *h, const char *why) {
   snprintf(h->error, sizeof h->error, "verify_hook: %.450s", why);
-  call(h, "DELETE", "?force=1&v=1", NULL, QUICK, finish);
+  call(h, "DELETE", "?force=1&v=1", QUICK, finish);
 }
 
 static void on_text(void *arg, int stream, const uint8_t *data, size_t len) {
@@ -65,13 +74,12 @@ static void on_exit_code(void *arg, const struct docker_reply *reply) {
   } else if (reply->code != ERR_NONE || !json_is_integer(code)) {
     fail(h, reply->code != ERR_NONE ? reply->message : "Docker names no exit code");
   } else if (json_integer_value(code) == 0) {
-    call(h, "DELETE", "?force=1&v=1", NULL, QUICK, finish);
+    call(h, "DELETE", "?force=1&v=1", QUICK, finish);
   } else {
     snprintf(h->error, sizeof h->error, "exit code %lld", (long long)json_integer_value(code));
     snprintf(path, sizeof path, "/containers/%s/logs?stdout=1&stderr=1&tail=5", h->name);
     struct docker_options o = {.method = "GET", .path = path, .timeout_ns = QUICK, .data = on_log, .done = on_logs_read, .arg = h};
-    if (!docker_call(h->a->docker, &o))
-      fail(h, "no memory");
+    docker_call(h->a->docker, &o);
   }
 }
 
@@ -80,7 +88,7 @@ static void on_started(void *arg, const struct docker_reply *reply) {
   if (reply->code != ERR_NONE)
     fail(h, reply->message);
   else
-    call(h, "POST", "/wait", NULL, (int64_t)PB_GET(h->task->rules, hook_timeout_ms, SPEC_BACKUP_HOOK_TIMEOUT_MS) * NS_PER_MS, on_exit_code);
+    call(h, "POST", "/wait", (int64_t)PB_GET(h->task->rules, hook_timeout_ms, SPEC_BACKUP_HOOK_TIMEOUT_MS) * NS_PER_MS, on_exit_code);
 }
 
 static void on_created(void *arg, const struct docker_reply *reply) {
@@ -88,67 +96,38 @@ static void on_created(void *arg, const struct docker_reply *reply) {
   if (reply->code != ERR_NONE)
     fail(h, reply->message);
   else
-    call(h, "POST", "/start", NULL, QUICK, on_started);
+    call(h, "POST", "/start", QUICK, on_started);
 }
 
 static json_t *mounts(const struct hook *h) {
   json_t *list = json_array();
-  for (size_t i = 0; list && i < h->task->n_volumes; i++) {
+  for (size_t i = 0; i < h->task->n_volumes; i++) {
     char name[AGENT_NAME_MAX];
     backup_volume_name(&h->a->core, h->task, h->task->volumes[i], name);
-    json_t *mount = json_pack("{s:s, s:s, s:s}", "Type", "volume", "Source", name, "Target", PB_STR(h->task->volumes[i]->target));
-    if (!mount || json_array_append_new(list, mount) < 0) {
-      json_decref(list);
-      return NULL;
-    }
+    json_array_append_new(list, json_pack("{s:s, s:s, s:s}", "Type", "volume", "Source", name, "Target", PB_STR(h->task->volumes[i]->target)));
   }
   return list;
 }
 
 static json_t *container(const struct hook *h) {
   const Model__ServiceBackup *rules = h->task->rules;
-  json_t *words = json_array(), *list = mounts(h);
-  int rc = words && list ? 0 : -1;
-  for (size_t i = 1; rc == 0 && i < rules->n_verify_hook; i++)
-    rc = json_array_append_new(words, json_string(rules->verify_hook[i]));
-  json_t *body = rc == 0 ? json_pack("{s:s, s:[s], s:O, s:s, s:{s:s}, s:{s:O, s:s, s:[s]}}", "Image", PB_STR(h->task->image), "Entrypoint",
-                                     rules->verify_hook[0], "Cmd", words, "User", PB_STR(h->task->user), "Labels", AGENT_LABEL_CLUSTER,
-                                     h->a->core.cluster_id, "HostConfig", "Mounts", list, "NetworkMode", "none", "SecurityOpt", "no-new-privileges")
-                         : NULL;
-  json_decref(words);
-  json_decref(list);
-  return body;
+  return json_pack("{s:s, s:[s], s:o, s:s, s:{s:s}, s:{s:o, s:s, s:[s]}}", "Image", PB_STR(h->task->image), "Entrypoint", rules->verify_hook[0],
+                   "Cmd", json_strings(rules->verify_hook + 1, rules->n_verify_hook - 1), "User", PB_STR(h->task->user), "Labels",
+                   AGENT_LABEL_CLUSTER, h->a->core.cluster_id, "HostConfig", "Mounts", mounts(h), "NetworkMode", "none", "SecurityOpt",
+                   "no-new-privileges");
 }
 
 static void on_old_removed(void *arg, const struct docker_reply *reply) {
   struct hook *h = arg;
-  char path[AGENT_NAME_MAX + 64];
-  json_t *body = reply->code == ERR_NONE || reply->code == ERR_NOT_FOUND ? container(h) : NULL;
-  snprintf(path, sizeof path, "/containers/create?name=%s", h->name);
-  struct docker_options o = {.method = "POST", .path = path, .body = body, .timeout_ns = QUICK, .done = on_created, .arg = h};
   if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND)
     fail(h, reply->message);
-  else if (!body || !docker_call(h->a->docker, &o))
-    fail(h, "no memory");
-}
-
-static void call(struct hook *h, const char *method, const char *tail, json_t *body, int64_t timeout, docker_done_fn *done) {
-  char path[AGENT_NAME_MAX + 64];
-  snprintf(path, sizeof path, "/containers/%s%s", h->name, tail);
-  struct docker_options o = {.method = method, .path = path, .body = body, .timeout_ns = timeout, .done = done, .arg = h};
-  if (!h->a->closing && docker_call(h->a->docker, &o))
-    return;
-  snprintf(h->error, sizeof h->error, "verify_hook: %s", h->a->closing ? "the agent ends" : "no memory");
-  finish(h, NULL);
+  else
+    docker_ask(h->a->docker, on_created, h, QUICK, container(h), "POST", "/containers/create?name=%s", h->name);
 }
 
 void verify_hook_run(struct agent *a, const Node__RunBackup *task, verify_hook_fn *done, void *arg) {
-  struct hook *h = calloc(1, sizeof *h);
-  if (!h) {
-    done(arg, "verify_hook: no memory");
-    return;
-  }
+  struct hook *h = xcalloc(1, sizeof *h);
   *h = (struct hook){.a = a, .task = task, .done = done, .arg = arg};
   snprintf(h->name, sizeof h->name, "orca-%s-%s-verify", a->core.cluster8, a->core.node);
-  call(h, "DELETE", "?force=1&v=1", NULL, QUICK, on_old_removed);
+  call(h, "DELETE", "?force=1&v=1", QUICK, on_old_removed);
 }

@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "orca-agent/tools/tool_container.h"
 
 #define PERIOD 100000u  /* µs */
@@ -109,23 +110,10 @@ struct build_limiter {
 };
 
 static json_t *body(const struct agent_core *core, const struct build_limits *limits) {
-  char program[PATH_MAX], words[3][24];
-  ssize_t len = readlink("/proc/self/exe", program, sizeof program - 1);
-  json_t *mounts = len > 0 ? json_array() : NULL;
-  if (!mounts || tool_container_add_programs(mounts) < 0) {
-    json_decref(mounts);
-    return NULL;
-  }
-  program[len] = 0;
-  json_array_append_new(mounts, json_pack("{s:s, s:s, s:s, s:b}", "Type", "bind", "Source", program, "Target", "/orca-agent", "ReadOnly", 1));
-  json_array_append_new(mounts, json_pack("{s:s, s:s, s:s}", "Type", "bind", "Source", "/sys/fs/cgroup", "Target", ROOT));
-  snprintf(words[0], sizeof words[0], "%" PRIu64, limits->memory);
-  snprintf(words[1], sizeof words[1], "%u", limits->cpu_milli);
-  snprintf(words[2], sizeof words[2], "%" PRIu64, limits->timeout_ms);
-  return json_pack("{s:s, s:[s], s:[s, s, s, s], s:s, s:{s:s}, s:{s:o, s:s, s:b, s:b, s:s, s:[s]}}", "Image", TOOL_IMAGE, "Entrypoint", "/orca-agent",
-                   "Cmd", "limit-builds", words[0], words[1], words[2], "User", "0:0", "Labels", AGENT_LABEL_CLUSTER, core->cluster_id, "HostConfig",
-                   "Mounts", mounts, "NetworkMode", "none", "AutoRemove", 1, "ReadonlyRootfs", 1, "CapDrop", "ALL", "SecurityOpt",
-                   "no-new-privileges");
+  json_t *args = json_pack("[s, o, o, o]", "limit-builds", json_sprintf("%" PRIu64, limits->memory), json_sprintf("%u", limits->cpu_milli),
+                           json_sprintf("%" PRIu64, limits->timeout_ms));
+  json_t *mounts = json_pack("[o]", tool_container_bind("/sys/fs/cgroup", ROOT, false));
+  return tool_container_json(core, NULL, args, mounts, json_pack("{s:b}", "AutoRemove", 1));
 }
 
 static void on_removed(void *arg, const struct docker_reply *reply) {
@@ -134,11 +122,10 @@ static void on_removed(void *arg, const struct docker_reply *reply) {
 }
 
 static void remove_container(struct build_limiter *l) {
-  char path[AGENT_NAME_MAX + 64];
-  snprintf(path, sizeof path, "/containers/%s?force=1&v=1", l->name);
-  if (l->a->closing || !docker_call(l->a->docker, &(struct docker_options){
-                                                      .method = "DELETE", .path = path, .timeout_ns = 60 * NS_PER_SEC, .done = on_removed, .arg = l}))
+  if (l->a->closing)
     free(l);
+  else
+    docker_ask(l->a->docker, on_removed, l, 60 * NS_PER_SEC, NULL, "DELETE", "/containers/%s?force=1&v=1", l->name);
 }
 
 static void on_started(void *arg, const char *id, const char *error) {
@@ -152,9 +139,7 @@ static void on_started(void *arg, const char *id, const char *error) {
 }
 
 struct build_limiter *build_limiter_start(struct agent *a, const struct build_limits *limits, void (*done)(void *arg, const char *error), void *arg) {
-  struct build_limiter *l = calloc(1, sizeof *l);
-  if (!l)
-    return NULL;
+  struct build_limiter *l = xcalloc(1, sizeof *l);
   *l = (struct build_limiter){.a = a, .done = done, .arg = arg};
   /* The container of the build before may still be being removed. */
   snprintf(l->name, sizeof l->name, "orca-%s-%s-build-limits-%" PRId64, a->core.cluster8, a->core.node, loop_now(a->loop) / NS_PER_MS);

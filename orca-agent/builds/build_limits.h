@@ -17,7 +17,7 @@ struct build_limits {
   uint64_t timeout_ms; /* the container ends by itself then, should its agent forget it */
 };
 struct build_limiter;
-/* done: the limits hold from now on; or why they don't. It may be called before this returns. NULL: no memory, nothing is called. */
+/* done: the limits hold from now on; or why they don't. It may be called before this returns. */
 struct build_limiter *build_limiter_start(struct agent *a, const struct build_limits *limits, void (*done)(void *arg, const char *error), void *arg);
 void build_limiter_stop(struct build_limiter *limiter); /* takes NULL */
 

@@ -5,18 +5,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/image_ref.h"
+#include "common/json.h"
 #include "proto/buildkit.pb-c.h"
 
 #define TRACE "moby.buildkit.trace"
 #define TRACE_MAX ((size_t)1 << 20)
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
 
 /* ---- BuildKit ---- */
 
@@ -43,14 +40,14 @@ static void read_progress(struct build_output *o, const Buildkit__Progress *p, s
 
 static void read_trace(struct build_output *o, const char *base64, struct buf *text) {
   size_t len = strlen(base64), size = len / 4 * 3 + 3;
-  uint8_t *data = len < TRACE_MAX ? malloc(size) : NULL;
+  uint8_t *data = len < TRACE_MAX ? xmalloc(size) : NULL;
   struct err err;
   Buildkit__Progress *p = data && crypto_from_base64(base64, len, data, size, &size) == 0
                               ? (Buildkit__Progress *)(void *)pb_unpack(&buildkit__progress__descriptor, data, size, &err)
                               : NULL;
   if (p) {
     read_progress(o, p, text);
-    buildkit__progress__free_unpacked(p, NULL);
+    pb_free(p);
   }
   free(data);
 }
@@ -58,10 +55,10 @@ static void read_trace(struct build_output *o, const char *base64, struct buf *t
 /* ---- both builders ---- */
 
 void build_output_read(struct build_output *o, const json_t *line, struct buf *text) {
-  const char *stream = text_of(line, "stream"), *status = text_of(line, "status"), *error = text_of(line, "error");
-  const char *image = text_of(json_object_get(line, "aux"), "ID");
-  if (strcmp(text_of(line, "id"), TRACE) == 0)
-    read_trace(o, text_of(line, "aux"), text);
+  const char *stream = json_text(line, "stream"), *status = json_text(line, "status"), *error = json_text(line, "error");
+  const char *image = json_text(json_object_get(line, "aux"), "ID");
+  if (strcmp(json_text(line, "id"), TRACE) == 0)
+    read_trace(o, json_text(line, "aux"), text);
   buf_add_str(text, stream);
   if (*status && !json_object_get(line, "progressDetail")) /* of a pull; its progress would be hundreds of lines */
     buf_printf(text, "%s\n", status);

@@ -10,10 +10,13 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/buf.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/http/upgrade.h"
+#include "common/list.h"
+#include "orca-agent/docker/docker.h"
 
 #define GET_SECRET "/moby.buildkit.secrets.v1.Secrets/GetSecret"
 #define GET_LOGIN "/moby.filesync.v1.Auth/Credentials"
@@ -132,15 +135,8 @@ static const char *answer(const struct build_session *s, struct question *q) {
 static void question_free(struct build_session *s, struct question *q) {
   if (!q)
     return;
-  if (q->prev)
-    q->prev->next = q->next;
-  else
-    s->questions = q->next;
-  if (q->next)
-    q->next->prev = q->prev;
-  if (q->answer.data)
-    crypto_wipe(q->answer.data, q->answer.size);
-  buf_free(&q->answer);
+  DLIST_REMOVE(s->questions, q);
+  buf_wipe(&q->answer);
   buf_free(&q->body);
   free(q);
 }
@@ -149,15 +145,10 @@ static int on_begin(nghttp2_session *http2, const nghttp2_frame *frame, void *ar
   struct build_session *s = arg;
   if (frame->hd.type != NGHTTP2_HEADERS)
     return 0;
-  struct question *q = calloc(1, sizeof *q);
-  if (!q)
-    return NGHTTP2_ERR_CALLBACK_FAILURE;
+  struct question *q = xcalloc(1, sizeof *q);
   q->body = BUF_INIT(QUESTION_MAX);
   q->answer = BUF_INIT(OUT_MAX);
-  q->next = s->questions;
-  if (q->next)
-    q->next->prev = q;
-  s->questions = q;
+  DLIST_PUSH(s->questions, q);
   return nghttp2_session_set_stream_user_data(http2, frame->hd.stream_id, q) == 0 ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
 }
 
@@ -226,8 +217,7 @@ static void report_ready(struct build_session *s, const char *why) {
 
 /* The build says what is missing, should the session end before it. */
 static void end(struct build_session *s, const char *why) {
-  if (s->io.active)
-    loop_io_remove(s->loop, &s->io);
+  loop_io_remove(s->loop, &s->io);
   report_ready(s, why);
 }
 
@@ -236,17 +226,7 @@ static int write_out(struct build_session *s) {
   ssize_t n = 0;
   while (s->http2 && (n = nghttp2_session_mem_send(s->http2, &data)) > 0)
     buf_add(&s->out, data, (size_t)n);
-  if (n < 0 || buf_failed(&s->out))
-    return -1;
-  while (s->out.len) {
-    n = send(s->fd, s->out.data, s->out.len, MSG_NOSIGNAL);
-    if (n < 0 && errno == EINTR)
-      continue;
-    if (n < 0)
-      break;
-    buf_consume(&s->out, (size_t)n);
-  }
-  if (s->out.len && errno != EAGAIN)
+  if (n < 0 || buf_failed(&s->out) || buf_send(&s->out, s->fd) < 0)
     return -1;
   return loop_io_change(s->loop, &s->io, (uint32_t)EPOLLIN | (s->out.len ? (uint32_t)EPOLLOUT : 0u), NULL);
 }
@@ -277,50 +257,34 @@ static void on_io(void *arg, uint32_t events) {
     report_ready(s, NULL);
 }
 
-static int make_http2(struct build_session *s) {
+static void make_http2(struct build_session *s) {
   nghttp2_session_callbacks *callbacks;
   if (nghttp2_session_callbacks_new(&callbacks) != 0)
-    return -1;
+    out_of_memory();
   nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, on_begin);
   nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
   nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
   nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
   nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_close);
-  int rc = nghttp2_session_server_new(&s->http2, callbacks, s);
+  if (nghttp2_session_server_new(&s->http2, callbacks, s) != 0)
+    out_of_memory();
   nghttp2_session_callbacks_del(callbacks);
-  return rc == 0 ? 0 : -1;
-}
-
-static int connect_docker(struct build_session *s, const char *path, struct err *err) {
-  struct sockaddr_un to = {.sun_family = AF_UNIX};
-  if (strlen(path) >= sizeof to.sun_path)
-    return err_set(err, ERR_INVALID, "%s: too long for a socket's path", path);
-  memcpy(to.sun_path, path, strlen(path) + 1);
-  s->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  return s->fd >= 0 && connect(s->fd, (struct sockaddr *)&to, sizeof to) == 0 ? 0 : err_errno(err, errno, "%s", path);
 }
 
 struct build_session *build_session_open(struct loop *loop, const char *docker_socket, const char *api, const Node__BuildImage *build,
                                          void (*ready)(void *arg, const char *why), void *arg, struct err *err) {
-  struct build_session *s = calloc(1, sizeof *s);
-  if (!s) {
-    err_set(err, ERR_MEMORY, "no memory for a session");
-    return NULL;
-  }
+  struct build_session *s = xcalloc(1, sizeof *s);
   *s = (struct build_session){.loop = loop, .fd = -1, .out = BUF_INIT(OUT_MAX), .build = build, .ready = ready, .arg = arg};
   s->io = (struct loop_io){.cb = on_io, .arg = s};
   http_upgrade_init(&s->head);
   int rc = crypto_random_id(s->id, sizeof s->id - 1, err);
-  if (rc == 0 && make_http2(s) < 0)
-    rc = err_set(err, ERR_MEMORY, "no memory for a session");
+  make_http2(s);
   buf_printf(&s->out,
              "POST %s/session HTTP/1.1\r\nHost: docker\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nX-Docker-Expose-Session-Uuid: %s\r\n"
              "X-Docker-Expose-Session-Name: orca\r\nX-Docker-Expose-Session-Grpc-Method: " GET_SECRET "\r\n"
              "X-Docker-Expose-Session-Grpc-Method: " GET_LOGIN "\r\nX-Docker-Expose-Session-Grpc-Method: " CHECK "\r\nContent-Length: 0\r\n\r\n",
              api, s->id);
-  if (rc == 0)
-    rc = connect_docker(s, docker_socket, err);
-  if (rc == 0 && loop_io_add(loop, &s->io, s->fd, EPOLLIN | EPOLLOUT, err) == 0)
+  if (rc == 0 && (s->fd = docker_connect(docker_socket, err)) >= 0 && loop_io_add(loop, &s->io, s->fd, EPOLLIN | EPOLLOUT, err) == 0)
     return s;
   build_session_close(s);
   return NULL;
@@ -333,16 +297,13 @@ const char *build_session_id(const struct build_session *s) {
 void build_session_close(struct build_session *s) {
   if (!s)
     return;
-  if (s->io.active)
-    loop_io_remove(s->loop, &s->io);
+  loop_io_remove(s->loop, &s->io);
   if (s->fd >= 0)
     close(s->fd);
   nghttp2_session_del(s->http2);
   while (s->questions)
     question_free(s, s->questions);
-  if (s->out.data)
-    crypto_wipe(s->out.data, s->out.size);
-  buf_free(&s->out);
+  buf_wipe(&s->out);
   http_upgrade_fini(&s->head);
   free(s);
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/image_ref.h"
@@ -15,6 +16,7 @@
 #include "orca-agent/docker/docker_auth.h"
 #include "orca-agent/docker/docker_lines.h"
 #include "orca-agent/exec/exec_session.h"
+#include "orca-agent/replies.h"
 
 #define URL_MAX ((size_t)15 << 10)
 #define TEXT_HIGH ((size_t)4 << 20) /* output that waits for the master; what comes beyond it is left out */
@@ -56,10 +58,7 @@ static void stop(struct image_build *b) {
 
 static void build_free(struct image_build *b) {
   struct agent *a = b->a;
-  struct err err;
-  err_set(&err, ERR_NOT_FOUND, "the build has ended");
-  if (b->input)
-    bus_fail(b->input, &err);
+  reply_error(&b->input, ERR_NOT_FOUND, "the build has ended");
   stop(b);
   build_session_close(b->secrets);
   if (b->order) {
@@ -69,7 +68,7 @@ static void build_free(struct image_build *b) {
     for (size_t i = 0; i < b->order->n_logins; i++)
       if (b->order->logins[i]->password)
         crypto_wipe(b->order->logins[i]->password, strlen(b->order->logins[i]->password));
-    node__build_image__free_unpacked(b->order, NULL);
+    pb_free(b->order);
   }
   docker_lines_fini(&b->lines);
   buf_free(&b->text);
@@ -85,20 +84,13 @@ static void on_cancelled(void *arg) {
 
 /* ---- to the master ---- */
 
-static int push(struct image_build *b, Node__ExecOutput *out) {
-  Node__Item item = NODE__ITEM__INIT;
-  item.body_case = NODE__ITEM__BODY_EXEC;
-  item.exec = out;
-  return bus_push(b->call, &item.base);
-}
-
 /* Sends what there is, then the result. It may free b. */
 static void flush(struct image_build *b) {
   while (b->text.len) {
     Node__ExecOutput out = NODE__EXEC_OUTPUT__INIT;
     ProtobufCBinaryData piece = {b->text.len < PIECE ? b->text.len : PIECE, b->text.data};
     PB_SET(&out, out, piece);
-    if (push(b, &out) == 1)
+    if (bus_push(b->call, NODE_ITEM(EXEC, .exec = &out)) == 1)
       return;
     buf_consume(&b->text, piece.len);
   }
@@ -113,7 +105,7 @@ static void flush(struct image_build *b) {
     out.failure = b->output.error;
   if (!b->buildkit && build_output_needs_buildkit(&b->output))
     PB_SET(&out, needs_buildkit, true);
-  if (push(b, &out) == 1)
+  if (bus_push(b->call, NODE_ITEM(EXEC, .exec = &out)) == 1)
     return;
   bus_reply(b->call, NULL);
   build_free(b);
@@ -179,28 +171,16 @@ static void on_deadline(void *arg) {
 
 static void on_room(void *arg) {
   struct image_build *b = arg;
-  struct bus_call *input = b->input;
-  Node__Done done = NODE__DONE__INIT;
-  Node__Reply reply = NODE__REPLY__INIT;
   Node__ExecOutput out = NODE__EXEC_OUTPUT__INIT;
   if (!b->started) {
     b->started = true;
     PB_SET(&out, started, true);
-    push(b, &out); /* the first item: there is credit */
+    bus_push(b->call, NODE_ITEM(EXEC, .exec = &out)); /* the first item: there is credit */
   }
-  b->input = NULL;
-  reply.body_case = NODE__REPLY__BODY_DONE;
-  reply.done = &done;
-  if (input)
-    bus_reply(input, &reply.base);
-}
-
-static void on_input_cancelled(void *arg) {
-  ((struct image_build *)arg)->input = NULL; /* it is still being sent */
+  reply_done(&b->input);
 }
 
 bool image_build_input(struct agent *a, struct bus_call *call, const Node__ExecInput *m) {
-  static const struct bus_answer_ops ops = {.cancelled = on_input_cancelled};
   struct image_build *b = a->build;
   struct err err;
   if (!b || b->session != PB_GET(m, session, 0) || b->conn != bus_call_conn(call))
@@ -213,8 +193,7 @@ bool image_build_input(struct agent *a, struct bus_call *call, const Node__ExecI
     return true;
   }
   b->eof = eof;
-  b->input = call;
-  bus_answer_on(call, &ops, b);
+  reply_later(&b->input, call);
   if (eof)
     on_room(b);
   return true;
@@ -251,7 +230,7 @@ static char *logins_header(const Node__BuildImage *m) {
 }
 
 /* Docker's older builder takes the context, the limits and the logins with the request. */
-static int start_classic(struct image_build *b, const Node__BuildImage *m, struct err *err) {
+static void start_classic(struct image_build *b, const Node__BuildImage *m) {
   char *header = logins_header(m);
   char path[200 + URL_MAX];
   snprintf(path, sizeof path, "/build?rm=1&forcerm=1&memory=%" PRIu64 "&memswap=%" PRIu64 "&cpuperiod=%u&cpuquota=%u&cpushares=%u&cgroupparent=%s%s",
@@ -265,7 +244,6 @@ static int start_classic(struct image_build *b, const Node__BuildImage *m, struc
                                                                               .done = on_done,
                                                                               .arg = b});
   docker_auth_free(header);
-  return b->docker ? 0 : err_set(err, ERR_MEMORY, "no memory for a build");
 }
 
 static void on_context_done(void *arg, const struct docker_reply *reply) {
@@ -284,7 +262,7 @@ static int start_buildkit(struct image_build *b, struct err *err) {
   snprintf(path, sizeof path, "/build?version=2&remote=upload-request&buildid=%s%s%s%s", id, b->secrets ? "&session=" : "",
            b->secrets ? build_session_id(b->secrets) : "", buf_str(&b->query));
   b->docker = docker_call(b->a->docker, &(struct docker_options){.method = "POST", .path = path, .data = on_data, .done = on_done, .arg = b});
-  return b->context && b->docker ? 0 : err_set(err, ERR_MEMORY, "no memory for a build");
+  return 0;
 }
 
 static void fail_start(struct image_build *b, const char *why) {
@@ -338,12 +316,9 @@ static int start(struct image_build *b, const Node__BuildImage *m, struct err *e
   b->buildkit = m->n_secrets || PB_GET(m, buildkit, false);
   b->order = b->buildkit ? (Node__BuildImage *)(void *)pb_clone(&m->base) : NULL;
   const struct build_limits limits = {.memory = b->memory, .cpu_milli = b->cpu_milli, .timeout_ms = b->timeout_ms};
-  if (!b->buildkit || b->order)
-    b->limiter = build_limiter_start(b->a, &limits, on_limited, b);
-  if (!b->limiter)
-    return err_set(err, ERR_MEMORY, "no memory for a build");
+  b->limiter = build_limiter_start(b->a, &limits, on_limited, b);
   if (!b->buildkit)
-    return start_classic(b, m, err); /* it has its limits with the request */
+    start_classic(b, m); /* it has its limits with the request */
   return b->output.error[0] ? err_set(err, ERR_UNAVAILABLE, "%s", b->output.error) : 0;
 }
 
@@ -351,7 +326,7 @@ void image_build_start(struct agent *a, struct bus_call *call, const Node__Start
   static const struct bus_answer_ops ops = {.cancelled = on_cancelled, .ready = on_ready};
   struct image_ref ref;
   struct err err;
-  struct image_build *b = a->build ? NULL : calloc(1, sizeof *b);
+  struct image_build *b = a->build ? NULL : xcalloc(1, sizeof *b);
   if (!b) {
     err_set(&err, ERR_BUSY, "node %s builds another image", a->core.node);
     bus_fail(call, &err);
@@ -379,10 +354,8 @@ void image_build_start(struct agent *a, struct bus_call *call, const Node__Start
 }
 
 void image_build_close(struct agent *a) {
-  struct err err;
   if (!a->build)
     return;
-  err_set(&err, ERR_UNAVAILABLE, "the agent of node %s was stopped", a->core.node);
-  bus_fail(a->build->call, &err);
+  reply_error(&a->build->call, ERR_UNAVAILABLE, "the agent of node %s was stopped", a->core.node);
   build_free(a->build);
 }

@@ -4,7 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "common/spec/daemon_ports.h"
 #include "common/spec/spec.h"
@@ -37,10 +39,7 @@ struct operation {
 };
 
 static struct operation *operation_new(struct agent *a, const struct agent_action *act) {
-  struct operation *d = malloc(sizeof *d);
-  if (d)
-    *d = (struct operation){a, *act};
-  return d;
+  return xmemdup(&(struct operation){a, *act}, sizeof(struct operation));
 }
 
 static void answer(struct agent *a, const struct agent_action *act, enum agent_event_kind kind, enum err_code code, const char *text) {
@@ -49,40 +48,6 @@ static void answer(struct agent *a, const struct agent_action *act, enum agent_e
     docker_cause_first(text, why, sizeof why);
   struct agent_event ev = {.kind = kind, .op = act->op, .instance = act->instance, .code = code, .text = code == ERR_NONE ? text : why};
   agent_event(a, &ev);
-}
-
-static enum agent_event_kind answer_kind(const struct agent_action *act) {
-  switch (act->kind) {
-  case AGENT_ACT_LIST:
-    return AGENT_EV_LISTED;
-  case AGENT_ACT_IMAGE_INSPECT:
-    return AGENT_EV_IMAGE_INSPECTED;
-  case AGENT_ACT_IMAGE_PULL:
-    return AGENT_EV_IMAGE_PULLED;
-  case AGENT_ACT_NETWORK_CREATE:
-  case AGENT_ACT_NETWORK_REMOVE:
-    return AGENT_EV_NETWORK_DONE;
-  default:
-    return AGENT_EV_DONE;
-  }
-}
-
-static void fail_operation(struct agent *a, const struct agent_action *act, enum err_code code, const char *why) {
-  if (act->kind != AGENT_ACT_REMOVE_STRAY)
-    answer(a, act, answer_kind(act), code, why);
-}
-
-/* Takes ownership of body. */
-static void ask(struct agent *a, const struct agent_action *act, const char *method, const char *path, json_t *body, int64_t timeout,
-                docker_done_fn *done) {
-  struct operation *d = operation_new(a, act);
-  struct docker_options o = {.method = method, .path = path, .body = body, .timeout_ns = timeout, .done = done, .arg = d};
-  if (!d)
-    json_decref(body);
-  if (!d || !docker_call(a->docker, &o)) {
-    free(d);
-    fail_operation(a, act, ERR_MEMORY, "no memory");
-  }
 }
 
 /* ---- one container ---- */
@@ -115,12 +80,11 @@ static void on_started(void *arg, const struct docker_reply *reply) {
     on_simple(arg, reply);
     return;
   }
-  char name[AGENT_NAME_MAX], path[AGENT_NAME_MAX + 64];
+  char name[AGENT_NAME_MAX];
   agent_container_name(&d->a->core, i, name);
-  snprintf(path, sizeof path, "/networks/%s/disconnect", i->c.network);
   snprintf(d->act.text, sizeof d->act.text, "%s", reply->message);
-  ask(d->a, &d->act, "POST", path, json_pack("{s:s, s:b}", "Container", name, "Force", 1), QUICK, on_disconnected);
-  free(d);
+  json_t *body = json_pack("{s:s, s:b}", "Container", name, "Force", 1);
+  docker_ask(d->a->docker, on_disconnected, d, QUICK, body, "POST", "/networks/%s/disconnect", i->c.network);
 }
 
 static void on_joined(void *arg, const struct docker_reply *reply) {
@@ -138,17 +102,15 @@ static bool join_earlier_network(struct operation *d) {
   const Model__ServiceSpec *spec = i ? agent_instance_spec(i) : NULL;
   const struct agent_network *earlier = spec && !*i->sidecar ? agent_network_before_overlay(core, spec) : NULL;
   json_t *body = earlier ? agent_network_join_json(core, i, d->act.container) : NULL;
-  char path[AGENT_NAME_MAX + 64];
   if (!body)
     return false;
-  snprintf(path, sizeof path, "/networks/%s/connect", earlier->name);
-  ask(d->a, &d->act, "POST", path, body, QUICK, on_joined);
+  docker_ask(d->a->docker, on_joined, operation_new(d->a, &d->act), QUICK, body, "POST", "/networks/%s/connect", earlier->name);
   return true;
 }
 
 static void on_created(void *arg, const struct docker_reply *reply) {
   struct operation *d = arg;
-  const char *id = json_string_value(json_object_get(reply->json, "Id"));
+  const char *id = json_text_or_null(reply->json, "Id");
   if (reply->code != ERR_NONE) {
     answer(d->a, &d->act, AGENT_EV_DONE, reply->code, reply->message);
   } else if (!id || strlen(id) >= AGENT_CONTAINER_ID) {
@@ -186,8 +148,7 @@ static int host_sources(struct agent *a, const struct agent_instance *i, const M
       snprintf(path, sizeof path, "%.4000s/" SECRET_TEMPLATE, folder, n);
     } else if (files_source(a->files, name, n, spec->mounts[n], a->core.cluster, path, err) < 0)
       return -1;
-    if (!(sources[n] = strdup(path)))
-      return err_set(err, ERR_MEMORY, "no memory");
+    sources[n] = xstrdup(path);
   }
   return 0;
 }
@@ -202,39 +163,34 @@ static void do_create(struct agent *a, const struct agent_action *act) {
   const Model__ServiceSpec *spec = i ? agent_instance_spec(i) : NULL;
   const struct agent_image *image = i ? agent_core_image(&a->core, i) : NULL;
   if (!spec || !image) {
-    fail_operation(a, act, ERR_CONFLICT, "no longer assigned");
+    answer(a, act, AGENT_EV_DONE, ERR_CONFLICT, "no longer assigned");
     return;
   }
   struct err err;
   if (check_ports(a, spec, &err) < 0) {
-    fail_operation(a, act, err.code, err.msg);
+    answer(a, act, AGENT_EV_DONE, err.code, err.msg);
     return;
   }
   json_t *body = NULL;
-  char name[AGENT_NAME_MAX], path[PATH_MAX], secrets_dir[PATH_MAX] = "";
+  char name[AGENT_NAME_MAX], secrets_dir[PATH_MAX] = "";
   agent_container_name(&a->core, i, name);
   const Node__Secrets *secrets = agent_secrets_held(a, act->instance);
   if ((!secrets && spec_names_secrets(spec)) || (spec->n_secret_files && secret_files_path(&a->secret_files, name, secrets_dir, &err) < 0)) {
-    fail_operation(a, act, ERR_INTERNAL, "its secrets are not at hand");
+    answer(a, act, AGENT_EV_DONE, ERR_INTERNAL, "its secrets are not at hand");
     return;
   }
-  char **sources = calloc(spec->n_mounts + 1, sizeof *sources);
-  if (!sources)
-    err_set(&err, ERR_MEMORY, "no memory");
-  else if (host_sources(a, i, spec, sources, &err) == 0)
+  char **sources = xcalloc(spec->n_mounts + 1, sizeof *sources);
+  if (host_sources(a, i, spec, sources, &err) == 0)
     body = agent_container_json(
         &a->core, i,
         &(struct agent_container_source){image->run, a->daemon->config.address, sources, secrets, secrets_dir, image->health, files_dir(a->files)},
         &err);
   agent_secrets_drop(a, act->instance);
-  for (size_t n = 0; sources && n < spec->n_mounts; n++)
-    free(sources[n]);
-  free(sources);
-  snprintf(path, sizeof path, "/containers/create?name=%s", name);
+  free_strings(sources, spec->n_mounts);
   if (body)
-    ask(a, act, "POST", path, body, CREATE_TIMEOUT, on_created);
+    docker_ask(a->docker, on_created, operation_new(a, act), CREATE_TIMEOUT, body, "POST", "/containers/create?name=%s", name);
   else
-    fail_operation(a, act, err.code, err.msg);
+    answer(a, act, AGENT_EV_DONE, err.code, err.msg);
 }
 
 static int64_t start_timeout(const struct agent *a, const struct agent_action *act) {
@@ -248,13 +204,11 @@ static int64_t start_timeout(const struct agent *a, const struct agent_action *a
 }
 
 static void start_now(struct agent *a, const struct agent_action *act) {
-  char path[AGENT_NAME_MAX + 64];
   if (!is_in_flight(a, act)) {
     log_debug("a start was overtaken", "instance", act->instance);
     return;
   }
-  snprintf(path, sizeof path, "/containers/%s/start", act->container);
-  ask(a, act, "POST", path, NULL, start_timeout(a, act), on_started);
+  docker_ask(a->docker, on_started, operation_new(a, act), start_timeout(a, act), NULL, "POST", "/containers/%s/start", act->container);
 }
 
 void agent_docker_start_container(struct agent *a, const struct agent_action *act) {
@@ -263,15 +217,14 @@ void agent_docker_start_container(struct agent *a, const struct agent_action *ac
     return;
   const Model__ServiceSpec *spec = agent_instance_spec(agent_core_find(&a->core, act->instance));
   if (spec && check_ports(a, spec, &err) < 0) /* the container may have been created before its ports were reserved */
-    fail_operation(a, act, err.code, err.msg);
+    answer(a, act, AGENT_EV_DONE, err.code, err.msg);
   else if (!start_check_needed(a, act))
     start_now(a, act);
-  else if (start_check(a, act, start_now) < 0)
-    fail_operation(a, act, ERR_MEMORY, "no memory");
+  else
+    start_check(a, act, start_now);
 }
 
 static void do_instance(struct agent *a, const struct agent_action *act) {
-  char path[AGENT_NAME_MAX + 64];
   if (!is_in_flight(a, act))
     return;
   switch (act->op_kind) {
@@ -283,21 +236,18 @@ static void do_instance(struct agent *a, const struct agent_action *act) {
       agent_docker_start_container(a, act);
     break;
   case AGENT_OP_INSPECT:
-    snprintf(path, sizeof path, "/containers/%s/json", act->container);
-    ask(a, act, "GET", path, NULL, QUICK, on_inspected);
+    docker_ask(a->docker, on_inspected, operation_new(a, act), QUICK, NULL, "GET", "/containers/%s/json", act->container);
     break;
   case AGENT_OP_STOP:
-    snprintf(path, sizeof path, "/containers/%s/stop?t=%" PRIu64, act->container, (act->grace_ms + 999) / 1000);
-    ask(a, act, "POST", path, NULL, (int64_t)act->grace_ms * NS_PER_MS + STOP_MARGIN, on_simple);
+    docker_ask(a->docker, on_simple, operation_new(a, act), (int64_t)act->grace_ms * NS_PER_MS + STOP_MARGIN, NULL, "POST",
+               "/containers/%s/stop?t=%" PRIu64, act->container, (act->grace_ms + 999) / 1000);
     break;
   case AGENT_OP_KILL:
-    snprintf(path, sizeof path, "/containers/%s/kill?signal=SIGKILL", act->container);
-    ask(a, act, "POST", path, NULL, QUICK, on_simple);
+    docker_ask(a->docker, on_simple, operation_new(a, act), QUICK, NULL, "POST", "/containers/%s/kill?signal=SIGKILL", act->container);
     break;
   case AGENT_OP_REMOVE:
     /* v: with its anonymous volumes; named ones stay. */
-    snprintf(path, sizeof path, "/containers/%s?v=1&force=1", act->container);
-    ask(a, act, "DELETE", path, NULL, CREATE_TIMEOUT, on_simple);
+    docker_ask(a->docker, on_simple, operation_new(a, act), CREATE_TIMEOUT, NULL, "DELETE", "/containers/%s?v=1&force=1", act->container);
     break;
   case AGENT_OP_PREPARE:
   case AGENT_OP_NONE:
@@ -389,11 +339,8 @@ static void on_networks(void *arg, const struct docker_reply *reply) {
     listing_note(l, err.code, err.msg);
   for (size_t n = 0; n < l->network_count; n++) {
     const char *id = duplicate(l->networks, l->network_count, n);
-    char path[AGENT_CONTAINER_ID + 32];
-    snprintf(path, sizeof path, "/networks/%s", id ? id : "");
-    if (id &&
-        !docker_call(l->a->docker, &(struct docker_options){.method = "DELETE", .path = path, .timeout_ns = QUICK, .done = on_duplicate_removed}))
-      listing_note(l, ERR_MEMORY, "no memory");
+    if (id)
+      docker_ask(l->a->docker, on_duplicate_removed, NULL, QUICK, NULL, "DELETE", "/networks/%s", id);
   }
   listing_part(l);
 }
@@ -405,40 +352,12 @@ static void on_volumes(void *arg, const struct docker_reply *reply) {
   listing_part(l);
 }
 
-/* Writes the path of a list request, filtered by the cluster's label and optionally the node's. */
-static int filtered(const struct agent *a, const char *what, bool with_node, char path[2048]) {
-  char filters[512], escaped[1600];
-  if (with_node)
-    snprintf(filters, sizeof filters, "{\"label\":[\"" AGENT_LABEL_CLUSTER "=%s\",\"" AGENT_LABEL_NODE "=%s\"]}", a->self.cluster_id, a->self.node);
-  else
-    snprintf(filters, sizeof filters, "{\"label\":[\"" AGENT_LABEL_CLUSTER "=%s\"]}", a->self.cluster_id);
-  if (http_escape(filters, escaped, sizeof escaped) < 0)
-    return -1;
-  snprintf(path, 2048, "%sfilters=%s", what, escaped);
-  return 0;
-}
-
-static void list_one(struct listing *l, const char *what, bool with_node, docker_done_fn *done) {
-  char path[2048];
-  if (filtered(l->a, what, with_node, path) < 0 ||
-      !docker_call(l->a->docker, &(struct docker_options){.method = "GET", .path = path, .timeout_ns = QUICK, .done = done, .arg = l})) {
-    listing_note(l, ERR_MEMORY, "no memory");
-    l->left--;
-  }
-}
-
 static void do_list(struct agent *a, const struct agent_action *act) {
-  struct listing *l = calloc(1, sizeof *l);
-  if (!l) {
-    fail_operation(a, act, ERR_MEMORY, "no memory");
-    return;
-  }
-  /* One more than there are requests: a request that fails to start decrements the counter immediately. */
-  *l = (struct listing){.a = a, .op = act->op, .left = 4};
-  list_one(l, "/containers/json?all=1&", true, on_containers);
-  list_one(l, "/networks?", false, on_networks);
-  list_one(l, "/volumes?", true, on_volumes);
-  listing_part(l);
+  struct listing *l = xmalloc(sizeof *l);
+  *l = (struct listing){.a = a, .op = act->op, .left = 3};
+  docker_list(a->docker, on_containers, l, "/containers/json?all=1&", a->self.cluster_id, a->self.node);
+  docker_list(a->docker, on_networks, l, "/networks?", a->self.cluster_id, NULL);
+  docker_list(a->docker, on_volumes, l, "/volumes?", a->self.cluster_id, a->self.node);
 }
 
 /* ---- images ---- */
@@ -461,14 +380,12 @@ static void on_image(void *arg, const struct docker_reply *reply) {
 
 static void do_image_inspect(struct agent *a, const struct agent_action *act) {
   struct image_ref ref;
-  char path[AGENT_IMAGE_MAX + 64];
   /* The name becomes part of a URL path: only valid ones are allowed. */
   if (!image_ref_is_id(act->name) && image_ref_parse(act->name, &ref) < 0) {
-    fail_operation(a, act, ERR_INVALID, "not a name of an image");
+    answer(a, act, AGENT_EV_IMAGE_INSPECTED, ERR_INVALID, "not a name of an image");
     return;
   }
-  snprintf(path, sizeof path, "/images/%s/json", act->name);
-  ask(a, act, "GET", path, NULL, QUICK, on_image);
+  docker_ask(a->docker, on_image, operation_new(a, act), QUICK, NULL, "GET", "/images/%s/json", act->name);
 }
 
 struct pulling {
@@ -481,6 +398,7 @@ struct pulling {
   char said[64];
   int64_t said_at;
   struct docker_auth login;
+  struct image_ref ref; /* act.name, parsed */
 };
 
 static void pull_end(struct pulling *p, enum err_code code, const char *why) {
@@ -542,41 +460,31 @@ static void on_pull_done(void *arg, const struct docker_reply *reply) {
 
 static void begin_pull(struct pulling *p) {
   struct agent *a = p->a;
-  struct image_ref ref;
   char name[600], escaped[1200], path[1600];
-  if (image_ref_parse(p->act.name, &ref) < 0) {
-    pull_end(p, ERR_INVALID, "not a name of an image");
-    return;
-  }
-  snprintf(name, sizeof name, "%s/%s", ref.registry, ref.path);
+  snprintf(name, sizeof name, "%s/%s", p->ref.registry, p->ref.path);
   if (http_escape(name, escaped, sizeof escaped) < 0) {
     pull_end(p, ERR_INVALID, "the image's name is too long");
     return;
   }
-  snprintf(path, sizeof path, "/images/create?fromImage=%s&tag=%s", escaped, *ref.digest ? ref.digest : ref.tag);
+  snprintf(path, sizeof path, "/images/create?fromImage=%s&tag=%s", escaped, *p->ref.digest ? p->ref.digest : p->ref.tag);
   const char *headers[] = {p->login.header, NULL};
   log_info("pulling", "image", p->act.name);
   p->call = docker_call(
       a->docker,
       &(struct docker_options){
           .method = "POST", .path = path, .headers = headers, .timeout_ns = PULL_TIMEOUT, .data = on_pull_data, .done = on_pull_done, .arg = p});
-  if (!p->call) {
-    docker_cancel(p->call);
-    pull_end(p, ERR_MEMORY, "no memory");
-  } else
-    loop_timer_in(a->loop, &p->idle, PULL_IDLE);
+  loop_timer_in(a->loop, &p->idle, PULL_IDLE);
 }
 
 static void on_login(void *arg, const char *user, const char *secret, const char *why) {
   struct pulling *p = arg;
-  struct image_ref ref;
   if (p->a->closing) {
     pull_end(p, ERR_CANCELLED, why);
     return;
   }
-  if (user && image_ref_parse(p->act.name, &ref) == 0) {
+  if (user) {
     docker_auth_fini(&p->login);
-    p->login.header = docker_auth_header(ref.registry, user, secret);
+    p->login.header = docker_auth_header(p->ref.registry, user, secret);
   }
   if (*why)
     snprintf(p->login.why, sizeof p->login.why, "%s", why);
@@ -597,14 +505,13 @@ static void use_own_login(struct pulling *p, const char *registry) {
 
 static void on_cluster_login(void *arg, const char *user, const char *password) {
   struct pulling *p = arg;
-  struct image_ref ref;
-  if (p->a->closing || image_ref_parse(p->act.name, &ref) < 0) {
+  if (p->a->closing) {
     pull_end(p, ERR_CANCELLED, "the agent ends");
   } else if (user) {
-    p->login.header = docker_auth_header(ref.registry, user, password);
+    p->login.header = docker_auth_header(p->ref.registry, user, password);
     begin_pull(p);
   } else {
-    use_own_login(p, ref.registry);
+    use_own_login(p, p->ref.registry);
   }
 }
 
@@ -614,50 +521,23 @@ static void on_image_made(void *arg, enum err_code code, const char *why) {
   free(d);
 }
 
-static void make_wasm_image(struct agent *a, const struct agent_action *act) {
-  struct err err;
-  struct operation *d = operation_new(a, act);
-  if (!d) {
-    fail_operation(a, act, ERR_MEMORY, "no memory");
-  } else if (wasm_image_import(a->loop, a->daemon->config.docker, act->name, on_image_made, d, &err) < 0) {
-    free(d);
-    fail_operation(a, act, err.code, err.msg);
-  }
-}
-
-static void fetch_image(struct agent *a, const struct agent_action *act) {
-  struct err err;
-  struct operation *d = operation_new(a, act);
-  if (!d) {
-    fail_operation(a, act, ERR_MEMORY, "no memory");
-  } else if (image_fetch(a, act->name, on_image_made, d, &err) < 0) {
-    free(d);
-    fail_operation(a, act, err.code, err.msg);
-  }
-}
-
 static void do_pull(struct agent *a, const struct agent_action *act) {
-  struct image_ref ref;
   struct err err;
   if (wasm_image_is(act->name)) {
-    make_wasm_image(a, act);
+    wasm_image_import(a->loop, a->daemon->config.docker, act->name, on_image_made, operation_new(a, act));
     return;
   }
   if (image_ref_is_id(act->name)) { /* no registry has it */
-    fetch_image(a, act);
+    image_fetch(a, act->name, on_image_made, operation_new(a, act));
     return;
   }
-  struct pulling *p = calloc(1, sizeof *p);
-  if (!p) {
-    fail_operation(a, act, ERR_MEMORY, "no memory");
-    return;
-  }
+  struct pulling *p = xcalloc(1, sizeof *p);
   *p = (struct pulling){.a = a, .act = *act, .lines = DOCKER_LINES_INIT};
   p->idle = (struct loop_timer){.cb = on_pull_idle, .arg = p};
-  if (image_ref_parse(act->name, &ref) < 0)
-    begin_pull(p); /* which refuses it */
+  if (image_ref_parse(act->name, &p->ref) < 0)
+    pull_end(p, ERR_INVALID, "not a name of an image");
   else if (!a->gateway || gateway_get_login(a->gateway, act->name, on_cluster_login, p, &err) < 0)
-    use_own_login(p, ref.registry);
+    use_own_login(p, p->ref.registry);
 }
 
 /* ---- networks ---- */
@@ -670,8 +550,7 @@ static void network_answer(struct agent *a, const struct agent_action *act, enum
 static void on_network_found(void *arg, const struct docker_reply *reply) {
   struct operation *d = arg;
   const json_t *labels = json_object_get(reply->json, "Labels");
-  const char *cluster = json_string_value(json_object_get(labels, AGENT_LABEL_CLUSTER)),
-             *node = json_string_value(json_object_get(labels, AGENT_LABEL_NODE));
+  const char *cluster = json_text_or_null(labels, AGENT_LABEL_CLUSTER), *node = json_text_or_null(labels, AGENT_LABEL_NODE);
   bool cluster_ok = cluster && strcmp(cluster, d->a->self.cluster_id) == 0;
   if (reply->code == ERR_NONE && !cluster_ok)
     network_answer(d->a, &d->act, ERR_CONFLICT, "its name is taken by a network that is not this cluster's", false);
@@ -698,7 +577,7 @@ static void on_networks_after(void *arg, const struct docker_reply *reply) {
         snprintf(path, sizeof path, "/networks/%s", list[n].id);
   free(list);
   if (*path)
-    ask(d->a, &d->act, "DELETE", path, NULL, CREATE_TIMEOUT, on_duplicate_created_removed);
+    docker_ask(d->a->docker, on_duplicate_created_removed, operation_new(d->a, &d->act), CREATE_TIMEOUT, NULL, "DELETE", "%s", path);
   else
     network_answer(d->a, &d->act, reply->code, reply->message, true);
   free(d);
@@ -706,14 +585,11 @@ static void on_networks_after(void *arg, const struct docker_reply *reply) {
 
 static void on_network_created(void *arg, const struct docker_reply *reply) {
   struct operation *d = arg;
-  char list[2048];
-  if (reply->code == ERR_NONE && filtered(d->a, "/networks?", false, list) == 0) {
-    ask(d->a, &d->act, "GET", list, NULL, QUICK, on_networks_after);
+  if (reply->code == ERR_NONE) {
+    docker_list(d->a->docker, on_networks_after, operation_new(d->a, &d->act), "/networks?", d->a->self.cluster_id, NULL);
   } else if (reply->code == ERR_CONFLICT) {
     /* The name is in use: by another agent of this cluster on the same Docker, or by something else. */
-    char path[AGENT_IMAGE_MAX + 32];
-    snprintf(path, sizeof path, "/networks/%s", d->act.name);
-    ask(d->a, &d->act, "GET", path, NULL, QUICK, on_network_found);
+    docker_ask(d->a->docker, on_network_found, operation_new(d->a, &d->act), QUICK, NULL, "GET", "/networks/%s", d->act.name);
   } else {
     network_answer(d->a, &d->act, reply->code, reply->message, true);
   }
@@ -742,29 +618,18 @@ static void on_left(void *arg, const struct docker_reply *reply) {
  * act->number: how many instances have been asked. */
 static void leave_and_remove(struct agent *a, const struct agent_action *act) {
   struct agent_action next = *act;
-  char path[AGENT_IMAGE_MAX + 64];
   while (next.number < a->core.count) {
     const struct agent_instance *i = a->core.instances[next.number++];
     if (!agent_network_is_joined_too(&a->core, &i->c, act->name))
       continue;
-    snprintf(path, sizeof path, "/networks/%s/disconnect", act->name);
-    ask(a, &next, "POST", path, json_pack("{s:s}", "Container", i->c.id), QUICK, on_left);
+    docker_ask(a->docker, on_left, operation_new(a, &next), QUICK, json_pack("{s:s}", "Container", i->c.id), "POST", "/networks/%s/disconnect",
+               act->name);
     return;
   }
-  snprintf(path, sizeof path, "/networks/%s", act->name);
-  ask(a, act, "DELETE", path, NULL, CREATE_TIMEOUT, on_network_removed);
-}
-
-static void do_network_create(struct agent *a, const struct agent_action *act) {
-  json_t *body = agent_network_json(&a->core, act->name, act->project, a->daemon->config.address);
-  if (body)
-    ask(a, act, "POST", "/networks/create", body, CREATE_TIMEOUT, on_network_created);
-  else
-    fail_operation(a, act, ERR_MEMORY, "no memory");
+  docker_ask(a->docker, on_network_removed, operation_new(a, act), CREATE_TIMEOUT, NULL, "DELETE", "/networks/%s", act->name);
 }
 
 void agent_docker_do(struct agent *a, const struct agent_action *act) {
-  char path[AGENT_IMAGE_MAX + 64];
   switch (act->kind) {
   case AGENT_ACT_LIST:
     do_list(a, act);
@@ -779,14 +644,14 @@ void agent_docker_do(struct agent *a, const struct agent_action *act) {
     do_pull(a, act);
     break;
   case AGENT_ACT_NETWORK_CREATE:
-    do_network_create(a, act);
+    docker_ask(a->docker, on_network_created, operation_new(a, act), CREATE_TIMEOUT,
+               agent_network_json(&a->core, act->name, act->project, a->daemon->config.address), "POST", "/networks/create");
     break;
   case AGENT_ACT_NETWORK_REMOVE:
     leave_and_remove(a, act);
     break;
   case AGENT_ACT_REMOVE_STRAY:
-    snprintf(path, sizeof path, "/containers/%s?v=1&force=1", act->container);
-    ask(a, act, "DELETE", path, NULL, CREATE_TIMEOUT, on_stray);
+    docker_ask(a->docker, on_stray, operation_new(a, act), CREATE_TIMEOUT, NULL, "DELETE", "/containers/%s?v=1&force=1", act->container);
     break;
   case AGENT_ACT_RESOLVED:
   case AGENT_ACT_GONE:
@@ -828,12 +693,12 @@ static void on_event(void *arg, const json_t *event) {
     agent_event(a, &ev);
 }
 
-int agent_docker_start(struct agent *a, struct err *err) {
+void agent_docker_start(struct agent *a) {
   static const struct docker_link_ops ops = {.up = on_up, .down = on_down, .event = on_event};
   char filters[512];
   snprintf(filters, sizeof filters,
            "{\"type\":[\"container\"],\"event\":[\"start\",\"die\",\"oom\",\"destroy\"],\"label\":[\"" AGENT_LABEL_CLUSTER "=%s\",\"" AGENT_LABEL_NODE
            "=%s\"]}",
            a->self.cluster_id, a->self.node);
-  return docker_link_start(a->docker, filters, &ops, a, err);
+  docker_link_start(a->docker, filters, &ops, a);
 }

@@ -5,7 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
 #include "orca-agent/agent.h"
@@ -29,15 +31,13 @@ struct prepare {
 
 static void run_next_step(struct prepare *p);
 
-static void finish(struct prepare *p, enum err_code code, const char *why) {
-  struct agent *a = p->a;
-  struct agent_action act = p->act;
+static void finish(void *arg, enum err_code code, const char *why) {
+  struct prepare *p = arg;
   struct err err;
-  err_set(&err, code, "%s", why);
-  if (p->spec)
-    model__service_spec__free_unpacked(p->spec, NULL);
+  err_set(&err, code, "%s", why); /* makes it one printable line */
+  agent_done(p->a, &p->act, code, err.msg);
+  pb_free(p->spec);
   free(p);
-  agent_event(a, &(struct agent_event){.kind = AGENT_EV_DONE, .op = act.op, .instance = act.instance, .code = code, .text = err.msg});
 }
 
 static const char *device_of(const Model__Volume *v) {
@@ -57,11 +57,8 @@ static int resolve_device(struct prepare *p, Model__Volume *v, struct err *err) 
       continue;
     if (files_host_path(value, p->a->core.cluster, real, err) < 0)
       return err_context(err, "volume %s", PB_STR(v->source));
-    char *copy = strdup(real);
-    if (!copy)
-      return err_set(err, ERR_MEMORY, "no memory");
     free(option->value);
-    option->value = copy;
+    option->value = xstrdup(real);
   }
   return 0;
 }
@@ -73,13 +70,13 @@ static void on_volume(void *arg, const struct docker_reply *reply) {
     return;
   }
   /* Docker returns an existing volume of that name, whoever created it. */
-  const char *cluster = json_string_value(json_object_get(json_object_get(reply->json, "Labels"), AGENT_LABEL_CLUSTER));
+  const char *cluster = json_text_or_null(json_object_get(reply->json, "Labels"), AGENT_LABEL_CLUSTER);
   if (!cluster || strcmp(cluster, p->a->self.cluster_id) != 0) {
     finish(p, ERR_CONFLICT, "a volume's name is taken by one that is not this cluster's");
     return;
   }
   const Model__Volume *wanted = p->spec->volumes[p->volume];
-  const char *device = json_string_value(json_object_get(json_object_get(reply->json, "Options"), "device"));
+  const char *device = json_text_or_null(json_object_get(reply->json, "Options"), "device");
   if (strcmp(device ? device : "", device_of(wanted)) != 0) {
     char why[512];
     snprintf(why, sizeof why, "volume %s is there already, and is another device: remove it, or name another", PB_STR(wanted->source));
@@ -93,9 +90,7 @@ static void on_volume(void *arg, const struct docker_reply *reply) {
 
 static void create_volume(struct prepare *p) {
   json_t *body = agent_volume_json(&p->a->core, PB_STR(p->spec->project), p->spec->volumes[p->volume]);
-  struct docker_options o = {.method = "POST", .path = "/volumes/create", .body = body, .timeout_ns = VOLUME_TIMEOUT, .done = on_volume, .arg = p};
-  if (!body || !docker_call(p->a->docker, &o))
-    finish(p, ERR_MEMORY, "no memory");
+  docker_ask(p->a->docker, on_volume, p, VOLUME_TIMEOUT, body, "POST", "/volumes/create");
 }
 
 static void on_copied(void *arg, enum err_code code, const char *why) {
@@ -160,16 +155,12 @@ static int create_files(struct prepare *p, struct err *err) {
   return 0;
 }
 
-static void on_secrets(void *arg, enum err_code code, const char *why) {
-  finish(arg, code, why);
-}
-
 static void on_assets(void *arg, enum err_code code, const char *why) {
   struct prepare *p = arg;
   if (code != ERR_NONE)
     finish(p, code, why);
   else if (spec_names_secrets(p->spec))
-    agent_secrets_fetch(p->a, p->act.instance, on_secrets, p);
+    agent_secrets_fetch(p->a, p->act.instance, finish, p);
   else
     finish(p, ERR_NONE, "");
 }
@@ -192,17 +183,12 @@ static void run_next_step(struct prepare *p) {
 void agent_prepare(struct agent *a, const struct agent_action *act) {
   const struct agent_instance *i = agent_core_find(&a->core, act->instance);
   const Model__ServiceSpec *spec = i ? agent_instance_spec(i) : NULL;
-  struct prepare *p = calloc(1, sizeof *p);
-  if (p) {
-    p->a = a;
-    p->act = *act;
-    p->spec = spec ? (Model__ServiceSpec *)pb_clone(&spec->base) : NULL;
-  }
-  if (!p || !p->spec) {
-    free(p);
-    agent_event(a, &(struct agent_event){.kind = AGENT_EV_DONE, .op = act->op, .instance = act->instance, .code = ERR_MEMORY, .text = "no memory"});
+  if (!spec) {
+    agent_done(a, act, ERR_CONFLICT, "no longer assigned");
     return;
   }
+  struct prepare *p = xmalloc(sizeof *p);
+  *p = (struct prepare){.a = a, .act = *act, .spec = (Model__ServiceSpec *)pb_clone(&spec->base)};
   agent_container_name(&a->core, i, p->container);
   struct err err;
   if (egress_prepare(a->egress, p->spec, &err) < 0)

@@ -5,8 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "common/spec/read_file.h"
 #include "common/spec/spec.h"
@@ -48,11 +50,8 @@ void agent_secrets_drop(struct agent *a, const char *instance) {
 }
 
 void agent_secrets_fini(struct agent *a) {
-  while (a->held_secrets) {
-    struct agent_held *held = a->held_secrets;
-    a->held_secrets = held->next;
-    held_free(held);
-  }
+  while (a->held_secrets)
+    agent_secrets_drop(a, a->held_secrets->instance);
   secret_files_close(&a->secret_files);
 }
 
@@ -71,19 +70,14 @@ static void drop_stale(struct agent *a) {
 }
 
 /* Takes ownership of values. */
-static int keep_values(struct agent *a, const char *instance, Node__Secrets *values) {
+static void keep_values(struct agent *a, const char *instance, Node__Secrets *values) {
   agent_secrets_drop(a, instance);
   drop_stale(a);
-  struct agent_held *held = calloc(1, sizeof *held);
-  if (!held) {
-    secret_values_free(values);
-    return -1;
-  }
+  struct agent_held *held = xcalloc(1, sizeof *held);
   snprintf(held->instance, sizeof held->instance, "%s", instance);
   held->values = values;
   held->next = a->held_secrets;
   a->held_secrets = held;
-  return 0;
 }
 
 /* ---- fetching ---- */
@@ -101,15 +95,6 @@ static void fetched(struct fetching *f, enum err_code code, const char *why) {
   free(f);
 }
 
-static bool find_value(void *arg, const char *name, const uint8_t **value, size_t *len) {
-  const Node__SecretValue *found = secret_value_of(arg, name);
-  if (found) {
-    *value = found->value.data;
-    *len = found->value.len;
-  }
-  return found != NULL;
-}
-
 /* The template is the file that the mount would have without secrets. */
 static int fill_template(const struct agent *a, const char *container, const Model__ServiceSpec *spec, size_t n, Node__Secrets *values,
                          struct secret_template *ret, struct err *err) {
@@ -121,24 +106,22 @@ static int fill_template(const struct agent *a, const char *container, const Mod
   if (rc == 0)
     rc = spec_read_file(AT_FDCWD, path, &text, err);
   if (rc == 0)
-    rc = spec_fill_template(buf_str(&text), find_value, values, &ret->text, err);
+    rc = spec_fill_template(buf_str(&text), secret_lookup, values, &ret->text, err);
   buf_free(&text);
   return rc < 0 ? err_context(err, "%s", PB_STR(spec->mounts[n]->target)) : 0;
 }
 
 static int lay_files(struct agent *a, const char *container, const Model__ServiceSpec *spec, Node__Secrets *values, struct err *err) {
-  struct secret_template *templates = calloc(spec->n_mounts + 1, sizeof *templates);
+  struct secret_template *templates = xcalloc(spec->n_mounts + 1, sizeof *templates);
   size_t count = 0;
-  int rc = templates ? 0 : err_set(err, ERR_MEMORY, "no memory for secrets");
+  int rc = 0;
   for (size_t n = 0; rc == 0 && n < spec->n_mounts; n++)
     if (spec->mounts[n]->n_template_secrets)
       rc = fill_template(a, container, spec, n, values, &templates[count++], err);
   if (rc == 0)
     rc = secret_files_lay(&a->secret_files, container, spec, values, templates, count, err);
   for (size_t n = 0; n < count; n++) {
-    if (templates[n].text.data)
-      crypto_wipe(templates[n].text.data, templates[n].text.size);
-    buf_free(&templates[n].text);
+    buf_wipe(&templates[n].text);
   }
   free(templates);
   return rc;
@@ -166,18 +149,16 @@ static void on_secrets(void *arg, Node__Secrets *values, const struct err *why) 
     fetched(f, err.code == ERR_NOT_FOUND ? ERR_IO : err.code, err.msg);
     return;
   }
-  if (keep_values(a, f->instance, values) < 0)
-    fetched(f, ERR_MEMORY, "no memory");
-  else
-    fetched(f, ERR_NONE, "");
+  keep_values(a, f->instance, values);
+  fetched(f, ERR_NONE, "");
 }
 
 void agent_secrets_fetch(struct agent *a, const char *instance, agent_secrets_fn *done, void *arg) {
   const struct agent_instance *i = agent_core_find(&a->core, instance);
-  struct fetching *f = i && i->assigned ? calloc(1, sizeof *f) : NULL;
+  struct fetching *f = i && i->assigned ? xcalloc(1, sizeof *f) : NULL;
   struct err err;
   if (!f) {
-    done(arg, ERR_MEMORY, "no memory, or no longer assigned");
+    done(arg, ERR_CONFLICT, "no longer assigned");
     return;
   }
   *f = (struct fetching){.a = a, .revision = i->assigned->instance->revision, .done = done, .arg = arg};
@@ -198,16 +179,12 @@ struct starting {
 };
 
 static void start_end(struct starting *s, enum err_code code, const char *why) {
-  struct agent *a = s->a;
-  struct agent_action act = s->act;
-  char text[256];
-  snprintf(text, sizeof text, "%s", why);
+  if (code == ERR_NONE)
+    agent_docker_start_container(s->a, &s->act);
+  else
+    agent_done(s->a, &s->act, code, why);
   buf_free(&s->passwd);
   free(s);
-  if (code == ERR_NONE)
-    agent_docker_start_container(a, &act);
-  else
-    agent_event(a, &(struct agent_event){.kind = AGENT_EV_DONE, .op = act.op, .instance = act.instance, .code = code, .text = text});
 }
 
 static void warn_root(const struct starting *s, const char *why) {
@@ -262,14 +239,13 @@ static void on_passwd(void *arg, const struct docker_reply *reply) {
 static void find_user(struct starting *s) {
   char path[AGENT_NAME_MAX + 64];
   snprintf(path, sizeof path, "/containers/%s/archive?path=/etc/passwd", s->act.container);
-  if (!docker_call(s->a->docker,
-                   &(struct docker_options){.method = "GET", .path = path, .timeout_ns = QUICK, .data = on_passwd_data, .done = on_passwd, .arg = s}))
-    start_end(s, ERR_MEMORY, "no memory");
+  docker_call(s->a->docker,
+              &(struct docker_options){.method = "GET", .path = path, .timeout_ns = QUICK, .data = on_passwd_data, .done = on_passwd, .arg = s});
 }
 
 static void on_inspected(void *arg, const struct docker_reply *reply) {
   struct starting *s = arg;
-  const char *user = json_string_value(json_object_get(json_object_get(reply->json, "Config"), "User"));
+  const char *user = json_text_or_null(json_object_get(reply->json, "Config"), "User");
   uid_t uid;
   if (reply->code != ERR_NONE) {
     start_end(s, reply->code, reply->message);
@@ -290,14 +266,10 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
 }
 
 static void inspect_owner(struct starting *s) {
-  char path[AGENT_NAME_MAX + 64];
-  if (secret_files_owned(&s->a->secret_files, s->container)) {
+  if (secret_files_owned(&s->a->secret_files, s->container))
     start_end(s, ERR_NONE, "");
-    return;
-  }
-  snprintf(path, sizeof path, "/containers/%s/json", s->act.container);
-  if (!docker_call(s->a->docker, &(struct docker_options){.method = "GET", .path = path, .timeout_ns = QUICK, .done = on_inspected, .arg = s}))
-    start_end(s, ERR_MEMORY, "no memory");
+  else
+    docker_ask(s->a->docker, on_inspected, s, QUICK, NULL, "GET", "/containers/%s/json", s->act.container);
 }
 
 static void on_files_restored(void *arg, enum err_code code, const char *why) {
@@ -314,11 +286,7 @@ bool agent_secrets_before_start(struct agent *a, const struct agent_action *act)
   const Model__ServiceSpec *spec = i ? agent_instance_spec(i) : NULL;
   if (!i || !(spec ? secret_files_wanted(spec) : secret_label_has_files(i->c.secrets)))
     return false;
-  struct starting *s = calloc(1, sizeof *s);
-  if (!s) {
-    agent_event(a, &(struct agent_event){.kind = AGENT_EV_DONE, .op = act->op, .instance = act->instance, .code = ERR_MEMORY, .text = "no memory"});
-    return true;
-  }
+  struct starting *s = xcalloc(1, sizeof *s);
   *s = (struct starting){.a = a, .act = *act, .passwd = BUF_INIT(PASSWD_MAX)};
   agent_container_name(&a->core, i, s->container);
   if (secret_files_there(&a->secret_files, s->container))

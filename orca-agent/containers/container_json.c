@@ -5,7 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/json.h"
 #include "orca-agent/assets/assets.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/spec.h"
@@ -18,8 +20,8 @@
 #define LOG_SIZE (UINT64_C(10) << 20)
 #define LOG_FILES 3u
 
-/* jansson's *_new functions take ownership even on failure, and fail for a NULL value. So the whole tree is built without checks, and an allocation
- * failure is detected once, at the end. */
+/* jansson's *_new functions take ownership even on failure, and fail for a NULL value. So the whole tree is built without checks, and a text that is
+ * not UTF-8 is detected once, at the end. */
 static void put(json_t *object, const char *key, json_t *value, bool *ok) {
   if (json_object_set_new(object, key, value) < 0)
     *ok = false;
@@ -30,11 +32,10 @@ static void add(json_t *array, json_t *value, bool *ok) {
     *ok = false;
 }
 
-static json_t *strings(char *const *list, size_t count, bool *ok) {
-  json_t *array = json_array();
-  for (size_t n = 0; n < count; n++)
-    add(array, json_string(list[n]), ok);
-  return array;
+static json_t *whole_or_null(json_t *root, bool ok) {
+  if (!ok)
+    json_decref(root);
+  return ok ? root : NULL;
 }
 
 static json_t *number_text(uint64_t number) {
@@ -97,9 +98,7 @@ static json_t *env(const Model__ServiceSpec *spec, const Node__Secrets *secrets,
     } else {
       add(array, json_sprintf("%s=%s", pair->key, buf_str(&value)), ok);
     }
-    if (value.data)
-      crypto_wipe(value.data, value.size);
-    buf_free(&value);
+    buf_wipe(&value);
   }
   return array;
 }
@@ -235,7 +234,7 @@ static json_t *logs(const struct agent_core *core, bool *ok) {
 static json_t *endpoint(const struct agent_core *core, const struct agent_instance *i, const Model__ServiceSpec *spec, bool *ok) {
   if (i->assigned && PB_GET(i->assigned->instance, release, false)) /* the service's names lead to its instances only */
     return json_object();
-  json_t *aliases = strings(spec->aliases, spec->n_aliases, ok);
+  json_t *aliases = json_strings(spec->aliases, spec->n_aliases);
   add(aliases, json_string(i->service), ok);
   if (spec_shares_network(spec, core->cluster))
     add(aliases, json_sprintf("%s.%s", i->service, i->project), ok);
@@ -266,7 +265,7 @@ static json_t *host_config(const struct agent_core *core, const struct agent_ins
   if (spec->egress && core->overlay.v6 && !instance) /* its rules are about IPv4 */
     put(hc, "Sysctls", json_pack("{s:s}", "net.ipv6.conf.all.disable_ipv6", "1"), ok);
   if (spec->n_caps)
-    put(hc, "CapAdd", strings(spec->caps, spec->n_caps, ok), ok);
+    put(hc, "CapAdd", json_strings(spec->caps, spec->n_caps), ok);
   if (PB_GET(spec, privileged, 0))
     put(hc, "Privileged", json_true(), ok);
   wasm_image_sandbox(from->image, hc);
@@ -277,7 +276,7 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
                               const struct agent_container_source *from, struct err *err) {
   char network[AGENT_NAME_MAX];
   bool ok = true;
-  err_set(err, ERR_MEMORY, "no memory for a container");
+  err_set(err, ERR_UNPROCESSABLE, "a path or another text of the container is not UTF-8");
   json_t *bindings = json_object(), *exposed = json_object(), *root = json_object();
   agent_network_name(core, spec, network);
   /* Containers on the host's network use the node's ports: nothing to publish. */
@@ -309,9 +308,9 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
   if (*PB_STR(spec->workdir))
     put(root, "WorkingDir", json_string(spec->workdir), &ok);
   if (spec->n_entrypoint)
-    put(root, "Entrypoint", strings(spec->entrypoint, spec->n_entrypoint, &ok), &ok);
+    put(root, "Entrypoint", json_strings(spec->entrypoint, spec->n_entrypoint), &ok);
   if (spec->n_command)
-    put(root, "Cmd", strings(spec->command, spec->n_command, &ok), &ok);
+    put(root, "Cmd", json_strings(spec->command, spec->n_command), &ok);
   put(root, "Env", env(spec, from->secrets, &ok, err), &ok);
   put(root, "Labels", labels(core, i, spec, from, &ok), &ok);
   put(root, "Healthcheck", json_pack("{s:[s]}", "Test", "NONE"), &ok); /* the keeper runs the image's HEALTHCHECK instead of Docker */
@@ -320,21 +319,14 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
   put(root, "StopTimeout", json_integer((json_int_t)((PB_GET(spec, stop_grace_ms, 10000) + 999) / 1000)), &ok);
   put(root, "ExposedPorts", exposed, &ok);
   put(root, "HostConfig", host_config(core, i, spec, from, network, bindings, &ok), &ok);
-  if (ok)
-    return root;
-  json_decref(root);
-  return NULL;
+  return whole_or_null(root, ok);
 }
 
 json_t *agent_container_json(const struct agent_core *core, const struct agent_instance *i, const struct agent_container_source *from,
                              struct err *err) {
-  Model__ServiceSpec *spec = spec_unescaped_copy(agent_instance_spec(i));
-  if (!spec) {
-    err_set(err, ERR_MEMORY, "no memory for a container");
-    return NULL;
-  }
+  Model__ServiceSpec *spec = allocated(spec_unescaped_copy(agent_instance_spec(i)));
   json_t *json = container_json(core, i, spec, from, err);
-  model__service_spec__free_unpacked(spec, NULL);
+  pb_free(spec);
   return json;
 }
 
@@ -342,10 +334,7 @@ json_t *agent_network_join_json(const struct agent_core *core, const struct agen
   bool ok = true;
   json_t *config = endpoint(core, i, agent_instance_spec(i), &ok);
   json_t *root = json_pack("{s:s, s:o}", "Container", container, "EndpointConfig", config);
-  if (ok)
-    return root;
-  json_decref(root);
-  return NULL;
+  return whole_or_null(root, ok);
 }
 
 /* In the private network of all nodes containers keep their addresses when they reach others of it; orca's firewall table translates those of the
@@ -379,10 +368,7 @@ json_t *agent_network_json(const struct agent_core *core, const char *name, cons
   if (in_overlay)
     overlay_options(core, range, root, options, &ok);
   put(root, "Options", options, &ok);
-  if (ok)
-    return root;
-  json_decref(root);
-  return NULL;
+  return whole_or_null(root, ok);
 }
 
 json_t *agent_volume_json(const struct agent_core *core, const char *project, const Model__Volume *volume) {
@@ -394,15 +380,11 @@ json_t *agent_volume_json(const struct agent_core *core, const char *project, co
                            PB_STR(volume->source));
   json_t *options = json_object();
   for (size_t n = 0; n < volume->n_options; n++) {
-    char *value = strdup(PB_STR(volume->options[n]->value));
-    if (value)
-      spec_unescape_text(value);
+    char *value = xstrdup(PB_STR(volume->options[n]->value));
+    spec_unescape_text(value);
     put(options, PB_STR(volume->options[n]->key), json_string(value), &ok);
     free(value);
   }
-  if (!root || json_object_set_new(root, "DriverOpts", options) < 0 || !ok) {
-    json_decref(root);
-    return NULL;
-  }
-  return root;
+  put(root, "DriverOpts", options, &ok);
+  return whole_or_null(root, ok);
 }

@@ -17,10 +17,10 @@ struct agent_container_source {
   const char *health;           /* AGENT_LABEL_HEALTH */
   const char *files_dir;        /* where assets are; NULL: the spec has none */
 };
-/* Returns NULL and sets *err when the spec cannot be converted (an unresolved ${…}, an invalid port, no memory). */
+/* Returns NULL and sets *err when the spec cannot be converted (an unresolved ${…}, an invalid port, a path that is not UTF-8). */
 json_t *agent_container_json(const struct agent_core *core, const struct agent_instance *i, const struct agent_container_source *from,
                              struct err *err);
-/* The body of POST /networks/NAME/connect, which gives the container the names of its service there. NULL: no memory. */
+/* The body of POST /networks/NAME/connect, which gives the container the names of its service there. */
 json_t *agent_network_join_json(const struct agent_core *core, const struct agent_instance *i, const char *container);
 json_t *agent_network_json(const struct agent_core *core, const char *name, const char *project, const char *node_address);
 json_t *agent_volume_json(const struct agent_core *core, const char *project, const Model__Volume *volume);

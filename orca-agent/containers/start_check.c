@@ -4,8 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/http/http.h"
+#include "common/json.h"
 
 #define QUICK (30 * NS_PER_SEC)
 
@@ -16,26 +18,20 @@ struct check {
   json_t *mounts; /* of the container */
 };
 
-static const char *text_of(const json_t *object, const char *key) {
-  const char *s = json_string_value(json_object_get(object, key));
-  return s ? s : "";
-}
-
 static void finish(struct check *c, enum err_code code, const char *why) {
-  struct check last = *c;
+  if (code == ERR_NONE)
+    c->go(c->a, &c->act);
+  else
+    agent_done(c->a, &c->act, code, why);
   json_decref(c->mounts);
   free(c);
-  if (code == ERR_NONE)
-    last.go(last.a, &last.act);
-  else
-    agent_event(last.a, &(struct agent_event){.kind = AGENT_EV_DONE, .op = last.act.op, .instance = last.act.instance, .code = code, .text = why});
 }
 
 static bool is_mounted(const json_t *mounts, const char *volume) {
   size_t n;
   const json_t *mount;
   json_array_foreach(mounts, n, mount) {
-    if (strcmp(text_of(mount, "Type"), "volume") == 0 && strcmp(text_of(mount, "Source"), volume) == 0)
+    if (strcmp(json_text(mount, "Type"), "volume") == 0 && strcmp(json_text(mount, "Source"), volume) == 0)
       return true;
   }
   return false;
@@ -51,7 +47,7 @@ static void on_volumes(void *arg, const struct docker_reply *reply) {
     return;
   }
   json_array_foreach(json_object_get(reply->json, "Volumes"), n, volume) {
-    const char *device = text_of(json_object_get(volume, "Options"), "device"), *name = text_of(volume, "Name");
+    const char *device = json_text(json_object_get(volume, "Options"), "device"), *name = json_text(volume, "Name");
     if (device[0] != '/' || device[1] == '/' || !is_mounted(c->mounts, name)) /* //HOST/SHARE is a network share, not a path */
       continue;
     if (files_still_real(device, &err) < 0) {
@@ -74,25 +70,16 @@ static void on_container(void *arg, const struct docker_reply *reply) {
   }
   c->mounts = json_deep_copy(json_object_get(json_object_get(reply->json, "HostConfig"), "Mounts"));
   json_array_foreach(c->mounts, n, mount) {
-    volumes |= strcmp(text_of(mount, "Type"), "volume") == 0;
-    if (strcmp(text_of(mount, "Type"), "bind") == 0 && files_still_real(text_of(mount, "Source"), &err) < 0) {
+    volumes |= strcmp(json_text(mount, "Type"), "volume") == 0;
+    if (strcmp(json_text(mount, "Type"), "bind") == 0 && files_still_real(json_text(mount, "Source"), &err) < 0) {
       finish(c, err.code, err.msg);
       return;
     }
   }
-  if (!volumes) {
+  if (volumes)
+    docker_list(c->a->docker, on_volumes, c, "/volumes?", c->a->self.cluster_id, NULL);
+  else
     finish(c, ERR_NONE, "");
-    return;
-  }
-  char filters[256], escaped[800], path[900];
-  snprintf(filters, sizeof filters, "{\"label\":[\"" AGENT_LABEL_CLUSTER "=%s\"]}", c->a->self.cluster_id);
-  if (http_escape(filters, escaped, sizeof escaped) < 0) {
-    finish(c, ERR_INTERNAL, "the cluster's id is too long");
-    return;
-  }
-  snprintf(path, sizeof path, "/volumes?filters=%s", escaped);
-  if (!docker_call(c->a->docker, &(struct docker_options){.method = "GET", .path = path, .timeout_ns = QUICK, .done = on_volumes, .arg = c}))
-    finish(c, ERR_MEMORY, "no memory");
 }
 
 static bool has_device(const Model__Volume *v) {
@@ -114,15 +101,8 @@ bool start_check_needed(const struct agent *a, const struct agent_action *act) {
   return !spec; /* a container found at the start: its spec is not known yet */
 }
 
-int start_check(struct agent *a, const struct agent_action *act, void (*go)(struct agent *a, const struct agent_action *act)) {
-  char path[AGENT_NAME_MAX + 64];
-  struct check *c = calloc(1, sizeof *c);
-  if (!c)
-    return -1;
+void start_check(struct agent *a, const struct agent_action *act, void (*go)(struct agent *a, const struct agent_action *act)) {
+  struct check *c = xcalloc(1, sizeof *c);
   *c = (struct check){.a = a, .act = *act, .go = go};
-  snprintf(path, sizeof path, "/containers/%s/json", act->container);
-  if (docker_call(a->docker, &(struct docker_options){.method = "GET", .path = path, .timeout_ns = QUICK, .done = on_container, .arg = c}))
-    return 0;
-  free(c);
-  return -1;
+  docker_ask(a->docker, on_container, c, QUICK, NULL, "GET", "/containers/%s/json", act->container);
 }

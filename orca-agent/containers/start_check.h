@@ -7,7 +7,7 @@
 
 /* Returns whether the instance has such a path, or may have one. */
 bool start_check_needed(const struct agent *a, const struct agent_action *act);
-/* Calls go if the paths are valid, else reports the action as failed. Returns -1 when memory runs out: nothing will be called. */
-int start_check(struct agent *a, const struct agent_action *act, void (*go)(struct agent *a, const struct agent_action *act));
+/* Calls go if the paths are valid, else reports the action as failed. */
+void start_check(struct agent *a, const struct agent_action *act, void (*go)(struct agent *a, const struct agent_action *act));
 
 #endif

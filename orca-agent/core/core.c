@@ -5,32 +5,25 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/loop.h"
 #include "common/mutant.h"
 #include "common/spec/spec.h"
 #include "orca-agent/core/core_internal.h"
 
-#define MAX_ACTIONS 100000u
+#define MAX_ACTIONS 65536u
 
 /* ---- actions ---- */
 
 struct agent_action *agent_add_action(struct agent_step *s, enum agent_action_kind kind) {
   struct agent_actions *out = s->out;
-  if (out->count == out->size) {
-    size_t size = out->size ? out->size * 2 : 16;
-    struct agent_action *request_list = size <= MAX_ACTIONS ? reallocarray(out->list, size, sizeof *request_list) : NULL;
-    if (!request_list) {
-      out->failed = true;
-      return NULL;
-    }
-    out->list = request_list;
-    out->size = size;
+  if (out->count == MAX_ACTIONS) {
+    out->failed = true;
+    return NULL;
   }
-  struct agent_action *act = &out->list[out->count++];
-  memset(act, 0, sizeof *act);
-  act->kind = kind;
-  return act;
+  ARRAY_PUSH(out->list, out->count, out->size) = (struct agent_action){.kind = kind};
+  return &out->list[out->count - 1];
 }
 
 void agent_actions_fini(struct agent_actions *actions) {
@@ -85,8 +78,7 @@ void agent_core_fini(struct agent_core *core) {
   free(core->instances);
   free(core->images);
   free(core->networks);
-  if (core->cluster)
-    model__cluster_spec__free_unpacked(core->cluster, NULL);
+  pb_free(core->cluster);
   *core = (struct agent_core){0};
 }
 
@@ -273,12 +265,8 @@ static void apply_list(struct agent_step *s, const struct agent_event *ev) {
 static void apply_desired(struct agent_step *s, const Node__DesiredState *d) {
   struct agent_core *core = s->core;
   if (d->cluster) {
-    Model__ClusterSpec *copy = (Model__ClusterSpec *)pb_clone(&d->cluster->base);
-    if (copy) {
-      if (core->cluster)
-        model__cluster_spec__free_unpacked(core->cluster, NULL);
-      core->cluster = copy;
-    }
+    pb_free(core->cluster);
+    core->cluster = (Model__ClusterSpec *)pb_clone(&d->cluster->base);
   }
   core->desired_version = PB_GET(d, version, core->desired_version);
   if (PB_GET(d, full, false) && PB_GET(d, part, 0) == 0)

@@ -281,7 +281,7 @@ struct agent_action {
 struct agent_actions {
   struct agent_action *list;
   size_t count, size;
-  bool failed; /* memory ran out: actions are missing; the next comparison creates them again */
+  bool failed; /* there were too many: actions are missing; the next comparison creates them again */
 };
 void agent_actions_fini(struct agent_actions *actions);
 

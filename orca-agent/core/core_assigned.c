@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-agent/core/core_internal.h"
 #include "orca-agent/wasm/wasm_spec.h"
@@ -41,9 +42,9 @@ static void restore_past_status(struct agent_step *s, struct agent_instance *i, 
   agent_copy(i->ended_by, sizeof i->ended_by, PB_STR(past->ended_by));
   i->last_exit = past->exit_code;
   i->last_oom = past->oom_killed;
-  bool has_log_tail = past->has_last_lines && past->last_lines.len <= LAST_LINES_MAX && (i->last_lines = malloc(past->last_lines.len + 1));
+  bool has_log_tail = past->has_last_lines && past->last_lines.len <= LAST_LINES_MAX;
   if (has_log_tail) {
-    memcpy(i->last_lines, past->last_lines.data, past->last_lines.len);
+    i->last_lines = xmemdup(past->last_lines.data, past->last_lines.len);
     i->last_lines_len = past->last_lines.len;
   }
   /* This exit has been handled. A job's container may be removed: the restored status is then its only record. */
@@ -60,17 +61,11 @@ static bool same_assignment(const Node__Assignment *a, const Node__Assignment *b
 
 void agent_instance_assign(struct agent_step *s, struct agent_instance *i, const Node__Assignment *assigned) {
   Node__Assignment *copy = (Node__Assignment *)pb_clone(&assigned->base);
-  if (!copy)
-    return;
-  if (wasm_spec_expand(copy, s->core->wasm_image) < 0) {
-    node__assignment__free_unpacked(copy, NULL);
-    return;
-  }
+  wasm_spec_expand(copy, s->core->wasm_image);
   const Model__Instance *inst = copy->instance;
   enum agent_want want = inst->desired == MODEL__DESIRED__DESIRED_STOP ? AGENT_WANT_STOP : AGENT_WANT_RUN;
   bool other = !i->assigned || !same_assignment(i->assigned, copy);
-  if (i->assigned)
-    node__assignment__free_unpacked(i->assigned, NULL);
+  pb_free(i->assigned);
   i->assigned = copy;
   i->checked = false;
   if (want != i->want) {

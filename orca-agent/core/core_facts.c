@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/mutant.h"
 #include "common/spec/spec.h"
 #include "orca-agent/core/core_internal.h"
@@ -48,8 +49,8 @@ void agent_instance_log_tail(struct agent_step *s, struct agent_instance *i, con
   if (!i->log_tail_ns || ev->time_ns != i->log_tail_ns)
     return;
   i->log_tail_ns = 0;
-  if (ev->text_len && (i->last_lines = malloc(ev->text_len))) {
-    memcpy(i->last_lines, ev->text, ev->text_len);
+  if (ev->text_len) {
+    i->last_lines = xmemdup(ev->text, ev->text_len);
     i->last_lines_len = ev->text_len;
   }
   i->status_seq = ++s->core->status_seq;
@@ -213,11 +214,8 @@ static void on_created(struct agent_step *s, struct agent_instance *i, const str
       agent_instance_fail(s, i, "create", ev->text);
     return;
   }
-  if (ev->code == ERR_NOT_FOUND) {
-    struct agent_image *image = i->want == AGENT_WANT_RUN ? agent_image_for(s, i) : NULL;
-    if (image)
-      agent_image_mark_missing(image);
-  }
+  if (ev->code == ERR_NOT_FOUND && i->want == AGENT_WANT_RUN)
+    agent_image_mark_missing(agent_image_for(s, i));
   agent_instance_fail(s, i, "create", ev->text);
 }
 

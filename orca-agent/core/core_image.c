@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-agent/core/core_internal.h"
 #include "common/image_ref.h"
@@ -45,24 +46,14 @@ struct agent_image *agent_image_for(struct agent_step *s, const struct agent_ins
     if (agent_image_is_of(core->images[n], i))
       image = core->images[n];
   if (!image) {
-    if (core->image_count == core->image_size) {
-      size_t size = core->image_size ? core->image_size * 2 : 8;
-      struct agent_image **list = reallocarray(core->images, size, sizeof *list);
-      if (!list)
-        return NULL;
-      core->images = list;
-      core->image_size = size;
-    }
-    image = calloc(1, sizeof *image);
-    if (!image)
-      return NULL;
+    image = xcalloc(1, sizeof *image);
     agent_copy(image->project, sizeof image->project, i->project);
     agent_copy(image->service, sizeof image->service, i->service);
     agent_copy(image->sidecar, sizeof image->sidecar, i->sidecar);
     image->revision = a->revision->number;
     image->created_ms = a->revision->created_ms;
     agent_copy(image->spec_hash, sizeof image->spec_hash, a->revision->spec_hash);
-    core->images[core->image_count++] = image;
+    ARRAY_PUSH(core->images, core->image_count, core->image_size) = image;
     set_source(image, a);
     return image;
   }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "common/mutant.h"
@@ -16,17 +17,8 @@ struct agent_instance *agent_instance_add(struct agent_step *s, const char *proj
   struct agent_core *core = s->core;
   if (core->count >= AGENT_MAX_INSTANCES)
     return NULL;
-  if (core->count == core->size) {
-    size_t size = core->size ? core->size * 2 : 16;
-    struct agent_instance **list = reallocarray(core->instances, size, sizeof *list);
-    if (!list)
-      return NULL;
-    core->instances = list;
-    core->size = size;
-  }
-  struct agent_instance *i = calloc(1, sizeof *i);
-  if (!i)
-    return NULL;
+  core->instances = xgrow(core->instances, &core->size, core->count + 1, sizeof *core->instances);
+  struct agent_instance *i = xcalloc(1, sizeof *i);
   agent_instance_id(i->id, project, service, number, sidecar);
   agent_copy(i->project, sizeof i->project, project);
   agent_copy(i->service, sizeof i->service, service);
@@ -46,8 +38,7 @@ struct agent_instance *agent_instance_add(struct agent_step *s, const char *proj
 }
 
 void agent_instance_free(struct agent_instance *i) {
-  if (i->assigned)
-    node__assignment__free_unpacked(i->assigned, NULL);
+  pb_free(i->assigned);
   free(i->last_lines);
   free(i);
 }
@@ -257,10 +248,6 @@ static void create(struct agent_step *s, struct agent_instance *i) {
   if (!*i->sidecar) /* it joins its instance's */
     agent_network_name(s->core, spec, name);
   struct agent_network *network = *name ? agent_network_for(s, name, i->project) : NULL;
-  if (!image || (*name && !network)) {
-    agent_instance_fail(s, i, "create", "no memory");
-    return;
-  }
   agent_image_reconcile(s, image);
   if (network)
     agent_network_reconcile(s, network);

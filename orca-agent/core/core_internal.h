@@ -13,7 +13,7 @@ struct agent_step {
   struct agent_actions *out;
 };
 
-/* A zeroed action at the end of the list; NULL when memory runs out (noted in the list). */
+/* A zeroed action at the end of the list; NULL when there are too many (noted in the list). */
 struct agent_action *agent_add_action(struct agent_step *s, enum agent_action_kind kind);
 void agent_add_event(struct agent_step *s, const struct agent_instance *i, const char *kind, const char *severity, const char *fmt, ...)
     __attribute__((format(printf, 5, 6)));

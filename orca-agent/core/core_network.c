@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-agent/core/core_internal.h"
@@ -110,20 +111,10 @@ struct agent_network *agent_network_for(struct agent_step *s, const char *name, 
   for (size_t n = 0; n < core->network_count; n++)
     if (strcmp(core->networks[n]->name, name) == 0)
       return core->networks[n];
-  if (core->network_count == core->network_size) {
-    size_t size = core->network_size ? core->network_size * 2 : 8;
-    struct agent_network **list = reallocarray(core->networks, size, sizeof *list);
-    if (!list)
-      return NULL;
-    core->networks = list;
-    core->network_size = size;
-  }
-  struct agent_network *network = calloc(1, sizeof *network);
-  if (!network)
-    return NULL;
+  struct agent_network *network = xcalloc(1, sizeof *network);
   agent_copy(network->name, sizeof network->name, name);
   agent_copy(network->project, sizeof network->project, project);
-  core->networks[core->network_count++] = network;
+  ARRAY_PUSH(core->networks, core->network_count, core->network_size) = network;
   return network;
 }
 
@@ -202,7 +193,7 @@ void agent_networks_listed(struct agent_step *s, const struct agent_event *ev) {
   for (size_t n = 0; n < ev->network_count; n++) {
     const struct agent_found_network *found = &ev->networks[n];
     struct agent_network *network = agent_network_for(s, found->name, found->project);
-    if (!network || network->op_id)
+    if (network->op_id)
       continue;
     network->ours = found->ours;
     network->v6 = found->v6;

@@ -84,8 +84,7 @@ static void assign(struct agent_step *s, struct agent_instance *i, size_t n) {
     sidecar->assigned_seq = s->core->seq;
     agent_instance_assign(s, sidecar, &a);
   }
-  if (own)
-    model__service_spec__free_unpacked(own, NULL);
+  pb_free(own);
 }
 
 void agent_sidecars_assign(struct agent_step *s, struct agent_instance *i) {

@@ -3,7 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/json.h"
 #include "common/loop.h"
 #include "common/spec/spec.h"
 
@@ -50,7 +52,7 @@ bool agent_has_probes(const struct agent_instance *i) {
 
 /* Nanoseconds as whole seconds, rounded up; 0 means Docker's default. */
 static json_int_t seconds(const json_t *healthcheck, const char *key, json_int_t otherwise) {
-  json_int_t ns = json_integer_value(json_object_get(healthcheck, key));
+  json_int_t ns = json_int(healthcheck, key);
   return ns > 0 ? (ns - 1) / NS_PER_SEC + 1 : otherwise;
 }
 
@@ -76,7 +78,7 @@ static json_t *command_of(const json_t *config, const json_t *test) {
 void agent_health_label(const json_t *image, char out[AGENT_HEALTH_MAX]) {
   const json_t *config = json_object_get(image, "Config"), *healthcheck = json_object_get(config, "Healthcheck");
   json_t *command = command_of(config, json_object_get(healthcheck, "Test"));
-  json_int_t retries = json_integer_value(json_object_get(healthcheck, "Retries"));
+  json_int_t retries = json_int(healthcheck, "Retries");
   snprintf(out, AGENT_HEALTH_MAX, "%s", DEFAULT_PORT_LABEL);
   if (json_array_size(command)) {
     json_t *label = json_pack("{s:O, s:I, s:I, s:I, s:I}", "test", command, "interval", seconds(healthcheck, "Interval", HEALTHCHECK_SECS), "timeout",
@@ -92,21 +94,19 @@ void agent_health_label(const json_t *image, char out[AGENT_HEALTH_MAX]) {
 }
 
 static uint32_t bounded(const json_t *label, const char *key, uint32_t max) {
-  json_int_t value = json_integer_value(json_object_get(label, key));
+  json_int_t value = json_int(label, key);
   return value < 1 ? 1 : value > max ? max : (uint32_t)value;
 }
 
 /* The label is untrusted input: returns NULL when it is malformed. */
 static Model__Probe *image_probe(const char *text, uint32_t *start_secs) {
   json_t *label = json_loads(text, 0, NULL), *test = json_object_get(label, "test");
-  Model__Probe *probe = json_array_size(test) ? malloc(sizeof *probe) : NULL;
+  Model__Probe *probe = json_array_size(test) ? pb_new(&model__probe__descriptor) : NULL;
   if (probe) {
-    model__probe__init(probe);
-    probe->exec = calloc(json_array_size(test), sizeof *probe->exec);
-    for (size_t n = 0; probe->exec && n < json_array_size(test); n++) {
+    probe->exec = xcalloc(json_array_size(test), sizeof *probe->exec);
+    for (size_t n = 0; n < json_array_size(test); n++) {
       const char *arg = json_string_value(json_array_get(test, n));
-      if ((probe->exec[n] = strdup(arg ? arg : "")))
-        probe->n_exec++;
+      probe->exec[probe->n_exec++] = xstrdup(arg ? arg : "");
     }
     PB_SET(probe, interval_secs, bounded(label, "interval", 86400));
     PB_SET(probe, timeout_secs, bounded(label, "timeout", 3600));
@@ -120,50 +120,38 @@ static Model__Probe *image_probe(const char *text, uint32_t *start_secs) {
 /* ---- all probes ---- */
 
 /* Applications that check the Host header know their domain, not the address of their container. */
-static int add_host(Model__Probe *probe, const Model__ServiceSpec *spec) {
-  if (!probe || !probe->path || !spec->n_domains)
-    return 0;
+static void add_host(Model__Probe *probe, const Model__ServiceSpec *spec) {
+  if (!probe->path || !spec->n_domains)
+    return;
   for (size_t n = 0; n < probe->n_headers; n++)
     if (strcasecmp(PB_STR(probe->headers[n]->key), "host") == 0)
-      return 0;
+      return;
   const char *domain = spec->domains[0];
   for (size_t n = 1; n < spec->n_domains && *domain == '*'; n++)
     domain = spec->domains[n];
-  Model__Pair **headers = reallocarray(probe->headers, probe->n_headers + 1, sizeof *headers), *host = headers ? malloc(sizeof *host) : NULL;
-  if (headers)
-    probe->headers = headers;
-  if (!host)
-    return -1;
-  model__pair__init(host);
-  host->key = strdup("Host");
+  Model__Pair *host = pb_new(&model__pair__descriptor);
+  host->key = xstrdup("Host");
   char ascii[SPEC_DOMAIN_MAX];
   if (spec_domain_ascii(domain, ascii))
     domain = ascii;
-  if (*domain != '*')
-    host->value = strdup(domain);
-  else if (asprintf(&host->value, "health%s", domain + 1) < 0) /* any name below a wildcard will do */
-    host->value = NULL;
+  host->value = *domain == '*' ? xasprintf("health%s", domain + 1) : xstrdup(domain); /* any name below a wildcard will do */
+  probe->headers = xreallocarray(probe->headers, probe->n_headers + 1, sizeof *probe->headers);
   probe->headers[probe->n_headers++] = host;
-  return host->key && host->value ? 0 : -1;
 }
 
-static int copy(const Model__ServiceSpec *spec, const Model__Probe *probe, Model__Probe **ret) {
-  if (!probe)
-    return 0;
-  *ret = (Model__Probe *)pb_clone(&probe->base);
-  if (!*ret)
-    return -1;
-  spec_unescape_probe(*ret);
-  spec_fill_probe(*ret, PB_GET(spec, port, 0));
-  return add_host(*ret, spec);
+static Model__Probe *copy(const Model__ServiceSpec *spec, const Model__Probe *from) {
+  if (!from)
+    return NULL;
+  Model__Probe *probe = (Model__Probe *)pb_clone(&from->base);
+  spec_unescape_probe(probe);
+  spec_fill_probe(probe, PB_GET(spec, port, 0));
+  add_host(probe, spec);
+  return probe;
 }
 
 /* There is no liveness probe by default: a container that never listens keeps running, but its rollout fails and it gets no requests. */
 static Model__Probe *port_probe(uint32_t port, bool live, uint64_t limit_ms) {
-  Model__Probe *probe = malloc(sizeof *probe);
-  if (!probe)
-    return NULL;
-  model__probe__init(probe);
+  Model__Probe *probe = pb_new(&model__probe__descriptor);
   uint64_t tries = limit_ms / 1000 / PORT_INTERVAL_SECS + 1;
   PB_SET(probe, tcp, 1);
   PB_SET(probe, port, port);
@@ -180,30 +168,23 @@ int agent_probes_of(const struct agent_instance *i, struct agent_probes *ret) {
     return 0;
   uint32_t start_secs = 0;
   uint64_t limit = spec->deploy ? PB_GET(spec->deploy, timeout_ms, DEPLOY_TIMEOUT_MS) : DEPLOY_TIMEOUT_MS;
-  int rc = copy(spec, spec->startup, &ret->startup);
-  if (rc == 0)
-    rc = copy(spec, spec->readiness, &ret->readiness);
-  if (rc == 0)
-    rc = copy(spec, spec->liveness, &ret->liveness);
-  if (rc == 0 && ret->source == AGENT_PROBES_IMAGE) {
-    ret->readiness = image_probe(i->c.health, &start_secs);
-    ret->liveness = ret->readiness ? (Model__Probe *)pb_clone(&ret->readiness->base) : NULL;
-    rc = ret->liveness ? 0 : -1;
-  } else if (rc == 0 && ret->source == AGENT_PROBES_PORT) {
-    ret->startup = port_probe(PB_GET(spec, port, 0), spec->liveness, limit);
-    rc = ret->startup ? 0 : -1;
+  if (ret->source == AGENT_PROBES_IMAGE) {
+    if (!(ret->readiness = image_probe(i->c.health, &start_secs)))
+      return -1;
+    ret->liveness = (Model__Probe *)pb_clone(&ret->readiness->base);
+  } else {
+    ret->startup = ret->source == AGENT_PROBES_PORT ? port_probe(PB_GET(spec, port, 0), spec->liveness, limit) : copy(spec, spec->startup);
+    ret->readiness = copy(spec, spec->readiness);
+    ret->liveness = copy(spec, spec->liveness);
   }
   if (!spec->startup)
     ret->start_limit_ms = limit > start_secs * UINT64_C(1000) ? limit : start_secs * UINT64_C(1000);
-  if (rc < 0)
-    agent_probes_fini(ret);
-  return rc;
+  return 0;
 }
 
 void agent_probes_fini(struct agent_probes *probes) {
   Model__Probe *const all[] = {probes->startup, probes->readiness, probes->liveness};
   for (size_t n = 0; n < sizeof all / sizeof *all; n++)
-    if (all[n])
-      model__probe__free_unpacked(all[n], NULL);
+    pb_free(all[n]);
   *probes = (struct agent_probes){0};
 }

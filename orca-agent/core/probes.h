@@ -23,7 +23,7 @@ struct agent_probes {
   uint64_t start_limit_ms; /* until a liveness probe has passed once, its failures count only after this time; 0: they count from the start */
 };
 
-/* -1: out of memory. */
+/* -1: the container's label with the image's HEALTHCHECK is malformed. */
 int agent_probes_of(const struct agent_instance *i, struct agent_probes *ret);
 void agent_probes_fini(struct agent_probes *probes);
 

@@ -1,17 +1,25 @@
 #include "orca-agent/docker/docker.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/buf.h"
+#include "common/json.h"
+#include "common/list.h"
 #include "orca-agent/docker/docker_lines.h"
 #include "orca-agent/docker/docker_parse.h"
 
 #define MAX_ANSWER ((size_t)32 << 20)
 #define PING_TIMEOUT (5 * NS_PER_SEC)
 #define INFO_TIMEOUT (30 * NS_PER_SEC) /* slow: Docker counts containers and queries plugins */
+#define LIST_TIMEOUT (30 * NS_PER_SEC)
 #define RETRY_FIRST (50 * NS_PER_MS)
 #define RETRY_MAX NS_PER_SEC
 
@@ -47,19 +55,9 @@ struct docker {
   uint64_t generation; /* incremented when the link is lost; calls with an older number end then */
 };
 
-struct docker *docker_new(struct loop *loop, struct http_client *http, const char *socket_path, struct err *err) {
-  struct docker *d = calloc(1, sizeof *d);
-  if (d)
-    d->socket_path = strdup(socket_path);
-  if (!d || !d->socket_path) {
-    free(d);
-    err_set(err, ERR_MEMORY, "no memory for the Docker client");
-    return NULL;
-  }
-  d->loop = loop;
-  d->http = http;
-  d->lines = DOCKER_LINES_INIT;
-  d->engine.api = DOCKER_API_OLDEST;
+struct docker *docker_new(struct loop *loop, struct http_client *http, const char *socket_path) {
+  struct docker *d = xmalloc(sizeof *d);
+  *d = (struct docker){.loop = loop, .http = http, .socket_path = xstrdup(socket_path), .lines = DOCKER_LINES_INIT, .engine.api = DOCKER_API_OLDEST};
   return d;
 }
 
@@ -76,12 +74,7 @@ void docker_api_prefix(const struct docker *d, char out[DOCKER_API_PREFIX]) {
 static void call_free(struct docker_call *call) {
   struct docker *d = call->d;
   loop_timer_cancel(d->loop, &call->timer);
-  if (call->prev)
-    call->prev->next = call->next;
-  else if (d->calls == call)
-    d->calls = call->next;
-  if (call->next)
-    call->next->prev = call->prev;
+  DLIST_REMOVE(d->calls, call);
   free(call);
 }
 
@@ -119,7 +112,7 @@ static void on_done(void *arg, const struct http_answer *answer, const struct er
     if (answer->len && strncmp(answer->content_type, "application/json", 16) == 0)
       json = docker_parse_json((const char *)answer->body, answer->len);
     reply.json = json;
-    const char *message = json_string_value(json_object_get(json, "message"));
+    const char *message = json_text_or_null(json, "message");
     if (reply.code != ERR_NONE)
       reply.message = message ? message : "no reason was given";
   }
@@ -146,27 +139,15 @@ static void on_no_start(void *arg) {
 }
 
 struct docker_call *docker_call(struct docker *d, const struct docker_options *o) {
-  struct docker_call *call = calloc(1, sizeof *call);
-  char *body = o->body ? json_dumps(o->body, JSON_COMPACT) : NULL;
-  bool no_memory = !call || (o->body && !body);
+  struct docker_call *call = xcalloc(1, sizeof *call);
+  char *body = o->body ? allocated(json_dumps(o->body, JSON_COMPACT)) : NULL;
   json_decref(o->body);
-  struct buf url = BUF_INIT(16384);
   char api[DOCKER_API_PREFIX] = "";
   if (!o->any_version)
     docker_api_prefix(d, api);
-  if (!no_memory)
-    buf_printf(&url, "http://docker%s%s", api, o->path);
-  if (no_memory || buf_failed(&url)) {
-    free(body);
-    free(call);
-    buf_free(&url);
-    return NULL;
-  }
-  *call =
-      (struct docker_call){.d = d, .data = o->data, .done = o->done, .room = o->room, .arg = o->arg, .generation = d->generation, .next = d->calls};
-  if (call->next)
-    call->next->prev = call;
-  d->calls = call;
+  char *url = xasprintf("http://docker%s%s", api, o->path);
+  *call = (struct docker_call){.d = d, .data = o->data, .done = o->done, .room = o->room, .arg = o->arg, .generation = d->generation};
+  DLIST_PUSH(d->calls, call);
   call->timer = (struct loop_timer){.cb = on_no_start, .arg = call};
   const char *headers[8] = {NULL};
   size_t n = 0;
@@ -180,7 +161,7 @@ struct docker_call *docker_call(struct docker *d, const struct docker_options *o
     headers[n++] = *h;
   struct http_options options = {
       .method = o->method,
-      .url = buf_str(&url),
+      .url = url,
       .unix_socket = d->socket_path,
       .headers = headers,
       .body = body ? body : o->raw,
@@ -197,8 +178,47 @@ struct docker_call *docker_call(struct docker *d, const struct docker_options *o
   if (!call->request)
     loop_timer_in(d->loop, &call->timer, 0);
   free(body);
-  buf_free(&url);
+  free(url);
   return call;
+}
+
+struct docker_call *docker_ask(struct docker *d, docker_done_fn *done, void *arg, int64_t timeout_ns, json_t *body, const char *method,
+                               const char *path, ...) {
+  char *text;
+  va_list ap;
+  va_start(ap, path);
+  if (vasprintf(&text, path, ap) < 0)
+    out_of_memory();
+  va_end(ap);
+  const struct docker_options options = {.method = method, .path = text, .body = body, .timeout_ns = timeout_ns, .done = done, .arg = arg};
+  struct docker_call *call = docker_call(d, &options);
+  free(text);
+  return call;
+}
+
+void docker_list(struct docker *d, docker_done_fn *done, void *arg, const char *path, const char *cluster_id, const char *node) {
+  char filters[512], escaped[3 * sizeof filters]; /* so that it always fits */
+  if (node)
+    snprintf(filters, sizeof filters, "{\"label\":[\"" AGENT_LABEL_CLUSTER "=%s\",\"" AGENT_LABEL_NODE "=%s\"]}", cluster_id, node);
+  else
+    snprintf(filters, sizeof filters, "{\"label\":[\"" AGENT_LABEL_CLUSTER "=%s\"]}", cluster_id);
+  http_escape(filters, escaped, sizeof escaped);
+  docker_ask(d, done, arg, LIST_TIMEOUT, NULL, "GET", "%sfilters=%s", path, escaped);
+}
+
+/* A unix socket connects immediately or fails: EAGAIN means a full backlog, so Docker hangs. */
+int docker_connect(const char *socket_path, struct err *err) {
+  struct sockaddr_un to = {.sun_family = AF_UNIX};
+  if (strlen(socket_path) >= sizeof to.sun_path)
+    return err_set(err, ERR_INVALID, "%s: too long for a socket's path", socket_path);
+  memcpy(to.sun_path, socket_path, strlen(socket_path) + 1);
+  int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  if (fd >= 0 && connect(fd, (struct sockaddr *)&to, sizeof to) == 0)
+    return fd;
+  err_errno(err, errno, "%s", socket_path);
+  if (fd >= 0)
+    close(fd);
+  return -1;
 }
 
 int docker_upload(struct docker_call *call, const void *data, size_t len) {
@@ -254,8 +274,6 @@ void docker_free(struct docker *d) {
 
 /* ---- the link ---- */
 
-static void ping(void *arg);
-
 static void link_lost(struct docker *d, const char *why) {
   bool was_up = d->up;
   d->up = false;
@@ -289,7 +307,7 @@ static bool on_event_line(void *arg, const char *text, size_t len) {
     json_decref(json);
     return false;
   }
-  json_int_t at = json_integer_value(json_object_get(json, "timeNano"));
+  json_int_t at = json_int(json, "timeNano");
   check_clock(d);
   /* Skip events that Docker repeats because of `since`. */
   bool fresh = at == 0 || at > d->last_event_ns;
@@ -309,16 +327,8 @@ static bool on_event_data(void *arg, const uint8_t *data, size_t len) {
 /* The caller frees the call after this returns. */
 static void on_events_end(void *arg, const struct docker_reply *reply) {
   struct docker *d = arg;
-  struct docker_call *self = d->events;
+  d->events->generation = UINT64_MAX; /* so that link_lost() leaves it alone */
   d->events = NULL;
-  /* Out of the list, so that link_lost() leaves it alone. */
-  if (self->prev)
-    self->prev->next = self->next;
-  else if (d->calls == self)
-    d->calls = self->next;
-  if (self->next)
-    self->next->prev = self->prev;
-  self->next = self->prev = NULL;
   char why[256];
   snprintf(why, sizeof why, "the connection was lost (%s)", reply->code == ERR_NONE ? "its events ended" : reply->message);
   link_lost(d, why);
@@ -354,10 +364,6 @@ static void read_events(struct docker *d) {
            escaped);
   d->lines = DOCKER_LINES_INIT;
   d->events = docker_call(d, &(struct docker_options){.method = "GET", .path = path, .data = on_event_data, .done = on_events_end, .arg = d});
-  if (!d->events) {
-    loop_timer_in(d->loop, &d->retry, RETRY_MAX);
-    return;
-  }
   d->up = true;
   d->told_down = d->refused = false;
   d->retry_ns = 0;
@@ -382,30 +388,19 @@ static void on_version(void *arg, const struct docker_reply *reply) {
     contact_failed(d, reply->message);
   else if (docker_engine_version(reply->json, &d->engine, &err) < 0)
     refused(d, &err);
-  else if (!docker_call(d, &(struct docker_options){.method = "GET", .path = "/info", .timeout_ns = INFO_TIMEOUT, .done = on_info, .arg = d}))
-    contact_failed(d, "no memory to ask it");
+  else
+    docker_ask(d, on_info, d, INFO_TIMEOUT, NULL, "GET", "/info");
 }
 
-static void ping(void *arg) {
-  struct docker *d = arg;
-  if (!docker_call(d, &(struct docker_options){
-                          .method = "GET",
-                          .path = "/version",
-                          .any_version = true,
-                          .timeout_ns = PING_TIMEOUT,
-                          .done = on_version,
-                          .arg = d,
-                      }))
-    loop_timer_in(d->loop, &d->retry, RETRY_MAX);
+static void ping(void *d) {
+  docker_call(d, &(struct docker_options){
+                     .method = "GET", .path = "/version", .any_version = true, .timeout_ns = PING_TIMEOUT, .done = on_version, .arg = d});
 }
 
-int docker_link_start(struct docker *d, const char *filters, const struct docker_link_ops *ops, void *arg, struct err *err) {
-  d->filters = strdup(filters);
-  if (!d->filters)
-    return err_set(err, ERR_MEMORY, "no memory for the Docker client");
+void docker_link_start(struct docker *d, const char *filters, const struct docker_link_ops *ops, void *arg) {
+  d->filters = xstrdup(filters);
   d->ops = ops;
   d->ops_arg = arg;
   d->retry = (struct loop_timer){.cb = ping, .arg = d};
   loop_timer_in(d->loop, &d->retry, 0);
-  return 0;
 }

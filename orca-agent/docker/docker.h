@@ -18,7 +18,7 @@
 struct docker;
 struct docker_call;
 
-struct docker *docker_new(struct loop *loop, struct http_client *http, const char *socket_path, struct err *err);
+struct docker *docker_new(struct loop *loop, struct http_client *http, const char *socket_path);
 void docker_free(struct docker *d);                                /* ends its calls with ERR_CANCELLED; the link makes no more callbacks */
 const struct docker_engine *docker_engine(const struct docker *d); /* the engine's description from the last connection */
 #define DOCKER_API_PREFIX 16
@@ -46,8 +46,15 @@ struct docker_options {
   docker_done_fn *done;
   void *arg;
 };
-/* Never calls back before it returns. Returns NULL only when memory ran out: nothing will be called. */
-struct docker_call *docker_call(struct docker *d, const struct docker_options *options);
+/* Never calls back before it returns. A call that cannot start ends with ERR_UNAVAILABLE. */
+struct docker_call *docker_call(struct docker *d, const struct docker_options *options) __attribute__((returns_nonnull));
+/* The same for the usual call. Takes the body, which may be NULL. */
+struct docker_call *docker_ask(struct docker *d, docker_done_fn *done, void *arg, int64_t timeout_ns, json_t *body, const char *method,
+                               const char *path, ...) __attribute__((format(printf, 7, 8)));
+/* Lists what has the label of the cluster, and of the node unless that is NULL. path: ends with "?" or "&". */
+void docker_list(struct docker *d, docker_done_fn *done, void *arg, const char *path, const char *cluster_id, const char *node);
+/* A non-blocking connection for a request that the caller writes itself. Returns its descriptor. */
+int docker_connect(const char *socket_path, struct err *err);
 /* One piece of the body; len 0: it is complete. -1: no memory, or the call has ended. */
 int docker_upload(struct docker_call *call, const void *data, size_t len);
 void docker_cancel(struct docker_call *call); /* ends the call without a callback */
@@ -60,6 +67,6 @@ struct docker_link_ops {
   void (*event)(void *arg, const json_t *event);
 };
 /* filters: JSON of the events wanted, borrowed. */
-int docker_link_start(struct docker *d, const char *filters, const struct docker_link_ops *ops, void *arg, struct err *err);
+void docker_link_start(struct docker *d, const char *filters, const struct docker_link_ops *ops, void *arg);
 
 #endif

@@ -7,16 +7,16 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/crypto/crypto.h"
+#include "common/json.h"
 
 #define MAX_AUTH 8192u
 #define AUTH "X-Registry-Auth"
 
 static char *base64url(const char *text) {
   size_t len = strlen(text);
-  char *out = malloc(CRYPTO_BASE64_LEN(len) + 1);
-  if (!out)
-    return NULL;
+  char *out = xmalloc(CRYPTO_BASE64_LEN(len) + 1);
   crypto_base64(text, len, out);
   for (char *p = out; *p; p++)
     *p = *p == '+' ? '-' : *p == '/' ? '_' : *p;
@@ -28,9 +28,7 @@ static char *decode(const char *auth) {
   size_t len = strlen(auth), n;
   if (!len || len > MAX_AUTH)
     return NULL;
-  char *out = malloc(len);
-  if (!out)
-    return NULL;
+  char *out = xmalloc(len);
   if (crypto_from_base64(auth, len, out, len - 1, &n) < 0) {
     free(out);
     return NULL;
@@ -70,9 +68,7 @@ const char *docker_auth_server(const char *registry) {
 static char *header_of(const char *name, json_t *body) {
   char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
   char *encoded = text ? base64url(text) : NULL;
-  char *header = NULL;
-  if (encoded && asprintf(&header, "%s: %s", name, encoded) < 0)
-    header = NULL;
+  char *header = encoded ? xasprintf("%s: %s", name, encoded) : NULL;
   json_decref(body);
   docker_auth_free(text);
   docker_auth_free(encoded);
@@ -95,10 +91,10 @@ char *docker_auth_config(json_t *logins) {
 
 void docker_auth_read_json(const json_t *config, const char *registry, struct docker_auth *ret) {
   const json_t *entry = entry_of(json_object_get(config, "auths"), registry);
-  const char *auth = json_string_value(json_object_get(entry, "auth")), *token = json_string_value(json_object_get(entry, "identitytoken"));
+  const char *auth = json_text_or_null(entry, "auth"), *token = json_text_or_null(entry, "identitytoken");
   const char *helper = json_string_value(entry_of(json_object_get(config, "credHelpers"), registry));
   if (!helper)
-    helper = json_string_value(json_object_get(config, "credsStore"));
+    helper = json_text_or_null(config, "credsStore");
   *ret = (struct docker_auth){0};
   snprintf(ret->helper, sizeof ret->helper, "%s", helper ? helper : "");
   char *pair = auth && *auth ? decode(auth) : NULL, *colon = pair ? strchr(pair, ':') : NULL;

@@ -18,7 +18,7 @@ void docker_auth_fini(struct docker_auth *auth);
 
 /* Returns the name of a registry in config.json and for helpers: "docker.io" has a special one. */
 const char *docker_auth_server(const char *registry);
-/* Returns the X-Registry-Auth header; free it with docker_auth_free(). NULL: no memory. It is base64url: Docker treats standard base64 with a "+" as
+/* Returns the X-Registry-Auth header; free it with docker_auth_free(). NULL: not UTF-8. It is base64url: Docker treats standard base64 with a "+" as
  * an anonymous login. */
 char *docker_auth_header(const char *registry, const char *user, const char *secret);
 /* Returns the X-Registry-Config header of a build, with all its logins; free it likewise. logins: {SERVER: {"username", "password"}}, taken. */

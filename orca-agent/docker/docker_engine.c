@@ -3,10 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static const char *text_of(const json_t *object, const char *key) {
-  const char *s = json_string_value(json_object_get(object, key));
-  return s ? s : "";
-}
+#include "common/json.h"
 
 /* "1.41" → 41; 0: not a version of the Engine API. */
 static unsigned minor_of(const char *text) {
@@ -19,20 +16,20 @@ static bool is_podman(const json_t *version) {
   size_t n;
   const json_t *component;
   json_array_foreach(json_object_get(version, "Components"), n, component) {
-    if (strstr(text_of(component, "Name"), "Podman"))
+    if (strstr(json_text(component, "Name"), "Podman"))
       return true;
   }
   return false;
 }
 
 int docker_engine_version(const json_t *version, struct docker_engine *engine, struct err *err) {
-  const char *name = text_of(version, "Version");
+  const char *name = json_text(version, "Version");
   if (!*name)
     return err_set(err, ERR_INVALID, "what answers is not Docker");
   if (is_podman(version))
     return err_set(err, ERR_UNSUPPORTED,
                    "this is Podman's socket, and orca works with Docker Engine only: install Docker, and name its socket as docker in node.toml");
-  unsigned newest = minor_of(text_of(version, "ApiVersion")), oldest = minor_of(text_of(version, "MinAPIVersion"));
+  unsigned newest = minor_of(json_text(version, "ApiVersion")), oldest = minor_of(json_text(version, "MinAPIVersion"));
   if (newest && newest < DOCKER_API_OLDEST)
     return err_set(err, ERR_UNSUPPORTED, "Docker %.40s is too old (its API is 1.%u, orca needs 1.%u): install Docker 20.10 or newer", name, newest,
                    DOCKER_API_OLDEST);
@@ -48,8 +45,8 @@ int docker_engine_info(const json_t *info, struct docker_engine *engine, struct 
   size_t n;
   const json_t *option;
   engine->remaps_users = false;
-  snprintf(engine->root, sizeof engine->root, "%s", text_of(info, "DockerRootDir"));
-  engine->systemd_groups = strcmp(text_of(info, "CgroupDriver"), "systemd") == 0;
+  snprintf(engine->root, sizeof engine->root, "%s", json_text(info, "DockerRootDir"));
+  engine->systemd_groups = strcmp(json_text(info, "CgroupDriver"), "systemd") == 0;
   json_array_foreach(json_object_get(info, "SecurityOptions"), n, option) {
     const char *text = json_string_value(option);
     if (text && strncmp(text, "name=rootless", 13) == 0)
@@ -62,7 +59,7 @@ int docker_engine_info(const json_t *info, struct docker_engine *engine, struct 
   if (!engine->remaps_users)
     return 0;
   /* With userns-remap the data folder is named UID.GID, the ids that root is mapped to. */
-  const char *root = text_of(info, "DockerRootDir"), *slash = strrchr(root, '/');
+  const char *root = json_text(info, "DockerRootDir"), *slash = strrchr(root, '/');
   unsigned gid;
   int end = 0;
   if (!slash || sscanf(slash, "/%9u.%9u%n", &engine->root_uid, &gid, &end) != 2 || slash[end])

@@ -6,7 +6,11 @@
 #include <sys/epoll.h>
 #include <sys/wait.h>
 
+#include "common/alloc.h"
+#include "common/child.h"
 #include "common/crypto/crypto.h"
+#include "common/json.h"
+#include "common/list.h"
 #include "common/subprocess.h"
 #include "orca-agent/docker/docker_parse.h"
 
@@ -14,50 +18,18 @@
 
 struct docker_helper {
   struct docker_helpers *list;
-  struct loop_io io; /* its pidfd */
-  struct loop_timer timer;
-  struct subprocess process;
+  struct child process;
   char name[DOCKER_HELPER_NAME];
   docker_helper_fn *done;
   void *arg;
   struct docker_helper *next;
 };
 
-static void wipe(struct buf *output) {
-  if (output->data)
-    crypto_wipe(output->data, output->size);
-  buf_free(output);
-}
-
 /* Call it after the process has ended. */
 static void finish(struct docker_helper *h, const char *user, const char *secret, const char *why) {
-  struct docker_helper **at = &h->list->running;
-  while (*at != h)
-    at = &(*at)->next;
-  *at = h->next;
-  loop_timer_cancel(h->list->loop, &h->timer);
+  LIST_UNLINK(h->list->running, h);
   h->done(h->arg, user, secret, why);
   free(h);
-}
-
-/* Returns the program's status. */
-static int end_process(struct docker_helper *h, struct buf *output) {
-  loop_io_remove(h->list->loop, &h->io); /* before its descriptor is closed */
-  return subprocess_finish(&h->process, output);
-}
-
-static void kill_process(struct docker_helper *h) {
-  struct buf output = BUF_INIT(OUTPUT_MAX);
-  end_process(h, &output);
-  wipe(&output);
-}
-
-static void on_deadline(void *arg) {
-  struct docker_helper *h = arg;
-  char why[160];
-  kill_process(h);
-  snprintf(why, sizeof why, "docker-credential-%s has not answered in %d s", h->name, (int)(DOCKER_HELPER_TIMEOUT / NS_PER_SEC));
-  finish(h, NULL, NULL, why);
 }
 
 /* A helper that fails prints the error. */
@@ -73,63 +45,46 @@ static void failed(struct docker_helper *h, int status, const char *said) {
   finish(h, NULL, NULL, why);
 }
 
-static void on_end(void *arg, uint32_t events) {
-  (void)events;
+static void on_end(void *arg, const struct child_result *result) {
   struct docker_helper *h = arg;
-  struct buf output = BUF_INIT(OUTPUT_MAX);
-  int status = end_process(h, &output);
-  if (buf_failed(&output)) {
-    finish(h, NULL, NULL, "its answer could not be read");
-  } else if (status != 0) {
-    failed(h, status, buf_str(&output));
+  char why[160];
+  if (result->late) {
+    snprintf(why, sizeof why, "docker-credential-%s has not answered in %d s", h->name, (int)(DOCKER_HELPER_TIMEOUT / NS_PER_SEC));
+    finish(h, NULL, NULL, why);
+  } else if (result->status != 0) {
+    failed(h, result->status, result->output);
   } else {
-    json_t *json = docker_parse_json(buf_str(&output), output.len);
-    const char *user = json_string_value(json_object_get(json, "Username")), *secret = json_string_value(json_object_get(json, "Secret"));
-    char why[160];
+    json_t *json = docker_parse_json(result->output, result->len);
+    const char *user = json_text_or_null(json, "Username"), *secret = json_text_or_null(json, "Secret");
     snprintf(why, sizeof why, "docker-credential-%s did not print a login", h->name);
     finish(h, user && secret ? user : NULL, secret, user && secret ? "" : why);
     if (secret)
       crypto_wipe((void *)(uintptr_t)secret, strlen(secret));
     json_decref(json);
   }
-  wipe(&output);
-}
-
-static int start(struct docker_helper *h, const char *server, struct err *err) {
-  char program[DOCKER_HELPER_NAME + 32];
-  const char *const argv[] = {program, "get", NULL};
-  snprintf(program, sizeof program, "docker-credential-%s", h->name);
-  return subprocess_start(&h->process, &(struct subprocess_options){.argv = argv, .input = server, .output_max = OUTPUT_MAX}, err);
 }
 
 int docker_helper_get(struct docker_helpers *list, const char *name, const char *server, docker_helper_fn *done, void *arg, struct err *err) {
   static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
   if (!*name || strlen(name) >= DOCKER_HELPER_NAME || strspn(name, letters) != strlen(name))
     return err_set(err, ERR_INVALID, "the name of a credential helper is not one: %.64s", name);
-  struct docker_helper *h = calloc(1, sizeof *h);
-  if (!h)
-    return err_set(err, ERR_MEMORY, "no memory for a credential helper");
+  struct docker_helper *h = xcalloc(1, sizeof *h);
   *h = (struct docker_helper){.list = list, .done = done, .arg = arg, .next = list->running};
-  h->io = (struct loop_io){.cb = on_end, .arg = h, .fd = -1};
-  h->timer = (struct loop_timer){.cb = on_deadline, .arg = h};
+  char program[DOCKER_HELPER_NAME + 32];
+  const struct subprocess_options options = {.argv = (const char *[]){program, "get", NULL}, .input = server, .output_max = OUTPUT_MAX};
   snprintf(h->name, sizeof h->name, "%s", name);
-  if (start(h, server, err) < 0) {
+  snprintf(program, sizeof program, "docker-credential-%s", h->name);
+  if (child_start(&h->process, list->loop, &options, DOCKER_HELPER_TIMEOUT, on_end, h, err) < 0) {
     free(h);
     return -1;
   }
-  if (loop_io_add(list->loop, &h->io, h->process.ended, EPOLLIN, err) < 0) {
-    kill_process(h);
-    free(h);
-    return -1;
-  }
-  loop_timer_in(list->loop, &h->timer, DOCKER_HELPER_TIMEOUT);
   list->running = h;
   return 0;
 }
 
 void docker_helpers_close(struct docker_helpers *list) {
   while (list->running) {
-    kill_process(list->running);
+    child_cancel(&list->running->process);
     finish(list->running, NULL, NULL, "closed from this side");
   }
 }

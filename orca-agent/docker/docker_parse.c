@@ -6,7 +6,9 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/json.h"
 #include "common/loop.h"
 #include "common/spec/spec.h"
 #include "common/image_ref.h"
@@ -15,7 +17,7 @@
 
 json_t *docker_parse_json(const char *text, size_t len) {
   json_t *json = json_loadb(text, len, JSON_ALLOW_NUL, NULL);
-  char *copy = json ? NULL : malloc(len + 1);
+  char *copy = json ? NULL : xmalloc(len + 1);
   if (!copy)
     return json;
   bool utf8 = pb_utf8_valid(text, len);
@@ -26,11 +28,6 @@ json_t *docker_parse_json(const char *text, size_t len) {
   json = json_loadb(copy, len, JSON_ALLOW_NUL, NULL);
   free(copy);
   return json;
-}
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *s = json_string_value(json_object_get(object, key));
-  return s ? s : "";
 }
 
 /* Copies text only if it fits: a truncated name could match another one. */
@@ -89,24 +86,24 @@ int64_t docker_parse_time(const char *text) {
 }
 
 static bool labelled(const json_t *labels, const struct docker_self *self) {
-  return strcmp(text_of(labels, AGENT_LABEL_CLUSTER), self->cluster_id) == 0 && strcmp(text_of(labels, AGENT_LABEL_NODE), self->node) == 0;
+  return strcmp(json_text(labels, AGENT_LABEL_CLUSTER), self->cluster_id) == 0 && strcmp(json_text(labels, AGENT_LABEL_NODE), self->node) == 0;
 }
 
 static void read_labels(const json_t *labels, const struct docker_self *self, struct agent_container *c) {
-  const char *project = text_of(labels, AGENT_LABEL_PROJECT), *service = text_of(labels, AGENT_LABEL_SERVICE);
-  c->number = number_of(text_of(labels, AGENT_LABEL_INSTANCE));
-  c->revision = number_of(text_of(labels, AGENT_LABEL_REVISION));
-  c->epoch = number_of(text_of(labels, AGENT_LABEL_EPOCH));
-  copy_whole(c->spec_hash, sizeof c->spec_hash, text_of(labels, AGENT_LABEL_SPEC));
-  copy_whole(c->secrets, sizeof c->secrets, text_of(labels, AGENT_LABEL_SECRETS));
-  copy_whole(c->health, sizeof c->health, text_of(labels, AGENT_LABEL_HEALTH));
-  c->stops_on_partition = strcmp(text_of(labels, AGENT_LABEL_PARTITION), "stop") == 0;
-  const char *restart = text_of(labels, AGENT_LABEL_RESTART);
+  const char *project = json_text(labels, AGENT_LABEL_PROJECT), *service = json_text(labels, AGENT_LABEL_SERVICE);
+  c->number = number_of(json_text(labels, AGENT_LABEL_INSTANCE));
+  c->revision = number_of(json_text(labels, AGENT_LABEL_REVISION));
+  c->epoch = number_of(json_text(labels, AGENT_LABEL_EPOCH));
+  copy_whole(c->spec_hash, sizeof c->spec_hash, json_text(labels, AGENT_LABEL_SPEC));
+  copy_whole(c->secrets, sizeof c->secrets, json_text(labels, AGENT_LABEL_SECRETS));
+  copy_whole(c->health, sizeof c->health, json_text(labels, AGENT_LABEL_HEALTH));
+  c->stops_on_partition = strcmp(json_text(labels, AGENT_LABEL_PARTITION), "stop") == 0;
+  const char *restart = json_text(labels, AGENT_LABEL_RESTART);
   c->restart = strcmp(restart, "never") == 0        ? MODEL__RESTART_POLICY__RESTART_NEVER
                : strcmp(restart, "on-failure") == 0 ? MODEL__RESTART_POLICY__RESTART_ON_FAILURE
                                                     : MODEL__RESTART_POLICY__RESTART_ALWAYS;
-  copy_whole(c->sidecar, sizeof c->sidecar, text_of(labels, AGENT_LABEL_CONTAINER));
-  c->ours = labelled(labels, self) && c->number && (!*text_of(labels, AGENT_LABEL_CONTAINER) || spec_name_valid(c->sidecar)) &&
+  copy_whole(c->sidecar, sizeof c->sidecar, json_text(labels, AGENT_LABEL_CONTAINER));
+  c->ours = labelled(labels, self) && c->number && (!*json_text(labels, AGENT_LABEL_CONTAINER) || spec_name_valid(c->sidecar)) &&
             strlen(project) < sizeof c->project && strlen(service) < sizeof c->service && spec_name_valid(project) && spec_name_valid(service);
   if (c->ours) {
     copy_whole(c->project, sizeof c->project, project);
@@ -139,13 +136,13 @@ static void read_network(const json_t *networks, const char *mode, struct agent_
   const char *name;
   json_t *value;
   json_object_foreach((json_t *)(uintptr_t)networks, name, value) {
-    const char *address = text_of(value, "IPAddress");
+    const char *address = json_text(value, "IPAddress");
     if (*mode && strcmp(name, mode) != 0)
       continue;
     copy_whole(c->network, sizeof c->network, name);
     if (strspn(address, "0123456789abcdefABCDEF.:") == strlen(address))
       copy_whole(c->address, sizeof c->address, address);
-    address = text_of(value, "GlobalIPv6Address");
+    address = json_text(value, "GlobalIPv6Address");
     if (*c->address && strspn(address, "0123456789abcdefABCDEF:") == strlen(address))
       copy_whole(c->address6, sizeof c->address6, address);
     return;
@@ -156,23 +153,22 @@ int docker_parse_list(const json_t *json, const struct docker_self *self, struct
   size_t count = json_array_size(json);
   if (!json_is_array(json) || count > MAX_ITEMS)
     return err_set(err, ERR_INVALID, "Docker's list of containers is not a list, or too long");
-  struct agent_container *list = calloc(count ? count : 1, sizeof *list);
-  if (!list)
-    return err_set(err, ERR_MEMORY, "no memory for a list of containers");
+  struct agent_container *list = xcalloc(count, sizeof *list);
   size_t n = 0;
   for (size_t at = 0; at < count; at++) {
     const json_t *one = json_array_get(json, at);
     struct agent_container *c = &list[n];
     *c = (struct agent_container){0};
-    const char *id = text_of(one, "Id");
+    const char *id = json_text(one, "Id");
     const char *name = json_string_value(json_array_get(json_object_get(one, "Names"), 0));
     if (!hex_id(id) || !name)
       continue;
     copy_whole(c->id, sizeof c->id, id);
     copy_whole(c->name, sizeof c->name, name + (*name == '/'));
     read_labels(json_object_get(one, "Labels"), self, c);
-    c->state = state_of(text_of(one, "State"));
-    read_network(json_object_get(json_object_get(one, "NetworkSettings"), "Networks"), text_of(json_object_get(one, "HostConfig"), "NetworkMode"), c);
+    c->state = state_of(json_text(one, "State"));
+    read_network(json_object_get(json_object_get(one, "NetworkSettings"), "Networks"), json_text(json_object_get(one, "HostConfig"), "NetworkMode"),
+                 c);
     n++;
   }
   *ret = list;
@@ -182,22 +178,22 @@ int docker_parse_list(const json_t *json, const struct docker_self *self, struct
 
 int docker_parse_inspect(const json_t *json, const struct docker_self *self, struct agent_container *ret, struct err *err) {
   struct agent_container c = {.detailed = true};
-  const char *id = text_of(json, "Id"), *name = text_of(json, "Name");
+  const char *id = json_text(json, "Id"), *name = json_text(json, "Name");
   const json_t *state = json_object_get(json, "State");
   if (!hex_id(id) || !json_is_object(state))
     return err_set(err, ERR_INVALID, "Docker's answer does not describe a container");
   copy_whole(c.id, sizeof c.id, id);
   copy_whole(c.name, sizeof c.name, name + (*name == '/'));
   read_labels(json_object_get(json_object_get(json, "Config"), "Labels"), self, &c);
-  c.state = state_of(text_of(state, "Status"));
-  c.started_ns = docker_parse_time(text_of(state, "StartedAt"));
-  c.finished_ns = docker_parse_time(text_of(state, "FinishedAt"));
-  json_int_t code = json_integer_value(json_object_get(state, "ExitCode"));
+  c.state = state_of(json_text(state, "Status"));
+  c.started_ns = docker_parse_time(json_text(state, "StartedAt"));
+  c.finished_ns = docker_parse_time(json_text(state, "FinishedAt"));
+  json_int_t code = json_int(state, "ExitCode");
   c.exit_code = code >= INT32_MIN && code <= INT32_MAX ? (int32_t)code : -1;
-  c.oom_killed = json_is_true(json_object_get(state, "OOMKilled"));
-  json_int_t pid = json_integer_value(json_object_get(state, "Pid"));
+  c.oom_killed = json_flag(state, "OOMKilled");
+  json_int_t pid = json_int(state, "Pid");
   c.pid = pid > 0 && pid < INT32_MAX ? (pid_t)pid : 0;
-  read_network(json_object_get(json_object_get(json, "NetworkSettings"), "Networks"), text_of(json_object_get(json, "HostConfig"), "NetworkMode"),
+  read_network(json_object_get(json_object_get(json, "NetworkSettings"), "Networks"), json_text(json_object_get(json, "HostConfig"), "NetworkMode"),
                &c);
   *ret = c;
   return 0;
@@ -207,22 +203,20 @@ int docker_parse_networks(const json_t *json, const struct docker_self *self, st
   size_t count = json_array_size(json);
   if (!json_is_array(json) || count > MAX_ITEMS)
     return err_set(err, ERR_INVALID, "Docker's list of networks is not a list, or too long");
-  struct agent_found_network *list = calloc(count ? count : 1, sizeof *list);
-  if (!list)
-    return err_set(err, ERR_MEMORY, "no memory for a list of networks");
+  struct agent_found_network *list = xcalloc(count, sizeof *list);
   size_t n = 0;
   for (size_t at = 0; at < count; at++) {
     const json_t *one = json_array_get(json, at), *labels = json_object_get(one, "Labels");
-    const char *name = text_of(one, "Name");
-    const char *id = text_of(one, "Id");
-    if (!*name || !hex_id(id) || strlen(name) >= AGENT_NAME_MAX || strcmp(text_of(labels, AGENT_LABEL_CLUSTER), self->cluster_id) != 0)
+    const char *name = json_text(one, "Name");
+    const char *id = json_text(one, "Id");
+    if (!*name || !hex_id(id) || strlen(name) >= AGENT_NAME_MAX || strcmp(json_text(labels, AGENT_LABEL_CLUSTER), self->cluster_id) != 0)
       continue;
     copy_whole(list[n].name, sizeof list[n].name, name);
-    copy_whole(list[n].project, sizeof list[n].project, text_of(labels, AGENT_LABEL_PROJECT));
+    copy_whole(list[n].project, sizeof list[n].project, json_text(labels, AGENT_LABEL_PROJECT));
     copy_whole(list[n].id, sizeof list[n].id, id);
-    list[n].created_ns = docker_parse_time(text_of(one, "Created"));
+    list[n].created_ns = docker_parse_time(json_text(one, "Created"));
     list[n].ours = labelled(labels, self);
-    list[n].v6 = json_is_true(json_object_get(one, "EnableIPv6"));
+    list[n].v6 = json_flag(one, "EnableIPv6");
     n++;
   }
   *ret = list;
@@ -231,7 +225,7 @@ int docker_parse_networks(const json_t *json, const struct docker_self *self, st
 }
 
 int docker_parse_image(const json_t *json, const char *ref, char id[AGENT_IMAGE_MAX], char digest[AGENT_IMAGE_MAX], struct err *err) {
-  const char *found = text_of(json, "Id");
+  const char *found = json_text(json, "Id");
   if (!image_ref_is_id(found))
     return err_set(err, ERR_INVALID, "Docker's answer does not describe an image");
   copy_whole(id, AGENT_IMAGE_MAX, found);
@@ -253,15 +247,15 @@ bool docker_parse_event(const json_t *json, const struct docker_self *self, stru
     enum agent_container_event what;
   } actions[] = {{"start", AGENT_CE_START}, {"die", AGENT_CE_DIE}, {"oom", AGENT_CE_OOM}, {"destroy", AGENT_CE_DESTROY}};
   const json_t *actor = json_object_get(json, "Actor"), *attributes = json_object_get(actor, "Attributes");
-  const char *id = text_of(actor, "ID");
-  json_int_t at = json_integer_value(json_object_get(json, "timeNano"));
-  if (strcmp(text_of(json, "Type"), "container") != 0 || !hex_id(id) || at <= 0 || !labelled(attributes, self))
+  const char *id = json_text(actor, "ID");
+  json_int_t at = json_int(json, "timeNano");
+  if (strcmp(json_text(json, "Type"), "container") != 0 || !hex_id(id) || at <= 0 || !labelled(attributes, self))
     return false;
   for (size_t n = 0; n < sizeof actions / sizeof *actions; n++) {
-    if (strcmp(text_of(json, "Action"), actions[n].action) != 0)
+    if (strcmp(json_text(json, "Action"), actions[n].action) != 0)
       continue;
     *ret = (struct agent_event){.kind = AGENT_EV_CONTAINER, .what = actions[n].what, .container_id = id, .time_ns = at};
-    uint64_t code = number_of(text_of(attributes, "exitCode"));
+    uint64_t code = number_of(json_text(attributes, "exitCode"));
     ret->exit_code = code <= INT32_MAX ? (int32_t)code : -1;
     return true;
   }
@@ -269,12 +263,12 @@ bool docker_parse_event(const json_t *json, const struct docker_self *self, stru
 }
 
 bool docker_pull_line(struct docker_pull *pull, const json_t *line) {
-  const char *error = text_of(line, "error");
+  const char *error = json_text(line, "error");
   if (*error) {
     snprintf(pull->error, sizeof pull->error, "%s", error);
     return false;
   }
-  const char *id = text_of(line, "id"), *status = text_of(line, "status");
+  const char *id = json_text(line, "id"), *status = json_text(line, "status");
   const json_t *detail = json_object_get(line, "progressDetail");
   if (!*id || strlen(id) >= sizeof pull->layers[0].id || strncmp(status, "Pulling from", 12) == 0)
     return false;
@@ -287,7 +281,7 @@ bool docker_pull_line(struct docker_pull *pull, const json_t *line) {
     pull->count++;
     copy_whole(pull->layers[n].id, sizeof pull->layers[n].id, id);
   }
-  json_int_t current = json_integer_value(json_object_get(detail, "current")), total = json_integer_value(json_object_get(detail, "total"));
+  json_int_t current = json_int(detail, "current"), total = json_int(detail, "total");
   if (strcmp(status, "Downloading") == 0 && total > 0 && current >= 0 && current <= total && total < INT64_C(1) << 50) {
     pull->layers[n].current = current;
     pull->layers[n].total = total;

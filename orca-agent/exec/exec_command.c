@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/json.h"
 #include "orca-agent/agent.h"
 #include "orca-agent/docker/docker_frames.h"
 #include "orca-agent/exec/exec_marks.h"
@@ -85,8 +87,8 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
     fail(e, reply->code, reply->message);
     return;
   }
-  bool running = json_is_true(json_object_get(reply->json, "Running"));
-  json_int_t code = json_integer_value(json_object_get(reply->json, "ExitCode"));
+  bool running = json_flag(reply->json, "Running");
+  json_int_t code = json_int(reply->json, "ExitCode");
   if (e->timed_out && running)
     exec_process_signal(e->container, exec_process_pid(reply->json), SIGKILL);
   e->finished = !running || e->timed_out;
@@ -98,11 +100,7 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
 }
 
 static void inspect(struct exec_command *e) {
-  char path[AGENT_CONTAINER_ID + 32];
-  snprintf(path, sizeof path, "/exec/%s/json", e->id);
-  e->docker = docker_call(e->a->docker, &(struct docker_options){.method = "GET", .path = path, .timeout_ns = QUICK, .done = on_inspected, .arg = e});
-  if (!e->docker)
-    fail(e, ERR_MEMORY, "no memory");
+  e->docker = docker_ask(e->a->docker, on_inspected, e, QUICK, NULL, "GET", "/exec/%s/json", e->id);
 }
 
 static void on_ended(void *arg, const struct docker_reply *reply) {
@@ -120,7 +118,7 @@ static void on_ended(void *arg, const struct docker_reply *reply) {
 static void on_created(void *arg, const struct docker_reply *reply) {
   struct exec_command *e = arg;
   e->docker = NULL;
-  const char *id = json_string_value(json_object_get(reply->json, "Id"));
+  const char *id = json_text_or_null(reply->json, "Id");
   if (reply->code != ERR_NONE || !id || strlen(id) >= sizeof e->id || strspn(id, "0123456789abcdef") != strlen(id)) {
     fail(e, reply->code != ERR_NONE ? reply->code : ERR_INVALID, reply->code != ERR_NONE ? reply->message : "Docker's answer names no exec");
     return;
@@ -130,12 +128,8 @@ static void on_created(void *arg, const struct docker_reply *reply) {
   char path[AGENT_CONTAINER_ID + 32];
   snprintf(path, sizeof path, "/exec/%s/start", e->id);
   json_t *body = json_pack("{s:b, s:b}", "Detach", 0, "Tty", 0);
-  e->docker = body
-                  ? docker_call(e->a->docker,
-                                &(struct docker_options){.method = "POST", .path = path, .body = body, .data = on_stream, .done = on_ended, .arg = e})
-                  : NULL;
-  if (!e->docker)
-    fail(e, ERR_MEMORY, "no memory");
+  e->docker = docker_call(e->a->docker,
+                          &(struct docker_options){.method = "POST", .path = path, .body = body, .data = on_stream, .done = on_ended, .arg = e});
 }
 
 static void on_timeout(void *arg) {
@@ -153,46 +147,21 @@ void exec_command_end(struct exec_command *e) {
   loop_timer_in(e->a->loop, &e->timer, 0);
 }
 
-static json_t *strings(char *const *list, size_t count) {
-  json_t *array = json_array();
-  for (size_t n = 0; array && n < count; n++)
-    if (json_array_append_new(array, json_string(list[n])) < 0) {
-      json_decref(array);
-      return NULL;
-    }
-  return array;
-}
-
 static json_t *request(const struct exec_command_options *options) {
   size_t env_count = 0;
   while (options->env && options->env[env_count])
     env_count++;
-  json_t *argv = strings(options->argv, options->argc), *env = strings((char *const *)(uintptr_t)options->env, env_count);
-  json_t *body = argv && env ? json_pack("{s:O, s:O, s:b, s:b}", "Cmd", argv, "Env", env, "AttachStdout", 1, "AttachStderr", 1) : NULL;
-  json_decref(argv);
-  json_decref(env);
-  return body;
+  json_t *argv = json_strings(options->argv, options->argc), *env = json_strings((char *const *)(uintptr_t)options->env, env_count);
+  return json_pack("{s:o, s:o, s:b, s:b}", "Cmd", argv, "Env", env, "AttachStdout", 1, "AttachStderr", 1);
 }
 
 struct exec_command *exec_command_start(struct agent *a, const struct exec_command_options *options) {
-  struct exec_command *e = calloc(1, sizeof *e);
-  json_t *body = e ? request(options) : NULL;
-  char path[AGENT_CONTAINER_ID + 32];
-  if (!body) {
-    free(e);
-    return NULL;
-  }
+  struct exec_command *e = xcalloc(1, sizeof *e);
   e->a = a;
   e->options = *options;
   snprintf(e->container, sizeof e->container, "%s", options->container);
   e->timer = (struct loop_timer){.cb = on_timeout, .arg = e};
-  snprintf(path, sizeof path, "/containers/%s/exec", e->container);
   loop_timer_in(a->loop, &e->timer, options->timeout_ns);
-  e->docker = docker_call(a->docker,
-                          &(struct docker_options){.method = "POST", .path = path, .body = body, .timeout_ns = QUICK, .done = on_created, .arg = e});
-  if (e->docker)
-    return e;
-  loop_timer_cancel(a->loop, &e->timer);
-  free(e);
-  return NULL;
+  e->docker = docker_ask(a->docker, on_created, e, QUICK, request(options), "POST", "/containers/%s/exec", e->container);
+  return e;
 }

@@ -34,7 +34,7 @@ struct exec_command_options {
   void (*done)(void *arg, const struct exec_result *result);
   void *arg;
 };
-/* Copies what it needs. done is called exactly once, never before this returns. NULL: no memory, and done is not called. */
+/* Copies what it needs. done is called exactly once, never before this returns. */
 struct exec_command *exec_command_start(struct agent *a, const struct exec_command_options *options);
 void exec_command_end(struct exec_command *command); /* kills it, as after its timeout; done is called later */
 

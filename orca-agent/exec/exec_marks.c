@@ -11,6 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
+#include "common/file.h"
 #include "common/log.h"
 #include "orca-agent/core/container.h"
 
@@ -25,11 +27,7 @@ static bool is_id(const char *text) {
 
 struct exec_marks *exec_marks_open(const char *agent_dir, struct err *err) {
   char path[PATH_MAX];
-  struct exec_marks *m = malloc(sizeof *m);
-  if (!m) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
+  struct exec_marks *m = xmalloc(sizeof *m);
   if (snprintf(path, sizeof path, "%s/execs", agent_dir) >= (int)sizeof path) {
     err_set(err, ERR_INVALID, "state_dir is too long");
   } else if ((mkdir(path, 0700) < 0 && errno != EEXIST) || (m->dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW)) < 0) {
@@ -75,12 +73,9 @@ static bool read_mark(const struct exec_marks *m, const char *name, char contain
 }
 
 void exec_marks_each(struct exec_marks *m, void (*each)(void *arg, const char *exec_id, const char *container), void *arg) {
-  int fd = openat(m->dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  DIR *dir = fd < 0 ? NULL : fdopendir(fd);
+  DIR *dir = file_open_dir(m->dir, ".");
   if (!dir) {
     log_warn("commands that were left behind are not looked for", "error", strerror(errno));
-    if (fd >= 0)
-      close(fd);
     return;
   }
   size_t told = 0;

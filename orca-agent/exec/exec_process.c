@@ -6,11 +6,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/json.h"
 #include "common/log.h"
 #include "orca-agent/node/cgroup.h"
 
 pid_t exec_process_pid(const json_t *exec) {
-  json_int_t pid = json_integer_value(json_object_get(exec, "Pid"));
+  json_int_t pid = json_int(exec, "Pid");
   return pid > 1 && pid < INT32_MAX ? (pid_t)pid : 0;
 }
 

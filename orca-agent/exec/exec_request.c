@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/json.h"
 
 #define SIDE_MAX 10000u
 /* Docker detaches from a terminal when it receives the detach keys: choose a sequence that nobody types. */
@@ -34,25 +35,11 @@ int exec_request_check(const Node__StartExec *m, struct err *err) {
   return 0;
 }
 
-static json_t *list(char *const *words, size_t count) {
-  json_t *json = json_array();
-  for (size_t n = 0; json && n < count; n++)
-    if (json_array_append_new(json, json_string(words[n])) < 0) {
-      json_decref(json);
-      json = NULL;
-    }
-  return json;
-}
-
 json_t *exec_request_json(const Node__StartExec *m) {
-  json_t *args = list(m->argv, m->n_argv), *env = list(m->env, m->n_env), *json = NULL;
-  if (args && env)
-    json = json_pack("{s:O, s:O, s:b, s:b, s:b, s:b, s:s, s:s, s:s}", "Cmd", args, "Env", env, "AttachStdin", PB_GET(m, stdin, 0), "AttachStdout", 1,
-                     "AttachStderr", 1, "Tty", PB_GET(m, tty, 0), "User", PB_STR(m->user), "WorkingDir", PB_STR(m->workdir), "DetachKeys",
-                     NO_DETACH_KEYS);
-  json_decref(args);
-  json_decref(env);
-  return json;
+  json_t *args = json_strings(m->argv, m->n_argv), *env = json_strings(m->env, m->n_env);
+  return json_pack("{s:o, s:o, s:b, s:b, s:b, s:b, s:s, s:s, s:s}", "Cmd", args, "Env", env, "AttachStdin", PB_GET(m, stdin, 0), "AttachStdout", 1,
+                   "AttachStderr", 1, "Tty", PB_GET(m, tty, 0), "User", PB_STR(m->user), "WorkingDir", PB_STR(m->workdir), "DetachKeys",
+                   NO_DETACH_KEYS);
 }
 
 void exec_request_start(const char *api, const char *exec_id, bool tty, struct buf *out) {

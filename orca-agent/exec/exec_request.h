@@ -13,7 +13,7 @@
 #define EXEC_TEXT_MAX ((size_t)128 << 10) /* arguments and environment together */
 
 int exec_request_check(const Node__StartExec *m, struct err *err);
-json_t *exec_request_json(const Node__StartExec *m); /* body of POST /containers/ID/exec; NULL when memory ran out */
+json_t *exec_request_json(const Node__StartExec *m); /* body of POST /containers/ID/exec */
 /* the whole HTTP request POST /exec/ID/start. api: "/v1.41" */
 void exec_request_start(const char *api, const char *exec_id, bool tty, struct buf *out);
 

@@ -18,8 +18,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/http/upgrade.h"
+#include "common/json.h"
+#include "common/list.h"
 #include "common/log.h"
 #include "orca-agent/agent.h"
 #include "orca-agent/docker/docker_frames.h"
@@ -28,6 +31,7 @@
 #include "orca-agent/exec/exec_process.h"
 #include "orca-agent/exec/exec_request.h"
 #include "orca-agent/exec/pipe_session.h"
+#include "orca-agent/replies.h"
 
 #define QUICK (10 * NS_PER_SEC)
 #define PIECE ((size_t)32 << 10)    /* bytes of one read, and of one item at most */
@@ -50,7 +54,7 @@ struct session {
   struct bus_conn *conn;
   struct bus_call *call, *input;
   struct docker_call *docker, *resizing;
-  char instance[INSTANCE_ID_MAX], container[AGENT_CONTAINER_ID], exec_id[AGENT_CONTAINER_ID];
+  char container[AGENT_CONTAINER_ID], exec_id[AGENT_CONTAINER_ID];
   bool tty, stdin_open, eof, half_closed, bad_frames, have_exit;
   bool over; /* no process of it is known to run: remove its mark */
   int32_t exit_code;
@@ -78,7 +82,6 @@ struct exec_sessions {
   size_t count;
 };
 
-static void ask_exit(struct session *s);
 static void hang_up(struct session *s);
 
 /* ---- life ---- */
@@ -86,31 +89,18 @@ static void hang_up(struct session *s);
 static void close_stream(struct session *s) {
   if (s->fd < 0)
     return;
-  if (s->io.active)
-    loop_io_remove(s->execs->a->loop, &s->io);
+  loop_io_remove(s->execs->a->loop, &s->io);
   close(s->fd);
   s->fd = -1;
-}
-
-static void fail_input(struct session *s, enum err_code code, const char *why) {
-  struct err err;
-  struct bus_call *input = s->input;
-  s->input = NULL;
-  err_set(&err, code, "%s", why);
-  if (input)
-    bus_fail(input, &err);
 }
 
 static void on_io(void *arg, uint32_t events);
 static void on_timer(void *arg);
 
 static struct session *session_new(struct exec_sessions *execs, const char *container) {
-  struct session *s = calloc(1, sizeof *s);
-  if (!s)
-    return NULL;
+  struct session *s = xcalloc(1, sizeof *s);
   *s = (struct session){.execs = execs,
                         .fd = -1,
-                        .next = execs->list,
                         .request = BUF_INIT(4096),
                         .to_docker = BUF_INIT(EXEC_INPUT_MAX),
                         .unsent = BUF_INIT(4 * PIECE),
@@ -119,16 +109,14 @@ static struct session *session_new(struct exec_sessions *execs, const char *cont
   s->timer = (struct loop_timer){.cb = on_timer, .arg = s};
   http_upgrade_init(&s->head);
   snprintf(s->container, sizeof s->container, "%s", container);
-  if (s->next)
-    s->next->prev = s;
-  execs->list = s;
+  DLIST_PUSH(execs->list, s);
   execs->count++;
   return s;
 }
 
 static void session_free(struct session *s) {
   struct exec_sessions *execs = s->execs;
-  fail_input(s, ERR_NOT_FOUND, "the command has ended");
+  reply_error(&s->input, ERR_NOT_FOUND, "the command has ended");
   if (s->exec_id[0] && (s->over || s->have_exit))
     exec_unmark(execs->a->exec_marks, s->exec_id);
   docker_cancel(s->docker);
@@ -140,12 +128,7 @@ static void session_free(struct session *s) {
   buf_free(&s->to_docker);
   buf_free(&s->unsent);
   buf_free(&s->item);
-  if (s->prev)
-    s->prev->next = s->next;
-  else
-    execs->list = s->next;
-  if (s->next)
-    s->next->prev = s->prev;
+  DLIST_REMOVE(execs->list, s);
   execs->count--;
   free(s);
 }
@@ -156,26 +139,17 @@ static void set_timer(struct session *s, int64_t in) {
 
 /* Fails the call, and ends the command if it may already run. */
 static void give_up(struct session *s, enum err_code code, const char *why) {
-  struct err err;
-  struct bus_call *call = s->call;
-  s->call = NULL;
-  err_set(&err, code, "%s", why);
-  if (call)
-    bus_fail(call, &err);
+  reply_error(&s->call, code, "%s", why);
   hang_up(s);
 }
 
 /* ---- ending abandoned commands ---- */
 
-static void hangup_again(struct session *s, int64_t in) {
-  loop_timer_in(s->execs->a->loop, &s->timer, in);
-}
-
 static void on_hangup_inspected(void *arg, const struct docker_reply *reply) {
   struct session *s = arg;
   s->docker = NULL;
   if (reply->code == ERR_UNAVAILABLE || reply->code == ERR_TIMEOUT) {
-    hangup_again(s, HANGUP_AGAIN);
+    set_timer(s, HANGUP_AGAIN);
     return;
   }
   if (reply->code != ERR_NONE) {
@@ -185,7 +159,7 @@ static void on_hangup_inspected(void *arg, const struct docker_reply *reply) {
     session_free(s);
     return;
   }
-  bool running = json_is_true(json_object_get(reply->json, "Running"));
+  bool running = json_flag(reply->json, "Running");
   bool never_ran = !running && json_is_null(json_object_get(reply->json, "ExitCode"));
   s->pid = exec_process_pid(reply->json);
   unsigned try = s->tries++;
@@ -202,17 +176,15 @@ static void on_hangup_inspected(void *arg, const struct docker_reply *reply) {
     }
     s->wait = 1;
   }
-  hangup_again(s, HANGUP_EVERY);
+  set_timer(s, HANGUP_EVERY);
 }
 
 static void inspect(struct session *s, docker_done_fn *done) {
-  char path[AGENT_CONTAINER_ID + 32];
-  snprintf(path, sizeof path, "/exec/%s/json", s->exec_id);
-  s->docker = docker_call(s->execs->a->docker, &(struct docker_options){.method = "GET", .path = path, .timeout_ns = QUICK, .done = done, .arg = s});
+  s->docker = docker_ask(s->execs->a->docker, done, s, QUICK, NULL, "GET", "/exec/%s/json", s->exec_id);
 }
 
 static void hang_up(struct session *s) {
-  fail_input(s, ERR_CANCELLED, "cancelled");
+  reply_error(&s->input, ERR_CANCELLED, "cancelled");
   docker_cancel(s->docker);
   s->docker = NULL;
   enum state was = s->state;
@@ -226,8 +198,6 @@ static void hang_up(struct session *s) {
   s->tries = 0;
   s->wait = 0;
   inspect(s, on_hangup_inspected);
-  if (!s->docker)
-    session_free(s);
 }
 
 static void on_cancelled(void *arg) {
@@ -238,30 +208,21 @@ static void on_cancelled(void *arg) {
 
 /* ---- output ---- */
 
-/* Remove the socket from the loop when there is nothing to wait for: a closed connection would wake it constantly. */
 static void update_events(struct session *s) {
-  struct loop *loop = s->execs->a->loop;
   bool writes = s->state == STARTING ? s->request.len > 0 : s->to_docker.len > 0;
   uint32_t events = (s->unsent.len ? 0u : (uint32_t)EPOLLIN) | (writes ? (uint32_t)EPOLLOUT : 0u);
-  if (s->fd < 0 || (events == s->io.events && s->io.active))
-    return;
-  if (!events)
-    loop_io_remove(loop, &s->io);
-  else if ((s->io.active ? loop_io_change(loop, &s->io, events, NULL) : loop_io_add(loop, &s->io, s->fd, events, NULL)) < 0)
+  if (s->fd >= 0 && loop_io_set(s->execs->a->loop, &s->io, s->fd, events, NULL) < 0)
     log_error("epoll refuses a stream of Docker's");
 }
 
 static int push(struct session *s, int stream, const uint8_t *data, size_t len) {
   Node__ExecOutput out = NODE__EXEC_OUTPUT__INIT;
-  Node__Item item = NODE__ITEM__INIT;
-  item.body_case = NODE__ITEM__BODY_EXEC;
-  item.exec = &out;
   ProtobufCBinaryData bytes = {len, (uint8_t *)(uintptr_t)data};
   if (stream == 2)
     PB_SET(&out, err, bytes);
   else
     PB_SET(&out, out, bytes);
-  return bus_push(s->call, &item.base);
+  return bus_push(s->call, NODE_ITEM(EXEC, .exec = &out));
 }
 
 static void emit(struct session *s, int stream, const uint8_t *data, size_t len) {
@@ -301,10 +262,7 @@ static void take_output(struct session *s, const uint8_t *data, size_t len) {
 static void say_exit(struct session *s) {
   Node__ExecOutput out = NODE__EXEC_OUTPUT__INIT;
   PB_SET(&out, exit_code, s->exit_code);
-  Node__Item item = NODE__ITEM__INIT;
-  item.body_case = NODE__ITEM__BODY_EXEC;
-  item.exec = &out;
-  if (s->unsent.len || bus_push(s->call, &item.base) == 1)
+  if (s->unsent.len || bus_push(s->call, NODE_ITEM(EXEC, .exec = &out)) == 1)
     return;
   bus_reply(s->call, NULL);
   s->call = NULL;
@@ -335,8 +293,8 @@ static void on_exit_inspected(void *arg, const struct docker_reply *reply) {
     give_up(s, reply->code, reply->message);
     return;
   }
-  json_int_t code = json_integer_value(json_object_get(reply->json, "ExitCode"));
-  if (json_is_true(json_object_get(reply->json, "Running"))) { /* the command has closed its output and still runs */
+  json_int_t code = json_int(reply->json, "ExitCode");
+  if (json_flag(reply->json, "Running")) { /* the command has closed its output and still runs */
     s->pid = exec_process_pid(reply->json);
     set_timer(s, s->wait);
     s->wait = s->wait * 2 < EXIT_MAX ? s->wait * 2 : EXIT_MAX;
@@ -347,22 +305,16 @@ static void on_exit_inspected(void *arg, const struct docker_reply *reply) {
   say_exit(s);
 }
 
-static void ask_exit(struct session *s) {
-  inspect(s, on_exit_inspected);
-  if (!s->docker)
-    give_up(s, ERR_MEMORY, "no memory");
-}
-
 static void on_stream_end(struct session *s) {
   close_stream(s);
   loop_timer_cancel(s->execs->a->loop, &s->timer);
-  fail_input(s, ERR_NOT_FOUND, "the command takes no more input");
+  reply_error(&s->input, ERR_NOT_FOUND, "the command takes no more input");
   docker_cancel(s->docker); /* attempts to get its pid */
   s->docker = NULL;
   buf_free(&s->to_docker);
   s->state = ENDED;
   s->wait = EXIT_FIRST;
-  ask_exit(s);
+  inspect(s, on_exit_inspected);
 }
 
 /* ---- terminal ---- */
@@ -373,18 +325,15 @@ static void on_resized(void *arg, const struct docker_reply *reply) {
   struct session *s = arg;
   s->resizing = NULL;
   if (reply->code != ERR_NONE)
-    log_debug("a terminal was not resized", "instance", s->instance, "error", reply->message);
+    log_debug("a terminal was not resized", "container", s->container, "error", reply->message);
   resize(s);
 }
 
 static void resize(struct session *s) {
   if (!s->resized || s->resizing || s->state != RUNNING)
     return;
-  char path[AGENT_CONTAINER_ID + 64];
-  snprintf(path, sizeof path, "/exec/%s/resize?h=%" PRIu32 "&w=%" PRIu32, s->exec_id, s->rows, s->cols);
   s->resized = false;
-  s->resizing =
-      docker_call(s->execs->a->docker, &(struct docker_options){.method = "POST", .path = path, .timeout_ns = QUICK, .done = on_resized, .arg = s});
+  s->resizing = docker_ask(s->execs->a->docker, on_resized, s, QUICK, NULL, "POST", "/exec/%s/resize?h=%u&w=%u", s->exec_id, s->rows, s->cols);
 }
 
 static void want_size(struct session *s, uint32_t rows, uint32_t cols) {
@@ -399,54 +348,34 @@ static void want_size(struct session *s, uint32_t rows, uint32_t cols) {
 /* ---- Docker's stream ---- */
 
 static void input_taken(struct session *s) {
-  struct bus_call *input = s->input;
   if (s->eof && !s->half_closed && s->state == RUNNING) {
     s->half_closed = true;
     shutdown(s->fd, SHUT_WR);
   }
-  s->input = NULL;
-  if (!input)
-    return;
-  Node__Done done = NODE__DONE__INIT;
-  Node__Reply reply = NODE__REPLY__INIT;
-  reply.body_case = NODE__REPLY__BODY_DONE;
-  reply.done = &done;
-  bus_reply(input, &reply.base);
+  reply_done(&s->input);
 }
 
 /* Returns false when the session has ended or is about to. */
 static bool write_out(struct session *s) {
   struct buf *from = s->state == STARTING ? &s->request : &s->to_docker;
-  while (from->len) {
-    ssize_t n = send(s->fd, from->data, from->len, MSG_NOSIGNAL);
-    if (n < 0 && errno == EAGAIN)
-      break;
-    if (n < 0 && errno == EINTR)
-      continue;
-    if (n < 0 && s->state == RUNNING) { /* the read will report the closed connection */
-      buf_reset(from);
-      fail_input(s, ERR_NOT_FOUND, "the command takes no more input");
-      return true;
-    }
-    if (n < 0) {
-      give_up(s, ERR_UNAVAILABLE, "Docker has closed the connection");
-      return false;
-    }
-    buf_consume(from, (size_t)n);
+  if (buf_send(from, s->fd) == 0) {
+    if (!from->len && s->state == RUNNING)
+      input_taken(s);
+  } else if (s->state == RUNNING) { /* the read will report the closed connection */
+    buf_reset(from);
+    reply_error(&s->input, ERR_NOT_FOUND, "the command takes no more input");
+  } else {
+    give_up(s, ERR_UNAVAILABLE, "Docker has closed the connection");
+    return false;
   }
-  if (!from->len && s->state == RUNNING)
-    input_taken(s);
   return true;
 }
 
 static void on_started(struct session *s) {
   Node__ExecOutput out = NODE__EXEC_OUTPUT__INIT;
   PB_SET(&out, started, true);
-  Node__Item item = NODE__ITEM__INIT;
-  item.body_case = NODE__ITEM__BODY_EXEC;
-  item.exec = &out;
   s->state = RUNNING;
-  bus_push(s->call, &item.base); /* the first item: there is credit, and losing it does no harm */
+  bus_push(s->call, NODE_ITEM(EXEC, .exec = &out)); /* the first item: there is credit, and losing it does no harm */
   set_timer(s, PID_AFTER);
   resize(s);
   write_out(s);
@@ -458,7 +387,7 @@ static void refused(struct session *s) {
                        : s->head.status == 400 ? ERR_INVALID
                                                : ERR_INTERNAL;
   json_t *json = docker_parse_json(buf_str(&s->head.body), s->head.body.len);
-  const char *message = json_string_value(json_object_get(json, "message"));
+  const char *message = json_text_or_null(json, "message");
   give_up(s, code, message ? message : "Docker did not start it, and gave no reason");
   json_decref(json);
 }
@@ -509,30 +438,11 @@ static void on_io(void *arg, uint32_t events) {
   update_events(s);
 }
 
-static int connect_docker(struct session *s, struct err *err) {
-  struct sockaddr_un to = {.sun_family = AF_UNIX};
-  const char *path = s->execs->a->daemon->config.docker;
-  if (strlen(path) >= sizeof to.sun_path)
-    return err_set(err, ERR_INVALID, "%s: too long for a socket's path", path);
-  memcpy(to.sun_path, path, strlen(path) + 1);
-  s->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (s->fd < 0)
-    return err_errno(err, errno, "a socket for Docker");
-  /* A unix socket connects immediately or fails: EAGAIN means a full backlog, so Docker hangs. */
-  if (connect(s->fd, (struct sockaddr *)&to, sizeof to) < 0 || loop_io_add(s->execs->a->loop, &s->io, s->fd, EPOLLIN | EPOLLOUT, err) < 0) {
-    err_errno(err, errno, "%s", path);
-    close(s->fd);
-    s->fd = -1;
-    return -1;
-  }
-  return 0;
-}
-
 static void on_created(void *arg, const struct docker_reply *reply) {
   struct session *s = arg;
   struct err err;
   s->docker = NULL;
-  const char *id = json_string_value(json_object_get(reply->json, "Id"));
+  const char *id = json_text_or_null(reply->json, "Id");
   if (reply->code != ERR_NONE) {
     bool ended = reply->code == ERR_CONFLICT && strstr(reply->message, "is not running"); /* since find() */
     give_up(s, reply->code, ended ? "the instance has just ended: its log and `orcactl explain` may say why" : reply->message);
@@ -544,7 +454,8 @@ static void on_created(void *arg, const struct docker_reply *reply) {
   }
   snprintf(s->exec_id, sizeof s->exec_id, "%s", id);
   exec_mark(s->execs->a->exec_marks, s->exec_id, s->container);
-  if (connect_docker(s, &err) < 0) {
+  s->fd = docker_connect(s->execs->a->daemon->config.docker, &err);
+  if (s->fd < 0 || loop_io_add(s->execs->a->loop, &s->io, s->fd, EPOLLIN | EPOLLOUT, &err) < 0) {
     give_up(s, ERR_UNAVAILABLE, err.msg);
     return;
   }
@@ -575,12 +486,10 @@ static void on_timer(void *arg) {
     inspect(s, on_pid_known);
     break;
   case ENDED:
-    ask_exit(s);
+    inspect(s, on_exit_inspected);
     break;
   case HANGUP:
     inspect(s, on_hangup_inspected);
-    if (!s->docker)
-      session_free(s);
     break;
   }
 }
@@ -626,26 +535,14 @@ static int start(struct exec_sessions *execs, struct bus_call *call, const Node_
     return err_set(err, ERR_CONFLICT, "this session is open already");
   if (execs->count >= EXEC_SESSIONS_MAX)
     return err_set(err, ERR_BUSY, "node %s has %u commands open already", a->core.node, EXEC_SESSIONS_MAX);
-  json_t *body = exec_request_json(m);
-  struct session *s = body ? session_new(execs, held ? held : i->c.id) : NULL;
-  if (!s) {
-    json_decref(body);
-    return err_set(err, ERR_MEMORY, "no memory");
-  }
+  struct session *s = session_new(execs, held ? held : i->c.id);
   s->id = m->session;
   s->conn = bus_call_conn(call);
   s->call = call;
   s->tty = PB_GET(m, tty, 0);
   s->stdin_open = PB_GET(m, stdin, 0);
   want_size(s, PB_GET(m, rows, 0), PB_GET(m, cols, 0));
-  char path[AGENT_CONTAINER_ID + 32];
-  snprintf(path, sizeof path, "/containers/%s/exec", s->container);
-  s->docker = docker_call(a->docker,
-                          &(struct docker_options){.method = "POST", .path = path, .body = body, .timeout_ns = QUICK, .done = on_created, .arg = s});
-  if (!s->docker) {
-    session_free(s);
-    return err_set(err, ERR_MEMORY, "no memory");
-  }
+  s->docker = docker_ask(a->docker, on_created, s, QUICK, exec_request_json(m), "POST", "/containers/%s/exec", s->container);
   bus_answer_on(call, &ops, s);
   return 0;
 }
@@ -658,12 +555,7 @@ void exec_sessions_start(struct exec_sessions *execs, struct bus_call *call, con
     bus_fail(call, &err);
 }
 
-static void on_input_cancelled(void *arg) {
-  ((struct session *)arg)->input = NULL; /* the previous input is still being sent */
-}
-
 static int input(struct session *s, struct bus_call *call, const Node__ExecInput *m, struct err *err) {
-  static const struct bus_answer_ops ops = {.cancelled = on_input_cancelled};
   if (!s || s->state == ENDED || s->state == HANGUP)
     return err_set(err, ERR_NOT_FOUND, "the command has ended");
   if (s->input)
@@ -674,8 +566,7 @@ static int input(struct session *s, struct bus_call *call, const Node__ExecInput
     return err_set(err, ERR_TOO_LARGE, "that is too much at once");
   s->eof = s->eof || PB_GET(m, eof, 0);
   want_size(s, PB_GET(m, rows, 0), PB_GET(m, cols, 0));
-  bus_answer_on(call, &ops, s);
-  s->input = call;
+  reply_later(&s->input, call);
   if (s->state == RUNNING && write_out(s))
     update_events(s);
   return 0;
@@ -694,19 +585,13 @@ void exec_sessions_input(struct exec_sessions *execs, struct bus_call *call, con
 /* Ends commands that an earlier agent process has started. */
 static void left_behind(void *arg, const char *exec_id, const char *container) {
   struct session *s = session_new(arg, container);
-  if (!s)
-    return;
   snprintf(s->exec_id, sizeof s->exec_id, "%s", exec_id);
   s->state = STARTING;
   hang_up(s);
 }
 
-struct exec_sessions *exec_sessions_open(struct agent *a, struct err *err) {
-  struct exec_sessions *execs = calloc(1, sizeof *execs);
-  if (!execs) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
+struct exec_sessions *exec_sessions_open(struct agent *a) {
+  struct exec_sessions *execs = xcalloc(1, sizeof *execs);
   execs->a = a;
   exec_marks_each(a->exec_marks, left_behind, execs);
   return execs;
@@ -717,10 +602,7 @@ void exec_sessions_close(struct exec_sessions *execs) {
     return;
   while (execs->list) {
     struct session *s = execs->list;
-    struct err err;
-    err_set(&err, ERR_UNAVAILABLE, "the agent of node %s was stopped", execs->a->core.node);
-    if (s->call)
-      bus_fail(s->call, &err);
+    reply_error(&s->call, ERR_UNAVAILABLE, "the agent of node %s was stopped", execs->a->core.node);
     exec_process_signal(s->container, s->pid, s->state == HANGUP ? SIGKILL : SIGHUP);
     session_free(s);
   }

@@ -17,7 +17,7 @@
 struct agent;
 struct exec_sessions;
 
-struct exec_sessions *exec_sessions_open(struct agent *a, struct err *err);
+struct exec_sessions *exec_sessions_open(struct agent *a);
 /* Must be called before Docker's client and the gateway are closed. Sends SIGHUP to running commands. Accepts NULL. */
 void exec_sessions_close(struct exec_sessions *execs);
 

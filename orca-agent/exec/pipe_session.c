@@ -11,10 +11,14 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
+#include "common/json.h"
+#include "common/list.h"
 #include "common/log.h"
 #include "orca-agent/exec/exec_session.h"
+#include "orca-agent/replies.h"
 
 #define PIECE ((size_t)32 << 10)
 #define HEAD_MAX ((size_t)64 << 10) /* Docker's answer, with its error */
@@ -50,32 +54,21 @@ struct pipe_sessions {
 
 static void session_free(struct pipe_session *s) {
   struct pipe_sessions *all = s->all;
-  struct err err;
-  err_set(&err, ERR_NOT_FOUND, "the connection has ended");
-  if (s->input)
-    bus_fail(s->input, &err);
-  if (s->io.active)
-    loop_io_remove(all->a->loop, &s->io);
+  reply_error(&s->input, ERR_NOT_FOUND, "the connection has ended");
+  loop_io_remove(all->a->loop, &s->io);
   loop_timer_cancel(all->a->loop, &s->timer);
   if (s->fd >= 0)
     close(s->fd);
   buf_free(&s->head);
   buf_free(&s->out);
   buf_free(&s->held);
-  if (s->prev)
-    s->prev->next = s->next;
-  else
-    all->list = s->next;
-  if (s->next)
-    s->next->prev = s->prev;
+  DLIST_REMOVE(all->list, s);
   all->count--;
   free(s);
 }
 
 static void fail(struct pipe_session *s, enum err_code code, const char *why) {
-  struct err err;
-  err_set(&err, code, "%s", why);
-  bus_fail(s->call, &err);
+  reply_error(&s->call, code, "%s", why);
   session_free(s);
 }
 
@@ -87,27 +80,19 @@ static void on_cancelled(void *arg) {
 
 static int push(struct pipe_session *s, const uint8_t *data, size_t len, bool ended) {
   Node__ExecOutput out = NODE__EXEC_OUTPUT__INIT;
-  Node__Item item = NODE__ITEM__INIT;
   ProtobufCBinaryData bytes = {len, (uint8_t *)(uintptr_t)data};
-  item.body_case = NODE__ITEM__BODY_EXEC;
-  item.exec = &out;
   if (ended)
     PB_SET(&out, exit_code, 0);
   else if (len)
     PB_SET(&out, out, bytes);
   else
     PB_SET(&out, started, true);
-  return bus_push(s->call, &item.base);
+  return bus_push(s->call, NODE_ITEM(EXEC, .exec = &out));
 }
 
 static void update_events(struct pipe_session *s) {
   uint32_t events = (s->held.len || s->over ? 0u : (uint32_t)EPOLLIN) | (s->out.len || !s->connected ? (uint32_t)EPOLLOUT : 0u);
-  struct loop *loop = s->all->a->loop;
-  if (events == s->io.events && s->io.active)
-    return;
-  if (!events && s->io.active)
-    loop_io_remove(loop, &s->io); /* a closed connection would wake it constantly */
-  else if (events && (s->io.active ? loop_io_change(loop, &s->io, events, NULL) : loop_io_add(loop, &s->io, s->fd, events, NULL)) < 0)
+  if (loop_io_set(s->all->a->loop, &s->io, s->fd, events, NULL) < 0)
     log_error("epoll refuses a stream of a container");
 }
 
@@ -144,7 +129,7 @@ static void send_on(struct pipe_session *s, const uint8_t *data, size_t len) {
 static bool refused(struct pipe_session *s) {
   const char *body = strstr(buf_str(&s->head), "\r\n\r\n");
   json_t *json = body ? docker_parse_json(body + 4, strlen(body + 4)) : NULL;
-  const char *message = json_string_value(json_object_get(json, "message"));
+  const char *message = json_text_or_null(json, "message");
   fail(s,
        s->status == 404   ? ERR_NOT_FOUND
        : s->status == 400 ? ERR_INVALID
@@ -201,18 +186,11 @@ static int add_input(struct pipe_session *s, const uint8_t *data, size_t len) {
 }
 
 static void input_taken(struct pipe_session *s) {
-  struct bus_call *input = s->input;
-  Node__Done done = NODE__DONE__INIT;
-  Node__Reply reply = NODE__REPLY__INIT;
   if (s->eof && !s->half_closed && s->kind == TO_PORT) {
     s->half_closed = true;
     shutdown(s->fd, SHUT_WR);
   }
-  s->input = NULL;
-  reply.body_case = NODE__REPLY__BODY_DONE;
-  reply.done = &done;
-  if (input)
-    bus_reply(input, &reply.base);
+  reply_done(&s->input);
 }
 
 /* Returns false when the session has ended. */
@@ -230,19 +208,10 @@ static bool write_out(struct pipe_session *s) {
     loop_timer_cancel(s->all->a->loop, &s->timer);
     push(s, NULL, 0, false); /* the first item: there is credit */
   }
-  while (s->out.len) {
-    ssize_t n = send(s->fd, s->out.data, s->out.len, MSG_NOSIGNAL);
-    if (n < 0 && errno == EAGAIN)
-      return true;
-    if (n < 0 && errno == EINTR)
-      continue;
-    if (n < 0) { /* what the peer has said before it closed is still to be read */
-      buf_reset(&s->out);
-      break;
-    }
-    buf_consume(&s->out, (size_t)n);
-  }
-  input_taken(s);
+  if (buf_send(&s->out, s->fd) < 0) /* what the peer has said before it closed is still to be read */
+    buf_reset(&s->out);
+  if (!s->out.len)
+    input_taken(s);
   return true;
 }
 
@@ -310,12 +279,7 @@ static int write_url(const struct agent_instance *i, const Node__StartExec *m, s
 
 /* HTTP/1.0 asks for the archive as it is, up to the end of the connection. */
 static int connect_docker(struct pipe_session *s, const struct agent_instance *i, const Node__StartExec *m, struct err *err) {
-  struct sockaddr_un to = {.sun_family = AF_UNIX};
-  const char *socket_path = s->all->a->daemon->config.docker;
   char api[DOCKER_API_PREFIX];
-  if (strlen(socket_path) >= sizeof to.sun_path)
-    return err_set(err, ERR_INVALID, "%s: too long for a socket's path", socket_path);
-  memcpy(to.sun_path, socket_path, strlen(socket_path) + 1);
   docker_api_prefix(s->all->a->docker, api);
   s->in_head = true;
   buf_printf(&s->out, "%s %s", s->kind == TO_PATH ? "PUT" : "GET", api);
@@ -323,23 +287,18 @@ static int connect_docker(struct pipe_session *s, const struct agent_instance *i
     return -1;
   buf_printf(&s->out, " HTTP/1.%d\r\nHost: docker\r\n%s\r\n", s->kind == TO_PATH,
              s->kind == TO_PATH ? "Content-Type: application/x-tar\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n" : "");
-  s->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (s->fd < 0 || connect(s->fd, (struct sockaddr *)&to, sizeof to) < 0)
-    return err_errno(err, errno, "%s", socket_path);
-  return 0;
+  s->fd = docker_connect(s->all->a->daemon->config.docker, err);
+  return s->fd < 0 ? -1 : 0;
 }
 
 static struct pipe_session *session_new(struct pipe_sessions *all) {
-  struct pipe_session *s = all->count < PIPE_SESSIONS_MAX ? calloc(1, sizeof *s) : NULL;
+  struct pipe_session *s = all->count < PIPE_SESSIONS_MAX ? xcalloc(1, sizeof *s) : NULL;
   if (!s)
     return NULL;
-  *s = (struct pipe_session){
-      .all = all, .next = all->list, .fd = -1, .head = BUF_INIT(HEAD_MAX), .out = BUF_INIT(EXEC_INPUT_MAX + 16384), .held = BUF_INIT(HEAD_MAX)};
+  *s = (struct pipe_session){.all = all, .fd = -1, .head = BUF_INIT(HEAD_MAX), .out = BUF_INIT(EXEC_INPUT_MAX + 16384), .held = BUF_INIT(HEAD_MAX)};
   s->io = (struct loop_io){.cb = on_io, .arg = s};
   s->timer = (struct loop_timer){.cb = on_timeout, .arg = s};
-  if (s->next)
-    s->next->prev = s;
-  all->list = s;
+  DLIST_PUSH(all->list, s);
   all->count++;
   return s;
 }
@@ -353,8 +312,7 @@ void pipe_session_start(struct pipe_sessions *pipes, struct bus_call *call, cons
   struct err err;
   struct pipe_session *s = PB_GET(m, session, 0) ? session_new(pipes) : NULL;
   if (!s) {
-    err_set(&err, ERR_BUSY, "node %s has %u such streams open already, or there is no memory", pipes->a->core.node, PIPE_SESSIONS_MAX);
-    bus_fail(call, &err);
+    reply_error(&call, ERR_BUSY, "node %s has %u such streams open already", pipes->a->core.node, PIPE_SESSIONS_MAX);
     return;
   }
   s->kind = PB_GET(m, port, 0) ? TO_PORT : PB_GET(m, write, false) ? TO_PATH : FROM_PATH;
@@ -370,43 +328,31 @@ void pipe_session_start(struct pipe_sessions *pipes, struct bus_call *call, cons
   update_events(s);
 }
 
-static void on_input_cancelled(void *arg) {
-  ((struct pipe_session *)arg)->input = NULL; /* it is still being sent */
-}
-
 bool pipe_session_input(struct pipe_sessions *pipes, struct bus_call *call, const Node__ExecInput *m) {
-  static const struct bus_answer_ops ops = {.cancelled = on_input_cancelled};
   struct pipe_session *s = pipes->list;
-  struct err err;
   while (s && (s->id != PB_GET(m, session, 0) || s->conn != bus_call_conn(call)))
     s = s->next;
   if (!s)
     return false;
   bool closes = PB_GET(m, eof, false);
   if (s->input || s->eof || s->over || s->kind == FROM_PATH || m->data.len > EXEC_INPUT_MAX) {
-    err_set(&err, ERR_CONFLICT, "the stream takes no more input");
-    bus_fail(call, &err);
+    reply_error(&call, ERR_CONFLICT, "the stream takes no more input");
     return true;
   }
   s->eof = closes;
   if (add_input(s, m->data.data, m->data.len) < 0) {
-    err_set(&err, ERR_MEMORY, "no memory");
-    bus_fail(call, &err);
+    reply_error(&call, ERR_MEMORY, "no memory");
     return true;
   }
-  bus_answer_on(call, &ops, s);
-  s->input = call;
+  reply_later(&s->input, call);
   if (s->connected && write_out(s))
     update_events(s);
   return true;
 }
 
-struct pipe_sessions *pipe_sessions_open(struct agent *a, struct err *err) {
-  struct pipe_sessions *all = calloc(1, sizeof *all);
-  if (all)
-    all->a = a;
-  else
-    err_set(err, ERR_MEMORY, "no memory");
+struct pipe_sessions *pipe_sessions_open(struct agent *a) {
+  struct pipe_sessions *all = xcalloc(1, sizeof *all);
+  all->a = a;
   return all;
 }
 

@@ -10,7 +10,7 @@
 struct pipe_sessions;
 #define PIPE_SESSIONS_MAX 256u
 
-struct pipe_sessions *pipe_sessions_open(struct agent *a, struct err *err);
+struct pipe_sessions *pipe_sessions_open(struct agent *a);
 void pipe_sessions_close(struct pipe_sessions *pipes);
 
 bool pipe_session_wanted(const Node__StartExec *m);

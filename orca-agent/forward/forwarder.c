@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/http/post_link.h"
 #include "common/log.h"
@@ -110,7 +111,8 @@ static void end_body(struct target *t) {
 }
 
 /* status: of HTTP; 0: there was no answer. */
-static void on_sent(struct target *t, int status, const char *why) {
+static void on_sent(void *arg, int status, const char *why) {
+  struct target *t = arg;
   char text[16];
   snprintf(text, sizeof text, "%d", status);
   t->sending = false;
@@ -146,10 +148,6 @@ static void on_http(void *arg, const struct http_answer *answer, const struct er
 
 static void on_syslog(void *arg, const struct err *why) {
   on_sent(arg, why ? 0 : 200, why ? why->msg : "");
-}
-
-static void on_post(void *arg, int status, const char *why) {
-  on_sent(arg, status, why);
 }
 
 static void on_login(void *arg, const char *user, const char *password) {
@@ -305,7 +303,7 @@ static int start_reader(struct source *s, struct err *err) {
 }
 
 static void open_source(struct target *t, const struct agent_instance *i) {
-  struct source *s = t->source_count < SOURCES_MAX ? calloc(1, sizeof *s) : NULL;
+  struct source *s = t->source_count < SOURCES_MAX ? xcalloc(1, sizeof *s) : NULL;
   const struct log_mark *mark = positions_get(&t->positions, i->id);
   struct err err;
   if (!s)
@@ -374,13 +372,9 @@ static void free_target(struct target *t) {
 }
 
 static struct target *new_target(struct forwarder *f, const Model__LogTarget *wanted, struct err *err) {
-  static const struct post_link_ops ops = {ask_for_login, on_post};
+  static const struct post_link_ops ops = {ask_for_login, on_sent};
   char dir[PATH_MAX], name[200];
-  struct target *t = calloc(1, sizeof *t);
-  if (!t) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
+  struct target *t = xcalloc(1, sizeof *t);
   *t = (struct target){.forwarder = f,
                        .type = PB_GET(wanted, type, MODEL__LOG_TARGET_TYPE__LOG_TARGET_LOKI),
                        .filling = BUF_INIT(BATCH_MAX),
@@ -407,11 +401,8 @@ static struct target *new_target(struct forwarder *f, const Model__LogTarget *wa
     free_target(t);
     return NULL;
   }
-  if (strncmp(t->url, "https://", 8) == 0 && !(t->post = post_link_new(f->a->loop, PB_STR(wanted->url), &ops, t))) {
-    err_set(err, ERR_MEMORY, "no memory");
-    free_target(t);
-    return NULL;
-  }
+  if (strncmp(t->url, "https://", 8) == 0)
+    t->post = post_link_new(f->a->loop, PB_STR(wanted->url), &ops, t);
   return t;
 }
 
@@ -470,12 +461,9 @@ void forwarder_changed(struct forwarder *f) {
 
 /* ---- life ---- */
 
-struct forwarder *forwarder_open(struct agent *a, struct err *err) {
-  struct forwarder *f = calloc(1, sizeof *f);
-  if (f)
-    f->a = a;
-  else
-    err_set(err, ERR_MEMORY, "no memory to forward logs");
+struct forwarder *forwarder_open(struct agent *a) {
+  struct forwarder *f = xcalloc(1, sizeof *f);
+  f->a = a;
   return f;
 }
 

@@ -8,7 +8,7 @@
 
 #include "orca-agent/agent.h"
 
-struct forwarder *forwarder_open(struct agent *a, struct err *err);
+struct forwarder *forwarder_open(struct agent *a);
 /* Waits for the answers of the targets, two seconds at most. Call it while the loop and Docker's connections still work. */
 void forwarder_finish(struct forwarder *f);
 void forwarder_close(struct forwarder *f);

@@ -82,16 +82,9 @@ void log_format_end(Model__LogTargetType type, struct buf *to) {
 }
 
 const char *log_format_path(Model__LogTargetType type) {
-  switch (type) {
-  case MODEL__LOG_TARGET_TYPE__LOG_TARGET_LOKI:
+  if (type == MODEL__LOG_TARGET_TYPE__LOG_TARGET_LOKI)
     return "/loki/api/v1/push";
-  case MODEL__LOG_TARGET_TYPE__LOG_TARGET_OTLP:
-    return "/v1/logs";
-  case MODEL__LOG_TARGET_TYPE__LOG_TARGET_SYSLOG:
-  case _MODEL__LOG_TARGET_TYPE_IS_INT_SIZE:
-    break;
-  }
-  return NULL;
+  return type == MODEL__LOG_TARGET_TYPE__LOG_TARGET_OTLP ? "/v1/logs" : NULL;
 }
 
 static void begin_loki(const struct log_origin *o, bool err, struct buf *to) {

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+
 static struct position *find(const struct positions *p, const char *instance) {
   for (size_t i = 0; i < p->count; i++)
     if (strcmp(p->list[i].instance, instance) == 0)
@@ -20,14 +22,7 @@ const struct log_mark *positions_get(const struct positions *p, const char *inst
 void positions_set(struct positions *p, const char *instance, const struct log_mark *mark) {
   struct position *one = find(p, instance);
   if (!one) {
-    if (p->count == p->size) {
-      size_t size = p->size ? p->size * 2 : 16;
-      struct position *list = reallocarray(p->list, size, sizeof *list);
-      if (!list)
-        return; /* its lines are forwarded again after a restart */
-      p->list = list;
-      p->size = size;
-    }
+    p->list = xgrow(p->list, &p->size, p->count + 1, sizeof *p->list);
     one = &p->list[p->count++];
     snprintf(one->instance, sizeof one->instance, "%s", instance);
   }

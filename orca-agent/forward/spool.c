@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/file.h"
+
 static void path_of(const struct spool *s, uint64_t number, char out[PATH_MAX]) {
   snprintf(out, PATH_MAX, "%s/%020" PRIu64, s->dir, number);
 }
@@ -39,27 +41,12 @@ int spool_open(struct spool *s, const char *dir, struct err *err) {
 }
 
 int spool_add(struct spool *s, const struct buf *body, uint64_t limit, struct err *err) {
-  char path[PATH_MAX], temporary[PATH_MAX];
+  char path[PATH_MAX];
   if (s->bytes + body->len > limit)
     return err_set(err, ERR_NO_SPACE, "its buffer on disk is full");
   path_of(s, s->next, path);
-  snprintf(temporary, sizeof temporary, "%s/new", s->dir);
-  int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  if (fd < 0)
-    return err_errno(err, errno, "%s", temporary);
-  size_t done = 0;
-  ssize_t n = 0;
-  while (done < body->len && (n = write(fd, body->data + done, body->len - done)) > 0)
-    done += (size_t)n;
-  int failed = done < body->len ? errno : 0;
-  if (close(fd) < 0 && !failed)
-    failed = errno;
-  if (!failed && rename(temporary, path) < 0)
-    failed = errno;
-  if (failed) {
-    unlink(temporary);
-    return err_errno(err, failed, "%s", path);
-  }
+  if (file_write_unsynced(path, body->data, body->len, 0600, err) < 0)
+    return -1;
   s->next++;
   s->bytes += body->len;
   return 0;
@@ -68,14 +55,7 @@ int spool_add(struct spool *s, const struct buf *body, uint64_t limit, struct er
 int spool_read(const struct spool *s, struct buf *to, struct err *err) {
   char path[PATH_MAX];
   path_of(s, s->first, path);
-  int fd = open(path, O_RDONLY | O_CLOEXEC);
-  ssize_t n = fd < 0 ? -1 : 1;
-  while (n > 0)
-    n = buf_read(to, fd, 65536);
-  int failed = n < 0 ? errno : 0;
-  if (fd >= 0)
-    close(fd);
-  return failed ? err_errno(err, failed, "%s", path) : 0;
+  return file_read(path, 0, to, err);
 }
 
 void spool_remove(struct spool *s) {

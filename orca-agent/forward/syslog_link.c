@@ -11,6 +11,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
+
 #define CHECK_MIN (NS_PER_MS / 2) /* for what the other machine has acknowledged; twice as long each time */
 #define CHECK_MAX (20 * NS_PER_MS)
 #define TIMEOUT (30 * NS_PER_SEC)
@@ -150,11 +152,7 @@ void syslog_link_send(struct syslog_link *l, const struct buf *body) {
 }
 
 struct syslog_link *syslog_link_new(struct loop *loop, const char *url, syslog_done_fn *done, void *arg, struct err *err) {
-  struct syslog_link *l = calloc(1, sizeof *l);
-  if (!l) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
+  struct syslog_link *l = xcalloc(1, sizeof *l);
   *l = (struct syslog_link){.loop = loop, .io = {.cb = on_io, .arg = l, .fd = -1}, .timer = {.cb = on_timer, .arg = l}, .done = done, .arg = arg};
   if (syslog_address(url, &l->address, &l->address_len) == 0)
     return l;

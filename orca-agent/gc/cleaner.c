@@ -5,11 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cron/cron.h"
 #include "common/image_ref.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "orca-agent/gc/disk_usage.h"
+#include "orca-agent/replies.h"
 
 #define SCHEDULE "0 0 */4 * * *"
 #define USAGE_TIMEOUT (600 * NS_PER_SEC) /* Docker reads every file of every volume */
@@ -41,7 +44,7 @@ struct cleaning {
 static void free_run(struct cleaning *run) {
   Node__Cleaned *c = &run->cleaned;
   for (size_t i = 0; i < c->n_items; i++)
-    node__cleaned_item__free_unpacked(c->items[i], NULL);
+    pb_free(c->items[i]);
   free(c->items);
   disk_usage_free(&run->usage);
   run->cleaner->run = NULL;
@@ -65,14 +68,10 @@ static void finish(struct cleaning *run, const struct err *why) {
     log_warn("the record of used images was not written", "error", err.msg);
   if (why && !run->call)
     log_warn("unused images were not removed", "error", why->msg);
-  if (run->call && why) {
+  if (run->call && why)
     bus_fail(run->call, why);
-  } else if (run->call) {
-    Node__Reply reply = NODE__REPLY__INIT;
-    reply.body_case = NODE__REPLY__BODY_CLEANED;
-    reply.cleaned = &run->cleaned;
-    bus_reply(run->call, &reply.base);
-  }
+  else if (run->call)
+    bus_reply(run->call, NODE_REPLY(CLEANED, .cleaned = &run->cleaned));
   if (!why && !run->dry_run && run->cleaned.freed)
     record_event(c->a, run);
   free_run(run);
@@ -86,17 +85,16 @@ static void fail(struct cleaning *run, enum err_code code, const char *why) {
 
 static void add_item(struct cleaning *run, const char *kind, const char *name, uint64_t bytes, const char *error) {
   Node__Cleaned *c = &run->cleaned;
-  Node__CleanedItem *item = c->n_items < ITEMS_MAX ? malloc(sizeof *item) : NULL;
+  Node__CleanedItem *item = c->n_items < ITEMS_MAX ? pb_new(&node__cleaned_item__descriptor) : NULL;
   if (!error)
     PB_SET(c, freed, c->freed + bytes);
   if (!item) {
     PB_SET(c, more, c->more + 1);
     return;
   }
-  node__cleaned_item__init(item);
-  item->kind = strdup(kind);
-  item->name = strdup(name);
-  item->error = error ? strdup(error) : NULL;
+  item->kind = xstrdup(kind);
+  item->name = xstrdup(name);
+  item->error = xstrdup(error);
   if (item->error)
     pb_make_utf8(item->error);
   PB_SET(item, bytes, bytes);
@@ -125,13 +123,6 @@ static void end_item(struct cleaning *run, const char *error) {
   remove_next(run);
 }
 
-static int docker_ask(struct cleaning *run, const char *method, const char *path, int64_t timeout, docker_done_fn *done) {
-  return docker_call(run->cleaner->a->docker,
-                     &(struct docker_options){.method = method, .path = path, .timeout_ns = timeout, .done = done, .arg = run})
-             ? 0
-             : -1;
-}
-
 static void on_removed(void *arg, const struct docker_reply *reply) {
   struct cleaning *run = arg;
   if (run->cleaner->a->closing)
@@ -141,10 +132,7 @@ static void on_removed(void *arg, const struct docker_reply *reply) {
 }
 
 static void remove_item(struct cleaning *run, const char *what, const char *name) {
-  char path[AGENT_IMAGE_MAX + 64];
-  snprintf(path, sizeof path, "/%s/%s", what, name);
-  if (docker_ask(run, "DELETE", path, REMOVE_TIMEOUT, on_removed) < 0)
-    fail(run, ERR_MEMORY, "no memory");
+  docker_ask(run->cleaner->a->docker, on_removed, run, REMOVE_TIMEOUT, NULL, "DELETE", "/%s/%s", what, name);
 }
 
 static void remove_name(struct cleaning *run);
@@ -163,21 +151,18 @@ static void on_name_removed(void *arg, const struct docker_reply *reply) {
 static void on_name_inspected(void *arg, const struct docker_reply *reply) {
   struct cleaning *run = arg;
   const struct gc_item *item = &run->usage.items[run->at];
-  const char *id = json_string_value(json_object_get(reply->json, "Id")), *name = disk_usage_image_name(&run->usage, item->id, run->name++);
-  char path[AGENT_IMAGE_MAX + 64];
-  snprintf(path, sizeof path, "/images/%s", name ? name : "");
+  const char *id = json_text_or_null(reply->json, "Id"), *name = disk_usage_image_name(&run->usage, item->id, run->name++);
   if (run->cleaner->a->closing)
     fail(run, ERR_CANCELLED, "the agent ends");
   else if (!id || strcmp(id, item->id) != 0)
     remove_name(run);
-  else if (docker_ask(run, "DELETE", path, REMOVE_TIMEOUT, on_name_removed) < 0)
-    fail(run, ERR_MEMORY, "no memory");
+  else
+    docker_ask(run->cleaner->a->docker, on_name_removed, run, REMOVE_TIMEOUT, NULL, "DELETE", "/images/%s", name ? name : "");
 }
 
 /* Docker removes an image by its id only when it has one tag. */
 static void remove_name(struct cleaning *run) {
   struct image_ref ref;
-  char path[AGENT_IMAGE_MAX + 64];
   const struct gc_item *item = &run->usage.items[run->at];
   const char *name = disk_usage_image_name(&run->usage, item->id, run->name);
   if (!name || strchr(name, '@') || !disk_usage_image_name(&run->usage, item->id, 1)) {
@@ -188,14 +173,12 @@ static void remove_name(struct cleaning *run) {
     end_item(run, "it has a name that is not one of an image");
     return;
   }
-  snprintf(path, sizeof path, "/images/%s/json", name);
-  if (docker_ask(run, "GET", path, REMOVE_TIMEOUT, on_name_inspected) < 0)
-    fail(run, ERR_MEMORY, "no memory");
+  docker_ask(run->cleaner->a->docker, on_name_inspected, run, REMOVE_TIMEOUT, NULL, "GET", "/images/%s/json", name);
 }
 
 static void on_cache_pruned(void *arg, const struct docker_reply *reply) {
   struct cleaning *run = arg;
-  json_int_t freed = json_integer_value(json_object_get(reply->json, "SpaceReclaimed"));
+  json_int_t freed = json_int(reply->json, "SpaceReclaimed");
   if (reply->code != ERR_NONE)
     add_item(run, "cache", "build cache", 0, reply->message);
   else if (freed > 0)
@@ -204,7 +187,7 @@ static void on_cache_pruned(void *arg, const struct docker_reply *reply) {
 }
 
 static void prune_cache(struct cleaning *run) {
-  char filters[80], escaped[240], path[300];
+  char filters[80], escaped[240];
   int64_t now_ms = loop_wall(run->cleaner->a->loop) / NS_PER_MS;
   uint64_t bytes = disk_usage_cache(&run->usage, now_ms - run->rules.grace_ms);
   if (!bytes || run->dry_run) {
@@ -214,10 +197,8 @@ static void prune_cache(struct cleaning *run) {
     return;
   }
   snprintf(filters, sizeof filters, "{\"until\":[\"%" PRId64 "s\"]}", run->rules.grace_ms / 1000);
-  int fits = http_escape(filters, escaped, sizeof escaped);
-  snprintf(path, sizeof path, "/build/prune?filters=%s", escaped);
-  if (fits < 0 || docker_ask(run, "POST", path, REMOVE_TIMEOUT, on_cache_pruned) < 0)
-    fail(run, ERR_MEMORY, "no memory");
+  http_escape(filters, escaped, sizeof escaped); /* three times its size always fits */
+  docker_ask(run->cleaner->a->docker, on_cache_pruned, run, REMOVE_TIMEOUT, NULL, "POST", "/build/prune?filters=%s", escaped);
 }
 
 static void remove_next(struct cleaning *run) {
@@ -284,14 +265,9 @@ static void on_usage(void *arg, const struct docker_reply *reply) {
   run->count = run->usage.images + run->usage.volumes + run->usage.containers;
   if (run->usage.images < DISK_USAGE_MAX && run->usage.volumes < DISK_USAGE_MAX)
     gc_record_forget_missing(&c->record);
-  Node__FindNeeded *what = malloc(sizeof *what);
-  if (what)
-    node__find_needed__init(what);
-  int rc = what ? disk_usage_ask(&run->usage, what, &err) : err_set(&err, ERR_MEMORY, "no memory");
-  if (rc == 0)
-    rc = c->ask(c->a, what, on_needed, run, &err);
-  if (what)
-    node__find_needed__free_unpacked(what, NULL);
+  Node__FindNeeded *what = disk_usage_question(&run->usage);
+  int rc = c->ask(c->a, what, on_needed, run, &err);
+  pb_free(what);
   if (rc < 0)
     finish(run, &err);
 }
@@ -302,40 +278,26 @@ static const Model__GcPolicy *policy_of(const struct agent *a) {
   return a->core.cluster ? a->core.cluster->gc : NULL;
 }
 
-static int start(struct cleaner *c, bool dry_run, struct bus_call *call, struct err *err) {
+static int start(struct cleaner *c, bool dry_run, struct err *err) {
   if (c->run)
     return err_set(err, ERR_BUSY, "a cleanup of this node is under way already: try again later");
   if (c->a->core.docker != AGENT_DOCKER_UP)
     return err_set(err, ERR_UNAVAILABLE, "Docker does not answer");
-  struct cleaning *run = calloc(1, sizeof *run);
-  Node__CleanedItem **items = calloc(ITEMS_MAX, sizeof(Node__CleanedItem *));
-  if (!run || !items) {
-    free(run);
-    free(items);
-    return err_set(err, ERR_MEMORY, "no memory for a cleanup");
-  }
-  *run =
-      (struct cleaning){.cleaner = c, .call = call, .dry_run = dry_run, .rules = gc_rules_for(policy_of(c->a), PB_GET(&c->a->node, disk_percent, 0))};
+  struct cleaning *run = xcalloc(1, sizeof *run);
+  *run = (struct cleaning){.cleaner = c, .dry_run = dry_run, .rules = gc_rules_for(policy_of(c->a), PB_GET(&c->a->node, disk_percent, 0))};
   node__cleaned__init(&run->cleaned);
-  run->cleaned.items = items;
+  run->cleaned.items = xcalloc(ITEMS_MAX, sizeof(Node__CleanedItem *));
   c->run = run;
-  if (docker_ask(run, "GET", "/system/df", USAGE_TIMEOUT, on_usage) == 0)
-    return 0;
-  free_run(run);
-  return err_set(err, ERR_MEMORY, "no memory for a cleanup");
-}
-
-static void on_cancelled(void *arg) {
-  ((struct cleaning *)arg)->call = NULL;
+  docker_ask(c->a->docker, on_usage, run, USAGE_TIMEOUT, NULL, "GET", "/system/df");
+  return 0;
 }
 
 void cleaner_run(struct cleaner *c, const Node__CleanUp *what, struct bus_call *call) {
-  static const struct bus_answer_ops ops = {.cancelled = on_cancelled};
   struct err err;
-  if (start(c, PB_GET(what, dry_run, false), call, &err) < 0)
+  if (start(c, PB_GET(what, dry_run, false), &err) < 0)
     bus_fail(call, &err);
   else
-    bus_answer_on(call, &ops, c->run);
+    reply_later(&c->run->call, call);
 }
 
 static bool is_due(const struct cleaner *c, int64_t now_ms) {
@@ -350,11 +312,9 @@ static bool is_due(const struct cleaner *c, int64_t now_ms) {
 
 static void note_image(struct cleaner *c, const json_t *container, int64_t now_ms) {
   const json_t *labels = json_object_get(container, "Labels");
-  const char *image = json_string_value(json_object_get(container, "ImageID")),
-             *project = json_string_value(json_object_get(labels, AGENT_LABEL_PROJECT)),
-             *service = json_string_value(json_object_get(labels, AGENT_LABEL_SERVICE)),
-             *number = json_string_value(json_object_get(labels, AGENT_LABEL_INSTANCE)),
-             *sidecar = json_string_value(json_object_get(labels, AGENT_LABEL_CONTAINER));
+  const char *image = json_text_or_null(container, "ImageID"), *project = json_text_or_null(labels, AGENT_LABEL_PROJECT),
+             *service = json_text_or_null(labels, AGENT_LABEL_SERVICE), *number = json_text_or_null(labels, AGENT_LABEL_INSTANCE),
+             *sidecar = json_text_or_null(labels, AGENT_LABEL_CONTAINER);
   char id[INSTANCE_ID_MAX], repository[256] = "";
   if (!image || !project || !service || !number || strlen(image) > 100)
     return;
@@ -379,16 +339,12 @@ void cleaner_note(struct cleaner *c, const json_t *containers) {
     return;
   c->last_ms = now_ms;
   const Model__GcPolicy *policy = policy_of(c->a);
-  if (start(c, policy && PB_GET(policy, dry_run, false), NULL, &err) < 0)
+  if (start(c, policy && PB_GET(policy, dry_run, false), &err) < 0)
     log_warn("unused images were not removed", "error", err.msg);
 }
 
-struct cleaner *cleaner_open(struct agent *a, cleaner_ask_fn *ask, struct err *err) {
-  struct cleaner *c = calloc(1, sizeof *c);
-  if (!c) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
+struct cleaner *cleaner_open(struct agent *a, cleaner_ask_fn *ask) {
+  struct cleaner *c = xcalloc(1, sizeof *c);
   c->a = a;
   c->ask = ask;
   c->last_ms = loop_wall(a->loop) / NS_PER_MS;

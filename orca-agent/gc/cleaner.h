@@ -12,7 +12,7 @@ typedef void cleaner_needed_fn(void *arg, const Node__Needed *needed, const stru
 /* Asks a master; calls `done` later, in any case. -1: it will not be called. */
 typedef int cleaner_ask_fn(struct agent *a, Node__FindNeeded *what, cleaner_needed_fn *done, void *arg, struct err *err);
 
-struct cleaner *cleaner_open(struct agent *a, cleaner_ask_fn *ask, struct err *err);
+struct cleaner *cleaner_open(struct agent *a, cleaner_ask_fn *ask);
 void cleaner_close(struct cleaner *c); /* once Docker's and the masters' calls have ended */
 
 /* Takes Docker's list of this node's containers (GET /containers/json): records which images are in use, and starts what [gc] schedule says. */

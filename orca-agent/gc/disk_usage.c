@@ -4,15 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/json.h"
 #include "orca-agent/docker/docker_parse.h"
 
-static const char *text_of(const json_t *object, const char *key) {
-  const char *s = json_string_value(json_object_get(object, key));
-  return s ? s : "";
-}
-
 static uint64_t bytes_of(const json_t *object, const char *key) {
-  json_int_t n = json_integer_value(json_object_get(object, key));
+  json_int_t n = json_int(object, key);
   return n > 0 ? (uint64_t)n : 0;
 }
 
@@ -22,7 +20,7 @@ static size_t listed(const json_t *answer, const char *key) {
 }
 
 static bool is_ours(const struct agent_core *core, const json_t *labels) {
-  return strcmp(text_of(labels, AGENT_LABEL_CLUSTER), core->cluster_id) == 0 && strcmp(text_of(labels, AGENT_LABEL_NODE), core->node) == 0;
+  return strcmp(json_text(labels, AGENT_LABEL_CLUSTER), core->cluster_id) == 0 && strcmp(json_text(labels, AGENT_LABEL_NODE), core->node) == 0;
 }
 
 /* When it was last in use. What has no record counts as used until now. */
@@ -78,9 +76,10 @@ static bool set_repository(struct gc_item *item, const json_t *image) {
 
 static void read_image(struct gc_item *item, const json_t *image, const struct agent_core *core, struct gc_record *record, int64_t now_ms) {
   uint64_t size = bytes_of(image, "Size"), shared = bytes_of(image, "SharedSize");
-  *item = (struct gc_item){.kind = GC_IMAGE, .id = text_of(image, "Id"), .created_ms = (int64_t)bytes_of(image, "Created") * 1000, .used_ms = now_ms};
+  *item =
+      (struct gc_item){.kind = GC_IMAGE, .id = json_text(image, "Id"), .created_ms = (int64_t)bytes_of(image, "Created") * 1000, .used_ms = now_ms};
   item->bytes = size > shared ? size - shared : 0;
-  item->in_use = set_repository(item, image) || json_integer_value(json_object_get(image, "Containers")) != 0;
+  item->in_use = set_repository(item, image) || json_int(image, "Containers") != 0;
   const char *tag = name_in(image, 0);
   item->needed = tag && strcmp(tag, core->wasm_image) == 0;
   const struct gc_used *used = gc_record_find(record, item->id);
@@ -95,7 +94,7 @@ static void read_image(struct gc_item *item, const json_t *image, const struct a
 /* Docker keeps an image while others are built on it. */
 static void mark_parents(struct disk_usage *u) {
   for (size_t i = 0; i < u->images; i++) {
-    const char *parent = text_of(json_array_get(json_object_get(u->answer, "Images"), i), "ParentId");
+    const char *parent = json_text(json_array_get(json_object_get(u->answer, "Images"), i), "ParentId");
     for (size_t k = 0; *parent && k < u->images; k++)
       if (strcmp(u->items[k].id, parent) == 0)
         u->items[k].in_use = true;
@@ -105,7 +104,7 @@ static void mark_parents(struct disk_usage *u) {
 const char *disk_usage_image_name(const struct disk_usage *u, const char *id, size_t n) {
   const json_t *image;
   size_t i;
-  json_array_foreach(json_object_get(u->answer, "Images"), i, image) if (strcmp(text_of(image, "Id"), id) == 0) return name_in(image, n);
+  json_array_foreach(json_object_get(u->answer, "Images"), i, image) if (strcmp(json_text(image, "Id"), id) == 0) return name_in(image, n);
   return NULL;
 }
 
@@ -114,9 +113,9 @@ const char *disk_usage_image_name(const struct disk_usage *u, const char *id, si
 static void read_volume(struct gc_item *item, const json_t *volume, const struct agent_core *core, struct gc_record *record, int64_t now_ms) {
   char key[400];
   const json_t *usage = json_object_get(volume, "UsageData"), *labels = json_object_get(volume, "Labels");
-  *item = (struct gc_item){.kind = GC_VOLUME, .id = text_of(volume, "Name"), .bytes = bytes_of(usage, "Size"), .used_ms = now_ms};
-  item->in_use = !usage || json_integer_value(json_object_get(usage, "RefCount")) != 0;
-  item->ours = is_ours(core, labels) && *text_of(labels, AGENT_LABEL_VOLUME) && *text_of(labels, AGENT_LABEL_PROJECT);
+  *item = (struct gc_item){.kind = GC_VOLUME, .id = json_text(volume, "Name"), .bytes = bytes_of(usage, "Size"), .used_ms = now_ms};
+  item->in_use = !usage || json_int(usage, "RefCount") != 0;
+  item->ours = is_ours(core, labels) && *json_text(labels, AGENT_LABEL_VOLUME) && *json_text(labels, AGENT_LABEL_PROJECT);
   snprintf(key, sizeof key, "volume:%.300s", item->id);
   if (item->ours)
     item->used_ms = last_use(record, key, item->in_use, now_ms);
@@ -126,11 +125,11 @@ static void read_volume(struct gc_item *item, const json_t *volume, const struct
 static void read_container(struct gc_item *item, const json_t *container, const struct agent_core *core, struct gc_record *record, int64_t now_ms) {
   char key[400], prefix[AGENT_NAME_MAX];
   const json_t *labels = json_object_get(container, "Labels");
-  const char *state = text_of(container, "State"), *name = json_string_value(json_array_get(json_object_get(container, "Names"), 0));
+  const char *state = json_text(container, "State"), *name = json_string_value(json_array_get(json_object_get(container, "Names"), 0));
   snprintf(prefix, sizeof prefix, "/orca-%s-%s-", core->cluster8, core->node);
-  *item = (struct gc_item){.kind = GC_CONTAINER, .id = text_of(container, "Id"), .bytes = bytes_of(container, "SizeRw"), .used_ms = now_ms};
+  *item = (struct gc_item){.kind = GC_CONTAINER, .id = json_text(container, "Id"), .bytes = bytes_of(container, "SizeRw"), .used_ms = now_ms};
   item->in_use = strcmp(state, "exited") != 0 && strcmp(state, "created") != 0 && strcmp(state, "dead") != 0;
-  item->ours = strcmp(text_of(labels, AGENT_LABEL_CLUSTER), core->cluster_id) == 0 && !*text_of(labels, AGENT_LABEL_INSTANCE) && name &&
+  item->ours = strcmp(json_text(labels, AGENT_LABEL_CLUSTER), core->cluster_id) == 0 && !*json_text(labels, AGENT_LABEL_INSTANCE) && name &&
                strncmp(name, prefix, strlen(prefix)) == 0;
   snprintf(key, sizeof key, "container:%.300s", item->id);
   if (item->ours)
@@ -139,34 +138,26 @@ static void read_container(struct gc_item *item, const json_t *container, const 
 
 /* ---- the question for a master ---- */
 
-static int add_image(Node__FindNeeded *what, const json_t *image) {
-  Node__StoredImage *one = malloc(sizeof *one);
-  size_t names = 0;
-  if (!one)
-    return -1;
-  node__stored_image__init(one);
-  what->images[what->n_images++] = one;
-  while (name_in(image, names))
-    names++;
-  one->id = strdup(text_of(image, "Id"));
-  one->names = calloc(names + 1, sizeof *one->names);
-  for (size_t n = 0; one->names && n < names && (one->names[n] = strdup(name_in(image, n))); n++)
-    one->n_names++;
-  return one->id && one->n_names == names ? 0 : -1;
+static Node__StoredImage *stored_image(const json_t *image) {
+  Node__StoredImage *one = pb_new(&node__stored_image__descriptor);
+  size_t capacity = 0;
+  one->id = xstrdup(json_text(image, "Id"));
+  for (const char *name; (name = name_in(image, one->n_names));)
+    ARRAY_PUSH(one->names, one->n_names, capacity) = xstrdup(name);
+  return one;
 }
 
-int disk_usage_ask(const struct disk_usage *u, Node__FindNeeded *what, struct err *err) {
-  what->images = calloc(u->images + 1, sizeof *what->images);
-  what->volumes = calloc(u->volumes + 1, sizeof *what->volumes);
-  bool failed = !what->images || !what->volumes;
-  for (size_t i = 0; !failed && i < u->images; i++)
-    failed = add_image(what, json_array_get(json_object_get(u->answer, "Images"), i)) < 0;
-  for (size_t i = 0; !failed && i < u->volumes; i++) {
+Node__FindNeeded *disk_usage_question(const struct disk_usage *u) {
+  Node__FindNeeded *what = pb_new(&node__find_needed__descriptor);
+  what->images = xcalloc(u->images + 1, sizeof *what->images);
+  what->volumes = xcalloc(u->volumes + 1, sizeof *what->volumes);
+  for (size_t i = 0; i < u->images; i++)
+    what->images[what->n_images++] = stored_image(json_array_get(json_object_get(u->answer, "Images"), i));
+  for (size_t i = 0; i < u->volumes; i++) {
     const json_t *labels = json_object_get(json_array_get(json_object_get(u->answer, "Volumes"), i), "Labels");
-    failed = asprintf(&what->volumes[i], "%s/%s", text_of(labels, AGENT_LABEL_PROJECT), text_of(labels, AGENT_LABEL_VOLUME)) < 0;
-    what->n_volumes += !failed;
+    what->volumes[what->n_volumes++] = xasprintf("%s/%s", json_text(labels, AGENT_LABEL_PROJECT), json_text(labels, AGENT_LABEL_VOLUME));
   }
-  return failed ? err_set(err, ERR_MEMORY, "no memory for a list of images") : 0;
+  return what;
 }
 
 uint64_t disk_usage_cache(const struct disk_usage *u, int64_t unused_since_ms) {
@@ -174,9 +165,9 @@ uint64_t disk_usage_cache(const struct disk_usage *u, int64_t unused_since_ms) {
   const json_t *one;
   size_t i;
   json_array_foreach(json_object_get(u->answer, "BuildCache"), i, one) {
-    const char *used = text_of(one, "LastUsedAt");
-    int64_t used_ms = docker_parse_time(*used ? used : text_of(one, "CreatedAt")) / 1000000;
-    if (!json_is_true(json_object_get(one, "InUse")) && !json_is_true(json_object_get(one, "Shared")) && used_ms <= unused_since_ms)
+    const char *used = json_text(one, "LastUsedAt");
+    int64_t used_ms = docker_parse_time(*used ? used : json_text(one, "CreatedAt")) / 1000000;
+    if (!json_flag(one, "InUse") && !json_flag(one, "Shared") && used_ms <= unused_since_ms)
       bytes += bytes_of(one, "Size");
   }
   return bytes;
@@ -189,8 +180,7 @@ int disk_usage_read(struct disk_usage *ret, json_t *answer, const struct agent_c
   *ret = (struct disk_usage){.images = listed(answer, "Images"), .volumes = listed(answer, "Volumes"), .containers = listed(answer, "Containers")};
   if (!json_is_array(json_object_get(answer, "Images")))
     return err_set(err, ERR_CONFLICT, "Docker's answer about its disk usage lists no images");
-  if (!(ret->items = calloc(ret->images + ret->volumes + ret->containers + 1, sizeof *ret->items)))
-    return err_set(err, ERR_MEMORY, "no memory for a list of images");
+  ret->items = xcalloc(ret->images + ret->volumes + ret->containers + 1, sizeof *ret->items);
   ret->answer = json_incref(answer);
   for (size_t i = 0; i < record->count; i++)
     record->list[i].exists = false;

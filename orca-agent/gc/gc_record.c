@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+
 #define SAVE_AFTER_MS INT64_C(3600000) /* a later use is written at most this often */
 
 static size_t place_of(const struct gc_record *r, const char *key, bool *found) {
@@ -35,22 +37,9 @@ struct gc_used *gc_record_find(const struct gc_record *r, const char *key) {
 static void insert(struct gc_record *r, size_t at, const char *key, const char *repository, int64_t now_ms) {
   if (r->count >= GC_RECORDS_MAX)
     return;
-  if (r->count == r->size) {
-    size_t size = r->size ? r->size * 2 : 32;
-    struct gc_used *list = reallocarray(r->list, size, sizeof *list);
-    if (!list)
-      return;
-    r->list = list;
-    r->size = size;
-  }
-  struct gc_used used = {strdup(key), strdup(repository), now_ms, true};
-  if (!used.key || !used.repository) {
-    free(used.key);
-    free(used.repository);
-    return;
-  }
+  r->list = xgrow(r->list, &r->size, r->count + 1, sizeof *r->list);
   memmove(&r->list[at + 1], &r->list[at], (r->count - at) * sizeof *r->list);
-  r->list[at] = used;
+  r->list[at] = (struct gc_used){xstrdup(key), xstrdup(repository), now_ms, true};
   r->count++;
   r->changed = true;
 }
@@ -69,11 +58,10 @@ void gc_record_use(struct gc_record *r, const char *key, const char *repository,
     r->changed = true;
   used->used_ms = now_ms;
   used->exists = true;
-  char *copy = *repository && !*used->repository ? strdup(repository) : NULL;
-  if (!copy)
+  if (!*repository || *used->repository)
     return;
   free(used->repository);
-  used->repository = copy;
+  used->repository = xstrdup(repository);
   r->changed = true;
 }
 

@@ -4,9 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
+#include "orca-agent/replies.h"
 
 #define TIMEOUT (60 * NS_PER_SEC)
 
@@ -21,14 +23,11 @@ static void remove_next(struct removal *r);
 
 static void finish(struct removal *r, const struct err *why) {
   Node__Cleaned cleaned = NODE__CLEANED__INIT;
-  Node__Reply reply = NODE__REPLY__INIT;
-  reply.body_case = NODE__REPLY__BODY_CLEANED;
-  reply.cleaned = &cleaned;
   if (r->call && why)
     bus_fail(r->call, why);
   else if (r->call)
-    bus_reply(r->call, &reply.base);
-  node__clean_up__free_unpacked(r->what, NULL);
+    bus_reply(r->call, NODE_REPLY(CLEANED, .cleaned = &cleaned));
+  pb_free(r->what);
   free(r);
 }
 
@@ -48,7 +47,7 @@ static void on_removed(void *arg, const struct docker_reply *reply) {
 }
 
 static void remove_next(struct removal *r) {
-  char project[64], path[AGENT_NAME_MAX + 32], docker_name[AGENT_NAME_MAX];
+  char project[64], docker_name[AGENT_NAME_MAX];
   struct err err;
   if (r->at == r->what->n_volumes) {
     finish(r, NULL);
@@ -62,31 +61,12 @@ static void remove_next(struct removal *r) {
     return;
   }
   agent_volume_name(&r->a->core, project, slash + 1, docker_name);
-  snprintf(path, sizeof path, "/volumes/%s", docker_name);
-  if (docker_call(r->a->docker, &(struct docker_options){.method = "DELETE", .path = path, .timeout_ns = TIMEOUT, .done = on_removed, .arg = r}))
-    return;
-  err_set(&err, ERR_MEMORY, "no memory");
-  finish(r, &err);
-}
-
-static void on_cancelled(void *arg) {
-  ((struct removal *)arg)->call = NULL;
+  docker_ask(r->a->docker, on_removed, r, TIMEOUT, NULL, "DELETE", "/volumes/%s", docker_name);
 }
 
 void volume_removal_run(struct agent *a, const Node__CleanUp *what, struct bus_call *call) {
-  static const struct bus_answer_ops ops = {.cancelled = on_cancelled};
-  struct err err;
-  struct removal *r = calloc(1, sizeof *r);
-  if (r)
-    r->what = (Node__CleanUp *)(void *)pb_clone(&what->base);
-  if (!r || !r->what) {
-    free(r);
-    err_set(&err, ERR_MEMORY, "no memory");
-    bus_fail(call, &err);
-    return;
-  }
-  r->a = a;
-  r->call = call;
-  bus_answer_on(call, &ops, r);
+  struct removal *r = xmalloc(sizeof *r);
+  *r = (struct removal){.a = a, .what = (Node__CleanUp *)pb_clone(&what->base)};
+  reply_later(&r->call, call);
   remove_next(r);
 }

@@ -4,7 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "orca-agent/docker/docker_lines.h"
 #include "orca-agent/gateway/gateway_rpc.h"
@@ -39,7 +41,7 @@ static void end(struct fetch *f, enum err_code code, const char *why) {
 static bool on_line(void *arg, const char *text, size_t len) {
   struct fetch *f = arg;
   json_t *json = docker_parse_json(text, len);
-  const char *error = json_string_value(json_object_get(json, "error"));
+  const char *error = json_text_or_null(json, "error");
   if (error)
     snprintf(f->error, sizeof f->error, "%.290s", error);
   json_decref(json);
@@ -84,8 +86,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   }
   if (rc == 0 && out->has_exit_code && docker_upload(f->load, NULL, 0) < 0)
     rc = err_set(&err, ERR_MEMORY, "no memory for an image");
-  if (item)
-    node__item__free_unpacked(item, NULL);
+  pb_free(item);
   if (rc < 0)
     end(f, err.code, err.msg);
 }
@@ -104,30 +105,19 @@ static void on_stream_failed(void *arg, const struct err *why) {
   end(f, why->code, text);
 }
 
-int image_fetch(struct agent *a, const char *id, image_fetch_fn *done, void *arg, struct err *err) {
+void image_fetch(struct agent *a, const char *id, image_fetch_fn *done, void *arg) {
   static const struct bus_call_ops ops = {.done = on_stream_done, .failed = on_stream_failed, .item = on_item};
-  struct fetch *f = calloc(1, sizeof *f);
+  struct fetch *f = xcalloc(1, sizeof *f);
   Node__FetchImage fetch = NODE__FETCH_IMAGE__INIT;
   Node__Call call = NODE__CALL__INIT;
-  if (!f)
-    return err_set(err, ERR_MEMORY, "no memory for an image");
   *f = (struct fetch){.a = a, .lines = DOCKER_LINES_INIT, .done = done, .arg = arg};
   image_archive_init(&f->archive);
   fetch.image = (char *)(uintptr_t)id;
   call.body_case = NODE__CALL__BODY_FETCH_IMAGE;
   call.fetch_image = &fetch;
   f->stream = bus_call(gateway_for_call(a->gateway), &call.base, 0, &ops, f);
-  if (f->stream)
-    f->load = docker_call(
-        a->docker,
-        &(struct docker_options){.method = "POST", .path = "/images/load?quiet=1", .room = on_room, .data = on_answer, .done = on_loaded, .arg = f});
-  if (f->load) {
-    bus_call_hold(f->stream); /* until Docker takes it */
-    return 0;
-  }
-  if (f->stream)
-    bus_call_cancel(f->stream);
-  image_archive_fini(&f->archive);
-  free(f);
-  return err_set(err, ERR_MEMORY, "no memory for an image");
+  f->load = docker_call(
+      a->docker,
+      &(struct docker_options){.method = "POST", .path = "/images/load?quiet=1", .room = on_room, .data = on_answer, .done = on_loaded, .arg = f});
+  bus_call_hold(f->stream); /* until Docker takes it */
 }

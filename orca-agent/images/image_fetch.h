@@ -6,6 +6,6 @@
 
 /* `done` is called once, never before this returns. id: "sha256:…" */
 typedef void image_fetch_fn(void *arg, enum err_code code, const char *why);
-int image_fetch(struct agent *a, const char *id, image_fetch_fn *done, void *arg, struct err *err);
+void image_fetch(struct agent *a, const char *id, image_fetch_fn *done, void *arg);
 
 #endif

@@ -8,7 +8,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/file.h"
+#include "common/list.h"
 #include "common/log.h"
 #include "orca-agent/core/probes.h"
 #include "orca-agent/keeper/verdicts.h"
@@ -30,7 +33,7 @@ struct stream {
   struct keeper_link *k;
   struct bus_call *call;
   struct sent_target *sent_target;
-  size_t count, size;
+  size_t count;
   bool full_sent, blocked;
   char log_level[16]; /* as it was last sent */
   struct stream *next;
@@ -55,15 +58,12 @@ static bool is_unsure(const struct agent_instance *i) {
 
 static Keeper__Target *target_of(const struct agent *a, const struct agent_instance *i) {
   struct agent_probes probes;
-  Keeper__Target *t = agent_probes_of(i, &probes) == 0 ? malloc(sizeof *t) : NULL;
-  if (!t) {
-    agent_probes_fini(&probes);
+  if (agent_probes_of(i, &probes) < 0)
     return NULL;
-  }
-  keeper__target__init(t);
-  t->instance = strdup(i->id);
-  t->container_id = strdup(i->c.id);
-  t->address = strdup(i->c.host_network ? a->daemon->config.address : i->c.address);
+  Keeper__Target *t = pb_new(&keeper__target__descriptor);
+  t->instance = xstrdup(i->id);
+  t->container_id = xstrdup(i->c.id);
+  t->address = xstrdup(i->c.host_network ? a->daemon->config.address : i->c.address);
   PB_SET(t, started_ms, i->c.started_ns / NS_PER_MS);
   t->readiness = probes.readiness;
   t->startup = probes.startup;
@@ -80,18 +80,6 @@ static struct sent_target *find_sent(struct stream *s, const char *instance) {
   return NULL;
 }
 
-static struct sent_target *add_sent(struct stream *s) {
-  if (s->count == s->size) {
-    size_t size = s->size ? s->size * 2 : 16;
-    struct sent_target *sent_target = reallocarray(s->sent_target, size, sizeof *sent_target);
-    if (!sent_target)
-      return NULL;
-    s->sent_target = sent_target;
-    s->size = size;
-  }
-  return &s->sent_target[s->count++];
-}
-
 /* Sends the differences between the current targets and those sent before. */
 static void send_changes(struct stream *s) {
   struct agent *a = s->k->a;
@@ -101,13 +89,13 @@ static void send_changes(struct stream *s) {
     return;
   Keeper__Targets targets = KEEPER__TARGETS__INIT;
   PB_SET(&targets, full, !s->full_sent);
-  targets.set = calloc(a->core.count + 1, sizeof *targets.set);
-  targets.removed = calloc(s->count + 1, sizeof *targets.removed);
-  struct sent_target *now = calloc(a->core.count + 1, sizeof *now);
+  targets.set = xcalloc(a->core.count + 1, sizeof *targets.set);
+  targets.removed = xcalloc(s->count + 1, sizeof *targets.removed);
+  struct sent_target *now = xcalloc(a->core.count + 1, sizeof *now);
   size_t now_count = 0;
   for (size_t n = 0; n < s->count; n++)
     s->sent_target[n].seen = false;
-  for (size_t n = 0; targets.set && targets.removed && now && n < a->core.count; n++) {
+  for (size_t n = 0; n < a->core.count; n++) {
     const struct agent_instance *i = a->core.instances[n];
     struct sent_target *old = find_sent(s, i->id);
     if (old && is_unsure(i) && strcmp(old->container, i->c.id) == 0) {
@@ -127,7 +115,7 @@ static void send_changes(struct stream *s) {
     if (!same && (targets.set[targets.n_set] = target_of(a, i)))
       targets.n_set++;
   }
-  for (size_t n = 0; targets.removed && s->full_sent && n < s->count; n++)
+  for (size_t n = 0; s->full_sent && n < s->count; n++)
     if (!s->sent_target[n].seen)
       targets.removed[targets.n_removed++] = s->sent_target[n].instance;
   int rc = 0;
@@ -137,7 +125,7 @@ static void send_changes(struct stream *s) {
   bool level_due = *log_level && strcmp(log_level, s->log_level) != 0;
   if (level_due)
     targets.log_level = log_level;
-  if (now && (!s->full_sent || targets.n_set || targets.n_removed || level_due)) {
+  if (!s->full_sent || targets.n_set || targets.n_removed || level_due) {
     Keeper__Item item = KEEPER__ITEM__INIT;
     item.body_case = KEEPER__ITEM__BODY_TARGETS;
     item.targets = &targets;
@@ -147,16 +135,13 @@ static void send_changes(struct stream *s) {
       s->full_sent = true;
       if (level_due)
         memcpy(s->log_level, log_level, sizeof s->log_level);
-      s->count = 0;
-      for (size_t n = 0; n < now_count; n++) {
-        struct sent_target *entry = add_sent(s);
-        if (entry)
-          *entry = now[n];
-      }
+      free(s->sent_target);
+      s->sent_target = xmemdup(now, now_count * sizeof *now);
+      s->count = now_count;
     }
   }
   for (size_t n = 0; n < targets.n_set; n++)
-    keeper__target__free_unpacked(targets.set[n], NULL);
+    pb_free(targets.set[n]);
   free(targets.set);
   free(targets.removed);
   free(now);
@@ -168,11 +153,7 @@ void keeper_flush(struct keeper_link *k) {
 }
 
 static void stream_free(struct stream *s) {
-  struct stream **at = &s->k->streams;
-  while (*at && *at != s)
-    at = &(*at)->next;
-  if (*at)
-    *at = s->next;
+  LIST_UNLINK(s->k->streams, s);
   free(s->sent_target);
   free(s);
 }
@@ -193,7 +174,7 @@ static void hello(struct keeper_link *k, struct bus_call *call) {
   size_t count = 0;
   for (struct stream *s = k->streams; s; s = s->next)
     count++;
-  struct stream *s = count < MAX_STREAMS ? calloc(1, sizeof *s) : NULL;
+  struct stream *s = count < MAX_STREAMS ? xcalloc(1, sizeof *s) : NULL;
   if (!s) {
     err_set(&err, ERR_BUSY, "too many keepers");
     bus_fail(call, &err);
@@ -283,7 +264,7 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     bus_fail(call, &err);
     break;
   }
-  keeper__call__free_unpacked(m, NULL);
+  pb_free(m);
 }
 
 /* Reads the keeper's key for each connection, so that a key created after the agent's start is accepted. */
@@ -291,12 +272,7 @@ static bool allow(void *arg, const char *public_key, char who[64], uint64_t *tag
   struct keeper_link *k = arg;
   char path[PATH_MAX], key[BUS_KEY_LEN + 1] = "";
   snprintf(path, sizeof path, "%s/keeper.pub", k->a->daemon->config.key_dir);
-  int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
-  if (fd < 0)
-    return false;
-  ssize_t n = read(fd, key, BUS_KEY_LEN);
-  close(fd);
-  if (n != BUS_KEY_LEN || strcmp(key, public_key) != 0)
+  if (file_read_start(path, key, sizeof key) != BUS_KEY_LEN || strcmp(key, public_key) != 0)
     return false;
   snprintf(who, 64, "keeper@%.50s", k->a->core.node);
   *tag = 0;
@@ -305,12 +281,8 @@ static bool allow(void *arg, const char *public_key, char who[64], uint64_t *tag
 
 struct keeper_link *keeper_open(struct agent *a, struct err *err) {
   static const struct bus_conn_ops ops = {.call = on_call};
-  struct keeper_link *k = calloc(1, sizeof *k);
+  struct keeper_link *k = xcalloc(1, sizeof *k);
   char endpoint[PATH_MAX];
-  if (!k) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
   k->a = a;
   if (mkdir(a->daemon->config.run_dir, 0755) < 0 && errno != EEXIST) {
     err_errno(err, errno, "run_dir %s", a->daemon->config.run_dir);

@@ -2,9 +2,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-agent/exec/exec_command.h"
 #include "orca-agent/keeper/keeper_rpc.h"
+#include "orca-agent/replies.h"
 #include "proto/keeper.pb-c.h"
 
 #define MAX_OUTPUT ((size_t)16 << 20)
@@ -33,16 +35,10 @@ static void on_done(void *arg, const struct exec_result *result) {
   free(p);
 }
 
-static void on_cancelled(void *arg) {
-  struct probe *p = arg;
-  p->call = NULL; /* the command runs to its end; its result is dropped */
-}
-
 void exec_run(struct agent *a, struct bus_call *call, const char *container, char *const *argv, size_t argc, uint32_t timeout_ms) {
-  static const struct bus_answer_ops ops = {.cancelled = on_cancelled};
   if (timeout_ms == 0 || timeout_ms > MAX_TIMEOUT_MS)
     timeout_ms = MAX_TIMEOUT_MS;
-  struct probe *p = calloc(1, sizeof *p);
+  struct probe *p = xcalloc(1, sizeof *p);
   struct exec_command_options options = {.container = container,
                                          .argv = argv,
                                          .argc = argc,
@@ -50,13 +46,6 @@ void exec_run(struct agent *a, struct bus_call *call, const char *container, cha
                                          .max_output = MAX_OUTPUT,
                                          .done = on_done,
                                          .arg = p};
-  if (!p || !exec_command_start(a, &options)) {
-    struct err err;
-    err_set(&err, ERR_MEMORY, "no memory");
-    bus_fail(call, &err);
-    free(p);
-    return;
-  }
-  p->call = call;
-  bus_answer_on(call, &ops, p);
+  exec_command_start(a, &options);
+  reply_later(&p->call, call); /* without the keeper the command runs to its end, and its result is dropped */
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/buf.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
@@ -37,16 +38,9 @@ static void read_lines(struct verdicts *v) {
   struct remembered r;
   int started, ready;
   while (v->count < AGENT_MAX_INSTANCES && fscanf(f, "%64[0-9a-f] %" SCNd64 " %d %d ", r.container, &r.started_ms, &started, &ready) == 4) {
-    if (v->count == size) {
-      size = size ? size * 2 : 32;
-      struct remembered *list = reallocarray(v->list, size, sizeof *list);
-      if (!list)
-        break;
-      v->list = list;
-    }
     r.started = started == 1;
     r.ready = ready == 1;
-    v->list[v->count++] = r;
+    ARRAY_PUSH(v->list, v->count, size) = r;
   }
   fclose(f);
 }
@@ -64,11 +58,7 @@ struct agent_event verdict_event(const Keeper__Verdict *said) {
 }
 
 struct verdicts *verdicts_open(struct agent *a, struct err *err) {
-  struct verdicts *v = calloc(1, sizeof *v);
-  if (!v) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
+  struct verdicts *v = xcalloc(1, sizeof *v);
   v->a = a;
   v->written = BUF_INIT(MAX_FILE);
   const char *dir = a->daemon->config.state_dir;

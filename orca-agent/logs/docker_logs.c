@@ -12,20 +12,22 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
+
 #define HEAD_MAX ((size_t)8 << 10)
 #define CONNECT_RETRY (20 * NS_PER_MS)
 #define HEAD_TIMEOUT (30 * NS_PER_SEC)
 
 struct docker_logs {
   struct loop *loop;
-  struct loop_io io; /* fd -1: `file` is read */
+  struct loop_io io; /* fd -1: not connected yet, or `file` is read */
   struct log_file *file;
   struct loop_timer timer; /* retries the connection; then limits the wait for the response's head; then resumes after a pause */
   const struct docker_logs_ops *ops;
   void *arg;
-  struct sockaddr_un address;
+  const char *socket_path; /* of the node's configuration */
   struct err why;
-  bool connected, have_head, over;
+  bool have_head, over;
   size_t head_len;
   struct log_lines lines;
   char request[512];
@@ -140,14 +142,12 @@ void docker_logs_resume(struct docker_logs *d) {
 /* ---- connecting ---- */
 
 static int begin(struct docker_logs *d, struct err *err) {
-  if (connect(d->io.fd, (struct sockaddr *)&d->address, sizeof d->address) < 0) {
-    if (errno == EAGAIN) /* Docker's queue of connections is full */ {
-      loop_timer_in(d->loop, &d->timer, CONNECT_RETRY);
-      return 0;
-    }
-    return err_set(err, ERR_UNAVAILABLE, "Docker: %s", strerror(errno));
+  if ((d->io.fd = docker_connect(d->socket_path, err)) < 0) {
+    if (err->sys_errno != EAGAIN) /* else Docker's queue of connections is full */
+      return err->sys_errno ? err_set(err, ERR_UNAVAILABLE, "Docker: %s", strerror(err->sys_errno)) : -1;
+    loop_timer_in(d->loop, &d->timer, CONNECT_RETRY);
+    return 0;
   }
-  d->connected = true;
   size_t len = strlen(d->request);
   if (send(d->io.fd, d->request, len, MSG_NOSIGNAL) != (ssize_t)len) /* the buffer of a new socket takes all of it */
     return err_set(err, ERR_UNAVAILABLE, "Docker: %s", strerror(errno));
@@ -178,7 +178,7 @@ static void on_timer(void *arg) {
     read_file(d);
   } else if (d->have_head) {
     hand_on(d);
-  } else if (d->connected) {
+  } else if (d->io.fd >= 0) {
     fail(d, ERR_TIMEOUT, "Docker does not answer");
   } else if (begin(d, &d->why) < 0) {
     finish(d);
@@ -186,11 +186,7 @@ static void on_timer(void *arg) {
 }
 
 struct docker_logs *docker_logs_open(struct loop *loop, const struct docker_logs_options *o, struct err *err) {
-  struct docker_logs *d = malloc(sizeof *d);
-  if (!d) {
-    err_set(err, ERR_MEMORY, "no memory to read a log");
-    return NULL;
-  }
+  struct docker_logs *d = xmalloc(sizeof *d);
   memset(d, 0, offsetof(struct docker_logs, buf));
   d->loop = loop;
   d->ops = o->ops;
@@ -213,19 +209,7 @@ struct docker_logs *docker_logs_open(struct loop *loop, const struct docker_logs
   snprintf(d->request, sizeof d->request,
            "GET %s/containers/%s/logs?stdout=1&stderr=1&timestamps=1&tail=%s%s%s HTTP/1.1\r\nHost: docker\r\nConnection: close\r\n\r\n", api,
            o->container, tail, since, o->follow ? "&follow=1" : "");
-  d->address.sun_family = AF_UNIX;
-  if (strlen(o->socket_path) >= sizeof d->address.sun_path) {
-    err_set(err, ERR_INVALID, "Docker's socket has too long a name");
-    free(d);
-    return NULL;
-  }
-  memcpy(d->address.sun_path, o->socket_path, strlen(o->socket_path) + 1);
-  d->io.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (d->io.fd < 0) {
-    err_set(err, ERR_UNAVAILABLE, "no socket to read a log: %s", strerror(errno));
-    free(d);
-    return NULL;
-  }
+  d->socket_path = o->socket_path;
   if (begin(d, err) < 0) {
     docker_logs_close(d);
     return NULL;
@@ -240,7 +224,7 @@ void docker_logs_close(struct docker_logs *d) {
   loop_timer_cancel(d->loop, &d->timer);
   if (d->file)
     d->file->at -= (off_t)(d->lines.have - d->lines.at);
-  else
+  else if (d->io.fd >= 0)
     close(d->io.fd);
   free(d);
 }

@@ -7,7 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
 #include "orca-agent/tools/tool_container.h"
@@ -25,39 +27,26 @@ struct log_files {
 
 static json_t *volumes(const struct agent_core *core, const Model__ServiceSpec *spec) {
   json_t *mounts = json_array();
-  for (size_t i = 0; mounts && i < spec->n_volumes; i++) {
+  for (size_t i = 0; i < spec->n_volumes; i++) {
     char name[AGENT_NAME_MAX], target[PATH_MAX];
     agent_volume_name(core, PB_STR(spec->project), PB_STR(spec->volumes[i]->source), name);
     snprintf(target, sizeof target, FOLDER "%s", PB_STR(spec->volumes[i]->target));
-    json_t *one = json_pack("{s:s, s:s, s:s, s:{s:b}}", "Type", "volume", "Source", name, "Target", target, "VolumeOptions", "NoCopy", 1);
-    if (!one || json_array_append_new(mounts, one) < 0) {
-      json_decref(mounts);
-      return NULL;
-    }
+    json_array_append_new(mounts,
+                          json_pack("{s:s, s:s, s:s, s:{s:b}}", "Type", "volume", "Source", name, "Target", target, "VolumeOptions", "NoCopy", 1));
   }
   return mounts;
 }
 
 static json_t *body(const struct agent_core *core, const Model__ServiceSpec *spec) {
   const Model__LogFiles *rules = spec->log_files;
-  char program[PATH_MAX], size[24], keep[16];
-  ssize_t len = readlink("/proc/self/exe", program, sizeof program - 1);
-  json_t *mounts = len > 0 ? volumes(core, spec) : NULL, *words = NULL;
-  if (!mounts || tool_container_add_programs(mounts) < 0) {
-    json_decref(mounts);
-    return NULL;
-  }
-  program[len] = 0;
-  json_array_append_new(mounts, json_pack("{s:s, s:s, s:s, s:b}", "Type", "bind", "Source", program, "Target", "/orca-agent", "ReadOnly", 1));
+  char size[24], keep[16];
   snprintf(size, sizeof size, "%" PRIu64, PB_GET(rules, max_size, SPEC_LOG_FILE_SIZE));
   snprintf(keep, sizeof keep, "%u", PB_GET(rules, keep, SPEC_LOG_FILES_KEPT));
-  words = json_pack("[s, s, s]", "rotate", size, keep);
+  json_t *words = json_pack("[s, s, s]", "rotate", size, keep);
   for (size_t i = 0; i < rules->n_files; i++)
     json_array_append_new(words, json_sprintf(FOLDER "%s", rules->files[i]));
-  return json_pack("{s:s, s:[s], s:o, s:s, s:{s:s}, s:{s:o, s:s, s:b, s:b, s:s, s:[s, s, s], s:[s]}}", "Image", TOOL_IMAGE, "Entrypoint",
-                   "/orca-agent", "Cmd", words, "User", "0:0", "Labels", AGENT_LABEL_CLUSTER, core->cluster_id, "HostConfig", "Mounts", mounts,
-                   "NetworkMode", "none", "AutoRemove", 1, "ReadonlyRootfs", 1, "CapDrop", "ALL", "CapAdd", "DAC_OVERRIDE", "CHOWN", "FOWNER",
-                   "SecurityOpt", "no-new-privileges");
+  json_t *host = json_pack("{s:b, s:[s, s, s]}", "AutoRemove", 1, "CapAdd", "DAC_OVERRIDE", "CHOWN", "FOWNER");
+  return tool_container_json(core, NULL, words, volumes(core, spec), host);
 }
 
 static void wait_for(struct log_files *f, int64_t delay) {
@@ -67,20 +56,19 @@ static void wait_for(struct log_files *f, int64_t delay) {
 
 static void on_ended(void *arg, const struct docker_reply *reply) {
   struct log_files *f = arg;
-  if (json_integer_value(json_object_get(reply->json, "StatusCode")))
+  if (json_int(reply->json, "StatusCode"))
     log_warn("some log files could not be rotated: is the disk full?");
   wait_for(f, 0);
 }
 
 static void on_started(void *arg, const char *id, const char *error) {
   struct log_files *f = arg;
-  char path[AGENT_NAME_MAX + 64];
-  snprintf(path, sizeof path, "/containers/%s/wait", id);
-  struct docker_options o = {.method = "POST", .path = path, .timeout_ns = LONGEST, .done = on_ended, .arg = f};
   if (*error && !f->a->closing)
     log_warn("log files are not rotated", "error", error);
-  if (*error || f->a->closing || !docker_call(f->a->docker, &o))
+  if (*error || f->a->closing)
     wait_for(f, EVERY);
+  else
+    docker_ask(f->a->docker, on_ended, f, LONGEST, NULL, "POST", "/containers/%s/wait", id);
 }
 
 static void on_timer(void *arg) {
@@ -100,12 +88,8 @@ static void on_timer(void *arg) {
   wait_for(f, EVERY);
 }
 
-struct log_files *log_files_open(struct agent *a, struct err *err) {
-  struct log_files *f = calloc(1, sizeof *f);
-  if (!f) {
-    err_set(err, ERR_MEMORY, "no memory for log files");
-    return NULL;
-  }
+struct log_files *log_files_open(struct agent *a) {
+  struct log_files *f = xcalloc(1, sizeof *f);
   f->a = a;
   f->timer = (struct loop_timer){.cb = on_timer, .arg = f};
   wait_for(f, FIRST);

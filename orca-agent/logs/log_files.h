@@ -7,7 +7,7 @@
 
 struct log_files;
 
-struct log_files *log_files_open(struct agent *a, struct err *err);
+struct log_files *log_files_open(struct agent *a);
 void log_files_close(struct log_files *f); /* once Docker's calls have ended */
 
 #endif

@@ -14,10 +14,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/list.h"
 #include "common/log.h"
 #include "common/logs/mark.h"
 #include "orca-agent/logs/docker_logs.h"
+#include "orca-agent/replies.h"
 
 #define CHUNK_LINES 512u
 #define CHUNK_BYTES ((size_t)32 << 10)
@@ -112,41 +115,26 @@ static void stream_free(struct log_stream *s) {
   stop_waking(s);
   log_file_close(&s->file);
   loop_timer_cancel(all->a->loop, &s->again);
-  if (s->prev)
-    s->prev->next = s->next;
-  else
-    all->streams = s->next;
-  if (s->next)
-    s->next->prev = s->prev;
+  DLIST_REMOVE(all->streams, s);
   all->count -= s->call != NULL;
   free(s);
   release(all, false, NULL);
 }
 
-static void finish_stream(struct log_stream *s) {
-  if (s->call)
-    bus_reply(s->call, NULL);
-  else
-    s->sink->end(s->sink_arg, NULL);
-  stream_free(s);
-}
-
-static void fail_stream(struct log_stream *s, const struct err *why) {
-  if (s->call)
+/* why: NULL at the end of the log. */
+static void end_stream(struct log_stream *s, const struct err *why) {
+  if (!s->call)
+    s->sink->end(s->sink_arg, why);
+  else if (why)
     bus_fail(s->call, why);
   else
-    s->sink->end(s->sink_arg, why);
+    bus_reply(s->call, NULL);
   stream_free(s);
 }
 
 /* Returns 0 when the chunk was taken. */
 static int push_chunk(const struct log_stream *s, Node__LogChunk *chunk) {
-  Node__Item item = NODE__ITEM__INIT;
-  if (!s->call)
-    return s->sink->push(s->sink_arg, chunk);
-  item.body_case = NODE__ITEM__BODY_LOG;
-  item.log = chunk;
-  return bus_push(s->call, &item.base);
+  return s->call ? bus_push(s->call, NODE_ITEM(LOG, .log = chunk)) : s->sink->push(s->sink_arg, chunk);
 }
 
 static void again_in(struct log_stream *s, int64_t delay) {
@@ -253,7 +241,7 @@ static int push_some(struct log_stream *s) {
   if (rc < 0) {
     struct err err;
     err_set(&err, ERR_INVALID, "Docker's log: %s", from->fault);
-    fail_stream(s, &err);
+    end_stream(s, &err);
     return -1;
   }
   if (n) {
@@ -356,7 +344,7 @@ static void after_reading(struct log_stream *s) {
   release(s->all, false, NULL);
   const struct agent_instance *i = instance_of(s);
   if (!s->follow) {
-    finish_stream(s);
+    end_stream(s, NULL);
     return;
   }
   if (!s->told_live && !tell_live(s))
@@ -366,7 +354,7 @@ static void after_reading(struct log_stream *s) {
     stop_waking(s);
     again_in(s, took * 4 < AGAIN_MIN ? AGAIN_MIN : took * 4 > AGAIN_MAX ? AGAIN_MAX : took * 4);
   } else if (ended_for_good(i)) {
-    finish_stream(s);
+    end_stream(s, NULL);
   } else if (i->c.state == AGENT_C_RUNNING && strcmp(i->c.id, s->container) == 0) {
     sleep_until_written(s);
   } else {
@@ -392,7 +380,7 @@ static void on_read_done(void *arg, struct docker_logs *logs, const struct err *
   }
   if (err.code != ERR_NONE) {
     if (!s->follow || ++s->failures > RETRIES)
-      fail_stream(s, &err);
+      end_stream(s, &err);
     else
       again_in(s, RETRY);
     return;
@@ -489,7 +477,7 @@ static void read_again(struct log_stream *s) {
   if (!s->read && s->follow)
     again_in(s, RETRY);
   else if (!s->read)
-    fail_stream(s, &err);
+    end_stream(s, &err);
 }
 
 static void on_again(void *arg) {
@@ -503,13 +491,11 @@ static void on_cancelled(void *arg) {
 }
 
 static struct log_stream *stream_new(struct log_streams *all, const char *instance, const Node__ReadLogs *what, struct err *err) {
-  struct log_stream *s = NULL;
-  if (what->has_after_ns && (what->after_ns <= 0 || !PB_GET(what, after_count, 0)))
+  if (what->has_after_ns && (what->after_ns <= 0 || !PB_GET(what, after_count, 0))) {
     err_set(err, ERR_INVALID, "no place in a log");
-  else if (!(s = calloc(1, sizeof *s)))
-    err_set(err, ERR_MEMORY, "no memory to read a log");
-  if (!s)
     return NULL;
+  }
+  struct log_stream *s = xcalloc(1, sizeof *s);
   s->all = all;
   snprintf(s->instance, sizeof s->instance, "%s", instance);
   s->follow = PB_GET(what, follow, false);
@@ -527,10 +513,7 @@ static struct log_stream *stream_new(struct log_streams *all, const char *instan
   s->again = (struct loop_timer){.cb = on_again, .arg = s};
   s->pause_timer = (struct loop_timer){.cb = on_patience, .arg = s};
   loop_timer_in(all->a->loop, &s->again, 0);
-  s->next = all->streams;
-  if (s->next)
-    s->next->prev = s;
-  all->streams = s;
+  DLIST_PUSH(all->streams, s);
   return s;
 }
 
@@ -635,7 +618,7 @@ bool log_streams_hold(struct log_streams *all, const struct agent_action *remova
   bool any = false;
   for (struct log_stream *s = all->streams; s; s = s->next)
     any |= strcmp(s->instance, removal->instance) == 0 && strcmp(s->container, removal->container) == 0;
-  struct held *h = any ? malloc(sizeof *h) : NULL;
+  struct held *h = any ? xmalloc(sizeof *h) : NULL;
   if (!h)
     return false;
   *h = (struct held){.all = all, .removal = *removal, .lines = lines_taken(all, removal->instance), .next = all->held};
@@ -651,12 +634,9 @@ bool log_streams_hold(struct log_streams *all, const struct agent_action *remova
   return true;
 }
 
-struct log_streams *log_streams_open(struct agent *a, struct err *err) {
-  struct log_streams *all = calloc(1, sizeof *all);
-  if (all)
-    all->a = a;
-  else
-    err_set(err, ERR_MEMORY, "no memory for logs");
+struct log_streams *log_streams_open(struct agent *a) {
+  struct log_streams *all = xcalloc(1, sizeof *all);
+  all->a = a;
   return all;
 }
 
@@ -667,6 +647,6 @@ void log_streams_close(struct log_streams *all) {
   struct err err;
   err_set(&err, ERR_UNAVAILABLE, "the agent is ending");
   while (all->streams)
-    fail_stream(all->streams, &err);
+    end_stream(all->streams, &err);
   free(all);
 }

@@ -12,7 +12,7 @@
 
 struct log_streams;
 
-struct log_streams *log_streams_open(struct agent *a, struct err *err);
+struct log_streams *log_streams_open(struct agent *a);
 void log_streams_close(struct log_streams *all);
 /* Answers the call, now or later. */
 void log_streams_read(struct log_streams *all, struct bus_call *call, const Node__ReadLogs *what);

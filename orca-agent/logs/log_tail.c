@@ -3,7 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/list.h"
 #include "common/log.h"
 #include "orca-agent/logs/docker_logs.h"
 
@@ -78,11 +80,7 @@ struct log_tail {
 
 static void drop(struct reading *r) {
   struct log_tail *w = r->all;
-  for (struct reading **at = &w->list; *at; at = &(*at)->next)
-    if (*at == r) {
-      *at = r->next;
-      break;
-    }
+  LIST_UNLINK(w->list, r);
   if (r->under_way)
     w->count--;
   else
@@ -157,7 +155,7 @@ static void on_turn(void *arg) {
 }
 
 void log_tail_read(struct log_tail *w, const struct agent_action *act) {
-  struct reading *r = w->waiting < WAITING_MAX ? calloc(1, sizeof *r) : NULL;
+  struct reading *r = w->waiting < WAITING_MAX ? xcalloc(1, sizeof *r) : NULL;
   if (!r) {
     report_tail(w->a, act, "", 0);
     return;
@@ -176,12 +174,8 @@ void log_tail_read(struct log_tail *w, const struct agent_action *act) {
     loop_timer_in(w->a->loop, &r->timer, TURN_TIMEOUT);
 }
 
-struct log_tail *log_tail_open(struct agent *a, struct err *err) {
-  struct log_tail *w = calloc(1, sizeof *w);
-  if (!w) {
-    err_set(err, ERR_MEMORY, "no memory for logs");
-    return NULL;
-  }
+struct log_tail *log_tail_open(struct agent *a) {
+  struct log_tail *w = xcalloc(1, sizeof *w);
   w->a = a;
   w->slot = (struct loop_timer){.cb = on_turn, .arg = w};
   return w;

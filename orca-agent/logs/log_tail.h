@@ -21,7 +21,7 @@ void log_tail_lines_end(struct last_lines *l);
 
 struct log_tail;
 
-struct log_tail *log_tail_open(struct agent *a, struct err *err);
+struct log_tail *log_tail_open(struct agent *a);
 void log_tail_close(struct log_tail *w);
 /* Carries out AGENT_ACT_LOG_TAIL. The result is AGENT_EV_LOG_TAIL within two seconds, or twelve when many containers end at once. */
 void log_tail_read(struct log_tail *w, const struct agent_action *act);

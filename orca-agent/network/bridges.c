@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+
 struct bridge {
   struct kernel_link link;
   struct overlay_range address;
@@ -10,16 +12,9 @@ struct bridge {
   size_t port_count;
 };
 
-static const struct kernel_link *find_link(const struct kernel_state *has, int index) {
-  for (size_t i = 0; i < has->link_count; i++)
-    if (has->links[i].index == index)
-      return &has->links[i];
-  return NULL;
-}
-
 /* A device that has no bridge now. Docker deletes those of a container that ends, and a network's bridge only when none is left. */
 static bool is_loose(const struct kernel_state *has, int port) {
-  const struct kernel_link *link = find_link(has, port);
+  const struct kernel_link *link = kernel_link_at(has, port);
   return link && !link->master;
 }
 
@@ -29,7 +24,7 @@ static int bring_back(struct bridge *b, const struct kernel_state *has, struct r
     needed |= is_loose(has, b->ports[i]);
   if (!needed)
     return 0;
-  if (rtnetlink_create_bridge(rtnetlink, &b->link, err) < 0)
+  if (rtnetlink_create_link(rtnetlink, &b->link, err) < 0)
     return -1;
   struct kernel_entry own = {.kind = KERNEL_ADDRESS, .link = b->link.index, .range = b->address};
   int rc = b->address.address ? rtnetlink_add(rtnetlink, &own, 0, err) : 0;
@@ -39,17 +34,14 @@ static int bring_back(struct bridge *b, const struct kernel_state *has, struct r
   return rc < 0 ? -1 : 1;
 }
 
-static int remember(struct bridge *b, const struct kernel_state *has, const struct kernel_link *link, struct err *err) {
-  *b = (struct bridge){.link = *link, .ports = calloc(has->link_count + 1, sizeof *b->ports)};
-  if (!b->ports)
-    return err_set(err, ERR_MEMORY, "no memory for bridges");
+static void remember(struct bridge *b, const struct kernel_state *has, const struct kernel_link *link) {
+  *b = (struct bridge){.link = *link, .ports = xcalloc(has->link_count + 1, sizeof *b->ports)};
   for (size_t i = 0; i < has->link_count; i++)
     if (has->links[i].master == link->index)
       b->ports[b->port_count++] = has->links[i].index;
   for (size_t i = 0; i < has->entry_count; i++)
     if (has->entries[i].kind == KERNEL_ADDRESS && has->entries[i].link == link->index)
       b->address = has->entries[i].range;
-  return 0;
 }
 
 static bool is_bridge(const struct kernel_link *link) {
@@ -60,22 +52,19 @@ int bridges_follow(struct bridges *bridges, const struct kernel_state *has, stru
   int changed = 0;
   for (size_t i = 0; i < bridges->count; i++) {
     struct bridge *b = &bridges->list[i];
-    int rc = find_link(has, b->link.index) ? 0 : bring_back(b, has, rtnetlink, err);
+    int rc = kernel_link_at(has, b->link.index) ? 0 : bring_back(b, has, rtnetlink, err);
     if (rc < 0)
       return -1;
     changed |= rc;
   }
   if (changed) /* the next comparison sees the new state */
     return 1;
-  struct bridge *list = calloc(has->link_count + 1, sizeof *list);
-  size_t count = 0;
-  int rc = list ? 0 : err_set(err, ERR_MEMORY, "no memory for bridges");
-  for (size_t i = 0; rc == 0 && i < has->link_count; i++)
-    if (is_bridge(&has->links[i]))
-      rc = remember(&list[count++], has, &has->links[i], err);
   bridges_fini(bridges);
-  *bridges = (struct bridges){list, count};
-  return rc;
+  bridges->list = xcalloc(has->link_count, sizeof *bridges->list);
+  for (size_t i = 0; i < has->link_count; i++)
+    if (is_bridge(&has->links[i]))
+      remember(&bridges->list[bridges->count++], has, &has->links[i]);
+  return 0;
 }
 
 void bridges_fini(struct bridges *bridges) {

@@ -53,8 +53,7 @@ int change_watch_open(struct change_watch *watch, struct loop *loop, void (*chan
 
 void change_watch_close(struct change_watch *watch) {
   for (size_t n = 0; n < SOURCES; n++) {
-    if (watch->io[n].active)
-      loop_io_remove(watch->loop, &watch->io[n]);
+    loop_io_remove(watch->loop, &watch->io[n]);
     if (watch->sockets[n])
       mnl_socket_close(watch->sockets[n]);
   }

@@ -178,12 +178,11 @@ static void describe(struct egress *e, const Model__Egress *egress, uint32_t add
 /* Writes the table for the containers that run. *ret_needed: whether any instance is limited. */
 static int write_rules(struct egress *e, struct buf *to, bool *ret_needed, struct err *err) {
   const struct agent_core *core = &e->a->core;
-  struct egress_container *list = calloc(core->count + 1, sizeof *list);
-  struct limited **memory = calloc(core->count + 1, sizeof *memory);
+  struct egress_container *list = xcalloc(core->count + 1, sizeof *list);
+  struct limited **memory = xcalloc(core->count + 1, sizeof *memory);
   size_t count = 0;
-  bool ok = list && memory;
   *ret_needed = false;
-  for (size_t i = 0; ok && i < core->count; i++) {
+  for (size_t i = 0; i < core->count; i++) {
     const struct agent_instance *instance = core->instances[i];
     const Model__ServiceSpec *spec = instance->assigned ? agent_instance_spec(instance) : NULL;
     struct in_addr in;
@@ -192,18 +191,16 @@ static int write_rules(struct egress *e, struct buf *to, bool *ret_needed, struc
     *ret_needed = true;
     if (*instance->sidecar || inet_pton(AF_INET, instance->c.address, &in) != 1)
       continue;
-    ok = (memory[count] = calloc(1, sizeof **memory)) != NULL;
-    if (ok)
-      describe(e, spec->egress, ntohl(in.s_addr), memory[count], &list[count]);
-    count += ok;
+    memory[count] = xcalloc(1, sizeof **memory);
+    describe(e, spec->egress, ntohl(in.s_addr), memory[count], &list[count]);
+    count++;
   }
-  if (ok)
-    egress_write(core->cluster_id, list, count, to);
-  for (size_t i = 0; memory && i < count; i++)
+  egress_write(core->cluster_id, list, count, to);
+  for (size_t i = 0; i < count; i++)
     free(memory[i]);
   free(memory);
   free(list);
-  return ok && !buf_failed(to) ? 0 : err_set(err, ERR_MEMORY, "no memory for rules");
+  return !buf_failed(to) ? 0 : err_set(err, ERR_MEMORY, "no memory for rules");
 }
 
 /* ---- the table ---- */
@@ -327,22 +324,19 @@ static void on_compare(void *arg) {
 
 /* ---- life ---- */
 
-struct egress *egress_open(struct agent *a, struct err *err) {
-  struct egress *e = calloc(1, sizeof *e);
+struct egress *egress_open(struct agent *a) {
+  struct egress *e = xcalloc(1, sizeof *e);
   struct buf listed = BUF_INIT(RULES_MAX), rules = BUF_INIT(RULES_MAX);
-  if (!e || !(e->names = calloc(NAMES_MAX, sizeof *e->names))) {
-    free(e);
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
+  struct err err;
+  e->names = xcalloc(NAMES_MAX, sizeof *e->names);
   e->a = a;
   e->rules = e->listed = BUF_INIT(RULES_MAX);
   e->compare = (struct loop_timer){.cb = on_compare, .arg = e};
   if (remembered(e)) { /* until the specs are known, limited containers reach nothing new, and what the last process allowed */
-    int there = list_table(e, &listed, err);
+    int there = list_table(e, &listed, &err);
     egress_write(a->core.cluster_id, NULL, 0, &rules);
-    if (there < 0 || (there == 0 && nftables_run(buf_str(&rules), err) < 0))
-      log_error("[service.egress] limits nothing", "error", err->msg);
+    if (there < 0 || (there == 0 && nftables_run(buf_str(&rules), &err) < 0))
+      log_error("[service.egress] limits nothing", "error", err.msg);
     e->armed = there >= 0;
   }
   buf_free(&listed);

@@ -8,7 +8,7 @@
 
 #include "orca-agent/agent.h"
 
-struct egress *egress_open(struct agent *a, struct err *err);
+struct egress *egress_open(struct agent *a);
 void egress_close(struct egress *egress); /* takes NULL; the rules stay */
 /* Call it before a container of the service is created. -1: it must not be, since nothing would limit it. */
 int egress_prepare(struct egress *egress, const Model__ServiceSpec *spec, struct err *err);

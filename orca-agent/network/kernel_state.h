@@ -48,5 +48,8 @@ struct kernel_state {
   struct kernel_entry *entries;
   size_t entry_count, entry_size;
 };
+/* NULL: there is none. Both are pure (network_plan.c). */
+const struct kernel_link *kernel_link_at(const struct kernel_state *has, int index);
+const struct kernel_link *kernel_link_named(const struct kernel_state *has, const char *name);
 
 #endif

@@ -7,15 +7,17 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/file.h"
 #include "common/log.h"
 #include "orca-agent/network/addresses.h"
 #include "orca-agent/network/bridges.h"
 #include "orca-agent/network/change_watch.h"
 #include "orca-agent/network/firewall.h"
 #include "orca-agent/network/nftables.h"
-#include "orca-agent/network/rules_reader.h"
 #include "orca-agent/network/rtnetlink.h"
+#include "orca-agent/network/rules_reader.h"
 #include "orca-agent/network/wireguard.h"
 
 #define COMPARE_EVERY (10 * NS_PER_SEC)
@@ -46,37 +48,29 @@ struct network {
 
 /* ---- the last message, on disk ---- */
 
-static int saved_path(const struct network *network, const char *suffix, char out[PATH_MAX]) {
-  return snprintf(out, PATH_MAX, "%s/overlay%s", files_dir(network->a->files), suffix) < PATH_MAX ? 0 : -1;
+static void saved_path(const struct network *network, char out[PATH_MAX]) {
+  snprintf(out, PATH_MAX, "%.4000s/overlay", files_dir(network->a->files));
 }
 
 static void save(const struct network *network) {
   struct buf packed = BUF_INIT(MAX_MESSAGE);
-  char path[PATH_MAX], temporary[PATH_MAX];
-  Node__Overlay none = NODE__OVERLAY__INIT;
-  int fd = -1;
-  bool ok = pb_pack(network->wanted ? &network->wanted->base : &none.base, &packed) == 0 && saved_path(network, "", path) == 0 &&
-            saved_path(network, ".new", temporary) == 0 && (fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600)) >= 0;
-  ok = ok && write(fd, buf_str(&packed), packed.len) == (ssize_t)packed.len && fsync(fd) == 0;
-  if (fd >= 0)
-    ok = close(fd) == 0 && ok;
-  if (!ok || rename(temporary, path) < 0)
-    log_warn("the private network's nodes were not saved: after a reboot containers wait for a master", "error", strerror(errno));
+  struct err err = {.msg = "there are too many"};
+  char path[PATH_MAX];
+  saved_path(network, path);
+  if ((network->wanted && pb_pack(&network->wanted->base, &packed) < 0) || file_write(path, packed.data, packed.len, 0600, &err) < 0)
+    log_warn("the private network's nodes were not saved: after a reboot containers wait for a master", "error", err.msg);
   buf_free(&packed);
 }
 
 static void load(struct network *network) {
   struct buf packed = BUF_INIT(MAX_MESSAGE);
   char path[PATH_MAX];
-  struct err err;
-  int fd = saved_path(network, "", path) == 0 ? open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW) : -1;
-  if (fd < 0)
-    return;
-  if (buf_read(&packed, fd, MAX_MESSAGE) < 0)
-    log_warn("the private network's nodes cannot be read", "file", path, "error", strerror(errno));
-  else if (packed.len && !(network->wanted = (Node__Overlay *)pb_unpack(&node__overlay__descriptor, packed.data, packed.len, &err)))
+  struct err err = {0};
+  saved_path(network, path);
+  if (file_read(path, FILE_NO_LINK, &packed, &err) == 0 && packed.len)
+    network->wanted = (Node__Overlay *)pb_unpack(&node__overlay__descriptor, packed.data, packed.len, &err);
+  if (err.code != ERR_NONE && err.sys_errno != ENOENT)
     log_warn("the private network's nodes cannot be read", "file", path, "error", err.msg);
-  close(fd);
   buf_free(&packed);
 }
 
@@ -167,25 +161,14 @@ static int compare_docker_chain(struct network *network, const struct network_pl
 
 static int change_link(struct network *network, const struct network_plan *plan, enum network_link_step step, int *ret_index, struct err *err) {
   struct kernel_link link = plan->link;
-  for (size_t n = 0; n < network->has.link_count; n++)
-    if (strcmp(network->has.links[n].name, link.name) == 0)
-      link.index = network->has.links[n].index;
-  int done = 0;
-  switch (step) {
-  case NETWORK_LINK_KEEP:
-    break;
-  case NETWORK_LINK_CHANGE:
+  const struct kernel_link *there = kernel_link_named(&network->has, link.name);
+  if (there)
+    link.index = there->index;
+  int done = step == NETWORK_LINK_REPLACE ? rtnetlink_remove_link(network->rtnetlink, link.name, err) : 0;
+  if (step == NETWORK_LINK_CHANGE)
     done = rtnetlink_change_link(network->rtnetlink, &link, err);
-    break;
-  case NETWORK_LINK_REPLACE:
-    done = rtnetlink_remove_link(network->rtnetlink, link.name, err);
-    if (done == 0)
-      done = rtnetlink_create_link(network->rtnetlink, &link, err);
-    break;
-  case NETWORK_LINK_CREATE:
+  else if (step != NETWORK_LINK_KEEP && done == 0)
     done = rtnetlink_create_link(network->rtnetlink, &link, err);
-    break;
-  }
   *ret_index = link.index;
   return done;
 }
@@ -212,7 +195,7 @@ static int compare_links(struct network *network, const struct network_plan *pla
 /* ---- the comparison ---- */
 
 static void compare_by(struct network *network, int64_t at) {
-  if ((!loop_timer_is_set(&network->compare) || network->compare.at > at))
+  if (!loop_timer_is_set(&network->compare) || network->compare.at > at)
     loop_timer_at(network->a->loop, &network->compare, at);
 }
 
@@ -328,7 +311,7 @@ static void on_timer(void *arg) {
   int64_t now = loop_now(network->a->loop);
   char name[FIREWALL_NAME_SIZE], lists[300];
   struct err err;
-  if (network->reader.running) {
+  if (network->reader.nft.running) {
     compare_by(network, now + COMPARE_APART);
     return;
   }
@@ -366,27 +349,20 @@ void network_desired(struct network *network, const Node__DesiredState *desired)
   if (same && api_is_open == network->api_is_open)
     return;
   network->api_is_open = api_is_open;
-  Node__Overlay *before = NULL, *copy = overlay ? (Node__Overlay *)pb_clone(&overlay->base) : NULL;
-  if (!same && (copy || !overlay)) {
+  Node__Overlay *before = NULL;
+  if (!same) {
     before = network->wanted;
-    network->wanted = copy;
+    network->wanted = overlay ? (Node__Overlay *)pb_clone(&overlay->base) : NULL;
     save(network);
-  } else if (copy) {
-    node__overlay__free_unpacked(copy, NULL);
   }
   compare(network);
   if (!same)
     addresses_follow(network->a->addresses, network->wanted);
-  if (before) /* until now the core has used it */
-    node__overlay__free_unpacked(before, NULL);
+  pb_free(before); /* until now the core has used it */
 }
 
-struct network *network_open(struct agent *a, struct err *err) {
-  struct network *network = calloc(1, sizeof *network);
-  if (!network) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
+struct network *network_open(struct agent *a) {
+  struct network *network = xcalloc(1, sizeof *network);
   *network = (struct network){.a = a,
                               .compare = {.cb = on_timer, .arg = network},
                               .reader = {.loop = a->loop, .done = on_rules, .arg = network},
@@ -409,7 +385,6 @@ void network_close(struct network *network) {
   bridges_fini(&network->bridges);
   buf_free(&network->rules);
   buf_free(&network->rules_listed);
-  if (network->wanted)
-    node__overlay__free_unpacked(network->wanted, NULL);
+  pb_free(network->wanted);
   free(network);
 }

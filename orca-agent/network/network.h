@@ -9,8 +9,8 @@
 
 #include "orca-agent/agent.h"
 
-struct network *network_open(struct agent *a, struct err *err); /* also sets up what the last message wanted */
-void network_close(struct network *network);                    /* takes NULL */
+struct network *network_open(struct agent *a); /* also sets up what the last message wanted */
+void network_close(struct network *network);   /* takes NULL */
 /* Takes in what a desired state says about the private network. Call it before the core gets the state, which may have instances for it. */
 void network_desired(struct network *network, const Node__DesiredState *desired);
 

@@ -18,14 +18,14 @@ static bool overlaps(struct overlay_range a, struct overlay_range b) {
   return (a.address & common) == (b.address & common);
 }
 
-static const struct kernel_link *find_link(const struct kernel_state *has, int index) {
+const struct kernel_link *kernel_link_at(const struct kernel_state *has, int index) {
   for (size_t n = 0; n < has->link_count; n++)
     if (has->links[n].index == index)
       return &has->links[n];
   return NULL;
 }
 
-static const struct kernel_link *find_device(const struct kernel_state *has, const char *name) {
+const struct kernel_link *kernel_link_named(const struct kernel_state *has, const char *name) {
   for (size_t n = 0; n < has->link_count; n++)
     if (strcmp(has->links[n].name, name) == 0)
       return &has->links[n];
@@ -51,7 +51,7 @@ static const struct kernel_entry *find_overlap(const struct network_plan *plan, 
     const struct kernel_entry *entry = &has->entries[n];
     bool is_default = entry->kind == KERNEL_ROUTE && !entry->range.prefix;
     if ((entry->kind == KERNEL_ADDRESS || entry->kind == KERNEL_ROUTE) && !is_default && overlaps(entry->range, range) &&
-        !is_ours(plan, entry, find_link(has, entry->link)))
+        !is_ours(plan, entry, kernel_link_at(has, entry->link)))
       return entry;
   }
   return NULL;
@@ -78,7 +78,7 @@ static int check_overlap(const struct network_plan *plan, const struct kernel_st
   if (!other)
     return 0;
   char subnet[20], taken[20], free_range[20], remedy[120];
-  const struct kernel_link *link = find_link(has, other->link);
+  const struct kernel_link *link = kernel_link_at(has, other->link);
   overlay_print(plan->subnet, subnet);
   overlay_print(other->range, taken);
   if (find_free(plan, has, free_range))
@@ -91,7 +91,7 @@ static int check_overlap(const struct network_plan *plan, const struct kernel_st
 
 /* Routes that others add while the private network is in use don't end it. */
 static bool is_set_up(const struct network_plan *plan, const struct kernel_state *has) {
-  const struct kernel_link *link = find_device(has, plan->link.name);
+  const struct kernel_link *link = kernel_link_named(has, plan->link.name);
   uint32_t own = overlay_node_address(plan->subnet, plan->node);
   for (size_t n = 0; link && n < has->entry_count; n++)
     if (has->entries[n].kind == KERNEL_ADDRESS && has->entries[n].link == link->index && has->entries[n].range.address == own)
@@ -123,7 +123,7 @@ static unsigned underlay_mtu(const struct kernel_state *has, uint32_t address, b
     const struct kernel_entry *entry = &has->entries[n];
     bool has_address = entry->kind == KERNEL_ADDRESS && entry->range.address == address;
     if (has_address || (entry->kind == KERNEL_ROUTE && !entry->range.prefix && !link))
-      link = find_link(has, entry->link);
+      link = kernel_link_at(has, entry->link);
     *ret_is_local = has_address;
   }
   return link && link->mtu >= SMALLEST_MTU ? link->mtu : ETHERNET_MTU;
@@ -183,7 +183,7 @@ static void add_self(struct network_plan *plan, const char *cluster_id, const st
 /* Returns whether the range is in the private network of another cluster, which is on this machine too. */
 static bool is_of_other_cluster(const struct network_plan *plan, const struct kernel_state *has, struct overlay_range range) {
   for (size_t n = 0; n < has->entry_count; n++) {
-    const struct kernel_link *link = has->entries[n].kind == KERNEL_ROUTE ? find_link(has, has->entries[n].link) : NULL;
+    const struct kernel_link *link = has->entries[n].kind == KERNEL_ROUTE ? kernel_link_at(has, has->entries[n].link) : NULL;
     if (link && link->is_vxlan && strcmp(link->name, plan->link.name) != 0 && overlaps(has->entries[n].range, range))
       return true;
   }
@@ -194,7 +194,7 @@ static void add_earlier_networks(struct network_plan *plan, const struct kernel_
   char bridge[NETWORK_DEVICE_SIZE];
   for (size_t n = 0; n < has->entry_count && plan->earlier_count < OVERLAY_NETWORKS; n++) {
     const struct kernel_entry *entry = &has->entries[n];
-    const struct kernel_link *link = entry->kind == KERNEL_ROUTE ? find_link(has, entry->link) : NULL;
+    const struct kernel_link *link = entry->kind == KERNEL_ROUTE ? kernel_link_at(has, entry->link) : NULL;
     network_bridge_name(entry->range.address, bridge);
     if (link && strcmp(link->name, bridge) == 0 && !overlaps(entry->range, plan->subnet) && !is_of_other_cluster(plan, has, entry->range))
       plan->earlier[plan->earlier_count++] = entry->range;
@@ -254,7 +254,7 @@ static enum network_link_step compare_link(const struct kernel_link *want, const
 }
 
 void network_plan_compare(const struct network_plan *plan, const struct kernel_state *has, struct network_steps *ret) {
-  const struct kernel_link *link = find_device(has, plan->link.name);
+  const struct kernel_link *link = kernel_link_named(has, plan->link.name);
   bool found[NETWORK_MAX_ENTRIES] = {false};
   *ret = (struct network_steps){.link = compare_link(&plan->link, link)};
   bool kept = ret->link == NETWORK_LINK_KEEP || ret->link == NETWORK_LINK_CHANGE;

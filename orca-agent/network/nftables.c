@@ -15,10 +15,8 @@ static int run(const char *const *argv, const char *input, struct buf *output, s
   struct subprocess nft;
   if (subprocess_start(&nft, &(struct subprocess_options){.argv = argv, .input = input, .output_max = OUTPUT_MAX, .errors_too = true}, err) < 0)
     return err->sys_errno == ENOENT ? err_set(err, ERR_UNSUPPORTED, "there is no program nft on this node: install the package nftables") : -1;
-  struct pollfd ended = {.fd = nft.ended, .events = POLLIN};
-  int in_time = poll(&ended, 1, DEADLINE_MS);
-  int status = subprocess_finish(&nft, output);
-  if (in_time <= 0)
+  int status = subprocess_wait(&nft, DEADLINE_MS, output);
+  if (status < 0)
     return err_set(err, ERR_TIMEOUT, "nft has not ended after %d s, and was killed", DEADLINE_MS / 1000);
   if (buf_failed(output))
     return err_set(err, ERR_TOO_LARGE, "nft printed more than %zu bytes", output->cap);

@@ -10,9 +10,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+
 #define MESSAGE_SIZE 1024u
 #define ANSWER_SIZE 32768u /* the most that the kernel puts into one */
-#define MAX_LIST 100000u
+#define MAX_LIST 65536u
 #define DUMP_TRIES 20u
 
 struct rtnetlink {
@@ -34,8 +36,8 @@ static void disconnect(struct rtnetlink *nl) {
 }
 
 struct rtnetlink *rtnetlink_open(struct err *err) {
-  struct rtnetlink *nl = calloc(1, sizeof *nl);
-  int failed = nl ? connect_kernel(nl) : ENOMEM;
+  struct rtnetlink *nl = xcalloc(1, sizeof *nl);
+  int failed = connect_kernel(nl);
   if (!failed)
     return nl;
   err_errno(err, failed, "rtnetlink");
@@ -107,7 +109,6 @@ static int change(struct rtnetlink *nl, struct nlmsghdr *message, uint16_t flags
 
 struct attributes {
   const struct nlattr *list[256];
-  unsigned most;
 };
 
 static int note_attribute(const struct nlattr *attribute, void *arg) {
@@ -147,17 +148,10 @@ static void read_mac(const struct attributes *all, unsigned type, uint8_t out[NE
     memcpy(out, mnl_attr_get_payload(all->list[type]), NETWORK_MAC_SIZE);
 }
 
-/* Makes room for one more; NULL when memory runs out, or there are too many. */
-static void *grow(void *list, size_t count, size_t *size, size_t item) {
-  if (count < *size)
-    return list;
-  size_t more = *size ? *size * 2 : 32;
-  void *grown = more <= MAX_LIST ? reallocarray(list, more, item) : NULL;
-  if (grown)
-    *size = more;
-  else
-    errno = ENOMEM;
-  return grown;
+/* Ends a dump that has more than MAX_LIST items. */
+static int too_many(void) {
+  errno = ENOMEM;
+  return MNL_CB_ERROR;
 }
 
 static void read_vxlan(const struct nlattr *info, struct kernel_link *link) {
@@ -179,11 +173,9 @@ static int on_link(const struct nlmsghdr *message, void *arg) {
   const struct ifinfomsg *header = mnl_nlmsg_get_payload(message);
   struct attributes all = {0};
   mnl_attr_parse(message, sizeof *header, note_attribute, &all);
-  struct kernel_link *list = grow(state->links, state->link_count, &state->link_size, sizeof *list);
-  if (!list)
-    return MNL_CB_ERROR;
-  state->links = list;
-  struct kernel_link *link = &list[state->link_count++];
+  if (state->link_count == MAX_LIST)
+    return too_many();
+  struct kernel_link *link = &ARRAY_PUSH(state->links, state->link_count, state->link_size);
   *link = (struct kernel_link){
       .index = header->ifi_index, .master = (int)u32_of(&all, IFLA_MASTER), .up = header->ifi_flags & IFF_UP, .mtu = u32_of(&all, IFLA_MTU)};
   if (all.list[IFLA_IFNAME])
@@ -194,13 +186,11 @@ static int on_link(const struct nlmsghdr *message, void *arg) {
   return MNL_CB_OK;
 }
 
-static struct kernel_entry *add_entry(struct kernel_state *state, enum kernel_entry_kind kind, int link) {
-  struct kernel_entry *list = grow(state->entries, state->entry_count, &state->entry_size, sizeof *list);
-  if (!list)
-    return NULL;
-  state->entries = list;
-  list[state->entry_count] = (struct kernel_entry){.kind = kind, .link = link};
-  return &list[state->entry_count++];
+static int add_entry(struct kernel_state *state, struct kernel_entry entry) {
+  if (state->entry_count == MAX_LIST)
+    return too_many();
+  ARRAY_PUSH(state->entries, state->entry_count, state->entry_size) = entry;
+  return MNL_CB_OK;
 }
 
 static int on_address(const struct nlmsghdr *message, void *arg) {
@@ -210,11 +200,9 @@ static int on_address(const struct nlmsghdr *message, void *arg) {
   mnl_attr_parse(message, sizeof *header, note_attribute, &all);
   if (!read_address(arg, &all, all.list[IFA_LOCAL] ? IFA_LOCAL : IFA_ADDRESS, header->ifa_family, &address))
     return MNL_CB_OK;
-  struct kernel_entry *entry = add_entry(arg, header->ifa_family == AF_INET6 ? KERNEL_ADDRESS6 : KERNEL_ADDRESS, (int)header->ifa_index);
-  if (!entry)
-    return MNL_CB_ERROR;
-  entry->range = (struct overlay_range){address, prefix_of(header->ifa_family, header->ifa_prefixlen)};
-  return MNL_CB_OK;
+  struct kernel_entry entry = {.kind = header->ifa_family == AF_INET6 ? KERNEL_ADDRESS6 : KERNEL_ADDRESS, .link = (int)header->ifa_index};
+  entry.range = (struct overlay_range){address, prefix_of(header->ifa_family, header->ifa_prefixlen)};
+  return add_entry(arg, entry);
 }
 
 static int on_route(const struct nlmsghdr *message, void *arg) {
@@ -227,12 +215,10 @@ static int on_route(const struct nlmsghdr *message, void *arg) {
   if (table != RT_TABLE_MAIN || header->rtm_flags & RTM_F_CLONED || of_address || !read_address(arg, &all, RTA_DST, header->rtm_family, &address))
     return MNL_CB_OK;
   read_address(arg, &all, RTA_GATEWAY, header->rtm_family, &via);
-  struct kernel_entry *entry = add_entry(arg, header->rtm_family == AF_INET6 ? KERNEL_ROUTE6 : KERNEL_ROUTE, (int)u32_of(&all, RTA_OIF));
-  if (!entry)
-    return MNL_CB_ERROR;
-  entry->range = (struct overlay_range){address, prefix_of(header->rtm_family, header->rtm_dst_len)};
-  entry->via = via;
-  return MNL_CB_OK;
+  struct kernel_entry entry = {.kind = header->rtm_family == AF_INET6 ? KERNEL_ROUTE6 : KERNEL_ROUTE, .link = (int)u32_of(&all, RTA_OIF)};
+  entry.range = (struct overlay_range){address, prefix_of(header->rtm_family, header->rtm_dst_len)};
+  entry.via = via;
+  return add_entry(arg, entry);
 }
 
 static int on_neighbour(const struct nlmsghdr *message, void *arg) {
@@ -246,15 +232,13 @@ static int on_neighbour(const struct nlmsghdr *message, void *arg) {
   if ((is_forward && !all.list[NDA_DST]) /* of a bridge */ || !read_address(arg, &all, NDA_DST, header->ndm_family, &address))
     return MNL_CB_OK;
   enum kernel_entry_kind kind = is_forward ? KERNEL_FORWARD : header->ndm_family == AF_INET6 ? KERNEL_NEIGHBOUR6 : KERNEL_NEIGHBOUR;
-  struct kernel_entry *entry = add_entry(arg, kind, header->ndm_ifindex);
-  if (!entry)
-    return MNL_CB_ERROR;
-  read_mac(&all, NDA_LLADDR, entry->mac);
+  struct kernel_entry entry = {.kind = kind, .link = header->ndm_ifindex};
+  read_mac(&all, NDA_LLADDR, entry.mac);
   if (is_forward)
-    entry->via = address;
+    entry.via = address;
   else
-    entry->range = (struct overlay_range){address, 32};
-  return MNL_CB_OK;
+    entry.range = (struct overlay_range){address, 32};
+  return add_entry(arg, entry);
 }
 
 int rtnetlink_read(struct rtnetlink *nl, struct kernel_state *ret, struct err *err) {
@@ -309,37 +293,22 @@ int rtnetlink_create_link(struct rtnetlink *nl, struct kernel_link *link, struct
   mnl_attr_put_u32(message, IFLA_MTU, link->mtu);
   mnl_attr_put(message, IFLA_ADDRESS, sizeof link->mac, link->mac);
   struct nlattr *info = mnl_attr_nest_start(message, IFLA_LINKINFO);
-  mnl_attr_put_strz(message, IFLA_INFO_KIND, "vxlan");
-  struct nlattr *data = mnl_attr_nest_start(message, IFLA_INFO_DATA);
-  mnl_attr_put_u32(message, IFLA_VXLAN_ID, link->vni);
-  mnl_attr_put_u16(message, IFLA_VXLAN_PORT, htons(link->udp_port));
-  mnl_attr_put_u8(message, IFLA_VXLAN_LEARNING, link->learning);
-  if (link->local)
-    mnl_attr_put_u32(message, IFLA_VXLAN_LOCAL, htonl(link->local));
-  mnl_attr_nest_end(message, data);
+  mnl_attr_put_strz(message, IFLA_INFO_KIND, link->is_vxlan ? "vxlan" : "bridge");
+  if (link->is_vxlan) {
+    struct nlattr *data = mnl_attr_nest_start(message, IFLA_INFO_DATA);
+    mnl_attr_put_u32(message, IFLA_VXLAN_ID, link->vni);
+    mnl_attr_put_u16(message, IFLA_VXLAN_PORT, htons(link->udp_port));
+    mnl_attr_put_u8(message, IFLA_VXLAN_LEARNING, link->learning);
+    if (link->local)
+      mnl_attr_put_u32(message, IFLA_VXLAN_LOCAL, htonl(link->local));
+    mnl_attr_nest_end(message, data);
+  }
   mnl_attr_nest_end(message, info);
   int failed = change(nl, message, NLM_F_CREATE | NLM_F_EXCL);
   if (failed)
-    return err_errno(err, failed, "creating the VXLAN device %s", link->name);
+    return err_errno(err, failed, "creating the %s %s", link->is_vxlan ? "VXLAN device" : "bridge", link->name);
   link->index = (int)if_nametoindex(link->name);
-  return link->index ? 0 : err_errno(err, errno, "the VXLAN device %s", link->name);
-}
-
-int rtnetlink_create_bridge(struct rtnetlink *nl, struct kernel_link *link, struct err *err) {
-  char space[MESSAGE_SIZE];
-  struct nlmsghdr *message = mnl_nlmsg_put_header(space);
-  put_up(put_link(message, RTM_NEWLINK, 0));
-  mnl_attr_put_strz(message, IFLA_IFNAME, link->name);
-  mnl_attr_put_u32(message, IFLA_MTU, link->mtu);
-  mnl_attr_put(message, IFLA_ADDRESS, sizeof link->mac, link->mac);
-  struct nlattr *info = mnl_attr_nest_start(message, IFLA_LINKINFO);
-  mnl_attr_put_strz(message, IFLA_INFO_KIND, "bridge");
-  mnl_attr_nest_end(message, info);
-  int failed = change(nl, message, NLM_F_CREATE | NLM_F_EXCL);
-  if (failed)
-    return err_errno(err, failed, "creating the bridge %s", link->name);
-  link->index = (int)if_nametoindex(link->name);
-  return link->index ? 0 : err_errno(err, errno, "the bridge %s", link->name);
+  return link->index ? 0 : err_errno(err, errno, "the %s %s", link->is_vxlan ? "VXLAN device" : "bridge", link->name);
 }
 
 int rtnetlink_set_master(struct rtnetlink *nl, int index, int bridge, struct err *err) {

@@ -17,9 +17,8 @@ void rtnetlink_use_v6(struct rtnetlink *nl, const uint8_t v6[NETWORK_V6_START]);
 int rtnetlink_read(struct rtnetlink *nl, struct kernel_state *ret, struct err *err);
 void kernel_state_fini(struct kernel_state *state);
 
-/* Creates a VXLAN device that is up, and sets link->index. */
+/* Creates a VXLAN device, or without is_vxlan a bridge, that is up, and sets link->index. */
 int rtnetlink_create_link(struct rtnetlink *nl, struct kernel_link *link, struct err *err);
-int rtnetlink_create_bridge(struct rtnetlink *nl, struct kernel_link *link, struct err *err); /* it is up; sets link->index */
 int rtnetlink_set_master(struct rtnetlink *nl, int index, int bridge, struct err *err);
 /* It is down and has no configuration. sys_errno EOPNOTSUPP: the kernel has no WireGuard. */
 int rtnetlink_create_wireguard(struct rtnetlink *nl, const char *name, struct err *err);

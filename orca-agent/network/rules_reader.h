@@ -2,17 +2,13 @@
 #ifndef ORCA_AGENT_NETWORK_RULES_READER_H
 #define ORCA_AGENT_NETWORK_RULES_READER_H
 
-#include "common/loop.h"
-#include "common/subprocess.h"
+#include "common/child.h"
 
 struct rules_reader {
   struct loop *loop;
   void (*done)(void *arg, const char *rules); /* rules: as text without counters; "": they could not be read */
   void *arg;
-  struct loop_io io; /* this and the following: its own */
-  struct loop_timer deadline;
-  struct subprocess nft;
-  bool running;
+  struct child nft;
 };
 
 /* lists: commands like "list table ip NAME\n". Calls `done` later, once; not after -1. The struct must not move meanwhile. */

@@ -13,8 +13,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/file.h"
 #include "common/log.h"
 #include "common/subprocess.h"
 
@@ -75,14 +77,10 @@ static int make_key(const struct wireguard *w, const char *name, struct err *err
     return -1;
   crypto_base64(secret, sizeof secret, text);
   key_path(w, name, path);
-  int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-  bool ok = fd >= 0 && write(fd, text, KEY_TEXT - 1) == KEY_TEXT - 1 && fsync(fd) == 0;
-  int why = errno;
-  if (fd >= 0)
-    close(fd);
+  int rc = file_write(path, text, KEY_TEXT - 1, 0600, err);
   crypto_wipe(secret, sizeof secret);
   crypto_wipe(text, sizeof text);
-  return ok ? 0 : err_errno(err, why, "%s", path);
+  return rc;
 }
 
 static void report_key(struct wireguard *w) {
@@ -138,9 +136,7 @@ static int configure(const char *device, struct buf *config, struct err *err) {
   struct buf output = BUF_INIT(4097);
   if (subprocess_start(&wg, &(struct subprocess_options){.argv = argv, .input = buf_str(config), .output_max = 4096, .errors_too = true}, err) < 0)
     return err->sys_errno == ENOENT ? err_set(err, ERR_UNSUPPORTED, "there is no program wg on this node: install the package wireguard-tools") : -1;
-  struct pollfd ended = {.fd = wg.ended, .events = POLLIN};
-  int in_time = poll(&ended, 1, DEADLINE_MS), status = subprocess_finish(&wg, &output);
-  bool ok = in_time > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0;
+  bool ok = subprocess_wait(&wg, DEADLINE_MS, &output) == 0;
   const char *said = buf_str(&output);
   if (!ok)
     err_set(err, ERR_INTERNAL, "wg: %.*s", (int)strcspn(said, "\n"), *said ? said : "it did not end in time");
@@ -148,17 +144,10 @@ static int configure(const char *device, struct buf *config, struct err *err) {
   return ok ? 0 : -1;
 }
 
-static const struct kernel_link *find_link(const struct kernel_state *has, const char *name) {
-  for (size_t i = 0; i < has->link_count; i++)
-    if (strcmp(has->links[i].name, name) == 0)
-      return &has->links[i];
-  return NULL;
-}
-
 static int remove_device(struct wireguard *w, const struct network_plan *plan, struct rtnetlink *rtnetlink, const struct kernel_state *has,
                          struct err *err) {
   char path[PATH_MAX];
-  if (!find_link(has, plan->tunnel.name))
+  if (!kernel_link_named(has, plan->tunnel.name))
     return 0;
   snprintf(path, sizeof path, "%.4000s/" FALLBACK, w->a->daemon->config.run_dir);
   unlink(path);
@@ -168,7 +157,7 @@ static int remove_device(struct wireguard *w, const struct network_plan *plan, s
 
 /* Its address, whose prefix makes the kernel add the route to the other nodes' ones. */
 static int complete_device(const struct network_plan *plan, struct rtnetlink *rtnetlink, const struct kernel_state *has, int index, struct err *err) {
-  const struct kernel_link *link = find_link(has, plan->tunnel.name);
+  const struct kernel_link *link = kernel_link_named(has, plan->tunnel.name);
   struct kernel_link wanted = plan->tunnel;
   struct kernel_entry own = {.kind = KERNEL_ADDRESS, .link = index, .range = {plan->tunnel.local, overlay_node_slice(plan->subnet, 0).prefix}};
   bool changed = !link || !link->up || link->mtu != wanted.mtu, there = false;
@@ -203,9 +192,7 @@ int wireguard_set_up(struct wireguard *w, const Node__Overlay *overlay, const st
       config = before;
     }
   }
-  if (config.data)
-    crypto_wipe(config.data, config.size);
-  buf_free(&config);
+  buf_wipe(&config);
   int completed = changed < 0 ? -1 : complete_device(plan, rtnetlink, has, index, err);
   return completed < 0 ? -1 : changed || completed;
 }
@@ -213,12 +200,8 @@ int wireguard_set_up(struct wireguard *w, const Node__Overlay *overlay, const st
 /* ---- life ---- */
 
 struct wireguard *wireguard_open(struct agent *a, struct err *err) {
-  struct wireguard *w = calloc(1, sizeof *w);
+  struct wireguard *w = xcalloc(1, sizeof *w);
   char unused[KEY_TEXT];
-  if (!w) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
   w->a = a;
   w->applied = BUF_INIT(CONFIG_MAX);
   if (read_key(w, "key", w->private_key, w->public_key) < 0 &&
@@ -236,9 +219,7 @@ struct wireguard *wireguard_open(struct agent *a, struct err *err) {
 void wireguard_close(struct wireguard *w) {
   if (!w)
     return;
-  if (w->applied.data)
-    crypto_wipe(w->applied.data, w->applied.size);
-  buf_free(&w->applied);
+  buf_wipe(&w->applied);
   crypto_wipe(w->private_key, sizeof w->private_key);
   w->a->node.wireguard_key = NULL;
   free(w);

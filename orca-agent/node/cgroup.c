@@ -9,24 +9,14 @@
 #include <string.h>
 #include <unistd.h>
 
-static int slurp(const char *path, char *out, size_t size) {
-  int fd = open(path, O_RDONLY | O_CLOEXEC);
-  if (fd < 0)
-    return -1;
-  size_t len = 0;
-  ssize_t n;
-  while (len < size - 1 && (n = read(fd, out + len, size - 1 - len)) > 0)
-    len += (size_t)n;
-  close(fd);
-  out[len] = 0;
-  return len ? 0 : -1;
-}
+#include "common/alloc.h"
+#include "common/file.h"
 
 static int read_file(const char *dir, const char *name, char *out, size_t size) {
   char path[PATH_MAX + 64];
   if (!*dir || snprintf(path, sizeof path, "%s/%s", dir, name) >= (int)sizeof path)
     return -1;
-  return slurp(path, out, size);
+  return file_read_start(path, out, size) > 0 ? 0 : -1;
 }
 
 static bool number(const char *text, uint64_t *ret) {
@@ -68,18 +58,15 @@ struct found {
 };
 
 /* Allocate only what is needed: there is one of these per container. */
-static int keep(const struct found *found, struct cgroup_paths *ret) {
+static void keep(const struct found *found, struct cgroup_paths *ret) {
   size_t cpu = strlen(found->cpu) + 1, memory = strlen(found->memory) + 1, pids = strlen(found->pids) + 1, io = strlen(found->io) + 1;
-  char *text = malloc(cpu + memory + pids + io);
-  if (!text)
-    return -1;
+  char *text = xmalloc(cpu + memory + pids + io);
   memcpy(text, found->cpu, cpu);
   memcpy(text + cpu, found->memory, memory);
   memcpy(text + cpu + memory, found->pids, pids);
   memcpy(text + cpu + memory + pids, found->io, io);
   *ret = (struct cgroup_paths){
       .cpu = text, .memory = text + cpu, .pids = text + cpu + memory, .io = text + cpu + memory + pids, .v2 = found->v2, .text = text};
-  return 0;
 }
 
 void cgroup_paths_free(struct cgroup_paths *paths) {
@@ -91,7 +78,7 @@ int cgroup_find(const char *proc, const char *root, pid_t pid, struct cgroup_pat
   char path[PATH_MAX], text[8192];
   struct found found = {.cpu = ""};
   snprintf(path, sizeof path, "%s/%d/cgroup", proc, (int)pid);
-  if (pid <= 0 || slurp(path, text, sizeof text) < 0)
+  if (pid <= 0 || file_read_start(path, text, sizeof text) <= 0)
     return -1;
   char *save = NULL;
   for (char *line = strtok_r(text, "\n", &save); line; line = strtok_r(NULL, "\n", &save)) {
@@ -124,7 +111,8 @@ int cgroup_find(const char *proc, const char *root, pid_t pid, struct cgroup_pat
   }
   if (!*found.cpu && !*found.memory)
     return -1;
-  return keep(&found, ret);
+  keep(&found, ret);
+  return 0;
 }
 
 static uint64_t less(uint64_t a, uint64_t b) {
@@ -158,19 +146,13 @@ int cgroup_read(const struct cgroup_paths *paths, struct cgroup_usage *ret) {
     if (read_file(paths->cpu, "cpu.stat", text, sizeof text) < 0 || !field(text, "usage_usec", &n))
       return -1;
     u.cpu_ns = n * 1000;
-    if (read_file(paths->memory, "memory.current", text, sizeof text) == 0 && number(text, &n)) {
-      if (read_file(paths->memory, "memory.stat", text, sizeof text) == 0)
-        field(text, "inactive_file", &cache);
-      u.memory = less(n, cache);
-    }
-  } else {
-    if (read_file(paths->cpu, "cpuacct.usage", text, sizeof text) < 0 || !number(text, &u.cpu_ns))
-      return -1;
-    if (read_file(paths->memory, "memory.usage_in_bytes", text, sizeof text) == 0 && number(text, &n)) {
-      if (read_file(paths->memory, "memory.stat", text, sizeof text) == 0)
-        field(text, "total_inactive_file", &cache);
-      u.memory = less(n, cache);
-    }
+  } else if (read_file(paths->cpu, "cpuacct.usage", text, sizeof text) < 0 || !number(text, &u.cpu_ns)) {
+    return -1;
+  }
+  if (read_file(paths->memory, paths->v2 ? "memory.current" : "memory.usage_in_bytes", text, sizeof text) == 0 && number(text, &n)) {
+    if (read_file(paths->memory, "memory.stat", text, sizeof text) == 0)
+      field(text, paths->v2 ? "inactive_file" : "total_inactive_file", &cache);
+    u.memory = less(n, cache);
   }
   if (read_file(paths->pids, "pids.current", text, sizeof text) == 0 && number(text, &n))
     u.pids = n > UINT32_MAX ? UINT32_MAX : (uint32_t)n;

@@ -4,9 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/doctor/probe.h"
+#include "common/json.h"
 #include "common/spec/spec.h"
+#include "orca-agent/replies.h"
 
 #define DOCKER_TIMEOUT (3 * NS_PER_SEC)
 
@@ -15,19 +18,9 @@ struct diagnosis {
   struct bus_call *call; /* NULL once it was cancelled */
   json_t *info, *version;
   char error[256];
-  struct diagnosis *next;
 };
 
 /* ---- Docker ---- */
-
-static const char *text_of(const json_t *json, const char *key) {
-  const char *text = json_string_value(json_object_get(json, key));
-  return text ? text : "";
-}
-
-static bool is_true(const json_t *json, const char *key) {
-  return json_is_true(json_object_get(json, key));
-}
 
 static bool has_selinux(const json_t *info) {
   const json_t *options = json_object_get(info, "SecurityOptions");
@@ -48,15 +41,15 @@ void diagnose_docker(struct doctor_report *r, const json_t *info, const json_t *
       .reachable = json_is_object(info) && json_is_object(version),
       .error = error,
       .unsupported = unsupported.msg,
-      .version = text_of(version, "Version"),
-      .api_version = text_of(version, "ApiVersion"),
-      .storage_driver = text_of(info, "Driver"),
-      .cgroup_driver = text_of(info, "CgroupDriver"),
-      .log_driver = text_of(info, "LoggingDriver"),
-      .root = text_of(info, "DockerRootDir"),
-      .memory_limit = is_true(info, "MemoryLimit"),
-      .cpu_quota = is_true(info, "CpuCfsQuota") || is_true(info, "CPUCfsQuota"),
-      .pids_limit = is_true(info, "PidsLimit"),
+      .version = json_text(version, "Version"),
+      .api_version = json_text(version, "ApiVersion"),
+      .storage_driver = json_text(info, "Driver"),
+      .cgroup_driver = json_text(info, "CgroupDriver"),
+      .log_driver = json_text(info, "LoggingDriver"),
+      .root = json_text(info, "DockerRootDir"),
+      .memory_limit = json_flag(info, "MemoryLimit"),
+      .cpu_quota = json_flag(info, "CpuCfsQuota") || json_flag(info, "CPUCfsQuota"),
+      .pids_limit = json_flag(info, "PidsLimit"),
       .selinux = has_selinux(info),
   };
   doctor_check_docker(r, &d);
@@ -98,9 +91,7 @@ size_t diagnose_ports(const struct agent_core *core, struct doctor_port *list, s
 
 static void check_ports(struct agent *a, struct doctor_report *r) {
   const struct node_config *c = &a->daemon->config;
-  struct doctor_port *list = calloc(DIAGNOSE_PORTS, sizeof *list);
-  if (!list)
-    return;
+  struct doctor_port *list = xcalloc(DIAGNOSE_PORTS, sizeof *list);
   size_t count = diagnose_ports(&a->core, list, DIAGNOSE_PORTS - 16);
   bool master = c->role == NODE_MASTER;
   const Model__ClusterSpec *cluster = a->core.cluster;
@@ -144,9 +135,9 @@ static void answer(struct diagnosis *d) {
   struct doctor_report r = {0};
   check_all(d, &r);
   Node__Diagnosis diagnosis = NODE__DIAGNOSIS__INIT;
-  Node__Finding *findings = calloc(r.count + 1, sizeof *findings), **list = calloc(r.count + 1, sizeof(Node__Finding *));
+  Node__Finding *findings = xcalloc(r.count + 1, sizeof *findings), **list = xcalloc(r.count + 1, sizeof(Node__Finding *));
   diagnosis.findings = list;
-  for (size_t i = 0; findings && list && i < r.count; i++) {
+  for (size_t i = 0; i < r.count; i++) {
     node__finding__init(&findings[i]);
     findings[i].check = r.list[i].check;
     findings[i].text = r.list[i].text;
@@ -155,29 +146,20 @@ static void answer(struct diagnosis *d) {
     list[diagnosis.n_findings++] = &findings[i];
   }
   PB_SET(&diagnosis, now_ms, loop_wall(d->a->loop) / NS_PER_MS);
-  Node__Reply reply = NODE__REPLY__INIT;
-  reply.body_case = NODE__REPLY__BODY_DIAGNOSIS;
-  reply.diagnosis = &diagnosis;
-  bus_reply(d->call, &reply.base);
+  bus_reply(d->call, NODE_REPLY(DIAGNOSIS, .diagnosis = &diagnosis));
   free(list);
   free(findings);
   doctor_free(&r);
 }
 
-static void drop(struct diagnosis *d) {
-  struct diagnosis **at = &d->a->diagnoses;
-  while (*at != d)
-    at = &(*at)->next;
-  *at = d->next;
+static void finish(struct diagnosis *d) {
+  if (d->a->closing)
+    reply_error(&d->call, ERR_UNAVAILABLE, "the agent ends");
+  if (d->call)
+    answer(d);
   json_decref(d->info);
   json_decref(d->version);
   free(d);
-}
-
-static void finish(struct diagnosis *d) {
-  if (d->call && !d->a->closing)
-    answer(d);
-  drop(d);
 }
 
 static void store_answer(struct diagnosis *d, const struct docker_reply *reply, json_t **to) {
@@ -194,11 +176,8 @@ static void on_info(void *arg, const struct docker_reply *reply) {
 }
 
 static void request_info(struct diagnosis *d, const char *path, docker_done_fn *done) {
-  if (docker_call(d->a->docker,
-                  &(struct docker_options){.method = "GET", .path = path, .any_version = true, .timeout_ns = DOCKER_TIMEOUT, .done = done, .arg = d}))
-    return;
-  snprintf(d->error, sizeof d->error, "no memory to ask it");
-  finish(d);
+  docker_call(d->a->docker,
+              &(struct docker_options){.method = "GET", .path = path, .any_version = true, .timeout_ns = DOCKER_TIMEOUT, .done = done, .arg = d});
 }
 
 static void on_version(void *arg, const struct docker_reply *reply) {
@@ -210,28 +189,9 @@ static void on_version(void *arg, const struct docker_reply *reply) {
     finish(d);
 }
 
-static void cancelled(void *arg) {
-  ((struct diagnosis *)arg)->call = NULL;
-}
-
 void diagnose(struct agent *a, struct bus_call *call) {
-  static const struct bus_answer_ops ops = {.cancelled = cancelled};
-  struct diagnosis *d = calloc(1, sizeof *d);
-  if (!d) {
-    struct err err;
-    err_set(&err, ERR_MEMORY, "no memory to look");
-    bus_fail(call, &err);
-    return;
-  }
+  struct diagnosis *d = xcalloc(1, sizeof *d);
   d->a = a;
-  d->call = call;
-  d->next = a->diagnoses;
-  a->diagnoses = d;
-  bus_answer_on(call, &ops, d);
+  reply_later(&d->call, call);
   request_info(d, "/version", on_version);
-}
-
-void diagnose_close(struct agent *a) {
-  while (a->diagnoses)
-    drop(a->diagnoses);
 }

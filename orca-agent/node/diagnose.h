@@ -12,7 +12,6 @@
 
 /* Answers the call (Reply.diagnosis) after Docker has answered, or after a timeout. */
 void diagnose(struct agent *a, struct bus_call *call);
-void diagnose_close(struct agent *a); /* frees running checks; call it after Docker's calls and all connections have ended */
 
 /* Exported for tests: evaluates GET /info and GET /version; either may be NULL. */
 void diagnose_docker(struct doctor_report *report, const json_t *info, const json_t *version, const char *error);

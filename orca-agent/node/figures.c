@@ -9,6 +9,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 
 #define CPUS_MAX 256u
@@ -24,8 +25,8 @@ static void read_cpus(Node__NodeFigures *f, const char *proc) {
   char line[1024];
   long hz = sysconf(_SC_CLK_TCK);
   uint64_t tick_ms = hz > 0 && hz <= 1000 ? 1000 / (uint64_t)hz : 10, boot = 0;
-  f->cpu_ms = calloc((size_t)CPUS_MAX * MODES, sizeof *f->cpu_ms);
-  while (file && f->cpu_ms && fgets(line, sizeof line, file)) {
+  f->cpu_ms = xcalloc((size_t)CPUS_MAX * MODES, sizeof *f->cpu_ms);
+  while (file && fgets(line, sizeof line, file)) {
     uint64_t t[MODES] = {0};
     if (sscanf(line, "btime %" SCNu64, &boot) == 1)
       PB_SET(f, boot_ms, (int64_t)boot * 1000);
@@ -43,7 +44,7 @@ static void read_cpus(Node__NodeFigures *f, const char *proc) {
 static void read_load(Node__NodeFigures *f, const char *proc) {
   FILE *file = open_file(proc, "loadavg");
   double load[3];
-  if (file && fscanf(file, "%lf %lf %lf", &load[0], &load[1], &load[2]) == 3 && (f->load_milli = calloc(3, sizeof *f->load_milli)))
+  if (file && fscanf(file, "%lf %lf %lf", &load[0], &load[1], &load[2]) == 3 && (f->load_milli = xcalloc(3, sizeof *f->load_milli)))
     for (; f->n_load_milli < 3; f->n_load_milli++)
       f->load_milli[f->n_load_milli] = (uint32_t)(load[f->n_load_milli] * 1000 + 0.5);
   if (file)
@@ -74,18 +75,9 @@ static void read_memory(Node__NodeFigures *f, const char *proc) {
     (void)fclose(file);
 }
 
-/* Allocates a message at the end of a list. NULL: the list is full, or no memory. */
-#define ADD(list, count, init)                                                                                                                       \
-  ({                                                                                                                                                 \
-    __typeof__(*(list)) one_ = NULL;                                                                                                                 \
-    if (!(list))                                                                                                                                     \
-      (list) = calloc(FIGURES_MAX, sizeof *(list));                                                                                                  \
-    if ((list) && (count) < FIGURES_MAX && (one_ = malloc(sizeof *one_))) {                                                                          \
-      init(one_);                                                                                                                                    \
-      (list)[(count)++] = one_;                                                                                                                      \
-    }                                                                                                                                                \
-    one_;                                                                                                                                            \
-  })
+/* Allocates a message at the end of a list. NULL: the list is full. */
+#define ADD(list, count, type)                                                                                                                       \
+  ((count) < FIGURES_MAX ? ((list) = xreallocarray(list, (count) + 1, sizeof *(list)), (list)[(count)++] = pb_new(&type##__descriptor)) : NULL)
 
 static bool has_device(const Node__NodeFigures *f, const char *device) {
   for (size_t i = 0; i < f->n_filesystems; i++)
@@ -102,13 +94,13 @@ static void read_filesystems(Node__NodeFigures *f, const char *proc) {
     struct statvfs fs;
     if (strncmp(device, "/dev/", 5) != 0 || has_device(f, device) || statvfs(mount, &fs) < 0 || !fs.f_blocks)
       continue;
-    Node__Filesystem *one = ADD(f->filesystems, f->n_filesystems, node__filesystem__init);
+    Node__Filesystem *one = ADD(f->filesystems, f->n_filesystems, node__filesystem);
     if (!one)
       break;
     pb_make_utf8(mount);
-    one->device = strdup(device);
-    one->mount = strdup(mount);
-    one->type = strdup(type);
+    one->device = xstrdup(device);
+    one->mount = xstrdup(mount);
+    one->type = xstrdup(type);
     PB_SET(one, size, (uint64_t)fs.f_blocks * fs.f_frsize);
     PB_SET(one, free, (uint64_t)fs.f_bfree * fs.f_frsize);
     PB_SET(one, available, (uint64_t)fs.f_bavail * fs.f_frsize);
@@ -133,10 +125,10 @@ static void read_disks(Node__NodeFigures *f, const char *proc, const char *sys) 
   uint64_t reads, read_sectors, writes, written_sectors, busy_ms;
   while (file && fscanf(file, " %*u %*u %63s %" SCNu64 " %*u %" SCNu64 " %*u %" SCNu64 " %*u %" SCNu64 " %*u %*u %" SCNu64 "%*[^\n]", device, &reads,
                         &read_sectors, &writes, &written_sectors, &busy_ms) == 6) {
-    Node__Disk *one = is_disk(sys, device) ? ADD(f->disks, f->n_disks, node__disk__init) : NULL;
+    Node__Disk *one = is_disk(sys, device) ? ADD(f->disks, f->n_disks, node__disk) : NULL;
     if (!one)
       continue;
-    one->device = strdup(device);
+    one->device = xstrdup(device);
     PB_SET(one, reads, reads);
     PB_SET(one, read_bytes, read_sectors * 512);
     PB_SET(one, writes, writes);
@@ -157,10 +149,10 @@ static void read_networks(Node__NodeFigures *f, const char *proc) {
                &rx[2], &tx[0], &tx[1], &tx[2]) != 7 ||
         strncmp(device, "veth", 4) == 0)
       continue;
-    Node__NetworkDevice *one = ADD(f->networks, f->n_networks, node__network_device__init);
+    Node__NetworkDevice *one = ADD(f->networks, f->n_networks, node__network_device);
     if (!one)
       break;
-    one->device = strdup(device);
+    one->device = xstrdup(device);
     PB_SET(one, rx_bytes, rx[0]);
     PB_SET(one, rx_packets, rx[1]);
     PB_SET(one, rx_errors, rx[2]);
@@ -185,13 +177,12 @@ static void read_chip(Node__NodeFigures *f, const char *folder) {
     snprintf(input, sizeof input, "temp%u_input", sensor);
     if (!(file = open_file(folder, input)))
       continue;
-    Node__Temperature *one = fscanf(file, "%d", &milli) == 1 ? ADD(f->temperatures, f->n_temperatures, node__temperature__init) : NULL;
+    Node__Temperature *one = fscanf(file, "%d", &milli) == 1 ? ADD(f->temperatures, f->n_temperatures, node__temperature) : NULL;
     (void)fclose(file);
     if (!one)
       continue;
-    one->chip = strdup(name);
-    if (asprintf(&one->sensor, "temp%u", sensor) < 0)
-      one->sensor = NULL;
+    one->chip = xstrdup(name);
+    one->sensor = xasprintf("temp%u", sensor);
     PB_SET(one, milli, milli);
   }
 }
@@ -210,10 +201,7 @@ static void read_temperatures(Node__NodeFigures *f, const char *sys) {
 }
 
 Node__NodeFigures *figures_read(const char *proc, const char *sys) {
-  Node__NodeFigures *f = malloc(sizeof *f);
-  if (!f)
-    return NULL;
-  node__node_figures__init(f);
+  Node__NodeFigures *f = pb_new(&node__node_figures__descriptor);
   read_cpus(f, proc);
   read_load(f, proc);
   read_memory(f, proc);

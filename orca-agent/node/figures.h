@@ -7,7 +7,7 @@
 
 #define FIGURES_MAX 32u /* entries of each kind; CPUs: 256 */
 
-/* proc and sys: "/proc" and "/sys" (others in tests). What can't be read is absent. The caller frees the result; NULL: no memory. */
+/* proc and sys: "/proc" and "/sys" (others in tests). What can't be read is absent. The caller frees the result. */
 Node__NodeFigures *figures_read(const char *proc, const char *sys);
 
 #endif

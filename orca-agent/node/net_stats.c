@@ -12,36 +12,18 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
+#include "common/file.h"
+
 #define TABLE_MAX (256u << 10)
 #define BRIDGES_MAX 1024u
 
-/* Reads the file, truncated to the buffer. Returns its length, or -1. */
-static ssize_t read_all(const char *path, uint8_t *to, size_t size) {
-  int fd = open(path, O_RDONLY | O_CLOEXEC);
-  size_t len = 0;
-  if (fd < 0)
-    return -1;
-  while (len < size) {
-    ssize_t n = read(fd, to + len, size - len);
-    if (n < 0 && errno == EINTR)
-      continue;
-    if (n <= 0)
-      break;
-    len += (size_t)n;
-  }
-  close(fd);
-  return (ssize_t)len;
-}
-
 static int read_number(const char *path, uint64_t *ret) {
-  uint8_t text[64];
-  ssize_t len = read_all(path, text, sizeof text - 1);
-  if (len <= 0)
+  char text[64], *end;
+  if (file_read_start(path, text, sizeof text) <= 0)
     return -1;
-  text[len] = 0;
-  char *end;
-  *ret = strtoull((const char *)text, &end, 0);
-  return end == (const char *)text ? -1 : 0;
+  *ret = strtoull(text, &end, 0);
+  return end == text ? -1 : 0;
 }
 
 int net_stats_arp(const char *text, const char *address, uint8_t mac[6]) {
@@ -103,12 +85,11 @@ static int interface_of_port(const char *sys, const char *bridge, unsigned port,
 
 int net_stats_find(const char *proc, const char *sys, const char *address, char interface[IF_NAMESIZE]) {
   char path[PATH_MAX];
-  uint8_t mac[6], *table = *address ? malloc(TABLE_MAX + 1) : NULL;
+  uint8_t mac[6], *table = *address ? xmalloc(TABLE_MAX + 1) : NULL;
   if (!table)
     return -1;
   snprintf(path, sizeof path, "%s/net/arp", proc);
-  ssize_t len = read_all(path, table, TABLE_MAX);
-  table[len > 0 ? len : 0] = 0;
+  file_read_start(path, (char *)table, TABLE_MAX + 1); /* empty when it can't be read */
   int rc = -1;
   if (net_stats_arp((const char *)table, address, mac) < 0 && default_mac(address, mac) < 0) {
     free(table);
@@ -121,7 +102,7 @@ int net_stats_find(const char *proc, const char *sys, const char *address, char 
     if (e->d_name[0] == '.' || strlen(e->d_name) >= IF_NAMESIZE)
       continue;
     snprintf(path, sizeof path, "%s/class/net/%s/brforward", sys, e->d_name);
-    len = read_all(path, table, TABLE_MAX);
+    ssize_t len = file_read_start(path, (char *)table, TABLE_MAX + 1);
     if (len < 0)
       continue;
     bridges++;

@@ -6,55 +6,49 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/file.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "orca-agent/agent.h"
 
 #define MAX_VOLUMES 4096u
 
 static uint32_t pid_max(void) {
-  FILE *f = fopen("/proc/sys/kernel/pid_max", "re");
-  unsigned n = 0;
-  if (f && fscanf(f, "%u", &n) != 1)
-    n = 0;
-  if (f)
-    fclose(f);
+  char text[32];
+  uint32_t n = file_read_start("/proc/sys/kernel/pid_max", text, sizeof text) > 0 ? (uint32_t)strtoul(text, NULL, 10) : 0;
   return n ? n : 32768;
 }
 
 /* A container with systemd, as tests use them, shares the kernel's boot_id with its host: there the start of process 1 differs. */
 static char *boot_of(void) {
   char id[DAEMON_BOOT_MAX], text[1024] = "";
-  FILE *f = fopen("/proc/1/stat", "re");
-  size_t len = f ? fread(text, 1, sizeof text - 1, f) : 0;
-  const char *at = len ? strrchr(text, ')') : NULL;
-  char *boot = NULL;
-  if (f)
-    (void)fclose(f);
+  const char *at = file_read_start("/proc/1/stat", text, sizeof text) > 0 ? strrchr(text, ')') : NULL;
   for (unsigned field = 2; at && field < 22; field++)
     at = strchr(at + 1, ' ');
   daemon_boot(id);
-  return asprintf(&boot, "%s.%llu", id, at ? strtoull(at, NULL, 10) : 0ULL) < 0 ? NULL : boot;
+  return xasprintf("%s.%llu", id, at ? strtoull(at, NULL, 10) : 0ULL);
 }
 
 void agent_node_status_init(struct agent *a) {
   Model__NodeStatus *st = &a->node;
   struct utsname u;
   model__node_status__init(st);
-  st->name = strdup(a->core.node);
+  st->name = xstrdup(a->core.node);
   long cores = sysconf(_SC_NPROCESSORS_ONLN), pages = sysconf(_SC_PHYS_PAGES), page = sysconf(_SC_PAGESIZE);
   PB_SET(st, cpu_milli, cores > 0 ? (uint32_t)cores * 1000 : 1000);
   PB_SET(st, memory, pages > 0 && page > 0 ? (uint64_t)pages * (uint64_t)page : 0);
   PB_SET(st, pids, pid_max());
   PB_SET(st, docker_ok, 0);
   PB_SET(st, cgroup, access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0 ? 2 : 1);
-  st->version = strdup(ORCA_VERSION);
+  st->version = xstrdup(ORCA_VERSION);
   st->boot = boot_of();
   st->docker_version = a->docker_version;
   st->docker_error = a->docker_error;
   if (uname(&u) == 0) {
-    st->kernel = strdup(u.release);
-    st->arch = strdup(u.machine);
+    st->kernel = xstrdup(u.release);
+    st->arch = xstrdup(u.machine);
   }
 }
 
@@ -79,17 +73,9 @@ void agent_node_status_measure_disks(struct agent *a) {
   a->report.node_dirty = true;
 }
 
-static void free_volumes(Model__NodeStatus *st) {
-  for (size_t n = 0; n < st->n_volumes; n++)
-    free(st->volumes[n]);
-  free(st->volumes);
-  st->volumes = NULL;
-  st->n_volumes = 0;
-}
-
 void agent_node_status_fini(struct agent *a) {
   Model__NodeStatus *st = &a->node;
-  free_volumes(st);
+  free_strings(st->volumes, st->n_volumes);
   char *owned[] = {st->name, st->version, st->kernel, st->arch, st->boot};
   for (size_t n = 0; n < sizeof owned / sizeof *owned; n++)
     if (owned[n] != protobuf_c_empty_string)
@@ -105,34 +91,24 @@ void agent_node_status_set_volumes(struct agent *a, const json_t *answer) {
   size_t count = json_array_size(list), n = 0;
   if (count > MAX_VOLUMES)
     count = MAX_VOLUMES;
-  char **names = calloc(count + 1, sizeof *names);
-  if (!names)
-    return;
+  char **names = xcalloc(count + 1, sizeof *names);
   for (size_t at = 0; at < count; at++) {
     const json_t *labels = json_object_get(json_array_get(list, at), "Labels");
-    const char *cluster = json_string_value(json_object_get(labels, AGENT_LABEL_CLUSTER)),
-               *node = json_string_value(json_object_get(labels, AGENT_LABEL_NODE));
-    const char *project = json_string_value(json_object_get(labels, AGENT_LABEL_PROJECT)),
-               *source = json_string_value(json_object_get(labels, AGENT_LABEL_VOLUME));
+    const char *cluster = json_text_or_null(labels, AGENT_LABEL_CLUSTER), *node = json_text_or_null(labels, AGENT_LABEL_NODE);
+    const char *project = json_text_or_null(labels, AGENT_LABEL_PROJECT), *source = json_text_or_null(labels, AGENT_LABEL_VOLUME);
     if (!cluster || !node || !project || !source || strcmp(cluster, a->self.cluster_id) != 0 || strcmp(node, a->self.node) != 0 ||
-        strlen(project) > 64 || strlen(source) > 128 || asprintf(&names[n], "%s/%s", project, source) < 0)
+        strlen(project) > 64 || strlen(source) > 128)
       continue;
-    n++;
+    names[n++] = xasprintf("%s/%s", project, source);
   }
   qsort(names, n, sizeof *names, by_name);
   bool same = n == a->node.n_volumes;
   for (size_t at = 0; same && at < n; at++)
     same = strcmp(names[at], a->node.volumes[at]) == 0;
-  if (same) {
-    for (size_t at = 0; at < n; at++)
-      free(names[at]);
-    free(names);
-    return;
-  }
-  free_volumes(&a->node);
+  free_strings(a->node.volumes, a->node.n_volumes);
   a->node.volumes = names;
   a->node.n_volumes = n;
-  a->report.node_dirty = true;
+  a->report.node_dirty |= !same;
 }
 
 void agent_node_status_remove_volume(struct agent *a, const char *name) {
@@ -148,17 +124,13 @@ void agent_node_status_remove_volume(struct agent *a, const char *name) {
 
 void agent_node_status_add_volume(struct agent *a, const char *project, const char *source) {
   Model__NodeStatus *st = &a->node;
-  char *name = NULL;
-  if (asprintf(&name, "%s/%s", project, source) < 0)
-    return;
-  char **list = st->n_volumes < MAX_VOLUMES ? reallocarray(st->volumes, st->n_volumes + 1, sizeof *list) : NULL;
-  if (list)
-    st->volumes = list;
-  if (!list || (st->n_volumes && bsearch(&name, list, st->n_volumes, sizeof *list, by_name))) {
+  char *name = xasprintf("%s/%s", project, source);
+  if (st->n_volumes >= MAX_VOLUMES || (st->n_volumes && bsearch(&name, st->volumes, st->n_volumes, sizeof name, by_name))) {
     free(name);
     return;
   }
-  list[st->n_volumes++] = name;
-  qsort(list, st->n_volumes, sizeof *list, by_name);
+  st->volumes = xreallocarray(st->volumes, st->n_volumes + 1, sizeof name);
+  st->volumes[st->n_volumes++] = name;
+  qsort(st->volumes, st->n_volumes, sizeof name, by_name);
   a->report.node_dirty = true;
 }

@@ -8,9 +8,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/packages/package_order.h"
+#include "orca-agent/replies.h"
 
 #define LOOK_EVERY (250 * NS_PER_MS)
 #define FIND_TIMEOUT_MS (INT64_C(50) * 1000) /* less than clients of the API wait */
@@ -63,25 +65,19 @@ static void read_status(struct packages *p) {
 static void read_found(struct packages *p) {
   char text[PACKAGE_TEXT_MAX];
   struct package_found found;
-  struct err err;
   if (package_file_read(PACKAGE_FOUND_FILE, text, NULL) < 0 || package_found_parse(text, &found, NULL) < 0 || found.number != p->search_number) {
     if (loop_wall(p->a->loop) / NS_PER_MS - (int64_t)p->search_number < FIND_TIMEOUT_MS)
       return;
-    err_set(&err, ERR_TIMEOUT, "orca-update has not answered: see `journalctl -u orca-update` on %s", p->a->core.node);
-    bus_fail(p->search, &err);
+    reply_error(&p->search, ERR_TIMEOUT, "orca-update has not answered: see `journalctl -u orca-update` on %s", p->a->core.node);
   } else if (!*found.newest) {
-    err_set(&err, ERR_UNAVAILABLE, "%s: %s", p->a->core.node, found.remark);
-    bus_fail(p->search, &err);
+    reply_error(&p->search, ERR_UNAVAILABLE, "%s: %s", p->a->core.node, found.remark);
   } else {
     Node__Version version = NODE__VERSION__INIT;
-    Node__Reply reply = NODE__REPLY__INIT;
     version.newest = found.newest;
     version.installed = found.installed;
     version.remark = found.remark;
     PB_SET(&version, newer, found.newer);
-    reply.body_case = NODE__REPLY__BODY_VERSION;
-    reply.version = &version;
-    bus_reply(p->search, &reply.base);
+    bus_reply(p->search, NODE_REPLY(VERSION, .version = &version));
   }
   p->search = NULL;
 }
@@ -91,7 +87,7 @@ static bool has_order(void) {
 }
 
 static void look_again(struct packages *p) {
-  if ((p->search || is_working(p) || has_order()))
+  if (p->search || is_working(p) || has_order())
     loop_timer_in(p->a->loop, &p->timer, LOOK_EVERY);
 }
 
@@ -103,13 +99,9 @@ static void on_timer(void *arg) {
   look_again(p);
 }
 
-struct packages *packages_open(struct agent *a, struct err *err) {
-  struct packages *p = calloc(1, sizeof *p);
+struct packages *packages_open(struct agent *a) {
+  struct packages *p = xcalloc(1, sizeof *p);
   char text[PACKAGE_TEXT_MAX];
-  if (!p) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
   p->a = a;
   p->timer = (struct loop_timer){.cb = on_timer, .arg = p};
   model__package_work__init(&p->work);
@@ -158,9 +150,7 @@ static int confirm(uint64_t number, struct err *err) {
 static int check(const struct packages *p, struct err *err) {
   if (!p->present)
     return err_set(err, ERR_UNSUPPORTED, "orca was not installed as packages on %s: update it by hand", p->a->core.node);
-  return is_working(p) || p->search || access(PACKAGE_ORDER_FILE, F_OK) == 0
-             ? err_set(err, ERR_BUSY, "packages of %s are being changed", p->a->core.node)
-             : 0;
+  return is_working(p) || p->search || has_order() ? err_set(err, ERR_BUSY, "packages of %s are being changed", p->a->core.node) : 0;
 }
 
 void packages_change(struct packages *p, const Node__ChangePackages *what, struct bus_call *call) {
@@ -181,24 +171,13 @@ void packages_change(struct packages *p, const Node__ChangePackages *what, struc
     if (rc < 0)
       p->ordered = before;
   }
-  if (rc < 0) {
+  if (rc < 0)
     bus_fail(call, &err);
-    return;
-  }
-  Node__Done done = NODE__DONE__INIT;
-  Node__Reply reply = NODE__REPLY__INIT;
-  reply.body_case = NODE__REPLY__BODY_DONE;
-  reply.done = &done;
-  bus_reply(call, &reply.base);
-}
-
-static void on_cancelled(void *arg) {
-  struct packages *p = arg;
-  p->search = NULL;
+  else
+    reply_done(&call);
 }
 
 void packages_find(struct packages *p, const Node__FindVersion *what, struct bus_call *call) {
-  static const struct bus_answer_ops ops = {.cancelled = on_cancelled};
   struct package_order order = {.number = (uint64_t)(loop_wall(p->a->loop) / NS_PER_MS), .task = PACKAGE_FIND};
   struct err err;
   snprintf(order.channel, sizeof order.channel, "%s", PB_STR(what->channel));
@@ -206,8 +185,7 @@ void packages_find(struct packages *p, const Node__FindVersion *what, struct bus
     bus_fail(call, &err);
     return;
   }
-  p->search = call;
   p->search_number = order.number;
-  bus_answer_on(call, &ops, p);
+  reply_later(&p->search, call);
   look_again(p);
 }

@@ -5,7 +5,7 @@
 
 #include "orca-agent/agent.h"
 
-struct packages *packages_open(struct agent *a, struct err *err);
+struct packages *packages_open(struct agent *a);
 void packages_close(struct packages *p);
 
 /* Answers the call once the order is written. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "orca-agent/node/cgroup.h"
@@ -109,9 +110,7 @@ static void sample_all(struct usage *u) {
   size_t count = 0;
   for (size_t n = 0; n < core->count; n++)
     count += runs(core->instances[n]);
-  struct sample *now = calloc(count + 1, sizeof *now);
-  if (!now)
-    return;
+  struct sample *now = xcalloc(count + 1, sizeof *now);
   count = 0;
   for (size_t n = 0; n < core->count; n++) {
     const struct agent_instance *i = core->instances[n];
@@ -139,26 +138,18 @@ static void sample_all(struct usage *u) {
   report_memory(u);
 }
 
-static void set_timer(struct usage *u, int64_t in) {
-  loop_timer_in(u->a->loop, &u->timer, in);
-}
-
 static void on_timer(void *arg) {
   struct usage *u = arg;
   sample_all(u);
   agent_node_status_measure_disks(u->a);
-  set_timer(u, u->watched_until > loop_now(u->a->loop) ? u->watched_every : EVERY);
+  loop_timer_in(u->a->loop, &u->timer, u->watched_until > loop_now(u->a->loop) ? u->watched_every : EVERY);
 }
 
-struct usage *usage_open(struct agent *a, struct err *err) {
-  struct usage *u = calloc(1, sizeof *u);
-  if (!u) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
+struct usage *usage_open(struct agent *a) {
+  struct usage *u = xcalloc(1, sizeof *u);
   u->a = a;
   u->timer = (struct loop_timer){.cb = on_timer, .arg = u};
-  set_timer(u, FIRST);
+  loop_timer_in(u->a->loop, &u->timer, FIRST);
   return u;
 }
 
@@ -177,7 +168,7 @@ void usage_changed(struct usage *u) {
       continue;
     int64_t soon = loop_now(u->a->loop) + FIRST;
     if (!loop_timer_is_set(&u->timer) || u->timer.at > soon)
-      set_timer(u, FIRST);
+      loop_timer_in(u->a->loop, &u->timer, FIRST);
     return;
   }
 }
@@ -189,7 +180,7 @@ void usage_watch(struct usage *u, uint32_t interval_ms, uint32_t for_ms) {
   u->watched_until = now + (length > WATCHED_FOR_MAX ? WATCHED_FOR_MAX : length);
   if (began || !loop_timer_is_set(&u->timer))
     return;
-  set_timer(u, 0);
+  loop_timer_in(u->a->loop, &u->timer, 0);
 }
 
 bool usage_pending(const struct usage *u) {
@@ -209,8 +200,8 @@ void usage_add(struct usage *u, Node__StatusReport *m) {
   PB_SET(m, cpu_ns, u->node_cpu_ns);
   PB_SET(m, memory_used, u->node_memory);
   m->figures = figures_read("/proc", "/sys");
-  m->usage = calloc(u->count + 1, sizeof *m->usage);
-  for (size_t n = 0; m->usage && n < u->count; n++) {
+  m->usage = xcalloc(u->count + 1, sizeof *m->usage);
+  for (size_t n = 0; n < u->count; n++) {
     const struct sample *s = &u->samples[n];
     Node__Usage *last = m->n_usage ? m->usage[m->n_usage - 1] : NULL;
     if (s->valid && last && is_sidecar_of(s->instance, last->instance)) {
@@ -222,11 +213,10 @@ void usage_add(struct usage *u, Node__StatusReport *m) {
       last->written_bytes += s->last.written_bytes;
       continue;
     }
-    Node__Usage *one = s->valid && !strchr(strchr(s->instance, '/') + 1, '/') ? malloc(sizeof *one) : NULL;
-    if (!one)
+    if (!s->valid || strchr(strchr(s->instance, '/') + 1, '/'))
       continue;
-    node__usage__init(one);
-    one->instance = strdup(s->instance);
+    Node__Usage *one = pb_new(&node__usage__descriptor);
+    one->instance = xstrdup(s->instance);
     PB_SET(one, cpu_ns, s->last.cpu_ns);
     PB_SET(one, memory, s->last.memory);
     PB_SET(one, pids, s->last.pids);

@@ -5,7 +5,7 @@
 
 #include "orca-agent/agent.h"
 
-struct usage *usage_open(struct agent *a, struct err *err);
+struct usage *usage_open(struct agent *a);
 void usage_close(struct usage *u);
 /* Call it after instances have started or ended: samples soon. */
 void usage_changed(struct usage *u);

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/bus/pb.h"
+#include "common/file.h"
 #include "common/spec/ids.h"
 #include "orca-agent/secrets/secret_values.h"
 
@@ -82,8 +83,8 @@ static bool name_ok(const char *container) {
   return *container && *container != '.' && !strchr(container, '/');
 }
 
-static int open_folder(const struct secret_files *f, const char *container) {
-  return f->fd >= 0 && name_ok(container) ? openat(f->fd, container, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
+static DIR *open_folder(const struct secret_files *f, const char *container) {
+  return f->fd >= 0 && name_ok(container) ? file_open_dir(f->fd, container) : NULL;
 }
 
 static bool is_dots(const char *name) {
@@ -91,13 +92,9 @@ static bool is_dots(const char *name) {
 }
 
 void secret_files_drop(struct secret_files *f, const char *container) {
-  int fd = open_folder(f, container);
-  DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-  if (!dir) {
-    if (fd >= 0)
-      close(fd);
+  DIR *dir = open_folder(f, container);
+  if (!dir)
     return;
-  }
   for (struct dirent *e; (e = readdir(dir));)
     if (!is_dots(e->d_name))
       unlinkat(dirfd(dir), e->d_name, 0);
@@ -111,18 +108,7 @@ static int write_one(int folder, const char *name, const uint8_t *data, size_t l
   int fd = openat(folder, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0400);
   if (fd < 0)
     return err_errno(err, errno, "secret file %s", name);
-  int rc = 0;
-  while (len && rc == 0) {
-    ssize_t n = write(fd, data, len);
-    if (n < 0 && errno == EINTR)
-      continue;
-    if (n < 0) {
-      rc = err_errno(err, errno, "secret file %s", name);
-      break;
-    }
-    data += n;
-    len -= (size_t)n;
-  }
+  int rc = file_write_all(fd, data, len) < 0 ? err_errno(err, errno, "secret file %s", name) : 0;
   close(fd);
   return rc;
 }
@@ -136,7 +122,8 @@ int secret_files_lay(struct secret_files *f, const char *container, const Model_
     return -1;
   if (mkdirat(f->fd, container, BEGUN) < 0)
     return err_errno(err, errno, "mkdir %s/%s", f->base, container);
-  int folder = open_folder(f, container), rc = folder < 0 ? err_errno(err, errno, "%s/%s", f->base, container) : 0;
+  int folder = openat(f->fd, container, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+  int rc = folder < 0 ? err_errno(err, errno, "%s/%s", f->base, container) : 0;
   for (size_t n = 0; n < spec->n_secret_files && rc == 0; n++) {
     const Node__SecretValue *value = secret_value_of(values, spec->secret_files[n]);
     bool valid = spec_secret_name_valid(spec->secret_files[n], strlen(spec->secret_files[n]));
@@ -174,14 +161,10 @@ bool secret_files_owned(const struct secret_files *f, const char *container) {
 }
 
 int secret_files_own(struct secret_files *f, const char *container, uid_t uid, struct err *err) {
-  int fd = open_folder(f, container), rc = 0;
-  DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-  if (!dir) {
-    err_errno(err, errno, "%s/%s", f->base, container);
-    if (fd >= 0)
-      close(fd);
-    return -1;
-  }
+  DIR *dir = open_folder(f, container);
+  int rc = 0;
+  if (!dir)
+    return err_errno(err, errno, "%s/%s", f->base, container);
   for (struct dirent *e; rc == 0 && (e = readdir(dir));)
     if (!is_dots(e->d_name) && fchownat(dirfd(dir), e->d_name, uid, (gid_t)-1, AT_SYMLINK_NOFOLLOW) < 0)
       rc = err_errno(err, errno, "chown of a secret file to user %u", (unsigned)uid);
@@ -197,13 +180,9 @@ int secret_files_path(const struct secret_files *f, const char *container, char 
 }
 
 void secret_files_sweep(struct secret_files *f, bool (*known)(void *arg, const char *container), void *arg) {
-  int fd = f->fd < 0 ? -1 : openat(f->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-  if (!dir) {
-    if (fd >= 0)
-      close(fd);
+  DIR *dir = f->fd < 0 ? NULL : file_open_dir(f->fd, ".");
+  if (!dir)
     return;
-  }
   for (struct dirent *e; (e = readdir(dir));)
     if (!is_dots(e->d_name) && !known(arg, e->d_name))
       secret_files_drop(f, e->d_name);

@@ -96,7 +96,7 @@ const Node__SecretValue *secret_value_of(const Node__Secrets *secrets, const cha
   return NULL;
 }
 
-static bool lookup(void *arg, const char *name, const uint8_t **value, size_t *len) {
+bool secret_lookup(void *arg, const char *name, const uint8_t **value, size_t *len) {
   static const uint8_t empty[1];
   const Node__SecretValue *found = secret_value_of(arg, name);
   if (!found)
@@ -107,7 +107,7 @@ static bool lookup(void *arg, const char *name, const uint8_t **value, size_t *l
 }
 
 int secret_resolve(const char *value, const Node__Secrets *secrets, struct buf *to, struct err *err) {
-  if (spec_resolve_secrets(value, lookup, (void *)(uintptr_t)secrets, to, err) < 0)
+  if (spec_resolve_secrets(value, secret_lookup, (void *)(uintptr_t)secrets, to, err) < 0)
     return -1;
   return pb_utf8_valid(buf_str(to), to->len) ? 0
                                              : err_set(err, ERR_UNPROCESSABLE, "a secret in it is not UTF-8 text: it can only be in secret_files");
@@ -119,5 +119,5 @@ void secret_values_free(Node__Secrets *secrets) {
   for (size_t n = 0; n < secrets->n_secrets; n++)
     if (secrets->secrets[n]->value.data)
       crypto_wipe(secrets->secrets[n]->value.data, secrets->secrets[n]->value.len);
-  node__secrets__free_unpacked(secrets, NULL);
+  pb_free(secrets);
 }

@@ -31,5 +31,7 @@ void secret_values_free(Node__Secrets *secrets); /* wipes and frees the values; 
 
 /* Returns whether its containers have files with secrets: secret_files, or templates. */
 bool secret_files_wanted(const Model__ServiceSpec *spec);
+/* The callback for spec_resolve_secrets() and spec_fill_template(); arg: a Node__Secrets. */
+bool secret_lookup(void *arg, const char *name, const uint8_t **value, size_t *len);
 
 #endif

@@ -5,6 +5,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
+#include "common/json.h"
+
+#define IMAGE "orca-empty:1"
+#define AGENT "/orca-agent"
 #define QUICK (60 * NS_PER_SEC)
 
 struct tool {
@@ -18,16 +23,23 @@ struct tool {
 
 static void create(struct tool *t);
 
-int tool_container_add_programs(json_t *mounts) {
+json_t *tool_container_bind(const char *source, const char *target, bool read_only) {
+  return json_pack("{s:s, s:s, s:s, s:b}", "Type", "bind", "Source", source, "Target", target, "ReadOnly", read_only);
+}
+
+json_t *tool_container_json(const struct agent_core *core, const char *program, json_t *args, json_t *mounts, json_t *host) {
   static const char *const folders[] = {"/usr", "/lib", "/lib64", "/etc/ssl"};
-  for (size_t i = 0; i < sizeof folders / sizeof *folders; i++) {
-    if (access(folders[i], F_OK) < 0)
-      continue;
-    json_t *one = json_pack("{s:s, s:s, s:s, s:b}", "Type", "bind", "Source", folders[i], "Target", folders[i], "ReadOnly", 1);
-    if (!one || json_array_append_new(mounts, one) < 0)
-      return -1;
-  }
-  return 0;
+  char self[PATH_MAX] = "";
+  for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
+    if (access(folders[i], F_OK) == 0)
+      json_array_append_new(mounts, tool_container_bind(folders[i], folders[i], true));
+  if (!program && readlink("/proc/self/exe", self, sizeof self - 1) > 0) /* else Docker says that the program is missing */
+    json_array_append_new(mounts, tool_container_bind(self, AGENT, true));
+  json_t *config = json_pack("{s:o, s:s, s:b, s:[s], s:[s]}", "Mounts", mounts, "NetworkMode", "none", "ReadonlyRootfs", 1, "CapDrop", "ALL",
+                             "SecurityOpt", "no-new-privileges");
+  json_object_update_new(config, host);
+  return json_pack("{s:s, s:[s], s:o, s:s, s:{s:s}, s:o}", "Image", IMAGE, "Entrypoint", program ? program : AGENT, "Cmd", args, "User", "0:0",
+                   "Labels", AGENT_LABEL_CLUSTER, core->cluster_id, "HostConfig", config);
 }
 
 static void finish(struct tool *t, const char *error) {
@@ -40,10 +52,12 @@ static void call(struct tool *t, struct docker_options *o, docker_done_fn *done)
   o->timeout_ns = QUICK;
   o->done = done;
   o->arg = t;
-  if (t->a->closing)
+  if (t->a->closing) {
     json_decref(o->body);
-  if (t->a->closing || !docker_call(t->a->docker, o))
     finish(t, "Docker can't be asked");
+  } else {
+    docker_call(t->a->docker, o);
+  }
 }
 
 static void on_started(void *arg, const struct docker_reply *reply) {
@@ -60,7 +74,7 @@ static void on_imported(void *arg, const struct docker_reply *reply) {
 static void on_created(void *arg, const struct docker_reply *reply) {
   static const char archive[1024]; /* without files: two blocks of zeros */
   struct tool *t = arg;
-  const char *id = json_string_value(json_object_get(reply->json, "Id"));
+  const char *id = json_text_or_null(reply->json, "Id");
   char path[AGENT_NAME_MAX + 64];
   if (reply->code == ERR_NOT_FOUND && !t->imported) {
     t->imported = true;
@@ -91,13 +105,8 @@ static void on_old_removed(void *arg, const struct docker_reply *reply) {
 }
 
 void tool_container_start(struct agent *a, const char *name, json_t *body, tool_container_fn *done, void *arg) {
-  struct tool *t = body ? calloc(1, sizeof *t) : NULL;
+  struct tool *t = xcalloc(1, sizeof *t);
   char path[AGENT_NAME_MAX + 64];
-  if (!t) {
-    json_decref(body);
-    done(arg, "", "no memory for a container");
-    return;
-  }
   *t = (struct tool){.a = a, .body = body, .done = done, .arg = arg};
   snprintf(t->name, sizeof t->name, "%s", name);
   snprintf(path, sizeof path, "/containers/%s?force=1&v=1", name); /* of an agent that was killed */

@@ -7,14 +7,14 @@
 
 #include "orca-agent/agent.h"
 
-#define TOOL_IMAGE "orca-empty:1"
-
-/* Adds the node's programs and libraries to a list of mounts. -1: no memory. */
-int tool_container_add_programs(json_t *mounts);
+json_t *tool_container_bind(const char *source, const char *target, bool read_only); /* an item of `mounts` */
+/* The body for a program that runs as root without capabilities; program NULL: the agent's own. host: members of HostConfig that are added or
+ * replaced. Takes args, mounts and host. */
+json_t *tool_container_json(const struct agent_core *core, const char *program, json_t *args, json_t *mounts, json_t *host);
 
 /* id: ""; or the container, which may exist even after an error. error: "" when it runs. */
 typedef void tool_container_fn(void *arg, const char *id, const char *error);
-/* Removes what has the name, then creates and starts the container. body: of POST /containers/create, with TOOL_IMAGE; taken, NULL is an error. The
+/* Removes what has the name, then creates and starts the container. body: of tool_container_json(); taken, NULL is an error. The
  * callback may be called before this returns. */
 void tool_container_start(struct agent *a, const char *name, json_t *body, tool_container_fn *done, void *arg);
 

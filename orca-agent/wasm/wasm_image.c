@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
+#include "common/alloc.h"
+#include "common/child.h"
 #include "common/subprocess.h"
 
 #define PROGRAM "orca-wasm"
@@ -43,66 +45,35 @@ bool wasm_image_is(const char *image) {
 }
 
 struct import {
-  struct loop *loop;
-  struct subprocess process;
-  struct loop_io io;
-  struct loop_timer timer;
+  struct child process;
   wasm_image_done_fn *done;
   void *arg;
 };
 
-static void end(struct import *i, bool late) {
-  struct buf output = BUF_INIT(OUTPUT_MAX);
-  wasm_image_done_fn *done = i->done;
-  void *arg = i->arg;
-  loop_io_remove(i->loop, &i->io);
-  loop_timer_cancel(i->loop, &i->timer);
-  int status = subprocess_finish(&i->process, &output);
-  free(i);
-  const char *why = buf_str(&output);
-  if (late)
-    done(arg, ERR_TIMEOUT, "Docker has not taken the image of orca-wasm within a minute");
-  else if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
-    done(arg, ERR_NONE, "");
+static void on_ended(void *arg, const struct child_result *result) {
+  struct import *i = arg;
+  if (result->late)
+    i->done(i->arg, ERR_TIMEOUT, "Docker has not taken the image of orca-wasm within a minute");
+  else if (result->status == 0)
+    i->done(i->arg, ERR_NONE, "");
   else
-    done(arg, ERR_INTERNAL, *why ? why : PROGRAM " failed to make its image");
-  buf_free(&output);
-}
-
-static void on_ended(void *arg, uint32_t events) {
-  (void)events;
-  end(arg, false);
-}
-
-static void on_late(void *arg) {
-  end(arg, true);
-}
-
-int wasm_image_import(struct loop *loop, const char *docker_socket, const char *image, wasm_image_done_fn *done, void *arg, struct err *err) {
-  char program[PATH_MAX];
-  struct import *i = calloc(1, sizeof *i);
-  if (!i)
-    return err_set(err, ERR_MEMORY, "no memory");
-  *i = (struct import){.loop = loop, .io = {.cb = on_ended, .arg = i}, .timer = {.cb = on_late, .arg = i}, .done = done, .arg = arg};
-  int rc = subprocess_beside(PROGRAM, program, err);
-  const char *const argv[] = {program, "import", docker_socket, image, NULL};
-  if (rc == 0 &&
-      (rc = subprocess_start(&i->process, &(struct subprocess_options){.argv = argv, .input = "", .output_max = OUTPUT_MAX, .errors_too = true},
-                             err)) < 0 &&
-      err->sys_errno == ENOENT)
-    err_set(err, ERR_NOT_FOUND, "this node can't run WebAssembly: install the package orca-wasm on it");
-  if (rc < 0) {
-    free(i);
-    return -1;
-  }
-  if (loop_io_add(loop, &i->io, i->process.ended, EPOLLIN, err) == 0) {
-    loop_timer_in(loop, &i->timer, TIMEOUT);
-    return 0;
-  }
-  loop_io_remove(loop, &i->io);
-  subprocess_finish(&i->process, NULL);
+    i->done(i->arg, ERR_INTERNAL, *result->output ? result->output : PROGRAM " failed to make its image");
   free(i);
-  return -1;
+}
+
+void wasm_image_import(struct loop *loop, const char *docker_socket, const char *image, wasm_image_done_fn *done, void *arg) {
+  char program[PATH_MAX];
+  const char *const argv[] = {program, "import", docker_socket, image, NULL};
+  const struct subprocess_options options = {.argv = argv, .output_max = OUTPUT_MAX, .errors_too = true};
+  struct err err;
+  struct import *i = xmalloc(sizeof *i);
+  *i = (struct import){.done = done, .arg = arg};
+  if (subprocess_beside(PROGRAM, program, &err) == 0 && child_start(&i->process, loop, &options, TIMEOUT, on_ended, i, &err) == 0)
+    return;
+  if (err.sys_errno == ENOENT)
+    err_set(&err, ERR_NOT_FOUND, "this node can't run WebAssembly: install the package orca-wasm on it");
+  done(arg, err.code, err.msg);
+  free(i);
 }
 
 void wasm_image_sandbox(const char *image, json_t *host_config) {

@@ -15,9 +15,9 @@
 void wasm_image_name(char out[WASM_IMAGE_MAX]);
 bool wasm_image_is(const char *image);
 
-/* Gives Docker the image, and calls `done` at the end, at the latest after a minute. ERR_NOT_FOUND: the package orca-wasm is missing. */
+/* Gives Docker the image, and calls `done` at once or within a minute. ERR_NOT_FOUND: the package orca-wasm is missing. */
 typedef void wasm_image_done_fn(void *arg, enum err_code code, const char *why);
-int wasm_image_import(struct loop *loop, const char *docker_socket, const char *image, wasm_image_done_fn *done, void *arg, struct err *err);
+void wasm_image_import(struct loop *loop, const char *docker_socket, const char *image, wasm_image_done_fn *done, void *arg);
 
 /* The sandbox of its containers, into HostConfig: no capabilities, no new privileges, nothing to write to but volumes. */
 void wasm_image_sandbox(const char *image, json_t *host_config);

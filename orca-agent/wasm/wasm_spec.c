@@ -5,34 +5,21 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_wasm.h"
 
 #define USER "65534:65534" /* nobody */
 
-/* Program arguments that grow by pairs; `failed` stays set. */
+/* Program arguments. */
 struct words {
   char **list;
   size_t count, size;
-  bool failed;
 };
 
 static void add(struct words *w, const char *word) {
-  if (w->count == w->size) {
-    size_t size = w->size ? w->size * 2 : 16;
-    char **list = reallocarray(w->list, size, sizeof *list);
-    if (!list) {
-      w->failed = true;
-      return;
-    }
-    w->list = list;
-    w->size = size;
-  }
-  if ((w->list[w->count] = strdup(word)))
-    w->count++;
-  else
-    w->failed = true;
+  ARRAY_PUSH(w->list, w->count, w->size) = xstrdup(word);
 }
 
 static void add_number(struct words *w, const char *option, uint64_t value) {
@@ -69,48 +56,28 @@ static struct words arguments(const Model__ServiceSpec *spec) {
   return w;
 }
 
-static void free_list(char **list, size_t count) {
-  for (size_t i = 0; i < count; i++)
-    free(list[i]);
-  free(list);
-}
-
 /* Takes the place of a string. */
-static bool replace(char **string, const char *by) {
+static void replace(char **string, const char *by) {
   free(*string);
-  return (*string = strdup(by)) != NULL;
+  *string = xstrdup(by);
 }
 
-/* What the service says itself stays. Its port is open once the module is compiled. */
-static bool add_readiness(Model__ServiceSpec *spec) {
-  if (spec->readiness)
-    return true;
-  Model__Probe *probe = calloc(1, sizeof *probe);
-  if (!probe)
-    return false;
-  model__probe__init(probe);
-  PB_SET(probe, tcp, 1);
-  spec->readiness = probe;
-  return true;
-}
-
-int wasm_spec_expand(Node__Assignment *assigned, const char *image) {
+void wasm_spec_expand(Node__Assignment *assigned, const char *image) {
   Model__ServiceSpec *spec = assigned->revision ? assigned->revision->spec : NULL;
   struct err err;
   if (!spec || !spec_is_wasm(spec) || spec->job || spec_check_stored(spec, &err) < 0)
-    return 0;
+    return;
   struct words words = arguments(spec), entrypoint = {0};
   add(&entrypoint, "/orca-wasm");
-  free_list(spec->command, spec->n_command);
+  free_strings(spec->command, spec->n_command);
   spec->command = words.list;
   spec->n_command = words.count;
   spec->entrypoint = entrypoint.list; /* the check allows none of its own */
   spec->n_entrypoint = entrypoint.count;
   free(spec->module);
   free(spec->module_sha256);
-  free_list(spec->triggers, spec->n_triggers);
-  if (spec->wasm)
-    model__wasm_rules__free_unpacked(spec->wasm, NULL);
+  free_strings(spec->triggers, spec->n_triggers);
+  pb_free(spec->wasm);
   spec->module = spec->module_sha256 = NULL;
   spec->triggers = NULL;
   spec->n_triggers = 0;
@@ -118,8 +85,11 @@ int wasm_spec_expand(Node__Assignment *assigned, const char *image) {
   spec->has_runtime = 0;
   spec->runtime = MODEL__RUNTIME__RUNTIME_CONTAINER;
   /* Given as if a master had resolved it: this node's image is its own, and no other node needs to know. */
-  return replace(&assigned->image, image) && replace(&spec->image, image) && replace(&spec->user, USER) && add_readiness(spec) && !words.failed &&
-                 !entrypoint.failed
-             ? 0
-             : -1;
+  replace(&assigned->image, image);
+  replace(&spec->image, image);
+  replace(&spec->user, USER);
+  if (!spec->readiness) { /* its port is open once the module is compiled */
+    spec->readiness = pb_new(&model__probe__descriptor);
+    PB_SET(spec->readiness, tcp, 1);
+  }
 }

@@ -7,7 +7,7 @@
 #include "proto/node.pb-c.h"
 
 /* Changes the assignment if its service has runtime = "wasm". image: what the node runs modules in. A spec that the API would refuse stays as it is:
- * the check of containers says what is wrong. -1: no memory. */
-int wasm_spec_expand(Node__Assignment *assigned, const char *image);
+ * the check of containers says what is wrong. */
+void wasm_spec_expand(Node__Assignment *assigned, const char *image);
 
 #endif

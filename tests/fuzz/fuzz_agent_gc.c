@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/bus/pb.h"
 #include "orca-agent/gc/disk_usage.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -16,12 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   if (!json)
     return 0;
   if (disk_usage_read(&u, json, &core, &record, 1000, &err) == 0) {
-    Node__FindNeeded *what = malloc(sizeof *what);
-    if (what) {
-      node__find_needed__init(what);
-      disk_usage_ask(&u, what, &err);
-      node__find_needed__free_unpacked(what, NULL);
-    }
+    pb_free(disk_usage_question(&u));
     gc_choose(u.items, u.images + u.volumes + u.containers, &rules, 1000);
     for (size_t i = 0; i < u.images + u.volumes + u.containers; i++)
       if (u.items[i].remove && (u.items[i].in_use || !u.items[i].ours))

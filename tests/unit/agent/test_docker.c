@@ -273,10 +273,9 @@ static void no_event(void *arg, const json_t *event) {
 static void test_closing_the_client_ends_its_calls(void **state) {
   (void)state;
   static const struct docker_link_ops ops = {nothing_up, nothing_up, no_event};
-  struct err err;
   struct agent *a = bare_agent_new(NULL);
   bare_agent_connect(a, "/nonexistent/docker.sock");
-  assert_int_equal(docker_link_start(a->docker, "{}", &ops, NULL, &err), 0);
+  docker_link_start(a->docker, "{}", &ops, NULL);
   struct ended ended = {0};
   for (int i = 0; i < 3; i++)
     assert_non_null(docker_call(a->docker, &(struct docker_options){.method = "GET", .path = "/info", .done = on_ended, .arg = &ended}));
@@ -325,13 +324,12 @@ static void one_event(void *arg, const json_t *event) {
 static void test_events_after_the_clock_was_set_back(void **state) {
   (void)state;
   static const struct docker_link_ops ops = {link_up, nothing_up, one_event};
-  struct err err;
   struct fake_docker d;
   fake_docker_open(&d, say_deaths);
   struct agent *a = bare_agent_new(NULL);
   struct heard heard = {.loop = a->loop};
   bare_agent_connect(a, d.path);
-  assert_int_equal(docker_link_start(a->docker, "{}", &ops, &heard, &err), 0);
+  docker_link_start(a->docker, "{}", &ops, &heard);
   bare_agent_run(a, 2 * NS_PER_SEC);
   assert_int_equal(heard.events, 2);
   bare_agent_free(a);

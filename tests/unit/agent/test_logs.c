@@ -246,13 +246,12 @@ static void say_bye(int fd, const char *asked) {
 static void test_log_tails_of_many_containers(void **state) {
   (void)state;
   enum { MANY = 50 };
-  struct err err;
   struct fake_docker d;
   fake_docker_open(&d, say_bye);
   struct daemon daemon = {.config.docker = d.path};
   struct agent *a = bare_agent_new(&daemon);
   bare_agent_connect(a, d.path);
-  assert_non_null(a->log_tail = log_tail_open(a, &err));
+  assert_non_null(a->log_tail = log_tail_open(a));
   int64_t ended = INT64_C(1795262400) * NS_PER_SEC + 1;
   while (a->core.count < MANY) {
     char id[INSTANCE_ID_MAX];

@@ -85,14 +85,14 @@ static void test_reader(void **state) {
   assert_int_equal(rules_reader_start(&reader, "list table ip x\n", &err), -1);
   put_nft(*state, "#!/bin/sh\nwhile :; do :; done\n");
   assert_int_equal(rules_reader_start(&reader, "list table ip x\n", &err), 0);
-  assert_true(reader.running);
+  assert_true(reader.nft.running);
   rules_reader_cancel(&reader);
   assert_string_equal(heard.text, "nothing");
   put_nft(*state, "#!/bin/sh\nread -r line && echo \"$line\"\n");
   assert_int_equal(rules_reader_start(&reader, "list table ip x\n", &err), 0);
   assert_int_equal(loop_run(heard.loop, &err), 0);
   assert_string_equal(heard.text, "list table ip x\n");
-  assert_false(reader.running);
+  assert_false(reader.nft.running);
   loop_free(heard.loop);
 }
 

@@ -37,7 +37,7 @@ static void a_module_becomes_a_container(void **state) {
   Node__Assignment *a =
       assigned("[[service]]\nname = \"f\"\nruntime = \"wasm\"\nmodule = \"f.wasm\"\ncommand = [\"--verbose\"]\nvolumes = [\"d:/data\"]\n"
                "secret_files = [\"KEY\"]\n[service.wasm]\nmemory = \"1Mi\"\ntimeout = \"2s\"\n");
-  assert_int_equal(wasm_spec_expand(a, IMAGE), 0);
+  wasm_spec_expand(a, IMAGE);
   const Model__ServiceSpec *spec = a->revision->spec;
   assert_string_equal(a->image, IMAGE);
   assert_string_equal(spec->entrypoint[0], "/orca-wasm");
@@ -52,13 +52,13 @@ static void a_module_becomes_a_container(void **state) {
 static void others_stay_as_they_are(void **state) {
   (void)state;
   Node__Assignment *a = assigned("[[service]]\nname = \"f\"\nimage = \"x:1\"\n");
-  assert_int_equal(wasm_spec_expand(a, IMAGE), 0);
+  wasm_spec_expand(a, IMAGE);
   assert_string_equal(a->revision->spec->image, "x:1");
   assert_null(a->image);
   node__assignment__free_unpacked(a, NULL);
   a = assigned("[[service]]\nname = \"f\"\nruntime = \"wasm\"\nmodule = \"f.wasm\"\n");
   PB_SET(a->revision->spec, privileged, 1); /* past the API: the check says what is wrong */
-  assert_int_equal(wasm_spec_expand(a, IMAGE), 0);
+  wasm_spec_expand(a, IMAGE);
   assert_null(a->image);
   assert_int_equal(a->revision->spec->runtime, MODEL__RUNTIME__RUNTIME_WASM);
   node__assignment__free_unpacked(a, NULL);
