@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+
 #define ANSWER_MAX 65535
 #define TRY_SECONDS 3
 #define TRIES 2
@@ -35,8 +37,8 @@ static int use_server(struct __res_state *state, const char *server, struct err 
 }
 
 struct dns *dns_open(const char *server, struct err *err) {
-  struct dns *dns = calloc(1, sizeof *dns);
-  if (!dns || res_ninit(&dns->state) < 0) {
+  struct dns *dns = xcalloc(1, sizeof *dns);
+  if (res_ninit(&dns->state) < 0) {
     free(dns);
     err_set(err, ERR_MEMORY, "DNS can't be used on this master");
     return NULL;

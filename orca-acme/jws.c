@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/crypto/crypto.h"
 #include "common/tls/cert.h"
 
@@ -21,11 +22,7 @@ struct jws_key {
 };
 
 void jws_base64url(const void *data, size_t len, struct buf *out) {
-  char *text = malloc(CRYPTO_BASE64_LEN(len) + 1);
-  if (!text) {
-    out->failed = true;
-    return;
-  }
+  char *text = xmalloc(CRYPTO_BASE64_LEN(len) + 1);
   crypto_base64(data, len, text);
   for (char *c = text; *c && *c != '='; c++)
     buf_add_byte(out, *c == '+' ? '-' : *c == '/' ? '_' : (uint8_t)*c);
@@ -56,11 +53,7 @@ static bool coordinate(const EVP_PKEY *key, const char *name, char out[48]) {
 }
 
 struct jws_key *jws_key_open(const char *pem, struct err *err) {
-  struct jws_key *k = calloc(1, sizeof *k);
-  if (!k) {
-    err_set(err, ERR_MEMORY, "no memory for a key");
-    return NULL;
-  }
+  struct jws_key *k = xcalloc(1, sizeof *k);
   BIO *bio = *pem ? BIO_new_mem_buf(pem, -1) : NULL;
   k->key = *pem ? PEM_read_bio_PrivateKey(bio, NULL, no_password, NULL) : EVP_EC_gen("P-256");
   BIO_free(bio);
@@ -156,13 +149,13 @@ static int from_base64url(const char *text, struct buf *out) {
   size_t missing = (4 - padded.len % 4) % 4;
   for (size_t i = 0; i < missing; i++)
     buf_add_byte(&padded, '=');
-  uint8_t *bytes = malloc(padded.len + 1);
+  uint8_t *bytes = xmalloc(padded.len + 1);
   int len = bytes && padded.len && missing < 3 && !buf_failed(&padded) ? EVP_DecodeBlock(bytes, padded.data, (int)padded.len) : -1;
   int rc = len > (int)missing ? buf_add(out, bytes, (size_t)len - missing) : -1;
   if (bytes)
     crypto_wipe(bytes, padded.len);
   free(bytes);
-  tls_wipe(&padded);
+  buf_wipe(&padded);
   return rc;
 }
 
@@ -176,7 +169,7 @@ json_t *jws_bind_account(const struct jws_key *k, const char *url, const char *i
     err_set(err, ERR_MEMORY, "no memory");
   else
     binding = sign_message(k, &hmac_key, json_pack("{s:s, s:s, s:s}", "alg", "HS256", "kid", id, "url", url), payload, err);
-  tls_wipe(&hmac_key);
+  buf_wipe(&hmac_key);
   free(payload);
   json_decref(jwk);
   return binding;

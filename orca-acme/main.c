@@ -21,8 +21,11 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
+#include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/daemon/daemon.h"
+#include "common/json_text.h"
 #include "common/tls/cert.h"
 #include "orca-acme/order.h"
 #include "orca-acme/preflight_run.h"
@@ -37,11 +40,6 @@ struct client {
   const json_t *request;
   bool held_back; /* by the preflight */
 };
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
 
 static int say(json_t *line) {
   char *text = line ? json_dumps(line, JSON_COMPACT) : NULL;
@@ -132,7 +130,7 @@ static int check_first(struct client *c, const json_t *directory, struct err *er
   const struct preflight_run run = {.curl = c->curl,
                                     .settings = settings,
                                     .name = name ? name : "",
-                                    .challenge = text_of(c->request, "challenge"),
+                                    .challenge = json_text(c->request, "challenge"),
                                     .directory = directory,
                                     .publish = publish,
                                     .arg = c};
@@ -150,7 +148,7 @@ static int check_first(struct client *c, const json_t *directory, struct err *er
 static int set_record(void *arg, bool present, const char *name, const char *value, struct err *err) {
   const struct client *c = arg;
   char action[] = "cleanup", other[] = "present";
-  char *argv[] = {(char *)(uintptr_t)c->dns_hook, present ? other : action, (char *)(uintptr_t)name, (char *)(uintptr_t)value, NULL};
+  char *argv[] = {PB_BORROW(c->dns_hook), present ? other : action, PB_BORROW(name), PB_BORROW(value), NULL};
   posix_spawn_file_actions_t files;
   pid_t pid;
   int status = 0, rc = posix_spawn_file_actions_init(&files);
@@ -189,7 +187,7 @@ static void pause_for(void *arg, unsigned ms) {
 /* ---- */
 
 static struct jws_key *open_account(const json_t *request, struct err *err) {
-  const char *pem = text_of(request, "account_key");
+  const char *pem = json_text(request, "account_key");
   struct jws_key *key = jws_key_open(pem, err);
   if (!key || *pem)
     return key;
@@ -197,7 +195,7 @@ static struct jws_key *open_account(const json_t *request, struct err *err) {
   int rc = jws_key_pem(key, &made, err);
   if (rc == 0 && say(json_pack("{s:s}", "account_key", buf_str(&made))) < 0)
     rc = err_set(err, ERR_CANCELLED, "the order was given up");
-  tls_wipe(&made);
+  buf_wipe(&made);
   if (rc == 0)
     return key;
   jws_key_free(key);
@@ -217,24 +215,22 @@ static json_t *ask_renewal(const struct acme_io *io, const json_t *directory, co
 static int order(const struct acme_io *io, struct client *client, const json_t *directory, struct acme_certificate *certificate, struct err *err) {
   const json_t *request = client->request, *list = json_object_get(request, "names");
   size_t count = json_array_size(list);
-  const char **names = calloc(count + 1, sizeof *names);
+  const char **names = xcalloc(count + 1, sizeof *names);
   struct buf replaces = BUF_INIT(1024);
-  if (!names)
-    return err_set(err, ERR_MEMORY, "no memory");
   for (size_t i = 0; i < count; i++) {
     const char *name = json_string_value(json_array_get(list, i));
     names[i] = name ? name : "";
   }
-  if (*text_of(request, "renews") && renewal_id(text_of(request, "renews"), &replaces) < 0)
+  if (*json_text(request, "renews") && renewal_id(json_text(request, "renews"), &replaces) < 0)
     buf_reset(&replaces);
   struct jws_key *account = check_first(client, directory, err) == 0 ? open_account(request, err) : NULL;
   const struct acme_request what = {.directory = directory,
-                                    .email = text_of(request, "email"),
-                                    .binding_id = text_of(request, "binding_id"),
+                                    .email = json_text(request, "email"),
+                                    .binding_id = json_text(request, "binding_id"),
                                     .replaces = buf_str(&replaces),
                                     .names = names,
                                     .name_count = count,
-                                    .challenge = text_of(request, "challenge")};
+                                    .challenge = json_text(request, "challenge")};
   int rc = account ? acme_order(io, account, &what, certificate, err) : -1;
   jws_key_free(account);
   buf_free(&replaces);
@@ -245,23 +241,23 @@ static int order(const struct acme_io *io, struct client *client, const json_t *
 /* Says the result. */
 static int carry_out(const json_t *request) {
   struct client client = {
-      .curl = curl_easy_init(), .ca_file = text_of(request, "ca_file"), .dns_hook = text_of(request, "dns_hook"), .request = request};
+      .curl = curl_easy_init(), .ca_file = json_text(request, "ca_file"), .dns_hook = json_text(request, "dns_hook"), .request = request};
   const struct acme_io io = {fetch, publish, set_record, binding_key, pause_for, &client};
   struct acme_certificate certificate = {.chain_pem = BUF_INIT((size_t)1 << 20), .key_pem = BUF_INIT(TLS_PEM_MAX)};
   struct err err;
-  json_t *directory = client.curl ? acme_directory(&io, text_of(request, "directory"), &err) : NULL;
+  json_t *directory = client.curl ? acme_directory(&io, json_text(request, "directory"), &err) : NULL;
   int rc = directory ? 0 : -1;
   if (!client.curl)
     err_set(&err, ERR_MEMORY, "no memory");
   if (rc == 0 && !json_object_get(request, "names")) {
-    rc = say(json_pack("{s:o}", "renewal", ask_renewal(&io, directory, text_of(request, "renews"))));
+    rc = say(json_pack("{s:o}", "renewal", ask_renewal(&io, directory, json_text(request, "renews"))));
   } else if (rc == 0 && (rc = order(&io, &client, directory, &certificate, &err)) == 0) {
     const char *chain = buf_str(&certificate.chain_pem);
     rc = say(json_pack("{s:s, s:s, s:o}", "chain", chain, "key", buf_str(&certificate.key_pem), "renewal", ask_renewal(&io, directory, chain)));
   } else {
     say(json_pack("{s:s, s:i, s:b}", "error", err.msg, "retry_after", (int)certificate.retry_after_s, "preflight", client.held_back));
   }
-  tls_wipe(&certificate.key_pem);
+  buf_wipe(&certificate.key_pem);
   buf_free(&certificate.chain_pem);
   json_decref(directory);
   curl_easy_cleanup(client.curl);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/crypto/crypto.h"
+#include "common/json_text.h"
 #include "common/tls/cert.h"
 
 #define NONCE_TRIES 20u /* a server may refuse a nonce for no fault of ours (RFC 8555 section 6.5) */
@@ -20,15 +21,10 @@ struct session {
   unsigned retry_after_s;
 };
 
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
-
 /* Sets *err from a problem document (RFC 7807), or to the HTTP status without one. */
 static int refused(struct session *s, const char *what, const struct acme_answer *answer, struct err *err) {
   json_t *problem = json_loadb((const char *)answer->body.data, answer->body.len, 0, NULL);
-  const char *detail = text_of(problem, "detail"), *type = text_of(problem, "type");
+  const char *detail = json_text(problem, "detail"), *type = json_text(problem, "type");
   s->retry_after_s = answer->retry_after_s;
   if (*detail || *type)
     err_set(err, ERR_UNPROCESSABLE, "%s: the ACME server says: %.300s%s%.100s%s", what, detail, *type ? " (" : "", type, *type ? ")" : "");
@@ -53,7 +49,7 @@ static int fetch(struct session *s, const char *method, const char *url, const c
 static bool is_problem(const struct acme_answer *answer, const char *type) {
   static const char prefix[] = "urn:ietf:params:acme:error:";
   json_t *problem = answer->status >= 400 ? json_loadb((const char *)answer->body.data, answer->body.len, 0, NULL) : NULL;
-  const char *given = text_of(problem, "type");
+  const char *given = json_text(problem, "type");
   bool is = strncmp(given, prefix, sizeof prefix - 1) == 0 && strcmp(given + sizeof prefix - 1, type) == 0;
   json_decref(problem);
   return is;
@@ -63,7 +59,7 @@ static bool is_problem(const struct acme_answer *answer, const char *type) {
 static int post(struct session *s, const char *what, const char *url, const char *payload, struct acme_answer *answer, json_t **ret,
                 struct err *err) {
   for (unsigned tries = 0; tries < NONCE_TRIES; tries++) {
-    if (!s->nonce[0] && fetch(s, "HEAD", text_of(s->request->directory, "newNonce"), NULL, answer, err) < 0)
+    if (!s->nonce[0] && fetch(s, "HEAD", json_text(s->request->directory, "newNonce"), NULL, answer, err) < 0)
       return err_context(err, "%s", what);
     json_t *body = jws_sign(s->account, url, s->nonce, s->kid[0] ? s->kid : NULL, payload, err);
     char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
@@ -93,7 +89,7 @@ static int post_account(struct session *s, bool existing, json_t *binding, struc
     json_object_set_new(payload, "externalAccountBinding", binding);
   char *text = payload ? json_dumps(payload, JSON_COMPACT) : NULL;
   json_decref(payload);
-  int rc = text ? post(s, "account", text_of(s->request->directory, "newAccount"), text, answer, NULL, err) : err_set(err, ERR_MEMORY, "no memory");
+  int rc = text ? post(s, "account", json_text(s->request->directory, "newAccount"), text, answer, NULL, err) : err_set(err, ERR_MEMORY, "no memory");
   free(text);
   return rc;
 }
@@ -102,8 +98,8 @@ static int create_bound_account(struct session *s, struct acme_answer *answer, s
   struct buf key = BUF_INIT(4096);
   int rc = s->io->binding_key(s->io->arg, &key, err);
   json_t *binding =
-      rc == 0 ? jws_bind_account(s->account, text_of(s->request->directory, "newAccount"), s->request->binding_id, buf_str(&key), err) : NULL;
-  tls_wipe(&key);
+      rc == 0 ? jws_bind_account(s->account, json_text(s->request->directory, "newAccount"), s->request->binding_id, buf_str(&key), err) : NULL;
+  buf_wipe(&key);
   return binding ? post_account(s, false, binding, answer, err) : -1;
 }
 
@@ -124,7 +120,7 @@ static int poll_status(struct session *s, const char *what, const char *url, str
   for (unsigned polls = 0; polls < POLLS; polls++) {
     if (post(s, what, url, "", answer, ret, err) < 0)
       return -1;
-    const char *status = text_of(*ret, "status");
+    const char *status = json_text(*ret, "status");
     if (strcmp(status, "pending") != 0 && strcmp(status, "processing") != 0)
       return 0;
     json_decref(*ret);
@@ -138,7 +134,7 @@ static int poll_status(struct session *s, const char *what, const char *url, str
 static const json_t *challenge_of(const json_t *authorization, const char *type) {
   size_t i;
   json_t *one;
-  json_array_foreach(json_object_get(authorization, "challenges"), i, one) if (strcmp(text_of(one, "type"), type) == 0) return one;
+  json_array_foreach(json_object_get(authorization, "challenges"), i, one) if (strcmp(json_text(one, "type"), type) == 0) return one;
   return NULL;
 }
 
@@ -168,13 +164,13 @@ static bool by_dns(const struct session *s) {
 /* Completes a challenge for the domain and asks the server to validate it. */
 static int answer_challenge(struct session *s, const char *name, const json_t *challenge, const char *authorization_url, struct acme_answer *answer,
                             json_t **ret, struct err *err) {
-  const char *token = text_of(challenge, "token");
+  const char *token = json_text(challenge, "token");
   struct buf key_authorization = BUF_INIT(1024);
   int rc = jws_key_authorization(s->account, token, &key_authorization) < 0 ? err_set(err, ERR_MEMORY, "no memory") : 0;
   if (rc == 0)
     rc = by_dns(s) ? set_record(s, true, name, &key_authorization, err) : s->io->publish(s->io->arg, name, token, buf_str(&key_authorization), err);
   if (rc == 0) {
-    rc = post(s, name, text_of(challenge, "url"), "{}", answer, NULL, err);
+    rc = post(s, name, json_text(challenge, "url"), "{}", answer, NULL, err);
     if (rc == 0)
       rc = poll_status(s, name, authorization_url, answer, ret, err);
     struct err left;
@@ -189,18 +185,18 @@ static int authorize(struct session *s, const char *url, struct acme_answer *ans
   const char *type = s->request->challenge;
   json_t *authorization = NULL, *after = NULL;
   int rc = post(s, "authorization", url, "", answer, &authorization, err);
-  const char *name = text_of(json_object_get(authorization, "identifier"), "value");
+  const char *name = json_text(json_object_get(authorization, "identifier"), "value");
   const json_t *challenge = challenge_of(authorization, type);
-  if (rc == 0 && strcmp(text_of(authorization, "status"), "valid") != 0) {
-    if (!challenge || !is_token(text_of(challenge, "token")))
+  if (rc == 0 && strcmp(json_text(authorization, "status"), "valid") != 0) {
+    if (!challenge || !is_token(json_text(challenge, "token")))
       rc = err_set(err, ERR_UNPROCESSABLE, "%s: the ACME server offers no %s challenge", name, type);
     if (rc == 0)
       rc = answer_challenge(s, name, challenge, url, answer, &after, err);
-    if (rc == 0 && strcmp(text_of(after, "status"), "valid") != 0) {
+    if (rc == 0 && strcmp(json_text(after, "status"), "valid") != 0) {
       const json_t *why = json_object_get(challenge_of(after, type), "error");
       rc = err_set(err, ERR_UNPROCESSABLE, "%s was not validated: %.300s (%.100s)", name,
-                   *text_of(why, "detail") ? text_of(why, "detail") : "the ACME server gives no reason",
-                   *text_of(why, "type") ? text_of(why, "type") : "no type");
+                   *json_text(why, "detail") ? json_text(why, "detail") : "the ACME server gives no reason",
+                   *json_text(why, "type") ? json_text(why, "type") : "no type");
     }
   }
   json_decref(authorization);
@@ -238,10 +234,10 @@ static char *finalize_payload(const struct acme_request *request, struct buf *ke
 
 /* Names the certificate that is renewed (RFC 9773 section 5) where the server knows that field; refused for that reason, orders without it. */
 static int post_order(struct session *s, struct acme_answer *answer, json_t **ret, struct err *err) {
-  bool replaces = *s->request->replaces && *text_of(s->request->directory, "renewalInfo");
+  bool replaces = *s->request->replaces && *json_text(s->request->directory, "renewalInfo");
   for (;;) {
     char *text = order_payload(s->request, replaces);
-    int rc = text ? post(s, "order", text_of(s->request->directory, "newOrder"), text, answer, ret, err) : err_set(err, ERR_MEMORY, "no memory");
+    int rc = text ? post(s, "order", json_text(s->request->directory, "newOrder"), text, answer, ret, err) : err_set(err, ERR_MEMORY, "no memory");
     free(text);
     if (rc == 0 || !replaces || !(is_problem(answer, "alreadyReplaced") || is_problem(answer, "malformed")))
       return rc;
@@ -263,14 +259,15 @@ static int certify(struct session *s, struct acme_answer *answer, struct acme_ce
     }
   char *text = rc == 0 ? finalize_payload(s->request, &ret->key_pem, err) : NULL;
   if (rc == 0)
-    rc = text ? post(s, "finalize", text_of(order, "finalize"), text, answer, NULL, err) : -1;
+    rc = text ? post(s, "finalize", json_text(order, "finalize"), text, answer, NULL, err) : -1;
   free(text);
   if (rc == 0)
     rc = poll_status(s, "order", at, answer, &done, err);
-  if (rc == 0 && strcmp(text_of(done, "status"), "valid") != 0)
-    rc = err_set(err, ERR_UNPROCESSABLE, "order: it is %.20s: %.300s", text_of(done, "status"), text_of(json_object_get(done, "error"), "detail"));
+  if (rc == 0 && strcmp(json_text(done, "status"), "valid") != 0)
+    rc =
+        err_set(err, ERR_UNPROCESSABLE, "order: it is %.20s: %.300s", json_text(done, "status"), json_text(json_object_get(done, "error"), "detail"));
   if (rc == 0)
-    rc = post(s, "certificate", text_of(done, "certificate"), "", answer, NULL, err);
+    rc = post(s, "certificate", json_text(done, "certificate"), "", answer, NULL, err);
   if (rc == 0 && buf_add(&ret->chain_pem, answer->body.data, answer->body.len) < 0)
     rc = err_set(err, ERR_MEMORY, "no memory");
   json_decref(order);
@@ -286,7 +283,7 @@ json_t *acme_directory(const struct acme_io *io, const char *url, struct err *er
     rc = refused(&s, "directory", &answer, err);
   json_t *directory = rc == 0 ? json_loadb((const char *)answer.body.data, answer.body.len, 0, NULL) : NULL;
   buf_free(&answer.body);
-  if (rc < 0 || (*text_of(directory, "newNonce") && *text_of(directory, "newAccount") && *text_of(directory, "newOrder")))
+  if (rc < 0 || (*json_text(directory, "newNonce") && *json_text(directory, "newAccount") && *json_text(directory, "newOrder")))
     return directory;
   json_decref(directory);
   err_set(err, ERR_UNPROCESSABLE, "%.200s is not the directory of an ACME server", url);

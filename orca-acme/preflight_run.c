@@ -6,6 +6,7 @@
 #include "common/cidr.h"
 #include "common/crypto/crypto.h"
 #include "common/daemon/daemon.h"
+#include "common/json_text.h"
 #include "orca-acme/dns.h"
 #include "orca-acme/jws.h"
 #include "orca-acme/preflight.h"
@@ -15,11 +16,6 @@
 #define REQUEST_MS 6000L
 #define NETWORKS_MAX 256u
 #define AUTHORITIES_MAX 8u
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
 
 /* ---- addresses ---- */
 
@@ -155,7 +151,7 @@ static json_t *to_json(const struct preflight_finding *findings, size_t count, c
     json_t *one = json_pack("{s:s, s:i, s:s}", "check", findings[i].check, "level", (int)findings[i].level, "text", findings[i].text);
     json_array_append_new(list, one);
     if (findings[i].level == PREFLIGHT_WRONG && !*ret_wrong)
-      *ret_wrong = text_of(one, "text");
+      *ret_wrong = json_text(one, "text");
   }
   return list;
 }
@@ -170,7 +166,7 @@ json_t *preflight_run(const struct preflight_run *run, const char **ret_wrong, s
                                   .proxy_port = (unsigned)json_integer_value(json_object_get(run->settings, "port")),
                                   .by_dns = by_dns,
                                   .addresses = addresses};
-  struct dns *dns = dns_open(text_of(run->settings, "resolver"), err);
+  struct dns *dns = dns_open(json_text(run->settings, "resolver"), err);
   if (!dns)
     return NULL;
   int count = by_dns ? 0 : dns_addresses(dns, run->name, list, err), rc = 0;

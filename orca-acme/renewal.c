@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/json_text.h"
 #include "orca-acme/jws.h"
 
 static int no_password(char *out, int size, int writing, void *arg) {
@@ -47,13 +48,8 @@ int renewal_id(const char *chain_pem, struct buf *out) {
   return issuer && !buf_failed(out) ? 0 : -1;
 }
 
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
-
 int renewal_ask(const struct acme_io *io, const json_t *directory, const char *chain_pem, struct renewal_window *ret, struct err *err) {
-  const char *at = text_of(directory, "renewalInfo");
+  const char *at = json_text(directory, "renewalInfo");
   struct buf url = BUF_INIT(2048);
   struct acme_answer answer = {.body = BUF_INIT((size_t)1 << 16)};
   if (!*at)
@@ -63,13 +59,13 @@ int renewal_ask(const struct acme_io *io, const json_t *directory, const char *c
                                            : io->fetch(io->arg, "GET", buf_str(&url), NULL, &answer, err);
   json_t *info = rc == 0 && answer.status == 200 ? json_loadb((const char *)answer.body.data, answer.body.len, 0, NULL) : NULL;
   const json_t *window = json_object_get(info, "suggestedWindow");
-  if (rc == 0 && (!*text_of(window, "start") || !*text_of(window, "end")))
+  if (rc == 0 && (!*json_text(window, "start") || !*json_text(window, "end")))
     rc = err_set(err, ERR_UNPROCESSABLE, "renewal information: the ACME server answered with status %ld and no window", answer.status);
   if (rc == 0) {
     *ret = (struct renewal_window){.retry_after_s = answer.retry_after_s};
-    snprintf(ret->start, sizeof ret->start, "%s", text_of(window, "start"));
-    snprintf(ret->end, sizeof ret->end, "%s", text_of(window, "end"));
-    snprintf(ret->explanation, sizeof ret->explanation, "%s", text_of(info, "explanationURL"));
+    snprintf(ret->start, sizeof ret->start, "%s", json_text(window, "start"));
+    snprintf(ret->end, sizeof ret->end, "%s", json_text(window, "end"));
+    snprintf(ret->explanation, sizeof ret->explanation, "%s", json_text(info, "explanationURL"));
   }
   json_decref(info);
   buf_free(&url);

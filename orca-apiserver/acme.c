@@ -15,6 +15,7 @@
 
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/json_text.h"
 #include "common/log.h"
 #include "common/subprocess.h"
 #include "common/tls/cert.h"
@@ -24,6 +25,7 @@
 #include "orca-apiserver/acme_request.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/rest/worker.h"
 
 #define PROGRAM "orca-acme"
 #define LINE_MAX_BYTES ((size_t)1 << 20)
@@ -37,10 +39,9 @@
 #define STORE_AGAIN NS_PER_SEC
 
 struct acme {
+  struct worker worker;
   struct api *api;
   char program[PATH_MAX];
-  struct loop_timer next;    /* time of the next check for due orders */
-  int64_t next_at;           /* when that is; INT64_MAX: none is planned */
   struct loop_timer limit;   /* time limit of the current order */
   struct loop_timer proxies; /* checks whether the proxies serve the challenge */
   struct loop_io io;
@@ -54,19 +55,11 @@ struct acme {
   uint64_t mod;    /* of the record that is being changed */
   char token[260]; /* of the open challenge; "": none */
   struct acme_lock *lock;
-  bool storing, closing;
 };
 
-static void schedule_next_order(struct acme *a, int64_t ns) {
-  loop_timer_cancel(a->api->loop, &a->next);
-  a->next_at = loop_now(a->api->loop) + ns;
-  if (!a->closing)
-    loop_timer_in(a->api->loop, &a->next, ns);
-}
-
 void acme_changed(struct acme *a) {
-  if (a && !a->pid && !a->storing && a->next_at > loop_now(a->api->loop) + SOON)
-    schedule_next_order(a, SOON);
+  if (a && !a->pid && !a->worker.storing)
+    worker_run_within(&a->worker, SOON);
 }
 
 static void on_challenge_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
@@ -80,16 +73,14 @@ static void on_challenge_stored(void *arg, bool succeeded, uint64_t revision, co
 /* Proxies get it with the next change of the cache. */
 static void store_challenge(struct acme *a, const char *token, const char *key_authorization) {
   struct storec_txn *txn = storec_txn_new();
-  if (!txn)
-    return; /* likewise */
   bool by_alpn = site_cert_challenge(&a->api->cache, a->name) == MODEL__ACME_CHALLENGE__ACME_TLS_ALPN_01;
   Model__AcmeOrder order = MODEL__ACME_ORDER__INIT;
   snprintf(a->token, sizeof a->token, "%s", token);
   order.token = a->token;
-  order.key_authorization = (char *)(uintptr_t)key_authorization;
+  order.key_authorization = PB_BORROW(key_authorization);
   order.alpn_name = by_alpn ? a->name : NULL;
   acme_lock_put(a->lock, txn, &order);
-  a->api->commit(a->api->commit_arg, txn, on_challenge_stored, NULL);
+  api_commit(a->api, txn, on_challenge_stored, NULL);
 }
 
 /* ---- the end of an order ---- */
@@ -105,63 +96,42 @@ static void end_process(struct acme *a) {
   while (waitpid(a->pid, NULL, 0) < 0 && errno == EINTR)
     ;
   a->pid = 0;
-  tls_wipe(&a->lines);
+  buf_wipe(&a->lines);
   a->lines = BUF_INIT(LINE_MAX_BYTES);
   json_decref(a->checks);
   a->checks = NULL;
 }
 
-static void on_record_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
-  struct acme *a = arg;
-  (void)revision;
-  a->storing = false;
-  if (a->closing) {
-    free(a);
-    return;
-  }
+static void on_record_stored(void *arg, bool succeeded, const struct err *err) {
+  const struct acme *a = arg;
   if (err || !succeeded)
     log_warn("a certificate was not stored", "name", a->name, "error", err ? err->msg : "another master stored one first");
-  schedule_next_order(a, err ? STORE_AGAIN : SOON);
 }
 
 /* Writes the record of the order's domain, with an event; kind NULL: without. Takes cert. */
-static void change_record(struct acme *a, Model__Certificate *cert, bool remove, char *kind, char *severity, char *message) {
+static void store_record(struct acme *a, Model__Certificate *cert, const char *kind, const char *severity, char *message) {
   struct storec_txn *txn = storec_txn_new();
-  if (txn) {
-    char actor[] = "apiserver";
-    Model__Event event = MODEL__EVENT__INIT;
-    PB_SET(&event, ms, api_now_ms(a->api));
-    event.kind = kind;
-    event.actor = actor;
-    event.severity = severity;
-    event.message = message;
-    site_cert_write(txn, a->name, a->mod, remove ? NULL : cert);
-    if (a->token[0] && acme_lock_is_held(a->lock))
-      acme_lock_put(a->lock, txn, NULL); /* the challenge has served its purpose */
-    a->token[0] = 0;
-    if (kind) {
-      pb_make_utf8(message);
-      api_event(a->api, txn, &event);
-    }
-    a->storing = true;
-    a->api->commit(a->api->commit_arg, txn, on_record_stored, a);
-  } else {
-    schedule_next_order(a, STORE_AGAIN);
+  Model__Event event = MODEL__EVENT__INIT;
+  PB_SET(&event, ms, api_now_ms(a->api));
+  event.kind = PB_BORROW(kind);
+  event.actor = PB_BORROW("apiserver");
+  event.severity = PB_BORROW(severity);
+  event.message = message;
+  site_cert_write(txn, a->name, a->mod, a->task == SITE_REMOVE ? NULL : cert);
+  if (a->token[0] && acme_lock_is_held(a->lock))
+    acme_lock_put(a->lock, txn, NULL); /* the challenge has served its purpose */
+  a->token[0] = 0;
+  if (kind) {
+    pb_make_utf8(message);
+    api_event(a->api, txn, &event);
   }
-  model__certificate__free_unpacked(cert, NULL);
-}
-
-static void store_record(struct acme *a, Model__Certificate *cert, char *kind, char *severity, char *message) {
-  change_record(a, cert, false, kind, severity, message);
+  worker_commit(&a->worker, txn);
+  pb_free(cert);
 }
 
 /* A copy of the domain's record, or a new one. */
 static Model__Certificate *record_of(struct acme *a) {
-  const Model__Certificate *before = site_cert_get(&a->api->cache, a->name, &a->mod);
-  Model__Certificate *cert = before ? (Model__Certificate *)(void *)pb_clone(&before->base) : malloc(sizeof *cert);
-  if (cert && !before)
-    model__certificate__init(cert);
-  return cert;
+  return api_copy_or_new(site_cert_get(&a->api->cache, a->name, &a->mod), &model__certificate__descriptor);
 }
 
 static void store_renewal(struct acme *a, const json_t *renewal);
@@ -174,20 +144,13 @@ static void store_failure(struct acme *a, const char *why, int64_t retry_after_m
     return;
   }
   Model__Certificate *cert = record_of(a);
-  if (cert && a->checks)
+  if (a->checks)
     site_cert_set_checks(cert, a->checks);
   end_process(a);
-  bool is_new = !cert || strcmp(PB_STR(cert->last_error), why) != 0;
+  bool is_new = strcmp(PB_STR(cert->last_error), why) != 0;
   if (is_new || !held_back)
     log_warn("no certificate", "name", a->name, "error", why);
-  if (!cert) {
-    schedule_next_order(a, STORE_AGAIN);
-    return;
-  }
-  free(cert->last_error);
-  cert->last_error = strdup(why);
-  if (cert->last_error)
-    pb_make_utf8(cert->last_error);
+  api_set_text(&cert->last_error, why);
   int64_t now = api_now_ms(a->api), wait = SITE_PREFLIGHT_AGAIN_MS;
   if (!held_back) {
     PB_SET(cert, failures, cert->failures + 1);
@@ -196,13 +159,13 @@ static void store_failure(struct acme *a, const char *why, int64_t retry_after_m
     PB_SET(cert, held_back_ms, now);
   }
   PB_SET(cert, next_try_ms, now + (wait > retry_after_ms ? wait : retry_after_ms));
-  char kind[] = "certificate.failed", severity[] = "warn", message[600];
+  char message[600];
   snprintf(message, sizeof message, "%s has no new certificate: %.300s", a->name, why);
-  store_record(a, cert, is_new || !held_back ? kind : NULL, severity, message);
+  store_record(a, cert, is_new || !held_back ? "certificate.failed" : NULL, "warn", message);
 }
 
-static void fail_order(struct acme *a, const char *why, int64_t retry_after_ms) {
-  store_failure(a, why, retry_after_ms, false);
+static void fail_order(struct acme *a, const char *why) {
+  store_failure(a, why, 0, false);
 }
 
 static const struct keyring_key *current_key(struct acme *a, struct err *err) {
@@ -221,10 +184,6 @@ static void set_renewal(struct acme *a, Model__Certificate *cert, const json_t *
 static void store_renewal(struct acme *a, const json_t *renewal) {
   Model__Certificate *cert = record_of(a);
   end_process(a);
-  if (!cert) {
-    schedule_next_order(a, STORE_AGAIN);
-    return;
-  }
   set_renewal(a, cert, renewal);
   store_record(a, cert, NULL, NULL, NULL);
 }
@@ -233,8 +192,7 @@ static int fill_certificate(struct acme *a, Model__Certificate *cert, const char
   const struct keyring_key *key = current_key(a, err);
   if (!key || site_cert_set_chain(cert, chain, api_now_ms(a->api), err) < 0 || site_cert_seal(key, a->name, cert, key_pem, strlen(key_pem), err) < 0)
     return -1;
-  free(cert->last_error);
-  cert->last_error = NULL;
+  api_set_text(&cert->last_error, NULL);
   PB_SET(cert, next_try_ms, 0);
   PB_SET(cert, failures, 0);
   PB_SET(cert, held_back_ms, 0);
@@ -246,23 +204,22 @@ static int fill_certificate(struct acme *a, Model__Certificate *cert, const char
 static void finish_order(struct acme *a, const char *chain, const char *key_pem, const json_t *renewal) {
   struct err err;
   Model__Certificate *cert = record_of(a);
-  if (cert && cert->own) { /* provided by a user during the order */
+  if (cert->own) { /* provided by a user during the order */
     end_process(a);
     store_record(a, cert, NULL, NULL, NULL);
     return;
   }
-  if (!cert || fill_certificate(a, cert, chain, key_pem, &err) < 0) {
-    if (cert)
-      model__certificate__free_unpacked(cert, NULL);
-    fail_order(a, cert ? err.msg : "no memory", 0);
+  if (fill_certificate(a, cert, chain, key_pem, &err) < 0) {
+    pb_free(cert);
+    fail_order(a, err.msg);
     return;
   }
   set_renewal(a, cert, renewal);
   end_process(a);
   log_info("certificate issued", "name", a->name);
-  char kind[] = "certificate.issued", severity[] = "info", message[300];
+  char message[300];
   snprintf(message, sizeof message, "%s has a certificate", a->name);
-  store_record(a, cert, kind, severity, message);
+  store_record(a, cert, "certificate.issued", "info", message);
 }
 
 /* ---- messages of orca-acme ---- */
@@ -277,11 +234,11 @@ static void on_proxies(void *arg) {
   struct acme *a = arg;
   if (!is_served(a)) {
     if (loop_now(a->api->loop) >= a->proxies_until)
-      fail_order(a, "a connected proxy did not load the challenge within 10 s: see its log", 0);
+      fail_order(a, "a connected proxy did not load the challenge within 10 s: see its log");
     else
       loop_timer_in(a->api->loop, &a->proxies, PROXIES_AGAIN);
   } else if (write(a->in, "ready\n", 6) != 6) {
-    fail_order(a, "orca-acme does not listen", 0);
+    fail_order(a, "orca-acme does not listen");
   }
 }
 
@@ -296,21 +253,15 @@ static void store_account(struct acme *a, const char *key_pem) {
   struct err err;
   Model__Certificate account = MODEL__CERTIFICATE__INIT;
   const struct keyring_key *key = current_key(a, &err);
-  struct storec_txn *txn = key ? storec_txn_new() : NULL;
-  if (!txn || site_cert_seal(key, SITE_ACCOUNT, &account, key_pem, strlen(key_pem), &err) < 0) {
-    storec_txn_free(txn);
+  if (!key || site_cert_seal(key, SITE_ACCOUNT, &account, key_pem, strlen(key_pem), &err) < 0) {
     log_warn("the ACME account's key was not stored: the next order creates another account");
     return;
   }
+  struct storec_txn *txn = storec_txn_new();
   site_cert_put(txn, SITE_ACCOUNT, &account);
   free(account.key_id);
   free(account.sealed_key.data);
-  a->api->commit(a->api->commit_arg, txn, on_account_stored, NULL);
-}
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
+  api_commit(a->api, txn, on_account_stored, NULL);
 }
 
 /* Decrypts the secret of [acme] eab_hmac_key: only when an account is created. */
@@ -320,30 +271,30 @@ static void give_binding_key(struct acme *a) {
   int rc = acme_request_binding_key(a->api, &line, &err);
   if (rc == 0 && write(a->in, line.data, line.len) != (ssize_t)line.len)
     rc = err_set(&err, ERR_INTERNAL, "%s does not take the key", PROGRAM);
-  tls_wipe(&line);
+  buf_wipe(&line);
   if (rc < 0)
-    fail_order(a, err.msg, 0);
+    fail_order(a, err.msg);
 }
 
 static void handle_message(struct acme *a, const json_t *line) {
   const json_t *challenge = json_object_get(line, "challenge");
   if (json_is_object(challenge)) {
-    store_challenge(a, text_of(challenge, "token"), text_of(challenge, "key_authorization"));
+    store_challenge(a, json_text(challenge, "token"), json_text(challenge, "key_authorization"));
     a->proxies_until = loop_now(a->api->loop) + PROXIES_LIMIT;
     on_proxies(a);
   } else if (json_is_array(json_object_get(line, "checks"))) {
     json_decref(a->checks);
     a->checks = json_incref(json_object_get(line, "checks"));
-  } else if (*text_of(line, "account_key")) {
-    store_account(a, text_of(line, "account_key"));
-  } else if (*text_of(line, "chain")) {
-    finish_order(a, text_of(line, "chain"), text_of(line, "key"), json_object_get(line, "renewal"));
+  } else if (*json_text(line, "account_key")) {
+    store_account(a, json_text(line, "account_key"));
+  } else if (*json_text(line, "chain")) {
+    finish_order(a, json_text(line, "chain"), json_text(line, "key"), json_object_get(line, "renewal"));
   } else if (json_is_object(json_object_get(line, "renewal"))) {
     store_renewal(a, json_object_get(line, "renewal"));
   } else if (json_is_true(json_object_get(line, "binding"))) {
     give_binding_key(a);
   } else {
-    store_failure(a, *text_of(line, "error") ? text_of(line, "error") : "orca-acme wrote an invalid message",
+    store_failure(a, *json_text(line, "error") ? json_text(line, "error") : "orca-acme wrote an invalid message",
                   json_integer_value(json_object_get(line, "retry_after")) * 1000, json_is_true(json_object_get(line, "preflight")));
   }
 }
@@ -356,22 +307,21 @@ static void on_output(void *arg, uint32_t events) {
   if (n < 0 && (errno == EAGAIN || errno == EINTR))
     return;
   if (n <= 0 || buf_add(&a->lines, piece, (size_t)n) < 0) {
-    fail_order(a, "orca-acme ended without a result", 0);
+    fail_order(a, "orca-acme ended without a result");
     return;
   }
   crypto_wipe(piece, sizeof piece);
   for (const uint8_t *end; a->pid && (end = memchr(a->lines.data, '\n', a->lines.len));) {
     size_t len = (size_t)(end - a->lines.data);
     json_t *line = json_loadb((const char *)a->lines.data, len, 0, NULL);
-    memmove(a->lines.data, end + 1, a->lines.len - len - 1);
-    a->lines.len -= len + 1;
+    buf_consume(&a->lines, len + 1);
     handle_message(a, line);
     json_decref(line);
   }
 }
 
 static void on_limit(void *arg) {
-  fail_order(arg, "the order did not finish within 10 minutes", 0);
+  fail_order(arg, "the order did not finish within 10 minutes");
 }
 
 /* ---- start of an order ---- */
@@ -412,7 +362,7 @@ static int send_request(struct acme *a, struct err *err) {
   int rc = acme_request(a->api, a->task, a->name, &line, err);
   if (rc == 0 && write(a->in, line.data, line.len) != (ssize_t)line.len) /* less than a pipe holds, or orca-acme reads it */
     rc = err_set(err, ERR_INTERNAL, "%s does not accept its order", PROGRAM);
-  tls_wipe(&line);
+  buf_wipe(&line);
   return rc;
 }
 
@@ -420,7 +370,7 @@ static void start_order(struct acme *a) {
   struct err err;
   if (spawn(a, &err) < 0) {
     log_error("no certificates can be ordered", "error", err.msg);
-    schedule_next_order(a, 60 * NS_PER_SEC);
+    worker_run_in(&a->worker, 60 * NS_PER_SEC);
     return;
   }
   if (a->task == SITE_ORDER)
@@ -428,54 +378,50 @@ static void start_order(struct acme *a) {
   fcntl(a->out, F_SETFL, O_NONBLOCK);
   loop_timer_in(a->api->loop, &a->limit, ORDER_LIMIT);
   if (loop_io_add(a->api->loop, &a->io, a->out, EPOLLIN, &err) < 0 || send_request(a, &err) < 0)
-    fail_order(a, err.msg, 0);
+    fail_order(a, err.msg);
 }
 
 /* Changes that need no authority. */
 static void change_state(struct acme *a) {
   Model__Certificate *cert = record_of(a);
-  char kind[40] = "", severity[] = "warn", message[300];
+  const char *kind = NULL;
+  char message[300];
   int64_t now = api_now_ms(a->api);
-  if (!cert) {
-    schedule_next_order(a, STORE_AGAIN);
-    return;
-  }
   if (a->task == SITE_MARK_UNUSED || a->task == SITE_MARK_USED)
     PB_SET(cert, unused_ms, a->task == SITE_MARK_UNUSED ? now : 0);
   if (a->task == SITE_REPORT_EXPIRY) {
     PB_SET(cert, expiry_reported, 1);
-    snprintf(kind, sizeof kind, "certificate.expiring");
+    kind = "certificate.expiring";
     snprintf(message, sizeof message, "the certificate of %s expires in %d days%s", a->name, (int)((cert->not_after_ms - now) / (24 * 3600 * 1000)),
              cert->own ? ": provide a new one" : "");
   }
   if (a->task == SITE_REMOVE) {
-    snprintf(kind, sizeof kind, "certificate.removed");
+    kind = "certificate.removed";
     snprintf(message, sizeof message, "%s: no service has had this domain for 30 days", a->name);
   }
-  change_record(a, cert, a->task == SITE_REMOVE, *kind ? kind : NULL, severity, message);
+  store_record(a, cert, kind, "warn", message);
 }
 
 static void on_order_timer(void *arg) {
   struct acme *a = arg;
   int64_t now = api_now_ms(a->api), at;
-  a->next_at = INT64_MAX;
-  if (a->pid || a->storing)
+  if (a->pid || a->worker.storing)
     return;
   if (!a->api->store_connected || !a->api->gateway) {
-    schedule_next_order(a, STORE_AGAIN);
+    worker_run_in(&a->worker, STORE_AGAIN);
     return;
   }
   if (!gateway_has_proxies(a->api->gateway) && now < a->api->started_ms + START_LIMIT_MS) {
-    schedule_next_order(a, SOON);
+    worker_run_in(&a->worker, SOON);
     return;
   }
   a->task = site_certs_next(&a->api->cache, now, a->name, &at);
   if (a->task == SITE_NOTHING || at > now) {
     acme_lock_release(a->lock);
     if (a->task != SITE_NOTHING)
-      schedule_next_order(a, (at - now < 24 * 3600 * 1000 ? at - now : 24 * 3600 * 1000) * NS_PER_MS);
+      worker_run_in(&a->worker, (at - now < 24 * 3600 * 1000 ? at - now : 24 * 3600 * 1000) * NS_PER_MS);
   } else if (!acme_lock_take(a->lock)) {
-    schedule_next_order(a, LOCK_AGAIN); /* on_lock() or acme_changed() is earlier */
+    worker_run_in(&a->worker, LOCK_AGAIN); /* on_lock() or acme_changed() is earlier */
   } else if (a->task == SITE_ORDER || a->task == SITE_ASK_RENEWAL) {
     start_order(a);
   } else {
@@ -490,43 +436,28 @@ static void on_lock(void *arg) {
     end_process(a);
     a->token[0] = 0;
   }
-  if (!a->pid && !a->storing)
-    schedule_next_order(a, acme_lock_is_held(a->lock) ? 0 : STORE_AGAIN);
+  if (!a->pid && !a->worker.storing)
+    worker_run_in(&a->worker, acme_lock_is_held(a->lock) ? 0 : STORE_AGAIN);
 }
 
-struct acme *acme_open(struct api *api, struct err *err) {
-  struct acme *a = calloc(1, sizeof *a);
-  if (!a || subprocess_beside(PROGRAM, a->program, err) < 0) {
-    if (!a)
-      err_set(err, ERR_MEMORY, "no memory");
-    free(a);
-    return NULL;
-  }
-  a->api = api;
-  a->lock = acme_lock_new(api, on_lock, a);
-  if (!a->lock) {
-    free(a);
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
-  a->lines = BUF_INIT(LINE_MAX_BYTES);
-  a->next = (struct loop_timer){.cb = on_order_timer, .arg = a};
-  a->limit = (struct loop_timer){.cb = on_limit, .arg = a};
-  a->proxies = (struct loop_timer){.cb = on_proxies, .arg = a};
-  a->io = (struct loop_io){.cb = on_output, .arg = a, .fd = -1};
-  schedule_next_order(a, STORE_AGAIN);
-  return a;
-}
-
-void acme_close(struct acme *a) {
-  if (!a)
-    return;
-  a->closing = true;
-  loop_timer_cancel(a->api->loop, &a->next);
+static void stop(void *arg) {
+  struct acme *a = arg;
   if (a->pid)
     end_process(a);
   acme_lock_free(a->lock);
-  a->lock = NULL;
-  if (!a->storing) /* else on_record_stored() frees it */
-    free(a);
+  a->api->acme = NULL;
+}
+
+int acme_open(struct api *api, struct err *err) {
+  static const struct worker_ops ops = {
+      .run = on_order_timer, .stored = on_record_stored, .stop = stop, .after_commit = SOON, .after_error = STORE_AGAIN};
+  struct acme *a = api->acme = worker_new(api, sizeof *a, &ops);
+  a->api = api;
+  a->lock = acme_lock_new(api, on_lock, a);
+  a->lines = BUF_INIT(LINE_MAX_BYTES);
+  a->limit = (struct loop_timer){.cb = on_limit, .arg = a};
+  a->proxies = (struct loop_timer){.cb = on_proxies, .arg = a};
+  a->io = (struct loop_io){.cb = on_output, .arg = a, .fd = -1};
+  worker_run_in(&a->worker, STORE_AGAIN);
+  return subprocess_beside(PROGRAM, a->program, err);
 }

@@ -4,14 +4,10 @@
 #ifndef ORCA_APISERVER_ACME_H
 #define ORCA_APISERVER_ACME_H
 
-#include "common/err.h"
+#include "orca-apiserver/rest/api.h"
 
-struct api;
-struct acme;
-
-/* program: path of orca-acme. */
-struct acme *acme_open(struct api *api, struct err *err);
-void acme_close(struct acme *acme); /* takes NULL; ends a current order */
+/* Sets api->acme. */
+int acme_open(struct api *api, struct err *err);
 /* Call it when services, settings or certificates have changed: an order may be due. */
 void acme_changed(struct acme *acme);
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "orca-apiserver/access/site_certs.h"
@@ -19,9 +20,8 @@ struct acme_lock {
 };
 
 struct acme_lock *acme_lock_new(struct api *api, void (*changed)(void *arg), void *arg) {
-  struct acme_lock *lock = calloc(1, sizeof *lock);
-  if (lock)
-    *lock = (struct acme_lock){.api = api, .changed = changed, .arg = arg};
+  struct acme_lock *lock = xcalloc(1, sizeof *lock);
+  *lock = (struct acme_lock){.api = api, .changed = changed, .arg = arg};
   return lock;
 }
 
@@ -33,8 +33,6 @@ void acme_lock_release(struct acme_lock *lock) {
 }
 
 void acme_lock_free(struct acme_lock *lock) {
-  if (!lock)
-    return;
   acme_lock_release(lock);
   lock->freed = true;
   if (!lock->writing) /* else on_written() frees it */
@@ -68,18 +66,18 @@ void acme_lock_put(const struct acme_lock *lock, struct storec_txn *txn, const M
 static void on_granted(void *arg, uint64_t id) {
   struct acme_lock *lock = arg;
   uint64_t mod;
-  struct storec_txn *txn = lock->writing ? NULL : storec_txn_new();
-  if (!txn) {
+  if (lock->writing) {
     acme_lock_release(lock);
     lock->changed(lock->arg);
     return;
   }
+  struct storec_txn *txn = storec_txn_new();
   lock->lease_id = id;
   lock->writing = true;
   site_cert_get(&lock->api->cache, SITE_ORDER_RECORD, &mod);
   storec_if_mod_revision(txn, KEY_CERTIFICATES SITE_ORDER_RECORD, mod);
   acme_lock_put(lock, txn, NULL);
-  lock->api->commit(lock->api->commit_arg, txn, on_written, lock);
+  api_commit(lock->api, txn, on_written, lock);
 }
 
 static void on_lost(void *arg) {

@@ -9,7 +9,7 @@
 
 struct acme_lock;
 
-/* changed: called when the lock is held, and when it is lost. NULL: no memory. */
+/* changed: called when the lock is held, and when it is lost. */
 struct acme_lock *acme_lock_new(struct api *api, void (*changed)(void *arg), void *arg);
 void acme_lock_free(struct acme_lock *lock); /* accepts NULL; gives the lock back */
 

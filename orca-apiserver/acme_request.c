@@ -18,13 +18,12 @@ static json_t *preflight_settings(const struct api *api, const char *name) {
   const struct api_cache *cache = &api->cache;
   const Model__ClusterSpec *cluster = api_cache_cluster(cache, NULL);
   const Model__Certificate *cert = site_cert_get(cache, name, NULL);
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_NODES, &count);
+  struct api_records all = api_records(cache, API_NODES);
   if (cert && cert->chain_pem.len)
     return NULL;
   json_t *nodes = json_array(), *proxies = json_array();
-  for (size_t i = 0; i < count; i++)
-    json_array_append_new(nodes, json_string(PB_STR(API_MSG(&all[i], Model__Node)->address)));
+  for (const Model__Node *node; (node = api_next(&all));)
+    json_array_append_new(nodes, json_string(PB_STR(node->address)));
   for (size_t i = 0; i < cluster->n_trusted_proxies; i++)
     json_array_append_new(proxies, json_string(cluster->trusted_proxies[i]));
   bool by_alpn = site_cert_challenge(cache, name) == MODEL__ACME_CHALLENGE__ACME_TLS_ALPN_01;
@@ -63,7 +62,7 @@ int acme_request(const struct api *api, enum site_task task, const char *name, s
   json_t *request = content(api, task, name, key.len ? buf_str(&key) : "");
   char *text = request ? json_dumps(request, JSON_COMPACT) : NULL;
   json_decref(request);
-  tls_wipe(&key);
+  buf_wipe(&key);
   size_t len = text ? strlen(text) : 0;
   int rc = text && buf_add(line, text, len) == 0 && buf_add_byte(line, '\n') == 0 ? 0 : err_set(err, ERR_MEMORY, "no memory for an order");
   if (text)

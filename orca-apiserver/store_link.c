@@ -1,4 +1,7 @@
+#include "common/alloc.h"
 #include "common/daemon/masters.h"
+#include "common/file.h"
+#include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/store_link.h"
 
 #include <errno.h>
@@ -45,88 +48,13 @@ static int read_line(const char *dir, const char *name, size_t len, const char *
   char path[4096], text[128];
   if (snprintf(path, sizeof path, "%s/%s", dir, name) >= (int)sizeof path)
     return err_set(err, ERR_INVALID, "key_dir is too long");
-  int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
-  if (fd < 0)
+  if (file_read_start(path, text, sizeof text) < 0)
     return err_errno(err, errno, "%s", path);
-  ssize_t n = read(fd, text, sizeof text - 1);
-  int failed = errno;
-  close(fd);
-  if (n < 0)
-    return err_errno(err, failed, "%s", path);
-  text[n] = 0;
   text[strcspn(text, "\r\n")] = 0;
   if (strlen(text) != len || (letters && strspn(text, letters) != len))
     return err_set(err, ERR_INVALID, "%s: not one line of %zu characters as expected", path, len);
   memcpy(out, text, len + 1);
   return 0;
-}
-
-static int add_key(Model__Node *node, const char *dir, const char *role, struct err *err) {
-  char file[32], text[BUS_KEY_LEN + 1];
-  snprintf(file, sizeof file, "%s.pub", role);
-  if (read_line(dir, file, BUS_KEY_LEN, NULL, text, err) < 0)
-    return -1;
-  Model__NodeKey *key = malloc(sizeof *key);
-  if (!key)
-    return err_set(err, ERR_MEMORY, "no memory for a key");
-  model__node_key__init(key);
-  node->keys[node->n_keys++] = key;
-  key->role = strdup(role);
-  key->key = strdup(text);
-  return key->role && key->key ? 0 : err_set(err, ERR_MEMORY, "no memory for a key");
-}
-
-static void drop_keys(Model__Node *node) {
-  for (size_t i = 0; i < node->n_keys; i++)
-    model__node_key__free_unpacked(node->keys[i], NULL);
-  free(node->keys);
-  node->keys = NULL;
-  node->n_keys = 0;
-}
-
-static int set_text(char **field, const char *text) {
-  char *copy = strdup(text);
-  if (!copy)
-    return -1;
-  if (*field != protobuf_c_empty_string)
-    free(*field);
-  *field = copy;
-  return 0;
-}
-
-/* This node's record from node.toml and key_dir; labels and drain are kept from the store. */
-static Model__Node *own_node(struct api *api, const Model__Node *old, struct err *err) {
-  const struct node_config *config = api->config;
-  Model__Node *node = old ? (Model__Node *)(void *)pb_clone(&old->base) : malloc(sizeof *node);
-  if (node && !old) {
-    model__node__init(node);
-    PB_SET(node, created_ms, api_now_ms(api));
-  }
-  if (!node) {
-    err_set(err, ERR_MEMORY, "no memory for a node");
-    return NULL;
-  }
-  if (api_node_has_overlay(config->address) && !PB_GET(node, index, 0))
-    PB_SET(node, index, api_node_free_index(&api->cache));
-  drop_keys(node);
-  node->keys = calloc(4, sizeof(Model__NodeKey *));
-  int rc = node->keys && set_text(&node->name, config->name) == 0 && set_text(&node->address, config->address) == 0 &&
-                   set_text(&node->role, config->role == NODE_MASTER ? "master" : "worker") == 0
-               ? 0
-               : err_set(err, ERR_MEMORY, "no memory for a node");
-  const char *const roles[] = {"agent", "proxy", "keeper", "scheduler"};
-  for (size_t i = 0; i < (config->role == NODE_MASTER ? 4 : 3) && rc == 0; i++)
-    rc = add_key(node, config->key_dir, roles[i], err);
-  if (rc == 0) {
-    Model__Node *labelled = api_node_with_declaration(node, api_cache_cluster(&api->cache, NULL));
-    if (labelled) {
-      model__node__free_unpacked(node, NULL);
-      node = labelled;
-    }
-    return node;
-  }
-  model__node__free_unpacked(node, NULL);
-  return NULL;
 }
 
 /* ---- records that nodes need to connect ---- */
@@ -140,41 +68,58 @@ static const struct node_master *own_master(const struct node_config *config) {
 
 /* This master's record, by which the nodes and the other masters find it. */
 static int bootstrap_master(struct api *api, struct storec_txn *txn, struct err *err) {
-  char key[KEY_MAX], gateway_key[BUS_KEY_LEN + 1];
+  char gateway_key[BUS_KEY_LEN + 1];
+  uint64_t mod;
   const struct node_master *own = own_master(api->config);
-  key_named(key, KEY_MASTERS, api->config->name);
-  const struct api_object *object = api_cache_object(&api->cache, API_MASTERS, key);
+  const Model__Master *old = api_record(&api->cache, API_MASTERS, api->config->name, &mod);
   if (read_line(api->config->key_dir, "apiserver.pub", BUS_KEY_LEN, NULL, gateway_key, err) < 0)
     return -1;
   Model__Master master = MODEL__MASTER__INIT;
-  if (object)
-    master = *(const Model__Master *)(const void *)object->msg; /* further fields are kept */
+  if (old)
+    master = *old; /* further fields are kept */
   else
     PB_SET(&master, since_ms, api_now_ms(api));
   master.name = api->config->name;
   master.address = api->config->address;
   master.gateway_key = gateway_key;
   master.store_key = own && *own->store_key ? own->store_key : master.store_key;
-  if (pb_equal(&master.base, object ? object->msg : NULL))
-    return 0;
-  storec_if_mod_revision(txn, key, object ? object->mod : 0);
-  storec_put_message(txn, key, &master.base, 0);
+  if (!pb_equal(&master.base, old ? &old->base : NULL))
+    api_put(txn, API_MASTERS, master.name, mod, &master.base);
   return 0;
 }
 
+/* This node's record from node.toml and key_dir; labels and drain are kept from the store. */
 static int bootstrap_node(struct api *api, struct storec_txn *txn, struct err *err) {
+  static const char *const roles[4] = {"agent", "proxy", "keeper", "scheduler"};
+  const struct node_config *config = api->config;
   uint64_t mod;
-  const Model__Node *old = api_cache_node(&api->cache, api->config->name, &mod);
-  Model__Node *node = own_node(api, old, err);
-  if (!node)
-    return -1;
-  if (!pb_equal(&node->base, old ? &old->base : NULL)) {
-    char key[KEY_MAX];
-    key_named(key, KEY_NODES, node->name);
-    storec_if_mod_revision(txn, key, mod);
-    storec_put_message(txn, key, &node->base, 0);
+  const Model__Node *old = api_cache_node(&api->cache, config->name, &mod);
+  Model__Node node = old ? *old : (Model__Node)MODEL__NODE__INIT;
+  Model__NodeKey keys[4], *list[4];
+  char file[32], texts[4][BUS_KEY_LEN + 1];
+  if (!old)
+    PB_SET(&node, created_ms, api_now_ms(api));
+  if (api_node_has_overlay(config->address) && !PB_GET(&node, index, 0))
+    PB_SET(&node, index, api_node_free_index(&api->cache));
+  node.name = config->name;
+  node.address = config->address;
+  node.role = PB_BORROW(config->role == NODE_MASTER ? "master" : "worker");
+  node.keys = list;
+  node.n_keys = config->role == NODE_MASTER ? 4 : 3;
+  for (size_t i = 0; i < node.n_keys; i++) {
+    snprintf(file, sizeof file, "%s.pub", roles[i]);
+    if (read_line(config->key_dir, file, BUS_KEY_LEN, NULL, texts[i], err) < 0)
+      return -1;
+    model__node_key__init(&keys[i]);
+    keys[i].role = PB_BORROW(roles[i]);
+    keys[i].key = texts[i];
+    list[i] = &keys[i];
   }
-  model__node__free_unpacked(node, NULL);
+  Model__Node *labelled = api_node_with_declaration(&node, api_cache_cluster(&api->cache, NULL));
+  const ProtobufCMessage *record = labelled ? &labelled->base : &node.base;
+  if (!pb_equal(record, old ? &old->base : NULL))
+    api_put(txn, API_NODES, config->name, mod, record);
+  pb_free(labelled);
   return 0;
 }
 
@@ -192,17 +137,15 @@ static int read_token_hash(const struct api *api, const char *file, uint8_t hash
 }
 
 static void put_token(const struct api *api, const char *name, uint8_t hash[32], const char *id, uint64_t mod, struct storec_txn *txn) {
-  char role[] = "admin", key[KEY_MAX];
+  char role[] = "admin";
   Model__Token token = MODEL__TOKEN__INIT;
-  token.id = (char *)(uintptr_t)id;
-  token.name = (char *)(uintptr_t)name;
+  token.id = PB_BORROW(id);
+  token.name = PB_BORROW(name);
   token.role = role;
   token.has_hash = 1;
   token.hash = (ProtobufCBinaryData){.len = 32, .data = hash};
   PB_SET(&token, created_ms, api_now_ms(api));
-  key_named(key, KEY_TOKENS, id);
-  storec_if_mod_revision(txn, key, mod);
-  storec_put_message(txn, key, &token.base, 0);
+  api_put(txn, API_TOKENS, id, mod, &token.base);
   log_info("token taken", "name", name, "role", role);
 }
 
@@ -211,10 +154,10 @@ static int add_restored_token(const struct api *api, struct storec_txn *txn, str
   uint8_t hash[32];
   if (read_token_hash(api, RESTORED_TOKEN_FILE, hash, err) < 0)
     return err->code == ERR_NOT_FOUND ? 0 : -1;
-  const struct api_object *object = api_cache_object(&api->cache, API_TOKENS, KEY_TOKENS RESTORED_TOKEN_ID);
-  const Model__Token *old = object ? (const Model__Token *)(const void *)object->msg : NULL;
+  uint64_t mod;
+  const Model__Token *old = api_record(&api->cache, API_TOKENS, RESTORED_TOKEN_ID, &mod);
   if (!old || old->hash.len != sizeof hash || memcmp(old->hash.data, hash, sizeof hash) != 0) {
-    put_token(api, RESTORED_TOKEN_ID, hash, RESTORED_TOKEN_ID, object ? object->mod : 0, txn);
+    put_token(api, RESTORED_TOKEN_ID, hash, RESTORED_TOKEN_ID, mod, txn);
     return 0;
   }
   char path[PATH_MAX];
@@ -236,11 +179,7 @@ static int bootstrap_token(struct api *api, struct storec_txn *txn, struct err *
   return 0;
 }
 
-static void bootstrap(struct store_link *link);
-
-static void retry_bootstrap(void *arg) {
-  bootstrap(arg);
-}
+static void bootstrap(void *arg);
 
 static void schedule_bootstrap(struct store_link *link, const struct err *why) {
   log_warn("could not initialize the cluster's records yet", "why", why->msg);
@@ -254,7 +193,7 @@ static void on_bootstrap_done(void *arg, bool succeeded, uint64_t revision, cons
   if (err)
     schedule_bootstrap(link, err);
   else
-    api_wait_for_revision(link->api, revision, AGAIN, retry_bootstrap, link);
+    api_wait_for_revision(link->api, revision, AGAIN, bootstrap, link);
 }
 
 static void open_gateway(struct store_link *link) {
@@ -271,21 +210,19 @@ static void open_gateway(struct store_link *link) {
   log_info("node gateway is open", "endpoint", gateway_endpoint(api->gateway), "revision", log_u64(api->cache.revision));
 }
 
-static void bootstrap(struct store_link *link) {
+static void bootstrap(void *arg) {
+  struct store_link *link = arg;
   struct api *api = link->api;
   struct err err;
   if (link->bootstrapping || !api->store_connected)
     return; /* on_synced() calls it again */
   struct storec_txn *txn = storec_txn_new();
-  if (!txn) {
-    err_set(&err, ERR_MEMORY, "no memory for a transaction");
-    schedule_bootstrap(link, &err);
-  } else if (bootstrap_node(api, txn, &err) < 0 || bootstrap_master(api, txn, &err) < 0 || bootstrap_token(api, txn, &err) < 0) {
+  if (bootstrap_node(api, txn, &err) < 0 || bootstrap_master(api, txn, &err) < 0 || bootstrap_token(api, txn, &err) < 0) {
     storec_txn_free(txn);
     schedule_bootstrap(link, &err);
   } else if (storec_txn_ops(txn)) {
     link->bootstrapping = true;
-    api->commit(api->commit_arg, txn, on_bootstrap_done, link);
+    api_commit(api, txn, on_bootstrap_done, link);
   } else {
     storec_txn_free(txn);
     if (!api->gateway)
@@ -323,26 +260,15 @@ static void on_log_level_set(void *arg, const Store__Reply *reply, const struct 
     log_warn("could not set the store's log level", "error", err->msg); /* set again after the next reconnection */
 }
 
-/* Sets the store's log level from [cluster] log_level: the store doesn't read that record. */
-static void set_store_log_level(struct api *api) {
-  const Model__ClusterSpec *cluster = api_cache_cluster(&api->cache, NULL);
-  char level[16];
-  snprintf(level, sizeof level, "%s", cluster && *PB_STR(cluster->log_level) ? cluster->log_level : "info");
-  Store__LogLevel body = STORE__LOG_LEVEL__INIT;
-  Store__Call call = STORE__CALL__INIT;
-  body.level = level;
-  call.body_case = STORE__CALL__BODY_LOG_LEVEL;
-  call.log_level = &body;
-  storec_call(api->store, &call, API_COMMIT_TIMEOUT, on_log_level_set, NULL);
-}
-
 /* Applies the settings of cluster.toml to this process. */
 static void apply_cluster_settings(struct api *api) {
-  const Model__ClusterSpec *cluster = api_cache_cluster(&api->cache, NULL);
-  log_follow_level(cluster ? PB_STR(cluster->log_level) : "");
-  set_store_log_level(api);
+  const Model__ClusterSpec *cluster = api_settings(&api->cache);
+  Store__LogLevel body = STORE__LOG_LEVEL__INIT; /* the store doesn't read the record */
+  log_follow_level(PB_STR(cluster->log_level));
+  body.level = PB_BORROW(*PB_STR(cluster->log_level) ? cluster->log_level : "info");
+  storec_call(api->store, STORE_CALL(LOG_LEVEL, log_level, &body), API_COMMIT_TIMEOUT, on_log_level_set, NULL);
   if (api->listeners)
-    api_listeners_update(api->listeners, cluster ? cluster->api_listen : NULL, cluster ? cluster->n_api_listen : 0);
+    api_listeners_update(api->listeners, cluster->api_listen, cluster->n_api_listen);
 }
 
 static void activate_key(struct api *api, const char *current) {
@@ -353,11 +279,9 @@ static void activate_key(struct api *api, const char *current) {
 
 /* A master that joined, or that was away while the key was rotated, finds the cluster's keys in its own record. */
 static void take_keys(struct api *api) {
-  char key[KEY_MAX];
   struct err err;
-  key_named(key, KEY_MASTERS, api->config->name);
-  const struct api_object *own = api_cache_object(&api->cache, API_MASTERS, key);
-  if (own && master_keys_take(api, (const Model__Master *)(const void *)own->msg, &err) < 0)
+  const Model__Master *own = api_record(&api->cache, API_MASTERS, api->config->name, NULL);
+  if (own && master_keys_take(api, own, &err) < 0)
     log_error("the cluster's keys could not be taken over", "error", err.msg);
   activate_key(api, secrets_current_key(&api->cache, NULL));
 }
@@ -416,13 +340,9 @@ static const struct storec_mirror_ops mirror_ops = {
 static const struct api_cache_ops cache_ops = {.changed = on_changed};
 
 struct store_link *store_link_open(struct api *api, const struct bus_address *stores, size_t count, struct err *err) {
-  struct store_link *link = calloc(1, sizeof *link);
-  if (!link) {
-    err_set(err, ERR_MEMORY, "no memory for the store's client");
-    return NULL;
-  }
+  struct store_link *link = xcalloc(1, sizeof *link);
   link->api = api;
-  link->again = (struct loop_timer){.cb = retry_bootstrap, .arg = link};
+  link->again = (struct loop_timer){.cb = bootstrap, .arg = link};
   store_members_init(&link->members, api);
   api->members = &link->members;
   api->cache.ops = &cache_ops;
@@ -453,7 +373,6 @@ void store_link_close(struct store_link *link) {
   if (api->store)
     storec_free(api->store); /* pending requests fail now, while their callbacks' owners still exist */
   api->store = NULL;
-  loop_timer_cancel(api->loop, &link->again);
   api_finish_waits(api);
   loop_timer_cancel(api->loop, &link->again);
   gateway_close(api->gateway);

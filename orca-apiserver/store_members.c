@@ -4,6 +4,7 @@
 
 #include "common/bus/pb.h"
 #include "common/log.h"
+#include "orca-apiserver/rest/calls.h"
 
 #define AGAIN NS_PER_SEC
 
@@ -25,21 +26,16 @@ static bool is_missing(const Store__Members *members, char *name, char *address,
 }
 
 bool store_members_missing(const struct api_cache *cache, const Store__Members *members, Store__MemberAdd *ret) {
-  size_t masters, witnesses;
-  const struct api_smap_entry *m = api_cache_all(cache, API_MASTERS, &masters), *w = api_cache_all(cache, API_WITNESSES, &witnesses);
+  struct api_records masters = api_records(cache, API_MASTERS), witnesses = api_records(cache, API_WITNESSES);
   store__member_add__init(ret);
-  if (masters + witnesses < 2 && members->n_members < 2) /* a store that is alone needs no record of itself */
+  if (masters.count + witnesses.count < 2 && members->n_members < 2) /* a store that is alone needs no record of itself */
     return false;
-  for (size_t i = 0; i < masters; i++) {
-    const Model__Master *one = API_MSG(&m[i], Model__Master);
+  for (const Model__Master *one; (one = api_next(&masters));)
     if (is_missing(members, one->name, one->address, one->store_key, ret))
       return true;
-  }
-  for (size_t i = 0; i < witnesses; i++) {
-    const Model__Witness *one = API_MSG(&w[i], Model__Witness);
+  for (const Model__Witness *one; (one = api_next(&witnesses));)
     if (is_missing(members, one->name, one->address, one->store_key, ret))
       return true;
-  }
   return false;
 }
 
@@ -66,26 +62,20 @@ static void on_list(void *arg, const Store__Reply *reply, const struct err *err)
     again(m);
     return;
   }
-  Store__Call call = STORE__CALL__INIT;
   Store__MemberAdd add;
   if (!store_members_missing(&m->api->cache, reply->members, &add)) {
     m->asking = false;
     return;
   }
-  call.body_case = STORE__CALL__BODY_MEMBER_ADD;
-  call.member_add = &add;
-  storec_call(m->api->store, &call, API_COMMIT_TIMEOUT, on_added, m);
+  storec_call(m->api->store, STORE_CALL(MEMBER_ADD, member_add, &add), API_COMMIT_TIMEOUT, on_added, m);
 }
 
 void store_members_check(struct store_members *m) {
   if (m->asking || !m->api->store || !m->api->store_connected || m->api->config->store_backend == STORE_ETCD)
     return;
-  Store__Call call = STORE__CALL__INIT;
   Store__MemberList list = STORE__MEMBER_LIST__INIT;
-  call.body_case = STORE__CALL__BODY_MEMBER_LIST;
-  call.member_list = &list;
   m->asking = true;
-  storec_call(m->api->store, &call, API_COMMIT_TIMEOUT, on_list, m);
+  storec_call(m->api->store, STORE_CALL(MEMBER_LIST, member_list, &list), API_COMMIT_TIMEOUT, on_list, m);
 }
 
 static void on_again(void *arg) {

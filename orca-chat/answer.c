@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/json_text.h"
+
 #define TEXT_MAX ((size_t)1 << 20)
 
 void answer_init(struct answer *a, void (*on_text)(void *arg, const char *text), void *arg) {
@@ -20,26 +22,23 @@ void answer_free(struct answer *a) {
     buf_free(&a->calls[i].arguments);
 }
 
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
-
 /* A piece of a call: its id and name come first, the arguments in pieces. Servers that send whole calls may leave `index` out. */
 static void add_call(struct answer *a, const json_t *piece) {
   const json_t *index = json_object_get(piece, "index"), *function = json_object_get(piece, "function");
-  size_t i = json_is_integer(index) ? (size_t)json_integer_value(index) : *text_of(piece, "id") || !a->call_count ? a->call_count : a->call_count - 1;
+  size_t i = json_is_integer(index)                      ? (size_t)json_integer_value(index)
+             : *json_text(piece, "id") || !a->call_count ? a->call_count
+                                                         : a->call_count - 1;
   if (i >= ANSWER_CALLS_MAX) {
     snprintf(a->error, sizeof a->error, "the model calls more than %d tools at once", ANSWER_CALLS_MAX);
     return;
   }
   struct answer_call *call = &a->calls[i];
   a->call_count = i + 1 > a->call_count ? i + 1 : a->call_count;
-  if (*text_of(piece, "id"))
-    snprintf(call->id, sizeof call->id, "%s", text_of(piece, "id"));
-  if (*text_of(function, "name"))
-    snprintf(call->name, sizeof call->name, "%s", text_of(function, "name"));
-  buf_add_str(&call->arguments, text_of(function, "arguments"));
+  if (*json_text(piece, "id"))
+    snprintf(call->id, sizeof call->id, "%s", json_text(piece, "id"));
+  if (*json_text(function, "name"))
+    snprintf(call->name, sizeof call->name, "%s", json_text(function, "name"));
+  buf_add_str(&call->arguments, json_text(function, "arguments"));
 }
 
 static void add_object(struct answer *a, const json_t *object) {
@@ -48,10 +47,10 @@ static void add_object(struct answer *a, const json_t *object) {
   json_t *piece;
   size_t i;
   if (error && !json_is_null(error))
-    snprintf(a->error, sizeof a->error, "%.390s", json_is_string(error) ? json_string_value(error) : text_of(error, "message"));
+    snprintf(a->error, sizeof a->error, "%.390s", json_is_string(error) ? json_string_value(error) : json_text(error, "message"));
   if (!part)
     part = json_object_get(choice, "message");
-  const char *text = text_of(part, "content");
+  const char *text = json_text(part, "content");
   if (*text) {
     buf_add_str(&a->text, text);
     a->on_text(a->arg, text);

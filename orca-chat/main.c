@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/curl_setup.h"
+#include "common/json_text.h"
 #include "orca-chat/answer.h"
 
 struct transfer {
@@ -34,14 +35,9 @@ static size_t on_data(char *data, size_t size, size_t count, void *arg) {
   return answer_feed(&t->answer, type && strncmp(type, "text/event-stream", 17) == 0, data, size * count) ? size * count : 0;
 }
 
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
-
 static json_t *send_request(const json_t *input, struct transfer *t) {
   char url[1200], why[CURL_ERROR_SIZE], *body = json_dumps(json_object_get(input, "request"), JSON_COMPACT);
-  const char *endpoint = text_of(input, "endpoint"), *key = text_of(input, "api_key");
+  const char *endpoint = json_text(input, "endpoint"), *key = json_text(input, "api_key");
   size_t len = strlen(endpoint);
   struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
   if (!body || !headers)

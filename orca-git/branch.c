@@ -8,16 +8,12 @@
 #include <unistd.h>
 
 #include "common/bus/pb.h"
+#include "common/json_text.h"
 #include "orca-git/git.h"
 
 #define FILES_BYTES_MAX ((uint64_t)256 << 20)
 #define TEXT_MAX ((size_t)64 << 10)
 #define REF "refs/orca/branch"
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
 
 /* ---- files in the home ---- */
 
@@ -61,14 +57,14 @@ static int explain_fetch(const json_t *request, struct buf *output, struct err *
   const char *text = buf_str(output), *last = text;
   for (size_t i = 0; i < sizeof known / sizeof *known; i++)
     if (strcasestr(text, known[i].printed))
-      return err_set(err, ERR_UNAVAILABLE, "%.200s, branch %.100s: %s", text_of(request, "repo"), text_of(request, "branch"), known[i].cause);
+      return err_set(err, ERR_UNAVAILABLE, "%.200s, branch %.100s: %s", json_text(request, "repo"), json_text(request, "branch"), known[i].cause);
   for (const char *line = text; line && *line; line = strchr(line, '\n') ? strchr(line, '\n') + 1 : NULL)
     last = strncmp(line, "fatal: ", 7) == 0 ? line + 7 : last;
-  return err_set(err, ERR_UNAVAILABLE, "%.200s: %.*s", text_of(request, "repo"), (int)strcspn(last, "\n"), last);
+  return err_set(err, ERR_UNAVAILABLE, "%.200s: %.*s", json_text(request, "repo"), (int)strcspn(last, "\n"), last);
 }
 
 static int fetch(const json_t *request, unsigned commits, struct err *err) {
-  const char *branch = text_of(request, "branch");
+  const char *branch = json_text(request, "branch");
   char refs[512], depth[32];
   struct buf output = BUF_INIT(TEXT_MAX);
   const char *const init[] = {"init", "--quiet", "--bare", "--template=", NULL};
@@ -76,7 +72,7 @@ static int fetch(const json_t *request, unsigned commits, struct err *err) {
            branch); /* a pull request has a ref of its own */
   snprintf(depth, sizeof depth, "--depth=%u", commits);
   const char *const args[] = {
-      "fetch", "--quiet", "--no-tags", "--no-recurse-submodules", "--no-write-fetch-head", depth, "--", text_of(request, "repo"), refs, NULL};
+      "fetch", "--quiet", "--no-tags", "--no-recurse-submodules", "--no-write-fetch-head", depth, "--", json_text(request, "repo"), refs, NULL};
   int rc = access("repo.git/HEAD", F_OK) == 0 ? 0 : git_run(init, true, &output, err);
   if (rc == 0)
     rc = git_run(args, true, &output, err);
@@ -100,7 +96,7 @@ static void add_known_hosts(json_t *answer) {
 
 int branch_fetch(const json_t *request, unsigned commits, json_t *answer, char commit[GIT_COMMIT_MAX], struct err *err) {
   const char *const parse[] = {"rev-parse", "--verify", REF "^{commit}", NULL};
-  if (home_write("key", text_of(request, "key"), err) < 0 || home_write("known_hosts", text_of(request, "known_hosts"), err) < 0)
+  if (home_write("key", json_text(request, "key"), err) < 0 || home_write("known_hosts", json_text(request, "known_hosts"), err) < 0)
     return -1;
   int rc = fetch(request, commits, err);
   unlink("key");

@@ -10,15 +10,11 @@
 
 #include "common/bus/pb.h"
 #include "common/context/context.h"
+#include "common/json_text.h"
 #include "orca-git/branch.h"
 #include "orca-git/git.h"
 
 #define SECONDS_MAX 100 /* the apiserver waits for 120 */
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
 
 /* The folder of the context; a link in the repository may not lead out of it. */
 static int find_folder(const char *context, char out[PATH_MAX], struct err *err) {
@@ -35,21 +31,21 @@ static int find_folder(const char *context, char out[PATH_MAX], struct err *err)
 static int pack(const json_t *request, struct err *err) {
   char folder[PATH_MAX];
   struct build_files files;
-  if (find_folder(text_of(request, "context"), folder, err) < 0)
+  if (find_folder(json_text(request, "context"), folder, err) < 0)
     return -1;
   int out = open("context.tar", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
   if (out < 0)
     return err_errno(err, errno, "context.tar");
-  int rc = context_pack(folder, text_of(request, "dockerfile"), out, &files, err);
+  int rc = context_pack(folder, json_text(request, "dockerfile"), out, &files, err);
   close(out);
   return rc == 0 ? context_packed(&files, err) : -1;
 }
 
 static int read_context(const json_t *request, json_t *answer, struct err *err) {
   char commit[GIT_COMMIT_MAX];
-  if (git_open(text_of(request, "home"), SECONDS_MAX, err) < 0 || branch_fetch(request, 1, answer, commit, err) < 0)
+  if (git_open(json_text(request, "home"), SECONDS_MAX, err) < 0 || branch_fetch(request, 1, answer, commit, err) < 0)
     return -1;
-  if (strcmp(commit, text_of(request, "last")) == 0)
+  if (strcmp(commit, json_text(request, "last")) == 0)
     return 0;
   commit_add_subject(commit, answer);
   int rc = commit_write_files(commit, true, err);

@@ -9,15 +9,11 @@
 #include "common/crypto/crypto.h"
 #include "common/daemon/daemon.h"
 #include "common/http/http.h"
+#include "common/json_text.h"
 #include "common/spec/git_address.h"
 
 #define REQUEST_MS 20000L
 #define ANSWER_MAX ((size_t)64 << 10)
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
 
 int commit_status_url(const char *host, const char *repo, const char *commit, char out[COMMIT_STATUS_URL_MAX], struct err *err) {
   char web[GIT_NAME_MAX], name[GIT_NAME_MAX], escaped[3 * GIT_NAME_MAX];
@@ -37,11 +33,11 @@ int commit_status_url(const char *host, const char *repo, const char *commit, ch
 
 /* GitLab has other words for states, and calls the context a name. */
 static char *body_of(const json_t *request) {
-  const char *state = text_of(request, "state"), *context = text_of(request, "context");
-  bool gitlab = strcmp(text_of(request, "host"), "gitlab") == 0;
+  const char *state = json_text(request, "state"), *context = json_text(request, "context");
+  bool gitlab = strcmp(json_text(request, "host"), "gitlab") == 0;
   json_t *body = json_pack("{s:s, s:s, s:s}", "state", gitlab && strcmp(state, "failure") == 0 ? "failed" : state, "description",
-                           text_of(request, "description"), gitlab ? "name" : "context", context);
-  if (body && *text_of(request, "url"))
+                           json_text(request, "description"), gitlab ? "name" : "context", context);
+  if (body && *json_text(request, "url"))
     json_object_set(body, "target_url", json_object_get(request, "url"));
   char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
   json_decref(body);
@@ -78,11 +74,11 @@ static int send_status(CURL *curl, const char *url, const char *body, struct cur
 
 static int post(const json_t *request, struct err *err) {
   char url[COMMIT_STATUS_URL_MAX], authorization[1200];
-  const char *host = text_of(request, "host");
-  if (commit_status_url(host, text_of(request, "repo"), text_of(request, "commit"), url, err) < 0)
+  const char *host = json_text(request, "host");
+  if (commit_status_url(host, json_text(request, "repo"), json_text(request, "commit"), url, err) < 0)
     return -1;
   snprintf(authorization, sizeof authorization, "Authorization: %s %.1100s", strcmp(host, "gitea") == 0 ? "token" : "Bearer",
-           text_of(request, "token"));
+           json_text(request, "token"));
   struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
   struct curl_slist *all = headers ? curl_slist_append(headers, authorization) : NULL;
   crypto_wipe(authorization, sizeof authorization);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/crypto/crypto.h"
+#include "common/json_text.h"
 #include "common/spec/ids.h"
 #include "common/toml/toml.h"
 #include "orca-git/git.h"
@@ -12,18 +13,13 @@
 #define SECONDS_MAX 20
 #define TEXT_MAX ((size_t)1 << 20)
 
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
-
 static int decrypt(const json_t *request, struct buf *plain, struct err *err) {
   const char *const argv[] = {"age", "--decrypt", "--identity", "identity", NULL};
-  if (!*text_of(request, "key"))
+  if (!*json_text(request, "key"))
     return err_set(err, ERR_UNPROCESSABLE, "the cluster has no key yet: `orcactl git key` makes one, for which `age` encrypts the file");
-  if (git_open(text_of(request, "home"), SECONDS_MAX, err) < 0 || home_write("identity", text_of(request, "key"), err) < 0)
+  if (git_open(json_text(request, "home"), SECONDS_MAX, err) < 0 || home_write("identity", json_text(request, "key"), err) < 0)
     return -1;
-  int rc = program_run(argv, text_of(request, "text"), false, plain, err);
+  int rc = program_run(argv, json_text(request, "text"), false, plain, err);
   unlink("identity");
   return rc > 0 ? err_set(err, ERR_UNPROCESSABLE, "age can't decrypt it: encrypt it as text (--armor) for the key of `orcactl git key`") : rc;
 }
@@ -54,8 +50,6 @@ json_t *encrypted_secrets_read(const json_t *request) {
   struct err err;
   struct buf plain = BUF_INIT(TEXT_MAX);
   json_t *secrets = decrypt(request, &plain, &err) == 0 ? read_values(&plain, &err) : NULL;
-  if (plain.data)
-    crypto_wipe(plain.data, plain.size);
-  buf_free(&plain);
+  buf_wipe(&plain);
   return secrets ? json_pack("{s:o}", "secrets", secrets) : json_pack("{s:s}", "error", err.msg);
 }

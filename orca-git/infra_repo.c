@@ -10,6 +10,7 @@
 #include "common/bus/pb.h"
 #include "common/download.h"
 #include "common/image_ref.h"
+#include "common/json_text.h"
 #include "common/spec/misplaced_files.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_wasm.h"
@@ -23,11 +24,6 @@
 #define TEXT_MAX ((size_t)64 << 10)
 
 static const json_t *environment; /* spec_resolve_env() passes no argument to its lookup */
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
 
 /* Whether the commit that was deployed last is no longer in the branch. Unknown (false) where the branch has grown by more than was fetched. */
 static bool is_forced(const char *last, const char *commit) {
@@ -73,8 +69,8 @@ static const json_t *login_for(const json_t *registries, const char *project, co
   size_t i;
   json_t *one;
   json_array_foreach(registries, i, one) {
-    const char *of = text_of(one, "project");
-    if (strcmp(text_of(one, "host"), host) == 0 && (strcmp(of, project) == 0 || (!*of && !found)))
+    const char *of = json_text(one, "project");
+    if (strcmp(json_text(one, "host"), host) == 0 && (strcmp(of, project) == 0 || (!*of && !found)))
       found = one;
   }
   return found;
@@ -121,9 +117,9 @@ static int read_deploy(const char *of, json_t *registries, json_t *answer, struc
 
 static int read_repo(const json_t *request, json_t *answer, struct err *err) {
   char commit[GIT_COMMIT_MAX];
-  const char *last = text_of(request, "last");
+  const char *last = json_text(request, "last");
   environment = json_object_get(request, "env");
-  if (git_open(text_of(request, "home"), SECONDS_MAX, err) < 0 || branch_fetch(request, DEPTH, answer, commit, err) < 0)
+  if (git_open(json_text(request, "home"), SECONDS_MAX, err) < 0 || branch_fetch(request, DEPTH, answer, commit, err) < 0)
     return -1;
   if (strcmp(commit, last) == 0 && !json_is_true(json_object_get(request, "again")))
     return 0;
@@ -132,7 +128,7 @@ static int read_repo(const json_t *request, json_t *answer, struct err *err) {
   if ((json_is_true(json_object_get(request, "require_signed")) && check_signature(request, commit, err) < 0) ||
       commit_write_files(commit, false, err) < 0)
     return -1;
-  int rc = read_deploy(text_of(request, "environment"), json_object_get(request, "registries"), answer, err);
+  int rc = read_deploy(json_text(request, "environment"), json_object_get(request, "registries"), answer, err);
   home_remove("files");
   return rc;
 }

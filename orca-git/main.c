@@ -66,9 +66,7 @@ int main(int argc, char **argv) {
   while (buf_read(&input, STDIN_FILENO, (size_t)64 << 10) > 0)
     ;
   json_t *request = json_loadb(buf_str(&input), input.len, 0, NULL);
-  if (input.data)
-    crypto_wipe(input.data, input.size);
-  buf_free(&input);
+  buf_wipe(&input);
   const json_t *status = json_object_get(request, "status"), *tags = json_object_get(request, "tags"),
                *encrypted = json_object_get(request, "decrypt"), *module = json_object_get(request, "module"),
                *build = json_object_get(request, "build"), *change = json_object_get(request, "change");

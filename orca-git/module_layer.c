@@ -4,14 +4,11 @@
 #include <string.h>
 #include <zlib.h>
 
+#include "common/json_text.h"
+
 #define UNPACKED_MAX ((size_t)64 << 20)
 #define TAR_BLOCK 512u
 #define REMEDY "push one with `oras push REGISTRY/NAME:TAG hello.wasm:application/wasm`"
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
 
 /* ---- manifests ---- */
 
@@ -21,7 +18,7 @@ static const char *find_manifest(const json_t *manifests, struct err *err) {
   size_t i, others = 0;
   json_t *one;
   json_array_foreach(manifests, i, one) {
-    const char *architecture = text_of(json_object_get(one, "platform"), "architecture");
+    const char *architecture = json_text(json_object_get(one, "platform"), "architecture");
     if (strncmp(architecture, "wasm", 4) == 0) {
       found = found ? found : one;
     } else if (strcmp(architecture, "unknown") != 0) {
@@ -32,7 +29,7 @@ static const char *find_manifest(const json_t *manifests, struct err *err) {
   if (!found && others == 1)
     found = only;
   if (found)
-    return text_of(found, "digest");
+    return json_text(found, "digest");
   err_set(err, ERR_UNPROCESSABLE, "is an image for %zu platforms, none of which is wasm: " REMEDY, others);
   return NULL;
 }
@@ -48,14 +45,14 @@ const char *module_layer_find(const json_t *manifest, bool *is_index, struct err
   *is_index = json_is_array(manifests);
   if (*is_index)
     return find_manifest(manifests, err);
-  json_array_foreach(layers, i, one) if (is_module_type(text_of(one, "mediaType"))) {
+  json_array_foreach(layers, i, one) if (is_module_type(json_text(one, "mediaType"))) {
     found = one;
     modules++;
   }
   if (!modules && count == 1)
     found = json_array_get(layers, 0);
   if (found && modules <= 1)
-    return text_of(found, "digest");
+    return json_text(found, "digest");
   if (modules)
     err_set(err, ERR_UNPROCESSABLE, "has %zu WebAssembly modules, and it can't be told which is meant: push each under its own name", modules);
   else

@@ -8,15 +8,11 @@
 
 #include "common/daemon/daemon.h"
 #include "common/http/http.h"
+#include "common/json_text.h"
 
 #define LOGIN_MS 20000L
 #define LOGIN_MAX ((size_t)1 << 20)
 #define REDIRECTS_MAX 5L
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
 
 bool registry_challenge(const char *header, const char *name, char *out, size_t size) {
   char wanted[64];
@@ -116,7 +112,7 @@ static int log_in(const char *challenge, struct registry *r, struct err *err) {
   snprintf(url, sizeof url, "%s%sservice=%s&scope=%s", realm, strchr(realm, '?') ? "&" : "?", escaped[0], escaped[1]);
   int rc = get(url, r->user, r->password, "", &want, &a, err);
   json_t *answer = rc == 0 ? json_loadb(buf_str(&a.body), a.body.len, 0, NULL) : NULL;
-  const char *token = *text_of(answer, "token") ? text_of(answer, "token") : text_of(answer, "access_token");
+  const char *token = *json_text(answer, "token") ? json_text(answer, "token") : json_text(answer, "access_token");
   if (rc == 0 && (!*token || strlen(token) >= sizeof r->token))
     rc = err_set(err, ERR_UNAUTHENTICATED, "the registry refuses the login (%ld): `orcactl registry login`", a.status);
   if (rc == 0)

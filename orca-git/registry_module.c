@@ -4,8 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/crypto/crypto.h"
 #include "common/image_ref.h"
+#include "common/json_text.h"
 #include "common/spec/spec.h"
 #include "orca-git/module_layer.h"
 #include "orca-git/registry.h"
@@ -16,11 +18,6 @@
 #define MANIFEST_TYPES                                                                                                                               \
   "application/vnd.oci.image.manifest.v1+json, application/vnd.oci.image.index.v1+json, application/vnd.docker.distribution.manifest.v2+json, "      \
   "application/vnd.docker.distribution.manifest.list.v2+json"
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
 
 /* Gets what has this digest: "sha256:…". */
 static int get_by_digest(struct registry *r, const char *path, const char *digest, const struct registry_want *want, struct registry_answer *a,
@@ -72,7 +69,7 @@ int registry_module_get(const char *image, const json_t *login, struct buf *to, 
   bool is_index = false;
   if (image_ref_parse(image, &ref) < 0)
     return err_set(err, ERR_INVALID, "%.300s: must be REGISTRY/NAME:TAG", image);
-  registry_init(&registry, ref.registry, text_of(login, "username"), text_of(login, "password"));
+  registry_init(&registry, ref.registry, json_text(login, "username"), json_text(login, "password"));
   json_t *manifest = get_manifest(&registry, ref.path, *ref.digest ? ref.digest : ref.tag, err);
   const char *digest = manifest ? module_layer_find(manifest, &is_index, err) : NULL;
   if (digest && is_index) {
@@ -94,8 +91,8 @@ json_t *registry_module_read(const json_t *request) {
   struct err err;
   struct buf module = BUF_INIT(SPEC_FILES_MAX);
   char *text = NULL;
-  int rc = registry_module_get(text_of(request, "image"), request, &module, &err);
-  if (rc == 0 && !(text = malloc(CRYPTO_BASE64_LEN(module.len) + 1)))
+  int rc = registry_module_get(json_text(request, "image"), request, &module, &err);
+  if (rc == 0 && !(text = xmalloc(CRYPTO_BASE64_LEN(module.len) + 1)))
     rc = err_set(&err, ERR_MEMORY, "no memory for a module");
   if (rc == 0)
     crypto_base64(module.data, module.len, text);

@@ -2,23 +2,19 @@
 
 #include <stdio.h>
 
+#include "common/json_text.h"
 #include "orca-git/registry.h"
 
 #define REQUEST_MS 20000L
 #define ANSWER_MAX ((size_t)4 << 20)
 #define PAGES_MAX 20
 
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
-
 static int read_tags(const json_t *request, json_t *tags, struct err *err) {
   static const struct registry_want want = {.max = ANSWER_MAX, .ms = REQUEST_MS};
   struct registry registry;
   char path[REGISTRY_URL_MAX];
-  registry_init(&registry, text_of(request, "registry"), text_of(request, "username"), text_of(request, "password"));
-  snprintf(path, sizeof path, "/v2/%.300s/tags/list?n=1000", text_of(request, "path"));
+  registry_init(&registry, json_text(request, "registry"), json_text(request, "username"), json_text(request, "password"));
+  snprintf(path, sizeof path, "/v2/%.300s/tags/list?n=1000", json_text(request, "path"));
   for (int page = 0; page < PAGES_MAX && *path; page++) {
     struct registry_answer a = {0};
     int rc = registry_get(&registry, path, &want, &a, err);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/json_text.h"
 #include "common/spec/read_file.h"
 #include "common/spec/spec.h"
 #include "orca-git/branch.h"
@@ -13,11 +14,6 @@
 
 #define SECONDS_MAX 60
 #define TEXT_MAX ((size_t)1 << 20)
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
 
 /* ---- the text ---- */
 
@@ -57,7 +53,7 @@ int service_change_text(const struct buf *file, unsigned line, const char *table
 static int check_text(const json_t *change, struct err *err) {
   struct spec_set set = {0};
   struct spec_faults faults = {0};
-  const char *text = text_of(change, "toml"), *project = text_of(change, "project"), *name = text_of(change, "name");
+  const char *text = json_text(change, "toml"), *project = json_text(change, "project"), *name = json_text(change, "name");
   int rc = spec_parse_services("service.toml", text, strlen(text), project, &set, &faults) < 0 ? spec_faults_err(&faults, err) : 0;
   if (rc == 0 &&
       (set.service_count != 1 || strcmp(PB_STR(set.services[0]->name), name) != 0 || strcmp(PB_STR(set.services[0]->project), project) != 0))
@@ -74,11 +70,11 @@ static int find_place(const json_t *change, char path[300], unsigned *line, stru
   int rc = spec_read_infra("files", &set, &faults, err);
   size_t i = 0;
   while (rc == 0 && i < set.service_count &&
-         (strcmp(PB_STR(set.services[i]->name), text_of(change, "name")) != 0 ||
-          strcmp(PB_STR(set.services[i]->project), text_of(change, "project")) != 0))
+         (strcmp(PB_STR(set.services[i]->name), json_text(change, "name")) != 0 ||
+          strcmp(PB_STR(set.services[i]->project), json_text(change, "project")) != 0))
     i++;
   if (rc == 0 && (i == set.service_count || i >= set.place_count))
-    rc = err_set(err, ERR_NOT_FOUND, "the repository has no service %s/%s", text_of(change, "project"), text_of(change, "name"));
+    rc = err_set(err, ERR_NOT_FOUND, "the repository has no service %s/%s", json_text(change, "project"), json_text(change, "name"));
   if (rc == 0) {
     snprintf(path, 300, "%s", set.places[i].file);
     *line = set.places[i].line;
@@ -94,7 +90,7 @@ static int write_change(const json_t *change, const char *path, unsigned line, s
   snprintf(full, sizeof full, "files/%s", path);
   int rc = spec_read_file(AT_FDCWD, full, &old, err);
   if (rc == 0)
-    rc = service_change_text(&old, line, text_of(change, "toml"), &new, err);
+    rc = service_change_text(&old, line, json_text(change, "toml"), &new, err);
   if (rc == 0)
     rc = home_write(full, buf_str(&new), err);
   buf_free(&old);
@@ -117,11 +113,11 @@ static int run(const char *const *args, const char *what, struct err *err) {
 
 static int commit(const json_t *change, const char *parent, const char *path, char hash[GIT_COMMIT_MAX], struct err *err) {
   char author[200], tree[GIT_COMMIT_MAX];
-  snprintf(author, sizeof author, "user.name=%.150s", text_of(change, "author"));
+  snprintf(author, sizeof author, "user.name=%.150s", json_text(change, "author"));
   const char *const add[] = {"--work-tree=files", "add", "--", path, NULL}, *const write[] = {"write-tree", NULL};
   if (run(add, "the change", err) < 0 || git_line(write, tree, sizeof tree) < 0)
     return err->msg[0] ? -1 : err_set(err, ERR_INTERNAL, "git makes no tree");
-  const char *const make[] = {"-c", author, "-c", "user.email=orca@localhost", "commit-tree", "-p", parent, "-m", text_of(change, "message"),
+  const char *const make[] = {"-c", author, "-c", "user.email=orca@localhost", "commit-tree", "-p", parent, "-m", json_text(change, "message"),
                               tree, NULL};
   return git_line(make, hash, GIT_COMMIT_MAX) < 0 ? err_set(err, ERR_INTERNAL, "git makes no commit") : 0;
 }
@@ -129,13 +125,13 @@ static int commit(const json_t *change, const char *parent, const char *path, ch
 static int push(const json_t *change, json_t *answer, struct err *err) {
   char parent[GIT_COMMIT_MAX], hash[GIT_COMMIT_MAX], path[300], refs[400];
   unsigned line;
-  if (check_text(change, err) < 0 || git_open(text_of(change, "home"), SECONDS_MAX, err) < 0 || branch_fetch(change, 1, answer, parent, err) < 0 ||
+  if (check_text(change, err) < 0 || git_open(json_text(change, "home"), SECONDS_MAX, err) < 0 || branch_fetch(change, 1, answer, parent, err) < 0 ||
       commit_write_files(parent, false, err) < 0 || find_place(change, path, &line, err) < 0 || write_change(change, path, line, err) < 0 ||
       find_place(change, path, &line, err) < 0 || commit(change, parent, path, hash, err) < 0)
     return -1;
-  snprintf(refs, sizeof refs, "%s:refs/heads/%.250s", hash, text_of(change, "branch"));
-  const char *const args[] = {"push", "--quiet", "--", text_of(change, "repo"), refs, NULL};
-  int rc = home_write("key", text_of(change, "key"), err) < 0 ? -1 : run(args, "the push", err);
+  snprintf(refs, sizeof refs, "%s:refs/heads/%.250s", hash, json_text(change, "branch"));
+  const char *const args[] = {"push", "--quiet", "--", json_text(change, "repo"), refs, NULL};
+  int rc = home_write("key", json_text(change, "key"), err) < 0 ? -1 : run(args, "the push", err);
   home_remove("key");
   json_object_set_new(answer, "commit", json_string(hash));
   return rc;

@@ -9,17 +9,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/buf.h"
 #include "common/crypto/crypto.h"
 #include "common/curl_setup.h"
+#include "common/json_text.h"
 
 #define ANSWER_MAX ((size_t)1 << 20)
 #define SECONDS_MAX 15L
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
 
 static json_t *fail(const char *what, const char *why) {
   return json_pack("{s:o}", "error", json_sprintf("%s: %s", what, why));
@@ -55,8 +52,8 @@ static json_t *request(const char *url, const char *form, const char *user, cons
   if (rc != CURLE_OK)
     answer = fail(url, *why ? why : curl_easy_strerror(rc));
   else if (status != 200)
-    answer =
-        json_pack("{s:o}", "error", json_sprintf("%s: status %ld, %s", url, status, *text_of(json, "error") ? text_of(json, "error") : "no reason"));
+    answer = json_pack("{s:o}", "error",
+                       json_sprintf("%s: status %ld, %s", url, status, *json_text(json, "error") ? json_text(json, "error") : "no reason"));
   else if (!json)
     answer = fail(url, "the answer is no JSON");
   if (answer)
@@ -82,7 +79,7 @@ static json_t *claims_of(const char *token) {
     buf_add_byte(&text, *from == '-' ? '+' : *from == '_' ? '/' : (uint8_t)*from);
   while (text.len % 4)
     buf_add_byte(&text, '=');
-  uint8_t *data = malloc(text.len + 1);
+  uint8_t *data = xmalloc(text.len + 1);
   json_t *claims = data && !buf_failed(&text) && crypto_from_base64(buf_str(&text), text.len, data, text.len, &len) == 0
                        ? json_loadb((const char *)data, len, 0, NULL)
                        : NULL;
@@ -97,13 +94,13 @@ static json_t *ask_who(const json_t *input, const char *endpoint) {
   if (!curl)
     return fail(endpoint, "no memory");
   add_field(curl, &form, "grant_type", "authorization_code");
-  add_field(curl, &form, "code", text_of(input, "code"));
-  add_field(curl, &form, "redirect_uri", text_of(input, "redirect_uri"));
-  add_field(curl, &form, "code_verifier", text_of(input, "verifier"));
-  add_field(curl, &form, "client_id", text_of(input, "client_id"));
+  add_field(curl, &form, "code", json_text(input, "code"));
+  add_field(curl, &form, "redirect_uri", json_text(input, "redirect_uri"));
+  add_field(curl, &form, "code_verifier", json_text(input, "verifier"));
+  add_field(curl, &form, "client_id", json_text(input, "client_id"));
   curl_easy_cleanup(curl);
-  json_t *answer = request(endpoint, buf_str(&form), text_of(input, "client_id"), text_of(input, "client_secret"));
-  json_t *claims = json_object_get(answer, "error") ? NULL : claims_of(text_of(answer, "id_token"));
+  json_t *answer = request(endpoint, buf_str(&form), json_text(input, "client_id"), json_text(input, "client_secret"));
+  json_t *claims = json_object_get(answer, "error") ? NULL : claims_of(json_text(answer, "id_token"));
   buf_free(&form);
   if (json_object_get(answer, "error"))
     return answer;
@@ -112,21 +109,19 @@ static json_t *ask_who(const json_t *input, const char *endpoint) {
 }
 
 static json_t *answer(const json_t *input) {
-  const char *issuer = text_of(input, "issuer");
+  const char *issuer = json_text(input, "issuer");
   size_t len = strlen(issuer);
-  char *url = malloc(len + 64);
-  if (!url)
-    return fail(issuer, "no memory");
+  char *url = xmalloc(len + 64);
   snprintf(url, len + 64, "%s%s", issuer, len && issuer[len - 1] == '/' ? ".well-known/openid-configuration" : "/.well-known/openid-configuration");
   json_t *about = request(url, NULL, NULL, NULL), *result = NULL;
   if (json_object_get(about, "error"))
     result = json_incref(about);
-  else if (strcmp(text_of(about, "issuer"), issuer) != 0)
+  else if (strcmp(json_text(about, "issuer"), issuer) != 0)
     result = fail(url, "it names another issuer: write `issuer` exactly as there");
-  else if (*text_of(input, "code"))
-    result = ask_who(input, text_of(about, "token_endpoint"));
+  else if (*json_text(input, "code"))
+    result = ask_who(input, json_text(about, "token_endpoint"));
   else
-    result = json_pack("{s:s}", "authorization_endpoint", text_of(about, "authorization_endpoint"));
+    result = json_pack("{s:s}", "authorization_endpoint", json_text(about, "authorization_endpoint"));
   json_decref(about);
   free(url);
   return result;

@@ -8,15 +8,11 @@
 #include <time.h>
 
 #include "common/buf.h"
+#include "common/json_text.h"
 #include "orca-notify/message.h"
 
 #define INPUT_MAX ((size_t)1 << 20)
 #define LIMIT_MS 20000L
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
 
 static size_t drop(char *data, size_t size, size_t count, void *arg) {
   (void)data;
@@ -75,8 +71,8 @@ static size_t read_mail(char *to, size_t size, size_t count, void *arg) {
 }
 
 static void send_mail(const json_t *request, const json_t *alert) {
-  const char *email = text_of(request, "email"), *from = *text_of(request, "from") ? text_of(request, "from") : email,
-             *server = text_of(request, "smtp");
+  const char *email = json_text(request, "email"), *from = *json_text(request, "from") ? json_text(request, "from") : email,
+             *server = json_text(request, "smtp");
   char date[64];
   time_t now = time(NULL);
   struct buf mail = BUF_INIT(INPUT_MAX);
@@ -88,10 +84,10 @@ static void send_mail(const json_t *request, const json_t *alert) {
   if (curl && receivers && message_mail(alert, from, email, date, &mail) == 0) {
     curl_easy_setopt(curl, CURLOPT_URL, server);
     curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "smtp,smtps");
-    curl_easy_setopt(curl, CURLOPT_USE_SSL, (long)(*text_of(request, "smtp_user") ? CURLUSESSL_ALL : CURLUSESSL_TRY)); /* no password without TLS */
-    if (*text_of(request, "smtp_user")) {
-      curl_easy_setopt(curl, CURLOPT_USERNAME, text_of(request, "smtp_user"));
-      curl_easy_setopt(curl, CURLOPT_PASSWORD, text_of(request, "smtp_password"));
+    curl_easy_setopt(curl, CURLOPT_USE_SSL, (long)(*json_text(request, "smtp_user") ? CURLUSESSL_ALL : CURLUSESSL_TRY)); /* no password without TLS */
+    if (*json_text(request, "smtp_user")) {
+      curl_easy_setopt(curl, CURLOPT_USERNAME, json_text(request, "smtp_user"));
+      curl_easy_setopt(curl, CURLOPT_PASSWORD, json_text(request, "smtp_password"));
     }
     curl_easy_setopt(curl, CURLOPT_MAIL_FROM, from);
     curl_easy_setopt(curl, CURLOPT_MAIL_RCPT, receivers);
@@ -118,7 +114,7 @@ int main(void) {
   }
   json_array_foreach(json_object_get(request, "webhooks"), i, webhook)
       send_webhook(json_string_value(webhook) ? json_string_value(webhook) : "", i + 1, alert);
-  if (*text_of(request, "email"))
+  if (*json_text(request, "email"))
     send_mail(request, alert);
   json_decref(request);
   curl_global_cleanup();

@@ -3,10 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
+#include "common/json_text.h"
 
 static bool host_is(const char *url, const char *host) {
   const char *at = strstr(url, "://");
@@ -34,8 +31,8 @@ enum message_form message_form(const char *webhook, const char **ret_url) {
 
 /* "[production] Ended: shop/db is down" */
 static int add_line(const json_t *alert, struct buf *to) {
-  const char *state = text_of(alert, "state");
-  buf_printf(to, "[%s] %s%s", text_of(alert, "cluster"), strcmp(state, "ended") == 0 ? "Ended: " : "", text_of(alert, "text"));
+  const char *state = json_text(alert, "state");
+  buf_printf(to, "[%s] %s%s", json_text(alert, "cluster"), strcmp(state, "ended") == 0 ? "Ended: " : "", json_text(alert, "text"));
   return buf_failed(to) ? -1 : 0;
 }
 
@@ -50,8 +47,8 @@ static int add_json(json_t *json, struct buf *to) { /* takes json */
 int message_body(enum message_form form, const json_t *alert, struct buf *to) {
   struct buf line = BUF_INIT(8192);
   int rc = add_line(alert, &line);
-  if (rc == 0 && *text_of(alert, "diagnosis"))
-    rc = buf_printf(&line, "\n%s", text_of(alert, "diagnosis"));
+  if (rc == 0 && *json_text(alert, "diagnosis"))
+    rc = buf_printf(&line, "\n%s", json_text(alert, "diagnosis"));
   if (rc == 0 && form == MESSAGE_NTFY)
     rc = buf_add_str(to, buf_str(&line));
   else if (rc == 0 && form == MESSAGE_JSON)
@@ -77,14 +74,14 @@ int message_mail(const json_t *alert, const char *from, const char *to_address, 
              "Date: %s\r\nFrom: orca <%s>\r\nTo: <%s>\r\nSubject: %s\r\nMIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\n"
              "Content-Transfer-Encoding: 8bit\r\n\r\n%s\r\n\r\n",
              date, from, to_address, buf_str(&line), buf_str(&line));
-  for (const char *at = text_of(alert, "diagnosis"); *at; at += strcspn(at, "\n"), at += *at != 0) /* a line of a mail has at most 998 bytes */
+  for (const char *at = json_text(alert, "diagnosis"); *at; at += strcspn(at, "\n"), at += *at != 0) /* a line of a mail has at most 998 bytes */
     for (size_t left = strcspn(at, "\n"), n; left; at += n, left -= n) {
       n = left;
       while (n > 900 || (n < left && (at[n] & 0xc0) == 0x80))
         n--;
       buf_printf(to, "%.*s\r\n", (int)n, at);
     }
-  buf_printf(to, "Since: %s\r\nID: %s\r\n", text_of(alert, "since"), text_of(alert, "id"));
+  buf_printf(to, "Since: %s\r\nID: %s\r\n", json_text(alert, "since"), json_text(alert, "id"));
   buf_free(&line);
   return buf_failed(to) ? -1 : 0;
 }

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+
 void spec_faults_free(struct spec_faults *faults) {
   if (!faults)
     return;
@@ -25,13 +27,11 @@ int spec_fault_add(struct spec_faults *faults, const char *file, unsigned line, 
   va_end(ap);
   if (faults->count == faults->size) {
     size_t size = faults->size ? faults->size * 2 : 8;
-    struct spec_fault *list = reallocarray(faults->list, size, sizeof *list);
-    if (!list)
-      return -1;
+    struct spec_fault *list = xreallocarray(faults->list, size, sizeof *list);
     faults->list = list;
     faults->size = size;
   }
-  struct spec_fault f = {strdup(file ? file : ""), line, column, strdup(path ? path : ""), strdup(message)};
+  struct spec_fault f = {xstrdup(file ? file : ""), line, column, xstrdup(path ? path : ""), xstrdup(message)};
   if (!f.file || !f.path || !f.message) {
     free(f.file);
     free(f.path);

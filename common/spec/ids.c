@@ -54,6 +54,13 @@ void key_event(char out[KEY_MAX], const char *prefix, int64_t ms, uint32_t seq) 
   snprintf(out, KEY_MAX, "%s%016" PRIx64 "-%08" PRIx32, prefix, (uint64_t)ms, seq);
 }
 
+bool names_contain(char *const *names, size_t count, const char *name) {
+  for (size_t i = 0; i < count; i++)
+    if (strcmp(names[i], name) == 0)
+      return true;
+  return false;
+}
+
 void instance_id(char out[INSTANCE_ID_MAX], const char *project, const char *service, uint64_t number) {
   struct text t = {out, out + INSTANCE_ID_MAX - 1};
   add(&t, project);

@@ -5,7 +5,6 @@
 
 #include <stdbool.h>
 #include <stddef.h>
-#include <stddef.h>
 #include <stdint.h>
 
 #define KEY_CLUSTER "/cluster"
@@ -67,5 +66,7 @@ void key_secret(char out[KEY_MAX], const char *project, const char *name);
 void instance_id(char out[INSTANCE_ID_MAX], const char *project, const char *service, uint64_t number);
 /* The reverse; project and service get at most 64 bytes each. false when it is not one. */
 bool instance_id_parse(const char *id, char project[64], char service[64], uint64_t *number);
+
+bool names_contain(char *const *names, size_t count, const char *name);
 
 #endif

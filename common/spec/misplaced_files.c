@@ -113,7 +113,7 @@ static int by_name(const FTSENT **a, const FTSENT **b) {
 }
 
 size_t misplaced_files_find(const char *dir, const struct spec_set *set, struct buf *to) {
-  char *const roots[] = {(char *)(uintptr_t)dir, NULL};
+  char *const roots[] = {PB_BORROW(dir), NULL};
   FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR, by_name);
   size_t count = 0;
   for (FTSENT *e; walk && (e = fts_read(walk));) {

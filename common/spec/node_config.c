@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/spec/read_file.h"
 #include "common/spec/spec_table.h"
 
@@ -196,11 +197,7 @@ static void read_masters(struct spec_reader *r, const struct spec_key *key, cons
   }
   if (value->array.count == 0)
     return;
-  config->masters = calloc(value->array.count, sizeof *config->masters);
-  if (!config->masters) {
-    r->memory = true;
-    return;
-  }
+  config->masters = xcalloc(value->array.count, sizeof *config->masters);
   for (size_t i = 0; i < value->array.count; i++) {
     const struct toml_value *item = value->array.items[i];
     size_t mark = spec_path_push(r, "[%zu]", i);
@@ -218,14 +215,14 @@ static void read_endpoints(struct spec_reader *r, const struct spec_key *key, co
     spec_fault(r, value, "expected an array like [\"https://10.0.0.9:2379\"]");
     return;
   }
-  if (!(config->store_endpoints = calloc(value->array.count, sizeof *config->store_endpoints))) {
+  if (!(config->store_endpoints = xcalloc(value->array.count, sizeof *config->store_endpoints))) {
     r->memory = true;
     return;
   }
   for (size_t i = 0; i < value->array.count; i++) {
     size_t mark = spec_path_push(r, "[%zu]", i);
     const char *text = spec_read_string(r, key, value->array.items[i]);
-    if (text && !(config->store_endpoints[config->store_endpoint_count++] = strdup(text)))
+    if (text && !(config->store_endpoints[config->store_endpoint_count++] = xstrdup(text)))
       r->memory = true;
     spec_path_pop(r, mark);
   }
@@ -234,7 +231,7 @@ static void read_endpoints(struct spec_reader *r, const struct spec_key *key, co
 /* ---- defaults and what concerns several keys ---- */
 
 static void fill(char **at, const char *text, struct spec_reader *r) {
-  if (!*at && !(*at = strdup(text)))
+  if (!*at && !(*at = xstrdup(text)))
     r->memory = true;
 }
 

@@ -1,6 +1,7 @@
 /* [observability.alerts] */
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/spec/spec_keys.h"
 
 const char *spec_check_webhook(const char *s) {
@@ -25,7 +26,7 @@ const char *spec_check_smtp(const char *s) {
 
 static void add(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
   const char *text = spec_read_string(r, key, value);
-  if (text && spec_repeated_add(target, key->field, strdup(text)) < 0)
+  if (text && spec_repeated_add(target, key->field, xstrdup(text)) < 0)
     r->memory = true;
 }
 

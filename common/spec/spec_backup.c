@@ -1,6 +1,7 @@
 /* [service.backup] and [backup]: hooks as words, addresses of targets, and rules over several keys. */
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_keys.h"
@@ -31,7 +32,7 @@ static bool next_word(const char **text, char out[TEXT_MAX]) {
 }
 
 static void add_word(struct spec_reader *r, const struct spec_key *key, const char *word, void *target) {
-  if (spec_repeated_add(target, key->field, strdup(word)) < 0)
+  if (spec_repeated_add(target, key->field, xstrdup(word)) < 0)
     r->memory = true;
 }
 

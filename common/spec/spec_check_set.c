@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec_set.h"
 
@@ -44,13 +45,11 @@ static int by_name(const void *a, const void *b) {
 static bool add_name(struct index *index, const char *name, size_t at) {
   if (index->count == index->size) {
     size_t size = index->size ? index->size * 2 : 64;
-    struct named *list = reallocarray(index->list, size, sizeof *list);
-    if (!list)
-      return false;
+    struct named *list = xreallocarray(index->list, size, sizeof *list);
     index->list = list;
     index->size = size;
   }
-  char *copy = strdup(name);
+  char *copy = xstrdup(name);
   if (copy)
     index->list[index->count++] = (struct named){copy, at};
   return copy;
@@ -90,7 +89,7 @@ static void full_name(const char *project, size_t project_len, const char *name,
 
 static bool build_index(struct checker *c) {
   char name[FULL_NAME_MAX];
-  if (!(c->with_ports = calloc(c->count + 1, sizeof *c->with_ports)))
+  if (!(c->with_ports = xcalloc(c->count + 1, sizeof *c->with_ports)))
     return false;
   for (size_t i = 0; i < c->count; i++) {
     const Model__ServiceSpec *s = service(c, i);
@@ -253,9 +252,9 @@ static void report_circle(struct checker *c, const struct visit *stack, size_t d
 }
 
 static void check_circles(struct checker *c) {
-  uint8_t *state = calloc(c->count ? c->count : 1, 1);
-  struct visit *stack = calloc(c->count ? c->count : 1, sizeof *stack);
-  for (size_t start = 0; state && stack && start < c->set->service_count; start++) {
+  uint8_t *state = xcalloc(c->count ? c->count : 1, 1);
+  struct visit *stack = xcalloc(c->count ? c->count : 1, sizeof *stack);
+  for (size_t start = 0; start < c->set->service_count; start++) {
     if (state[start])
       continue;
     size_t depth = 0;

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_keys.h"
@@ -89,7 +90,7 @@ bool spec_mounts_file(const Model__ServiceSpec *spec, const char *sha256) {
 Model__ServiceSpec *spec_sidecar(const Model__ServiceSpec *spec, size_t n) {
   const Model__Sidecar *c = spec->containers[n];
   Model__ServiceSpec one = MODEL__SERVICE_SPEC__INIT; /* borrows from spec until it is cloned */
-  Model__Volume *volumes = calloc(c->n_volumes + 1, sizeof *volumes), **list = calloc(c->n_volumes + 1, sizeof *list);
+  Model__Volume *volumes = xcalloc(c->n_volumes + 1, sizeof *volumes), **list = xcalloc(c->n_volumes + 1, sizeof *list);
   one.name = spec->name;
   one.project = spec->project;
   one.image = c->image;
@@ -108,7 +109,7 @@ Model__ServiceSpec *spec_sidecar(const Model__ServiceSpec *spec, size_t n) {
   one.stop_grace_ms = spec->stop_grace_ms;
   one.has_on_partition = spec->has_on_partition;
   one.on_partition = spec->on_partition;
-  for (size_t i = 0; volumes && list && i < c->n_volumes; i++) {
+  for (size_t i = 0; i < c->n_volumes; i++) {
     const Model__Volume *of_service = volume_of(spec, PB_STR(c->volumes[i]->source));
     volumes[i] = of_service ? *of_service : *c->volumes[i];
     volumes[i].target = c->volumes[i]->target;

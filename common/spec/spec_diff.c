@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 
 #define TEXT_MAX ((size_t)16 << 20)
@@ -23,9 +24,7 @@ static int split(struct lines *l) {
   for (size_t i = 0; i < l->text.len; i++)
     count += l->text.data[i] == '\n';
   l->count = 0;
-  l->at = calloc(count + 1, sizeof *l->at);
-  if (!l->at)
-    return -1;
+  l->at = xcalloc(count + 1, sizeof *l->at);
   for (char *s = (char *)l->text.data, *end; s && (end = strchr(s, '\n')); s = end + 1) {
     *end = 0;
     l->at[l->count++] = s;
@@ -42,10 +41,10 @@ struct step {
 static struct step *steps(const struct lines *a, const struct lines *b, size_t *ret_count) {
   size_t n = a->count, m = b->count, w = m + 1;
   bool table = n <= LINES_MAX && m <= LINES_MAX;
-  uint16_t *len = table ? calloc((n + 1) * w, sizeof *len) : NULL;
-  struct step *out = calloc(n + m + 1, sizeof *out);
+  uint16_t *len = table ? xcalloc((n + 1) * w, sizeof *len) : NULL;
+  struct step *out = xcalloc(n + m + 1, sizeof *out);
   size_t count = 0, i = 0, j = 0;
-  if (!out || (table && !len)) {
+  if ((table && !len)) {
     free(len);
     free(out);
     return NULL;

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/spec/spec.h"
 
 #define API_LABEL "orca."
@@ -87,9 +88,7 @@ static char *read_domain(struct spec_reader *r, const struct spec_key *key, cons
   const char *text = spec_read_string(r, key, value);
   if (!text)
     return NULL;
-  char *domain = strdup(text);
-  if (!domain)
-    r->memory = true;
+  char *domain = xstrdup(text);
   if (!domain || spec_has_refs(text))
     return domain;
   size_t len = strlen(domain);
@@ -108,7 +107,7 @@ static char *read_domain(struct spec_reader *r, const struct spec_key *key, cons
     spec_fault(r, value, FORM);
   else if (is_ascii(domain) || !readable(ascii, name)) /* the one form in which a name is stored that is not ASCII */
     return domain;
-  else if ((stored = strdup(name)) == NULL)
+  else if ((stored = xstrdup(name)) == NULL)
     r->memory = true;
   free(domain);
   return stored;

@@ -8,6 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
+#include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/read_file.h"
 #include "common/spec/spec_set.h"
@@ -43,7 +45,7 @@ static int add_template_secret(void *arg, const char *name, bool file) {
   for (size_t i = 0; i < mount->n_template_secrets; i++)
     if (strcmp(mount->template_secrets[i], name) == 0)
       return 0;
-  return spec_repeated_add(w->mount, "template_secrets", strdup(name));
+  return spec_repeated_add(w->mount, "template_secrets", xstrdup(name));
 }
 
 /* Takes `data`. path: below the mount's target. */
@@ -61,10 +63,10 @@ static int store_file(struct walk *w, const char *path, uint8_t *data, size_t le
     crypto_sha256(data, len, hash);
     crypto_hex(hash, sizeof hash, hex);
   }
-  Model__MountFile *file = (Model__MountFile *)spec_message_new(&model__mount_file__descriptor);
-  if (!data || spec_set_add_file(in->set, hex, data, len) < 0 || !file || !(file->sha256 = strdup(hex)) || (*path && !(file->path = strdup(path)))) {
-    if (file)
-      model__mount_file__free_unpacked(file, NULL);
+  Model__MountFile *file = pb_new(&model__mount_file__descriptor);
+  if (!data || spec_set_add_file(in->set, hex, data, len) < 0 || !file || !(file->sha256 = xstrdup(hex)) ||
+      (*path && !(file->path = xstrdup(path)))) {
+    pb_free(file);
     w->r->memory = true;
     return -1;
   }
@@ -96,7 +98,7 @@ static int add_file(struct walk *w, int fd, const char *path, const struct stat 
     return 0;
   }
   size_t len = content.len;
-  uint8_t *data = len ? buf_take(&content, NULL) : calloc(1, 1);
+  uint8_t *data = len ? buf_take(&content, NULL) : xcalloc(1, 1);
   buf_free(&content);
   /* Like git, which carries only this bit from one checkout to the next: else each would be another revision. */
   return store_file(w, path, data, len, st->st_mode & 0100 ? 0755 : 0644);
@@ -143,10 +145,10 @@ static int list_dir(int fd, char ***ret, size_t *ret_count) {
   for (struct dirent *e; (errno = 0, e = readdir(dir));) {
     if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0)
       continue;
-    char **more = reallocarray(names, count + 1, sizeof *names);
+    char **more = xreallocarray(names, count + 1, sizeof *names);
     if (more)
       names = more;
-    if (!more || !(names[count] = strdup(e->d_name))) {
+    if (!more || !(names[count] = xstrdup(e->d_name))) {
       errno = ENOMEM;
       break;
     }

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/spec_keys.h"
 
@@ -121,9 +123,7 @@ json_t *spec_cluster_to_json(const Model__ClusterSpec *cluster) {
 
 static json_t *base64(const uint8_t *data, size_t len) {
   size_t size = CRYPTO_BASE64_LEN(len);
-  char *text = malloc(size + 1);
-  if (!text)
-    return NULL;
+  char *text = xmalloc(size + 1);
   crypto_base64(data, len, text);
   json_t *json = json_stringn(text, size);
   free(text);
@@ -156,7 +156,7 @@ json_t *spec_set_to_json(const struct spec_set *set) {
 static uint8_t *base64_bytes(const char *text, size_t len, size_t max, size_t *ret_len) {
   if (len / 4 * 3 > max + 2)
     return NULL;
-  uint8_t *data = malloc(len / 4 * 3 + 1);
+  uint8_t *data = xmalloc(len / 4 * 3 + 1);
   if (data && crypto_from_base64(text, len, data, len / 4 * 3, ret_len) < 0) {
     free(data);
     return NULL;
@@ -213,7 +213,7 @@ static void read_root(struct spec_reader *r, const struct toml_value *root, stru
     } else if (strcmp(e->key, "cluster") == 0) {
       if (e->value->type != TOML_TABLE)
         spec_fault(r, e->value, "expected an object");
-      else if (!(set->cluster = (Model__ClusterSpec *)spec_message_new(&model__cluster_spec__descriptor)))
+      else if (!(set->cluster = pb_new(&model__cluster_spec__descriptor)))
         r->memory = true;
       else
         spec_read_table(r, &spec_cluster_file, e->value, set->cluster);

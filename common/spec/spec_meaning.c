@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/spec_table.h"
@@ -65,7 +66,7 @@ static void fill(const struct spec_table *table, ProtobufCMessage *msg) {
     if (key->kind == SPEC_TABLE) {
       ProtobufCMessage **sub = spec_field(msg, fd);
       if (!present && key->flags & SPEC_ALWAYS)
-        *sub = spec_message_new(fd->descriptor);
+        *sub = pb_new(fd->descriptor);
       if (*sub)
         fill(key->table, *sub);
     } else if (key->kind == SPEC_TABLES && key->table->desc) {
@@ -110,7 +111,7 @@ void spec_fill_defaults(Model__ServiceSpec *spec) {
   if (!spec->has_pull && spec->image)
     PB_SET(spec, pull, pull_by_tag(spec->image));
   if (!spec->network && spec->project)
-    spec->network = strdup(spec->project);
+    spec->network = xstrdup(spec->project);
   if (spec->resources && spec->resources->has_memory && !spec->resources->has_memory_request)
     PB_SET(spec->resources, memory_request, spec->resources->memory);
 }
@@ -135,21 +136,16 @@ static void sort(Model__Pair **pairs, size_t count) {
  * number, and the rules of the proxy. */
 static Model__ServiceSpec *canonical(const Model__ServiceSpec *spec) {
   Model__ServiceSpec *copy = (Model__ServiceSpec *)pb_clone(&spec->base);
-  if (!copy)
-    return NULL;
   spec_fill_defaults(copy);
   copy->has_replicas = 0;
   copy->replicas = 0;
-  if (copy->proxy)
-    model__proxy_rules__free_unpacked(copy->proxy, NULL);
+  pb_free(copy->proxy);
   copy->proxy = NULL;
-  if (copy->build)
-    model__service_build__free_unpacked(copy->build, NULL);
+  pb_free(copy->build);
   copy->build = NULL;
   copy->has_replicas_mode = 0;
   copy->replicas_mode = MODEL__REPLICAS_MODE__REPLICAS_FIXED;
-  if (copy->scale)
-    model__scale_rules__free_unpacked(copy->scale, NULL);
+  pb_free(copy->scale);
   copy->scale = NULL;
   sort(copy->labels, copy->n_labels);
   sort(copy->env, copy->n_env);
@@ -170,17 +166,14 @@ void spec_hash(const Model__ServiceSpec *spec, char out[65]) {
     crypto_sha256(packed.data, packed.len, hash);
   crypto_hex(hash, sizeof hash, out);
   buf_free(&packed);
-  if (copy)
-    model__service_spec__free_unpacked(copy, NULL);
+  pb_free(copy);
 }
 
 bool spec_same_revision(const Model__ServiceSpec *a, const Model__ServiceSpec *b) {
   Model__ServiceSpec *x = canonical(a), *y = canonical(b);
   bool same = x && y && pb_equal(&x->base, &y->base);
-  if (x)
-    model__service_spec__free_unpacked(x, NULL);
-  if (y)
-    model__service_spec__free_unpacked(y, NULL);
+  pb_free(x);
+  pb_free(y);
   return same;
 }
 

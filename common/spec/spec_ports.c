@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 
@@ -81,7 +82,7 @@ static const char *port_map(const char *text, Model__PortMap *map) {
   map->protocol = udp ? MODEL__PROTOCOL__UDP : MODEL__PROTOCOL__TCP;
   if (host_count > 1)
     PB_SET(map, count, host_count);
-  if (address_len && !(map->address = strdup(ip)))
+  if (address_len && !(map->address = xstrdup(ip)))
     return "out of memory";
   return NULL;
 }
@@ -95,11 +96,11 @@ void spec_read_ports(struct spec_reader *r, const struct spec_key *key, const st
     size_t mark = spec_path_push(r, "[%zu]", i);
     const struct toml_value *item = value->array.items[i];
     const char *text = spec_read_string(r, key, item);
-    Model__PortMap *map = text ? (Model__PortMap *)spec_message_new(&model__port_map__descriptor) : NULL;
+    Model__PortMap *map = text ? pb_new(&model__port_map__descriptor) : NULL;
     const char *wrong = map ? port_map(text, map) : NULL;
     if (wrong) {
       spec_fault(r, item, "%s", wrong);
-      model__port_map__free_unpacked(map, NULL);
+      pb_free(map);
     } else if (text && (!map || spec_repeated_add(target, key->field, map) < 0)) {
       r->memory = true;
     }

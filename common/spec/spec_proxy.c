@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cidr.h"
 #include "common/spec/spec_keys.h"
@@ -160,7 +161,7 @@ static char *load(struct spec_reader *r, const struct toml_value *at, const char
         buf_add_byte(&text, '$');
       buf_add_byte(&text, (uint8_t)*c);
     }
-    if (!(copy = strdup(buf_str(&text))))
+    if (!(copy = xstrdup(buf_str(&text))))
       r->memory = true;
   }
   buf_free(&content);
@@ -171,7 +172,7 @@ static char *load(struct spec_reader *r, const struct toml_value *at, const char
 void spec_read_text_file(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
   const char *text = spec_read_string(r, key, value);
   char **to = spec_field(target, protobuf_c_message_descriptor_get_field_by_name(((ProtobufCMessage *)target)->descriptor, key->field));
-  char *copy = text && is_path(text) ? load(r, value, text) : text ? strdup(text) : NULL;
+  char *copy = text && is_path(text) ? load(r, value, text) : text ? xstrdup(text) : NULL;
   const char *wrong = copy && key->check ? key->check(copy) : NULL;
   if (wrong)
     spec_fault(r, value, "%s", wrong);

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/ids.h"
 #include "common/spec/spec_units.h"
@@ -67,7 +68,7 @@ static size_t push_key(struct spec_reader *r, const char *key, size_t len) {
 /* ---- messages through their descriptors ---- */
 
 void *spec_field(const ProtobufCMessage *msg, const ProtobufCFieldDescriptor *fd) {
-  return (char *)(uintptr_t)msg + fd->offset;
+  return (char *)PB_BORROW(msg) + fd->offset;
 }
 
 ProtobufCMessage **spec_within(const ProtobufCMessage *msg, const char *field) {
@@ -75,7 +76,7 @@ ProtobufCMessage **spec_within(const ProtobufCMessage *msg, const char *field) {
 }
 
 static size_t *count_of(const ProtobufCMessage *msg, const ProtobufCFieldDescriptor *fd) {
-  return (size_t *)((char *)(uintptr_t)msg + fd->quantifier_offset);
+  return (size_t *)((char *)PB_BORROW(msg) + fd->quantifier_offset);
 }
 
 bool spec_field_present(const ProtobufCMessage *msg, const ProtobufCFieldDescriptor *fd) {
@@ -83,14 +84,7 @@ bool spec_field_present(const ProtobufCMessage *msg, const ProtobufCFieldDescrip
     return *count_of(msg, fd) > 0;
   if (fd->type == PROTOBUF_C_TYPE_STRING || fd->type == PROTOBUF_C_TYPE_MESSAGE)
     return *(void **)spec_field(msg, fd) != NULL;
-  return *(protobuf_c_boolean *)((char *)(uintptr_t)msg + fd->quantifier_offset);
-}
-
-ProtobufCMessage *spec_message_new(const ProtobufCMessageDescriptor *desc) {
-  ProtobufCMessage *msg = malloc(desc->sizeof_message);
-  if (msg)
-    protobuf_c_message_init(desc, msg);
-  return msg;
+  return *(protobuf_c_boolean *)((char *)PB_BORROW(msg) + fd->quantifier_offset);
 }
 
 int spec_repeated_add(ProtobufCMessage *msg, const char *field, void *item) {
@@ -100,7 +94,7 @@ int spec_repeated_add(ProtobufCMessage *msg, const char *field, void *item) {
   void **larger = item ? realloc(*list, (*count + 1) * sizeof *larger) : NULL;
   if (!larger) {
     if (fd->type == PROTOBUF_C_TYPE_MESSAGE)
-      protobuf_c_message_free_unpacked(item, NULL);
+      pb_free(item);
     else
       free(item);
     return -1;
@@ -112,15 +106,13 @@ int spec_repeated_add(ProtobufCMessage *msg, const char *field, void *item) {
 
 int spec_pairs_add(ProtobufCMessage *msg, const char *field, const char *key, const char *value) {
   const ProtobufCFieldDescriptor *fd = protobuf_c_message_descriptor_get_field_by_name(msg->descriptor, field);
-  ProtobufCMessage *pair = spec_message_new(fd->descriptor);
-  if (!pair)
-    return -1;
+  ProtobufCMessage *pair = pb_new(fd->descriptor);
   char **k = spec_field(pair, protobuf_c_message_descriptor_get_field_by_name(pair->descriptor, "key"));
   char **v = spec_field(pair, protobuf_c_message_descriptor_get_field_by_name(pair->descriptor, "value"));
-  *k = strdup(key);
-  *v = strdup(value);
+  *k = xstrdup(key);
+  *v = xstrdup(value);
   if (!*k || !*v) {
-    protobuf_c_message_free_unpacked(pair, NULL);
+    pb_free(pair);
     return -1;
   }
   return spec_repeated_add(msg, field, pair);
@@ -156,15 +148,13 @@ static void put_number(const struct spec_table *table, const struct spec_key *ke
   *(protobuf_c_boolean *)((char *)msg + fd->quantifier_offset) = 1;
 }
 
-static void put_string(struct spec_reader *r, const struct spec_table *table, const struct spec_key *key, void *target, const char *text) {
+static void put_string(const struct spec_table *table, const struct spec_key *key, void *target, const char *text) {
   if (table->desc && !key->field)
     return;
   char **at = table->desc ? spec_field(target, protobuf_c_message_descriptor_get_field_by_name(table->desc, key->field))
                           : (char **)((char *)target + key->offset);
   free(*at);
-  *at = strdup(text);
-  if (!*at)
-    r->memory = true;
+  *at = xstrdup(text);
 }
 
 /* ---- values ---- */
@@ -251,7 +241,7 @@ static void read_choice(struct spec_reader *r, const struct spec_key *key, const
     }
     const ProtobufCFieldDescriptor *fd = table->desc && key->field ? protobuf_c_message_descriptor_get_field_by_name(table->desc, key->field) : NULL;
     if (fd && fd->type == PROTOBUF_C_TYPE_STRING)
-      put_string(r, table, key, target, c->text);
+      put_string(table, key, target, c->text);
     else
       put_number(table, key, target, (uint64_t)c->value);
     return;
@@ -364,7 +354,7 @@ static void write_apart(struct spec_reader *r, const struct toml_value *value) {
 static void read_strings(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
   if (value->type == TOML_STRING && !strpbrk(value->string.data, " \t\n")) { /* one alone */
     const char *text = spec_read_string(r, key, value);
-    if (text && key->field && spec_repeated_add(target, key->field, strdup(text)) < 0)
+    if (text && key->field && spec_repeated_add(target, key->field, xstrdup(text)) < 0)
       r->memory = true;
     return;
   }
@@ -379,7 +369,7 @@ static void read_strings(struct spec_reader *r, const struct spec_key *key, cons
   for (size_t i = 0; i < value->array.count; i++) {
     size_t mark = spec_path_push(r, "[%zu]", i);
     const char *text = spec_read_string(r, key, value->array.items[i]);
-    if (text && key->field && spec_repeated_add(target, key->field, strdup(text)) < 0)
+    if (text && key->field && spec_repeated_add(target, key->field, xstrdup(text)) < 0)
       r->memory = true;
     spec_path_pop(r, mark);
   }
@@ -415,7 +405,7 @@ static void read_sub_table(struct spec_reader *r, const struct spec_key *key, co
   }
   const ProtobufCFieldDescriptor *fd = key->field ? protobuf_c_message_descriptor_get_field_by_name(table->desc, key->field) : NULL;
   ProtobufCMessage **at = fd ? spec_field(target, fd) : target;
-  if (fd && !*at && !(*at = spec_message_new(fd->descriptor))) {
+  if (fd && !*at && !(*at = pb_new(fd->descriptor))) {
     r->memory = true;
     return;
   }
@@ -433,7 +423,7 @@ static void read_sub_tables(struct spec_reader *r, const struct spec_key *key, c
     ProtobufCMessage *msg = NULL;
     if (item->type != TOML_TABLE)
       expected(r, item, "a table");
-    else if (!(msg = spec_message_new(key->table->desc)))
+    else if (!(msg = pb_new(key->table->desc)))
       r->memory = true;
     else {
       spec_read_table(r, key->table, item, msg);
@@ -448,7 +438,7 @@ static void read_within(struct spec_reader *r, const struct spec_key *key, const
                         ProtobufCMessage *msg) {
   const ProtobufCFieldDescriptor *fd = protobuf_c_message_descriptor_get_field_by_name(table->desc, key->within);
   ProtobufCMessage **at = spec_within(msg, key->within);
-  if (!*at && !(*at = spec_message_new(fd->descriptor))) {
+  if (!*at && !(*at = pb_new(fd->descriptor))) {
     r->memory = true;
     return;
   }
@@ -471,7 +461,7 @@ void spec_read_key(struct spec_reader *r, const struct spec_key *key, const stru
   case SPEC_STRING: {
     const char *text = spec_read_string(r, key, value);
     if (text)
-      put_string(r, table, key, target, text);
+      put_string(table, key, target, text);
     return;
   }
   case SPEC_INTEGER:

@@ -153,7 +153,7 @@ static ProtobufCMessage *resolved(struct spec_reader *r, const struct spec_table
                                   const char *(*lookup)(const char *)) {
   struct resolver s = {.doc = toml_doc_new(), .reader = r, .lookup = lookup};
   struct toml_value *tree = s.doc ? spec_write_table(s.doc, table, msg) : NULL;
-  ProtobufCMessage *copy = tree ? spec_message_new(table->desc) : NULL;
+  ProtobufCMessage *copy = tree ? pb_new(table->desc) : NULL;
   if (copy) {
     size_t before = r->faults->count;
     resolve(&s, tree);
@@ -191,8 +191,7 @@ int spec_resolve_env(struct spec_set *set, const char *(*lookup)(const char *nam
       *at = copy;
       copy = old;
     }
-    if (copy)
-      protobuf_c_message_free_unpacked(copy, NULL);
+    pb_free(copy);
     buf_free(&r.path);
   }
   return faults->count == first ? 0 : -1;

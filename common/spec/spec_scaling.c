@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 
@@ -95,9 +96,9 @@ void spec_read_steps(struct spec_reader *r, const struct spec_key *key, const st
     spec_fault(r, value, "expected an array of 1 to %d weights, like [5, 25, 50]", STEPS_MAX);
     return;
   }
-  uint32_t *steps = calloc(value->array.count, sizeof *steps);
+  uint32_t *steps = xcalloc(value->array.count, sizeof *steps);
   r->memory |= !steps;
-  for (size_t i = 0; steps && i < value->array.count; i++) {
+  for (size_t i = 0; i < value->array.count; i++) {
     const struct toml_value *step = value->array.items[i];
     if (step->type != TOML_INTEGER || step->integer <= last || step->integer > 99) {
       spec_fault(r, step, "expected a weight between %u and 99, in percent: each is higher than the one before", last + 1);

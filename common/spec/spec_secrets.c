@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/spec/ids.h"
 #include "common/spec/spec.h"
 
@@ -26,7 +27,7 @@ static const char *next_ref(const char *text, const char **ret_name, size_t *ret
 }
 
 int spec_template_secrets(const char *text, size_t len, spec_secret_name_fn *each, void *arg) {
-  char *copy = strndup(text, len), name[SPEC_SECRET_NAME_MAX + 1];
+  char *copy = xstrndup(text, len), name[SPEC_SECRET_NAME_MAX + 1];
   const char *found, *end;
   size_t name_len;
   int rc = copy ? 0 : -1;

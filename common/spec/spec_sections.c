@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/spec/spec_keys.h"
 #include "common/spec/spec_set.h"
 
@@ -9,7 +10,7 @@
 void spec_finish_cluster_file(struct spec_reader *r, const struct toml_value *table, void *target) {
   for (size_t i = 0; i < spec_cluster_file.count; i++) {
     const char *name = spec_cluster_file.keys[i].name;
-    if (toml_get(table, name) && spec_repeated_add(target, "sections", strdup(name)) < 0)
+    if (toml_get(table, name) && spec_repeated_add(target, "sections", xstrdup(name)) < 0)
       r->memory = true;
   }
 }

@@ -1,4 +1,5 @@
 /* Keys with a spelling of their own, and rules over several keys of one table. */
+#include "common/alloc.h"
 #include "common/image_ref.h"
 #include "common/spec/image_update.h"
 #include "common/spec/spec_keys.h"
@@ -87,7 +88,7 @@ static void read_mount(struct spec_reader *r, const struct spec_key *key, const 
     spec_fault(r, item, "expected a table with source and target, or a string \"SOURCE:/TARGET[:ro]\"");
     return;
   }
-  ProtobufCMessage *msg = spec_message_new(key->table->desc);
+  ProtobufCMessage *msg = pb_new(key->table->desc);
   if (msg) {
     size_t before = r->faults->count;
     spec_read_table(r, key->table, item, msg);
@@ -166,8 +167,8 @@ static void health(struct spec_reader *r, Model__ServiceSpec *spec, const struct
   for (int i = 0; i < 2; i++) {
     if (*probes[i])
       continue;
-    Model__Probe *probe = (Model__Probe *)spec_message_new(&model__probe__descriptor);
-    if (!probe || !(probe->path = strdup(value->string.data))) {
+    Model__Probe *probe = pb_new(&model__probe__descriptor);
+    if (!(probe->path = xstrdup(value->string.data))) {
       free(probe);
       r->memory = true;
       return;
@@ -321,7 +322,7 @@ void spec_finish_service(struct spec_reader *r, const struct toml_value *table, 
 
 void spec_finish_job(struct spec_reader *r, const struct toml_value *table, void *target) {
   Model__ServiceSpec *spec = target;
-  if (!spec->job && !(spec->job = (Model__JobRules *)spec_message_new(&model__job_rules__descriptor)))
+  if (!spec->job && !(spec->job = pb_new(&model__job_rules__descriptor)))
     r->memory = true; /* what makes it a job is that they are there */
   spec_finish_wasm(r, table, spec);
   one_target(r, table, spec);

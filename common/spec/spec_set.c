@@ -3,19 +3,20 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/bus/pb.h"
 #include "common/spec/spec_keys.h"
 
 void spec_set_free(struct spec_set *set) {
   if (!set)
     return;
   for (size_t i = 0; i < set->service_count; i++)
-    model__service_spec__free_unpacked(set->services[i], NULL);
+    pb_free(set->services[i]);
   for (size_t i = 0; i < set->place_count; i++)
     free(set->places[i].file);
   free(set->services);
   free(set->places);
-  if (set->cluster)
-    model__cluster_spec__free_unpacked(set->cluster, NULL);
+  pb_free(set->cluster);
   for (size_t i = 0; i < set->file_count; i++)
     free(set->files[i].content);
   free(set->files);
@@ -23,28 +24,27 @@ void spec_set_free(struct spec_set *set) {
 }
 
 int spec_set_add(struct spec_set *set, struct spec_reader *r, const struct spec_table *table, const struct toml_value *value) {
-  Model__ServiceSpec **services = reallocarray(set->services, set->service_count + 1, sizeof *services);
+  Model__ServiceSpec **services = xreallocarray(set->services, set->service_count + 1, sizeof *services);
   if (services)
     set->services = services;
-  struct spec_place *places = reallocarray(set->places, set->place_count + 1, sizeof *places);
+  struct spec_place *places = xreallocarray(set->places, set->place_count + 1, sizeof *places);
   if (places)
     set->places = places;
-  Model__ServiceSpec *spec = (Model__ServiceSpec *)spec_message_new(table->desc);
+  Model__ServiceSpec *spec = pb_new(table->desc);
   unsigned line = value->line;
   const char *written = spec_layer_file(r, &line);
-  char *file = strdup(written ? written : "");
+  char *file = xstrdup(written ? written : "");
   if (!services || !places || !spec || !file)
     goto memory;
   spec_read_table(r, table, value, spec);
   /* After a fault these may be unset; whoever gets the set may rely on them, and gets none with faults. */
-  if ((!spec->name && !(spec->name = strdup(""))) || (!spec->project && !(spec->project = strdup(r->project ? r->project : "default"))))
+  if ((!spec->name && !(spec->name = xstrdup(""))) || (!spec->project && !(spec->project = xstrdup(r->project ? r->project : "default"))))
     goto memory;
   set->services[set->service_count++] = spec;
   set->places[set->place_count++] = (struct spec_place){file, line, value->column};
   return 0;
 memory:
-  if (spec)
-    model__service_spec__free_unpacked(spec, NULL);
+  pb_free(spec);
   free(file);
   return -1;
 }
@@ -56,11 +56,7 @@ int spec_set_add_file(struct spec_set *set, const char sha256[65], uint8_t *cont
       return 0;
     }
   }
-  struct spec_file *files = reallocarray(set->files, set->file_count + 1, sizeof *files);
-  if (!files) {
-    free(content);
-    return -1;
-  }
+  struct spec_file *files = xreallocarray(set->files, set->file_count + 1, sizeof *files);
   set->files = files;
   struct spec_file *f = &files[set->file_count++];
   memcpy(f->sha256, sha256, 65);
@@ -115,14 +111,10 @@ int spec_parse_services(const char *file, const char *text, size_t len, const ch
 }
 
 int spec_parse_cluster(const char *file, const char *text, size_t len, Model__ClusterSpec **ret, struct spec_faults *faults) {
-  Model__ClusterSpec *cluster = (Model__ClusterSpec *)spec_message_new(&model__cluster_spec__descriptor);
+  Model__ClusterSpec *cluster = pb_new(&model__cluster_spec__descriptor);
   struct spec_reader r = {.faults = faults, .file = file};
-  if (!cluster) {
-    spec_fault_add(faults, file, 0, 0, "", "out of memory");
-    return -1;
-  }
   if (spec_parse_file(&r, text, len, &spec_cluster_file, cluster) < 0) {
-    model__cluster_spec__free_unpacked(cluster, NULL);
+    pb_free(cluster);
     return -1;
   }
   *ret = cluster;

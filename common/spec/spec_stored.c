@@ -35,7 +35,7 @@ static const char *take_out_of_job(Model__ServiceSpec *spec) {
     if (!spec_port_map_valid(spec->extra_ports[i]))
       return "extra_ports: ports must be between 1 and 65535";
   for (size_t i = 0; i < spec->n_extra_ports; i++)
-    model__port_map__free_unpacked(spec->extra_ports[i], NULL);
+    pb_free(spec->extra_ports[i]);
   spec->n_extra_ports = 0;
   if (spec->job->tz && !zone_name_valid(spec->job->tz))
     return "tz: must be a time zone's name, like \"Europe/Berlin\"";
@@ -76,7 +76,7 @@ static int read_again(const Model__ServiceSpec *spec, struct err *err) {
   const struct spec_table *table = spec_table_of(spec);
   struct toml_doc *doc = toml_doc_new();
   struct toml_value *tree = doc ? spec_write_table(doc, table, &spec->base) : NULL;
-  Model__ServiceSpec *copy = tree ? (Model__ServiceSpec *)spec_message_new(table->desc) : NULL;
+  Model__ServiceSpec *copy = tree ? pb_new(table->desc) : NULL;
   int rc = -1;
   if (copy)
     spec_read_table(&r, table, tree, copy);
@@ -88,8 +88,7 @@ static int read_again(const Model__ServiceSpec *spec, struct err *err) {
     err_set(err, ERR_UNPROCESSABLE, "%s: holds what cannot be written in a service.toml", first_difference(spec, copy));
   else
     rc = 0;
-  if (copy)
-    model__service_spec__free_unpacked(copy, NULL);
+  pb_free(copy);
   toml_free(doc);
   buf_free(&r.path);
   spec_faults_free(&faults);
@@ -98,12 +97,10 @@ static int read_again(const Model__ServiceSpec *spec, struct err *err) {
 
 int spec_check_stored(const Model__ServiceSpec *spec, struct err *err) {
   Model__ServiceSpec *copy = (Model__ServiceSpec *)pb_clone(&spec->base);
-  if (!copy)
-    return err_set(err, ERR_MEMORY, "no memory to check a spec");
   forget_unknown(&copy->base);
   const char *wrong = copy->job ? take_out_of_job(copy) : NULL;
   int rc = wrong ? err_set(err, ERR_UNPROCESSABLE, "%s", wrong) : read_again(copy, err);
-  model__service_spec__free_unpacked(copy, NULL);
+  pb_free(copy);
   return rc;
 }
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/spec_keys.h"
 #include "common/spec/spec_set.h"
@@ -35,11 +36,7 @@ void spec_read_token_hash(struct spec_reader *r, const struct spec_key *key, con
   const char *text = spec_read_string(r, key, value);
   if (!text)
     return;
-  uint8_t *hash = malloc(32);
-  if (!hash) {
-    r->memory = true;
-    return;
-  }
+  uint8_t *hash = xmalloc(32);
   for (size_t i = 0; i < 32; i++)
     hash[i] = (uint8_t)(digit(text[2 * i]) << 4 | digit(text[2 * i + 1]));
   free(token->hash.data);
@@ -71,7 +68,7 @@ static int hash_one(Model__TokenDecl *token, struct err *err) {
   const char *weak = rc == 0 ? spec_check_token_value(buf_str(&text)) : NULL;
   if (weak)
     rc = err_set(err, ERR_UNPROCESSABLE, "%s", weak);
-  uint8_t *data = rc == 0 ? malloc(sizeof hash) : NULL;
+  uint8_t *data = rc == 0 ? xmalloc(sizeof hash) : NULL;
   if (rc == 0 && !data)
     rc = err_set(err, ERR_MEMORY, "out of memory");
   if (data) {
@@ -81,9 +78,7 @@ static int hash_one(Model__TokenDecl *token, struct err *err) {
     token->has_hash = 1;
     token->hash = (ProtobufCBinaryData){.len = sizeof hash, .data = data};
   }
-  if (text.data)
-    crypto_wipe(text.data, text.size);
-  buf_free(&text);
+  buf_wipe(&text);
   return rc;
 }
 

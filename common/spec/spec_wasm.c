@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "common/spec/spec_keys.h"
@@ -40,10 +41,10 @@ static bool same_routes(char *const *routes, size_t count, const Model__ServiceS
 
 /* The paths of http triggers become the service's routes. */
 static void routes_of_triggers(struct spec_reader *r, const struct toml_value *table, Model__ServiceSpec *spec) {
-  char **routes = calloc(spec->n_triggers + 1, sizeof *routes);
+  char **routes = xcalloc(spec->n_triggers + 1, sizeof *routes);
   size_t count = 0;
-  for (size_t i = 0; routes && i < spec->n_triggers; i++)
-    if (strncmp(spec->triggers[i], http, sizeof http - 1) == 0 && !(routes[count++] = strdup(spec->triggers[i] + sizeof http - 1)))
+  for (size_t i = 0; i < spec->n_triggers; i++)
+    if (strncmp(spec->triggers[i], http, sizeof http - 1) == 0 && !(routes[count++] = xstrdup(spec->triggers[i] + sizeof http - 1)))
       r->memory = true;
   if (!routes)
     r->memory = true;
@@ -96,10 +97,9 @@ const char *spec_check_module(const char *text) {
 
 /* It travels as a mount, so that it is stored, sent to nodes and removed like other files of the infra directory. */
 static void mount_module(struct spec_reader *r, const struct toml_value *table, Model__ServiceSpec *spec) {
-  Model__Mount *mount = (Model__Mount *)spec_message_new(&model__mount__descriptor);
-  if (!mount || !(mount->source = strdup(spec->module)) || !(mount->target = strdup(SPEC_WASM_TARGET))) {
-    if (mount)
-      model__mount__free_unpacked(mount, NULL);
+  Model__Mount *mount = pb_new(&model__mount__descriptor);
+  if (!(mount->source = xstrdup(spec->module)) || !(mount->target = xstrdup(SPEC_WASM_TARGET))) {
+    pb_free(mount);
     r->memory = true;
     return;
   }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/spec_set.h"
@@ -15,22 +16,21 @@ const char *spec_wasm_check(const uint8_t *binary, size_t len) {
 }
 
 static int add_part(struct spec_set *set, Model__Mount *mount, const uint8_t *binary, size_t len, size_t number) {
-  uint8_t hash[32], *data = malloc(len);
+  uint8_t hash[32], *data = xmalloc(len);
   char hex[65], name[24];
-  Model__MountFile *file = (Model__MountFile *)spec_message_new(&model__mount_file__descriptor);
+  Model__MountFile *file = pb_new(&model__mount_file__descriptor);
   crypto_sha256(binary, len, hash);
   crypto_hex(hash, sizeof hash, hex);
   snprintf(name, sizeof name, "%04zu", number);
   if (data)
     memcpy(data, binary, len);
-  if (!file || !(file->path = strdup(name)) || !(file->sha256 = strdup(hex))) {
+  if (!file || !(file->path = xstrdup(name)) || !(file->sha256 = xstrdup(hex))) {
     free(data);
   } else if (data && spec_set_add_file(set, hex, data, len) == 0) {
     PB_SET(file, mode, 0644);
     return spec_repeated_add(&mount->base, "files", file);
   }
-  if (file)
-    model__mount_file__free_unpacked(file, NULL);
+  pb_free(file);
   return -1;
 }
 
@@ -51,12 +51,11 @@ static int add_module(struct spec_set *set, Model__ServiceSpec *spec, const stru
     return err_set(err, ERR_UNPROCESSABLE, "%s has the SHA-256 %s, not that of module_sha256: it was changed, or is another file", spec->module, hex);
   if (wrong)
     return err_set(err, ERR_UNPROCESSABLE, "%s %s", spec->module, wrong);
-  Model__Mount *mount = (Model__Mount *)spec_message_new(&model__mount__descriptor);
-  if (mount && (mount->source = strdup(SPEC_WASM_REMOTE)) && (mount->target = strdup(SPEC_WASM_TARGET)) &&
+  Model__Mount *mount = pb_new(&model__mount__descriptor);
+  if (mount && (mount->source = xstrdup(SPEC_WASM_REMOTE)) && (mount->target = xstrdup(SPEC_WASM_TARGET)) &&
       spec_wasm_add_parts(set, mount, binary->data, binary->len) == 0)
     return spec_repeated_add(&spec->base, "mounts", mount) == 0 ? 0 : err_set(err, ERR_MEMORY, "no memory for a module");
-  if (mount)
-    model__mount__free_unpacked(mount, NULL);
+  pb_free(mount);
   return err_set(err, ERR_MEMORY, "no memory for a module");
 }
 

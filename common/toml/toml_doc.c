@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/crypto/crypto.h"
 
 #define CHUNK 8192
@@ -22,9 +23,7 @@ void *toml_alloc(struct toml_doc *doc, size_t size) {
   struct chunk *chunk = doc->chunks;
   if (!chunk || chunk->size - chunk->used < size) {
     size_t room = size > CHUNK / 4 ? size : CHUNK;
-    chunk = malloc(sizeof *chunk + room);
-    if (!chunk)
-      return NULL;
+    chunk = xmalloc(sizeof *chunk + room);
     chunk->used = 0;
     chunk->size = room;
     if (room > CHUNK / 4 && doc->chunks && room == size) { /* a large one of its own: the current one stays in use */
@@ -41,7 +40,7 @@ void *toml_alloc(struct toml_doc *doc, size_t size) {
 }
 
 struct toml_doc *toml_doc_new(void) {
-  struct toml_doc *doc = calloc(1, sizeof *doc);
+  struct toml_doc *doc = xcalloc(1, sizeof *doc);
   if (doc)
     doc->root = (struct toml_value){.type = TOML_TABLE, .origin = TOML_HEADER};
   return doc;

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+
 struct mark {
   uint32_t line, column;
 };
@@ -396,11 +398,7 @@ static struct toml_value *float_of(struct parser *p, double number) {
 }
 
 static struct toml_value *number(struct parser *p, struct mark mark, const char *s, size_t len) {
-  char *plain = malloc(len + 2); /* digits without underscores, for strtod */
-  if (!plain) {
-    no_memory(p);
-    return NULL;
-  }
+  char *plain = xmalloc(len + 2); /* digits without underscores, for strtod */
   size_t n = 0, max = len + 2;
   struct toml_value *value = NULL;
   const char *c = s, *end = s + len;

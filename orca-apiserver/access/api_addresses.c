@@ -4,9 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/node_config.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/state/records.h"
 
 #define TEXT 96u
 
@@ -39,9 +41,7 @@ char **api_addresses(const struct api_cache *cache, size_t *ret_count) {
   size_t masters;
   const struct api_smap_entry *all = api_cache_all(cache, API_MASTERS, &masters);
   size_t size = cluster && PB_GET(cluster, api_tls, false) ? cluster->n_api_listen * (masters + 1) : 0;
-  char *block = calloc(size + 1, sizeof(char *) + TEXT);
-  if (!block)
-    return NULL;
+  char *block = xcalloc(size + 1, sizeof(char *) + TEXT);
   struct addresses a = {.list = (char **)(void *)block, .room = block + (size + 1) * sizeof(char *), .size = size};
   for (size_t i = 0; size && i < cluster->n_api_listen; i++) {
     char host[64];
@@ -57,12 +57,12 @@ char **api_addresses(const struct api_cache *cache, size_t *ret_count) {
 }
 
 void api_master_urls(const struct api_cache *cache, uint16_t local_port, char *out, size_t size) {
-  size_t masters, count, used = 0;
-  const struct api_smap_entry *all = api_cache_all(cache, API_MASTERS, &masters);
+  size_t count, used = 0;
+  struct api_records all = api_records(cache, API_MASTERS);
   *out = 0;
-  char **open = masters > 1 ? api_addresses(cache, &count) : NULL;
-  for (size_t i = 0; open && i < masters; i++) {
-    const char *address = PB_STR(API_MSG(&all[i], Model__Master)->address);
+  char **open = all.count > 1 ? api_addresses(cache, &count) : NULL;
+  for (const Model__Master *master; open && (master = api_next(&all));) {
+    const char *address = PB_STR(master->address);
     bool local = strcmp(node_api_address(address), address) == 0;
     if (local && used < size)
       used += (size_t)snprintf(out + used, size - used, "%shttp://%s:%u", used ? " " : "", address, local_port);

@@ -8,16 +8,12 @@
 #include "common/crypto/crypto.h"
 #include "common/spec/spec_units.h"
 #include "orca-apiserver/state/json_out.h"
+#include "orca-apiserver/state/records.h"
 
 enum api_role api_role_from_text(const char *role) {
-  if (strcmp(role, "admin") == 0)
-    return API_ROLE_ADMIN;
-  if (strcmp(role, "deployer") == 0)
-    return API_ROLE_DEPLOYER;
-  if (strcmp(role, "viewer") == 0)
-    return API_ROLE_VIEWER;
-  if (strcmp(role, "node") == 0)
-    return API_ROLE_NODE;
+  for (enum api_role one = API_ROLE_NODE; one <= API_ROLE_ADMIN; one++)
+    if (strcmp(role, api_role_text(one)) == 0)
+      return one;
   return API_ROLE_NONE;
 }
 
@@ -102,34 +98,24 @@ bool api_auth_check(const struct api_cache *cache, const char *authorization, in
     return false;
   uint8_t hash[32];
   crypto_sha256(token, strlen(token), hash);
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_TOKENS, &count);
+  struct api_records all = api_records(cache, API_TOKENS);
   const Model__Token *found = NULL;
   /* Compares with all tokens, so that the time doesn't reveal a near match. */
-  for (size_t i = 0; i < count; i++) {
-    const Model__Token *t = API_MSG(&all[i], Model__Token);
+  for (const Model__Token *t; (t = api_next(&all));)
     if (t->hash.len == sizeof hash && crypto_equal(t->hash.data, hash, sizeof hash))
       found = t;
-  }
   return found && api_auth_principal(found, now_ms, ret);
 }
 
 const Model__Token *api_auth_token(const struct api_cache *cache, const struct api_principal *who) {
-  char key[KEY_MAX];
-  key_named(key, KEY_TOKENS, who->token_id);
-  const struct api_object *object = api_cache_object(cache, API_TOKENS, key);
-  const Model__Token *token = object ? (const Model__Token *)(const void *)object->msg : NULL;
+  const Model__Token *token = api_record(cache, API_TOKENS, who->token_id, NULL);
   bool same = token && token->hash.len == 32 && memcmp(token->hash.data, who->hash, sizeof who->hash) == 0 && scope_of(token) == who->scope;
   return same ? token : NULL;
 }
 
 const char *api_project_origin(const struct api_cache *cache, const char *project) {
-  char key[KEY_MAX];
-  if (!spec_name_valid(project))
-    return project;
-  key_named(key, KEY_PREVIEWS, project);
-  const struct api_object *object = api_cache_object(cache, API_PREVIEWS, key);
-  return object ? PB_STR(((const Model__Preview *)(const void *)object->msg)->from) : project;
+  const Model__Preview *preview = spec_name_valid(project) ? api_record(cache, API_PREVIEWS, project, NULL) : NULL;
+  return preview ? PB_STR(preview->from) : project;
 }
 
 bool api_auth_sees(const struct api_cache *cache, const struct api_principal *who, const char *project) {

@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/auth.h"
+#include "orca-apiserver/state/records.h"
 
 static bool has_domain(const Model__ServiceSpec *spec, const struct spec_domain *domain) {
   for (size_t i = 0; spec && i < spec->n_domains; i++)
@@ -27,38 +28,26 @@ static bool serves_domain(const Model__ServiceSpec *spec, const struct spec_doma
 static bool keeps(const Model__ServiceSpec *now, const Model__ServiceSpec *spec, const struct spec_domain *domain) {
   if (!has_domain(now, domain) || (now->n_routes && !spec->n_routes))
     return false;
-  for (size_t i = 0; now->n_routes && i < spec->n_routes; i++) {
-    size_t k = 0;
-    while (k < now->n_routes && strcmp(now->routes[k], spec->routes[i]) != 0)
-      k++;
-    if (k == now->n_routes)
+  for (size_t i = 0; now->n_routes && i < spec->n_routes; i++)
+    if (!names_contain(now->routes, now->n_routes, spec->routes[i]))
       return false;
-  }
   return true;
-}
-
-static const Model__ServiceSpec *wanted_spec(const struct api_cache *cache, const Model__Service *s) {
-  const Model__Revision *r = s ? api_cache_revision(cache, s->project, s->name, s->revision) : NULL;
-  return r ? r->spec : NULL;
 }
 
 /* The spec to which a failed rollout returns. */
 static const Model__ServiceSpec *stable_spec(const struct api_cache *cache, const Model__Service *s) {
   const Model__Rollout *rollout = api_cache_rollout(cache, s->project, s->name);
-  const Model__Revision *r = rollout ? api_cache_revision(cache, s->project, s->name, PB_GET(rollout, stable_revision, 0)) : NULL;
-  return r ? r->spec : NULL;
+  return rollout ? api_spec(cache, s->project, s->name, PB_GET(rollout, stable_revision, 0)) : NULL;
 }
 
 const char *api_domain_of_others(const struct api_cache *cache, const Model__ServiceSpec *spec, bool (*sees)(void *arg, const char *project),
                                  void *arg) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
-  const Model__ServiceSpec *now = wanted_spec(cache, api_cache_service(cache, spec->project, spec->name, NULL));
-  for (size_t i = 0; sees && spec->n_domains && i < count; i++) {
-    const Model__Service *other = API_MSG(&all[i], Model__Service);
+  struct api_records all = api_records(cache, API_SERVICES);
+  const Model__ServiceSpec *now = api_service_spec(cache, api_cache_service(cache, spec->project, spec->name, NULL));
+  for (const Model__Service *other; sees && spec->n_domains && (other = api_next(&all));) {
     if (strcmp(other->project, spec->project) == 0 || sees(arg, other->project))
       continue;
-    const Model__ServiceSpec *theirs = wanted_spec(cache, other), *stable = stable_spec(cache, other);
+    const Model__ServiceSpec *theirs = api_service_spec(cache, other), *stable = stable_spec(cache, other);
     for (size_t k = 0; k < spec->n_domains; k++) {
       struct spec_domain domain;
       spec_domain_forms(spec->domains[k], &domain);
@@ -131,11 +120,9 @@ int api_domains_free(const struct api_cache *cache, const Model__ServiceSpec *sp
     return err_set(err, ERR_CONFLICT, "domains: %s", why);
   if (domain)
     return err_set(err, ERR_CONFLICT, "domains: " API_DOMAIN_OF_OTHERS, domain);
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
-  for (size_t i = 0; spec->n_domains && i < count; i++) {
-    const Model__Service *other = API_MSG(&all[i], Model__Service);
-    const Model__ServiceSpec *theirs = wanted_spec(cache, other);
+  struct api_records all = api_records(cache, API_SERVICES);
+  for (const Model__Service *other; spec->n_domains && (other = api_next(&all));) {
+    const Model__ServiceSpec *theirs = api_service_spec(cache, other);
     bool same = strcmp(other->project, spec->project) == 0 && strcmp(other->name, spec->name) == 0;
     if (same || !theirs || !spec_shares_route(spec, theirs, &domain, &path))
       continue;

@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/overlay/overlay.h"
 #include "orca-apiserver/access/auth.h"
+#include "orca-apiserver/state/records.h"
 
 const char *const api_node_key_roles[3] = {"agent", "proxy", "keeper"};
 
@@ -16,10 +17,9 @@ bool api_node_has_overlay(const char *address) {
 
 uint32_t api_node_free_index(const struct api_cache *cache) {
   bool taken[OVERLAY_NODES] = {true};
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_NODES, &count);
-  for (size_t i = 0; i < count; i++) {
-    uint32_t index = PB_GET(API_MSG(&all[i], Model__Node), index, 0);
+  struct api_records all = api_records(cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&all));) {
+    uint32_t index = PB_GET(node, index, 0);
     if (index < OVERLAY_NODES)
       taken[index] = true;
   }
@@ -45,25 +45,19 @@ static bool has_all_keys(const Model__Node *node, const struct node_join *ask) {
 
 /* A copied machine has the keys of the first one. */
 static const Model__Node *other_node_with_key(const struct api_cache *cache, const struct node_join *ask) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_NODES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Node *node = API_MSG(&all[i], Model__Node);
+  struct api_records all = api_records(cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&all));)
     for (size_t k = 0; k < 3; k++)
       if (strcmp(PB_STR(node->name), ask->name) != 0 && has_key(node, ask->keys[k]))
         return node;
-  }
   return NULL;
 }
 
 static const Model__Node *node_at(const struct api_cache *cache, const struct node_join *ask) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_NODES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Node *node = API_MSG(&all[i], Model__Node);
+  struct api_records all = api_records(cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&all));)
     if (strcmp(PB_STR(node->address), ask->address) == 0 && strcmp(PB_STR(node->name), ask->name) != 0)
       return node;
-  }
   return NULL;
 }
 

@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/http/http.h"
+#include "common/json_text.h"
 
 void oidc_part(const char *login, enum oidc_part part, char out[OIDC_TEXT]) {
   uint8_t code[32], which = (uint8_t)part;
@@ -40,11 +41,6 @@ void oidc_login_url(const Model__OidcSettings *settings, const char *endpoint, c
 
 /* ---- claims ---- */
 
-static const char *text_of(const json_t *claims, const char *key) {
-  const char *text = json_string_value(json_object_get(claims, key));
-  return text ? text : "";
-}
-
 /* A claim is a text or a list of texts. */
 static bool has(const json_t *claim, const char *text) {
   size_t i;
@@ -69,7 +65,7 @@ static enum api_role role_of(const Model__OidcSettings *settings, const json_t *
 
 /* Readable, and different for each account of the provider. */
 static void make_name(const json_t *claims, char out[64]) {
-  const char *from = *text_of(claims, "preferred_username") ? text_of(claims, "preferred_username") : text_of(claims, "email");
+  const char *from = *json_text(claims, "preferred_username") ? json_text(claims, "preferred_username") : json_text(claims, "email");
   char hex[65];
   uint8_t hash[32];
   size_t len = 0;
@@ -81,7 +77,7 @@ static void make_name(const json_t *claims, char out[64]) {
   }
   if (len && out[len - 1] == '-')
     len--;
-  crypto_sha256(text_of(claims, "sub"), strlen(text_of(claims, "sub")), hash);
+  crypto_sha256(json_text(claims, "sub"), strlen(json_text(claims, "sub")), hash);
   crypto_hex(hash, sizeof hash, hex);
   snprintf(out + len, 64 - len, "%s%.6s", len ? "-" : "sso-", hex);
 }
@@ -90,11 +86,11 @@ int oidc_check(const Model__OidcSettings *settings, const json_t *claims, const 
   char nonce[OIDC_TEXT];
   oidc_part(login, OIDC_NONCE, nonce);
   json_int_t expires = json_integer_value(json_object_get(claims, "exp"));
-  if (strcmp(text_of(claims, "iss"), PB_STR(settings->issuer)) != 0 || !has(json_object_get(claims, "aud"), PB_STR(settings->client_id)) ||
-      !*text_of(claims, "sub"))
+  if (strcmp(json_text(claims, "iss"), PB_STR(settings->issuer)) != 0 || !has(json_object_get(claims, "aud"), PB_STR(settings->client_id)) ||
+      !*json_text(claims, "sub"))
     return err_set(err, ERR_UNAUTHENTICATED, "the provider's answer is not for this cluster");
   if (expires <= now_ms / 1000 ||
-      !crypto_equal(nonce, *text_of(claims, "nonce") && strlen(text_of(claims, "nonce")) == strlen(nonce) ? text_of(claims, "nonce") : login,
+      !crypto_equal(nonce, *json_text(claims, "nonce") && strlen(json_text(claims, "nonce")) == strlen(nonce) ? json_text(claims, "nonce") : login,
                     strlen(nonce)))
     return err_set(err, ERR_UNAUTHENTICATED, "the provider's answer is not for this login: log in again");
   ret->role = role_of(settings, claims);

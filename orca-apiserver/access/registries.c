@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/state/records.h"
 
 bool registry_host(const char *text, char out[REGISTRY_HOST_MAX]) {
   const char *scheme = strstr(text, "://");
@@ -30,13 +31,9 @@ void registry_id(const char *project, const char *host, char out[KEY_MAX]) {
 }
 
 const Model__Registry *registry_get(const struct api_cache *cache, const char *project, const char *host, uint64_t *mod) {
-  char id[KEY_MAX], key[KEY_MAX];
+  char id[KEY_MAX];
   registry_id(project, host, id);
-  key_named(key, KEY_REGISTRIES, id);
-  const struct api_object *object = api_cache_object(cache, API_REGISTRIES, key);
-  if (mod)
-    *mod = object ? object->mod : 0;
-  return object ? (const Model__Registry *)(const void *)object->msg : NULL;
+  return api_record(cache, API_REGISTRIES, id, mod);
 }
 
 const Model__Registry *registry_for(const struct api_cache *cache, const char *project, const char *host) {

@@ -4,10 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/state/records.h"
 
 bool rule_secret_name(const Model__ServiceSpec *spec, char name[65]) {
   static const char mark[] = "${secrets.";
@@ -26,17 +28,13 @@ bool rule_concerns_sites(const Model__ServiceSpec *spec) {
 }
 
 void rule_client_cas(const struct api_cache *cache, struct api_smap *ret) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
-    const Model__Revision *r = api_cache_revision(cache, PB_STR(s->project), PB_STR(s->name), s->revision);
-    const Model__ServiceSpec *spec = r ? r->spec : NULL;
+  struct api_records all = api_records(cache, API_SERVICES);
+  for (const Model__Service *s; (s = api_next(&all));) {
+    const Model__ServiceSpec *spec = api_service_spec(cache, s);
     for (size_t n = 0; spec && spec->proxy && spec->proxy->client_ca && n < spec->n_domains; n++) {
       char ascii[SPEC_DOMAIN_MAX];
-      void **slot = spec_domain_ascii(spec->domains[n], ascii) ? api_smap_slot(ret, ascii) : NULL;
-      if (slot)
-        *slot = spec->proxy->client_ca;
+      if (spec_domain_ascii(spec->domains[n], ascii))
+        *api_smap_slot(ret, ascii) = spec->proxy->client_ca;
     }
   }
 }
@@ -46,17 +44,15 @@ typedef void secret_fn(void *arg, const char *project, const char *name, const M
 /* Calls found once for each secret that a revision names and that exists. */
 static void each(const struct api_cache *cache, secret_fn *found, void *arg) {
   struct api_smap seen = {0};
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_REVISIONS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Revision *r = API_MSG(&all[i], Model__Revision);
+  struct api_records all = api_records(cache, API_REVISIONS);
+  for (const Model__Revision *r; (r = api_next(&all));) {
     char name[65], id[160];
     if (!rule_secret_name(r->spec, name))
       continue;
     snprintf(id, sizeof id, "%.64s/%s", PB_STR(r->project), name);
-    size_t before = seen.count;
-    if (!api_smap_slot(&seen, id) || seen.count == before)
+    if (api_smap_has(&seen, id))
       continue;
+    api_smap_slot(&seen, id);
     const Model__Secret *secret = secrets_find(cache, PB_STR(r->project), name);
     if (secret)
       found(arg, PB_STR(r->project), name, secret);
@@ -90,22 +86,18 @@ static void add_one(void *arg, const char *project, const char *name, const Mode
   struct adding *a = arg;
   struct err err;
   struct buf plain = BUF_INIT(SECRETS_VALUE_MAX);
-  Node__RuleSecret *one = malloc(sizeof *one);
-  Node__RuleSecret **list = one ? reallocarray(a->sites->secrets, a->sites->n_secrets + 1, sizeof(Node__RuleSecret *)) : NULL;
-  if (list)
-    a->sites->secrets = list;
-  if (!list || secrets_open(a->ring, secret, &plain, &err) < 0) {
-    log_error("a rule's secret is not sent to the proxies", "project", project, "secret", name, "error", list ? err.msg : "out of memory");
+  if (secrets_open(a->ring, secret, &plain, &err) < 0) {
+    log_error("a rule's secret is not sent to the proxies", "project", project, "secret", name, "error", err.msg);
     buf_free(&plain);
-    free(one);
     return;
   }
-  node__rule_secret__init(one);
-  one->project = strdup(project);
-  one->name = strdup(name);
+  Node__RuleSecret *one = pb_new(&node__rule_secret__descriptor);
+  one->project = xstrdup(project);
+  one->name = xstrdup(name);
   one->has_value = 1;
   one->value.data = buf_take(&plain, &one->value.len);
-  list[a->sites->n_secrets++] = one;
+  a->sites->secrets = xreallocarray(a->sites->secrets, a->sites->n_secrets + 1, sizeof one);
+  a->sites->secrets[a->sites->n_secrets++] = one;
 }
 
 void rule_secrets_add(const struct api_cache *cache, const struct keyring *ring, Node__Sites *sites) {

@@ -4,26 +4,23 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/state/records.h"
 
 #define SEAL_OVERHEAD 64
 
 const char *secrets_current_key(const struct api_cache *cache, uint64_t *mod) {
-  const struct api_object *object = api_cache_object(cache, API_SECRETS, KEY_SECRETS_CURRENT);
-  if (mod)
-    *mod = object ? object->mod : 0;
-  return object ? PB_STR(((const Model__Secret *)(const void *)object->msg)->key_id) : "";
+  const Model__Secret *current = api_record_at(cache, API_SECRETS, KEY_SECRETS_CURRENT, mod);
+  return current ? PB_STR(current->key_id) : "";
 }
 
 const Model__Secret *secrets_get(const struct api_cache *cache, const char *project, const char *name, uint64_t *mod) {
   char key[KEY_MAX];
   key_secret(key, project, name);
-  const struct api_object *object = api_cache_object(cache, API_SECRETS, key);
-  if (mod)
-    *mod = object ? object->mod : 0;
-  return object ? (const Model__Secret *)(const void *)object->msg : NULL;
+  return api_record_at(cache, API_SECRETS, key, mod);
 }
 
 const Model__Secret *secrets_find(const struct api_cache *cache, const char *project, const char *name) {
@@ -53,36 +50,26 @@ size_t secrets_cost(const char *project, const char *name, size_t value_len) {
 }
 
 Model__Secret *secrets_new(const char *project, const char *name, const char *by) {
-  Model__Secret *secret = malloc(sizeof *secret);
-  if (!secret)
-    return NULL;
-  model__secret__init(secret);
-  secret->project = *project ? strdup(project) : NULL;
-  secret->name = strdup(name);
-  secret->updated_by = strdup(by);
-  if (secret->name && secret->updated_by && (secret->project || !*project))
-    return secret;
-  model__secret__free_unpacked(secret, NULL);
-  return NULL;
+  Model__Secret *secret = pb_new(&model__secret__descriptor);
+  secret->project = *project ? xstrdup(project) : NULL;
+  secret->name = xstrdup(name);
+  secret->updated_by = xstrdup(by);
+  return secret;
 }
 
 int secrets_seal(const struct keyring_key *key, Model__Secret *secret, const void *value, size_t len, struct err *err) {
-  char aad[KEY_MAX], *id = strdup(key->id);
-  size_t aad_len = aad_of(key->id, secret, aad), sealed_len;
+  char aad[KEY_MAX];
+  size_t aad_len = aad_of(key->id, secret, aad);
   struct buf sealed = BUF_INIT(SECRETS_VALUE_MAX + SEAL_OVERHEAD);
-  if (!id || !aad_len || crypto_seal(key->key, aad, aad_len, value, len, &sealed, err) < 0) {
-    if (!id || !aad_len)
-      err_set(err, ERR_MEMORY, "no memory for a secret");
-    free(id);
+  if (!aad_len)
+    return err_set(err, ERR_MEMORY, "no memory for a secret");
+  if (crypto_seal(key->key, aad, aad_len, value, len, &sealed, err) < 0) {
     buf_free(&sealed);
     return -1;
   }
-  if (secret->key_id != protobuf_c_empty_string)
-    free(secret->key_id);
+  api_set_text(&secret->key_id, key->id);
   free(secret->sealed.data);
-  secret->key_id = id;
-  secret->sealed.data = buf_take(&sealed, &sealed_len);
-  secret->sealed.len = sealed_len;
+  secret->sealed.data = buf_take(&sealed, &secret->sealed.len);
   secret->has_sealed = 1;
   return 0;
 }
@@ -106,7 +93,7 @@ void secrets_require_current_key(struct storec_txn *txn, const struct keyring *r
   if (mod && !ring->next.there)
     return;
   Model__Secret current = MODEL__SECRET__INIT;
-  current.key_id = (char *)(uintptr_t)key->id;
+  current.key_id = PB_BORROW(key->id);
   storec_put_message(txn, KEY_SECRETS_CURRENT, &current.base, 0);
 }
 
@@ -128,18 +115,15 @@ int secrets_put_internal(const struct api_cache *cache, const struct keyring *ri
     return err_set(err, ERR_BUSY, "the key is being rotated: try again in a moment");
   const Model__Secret *old = secrets_get(cache, scope, name, &mod);
   Model__Secret *secret = secrets_new(scope, name, "apiserver");
-  if (!secret)
-    return err_set(err, ERR_MEMORY, "no memory for a secret");
   PB_SET(secret, version, old ? old->version + 1 : 1);
   PB_SET(secret, updated_ms, now_ms);
   int rc = secrets_seal(key, secret, value->data, value->len, err);
   if (rc == 0) {
     key_secret(at, scope, name);
-    storec_if_mod_revision(txn, at, mod);
-    storec_put_message(txn, at, &secret->base, 0);
+    api_put_at(txn, at, mod, &secret->base);
     secrets_require_current_key(txn, ring, key, key_mod);
   }
-  model__secret__free_unpacked(secret, NULL);
+  pb_free(secret);
   return rc;
 }
 
@@ -178,49 +162,24 @@ int secrets_resolve(const struct api_cache *cache, const struct keyring *ring, c
   struct err secret = {0};
   struct resolving r = {.cache = cache, .ring = ring, .value = BUF_INIT(SECRETS_VALUE_MAX), .err = &secret};
   int rc = spec_resolve_secrets(value, open_global, &r, to, err);
-  if (r.value.data)
-    crypto_wipe(r.value.data, r.value.size);
-  buf_free(&r.value);
+  buf_wipe(&r.value);
   if (rc < 0 && secret.code != ERR_NONE)
     *err = secret;
   return rc;
 }
 
-/* ---- settings that name secrets ---- */
-
-struct opened {
-  const struct api_cache *cache;
-  const struct keyring *ring;
-  struct buf value;
-  struct err err;
-};
-
-static bool open_secret(void *arg, const char *name, const uint8_t **value, size_t *len) {
-  struct opened *s = arg;
-  const Model__Secret *secret = secrets_get(s->cache, "", name, NULL);
-  if (!secret || secrets_open(s->ring, secret, &s->value, &s->err) < 0)
-    return false;
-  *value = s->value.data;
-  *len = s->value.len;
-  return true;
+char *secrets_fill_in(const struct api_cache *cache, const struct keyring *ring, const char *text, struct err *err) {
+  struct buf out = BUF_INIT(SECRETS_VALUE_MAX);
+  char *copy = secrets_resolve(cache, ring, text, &out, err) == 0 ? xstrdup(buf_str(&out)) : NULL;
+  buf_wipe(&out);
+  return copy;
 }
 
-char *secrets_fill_in(const struct api_cache *cache, const struct keyring *ring, const char *text, struct err *err) {
-  struct opened s = {.cache = cache, .ring = ring, .value = BUF_INIT(SECRETS_VALUE_MAX)};
-  struct buf out = BUF_INIT(SECRETS_VALUE_MAX);
-  int rc = spec_resolve_secrets(text, open_secret, &s, &out, err);
-  if (rc < 0 && s.err.code != ERR_NONE)
-    *err = s.err;
-  if (s.value.data)
-    crypto_wipe(s.value.data, s.value.size);
-  buf_free(&s.value);
-  char *copy = rc == 0 ? strdup(buf_str(&out)) : NULL;
-  if (out.data)
-    crypto_wipe(out.data, out.size);
-  buf_free(&out);
-  if (rc == 0 && !copy)
-    err_set(err, ERR_MEMORY, "no memory for a secret");
-  return copy;
+void secrets_text_free(char *text) {
+  if (!text)
+    return;
+  crypto_wipe(text, strlen(text));
+  free(text);
 }
 
 /* ---- use by services ---- */
@@ -238,42 +197,25 @@ static int add_version(void *arg, const char *name, bool file) {
   for (size_t i = 0; i < v->count; i++)
     if (strcmp(v->list[i]->name, name) == 0)
       return 0;
-  if (v->count == v->size) {
-    size_t size = v->size ? v->size * 2 : 4;
-    Model__SecretVersion **list = reallocarray(v->list, size, sizeof *list);
-    if (!list)
-      return -1;
-    v->list = list;
-    v->size = size;
-  }
-  Model__SecretVersion *one = malloc(sizeof *one);
-  if (!one)
-    return -1;
-  model__secret_version__init(one);
-  one->name = strdup(name);
-  v->list[v->count++] = one;
+  Model__SecretVersion *one = pb_new(&model__secret_version__descriptor);
+  one->name = xstrdup(name);
+  ARRAY_PUSH(v->list, v->count, v->size) = one;
   const Model__Secret *secret = secrets_find(v->cache, v->project, name);
   PB_SET(one, version, secret ? secret->version : 0);
   PB_SET(one, global, secret && !*PB_STR(secret->project));
-  return one->name ? 0 : -1;
+  return 0;
 }
 
-int secrets_versions(const struct api_cache *cache, const Model__ServiceSpec *spec, Model__SecretVersion ***ret, size_t *ret_count) {
+void secrets_versions(const struct api_cache *cache, const Model__ServiceSpec *spec, Model__SecretVersion ***ret, size_t *ret_count) {
   struct versions v = {.cache = cache, .project = PB_STR(spec->project)};
-  int rc = spec_secret_names(spec, add_version, &v);
-  if (rc < 0) {
-    secrets_versions_free(v.list, v.count);
-    v.list = NULL;
-    v.count = 0;
-  }
+  spec_secret_names(spec, add_version, &v);
   *ret = v.list;
   *ret_count = v.count;
-  return rc;
 }
 
 void secrets_versions_free(Model__SecretVersion **list, size_t count) {
   for (size_t i = 0; i < count; i++)
-    model__secret_version__free_unpacked(list[i], NULL);
+    pb_free(list[i]);
   free(list);
 }
 
@@ -309,14 +251,11 @@ bool secrets_cluster_uses(const Model__ClusterSpec *cluster, const char *name) {
 }
 
 uint64_t secrets_highest_seen(const struct api_cache *cache, const char *name) {
-  size_t count;
   uint64_t highest = 0;
-  const struct api_smap_entry *all = api_cache_all(cache, API_INSTANCE_STATUS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__InstanceStatus *status = API_MSG(&all[i], Model__InstanceStatus);
+  struct api_records all = api_records(cache, API_INSTANCE_STATUS);
+  for (const Model__InstanceStatus *status; (status = api_next(&all));)
     for (size_t k = 0; k < status->n_secrets; k++)
       if (strcmp(PB_STR(status->secrets[k]->name), name) == 0 && status->secrets[k]->version > highest)
         highest = status->secrets[k]->version;
-  }
   return highest;
 }

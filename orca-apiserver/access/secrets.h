@@ -26,7 +26,7 @@ const Model__Secret *secrets_find(const struct api_cache *cache, const char *pro
 
 /* The bytes that a secret needs in that transaction. */
 size_t secrets_cost(const char *project, const char *name, size_t value_len);
-Model__Secret *secrets_new(const char *project, const char *name, const char *by); /* NULL: no memory */
+Model__Secret *secrets_new(const char *project, const char *name, const char *by);
 /* Encrypts a value: sets key_id and sealed, which are freed with the message. */
 int secrets_seal(const struct keyring_key *key, Model__Secret *secret, const void *value, size_t len, struct err *err);
 int secrets_open(const struct keyring *ring, const Model__Secret *secret, struct buf *value, struct err *err);
@@ -36,6 +36,7 @@ int secrets_resolve(const struct api_cache *cache, const struct keyring *ring, c
 
 /* A setting of cluster.toml with its ${secrets.NAME} filled in, of the global scope. The caller wipes and frees it. NULL: a secret is missing. */
 char *secrets_fill_in(const struct api_cache *cache, const struct keyring *ring, const char *text, struct err *err);
+void secrets_text_free(char *text); /* wipes it first; accepts NULL */
 
 /* Secrets that the apiserver itself uses are sealed and re-encrypted like the others, in scopes that no project can have. Services can't use them,
  * and the API doesn't list them. */
@@ -53,8 +54,8 @@ int secrets_open_internal(const struct api_cache *cache, const struct keyring *r
 /* Requires that the key is still current when the transaction commits; mod is the revision of its record. */
 void secrets_require_current_key(struct storec_txn *txn, const struct keyring *ring, const struct keyring_key *key, uint64_t mod);
 
-/* The current versions of the secrets that a spec uses, each once; version 0: missing. The caller frees the list. -1: no memory. */
-int secrets_versions(const struct api_cache *cache, const Model__ServiceSpec *spec, Model__SecretVersion ***ret, size_t *ret_count);
+/* The current versions of the secrets that a spec uses, each once; version 0: missing. The caller frees the list. */
+void secrets_versions(const struct api_cache *cache, const Model__ServiceSpec *spec, Model__SecretVersion ***ret, size_t *ret_count);
 void secrets_versions_free(Model__SecretVersion **list, size_t count);
 /* Whether secrets have changed since the container was created. */
 bool secrets_are_newer(const struct api_cache *cache, const char *project, const Model__InstanceStatus *status);

@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/state/records.h"
 
 #define HASH_LEN 32
 #define MAC_LEN (2 * HASH_LEN) /* in hex */
@@ -40,11 +41,9 @@ int session_make(const struct api_cache *cache, const struct keyring *ring, cons
 }
 
 static const Model__Token *find_token(const struct api_cache *cache, const struct keyring_key *key, int64_t expires_ms, const char *code) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_TOKENS, &count);
+  struct api_records all = api_records(cache, API_TOKENS);
   const Model__Token *found = NULL;
-  for (size_t i = 0; i < count; i++) {
-    const Model__Token *token = API_MSG(&all[i], Model__Token);
+  for (const Model__Token *token; (token = api_next(&all));) {
     char expected[MAC_LEN + 1];
     if (token->hash.len != HASH_LEN)
       continue;

@@ -5,12 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/spec.h"
 #include "common/tls/cert.h"
 #include "orca-apiserver/access/rule_secrets.h"
 #include "orca-apiserver/state/json_out.h"
+#include "orca-apiserver/state/records.h"
 
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
 #define UNUSED_DAYS 30
@@ -23,10 +25,7 @@ static void key_of(char key[KEY_MAX], const char *name) {
 const Model__Certificate *site_cert_get(const struct api_cache *cache, const char *name, uint64_t *mod) {
   char key[KEY_MAX];
   key_of(key, name);
-  const struct api_object *object = api_cache_object(cache, API_CERTIFICATES, key);
-  if (mod)
-    *mod = object ? object->mod : 0;
-  return object ? (const Model__Certificate *)(const void *)object->msg : NULL;
+  return api_record_at(cache, API_CERTIFICATES, key, mod);
 }
 
 const Model__Certificate *site_cert_serving(const struct api_cache *cache, const char *name, char served_by[SITE_NAME_MAX]) {
@@ -49,11 +48,7 @@ void site_cert_put(struct storec_txn *txn, const char *name, const Model__Certif
 void site_cert_write(struct storec_txn *txn, const char *name, uint64_t mod, const Model__Certificate *cert) {
   char key[KEY_MAX];
   key_of(key, name);
-  storec_if_mod_revision(txn, key, mod);
-  if (cert)
-    storec_put_message(txn, key, &cert->base, 0);
-  else
-    storec_delete(txn, key);
+  api_put_at(txn, key, mod, cert ? &cert->base : NULL);
 }
 
 int site_cert_set_chain(Model__Certificate *cert, const char *chain_pem, int64_t now_ms, struct err *err) {
@@ -61,9 +56,7 @@ int site_cert_set_chain(Model__Certificate *cert, const char *chain_pem, int64_t
   size_t len = strlen(chain_pem);
   if (tls_certificate_read(chain_pem, len, &read, err) < 0)
     return -1;
-  char *copy = strdup(chain_pem);
-  if (!copy)
-    return err_set(err, ERR_MEMORY, "no memory for a certificate");
+  char *copy = xstrdup(chain_pem);
   free(cert->chain_pem.data);
   cert->has_chain_pem = 1;
   cert->chain_pem = (ProtobufCBinaryData){.len = len, .data = (uint8_t *)copy};
@@ -78,20 +71,19 @@ int site_cert_set_chain(Model__Certificate *cert, const char *chain_pem, int64_t
 
 void site_cert_set_checks(Model__Certificate *cert, const json_t *checks) {
   for (size_t i = 0; i < cert->n_checks; i++)
-    model__certificate_check__free_unpacked(cert->checks[i], NULL);
+    pb_free(cert->checks[i]);
   free(cert->checks);
   cert->n_checks = 0;
-  cert->checks = calloc(json_array_size(checks) + 1, sizeof *cert->checks);
+  cert->checks = xcalloc(json_array_size(checks) + 1, sizeof *cert->checks);
   size_t i;
   json_t *one;
   json_array_foreach(checks, i, one) {
     const char *check = json_string_value(json_object_get(one, "check")), *text = json_string_value(json_object_get(one, "text"));
-    Model__CertificateCheck *to = cert->checks && check && text ? malloc(sizeof *to) : NULL;
-    if (!to)
+    if (!check || !text)
       continue;
-    model__certificate_check__init(to);
-    to->check = strdup(check);
-    to->text = strdup(text);
+    Model__CertificateCheck *to = pb_new(&model__certificate_check__descriptor);
+    to->check = xstrdup(check);
+    to->text = xstrdup(text);
     PB_SET(to, level, (uint32_t)json_integer_value(json_object_get(one, "level")));
     cert->checks[cert->n_checks++] = to;
   }
@@ -121,7 +113,7 @@ void site_cert_set_renewal(Model__Certificate *cert, const json_t *renewal, int6
     pace = start ? 6 * 60 * MINUTE_MS : DAY_MS; /* an authority without this service may get it */
   PB_SET(cert, renewal_ask_ms, now_ms + (pace < MINUTE_MS ? MINUTE_MS : pace > DAY_MS ? DAY_MS : pace));
   free(cert->renewal_reason);
-  cert->renewal_reason = start && reason && *reason ? strdup(reason) : NULL;
+  cert->renewal_reason = start && reason && *reason ? xstrdup(reason) : NULL;
 }
 
 int64_t site_cert_renew_at(const Model__Certificate *cert, const char *name) {
@@ -157,8 +149,7 @@ const char *site_cert_not_ordered(const struct api_cache *cache, const char *nam
   const Model__Certificate *cert = site_cert_get(cache, name, NULL);
   if (cert && cert->own)
     return "its certificate was provided by you: renew it yourself";
-  const Model__ClusterSpec *cluster = api_cache_cluster(cache, NULL);
-  const Model__Acme *acme = cluster ? cluster->acme : NULL;
+  const Model__Acme *acme = api_settings(cache)->acme;
   size_t len = strlen(name);
   uint8_t address[16];
   if (!acme || !*PB_STR(acme->email))
@@ -190,12 +181,9 @@ void site_certs_each(const struct api_cache *cache, site_name_fn *found, void *a
   char ascii[SPEC_DOMAIN_MAX], of_api[SPEC_DOMAIN_MAX];
   if (spec_api_domain(api_cache_cluster(cache, NULL), of_api) && spec_domain_ascii(of_api, ascii))
     found(arg, ascii, NULL);
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *service = API_MSG(&all[i], Model__Service);
-    const Model__Revision *revision = api_cache_revision(cache, PB_STR(service->project), PB_STR(service->name), service->revision);
-    const Model__ServiceSpec *spec = revision ? revision->spec : NULL;
+  struct api_records all = api_records(cache, API_SERVICES);
+  for (const Model__Service *service; (service = api_next(&all));) {
+    const Model__ServiceSpec *spec = api_service_spec(cache, service);
     for (size_t n = 0; spec && spec->port && n < spec->n_domains; n++)
       if (spec_domain_ascii(spec->domains[n], ascii))
         found(arg, ascii, service);
@@ -208,7 +196,6 @@ struct next_task {
   enum site_task task;
   char *name;
   struct api_smap used;
-  bool incomplete; /* no memory for all of them */
 };
 
 static void consider(struct next_task *next, enum site_task task, const char *name, int64_t at_ms) {
@@ -228,13 +215,10 @@ static void add_used(struct next_task *next, const char *name) {
   char wildcard[SPEC_DOMAIN_MAX + 1];
   const char *dot = strchr(name, '.');
   snprintf(wildcard, sizeof wildcard, "*%s", dot ? dot : "");
-  void **exact = api_smap_slot(&next->used, name);
-  if (exact)
-    *exact = exactly;
+  *api_smap_slot(&next->used, name) = exactly;
   void **above = api_smap_slot(&next->used, wildcard);
-  if (above && !*above)
+  if (!*above)
     *above = by_wildcard;
-  next->incomplete = next->incomplete || !exact || !above;
 }
 
 static void consider_name(void *arg, const char *name, const Model__Service *service) {
@@ -264,11 +248,10 @@ static void consider_record(struct next_task *next, const char *name, const Mode
 
 enum site_task site_certs_next(const struct api_cache *cache, int64_t now_ms, char name[SITE_NAME_MAX], int64_t *ret_at_ms) {
   struct next_task next = {.cache = cache, .now_ms = now_ms, .name = name};
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_CERTIFICATES, &count);
+  struct api_records all = api_records(cache, API_CERTIFICATES);
   site_certs_each(cache, consider_name, &next);
-  for (size_t i = 0; !next.incomplete && i < count; i++)
-    consider_record(&next, all[i].key + strlen(KEY_CERTIFICATES), API_MSG(&all[i], Model__Certificate));
+  for (const Model__Certificate *certificate; (certificate = api_next(&all));)
+    consider_record(&next, all.key + strlen(KEY_CERTIFICATES), certificate);
   api_smap_clear(&next.used, NULL);
   *ret_at_ms = next.at_ms;
   return next.task;
@@ -289,10 +272,10 @@ int site_cert_seal(const struct keyring_key *key, const char *name, Model__Certi
   }
   free(cert->key_id);
   free(cert->sealed_key.data);
-  cert->key_id = strdup(key->id);
+  cert->key_id = xstrdup(key->id);
   cert->has_sealed_key = 1;
   cert->sealed_key.data = buf_take(&sealed, &cert->sealed_key.len);
-  return cert->key_id && cert->sealed_key.data ? 0 : err_set(err, ERR_MEMORY, "no memory for a certificate");
+  return 0;
 }
 
 int site_cert_open(const struct keyring *ring, const char *name, const Model__Certificate *cert, struct buf *key_pem, struct err *err) {
@@ -322,15 +305,13 @@ uint64_t site_version(const struct api_cache *cache) {
   struct crypto_sha256 hash;
   uint8_t digest[32];
   uint64_t version;
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_CERTIFICATES, &count);
+  struct api_records all = api_records(cache, API_CERTIFICATES);
   crypto_sha256_start(&hash);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Certificate *cert = API_MSG(&all[i], Model__Certificate);
+  for (const Model__Certificate *cert; (cert = api_next(&all));) {
     const char *token = cert->order ? PB_STR(cert->order->token) : "";
     if (!cert->chain_pem.len && !*token)
       continue;
-    crypto_sha256_add(&hash, all[i].key, strlen(all[i].key) + 1);
+    crypto_sha256_add(&hash, all.key, strlen(all.key) + 1);
     crypto_sha256_add(&hash, token, strlen(token) + 1);
     crypto_sha256_add(&hash, cert->chain_pem.data, cert->chain_pem.len);
   }
@@ -343,17 +324,11 @@ uint64_t site_version(const struct api_cache *cache) {
 static void add_challenge(Node__Sites *sites, const Model__AcmeOrder *order) {
   if (!order || !*PB_STR(order->token))
     return;
-  Node__Challenge *challenge = malloc(sizeof *challenge);
-  sites->challenges = challenge ? calloc(1, sizeof *sites->challenges) : NULL;
-  if (!sites->challenges) {
-    free(challenge);
-    return;
-  }
-  node__challenge__init(challenge);
-  challenge->token = strdup(order->token);
-  challenge->key_authorization = strdup(PB_STR(order->key_authorization));
-  challenge->alpn_name = strdup(PB_STR(order->alpn_name));
-  sites->challenges[0] = challenge;
+  Node__Challenge *challenge = pb_new(&node__challenge__descriptor);
+  challenge->token = xstrdup(order->token);
+  challenge->key_authorization = xstrdup(PB_STR(order->key_authorization));
+  challenge->alpn_name = xstrdup(PB_STR(order->alpn_name));
+  sites->challenges = xmemdup(&challenge, sizeof challenge);
   sites->n_challenges = 1;
 }
 
@@ -364,53 +339,37 @@ void site_message_free(Node__Sites *sites) {
   for (size_t i = 0; sites && i < sites->n_secrets; i++)
     if (sites->secrets[i]->value.data)
       crypto_wipe(sites->secrets[i]->value.data, sites->secrets[i]->value.len);
-  if (sites)
-    node__sites__free_unpacked(sites, NULL);
+  pb_free(sites);
 }
 
-static Node__Site *site_of(const struct keyring *ring, const char *name, const Model__Certificate *cert) {
+static Node__Site *site_of(const struct keyring *ring, const char *name, const Model__Certificate *cert, const char *client_ca) {
   struct err err;
   struct buf key_pem = BUF_INIT(TLS_PEM_MAX);
-  Node__Site *site = site_cert_open(ring, name, cert, &key_pem, &err) == 0 ? malloc(sizeof *site) : NULL;
-  if (!site) {
-    tls_wipe(&key_pem);
+  if (site_cert_open(ring, name, cert, &key_pem, &err) < 0) {
+    buf_wipe(&key_pem);
     return NULL;
   }
-  node__site__init(site);
-  site->names = malloc(sizeof *site->names);
-  if (site->names && (site->names[0] = strdup(name)))
-    site->n_names = 1;
+  Node__Site *site = pb_new(&node__site__descriptor);
+  site->names = xmalloc(sizeof *site->names);
+  site->names[site->n_names++] = xstrdup(name);
   site->has_key_pem = site->has_chain_pem = 1;
   site->key_pem.data = buf_take(&key_pem, &site->key_pem.len);
-  site->chain_pem.data = malloc(cert->chain_pem.len);
-  if (site->chain_pem.data) {
-    memcpy(site->chain_pem.data, cert->chain_pem.data, cert->chain_pem.len);
-    site->chain_pem.len = cert->chain_pem.len;
-  }
+  site->chain_pem = (ProtobufCBinaryData){cert->chain_pem.len, xmemdup(cert->chain_pem.data, cert->chain_pem.len)};
+  site->client_ca_pem = xstrdup(client_ca);
   return site;
 }
 
 Node__Sites *site_message(const struct api_cache *cache, const struct keyring *ring) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_CERTIFICATES, &count);
-  Node__Sites *sites = malloc(sizeof *sites);
-  if (!sites)
-    return NULL;
-  node__sites__init(sites);
+  struct api_records all = api_records(cache, API_CERTIFICATES);
+  Node__Sites *sites = pb_new(&node__sites__descriptor);
   const Model__Certificate *record = site_cert_get(cache, SITE_ORDER_RECORD, NULL);
   add_challenge(sites, record ? record->order : NULL);
   struct api_smap cas = {0};
   rule_client_cas(cache, &cas);
-  sites->sites = calloc(count + 1, sizeof *sites->sites);
-  for (size_t i = 0; sites->sites && i < count; i++) {
-    const Model__Certificate *cert = API_MSG(&all[i], Model__Certificate);
-    const char *name = all[i].key + strlen(KEY_CERTIFICATES);
-    const char *ca = api_smap_get(&cas, name);
-    Node__Site *site = cert->chain_pem.len ? site_of(ring, name, cert) : NULL;
-    if (site && ca && !(site->client_ca_pem = strdup(ca))) {
-      node__site__free_unpacked(site, NULL); /* it must not serve without */
-      site = NULL;
-    }
+  sites->sites = xcalloc(all.count + 1, sizeof *sites->sites);
+  for (const Model__Certificate *cert; (cert = api_next(&all));) {
+    const char *name = all.key + strlen(KEY_CERTIFICATES);
+    Node__Site *site = cert->chain_pem.len ? site_of(ring, name, cert, api_smap_get(&cas, name)) : NULL;
     if (site)
       sites->sites[sites->n_sites++] = site;
   }

@@ -69,7 +69,7 @@ bool site_cert_concerns_proxies(const Model__Certificate *old, const Model__Cert
 /* The version of what proxies get: a digest of it, so that an acknowledgement means the same to all masters. Not 0. */
 uint64_t site_version(const struct api_cache *cache);
 /* All certificates with their private keys, and the open challenge, for proxies. The caller frees it with site_message_free(), which wipes the keys.
- * NULL: no memory. */
+ * */
 Node__Sites *site_message(const struct api_cache *cache, const struct keyring *ring);
 void site_message_free(Node__Sites *sites);
 

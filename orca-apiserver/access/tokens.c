@@ -6,6 +6,7 @@
 
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "orca-apiserver/state/records.h"
 
 #define PREFIX "orca_"
 #define LETTERS 52 /* of 5 bits: 260 */
@@ -19,31 +20,23 @@ bool api_token_is_root(const Model__Token *t) {
   return api_role_from_text(PB_STR(t->role)) == API_ROLE_ADMIN && t->n_projects == 0 && !t->expires_ms && t->hash.len == 32;
 }
 
-static bool has_project(const Model__Token *t, const char *project) {
-  for (size_t i = 0; i < t->n_projects; i++)
-    if (strcmp(t->projects[i], project) == 0)
-      return true;
-  return false;
-}
-
 bool api_token_sees(const Model__Token *who, const Model__Token *other) {
   if (!who)
     return false;
   if (!who->n_projects)
     return true;
   for (size_t i = 0; i < other->n_projects; i++)
-    if (!has_project(who, other->projects[i]))
+    if (!names_contain(who->projects, who->n_projects, other->projects[i]))
       return false;
   return other->n_projects > 0;
 }
 
 const Model__Token *api_token_by_name(const struct api_cache *cache, const char *name, uint64_t *mod) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_TOKENS, &count);
-  for (size_t i = 0; i < count; i++)
-    if (strcmp(PB_STR(API_MSG(&all[i], Model__Token)->name), name) == 0) {
-      *mod = ((const struct api_object *)all[i].value)->mod;
-      return API_MSG(&all[i], Model__Token);
+  struct api_records all = api_records(cache, API_TOKENS);
+  for (const Model__Token *token; (token = api_next(&all));)
+    if (strcmp(PB_STR(token->name), name) == 0) {
+      *mod = all.mod;
+      return token;
     }
   *mod = 0;
   return NULL;
@@ -51,9 +44,7 @@ const Model__Token *api_token_by_name(const struct api_cache *cache, const char 
 
 static bool name_in_use(const struct api_cache *cache, const char *name) {
   uint64_t mod;
-  char key[KEY_MAX];
-  key_named(key, KEY_TOKENS, name);
-  return api_token_by_name(cache, name, &mod) || api_cache_object(cache, API_TOKENS, key);
+  return api_token_by_name(cache, name, &mod) || api_record(cache, API_TOKENS, name, NULL);
 }
 
 bool api_token_is_over(const Model__Token *t, int64_t now_ms) {
@@ -61,10 +52,10 @@ bool api_token_is_over(const Model__Token *t, int64_t now_ms) {
 }
 
 static bool is_full(const struct api_cache *cache, int64_t now_ms) {
-  size_t count, left = 0;
-  const struct api_smap_entry *all = api_cache_all(cache, API_TOKENS, &count);
-  for (size_t i = 0; i < count; i++)
-    left += !api_token_is_over(API_MSG(&all[i], Model__Token), now_ms);
+  size_t left = 0;
+  struct api_records all = api_records(cache, API_TOKENS);
+  for (const Model__Token *token; (token = api_next(&all));)
+    left += !api_token_is_over(token, now_ms);
   return left >= API_TOKENS_MAX;
 }
 
@@ -151,10 +142,8 @@ static int check_decl(const struct api_cache *cache, const Model__ClusterSpec *c
     if (memcmp(cluster->tokens[i]->hash.data, d->hash.data, 32) == 0)
       return err_set(err, ERR_UNPROCESSABLE, "cluster.token: %s and %s have the same value", cluster->tokens[i]->name, name);
   }
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_TOKENS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Token *t = API_MSG(&all[i], Model__Token);
+  struct api_records all = api_records(cache, API_TOKENS);
+  for (const Model__Token *t; (t = api_next(&all));) {
     if (t->declared)
       continue;
     if (strcmp(PB_STR(t->name), name) == 0 || strcmp(PB_STR(t->id), name) == 0)
@@ -187,25 +176,19 @@ static int check_root_stays(const struct api_cache *cache, const Model__ClusterS
 }
 
 static void put_decl(const Model__TokenDecl *d, const Model__Token *old, uint64_t mod, const char *actor, int64_t now_ms, struct storec_txn *txn) {
-  char key[KEY_MAX], name[64], by[64];
-  snprintf(name, sizeof name, "%s", d->name);
-  snprintf(by, sizeof by, "%s", actor);
   Model__Token token = MODEL__TOKEN__INIT;
-  token.id = name;
-  token.name = name;
+  token.id = token.name = d->name;
   token.has_hash = 1;
   token.hash = d->hash;
   token.role = d->role;
   token.projects = d->projects;
   token.n_projects = d->n_projects;
-  token.created_by = by;
+  token.created_by = PB_BORROW(actor);
   PB_SET(&token, declared, 1);
   PB_SET(&token, created_ms, old ? old->created_ms : now_ms);
   if (old && old->last_used_ms)
     PB_SET(&token, last_used_ms, old->last_used_ms);
-  key_named(key, KEY_TOKENS, name);
-  storec_if_mod_revision(txn, key, mod);
-  storec_put_message(txn, key, &token.base, 0);
+  api_put(txn, API_TOKENS, d->name, mod, &token.base);
 }
 
 Model__ClusterSpec api_cluster_without_tokens(const Model__ClusterSpec *cluster) {
@@ -218,10 +201,9 @@ Model__ClusterSpec api_cluster_without_tokens(const Model__ClusterSpec *cluster)
 }
 
 bool api_tokens_are_declared(const struct api_cache *cache, const Model__ClusterSpec *cluster) {
-  size_t count, left = cluster->n_tokens;
-  const struct api_smap_entry *all = api_cache_all(cache, API_TOKENS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Token *t = API_MSG(&all[i], Model__Token);
+  size_t left = cluster->n_tokens;
+  struct api_records all = api_records(cache, API_TOKENS);
+  for (const Model__Token *t; (t = api_next(&all));) {
     const Model__TokenDecl *d = t->declared ? decl_of(cluster, PB_STR(t->name)) : NULL;
     if (t->declared && (!d || !matches_declaration(t, d)))
       return false;
@@ -232,8 +214,7 @@ bool api_tokens_are_declared(const struct api_cache *cache, const Model__Cluster
 
 int api_tokens_declare(const struct api_cache *cache, const Model__ClusterSpec *cluster, const char *actor, int64_t now_ms, struct storec_txn *txn,
                        struct err *err) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_TOKENS, &count);
+  struct api_records all = api_records(cache, API_TOKENS);
   if (cluster->n_tokens > API_TOKENS_MAX / 2)
     return err_set(err, ERR_UNPROCESSABLE, "cluster.token: more than %d", API_TOKENS_MAX / 2);
   for (size_t i = 0; i < cluster->n_tokens; i++)
@@ -241,11 +222,9 @@ int api_tokens_declare(const struct api_cache *cache, const Model__ClusterSpec *
       return -1;
   if (check_root_stays(cache, cluster, txn, err) < 0)
     return -1;
-  for (size_t i = 0; txn && i < count; i++) {
-    const Model__Token *t = API_MSG(&all[i], Model__Token);
+  for (const Model__Token *t; txn && (t = api_next(&all));)
     if (t->declared && !decl_of(cluster, PB_STR(t->name)))
-      storec_delete(txn, all[i].key);
-  }
+      storec_delete(txn, all.key);
   for (size_t i = 0; txn && i < cluster->n_tokens; i++) {
     uint64_t mod;
     const Model__Token *old = api_token_by_name(cache, cluster->tokens[i]->name, &mod);

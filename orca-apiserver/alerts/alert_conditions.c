@@ -7,6 +7,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/backup/backup_state.h"
+#include "orca-apiserver/state/records.h"
 #include "orca-apiserver/views/status_view.h"
 
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
@@ -48,10 +49,8 @@ static void look_at_backups(const struct search *s, const char *project, const c
 }
 
 static void look_at_services(const struct search *s, const struct api_stats *stats) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(s->cache, API_SERVICES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *service = API_MSG(&all[i], Model__Service);
+  struct api_records all = api_records(s->cache, API_SERVICES);
+  for (const Model__Service *service; (service = api_next(&all));) {
     const char *project = PB_STR(service->project), *name = PB_STR(service->name);
     char full[130];
     struct api_view v;
@@ -65,10 +64,8 @@ static void look_at_services(const struct search *s, const struct api_stats *sta
 }
 
 static void look_at_nodes(const struct search *s) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(s->cache, API_NODE_STATUS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__NodeStatus *status = API_MSG(&all[i], Model__NodeStatus);
+  struct api_records all = api_records(s->cache, API_NODE_STATUS);
+  for (const Model__NodeStatus *status; (status = api_next(&all));) {
     const char *name = PB_STR(status->name);
     if (!api_cache_node(s->cache, name, NULL))
       continue;
@@ -81,12 +78,10 @@ static void look_at_nodes(const struct search *s) {
 
 /* Renewals happen a third of the lifetime before the end: one that is closer has failed several times, or is nobody's to renew. */
 static void look_at_certificates(const struct search *s) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(s->cache, API_CERTIFICATES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Certificate *cert = API_MSG(&all[i], Model__Certificate);
+  struct api_records all = api_records(s->cache, API_CERTIFICATES);
+  for (const Model__Certificate *cert; (cert = api_next(&all));) {
     int64_t left = cert->not_after_ms - s->now, lifetime = cert->not_after_ms - cert->issued_ms;
-    const char *name = all[i].key + strlen(KEY_CERTIFICATES);
+    const char *name = all.key + strlen(KEY_CERTIFICATES);
     if (!cert->chain_pem.len || cert->unused_ms || left > CERTIFICATE_MS || (cert->issued_ms && left > lifetime / 4))
       continue;
     report(s, "certificate-ends", "", name, 0, "the certificate of %s %s%s%.300s", name, left > 0 ? "ends in less than 14 days" : "has ended",

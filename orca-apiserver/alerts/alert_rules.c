@@ -6,6 +6,7 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/state/records.h"
 
 #define FOR_MS UINT64_C(300000)
 
@@ -63,8 +64,7 @@ static void check_thing(const struct api_cache *cache, const struct history *h, 
 }
 
 void alert_rules(const struct api_cache *cache, const struct history *history, int64_t now_ms, alert_condition_fn *each, void *arg) {
-  const Model__ClusterSpec *cluster = api_cache_cluster(cache, NULL);
-  const Model__AlertTargets *alerts = cluster ? cluster->alerts : NULL;
+  const Model__AlertTargets *alerts = api_settings(cache)->alerts;
   for (size_t i = 0; history && alerts && i < alerts->n_rules; i++) {
     const Model__AlertRule *rule = alerts->rules[i];
     bool of_node = strcmp(PB_STR(rule->of), "node") == 0;

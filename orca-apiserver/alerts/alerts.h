@@ -7,10 +7,7 @@
 
 #include "orca-apiserver/rest/api.h"
 
-struct alerts;
-
-struct alerts *alerts_open(struct api *api, struct err *err);
-void alerts_close(struct alerts *alerts); /* accepts NULL */
+void alerts_open(struct api *api);
 
 /* Sends a test message to everyone who would be told. done: "" when all have it, else what failed; called later. -1: nobody is named, or a message is
  * being sent. */

@@ -16,10 +16,7 @@ static const char task[] = "You watch over orca, which runs containers and WebAs
                            "reason.";
 
 static const Model__Alert *alert_of(const struct diagnosis *d) {
-  char key[KEY_MAX];
-  key_named(key, KEY_ALERTS, d->id);
-  const struct api_object *object = api_cache_object(&d->api->cache, API_ALERTS, key);
-  return object ? (const Model__Alert *)(const void *)object->msg : NULL;
+  return api_record(&d->api->cache, API_ALERTS, d->id, NULL);
 }
 
 static bool offers(void *arg, const struct tool *tool) {
@@ -45,15 +42,6 @@ static void on_event(void *arg, enum conversation_event event, const char *text,
   else
     log_warn("an alert has no diagnosis", "id", d->id, "error", text);
   d->over = true;
-  conversation_free(d->conversation);
-  d->conversation = NULL;
-}
-
-void diagnosis_init(struct diagnosis *d, struct api *api) {
-  *d = (struct diagnosis){.api = api};
-}
-
-void diagnosis_fini(struct diagnosis *d) {
   conversation_free(d->conversation);
   d->conversation = NULL;
 }

@@ -17,8 +17,6 @@ struct diagnosis {
   bool over; /* text is the result; "": there was none */
 };
 
-void diagnosis_init(struct diagnosis *diagnosis, struct api *api);
-void diagnosis_fini(struct diagnosis *diagnosis);
 /* Whether the alert gets a diagnosis, and has none yet. */
 bool diagnosis_is_missing(const struct diagnosis *diagnosis, const Model__Alert *alert);
 /* Starts, unless another is asked about, or the last one was too short a time ago. */

@@ -27,8 +27,7 @@ static uint32_t actions_since(const struct api_cache *cache, int64_t from_ms) {
     Model__Event *event = (Model__Event *)(void *)pb_unpack(&model__event__descriptor, object->bytes, object->len, NULL);
     before = event && event->ms < from_ms;
     found += event && !before && strcmp(PB_STR(event->actor), REMEDIATION_ACTOR) == 0;
-    if (event)
-      model__event__free_unpacked(event, NULL);
+    pb_free(event);
   }
   return found;
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/subprocess.h"
@@ -85,12 +86,10 @@ static void fail(struct conversation *c, const char *why) {
 /* ---- turns of the model ---- */
 
 static void end_process(struct conversation *c) {
-  struct buf none = BUF_INIT(1);
   if (!c->running)
     return;
   loop_io_remove(c->options.api->loop, &c->io);
-  subprocess_finish(&c->process, &none);
-  buf_free(&none);
+  subprocess_finish(&c->process, NULL);
   c->running = false;
 }
 
@@ -107,8 +106,7 @@ static char *request_text(const struct conversation *c, const Model__AiSettings 
                           (json_int_t)PB_GET(ai, timeout_ms, DEFAULT_TIMEOUT_MS), "request", request);
   char *text = all ? json_dumps(all, JSON_COMPACT) : NULL;
   json_decref(all);
-  crypto_wipe(key, strlen(key));
-  free(key);
+  secrets_text_free(key);
   if (!text)
     err_set(err, ERR_MEMORY, "no memory for a request to the model");
   return text;
@@ -132,8 +130,7 @@ static int start_turn(struct conversation *c, struct err *err) {
   int rc = subprocess_start(&c->process, &(struct subprocess_options){.argv = argv, .input = text, .pipe = true}, err);
   c->estimated = strlen(text) / 4;
   c->options.api->ai_tokens += c->estimated;
-  crypto_wipe(text, strlen(text));
-  free(text);
+  secrets_text_free(text);
   if (rc < 0)
     return -1;
   c->running = true;
@@ -208,7 +205,6 @@ static void on_next(void *arg) {
 }
 
 static void on_message(struct conversation *c, const json_t *line) {
-  struct err err;
   const char *error = json_string_value(json_object_get(line, "error"));
   json_t *message = json_object_get(line, "message");
   long long counted = json_integer_value(json_object_get(line, "tokens"));
@@ -218,18 +214,17 @@ static void on_message(struct conversation *c, const json_t *line) {
     char why[600];
     snprintf(why, sizeof why, "the model's server: %.500s", error ? error : "no answer");
     fail(c, why);
-  } else if (add_message(c, json_incref(message), &err) < 0) {
-    fail(c, err.msg);
-  } else {
-    c->calls = json_object_get(message, "tool_calls");
-    c->next_call = 0;
-    if (json_array_size(c->calls)) {
-      run_next(c);
-      return;
-    }
-    loop_timer_cancel(c->options.api->loop, &c->limit);
-    c->options.on_event(c->options.arg, CONVERSATION_END, json_string_value(json_object_get(message, "content")), NULL);
+    return;
   }
+  json_array_append(c->messages, message);
+  c->calls = json_object_get(message, "tool_calls");
+  c->next_call = 0;
+  if (json_array_size(c->calls)) {
+    run_next(c);
+    return;
+  }
+  loop_timer_cancel(c->options.api->loop, &c->limit);
+  c->options.on_event(c->options.arg, CONVERSATION_END, json_string_value(json_object_get(message, "content")), NULL);
 }
 
 /* The output of orca-chat: lines of JSON, of which the last has the message or an error. */
@@ -290,7 +285,7 @@ static void count_day(struct api *api) {
 struct conversation *conversation_start(const struct conversation_options *options, struct err *err) {
   struct api *api = options->api;
   const Model__AiSettings *ai = conversation_settings(api);
-  struct conversation *c = ai && api->ai_running < AT_ONCE ? calloc(1, sizeof *c) : NULL;
+  struct conversation *c = ai && api->ai_running < AT_ONCE ? xcalloc(1, sizeof *c) : NULL;
   count_day(api);
   if (!c) {
     err_set(err, ai ? ERR_BUSY : ERR_UNPROCESSABLE, ai ? "the assistant answers others: try again in a moment" : "the cluster has no assistant");

@@ -7,10 +7,12 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/http/http.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/state/records.h"
 
 #define LINE_MIN 8u /* of a value with several lines: shorter ones are words like "end" */
 #define MASK "[redacted]"
@@ -30,24 +32,7 @@ struct redactor {
 static void add_text(struct redactor *r, const char *text, size_t len) {
   if (len < REDACT_MIN || r->failed)
     return;
-  if (r->count == r->size) {
-    size_t size = r->size ? 2 * r->size : 64;
-    struct value *more = reallocarray(r->list, size, sizeof *more);
-    if (!more) {
-      r->failed = true;
-      return;
-    }
-    r->list = more;
-    r->size = size;
-  }
-  char *copy = malloc(len + 1);
-  if (!copy) {
-    r->failed = true;
-    return;
-  }
-  memcpy(copy, text, len);
-  copy[len] = 0;
-  r->list[r->count++] = (struct value){copy, len};
+  ARRAY_PUSH(r->list, r->count, r->size) = (struct value){xmemdup(text, len), len};
   r->begins[(uint8_t)text[0] * 32 + (uint8_t)text[1] / 8] |= (uint8_t)(1u << (uint8_t)text[1] % 8);
   r->sorted = false;
 }
@@ -59,16 +44,12 @@ static void add_forms(struct redactor *r, const char *text, size_t len) {
   char *json = string ? json_dumps(string, JSON_ENCODE_ANY) : NULL;
   if (json && strlen(json) != len + 2)
     add_text(r, json + 1, strlen(json) - 2);
-  if (json)
-    crypto_wipe(json, strlen(json));
-  free(json);
+  secrets_text_free(json);
   json_decref(string);
   size_t room = 3 * len + 1;
-  char *other = len >= REDACT_MIN ? malloc(room) : NULL;
-  if (!other) {
-    r->failed |= len >= REDACT_MIN;
+  if (len < REDACT_MIN)
     return;
-  }
+  char *other = xmalloc(room);
   if (!memchr(text, 0, len) && http_escape(text, other, room) == 0 && strlen(other) != len)
     add_text(r, other, strlen(other));
   for (size_t end = len - len % 3; len >= LINE_MIN; end = len) { /* the last characters depend on what follows the value */
@@ -126,19 +107,15 @@ static bool is_secret_name(const char *name, size_t len) {
 }
 
 static int add_secrets(struct redactor *r, const struct api_cache *cache, const struct keyring *ring, struct err *err) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SECRETS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Secret *secret = API_MSG(&all[i], Model__Secret);
+  struct api_records all = api_records(cache, API_SECRETS);
+  for (const Model__Secret *secret; (secret = api_next(&all));) {
     struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
-    if (strcmp(all[i].key, KEY_SECRETS_CURRENT) == 0)
+    if (strcmp(all.key, KEY_SECRETS_CURRENT) == 0)
       continue;
     int rc = secrets_open(ring, secret, &value, err);
     if (rc == 0)
       redactor_add(r, buf_str(&value), value.len);
-    if (value.data)
-      crypto_wipe(value.data, value.size);
-    buf_free(&value);
+    buf_wipe(&value);
     if (rc < 0)
       return -1;
   }
@@ -146,10 +123,9 @@ static int add_secrets(struct redactor *r, const struct api_cache *cache, const 
 }
 
 static void add_variables(struct redactor *r, const struct api_cache *cache) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_REVISIONS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__ServiceSpec *spec = API_MSG(&all[i], Model__Revision)->spec;
+  struct api_records all = api_records(cache, API_REVISIONS);
+  for (const Model__Revision *revision; (revision = api_next(&all));) {
+    const Model__ServiceSpec *spec = revision->spec;
     for (size_t k = 0; spec && k < spec->n_env; k++) {
       const char *name = PB_STR(spec->env[k]->key), *value = PB_STR(spec->env[k]->value);
       if (is_secret_name(name, strlen(name)) && !strstr(value, "${"))
@@ -171,14 +147,13 @@ static void sort(struct redactor *r) {
 }
 
 struct redactor *redactor_new(const struct api_cache *cache, const struct keyring *ring, struct err *err) {
-  struct redactor *r = calloc(1, sizeof *r);
-  if (r && add_secrets(r, cache, ring, err) < 0) {
+  struct redactor *r = xcalloc(1, sizeof *r);
+  if (add_secrets(r, cache, ring, err) < 0) {
     redactor_free(r);
     return NULL;
   }
-  if (r)
-    add_variables(r, cache);
-  if (!r || r->failed) {
+  add_variables(r, cache);
+  if (r->failed) {
     err_set(err, ERR_MEMORY, "no memory to remove secrets");
     redactor_free(r);
     return NULL;

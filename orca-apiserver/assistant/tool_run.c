@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-apiserver/rest/own_request.h"
 
@@ -61,15 +62,11 @@ struct tool_run *tool_run_start(const struct tool_run_options *options, tool_run
   }
   if (tool_request_make(options->tool, options->arguments, &request, err) < 0)
     return NULL;
-  struct tool_run *run = calloc(1, sizeof *run);
-  if (run) {
-    *run = (struct tool_run){.options = *options, .done = done, .arg = arg};
-    run->request = own_request_new(options->api, options->tool->method, request.path, json_incref(request.body), (const char *const *)request.query,
-                                   options->who->name, on_answer, run, err);
-  } else {
-    err_set(err, ERR_MEMORY, "no memory for a tool");
-  }
-  if (run && run->request) {
+  struct tool_run *run = xcalloc(1, sizeof *run);
+  *run = (struct tool_run){.options = *options, .done = done, .arg = arg};
+  run->request = own_request_new(options->api, options->tool->method, request.path, json_incref(request.body), (const char *const *)request.query,
+                                 options->who->name, on_answer, run, err);
+  if (run->request) {
     struct api_request *r = own_request_of(run->request);
     memcpy(r->audit.reason, request.reason, sizeof request.reason);
     r->who = *options->who;

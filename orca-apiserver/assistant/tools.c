@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/spec/spec.h"
 
 #define FILE_TEXT_MAX ((size_t)256 << 10)
@@ -80,7 +81,7 @@ static int add_query(struct tool_request *request, const char *key, const char *
   size_t n = 0, room = strlen(key) + strlen(value) + 2;
   while (request->query[n])
     n++;
-  request->query[n] = malloc(room);
+  request->query[n] = xmalloc(room);
   if (!request->query[n])
     return err_set(err, ERR_MEMORY, "no memory for a request");
   snprintf(request->query[n], room, "%s=%s", key, value);

@@ -35,7 +35,7 @@ extern const size_t tool_count;
 const struct tool *tool_find(const char *name); /* NULL: there is none */
 /* Whether the role has the permission of the tool's route. */
 bool tool_is_allowed(const struct tool *tool, const struct api_principal *who);
-/* JSON Schema of the arguments. NULL: no memory. */
+/* JSON Schema of the arguments. */
 json_t *tool_schema(const struct tool *tool);
 
 struct tool_request {

@@ -2,23 +2,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/backup/backup_state.h"
 #include "orca-apiserver/backup/backups.h"
-
-static int fill(Model__Backup *b, const char *project, const char *service, const Model__ServiceSpec *spec, const char *by) {
-  size_t count = spec ? spec->n_volumes : 1;
-  b->project = strdup(project);
-  b->service = strdup(service);
-  b->by = strdup(by);
-  b->volumes = calloc(count + 1, sizeof(char *));
-  for (size_t i = 0; b->volumes && i < count; i++)
-    if ((!spec || backup_includes(spec, spec->volumes[i])) &&
-        (b->volumes[b->n_volumes] = strdup(spec ? PB_STR(spec->volumes[i]->source) : BACKUP_CLUSTER_NAME)))
-      b->n_volumes++;
-  return b->project && b->service && b->by && b->volumes && b->n_volumes ? 0 : -1;
-}
 
 /* spec NULL: of the cluster. */
 static int add_record(const struct api *api, const char *project, const char *service, const Model__ServiceSpec *spec, const char *by,
@@ -31,22 +19,24 @@ static int add_record(const struct api *api, const char *project, const char *se
     return err_set(err, ERR_UNPROCESSABLE, "there is nowhere to save backups: add [[backup.targets]] to cluster.toml, and deploy it");
   if (last && !last->ended_ms)
     return err_set(err, ERR_CONFLICT, "a backup of %s%s%s is under way", spec ? project : "the ", spec ? "/" : "", service);
-  Model__Backup *b = malloc(sizeof *b);
-  if (!b)
-    return err_set(err, ERR_MEMORY, "no memory for a backup");
-  model__backup__init(b);
+  Model__Backup *b = pb_new(&model__backup__descriptor);
   PB_SET(b, number, last ? last->number + 1 : 1);
   PB_SET(b, requested_ms, api_now_ms(api));
-  int rc = fill(b, project, service, spec, by);
-  if (rc == 0) {
-    char key[KEY_MAX];
-    key_numbered(key, KEY_BACKUPS, project, service, b->number);
-    storec_if_mod_revision(txn, key, 0);
-    storec_put_message(txn, key, &b->base, 0);
-    *ret_number = b->number;
-  }
-  model__backup__free_unpacked(b, NULL);
-  return rc == 0 ? 0 : err_set(err, ERR_MEMORY, "no memory for a backup");
+  b->project = xstrdup(project);
+  b->service = xstrdup(service);
+  b->by = xstrdup(by);
+  b->volumes = xcalloc(spec ? spec->n_volumes : 1, sizeof(char *));
+  if (!spec)
+    b->volumes[b->n_volumes++] = xstrdup(BACKUP_CLUSTER_NAME);
+  for (size_t i = 0; spec && i < spec->n_volumes; i++)
+    if (backup_includes(spec, spec->volumes[i]))
+      b->volumes[b->n_volumes++] = xstrdup(PB_STR(spec->volumes[i]->source));
+  char key[KEY_MAX];
+  key_numbered(key, KEY_BACKUPS, project, service, b->number);
+  api_put_at(txn, key, 0, &b->base);
+  *ret_number = b->number;
+  pb_free(b);
+  return 0;
 }
 
 int backup_add_record(const struct api *api, const Model__Service *service, const char *by, struct storec_txn *txn, uint64_t *ret_number,

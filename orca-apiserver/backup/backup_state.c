@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/cron/cron.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/state/records.h"
 
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
 #define RETRY_MS (INT64_C(10) * 60 * 1000)
@@ -28,10 +29,7 @@ const Model__Backup *backup_by_id(const struct api_cache *cache, const char *id,
   if (*end || strlen(text) > 63 || strlen(service) > 63)
     return NULL;
   key_numbered(key, KEY_BACKUPS, text, service, n);
-  const struct api_object *object = api_cache_object(cache, API_BACKUPS, key);
-  if (mod)
-    *mod = object ? object->mod : 0;
-  return object ? (const Model__Backup *)(const void *)object->msg : NULL;
+  return api_record_at(cache, API_BACKUPS, key, mod);
 }
 
 static bool is_failed(const char *error) {
@@ -39,11 +37,9 @@ static bool is_failed(const char *error) {
 }
 
 void backup_summary(const struct api_cache *cache, const char *project, const char *service, struct backup_summary *ret) {
-  size_t count;
-  const struct api_smap_entry *list = api_cache_of_service(cache, API_BACKUPS, project, service, &count);
+  struct api_records list = api_records_of(cache, API_BACKUPS, project, service);
   *ret = (struct backup_summary){0};
-  for (size_t i = 0; i < count; i++) {
-    const Model__Backup *b = API_MSG(&list[i], Model__Backup);
+  for (const Model__Backup *b; (b = api_next(&list));) {
     const Model__BackupUse *proof = b->verify && b->verify->ended_ms ? b->verify : NULL;
     if (b->ended_ms)
       ret->newest = b;
@@ -59,10 +55,7 @@ void backup_summary(const struct api_cache *cache, const char *project, const ch
 }
 
 bool backup_includes(const Model__ServiceSpec *spec, const Model__Volume *volume) {
-  for (size_t i = 0; spec->backup && i < spec->backup->n_exclude; i++)
-    if (strcmp(spec->backup->exclude[i], PB_STR(volume->source)) == 0)
-      return false;
-  return true;
+  return !spec->backup || !names_contain(spec->backup->exclude, spec->backup->n_exclude, PB_STR(volume->source));
 }
 
 bool backup_has_volumes(const Model__ServiceSpec *spec) {
@@ -70,11 +63,6 @@ bool backup_has_volumes(const Model__ServiceSpec *spec) {
     if (backup_includes(spec, spec->volumes[i]))
       return true;
   return false;
-}
-
-static const Model__ServiceSpec *spec_of(const struct api_cache *cache, const Model__Service *service) {
-  const Model__Revision *revision = api_cache_revision(cache, service->project, service->name, service->revision);
-  return revision ? revision->spec : NULL;
 }
 
 /* The newest backup that the schedule made, and how many such ones before it have failed without a success between them. */
@@ -97,8 +85,7 @@ static const Model__Backup *last_scheduled(const struct api_cache *cache, const 
 
 /* The policy, when it makes backups by schedule. */
 static const Model__BackupPolicy *active_policy(const struct api_cache *cache) {
-  const Model__ClusterSpec *cluster = api_cache_cluster(cache, NULL);
-  const Model__BackupPolicy *policy = cluster ? cluster->backup : NULL;
+  const Model__BackupPolicy *policy = api_settings(cache)->backup;
   return policy && policy->n_targets && PB_GET(policy, enabled, true) ? policy : NULL;
 }
 
@@ -119,7 +106,7 @@ static int64_t next_backup(const struct api_cache *cache, const char *project, c
 
 int64_t backup_due_ms(const struct api_cache *cache, const Model__Service *service) {
   const Model__BackupPolicy *policy = active_policy(cache);
-  const Model__ServiceSpec *spec = spec_of(cache, service);
+  const Model__ServiceSpec *spec = api_service_spec(cache, service);
   if (!policy || !backup_has_volumes(spec))
     return INT64_MAX;
   const char *own = spec->backup ? PB_STR(spec->backup->schedule) : "";
@@ -128,8 +115,7 @@ int64_t backup_due_ms(const struct api_cache *cache, const Model__Service *servi
 
 int64_t backup_overdue_ms(const struct api_cache *cache, const char *project, const char *service, int64_t since_ms) {
   const Model__BackupPolicy *policy = active_policy(cache);
-  const Model__Service *record = api_cache_service(cache, project, service, NULL);
-  const Model__ServiceSpec *spec = record ? spec_of(cache, record) : NULL;
+  const Model__ServiceSpec *spec = api_service_spec(cache, api_cache_service(cache, project, service, NULL));
   bool cluster = strcmp(project, BACKUP_CLUSTER_PROJECT) == 0;
   if (!policy || (cluster ? backup_cluster_due_ms(cache) == INT64_MAX : !backup_has_volumes(spec)))
     return INT64_MAX;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/spec.h"
@@ -65,11 +66,10 @@ bool backup_is_cluster(const Model__Backup *backup) {
 /* Each service's repository has a password of its own: a node learns only those of services whose volumes it has. */
 static char *derive(const struct buf *secret, const Model__Backup *b) {
   uint8_t digest[32];
-  char name[130], *hex = malloc(2 * sizeof digest + 1);
+  char name[130], *hex = xmalloc(2 * sizeof digest + 1);
   int len = snprintf(name, sizeof name, "%s/%s", b->project, b->service);
   crypto_hmac_sha256(secret->data, secret->len, name, len > 0 ? (size_t)len : 0, digest);
-  if (hex)
-    crypto_hex(digest, sizeof digest, hex);
+  crypto_hex(digest, sizeof digest, hex);
   crypto_wipe(digest, sizeof digest);
   return hex;
 }
@@ -79,12 +79,8 @@ static char *password(const struct api *api, const Model__Backup *b, struct err 
   bool cluster = backup_is_cluster(b);
   if (secrets_open_internal(&api->cache, &api->keyring, BACKUP_SECRETS, cluster ? BACKUP_CLUSTER_KEY : BACKUP_PASSWORD, &value, err) < 0)
     return NULL;
-  char *text = cluster ? strdup(buf_str(&value)) : derive(&value, b);
-  if (value.data)
-    crypto_wipe(value.data, value.size);
-  buf_free(&value);
-  if (!text)
-    err_set(err, ERR_MEMORY, "no memory for a backup");
+  char *text = cluster ? xstrdup(buf_str(&value)) : derive(&value, b);
+  buf_wipe(&value);
   return text;
 }
 
@@ -96,12 +92,13 @@ static int fill_repository(const struct api *api, const Model__Backup *b, const 
     snprintf(below, sizeof below, "_cluster/%.*s", BACKUP_KEY_ID_LEN, password);
   else
     snprintf(below, sizeof below, "%.63s/%.63s", b->project, b->service);
-  r->target = strdup(name);
-  if (PB_GET(target, type, 0) == MODEL__BACKUP_TARGET_TYPE__BACKUP_LOCAL)
-    return r->target && asprintf(&r->folder, "%s/%s", name, below) >= 0 ? 0 : err_set(err, ERR_MEMORY, "no memory for a backup");
-  r->region = strdup(PB_STR(target->region));
-  if (!r->target || !r->region || asprintf(&r->url, "s3:%s/%s", name, below) < 0)
-    return err_set(err, ERR_MEMORY, "no memory for a backup");
+  r->target = xstrdup(name);
+  if (PB_GET(target, type, 0) == MODEL__BACKUP_TARGET_TYPE__BACKUP_LOCAL) {
+    r->folder = xasprintf("%s/%s", name, below);
+    return 0;
+  }
+  r->region = xstrdup(PB_STR(target->region));
+  r->url = xasprintf("s3:%s/%s", name, below);
   if (!(r->access_key = secrets_fill_in(&api->cache, &api->keyring, PB_STR(target->access_key), err)) ||
       !(r->secret_key = secrets_fill_in(&api->cache, &api->keyring, PB_STR(target->secret_key), err)))
     return err_context(err, "%s", name);
@@ -118,9 +115,9 @@ static const char *snapshot_in(const Model__Backup *b, const Model__BackupTarget
 }
 
 static int add_repositories(const struct api *api, const Model__Backup *b, const char *node, Node__RunBackup *task, struct err *err) {
-  const Model__ClusterSpec *cluster = api_cache_cluster(&api->cache, NULL);
-  const Model__BackupPolicy *policy = cluster ? cluster->backup : NULL;
+  const Model__BackupPolicy *policy = api_settings(&api->cache)->backup;
   bool writes = task->work == NODE__BACKUP_WORK__WORK_BACKUP, elsewhere = false;
+  task->repositories = xcalloc(policy ? policy->n_targets : 0, sizeof *task->repositories);
   for (size_t i = 0; policy && i < policy->n_targets; i++) {
     const Model__BackupTarget *target = policy->targets[i];
     const char *snapshot = writes ? "" : snapshot_in(b, target);
@@ -128,20 +125,10 @@ static int add_repositories(const struct api *api, const Model__Backup *b, const
     elsewhere = elsewhere || (*snapshot && away);
     if (!writes && (!*snapshot || away))
       continue;
-    Node__BackupRepository *r = malloc(sizeof *r);
-    Node__BackupRepository **list = reallocarray(task->repositories, task->n_repositories + 1, sizeof(Node__BackupRepository *));
-    if (list)
-      task->repositories = list;
-    if (!r || !list) {
-      free(r);
-      return err_set(err, ERR_MEMORY, "no memory for a backup");
-    }
-    node__backup_repository__init(r);
-    list[task->n_repositories++] = r;
+    Node__BackupRepository *r = task->repositories[task->n_repositories++] = pb_new(&node__backup_repository__descriptor);
     if (fill_repository(api, b, task->password, target, r, err) < 0)
       return -1;
-    if (!writes && !(r->snapshot = strdup(snapshot)))
-      return err_set(err, ERR_MEMORY, "no memory for a backup");
+    r->snapshot = writes ? NULL : xstrdup(snapshot);
   }
   if (task->n_repositories)
     return 0;
@@ -151,40 +138,26 @@ static int add_repositories(const struct api *api, const Model__Backup *b, const
 
 /* ---- volumes and hooks ---- */
 
-static const char *target_of(const Model__ServiceSpec *spec, const char *volume) {
-  for (size_t i = 0; spec && i < spec->n_volumes; i++)
-    if (strcmp(PB_STR(spec->volumes[i]->source), volume) == 0)
-      return PB_STR(spec->volumes[i]->target);
-  return "";
-}
-
-static int add_volumes(const Model__Backup *b, const Model__ServiceSpec *spec, Node__RunBackup *task, struct err *err) {
+static void add_volumes(const Model__Backup *b, const Model__ServiceSpec *spec, Node__RunBackup *task) {
   const Model__BackupUse *restore = task->work == NODE__BACKUP_WORK__WORK_RESTORE ? b->restore : NULL;
-  task->volumes = calloc(b->n_volumes + 1, sizeof(Node__BackupVolume *));
-  for (size_t i = 0; task->volumes && i < b->n_volumes; i++) {
+  task->volumes = xcalloc(b->n_volumes + 1, sizeof(Node__BackupVolume *));
+  for (size_t i = 0; i < b->n_volumes; i++) {
     if (restore && *PB_STR(restore->volume) && strcmp(restore->volume, b->volumes[i]) != 0)
       continue;
-    Node__BackupVolume *v = malloc(sizeof *v);
-    if (!v)
-      return err_set(err, ERR_MEMORY, "no memory for a backup");
-    node__backup_volume__init(v);
+    Node__BackupVolume *v = pb_new(&node__backup_volume__descriptor);
     task->volumes[task->n_volumes++] = v;
-    v->name = strdup(b->volumes[i]);
-    v->target = strdup(target_of(spec, b->volumes[i]));
-    v->to = restore && *PB_STR(restore->to) ? strdup(restore->to) : NULL;
-    if (!v->name || !v->target || (restore && *PB_STR(restore->to) && !v->to))
-      return err_set(err, ERR_MEMORY, "no memory for a backup");
+    v->name = xstrdup(b->volumes[i]);
+    const Model__Volume *volume = api_spec_volume(spec, b->volumes[i]);
+    v->target = xstrdup(volume ? PB_STR(volume->target) : "");
+    v->to = restore && *PB_STR(restore->to) ? xstrdup(restore->to) : NULL;
   }
-  return task->volumes ? 0 : err_set(err, ERR_MEMORY, "no memory for a backup");
 }
 
 /* A container of the service on the node, a ready one if there is any. */
 static const char *container_of(const struct api_cache *cache, const Model__Backup *b, const char *node) {
-  size_t count;
   const char *found = "";
-  const struct api_smap_entry *list = api_cache_of_service(cache, API_INSTANCES, b->project, b->service, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Instance *instance = API_MSG(&list[i], Model__Instance);
+  struct api_records list = api_records_of(cache, API_INSTANCES, b->project, b->service);
+  for (const Model__Instance *instance; (instance = api_next(&list));) {
     const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
     if (!status || instance->release || status->phase != MODEL__PHASE__PHASE_RUNNING || strcmp(PB_STR(instance->node), node) != 0)
       continue;
@@ -203,42 +176,32 @@ static int add_rules(const struct api_cache *cache, const Model__Backup *b, cons
   bool hooks = spec && spec->backup && (spec->backup->n_pre_hook || spec->backup->n_post_hook);
   if (task->work == NODE__BACKUP_WORK__WORK_BACKUP && hooks && !*container && service && !service->stopped && service->replicas)
     return err_set(err, ERR_UNAVAILABLE, "no container of the service runs, and its hooks need one");
-  if (*container && !(task->container = strdup(container)))
-    return err_set(err, ERR_MEMORY, "no memory for a backup");
+  task->container = *container ? xstrdup(container) : NULL;
   if (spec && spec->backup)
     task->rules = (Model__ServiceBackup *)(void *)pb_clone(&spec->backup->base);
   Model__BackupPolicy retention = *cluster->backup; /* whoever has a repository has its target, so there is a policy */
   retention.n_targets = 0;
   task->policy = (Model__BackupPolicy *)(void *)pb_clone(&retention.base);
-  if ((spec && spec->backup && !task->rules) || !task->policy)
-    return err_set(err, ERR_MEMORY, "no memory for a backup");
   if (!service || !spec)
     return 0;
   const Model__RevisionStatus *resolved = api_cache_revision_status(cache, b->project, b->service, service->revision);
-  task->image = strdup(resolved && *PB_STR(resolved->image) ? resolved->image : PB_STR(spec->image));
-  task->user = strdup(PB_STR(spec->user));
-  return task->image && task->user ? 0 : err_set(err, ERR_MEMORY, "no memory for a backup");
+  task->image = xstrdup(resolved && *PB_STR(resolved->image) ? resolved->image : PB_STR(spec->image));
+  task->user = xstrdup(PB_STR(spec->user));
+  return 0;
 }
 
 Node__RunBackup *backup_task(const struct api *api, const Model__Backup *b, Node__BackupWork work, const char *node, struct err *err) {
   const struct api_cache *cache = &api->cache;
-  const Model__Service *service = api_cache_service(cache, PB_STR(b->project), PB_STR(b->service), NULL);
-  const Model__Revision *revision = service ? api_cache_revision(cache, b->project, b->service, service->revision) : NULL;
-  const Model__ServiceSpec *spec = revision ? revision->spec : NULL;
-  Node__RunBackup *task = malloc(sizeof *task);
-  if (!task) {
-    err_set(err, ERR_MEMORY, "no memory for a backup");
-    return NULL;
-  }
-  node__run_backup__init(task);
+  const Model__ServiceSpec *spec = api_service_spec(cache, api_cache_service(cache, PB_STR(b->project), PB_STR(b->service), NULL));
+  Node__RunBackup *task = pb_new(&node__run_backup__descriptor);
   PB_SET(task, work, work);
   PB_SET(task, cluster, backup_is_cluster(b) && work == NODE__BACKUP_WORK__WORK_BACKUP);
-  task->project = strdup(b->project);
-  task->service = strdup(b->service);
+  task->project = xstrdup(b->project);
+  task->service = xstrdup(b->service);
   task->password = password(api, b, err);
-  if (task->password && task->project && task->service && add_repositories(api, b, node, task, err) == 0 && add_volumes(b, spec, task, err) == 0 &&
-      add_rules(cache, b, node, spec, task, err) == 0)
+  add_volumes(b, spec, task);
+  if (task->password && add_repositories(api, b, node, task, err) == 0 && add_rules(cache, b, node, spec, task, err) == 0)
     return task;
-  node__run_backup__free_unpacked(task, NULL);
+  pb_free(task);
   return NULL;
 }

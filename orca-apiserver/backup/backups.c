@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/log.h"
@@ -13,6 +14,8 @@
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/maintenance/maintenance.h"
 #include "orca-apiserver/rebalance/rebalancer.h"
+#include "orca-apiserver/rest/calls.h"
+#include "orca-apiserver/rest/worker.h"
 #include "orca-apiserver/volumes/volume_move.h"
 
 #define AGAIN (10 * NS_PER_SEC)
@@ -32,67 +35,30 @@ struct run { /* of one record, on one node */
 };
 
 struct backups {
+  struct worker worker;
   struct api *api;
   struct run *runs;
-  struct loop_timer timer;
-  bool storing; /* a transaction is in flight: the cache will show its result */
-  bool sealing; /* it contains a secret */
-  bool closing;
 };
 
-static void schedule(struct backups *b, int64_t ns) {
-  if (!b->closing)
-    loop_timer_in(b->api->loop, &b->timer, ns);
-}
-
-static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
-  struct backups *b = arg;
-  (void)succeeded; /* else a record has changed meanwhile, and the next round sees it */
-  (void)revision;
-  b->storing = false;
-  if (b->sealing)
-    b->api->keyring.sealing--;
-  b->sealing = false;
-  if (b->closing) {
-    free(b);
-    return;
-  }
-  if (err)
-    log_warn("a backup's record was not stored", "error", err->msg);
-  schedule(b, err ? AGAIN : SOON);
-}
-
-static void commit(struct backups *b, struct storec_txn *txn) {
-  b->storing = true;
-  b->api->commit(b->api->commit_arg, txn, on_stored, b);
-}
-
 static void add_event(struct backups *b, struct storec_txn *txn, const Model__Backup *backup, const char *kind, bool failed, const char *message) {
-  char text[700], what[40], severity[8], actor[] = "apiserver";
+  char text[700];
   Model__Event event = MODEL__EVENT__INIT;
   api_text_copy(text, sizeof text, message);
-  snprintf(what, sizeof what, "%s", kind);
-  snprintf(severity, sizeof severity, "%s", failed ? "error" : "info");
   PB_SET(&event, ms, api_now_ms(b->api));
-  event.kind = what;
+  event.kind = PB_BORROW(kind);
   event.project = backup->project;
   event.service = backup->service;
   event.node = backup->node;
   event.message = text;
-  event.severity = severity;
-  event.actor = actor;
+  event.severity = PB_BORROW(failed ? "error" : "info");
+  event.actor = PB_BORROW("apiserver");
   api_event(b->api, txn, &event);
 }
 
 /* ---- results ---- */
 
-static char *text_of(const char *text) {
-  return *PB_STR(text) ? strdup(text) : NULL;
-}
-
 static void set_text(char **field, const char *text) {
-  free(*field);
-  *field = text_of(text);
+  api_set_text(field, *text ? text : NULL);
 }
 
 static void take_copies(Model__Backup *record, Node__BackupResult *result) {
@@ -106,9 +72,8 @@ static void take_copies(Model__Backup *record, Node__BackupResult *result) {
 
 static bool is_kept(const Model__Backup *backup, const Node__BackupResult *result) {
   for (size_t i = 0; i < backup->n_copies; i++)
-    for (size_t k = 0; *PB_STR(backup->copies[i]->snapshot) && k < result->n_kept; k++)
-      if (strcmp(backup->copies[i]->snapshot, result->kept[k]) == 0)
-        return true;
+    if (*PB_STR(backup->copies[i]->snapshot) && names_contain(result->kept, result->n_kept, backup->copies[i]->snapshot))
+      return true;
   return false;
 }
 
@@ -121,15 +86,13 @@ static bool has_snapshot(const Model__Backup *backup) {
 
 /* Deletes the records of backups that retention has removed from every target, and of old ones that have failed. */
 static void forget_records(const struct backups *b, const Model__Backup *record, const Node__BackupResult *result, struct storec_txn *txn) {
-  size_t count;
-  const struct api_smap_entry *list = api_cache_of_service(&b->api->cache, API_BACKUPS, record->project, record->service, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Backup *old = API_MSG(&list[i], Model__Backup);
+  struct api_records list = api_records_of(&b->api->cache, API_BACKUPS, record->project, record->service);
+  for (const Model__Backup *old; (old = api_next(&list));) {
     Node__BackupWork work;
     if (old->number == record->number || backup_open_work(old, &work))
       continue;
     if (has_snapshot(old) ? !is_kept(old, result) : old->number + FAILED_KEPT < record->number)
-      storec_delete(txn, list[i].key);
+      storec_delete(txn, list.key);
   }
 }
 
@@ -172,20 +135,14 @@ static bool store_result(struct backups *b, struct run *run) {
     return true; /* the record is gone, or has this result */
   Model__Backup *record = (Model__Backup *)(void *)pb_clone(object->msg);
   struct storec_txn *txn = storec_txn_new();
-  if (!record || !txn) {
-    if (record)
-      model__backup__free_unpacked(record, NULL);
-    storec_txn_free(txn);
-    return false;
-  }
   storec_if_mod_revision(txn, run->key, object->mod);
   if (run->work == NODE__BACKUP_WORK__WORK_BACKUP)
     end_backup(b, run, record, txn);
   else
     end_use(b, run, record, txn);
   storec_put_message(txn, run->key, &record->base, 0);
-  model__backup__free_unpacked(record, NULL);
-  commit(b, txn);
+  pb_free(record);
+  worker_commit(&b->worker, txn);
   return false; /* the next round sees the record */
 }
 
@@ -194,8 +151,7 @@ static void run_free(struct run *run) {
   while (*at != run)
     at = &(*at)->next;
   *at = run->next;
-  if (run->result)
-    node__backup_result__free_unpacked(run->result, NULL);
+  pb_free(run->result);
   free(run);
 }
 
@@ -213,14 +169,13 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
       item->backup->result = NULL;
     }
   }
-  if (item)
-    node__item__free_unpacked(item, NULL);
+  pb_free(item);
 }
 
 static void end_run(struct run *run, const char *error) {
   run->call = NULL;
   api_text_copy(run->error, sizeof run->error, error);
-  schedule(run->all, 0);
+  worker_run_in(&run->all->worker, 0);
 }
 
 static void on_done(void *arg, const uint8_t *body, size_t len) {
@@ -238,7 +193,7 @@ static void on_failed(void *arg, const struct err *why) {
   if (later && api_now_ms(run->all->api) < run->requested_ms + AGENT_LIMIT_MS) {
     run->call = NULL;
     run->key[0] = 0; /* no result: the work stays open */
-    schedule(run->all, AGAIN);
+    worker_run_in(&run->all->worker, AGAIN);
     return;
   }
   snprintf(text, sizeof text, "node %s: %.400s", run->node, why->msg);
@@ -268,15 +223,12 @@ static int64_t requested_at(const Model__Backup *record, Node__BackupWork work) 
 static int send_task(struct run *run, const Model__Backup *record, struct err *err) {
   static const struct bus_call_ops ops = {.done = on_done, .failed = on_failed, .item = on_item};
   struct api *api = run->all->api;
-  Node__Call call = NODE__CALL__INIT;
   Node__RunBackup *task = backup_task(api, record, run->work, run->node, err);
   if (!task)
     return -1;
-  call.body_case = NODE__CALL__BODY_RUN_BACKUP;
-  call.run_backup = task;
-  run->call = bus_call(gateway_agent(api->gateway, run->node), &call.base, 0, &ops, run);
-  node__run_backup__free_unpacked(task, NULL);
-  return run->call ? 0 : err_set(err, ERR_MEMORY, "no memory for a backup");
+  run->call = bus_call(gateway_agent(api->gateway, run->node), NODE_CALL(RUN_BACKUP, run_backup, task), 0, &ops, run);
+  pb_free(task);
+  return 0;
 }
 
 /* Starts the record's work, or leaves it for later while its node is busy or away. */
@@ -286,9 +238,7 @@ static void start(struct backups *b, const char *key, const Model__Backup *recor
   bool away = *node && !gateway_agent(b->api->gateway, node);
   if ((away && api_now_ms(b->api) < requested_at(record, work) + AGENT_LIMIT_MS) || (*node && is_busy(b, node)))
     return;
-  struct run *run = calloc(1, sizeof *run);
-  if (!run)
-    return;
+  struct run *run = xcalloc(1, sizeof *run);
   *run = (struct run){.all = b, .next = b->runs, .work = work, .requested_ms = requested_at(record, work)};
   b->runs = run;
   snprintf(run->key, sizeof run->key, "%s", key);
@@ -311,7 +261,7 @@ static bool make_password(struct backups *b) {
   if (secrets_get(&api->cache, BACKUP_SECRETS, BACKUP_PASSWORD, NULL) || !cluster || !cluster->backup || !cluster->backup->n_targets)
     return false;
   struct storec_txn *txn = storec_txn_new();
-  int rc = txn ? crypto_random(random, sizeof random, &err) : err_set(&err, ERR_MEMORY, "no memory");
+  int rc = crypto_random(random, sizeof random, &err);
   if (rc == 0) {
     crypto_hex(random, sizeof random, password);
     const struct buf value = {.data = (uint8_t *)password, .len = 64};
@@ -319,9 +269,7 @@ static bool make_password(struct backups *b) {
     crypto_wipe(password, sizeof password);
   }
   if (rc == 0) {
-    b->sealing = true;
-    b->api->keyring.sealing++;
-    commit(b, txn);
+    worker_commit_secrets(&b->worker, txn);
     return true;
   }
   log_warn("the password of backups can't be made", "error", err.msg);
@@ -329,7 +277,10 @@ static bool make_password(struct backups *b) {
   return false;
 }
 
-static bool request_proof(struct backups *b, const Model__Backup *backup) {
+static bool request_due_proof(struct backups *b, const char *project, const char *service) {
+  const Model__Backup *backup;
+  if (backup_proof_due_ms(&b->api->cache, project, service, &backup) > api_now_ms(b->api))
+    return false;
   char key[KEY_MAX], by[] = BACKUP_BY_SCHEDULE;
   key_numbered(key, KEY_BACKUPS, backup->project, backup->service, backup->number);
   const struct api_object *object = api_cache_object(&b->api->cache, API_BACKUPS, key);
@@ -341,15 +292,9 @@ static bool request_proof(struct backups *b, const Model__Backup *backup) {
   PB_SET(&verify, requested_ms, api_now_ms(b->api));
   verify.by = by;
   record.verify = &verify;
-  storec_if_mod_revision(txn, key, object->mod);
-  storec_put_message(txn, key, &record.base, 0);
-  commit(b, txn);
+  api_put_at(txn, key, object->mod, &record.base);
+  worker_commit(&b->worker, txn);
   return true;
-}
-
-static bool request_due_proof(struct backups *b, const char *project, const char *service) {
-  const Model__Backup *backup;
-  return backup_proof_due_ms(&b->api->cache, project, service, &backup) <= api_now_ms(b->api) && request_proof(b, backup);
 }
 
 /* service NULL: the cluster. */
@@ -357,11 +302,10 @@ static bool request_backup(struct backups *b, const Model__Service *service) {
   struct storec_txn *txn = storec_txn_new();
   uint64_t number;
   struct err err;
-  int rc = !txn      ? -1
-           : service ? backup_add_record(b->api, service, BACKUP_BY_SCHEDULE, txn, &number, &err)
-                     : backup_add_cluster_record(b->api, BACKUP_BY_SCHEDULE, txn, &number, &err);
+  int rc = service ? backup_add_record(b->api, service, BACKUP_BY_SCHEDULE, txn, &number, &err)
+                   : backup_add_cluster_record(b->api, BACKUP_BY_SCHEDULE, txn, &number, &err);
   if (rc == 0)
-    commit(b, txn);
+    worker_commit(&b->worker, txn);
   else
     storec_txn_free(txn);
   return rc == 0;
@@ -369,33 +313,28 @@ static bool request_backup(struct backups *b, const Model__Service *service) {
 
 /* Writes one record that is due. */
 static bool request_due(struct backups *b) {
-  size_t count;
   int64_t now = api_now_ms(b->api);
-  const struct api_smap_entry *all = api_cache_all(&b->api->cache, API_SERVICES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *service = API_MSG(&all[i], Model__Service);
+  struct api_records all = api_records(&b->api->cache, API_SERVICES);
+  for (const Model__Service *service; (service = api_next(&all));)
     if ((backup_due_ms(&b->api->cache, service) <= now && request_backup(b, service)) || request_due_proof(b, service->project, service->name))
       return true;
-  }
   return (backup_cluster_due_ms(&b->api->cache) <= now && request_backup(b, NULL)) ||
          request_due_proof(b, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME);
 }
 
 static void start_open_work(struct backups *b) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&b->api->cache, API_BACKUPS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Backup *record = API_MSG(&all[i], Model__Backup);
+  struct api_records all = api_records(&b->api->cache, API_BACKUPS);
+  for (const Model__Backup *record; (record = api_next(&all));) {
     Node__BackupWork work;
-    if (backup_open_work(record, &work) && !is_running(b, all[i].key))
-      start(b, all[i].key, record, work);
+    if (backup_open_work(record, &work) && !is_running(b, all.key))
+      start(b, all.key, record, work);
   }
 }
 
 static void on_timer(void *arg) {
   struct backups *b = arg;
-  schedule(b, AGAIN);
-  if (b->storing || !b->api->store_connected || !b->api->gateway)
+  worker_run_in(&b->worker, AGAIN);
+  if (b->worker.storing || !b->api->store_connected || !b->api->gateway)
     return;
   for (struct run *run = b->runs, *next; run; run = next) {
     next = run->next;
@@ -405,19 +344,18 @@ static void on_timer(void *arg) {
       return;
     run_free(run);
   }
-  if (api_leads(b->api))
-    volume_moves_recover(b->api);
-  if (api_leads(b->api))
-    rebalancer_look(b->api);
-  if (api_leads(b->api))
-    maintenance_advance(b->api);
-  if (api_leads(b->api) && !make_password(b) && !request_due(b))
+  if (!api_leads(b->api))
+    return;
+  volume_moves_recover(b->api);
+  rebalancer_look(b->api);
+  maintenance_advance(b->api);
+  if (!make_password(b) && !request_due(b))
     start_open_work(b);
 }
 
 void backups_changed(struct backups *b) {
-  if (b && !b->storing)
-    schedule(b, SOON);
+  if (b && !b->worker.storing)
+    worker_run_in(&b->worker, SOON);
 }
 
 bool backups_progress(const struct backups *b, const Model__Backup *backup, struct backup_progress *ret) {
@@ -431,28 +369,19 @@ bool backups_progress(const struct backups *b, const Model__Backup *backup, stru
   return false;
 }
 
-struct backups *backups_open(struct api *api, struct err *err) {
-  struct backups *b = calloc(1, sizeof *b);
-  if (!b) {
-    err_set(err, ERR_MEMORY, "no memory for backups");
-    return NULL;
-  }
-  b->api = api;
-  b->timer = (struct loop_timer){.cb = on_timer, .arg = b};
-  schedule(b, AGAIN);
-  return b;
-}
-
-void backups_close(struct backups *b) {
-  if (!b)
-    return;
-  b->closing = true;
-  loop_timer_cancel(b->api->loop, &b->timer);
+static void stop(void *arg) {
+  struct backups *b = arg;
   while (b->runs) {
-    if (b->runs->call)
-      bus_call_cancel(b->runs->call);
+    bus_call_cancel(b->runs->call);
     run_free(b->runs);
   }
-  if (!b->storing) /* else on_stored() frees it */
-    free(b);
+  b->api->backups = NULL;
+}
+
+void backups_open(struct api *api) {
+  static const struct worker_ops ops = {
+      .run = on_timer, .stop = stop, .not_stored = "a backup's record was not stored", .after_commit = SOON, .after_error = AGAIN};
+  struct backups *b = api->backups = worker_new(api, sizeof *b, &ops);
+  b->api = api;
+  worker_run_in(&b->worker, AGAIN);
 }

@@ -8,10 +8,7 @@
 
 #include "orca-apiserver/rest/api.h"
 
-struct backups;
-
-struct backups *backups_open(struct api *api, struct err *err);
-void backups_close(struct backups *backups);   /* accepts NULL */
+void backups_open(struct api *api);
 void backups_changed(struct backups *backups); /* records, settings or nodes have changed; accepts NULL */
 
 struct backup_progress {

@@ -4,50 +4,35 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/wanted_replicas.h"
 
 bool build_is_due(const struct api_cache *cache, const Model__Service *service, const Model__ServiceSpec *spec) {
   uint8_t settings[32];
-  size_t count;
-  const struct api_smap_entry *list = api_cache_of_service(cache, API_BUILDS, service->project, service->name, &count);
+  struct api_records list = api_records_of(cache, API_BUILDS, service->project, service->name);
   if (!*PB_STR(spec->build->repo))
     return false;
   build_settings(spec->build, settings);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Build *build = API_MSG(&list[i], Model__Build);
+  for (const Model__Build *build; (build = api_next(&list));)
     if (build->settings.len == sizeof settings && memcmp(build->settings.data, settings, sizeof settings) == 0)
       return false;
-  }
   return true;
 }
 
 /* ---- nodes ---- */
 
-static bool has_label(const Model__Node *node, const Model__Pair *wanted) {
-  for (size_t i = 0; i < node->n_labels; i++)
-    if (strcmp(PB_STR(node->labels[i]->key), PB_STR(wanted->key)) == 0)
-      return strcmp(PB_STR(node->labels[i]->value), PB_STR(wanted->value)) == 0;
-  return false;
-}
-
 static bool fits(const struct api_cache *cache, const Model__Node *node, const Model__ServiceSpec *spec) {
-  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node->name));
-  bool allowed = !node->n_projects;
-  for (size_t i = 0; i < node->n_projects; i++)
-    allowed |= strcmp(node->projects[i], PB_STR(spec->project)) == 0;
-  for (size_t i = 0; i < spec->build->n_node; i++)
-    allowed = allowed && has_label(node, spec->build->node[i]);
-  return allowed && !PB_GET(node, drain, false) && status && status->state == MODEL__NODE_STATE__NODE_READY;
+  return node_takes_project(node, PB_STR(spec->project)) && node_has_labels(node, spec->build->node, spec->build->n_node) &&
+         !PB_GET(node, drain, false) && api_node_is_ready(cache, node->name);
 }
 
 const char *build_choose_node(const struct api_cache *cache, const Model__ServiceSpec *spec, build_may_use_fn *may_use, void *arg, bool *ret_any) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_NODES, &count);
+  struct api_records all = api_records(cache, API_NODES);
   const Model__Build *last = api_build_get(cache, PB_STR(spec->project), PB_STR(spec->name), 0, NULL);
   const char *found = NULL;
   uint32_t least = 0;
   *ret_any = false;
-  for (size_t i = 0; i < count; i++) {
-    const Model__Node *node = API_MSG(&all[i], Model__Node);
+  for (const Model__Node *node; (node = api_next(&all));) {
     if (!fits(cache, node, spec))
       continue;
     *ret_any = true;

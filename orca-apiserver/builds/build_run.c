@@ -9,9 +9,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/image_ref.h"
+#include "common/json_text.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
 #include "common/tls/cert.h"
@@ -22,6 +24,7 @@
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/git/deploy_key.h"
+#include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/state/build_records.h"
 
 #define OUTPUT_MAX ((size_t)64 << 10)
@@ -63,17 +66,19 @@ static void unlink_run(struct build_run *run) {
   *at = run->next;
 }
 
+static void cancel_calls(struct build_run *run) {
+  bus_call_cancel(run->input);
+  bus_call_cancel(run->stream);
+  run->input = run->stream = NULL;
+}
+
 static void run_free(struct build_run *run) {
   loop_timer_cancel(run->api->loop, &run->timer);
   git_task_cancel(run->fetch);
-  if (run->input)
-    bus_call_cancel(run->input);
-  if (run->stream)
-    bus_call_cancel(run->stream);
+  cancel_calls(run);
   if (run->context >= 0)
     close(run->context);
-  if (run->record)
-    model__build__free_unpacked(run->record, NULL);
+  pb_free(run->record);
   buf_free(&run->output);
   free(run);
 }
@@ -88,12 +93,8 @@ static void end_run(struct build_run *run) {
 static void on_timer(void *arg);
 
 static struct build_run *run_new(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record) {
-  struct build_run *run = calloc(1, sizeof *run);
+  struct build_run *run = xcalloc(1, sizeof *run);
   Model__Build *copy = record ? (Model__Build *)(void *)pb_clone(&record->base) : NULL;
-  if (!run || (record && !copy)) {
-    free(run);
-    return NULL;
-  }
   *run =
       (struct build_run){.all = all, .api = all->api, .next = all->list, .record = copy, .context = -1, .output = BUF_INIT(2 * OUTPUT_MAX + PIECE)};
   run->timer = (struct loop_timer){.cb = on_timer, .arg = run};
@@ -107,16 +108,6 @@ static struct build_run *run_new(struct build_runs *all, const Model__ServiceSpe
 static const Model__ServiceSpec *spec_of(const struct build_run *run) {
   const struct api_cache *cache = &run->api->cache;
   return build_spec(cache, api_cache_service(cache, run->project, run->name, NULL));
-}
-
-static void set_text(char **field, const char *text) {
-  char *copy = strdup(text);
-  if (!copy)
-    return;
-  pb_make_utf8(copy);
-  if (*field != protobuf_c_empty_string)
-    free(*field);
-  *field = copy;
 }
 
 static void report_status(struct build_run *run, const char *state, const char *text) {
@@ -206,10 +197,6 @@ static void on_timer(void *arg) {
   struct api *api = run->api;
   struct storec_txn *txn = storec_txn_new();
   char key[KEY_MAX];
-  if (!txn) {
-    store_soon(run, AGAIN);
-    return;
-  }
   Model__Build record = *run->record; /* shares its texts */
   size_t skip = run->output.len > OUTPUT_MAX ? run->output.len - OUTPUT_MAX : 0;
   ProtobufCBinaryData output = {run->output.len - skip, run->output.data ? run->output.data + skip : NULL};
@@ -223,7 +210,7 @@ static void on_timer(void *arg) {
     add_end(run, txn);
   run->changed = false;
   run->storing = true;
-  api->commit(api->commit_arg, txn, on_stored, run);
+  api_commit(api, txn, on_stored, run);
 }
 
 static void finish(struct build_run *run, const char *image, const char *why) {
@@ -232,11 +219,7 @@ static void finish(struct build_run *run, const char *image, const char *why) {
   if (run->stage == OVER)
     return;
   run->stage = OVER;
-  if (run->input)
-    bus_call_cancel(run->input);
-  if (run->stream)
-    bus_call_cancel(run->stream);
-  run->input = run->stream = NULL;
+  cancel_calls(run);
   if (!b) { /* nothing has begun, and the next look may succeed */
     log_warn("a repository was not looked at", "project", run->project, "service", run->name, "error", why);
     end_run(run);
@@ -244,8 +227,8 @@ static void finish(struct build_run *run, const char *image, const char *why) {
   }
   PB_SET(b, state, *why ? MODEL__BUILD_STATE__BUILD_FAILED : MODEL__BUILD_STATE__BUILD_SUCCEEDED);
   PB_SET(b, ended_ms, api_now_ms(run->api));
-  set_text(&b->error, why);
-  set_text(&b->image, image);
+  api_set_text(&b->error, why);
+  api_set_text(&b->image, image);
   if (*why)
     snprintf(text, sizeof text, "%.290s", why);
   else
@@ -269,24 +252,17 @@ static void wait_for_node(struct build_run *run) {
   run->all->changed(run->all->arg);
 }
 
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
-
 /* The folder in which orca-git packs the files of this service. */
 static int open_home(const struct build_run *run, char home[PATH_MAX], struct err *err) {
-  char parent[PATH_MAX];
-  if (git_home(run->api, parent, err) < 0)
-    return -1;
-  snprintf(home, PATH_MAX, "%.3900s/%s.%s", parent, run->project, run->name); /* names have no dot */
-  return mkdir(home, 0700) == 0 || errno == EEXIST ? 0 : err_errno(err, errno, "%s", home);
+  char name[130];
+  snprintf(name, sizeof name, "%s.%s", run->project, run->name); /* names have no dot */
+  return git_own_home(run->api, name, home, err);
 }
 
 static void on_fetched(void *arg, json_t *answer, const struct err *err) {
   struct build_run *run = arg;
   const Model__ServiceSpec *spec = spec_of(run);
-  const char *error = err ? err->msg : text_of(answer, "error");
+  const char *error = err ? err->msg : json_text(answer, "error");
   char path[PATH_MAX];
   struct err why;
   run->fetch = NULL;
@@ -294,14 +270,14 @@ static void on_fetched(void *arg, json_t *answer, const struct err *err) {
     end_run(run); /* no new commit */
     return;
   }
-  if (!run->record && *text_of(answer, "commit") && spec) { /* a commit that nobody has announced */
+  if (!run->record && *json_text(answer, "commit") && spec) { /* a commit that nobody has announced */
     run->record = build_record_new(&run->api->cache, spec, "git", api_now_ms(run->api));
     run->new = true;
   }
   if (run->record) {
-    set_text(&run->record->commit, text_of(answer, "commit"));
-    set_text(&run->record->subject, text_of(answer, "subject"));
-    set_text(&run->record->known_hosts, text_of(answer, "known_hosts"));
+    api_set_text(&run->record->commit, json_text(answer, "commit"));
+    api_set_text(&run->record->subject, json_text(answer, "subject"));
+    api_set_text(&run->record->known_hosts, json_text(answer, "known_hosts"));
   }
   if (!*error && open_home(run, path, &why) == 0) {
     strncat(path, "/context.tar", sizeof path - strlen(path) - 1);
@@ -322,26 +298,23 @@ static json_t *fetch_request(const struct build_run *run, const Model__ServiceSp
   struct buf key = BUF_INIT(SECRETS_VALUE_MAX);
   char home[PATH_MAX];
   json_t *request = NULL;
-  size_t count;
-  const struct api_smap_entry *list = api_cache_of_service(&run->api->cache, API_BUILDS, run->project, run->name, &count);
+  struct api_records list = api_records_of(&run->api->cache, API_BUILDS, run->project, run->name);
   const char *hosts = "";
-  for (size_t i = 0; i < count; i++)
-    if (*PB_STR(API_MSG(&list[i], Model__Build)->known_hosts))
-      hosts = API_MSG(&list[i], Model__Build)->known_hosts;
+  for (const Model__Build *one; (one = api_next(&list));)
+    if (*PB_STR(one->known_hosts))
+      hosts = one->known_hosts;
   if (open_home(run, home, err) == 0 && deploy_key_private(run->api, &key, err) == 0 &&
       !(request = json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}}", "build", "home", home, "repo", PB_STR(build->repo), "branch",
                             *PB_STR(build->branch) ? build->branch : "main", "key", buf_str(&key), "known_hosts", hosts, "context",
                             *PB_STR(build->context) ? build->context : ".", "dockerfile",
                             *PB_STR(build->dockerfile) ? build->dockerfile : "Dockerfile", "last", run->record || !last ? "" : PB_STR(last->commit))))
     err_set(err, ERR_MEMORY, "no memory for a build");
-  tls_wipe(&key);
+  buf_wipe(&key);
   return request;
 }
 
 int build_run_fetch(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, struct err *err) {
   struct build_run *run = run_new(all, spec, record);
-  if (!run)
-    return err_set(err, ERR_MEMORY, "no memory for a build");
   json_t *request = fetch_request(run, spec, err);
   run->fetch = request ? git_task_start(all->api->loop, request, on_fetched, run, err) : NULL;
   if (run->fetch)
@@ -351,15 +324,10 @@ int build_run_fetch(struct build_runs *all, const Model__ServiceSpec *spec, cons
   return -1;
 }
 
-int build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, int archive, struct err *err) {
+void build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, int archive) {
   struct build_run *run = run_new(all, spec, record);
-  if (!run) {
-    close(archive);
-    return err_set(err, ERR_MEMORY, "no memory for a build");
-  }
   run->context = archive;
   wait_for_node(run);
-  return 0;
 }
 
 /* ---- the node's work ---- */
@@ -387,7 +355,6 @@ static void send_more(struct build_run *run) {
     return;
   ssize_t n = read(run->context, piece, sizeof piece);
   Node__ExecInput input = NODE__EXEC_INPUT__INIT;
-  Node__Call call = NODE__CALL__INIT;
   ProtobufCBinaryData data = {n > 0 ? (size_t)n : 0, piece};
   if (n < 0) {
     finish(run, "", "its files can't be read");
@@ -399,11 +366,7 @@ static void send_more(struct build_run *run) {
   else
     PB_SET(&input, eof, true);
   run->sent = !n;
-  call.body_case = NODE__CALL__BODY_EXEC_INPUT;
-  call.exec_input = &input;
-  run->input = bus_call(conn, &call.base, 0, &ops, run);
-  if (!run->input)
-    finish(run, "", "no memory for its files");
+  run->input = bus_call(conn, NODE_CALL(EXEC_INPUT, exec_input, &input), 0, &ops, run);
 }
 
 static void add_output(struct build_run *run, const ProtobufCBinaryData *data) {
@@ -417,11 +380,7 @@ static void add_output(struct build_run *run, const ProtobufCBinaryData *data) {
 }
 
 static void again(struct build_run *run, int64_t wait_ns) {
-  if (run->input)
-    bus_call_cancel(run->input);
-  if (run->stream)
-    bus_call_cancel(run->stream);
-  run->input = run->stream = NULL;
+  cancel_calls(run);
   run->node[0] = 0;
   run->wait_until = loop_now(run->api->loop) + wait_ns;
   run->stage = WAITING;
@@ -450,8 +409,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
       finish(run, ok ? image : "", ok ? "" : *failure ? failure : "the node has built no image");
     }
   }
-  if (item)
-    node__item__free_unpacked(item, NULL);
+  pb_free(item);
 }
 
 static void on_stream_done(void *arg, const uint8_t *body, size_t len) {
@@ -489,13 +447,13 @@ static void wipe_secrets(Node__BuildImage *build) {
   for (size_t i = 0; i < build->n_secrets; i++) {
     if (build->secrets[i]->value.data)
       crypto_wipe(build->secrets[i]->value.data, build->secrets[i]->value.len);
-    node__secret_value__free_unpacked(build->secrets[i], NULL);
+    pb_free(build->secrets[i]);
   }
   free(build->secrets);
   for (size_t i = 0; i < build->n_logins; i++) {
     if (build->logins[i]->password)
       crypto_wipe(build->logins[i]->password, strlen(build->logins[i]->password));
-    node__registry_login__free_unpacked(build->logins[i], NULL);
+    pb_free(build->logins[i]);
   }
   free(build->logins);
 }
@@ -504,63 +462,55 @@ static void wipe_secrets(Node__BuildImage *build) {
 static int add_logins(const struct build_run *run, Node__BuildImage *build, struct err *err) {
   const struct api_cache *cache = &run->api->cache;
   const Model__Preview *preview = preview_get(cache, run->project, NULL);
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_REGISTRIES, &count);
+  struct api_records all = api_records(cache, API_REGISTRIES);
   if (preview && preview->fork)
     return 0;
-  build->logins = calloc(count + 1, sizeof *build->logins);
-  for (size_t i = 0; build->logins && i < count; i++) {
-    const Model__Registry *one = API_MSG(&all[i], Model__Registry);
+  build->logins = xcalloc(all.count + 1, sizeof *build->logins);
+  for (const Model__Registry *one; (one = api_next(&all));) {
     struct buf password = BUF_INIT(REGISTRY_PASSWORD_MAX + 1);
     if (registry_for(cache, run->project, PB_STR(one->host)) != one)
       continue;
-    Node__RegistryLogin *login = malloc(sizeof *login);
-    if (!login || registry_password(cache, &run->api->keyring, one, &password, err) < 0) {
-      free(login);
-      tls_wipe(&password);
-      return login ? -1 : err_set(err, ERR_MEMORY, "no memory for a login");
+    if (registry_password(cache, &run->api->keyring, one, &password, err) < 0) {
+      buf_wipe(&password);
+      return -1;
     }
-    node__registry_login__init(login);
-    login->host = strdup(one->host);
-    login->username = strdup(PB_STR(one->username));
-    login->password = strdup(buf_str(&password));
-    tls_wipe(&password);
+    Node__RegistryLogin *login = pb_new(&node__registry_login__descriptor);
+    login->host = xstrdup(one->host);
+    login->username = xstrdup(PB_STR(one->username));
+    login->password = xstrdup(buf_str(&password));
+    buf_wipe(&password);
     build->logins[build->n_logins++] = login;
   }
-  return build->logins ? 0 : err_set(err, ERR_MEMORY, "no memory for logins");
+  return 0;
 }
 
 static int add_secrets(const struct build_run *run, const Model__ServiceSpec *spec, Node__BuildImage *build, struct err *err) {
-  build->secrets = calloc(spec->build->n_secrets + 1, sizeof *build->secrets);
-  for (size_t i = 0; build->secrets && i < spec->build->n_secrets; i++) {
+  build->secrets = xcalloc(spec->build->n_secrets + 1, sizeof *build->secrets);
+  for (size_t i = 0; i < spec->build->n_secrets; i++) {
     const char *name = spec->build->secrets[i];
     const Model__Secret *secret = secrets_find(&run->api->cache, run->project, name);
     struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
     if (!secret)
       return err_set(err, ERR_NOT_FOUND, "secret %.100s is missing: orcactl secrets set %.100s --project %s", name, name, run->project);
-    Node__SecretValue *one = malloc(sizeof *one);
-    if (!one || secrets_open(&run->api->keyring, secret, &value, err) < 0) {
-      free(one);
-      tls_wipe(&value);
-      return one ? -1 : err_set(err, ERR_MEMORY, "no memory for a secret");
+    if (secrets_open(&run->api->keyring, secret, &value, err) < 0) {
+      buf_wipe(&value);
+      return -1;
     }
-    node__secret_value__init(one);
-    one->name = strdup(name);
+    Node__SecretValue *one = pb_new(&node__secret_value__descriptor);
+    one->name = xstrdup(name);
     one->has_value = 1;
     one->value.data = buf_take(&value, &one->value.len);
     build->secrets[build->n_secrets++] = one;
   }
-  return build->secrets ? 0 : err_set(err, ERR_MEMORY, "no memory for secrets");
+  return 0;
 }
 
 static int call_agent(struct build_run *run, const Model__ServiceSpec *spec, struct err *err) {
   static const struct bus_call_ops ops = {.done = on_stream_done, .failed = on_stream_failed, .item = on_item};
-  const Model__ClusterSpec *cluster = api_cache_cluster(&run->api->cache, NULL);
-  const Model__BuildPolicy *limits = cluster ? cluster->build : NULL;
+  const Model__BuildPolicy *limits = api_settings(&run->api->cache)->build;
   struct bus_conn *conn = gateway_agent(run->api->gateway, run->node);
   Node__BuildImage build = NODE__BUILD_IMAGE__INIT;
   Node__StartExec start = NODE__START_EXEC__INIT;
-  Node__Call call = NODE__CALL__INIT;
   char name[200];
   if (!conn)
     return err_set(err, ERR_UNAVAILABLE, "the agent of node %s is not connected", run->node);
@@ -584,13 +534,11 @@ static int call_agent(struct build_run *run, const Model__ServiceSpec *spec, str
   start.build = &build;
   PB_SET(&start, session, run->session);
   PB_SET(&start, stdin, true);
-  call.body_case = NODE__CALL__BODY_START_EXEC;
-  call.start_exec = &start;
   int rc = add_secrets(run, spec, &build, err);
   if (rc == 0)
     rc = add_logins(run, &build, err);
-  if (rc == 0 && !(run->stream = bus_call(conn, &call.base, 0, &ops, run)))
-    rc = err_set(err, ERR_MEMORY, "no memory for a build");
+  if (rc == 0)
+    run->stream = bus_call(conn, NODE_CALL(START_EXEC, start_exec, &start), 0, &ops, run);
   wipe_secrets(&build);
   return rc;
 }
@@ -608,7 +556,7 @@ void build_run_begin(struct build_run *run, const char *node) {
   run->sent = false;
   PB_SET(run->record, state, MODEL__BUILD_STATE__BUILD_RUNNING);
   PB_SET(run->record, started_ms, api_now_ms(run->api));
-  set_text(&run->record->node, node);
+  api_set_text(&run->record->node, node);
   if (call_agent(run, spec, &err) < 0) {
     finish(run, "", err.msg);
     return;

@@ -18,7 +18,7 @@ struct build_runs { /* of this master */
  * new record. */
 int build_run_fetch(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, struct err *err);
 /* The same with files that were sent: an archive, which it takes. */
-int build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, int archive, struct err *err);
+void build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, int archive);
 /* The oldest run that waits for a node; NULL: none. The service's spec is borrowed from the cache. */
 struct build_run *build_run_waiting(const struct build_runs *all, const Model__ServiceSpec **ret_spec);
 void build_run_begin(struct build_run *run, const char *node);

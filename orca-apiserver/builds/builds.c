@@ -12,6 +12,7 @@
 #include "orca-apiserver/builds/build_run.h"
 #include "orca-apiserver/deploy/build_request.h"
 #include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/rest/worker.h"
 #include "orca-apiserver/state/build_records.h"
 
 #define SOON (20 * NS_PER_MS)
@@ -21,35 +22,11 @@
 #define LOST_MS (INT64_C(24) * 3600 * 1000) /* the longest timeout */
 
 struct builds {
+  struct worker worker;
   struct api *api;
   struct build_runs runs;
-  struct loop_timer timer;
   struct api_smap looked; /* PROJECT/NAME → when its branch was looked at, in seconds of the loop's clock */
-  bool storing, closing;
 };
-
-static void run_in(struct builds *b, int64_t ns) {
-  if (loop_timer_is_set(&b->timer) && b->timer.at <= loop_now(b->api->loop) + ns)
-    return;
-  if (!b->closing)
-    loop_timer_in(b->api->loop, &b->timer, ns);
-}
-
-static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
-  struct builds *b = arg;
-  (void)succeeded; /* else a record has changed meanwhile, and the next round sees it */
-  (void)revision;
-  b->storing = false;
-  if (b->closing)
-    free(b);
-  else
-    run_in(b, err ? EVERY : SOON);
-}
-
-static void commit(struct builds *b, struct storec_txn *txn) {
-  b->storing = true;
-  b->api->commit(b->api->commit_arg, txn, on_stored, b);
-}
 
 /* ---- one round ---- */
 
@@ -88,17 +65,14 @@ static bool put_record(struct builds *b, const struct api_smap_entry *entry, boo
   Model__Build record = *API_MSG(entry, Model__Build); /* shares its texts */
   char why[] = "the master that led it was restarted";
   struct storec_txn *txn = storec_txn_new();
-  if (!txn)
-    return false;
   record.master = b->api->config->name;
   if (lost) {
     PB_SET(&record, state, MODEL__BUILD_STATE__BUILD_FAILED);
     PB_SET(&record, ended_ms, api_now_ms(b->api));
     record.error = why;
   }
-  storec_if_mod_revision(txn, entry->key, ((const struct api_object *)entry->value)->mod);
-  storec_put_message(txn, entry->key, &record.base, 0);
-  commit(b, txn);
+  api_put_at(txn, entry->key, ((const struct api_object *)entry->value)->mod, &record.base);
+  worker_commit(&b->worker, txn);
   return true;
 }
 
@@ -123,8 +97,8 @@ static bool look_due(struct builds *b, const Model__Service *s) {
   snprintf(id, sizeof id, "%s/%s", s->project, s->name);
   void **at = api_smap_slot(&b->looked, id);
   uintptr_t now = (uintptr_t)(loop_now(b->api->loop) / NS_PER_SEC);
-  bool first = at && !*at;
-  if (!at || (!first && now - (uintptr_t)*at < LOOK_EVERY_S))
+  bool first = !*at;
+  if (!first && now - (uintptr_t)*at < LOOK_EVERY_S)
     return false;
   *at = (void *)now;
   return !first;
@@ -132,17 +106,15 @@ static bool look_due(struct builds *b, const Model__Service *s) {
 
 /* true: a transaction is in flight, and its end continues. */
 static bool look_at_services(struct builds *b) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&b->api->cache, API_SERVICES, &count);
-  for (size_t i = 0; api_leads(b->api) && i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
+  struct api_records all = api_records(&b->api->cache, API_SERVICES);
+  for (const Model__Service *s; api_leads(b->api) && (s = api_next(&all));) {
     const Model__ServiceSpec *spec = build_spec(&b->api->cache, s);
     struct err err;
     if (!spec || !*PB_STR(spec->build->repo) || build_runs_has(&b->runs, s->project, s->name, 0))
       continue;
     struct storec_txn *txn = build_is_due(&b->api->cache, s, spec) ? storec_txn_new() : NULL;
     if (txn && build_request(b->api, s, "deploy", txn, &err)) {
-      commit(b, txn);
+      worker_commit(&b->worker, txn);
       return true;
     }
     storec_txn_free(txn);
@@ -156,57 +128,51 @@ static void on_timer(void *arg) {
   struct builds *b = arg;
   size_t count;
   const struct api_smap_entry *all = api_cache_all(&b->api->cache, API_BUILDS, &count);
-  if (!b->api->store_connected || b->storing) {
-    run_in(b, EVERY);
+  if (!b->api->store_connected || b->worker.storing) {
+    worker_run_within(&b->worker, EVERY);
     return;
   }
   for (size_t i = 0; i < count; i++)
     if (is_lost(b, API_MSG(&all[i], Model__Build)) ? put_record(b, &all[i], true) : take_record(b, &all[i]))
-      return; /* on_stored() continues */
+      return; /* the end of the transaction sets the timer */
   use_free_nodes(b);
   if (!look_at_services(b))
-    run_in(b, EVERY);
+    worker_run_within(&b->worker, EVERY);
 }
 
 /* ---- life ---- */
 
 static void on_runs_changed(void *arg) {
-  run_in(arg, SOON);
+  builds_changed(arg);
 }
 
 int builds_take(struct builds *b, const char *project, const char *name, uint64_t number, int archive, struct err *err) {
   const Model__ServiceSpec *spec = build_spec(&b->api->cache, api_cache_service(&b->api->cache, project, name, NULL));
   const Model__Build *record = api_build_get(&b->api->cache, project, name, number, NULL);
-  if (spec && record)
-    return build_run_take(&b->runs, spec, record, archive, err);
+  if (spec && record) {
+    build_run_take(&b->runs, spec, record, archive);
+    return 0;
+  }
   close(archive);
   return err_set(err, ERR_NOT_FOUND, "the service has gone");
 }
 
 void builds_changed(struct builds *b) {
   if (b)
-    run_in(b, SOON);
+    worker_run_within(&b->worker, SOON);
 }
 
-struct builds *builds_open(struct api *api, struct err *err) {
-  struct builds *b = calloc(1, sizeof *b);
-  if (!b) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
-  *b = (struct builds){.api = api, .runs = {.api = api, .statuses.api = api, .changed = on_runs_changed, .arg = b}};
-  b->timer = (struct loop_timer){.cb = on_timer, .arg = b};
-  run_in(b, EVERY);
-  return b;
-}
-
-void builds_close(struct builds *b) {
-  if (!b)
-    return;
-  b->closing = true;
-  loop_timer_cancel(b->api->loop, &b->timer);
+static void stop(void *arg) {
+  struct builds *b = arg;
   build_runs_close(&b->runs);
   api_smap_clear(&b->looked, NULL);
-  if (!b->storing) /* else on_stored() frees it */
-    free(b);
+  b->api->builds = NULL;
+}
+
+void builds_open(struct api *api) {
+  static const struct worker_ops ops = {.run = on_timer, .stop = stop, .after_commit = SOON, .after_error = EVERY};
+  struct builds *b = api->builds = worker_new(api, sizeof *b, &ops);
+  b->api = api;
+  b->runs = (struct build_runs){.api = api, .statuses.api = api, .changed = on_runs_changed, .arg = b};
+  worker_run_within(&b->worker, EVERY);
 }

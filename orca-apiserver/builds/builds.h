@@ -5,9 +5,7 @@
 
 #include "orca-apiserver/rest/api.h"
 
-struct builds;
-struct builds *builds_open(struct api *api, struct err *err);
-void builds_close(struct builds *builds); /* takes NULL */
+void builds_open(struct api *api);
 /* Gives a build of build_request_of_files() its files, an archive, which it takes. */
 int builds_take(struct builds *builds, const char *project, const char *name, uint64_t number, int archive, struct err *err);
 void builds_changed(struct builds *builds); /* call it when a service, revision or build has changed; takes NULL */

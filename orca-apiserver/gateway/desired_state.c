@@ -68,8 +68,8 @@ static void add_assignment(Node__DesiredState *state, const struct api_cache *ca
   a->n_containers = resolved ? resolved->n_containers : 0;
   if (state->full)
     add_past(a, api_cache_instance_status(cache, instance));
-  if (revision && revision->spec && secrets_versions(cache, revision->spec, &a->secrets, &a->n_secrets) < 0)
-    out_of_memory();
+  if (revision && revision->spec)
+    secrets_versions(cache, revision->spec, &a->secrets, &a->n_secrets);
   state->assigned[state->n_assigned++] = a;
   *size += node__assignment__get_packed_size(a);
 }

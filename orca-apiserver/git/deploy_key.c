@@ -70,8 +70,8 @@ static int write_pair(const uint8_t public[KEY_LEN], const uint8_t private[KEY_L
     rc = buf_failed(to) ? err_set(err, ERR_MEMORY, "no memory for a key") : 0;
   }
   crypto_wipe(both, sizeof both);
-  tls_wipe(&inner);
-  tls_wipe(&file);
+  buf_wipe(&inner);
+  buf_wipe(&file);
   buf_free(&blob);
   return rc;
 }
@@ -102,7 +102,7 @@ static int read_part(const struct api *api, bool private, struct buf *to, struct
   size_t line = strcspn(text, "\n");
   if (rc == 0)
     rc = private ? buf_add_str(to, text + line + (text[line] != 0)) : buf_add(to, text, line);
-  tls_wipe(&pair);
+  buf_wipe(&pair);
   return rc;
 }
 

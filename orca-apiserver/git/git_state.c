@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/json_text.h"
+#include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 const Model__GitRepo *git_repo(const struct api_cache *cache) {
@@ -13,36 +15,25 @@ const Model__GitRepo *git_repo(const struct api_cache *cache) {
 }
 
 const Model__GitState *git_state(const struct api_cache *cache, uint64_t *mod) {
-  const struct api_object *object = api_cache_object(cache, API_GIT, KEY_GIT);
-  const Model__GitState *state = object ? (const Model__GitState *)(const void *)object->msg : NULL;
+  const Model__GitState *state = api_record_at(cache, API_GIT, KEY_GIT, mod);
   const Model__GitRepo *repo = git_repo(cache);
-  if (mod)
-    *mod = object ? object->mod : 0;
   return state && repo && strcmp(PB_STR(state->repo), repo->repo) == 0 ? state : NULL;
 }
 
 bool git_state_has(const Model__GitState *state, const char *project, const char *name) {
   char id[GIT_STATE_ID_MAX];
   snprintf(id, sizeof id, "%s/%s", project, name);
-  for (size_t i = 0; state && i < state->n_services; i++)
-    if (strcmp(state->services[i], id) == 0)
-      return true;
-  return false;
-}
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
+  return state && names_contain(state->services, state->n_services, id);
 }
 
 json_t *git_deploy_names(const json_t *deploy) {
   static const char *const lists[] = {"services", "jobs"};
   json_t *names = json_array(), *one;
   size_t i;
-  for (size_t k = 0; names && k < 2; k++)
+  for (size_t k = 0; k < 2; k++)
     json_array_foreach(json_object_get(deploy, lists[k]), i, one) {
       char id[GIT_STATE_ID_MAX];
-      snprintf(id, sizeof id, "%.64s/%.64s", text_of(one, "project"), text_of(one, "name"));
+      snprintf(id, sizeof id, "%.64s/%.64s", json_text(one, "project"), json_text(one, "name"));
       if (json_array_append_new(names, json_string(id)) < 0) {
         json_decref(names);
         return NULL;
@@ -68,16 +59,14 @@ static const char *split(const char *id, char project[64]) {
 json_t *git_removed_names(const struct api_cache *cache, const Model__GitState *state, const json_t *names, size_t *ret_before) {
   json_t *removed = json_array();
   *ret_before = 0;
-  for (size_t i = 0; removed && state && i < state->n_services; i++) {
+  for (size_t i = 0; state && i < state->n_services; i++) {
     char project[64];
     const char *name = split(state->services[i], project);
     if (!api_cache_service(cache, project, name, NULL) && !api_cache_job(cache, project, name, NULL))
       continue;
     ++*ret_before;
-    if (!has_name(names, state->services[i]) && json_array_append_new(removed, json_string(state->services[i])) < 0) {
-      json_decref(removed);
-      return NULL;
-    }
+    if (!has_name(names, state->services[i]))
+      json_array_append_new(removed, json_string(state->services[i]));
   }
   return removed;
 }

@@ -17,5 +17,7 @@ void git_task_cancel(struct git_task *task); /* without a callback; takes NULL *
 
 /* Makes the folder in which orca-git works: below that of the proxy's socket, which is the apiserver's own. */
 int git_home(const struct api *api, char home[PATH_MAX], struct err *err);
+/* Makes a folder in it, for a task that may run at the same time as a fetch. */
+int git_own_home(const struct api *api, const char *name, char home[PATH_MAX], struct err *err);
 
 #endif

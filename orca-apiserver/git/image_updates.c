@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "common/log.h"
@@ -13,31 +14,20 @@
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/git_task.h"
 #include "orca-apiserver/git/registry_login.h"
+#include "orca-apiserver/rest/worker.h"
 
 #define EVERY (5 * NS_PER_SEC) /* looks which services are due, in the cache alone */
 #define DEFAULT_INTERVAL_MS 300000
 #define ACTOR "update"
 
 struct image_updates {
+  struct worker worker;
   struct api *api;
-  struct loop_timer timer;
   struct git_task *task; /* NULL: no registry is being asked */
   char project[64], name[64];
   struct api_smap asked;    /* PROJECT/NAME → when, in seconds of the loop's clock */
   struct api_smap failures; /* PROJECT/NAME → the last error, so that each is told once */
-  bool storing, closing;
 };
-
-static void free_updates(struct image_updates *u) {
-  api_smap_clear(&u->asked, NULL);
-  api_smap_clear(&u->failures, free);
-  free(u);
-}
-
-static void run_in(struct image_updates *u, int64_t ns) {
-  if (!u->closing)
-    loop_timer_in(u->api->loop, &u->timer, ns);
-}
 
 static const Model__ServiceSpec *spec_of(const struct api_cache *cache, const Model__Service *s) {
   const Model__Revision *r = api_cache_revision(cache, s->project, s->name, s->revision);
@@ -46,17 +36,12 @@ static const Model__ServiceSpec *spec_of(const struct api_cache *cache, const Mo
 
 /* ---- the new revision ---- */
 
-static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
+static void on_stored(void *arg, bool succeeded, const struct err *err) {
   struct image_updates *u = arg;
-  (void)revision;
   (void)succeeded; /* somebody changed the service meanwhile: the next look decides again */
-  u->storing = false;
   if (err)
     log_warn("an image was not updated", "project", u->project, "service", u->name, "error", err->msg);
-  if (u->closing)
-    free_updates(u);
-  else
-    run_in(u, 0);
+  worker_run_in(&u->worker, 0);
 }
 
 /* The image with another tag. A digest is left out: it was that of the old one. */
@@ -69,15 +54,12 @@ static bool store_update(struct image_updates *u, const Model__Service *old, uin
   struct api *api = u->api;
   struct storec_txn *txn = storec_txn_new();
   struct err err;
-  if (!txn)
-    return false;
   if (api_deploy_image(api, old, mod, image, ACTOR, txn, &err) < 0) {
     storec_txn_free(txn);
     return false;
   }
   api_service_event(api, txn, NULL, "service.updated", old->project, old->name, "from %s to %s", PB_STR(spec->image), image);
-  u->storing = true;
-  api->commit(api->commit_arg, txn, on_stored, u);
+  worker_commit(&u->worker, txn);
   return true;
 }
 
@@ -87,14 +69,14 @@ static void record_failure(struct image_updates *u, const char *why) {
   char id[GIT_STATE_ID_MAX];
   snprintf(id, sizeof id, "%s/%s", u->project, u->name);
   void **last = api_smap_slot(&u->failures, id);
-  if (!last || (*last && strcmp(*last, why) == 0) || (!*last && !*why))
+  if ((*last && strcmp(*last, why) == 0) || (!*last && !*why))
     return;
   free(*last);
-  *last = *why ? strdup(why) : NULL;
+  *last = *why ? xstrdup(why) : NULL;
   struct storec_txn *txn = *why ? storec_txn_new() : NULL;
   if (txn) {
     api_service_event(u->api, txn, NULL, "service.update_failed", u->project, u->name, "its registry was not asked for newer versions: %s", why);
-    u->api->commit(u->api->commit_arg, txn, api_ignore_commit, NULL);
+    api_commit(u->api, txn, api_ignore_commit, NULL);
   }
 }
 
@@ -109,7 +91,7 @@ static void on_tags(void *arg, json_t *answer, const struct err *err) {
   u->task = NULL;
   record_failure(u, why ? why : "");
   if (!spec || image_ref_parse(PB_STR(spec->image), &ref) < 0) {
-    run_in(u, 0);
+    worker_run_in(&u->worker, 0);
     return;
   }
   const char *newest = ref.tag;
@@ -123,7 +105,7 @@ static void on_tags(void *arg, json_t *answer, const struct err *err) {
   char image[600];
   with_tag(spec->image, &ref, newest, image);
   if (newest == ref.tag || !store_update(u, s, mod, spec, image))
-    run_in(u, 0);
+    worker_run_in(&u->worker, 0);
 }
 
 /* ---- which service is next ---- */
@@ -139,10 +121,7 @@ static json_t *request_for(const struct api *api, const Model__ServiceSpec *spec
     return NULL;
   json_object_set_new(tags, "registry", json_string(ref.registry));
   json_object_set_new(tags, "path", json_string(ref.path));
-  json_t *request = json_pack("{s:o}", "tags", tags);
-  if (!request)
-    err_set(err, ERR_MEMORY, "no memory for a request");
-  return request;
+  return json_pack("{s:o}", "tags", tags);
 }
 
 static bool is_due(struct image_updates *u, const Model__Service *s, const Model__ServiceSpec *spec) {
@@ -151,7 +130,7 @@ static bool is_due(struct image_updates *u, const Model__Service *s, const Model
   void **asked = api_smap_slot(&u->asked, id);
   uintptr_t now = (uintptr_t)(loop_now(u->api->loop) / NS_PER_SEC),
             interval = (uintptr_t)(PB_GET(spec->update, interval_ms, DEFAULT_INTERVAL_MS) / 1000);
-  if (!asked || (*asked && now - (uintptr_t)*asked < interval))
+  if (*asked && now - (uintptr_t)*asked < interval)
     return false;
   *asked = (void *)now;
   return true;
@@ -160,10 +139,8 @@ static bool is_due(struct image_updates *u, const Model__Service *s, const Model
 static void on_timer(void *arg) {
   struct image_updates *u = arg;
   struct api *api = u->api;
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&api->cache, API_SERVICES, &count);
-  for (size_t i = 0; api->store_connected && api_leads(api) && i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
+  struct api_records all = api_records(&api->cache, API_SERVICES);
+  for (const Model__Service *s; api->store_connected && api_leads(api) && (s = api_next(&all));) {
     const Model__ServiceSpec *spec = spec_of(&api->cache, s);
     struct err err;
     if (!spec || !is_due(u, s, spec))
@@ -176,27 +153,19 @@ static void on_timer(void *arg) {
       return; /* on_tags() continues */
     record_failure(u, err.msg);
   }
-  run_in(u, EVERY);
+  worker_run_in(&u->worker, EVERY);
 }
 
-struct image_updates *image_updates_open(struct api *api, struct err *err) {
-  struct image_updates *u = calloc(1, sizeof *u);
-  if (!u) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
-  u->api = api;
-  u->timer = (struct loop_timer){.cb = on_timer, .arg = u};
-  run_in(u, EVERY);
-  return u;
-}
-
-void image_updates_close(struct image_updates *u) {
-  if (!u)
-    return;
-  u->closing = true;
-  loop_timer_cancel(u->api->loop, &u->timer);
+static void stop(void *arg) {
+  struct image_updates *u = arg;
   git_task_cancel(u->task);
-  if (!u->storing) /* else on_stored() frees it */
-    free_updates(u);
+  api_smap_clear(&u->asked, NULL);
+  api_smap_clear(&u->failures, free);
+}
+
+void image_updates_open(struct api *api) {
+  static const struct worker_ops ops = {.run = on_timer, .stored = on_stored, .stop = stop};
+  struct image_updates *u = worker_new(api, sizeof *u, &ops);
+  u->api = api;
+  worker_run_in(&u->worker, EVERY);
 }

@@ -5,7 +5,6 @@
 
 #include "orca-apiserver/rest/api.h"
 
-struct image_updates *image_updates_open(struct api *api, struct err *err);
-void image_updates_close(struct image_updates *updates); /* takes NULL */
+void image_updates_open(struct api *api);
 
 #endif

@@ -4,8 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/json_text.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
 #include "common/tls/cert.h"
@@ -16,6 +18,7 @@
 #include "orca-apiserver/git/registry_login.h"
 #include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/rest/own_request.h"
+#include "orca-apiserver/rest/worker.h"
 
 #define SOON (50 * NS_PER_MS)
 #define STORE_AGAIN NS_PER_SEC
@@ -26,8 +29,8 @@
 #define SHORT 10 /* characters of a commit in texts */
 
 struct infra_sync {
+  struct worker worker;
   struct api *api;
-  struct loop_timer timer;
   struct git_task *fetch;
   struct status_reports statuses;
   struct own_request *deploy;
@@ -39,18 +42,8 @@ struct infra_sync {
   char *hosts;          /* the git host's SSH keys, of the last fetch */
   uint8_t settings[32]; /* hash of [git] when it was used last */
   bool asked;           /* by a push or a user: else only one master looks at the branch */
-  bool busy, again, full, forget_host, storing, closing;
+  bool busy, again, full, forget_host;
 };
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
-
-static void run_in(struct infra_sync *s, int64_t ns) {
-  if (!s->closing)
-    loop_timer_in(s->api->loop, &s->timer, ns);
-}
 
 /* The current task is over. */
 static void finish(struct infra_sync *s) {
@@ -60,9 +53,9 @@ static void finish(struct infra_sync *s) {
   s->body = s->names = NULL;
   s->busy = false;
   if (s->again)
-    run_in(s, SOON);
+    worker_run_in(&s->worker, SOON);
   else if (repo)
-    run_in(s, (int64_t)PB_GET(repo, interval_ms, DEFAULT_INTERVAL_MS) * NS_PER_MS);
+    worker_run_in(&s->worker, (int64_t)PB_GET(repo, interval_ms, DEFAULT_INTERVAL_MS) * NS_PER_MS);
 }
 
 /* ---- the commit's status on the git host ---- */
@@ -81,112 +74,69 @@ static void set_status(struct infra_sync *s, const char *state, const char *text
 
 /* ---- the record ---- */
 
-static bool set_text(char **field, const char *text) {
-  char *copy = strdup(text);
-  if (!copy)
-    return false;
-  pb_make_utf8(copy);
-  if (*field != protobuf_c_empty_string)
-    free(*field);
-  *field = copy;
-  return true;
-}
-
 /* A copy of the record, or a new one. */
 static Model__GitState *edit(struct infra_sync *s) {
-  const Model__GitRepo *repo = git_repo(&s->api->cache);
-  const Model__GitState *old = git_state(&s->api->cache, NULL);
-  Model__GitState *state = old ? (Model__GitState *)(void *)pb_clone(&old->base) : malloc(sizeof *state);
-  if (state && !old)
-    model__git_state__init(state);
-  if (state && repo && set_text(&state->repo, repo->repo) && (!s->hosts || set_text(&state->known_hosts, s->hosts)))
+  Model__GitState *state = api_copy_or_new(git_state(&s->api->cache, NULL), &model__git_state__descriptor);
+  if (s->hosts)
+    api_set_text(&state->known_hosts, s->hosts);
+  return state;
+}
+
+/* The same with how the current commit stands. services: NULL keeps the list. */
+static Model__GitState *edit_commit(struct infra_sync *s, const char *result, const json_t *services) {
+  Model__GitState *state = edit(s);
+  api_set_text(&state->commit, s->commit);
+  api_set_text(&state->subject, s->subject);
+  api_set_text(&state->result, result);
+  PB_SET(state, ms, api_now_ms(s->api));
+  if (!services)
     return state;
-  if (state)
-    model__git_state__free_unpacked(state, NULL);
-  return NULL;
-}
-
-static bool set_services(Model__GitState *state, const json_t *names) {
-  size_t count = json_array_size(names);
-  char **list = calloc(count + 1, sizeof *list);
-  bool ok = list != NULL;
-  for (size_t i = 0; ok && i < count; i++)
-    ok = (list[i] = strdup(json_string_value(json_array_get(names, i)))) != NULL;
-  if (ok) {
-    char **old = state->services;
-    size_t old_count = state->n_services;
-    state->services = list;
-    state->n_services = count;
-    list = old;
-    count = old_count;
-  }
-  for (size_t i = 0; list && i < count; i++)
-    free(list[i]);
-  free(list);
-  return ok;
-}
-
-static void free_sync(struct infra_sync *s) {
-  json_decref(s->body);
-  json_decref(s->names);
-  json_decref(s->encrypted);
-  free(s->hosts);
-  free(s);
+  for (size_t i = 0; i < state->n_services; i++)
+    free(state->services[i]);
+  state->n_services = json_array_size(services);
+  state->services = xreallocarray(state->services, state->n_services, sizeof *state->services);
+  for (size_t i = 0; i < state->n_services; i++)
+    state->services[i] = xstrdup(json_string_value(json_array_get(services, i)));
+  return state;
 }
 
 static void start_deploy(struct infra_sync *s);
 
-static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
+static void on_stored(void *arg, bool succeeded, const struct err *err) {
   struct infra_sync *s = arg;
   (void)succeeded;
-  (void)revision;
-  s->storing = false;
-  if (s->closing) {
-    free_sync(s);
-  } else if (err) {
-    log_warn("the state of the infra repository was not stored", "error", err->msg);
-    s->again = true;
-    finish(s);
-  } else if (s->body) {
+  s->again |= err != NULL;
+  if (!err && s->body)
     start_deploy(s);
-  } else {
+  else
     finish(s);
-  }
 }
 
-/* Writes the record, with an event where kind is not NULL. Takes state; NULL: there was no memory for it. */
+/* Writes the record, with an event where kind is not NULL. Takes state. */
 static void store(struct infra_sync *s, Model__GitState *state, const char *kind, const char *message) {
-  struct storec_txn *txn = state ? storec_txn_new() : NULL;
-  if (txn) {
+  const Model__GitRepo *repo = git_repo(&s->api->cache);
+  if (repo) {
+    struct storec_txn *txn = storec_txn_new();
+    api_set_text(&state->repo, repo->repo);
     storec_put_message(txn, KEY_GIT, &state->base, 0);
     if (kind)
       api_service_event(s->api, txn, NULL, kind, "", "", "%s", message);
-    s->storing = true;
-    s->api->commit(s->api->commit_arg, txn, on_stored, s);
-  }
-  if (state)
-    model__git_state__free_unpacked(state, NULL);
-  if (!txn) {
-    log_warn("the state of the infra repository was not stored", "error", "no memory");
+    worker_commit(&s->worker, txn);
+  } else { /* [git] was removed meanwhile */
     s->again = true;
     finish(s);
   }
+  pb_free(state);
 }
 
 /* The end of a commit's way: deployed, failed or held. */
 static void store_result(struct infra_sync *s, const char *result, const json_t *services, const char *text) {
   char message[600], kind[32];
-  Model__GitState *state = edit(s);
+  Model__GitState *state = edit_commit(s, result, services);
   snprintf(kind, sizeof kind, "git.%s", result);
   snprintf(message, sizeof message, "commit %.*s (%.100s)%s%s", SHORT, s->commit, s->subject, *text ? ": " : "", text);
-  bool ok = state && set_text(&state->commit, s->commit) && set_text(&state->subject, s->subject) && set_text(&state->result, result) &&
-            set_text(&state->message, text) && set_text(&state->fetch_error, "") && (!services || set_services(state, services));
-  if (state)
-    PB_SET(state, ms, api_now_ms(s->api));
-  if (!ok && state) {
-    model__git_state__free_unpacked(state, NULL);
-    state = NULL;
-  }
+  api_set_text(&state->message, text);
+  api_set_text(&state->fetch_error, "");
   json_decref(s->body);
   s->body = NULL;
   set_status(s, strcmp(result, "deployed") == 0 ? "success" : strcmp(result, "held") == 0 ? "pending" : "failure", *text ? text : "deployed");
@@ -197,19 +147,16 @@ static void store_result(struct infra_sync *s, const char *result, const json_t 
 
 /* "shop/api: not ready in time", of the first service that failed. */
 static void explain_failure(int status, const json_t *answer, char out[400]) {
-  const json_t *detail = json_array_get(json_object_get(answer, "details"), 0);
   size_t i;
   json_t *one;
   snprintf(out, 400, "the deploy ended without a result");
-  if (status >= 400 && detail)
-    snprintf(out, 400, "%.150s: %.240s", text_of(detail, "path"), text_of(detail, "message"));
-  else if (status >= 400)
-    snprintf(out, 400, "%.390s", text_of(answer, "error"));
+  if (status >= 400)
+    own_request_refusal(answer, out);
   json_array_foreach(json_object_get(answer, "services"), i, one) {
-    const char *state = text_of(one, "state");
+    const char *state = json_text(one, "state");
     if (strcmp(state, "running") == 0 || strcmp(state, "stopped") == 0)
       continue;
-    snprintf(out, 400, "%.130s is %.20s%s%.220s", text_of(one, "service"), state, *text_of(one, "reason") ? ": " : "", text_of(one, "reason"));
+    snprintf(out, 400, "%.130s is %.20s%s%.220s", json_text(one, "service"), state, *json_text(one, "reason") ? ": " : "", json_text(one, "reason"));
     return;
   }
 }
@@ -230,7 +177,7 @@ static void on_deployed(void *arg, int status, const json_t *answer) {
 static void on_secrets(void *arg, int status, const json_t *answer) {
   struct infra_sync *s = arg;
   char why[500];
-  snprintf(why, sizeof why, "%.80s: %.400s", s->secrets_of, text_of(answer, "error"));
+  snprintf(why, sizeof why, "%.80s: %.400s", s->secrets_of, json_text(answer, "error"));
   own_request_free(s->deploy);
   s->deploy = NULL;
   if (status < 400)
@@ -287,26 +234,23 @@ static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
   char text[400];
   json_t *body = json_object_get(answer, "deploy"), *names = git_deploy_names(body);
   json_t *removed = names ? git_removed_names(&s->api->cache, old, names, &before) : NULL, *all = names ? json_copy(names) : NULL;
-  Model__GitState *state = edit(s);
   if (removed && json_array_size(removed) * 2 > before && strcmp(s->commit, s->confirmed) != 0) {
     list_removed(removed, before, text);
     store_result(s, "held", NULL, text);
-  } else if (state && removed && all && json_array_extend(all, removed) == 0 && set_services(state, all) && set_text(&state->result, "deploying") &&
-             set_text(&state->node, s->api->config->name) && set_text(&state->commit, s->commit) && set_text(&state->subject, s->subject)) {
+  } else if (names) {
+    json_array_extend(all, removed);
+    Model__GitState *state = edit_commit(s, "deploying", all);
+    api_set_text(&state->node, s->api->config->name);
     s->body = json_incref(body);
     s->names = json_incref(names);
     json_decref(s->encrypted);
     s->encrypted = json_incref(json_object_get(answer, "encrypted"));
-    PB_SET(state, ms, api_now_ms(s->api));
     bool forced = json_is_true(json_object_get(answer, "forced"));
     snprintf(text, sizeof text, "the branch was pushed by force: commit %.*s is no longer in it", SHORT, old ? PB_STR(old->commit) : "");
     store(s, state, forced ? "git.forced" : NULL, text);
-    state = NULL;
   } else {
     store_result(s, "failed", NULL, "no memory for the deploy");
   }
-  if (state)
-    model__git_state__free_unpacked(state, NULL);
   json_decref(names);
   json_decref(removed);
   json_decref(all);
@@ -375,10 +319,7 @@ static void store_fetch(struct infra_sync *s, const char *error) {
     return;
   }
   Model__GitState *state = edit(s);
-  if (state && !set_text(&state->fetch_error, error)) {
-    model__git_state__free_unpacked(state, NULL);
-    state = NULL;
-  }
+  api_set_text(&state->fetch_error, error);
   if (*error)
     log_warn("the infra repository was not fetched", "error", error);
   store(s, state, *error ? "git.fetch_failed" : NULL, error);
@@ -386,13 +327,13 @@ static void store_fetch(struct infra_sync *s, const char *error) {
 
 static void on_fetched(void *arg, json_t *answer, const struct err *err) {
   struct infra_sync *s = arg;
-  const char *error = err ? err->msg : text_of(answer, "error"), *fault = json_string_value(json_array_get(json_object_get(answer, "faults"), 0));
+  const char *error = err ? err->msg : json_text(answer, "error"), *fault = json_string_value(json_array_get(json_object_get(answer, "faults"), 0));
   s->fetch = NULL;
-  api_text_copy(s->commit, sizeof s->commit, text_of(answer, "commit"));
-  api_text_copy(s->subject, sizeof s->subject, text_of(answer, "subject"));
-  if (*text_of(answer, "known_hosts")) {
+  api_text_copy(s->commit, sizeof s->commit, json_text(answer, "commit"));
+  api_text_copy(s->subject, sizeof s->subject, json_text(answer, "subject"));
+  if (*json_text(answer, "known_hosts")) {
     free(s->hosts);
-    s->hosts = strdup(text_of(answer, "known_hosts"));
+    s->hosts = xstrdup(json_text(answer, "known_hosts"));
   }
   if (s->drift) {
     plan_drift(s, answer, fault ? fault : error);
@@ -429,7 +370,7 @@ static json_t *request_of(struct infra_sync *s, const Model__GitRepo *repo, stru
   json_decref(env);
   json_decref(signers);
   json_decref(registries);
-  tls_wipe(&key);
+  buf_wipe(&key);
   return request;
 }
 
@@ -465,9 +406,9 @@ static bool is_of_another(const struct infra_sync *s) {
 static void on_timer(void *arg) {
   struct infra_sync *s = arg;
   if (!s->api->store_connected) {
-    run_in(s, STORE_AGAIN);
+    worker_run_in(&s->worker, STORE_AGAIN);
   } else if (!s->busy && is_of_another(s)) {
-    run_in(s, s->asked ? STORE_AGAIN : LOOK_AGAIN);
+    worker_run_in(&s->worker, s->asked ? STORE_AGAIN : LOOK_AGAIN);
   } else if (!s->busy) {
     s->asked = false;
     start(s);
@@ -479,7 +420,7 @@ static void on_timer(void *arg) {
 static void check_branch(struct infra_sync *s) {
   s->again = s->busy;
   if (!s->busy)
-    run_in(s, 0);
+    worker_run_in(&s->worker, 0);
 }
 
 void infra_sync_now(struct infra_sync *s) {
@@ -503,7 +444,7 @@ void infra_sync_forget_host(struct infra_sync *s) {
 }
 
 bool infra_sync_is_busy(const struct infra_sync *s) {
-  return s && (s->busy || s->again || (s->full && loop_timer_is_set(&s->timer)));
+  return s && (s->busy || s->again || (s->full && loop_timer_is_set(&s->worker.timer)));
 }
 
 void infra_sync_settings_changed(struct infra_sync *s) {
@@ -532,30 +473,22 @@ void infra_sync_drift(struct infra_sync *s, struct api_request *r) {
   start(s);
 }
 
-struct infra_sync *infra_sync_open(struct api *api, struct err *err) {
-  struct infra_sync *s = calloc(1, sizeof *s);
-  if (!s) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
-  s->api = api;
-  s->statuses.api = api;
-  s->timer = (struct loop_timer){.cb = on_timer, .arg = s};
-  return s;
-}
-
-void infra_sync_close(struct infra_sync *s) {
-  if (!s)
-    return;
-  s->closing = true;
-  loop_timer_cancel(s->api->loop, &s->timer);
+static void stop(void *arg) {
+  struct infra_sync *s = arg;
   git_task_cancel(s->fetch);
   status_reports_close(&s->statuses);
   own_request_free(s->deploy);
   api_request_unref(s->drift);
-  s->fetch = NULL;
-  s->deploy = NULL;
-  s->drift = NULL;
-  if (!s->storing) /* else on_stored() frees it */
-    free_sync(s);
+  json_decref(s->body);
+  json_decref(s->names);
+  json_decref(s->encrypted);
+  free(s->hosts);
+  s->api->infra = NULL;
+}
+
+void infra_sync_open(struct api *api) {
+  static const struct worker_ops ops = {
+      .run = on_timer, .stored = on_stored, .stop = stop, .not_stored = "the state of the infra repository was not stored"};
+  struct infra_sync *s = api->infra = worker_new(api, sizeof *s, &ops);
+  s->api = s->statuses.api = api;
 }

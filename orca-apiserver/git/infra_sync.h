@@ -12,8 +12,7 @@
 
 #include "orca-apiserver/rest/api.h"
 
-struct infra_sync *infra_sync_open(struct api *api, struct err *err);
-void infra_sync_close(struct infra_sync *sync); /* takes NULL */
+void infra_sync_open(struct api *api);
 
 void infra_sync_now(struct infra_sync *sync); /* after a push; takes NULL */
 /* Call it when cluster.toml has changed. Takes NULL. */

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "common/crypto/crypto.h"
+#include "common/json_text.h"
 #include "common/spec/git_address.h"
 #include "orca-apiserver/state/json_out.h"
 
@@ -26,11 +27,6 @@ bool push_is_proven(const struct push_proof *proof, const void *secret, size_t s
 
 /* ---- the hosts' bodies ---- */
 
-static const char *text_at(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
-
 static void set_repo(struct push_event *e, const char *repo) {
   char name[PUSH_TEXT_MAX];
   if (git_address_name(repo, name))
@@ -48,26 +44,26 @@ static bool set_branch(struct push_event *e, const char *ref) {
 
 static void read_bitbucket(const json_t *body, const json_t *changes, struct push_event *e) {
   const json_t *now = json_object_get(json_array_get(changes, json_array_size(changes) - 1), "new");
-  set_repo(e, text_at(json_object_get(body, "repository"), "full_name"));
+  set_repo(e, json_text(json_object_get(body, "repository"), "full_name"));
   if (!json_is_object(now)) {
     e->other = "the branch was deleted";
-  } else if (strcmp(text_at(now, "type"), "branch") != 0) {
+  } else if (strcmp(json_text(now, "type"), "branch") != 0) {
     e->other = "not a push of a branch";
   } else {
-    api_text_copy(e->branch, sizeof e->branch, text_at(now, "name"));
-    api_text_copy(e->sha, sizeof e->sha, text_at(json_object_get(now, "target"), "hash"));
+    api_text_copy(e->branch, sizeof e->branch, json_text(now, "name"));
+    api_text_copy(e->sha, sizeof e->sha, json_text(json_object_get(now, "target"), "hash"));
     e->is_push = true;
   }
 }
 
 static void read_ci(const json_t *body, struct push_event *e) {
-  const char *ref = text_at(body, "ref");
-  set_repo(e, text_at(body, "repo"));
+  const char *ref = json_text(body, "ref");
+  set_repo(e, json_text(body, "repo"));
   if (!set_branch(e, ref)) {
     const char *tag = strncmp(ref, "refs/tags/", 10) == 0 ? ref + 10 : ref;
     api_text_copy(e->branch, sizeof e->branch, tag);
   }
-  api_text_copy(e->sha, sizeof e->sha, text_at(body, "sha"));
+  api_text_copy(e->sha, sizeof e->sha, json_text(body, "sha"));
   e->is_push = true;
 }
 
@@ -87,11 +83,11 @@ static int action_of(const char *action) {
 /* GitHub, Gitea and Forgejo */
 static void read_pull_request(const json_t *body, const json_t *pull, struct push_event *e) {
   const json_t *head = json_object_get(pull, "head"), *from = json_object_get(head, "repo");
-  const char *base = text_at(json_object_get(json_object_get(pull, "base"), "repo"), "full_name"), *own = text_at(from, "full_name");
-  int action = action_of(text_at(body, "action"));
-  set_repo(e, *base ? base : text_at(json_object_get(body, "repository"), "full_name"));
-  api_text_copy(e->branch, sizeof e->branch, text_at(head, "ref"));
-  api_text_copy(e->sha, sizeof e->sha, text_at(head, "sha"));
+  const char *base = json_text(json_object_get(json_object_get(pull, "base"), "repo"), "full_name"), *own = json_text(from, "full_name");
+  int action = action_of(json_text(body, "action"));
+  set_repo(e, *base ? base : json_text(json_object_get(body, "repository"), "full_name"));
+  api_text_copy(e->branch, sizeof e->branch, json_text(head, "ref"));
+  api_text_copy(e->sha, sizeof e->sha, json_text(head, "sha"));
   e->number = (uint64_t)json_integer_value(json_object_get(pull, "number"));
   e->is_pull_request = e->number && action >= 0;
   e->closed = action > 0;
@@ -104,43 +100,25 @@ static void read_pull_request(const json_t *body, const json_t *pull, struct pus
 /* GitLab */
 static void read_merge_request(const json_t *merge, struct push_event *e) {
   const json_t *source = json_object_get(merge, "source"), *target = json_object_get(merge, "target");
-  int action = action_of(text_at(merge, "action"));
-  set_repo(e, text_at(target, "path_with_namespace"));
-  api_text_copy(e->branch, sizeof e->branch, text_at(merge, "source_branch"));
-  api_text_copy(e->sha, sizeof e->sha, text_at(json_object_get(merge, "last_commit"), "id"));
+  int action = action_of(json_text(merge, "action"));
+  set_repo(e, json_text(target, "path_with_namespace"));
+  api_text_copy(e->branch, sizeof e->branch, json_text(merge, "source_branch"));
+  api_text_copy(e->sha, sizeof e->sha, json_text(json_object_get(merge, "last_commit"), "id"));
   e->number = (uint64_t)json_integer_value(json_object_get(merge, "iid"));
   e->is_pull_request = e->number && action >= 0;
   e->closed = action > 0;
-  e->fork = strcasecmp(text_at(source, "path_with_namespace"), e->repo) != 0;
+  e->fork = strcasecmp(json_text(source, "path_with_namespace"), e->repo) != 0;
   if (e->fork)
     snprintf(e->branch, sizeof e->branch, "refs/merge-requests/%" PRIu64 "/head", e->number);
   e->other = "a merge request";
 }
 
-void push_event_read(const json_t *body, struct push_event *e) {
-  *e = (struct push_event){0};
-  const json_t *changes = json_object_get(json_object_get(body, "push"), "changes");
-  if (json_array_size(changes)) {
-    read_bitbucket(body, changes, e);
-    return;
-  }
-  const json_t *pull = json_object_get(body, "pull_request"), *merge = json_object_get(body, "object_attributes");
-  if (json_is_object(pull) || strcmp(text_at(body, "object_kind"), "merge_request") == 0) {
-    if (json_is_object(pull))
-      read_pull_request(body, pull, e);
-    else
-      read_merge_request(merge, e);
-    return;
-  }
-  if (json_is_string(json_object_get(body, "repo"))) {
-    read_ci(body, e);
-    return;
-  }
-  const char *name = text_at(json_object_get(body, "repository"), "full_name"), *after = text_at(body, "after");
-  set_repo(e, *name ? name : text_at(json_object_get(body, "project"), "path_with_namespace"));
-  if (*text_at(body, "zen") || (json_object_get(body, "hook_id") && !*after))
+static void read_push(const json_t *body, struct push_event *e) {
+  const char *name = json_text(json_object_get(body, "repository"), "full_name"), *after = json_text(body, "after");
+  set_repo(e, *name ? name : json_text(json_object_get(body, "project"), "path_with_namespace"));
+  if (*json_text(body, "zen") || (json_object_get(body, "hook_id") && !*after))
     e->other = "a test of the connection";
-  else if (!*after || !set_branch(e, text_at(body, "ref")))
+  else if (!*after || !set_branch(e, json_text(body, "ref")))
     e->other = "not a push of a branch";
   else if (strspn(after, "0") == strlen(after))
     e->other = "the branch was deleted";
@@ -148,4 +126,19 @@ void push_event_read(const json_t *body, struct push_event *e) {
     e->is_push = true;
   if (e->is_push)
     api_text_copy(e->sha, sizeof e->sha, after);
+}
+
+void push_event_read(const json_t *body, struct push_event *e) {
+  const json_t *changes = json_object_get(json_object_get(body, "push"), "changes"), *pull = json_object_get(body, "pull_request");
+  *e = (struct push_event){0};
+  if (json_array_size(changes))
+    read_bitbucket(body, changes, e);
+  else if (json_is_object(pull))
+    read_pull_request(body, pull, e);
+  else if (strcmp(json_text(body, "object_kind"), "merge_request") == 0)
+    read_merge_request(json_object_get(body, "object_attributes"), e);
+  else if (json_is_string(json_object_get(body, "repo")))
+    read_ci(body, e);
+  else
+    read_push(body, e);
 }

@@ -14,7 +14,7 @@ static json_t *login_json(const struct api *api, const Model__Registry *login, s
     if (!json)
       err_set(err, ERR_MEMORY, "no memory for a login");
   }
-  tls_wipe(&password);
+  buf_wipe(&password);
   return json;
 }
 
@@ -23,11 +23,9 @@ json_t *registry_login_for(const struct api *api, const char *project, const cha
 }
 
 json_t *registry_login_all(const struct api *api) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&api->cache, API_REGISTRIES, &count);
+  struct api_records all = api_records(&api->cache, API_REGISTRIES);
   json_t *list = json_array();
-  for (size_t i = 0; list && i < count; i++) {
-    const Model__Registry *one = API_MSG(&all[i], Model__Registry);
+  for (const Model__Registry *one; (one = api_next(&all));) {
     struct err err;
     json_t *login = login_json(api, one, &err);
     if (!login) {

@@ -8,7 +8,7 @@
 
 /* {"username", "password"}: how services of the project log in at the registry; both are "" without a login. NULL: err. */
 json_t *registry_login_for(const struct api *api, const char *project, const char *host, struct err *err);
-/* [{"host", "project", "username", "password"}]; project "": for all. One that can't be decrypted is logged and left out. NULL: no memory. */
+/* [{"host", "project", "username", "password"}]; project "": for all. One that can't be decrypted is logged and left out. */
 json_t *registry_login_all(const struct api *api);
 
 #endif

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/json_text.h"
 #include "common/log.h"
 #include "common/tls/cert.h"
 #include "orca-apiserver/access/secrets.h"
@@ -10,23 +11,17 @@
 
 #define WAITING_MAX 200u
 
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
-
 static void send_next(struct status_reports *all);
 
 static void on_sent(void *arg, json_t *answer, const struct err *err) {
   struct status_reports *all = arg;
   all->task = NULL;
-  const char *why = err ? err->msg : text_of(answer, "error");
-  struct storec_txn *txn = *why ? storec_txn_new() : NULL;
-  if (*why)
+  const char *why = err ? err->msg : json_text(answer, "error");
+  if (*why) {
+    struct storec_txn *txn = storec_txn_new();
     log_warn("a commit's status was not set", "error", why);
-  if (txn) {
     api_service_event(all->api, txn, NULL, "git.status_failed", "", "", "the git host did not take the commit's status: %s", why);
-    all->api->commit(all->api->commit_arg, txn, api_ignore_commit, NULL);
+    api_commit(all->api, txn, api_ignore_commit, NULL);
   }
   send_next(all);
 }
@@ -45,7 +40,7 @@ static void send_next(struct status_reports *all) {
 static void drop_older(json_t *waiting, const struct status_report *report) {
   for (size_t i = json_array_size(waiting); i-- > 0;) {
     const json_t *one = json_object_get(json_array_get(waiting, i), "status");
-    if (strcmp(text_of(one, "context"), report->context) == 0 && strcmp(text_of(one, "commit"), report->commit) == 0)
+    if (strcmp(json_text(one, "context"), report->context) == 0 && strcmp(json_text(one, "commit"), report->commit) == 0)
       json_array_remove(waiting, i);
   }
 }
@@ -70,7 +65,7 @@ void status_report_send(struct status_reports *all, const struct status_report *
                                                   description, "context", report->context, "url", report->url ? report->url : ""));
     send_next(all);
   }
-  tls_wipe(&token);
+  buf_wipe(&token);
 }
 
 void status_reports_close(struct status_reports *all) {

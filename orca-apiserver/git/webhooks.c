@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-apiserver/deploy/build_request.h"
 #include "orca-apiserver/deploy/preview_request.h"
@@ -18,12 +19,7 @@
 #define SUCCEEDED_MAX 200u
 
 const Model__Webhook *webhook_get(const struct api_cache *cache, const char *id, uint64_t *mod) {
-  char key[KEY_MAX];
-  key_named(key, KEY_WEBHOOKS, id);
-  const struct api_object *object = api_cache_object(cache, API_WEBHOOKS, key);
-  if (mod)
-    *mod = object ? object->mod : 0;
-  return object ? (const Model__Webhook *)(const void *)object->msg : NULL;
+  return api_record(cache, API_WEBHOOKS, id, mod);
 }
 
 void webhook_delivery_json(const Model__WebhookDelivery *d, struct api_json *json) {
@@ -73,18 +69,13 @@ static int redeploy(struct api_write *w, const Model__Webhook *hook, struct stor
     return number ? 0 : -1;
   }
   Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
-  if (!s)
-    return err_set(err, ERR_MEMORY, "no memory for a change");
   PB_SET(s, updated_ms, api_now_ms(w->api));
   int rc = api_redeploy(w->api, w->request, s, txn, err);
   if (rc == 0) {
-    char key[KEY_MAX];
-    key_service(key, KEY_SERVICES, s->project, s->name);
-    storec_if_mod_revision(txn, key, mod);
-    storec_put_message(txn, key, &s->base, 0);
+    api_put_service(txn, mod, s);
     snprintf(done, 300, "%s/%s: revision %" PRIu64 " pulls the image again", s->project, s->name, s->revision);
   }
-  model__service__free_unpacked(s, NULL);
+  pb_free(s);
   return rc;
 }
 
@@ -127,65 +118,39 @@ void webhook_target(const Model__Webhook *hook, char out[WEBHOOK_TARGET_MAX]) {
 
 /* ---- the record ---- */
 
-static Model__WebhookDelivery *entry_new(const struct webhook_delivery *d, int64_t now_ms, const char *result, const char *message) {
-  Model__WebhookDelivery *entry = malloc(sizeof *entry);
-  if (!entry)
-    return NULL;
-  model__webhook_delivery__init(entry);
+static void add_entry(Model__Webhook *hook, const struct webhook_delivery *d, int64_t now_ms, const char *result, const char *message) {
+  Model__WebhookDelivery *entry = pb_new(&model__webhook_delivery__descriptor);
   PB_SET(entry, ms, now_ms);
-  entry->host = strdup(d->host);
-  entry->branch = strdup(d->event.branch);
-  entry->sha = strdup(d->event.sha);
-  entry->result = strdup(result);
-  entry->message = strdup(message);
-  if (entry->host && entry->branch && entry->sha && entry->result && entry->message)
-    return entry;
-  model__webhook_delivery__free_unpacked(entry, NULL);
-  return NULL;
-}
-
-/* Takes entry. */
-static int add_entry(Model__Webhook *hook, Model__WebhookDelivery *entry) {
+  entry->host = xstrdup(d->host);
+  entry->branch = xstrdup(d->event.branch);
+  entry->sha = xstrdup(d->event.sha);
+  entry->result = xstrdup(result);
+  api_set_text(&entry->message, message);
   if (hook->n_deliveries >= LISTED_MAX) {
-    model__webhook_delivery__free_unpacked(hook->deliveries[0], NULL);
+    pb_free(hook->deliveries[0]);
     memmove(hook->deliveries, hook->deliveries + 1, --hook->n_deliveries * sizeof(void *));
   }
-  Model__WebhookDelivery **list = reallocarray(hook->deliveries, hook->n_deliveries + 1, sizeof *list);
-  if (!list) {
-    model__webhook_delivery__free_unpacked(entry, NULL);
-    return -1;
-  }
-  hook->deliveries = list;
+  hook->deliveries = xreallocarray(hook->deliveries, hook->n_deliveries + 1, sizeof *hook->deliveries);
   hook->deliveries[hook->n_deliveries++] = entry;
-  return 0;
 }
 
-static int add_succeeded(Model__Webhook *hook, const uint8_t digest[32]) {
+static void add_succeeded(Model__Webhook *hook, const uint8_t digest[32]) {
   if (hook->n_succeeded >= SUCCEEDED_MAX) {
     free(hook->succeeded[0].data);
     memmove(hook->succeeded, hook->succeeded + 1, --hook->n_succeeded * sizeof *hook->succeeded);
   }
-  ProtobufCBinaryData *list = reallocarray(hook->succeeded, hook->n_succeeded + 1, sizeof *list);
-  uint8_t *copy = malloc(32);
-  if (list)
-    hook->succeeded = list;
-  if (!list || !copy) {
-    free(copy);
-    return -1;
-  }
-  memcpy(copy, digest, 32);
-  hook->succeeded[hook->n_succeeded++] = (ProtobufCBinaryData){.len = 32, .data = copy};
-  return 0;
+  hook->succeeded = xreallocarray(hook->succeeded, hook->n_succeeded + 1, sizeof *hook->succeeded);
+  hook->succeeded[hook->n_succeeded++] = (ProtobufCBinaryData){.len = 32, .data = xmemdup(digest, 32)};
 }
 
-int webhook_deliver(struct api_write *w, const char *id, struct webhook_delivery *d, struct storec_txn *txn, struct api_json *json, bool *ret_failed,
-                    struct err *err) {
+void webhook_deliver(struct api_write *w, const char *id, struct webhook_delivery *d, struct storec_txn *txn, struct api_json *json,
+                     bool *ret_failed) {
   uint64_t mod;
-  char message[300], key[KEY_MAX];
+  char message[300];
   struct err why;
   const Model__Webhook *old = webhook_get(&w->api->cache, id, &mod);
   if (!old) /* deleted meanwhile */
-    return 0;
+    return;
   const char *result = "ignored";
   if (!is_ignored(old, d, message)) {
     bool ok = (old->infra                     ? fetch(w->api, d, message, &why)
@@ -200,21 +165,16 @@ int webhook_deliver(struct api_write *w, const char *id, struct webhook_delivery
     *ret_failed |= !ok;
   }
   Model__Webhook *hook = (Model__Webhook *)(void *)pb_clone(&old->base);
-  Model__WebhookDelivery *entry = hook ? entry_new(d, api_now_ms(w->api), result, (pb_make_utf8(message), message)) : NULL;
-  bool ok = entry && add_entry(hook, entry) == 0 && (d->is_test || strcmp(result, "deployed") != 0 || add_succeeded(hook, d->digest) == 0);
-  if (ok) {
-    char service[WEBHOOK_TARGET_MAX];
-    webhook_target(hook, service);
-    key_named(key, KEY_WEBHOOKS, id);
-    storec_if_mod_revision(txn, key, mod);
-    storec_put_message(txn, key, &hook->base, 0);
-    api_json_object(json, NULL);
-    api_json_str(json, "webhook", id);
-    api_json_str(json, "service", service);
-    webhook_delivery_json(hook->deliveries[hook->n_deliveries - 1], json);
-    api_json_object_end(json);
-  }
-  if (hook)
-    model__webhook__free_unpacked(hook, NULL);
-  return ok ? 0 : err_set(err, ERR_MEMORY, "no memory for a delivery");
+  add_entry(hook, d, api_now_ms(w->api), result, message);
+  if (!d->is_test && strcmp(result, "deployed") == 0)
+    add_succeeded(hook, d->digest);
+  char service[WEBHOOK_TARGET_MAX];
+  webhook_target(hook, service);
+  api_put(txn, API_WEBHOOKS, id, mod, &hook->base);
+  api_json_object(json, NULL);
+  api_json_str(json, "webhook", id);
+  api_json_str(json, "service", service);
+  webhook_delivery_json(hook->deliveries[hook->n_deliveries - 1], json);
+  api_json_object_end(json);
+  pb_free(hook);
 }

@@ -28,9 +28,9 @@ void webhook_target(const Model__Webhook *hook, char out[WEBHOOK_TARGET_MAX]);
 const Model__Webhook *webhook_get(const struct api_cache *cache, const char *id, uint64_t *mod);
 
 /* Adds to txn what the delivery changes, and its result in the webhook's record. *ret_failed: the webhook matches, but its service can't be deployed.
- * Writes the result to json as an object. -1: no memory. */
-int webhook_deliver(struct api_write *w, const char *id, struct webhook_delivery *delivery, struct storec_txn *txn, struct api_json *json,
-                    bool *ret_failed, struct err *err);
+ * Writes the result to json as an object. */
+void webhook_deliver(struct api_write *w, const char *id, struct webhook_delivery *d, struct storec_txn *txn, struct api_json *json,
+                     bool *ret_failed);
 
 /* The fields of a delivery's result, also in lists. */
 void webhook_delivery_json(const Model__WebhookDelivery *delivery, struct api_json *json);

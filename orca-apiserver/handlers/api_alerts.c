@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-apiserver/alerts/alert_conditions.h"
 #include "orca-apiserver/alerts/alerts.h"
@@ -25,12 +26,10 @@ static void alert_json(const Model__Alert *alert, struct api_json *json) {
 }
 
 void api_get_alerts(struct api_request *r) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&r->api->cache, API_ALERTS, &count);
+  struct api_records all = api_records(&r->api->cache, API_ALERTS);
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, "alerts");
-  for (size_t i = 0; i < count; i++) {
-    const Model__Alert *alert = API_MSG(&all[i], Model__Alert);
+  for (const Model__Alert *alert; (alert = api_next(&all));) {
     if (PB_GET(alert, ended_ms, 0) || !may_see(r, alert))
       continue;
     api_json_object(&json, NULL);
@@ -43,41 +42,27 @@ void api_get_alerts(struct api_request *r) {
 
 /* ---- silence ---- */
 
-struct change {
-  char id[ALERT_ID_MAX];
-};
-
 static int build_silence(struct api_write *w, struct storec_txn *txn, struct err *err) {
-  const struct change *c = w->ctx;
-  char key[KEY_MAX];
-  key_named(key, KEY_ALERTS, c->id);
-  const struct api_object *object = api_cache_object(&w->api->cache, API_ALERTS, key);
-  const Model__Alert *old = object ? (const Model__Alert *)(const void *)object->msg : NULL;
+  const char *id = w->ctx;
+  uint64_t mod;
+  const Model__Alert *old = api_record(&w->api->cache, API_ALERTS, id, &mod);
   if (!old || !may_see(w->request, old))
-    return err_set(err, ERR_NOT_FOUND, "alert not found: %.100s", c->id);
+    return err_set(err, ERR_NOT_FOUND, "alert not found: %.100s", id);
   Model__Alert alert = *old;
   alert.silenced_by = w->request->who.name;
-  storec_if_mod_revision(txn, key, object->mod);
-  storec_put_message(txn, key, &alert.base, 0);
+  api_put(txn, API_ALERTS, id, mod, &alert.base);
   return 0;
 }
 
 static void answer_silence(struct api_write *w) {
-  const struct change *c = w->ctx;
-  struct api_json json = api_reply_json(w->request, 200);
-  api_json_str(&json, "id", c->id);
-  api_reply_end(w->request);
+  api_reply_one(w->request, "id", w->ctx);
 }
 
 void api_post_alert_silence(struct api_request *r) {
-  struct change *c = calloc(1, sizeof *c);
-  if (!c) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a change");
-    return;
-  }
-  api_text_copy(c->id, sizeof c->id, r->param);
-  api_audit_target(r, "", "alert %s", c->id);
-  api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_silence, .answer = answer_silence, .free_ctx = free, .ctx = c});
+  char *id = xmalloc(ALERT_ID_MAX);
+  api_text_copy(id, ALERT_ID_MAX, r->param);
+  api_audit_target(r, "", "alert %s", id);
+  api_write_start(r, build_silence, answer_silence, id, free);
 }
 
 /* ---- test ---- */
@@ -98,11 +83,10 @@ void api_post_alerts_test(struct api_request *r) {
   struct err err;
   if (!api_requires_all_projects(r))
     return;
-  api_request_ref(r);
-  if (r->api->alerts && alerts_test(r->api->alerts, on_tested, r, &err) == 0)
-    return;
   if (!r->api->alerts)
-    err_set(&err, ERR_UNAVAILABLE, "this apiserver sends no alerts");
-  api_fail(r, &err);
-  api_request_unref(r);
+    api_fail_with(r, ERR_UNAVAILABLE, "this apiserver sends no alerts");
+  else if (alerts_test(r->api->alerts, on_tested, r, &err) < 0)
+    api_fail(r, &err);
+  else
+    api_request_ref(r);
 }

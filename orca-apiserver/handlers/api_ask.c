@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "orca-apiserver/assistant/conversation.h"
 #include "orca-apiserver/assistant/tool_run.h"
 #include "orca-apiserver/rest/routes.h"
@@ -84,7 +85,7 @@ static void add_error(struct answer *a, const char *why) {
 /* The text of the first code block, or all. */
 static char *code_of(const char *text) {
   const char *block = strstr(text, "```"), *start = block ? strchr(block, '\n') : NULL, *end = start ? strstr(start, "```") : NULL;
-  return start ? strndup(start + 1, end ? (size_t)(end - start - 1) : strlen(start + 1)) : strdup(text);
+  return start ? xstrndup(start + 1, end ? (size_t)(end - start - 1) : strlen(start + 1)) : xstrdup(text);
 }
 
 static void correct(struct answer *a, const char *why) {
@@ -170,11 +171,7 @@ static void start(struct api_request *r, bool is_file) {
     api_reply_end(r);
     return;
   }
-  struct answer *a = calloc(1, sizeof *a);
-  if (!a) {
-    api_fail_with(r, ERR_MEMORY, "no memory for an answer");
-    return;
-  }
+  struct answer *a = xcalloc(1, sizeof *a);
   *a = (struct answer){.request = r, .events = BUF_INIT(EVENTS_MAX), .is_file = is_file};
   a->redactor = is_file ? redactor_new(&r->api->cache, &r->api->keyring, &err) : NULL;
   const struct conversation_options options = {.api = r->api,

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
@@ -45,7 +46,7 @@ static Model__AuditEntry *unpack_visible(const struct filter *f, const struct ap
   Model__AuditEntry *e = object->mod > f->after ? unpack(object) : NULL;
   if (!e || visible(f, e))
     return e;
-  model__audit_entry__free_unpacked(e, NULL);
+  pb_free(e);
   return NULL;
 }
 
@@ -98,8 +99,7 @@ static enum api_piece fill(void *arg, struct buf *out) {
       entry_json(all[i].key, e, object->mod, &json);
       buf_add_byte(out, '\n');
     }
-    if (e)
-      model__audit_entry__free_unpacked(e, NULL);
+    pb_free(e);
   }
   snprintf(f->next, sizeof f->next, "%s", i < count ? all[i].key : "");
   if (i == count)
@@ -112,11 +112,7 @@ static enum api_piece fill(void *arg, struct buf *out) {
 static const struct api_stream_ops follow_ops = {.fill = fill, .free = free};
 
 static void start_follow(struct api_request *r, const struct filter *filter) {
-  struct filter *f = malloc(sizeof *f);
-  if (!f) {
-    api_fail_with(r, ERR_MEMORY, "no memory to follow the audit log");
-    return;
-  }
+  struct filter *f = xmalloc(sizeof *f);
   *f = *filter;
   if (r->last_event_id)
     f->after = strtoull(r->last_event_id, NULL, 10);
@@ -145,8 +141,7 @@ void api_get_audit(struct api_request *r) {
   while (first > 0 && kept < limit) {
     Model__AuditEntry *e = unpack_visible(&f, all[--first].value);
     kept += e != NULL;
-    if (e)
-      model__audit_entry__free_unpacked(e, NULL);
+    pb_free(e);
   }
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, "entries");
@@ -155,7 +150,7 @@ void api_get_audit(struct api_request *r) {
     if (!e)
       continue;
     entry_json(all[i].key, e, ((const struct api_object *)all[i].value)->mod, &json);
-    model__audit_entry__free_unpacked(e, NULL);
+    pb_free(e);
   }
   api_json_array_end(&json);
   api_json_u64(&json, "revision", r->api->cache.revision);

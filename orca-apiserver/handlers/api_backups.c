@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/spec.h"
@@ -17,12 +18,10 @@
 void api_get_backups(struct api_request *r) {
   const struct api_cache *cache = &r->api->cache;
   const char *project = api_request_query(r, "project"), *service = api_request_query(r, "service");
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_BACKUPS, &count);
+  struct api_records all = api_records(cache, API_BACKUPS);
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, "backups");
-  for (size_t i = 0; i < count; i++) {
-    const Model__Backup *b = API_MSG(&all[i], Model__Backup);
+  for (const Model__Backup *b; (b = api_next(&all));) {
     if ((project && strcmp(project, PB_STR(b->project)) != 0) || (service && strcmp(service, PB_STR(b->service)) != 0) ||
         !api_auth_sees(cache, &r->who, PB_STR(b->project)))
       continue;
@@ -76,16 +75,12 @@ static void answer(struct api_write *w) {
 
 static int build_new(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct change *c = w->ctx;
-  uint64_t mod, number;
-  const Model__Service *service = api_find_service_err(w->request, &mod, err);
+  uint64_t number;
+  const Model__Service *service = api_find_service_err(w->request, NULL, err);
   if (!service || backup_add_record(w->api, service, w->request->who.name, txn, &number, err) < 0)
     return -1;
   api_service_event(w->api, txn, w->request, "backup.requested", service->project, service->name, "a backup was requested");
-  Model__Backup b = MODEL__BACKUP__INIT;
-  b.project = service->project;
-  b.service = service->name;
-  b.number = number;
-  backup_id(&b, c->id);
+  backup_id(&(Model__Backup){.project = service->project, .service = service->name, .number = number}, c->id);
   return 0;
 }
 
@@ -126,29 +121,14 @@ static void free_change(void *ctx) {
 void api_post_backup_key(struct api_request *r) {
   if (!api_requires_all_projects(r))
     return;
-  struct change *c = calloc(1, sizeof *c);
-  if (!c) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a key");
-    return;
-  }
+  struct change *c = xcalloc(1, sizeof *c);
   c->ring = &r->api->keyring;
   c->ring->sealing++;
   api_audit_target(r, "", "key of the cluster's backups");
-  api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_key, .answer = answer_key, .free_ctx = free_change, .ctx = c});
+  api_write_start(r, build_key, answer_key, c, free_change);
 }
 
 /* ---- new backups ---- */
-
-static void start(struct api_request *r, struct change *c, int (*build)(struct api_write *, struct storec_txn *, struct err *)) {
-  api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build, .answer = answer, .free_ctx = free, .ctx = c});
-}
-
-static struct change *change_new(struct api_request *r) {
-  struct change *c = calloc(1, sizeof *c);
-  if (!c)
-    api_fail_with(r, ERR_MEMORY, "no memory for a change");
-  return c;
-}
 
 void api_post_backup(struct api_request *r) {
   const char *service = json_string_value(json_object_get(r->json, "service"));
@@ -157,23 +137,15 @@ void api_post_backup(struct api_request *r) {
     return;
   }
   api_text_copy(r->param, sizeof r->param, service);
-  struct change *c = change_new(r);
-  if (c)
-    start(r, c, build_new);
+  api_write_start(r, build_new, answer, xcalloc(1, sizeof(struct change)), free);
 }
 
 /* An instance that could write to the volume while it is restored. */
 static const Model__Instance *user_of(const struct api_cache *cache, const char *project, const char *volume) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_INSTANCES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Instance *instance = API_MSG(&all[i], Model__Instance);
-    const Model__Revision *revision =
-        strcmp(PB_STR(instance->project), project) == 0 ? api_cache_revision(cache, instance->project, instance->service, instance->revision) : NULL;
-    for (size_t k = 0; revision && revision->spec && k < revision->spec->n_volumes; k++)
-      if (strcmp(PB_STR(revision->spec->volumes[k]->source), volume) == 0)
-        return instance;
-  }
+  struct api_records all = api_records(cache, API_INSTANCES);
+  for (const Model__Instance *instance; (instance = api_next(&all));)
+    if (strcmp(PB_STR(instance->project), project) == 0 && api_spec_volume(api_spec(cache, project, instance->service, instance->revision), volume))
+      return instance;
   return NULL;
 }
 
@@ -219,8 +191,7 @@ static int build_use(struct api_write *w, struct storec_txn *txn, struct err *er
   use.volume = *c->volume ? c->volume : NULL;
   *(c->restore ? &record.restore : &record.verify) = &use;
   key_numbered(key, KEY_BACKUPS, b->project, b->service, b->number);
-  storec_if_mod_revision(txn, key, mod);
-  storec_put_message(txn, key, &record.base, 0);
+  api_put_at(txn, key, mod, &record.base);
   api_service_event(w->api, txn, w->request, c->restore ? "backup.restore_requested" : "backup.proof_requested", b->project, b->service,
                     "of backup %s", c->id);
   return 0;
@@ -229,13 +200,11 @@ static int build_use(struct api_write *w, struct storec_txn *txn, struct err *er
 static void start_use(struct api_request *r, struct change *c) {
   api_text_copy(c->id, sizeof c->id, r->param);
   api_audit_target(r, "", "backup %s", c->id);
-  start(r, c, build_use);
+  api_write_start(r, build_use, answer, xmemdup(c, sizeof *c), free);
 }
 
 void api_post_backup_verify(struct api_request *r) {
-  struct change *c = change_new(r);
-  if (c)
-    start_use(r, c);
+  start_use(r, &(struct change){0});
 }
 
 static bool take_volume(struct api_request *r, const char *key, char out[65]) {
@@ -249,25 +218,11 @@ static bool take_volume(struct api_request *r, const char *key, char out[65]) {
   return false;
 }
 
-static bool has_known_keys(struct api_request *r) {
-  const char *key;
-  json_t *value;
-  json_object_foreach(r->json, key, value) {
-    if (strcmp(key, "volume") == 0 || strcmp(key, "to") == 0)
-      continue;
-    api_fail_with(r, ERR_INVALID, "unknown key: volume and to are known");
-    return false;
-  }
-  return true;
-}
-
 void api_post_backup_restore(struct api_request *r) {
-  struct change *c = change_new(r);
-  if (!c)
-    return;
-  c->restore = true;
-  if (has_known_keys(r) && take_volume(r, "volume", c->volume) && take_volume(r, "to", c->to))
-    start_use(r, c);
-  else
-    free(c);
+  struct change c = {.restore = true};
+  size_t known = (json_object_get(r->json, "volume") != NULL) + (json_object_get(r->json, "to") != NULL);
+  if (json_object_size(r->json) > known)
+    api_fail_with(r, ERR_INVALID, "unknown key: volume and to are known");
+  else if (take_volume(r, "volume", c.volume) && take_volume(r, "to", c.to))
+    start_use(r, &c);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-apiserver/builds/builds.h"
 #include "orca-apiserver/deploy/build_request.h"
@@ -28,8 +29,7 @@ static void build_json(const Model__Build *b, struct api_json *json) {
 }
 
 void api_get_builds(struct api_request *r) {
-  uint64_t mod;
-  const Model__Service *s = api_find_service(r, &mod);
+  const Model__Service *s = api_find_service(r);
   size_t count;
   if (!s)
     return;
@@ -62,8 +62,7 @@ static void asked_free(void *ctx) {
 
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct asked *a = w->ctx;
-  uint64_t mod;
-  const Model__Service *s = api_find_service_err(w->request, &mod, err);
+  const Model__Service *s = api_find_service_err(w->request, NULL, err);
   if (!s)
     return -1;
   api_audit_target(w->request, s->project, "build of %s/%s", s->project, s->name);
@@ -90,15 +89,9 @@ static void answer(struct api_write *w) {
 }
 
 static void start(struct api_request *r, int archive) {
-  struct asked *a = calloc(1, sizeof *a);
-  if (!a) {
-    if (archive >= 0)
-      close(archive);
-    api_fail_with(r, ERR_MEMORY, "no memory for a build");
-    return;
-  }
+  struct asked *a = xcalloc(1, sizeof *a);
   a->archive = archive;
-  api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build, .answer = answer, .free_ctx = asked_free, .ctx = a});
+  api_write_start(r, build, answer, a, asked_free);
 }
 
 void api_post_build(struct api_request *r) {
@@ -106,9 +99,8 @@ void api_post_build(struct api_request *r) {
 }
 
 void api_post_build_files(struct api_request *r) {
-  uint64_t mod;
   int archive = r->archive;
-  if (!api_find_service(r, &mod))
+  if (!api_find_service(r))
     return;
   r->archive = -1;
   if (archive >= 0)
@@ -130,12 +122,9 @@ static void write_text(const uint8_t *data, size_t len, struct buf *out) {
   char text[TEXT_MAX + 1], clean[TEXT_MAX + 1];
   snprintf(text, sizeof text, "%.*s", (int)len, (const char *)data);
   api_text_copy(clean, sizeof clean, text);
-  buf_add_str(out, "event: output\ndata: ");
-  struct api_json json = {.out = out};
-  api_json_object(&json, NULL);
+  struct api_json json = api_event_begin(out, "output");
   api_json_str(&json, "text", clean);
-  api_json_object_end(&json);
-  buf_add_str(out, "\n\n");
+  api_event_end(&json);
 }
 
 /* Up to a line's end, where there is one: characters of several bytes stay whole. */
@@ -162,30 +151,25 @@ static enum api_piece fill(void *arg, struct buf *out) {
     return API_PIECE_SOME;
   if (b && f->follow && !api_build_is_over(b))
     return out->len > before ? API_PIECE_SOME : API_PIECE_NONE;
-  buf_add_str(out, "event: done\ndata: ");
-  struct api_json json = {.out = out};
-  api_json_object(&json, NULL);
+  struct api_json json = api_event_begin(out, "done");
   if (b)
     build_json(b, &json);
-  api_json_object_end(&json);
-  buf_add_str(out, "\n\n");
+  api_event_end(&json);
   return API_PIECE_LAST;
 }
 
 void api_get_build_output(struct api_request *r) {
   static const struct api_stream_ops ops = {.fill = fill, .free = free};
-  uint64_t mod;
-  const Model__Service *s = api_find_service(r, &mod);
+  const Model__Service *s = api_find_service(r);
   const char *wanted = api_request_query(r, "build");
   if (!s)
     return;
   const Model__Build *b = api_build_get(&r->api->cache, s->project, s->name, wanted ? strtoull(wanted, NULL, 10) : 0, NULL);
-  struct follower *f = b ? calloc(1, sizeof *f) : NULL;
-  if (!f) {
-    api_fail_with(r, b ? ERR_MEMORY : ERR_NOT_FOUND, b ? "no memory" : "%s/%s has no such build: `orcactl build %s/%s --list` shows them", s->project,
-                  s->name, s->project, s->name);
+  if (!b) {
+    api_fail_with(r, ERR_NOT_FOUND, "%s/%s has no such build: `orcactl build %s/%s --list` shows them", s->project, s->name, s->project, s->name);
     return;
   }
+  struct follower *f = xmalloc(sizeof *f);
   *f = (struct follower){.api = r->api, .number = b->number, .follow = api_request_flag(r, "follow")};
   snprintf(f->project, sizeof f->project, "%s", s->project);
   snprintf(f->name, sizeof f->name, "%s", s->name);

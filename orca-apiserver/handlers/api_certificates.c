@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "common/tls/cert.h"
@@ -26,15 +27,13 @@ static void domain_json(struct api_request *r, const char *service, const char *
 
 void api_get_certificates(struct api_request *r) {
   const struct api_cache *cache = &r->api->cache;
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
+  struct api_records all = api_records(cache, API_SERVICES);
   char of_api[SPEC_DOMAIN_MAX];
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, "certificates");
   if (spec_api_domain(api_cache_cluster(cache, NULL), of_api))
     domain_json(r, "", of_api, &json);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *service = API_MSG(&all[i], Model__Service);
+  for (const Model__Service *service; (service = api_next(&all));) {
     const Model__Revision *revision = api_cache_revision(cache, PB_STR(service->project), PB_STR(service->name), service->revision);
     char id[INSTANCE_ID_MAX];
     if (!revision || !revision->spec || !api_auth_sees(cache, &r->who, PB_STR(service->project)))
@@ -101,8 +100,7 @@ struct change {
 
 static void change_free(void *ctx) {
   struct change *c = ctx;
-  if (c->cert)
-    model__certificate__free_unpacked(c->cert, NULL);
+  pb_free(c->cert);
   free(c);
 }
 
@@ -120,14 +118,7 @@ static int build_change(struct api_write *w, struct storec_txn *txn, struct err 
 
 static void answer_change(struct api_write *w) {
   const struct change *c = w->ctx;
-  struct api_json json = api_reply_json(w->request, 200);
-  api_json_str(&json, "name", c->name);
-  api_reply_end(w->request);
-}
-
-static bool sees(void *arg, const char *project) {
-  const struct api_request *r = arg;
-  return api_auth_sees(&r->api->cache, &r->who, project);
+  api_reply_one(w->request, "name", c->name);
 }
 
 /* NULL: the request was answered, because the name is invalid or belongs to a service that the token can't see. */
@@ -142,7 +133,7 @@ static struct change *change_new(struct api_request *r) {
   claim.project = claim.name = nobody;
   claim.domains = domains;
   claim.n_domains = 1;
-  if (api_domain_of_others(&r->api->cache, &claim, sees, r)) {
+  if (api_domain_of_others(&r->api->cache, &claim, api_request_sees, r)) {
     api_fail_with(r, ERR_DENIED, "%s belongs to another project", ascii);
     return NULL;
   }
@@ -151,18 +142,9 @@ static struct change *change_new(struct api_request *r) {
     api_fail_with(r, ERR_DENIED, "%s is the API's own name: this needs an admin token for all projects", ascii);
     return NULL;
   }
-  struct change *c = calloc(1, sizeof *c);
-  if (!c) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a certificate");
-    return NULL;
-  }
+  struct change *c = xcalloc(1, sizeof *c);
   snprintf(c->name, sizeof c->name, "%.*s", SITE_NAME_MAX - 1, ascii);
   return c;
-}
-
-static void start(struct api_request *r, struct change *c) {
-  api_write_start(
-      &(struct api_write){.api = r->api, .request = r, .build = build_change, .answer = answer_change, .free_ctx = change_free, .ctx = c});
 }
 
 static int fill(struct api_request *r, struct change *c, const char *chain, const char *key_pem, struct err *err) {
@@ -170,10 +152,7 @@ static int fill(struct api_request *r, struct change *c, const char *chain, cons
   const struct keyring_key *key = keyring_current(&r->api->keyring, secrets_current_key(&r->api->cache, NULL), err);
   if (!key || tls_pair_check(chain, strlen(chain), key_pem, strlen(key_pem), c->name, now / 1000, err) < 0)
     return -1;
-  c->cert = malloc(sizeof *c->cert);
-  if (!c->cert)
-    return err_set(err, ERR_MEMORY, "no memory for a certificate");
-  model__certificate__init(c->cert);
+  c->cert = pb_new(&model__certificate__descriptor);
   PB_SET(c->cert, own, 1);
   if (site_cert_set_chain(c->cert, chain, now, err) < 0)
     return -1;
@@ -189,7 +168,7 @@ void api_put_certificate(struct api_request *r) {
   if (!chain || !key || json_object_size(r->json) != 2)
     err_set(&err, ERR_INVALID, "want `chain` and `key`, PEM texts, and nothing else");
   else if (fill(r, c, chain, key, &err) == 0) {
-    start(r, c);
+    api_write_start(r, build_change, answer_change, c, change_free);
     return;
   }
   api_fail(r, &err);
@@ -206,24 +185,20 @@ static int build_retry(struct api_write *w, struct storec_txn *txn, struct err *
     return err_set(err, ERR_NOT_FOUND, "no certificate was ordered for %s", c->name);
   if (!*PB_STR(before->last_error))
     return err_set(err, ERR_CONFLICT, "%s has no failed order to repeat", c->name);
-  Model__Certificate *cert = (Model__Certificate *)(void *)pb_clone(&before->base);
-  if (!cert)
-    return err_set(err, ERR_MEMORY, "no memory for a certificate");
-  PB_SET(cert, next_try_ms, 0);
-  site_cert_write(txn, c->name, mod, cert);
-  model__certificate__free_unpacked(cert, NULL);
+  Model__Certificate cert = *before; /* shares its texts */
+  PB_SET(&cert, next_try_ms, 0);
+  site_cert_write(txn, c->name, mod, &cert);
   return 0;
 }
 
 void api_post_certificate_retry(struct api_request *r) {
   struct change *c = change_new(r);
   if (c)
-    api_write_start(
-        &(struct api_write){.api = r->api, .request = r, .build = build_retry, .answer = answer_change, .free_ctx = change_free, .ctx = c});
+    api_write_start(r, build_retry, answer_change, c, change_free);
 }
 
 void api_delete_certificate(struct api_request *r) {
   struct change *c = change_new(r);
   if (c)
-    start(r, c);
+    api_write_start(r, build_change, answer_change, c, change_free);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/domains.h"
@@ -32,26 +33,12 @@ struct change {
   uint32_t now_replicas;
 };
 
-static Model__Service *edit_service(const Model__Service *s, int64_t now_ms, struct err *err) {
-  Model__Service *copy = (Model__Service *)(void *)pb_clone(&s->base);
-  if (!copy)
-    err_set(err, ERR_MEMORY, "no memory for a change");
-  else
-    PB_SET(copy, updated_ms, now_ms);
-  return copy;
-}
-
-static bool sees(void *arg, const char *project) {
-  struct api_request *r = arg;
-  return api_auth_sees(&r->api->cache, &r->who, project);
-}
-
-static int put_service(struct storec_txn *txn, const Model__Service *s, uint64_t mod) {
+static void purge_service(struct api_write *w, const Model__Service *s, uint64_t mod, struct storec_txn *txn) {
   char key[KEY_MAX];
   key_service(key, KEY_SERVICES, s->project, s->name);
   storec_if_mod_revision(txn, key, mod);
-  storec_put_message(txn, key, &s->base, 0);
-  return 0;
+  api_gc_purge_service(&w->api->cache, s->project, s->name, api_now_ms(w->api), txn);
+  api_service_event(w->api, txn, w->request, "service.removed", s->project, s->name, "deleted with its spec");
 }
 
 /* The revision to restart: after a rollback, not the failed one. */
@@ -100,7 +87,8 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
     uint64_t runs = running_revision(&api->cache, old);
     if (api_revision_allowed(&api->cache, old, runs, err) < 0)
       return -1;
-    if (runs != old->revision && api_domains_free(&api->cache, api_cache_revision(&api->cache, p, n, runs)->spec, sees, w->request, err) < 0)
+    if (runs != old->revision &&
+        api_domains_free(&api->cache, api_cache_revision(&api->cache, p, n, runs)->spec, api_request_sees, w->request, err) < 0)
       return -1;
     if (runs != old->revision)
       api_serialize_spec_change(api, txn);
@@ -145,7 +133,7 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
       return err_set(err, ERR_UNPROCESSABLE, "%s/%s is at revision %" PRIu64 " already", p, n, to);
     if (api_revision_allowed(&api->cache, old, to, err) < 0)
       return -1;
-    if (api_domains_free(&api->cache, api_cache_revision(&api->cache, p, n, to)->spec, sees, w->request, err) < 0)
+    if (api_domains_free(&api->cache, api_cache_revision(&api->cache, p, n, to)->spec, api_request_sees, w->request, err) < 0)
       return -1;
     api_serialize_spec_change(api, txn);
     PB_SET(s, revision, to);
@@ -173,41 +161,33 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     return -1;
   record_change(c, old);
   if (c->verb == VERB_DELETE && c->purge) {
-    char key[KEY_MAX];
-    key_service(key, KEY_SERVICES, old->project, old->name);
-    storec_if_mod_revision(txn, key, mod);
     api_serialize_spec_change(w->api, txn);
-    api_gc_purge_service(&w->api->cache, old->project, old->name, api_now_ms(w->api), txn);
+    purge_service(w, old, mod, txn);
     api_files_sweep(&w->api->cache, NULL, txn);
-    api_service_event(w->api, txn, w->request, "service.removed", old->project, old->name, "deleted with its spec");
     c->now_replicas = 0;
     c->changed = true;
     return 0;
   }
-  Model__Service *s = edit_service(old, api_now_ms(w->api), err);
-  if (!s)
-    return -1;
+  Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
+  PB_SET(s, updated_ms, api_now_ms(w->api));
   int rc = apply(w, old, s, txn, err);
   if (rc == 0) {
     if (!s->stopped && s->paused) {
       s->has_paused = s->paused = 0;
-      free(s->paused_with);
-      s->paused_with = NULL;
+      api_set_text(&s->paused_with, NULL);
     }
-    rc = put_service(txn, s, mod);
+    api_put_service(txn, mod, s);
     record_change(c, s);
     c->changed = true;
   }
-  model__service__free_unpacked(s, NULL);
+  pb_free(s);
   return rc;
 }
 
 static void answer(struct api_write *w) {
   const struct change *c = w->ctx;
-  char id[130];
-  snprintf(id, sizeof id, "%s/%s", c->project, c->name);
   struct api_json json = api_reply_json(w->request, 200);
-  api_json_str(&json, "service", id);
+  api_json_id(&json, "service", c->project, c->name);
   api_json_bool(&json, "changed", c->changed);
   api_json_u64(&json, "revision", c->revision);
   api_json_u64(&json, "replicas", c->now_replicas);
@@ -217,13 +197,7 @@ static void answer(struct api_write *w) {
 }
 
 static void start(struct api_request *r, const struct change *change) {
-  struct change *c = malloc(sizeof *c);
-  if (!c) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a change");
-    return;
-  }
-  *c = *change;
-  api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build, .answer = answer, .free_ctx = free, .ctx = c});
+  api_write_start(r, build, answer, xmemdup(change, sizeof *change), free);
 }
 
 void api_post_scale(struct api_request *r) {
@@ -265,15 +239,10 @@ void api_post_redeploy(struct api_request *r) {
 void api_post_rollback(struct api_request *r) {
   const char *to = api_request_query(r, "to");
   uint64_t number = 0;
-  if (to) {
-    char *end;
-    number = strtoull(to, &end, 10);
-    if (*to < '0' || *to > '9' || *end || !number) {
-      api_fail_with(r, ERR_INVALID, "to: the number of a revision");
-      return;
-    }
-  }
-  start(r, &(struct change){.verb = VERB_ROLLBACK, .to = number});
+  if (to && (!api_parse_number(to, &number) || !number))
+    api_fail_with(r, ERR_INVALID, "to: the number of a revision");
+  else
+    start(r, &(struct change){.verb = VERB_ROLLBACK, .to = number});
 }
 
 void api_delete_service(struct api_request *r) {
@@ -293,46 +262,37 @@ struct many {
 
 #define PART_OPS 5000u /* a transaction holds 10,000 */
 
-static bool in_scope(struct api_write *w, const Model__Service *s) {
+static bool in_scope(struct api_write *w, const char *project) {
   const struct many *m = w->ctx;
-  return (m->all || strcmp(m->project, PB_STR(s->project)) == 0) && api_auth_sees(&w->api->cache, &w->request->who, PB_STR(s->project));
+  return (m->all || strcmp(m->project, project) == 0) && api_request_sees(w->request, project);
 }
 
-static int stop_one(struct api_write *w, const Model__Service *s, uint64_t mod, struct storec_txn *txn, struct err *err) {
+static void stop_one(struct api_write *w, const Model__Service *s, uint64_t mod, struct storec_txn *txn) {
   struct many *m = w->ctx;
   if (s->stopped && !m->purge)
-    return 0;
-  char id[130], key[KEY_MAX];
+    return;
+  char id[130];
   snprintf(id, sizeof id, "%s/%s", s->project, s->name);
-  if (!api_smap_slot(&m->part, id))
-    return err_set(err, ERR_MEMORY, "no memory for a change");
+  api_smap_slot(&m->part, id);
   if (m->purge) {
-    key_service(key, KEY_SERVICES, s->project, s->name);
-    storec_if_mod_revision(txn, key, mod);
-    api_gc_purge_service(&w->api->cache, s->project, s->name, api_now_ms(w->api), txn);
-    api_service_event(w->api, txn, w->request, "service.removed", s->project, s->name, "deleted with its spec");
-    return 0;
+    purge_service(w, s, mod, txn);
+    return;
   }
-  Model__Service *copy = edit_service(s, api_now_ms(w->api), err);
-  if (!copy)
-    return -1;
-  PB_SET(copy, stopped, 1);
-  put_service(txn, copy, mod);
-  model__service__free_unpacked(copy, NULL);
+  Model__Service copy = *s; /* shares its texts */
+  PB_SET(&copy, updated_ms, api_now_ms(w->api));
+  PB_SET(&copy, stopped, 1);
+  api_put_service(txn, mod, &copy);
   api_service_event(w->api, txn, w->request, "service.stopped", s->project, s->name, "stopped; its spec is kept");
-  return 0;
 }
 
 /* The same for jobs. */
 static int build_jobs(struct api_write *w, struct storec_txn *txn, size_t *meant, struct err *err) {
   struct many *m = w->ctx;
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&w->api->cache, API_JOBS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Job *job = API_MSG(&all[i], Model__Job);
-    uint64_t mod = ((const struct api_object *)all[i].value)->mod;
+  struct api_records all = api_records(&w->api->cache, API_JOBS);
+  for (const Model__Job *job; (job = api_next(&all));) {
+    uint64_t mod = all.mod;
     char id[130];
-    if ((!m->all && strcmp(m->project, PB_STR(job->project)) != 0) || !api_auth_sees(&w->api->cache, &w->request->who, PB_STR(job->project)))
+    if (!in_scope(w, PB_STR(job->project)))
       continue;
     ++*meant;
     if (job->suspended && !m->purge)
@@ -340,8 +300,7 @@ static int build_jobs(struct api_write *w, struct storec_txn *txn, size_t *meant
     if (storec_txn_ops(txn) >= PART_OPS)
       return 2;
     snprintf(id, sizeof id, "%s/%s", job->project, job->name);
-    if (!api_smap_slot(&m->part, id))
-      return err_set(err, ERR_MEMORY, "no memory for a change");
+    api_smap_slot(&m->part, id);
     if (m->purge) {
       api_job_purge(&w->api->cache, job->project, job->name, mod, txn);
       api_service_event(w->api, txn, w->request, "job.removed", job->project, job->name, "deleted with its runs");
@@ -355,32 +314,27 @@ static int build_jobs(struct api_write *w, struct storec_txn *txn, size_t *meant
 }
 
 /* A purge may need several transactions: each deletes some services, which are collected for the response. */
-static int begin_part(struct api_write *w, struct storec_txn *txn, struct err *err) {
+static void begin_part(struct api_write *w, struct storec_txn *txn) {
   struct many *m = w->ctx;
   bool committed = m->tries == w->tries;
   m->tries = w->tries;
   for (size_t i = 0; committed && i < m->part.count; i++)
-    if (!api_smap_slot(&m->done, m->part.list[i].key))
-      return err_set(err, ERR_MEMORY, "no memory for a change");
+    api_smap_slot(&m->done, m->part.list[i].key);
   api_smap_clear(&m->part, NULL);
   if (m->purge)
     api_serialize_spec_change(w->api, txn);
-  return 0;
 }
 
 /* Returns the same as api_write.build. */
-static int build_services(struct api_write *w, struct storec_txn *txn, size_t *meant, struct err *err) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&w->api->cache, API_SERVICES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
-    if (!in_scope(w, s))
+static int build_services(struct api_write *w, struct storec_txn *txn, size_t *meant) {
+  struct api_records all = api_records(&w->api->cache, API_SERVICES);
+  for (const Model__Service *s; (s = api_next(&all));) {
+    if (!in_scope(w, PB_STR(s->project)))
       continue;
     ++*meant;
     if (storec_txn_ops(txn) >= PART_OPS)
       return 2;
-    if (stop_one(w, s, ((const struct api_object *)all[i].value)->mod, txn, err) < 0)
-      return -1;
+    stop_one(w, s, all.mod, txn);
   }
   return 0;
 }
@@ -388,9 +342,8 @@ static int build_services(struct api_write *w, struct storec_txn *txn, size_t *m
 static int build_many(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct many *m = w->ctx;
   size_t meant = 0;
-  if (begin_part(w, txn, err) < 0)
-    return -1;
-  int rc = build_services(w, txn, &meant, err);
+  begin_part(w, txn);
+  int rc = build_services(w, txn, &meant);
   if (rc == 0)
     rc = build_jobs(w, txn, &meant, err);
   if (rc < 0)
@@ -423,16 +376,12 @@ static void free_many(void *ctx) {
 
 /* Stops all services, or those of the request's project. */
 static void start_many(struct api_request *r, bool all, bool purge) {
-  struct many *m = calloc(1, sizeof *m);
-  if (!m) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a change");
-    return;
-  }
+  struct many *m = xcalloc(1, sizeof *m);
   m->all = all;
   api_text_copy(m->project, sizeof m->project, all ? "" : r->param);
   m->purge = purge;
   api_audit_target(r, m->project, "%s", all ? "everything" : m->project);
-  api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_many, .answer = answer_many, .free_ctx = free_many, .ctx = m});
+  api_write_start(r, build_many, answer_many, m, free_many);
 }
 
 void api_delete_project(struct api_request *r) {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/rest/api.h"
@@ -122,7 +123,7 @@ static void add_events(struct search *s, enum api_kind kind) {
     if (!e)
       continue;
     add_event(s, e);
-    model__event__free_unpacked(e, NULL);
+    pb_free(e);
   }
 }
 
@@ -193,10 +194,7 @@ void api_get_changes(struct api_request *r) {
   }
   if (!s.from_ms)
     s.from_ms = api_now_ms(r->api) - DAY_MS;
-  if (!(s.list = calloc(CHANGES_MAX, sizeof *s.list))) {
-    api_fail_with(r, ERR_MEMORY, "no memory for the changes");
-    return;
-  }
+  s.list = xcalloc(CHANGES_MAX, sizeof *s.list);
   add_revisions(&s);
   add_events(&s, API_HISTORY_APISERVER);
   add_events(&s, API_HISTORY_SCHEDULER);

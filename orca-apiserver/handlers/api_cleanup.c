@@ -3,9 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/routes.h"
 
 #define AGENT_TIMEOUT (50 * NS_PER_SEC) /* less than clients wait */
@@ -52,13 +54,11 @@ static void finish_one(struct cleanup *c) {
   for (size_t i = 0; i < c->count; i++) {
     node_json(&c->nodes[i], &json);
     freed += c->nodes[i].reply ? PB_GET(c->nodes[i].reply->cleaned, freed, 0) : 0;
+    pb_free(c->nodes[i].reply);
   }
   api_json_array_end(&json);
   api_json_u64(&json, "freed", freed);
   api_reply_end(c->request);
-  for (size_t i = 0; i < c->count; i++)
-    if (c->nodes[i].reply)
-      node__reply__free_unpacked(c->nodes[i].reply, NULL);
   api_request_unref(c->request);
   free(c);
 }
@@ -68,7 +68,7 @@ static void agent_done(void *arg, const uint8_t *body, size_t len) {
   struct err err;
   n->reply = (Node__Reply *)(void *)pb_unpack(&node__reply__descriptor, body, len, &err);
   if (n->reply && n->reply->body_case != NODE__REPLY__BODY_CLEANED) {
-    node__reply__free_unpacked(n->reply, NULL);
+    pb_free(n->reply);
     n->reply = NULL;
     err_set(&err, ERR_INVALID, "its agent answers something else");
   }
@@ -91,32 +91,26 @@ static void ask_agent(struct cleanup *c, struct cleaned_node *n) {
   const struct api *api = c->request->api;
   struct bus_conn *agent = api->gateway ? gateway_agent(api->gateway, n->name) : NULL;
   Node__CleanUp what = NODE__CLEAN_UP__INIT;
-  Node__Call call = NODE__CALL__INIT;
   PB_SET(&what, dry_run, api_request_flag(c->request, "dry_run"));
-  call.body_case = NODE__CALL__BODY_CLEAN_UP;
-  call.clean_up = &what;
   n->all = c;
-  if (agent && bus_call(agent, &call.base, AGENT_TIMEOUT, &ops, n))
-    c->waiting++;
-  else
-    snprintf(n->error, sizeof n->error, "%s", agent ? "no memory to ask its agent" : "its agent is not connected");
+  if (!agent) {
+    snprintf(n->error, sizeof n->error, "its agent is not connected");
+    return;
+  }
+  bus_call(agent, NODE_CALL(CLEAN_UP, clean_up, &what), AGENT_TIMEOUT, &ops, n);
+  c->waiting++;
 }
 
 void api_post_cleanup(struct api_request *r) {
   const char *only = api_request_query(r, "node");
-  size_t count;
   if (!api_requires_all_projects(r))
     return;
-  const struct api_smap_entry *all = api_cache_all(&r->api->cache, API_NODES, &count);
+  struct api_records all = api_records(&r->api->cache, API_NODES);
   if (only && !api_cache_node(&r->api->cache, only, NULL)) {
     api_fail_with(r, ERR_NOT_FOUND, "node not found: %.64s", only);
     return;
   }
-  struct cleanup *c = calloc(1, sizeof *c + count * sizeof c->nodes[0]);
-  if (!c) {
-    api_fail_with(r, ERR_MEMORY, "no memory to ask the nodes");
-    return;
-  }
+  struct cleanup *c = xcalloc(1, sizeof *c + all.count * sizeof c->nodes[0]);
   if (api_request_flag(r, "dry_run")) {
     api_audit_skip(r);
   } else {
@@ -125,8 +119,8 @@ void api_post_cleanup(struct api_request *r) {
   }
   c->request = api_request_ref(r);
   c->waiting = 1;
-  for (size_t i = 0; i < count; i++) {
-    const char *name = PB_STR(API_MSG(&all[i], Model__Node)->name);
+  for (const Model__Node *node; (node = api_next(&all));) {
+    const char *name = PB_STR(node->name);
     if (!only || strcmp(only, name) == 0)
       api_text_copy(c->nodes[c->count++].name, sizeof c->nodes[0].name, name);
   }

@@ -5,6 +5,7 @@
 #include "common/bus/pb.h"
 #include "common/daemon/daemon.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/routes.h"
 
 void api_get_health(struct api_request *r) {
@@ -17,19 +18,19 @@ void api_get_health(struct api_request *r) {
     api_json_str(&json, "code", err_code_text(ERR_UNAVAILABLE));
   }
   api_json_str(&json, "version", ORCA_VERSION);
-  if (api_cache_cluster(&api->cache, NULL) && api_cache_cluster(&api->cache, NULL)->oidc)
+  if (api_settings(&api->cache)->oidc)
     api_json_bool(&json, "single_sign_on", true); /* for the page's login */
   api_reply_end(r);
 }
 
 static size_t count_seen(const struct api_request *r, enum api_kind kind) {
-  size_t count, seen = 0;
-  const struct api_smap_entry *all = api_cache_all(&r->api->cache, kind, &count);
+  size_t seen = 0;
+  struct api_records all = api_records(&r->api->cache, kind);
   if (!api_auth_is_limited(&r->api->cache, &r->who))
-    return count;
-  for (size_t i = 0; i < count; i++)
+    return all.count;
+  for (const void *one; (one = api_next(&all));)
     seen += api_auth_sees(&r->api->cache, &r->who,
-                          PB_STR(kind == API_SERVICES ? API_MSG(&all[i], Model__Service)->project : API_MSG(&all[i], Model__Instance)->project));
+                          PB_STR(kind == API_SERVICES ? ((const Model__Service *)one)->project : ((const Model__Instance *)one)->project));
   return seen;
 }
 
@@ -37,13 +38,11 @@ static size_t count_seen(const struct api_request *r, enum api_kind kind) {
 
 static void info_json(struct api *api, struct api_request *r, const Store__StatusReply *store, const char *why) {
   const struct node_config *config = api->config;
-  const Model__ClusterSpec *cluster = api_cache_cluster(&api->cache, NULL);
-  const struct api_object *leader = api_cache_object(&api->cache, API_LEADER, KEY_SCHEDULER_LEADER);
-  const Model__Leader *scheduler = leader ? (const Model__Leader *)(const void *)leader->msg : NULL;
+  const Model__Leader *scheduler = api_record_at(&api->cache, API_LEADER, KEY_SCHEDULER_LEADER, NULL);
   struct api_json json = api_reply_json(r, 200);
   api_json_str(&json, "id", config->cluster_id);
-  api_json_str(&json, "name", cluster ? PB_STR(cluster->name) : "");
-  api_json_str(&json, "domain", cluster ? PB_STR(cluster->domain) : "");
+  api_json_str(&json, "name", PB_STR(api_settings(&api->cache)->name));
+  api_json_str(&json, "domain", PB_STR(api_settings(&api->cache)->domain));
   api_json_str(&json, "version", ORCA_VERSION);
   api_json_str(&json, "node", config->name);
   api_json_time(&json, "started", api->started_ms);
@@ -105,8 +104,5 @@ void api_get_cluster(struct api_request *r) {
     return;
   }
   Store__StatusRequest status = STORE__STATUS_REQUEST__INIT;
-  Store__Call call = STORE__CALL__INIT;
-  call.body_case = STORE__CALL__BODY_STATUS;
-  call.status = &status;
-  storec_call(r->api->store, &call, NS_PER_SEC, info_done, api_request_ref(r));
+  storec_call(r->api->store, STORE_CALL(STATUS, status, &status), NS_PER_SEC, info_done, api_request_ref(r));
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/tls/cert.h"
@@ -35,8 +36,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   buf_reset(&c->results);
   c->failed = c->delivery.fetches = false;
   for (size_t i = 0; i < c->count; i++)
-    if (webhook_deliver(w, c->ids[i], &c->delivery, txn, &json, &c->failed, err) < 0)
-      return -1;
+    webhook_deliver(w, c->ids[i], &c->delivery, txn, &json, &c->failed);
   return buf_failed(&c->results) ? err_set(err, ERR_MEMORY, "no memory for an answer") : 0;
 }
 
@@ -51,16 +51,8 @@ static void answer(struct api_write *w) {
   api_reply_end(w->request);
 }
 
-static void carry_out(struct api_request *r, struct carried_out *c) {
-  api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build, .answer = answer, .free_ctx = carried_out_free, .ctx = c});
-}
-
-static struct carried_out *carried_out_new(struct api_request *r, const char *host) {
-  struct carried_out *c = calloc(1, sizeof *c);
-  if (!c) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a delivery");
-    return NULL;
-  }
+static struct carried_out *carried_out_new(const char *host) {
+  struct carried_out *c = xcalloc(1, sizeof *c);
   c->delivery.host = host;
   c->results = BUF_INIT(ANSWER_MAX);
   return c;
@@ -81,16 +73,14 @@ static void read_proof(struct api_request *r, bool with_token, struct push_proof
 
 /* Adds the webhooks whose secret the sender knows. */
 static void find_proven(struct api_request *r, const struct push_proof *proof, struct carried_out *c) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&r->api->cache, API_WEBHOOKS, &count);
-  for (size_t i = 0; i < count && c->count < WEBHOOKS_MAX; i++) {
-    const Model__Webhook *hook = API_MSG(&all[i], Model__Webhook);
+  struct api_records all = api_records(&r->api->cache, API_WEBHOOKS);
+  for (const Model__Webhook *hook; c->count < WEBHOOKS_MAX && (hook = api_next(&all));) {
     struct buf secret = BUF_INIT(SECRETS_VALUE_MAX);
     struct err err;
     if (secrets_open_internal(&r->api->cache, &r->api->keyring, SECRETS_OF_WEBHOOKS, PB_STR(hook->id), &secret, &err) == 0 &&
         push_is_proven(proof, secret.data, secret.len, r->body.data, r->body.len))
       snprintf(c->ids[c->count++], WEBHOOK_ID_MAX, "%s", hook->id);
-    tls_wipe(&secret);
+    buf_wipe(&secret);
   }
 }
 
@@ -101,7 +91,7 @@ static void refuse(struct api_request *r, const char *host, const struct push_pr
   if (txn) {
     api->refused_delivery_ms = api_now_ms(api);
     api_service_event(api, txn, NULL, "webhook.refused", "", "", "a delivery (%s) from %s: %s", host, r->from.text, why);
-    api->commit(api->commit_arg, txn, api_ignore_commit, NULL);
+    api_commit(api, txn, api_ignore_commit, NULL);
   }
   api_fail_with(r, ERR_UNAUTHENTICATED, "the delivery is refused: %s; `orcactl webhooks list` shows the webhooks", why);
 }
@@ -114,9 +104,7 @@ static void deliver(struct api_request *r, const char *host, bool with_token) {
     return;
   }
   read_proof(r, with_token, &proof);
-  struct carried_out *c = carried_out_new(r, host);
-  if (!c)
-    return;
+  struct carried_out *c = carried_out_new(host);
   find_proven(r, &proof, c);
   if (!c->count) {
     refuse(r, host, &proof);
@@ -132,7 +120,7 @@ static void deliver(struct api_request *r, const char *host, bool with_token) {
   }
   push_event_read(r->json, &c->delivery.event);
   api_audit_target(r, "", "push to %s", c->delivery.event.repo);
-  carry_out(r, c);
+  api_write_start(r, build, answer, c, carried_out_free);
 }
 
 void api_post_webhook_github(struct api_request *r) {
@@ -156,13 +144,11 @@ void api_post_webhook_test(struct api_request *r) {
     api_fail_with(r, ERR_NOT_FOUND, "webhook not found: %s", r->param);
     return;
   }
-  struct carried_out *c = carried_out_new(r, "test");
-  if (!c)
-    return;
+  struct carried_out *c = carried_out_new("test");
   api_audit_target(r, PB_STR(hook->project), "webhook %s", hook->id);
   c->delivery.is_test = c->delivery.event.is_push = true;
   api_text_copy(c->delivery.event.repo, sizeof c->delivery.event.repo, PB_STR(hook->repo));
   api_text_copy(c->delivery.event.branch, sizeof c->delivery.event.branch, PB_STR(hook->branch));
   snprintf(c->ids[c->count++], WEBHOOK_ID_MAX, "%s", hook->id);
-  carry_out(r, c);
+  api_write_start(r, build, answer, c, carried_out_free);
 }

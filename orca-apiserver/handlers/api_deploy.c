@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-apiserver/access/rule_secrets.h"
 #include "orca-apiserver/access/secrets.h"
@@ -48,16 +49,10 @@ struct deploy {
 static void deploy_free(void *ctx) {
   struct deploy *d = ctx;
   spec_set_free(&d->set);
-  if (d->sent)
-    model__cluster_spec__free_unpacked(d->sent, NULL);
+  pb_free(d->sent);
   buf_free(&d->plan);
   api_rebuilt_fini(&d->rebuilt);
   free(d);
-}
-
-static bool sees(void *arg, const char *project) {
-  struct api_request *r = arg;
-  return api_auth_sees(&r->api->cache, &r->who, project);
 }
 
 static bool came_from_git(void *arg, const char *project, const char *name) {
@@ -73,7 +68,7 @@ static int merge_cluster(struct api_request *r, struct deploy *d, struct err *er
   if (!d->sent)
     d->sent = d->set.cluster;
   else if (d->set.cluster)
-    model__cluster_spec__free_unpacked(d->set.cluster, NULL);
+    pb_free(d->set.cluster);
   d->set.cluster = d->sent ? api_cluster_after(&r->api->cache, d->sent, err) : NULL;
   return d->sent && !d->set.cluster ? -1 : 0;
 }
@@ -88,7 +83,7 @@ static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct
                                      .node = r->api->config,
                                      .rebuilt = &d->rebuilt,
                                      .now_ms = api_now_ms(r->api),
-                                     .sees = sees,
+                                     .sees = api_request_sees,
                                      .may_prune = r->by_git ? came_from_git : NULL,
                                      .arg = r};
   if (api_plan_make(&r->api->cache, &d->set, &options, plan, faults, err) < 0)
@@ -104,11 +99,9 @@ static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct
 static void write_names(struct api_json *json, const char *key, const struct api_plan *plan, bool (*which)(enum api_change change)) {
   api_json_array(json, key);
   for (size_t i = 0; i < plan->count; i++) {
-    char id[130];
     if (!which(plan->items[i].change))
       continue;
-    snprintf(id, sizeof id, "%s/%s", plan->items[i].project, plan->items[i].name);
-    api_json_str(json, NULL, id);
+    api_json_id(json, NULL, plan->items[i].project, plan->items[i].name);
   }
   api_json_array_end(json);
 }
@@ -153,10 +146,8 @@ static void plan_json(const struct api_plan *plan, bool dry_run, struct api_json
     const struct api_plan_item *item = &plan->items[i];
     if (item->change == API_CHANGE_NONE)
       continue;
-    char id[130];
-    snprintf(id, sizeof id, "%s/%s", item->project, item->name);
     api_json_object(json, NULL);
-    api_json_str(json, "service", id);
+    api_json_id(json, "service", item->project, item->name);
     api_json_bool(json, "job", item->is_job);
     api_json_str(json, "action", api_change_text(item->change));
     if (item->job) {
@@ -176,15 +167,10 @@ static void plan_json(const struct api_plan *plan, bool dry_run, struct api_json
   api_json_array_end(json);
 }
 
-static void add_warning(void *json, const char *text) {
-  api_json_str(json, NULL, text);
-}
-
 /* After a change of the private network's range. Only an administrator of all projects sends cluster.toml. */
 static void range_warning(const struct api_cache *cache, const struct spec_set *set, struct api_json *json) {
-  const Model__ClusterSpec *old = api_cache_cluster(cache, NULL);
   char names[400], text[600];
-  if (!set->cluster || strcmp(PB_STR(set->cluster->overlay_subnet), old ? PB_STR(old->overlay_subnet) : "") == 0 ||
+  if (!set->cluster || strcmp(PB_STR(set->cluster->overlay_subnet), PB_STR(api_settings(cache)->overlay_subnet)) == 0 ||
       !api_network_outside(cache, set->cluster, names, sizeof names))
     return;
   snprintf(text, sizeof text, "[overlay] subnet changes: these services reach no other node until `orcactl restart %s`", names);
@@ -236,14 +222,13 @@ static void warnings_json(struct api_request *r, const struct spec_set *set, str
     char of_rule[65];
     if (rule_secret_name(set->services[i], of_rule) && !secrets_find(cache, project, of_rule))
       missing_secret(&missing, project, of_rule);
-    if (secrets_versions(cache, set->services[i], &list, &n) < 0)
-      continue;
+    secrets_versions(cache, set->services[i], &list, &n);
     for (size_t k = 0; k < n; k++)
       if (!list[k]->version)
         missing_secret(&missing, project, PB_STR(list[k]->name));
     secrets_versions_free(list, n);
   }
-  api_network_warnings(cache, set, sees, r, add_warning, json);
+  api_network_warnings(cache, set, api_request_sees, r, add_name, json);
   range_warning(cache, set, json);
   api_json_array_end(json);
 }
@@ -367,18 +352,15 @@ static bool stage_files(struct api_write *w, const struct spec_set *set, struct 
 
 static int put_cluster(struct api_write *w, const struct api_plan *plan, const Model__ClusterSpec *cluster, struct storec_txn *txn, struct err *err) {
   Model__ClusterSpec stored = api_cluster_without_tokens(cluster);
-  storec_if_mod_revision(txn, KEY_CLUSTER, plan->cluster_mod);
-  storec_put_message(txn, KEY_CLUSTER, &stored.base, 0);
+  api_put_at(txn, KEY_CLUSTER, plan->cluster_mod, &stored.base);
   api_service_event(w->api, txn, w->request, "cluster.changed", "", "", "cluster.toml has changed");
-  size_t count;
-  const struct api_smap_entry *nodes = api_cache_all(&w->api->cache, API_NODES, &count);
-  for (size_t i = 0; i < count; i++) {
-    Model__Node *changed = api_node_with_declaration(API_MSG(&nodes[i], Model__Node), cluster);
+  struct api_records nodes = api_records(&w->api->cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&nodes));) {
+    Model__Node *changed = api_node_with_declaration(node, cluster);
     if (!changed)
       continue;
-    storec_if_mod_revision(txn, nodes[i].key, ((const struct api_object *)nodes[i].value)->mod);
-    storec_put_message(txn, nodes[i].key, &changed->base, 0);
-    model__node__free_unpacked(changed, NULL);
+    api_put_at(txn, nodes.key, nodes.mod, &changed->base);
+    pb_free(changed);
   }
   return api_tokens_declare(&w->api->cache, cluster, w->request->who.name, api_now_ms(w->api), txn, err);
 }
@@ -480,10 +462,6 @@ static void follow_free(void *arg) {
   free(f);
 }
 
-static void begin_event(struct buf *out, const char *name) {
-  buf_printf(out, "event: %s\ndata: ", name);
-}
-
 /* Whether the run has a container, or had one. Before that it may wait for a secret, and nobody should wait for its output. */
 static bool has_begun(const struct api_cache *cache, const Model__JobRun *run) {
   const Model__Instance *instance = api_cache_instance(cache, PB_STR(run->project), PB_STR(run->name), run->instance);
@@ -509,12 +487,8 @@ static void write_progress(struct followed *one, const struct api_view *v, struc
   one->old_ready = old_ready;
   memcpy(one->phase, short_phase, sizeof one->phase);
   memcpy(one->error, error, sizeof one->error);
-  char id[130];
-  snprintf(id, sizeof id, "%s/%s", one->project, one->name);
-  begin_event(out, "progress");
-  struct api_json json = {.out = out};
-  api_json_object(&json, NULL);
-  api_json_str(&json, "service", id);
+  struct api_json json = api_event_begin(out, "progress");
+  api_json_id(&json, "service", one->project, one->name);
   api_json_str(&json, "state", v->status);
   api_json_str(&json, "phase", short_phase);
   api_json_u64(&json, "ready", v->target_ready);
@@ -523,8 +497,7 @@ static void write_progress(struct followed *one, const struct api_view *v, struc
   api_json_str(&json, "last_error", v->last_error);
   if (release)
     api_json_u64(&json, "release_run", release); /* its output: /services/NAME/logs?run=N */
-  api_json_object_end(&json);
-  buf_add_str(out, "\n\n");
+  api_event_end(&json);
 }
 
 static bool service_settled(struct follow *f, struct followed *one, struct api_view *v, bool *ok) {
@@ -584,18 +557,14 @@ static void write_done(struct follow *f, bool timed_out, struct buf *out) {
     bool ok;
     all = service_settled(f, &f->list[i], &v, &ok) && ok && all;
   }
-  begin_event(out, "done");
-  struct api_json json = {.out = out};
-  api_json_object(&json, NULL);
+  struct api_json json = api_event_begin(out, "done");
   api_json_bool(&json, "ok", all);
   api_json_array(&json, "services");
   for (size_t i = 0; i < f->count; i++) {
     struct api_view v = {.status = "removed", .last_error = "it was removed during the deploy"};
     bool ok, settled = service_settled(f, &f->list[i], &v, &ok);
-    char id[130];
-    snprintf(id, sizeof id, "%s/%s", f->list[i].project, f->list[i].name);
     api_json_object(&json, NULL);
-    api_json_str(&json, "service", id);
+    api_json_id(&json, "service", f->list[i].project, f->list[i].name);
     api_json_str(&json, "state", settled || !timed_out ? v.status : "timeout");
     api_json_str(&json, "reason", v.last_error);
     api_addresses_json(&f->api->cache, settled && ok && v.ready ? v.spec : NULL, f->api->config, &json);
@@ -605,8 +574,7 @@ static void write_done(struct follow *f, bool timed_out, struct buf *out) {
     api_json_object_end(&json);
   }
   api_json_array_end(&json);
-  api_json_object_end(&json);
-  buf_add_str(out, "\n\n");
+  api_event_end(&json);
 }
 
 /* Waits until the proxies serve the new routes, so that requests after a deploy reach it. A proxy that doesn't respond is ignored after a while. */
@@ -639,10 +607,9 @@ static enum api_piece fill(void *arg, struct buf *out) {
   struct follow *f = arg;
   if (!f->plan_sent) {
     f->plan_sent = true;
-    begin_event(out, "plan");
-    buf_add_byte(out, '{');
+    struct api_json json = api_event_begin(out, "plan");
     buf_add(out, f->plan.data, f->plan.len);
-    buf_add_str(out, "}\n\n");
+    api_event_end(&json);
     buf_free(&f->plan);
   }
   bool settled = true;
@@ -666,14 +633,8 @@ static enum api_piece fill(void *arg, struct buf *out) {
 static const struct api_stream_ops follow_ops = {.fill = fill, .free = follow_free};
 
 static void follow(struct api_request *r, struct deploy *d) {
-  struct follow *f = calloc(1, sizeof *f);
-  struct followed *list = calloc(d->set.service_count + 1, sizeof *list);
-  if (!f || !list) {
-    free(f);
-    free(list);
-    api_fail_with(r, ERR_MEMORY, "no memory to follow the deploy");
-    return;
-  }
+  struct follow *f = xcalloc(1, sizeof *f);
+  struct followed *list = xcalloc(d->set.service_count + 1, sizeof *list);
   *f = (struct follow){.api = r->api, .plan = d->plan, .list = list};
   d->plan = BUF_INIT(PLAN_MAX);
   uint64_t longest = DEFAULT_TIMEOUT_MS;
@@ -759,17 +720,13 @@ static void continue_deploy(void *arg, struct api_rebuilt *rebuilt) {
     answer_dry_run(r, d);
     deploy_free(d);
   } else {
-    api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build, .answer = answer, .free_ctx = deploy_free, .ctx = d});
+    api_write_start(r, build, answer, d, deploy_free);
   }
   api_request_unref(r);
 }
 
 void api_post_deploy(struct api_request *r) {
-  struct deploy *d = calloc(1, sizeof *d);
-  if (!d) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a deploy");
-    return;
-  }
+  struct deploy *d = xcalloc(1, sizeof *d);
   d->plan = BUF_INIT(PLAN_MAX);
   d->prune = api_request_flag(r, "prune");
   d->wait = api_request_flag(r, "wait");

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/doctor/probe.h"
 #include "orca-apiserver/gateway/certificate.h"
@@ -12,6 +13,7 @@
 #include "orca-apiserver/handlers/doctor_listen.h"
 #include "orca-apiserver/handlers/doctor_network.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/views/status_view.h"
 
@@ -70,11 +72,10 @@ static void check_daemons(struct api *api, struct doctor_report *r) {
                "the scheduler leads, but is not connected to this apiserver");
   else
     doctor_add(r, DOCTOR_WELL, "scheduler", "", "a scheduler leads and is connected");
-  size_t count;
-  const struct api_smap_entry *nodes = api_cache_all(&api->cache, API_NODES, &count);
+  struct api_records nodes = api_records(&api->cache, API_NODES);
   const struct route_table *table = api->gateway ? gateway_routes(api->gateway) : NULL;
-  for (size_t i = 0; table && i < count; i++)
-    check_proxy(api, table, PB_STR(API_MSG(&nodes[i], Model__Node)->name), r);
+  for (const Model__Node *node; table && (node = api_next(&nodes));)
+    check_proxy(api, table, PB_STR(node->name), r);
 }
 
 /* ---- the answer ---- */
@@ -150,8 +151,7 @@ static void finish(struct examination *e) {
   api_json_u64(&json, "wrong", counts[DOCTOR_WRONG]);
   api_reply_end(r);
   for (size_t i = 0; i < e->count; i++)
-    if (e->nodes[i].found)
-      node__diagnosis__free_unpacked(e->nodes[i].found, NULL);
+    pb_free(e->nodes[i].found);
   doctor_free(&e->own);
   free(e->nodes);
   free(e);
@@ -179,8 +179,7 @@ static void agent_done(void *arg, const uint8_t *body, size_t len) {
   } else {
     snprintf(n->error, sizeof n->error, "%.250s", reply ? "it answers something else" : err.msg);
   }
-  if (reply)
-    node__reply__free_unpacked(reply, NULL);
+  pb_free(reply);
   finish_one(n->all);
 }
 
@@ -195,16 +194,14 @@ static void ask_agent(struct examination *e, struct examined *n) {
   struct api *api = e->request->api;
   struct bus_conn *agent = api->gateway ? gateway_agent(api->gateway, n->name) : NULL;
   Node__Diagnose ask = NODE__DIAGNOSE__INIT;
-  Node__Call call = NODE__CALL__INIT;
-  call.body_case = NODE__CALL__BODY_DIAGNOSE;
-  call.diagnose = &ask;
   n->all = e;
   n->asked_at = loop_now(api->loop);
-  if (agent && bus_call(agent, &call.base, AGENT_TIMEOUT, &ops, n)) {
+  if (agent) {
+    bus_call(agent, NODE_CALL(DIAGNOSE, diagnose, &ask), AGENT_TIMEOUT, &ops, n);
     e->waiting++;
     return;
   }
-  snprintf(n->error, sizeof n->error, "%s", agent ? "no memory to ask it" : "it is not connected");
+  snprintf(n->error, sizeof n->error, "it is not connected");
 }
 
 static void store_done(void *arg, const Store__Reply *reply, const struct err *err) {
@@ -232,11 +229,8 @@ static void ask_store(struct examination *e) {
     return;
   }
   Store__StatusRequest status = STORE__STATUS_REQUEST__INIT;
-  Store__Call call = STORE__CALL__INIT;
-  call.body_case = STORE__CALL__BODY_STATUS;
-  call.status = &status;
   e->waiting++;
-  storec_call(api->store, &call, STORE_TIMEOUT, store_done, e);
+  storec_call(api->store, STORE_CALL(STATUS, status, &status), STORE_TIMEOUT, store_done, e);
 }
 
 void api_get_doctor(struct api_request *r) {
@@ -244,14 +238,8 @@ void api_get_doctor(struct api_request *r) {
   if (!api_requires_all_projects(r)) /* the report names services of all projects */
     return;
   const struct api_smap_entry *nodes = api_cache_all(&r->api->cache, API_NODES, &count);
-  struct examination *e = calloc(1, sizeof *e);
-  struct examined *list = calloc(count + 1, sizeof *list);
-  if (!e || !list) {
-    free(e);
-    free(list);
-    api_fail_with(r, ERR_MEMORY, "no memory for the checks");
-    return;
-  }
+  struct examination *e = xcalloc(1, sizeof *e);
+  struct examined *list = xcalloc(count + 1, sizeof *list);
   *e = (struct examination){.request = api_request_ref(r), .nodes = list, .count = count, .waiting = 1};
   for (size_t i = 0; i < count; i++)
     api_text_copy(list[i].name, sizeof list[i].name, PB_STR(API_MSG(&nodes[i], Model__Node)->name));

@@ -3,9 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/routes.h"
 
 #define DRILL_MS 10000u
@@ -13,14 +15,10 @@
 
 /* The node that last said that it has the address; NULL: none. */
 static const char *holder_of(const struct api_cache *cache, const char *ip) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_NODE_STATUS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__NodeStatus *status = API_MSG(&all[i], Model__NodeStatus);
-    for (size_t k = 0; status->state == MODEL__NODE_STATE__NODE_READY && k < status->n_shared_addresses; k++)
-      if (strcmp(status->shared_addresses[k], ip) == 0)
-        return PB_STR(status->name);
-  }
+  struct api_records all = api_records(cache, API_NODE_STATUS);
+  for (const Model__NodeStatus *status; (status = api_next(&all));)
+    if (status->state == MODEL__NODE_STATE__NODE_READY && names_contain(status->shared_addresses, status->n_shared_addresses, ip))
+      return PB_STR(status->name);
   return NULL;
 }
 
@@ -36,10 +34,7 @@ void api_get_addresses(struct api_request *r) {
     api_json_str(&json, "ip", PB_STR(a->ip));
     api_json_str(&json, "method", *PB_STR(a->method) ? a->method : "arp");
     api_json_str(&json, "node", holder_of(&r->api->cache, PB_STR(a->ip)));
-    api_json_array(&json, "nodes");
-    for (size_t k = 0; k < a->n_nodes; k++)
-      api_json_str(&json, NULL, a->nodes[k]);
-    api_json_array_end(&json);
+    api_json_strings(&json, "nodes", a->nodes, a->n_nodes);
     api_json_object_end(&json);
   }
   api_json_array_end(&json);
@@ -73,7 +68,6 @@ static void on_failed(void *arg, const struct err *why) {
 void api_post_address_drill(struct api_request *r) {
   static const struct bus_call_ops ops = {.done = on_done, .failed = on_failed};
   Node__StepBack what = NODE__STEP_BACK__INIT;
-  Node__Call call = NODE__CALL__INIT;
   if (!api_requires_all_projects(r))
     return;
   const char *node = holder_of(&r->api->cache, r->param);
@@ -82,19 +76,16 @@ void api_post_address_drill(struct api_request *r) {
     return;
   }
   struct bus_conn *agent = r->api->gateway ? gateway_agent(r->api->gateway, node) : NULL;
-  struct drill *d = agent ? calloc(1, sizeof *d) : NULL;
-  if (!d) {
-    api_fail_with(r, agent ? ERR_MEMORY : ERR_UNAVAILABLE, agent ? "no memory for a drill" : "the agent of node %s is not connected", node);
+  if (!agent) {
+    api_fail_with(r, ERR_UNAVAILABLE, "the agent of node %s is not connected", node);
     return;
   }
   api_audit_target(r, "", "address %s", r->param);
   api_audit_record(r, 200, "ok");
+  struct drill *d = xcalloc(1, sizeof *d);
   d->request = api_request_ref(r);
   snprintf(d->node, sizeof d->node, "%s", node);
   what.ip = r->param;
   PB_SET(&what, for_ms, DRILL_MS);
-  call.body_case = NODE__CALL__BODY_STEP_BACK;
-  call.step_back = &what;
-  if (!bus_call(agent, &call.base, AGENT_TIMEOUT, &ops, d))
-    on_failed(d, &(struct err){.code = ERR_MEMORY, .msg = "no memory to ask its agent"});
+  bus_call(agent, NODE_CALL(STEP_BACK, step_back, &what), AGENT_TIMEOUT, &ops, d);
 }

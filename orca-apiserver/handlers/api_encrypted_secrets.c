@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/tls/cert.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/git/deploy_key.h"
@@ -65,16 +66,12 @@ void api_post_encrypted_secrets(struct api_request *r) {
     api_fail_with(r, ERR_INVALID, *project ? "want `file`, the text of a secrets.enc.toml, and nothing else" : "project: name one");
     return;
   }
-  struct decrypting *d = calloc(1, sizeof *d);
+  struct decrypting *d = xcalloc(1, sizeof *d);
   err_set(&err, ERR_MEMORY, "no memory for secrets"); /* unless another cause is found */
-  json_t *request = d && git_home(r->api, home, &err) == 0 && deploy_key_private(r->api, &key, &err) == 0
+  json_t *request = git_home(r->api, home, &err) == 0 && deploy_key_private(r->api, &key, &err) == 0
                         ? json_pack("{s:{s:s, s:s, s:s}}", "decrypt", "home", home, "key", buf_str(&key), "text", file)
                         : NULL;
-  tls_wipe(&key);
-  if (!d) {
-    api_fail_with(r, ERR_MEMORY, "no memory for secrets");
-    return;
-  }
+  buf_wipe(&key);
   snprintf(d->project, sizeof d->project, "project=%s", project);
   d->request = api_request_ref(r);
   if (!request || !git_task_start(r->api->loop, request, on_decrypted, d, &err)) {

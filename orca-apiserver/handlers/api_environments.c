@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/deploy/preview_request.h"
@@ -11,12 +12,10 @@
 #include "orca-apiserver/rest/routes.h"
 
 void api_get_environments(struct api_request *r) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&r->api->cache, API_PREVIEWS, &count);
+  struct api_records all = api_records(&r->api->cache, API_PREVIEWS);
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, "environments");
-  for (size_t i = 0; i < count; i++) {
-    const Model__Preview *preview = API_MSG(&all[i], Model__Preview);
+  for (const Model__Preview *preview; (preview = api_next(&all));) {
     if (!api_auth_sees(&r->api->cache, &r->who, preview->from))
       continue;
     api_json_object(&json, NULL);
@@ -53,10 +52,9 @@ static void answer(struct api_write *w) {
 
 /* The project that is copied: the only one, unless the request names it. */
 static int find_from(const struct api_request *r, struct making *m, struct err *err) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&r->api->cache, API_SERVICES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const char *project = API_MSG(&all[i], Model__Service)->project;
+  struct api_records all = api_records(&r->api->cache, API_SERVICES);
+  for (const Model__Service *service; (service = api_next(&all));) {
+    const char *project = service->project;
     if (!api_auth_sees(&r->api->cache, &r->who, project) || preview_get(&r->api->cache, project, NULL) || strcmp(project, m->from) == 0)
       continue;
     if (m->from[0])
@@ -91,18 +89,14 @@ static int read_body(const struct api_request *r, struct making *m, struct err *
 
 void api_post_environment(struct api_request *r) {
   struct err err;
-  struct making *m = calloc(1, sizeof *m);
-  if (!m) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a preview");
-    return;
-  }
+  struct making *m = xcalloc(1, sizeof *m);
   if (read_body(r, m, &err) < 0 || (!m->from[0] && find_from(r, m, &err) < 0)) {
     api_fail(r, &err);
     free(m);
     return;
   }
   api_audit_target(r, m->from, "preview %s", m->name);
-  api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build, .answer = answer, .free_ctx = free, .ctx = m});
+  api_write_start(r, build, answer, m, free);
 }
 
 /* ---- its end ---- */
@@ -115,12 +109,6 @@ static int build_end(struct api_write *w, struct storec_txn *txn, struct err *er
   return preview_end(w->api, preview->name, txn, err);
 }
 
-static void answer_end(struct api_write *w) {
-  struct api_json json = api_reply_json(w->request, 200);
-  api_json_str(&json, "removed", w->request->param);
-  api_reply_end(w->request);
-}
-
 void api_delete_environment(struct api_request *r) {
-  api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_end, .answer = answer_end});
+  api_write_start(r, build_end, api_answer_removed, NULL, NULL);
 }

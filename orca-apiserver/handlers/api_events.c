@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/rest/api.h"
@@ -69,7 +70,8 @@ static bool service_matches(const Model__Event *e, const char *wanted) {
   return strcmp(PB_STR(e->service), slash ? slash + 1 : wanted) == 0;
 }
 
-static bool visible(struct api_request *r, const Model__Event *e, const char *project) {
+static bool visible(struct api_request *r, const Model__Event *e) {
+  const char *project = api_request_query(r, "project");
   const char *its = PB_STR(e->project), *kind = api_request_query(r, "kind"), *service = api_request_query(r, "service");
   if ((kind && *kind && !kind_matches(PB_STR(e->kind), kind)) || (service && *service && !service_matches(e, service)))
     return false;
@@ -110,12 +112,8 @@ int api_parse_since(struct api_request *r, uint64_t *after, int64_t *from_ms, st
   *from_ms = 0;
   if (!since || !*since)
     return 0;
-  char *end;
-  unsigned long long number = strtoull(since, &end, 10);
-  if (*since >= '0' && *since <= '9' && !*end) {
-    *after = number;
+  if (api_parse_number(since, after))
     return 0;
-  }
   uint64_t age;
   if (api_time_parse(since, from_ms) == 0)
     return 0;
@@ -128,12 +126,8 @@ int api_parse_since(struct api_request *r, uint64_t *after, int64_t *from_ms, st
 
 int api_parse_limit(struct api_request *r, size_t *ret, struct err *err) {
   const char *limit = api_request_query(r, "limit");
-  *ret = LIMIT_DEFAULT;
-  if (!limit)
-    return 0;
-  char *end;
-  unsigned long number = strtoul(limit, &end, 10);
-  if (*limit < '0' || *limit > '9' || *end || number > LIMIT_MAX)
+  uint64_t number = LIMIT_DEFAULT;
+  if (limit && (!api_parse_number(limit, &number) || number > LIMIT_MAX))
     return err_set(err, ERR_INVALID, "limit: a number up to %d", LIMIT_MAX);
   *ret = number;
   return 0;
@@ -141,16 +135,13 @@ int api_parse_limit(struct api_request *r, size_t *ret, struct err *err) {
 
 /* Old events are deleted. *ret: the first event after which both histories are complete; false: nothing was deleted yet. */
 static bool kept_since(const struct api_cache *cache, uint64_t *ret_revision, int64_t *ret_ms) {
-  static const struct {
-    enum api_kind kind;
-    size_t max;
-  } writers[] = {{API_HISTORY_APISERVER, API_HISTORY_MAX}, {API_HISTORY_SCHEDULER, API_HISTORY_MAX}};
+  static const enum api_kind writers[] = {API_HISTORY_APISERVER, API_HISTORY_SCHEDULER};
   *ret_revision = 0;
   *ret_ms = 0;
   for (size_t k = 0; k < sizeof writers / sizeof writers[0]; k++) {
     size_t count;
-    const struct api_smap_entry *all = api_cache_all(cache, writers[k].kind, &count);
-    if (count < writers[k].max)
+    const struct api_smap_entry *all = api_cache_all(cache, writers[k], &count);
+    if (count < API_HISTORY_MAX)
       continue;
     const struct api_object *oldest = all[0].value;
     Model__Event *e = unpack(oldest);
@@ -158,8 +149,7 @@ static bool kept_since(const struct api_cache *cache, uint64_t *ret_revision, in
       *ret_revision = oldest->mod;
     if (e && e->ms > *ret_ms)
       *ret_ms = e->ms;
-    if (e)
-      model__event__free_unpacked(e, NULL);
+    pb_free(e);
   }
   return *ret_revision != 0;
 }
@@ -177,33 +167,21 @@ struct follow {
   size_t skip;
   int64_t from_ms;
   bool looked; /* whether deleted events have been checked for */
-  char *project;
 };
-
-static void follow_free(void *arg) {
-  struct follow *f = arg;
-  free(f->project);
-  free(f);
-}
 
 static enum api_piece fill(void *arg, struct buf *out) {
   struct follow *f = arg;
   const struct api_cache *cache = &f->request->api->cache;
-  struct found *list = calloc(history_size(cache) + 1, sizeof *list);
-  if (!list)
-    return API_PIECE_LAST; /* the client reconnects */
+  struct found *list = xcalloc(history_size(cache) + 1, sizeof *list);
   if (!f->looked) {
     uint64_t kept;
     int64_t kept_ms;
     f->looked = true;
     if (is_cut(cache, f->after, f->from_ms, &kept, &kept_ms)) {
-      buf_add_str(out, "event: trimmed\ndata: ");
-      struct api_json json = {.out = out};
-      api_json_object(&json, NULL);
+      struct api_json json = api_event_begin(out, "trimmed");
       api_json_u64(&json, "oldest", kept);
       api_json_time(&json, "oldest_time", kept_ms);
-      api_json_object_end(&json);
-      buf_add_str(out, "\n\n");
+      api_event_end(&json);
     }
   }
   size_t found = collect(cache, f->after, list);
@@ -214,7 +192,7 @@ static enum api_piece fill(void *arg, struct buf *out) {
     of_revision = i && list[i - 1].object->mod == revision ? of_revision + 1 : 1;
     bool seen = revision == f->skip_of && of_revision <= f->skip;
     Model__Event *e = seen ? NULL : unpack(list[i].object);
-    if (e && e->ms >= f->from_ms && visible(f->request, e, f->project)) {
+    if (e && e->ms >= f->from_ms && visible(f->request, e)) {
       buf_add_str(out, "event: event\n");
       if (last_of_it) /* within a revision, the id contains the number of events sent */
         buf_printf(out, "id: %llu\n", (unsigned long long)revision);
@@ -225,8 +203,7 @@ static enum api_piece fill(void *arg, struct buf *out) {
       event_json(e, revision, &json);
       buf_add_str(out, "\n\n");
     }
-    if (e)
-      model__event__free_unpacked(e, NULL);
+    pb_free(e);
     if (last_of_it)
       f->after = revision;
     sent += last_of_it;
@@ -245,19 +222,10 @@ static void parse_id(const char *id, struct follow *f) {
   f->skip_of = f->after--;
 }
 
-static const struct api_stream_ops follow_ops = {.fill = fill, .free = follow_free};
+static const struct api_stream_ops follow_ops = {.fill = fill, .free = free};
 
 static void start_follow(struct api_request *r, uint64_t after, int64_t from_ms) {
-  struct follow *f = calloc(1, sizeof *f);
-  const char *project = api_request_query(r, "project");
-  if (f && project && !(f->project = strdup(project))) {
-    free(f);
-    f = NULL;
-  }
-  if (!f) {
-    api_fail_with(r, ERR_MEMORY, "no memory to follow events");
-    return;
-  }
+  struct follow *f = xcalloc(1, sizeof *f);
   f->request = r;
   f->from_ms = from_ms;
   f->after = after;
@@ -282,43 +250,37 @@ void api_get_events(struct api_request *r) {
     start_follow(r, after, from_ms);
     return;
   }
-  const char *project = api_request_query(r, "project");
-  struct found *list = calloc(history_size(cache) + 1, sizeof *list);
-  if (list) {
-    /* Decoded twice, one at a time: thousands at once would fragment the heap. */
-    size_t found = collect(cache, after, list), first = found;
-    for (size_t i = found; i-- > 0 && found - first < limit;) { /* moves the newest `limit` visible events to the end */
-      Model__Event *e = unpack(list[i].object);
-      if (e && e->ms >= from_ms && visible(r, e, project))
-        list[--first] = list[i];
-      if (e)
-        model__event__free_unpacked(e, NULL);
-    }
-    struct api_json json = api_reply_json(r, 200);
-    api_json_array(&json, "events");
-    for (size_t i = first; i < found; i++) {
-      Model__Event *e = unpack(list[i].object);
-      if (!e)
-        continue;
-      event_json(e, list[i].object->mod, &json);
-      model__event__free_unpacked(e, NULL);
-    }
-    api_json_array_end(&json);
-    api_json_u64(&json, "revision", cache->revision);
-    uint64_t oldest;
-    int64_t oldest_ms;
-    bool asks = api_request_query(r, "since") != NULL, cut = asks && is_cut(cache, after, from_ms, &oldest, &oldest_ms);
-    api_json_bool(&json, "trimmed", cut);
-    if (cut) {
-      api_json_u64(&json, "oldest", oldest);
-      api_json_time(&json, "oldest_time", oldest_ms);
-    } else {
-      api_json_null(&json, "oldest");
-      api_json_null(&json, "oldest_time");
-    }
-    api_reply_end(r);
-  } else {
-    api_fail_with(r, ERR_MEMORY, "no memory for events");
+  struct found *list = xcalloc(history_size(cache) + 1, sizeof *list);
+  /* Decoded twice, one at a time: thousands at once would fragment the heap. */
+  size_t found = collect(cache, after, list), first = found;
+  for (size_t i = found; i-- > 0 && found - first < limit;) { /* moves the newest `limit` visible events to the end */
+    Model__Event *e = unpack(list[i].object);
+    if (e && e->ms >= from_ms && visible(r, e))
+      list[--first] = list[i];
+    pb_free(e);
   }
+  struct api_json json = api_reply_json(r, 200);
+  api_json_array(&json, "events");
+  for (size_t i = first; i < found; i++) {
+    Model__Event *e = unpack(list[i].object);
+    if (!e)
+      continue;
+    event_json(e, list[i].object->mod, &json);
+    pb_free(e);
+  }
+  api_json_array_end(&json);
+  api_json_u64(&json, "revision", cache->revision);
+  uint64_t oldest;
+  int64_t oldest_ms;
+  bool asks = api_request_query(r, "since") != NULL, cut = asks && is_cut(cache, after, from_ms, &oldest, &oldest_ms);
+  api_json_bool(&json, "trimmed", cut);
+  if (cut) {
+    api_json_u64(&json, "oldest", oldest);
+    api_json_time(&json, "oldest_time", oldest_ms);
+  } else {
+    api_json_null(&json, "oldest");
+    api_json_null(&json, "oldest_time");
+  }
+  api_reply_end(r);
   free(list);
 }

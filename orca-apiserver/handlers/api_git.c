@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/tls/cert.h"
 #include "orca-apiserver/git/deploy_key.h"
@@ -23,10 +24,7 @@ static void state_json(const struct api *api, struct api_json *json) {
   api_json_time(json, "time", state->ms);
   api_json_str(json, "fetch_error", PB_STR(state->fetch_error));
   api_json_bool(json, "busy", infra_sync_is_busy(api->infra));
-  api_json_array(json, "services");
-  for (size_t i = 0; i < state->n_services; i++)
-    api_json_str(json, NULL, state->services[i]);
-  api_json_array_end(json);
+  api_json_strings(json, "services", state->services, state->n_services);
 }
 
 void api_get_git(struct api_request *r) {
@@ -45,9 +43,7 @@ void api_post_git_deploy(struct api_request *r) {
     return;
   }
   infra_sync_again(r->api->infra, api_request_flag(r, "confirm"));
-  struct api_json json = api_reply_json(r, 200);
-  state_json(r->api, &json);
-  api_reply_end(r);
+  api_get_git(r);
 }
 
 void api_get_drift(struct api_request *r) {
@@ -65,7 +61,7 @@ struct making {
 static void making_free(void *ctx) {
   struct making *m = ctx;
   m->ring->sealing--;
-  tls_wipe(&m->pair);
+  buf_wipe(&m->pair);
   free(m);
 }
 
@@ -93,22 +89,16 @@ static void answer_key(struct api_write *w) {
   }
   if (api_request_flag(w->request, "forget_host") && w->api->infra)
     infra_sync_forget_host(w->api->infra);
-  struct api_json json = api_reply_json(w->request, 200);
-  api_json_str(&json, "public_key", buf_str(&line));
-  api_reply_end(w->request);
+  api_reply_one(w->request, "public_key", buf_str(&line));
   buf_free(&line);
 }
 
 void api_post_git_key(struct api_request *r) {
   if (!api_requires_all_projects(r))
     return;
-  struct making *m = calloc(1, sizeof *m);
-  if (!m) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a key");
-    return;
-  }
+  struct making *m = xcalloc(1, sizeof *m);
   *m = (struct making){.ring = &r->api->keyring, .pair = BUF_INIT(DEPLOY_KEY_TEXT_MAX)};
   m->ring->sealing++;
   api_audit_target(r, "", "the infra repository's key");
-  api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_key, .answer = answer_key, .free_ctx = making_free, .ctx = m});
+  api_write_start(r, build_key, answer_key, m, making_free);
 }

@@ -29,20 +29,9 @@ static void on_pushed(void *arg, json_t *answer, const struct err *err) {
     if (r->api->infra)
       infra_sync_again(r->api->infra, false);
     api_audit_record(r, 200, "ok");
-    struct api_json json = api_reply_json(r, 200);
-    api_json_str(&json, "commit", commit);
-    api_reply_end(r);
+    api_reply_one(r, "commit", commit);
   }
   api_request_unref(r);
-}
-
-/* A folder beside that of the deploys, which may fetch at the same time. */
-static int open_home(const struct api *api, char home[PATH_MAX], struct err *err) {
-  char parent[PATH_MAX];
-  if (git_home(api, parent, err) < 0)
-    return -1;
-  snprintf(home, PATH_MAX, "%.3900s/changes", parent);
-  return mkdir(home, 0700) == 0 || errno == EEXIST ? 0 : err_errno(err, errno, "%s", home);
 }
 
 static json_t *task_of(struct api_request *r, const Model__GitRepo *repo, const char *project, struct err *err) {
@@ -54,20 +43,19 @@ static json_t *task_of(struct api_request *r, const Model__GitRepo *repo, const 
   snprintf(subject, sizeof subject, "Change %.60s/%.60s", project, r->param);
   if (!toml || strlen(toml) > ((size_t)256 << 10) || (message && strlen(message) > 2000))
     err_set(err, ERR_INVALID, "`toml` must be the service's text, at most 256 KiB; `message` may have 2,000 characters");
-  else if (open_home(r->api, home, err) == 0 && deploy_key_private(r->api, &key, err) == 0 &&
+  else if (git_own_home(r->api, "changes", home, err) == 0 && deploy_key_private(r->api, &key, err) == 0 &&
            !(task = json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}}", "change", "home", home, "repo", repo->repo, "branch",
                               *PB_STR(repo->branch) ? repo->branch : "main", "key", buf_str(&key), "known_hosts",
                               state ? PB_STR(state->known_hosts) : "", "project", project, "name", r->param, "toml", toml, "author", r->who.name,
                               "message", message && *message ? message : subject)))
     err_set(err, ERR_MEMORY, "no memory for a change");
-  tls_wipe(&key);
+  buf_wipe(&key);
   return task;
 }
 
 void api_post_git_service(struct api_request *r) {
   const Model__GitRepo *repo = git_repo(&r->api->cache);
-  uint64_t mod;
-  const Model__Service *service = api_find_service(r, &mod);
+  const Model__Service *service = api_find_service(r);
   struct err err;
   if (!service)
     return;

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/file.h"
 #include "orca-apiserver/handlers/packages.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
@@ -84,12 +85,8 @@ size_t packages_list(struct buf *out) {
 /* Lets the new machine have a file of this one. */
 static bool add_file(struct buf *out, const char *path) {
   char text[8192];
-  FILE *f = fopen(path, "re");
-  size_t len = f ? fread(text, 1, sizeof text - 1, f) : 0;
-  text[len] = 0;
-  if (f)
-    (void)fclose(f);
-  if (!len || len == sizeof text - 1 || text[len - 1] != '\n' || strstr(text, "\nEND\n"))
+  ssize_t len = file_read_start(path, text, sizeof text);
+  if (len <= 0 || len == sizeof text - 1 || text[len - 1] != '\n' || strstr(text, "\nEND\n"))
     return false;
   buf_printf(out, "cat >'%s' <<'END'\n%sEND\nchmod 644 '%s'\n", path, text, path);
   return true;

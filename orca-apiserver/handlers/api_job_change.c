@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/daemon_ports.h"
@@ -32,10 +33,10 @@ struct change {
 };
 
 static size_t live_runs(const struct api_cache *cache, const Model__Job *job) {
-  size_t count, live = 0;
-  const struct api_smap_entry *list = api_cache_of_service(cache, API_JOB_RUNS, job->project, job->name, &count);
-  for (size_t i = 0; i < count; i++)
-    live += !api_run_is_over(API_MSG(&list[i], Model__JobRun));
+  size_t live = 0;
+  struct api_records list = api_records_of(cache, API_JOB_RUNS, job->project, job->name);
+  for (const Model__JobRun *run; (run = api_next(&list));)
+    live += !api_run_is_over(run);
   return live;
 }
 
@@ -83,13 +84,6 @@ static int apply(struct api_write *w, Model__Job *job, struct storec_txn *txn, s
   return 0;
 }
 
-static void put_job(const Model__Job *job, uint64_t mod, struct storec_txn *txn) {
-  char key[KEY_MAX];
-  key_service(key, KEY_JOBS, job->project, job->name);
-  storec_if_mod_revision(txn, key, mod);
-  storec_put_message(txn, key, &job->base, 0);
-}
-
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct change *c = w->ctx;
   uint64_t mod;
@@ -106,17 +100,16 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     c->changed = true;
     return 0;
   }
-  Model__Job *job = (Model__Job *)(void *)pb_clone(&old->base);
-  if (!job)
-    return err_set(err, ERR_MEMORY, "no memory for a change");
-  PB_SET(job, updated_ms, api_now_ms(w->api));
-  int rc = apply(w, job, txn, err);
+  Model__Job job = *old; /* shares its texts */
+  PB_SET(&job, updated_ms, api_now_ms(w->api));
+  int rc = apply(w, &job, txn, err);
   if (rc == 0) {
-    put_job(job, mod, txn);
-    c->requested = job->requested;
+    char key[KEY_MAX];
+    key_service(key, KEY_JOBS, job.project, job.name);
+    api_put_at(txn, key, mod, &job.base);
+    c->requested = job.requested;
     c->changed = true;
   }
-  model__job__free_unpacked(job, NULL);
   return rc;
 }
 
@@ -126,23 +119,17 @@ static void answer(struct api_write *w) {
     api_answer_run(w->request, c->project, c->name, c->requested, 0);
     return;
   }
-  char id[130];
-  snprintf(id, sizeof id, "%s/%s", c->project, c->name);
   struct api_json json = api_reply_json(w->request, 200);
-  api_json_str(&json, "job", id);
+  api_json_id(&json, "job", c->project, c->name);
   api_json_bool(&json, "changed", c->changed);
   api_json_u64(&json, "revision", c->revision);
   api_reply_end(w->request);
 }
 
 static void start(struct api_request *r, enum verb verb) {
-  struct change *c = calloc(1, sizeof *c);
-  if (!c) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a change");
-    return;
-  }
+  struct change *c = xcalloc(1, sizeof *c);
   c->verb = verb;
-  api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build, .answer = answer, .free_ctx = free, .ctx = c});
+  api_write_start(r, build, answer, c, free);
 }
 
 void api_post_job_run(struct api_request *r) {
@@ -172,7 +159,7 @@ static void task_free(void *ctx) {
 }
 
 /* "80/tcp": "8080" */
-static bool port_binding(const char *inside, const json_t *outside, char out[32]) {
+static bool port_binding(const char *inside, const json_t *outside, Model__PortMap *map) {
   char *end;
   unsigned long container = *inside >= '1' && *inside <= '9' ? strtoul(inside, &end, 10) : 0;
   unsigned long host = 0;
@@ -188,71 +175,51 @@ static bool port_binding(const char *inside, const json_t *outside, char out[32]
   bool udp = strcmp(end, "/udp") == 0;
   if (*end && !udp && strcmp(end, "/tcp") != 0)
     return false;
-  snprintf(out, 32, "%lu:%lu%s", host, container, udp ? "/udp" : "");
+  PB_SET(map, host_port, host);
+  PB_SET(map, container_port, container);
+  if (udp)
+    PB_SET(map, protocol, MODEL__PROTOCOL__UDP);
   return true;
 }
 
 /* Reads port bindings of a task in the same way as those of a service. */
-static int add_ports(Model__ServiceSpec *spec, const json_t *bindings, struct spec_faults *faults) {
+static int add_ports(Model__ServiceSpec *spec, const json_t *bindings, struct err *err) {
   const char *inside;
   json_t *outside;
-  if (!json_is_object(bindings)) {
-    spec_fault_add(faults, "", 0, 0, "portBindings", "must be an object like {\"80/tcp\": \"8080\"}");
-    return 0;
-  }
   size_t count = json_object_size(bindings);
-  if (count > 64) {
-    spec_fault_add(faults, "", 0, 0, "portBindings", "more than 64 ports");
-    return 0;
-  }
-  spec->extra_ports = calloc(count + 1, sizeof(Model__PortMap *));
-  if (!spec->extra_ports)
-    return -1;
+  if (!json_is_object(bindings))
+    return err_set(err, ERR_INVALID, "must be an object like {\"80/tcp\": \"8080\"}");
+  if (count > 64)
+    return err_set(err, ERR_INVALID, "more than 64 ports");
+  spec->extra_ports = xcalloc(count + 1, sizeof(Model__PortMap *));
   json_object_foreach((json_t *)(uintptr_t)bindings, inside, outside) {
-    char text[32];
-    Model__PortMap *map = malloc(sizeof *map);
-    if (!map)
-      return -1;
-    model__port_map__init(map);
+    Model__PortMap *map = pb_new(&model__port_map__descriptor);
     spec->extra_ports[spec->n_extra_ports++] = map;
-    unsigned host, container;
-    if (!port_binding(inside, outside, text) || sscanf(text, "%u:%u", &host, &container) != 2) {
-      spec_fault_add(faults, "", 0, 0, "portBindings", "must be like {\"80/tcp\": \"8080\"}, ports between 1 and 65535");
-      return 0;
-    }
-    PB_SET(map, host_port, host);
-    PB_SET(map, container_port, container);
-    if (strstr(text, "/udp"))
-      PB_SET(map, protocol, MODEL__PROTOCOL__UDP);
+    if (!port_binding(inside, outside, map))
+      return err_set(err, ERR_INVALID, "must be like {\"80/tcp\": \"8080\"}, ports between 1 and 65535");
     for (size_t i = 0; i + 1 < spec->n_extra_ports; i++)
-      if (spec->extra_ports[i]->host_port == host && spec->extra_ports[i]->protocol == map->protocol) {
-        spec_fault_add(faults, "", 0, 0, "portBindings", "port %u of the node is named twice", host);
-        return 0;
-      }
+      if (spec->extra_ports[i]->host_port == map->host_port && spec->extra_ports[i]->protocol == map->protocol)
+        return err_set(err, ERR_INVALID, "port %u of the node is named twice", map->host_port);
   }
   return 0;
 }
 
-/* Converts the body to the keys of a [[job]], which the spec parser checks. NULL: no memory. */
+/* Converts the body to the keys of a [[job]], which the spec parser checks. NULL: ?project= is not UTF-8, or there is no random number. */
 static json_t *service_to_job(const struct api_request *r, struct spec_faults *faults) {
   static const char *const same[] = {"name", "image", "command", "entrypoint", "env", "project", "timeout", "retries", "user", "workdir", "labels"};
   json_t *job = json_object(), *resources = json_object();
   const char *key;
   json_t *value;
-  int rc = job && resources ? 0 : -1;
+  int rc = 0;
   json_object_foreach(r->json, key, value) {
-    bool known = json_is_null(value);
-    for (size_t i = 0; i < sizeof same / sizeof *same && !known; i++)
-      if (strcmp(key, same[i]) == 0) {
-        rc = json_object_set(job, key, value) < 0 ? -1 : rc;
-        known = true;
-      }
-    if (known)
+    if (json_is_null(value))
       continue;
-    if (strcmp(key, "memory") == 0 || strcmp(key, "cpu") == 0) {
-      rc = json_object_set(resources, key, value) < 0 ? -1 : rc;
+    if (names_contain(PB_BORROW(same), sizeof same / sizeof *same, key)) {
+      json_object_set(job, key, value);
+    } else if (strcmp(key, "memory") == 0 || strcmp(key, "cpu") == 0) {
+      json_object_set(resources, key, value);
     } else if (strcmp(key, "nodeSelectors") == 0) {
-      rc = json_object_set_new(job, "placement", json_pack("{s:O}", "labels", value)) < 0 ? -1 : rc;
+      json_object_set_new(job, "placement", json_pack("{s:O}", "labels", value));
     } else if (strcmp(key, "restartPolicy") == 0) {
       const char *text = json_is_string(value) ? json_string_value(value) : "";
       if (strcmp(text, "no") != 0 && strcmp(text, "never") != 0)
@@ -264,10 +231,10 @@ static json_t *service_to_job(const struct api_request *r, struct spec_faults *f
           "retries, timeout, user, workdir, labels");
     }
   }
-  if (rc == 0 && json_object_size(resources))
-    rc = json_object_set(job, "resources", resources);
+  if (json_object_size(resources))
+    json_object_set(job, "resources", resources);
   const char *project = api_request_query(r, "project");
-  if (rc == 0 && project && !json_object_get(job, "project"))
+  if (project && !json_object_get(job, "project"))
     rc = json_object_set_new(job, "project", json_string(project));
   if (rc == 0 && !json_object_get(job, "name")) {
     char name[32] = "task-";
@@ -284,9 +251,7 @@ static json_t *service_to_job(const struct api_request *r, struct spec_faults *f
 }
 
 static bool has_ended(const struct api_cache *cache, const Model__Job *job) {
-  size_t count;
-  api_cache_of_service(cache, API_JOB_RUNS, job->project, job->name, &count);
-  return count && !live_runs(cache, job);
+  return api_records_of(cache, API_JOB_RUNS, job->project, job->name).count && !live_runs(cache, job);
 }
 
 /* Deletes the oldest finished tasks to make room for one. -1: too many are active. */
@@ -338,8 +303,8 @@ static int build_task(struct api_write *w, struct storec_txn *txn, struct err *e
   t->requested = item.job->requested;
   api_plan_put_job(cache, &item, txn);
   api_service_event(w->api, txn, w->request, "task.created", spec->project, spec->name, "%s", PB_STR(spec->image));
-  model__job__free_unpacked(item.job, NULL);
-  model__revision__free_unpacked(item.revision, NULL);
+  pb_free(item.job);
+  pb_free(item.revision);
   return 0;
 }
 
@@ -350,33 +315,29 @@ static void answer_task(struct api_write *w) {
 
 void api_post_task(struct api_request *r) {
   struct spec_faults faults = {0};
-  struct task *t = calloc(1, sizeof *t);
-  json_t *job = t ? service_to_job(r, &faults) : NULL;
-  json_t *set = job ? json_pack("{s:[O]}", "jobs", job) : NULL;
-  int rc = set ? 0 : -1;
-  if (rc == 0 && !faults.count && spec_set_from_json(set, &t->set, &faults) == 0) {
+  struct task *t = xcalloc(1, sizeof *t);
+  struct err err;
+  json_t *set = json_pack("{s:[o]}", "jobs", service_to_job(r, &faults));
+  if (set && !faults.count && spec_set_from_json(set, &t->set, &faults) == 0) {
     json_t *bindings = json_object_get(r->json, "portBindings");
     Model__ServiceSpec *spec = t->set.services[0];
-    rc = bindings && !json_is_null(bindings) ? add_ports(spec, bindings, &faults) : 0;
-    if (rc == 0) {
-      spec->job->has_history = 1;
-      spec->job->history = 1;
-      api_audit_target(r, spec->project, "task %s/%s", spec->project, spec->name);
-    }
+    if (bindings && !json_is_null(bindings) && add_ports(spec, bindings, &err) < 0)
+      api_fault(&faults, "portBindings", err.msg);
+    PB_SET(spec->job, history, 1);
+    api_audit_target(r, spec->project, "task %s/%s", spec->project, spec->name);
   }
-  if (rc < 0) {
+  if (!set) {
     api_fail_with(r, ERR_MEMORY, "no memory for a task");
   } else if (faults.count) {
     api_fail_faults(r, ERR_INVALID, &faults);
   } else if (!api_auth_sees(&r->api->cache, &r->who, t->set.services[0]->project)) {
     api_fail_with(r, ERR_DENIED, "token %s has no access to project %s", r->who.name, t->set.services[0]->project);
   } else {
-    api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_task, .answer = answer_task, .free_ctx = task_free, .ctx = t});
+    api_write_start(r, build_task, answer_task, t, task_free);
     t = NULL;
   }
   if (t)
     task_free(t);
   json_decref(set);
-  json_decref(job);
   spec_faults_free(&faults);
 }

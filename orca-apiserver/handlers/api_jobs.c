@@ -19,12 +19,10 @@
 static void list_jobs(struct api_request *r, const char *key, bool tasks_only) {
   const struct api_cache *cache = &r->api->cache;
   const char *project = api_request_query(r, "project");
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_JOBS, &count);
+  struct api_records all = api_records(cache, API_JOBS);
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, key);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Job *job = API_MSG(&all[i], Model__Job);
+  for (const Model__Job *job; (job = api_next(&all));) {
     if ((tasks_only && !job->task) || (project && strcmp(project, PB_STR(job->project)) != 0) || !api_auth_sees(cache, &r->who, PB_STR(job->project)))
       continue;
     api_json_object(&json, NULL);
@@ -44,15 +42,13 @@ void api_get_tasks(struct api_request *r) {
 }
 
 void api_get_job(struct api_request *r) {
-  uint64_t mod;
-  const Model__Job *job = api_find_job(r, &mod);
+  const Model__Job *job = api_find_job(r);
   const char *number = api_request_query(r, "run");
   if (!job)
     return;
   if (number) {
-    char *end;
-    uint64_t wanted = strtoull(number, &end, 10);
-    if (*number < '0' || *number > '9' || *end || !wanted)
+    uint64_t wanted;
+    if (!api_parse_number(number, &wanted) || !wanted)
       api_fail_with(r, ERR_INVALID, "run: the number of a run");
     else if (!api_run_by_number(&r->api->cache, job->project, job->name, wanted))
       api_fail_with(r, ERR_NOT_FOUND, "%s/%s has no run %.20s; old runs are deleted", job->project, job->name, number);
@@ -60,26 +56,17 @@ void api_get_job(struct api_request *r) {
       api_answer_run(r, job->project, job->name, 0, wanted);
     return;
   }
-  const Model__Revision *revision = api_cache_revision(&r->api->cache, job->project, job->name, job->revision);
-  json_t *spec = revision && revision->spec ? spec_service_to_json(revision->spec) : NULL;
-  char *text = spec ? json_dumps(spec, JSON_COMPACT) : NULL;
   struct api_json json = api_reply_json(r, 200);
   api_json_object(&json, "job");
   api_job_json(&r->api->cache, job, SIZE_MAX, true, &json);
   api_json_object_end(&json);
-  if (text)
-    api_json_raw(&json, "spec", text);
-  else
-    api_json_null(&json, "spec");
+  api_view_spec_json(api_spec(&r->api->cache, job->project, job->name, job->revision), &json);
   api_view_instances_json(&r->api->cache, &r->api->stats, job->project, job->name, &json);
   api_reply_end(r);
-  free(text);
-  json_decref(spec);
 }
 
 void api_get_job_explain(struct api_request *r) {
-  uint64_t mod;
-  const Model__Job *job = api_find_job(r, &mod);
+  const Model__Job *job = api_find_job(r);
   if (!job)
     return;
   struct api_json json = api_reply_json(r, 200);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/daemon/daemon.h"
 #include "orca-apiserver/assistant/tool_run.h"
 #include "orca-apiserver/rest/api.h"
@@ -89,11 +90,7 @@ static void call_tool(struct api_request *r, json_t *id, const json_t *params) {
     fail(r, id, WRONG_PARAMETERS, tool ? "arguments must be an object" : "there is no such tool: see tools/list");
     return;
   }
-  struct call *c = calloc(1, sizeof *c);
-  if (!c) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a tool");
-    return;
-  }
+  struct call *c = xcalloc(1, sizeof *c);
   *c = (struct call){.request = api_request_ref(r), .id = json_incref(id), .redactor = redactor_new(&r->api->cache, &r->api->keyring, &err)};
   if (c->redactor) {
     const struct tool_run_options options = {r->api, tool, arguments, &r->who, &r->from, c->redactor, TEXT_MAX};

@@ -14,9 +14,7 @@ static void on_fetched(void *arg, json_t *answer, const struct err *err) {
   if (err) {
     api_fail(r, err);
   } else if (module) {
-    struct api_json json = api_reply_json(r, 200);
-    api_json_str(&json, "module", module);
-    api_reply_end(r);
+    api_reply_one(r, "module", module);
   } else {
     api_fail_with(r, ERR_UNPROCESSABLE, "%s", error ? error : "orca-git has sent no module");
   }

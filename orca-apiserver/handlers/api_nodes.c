@@ -1,4 +1,4 @@
-/* GET /nodes, and changes to one node: drain, undrain, accepted capacity, labels, removal. */
+/* GET /nodes, and changes to one node: drain, undrain, reboot, accepted capacity, labels, removal. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,17 +7,16 @@
 #include "common/spec/spec.h"
 #include "common/spec/spec_table.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/maintenance/maintenance.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/views/node_view.h"
 
 void api_get_nodes(struct api_request *r) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&r->api->cache, API_NODES, &count);
+  struct api_records all = api_records(&r->api->cache, API_NODES);
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, "nodes");
-  for (size_t i = 0; i < count; i++)
-    api_node_json(r, API_MSG(&all[i], Model__Node), NULL, &json);
+  for (const Model__Node *node; (node = api_next(&all));)
+    api_node_json(r, node, NULL, &json);
   api_json_array_end(&json);
   api_reply_end(r);
 }
@@ -30,7 +29,7 @@ static Model__Node *node_to_change(struct api_request *r, uint64_t *ret_mod, str
   api_audit_target(r, "", "node %s", r->param);
   Model__Node *copy = node ? (Model__Node *)(void *)pb_clone(&node->base) : NULL;
   if (!copy)
-    err_set(err, node ? ERR_MEMORY : ERR_NOT_FOUND, node ? "no memory for a node" : "node not found: %s", r->param);
+    err_set(err, ERR_NOT_FOUND, "node not found: %s", r->param);
   return copy;
 }
 
@@ -38,28 +37,29 @@ static Model__Node *node_to_change(struct api_request *r, uint64_t *ret_mod, str
 static int put_node(struct api_request *r, Model__Node *node, uint64_t mod, struct storec_txn *txn) {
   const Model__Node *old = api_cache_node(&r->api->cache, r->param, NULL);
   bool same = old && pb_equal(&old->base, &node->base);
-  char key[KEY_MAX];
-  key_named(key, KEY_NODES, r->param);
-  if (!same) {
-    storec_if_mod_revision(txn, key, mod);
-    storec_put_message(txn, key, &node->base, 0);
-  }
-  model__node__free_unpacked(node, NULL);
+  if (!same)
+    api_put(txn, API_NODES, r->param, mod, &node->base);
+  pb_free(node);
   return same;
 }
 
-static void answer_node(struct api_write *w) {
+static void reply_node(struct api_write *w, int status) {
   const Model__Node *node = api_cache_node(&w->api->cache, w->request->param, NULL);
   if (!node) {
     api_fail_with(w->request, ERR_NOT_FOUND, "node not found: %s", w->request->param);
     return;
   }
-  struct api_json json = api_reply_json(w->request, 200);
+  struct api_json json = api_reply_json(w->request, status);
   api_node_json(w->request, node, "node", &json);
   api_reply_end(w->request);
 }
 
-static int build_drain(struct api_write *w, bool drain, struct storec_txn *txn, struct err *err) {
+static void answer_node(struct api_write *w) {
+  reply_node(w, 200);
+}
+
+static int build_drain(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  bool drain = w->request->route->handler == api_post_drain;
   uint64_t mod;
   Model__Node *node = node_to_change(w->request, &mod, err);
   if (!node)
@@ -71,37 +71,37 @@ static int build_drain(struct api_write *w, bool drain, struct storec_txn *txn, 
   return put_node(w->request, node, mod, txn);
 }
 
-static int build_drain_on(struct api_write *w, struct storec_txn *txn, struct err *err) {
-  return build_drain(w, true, txn, err);
-}
-
-static int build_drain_off(struct api_write *w, struct storec_txn *txn, struct err *err) {
-  return build_drain(w, false, txn, err);
-}
-
 void api_post_drain(struct api_request *r) {
   if (api_requires_all_projects(r))
-    api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_drain_on, .answer = answer_node});
+    api_write_start(r, build_drain, answer_node, NULL, NULL);
 }
 
 void api_post_undrain(struct api_request *r) {
   if (api_requires_all_projects(r))
-    api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_drain_off, .answer = answer_node});
+    api_write_start(r, build_drain, answer_node, NULL, NULL);
+}
+
+static void answer_reboot(struct api_write *w) {
+  reply_node(w, 202);
+}
+
+void api_post_reboot(struct api_request *r) {
+  if (api_requires_all_projects(r))
+    api_write_start(r, maintenance_reboot, answer_reboot, NULL, NULL);
 }
 
 /* ---- capacity ---- */
 
 static int build_acceptance(struct api_write *w, struct storec_txn *txn, struct err *err) {
-  char key[KEY_MAX];
+  uint64_t mod;
   struct api_request *r = w->request;
-  key_named(key, KEY_NODE_STATUS, r->param);
-  const struct api_object *object = api_cache_object(&w->api->cache, API_NODE_STATUS, key);
+  const Model__NodeStatus *old = api_record(&w->api->cache, API_NODE_STATUS, r->param, &mod);
   api_audit_target(r, "", "node %s", r->param);
   if (!api_cache_node(&w->api->cache, r->param, NULL))
     return err_set(err, ERR_NOT_FOUND, "node not found: %s", r->param);
-  if (!object) /* it has not reported yet: what it shows first counts */
+  if (!old) /* it has not reported yet: what it shows first counts */
     return 1;
-  Model__NodeStatus status = *(const Model__NodeStatus *)(const void *)object->msg; /* shares its texts */
+  Model__NodeStatus status = *old; /* shares its texts */
   if (!status.offered_cpu_milli && !status.offered_memory)
     return 1;
   if (status.offered_cpu_milli)
@@ -112,8 +112,7 @@ static int build_acceptance(struct api_write *w, struct storec_txn *txn, struct 
   PB_SET(&status, shown_memory, status.memory);
   status.offered_cpu_milli = status.has_offered_cpu_milli = status.has_offered_memory = 0;
   status.offered_memory = 0;
-  storec_if_mod_revision(txn, key, object->mod);
-  storec_put_message(txn, key, &status.base, 0);
+  api_put(txn, API_NODE_STATUS, r->param, mod, &status.base);
   api_service_event(w->api, txn, r, "node.accepted", "", "", "node %s: %g CPUs, %.1f GiB", r->param, status.cpu_milli / 1000.0,
                     (double)status.memory / (1 << 30));
   return 0;
@@ -121,7 +120,7 @@ static int build_acceptance(struct api_write *w, struct storec_txn *txn, struct 
 
 void api_post_accept(struct api_request *r) {
   if (api_requires_all_projects(r))
-    api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_acceptance, .answer = answer_node});
+    api_write_start(r, build_acceptance, answer_node, NULL, NULL);
 }
 
 /* ---- labels ---- */
@@ -129,7 +128,7 @@ void api_post_accept(struct api_request *r) {
 static void remove_label(Model__Node *node, const char *key) {
   for (size_t i = 0; i < node->n_own_labels; i++)
     if (strcmp(PB_STR(node->own_labels[i]->key), key) == 0) {
-      model__pair__free_unpacked(node->own_labels[i], NULL);
+      pb_free(node->own_labels[i]);
       node->own_labels[i] = node->own_labels[--node->n_own_labels];
       return;
     }
@@ -140,8 +139,8 @@ static int set_label(Model__Node *node, const char *key, const char *value, stru
   if (spec_check_label_name(key) || (value && strlen(value) > 253))
     return err_set(err, ERR_INVALID, "not a label: %.80s=%.80s", key, value ? value : "");
   remove_label(node, key);
-  if (value && spec_pairs_add(&node->base, "own_labels", key, value) < 0)
-    return err_set(err, ERR_MEMORY, "no memory for a label");
+  if (value)
+    spec_pairs_add(&node->base, "own_labels", key, value);
   return node->n_own_labels <= 64 ? 0 : err_set(err, ERR_INVALID, "a node has at most 64 labels of its own");
 }
 
@@ -162,12 +161,12 @@ static int build_labels(struct api_write *w, struct storec_txn *txn, struct err 
       rc = set_label(node, key, json_string_value(value), err);
   }
   if (rc < 0) {
-    model__node__free_unpacked(node, NULL);
+    pb_free(node);
     return -1;
   }
   Model__Node *labelled = api_node_with_declaration(node, api_cache_cluster(&w->api->cache, NULL));
   if (labelled) {
-    model__node__free_unpacked(node, NULL);
+    pb_free(node);
     node = labelled;
   }
   return put_node(w->request, node, mod, txn);
@@ -175,7 +174,7 @@ static int build_labels(struct api_write *w, struct storec_txn *txn, struct err 
 
 void api_put_labels(struct api_request *r) {
   if (api_requires_all_projects(r))
-    api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_labels, .answer = answer_node});
+    api_write_start(r, build_labels, answer_node, NULL, NULL);
 }
 
 /* ---- removal ---- */
@@ -185,33 +184,24 @@ static int build_removal(struct api_write *w, struct storec_txn *txn, struct err
   char key[KEY_MAX];
   struct api_request *r = w->request;
   const Model__Node *node = api_cache_node(&w->api->cache, r->param, &mod);
-  const Model__NodeStatus *status = api_cache_node_status(&w->api->cache, r->param);
   api_audit_target(r, "", "node %s", r->param);
   if (!node)
     return err_set(err, ERR_NOT_FOUND, "node not found: %s", r->param);
   if (strcmp(PB_STR(node->role), "master") == 0)
     return err_set(err, ERR_CONFLICT, "%s is a master: it holds the cluster's state", r->param);
   size_t left = api_instances_on(r, r->param);
-  if (left && status && status->state == MODEL__NODE_STATE__NODE_READY && !api_request_flag(r, "force"))
+  if (left && api_node_is_ready(&w->api->cache, r->param) && !api_request_flag(r, "force"))
     return err_set(err, ERR_CONFLICT,
                    "%zu instances still run on %s: move them away first, `orcactl node drain %s`, or remove it in spite of them with --force", left,
                    r->param, r->param);
-  key_named(key, KEY_NODES, r->param);
-  storec_if_mod_revision(txn, key, mod);
-  storec_delete(txn, key);
+  api_put(txn, API_NODES, r->param, mod, NULL);
   key_named(key, KEY_NODE_STATUS, r->param);
   storec_delete(txn, key);
   api_service_event(w->api, txn, r, "node.removed", "", "", "node %s", r->param);
   return 0;
 }
 
-static void answer_removal(struct api_write *w) {
-  struct api_json json = api_reply_json(w->request, 200);
-  api_json_str(&json, "removed", w->request->param);
-  api_reply_end(w->request);
-}
-
 void api_delete_node(struct api_request *r) {
   if (api_requires_all_projects(r))
-    api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_removal, .answer = answer_removal});
+    api_write_start(r, build_removal, api_answer_removed, NULL, NULL);
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/lookup.h"
@@ -20,8 +21,7 @@ static bool is_reference(const char *reference, const char *project, const char 
 }
 
 static bool depends_on(const struct api_cache *cache, const Model__Service *s, const char *id) {
-  const Model__Revision *revision = api_cache_revision(cache, PB_STR(s->project), PB_STR(s->name), s->revision);
-  const Model__ServiceSpec *spec = revision ? revision->spec : NULL;
+  const Model__ServiceSpec *spec = api_service_spec(cache, s);
   bool found = spec && *PB_STR(spec->anchor) && is_reference(spec->anchor, PB_STR(s->project), id);
   for (size_t i = 0; spec && i < spec->n_depends_on; i++)
     found |= is_reference(spec->depends_on[i], PB_STR(s->project), id);
@@ -38,28 +38,19 @@ static bool is_meant(const struct api_cache *cache, const struct pause *p, const
   return false;
 }
 
-static int change(struct api_write *w, const Model__Service *old, uint64_t mod, const char *subject, struct storec_txn *txn, struct err *err) {
+static void change(struct api_write *w, const Model__Service *old, uint64_t mod, const char *subject, struct storec_txn *txn) {
   struct pause *p = w->ctx;
-  char id[160], key[KEY_MAX];
+  char id[160];
   snprintf(id, sizeof id, "%s/%s", old->project, old->name);
-  Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
-  if (!s || !api_smap_slot(&p->done, id)) {
-    if (s)
-      model__service__free_unpacked(s, NULL);
-    return err_set(err, ERR_MEMORY, "no memory for a change");
-  }
-  free(s->paused_with);
-  s->paused_with = !p->resume && strcmp(id, subject) != 0 ? strdup(subject) : NULL;
-  PB_SET(s, paused, !p->resume);
-  PB_SET(s, stopped, !p->resume);
-  PB_SET(s, updated_ms, api_now_ms(w->api));
-  key_service(key, KEY_SERVICES, s->project, s->name);
-  storec_if_mod_revision(txn, key, mod);
-  storec_put_message(txn, key, &s->base, 0);
-  api_service_event(w->api, txn, w->request, p->resume ? "service.resumed" : "service.paused", s->project, s->name, "%s%s",
-                    p->resume ? "runs again" : "stopped for maintenance", s->paused_with ? ", with the service that it depends on" : "");
-  model__service__free_unpacked(s, NULL);
-  return 0;
+  Model__Service s = *old; /* shares its texts */
+  api_smap_slot(&p->done, id);
+  s.paused_with = !p->resume && strcmp(id, subject) != 0 ? PB_BORROW(subject) : NULL;
+  PB_SET(&s, paused, !p->resume);
+  PB_SET(&s, stopped, !p->resume);
+  PB_SET(&s, updated_ms, api_now_ms(w->api));
+  api_put_service(txn, mod, &s);
+  api_service_event(w->api, txn, w->request, p->resume ? "service.resumed" : "service.paused", s.project, s.name, "%s%s",
+                    p->resume ? "runs again" : "stopped for maintenance", s.paused_with ? ", with the service that it depends on" : "");
 }
 
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
@@ -67,7 +58,6 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   const struct api_cache *cache = &w->api->cache;
   char subject[160];
   uint64_t mod;
-  size_t count;
   api_smap_clear(&p->done, NULL);
   const Model__Service *named = api_find_service_err(w->request, &mod, err);
   if (!named)
@@ -77,22 +67,14 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     return err_set(err, ERR_CONFLICT, "%s is stopped already: `orcactl start` starts it", subject);
   if (p->resume && !named->paused)
     return err_set(err, ERR_CONFLICT, "%s is not paused", subject);
-  if (change(w, named, mod, subject, txn, err) < 0)
-    return -1;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
+  change(w, named, mod, subject, txn);
   for (size_t before = 0; before != p->done.count;) { /* until no further service depends on one of them */
     before = p->done.count;
-    for (size_t i = 0; i < count; i++) {
-      const Model__Service *s = API_MSG(&all[i], Model__Service);
-      char id[160];
-      snprintf(id, sizeof id, "%s/%s", s->project, s->name);
-      size_t at = api_smap_lower(&p->done, id);
-      if ((at < p->done.count && strcmp(p->done.list[at].key, id) == 0) || !is_meant(cache, p, s, subject) ||
-          !api_auth_sees(cache, &w->request->who, PB_STR(s->project)))
-        continue;
-      if (change(w, s, ((const struct api_object *)all[i].value)->mod, subject, txn, err) < 0)
-        return -1;
-    }
+    struct api_records all = api_records(cache, API_SERVICES);
+    for (const Model__Service *s; (s = api_next(&all));)
+      if (!api_smap_has(&p->done, all.key + strlen(KEY_SERVICES)) && is_meant(cache, p, s, subject) &&
+          api_request_sees(w->request, PB_STR(s->project)))
+        change(w, s, all.mod, subject, txn);
   }
   return 0;
 }
@@ -114,14 +96,10 @@ static void free_pause(void *ctx) {
 }
 
 static void start(struct api_request *r, bool resume) {
-  struct pause *p = calloc(1, sizeof *p);
-  if (!p) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a change");
-    return;
-  }
+  struct pause *p = xcalloc(1, sizeof *p);
   p->resume = resume;
   p->dependents = api_request_flag(r, "dependents");
-  api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build, .answer = answer, .free_ctx = free_pause, .ctx = p});
+  api_write_start(r, build, answer, p, free_pause);
 }
 
 void api_post_pause(struct api_request *r) {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/rest/routes.h"
@@ -17,13 +18,12 @@
 static int find_project(const struct api_request *r, char project[64], struct err *err) {
   const struct api_cache *cache = &r->api->cache;
   const char *asked = api_request_query(r, "project");
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
+  struct api_records all = api_records(cache, API_SERVICES);
   project[0] = 0;
   if (!spec_name_valid(r->param))
     return err_set(err, ERR_INVALID, "a queue's name has small letters, digits and -");
-  for (size_t i = 0; i < count; i++) {
-    const char *one = PB_STR(API_MSG(&all[i], Model__Service)->project);
+  for (const Model__Service *service; (service = api_next(&all));) {
+    const char *one = PB_STR(service->project);
     if ((asked && strcmp(asked, one) != 0) || strcmp(project, one) == 0 || !api_auth_sees(cache, &r->who, one) ||
         !trigger_consumer(cache, one, r->param))
       continue;
@@ -58,16 +58,13 @@ static void message_json(const Model__QueueMessage *m, struct api_json *json) {
 /* All queues that the token sees, also those of schedules and events, which are named ".SERVICE". */
 void api_get_queues(struct api_request *r) {
   const char *project = api_request_query(r, "project"), *queue = api_request_query(r, "queue");
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&r->api->cache, API_QUEUES, &count);
+  struct api_records all = api_records(&r->api->cache, API_QUEUES);
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, "messages");
-  for (size_t i = 0; i < count; i++) {
-    const Model__QueueMessage *m = API_MSG(&all[i], Model__QueueMessage);
+  for (const Model__QueueMessage *m; (m = api_next(&all));)
     if ((!project || strcmp(project, PB_STR(m->project)) == 0) && (!queue || strcmp(queue, PB_STR(m->queue)) == 0) &&
         api_auth_sees(&r->api->cache, &r->who, PB_STR(m->project)))
       message_json(m, &json);
-  }
   api_json_array_end(&json);
   api_reply_end(r);
 }
@@ -76,14 +73,8 @@ void api_get_queues(struct api_request *r) {
 
 struct push {
   char project[64], id[64];
-  char *body;
+  char body[];
 };
-
-static void push_free(void *ctx) {
-  struct push *p = ctx;
-  free(p->body);
-  free(p);
-}
 
 static int build_push(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct push *p = w->ctx;
@@ -128,13 +119,9 @@ void api_post_queue(struct api_request *r) {
     api_fail_with(r, ERR_TOO_LARGE, "a message has at most %zu KiB", QUEUE_BODY_MAX >> 10);
     return;
   }
-  struct push *p = calloc(1, sizeof *p);
-  if (p && (p->body = strdup(body))) {
-    api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_push, .answer = answer_push, .free_ctx = push_free, .ctx = p});
-    return;
-  }
-  free(p);
-  api_fail_with(r, ERR_MEMORY, "no memory for a message");
+  struct push *p = xcalloc(1, sizeof *p + strlen(body) + 1);
+  memcpy(p->body, body, strlen(body) + 1);
+  api_write_start(r, build_push, answer_push, p, free);
 }
 
 /* ---- deleting ---- */
@@ -173,10 +160,5 @@ static void answer_removal(struct api_write *w) {
 }
 
 void api_delete_queue(struct api_request *r) {
-  struct removal *removal = calloc(1, sizeof *removal);
-  if (removal)
-    api_write_start(
-        &(struct api_write){.api = r->api, .request = r, .build = build_removal, .answer = answer_removal, .free_ctx = free, .ctx = removal});
-  else
-    api_fail_with(r, ERR_MEMORY, "no memory for a change");
+  api_write_start(r, build_removal, answer_removal, xcalloc(1, sizeof(struct removal)), free);
 }

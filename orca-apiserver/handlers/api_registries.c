@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/tls/cert.h"
 #include "orca-apiserver/access/registries.h"
@@ -22,16 +23,13 @@ static void registry_json(const Model__Registry *registry, const char *key, stru
 
 void api_get_registries(struct api_request *r) {
   const struct api_cache *cache = &r->api->cache;
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_REGISTRIES, &count);
+  struct api_records all = api_records(cache, API_REGISTRIES);
   bool limited = api_auth_is_limited(cache, &r->who);
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, "registries");
-  for (size_t i = 0; i < count; i++) {
-    const Model__Registry *one = API_MSG(&all[i], Model__Registry);
+  for (const Model__Registry *one; (one = api_next(&all));)
     if (*PB_STR(one->project) ? api_auth_sees(cache, &r->who, one->project) : !limited)
       registry_json(one, NULL, &json);
-  }
   api_json_array_end(&json);
   api_reply_end(r);
 }
@@ -48,12 +46,8 @@ struct login {
 static void login_free(void *ctx) {
   struct login *l = ctx;
   l->ring->sealing--;
-  tls_wipe(&l->password);
+  buf_wipe(&l->password);
   free(l);
-}
-
-static void fault(struct spec_faults *faults, const char *path, const char *message) {
-  spec_fault_add(faults, "", 0, 0, path, "%s", message);
 }
 
 static void read_body(const json_t *body, struct login *l, struct spec_faults *faults) {
@@ -62,45 +56,41 @@ static void read_body(const json_t *body, struct login *l, struct spec_faults *f
   json_object_foreach((json_t *)(uintptr_t)body, key, value) {
     const char *text = json_string_value(value);
     if (!text || !*text) {
-      fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?", "must be a text");
+      api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?", "must be a text");
     } else if (strcmp(key, "host") == 0) {
       if (!registry_host(text, l->host))
-        fault(faults, key, "must be the registry's host as in names of images: registry.example.com, localhost:5000");
+        api_fault(faults, key, "must be the registry's host as in names of images: registry.example.com, localhost:5000");
     } else if (strcmp(key, "username") == 0) {
       if ((size_t)snprintf(l->username, sizeof l->username, "%s", text) >= sizeof l->username)
-        fault(faults, key, "is too long");
+        api_fault(faults, key, "is too long");
     } else if (strcmp(key, "password") == 0) {
       if (strlen(text) > REGISTRY_PASSWORD_MAX)
-        fault(faults, key, "is too long");
+        api_fault(faults, key, "is too long");
       buf_add_str(&l->password, text);
     } else {
-      fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?", "unknown key: host, username and password are known");
+      api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?", "unknown key: host, username and password are known");
     }
   }
   if (!faults->count && !l->host[0])
-    fault(faults, "host", "is missing");
+    api_fault(faults, "host", "is missing");
   if (!faults->count && !l->username[0])
-    fault(faults, "username", "is missing");
+    api_fault(faults, "username", "is missing");
   if (!faults->count && !l->password.len)
-    fault(faults, "password", "is missing");
+    api_fault(faults, "password", "is missing");
 }
 
 static int build_login(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct login *l = w->ctx;
   uint64_t mod;
-  size_t count;
-  char id[KEY_MAX], key[KEY_MAX];
+  char id[KEY_MAX];
   const Model__Registry *old = registry_get(&w->api->cache, l->project, l->host, &mod);
-  api_cache_all(&w->api->cache, API_REGISTRIES, &count);
-  if (!old && count >= REGISTRIES_MAX)
+  if (!old && api_records(&w->api->cache, API_REGISTRIES).count >= REGISTRIES_MAX)
     return err_set(err, ERR_TOO_LARGE, "there can be at most %u logins", REGISTRIES_MAX);
   PB_SET(&l->registry, updated_ms, api_now_ms(w->api));
   registry_id(l->project, l->host, id);
   if (secrets_put_internal(&w->api->cache, l->ring, SECRETS_OF_REGISTRIES, id, &l->password, l->registry.updated_ms, txn, err) < 0)
     return -1;
-  key_named(key, KEY_REGISTRIES, id);
-  storec_if_mod_revision(txn, key, mod);
-  storec_put_message(txn, key, &l->registry.base, 0);
+  api_put(txn, API_REGISTRIES, id, mod, &l->registry.base);
   api_service_event(w->api, txn, w->request, "registry.login", l->project, "", "login of %s as %s", l->host, l->username);
   return 0;
 }
@@ -117,11 +107,7 @@ void api_post_registry(struct api_request *r) {
   struct spec_faults faults = {0};
   if (!api_find_scope(r, project))
     return;
-  struct login *l = calloc(1, sizeof *l);
-  if (!l) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a login");
-    return;
-  }
+  struct login *l = xcalloc(1, sizeof *l);
   l->ring = &r->api->keyring;
   l->ring->sealing++;
   l->password = BUF_INIT(SECRETS_VALUE_MAX);
@@ -137,7 +123,7 @@ void api_post_registry(struct api_request *r) {
     api_fail_faults(r, ERR_INVALID, &faults);
     login_free(l);
   } else {
-    api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_login, .answer = answer_login, .free_ctx = login_free, .ctx = l});
+    api_write_start(r, build_login, answer_login, l, login_free);
   }
   spec_faults_free(&faults);
 }
@@ -146,23 +132,15 @@ void api_post_registry(struct api_request *r) {
 
 static int build_logout(struct api_write *w, struct storec_txn *txn, struct err *err) {
   const char *asked = api_request_query(w->request, "project"), *project = asked ? asked : "";
-  char host[REGISTRY_HOST_MAX], id[KEY_MAX], key[KEY_MAX];
+  char host[REGISTRY_HOST_MAX], id[KEY_MAX];
   uint64_t mod;
   if (!registry_host(w->request->param, host) || !registry_get(&w->api->cache, project, host, &mod))
     return err_set(err, ERR_NOT_FOUND, "no login of %.100s for %s", w->request->param, *project ? project : "all projects");
   registry_id(project, host, id);
-  key_named(key, KEY_REGISTRIES, id);
-  storec_if_mod_revision(txn, key, mod);
-  storec_delete(txn, key);
+  api_put(txn, API_REGISTRIES, id, mod, NULL);
   secrets_delete_internal(SECRETS_OF_REGISTRIES, id, txn);
   api_service_event(w->api, txn, w->request, "registry.logout", project, "", "the login of %s was deleted", host);
   return 0;
-}
-
-static void answer_logout(struct api_write *w) {
-  struct api_json json = api_reply_json(w->request, 200);
-  api_json_str(&json, "removed", w->request->param);
-  api_reply_end(w->request);
 }
 
 void api_delete_registry(struct api_request *r) {
@@ -170,5 +148,5 @@ void api_delete_registry(struct api_request *r) {
   if (!api_find_scope(r, project))
     return;
   api_audit_target(r, project, "registry %s", r->param);
-  api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_logout, .answer = answer_logout});
+  api_write_start(r, build_logout, api_answer_removed, NULL, NULL);
 }

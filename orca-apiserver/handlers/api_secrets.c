@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_units.h"
@@ -31,24 +32,16 @@ static void use(const struct api_cache *cache, const Model__Secret *secret, cons
   const Model__Revision *revision = api_cache_revision(cache, project, name, number);
   if (!revision || !revision->spec || !secrets_uses(revision->spec, secret->name) || secrets_find(cache, project, secret->name) != secret)
     return;
-  char id[INSTANCE_ID_MAX];
-  snprintf(id, sizeof id, "%s/%s", project, name);
-  api_json_str(json, NULL, id);
+  api_json_id(json, NULL, project, name);
 }
 
 static void used_by(const struct api_cache *cache, const Model__Secret *secret, struct api_json *json) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
+  struct api_records services = api_records(cache, API_SERVICES), jobs = api_records(cache, API_JOBS);
   api_json_array(json, "used_by");
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
+  for (const Model__Service *s; (s = api_next(&services));)
     use(cache, secret, PB_STR(s->project), PB_STR(s->name), s->revision, json);
-  }
-  all = api_cache_all(cache, API_JOBS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Job *job = API_MSG(&all[i], Model__Job);
+  for (const Model__Job *job; (job = api_next(&jobs));)
     use(cache, secret, PB_STR(job->project), PB_STR(job->name), job->revision, json);
-  }
   const Model__ClusterSpec *cluster = api_cache_cluster(cache, NULL);
   if (cluster && !*PB_STR(secret->project) && secrets_cluster_uses(cluster, secret->name))
     api_json_str(json, NULL, "cluster.toml");
@@ -67,13 +60,11 @@ static void write_fields(const struct api_cache *cache, const Model__Secret *sec
 void api_get_secrets(struct api_request *r) {
   const struct api_cache *cache = &r->api->cache;
   const char *project = api_request_query(r, "project");
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SECRETS, &count);
+  struct api_records all = api_records(cache, API_SECRETS);
   bool limited = api_auth_is_limited(cache, &r->who);
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, "secrets");
-  for (size_t i = 0; i < count; i++) {
-    const Model__Secret *secret = API_MSG(&all[i], Model__Secret);
+  for (const Model__Secret *secret; (secret = api_next(&all));) {
     const char *of = PB_STR(secret->project);
     if (!*PB_STR(secret->name) || secrets_is_internal(secret) || (project && strcmp(project, of) != 0) ||
         (*of ? !api_auth_sees(cache, &r->who, of) : limited))
@@ -129,14 +120,8 @@ static void change_free(void *arg) {
 }
 
 static struct change *change_new(struct api_request *r, const char *project, size_t size) {
-  struct change *c = calloc(1, sizeof *c);
-  struct value *values = calloc(size ? size : 1, sizeof *values);
-  if (!c || !values) {
-    free(c);
-    free(values);
-    api_fail_with(r, ERR_MEMORY, "no memory for a change");
-    return NULL;
-  }
+  struct change *c = xcalloc(1, sizeof *c);
+  struct value *values = xcalloc(size ? size : 1, sizeof *values);
   *c = (struct change){.ring = &r->api->keyring, .values = values};
   snprintf(c->project, sizeof c->project, "%s", project);
   c->ring->sealing++;
@@ -147,17 +132,14 @@ static bool same_value(const struct keyring *ring, const Model__Secret *old, con
   struct buf plain = BUF_INIT(SECRETS_VALUE_MAX);
   struct err err;
   bool same = secrets_open(ring, old, &plain, &err) == 0 && plain.len == v->len && crypto_equal(plain.data, v->data, v->len);
-  if (plain.data)
-    crypto_wipe(plain.data, plain.size);
-  buf_free(&plain);
+  buf_wipe(&plain);
   return same;
 }
 
 static int check_room(const struct api_cache *cache, const struct change *c, struct err *err) {
-  size_t count, bytes = 0, all_count = 0;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SECRETS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Secret *secret = API_MSG(&all[i], Model__Secret);
+  size_t bytes = 0, all_count = 0;
+  struct api_records all = api_records(cache, API_SECRETS);
+  for (const Model__Secret *secret; (secret = api_next(&all));) {
     bool replaced = false;
     for (size_t k = 0; k < c->count && !replaced; k++)
       replaced = strcmp(c->values[k].name, PB_STR(secret->name)) == 0 && strcmp(c->project, PB_STR(secret->project)) == 0;
@@ -177,10 +159,6 @@ static int check_room(const struct api_cache *cache, const struct change *c, str
   return 0;
 }
 
-static char *text(const char *s) {
-  return (char *)(uintptr_t)s;
-}
-
 static int put_one(struct api_write *w, const struct change *c, struct value *v, const struct keyring_key *key, struct storec_txn *txn,
                    struct err *err) {
   uint64_t mod;
@@ -189,8 +167,6 @@ static int put_one(struct api_write *w, const struct change *c, struct value *v,
   if (old && same_value(c->ring, old, v))
     return 0;
   Model__Secret *secret = secrets_new(c->project, v->name, w->request->who.name);
-  if (!secret)
-    return err_set(err, ERR_MEMORY, "no memory for a secret");
   PB_SET(secret, version, old ? old->version + 1 : secrets_highest_seen(&w->api->cache, v->name) + 1);
   PB_SET(secret, updated_ms, api_now_ms(w->api));
   uint64_t version = secret->version;
@@ -198,10 +174,9 @@ static int put_one(struct api_write *w, const struct change *c, struct value *v,
   if (rc == 0) {
     char at[KEY_MAX];
     key_secret(at, c->project, v->name);
-    storec_if_mod_revision(txn, at, mod);
-    storec_put_message(txn, at, &secret->base, 0);
+    api_put_at(txn, at, mod, &secret->base);
   }
-  model__secret__free_unpacked(secret, NULL);
+  pb_free(secret);
   if (rc < 0)
     return -1;
   v->changed = true;
@@ -238,8 +213,7 @@ static int build_remove(struct api_write *w, struct storec_txn *txn, struct err 
   if (!secrets_get(&w->api->cache, c->project, v->name, &mod))
     return err_set(err, ERR_NOT_FOUND, "secret not found: %s", v->name);
   key_secret(key, c->project, v->name);
-  storec_if_mod_revision(txn, key, mod);
-  storec_delete(txn, key);
+  api_put_at(txn, key, mod, NULL);
   v->changed = true;
   api_service_event(w->api, txn, w->request, "secret.removed", c->project, "", "secret %s was deleted", v->name);
   return 0;
@@ -264,8 +238,7 @@ static void answer_change(struct api_write *w) {
 }
 
 static void start(struct api_request *r, struct change *c) {
-  api_write_start(&(struct api_write){
-      .api = r->api, .request = r, .build = c->remove ? build_remove : build_set, .answer = answer_change, .free_ctx = change_free, .ctx = c});
+  api_write_start(r, c->remove ? build_remove : build_set, answer_change, c, change_free);
 }
 
 static void target(struct api_request *r, const char *project, const char *name) {
@@ -276,10 +249,7 @@ static int copy_value(struct value *v, const char *name, const void *data, size_
   api_text_copy(v->name, sizeof v->name, name); /* its length was checked */
   if (len > SECRETS_VALUE_MAX)
     return err_set(err, ERR_TOO_LARGE, "%s: a value has at most %zu KiB", v->name, SECRETS_VALUE_MAX >> 10);
-  v->data = malloc(len ? len : 1);
-  if (!v->data)
-    return err_set(err, ERR_MEMORY, "no memory for a value");
-  memcpy(v->data, data, len);
+  v->data = xmemdup(data, len);
   v->len = len;
   return 0;
 }
@@ -289,9 +259,7 @@ static int take_base64(struct value *v, const char *name, const char *base64, si
   api_text_copy(v->name, sizeof v->name, name); /* its length was checked */
   if (len > most)
     return err_set(err, ERR_TOO_LARGE, "%s: a value has at most %zu KiB", v->name, SECRETS_VALUE_MAX >> 10);
-  v->data = malloc(len + 1);
-  if (!v->data)
-    return err_set(err, ERR_MEMORY, "no memory for a value");
+  v->data = xmalloc(len + 1);
   if (crypto_from_base64(base64, len, v->data, len, &v->len) < 0) {
     v->len = 0;
     return err_set(err, ERR_INVALID, "value_base64: not base64");
@@ -310,8 +278,6 @@ void api_put_secret(struct api_request *r) {
     return;
   }
   struct change *c = change_new(r, project, 1);
-  if (!c)
-    return;
   struct err err;
   c->count = 1;
   int rc = plain ? copy_value(&c->values[0], r->param, json_string_value(plain), json_string_length(plain), &err)
@@ -341,8 +307,6 @@ void api_post_secrets(struct api_request *r) {
     return;
   }
   struct change *c = change_new(r, project, count);
-  if (!c)
-    return;
   struct err err;
   int rc = 0;
   json_object_foreach(all, name, value) {
@@ -369,8 +333,6 @@ void api_delete_secret(struct api_request *r) {
     return;
   target(r, project, r->param);
   struct change *c = change_new(r, project, 1);
-  if (!c)
-    return;
   c->remove = true;
   c->count = 1;
   snprintf(c->values[0].name, sizeof c->values[0].name, "%.*s", (int)sizeof c->values[0].name - 1, r->param);
@@ -388,49 +350,37 @@ struct rotation {
 
 static void put_current(struct storec_txn *txn, const char *id, uint64_t mod) {
   Model__Secret current = MODEL__SECRET__INIT;
-  current.key_id = text(id);
-  storec_if_mod_revision(txn, KEY_SECRETS_CURRENT, mod);
-  storec_put_message(txn, KEY_SECRETS_CURRENT, &current.base, 0);
+  current.key_id = PB_BORROW(id);
+  api_put_at(txn, KEY_SECRETS_CURRENT, mod, &current.base);
 }
 
 static int reseal(const struct keyring *ring, const Model__Secret *old, const char *key, uint64_t mod, struct storec_txn *txn, struct err *err) {
   struct buf plain = BUF_INIT(SECRETS_VALUE_MAX);
-  Model__Secret *secret = NULL;
+  Model__Secret *secret = (Model__Secret *)(void *)pb_clone(&old->base);
   int rc = secrets_open(ring, old, &plain, err);
-  if (rc == 0 && !(secret = (Model__Secret *)(void *)pb_clone(&old->base)))
-    rc = err_set(err, ERR_MEMORY, "no memory for a secret");
   if (rc == 0)
     rc = secrets_seal(&ring->next, secret, plain.data, plain.len, err);
-  if (rc == 0) {
-    storec_if_mod_revision(txn, key, mod);
-    storec_put_message(txn, key, &secret->base, 0);
-  }
-  if (plain.data)
-    crypto_wipe(plain.data, plain.size);
-  buf_free(&plain);
-  if (secret)
-    model__secret__free_unpacked(secret, NULL);
+  if (rc == 0)
+    api_put_at(txn, key, mod, &secret->base);
+  buf_wipe(&plain);
+  pb_free(secret);
   return rc;
 }
 
 /* Encrypts the private keys of domains and of the ACME account again. */
 static int reseal_certificates(const struct api_cache *cache, const struct keyring *ring, struct storec_txn *txn, struct err *err) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_CERTIFICATES, &count);
+  struct api_records all = api_records(cache, API_CERTIFICATES);
   int rc = 0;
-  for (size_t i = 0; i < count && rc == 0; i++) {
-    const Model__Certificate *old = API_MSG(&all[i], Model__Certificate);
-    const char *name = all[i].key + strlen(KEY_CERTIFICATES);
+  for (const Model__Certificate *old; rc == 0 && (old = api_next(&all));) {
+    const char *name = all.key + strlen(KEY_CERTIFICATES);
     struct buf key = BUF_INIT(TLS_PEM_MAX);
     Model__Certificate *cert = old->sealed_key.len ? (Model__Certificate *)(void *)pb_clone(&old->base) : NULL;
     if (!cert)
       continue;
-    if ((rc = site_cert_open(ring, name, old, &key, err)) == 0 && (rc = site_cert_seal(&ring->next, name, cert, buf_str(&key), key.len, err)) == 0) {
-      storec_if_mod_revision(txn, all[i].key, ((const struct api_object *)all[i].value)->mod);
-      storec_put_message(txn, all[i].key, &cert->base, 0);
-    }
-    tls_wipe(&key);
-    model__certificate__free_unpacked(cert, NULL);
+    if ((rc = site_cert_open(ring, name, old, &key, err)) == 0 && (rc = site_cert_seal(&ring->next, name, cert, buf_str(&key), key.len, err)) == 0)
+      api_put_at(txn, all.key, all.mod, &cert->base);
+    buf_wipe(&key);
+    pb_free(cert);
   }
   return rc;
 }
@@ -454,14 +404,12 @@ static int build_rotation(struct api_write *w, struct storec_txn *txn, struct er
   }
   if (keyring_make_next(t->ring, err) < 0)
     return -1;
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&w->api->cache, API_SECRETS, &count);
+  struct api_records all = api_records(&w->api->cache, API_SECRETS);
   t->resealed = 0;
-  for (size_t i = 0; i < count; i++) {
-    const Model__Secret *secret = API_MSG(&all[i], Model__Secret);
+  for (const Model__Secret *secret; (secret = api_next(&all));) {
     if (!*PB_STR(secret->name))
       continue;
-    if (reseal(t->ring, secret, all[i].key, ((const struct api_object *)all[i].value)->mod, txn, err) < 0)
+    if (reseal(t->ring, secret, all.key, all.mod, txn, err) < 0)
       return -1;
     t->resealed++;
   }
@@ -498,12 +446,7 @@ void api_post_rotate_key(struct api_request *r) {
   if (!api_requires_all_projects(r))
     return;
   api_audit_target(r, "", "master.key");
-  struct rotation *t = calloc(1, sizeof *t);
-  if (!t) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a change");
-    return;
-  }
+  struct rotation *t = xcalloc(1, sizeof *t);
   t->ring = &r->api->keyring;
-  api_write_start(
-      &(struct api_write){.api = r->api, .request = r, .build = build_rotation, .answer = answer_rotation, .free_ctx = rotation_free, .ctx = t});
+  api_write_start(r, build_rotation, answer_rotation, t, rotation_free);
 }

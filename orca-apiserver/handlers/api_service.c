@@ -34,23 +34,18 @@ static void summary_json(const struct api *api, struct health_summary *h, struct
 }
 
 static const Model__Instance *without_node(const struct api_cache *cache, const Model__Job *job) {
-  size_t count;
-  const struct api_smap_entry *list = api_cache_of_service(cache, API_INSTANCES, PB_STR(job->project), PB_STR(job->name), &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Instance *one = API_MSG(&list[i], Model__Instance);
+  struct api_records list = api_records_of(cache, API_INSTANCES, PB_STR(job->project), PB_STR(job->name));
+  for (const Model__Instance *one; (one = api_next(&list));)
     if (!*PB_STR(one->node) && one->desired == MODEL__DESIRED__DESIRED_RUN && *PB_STR(one->reason))
       return one;
-  }
   return NULL;
 }
 
 static void jobs_json(struct api_request *r, const char *project, struct health_summary *h, struct api_json *json) {
   const struct api_cache *cache = &r->api->cache;
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_JOBS, &count);
+  struct api_records all = api_records(cache, API_JOBS);
   api_json_array(json, "jobs");
-  for (size_t i = 0; i < count; i++) {
-    const Model__Job *job = API_MSG(&all[i], Model__Job);
+  for (const Model__Job *job; (job = api_next(&all));) {
     if (job->task || (project && strcmp(project, PB_STR(job->project)) != 0) || !api_auth_sees(cache, &r->who, PB_STR(job->project)))
       continue;
     api_json_object(json, NULL);
@@ -65,14 +60,12 @@ static void jobs_json(struct api_request *r, const char *project, struct health_
 void api_get_status(struct api_request *r) {
   const struct api_cache *cache = &r->api->cache;
   const char *project = api_request_query(r, "project");
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
+  struct api_records all = api_records(cache, API_SERVICES);
   bool limited = api_auth_is_limited(cache, &r->who);
   struct health_summary h = {.project = project};
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, "services");
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
+  for (const Model__Service *s; (s = api_next(&all));) {
     if ((!project || strcmp(project, PB_STR(s->project)) == 0) && (!limited || api_auth_sees(cache, &r->who, PB_STR(s->project)))) {
       struct api_view v;
       api_view(cache, &r->api->stats, s, &v);
@@ -96,8 +89,7 @@ void api_get_status(struct api_request *r) {
 }
 
 void api_get_service(struct api_request *r) {
-  uint64_t mod;
-  const Model__Service *s = api_find_service(r, &mod);
+  const Model__Service *s = api_find_service(r);
   if (!s)
     return;
   struct api_json json = api_reply_json(r, 200);
@@ -121,8 +113,7 @@ void api_get_history(struct api_request *r) {
 }
 
 void api_get_explain(struct api_request *r) {
-  uint64_t mod;
-  const Model__Service *s = api_find_service(r, &mod);
+  const Model__Service *s = api_find_service(r);
   if (!s)
     return;
   struct api_json json = api_reply_json(r, 200);

@@ -7,7 +7,7 @@
 #include "orca-apiserver/rest/page_session.h"
 #include "orca-apiserver/rest/routes.h"
 
-static void reply(struct api_request *r) {
+void api_get_session(struct api_request *r) {
   const Model__Token *token = api_auth_token(&r->api->cache, &r->who);
   struct api_json json = api_reply_json(r, 200);
   api_json_str(&json, "name", r->who.name);
@@ -17,10 +17,6 @@ static void reply(struct api_request *r) {
     api_json_str(&json, NULL, token->projects[i]);
   api_json_array_end(&json);
   api_reply_end(r);
-}
-
-void api_get_session(struct api_request *r) {
-  reply(r);
 }
 
 void api_post_session(struct api_request *r) {
@@ -33,7 +29,7 @@ void api_post_session(struct api_request *r) {
   page_session_set_cookie(r, text, SESSION_MS / 1000);
   api_audit_target(r, "", "session of the web page");
   api_audit_record(r, 200, "ok");
-  reply(r);
+  api_get_session(r);
 }
 
 void api_delete_session(struct api_request *r) {

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/subprocess.h"
@@ -13,19 +14,15 @@
 #include "orca-apiserver/access/tokens.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/page_session.h"
+#include "orca-apiserver/rest/program.h"
 #include "orca-apiserver/rest/routes.h"
 
-#define PROGRAM "orca-login"
 #define COOKIE "orca-login"
-#define LIMIT (20 * NS_PER_SEC)
 #define AT_ONCE 8u /* anybody may ask */
-#define ANSWER_MAX ((size_t)1 << 20)
 
 struct sign_on {
   struct api_request *request;
-  struct subprocess process;
-  struct loop_io io;
-  struct loop_timer limit;
+  struct child child;
   bool returns;          /* the person comes back from the provider */
   char login[OIDC_TEXT]; /* the random number of this login */
   char redirect_uri[400];
@@ -34,8 +31,7 @@ struct sign_on {
 };
 
 static const Model__OidcSettings *settings_of(const struct api *api) {
-  const Model__ClusterSpec *cluster = api_cache_cluster(&api->cache, NULL);
-  return cluster ? cluster->oidc : NULL;
+  return api_settings(&api->cache)->oidc;
 }
 
 static void sign_on_free(void *arg) {
@@ -46,7 +42,7 @@ static void sign_on_free(void *arg) {
 }
 
 static void redirect(struct api_request *r, const char *to) {
-  r->location = strdup(to);
+  r->location = xstrdup(to);
   buf_add_str(&r->out, "See Location.\n");
   api_reply_text(r, 302, "text/plain; charset=utf-8");
 }
@@ -56,7 +52,7 @@ static void redirect(struct api_request *r, const char *to) {
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct sign_on *s = w->ctx;
   uint64_t mod;
-  char key[KEY_MAX], role[16], by[] = "single sign-on";
+  char role[16], by[] = "single sign-on";
   const Model__Token *old = api_token_by_name(&w->api->cache, s->user.name, &mod);
   int64_t now = api_now_ms(w->api);
   Model__Token token = MODEL__TOKEN__INIT;
@@ -74,9 +70,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   token.hash = (ProtobufCBinaryData){.len = sizeof s->hash, .data = s->hash};
   PB_SET(&token, created_ms, old ? old->created_ms : now);
   PB_SET(&token, expires_ms, now + OIDC_TOKEN_MS);
-  key_named(key, KEY_TOKENS, s->user.name);
-  storec_if_mod_revision(txn, key, mod);
-  storec_put_message(txn, key, &token.base, 0);
+  api_put(txn, API_TOKENS, s->user.name, mod, &token.base);
   if (!old)
     api_service_event(w->api, txn, w->request, "token.created", "", "", "token %s: %s of all projects, by single sign-on", s->user.name, role);
   return 0;
@@ -111,7 +105,7 @@ static void come_back(struct sign_on *s, const json_t *claims) {
     return;
   }
   api_audit_target(r, "", "session of %s", s->user.name);
-  api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build, .answer = answer, .free_ctx = sign_on_free, .ctx = s});
+  api_write_start(r, build, answer, s, sign_on_free);
 }
 
 static void go_there(struct sign_on *s, const char *endpoint) {
@@ -125,18 +119,12 @@ static void go_there(struct sign_on *s, const char *endpoint) {
   sign_on_free(s);
 }
 
-static void on_ended(void *arg, uint32_t events) {
+static void on_ended(void *arg, const struct child_result *result) {
   struct sign_on *s = arg;
   struct api_request *r = s->request;
-  struct buf output = BUF_INIT(ANSWER_MAX);
-  (void)events;
   r->api->sign_ons--;
-  loop_io_remove(r->api->loop, &s->io);
-  loop_timer_cancel(r->api->loop, &s->limit);
-  subprocess_finish(&s->process, &output);
-  json_t *said = json_loadb(buf_str(&output), output.len, 0, NULL);
+  json_t *said = json_loadb(result->output, result->len, 0, NULL);
   const char *endpoint = json_string_value(json_object_get(said, "authorization_endpoint")), *why = json_string_value(json_object_get(said, "error"));
-  buf_free(&output);
   if (settings_of(r->api) && s->returns && json_object_get(said, "claims")) {
     come_back(s, json_object_get(said, "claims"));
   } else if (settings_of(r->api) && !s->returns && endpoint) {
@@ -148,34 +136,20 @@ static void on_ended(void *arg, uint32_t events) {
   json_decref(said);
 }
 
-static void on_limit(void *arg) {
-  on_ended(arg, 0); /* which ends the program */
-}
-
 static int ask(struct sign_on *s, const char *code, struct err *err) {
+  static const struct program program = {.name = "orca-login", .output_max = (size_t)1 << 20, .limit = 20 * NS_PER_SEC, .done = on_ended};
   struct api *api = s->request->api;
   const Model__OidcSettings *settings = settings_of(api);
-  char program[PATH_MAX], verifier[OIDC_TEXT];
+  char verifier[OIDC_TEXT];
   char *secret = secrets_fill_in(&api->cache, &api->keyring, PB_STR(settings->client_secret), err);
-  if (!secret || subprocess_beside(PROGRAM, program, err) < 0) {
-    free(secret);
+  if (!secret)
     return -1;
-  }
   oidc_part(s->login, OIDC_VERIFIER, verifier);
   json_t *all = code ? json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "issuer", settings->issuer, "client_id", settings->client_id, "client_secret",
                                  secret, "redirect_uri", s->redirect_uri, "code", code, "verifier", verifier)
                      : json_pack("{s:s}", "issuer", settings->issuer);
-  char *text = all ? json_dumps(all, JSON_COMPACT) : NULL;
-  const char *const argv[] = {program, NULL};
-  int rc = text ? subprocess_start(&s->process, &(struct subprocess_options){.argv = argv, .input = text, .output_max = ANSWER_MAX}, err)
-                : err_set(err, ERR_MEMORY, "no memory for a login");
-  json_decref(all);
-  if (text)
-    crypto_wipe(text, strlen(text));
-  free(text);
-  crypto_wipe(secret, strlen(secret));
-  free(secret);
-  return rc;
+  secrets_text_free(secret);
+  return program_start(&program, &s->child, api->loop, all, s, err);
 }
 
 /* The page's own address, as the browser has it. */
@@ -190,7 +164,7 @@ static int find_address(struct api_request *r, char out[400], struct err *err) {
 
 /* login: of a person who comes back; NULL: a new one. */
 static void start(struct api_request *r, const char *login, const char *code) {
-  struct sign_on *s = r->api->sign_ons < AT_ONCE ? calloc(1, sizeof *s) : NULL;
+  struct sign_on *s = r->api->sign_ons < AT_ONCE ? xcalloc(1, sizeof *s) : NULL;
   struct err err;
   uint8_t number[32];
   if (!s) {
@@ -199,8 +173,6 @@ static void start(struct api_request *r, const char *login, const char *code) {
   }
   s->request = api_request_ref(r);
   s->returns = login != NULL;
-  s->io = (struct loop_io){.cb = on_ended, .arg = s, .fd = -1};
-  s->limit = (struct loop_timer){.cb = on_limit, .arg = s};
   int rc = crypto_random(number, sizeof number, &err);
   crypto_hex(number, sizeof number, s->login);
   if (login)
@@ -211,10 +183,6 @@ static void start(struct api_request *r, const char *login, const char *code) {
     return;
   }
   r->api->sign_ons++;
-  if (loop_io_add(r->api->loop, &s->io, s->process.ended, EPOLLIN, &err) < 0)
-    on_ended(s, 0);
-  else
-    loop_timer_in(r->api->loop, &s->limit, LIMIT);
 }
 
 static bool is_on(struct api_request *r) {

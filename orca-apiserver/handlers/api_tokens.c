@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/spec.h"
@@ -24,10 +25,7 @@ static void token_json(struct api_request *r, const Model__Token *t, const char 
   api_json_str(json, "role", PB_STR(t->role));
   if (t->has_uses)
     api_json_u64(json, "uses", t->uses);
-  api_json_array(json, "projects");
-  for (size_t i = 0; i < t->n_projects; i++)
-    api_json_str(json, NULL, t->projects[i]);
-  api_json_array_end(json);
+  api_json_strings(json, "projects", t->projects, t->n_projects);
   api_json_time(json, "created", t->created_ms);
   api_json_str(json, "created_by", PB_STR(t->created_by));
   api_json_time(json, "expires", t->expires_ms);
@@ -39,14 +37,13 @@ static void token_json(struct api_request *r, const Model__Token *t, const char 
 }
 
 void api_get_tokens(struct api_request *r) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&r->api->cache, API_TOKENS, &count);
+  struct api_records all = api_records(&r->api->cache, API_TOKENS);
   const Model__Token *who = own(r);
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, "tokens");
-  for (size_t i = 0; i < count; i++)
-    if (api_token_sees(who, API_MSG(&all[i], Model__Token)))
-      token_json(r, API_MSG(&all[i], Model__Token), NULL, &json);
+  for (const Model__Token *token; (token = api_next(&all));)
+    if (api_token_sees(who, token))
+      token_json(r, token, NULL, &json);
   api_json_array_end(&json);
   api_reply_end(r);
 }
@@ -94,24 +91,20 @@ static void making_free(void *ctx) {
   free(m);
 }
 
-static void fault(struct spec_faults *faults, const char *path, const char *message) {
-  spec_fault_add(faults, "", 0, 0, path, "%s", message);
-}
-
 static void read_projects(const json_t *value, struct making *m, struct spec_faults *faults) {
   size_t i, count = json_array_size(value);
   json_t *one;
   if (!json_is_array(value) || count > API_TOKEN_PROJECTS_MAX) {
-    fault(faults, "projects", "must be a list of at most 64 names of projects");
+    api_fault(faults, "projects", "must be a list of at most 64 names of projects");
     return;
   }
-  m->token.projects = calloc(count + 1, sizeof(char *));
+  m->token.projects = xcalloc(count + 1, sizeof(char *));
   json_array_foreach(value, i, one) {
     const char *name = json_string_value(one);
     if (!name || !spec_name_valid(name))
-      fault(faults, "projects", "must be names of projects");
-    else if (m->token.projects && (m->token.projects[m->token.n_projects] = strdup(name)))
-      m->token.n_projects++;
+      api_fault(faults, "projects", "must be names of projects");
+    else
+      m->token.projects[m->token.n_projects++] = xstrdup(name);
   }
 }
 
@@ -126,9 +119,9 @@ static void read_expires(struct api_request *r, const json_t *value, struct maki
   else if (!text || api_time_parse(text, &at) < 0)
     at = 0;
   if (at <= now)
-    fault(faults, "expires", "must be a time in the future (2030-01-02T03:04:05Z), or a duration from now (720h)");
+    api_fault(faults, "expires", "must be a time in the future (2030-01-02T03:04:05Z), or a duration from now (720h)");
   else if (at > now + EXPIRES_MAX_MS)
-    fault(faults, "expires", "must be within ten years");
+    api_fault(faults, "expires", "must be within ten years");
   else
     PB_SET(&m->token, expires_ms, at);
 }
@@ -140,55 +133,55 @@ static void read_body(struct api_request *r, struct making *m, struct spec_fault
     const char *text = json_string_value(value);
     if (strcmp(key, "name") == 0) {
       if (!text || !spec_name_valid(text))
-        fault(faults, key, "must be a name: lower-case letters, digits and -, at most 63");
+        api_fault(faults, key, "must be a name: lower-case letters, digits and -, at most 63");
       else
-        m->token.name = strdup(text);
+        m->token.name = xstrdup(text);
     } else if (strcmp(key, "role") == 0) {
       if (!text || api_role_from_text(text) == API_ROLE_NONE)
-        fault(faults, key, "must be admin, deployer, viewer, or node (for machines that join)");
+        api_fault(faults, key, "must be admin, deployer, viewer, or node (for machines that join)");
       else
-        m->token.role = strdup(text);
+        m->token.role = xstrdup(text);
     } else if (strcmp(key, "projects") == 0) {
       read_projects(value, m, faults);
     } else if (strcmp(key, "expires") == 0) {
       read_expires(r, value, m, faults);
     } else if (strcmp(key, "uses") == 0) {
       if (!json_is_integer(value) || json_integer_value(value) < 1 || json_integer_value(value) > NODE_JOIN_USES_MAX)
-        fault(faults, key, "must be how many nodes may join with it: 1 to 100");
+        api_fault(faults, key, "must be how many nodes may join with it: 1 to 100");
       else
         PB_SET(&m->token, uses, (uint32_t)json_integer_value(value));
     } else if (strcmp(key, "masters") == 0) {
       if (!json_is_boolean(value))
-        fault(faults, key, "must be true or false");
+        api_fault(faults, key, "must be true or false");
       else
         PB_SET(&m->token, masters, json_is_true(value));
     } else {
-      fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?", "unknown key: name, role, projects, expires, uses and masters are known");
+      api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?", "unknown key: name, role, projects, expires, uses and masters are known");
     }
   }
   if (!faults->count && !m->token.name)
-    fault(faults, "name", "is missing");
+    api_fault(faults, "name", "is missing");
   if (!faults->count && !m->token.role)
-    fault(faults, "role", "is missing");
+    api_fault(faults, "role", "is missing");
   bool joins = m->token.role && api_role_from_text(m->token.role) == API_ROLE_NODE;
   if (!faults->count && !joins && m->token.has_uses)
-    fault(faults, "uses", "only tokens of the role node have a number of uses");
+    api_fault(faults, "uses", "only tokens of the role node have a number of uses");
   if (!faults->count && !joins && PB_GET(&m->token, masters, false))
-    fault(faults, "masters", "only tokens of the role node are for machines that join");
+    api_fault(faults, "masters", "only tokens of the role node are for machines that join");
   if (!faults->count && joins && m->token.n_projects)
-    fault(faults, "projects", "a node runs what cluster.toml allows it: [[node]] projects");
+    api_fault(faults, "projects", "a node runs what cluster.toml allows it: [[node]] projects");
   if (joins && !m->token.has_uses)
     PB_SET(&m->token, uses, 1);
 }
 
 /* Deletes tokens that expired long ago. */
 static void drop_expired(const struct api_cache *cache, int64_t now_ms, struct storec_txn *txn) {
-  size_t count, dropped = 0;
-  const struct api_smap_entry *all = api_cache_all(cache, API_TOKENS, &count);
-  for (size_t i = 0; i < count && dropped < 50; i++) {
-    if (!api_token_is_over(API_MSG(&all[i], Model__Token), now_ms))
+  size_t dropped = 0;
+  struct api_records all = api_records(cache, API_TOKENS);
+  for (const Model__Token *token; dropped < 50 && (token = api_next(&all));) {
+    if (!api_token_is_over(token, now_ms))
       continue;
-    storec_delete(txn, all[i].key);
+    storec_delete(txn, all.key);
     dropped++;
   }
 }
@@ -202,14 +195,12 @@ static void scope_text(const Model__Token *t, char out[200]) {
 static int build_new(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct making *m = w->ctx;
   int64_t now = api_now_ms(w->api);
-  char key[KEY_MAX], scope[200];
+  char scope[200];
   if (api_token_check_new(&w->api->cache, own(w->request), &m->token, now, err) < 0)
     return -1;
   drop_expired(&w->api->cache, now, txn);
   PB_SET(&m->token, created_ms, now);
-  key_named(key, KEY_TOKENS, m->token.name);
-  storec_if_mod_revision(txn, key, 0);
-  storec_put_message(txn, key, &m->token.base, 0);
+  api_put(txn, API_TOKENS, m->token.name, 0, &m->token.base);
   scope_text(&m->token, scope);
   api_service_event(w->api, txn, w->request, "token.created", m->token.n_projects == 1 ? m->token.projects[0] : "", "", "token %s: %s", m->token.name,
                     scope);
@@ -225,22 +216,16 @@ static void answer_new(struct api_write *w) {
 }
 
 void api_post_token(struct api_request *r) {
-  struct making *m = calloc(1, sizeof *m);
+  struct making *m = xcalloc(1, sizeof *m);
   struct spec_faults faults = {0};
   struct err err;
-  if (!m) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a token");
-    return;
-  }
   model__token__init(&m->token);
   read_body(r, m, &faults);
   if (m->token.name)
     api_audit_target(r, m->token.n_projects == 1 ? m->token.projects[0] : "", "token %s", m->token.name);
-  m->token.created_by = strdup(r->who.name);
+  m->token.created_by = xstrdup(r->who.name);
   if (faults.count) {
     api_fail_faults(r, ERR_INVALID, &faults);
-  } else if (!m->token.created_by) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a token");
   } else if (api_token_make_text(m->text, &err) < 0) {
     api_fail(r, &err);
   } else {
@@ -248,7 +233,7 @@ void api_post_token(struct api_request *r) {
     m->token.id = m->token.name;
     m->token.has_hash = 1;
     m->token.hash = (ProtobufCBinaryData){.len = sizeof m->hash, .data = m->hash};
-    api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_new, .answer = answer_new, .free_ctx = making_free, .ctx = m});
+    api_write_start(r, build_new, answer_new, m, making_free);
     m = NULL;
   }
   if (m)
@@ -260,23 +245,14 @@ void api_post_token(struct api_request *r) {
 
 static int build_removal(struct api_write *w, struct storec_txn *txn, struct err *err) {
   uint64_t mod;
-  char key[KEY_MAX];
   const Model__Token *t = find(w->request, &mod, err);
   if (!t || api_token_check_removal(&w->api->cache, t, txn, err) < 0)
     return -1;
-  key_named(key, KEY_TOKENS, t->id);
-  storec_if_mod_revision(txn, key, mod);
-  storec_delete(txn, key);
+  api_put(txn, API_TOKENS, t->id, mod, NULL);
   api_service_event(w->api, txn, w->request, "token.removed", t->n_projects == 1 ? t->projects[0] : "", "", "token %s", t->name);
   return 0;
 }
 
-static void answer_removal(struct api_write *w) {
-  struct api_json json = api_reply_json(w->request, 200);
-  api_json_str(&json, "removed", w->request->param);
-  api_reply_end(w->request);
-}
-
 void api_delete_token(struct api_request *r) {
-  api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_removal, .answer = answer_removal});
+  api_write_start(r, build_removal, api_answer_removed, NULL, NULL);
 }

@@ -13,7 +13,7 @@
 
 struct sums {
   uint64_t cpu_milli, memory, memory_limit, rx_rate, tx_rate;
-  uint32_t cpu_limit, instances;
+  uint32_t cpu_limit;
   bool has_net, unlimited;
 };
 
@@ -27,21 +27,14 @@ static void net(struct api_json *json, bool known, uint64_t rx, uint64_t tx) {
   }
 }
 
-static void limits(const struct api_cache *cache, const Model__Instance *instance, uint64_t *memory, uint32_t *cpu_milli) {
-  const Model__Revision *revision = api_cache_revision(cache, PB_STR(instance->project), PB_STR(instance->service), instance->revision);
-  const Model__Resources *r = revision && revision->spec ? revision->spec->resources : NULL;
-  *memory = r ? PB_GET(r, memory, 0) : 0;
-  *cpu_milli = r ? PB_GET(r, cpu_milli, 0) : 0;
-}
-
 static void instance_json(const struct api *api, const Model__Instance *instance, struct sums *sums, struct api_json *json) {
   const Model__InstanceStatus *status = api_cache_instance_status(&api->cache, instance);
   char id[INSTANCE_ID_MAX];
   instance_id(id, PB_STR(instance->project), PB_STR(instance->service), instance->number);
   const struct api_usage *use = api_stats_instance(&api->stats, PB_STR(instance->project), PB_STR(instance->service), instance->number);
-  uint64_t memory;
-  uint32_t cpu;
-  limits(&api->cache, instance, &memory, &cpu);
+  const Model__ServiceSpec *spec = api_spec(&api->cache, instance->project, instance->service, instance->revision);
+  uint64_t memory = spec && spec->resources ? PB_GET(spec->resources, memory, 0) : 0;
+  uint32_t cpu = spec && spec->resources ? PB_GET(spec->resources, cpu_milli, 0) : 0;
   api_json_object(json, NULL);
   api_json_str(json, "id", id);
   api_json_str(json, "node", PB_STR(instance->node));
@@ -53,7 +46,6 @@ static void instance_json(const struct api *api, const Model__Instance *instance
   api_json_u64(json, "pids", use ? use->pids : 0);
   net(json, use && use->has_rates, use ? use->rx_rate : 0, use ? use->tx_rate : 0);
   api_json_object_end(json);
-  sums->instances++;
   sums->memory_limit += memory;
   sums->unlimited |= !memory;
   sums->cpu_limit += cpu;
@@ -115,14 +107,13 @@ static void service_json(const struct api *api, const Model__Service *s, struct 
   const char *project = PB_STR(s->project), *name = PB_STR(s->name);
   char id[INSTANCE_ID_MAX];
   struct sums sums = {0};
-  size_t count;
   snprintf(id, sizeof id, "%s/%s", project, name);
-  const struct api_smap_entry *list = api_cache_of_service(&api->cache, API_INSTANCES, project, name, &count);
+  struct api_records list = api_records_of(&api->cache, API_INSTANCES, project, name);
   api_json_object(json, NULL);
   api_json_str(json, "service", id);
   api_json_array(json, "instances");
-  for (size_t i = 0; i < count; i++)
-    instance_json(api, API_MSG(&list[i], Model__Instance), &sums, json);
+  for (const Model__Instance *instance; (instance = api_next(&list));)
+    instance_json(api, instance, &sums, json);
   api_json_array_end(json);
   api_json_milli(json, "cpu", sums.cpu_milli);
   api_json_milli(json, "cpu_limit", sums.cpu_limit);
@@ -151,23 +142,19 @@ void api_get_top(struct api_request *r) {
   struct api *api = r->api;
   const char *project = api_request_query(r, "project");
   bool limited = api_auth_is_limited(&api->cache, &r->who);
-  size_t count;
   if (api->gateway)
     gateway_watch_stats(api->gateway);
-  const struct api_smap_entry *all = api_cache_all(&api->cache, API_SERVICES, &count);
+  struct api_records services = api_records(&api->cache, API_SERVICES), nodes = api_records(&api->cache, API_NODES);
   struct api_json json = api_reply_json(r, 200);
   api_json_time(&json, "time", api_now_ms(api));
   api_json_array(&json, "services");
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
+  for (const Model__Service *s; (s = api_next(&services));)
     if ((!project || strcmp(project, PB_STR(s->project)) == 0) && (!limited || api_auth_sees(&api->cache, &r->who, PB_STR(s->project))))
       service_json(api, s, &json);
-  }
   api_json_array_end(&json);
-  all = api_cache_all(&api->cache, API_NODES, &count);
   api_json_array(&json, "nodes");
-  for (size_t i = 0; i < count; i++)
-    node_json(api, API_MSG(&all[i], Model__Node), &json);
+  for (const Model__Node *node; (node = api_next(&nodes));)
+    node_json(api, node, &json);
   api_json_array_end(&json);
   api_reply_end(r);
 }

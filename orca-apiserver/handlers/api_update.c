@@ -42,5 +42,5 @@ static void answer(struct api_write *w) {
 
 void api_post_update(struct api_request *r) {
   if (api_requires_all_projects(r))
-    api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build, .answer = answer});
+    api_write_start(r, build, answer, NULL, NULL);
 }

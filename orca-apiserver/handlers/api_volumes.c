@@ -9,30 +9,21 @@
 #include "orca-apiserver/volumes/volume_move.h"
 
 static void services_json(const struct api_cache *cache, const char *project, const char *volume, struct api_json *json) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
+  struct api_records all = api_records(cache, API_SERVICES);
   api_json_array(json, "services");
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
-    const Model__Revision *revision = api_cache_revision(cache, PB_STR(s->project), PB_STR(s->name), s->revision);
-    bool uses = false;
-    for (size_t k = 0; revision && revision->spec && k < revision->spec->n_volumes; k++)
-      uses |= strcmp(PB_STR(revision->spec->volumes[k]->source), volume) == 0;
-    if (uses && strcmp(PB_STR(s->project), project) == 0)
+  for (const Model__Service *s; (s = api_next(&all));)
+    if (strcmp(PB_STR(s->project), project) == 0 && api_spec_volume(api_service_spec(cache, s), volume))
       api_json_str(json, NULL, PB_STR(s->name));
-  }
   api_json_array_end(json);
 }
 
 void api_get_volumes(struct api_request *r) {
   const struct api_cache *cache = &r->api->cache;
   const char *only = api_request_query(r, "project");
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_NODE_STATUS, &count);
+  struct api_records all = api_records(cache, API_NODE_STATUS);
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, "volumes");
-  for (size_t i = 0; i < count; i++) {
-    const Model__NodeStatus *status = API_MSG(&all[i], Model__NodeStatus);
+  for (const Model__NodeStatus *status; (status = api_next(&all));) {
     const Model__Node *node = api_cache_node(cache, PB_STR(status->name), NULL);
     for (size_t k = 0; k < status->n_volumes; k++) {
       char project[64];

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/git_address.h"
@@ -44,13 +45,12 @@ static void url_json(const struct api *api, struct api_json *json) {
 }
 
 void api_get_webhooks(struct api_request *r) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&r->api->cache, API_WEBHOOKS, &count);
+  struct api_records all = api_records(&r->api->cache, API_WEBHOOKS);
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, "webhooks");
-  for (size_t i = 0; i < count; i++)
-    if (api_auth_sees(&r->api->cache, &r->who, PB_STR(API_MSG(&all[i], Model__Webhook)->project)))
-      webhook_json(API_MSG(&all[i], Model__Webhook), NULL, &json);
+  for (const Model__Webhook *webhook; (webhook = api_next(&all));)
+    if (api_auth_sees(&r->api->cache, &r->who, PB_STR(webhook->project)))
+      webhook_json(webhook, NULL, &json);
   api_json_array_end(&json);
   url_json(r->api, &json);
   api_reply_end(r);
@@ -72,12 +72,8 @@ static void making_free(void *ctx) {
   free(m->hook.branch);
   free(m->hook.project);
   free(m->hook.service);
-  tls_wipe(&m->secret);
+  buf_wipe(&m->secret);
   free(m);
-}
-
-static void fault(struct spec_faults *faults, const char *path, const char *message) {
-  spec_fault_add(faults, "", 0, 0, path, "%s", message);
 }
 
 /* "shop/api" or "api" becomes what api_find_service_err() looks for. */
@@ -87,7 +83,7 @@ static int set_service(struct api_request *r, const char *text, const char *proj
   if (slash)
     snprintf(before, sizeof before, "%.*s", (int)(slash - text < 63 ? slash - text : 63), text);
   if (!spec_name_valid(slash ? slash + 1 : text) || (slash && !spec_name_valid(before))) {
-    fault(faults, "service_name", "must be the name of a service, or PROJECT/NAME");
+    api_fault(faults, "service_name", "must be the name of a service, or PROJECT/NAME");
     return 0;
   }
   snprintf(r->param, sizeof r->param, "%s", slash ? slash + 1 : text);
@@ -106,20 +102,20 @@ static void read_body(struct api_request *r, struct making *m, struct spec_fault
     if (strcmp(key, "infra") == 0 && json_is_boolean(value)) {
       infra = json_is_true(value);
     } else if (!is_known) {
-      fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?",
-            "unknown key: repo, service_name, project, branch, infra, previews and secret are known");
+      api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?",
+                "unknown key: repo, service_name, project, branch, infra, previews and secret are known");
     } else if (!text) {
-      fault(faults, key, "must be a string");
+      api_fault(faults, key, "must be a string");
     } else if (strcmp(key, "repo") == 0) {
       if (git_address_name(text, repo))
-        m->hook.repo = strdup(repo);
+        m->hook.repo = xstrdup(repo);
       else
-        fault(faults, key, "must be the repository's name (acme/shop) or its URL");
+        api_fault(faults, key, "must be the repository's name (acme/shop) or its URL");
     } else if (strcmp(key, "previews") == 0) {
       if (spec_name_valid(text))
-        m->hook.project = strdup(text);
+        m->hook.project = xstrdup(text);
       else
-        fault(faults, key, "must be the project that pull requests get a preview of");
+        api_fault(faults, key, "must be the project that pull requests get a preview of");
       PB_SET(&m->hook, previews, 1);
     } else if (strcmp(key, "service_name") == 0) {
       service = text;
@@ -127,12 +123,12 @@ static void read_body(struct api_request *r, struct making *m, struct spec_fault
       project = text;
     } else if (strcmp(key, "branch") == 0) {
       if (strlen(text) < PUSH_TEXT_MAX)
-        m->hook.branch = strdup(text);
+        m->hook.branch = xstrdup(text);
       else
-        fault(faults, key, "is too long");
+        api_fault(faults, key, "is too long");
     } else {
       if (strlen(text) < WEBHOOK_SECRET_MIN || strlen(text) > WEBHOOK_SECRET_MAX)
-        fault(faults, key, "must have from 16 to 256 characters");
+        api_fault(faults, key, "must have from 16 to 256 characters");
       buf_add_str(&m->secret, text);
     }
   }
@@ -142,47 +138,36 @@ static void read_body(struct api_request *r, struct making *m, struct spec_fault
   const Model__GitRepo *repo = infra ? git_repo(&r->api->cache) : NULL;
   char name[GIT_NAME_MAX];
   if (repo && !m->hook.repo && git_address_name(repo->repo, name))
-    m->hook.repo = strdup(name);
+    m->hook.repo = xstrdup(name);
   if (!faults->count && !m->hook.repo)
-    fault(faults, "repo", infra ? "is missing, and cluster.toml has no infra repository: [git] repo" : "is missing");
+    api_fault(faults, "repo", infra ? "is missing, and cluster.toml has no infra repository: [git] repo" : "is missing");
   bool one = !infra && !m->hook.previews;
   if (!faults->count && one && !*service)
-    fault(faults, "service_name", "is missing");
+    api_fault(faults, "service_name", "is missing");
   if (!faults->count && !m->secret.len)
-    fault(faults, "secret", "is missing: the deliveries are signed with it");
+    api_fault(faults, "secret", "is missing: the deliveries are signed with it");
   if (!faults->count && one && set_service(r, service, project, faults) < 0)
-    fault(faults, "project", "no memory for it");
+    api_fault(faults, "project", "no memory for it");
 }
 
 static int build_new(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct making *m = w->ctx;
-  uint64_t mod;
-  char key[KEY_MAX];
-  size_t count;
-  const Model__Service *s = m->hook.infra || m->hook.previews ? NULL : api_find_service_err(w->request, &mod, err);
+  const Model__Service *s = m->hook.infra || m->hook.previews ? NULL : api_find_service_err(w->request, NULL, err);
   if (!s && !m->hook.infra && !m->hook.previews)
     return -1;
   if (m->hook.previews && !api_auth_sees(&w->api->cache, &w->request->who, m->hook.project))
     return err_set(err, ERR_NOT_FOUND, "project not found: %s", m->hook.project);
   if (m->hook.infra && api_auth_is_limited(&w->api->cache, &w->request->who))
     return err_set(err, ERR_DENIED, "token %s is limited to some projects: the infra repository needs one for all projects", w->request->who.name);
-  api_cache_all(&w->api->cache, API_WEBHOOKS, &count);
-  if (count >= WEBHOOKS_MAX)
+  if (api_records(&w->api->cache, API_WEBHOOKS).count >= WEBHOOKS_MAX)
     return err_set(err, ERR_TOO_LARGE, "there can be at most %u webhooks", WEBHOOKS_MAX);
-  char *previewed = m->hook.previews ? m->hook.project : NULL;
-  if (!previewed)
-    free(m->hook.project);
-  free(m->hook.service);
-  m->hook.project = previewed ? previewed : strdup(s ? s->project : "");
-  m->hook.service = strdup(s ? s->name : "");
-  if (!m->hook.project || !m->hook.service)
-    return err_set(err, ERR_MEMORY, "no memory for a webhook");
+  if (!m->hook.previews)
+    api_set_text(&m->hook.project, s ? s->project : "");
+  api_set_text(&m->hook.service, s ? s->name : "");
   PB_SET(&m->hook, created_ms, api_now_ms(w->api));
   if (secrets_put_internal(&w->api->cache, m->ring, SECRETS_OF_WEBHOOKS, m->hook.id, &m->secret, m->hook.created_ms, txn, err) < 0)
     return -1;
-  key_named(key, KEY_WEBHOOKS, m->hook.id);
-  storec_if_mod_revision(txn, key, 0);
-  storec_put_message(txn, key, &m->hook.base, 0);
+  api_put(txn, API_WEBHOOKS, m->hook.id, 0, &m->hook.base);
   api_service_event(w->api, txn, w->request, "webhook.created", m->hook.project, m->hook.service,
                     m->hook.previews ? "pull requests of %s get previews" : "pushes to %s deploy it", m->hook.repo);
   return 0;
@@ -197,14 +182,10 @@ static void answer_new(struct api_write *w) {
 }
 
 void api_post_webhook(struct api_request *r) {
-  struct making *m = calloc(1, sizeof *m);
+  struct making *m = xcalloc(1, sizeof *m);
   struct spec_faults faults = {0};
   struct err err;
   char id[WEBHOOK_ID_MAX];
-  if (!m) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a webhook");
-    return;
-  }
   model__webhook__init(&m->hook);
   m->secret = BUF_INIT(SECRETS_VALUE_MAX);
   m->ring = &r->api->keyring;
@@ -215,10 +196,9 @@ void api_post_webhook(struct api_request *r) {
     api_fail_faults(r, ERR_INVALID, &faults);
   } else if (crypto_random_id(id, 8, &err) < 0) {
     api_fail(r, &err);
-  } else if (!(m->hook.id = strdup(id))) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a webhook");
   } else {
-    api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_new, .answer = answer_new, .free_ctx = making_free, .ctx = m});
+    m->hook.id = xstrdup(id);
+    api_write_start(r, build_new, answer_new, m, making_free);
     m = NULL;
   }
   if (m)
@@ -230,26 +210,17 @@ void api_post_webhook(struct api_request *r) {
 
 static int build_removal(struct api_write *w, struct storec_txn *txn, struct err *err) {
   uint64_t mod;
-  char key[KEY_MAX];
   const Model__Webhook *hook = webhook_get(&w->api->cache, w->request->param, &mod);
   if (!hook || !api_auth_sees(&w->api->cache, &w->request->who, PB_STR(hook->project)))
     return err_set(err, ERR_NOT_FOUND, "webhook not found: %s", w->request->param);
   api_audit_target(w->request, PB_STR(hook->project), "webhook %s", hook->id);
-  key_named(key, KEY_WEBHOOKS, hook->id);
-  storec_if_mod_revision(txn, key, mod);
-  storec_delete(txn, key);
+  api_put(txn, API_WEBHOOKS, hook->id, mod, NULL);
   secrets_delete_internal(SECRETS_OF_WEBHOOKS, hook->id, txn);
   api_service_event(w->api, txn, w->request, "webhook.removed", PB_STR(hook->project), PB_STR(hook->service), "pushes to %s no longer deploy it",
                     hook->repo);
   return 0;
 }
 
-static void answer_removal(struct api_write *w) {
-  struct api_json json = api_reply_json(w->request, 200);
-  api_json_str(&json, "removed", w->request->param);
-  api_reply_end(w->request);
-}
-
 void api_delete_webhook(struct api_request *r) {
-  api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build_removal, .answer = answer_removal});
+  api_write_start(r, build_removal, api_answer_removed, NULL, NULL);
 }

@@ -9,20 +9,13 @@
 
 #define REPLICAS_MAX 10000
 
-static void ask(struct api_request *r, Node__Plan *question) {
-  api_ask_steps(r, api_reply_json(r, 200), question);
-}
-
 /* A further node: as large as the largest one. NULL: there is none. */
 static const Model__NodeStatus *largest(const struct api_cache *cache) {
   const Model__NodeStatus *best = NULL;
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_NODE_STATUS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__NodeStatus *status = API_MSG(&all[i], Model__NodeStatus);
+  struct api_records all = api_records(cache, API_NODE_STATUS);
+  for (const Model__NodeStatus *status; (status = api_next(&all));)
     if (!best || PB_GET(status, memory, 0) > PB_GET(best, memory, 0))
       best = status;
-  }
   return best;
 }
 
@@ -31,7 +24,8 @@ void api_get_whatif(struct api_request *r) {
   const char *down = api_request_query(r, "node_down"), *drained = api_request_query(r, "drain"), *named = down ? down : drained;
   bool added = api_request_flag(r, "node_add");
   Node__Plan plan = NODE__PLAN__INIT;
-  char *name = (char *)(uintptr_t)named, new_name[] = "new-node";
+  Model__NodeStatus node = MODEL__NODE_STATUS__INIT, *list[] = {&node};
+  char *name = PB_BORROW(named), new_name[] = "new-node";
   if (!down + !drained + !added != 2) {
     api_fail_with(r, ERR_INVALID, "exactly one of node_down=NODE, drain=NODE and node_add=true");
     return;
@@ -48,28 +42,23 @@ void api_get_whatif(struct api_request *r) {
     plan.n_nodes_drained = 1;
   } else {
     const Model__NodeStatus *like = largest(cache);
-    Model__NodeStatus node = MODEL__NODE_STATUS__INIT, *list[] = {&node};
     if (like)
       node = *like;
     node.name = new_name;
     node.n_volumes = 0;
     plan.nodes = list;
     plan.n_nodes = 1;
-    ask(r, &plan);
-    return;
   }
-  ask(r, &plan);
+  api_ask_steps(r, api_reply_json(r, 200), &plan);
 }
 
 void api_get_service_whatif(struct api_request *r) {
-  uint64_t mod;
-  const Model__Service *service = api_find_service(r, &mod);
+  const Model__Service *service = api_find_service(r);
   const char *text = api_request_query(r, "replicas");
-  char *end = NULL;
-  long replicas = text ? strtol(text, &end, 10) : -1;
+  uint64_t replicas;
   if (!service)
     return;
-  if (!text || *text < '0' || *text > '9' || *end || replicas > REPLICAS_MAX) {
+  if (!text || !api_parse_number(text, &replicas) || replicas > REPLICAS_MAX) {
     api_fail_with(r, ERR_INVALID, "replicas: a number from 0 to 10000");
     return;
   }
@@ -82,5 +71,5 @@ void api_get_service_whatif(struct api_request *r) {
   change.service = &scaled;
   plan.changes = list;
   plan.n_changes = 1;
-  ask(r, &plan);
+  api_ask_steps(r, api_reply_json(r, 200), &plan);
 }

@@ -4,11 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_table.h"
 #include "orca-apiserver/access/auth.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/views/join_view.h"
 
@@ -32,10 +34,9 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct joining *j = w->ctx;
   const struct api_cache *cache = &w->api->cache;
   const Model__Token *by = api_auth_token(cache, &w->request->who);
-  char key[KEY_MAX], token_key[KEY_MAX];
-  key_named(key, KEY_WITNESSES, j->name);
-  const struct api_object *there = api_cache_object(cache, API_WITNESSES, key);
-  if (there && strcmp(PB_STR(((const Model__Witness *)(const void *)there->msg)->store_key), j->store_key) == 0)
+  const Model__Witness *there = api_record(cache, API_WITNESSES, j->name, NULL);
+  uint64_t mod;
+  if (there && strcmp(PB_STR(there->store_key), j->store_key) == 0)
     return 1;
   if (there || api_cache_node(cache, j->name, NULL))
     return err_set(err, ERR_CONFLICT, "there is a machine %s already: give this one another name (--name)", j->name);
@@ -47,17 +48,15 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   if (joins) {
     Model__Token used = *by;
     PB_SET(&used, uses, PB_GET(by, uses, 1) - 1);
-    key_named(token_key, KEY_TOKENS, w->request->who.token_id);
-    storec_if_mod_revision(txn, token_key, api_cache_object(cache, API_TOKENS, token_key)->mod);
-    storec_put_message(txn, token_key, &used.base, 0);
+    api_record(cache, API_TOKENS, w->request->who.token_id, &mod);
+    api_put(txn, API_TOKENS, w->request->who.token_id, mod, &used.base);
   }
   Model__Witness witness = MODEL__WITNESS__INIT;
   witness.name = j->name;
   witness.address = j->address;
   witness.store_key = j->store_key;
   PB_SET(&witness, since_ms, api_now_ms(w->api));
-  storec_if_mod_revision(txn, key, 0);
-  storec_put_message(txn, key, &witness.base, 0);
+  api_put(txn, API_WITNESSES, j->name, 0, &witness.base);
   api_service_event(w->api, txn, w->request, "master.joined", "", "", "witness %s joined with the address %s", j->name, j->address);
   return 0;
 }
@@ -86,35 +85,27 @@ static void listed(void *arg, const Store__Reply *reply, const struct err *err) 
 }
 
 static void answer(struct api_write *w) {
-  struct answering *a = malloc(sizeof *a);
-  if (!a || !w->api->store) {
-    free(a);
+  if (!w->api->store) {
     api_fail_with(w->request, ERR_UNAVAILABLE, "the store is not connected");
     return;
   }
+  struct answering *a = xmalloc(sizeof *a);
   *a = (struct answering){api_request_ref(w->request), *(const struct joining *)w->ctx};
-  Store__Call call = STORE__CALL__INIT;
   Store__MemberList list = STORE__MEMBER_LIST__INIT;
-  call.body_case = STORE__CALL__BODY_MEMBER_LIST;
-  call.member_list = &list;
-  storec_call(w->api->store, &call, API_COMMIT_TIMEOUT, listed, a);
+  storec_call(w->api->store, STORE_CALL(MEMBER_LIST, member_list, &list), API_COMMIT_TIMEOUT, listed, a);
 }
 
 void api_post_witness(struct api_request *r) {
   struct err err;
   if (!api_requires_all_projects(r))
     return;
-  struct joining *j = calloc(1, sizeof *j);
-  if (!j) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a witness");
-  } else if (read_ask(r->json, j, &err) < 0 || api_read_ca(r->api, j->ca_pem, &err) < 0) {
+  struct joining j;
+  if (read_ask(r->json, &j, &err) < 0 || api_read_ca(r->api, j.ca_pem, &err) < 0) {
     api_fail(r, &err);
-    free(j);
   } else if (r->api->config->store_backend == STORE_ETCD) {
     api_fail_with(r, ERR_CONFLICT, "the cluster's state is in etcd, where a witness has no vote: add a member to etcd instead");
-    free(j);
   } else {
-    api_audit_target(r, "", "witness %s", j->name);
-    api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build, .answer = answer, .free_ctx = free, .ctx = j});
+    api_audit_target(r, "", "witness %s", j.name);
+    api_write_start(r, build, answer, xmemdup(&j, sizeof j), free);
   }
 }

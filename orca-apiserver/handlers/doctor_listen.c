@@ -7,6 +7,7 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/state/records.h"
 
 static bool same(const struct sockaddr *sa, const char *host) {
   char text[INET6_ADDRSTRLEN] = "";
@@ -31,10 +32,9 @@ bool doctor_listen_is_here(const char *host) {
 }
 
 static bool is_a_nodes(const struct api_cache *cache, const char *host) {
-  size_t count;
-  const struct api_smap_entry *nodes = api_cache_all(cache, API_NODES, &count);
-  for (size_t i = 0; i < count; i++)
-    if (strcmp(PB_STR(API_MSG(&nodes[i], Model__Node)->address), host) == 0)
+  struct api_records nodes = api_records(cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&nodes));)
+    if (strcmp(PB_STR(node->address), host) == 0)
       return true;
   return false;
 }

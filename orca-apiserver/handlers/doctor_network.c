@@ -4,6 +4,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/deploy/network_limits.h"
+#include "orca-apiserver/state/records.h"
 
 #define DNS_PORT 53u
 
@@ -20,10 +21,9 @@ static bool takes_dns_port(const Model__ServiceSpec *spec) {
 
 /* Whether an instance of the service is on a node with a private network. */
 static bool is_on_network(const struct api_cache *cache, const Model__Service *service) {
-  size_t count;
-  const struct api_smap_entry *list = api_cache_of_service(cache, API_INSTANCES, service->project, service->name, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Node *node = api_cache_node(cache, PB_STR(API_MSG(&list[i], Model__Instance)->node), NULL);
+  struct api_records list = api_records_of(cache, API_INSTANCES, service->project, service->name);
+  for (const Model__Instance *instance; (instance = api_next(&list));) {
+    const Model__Node *node = api_cache_node(cache, PB_STR(instance->node), NULL);
     if (node && PB_GET(node, index, 0))
       return true;
   }
@@ -32,10 +32,8 @@ static bool is_on_network(const struct api_cache *cache, const Model__Service *s
 
 void doctor_network_check(struct doctor_report *r, const struct api_cache *cache) {
   char names[400];
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *service = API_MSG(&all[i], Model__Service);
+  struct api_records all = api_records(cache, API_SERVICES);
+  for (const Model__Service *service; (service = api_next(&all));) {
     const Model__Revision *revision = api_cache_revision(cache, PB_STR(service->project), PB_STR(service->name), service->revision);
     if (revision && revision->spec && takes_dns_port(revision->spec) && is_on_network(cache, service))
       doctor_add(r, DOCTOR_WRONG, "ports", "publish it on the node's own address: leave the address out of `extra_ports`",

@@ -26,29 +26,31 @@ static void of_service(struct buf *out, const char *name, const Model__Service *
   metrics_label(out, "service", PB_STR(s->name), false);
 }
 
-static bool may_see(struct api_request *r, const char *project) {
-  return api_auth_sees(&r->api->cache, &r->who, project);
+struct metric {
+  const char *name, *help;
+};
+
+/* The next service that the token sees. */
+static const Model__Service *next_service(struct api_request *r, struct api_records *all) {
+  const Model__Service *s = api_next(all);
+  while (s && !api_request_sees(r, PB_STR(s->project)))
+    s = api_next(all);
+  return s;
 }
 
 static void services(struct api_request *r, struct buf *out) {
   struct api *api = r->api;
-  static const struct {
-    const char *name, *help;
-  } gauges[] = {{"orca_service_replicas", "Desired replicas."},
-                {"orca_service_running_replicas", "Replicas whose container runs."},
-                {"orca_service_ready_replicas", "Replicas that receive requests."},
-                {"orca_service_memory_bytes", "Memory in use, without page cache."},
-                {"orca_service_cpu_cores", "CPU cores in use, over the last sampling interval."},
-                {"orca_service_restarts_total", "Restarts of existing instances."}};
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&api->cache, API_SERVICES, &count);
+  static const struct metric gauges[] = {{"orca_service_replicas", "Desired replicas."},
+                                         {"orca_service_running_replicas", "Replicas whose container runs."},
+                                         {"orca_service_ready_replicas", "Replicas that receive requests."},
+                                         {"orca_service_memory_bytes", "Memory in use, without page cache."},
+                                         {"orca_service_cpu_cores", "CPU cores in use, over the last sampling interval."},
+                                         {"orca_service_restarts_total", "Restarts of existing instances."}};
   for (size_t g = 0; g < sizeof gauges / sizeof gauges[0]; g++) {
     metrics_head(out, gauges[g].name, g == 5 ? "counter" : "gauge", gauges[g].help);
-    for (size_t i = 0; i < count; i++) {
-      const Model__Service *s = API_MSG(&all[i], Model__Service);
+    struct api_records all = api_records(&api->cache, API_SERVICES);
+    for (const Model__Service *s; (s = next_service(r, &all));) {
       struct api_view v;
-      if (!may_see(r, PB_STR(s->project)))
-        continue;
       api_view(&api->cache, &api->stats, s, &v);
       of_service(out, gauges[g].name, s);
       if (g == 4)
@@ -58,11 +60,9 @@ static void services(struct api_request *r, struct buf *out) {
     }
   }
   metrics_head(out, "orca_service_status", "gauge", "1 for the current status of the service.");
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
+  struct api_records all = api_records(&api->cache, API_SERVICES);
+  for (const Model__Service *s; (s = next_service(r, &all));) {
     struct api_view v;
-    if (!may_see(r, PB_STR(s->project)))
-      continue;
     api_view(&api->cache, &api->stats, s, &v);
     of_service(out, "orca_service_status", s);
     metrics_label(out, "status", v.status, false);
@@ -73,19 +73,16 @@ static void services(struct api_request *r, struct buf *out) {
 /* ---- triggers ---- */
 
 static void triggers(struct api_request *r, struct buf *out) {
-  static const struct {
-    const char *name, *help;
-  } counters[] = {{"orca_trigger_deliveries_total", "Messages, events and scheduled calls that this master gave to a WebAssembly service."},
-                  {"orca_trigger_failures_total", "Those that failed."},
-                  {"orca_trigger_duration_seconds_total", "Time that they took."}};
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&r->api->cache, API_SERVICES, &count);
+  static const struct metric counters[] = {
+      {"orca_trigger_deliveries_total", "Messages, events and scheduled calls that this master gave to a WebAssembly service."},
+      {"orca_trigger_failures_total", "Those that failed."},
+      {"orca_trigger_duration_seconds_total", "Time that they took."}};
   for (size_t c = 0; c < sizeof counters / sizeof counters[0]; c++) {
     metrics_head(out, counters[c].name, "counter", counters[c].help);
-    for (size_t i = 0; i < count; i++) {
-      const Model__Service *s = API_MSG(&all[i], Model__Service);
+    struct api_records all = api_records(&r->api->cache, API_SERVICES);
+    for (const Model__Service *s; (s = next_service(r, &all));) {
       const struct trigger_counts *of = triggers_counts(r->api->triggers, PB_STR(s->project), PB_STR(s->name));
-      if (!of || !may_see(r, PB_STR(s->project)))
+      if (!of)
         continue;
       of_service(out, counters[c].name, s);
       buf_printf(out, "} %.15g\n", c == 0 ? (double)of->delivered : c == 1 ? (double)of->failed : (double)of->us / 1e6);
@@ -109,14 +106,12 @@ static void jobs(struct api_request *r, struct buf *out) {
                {"orca_job_last_success_timestamp_seconds", "gauge", "Time of the last successful run; absent if there is none."},
                {"orca_job_next_tick_timestamp_seconds", "gauge", "Time of the next scheduled run; absent if there is none."}};
   const struct api_cache *cache = &r->api->cache;
-  size_t count, runs;
-  const struct api_smap_entry *all = api_cache_all(cache, API_JOBS, &count);
   for (size_t f = 0; f < sizeof stats / sizeof stats[0]; f++) {
     metrics_head(out, stats[f].name, stats[f].type, stats[f].help);
-    for (size_t i = 0; i < count; i++) {
-      const Model__Job *job = API_MSG(&all[i], Model__Job);
+    struct api_records all = api_records(cache, API_JOBS);
+    for (const Model__Job *job; (job = api_next(&all));) {
       const Model__JobState *state = api_cache_job_state(cache, PB_STR(job->project), PB_STR(job->name));
-      if (job->task || !may_see(r, PB_STR(job->project))) /* each task is a separate job: that would create unlimited series */
+      if (job->task || !api_request_sees(r, PB_STR(job->project))) /* each task is a separate job: that would create unlimited series */
         continue;
       for (size_t k = MODEL__RUN_STATE__RUN_SUCCEEDED; f == 0 && state && k < state->n_ended && k <= MODEL__RUN_STATE__RUN_STOPPED; k++) {
         of_job(out, stats[f].name, job);
@@ -124,10 +119,10 @@ static void jobs(struct api_request *r, struct buf *out) {
         buf_printf(out, "} %" PRIu64 "\n", state->ended[k]);
       }
       if (f == 1) {
-        const struct api_smap_entry *list = api_cache_of_service(cache, API_JOB_RUNS, PB_STR(job->project), PB_STR(job->name), &runs);
+        struct api_records list = api_records_of(cache, API_JOB_RUNS, PB_STR(job->project), PB_STR(job->name));
         size_t live = 0;
-        for (size_t k = 0; k < runs; k++)
-          live += !api_run_is_over(API_MSG(&list[k], Model__JobRun));
+        for (const Model__JobRun *run; (run = api_next(&list));)
+          live += !api_run_is_over(run);
         of_job(out, stats[f].name, job);
         buf_printf(out, "} %zu\n", live);
       }
@@ -143,21 +138,17 @@ static void jobs(struct api_request *r, struct buf *out) {
 /* ---- backups ---- */
 
 static void backups(struct api_request *r, struct buf *out) {
-  static const struct {
-    const char *name, *help;
-  } gauges[] = {{"orca_backup_last_success_timestamp_seconds", "End of the last complete backup; absent if there is none."},
-                {"orca_backup_last_proof_timestamp_seconds", "Time when a restore was last proven; absent if none was."},
-                {"orca_backup_size_bytes", "Size of the last complete backup."},
-                {"orca_backup_failed", "1 if the last backup has failed."}};
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&r->api->cache, API_SERVICES, &count);
+  static const struct metric gauges[] = {{"orca_backup_last_success_timestamp_seconds", "End of the last complete backup; absent if there is none."},
+                                         {"orca_backup_last_proof_timestamp_seconds", "Time when a restore was last proven; absent if none was."},
+                                         {"orca_backup_size_bytes", "Size of the last complete backup."},
+                                         {"orca_backup_failed", "1 if the last backup has failed."}};
   for (size_t g = 0; g < sizeof gauges / sizeof gauges[0]; g++) {
     metrics_head(out, gauges[g].name, "gauge", gauges[g].help);
-    for (size_t i = 0; i < count; i++) {
-      const Model__Service *service = API_MSG(&all[i], Model__Service);
+    struct api_records all = api_records(&r->api->cache, API_SERVICES);
+    for (const Model__Service *service; (service = next_service(r, &all));) {
       struct backup_summary s;
       backup_summary(&r->api->cache, PB_STR(service->project), PB_STR(service->name), &s);
-      if (!may_see(r, PB_STR(service->project)) || !(g == 1 ? s.proven : g == 3 ? s.newest : s.complete))
+      if (!(g == 1 ? s.proven : g == 3 ? s.newest : s.complete))
         continue;
       of_service(out, gauges[g].name, service);
       if (g < 2)
@@ -179,7 +170,7 @@ struct certificates {
 static void of_certificate(void *arg, const char *name, const Model__Service *service) {
   const struct certificates *c = arg;
   const Model__Certificate *cert = site_cert_get(&c->request->api->cache, name, NULL);
-  if (!cert || (service && !may_see(c->request, PB_STR(service->project))) || (!c->failures && !cert->chain_pem.len))
+  if (!cert || (service && !api_request_sees(c->request, PB_STR(service->project))) || (!c->failures && !cert->chain_pem.len))
     return;
   buf_add_str(c->out, c->failures ? "orca_certificate_failures" : "orca_certificate_expiry_timestamp_seconds");
   metrics_label(c->out, "name", name, true);
@@ -226,14 +217,13 @@ static void latency(struct buf *out, const char *node, const Node__ServiceStats 
 }
 
 static void proxies(struct api_request *r, struct buf *out) {
-  static const struct {
-    const char *name, *help;
-  } counters[] = {{"orca_proxy_requests_total", "Requests answered for a service."},
-                  {"orca_proxy_errors_4xx_total", "Answers 400 to 499."},
-                  {"orca_proxy_errors_5xx_total", "Answers 500 to 599."},
-                  {"orca_proxy_bytes_in_total", "Bytes of requests."},
-                  {"orca_proxy_bytes_out_total", "Bytes of responses."},
-                  {"orca_proxy_port_connections_total", "Connections to the node_port and node_ports of a service, and clients of UDP."}};
+  static const struct metric counters[] = {
+      {"orca_proxy_requests_total", "Requests answered for a service."},
+      {"orca_proxy_errors_4xx_total", "Answers 400 to 499."},
+      {"orca_proxy_errors_5xx_total", "Answers 500 to 599."},
+      {"orca_proxy_bytes_in_total", "Bytes of requests."},
+      {"orca_proxy_bytes_out_total", "Bytes of responses."},
+      {"orca_proxy_port_connections_total", "Connections to the node_port and node_ports of a service, and clients of UDP."}};
   const struct api_smap *all = &r->api->stats.proxies;
   for (size_t c = 0; c <= sizeof counters / sizeof counters[0]; c++) {
     bool histogram = c == sizeof counters / sizeof counters[0];
@@ -246,7 +236,7 @@ static void proxies(struct api_request *r, struct buf *out) {
       for (size_t i = 0; of && i < of->services.count; i++) {
         const struct api_traffic *traffic = of->services.list[i].value;
         const Node__ServiceStats *s = traffic ? traffic->last : NULL;
-        if (!s || !may_see(r, PB_STR(s->project)))
+        if (!s || !api_request_sees(r, PB_STR(s->project)))
           continue;
         if (histogram) {
           latency(out, all->list[p].key, s);
@@ -269,14 +259,12 @@ static void proxies(struct api_request *r, struct buf *out) {
 /* ---- nodes ---- */
 
 static void nodes(struct api *api, struct buf *out) {
-  static const struct {
-    const char *name, *help;
-  } gauges[] = {{"orca_node_ready", "1 if its agent is connected and reports."},
-                {"orca_node_docker_ok", "1 if its Docker Engine responds."},
-                {"orca_node_cpu_cores", "CPU cores of the node."},
-                {"orca_node_memory_bytes", "Memory of the node."},
-                {"orca_node_cpu_used_cores", "Cores in use."},
-                {"orca_node_memory_used_bytes", "Memory in use."}};
+  static const struct metric gauges[] = {{"orca_node_ready", "1 if its agent is connected and reports."},
+                                         {"orca_node_docker_ok", "1 if its Docker Engine responds."},
+                                         {"orca_node_cpu_cores", "CPU cores of the node."},
+                                         {"orca_node_memory_bytes", "Memory of the node."},
+                                         {"orca_node_cpu_used_cores", "Cores in use."},
+                                         {"orca_node_memory_used_bytes", "Memory in use."}};
   size_t count;
   const struct api_smap_entry *all = api_cache_all(&api->cache, API_NODES, &count);
   for (size_t g = 0; g < sizeof gauges / sizeof gauges[0]; g++) {

@@ -165,12 +165,10 @@ static void containers(struct api_request *r, struct buf *out) {
              {"container_fs_writes_bytes_total", "counter", "Bytes written to disks."},
              {"container_last_seen", "gauge", "Time of these figures."}};
   const struct api *api = r->api;
-  size_t count;
-  const struct api_smap_entry *instances = api_cache_all(&api->cache, API_INSTANCES, &count);
   for (size_t m = 0; m < sizeof all / sizeof *all; m++) {
     metrics_head(out, all[m].name, all[m].type, all[m].help);
-    for (size_t i = 0; i < count; i++) {
-      const Model__Instance *one = API_MSG(&instances[i], Model__Instance);
+    struct api_records instances = api_records(&api->cache, API_INSTANCES);
+    for (const Model__Instance *one; (one = api_next(&instances));) {
       const struct api_usage *u = api_stats_instance(&api->stats, PB_STR(one->project), PB_STR(one->service), one->number);
       const struct line l = {out, all[m].name, PB_STR(one->node)};
       char id[INSTANCE_ID_MAX];

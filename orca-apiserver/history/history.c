@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+
 #define UNKNOWN 0x7fc0u /* a NaN */
 
 const char *const history_node_metrics[HISTORY_METRICS] = {"cpu",          "cpu_percent", "memory",     "memory_percent",
@@ -78,8 +80,8 @@ void history_advance(struct history *h, int64_t now_ms) {
 }
 
 static struct history_thing *thing_new(void) {
-  struct history_thing *t = calloc(1, sizeof *t);
-  for (size_t m = 0; t && m < HISTORY_METRICS; m++) {
+  struct history_thing *t = xcalloc(1, sizeof *t);
+  for (size_t m = 0; m < HISTORY_METRICS; m++) {
     clear(t->fine[m], HISTORY_FINE, 0, HISTORY_FINE);
     clear(t->coarse[m], HISTORY_COARSE, 0, HISTORY_COARSE);
   }
@@ -88,11 +90,10 @@ static struct history_thing *thing_new(void) {
 
 void history_put(struct history *h, const char *key, const double values[HISTORY_METRICS]) {
   struct history_thing *t = api_smap_get(&h->things, key);
-  if (!t) {
-    void **slot = h->things.count < HISTORY_THINGS_MAX ? api_smap_slot(&h->things, key) : NULL;
-    if (!slot || !(*slot = t = thing_new()))
-      return;
-  }
+  if (!t && h->things.count >= HISTORY_THINGS_MAX)
+    return;
+  if (!t)
+    *api_smap_slot(&h->things, key) = t = thing_new();
   t->used = h->coarse;
   for (size_t m = 0; m < HISTORY_METRICS; m++) {
     t->fine[m][(size_t)h->fine % HISTORY_FINE] = pack(values[m]);

@@ -28,7 +28,7 @@ struct history {
 void history_fini(struct history *h);
 /* Starts the places for this time; what was not recorded since the last one stays unknown. Forgets what has had no value for a day. */
 void history_advance(struct history *h, int64_t now_ms);
-/* Records the current values; NAN: unknown. Nothing happens when there are too many things, or no memory. */
+/* Records the current values; NAN: unknown. Nothing happens when there are too many things. */
 void history_put(struct history *h, const char *key, const double values[HISTORY_METRICS]);
 
 struct history_range {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/http/post_link.h"
@@ -24,21 +25,15 @@ struct otlp_sender {
   bool failed;               /* the log says so */
 };
 
-static const Model__ClusterSpec *cluster_of(const struct otlp_sender *o) {
-  return api_cache_cluster(&o->api->cache, NULL);
-}
-
 static int give_login(void *arg, struct post_link *l, const char *url, struct err *err) {
   const struct otlp_sender *o = arg;
-  const Model__ClusterSpec *cluster = cluster_of(o);
+  const Model__ClusterSpec *cluster = api_settings(&o->api->cache);
   char *password = NULL;
   (void)url;
-  if (cluster && *PB_STR(cluster->otlp_password) && !(password = secrets_fill_in(&o->api->cache, &o->api->keyring, cluster->otlp_password, err)))
+  if (*PB_STR(cluster->otlp_password) && !(password = secrets_fill_in(&o->api->cache, &o->api->keyring, cluster->otlp_password, err)))
     return -1;
-  post_link_login(l, cluster ? cluster->otlp_user : NULL, password);
-  if (password)
-    crypto_wipe(password, strlen(password));
-  free(password);
+  post_link_login(l, cluster->otlp_user, password);
+  secrets_text_free(password);
   return 0;
 }
 
@@ -61,8 +56,7 @@ static void on_done(void *arg, int status, const char *why) {
 /* Returns whether there is an endpoint. */
 static bool follow_settings(struct otlp_sender *o) {
   static const struct post_link_ops ops = {give_login, on_done};
-  const Model__ClusterSpec *cluster = cluster_of(o);
-  const char *url = cluster ? PB_STR(cluster->otlp_endpoint) : "";
+  const char *url = PB_STR(api_settings(&o->api->cache)->otlp_endpoint);
   if (strcmp(o->url, url) != 0) {
     post_link_free(o->link);
     o->link = NULL;
@@ -95,7 +89,7 @@ void otlp_sender_metrics(struct otlp_sender *o, const struct history *history) {
   if (!follow_settings(o) || !api_leads(o->api))
     return;
   buf_free(&o->metrics); /* older values that still wait */
-  otlp_format_metrics(history, PB_STR(cluster_of(o)->name), api_now_ms(o->api), &o->metrics);
+  otlp_format_metrics(history, PB_STR(api_settings(&o->api->cache)->name), api_now_ms(o->api), &o->metrics);
   if (buf_failed(&o->metrics)) {
     log_error("no memory to send metrics");
     buf_free(&o->metrics);
@@ -116,18 +110,13 @@ void otlp_sender_spans(struct otlp_sender *o, const char *node, const Node__Span
   send_next(o);
 }
 
-struct otlp_sender *otlp_sender_new(struct api *api, struct err *err) {
-  struct otlp_sender *o = calloc(1, sizeof *o);
-  if (o)
-    *o = (struct otlp_sender){.api = api, .metrics = BUF_INIT(BODY_MAX), .spans = BUF_INIT(SPANS_MAX)};
-  else
-    err_set(err, ERR_MEMORY, "no memory to send metrics and spans");
+struct otlp_sender *otlp_sender_new(struct api *api) {
+  struct otlp_sender *o = xcalloc(1, sizeof *o);
+  *o = (struct otlp_sender){.api = api, .metrics = BUF_INIT(BODY_MAX), .spans = BUF_INIT(SPANS_MAX)};
   return o;
 }
 
 void otlp_sender_free(struct otlp_sender *o) {
-  if (!o)
-    return;
   post_link_free(o->link);
   buf_free(&o->metrics);
   buf_free(&o->spans);

@@ -7,13 +7,14 @@
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "orca-apiserver/history/otlp_sender.h"
+#include "orca-apiserver/rest/worker.h"
 
 #define OLD_MS 60000 /* older figures count as missing */
 
 struct recorder {
+  struct worker worker;
   struct api *api;
   struct history history;
-  struct loop_timer timer;
 };
 
 static void record_node(struct recorder *r, const Model__Node *node) {
@@ -41,10 +42,9 @@ static void record_service(struct recorder *r, const Model__Service *s) {
   int64_t now = api_now_ms(r->api);
   struct api_rates rates;
   char key[200];
-  size_t count;
-  const struct api_smap_entry *all = api_cache_of_service(&r->api->cache, API_INSTANCES, project, name, &count);
-  for (size_t i = 0; i < count; i++) {
-    const struct api_usage *u = api_stats_instance(&r->api->stats, project, name, API_MSG(&all[i], Model__Instance)->number);
+  struct api_records all = api_records_of(&r->api->cache, API_INSTANCES, project, name);
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    const struct api_usage *u = api_stats_instance(&r->api->stats, project, name, instance->number);
     if (!u || now - u->at_ms > OLD_MS)
       continue;
     cpu += u->cpu_milli / 1000.0;
@@ -69,46 +69,31 @@ static void record_service(struct recorder *r, const Model__Service *s) {
 
 static void on_timer(void *arg) {
   struct recorder *r = arg;
-  const struct api_cache *cache = &r->api->cache;
-  size_t count;
-  loop_timer_in(r->api->loop, &r->timer, HISTORY_FINE_MS * NS_PER_MS);
+  struct api_records nodes = api_records(&r->api->cache, API_NODES), services = api_records(&r->api->cache, API_SERVICES);
+  worker_run_in(&r->worker, HISTORY_FINE_MS * NS_PER_MS);
   history_advance(&r->history, api_now_ms(r->api));
-  const struct api_smap_entry *all = api_cache_all(cache, API_NODES, &count);
-  for (size_t i = 0; i < count; i++)
-    record_node(r, API_MSG(&all[i], Model__Node));
-  all = api_cache_all(cache, API_SERVICES, &count);
-  for (size_t i = 0; i < count; i++)
-    record_service(r, API_MSG(&all[i], Model__Service));
+  for (const Model__Node *node; (node = api_next(&nodes));)
+    record_node(r, node);
+  for (const Model__Service *service; (service = api_next(&services));)
+    record_service(r, service);
   otlp_sender_metrics(r->api->otlp, &r->history);
 }
 
-struct recorder *recorder_open(struct api *api, struct err *err) {
-  struct recorder *r = calloc(1, sizeof *r);
-  if (!r) {
-    err_set(err, ERR_MEMORY, "no memory for the history of metrics");
-    return NULL;
-  }
-  *r = (struct recorder){.api = api, .timer = {.cb = on_timer, .arg = r}};
-  if (!(api->otlp = otlp_sender_new(api, err))) {
-    otlp_sender_free(api->otlp);
-    api->otlp = NULL;
-    free(r);
-    return NULL;
-  }
-  loop_timer_in(api->loop, &r->timer, 2 * NS_PER_SEC); /* nodes have reported by then */
-  api->history = &r->history;
-  api->take_spans = otlp_sender_spans;
-  return r;
-}
-
-void recorder_close(struct recorder *r) {
-  if (!r)
-    return;
+static void stop(void *arg) {
+  struct recorder *r = arg;
   r->api->history = NULL;
   r->api->take_spans = NULL;
   otlp_sender_free(r->api->otlp);
   r->api->otlp = NULL;
-  loop_timer_cancel(r->api->loop, &r->timer);
   history_fini(&r->history);
-  free(r);
+}
+
+void recorder_open(struct api *api) {
+  static const struct worker_ops ops = {.run = on_timer, .stop = stop};
+  struct recorder *r = worker_new(api, sizeof *r, &ops);
+  r->api = api;
+  api->otlp = otlp_sender_new(api);
+  api->history = &r->history;
+  api->take_spans = otlp_sender_spans;
+  worker_run_in(&r->worker, 2 * NS_PER_SEC); /* nodes have reported by then */
 }

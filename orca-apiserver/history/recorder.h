@@ -6,7 +6,6 @@
 #include "orca-apiserver/history/history.h"
 #include "orca-apiserver/rest/api.h"
 
-struct recorder *recorder_open(struct api *api, struct err *err); /* sets api->history */
-void recorder_close(struct recorder *r);
+void recorder_open(struct api *api); /* sets api->history */
 
 #endif

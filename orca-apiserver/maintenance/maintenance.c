@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/gateway/node_links.h"
@@ -13,22 +14,15 @@
 
 #define WINDOW_MS (UINT64_C(2) * 3600 * 1000)
 
-static bool is_ready(const struct api_cache *cache, const Model__Node *node) {
-  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node->name));
-  return status && status->state == MODEL__NODE_STATE__NODE_READY;
-}
-
 static bool is_master(const Model__Node *node) {
   return strcmp(PB_STR(node->role), "master") == 0;
 }
 
 static size_t movable_on(const struct api_cache *cache, const char *node) {
-  size_t count, movable = 0;
-  const struct api_smap_entry *all = api_cache_all(cache, API_INSTANCES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Instance *instance = API_MSG(&all[i], Model__Instance);
-    const Model__Revision *revision = api_cache_revision(cache, PB_STR(instance->project), PB_STR(instance->service), instance->revision);
-    const Model__ServiceSpec *spec = revision ? revision->spec : NULL;
+  size_t movable = 0;
+  struct api_records all = api_records(cache, API_INSTANCES);
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    const Model__ServiceSpec *spec = api_spec(cache, instance->project, instance->service, instance->revision);
     bool bound = spec && (spec_volumes_bind(spec) || (spec->placement && *PB_STR(spec->placement->node)));
     movable += strcmp(PB_STR(instance->node), node) == 0 && !bound;
   }
@@ -46,7 +40,7 @@ static bool works(const struct api_cache *cache, const Model__Node *node) {
     proxy |= strcmp(link.node, node->name) == 0 && PB_GET(link.record, proxy, false);
     master |= strcmp(link.master, node->name) == 0;
   }
-  return proxy && master && is_ready(cache, node) && PB_GET(status, docker_ok, false) &&
+  return proxy && master && api_node_is_ready(cache, node->name) && PB_GET(status, docker_ok, false) &&
          strcmp(PB_STR(status->packages), PB_STR(node->reboot->version)) == 0;
 }
 
@@ -60,7 +54,7 @@ static struct reboot_candidate candidate(const struct api *api, const Model__Nod
   return (struct reboot_candidate){.name = node->name,
                                    .is_master = is_master(node),
                                    .leads = strcmp(node->name, api->config->name) == 0,
-                                   .ready = is_ready(&api->cache, node),
+                                   .ready = api_node_is_ready(&api->cache, node->name),
                                    .state = node->reboot ? node->reboot->state : MODEL__REBOOT_STATE__REBOOT_DONE,
                                    .requested_ms = node->reboot ? node->reboot->requested_ms : 0};
 }
@@ -69,15 +63,15 @@ static struct reboot_candidate candidate(const struct api *api, const Model__Nod
 static bool has_turn(const struct api *api, const Model__Node *node, const char **ret_stopped_by) {
   size_t count;
   const struct api_smap_entry *all = api_cache_all(&api->cache, API_NODES, &count);
-  struct reboot_candidate *list = calloc(count + 1, sizeof *list);
+  struct reboot_candidate *list = xcalloc(count + 1, sizeof *list);
   *ret_stopped_by = "";
-  for (size_t i = 0; list && i < count; i++) {
+  for (size_t i = 0; i < count; i++) {
     const Model__Node *other = API_MSG(&all[i], Model__Node);
     list[i] = candidate(api, other);
     if (list[i].state == MODEL__REBOOT_STATE__REBOOT_FAILED && list[i].requested_ms == node->reboot->requested_ms)
       *ret_stopped_by = other->name;
   }
-  const char *name = list ? reboot_turn(list, count) : NULL;
+  const char *name = reboot_turn(list, count);
   free(list);
   return name && strcmp(name, node->name) == 0;
 }
@@ -86,13 +80,12 @@ static void read_facts(const struct api *api, const Model__Node *node, struct re
   const struct api_cache *cache = &api->cache;
   const Model__NodeStatus *status = api_cache_node_status(cache, node->name);
   const Model__PackageWork *said = status ? status->package_work : NULL;
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_NODES, &count);
+  struct api_records all = api_records(cache, API_NODES);
   *ret = (struct reboot_facts){.state = node->reboot->state,
                                .work = node->reboot->work,
                                .since_ms = node->reboot->since_ms,
                                .movable = movable_on(cache, node->name),
-                               .ready = is_ready(cache, node),
+                               .ready = api_node_is_ready(cache, node->name),
                                .booted = status && strcmp(PB_STR(status->boot), PB_STR(node->reboot->boot)) != 0,
                                .is_master = is_master(node),
                                .others = true,
@@ -101,10 +94,8 @@ static void read_facts(const struct api *api, const Model__Node *node, struct re
                                               (reboots_always(cache) || (status && PB_GET(status, needs_reboot, false)))};
   if (ret->state == MODEL__REBOOT_STATE__REBOOT_WAITING)
     ret->turn = has_turn(api, node, &ret->stopped_by);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Node *other = API_MSG(&all[i], Model__Node);
-    ret->others &= other == node || !is_master(other) || is_ready(cache, other);
-  }
+  for (const Model__Node *other; (other = api_next(&all));)
+    ret->others &= other == node || !is_master(other) || api_node_is_ready(cache, other->name);
 }
 
 /* ---- records ---- */
@@ -121,13 +112,6 @@ static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct
   if (succeeded)
     order_reboot(o->api, o->node);
   free(o);
-}
-
-static void put_node(const Model__Node *node, uint64_t mod, struct storec_txn *txn) {
-  char key[KEY_MAX];
-  key_named(key, KEY_NODES, node->name);
-  storec_if_mod_revision(txn, key, mod);
-  storec_put_message(txn, key, &node->base, 0);
 }
 
 /* Of the end; why: "" when all went well. */
@@ -148,17 +132,13 @@ static void add_event(struct api *api, const Model__Node *node, const char *why,
 static void change_state(struct api *api, const Model__Node *node, uint64_t mod, Model__RebootState state, const char *why) {
   const Model__NodeStatus *status = api_cache_node_status(&api->cache, node->name);
   struct storec_txn *txn = storec_txn_new();
-  struct ordered *order = state == MODEL__REBOOT_STATE__REBOOT_REBOOTING ? malloc(sizeof *order) : NULL;
-  if (!txn || (state == MODEL__REBOOT_STATE__REBOOT_REBOOTING && !order)) {
-    storec_txn_free(txn);
-    return;
-  }
+  struct ordered *order = state == MODEL__REBOOT_STATE__REBOOT_REBOOTING ? xmalloc(sizeof *order) : NULL;
   Model__Node copy = *node; /* both share their texts */
   Model__NodeReboot reboot = *node->reboot;
   copy.reboot = &reboot;
   PB_SET(&reboot, state, state);
   PB_SET(&reboot, since_ms, api_now_ms(api));
-  reboot.error = *why ? (char *)(uintptr_t)why : NULL;
+  reboot.error = *why ? PB_BORROW(why) : NULL;
   if (order) {
     reboot.boot = status ? status->boot : NULL;
     order->api = api;
@@ -166,35 +146,35 @@ static void change_state(struct api *api, const Model__Node *node, uint64_t mod,
   }
   if (state == MODEL__REBOOT_STATE__REBOOT_DONE && !reboot.was_drained && reboot.work != MODEL__NODE_WORK__WORK_ORCA)
     PB_SET(&copy, drain, false);
-  put_node(&copy, mod, txn);
+  api_put(txn, API_NODES, node->name, mod, &copy.base);
   if (!reboot_under_way(state))
     add_event(api, node, why, txn);
-  api->commit(api->commit_arg, txn, order ? on_stored : api_ignore_commit, order);
+  api_commit(api, txn, order ? on_stored : api_ignore_commit, order);
 }
 
-static void request_reboot(const struct api *api, Model__Node *node, const char *by, Model__NodeWork work) {
-  node->reboot = malloc(sizeof *node->reboot);
-  if (!node->reboot)
-    return;
-  model__node_reboot__init(node->reboot);
-  node->reboot->by = strdup(by);
-  PB_SET(node->reboot, work, work);
-  PB_SET(node->reboot, requested_ms, api_now_ms(api));
-  PB_SET(node->reboot, since_ms, api_now_ms(api));
-  PB_SET(node->reboot, was_drained, PB_GET(node, drain, false));
-  PB_SET(node, drain, true);
+static void request_reboot(const struct api *api, const char *name, const char *by, Model__NodeWork work, struct storec_txn *txn) {
+  uint64_t mod;
+  Model__Node node = *api_cache_node(&api->cache, name, &mod); /* shares its texts */
+  Model__NodeReboot reboot = MODEL__NODE_REBOOT__INIT;
+  reboot.by = PB_BORROW(by);
+  PB_SET(&reboot, work, work);
+  PB_SET(&reboot, requested_ms, api_now_ms(api));
+  PB_SET(&reboot, since_ms, api_now_ms(api));
+  PB_SET(&reboot, was_drained, PB_GET(&node, drain, false));
+  PB_SET(&node, drain, true);
+  node.reboot = &reboot;
+  api_put(txn, API_NODES, name, mod, &node.base);
 }
 
 /* ---- [maintenance] ---- */
 
 static void begin_next(struct api *api) {
-  const Model__ClusterSpec *cluster = api_cache_cluster(&api->cache, NULL);
-  const Model__MaintenancePolicy *policy = cluster ? cluster->maintenance : NULL;
+  const Model__MaintenancePolicy *policy = api_settings(&api->cache)->maintenance;
   bool packages = policy && PB_GET(policy, packages, false);
   size_t count;
   const struct api_smap_entry *all = api_cache_all(&api->cache, API_NODES, &count);
   int64_t window = policy ? reboot_window(PB_STR(policy->window), PB_GET(policy, length_ms, WINDOW_MS), api_now_ms(api)) : 0;
-  struct reboot_candidate *list = window ? calloc(count + 1, sizeof *list) : NULL;
+  struct reboot_candidate *list = window ? xcalloc(count + 1, sizeof *list) : NULL;
   for (size_t i = 0; list && i < count; i++) {
     const Model__Node *node = API_MSG(&all[i], Model__Node);
     const Model__NodeStatus *status = api_cache_node_status(&api->cache, PB_STR(node->name));
@@ -209,21 +189,13 @@ static void begin_next(struct api *api) {
     list[i].wanted = packages || reboots_always(&api->cache) || (status && PB_GET(status, needs_reboot, false));
   }
   const char *name = list ? reboot_choose(list, count, window) : NULL;
-  uint64_t mod;
-  const Model__Node *node = name ? api_cache_node(&api->cache, name, &mod) : NULL;
-  Model__Node *copy = node ? (Model__Node *)(void *)pb_clone(&node->base) : NULL;
-  struct storec_txn *txn = copy ? storec_txn_new() : NULL;
-  if (txn) {
-    if (copy->reboot)
-      model__node_reboot__free_unpacked(copy->reboot, NULL);
-    request_reboot(api, copy, "[maintenance]", packages ? MODEL__NODE_WORK__WORK_PACKAGES : MODEL__NODE_WORK__WORK_NONE);
-    put_node(copy, mod, txn);
+  if (name) {
+    struct storec_txn *txn = storec_txn_new();
+    request_reboot(api, name, "[maintenance]", packages ? MODEL__NODE_WORK__WORK_PACKAGES : MODEL__NODE_WORK__WORK_NONE, txn);
     api_service_event(api, txn, NULL, "node.rebooting", "", "", "node %s is drained, then %s: [maintenance]", name,
                       packages ? "its packages are updated" : "reboots");
-    api->commit(api->commit_arg, txn, api_ignore_commit, NULL);
+    api_commit(api, txn, api_ignore_commit, NULL);
   }
-  if (copy)
-    model__node__free_unpacked(copy, NULL);
   free(list);
 }
 
@@ -238,10 +210,8 @@ static void order_next(const struct api *api, const Model__Node *node, const str
 }
 
 void maintenance_advance(struct api *api) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&api->cache, API_NODES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Node *node = API_MSG(&all[i], Model__Node);
+  struct api_records all = api_records(&api->cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&all));) {
     struct reboot_facts facts;
     char why[400];
     if (!node->reboot || !reboot_under_way(node->reboot->state))
@@ -252,7 +222,7 @@ void maintenance_advance(struct api *api) {
       order_next(api, node, &facts);
       continue;
     }
-    change_state(api, node, ((const struct api_object *)all[i].value)->mod, next, why);
+    change_state(api, node, all.mod, next, why);
     return; /* the next round sees the record */
   }
   begin_next(api);
@@ -261,26 +231,19 @@ void maintenance_advance(struct api *api) {
 
 /* ---- by hand ---- */
 
-int maintenance_reboot(struct api_request *r, struct storec_txn *txn, struct err *err) {
-  uint64_t mod;
-  const Model__Node *node = api_cache_node(&r->api->cache, r->param, &mod);
+int maintenance_reboot(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  struct api_request *r = w->request;
+  const Model__Node *node = api_cache_node(&r->api->cache, r->param, NULL);
   api_audit_target(r, "", "node %s", r->param);
   if (!node)
     return err_set(err, ERR_NOT_FOUND, "node not found: %s", r->param);
   if (strncmp(PB_STR(node->address), "127.", 4) == 0 || strcmp(PB_STR(node->address), "::1") == 0)
     return err_set(err, ERR_CONFLICT, "%s has the address %s: other nodes may share its machine, so it is not rebooted", r->param, node->address);
-  if (!is_ready(&r->api->cache, node))
+  if (!api_node_is_ready(&r->api->cache, node->name))
     return err_set(err, ERR_CONFLICT, "%s is not ready", r->param);
   if (node->reboot && reboot_under_way(node->reboot->state))
     return node->reboot->work == MODEL__NODE_WORK__WORK_ORCA ? err_set(err, ERR_CONFLICT, "%s gets another version of orca", r->param) : 1;
-  Model__Node *copy = (Model__Node *)(void *)pb_clone(&node->base);
-  if (!copy)
-    return err_set(err, ERR_MEMORY, "no memory for a node");
-  if (copy->reboot)
-    model__node_reboot__free_unpacked(copy->reboot, NULL);
-  request_reboot(r->api, copy, r->who.name, MODEL__NODE_WORK__WORK_NONE);
-  put_node(copy, mod, txn);
+  request_reboot(r->api, r->param, r->who.name, MODEL__NODE_WORK__WORK_NONE, txn);
   api_service_event(r->api, txn, r, "node.rebooting", "", "", "node %s is drained, then reboots", r->param);
-  model__node__free_unpacked(copy, NULL);
   return 0;
 }

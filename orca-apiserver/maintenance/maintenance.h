@@ -9,6 +9,6 @@
 void maintenance_advance(struct api *api);
 
 /* Adds the reboot of the request's node to the transaction. Returns what api_write.build returns. */
-int maintenance_reboot(struct api_request *request, struct storec_txn *txn, struct err *err);
+int maintenance_reboot(struct api_write *w, struct storec_txn *txn, struct err *err);
 
 #endif

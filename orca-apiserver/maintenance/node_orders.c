@@ -2,9 +2,11 @@
 
 #include <stdlib.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/rest/calls.h"
 
 #define ANSWER_TIMEOUT (10 * NS_PER_SEC)
 #define SEARCH_TIMEOUT (55 * NS_PER_SEC)
@@ -28,19 +30,17 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   Node__Item *item = (Node__Item *)(void *)pb_unpack(&node__item__descriptor, body, len, &err);
   if (item && item->body_case == NODE__ITEM__BODY_BACKUP && item->backup->result && *PB_STR(item->backup->result->error))
     log_warn("a node can't reboot", "error", item->backup->result->error);
-  if (item)
-    node__item__free_unpacked(item, NULL);
+  pb_free(item);
 }
 
 void order_reboot(const struct api *api, const char *node) {
   static const struct bus_call_ops ops = {.done = on_done, .failed = on_reboot_failed, .item = on_item};
   struct bus_conn *conn = api->gateway ? gateway_agent(api->gateway, node) : NULL;
   Node__RunBackup task = NODE__RUN_BACKUP__INIT;
-  Node__Call call = NODE__CALL__INIT;
   PB_SET(&task, work, NODE__BACKUP_WORK__WORK_REBOOT);
-  call.body_case = NODE__CALL__BODY_RUN_BACKUP;
-  call.run_backup = &task;
-  if (!conn || !bus_call(conn, &call.base, 0, &ops, NULL))
+  if (conn)
+    bus_call(conn, NODE_CALL(RUN_BACKUP, run_backup, &task), 0, &ops, NULL);
+  else
     log_warn("a node was not told to reboot", "node", node);
 }
 
@@ -55,17 +55,14 @@ void order_packages(const struct api *api, const Model__Node *node, bool confirm
   static const struct bus_call_ops ops = {.done = on_done, .failed = on_packages_failed};
   struct bus_conn *conn = api->gateway ? gateway_agent(api->gateway, node->name) : NULL;
   Node__ChangePackages what = NODE__CHANGE_PACKAGES__INIT;
-  Node__Call call = NODE__CALL__INIT;
   PB_SET(&what, order, (uint64_t)node->reboot->requested_ms);
   PB_SET(&what, confirm, confirm);
   if (node->reboot->work == MODEL__NODE_WORK__WORK_ORCA) {
     what.version = node->reboot->version;
     what.channel = node->reboot->channel;
   }
-  call.body_case = NODE__CALL__BODY_CHANGE_PACKAGES;
-  call.change_packages = &what;
-  if (conn && !bus_call(conn, &call.base, ANSWER_TIMEOUT, &ops, NULL))
-    log_warn("no memory to order packages", "node", node->name);
+  if (conn)
+    bus_call(conn, NODE_CALL(CHANGE_PACKAGES, change_packages, &what), ANSWER_TIMEOUT, &ops, NULL);
 }
 
 /* ---- search ---- */
@@ -83,8 +80,7 @@ static void on_found(void *arg, const uint8_t *body, size_t len) {
   if (reply && !ok)
     err_set(&err, ERR_INVALID, "an agent answers something else");
   s->found(s->arg, ok ? reply->version : NULL, &err);
-  if (reply)
-    node__reply__free_unpacked(reply, NULL);
+  pb_free(reply);
   free(s);
 }
 
@@ -97,18 +93,13 @@ static void on_search_failed(void *arg, const struct err *why) {
 void order_search(const struct api *api, const char *node, const char *channel, order_found_fn *found, void *arg) {
   static const struct bus_call_ops ops = {.done = on_found, .failed = on_search_failed};
   struct bus_conn *conn = api->gateway ? gateway_agent(api->gateway, node) : NULL;
-  struct search *s = malloc(sizeof *s);
   Node__FindVersion what = NODE__FIND_VERSION__INIT;
-  Node__Call call = NODE__CALL__INIT;
   struct err err;
-  what.channel = (char *)(uintptr_t)channel;
-  call.body_case = NODE__CALL__BODY_FIND_VERSION;
-  call.find_version = &what;
-  if (s)
-    *s = (struct search){found, arg};
-  if (s && conn && bus_call(conn, &call.base, SEARCH_TIMEOUT, &ops, s))
+  what.channel = PB_BORROW(channel);
+  if (conn) {
+    bus_call(conn, NODE_CALL(FIND_VERSION, find_version, &what), SEARCH_TIMEOUT, &ops, xmemdup(&(struct search){found, arg}, sizeof(struct search)));
     return;
-  free(s);
-  err_set(&err, conn ? ERR_MEMORY : ERR_UNAVAILABLE, conn ? "no memory to ask %s" : "the agent of %s is not connected", node);
+  }
+  err_set(&err, ERR_UNAVAILABLE, "the agent of %s is not connected", node);
   found(arg, NULL, &err);
 }

@@ -27,51 +27,32 @@ static int check_node(const struct api *api, const Model__Node *node, struct err
   return 0;
 }
 
-static int put_waiting(const struct api *api, const char *name, const char *version, const char *by, struct storec_txn *txn, struct err *err) {
-  uint64_t mod;
-  char key[KEY_MAX];
-  const Model__Node *node = api_cache_node(&api->cache, name, &mod);
-  Model__Node *copy = node ? (Model__Node *)(void *)pb_clone(&node->base) : NULL;
-  if (copy && copy->reboot)
-    model__node_reboot__free_unpacked(copy->reboot, NULL);
-  if (copy)
-    copy->reboot = malloc(sizeof *copy->reboot);
-  if (!copy || !copy->reboot) {
-    if (copy)
-      model__node__free_unpacked(copy, NULL);
-    return err_set(err, ERR_MEMORY, "no memory for a node");
-  }
-  Model__NodeReboot *r = copy->reboot;
-  model__node_reboot__init(r);
-  r->by = strdup(by);
-  r->version = strdup(version);
-  r->channel = strdup(update_channel(api));
-  PB_SET(r, work, MODEL__NODE_WORK__WORK_ORCA);
-  PB_SET(r, state, MODEL__REBOOT_STATE__REBOOT_WAITING);
-  PB_SET(r, requested_ms, api_now_ms(api));
-  PB_SET(r, since_ms, api_now_ms(api));
-  key_named(key, KEY_NODES, name);
-  storec_if_mod_revision(txn, key, mod);
-  storec_put_message(txn, key, &copy->base, 0);
-  model__node__free_unpacked(copy, NULL);
-  return 0;
+static void put_waiting(const struct api *api, const Model__Node *node, uint64_t mod, const char *version, const char *by, struct storec_txn *txn) {
+  Model__Node copy = *node; /* shares its texts */
+  Model__NodeReboot r = MODEL__NODE_REBOOT__INIT;
+  r.by = PB_BORROW(by);
+  r.version = PB_BORROW(version);
+  r.channel = PB_BORROW(update_channel(api));
+  PB_SET(&r, work, MODEL__NODE_WORK__WORK_ORCA);
+  PB_SET(&r, state, MODEL__REBOOT_STATE__REBOOT_WAITING);
+  PB_SET(&r, requested_ms, api_now_ms(api));
+  PB_SET(&r, since_ms, api_now_ms(api));
+  copy.reboot = &r;
+  api_put(txn, API_NODES, node->name, mod, &copy.base);
 }
 
 int update_request(struct api *api, const struct api_request *request, const char *version, const char *by, struct storec_txn *txn, struct err *err) {
-  size_t count, wanted = 0;
-  const struct api_smap_entry *all = api_cache_all(&api->cache, API_NODES, &count);
+  size_t wanted = 0;
+  struct api_records all = api_records(&api->cache, API_NODES);
   if (!package_version_valid(version))
     return err_set(err, ERR_INVALID, "version: want that of a package, like 0.2.0-1");
-  for (size_t i = 0; i < count; i++)
-    if (check_node(api, API_MSG(&all[i], Model__Node), err) < 0)
+  for (const Model__Node *node; (node = api_next(&all));) {
+    if (check_node(api, node, err) < 0)
       return -1;
-  for (size_t i = 0; i < count; i++) {
-    const char *name = API_MSG(&all[i], Model__Node)->name;
-    if (strcmp(api_cache_node_status(&api->cache, name)->packages, version) == 0)
+    if (strcmp(api_cache_node_status(&api->cache, node->name)->packages, version) == 0)
       continue;
     wanted++;
-    if (put_waiting(api, name, version, by, txn, err) < 0)
-      return -1;
+    put_waiting(api, node, all.mod, version, by, txn);
   }
   if (!wanted)
     return 1;
@@ -83,10 +64,9 @@ int update_request(struct api *api, const struct api_request *request, const cha
 
 /* A version that a node did not work with is installed again only by hand. */
 static bool has_failed(const struct api *api, const char *version) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&api->cache, API_NODES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__NodeReboot *last = API_MSG(&all[i], Model__Node)->reboot;
+  struct api_records all = api_records(&api->cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&all));) {
+    const Model__NodeReboot *last = node->reboot;
     if (last && last->state == MODEL__REBOOT_STATE__REBOOT_FAILED && strcmp(PB_STR(last->version), version) == 0)
       return true;
   }
@@ -100,15 +80,14 @@ static void on_found(void *arg, const Node__Version *version, const struct err *
     log_warn("[update] found no version", "error", why->msg);
     return;
   }
-  bool wanted = PB_GET(version, newer, false) && !has_failed(api, PB_STR(version->newest));
-  struct storec_txn *txn = wanted ? storec_txn_new() : NULL;
-  if (!txn)
+  if (!PB_GET(version, newer, false) || has_failed(api, PB_STR(version->newest)))
     return;
+  struct storec_txn *txn = storec_txn_new();
   int rc = update_request(api, NULL, PB_STR(version->newest), "[update]", txn, &err);
   if (rc < 0)
     log_warn("[update] was not begun", "version", PB_STR(version->newest), "error", err.msg);
   if (rc == 0)
-    api->commit(api->commit_arg, txn, api_ignore_commit, NULL);
+    api_commit(api, txn, api_ignore_commit, NULL);
   else
     storec_txn_free(txn);
 }

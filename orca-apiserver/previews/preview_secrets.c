@@ -20,18 +20,16 @@ struct adding {
 };
 
 static int copy_secrets(struct adding *a) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&a->api->cache, API_SECRETS, &count);
+  struct api_records all = api_records(&a->api->cache, API_SECRETS);
   int rc = 0;
-  for (size_t i = 0; rc == 0 && i < count; i++) {
-    const Model__Secret *secret = API_MSG(&all[i], Model__Secret);
+  for (const Model__Secret *secret; rc == 0 && (secret = api_next(&all));) {
     struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
     if (!*PB_STR(secret->name) || strcmp(PB_STR(secret->project), a->preview->from) != 0)
       continue;
     rc = secrets_open(&a->api->keyring, secret, &value, a->err);
     if (rc == 0)
       rc = secrets_put_internal(&a->api->cache, &a->api->keyring, a->preview->name, secret->name, &value, api_now_ms(a->api), a->txn, a->err);
-    tls_wipe(&value);
+    buf_wipe(&value);
   }
   return rc;
 }
@@ -43,8 +41,6 @@ static int add_random(void *arg, const char *name, bool file) {
   char text[RANDOM_LEN + 1];
   (void)file;
   void **slot = api_smap_slot(&a->names, name);
-  if (!slot)
-    return err_set(a->err, ERR_MEMORY, "no memory for secrets");
   if (*slot)
     return 0;
   *slot = a;
@@ -52,15 +48,13 @@ static int add_random(void *arg, const char *name, bool file) {
     return -1;
   buf_add_str(&value, text);
   int rc = secrets_put_internal(&a->api->cache, &a->api->keyring, a->preview->name, name, &value, api_now_ms(a->api), a->txn, a->err);
-  tls_wipe(&value);
+  buf_wipe(&value);
   return rc;
 }
 
 static int make_secrets(struct adding *a) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&a->api->cache, API_SERVICES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
+  struct api_records all = api_records(&a->api->cache, API_SERVICES);
+  for (const Model__Service *s; (s = api_next(&all));) {
     const Model__Revision *r = api_cache_revision(&a->api->cache, s->project, s->name, s->revision);
     char rule[65];
     if (strcmp(s->project, a->preview->from) != 0 || !r || !r->spec)

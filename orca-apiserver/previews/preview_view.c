@@ -35,8 +35,7 @@ static void fail(struct preview_state *ret, const Model__Service *s, const char 
 
 void preview_state(const struct api *api, const Model__Preview *preview, struct preview_state *ret) {
   const struct api_cache *cache = &api->cache;
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
+  struct api_records all = api_records(cache, API_SERVICES);
   *ret = (struct preview_state){.word = "success", .text = "runs"};
   if (*PB_STR(preview->error) || preview->state != MODEL__PREVIEW_STATE__PREVIEW_DEPLOYED) {
     ret->word = preview->state == MODEL__PREVIEW_STATE__PREVIEW_FAILED ? "failure" : "pending";
@@ -46,8 +45,7 @@ void preview_state(const struct api *api, const Model__Preview *preview, struct 
                                                                       : "is being made");
     return;
   }
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
+  for (const Model__Service *s; (s = api_next(&all));) {
     struct api_view v;
     bool ok;
     if (strcmp(s->project, preview->name) != 0)

@@ -4,7 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/json_text.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/deploy/preview_request.h"
@@ -13,7 +15,9 @@
 #include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/previews/preview_secrets.h"
 #include "orca-apiserver/previews/preview_view.h"
+#include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/own_request.h"
+#include "orca-apiserver/rest/worker.h"
 
 #define SOON (50 * NS_PER_MS)
 #define EVERY NS_PER_SEC
@@ -22,54 +26,19 @@
 #define GIVE_UP_MS (INT64_C(15) * 60 * 1000) /* volumes of a node that does not come back stay on it */
 
 struct previews {
+  struct worker worker;
   struct api *api;
-  struct loop_timer timer;
   struct status_reports statuses;
   struct own_request *request; /* a deploy or a removal */
   struct bus_call *removal;    /* of volumes */
   char name[64];               /* of the preview that these are about */
-  bool storing, sealing, closing;
 };
 
-static void run_in(struct previews *p, int64_t ns) {
-  if (loop_timer_is_set(&p->timer) && p->timer.at <= loop_now(p->api->loop) + ns)
-    return;
-  if (!p->closing)
-    loop_timer_in(p->api->loop, &p->timer, ns);
-}
-
-static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
-  struct previews *p = arg;
-  (void)succeeded; /* else the record has changed meanwhile, and the next round sees it */
-  (void)revision;
-  p->storing = false;
-  if (p->sealing)
-    p->api->keyring.sealing--;
-  p->sealing = false;
-  if (p->closing)
-    free(p);
-  else
-    run_in(p, err ? AGAIN : SOON);
-}
-
-static void commit(struct previews *p, struct storec_txn *txn) {
-  p->storing = true;
-  p->api->commit(p->api->commit_arg, txn, on_stored, p);
-}
-
-/* Stores a changed copy of the record; it shares its texts with the cache. */
-static void store(struct previews *p, const Model__Preview *preview, struct storec_txn *txn) {
+/* Writes a changed copy of the record; it shares its texts with the cache. */
+static void put(const struct previews *p, const Model__Preview *preview, struct storec_txn *txn) {
   uint64_t mod;
-  char key[KEY_MAX];
-  if (!txn && !(txn = storec_txn_new())) {
-    run_in(p, AGAIN);
-    return;
-  }
   preview_get(&p->api->cache, preview->name, &mod);
-  key_named(key, KEY_PREVIEWS, preview->name);
-  storec_if_mod_revision(txn, key, mod);
-  storec_put_message(txn, key, &preview->base, 0);
-  commit(p, txn);
+  api_put(txn, API_PREVIEWS, preview->name, mod, &preview->base);
 }
 
 static void store_state(struct previews *p, const Model__Preview *preview, Model__PreviewState state, const char *error) {
@@ -79,9 +48,10 @@ static void store_state(struct previews *p, const Model__Preview *preview, Model
   PB_SET(&changed, state, state);
   changed.error = text;
   struct storec_txn *txn = storec_txn_new();
-  if (txn && *error)
+  if (*error)
     api_service_event(p->api, txn, NULL, "preview.failed", preview->name, "", "%s", text);
-  store(p, &changed, txn);
+  put(p, &changed, txn);
+  worker_commit(&p->worker, txn);
 }
 
 /* ---- making one ---- */
@@ -90,59 +60,41 @@ static void add_secrets(struct previews *p, const Model__Preview *preview) {
   struct storec_txn *txn = storec_txn_new();
   struct err err;
   Model__Preview changed = *preview;
-  if (!txn) {
-    run_in(p, AGAIN);
-    return;
-  }
-  p->sealing = true;
-  p->api->keyring.sealing++;
   PB_SET(&changed, has_secrets, 1);
   if (preview_add_secrets(p->api, preview, txn, &err) == 0) {
-    store(p, &changed, txn);
+    put(p, &changed, txn);
+    worker_commit_secrets(&p->worker, txn);
     return;
   }
   storec_txn_free(txn);
-  p->sealing = false;
-  p->api->keyring.sealing--;
   store_state(p, preview, MODEL__PREVIEW_STATE__PREVIEW_FAILED, err.msg);
-}
-
-static const char *text_of(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
 }
 
 static void on_deployed(void *arg, int status, const json_t *answer) {
   struct previews *p = arg;
   const Model__Preview *preview = preview_get(&p->api->cache, p->name, NULL);
-  const json_t *detail = json_array_get(json_object_get(answer, "details"), 0);
   char why[400] = "";
-  if (status >= 400 && detail)
-    snprintf(why, sizeof why, "%.150s: %.240s", text_of(detail, "path"), text_of(detail, "message"));
-  else if (status >= 400)
-    snprintf(why, sizeof why, "%.390s", text_of(answer, "error"));
+  if (status >= 400)
+    own_request_refusal(answer, why);
   own_request_free(p->request);
   p->request = NULL;
   if (preview && preview->state == MODEL__PREVIEW_STATE__PREVIEW_WANTED)
     store_state(p, preview, *why ? MODEL__PREVIEW_STATE__PREVIEW_FAILED : MODEL__PREVIEW_STATE__PREVIEW_DEPLOYED, why);
   else
-    run_in(p, SOON);
+    worker_run_within(&p->worker, SOON);
 }
 
 static json_t *body_of(const struct previews *p, const Model__Preview *preview) {
   const struct api_cache *cache = &p->api->cache;
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
+  struct api_records all = api_records(cache, API_SERVICES);
   json_t *services = json_array();
-  for (size_t i = 0; services && i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
+  for (const Model__Service *s; (s = api_next(&all));) {
     const Model__Revision *r = api_cache_revision(cache, s->project, s->name, s->revision);
     if (strcmp(s->project, preview->from) != 0 || s->stopped || !r || !r->spec)
       continue;
     Model__ServiceSpec *spec = preview_spec(r->spec, preview);
     json_array_append_new(services, spec ? spec_service_to_json(spec) : NULL);
-    if (spec)
-      model__service_spec__free_unpacked(spec, NULL);
+    pb_free(spec);
   }
   return json_pack("{s:o}", "services", services);
 }
@@ -161,17 +113,18 @@ static void deploy(struct previews *p, const Model__Preview *preview) {
 static bool has_any(const struct api_cache *cache, enum api_kind kind, const char *project) {
   char prefix[KEY_MAX];
   snprintf(prefix, sizeof prefix, "%s%s/", api_kind_prefix(kind), project);
-  size_t at = api_smap_lower(&cache->tables[kind], prefix);
-  return at < cache->tables[kind].count && strncmp(cache->tables[kind].list[at].key, prefix, strlen(prefix)) == 0;
+  size_t count;
+  api_smap_prefix(&cache->tables[kind], prefix, &count);
+  return count;
 }
 
 static void on_removed(void *arg, int status, const json_t *answer) {
   struct previews *p = arg;
   if (status >= 400)
-    log_warn("the services of a preview were not removed", "preview", p->name, "error", text_of(answer, "error"));
+    log_warn("the services of a preview were not removed", "preview", p->name, "error", json_text(answer, "error"));
   own_request_free(p->request);
   p->request = NULL;
-  run_in(p, status >= 400 ? AGAIN : SOON);
+  worker_run_within(&p->worker, status >= 400 ? AGAIN : SOON);
 }
 
 static void on_volumes_removed(void *arg, const uint8_t *body, size_t len) {
@@ -179,34 +132,30 @@ static void on_volumes_removed(void *arg, const uint8_t *body, size_t len) {
   (void)body;
   (void)len;
   p->removal = NULL;
-  run_in(p, EVERY); /* the node says which volumes it has then */
+  worker_run_within(&p->worker, EVERY); /* the node says which volumes it has then */
 }
 
 static void on_volumes_failed(void *arg, const struct err *why) {
   struct previews *p = arg;
   p->removal = NULL;
   log_warn("volumes of a preview were not removed", "preview", p->name, "error", why->msg);
-  run_in(p, AGAIN);
+  worker_run_within(&p->worker, AGAIN);
 }
 
 /* Asks one node for the removal of those that it has. false: no connected node has any. */
 static bool remove_volumes(struct previews *p, const char *project) {
   static const struct bus_call_ops ops = {.done = on_volumes_removed, .failed = on_volumes_failed};
-  size_t count, n = strlen(project);
-  const struct api_smap_entry *all = api_cache_all(&p->api->cache, API_NODE_STATUS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__NodeStatus *status = API_MSG(&all[i], Model__NodeStatus);
+  size_t n = strlen(project);
+  struct api_records all = api_records(&p->api->cache, API_NODE_STATUS);
+  for (const Model__NodeStatus *status; (status = api_next(&all));) {
     struct bus_conn *agent = p->api->gateway ? gateway_agent(p->api->gateway, PB_STR(status->name)) : NULL;
     Node__CleanUp what = NODE__CLEAN_UP__INIT;
-    Node__Call call = NODE__CALL__INIT;
-    what.volumes = calloc(status->n_volumes + 1, sizeof(char *));
-    for (size_t k = 0; what.volumes && k < status->n_volumes; k++)
+    what.volumes = xcalloc(status->n_volumes + 1, sizeof(char *));
+    for (size_t k = 0; k < status->n_volumes; k++)
       if (strncmp(status->volumes[k], project, n) == 0 && status->volumes[k][n] == '/')
         what.volumes[what.n_volumes++] = status->volumes[k];
-    call.body_case = NODE__CALL__BODY_CLEAN_UP;
-    call.clean_up = &what;
     if (agent && what.n_volumes)
-      p->removal = bus_call(agent, &call.base, REMOVAL_TIMEOUT, &ops, p);
+      p->removal = bus_call(agent, NODE_CALL(CLEAN_UP, clean_up, &what), REMOVAL_TIMEOUT, &ops, p);
     free(what.volumes);
     if (p->removal)
       return true;
@@ -215,14 +164,12 @@ static bool remove_volumes(struct previews *p, const char *project) {
 }
 
 static bool has_volumes(const struct api_cache *cache, const char *project) {
-  size_t count, n = strlen(project);
-  const struct api_smap_entry *all = api_cache_all(cache, API_NODE_STATUS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__NodeStatus *status = API_MSG(&all[i], Model__NodeStatus);
+  size_t n = strlen(project);
+  struct api_records all = api_records(cache, API_NODE_STATUS);
+  for (const Model__NodeStatus *status; (status = api_next(&all));)
     for (size_t k = 0; k < status->n_volumes; k++)
       if (strncmp(status->volumes[k], project, n) == 0 && status->volumes[k][n] == '/')
         return true;
-  }
   return false;
 }
 
@@ -230,10 +177,6 @@ static void forget(struct previews *p, const Model__Preview *preview) {
   static const char *const prefixes[] = {KEY_SECRETS, KEY_BUILDS, KEY_REMOVED};
   struct storec_txn *txn = storec_txn_new();
   char key[KEY_MAX];
-  if (!txn) {
-    run_in(p, AGAIN);
-    return;
-  }
   for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
     snprintf(key, sizeof key, "%s%s/", prefixes[i], preview->name);
     storec_delete_prefix(txn, key);
@@ -241,7 +184,7 @@ static void forget(struct previews *p, const Model__Preview *preview) {
   key_named(key, KEY_PREVIEWS, preview->name);
   storec_delete(txn, key);
   api_service_event(p->api, txn, NULL, "preview.removed", preview->name, "", "with its secrets and volumes");
-  commit(p, txn);
+  worker_commit(&p->worker, txn);
 }
 
 /* true: something is under way. */
@@ -287,7 +230,9 @@ static bool report(struct previews *p, const Model__Preview *preview) {
                                                            .text = state.text,
                                                            .url = *state.url ? state.url : NULL});
   changed.reported = reported;
-  store(p, &changed, NULL);
+  struct storec_txn *txn = storec_txn_new();
+  put(p, &changed, txn);
+  worker_commit(&p->worker, txn);
   return true;
 }
 
@@ -300,11 +245,11 @@ static bool is_expired(const struct previews *p, const Model__Preview *preview) 
 static bool end_expired(struct previews *p, const Model__Preview *preview) {
   struct storec_txn *txn = storec_txn_new();
   struct err err;
-  if (!txn || preview_end(p->api, preview->name, txn, &err) < 0) {
+  if (preview_end(p->api, preview->name, txn, &err) < 0) {
     storec_txn_free(txn);
     return false;
   }
-  commit(p, txn);
+  worker_commit(&p->worker, txn);
   return true;
 }
 
@@ -332,43 +277,31 @@ static bool step(struct previews *p, const Model__Preview *preview) {
 
 static void on_timer(void *arg) {
   struct previews *p = arg;
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&p->api->cache, API_PREVIEWS, &count);
-  bool busy = p->storing || p->request || p->removal;
-  for (size_t i = 0; p->api->store_connected && api_leads(p->api) && !busy && i < count; i++)
-    busy = step(p, API_MSG(&all[i], Model__Preview));
-  run_in(p, count ? EVERY : AGAIN);
+  struct api_records all = api_records(&p->api->cache, API_PREVIEWS);
+  bool busy = p->worker.storing || p->request || p->removal;
+  for (const Model__Preview *preview; p->api->store_connected && api_leads(p->api) && !busy && (preview = api_next(&all));)
+    busy = step(p, preview);
+  worker_run_within(&p->worker, all.count ? EVERY : AGAIN);
 }
 
 /* ---- life ---- */
 
 void previews_changed(struct previews *p) {
   if (p)
-    run_in(p, SOON);
+    worker_run_within(&p->worker, SOON);
 }
 
-struct previews *previews_open(struct api *api, struct err *err) {
-  struct previews *p = calloc(1, sizeof *p);
-  if (!p) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
-  p->api = api;
-  p->statuses.api = api;
-  p->timer = (struct loop_timer){.cb = on_timer, .arg = p};
-  run_in(p, AGAIN);
-  return p;
-}
-
-void previews_close(struct previews *p) {
-  if (!p)
-    return;
-  p->closing = true;
-  loop_timer_cancel(p->api->loop, &p->timer);
+static void stop(void *arg) {
+  struct previews *p = arg;
   status_reports_close(&p->statuses);
   own_request_free(p->request);
-  if (p->removal)
-    bus_call_cancel(p->removal);
-  if (!p->storing) /* else on_stored() frees it */
-    free(p);
+  bus_call_cancel(p->removal);
+  p->api->previews = NULL;
+}
+
+void previews_open(struct api *api) {
+  static const struct worker_ops ops = {.run = on_timer, .stop = stop, .after_commit = SOON, .after_error = AGAIN};
+  struct previews *p = api->previews = worker_new(api, sizeof *p, &ops);
+  p->api = p->statuses.api = api;
+  worker_run_within(&p->worker, AGAIN);
 }

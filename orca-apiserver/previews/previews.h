@@ -5,9 +5,7 @@
 
 #include "orca-apiserver/rest/api.h"
 
-struct previews;
-struct previews *previews_open(struct api *api, struct err *err);
-void previews_close(struct previews *previews);   /* takes NULL */
+void previews_open(struct api *api);
 void previews_changed(struct previews *previews); /* call it when a preview's record has changed; takes NULL */
 
 #endif

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/rebalance/rebalance.h"
@@ -67,12 +68,10 @@ static size_t node_index(const struct figures *f, const char *name) {
 }
 
 static void add_instances(const struct api_cache *cache, const Model__Service *s, struct figures *f) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_of_service(cache, API_INSTANCES, PB_STR(s->project), PB_STR(s->name), &count);
+  struct api_records all = api_records_of(cache, API_INSTANCES, PB_STR(s->project), PB_STR(s->name));
   if (s->move && s->move->requested_ms > f->last_move_ms)
     f->last_move_ms = s->move->requested_ms;
-  for (size_t i = 0; i < count; i++) {
-    const Model__Instance *instance = API_MSG(&all[i], Model__Instance);
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
     const Model__Revision *revision = api_cache_revision(cache, s->project, s->name, instance->revision);
     size_t node = node_index(f, PB_STR(instance->node));
     if (node == SIZE_MAX || !revision || !revision->spec || instance->release)
@@ -85,15 +84,11 @@ static void add_instances(const struct api_cache *cache, const Model__Service *s
   }
 }
 
-static int read_figures(const struct api_cache *cache, struct figures *f) {
-  size_t nodes, instances, services;
-  const struct api_smap_entry *all = api_cache_all(cache, API_NODES, &nodes), *list;
-  api_cache_all(cache, API_INSTANCES, &instances);
-  *f = (struct figures){.nodes = calloc(nodes + 1, sizeof *f->nodes), .instances = calloc(instances + 1, sizeof *f->instances)};
-  if (!f->nodes || !f->instances)
-    return -1;
-  for (size_t i = 0; i < nodes; i++) {
-    const Model__Node *node = API_MSG(&all[i], Model__Node);
+static void read_figures(const struct api_cache *cache, struct figures *f) {
+  struct api_records nodes = api_records(cache, API_NODES), services = api_records(cache, API_SERVICES),
+                     instances = api_records(cache, API_INSTANCES);
+  *f = (struct figures){.nodes = xcalloc(nodes.count, sizeof *f->nodes), .instances = xcalloc(instances.count, sizeof *f->instances)};
+  for (const Model__Node *node; (node = api_next(&nodes));) {
     const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node->name));
     if (!status || !status->memory)
       continue;
@@ -103,10 +98,8 @@ static int read_figures(const struct api_cache *cache, struct figures *f) {
                                                         .high_since_ms = PB_GET(status, memory_high_since_ms, 0),
                                                         .takes = status->state == MODEL__NODE_STATE__NODE_READY && !PB_GET(node, drain, false)};
   }
-  list = api_cache_all(cache, API_SERVICES, &services);
-  for (size_t i = 0; i < services; i++)
-    add_instances(cache, API_MSG(&list[i], Model__Service), f);
-  return 0;
+  for (const Model__Service *service; (service = api_next(&services));)
+    add_instances(cache, service, f);
 }
 
 /* ---- moves ---- */
@@ -118,28 +111,23 @@ static void put_move(struct api *api, const struct api_request *by, const struct
   const Model__Service *s = api_cache_service(&api->cache, instance->project, instance->service, &mod);
   if (!s)
     return;
-  char key[KEY_MAX];
   Model__Service copy = *s; /* shares its texts */
   Model__InstanceMove record = MODEL__INSTANCE_MOVE__INIT;
   PB_SET(&record, instance, instance->number);
   PB_SET(&record, requested_ms, api_now_ms(api));
-  record.from = (char *)(uintptr_t)f->nodes[instance->node].name;
-  record.to = (char *)(uintptr_t)f->nodes[move->to].name;
+  record.from = PB_BORROW(f->nodes[instance->node].name);
+  record.to = PB_BORROW(f->nodes[move->to].name);
   copy.move = &record;
-  key_service(key, KEY_SERVICES, s->project, s->name);
-  storec_if_mod_revision(txn, key, mod);
-  storec_put_message(txn, key, &copy.base, 0);
+  api_put_service(txn, mod, &copy);
   api_service_event(api, txn, by, "instance.moving", s->project, s->name, "%s/%s.%" PRIu64 " moves from %s to %s, which has more memory free",
                     s->project, s->name, instance->number, record.from, record.to);
 }
 
 /* Removes a move that is done, or has found no room. Returns whether there was one. */
 static bool forget_move(struct api *api) {
-  size_t count;
   int64_t now = api_now_ms(api);
-  const struct api_smap_entry *all = api_cache_all(&api->cache, API_SERVICES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
+  struct api_records all = api_records(&api->cache, API_SERVICES);
+  for (const Model__Service *s; (s = api_next(&all));) {
     if (!s->move)
       continue;
     const Model__ClusterSpec *cluster = api_cache_cluster(&api->cache, NULL);
@@ -149,12 +137,9 @@ static bool forget_move(struct api *api) {
       continue;
     struct storec_txn *txn = storec_txn_new();
     Model__Service copy = *s; /* shares its texts */
-    if (!txn)
-      return true;
     copy.move = NULL;
-    storec_if_mod_revision(txn, all[i].key, ((const struct api_object *)all[i].value)->mod);
-    storec_put_message(txn, all[i].key, &copy.base, 0);
-    api->commit(api->commit_arg, txn, api_ignore_commit, NULL);
+    api_put_at(txn, all.key, all.mod, &copy.base);
+    api_commit(api, txn, api_ignore_commit, NULL);
     return true;
   }
   return false;
@@ -169,14 +154,13 @@ void rebalancer_look(struct api *api) {
   if (forget_move(api) || !cluster || !cluster->rebalance || !PB_GET(cluster->rebalance, enabled, false))
     return;
   read_rules(&api->cache, false, &rules);
-  size_t count = read_figures(&api->cache, &f) < 0
-                     ? 0
-                     : rebalance_plan(&rules, f.nodes, f.node_count, f.instances, f.instance_count, f.last_move_ms, api_now_ms(api), moves, why);
+  read_figures(&api->cache, &f);
+  size_t count = rebalance_plan(&rules, f.nodes, f.node_count, f.instances, f.instance_count, f.last_move_ms, api_now_ms(api), moves, why);
   struct storec_txn *txn = count ? storec_txn_new() : NULL;
   for (size_t i = 0; txn && i < count; i++)
     put_move(api, NULL, &f, &moves[i], txn);
   if (txn)
-    api->commit(api->commit_arg, txn, api_ignore_commit, NULL);
+    api_commit(api, txn, api_ignore_commit, NULL);
   figures_free(&f);
 }
 
@@ -193,15 +177,13 @@ struct asked {
 
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct asked *a = w->ctx;
+  (void)err;
   struct rebalance_move moves[MOVES_MAX];
   struct rebalance_rules rules;
   struct figures f;
   bool dry = api_request_flag(w->request, "dry_run");
   read_rules(&w->api->cache, true, &rules);
-  if (read_figures(&w->api->cache, &f) < 0) {
-    figures_free(&f);
-    return err_set(err, ERR_MEMORY, "no memory to look at the nodes");
-  }
+  read_figures(&w->api->cache, &f);
   a->count = rebalance_plan(&rules, f.nodes, f.node_count, f.instances, f.instance_count, 0, api_now_ms(w->api), moves, a->why);
   for (size_t i = 0; i < a->count; i++) {
     const struct rebalance_instance *instance = &f.instances[moves[i].instance];
@@ -234,9 +216,6 @@ static void answer(struct api_write *w) {
 }
 
 void api_post_rebalance(struct api_request *r) {
-  struct asked *a = api_requires_all_projects(r) ? calloc(1, sizeof *a) : NULL;
-  if (a)
-    api_write_start(&(struct api_write){.api = r->api, .request = r, .build = build, .answer = answer, .free_ctx = free, .ctx = a});
-  else if (!r->answered)
-    api_fail_with(r, ERR_MEMORY, "no memory to look at the nodes");
+  if (api_requires_all_projects(r))
+    api_write_start(r, build, answer, xcalloc(1, sizeof(struct asked)), free);
 }

@@ -6,8 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/file.h"
 #include "common/log.h"
 #include "orca-apiserver/rest/page_session.h"
 #include "orca-apiserver/rest/routes.h"
@@ -15,7 +17,7 @@
 #define TRIES 32
 #define TRIM_AT_ONCE 64
 
-static void on_waiters_timer(void *arg);
+static void wake_waiters(void *arg);
 
 /* Keys of events and audit entries have the time and a sequence number, which starts at another value on each master. */
 static uint32_t first_sequence(const char *master) {
@@ -27,7 +29,7 @@ static uint32_t first_sequence(const char *master) {
 void api_init(struct api *api, struct loop *loop, const struct node_config *config) {
   *api = (struct api){.loop = loop, .config = config};
   snprintf(api->not_ready_reason, sizeof api->not_ready_reason, "the store has not answered yet");
-  api->waiters_timer = (struct loop_timer){.cb = on_waiters_timer, .arg = api};
+  api->waiters_timer = (struct loop_timer){.cb = wake_waiters, .arg = api};
   api->started_ms = api_now_ms(api);
   api->event_seq = first_sequence(config->name);
   api_audit_init(&api->audit, api);
@@ -57,8 +59,8 @@ void api_fini(struct api *api) {
 }
 
 bool api_leads(const struct api *api) {
-  const struct api_object *leader = api_cache_object(&api->cache, API_LEADER, KEY_SCHEDULER_LEADER);
-  return leader && strcmp(PB_STR(((const Model__Leader *)(const void *)leader->msg)->node), api->config->name) == 0;
+  const Model__Leader *leader = api_record_at(&api->cache, API_LEADER, KEY_SCHEDULER_LEADER, NULL);
+  return leader && strcmp(PB_STR(leader->node), api->config->name) == 0;
 }
 
 int64_t api_now_ms(const struct api *api) {
@@ -78,7 +80,8 @@ static void set_timer(struct api *api) {
     loop_timer_at(api->loop, &api->waiters_timer, first);
 }
 
-static void wake_waiters(struct api *api) {
+static void wake_waiters(void *arg) {
+  struct api *api = arg;
   int64_t now = loop_now(api->loop);
   struct api_waiter *due = NULL, **due_end = &due;
   for (struct api_waiter **at = &api->waiters; *at;) {
@@ -101,12 +104,8 @@ static void wake_waiters(struct api *api) {
   set_timer(api);
 }
 
-static void on_waiters_timer(void *arg) {
-  wake_waiters(arg);
-}
-
 void api_wait_for_revision(struct api *api, uint64_t revision, int64_t wait_ns, void (*cb)(void *arg), void *arg) {
-  struct api_waiter *w = api->cache.revision >= revision ? NULL : malloc(sizeof *w);
+  struct api_waiter *w = api->cache.revision >= revision ? NULL : xmalloc(sizeof *w);
   if (!w) {
     cb(arg);
     return;
@@ -158,12 +157,13 @@ static void reject_unauthenticated(struct api *api, struct api_request *r, bool 
 int api_read_ca(const struct api *api, char out[API_CA_MAX], struct err *err) {
   char path[4096 + 16];
   snprintf(path, sizeof path, "%.4000s/ca.pem", api->config->key_dir);
-  FILE *file = fopen(path, "re");
-  size_t n = file ? fread(out, 1, API_CA_MAX - 1, file) : 0;
-  out[n] = 0;
-  if (file)
-    fclose(file);
-  return n && n < API_CA_MAX - 1 ? 0 : err_set(err, ERR_INTERNAL, "%s can't be read on the master", path);
+  ssize_t n = file_read_start(path, out, API_CA_MAX);
+  return n > 0 && n < API_CA_MAX - 1 ? 0 : err_set(err, ERR_INTERNAL, "%s can't be read on the master", path);
+}
+
+bool api_request_sees(void *request, const char *project) {
+  const struct api_request *r = request;
+  return api_auth_sees(&r->api->cache, &r->who, project);
 }
 
 bool api_requires_all_projects(struct api_request *r) {
@@ -230,15 +230,18 @@ void api_dispatch(struct api *api, struct api_request *r) {
 
 /* ---- writes ---- */
 
+void api_commit(struct api *api, struct storec_txn *txn, storec_txn_fn *done, void *arg) {
+  api->commit(api->commit_arg, txn, done, arg);
+}
+
 void api_serialize_spec_change(struct api *api, struct storec_txn *txn) {
   const struct api_object *last = api_cache_object(&api->cache, API_WANTED, KEY_WANTED);
   Model__Wanted wanted = MODEL__WANTED__INIT;
   PB_SET(&wanted, changed_ms, api_now_ms(api));
-  storec_if_mod_revision(txn, KEY_WANTED, last ? last->mod : 0);
-  storec_put_message(txn, KEY_WANTED, &wanted.base, 0);
+  api_put_at(txn, KEY_WANTED, last ? last->mod : 0, &wanted.base);
 }
 
-static void try_write(struct api_write *w);
+static void try_write(void *arg);
 
 static void free_write(struct api_write *w) {
   if (w->free_ctx)
@@ -254,10 +257,6 @@ static void on_write_visible(void *arg) {
   free_write(w);
 }
 
-static void retry_write(void *arg) {
-  try_write(arg);
-}
-
 static void on_write_done(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
   struct api_write *w = arg;
   w->api->disk_full = err && err->code == ERR_NO_SPACE;
@@ -266,30 +265,26 @@ static void on_write_done(void *arg, bool succeeded, uint64_t revision, const st
     free_write(w);
   } else if (succeeded) {
     w->request->audit.done = !w->more;
-    api_wait_for_revision(w->api, revision, 5 * NS_PER_SEC, w->more ? retry_write : on_write_visible, w);
+    api_wait_for_revision(w->api, revision, 5 * NS_PER_SEC, w->more ? try_write : on_write_visible, w);
   } else if (++w->tries == TRIES) {
     api_fail_with(w->request, ERR_CONFLICT, "too many concurrent changes; try again");
     free_write(w);
   } else {
     /* Another transaction was first: wait until the cache contains it, then try again. */
-    api_wait_for_revision(w->api, revision, 100 * NS_PER_MS, retry_write, w);
+    api_wait_for_revision(w->api, revision, 100 * NS_PER_MS, try_write, w);
   }
 }
 
-static void try_write(struct api_write *w) {
+static void try_write(void *arg) {
+  struct api_write *w = arg;
   struct err err;
   struct storec_txn *txn = storec_txn_new();
-  if (!txn) {
-    api_fail_with(w->request, ERR_MEMORY, "no memory for a transaction");
-    free_write(w);
-    return;
-  }
   int rc = w->build(w, txn, &err);
   w->more = rc == 2;
   if (rc == 0)
     api_audit_change(w->request, txn);
   if (rc == 0 || rc == 2) {
-    w->api->commit(w->api->commit_arg, txn, on_write_done, w);
+    api_commit(w->api, txn, on_write_done, w);
     return;
   }
   storec_txn_free(txn);
@@ -304,19 +299,19 @@ static void try_write(struct api_write *w) {
   free_write(w);
 }
 
-void api_write_start(const struct api_write *write) {
-  struct api *api = write->api;
-  struct api_write *w = malloc(sizeof *w);
-  if (!w || !api->store_connected) {
-    api_fail_with(write->request, w ? ERR_UNAVAILABLE : ERR_MEMORY, "%s", w ? api->not_ready_reason : "no memory");
-    if (write->free_ctx)
-      write->free_ctx(write->ctx);
-    free(w);
+void api_write_start(struct api_request *r, api_build_fn *build, api_answer_fn *answer, void *ctx, void (*free_ctx)(void *ctx)) {
+  struct api_write *w = xmalloc(sizeof *w);
+  *w = (struct api_write){.api = r->api, .request = api_request_ref(r), .build = build, .answer = answer, .free_ctx = free_ctx, .ctx = ctx};
+  if (r->api->store_connected) {
+    try_write(w);
     return;
   }
-  *w = *write;
-  api_request_ref(w->request);
-  try_write(w);
+  api_fail_with(r, ERR_UNAVAILABLE, "%s", r->api->not_ready_reason);
+  free_write(w);
+}
+
+void api_answer_removed(struct api_write *w) {
+  api_reply_one(w->request, "removed", w->request->param);
 }
 
 void api_ignore_commit(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
@@ -340,24 +335,19 @@ void api_event(struct api *api, struct storec_txn *txn, const Model__Event *even
 
 void api_service_event(struct api *api, struct storec_txn *txn, const struct api_request *by, const char *kind, const char *project,
                        const char *service, const char *fmt, ...) {
-  char whole[1024], text[512], copies[4][128];
+  char whole[1024], text[512];
   va_list ap;
   va_start(ap, fmt);
   vsnprintf(whole, sizeof whole, fmt, ap);
   va_end(ap);
   api_text_copy(text, sizeof text, whole);
-  snprintf(copies[0], sizeof copies[0], "%s", kind);
-  snprintf(copies[1], sizeof copies[1], "%s", project);
-  snprintf(copies[2], sizeof copies[2], "%s", service);
-  snprintf(copies[3], sizeof copies[3], "%s", by ? by->who.name : "apiserver");
-  char severity[] = "info";
   Model__Event event = MODEL__EVENT__INIT;
   PB_SET(&event, ms, api_now_ms(api));
-  event.kind = copies[0];
-  event.project = copies[1];
-  event.service = copies[2];
+  event.kind = PB_BORROW(kind);
+  event.project = PB_BORROW(project);
+  event.service = PB_BORROW(service);
   event.message = text;
-  event.severity = severity;
-  event.actor = copies[3];
+  event.severity = PB_BORROW("info");
+  event.actor = PB_BORROW(by ? by->who.name : "apiserver");
   api_event(api, txn, &event);
 }

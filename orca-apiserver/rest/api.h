@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/queue.h>
 
 #include "common/loop.h"
 #include "common/spec/node_config.h"
@@ -16,25 +17,10 @@
 #include "orca-apiserver/rest/audit.h"
 #include "orca-apiserver/rest/request.h"
 #include "orca-apiserver/rest/token_use.h"
-#include "orca-apiserver/state/cache.h"
+#include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/stats.h"
 
 #define API_COMMIT_TIMEOUT (10 * NS_PER_SEC)
-
-struct acme;
-struct backups;
-struct alerts;
-struct scaler;
-struct store_members;
-struct gateway;
-struct infra_sync;
-struct triggers;
-struct image_updates;
-struct builds;
-struct previews;
-struct exec_relay;
-struct history;
-struct otlp_sender;
 
 struct api_sites {
   uint64_t version; /* of what proxies need for HTTPS: site_version() */
@@ -66,17 +52,17 @@ struct api {
   struct loop_timer waiters_timer;
   struct api_request *streams;
   size_t stream_count;
-  struct exec_relay *execs;
+  LIST_HEAD(, exec_relay) execs;
   struct api_stats stats;        /* statistics that nodes report; not stored */
   const struct history *history; /* of these; NULL in tests */
   struct gateway *gateway;       /* NULL until it is open */
   struct api_sites sites;
+  struct worker *workers;
   struct acme *acme;                          /* NULL in tests */
   struct backups *backups;                    /* NULL in tests */
   struct alerts *alerts;                      /* NULL in tests */
   struct triggers *triggers;                  /* NULL in tests */
   struct scaler *scaler;                      /* NULL in tests */
-  struct image_updates *updates;              /* NULL in tests */
   struct builds *builds;                      /* NULL in tests */
   struct previews *previews;                  /* NULL in tests */
   struct infra_sync *infra;                   /* NULL in tests */
@@ -84,9 +70,9 @@ struct api {
   struct api_listeners *listeners;            /* NULL in tests */
   struct bus *bus;                            /* NULL in tests */
   void (*wake_scaler)(struct scaler *scaler); /* call it when requests wait for an instance; NULL until the scaler is open */
-  /* deploy/needed_images.h, for the gateway; NULL in tests */
-  struct otlp_sender *otlp; /* and what takes the proxies' spans; NULL in tests */
+  struct otlp_sender *otlp;                   /* and what takes the proxies' spans; NULL in tests */
   void (*take_spans)(struct otlp_sender *otlp, const char *node, const Node__Spans *message);
+  /* deploy/needed_images.h, for the gateway; NULL in tests */
   int (*find_needed)(const struct api_cache *cache, const Node__FindNeeded *what, Node__Needed *ret, struct err *err);
   struct api_audit audit;
   struct api_throttle throttle;
@@ -127,24 +113,32 @@ int api_read_ca(const struct api *api, char out[API_CA_MAX], struct err *err);
 
 /* For changes of the cluster as a whole. False: the token is limited to some projects, and the request has been answered with 403. */
 bool api_requires_all_projects(struct api_request *request);
+bool api_request_sees(void *request, const char *project); /* api_auth_sees() for its token; also serves as a callback */
 
 /* ---- transactions ---- */
+
+void api_commit(struct api *api, struct storec_txn *txn, storec_txn_fn *done, void *arg); /* takes txn */
+
+struct api_write;
+/* Builds the transaction from the cache; called again after a conflict. 0: commit; 1: nothing to change, answer; 2: commit this part, then call
+ * again for the next; -1: err, or `faults` if there are any. */
+typedef int api_build_fn(struct api_write *write, struct storec_txn *txn, struct err *err);
+typedef void api_answer_fn(struct api_write *write); /* called when the transaction is committed and the cache contains it */
 
 struct api_write {
   struct api *api;
   struct api_request *request;
-  /* Builds the transaction from the cache; called again after a conflict. 0: commit; 1: nothing to change, answer; 2: commit this part, then call
-   * again for the next; -1: err, or `faults` if there are any. */
-  int (*build)(struct api_write *write, struct storec_txn *txn, struct err *err);
-  void (*answer)(struct api_write *write); /* called when the transaction is committed and the cache contains it */
-  void (*free_ctx)(void *ctx);             /* may be NULL */
+  api_build_fn *build;
+  api_answer_fn *answer;
+  void (*free_ctx)(void *ctx); /* may be NULL */
   void *ctx;
   struct spec_faults faults;
   unsigned tries;
   bool more; /* the last build returned 2 */
 };
-/* Starts the write. Copies *write and takes its ctx. The request is answered by `answer`, or with the error. */
-void api_write_start(const struct api_write *write);
+/* Takes ctx. The request is answered by `answer`, or with the error. */
+void api_write_start(struct api_request *request, api_build_fn *build, api_answer_fn *answer, void *ctx, void (*free_ctx)(void *ctx));
+api_answer_fn api_answer_removed; /* {"removed": the path's name} */
 
 /* Call it for every transaction that adds specs, or removes some that others may refer to. Domains, ports and names are checked against the cache; of
  * two transactions that were planned on the same state, the second one conflicts and is planned again. */

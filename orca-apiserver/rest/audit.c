@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "orca-apiserver/rest/api.h"
@@ -191,15 +192,8 @@ static void write_pending(void *arg) {
     set_timer(a, now + AGAIN_MS);
     return;
   }
-  struct audit_batch *batch = calloc(1, sizeof *batch);
+  struct audit_batch *batch = xcalloc(1, sizeof *batch);
   struct storec_txn *txn = storec_txn_new();
-  if (!batch || !txn) {
-    free(batch);
-    if (txn)
-      storec_txn_free(txn);
-    set_timer(a, now + AGAIN_MS);
-    return;
-  }
   batch->audit = a;
   batch->txn = txn;
   if (!audit_fold_pending(&a->fold, now, AT_ONCE, add_line, batch)) {
@@ -211,7 +205,7 @@ static void write_pending(void *arg) {
   }
   trim(&api->cache, txn);
   a->flushing = true;
-  api->commit(api->commit_arg, txn, on_lines_written, batch);
+  api_commit(api, txn, on_lines_written, batch);
 }
 
 static void on_single_line_written(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
@@ -225,16 +219,12 @@ static void on_single_line_written(void *arg, bool succeeded, uint64_t revision,
 
 /* Writes an entry of a successful request directly when the table is full, so that a flood of refusals can't hide it. */
 static int write_single_line(struct api *api, const struct audit_line *line) {
-  struct audit_line *copy = api->store_connected ? malloc(sizeof *copy) : NULL;
-  struct storec_txn *txn = copy ? storec_txn_new() : NULL;
-  if (!txn) {
-    free(copy);
+  if (!api->store_connected)
     return -1;
-  }
-  *copy = *line;
+  struct storec_txn *txn = storec_txn_new();
   put_line(txn, line);
   trim(&api->cache, txn);
-  api->commit(api->commit_arg, txn, on_single_line_written, copy);
+  api_commit(api, txn, on_single_line_written, xmemdup(line, sizeof *line));
   return 0;
 }
 

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+
 void audit_fold_free(struct audit_fold *f) {
   for (size_t i = 0; i < f->count; i++)
     free(f->lines[i]);
@@ -79,9 +81,7 @@ int audit_fold_add(struct audit_fold *f, const struct audit_line *line) {
     }
     return 0;
   }
-  struct audit_line *new = malloc(sizeof *new);
-  if (!new)
-    return -1;
+  struct audit_line *new = xmalloc(sizeof *new);
   *new = *line;
   new->count = 1;
   new->written = 0;

@@ -31,7 +31,7 @@ struct audit_fold {
 };
 
 void audit_fold_free(struct audit_fold *fold);
-/* Adds an entry, with the current time and count 1; copies it. 1: it is a successful request and there is no room: write it directly. -1: no memory.
+/* Adds an entry, with the current time and count 1; copies it. 1: it is a successful request and there is no room: write it directly.
  */
 int audit_fold_add(struct audit_fold *fold, const struct audit_line *line);
 /* The time of the next write; INT64_MAX: none. soon_ms: how long a first entry may wait for others. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
+#include "common/alloc.h"
 #include "common/log.h"
 
 #define LOOK_EVERY (10 * NS_PER_SEC)
@@ -14,10 +15,10 @@ static void schedule_check(struct api_header_timeouts *heads) {
 
 static void close_overdue(void *arg) {
   struct api_header_timeouts *heads = arg;
-  for (struct api_header_timeout *head = heads->list; head; head = head->next)
+  for (struct api_header_timeout *head = LIST_FIRST(&heads->list); head; head = LIST_NEXT(head, link))
     if (head->since && loop_now(heads->loop) - head->since > API_HEADER_TIMEOUT)
       shutdown(head->fd, SHUT_RDWR); /* libmicrohttpd then reads the end of the stream and closes the connection */
-  if (heads->list)
+  if (!LIST_EMPTY(&heads->list))
     schedule_check(heads);
 }
 
@@ -30,13 +31,9 @@ void api_header_timeouts_fini(struct api_header_timeouts *heads) {
 }
 
 struct api_header_timeout *api_header_timeout_new(struct api_header_timeouts *heads, int fd) {
-  struct api_header_timeout *head = calloc(1, sizeof *head);
-  if (!head)
-    return NULL;
-  *head = (struct api_header_timeout){.fd = fd, .since = loop_now(heads->loop), .next = heads->list};
-  if (head->next)
-    head->next->prev = head;
-  heads->list = head;
+  struct api_header_timeout *head = xcalloc(1, sizeof *head);
+  *head = (struct api_header_timeout){.fd = fd, .since = loop_now(heads->loop)};
+  LIST_INSERT_HEAD(&heads->list, head, link);
   schedule_check(heads);
   return head;
 }
@@ -46,14 +43,9 @@ void api_header_timeout_arm(struct api_header_timeouts *heads, struct api_header
     head->since = waits ? loop_now(heads->loop) : 0;
 }
 
-void api_header_timeout_free(struct api_header_timeouts *heads, struct api_header_timeout *head) {
+void api_header_timeout_free(struct api_header_timeout *head) {
   if (!head)
     return;
-  if (head->prev)
-    head->prev->next = head->next;
-  else
-    heads->list = head->next;
-  if (head->next)
-    head->next->prev = head->prev;
+  LIST_REMOVE(head, link);
   free(head);
 }

@@ -4,6 +4,7 @@
 #define ORCA_APISERVER_HEADER_TIMEOUTS_H
 
 #include <stdbool.h>
+#include <sys/queue.h>
 
 #include "common/loop.h"
 
@@ -12,19 +13,19 @@
 struct api_header_timeout { /* of one connection */
   int fd;
   int64_t since; /* 0: a request is being handled */
-  struct api_header_timeout *next, *prev;
+  LIST_ENTRY(api_header_timeout) link;
 };
 
 struct api_header_timeouts {
   struct loop *loop;
   struct loop_timer timer;
-  struct api_header_timeout *list;
+  LIST_HEAD(, api_header_timeout) list;
 };
 void api_header_timeouts_init(struct api_header_timeouts *heads, struct loop *loop);
 void api_header_timeouts_fini(struct api_header_timeouts *heads); /* remaining entries are freed by api_header_timeout_free() */
 
-struct api_header_timeout *api_header_timeout_new(struct api_header_timeouts *heads, int fd); /* NULL: no memory, the connection has no timeout */
+struct api_header_timeout *api_header_timeout_new(struct api_header_timeouts *heads, int fd);
 void api_header_timeout_arm(struct api_header_timeouts *heads, struct api_header_timeout *head, bool waits);
-void api_header_timeout_free(struct api_header_timeouts *heads, struct api_header_timeout *head);
+void api_header_timeout_free(struct api_header_timeout *head);
 
 #endif

@@ -8,9 +8,12 @@
 #include <strings.h>
 #include <sys/epoll.h>
 #include <sys/mman.h>
+#include <sys/queue.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
+#include "common/file.h"
 #include "common/log.h"
 #include "orca-apiserver/access/api_addresses.h"
 #include "orca-apiserver/rest/api.h"
@@ -39,7 +42,7 @@ struct exchange { /* one request on one connection */
   bool dispatched, suspended, too_large, too_many, queued, upgraded;
   int64_t began;
   size_t archived; /* bytes of its archive */
-  struct exchange *next, *prev;
+  LIST_ENTRY(exchange) link;
 };
 
 struct api_socket {
@@ -47,7 +50,7 @@ struct api_socket {
   struct MHD_UpgradeResponseHandle *handle;
   const struct api_upgrade_ops *ops;
   void *arg;
-  struct api_socket *next, *prev;
+  LIST_ENTRY(api_socket) link;
 };
 
 struct api_http {
@@ -57,9 +60,9 @@ struct api_http {
   struct loop_io io;
   struct loop_timer timer, ping;
   struct loop_hook hook;
-  struct exchange *exchanges;
+  LIST_HEAD(, exchange) exchanges;
   struct api_header_timeouts heads;
-  struct api_socket *sockets;
+  LIST_HEAD(, api_socket) sockets;
   uint16_t port;
   bool closing;
 };
@@ -151,12 +154,7 @@ static void run_soon(struct api_http *h) {
 
 void api_socket_close(struct api_socket *s) {
   struct api_http *h = s->http;
-  if (s->prev)
-    s->prev->next = s->next;
-  else
-    h->sockets = s->next;
-  if (s->next)
-    s->next->prev = s->prev;
+  LIST_REMOVE(s, link);
   MHD_upgrade_action(s->handle, MHD_UPGRADE_ACTION_CLOSE);
   free(s);
   run_soon(h);
@@ -176,17 +174,9 @@ static void on_upgrade(void *cls, struct MHD_Connection *c, void *con_cls, const
   struct exchange *x = cls;
   struct api_request *r = x->request;
   x->upgraded = true;
-  struct api_socket *s = calloc(1, sizeof *s);
-  if (!s) {
-    MHD_upgrade_action(handle, MHD_UPGRADE_ACTION_CLOSE);
-    drop_upgrade(r);
-    run_soon(x->http);
-    return;
-  }
-  *s = (struct api_socket){.http = x->http, .handle = handle, .ops = r->upgrade, .arg = r->upgrade_arg, .next = x->http->sockets};
-  if (s->next)
-    s->next->prev = s;
-  x->http->sockets = s;
+  struct api_socket *s = xcalloc(1, sizeof *s);
+  *s = (struct api_socket){.http = x->http, .handle = handle, .ops = r->upgrade, .arg = r->upgrade_arg};
+  LIST_INSERT_HEAD(&x->http->sockets, s, link);
   r->upgrade = NULL;
   s->ops->open(s->arg, s, fd, early, early_len);
 }
@@ -295,18 +285,12 @@ static void on_connection(void *cls, struct MHD_Connection *c, void **context, e
   if (what == MHD_CONNECTION_NOTIFY_STARTED)
     *context = api_header_timeout_new(&h->heads, MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd);
   else
-    api_header_timeout_free(&h->heads, *context);
+    api_header_timeout_free(*context);
 }
 
 static struct exchange *exchange_new(struct api_http *h, struct MHD_Connection *c, const char *method, const char *url) {
-  struct exchange *x = calloc(1, sizeof *x);
-  if (!x)
-    return NULL;
+  struct exchange *x = xcalloc(1, sizeof *x);
   x->request = api_request_new(h->api, method, url);
-  if (!x->request) {
-    free(x);
-    return NULL;
-  }
   x->http = h;
   x->connection = c;
   x->began = loop_now(h->api->loop);
@@ -315,10 +299,7 @@ static struct exchange *exchange_new(struct api_http *h, struct MHD_Connection *
   x->request->wake = wake;
   x->request->header = header;
   set_from(x->request, c);
-  x->next = h->exchanges;
-  if (x->next)
-    x->next->prev = x;
-  h->exchanges = x;
+  LIST_INSERT_HEAD(&h->exchanges, x, link);
   return x;
 }
 
@@ -338,12 +319,7 @@ static void completed(void *cls, struct MHD_Connection *c, void **con_cls, enum 
   x->request->wake = NULL;
   x->request->header = NULL;
   api_request_unref(x->request);
-  if (x->prev)
-    x->prev->next = x->next;
-  else
-    h->exchanges = x->next;
-  if (x->next)
-    x->next->prev = x->prev;
+  LIST_REMOVE(x, link);
   free(x);
 }
 
@@ -358,7 +334,7 @@ static enum MHD_Result head_complete(struct exchange *x) {
   MHD_get_connection_values(c, MHD_GET_ARGUMENT_KIND, add_query, r);
   const char *last = MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Last-Event-ID");
   if (last && strlen(last) < 64)
-    r->last_event_id = strdup(last);
+    r->last_event_id = xstrdup(last);
   if (!api_admit(x->http->api, r, MHD_lookup_connection_value(c, MHD_HEADER_KIND, MHD_HTTP_HEADER_AUTHORIZATION)))
     return queue_answer(x);
   const char *length = MHD_lookup_connection_value(c, MHD_HEADER_KIND, MHD_HTTP_HEADER_CONTENT_LENGTH);
@@ -380,7 +356,7 @@ static enum MHD_Result head_complete(struct exchange *x) {
 /* Limits the memory of all bodies that are being received: one token could send many and never end them. */
 static bool has_room(const struct exchange *x, size_t more) {
   size_t all = more, same = more;
-  for (const struct exchange *y = x->http->exchanges; y; y = y->next) {
+  for (const struct exchange *y = LIST_FIRST(&x->http->exchanges); y; y = LIST_NEXT(y, link)) {
     all += y->request->body.len;
     same += strcmp(y->request->who.token_id, x->request->who.token_id) == 0 ? y->request->body.len : 0;
   }
@@ -390,7 +366,7 @@ static bool has_room(const struct exchange *x, size_t more) {
 static void take_archive(struct exchange *x, const char *data, size_t len) {
   struct api_request *r = x->request;
   size_t open_count = 0;
-  for (const struct exchange *y = x->http->exchanges; y; y = y->next)
+  for (const struct exchange *y = LIST_FIRST(&x->http->exchanges); y; y = LIST_NEXT(y, link))
     open_count += y->request->archive >= 0;
   if (r->archive < 0 && !x->too_many && !x->too_large) {
     x->too_many = open_count >= ARCHIVES_MAX;
@@ -398,16 +374,10 @@ static void take_archive(struct exchange *x, const char *data, size_t len) {
   }
   x->archived += len;
   x->too_large |= x->archived > API_ARCHIVE_MAX;
-  while (r->archive >= 0 && len) {
-    ssize_t n = x->too_large ? -1 : write(r->archive, data, len);
-    if (n < 0) { /* no memory, most likely */
-      close(r->archive);
-      r->archive = -1;
-      x->too_many = !x->too_large;
-      return;
-    }
-    data += n;
-    len -= (size_t)n;
+  if (r->archive >= 0 && (x->too_large || file_write_all(r->archive, data, len) < 0)) { /* a write fails for lack of memory, most likely */
+    close(r->archive);
+    r->archive = -1;
+    x->too_many = !x->too_large;
   }
 }
 
@@ -429,8 +399,6 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *c, const cha
   struct exchange *x = *con_cls;
   if (!x) {
     x = exchange_new(h, c, method, url);
-    if (!x)
-      return MHD_NO;
     *con_cls = x;
     return head_complete(x);
   }
@@ -466,16 +434,13 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *c, const cha
 
 /* ---- the loop ---- */
 
-static void run(struct api_http *h) {
+static void run(void *arg) {
+  struct api_http *h = arg;
   MHD_run(h->mhd);
 }
 
 static void on_epoll(void *arg, uint32_t events) {
   (void)events;
-  run(arg);
-}
-
-static void on_timer(void *arg) {
   run(arg);
 }
 
@@ -493,7 +458,7 @@ static bool before_wait(void *arg) {
   }
   int64_t at = loop_now(h->api->loop) + (int64_t)ms * NS_PER_MS;
   /* An early timer only checks again, which costs less than moving it for every request. */
-  if ((!loop_timer_is_set(&h->timer) || h->timer.at > at))
+  if (!loop_timer_is_set(&h->timer) || h->timer.at > at)
     loop_timer_at(h->api->loop, &h->timer, at);
   return false;
 }
@@ -529,11 +494,7 @@ static size_t unescape(void *cls, struct MHD_Connection *c, char *text) {
 }
 
 struct api_http *api_http_open(struct api *api, const char *address, uint16_t port, struct err *err) {
-  struct api_http *h = calloc(1, sizeof *h);
-  if (!h) {
-    err_set(err, ERR_MEMORY, "no memory for HTTP");
-    return NULL;
-  }
+  struct api_http *h = xcalloc(1, sizeof *h);
   h->api = api;
   api_header_timeouts_init(&h->heads, api->loop);
   char text[80];
@@ -556,7 +517,7 @@ struct api_http *api_http_open(struct api *api, const char *address, uint16_t po
   }
   h->epoll_fd = MHD_get_daemon_info(h->mhd, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
   h->io = (struct loop_io){.cb = on_epoll, .arg = h};
-  h->timer = (struct loop_timer){.cb = on_timer, .arg = h};
+  h->timer = (struct loop_timer){.cb = run, .arg = h};
   h->ping = (struct loop_timer){.cb = ping, .arg = h};
   h->hook = (struct loop_hook){.cb = before_wait, .arg = h};
   if (loop_io_add(api->loop, &h->io, h->epoll_fd, EPOLLIN, err) < 0) {
@@ -585,10 +546,10 @@ void api_http_close(struct api_http *h) {
   loop_hook_remove(h->api->loop, &h->hook);
   loop_io_remove(h->api->loop, &h->io);
   loop_timer_cancel(h->api->loop, &h->ping);
-  while (h->sockets)
-    h->sockets->ops->shutdown(h->sockets->arg);
+  for (struct api_socket *s; (s = LIST_FIRST(&h->sockets));)
+    s->ops->shutdown(s->arg);
   loop_timer_cancel(h->api->loop, &h->timer);
-  for (struct exchange *x = h->exchanges; x; x = x->next) /* MHD aborts when it is stopped with suspended connections */
+  for (struct exchange *x = LIST_FIRST(&h->exchanges); x; x = LIST_NEXT(x, link)) /* MHD aborts when it is stopped with suspended connections */
     if (x->suspended) {
       x->suspended = false;
       MHD_resume_connection(x->connection);

@@ -9,6 +9,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
@@ -135,21 +136,11 @@ static void on_readable(void *arg, uint32_t events) {
 
 /* ---- configuration ---- */
 
-static void on_event_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
-  (void)arg;
-  (void)succeeded;
-  (void)revision;
-  if (err)
-    log_warn("an event was not stored", "error", err->msg);
-}
-
 static void record_event(struct api_listeners *l, const struct listener *o) {
   log_warn("can't listen on an address of the API", "address", o->address, "error", o->why.msg);
   if (!l->api->store_connected)
     return;
   struct storec_txn *txn = storec_txn_new();
-  if (!txn)
-    return;
   char kind[] = "api.not_listening", message[TEXT_MAX], node[64], severity[] = "warn", actor[] = "apiserver";
   api_text_copy(message, sizeof message, o->why.msg);
   snprintf(node, sizeof node, "%s", l->api->config->name);
@@ -161,7 +152,7 @@ static void record_event(struct api_listeners *l, const struct listener *o) {
   event.severity = severity;
   event.actor = actor;
   api_event(l->api, txn, &event);
-  l->api->commit(l->api->commit_arg, txn, on_event_stored, NULL);
+  api_commit(l->api, txn, api_ignore_commit, NULL);
 }
 
 static void try_open(struct api_listeners *l, struct listener *o) {
@@ -208,9 +199,7 @@ static struct listener *find(struct api_listeners *l, const char *address) {
 }
 
 static struct listener *add(struct api_listeners *l, const char *address) {
-  struct listener *o = calloc(1, sizeof *o);
-  if (!o)
-    return NULL;
+  struct listener *o = xcalloc(1, sizeof *o);
   *o = (struct listener){.all = l, .fd = -1, .io = {.cb = on_readable, .arg = o}, .next = l->list};
   snprintf(o->address, sizeof o->address, "%s", address);
   l->list = o;
@@ -226,10 +215,7 @@ void api_listeners_update(struct api_listeners *l, char *const *addresses, size_
       continue;
     if (!o)
       o = add(l, addresses[i]);
-    if (o)
-      o->wanted = true;
-    else
-      log_error("no memory for an address of the API", "address", addresses[i]);
+    o->wanted = true;
   }
   for (struct listener **at = &l->list; *at;) { /* close before opening: both may use the same port */
     struct listener *o = *at;
@@ -259,11 +245,7 @@ void api_listeners_problems(const struct api_listeners *l, struct api_json *json
 /* ---- life cycle ---- */
 
 struct api_listeners *api_listeners_new(struct api *api, const char *own, api_accept_fn *accepted, void *arg, struct err *err) {
-  struct api_listeners *l = calloc(1, sizeof *l);
-  if (!l) {
-    err_set(err, ERR_MEMORY, "no memory for the addresses of the API");
-    return NULL;
-  }
+  struct api_listeners *l = xcalloc(1, sizeof *l);
   *l = (struct api_listeners){.api = api, .accepted = accepted, .arg = arg, .timer = {.cb = on_timer, .arg = l}};
   snprintf(l->own, sizeof l->own, "%s", own);
   char path[ADDRESS_MAX];

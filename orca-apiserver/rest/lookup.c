@@ -6,87 +6,57 @@
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 
-const Model__Service *api_find_service_err(struct api_request *r, uint64_t *mod, struct err *err) {
+/* kind: API_SERVICES or API_JOBS. */
+static const void *find(struct api_request *r, enum api_kind kind, uint64_t *mod, struct err *err) {
   const struct api_cache *cache = &r->api->cache;
-  const char *project = api_request_query(r, "project");
-  if (project) {
-    const Model__Service *one = api_auth_sees(cache, &r->who, project) ? api_cache_service(cache, project, r->param, mod) : NULL;
-    api_audit_target(r, project, "%.64s/%s", project, r->param);
-    if (!one)
-      err_set(err, ERR_NOT_FOUND, "service not found: %.64s/%s", project, r->param);
-    return one;
-  }
-  size_t count, found = 0;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
-  const Model__Service *service = NULL;
-  char projects[256] = "";
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
-    if (strcmp(PB_STR(s->name), r->param) != 0 || !api_auth_sees(cache, &r->who, PB_STR(s->project)))
+  const bool job = kind == API_JOBS;
+  const char *project = api_request_query(r, "project"), *word = job ? "job" : "service";
+  struct api_records all = project ? (struct api_records){0} : api_records(cache, kind);
+  size_t found = 0;
+  char projects[256] = "", key[KEY_MAX];
+  for (const void *one; (one = api_next(&all));) {
+    const char *its = job ? ((const Model__Job *)one)->project : ((const Model__Service *)one)->project;
+    if (strcmp(strrchr(all.key, '/') + 1, r->param) != 0 || !api_request_sees(r, PB_STR(its)))
       continue;
     size_t used = strlen(projects);
-    snprintf(projects + used, sizeof projects - used, "%s%s", found ? ", " : "", s->project);
-    found++;
-    service = s;
-    *mod = ((const struct api_object *)all[i].value)->mod;
+    snprintf(projects + used, sizeof projects - used, "%s%s", found++ ? ", " : "", its);
+    project = its;
   }
-  if (found == 1) {
-    api_audit_target(r, service->project, "%s/%s", service->project, r->param);
-    return service;
+  if (found > 1) {
+    err_set(err, ERR_CONFLICT, "several projects have a %s %s: %s; use PROJECT/%s (in the API ?project=)", word, r->param, projects, r->param);
+    return NULL;
   }
-  if (found)
-    err_set(err, ERR_CONFLICT, "several projects have a service %s: %s; use PROJECT/%s (in the API ?project=)", r->param, projects, r->param);
-  else
-    err_set(err, ERR_NOT_FOUND, "service not found: %s", r->param);
-  return NULL;
+  if (!project) {
+    err_set(err, ERR_NOT_FOUND, "%s not found: %s", word, r->param);
+    return NULL;
+  }
+  key_service(key, api_kind_prefix(kind), project, r->param);
+  const void *record = api_request_sees(r, project) ? api_record_at(cache, kind, key, mod) : NULL;
+  api_audit_target(r, project, "%s%.64s/%s", job ? "job " : "", project, r->param);
+  if (!record)
+    err_set(err, ERR_NOT_FOUND, "%s not found: %.64s/%s", word, project, r->param);
+  return record;
 }
 
-const Model__Service *api_find_service(struct api_request *r, uint64_t *mod) {
+const Model__Service *api_find_service_err(struct api_request *r, uint64_t *mod, struct err *err) {
+  return find(r, API_SERVICES, mod, err);
+}
+
+const Model__Service *api_find_service(struct api_request *r) {
   struct err err;
-  const Model__Service *service = api_find_service_err(r, mod, &err);
+  const Model__Service *service = api_find_service_err(r, NULL, &err);
   if (!service)
     api_fail(r, &err);
   return service;
 }
 
 const Model__Job *api_find_job_err(struct api_request *r, uint64_t *mod, struct err *err) {
-  const struct api_cache *cache = &r->api->cache;
-  const char *project = api_request_query(r, "project");
-  if (project) {
-    const Model__Job *one = api_auth_sees(cache, &r->who, project) ? api_cache_job(cache, project, r->param, mod) : NULL;
-    api_audit_target(r, project, "job %.64s/%s", project, r->param);
-    if (!one)
-      err_set(err, ERR_NOT_FOUND, "job not found: %.64s/%s", project, r->param);
-    return one;
-  }
-  size_t count, found = 0;
-  const struct api_smap_entry *all = api_cache_all(cache, API_JOBS, &count);
-  const Model__Job *job = NULL;
-  char projects[256] = "";
-  for (size_t i = 0; i < count; i++) {
-    const Model__Job *j = API_MSG(&all[i], Model__Job);
-    if (strcmp(PB_STR(j->name), r->param) != 0 || !api_auth_sees(cache, &r->who, PB_STR(j->project)))
-      continue;
-    size_t used = strlen(projects);
-    snprintf(projects + used, sizeof projects - used, "%s%s", found ? ", " : "", j->project);
-    found++;
-    job = j;
-    *mod = ((const struct api_object *)all[i].value)->mod;
-  }
-  if (found == 1) {
-    api_audit_target(r, job->project, "job %s/%s", job->project, r->param);
-    return job;
-  }
-  if (found)
-    err_set(err, ERR_CONFLICT, "several projects have a job %s: %s; use PROJECT/%s (in the API ?project=)", r->param, projects, r->param);
-  else
-    err_set(err, ERR_NOT_FOUND, "job not found: %s", r->param);
-  return NULL;
+  return find(r, API_JOBS, mod, err);
 }
 
-const Model__Job *api_find_job(struct api_request *r, uint64_t *mod) {
+const Model__Job *api_find_job(struct api_request *r) {
   struct err err;
-  const Model__Job *job = api_find_job_err(r, mod, &err);
+  const Model__Job *job = api_find_job_err(r, NULL, &err);
   if (!job)
     api_fail(r, &err);
   return job;
@@ -94,10 +64,9 @@ const Model__Job *api_find_job(struct api_request *r, uint64_t *mod) {
 
 int api_find_subject(struct api_request *r, struct api_subject *ret, struct err *err) {
   struct err not_job;
-  uint64_t mod;
   const char *project = api_request_query(r, "project");
-  *ret = (struct api_subject){.service = api_find_service_err(r, &mod, err)};
-  if (!ret->service && err->code == ERR_NOT_FOUND && !(ret->job = api_find_job_err(r, &mod, &not_job)))
+  *ret = (struct api_subject){.service = api_find_service_err(r, NULL, err)};
+  if (!ret->service && err->code == ERR_NOT_FOUND && !(ret->job = api_find_job_err(r, NULL, &not_job)))
     return not_job.code == ERR_NOT_FOUND
                ? err_set(err, ERR_NOT_FOUND, "service or job not found: %.64s%s%s", project ? project : "", project ? "/" : "", r->param)
                : err_set(err, not_job.code, "%s", not_job.msg);

@@ -6,11 +6,11 @@
 #include "orca-apiserver/rest/api.h"
 
 /* The service {name}, of ?project= when it is given. NULL: the request has been answered with 404, or with 409 and the projects that have one of this
- * name. With _err the request isn't answered; err says why. mod: the record's revision in the store. */
-const Model__Service *api_find_service(struct api_request *request, uint64_t *mod);
+ * name. With _err the request isn't answered; err says why. mod: the record's revision in the store; may be NULL. */
+const Model__Service *api_find_service(struct api_request *request);
 const Model__Service *api_find_service_err(struct api_request *request, uint64_t *mod, struct err *err);
 /* The same for a job. */
-const Model__Job *api_find_job(struct api_request *request, uint64_t *mod);
+const Model__Job *api_find_job(struct api_request *request);
 const Model__Job *api_find_job_err(struct api_request *request, uint64_t *mod, struct err *err);
 
 struct api_subject {

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/json_text.h"
 #include "orca-apiserver/rest/routes.h"
 
 #define EVENTS_MAX ((size_t)32 << 20)
@@ -97,12 +99,12 @@ static int add_query(struct api_request *r, const char *parameter) {
 
 struct own_request *own_request_new(struct api *api, const char *method, const char *path, json_t *body, const char *const *query, const char *actor,
                                     own_request_fn *done, void *arg, struct err *err) {
-  struct own_request *own = calloc(1, sizeof *own);
   struct api_request *r = api_request_new(api, method, path);
-  bool ok = own && r && body && api_route_find(method, path, &r->route, r->param, r->allow) == API_MATCH;
+  bool ok = body && api_route_find(method, path, &r->route, r->param, r->allow) == API_MATCH;
   for (; ok && *query; query++)
     ok = add_query(r, *query) == 0;
   if (ok) {
+    struct own_request *own = xmalloc(sizeof *own);
     *own = (struct own_request){.request = r, .events = BUF_INIT(EVENTS_MAX), .next = {.cb = on_timer, .arg = own}, .done = done, .arg = arg};
     r->json = body;
     r->who = (struct api_principal){.role = API_ROLE_ADMIN, .local = true};
@@ -111,12 +113,10 @@ struct own_request *own_request_new(struct api *api, const char *method, const c
     r->wake = on_wake;
     loop_timer_in(api->loop, &own->next, 0);
     return own;
-  } else {
-    json_decref(body);
-    err_set(err, ERR_MEMORY, "no memory for a request");
   }
+  json_decref(body);
+  err_set(err, ERR_MEMORY, "no memory for a request");
   api_request_unref(r);
-  free(own);
   return NULL;
 }
 
@@ -124,6 +124,14 @@ const char *own_request_text(struct own_request *own, size_t *ret_len) {
   struct buf *text = own->is_text ? &own->events : &own->request->out;
   *ret_len = text->len;
   return buf_str(text);
+}
+
+void own_request_refusal(const json_t *answer, char out[400]) {
+  const json_t *detail = json_array_get(json_object_get(answer, "details"), 0);
+  if (detail)
+    snprintf(out, 400, "%.150s: %.240s", json_text(detail, "path"), json_text(detail, "message"));
+  else
+    snprintf(out, 400, "%.390s", json_text(answer, "error"));
 }
 
 struct api_request *own_request_of(struct own_request *own) {

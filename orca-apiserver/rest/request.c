@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include <strings.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
@@ -15,20 +16,15 @@
 #define FAULTS_MAX 1000u /* further faults are only counted, to limit the size of the response */
 
 struct api_request *api_request_new(struct api *api, const char *method, const char *path) {
-  struct api_request *r = calloc(1, sizeof *r);
-  if (!r)
-    return NULL;
+  struct api_request *r = xcalloc(1, sizeof *r);
   r->api = api;
   r->refs = 1;
   r->body.cap = API_BODY_MAX;
   r->archive = -1;
   r->out.cap = REPLY_MAX;
-  r->method = strdup(method);
-  r->path = strdup(path);
-  if (r->method && r->path)
-    return r;
-  api_request_unref(r);
-  return NULL;
+  r->method = xstrdup(method);
+  r->path = xstrdup(path);
+  return r;
 }
 
 struct api_request *api_request_ref(struct api_request *r) {
@@ -58,17 +54,10 @@ void api_request_unref(struct api_request *r) {
 }
 
 int api_request_add_query(struct api_request *r, const char *key, const char *value) {
-  r->query_cut = true; /* cleared when the parameter is added */
-  if (r->query_count == API_QUERY_MAX)
+  r->query_cut = r->query_count == API_QUERY_MAX;
+  if (r->query_cut)
     return -1;
-  struct api_query q = {strdup(key), strdup(value ? value : "")};
-  if (!q.key || !q.value) {
-    free(q.key);
-    free(q.value);
-    return -1;
-  }
-  r->query[r->query_count++] = q;
-  r->query_cut = false;
+  r->query[r->query_count++] = (struct api_query){xstrdup(key), xstrdup(value ? value : "")};
   return 0;
 }
 
@@ -90,6 +79,13 @@ static bool is_false(const char *value) {
 bool api_request_flag(const struct api_request *r, const char *key) {
   const char *value = api_request_query(r, key);
   return value && is_true(value);
+}
+
+bool api_parse_number(const char *text, uint64_t *ret) {
+  if (!*text || text[strspn(text, "0123456789")])
+    return false;
+  *ret = strtoull(text, NULL, 10);
+  return true;
 }
 
 /* The type of a parameter in "dry_run:boolean wait:boolean"; NULL: the route has no such parameter. */
@@ -145,6 +141,12 @@ void api_reply_end(struct api_request *r) {
     buf_add_str(&r->out, "{\"error\":\"no memory for the answer\",\"code\":\"out_of_memory\"}\n");
   }
   finish_reply(r);
+}
+
+void api_reply_one(struct api_request *r, const char *key, const char *text) {
+  struct api_json json = api_reply_json(r, 200);
+  api_json_str(&json, key, text);
+  api_reply_end(r);
 }
 
 void api_reply_text(struct api_request *r, int status, const char *content_type) {
@@ -234,6 +236,10 @@ void api_fail_with(struct api_request *r, enum err_code code, const char *fmt, .
   struct err err;
   err_set(&err, code, "%s", text);
   api_fail(r, &err);
+}
+
+void api_fault(struct spec_faults *faults, const char *path, const char *message) {
+  spec_fault_add(faults, "", 0, 0, path, "%s", message);
 }
 
 void api_fail_faults(struct api_request *r, enum err_code code, const struct spec_faults *faults) {

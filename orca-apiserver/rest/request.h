@@ -94,16 +94,19 @@ struct api_request {
 struct api_request *api_request_new(struct api *api, const char *method, const char *path);
 struct api_request *api_request_ref(struct api_request *request);
 void api_request_unref(struct api_request *request); /* takes NULL */
-/* Adds a query parameter. -1: too many, or no memory; api_dispatch() then refuses the request. */
+/* Adds a query parameter. -1: too many; api_dispatch() then refuses the request. */
 int api_request_add_query(struct api_request *request, const char *key, const char *value);
 /* Refuses unknown parameters and invalid flags of requests that change something: a misspelled ?dryrun=true would deploy. */
 int api_request_check_query(const struct api_request *request, struct err *err);
 const char *api_request_query(const struct api_request *request, const char *key); /* NULL when absent */
 bool api_request_flag(const struct api_request *request, const char *key);         /* true, 1, yes, or present without a value */
+/* False, and *ret stays, unless the text has only digits. A number that is too large becomes UINT64_MAX. */
+bool api_parse_number(const char *text, uint64_t *ret);
 
 /* Starts a JSON response: write it to the result, then call api_reply_end(). */
 struct api_json api_reply_json(struct api_request *request, int status);
 void api_reply_end(struct api_request *request);
+void api_reply_one(struct api_request *request, const char *key, const char *text);              /* 200, and an object with this one key */
 void api_reply_text(struct api_request *request, int status, const char *content_type);          /* body: request->out, already written */
 void api_reply_stream(struct api_request *request, const struct api_stream_ops *ops, void *arg); /* takes arg */
 void api_stream_wake(struct api_request *request);
@@ -114,6 +117,7 @@ void api_reply_upgrade(struct api_request *request, const char *accept, const ch
 void api_socket_close(struct api_socket *socket); /* doesn't flush; closes the descriptor */
 void api_fail(struct api_request *request, const struct err *err);
 void api_fail_with(struct api_request *request, enum err_code code, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+void api_fault(struct spec_faults *faults, const char *path, const char *message); /* of a key of the body */
 void api_fail_faults(struct api_request *request, enum err_code code, const struct spec_faults *faults);
 
 /* Parses the body as JSON. Depth, size and number of values are limited; duplicate keys are refused. */

@@ -45,17 +45,7 @@ bool api_token_used_from(const struct api_token_uses *u, const char *id, const u
 }
 
 void api_token_used(struct api_token_uses *u, const char *id, const uint8_t from[16]) {
-  struct api_token_use *use = api_smap_get(&u->all, id);
-  if (!use) {
-    void **slot = api_smap_slot(&u->all, id);
-    if (!slot)
-      return; /* no memory: this use isn't recorded */
-    use = *slot = calloc(1, sizeof *use);
-    if (!use) {
-      api_smap_take(&u->all, id);
-      return;
-    }
-  }
+  struct api_token_use *use = api_smap_record(&u->all, id, sizeof *use);
   use->last_ms = api_now_ms(u->api);
   if (!api_token_used_from(u, id, from)) {
     memcpy(use->from[use->next], from, 16);
@@ -78,26 +68,6 @@ static void on_uses_written(void *arg, bool succeeded, uint64_t revision, const 
     log_debug("the last use of tokens was not stored", "why", err ? err->msg : "a token was changed at the same time");
 }
 
-static const Model__Token *token_of(const struct api *api, const char *id, uint64_t *mod) {
-  char key[KEY_MAX];
-  key_named(key, KEY_TOKENS, id);
-  const struct api_object *object = api_cache_object(&api->cache, API_TOKENS, key);
-  *mod = object ? object->mod : 0;
-  return object ? (const Model__Token *)(const void *)object->msg : NULL;
-}
-
-static void put_use(struct storec_txn *txn, const Model__Token *token, uint64_t mod, int64_t last_ms) {
-  char key[KEY_MAX];
-  Model__Token *copy = (Model__Token *)(void *)pb_clone(&token->base);
-  if (!copy)
-    return;
-  PB_SET(copy, last_used_ms, last_ms);
-  key_named(key, KEY_TOKENS, copy->id);
-  storec_if_mod_revision(txn, key, mod);
-  storec_put_message(txn, key, &copy->base, 0);
-  model__token__free_unpacked(copy, NULL);
-}
-
 static void write_uses(void *arg) {
   struct api_token_uses *u = arg;
   struct api *api = u->api;
@@ -108,13 +78,15 @@ static void write_uses(void *arg) {
   for (size_t i = 0; i < u->all.count && storec_txn_ops(txn) < AT_ONCE;) {
     uint64_t mod;
     const struct api_token_use *use = u->all.list[i].value;
-    const Model__Token *token = token_of(api, u->all.list[i].key, &mod);
+    const Model__Token *token = api_record(&api->cache, API_TOKENS, u->all.list[i].key, &mod);
     if (!token) {
       free(api_smap_take(&u->all, u->all.list[i].key));
       continue;
     }
+    Model__Token used = *token; /* shares its texts */
+    PB_SET(&used, last_used_ms, use->last_ms);
     if (use->last_ms > token->last_used_ms)
-      put_use(txn, token, mod, use->last_ms);
+      api_put(txn, API_TOKENS, token->id, mod, &used.base);
     i++;
   }
   if (!storec_txn_ops(txn)) {
@@ -122,5 +94,5 @@ static void write_uses(void *arg) {
     return;
   }
   u->writing = true;
-  api->commit(api->commit_arg, txn, on_uses_written, api);
+  api_commit(api, txn, on_uses_written, api);
 }

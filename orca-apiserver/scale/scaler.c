@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/rest/worker.h"
 #include "orca-apiserver/scale/autoscale.h"
 #include "orca-apiserver/scale/canary_judge.h"
 #include "orca-apiserver/scale/scale_schedule.h"
@@ -43,11 +44,9 @@ struct service_memory {
 };
 
 struct scaler {
+  struct worker worker;
   struct api *api;
-  struct loop_timer timer;
   struct api_smap services; /* PROJECT/NAME → struct service_memory */
-  uint64_t stored;          /* revision of the last change */
-  bool storing, closing;
 };
 
 struct round {
@@ -60,33 +59,17 @@ struct round {
 
 /* ---- changes ---- */
 
-static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
-  struct scaler *s = arg;
-  s->storing = false;
-  if (succeeded)
-    s->stored = revision; /* else a service has changed meanwhile, and the next round sees it */
-  if (s->closing)
-    free(s);
-  else if (err)
-    log_warn("the number of instances was not changed", "error", err->msg);
-}
-
 static void put(struct round *r, const Model__Service *service, uint64_t mod) {
-  char key[KEY_MAX];
-  key_service(key, KEY_SERVICES, service->project, service->name);
-  storec_if_mod_revision(r->txn, key, mod);
-  storec_put_message(r->txn, key, &service->base, 0);
+  api_put_service(r->txn, mod, service);
   r->changes++;
 }
 
 static void set_count(struct round *r, const Model__Service *old, uint64_t mod, uint32_t replicas, const char *reason) {
-  char text[AUTOSCALE_REASON];
   Model__Service changed = *old; /* borrows from the cache */
-  snprintf(text, sizeof text, "%s", reason);
   PB_SET(&changed, replicas, replicas);
   PB_SET(&changed, scaled_ms, r->now);
   PB_SET(&changed, updated_ms, r->now);
-  changed.scaled_reason = text;
+  changed.scaled_reason = PB_BORROW(reason);
   put(r, &changed, mod);
   api_service_event(r->scaler->api, r->txn, NULL, "service.scaled", old->project, old->name, "from %u to %u replicas: %s", old->replicas, replicas,
                     reason);
@@ -113,10 +96,8 @@ static void measure_instances(const struct round *r, const Model__Service *servi
   struct sum cpu = {0}, memory = {0}, node_cpu = {0};
   uint64_t cpu_limit = spec->resources ? PB_GET(spec->resources, cpu_milli, 0) : 0,
            memory_limit = spec->resources ? PB_GET(spec->resources, memory, 0) : 0;
-  size_t count;
-  const struct api_smap_entry *all = api_cache_of_service(&api->cache, API_INSTANCES, service->project, service->name, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Instance *instance = API_MSG(&all[i], Model__Instance);
+  struct api_records all = api_records_of(&api->cache, API_INSTANCES, service->project, service->name);
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
     const Model__InstanceStatus *status = api_cache_instance_status(&api->cache, instance);
     if (PB_GET(instance, job, false) || PB_GET(instance, desired, 0) != MODEL__DESIRED__DESIRED_RUN || !status || !PB_GET(status, ready, false))
       continue;
@@ -218,11 +199,9 @@ static void promote(struct round *r, const Model__Service *old, uint64_t mod, co
 }
 
 static void withdraw(struct round *r, const Model__Service *old, uint64_t mod, const char *reason) {
-  char text[CANARY_REASON];
   Model__Service changed = *old;
-  snprintf(text, sizeof text, "%s", reason);
   PB_SET(&changed, withdrawn_revision, old->revision);
-  changed.withdrawn_reason = text;
+  changed.withdrawn_reason = PB_BORROW(reason);
   put(r, &changed, mod); /* the scheduler's events say what follows */
 }
 
@@ -272,8 +251,7 @@ static void write_rollout_record(struct round *r, const Model__Service *service,
   Model__RevisionStatus status = *(const Model__RevisionStatus *)(const void *)old->msg;
   PB_SET(&status, rollout_requests, counted->requests);
   PB_SET(&status, rollout_failed, counted->failed);
-  storec_if_mod_revision(r->txn, key, old->mod);
-  storec_put_message(r->txn, key, &status.base, 0);
+  api_put_at(r->txn, key, old->mod, &status.base);
   r->changes++;
 }
 
@@ -306,20 +284,14 @@ static void count_rollout(struct round *r, const char *id, const Model__Service 
 /* ---- all services ---- */
 
 static void look_at(struct round *r, const char *id, const Model__Service *service, uint64_t mod) {
-  const Model__Revision *revision = api_cache_revision(&r->scaler->api->cache, service->project, service->name, service->revision);
   Model__ReplicasMode mode = service_replicas_mode(service);
-  const Model__ServiceSpec *spec = revision ? revision->spec : NULL;
+  const Model__ServiceSpec *spec = api_service_spec(&r->scaler->api->cache, service);
   const Model__Rollout *rollout = api_cache_rollout(&r->scaler->api->cache, service->project, service->name);
   const struct service_memory *known = api_smap_get(&r->scaler->services, id);
   bool analysis = spec && spec->deploy && spec->deploy->analysis, counted = is_rolling(rollout) || (known && known->rollout);
   if (!spec || PB_GET(service, stopped, false) || (mode == MODEL__REPLICAS_MODE__REPLICAS_FIXED && !analysis && !counted))
     return;
-  void **slot = api_smap_slot(&r->scaler->services, id);
-  if (slot && !*slot)
-    *slot = calloc(1, sizeof(struct service_memory));
-  struct service_memory *m = slot ? *slot : NULL;
-  if (!m)
-    return;
+  struct service_memory *m = api_smap_record(&r->scaler->services, id, sizeof *m);
   m->seen = true;
   count_rollout(r, id, service, rollout, m);
   unsigned before = r->changes;
@@ -334,7 +306,7 @@ static void look_at(struct round *r, const char *id, const Model__Service *servi
 static void forget_unseen(struct scaler *s) {
   for (size_t i = s->services.count; i-- > 0;) {
     struct service_memory *m = s->services.list[i].value;
-    if (!m || !m->seen)
+    if (!m->seen)
       free(api_smap_take(&s->services, s->services.list[i].key));
     else
       m->seen = false;
@@ -343,55 +315,42 @@ static void forget_unseen(struct scaler *s) {
 
 static void run(struct scaler *s) {
   struct api *api = s->api;
-  if (s->storing || !api->store_connected || api->cache.revision < s->stored)
+  if (s->worker.storing || !api->store_connected || api->cache.revision < s->worker.revision)
     return;
   if (!api_leads(api)) {
     api_smap_clear(&s->services, free);
     return;
   }
   struct round r = {.scaler = s, .txn = storec_txn_new(), .now = api_now_ms(api)};
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&api->cache, API_SERVICES, &count);
-  for (size_t i = 0; i < count && r.txn && r.changes < CHANGES_MAX; i++)
-    look_at(&r, all[i].key + strlen(KEY_SERVICES), API_MSG(&all[i], Model__Service), ((const struct api_object *)all[i].value)->mod);
+  struct api_records all = api_records(&api->cache, API_SERVICES);
+  for (const Model__Service *service; r.changes < CHANGES_MAX && (service = api_next(&all));)
+    look_at(&r, all.key + strlen(KEY_SERVICES), service, all.mod);
   if (r.changes < CHANGES_MAX)
     forget_unseen(s);
   if (r.needs_usage && api->gateway)
     gateway_watch_stats(api->gateway);
-  if (r.changes) {
-    s->storing = true;
-    api->commit(api->commit_arg, r.txn, on_stored, s);
-  } else {
+  if (r.changes)
+    worker_commit(&s->worker, r.txn);
+  else
     storec_txn_free(r.txn);
-  }
 }
 
 static void on_timer(void *arg) {
   struct scaler *s = arg;
-  loop_timer_in(s->api->loop, &s->timer, EVERY);
+  worker_run_in(&s->worker, EVERY);
   run(s);
 }
 
-struct scaler *scaler_open(struct api *api, struct err *err) {
-  struct scaler *s = calloc(1, sizeof *s);
-  if (!s) {
-    err_set(err, ERR_MEMORY, "no memory for autoscaling");
-    return NULL;
-  }
-  s->api = api;
-  s->timer = (struct loop_timer){.cb = on_timer, .arg = s};
-  loop_timer_in(api->loop, &s->timer, EVERY);
-  api->wake_scaler = run;
-  return s;
+static void stop(void *arg) {
+  struct scaler *s = arg;
+  s->api->wake_scaler = NULL;
+  api_smap_clear(&s->services, free);
 }
 
-void scaler_close(struct scaler *s) {
-  if (!s)
-    return;
-  s->closing = true;
-  s->api->wake_scaler = NULL;
-  loop_timer_cancel(s->api->loop, &s->timer);
-  api_smap_clear(&s->services, free);
-  if (!s->storing) /* else on_stored() frees it */
-    free(s);
+void scaler_open(struct api *api) {
+  static const struct worker_ops ops = {.run = on_timer, .stop = stop, .not_stored = "the number of instances was not changed"};
+  struct scaler *s = api->scaler = worker_new(api, sizeof *s, &ops);
+  s->api = api;
+  api->wake_scaler = run;
+  worker_run_in(&s->worker, EVERY);
 }

@@ -9,9 +9,6 @@
 
 #include "orca-apiserver/rest/api.h"
 
-struct scaler;
-
-struct scaler *scaler_open(struct api *api, struct err *err);
-void scaler_close(struct scaler *scaler); /* accepts NULL */
+void scaler_open(struct api *api);
 
 #endif

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 
@@ -75,23 +76,14 @@ void build_settings(const Model__ServiceBuild *build, uint8_t out[32]) {
 
 Model__Build *build_record_new(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *by, int64_t now_ms) {
   const Model__Build *last = api_build_get(cache, spec->project, spec->name, 0, NULL);
-  Model__Build *b = malloc(sizeof *b);
-  uint8_t *settings = malloc(32);
-  if (!b || !settings) {
-    free(b);
-    free(settings);
-    return NULL;
-  }
-  model__build__init(b);
+  Model__Build *b = pb_new(&model__build__descriptor);
+  uint8_t *settings = xmalloc(32);
   build_settings(spec->build, settings);
   PB_SET(b, settings, ((ProtobufCBinaryData){32, settings}));
-  b->project = strdup(spec->project);
-  b->service = strdup(spec->name);
-  b->by = strdup(by);
+  b->project = xstrdup(spec->project);
+  b->service = xstrdup(spec->name);
+  b->by = xstrdup(by);
   PB_SET(b, number, last ? last->number + 1 : 1);
   PB_SET(b, created_ms, now_ms);
-  if (b->project && b->service && b->by)
-    return b;
-  model__build__free_unpacked(b, NULL);
-  return NULL;
+  return b;
 }

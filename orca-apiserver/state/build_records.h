@@ -17,7 +17,7 @@ void api_build_explain(const struct api_cache *cache, const char *project, const
 const Model__ServiceSpec *build_spec(const struct api_cache *cache, const Model__Service *service);
 /* SHA-256 of [service.build]: another one needs a new build. */
 void build_settings(const Model__ServiceBuild *build, uint8_t out[32]);
-/* The record of a new build, which waits. The caller frees it. NULL: no memory. */
+/* The record of a new build, which waits. The caller frees it. */
 Model__Build *build_record_new(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *by, int64_t now_ms);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/state/records.h"
 
 static const Model__Rollout *failed_rollout(const struct api_cache *cache, const char *project, const char *service) {
   const Model__Rollout *rollout = api_cache_rollout(cache, project, service);
@@ -32,10 +33,8 @@ ProtobufCBinaryData api_failed_output(const struct api_cache *cache, const char 
   const Model__JobRun *release = api_failed_release(cache, project, service);
   if (release)
     return release->has_last_lines ? release->last_lines : output;
-  size_t count;
-  const struct api_smap_entry *list = api_cache_of_service(cache, API_INSTANCES, project, service, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Instance *instance = API_MSG(&list[i], Model__Instance);
+  struct api_records list = api_records_of(cache, API_INSTANCES, project, service);
+  for (const Model__Instance *instance; (instance = api_next(&list));) {
     const Model__InstanceStatus *status = instance->revision == rollout->revision ? api_cache_instance_status(cache, instance) : NULL;
     if (status && status->has_last_lines && status->last_lines.len)
       output = status->last_lines;
@@ -50,12 +49,9 @@ bool api_failed_output_is_due(const struct api_cache *cache, const char *project
   const Model__Rollout *rollout = failed_rollout(cache, project, service);
   if (!rollout || api_failed_output(cache, project, service).len)
     return false;
-  size_t count;
-  const struct api_smap_entry *list = api_cache_of_service(cache, API_INSTANCES, project, service, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Instance *instance = API_MSG(&list[i], Model__Instance);
+  struct api_records list = api_records_of(cache, API_INSTANCES, project, service);
+  for (const Model__Instance *instance; (instance = api_next(&list));)
     if (instance->revision == rollout->revision && instance->desired != MODEL__DESIRED__DESIRED_RUN && api_cache_instance_status(cache, instance))
       return true;
-  }
   return false;
 }

@@ -1,6 +1,7 @@
 #include "orca-apiserver/state/job_runs.h"
 
 #include "common/bus/pb.h"
+#include "orca-apiserver/state/records.h"
 
 const Model__JobRun *api_last_run(const struct api_cache *cache, const char *project, const char *name, bool over) {
   size_t count;
@@ -21,8 +22,7 @@ const Model__JobRun *api_release_run(const struct api_cache *cache, const Model_
 const Model__JobRun *api_run_by_number(const struct api_cache *cache, const char *project, const char *name, uint64_t number) {
   char key[KEY_MAX];
   key_numbered(key, KEY_JOB_RUNS, project, name, number);
-  const struct api_object *object = api_cache_object(cache, API_JOB_RUNS, key);
-  return object ? (const Model__JobRun *)(const void *)object->msg : NULL;
+  return api_record_at(cache, API_JOB_RUNS, key, NULL);
 }
 
 const Model__JobRun *api_run_of_request(const struct api_cache *cache, const char *project, const char *name, uint64_t request) {

@@ -1,5 +1,6 @@
 #include "orca-apiserver/state/json_out.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
@@ -153,6 +154,28 @@ void api_json_time(struct api_json *j, const char *key, int64_t unix_ms) {
 void api_json_raw(struct api_json *j, const char *key, const char *json) {
   begin(j, key);
   buf_add_str(j->out, json);
+}
+
+void api_json_strings(struct api_json *j, const char *key, char *const *list, size_t count) {
+  api_json_array(j, key);
+  for (size_t i = 0; i < count; i++)
+    api_json_str(j, NULL, list[i]);
+  api_json_array_end(j);
+}
+
+void api_json_id(struct api_json *j, const char *key, const char *project, const char *name) {
+  char id[130];
+  snprintf(id, sizeof id, "%s/%s", project, name);
+  api_json_str(j, key, id);
+}
+
+struct api_json api_event_begin(struct buf *out, const char *name) {
+  buf_printf(out, "event: %s\ndata: {", name);
+  return (struct api_json){.out = out};
+}
+
+void api_event_end(struct api_json *j) {
+  buf_add_str(j->out, "}\n\n");
 }
 
 void api_text_copy(char *to, size_t size, const char *from) {

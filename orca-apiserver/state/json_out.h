@@ -27,6 +27,12 @@ void api_json_bool(struct api_json *j, const char *key, bool value);
 void api_json_null(struct api_json *j, const char *key);
 void api_json_time(struct api_json *j, const char *key, int64_t unix_ms); /* RFC 3339 UTC; null when 0 */
 void api_json_raw(struct api_json *j, const char *key, const char *json); /* text that is valid JSON */
+void api_json_strings(struct api_json *j, const char *key, char *const *list, size_t count);
+void api_json_id(struct api_json *j, const char *key, const char *project, const char *name); /* "shop/api" */
+
+/* A server-sent event whose data is one object: write its keys between these calls. */
+struct api_json api_event_begin(struct buf *out, const char *name);
+void api_event_end(struct api_json *j);
 
 void api_time_text(int64_t unix_ms, char out[32]);     /* "2026-01-02T03:04:05.678Z" */
 int api_time_parse(const char *text, int64_t *ret_ms); /* RFC 3339 with Z or an offset; -1 when it is not */

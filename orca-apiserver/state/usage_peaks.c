@@ -17,12 +17,7 @@ struct peaks {
 };
 
 void usage_peaks_add(struct api_smap *map, const char *service, uint64_t memory, uint32_t cpu_milli, int64_t now_ms) {
-  void **slot = api_smap_slot(map, service);
-  if (slot && !*slot)
-    *slot = calloc(1, sizeof(struct peaks));
-  struct peaks *p = slot ? *slot : NULL;
-  if (!p)
-    return;
+  struct peaks *p = api_smap_record(map, service, sizeof *p);
   uint32_t number = (uint32_t)(now_ms / HOUR_MS);
   struct hour *h = &p->hours[number % HOURS];
   if (h->number != number)

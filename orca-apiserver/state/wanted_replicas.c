@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "orca-apiserver/state/records.h"
 
 #define FIXED MODEL__REPLICAS_MODE__REPLICAS_FIXED
 
@@ -17,25 +18,31 @@ static bool has_label(const Model__Node *node, const Model__Pair *wanted) {
   return false;
 }
 
+bool node_has_labels(const Model__Node *node, Model__Pair *const *labels, size_t count) {
+  for (size_t i = 0; i < count; i++)
+    if (!has_label(node, labels[i]))
+      return false;
+  return true;
+}
+
+bool node_takes_project(const Model__Node *node, const char *project) {
+  return !node->n_projects || names_contain(node->projects, node->n_projects, project);
+}
+
 static bool is_eligible(const struct api_cache *cache, const Model__Node *node, const Model__ServiceSpec *spec, bool lost) {
   const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node->name));
-  bool allowed = node->n_projects == 0;
   bool ready = status && PB_GET(status, state, MODEL__NODE_STATE__NODE_UNREACHABLE) == MODEL__NODE_STATE__NODE_READY;
   if (PB_GET(node, drain, false) || !(ready || lost))
     return false;
-  for (size_t i = 0; i < node->n_projects; i++)
-    allowed |= strcmp(node->projects[i], PB_STR(spec->project)) == 0;
-  for (size_t i = 0; spec->placement && i < spec->placement->n_labels; i++)
-    allowed &= has_label(node, spec->placement->labels[i]);
-  return allowed;
+  return node_takes_project(node, PB_STR(spec->project)) &&
+         (!spec->placement || node_has_labels(node, spec->placement->labels, spec->placement->n_labels));
 }
 
 uint32_t eligible_nodes(const struct api_cache *cache, const Model__ServiceSpec *spec, bool lost) {
-  size_t count;
   uint32_t eligible = 0;
-  const struct api_smap_entry *all = api_cache_all(cache, API_NODES, &count);
-  for (size_t i = 0; i < count; i++)
-    eligible += is_eligible(cache, API_MSG(&all[i], Model__Node), spec, lost);
+  struct api_records all = api_records(cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&all));)
+    eligible += is_eligible(cache, node, spec, lost);
   return eligible;
 }
 
@@ -59,13 +66,9 @@ Model__ServiceSpec spec_as_scaled(const Model__ServiceSpec *spec, const Model__S
   return ret;
 }
 
-static bool same_rules(const Model__ScaleRules *a, const Model__ScaleRules *b) {
-  return a && b ? pb_equal(&a->base, &b->base) : a == b;
-}
-
 bool replicas_change(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__Service *old) {
   Model__ReplicasMode mode = PB_GET(spec, replicas_mode, FIXED);
-  if (!old || service_replicas_mode(old) != mode || !same_rules(spec->scale, old->scale))
+  if (!old || service_replicas_mode(old) != mode || !pb_equal((const ProtobufCMessage *)spec->scale, (const ProtobufCMessage *)old->scale))
     return true;
   return mode == FIXED && old->spec_replicas != wanted_replicas(cache, spec, old);
 }
@@ -76,8 +79,7 @@ int set_replicas(const struct api_cache *cache, const Model__ServiceSpec *spec, 
   PB_SET(service, replicas, wanted);
   if (spec->has_replicas_mode || service->has_replicas_mode)
     PB_SET(service, replicas_mode, PB_GET(spec, replicas_mode, FIXED));
-  if (service->scale)
-    model__scale_rules__free_unpacked(service->scale, NULL);
+  pb_free(service->scale);
   service->scale = spec->scale ? (Model__ScaleRules *)(void *)pb_clone(&spec->scale->base) : NULL;
   return spec->scale && !service->scale ? -1 : 0;
 }

@@ -13,6 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/log.h"
@@ -20,6 +21,7 @@
 #include "common/ws/ws.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/rest/calls.h"
 
 #define SESSIONS_MAX 128u
 #define SESSIONS_PER_TOKEN 32u
@@ -46,20 +48,12 @@ struct exec_relay {
   int64_t began;
   unsigned silent, ticks, closing; /* closing: ticks since all output was written, plus one */
   bool started, deaf;              /* deaf: the command accepts no more input */
-  struct exec_relay *next, *prev;
+  LIST_ENTRY(exec_relay) link;
 };
 
 static void update_client_io(struct exec_relay *x);
 
 /* ---- history ---- */
-
-static void on_event_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
-  (void)arg;
-  (void)succeeded;
-  (void)revision;
-  if (err)
-    log_warn("an event of exec was not stored", "error", err->msg);
-}
 
 /* A forwarded port has a session for each connection: the history does not have those. */
 static void record_event(const struct exec_relay *x, const char *kind, const char *what) {
@@ -68,7 +62,7 @@ static void record_event(const struct exec_relay *x, const char *kind, const cha
   if (!txn)
     return;
   api_service_event(x->api, txn, x->request, kind, x->project, x->service, "%s: %.100s%s%s", x->instance, x->command, *what ? ": " : "", what);
-  x->api->commit(x->api->commit_arg, txn, on_event_stored, NULL);
+  api_commit(x->api, txn, api_ignore_commit, NULL);
 }
 
 /* ---- life cycle ---- */
@@ -77,7 +71,7 @@ struct exec_relay *exec_relay_new(struct api_request *r, const char *project, co
                                   Node__StartExec *start, struct err *err) {
   struct api *api = r->api;
   size_t same = 0, all = 0;
-  for (const struct exec_relay *one = api->execs; one; one = one->next) {
+  for (const struct exec_relay *one = LIST_FIRST(&api->execs); one; one = LIST_NEXT(one, link)) {
     same += strcmp(one->request->who.token_id, r->who.token_id) == 0;
     all++;
   }
@@ -85,10 +79,10 @@ struct exec_relay *exec_relay_new(struct api_request *r, const char *project, co
   uint64_t session = 0;
   if (all >= SESSIONS_MAX || same >= SESSIONS_PER_TOKEN)
     err_set(err, ERR_BUSY, "too many commands are open");
-  else if (crypto_random(&session, sizeof session, err) == 0 && !(x = calloc(1, sizeof *x)))
-    err_set(err, ERR_MEMORY, "no memory");
+  else if (crypto_random(&session, sizeof session, err) == 0)
+    x = xcalloc(1, sizeof *x);
   if (!x) {
-    node__start_exec__free_unpacked(start, NULL);
+    pb_free(start);
     return NULL;
   }
   x->api = api;
@@ -106,10 +100,7 @@ struct exec_relay *exec_relay_new(struct api_request *r, const char *project, co
     snprintf(x->command, sizeof x->command, "copies files %s %.100s", start->write ? "to" : "from", start->path);
   else
     snprintf(x->command, sizeof x->command, "%.100s", start->argv[0]);
-  x->next = api->execs;
-  if (x->next)
-    x->next->prev = x;
-  api->execs = x;
+  LIST_INSERT_HEAD(&api->execs, x, link);
   return x;
 }
 
@@ -118,23 +109,16 @@ const char *exec_relay_command(const struct exec_relay *relay) {
 }
 
 static void relay_free(struct exec_relay *x) {
-  if (x->stream)
-    bus_call_cancel(x->stream);
-  if (x->input)
-    bus_call_cancel(x->input);
+  bus_call_cancel(x->stream);
+  bus_call_cancel(x->input);
   if (x->io.active)
     loop_io_remove(x->api->loop, &x->io);
   loop_timer_cancel(x->api->loop, &x->tick);
   ws_free(x->ws);
   if (x->socket)
     api_socket_close(x->socket);
-  if (x->prev)
-    x->prev->next = x->next;
-  else
-    x->api->execs = x->next;
-  if (x->next)
-    x->next->prev = x->prev;
-  node__start_exec__free_unpacked(x->start, NULL);
+  LIST_REMOVE(x, link);
+  pb_free(x->start);
   api_request_unref(x->request);
   free(x);
 }
@@ -152,10 +136,8 @@ static void finish(struct exec_relay *x, enum ws_code code, const char *reason, 
   if (x->closing)
     return;
   x->closing = 1;
-  if (x->stream)
-    bus_call_cancel(x->stream);
-  if (x->input)
-    bus_call_cancel(x->input);
+  bus_call_cancel(x->stream);
+  bus_call_cancel(x->input);
   x->stream = x->input = NULL;
   ws_close(x->ws, code, reason);
   ws_resume(x->ws);
@@ -213,8 +195,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
       finish(x, WS_GOOD, "", what);
     }
   }
-  if (item)
-    node__item__free_unpacked(item, NULL);
+  pb_free(item);
   update_client_io(x);
 }
 
@@ -265,14 +246,8 @@ static void send_input(struct exec_relay *x, Node__ExecInput *m) {
   if (!conn)
     return;
   PB_SET(m, session, x->session);
-  Node__Call call = NODE__CALL__INIT;
-  call.body_case = NODE__CALL__BODY_EXEC_INPUT;
-  call.exec_input = m;
-  x->input = bus_call(conn, &call.base, INPUT_TIMEOUT, &ops, x);
-  if (x->input)
-    ws_hold(x->ws);
-  else
-    fail(x, WS_INTERNAL, ERR_MEMORY, "no memory");
+  x->input = bus_call(conn, NODE_CALL(EXEC_INPUT, exec_input, m), INPUT_TIMEOUT, &ops, x);
+  ws_hold(x->ws);
 }
 
 static void on_message(void *arg, const uint8_t *data, size_t len) {
@@ -401,15 +376,12 @@ static void keep_alive(int fd) {
 static void start_stream(struct exec_relay *x) {
   static const struct bus_call_ops ops = {.done = on_stream_done, .failed = on_stream_failed, .item = on_item};
   struct bus_conn *conn = x->api->gateway ? gateway_agent(x->api->gateway, x->node) : NULL;
-  x->start->instance = strdup(x->instance);
+  x->start->instance = xstrdup(x->instance);
   PB_SET(x->start, session, x->session);
-  Node__Call call = NODE__CALL__INIT;
-  call.body_case = NODE__CALL__BODY_START_EXEC;
-  call.start_exec = x->start;
   if (!conn)
     fail(x, WS_GOING_AWAY, ERR_UNAVAILABLE, "the node's agent is not connected");
-  else if (!x->start->instance || !(x->stream = bus_call(conn, &call.base, 0, &ops, x)))
-    fail(x, WS_INTERNAL, ERR_MEMORY, "no memory");
+  else
+    x->stream = bus_call(conn, NODE_CALL(START_EXEC, start_exec, x->start), 0, &ops, x);
 }
 
 static void on_open(void *arg, struct api_socket *socket, int fd, const void *early, size_t len) {

@@ -10,7 +10,7 @@
 
 struct exec_relay;
 
-/* Keeps the request; takes start even on failure. NULL: too many sessions, or no memory. */
+/* Keeps the request; takes start even on failure. NULL: too many sessions. */
 struct exec_relay *exec_relay_new(struct api_request *request, const char *project, const char *service, const char *instance, const char *node,
                                   Node__StartExec *start, struct err *err);
 /* What the session does, for people: a command's first word only, since its arguments may hold secrets. Borrowed. */

@@ -5,10 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/job_runs.h"
@@ -88,8 +90,9 @@ int log_resume_parse(const char *text, struct log_resume *ret, struct err *err) 
   size_t most = 1;
   for (const char *p = text; *p; p++)
     most += *p == ',';
-  if (most > SOURCES_MAX || !(ret->places = calloc(most, sizeof *ret->places)))
+  if (most > SOURCES_MAX)
     return err_set(err, ERR_INVALID, "resume: too many places");
+  ret->places = xcalloc(most, sizeof *ret->places);
   while (*text) {
     size_t len = strcspn(text, ",");
     if (parse_place(text, len, &ret->places[ret->count]) < 0) {
@@ -105,7 +108,7 @@ int log_resume_parse(const char *text, struct log_resume *ret, struct err *err) 
 
 /* ---- lines as text ---- */
 
-static void json_text(struct buf *out, const uint8_t *s, size_t len) {
+static void add_quoted(struct buf *out, const uint8_t *s, size_t len) {
   static const char hex[] = "0123456789abcdef";
   size_t plain = 0, i = 0;
   buf_add_byte(out, '"');
@@ -136,15 +139,6 @@ static void json_text(struct buf *out, const uint8_t *s, size_t len) {
   buf_add_byte(out, '"');
 }
 
-static void base64(struct buf *out, const uint8_t *s, size_t len) {
-  static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  for (size_t i = 0; i < len; i += 3) {
-    uint32_t v = (uint32_t)s[i] << 16 | (i + 1 < len ? (uint32_t)s[i + 1] << 8 : 0) | (i + 2 < len ? s[i + 2] : 0);
-    char four[4] = {digits[v >> 18], digits[v >> 12 & 63], i + 1 < len ? digits[v >> 6 & 63] : '=', i + 2 < len ? digits[v & 63] : '='};
-    buf_add(out, four, 4);
-  }
-}
-
 static void time_text(struct buf *out, int64_t ns) {
   char text[32], nanos[16];
   api_time_text(ns / NS_PER_MS, text); /* 2026-01-02T03:04:05.678Z */
@@ -159,11 +153,12 @@ void log_line_json(struct buf *out, const char *instance, int64_t ns, bool err, 
   buf_add_str(out, "\",\"time\":\"");
   time_text(out, ns);
   buf_add_str(out, err ? "\",\"stream\":\"stderr\",\"text\":" : "\",\"stream\":\"stdout\",\"text\":");
-  json_text(out, text, len);
+  add_quoted(out, text, len);
   if (!pb_utf8_valid((const char *)text, len)) {
-    buf_add_str(out, ",\"base64\":\"");
-    base64(out, text, len);
-    buf_add_byte(out, '"');
+    char *encoded = xmalloc(CRYPTO_BASE64_LEN(len) + 1);
+    crypto_base64(text, len, encoded);
+    buf_printf(out, ",\"base64\":\"%s\"", encoded);
+    free(encoded);
   }
   if (partial)
     buf_add_str(out, ",\"partial\":true");
@@ -182,7 +177,7 @@ static void write_note(struct relay *r, struct buf *out, const char *instance, c
     buf_add_str(out, "event: note\ndata: {\"instance\":\"");
     buf_add_str(out, instance);
     buf_add_str(out, "\",\"text\":");
-    json_text(out, (const uint8_t *)text, strlen(text));
+    add_quoted(out, (const uint8_t *)text, strlen(text));
     buf_add_str(out, "}\n\n");
     return;
   }
@@ -226,12 +221,13 @@ static void put_line(struct source *s, const Node__LogLine *line, struct buf *ou
 /* ---- one instance's stream ---- */
 
 static void drop_chunk(struct source *s) {
-  node__item__free_unpacked(s->chunks[0].item, NULL);
+  pb_free(s->chunks[0].item);
   memmove(s->chunks, s->chunks + 1, --s->count * sizeof *s->chunks);
   s->at = 0;
 }
 
-static void wake(struct relay *r) {
+static void wake(void *arg) {
+  const struct relay *r = arg;
   if (r->begun)
     api_stream_wake(r->request);
 }
@@ -249,14 +245,13 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   struct err err;
   Node__Item *item = (Node__Item *)pb_unpack(&node__item__descriptor, body, len, &err);
   if (!item || item->body_case != NODE__ITEM__BODY_LOG) {
-    if (item)
-      node__item__free_unpacked(item, NULL);
+    pb_free(item);
     refuse(s, item ? "not a piece of a log" : err.msg);
     return;
   }
   for (size_t i = 0; i < item->log->n_lines; i++)
     if (PB_GET(item->log->lines[i], ns, 0) <= 0) {
-      node__item__free_unpacked(item, NULL);
+      pb_free(item);
       refuse(s, "a line has no time");
       return;
     }
@@ -270,7 +265,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
       bus_call_hold(s->call);
     }
   } else {
-    node__item__free_unpacked(item, NULL);
+    pb_free(item);
   }
   wake(s->relay);
 }
@@ -330,11 +325,8 @@ static void request_log(struct source *s, struct bus_conn *conn) {
     if (r->has_tail && s->first && !resumed)
       PB_SET(&read, tail, r->tail);
   }
-  Node__Call call = NODE__CALL__INIT;
-  call.body_case = NODE__CALL__BODY_READ_LOGS;
-  call.read_logs = &read;
-  s->call = bus_call(conn, &call.base, 0, &ops, s);
-  s->away = !s->call;
+  s->call = bus_call(conn, NODE_CALL(READ_LOGS, read_logs, &read), 0, &ops, s);
+  s->away = false;
   s->live = false;
 }
 
@@ -359,17 +351,7 @@ static struct source *find_source(struct relay *r, uint64_t number) {
 static struct source *add_source(struct relay *r, const Model__Instance *one) {
   if (r->count == SOURCES_MAX)
     return NULL;
-  if (r->count == r->size) {
-    size_t size = r->size ? r->size * 2 : 8;
-    struct source **list = reallocarray(r->sources, size, sizeof *list);
-    if (!list)
-      return NULL;
-    r->sources = list;
-    r->size = size;
-  }
-  struct source *s = calloc(1, sizeof *s);
-  if (!s)
-    return NULL;
+  struct source *s = xcalloc(1, sizeof *s);
   s->relay = r;
   s->number = one->number;
   s->first = !r->begun;
@@ -377,7 +359,7 @@ static struct source *add_source(struct relay *r, const Model__Instance *one) {
   const struct log_resume_place *place = place_of(r, one->number);
   if (place)
     s->mark = place->mark;
-  r->sources[r->count++] = s;
+  ARRAY_PUSH(r->sources, r->count, r->size) = s;
   return s;
 }
 
@@ -395,13 +377,11 @@ static const Model__JobRun *kept_run(const struct relay *r) {
 }
 
 static void update_sources(struct relay *r) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_of_service(&r->request->api->cache, API_INSTANCES, r->project, r->name, &count);
+  struct api_records all = api_records_of(&r->request->api->cache, API_INSTANCES, r->project, r->name);
   const Model__JobRun *run = r->run ? kept_run(r) : NULL;
   for (size_t i = 0; i < r->count; i++)
     r->sources[i]->known = false;
-  for (size_t i = 0; i < count; i++) {
-    const Model__Instance *one = API_MSG(&all[i], Model__Instance);
+  for (const Model__Instance *one; (one = api_next(&all));) {
     if (!one->node || !*one->node || (r->only && one->number != r->only))
       continue;
     struct source *s = find_source(r, one->number);
@@ -457,10 +437,6 @@ static void open_due_streams(struct relay *r, struct buf *out) {
 }
 
 /* ---- the stream ---- */
-
-static void on_timer(void *arg) {
-  wake(arg);
-}
 
 static void relay_free(void *arg) {
   struct relay *r = arg;
@@ -614,11 +590,7 @@ static int find_subject(struct api_request *request, struct relay *r, struct err
 }
 
 static int parse_number(const char *text, const char *what, uint64_t *ret, struct err *err) {
-  char *end;
-  *ret = strtoull(text, &end, 10);
-  if (*text < '0' || *text > '9' || *end || strlen(text) > 18)
-    return err_set(err, ERR_INVALID, "%s: a number", what);
-  return 0;
+  return api_parse_number(text, ret) && strlen(text) <= 18 ? 0 : err_set(err, ERR_INVALID, "%s: a number", what);
 }
 
 static int parse_query(struct api_request *request, struct relay *r, struct err *err) {
@@ -672,13 +644,9 @@ static int parse_query(struct api_request *request, struct relay *r, struct err 
 void api_get_logs(struct api_request *request) {
   static const struct api_stream_ops ops = {.fill = fill, .free = relay_free};
   struct err err;
-  struct relay *r = calloc(1, sizeof *r);
-  if (!r) {
-    api_fail_with(request, ERR_MEMORY, "no memory for logs");
-    return;
-  }
+  struct relay *r = xcalloc(1, sizeof *r);
   r->request = request;
-  r->timer = (struct loop_timer){.cb = on_timer, .arg = r};
+  r->timer = (struct loop_timer){.cb = wake, .arg = r};
   if (find_subject(request, r, &err) < 0 || parse_query(request, r, &err) < 0) {
     api_fail(request, &err);
     relay_free(r);

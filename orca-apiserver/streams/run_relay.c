@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/views/job_view.h"
@@ -38,9 +39,7 @@ static bool is_gone(const struct wait *w) {
 }
 
 static void write_run(const struct wait *w, const Model__JobRun *run, struct api_json *json) {
-  char id[130];
-  snprintf(id, sizeof id, "%s/%s", w->project, w->name);
-  api_json_str(json, "job", id);
+  api_json_id(json, "job", w->project, w->name);
   if (run) {
     api_run_json(run, true, json);
     return;
@@ -106,11 +105,7 @@ static void answer_with_number(void *arg) {
 }
 
 void api_answer_run(struct api_request *r, const char *project, const char *name, uint64_t asked, uint64_t number) {
-  struct wait *w = calloc(1, sizeof *w);
-  if (!w) {
-    api_fail_with(r, ERR_MEMORY, "no memory to follow a run");
-    return;
-  }
+  struct wait *w = xcalloc(1, sizeof *w);
   w->api = r->api;
   w->asked = asked;
   w->number = number;

@@ -13,8 +13,7 @@ int sidecar_query(const struct api_request *r, const char *project, const char *
     return 0;
   const struct api_smap_entry *all = api_cache_of_service(&r->api->cache, API_INSTANCES, project, service, &count);
   for (size_t i = 0; i < count; i++) {
-    const Model__Revision *revision = api_cache_revision(&r->api->cache, project, service, API_MSG(&all[i], Model__Instance)->revision);
-    const Model__ServiceSpec *spec = revision ? revision->spec : NULL;
+    const Model__ServiceSpec *spec = api_spec(&r->api->cache, project, service, API_MSG(&all[i], Model__Instance)->revision);
     for (size_t k = 0; spec && k < spec->n_containers; k++) {
       if (strcmp(PB_STR(spec->containers[k]->name), name) == 0) {
         buf_free(&known);

@@ -7,6 +7,7 @@
 #include "common/cron/cron.h"
 #include "common/spec/spec_wasm.h"
 #include "orca-apiserver/state/json_out.h"
+#include "orca-apiserver/state/records.h"
 
 #define CRON "cron:"
 #define EVENT "event:"
@@ -20,9 +21,8 @@ static const char *after(const char *trigger, const char *prefix) {
 }
 
 const Model__ServiceSpec *trigger_spec(const struct api_cache *cache, const Model__Service *service) {
-  const Model__Revision *revision =
-      PB_GET(service, stopped, 0) ? NULL : api_cache_revision(cache, service->project, service->name, service->revision);
-  return revision && revision->spec && spec_is_wasm(revision->spec) ? revision->spec : NULL;
+  const Model__ServiceSpec *spec = PB_GET(service, stopped, 0) ? NULL : api_service_spec(cache, service);
+  return spec && spec_is_wasm(spec) ? spec : NULL;
 }
 
 const Model__Service *trigger_consumer(const struct api_cache *cache, const char *project, const char *queue) {
@@ -63,8 +63,7 @@ int queue_put(const struct api_cache *cache, const Model__QueueMessage *message,
   key_event(key, prefix, now_ms, seq);
   one.id = key + strlen(prefix);
   PB_SET(&one, created_ms, now_ms);
-  storec_if_mod_revision(txn, key, 0);
-  storec_put_message(txn, key, &one.base, 0);
+  api_put_at(txn, key, 0, &one.base);
   return 0;
 }
 
@@ -97,7 +96,7 @@ static void make(struct round *r, const Model__Service *service, const char *tri
   snprintf(queue, sizeof queue, ".%.70s", service->name);
   message.project = service->project;
   message.queue = queue;
-  message.trigger = (char *)(uintptr_t)trigger;
+  message.trigger = PB_BORROW(trigger);
   message.has_body = 1;
   message.body = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)body, .len = len};
   if (queue_put(r->cache, &message, r->now_ms, ++*r->seq, r->txn, &err) == 0) /* a full queue is one that nobody takes from: its service is down */
@@ -159,26 +158,18 @@ static void events(struct round *r, const Model__Service *service, const char *t
       if (!buf_failed(&body))
         make(r, service, trigger, (const char *)body.data, body.len);
     }
-    if (event)
-      model__event__free_unpacked(event, NULL);
+    pb_free(event);
     buf_free(&body);
   }
 }
 
 size_t trigger_make_messages(const struct api_cache *cache, int64_t now_ms, uint64_t events_from, uint32_t *seq, struct storec_txn *txn,
                              int64_t *next_ms) {
-  const struct api_object *old = api_cache_object(cache, API_TRIGGERS, KEY_TRIGGERS);
-  struct round r = {.cache = cache,
-                    .state = old ? (const Model__TriggerState *)(const void *)old->msg : NULL,
-                    .now_ms = now_ms,
-                    .next_ms = INT64_MAX,
-                    .events_from = events_from,
-                    .seq = seq,
-                    .txn = txn};
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *service = API_MSG(&all[i], Model__Service);
+  uint64_t mod;
+  const Model__TriggerState *old = api_record_at(cache, API_TRIGGERS, KEY_TRIGGERS, &mod);
+  struct round r = {.cache = cache, .state = old, .now_ms = now_ms, .next_ms = INT64_MAX, .events_from = events_from, .seq = seq, .txn = txn};
+  struct api_records all = api_records(cache, API_SERVICES);
+  for (const Model__Service *service; (service = api_next(&all));) {
     const Model__ServiceSpec *spec = trigger_spec(cache, service);
     char key[KEY_MAX];
     if (!spec || !spec->n_triggers)
@@ -201,8 +192,7 @@ size_t trigger_make_messages(const struct api_cache *cache, int64_t now_ms, uint
     Model__TriggerState state = MODEL__TRIGGER_STATE__INIT;
     PB_SET(&state, ticked_ms, now_ms);
     PB_SET(&state, event_revision, cache->revision);
-    storec_if_mod_revision(txn, KEY_TRIGGERS, old ? old->mod : 0); /* another master may believe that it leads */
-    storec_put_message(txn, KEY_TRIGGERS, &state.base, 0);
+    api_put_at(txn, KEY_TRIGGERS, mod, &state.base); /* another master may believe that it leads */
   }
   return r.made;
 }
@@ -225,8 +215,6 @@ const Model__InstanceStatus *trigger_instance(const struct api_cache *cache, con
       }
       ready += !counted;
     }
-    if (!ready)
-      return NULL;
   }
   return NULL;
 }

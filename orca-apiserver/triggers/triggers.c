@@ -5,10 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/http/http.h"
 #include "common/log.h"
 #include "common/spec/spec_wasm.h"
+#include "orca-apiserver/rest/worker.h"
 #include "orca-apiserver/triggers/trigger_rules.h"
 
 #define EVERY NS_PER_SEC
@@ -21,16 +23,16 @@ struct delivery {
   struct triggers *t;
   char key[KEY_MAX];
   struct http_request *request;
-  struct trigger_counts *counts; /* of the service; NULL: there was no memory for them */
+  struct trigger_counts *counts; /* of the service */
   int64_t started;
   bool storing; /* its result */
   struct delivery *next;
 };
 
 struct triggers {
+  struct worker worker; /* stores the messages of schedules and events */
   struct api *api;
   struct http_client *http;
-  struct loop_timer timer;
   struct delivery *deliveries;
   struct api_smap counts; /* PROJECT/SERVICE → struct trigger_counts */
   unsigned count;
@@ -38,29 +40,12 @@ struct triggers {
   uint64_t seen;        /* the cache's revision when schedules and events were looked at last */
   int64_t next_ms;      /* when a schedule ticks next */
   uint64_t events_from; /* events up to this revision need no second look */
-  bool making;          /* messages of schedules and events are being stored */
-  bool closed;
 };
-
-static void wake_in(struct triggers *t, int64_t delay) {
-  loop_timer_in(t->api->loop, &t->timer, delay);
-}
-
-/* Once nothing calls back any more. */
-static void free_if_closed(struct triggers *t) {
-  if (!t->closed || t->making || t->deliveries)
-    return;
-  api_smap_clear(&t->counts, free);
-  free(t);
-}
 
 static struct trigger_counts *counts_of(struct triggers *t, const char *project, const char *service) {
   char id[140];
   snprintf(id, sizeof id, "%.64s/%.64s", project, service);
-  void **slot = api_smap_slot(&t->counts, id);
-  if (slot && !*slot)
-    *slot = calloc(1, sizeof(struct trigger_counts));
-  return slot ? *slot : NULL;
+  return api_smap_record(&t->counts, id, sizeof(struct trigger_counts));
 }
 
 const struct trigger_counts *triggers_counts(const struct triggers *t, const char *project, const char *service) {
@@ -81,11 +66,8 @@ static void delivery_free(struct delivery *d) {
 /* The cache has the result: before that, the message would look as if it were still to be delivered. */
 static void on_result_seen(void *arg) {
   struct delivery *d = arg;
-  struct triggers *t = d->t;
+  worker_run_in(&d->t->worker, 0);
   delivery_free(d);
-  if (!t->closed)
-    wake_in(t, 0);
-  free_if_closed(t);
 }
 
 static void on_result_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
@@ -93,7 +75,7 @@ static void on_result_stored(void *arg, bool succeeded, uint64_t revision, const
   (void)succeeded; /* else somebody has deleted the message meanwhile */
   if (err)
     log_warn("the result of a message was not stored: it may be delivered again", "key", d->key, "error", err->msg);
-  if (err || d->t->closed)
+  if (err || d->t->worker.stopped)
     on_result_seen(d);
   else
     api_wait_for_revision(d->t->api, revision, RESULT_TIMEOUT, on_result_seen, d);
@@ -121,17 +103,15 @@ static void store_result(struct delivery *d, const char *error) {
     storec_delete(txn, d->key);
   }
   d->storing = true;
-  d->t->api->commit(d->t->api->commit_arg, txn, on_result_stored, d);
+  api_commit(d->t->api, txn, on_result_stored, d);
 }
 
 static void on_answer(void *arg, const struct http_answer *answer, const struct err *err) {
   struct delivery *d = arg;
   d->request = NULL;
-  if (d->counts) {
-    d->counts->delivered++;
-    d->counts->failed += err || answer->status != 200;
-    d->counts->us += (uint64_t)(loop_now(d->t->api->loop) - d->started) / 1000;
-  }
+  d->counts->delivered++;
+  d->counts->failed += err || answer->status != 200;
+  d->counts->us += (uint64_t)(loop_now(d->t->api->loop) - d->started) / 1000;
   store_result(d, err ? err->msg : answer->status == 200 ? "" : answer->len ? (const char *)answer->body : "the instance refused it");
 }
 
@@ -140,7 +120,7 @@ static bool deliver(struct triggers *t, const char *key, const Model__QueueMessa
   const Model__Service *service = trigger_consumer(&t->api->cache, PB_STR(m->project), PB_STR(m->queue));
   uint64_t timeout_ms;
   const Model__InstanceStatus *status = service ? trigger_instance(&t->api->cache, service, t->turn++, &timeout_ms) : NULL;
-  struct delivery *d = status ? calloc(1, sizeof *d) : NULL;
+  struct delivery *d = status ? xcalloc(1, sizeof *d) : NULL;
   struct err err;
   char url[128], trigger[400], id[80], attempt[48];
   if (!d)
@@ -198,30 +178,23 @@ static void deliver_due(struct triggers *t) {
 
 /* ---- schedules and events ---- */
 
-static void on_made(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
+static void on_made(void *arg, bool succeeded, const struct err *err) {
   struct triggers *t = arg;
-  (void)revision;
-  t->making = false;
   if (!succeeded || err)
     t->seen = 0; /* once more */
   else
     t->events_from = t->seen;
-  if (!t->closed)
-    wake_in(t, 0);
-  free_if_closed(t);
+  worker_run_in(&t->worker, 0);
 }
 
 static void make_messages(struct triggers *t) {
   int64_t now = api_now_ms(t->api);
-  if (t->making || (t->seen == t->api->cache.revision && now < t->next_ms))
+  if (t->worker.storing || (t->seen == t->api->cache.revision && now < t->next_ms))
     return;
   struct storec_txn *txn = storec_txn_new();
-  if (!txn)
-    return;
   t->seen = t->api->cache.revision;
   if (trigger_make_messages(&t->api->cache, now, t->events_from, &t->seq, txn, &t->next_ms)) {
-    t->making = true;
-    t->api->commit(t->api->commit_arg, txn, on_made, t);
+    worker_commit(&t->worker, txn);
   } else {
     t->events_from = t->seen;
     storec_txn_free(txn);
@@ -230,7 +203,7 @@ static void make_messages(struct triggers *t) {
 
 static void on_timer(void *arg) {
   struct triggers *t = arg;
-  wake_in(t, EVERY);
+  worker_run_in(&t->worker, EVERY);
   if (!t->api->store_connected || !t->api->gateway || !api_leads(t->api))
     return;
   make_messages(t);
@@ -239,36 +212,26 @@ static void on_timer(void *arg) {
 
 void triggers_wake(struct triggers *t) {
   if (t)
-    wake_in(t, 0);
+    worker_run_in(&t->worker, 0);
 }
 
-struct triggers *triggers_open(struct api *api, struct err *err) {
-  struct triggers *t = calloc(1, sizeof *t);
-  if (!t) {
-    err_set(err, ERR_MEMORY, "no memory for triggers");
-    return NULL;
-  }
-  t->api = api;
-  t->timer = (struct loop_timer){.cb = on_timer, .arg = t};
-  if ((t->http = http_client_new(api->loop, err))) {
-    loop_timer_in(api->loop, &t->timer, EVERY);
-    return t;
-  }
-  http_client_free(t->http);
-  free(t);
-  return NULL;
-}
-
-void triggers_close(struct triggers *t) {
-  if (!t)
-    return;
-  loop_timer_cancel(t->api->loop, &t->timer);
+static void stop(void *arg) {
+  struct triggers *t = arg;
   http_client_free(t->http);
   for (struct delivery *d = t->deliveries, *next; d; d = next) {
     next = d->next;
     if (!d->storing)
       delivery_free(d);
   }
-  t->closed = true;
-  free_if_closed(t);
+  api_smap_clear(&t->counts, free);
+  t->api->triggers = NULL;
+}
+
+int triggers_open(struct api *api, struct err *err) {
+  static const struct worker_ops ops = {.run = on_timer, .stored = on_made, .stop = stop};
+  struct triggers *t = api->triggers = worker_new(api, sizeof *t, &ops);
+  t->api = api;
+  t->http = http_client_new(api->loop, err);
+  worker_run_in(&t->worker, EVERY);
+  return t->http ? 0 : -1;
 }

@@ -6,9 +6,7 @@
 
 #include "orca-apiserver/rest/api.h"
 
-struct triggers;
-struct triggers *triggers_open(struct api *api, struct err *err);
-void triggers_close(struct triggers *t);
+int triggers_open(struct api *api, struct err *err);
 
 /* Since this process started, of messages that it has delivered itself. */
 struct trigger_counts {

@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/site_certs.h"
+#include "orca-apiserver/state/records.h"
 
 static void domain_json(const char *domain, const char *route, unsigned port, bool https, struct api_json *json) {
   char url[512], of_port[8] = "";
@@ -16,10 +17,8 @@ static void domain_json(const char *domain, const char *route, unsigned port, bo
 }
 
 static void host_port_json(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__PortMap *port, struct api_json *json) {
-  size_t count;
-  const struct api_smap_entry *list = api_cache_of_service(cache, API_INSTANCES, spec->project, spec->name, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Instance *instance = API_MSG(&list[i], Model__Instance);
+  struct api_records list = api_records_of(cache, API_INSTANCES, spec->project, spec->name);
+  for (const Model__Instance *instance; (instance = api_next(&list));) {
     const Model__Node *node = api_cache_node(cache, PB_STR(instance->node), NULL);
     char text[128], last[16] = "";
     if (!node || instance->job || instance->desired != MODEL__DESIRED__DESIRED_RUN)

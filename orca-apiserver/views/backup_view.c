@@ -43,10 +43,7 @@ void backup_json(const struct backups *backups, const Model__Backup *b, struct a
   api_json_time(json, "ended", b->ended_ms);
   api_json_str(json, "error", PB_STR(b->error));
   api_json_str(json, "node", PB_STR(b->node));
-  api_json_array(json, "volumes");
-  for (size_t i = 0; i < b->n_volumes; i++)
-    api_json_str(json, NULL, b->volumes[i]);
-  api_json_array_end(json);
+  api_json_strings(json, "volumes", b->volumes, b->n_volumes);
   copies_json(b, json);
   api_json_u64(json, "size", b->size);
   api_json_u64(json, "added", b->added);

@@ -8,6 +8,7 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/state/failed_output.h"
 #include "orca-apiserver/state/job_runs.h"
@@ -308,11 +309,9 @@ void api_explain_json(const struct api_cache *cache, const struct api_stats *sta
     dependency_json(cache, stats, project, PB_STR(v.spec->depends_on[i]), json);
   api_json_array_end(json);
   route_json(table, id, v.spec, json);
-  size_t count;
-  const struct api_smap_entry *list = api_cache_of_service(cache, API_INSTANCES, project, name, &count);
+  struct api_records list = api_records_of(cache, API_INSTANCES, project, name);
   api_json_array(json, "instances");
-  for (size_t i = 0; i < count; i++) {
-    const Model__Instance *instance = API_MSG(&list[i], Model__Instance);
+  for (const Model__Instance *instance; (instance = api_next(&list));) {
     const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
     char why[API_WHY_MAX];
     instance_id(id, project, name, instance->number);
@@ -335,16 +334,14 @@ void api_explain_json(const struct api_cache *cache, const struct api_stats *sta
 #define EXPLAINED_RUNS 3u
 
 void api_explain_job_json(const struct api_cache *cache, const Model__Job *job, struct api_json *json) {
-  size_t count;
   api_json_object(json, "job");
   api_job_json(cache, job, EXPLAINED_RUNS, true, json);
   api_json_object_end(json);
   const Model__JobRun *last = api_last_run(cache, PB_STR(job->project), PB_STR(job->name), true);
   api_json_u64(json, "last_run", last ? last->number : 0);
-  const struct api_smap_entry *list = api_cache_of_service(cache, API_INSTANCES, PB_STR(job->project), PB_STR(job->name), &count);
+  struct api_records list = api_records_of(cache, API_INSTANCES, PB_STR(job->project), PB_STR(job->name));
   api_json_array(json, "instances");
-  for (size_t i = 0; i < count; i++) {
-    const Model__Instance *instance = API_MSG(&list[i], Model__Instance);
+  for (const Model__Instance *instance; (instance = api_next(&list));) {
     const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
     char id[INSTANCE_ID_MAX];
     instance_id(id, PB_STR(job->project), PB_STR(job->name), instance->number);

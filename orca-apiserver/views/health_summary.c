@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/site_certs.h"
+#include "orca-apiserver/state/records.h"
 
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
 #define EXPIRY_WRONG_DAYS 7
@@ -110,10 +111,9 @@ static void of_proxies(struct health_summary *h, const struct route_table *table
 }
 
 void health_summary_cluster(struct health_summary *h, const struct api_cache *cache, const struct route_table *table) {
-  size_t count;
-  const struct api_smap_entry *nodes = api_cache_all(cache, API_NODES, &count);
-  for (size_t i = 0; i < count; i++)
-    of_node(h, cache, PB_STR(API_MSG(&nodes[i], Model__Node)->name));
+  struct api_records nodes = api_records(cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&nodes));)
+    of_node(h, cache, PB_STR(node->name));
   if (!api_cache_object(cache, API_LEADER, KEY_SCHEDULER_LEADER))
     health_summary_add(h, 92, "no scheduler leads: nothing new is placed");
   if (table)

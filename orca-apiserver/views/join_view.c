@@ -6,11 +6,9 @@
 
 /* The masters that the node speaks to: all but itself. */
 static void masters_json(const struct api *api, const char *node, struct api_json *json) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&api->cache, API_MASTERS, &count);
+  struct api_records all = api_records(&api->cache, API_MASTERS);
   api_json_array(json, "masters");
-  for (size_t i = 0; i < count; i++) {
-    const Model__Master *master = API_MSG(&all[i], Model__Master);
+  for (const Model__Master *master; (master = api_next(&all));) {
     if (strcmp(PB_STR(master->name), node) == 0)
       continue;
     api_json_object(json, NULL);

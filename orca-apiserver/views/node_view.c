@@ -27,13 +27,11 @@ static void node_reason(const Model__NodeStatus *status, char out[256]) {
 
 size_t api_instances_on(const struct api_request *r, const char *node) {
   const struct api_cache *cache = &r->api->cache;
-  size_t count, on = 0;
-  const struct api_smap_entry *all = api_cache_all(cache, API_INSTANCES, &count);
+  size_t on = 0;
+  struct api_records all = api_records(cache, API_INSTANCES);
   bool limited = api_auth_is_limited(cache, &r->who);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Instance *instance = API_MSG(&all[i], Model__Instance);
+  for (const Model__Instance *instance; (instance = api_next(&all));)
     on += strcmp(PB_STR(instance->node), node) == 0 && (!limited || api_auth_sees(cache, &r->who, PB_STR(instance->project)));
-  }
   return on;
 }
 

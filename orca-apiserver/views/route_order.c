@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 
 #define ORDER_MAX 200 /* paths that are listed */
@@ -39,9 +40,9 @@ static bool shares_domain(const Node__Route *a, const Node__Route *b) {
 }
 
 void api_route_order_json(const struct route_table *table, const Node__Route *route, struct api_json *json) {
-  struct path *list = calloc(ORDER_MAX, sizeof *list);
+  struct path *list = xcalloc(ORDER_MAX, sizeof *list);
   size_t count = 0, others = 0;
-  for (size_t i = 0; list && i < table->routes.count; i++) {
+  for (size_t i = 0; i < table->routes.count; i++) {
     const Node__Route *r = route_table_get(table, table->routes.list[i].key);
     if (!r || (r != route && !shares_domain(r, route)))
       continue;

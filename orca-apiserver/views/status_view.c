@@ -192,8 +192,7 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
   if (current && v->rollout->stable_revision &&
       (v->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK || v->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK))
     v->revision = v->rollout->stable_revision;
-  const Model__Revision *revision = api_cache_revision(cache, project, name, v->revision);
-  v->spec = revision ? revision->spec : NULL;
+  v->spec = api_spec(cache, project, name, v->revision);
 
   struct instances all = instances_of(cache, stats, project, name);
   v->instances = all.instances.list;
@@ -463,7 +462,7 @@ static void instance_json(const struct one *one, struct api_json *json) {
   api_json_object_end(json);
 }
 
-static void spec_json(const Model__ServiceSpec *spec, struct api_json *json) {
+void api_view_spec_json(const Model__ServiceSpec *spec, struct api_json *json) {
   json_t *tree = spec ? spec_service_to_json(spec) : NULL;
   char *text = tree ? json_dumps(tree, JSON_COMPACT) : NULL;
   if (text)
@@ -495,7 +494,7 @@ void api_view_detail_json(const struct api_cache *cache, const struct api_stats 
   api_json_time(json, "created", service->created_ms);
   api_json_time(json, "updated", service->updated_ms);
   api_json_object_end(json);
-  spec_json(v.spec, json);
+  api_view_spec_json(v.spec, json);
   api_view_revisions_json(cache, service, false, json);
   api_view_instances_json(cache, stats, project, name, json);
   if (!v.rollout) {

@@ -41,5 +41,6 @@ void api_view_instances_json(const struct api_cache *cache, const struct api_sta
                              struct api_json *json);
 /* Writes the revisions; changes: with the differences from the previous one. */
 void api_view_revisions_json(const struct api_cache *cache, const Model__Service *service, bool changes, struct api_json *json);
+void api_view_spec_json(const Model__ServiceSpec *spec, struct api_json *json); /* the key "spec", as POST /deploy takes it; null for NULL */
 
 #endif

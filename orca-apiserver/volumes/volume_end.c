@@ -4,9 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/rest/calls.h"
 
 #define TEXT_MAX ((size_t)4096)
 #define LINE_MAX_BYTES ((size_t)64 << 10)
@@ -17,10 +19,9 @@ void volume_end_init(struct volume_end *end, struct api *api, const char *node, 
 }
 
 void volume_end_fini(struct volume_end *end) {
-  struct bus_call *const calls[] = {end->input, end->run, end->holder};
-  for (size_t i = 0; i < sizeof calls / sizeof *calls; i++)
-    if (calls[i])
-      bus_call_cancel(calls[i]);
+  bus_call_cancel(end->input);
+  bus_call_cancel(end->run);
+  bus_call_cancel(end->holder);
   end->input = end->run = end->holder = NULL;
   buf_free(&end->text);
   buf_free(&end->line);
@@ -47,8 +48,7 @@ static void on_holder_item(void *arg, const uint8_t *body, size_t len) {
     end->changed(end->arg);
   else
     fail(end, error);
-  if (item)
-    node__item__free_unpacked(item, NULL);
+  pb_free(item);
 }
 
 static void on_holder_done(void *arg, const uint8_t *body, size_t len) {
@@ -71,33 +71,24 @@ int volume_end_open(struct volume_end *end, const char *project, const struct ap
   static const struct bus_call_ops ops = {.done = on_holder_done, .failed = on_holder_failed, .item = on_holder_item};
   struct bus_conn *conn = end->api->gateway ? gateway_agent(end->api->gateway, end->node) : NULL;
   Node__RunBackup task = NODE__RUN_BACKUP__INIT;
-  Node__Call call = NODE__CALL__INIT;
-  Node__BackupVolume *list = calloc(volumes->count + 1, sizeof *list), **pointers = calloc(volumes->count + 1, sizeof(Node__BackupVolume *));
-  int rc = -1;
   end->busy = false;
   if (!conn)
-    err_set(err, ERR_UNAVAILABLE, "the agent of node %s is not connected", end->node);
-  else if (!list || !pointers)
-    err_set(err, ERR_MEMORY, "no memory to copy volumes");
-  else {
-    for (size_t i = 0; i < volumes->count; i++) {
-      node__backup_volume__init(&list[i]);
-      list[i].name = volumes->list[i].key;
-      pointers[i] = &list[i];
-    }
-    PB_SET(&task, work, write ? NODE__BACKUP_WORK__WORK_RESTORE : NODE__BACKUP_WORK__WORK_BACKUP);
-    PB_SET(&task, hold, true);
-    task.project = (char *)(uintptr_t)project;
-    task.volumes = pointers;
-    task.n_volumes = volumes->count;
-    call.body_case = NODE__CALL__BODY_RUN_BACKUP;
-    call.run_backup = &task;
-    end->holder = bus_call(conn, &call.base, 0, &ops, end);
-    rc = end->holder ? 0 : err_set(err, ERR_MEMORY, "no memory to copy volumes");
+    return err_set(err, ERR_UNAVAILABLE, "the agent of node %s is not connected", end->node);
+  Node__BackupVolume *list = xcalloc(volumes->count, sizeof *list), **pointers = xcalloc(volumes->count, sizeof *pointers);
+  for (size_t i = 0; i < volumes->count; i++) {
+    node__backup_volume__init(&list[i]);
+    list[i].name = volumes->list[i].key;
+    pointers[i] = &list[i];
   }
+  PB_SET(&task, work, write ? NODE__BACKUP_WORK__WORK_RESTORE : NODE__BACKUP_WORK__WORK_BACKUP);
+  PB_SET(&task, hold, true);
+  task.project = PB_BORROW(project);
+  task.volumes = pointers;
+  task.n_volumes = volumes->count;
+  end->holder = bus_call(conn, NODE_CALL(RUN_BACKUP, run_backup, &task), 0, &ops, end);
   free(list);
   free(pointers);
-  return rc;
+  return 0;
 }
 
 /* ---- its programs ---- */
@@ -157,19 +148,14 @@ static void send_on(struct volume_end *from, const ProtobufCBinaryData *data, bo
   struct volume_end *to = from->to;
   struct bus_conn *conn = to->running ? gateway_agent(to->api->gateway, to->node) : NULL;
   Node__ExecInput input = NODE__EXEC_INPUT__INIT;
-  Node__Call call = NODE__CALL__INIT;
   if (!conn)
     return;
   PB_SET(&input, session, to->session);
   if (data)
     PB_SET(&input, data, *data);
   PB_SET(&input, eof, eof);
-  call.body_case = NODE__CALL__BODY_EXEC_INPUT;
-  call.exec_input = &input;
-  to->input = bus_call(conn, &call.base, 0, &ops, from);
-  if (!to->input)
-    fail(to, "no memory to copy volumes");
-  else if (from->run)
+  to->input = bus_call(conn, NODE_CALL(EXEC_INPUT, exec_input, &input), 0, &ops, from);
+  if (from->run)
     bus_call_hold(from->run);
 }
 
@@ -195,8 +181,7 @@ static void on_run_item(void *arg, const uint8_t *body, size_t len) {
       end->changed(end->arg);
     }
   }
-  if (item)
-    node__item__free_unpacked(item, NULL);
+  pb_free(item);
 }
 
 static void on_run_done(void *arg, const uint8_t *body, size_t len) {
@@ -217,32 +202,27 @@ static void on_run_failed(void *arg, const struct err *why) {
 int volume_end_run(struct volume_end *end, const char *const *argv, bool with_input, struct err *err) {
   static const struct bus_call_ops ops = {.done = on_run_done, .failed = on_run_failed, .item = on_run_item};
   struct bus_conn *conn = gateway_agent(end->api->gateway, end->node);
-  char *words[VOLUME_END_WORDS_MAX];
   Node__StartExec start = NODE__START_EXEC__INIT;
-  Node__Call call = NODE__CALL__INIT;
   if (!conn)
     return err_set(err, ERR_UNAVAILABLE, "the agent of node %s is not connected", end->node);
-  if (end->run)
-    bus_call_cancel(end->run);
+  bus_call_cancel(end->run);
   end->run = NULL;
-  for (; argv[start.n_argv] && start.n_argv < VOLUME_END_WORDS_MAX; start.n_argv++)
-    words[start.n_argv] = (char *)(uintptr_t)argv[start.n_argv];
-  start.argv = words;
+  while (argv[start.n_argv] && start.n_argv < VOLUME_END_WORDS_MAX)
+    start.n_argv++;
+  start.argv = PB_BORROW(argv);
   if (crypto_random(&end->session, sizeof end->session, err) < 0)
     return -1;
   end->session |= 1;
   PB_SET(&start, session, end->session);
   PB_SET(&start, stdin, with_input);
   PB_SET(&start, volumes, true);
-  call.body_case = NODE__CALL__BODY_START_EXEC;
-  call.start_exec = &start;
   buf_reset(&end->text);
   buf_reset(&end->line);
   memset(end->digest, 0, sizeof end->digest);
   end->lines = end->bytes = 0;
   end->errors[0] = 0;
   end->exit_code = -1;
-  end->run = bus_call(conn, &call.base, 0, &ops, end);
-  end->running = end->run != NULL;
-  return end->run ? 0 : err_set(err, ERR_MEMORY, "no memory to copy volumes");
+  end->run = bus_call(conn, NODE_CALL(START_EXEC, start_exec, &start), 0, &ops, end);
+  end->running = true;
+  return 0;
 }

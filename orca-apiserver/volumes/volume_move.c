@@ -5,10 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/volumes/volume_end.h"
 
 #define PAUSED_WITH "volume " /* begins Service.paused_with of services that a move has stopped */
@@ -69,51 +71,27 @@ struct volume_move {
   unsigned opened;
   char error[600];
   struct loop_timer timer;
-  struct volume_move *next;
 };
 
 /* ---- which copy is in use ---- */
 
 bool volume_is_old(const Model__Node *node, const char *volume) {
-  for (size_t i = 0; node && i < node->n_old_volumes; i++)
-    if (strcmp(node->old_volumes[i], volume) == 0)
-      return true;
-  return false;
-}
-
-static bool has_volume(const Model__NodeStatus *status, const char *volume) {
-  for (size_t i = 0; status && i < status->n_volumes; i++)
-    if (strcmp(status->volumes[i], volume) == 0)
-      return true;
-  return false;
+  return node && names_contain(node->old_volumes, node->n_old_volumes, volume);
 }
 
 const char *volume_node(const struct api_cache *cache, const char *volume) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_NODE_STATUS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__NodeStatus *status = API_MSG(&all[i], Model__NodeStatus);
-    if (has_volume(status, volume) && !volume_is_old(api_cache_node(cache, PB_STR(status->name), NULL), volume))
+  struct api_records all = api_records(cache, API_NODE_STATUS);
+  for (const Model__NodeStatus *status; (status = api_next(&all));)
+    if (names_contain(status->volumes, status->n_volumes, volume) && !volume_is_old(api_cache_node(cache, PB_STR(status->name), NULL), volume))
       return PB_STR(status->name);
-  }
   return "";
 }
 
 /* ---- what moves together ---- */
 
-static const Model__ServiceSpec *spec_of(const struct api_cache *cache, const Model__Service *s) {
-  const Model__Revision *revision = api_cache_revision(cache, PB_STR(s->project), PB_STR(s->name), s->revision);
-  return revision ? revision->spec : NULL;
-}
-
-static bool is_in(const struct api_smap *map, const char *key) {
-  size_t at = api_smap_lower(map, key);
-  return at < map->count && strcmp(map->list[at].key, key) == 0;
-}
-
 static bool uses_one(const struct volume_move *m, const Model__ServiceSpec *spec) {
   for (size_t i = 0; i < spec->n_volumes; i++)
-    if (is_in(&m->volumes, PB_STR(spec->volumes[i]->source)))
+    if (api_smap_has(&m->volumes, PB_STR(spec->volumes[i]->source)))
       return true;
   return false;
 }
@@ -122,30 +100,27 @@ static void add_service(struct volume_move *m, const Model__Service *s, const Mo
   const char *pinned = spec->placement ? PB_STR(spec->placement->node) : "";
   if (*pinned && strcmp(pinned, m->to) != 0)
     spec_fault_add(faults, "", 0, 0, s->name, "its [service.placement] wants node %s", pinned);
-  if (!api_smap_slot(&m->services, s->name))
-    spec_fault_add(faults, "", 0, 0, "", "out of memory");
+  api_smap_slot(&m->services, s->name);
   for (size_t i = 0; i < spec->n_volumes; i++) {
     const Model__Volume *v = spec->volumes[i];
     if (PB_GET(v, shared, false))
       continue;
     if (v->n_options || (*PB_STR(v->driver) && strcmp(v->driver, "local") != 0))
       spec_fault_add(faults, "", 0, 0, PB_STR(v->source), "a volume with a driver or options of its own can't be moved");
-    else if (!api_smap_slot(&m->volumes, PB_STR(v->source)))
-      spec_fault_add(faults, "", 0, 0, "", "out of memory");
+    else
+      api_smap_slot(&m->volumes, PB_STR(v->source));
   }
 }
 
 /* All services that use one of the volumes, and all volumes of those: a service runs where all of its volumes are. */
 static void gather(struct volume_move *m, struct spec_faults *faults) {
   const struct api_cache *cache = &m->api->cache;
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
   for (size_t before = SIZE_MAX; before != m->services.count;) {
     before = m->services.count;
-    for (size_t i = 0; i < count; i++) {
-      const Model__Service *s = API_MSG(&all[i], Model__Service);
-      const Model__ServiceSpec *spec = spec_of(cache, s);
-      if (spec && strcmp(PB_STR(s->project), m->project) == 0 && !is_in(&m->services, s->name) && uses_one(m, spec))
+    struct api_records all = api_records(cache, API_SERVICES);
+    for (const Model__Service *s; (s = api_next(&all));) {
+      const Model__ServiceSpec *spec = api_service_spec(cache, s);
+      if (spec && strcmp(PB_STR(s->project), m->project) == 0 && !api_smap_has(&m->services, s->name) && uses_one(m, spec))
         add_service(m, s, spec, faults);
     }
   }
@@ -153,17 +128,13 @@ static void gather(struct volume_move *m, struct spec_faults *faults) {
 
 static void check_target(const struct volume_move *m, struct spec_faults *faults) {
   const Model__Node *node = api_cache_node(&m->api->cache, m->to, NULL);
-  const Model__NodeStatus *status = api_cache_node_status(&m->api->cache, m->to);
-  bool allowed = node && !node->n_projects;
-  for (size_t i = 0; node && i < node->n_projects; i++)
-    allowed |= strcmp(node->projects[i], m->project) == 0;
   if (!node)
     spec_fault_add(faults, "", 0, 0, "node", "there is no node %s", m->to);
-  else if (!status || status->state != MODEL__NODE_STATE__NODE_READY)
+  else if (!api_node_is_ready(&m->api->cache, m->to))
     spec_fault_add(faults, "", 0, 0, "node", "%s is not ready", m->to);
   else if (PB_GET(node, drain, false))
     spec_fault_add(faults, "", 0, 0, "node", "%s is being drained", m->to);
-  if (node && !allowed)
+  if (node && !node_takes_project(node, m->project))
     spec_fault_add(faults, "", 0, 0, "node", "%s is not for project %s", m->to, m->project);
   if (strcmp(m->from, m->to) == 0)
     spec_fault_add(faults, "", 0, 0, "node", "the volume is on %s already", m->to);
@@ -202,49 +173,35 @@ static void on_committed(void *arg, bool succeeded, uint64_t revision, const str
   api_wait_for_revision(m->api, revision, 5 * NS_PER_SEC, on_seen, m);
 }
 
-static void commit(struct volume_move *m, struct storec_txn *txn) {
-  m->committing = true;
-  m->api->commit(m->api->commit_arg, txn, on_committed, m);
-}
-
 /* Adds the volumes to the old ones of a node, or removes them. */
 static int mark_volumes(const struct volume_move *m, const char *name, bool old, struct storec_txn *txn) {
   uint64_t mod;
-  char key[KEY_MAX], id[200];
   const Model__Node *node = api_cache_node(&m->api->cache, name, &mod);
   if (!node)
     return -1;
   Model__Node copy = *node; /* shares its texts */
-  char **list = calloc(node->n_old_volumes + m->volumes.count + 1, sizeof(char *));
-  int rc = list ? 0 : -1;
+  char **list = xcalloc(node->n_old_volumes + m->volumes.count + 1, sizeof(char *));
   copy.n_old_volumes = 0;
   copy.old_volumes = list;
-  for (size_t i = 0; list && i < node->n_old_volumes; i++) {
+  for (size_t i = 0; i < node->n_old_volumes; i++) {
     const char *slash = strchr(node->old_volumes[i], '/');
     bool ours = slash && strncmp(node->old_volumes[i], m->project, (size_t)(slash - node->old_volumes[i])) == 0 &&
-                strlen(m->project) == (size_t)(slash - node->old_volumes[i]) && is_in(&m->volumes, slash + 1);
+                strlen(m->project) == (size_t)(slash - node->old_volumes[i]) && api_smap_has(&m->volumes, slash + 1);
     if (!ours)
       list[copy.n_old_volumes++] = node->old_volumes[i];
   }
   size_t kept = copy.n_old_volumes;
-  for (size_t i = 0; list && old && i < m->volumes.count; i++) {
-    snprintf(id, sizeof id, "%s/%s", m->project, m->volumes.list[i].key);
-    if ((list[copy.n_old_volumes] = strdup(id)))
-      copy.n_old_volumes++;
-    else
-      rc = -1;
-  }
-  key_named(key, KEY_NODES, name);
-  storec_if_mod_revision(txn, key, mod);
-  storec_put_message(txn, key, &copy.base, 0);
+  for (size_t i = 0; old && i < m->volumes.count; i++)
+    list[copy.n_old_volumes++] = xasprintf("%s/%s", m->project, m->volumes.list[i].key);
+  api_put(txn, API_NODES, name, mod, &copy.base);
   for (size_t i = kept; i < copy.n_old_volumes; i++)
     free(list[i]);
   free(list);
-  return rc;
+  return 0;
 }
 
-static int put_services(const struct volume_move *m, bool stop, struct storec_txn *txn) {
-  char key[KEY_MAX], with[200];
+static void put_services(const struct volume_move *m, bool stop, struct storec_txn *txn) {
+  char with[200];
   snprintf(with, sizeof with, PAUSED_WITH "%s/%s", m->project, m->volumes.list[0].key);
   for (size_t i = 0; i < m->services.count; i++) {
     uint64_t mod;
@@ -256,11 +213,8 @@ static int put_services(const struct volume_move *m, bool stop, struct storec_tx
     PB_SET(&copy, stopped, stop);
     PB_SET(&copy, updated_ms, api_now_ms(m->api));
     copy.paused_with = stop ? with : NULL;
-    key_service(key, KEY_SERVICES, m->project, s->name);
-    storec_if_mod_revision(txn, key, mod);
-    storec_put_message(txn, key, &copy.base, 0);
+    api_put_service(txn, mod, &copy);
   }
-  return 0;
 }
 
 static void change(struct volume_move *m) {
@@ -269,18 +223,17 @@ static void change(struct volume_move *m) {
   bool undo = m->error[0];
   if (rc == 0 && m->step == MARK)
     rc = mark_volumes(m, m->to, true, txn);
-  if (rc == 0 && m->step == STOP)
-    rc = put_services(m, true, txn);
   if (rc == 0 && m->step == SWITCH && !undo) {
     rc = mark_volumes(m, m->to, false, txn) < 0 || mark_volumes(m, m->from, true, txn) < 0 ? -1 : 0;
     for (size_t i = 0; i < m->services.count; i++)
       api_service_event(m->api, txn, m->request, "volume.moved", m->project, m->services.list[i].key, "its volumes are on %s now, not on %s", m->to,
                         m->from);
   }
-  if (rc == 0 && m->step == SWITCH)
-    rc = put_services(m, false, txn);
+  if (rc == 0 && m->step != MARK)
+    put_services(m, m->step == STOP, txn);
   if (rc == 0) {
-    commit(m, txn);
+    m->committing = true;
+    api_commit(m->api, txn, on_committed, m);
     return;
   }
   storec_txn_free(txn);
@@ -491,9 +444,7 @@ static enum api_piece fill_events(void *arg, struct buf *out) {
   if (!m->ended && strcmp(step_texts[m->told], step_texts[m->step]) == 0)
     return API_PIECE_NONE;
   m->told = m->step;
-  buf_printf(out, "event: %s\ndata: ", !m->ended ? "step" : m->error[0] ? "failed" : "done");
-  struct api_json json = {.out = out};
-  api_json_object(&json, NULL);
+  struct api_json json = api_event_begin(out, !m->ended ? "step" : m->error[0] ? "failed" : "done");
   if (m->ended && m->error[0]) {
     api_json_str(&json, "error", m->error);
   } else if (!m->ended) {
@@ -508,8 +459,7 @@ static enum api_piece fill_events(void *arg, struct buf *out) {
     api_json_u64(&json, "bytes", m->copied);
     api_json_u64(&json, "stopped_ms", (uint64_t)m->interruption_ms);
   }
-  api_json_object_end(&json);
-  buf_add_str(out, "\n\n");
+  api_event_end(&json);
   return m->ended ? API_PIECE_LAST : API_PIECE_SOME;
 }
 
@@ -590,12 +540,8 @@ void volume_move_start(struct api_request *r, const char *project, const char *v
   static const struct api_stream_ops ops = {.fill = fill_events, .free = on_request_over};
   struct spec_faults faults = {0};
   char id[200];
-  struct volume_move *m = calloc(1, sizeof *m);
-  if (!m || !api_smap_slot(&m->volumes, volume)) {
-    free(m);
-    api_fail_with(r, ERR_MEMORY, "no memory to move a volume");
-    return;
-  }
+  struct volume_move *m = xcalloc(1, sizeof *m);
+  api_smap_slot(&m->volumes, volume);
   m->api = r->api;
   m->told = OVER;
   m->timer = (struct loop_timer){.cb = go_on, .arg = m};
@@ -630,43 +576,33 @@ void volume_move_start(struct api_request *r, const char *project, const char *v
 /* Whether a container runs on the node with the volume, PROJECT/NAME. */
 static bool runs_with(const struct api_cache *cache, const char *node, const char *volume) {
   const char *slash = strchr(volume, '/');
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_INSTANCES, &count);
-  for (size_t i = 0; slash && i < count; i++) {
-    const Model__Instance *instance = API_MSG(&all[i], Model__Instance);
+  struct api_records all = api_records(cache, API_INSTANCES);
+  for (const Model__Instance *instance; slash && (instance = api_next(&all));) {
     const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
     const char *project = PB_STR(instance->project);
     if (strcmp(PB_STR(instance->node), node) != 0 || !status || status->phase != MODEL__PHASE__PHASE_RUNNING ||
         strlen(project) != (size_t)(slash - volume) || strncmp(project, volume, strlen(project)) != 0)
       continue;
-    const Model__Revision *revision = api_cache_revision(cache, project, PB_STR(instance->service), instance->revision);
-    for (size_t k = 0; revision && revision->spec && k < revision->spec->n_volumes; k++)
-      if (strcmp(PB_STR(revision->spec->volumes[k]->source), slash + 1) == 0)
-        return true;
+    if (api_spec_volume(api_spec(cache, project, instance->service, instance->revision), slash + 1))
+      return true;
   }
   return false;
 }
 
 /* The copy in use was lost with its node, and a service has begun again with the old one, or with a new volume of that name. */
 static bool use_old_copies(struct api *api) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&api->cache, API_NODES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Node *node = API_MSG(&all[i], Model__Node);
+  struct api_records all = api_records(&api->cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&all));) {
     for (size_t k = 0; k < node->n_old_volumes; k++) {
       if (!runs_with(&api->cache, PB_STR(node->name), node->old_volumes[k]))
         continue;
       Model__Node *copy = (Model__Node *)(void *)pb_clone(&node->base);
-      struct storec_txn *txn = copy ? storec_txn_new() : NULL;
-      if (txn) {
-        free(copy->old_volumes[k]);
-        copy->old_volumes[k] = copy->old_volumes[--copy->n_old_volumes];
-        storec_if_mod_revision(txn, all[i].key, ((const struct api_object *)all[i].value)->mod);
-        storec_put_message(txn, all[i].key, &copy->base, 0);
-        api->commit(api->commit_arg, txn, api_ignore_commit, NULL);
-      }
-      if (copy)
-        model__node__free_unpacked(copy, NULL);
+      struct storec_txn *txn = storec_txn_new();
+      free(copy->old_volumes[k]);
+      copy->old_volumes[k] = copy->old_volumes[--copy->n_old_volumes];
+      api_put_at(txn, all.key, all.mod, &copy->base);
+      api_commit(api, txn, api_ignore_commit, NULL);
+      pb_free(copy);
       return true;
     }
   }
@@ -674,25 +610,20 @@ static bool use_old_copies(struct api *api) {
 }
 
 void volume_moves_recover(struct api *api) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&api->cache, API_SERVICES, &count);
+  struct api_records all = api_records(&api->cache, API_SERVICES);
   if (use_old_copies(api))
     return;
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
+  for (const Model__Service *s; (s = api_next(&all));) {
     if (strncmp(PB_STR(s->paused_with), PAUSED_WITH, strlen(PAUSED_WITH)) != 0 || s->updated_ms + RECOVER_MS > api_now_ms(api))
       continue;
     struct storec_txn *txn = storec_txn_new();
     Model__Service copy = *s; /* shares its texts */
-    if (!txn)
-      return;
     copy.has_paused = copy.paused = 0;
     copy.has_stopped = copy.stopped = 0;
     copy.paused_with = NULL;
-    storec_if_mod_revision(txn, all[i].key, ((const struct api_object *)all[i].value)->mod);
-    storec_put_message(txn, all[i].key, &copy.base, 0);
+    api_put_at(txn, all.key, all.mod, &copy.base);
     api_service_event(api, txn, NULL, "service.resumed", s->project, s->name, "the move of its volume was interrupted: it runs again, where it was");
-    api->commit(api->commit_arg, txn, api_ignore_commit, NULL);
+    api_commit(api, txn, api_ignore_commit, NULL);
     return; /* the next one in the next round */
   }
 }

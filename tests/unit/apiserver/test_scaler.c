@@ -3,6 +3,7 @@
 
 #include <time.h>
 
+#include "orca-apiserver/rest/worker.h"
 #include "orca-apiserver/scale/scaler.h"
 
 #define SERVICES 1000
@@ -59,10 +60,10 @@ static void put_scaled(struct world *w, const char *name, uint32_t percent) {
 
 static void scales_what_is_loaded(void **state) {
   struct world *w = *state;
-  struct err err;
   put_scaled(w, "busy", 90);
   put_scaled(w, "calm", 40);
-  struct scaler *scaler = scaler_open(&w->api, &err);
+  scaler_open(&w->api);
+  struct scaler *scaler = w->api.scaler;
   assert_non_null(scaler);
   w->api.wake_scaler(scaler);
   assert_int_equal(w->commits, 0); /* this master does not lead */
@@ -75,12 +76,12 @@ static void scales_what_is_loaded(void **state) {
   assert_int_equal(api_cache_service(&w->api.cache, "shop", "calm", NULL)->replicas, 1);
   w->api.wake_scaler(scaler);
   assert_int_equal(w->commits, 1);
-  scaler_close(scaler);
+  workers_stop(&w->api);
+  workers_free(&w->api);
 }
 
 static void thousand_services(void **state) {
   struct world *w = *state;
-  struct err err;
   struct timespec a, b;
   const char *rounds = getenv("ORCA_ROUNDS");
   lead(w);
@@ -89,7 +90,8 @@ static void thousand_services(void **state) {
     snprintf(name, sizeof name, "s%04d", i);
     put_scaled(w, name, 40);
   }
-  struct scaler *scaler = scaler_open(&w->api, &err);
+  scaler_open(&w->api);
+  struct scaler *scaler = w->api.scaler;
   assert_non_null(scaler);
   long count = rounds ? strtol(rounds, NULL, 10) : 1;
   clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &a);
@@ -100,7 +102,8 @@ static void thousand_services(void **state) {
     printf("%d services: %.0f us for each round\n", SERVICES,
            ((double)(b.tv_sec - a.tv_sec) * 1e6 + (double)(b.tv_nsec - a.tv_nsec) / 1e3) / (double)count);
   assert_int_equal(w->commits, 0);
-  scaler_close(scaler);
+  workers_stop(&w->api);
+  workers_free(&w->api);
 }
 
 int main(void) {
