@@ -8,6 +8,7 @@
 #include "common/alloc.h"
 #include "common/log.h"
 #include "orca-agent/assets/assets.h"
+#include "orca-agent/gossip/gossip.h"
 #include "orca-agent/node/diagnose.h"
 #include "orca-agent/node/packages.h"
 #include "orca-agent/containers/agent_secrets.h"
@@ -167,6 +168,8 @@ int agent_open(struct agent *a, struct daemon *d, struct err *err) {
   snprintf(a->core.address, sizeof a->core.address, "%s", config->address);
   wasm_image_name(a->core.wasm_image);
   a->self = (struct docker_self){a->core.cluster_id, a->core.node};
+  a->gossip = gossip_open(d, gateway_report_failed_node, a);
+  a->addresses = addresses_open(a);
   agent_node_status_init(a);
   secret_files_open(&a->secret_files, config->run_dir, a->core.cluster8, a->core.node);
   if (!(a->files = files_open(config->state_dir, err)) || !(a->verdicts = verdicts_open(a, err)) || !(a->bus = daemon_bus(d, err)) ||
@@ -183,7 +186,7 @@ int agent_open(struct agent *a, struct daemon *d, struct err *err) {
   a->log_files = log_files_open(a);
   a->execs = exec_sessions_open(a);
   a->pipes = pipe_sessions_open(a);
-  if (!(a->wireguard = wireguard_open(a, err)) || !(a->addresses = addresses_open(a, err)))
+  if (!(a->wireguard = wireguard_open(a, err)))
     return -1;
   a->network = network_open(a);
   a->egress = egress_open(a);
@@ -216,6 +219,7 @@ void agent_close(struct agent *a) {
   network_close(a->network);
   egress_close(a->egress);
   addresses_close(a->addresses);
+  gossip_close(a->gossip);
   wireguard_close(a->wireguard);
   keeper_close(a->keeper);
   packages_close(a->packages);

@@ -30,6 +30,7 @@ struct agent {
   struct secret_files secret_files;
   struct agent_held *held_secrets; /* secrets of containers that are being created */
   struct gateway *gateway;
+  struct gossip *gossip;
   struct keeper_link *keeper;
   struct network *network;
   struct egress *egress;

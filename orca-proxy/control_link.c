@@ -200,8 +200,9 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     bus_fail(call, &err);
     return;
   }
-  if (said->body_case == NODE__CALL__BODY_WATCH_FIGURES) {
+  if (said->body_case == NODE__CALL__BODY_WATCH_FIGURES)
     control_stats_watch(c, said->watch_figures);
+  if (said->body_case == NODE__CALL__BODY_WATCH_FIGURES || said->body_case == NODE__CALL__BODY_PING) {
     Node__Done done = NODE__DONE__INIT;
     Node__Reply reply = NODE__REPLY__INIT;
     reply.body_case = NODE__REPLY__BODY_DONE;

@@ -122,7 +122,7 @@ static enum place_reason check_state(const struct place_node *node) {
   const Model__NodeStatus *status = node->status;
   if (!node->record)
     return PLACE_NOT_REGISTERED;
-  if (!status || PB_GET(status, state, MODEL__NODE_STATE__NODE_UNREACHABLE) != MODEL__NODE_STATE__NODE_READY)
+  if (!status || PB_GET(status, state, MODEL__NODE_STATE__NODE_UNREACHABLE) != MODEL__NODE_STATE__NODE_READY || PB_GET(status, suspected, 0))
     return PLACE_NOT_READY;
   if (!PB_GET(status, docker_ok, 0))
     return PLACE_DOCKER;

@@ -501,8 +501,8 @@ static bool same_volumes(const Model__NodeStatus *a, const Model__NodeStatus *b)
 /* Whether an instance that fits nowhere may fit now. */
 static bool room_changed(const Model__NodeStatus *a, const Model__NodeStatus *b) {
   return !a || !b || PB_GET(a, state, 0) != PB_GET(b, state, 0) || PB_GET(a, docker_ok, 0) != PB_GET(b, docker_ok, 0) ||
-         PB_GET(a, cpu_milli, 0) != PB_GET(b, cpu_milli, 0) || PB_GET(a, memory, 0) != PB_GET(b, memory, 0) ||
-         PB_GET(a, pids, 0) != PB_GET(b, pids, 0) || !same_volumes(a, b);
+         PB_GET(a, suspected, 0) != PB_GET(b, suspected, 0) || PB_GET(a, cpu_milli, 0) != PB_GET(b, cpu_milli, 0) ||
+         PB_GET(a, memory, 0) != PB_GET(b, memory, 0) || PB_GET(a, pids, 0) != PB_GET(b, pids, 0) || !same_volumes(a, b);
 }
 
 static bool is_unreachable(const Model__NodeStatus *status) {

@@ -15,6 +15,7 @@
 #include "orca-agent/forward/forwarder.h"
 #include "orca-agent/gc/cleaner.h"
 #include "orca-agent/gc/volume_removal.h"
+#include "orca-agent/gossip/gossip.h"
 #include "orca-agent/node/diagnose.h"
 #include "orca-agent/node/packages.h"
 #include "orca-agent/gateway/alone.h"
@@ -106,6 +107,8 @@ static void on_desired(struct gateway *g, Node__DesiredState *d) {
   set_live(g, true);
   follow_masters(g, d->masters);
   log_debug("desired state", "full", PB_GET(d, full, 0) ? "yes" : "no", "assigned", log_u64(d->n_assigned));
+  if (d->gossip)
+    gossip_follow(g->a->gossip, d->gossip);
   network_desired(g->a->network, d);
   agent_event(g->a, &ev);
   if (d->cluster) {
@@ -293,6 +296,19 @@ static void on_retry(void *arg) {
   if (!g->hello)
     send_hello(g);
   agent_notify_peers(g->a);
+}
+
+void gateway_report_failed_node(void *agent, const char *node) {
+  static const struct bus_call_ops ops = {0}; /* if no master hears it, the node's lease ends as it would without gossip */
+  const struct gateway *g = ((struct agent *)agent)->gateway;
+  Node__Suspect suspect = NODE__SUSPECT__INIT;
+  Node__Call call = NODE__CALL__INIT;
+  suspect.node = PB_BORROW(node);
+  call.body_case = NODE__CALL__BODY_SUSPECT;
+  call.suspect = &suspect;
+  struct bus_conn *conn;
+  for (size_t i = 0; (conn = master_links_connected(g->masters, i)); i++)
+    bus_call(conn, &call.base, REPORT_TIMEOUT, &ops, NULL);
 }
 
 /* ---- files ---- */
@@ -496,6 +512,14 @@ static struct bus_call *standby_hello(void *arg, struct bus_conn *conn, const st
 
 /* ---- requests of the masters ---- */
 
+static void reply_done(struct bus_call *call) {
+  Node__Done done = NODE__DONE__INIT;
+  Node__Reply reply = NODE__REPLY__INIT;
+  reply.body_case = NODE__REPLY__BODY_DONE;
+  reply.done = &done;
+  bus_reply(call, &reply.base);
+}
+
 static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, const uint8_t *body, size_t len) {
   struct gateway *g = arg;
   struct err err;
@@ -519,15 +543,10 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
   case NODE__CALL__BODY_READ_LOGS:
     log_streams_read(g->a->logs, call, said->read_logs);
     break;
-  case NODE__CALL__BODY_WATCH_FIGURES: {
+  case NODE__CALL__BODY_WATCH_FIGURES:
     usage_watch(g->a->usage, PB_GET(said->watch_figures, interval_ms, 0), PB_GET(said->watch_figures, for_ms, 0));
-    Node__Done done = NODE__DONE__INIT;
-    Node__Reply reply = NODE__REPLY__INIT;
-    reply.body_case = NODE__REPLY__BODY_DONE;
-    reply.done = &done;
-    bus_reply(call, &reply.base);
+    reply_done(call);
     break;
-  }
   case NODE__CALL__BODY_DIAGNOSE:
     diagnose(g->a, call);
     break;
@@ -537,17 +556,12 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
   case NODE__CALL__BODY_RUN_BACKUP:
     backup_run(g->a, call, said->run_backup);
     break;
-  case NODE__CALL__BODY_STEP_BACK: {
-    Node__Done done = NODE__DONE__INIT;
-    Node__Reply reply = NODE__REPLY__INIT;
-    reply.body_case = NODE__REPLY__BODY_DONE;
-    reply.done = &done;
+  case NODE__CALL__BODY_STEP_BACK:
     if (addresses_step_back(g->a->addresses, PB_STR(said->step_back->ip), PB_GET(said->step_back, for_ms, 0) * NS_PER_MS, &err) < 0)
       bus_fail(call, &err);
     else
-      bus_reply(call, &reply.base);
+      reply_done(call);
     break;
-  }
   case NODE__CALL__BODY_CLEAN_UP:
     if (said->clean_up->n_volumes)
       volume_removal_run(g->a, said->clean_up, call);
@@ -560,23 +574,10 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
   case NODE__CALL__BODY_FIND_VERSION:
     packages_find(g->a->packages, said->find_version, call);
     break;
-  case NODE__CALL__BODY_FIND_NEEDED:
-  case NODE__CALL__BODY_FETCH_IMAGE:
-  case NODE__CALL__BODY_AGENT_HELLO: /* requests to the gateway, not to agents */
-  case NODE__CALL__BODY_STATUS:
-  case NODE__CALL__BODY_GET_FILE:
-  case NODE__CALL__BODY_PROXY_HELLO:
-  case NODE__CALL__BODY_ROUTE_ACK:
-  case NODE__CALL__BODY_PROXY_STATS:
-  case NODE__CALL__BODY_SPANS:
-  case NODE__CALL__BODY_GET_SECRETS:
-  case NODE__CALL__BODY_GET_REGISTRY_LOGIN:
-  case NODE__CALL__BODY_SIGN_CERTIFICATE:
-  case NODE__CALL__BODY_SCHEDULER_HELLO:
-  case NODE__CALL__BODY_STANDBY_HELLO:
-  case NODE__CALL__BODY_PLAN:
-  case NODE__CALL__BODY__NOT_SET:
-  case _NODE__CALL__BODY__CASE_IS_INT_SIZE:
+  case NODE__CALL__BODY_PING:
+    reply_done(call);
+    break;
+  default:
     err_set(&err, ERR_UNSUPPORTED, "not a call for an agent");
     bus_fail(call, &err);
     break;

@@ -25,4 +25,7 @@ int gateway_get_secrets(struct gateway *g, const char *instance, uint64_t revisi
 typedef void gateway_login_fn(void *arg, const char *user, const char *password);
 int gateway_get_login(struct gateway *g, const char *image, gateway_login_fn *done, void *arg, struct err *err);
 
+/* Tells all masters that a node does not answer; a gossip_failed_fn. */
+void gateway_report_failed_node(void *agent, const char *node);
+
 #endif

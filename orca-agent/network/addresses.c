@@ -13,9 +13,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/subprocess.h"
+#include "orca-agent/gossip/gossip.h"
 #include "orca-agent/network/address_election.h"
 #include "orca-agent/network/device_of.h"
 #include "orca-agent/network/proxy_check.h"
@@ -49,9 +51,7 @@ struct addresses {
   struct shared **list;
   size_t count;
   struct rtnetlink *rtnetlink;
-  int fd; /* -1: closed */
-  struct loop_io io;
-  struct loop_timer beat;
+  struct loop_timer beat, heard;
   struct proxy_check proxy;
   bool proxy_answers;
 };
@@ -73,9 +73,9 @@ static void __attribute__((format(printf, 4, 5))) report(struct addresses *all, 
 /* The node's status lists what it has. */
 static void update_status(struct addresses *all) {
   Model__NodeStatus *status = &all->a->node;
-  char **list = calloc(all->count + 1, sizeof *list);
+  char **list = xcalloc(all->count + 1, sizeof *list);
   size_t count = 0;
-  for (size_t i = 0; list && i < all->count; i++)
+  for (size_t i = 0; i < all->count; i++)
     if (all->list[i]->election.holds)
       list[count++] = all->list[i]->ip;
   free(status->shared_addresses);
@@ -240,11 +240,11 @@ static bool is_able(const struct shared *s) {
 
 static void send_beat(struct addresses *all, uint32_t peer) {
   Node__AddressBeat beat = NODE__ADDRESS_BEAT__INIT;
-  Node__AddressState *states = calloc(all->count, sizeof *states), **list = calloc(all->count, sizeof *list);
+  Node__AddressState *states = xcalloc(all->count, sizeof *states), **list = xcalloc(all->count, sizeof *list);
   struct buf packed = BUF_INIT(MESSAGE_MAX);
   beat.cluster = all->a->core.cluster_id;
   beat.node = all->a->core.node;
-  for (size_t i = 0; states && list && i < all->count; i++) {
+  for (size_t i = 0; i < all->count; i++) {
     struct shared *s = all->list[i];
     bool is_peer = false;
     for (unsigned k = 0; k < s->election.count; k++)
@@ -258,9 +258,8 @@ static void send_beat(struct addresses *all, uint32_t peer) {
     list[beat.n_states++] = &states[i];
   }
   beat.states = list;
-  struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(all->a->daemon->config.port_gossip), .sin_addr.s_addr = htonl(peer)};
   if (beat.n_states && pb_pack(&beat.base, &packed) == 0)
-    (void)sendto(all->fd, packed.data, packed.len, MSG_DONTWAIT | MSG_NOSIGNAL, (const struct sockaddr *)&to, sizeof to); /* the next one follows */
+    gossip_send_datagram(all->a->gossip, peer, packed.data, packed.len);
   buf_free(&packed);
   free(states);
   free(list);
@@ -315,22 +314,18 @@ static void on_beat(struct addresses *all, const Node__AddressBeat *beat, uint32
     }
 }
 
-static void on_message(void *arg, uint32_t events) {
+static void on_message(void *arg, const uint8_t *data, size_t len, uint32_t from) {
   struct addresses *all = arg;
-  uint8_t data[MESSAGE_MAX];
-  struct sockaddr_in from;
-  (void)events;
-  for (int i = 0; i < 64; i++) {
-    socklen_t len = sizeof from;
-    ssize_t n = recvfrom(all->fd, data, sizeof data, MSG_DONTWAIT, (struct sockaddr *)&from, &len);
-    if (n < 0)
-      break;
-    Node__AddressBeat *beat = (Node__AddressBeat *)(void *)pb_unpack(&node__address_beat__descriptor, data, (size_t)n, NULL);
-    if (beat) {
-      on_beat(all, beat, ntohl(from.sin_addr.s_addr));
-      node__address_beat__free_unpacked(beat, NULL);
-    }
-  }
+  Node__AddressBeat *beat = (Node__AddressBeat *)(void *)pb_unpack(&node__address_beat__descriptor, data, len, NULL);
+  if (!beat)
+    return;
+  on_beat(all, beat, from);
+  pb_free(beat);
+  loop_timer_in(all->a->loop, &all->heard, 0); /* decides when all beats that wait are read */
+}
+
+static void decide_all(void *arg) {
+  struct addresses *all = arg;
   for (size_t i = 0; i < all->count; i++)
     decide(all->list[i]);
 }
@@ -350,8 +345,7 @@ static void check_proxy(struct addresses *all) {
 static void on_time(void *arg) {
   struct addresses *all = arg;
   check_proxy(all);
-  for (size_t i = 0; i < all->count; i++)
-    decide(all->list[i]);
+  decide_all(all);
   send_beats(all);
   loop_timer_in(all->a->loop, &all->beat, ELECTION_BEAT);
 }
@@ -385,9 +379,9 @@ static void add_candidate(struct shared *s, const Node__OverlayNode *node) {
 
 /* NULL: this node may not have it. */
 static struct shared *new_shared(struct addresses *all, const Node__Overlay *overlay, const Model__SharedAddress *from) {
-  struct shared *s = calloc(1, sizeof *s);
+  struct shared *s = xcalloc(1, sizeof *s);
   struct in_addr in;
-  if (!s || inet_pton(AF_INET, PB_STR(from->ip), &in) != 1) {
+  if (inet_pton(AF_INET, PB_STR(from->ip), &in) != 1) {
     free(s);
     return NULL;
   }
@@ -424,28 +418,10 @@ static void adopt(struct shared *s, struct shared *before) {
         s->election.others[i] = before->election.others[k];
 }
 
-static int open_socket(struct addresses *all, struct err *err) {
-  struct sockaddr_in own = {.sin_family = AF_INET, .sin_port = htons(all->a->daemon->config.port_gossip)};
-  int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0 || inet_pton(AF_INET, all->a->daemon->config.address, &own.sin_addr) != 1 || bind(fd, (const struct sockaddr *)&own, sizeof own) < 0 ||
-      loop_io_add(all->a->loop, &all->io, fd, EPOLLIN, err) < 0) {
-    int why = errno;
-    if (fd >= 0)
-      close(fd);
-    return err_errno(err, why, "UDP port %u", all->a->daemon->config.port_gossip);
-  }
-  all->fd = fd;
-  return 0;
-}
-
 void addresses_follow(struct addresses *all, const Node__Overlay *overlay) {
   size_t wanted = overlay ? overlay->n_addresses : 0, count = 0;
-  struct shared **list = calloc(wanted + 1, sizeof *list);
+  struct shared **list = xcalloc(wanted + 1, sizeof *list);
   struct err err;
-  if (!list) {
-    log_error("no memory for shared addresses");
-    return;
-  }
   for (size_t i = 0; i < wanted; i++) {
     struct shared *s = new_shared(all, overlay, overlay->addresses[i]), *before = NULL;
     for (size_t k = 0; s && k < all->count; k++)
@@ -467,7 +443,7 @@ void addresses_follow(struct addresses *all, const Node__Overlay *overlay) {
   all->list = list;
   all->count = count;
   update_status(all);
-  if (count && all->fd < 0 && open_socket(all, &err) < 0)
+  if (count && gossip_share_port(all->a->gossip, on_message, all, &err) < 0)
     log_error("shared addresses don't move: this node can't speak with the others", "error", err.msg);
   if (!count) {
     loop_timer_cancel(all->a->loop, &all->beat);
@@ -487,14 +463,9 @@ int addresses_step_back(struct addresses *all, const char *ip, int64_t ns, struc
 
 /* ---- life ---- */
 
-struct addresses *addresses_open(struct agent *a, struct err *err) {
-  struct addresses *all = calloc(1, sizeof *all);
-  if (!all) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
-  *all = (struct addresses){
-      .a = a, .fd = -1, .beat = {.cb = on_time, .arg = all}, .io = {.cb = on_message, .arg = all, .fd = -1}, .proxy = PROXY_CHECK_INIT};
+struct addresses *addresses_open(struct agent *a) {
+  struct addresses *all = xcalloc(1, sizeof *all);
+  *all = (struct addresses){.a = a, .beat = {.cb = on_time, .arg = all}, .heard = {.cb = decide_all, .arg = all}, .proxy = PROXY_CHECK_INIT};
   return all;
 }
 
@@ -505,10 +476,7 @@ void addresses_close(struct addresses *all) {
     free_shared(all->list[i]);
   loop_timer_cancel(all->a->loop, &all->beat);
   proxy_check_stop(&all->proxy);
-  if (all->fd >= 0) {
-    loop_io_remove(all->a->loop, &all->io);
-    close(all->fd);
-  }
+  loop_timer_cancel(all->a->loop, &all->heard);
   rtnetlink_close(all->rtnetlink);
   free(all->a->node.shared_addresses);
   all->a->node.shared_addresses = NULL;

@@ -5,7 +5,7 @@
 
 #include "orca-agent/agent.h"
 
-struct addresses *addresses_open(struct agent *a, struct err *err);
+struct addresses *addresses_open(struct agent *a);
 void addresses_close(struct addresses *addresses); /* takes NULL */
 /* overlay: has the nodes and the addresses; NULL: none. Copies what it needs. */
 void addresses_follow(struct addresses *addresses, const Node__Overlay *overlay);

@@ -9,6 +9,7 @@
 #include "common/doctor/probe.h"
 #include "common/json.h"
 #include "common/spec/spec.h"
+#include "orca-agent/gossip/gossip.h"
 #include "orca-agent/replies.h"
 
 #define DOCKER_TIMEOUT (3 * NS_PER_SEC)
@@ -112,6 +113,17 @@ static void check_ports(struct agent *a, struct doctor_report *r) {
   doctor_check_proxy_port(r, "https_port", https, cluster && cluster->acme && *PB_STR(cluster->acme->email) && holder.found, &holder);
 }
 
+static void check_gossip(const struct agent *a, struct doctor_report *r) {
+  struct buf silent = BUF_INIT(8192);
+  if (a->gossip)
+    gossip_list_silent(a->gossip, &silent);
+  if (silent.len)
+    doctor_add(r, DOCTOR_WARNING, "gossip",
+               "if these nodes run, open the port between all nodes: without it, a failed machine gets requests for 3 s longer",
+               "no answer on UDP port %u from %.150s", a->daemon->config.port_gossip, buf_str(&silent));
+  buf_free(&silent);
+}
+
 /* ---- the whole report ---- */
 
 static void check_all(struct diagnosis *d, struct doctor_report *r) {
@@ -125,6 +137,7 @@ static void check_all(struct diagnosis *d, struct doctor_report *r) {
   doctor_check_disk(r, "state folder", &disk);
   diagnose_docker(r, d->info, d->version, d->error);
   check_ports(d->a, r);
+  check_gossip(d->a, r);
   doctor_probe_files(r, "the agent");
   doctor_probe_cgroup(r);
   doctor_probe_forward(r);

@@ -76,6 +76,7 @@ void gw_schedule_check(struct gateway *g, int64_t at) {
 static void on_check_timer(void *arg) {
   struct gateway *g = arg;
   gw_schedule_check(g, gw_node_timeouts_check(&g->lost, &g->round));
+  gw_suspects_recheck(&g->suspects, NULL); /* the end of a suspicion may have been in a failed transaction */
   gw_changes_mark_drains(g);
 }
 
@@ -125,6 +126,7 @@ struct gateway *gateway_open(struct api *api, const char *endpoint, struct err *
   api_report_batch_init(&g->round, &api->cache);
   gw_peers_init(&g->peers, api, &g->table);
   gw_node_timeouts_init(&g->lost, api, &g->peers);
+  g->suspects = (struct gw_suspects){.peers = &g->peers, .round = &g->round};
   gw_network_indexes_init(&g->networks, api);
   gw_reports_init(&g->reports, api, &g->round, &reports_ops, g);
   g->links = (struct gw_links){.api = api, .peers = &g->peers, .table = &g->table, .lost = on_lease_lost, .arg = g};
@@ -134,8 +136,10 @@ struct gateway *gateway_open(struct api *api, const char *endpoint, struct err *
   g->hook = (struct loop_hook){.cb = end_of_loop_round, .arg = g};
   size_t count;
   const struct api_smap_entry *all = api_cache_all(&api->cache, API_NODES, &count);
-  for (size_t i = 0; i < count; i++)
+  for (size_t i = 0; i < count; i++) {
     node_keys_follow(&g->keys, NULL, API_MSG(&all[i], Model__Node));
+    gw_peers_follow_node(&g->peers, NULL, API_MSG(&all[i], Model__Node));
+  }
   gw_changes_mark_all(g);
   gw_schedule_check(g, gw_node_timeouts_start_absent(&g->lost, START_GRACE)); /* unless it connects before that */
   gw_schedule_check(g, loop_now(api->loop) + API_PROXY_GRACE);
@@ -160,6 +164,7 @@ void gateway_release(struct gateway *g) {
 void gateway_close(struct gateway *g) {
   if (!g)
     return;
+  gw_suspects_fini(&g->suspects);
   if (g->listener) {
     loop_hook_remove(g->api->loop, &g->hook);
     bus_listener_free(g->listener);

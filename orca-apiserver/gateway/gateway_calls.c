@@ -112,6 +112,7 @@ static void open_peer(struct gateway *g, struct gw_peer *p, struct bus_call *cal
     route_table_proxy_up(&g->table, p->node);
   gw_peer_open(p, call, hello, version);
   gw_links_changed(&g->links, p->node);
+  gw_suspects_recheck(&g->suspects, p->node);
   if (g->peers.behind)
     gw_schedule_check(g, p->behind_until);
 }
@@ -195,6 +196,7 @@ static bool call_allowed(enum gw_role role, Node__Call__BodyCase what) {
   case NODE__CALL__BODY_GET_REGISTRY_LOGIN:
   case NODE__CALL__BODY_FIND_NEEDED:
   case NODE__CALL__BODY_FETCH_IMAGE:
+  case NODE__CALL__BODY_SUSPECT:
     return role == GW_AGENT;
   case NODE__CALL__BODY_PROXY_HELLO:
   case NODE__CALL__BODY_ROUTE_ACK:
@@ -256,6 +258,10 @@ static void dispatch(struct gateway *g, struct gw_peer *p, struct bus_call *call
     return;
   case NODE__CALL__BODY_FETCH_IMAGE:
     gw_image_fetch(g->api, p->node, call, said->fetch_image);
+    return;
+  case NODE__CALL__BODY_SUSPECT:
+    gw_suspects_reported(&g->suspects, PB_STR(said->suspect->node));
+    reply_done(call);
     return;
   default:
     reject_call(g, call, ERR_UNSUPPORTED, "unknown call");

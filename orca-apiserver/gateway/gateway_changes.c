@@ -148,6 +148,21 @@ static void correct_status(struct gateway *g, const Model__NodeStatus *status) {
     api_report_batch_add(&g->round, PB_STR(status->name), &nothing_new, api_now_ms(g->api));
 }
 
+static void follow_suspicion(struct gateway *g, const Model__NodeStatus *old, const Model__NodeStatus *now) {
+  if (!now)
+    return;
+  gw_suspects_recheck(&g->suspects, PB_STR(now->name)); /* this master may reach what another one does not */
+  if (PB_GET(now, suspected, false) == (old && PB_GET(old, suspected, false)))
+    return;
+  size_t count;
+  const struct api_smap_entry *all = api_cache_all(&g->api->cache, API_INSTANCES, &count);
+  for (size_t i = 0; i < count; i++) {
+    const Model__Instance *instance = API_MSG(&all[i], Model__Instance);
+    if (strcmp(PB_STR(instance->node), PB_STR(now->name)) == 0)
+      mark_service(g, PB_STR(instance->project), PB_STR(instance->service));
+  }
+}
+
 void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
   const ProtobufCMessage *any = now ? now : old;
   switch (kind) {
@@ -195,6 +210,7 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
       if (g->listener && old) /* a new key takes nothing from others */
         bus_listener_recheck(g->listener);
     }
+    gw_peers_follow_node(&g->peers, (const void *)old, (const void *)now);
     mark_settings(g);
     if (is_in_overlay(old) || is_in_overlay(now))
       gw_peers_mark_overlay(&g->peers);
@@ -222,6 +238,7 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
     break;
   case API_NODE_STATUS:
     correct_status(g, (const Model__NodeStatus *)(const void *)now);
+    follow_suspicion(g, (const void *)old, (const void *)now);
     /* Draining does not wait for the proxy of a lost machine. */
     g->changes.check_drains |= g->changes.draining.count != 0;
     if (strcmp(wireguard_key(old), wireguard_key(now)) != 0)

@@ -11,6 +11,7 @@
 #include "orca-apiserver/gateway/gateway_node_timeouts.h"
 #include "orca-apiserver/gateway/gateway_peers.h"
 #include "orca-apiserver/gateway/gateway_reports.h"
+#include "orca-apiserver/gateway/gateway_suspects.h"
 #include "orca-apiserver/gateway/network_indexes.h"
 #include "orca-apiserver/gateway/node_keys.h"
 #include "orca-apiserver/gateway/report_batch.h"
@@ -36,6 +37,7 @@ struct gateway {
   struct gw_peers peers;
   struct gw_links links;
   struct gw_node_timeouts lost;
+  struct gw_suspects suspects;
   struct gw_reports reports;
   struct gw_changes changes;
   struct gw_network_indexes networks;

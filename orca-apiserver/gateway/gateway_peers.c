@@ -9,6 +9,7 @@
 #include "common/log.h"
 #include "orca-apiserver/access/site_certs.h"
 #include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/gateway/gossip_groups.h"
 #include "orca-apiserver/gateway/route_table.h"
 #include "orca-apiserver/rest/api.h"
 
@@ -47,13 +48,21 @@ static int send_item(struct gw_peer *p, const Node__Item *item, const char *what
 
 static void send_desired_state(struct gw_peer *p) {
   const struct api_cache *cache = &p->all->api->cache;
-  while (p->stream && !p->no_credit && api_desired_pending(&p->desired)) {
+  while (p->stream && !p->no_credit && (api_desired_pending(&p->desired) || !p->knows_group)) {
     Node__DesiredState *state = api_desired_build(&p->desired, cache);
     Node__Item item = NODE__ITEM__INIT;
     item.body_case = NODE__ITEM__BODY_DESIRED;
     item.desired = state;
-    if (send_item(p, &item, "desired state") == 0)
+    Node__GossipGroup group = NODE__GOSSIP_GROUP__INIT;
+    if (!p->knows_group) {
+      gossip_group_of(&p->all->gossip, p->node, &group);
+      state->gossip = &group;
+    }
+    if (send_item(p, &item, "desired state") == 0) {
       api_desired_sent(&p->desired, state);
+      p->knows_group = true;
+    }
+    free(group.members);
     api_desired_free(state);
   }
 }
@@ -128,6 +137,16 @@ void gw_peers_mark_overlay(struct gw_peers *peers) {
     p->desired.overlay = p->role == GW_AGENT;
 }
 
+void gw_peers_follow_node(struct gw_peers *peers, const Model__Node *old, const Model__Node *now) {
+  size_t count;
+  const struct api_smap_entry *changed = gossip_groups_follow(&peers->gossip, old, now, &count);
+  for (size_t i = 0; i < count; i++) {
+    const Node__GossipMember *member = changed[i].value;
+    for (struct gw_peer *p = api_smap_get(&peers->nodes, PB_STR(member->name)); p; p = p->next_of_node)
+      p->knows_group = false;
+  }
+}
+
 /* ---- streams ---- */
 
 static void stream_ready(void *arg) {
@@ -180,6 +199,7 @@ void gw_peer_open(struct gw_peer *p, struct bus_call *call, enum gw_hello hello,
   }
   api_desired_fini(&p->desired);
   api_desired_init(&p->desired, p->node);
+  p->knows_group = false;
   p->sites_sent = 0;
   p->sent_version = 0; /* a proxy may serve an old table from disk: send the full table */
   p->stream = call;
@@ -320,5 +340,6 @@ void gw_peers_init(struct gw_peers *peers, const struct api *api, const struct r
 
 void gw_peers_fini(struct gw_peers *peers) {
   api_smap_clear(&peers->nodes, NULL);
+  api_smap_clear(&peers->gossip, pb_free);
   api_smap_clear(&peers->lines, free);
 }

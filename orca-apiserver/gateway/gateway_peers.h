@@ -33,6 +33,7 @@ struct gw_peer {
   uint64_t sent_version; /* proxies */
   uint64_t sites_sent, sites_acked;
   bool takes_sites;
+  bool knows_group; /* agents: of gossip */
   struct gw_peer *next, *prev;
   struct gw_peer *next_of_node;
 };
@@ -41,10 +42,11 @@ struct gw_peers {
   const struct api *api;           /* borrowed */
   const struct route_table *table; /* the routes for proxies; borrowed */
   struct gw_peer *list;
-  struct api_smap nodes; /* node → the first of its peers */
-  struct api_smap lines; /* peer → struct gw_lines *, how much the log has had of its comings and goings */
-  bool behind;           /* a peer may have a newer state than this master */
-  int64_t watched_until; /* figures come faster until then */
+  struct api_smap nodes;  /* node → the first of its peers */
+  struct api_smap lines;  /* peer → struct gw_lines *, how much the log has had of its comings and goings */
+  struct api_smap gossip; /* gossip_groups.h */
+  bool behind;            /* a peer may have a newer state than this master */
+  int64_t watched_until;  /* figures come faster until then */
 };
 
 void gw_peers_init(struct gw_peers *peers, const struct api *api, const struct route_table *table);
@@ -72,6 +74,8 @@ void gw_peers_send_updates(struct gw_peers *peers); /* whatever each has still t
 void gw_peers_mark(struct gw_peers *peers, const char *node, const char *instance);
 void gw_peers_mark_cluster(struct gw_peers *peers);
 void gw_peers_mark_overlay(struct gw_peers *peers); /* nodes or networks have changed */
+/* Call it when a node's record changes: marks the agents whose gossip group changes with it. */
+void gw_peers_follow_node(struct gw_peers *peers, const Model__Node *old, const Model__Node *now);
 /* See gateway_watch_stats(). */
 void gw_peers_watch_stats(struct gw_peers *peers);
 

@@ -397,7 +397,7 @@ static void put_node(struct api_report_batch *r, const char *node, const Model__
   else if (before)
     status = *before;
   if (state == MODEL__NODE_STATE__NODE_READY)
-    status.has_machine_answers = 0;
+    status.has_machine_answers = status.has_suspected = 0;
   bool same_state = before && before->state == state;
   snprintf(own, sizeof own, "%s", node);
   api_text_copy(why, sizeof why, reason);
@@ -422,6 +422,18 @@ void api_report_batch_set_unreachable(struct api_report_batch *r, const char *no
   PB_SET(&status, machine_answers, machine_answers);
   put_node(r, node, &status, MODEL__NODE_STATE__NODE_UNREACHABLE,
            machine_answers ? "its agent is not connected, other daemons of it are" : "none of its daemons is connected", now_ms);
+}
+
+void api_report_batch_set_suspected(struct api_report_batch *r, const char *node, bool suspected, int64_t now_ms) {
+  char key[KEY_MAX];
+  const Model__NodeStatus *before = node_status(r, node, key);
+  if (!before || PB_GET(before, suspected, false) == suspected)
+    return;
+  Model__NodeStatus status = *before;
+  status.has_suspected = status.suspected = suspected;
+  write_message(r, API_NODE_STATUS, key, &status.base);
+  if (suspected)
+    node_event(r, node, "node.suspected", "it answers neither other nodes nor a master: requests go to other instances", "warn", now_ms);
 }
 
 void api_report_batch_add_event(struct api_report_batch *r, const Model__Event *event) {

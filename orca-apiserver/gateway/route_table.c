@@ -147,6 +147,21 @@ static void add_endpoints(const struct api_cache *cache, const Model__Service *s
   }
 }
 
+/* Removes the endpoints on suspected nodes, unless there are no others: the suspicion may be wrong. */
+static void omit_suspected(const struct api_cache *cache, Node__Route *route) {
+  size_t kept = 0;
+  for (size_t i = 0; i < route->n_endpoints; i++) {
+    Model__Endpoint *e = route->endpoints[i];
+    const Model__NodeStatus *node = api_cache_node_status(cache, e->node);
+    if (node && PB_GET(node, suspected, false))
+      continue;
+    route->endpoints[i] = route->endpoints[kept];
+    route->endpoints[kept++] = e;
+  }
+  while (kept && route->n_endpoints > kept)
+    pb_free(route->endpoints[--route->n_endpoints]);
+}
+
 /* Counters of each revision are wanted each second during a rollout, and always where their number decides. */
 static void set_scaling(const struct api_cache *cache, const Model__Service *service, Node__Route *route) {
   const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
@@ -218,6 +233,7 @@ static Node__Route *derive(struct route_table *t, const struct api_cache *cache,
   if (r->rules)
     spec_unescape_rules(r->rules);
   add_endpoints(cache, service, r);
+  omit_suspected(cache, r);
   if (serves_http)
     set_scaling(cache, service, r);
   return r;

@@ -17,6 +17,8 @@ static const char *node_state_text(const Model__Node *node, const Model__NodeSta
 static void node_reason(const Model__NodeStatus *status, char out[256]) {
   if (!status)
     snprintf(out, 256, "it has not reported yet");
+  else if (status->state == MODEL__NODE_STATE__NODE_READY && status->suspected)
+    snprintf(out, 256, "suspected: it answers neither other nodes nor a master");
   else if (status->state == MODEL__NODE_STATE__NODE_READY && !status->docker_ok)
     snprintf(out, 256, "Docker does not answer%s%.200s", *PB_STR(status->docker_error) ? ": " : "", PB_STR(status->docker_error));
   else if (status->state == MODEL__NODE_STATE__NODE_READY && (status->offered_cpu_milli || status->offered_memory))
@@ -47,6 +49,7 @@ void api_node_json(const struct api_request *r, const Model__Node *node, const c
   char reason[256];
   node_reason(status, reason);
   api_json_str(json, "reason", reason);
+  api_json_bool(json, "suspected", status && status->suspected);
   api_json_time(json, "since", status ? status->since_ms : 0);
   api_json_object(json, "labels");
   for (size_t i = 0; i < node->n_labels; i++)

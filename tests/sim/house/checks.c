@@ -45,7 +45,7 @@ struct service {
 static struct {
   struct house_result *result;
   struct service services[SERVICES];
-  bool node_ready[NODES_MAX];
+  bool node_ready[NODES_MAX], node_suspected[NODES_MAX];
   int64_t nodes_changed_at;
   struct loop_timer container_timer;
   bool any_ended;
@@ -232,6 +232,7 @@ static void on_node_status(const char *key, const uint8_t *value, size_t len) {
   if (ready != k.node_ready[index])
     k.nodes_changed_at = time_now();
   k.node_ready[index] = ready;
+  k.node_suspected[index] = m && PB_GET(m, suspected, false);
   if (m)
     free_message(m);
 }
@@ -434,6 +435,9 @@ void checks_settled(const struct node *drained) {
   }
   for (unsigned i = 0; i < cluster.count; i++)
     running += containers_on(&cluster.nodes[i]);
+  for (unsigned i = 0; i < cluster.count; i++)
+    if (k.node_ready[i] && k.node_suspected[i])
+      house_fault("n%u is still suspected", i + 1);
   if (running != wanted)
     house_fault("%u containers run, and %u are wanted", running, wanted);
   if (drained && containers_on(drained))

@@ -10,6 +10,7 @@
 #include "orca-agent/gateway/alone.h"
 #include "orca-agent/gateway/gateway_rpc.h"
 #include "orca-agent/gateway/image_query.h"
+#include "orca-agent/gossip/gossip.h"
 #include "orca-agent/keeper/keeper_rpc.h"
 #include "orca-agent/keeper/verdicts.h"
 #include "orca-agent/logs/log_stream.h"
@@ -221,6 +222,7 @@ void *house_agent_open(const struct house_place *place) {
   a->tick = (struct loop_timer){.cb = on_tick, .arg = a};
   a->hook = (struct loop_hook){.cb = on_round, .arg = a};
   a->log_tail = (struct log_tail *)(void *)a;
+  a->gossip = gossip_open(a->daemon, gateway_report_failed_node, a);
   model__node_status__init(&a->node);
   a->node.name = strdup(config->name);
   PB_SET(&a->node, state, MODEL__NODE_STATE__NODE_READY);
@@ -247,6 +249,7 @@ void house_agent_close(void *agent) {
   loop_timer_cancel(a->loop, &a->tick);
   a->closing = true;
   gateway_close(a->gateway);
+  gossip_close(a->gossip);
   keeper_close(a->keeper);
   verdicts_close(a->verdicts);
   report_fini(&a->report);
