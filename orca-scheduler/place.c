@@ -131,6 +131,18 @@ static enum place_reason check_state(const struct place_node *node) {
   return PLACE_FITS;
 }
 
+static bool is_service_label(const Model__Pair *label) {
+  return strncmp(PB_STR(label->key), PLACE_SERVICE_LABEL, strlen(PLACE_SERVICE_LABEL)) == 0;
+}
+
+static uint64_t label_bits(Model__Pair *const *labels, size_t count) {
+  uint64_t bits = 0;
+  for (size_t i = 0; i < count; i++)
+    if (!is_service_label(labels[i]))
+      bits |= UINT64_C(1) << (sched_map_hash(PB_STR(labels[i]->key)) + sched_map_hash(PB_STR(labels[i]->value))) % 64;
+  return bits;
+}
+
 static void update_index(const struct place_node *node) {
   struct place_index *index = node->cache->index;
   if (!index)
@@ -144,7 +156,8 @@ static void update_index(const struct place_node *node) {
   double per_byte = memory ? 1 / (double)thousandth : 0, per_milli = cpu ? 1000 / (double)cpu : 0;
   const struct place_load load = {.free = {(double)room(memory, node->memory_used), (double)room(cpu, node->cpu_used)},
                                   .share = {(double)node->memory_used * per_byte, (double)node->cpu_used * per_milli},
-                                  .scale = {per_byte, per_milli}};
+                                  .scale = {per_byte, per_milli},
+                                  .labels = label_bits(node->record->labels, node->record->n_labels)};
   place_index_set(index, node->index, &load);
 }
 
@@ -256,7 +269,7 @@ static const char *label_of(const struct place_node *node, const char *key) {
 static const Model__Pair *label_missing(const struct place_node *node, const Model__Placement *placement) {
   assert(placement);
   for (size_t i = 0; i < placement->n_labels; i++) {
-    if (strncmp(PB_STR(placement->labels[i]->key), PLACE_SERVICE_LABEL, strlen(PLACE_SERVICE_LABEL)) == 0)
+    if (is_service_label(placement->labels[i]))
       continue; /* has_services */
     const char *has = label_of(node, PB_STR(placement->labels[i]->key));
     if (!has || strcmp(has, PB_STR(placement->labels[i]->value)) != 0)
@@ -571,8 +584,11 @@ static struct place_node *search_index(const struct place_table *table, const st
   }
   const char *label = spread_label(request);
   const struct decision decision = {table, request, label ? &cache->groups : NULL};
-  struct place_query query = {
-      .need = {(double)request->need->memory, request->need->cpu_milli}, .continues = request->previous != NULL, .rank = rank_node, .arg = &decision};
+  struct place_query query = {.need = {(double)request->need->memory, request->need->cpu_milli},
+                              .labels = request->placement ? label_bits(request->placement->labels, request->placement->n_labels) : 0,
+                              .continues = request->previous != NULL,
+                              .rank = rank_node,
+                              .arg = &decision};
   if (label && request->previous)
     query.least_spread = add_to_group(&cache->groups, request->previous);
   else if (label)

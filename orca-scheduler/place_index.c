@@ -79,6 +79,7 @@ static struct subtree *summarize(struct subtree *branch) {
     branch->most.share[r] = MAX(a->share[r], b->share[r]);
     branch->most.scale[r] = MAX(a->scale[r], b->scale[r]);
   }
+  branch->most.labels = a->labels | b->labels;
   branch->search = 0;
   return branch;
 }
@@ -143,16 +144,14 @@ static void set_bound(const struct search *s, struct subtree *tree) {
     return;
   tree->search = s->index->search;
   uint32_t sum = 0;
+  bool may_fit = !(query->labels & ~tree->most.labels);
   for (int r = 0; r < PLACE_RESOURCES; r++) {
-    if (query->need[r] > tree->most.free[r]) {
-      tree->bound = PLACE_EXCLUDED;
-      return;
-    }
+    may_fit &= query->need[r] <= tree->most.free[r];
     double share = tree->most.share[r] + query->need[r] * tree->most.scale[r] + ROUNDING;
     double limit = query->need[r] > 0 ? 1000 : 2000; /* a resource that the instance does not request may be overcommitted */
     sum += (uint32_t)MIN(share, limit);
   }
-  tree->bound = (struct place_rank){query->least_spread, MIN(sum / 2, 1000), learned ? tree->bound.own : 0};
+  tree->bound = !may_fit ? PLACE_EXCLUDED : (struct place_rank){query->least_spread, MIN(sum / 2, 1000), learned ? tree->bound.own : 0};
 }
 
 static bool is_worth_a_visit(struct place_rank bound, struct place_rank best) {

@@ -19,6 +19,7 @@ struct place_load {
   double free[PLACE_RESOURCES];
   double share[PLACE_RESOURCES]; /* in use, in thousandths of the node */
   double scale[PLACE_RESOURCES]; /* thousandths of the node for each unit */
+  uint64_t labels;               /* a Bloom filter */
 };
 
 #define PLACE_EXCLUDED ((struct place_rank){.spread_count = UINT32_MAX, .own = UINT32_MAX})
@@ -31,6 +32,7 @@ bool place_ranks_higher(struct place_rank a, struct place_rank b);
 
 struct place_query {
   double need[PLACE_RESOURCES];
+  uint64_t labels;       /* bits that a node must have */
   uint32_t least_spread; /* no node that fits has a lower spread_count */
   bool continues;        /* the need is that of the last search, and only nodes that were set since then can rank higher than they did */
   struct place_rank (*rank)(const void *arg, size_t number);

@@ -5,7 +5,7 @@
 
 #include "common/alloc.h"
 
-static uint32_t hash_of(const char *key) {
+uint32_t sched_map_hash(const char *key) {
   uint32_t h = 2166136261u; /* FNV-1a: keys are names that the API has checked, not a peer's choice of collisions */
   for (; *key; key++)
     h = (h ^ (unsigned char)*key) * 16777619u;
@@ -25,7 +25,7 @@ void sched_map_fini(struct sched_map *map) {
 }
 
 void *sched_map_get(const struct sched_map *map, const char *key) {
-  return map->size ? map->slots[find(map, key, hash_of(key))].value : NULL;
+  return map->size ? map->slots[find(map, key, sched_map_hash(key))].value : NULL;
 }
 
 static void grow(struct sched_map *map) {
@@ -41,7 +41,7 @@ static void grow(struct sched_map *map) {
 void sched_map_put(struct sched_map *map, const char *key, void *value) {
   if (map->count * 4 >= map->size * 3)
     grow(map);
-  uint32_t hash = hash_of(key);
+  uint32_t hash = sched_map_hash(key);
   map->slots[find(map, key, hash)] = (struct sched_map_slot){key, value, hash};
   map->count++;
 }
@@ -49,7 +49,7 @@ void sched_map_put(struct sched_map *map, const char *key, void *value) {
 void sched_map_remove(struct sched_map *map, const char *key) {
   if (!map->size)
     return;
-  size_t hole = find(map, key, hash_of(key));
+  size_t hole = find(map, key, sched_map_hash(key));
   if (!map->slots[hole].key)
     return;
   map->count--;

@@ -19,6 +19,7 @@ struct sched_map {
   size_t size, count; /* size is a power of two or 0 */
 };
 
+uint32_t sched_map_hash(const char *key);
 void sched_map_fini(struct sched_map *map); /* does not free the values */
 void *sched_map_get(const struct sched_map *map, const char *key);
 void sched_map_put(struct sched_map *map, const char *key, void *value); /* the key must not be in it */
