@@ -190,7 +190,7 @@ $(foreach s,$(patsubst $(B)/tests/%-sim,%,$(SIMS)),$(eval $(call SIM_RULE,$(s)))
 
 BENCH_C := $(wildcard tests/bench/*.c)
 BENCH := $(BENCH_C:%.c=$(B)/%)
-$(BENCH): $(B)/tests/bench/%: $(B)/tests/bench/%.o $(B)/orca-scheduler.a $(B)/libcommon.a
+$(BENCH): $(B)/tests/bench/%: $(B)/tests/bench/%.o $(B)/orca-scheduler.a $(B)/orca-store.a $(B)/libcommon.a
 	$(call say,LD)
 	$(Q)$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
 OBJECTS += $(BENCH_C:%.c=$(B)/%.o)
