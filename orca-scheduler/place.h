@@ -49,7 +49,8 @@ struct place_node {
   struct place_ports *ports; /* specs whose instances here bind ports, in no order */
   size_t port_count, port_size;
   uint32_t instances;
-  struct place_cache *cache; /* the table's */
+  struct sched_instance *first_instance; /* sched_state keeps this list */
+  struct place_cache *cache;             /* the table's */
 };
 
 struct place_table {

@@ -73,7 +73,7 @@ static void gather_avoid(struct placement_constraints *constraints, const struct
   /* `avoid` works in both directions: also exclude nodes with services that avoid this one. */
   for (size_t i = 0; i < state->count; i++) {
     const struct sched_service *other = state->list[i];
-    for (size_t k = 0; k < other->instance_count && other != service; k++) {
+    for (size_t k = 0; k < other->instance_count && other->avoids && other != service; k++) {
       const struct sched_instance *instance = other->instances[k];
       if (instance->counted && is_avoided(other, instance->counted_as->spec->placement,
                                           service->id)) /* users of this project see the verdicts, and may have no access to `other` */
@@ -106,7 +106,7 @@ static size_t mark_nodes_with_users(bool *on_node, const struct sched_state *sta
   size_t found = 0;
   for (size_t i = 0; i < state->count; i++) {
     const struct sched_service *other = state->list[i];
-    if (strcmp(other->project, project) != 0)
+    if (!other->has_volumes || strcmp(other->project, project) != 0)
       continue;
     for (size_t k = 0; k < other->instance_count; k++) {
       const struct sched_instance *instance = other->instances[k];

@@ -390,7 +390,13 @@ static bool terminates_before(const struct step *s, const struct rollout_instanc
   return of_wanted; /* the list is sorted by number */
 }
 
-static struct rollout_instance *next_to_terminate(struct step *s, bool of_wanted) {
+/* previous: what the last call returned, now terminated; NULL at first. Looking beside it for a tie avoids a pass over all instances for each. */
+static struct rollout_instance *next_to_terminate(struct step *s, bool of_wanted, struct rollout_instance *previous) {
+  for (struct rollout_instance *i = previous; i && i != &s->list[of_wanted ? 0 : s->count - 1];) {
+    i += of_wanted ? -1 : 1;
+    if (keeps_running(i) && is_wanted(s, i) == of_wanted && !terminates_before(s, previous, i, false))
+      return i;
+  }
   struct rollout_instance *least = NULL;
   for (size_t k = 0; k < s->count; k++) {
     struct rollout_instance *i = &s->list[k];
@@ -422,22 +428,19 @@ static const char *describe_replacement(const struct step *s) {
 /* Terminates surplus instances of the wanted revision. */
 static void scale_down(struct step *s, uint32_t keep_available) {
   struct counts t = count_instances(s);
-  while (t.current > s->wanted) {
-    struct rollout_instance *i = next_to_terminate(s, true);
+  for (struct rollout_instance *i = NULL; t.current > s->wanted; t.current--) {
+    i = next_to_terminate(s, true, i);
     if (rollout_available(i, s->now) && t.available <= keep_available)
       return;
     begin_termination(i, s->in->stopped ? "the service is stopped" : "scaled down");
-    t = count_instances(s);
+    t.available -= rollout_available(i, s->now);
   }
 }
 
 static void remove_old(struct step *s, uint32_t keep_available, uint32_t at_once) {
   const char *why = describe_replacement(s);
-  for (;;) {
-    struct counts t = count_instances(s);
-    struct rollout_instance *i = next_to_terminate(s, false);
-    if (!i)
-      return;
+  struct counts t = count_instances(s);
+  for (struct rollout_instance *i = NULL; (i = next_to_terminate(s, false, i));) {
     if (i->placed && !MUTANT(IGNORE_BUDGET)) {
       /* Old instances stay until enough new ones are available, even when they are not ready themselves: a rollback needs them. */
       if (t.running <= (uint64_t)keep_available + t.current_unavailable)
@@ -446,6 +449,9 @@ static void remove_old(struct step *s, uint32_t keep_available, uint32_t at_once
         return;
     }
     begin_termination(i, !i->leaving ? why : i->leaving_why ? i->leaving_why : "its node is being drained");
+    t.running--;
+    t.available -= rollout_available(i, s->now);
+    t.draining += is_draining(i);
   }
 }
 

@@ -34,6 +34,7 @@ struct sched_core {
   struct rollout_instance *scratch;
   struct sched_instance **scratch_of; /* the instances that `scratch` describes */
   size_t scratch_size, scratch_of_size;
+  bool suspicious;       /* node_loss_is_suspicious() as of this RUN */
   bool ignore_deadlines; /* a copy for simulations: rollouts do not time out */
 };
 
@@ -118,7 +119,7 @@ static void describe_node(const struct sched_core *core, const struct place_node
   if (!ret->placed)
     return;
   bool removed = !node || !node->record, may_move = node_loss_may_move(revision);
-  ret->lost = removed || (may_move && node_is_lost(node) && !node_loss_is_suspicious(&core->state.nodes) && !MUTANT(KEEP_LOST));
+  ret->lost = removed || (may_move && node_is_lost(node) && !core->suspicious && !MUTANT(KEEP_LOST));
   ret->fenced = ret->lost && !removed && revision && PB_GET(revision->spec, on_partition, 0) == MODEL__ON_PARTITION__ON_PARTITION_STOP;
   if (ret->fenced && now < node->unreachable_since_ms + NODE_LOSS_STOPPED_MS && !MUTANT(REPLACE_EARLY)) {
     ret->lost = ret->fenced = false;
@@ -400,9 +401,15 @@ static void step_job(struct run *run, struct sched_service *service) {
 
 static void run_all(struct sched_core *core, struct run *run) {
   struct sched_state *state = run->state;
-  for (size_t i = 0; i < state->count; i++) {
-    struct sched_service *service = state->list[i];
-    if (service->wake_ms <= run->now || sched_jobs_due(service, run->now, run->wall) || (state->retry && (service->pending || service->anchored)))
+  if (state->nodes_changed && core->suspicious != node_loss_is_suspicious(&state->nodes)) {
+    core->suspicious = !core->suspicious;
+    for (size_t i = 0; i < state->count; i++)
+      sched_state_touch(state, state->list[i]);
+  }
+  state->nodes_changed = false;
+  for (size_t i = 0; i < state->waiting_count; i++) {
+    struct sched_service *service = state->waiting[i];
+    if (service->wake_ms <= run->now || sched_jobs_due(service, run->now, run->wall) || (state->retry && (service->pending || service->follows_all)))
       sched_state_touch(state, service);
   }
   state->retry = false;
@@ -418,9 +425,9 @@ static void run_all(struct sched_core *core, struct run *run) {
   /* This step has freed resources: try the pending instances again. */
   if (state->dirty || state->retry)
     run->actions->more = true;
-  for (size_t i = 0; i < state->count; i++) {
-    int64_t of_job = sched_jobs_next(state->list[i], run->now, run->wall);
-    int64_t next = state->list[i]->wake_ms < of_job ? state->list[i]->wake_ms : of_job;
+  for (size_t i = 0; i < state->waiting_count; i++) {
+    int64_t of_job = sched_jobs_next(state->waiting[i], run->now, run->wall);
+    int64_t next = state->waiting[i]->wake_ms < of_job ? state->waiting[i]->wake_ms : of_job;
     if (next < run->actions->next_ms)
       run->actions->next_ms = next;
   }

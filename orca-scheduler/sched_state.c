@@ -24,6 +24,9 @@ static void uncount(struct sched_state *state, struct sched_instance *instance) 
   if (!instance->counted)
     return;
   place_release(instance->counted, &instance->counted_as->need, instance->gpu_group);
+  *instance->link_on_node = instance->next_on_node;
+  if (instance->next_on_node)
+    instance->next_on_node->link_on_node = instance->link_on_node;
   instance->counted = NULL;
   instance->counted_as = NULL;
   state->retry = true;
@@ -41,6 +44,10 @@ static struct place_node *get_or_create_node(struct sched_state *state, const ch
 
 static void count_on(struct sched_instance *instance, struct place_node *node, const struct sched_revision *revision) {
   place_take(node, &revision->need, &instance->gpu_group);
+  if ((instance->next_on_node = node->first_instance))
+    instance->next_on_node->link_on_node = &instance->next_on_node;
+  instance->link_on_node = &node->first_instance;
+  node->first_instance = instance;
   instance->counted = node;
   instance->counted_as = revision;
 }
@@ -55,9 +62,10 @@ static void count(struct sched_state *state, struct sched_instance *instance) {
   if (instance->counted || !record || !*PB_STR(record->node))
     return;
   const struct sched_revision *revision = sched_instance_revision(instance);
-  if (!revision)
-    return; /* counted when the revision comes */
-  count_on(instance, get_or_create_node(state, record->node), revision);
+  if (revision)
+    count_on(instance, get_or_create_node(state, record->node), revision);
+  else /* counted when the revision comes */
+    instance->service->follows_all = true;
 }
 
 /* ---- jobs ---- */
@@ -143,6 +151,7 @@ static struct sched_service *find_service(struct sched_state *state, const char 
   snprintf(service->project, sizeof service->project, "%s", project);
   snprintf(service->name, sizeof service->name, "%s", name);
   service->wake_ms = ROLLOUT_NEVER;
+  service->serial = ++state->last_serial;
   sched_map_put(&state->services, service->id, service);
   ARRAY_PUSH(state->list, state->count, state->size) = service;
   return service;
@@ -201,7 +210,29 @@ struct sched_service *sched_state_next(struct sched_state *state) {
   return service;
 }
 
+/* Adds the service to a list that is sorted by serial and has room for it, or removes it. */
+static void set_listed(struct sched_service **list, size_t *count, struct sched_service *service, bool listed) {
+  size_t at = 0, end = *count;
+  while (at < end) {
+    size_t mid = (at + end) / 2;
+    if (list[mid]->serial < service->serial)
+      at = mid + 1;
+    else
+      end = mid;
+  }
+  bool found = at < *count && list[at] == service;
+  if (found && !listed) {
+    memmove(list + at, list + at + 1, (--*count - at) * sizeof(struct sched_service *));
+  } else if (!found && listed) {
+    memmove(list + at + 1, list + at, ((*count)++ - at) * sizeof(struct sched_service *));
+    list[at] = service;
+  }
+}
+
 void sched_state_tidy(struct sched_state *state, struct sched_service *service) {
+  state->waiting = xgrow(state->waiting, &state->waiting_size, state->waiting_count + 1, sizeof(struct sched_service *));
+  set_listed(state->waiting, &state->waiting_count, service,
+             service->wake_ms != ROLLOUT_NEVER || service->pending || service->follows_all || service->job);
   if (service->dirty)
     return;
   for (size_t i = 0; i < service->revision_count;) {
@@ -221,11 +252,8 @@ void sched_state_tidy(struct sched_state *state, struct sched_service *service) 
   if (service->record || service->rollout || service->instance_count || service->revision_count || !sched_jobs_is_empty(service))
     return;
   sched_map_remove(&state->services, service->id);
-  for (size_t i = 0; i < state->count; i++)
-    if (state->list[i] == service) {
-      memmove(state->list + i, state->list + i + 1, (--state->count - i) * sizeof(struct sched_service *));
-      break;
-    }
+  set_listed(state->list, &state->count, service, false);
+  set_listed(state->waiting, &state->waiting_count, service, false);
   free_service(state, service);
 }
 
@@ -303,7 +331,9 @@ static void put_revision(struct sched_state *state, struct sched_service *servic
     memmove(service->revisions + at + 1, service->revisions + at, (service->revision_count++ - at) * sizeof(struct sched_revision *));
     service->revisions[at] = revision;
   }
-  service->anchored |= *PB_STR(revision->spec->anchor) != 0;
+  service->avoids |= revision->spec->placement && revision->spec->placement->n_avoid;
+  service->has_volumes |= revision->spec->n_volumes != 0;
+  service->follows_all |= *PB_STR(revision->spec->anchor) != 0;
   for (size_t i = 0; i < service->instance_count; i++)
     count(state, service->instances[i]);
 }
@@ -379,7 +409,11 @@ const Model__InstanceStatus *sched_instance_status(const struct sched_instance *
 struct sched_instance *sched_state_add(struct sched_state *state, struct sched_service *service, uint64_t number, Model__Instance *record) {
   struct sched_instance *instance = get_or_create_instance(service, number);
   struct place_node *before = instance->counted;
-  uncount(state, instance);
+  /* Most puts are the scheduler's own writes coming back: they free no resources. */
+  const Model__Instance *old = instance->record;
+  if (before && (strcmp(before->name, PB_STR(record->node)) != 0 || old->revision != record->revision || old->job != record->job))
+    uncount(state, instance);
+  state->retry |= before != NULL; /* others may be anchored to it */
   free_message(instance->record);
   instance->record = record;
   count(state, instance);
@@ -452,25 +486,34 @@ static bool same_gpus(const Model__Node *a, const Model__Node *b) {
 }
 
 /* Counts every GPU of the node again: its groups have changed. */
-static void recount(struct sched_state *state, struct place_node *node) {
+static void recount(struct place_node *node, struct sched_instance *const *list, size_t count) {
   memset(node->gpus_used, 0, sizeof node->gpus_used);
-  for (size_t i = 0; i < state->count; i++)
-    for (size_t k = 0; k < state->list[i]->instance_count; k++) {
-      struct sched_instance *instance = state->list[i]->instances[k];
-      if (instance->counted != node || !instance->counted_as->need.gpu)
-        continue;
-      const struct sched_revision *revision = instance->counted_as;
-      instance->gpu_group = -1;
-      uncount(state, instance);
-      count_on(instance, node, revision);
-    }
+  for (size_t i = 0; i < count; i++) {
+    place_release(node, &list[i]->counted_as->need, -1);
+    place_take(node, &list[i]->counted_as->need, &list[i]->gpu_group);
+  }
 }
 
-/* A node has come, gone, or is being drained: its instances may have to move, and others may follow from it (node_loss.h). */
-static void touch_all(struct sched_state *state) {
-  for (size_t i = 0; i < state->count; i++)
-    if (state->list[i]->job || state->list[i]->instance_count)
-      sched_state_touch(state, state->list[i]);
+static int by_service_and_number(const void *a, const void *b) {
+  const struct sched_instance *x = *(struct sched_instance *const *)a, *y = *(struct sched_instance *const *)b;
+  if (x->service != y->service)
+    return x->service->serial < y->service->serial ? -1 : 1;
+  return (x->number > y->number) - (x->number < y->number);
+}
+
+/* The node has come, gone, or is being drained: its instances may have to move. Older services choose first. */
+static void node_changed(struct sched_state *state, struct place_node *node, bool gpus_changed) {
+  struct sched_instance **list = xcalloc(node->instances, sizeof(struct sched_instance *));
+  size_t count = 0;
+  for (struct sched_instance *i = node->first_instance; i; i = i->next_on_node)
+    list[count++] = i;
+  qsort(list, count, sizeof(struct sched_instance *), by_service_and_number);
+  for (size_t i = 0; i < count; i++)
+    sched_state_touch(state, list[i]->service);
+  if (gpus_changed)
+    recount(node, list, count);
+  free(list);
+  state->retry = state->nodes_changed = true;
 }
 
 /* Takes record; NULL: it is gone. */
@@ -481,11 +524,8 @@ static void set_node(struct sched_state *state, const char *name, Model__Node *r
   Model__Node *old = (Model__Node *)(uintptr_t)node->record;
   bool gpus_changed = !same_gpus(old, record);
   place_node_set(node, record, node->status);
-  if (gpus_changed)
-    recount(state, node);
   free_message(old);
-  state->retry = true;
-  touch_all(state);
+  node_changed(state, node, gpus_changed);
   drop_node_if_unused(state, node);
 }
 
@@ -519,7 +559,7 @@ static void set_node_status(struct sched_state *state, const char *name, Model__
     state->retry = true;
   if (!old || !status || PB_GET(old, state, 0) != PB_GET(status, state, 0) ||
       PB_GET(old, machine_answers, false) != PB_GET(status, machine_answers, false))
-    touch_all(state);
+    node_changed(state, node, false);
   if (status && is_unreachable(status) && !(old && is_unreachable(old)))
     node->unreachable_since_ms = now;
   place_node_set(node, node->record, status);
@@ -765,6 +805,7 @@ void sched_state_fini(struct sched_state *state) {
   for (size_t i = 0; i < state->count; i++)
     free_service(state, state->list[i]);
   free(state->list);
+  free(state->waiting);
   sched_map_fini(&state->services);
   for (size_t i = 0; i < state->nodes.count; i++) {
     free_message((void *)(uintptr_t)state->nodes.nodes[i]->record);

@@ -43,6 +43,7 @@ struct sched_instance {
   bool orphan;                            /* its service was deleted: it does not belong to a later service of that name */
   struct place_node *counted;             /* the node that its resources are counted on; NULL: none */
   const struct sched_revision *counted_as;
+  struct sched_instance *next_on_node, **link_on_node; /* the list of `counted` */
   int gpu_group;
 };
 
@@ -68,10 +69,12 @@ struct sched_service {
   size_t revision_count, revision_size;
   struct sched_instance **instances; /* sorted by number */
   size_t instance_count, instance_size;
-  size_t pending;      /* RUN without a node, at its last step */
-  bool anchored;       /* one of its revisions has an anchor: it is looked at whenever something has changed */
-  bool rollout_is_old; /* the rollout is of a deleted service of that name: only its next_number counts */
-  int64_t wake_ms;     /* ROLLOUT_NEVER */
+  size_t pending;           /* RUN without a node, at its last step */
+  uint64_t serial;          /* counts up in the order of appearance */
+  bool follows_all;         /* stepped after any change: it has an anchor, or an instance that no node lists because its revision is missing */
+  bool avoids, has_volumes; /* one of its revisions does, or did */
+  bool rollout_is_old;      /* the rollout is of a deleted service of that name: only its next_number counts */
+  int64_t wake_ms;          /* ROLLOUT_NEVER */
   bool dirty;
   struct sched_service *next_dirty;
 };
@@ -85,7 +88,11 @@ struct sched_state {
   struct sched_map services;
   struct sched_service **list; /* the same, in order of appearance */
   size_t count, size;
+  uint64_t last_serial;
+  struct sched_service **waiting; /* those whose next step may be due without a change of their own records, in the same order */
+  size_t waiting_count, waiting_size;
   struct place_table nodes;
+  bool nodes_changed; /* one has come, gone, or changed its state since the last RUN */
   struct sched_service *dirty, **dirty_end;
   bool retry;                                                   /* a change may allow pending instances to be placed */
   bool synced;                                                  /* the initial state is complete: later changes arrive as they happen */
@@ -110,7 +117,7 @@ const struct sched_revision *sched_service_revision(const struct sched_service *
 struct sched_instance *sched_service_instance(const struct sched_service *service, uint64_t number);
 void sched_state_touch(struct sched_state *state, struct sched_service *service); /* queues the service for its next step */
 struct sched_service *sched_state_next(struct sched_state *state);                /* removes and returns the first queued service; NULL: none */
-void sched_state_tidy(struct sched_state *state, struct sched_service *service);  /* frees revisions that are not in use; may free the service */
+void sched_state_tidy(struct sched_state *state, struct sched_service *service);  /* call it after a step; may free the service */
 
 /* Changes by the scheduler itself. */
 struct sched_instance *sched_state_add(struct sched_state *state, struct sched_service *service, uint64_t number,
