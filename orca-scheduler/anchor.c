@@ -10,9 +10,8 @@
 #include "orca-scheduler/placement_constraints.h"
 
 static const struct sched_service *anchor_of(const struct sched_state *state, const struct sched_service *service,
-                                             const struct sched_revision *revision, char id[NEEDS_NAME_MAX]) {
-  const char *reference = revision ? PB_STR(revision->spec->anchor) : "";
-  return *reference && needs_full_name(service->project, reference, id) ? sched_state_service(state, id) : NULL;
+                                             const struct sched_revision *revision) {
+  return revision ? sched_state_referenced(state, service->project, PB_STR(revision->spec->anchor)) : NULL;
 }
 
 /* One that is to stay where it is. */
@@ -23,10 +22,9 @@ static bool is_settled(const struct sched_instance *instance) {
 
 void anchor_gather(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
                    const struct sched_revision *revision) {
-  char id[NEEDS_NAME_MAX];
   if (!*PB_STR(revision->spec->anchor))
     return;
-  const struct sched_service *anchor = anchor_of(state, service, revision, id);
+  const struct sched_service *anchor = anchor_of(state, service, revision);
   constraints->at_anchor = xcalloc(state->nodes.count, sizeof *constraints->at_anchor);
   const char *node = NULL;
   for (size_t i = 0; anchor && i < anchor->instance_count; i++)
@@ -59,9 +57,8 @@ static bool has_room(const struct sched_state *state, const struct sched_service
 
 const char *anchor_replaces(const struct sched_state *state, const struct sched_instance *instance, int64_t now_ms, int64_t *ret_next_ms) {
   const struct sched_revision *revision = sched_instance_revision(instance);
-  char id[NEEDS_NAME_MAX];
   *ret_next_ms = ROLLOUT_NEVER;
-  const struct sched_service *anchor = anchor_of(state, instance->service, revision, id);
+  const struct sched_service *anchor = anchor_of(state, instance->service, revision);
   if (!anchor || !is_settled(instance))
     return NULL;
   bool here = false, elsewhere = false, restarted = true;
@@ -89,8 +86,7 @@ const char *anchor_replaces(const struct sched_state *state, const struct sched_
 }
 
 uint64_t anchor_newest_instance(const struct sched_state *state, const struct sched_instance *instance) {
-  char id[NEEDS_NAME_MAX];
-  const struct sched_service *anchor = anchor_of(state, instance->service, sched_instance_revision(instance), id);
+  const struct sched_service *anchor = anchor_of(state, instance->service, sched_instance_revision(instance));
   uint64_t newest = 0;
   for (size_t i = 0; anchor && i < anchor->instance_count; i++)
     if (is_settled(anchor->instances[i]))

@@ -131,14 +131,15 @@ static enum place_reason check_state(const struct place_node *node) {
   return PLACE_FITS;
 }
 
-static bool is_service_label(const Model__Pair *label) {
-  return strncmp(PB_STR(label->key), PLACE_SERVICE_LABEL, strlen(PLACE_SERVICE_LABEL)) == 0;
+const char *place_label_service(const Model__Pair *label) {
+  size_t len = strlen(PLACE_SERVICE_LABEL);
+  return strncmp(PB_STR(label->key), PLACE_SERVICE_LABEL, len) == 0 ? label->key + len : NULL;
 }
 
 static uint64_t label_bits(Model__Pair *const *labels, size_t count) {
   uint64_t bits = 0;
   for (size_t i = 0; i < count; i++)
-    if (!is_service_label(labels[i]))
+    if (!place_label_service(labels[i]))
       bits |= UINT64_C(1) << (sched_map_hash(PB_STR(labels[i]->key)) + sched_map_hash(PB_STR(labels[i]->value))) % 64;
   return bits;
 }
@@ -269,7 +270,7 @@ static const char *label_of(const struct place_node *node, const char *key) {
 static const Model__Pair *label_missing(const struct place_node *node, const Model__Placement *placement) {
   assert(placement);
   for (size_t i = 0; i < placement->n_labels; i++) {
-    if (is_service_label(placement->labels[i]))
+    if (place_label_service(placement->labels[i]))
       continue; /* has_services */
     const char *has = label_of(node, PB_STR(placement->labels[i]->key));
     if (!has || strcmp(has, PB_STR(placement->labels[i]->value)) != 0)

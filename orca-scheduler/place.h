@@ -127,6 +127,7 @@ struct place_answer {
 
 /* Labels that say what runs on a node: orca.service/NAME = "true". */
 #define PLACE_SERVICE_LABEL "orca.service/"
+const char *place_label_service(const Model__Pair *label); /* its NAME; NULL for any other label */
 
 /* Whether the node may run services of the project, by `projects` of its [[node]]. */
 bool place_node_allows(const struct place_node *node, const char *project);

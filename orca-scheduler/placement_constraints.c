@@ -19,8 +19,7 @@ bool sched_dependencies_ready(const struct sched_state *state, const struct sche
   }
   for (size_t i = 0; i < revision->spec->n_depends_on; i++) {
     const char *reference = revision->spec->depends_on[i];
-    char id[NEEDS_NAME_MAX];
-    const struct sched_service *other = needs_full_name(service->project, reference, id) ? sched_state_service(state, id) : NULL;
+    const struct sched_service *other = sched_state_referenced(state, service->project, reference);
     if (!other || !other->record) {
       snprintf(why, ROLLOUT_TEXT, "waiting for %.130s: there is no such service", reference);
       return false;
@@ -65,8 +64,7 @@ static void gather_avoid(struct placement_constraints *constraints, const struct
   constraints->request.avoid = constraints->avoid;
   const Model__Placement *placement = revision->spec->placement;
   for (size_t i = 0; placement && i < placement->n_avoid; i++) {
-    char id[NEEDS_NAME_MAX];
-    const struct sched_service *other = needs_full_name(service->project, placement->avoid[i], id) ? sched_state_service(state, id) : NULL;
+    const struct sched_service *other = sched_state_referenced(state, service->project, placement->avoid[i]);
     if (other && other != service)
       mark_nodes_of(constraints, other);
   }
@@ -167,13 +165,11 @@ static void gather_services(struct placement_constraints *constraints, const str
                             const struct sched_revision *revision) {
   const Model__Placement *placement = revision->spec->placement;
   for (size_t i = 0; placement && i < placement->n_labels; i++) {
-    const char *key = PB_STR(placement->labels[i]->key);
-    char id[NEEDS_NAME_MAX];
-    if (strncmp(key, PLACE_SERVICE_LABEL, strlen(PLACE_SERVICE_LABEL)) != 0)
+    const char *name = place_label_service(placement->labels[i]);
+    if (!name)
       continue;
     bool *on = xcalloc(state->nodes.count, sizeof *on);
-    const char *name = key + strlen(PLACE_SERVICE_LABEL);
-    const struct sched_service *other = needs_full_name(service->project, name, id) ? sched_state_service(state, id) : NULL;
+    const struct sched_service *other = sched_state_referenced(state, service->project, name);
     for (size_t k = 0; other && k < other->instance_count; k++)
       if (other->instances[k]->counted && PB_GET(other->instances[k]->record, desired, MODEL__DESIRED__DESIRED_RUN) == MODEL__DESIRED__DESIRED_RUN)
         on[other->instances[k]->counted->index] = true;

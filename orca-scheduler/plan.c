@@ -252,7 +252,7 @@ struct sched_plan *sched_plan_new(const struct sched_core *core, const Node__Pla
     err_set(err, ERR_TOO_LARGE, "a plan of more than %u changes", PLAN_MAX_CHANGES);
     goto failed;
   }
-  plan->core = sched_core_copy(core, now_ms);
+  plan->core = sched_core_copy(core, ask, now_ms);
   record_current_state(plan);
   for (size_t i = 0; i < ask->n_nodes; i++)
     if (set_node(plan, PB_STR(ask->nodes[i]->name), ask->nodes[i], true, err) < 0)
@@ -290,32 +290,36 @@ static void add_blocked_steps(struct sched_plan *plan) {
     }
 }
 
-static bool same_service(const char *a, const char *b) {
-  const char *dot = strrchr(a, '.');
-  return dot && strncmp(a, b, (size_t)(dot - a) + 1) == 0 && !strchr(b + (dot - a) + 1, '.');
+static int compare_services(const Node__PlanStep *a, const Node__PlanStep *b) {
+  size_t len_a = (size_t)(strrchr(a->instance, '.') - a->instance), len_b = (size_t)(strrchr(b->instance, '.') - b->instance);
+  return len_a != len_b ? (len_a < len_b ? -1 : 1) : memcmp(a->instance, b->instance, len_a);
+}
+
+static int by_service_then_position(const void *a, const void *b, void *arg) {
+  Node__PlanStep **steps = arg;
+  size_t x = *(const size_t *)a, y = *(const size_t *)b;
+  int order = compare_services(steps[x], steps[y]);
+  return order ? order : (x > y) - (x < y);
 }
 
 /* Pairs the n-th new instance of a service with its n-th old one. When their nodes differ, the "create" step becomes a "move". */
 static void join_moves(struct sched_plan *plan) {
   Node__PlanStep **steps = plan->planned.steps;
-  size_t count = plan->planned.n_steps;
-  bool *used = xcalloc(count + 1, sizeof *used);
-  for (size_t i = 0; i < count; i++) {
-    if (strcmp(steps[i]->what, "create") != 0)
-      continue;
-    for (size_t k = 0; k < count; k++) {
-      if (used[k] || strcmp(steps[k]->what, "stop") != 0 || !same_service(steps[i]->instance, steps[k]->instance))
-        continue;
-      used[k] = true;
-      if (strcmp(steps[i]->node, steps[k]->node) != 0) {
-        free(steps[i]->what);
-        steps[i]->what = xstrdup("move");
-        steps[i]->from = xstrdup(steps[k]->node);
-      }
-      break;
+  size_t count = plan->planned.n_steps, *sorted = xcalloc(count, sizeof *sorted);
+  for (size_t i = 0; i < count; i++)
+    sorted[i] = i;
+  qsort_r(sorted, count, sizeof *sorted, by_service_then_position, steps);
+  for (size_t i = 0, k = 0; i < count && k < count;) {
+    Node__PlanStep *create = steps[sorted[i]], *stop = steps[sorted[k]];
+    int order = strcmp(create->what, "create") != 0 ? -1 : strcmp(stop->what, "stop") != 0 ? 1 : compare_services(create, stop);
+    if (order == 0 && strcmp(create->node, stop->node) != 0) {
+      run_set_text(&create->what, "move");
+      create->from = xstrdup(stop->node);
     }
+    i += order <= 0;
+    k += order >= 0;
   }
-  free(used);
+  free(sorted);
 }
 
 static void finish(struct sched_plan *plan, bool cut) {

@@ -2,6 +2,7 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/ids.h"
+#include "orca-scheduler/node_loss.h"
 
 static void copy_nodes(struct sched_state *to, const struct sched_state *from, int64_t now) {
   char key[KEY_MAX];
@@ -59,9 +60,102 @@ static void copy_service(struct sched_state *to, const struct sched_service *fro
   }
 }
 
-void sched_state_copy(struct sched_state *to, const struct sched_state *from, int64_t now_ms) {
+/* ---- which services a plan needs ---- */
+
+static bool is_at_rest(const struct sched_instance *instance, const struct sched_revision *revision) {
+  const Model__Instance *record = instance->record;
+  const struct place_node *node = instance->counted;
+  return instance->counted_as == revision && !instance->orphan && !PB_GET(record, job, false) &&
+         record->generation == instance->service->record->generation &&
+         PB_GET(record, desired, MODEL__DESIRED__DESIRED_RUN) == MODEL__DESIRED__DESIRED_RUN && !node_is_lost(node) &&
+         !PB_GET(node->record, drain, false) && place_node_allows(node, instance->service->project);
+}
+
+/* Whether the service has nothing to do, and matters to services that do not name it only by its memory, CPU and pids. */
+static bool is_only_load(const struct sched_service *service) {
+  const Model__Service *record = service->record;
+  const Model__Rollout *rollout = service->rollout;
+  const struct sched_revision *revision = record ? sched_service_revision(service, record->revision) : NULL;
+  if (!revision || revision->need.gpu || revision->need.ports_of || service->avoids || service->has_volumes || service->follows_all || record->move)
+    return false;
+  if (!rollout || service->rollout_is_old || rollout->state != MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE || rollout->revision != record->revision ||
+      rollout->generation != record->generation || service->instance_count != needs_count(record))
+    return false;
+  for (size_t i = 0; i < service->instance_count; i++)
+    if (!is_at_rest(service->instances[i], revision))
+      return false;
+  return true;
+}
+
+struct selection {
+  const struct sched_state *state;
+  struct sched_map services;
+};
+
+static void select_references(struct selection *s, const char *project, const Model__ServiceSpec *spec);
+
+/* may_act: it may place instances, so what its specs refer to is needed too. */
+static void select_service(struct selection *s, struct sched_service *service, bool may_act) {
+  if (!sched_map_get(&s->services, service->id))
+    sched_map_put(&s->services, service->id, service);
+  for (size_t i = 0; may_act && i < service->revision_count; i++)
+    select_references(s, service->project, service->revisions[i]->spec);
+}
+
+static void select_named(struct selection *s, const char *project, const char *reference, bool may_act) {
+  struct sched_service *service = sched_state_referenced(s->state, project, reference);
+  if (service)
+    select_service(s, service, may_act);
+}
+
+static void select_references(struct selection *s, const char *project, const Model__ServiceSpec *spec) {
+  const Model__Placement *placement = spec->placement;
+  select_named(s, project, PB_STR(spec->anchor), false);
+  for (size_t i = 0; i < spec->n_depends_on; i++)
+    select_named(s, project, spec->depends_on[i], false);
+  for (size_t i = 0; placement && i < placement->n_avoid; i++)
+    select_named(s, project, placement->avoid[i], false);
+  for (size_t i = 0; placement && i < placement->n_labels; i++)
+    if (place_label_service(placement->labels[i]))
+      select_named(s, project, place_label_service(placement->labels[i]), false);
+}
+
+static void select_on_nodes(struct selection *s, char *const *names, size_t count) {
+  for (size_t i = 0; i < count; i++) {
+    const struct place_node *node = place_node_find(&s->state->nodes, PB_STR(names[i]));
+    for (const struct sched_instance *instance = node ? node->first_instance : NULL; instance; instance = instance->next_on_node)
+      select_service(s, instance->service, true);
+  }
+}
+
+void sched_state_copy(struct sched_state *to, const struct sched_state *from, const Node__Plan *ask, int64_t now_ms) {
+  struct selection s = {.state = from};
+  select_on_nodes(&s, ask->nodes_down, ask->n_nodes_down);
+  select_on_nodes(&s, ask->nodes_drained, ask->n_nodes_drained);
+  for (size_t i = 0; i < ask->n_changes; i++) {
+    const Node__PlannedChange *change = ask->changes[i];
+    select_named(&s, PB_STR(change->project), PB_STR(change->name), true);
+    if (change->revision && change->revision->spec)
+      select_references(&s, PB_STR(change->project), change->revision->spec);
+  }
+  for (size_t i = 0; i < from->count; i++)
+    if (!is_only_load(from->list[i]))
+      select_service(&s, from->list[i], true);
   copy_nodes(to, from, now_ms);
   for (size_t i = 0; i < from->count; i++)
-    copy_service(to, from->list[i], now_ms);
+    if (sched_map_get(&s.services, from->list[i]->id))
+      copy_service(to, from->list[i], now_ms);
+  for (size_t i = 0; i < from->nodes.count; i++) {
+    const struct place_node *node = from->nodes.nodes[i];
+    struct place_node *copy = place_node_find(&to->nodes, node->name);
+    int gpu_group;
+    if (copy && copy->instances < node->instances) /* the instances that were left out, as one */
+      place_take(copy,
+                 &(struct place_need){.memory = node->memory_used - copy->memory_used,
+                                      .cpu_milli = (uint32_t)(node->cpu_used - copy->cpu_used),
+                                      .pids = (uint32_t)(node->pids_used - copy->pids_used)},
+                 &gpu_group);
+  }
+  sched_map_fini(&s.services);
   to->synced = true;
 }

@@ -53,9 +53,9 @@ void sched_core_free(struct sched_core *core) {
   free(core);
 }
 
-struct sched_core *sched_core_copy(const struct sched_core *core, int64_t now_ms) {
+struct sched_core *sched_core_copy(const struct sched_core *core, const Node__Plan *ask, int64_t now_ms) {
   struct sched_core *copy = sched_core_new();
-  sched_state_copy(&copy->state, &core->state, now_ms);
+  sched_state_copy(&copy->state, &core->state, ask, now_ms);
   copy->ignore_deadlines = true;
   return copy;
 }

@@ -19,6 +19,7 @@
 
 #include "common/err.h"
 #include "orca-scheduler/sched_run.h"
+#include "proto/node.pb-c.h"
 
 enum sched_event_kind { SCHED_EVENT_PUT, SCHED_EVENT_DELETE, SCHED_EVENT_SYNCED, SCHED_EVENT_RUN };
 
@@ -36,7 +37,7 @@ void sched_core_free(struct sched_core *core);
 /* Sets the function that loads time zones. Without it only UTC is available. */
 void sched_core_zones(struct sched_core *core, struct zone *(*load)(const char *name, struct err *err));
 /* Returns a copy of the core for simulations (plan.h), in which rollouts do not time out. The caller frees it. */
-struct sched_core *sched_core_copy(const struct sched_core *core, int64_t now_ms);
+struct sched_core *sched_core_copy(const struct sched_core *core, const Node__Plan *ask, int64_t now_ms);
 void sched_core_set(struct sched_core *core, const char *key, const void *message, int64_t now_ms); /* sched_state_set() on such a copy */
 const struct sched_state *sched_core_state(const struct sched_core *core);                          /* read-only; valid until the next step */
 

@@ -140,6 +140,11 @@ struct sched_service *sched_state_service(const struct sched_state *state, const
   return sched_map_get(&state->services, id);
 }
 
+struct sched_service *sched_state_referenced(const struct sched_state *state, const char *project, const char *reference) {
+  char id[NEEDS_NAME_MAX];
+  return *reference && needs_full_name(project, reference, id) ? sched_state_service(state, id) : NULL;
+}
+
 static struct sched_service *find_service(struct sched_state *state, const char *project, const char *name, bool create) {
   char id[NEEDS_NAME_MAX];
   snprintf(id, sizeof id, "%s/%s", project, name);

@@ -113,6 +113,8 @@ int sched_state_delete(struct sched_state *state, const char *key, struct err *e
 void sched_state_set(struct sched_state *state, const char *key, const void *message, int64_t now_ms);
 
 struct sched_service *sched_state_service(const struct sched_state *state, const char *id); /* NULL when unknown */
+/* The same for NAME or PROJECT/NAME in a spec of `project`. */
+struct sched_service *sched_state_referenced(const struct sched_state *state, const char *project, const char *reference);
 const struct sched_revision *sched_service_revision(const struct sched_service *service, uint64_t number);
 struct sched_instance *sched_service_instance(const struct sched_service *service, uint64_t number);
 void sched_state_touch(struct sched_state *state, struct sched_service *service); /* queues the service for its next step */

@@ -188,6 +188,35 @@ static void test_no_room(void **state) {
   sched_plan_free(p);
 }
 
+/* The plan's copy of the state leaves such services out unless it needs them. */
+static void test_services_at_rest_count(void **state) {
+  struct rig *r = *state;
+  struct one o;
+  char out[1000], *n1 = text("n1");
+  rig_put_node(r, "n1", true, 250 * MIB, 0);
+  make(&o, "db", 1, 1, 100 * MIB, NULL);
+  store(r, &o);
+  run_until_stable(r);
+  for (int depends = 0; depends < 2; depends++) {
+    make(&o, "api", 1, 2, 100 * MIB, depends ? "db" : NULL);
+    sched_plan_free(plan(r, &o, 1, out, sizeof out));
+    assert_string_equal(out, "create shop/api.1@n1; blocked shop/api.2@");
+  }
+  rig_put_node(r, "n2", true, 250 * MIB, 0);
+  Node__Plan ask = NODE__PLAN__INIT;
+  struct sched_core *copy = sched_core_copy(r->core, &ask, r->now);
+  assert_int_equal(sched_core_state(copy)->count, 0);
+  sched_core_free(copy);
+  ask.nodes_drained = &n1;
+  ask.n_nodes_drained = 1;
+  struct sched_plan *p = sched_plan_new(r->core, &ask, r->now, NULL);
+  assert_int_equal(sched_plan_advance(p, 1000, NULL), 0);
+  assert_int_equal(sched_plan_result(p)->n_steps, 2);
+  assert_string_equal(sched_plan_result(p)->steps[0]->what, "move");
+  assert_string_equal(sched_plan_result(p)->steps[0]->from, "n1");
+  sched_plan_free(p);
+}
+
 static void test_plan_of_node_changes(void **state) {
   struct rig *r = *state;
   rig_put_node(r, "n1", true, 150 * MIB, 0);
@@ -276,6 +305,7 @@ int main(void) {
       cmocka_unit_test_setup_teardown(test_stop_first, rig_setup, rig_teardown),
       cmocka_unit_test_setup_teardown(test_dependencies_come_first, rig_setup, rig_teardown),
       cmocka_unit_test_setup_teardown(test_no_room, rig_setup, rig_teardown),
+      cmocka_unit_test_setup_teardown(test_services_at_rest_count, rig_setup, rig_teardown),
       cmocka_unit_test_setup_teardown(test_plan_of_node_changes, rig_setup, rig_teardown),
       cmocka_unit_test_setup_teardown(test_hostile, rig_setup, rig_teardown),
       cmocka_unit_test_setup_teardown(test_many, rig_setup, rig_teardown),
