@@ -123,7 +123,8 @@ static void on_instance(struct service *s, struct instance *i, const char *key, 
 }
 
 static bool is_calm(const struct node *node) {
-  return node->power && !cluster.parted && time_now() - node->calm_since > CALM_TIME;
+  bool parted = cluster.parted || !store_has_quorum((unsigned)(node - cluster.nodes)); /* two cut links can isolate a master too */
+  return node->power && !parted && time_now() - node->calm_since > CALM_TIME;
 }
 
 /* Also the masters, and the node of the instance. */

@@ -192,7 +192,7 @@ static void drop(size_t at) {
 
 /* ---- who hears of it ---- */
 
-static bool has_quorum(unsigned machine) {
+bool store_has_quorum(unsigned machine) {
   size_t n = 0;
   for (size_t i = 0; i < s.master_count; i++)
     n += net_reaches(machine, s.masters[i]);
@@ -298,7 +298,7 @@ static void answer(void *arg) {
 /* The request reaches the leader; its answer may come long after, or never. */
 static void on_request(void *arg) {
   struct op *op = arg;
-  bool reaches = has_quorum(op->machine) && !(op->c && op->c->away);
+  bool reaches = store_has_quorum(op->machine) && !(op->c && op->c->away);
   if (!op->decided && reaches && op->txn)
     decide(op);
   if (!op->c) { /* nobody waits for an answer */
@@ -419,7 +419,7 @@ bool storec_is_up(const struct storec *c) {
 }
 
 bool storec_has_no_leader(const struct storec *c) {
-  return !has_quorum(c->machine);
+  return !store_has_quorum(c->machine);
 }
 
 /* ---- mirrors ---- */
@@ -469,7 +469,7 @@ static void mirror_destroy(struct storec_mirror *m) {
 
 static void on_mirror(void *arg) {
   struct storec_mirror *m = arg;
-  if (m->c->away || !has_quorum(m->c->machine)) {
+  if (m->c->away || !store_has_quorum(m->c->machine)) {
     loop_timer_in(m->c->loop, &m->timer, 100 * NS_PER_MS);
     return;
   }
@@ -567,7 +567,7 @@ static void on_expiry(void *arg) {
 
 static void on_renew(void *arg) {
   struct storec_lease *l = arg;
-  bool reaches = has_quorum(l->c->machine) && !l->c->away;
+  bool reaches = store_has_quorum(l->c->machine) && !l->c->away;
   loop_timer_in(l->c->loop, &l->renew, reaches ? l->ttl / 3 : 100 * NS_PER_MS);
   if (reaches) {
     bool fresh = !l->id;

@@ -24,7 +24,8 @@ const struct store_record *store_find(const char *key); /* NULL: there is none; 
 /* The records with this prefix, by key. */
 const struct store_record *const *store_range(const char *prefix, size_t *ret_count);
 uint64_t store_revision(void);
-int64_t store_sent_at(void); /* when the client sent the transaction that was applied last */
+bool store_has_quorum(unsigned machine); /* it reaches most masters */
+int64_t store_sent_at(void);             /* when the client sent the transaction that was applied last */
 /* As an apiserver writes it. */
 void store_put(const char *key, const ProtobufCMessage *value);
 
