@@ -40,7 +40,7 @@ struct store_options {
   void *arg;
   size_t map_size;           /* 0: the default */
   uint64_t snapshot_entries; /* applied entries between snapshots; 0: 100,000 */
-  uint64_t snapshot_bytes;   /* or bytes of log; 0: 64 MiB */
+  uint64_t snapshot_bytes;   /* or bytes of log, and at least the size of the last snapshot; 0: 64 MiB */
 };
 
 /* Fails with ERR_CONFLICT when another process uses the folder (the message has its pid), ERR_CORRUPT for damage, ERR_UNSUPPORTED for a newer

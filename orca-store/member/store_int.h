@@ -104,6 +104,7 @@ struct store {
 
   struct { /* store_snapshots.c */
     uint64_t each_entries, each_bytes;
+    uint64_t newest_size;    /* bytes; 0 until this process has made one */
     uint64_t newest, before; /* index of the newest (store_recover.c sets it first) and of the one before it */
     uint64_t bytes;          /* written to the log since then */
     int64_t not_before;

@@ -91,8 +91,10 @@ void store_snapshots_logged(struct store *s, size_t bytes) {
 
 void store_snapshots_check(struct store *s) {
   uint64_t applied = kv_state(s->kv)->applied_index;
+  /* Each snapshot copies the whole state: with a fixed interval, the cost of a write would grow with it. */
+  bool log_is_large = s->snapshots.bytes >= s->snapshots.each_bytes && s->snapshots.bytes >= s->snapshots.newest_size;
   if (!s->snapshots.runs && s->snapshots.receiving.fd < 0 && loop_now(s->loop) >= s->snapshots.not_before &&
-      (applied - s->snapshots.newest >= s->snapshots.each_entries || s->snapshots.bytes >= s->snapshots.each_bytes))
+      (applied - s->snapshots.newest >= s->snapshots.each_entries || log_is_large))
     begin_snapshot(s);
 }
 
@@ -117,6 +119,7 @@ static void snapshot_made(struct store *s) {
   struct err err;
   s->snapshots.before = s->snapshots.newest;
   s->snapshots.newest = s->snapshots.job.meta.raft.index;
+  s->snapshots.newest_size = s->snapshots.job.meta.size;
   char text[96];
   snprintf(text, sizeof text, "entry %" PRIu64 ", revision %" PRIu64 ", %" PRIu64 " bytes", s->snapshots.newest, s->snapshots.job.meta.revision,
            s->snapshots.job.meta.size);
