@@ -28,6 +28,13 @@ ProtobufCBinaryData storec_bytes(const void *data, size_t len) {
   return (ProtobufCBinaryData){len, xmemdup(data, len)};
 }
 
+uint32_t storec_hash(const char *s, size_t len) {
+  uint64_t h = UINT64_C(0xcbf29ce484222325);
+  for (size_t i = 0; i < len; i++)
+    h = (h ^ (uint8_t)s[i]) * UINT64_C(0x100000001b3);
+  return (uint32_t)(h ^ h >> 29);
+}
+
 void storec_prefix_range(const char *prefix, ProtobufCBinaryData *key, ProtobufCBinaryData *end) {
   size_t n = strlen(prefix);
   *key = storec_bytes(prefix, n ? n : 1);

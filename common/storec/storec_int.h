@@ -33,6 +33,7 @@ void storec_op_cancel(struct storec_op *op); /* frees it without a callback */
 /* [prefix, the first key behind it) in the wire's terms; bytes are malloced. */
 void storec_prefix_range(const char *prefix, ProtobufCBinaryData *key, ProtobufCBinaryData *end);
 ProtobufCBinaryData storec_bytes(const void *data, size_t len);
+uint32_t storec_hash(const char *s, size_t len);
 Store__Call *storec_new_call(void);
 
 #endif

@@ -14,7 +14,8 @@
 struct known {
   char *key;             /* NULL: empty */
   uint64_t mod_revision; /* 0: told as deleted */
-  uint64_t generation;   /* of the read that last saw it */
+  uint32_t generation;   /* of the read that last saw it */
+  uint32_t hash;
 };
 
 struct storec_mirror {
@@ -34,7 +35,7 @@ struct storec_mirror {
   size_t prefix;          /* being read */
   struct buf from;        /* the key to go on from */
   uint64_t read_revision; /* 0: not known yet */
-  uint64_t generation;
+  uint32_t generation;
   uint64_t revision; /* told up to here; 0: nothing */
   bool synced, told_lost;
 
@@ -47,16 +48,9 @@ static void read_on(struct storec_mirror *m);
 
 /* ---------------------------------------------------------------- the table */
 
-static uint64_t hash_text(const char *s, size_t len) {
-  uint64_t h = UINT64_C(0xcbf29ce484222325);
-  for (size_t i = 0; i < len; i++)
-    h = (h ^ (uint8_t)s[i]) * UINT64_C(0x100000001b3);
-  return h ^ h >> 29;
-}
-
-static struct known *slot(struct known *table, size_t size, const char *key, size_t len) {
-  size_t i = (size_t)hash_text(key, len) & (size - 1);
-  while (table[i].key && (strncmp(table[i].key, key, len) != 0 || table[i].key[len]))
+static struct known *slot(struct known *table, size_t size, const char *key, size_t len, uint32_t hash) {
+  size_t i = hash & (size - 1);
+  while (table[i].key && (table[i].hash != hash || strncmp(table[i].key, key, len) != 0 || table[i].key[len]))
     i = (i + 1) & (size - 1);
   return &table[i];
 }
@@ -68,13 +62,13 @@ static void make_room(struct storec_mirror *m) {
   for (size_t i = 0; i < m->known_size; i++)
     live += m->known[i].key && m->known[i].mod_revision;
   size_t size = 32;
-  while (size < 4 * (live + 1))
+  while (size < 4 * live)
     size *= 2;
   struct known *fresh = xcalloc(size, sizeof *fresh);
   for (size_t i = 0; i < m->known_size; i++) {
     struct known *k = &m->known[i];
     if (k->key && k->mod_revision)
-      *slot(fresh, size, k->key, strlen(k->key)) = *k;
+      *slot(fresh, size, "", 0, k->hash) = *k; /* no key is empty, so this finds a free slot */
     else
       free(k->key);
   }
@@ -89,10 +83,12 @@ static struct known *known_get(struct storec_mirror *m, const char *key, size_t 
     make_room(m);
   if (!m->known_size)
     return NULL;
-  struct known *k = slot(m->known, m->known_size, key, len);
+  uint32_t hash = storec_hash(key, len);
+  struct known *k = slot(m->known, m->known_size, key, len, hash);
   if (k->key || !make)
     return k->key ? k : NULL;
   k->key = xstrndup(key, len);
+  k->hash = hash;
   m->known_used++;
   return k;
 }

@@ -8,6 +8,7 @@
 struct storec_txn {
   Store__TxnRequest *request;
   size_t size_compare, size_success;
+  uint8_t seen[8192]; /* a Bloom filter of the keys of its operations, so that few new keys need a search */
 };
 
 struct storec_txn *storec_txn_new(void) {
@@ -63,7 +64,11 @@ static bool same_key(const Store__Op *op, const char *key, size_t len) {
 static Store__Op *add_op(struct storec_txn *txn, const char *key) {
   Store__TxnRequest *r = txn->request;
   size_t len = strlen(key);
-  for (size_t i = 0; i < r->n_success; i++)
+  uint32_t hash = storec_hash(key, len);
+  uint8_t *seen = &txn->seen[(hash >> 6) % sizeof txn->seen], bits = (uint8_t)(1u << (hash & 7) | 1u << (hash >> 3 & 7));
+  bool maybe_seen = (*seen & bits) == bits;
+  *seen |= bits;
+  for (size_t i = 0; maybe_seen && i < r->n_success; i++)
     if (same_key(r->success[i], key, len)) {
       store__op__free_unpacked(r->success[i], NULL);
       memmove(r->success + i, r->success + i + 1, (r->n_success - i - 1) * sizeof(Store__Op *));
