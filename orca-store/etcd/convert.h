@@ -1,5 +1,5 @@
 /* Requests and answers of store.proto as those of etcd's API. Every key has the prefix there. The results own their memory: free them with
- * protobuf_c_message_free_unpacked(). NULL: no memory. Threads: pure functions. */
+ * protobuf_c_message_free_unpacked(). Threads: pure functions. */
 #ifndef ORCA_STORE_ETCD_CONVERT_H
 #define ORCA_STORE_ETCD_CONVERT_H
 
@@ -15,7 +15,7 @@ Etcd__TxnRequest *convert_txn(const char *prefix, const Store__TxnRequest *from,
 
 /* Answers. Ranges beyond 6 MiB are cut, with `more`. */
 Store__RangeReply *convert_range_reply(const char *prefix, const Etcd__RangeResponse *from);
-Store__TxnReply *convert_txn_reply(const char *prefix, const Etcd__TxnResponse *from);
+Store__TxnReply *convert_txn_reply(const char *prefix, const Etcd__TxnResponse *from); /* NULL: not an answer to convert_txn() */
 /* prefix_len: bytes to remove from the key. */
 Store__KeyValue *convert_key_value(size_t prefix_len, const Etcd__KeyValue *from);
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/daemon/daemon.h"
@@ -112,10 +113,9 @@ static void ask(struct request *r, const struct step *step, ProtobufCMessage *me
     protobuf_c_message_free_unpacked(r->answer, NULL);
   r->answer = NULL;
   r->step = step;
-  r->remote = message ? grpc_start(r->e->grpc, step->path, message, false, &ops, r) : NULL;
+  r->remote = grpc_start(r->e->grpc, step->path, message, false, &ops, r);
   bool up = grpc_is_up(r->e->grpc);
-  if (message)
-    protobuf_c_message_free_unpacked(message, NULL);
+  protobuf_c_message_free_unpacked(message, NULL);
   if (r->remote)
     return;
   if (up)
@@ -125,7 +125,7 @@ static void ask(struct request *r, const struct step *step, ProtobufCMessage *me
   request_fail(r, &err);
 }
 
-#define NEW(name, type_) type_ *name = malloc(sizeof *name)
+#define NEW(name, type_) type_ *name = xmalloc(sizeof *name)
 
 static void reply_done(struct request *r) {
   Store__Reply reply = STORE__REPLY__INIT;
@@ -139,14 +139,8 @@ static void reply_done(struct request *r) {
 
 static void range_done(struct request *r) {
   Store__Reply reply = STORE__REPLY__INIT;
-  struct err err;
   reply.body_case = STORE__REPLY__BODY_RANGE;
   reply.range = convert_range_reply(r->e->prefix, (Etcd__RangeResponse *)r->answer);
-  if (!reply.range) {
-    err_set(&err, ERR_MEMORY, "out of memory");
-    request_fail(r, &err);
-    return;
-  }
   Store__RangeReply *range = reply.range;
   request_reply(r, &reply);
   store__range_reply__free_unpacked(range, NULL);
@@ -188,17 +182,15 @@ static void start_txn(struct request *r) {
   for (size_t i = 0; i < sizeof id; i++)
     n += snprintf(marker + n, sizeof marker - (size_t)n, "%02x", id[i]);
   Etcd__TxnRequest *request = convert_txn(r->e->prefix, t, marker, r->e->mark_lease);
-  ask(r, &step, request ? &request->base : NULL);
+  ask(r, &step, &request->base);
 }
 
 static void start_compact(struct request *r) {
   static const struct step step = {"/etcdserverpb.KV/Compact", &etcd__range_response__descriptor, reply_done};
   NEW(request, Etcd__CompactionRequest);
-  if (request) {
-    etcd__compaction_request__init(request);
-    PB_SET(request, revision, (int64_t)PB_GET(r->q->compact, revision, 0));
-  }
-  ask(r, &step, request ? &request->base : NULL);
+  etcd__compaction_request__init(request);
+  PB_SET(request, revision, (int64_t)PB_GET(r->q->compact, revision, 0));
+  ask(r, &step, &request->base);
 }
 
 /* ---- leases ---- */
@@ -222,8 +214,6 @@ static void granted(struct request *r) {
 
 static ProtobufCMessage *new_grant(int64_t id, int64_t seconds) {
   NEW(request, Etcd__LeaseGrantRequest);
-  if (!request)
-    return NULL;
   etcd__lease_grant_request__init(request);
   PB_SET(request, id, id);
   PB_SET(request, ttl, seconds);
@@ -244,21 +234,17 @@ static void kept_alive(struct request *r) {
 static void start_keep_alive(struct request *r) {
   static const struct step step = {"/etcdserverpb.Lease/LeaseKeepAlive", &etcd__lease_keep_alive_response__descriptor, kept_alive};
   NEW(request, Etcd__LeaseKeepAliveRequest);
-  if (request) {
-    etcd__lease_keep_alive_request__init(request);
-    PB_SET(request, id, (int64_t)PB_GET(r->q->lease_keep_alive, id, 0));
-  }
-  ask(r, &step, request ? &request->base : NULL);
+  etcd__lease_keep_alive_request__init(request);
+  PB_SET(request, id, (int64_t)PB_GET(r->q->lease_keep_alive, id, 0));
+  ask(r, &step, &request->base);
 }
 
 static void revoke(struct request *r) {
   static const struct step step = {"/etcdserverpb.Lease/LeaseRevoke", &etcd__range_response__descriptor, reply_done};
   NEW(request, Etcd__LeaseRevokeRequest);
-  if (request) {
-    etcd__lease_revoke_request__init(request);
-    PB_SET(request, id, (int64_t)PB_GET(r->q->lease_revoke, id, 0));
-  }
-  ask(r, &step, request ? &request->base : NULL);
+  etcd__lease_revoke_request__init(request);
+  PB_SET(request, id, (int64_t)PB_GET(r->q->lease_revoke, id, 0));
+  ask(r, &step, &request->base);
 }
 
 /* A revocation deletes the keys bound to the lease, so the caller must have write access to them. */
@@ -280,34 +266,26 @@ static void may_revoke(struct request *r) {
 static void start_revoke(struct request *r) {
   static const struct step step = {"/etcdserverpb.Lease/LeaseTimeToLive", &etcd__lease_time_to_live_response__descriptor, may_revoke};
   NEW(request, Etcd__LeaseTimeToLiveRequest);
-  if (request) {
-    etcd__lease_time_to_live_request__init(request);
-    PB_SET(request, id, (int64_t)PB_GET(r->q->lease_revoke, id, 0));
-    PB_SET(request, keys, true);
-  }
-  ask(r, &step, request ? &request->base : NULL);
+  etcd__lease_time_to_live_request__init(request);
+  PB_SET(request, id, (int64_t)PB_GET(r->q->lease_revoke, id, 0));
+  PB_SET(request, keys, true);
+  ask(r, &step, &request->base);
 }
 
 static void listed(struct request *r) {
   const Etcd__LeaseLeasesResponse *a = (Etcd__LeaseLeasesResponse *)r->answer;
   Store__Reply reply = STORE__REPLY__INIT;
   Store__Leases leases = STORE__LEASES__INIT;
-  struct err err;
-  Store__Lease *all = calloc(a->n_leases + 1, sizeof *all), **list = calloc(a->n_leases + 1, sizeof *list);
-  if (!all || !list) {
-    err_set(&err, ERR_MEMORY, "out of memory");
-    request_fail(r, &err);
-  } else {
-    for (size_t i = 0; i < a->n_leases; i++) {
-      store__lease__init(list[i] = &all[i]);
-      PB_SET(&all[i], id, (uint64_t)PB_GET(a->leases[i], id, 0));
-    }
-    leases.n_leases = a->n_leases;
-    leases.leases = list;
-    reply.body_case = STORE__REPLY__BODY_LEASES;
-    reply.leases = &leases;
-    request_reply(r, &reply);
+  Store__Lease *all = xcalloc(a->n_leases + 1, sizeof *all), **list = xcalloc(a->n_leases + 1, sizeof *list);
+  for (size_t i = 0; i < a->n_leases; i++) {
+    store__lease__init(list[i] = &all[i]);
+    PB_SET(&all[i], id, (uint64_t)PB_GET(a->leases[i], id, 0));
   }
+  leases.n_leases = a->n_leases;
+  leases.leases = list;
+  reply.body_case = STORE__REPLY__BODY_LEASES;
+  reply.leases = &leases;
+  request_reply(r, &reply);
   free(all);
   free(list);
 }
@@ -315,9 +293,8 @@ static void listed(struct request *r) {
 static void start_list(struct request *r) {
   static const struct step step = {"/etcdserverpb.Lease/LeaseLeases", &etcd__lease_leases_response__descriptor, listed};
   NEW(request, Etcd__LeaseLeasesRequest);
-  if (request)
-    etcd__lease_leases_request__init(request);
-  ask(r, &step, request ? &request->base : NULL);
+  etcd__lease_leases_request__init(request);
+  ask(r, &step, &request->base);
 }
 
 /* ---- status ---- */
@@ -363,9 +340,8 @@ static void start_status(struct request *r) {
     return;
   }
   NEW(request, Etcd__StatusRequest);
-  if (request)
-    etcd__status_request__init(request);
-  ask(r, &step, request ? &request->base : NULL);
+  etcd__status_request__init(request);
+  ask(r, &step, &request->base);
 }
 
 /* ---- dispatch ---- */
@@ -410,7 +386,7 @@ static void start(struct request *r) {
   switch (r->q->body_case) {
   case STORE__CALL__BODY_RANGE:
     request = convert_range(r->e->prefix, r->q->range);
-    ask(r, &range, request ? &request->base : NULL);
+    ask(r, &range, &request->base);
     return;
   case STORE__CALL__BODY_TXN:
     start_txn(r);
@@ -441,7 +417,6 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
   struct err err;
   enum acl_role role = (enum acl_role)bus_peer_tag(conn);
   Store__Call *q = (Store__Call *)pb_unpack(&store__call__descriptor, body, len, &err);
-  struct request *r = NULL;
   if (!q || check_call(e, role, q, &err) < 0) {
     if (!q || err.code == ERR_DENIED)
       bus_conn_refused(conn, err.msg);
@@ -450,10 +425,8 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     etcd_watch_start(e->watches, call, q->watch);
   } else if (q->body_case == STORE__CALL__BODY_LOG_LEVEL) {
     call_set_log_level(call, q->log_level);
-  } else if (!(r = calloc(1, sizeof *r))) {
-    err_set(&err, ERR_MEMORY, "out of memory");
-    bus_fail(call, &err);
   } else {
+    struct request *r = xmalloc(sizeof *r);
     *r = (struct request){.e = e, .call = call, .q = q, .role = role, .next = e->requests};
     if (e->requests)
       e->requests->prev = r;
@@ -546,21 +519,15 @@ static int open_etcd(struct etcd *e, struct err *err) {
                                        .up = on_up,
                                        .down = on_down,
                                        .arg = e};
-  if (asprintf(&e->prefix, "%s/kv", c->store_prefix) < 0)
-    return err_set(err, ERR_MEMORY, "out of memory");
+  e->prefix = xasprintf("%s/kv", c->store_prefix);
   if (!(e->grpc = grpc_new(&options, err)))
     return -1;
-  if (!(e->watches = etcd_watches_new(e->o.loop, e->grpc, c->store_prefix, c->name)))
-    return err_set(err, ERR_MEMORY, "out of memory");
+  e->watches = etcd_watches_new(e->o.loop, e->grpc, c->store_prefix, c->name);
   return (e->listener = bus_listen(e->o.bus, e->o.listen, allow, &ops, e, err)) ? 0 : -1;
 }
 
 struct etcd *etcd_new(const struct etcd_options *options, struct err *err) {
-  struct etcd *e = calloc(1, sizeof *e);
-  if (!e) {
-    err_set(err, ERR_MEMORY, "out of memory");
-    return NULL;
-  }
+  struct etcd *e = xcalloc(1, sizeof *e);
   *e = (struct etcd){.o = *options, .why = "it was not connected to yet", .grant_again = {.cb = grant_mark_lease, .arg = e}};
   if (open_etcd(e, err) == 0)
     return e;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-store/etcd/convert.h"
 #include "orca-store/etcd/etcd_error.h"
@@ -67,12 +68,6 @@ static void watching_fail(struct watching *w, const struct err *err) {
   struct bus_call *call = w->call;
   watching_free(w);
   bus_fail(call, err);
-}
-
-static void no_memory(struct watching *w) {
-  struct err err;
-  err_set(&err, ERR_MEMORY, "out of memory");
-  watching_fail(w, &err);
 }
 
 /* ---- ticks ---- */
@@ -143,45 +138,30 @@ static void watching_ready(void *arg) {
 }
 
 static Store__Item *new_item(uint64_t revision, size_t events) {
-  Store__Item *item = malloc(sizeof *item);
-  if (!item)
-    return NULL;
+  Store__Item *item = xmalloc(sizeof *item);
   store__item__init(item);
   item->body_case = STORE__ITEM__BODY_WATCH;
-  if (!(item->watch = malloc(sizeof *item->watch))) {
-    free(item);
-    return NULL;
-  }
+  item->watch = xmalloc(sizeof *item->watch);
   store__watch_item__init(item->watch);
   PB_SET(item->watch, revision, revision);
-  if (events && !(item->watch->events = calloc(events, sizeof *item->watch->events))) {
-    store__item__free_unpacked(item, NULL);
-    return NULL;
-  }
+  item->watch->events = xcalloc(events, sizeof *item->watch->events);
   return item;
 }
 
 /* Takes the item. */
-static bool add_item(struct watching *w, Store__Item *item) {
-  struct waiting *e = malloc(sizeof *e);
-  if (!e) {
-    store__item__free_unpacked(item, NULL);
-    return false;
-  }
+static void add_item(struct watching *w, Store__Item *item) {
+  struct waiting *e = xmalloc(sizeof *e);
   *e = (struct waiting){.item = item};
   *w->last = e;
   w->last = &e->next;
   w->count++;
-  return true;
 }
 
-static bool add_progress(struct watching *w, uint64_t revision) {
+static void add_progress(struct watching *w, uint64_t revision) {
   Store__Item *item = new_item(revision, 0);
-  if (!item)
-    return false;
   PB_SET(item->watch, progress, true);
   w->greeted = true;
-  return add_item(w, item);
+  add_item(w, item);
 }
 
 /* Else it is a tick, or the mark of a transaction. */
@@ -204,53 +184,41 @@ static bool is_wanted(const struct watching *w, const Etcd__KeyValue *kv) {
 
 static Store__WatchEvent *new_event(const struct watching *w, const Etcd__Event *from) {
   size_t cut = strlen(w->all->prefix);
-  Store__WatchEvent *to = malloc(sizeof *to);
-  if (!to)
-    return NULL;
+  Store__WatchEvent *to = xmalloc(sizeof *to);
   store__watch_event__init(to);
   PB_SET(to, type, PB_GET(from, type, ETCD__EVENT_TYPE__PUT) == ETCD__EVENT_TYPE__DELETE ? STORE__EVENT_TYPE__DELETE : STORE__EVENT_TYPE__PUT);
   to->kv = convert_key_value(cut, from->kv);
   if (from->prev_kv)
     to->prev = convert_key_value(cut, from->prev_kv);
-  if (to->kv && (to->prev || !from->prev_kv))
-    return to;
-  store__watch_event__free_unpacked(to, NULL);
-  return NULL;
+  return to;
 }
 
 /* One revision: events[0..n). When it changed none of the cluster's keys, the watch tells its number: clients wait until they have seen the revision
  * that a transaction was answered with. */
-static bool add_revision(struct watching *w, uint64_t revision, Etcd__Event *const *events, size_t n) {
+static void add_revision(struct watching *w, uint64_t revision, Etcd__Event *const *events, size_t n) {
   Store__Item *item = new_item(revision, n);
   bool data = false;
-  if (!item)
-    return false;
   for (size_t i = 0; i < n; i++) {
-    Store__WatchEvent *event = is_wanted(w, events[i]->kv) ? new_event(w, events[i]) : NULL;
-    if (event)
-      item->watch->events[item->watch->n_events++] = event;
-    else if (is_wanted(w, events[i]->kv)) {
-      store__item__free_unpacked(item, NULL);
-      return false;
-    }
+    if (is_wanted(w, events[i]->kv))
+      item->watch->events[item->watch->n_events++] = new_event(w, events[i]);
     data = data || is_data(w, events[i]->kv);
   }
   if (!item->watch->n_events)
     store__item__free_unpacked(item, NULL);
-  else if (!add_item(w, item))
-    return false;
-  return (w->greeted && data) || revision < w->now || add_progress(w, revision);
+  else
+    add_item(w, item);
+  if (!(w->greeted && data) && revision >= w->now)
+    add_progress(w, revision);
 }
 
-static bool add_events(struct watching *w, const Etcd__WatchResponse *r) {
+static void add_events(struct watching *w, const Etcd__WatchResponse *r) {
   for (size_t i = 0, n; i < r->n_events; i += n) {
     uint64_t revision = r->events[i]->kv ? (uint64_t)PB_GET(r->events[i]->kv, mod_revision, 0) : 0;
     for (n = 1; i + n < r->n_events && r->events[i + n]->kv && (uint64_t)PB_GET(r->events[i + n]->kv, mod_revision, 0) == revision;)
       n++;
-    if (revision && !add_revision(w, revision, r->events + i, n))
-      return false;
+    if (revision)
+      add_revision(w, revision, r->events + i, n);
   }
-  return true;
 }
 
 static void on_message(void *arg, const uint8_t *data, size_t len) {
@@ -271,19 +239,16 @@ static void on_message(void *arg, const uint8_t *data, size_t len) {
     watching_fail(w, &err);
     return;
   }
-  bool ok = true;
   if (PB_GET(r, created, false)) {
     w->now = r->header ? (uint64_t)PB_GET(r->header, revision, 0) : 0;
     if (!start || start > w->now)
-      ok = add_progress(w, w->now);
+      add_progress(w, w->now);
     else
       tick(w->all);
   }
-  ok = ok && add_events(w, r);
+  add_events(w, r);
   etcd__watch_response__free_unpacked(r, NULL);
-  if (!ok) {
-    no_memory(w);
-  } else if (drain(w) && w->count > MAX_WAITING) {
+  if (drain(w) && w->count > MAX_WAITING) {
     err_set(&err, ERR_BUSY, "the watch has %zu changes that were not taken and was cut: resume from revision %" PRIu64, w->count,
             w->first->item->watch->revision);
     watching_fail(w, &err);
@@ -313,23 +278,15 @@ static void watching_cancelled(void *arg) {
 void etcd_watch_start(struct etcd_watches *all, struct bus_call *call, const Store__WatchRequest *q) {
   static const struct bus_answer_ops answer = {.cancelled = watching_cancelled, .ready = watching_ready};
   static const struct grpc_call_ops ops = {.message = on_message, .ended = on_ended};
-  struct watching *w = calloc(1, sizeof *w);
+  struct watching *w = xcalloc(1, sizeof *w);
   struct err err;
-  if (!w) {
-    err_set(&err, ERR_MEMORY, "out of memory");
-    bus_fail(call, &err);
-    return;
-  }
   *w = (struct watching){.all = all, .call = call, .next = all->list, .last = &w->first};
   if (all->list)
     all->list->prev = w;
   all->list = w;
   all->count++;
   bus_answer_on(call, &answer, w);
-  if (!(w->request = (Store__WatchRequest *)pb_clone(&q->base))) {
-    no_memory(w);
-    return;
-  }
+  w->request = (Store__WatchRequest *)pb_clone(&q->base);
   Etcd__WatchCreateRequest create = ETCD__WATCH_CREATE_REQUEST__INIT;
   Etcd__WatchRequest request = ETCD__WATCH_REQUEST__INIT;
   create.has_key = create.has_range_end = 1;
@@ -350,17 +307,13 @@ size_t etcd_watch_count(const struct etcd_watches *all) {
 }
 
 struct etcd_watches *etcd_watches_new(struct loop *loop, struct grpc *grpc, const char *prefix, const char *node) {
-  struct etcd_watches *all = calloc(1, sizeof *all);
-  if (!all)
-    return NULL;
+  struct etcd_watches *all = xcalloc(1, sizeof *all);
   *all = (struct etcd_watches){.loop = loop, .grpc = grpc, .timer = {.cb = on_timer, .arg = all}};
-  if (asprintf(&all->prefix, "%s/kv", prefix) >= 0 && asprintf(&all->tick, "%s/tick/%s", prefix, node) >= 0 &&
-      asprintf(&all->end, "%s/txn0", prefix) >= 0) {
-    loop_timer_in(loop, &all->timer, TICK_EVERY);
-    return all;
-  }
-  etcd_watches_free(all);
-  return NULL;
+  all->prefix = xasprintf("%s/kv", prefix);
+  all->tick = xasprintf("%s/tick/%s", prefix, node);
+  all->end = xasprintf("%s/txn0", prefix);
+  loop_timer_in(loop, &all->timer, TICK_EVERY);
+  return all;
 }
 
 void etcd_watches_free(struct etcd_watches *all) {

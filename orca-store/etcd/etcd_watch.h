@@ -10,7 +10,7 @@
 #include "proto/store.pb-c.h"
 
 struct etcd_watches;
-struct etcd_watches *etcd_watches_new(struct loop *loop, struct grpc *grpc, const char *prefix, const char *node); /* copies both; NULL: no memory */
+struct etcd_watches *etcd_watches_new(struct loop *loop, struct grpc *grpc, const char *prefix, const char *node); /* copies both */
 void etcd_watches_free(struct etcd_watches *w);
 int etcd_watch_check(const struct etcd_watches *w, enum acl_role role, const Store__WatchRequest *q, struct err *err);
 void etcd_watch_start(struct etcd_watches *w, struct bus_call *call, const Store__WatchRequest *q);

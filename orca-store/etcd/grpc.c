@@ -14,6 +14,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/buf.h"
 #include "common/bus/pb.h"
 
@@ -337,11 +338,7 @@ static int load_tls(struct grpc *g, struct err *err) {
 }
 
 struct grpc *grpc_new(const struct grpc_options *options, struct err *err) {
-  struct grpc *g = calloc(1, sizeof *g);
-  if (!g) {
-    err_set(err, ERR_MEMORY, "no memory for connections to etcd");
-    return NULL;
-  }
+  struct grpc *g = xcalloc(1, sizeof *g);
   *g = (struct grpc){.o = *options, .fd = -1, .out = BUF_INIT(GRPC_MESSAGE_MAX)};
   g->io = (struct loop_io){.cb = on_event, .arg = g, .fd = -1};
   g->timer = (struct loop_timer){.cb = on_timer, .arg = g};
@@ -389,7 +386,7 @@ static int add_message(struct grpc_call *call, const ProtobufCMessage *message) 
 
 struct grpc_call *grpc_start(struct grpc *g, const char *path, const ProtobufCMessage *request, bool more, const struct grpc_call_ops *ops,
                              void *arg) {
-  struct grpc_call *call = g->up ? calloc(1, sizeof *call) : NULL;
+  struct grpc_call *call = g->up ? xcalloc(1, sizeof *call) : NULL;
   if (!call)
     return NULL;
   *call = (struct grpc_call){.g = g, .ops = *ops, .arg = arg, .last_sent = !more, .status = -1, .next = g->calls};

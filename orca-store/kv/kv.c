@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/crypto/crypto.h"
 #include "orca-store/log/disk.h"
 #include "orca-store/kv/kv_int.h"
@@ -219,12 +220,8 @@ static int open_tables(struct kv *kv, struct err *err) {
 }
 
 struct kv *kv_open(const char *dir, const struct kv_options *options, struct err *err) {
-  struct kv *kv = calloc(1, sizeof *kv);
-  if (!kv || !(kv->dir = strdup(dir))) {
-    free(kv);
-    err_set(err, ERR_MEMORY, "out of memory");
-    return NULL;
-  }
+  struct kv *kv = xcalloc(1, sizeof *kv);
+  kv->dir = xstrdup(dir);
   kv->map_size = options && options->map_size ? options->map_size : MAP_SIZE;
   kv->slack = options && options->slack ? options->slack : kv->map_size / 64;
   kv->record = BUF_INIT(SIZE_MAX / 4);
@@ -237,12 +234,8 @@ struct kv *kv_open(const char *dir, const struct kv_options *options, struct err
 }
 
 static struct kv *open_read(const char *path, unsigned flags, struct err *err) {
-  struct kv *kv = calloc(1, sizeof *kv);
-  if (!kv || !(kv->dir = strdup(path))) {
-    free(kv);
-    err_set(err, ERR_MEMORY, "out of memory");
-    return NULL;
-  }
+  struct kv *kv = xcalloc(1, sizeof *kv);
+  kv->dir = xstrdup(path);
   int rc = mdb_env_create(&kv->env);
   /* A reader takes the map's size from the file, which may be smaller than the configured one. */
   if (!rc && !(rc = mdb_env_set_maxdbs(kv->env, KV_TABLE_COUNT)) && !(rc = mdb_env_open(kv->env, path, MDB_RDONLY | MDB_NOTLS | flags, 0600)))

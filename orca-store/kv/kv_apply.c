@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-store/kv/kv_int.h"
 
@@ -290,9 +291,8 @@ static int delete_range(struct kv *kv, const Store__DeleteRange *d, bool *opened
 }
 
 static Store__OpReply *new_op_reply(void) {
-  Store__OpReply *r = malloc(sizeof *r);
-  if (r)
-    store__op_reply__init(r);
+  Store__OpReply *r = xmalloc(sizeof *r);
+  store__op_reply__init(r);
   return r;
 }
 
@@ -323,9 +323,8 @@ static int run_op(struct kv *kv, const Store__Op *op, bool *opened, size_t *budg
 }
 
 static Store__Reply *new_reply(void) {
-  Store__Reply *r = malloc(sizeof *r);
-  if (r)
-    store__reply__init(r);
+  Store__Reply *r = xmalloc(sizeof *r);
+  store__reply__init(r);
   return r;
 }
 
@@ -348,23 +347,16 @@ static int apply_txn(struct kv *kv, const Store__TxnRequest *txn, struct kv_resu
   if (refused)
     return refused < 0 ? -1 : 0;
   Store__Reply *reply = new_reply();
-  Store__TxnReply *t = malloc(sizeof *t);
-  if (!reply || !t) {
-    free(reply);
-    free(t);
-    return err_set(err, ERR_MEMORY, "out of memory");
-  }
+  Store__TxnReply *t = xmalloc(sizeof *t);
   store__txn_reply__init(t);
   reply->body_case = STORE__REPLY__BODY_TXN;
   reply->txn = t;
   ret->reply = reply;
-  if (n && !(t->replies = calloc(n, sizeof *t->replies)))
-    return err_set(err, ERR_MEMORY, "out of memory");
+  t->replies = xcalloc(n, sizeof *t->replies);
   bool opened = false;
   size_t budget = KV_MAX_REPLY;
   for (size_t i = 0; i < n; i++) {
-    if (!(t->replies[i] = new_op_reply()))
-      return err_set(err, ERR_MEMORY, "out of memory");
+    t->replies[i] = new_op_reply();
     t->n_replies++;
     if (run_op(kv, ops[i], &opened, &budget, t->replies[i], err) < 0)
       return -1;
@@ -401,12 +393,8 @@ static int apply_grant(struct kv *kv, const Store__LeaseGrant *g, struct kv_resu
   kv->next.leases++;
   ret->lease_granted = id;
   ret->lease_granted_ttl_ms = ttl;
-  Store__Lease *l = malloc(sizeof *l);
+  Store__Lease *l = xmalloc(sizeof *l);
   ret->reply = new_reply();
-  if (!l || !ret->reply) {
-    free(l);
-    return err_set(err, ERR_MEMORY, "out of memory");
-  }
   store__lease__init(l);
   PB_SET(l, id, id);
   PB_SET(l, ttl_ms, ttl);
@@ -416,17 +404,12 @@ static int apply_grant(struct kv *kv, const Store__LeaseGrant *g, struct kv_resu
   return 0;
 }
 
-static int reply_done(struct kv_result *ret, struct err *err) {
-  Store__Done *d = malloc(sizeof *d);
+static void reply_done(struct kv_result *ret) {
+  Store__Done *d = xmalloc(sizeof *d);
   ret->reply = new_reply();
-  if (!d || !ret->reply) {
-    free(d);
-    return err_set(err, ERR_MEMORY, "out of memory");
-  }
   store__done__init(d);
   ret->reply->body_case = STORE__REPLY__BODY_DONE;
   ret->reply->done = d;
-  return 0;
 }
 
 static int apply_revoke(struct kv *kv, const Store__LeaseRevoke *r, struct kv_result *ret, struct err *err) {
@@ -480,10 +463,11 @@ static int apply_revoke(struct kv *kv, const Store__LeaseRevoke *r, struct kv_re
     return -1;
   kv->next.leases--;
   ret->lease_revoked = id;
-  return reply_done(ret, err);
+  reply_done(ret);
+  return 0;
 }
 
-static int apply_compact(struct kv *kv, const Store__Compact *c, struct kv_result *ret, struct err *err) {
+static int apply_compact(struct kv *kv, const Store__Compact *c, struct kv_result *ret) {
   uint64_t revision = PB_GET(c, revision, 0);
   if (revision > kv->next.revision) {
     err_set(&ret->err, ERR_INVALID, "revision %llu is yet to come: the store is at %llu", (unsigned long long)revision,
@@ -496,7 +480,8 @@ static int apply_compact(struct kv *kv, const Store__Compact *c, struct kv_resul
   }
   kv->next.compact_revision = revision;
   ret->compacted = true;
-  return reply_done(ret, err);
+  reply_done(ret);
+  return 0;
 }
 
 static int apply_call(struct kv *kv, const Store__Call *call, struct kv_result *ret, struct err *err) {
@@ -508,7 +493,7 @@ static int apply_call(struct kv *kv, const Store__Call *call, struct kv_result *
   case STORE__CALL__BODY_LEASE_REVOKE:
     return apply_revoke(kv, call->lease_revoke, ret, err);
   case STORE__CALL__BODY_COMPACT:
-    return apply_compact(kv, call->compact, ret, err);
+    return apply_compact(kv, call->compact, ret);
   case STORE__CALL__BODY_RANGE:
   case STORE__CALL__BODY_WATCH:
   case STORE__CALL__BODY_LEASE_KEEP_ALIVE:

@@ -1,4 +1,5 @@
 /* Checks that do not depend on the state, and the space that a transaction needs. */
+#include "common/alloc.h"
 #include "orca-store/kv/kv_int.h"
 
 #include <stdlib.h>
@@ -46,9 +47,7 @@ static int given_twice(const ProtobufCBinaryData *key, struct err *err) {
 static int check_twice(Store__Op *const *ops, size_t n, struct err *err) {
   if (n < 2)
     return 0;
-  Store__Put **puts = malloc(n * sizeof *puts);
-  if (!puts)
-    return err_set(err, ERR_MEMORY, "out of memory");
+  Store__Put **puts = xmalloc(n * sizeof *puts);
   size_t m = 0;
   int rc = 0;
   for (size_t i = 0; i < n; i++)

@@ -1,4 +1,5 @@
 /* Transaction deduplication: a repeated transaction gets the answer of the first one. Ids are kept in memory, answers in a table. */
+#include "common/alloc.h"
 #include "orca-store/kv/kv_int.h"
 
 #include <stdlib.h>
@@ -32,13 +33,11 @@ static void seen_put(struct kv *kv, const uint8_t id[16], uint64_t seq) {
   kv->seen_count++;
 }
 
-static int seen_add(struct kv *kv, const uint8_t id[16], uint64_t seq) {
+static void seen_add(struct kv *kv, const uint8_t id[16], uint64_t seq) {
   if (2 * (kv->seen_count + 1) > kv->seen_size) {
     struct kv_seen *old = kv->seen;
     size_t old_size = kv->seen_size, size = old_size ? 2 * old_size : 256;
-    struct kv_seen *grown = calloc(size, sizeof *grown);
-    if (!grown)
-      return -1;
+    struct kv_seen *grown = xcalloc(size, sizeof *grown);
     kv->seen = grown;
     kv->seen_size = size;
     kv->seen_count = 0;
@@ -48,7 +47,6 @@ static int seen_add(struct kv *kv, const uint8_t id[16], uint64_t seq) {
     free(old);
   }
   seen_put(kv, id, seq);
-  return 0;
 }
 
 static void seen_remove(struct kv *kv, const uint8_t id[16], uint64_t seq) {
@@ -91,8 +89,8 @@ int kv_dedup_load(struct kv *kv, struct err *err) {
     uint64_t seq;
     if (!kv_saved_decode(&k, &v, &seq, &saved))
       result = kv_corrupt(err, KV_TXNS, &k);
-    else if (seen_add(kv, saved.id, seq) < 0)
-      result = err_set(err, ERR_MEMORY, "out of memory");
+    else
+      seen_add(kv, saved.id, seq);
   }
   if (result == 0 && rc != MDB_NOTFOUND)
     result = kv_mdb_error(rc, err, "reading the ids of transactions");
@@ -156,10 +154,11 @@ int kv_dedup_remember(struct kv *kv, const uint8_t id[16], const Store__Reply *r
   uint64_t seq = kv->next_txn_next;
   uint8_t key[8];
   kv_be64(key, seq);
-  if (kv_saved_encode(&record, seq, &saved) < 0 || seen_add(kv, id, seq) < 0) {
+  if (kv_saved_encode(&record, seq, &saved) < 0) {
     err_set(err, ERR_MEMORY, "out of memory");
     goto out;
   }
+  seen_add(kv, id, seq);
   if (kv_reserve(kv, record.len, err) < 0 || kv_put(kv, KV_TXNS, key, 8, record.data, record.len, MDB_APPEND, err) < 0)
     goto out;
   kv->next_txn_next++;

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "orca-store/kv/kv_int.h"
@@ -68,58 +69,35 @@ struct reading {
   bool full; /* limit or budget reached: only count further keys */
 };
 
-static bool copy_bytes(ProtobufCBinaryData *to, const struct kv_slice *from) {
-  to->len = from->len;
-  to->data = NULL;
-  if (from->len) {
-    to->data = malloc(from->len);
-    if (!to->data)
-      return false;
-    memcpy(to->data, from->data, from->len);
-  }
-  return true;
+static ProtobufCBinaryData copy_bytes(const struct kv_slice *from) {
+  return (ProtobufCBinaryData){from->len, from->len ? xmemdup(from->data, from->len) : NULL};
 }
 
-static int add_kv(struct reading *r, const struct kv_slice *key, const struct kv_record *rec, struct err *err) {
+static void add_kv(struct reading *r, const struct kv_slice *key, const struct kv_record *rec) {
   r->reply->count++;
   if (r->request->count_only)
-    return 0;
+    return;
   size_t cost = 64 + key->len + (r->request->keys_only ? 0 : rec->value.len);
   /* Always return at least one record, so that a client that continues from the last key makes progress. */
   if (!r->full && ((r->limit && r->reply->n_kvs >= r->limit) || (cost > *r->budget && r->reply->n_kvs > 0)))
     r->full = true;
   if (r->full) {
     PB_SET(r->reply, more, true);
-    return 0;
+    return;
   }
   *r->budget -= cost < *r->budget ? cost : *r->budget;
-  if (r->reply->n_kvs == r->size) {
-    size_t size = r->size ? 2 * r->size : 8;
-    Store__KeyValue **kvs = realloc(r->reply->kvs, size * sizeof *kvs);
-    if (!kvs)
-      return err_set(err, ERR_MEMORY, "out of memory");
-    r->reply->kvs = kvs;
-    r->size = size;
-  }
-  Store__KeyValue *kv = malloc(sizeof *kv);
-  if (!kv)
-    return err_set(err, ERR_MEMORY, "out of memory");
+  r->reply->kvs = xgrow(r->reply->kvs, &r->size, r->reply->n_kvs + 1, sizeof *r->reply->kvs);
+  Store__KeyValue *kv = xmalloc(sizeof *kv);
   store__key_value__init(kv);
   r->reply->kvs[r->reply->n_kvs++] = kv;
-  kv->has_key = 1;
-  if (!copy_bytes(&kv->key, key))
-    return err_set(err, ERR_MEMORY, "out of memory");
-  if (!r->request->keys_only) {
-    kv->has_value = 1;
-    if (!copy_bytes(&kv->value, &rec->value))
-      return err_set(err, ERR_MEMORY, "out of memory");
-  }
+  PB_SET(kv, key, copy_bytes(key));
+  if (!r->request->keys_only)
+    PB_SET(kv, value, copy_bytes(&rec->value));
   PB_SET(kv, create_revision, rec->create_revision);
   PB_SET(kv, mod_revision, rec->mod_revision);
   PB_SET(kv, version, rec->version);
   if (rec->lease)
     PB_SET(kv, lease, rec->lease);
-  return 0;
 }
 
 /* What a key was before its first change after the revision asked for. */
@@ -158,15 +136,7 @@ static int gather_undo(struct kv *kv, MDB_txn *txn, const struct kv_bounds *boun
     }
     if (!kv_in_bounds(bounds, e.key.data, e.key.len))
       continue;
-    if (n == size) {
-      size = size ? 2 * size : 64;
-      struct undo *grown = realloc(list, size * sizeof *grown);
-      if (!grown) {
-        result = err_set(err, ERR_MEMORY, "out of memory");
-        break;
-      }
-      list = grown;
-    }
+    list = xgrow(list, &size, n + 1, sizeof *list);
     list[n] = (struct undo){.key = e.key, .existed = e.has_prev, .record = e.prev, .order = n};
     n++;
   }
@@ -209,8 +179,8 @@ static int walk(struct kv *kv, MDB_txn *txn, const struct kv_bounds *bounds, con
       break;
     int cmp = !have ? 1 : u == n_undo ? -1 : kv_compare_keys(k.mv_data, k.mv_size, undo[u].key.data, undo[u].key.len);
     if (cmp >= 0) {
-      if (undo[u].existed && (result = add_kv(r, &undo[u].key, &undo[u].record, err)) < 0)
-        break;
+      if (undo[u].existed)
+        add_kv(r, &undo[u].key, &undo[u].record);
       u++;
     } else {
       struct kv_slice key = {k.mv_data, k.mv_size};
@@ -220,8 +190,7 @@ static int walk(struct kv *kv, MDB_txn *txn, const struct kv_bounds *bounds, con
         result = kv_corrupt(err, KV_KEYS, &k);
         break;
       }
-      if ((result = add_kv(r, &key, &rec, err)) < 0)
-        break;
+      add_kv(r, &key, &rec);
     }
     if (have && cmp <= 0)
       rc = bounds->single ? MDB_NOTFOUND : mdb_cursor_get(c, &k, &v, MDB_NEXT);
@@ -250,12 +219,7 @@ Store__RangeReply *kv_range_in(struct kv *kv, MDB_txn *txn, const struct kv_stat
   size_t n_undo = 0;
   if (revision && revision < state->revision && gather_undo(kv, txn, &bounds, revision, &undo, &n_undo, err) < 0)
     return NULL;
-  Store__RangeReply *reply = malloc(sizeof *reply);
-  if (!reply) {
-    free(undo);
-    err_set(err, ERR_MEMORY, "out of memory");
-    return NULL;
-  }
+  Store__RangeReply *reply = xmalloc(sizeof *reply);
   store__range_reply__init(reply);
   PB_SET(reply, revision, state->revision);
   PB_SET(reply, count, 0);
@@ -336,16 +300,7 @@ int kv_history(struct kv *kv, uint64_t from, uint64_t to, size_t most, kv_histor
     if (rc == MDB_NOTFOUND || revision > to)
       break;
     current = revision;
-    if (n == size) {
-      size = size ? 2 * size : 16;
-      struct kv_event *grown = realloc(events, size * sizeof *grown);
-      if (!grown) {
-        result = err_set(err, ERR_MEMORY, "out of memory");
-        break;
-      }
-      events = grown;
-    }
-    events[n++] = e;
+    ARRAY_PUSH(events, n, size) = e;
     rc = mdb_cursor_get(c, &k, &v, MDB_NEXT);
   }
   if (result == 0 && !stopped)
@@ -416,21 +371,9 @@ int kv_lease_keys(struct kv *kv, uint64_t id, ProtobufCBinaryData **ret_keys, si
   for (rc = mdb_cursor_get(c, &k, &v, MDB_SET_RANGE); rc == 0; rc = mdb_cursor_get(c, &k, &v, MDB_NEXT)) {
     if (k.mv_size < 8 || kv_get_be64(k.mv_data) != id)
       break;
-    if (n == size) {
-      size = size ? 2 * size : 8;
-      ProtobufCBinaryData *grown = realloc(keys, size * sizeof *grown);
-      if (!grown) {
-        result = err_set(err, ERR_MEMORY, "out of memory");
-        break;
-      }
-      keys = grown;
-    }
+    keys = xgrow(keys, &size, n + 1, sizeof *keys);
     struct kv_slice key = {(const uint8_t *)k.mv_data + 8, k.mv_size - 8};
-    if (!copy_bytes(&keys[n], &key)) {
-      result = err_set(err, ERR_MEMORY, "out of memory");
-      break;
-    }
-    n++;
+    keys[n++] = copy_bytes(&key);
   }
   if (result == 0 && rc != 0 && rc != MDB_NOTFOUND)
     result = kv_mdb_error(rc, err, "reading leases");

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "orca-store/log/log_int.h"
 
 #define SEGMENT_DEFAULT (UINT32_C(4) << 20)
@@ -66,19 +67,6 @@ int dlog_make_segment(struct dlog *log, uint64_t number, uint64_t size, struct d
   return 0;
 }
 
-int dlog_push_segment(struct dlog *log, const struct dlog_segment *seg, struct err *err) {
-  if (log->n_segs == log->cap_segs) {
-    size_t cap = log->cap_segs ? log->cap_segs * 2 : 8;
-    struct dlog_segment *grown = reallocarray(log->segs, cap, sizeof *grown);
-    if (!grown)
-      return err_set(err, ERR_MEMORY, "log: out of memory");
-    log->segs = grown;
-    log->cap_segs = cap;
-  }
-  log->segs[log->n_segs++] = *seg;
-  return 0;
-}
-
 /* Creates the spare segment. Only one thread does so at a time: the syncing thread in advance, or the owner when it needs one. */
 static int make_spare(struct dlog *log, uint64_t size, struct err *err) {
   pthread_mutex_lock(&log->lock);
@@ -126,11 +114,10 @@ static int rotate(struct dlog *log, uint64_t need, struct err *err) {
   if (make_spare(log, spare_size(log, need), err) < 0)
     return -1;
   pthread_mutex_lock(&log->lock);
-  int rc = dlog_push_segment(log, &log->spare, err);
-  if (rc == 0)
-    log->spare = (struct dlog_segment){0};
+  ARRAY_PUSH(log->segs, log->n_segs, log->cap_segs) = log->spare;
+  log->spare = (struct dlog_segment){0};
   pthread_mutex_unlock(&log->lock);
-  return rc;
+  return 0;
 }
 
 int dlog_reserve(struct dlog *log, size_t n, size_t bytes, struct err *err) {
@@ -150,19 +137,7 @@ int dlog_reserve(struct dlog *log, size_t n, size_t bytes, struct err *err) {
 
 /* ---------------------------------------------------------------- writing */
 
-static int room_for_batch(struct dlog *log, size_t size, struct err *err) {
-  if (size <= log->cap_batch)
-    return 0;
-  size_t cap = size + size / 2;
-  uint8_t *grown = realloc(log->batch, cap);
-  if (!grown)
-    return err_set(err, ERR_MEMORY, "log: out of memory");
-  log->batch = grown;
-  log->cap_batch = cap;
-  return 0;
-}
-
-static int room_for_positions(struct dlog *log, const struct raft_entry *entries, size_t n, struct err *err) {
+static int check_sequence(struct dlog *log, const struct raft_entry *entries, size_t n, struct err *err) {
   struct dlog_state *s = &log->state;
   uint64_t last = s->last;
   for (size_t i = 0; i < n; i++) {
@@ -170,14 +145,6 @@ static int room_for_positions(struct dlog *log, const struct raft_entry *entries
     if (e->index <= s->base_index || e->index > last + 1 || (i > 0 && e->index != last + 1) || e->len > RAFT_ENTRY_MAX || e->term == 0)
       return err_set(err, ERR_INVALID, "log: entry %" PRIu64 " of term %" PRIu64 " behind %" PRIu64, e->index, e->term, last);
     last = e->index;
-  }
-  if (last - s->base_index > s->cap_positions) {
-    size_t cap = (last - s->base_index) * 2;
-    uint64_t *grown = reallocarray(s->positions, cap, sizeof *grown);
-    if (!grown)
-      return err_set(err, ERR_MEMORY, "log: out of memory");
-    s->positions = grown;
-    s->cap_positions = cap;
   }
   return 0;
 }
@@ -204,7 +171,7 @@ static int write_batch(struct dlog *log, size_t size, struct err *err) {
 static int put(struct dlog *log, const struct raft_hard *hard, const struct dlog_record *reset, const struct raft_entry *entries, size_t n,
                struct err *err) {
   size_t size = (hard ? FIRST_RECORD : 0) + (reset ? DLOG_RECORD_OVERHEAD : 0);
-  if (check_poison(log, err) < 0 || room_for_positions(log, entries, n, err) < 0)
+  if (check_poison(log, err) < 0 || check_sequence(log, entries, n, err) < 0)
     return -1;
   for (size_t i = 0; i < n; i++)
     size += dlog_record_size(entries[i].len);
@@ -213,8 +180,7 @@ static int put(struct dlog *log, const struct raft_hard *hard, const struct dlog
   if (dlog_active(log)->used + size + (dlog_active(log)->used == DLOG_HEADER ? FIRST_RECORD : 0) > dlog_active(log)->size &&
       rotate(log, size, err) < 0)
     return -1;
-  if (room_for_batch(log, size + FIRST_RECORD, err) < 0)
-    return -1;
+  log->batch = xgrow(log->batch, &log->cap_batch, size + FIRST_RECORD, 1);
 
   struct dlog_segment *seg = dlog_active(log);
   pthread_mutex_lock(&log->lock);
@@ -257,9 +223,7 @@ static int put(struct dlog *log, const struct raft_hard *hard, const struct dlog
     dlog_state_reset(&log->state, reset->index, reset->term);
   uint64_t offset = seg->used + first_entry;
   for (size_t i = 0; i < n; i++) {
-    /* cannot fail: memory was allocated above */
-    if (dlog_state_add(&log->state, entries[i].index, entries[i].term, dlog_position(seg->number, offset)) < 0)
-      abort();
+    dlog_state_add(&log->state, entries[i].index, entries[i].term, dlog_position(seg->number, offset));
     offset += dlog_record_size(entries[i].len);
     if (entries[i].index > seg->max_index)
       seg->max_index = entries[i].index;
@@ -386,9 +350,7 @@ int dlog_read(struct dlog *log, uint64_t index, struct raft_entry *entry, struct
   if (size > seg->used - offset) {
     rc = entry_damaged(log, number, offset, index, "its length was changed", err);
   } else if (size > sizeof small) {
-    bytes = malloc(size);
-    if (!bytes)
-      return err_set(err, ERR_MEMORY, "log: out of memory");
+    bytes = xmalloc(size);
     n = disk_read_at(log->disk, seg->fd, bytes, size, (int64_t)offset);
     if (n < 0)
       rc = read_failed(log, number, (int)-n, err);
@@ -521,10 +483,8 @@ int dlog_follow_snapshot(struct dlog *log, uint64_t index, uint64_t term, struct
 /* ---------------------------------------------------------------- opening */
 
 int dlog_open(struct dlog **ret, const struct dlog_options *o, struct dlog_found *found, struct err *err) {
-  struct dlog *log = calloc(1, sizeof *log);
+  struct dlog *log = xcalloc(1, sizeof *log);
   *found = (struct dlog_found){0};
-  if (!log)
-    return err_set(err, ERR_MEMORY, "log: out of memory");
   pthread_mutex_init(&log->lock, NULL);
   pthread_cond_init(&log->made, NULL);
   log->lock_fd = log->hint_fd = -1;
@@ -535,11 +495,7 @@ int dlog_open(struct dlog **ret, const struct dlog_options *o, struct dlog_found
   if (log->segment_size > BATCH_MAX)
     log->segment_size = BATCH_MAX;
   memcpy(log->cluster_id, o->cluster_id, DLOG_CLUSTER_ID);
-  log->dir = strdup(o->dir);
-  if (!log->dir) {
-    dlog_close(log);
-    return err_set(err, ERR_MEMORY, "log: out of memory");
-  }
+  log->dir = xstrdup(o->dir);
   int rc = log->disk->make_dir(log->disk, o->dir);
   rc = rc < 0 ? err_errno(err, -rc, "%s", o->dir) : dlog_take_lock(log, err);
   if (rc == 0)

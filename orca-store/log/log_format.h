@@ -87,7 +87,7 @@ struct dlog_state {
   uint64_t *positions; /* of entry base_index + 1 + i */
   size_t cap_positions;
 };
-int dlog_state_add(struct dlog_state *s, uint64_t index, uint64_t term, uint64_t position);
+void dlog_state_add(struct dlog_state *s, uint64_t index, uint64_t term, uint64_t position);
 void dlog_state_reset(struct dlog_state *s, uint64_t index, uint64_t term);
 
 struct dlog_replay {

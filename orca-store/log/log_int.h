@@ -45,7 +45,6 @@ static inline struct dlog_segment *dlog_active(struct dlog *log) {
 int dlog_segment_path(const struct dlog *log, uint64_t number, char *out, size_t cap, struct err *err);
 /* A segment in place and durable, its blocks reserved, or nothing. */
 int dlog_make_segment(struct dlog *log, uint64_t number, uint64_t size, struct dlog_segment *ret, struct err *err);
-int dlog_push_segment(struct dlog *log, const struct dlog_segment *seg, struct err *err);
 
 /* log_recover.c: called once, in this order, before the syncing thread starts. */
 int dlog_take_lock(struct dlog *log, struct err *err);

@@ -1,4 +1,5 @@
 /* Opens a log: takes the lock, reads all records, cuts off a torn tail, and makes the rest durable. */
+#include "common/alloc.h"
 #include "orca-store/log/log_int.h"
 
 #include <errno.h>
@@ -112,10 +113,7 @@ static int take_places(struct dlog *log, const struct dlog_replay *r, struct err
     seg.fd = log->disk->open(log->disk, path, DISK_WRITE);
     if (seg.fd < 0)
       return err_errno(err, -seg.fd, "%s", path);
-    if (dlog_push_segment(log, &seg, err) < 0) {
-      log->disk->close(log->disk, seg.fd);
-      return -1;
-    }
+    ARRAY_PUSH(log->segs, log->n_segs, log->cap_segs) = seg;
     bool torn = r->torn_at != 0 && r->torn_at >> 32 == p->number;
     if (torn && (cut_tail(log, &seg, p->used, err) < 0 || drop_behind(log, p->number, err) < 0))
       return -1;
@@ -172,10 +170,7 @@ int dlog_recover(struct dlog *log, struct dlog_found *found, struct err *err) {
   } else if (log->n_segs == 0) {
     if (dlog_make_segment(log, 1, log->segment_size, &seg, err) < 0)
       return -1;
-    if (dlog_push_segment(log, &seg, err) < 0) {
-      log->disk->close(log->disk, seg.fd);
-      return -1;
-    }
+    ARRAY_PUSH(log->segs, log->n_segs, log->cap_segs) = seg;
   }
   log->synced = dlog_position(dlog_active(log)->number, dlog_active(log)->used);
   log->mark = (struct raft_stable){log->state.last, log->state.last_term, log->state.hard};

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "common/alloc.h"
 #include "orca-store/log/log_format.h"
 
 int dlog_path(char *out, size_t cap, const char *dir, const char *name, struct err *err) {
@@ -13,20 +14,12 @@ int dlog_path(char *out, size_t cap, const char *dir, const char *name, struct e
   return n < 0 || (size_t)n >= cap ? err_set(err, ERR_INVALID, "%s: path is too long", dir) : 0;
 }
 
-int dlog_state_add(struct dlog_state *s, uint64_t index, uint64_t term, uint64_t position) {
+void dlog_state_add(struct dlog_state *s, uint64_t index, uint64_t term, uint64_t position) {
   size_t at = index - s->base_index - 1;
-  if (at >= s->cap_positions) {
-    size_t cap = s->cap_positions ? s->cap_positions * 2 : 1024;
-    uint64_t *grown = reallocarray(s->positions, cap, sizeof *grown);
-    if (!grown)
-      return -1;
-    s->positions = grown;
-    s->cap_positions = cap;
-  }
+  s->positions = xgrow(s->positions, &s->cap_positions, at + 1, sizeof *s->positions);
   s->positions[at] = position;
   s->last = index;
   s->last_term = term;
-  return 0;
 }
 
 void dlog_state_reset(struct dlog_state *s, uint64_t index, uint64_t term) {
@@ -54,25 +47,14 @@ static void report_fault(struct dlog_replay *r, uint64_t number, uint64_t offset
 struct names {
   uint64_t *n;
   size_t count, cap;
-  bool failed;
 };
 
 static void each_name(void *arg, const char *name) {
   struct names *l = arg;
   uint64_t number;
-  if (l->failed || !dlog_parse_name(name, &number))
+  if (!dlog_parse_name(name, &number))
     return;
-  if (l->count == l->cap) {
-    size_t cap = l->cap ? l->cap * 2 : 16;
-    uint64_t *grown = reallocarray(l->n, cap, sizeof *grown);
-    if (!grown) {
-      l->failed = true;
-      return;
-    }
-    l->n = grown;
-    l->cap = cap;
-  }
-  l->n[l->count++] = number;
+  ARRAY_PUSH(l->n, l->count, l->cap) = number;
 }
 
 static int ascending(const void *a, const void *b) {
@@ -132,7 +114,7 @@ static int read_whole(struct dlog_replay *r, uint64_t number, struct bytes *ret,
   return rc;
 }
 
-/* Applies a valid record to the state. Returns an error when it does not fit into the sequence, NULL on success, "" when memory ran out. */
+/* Applies a valid record to the state. Returns an error when it does not fit into the sequence, NULL on success. */
 static const char *follow(struct dlog_replay *r, const struct dlog_record *rec, struct dlog_place *place, uint64_t offset, bool broken) {
   struct dlog_state *s = &r->state;
   bool empty = s->last == s->base_index;
@@ -159,8 +141,7 @@ static const char *follow(struct dlog_replay *r, const struct dlog_record *rec, 
       dlog_state_reset(s, rec->index - 1, 0);
     if (rec->index > s->last + 1)
       return empty ? "first entry does not follow what was cut" : "entry does not follow the one before";
-    if (dlog_state_add(s, rec->index, rec->term, dlog_position(place->number, offset)) < 0)
-      return "";
+    dlog_state_add(s, rec->index, rec->term, dlog_position(place->number, offset));
     if (rec->index > place->max_index)
       place->max_index = rec->index;
     break;
@@ -252,8 +233,6 @@ static int read_segment(struct pass *p, size_t i, bool *broken, struct err *err)
     enum dlog_seen seen = dlog_get_record(data, size, 0, number, offset, &rec, &text);
     if (seen == DLOG_SEEN_RECORD) {
       text = follow(r, &rec, place, offset, *broken);
-      if (text && *text == '\0')
-        return err_set(err, ERR_MEMORY, "log: out of memory");
       if (text) {
         report_fault(r, number, offset, false, text);
         *broken = true;
@@ -310,8 +289,8 @@ int dlog_replay(struct dlog_replay *r, struct err *err) {
   rc = r->disk->list(r->disk, r->dir, each_name, &names);
   if (rc < 0)
     rc = err_errno(err, -rc, "%s", r->dir);
-  else if (names.failed || !(r->places = calloc(names.count + 1, sizeof *r->places)))
-    rc = err_set(err, ERR_MEMORY, "log: out of memory");
+  else
+    r->places = xcalloc(names.count + 1, sizeof *r->places);
   if (rc == 0 && names.count > 0)
     qsort(names.n, names.count, sizeof *names.n, ascending);
   for (size_t i = 0; rc == 0 && i < names.count && r->torn_at == 0; i++) {

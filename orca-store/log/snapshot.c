@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/crypto/crypto.h"
 
 /* .meta, little-endian: magic[8], format u32, length u32 of it all, cluster[16], index u64, term u64, revision u64, size u64, sha256[32], data_format
@@ -107,9 +108,7 @@ static void meta_name(const struct snapshot_meta *m, char out[NAME_LEN + 1]) {
 /* ---------------------------------------------------------------- contents */
 
 static int hash(struct disk *disk, int fd, uint64_t *size, uint8_t sha256[32], struct err *err) {
-  uint8_t *chunk = malloc(CHUNK);
-  if (!chunk)
-    return err_set(err, ERR_MEMORY, "out of memory");
+  uint8_t *chunk = xmalloc(CHUNK);
   struct crypto_sha256 state;
   crypto_sha256_start(&state);
   uint64_t at = 0;
@@ -238,7 +237,6 @@ struct listed {
   char (*names)[NAME_LEN + 1]; /* snapshots with a .meta, or with only a .snap when `bare` */
   size_t n, cap;
   const char *suffix;
-  bool failed;
 };
 
 static bool is_name(const char *name, const char *suffix) {
@@ -252,18 +250,9 @@ static bool is_name(const char *name, const char *suffix) {
 
 static void each_name(void *arg, const char *name) {
   struct listed *l = arg;
-  if (l->failed || !is_name(name, l->suffix))
+  if (!is_name(name, l->suffix))
     return;
-  if (l->n == l->cap) {
-    size_t cap = l->cap ? l->cap * 2 : 8;
-    char(*grown)[NAME_LEN + 1] = reallocarray(l->names, cap, sizeof *grown);
-    if (!grown) {
-      l->failed = true;
-      return;
-    }
-    l->names = grown;
-    l->cap = cap;
-  }
+  l->names = xgrow(l->names, &l->cap, l->n + 1, sizeof *l->names);
   memcpy(l->names[l->n], name, NAME_LEN);
   l->names[l->n++][NAME_LEN] = '\0';
 }
@@ -282,8 +271,6 @@ static int list(struct disk *disk, const char *dir, const char *suffix, struct l
     rc = 0;
   if (rc < 0)
     err_errno(err, -rc, "%s", dir);
-  else if (l->failed)
-    rc = err_set(err, ERR_MEMORY, "snapshots: out of memory");
   if (rc < 0)
     free(l->names);
   else if (l->n > 0)

@@ -4,6 +4,8 @@
 #include <stdbool.h>
 #include <stdlib.h>
 
+#include "common/alloc.h"
+
 struct syncer {
   struct loop *loop;
   struct dlog *log;
@@ -67,11 +69,7 @@ static void *run(void *arg) {
 }
 
 struct syncer *syncer_start(struct loop *loop, struct dlog *log, syncer_ended_fn *ended, void *arg, struct err *err) {
-  struct syncer *s = malloc(sizeof *s);
-  if (!s) {
-    err_set(err, ERR_MEMORY, "out of memory");
-    return NULL;
-  }
+  struct syncer *s = xmalloc(sizeof *s);
   *s = (struct syncer){.loop = loop, .log = log, .ended = ended, .arg = arg, .lock = PTHREAD_MUTEX_INITIALIZER, .wake = PTHREAD_COND_INITIALIZER};
   int rc = pthread_create(&s->thread, NULL, run, s);
   if (rc) {

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+
 /* A hash table of leases, and a heap of (time, id). A keep-alive changes only the lease's own expiry time; its older heap entry is reinserted when it
  * reaches the top. So a keep-alive costs one lookup. */
 
@@ -25,7 +27,7 @@ struct lease_clock {
 };
 
 struct lease_clock *lease_clock_new(void) {
-  return calloc(1, sizeof(struct lease_clock));
+  return xcalloc(1, sizeof(struct lease_clock));
 }
 
 void lease_clock_reset(struct lease_clock *c) {
@@ -62,36 +64,25 @@ static void place(struct lease_clock *c, const struct lease *l) {
   c->table[i] = *l;
 }
 
-static int grow_table(struct lease_clock *c) {
+static void grow_table(struct lease_clock *c) {
   if (2 * (c->count + 1) <= c->size)
-    return 0;
+    return;
   size_t old_size = c->size;
-  struct lease *old = c->table, *grown = calloc(old_size ? 2 * old_size : 16, sizeof *grown);
-  if (!grown)
-    return -1;
+  struct lease *old = c->table, *grown = xcalloc(old_size ? 2 * old_size : 16, sizeof *grown);
   c->table = grown;
   c->size = old_size ? 2 * old_size : 16;
   for (size_t i = 0; i < old_size; i++)
     if (old[i].id)
       place(c, &old[i]);
   free(old);
-  return 0;
 }
 
-static int heap_push(struct lease_clock *c, int64_t at, uint64_t id) {
-  if (c->heap_count == c->heap_size) {
-    size_t size = c->heap_size ? 2 * c->heap_size : 16;
-    struct due *grown = realloc(c->heap, size * sizeof *grown);
-    if (!grown)
-      return -1;
-    c->heap = grown;
-    c->heap_size = size;
-  }
+static void heap_push(struct lease_clock *c, int64_t at, uint64_t id) {
+  c->heap = xgrow(c->heap, &c->heap_size, c->heap_count + 1, sizeof *c->heap);
   size_t i = c->heap_count++;
   for (; i && c->heap[(i - 1) / 2].at > at; i = (i - 1) / 2)
     c->heap[i] = c->heap[(i - 1) / 2];
   c->heap[i] = (struct due){at, id};
-  return 0;
 }
 
 static void heap_pop(struct lease_clock *c) {
@@ -112,20 +103,20 @@ static void heap_pop(struct lease_clock *c) {
     c->heap[i] = last;
 }
 
-int lease_clock_add(struct lease_clock *c, uint64_t id, int64_t ttl, int64_t now) {
+void lease_clock_add(struct lease_clock *c, uint64_t id, int64_t ttl, int64_t now) {
   struct lease *l = find(c, id);
   if (!l) {
     struct lease fresh = {.id = id, .ttl = ttl, .end = now + ttl};
-    if (grow_table(c) < 0 || heap_push(c, now + ttl, id) < 0)
-      return -1;
+    grow_table(c);
+    heap_push(c, now + ttl, id);
     place(c, &fresh);
     c->count++;
-    return 0;
+    return;
   }
   l->ttl = ttl;
   l->end = now + ttl;
   l->ending = false;
-  return heap_push(c, l->end, id);
+  heap_push(c, l->end, id);
 }
 
 void lease_clock_remove(struct lease_clock *c, uint64_t id) {
@@ -168,7 +159,7 @@ uint64_t lease_clock_expired(struct lease_clock *c, int64_t now) {
     if (!l || l->ending)
       continue;
     if (l->end > now) {
-      heap_push(c, l->end, id); /* cannot fail: an entry was just removed */
+      heap_push(c, l->end, id);
       continue;
     }
     l->ending = true;

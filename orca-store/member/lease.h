@@ -13,8 +13,8 @@ struct lease_clock;
 struct lease_clock *lease_clock_new(void);
 void lease_clock_free(struct lease_clock *c);
 void lease_clock_reset(struct lease_clock *c);
-/* Adds a lease with its full time from now. Returns -1 when memory runs out. */
-int lease_clock_add(struct lease_clock *c, uint64_t id, int64_t ttl, int64_t now);
+/* Adds a lease with its full time from now. */
+void lease_clock_add(struct lease_clock *c, uint64_t id, int64_t ttl, int64_t now);
 void lease_clock_remove(struct lease_clock *c, uint64_t id);
 /* Returns false when there is no such lease, or it has expired and is being revoked. */
 bool lease_clock_keep_alive(struct lease_clock *c, uint64_t id, int64_t now);

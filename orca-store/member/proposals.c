@@ -2,12 +2,12 @@
 
 #include <stdlib.h>
 
-int proposal_push(struct proposal_queue *q, const struct proposal *p) {
+#include "common/alloc.h"
+
+void proposal_push(struct proposal_queue *q, const struct proposal *p) {
   if (q->count == q->size) {
     size_t size = q->size ? 2 * q->size : 64;
-    struct proposal *grown = malloc(size * sizeof *grown);
-    if (!grown)
-      return -1;
+    struct proposal *grown = xmalloc(size * sizeof *grown);
     for (size_t i = 0; i < q->count; i++)
       grown[i] = q->list[(q->head + i) & (q->size - 1)];
     free(q->list);
@@ -16,7 +16,6 @@ int proposal_push(struct proposal_queue *q, const struct proposal *p) {
     q->size = size;
   }
   q->list[(q->head + q->count++) & (q->size - 1)] = *p;
-  return 0;
 }
 
 struct proposal *proposal_at(const struct proposal_queue *q, size_t i) {
@@ -61,8 +60,10 @@ void proposals_refuse_behind(struct proposals *ps, uint64_t index, const struct 
   struct proposal_queue keep = {0};
   while (ps->waiting.count) {
     struct proposal p = proposal_pop(&ps->waiting);
-    if (p.index > index || proposal_push(&keep, &p) < 0)
+    if (p.index > index)
       proposals_refuse(ps, &p, err);
+    else
+      proposal_push(&keep, &p);
   }
   free(ps->waiting.list);
   ps->waiting = keep;

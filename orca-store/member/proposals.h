@@ -30,8 +30,7 @@ struct proposals {
   size_t bytes, weight;                 /* of proposals that need space */
 };
 
-/* -1 when memory runs out: the queue is as it was. */
-int proposal_push(struct proposal_queue *q, const struct proposal *p);
+void proposal_push(struct proposal_queue *q, const struct proposal *p);
 struct proposal *proposal_at(const struct proposal_queue *q,
                              size_t i);                 /* counted from the front; NULL behind the end. Valid until the next push or pop */
 struct proposal proposal_pop(struct proposal_queue *q); /* the queue must not be empty */

@@ -3,6 +3,8 @@
 #include <stdbool.h>
 #include <stdlib.h>
 
+#include "common/alloc.h"
+
 struct reader {
   store_read_fn *done;
   void *arg;
@@ -22,14 +24,11 @@ void reads_init(struct reads *r) {
   r->rounds_last = &r->rounds;
 }
 
-int reads_add(struct reads *r, store_read_fn *done, void *arg) {
-  struct reader *reader = malloc(sizeof *reader);
-  if (!reader)
-    return -1;
+void reads_add(struct reads *r, store_read_fn *done, void *arg) {
+  struct reader *reader = xmalloc(sizeof *reader);
   *reader = (struct reader){.done = done, .arg = arg};
   *r->fresh_last = reader;
   r->fresh_last = &reader->next;
-  return 0;
 }
 
 static struct reader *take_fresh(struct reads *r) {
@@ -48,14 +47,8 @@ static void notify_readers(struct reader *first, const struct err *err) {
 }
 
 uint64_t reads_begin_round(struct reads *r) {
-  struct read_round *round = calloc(1, sizeof *round);
+  struct read_round *round = xcalloc(1, sizeof *round);
   struct reader *first = take_fresh(r);
-  if (!round) {
-    struct err err;
-    err_set(&err, ERR_MEMORY, "out of memory");
-    notify_readers(first, &err);
-    return 0;
-  }
   *round = (struct read_round){.id = ++r->last_id, .first = first};
   *r->rounds_last = round;
   r->rounds_last = &round->next;

@@ -21,9 +21,8 @@ struct reads {
 };
 
 void reads_init(struct reads *r);
-/* -1 when memory runs out: `done` is not called. */
-int reads_add(struct reads *r, store_read_fn *done, void *arg);
-/* Starts a round with all new reads. Returns its id for RAFT_EV_READ, or 0 when memory ran out: the reads were refused. */
+void reads_add(struct reads *r, store_read_fn *done, void *arg);
+/* Starts a round with all new reads. Returns its id for RAFT_EV_READ. */
 uint64_t reads_begin_round(struct reads *r);
 /* Handles the core's result for a round: its index, or a refusal, which ends it. */
 void reads_on_confirmation(struct reads *r, const struct raft_read *read);

@@ -6,6 +6,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "orca-store/log/disk.h"
 
 #define SIZE (2 * DISK_COPY_LEAST)
@@ -28,12 +29,12 @@ void reserve_release(const char *dir) {
 /* Fills the file. Returns its length. */
 static uint64_t fill(int fd) {
   uint64_t done = 0;
-  void *piece = malloc(PIECE);
-  for (size_t have = 0; piece && have < PIECE;) {
+  void *piece = xmalloc(PIECE);
+  for (size_t have = 0; have < PIECE;) {
     ssize_t n = getrandom((char *)piece + have, PIECE - have, 0);
     have += n > 0 ? (size_t)n : 0;
   }
-  for (ssize_t n; piece && done < SIZE && (n = write(fd, piece, PIECE)) > 0;)
+  for (ssize_t n; done < SIZE && (n = write(fd, piece, PIECE)) > 0;)
     done += (uint64_t)n;
   free(piece);
   return done;

@@ -124,8 +124,7 @@ void snapshot_received(struct store *s) {
   struct raft_msg msg = {.type = RAFT_MSG_SNAPSHOT, .from = r->from, .to = s->self.id, .term = r->term};
   struct raft_event ev = {.type = RAFT_EV_INSTALL, .msg = &msg, .snapshot = &r->meta.raft};
   struct err err;
-  if (!store_step_core(s, &ev))
-    return;
+  store_step_core(s, &ev);
   bool install = s->step.actions.install;
   if (install && follow(s, &r->meta, &err) < 0) {
     store_fatal(s, &err);

@@ -1,4 +1,5 @@
 /* Sends the newest snapshot to members that are too far behind for the log: one chunk at a time, each on the answer to the one before. */
+#include "common/alloc.h"
 #include "orca-store/member/store_int.h"
 
 #include <stdlib.h>
@@ -43,9 +44,9 @@ static void fail(struct snapshot_sending *sending) {
 static int send_chunk(struct snapshot_sending *sending) {
   struct store *s = sending->s;
   struct snapshot_meta *meta = &sending->meta;
-  uint8_t *data = malloc(CHUNK), members[RAFT_MEMBERS_BYTES];
+  uint8_t *data = xmalloc(CHUNK), members[RAFT_MEMBERS_BYTES];
   struct err err;
-  ssize_t n = data ? disk_read_at(disk_posix(), sending->fd, data, CHUNK, (int64_t)sending->offset) : -1;
+  ssize_t n = disk_read_at(disk_posix(), sending->fd, data, CHUNK, (int64_t)sending->offset);
   size_t len = raft_members_encode(&meta->raft.members, members, sizeof members);
   Raft__Members *list = (Raft__Members *)pb_unpack(&raft__members__descriptor, members, len, &err);
   if (n > 0 && list) {
@@ -93,9 +94,7 @@ void snapshot_send(struct store *s, uint64_t to) {
   for (struct snapshot_sending *other = s->snapshots.sending; other; other = other->next)
     if (other->to == to)
       return;
-  struct snapshot_sending *sending = calloc(1, sizeof *sending);
-  if (!sending)
-    return; /* the core has no answer then, and the receiver gets heartbeats: it asks again after the next election */
+  struct snapshot_sending *sending = xcalloc(1, sizeof *sending);
   *sending = (struct snapshot_sending){.s = s, .to = to, .fd = -1, .next = s->snapshots.sending};
   sending->again = (struct loop_timer){.cb = on_again, .arg = sending};
   s->snapshots.sending = sending;

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/daemon/daemon.h"
@@ -112,16 +113,12 @@ static int set_paths(struct store *s, struct err *err) {
 }
 
 struct store *store_open(const struct store_options *o, struct err *err) {
-  struct store *s = calloc(1, sizeof *s);
-  if (!s) {
-    err_set(err, ERR_MEMORY, "out of memory");
-    return NULL;
-  }
+  struct store *s = xcalloc(1, sizeof *s);
   *s = (struct store){.loop = o->loop,
                       .ops = o->ops,
                       .arg = o->arg,
-                      .dir = strdup(o->dir),
-                      .node = strdup(o->node),
+                      .dir = xstrdup(o->dir),
+                      .node = xstrdup(o->node),
                       .map_size = o->map_size,
                       .scratch = BUF_INIT(RAFT_ENTRY_MAX)};
   s->messages.data = BUF_INIT(64 << 20);
@@ -136,12 +133,7 @@ struct store *store_open(const struct store_options *o, struct err *err) {
   uint8_t hash[32];
   crypto_sha256(o->cluster_id, strlen(o->cluster_id), hash);
   memcpy(s->cluster_id, hash, sizeof s->cluster_id);
-  if (store_leader_init(s, err) < 0)
-    goto failed;
-  if (!s->dir || !s->node) {
-    err_set(err, ERR_MEMORY, "out of memory");
-    goto failed;
-  }
+  store_leader_init(s);
   if (set_paths(s, err) < 0)
     goto failed;
   reserve_release(s->dir);

@@ -1,4 +1,5 @@
 /* Applies committed entries to the map, one batch per transaction, then answers the callers. */
+#include "common/alloc.h"
 #include "orca-store/member/store_int.h"
 
 #include <assert.h>
@@ -66,12 +67,7 @@ static bool apply_batch(struct store *s) {
   uint64_t first = kv_state(s->kv)->applied_index + 1;
   size_t n = batch_size(s);
   assert(n > 0); /* cannot be 0: there are committed entries, and the limit is above 0 */
-  struct kv_result *results = calloc(n, sizeof *results);
-  if (!results) {
-    err_set(&err, ERR_MEMORY, "out of memory");
-    store_fatal(s, &err);
-    return false;
-  }
+  struct kv_result *results = xcalloc(n, sizeof *results);
   uint64_t revision = kv_state(s->kv)->revision;
   if (apply_entries(s, first, n, results, &err) < 0) {
     kv_abort(s->kv);

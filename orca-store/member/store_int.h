@@ -135,8 +135,8 @@ void store_step_fini(struct store *s);
 int store_step_start(struct store *s, struct err *err);  /* starts the syncing thread and runs the core's first step */
 void store_step_stop(struct store *s);                   /* ends the syncing thread */
 int store_step_resume(struct store *s, struct err *err); /* starts it again */
-/* The two halves of a step, for callers with work in between. Returns false when memory ran out, which is fatal. */
-bool store_step_core(struct store *s, const struct raft_event *ev);
+/* The two halves of a step, for callers with work in between. */
+void store_step_core(struct store *s, const struct raft_event *ev);
 void store_step_act(struct store *s);
 void store_step(struct store *s, const struct raft_event *ev);
 
@@ -175,7 +175,7 @@ bool store_apply_pending(const struct store *s);
 bool store_trim(struct store *s); /* deletes some compacted history. Returns true when there may be more */
 
 /* store_leader.c */
-int store_leader_init(struct store *s, struct err *err);
+void store_leader_init(struct store *s);
 void store_leader_fini(struct store *s);
 void store_leader_changed(struct store *s); /* call it after this member's role has changed */
 void store_leader_applied(struct store *s, const struct kv_result *r);

@@ -1,4 +1,5 @@
 /* Collects proposals and reads during one round of the loop, then passes each kind to the core in one step. */
+#include "common/alloc.h"
 #include "orca-store/member/store_int.h"
 
 #include <stdlib.h>
@@ -29,8 +30,7 @@ static void propose_some(struct store *s) {
   if (!loop_timer_is_set(&s->apply.space_timer))
     store_note_fault(s, &(struct err){.code = ERR_NONE});
   struct raft_event ev = {.type = RAFT_EV_PROPOSE, .entries = entries, .n_entries = n};
-  if (!store_step_core(s, &ev))
-    return;
+  store_step_core(s, &ev);
   enum err_code said = s->step.actions.proposed;
   for (size_t i = 0; i < n; i++) {
     struct proposal p = proposal_pop(&s->proposals.fresh);
@@ -39,10 +39,8 @@ static void propose_some(struct store *s) {
     if (said != ERR_NONE) {
       err_set(&err, said, said == ERR_NO_LEADER ? "this store is not the leader" : "the proposal was not taken");
       proposals_refuse(&s->proposals, &p, &err);
-    } else if (proposal_push(&s->proposals.waiting, &p) < 0) {
-      err_set(&err, ERR_MEMORY, "out of memory"); /* the core's actions point into it */
-      store_fatal(s, &err);
-      return;
+    } else {
+      proposal_push(&s->proposals.waiting, &p);
     }
   }
   store_step_act(s);
@@ -51,8 +49,7 @@ static void propose_some(struct store *s) {
 static void read_some(struct store *s) {
   uint64_t id = reads_begin_round(&s->reads);
   struct raft_event ev = {.type = RAFT_EV_READ, .read_id = id};
-  if (id)
-    store_step(s, &ev);
+  store_step(s, &ev);
 }
 
 /* Runs at the end of each round of the loop. */
@@ -96,23 +93,16 @@ void store_propose(struct store *s, const uint8_t *call, size_t len, size_t weig
     return;
   }
   kv_command(&data, (uint64_t)(loop_wall(s->loop) / NS_PER_MS), call, len);
-  p.data = buf_take(&data, &p.len);
-  if (!p.data || proposal_push(&s->proposals.fresh, &p) < 0) {
-    free(p.data);
-    err_set(&err, ERR_MEMORY, "out of memory");
-    done(arg, NULL, &err);
-  } else if (weight) {
+  p.data = allocated(buf_take(&data, &p.len));
+  proposal_push(&s->proposals.fresh, &p);
+  if (weight) {
     s->proposals.bytes += p.len;
     s->proposals.weight += weight;
   }
 }
 
 void store_read(struct store *s, store_read_fn *done, void *arg) {
-  if (reads_add(&s->reads, done, arg) < 0) {
-    struct err err;
-    err_set(&err, ERR_MEMORY, "out of memory");
-    done(arg, &err);
-  }
+  reads_add(&s->reads, done, arg);
 }
 
 void store_intake_init(struct store *s) {

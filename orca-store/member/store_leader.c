@@ -1,4 +1,5 @@
 /* Tasks of the leader: revokes expired leases by its own clock, and compacts old history. */
+#include "common/alloc.h"
 #include "orca-store/member/store_int.h"
 
 #include <stdlib.h>
@@ -27,11 +28,7 @@ static void propose_call(struct store *s, const Store__Call *call, store_done_fn
 
 static void add_lease(void *arg, uint64_t id, uint64_t ttl_ms) {
   struct store *s = arg;
-  struct err err;
-  if (lease_clock_add(s->leader.leases, id, (int64_t)ttl_ms * NS_PER_MS, loop_now(s->loop)) < 0) {
-    err_set(&err, ERR_MEMORY, "out of memory");
-    store_fatal(s, &err);
-  }
+  lease_clock_add(s->leader.leases, id, (int64_t)ttl_ms * NS_PER_MS, loop_now(s->loop));
 }
 
 void store_leader_applied(struct store *s, const struct kv_result *r) {
@@ -65,11 +62,7 @@ static void expired(void *arg, const struct kv_result *result, const struct err 
 static void on_lease(void *arg) {
   struct store *s = arg;
   for (uint64_t id; (id = lease_clock_expired(s->leader.leases, loop_now(s->loop))) != 0;) {
-    struct expiry *e = malloc(sizeof *e);
-    if (!e) {
-      lease_clock_retry(s->leader.leases, id, loop_now(s->loop) + NS_PER_SEC);
-      break;
-    }
+    struct expiry *e = xmalloc(sizeof *e);
     *e = (struct expiry){s, id};
     Store__Call call = STORE__CALL__INIT;
     Store__LeaseRevoke revoke = STORE__LEASE_REVOKE__INIT;
@@ -158,11 +151,10 @@ void store_leader_changed(struct store *s) {
   store_leader_plan_history(s);
 }
 
-int store_leader_init(struct store *s, struct err *err) {
+void store_leader_init(struct store *s) {
   s->leader.lease_timer = (struct loop_timer){.cb = on_lease, .arg = s};
   s->leader.history_timer = (struct loop_timer){.cb = on_history, .arg = s};
   s->leader.leases = lease_clock_new();
-  return s->leader.leases ? 0 : err_set(err, ERR_MEMORY, "out of memory");
 }
 
 void store_leader_fini(struct store *s) {

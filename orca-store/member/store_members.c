@@ -16,16 +16,12 @@ static enum err_code change(struct store *s, const struct raft_change *c, store_
     store_note_fault(s, &err);
     return err.code;
   }
-  if (!store_step_core(s, &ev))
-    return ERR_MEMORY;
+  store_step_core(s, &ev);
   const struct raft_actions *a = &s->step.actions;
   enum err_code said = a->proposed;
   struct proposal p = {.index = a->proposed_first, .term = a->proposed_term, .done = done, .arg = arg};
-  if (said == ERR_NONE && done && proposal_push(&s->proposals.waiting, &p) < 0) {
-    err_set(&err, ERR_MEMORY, "out of memory");
-    store_fatal(s, &err);
-    return ERR_MEMORY;
-  }
+  if (said == ERR_NONE && done)
+    proposal_push(&s->proposals.waiting, &p);
   store_step_act(s);
   return said;
 }

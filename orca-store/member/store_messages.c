@@ -1,4 +1,5 @@
 /* Messages between members: outgoing ones wait for their sync and get their entries from the log; incoming ones go into the core. */
+#include "common/alloc.h"
 #include "orca-store/member/store_int.h"
 
 #include <stdlib.h>
@@ -22,13 +23,7 @@ static const struct raft_entry *read_entries(struct store *s, uint64_t first, ui
   if (out->first == first && out->n_entries == n)
     return out->entries;
   out->first = 0;
-  if (n > out->cap_entries) {
-    struct raft_entry *grown = reallocarray(out->entries, n, sizeof *grown);
-    if (!grown)
-      return NULL;
-    out->entries = grown;
-    out->cap_entries = n;
-  }
+  out->entries = xgrow(out->entries, &out->cap_entries, n, sizeof *out->entries);
   buf_reset(&out->data);
   size_t next = 0;
   for (uint64_t i = 0; i < n; i++)
@@ -60,15 +55,7 @@ static void send_now(struct store *s, struct raft_msg *m) {
 
 static void hold(struct store *s, const struct raft_msg *m, uint64_t ticket) {
   struct store_outgoing *out = &s->messages;
-  if (out->n_held == out->cap_held) {
-    size_t cap = out->cap_held ? 2 * out->cap_held : 64;
-    struct store_held *grown = reallocarray(out->held, cap, sizeof *grown);
-    if (!grown)
-      return; /* as if it were lost */
-    out->held = grown;
-    out->cap_held = cap;
-  }
-  out->held[out->n_held++] = (struct store_held){*m, ticket};
+  ARRAY_PUSH(out->held, out->n_held, out->cap_held) = (struct store_held){*m, ticket};
 }
 
 void store_messages_send(struct store *s) {

@@ -1,19 +1,13 @@
 /* Passes events to the Raft core and carries out its actions: writes and syncs the log, sets the timer, handles a new role or commit. */
 #include "orca-store/member/store_int.h"
 
-bool store_step_core(struct store *s, const struct raft_event *ev) {
-  if (raft_step(s->raft, ev, loop_now(s->loop), &s->step.actions) < 0) {
-    struct err err;
-    err_set(&err, ERR_MEMORY, "out of memory");
-    store_fatal(s, &err);
-    return false;
-  }
-  return true;
+void store_step_core(struct store *s, const struct raft_event *ev) {
+  raft_step(s->raft, ev, loop_now(s->loop), &s->step.actions);
 }
 
 void store_step(struct store *s, const struct raft_event *ev) {
-  if (store_step_core(s, ev))
-    store_step_act(s);
+  store_step_core(s, ev);
+  store_step_act(s);
 }
 
 static void synced(void *arg, const struct raft_stable *stable, uint64_t ticket, const struct err *err) {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/daemon/masters.h"
 #include "common/log.h"
@@ -136,8 +137,6 @@ static void listen_to(void *arg) {
   call.body_case = RAFT__CALL__BODY_LISTEN;
   call.listen = &listen;
   peer->heard = bus_call(peer->conn, &call.base, 0, &ops, peer);
-  if (!peer->heard)
-    listen_again(peer);
 }
 
 static void on_up(void *arg, struct bus_conn *conn) {
@@ -240,11 +239,7 @@ static void peer_free(struct peer *peer) {
 
 static struct peer *peer_new(struct peers *p, const struct raft_member *m, const char *endpoint, struct err *err) {
   static const struct bus_conn_ops ops = {.up = on_up};
-  struct peer *peer = calloc(1, sizeof *peer);
-  if (!peer) {
-    err_set(err, ERR_MEMORY, "out of memory");
-    return NULL;
-  }
+  struct peer *peer = xcalloc(1, sizeof *peer);
   *peer = (struct peer){.peers = p, .id = m->id};
   peer->again = (struct loop_timer){.cb = listen_to, .arg = peer};
   snprintf(peer->key, sizeof peer->key, "%s", m->key);
@@ -345,8 +340,7 @@ void peers_send(struct peers *p, const struct raft_msg *msg) {
   struct peer *peer = by_id(p, msg->to);
   if (!peer || !peer->listener)
     return;
-  if (wire_from_msg(&w, msg, p->cluster_id, p->cluster_id_len) < 0)
-    return; /* no memory: as if it were lost */
+  wire_from_msg(&w, msg, p->cluster_id, p->cluster_id_len);
   peers_send_wire(p, &w.message);
   wire_free(&w);
 }
@@ -374,12 +368,11 @@ bool peers_is_connected(const struct peers *p, uint64_t id) {
 /* ---------------------------------------------------------------- beginning and end */
 
 struct peers *peers_new(const struct peers_options *o, struct err *err) {
-  struct peers *p = calloc(1, sizeof *p);
-  if (!p || o->cluster_id_len > sizeof p->cluster_id) {
-    free(p);
-    err_set(err, ERR_MEMORY, "out of memory");
+  if (o->cluster_id_len > sizeof(((struct peers *)NULL)->cluster_id)) {
+    err_set(err, ERR_INVALID, "the cluster's id is too long");
     return NULL;
   }
+  struct peers *p = xmalloc(sizeof *p);
   *p =
       (struct peers){.bus = o->bus, .loop = o->loop, .ops = o->ops, .arg = o->arg, .cluster_id_len = o->cluster_id_len, .id = o->id, .port = o->port};
   memcpy(p->cluster_id, o->cluster_id, o->cluster_id_len);

@@ -2,17 +2,14 @@
 
 #include <stdlib.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 
-static int add_entries(struct wire_message *w, const struct raft_msg *m) {
+static void add_entries(struct wire_message *w, const struct raft_msg *m) {
   if (m->n_entries == 0)
-    return 0;
-  w->entries = calloc(m->n_entries, sizeof *w->entries);
-  w->list = calloc(m->n_entries, sizeof(Raft__Entry *));
-  if (!w->entries || !w->list) {
-    wire_free(w);
-    return -1;
-  }
+    return;
+  w->entries = xcalloc(m->n_entries, sizeof *w->entries);
+  w->list = xcalloc(m->n_entries, sizeof(Raft__Entry *));
   for (size_t i = 0; i < m->n_entries; i++) {
     const struct raft_entry *e = &m->entries[i];
     Raft__Entry *to = w->list[i] = &w->entries[i];
@@ -26,10 +23,9 @@ static int add_entries(struct wire_message *w, const struct raft_msg *m) {
   }
   w->body.append.n_entries = m->n_entries;
   w->body.append.entries = w->list;
-  return 0;
 }
 
-int wire_from_msg(struct wire_message *w, const struct raft_msg *m, const uint8_t *cluster_id, size_t cluster_id_len) {
+void wire_from_msg(struct wire_message *w, const struct raft_msg *m, const uint8_t *cluster_id, size_t cluster_id_len) {
   *w = (struct wire_message){.message = RAFT__MESSAGE__INIT};
   Raft__Message *to = &w->message;
   to->has_cluster_id = 1;
@@ -46,14 +42,14 @@ int wire_from_msg(struct wire_message *w, const struct raft_msg *m, const uint8_
     PB_SET(&w->body.vote, last_term, m->index_term);
     to->body_case = RAFT__MESSAGE__BODY_VOTE;
     to->vote = &w->body.vote;
-    return 0;
+    return;
   case RAFT_MSG_VOTE_REPLY:
     raft__vote_reply__init(&w->body.vote_reply);
     PB_SET(&w->body.vote_reply, pre, m->pre);
     PB_SET(&w->body.vote_reply, granted, m->ok);
     to->body_case = RAFT__MESSAGE__BODY_VOTE_REPLY;
     to->vote_reply = &w->body.vote_reply;
-    return 0;
+    return;
   case RAFT_MSG_APPEND:
     raft__append__init(&w->body.append);
     PB_SET(&w->body.append, prev_index, m->index);
@@ -62,7 +58,8 @@ int wire_from_msg(struct wire_message *w, const struct raft_msg *m, const uint8_
     PB_SET(&w->body.append, read_seq, m->read_seq);
     to->body_case = RAFT__MESSAGE__BODY_APPEND;
     to->append = &w->body.append;
-    return add_entries(w, m);
+    add_entries(w, m);
+    break;
   case RAFT_MSG_APPEND_REPLY:
     raft__append_reply__init(&w->body.append_reply);
     PB_SET(&w->body.append_reply, ok, m->ok);
@@ -72,23 +69,22 @@ int wire_from_msg(struct wire_message *w, const struct raft_msg *m, const uint8_
     PB_SET(&w->body.append_reply, read_seq, m->read_seq);
     to->body_case = RAFT__MESSAGE__BODY_APPEND_REPLY;
     to->append_reply = &w->body.append_reply;
-    return 0;
+    return;
   case RAFT_MSG_SNAPSHOT:
-    return 0;
+    return;
   case RAFT_MSG_SNAPSHOT_REPLY:
     raft__snapshot_reply__init(&w->body.snapshot_reply);
     PB_SET(&w->body.snapshot_reply, ok, m->ok);
     PB_SET(&w->body.snapshot_reply, match, m->match);
     to->body_case = RAFT__MESSAGE__BODY_SNAPSHOT_REPLY;
     to->snapshot_reply = &w->body.snapshot_reply;
-    return 0;
+    return;
   case RAFT_MSG_TIMEOUT_NOW:
     raft__timeout_now__init(&w->body.timeout_now);
     to->body_case = RAFT__MESSAGE__BODY_TIMEOUT_NOW;
     to->timeout_now = &w->body.timeout_now;
-    return 0;
+    return;
   }
-  return 0;
 }
 
 void wire_free(struct wire_message *w) {
@@ -98,17 +94,15 @@ void wire_free(struct wire_message *w) {
   w->list = NULL;
 }
 
-static int take_append(const Raft__Append *a, struct raft_msg *m, struct raft_entry **ret_entries, struct err *err) {
+static void take_append(const Raft__Append *a, struct raft_msg *m, struct raft_entry **ret_entries) {
   m->type = RAFT_MSG_APPEND;
   m->index = PB_GET(a, prev_index, 0);
   m->index_term = PB_GET(a, prev_term, 0);
   m->commit = PB_GET(a, commit, 0);
   m->read_seq = PB_GET(a, read_seq, 0);
   if (a->n_entries == 0)
-    return 0;
-  struct raft_entry *entries = calloc(a->n_entries, sizeof *entries);
-  if (!entries)
-    return err_set(err, ERR_MEMORY, "out of memory");
+    return;
+  struct raft_entry *entries = xcalloc(a->n_entries, sizeof *entries);
   for (size_t i = 0; i < a->n_entries; i++) {
     const Raft__Entry *e = a->entries[i];
     entries[i] = (struct raft_entry){.index = m->index + 1 + i,
@@ -119,7 +113,6 @@ static int take_append(const Raft__Append *a, struct raft_msg *m, struct raft_en
   }
   m->n_entries = a->n_entries;
   m->entries = *ret_entries = entries;
-  return 0;
 }
 
 int wire_to_msg(const Raft__Message *message, struct raft_msg *m, struct raft_entry **ret_entries, struct err *err) {
@@ -139,7 +132,8 @@ int wire_to_msg(const Raft__Message *message, struct raft_msg *m, struct raft_en
     m->ok = PB_GET(message->vote_reply, granted, false);
     return 0;
   case RAFT__MESSAGE__BODY_APPEND:
-    return take_append(message->append, m, ret_entries, err);
+    take_append(message->append, m, ret_entries);
+    return 0;
   case RAFT__MESSAGE__BODY_APPEND_REPLY:
     m->type = RAFT_MSG_APPEND_REPLY;
     m->ok = PB_GET(message->append_reply, ok, false);

@@ -20,8 +20,8 @@ struct wire_message {
   Raft__Entry *entries, **list;
 };
 
-/* msg->entries must be there for its n_entries. RAFT_MSG_SNAPSHOT has no message of its own: the body stays unset. -1 when memory runs out. */
-int wire_from_msg(struct wire_message *to, const struct raft_msg *msg, const uint8_t *cluster_id, size_t cluster_id_len);
+/* msg->entries must be there for its n_entries. RAFT_MSG_SNAPSHOT has no message of its own: the body stays unset. */
+void wire_from_msg(struct wire_message *to, const struct raft_msg *msg, const uint8_t *cluster_id, size_t cluster_id_len);
 void wire_free(struct wire_message *w);
 
 /* Reads a peer's message. *ret_entries is the caller's to free() and points into `message`. ERR_INVALID: no known body. What the numbers say is

@@ -1,6 +1,7 @@
 /* The core's state, terms (§3.3) and dispatch of events. Invariants that hold between steps:
  *   base ≤ commit ≤ last, stable ≤ last, announced = the greatest min(commit, stable) so far;
  *   what is in the shape was handed out to be written; hard state too, unless hard_dirty. */
+#include "common/alloc.h"
 #include "orca-store/raft/raft.h"
 
 #include <stdlib.h>
@@ -37,16 +38,7 @@ static void actions_clear(struct raft_actions *a) {
 
 struct raft_msg *raft_send(struct raft *r, uint64_t to, enum raft_msg_type type, bool after_sync) {
   struct raft_actions *a = r->a;
-  if (a->n_msgs == a->cap_msgs) {
-    size_t cap = a->cap_msgs ? a->cap_msgs * 2 : 16;
-    struct raft_msg *grown = reallocarray(a->msgs, cap, sizeof *grown);
-    if (!grown) {
-      r->failed = true;
-      return NULL;
-    }
-    a->msgs = grown;
-    a->cap_msgs = cap;
-  }
+  a->msgs = xgrow(a->msgs, &a->cap_msgs, a->n_msgs + 1, sizeof *a->msgs);
   struct raft_msg *m = &a->msgs[a->n_msgs++];
   *m = (struct raft_msg){.type = type, .from = r->id, .to = to, .term = r->hard.term, .after_sync = after_sync};
   return m;
@@ -55,26 +47,14 @@ struct raft_msg *raft_send(struct raft *r, uint64_t to, enum raft_msg_type type,
 /* Appends an entry to the log: a leader's gets the current term, a follower's (index set) keeps its own. */
 void raft_append(struct raft *r, const struct raft_entry *e, const struct raft_members *members) {
   struct raft_actions *a = r->a;
-  if (a->n_append == a->cap_append) {
-    size_t cap = a->cap_append ? a->cap_append * 2 : 64;
-    struct raft_entry *grown = reallocarray(a->append, cap, sizeof *grown);
-    if (!grown) {
-      r->failed = true;
-      return;
-    }
-    a->append = grown;
-    a->cap_append = cap;
-  }
+  a->append = xgrow(a->append, &a->cap_append, a->n_append + 1, sizeof *a->append);
   struct raft_entry *to = &a->append[a->n_append];
   *to = *e;
   if (e->index == 0) {
     to->index = r->shape.last + 1;
     to->term = r->hard.term;
   }
-  if (raft_shape_push(&r->shape, to->term, to->len, members) < 0) {
-    r->failed = true;
-    return;
-  }
+  raft_shape_push(&r->shape, to->term, to->len, members);
   a->n_append++;
   if (members)
     raft_use_members(r); /* §4.1: a membership takes effect as soon as it is in the log */
@@ -227,12 +207,11 @@ static bool check_term(struct raft *r, const struct raft_msg *m) {
     }
   }
   if (m->term < r->hard.term) {
-    struct raft_msg *reply = NULL;
     /* The answer tells the sender the current term; a stale leader then steps down. */
-    if (m->type == RAFT_MSG_VOTE && (reply = raft_send(r, m->from, RAFT_MSG_VOTE_REPLY, true)))
-      reply->pre = m->pre;
-    else if (m->type == RAFT_MSG_APPEND && (reply = raft_send(r, m->from, RAFT_MSG_APPEND_REPLY, true)))
-      reply->index = m->index;
+    if (m->type == RAFT_MSG_VOTE)
+      raft_send(r, m->from, RAFT_MSG_VOTE_REPLY, true)->pre = m->pre;
+    else if (m->type == RAFT_MSG_APPEND)
+      raft_send(r, m->from, RAFT_MSG_APPEND_REPLY, true)->index = m->index;
     return false;
   }
   return true;
@@ -288,7 +267,7 @@ static void propose(struct raft *r, const struct raft_event *ev) {
       return;
     }
   }
-  for (size_t i = 0; i < ev->n_entries && !r->failed; i++)
+  for (size_t i = 0; i < ev->n_entries; i++)
     raft_append(r, &(struct raft_entry){.type = RAFT_ENTRY_DATA, .data = ev->entries[i].data, .len = ev->entries[i].len}, NULL);
   raft_replicate_all(r);
   if (MUTANT(COUNT_UNSYNCED))
@@ -355,7 +334,7 @@ static int64_t deadline(const struct raft *r) {
   return r->transfer != 0 && r->transfer_until < at ? r->transfer_until : at;
 }
 
-int raft_step(struct raft *r, const struct raft_event *ev, int64_t now, struct raft_actions *a) {
+void raft_step(struct raft *r, const struct raft_event *ev, int64_t now, struct raft_actions *a) {
   enum raft_role role = r->role;
   uint64_t term = r->hard.term, leader = r->leader;
   actions_clear(a);
@@ -419,7 +398,6 @@ int raft_step(struct raft *r, const struct raft_event *ev, int64_t now, struct r
   a->role_changed = role != r->role || term != r->hard.term || leader != r->leader;
   a->deadline = deadline(r);
   r->a = NULL;
-  return r->failed ? -1 : 0;
 }
 
 /* ---------------------------------------------------------------- life */
@@ -431,12 +409,8 @@ struct raft *raft_new(const struct raft_options *o, struct err *err) {
             (unsigned long long)o->snapshot.term, (unsigned long long)o->snapshot.index);
     return NULL;
   }
-  struct raft *r = calloc(1, sizeof *r);
-  if (!r || raft_shape_init(&r->shape, o->snapshot.index, o->snapshot.term, &o->snapshot.members) < 0) {
-    free(r);
-    err_set(err, ERR_MEMORY, "raft: out of memory");
-    return NULL;
-  }
+  struct raft *r = xcalloc(1, sizeof *r);
+  raft_shape_init(&r->shape, o->snapshot.index, o->snapshot.term, &o->snapshot.members);
   r->id = o->id;
   r->random = o->seed;
   r->election_timeout = o->election_timeout > 0 ? o->election_timeout : 150 * MS;
@@ -464,8 +438,7 @@ int raft_restore(struct raft *r, const struct raft_entry *e, struct err *err) {
                    (unsigned long long)r->hard.term);
   if (is_members && raft_members_decode(e->data, e->len, &members, err) < 0)
     return err_context(err, "raft: entry %llu", (unsigned long long)e->index);
-  if (raft_shape_push(&r->shape, e->term, e->len, is_members ? &members : NULL) < 0)
-    return err_set(err, ERR_MEMORY, "raft: out of memory");
+  raft_shape_push(&r->shape, e->term, e->len, is_members ? &members : NULL);
   r->stable = r->shape.last; /* the entries of an opened log are synced */
   if (is_members)
     raft_use_members(r);

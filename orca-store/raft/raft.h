@@ -16,8 +16,7 @@
  * none. Should a write still fail for want of space: RAFT_EV_WRITE_FAILED.
  *
  * Ownership: free struct raft with raft_free(). The caller owns struct raft_actions and reuses it for each step; its pointers are valid until the
- * next step, payloads as long as the event's. Threads: one. Times: ns, monotonic. Errors: raft_step() fails only when memory runs out; the state is
- * then invalid and the process must end. */
+ * next step, payloads as long as the event's. Threads: one. Times: ns, monotonic. */
 #ifndef ORCA_STORE_RAFT_RAFT_H
 #define ORCA_STORE_RAFT_RAFT_H
 
@@ -210,14 +209,14 @@ struct raft_options {
 
 struct raft;
 
-/* NULL when memory runs out or the options contradict themselves. Then raft_restore() for each entry of the log behind the snapshot, in order
+/* NULL when the options contradict themselves. Then raft_restore() for each entry of the log behind the snapshot, in order
  * (payloads only of MEMBERS are looked at; len counts for all; those at or before the snapshot's index are passed over), then raft_step() with
  * RAFT_EV_START. Before: dlog_follow_snapshot(); and a state machine that holds more than the log (applied > last) must be thrown away. */
 struct raft *raft_new(const struct raft_options *options, struct err *err);
 int raft_restore(struct raft *r, const struct raft_entry *entry, struct err *err);
 void raft_free(struct raft *r);
 
-int raft_step(struct raft *r, const struct raft_event *event, int64_t now, struct raft_actions *actions);
+void raft_step(struct raft *r, const struct raft_event *event, int64_t now, struct raft_actions *actions);
 
 /* The current state, for status and tests. */
 enum raft_role raft_role(const struct raft *r);

@@ -1,4 +1,5 @@
 /* Membership changes, one server at a time (§4.1), and their encoding. */
+#include "common/alloc.h"
 #include "orca-store/raft/raft_internal.h"
 
 #include <stdlib.h>
@@ -70,10 +71,8 @@ void raft_change(struct raft *r, const struct raft_change *c) {
     a->proposed = changed(r, c, &members);
   if (a->proposed != ERR_NONE)
     return;
-  if (!a->scratch && !(a->scratch = malloc(RAFT_MEMBERS_BYTES))) {
-    r->failed = true;
-    return;
-  }
+  if (!a->scratch)
+    a->scratch = xmalloc(RAFT_MEMBERS_BYTES);
   size_t len = raft_members_encode(&members, a->scratch, RAFT_MEMBERS_BYTES);
   raft_append(r, &(struct raft_entry){.type = RAFT_ENTRY_MEMBERS, .data = a->scratch, .len = len}, &members);
   raft_replicate_all(r);

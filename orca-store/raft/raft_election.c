@@ -6,8 +6,6 @@ static void ask_for_votes(struct raft *r, bool pre, bool transfer) {
     if (!r->members.m[i].voter || r->members.m[i].id == r->id)
       continue;
     struct raft_msg *m = raft_send(r, r->members.m[i].id, RAFT_MSG_VOTE, true);
-    if (!m)
-      return;
     m->pre = pre;
     m->transfer = transfer;
     /* A pre-vote asks about the term it would begin, without beginning it. */
@@ -94,8 +92,6 @@ void raft_on_vote(struct raft *r, const struct raft_msg *m) {
     raft_set_election_deadline(r); /* §3.4: postpone this member's own election */
   }
   struct raft_msg *reply = raft_send(r, m->from, RAFT_MSG_VOTE_REPLY, !MUTANT(UNSYNCED_VOTE)); /* §3.8: the vote must be durable before it is sent */
-  if (!reply)
-    return;
   reply->pre = m->pre;
   reply->ok = grant;
   if (m->pre && grant)

@@ -4,8 +4,6 @@
 static void reply_append(struct raft *r, const struct raft_msg *m, bool ok, uint64_t match, uint64_t hint_term) {
   /* §3.8: entries must be durable before they are acknowledged. */
   struct raft_msg *reply = raft_send(r, m->from, RAFT_MSG_APPEND_REPLY, !MUTANT(ACK_BEFORE_SYNC));
-  if (!reply)
-    return;
   reply->ok = ok;
   reply->match = match;
   reply->index = m->index;
@@ -41,7 +39,7 @@ void raft_on_append(struct raft *r, const struct raft_msg *m) {
     raft_use_members(r);
     break;
   }
-  for (; skip < m->n_entries && !r->failed; skip++) {
+  for (; skip < m->n_entries; skip++) {
     const struct raft_entry *e = &m->entries[skip];
     struct raft_members members;
     bool is_members = e->type == RAFT_ENTRY_MEMBERS;
@@ -75,8 +73,6 @@ void raft_install(struct raft *r, const struct raft_event *ev) {
     match = s->index;
   }
   struct raft_msg *reply = raft_send(r, ev->msg->from, RAFT_MSG_SNAPSHOT_REPLY, true);
-  if (!reply)
-    return;
   reply->ok = true;
   reply->match = match;
 }

@@ -85,13 +85,12 @@ struct raft {
   /* of the current step */
   struct raft_actions *a;
   int64_t now;
-  bool failed; /* memory ran out */
 };
 
 /* raft_shape.c */
-int raft_shape_init(struct raft_shape *s, uint64_t index, uint64_t term, const struct raft_members *members);
+void raft_shape_init(struct raft_shape *s, uint64_t index, uint64_t term, const struct raft_members *members);
 void raft_shape_fini(struct raft_shape *s);
-int raft_shape_push(struct raft_shape *s, uint64_t term, size_t len, const struct raft_members *members);
+void raft_shape_push(struct raft_shape *s, uint64_t term, size_t len, const struct raft_members *members);
 void raft_shape_truncate(struct raft_shape *s, uint64_t last); /* last ≥ base */
 void raft_shape_compact(struct raft_shape *s, uint64_t index); /* base < index ≤ last */
 void raft_shape_reset(struct raft_shape *s, const struct raft_snapshot *snapshot);

@@ -1,4 +1,5 @@
 /* The leader: replication (§3.5, §10.1.3), commitment (§3.6.2), ReadIndex (§6.4), check-quorum (§6.2), transfer (§3.10). */
+#include "common/alloc.h"
 #include "orca-store/raft/raft_internal.h"
 
 #include <stdlib.h>
@@ -30,16 +31,13 @@ static void fill_append(struct raft *r, struct raft_peer *p, struct raft_msg *m,
  * not known here: index 0, on which all logs agree. */
 static void send_empty(struct raft *r, struct raft_peer *p) {
   struct raft_msg *m = raft_send(r, p->id, RAFT_MSG_APPEND, false);
-  if (m)
-    fill_append(r, p, m, p->flow == FLOW_SNAPSHOT || p->next <= r->shape.base_index ? 0 : p->next - 1);
+  fill_append(r, p, m, p->flow == FLOW_SNAPSHOT || p->next <= r->shape.base_index ? 0 : p->next - 1);
 }
 
 static void send_snapshot(struct raft *r, struct raft_peer *p) {
   p->flow = FLOW_SNAPSHOT;
   p->inflight_n = 0;
   struct raft_msg *m = raft_send(r, p->id, RAFT_MSG_SNAPSHOT, false);
-  if (!m)
-    return;
   m->index = r->shape.base_index;
   m->index_term = r->shape.base_term;
 }
@@ -62,8 +60,6 @@ void raft_replicate(struct raft *r, struct raft_peer *p) {
     }
     /* §10.2.1: sent while the leader's own sync runs; its copy counts after the sync. */
     struct raft_msg *m = raft_send(r, p->id, RAFT_MSG_APPEND, false);
-    if (!m)
-      return;
     fill_append(r, p, m, p->next - 1);
     m->first = p->next;
     m->n_entries = n;
@@ -278,17 +274,7 @@ void raft_transfer_start(struct raft *r, uint64_t to) {
 
 static void answer_read(struct raft *r, uint64_t id, uint64_t index, bool ok) {
   struct raft_actions *a = r->a;
-  if (a->n_reads == a->cap_reads) {
-    size_t cap = a->cap_reads ? a->cap_reads * 2 : 16;
-    struct raft_read *grown = reallocarray(a->reads, cap, sizeof *grown);
-    if (!grown) {
-      r->failed = true;
-      return;
-    }
-    a->reads = grown;
-    a->cap_reads = cap;
-  }
-  a->reads[a->n_reads++] = (struct raft_read){id, index, ok};
+  ARRAY_PUSH(a->reads, a->n_reads, a->cap_reads) = (struct raft_read){id, index, ok};
 }
 
 void raft_fail_reads(struct raft *r) {
@@ -339,16 +325,7 @@ void raft_read(struct raft *r, uint64_t id) {
     answer_read(r, id, 0, false);
     return;
   }
-  if (r->n_reads == r->cap_reads) {
-    size_t cap = r->cap_reads ? r->cap_reads * 2 : 16;
-    struct raft_waiting_read *grown = reallocarray(r->reads, cap, sizeof *grown);
-    if (!grown) {
-      r->failed = true;
-      return;
-    }
-    r->reads = grown;
-    r->cap_reads = cap;
-  }
+  r->reads = xgrow(r->reads, &r->cap_reads, r->n_reads + 1, sizeof *r->reads);
   bool known = raft_shape_term(&r->shape, r->commit) == r->hard.term;
   r->reads[r->n_reads++] = (struct raft_waiting_read){.id = id, .index = known ? r->commit : 0, .seq = r->read_seq + 1};
   raft_confirm_reads(r);

@@ -3,18 +3,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-int raft_shape_init(struct raft_shape *s, uint64_t index, uint64_t term, const struct raft_members *members) {
+#include "common/alloc.h"
+
+void raft_shape_init(struct raft_shape *s, uint64_t index, uint64_t term, const struct raft_members *members) {
   *s = (struct raft_shape){.base_index = index, .base_term = term, .last = index, .cap_runs = 8, .cap_lens = 256, .cap_members = 1};
-  s->runs = calloc(s->cap_runs, sizeof *s->runs);
-  s->lens = calloc(s->cap_lens, sizeof *s->lens);
-  s->members = calloc(s->cap_members, sizeof *s->members);
-  if (!s->runs || !s->lens || !s->members) {
-    raft_shape_fini(s);
-    return -1;
-  }
+  s->runs = xcalloc(s->cap_runs, sizeof *s->runs);
+  s->lens = xcalloc(s->cap_lens, sizeof *s->lens);
+  s->members = xcalloc(s->cap_members, sizeof *s->members);
   s->members[0] = (struct raft_members_at){index, *members};
   s->n_members = 1;
-  return 0;
 }
 
 void raft_shape_fini(struct raft_shape *s) {
@@ -24,44 +21,25 @@ void raft_shape_fini(struct raft_shape *s) {
   *s = (struct raft_shape){0};
 }
 
-static int grow_lens(struct raft_shape *s) {
+static void grow_lens(struct raft_shape *s) {
   size_t cap = s->cap_lens * 2;
-  uint32_t *lens = calloc(cap, sizeof *lens);
-  if (!lens)
-    return -1;
+  uint32_t *lens = xcalloc(cap, sizeof *lens);
   for (uint64_t i = s->base_index + 1; i <= s->last; i++)
     lens[i & (cap - 1)] = s->lens[i & (s->cap_lens - 1)];
   free(s->lens);
   s->lens = lens;
   s->cap_lens = cap;
-  return 0;
 }
 
-int raft_shape_push(struct raft_shape *s, uint64_t term, size_t len, const struct raft_members *members) {
-  if (s->last - s->base_index >= s->cap_lens && grow_lens(s) < 0)
-    return -1;
-  if (members && s->n_members == s->cap_members) {
-    struct raft_members_at *grown = reallocarray(s->members, s->cap_members * 2, sizeof *grown);
-    if (!grown)
-      return -1;
-    s->members = grown;
-    s->cap_members *= 2;
-  }
-  if (term != raft_shape_last_term(s) || s->n_runs == 0) {
-    if (s->n_runs == s->cap_runs) {
-      struct raft_run *grown = reallocarray(s->runs, s->cap_runs * 2, sizeof *grown);
-      if (!grown)
-        return -1;
-      s->runs = grown;
-      s->cap_runs *= 2;
-    }
-    s->runs[s->n_runs++] = (struct raft_run){s->last + 1, term};
-  }
+void raft_shape_push(struct raft_shape *s, uint64_t term, size_t len, const struct raft_members *members) {
+  if (s->last - s->base_index >= s->cap_lens)
+    grow_lens(s);
+  if (term != raft_shape_last_term(s) || s->n_runs == 0)
+    ARRAY_PUSH(s->runs, s->n_runs, s->cap_runs) = (struct raft_run){s->last + 1, term};
   s->last++;
   s->lens[s->last & (s->cap_lens - 1)] = (uint32_t)len;
   if (members)
-    s->members[s->n_members++] = (struct raft_members_at){s->last, *members};
-  return 0;
+    ARRAY_PUSH(s->members, s->n_members, s->cap_members) = (struct raft_members_at){s->last, *members};
 }
 
 void raft_shape_truncate(struct raft_shape *s, uint64_t last) {

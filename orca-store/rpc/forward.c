@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "proto/store.pb-c.h"
 
@@ -53,8 +54,8 @@ void forward_call(struct forwards *all, struct peers *peers, uint64_t leader, st
   static const struct bus_answer_ops answer_ops = {.cancelled = cancelled};
   struct err err;
   int64_t left = bus_call_deadline(call) - now;
-  struct forwarded *f = malloc(sizeof *f);
-  if (f && leader && left > 0 && (f->sent = peers_forward(peers, leader, role, body, len, left, &ops, f))) {
+  struct forwarded *f = xmalloc(sizeof *f);
+  if (leader && left > 0 && (f->sent = peers_forward(peers, leader, role, body, len, left, &ops, f))) {
     *f = (struct forwarded){.all = all, .client = call, .sent = f->sent, .leader = leader, .next = all->first};
     if (f->next)
       f->next->prev = f;
@@ -62,7 +63,7 @@ void forward_call(struct forwards *all, struct peers *peers, uint64_t leader, st
     bus_answer_on(call, &answer_ops, f);
     return;
   }
-  err_set(&err, f ? ERR_NO_LEADER : ERR_MEMORY, f ? "the stores have no leader that can be reached" : "out of memory");
+  err_set(&err, ERR_NO_LEADER, "the stores have no leader that can be reached");
   free(f);
   bus_fail(call, &err);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 
 #define SNAPSHOT_CHUNK ((size_t)256 << 10)
@@ -86,13 +87,8 @@ static void sending_ready(void *arg) {
 void snapshot_rpc_send(struct store *store, struct bus_call *call) {
   static const struct bus_answer_ops ops = {.cancelled = sending_cancelled, .ready = sending_ready};
   struct err err;
-  struct sending *s = calloc(1, sizeof *s);
-  if (!s || !(s->chunk = malloc(SNAPSHOT_CHUNK))) {
-    free(s);
-    err_set(&err, ERR_MEMORY, "out of memory");
-    bus_fail(call, &err);
-    return;
-  }
+  struct sending *s = xcalloc(1, sizeof *s);
+  s->chunk = xmalloc(SNAPSHOT_CHUNK);
   s->call = call;
   s->fd = -1;
   if (store_copy(store, copy_made, s, &err) < 0) {

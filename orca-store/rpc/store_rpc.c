@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/log.h"
@@ -43,18 +44,10 @@ static void answer_cancelled(void *arg) {
   ((struct answer *)arg)->call = NULL;
 }
 
-/* Takes ownership of request. Returns NULL when the call was already refused. */
+/* Takes ownership of request. */
 static struct answer *answer_later(struct store_rpc *rpc, struct bus_call *call, Store__Call *request) {
   static const struct bus_answer_ops ops = {.cancelled = answer_cancelled};
-  struct answer *a = malloc(sizeof *a);
-  if (!a) {
-    struct err err;
-    err_set(&err, ERR_MEMORY, "out of memory");
-    bus_fail(call, &err);
-    if (request)
-      store__call__free_unpacked(request, NULL);
-    return NULL;
-  }
+  struct answer *a = xmalloc(sizeof *a);
   *a = (struct answer){.rpc = rpc, .call = call, .request = request};
   bus_answer_on(call, &ops, a);
   return a;
@@ -117,17 +110,13 @@ static void on_range(struct store_rpc *rpc, struct bus_call *call, Store__Call *
     store__call__free_unpacked(request, NULL);
     return;
   }
-  struct answer *a = answer_later(rpc, call, request);
-  if (a)
-    store_read(rpc->store, range_may_read, a);
+  store_read(rpc->store, range_may_read, answer_later(rpc, call, request));
 }
 
 /* ---------------------------------------------------------------- transactions */
 
 static void propose(struct store_rpc *rpc, struct bus_call *call, const uint8_t *body, size_t len, size_t weight) {
-  struct answer *a = answer_later(rpc, call, NULL);
-  if (a)
-    store_propose(rpc->store, body, len, weight, proposed, a);
+  store_propose(rpc->store, body, len, weight, proposed, answer_later(rpc, call, NULL));
 }
 
 /* ---------------------------------------------------------------- leases */
@@ -195,29 +184,13 @@ struct lease_list {
   struct store_rpc *rpc;
   Store__Leases *leases;
   size_t size;
-  bool failed;
 };
 
 static void list_lease(void *arg, uint64_t id, uint64_t ttl_ms) {
   struct lease_list *list = arg;
   Store__Leases *all = list->leases;
-  if (list->failed)
-    return;
-  if (all->n_leases == list->size) {
-    size_t size = list->size ? 2 * list->size : 8;
-    Store__Lease **grown = realloc(all->leases, size * sizeof(Store__Lease *));
-    if (!grown) {
-      list->failed = true;
-      return;
-    }
-    all->leases = grown;
-    list->size = size;
-  }
-  Store__Lease *l = malloc(sizeof *l);
-  if (!l) {
-    list->failed = true;
-    return;
-  }
+  all->leases = xgrow(all->leases, &list->size, all->n_leases + 1, sizeof(Store__Lease *));
+  Store__Lease *l = xmalloc(sizeof *l);
   store__lease__init(l);
   all->leases[all->n_leases++] = l;
   PB_SET(l, id, id);
@@ -241,8 +214,6 @@ static void leases_may_read(void *arg, const struct err *err) {
   struct err failed;
   struct kv *kv = store_kv(a->rpc->store);
   int rc = kv_leases(kv, list_lease, &list, &failed);
-  if (rc == 0 && list.failed)
-    rc = err_set(&failed, ERR_MEMORY, "out of memory");
   size_t bytes = 0;
   for (size_t i = 0; rc == 0 && bytes < MAX_LEASE_LIST && i < leases.n_leases; i++) {
     Store__Lease *l = leases.leases[i];
@@ -287,9 +258,9 @@ static void change_members(struct store_rpc *rpc, struct bus_call *call, const S
     return;
   }
   struct answer *a = answer_later(rpc, call, NULL);
-  if (a && q->body_case == STORE__CALL__BODY_MEMBER_REMOVE && PB_GET(q->member_remove, dry_run, false))
+  if (q->body_case == STORE__CALL__BODY_MEMBER_REMOVE && PB_GET(q->member_remove, dry_run, false))
     changed(a, NULL, NULL);
-  else if (a)
+  else
     store_change(rpc->store, &change, changed, a);
 }
 
@@ -365,9 +336,7 @@ static int check_call(struct store_rpc *rpc, enum acl_role role, const Store__Ca
 }
 
 static void later(struct store_rpc *rpc, struct bus_call *call, Store__Call *request, store_read_fn *fn) {
-  struct answer *a = answer_later(rpc, call, request);
-  if (a)
-    store_read(rpc->store, fn, a);
+  store_read(rpc->store, fn, answer_later(rpc, call, request));
 }
 
 /* Whether this member can answer by itself, leader or not. */
@@ -493,12 +462,8 @@ static bool allow(void *arg, const char *public_key, char who[64], uint64_t *tag
 struct store_rpc *store_rpc_new(struct loop *loop, struct bus *bus, struct store *store, const struct acl *acl, const char *endpoint,
                                 struct err *err) {
   static const struct bus_conn_ops ops = {.call = on_call};
-  struct store_rpc *rpc = calloc(1, sizeof *rpc);
-  if (!rpc || !(rpc->watches = watch_rpc_new(loop, store))) {
-    free(rpc);
-    err_set(err, ERR_MEMORY, "out of memory");
-    return NULL;
-  }
+  struct store_rpc *rpc = xcalloc(1, sizeof *rpc);
+  rpc->watches = watch_rpc_new(loop, store);
   rpc->loop = loop;
   rpc->bus = bus;
   rpc->store = store;

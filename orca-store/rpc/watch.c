@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 
 /* Many watchers share few ranges. Each range has a list of its watchers. Ranges are in one array sorted by start, and a change checks those that
@@ -50,9 +51,8 @@ struct watch_set {
 };
 
 struct watch_set *watch_set_new(watch_send_fn *send) {
-  struct watch_set *set = calloc(1, sizeof *set);
-  if (set)
-    set->send = send;
+  struct watch_set *set = xcalloc(1, sizeof *set);
+  set->send = send;
   return set;
 }
 
@@ -98,26 +98,10 @@ static struct range *get_range(struct watch_set *set, const struct kv_bounds *b)
   size_t at = range_slot(set, b, &found);
   if (found)
     return set->ranges[at];
-  if (set->n_ranges == set->size_ranges) {
-    size_t size = set->size_ranges ? 2 * set->size_ranges : 16;
-    struct range **grown = realloc(set->ranges, size * sizeof(struct range *));
-    if (!grown)
-      return NULL;
-    set->ranges = grown;
-    set->size_ranges = size;
-  }
-  struct range *r = calloc(1, sizeof *r);
-  if (!r)
-    return NULL;
-  r->start = malloc(b->start.len + 1);
-  r->end = malloc(b->end.len + 1);
-  if (!r->start || !r->end) {
-    free_range(r);
-    return NULL;
-  }
-  memcpy(r->start, b->start.data, b->start.len);
-  if (b->end.len)
-    memcpy(r->end, b->end.data, b->end.len);
+  set->ranges = xgrow(set->ranges, &set->size_ranges, set->n_ranges + 1, sizeof(struct range *));
+  struct range *r = xcalloc(1, sizeof *r);
+  r->start = xmemdup(b->start.data, b->start.len);
+  r->end = xmemdup(b->end.data, b->end.len);
   r->bounds = *b;
   r->bounds.start.data = r->start;
   r->bounds.end.data = r->end;
@@ -140,30 +124,22 @@ static void drop_range(struct watch_set *set, struct range *r) {
 /* ---------------------------------------------------------------- watchers */
 
 struct watcher *watch_add(struct watch_set *set, Store__KeyRange *const *ranges, size_t n, bool prev_kv, uint64_t next, bool live, void *owner) {
-  struct watcher *w = calloc(1, sizeof *w);
-  if (!w)
-    return NULL;
+  struct watcher *w = xcalloc(1, sizeof *w);
   *w = (struct watcher){.set = set, .owner = owner, .next_revision = next, .live = live, .prev_kv = prev_kv};
   w->next = set->first;
   if (w->next)
     w->next->prev = w;
   set->first = w;
   set->count++;
-  w->interests = calloc(n ? n : 1, sizeof *w->interests);
-  for (size_t i = 0; w->interests && i < n; i++) {
+  w->interests = xcalloc(n, sizeof *w->interests);
+  for (size_t i = 0; i < n; i++) {
     struct kv_bounds b = kv_bounds(&ranges[i]->key, &ranges[i]->range_end);
     struct range *r = get_range(set, &b);
-    if (!r)
-      break;
     struct interest *in = &w->interests[w->n_interests++];
     *in = (struct interest){.watcher = w, .range = r, .next = r->first};
     if (in->next)
       in->next->prev = in;
     r->first = in;
-  }
-  if (!w->interests || w->n_interests < n) {
-    watch_remove(set, w);
-    return NULL;
   }
   return w;
 }
@@ -241,24 +217,14 @@ void watch_each(struct watch_set *set, void (*fn)(void *arg, struct watcher *w),
 
 /* ---------------------------------------------------------------- items */
 
-static int room_for(struct watch_set *set, size_t n) {
+static void room_for(struct watch_set *set, size_t n) {
   if (n <= set->size_pb)
-    return 0;
-  Store__WatchEvent *events = realloc(set->pb_events, n * sizeof *events);
-  if (events)
-    set->pb_events = events;
-  Store__WatchEvent **list = realloc(set->pb_list, n * sizeof(Store__WatchEvent *));
-  if (list)
-    set->pb_list = list;
-  Store__KeyValue *now = realloc(set->pb_now, n * sizeof *now), *prev = realloc(set->pb_prev, n * sizeof *prev);
-  if (now)
-    set->pb_now = now;
-  if (prev)
-    set->pb_prev = prev;
-  if (!events || !list || !now || !prev)
-    return -1;
+    return;
+  set->pb_events = xreallocarray(set->pb_events, n, sizeof *set->pb_events);
+  set->pb_list = xreallocarray(set->pb_list, n, sizeof(Store__WatchEvent *));
+  set->pb_now = xreallocarray(set->pb_now, n, sizeof *set->pb_now);
+  set->pb_prev = xreallocarray(set->pb_prev, n, sizeof *set->pb_prev);
   set->size_pb = n;
-  return 0;
 }
 
 static void fill(Store__KeyValue *to, const struct kv_slice *key, const struct kv_record *r, bool deleted) {
@@ -278,8 +244,7 @@ static void fill(Store__KeyValue *to, const struct kv_slice *key, const struct k
 
 /* which: indexes into events; NULL: all n. */
 static bool send_item(struct watch_set *set, struct watcher *w, uint64_t revision, const struct kv_event *events, const size_t *which, size_t n) {
-  if (room_for(set, n) < 0)
-    return false;
+  room_for(set, n);
   /* Previous values are optional: they are left out when the message would be too large. */
   size_t bytes = 0;
   for (size_t i = 0; i < n; i++) {
@@ -307,36 +272,18 @@ static bool send_item(struct watch_set *set, struct watcher *w, uint64_t revisio
   return set->send(w->owner, &item);
 }
 
-static int hit(struct watch_set *set, struct watcher *w, size_t event) {
+static void hit(struct watch_set *set, struct watcher *w, size_t event) {
   if (!w->hit) {
-    if (set->n_hit == set->size_hit) {
-      size_t size = set->size_hit ? 2 * set->size_hit : 16;
-      struct watcher **grown = realloc(set->hit, size * sizeof(struct watcher *));
-      if (!grown)
-        return -1;
-      set->hit = grown;
-      set->size_hit = size;
-    }
-    set->hit[set->n_hit++] = w;
+    ARRAY_PUSH(set->hit, set->n_hit, set->size_hit) = w;
     w->hit = true;
     w->n_events = 0;
   } else if (w->n_events && w->events[w->n_events - 1] == event) {
-    return 0; /* two of its ranges overlap here */
+    return; /* two of its ranges overlap here */
   }
-  if (w->n_events == w->size_events) {
-    size_t size = w->size_events ? 2 * w->size_events : 4;
-    size_t *grown = realloc(w->events, size * sizeof *grown);
-    if (!grown)
-      return -1;
-    w->events = grown;
-    w->size_events = size;
-  }
-  w->events[w->n_events++] = event;
-  return 0;
+  ARRAY_PUSH(w->events, w->n_events, w->size_events) = event;
 }
 
-int watch_publish(struct watch_set *set, uint64_t revision, const struct kv_event *events, size_t count) {
-  int rc = 0;
+void watch_publish(struct watch_set *set, uint64_t revision, const struct kv_event *events, size_t count) {
   set->n_hit = 0;
   for (size_t i = 0; i < count; i++) {
     for (size_t r = 0; r < set->n_ranges; r++) {
@@ -347,10 +294,8 @@ int watch_publish(struct watch_set *set, uint64_t revision, const struct kv_even
         continue;
       for (struct interest *in = set->ranges[r]->first; in; in = in->next) {
         struct watcher *w = in->watcher;
-        if (w->live && revision >= w->next_revision && hit(set, w, i) < 0) {
-          w->live = false; /* it will get this revision from the history */
-          rc = -1;
-        }
+        if (w->live && revision >= w->next_revision)
+          hit(set, w, i);
       }
     }
   }
@@ -376,7 +321,6 @@ int watch_publish(struct watch_set *set, uint64_t revision, const struct kv_even
     }
   }
   set->n_hit = 0;
-  return rc;
 }
 
 bool watch_replay(struct watch_set *set, struct watcher *w, uint64_t revision, const struct kv_event *events, size_t count) {
@@ -386,15 +330,7 @@ bool watch_replay(struct watch_set *set, struct watcher *w, uint64_t revision, c
   for (size_t i = 0; i < count; i++)
     for (size_t r = 0; r < w->n_interests; r++)
       if (kv_in_bounds(&w->interests[r].range->bounds, events[i].key.data, events[i].key.len)) {
-        if (w->n_events == w->size_events) {
-          size_t size = w->size_events ? 2 * w->size_events : 4;
-          size_t *grown = realloc(w->events, size * sizeof *grown);
-          if (!grown)
-            return false;
-          w->events = grown;
-          w->size_events = size;
-        }
-        w->events[w->n_events++] = i;
+        ARRAY_PUSH(w->events, w->n_events, w->size_events) = i;
         break;
       }
   if (w->n_events && !send_item(set, w, revision, events, w->events, w->n_events))

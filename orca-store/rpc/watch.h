@@ -26,16 +26,15 @@ struct watch_set *watch_set_new(watch_send_fn *send);
 void watch_set_free(struct watch_set *set); /* and its watchers */
 size_t watch_count(const struct watch_set *set);
 
-/* next: the first revision to send. live: `next` is the next new revision, so the watcher needs no history. Returns NULL when memory runs out. */
+/* next: the first revision to send. live: `next` is the next new revision, so the watcher needs no history. */
 struct watcher *watch_add(struct watch_set *set, Store__KeyRange *const *ranges, size_t n, bool prev_kv, uint64_t next, bool live, void *owner);
 void watch_remove(struct watch_set *set, struct watcher *w); /* also from within send */
 bool watch_is_live(const struct watcher *w);
 uint64_t watch_next(const struct watcher *w);
 void *watch_owner(const struct watcher *w);
 
-/* Sends a new revision to all live watchers. Those without credit become lagging. Returns -1 when memory runs out: unserved watchers become lagging
- * too. */
-int watch_publish(struct watch_set *set, uint64_t revision, const struct kv_event *events, size_t count);
+/* Sends a new revision to all live watchers. Those without credit become lagging. */
+void watch_publish(struct watch_set *set, uint64_t revision, const struct kv_event *events, size_t count);
 /* Sends an old revision to a lagging watcher; call it in order from watch_next(). Returns false without credit. */
 bool watch_replay(struct watch_set *set, struct watcher *w, uint64_t revision, const struct kv_event *events, size_t count);
 /* The watcher has received all revisions before `next`. live: it has caught up. */

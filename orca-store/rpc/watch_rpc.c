@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-store/rpc/call_check.h"
 #include "orca-store/rpc/watch.h"
@@ -236,21 +237,12 @@ int watch_rpc_check(struct watch_rpc *rpc, enum acl_role role, const Store__Watc
 void watch_rpc_start(struct watch_rpc *rpc, struct bus_call *call, const Store__WatchRequest *q) {
   static const struct bus_answer_ops ops = {.cancelled = watching_cancelled, .ready = watching_ready};
   uint64_t start = PB_GET(q, start_revision, 0), now = kv_state(store_kv(rpc->store))->revision;
-  struct err err;
-  struct watching *w = calloc(1, sizeof *w);
+  struct watching *w = xcalloc(1, sizeof *w);
   if (watch_count(rpc->watches) == 0)
     rpc->published = now;
   bool live = start == 0 || start > rpc->published;
-  if (w) {
-    *w = (struct watching){.rpc = rpc, .call = call, .greet = true};
-    w->watcher = watch_add(rpc->watches, q->ranges, q->n_ranges, PB_GET(q, prev_kv, false), start ? start : rpc->published + 1, live, w);
-  }
-  if (!w || !w->watcher) {
-    free(w);
-    err_set(&err, ERR_MEMORY, "out of memory");
-    bus_fail(call, &err);
-    return;
-  }
+  *w = (struct watching){.rpc = rpc, .call = call, .greet = true};
+  w->watcher = watch_add(rpc->watches, q->ranges, q->n_ranges, PB_GET(q, prev_kv, false), start ? start : rpc->published + 1, live, w);
   bus_answer_on(call, &ops, w);
   if (!live)
     start_lagging(w);
@@ -263,11 +255,8 @@ size_t watch_rpc_count(const struct watch_rpc *rpc) {
 }
 
 struct watch_rpc *watch_rpc_new(struct loop *loop, struct store *store) {
-  struct watch_rpc *rpc = calloc(1, sizeof *rpc);
-  if (!rpc || !(rpc->watches = watch_set_new(send_watch))) {
-    free(rpc);
-    return NULL;
-  }
+  struct watch_rpc *rpc = xcalloc(1, sizeof *rpc);
+  rpc->watches = watch_set_new(send_watch);
   rpc->loop = loop;
   rpc->store = store;
   rpc->published = kv_state(store_kv(store))->revision;

@@ -14,7 +14,7 @@
 
 struct watch_rpc;
 
-/* loop and store are borrowed and must outlive it. Returns NULL when memory runs out. */
+/* loop and store are borrowed and must outlive it. */
 struct watch_rpc *watch_rpc_new(struct loop *loop, struct store *store);
 void watch_rpc_free(struct watch_rpc *rpc); /* ends every watch with ERR_UNAVAILABLE */
 size_t watch_rpc_count(const struct watch_rpc *rpc);

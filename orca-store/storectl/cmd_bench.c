@@ -3,6 +3,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/daemon/masters.h"
 #include "orca-store/storectl/storectl.h"
@@ -81,12 +82,6 @@ static void send_next(struct slot *slot) {
     return;
   }
   struct storec_txn *txn = storec_txn_new();
-  if (!txn) {
-    struct err err;
-    err_set(&err, ERR_MEMORY, "out of memory");
-    finished(slot, &err);
-    return;
-  }
   storec_put(txn, key, b->value, b->ctl->value_size, 0);
   storec_commit(slot->store, txn, b->ctl->timeout_ns, committed, slot);
 }
@@ -148,14 +143,12 @@ static int prepare_reads(struct sctl *ctl) {
     Store__Call call = STORE__CALL__INIT;
     Store__RangeRequest r = STORE__RANGE_REQUEST__INIT;
     struct sctl how = {.prefix = true};
-    int rc = 1;
-    if (sctl_key_range(&how, PREFIX, &r.key, &r.range_end) == 0) {
-      r.has_key = r.has_range_end = 1;
-      PB_SET(&r, count_only, true);
-      call.body_case = STORE__CALL__BODY_RANGE;
-      call.range = &r;
-      rc = sctl_call(ctl, &call, show_count);
-    }
+    sctl_key_range(&how, PREFIX, &r.key, &r.range_end);
+    r.has_key = r.has_range_end = 1;
+    PB_SET(&r, count_only, true);
+    call.body_case = STORE__CALL__BODY_RANGE;
+    call.range = &r;
+    int rc = sctl_call(ctl, &call, show_count);
     free(r.key.data);
     free(r.range_end.data);
     if (rc || ctl->limit || round)
@@ -177,29 +170,26 @@ int sctl_bench(struct sctl *ctl) {
     return sctl_usage("bench: clients 1 to 1,000, outstanding 1 to 100,000, total 1 to 100,000,000, value-size up to 1,572,864");
   if (ctl->reads && prepare_reads(ctl))
     return 1;
-  b.slots = calloc(ctl->outstanding, sizeof *b.slots);
-  b.latencies = calloc(ctl->total, sizeof *b.latencies);
-  b.value = calloc(ctl->value_size + 1, 1);
-  struct storec **stores = calloc(ctl->clients, sizeof(struct storec *));
-  int rc = 1;
-  if (b.slots && b.latencies && b.value && stores) {
-    memset(b.value, 'v', ctl->value_size);
-    stores[0] = ctl->store;
-    rc = 0;
-    for (uint64_t i = 1; i < ctl->clients && rc == 0; i++)
-      if (!(stores[i] = open_connection(ctl, &err)))
+  b.slots = xcalloc(ctl->outstanding, sizeof *b.slots);
+  b.latencies = xcalloc(ctl->total, sizeof *b.latencies);
+  b.value = xcalloc(ctl->value_size + 1, 1);
+  struct storec **stores = xcalloc(ctl->clients, sizeof(struct storec *));
+  memset(b.value, 'v', ctl->value_size);
+  stores[0] = ctl->store;
+  int rc = 0;
+  for (uint64_t i = 1; i < ctl->clients && rc == 0; i++)
+    if (!(stores[i] = open_connection(ctl, &err)))
+      rc = sctl_fail(&err);
+  /* Connect before the measurement starts. */
+  int64_t until = loop_now(ctl->loop) + ctl->timeout_ns;
+  for (uint64_t i = 0; i < ctl->clients && rc == 0; i++)
+    while (!storec_is_up(stores[i]) && loop_now(ctl->loop) < until)
+      if (loop_once(ctl->loop, 50 * NS_PER_MS, &err) < 0)
         rc = sctl_fail(&err);
-    /* Connect before the measurement starts. */
-    int64_t until = loop_now(ctl->loop) + ctl->timeout_ns;
-    for (uint64_t i = 0; i < ctl->clients && rc == 0; i++)
-      while (!storec_is_up(stores[i]) && loop_now(ctl->loop) < until)
-        if (loop_once(ctl->loop, 50 * NS_PER_MS, &err) < 0)
-          rc = sctl_fail(&err);
-    if (rc == 0)
-      rc = bench_calls(&b, stores);
-    for (uint64_t i = 1; i < ctl->clients; i++)
-      storec_free(stores[i]);
-  }
+  if (rc == 0)
+    rc = bench_calls(&b, stores);
+  for (uint64_t i = 1; i < ctl->clients; i++)
+    storec_free(stores[i]);
   free(stores);
   free(b.slots);
   free(b.latencies);

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-store/storectl/storectl.h"
 
@@ -133,7 +134,7 @@ static Store__KeyValue *read_record(FILE *file, uint64_t left, size_t *ret_len) 
   if (left < sizeof head || fread(head, 1, sizeof head, file) != sizeof head)
     return NULL;
   size_t len = (size_t)head[0] << 24 | (size_t)head[1] << 16 | (size_t)head[2] << 8 | head[3];
-  uint8_t *data = len && len <= RECORD_MAX && len <= left - sizeof head ? malloc(len) : NULL;
+  uint8_t *data = len && len <= RECORD_MAX && len <= left - sizeof head ? xmalloc(len) : NULL;
   Store__KeyValue *kv =
       data && fread(data, 1, len, file) == len ? (Store__KeyValue *)pb_unpack(&store__key_value__descriptor, data, len, &err) : NULL;
   free(data);

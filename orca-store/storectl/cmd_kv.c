@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-store/storectl/storectl.h"
 
@@ -52,20 +53,18 @@ int sctl_range(struct sctl *ctl) {
     return sctl_usage("range: one KEY");
   Store__Call call = STORE__CALL__INIT;
   Store__RangeRequest r = STORE__RANGE_REQUEST__INIT;
-  int rc = 1;
-  if (sctl_key_range(ctl, ctl->argv[0], &r.key, &r.range_end) == 0) {
-    r.has_key = 1;
-    r.has_range_end = r.range_end.len > 0;
-    if (ctl->limit)
-      PB_SET(&r, limit, ctl->limit);
-    if (ctl->revision)
-      PB_SET(&r, revision, ctl->revision);
-    PB_SET(&r, keys_only, ctl->keys_only);
-    PB_SET(&r, serializable, ctl->serializable);
-    call.body_case = STORE__CALL__BODY_RANGE;
-    call.range = &r;
-    rc = sctl_call(ctl, &call, show_range);
-  }
+  sctl_key_range(ctl, ctl->argv[0], &r.key, &r.range_end);
+  r.has_key = 1;
+  r.has_range_end = r.range_end.len > 0;
+  if (ctl->limit)
+    PB_SET(&r, limit, ctl->limit);
+  if (ctl->revision)
+    PB_SET(&r, revision, ctl->revision);
+  PB_SET(&r, keys_only, ctl->keys_only);
+  PB_SET(&r, serializable, ctl->serializable);
+  call.body_case = STORE__CALL__BODY_RANGE;
+  call.range = &r;
+  int rc = sctl_call(ctl, &call, show_range);
   free(r.key.data);
   free(r.range_end.data);
   return rc;
@@ -157,14 +156,12 @@ int sctl_del(struct sctl *ctl) {
     return sctl_usage("del: one KEY");
   Store__Op op = STORE__OP__INIT;
   Store__DeleteRange d = STORE__DELETE_RANGE__INIT;
-  int rc = 1;
-  if (sctl_key_range(ctl, ctl->argv[0], &d.key, &d.range_end) == 0) {
-    d.has_key = 1;
-    d.has_range_end = d.range_end.len > 0;
-    op.op_case = STORE__OP__OP_DELETE_RANGE;
-    op.delete_range = &d;
-    rc = one_op(ctl, &op, show_del);
-  }
+  sctl_key_range(ctl, ctl->argv[0], &d.key, &d.range_end);
+  d.has_key = 1;
+  d.has_range_end = d.range_end.len > 0;
+  op.op_case = STORE__OP__OP_DELETE_RANGE;
+  op.delete_range = &d;
+  int rc = one_op(ctl, &op, show_del);
   free(d.key.data);
   free(d.range_end.data);
   return rc;
@@ -213,10 +210,9 @@ static char *word(char **at) {
   return start;
 }
 
-static bool fill(ProtobufCBinaryData *to, const char *text) {
+static void fill(ProtobufCBinaryData *to, const char *text) {
   to->len = strlen(text);
-  to->data = (uint8_t *)strdup(text);
-  return to->data != NULL;
+  to->data = (uint8_t *)xstrdup(text);
 }
 
 /* mod("/a") = "0" */
@@ -236,12 +232,11 @@ static Store__Compare *read_compare(char *line) {
   bool is_value = strcmp(name, "val") == 0 || strcmp(name, "value") == 0;
   if (!how || !value || word(&at) || (!is_value && sctl_number(value, strcmp(name, "lease") == 0 ? 16 : 10, &number) < 0))
     return NULL;
-  Store__Compare *c = malloc(sizeof *c);
-  if (!c)
-    return NULL;
+  Store__Compare *c = xmalloc(sizeof *c);
   store__compare__init(c);
   c->has_key = 1;
-  bool ok = fill(&c->key, key);
+  fill(&c->key, key);
+  bool ok = true;
   if (strcmp(how, "=") == 0)
     PB_SET(c, result, STORE__COMPARE_RESULT__EQUAL);
   else if (strcmp(how, "!=") == 0)
@@ -254,7 +249,7 @@ static Store__Compare *read_compare(char *line) {
     ok = false;
   if (is_value) {
     c->target_case = STORE__COMPARE__TARGET_VALUE;
-    ok = fill(&c->value, value) && ok;
+    fill(&c->value, value);
   } else if (strcmp(name, "mod") == 0) {
     c->target_case = STORE__COMPARE__TARGET_MOD_REVISION;
     c->mod_revision = number;
@@ -279,49 +274,47 @@ static Store__Compare *read_compare(char *line) {
 
 static Store__Op *read_op(char *line) {
   char *verb = word(&line), *key = verb ? word(&line) : NULL, *more = key ? word(&line) : NULL;
-  Store__Op *op = key ? malloc(sizeof *op) : NULL;
+  Store__Op *op = key ? xmalloc(sizeof *op) : NULL;
   if (!op)
     return NULL;
   store__op__init(op);
   bool ok = false;
   if (strcmp(verb, "put") == 0 && more) {
-    Store__Put *p = malloc(sizeof *p);
-    if (p) {
-      store__put__init(p);
-      op->op_case = STORE__OP__OP_PUT;
-      op->put = p;
-      p->has_key = p->has_value = 1;
-      ok = fill(&p->key, key) && fill(&p->value, more) && !word(&line);
-    }
+    Store__Put *p = xmalloc(sizeof *p);
+    store__put__init(p);
+    op->op_case = STORE__OP__OP_PUT;
+    op->put = p;
+    p->has_key = p->has_value = 1;
+    fill(&p->key, key);
+    fill(&p->value, more);
+    ok = !word(&line);
   } else if (strcmp(verb, "get") == 0 && (!more || strcmp(more, "--prefix") == 0)) {
-    Store__RangeRequest *r = malloc(sizeof *r);
+    Store__RangeRequest *r = xmalloc(sizeof *r);
     struct sctl how = {.prefix = more != NULL};
-    if (r) {
-      store__range_request__init(r);
-      op->op_case = STORE__OP__OP_RANGE;
-      op->range = r;
-      r->has_key = 1;
-      r->has_range_end = more != NULL;
-      ok = sctl_key_range(&how, key, &r->key, &r->range_end) == 0;
-      if (!r->has_range_end) {
-        free(r->range_end.data);
-        r->range_end.data = NULL;
-      }
+    store__range_request__init(r);
+    op->op_case = STORE__OP__OP_RANGE;
+    op->range = r;
+    r->has_key = 1;
+    r->has_range_end = more != NULL;
+    sctl_key_range(&how, key, &r->key, &r->range_end);
+    ok = true;
+    if (!r->has_range_end) {
+      free(r->range_end.data);
+      r->range_end.data = NULL;
     }
   } else if (strcmp(verb, "del") == 0 && (!more || strcmp(more, "--prefix") == 0)) {
-    Store__DeleteRange *d = malloc(sizeof *d);
+    Store__DeleteRange *d = xmalloc(sizeof *d);
     struct sctl how = {.prefix = more != NULL};
-    if (d) {
-      store__delete_range__init(d);
-      op->op_case = STORE__OP__OP_DELETE_RANGE;
-      op->delete_range = d;
-      d->has_key = 1;
-      d->has_range_end = more != NULL;
-      ok = sctl_key_range(&how, key, &d->key, &d->range_end) == 0;
-      if (!d->has_range_end) {
-        free(d->range_end.data);
-        d->range_end.data = NULL;
-      }
+    store__delete_range__init(d);
+    op->op_case = STORE__OP__OP_DELETE_RANGE;
+    op->delete_range = d;
+    d->has_key = 1;
+    d->has_range_end = more != NULL;
+    sctl_key_range(&how, key, &d->key, &d->range_end);
+    ok = true;
+    if (!d->has_range_end) {
+      free(d->range_end.data);
+      d->range_end.data = NULL;
     }
   }
   if (!ok) {
@@ -332,7 +325,7 @@ static Store__Op *read_op(char *line) {
 }
 
 static void *append(void ***list, size_t *n, void *item) {
-  void **grown = item ? realloc(*list, (*n + 1) * sizeof(void *)) : NULL;
+  void **grown = item ? xreallocarray(*list, *n + 1, sizeof(void *)) : NULL;
   if (!grown)
     return NULL;
   *list = grown;
@@ -369,10 +362,9 @@ static int read_txn(char *text, Store__TxnRequest *txn) {
 
 int sctl_txn(struct sctl *ctl) {
   struct buf text = BUF_INIT((size_t)8 << 20);
-  Store__Call *call = malloc(sizeof *call);
-  Store__TxnRequest *txn = malloc(sizeof *txn);
-  int rc = 1;
-  if (!call || !txn || sctl_read_stdin(&text) < 0) {
+  Store__Call *call = xmalloc(sizeof *call);
+  Store__TxnRequest *txn = xmalloc(sizeof *txn);
+  if (sctl_read_stdin(&text) < 0) {
     free(call);
     free(txn);
     buf_free(&text);
@@ -382,7 +374,7 @@ int sctl_txn(struct sctl *ctl) {
   store__txn_request__init(txn);
   call->body_case = STORE__CALL__BODY_TXN;
   call->txn = txn;
-  rc = text.len && read_txn((char *)text.data, txn) < 0 ? 2 : sctl_call(ctl, call, show_txn);
+  int rc = text.len && read_txn((char *)text.data, txn) < 0 ? 2 : sctl_call(ctl, call, show_txn);
   store__call__free_unpacked(call, NULL);
   buf_free(&text);
   return rc;
@@ -429,24 +421,22 @@ int sctl_watch(struct sctl *ctl) {
   Store__Call call = STORE__CALL__INIT;
   Store__WatchRequest watch = STORE__WATCH_REQUEST__INIT;
   Store__KeyRange range = STORE__KEY_RANGE__INIT, *ranges = &range;
-  int rc = 1;
-  if (sctl_key_range(ctl, ctl->argv[0], &range.key, &range.range_end) == 0) {
-    int64_t until = loop_now(ctl->loop) + ctl->timeout_ns;
-    while (!storec_is_up(ctl->store) && loop_now(ctl->loop) < until)
-      if (loop_once(ctl->loop, 50 * NS_PER_MS, &err) < 0)
-        break;
-    range.has_key = 1;
-    range.has_range_end = range.range_end.len > 0;
-    watch.n_ranges = 1;
-    watch.ranges = &ranges;
-    if (ctl->revision)
-      PB_SET(&watch, start_revision, ctl->revision);
-    call.body_case = STORE__CALL__BODY_WATCH;
-    call.watch = &watch;
-    struct storec_stream *s = storec_stream_new(ctl->store, &call, on_item, on_end, ctl);
-    rc = sctl_wait(ctl);
-    storec_stream_free(s);
-  }
+  sctl_key_range(ctl, ctl->argv[0], &range.key, &range.range_end);
+  int64_t until = loop_now(ctl->loop) + ctl->timeout_ns;
+  while (!storec_is_up(ctl->store) && loop_now(ctl->loop) < until)
+    if (loop_once(ctl->loop, 50 * NS_PER_MS, &err) < 0)
+      break;
+  range.has_key = 1;
+  range.has_range_end = range.range_end.len > 0;
+  watch.n_ranges = 1;
+  watch.ranges = &ranges;
+  if (ctl->revision)
+    PB_SET(&watch, start_revision, ctl->revision);
+  call.body_case = STORE__CALL__BODY_WATCH;
+  call.watch = &watch;
+  struct storec_stream *s = storec_stream_new(ctl->store, &call, on_item, on_end, ctl);
+  int rc = sctl_wait(ctl);
+  storec_stream_free(s);
   free(range.key.data);
   free(range.range_end.data);
   return rc;

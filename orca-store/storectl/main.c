@@ -6,6 +6,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/daemon/daemon.h"
 #include "common/daemon/masters.h"
@@ -109,19 +110,15 @@ void sctl_print_json_bytes(FILE *to, const ProtobufCBinaryData *b) {
   fputc('"', to);
 }
 
-int sctl_key_range(struct sctl *ctl, const char *key, ProtobufCBinaryData *ret_key, ProtobufCBinaryData *ret_end) {
+void sctl_key_range(struct sctl *ctl, const char *key, ProtobufCBinaryData *ret_key, ProtobufCBinaryData *ret_end) {
   size_t n = strlen(key);
   bool all = n == 0 && ctl->prefix; /* from the zero byte to a zero byte: everything (store.proto, as in etcd) */
   ret_key->len = all ? 1 : n;
   ret_end->len = 0;
-  ret_key->data = malloc(n + 1);
-  ret_end->data = malloc(n + 1);
-  if (!ret_key->data || !ret_end->data)
-    return -1;
-  memcpy(ret_key->data, key, n + 1);
-  memcpy(ret_end->data, key, n + 1);
+  ret_key->data = xmemdup(key, n);
+  ret_end->data = xmemdup(key, n);
   if (!ctl->prefix)
-    return 0;
+    return;
   ret_end->len = all ? 1 : n;
   while (!all && ret_end->len && ret_end->data[ret_end->len - 1] == 0xff)
     ret_end->len--;
@@ -129,7 +126,6 @@ int sctl_key_range(struct sctl *ctl, const char *key, ProtobufCBinaryData *ret_k
     ret_end->data[ret_end->len - 1]++;
   else
     ret_end->data[0] = 0, ret_end->len = 1;
-  return 0;
 }
 
 /* ---------------------------------------------------------------- calls */

@@ -73,7 +73,7 @@ int sctl_call(struct sctl *ctl, const Store__Call *call, sctl_show_fn *show);
 void sctl_print_bytes(FILE *to, const ProtobufCBinaryData *b);
 void sctl_print_json_bytes(FILE *to, const ProtobufCBinaryData *b); /* a JSON string; of bytes that are not text, base16 behind "hex:" */
 /* Sets the key and, with --prefix, the end of its range. The caller frees both. */
-int sctl_key_range(struct sctl *ctl, const char *key, ProtobufCBinaryData *ret_key, ProtobufCBinaryData *ret_end);
+void sctl_key_range(struct sctl *ctl, const char *key, ProtobufCBinaryData *ret_key, ProtobufCBinaryData *ret_end);
 int sctl_number(const char *text, int base, uint64_t *ret); /* -1 when it is not one */
 int sctl_read_stdin(struct buf *to);
 

@@ -537,8 +537,7 @@ static void step(struct sim *s, struct node *n, const struct raft_event *ev) {
   if (!n->up || s->result->violated)
     return;
   s->result->steps++;
-  if (raft_step(n->raft, ev, s->now + n->skew, a) < 0)
-    abort();
+  raft_step(n->raft, ev, s->now + n->skew, a);
   if (ev->type == RAFT_EV_PROPOSE || ev->type == RAFT_EV_CHANGE)
     n->proposed = a->proposed;
   if (a->install && ev->snapshot) {

@@ -9,7 +9,7 @@
 static void test_lease_expires_without_keep_alive(void **state) {
   (void)state;
   struct lease_clock *c = lease_clock_new();
-  assert_int_equal(lease_clock_add(c, 7, 100, 0), 0);
+  lease_clock_add(c, 7, 100, 0);
   assert_int_equal(lease_clock_deadline(c), 100);
   assert_int_equal(lease_clock_expired(c, 99), 0);
   assert_true(lease_clock_keep_alive(c, 7, 99));
@@ -48,7 +48,7 @@ static void test_many(void **state) {
     if (what < 4 && !ttl[id]) {
       ttl[id] = 1 + (int64_t)((rng >> 40) % 200);
       end[id] = now + ttl[id];
-      assert_int_equal(lease_clock_add(c, id, ttl[id], now), 0);
+      lease_clock_add(c, id, ttl[id], now);
     } else if (what < 9) {
       assert_int_equal(lease_clock_keep_alive(c, id, now), ttl[id] != 0);
       if (ttl[id])

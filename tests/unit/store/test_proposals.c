@@ -33,7 +33,7 @@ static void test_first_in_first_out(void **state) {
   for (unsigned round = 0; round < 300; round++) {
     for (unsigned i = 0; i < 3 + round % 5; i++) {
       struct proposal p = make(&ps, in++, 1, 1, &refused);
-      assert_int_equal(proposal_push(&ps.fresh, &p), 0);
+      proposal_push(&ps.fresh, &p);
     }
     for (size_t i = 0; i < ps.fresh.count; i++)
       assert_int_equal(proposal_at(&ps.fresh, i)->index, out + i);
@@ -62,7 +62,7 @@ static void test_proposals_removed_from_the_log_are_refused(void **state) {
   struct err err;
   for (uint64_t i = 1; i <= 100; i++) {
     struct proposal p = make(&ps, i, 10, i % 2, &refused); /* every other adds nothing, and is not counted */
-    assert_int_equal(proposal_push(&ps.waiting, &p), 0);
+    proposal_push(&ps.waiting, &p);
   }
   assert_int_equal(ps.bytes, 500);
   err_set(&err, ERR_NO_SPACE, "full");

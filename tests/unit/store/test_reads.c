@@ -19,7 +19,7 @@ static void on_read(void *arg, const struct err *err) {
   t->code = err ? err->code : ERR_NONE;
   if (t->again) {
     t->again = false;
-    assert_int_equal(reads_add(t->reads, on_read, t), 0);
+    reads_add(t->reads, on_read, t);
   }
 }
 
@@ -28,10 +28,10 @@ static void test_a_read_waits_for_confirmation_and_its_index(void **state) {
   struct reads r;
   struct told a = {0}, b = {0}, c = {0};
   reads_init(&r);
-  assert_int_equal(reads_add(&r, on_read, &a), 0);
-  assert_int_equal(reads_add(&r, on_read, &b), 0);
+  reads_add(&r, on_read, &a);
+  reads_add(&r, on_read, &b);
   uint64_t first = reads_begin_round(&r);
-  assert_int_equal(reads_add(&r, on_read, &c), 0);
+  reads_add(&r, on_read, &c);
   uint64_t second = reads_begin_round(&r);
   assert_true(first && second && first != second);
   assert_null(r.fresh);
@@ -53,7 +53,7 @@ static void test_a_read_waits_for_confirmation_and_its_index(void **state) {
   assert_null(r.rounds);
 
   /* the list is whole after its last round has left it */
-  assert_int_equal(reads_add(&r, on_read, &a), 0);
+  reads_add(&r, on_read, &a);
   reads_on_confirmation(&r, &(struct raft_read){.id = reads_begin_round(&r), .index = 6, .ok = true});
   reads_answer(&r, 6);
   assert_int_equal(a.times, 2);
@@ -64,9 +64,9 @@ static void test_reads_fail_without_leadership(void **state) {
   struct reads r;
   reads_init(&r);
   struct told a = {.reads = &r, .again = true}, b = {0};
-  assert_int_equal(reads_add(&r, on_read, &a), 0);
+  reads_add(&r, on_read, &a);
   uint64_t first = reads_begin_round(&r);
-  assert_int_equal(reads_add(&r, on_read, &b), 0);
+  reads_add(&r, on_read, &b);
   uint64_t second = reads_begin_round(&r);
   reads_on_confirmation(&r, &(struct raft_read){.id = second});
   assert_int_equal(b.code, ERR_NO_LEADER);
@@ -86,12 +86,12 @@ static void test_open_reads_are_refused_at_the_end(void **state) {
   struct told a = {0}, b = {0}, c = {0};
   struct err err;
   reads_init(&r);
-  assert_int_equal(reads_add(&r, on_read, &a), 0);
+  reads_add(&r, on_read, &a);
   uint64_t id = reads_begin_round(&r);
-  assert_int_equal(reads_add(&r, on_read, &b), 0);
+  reads_add(&r, on_read, &b);
   reads_begin_round(&r);
   reads_on_confirmation(&r, &(struct raft_read){.id = id, .index = 9, .ok = true});
-  assert_int_equal(reads_add(&r, on_read, &c), 0);
+  reads_add(&r, on_read, &c);
   err_set(&err, ERR_UNAVAILABLE, "stopping");
   reads_refuse_all(&r, &err);
   assert_int_equal(a.code, ERR_UNAVAILABLE);
