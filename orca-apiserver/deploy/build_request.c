@@ -3,13 +3,9 @@
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/build_records.h"
 
-static uint64_t add(struct api *api, const Model__ServiceSpec *spec, const char *by, char *master, struct storec_txn *txn, struct err *err) {
+static uint64_t add(struct api *api, const Model__ServiceSpec *spec, const char *by, char *master, struct storec_txn *txn) {
   char key[KEY_MAX];
   Model__Build *record = build_record_new(&api->cache, spec, by, api_now_ms(api));
-  if (!record) {
-    err_set(err, ERR_MEMORY, "no memory for a build");
-    return 0;
-  }
   uint64_t number = record->number;
   Model__Build led = *record; /* shares its texts */
   led.master = master;
@@ -29,7 +25,7 @@ uint64_t build_request(struct api *api, const Model__Service *service, const cha
   }
   if (last && last->state == MODEL__BUILD_STATE__BUILD_QUEUED && !*PB_STR(last->commit) && !*PB_STR(last->master))
     return last->number; /* it fetches the newest commit */
-  return add(api, spec, by, NULL, txn, err);
+  return add(api, spec, by, NULL, txn);
 }
 
 uint64_t build_request_of_files(struct api *api, const Model__Service *service, const char *by, struct storec_txn *txn, struct err *err) {
@@ -37,5 +33,5 @@ uint64_t build_request_of_files(struct api *api, const Model__Service *service, 
   if (!spec)
     err_set(err, ERR_UNPROCESSABLE, "%s/%s is not built by the cluster, or is stopped: write [service.build] instead of `image`", service->project,
             service->name);
-  return spec ? add(api, spec, by, api->config->name, txn, err) : 0;
+  return spec ? add(api, spec, by, api->config->name, txn) : 0;
 }

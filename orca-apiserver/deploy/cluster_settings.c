@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/spec.h"
@@ -20,17 +21,13 @@ static void settings_free(struct settings *s) {
   free(s->list);
 }
 
-static int current_settings(const struct api_cache *cache, struct settings *s) {
+static void current_settings(const struct api_cache *cache, struct settings *s) {
   const Model__ClusterSpec *stored = api_cache_cluster(cache, NULL);
   size_t count, used = 0;
   const struct api_smap_entry *all = api_cache_all(cache, API_TOKENS, &count);
   static const Model__ClusterSpec none = MODEL__CLUSTER_SPEC__INIT;
   *s = (struct settings){
-      .spec = stored ? *stored : none, .tokens = calloc(count + 1, sizeof *s->tokens), .list = calloc(count + 1, sizeof(Model__TokenDecl *))};
-  if (!s->tokens || !s->list) {
-    settings_free(s);
-    return -1;
-  }
+      .spec = stored ? *stored : none, .tokens = xcalloc(count + 1, sizeof *s->tokens), .list = xcalloc(count + 1, sizeof(Model__TokenDecl *))};
   for (size_t i = 0; i < count; i++) {
     const Model__Token *t = API_MSG(&all[i], Model__Token);
     if (!t->declared)
@@ -47,30 +44,21 @@ static int current_settings(const struct api_cache *cache, struct settings *s) {
   }
   s->spec.tokens = s->list;
   s->spec.n_tokens = used;
-  return 0;
 }
 
 Model__ClusterSpec *api_cluster_after(const struct api_cache *cache, const Model__ClusterSpec *sent, struct err *err) {
   struct settings now;
-  if (current_settings(cache, &now) < 0) {
-    err_set(err, ERR_MEMORY, "no memory for the cluster's settings");
-    return NULL;
-  }
+  current_settings(cache, &now);
   Model__ClusterSpec *after = spec_merge_cluster(&now.spec, sent, err);
   settings_free(&now);
   return after;
 }
 
 /* Shortens the tokens' hashes: plans are printed to CI logs. */
-static int show_tokens(const Model__ClusterSpec *cluster, struct settings *s, char (**ret_values)[32]) {
+static void show_tokens(const Model__ClusterSpec *cluster, struct settings *s, char (**ret_values)[32]) {
   size_t count = cluster->n_tokens;
-  char(*values)[32] = calloc(count + 1, sizeof *values);
-  *s = (struct settings){.spec = *cluster, .tokens = calloc(count + 1, sizeof *s->tokens), .list = calloc(count + 1, sizeof(Model__TokenDecl *))};
-  if (!values || !s->tokens || !s->list) {
-    free(values);
-    settings_free(s);
-    return -1;
-  }
+  char(*values)[32] = xcalloc(count + 1, sizeof *values);
+  *s = (struct settings){.spec = *cluster, .tokens = xcalloc(count + 1, sizeof *s->tokens), .list = xcalloc(count + 1, sizeof(Model__TokenDecl *))};
   for (size_t i = 0; i < count; i++) {
     char digits[9] = "";
     s->tokens[i] = *cluster->tokens[i];
@@ -83,21 +71,17 @@ static int show_tokens(const Model__ClusterSpec *cluster, struct settings *s, ch
   }
   s->spec.tokens = s->list;
   *ret_values = values;
-  return 0;
 }
 
 int api_cluster_diff(const struct api_cache *cache, const Model__ClusterSpec *after, struct buf *to) {
   struct settings now, from, shown;
   char(*from_values)[32] = NULL, (*to_values)[32] = NULL;
-  if (current_settings(cache, &now) < 0)
-    return -1;
-  int rc = show_tokens(&now.spec, &from, &from_values);
-  if (rc == 0 && (rc = show_tokens(after, &shown, &to_values)) == 0) {
-    rc = spec_diff_cluster(&from.spec, &shown.spec, to);
-    settings_free(&shown);
-  }
-  if (from_values)
-    settings_free(&from);
+  current_settings(cache, &now);
+  show_tokens(&now.spec, &from, &from_values);
+  show_tokens(after, &shown, &to_values);
+  int rc = spec_diff_cluster(&from.spec, &shown.spec, to);
+  settings_free(&shown);
+  settings_free(&from);
   free(from_values);
   free(to_values);
   settings_free(&now);
@@ -106,8 +90,7 @@ int api_cluster_diff(const struct api_cache *cache, const Model__ClusterSpec *af
 
 void api_cluster_kept(const struct api_cache *cache, const Model__ClusterSpec *sent, void (*each)(void *arg, const char *section), void *arg) {
   struct settings now;
-  if (current_settings(cache, &now) < 0)
-    return;
+  current_settings(cache, &now);
   json_t *sections = spec_cluster_to_json(&now.spec), *value;
   const char *name;
   json_object_foreach(sections, name, value) {

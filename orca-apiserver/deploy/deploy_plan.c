@@ -1,4 +1,5 @@
 #include "orca-apiserver/deploy/deploy_plan.h"
+#include "common/alloc.h"
 #include "orca-apiserver/deploy/network_limits.h"
 
 #include <stdio.h>
@@ -11,7 +12,6 @@
 #include "common/spec/daemon_ports.h"
 #include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/access/tokens.h"
-#include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/state/wanted_replicas.h"
@@ -54,15 +54,7 @@ void api_plan_free(struct api_plan *plan) {
 }
 
 static struct api_plan_item *add_item(struct api_plan *plan, const char *project, const char *name) {
-  if (plan->count == plan->size) {
-    size_t size = plan->size ? plan->size * 2 : 16;
-    struct api_plan_item *items = reallocarray(plan->items, size, sizeof *items);
-    if (!items)
-      return NULL;
-    plan->items = items;
-    plan->size = size;
-  }
-  struct api_plan_item *item = &plan->items[plan->count++];
+  struct api_plan_item *item = &ARRAY_PUSH(plan->items, plan->count, plan->size);
   *item = (struct api_plan_item){0};
   snprintf(item->project, sizeof item->project, "%s", project);
   snprintf(item->name, sizeof item->name, "%s", name);
@@ -70,21 +62,14 @@ static struct api_plan_item *add_item(struct api_plan *plan, const char *project
 }
 
 Model__Revision *api_plan_revision(Model__Service *service, const Model__ServiceSpec *spec, const char *actor, int64_t now_ms) {
-  Model__Revision *r = malloc(sizeof *r);
-  if (!r)
-    return NULL;
-  model__revision__init(r);
+  Model__Revision *r = pb_new(&model__revision__descriptor);
   char hash[65];
   spec_hash(spec, hash);
-  r->project = strdup(service->project);
-  r->name = strdup(service->name);
-  r->spec_hash = strdup(hash);
-  r->created_by = strdup(actor);
+  r->project = xstrdup(service->project);
+  r->name = xstrdup(service->name);
+  r->spec_hash = xstrdup(hash);
+  r->created_by = xstrdup(actor);
   r->spec = (Model__ServiceSpec *)(void *)pb_clone(&spec->base);
-  if (!r->project || !r->name || !r->spec_hash || !r->created_by || !r->spec) {
-    model__revision__free_unpacked(r, NULL);
-    return NULL;
-  }
   uint64_t number = service->last_revision + 1;
   PB_SET(r, number, number);
   PB_SET(r, created_ms, now_ms);
@@ -120,16 +105,9 @@ uint64_t api_plan_last_revision(const struct api_cache *cache, const char *proje
 }
 
 static Model__Service *new_service(const struct api_cache *cache, const char *project, const char *name, int64_t now_ms) {
-  Model__Service *s = malloc(sizeof *s);
-  if (!s)
-    return NULL;
-  model__service__init(s);
-  s->project = strdup(project);
-  s->name = strdup(name);
-  if (!s->project || !s->name) {
-    model__service__free_unpacked(s, NULL);
-    return NULL;
-  }
+  Model__Service *s = pb_new(&model__service__descriptor);
+  s->project = xstrdup(project);
+  s->name = xstrdup(name);
   PB_SET(s, created_ms, now_ms);
   PB_SET(s, generation, 1);
   PB_SET(s, last_revision, api_plan_last_revision(cache, project, name));
@@ -145,7 +123,7 @@ static bool had_failed(const struct api_cache *cache, const Model__Service *serv
 static void fill_diff(struct api_plan_item *item, const Model__ServiceSpec *from, const Model__ServiceSpec *to) {
   struct buf text = BUF_INIT(DIFF_MAX);
   if (spec_diff(from, to, &text) == 0 && text.len)
-    item->diff = strdup(buf_str(&text));
+    item->diff = xstrdup(buf_str(&text));
   buf_free(&text);
 }
 
@@ -155,8 +133,8 @@ static bool changes_network(const struct api_cache *cache, const Model__ServiceS
 }
 
 static void note_rebuilt_image(struct api_plan_item *item, const Model__ServiceSpec *spec, const struct api_rebuilt_service *rebuilt) {
-  if (rebuilt && !item->diff && asprintf(&item->diff, "image rebuilt: %s is now %s\n", spec->image, rebuilt->now) < 0)
-    item->diff = NULL;
+  if (rebuilt && !item->diff)
+    item->diff = xasprintf("image rebuilt: %s is now %s\n", spec->image, rebuilt->now);
 }
 
 /* Whether [service.update] has found a newer version than the file names. */
@@ -177,14 +155,12 @@ static Model__Revision *with_rules(const Model__Revision *current, const Model__
   return (Model__Revision *)(void *)pb_clone(&shallow.base);
 }
 
-static int plan_service(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster,
-                        const struct api_plan_options *o, struct api_plan *plan) {
+static void plan_service(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster,
+                         const struct api_plan_options *o, struct api_plan *plan) {
   uint64_t mod;
   const Model__Service *old = api_cache_service(cache, spec->project, spec->name, &mod);
   const Model__Revision *current = old ? api_cache_revision(cache, spec->project, spec->name, old->revision) : NULL;
   struct api_plan_item *item = add_item(plan, spec->project, spec->name);
-  if (!item)
-    return -1;
   Model__ServiceSpec updated = *spec;
   if (current && has_newer_image(current->spec, spec) && !had_failed(cache, old)) {
     updated.image = current->spec->image;
@@ -198,8 +174,6 @@ static int plan_service(const struct api_cache *cache, const Model__ServiceSpec 
   item->service_mod = mod;
   item->stop_first = spec_binds_node_resource(spec);
   Model__Service *s = old ? (Model__Service *)(void *)pb_clone(&old->base) : new_service(cache, spec->project, spec->name, o->now_ms);
-  if (!s)
-    return -1;
   item->service = s;
 
   bool rescaled = replicas_change(cache, spec, old), started = old && old->stopped && !old->paused;
@@ -208,8 +182,6 @@ static int plan_service(const struct api_cache *cache, const Model__ServiceSpec 
   if (!same || rebuilt) {
     item->change = old ? API_CHANGE_UPDATE : API_CHANGE_CREATE;
     item->revision = api_plan_revision(s, spec, o->actor, o->now_ms);
-    if (!item->revision)
-      return -1;
     if (rebuilt)
       PB_SET(item->revision, image_rebuilt, 1);
   } else if (had_failed(cache, old) || changes_network(cache, spec, cluster)) {
@@ -221,19 +193,18 @@ static int plan_service(const struct api_cache *cache, const Model__ServiceSpec 
     item->change = API_CHANGE_SCALE;
   }
   if (same && !rebuilt && !spec_same_rules(spec, current->spec)) {
-    if (!(item->revision = with_rules(current, spec)))
-      return -1;
+    item->revision = with_rules(current, spec);
     if (item->change == API_CHANGE_NONE)
       item->change = API_CHANGE_UPDATE;
   }
   if (item->change == API_CHANGE_NONE) {
     model__service__free_unpacked(s, NULL);
     item->service = NULL;
-    return 0;
+    return;
   }
   bool asleep = old && old->replicas == 0 && service_replicas_mode(old) == MODEL__REPLICAS_MODE__REPLICAS_AUTO;
-  if ((rescaled || (asleep && item->revision)) && set_replicas(cache, spec, old, s) < 0)
-    return -1;
+  if (rescaled || (asleep && item->revision))
+    set_replicas(cache, spec, old, s);
   PB_SET(s, stopped, PB_GET(s, paused, false)); /* `orcactl resume` starts it */
   PB_SET(s, updated_ms, o->now_ms);
   if (o->diffs && current) {
@@ -244,53 +215,131 @@ static int plan_service(const struct api_cache *cache, const Model__ServiceSpec 
   }
   if (o->diffs)
     note_rebuilt_image(item, spec, rebuilt);
-  return 0;
 }
 
-/* Marks the item that replaces a removed service or job with the same name. */
-static void mark_successor(struct api_plan *plan, const struct api_plan_item *removed) {
-  for (size_t i = 0; i < plan->count; i++) {
-    struct api_plan_item *item = &plan->items[i];
-    item->takes_over |= item->change == API_CHANGE_CREATE && strcmp(item->project, removed->project) == 0 && strcmp(item->name, removed->name) == 0;
+static uint64_t last_used_revision(const struct api_cache *cache, const char *project, const char *name) {
+  uint64_t last = 0;
+  size_t count;
+  const struct api_smap_entry *runs = api_cache_of_service(cache, API_JOB_RUNS, project, name, &count);
+  for (size_t i = 0; i < count; i++) {
+    uint64_t number = API_MSG(&runs[i], Model__JobRun)->revision;
+    last = number > last ? number : last;
   }
+  uint64_t other = api_plan_last_revision(cache, project, name);
+  return last > other ? last : other;
 }
 
-static int plan_job(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct api_plan_options *o, struct api_plan *plan) {
+static Model__Job *new_job(const struct api_cache *cache, const char *project, const char *name, int64_t now_ms) {
+  Model__Job *job = pb_new(&model__job__descriptor);
+  job->project = xstrdup(project);
+  job->name = xstrdup(name);
+  PB_SET(job, created_ms, now_ms);
+  PB_SET(job, last_revision, last_used_revision(cache, project, name));
+  return job;
+}
+
+Model__Job *api_job_new_revision(const struct api_cache *cache, const Model__Job *old, const Model__ServiceSpec *spec, const char *actor,
+                                 int64_t now_ms, Model__Revision **ret_revision) {
+  Model__Job *job = old ? (Model__Job *)(void *)pb_clone(&old->base) : new_job(cache, spec->project, spec->name, now_ms);
+  /* Revisions follow the same rules as a service's. */
+  Model__Service numbers = MODEL__SERVICE__INIT;
+  numbers.project = job->project;
+  numbers.name = job->name;
+  PB_SET(&numbers, last_revision, job->last_revision);
+  Model__Revision *revision = api_plan_revision(&numbers, spec, actor, now_ms);
+  PB_SET(job, revision, numbers.revision);
+  PB_SET(job, last_revision, numbers.last_revision);
+  PB_SET(job, updated_ms, now_ms);
+  if (!*PB_STR(spec->job->schedule))
+    PB_SET(job, requested, job->requested + 1);
+  *ret_revision = revision;
+  return job;
+}
+
+static void plan_job(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct api_plan_options *o, struct api_plan *plan) {
   struct api_plan_item *item = add_item(plan, spec->project, spec->name);
-  if (!item || api_plan_job(cache, spec, o, item) < 0)
-    return -1;
-  if (o->diffs && item->revision) {
-    const Model__Job *old = api_cache_job(cache, spec->project, spec->name, NULL);
-    const Model__Revision *current = old ? api_cache_revision(cache, spec->project, spec->name, old->revision) : NULL;
-    fill_diff(item, current ? current->spec : NULL, spec);
-    note_rebuilt_image(item, spec, old ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL);
+  const Model__Job *old = api_cache_job(cache, spec->project, spec->name, &item->service_mod);
+  const Model__Revision *current = old ? api_cache_revision(cache, spec->project, spec->name, old->revision) : NULL;
+  bool same = current && current->spec && spec_same_revision(spec, current->spec);
+  const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
+  item->is_job = true;
+  if (!same || rebuilt) {
+    item->change = old ? API_CHANGE_UPDATE : API_CHANGE_CREATE;
+    item->job = api_job_new_revision(cache, old, spec, o->actor, o->now_ms, &item->revision);
+    if (rebuilt)
+      PB_SET(item->revision, image_rebuilt, 1);
+  } else if (old->suspended) {
+    item->change = API_CHANGE_START;
+    item->job = (Model__Job *)(void *)pb_clone(&old->base);
+  } else {
+    return;
   }
-  return 0;
+  PB_SET(item->job, suspended, 0);
+  PB_SET(item->job, updated_ms, o->now_ms);
+  if (o->diffs && item->revision) {
+    fill_diff(item, current ? current->spec : NULL, spec);
+    note_rebuilt_image(item, spec, rebuilt);
+  }
 }
 
-static bool in_set(const struct spec_set *set, const char *project, const char *name, bool is_job) {
-  for (size_t i = 0; i < set->service_count; i++)
-    if (!set->services[i]->job != is_job && strcmp(set->services[i]->name, name) == 0 && strcmp(set->services[i]->project, project) == 0)
-      return true;
-  return false;
+/* ---- deployed services and jobs that the set does not have ---- */
+
+struct unsent {
+  const char *project, *name;
+  const Model__Service *service; /* NULL: a job */
+  Model__ServiceSpec *spec;      /* NULL: its revision is missing */
+  uint64_t mod;
+  bool pruned;
+  Model__ServiceSpec *const *successor; /* in the set: the job with this service's name, or the reverse; NULL: none */
+};
+
+struct unsent_list {
+  struct unsent *list;
+  size_t count, size;
+};
+
+static const char *sent_key(char key[KEY_MAX], bool is_job, const char *project, const char *name) {
+  key_service(key, is_job ? KEY_JOBS : KEY_SERVICES, project, name);
+  return key;
 }
 
-static bool names_project(const struct spec_set *set, const char *project) {
-  for (size_t i = 0; i < set->service_count; i++)
-    if (strcmp(set->services[i]->project, project) == 0)
-      return true;
-  return false;
+/* sent: the set's specs by their keys in the store, and its projects by their names. */
+static void add_unsent(struct unsent_list *to, const struct api_cache *cache, bool jobs, const struct api_smap *sent, bool all_projects,
+                       const struct api_plan_options *o) {
+  size_t count;
+  char key[KEY_MAX];
+  const struct api_smap_entry *all = api_cache_all(cache, jobs ? API_JOBS : API_SERVICES, &count);
+  for (size_t i = 0; i < count; i++) {
+    if (api_smap_has(sent, all[i].key))
+      continue;
+    const Model__Service *service = jobs ? NULL : API_MSG(&all[i], Model__Service);
+    const Model__Job *job = jobs ? API_MSG(&all[i], Model__Job) : NULL;
+    struct unsent u = {.project = jobs ? job->project : service->project, .name = jobs ? job->name : service->name, .service = service};
+    const Model__Revision *r = api_cache_revision(cache, u.project, u.name, jobs ? job->revision : service->revision);
+    u.spec = r ? r->spec : NULL;
+    u.mod = ((const struct api_object *)all[i].value)->mod;
+    u.successor = api_smap_get(sent, sent_key(key, !jobs, u.project, u.name));
+    if (o->prune && !(jobs && job->task)) /* tasks are never in the infra directory */
+      u.pruned = o->may_prune ? o->may_prune(o->arg, u.project, u.name)
+                              : (all_projects || api_smap_has(sent, u.project)) && (!o->sees || o->sees(o->arg, u.project));
+    ARRAY_PUSH(to->list, to->count, to->size) = u;
+  }
 }
 
-static bool pruned(const struct spec_set *set, const struct api_plan_options *o, const char *project, const char *name, bool is_job) {
-  if (o->may_prune)
-    return o->prune && !in_set(set, project, name, is_job) && o->may_prune(o->arg, project, name);
-  return o->prune && !in_set(set, project, name, is_job) && (set->cluster || names_project(set, project)) && (!o->sees || o->sees(o->arg, project));
-}
-
-/* Tasks are never in the infra directory, so they aren't pruned. */
-static bool job_pruned(const struct spec_set *set, const struct api_plan_options *o, const Model__Job *job) {
-  return !job->task && pruned(set, o, job->project, job->name, true);
+/* The caller frees the result's list. */
+static struct unsent_list find_unsent(const struct api_cache *cache, const struct spec_set *set, const struct api_plan_options *o) {
+  struct unsent_list unsent = {0};
+  struct api_smap sent = {0};
+  char key[KEY_MAX];
+  for (size_t i = 0; i < set->service_count; i++) {
+    const Model__ServiceSpec *spec = set->services[i];
+    *api_smap_slot(&sent, sent_key(key, spec->job != NULL, spec->project, spec->name)) = &set->services[i];
+    api_smap_slot(&sent, spec->project);
+  }
+  add_unsent(&unsent, cache, false, &sent, set->cluster != NULL, o);
+  add_unsent(&unsent, cache, true, &sent, set->cluster != NULL, o);
+  api_smap_clear(&sent, NULL);
+  return unsent;
 }
 
 /* ---- projects that the token can't see ---- */
@@ -439,32 +488,13 @@ static void check_proxy_ports(const struct spec_set *set, Model__ServiceSpec *co
 }
 
 /* Checks the set against the policy and against deployed services that stay. */
-static int check(const struct api_cache *cache, const struct spec_set *set, const struct api_plan_options *o, struct spec_faults *faults) {
-  size_t count, job_count, others = 0;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count), *jobs = api_cache_all(cache, API_JOBS, &job_count);
-  Model__ServiceSpec **list = calloc(count + job_count + 1, sizeof(Model__ServiceSpec *));
-  Model__ServiceSpec *copies = calloc(count + job_count + 1, sizeof *copies);
-  if (!list || !copies) {
-    free(list);
-    free(copies);
-    return -1;
-  }
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
-    const Model__Revision *r = api_cache_revision(cache, s->project, s->name, s->revision);
-    if (r && r->spec && !in_set(set, s->project, s->name, false) && !pruned(set, o, s->project, s->name, false)) {
-      list[others] = as_seen(cache, set, o, r->spec, &copies[others]);
-      others++;
-    }
-  }
-  for (size_t i = 0; i < job_count; i++) {
-    const Model__Job *j = API_MSG(&jobs[i], Model__Job);
-    const Model__Revision *r = api_cache_revision(cache, j->project, j->name, j->revision);
-    if (r && r->spec && !in_set(set, j->project, j->name, true) && !job_pruned(set, o, j)) {
-      list[others] = as_seen(cache, set, o, r->spec, &copies[others]);
-      others++;
-    }
-  }
+static void check(const struct api_cache *cache, const struct spec_set *set, const struct unsent_list *unsent, const struct api_plan_options *o,
+                  struct spec_faults *faults) {
+  size_t others = 0;
+  Model__ServiceSpec **list = xcalloc(unsent->count, sizeof(Model__ServiceSpec *)), *copies = xcalloc(unsent->count, sizeof *copies);
+  for (size_t i = 0; i < unsent->count; i++)
+    if (unsent->list[i].spec && !unsent->list[i].pruned)
+      list[others++] = as_seen(cache, set, o, unsent->list[i].spec, &copies[i]);
   const Model__ClusterSpec *cluster = set->cluster ? set->cluster : api_cache_cluster(cache, NULL);
   spec_check_set(set, list, others, cluster, faults);
   check_ports(set, o->node, cluster, faults);
@@ -476,7 +506,6 @@ static int check(const struct api_cache *cache, const struct spec_set *set, cons
   check_api_domain(set, list, others, faults);
   free(copies);
   free(list);
-  return 0;
 }
 
 /* Whether the file is stored and a revision that the caller can see uses it: a hash alone must not give access to another project's file. */
@@ -519,78 +548,56 @@ static void check_files(const struct api_cache *cache, const struct spec_set *se
       }
 }
 
-/* Plans restarts of other services whose network becomes shared, or stops being shared. */
-static int plan_networks(const struct api_cache *cache, const struct spec_set *set, const struct api_plan_options *o, struct api_plan *plan) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
-  for (size_t i = 0; set->cluster && i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
-    const Model__Revision *r = api_cache_revision(cache, s->project, s->name, s->revision);
-    if (s->stopped || !r || !r->spec || !changes_network(cache, r->spec, set->cluster) || in_set(set, s->project, s->name, false) ||
-        pruned(set, o, s->project, s->name, false))
-      continue;
-    struct api_plan_item *item = add_item(plan, s->project, s->name);
-    if (!item || !(item->service = (Model__Service *)(void *)pb_clone(&s->base)))
-      return -1;
-    item->service_mod = ((const struct api_object *)all[i].value)->mod;
-    item->change = API_CHANGE_RETRY;
-    item->stop_first = spec_binds_node_resource(r->spec);
-    PB_SET(item->service, generation, s->generation + 1);
-    PB_SET(item->service, updated_ms, o->now_ms);
-  }
-  return 0;
+/* Plans the restart of a service whose network becomes shared, or stops being shared. */
+static void plan_network(const struct api_cache *cache, const struct spec_set *set, const struct unsent *u, int64_t now_ms, struct api_plan *plan) {
+  if (u->pruned || !u->service || u->service->stopped || !u->spec || !changes_network(cache, u->spec, set->cluster))
+    return;
+  struct api_plan_item *item = add_item(plan, u->project, u->name);
+  item->service = (Model__Service *)(void *)pb_clone(&u->service->base);
+  item->service_mod = u->mod;
+  item->change = API_CHANGE_RETRY;
+  item->stop_first = spec_binds_node_resource(u->spec);
+  PB_SET(item->service, generation, u->service->generation + 1);
+  PB_SET(item->service, updated_ms, now_ms);
+}
+
+static void plan_removal(const struct spec_set *set, const struct unsent *u, struct api_plan *plan) {
+  struct api_plan_item *item = add_item(plan, u->project, u->name);
+  item->change = API_CHANGE_REMOVE;
+  item->is_job = !u->service;
+  item->service_mod = u->mod;
+  if (u->successor) /* the plan starts with one item for each spec of the set */
+    plan->items[u->successor - set->services].takes_over = true;
 }
 
 int api_plan_make(const struct api_cache *cache, const struct spec_set *set, const struct api_plan_options *o, struct api_plan *plan,
                   struct spec_faults *faults, struct err *err) {
   *plan = (struct api_plan){0};
-  if (check(cache, set, o, faults) < 0)
-    return err_set(err, ERR_MEMORY, "no memory for a plan");
+  struct unsent_list unsent = find_unsent(cache, set, o);
+  check(cache, set, &unsent, o, faults);
   check_files(cache, set, o, faults);
-  if (api_files_check(cache, set, faults) < 0)
-    return err_set(err, ERR_MEMORY, "no memory for a plan");
-  if (faults->count)
+  api_files_check(cache, set, faults);
+  if (faults->count) {
+    free(unsent.list);
     return err_set(err, ERR_UNPROCESSABLE, "%zu faults", faults->count);
+  }
   for (size_t i = 0; i < set->service_count; i++)
-    if ((set->services[i]->job ? plan_job(cache, set->services[i], o, plan) : plan_service(cache, set->services[i], set->cluster, o, plan)) < 0)
-      goto no_memory;
-  if (plan_networks(cache, set, o, plan) < 0)
-    goto no_memory;
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_SERVICES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Service *s = API_MSG(&all[i], Model__Service);
-    if (!pruned(set, o, s->project, s->name, false))
-      continue;
-    struct api_plan_item *item = add_item(plan, s->project, s->name);
-    if (!item)
-      goto no_memory;
-    item->change = API_CHANGE_REMOVE;
-    item->service_mod = ((const struct api_object *)all[i].value)->mod;
-    mark_successor(plan, item);
-  }
-  all = api_cache_all(cache, API_JOBS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Job *j = API_MSG(&all[i], Model__Job);
-    if (!job_pruned(set, o, j))
-      continue;
-    struct api_plan_item *item = add_item(plan, j->project, j->name);
-    if (!item)
-      goto no_memory;
-    item->change = API_CHANGE_REMOVE;
-    item->is_job = true;
-    item->service_mod = ((const struct api_object *)all[i].value)->mod;
-    mark_successor(plan, item);
-  }
+    if (set->services[i]->job)
+      plan_job(cache, set->services[i], o, plan);
+    else
+      plan_service(cache, set->services[i], set->cluster, o, plan);
+  for (size_t i = 0; i < unsent.count; i++)
+    plan_network(cache, set, &unsent.list[i], o->now_ms, plan);
+  for (size_t i = 0; i < unsent.count; i++)
+    if (unsent.list[i].pruned)
+      plan_removal(set, &unsent.list[i], plan);
+  free(unsent.list);
   if (set->cluster) {
     const Model__ClusterSpec *old = api_cache_cluster(cache, &plan->cluster_mod);
     Model__ClusterSpec wanted = api_cluster_without_tokens(set->cluster), is = old ? api_cluster_without_tokens(old) : wanted;
     plan->cluster_changes = !old || !pb_equal(&wanted.base, &is.base) || !api_tokens_are_declared(cache, set->cluster);
   }
   return 0;
-no_memory:
-  api_plan_free(plan);
-  return err_set(err, ERR_MEMORY, "no memory for a plan");
 }
 
 uint64_t api_plan_rollback_target(const struct api_cache *cache, const Model__Service *service) {

@@ -57,13 +57,16 @@ struct api_plan_options {
   void *arg;
 };
 
-/* Fills *plan. -1: no memory, or errors between services or with the policy (all of them in *faults). */
+/* Fills *plan. -1: errors between services or with the policy (all of them in *faults). */
 int api_plan_make(const struct api_cache *cache, const struct spec_set *set, const struct api_plan_options *options, struct api_plan *ret,
                   struct spec_faults *faults, struct err *err);
 void api_plan_free(struct api_plan *plan);
 
-/* Returns a new revision of `service` with this spec and increments the service's numbers. NULL: no memory. */
+/* Returns a new revision of `service` with this spec and increments the service's numbers. */
 Model__Revision *api_plan_revision(Model__Service *service, const Model__ServiceSpec *spec, const char *actor, int64_t now_ms);
+/* Returns the job with a new revision of this spec; old: NULL for a new job. Without a schedule it requests a run. */
+Model__Job *api_job_new_revision(const struct api_cache *cache, const Model__Job *old, const Model__ServiceSpec *spec, const char *actor,
+                                 int64_t now_ms, Model__Revision **ret_revision);
 /* Adds a new revision to a transaction. */
 void api_plan_put_revision(const Model__Revision *revision, struct storec_txn *txn);
 /* The highest revision number in use for this name, including instances of a removed service or job; new numbers follow it. */

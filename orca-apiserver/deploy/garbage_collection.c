@@ -1,4 +1,5 @@
 #include "orca-apiserver/deploy/garbage_collection.h"
+#include "common/alloc.h"
 #include "orca-apiserver/state/job_runs.h"
 
 #include <stdio.h>
@@ -72,9 +73,13 @@ static void keep_removed(const struct api_cache *cache, const char *project, con
 void api_gc_purge_service(const struct api_cache *cache, const char *project, const char *name, int64_t now_ms, struct storec_txn *txn) {
   char key[KEY_MAX];
   keep_removed(cache, project, name, now_ms, txn);
-  const enum api_kind kinds[] = {API_REVISIONS, API_REVISION_STATUS};
   key_service(key, KEY_SERVICES, project, name);
   storec_delete(txn, key);
+  api_gc_purge_revisions(cache, project, name, txn);
+}
+
+void api_gc_purge_revisions(const struct api_cache *cache, const char *project, const char *name, struct storec_txn *txn) {
+  const enum api_kind kinds[] = {API_REVISIONS, API_REVISION_STATUS};
   for (size_t k = 0; k < 2; k++) {
     size_t count;
     const struct api_smap_entry *list = api_cache_of_service(cache, kinds[k], project, name, &count);
@@ -85,79 +90,34 @@ void api_gc_purge_service(const struct api_cache *cache, const char *project, co
 
 /* ---- nodes ---- */
 
-static void free_declared(Model__Node *node) {
-  for (size_t i = 0; i < node->n_labels; i++)
-    model__pair__free_unpacked(node->labels[i], NULL);
-  free(node->labels);
-  for (size_t i = 0; i < node->n_gpus; i++)
-    model__gpu__free_unpacked(node->gpus[i], NULL);
-  free(node->gpus);
-  for (size_t i = 0; i < node->n_projects; i++)
-    free(node->projects[i]);
-  free(node->projects);
-  node->labels = NULL;
-  node->gpus = NULL;
-  node->projects = NULL;
-  node->n_labels = node->n_gpus = node->n_projects = 0;
-}
-
-static int copy_declaration(Model__Node *node, const Model__NodeDecl *decl) {
-  node->labels = calloc(decl->n_labels + 1, sizeof(Model__Pair *));
-  node->gpus = calloc(decl->n_gpus + 1, sizeof(Model__Gpu *));
-  node->projects = calloc(decl->n_projects + 1, sizeof(char *));
-  if (!node->labels || !node->gpus || !node->projects)
-    return -1;
-  for (size_t i = 0; i < decl->n_projects; i++, node->n_projects++)
-    if (!(node->projects[i] = strdup(decl->projects[i])))
-      return -1;
-  for (size_t i = 0; i < decl->n_labels; i++, node->n_labels++)
-    if (!(node->labels[i] = (Model__Pair *)(void *)pb_clone(&decl->labels[i]->base)))
-      return -1;
-  for (size_t i = 0; i < decl->n_gpus; i++, node->n_gpus++)
-    if (!(node->gpus[i] = (Model__Gpu *)(void *)pb_clone(&decl->gpus[i]->base)))
-      return -1;
-  return 0;
-}
-
-/* A label of `orcactl node label` replaces a declared one of that name. */
-static int set_label(Model__Node *node, const Model__Pair *label) {
-  Model__Pair *copy = (Model__Pair *)(void *)pb_clone(&label->base), **list;
-  if (!copy)
-    return -1;
-  for (size_t i = 0; i < node->n_labels; i++)
-    if (strcmp(PB_STR(node->labels[i]->key), PB_STR(label->key)) == 0) {
-      model__pair__free_unpacked(node->labels[i], NULL);
-      node->labels[i] = copy;
-      return 0;
-    }
-  list = realloc(node->labels, (node->n_labels + 1) * sizeof *list);
-  if (!list) {
-    model__pair__free_unpacked(copy, NULL);
-    return -1;
-  }
-  node->labels = list;
-  node->labels[node->n_labels++] = copy;
-  return 0;
+/* The node's list has room for it, and borrows it. */
+static void set_label(Model__Node *node, Model__Pair *label) {
+  size_t at = 0;
+  while (at < node->n_labels && strcmp(PB_STR(node->labels[at]->key), PB_STR(label->key)) != 0)
+    at++;
+  node->labels[at] = label;
+  node->n_labels += at == node->n_labels;
 }
 
 Model__Node *api_node_with_declaration(const Model__Node *node, const Model__ClusterSpec *cluster) {
-  Model__Node *changed = (Model__Node *)(void *)pb_clone(&node->base);
-  if (!changed)
-    return NULL;
-  free_declared(changed);
-  int rc = 0;
-  for (size_t i = 0; cluster && i < cluster->n_nodes && rc == 0; i++) {
+  const Model__NodeDecl none = MODEL__NODE_DECL__INIT, *decl = &none;
+  for (size_t i = 0; cluster && i < cluster->n_nodes && decl == &none; i++) {
     const Model__NodeDecl *d = cluster->nodes[i];
-    bool meant = d->name ? strcmp(d->name, PB_STR(node->name)) == 0 : d->address && strcmp(d->address, PB_STR(node->address)) == 0;
-    if (!meant)
-      continue;
-    rc = copy_declaration(changed, d);
-    break;
+    if (d->name ? strcmp(d->name, PB_STR(node->name)) == 0 : d->address && strcmp(d->address, PB_STR(node->address)) == 0)
+      decl = d;
   }
-  for (size_t i = 0; i < changed->n_own_labels && rc == 0; i++)
-    rc = set_label(changed, changed->own_labels[i]);
-  if (rc == 0 && !pb_equal(&changed->base, &node->base))
-    return changed;
-  model__node__free_unpacked(changed, NULL);
-  return NULL;
+  Model__Node changed = *node; /* shares its parts */
+  changed.gpus = decl->gpus;
+  changed.n_gpus = decl->n_gpus;
+  changed.projects = decl->projects;
+  changed.n_projects = decl->n_projects;
+  changed.labels = xcalloc(decl->n_labels + node->n_own_labels, sizeof(Model__Pair *));
+  changed.n_labels = 0;
+  for (size_t i = 0; i < decl->n_labels; i++)
+    set_label(&changed, decl->labels[i]);
+  for (size_t i = 0; i < node->n_own_labels; i++) /* a label of `orcactl node label` replaces a declared one of that name */
+    set_label(&changed, node->own_labels[i]);
+  Model__Node *copy = pb_equal(&changed.base, &node->base) ? NULL : (Model__Node *)(void *)pb_clone(&changed.base);
+  free(changed.labels);
+  return copy;
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
@@ -37,15 +38,12 @@ static bool spelling(const char *name, char out[NAME_MAX_LEN]) {
   return true;
 }
 
-static int add_name(struct api_smap *map, const char *name, size_t index) {
+static void add_name(struct api_smap *map, const char *name, size_t index) {
   char text[NAME_MAX_LEN];
   if (!spelling(name, text))
-    return 0; /* no revision can name it */
+    return; /* no revision can name it */
   void **slot = api_smap_slot(map, text);
-  if (!slot)
-    return -1;
   *slot = (void *)(uintptr_t)(index + 1); /* NOLINT(performance-no-int-to-ptr) */
-  return 0;
 }
 
 static void mark_image(struct search *s, const char *name, uint8_t mark) {
@@ -95,41 +93,30 @@ static void mark_all(struct search *s) {
   }
 }
 
-static int add_marked(uint32_t **list, size_t *count, const uint8_t *marks, size_t size, uint8_t mark) {
-  if (!(*list = calloc(size + 1, sizeof **list)))
-    return -1;
+static void add_marked(uint32_t **list, size_t *count, const uint8_t *marks, size_t size, uint8_t mark) {
+  *list = xcalloc(size, sizeof **list);
   for (size_t i = 0; i < size; i++)
     if (marks[i] & mark)
       (*list)[(*count)++] = (uint32_t)i;
-  return 0;
 }
 
-int needed_images(const struct api_cache *cache, const Node__FindNeeded *what, Node__Needed *ret, struct err *err) {
-  struct search s = {.cache = cache, .marks = calloc(what->n_images + 1, 1), .needed_volumes = calloc(what->n_volumes + 1, 1)};
-  int rc = s.marks && s.needed_volumes ? 0 : -1;
-  for (size_t i = 0; rc == 0 && i < what->n_images; i++) {
-    rc = add_name(&s.names, PB_STR(what->images[i]->id), i);
-    for (size_t n = 0; rc == 0 && n < what->images[i]->n_names; n++)
-      rc = add_name(&s.names, what->images[i]->names[n], i);
+void needed_images(const struct api_cache *cache, const Node__FindNeeded *what, Node__Needed *ret) {
+  struct search s = {.cache = cache, .marks = xcalloc(what->n_images + 1, 1), .needed_volumes = xcalloc(what->n_volumes + 1, 1)};
+  for (size_t i = 0; i < what->n_images; i++) {
+    add_name(&s.names, PB_STR(what->images[i]->id), i);
+    for (size_t n = 0; n < what->images[i]->n_names; n++)
+      add_name(&s.names, what->images[i]->names[n], i);
   }
-  for (size_t i = 0; rc == 0 && i < what->n_volumes; i++) {
+  for (size_t i = 0; i < what->n_volumes; i++) {
     void **slot = api_smap_slot(&s.volumes, what->volumes[i]);
-    if (slot)
-      *slot = (void *)(uintptr_t)(i + 1); /* NOLINT(performance-no-int-to-ptr) */
-    else
-      rc = -1;
+    *slot = (void *)(uintptr_t)(i + 1); /* NOLINT(performance-no-int-to-ptr) */
   }
-  if (rc == 0) {
-    mark_all(&s);
-    rc = add_marked(&ret->images, &ret->n_images, s.marks, what->n_images, NEEDED) < 0 ||
-                 add_marked(&ret->known, &ret->n_known, s.marks, what->n_images, KNOWN) < 0 ||
-                 add_marked(&ret->volumes, &ret->n_volumes, s.needed_volumes, what->n_volumes, 1) < 0
-             ? -1
-             : 0;
-  }
+  mark_all(&s);
+  add_marked(&ret->images, &ret->n_images, s.marks, what->n_images, NEEDED);
+  add_marked(&ret->known, &ret->n_known, s.marks, what->n_images, KNOWN);
+  add_marked(&ret->volumes, &ret->n_volumes, s.needed_volumes, what->n_volumes, 1);
   api_smap_clear(&s.names, NULL);
   api_smap_clear(&s.volumes, NULL);
   free(s.marks);
   free(s.needed_volumes);
-  return rc < 0 ? err_set(err, ERR_MEMORY, "no memory to look for the images that are needed") : 0;
 }

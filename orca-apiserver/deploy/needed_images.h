@@ -7,6 +7,6 @@
 
 /* Needed are the images of revisions in use, of those that a rollback returns to, and of deleted services that `orcactl undo` can bring back; and the
  * volumes of all stored revisions. The caller frees the lists of *ret. */
-int needed_images(const struct api_cache *cache, const Node__FindNeeded *what, Node__Needed *ret, struct err *err);
+void needed_images(const struct api_cache *cache, const Node__FindNeeded *what, Node__Needed *ret);
 
 #endif

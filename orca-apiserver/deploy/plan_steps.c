@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-apiserver/gateway/gateway.h"
 
@@ -82,41 +83,31 @@ static void ask_failed(void *arg, const struct err *why) {
   free(a);
 }
 
-static bool changes_something(enum api_change change) {
-  return change != API_CHANGE_NONE;
-}
-
 void api_ask_steps(struct api_request *r, struct api_json json, Node__Plan *ask) {
   static const struct bus_call_ops ops = {.done = ask_done, .failed = ask_failed};
   struct bus_conn *scheduler = r->api->gateway ? gateway_scheduler(r->api->gateway) : NULL;
-  struct asking *asking = malloc(sizeof *asking);
   Node__Call call = NODE__CALL__INIT;
   call.body_case = NODE__CALL__BODY_PLAN;
   call.plan = ask;
-  if (!asking) {
-    answer(r, json, NULL, "no memory to ask the scheduler");
-  } else if (!scheduler) {
+  if (!scheduler) {
     answer(r, json, NULL, "no scheduler is connected");
   } else if (protobuf_c_message_get_packed_size(&call.base) + PLAN_ROOM > BUS_MAX_MESSAGE) {
     answer(r, json, NULL, "the changes are too large to ask the scheduler about at once");
   } else {
+    struct asking *asking = xmalloc(sizeof *asking);
     *asking = (struct asking){api_request_ref(r), json};
-    if (bus_call(scheduler, &call.base, PLAN_TIMEOUT, &ops, asking))
-      return;
-    answer(r, json, NULL, "no memory to ask the scheduler");
-    api_request_unref(r);
+    bus_call(scheduler, &call.base, PLAN_TIMEOUT, &ops, asking);
   }
-  free(asking);
 }
 
 void api_plan_steps(struct api_request *r, struct api_json json, const struct api_plan *plan) {
-  Node__PlannedChange *changes = calloc(plan->count + 1, sizeof *changes), **list = calloc(plan->count + 1, sizeof(Node__PlannedChange *));
+  Node__PlannedChange *changes = xcalloc(plan->count + 1, sizeof *changes), **list = xcalloc(plan->count + 1, sizeof(Node__PlannedChange *));
   Node__Planned none = NODE__PLANNED__INIT;
   Node__Plan ask = NODE__PLAN__INIT;
   ask.changes = list;
-  for (size_t i = 0; changes && list && i < plan->count; i++) {
+  for (size_t i = 0; i < plan->count; i++) {
     const struct api_plan_item *item = &plan->items[i];
-    if (!changes_something(item->change) || item->is_job) /* the start of a job isn't a step of the deploy */
+    if (item->change == API_CHANGE_NONE || item->is_job) /* the start of a job isn't a step of the deploy */
       continue;
     Node__PlannedChange *c = &changes[ask.n_changes];
     node__planned_change__init(c);
@@ -126,9 +117,7 @@ void api_plan_steps(struct api_request *r, struct api_json json, const struct ap
     c->revision = item->revision;
     list[ask.n_changes++] = c;
   }
-  if (!changes || !list)
-    answer(r, json, NULL, "no memory to ask the scheduler");
-  else if (!ask.n_changes)
+  if (!ask.n_changes)
     answer(r, json, &none, NULL);
   else
     api_ask_steps(r, json, &ask);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/git_address.h"
 
@@ -30,14 +31,11 @@ bool preview_builds(const Model__ServiceSpec *spec, const Model__Preview *previe
          (git_address_name(spec->build->repo, mine) && git_address_name(preview->repo, wanted) && strcasecmp(mine, wanted) == 0);
 }
 
-static bool set_text(char **field, const char *text) {
-  char *copy = strdup(text);
-  if (!copy)
-    return false;
+static void set_text(char **field, const char *text) {
+  char *copy = xstrdup(text);
   if (*field != protobuf_c_empty_string)
     free(*field);
   *field = copy;
-  return true;
 }
 
 static void drop_text(char **field) {
@@ -71,10 +69,11 @@ static void drop_ports(Model__PortMap ***list, size_t *count) {
 }
 
 /* "shop/db" in a service of shop becomes "db": the preview has its own. */
-static bool own_reference(char **reference, const char *from) {
+static void own_reference(char **reference, const char *from) {
   size_t n = strlen(from);
   char *own = *reference && strncmp(*reference, from, n) == 0 && (*reference)[n] == '/' ? *reference + n + 1 : NULL;
-  return !own || set_text(reference, own);
+  if (own)
+    set_text(reference, own);
 }
 
 /* Ports of nodes are the project's, and its other data must not be written to. */
@@ -130,39 +129,35 @@ static void restrict_mounts(Model__ServiceSpec *s, bool fork) {
   drop_strings(&s->caps, &s->n_caps);
 }
 
-static bool set_build(Model__ServiceSpec *s, const Model__Preview *preview) {
+static void set_build(Model__ServiceSpec *s, const Model__Preview *preview) {
   if (s->build && *PB_STR(s->image) && (!preview_builds(s, preview) || !*PB_STR(preview->branch))) { /* the image that the project has */
     model__service_build__free_unpacked(s->build, NULL);
     s->build = NULL;
   }
   if (!s->build || !*PB_STR(preview->branch) || !preview_builds(s, preview))
-    return true;
+    return;
   drop_text(&s->image); /* it is built anew */
   if (preview->fork)
     drop_strings(&s->build->secrets, &s->build->n_secrets);
-  return set_text(&s->build->branch, preview->branch);
+  set_text(&s->build->branch, preview->branch);
 }
 
 Model__ServiceSpec *preview_spec(const Model__ServiceSpec *spec, const Model__Preview *preview) {
   Model__ServiceSpec *s = (Model__ServiceSpec *)(void *)pb_clone(&spec->base);
   const char *from = PB_STR(preview->from);
-  bool ok = s != NULL;
-  for (size_t i = 0; ok && i < s->n_domains; i++) {
+  for (size_t i = 0; i < s->n_domains; i++) {
     char domain[PREVIEW_DOMAIN_MAX];
     preview_domain(s->domains[i], preview->name, domain);
-    ok = set_text(&s->domains[i], domain);
+    set_text(&s->domains[i], domain);
   }
-  for (size_t i = 0; ok && i < s->n_depends_on; i++)
-    ok = own_reference(&s->depends_on[i], from);
-  for (size_t i = 0; ok && s->placement && i < s->placement->n_avoid; i++)
-    ok = own_reference(&s->placement->avoid[i], from);
-  ok = ok && own_reference(&s->anchor, from) && set_build(s, preview) && set_text(&s->project, preview->name);
-  if (ok) {
-    drop_shared(s);
-    restrict_mounts(s, preview->fork);
-    return s;
-  }
-  if (s)
-    model__service_spec__free_unpacked(s, NULL);
-  return NULL;
+  for (size_t i = 0; i < s->n_depends_on; i++)
+    own_reference(&s->depends_on[i], from);
+  for (size_t i = 0; s->placement && i < s->placement->n_avoid; i++)
+    own_reference(&s->placement->avoid[i], from);
+  own_reference(&s->anchor, from);
+  set_build(s, preview);
+  set_text(&s->project, preview->name);
+  drop_shared(s);
+  restrict_mounts(s, preview->fork);
+  return s;
 }

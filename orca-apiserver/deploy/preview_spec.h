@@ -5,7 +5,7 @@
 #include "common/err.h"
 #include "orca-apiserver/state/cache.h"
 
-/* How a service of the project is in the preview. The caller frees it. NULL: no memory. A fork's code gets nothing of the host. */
+/* How a service of the project is in the preview. The caller frees it. A fork's code gets nothing of the host. */
 Model__ServiceSpec *preview_spec(const Model__ServiceSpec *spec, const Model__Preview *preview);
 /* "shop.example.com" → "pr-7.shop.example.com" */
 #define PREVIEW_DOMAIN_MAX 320

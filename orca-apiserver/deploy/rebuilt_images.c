@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "orca-apiserver/gateway/gateway.h"
@@ -57,7 +58,7 @@ static void request_images(struct api *api, struct asking *a, size_t first) {
   static const struct bus_call_ops ops = {.done = on_images, .failed = on_failed};
   const struct api_rebuilt *all = &a->result;
   struct bus_conn *agent = api->gateway ? gateway_agent(api->gateway, all->list[first].node) : NULL;
-  struct asked *q = agent ? calloc(1, sizeof *q) : NULL;
+  struct asked *q = agent ? xcalloc(1, sizeof *q) : NULL;
   if (!q)
     return;
   char *images[ASKED_MAX];
@@ -73,10 +74,8 @@ static void request_images(struct api *api, struct asking *a, size_t first) {
   what.n_images = q->count;
   call.body_case = NODE__CALL__BODY_LOOK_AT_IMAGES;
   call.look_at_images = &what;
-  if (bus_call(agent, &call.base, AGENT_TIMEOUT, &ops, q))
-    a->waiting++;
-  else
-    free(q);
+  bus_call(agent, &call.base, AGENT_TIMEOUT, &ops, q);
+  a->waiting++;
 }
 
 static bool is_first_of_node(const struct api_rebuilt *all, size_t n) {
@@ -102,13 +101,8 @@ static void add_service(struct api_rebuilt *all, const struct api_cache *cache, 
 }
 
 void api_rebuilt_find(struct api *api, const struct spec_set *set, api_rebuilt_fn *done, void *arg) {
-  struct asking *a = calloc(1, sizeof *a);
-  struct api_rebuilt_service *list = a ? calloc(set->service_count + 1, sizeof *list) : NULL;
-  if (!list) {
-    free(a);
-    done(arg, &(struct api_rebuilt){0});
-    return;
-  }
+  struct asking *a = xcalloc(1, sizeof *a);
+  struct api_rebuilt_service *list = xcalloc(set->service_count, sizeof *list);
   *a = (struct asking){.done = done, .arg = arg, .result.list = list, .waiting = 1};
   for (size_t i = 0; i < set->service_count; i++)
     add_service(&a->result, &api->cache, set->services[i]);

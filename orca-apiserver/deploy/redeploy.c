@@ -23,8 +23,6 @@ int api_redeploy(struct api *api, const struct api_request *by, Model__Service *
     return -1;
   const Model__Revision *current = api_cache_revision(&api->cache, s->project, s->name, s->revision);
   Model__Revision *r = api_plan_revision(s, current->spec, by->who.name, api_now_ms(api));
-  if (!r)
-    return err_set(err, ERR_MEMORY, "no memory for a revision");
   PB_SET(r, force_pull, 1);
   PB_SET(s, stopped, 0);
   api_plan_put_revision(r, txn);
@@ -45,19 +43,14 @@ int api_deploy_image(struct api *api, const Model__Service *old, uint64_t mod, c
   char key[KEY_MAX];
   changed.image = (char *)(uintptr_t)image;
   Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
-  Model__Revision *r = s ? api_plan_revision(s, &changed, actor, api_now_ms(api)) : NULL;
-  if (r) {
-    PB_SET(s, updated_ms, api_now_ms(api));
-    key_service(key, KEY_SERVICES, s->project, s->name);
-    storec_if_mod_revision(txn, key, mod);
-    storec_put_message(txn, key, &s->base, 0);
-    api_plan_put_revision(r, txn);
-    api_gc_revisions(&api->cache, s->project, s->name, txn);
-  }
-  int rc = r ? 0 : err_set(err, ERR_MEMORY, "no memory for a revision");
-  if (r)
-    model__revision__free_unpacked(r, NULL);
-  if (s)
-    model__service__free_unpacked(s, NULL);
-  return rc;
+  Model__Revision *r = api_plan_revision(s, &changed, actor, api_now_ms(api));
+  PB_SET(s, updated_ms, api_now_ms(api));
+  key_service(key, KEY_SERVICES, s->project, s->name);
+  storec_if_mod_revision(txn, key, mod);
+  storec_put_message(txn, key, &s->base, 0);
+  api_plan_put_revision(r, txn);
+  api_gc_revisions(&api->cache, s->project, s->name, txn);
+  model__revision__free_unpacked(r, NULL);
+  model__service__free_unpacked(s, NULL);
+  return 0;
 }

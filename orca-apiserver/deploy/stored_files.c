@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec_wasm.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
@@ -16,7 +17,6 @@
 struct files { /* by hash */
   struct api_smap map;
   uint64_t bytes;
-  bool failed;
 };
 
 static uint64_t size_of(const struct api_cache *cache, const struct spec_set *set, const char *sha256) {
@@ -31,9 +31,8 @@ static uint64_t size_of(const struct api_cache *cache, const struct spec_set *se
 
 static void add_file(struct files *f, const char *sha256, uint64_t size) {
   size_t before = f->map.count;
-  if (!api_smap_slot(&f->map, sha256))
-    f->failed = true;
-  else if (f->map.count > before)
+  api_smap_slot(&f->map, sha256);
+  if (f->map.count > before)
     f->bytes += size;
 }
 
@@ -91,38 +90,34 @@ static int by_size(const void *a, const void *b) {
   return (x->bytes < y->bytes) - (x->bytes > y->bytes);
 }
 
-static int add_user(struct user *users, size_t *count, const struct api_cache *cache, const struct spec_set *set, const char *project,
-                    const char *name) {
+static void add_user(struct user *users, size_t *count, const struct api_cache *cache, const struct spec_set *set, const char *project,
+                     const char *name) {
   struct files f = {0};
   for (size_t i = 0; i < *count; i++)
     if (strcmp(users[i].name, name) == 0)
-      return 0;
+      return;
   add_needed(&f, cache, set, project, name);
   users[(*count)++] = (struct user){name, f.bytes};
   api_smap_clear(&f.map, NULL);
-  return f.failed ? -1 : 0;
 }
 
 /* "web 40.0 MiB, api 20.5 MiB", the largest first. */
-static int list_largest_users(const struct api_cache *cache, const struct spec_set *set, const char *project, struct buf *to) {
+static void list_largest_users(const struct api_cache *cache, const struct spec_set *set, const char *project, struct buf *to) {
   size_t count, used = 0;
   const struct api_smap_entry *all = api_cache_all(cache, API_REVISIONS, &count);
-  struct user *users = calloc(count + set->service_count + 1, sizeof *users);
-  int rc = users ? 0 : -1;
-  for (size_t i = 0; i < set->service_count && rc == 0; i++)
+  struct user *users = xcalloc(count + set->service_count + 1, sizeof *users);
+  for (size_t i = 0; i < set->service_count; i++)
     if (strcmp(set->services[i]->project, project) == 0 && has_files(set->services[i]))
-      rc = add_user(users, &used, cache, set, project, set->services[i]->name);
-  for (size_t i = 0; i < count && rc == 0; i++) {
+      add_user(users, &used, cache, set, project, set->services[i]->name);
+  for (size_t i = 0; i < count; i++) {
     const Model__Revision *r = API_MSG(&all[i], Model__Revision);
     if (strcmp(PB_STR(r->project), project) == 0 && has_files(r->spec))
-      rc = add_user(users, &used, cache, set, project, PB_STR(r->name));
+      add_user(users, &used, cache, set, project, PB_STR(r->name));
   }
-  if (rc == 0)
-    qsort(users, used, sizeof *users, by_size);
-  for (size_t i = 0; i < used && i < USERS_LISTED_MAX && rc == 0 && users[i].bytes; i++)
+  qsort(users, used, sizeof *users, by_size);
+  for (size_t i = 0; i < used && i < USERS_LISTED_MAX && users[i].bytes; i++)
     buf_printf(to, "%s%s %.1f MiB", i ? ", " : "", users[i].name, (double)users[i].bytes / MIB);
   free(users);
-  return rc;
 }
 
 static bool has_module(const Model__ServiceSpec *spec) {
@@ -133,39 +128,34 @@ static bool has_module(const Model__ServiceSpec *spec) {
 }
 
 /* A request without orcactl may name a module and not have it. */
-static int check_modules(const struct spec_set *set, struct spec_faults *faults) {
-  int rc = 0;
-  for (size_t i = 0; i < set->service_count && rc == 0; i++) {
+static void check_modules(const struct spec_set *set, struct spec_faults *faults) {
+  for (size_t i = 0; i < set->service_count; i++) {
     char path[64];
     snprintf(path, sizeof path, "services[%zu].module", i);
     if (spec_is_wasm(set->services[i]) && !has_module(set->services[i]))
-      rc = spec_fault_add(faults, "", 0, 0, path, "its content is not in the request: `orcactl deploy` sends it, as a mount at " SPEC_WASM_TARGET);
+      spec_fault_add(faults, "", 0, 0, path, "its content is not in the request: `orcactl deploy` sends it, as a mount at " SPEC_WASM_TARGET);
   }
-  return rc;
 }
 
-int api_files_check(const struct api_cache *cache, const struct spec_set *set, struct spec_faults *faults) {
-  int rc = check_modules(set, faults);
-  for (size_t i = 0; i < set->service_count && rc == 0; i++) {
+void api_files_check(const struct api_cache *cache, const struct spec_set *set, struct spec_faults *faults) {
+  check_modules(set, faults);
+  for (size_t i = 0; i < set->service_count; i++) {
     if (!is_first(set, i))
       continue;
     const char *project = set->services[i]->project;
     struct files f = {0};
     add_needed(&f, cache, set, project, NULL);
-    rc = f.failed ? -1 : 0;
-    if (rc == 0 && f.bytes > API_PROJECT_FILES_MAX) {
+    if (f.bytes > API_PROJECT_FILES_MAX) {
       struct buf users = BUF_INIT(1024);
       char path[64];
       snprintf(path, sizeof path, "services[%zu].mounts", i);
-      rc = list_largest_users(cache, set, project, &users);
-      if (rc == 0)
-        rc = spec_fault_add(faults, "", 0, 0, path, "the files of all mounts of project %s would take %.1f MiB, and %" PRIu64 " MiB is the limit: %s",
-                            project, (double)f.bytes / MIB, API_PROJECT_FILES_MAX >> 20, buf_str(&users));
+      list_largest_users(cache, set, project, &users);
+      spec_fault_add(faults, "", 0, 0, path, "the files of all mounts of project %s would take %.1f MiB, and %" PRIu64 " MiB is the limit: %s",
+                     project, (double)f.bytes / MIB, API_PROJECT_FILES_MAX >> 20, buf_str(&users));
       buf_free(&users);
     }
     api_smap_clear(&f.map, NULL);
   }
-  return rc;
 }
 
 /* ---- deleting ---- */
@@ -179,9 +169,9 @@ static int newest_first(const void *a, const void *b) {
 static void make_room(const struct api_cache *cache, const struct spec_set *set, const char *project, struct storec_txn *txn) {
   size_t count, old = 0;
   const struct api_smap_entry *all = api_cache_all(cache, API_REVISIONS, &count);
-  const Model__Revision **list = calloc(count + 1, sizeof *list);
+  const Model__Revision **list = xcalloc(count + 1, sizeof *list);
   struct files f = {0};
-  for (size_t i = 0; list && i < count; i++) {
+  for (size_t i = 0; i < count; i++) {
     const Model__Revision *r = API_MSG(&all[i], Model__Revision);
     if (strcmp(PB_STR(r->project), project) == 0 && has_files(r->spec) && !api_gc_revision_in_use(cache, project, PB_STR(r->name), r->number))
       list[old++] = r;
@@ -190,7 +180,7 @@ static void make_room(const struct api_cache *cache, const struct spec_set *set,
     qsort(list, old, sizeof *list, newest_first);
     add_needed(&f, cache, set, project, NULL);
   }
-  for (size_t i = 0; i < old && !f.failed && storec_txn_ops(txn) < OPS_MAX; i++) {
+  for (size_t i = 0; i < old && storec_txn_ops(txn) < OPS_MAX; i++) {
     uint64_t before = f.bytes;
     add_spec(&f, cache, set, list[i]->spec);
     if (f.bytes > API_PROJECT_FILES_MAX && f.bytes > before) /* a revision whose files are all needed frees nothing */
@@ -207,7 +197,7 @@ void api_files_make_room(const struct api_cache *cache, const struct spec_set *s
 }
 
 /* Keys that the transaction deletes. */
-static int deleted_keys(const struct storec_txn *txn, struct api_smap *to) {
+static void deleted_keys(const struct storec_txn *txn, struct api_smap *to) {
   const Store__TxnRequest *t = storec_txn_request(txn);
   for (size_t i = 0; i < t->n_success; i++) {
     char key[KEY_MAX];
@@ -216,15 +206,8 @@ static int deleted_keys(const struct storec_txn *txn, struct api_smap *to) {
     const ProtobufCBinaryData *k = &t->success[i]->delete_range->key;
     memcpy(key, k->data, k->len);
     key[k->len] = 0;
-    if (!api_smap_slot(to, key))
-      return -1;
+    api_smap_slot(to, key);
   }
-  return 0;
-}
-
-static bool has_key(const struct api_smap *map, const char *key) {
-  size_t at = api_smap_lower(map, key);
-  return at < map->count && strcmp(map->list[at].key, key) == 0;
 }
 
 /* Whether the revision is that of a service which the transaction deletes: `orcactl undo` needs its files. */
@@ -232,29 +215,29 @@ static bool is_kept_for_undo(const struct api_cache *cache, const struct api_sma
   const Model__Service *service = api_cache_service(cache, PB_STR(r->project), PB_STR(r->name), NULL);
   char key[KEY_MAX];
   key_service(key, KEY_SERVICES, PB_STR(r->project), PB_STR(r->name));
-  return service && service->revision == r->number && has_key(gone, key);
+  return service && service->revision == r->number && api_smap_has(gone, key);
 }
 
 void api_files_sweep(const struct api_cache *cache, const struct spec_set *set, struct storec_txn *txn) {
   struct files used = {0};
   struct api_smap gone = {0};
   size_t count;
-  used.failed = deleted_keys(txn, &gone) < 0;
+  deleted_keys(txn, &gone);
   for (size_t i = 0; set && i < set->file_count; i++)
     add_file(&used, set->files[i].sha256, 0);
   for (size_t i = 0; set && i < set->service_count; i++)
     add_spec(&used, cache, set, set->services[i]);
   const struct api_smap_entry *list = api_cache_all(cache, API_REVISIONS, &count);
   for (size_t i = 0; i < count; i++)
-    if (!has_key(&gone, list[i].key) || is_kept_for_undo(cache, &gone, API_MSG(&list[i], Model__Revision)))
+    if (!api_smap_has(&gone, list[i].key) || is_kept_for_undo(cache, &gone, API_MSG(&list[i], Model__Revision)))
       add_spec(&used, cache, set, API_MSG(&list[i], Model__Revision)->spec);
   list = api_cache_all(cache, API_REMOVED, &count);
   for (size_t i = 0; i < count; i++)
-    if (!has_key(&gone, list[i].key) && API_MSG(&list[i], Model__Removed)->revision)
+    if (!api_smap_has(&gone, list[i].key) && API_MSG(&list[i], Model__Removed)->revision)
       add_spec(&used, cache, set, API_MSG(&list[i], Model__Removed)->revision->spec);
   list = api_cache_all(cache, API_FILES, &count);
-  for (size_t i = 0; i < count && !used.failed && storec_txn_ops(txn) < OPS_MAX; i++)
-    if (!has_key(&used.map, list[i].key + sizeof KEY_FILES - 1))
+  for (size_t i = 0; i < count && storec_txn_ops(txn) < OPS_MAX; i++)
+    if (!api_smap_has(&used.map, list[i].key + sizeof KEY_FILES - 1))
       storec_delete(txn, list[i].key);
   api_smap_clear(&used.map, NULL);
   api_smap_clear(&gone, NULL);

@@ -174,12 +174,10 @@ static void on_proxy_stats(struct gateway *g, struct gw_peer *p, struct bus_call
 static void on_find_needed(struct gateway *g, struct bus_call *call, const Node__FindNeeded *what) {
   Node__Needed *needed = pb_new(&node__needed__descriptor);
   Node__Reply reply = NODE__REPLY__INIT;
-  struct err err;
   if (!g->api->find_needed) {
     reject_call(g, call, ERR_UNAVAILABLE, "this master can't say which images are needed");
-  } else if (g->api->find_needed(&g->api->cache, what, needed, &err) < 0) {
-    reject_call(g, call, err.code, err.msg);
   } else {
+    g->api->find_needed(&g->api->cache, what, needed);
     reply.body_case = NODE__REPLY__BODY_NEEDED;
     reply.needed = needed;
     bus_reply(call, &reply.base);

@@ -286,7 +286,7 @@ static void stop_one(struct api_write *w, const Model__Service *s, uint64_t mod,
 }
 
 /* The same for jobs. */
-static int build_jobs(struct api_write *w, struct storec_txn *txn, size_t *meant, struct err *err) {
+static int build_jobs(struct api_write *w, struct storec_txn *txn, size_t *meant) {
   struct many *m = w->ctx;
   struct api_records all = api_records(&w->api->cache, API_JOBS);
   for (const Model__Job *job; (job = api_next(&all));) {
@@ -304,9 +304,8 @@ static int build_jobs(struct api_write *w, struct storec_txn *txn, size_t *meant
     if (m->purge) {
       api_job_purge(&w->api->cache, job->project, job->name, mod, txn);
       api_service_event(w->api, txn, w->request, "job.removed", job->project, job->name, "deleted with its runs");
-    } else if (api_job_suspend(job, mod, api_now_ms(w->api), txn, err) < 0) {
-      return -1;
     } else {
+      api_job_suspend(job, mod, api_now_ms(w->api), txn);
       api_service_event(w->api, txn, w->request, "job.suspended", job->project, job->name, "its runs are stopped and its schedule is suspended");
     }
   }
@@ -345,7 +344,7 @@ static int build_many(struct api_write *w, struct storec_txn *txn, struct err *e
   begin_part(w, txn);
   int rc = build_services(w, txn, &meant);
   if (rc == 0)
-    rc = build_jobs(w, txn, &meant, err);
+    rc = build_jobs(w, txn, &meant);
   if (rc < 0)
     return -1;
   if (!m->all && !meant && !m->done.count)

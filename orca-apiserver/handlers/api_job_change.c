@@ -297,8 +297,6 @@ static int build_task(struct api_write *w, struct storec_txn *txn, struct err *e
   api_text_copy(item.project, sizeof item.project, spec->project);
   api_text_copy(item.name, sizeof item.name, spec->name);
   item.job = api_job_new_revision(cache, NULL, spec, w->request->who.name, api_now_ms(w->api), &item.revision);
-  if (!item.job)
-    return err_set(err, ERR_MEMORY, "no memory for a task");
   PB_SET(item.job, task, 1);
   t->requested = item.job->requested;
   api_plan_put_job(cache, &item, txn);

@@ -73,7 +73,7 @@ struct api {
   struct otlp_sender *otlp;                   /* and what takes the proxies' spans; NULL in tests */
   void (*take_spans)(struct otlp_sender *otlp, const char *node, const Node__Spans *message);
   /* deploy/needed_images.h, for the gateway; NULL in tests */
-  int (*find_needed)(const struct api_cache *cache, const Node__FindNeeded *what, Node__Needed *ret, struct err *err);
+  void (*find_needed)(const struct api_cache *cache, const Node__FindNeeded *what, Node__Needed *ret);
   struct api_audit audit;
   struct api_throttle throttle;
   struct keyring keyring;

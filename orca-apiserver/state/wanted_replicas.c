@@ -73,7 +73,7 @@ bool replicas_change(const struct api_cache *cache, const Model__ServiceSpec *sp
   return mode == FIXED && old->spec_replicas != wanted_replicas(cache, spec, old);
 }
 
-int set_replicas(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__Service *old, Model__Service *service) {
+void set_replicas(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__Service *old, Model__Service *service) {
   uint32_t wanted = wanted_replicas(cache, spec, old);
   PB_SET(service, spec_replicas, wanted);
   PB_SET(service, replicas, wanted);
@@ -81,5 +81,4 @@ int set_replicas(const struct api_cache *cache, const Model__ServiceSpec *spec, 
     PB_SET(service, replicas_mode, PB_GET(spec, replicas_mode, FIXED));
   pb_free(service->scale);
   service->scale = spec->scale ? (Model__ScaleRules *)(void *)pb_clone(&spec->scale->base) : NULL;
-  return spec->scale && !service->scale ? -1 : 0;
 }

@@ -19,8 +19,8 @@ uint32_t wanted_replicas(const struct api_cache *cache, const Model__ServiceSpec
 
 /* Whether the deploy of the spec changes how many instances there are, or the rules for that. */
 bool replicas_change(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__Service *old);
-/* Stores both in the service. -1: no memory. */
-int set_replicas(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__Service *old, Model__Service *service);
+/* Stores both in the service. */
+void set_replicas(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__Service *old, Model__Service *service);
 
 bool node_has_labels(const Model__Node *node, Model__Pair *const *labels, size_t count);
 bool node_takes_project(const Model__Node *node, const char *project);

@@ -92,7 +92,7 @@ static void old_revisions_are_deleted_for_new_files(void **state) {
   spec.n_mounts = 1;
   struct spec_set set = {.services = &services, .service_count = 1};
   struct spec_faults faults = {0};
-  assert_int_equal(api_files_check(&w->api.cache, &set, &faults), 0);
+  api_files_check(&w->api.cache, &set, &faults);
   assert_int_equal(faults.count, 0);
   struct storec_txn *txn = storec_txn_new();
   api_files_make_room(&w->api.cache, &set, txn);
@@ -101,7 +101,7 @@ static void old_revisions_are_deleted_for_new_files(void **state) {
   storec_txn_free(txn);
   /* What runs does not give way. */
   put_instance(w, "shop", "api", 1, 2, "n1", MODEL__DESIRED__DESIRED_RUN);
-  assert_int_equal(api_files_check(&w->api.cache, &set, &faults), 0);
+  api_files_check(&w->api.cache, &set, &faults);
   assert_int_equal(faults.count, 1);
   assert_string_equal(faults.list[0].message,
                       "the files of all mounts of project shop would take 70.0 MiB, and 64 MiB is the limit: api 60.0 MiB, web 10.0 MiB");
