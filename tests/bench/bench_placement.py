@@ -4,6 +4,7 @@ NODES, SERVICES and REPLICAS of the environment set the size; NODES=5000 SERVICE
 import contextlib
 import json
 import os
+import signal
 import subprocess
 import tempfile
 import time
@@ -31,7 +32,7 @@ def run_tool(*command: str) -> Figures:
 def daemon(cluster: Cluster, name: str, started: str) -> Iterator[int]:
     with open(cluster.run / f"log/{name}.log", "w") as log, subprocess.Popen([BIN / f"orca-{name}", "-c", cluster.run / "node.toml"], stderr=log) as process:
         try:
-            wait_for(lambda: f'msg="{started}"' in cluster.log(name))
+            wait_for(lambda: f'msg="{started}"' in cluster.log(name), TIMEOUT)
             yield process.pid
         finally:
             process.terminate()
@@ -54,7 +55,11 @@ def with_daemons() -> Figures:
             for name, pid in pids.items():
                 figures |= {f"{name}_s": cpu_seconds(pid) - before[name], f"{name}_mb": pss_bytes(pid) / 1e6}
             assert "does not lead" not in c.log("scheduler")
-            return figures
+            os.kill(scheduler, signal.SIGKILL)
+            os.waitid(os.P_PID, scheduler, os.WEXITED | os.WNOWAIT)
+            began = time.monotonic()
+            with daemon(c, "scheduler", "leads"):
+                return figures | {"restart_s": time.monotonic() - began}
 
 
 def main() -> dict[str, Figures]:
@@ -67,7 +72,7 @@ def main() -> dict[str, Figures]:
     table(f"{SERVICES:,} services of {REPLICAS:,} replicas on {NODES:,} nodes, until all are ready", ["", "scheduler, s of CPU", "store, s of CPU", "MB together"],
           [["virtual time", f"{virtual['scheduler_s']:.2f}", f"{virtual['store_s']:.2f}", virtual["rss_mb"]],
            ["daemons", f"{real['scheduler_s']:.2f}", f"{real['store_s']:.2f}", f"{real['scheduler_mb'] + real['store_mb']:.0f}"]])
-    print(f"  daemons: {real['per_second']:,} durable placements a second, all ready after {real['ready_s']} s")
+    print(f"  daemons: {real['per_second']:,} durable placements a second, all ready after {real['ready_s']} s; a new scheduler leads after {real['restart_s']:.1f} s")
     table("one change of that cluster, in virtual time", ["", "scheduler, ms of CPU"],
           [["a new service", virtual["new_service_ms"]], ["its plan", virtual["plan_ms"]], ["a lost node", virtual["lost_node_ms"]], ["a service scaled to 1", virtual["scale_down_ms"]]])
     return results | {"virtual": virtual, "daemons": real}
