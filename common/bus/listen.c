@@ -14,6 +14,7 @@
 
 #define ROUTING_ID_LEN 5
 #define PROBE_AFTER (10 * NS_PER_MS)
+#define PROBE_AFTER_EACH (200 * NS_PER_US) /* a probe writes to every peer: this limits its share of the time */
 
 #define OWNER(slot_) ((struct bus_conn *)((char *)(slot_)-offsetof(struct bus_conn, slot)))
 
@@ -173,7 +174,7 @@ bool bus_listener_pump(struct bus_listener *listener) {
   uint32_t value;
   while (!listener->gone && bus_monitor_next(&listener->monitor, &value)) {
     if (!loop_timer_is_set(&listener->probe))
-      loop_timer_in(listener->bus->loop, &listener->probe, PROBE_AFTER);
+      loop_timer_in(listener->bus->loop, &listener->probe, PROBE_AFTER + (int64_t)listener->peers.count * PROBE_AFTER_EACH);
   }
   return worked;
 }

@@ -95,20 +95,19 @@ static void add_cluster(Node__DesiredState *state, const Model__ClusterSpec *clu
 
 /* Adds the next part of the full state. */
 static void add_part(Node__DesiredState *state, const struct api_desired *d, const struct api_cache *cache) {
-  const struct api_smap *map = &cache->tables[API_INSTANCES];
-  size_t count, size = 0;
-  const struct api_smap_entry *all = api_cache_all(cache, API_INSTANCES, &count);
-  size_t i = d->part ? api_smap_lower(map, d->after) : 0;
-  if (d->part && i < count && strcmp(all[i].key, d->after) == 0)
+  size_t size = 0;
+  const struct api_smap *found = api_cache_with(cache, API_INSTANCES, d->node);
+  size_t i = d->part ? api_smap_lower(found, d->after) : 0;
+  if (d->part && i < found->count && strcmp(found->list[i].key, d->after) == 0)
     i++;
-  state->assigned = xcalloc(count - i + 1, sizeof(Node__Assignment *));
+  state->assigned = xcalloc(found->count - i + 1, sizeof(Node__Assignment *));
   PB_SET(state, part, d->part);
-  for (; i < count && size < API_DESIRED_BYTES; i++) {
-    const Model__Instance *instance = API_MSG(&all[i], Model__Instance);
-    if (strcmp(PB_STR(instance->node), d->node) == 0)
-      add_assignment(state, cache, instance, &size);
+  for (; i < found->count && size < API_DESIRED_BYTES; i++) {
+    const Model__Instance *instance = API_MSG(&found->list[i], Model__Instance);
+
+    add_assignment(state, cache, instance, &size);
   }
-  PB_SET(state, more, i < count);
+  PB_SET(state, more, i < found->count);
 }
 
 static void add_changes(Node__DesiredState *state, const struct api_desired *d, const struct api_cache *cache) {

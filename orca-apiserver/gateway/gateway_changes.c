@@ -154,12 +154,10 @@ static void follow_suspicion(struct gateway *g, const Model__NodeStatus *old, co
   gw_suspects_recheck(&g->suspects, PB_STR(now->name)); /* this master may reach what another one does not */
   if (PB_GET(now, suspected, false) == (old && PB_GET(old, suspected, false)))
     return;
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(&g->api->cache, API_INSTANCES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Instance *instance = API_MSG(&all[i], Model__Instance);
-    if (strcmp(PB_STR(instance->node), PB_STR(now->name)) == 0)
-      mark_service(g, PB_STR(instance->project), PB_STR(instance->service));
+  const struct api_smap *found = api_cache_with(&g->api->cache, API_INSTANCES, PB_STR(now->name));
+  for (size_t i = 0; i < found->count; i++) {
+    const Model__Instance *instance = API_MSG(&found->list[i], Model__Instance);
+    mark_service(g, PB_STR(instance->project), PB_STR(instance->service));
   }
 }
 

@@ -51,12 +51,9 @@ static void file_done(void *arg, const Store__Reply *reply, const struct err *er
 }
 
 bool gw_file_is_of(const struct api_cache *cache, const char *node, const char *sha256) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_INSTANCES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Instance *one = API_MSG(&all[i], Model__Instance);
-    if (strcmp(PB_STR(one->node), node) != 0)
-      continue;
+  const struct api_smap *found = api_cache_with(cache, API_INSTANCES, node);
+  for (size_t i = 0; i < found->count; i++) {
+    const Model__Instance *one = API_MSG(&found->list[i], Model__Instance);
     const Model__Revision *revision = api_cache_revision(cache, PB_STR(one->project), PB_STR(one->service), one->revision);
     if (revision && revision->spec && spec_mounts_file(revision->spec, sha256))
       return true;

@@ -11,6 +11,7 @@
 #include "orca-apiserver/gateway/node_links.h"
 #include "orca-apiserver/rest/api.h"
 
+#define LINKS_AT_ONCE 1000u /* in one transaction */
 #define RETRY (200 * NS_PER_MS)
 
 void gw_links_changed(struct gw_links *l, const char *node) {
@@ -130,9 +131,11 @@ void gw_links_end_round(struct gw_links *l) {
   struct storec_txn *txn = storec_txn_new();
   if (!txn)
     return;
-  for (size_t i = 0; i < l->changed.count; i++)
-    write_link(l, txn, l->changed.list[i].key);
-  api_smap_clear(&l->changed, NULL);
+  while (l->changed.count && storec_txn_ops(txn) < LINKS_AT_ONCE) {
+    const char *node = l->changed.list[l->changed.count - 1].key;
+    write_link(l, txn, node);
+    api_smap_take(&l->changed, node);
+  }
   if (!storec_txn_ops(txn)) {
     storec_txn_free(txn);
     return;

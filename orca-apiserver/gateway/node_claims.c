@@ -53,11 +53,10 @@ static bool is_private(const struct cidr *address) {
 }
 
 static bool is_another_nodes(const struct api_cache *cache, const char *node, const char *address) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_NODES, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__Node *other = API_MSG(&all[i], Model__Node);
-    if (strcmp(PB_STR(other->address), address) == 0 && strcmp(PB_STR(other->name), node) != 0)
+  const struct api_smap *found = api_cache_with(cache, API_NODES, address);
+  for (size_t i = 0; i < found->count; i++) {
+    const Model__Node *other = API_MSG(&found->list[i], Model__Node);
+    if (strcmp(PB_STR(other->name), node) != 0)
       return true;
   }
   return false;

@@ -304,17 +304,16 @@ static bool is_reported(const Node__StatusReport *report, const Model__InstanceS
 
 /* Removes the status of instances that a full report no longer contains, except those that should run on the node: its agent will create them. */
 static void sweep(struct api_report_batch *r, const char *node, const Node__StatusReport *report) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(r->cache, API_INSTANCE_STATUS, &count);
-  for (size_t i = 0; i < count; i++) {
-    const Model__InstanceStatus *status = API_MSG(&all[i], Model__InstanceStatus);
-    if (strcmp(PB_STR(status->node), node) != 0 || is_reported(report, status))
+  const struct api_smap *found = api_cache_with(r->cache, API_INSTANCE_STATUS, node);
+  for (size_t i = 0; i < found->count; i++) {
+    const Model__InstanceStatus *status = API_MSG(&found->list[i], Model__InstanceStatus);
+    if (is_reported(report, status))
       continue;
     const Model__Instance *instance = api_cache_instance(r->cache, PB_STR(status->project), PB_STR(status->service), status->number);
     bool wanted = instance && instance->desired != MODEL__DESIRED__DESIRED_STOP && instance->epoch == status->epoch &&
                   strcmp(PB_STR(instance->node), node) == 0;
     if (!wanted)
-      delete_key(r, API_INSTANCE_STATUS, all[i].key);
+      delete_key(r, API_INSTANCE_STATUS, found->list[i].key);
   }
 }
 

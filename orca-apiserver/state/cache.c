@@ -42,9 +42,45 @@ static void object_free(void *value) {
   free(object);
 }
 
+/* NULL: this kind has no index. */
+static const char *indexed_text(int kind, const struct api_object *object) {
+  const void *msg = object ? object->msg : NULL;
+  if (msg && kind == API_INSTANCES)
+    return PB_STR(((const Model__Instance *)msg)->node);
+  if (msg && kind == API_INSTANCE_STATUS)
+    return PB_STR(((const Model__InstanceStatus *)msg)->node);
+  return msg && kind == API_NODES ? PB_STR(((const Model__Node *)msg)->address) : NULL;
+}
+
+static void part_free(void *part) {
+  api_smap_clear(part, NULL);
+  free(part);
+}
+
+static void update_index(struct api_cache *cache, int kind, const char *key, const struct api_object *old, struct api_object *now) {
+  struct api_smap *index = &cache->indexes[kind];
+  const char *before = indexed_text(kind, old), *after = indexed_text(kind, now);
+  if (after)
+    *api_smap_slot(api_smap_record(index, after, sizeof *index), key) = now;
+  if (!before || (after && strcmp(before, after) == 0))
+    return;
+  struct api_smap *part = api_smap_get(index, before);
+  api_smap_take(part, key);
+  if (!part->count)
+    part_free(api_smap_take(index, before));
+}
+
+const struct api_smap *api_cache_with(const struct api_cache *cache, enum api_kind kind, const char *text) {
+  static const struct api_smap none;
+  const struct api_smap *part = api_smap_get(&cache->indexes[kind], text);
+  return part ? part : &none;
+}
+
 void api_cache_fini(struct api_cache *cache) {
-  for (int i = 0; i < API_KIND_COUNT; i++)
+  for (int i = 0; i < API_KIND_COUNT; i++) {
     api_smap_clear(&cache->tables[i], object_free);
+    api_smap_clear(&cache->indexes[i], part_free);
+  }
 }
 
 static struct api_object *object_new(int kind, const uint8_t *value, size_t len, uint64_t mod, struct err *err) {
@@ -74,6 +110,7 @@ int api_cache_put(struct api_cache *cache, const char *key, const uint8_t *value
   void **slot = api_smap_slot(&cache->tables[kind], key);
   struct api_object *old = *slot;
   *slot = object;
+  update_index(cache, kind, key, old, object);
   if (mod > cache->latest)
     cache->latest = mod;
   if (cache->ops && cache->ops->changed)
@@ -95,6 +132,7 @@ void api_cache_del(struct api_cache *cache, const char *key) {
   struct api_object *old = kind < 0 ? NULL : api_smap_take(&cache->tables[kind], key);
   if (!old)
     return;
+  update_index(cache, kind, key, old, NULL);
   if (cache->ops && cache->ops->changed)
     cache->ops->changed(cache->arg, (enum api_kind)kind, key, old->msg, NULL);
   object_free(old);

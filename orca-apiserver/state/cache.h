@@ -73,11 +73,12 @@ struct api_cache_ops {
   void (*changed)(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now);
 };
 struct api_cache {
-  struct api_smap tables[API_KIND_COUNT]; /* key → struct api_object */
-  uint64_t revision;                      /* the cache contains all changes up to this revision */
-  uint64_t latest;                        /* the revision of the newest change: `revision`, or greater while the changes of one are made */
-  uint64_t refused;                       /* values that could not be decoded */
-  const struct api_cache_ops *ops;        /* may be NULL */
+  struct api_smap tables[API_KIND_COUNT];  /* key → struct api_object */
+  struct api_smap indexes[API_KIND_COUNT]; /* text → a struct api_smap like the table: see api_cache_with() */
+  uint64_t revision;                       /* the cache contains all changes up to this revision */
+  uint64_t latest;                         /* the revision of the newest change: `revision`, or greater while the changes of one are made */
+  uint64_t refused;                        /* values that could not be decoded */
+  const struct api_cache_ops *ops;         /* may be NULL */
   void *arg;
 };
 
@@ -110,6 +111,8 @@ const struct api_smap_entry *api_cache_of_service(const struct api_cache *cache,
 /* The same, to walk several kinds at once; the key after the prefix is the number in ten digits. */
 struct api_smap_walk api_cache_walk(const struct api_cache *cache, enum api_kind kind, const char *project, const char *name);
 const struct api_smap_entry *api_cache_all(const struct api_cache *cache, enum api_kind kind, size_t *count);
+/* The part of a table with the instances or their statuses on this node, or with the nodes that have this address. Never NULL. */
+const struct api_smap *api_cache_with(const struct api_cache *cache, enum api_kind kind, const char *text);
 #define API_MSG(entry, type) ((const type *)(const void *)((const struct api_object *)(entry)->value)->msg)
 
 #endif

@@ -28,12 +28,11 @@ static void node_reason(const Model__NodeStatus *status, char out[256]) {
 }
 
 size_t api_instances_on(const struct api_request *r, const char *node) {
-  const struct api_cache *cache = &r->api->cache;
+  const struct api_smap *found = api_cache_with(&r->api->cache, API_INSTANCES, node);
   size_t on = 0;
-  struct api_records all = api_records(cache, API_INSTANCES);
-  bool limited = api_auth_is_limited(cache, &r->who);
-  for (const Model__Instance *instance; (instance = api_next(&all));)
-    on += strcmp(PB_STR(instance->node), node) == 0 && (!limited || api_auth_sees(cache, &r->who, PB_STR(instance->project)));
+  bool limited = api_auth_is_limited(&r->api->cache, &r->who);
+  for (size_t i = 0; i < found->count; i++)
+    on += !limited || api_auth_sees(&r->api->cache, &r->who, PB_STR(API_MSG(&found->list[i], Model__Instance)->project));
   return on;
 }
 
