@@ -138,6 +138,7 @@ static void on_ack(struct swim *s, struct swim_member *sender, const struct swim
   if (ack->seq == s->probe.seq && s->probe.target == (ack->target ? ack->target : sender->id)) {
     s->probe.target = 0;
     s->strain -= s->strain > 0;
+    s->probe.end = now - age + SWIM_PERIOD * (1 + s->strain); /* a slow member does not delay the probes of the others */
   }
   if (ack->target || age > ROUND_TRIP_MAX || (sender->answered && now - age <= sender->acked_ping)) /* the last: a replay */
     return;
@@ -202,7 +203,7 @@ static void start_probe(struct swim *s, int64_t now, const struct swim_actions *
   s->probe.target = m->answered && m->state != SWIM_FAILED ? m->id : 0; /* of the others no answer is expected */
   s->probe.seq = seq_at(s, now);
   s->probe.ask_at = now + ack_wait(m) * (1 + s->strain);
-  s->probe.end = now + period(m) * (1 + s->strain);
+  s->probe.end = now + (s->probe.target ? period(m) : SWIM_PERIOD) * (1 + s->strain);
   s->probe.helpers = s->probe.nacks = 0;
   send_to(s, m, (struct swim_message){.kind = GOSSIP__KIND__PING, .seq = s->probe.seq}, actions);
 }

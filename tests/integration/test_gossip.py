@@ -1,7 +1,4 @@
 """Agents watch each other: a machine that falls silent gets no more requests before its lease has ended."""
-import contextlib
-import os
-import signal
 import socket
 import time
 
@@ -29,19 +26,6 @@ min_ready = "100ms"
 """
 
 
-@contextlib.contextmanager
-def frozen(node, *daemons):
-    """Their connections stay open, as those of a machine without power do."""
-    pids = [int((node.run / f"run/{d}.pid").read_text()) for d in daemons]
-    for pid in pids:
-        os.kill(pid, signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        for pid in pids:
-            os.kill(pid, signal.SIGCONT)
-
-
 def suspected(c):
     return [(n["name"], n["state"]) for n in c.api("GET", "/api/v1/nodes").json()["nodes"] if n.get("suspected")]
 
@@ -58,7 +42,7 @@ def test_a_silent_machine_leaves_the_routes_and_nothing_moves():
         c.deploy("shop", WEB)
         wait_for(lambda: answering(c) == 3, message="all instances get requests")
         before = {x["Id"] for x in c.running("shop/web")}
-        with frozen(n3, "agent", "proxy"):
+        with n3.frozen("agent", "proxy"):
             wait_for(lambda: suspected(c) == [("n3", "ready")], message="n3 is suspected")
             wait_for(lambda: answering(c) == 2, message="n3 gets no requests")
             assert c.get("only.test").status == 200  # there is no other instance
@@ -70,7 +54,7 @@ def test_a_silent_machine_leaves_the_routes_and_nothing_moves():
         assert before < {x["Id"] for x in c.running("shop/web")}
 
         # The master does not take the agents' word while the node's proxy answers.
-        with frozen(n2, "agent"):
+        with n2.frozen("agent"):
             wait_for(lambda: any("an agent does not answer" in line and "n2" in line for line in c.log("agent").splitlines()), message="gossip finds it")
             time.sleep(0.6)
             assert not suspected(c)

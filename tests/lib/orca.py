@@ -121,6 +121,18 @@ class Worker:
         if mine:
             docker("kill", *mine, check=False)
 
+    @contextlib.contextmanager
+    def frozen(self, *daemons):
+        """Their connections stay open, as those of a machine without power do."""
+        pids = [int((self.run / f"run/{d}.pid").read_text()) for d in daemons]
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            for pid in pids:
+                os.kill(pid, signal.SIGCONT)
+
     def stop(self):
         if self.supervisor:
             self.supervisor.terminate()

@@ -51,7 +51,7 @@ static const char *run_history(void) {
   net.nodes[0].firewalled = true;
   net_run(5000);
   net.nodes[0].firewalled = false;
-  net_run(WARM_UP * slower);
+  net_run(WARM_UP * (far ? 2 : 1));
   if (net.false_alarms || !is_at_rest())
     return "a closed port or a long distance was taken for a failure";
   net.nodes[0].cut_from = net.count > 2 && !far ? &net.nodes[1] : NULL;
@@ -66,7 +66,7 @@ static const char *run_history(void) {
   if (!dead->reported_at || net.false_alarms)
     return "a dead node was not found, or a live one was";
   run_faults();
-  net_run(60000 * slower);
+  net_run(60000);
   return is_at_rest() ? NULL : "the group did not come to rest after the faults";
 }
 
