@@ -254,6 +254,7 @@ int control_connect(struct control *c, struct err *err) {
     return 0;
   if (!(c->link.bus = daemon_bus(c->daemon, err)) || !(c->link.masters = master_links_open(c->daemon, c->link.bus, "proxy", &ops, c, err)))
     return -1;
+  bus_accept_long_heartbeat(c->link.bus, true);
   control_stats_start(c);
   return 0;
 }

@@ -29,6 +29,7 @@
 #define BUS_MAX_MESSAGE ((size_t)8 << 20) /* bytes of one body */
 #define BUS_MAX_QUEUED ((size_t)64 << 20) /* bytes queued for one peer */
 #define BUS_STREAM_CREDIT 64u             /* items in flight unless the caller says otherwise */
+#define BUS_HEARTBEAT_MAX_MS 10000u       /* of an offer */
 #define BUS_KEY_LEN 40                    /* Z85 text of a CURVE key, without NUL */
 
 struct bus;
@@ -54,6 +55,8 @@ struct bus_config {
 };
 struct bus *bus_new(struct loop *loop, const struct bus_config *config, struct err *err);
 void bus_free(struct bus *bus); /* fails open calls and closes all connections; does not call `up` any more */
+/* Whether connectors use the longer heartbeat that a listener offers. Without this they notice its loss after three of their own. */
+void bus_accept_long_heartbeat(struct bus *bus, bool accept);
 
 struct bus_counters {
   uint64_t sent, received, refused_malformed, refused_too_large, refused_unauthorized, cut_slow, reconnects;
@@ -82,6 +85,8 @@ struct bus_listener *bus_listen(struct bus *bus, const char *endpoint, bus_allow
                                 struct err *err);
 const char *bus_listener_endpoint(const struct bus_listener *listener);
 void bus_listener_recheck(struct bus_listener *listener);
+/* For listeners with thousands of peers: from its next ping on, a peer may be silent for three times this interval. */
+void bus_listener_offer_heartbeat(struct bus_listener *listener, uint32_t ms);
 void bus_listener_free(struct bus_listener *listener);
 
 struct bus_address {

@@ -39,9 +39,9 @@ static void send_ping(struct bus_conn *conn) {
 static void on_tick(void *arg) {
   struct bus_conn *conn = arg;
   struct bus *bus = conn->bus;
-  int64_t now = loop_now(bus->loop), almost = bus->heartbeat - bus->heartbeat / 8;
+  int64_t now = loop_now(bus->loop), almost = bus_conn_heartbeat(conn) - bus->heartbeat / 8;
   if (bus_conn_silent(conn)) {
-    bus_conn_break(conn, ERR_UNAVAILABLE, "silent for %lld ms", (long long)(BUS_SILENT * bus->heartbeat / NS_PER_MS));
+    bus_conn_break(conn, ERR_UNAVAILABLE, "silent for %lld ms", (long long)(BUS_SILENT * bus_conn_heartbeat(conn) / NS_PER_MS));
     return;
   }
   /* Send pings also while calls are open: a slow answer must not look like a silent peer. */
@@ -80,7 +80,7 @@ static void start(struct bus_conn *conn) {
       configure(conn, &conn->addresses[conn->address_at], &err) < 0)
     bus_conn_break(conn, err.code, "%s", err.msg);
   else
-    loop_timer_in(bus->loop, &conn->retry, BUS_SILENT * bus->heartbeat);
+    loop_timer_in(bus->loop, &conn->retry, BUS_SILENT * bus_conn_heartbeat(conn));
 }
 
 static void on_retry(void *arg) {
@@ -186,10 +186,19 @@ void bus_connector_lost(struct bus_conn *conn) {
     conn->backoff = BACKOFF_MAX;
   int64_t delay =
       conn->backoff + (int64_t)(bus_random() % (uint64_t)(conn->backoff / 4)); /* randomized, so that many nodes do not reconnect at the same time */
+  if (bus_conn_heartbeat(conn) > bus->heartbeat)                               /* thousands of handshakes at once would all time out */
+    delay += (int64_t)(bus_random() % (uint64_t)bus_conn_heartbeat(conn));
   loop_timer_in(bus->loop, &conn->retry, delay);
 }
 
 /* ---- the connector itself ---- */
+
+void bus_accept_long_heartbeat(struct bus *bus, bool accept) {
+  for (struct bus_conn *c = bus->connectors; c && !accept; c = c->next)
+    if (bus_conn_heartbeat(c) > bus->heartbeat) /* the shorter limit counts from now */
+      c->last_received = loop_now(bus->loop);
+  bus->accepts_long_heartbeat = accept;
+}
 
 static bool key_is_valid(const char *key) {
   uint8_t raw[32];

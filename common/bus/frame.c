@@ -59,6 +59,7 @@ int bus_frame_decode(const uint8_t *data, size_t len, size_t body_len, struct bu
       .session = PB_GET(h, session, 0),
       .deadline_ms = PB_GET(h, deadline_ms, 0),
       .credit = PB_GET(h, credit, 0),
+      .heartbeat_ms = PB_GET(h, heartbeat_ms, 0),
   };
   if (frame.version == 0)
     rc = err_set(err, ERR_INVALID, "frame without a version");
@@ -87,6 +88,8 @@ size_t bus_frame_encode(const struct bus_frame *frame, uint8_t out[FRAME_MAX]) {
     PB_SET(&h, session, frame->session);
   if (frame->deadline_ms)
     PB_SET(&h, deadline_ms, frame->deadline_ms);
+  if (frame->heartbeat_ms)
+    PB_SET(&h, heartbeat_ms, frame->heartbeat_ms);
   if (frame->credit)
     PB_SET(&h, credit, frame->credit);
   if (frame->kind == BUS__KIND__ERROR) {

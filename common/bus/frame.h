@@ -17,7 +17,7 @@ struct bus_frame {
   uint32_t version;
   Bus__Kind kind;
   uint64_t id, session;
-  uint32_t deadline_ms, credit;
+  uint32_t deadline_ms, credit, heartbeat_ms;
   struct err error; /* of ERROR */
 };
 

@@ -102,6 +102,7 @@ struct bus_conn {
   char who[64], key[BUS_KEY_LEN + 1];
   uint64_t tag;
   uint64_t session, peer_session; /* random per connection */
+  uint32_t offered_ms;            /* the heartbeat in the last PONG; a connector keeps it while it reconnects */
   bool up, gone;
   int64_t last_sent, last_received, last_report;
   struct loop_timer tick;
@@ -135,6 +136,7 @@ struct bus_listener {
   struct bus_table peers;
   struct bus_conn *conns;
   struct loop_timer probe; /* a connection has ended: find out whose */
+  uint32_t offered_ms;
   bool gone;
   int64_t last_report;
 };
@@ -152,6 +154,7 @@ struct bus {
   struct loop *loop;
   struct bus_key_pair keys;
   int64_t heartbeat;
+  bool accepts_long_heartbeat;
   void (*report)(void *arg, const char *peer, const char *what);
   void *report_arg;
   struct bus_counters counters;
@@ -203,6 +206,7 @@ void bus_conn_fail_orphans(struct bus_conn *conn, const struct err *why);
 bool bus_conn_flush(struct bus_conn *conn); /* true: the queue is empty */
 void bus_call_fail(struct bus_call *call, const struct err *why);
 bool bus_calls_deliver_resumed(struct bus *bus);
+int64_t bus_conn_heartbeat(const struct bus_conn *conn);
 bool bus_conn_silent(struct bus_conn *conn); /* asked at its tick */
 
 /* zap.c */

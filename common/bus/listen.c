@@ -61,9 +61,9 @@ static void on_tick(void *arg) {
   struct bus_conn *conn = arg;
   struct bus *bus = conn->bus;
   if (bus_conn_silent(conn))
-    bus_conn_break(conn, ERR_UNAVAILABLE, "silent for %lld ms", (long long)(BUS_SILENT * bus->heartbeat / NS_PER_MS));
+    bus_conn_break(conn, ERR_UNAVAILABLE, "silent for %lld ms", (long long)(BUS_SILENT * bus_conn_heartbeat(conn) / NS_PER_MS));
   else
-    loop_timer_at(bus->loop, &conn->tick, conn->last_received + BUS_SILENT * bus->heartbeat + 1);
+    loop_timer_at(bus->loop, &conn->tick, conn->last_received + BUS_SILENT * bus_conn_heartbeat(conn) + 1);
 }
 
 static struct bus_conn *new_peer(struct bus_listener *listener, uint64_t routing, const char *key, const uint8_t *header, size_t len,
@@ -109,7 +109,7 @@ static struct bus_conn *new_peer(struct bus_listener *listener, uint64_t routing
   conn->transmit = transmit;
   snprintf(conn->key, sizeof conn->key, "%s", key);
   conn->tick = (struct loop_timer){.cb = on_tick, .arg = conn};
-  loop_timer_in(bus->loop, &conn->tick, BUS_SILENT * bus->heartbeat + 1);
+  loop_timer_in(bus->loop, &conn->tick, BUS_SILENT * bus_conn_heartbeat(conn) + 1);
   bus_table_add(&listener->peers, &conn->slot, routing);
   conn->next = listener->conns;
   if (conn->next)
@@ -153,7 +153,7 @@ static void on_message(struct bus_listener *listener, zmq_msg_t *parts, unsigned
 static void on_probe(void *arg) {
   struct bus_listener *listener = arg;
   for (struct bus_conn *conn = listener->conns; conn; conn = conn->next) {
-    struct bus_frame frame = {.kind = BUS__KIND__PONG, .session = conn->session};
+    struct bus_frame frame = {.kind = BUS__KIND__PONG, .session = conn->session, .heartbeat_ms = conn->offered_ms};
     if (!conn->queue)
       bus_conn_send(conn, &frame, NULL);
   }
@@ -270,6 +270,10 @@ struct bus_listener *bus_listen(struct bus *bus, const char *endpoint, bus_allow
 
 const char *bus_listener_endpoint(const struct bus_listener *listener) {
   return listener->endpoint;
+}
+
+void bus_listener_offer_heartbeat(struct bus_listener *listener, uint32_t ms) {
+  listener->offered_ms = ms;
 }
 
 void bus_listener_recheck(struct bus_listener *listener) {

@@ -561,8 +561,9 @@ static void on_session(struct bus_conn *conn, const struct bus_frame *frame) {
     return;
   }
   conn->peer_session = frame->session;
+  conn->offered_ms = conn->listener ? conn->listener->offered_ms : frame->heartbeat_ms;
   if (frame->kind == BUS__KIND__PING) {
-    struct bus_frame pong = {.kind = BUS__KIND__PONG, .session = conn->session};
+    struct bus_frame pong = {.kind = BUS__KIND__PONG, .session = conn->session, .heartbeat_ms = conn->offered_ms};
     bus_conn_send(conn, &pong, NULL);
   }
   if (!conn->up && !conn->broken) {
@@ -693,10 +694,15 @@ void bus_conn_defer_free(struct bus_conn *conn) {
   bus_defer_free(bus, &conn->deferred_free);
 }
 
+int64_t bus_conn_heartbeat(const struct bus_conn *conn) {
+  int64_t offered = (conn->offered_ms < BUS_HEARTBEAT_MAX_MS ? conn->offered_ms : BUS_HEARTBEAT_MAX_MS) * NS_PER_MS;
+  return offered > conn->bus->heartbeat && (conn->listener || conn->bus->accepts_long_heartbeat) ? offered : conn->bus->heartbeat;
+}
+
 /* A process that was itself stopped for a while (SIGSTOP, a suspended machine, a long callback) finds its own tick late, and must
  * not take its own sleep for the peer's silence. */
 bool bus_conn_silent(struct bus_conn *conn) {
-  int64_t now = loop_now(conn->bus->loop), beat = conn->bus->heartbeat, limit = BUS_SILENT * beat;
+  int64_t now = loop_now(conn->bus->loop), beat = bus_conn_heartbeat(conn), limit = BUS_SILENT * beat;
   if (now - conn->tick.at > beat && now - conn->last_received > limit - beat)
     conn->last_received = now - (limit - beat);
   return now - conn->last_received > limit;

@@ -96,6 +96,14 @@ static void follow_masters(struct gateway *g, const Node__Masters *masters) {
   master_links_follow(g->masters, &list);
 }
 
+/* An instance with on_partition = "stop" has to end before the masters replace it, so its agent must notice their loss at the usual time. */
+static void choose_heartbeat(const struct agent *a) {
+  bool must_stop = !a->core.have_desired;
+  for (size_t i = 0; i < a->core.count; i++)
+    must_stop |= agent_instance_stops_on_partition(a->core.instances[i]);
+  bus_accept_long_heartbeat(a->bus, !must_stop);
+}
+
 static void on_desired(struct gateway *g, Node__DesiredState *d) {
   struct agent_event ev = {.kind = AGENT_EV_DESIRED, .desired = d};
   if (!is_in_order(g, d)) {
@@ -111,6 +119,7 @@ static void on_desired(struct gateway *g, Node__DesiredState *d) {
     gossip_follow(g->a->gossip, d->gossip);
   network_desired(g->a->network, d);
   agent_event(g->a, &ev);
+  choose_heartbeat(g->a);
   if (d->cluster) {
     log_follow_level(PB_STR(d->cluster->log_level));
     forwarder_changed(g->a->forwarder);

@@ -1,4 +1,4 @@
-"""Masters with thousands of nodes: tests/bench/hollow.c plays the agents. NODES of the environment, 1,000 without it."""
+"""Masters with thousands of nodes: tests/bench/hollow.c plays the agents. NODES of the environment, 5,000 without it."""
 import http.client
 import json
 import os
@@ -9,10 +9,10 @@ import time
 from figures import pss_bytes, run_seconds, table
 from orca import APP, ROOT, Cluster, wait_for
 
-NODES = int(os.environ.get("NODES", "1000"))
+NODES = int(os.environ.get("NODES", "5000"))
 REPLICAS, SERVICES = 10000, 4000
 EACH = 100  # a process looks at all of its connections at each event
-IDLE_SECONDS = 20
+IDLE_SECONDS = 30
 MASTER = ("store", "apiserver", "scheduler")
 SERVICE = f"""
 [[service]]
@@ -43,6 +43,11 @@ def join_all(cluster, lines):
 
 def used(cluster):
     return {d: run_seconds(cluster.pid(d)) for d in MASTER}
+
+
+def agents(cluster: Cluster) -> int:
+    lines = cluster.api("GET", "/metrics", timeout=60).text.splitlines()
+    return sum(int(line.split()[-1]) for line in lines if line.startswith("orca_gateway_agents"))
 
 
 def main():
@@ -88,6 +93,11 @@ def main():
             stored = time.monotonic() - began
             wait_for(lambda: f"{SERVICES + 1} services, {SERVICES + REPLICAS} of {SERVICES + REPLICAS} instances" in c.ctl("status", timeout=60).stdout, 300, every=1, message="all services run")
             many = time.monotonic() - began
+            began = time.monotonic()
+            c.kill("apiserver")
+            time.sleep(1)
+            wait_for(lambda: agents(c) == NODES + 1, 120, every=1, message="all agents are back")
+            back, lost = time.monotonic() - began, NODES - ready()  # n1 is drained
         finally:
             for player in players:
                 player.kill()
@@ -97,5 +107,6 @@ def main():
     rows.append(["together", f"{sum(idle.values()):.1f}", f"{sum(memory.values()):.0f}", f"{sum(busy.values()):.1f}"])
     table(f"{NODES} nodes: joined in {joined:.0f} s, ready after {connected:.0f} s; {REPLICAS} instances ready in {took:.1f} s", ["one master", "idle, % of a core", "MB", "s of CPU to place"], rows)
     print(f"  {SERVICES} new services of one project: plan {plan:.1f} s, deploy stored after {stored:.1f} s, all ready after {many:.1f} s")
-    results[NODES] = {"plan_s": plan, "stored_s": stored, "many_s": many, "join_s": joined, "connect_s": connected, "idle_percent": idle, "pss_mb": memory, "deploy_s": took, "deploy_cpu_s": busy}
+    print(f"  the apiserver is killed: all agents are back after {back:.0f} s; {lost} nodes count as unreachable")
+    results[NODES] = {"back_s": back, "plan_s": plan, "stored_s": stored, "many_s": many, "join_s": joined, "connect_s": connected, "idle_percent": idle, "pss_mb": memory, "deploy_s": took, "deploy_cpu_s": busy}
     return results

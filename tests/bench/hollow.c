@@ -207,6 +207,7 @@ static void on_desired(struct node *n, const Node__DesiredState *d) {
     }
   }
   bool full = PB_GET(d, full, false) && !PB_GET(d, more, false);
+  bus_accept_long_heartbeat(n->bus, true);
   report(n, full, full ? 0 : before, gone, gone_count);
   free(gone);
   free(ids);

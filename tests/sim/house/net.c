@@ -417,6 +417,17 @@ const char *bus_listener_endpoint(const struct bus_listener *l) {
   return l->endpoint;
 }
 
+/* Simulated clusters are too small for a longer heartbeat. */
+void bus_listener_offer_heartbeat(struct bus_listener *l, uint32_t ms) {
+  (void)l;
+  (void)ms;
+}
+
+void bus_accept_long_heartbeat(struct bus *bus, bool accept) {
+  (void)bus;
+  (void)accept;
+}
+
 void bus_listener_recheck(struct bus_listener *l) {
   char who[64];
   uint64_t tag;

@@ -127,10 +127,38 @@ static void test_idle_stays_up(void **state) {
   stop_world(&w);
 }
 
+static void run_client_alone(struct world *w, int64_t ns) {
+  for (int64_t until = mono() + ns; mono() < until && !w->client.downs;)
+    assert_int_equal(loop_once(w->client.loop, NS_PER_MS, NULL), 0);
+}
+
+static void test_long_heartbeat(void **state) {
+  (void)state;
+  struct world w;
+  start_world(&w, endpoint_of(0), true);
+  bus_listener_offer_heartbeat(w.listener, BUS_HEARTBEAT_MAX_MS);
+  bus_accept_long_heartbeat(w.client.bus, true);
+  const struct bus_counters *counters = bus_counters(w.client.bus);
+  uint64_t before = counters->received;
+  RUN_UNTIL(&w, counters->received > before);
+  before = counters->sent;
+  run_for(&w, 5 * BEAT);
+  assert_int_equal(counters->sent, before);
+  assert_int_equal(w.client.downs + w.server.downs, 0);
+  /* A connector that needs the short one again stays connected, and notices a frozen listener soon. */
+  bus_accept_long_heartbeat(w.client.bus, false);
+  RUN_UNTIL(&w, counters->sent > before);
+  assert_int_equal(w.client.downs, 0);
+  run_client_alone(&w, 5 * NS_PER_SEC);
+  assert_int_equal(w.client.downs, 1);
+  stop_world(&w);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_restart),          cmocka_unit_test(test_two_addresses), cmocka_unit_test(test_unauthorized),
       cmocka_unit_test(test_wrong_server_key), cmocka_unit_test(test_frozen),        cmocka_unit_test(test_idle_stays_up),
+      cmocka_unit_test(test_long_heartbeat),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
