@@ -275,6 +275,14 @@ static int restore_to_etcd(struct sctl *ctl, const char *file, int fd, uint64_t 
   return rc;
 }
 
+int sctl_restore_keys(struct sctl *ctl, int fd, uint64_t size) {
+  struct sctl_trailer trailer = {0};
+  uint8_t cluster[32];
+  crypto_sha256(ctl->config.cluster_id, strlen(ctl->config.cluster_id), cluster);
+  memcpy(trailer.cluster, cluster, sizeof trailer.cluster);
+  return ctl->config.store_backend == STORE_ETCD ? restore_to_etcd(ctl, "the copy", fd, size) : restore_map(ctl, "the copy", fd, size, &trailer);
+}
+
 int sctl_restore(struct sctl *ctl, const char *file) {
   struct sctl_trailer trailer;
   struct err err;

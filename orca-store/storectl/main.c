@@ -30,6 +30,7 @@ static const struct verb {
      sctl_members, false},
     {"transfer", "[NAME]", "hand the leadership to another member", sctl_transfer, false},
     {"keys", "save FILE | load FILE", "all keys as a file; that file into an empty store, also into one with another backend", sctl_keys, false},
+    {"migrate", "NEW.toml", "copy the state to the backend that [store] of this other node.toml names: to etcd, or back", sctl_migrate, false},
     {"snapshot", "save FILE | restore FILE",
      "a consistent copy of the state; that copy as the state of this node's store, which must not run and have no state. With etcd it must run, and "
      "etcd "
@@ -162,10 +163,10 @@ int sctl_call(struct sctl *ctl, const Store__Call *call, sctl_show_fn *show) {
 
 /* ---------------------------------------------------------------- start */
 
-static int read_config(struct sctl *ctl, const char *file) {
+int sctl_read_config(const char *file, struct node_config *ret) {
   struct spec_faults faults = {0};
   struct err err;
-  int rc = node_config_read(file, &ctl->config, &faults, &err);
+  int rc = node_config_read(file, ret, &faults, &err);
   if (rc < 0) {
     struct buf text = BUF_INIT(1 << 16);
     for (size_t i = 0; i < faults.count; i++) {
@@ -336,7 +337,7 @@ int main(int argc, char **argv) {
   setenv("ZSYS_SIGHANDLER", "false", 1);
   if (verb->offline)
     return verb->run(&ctl);
-  if (read_config(&ctl, file) < 0)
+  if (sctl_read_config(file, &ctl.config) < 0)
     return 1;
   ctl.loop = loop_new(NULL, &err);
   if (!ctl.loop || connect_store(&ctl, &err) < 0)

@@ -54,7 +54,9 @@ int sctl_lease(struct sctl *ctl);
 int sctl_compact(struct sctl *ctl);
 int sctl_status(struct sctl *ctl);
 int sctl_snapshot(struct sctl *ctl);
-int sctl_restore(struct sctl *ctl, const char *file); /* what follows `snapshot` */
+int sctl_restore(struct sctl *ctl, const char *file);           /* what follows `snapshot` */
+int sctl_restore_keys(struct sctl *ctl, int fd, uint64_t size); /* what sctl_keys_save() wrote */
+int sctl_migrate(struct sctl *ctl);
 int sctl_keys(struct sctl *ctl);
 int sctl_verify(struct sctl *ctl);
 int sctl_bench(struct sctl *ctl);
@@ -74,7 +76,8 @@ void sctl_print_bytes(FILE *to, const ProtobufCBinaryData *b);
 void sctl_print_json_bytes(FILE *to, const ProtobufCBinaryData *b); /* a JSON string; of bytes that are not text, base16 behind "hex:" */
 /* Sets the key and, with --prefix, the end of its range. The caller frees both. */
 void sctl_key_range(struct sctl *ctl, const char *key, ProtobufCBinaryData *ret_key, ProtobufCBinaryData *ret_end);
-int sctl_number(const char *text, int base, uint64_t *ret); /* -1 when it is not one */
+int sctl_number(const char *text, int base, uint64_t *ret);      /* -1 when it is not one */
+int sctl_read_config(const char *file, struct node_config *ret); /* prints its faults, -1 */
 int sctl_read_stdin(struct buf *to);
 
 #endif
