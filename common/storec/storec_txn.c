@@ -5,10 +5,13 @@
 #include "common/bus/pb.h"
 #include "common/storec/storec_int.h"
 
+#define FEW_OPS 16
+#define FILTER_BYTES 16384
+
 struct storec_txn {
   Store__TxnRequest *request;
   size_t size_compare, size_success;
-  uint8_t seen[8192]; /* a Bloom filter of the keys of its operations, so that few new keys need a search */
+  uint8_t *filter; /* a Bloom filter of the keys that were added after the first FEW_OPS, so that few new keys need a long search */
 };
 
 struct storec_txn *storec_txn_new(void) {
@@ -22,6 +25,7 @@ void storec_txn_free(struct storec_txn *txn) {
   if (!txn)
     return;
   store__txn_request__free_unpacked(txn->request, NULL);
+  free(txn->filter);
   free(txn);
 }
 
@@ -60,15 +64,25 @@ static bool same_key(const Store__Op *op, const char *key, size_t len) {
   return k && k->len == len && memcmp(k->data, key, len) == 0;
 }
 
+/* Returns how many of the first operations may have this key already. */
+static size_t note_key(struct storec_txn *txn, const char *key, size_t len) {
+  size_t count = txn->request->n_success;
+  if (count < FEW_OPS)
+    return count;
+  if (!txn->filter)
+    txn->filter = xcalloc(FILTER_BYTES, 1);
+  uint32_t hash = storec_hash(key, len);
+  uint8_t *byte = &txn->filter[(hash >> 6) % FILTER_BYTES], bits = (uint8_t)(1u << (hash & 7) | 1u << (hash >> 3 & 7));
+  bool seen = (*byte & bits) == bits;
+  *byte |= bits;
+  return seen ? count : FEW_OPS;
+}
+
 /* A new operation at the end; an earlier one on the same key gives way. */
 static Store__Op *add_op(struct storec_txn *txn, const char *key) {
   Store__TxnRequest *r = txn->request;
   size_t len = strlen(key);
-  uint32_t hash = storec_hash(key, len);
-  uint8_t *seen = &txn->seen[(hash >> 6) % sizeof txn->seen], bits = (uint8_t)(1u << (hash & 7) | 1u << (hash >> 3 & 7));
-  bool maybe_seen = (*seen & bits) == bits;
-  *seen |= bits;
-  for (size_t i = 0; maybe_seen && i < r->n_success; i++)
+  for (size_t i = 0, count = note_key(txn, key, len); i < count; i++)
     if (same_key(r->success[i], key, len)) {
       store__op__free_unpacked(r->success[i], NULL);
       memmove(r->success + i, r->success + i + 1, (r->n_success - i - 1) * sizeof(Store__Op *));
@@ -151,6 +165,7 @@ void storec_commit(struct storec *c, struct storec_txn *txn, int64_t timeout_ns,
   Store__Call *call = storec_new_call();
   call->body_case = STORE__CALL__BODY_TXN;
   call->txn = txn->request;
+  free(txn->filter);
   free(txn);
   storec_op_new(c, call, timeout_ns, committed, commit);
 }

@@ -478,8 +478,24 @@ static void test_snapshots(void **state) {
   assert_true(put(r, "/s/0", "again").succeeded);
 }
 
+static void test_a_large_txn_changes_each_key_once(void **state) {
+  (void)state;
+  struct storec_txn *txn = storec_txn_new();
+  for (int i = 0; i < 3000; i++) {
+    char key[16];
+    snprintf(key, sizeof key, "/%d", (i < 1000 ? i : i * 7) % 1000);
+    if (i % 3)
+      storec_put(txn, key, "", 0, 0);
+    else
+      storec_delete(txn, key);
+  }
+  assert_int_equal(storec_txn_ops(txn), 1000);
+  storec_txn_free(txn);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test(test_a_large_txn_changes_each_key_once),
       cmocka_unit_test_setup_teardown(test_txn, setup, teardown),
       cmocka_unit_test_setup_teardown(test_mirror, setup, teardown),
       cmocka_unit_test_setup_teardown(test_mirror_after_compaction, setup, teardown),
