@@ -14,6 +14,11 @@ static inline const char *json_text(const json_t *object, const char *key) {
   return text ? text : "";
 }
 
+/* A string's own text. */
+static inline const char *json_as_text(const json_t *string) {
+  return json_is_string(string) ? json_string_value(string) : "";
+}
+
 static inline json_int_t json_int(const json_t *object, const char *key) {
   return json_integer_value(json_object_get(object, key));
 }
@@ -32,5 +37,10 @@ static inline json_t *json_strings(char *const *list, size_t count) {
     }
   return array;
 }
+
+/* Like json_array_foreach(), but declares the item itself. The outer loop runs once, to declare the index. */
+#define json_each(item, array)                                                                                                                       \
+  for (size_t item##_at = 0, item##_once = 1; item##_once; item##_once = 0)                                                                          \
+    for (json_t * item; (item = json_array_get(array, item##_at)); item##_at++)
 
 #endif

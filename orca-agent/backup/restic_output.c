@@ -29,9 +29,7 @@ static void add_kept(struct restic_output *out, const json_t *snapshot) {
 
 /* The answer of `forget`: a group for each host. */
 static void read_groups(struct restic_output *out, const json_t *groups) {
-  size_t i, k;
-  json_t *group, *snapshot;
-  json_array_foreach(groups, i, group) json_array_foreach(json_object_get(group, "keep"), k, snapshot) add_kept(out, snapshot);
+  json_each(group, groups) json_each(snapshot, json_object_get(group, "keep")) add_kept(out, snapshot);
 }
 
 static void read_summary(struct restic_output *out, const json_t *line) {

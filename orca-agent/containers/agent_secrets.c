@@ -120,9 +120,8 @@ static int lay_files(struct agent *a, const char *container, const Model__Servic
       rc = fill_template(a, container, spec, n, values, &templates[count++], err);
   if (rc == 0)
     rc = secret_files_lay(&a->secret_files, container, spec, values, templates, count, err);
-  for (size_t n = 0; n < count; n++) {
+  for (size_t n = 0; n < count; n++)
     buf_wipe(&templates[n].text);
-  }
   free(templates);
   return rc;
 }

@@ -28,9 +28,7 @@ static void finish(struct check *c, enum err_code code, const char *why) {
 }
 
 static bool is_mounted(const json_t *mounts, const char *volume) {
-  size_t n;
-  const json_t *mount;
-  json_array_foreach(mounts, n, mount) {
+  json_each(mount, mounts) {
     if (strcmp(json_text(mount, "Type"), "volume") == 0 && strcmp(json_text(mount, "Source"), volume) == 0)
       return true;
   }
@@ -40,13 +38,11 @@ static bool is_mounted(const json_t *mounts, const char *volume) {
 static void on_volumes(void *arg, const struct docker_reply *reply) {
   struct check *c = arg;
   struct err err = {.code = ERR_NONE};
-  size_t n;
-  const json_t *volume;
   if (reply->code != ERR_NONE) {
     finish(c, reply->code, reply->message);
     return;
   }
-  json_array_foreach(json_object_get(reply->json, "Volumes"), n, volume) {
+  json_each(volume, json_object_get(reply->json, "Volumes")) {
     const char *device = json_text(json_object_get(volume, "Options"), "device"), *name = json_text(volume, "Name");
     if (device[0] != '/' || device[1] == '/' || !is_mounted(c->mounts, name)) /* //HOST/SHARE is a network share, not a path */
       continue;
@@ -61,15 +57,13 @@ static void on_volumes(void *arg, const struct docker_reply *reply) {
 static void on_container(void *arg, const struct docker_reply *reply) {
   struct check *c = arg;
   struct err err;
-  size_t n;
-  const json_t *mount;
   bool volumes = false;
   if (reply->code != ERR_NONE) {
     finish(c, reply->code, reply->message);
     return;
   }
   c->mounts = json_deep_copy(json_object_get(json_object_get(reply->json, "HostConfig"), "Mounts"));
-  json_array_foreach(c->mounts, n, mount) {
+  json_each(mount, c->mounts) {
     volumes |= strcmp(json_text(mount, "Type"), "volume") == 0;
     if (strcmp(json_text(mount, "Type"), "bind") == 0 && files_still_real(json_text(mount, "Source"), &err) < 0) {
       finish(c, err.code, err.msg);

@@ -13,9 +13,7 @@ static unsigned minor_of(const char *text) {
 }
 
 static bool is_podman(const json_t *version) {
-  size_t n;
-  const json_t *component;
-  json_array_foreach(json_object_get(version, "Components"), n, component) {
+  json_each(component, json_object_get(version, "Components")) {
     if (strstr(json_text(component, "Name"), "Podman"))
       return true;
   }
@@ -42,12 +40,10 @@ int docker_engine_version(const json_t *version, struct docker_engine *engine, s
 }
 
 int docker_engine_info(const json_t *info, struct docker_engine *engine, struct err *err) {
-  size_t n;
-  const json_t *option;
   engine->remaps_users = false;
   snprintf(engine->root, sizeof engine->root, "%s", json_text(info, "DockerRootDir"));
   engine->systemd_groups = strcmp(json_text(info, "CgroupDriver"), "systemd") == 0;
-  json_array_foreach(json_object_get(info, "SecurityOptions"), n, option) {
+  json_each(option, json_object_get(info, "SecurityOptions")) {
     const char *text = json_string_value(option);
     if (text && strncmp(text, "name=rootless", 13) == 0)
       return err_set(err, ERR_UNSUPPORTED,

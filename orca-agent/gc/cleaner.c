@@ -329,10 +329,8 @@ static void note_image(struct cleaner *c, const json_t *container, int64_t now_m
 
 void cleaner_note(struct cleaner *c, const json_t *containers) {
   int64_t now_ms = loop_wall(c->a->loop) / NS_PER_MS;
-  const json_t *container;
   struct err err;
-  size_t i;
-  json_array_foreach(containers, i, container) note_image(c, container, now_ms);
+  json_each(container, containers) note_image(c, container, now_ms);
   if (!c->run && gc_record_save(&c->record, &err) < 0)
     log_warn("the record of used images was not written", "error", err.msg);
   if (c->run || !c->a->core.have_desired || !is_due(c, now_ms))

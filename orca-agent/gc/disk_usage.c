@@ -102,9 +102,7 @@ static void mark_parents(struct disk_usage *u) {
 }
 
 const char *disk_usage_image_name(const struct disk_usage *u, const char *id, size_t n) {
-  const json_t *image;
-  size_t i;
-  json_array_foreach(json_object_get(u->answer, "Images"), i, image) if (strcmp(json_text(image, "Id"), id) == 0) return name_in(image, n);
+  json_each(image, json_object_get(u->answer, "Images")) if (strcmp(json_text(image, "Id"), id) == 0) return name_in(image, n);
   return NULL;
 }
 
@@ -162,9 +160,7 @@ Node__FindNeeded *disk_usage_question(const struct disk_usage *u) {
 
 uint64_t disk_usage_cache(const struct disk_usage *u, int64_t unused_since_ms) {
   uint64_t bytes = 0;
-  const json_t *one;
-  size_t i;
-  json_array_foreach(json_object_get(u->answer, "BuildCache"), i, one) {
+  json_each(one, json_object_get(u->answer, "BuildCache")) {
     const char *used = json_text(one, "LastUsedAt");
     int64_t used_ms = docker_parse_time(*used ? used : json_text(one, "CreatedAt")) / 1000000;
     if (!json_flag(one, "InUse") && !json_flag(one, "Shared") && used_ms <= unused_since_ms)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
@@ -31,7 +32,7 @@ static void print_lookup(struct reader *r, const json_t *data) {
     else if (json_is_integer(value))
       buf_printf(&line, " %s=%lld", key, (long long)json_integer_value(value));
   }
-  view_say(stderr, "  looks at %s%s", api_str(data, "tool"), buf_str(&line));
+  view_say(stderr, "  looks at %s%s", json_text(data, "tool"), buf_str(&line));
   buf_free(&line);
 }
 
@@ -55,10 +56,10 @@ static bool on_event(void *arg, const char *event, const char *text) {
       print_lookup(r, data);
   } else if (strcmp(event, "text") == 0) {
     if (!quiet)
-      print_text(r, api_str(data, "text"));
+      print_text(r, json_text(data, "text"));
   } else if (strcmp(event, "correction") == 0) {
     if (!quiet)
-      view_say(stderr, "  corrects: %.300s", api_str(data, "error"));
+      view_say(stderr, "  corrects: %.300s", json_text(data, "error"));
   } else {
     json_decref(r->last);
     r->last = json_incref(data);
@@ -76,8 +77,8 @@ json_t *ask_assistant(struct ctl *ctl, const char *path, const char *question, s
   end_line(&r);
   if (rc == 0 && !json_is_object(r.last))
     rc = err_set(err, ERR_UNAVAILABLE, "the answer was cut off");
-  else if (rc == 0 && *api_str(r.last, "error"))
-    rc = err_set(err, ERR_UNAVAILABLE, "%s", api_str(r.last, "error"));
+  else if (rc == 0 && *json_text(r.last, "error"))
+    rc = err_set(err, ERR_UNAVAILABLE, "%s", json_text(r.last, "error"));
   if (rc == 0 && json_array_size(r.lookups))
     json_object_set(r.last, "lookups", r.lookups);
   json_decref(r.lookups);

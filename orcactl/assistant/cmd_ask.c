@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/assistant/ask.h"
 #include "orcactl/core/api.h"
 #include "orcactl/import/template.h"
@@ -32,15 +33,14 @@ static bool has_word(const char *text, const char *word) {
 /* The command that answers without a model: `explain` and the events of each service that the question names, else `status` and `doctor`. */
 static int answer_from_commands(struct ctl *ctl, const char *question) {
   struct err err;
-  json_t *reply, *one;
-  size_t i;
+  json_t *reply;
   int named = 0, rc = CTL_OK;
   if (api_call(ctl, "GET", "/api/v1/status", NULL, &reply, &err) < 0)
     return ctl_fail(ctl, &err);
-  json_array_foreach(json_object_get(reply, "services"), i, one) {
+  json_each(one, json_object_get(reply, "services")) {
     char name[160], *argument = name;
-    snprintf(name, sizeof name, "%s/%s", api_str(one, "project"), api_str(one, "name"));
-    if (!has_word(question, api_str(one, "name")) || named == NAMED_MAX)
+    snprintf(name, sizeof name, "%s/%s", json_text(one, "project"), json_text(one, "name"));
+    if (!has_word(question, json_text(one, "name")) || named == NAMED_MAX)
       continue;
     printf("%s", named++ ? "\n" : "");
     ctl->argc = 1;
@@ -80,11 +80,10 @@ int cmd_ask(struct ctl *ctl) {
 
 static int show_template(struct ctl *ctl, const char *question) {
   struct err err;
-  json_t *list = template_list("", &err), *one;
-  size_t i;
+  json_t *list = template_list("", &err);
   int rc = -1;
-  json_array_foreach(list, i, one) {
-    char *name = (char *)(uintptr_t)api_str(one, "name");
+  json_each(one, list) {
+    char *name = (char *)(uintptr_t)json_text(one, "name");
     if (rc >= 0 || !has_word(question, name))
       continue;
     ctl->argc = 1;
@@ -94,15 +93,12 @@ static int show_template(struct ctl *ctl, const char *question) {
   json_decref(list);
   if (rc >= 0)
     return rc;
-  err_set(&err, ERR_UNPROCESSABLE, "the cluster has no assistant: set [ai] in cluster.toml, or begin with one of `orcactl template list`");
-  return ctl_fail(ctl, &err);
+  return ctl_error(ctl, ERR_UNPROCESSABLE, "the cluster has no assistant: set [ai] in cluster.toml, or begin with one of `orcactl template list`");
 }
 
 int cmd_generate(struct ctl *ctl) {
   struct buf question = BUF_INIT(QUESTION_MAX);
   struct err err;
-  size_t i;
-  json_t *warning;
   question_of(ctl, &question);
   json_t *end = ask_assistant(ctl, "/api/v1/generate", buf_str(&question), &err);
   int rc = end ? CTL_OK : ctl_fail(ctl, &err);
@@ -111,12 +107,8 @@ int cmd_generate(struct ctl *ctl) {
   } else if (end && ctl->output == CTL_JSON) {
     ctl_print_json(ctl, end);
   } else if (end) {
-    struct buf text = BUF_INIT((size_t)4 << 20);
-    text_clean_lines(api_str(end, "toml"), &text);
-    fputs(buf_str(&text), stdout);
-    buf_free(&text);
-    json_array_foreach(json_object_get(json_object_get(end, "plan"), "warnings"), i, warning)
-        view_say(stderr, "note: %s", json_string_value(warning) ? json_string_value(warning) : "");
+    text_print_lines(json_text(end, "toml"));
+    json_each(warning, json_object_get(json_object_get(end, "plan"), "warnings")) view_say(stderr, "note: %s", json_as_text(warning));
   }
   json_decref(end);
   buf_free(&question);

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/json.h"
 #include "orcactl/assistant/ask.h"
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
@@ -47,12 +49,12 @@ static bool on_event(void *arg, const char *event, const char *data) {
   if (strcmp(event, "log") != 0)
     return true;
   json_t *line = json_loads(data, 0, NULL);
-  form_of(api_str(line, "text"), form);
+  form_of(json_text(line, "text"), form);
   while (i < s->count && strcmp(s->groups[i].form, form) != 0)
     i++;
   if (i == s->count && s->count < GROUPS_MAX) {
     snprintf(s->groups[s->count].form, FORM_MAX, "%s", form);
-    snprintf(s->groups[s->count++].first, sizeof s->groups->first, "%s", api_str(line, "text"));
+    snprintf(s->groups[s->count++].first, sizeof s->groups->first, "%s", json_text(line, "text"));
   }
   if (i < s->count)
     s->groups[i].count++;
@@ -67,10 +69,10 @@ static int by_count(const void *a, const void *b) {
 }
 
 static int count_lines(struct ctl *ctl, const char *name) {
-  struct summary s = {.groups = calloc(GROUPS_MAX, sizeof *s.groups)};
+  struct summary s = {.groups = xcalloc(GROUPS_MAX, sizeof *s.groups)};
   char path[512], last_id[64] = "";
   struct err err;
-  int rc = s.groups ? api_service_path(name, "/logs", "events=true&tail=2000", path, &err) : err_set(&err, ERR_MEMORY, "no memory");
+  int rc = api_service_path(name, "/logs", "events=true&tail=2000", path, &err);
   if (rc == 0)
     rc = api_stream(ctl, "GET", path, NULL, last_id, on_event, &s, &err);
   if (rc == 0) {

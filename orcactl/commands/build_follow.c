@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
@@ -19,11 +20,8 @@ static bool on_event(void *arg, const char *event, const char *data) {
   json_t *json = json_loads(data, 0, NULL);
   bool over = strcmp(event, "done") == 0;
   if (strcmp(event, "output") == 0 && f->ctl->output != CTL_JSON) {
-    struct buf text = BUF_INIT((size_t)1 << 20);
-    text_clean_lines(api_str(json, "text"), &text);
-    fputs(buf_str(&text), stdout);
+    text_print_lines(json_text(json, "text"));
     fflush(stdout);
-    buf_free(&text);
   }
   if (over)
     f->done = json_incref(json);
@@ -32,16 +30,16 @@ static bool on_event(void *arg, const char *event, const char *data) {
 }
 
 static int print_result(const struct following *f, const char *service) {
-  const char *state = api_str(f->done, "state");
+  const char *state = json_text(f->done, "state");
   bool failed = strcmp(state, "failed") == 0;
   if (f->ctl->output == CTL_JSON)
     ctl_print_json(f->ctl, f->done);
   else if (failed)
-    view_say(stderr, "orcactl: build %lld of %s has failed: %s", api_int(f->done, "number"), service, api_str(f->done, "error"));
+    view_say(stderr, "orcactl: build %lld of %s has failed: %s", json_int(f->done, "number"), service, json_text(f->done, "error"));
   else if (strcmp(state, "succeeded") == 0)
-    view_say(stdout, "build %lld of %s has succeeded, and is rolled out: `orcactl status` shows how it stands", api_int(f->done, "number"), service);
+    view_say(stdout, "build %lld of %s has succeeded, and is rolled out: `orcactl status` shows how it stands", json_int(f->done, "number"), service);
   else
-    view_say(stdout, "build %lld of %s is %s", api_int(f->done, "number"), service, state);
+    view_say(stdout, "build %lld of %s is %s", json_int(f->done, "number"), service, state);
   return failed ? CTL_FAILED : CTL_OK;
 }
 
@@ -55,8 +53,7 @@ int build_follow(struct ctl *ctl, const char *service, uint64_t number, bool fol
   if (api_service_path(service, "/build-output", query, path, &err) < 0 ||
       (api_stream(ctl, "GET", path, NULL, no_id, on_event, &f, &err) < 0 && !f.done))
     return ctl_fail(ctl, &err);
-  int rc = f.done ? print_result(&f, service)
-                  : ctl_fail(ctl, (err_set(&err, ERR_UNAVAILABLE, "the connection to the cluster is lost; the build goes on"), &err));
+  int rc = f.done ? print_result(&f, service) : ctl_error(ctl, ERR_UNAVAILABLE, "the connection to the cluster is lost; the build goes on");
   json_decref(f.done);
   return rc;
 }

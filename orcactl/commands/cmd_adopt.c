@@ -117,8 +117,7 @@ int cmd_adopt(struct ctl *ctl) {
   char *dir = import_target_dir(ctl->dir);
   struct adoption a = {.ctl = ctl, .socket = socket ? socket : "/run/docker.sock", .dir = dir};
   struct err err;
-  int rc = !dir ? err_set(&err, ERR_MEMORY, "no memory") : find_project(&a, &err);
-  int code = rc < 0 ? ctl_fail(ctl, &err) : cmd_import_docker(ctl);
+  int code = find_project(&a, &err) < 0 ? ctl_fail(ctl, &err) : cmd_import_docker(ctl);
   if (code == CTL_OK && !ctl_flag(ctl, "dry-run")) {
     code = check(&a);
     code = code == CTL_OK ? ctl_confirm(ctl, "Stop these containers now, and start them as services of the cluster?") : code;

@@ -3,53 +3,34 @@
 #include <stdlib.h>
 
 #include "common/http/http.h"
+#include "common/json.h"
 #include "orcactl/commands/tables.h"
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
 
-void alerts_columns(struct table *t) {
-  static const char *const heads[] = {"ID", "SINCE", "TOLD", "TEXT"};
-  for (size_t i = 0; i < sizeof heads / sizeof *heads; i++)
-    table_column(t, heads[i], false);
-  t->remark = "TEXT";
+static void alerts_row(struct table *t, const json_t *alert) {
+  char told[32];
+  view_when(json_text(alert, "told"), told);
+  table_cell(t, TABLE_PLAIN, json_text(alert, "id"));
+  table_cell(t, TABLE_PLAIN, AGE(json_text(alert, "since")));
+  table_cell(t, *json_text(alert, "error") ? TABLE_RED : TABLE_PLAIN,
+             *json_text(alert, "silenced_by") ? "silenced"
+             : *json_text(alert, "error")     ? json_text(alert, "error")
+             : *told                          ? told
+                                              : "no");
+  table_cell(t, TABLE_PLAIN, json_text(alert, "text"));
 }
 
-void alerts_row(struct table *t, const json_t *alert) {
-  char since[16], told[32];
-  view_age(api_str(alert, "since"), since);
-  view_when(api_str(alert, "told"), told);
-  table_cell(t, TABLE_PLAIN, api_str(alert, "id"));
-  table_cell(t, TABLE_PLAIN, since);
-  table_cell(t, *api_str(alert, "error") ? TABLE_RED : TABLE_PLAIN,
-             *api_str(alert, "silenced_by") ? "silenced"
-             : *api_str(alert, "error")     ? api_str(alert, "error")
-             : *told                        ? told
-                                            : "no");
-  table_cell(t, TABLE_PLAIN, api_str(alert, "text"));
+const struct table_form alerts_table = {alerts_row, {"ID", "SINCE", "TOLD", "TEXT"}, .remark = "TEXT"};
+
+static void print_alerts(struct ctl *ctl, const json_t *reply) {
+  const json_t *list = json_object_get(reply, "alerts");
+  view_table(ctl, &alerts_table, list, "No alerts.\n");
+  json_each(alert, list) if (*json_text(alert, "diagnosis")) view_say(stdout, "%s: %s", json_text(alert, "id"), json_text(alert, "diagnosis"));
 }
 
 int cmd_alerts_list(struct ctl *ctl) {
-  struct err err;
-  json_t *reply, *alert;
-  size_t i;
-  if (api_call(ctl, "GET", "/api/v1/alerts", NULL, &reply, &err) < 0)
-    return ctl_fail(ctl, &err);
-  const json_t *list = json_object_get(reply, "alerts");
-  if (ctl->output == CTL_JSON) {
-    ctl_print_json(ctl, reply);
-  } else if (!json_array_size(list)) {
-    printf("No alerts.\n");
-  } else {
-    struct table t = {0};
-    alerts_columns(&t);
-    json_array_foreach(list, i, alert) alerts_row(&t, alert);
-    view_print(ctl, &t);
-    table_free(&t);
-    json_array_foreach(list, i, alert) if (*api_str(alert, "diagnosis"))
-        view_say(stdout, "%s: %s", api_str(alert, "id"), api_str(alert, "diagnosis"));
-  }
-  json_decref(reply);
-  return CTL_OK;
+  return api_show(ctl, "GET", "/api/v1/alerts", NULL, print_alerts);
 }
 
 int cmd_alerts_test(struct ctl *ctl) {
@@ -57,8 +38,7 @@ int cmd_alerts_test(struct ctl *ctl) {
   if (api_call(ctl, "POST", "/api/v1/alerts/test", NULL, NULL, &err) < 0)
     return ctl_fail(ctl, &err);
   ctl_print_done(ctl, "sent", json_true());
-  if (ctl->output != CTL_JSON)
-    printf("Sent.\n");
+  ctl_say(ctl, "Sent.\n");
   return CTL_OK;
 }
 
@@ -71,7 +51,6 @@ int cmd_alerts_silence(struct ctl *ctl) {
   if (api_call(ctl, "POST", path, NULL, NULL, &err) < 0)
     return ctl_fail(ctl, &err);
   ctl_print_done(ctl, "silenced", json_string(ctl->argv[0]));
-  if (ctl->output != CTL_JSON)
-    printf("%s: silenced until it has ended\n", ctl->argv[0]);
+  ctl_say(ctl, "%s: silenced until it has ended\n", ctl->argv[0]);
   return CTL_OK;
 }

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "common/http/http.h"
+#include "common/json.h"
 #include "orcactl/commands/restore_volumes.h"
 #include "orcactl/commands/tables.h"
 #include "orcactl/core/api.h"
@@ -15,40 +16,31 @@
 
 /* ---- list ---- */
 
-void backups_columns(struct table *t) {
-  static const char *const heads[] = {"ID", "SERVICE", "STATE", "AGE", "SIZE", "ADDED", "PROVEN", "TARGETS", "ERROR"};
-  for (size_t i = 0; i < sizeof heads / sizeof *heads; i++)
-    table_column(t, heads[i], i == 4 || i == 5);
-  t->minor = "ADDED,TARGETS";
-  t->remark = "ERROR";
-}
-
-void backups_row(struct table *t, const json_t *b) {
-  const json_t *proof = json_object_get(b, "verify"), *target;
-  char name[140], age[16], size[16], added[16], proven[40] = "no";
-  const char *state = api_str(b, "state");
-  bool failed = strcmp(state, "failed") == 0, proof_failed = *api_str(proof, "error") != 0;
+static void backups_row(struct table *t, const json_t *b) {
+  const json_t *proof = json_object_get(b, "verify");
+  char name[140], proven[40] = "no";
+  const char *state = json_text(b, "state");
+  bool failed = strcmp(state, "failed") == 0, proof_failed = *json_text(proof, "error") != 0;
   struct buf targets = BUF_INIT(8192);
-  size_t i;
-  snprintf(name, sizeof name, "%s/%s", api_str(b, "project"), api_str(b, "service"));
-  view_age(api_str(b, "requested"), age);
-  text_bytes((uint64_t)api_int(b, "size"), size);
-  text_bytes((uint64_t)api_int(b, "added"), added);
-  if (*api_str(proof, "ended"))
-    view_when(api_str(proof, "ended"), proven);
-  json_array_foreach(json_object_get(b, "targets"), i, target) if (*api_str(target, "snapshot"))
-      buf_printf(&targets, "%s%s", targets.len ? "," : "", api_str(target, "target"));
-  table_cell(t, TABLE_PLAIN, api_str(b, "id"));
+  snprintf(name, sizeof name, "%s/%s", json_text(b, "project"), json_text(b, "service"));
+  if (*json_text(proof, "ended"))
+    view_when(json_text(proof, "ended"), proven);
+  json_each(target, json_object_get(b, "targets")) if (*json_text(target, "snapshot"))
+      buf_printf(&targets, "%s%s", targets.len ? "," : "", json_text(target, "target"));
+  table_cell(t, TABLE_PLAIN, json_text(b, "id"));
   table_cell(t, TABLE_PLAIN, name);
   table_cell(t, failed ? TABLE_RED : strcmp(state, "complete") == 0 ? TABLE_GREEN : TABLE_YELLOW, state);
-  table_cell(t, TABLE_PLAIN, age);
-  table_cell(t, TABLE_PLAIN, size);
-  table_cell(t, TABLE_PLAIN, added);
+  table_cell(t, TABLE_PLAIN, AGE(json_text(b, "requested")));
+  table_cell(t, TABLE_PLAIN, BYTES(json_int(b, "size")));
+  table_cell(t, TABLE_PLAIN, BYTES(json_int(b, "added")));
   table_cell(t, proof_failed ? TABLE_RED : TABLE_PLAIN, proof_failed ? "failed" : proven);
   table_cell(t, TABLE_PLAIN, buf_str(&targets));
-  table_cell(t, TABLE_PLAIN, failed ? api_str(b, "error") : api_str(proof, "error"));
+  table_cell(t, TABLE_PLAIN, failed ? json_text(b, "error") : json_text(proof, "error"));
   buf_free(&targets);
 }
+
+const struct table_form backups_table = {
+    backups_row, {"ID", "SERVICE", "STATE", "AGE", ">SIZE", ">ADDED", "PROVEN", "TARGETS", "ERROR"}, .minor = "ADDED,TARGETS", .remark = "ERROR"};
 
 /* "/api/v1/backups" with the project of PROJECT/NAME or --project, and for a list the service. *ret_name: the part after the slash, or NULL. */
 static int backups_path(const struct ctl *ctl, bool with_service, struct buf *path, const char **ret_name, struct err *err) {
@@ -67,29 +59,13 @@ static int backups_path(const struct ctl *ctl, bool with_service, struct buf *pa
 }
 
 int cmd_backup_list(struct ctl *ctl) {
+  static const char none[] = "No backups. `orcactl backup create NAME` makes one; [backup] in cluster.toml makes them regularly.\n";
   struct buf path = BUF_INIT(1024);
   struct err err;
-  json_t *reply, *b;
   const char *name;
-  int rc = backups_path(ctl, true, &path, &name, &err) < 0 ? -1 : api_call(ctl, "GET", buf_str(&path), NULL, &reply, &err);
+  int rc = backups_path(ctl, true, &path, &name, &err) < 0 ? ctl_fail(ctl, &err) : view_list(ctl, buf_str(&path), "backups", &backups_table, none);
   buf_free(&path);
-  if (rc < 0)
-    return ctl_fail(ctl, &err);
-  const json_t *list = json_object_get(reply, "backups");
-  if (ctl->output == CTL_JSON) {
-    ctl_print_json(ctl, reply);
-  } else if (!json_array_size(list)) {
-    printf("No backups. `orcactl backup create NAME` makes one; [backup] in cluster.toml makes them regularly.\n");
-  } else {
-    struct table t = {0};
-    size_t i;
-    backups_columns(&t);
-    json_array_foreach(list, i, b) backups_row(&t, b);
-    view_print(ctl, &t);
-    table_free(&t);
-  }
-  json_decref(reply);
-  return CTL_OK;
+  return rc;
 }
 
 /* ---- waiting ---- */
@@ -100,11 +76,10 @@ static void pause_shortly(void) {
 
 static void show_progress(const struct ctl *ctl, const json_t *b, char last[400]) {
   const json_t *progress = json_object_get(b, "progress");
-  char line[400], *clean = text_cleaned(*api_str(progress, "step") ? api_str(progress, "step") : "waiting for the node");
-  snprintf(line, sizeof line, "%.300s", clean ? clean : "");
-  if (api_int(progress, "percent"))
-    snprintf(line + strlen(line), sizeof line - strlen(line), ", %lld %%", api_int(progress, "percent"));
-  free(clean);
+  char line[400];
+  snprintf(line, sizeof line, "%.300s", CLEAN(*json_text(progress, "step") ? json_text(progress, "step") : "waiting for the node"));
+  if (json_int(progress, "percent"))
+    snprintf(line + strlen(line), sizeof line - strlen(line), ", %lld %%", json_int(progress, "percent"));
   if (ctl->live && strcmp(line, last) != 0) {
     printf("\r\033[K%.*s", ctl->width > 1 ? (int)ctl->width - 1 : 79, line);
     fflush(stdout);
@@ -128,7 +103,7 @@ static json_t *wait_for_end(struct ctl *ctl, const char *id, const char *key, st
         continue; /* a restart of the master: the work is begun again */
       return NULL;
     }
-    if (*api_str(key ? json_object_get(b, key) : b, "ended"))
+    if (*json_text(key ? json_object_get(b, key) : b, "ended"))
       break;
     show_progress(ctl, b, last);
     json_decref(b);
@@ -141,17 +116,13 @@ static json_t *wait_for_end(struct ctl *ctl, const char *id, const char *key, st
 /* Prints how it ended. Takes b. */
 static int print_end(struct ctl *ctl, json_t *b, const char *key, const char *said) {
   const json_t *ended = key ? json_object_get(b, key) : b;
-  struct err err;
   int rc = CTL_OK;
-  char size[16];
-  text_bytes((uint64_t)api_int(b, "size"), size);
   if (ctl->output == CTL_JSON)
     ctl_print_json(ctl, b);
-  if (*api_str(ended, "error")) {
-    err_set(&err, ERR_IO, "%s: %.450s", api_str(b, "id"), api_str(ended, "error"));
-    rc = ctl_fail(ctl, &err);
+  if (*json_text(ended, "error")) {
+    rc = ctl_error(ctl, ERR_IO, "%s: %.450s", json_text(b, "id"), json_text(ended, "error"));
   } else if (ctl->output != CTL_JSON) {
-    printf("%s: %s (%s)\n", api_str(b, "id"), said, size);
+    printf("%s: %s (%s)\n", json_text(b, "id"), said, BYTES(json_int(b, "size")));
   }
   json_decref(b);
   return rc;
@@ -169,7 +140,6 @@ int cmd_backup_create(struct ctl *ctl) {
   struct buf path = BUF_INIT(1024);
   struct err err;
   const char *name;
-  char id[200];
   int rc = backups_path(ctl, false, &path, &name, &err);
   json_t *body = json_pack("{s:s}", "service", name), *b = NULL;
   if (rc == 0)
@@ -178,9 +148,9 @@ int cmd_backup_create(struct ctl *ctl) {
   buf_free(&path);
   if (rc < 0)
     return ctl_fail(ctl, &err);
-  snprintf(id, sizeof id, "%s", api_str(b, "id"));
+  rc = follow(ctl, json_text(b, "id"), NULL, "complete");
   json_decref(b);
-  return follow(ctl, id, NULL, "complete");
+  return rc;
 }
 
 static int request_use(struct ctl *ctl, const char *id, const char *what, const json_t *body, struct err *err) {
@@ -205,12 +175,12 @@ static bool service_runs(struct ctl *ctl, const json_t *b, char name[140], size_
   char path[512];
   struct err err;
   json_t *service;
-  snprintf(name, 140, "%s/%s", api_str(b, "project"), api_str(b, "service"));
+  snprintf(name, 140, "%s/%s", json_text(b, "project"), json_text(b, "service"));
   *ret_instances = 0;
   if (api_service_path(name, "", "", path, &err) < 0 || api_call(ctl, "GET", path, NULL, &service, &err) < 0)
     return false;
   *ret_instances = json_array_size(json_object_get(service, "instances"));
-  bool stopped = json_is_true(json_object_get(json_object_get(service, "service"), "stopped"));
+  bool stopped = json_flag(json_object_get(service, "service"), "stopped");
   json_decref(service);
   return !stopped;
 }
@@ -231,14 +201,13 @@ static int stop_service(struct ctl *ctl, const json_t *b, const char *name, stru
 }
 
 static int restore(struct ctl *ctl, const char *id, const json_t *b, const json_t *body) {
-  char name[140], question[400], age[32];
+  char name[140], question[400];
   size_t instances;
   struct err err;
   bool in_place = !ctl_value(ctl, "to"), runs = service_runs(ctl, b, name, &instances) && in_place;
-  view_when(api_str(b, "ended"), age);
   if (in_place) {
     snprintf(question, sizeof question, "%s%s%seplace the content of its volumes by that of %s?", runs ? "Stop " : "For ", name, runs ? ", r" : ": r",
-             age);
+             WHEN(json_text(b, "ended")));
     int rc = ctl_confirm(ctl, question);
     if (rc != CTL_OK)
       return rc;
@@ -260,14 +229,13 @@ static int restore(struct ctl *ctl, const char *id, const json_t *b, const json_
 static int restore_one(struct ctl *ctl) {
   char path[300], name[200];
   struct err err;
-  json_t *b, *body = json_object();
+  json_t *b;
   if (http_escape(ctl->argv[0], name, sizeof name) < 0)
     return ctl_usage(ctl, "not a backup's ID");
   snprintf(path, sizeof path, "/api/v1/backups/%s", name);
-  if (api_call(ctl, "GET", path, NULL, &b, &err) < 0) {
-    json_decref(body);
+  if (api_call(ctl, "GET", path, NULL, &b, &err) < 0)
     return ctl_fail(ctl, &err);
-  }
+  json_t *body = json_object();
   if (ctl_value(ctl, "to"))
     json_object_set_new(body, "to", json_string(ctl_value(ctl, "to")));
   if (ctl_value(ctl, "volume"))
@@ -280,23 +248,21 @@ static int restore_one(struct ctl *ctl) {
 
 int restore_volumes(struct ctl *ctl) {
   struct err err;
-  json_t *reply, *b, *newest = json_object(), *body = json_object();
+  json_t *reply, *b;
   const char *service;
   size_t i;
   int worst = CTL_OK;
-  if (api_call(ctl, "GET", "/api/v1/backups", NULL, &reply, &err) < 0) {
-    json_decref(newest);
-    json_decref(body);
+  if (api_call(ctl, "GET", "/api/v1/backups", NULL, &reply, &err) < 0)
     return ctl_fail(ctl, &err);
-  }
+  json_t *newest = json_object(), *body = json_object();
   json_array_foreach(json_object_get(reply, "backups"), i, b) {
     char name[140];
-    snprintf(name, sizeof name, "%s/%s", api_str(b, "project"), api_str(b, "service"));
-    if (strcmp(api_str(b, "state"), "complete") == 0 && strcmp(name, "_/cluster") != 0)
+    snprintf(name, sizeof name, "%s/%s", json_text(b, "project"), json_text(b, "service"));
+    if (strcmp(json_text(b, "state"), "complete") == 0 && strcmp(name, "_/cluster") != 0)
       json_object_set(newest, name, b); /* they come oldest first */
   }
   json_object_foreach(newest, service, b) {
-    int rc = restore(ctl, api_str(b, "id"), b, body);
+    int rc = restore(ctl, json_text(b, "id"), b, body);
     worst = rc == CTL_OK ? worst : rc;
   }
   if (!json_object_size(newest) && ctl->output != CTL_JSON)
@@ -325,11 +291,11 @@ int cmd_backup_key(struct ctl *ctl) {
     json_decref(reply);
     return CTL_OK;
   }
-  printf("%s\n\n", api_str(reply, "key"));
+  printf("%s\n\n", json_text(reply, "key"));
   printf("This key opens the backups of the cluster's state and keys. It is not shown again: keep it outside of the cluster.\n"
          "On an empty machine: orcactl restore-cluster TARGET\n");
   char id[200];
-  snprintf(id, sizeof id, "%s", api_str(reply, "backup"));
+  snprintf(id, sizeof id, "%s", json_text(reply, "backup"));
   json_decref(reply);
   return follow(ctl, id, NULL, "the state and the keys are saved");
 }

@@ -8,6 +8,7 @@
 
 #include "common/bus/pb.h"
 #include "common/http/http.h"
+#include "common/json.h"
 #include "common/spec/read_file.h"
 #include "common/tls/cert.h"
 #include "orcactl/commands/deploy_build.h"
@@ -28,25 +29,17 @@ struct deploy {
 };
 
 static void print_list(const json_t *names, const char *what) {
-  size_t i;
-  json_t *one;
-  json_array_foreach(names, i, one) {
-    char *name = text_cleaned(json_is_string(one) ? json_string_value(one) : "");
-    printf("%s  %s\n", name ? name : "", what);
-    free(name);
+  json_each(one, names) {
+    printf("%s  %s\n", CLEAN(json_as_text(one)), what);
   }
 }
 
 /* Prints jobs; deploy doesn't wait for them. */
 static void print_jobs(const json_t *changes) {
-  size_t i;
-  json_t *one;
-  json_array_foreach(changes, i, one) {
-    if (!json_is_true(json_object_get(one, "job")) || strcmp(api_str(one, "action"), "remove") == 0)
+  json_each(one, changes) {
+    if (!json_flag(one, "job") || strcmp(json_text(one, "action"), "remove") == 0)
       continue;
-    char *name = text_cleaned(api_str(one, "service"));
-    printf("%s  job, revision %lld%s\n", name ? name : "", api_int(one, "revision"), json_is_true(json_object_get(one, "runs")) ? ": runs now" : "");
-    free(name);
+    printf("%s  job, revision %lld%s\n", CLEAN(json_text(one, "service")), json_int(one, "revision"), json_flag(one, "runs") ? ": runs now" : "");
   }
 }
 
@@ -57,7 +50,7 @@ static void print_plan(const struct deploy *d) {
   plan_warn(d->plan);
   print_list(json_object_get(d->plan, "removed"), "removed");
   size_t unchanged = json_array_size(json_object_get(d->plan, "unchanged")), deployed = json_array_size(json_object_get(d->plan, "deployed"));
-  bool cluster = json_is_true(json_object_get(d->plan, "cluster_changed"));
+  bool cluster = json_flag(d->plan, "cluster_changed");
   if (cluster)
     puts("cluster.toml  changed");
   plan_print_kept(d->plan);
@@ -74,12 +67,10 @@ static void print_release(struct deploy *d, const json_t *data) {
   if (!run)
     return;
   struct ctl own = {.command = d->ctl->command, .context_name = d->ctl->context_name, .tty = d->ctl->tty, .output = d->ctl->output};
-  char *name = text_cleaned(api_str(data, "service"));
   bool some;
-  printf("%s  release command:\n", name ? name : "");
+  printf("%s  release command:\n", CLEAN(json_text(data, "service")));
   fflush(stdout);
-  free(name);
-  logs_follow_run(&own, api_str(data, "service"), run, &some);
+  logs_follow_run(&own, json_text(data, "service"), run, &some);
   api_end(&own);
 }
 
@@ -126,28 +117,19 @@ static int follow(struct deploy *d, const char *path, const json_t *body, struct
 }
 
 static bool has_string(const json_t *list, const char *text) {
-  size_t i;
-  json_t *one;
-  json_array_foreach(list, i, one) if (json_is_string(one) && strcmp(json_string_value(one), text) == 0) return true;
+  json_each(one, list) if (json_is_string(one) && strcmp(json_string_value(one), text) == 0) return true;
   return false;
 }
 
 /* Prints the addresses of the deployed services, or of all if nothing has changed. */
 static void print_addresses(const struct deploy *d) {
   const json_t *deployed = json_object_get(d->plan, "deployed"), *addresses;
-  size_t i, k;
-  json_t *s, *one;
-  json_array_foreach(json_object_get(d->done, "services"), i, s) {
-    if (json_array_size(deployed) && !has_string(deployed, api_str(s, "service")))
+  json_each(s, json_object_get(d->done, "services")) {
+    if (json_array_size(deployed) && !has_string(deployed, json_text(s, "service")))
       continue;
     addresses = json_object_get(s, "addresses");
-    json_array_foreach(addresses, k, one) {
-      struct buf line = BUF_INIT((size_t)1 << 16);
-      text_clean(api_str(s, "service"), &line);
-      buf_add_str(&line, "  ");
-      text_clean(json_is_string(one) ? json_string_value(one) : "", &line);
-      puts(buf_str(&line));
-      buf_free(&line);
+    json_each(one, addresses) {
+      printf("%s  %s\n", CLEAN(json_text(s, "service")), CLEAN(json_as_text(one)));
     }
   }
 }
@@ -164,17 +146,15 @@ static bool on_log(void *arg, const char *event, const char *data) {
 
 /* Prints the log of failed instances that are still running: the API has no last lines of those. */
 static void print_logs_of_failed(struct deploy *d) {
-  size_t i;
-  json_t *s;
-  json_array_foreach(json_object_get(d->done, "services"), i, s) {
+  json_each(s, json_object_get(d->done, "services")) {
     char path[512], no_id[64] = "", tail[64];
     struct err err;
-    if (strcmp(api_str(s, "state"), "failed") != 0 || json_array_size(json_object_get(s, "output")))
+    if (strcmp(json_text(s, "state"), "failed") != 0 || json_array_size(json_object_get(s, "output")))
       continue;
     snprintf(tail, sizeof tail, "tail=%d&events=true", SHOWN_LINES);
     json_t *lines = json_array();
     /* The failure is reported even without logs. */
-    if (api_service_path(api_str(s, "service"), "/logs", tail, path, &err) == 0 &&
+    if (api_service_path(json_text(s, "service"), "/logs", tail, path, &err) == 0 &&
         api_stream(d->ctl, "GET", path, NULL, no_id, on_log, lines, &err) == 0) {
       struct buf out = BUF_INIT((size_t)1 << 20);
       view_add_output(&out, lines);
@@ -186,7 +166,7 @@ static void print_logs_of_failed(struct deploy *d) {
 }
 
 static int finish_deploy(struct deploy *d) {
-  bool ok = d->done ? json_is_true(json_object_get(d->done, "ok")) : true;
+  bool ok = d->done ? json_flag(d->done, "ok") : true;
   if (d->ctl->output == CTL_JSON) {
     json_t *out = d->plan ? json_copy(d->plan) : json_object();
     if (d->done)
@@ -260,7 +240,7 @@ static int send_certificate(struct ctl *ctl, int dir, const Model__ServiceSpec *
       rc = api_call(ctl, "PUT", path, body, NULL, err);
     json_decref(body);
   }
-  tls_wipe(&key);
+  buf_wipe(&key);
   buf_free(&chain);
   return rc < 0 ? err_context(err, "%s/%s: tls_cert", PB_STR(spec->project), PB_STR(spec->name)) : 0;
 }

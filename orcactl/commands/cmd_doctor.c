@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "common/doctor/probe.h"
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
@@ -15,48 +16,32 @@ static void print(const struct ctl *ctl, const char *level, const char *text, co
   bool wrong = strcmp(level, "wrong") == 0, warning = strcmp(level, "warning") == 0;
   *(wrong ? &tally->wrong : warning ? &tally->warnings : &tally->well) += 1;
   enum table_color color = wrong ? TABLE_RED : warning ? TABLE_YELLOW : TABLE_GREEN;
-  struct buf b = BUF_INIT((size_t)1 << 16);
-  buf_printf(&b, "  %s%s%s ", ctl->color ? table_color_code(color) : "",
-             wrong     ? text_mark("✗", "x")
-             : warning ? "!"
-                       : text_mark("✓", "+"),
-             ctl->color ? "\033[0m" : "");
-  text_clean(text, &b);
-  puts(buf_str(&b));
-  buf_free(&b);
-  if (!*advice || (!wrong && !warning))
-    return;
-  buf_add_str(&b, "    ");
-  text_clean(advice, &b);
-  puts(buf_str(&b));
-  buf_free(&b);
+  printf("  %s%s%s ", ctl->color ? table_color_code(color) : "",
+         wrong     ? text_mark("✗", "x")
+         : warning ? "!"
+                   : text_mark("✓", "+"),
+         ctl->color ? "\033[0m" : "");
+  puts(CLEAN(text));
+  if (*advice && (wrong || warning))
+    printf("    %s\n", CLEAN(advice));
 }
 
 static void findings(const struct ctl *ctl, const char *title, const json_t *list, struct tally *tally) {
-  size_t i;
-  json_t *f;
-  struct buf b = BUF_INIT((size_t)1 << 16);
-  text_clean(title, &b);
-  puts(buf_str(&b));
-  buf_free(&b);
-  json_array_foreach(list, i, f) print(ctl, api_str(f, "level"), api_str(f, "text"), api_str(f, "advice"), tally);
+  puts(CLEAN(title));
+  json_each(f, list) print(ctl, json_text(f, "level"), json_text(f, "text"), json_text(f, "advice"), tally);
 }
 
 static bool has_clock(const json_t *list) {
-  size_t i;
-  json_t *f;
-  json_array_foreach(list, i, f) if (strcmp(api_str(f, "check"), "clock") == 0) return true;
+  json_each(f, list) if (strcmp(json_text(f, "check"), "clock") == 0) return true;
   return false;
 }
 
 /* A master without TLS listens only on loopback, so it is on this machine, and its agent has checked the clock. A confined unit may not see it. */
 static bool reports_local_clock(const struct ctl *ctl, const json_t *reply) {
-  size_t i;
-  json_t *node;
   if (!reply || strncmp(ctl->context.url, "http://", 7) != 0)
     return false;
-  json_array_foreach(json_object_get(reply, "nodes"), i, node) {
-    if (strcmp(api_str(node, "node"), api_str(reply, "master")) == 0 && has_clock(json_object_get(node, "findings")))
+  json_each(node, json_object_get(reply, "nodes")) {
+    if (strcmp(json_text(node, "node"), json_text(reply, "master")) == 0 && has_clock(json_object_get(node, "findings")))
       return true;
   }
   return has_clock(json_object_get(reply, "findings"));
@@ -98,8 +83,7 @@ int cmd_doctor(struct ctl *ctl) {
   struct doctor_report own = {0};
   struct tally tally = {0};
   struct err err;
-  json_t *reply = NULL, *here, *node;
-  size_t i;
+  json_t *reply = NULL, *here;
   bool reached = api_call(ctl, "GET", "/api/v1/doctor", NULL, &reply, &err) == 0;
   local(ctl, reply, &own);
   if (!reached)
@@ -110,17 +94,17 @@ int cmd_doctor(struct ctl *ctl) {
     json_t *all = reply ? json_incref(reply) : json_object();
     json_object_set(all, "orcactl", here);
     ctl_print_json(ctl, all);
-    json_array_foreach(here, i, node) tally.wrong += strcmp(api_str(node, "level"), "wrong") == 0;
-    tally.wrong += (unsigned)api_int(reply, "wrong");
+    json_each(node, here) tally.wrong += strcmp(json_text(node, "level"), "wrong") == 0;
+    tally.wrong += (unsigned)json_int(reply, "wrong");
     json_decref(all);
   } else {
     findings(ctl, "orcactl", here, &tally);
     if (reply) {
       char title[300];
-      snprintf(title, sizeof title, "master %s", api_str(reply, "master"));
+      snprintf(title, sizeof title, "master %s", json_text(reply, "master"));
       findings(ctl, title, json_object_get(reply, "findings"), &tally);
-      json_array_foreach(json_object_get(reply, "nodes"), i, node) {
-        snprintf(title, sizeof title, "node %s", api_str(node, "node"));
+      json_each(node, json_object_get(reply, "nodes")) {
+        snprintf(title, sizeof title, "node %s", json_text(node, "node"));
         findings(ctl, title, json_object_get(node, "findings"), &tally);
       }
     }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/http/http.h"
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
 
@@ -59,11 +60,9 @@ static int64_t watch(struct in_addr ip, uint16_t port, int64_t for_ms) {
 }
 
 static const char *find_address(const json_t *list, const char *ip, const char **ret_node) {
-  size_t i;
-  json_t *one;
-  json_array_foreach(list, i, one) if (!ip || strcmp(api_str(one, "ip"), ip) == 0) {
-    *ret_node = api_str(one, "node");
-    return api_str(one, "ip");
+  json_each(one, list) if (!ip || strcmp(json_text(one, "ip"), ip) == 0) {
+    *ret_node = json_text(one, "node");
+    return json_text(one, "ip");
   }
   return NULL;
 }
@@ -88,7 +87,7 @@ int cmd_drill_address(struct ctl *ctl) {
   else
     rc = snprintf(path, sizeof path, "/api/v1/cluster/addresses/%.60s/drill", ip) > 0 ? api_call(ctl, "POST", path, NULL, &reply, &err) : -1;
   if (rc == 0) {
-    int64_t half = api_int(reply, "seconds") * 500, worst = watch(in, (uint16_t)number, half);
+    int64_t half = json_int(reply, "seconds") * 500, worst = watch(in, (uint16_t)number, half);
     const char *there = "";
     rc = api_call(ctl, "GET", "/api/v1/cluster/addresses", NULL, &after, &err);
     find_address(json_object_get(after, "addresses"), ip, &there);
@@ -96,9 +95,9 @@ int cmd_drill_address(struct ctl *ctl) {
     worst = back > worst ? back : worst;
     if (rc == 0 && ctl->output == CTL_JSON)
       ctl_print_done(ctl, "drill",
-                     json_pack("{s:s, s:s, s:s, s:I}", "ip", ip, "from", api_str(reply, "node"), "to", there, "longest_ms", (json_int_t)worst));
+                     json_pack("{s:s, s:s, s:s, s:I}", "ip", ip, "from", json_text(reply, "node"), "to", there, "longest_ms", (json_int_t)worst));
     else if (rc == 0)
-      view_say(stdout, "%s moved from %s to %s and back. The longest time without a connection was %lld ms.", ip, api_str(reply, "node"), there,
+      view_say(stdout, "%s moved from %s to %s and back. The longest time without a connection was %lld ms.", ip, json_text(reply, "node"), there,
                (long long)worst);
   }
   json_decref(before);
@@ -110,26 +109,24 @@ int cmd_drill_address(struct ctl *ctl) {
 /* ---- node ---- */
 
 static long long instances_on(struct ctl *ctl, const char *node, struct err *err) {
-  json_t *reply, *one;
-  size_t i;
+  json_t *reply;
   long long count = -1;
   if (api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, err) < 0)
     return -1;
-  json_array_foreach(json_object_get(reply, "nodes"), i, one) if (strcmp(api_str(one, "name"), node) == 0) count = api_int(one, "instances");
+  json_each(one, json_object_get(reply, "nodes")) if (strcmp(json_text(one, "name"), node) == 0) count = json_int(one, "instances");
   json_decref(reply);
   return count < 0 ? err_set(err, ERR_NOT_FOUND, "node not found: %.64s", node) : count;
 }
 
 /* Adds to `down` the services that want instances and have none that is ready. */
 static int find_down(struct ctl *ctl, json_t *down, struct err *err) {
-  json_t *reply, *one;
-  size_t i;
+  json_t *reply;
   if (api_call(ctl, "GET", "/api/v1/status", NULL, &reply, err) < 0)
     return -1;
-  json_array_foreach(json_object_get(reply, "services"), i, one) {
+  json_each(one, json_object_get(reply, "services")) {
     char name[160];
-    snprintf(name, sizeof name, "%s/%s", api_str(one, "project"), api_str(one, "name"));
-    if (api_int(one, "replicas") && !api_int(one, "ready_replicas"))
+    snprintf(name, sizeof name, "%s/%s", json_text(one, "project"), json_text(one, "name"));
+    if (json_int(one, "replicas") && !json_int(one, "ready_replicas"))
       json_object_set_new(down, name, json_true());
   }
   json_decref(reply);
@@ -180,18 +177,17 @@ int cmd_drill_node(struct ctl *ctl) {
 
 /* The newest complete backup of each service, as {PROJECT/NAME: backup}; lists come newest first. */
 static json_t *newest_backups(struct ctl *ctl, struct err *err) {
-  json_t *reply, *one, *newest = json_object();
-  size_t i;
+  json_t *reply, *newest = json_object();
   if (api_call(ctl, "GET", "/api/v1/backups", NULL, &reply, err) < 0) {
     json_decref(newest);
     return NULL;
   }
-  json_array_foreach(json_object_get(reply, "backups"), i, one) {
+  json_each(one, json_object_get(reply, "backups")) {
     char name[160];
-    snprintf(name, sizeof name, "%s/%s", api_str(one, "project"), api_str(one, "service"));
+    snprintf(name, sizeof name, "%s/%s", json_text(one, "project"), json_text(one, "service"));
     const json_t *known = json_object_get(newest, name);
-    if (strcmp(api_str(one, "state"), "complete") == 0 && *api_str(one, "project") &&
-        (!known || strcmp(api_str(one, "requested"), api_str(known, "requested")) > 0))
+    if (strcmp(json_text(one, "state"), "complete") == 0 && *json_text(one, "project") &&
+        (!known || strcmp(json_text(one, "requested"), json_text(known, "requested")) > 0))
       json_object_set(newest, name, one);
   }
   json_decref(reply);
@@ -205,15 +201,15 @@ static int prove(struct ctl *ctl, const char *id, char why[300], struct err *err
   snprintf(path, sizeof path, "/api/v1/backups/%.100s/verify", id);
   if (api_call(ctl, "POST", path, NULL, &reply, err) < 0)
     return -1;
-  snprintf(asked, sizeof asked, "%s", api_str(json_object_get(reply, "verify"), "requested"));
+  snprintf(asked, sizeof asked, "%s", json_text(json_object_get(reply, "verify"), "requested"));
   json_decref(reply);
   snprintf(path, sizeof path, "/api/v1/backups/%.100s", id);
   for (int64_t began = now_ms(); now_ms() - began < PROOF_SECONDS * 1000; pause_ms(500)) {
     if (api_call(ctl, "GET", path, NULL, &reply, err) < 0)
       return -1;
     const json_t *proof = json_object_get(reply, "verify");
-    bool over = *api_str(proof, "ended") && strcmp(api_str(proof, "requested"), asked) >= 0;
-    snprintf(why, 300, "%s", api_str(proof, "error"));
+    bool over = *json_text(proof, "ended") && strcmp(json_text(proof, "requested"), asked) >= 0;
+    snprintf(why, 300, "%s", json_text(proof, "error"));
     json_decref(reply);
     if (over)
       return 0;
@@ -231,11 +227,10 @@ int cmd_drill_backup(struct ctl *ctl) {
   if (!json_object_size(newest))
     printf("There are no complete backups.\n");
   json_object_foreach(newest, name, backup) {
-    char why[300], when[32];
-    view_when(api_str(backup, "ended"), when);
-    if (prove(ctl, api_str(backup, "id"), why, &err) < 0)
+    char why[300];
+    if (prove(ctl, json_text(backup, "id"), why, &err) < 0)
       snprintf(why, sizeof why, "%.290s", err.msg);
-    view_say(stdout, "%s: the backup of %s %s%s", name, when, *why ? "can't be restored: " : "can be restored", why);
+    view_say(stdout, "%s: the backup of %s %s%s", name, WHEN(json_text(backup, "ended")), *why ? "can't be restored: " : "can be restored", why);
     fflush(stdout);
     failed += *why != 0;
   }

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "common/http/http.h"
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
@@ -12,47 +13,31 @@
 #define LOOK_EVERY_NS 300000000
 #define WAIT_SECS 3600 /* builds and rollouts have limits of their own */
 
+static void row(struct table *t, const json_t *e) {
+  const char *state = json_text(e, "state");
+  bool runs = strcmp(state, "running") == 0;
+  table_cell(t, TABLE_PLAIN, json_text(e, "name"));
+  table_cell(t, TABLE_PLAIN, json_text(e, "from"));
+  table_cell(t, strcmp(state, "failed") == 0 ? TABLE_RED : runs ? TABLE_GREEN : TABLE_PLAIN, state);
+  table_cell(t, TABLE_PLAIN, json_text(e, "address"));
+  table_cell(t, TABLE_PLAIN, json_text(e, "branch"));
+  table_cell(t, TABLE_PLAIN, WHEN(json_text(e, "expires")));
+  table_cell(t, TABLE_PLAIN, runs ? "" : json_text(e, "message"));
+}
+
 int cmd_env_list(struct ctl *ctl) {
-  static const char *const heads[] = {"NAME", "FROM", "STATE", "ADDRESS", "BRANCH", "EXPIRES", "REMARK"};
-  struct err err;
-  json_t *reply, *e;
-  size_t i;
-  if (api_call(ctl, "GET", "/api/v1/environments", NULL, &reply, &err) < 0)
-    return ctl_fail(ctl, &err);
-  if (ctl->output == CTL_JSON) {
-    ctl_print_json(ctl, reply);
-  } else {
-    struct table t = {.remark = "REMARK", .whole = "ADDRESS"};
-    for (size_t n = 0; n < sizeof heads / sizeof *heads; n++)
-      table_column(&t, heads[n], false);
-    json_array_foreach(json_object_get(reply, "environments"), i, e) {
-      char when[32];
-      const char *state = api_str(e, "state");
-      bool runs = strcmp(state, "running") == 0;
-      view_when(api_str(e, "expires"), when);
-      table_cell(&t, TABLE_PLAIN, api_str(e, "name"));
-      table_cell(&t, TABLE_PLAIN, api_str(e, "from"));
-      table_cell(&t, strcmp(state, "failed") == 0 ? TABLE_RED : runs ? TABLE_GREEN : TABLE_PLAIN, state);
-      table_cell(&t, TABLE_PLAIN, api_str(e, "address"));
-      table_cell(&t, TABLE_PLAIN, api_str(e, "branch"));
-      table_cell(&t, TABLE_PLAIN, when);
-      table_cell(&t, TABLE_PLAIN, runs ? "" : api_str(e, "message"));
-    }
-    view_print(ctl, &t);
-    table_free(&t);
-  }
-  json_decref(reply);
-  return CTL_OK;
+  static const struct table_form form = {
+      row, {"NAME", "FROM", "STATE", "ADDRESS", "BRANCH", "EXPIRES", "REMARK"}, .whole = "ADDRESS", .remark = "REMARK"};
+  return view_list(ctl, "/api/v1/environments", "environments", &form, NULL);
 }
 
 /* The preview of this name, which the caller decrefs. NULL: there is none. *ret_failed: the list can't be read. */
 static json_t *find(struct ctl *ctl, const char *name, bool *ret_failed, struct err *err) {
-  json_t *reply, *e, *found = NULL;
-  size_t i;
+  json_t *reply, *found = NULL;
   *ret_failed = api_call(ctl, "GET", "/api/v1/environments", NULL, &reply, err) < 0;
   if (*ret_failed)
     return NULL;
-  json_array_foreach(json_object_get(reply, "environments"), i, e) if (strcmp(api_str(e, "name"), name) == 0) found = json_incref(e);
+  json_each(e, json_object_get(reply, "environments")) if (strcmp(json_text(e, "name"), name) == 0) found = json_incref(e);
   json_decref(reply);
   return found;
 }
@@ -67,14 +52,14 @@ static int wait_for(struct ctl *ctl, const char *name, bool gone) {
     json_t *e = find(ctl, name, &failed, &err);
     if (failed)
       return ctl_fail(ctl, &err);
-    const char *state = api_str(e, "state"), *message = api_str(e, "message");
+    const char *state = json_text(e, "state"), *message = json_text(e, "message");
     bool runs = strcmp(state, "running") == 0, broken = strcmp(state, "failed") == 0, over = !e || time(NULL) > until || (!gone && (runs || broken));
     if (over && ctl->output == CTL_JSON && e) {
       ctl_print_json(ctl, e);
     } else if (over && gone) {
       view_say(stdout, e ? "%s is still being removed: `orcactl env list` shows it" : "%s is removed, with its secrets and volumes", name);
     } else if (over && runs) {
-      view_say(stdout, *api_str(e, "address") ? "%s runs at %s" : "%s runs", name, api_str(e, "address"));
+      view_say(stdout, *json_text(e, "address") ? "%s runs at %s" : "%s runs", name, json_text(e, "address"));
     } else if (over) {
       view_say(stderr, "orcactl: %s: %s", name, e ? message : "it was removed meanwhile");
     } else if (!gone && strcmp(said, message) != 0 && ctl->output != CTL_JSON) {

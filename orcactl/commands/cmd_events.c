@@ -3,38 +3,33 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/table.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/event_list.h"
 
 static void print_event(const struct ctl *ctl, const json_t *e) {
-  const char *severity = api_str(e, "severity"), *message = api_str(e, "message");
+  const char *severity = json_text(e, "severity"), *message = json_text(e, "message");
   const char *color = !ctl->color                      ? ""
                       : strcmp(severity, "error") == 0 ? table_color_code(TABLE_RED)
                       : strcmp(severity, "warn") == 0  ? table_color_code(TABLE_YELLOW)
                                                        : "";
   char when[32], subject[300];
   event_list_time(e, when);
-  if (*api_str(e, "instance"))
-    snprintf(subject, sizeof subject, "%s", api_str(e, "instance"));
-  else if (*api_str(e, "service"))
-    snprintf(subject, sizeof subject, "%s/%s", api_str(e, "project"), api_str(e, "service"));
+  if (*json_text(e, "instance"))
+    snprintf(subject, sizeof subject, "%s", json_text(e, "instance"));
+  else if (*json_text(e, "service"))
+    snprintf(subject, sizeof subject, "%s/%s", json_text(e, "project"), json_text(e, "service"));
   else
-    snprintf(subject, sizeof subject, "%s", api_str(e, "node"));
+    snprintf(subject, sizeof subject, "%s", json_text(e, "node"));
   struct buf line = BUF_INIT((size_t)1 << 20);
-  char *kind = text_cleaned(api_str(e, "kind")), *about = text_cleaned(subject), *said = text_cleaned(message),
-       *by = text_cleaned(api_str(e, "actor"));
-  if (kind && about && said && by) {
-    buf_printf(&line, "%s  %-20s  %-20s  %s", when, kind, about, said);
-    if (*by)
-      buf_printf(&line, " (%s)", by);
-    printf("%s%s%s\n", color, buf_str(&line), *color ? "\033[0m" : "");
-  }
-  free(kind);
-  free(about);
-  free(said);
-  free(by);
+  const char *kind = CLEAN(json_text(e, "kind")), *about = CLEAN(subject), *said = CLEAN(message), *by = CLEAN(json_text(e, "actor"));
+  buf_printf(&line, "%s  %-20s  %-20s  %s", when, kind, about, said);
+  if (*by)
+    buf_printf(&line, " (%s)", by);
+  printf("%s%s%s\n", color, buf_str(&line), *color ? "\033[0m" : "");
+
   buf_free(&line);
 }
 

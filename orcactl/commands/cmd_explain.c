@@ -4,25 +4,23 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/core/service_names.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/job_view.h"
 #include "orcactl/views/view.h"
 
+static void verdict_row(struct table *t, const json_t *v) {
+  bool chosen = json_flag(v, "chosen"), fits = json_flag(v, "fits");
+  table_cellf(t, TABLE_PLAIN, "  %s", json_text(v, "node"));
+  table_cell(t, chosen ? TABLE_GREEN : fits ? TABLE_PLAIN : TABLE_YELLOW, chosen ? "chosen" : fits ? "fits" : "does not fit");
+  table_cell(t, TABLE_PLAIN, json_text(v, "reason"));
+}
+
 static void verdicts(struct ctl *ctl, const json_t *list) {
-  size_t i;
-  json_t *v;
-  struct table t = {0};
-  table_column(&t, "  NODE", false);
-  table_column(&t, "VERDICT", false);
-  table_column(&t, "REASON", false);
-  json_array_foreach(list, i, v) {
-    bool chosen = json_is_true(json_object_get(v, "chosen")), fits = json_is_true(json_object_get(v, "fits"));
-    table_cellf(&t, TABLE_PLAIN, "  %s", api_str(v, "node"));
-    table_cell(&t, chosen ? TABLE_GREEN : fits ? TABLE_PLAIN : TABLE_YELLOW, chosen ? "chosen" : fits ? "fits" : "does not fit");
-    table_cell(&t, TABLE_PLAIN, api_str(v, "reason"));
-  }
+  static const struct table_form form = {verdict_row, .heads = {"  NODE", "VERDICT", "REASON"}};
+  struct table t = table_of(&form, list, false);
   struct buf out = BUF_INIT((size_t)64 << 20);
   table_print(&t, 0, ctl->color, &out); /* never cut reasons here */
   fputs(buf_str(&out), stdout);
@@ -43,33 +41,29 @@ static void last_end(const json_t *in) {
   if (!json_is_object(end))
     return;
   struct buf b = BUF_INIT((size_t)1 << 20);
-  view_when(api_str(end, "time"), at);
+  view_when(json_text(end, "time"), at);
   buf_add_str(&b, "  last ended");
   if (*at)
     buf_printf(&b, " %s", at);
-  view_after(&b, ": ", api_str(end, "by"));
-  buf_printf(&b, " (%lld restart%s)", api_int(in, "restarts"), api_int(in, "restarts") == 1 ? "" : "s");
+  view_after(&b, ": ", json_text(end, "by"));
+  buf_printf(&b, " (%lld restart%s)", json_int(in, "restarts"), json_int(in, "restarts") == 1 ? "" : "s");
   view_put(&b);
   print_output(json_object_get(end, "lines"));
-  view_when(api_str(in, "next_try"), at);
-  if (strcmp(api_str(in, "state"), "backoff") == 0 || strcmp(api_str(in, "state"), "failed") == 0)
+  view_when(json_text(in, "next_try"), at);
+  if (strcmp(json_text(in, "state"), "backoff") == 0 || strcmp(json_text(in, "state"), "failed") == 0)
     printf("  next try %s\n", strncmp(at, "in ", 3) == 0 ? at : "at once");
 }
 
 static void sidecars(struct ctl *ctl, const json_t *list) {
-  size_t i;
-  json_t *c;
-  json_array_foreach(list, i, c) {
+  json_each(c, list) {
     struct buf b = BUF_INIT((size_t)1 << 20);
-    const char *end = api_str(c, "last_end");
-    buf_add_str(&b, "  container ");
-    text_clean(api_str(c, "name"), &b);
-    buf_add_str(&b, ": ");
-    view_colored(ctl, &b, view_status_color(api_str(c, "state")), api_str(c, "state"));
-    view_after(&b, ": ", api_str(c, "reason"));
+    const char *end = json_text(c, "last_end");
+    buf_printf(&b, "  container %s: ", CLEAN(json_text(c, "name")));
+    view_colored(ctl, &b, view_status_color(json_text(c, "state")), json_text(c, "state"));
+    view_after(&b, ": ", json_text(c, "reason"));
     if (*end) {
       view_after(&b, "; last ended: ", end);
-      buf_printf(&b, " (%lld restart%s)", api_int(c, "restarts"), api_int(c, "restarts") == 1 ? "" : "s");
+      buf_printf(&b, " (%lld restart%s)", json_int(c, "restarts"), json_int(c, "restarts") == 1 ? "" : "s");
     }
     view_put(&b);
   }
@@ -77,23 +71,19 @@ static void sidecars(struct ctl *ctl, const json_t *list) {
 
 static void instance(struct ctl *ctl, const json_t *in, bool routed) {
   struct buf b = BUF_INIT((size_t)1 << 20);
-  const char *node = api_str(in, "node"), *state = api_str(in, "state");
-  text_clean(api_str(in, "id"), &b);
-  buf_add_str(&b, ": ");
+  const char *node = json_text(in, "node"), *state = json_text(in, "state");
+  buf_printf(&b, "%s: ", CLEAN(json_text(in, "id")));
   view_colored(ctl, &b, view_status_color(state), state);
-  if (*node) {
-    buf_add_str(&b, " on ");
-    text_clean(node, &b);
-  }
-  buf_printf(&b, ", revision %lld", api_int(in, "revision"));
-  view_after(&b, ": ", *api_str(in, "progress") ? api_str(in, "progress") : api_str(in, "reason"));
+  view_after(&b, " on ", node);
+  buf_printf(&b, ", revision %lld", json_int(in, "revision"));
+  view_after(&b, ": ", *json_text(in, "progress") ? json_text(in, "progress") : json_text(in, "reason"));
   view_put(&b);
-  if (routed && json_is_true(json_object_get(in, "receives"))) {
+  if (routed && json_flag(in, "receives")) {
     printf("  receives requests\n");
   } else if (routed) {
     struct buf line = BUF_INIT((size_t)1 << 20);
     buf_add_str(&line, "  receives no requests");
-    view_after(&line, ": ", api_str(in, "receives_not"));
+    view_after(&line, ": ", json_text(in, "receives_not"));
     view_put(&line);
   }
   last_end(in);
@@ -104,21 +94,20 @@ static void instance(struct ctl *ctl, const json_t *in, bool routed) {
 
 static void head(struct ctl *ctl, const json_t *reply) {
   struct buf b = BUF_INIT((size_t)1 << 20);
-  const char *status = api_str(reply, "status");
-  text_clean(api_str(reply, "service"), &b);
-  buf_add_str(&b, ": ");
+  const char *status = json_text(reply, "status");
+  buf_printf(&b, "%s: ", CLEAN(json_text(reply, "service")));
   view_colored(ctl, &b, view_status_color(status), status);
-  buf_printf(&b, ", %lld of %lld ready", api_int(reply, "ready_replicas"), api_int(reply, "replicas"));
-  view_after(&b, ": ", api_str(reply, "last_error"));
+  buf_printf(&b, ", %lld of %lld ready", json_int(reply, "ready_replicas"), json_int(reply, "replicas"));
+  view_after(&b, ": ", json_text(reply, "last_error"));
   view_put(&b);
   const json_t *rollout = json_object_get(reply, "rollout");
-  if (json_is_object(rollout) && strcmp(api_str(rollout, "state"), "complete") != 0) {
+  if (json_is_object(rollout) && strcmp(json_text(rollout, "state"), "complete") != 0) {
     struct buf r = BUF_INIT((size_t)1 << 20);
-    buf_printf(&r, "rollout of revision %lld: ", api_int(rollout, "revision"));
-    text_clean(api_str(rollout, "state"), &r);
-    view_after(&r, ": ", *api_str(rollout, "reason") ? api_str(rollout, "reason") : api_str(rollout, "phase"));
-    if (api_int(rollout, "stable_revision") && api_int(rollout, "stable_revision") != api_int(rollout, "revision"))
-      buf_printf(&r, "; the last good one is %lld", api_int(rollout, "stable_revision"));
+    buf_printf(&r, "rollout of revision %lld: ", json_int(rollout, "revision"));
+    text_clean(json_text(rollout, "state"), &r);
+    view_after(&r, ": ", *json_text(rollout, "reason") ? json_text(rollout, "reason") : json_text(rollout, "phase"));
+    if (json_int(rollout, "stable_revision") && json_int(rollout, "stable_revision") != json_int(rollout, "revision"))
+      buf_printf(&r, "; the last good one is %lld", json_int(rollout, "stable_revision"));
     view_put(&r);
     print_output(json_object_get(rollout, "output"));
   }
@@ -128,26 +117,23 @@ static void scaling(const json_t *s) {
   struct buf b = BUF_INIT((size_t)1 << 20);
   if (!json_is_object(s))
     return;
-  if (strcmp(api_str(s, "mode"), "auto") == 0)
-    buf_printf(&b, "scales by itself between %lld and %lld instances", api_int(s, "min"), api_int(s, "max"));
+  if (strcmp(json_text(s, "mode"), "auto") == 0)
+    buf_printf(&b, "scales by itself between %lld and %lld instances", json_int(s, "min"), json_int(s, "max"));
   else
     buf_add_str(&b, "one instance on every node that may run it");
-  if (*api_str(s, "reason")) {
-    buf_add_str(&b, "; the last change was at ");
-    text_clean(api_str(s, "changed"), &b);
-    view_after(&b, ": ", api_str(s, "reason"));
+  if (*json_text(s, "reason")) {
+    buf_printf(&b, "; the last change was at %s", CLEAN(json_text(s, "changed")));
+    view_after(&b, ": ", json_text(s, "reason"));
   }
   view_put(&b);
 }
 
 static void depends(const json_t *list) {
-  size_t i;
-  json_t *d;
-  json_array_foreach(list, i, d) {
+  json_each(d, list) {
     struct buf b = BUF_INIT((size_t)1 << 20);
-    buf_add_str(&b, json_is_true(json_object_get(d, "satisfied")) ? "depends on " : "waits for ");
-    text_clean(api_str(d, "service"), &b);
-    view_after(&b, ": ", json_is_true(json_object_get(d, "satisfied")) ? "ready" : api_str(d, "reason"));
+    buf_add_str(&b, json_flag(d, "satisfied") ? "depends on " : "waits for ");
+    text_clean(json_text(d, "service"), &b);
+    view_after(&b, ": ", json_flag(d, "satisfied") ? "ready" : json_text(d, "reason"));
     view_put(&b);
   }
 }
@@ -157,7 +143,7 @@ static void join(const json_t *strings, struct buf *b) {
   json_t *s;
   json_array_foreach(strings, i, s) {
     buf_add_str(b, i ? ", " : "");
-    text_clean(json_is_string(s) ? json_string_value(s) : "", b);
+    text_clean(json_as_text(s), b);
   }
 }
 
@@ -168,12 +154,12 @@ static void route(const json_t *reply) {
   json_t *p;
   if (!json_is_object(r)) {
     buf_add_str(&b, "no route");
-    view_after(&b, ": ", api_str(reply, "no_route"));
+    view_after(&b, ": ", json_text(reply, "no_route"));
     view_put(&b);
     return;
   }
   buf_add_str(&b, "route ");
-  long long port = api_int(r, "node_port");
+  long long port = json_int(r, "node_port");
   const json_t *more = json_object_get(r, "node_ports");
   if (json_array_size(json_object_get(r, "domains")) || (!port && !json_array_size(more))) {
     join(json_object_get(r, "domains"), &b);
@@ -188,25 +174,24 @@ static void route(const json_t *reply) {
     join(more, &b);
     buf_add_str(&b, " of every node");
   }
-  buf_printf(&b, " -> %lld of %zu instance%s", api_int(r, "endpoints"), all, all == 1 ? "" : "s");
-  if (!api_int(r, "endpoints"))
+  buf_printf(&b, " -> %lld of %zu instance%s", json_int(r, "endpoints"), all, all == 1 ? "" : "s");
+  if (!json_int(r, "endpoints"))
     buf_add_str(&b, ": requests are answered with 503");
   view_put(&b);
   json_array_foreach(json_object_get(r, "order"), i, p) {
     struct buf l = BUF_INIT((size_t)1 << 12);
     buf_add_str(&l, i ? "    then " : "  a request goes to the first path that matches: ");
-    text_clean(json_is_string(p) ? json_string_value(p) : "", &l);
+    text_clean(json_as_text(p), &l);
     view_put(&l);
   }
   json_array_foreach(json_object_get(r, "proxies"), i, p) {
-    bool connected = json_is_true(json_object_get(p, "connected")), current = json_is_true(json_object_get(p, "up_to_date"));
-    if (connected && current && !*api_str(p, "fault"))
+    bool connected = json_flag(p, "connected"), current = json_flag(p, "up_to_date");
+    if (connected && current && !*json_text(p, "fault"))
       continue;
     struct buf l = BUF_INIT((size_t)1 << 20);
-    buf_add_str(&l, "  the proxy on ");
-    text_clean(api_str(p, "node"), &l);
+    buf_printf(&l, "  the proxy on %s", CLEAN(json_text(p, "node")));
     buf_add_str(&l, !connected ? " is not connected and uses its last route table" : !current ? " has not loaded the newest route table yet" : "");
-    view_after(&l, ": ", api_str(p, "fault"));
+    view_after(&l, ": ", json_text(p, "fault"));
     view_put(&l);
   }
 }
@@ -217,8 +202,7 @@ void view_explain_instance(struct ctl *ctl, const json_t *in) {
 
 int cmd_explain(struct ctl *ctl) {
   struct err err;
-  json_t *reply, *one;
-  size_t i;
+  json_t *reply;
   bool job;
   if (job_or_service(ctl, ctl->argv[0], "/explain", &reply, &job, &err) < 0)
     return ctl_fail(ctl, &err);
@@ -239,7 +223,7 @@ int cmd_explain(struct ctl *ctl) {
     route(reply);
     if (!json_array_size(list))
       printf("\nNo instances: the service is stopped, scaled to 0, or not scheduled yet.\n");
-    json_array_foreach(list, i, one) {
+    json_each(one, list) {
       putchar('\n');
       instance(ctl, one, routed);
     }

@@ -3,48 +3,33 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/json.h"
 #include "common/spec/spec.h"
 #include "orcactl/core/ctl.h"
 #include "orcactl/import/engine.h"
 #include "orcactl/import/write_project.h"
 #include "orcactl/terminal/text.h"
 
-static const char *get(const json_t *object, const char *key) {
-  const char *text = json_string_value(json_object_get(object, key));
-  return text ? text : "";
-}
-
-static void print_clean(const char *line) {
-  struct buf clean = BUF_INIT((size_t)1 << 20);
-  text_clean_lines(line, &clean);
-  fputs(buf_str(&clean), stdout);
-  buf_free(&clean);
-}
-
 static void print_notes(const json_t *notes) {
-  size_t i;
-  json_t *one;
   if (json_array_size(notes))
     printf("\nWhat differs from before (%zu):\n", json_array_size(notes));
-  json_array_foreach(notes, i, one) {
+  json_each(one, notes) {
     struct buf line = BUF_INIT((size_t)1 << 20);
-    const char *file = get(one, "file"), *service = get(one, "service");
-    long long number = json_integer_value(json_object_get(one, "line"));
+    const char *file = json_text(one, "file"), *service = json_text(one, "service");
+    long long number = json_int(one, "line");
     buf_printf(&line, "  %s", file);
     if (number)
       buf_printf(&line, ":%lld", number);
-    buf_printf(&line, "%s%s%s%s: %s\n      %s\n", *file ? ": " : "", service, *service ? "." : "", get(one, "key"), get(one, "meaning"),
-               get(one, "advice"));
-    print_clean(buf_str(&line));
+    buf_printf(&line, "%s%s%s%s: %s\n      %s\n", *file ? ": " : "", service, *service ? "." : "", json_text(one, "key"), json_text(one, "meaning"),
+               json_text(one, "advice"));
+    text_print_lines(buf_str(&line));
     buf_free(&line);
   }
 }
 
 /* The Docker volume that has the data of a volume; NULL: none. */
 static const char *data_of(const struct import_project *project, const char *volume) {
-  size_t i;
-  json_t *one;
-  json_array_foreach(project->volumes, i, one) if (strcmp(get(one, "volume"), volume) == 0 && *get(one, "from") != '/') return get(one, "from");
+  json_each(one, project->volumes) if (strcmp(json_text(one, "volume"), volume) == 0 && *json_text(one, "from") != '/') return json_text(one, "from");
   return NULL;
 }
 
@@ -66,19 +51,17 @@ static void take_data(const struct import_project *project) {
     json_array_set_new(json_object_get(service, "volumes"), v, table);
   }
   for (i = json_array_size(project->volumes); i-- > 0;)
-    if (*get(json_array_get(project->volumes, i), "from") != '/')
+    if (*json_text(json_array_get(project->volumes, i), "from") != '/')
       json_array_remove(project->volumes, i);
 }
 
 static void print_data(const struct import_project *project) {
-  size_t i;
-  json_t *one;
   if (json_array_size(project->volumes))
     printf("\nData to take over: write copy_from = \"VOLUME\" below [[service.volumes]] (docs/compose.md, \"Data in volumes\"):\n");
-  json_array_foreach(project->volumes, i, one) {
+  json_each(one, project->volumes) {
     struct buf line = BUF_INIT((size_t)1 << 16);
-    buf_printf(&line, "  %s  ->  volume %s of project %s\n", get(one, "from"), get(one, "volume"), project->name);
-    print_clean(buf_str(&line));
+    buf_printf(&line, "  %s  ->  volume %s of project %s\n", json_text(one, "from"), json_text(one, "volume"), project->name);
+    text_print_lines(buf_str(&line));
     buf_free(&line);
   }
 }
@@ -111,7 +94,7 @@ static int print_dry(const struct ctl *ctl, const struct import_project *project
   struct buf text = BUF_INIT((size_t)16 << 20);
   int rc = import_to_toml(project, &text, err);
   if (rc == 0 && ctl->output != CTL_JSON)
-    print_clean(buf_str(&text));
+    text_print_lines(buf_str(&text));
   buf_free(&text);
   return rc;
 }
@@ -136,12 +119,9 @@ static int finish(struct ctl *ctl, const struct import_project *project) {
   struct err err;
   bool dry = ctl_flag(ctl, "dry-run");
   char *dir = import_target_dir(ctl->dir);
-  json_t *written = NULL, *one;
+  json_t *written = NULL;
   struct buf faults = BUF_INIT((size_t)1 << 20);
-  size_t i;
-  int rc = !dir  ? err_set(&err, ERR_MEMORY, "no memory")
-           : dry ? print_dry(ctl, project, &err)
-                 : import_write(project, dir, ctl_flag(ctl, "force"), &written, &err);
+  int rc = dry ? print_dry(ctl, project, &err) : import_write(project, dir, ctl_flag(ctl, "force"), &written, &err);
   written = written ? written : json_array();
   if (rc == 0 && !dry)
     import_check(dir, &faults);
@@ -150,7 +130,7 @@ static int finish(struct ctl *ctl, const struct import_project *project) {
     ctl_print_json(ctl, all);
     json_decref(all);
   } else if (rc == 0) {
-    json_array_foreach(written, i, one) printf("%s/%s\n", dir, json_string_value(one));
+    json_each(one, written) printf("%s/%s\n", dir, json_string_value(one));
     print_notes(project->notes);
     print_data(project);
     if (!dry)
@@ -235,11 +215,11 @@ static bool is_meant(const struct ctl *ctl, const json_t *container) {
 /* Adds what Docker says of the container and its image to the list of its project. */
 static int add_container(const char *socket, const json_t *listed, const char *project, json_t *projects, struct err *err) {
   char path[300];
-  snprintf(path, sizeof path, "/containers/%.128s/json", get(listed, "Id"));
+  snprintf(path, sizeof path, "/containers/%.128s/json", json_text(listed, "Id"));
   json_t *container = engine_get(socket, path, err);
   if (!container)
     return -1;
-  snprintf(path, sizeof path, "/images/%.128s/json", get(container, "Image"));
+  snprintf(path, sizeof path, "/images/%.128s/json", json_text(container, "Image"));
   json_t *image = engine_get(socket, path, err); /* it may be gone: then its defaults are written out */
   const json_t *labels = json_object_get(json_object_get(container, "Config"), "Labels");
   const char *name = project ? project : engine_project(labels);
@@ -278,11 +258,9 @@ static int finish_all(struct ctl *ctl, json_t *projects, const json_t *configs) 
 int cmd_import_docker(struct ctl *ctl) {
   struct err err;
   const char *socket = engine_socket(ctl);
-  json_t *containers = engine_get(socket, "/containers/json", &err), *projects = json_object(), *one;
-  size_t i;
+  json_t *containers = engine_get(socket, "/containers/json", &err), *projects = json_object();
   int rc = containers ? 0 : -1;
-  json_array_foreach(containers, i, one) if (rc == 0 && is_meant(ctl, one)) rc =
-      add_container(socket, one, ctl_value(ctl, "project"), projects, &err);
+  json_each(one, containers) if (rc == 0 && is_meant(ctl, one)) rc = add_container(socket, one, ctl_value(ctl, "project"), projects, &err);
   if (rc == 0 && !json_object_size(projects))
     rc = err_set(&err, ERR_NOT_FOUND, "no such container runs here");
   int code = rc < 0 ? ctl_fail(ctl, &err) : finish_all(ctl, projects, NULL);
@@ -295,13 +273,12 @@ int cmd_import_swarm(struct ctl *ctl) {
   struct err err;
   const char *socket = engine_socket(ctl), *given = ctl_value(ctl, "project");
   json_t *services = engine_get(socket, "/services", &err), *configs = services ? engine_get(socket, "/configs", &err) : NULL;
-  json_t *projects = json_object(), *one;
-  size_t i;
+  json_t *projects = json_object();
   int rc = configs ? 0 : -1;
-  json_array_foreach(services, i, one) {
+  json_each(one, services) {
     const json_t *spec = json_object_get(one, "Spec");
     const char *project = given ? given : engine_project(json_object_get(spec, "Labels"));
-    if (!is_named(ctl, get(spec, "Name")))
+    if (!is_named(ctl, json_text(spec, "Name")))
       continue;
     if (!json_object_get(projects, project))
       json_object_set_new(projects, project, json_array());

@@ -6,6 +6,7 @@
 
 #include "common/bus/pb.h"
 #include "common/file.h"
+#include "common/json.h"
 #include "common/spec/spec.h"
 #include "orcactl/core/ctl.h"
 #include "orcactl/import/orcastra.h"
@@ -74,12 +75,12 @@ int cmd_import_orcastra(struct ctl *ctl) {
   if (orcastra_read(&import_disk, ctl->argv[0], &found, &err) < 0)
     return ctl_fail(ctl, &err);
   char *dir = import_target_dir(ctl->dir);
-  int rc = dir ? add_settings(dir, found.cluster, dry, &err) : err_set(&err, ERR_MEMORY, "no memory");
+  int rc = add_settings(dir, found.cluster, dry, &err);
   json_object_foreach(found.anchors, name, keys) {
     struct err why;
     if (rc < 0)
       break;
-    const char *anchor = json_string_value(json_object_get(keys, "anchor"));
+    const char *anchor = json_text_or_null(keys, "anchor");
     if (add_anchor(dir, name, keys, dry, &why) == 0)
       printf("%s follows %s\n", name, anchor);
     else if (++left)

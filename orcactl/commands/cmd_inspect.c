@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/core/service_names.h"
 #include "orcactl/terminal/text.h"
@@ -11,19 +12,19 @@
 static void show(struct ctl *ctl, const json_t *reply) {
   const json_t *s = json_object_get(reply, "service"), *rollout = json_object_get(reply, "rollout");
   char text[600];
-  snprintf(text, sizeof text, "%s/%s", api_str(s, "project"), api_str(s, "name"));
+  snprintf(text, sizeof text, "%s/%s", json_text(s, "project"), json_text(s, "name"));
   view_line("Service", text);
-  snprintf(text, sizeof text, "%s, %lld of %lld ready", api_str(s, "status"), api_int(s, "ready_replicas"), api_int(s, "replicas"));
+  snprintf(text, sizeof text, "%s, %lld of %lld ready", json_text(s, "status"), json_int(s, "ready_replicas"), json_int(s, "replicas"));
   view_line("Status", text);
-  view_line("Problem", api_str(s, "last_error"));
-  view_line("Image", api_str(s, "image"));
-  view_line("Domain", api_str(s, "domain"));
-  snprintf(text, sizeof text, "%lld", api_int(s, "revision"));
+  view_line("Problem", json_text(s, "last_error"));
+  view_line("Image", json_text(s, "image"));
+  view_line("Domain", json_text(s, "domain"));
+  snprintf(text, sizeof text, "%lld", json_int(s, "revision"));
   view_line("Revision", text);
   if (json_is_object(rollout)) {
-    snprintf(text, sizeof text, "%s%s%s", api_str(rollout, "state"), *api_str(rollout, "phase") ? ": " : "", api_str(rollout, "phase"));
+    snprintf(text, sizeof text, "%s%s%s", json_text(rollout, "state"), *json_text(rollout, "phase") ? ": " : "", json_text(rollout, "phase"));
     view_line("Rollout", text);
-    view_line("", api_str(rollout, "reason"));
+    view_line("", json_text(rollout, "reason"));
   }
   view_instances(ctl, json_object_get(reply, "instances"));
   view_spec(json_object_get(reply, "spec"));

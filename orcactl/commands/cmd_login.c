@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/crypto/crypto.h"
+#include "common/json.h"
 #include "common/spec/spec.h"
 #include "orcactl/connect/ca_pin.h"
 #include "orcactl/core/api.h"
@@ -140,9 +141,7 @@ static int read_token(struct context *c, struct err *err) {
     memcpy(c->token, buf_str(&text), len);
     c->token[len] = 0;
   }
-  if (text.data)
-    crypto_wipe(text.data, text.size);
-  buf_free(&text);
+  buf_wipe(&text);
   return rc;
 }
 
@@ -210,11 +209,9 @@ int cmd_login(struct ctl *ctl) {
   if (rc == 0)
     rc = context_save(&context, true, &err);
   if (rc == 0) {
-    char *cluster = text_cleaned(*api_str(info, "name") ? api_str(info, "name") : api_str(info, "id"));
-    if (ctl->output != CTL_JSON)
-      printf("Logged in to cluster %s at %s. Context %s is the current one.\n", cluster ? cluster : "", context.url, context.name);
+    ctl_say(ctl, "Logged in to cluster %s at %s. Context %s is the current one.\n",
+            CLEAN(*json_text(info, "name") ? json_text(info, "name") : json_text(info, "id")), context.url, context.name);
     ctl_print_done(ctl, "current", json_string(context.name));
-    free(cluster);
   } else if (rc < 0) {
     code = ctl_fail(ctl, &err);
     if (not_public.code != ERR_NONE)

@@ -3,44 +3,23 @@
 #include <string.h>
 
 #include "common/http/http.h"
+#include "common/json.h"
 #include "orcactl/commands/tables.h"
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
 
-void masters_columns(struct table *t) {
-  table_column(t, "MASTER", false);
-  table_column(t, "STORE", false);
-  table_column(t, "ADDRESS", false);
-  table_column(t, "REASON", false);
-  t->remark = "REASON";
-}
-
-void masters_row(struct table *t, const json_t *master) {
-  bool connected = json_is_true(json_object_get(master, "connected"));
-  table_cell(t, TABLE_PLAIN, api_str(master, "name"));
-  table_cell(t, connected ? TABLE_GREEN : TABLE_RED, api_str(master, "store"));
-  table_cell(t, TABLE_PLAIN, api_str(master, "address"));
+static void masters_row(struct table *t, const json_t *master) {
+  bool connected = json_flag(master, "connected");
+  table_cell(t, TABLE_PLAIN, json_text(master, "name"));
+  table_cell(t, connected ? TABLE_GREEN : TABLE_RED, json_text(master, "store"));
+  table_cell(t, TABLE_PLAIN, json_text(master, "address"));
   table_cell(t, TABLE_PLAIN, connected ? "" : "not connected");
 }
 
+const struct table_form masters_table = {masters_row, {"MASTER", "STORE", "ADDRESS", "REASON"}, .remark = "REASON"};
+
 int cmd_master_list(struct ctl *ctl) {
-  struct err err;
-  json_t *reply, *one;
-  size_t i;
-  if (api_call(ctl, "GET", "/api/v1/cluster/masters", NULL, &reply, &err) < 0)
-    return ctl_fail(ctl, &err);
-  if (ctl->output == CTL_JSON) {
-    int rc = ctl_print_json(ctl, reply);
-    json_decref(reply);
-    return rc;
-  }
-  struct table t = {0};
-  masters_columns(&t);
-  json_array_foreach(json_object_get(reply, "masters"), i, one) masters_row(&t, one);
-  view_print(ctl, &t);
-  table_free(&t);
-  json_decref(reply);
-  return CTL_OK;
+  return view_list(ctl, "/api/v1/cluster/masters", "masters", &masters_table, NULL);
 }
 
 static int change(struct ctl *ctl, const char *method, const char *tail, const char *key, const char *done) {
@@ -50,8 +29,7 @@ static int change(struct ctl *ctl, const char *method, const char *tail, const c
   snprintf(path, sizeof path, "/api/v1/cluster/masters/%s%s", escaped, tail);
   if (rc < 0 || api_call(ctl, method, path, NULL, NULL, &err) < 0)
     return ctl_fail(ctl, &err);
-  if (ctl->output != CTL_JSON)
-    printf("%s: %s\n", ctl->argv[0], done);
+  ctl_say(ctl, "%s: %s\n", ctl->argv[0], done);
   ctl_print_done(ctl, key, json_string(ctl->argv[0]));
   return CTL_OK;
 }

@@ -3,19 +3,19 @@
 #include <time.h>
 
 #include "common/http/http.h"
+#include "common/json.h"
 #include "orcactl/core/api.h"
 
 /* Reads the state of the node's reboot. Returns false while the API does not answer: the node may be a master. */
 static bool read_state(struct ctl *ctl, const char *name, char state[16], char error[300]) {
   struct err err;
-  json_t *reply, *node;
-  size_t i;
+  json_t *reply;
   if (api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, &err) < 0)
     return false;
-  json_array_foreach(json_object_get(reply, "nodes"), i, node) if (strcmp(api_str(node, "name"), name) == 0) {
+  json_each(node, json_object_get(reply, "nodes")) if (strcmp(json_text(node, "name"), name) == 0) {
     const json_t *reboot = json_object_get(node, "reboot");
-    snprintf(state, 16, "%s", api_str(reboot, "state"));
-    snprintf(error, 300, "%s", api_str(reboot, "error"));
+    snprintf(state, 16, "%s", json_text(reboot, "state"));
+    snprintf(error, 300, "%s", json_text(reboot, "error"));
   }
   json_decref(reply);
   return true;
@@ -40,19 +40,14 @@ static int reboot_one(struct ctl *ctl, const char *name) {
   }
   if (strcmp(state, "done") == 0)
     return CTL_OK;
-  err_set(&err, ERR_INTERNAL, "%s: %s; it stays drained", name, error);
-  return ctl_fail(ctl, &err);
+  return ctl_error(ctl, ERR_INTERNAL, "%s: %s; it stays drained", name, error);
 }
 
 int cmd_node_reboot(struct ctl *ctl) {
   int rc = CTL_OK;
   for (int i = 0; i < ctl->argc && rc == CTL_OK; i++)
     rc = reboot_one(ctl, ctl->argv[i]);
-  if (rc == CTL_OK) {
-    json_t *names = json_array();
-    for (int i = 0; i < ctl->argc; i++)
-      json_array_append_new(names, json_string(ctl->argv[i]));
-    ctl_print_done(ctl, "rebooted", names);
-  }
+  if (rc == CTL_OK)
+    ctl_print_done(ctl, "rebooted", json_strings(ctl->argv, (size_t)ctl->argc));
   return rc;
 }

@@ -1,18 +1,20 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/core/service_names.h"
+#include "orcactl/views/job_view.h"
 #include "orcactl/views/view.h"
 
 /* Adds the instances of one service; a service that was removed meanwhile has none. */
-static int add_instance(struct ctl *ctl, const char *name, bool named, json_t *all, struct err *err) {
+static int add_instance(struct ctl *ctl, const char *name, json_t *all, struct err *err) {
   char path[512];
   json_t *reply;
   if (api_service_path(name, "", "", path, err) < 0)
     return -1;
   if (api_call(ctl, "GET", path, NULL, &reply, err) < 0)
-    return !named && err->code == ERR_NOT_FOUND ? 0 : -1;
+    return err->code == ERR_NOT_FOUND ? 0 : -1;
   json_array_extend(all, json_object_get(reply, "instances"));
   json_decref(reply);
   return 0;
@@ -20,14 +22,10 @@ static int add_instance(struct ctl *ctl, const char *name, bool named, json_t *a
 
 /* Adds the instances of a service or job. */
 static int add_named(struct ctl *ctl, const char *name, json_t *all, struct err *err) {
-  char path[512];
   json_t *reply;
-  if (add_instance(ctl, name, true, all, err) == 0)
-    return 0;
-  if (err->code != ERR_NOT_FOUND || api_job_path(name, "", "", path, err) < 0)
+  bool job;
+  if (job_or_service(ctl, name, "", &reply, &job, err) < 0)
     return -1;
-  if (api_call(ctl, "GET", path, NULL, &reply, err) < 0)
-    return err->code == ERR_NOT_FOUND ? err_set(err, ERR_NOT_FOUND, "service or job not found: %s", name) : -1;
   json_array_extend(all, json_object_get(reply, "instances"));
   json_decref(reply);
   return 0;
@@ -35,16 +33,15 @@ static int add_named(struct ctl *ctl, const char *name, json_t *all, struct err 
 
 /* Adds the instances of running jobs. */
 static int add_jobs(struct ctl *ctl, const char *project, json_t *all, struct err *err) {
-  json_t *reply, *job, *one;
-  size_t i;
+  json_t *reply, *one;
   int rc = 0;
   if (api_call(ctl, "GET", "/api/v1/jobs", NULL, &reply, err) < 0)
     return -1;
-  json_array_foreach(json_object_get(reply, "jobs"), i, job) {
+  json_each(job, json_object_get(reply, "jobs")) {
     char path[512];
-    if (!api_int(job, "running") || (project && strcmp(project, api_str(job, "project")) != 0) || rc < 0)
+    if (!json_int(job, "running") || (project && strcmp(project, json_text(job, "project")) != 0) || rc < 0)
       continue;
-    snprintf(path, sizeof path, "/api/v1/jobs/%.63s?project=%.63s", api_str(job, "name"), api_str(job, "project"));
+    snprintf(path, sizeof path, "/api/v1/jobs/%.63s?project=%.63s", json_text(job, "name"), json_text(job, "project"));
     rc = api_call(ctl, "GET", path, NULL, &one, err);
     if (rc == 0) {
       json_array_extend(all, json_object_get(one, "instances"));
@@ -58,18 +55,17 @@ static int add_jobs(struct ctl *ctl, const char *project, json_t *all, struct er
 }
 
 static int add_all(struct ctl *ctl, const char *project, json_t *all, struct err *err) {
-  json_t *reply, *s;
-  size_t i;
+  json_t *reply;
   int rc = 0;
   if (api_call(ctl, "GET", "/api/v1/status", NULL, &reply, err) < 0)
     return -1;
-  json_array_foreach(json_object_get(reply, "services"), i, s) {
+  json_each(s, json_object_get(reply, "services")) {
     char name[160];
-    if (project && strcmp(project, api_str(s, "project")) != 0)
+    if (project && strcmp(project, json_text(s, "project")) != 0)
       continue;
-    snprintf(name, sizeof name, "%s/%s", api_str(s, "project"), api_str(s, "name"));
+    snprintf(name, sizeof name, "%s/%s", json_text(s, "project"), json_text(s, "name"));
     if (rc == 0)
-      rc = add_instance(ctl, name, false, all, err);
+      rc = add_instance(ctl, name, all, err);
   }
   json_decref(reply);
   return rc < 0 ? -1 : add_jobs(ctl, project, all, err);
@@ -77,8 +73,7 @@ static int add_all(struct ctl *ctl, const char *project, json_t *all, struct err
 
 int cmd_ps(struct ctl *ctl) {
   struct err err;
-  json_t *all = json_array(), *one;
-  size_t i;
+  json_t *all = json_array();
   int rc = ctl->argc ? 0 : add_all(ctl, ctl_value(ctl, "project"), all, &err);
   for (int k = 0; rc == 0 && k < ctl->argc; k++)
     rc = add_named(ctl, ctl->argv[k], all, &err);
@@ -88,19 +83,8 @@ int cmd_ps(struct ctl *ctl) {
     json_decref(all);
     return ctl_fail(ctl, &err);
   }
-  if (ctl->output == CTL_JSON) {
-    json_t *out = json_pack("{s:O}", "instances", all);
-    ctl_print_json(ctl, out);
-    json_decref(out);
-  } else if (!json_array_size(all)) {
-    printf("No instances.\n");
-  } else {
-    struct table t = {0};
-    view_instance_columns(&t, ctl->output == CTL_WIDE);
-    json_array_foreach(all, i, one) view_instance_row(&t, one, ctl->output == CTL_WIDE);
-    view_print(ctl, &t);
-    table_free(&t);
-  }
-  json_decref(all);
+  if (ctl->output != CTL_JSON)
+    view_table(ctl, &view_instance_table, all, "No instances.\n");
+  ctl_print_done(ctl, "instances", all);
   return CTL_OK;
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/http/http.h"
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
 
@@ -53,43 +54,28 @@ int cmd_queue_push(struct ctl *ctl) {
   if (ctl->output == CTL_JSON)
     ctl_print_json(ctl, reply);
   else
-    printf("%s/%s: message %s\n", api_str(reply, "project"), api_str(reply, "queue"), api_str(reply, "id"));
+    printf("%s/%s: message %s\n", json_text(reply, "project"), json_text(reply, "queue"), json_text(reply, "id"));
   json_decref(reply);
   return CTL_OK;
 }
 
-static void print_messages(struct ctl *ctl, const json_t *list) {
-  static const char *const heads[] = {"QUEUE", "MESSAGE", "AGE", "SIZE", "FAILED", "STATE", "ERROR"};
-  struct table t = {.remark = "ERROR"};
-  const json_t *m;
-  size_t i;
-  for (size_t k = 0; k < sizeof heads / sizeof *heads; k++)
-    table_column(&t, heads[k], k == 3 || k == 4);
-  json_array_foreach(list, i, m) {
-    char age[16], queue[200], number[24];
-    bool dead = json_is_true(json_object_get(m, "dead"));
-    view_age(api_str(m, "created"), age);
-    /* Messages of schedules and events stand in a queue of the service's own. */
-    snprintf(queue, sizeof queue, "%.80s/%.100s", api_str(m, "project"), *api_str(m, "queue") == '.' ? api_str(m, "trigger") : api_str(m, "queue"));
-    table_cell(&t, TABLE_PLAIN, queue);
-    table_cell(&t, TABLE_PLAIN, api_str(m, "id"));
-    table_cell(&t, TABLE_PLAIN, age);
-    snprintf(number, sizeof number, "%lld", (long long)api_int(m, "size"));
-    table_cell(&t, TABLE_PLAIN, number);
-    snprintf(number, sizeof number, "%lld", (long long)api_int(m, "attempts"));
-    table_cell(&t, TABLE_PLAIN, number);
-    table_cell(&t, dead ? TABLE_RED : TABLE_PLAIN, dead ? "dead" : "waiting");
-    table_cell(&t, TABLE_PLAIN, api_str(m, "error"));
-  }
-  view_print(ctl, &t);
-  table_free(&t);
+static void row(struct table *t, const json_t *m) {
+  bool dead = json_flag(m, "dead");
+  /* Messages of schedules and events stand in a queue of the service's own. */
+  table_cellf(t, TABLE_PLAIN, "%.80s/%.100s", json_text(m, "project"), json_text(m, *json_text(m, "queue") == '.' ? "trigger" : "queue"));
+  table_cell(t, TABLE_PLAIN, json_text(m, "id"));
+  table_cell(t, TABLE_PLAIN, AGE(json_text(m, "created")));
+  table_cellf(t, TABLE_PLAIN, "%lld", json_int(m, "size"));
+  table_cellf(t, TABLE_PLAIN, "%lld", json_int(m, "attempts"));
+  table_cell(t, dead ? TABLE_RED : TABLE_PLAIN, dead ? "dead" : "waiting");
+  table_cell(t, TABLE_PLAIN, json_text(m, "error"));
 }
+
+static const struct table_form messages = {row, {"QUEUE", "MESSAGE", "AGE", ">SIZE", ">FAILED", "STATE", "ERROR"}, .remark = "ERROR"};
 
 int cmd_queue_list(struct ctl *ctl) {
   const char *project = ctl_value(ctl, "project"), *name = ctl->argc ? ctl->argv[0] : NULL, *slash = name ? strchr(name, '/') : NULL;
   char path[700], in_project[300] = "", queue[300] = "", before[100];
-  struct err err;
-  json_t *reply;
   if (slash) {
     snprintf(before, sizeof before, "%.*s", (int)(slash - name), name);
     project = before;
@@ -99,17 +85,7 @@ int cmd_queue_list(struct ctl *ctl) {
     return ctl_usage(ctl, "not a queue's name");
   snprintf(path, sizeof path, "/api/v1/queues%s%s%s%s%s", project || name ? "?" : "", project ? "project=" : "", in_project,
            name ? project ? "&queue=" : "queue=" : "", queue);
-  if (api_call(ctl, "GET", path, NULL, &reply, &err) < 0)
-    return ctl_fail(ctl, &err);
-  const json_t *list = json_object_get(reply, "messages");
-  if (ctl->output == CTL_JSON)
-    ctl_print_json(ctl, reply);
-  else if (!json_array_size(list))
-    printf("No messages wait.\n");
-  else
-    print_messages(ctl, list);
-  json_decref(reply);
-  return CTL_OK;
+  return view_list(ctl, path, "messages", &messages, "No messages wait.\n");
 }
 
 int cmd_queue_rm(struct ctl *ctl) {
@@ -126,7 +102,7 @@ int cmd_queue_rm(struct ctl *ctl) {
   if (ctl->output == CTL_JSON)
     ctl_print_json(ctl, reply);
   else
-    printf("%lld deleted\n", (long long)api_int(reply, "removed"));
+    printf("%lld deleted\n", json_int(reply, "removed"));
   json_decref(reply);
   return CTL_OK;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/http/http.h"
+#include "common/json.h"
 #include "common/tls/cert.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/prompt.h"
@@ -21,12 +22,6 @@ static int registries_path(const struct ctl *ctl, const char *name, char out[102
     return err_set(err, ERR_INVALID, "a name is too long");
   snprintf(out, 1024, "/api/v1/registries%s%s%s%s", name ? "/" : "", at, project ? "?project=" : "", of);
   return 0;
-}
-
-static void say(const char *host, const char *what) {
-  char *clean = text_cleaned(host);
-  printf("%s: %s\n", clean ? clean : "", what);
-  free(clean);
 }
 
 int cmd_registry_login(struct ctl *ctl) {
@@ -50,42 +45,25 @@ int cmd_registry_login(struct ctl *ctl) {
   if (rc == 0 && ctl->output == CTL_JSON)
     ctl_print_json(ctl, reply);
   else if (rc == 0)
-    say(api_str(json_object_get(reply, "registry"), "host"), "saved; the next pull uses it");
+    printf("%s: saved; the next pull uses it\n", CLEAN(json_text(json_object_get(reply, "registry"), "host")));
   json_decref(reply);
   json_decref(body);
-  tls_wipe(&password);
+  buf_wipe(&password);
   return code;
 }
 
+static void row(struct table *t, const json_t *one) {
+  const char *project = json_text(one, "project");
+  table_cell(t, TABLE_PLAIN, json_text(one, "host"));
+  table_cell(t, TABLE_PLAIN, *project ? project : "(all)");
+  table_cell(t, TABLE_PLAIN, json_text(one, "username"));
+  table_cell(t, TABLE_PLAIN, AGE(json_text(one, "updated")));
+  table_cell(t, TABLE_PLAIN, json_text(one, "updated_by"));
+}
+
 int cmd_registry_list(struct ctl *ctl) {
-  static const char *const heads[] = {"REGISTRY", "PROJECT", "USER", "AGE", "BY"};
-  struct err err;
-  struct table t = {.minor = "BY,AGE"};
-  json_t *reply, *one;
-  size_t i;
-  if (api_call(ctl, "GET", "/api/v1/registries", NULL, &reply, &err) < 0)
-    return ctl_fail(ctl, &err);
-  if (ctl->output == CTL_JSON) {
-    int rc = ctl_print_json(ctl, reply);
-    json_decref(reply);
-    return rc;
-  }
-  for (size_t k = 0; k < sizeof heads / sizeof *heads; k++)
-    table_column(&t, heads[k], false);
-  json_array_foreach(json_object_get(reply, "registries"), i, one) {
-    char age[16];
-    const char *project = api_str(one, "project");
-    view_age(api_str(one, "updated"), age);
-    table_cell(&t, TABLE_PLAIN, api_str(one, "host"));
-    table_cell(&t, TABLE_PLAIN, *project ? project : "(all)");
-    table_cell(&t, TABLE_PLAIN, api_str(one, "username"));
-    table_cell(&t, TABLE_PLAIN, age);
-    table_cell(&t, TABLE_PLAIN, api_str(one, "updated_by"));
-  }
-  view_print(ctl, &t);
-  table_free(&t);
-  json_decref(reply);
-  return CTL_OK;
+  static const struct table_form form = {row, {"REGISTRY", "PROJECT", "USER", "AGE", "BY"}, .minor = "BY,AGE"};
+  return view_list(ctl, "/api/v1/registries", "registries", &form, NULL);
 }
 
 int cmd_registry_logout(struct ctl *ctl) {
@@ -96,6 +74,6 @@ int cmd_registry_logout(struct ctl *ctl) {
   if (ctl->output == CTL_JSON)
     ctl_print_done(ctl, "removed", json_pack("[s]", ctl->argv[0]));
   else
-    say(ctl->argv[0], "its login is deleted");
+    printf("%s: its login is deleted\n", CLEAN(ctl->argv[0]));
   return CTL_OK;
 }

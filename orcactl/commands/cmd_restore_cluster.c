@@ -26,14 +26,10 @@ struct lost {
   struct node_config config;
 };
 
-static int run(struct err *err, const char *const *argv) {
-  return run_program(argv, err);
-}
-#define RUN(err, ...) run(err, (const char *const[]){__VA_ARGS__, NULL})
+#define RUN(err, ...) run_program((const char *const[]){__VA_ARGS__, NULL}, err)
 
 static void say(const struct ctl *ctl, const char *what) {
-  if (ctl->output != CTL_JSON)
-    printf("%s\n", what);
+  ctl_say(ctl, "%s\n", what);
   fflush(stdout); /* before what a program writes */
 }
 
@@ -160,9 +156,7 @@ int cmd_restore_cluster(struct ctl *ctl) {
                ? ctl_fail(ctl, &err)
                : restore(ctl, &lost, &err);
   unsetenv("RESTIC_PASSWORD");
-  if (key.data)
-    crypto_wipe(key.data, key.size);
-  buf_free(&key);
+  buf_wipe(&key);
   if (lost.folder[0] && RUN(&err, "rm", "-rf", lost.folder) < 0) /* it has the cluster's keys */
     rc = ctl_fail(ctl, &err);
   node_config_free(&lost.config);

@@ -6,10 +6,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/envfile/envfile.h"
 #include "common/http/http.h"
+#include "common/json.h"
 #include "orcactl/commands/tables.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/prompt.h"
@@ -30,20 +32,12 @@ static int secrets_path(struct ctl *ctl, const char *name, char out[1024], struc
   return 0;
 }
 
-static void wipe(struct buf *b) {
-  if (b->data)
-    crypto_wipe(b->data, b->size);
-  buf_free(b);
-}
-
 /* ---- set ---- */
 
 static json_t *value_json(const uint8_t *data, size_t len) {
   if (!memchr(data, 0, len) && pb_utf8_valid((const char *)data, len))
     return json_pack("{s:o}", "value", json_stringn((const char *)data, len));
-  char *base64 = malloc(CRYPTO_BASE64_LEN(len) + 1);
-  if (!base64)
-    return NULL;
+  char *base64 = xmalloc(CRYPTO_BASE64_LEN(len) + 1);
   crypto_base64(data, len, base64);
   json_t *json = json_pack("{s:s}", "value_base64", base64);
   crypto_wipe(base64, CRYPTO_BASE64_LEN(len));
@@ -65,12 +59,6 @@ static int read_value(struct ctl *ctl, struct buf *value, struct err *err) {
   return 0;
 }
 
-static void scope_text(const json_t *name, const char *what) {
-  char *clean = text_cleaned(json_is_string(name) ? json_string_value(name) : "");
-  printf("%s: %s\n", clean ? clean : "", what);
-  free(clean);
-}
-
 /* Refuses an empty project, for example from an unset variable: it would mean all projects. */
 static int check_scope(struct ctl *ctl) {
   const char *project = ctl_value(ctl, "project");
@@ -88,10 +76,8 @@ static int print_change(struct ctl *ctl, json_t *reply) {
     ctl_print_json(ctl, reply);
     return CTL_OK;
   }
-  size_t i;
-  json_t *one;
-  json_array_foreach(json_object_get(reply, "changed"), i, one) scope_text(one, "kept");
-  json_array_foreach(json_object_get(reply, "unchanged"), i, one) scope_text(one, "unchanged: it already has this value");
+  json_each(one, json_object_get(reply, "changed")) printf("%s: kept\n", CLEAN(json_as_text(one)));
+  json_each(one, json_object_get(reply, "unchanged")) printf("%s: unchanged: it already has this value\n", CLEAN(json_as_text(one)));
   return CTL_OK;
 }
 
@@ -107,14 +93,14 @@ int cmd_secrets_set(struct ctl *ctl) {
     rc = read_value(ctl, &value, &err);
   if (rc == 0 && value.len > VALUE_MAX)
     rc = err_set(&err, ERR_TOO_LARGE, "a value has at most %zu KiB", VALUE_MAX >> 10);
-  if (rc == 0 && !(body = value_json((const uint8_t *)buf_str(&value), value.len)))
-    rc = err_set(&err, ERR_MEMORY, "no memory");
+  if (rc == 0)
+    body = value_json((const uint8_t *)buf_str(&value), value.len);
   if (rc == 0)
     rc = api_call(ctl, "PUT", path, body, &reply, &err);
   int code = rc == 0 ? print_change(ctl, reply) : ctl_fail(ctl, &err);
   json_decref(reply);
   json_decref(body);
-  wipe(&value);
+  buf_wipe(&value);
   return code;
 }
 
@@ -147,14 +133,11 @@ int cmd_secrets_import(struct ctl *ctl) {
   char path[1024];
   if (check_scope(ctl) != CTL_OK)
     return CTL_USAGE;
+  if (!file)
+    return ctl_usage(ctl, "a file is needed: --file .env");
   json_t *values = json_object(), *body = json_pack("{s:O}", "secrets", values), *reply = NULL;
   struct buf content = BUF_INIT(FILE_MAX + 8192);
-  if (!file) {
-    json_decref(values);
-    json_decref(body);
-    return ctl_usage(ctl, "a file is needed: --file .env");
-  }
-  int rc = values && body ? secrets_path(ctl, NULL, path, &err) : err_set(&err, ERR_MEMORY, "no memory");
+  int rc = secrets_path(ctl, NULL, path, &err);
   if (rc == 0)
     rc = read_file(file, &content, &err);
   if (rc == 0 && envfile_parse(buf_str(&content), content.len, add_pair, values, &err) < 0)
@@ -167,71 +150,37 @@ int cmd_secrets_import(struct ctl *ctl) {
   json_decref(reply);
   json_decref(values);
   json_decref(body);
-  wipe(&content);
+  buf_wipe(&content);
   return code;
 }
 
 /* ---- list, rm, rotate-key ---- */
 
-void secrets_columns(struct table *t) {
-  table_column(t, "SECRET", false);
-  table_column(t, "PROJECT", false);
-  table_column(t, "VERSION", true);
-  table_column(t, "AGE", true);
-  table_column(t, "BY", false);
-  table_column(t, "USED BY", false);
-  t->minor = "VERSION,BY,AGE";
-  t->whole = "PROJECT";
-}
-
-void secrets_row(struct table *t, const json_t *secret) {
-  char age[16];
+static void secrets_row(struct table *t, const json_t *secret) {
   struct buf users = BUF_INIT((size_t)1 << 16);
-  view_age(api_str(secret, "updated"), age);
   view_join(json_object_get(secret, "used_by"), &users);
-  table_cell(t, TABLE_PLAIN, api_str(secret, "name"));
-  table_cell(t, TABLE_PLAIN, *api_str(secret, "project") ? api_str(secret, "project") : "(all)");
-  table_cellf(t, TABLE_PLAIN, "%lld", api_int(secret, "version"));
-  table_cell(t, TABLE_PLAIN, age);
-  table_cell(t, TABLE_PLAIN, api_str(secret, "updated_by"));
+  table_cell(t, TABLE_PLAIN, json_text(secret, "name"));
+  table_cell(t, TABLE_PLAIN, *json_text(secret, "project") ? json_text(secret, "project") : "(all)");
+  table_cellf(t, TABLE_PLAIN, "%lld", json_int(secret, "version"));
+  table_cell(t, TABLE_PLAIN, AGE(json_text(secret, "updated")));
+  table_cell(t, TABLE_PLAIN, json_text(secret, "updated_by"));
   table_cell(t, TABLE_PLAIN, users.len ? buf_str(&users) : "-");
   buf_free(&users);
 }
 
+const struct table_form secrets_table = {
+    secrets_row, {"SECRET", "PROJECT", ">VERSION", ">AGE", "BY", "USED BY"}, .minor = "VERSION,BY,AGE", .whole = "PROJECT"};
+
 int cmd_secrets_list(struct ctl *ctl) {
   struct err err;
   char path[1024];
-  json_t *reply, *one;
-  size_t i;
-  if (secrets_path(ctl, NULL, path, &err) < 0 || api_call(ctl, "GET", path, NULL, &reply, &err) < 0)
-    return ctl_fail(ctl, &err);
-  if (ctl->output == CTL_JSON) {
-    ctl_print_json(ctl, reply);
-    json_decref(reply);
-    return CTL_OK;
-  }
-  struct table t = {0};
-  secrets_columns(&t);
-  json_array_foreach(json_object_get(reply, "secrets"), i, one) secrets_row(&t, one);
-  if (json_array_size(json_object_get(reply, "secrets")))
-    view_print(ctl, &t);
-  else
-    printf("No secrets.\n");
-  table_free(&t);
-  json_decref(reply);
-  return CTL_OK;
+  return secrets_path(ctl, NULL, path, &err) < 0 ? ctl_fail(ctl, &err) : view_list(ctl, path, "secrets", &secrets_table, "No secrets.\n");
 }
 
 int cmd_secrets_rm(struct ctl *ctl) {
   if (check_scope(ctl) != CTL_OK)
     return CTL_USAGE;
-  struct buf question = BUF_INIT((size_t)1 << 16);
-  buf_add_str(&question, "Forget");
-  for (int i = 0; i < ctl->argc; i++)
-    buf_printf(&question, "%s %s", i ? "," : "", ctl->argv[i]);
-  buf_add_str(&question, "? Running instances keep their copy until they are replaced.");
-  int rc = ctl_confirm(ctl, buf_str(&question));
-  buf_free(&question);
+  int rc = ctl_confirm_arguments(ctl, "Forget", "? Running instances keep their copy until they are replaced.");
   if (rc != CTL_OK)
     return rc;
   json_t *done = json_array();
@@ -243,25 +192,17 @@ int cmd_secrets_rm(struct ctl *ctl) {
       continue;
     }
     json_array_append_new(done, json_string(ctl->argv[i]));
-    if (ctl->output != CTL_JSON)
-      printf("%s: deleted\n", ctl->argv[i]);
+    ctl_say(ctl, "%s: deleted\n", ctl->argv[i]);
   }
   ctl_print_done(ctl, "removed", done);
   return rc;
 }
 
+static void print_rotated(struct ctl *ctl, const json_t *reply) {
+  ctl_say(ctl, "Encrypted with the new key %s: %lld %s. The old master.key can decrypt only older backups: create a new backup.\n",
+          CLEAN(json_text(reply, "key_id")), json_int(reply, "resealed"), json_int(reply, "resealed") == 1 ? "secret" : "secrets");
+}
+
 int cmd_secrets_rotate_key(struct ctl *ctl) {
-  struct err err;
-  json_t *reply;
-  if (api_call(ctl, "POST", "/api/v1/secrets/rotate-key", NULL, &reply, &err) < 0)
-    return ctl_fail(ctl, &err);
-  char *key = text_cleaned(api_str(reply, "key_id"));
-  if (ctl->output == CTL_JSON)
-    ctl_print_json(ctl, reply);
-  else
-    printf("Encrypted with the new key %s: %lld %s. The old master.key can decrypt only older backups: create a new backup.\n", key ? key : "",
-           (long long)api_int(reply, "resealed"), api_int(reply, "resealed") == 1 ? "secret" : "secrets");
-  free(key);
-  json_decref(reply);
-  return CTL_OK;
+  return api_show(ctl, "POST", "/api/v1/secrets/rotate-key", NULL, print_rotated);
 }

@@ -9,6 +9,7 @@
 
 #include "common/crypto/crypto.h"
 #include "common/file.h"
+#include "common/json.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_table.h"
 #include "orcactl/commands/token_join.h"
@@ -115,12 +116,11 @@ static int connect(struct ctl *ctl, const struct server *first, struct err *err)
 }
 
 static int has_node(struct ctl *ctl, const char *address, bool *ret, struct err *err) {
-  json_t *reply, *node;
-  size_t i;
+  json_t *reply;
   *ret = false;
   if (api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, err) < 0)
     return -1;
-  json_array_foreach(json_object_get(reply, "nodes"), i, node) *ret |= strcmp(api_str(node, "address"), address) == 0;
+  json_each(node, json_object_get(reply, "nodes")) *ret |= strcmp(json_text(node, "address"), address) == 0;
   json_decref(reply);
   return 0;
 }
@@ -134,11 +134,10 @@ static int add_server(struct ctl *ctl, const struct server *server, bool master)
     say(ctl, server->target, "is a node already");
     return CTL_OK;
   }
-  if (server->is_node) {
-    err_set(&err, ERR_CONFLICT, "%s: it is a node of another cluster. To take it, delete orca's files there: apt-get purge orca-worker orca-common",
-            server->target);
-    return ctl_fail(ctl, &err);
-  }
+  if (server->is_node)
+    return ctl_error(ctl, ERR_CONFLICT,
+                     "%s: it is a node of another cluster. To take it, delete orca's files there: apt-get purge orca-worker orca-common",
+                     server->target);
   say(ctl, server->target, master ? "joins as a master" : "joins");
   int rc = token_join_machine(ctl, server->target, master);
   if (rc != CTL_OK)
@@ -198,21 +197,20 @@ static int deploy(const struct ctl *ctl, const char *dir, struct err *err) {
 /* Waits for the certificates of all services. ret: the first name without one, and why. */
 static int wait_for_certificates(struct ctl *ctl, struct err *err) {
   for (int seconds = 0;; seconds++) {
-    json_t *reply, *one;
-    size_t i;
+    json_t *reply;
     char name[256] = "", why[300] = "";
     if (api_call(ctl, "GET", "/api/v1/certificates", NULL, &reply, err) < 0)
       return -1;
-    json_array_foreach(json_object_get(reply, "certificates"), i, one) {
-      if (!*api_str(one, "service") || strcmp(api_str(one, "state"), "valid") == 0 || *name)
+    json_each(one, json_object_get(reply, "certificates")) {
+      if (!*json_text(one, "service") || strcmp(json_text(one, "state"), "valid") == 0 || *name)
         continue;
-      snprintf(name, sizeof name, "%s", api_str(one, "name"));
-      snprintf(why, sizeof why, "%s", api_str(one, "error"));
+      snprintf(name, sizeof name, "%s", json_text(one, "name"));
+      snprintf(why, sizeof why, "%s", json_text(one, "error"));
     }
     if (!*name)
-      json_array_foreach(json_object_get(reply, "certificates"), i, one) if (*api_str(one, "service")) {
+      json_each(one, json_object_get(reply, "certificates")) if (*json_text(one, "service")) {
         char url[300];
-        snprintf(url, sizeof url, "https://%s/", api_str(one, "name"));
+        snprintf(url, sizeof url, "https://%s/", json_text(one, "name"));
         say(ctl, "", url);
       }
     json_decref(reply);

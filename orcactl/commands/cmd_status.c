@@ -3,7 +3,9 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/alloc.h"
 #include "common/http/http.h"
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/backup_summary.h"
@@ -11,17 +13,15 @@
 
 static bool is_named(const json_t *one, const char *name) {
   char full[160];
-  snprintf(full, sizeof full, "%s/%s", api_str(one, "project"), api_str(one, "name"));
-  return strcmp(name, strchr(name, '/') ? full : api_str(one, "name")) == 0;
+  snprintf(full, sizeof full, "%s/%s", json_text(one, "project"), json_text(one, "name"));
+  return strcmp(name, strchr(name, '/') ? full : json_text(one, "name")) == 0;
 }
 
 /* Removes entries that no argument names. -1: an argument matches nothing. */
 static int keep_named(const struct ctl *ctl, json_t *reply, struct err *err) {
   static const char *const lists[] = {"services", "jobs"};
   int found = 0;
-  bool *used = calloc((size_t)ctl->argc + 1, sizeof *used);
-  if (!used)
-    return err_set(err, ERR_MEMORY, "no memory");
+  bool *used = xcalloc((size_t)ctl->argc + 1, sizeof *used);
   for (size_t k = 0; ctl->argc && k < 2; k++) {
     json_t *list = json_object_get(reply, lists[k]);
     for (size_t i = json_array_size(list); i-- > 0;) {
@@ -45,9 +45,7 @@ static void page_of(const struct ctl *ctl, const json_t *reply, struct buf *page
   view_status(ctl, reply, page);
   backup_summary_print(reply, time(NULL), page);
   json_array_foreach(json_object_get(reply, "problems"), i, one) {
-    char *text = text_cleaned(json_is_string(one) ? json_string_value(one) : "");
-    buf_printf(page, "%s%s\n", i ? "" : "\n", text ? text : "");
-    free(text);
+    buf_printf(page, "%s%s\n", i ? "" : "\n", CLEAN(json_as_text(one)));
   }
 }
 
@@ -98,7 +96,7 @@ static int watch(struct ctl *ctl, const char *path) {
     } else if (rc == CTL_OK && (!last || strcmp(last, buf_str(&page)) != 0)) {
       printf("%s%s", last ? "\n" : "", buf_str(&page));
       free(last);
-      last = strdup(buf_str(&page));
+      last = xstrdup(buf_str(&page));
     }
     buf_free(&page);
     fflush(stdout);

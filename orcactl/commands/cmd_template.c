@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/json.h"
 #include "common/spec/spec.h"
 #include "orcactl/core/ctl.h"
 #include "orcactl/import/template.h"
@@ -12,26 +13,19 @@
 
 #define TEXT_MAX ((size_t)1 << 20)
 
+static void row(struct table *t, const json_t *one) {
+  table_cell(t, TABLE_PLAIN, json_text(one, "name"));
+  table_cell(t, TABLE_PLAIN, json_text(one, "summary"));
+}
+
 int cmd_template_list(struct ctl *ctl) {
   struct err err;
-  json_t *list = template_list("", &err), *one;
-  size_t i;
+  json_t *list = template_list("", &err);
   if (!list)
     return ctl_fail(ctl, &err);
-  if (ctl->output == CTL_JSON) {
-    ctl_print_done(ctl, "templates", list);
-    return CTL_OK;
-  }
-  struct table t = {0};
-  table_column(&t, "TEMPLATE", false);
-  table_column(&t, "WHAT IT IS", false);
-  json_array_foreach(list, i, one) {
-    table_cell(&t, TABLE_PLAIN, json_string_value(json_object_get(one, "name")));
-    table_cell(&t, TABLE_PLAIN, json_string_value(json_object_get(one, "summary")));
-  }
-  view_print(ctl, &t);
-  table_free(&t);
-  json_decref(list);
+  if (ctl->output != CTL_JSON)
+    view_table(ctl, &(struct table_form){row, .heads = {"TEMPLATE", "WHAT IT IS"}}, list, NULL);
+  ctl_print_done(ctl, "templates", list);
   return CTL_OK;
 }
 
@@ -48,14 +42,13 @@ int cmd_template_show(struct ctl *ctl) {
 /* Writes the services and says what to do next. Frees text. */
 static int add(struct ctl *ctl, const char *project, struct buf *text) {
   struct err err;
-  json_t *written = NULL, *one;
-  size_t i;
+  json_t *written = NULL;
   char *dir = import_target_dir(ctl->dir);
-  int rc = dir ? template_add(dir, project, text, &written, &err) : err_set(&err, ERR_MEMORY, "no memory");
+  int rc = template_add(dir, project, text, &written, &err);
   if (rc == 0 && ctl->output == CTL_JSON) {
     ctl_print_done(ctl, "written", json_incref(written));
   } else if (rc == 0) {
-    json_array_foreach(written, i, one) printf("%s/%s\n", dir, json_string_value(one));
+    json_each(one, written) printf("%s/%s\n", dir, json_string_value(one));
     printf("\nNext:\n  orcactl secrets import -f %s/services/%s/.env -p %s\n  orcactl -C %s deploy -p %s\n", dir, project, project, dir, project);
   }
   json_decref(written);

@@ -8,7 +8,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/http/http.h"
+#include "common/json.h"
 #include "orcactl/commands/tables.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
@@ -20,27 +22,17 @@
 enum sort { BY_CPU, BY_MEMORY, BY_REQUESTS };
 
 static double weight(const json_t *one, enum sort sort) {
-  switch (sort) {
-  case BY_CPU:
-    return api_num(one, "cpu");
-  case BY_MEMORY:
-    return api_num(one, "memory");
-  case BY_REQUESTS:
-    return api_num(one, "requests_rate");
-  }
-  return 0;
+  return api_num(one, sort == BY_CPU ? "cpu" : sort == BY_MEMORY ? "memory" : "requests_rate");
 }
 
 /* ---- the page ---- */
 
 static void bytes_of(const json_t *one, const char *key, char out[24], const char *unit) {
-  char text[16];
   if (!json_is_number(json_object_get(one, key))) {
     snprintf(out, 24, "-");
     return;
   }
-  text_bytes((uint64_t)api_int(one, key), text);
-  snprintf(out, 24, "%s%s", text, unit);
+  snprintf(out, 24, "%s%s", BYTES(json_int(one, key)), unit);
 }
 
 static void number_of(const json_t *one, const char *key, char out[24]) {
@@ -73,18 +65,10 @@ void top_usage_cells(struct table *t, const json_t *one) {
   table_cell(t, TABLE_PLAIN, a);
 }
 
-void top_usage_columns(struct table *t) {
-  static const char *const heads[] = {"CPU", "MEMORY", "NET IN", "NET OUT"};
-  for (size_t i = 0; i < sizeof heads / sizeof *heads; i++)
-    table_column(t, heads[i], true);
-}
-
-static void row(struct table *t, const json_t *s, bool wide) {
+static void row(struct table *t, const json_t *s) {
   char text[24];
-  size_t i;
-  json_t *in;
   const json_t *instances = json_object_get(s, "instances");
-  table_cell(t, TABLE_PLAIN, api_str(s, "service"));
+  table_cell(t, TABLE_PLAIN, json_text(s, "service"));
   table_cellf(t, TABLE_PLAIN, "%zu", json_array_size(instances));
   top_usage_cells(t, s);
   static const char *const rates[] = {"requests_rate", "errors_rate", "p50_ms", "p99_ms"};
@@ -92,11 +76,11 @@ static void row(struct table *t, const json_t *s, bool wide) {
     number_of(s, rates[k], text);
     table_cell(t, k == 1 && api_num(s, rates[k]) > 0 ? TABLE_RED : TABLE_PLAIN, text);
   }
-  if (!wide && json_array_size(instances) < 2)
+  if (!t->wide && json_array_size(instances) < 2)
     return;
-  json_array_foreach(instances, i, in) {
-    const char *dot = strrchr(api_str(in, "id"), '.');
-    table_cellf(t, TABLE_DIM, "  %s on %s", dot ? dot : api_str(in, "id"), *api_str(in, "node") ? api_str(in, "node") : "no node");
+  json_each(in, instances) {
+    const char *dot = strrchr(json_text(in, "id"), '.');
+    table_cellf(t, TABLE_DIM, "  %s on %s", dot ? dot : json_text(in, "id"), *json_text(in, "node") ? json_text(in, "node") : "no node");
     table_cell(t, TABLE_DIM, "");
     top_usage_cells(t, in);
     for (size_t k = 0; k < 4; k++)
@@ -109,21 +93,21 @@ static enum sort sorted_by;
 static int by_weight(const void *a, const void *b) {
   const json_t *x = *(json_t *const *)a, *y = *(json_t *const *)b;
   double v = weight(x, sorted_by), w = weight(y, sorted_by);
-  return v != w ? (v < w ? 1 : -1) : strcmp(api_str(x, "service"), api_str(y, "service"));
+  return v != w ? (v < w ? 1 : -1) : strcmp(json_text(x, "service"), json_text(y, "service"));
 }
 
 static void page_of(const struct ctl *ctl, const json_t *reply, enum sort sort, struct buf *page) {
   const json_t *services = json_object_get(reply, "services"), *nodes = json_object_get(reply, "nodes");
   size_t i, count = json_array_size(services);
-  json_t *one, **list = calloc(count + 1, sizeof(json_t *));
+  json_t *one, **list = xcalloc(count + 1, sizeof(json_t *));
   json_array_foreach(nodes, i, one) {
     char used[24], all[24];
     bytes_of(one, "memory", used, "");
     bytes_of(one, "memory_limit", all, "");
-    text_clean(api_str(one, "name"), page);
+    text_clean(json_text(one, "name"), page);
     buf_printf(page, ": cpu %.2f of %g, memory %s of %s\n", api_num(one, "cpu"), api_num(one, "cpu_limit"), used, all);
   }
-  if (!list || !count) {
+  if (!count) {
     buf_add_str(page, "No services.\n");
     free(list);
     return;
@@ -132,16 +116,11 @@ static void page_of(const struct ctl *ctl, const json_t *reply, enum sort sort, 
     list[i] = json_array_get(services, i);
   sorted_by = sort;
   qsort(list, count, sizeof(json_t *), by_weight);
-  struct table t = {0};
-  static const char *const heads[] = {"REQ/S", "ERR/S", "P50 MS", "P99 MS"};
-  table_column(&t, "SERVICE", false);
-  table_column(&t, "N", true);
-  top_usage_columns(&t);
-  for (i = 0; i < sizeof heads / sizeof *heads; i++)
-    table_column(&t, heads[i], true);
-  t.minor = "NET IN,NET OUT,ERR/S,P50 MS";
+  static const struct table_form form = {
+      row, {"SERVICE", ">N", TOP_USAGE_HEADS, ">REQ/S", ">ERR/S", ">P50 MS", ">P99 MS"}, .minor = "NET IN,NET OUT,ERR/S,P50 MS"};
+  struct table t = table_of(&form, NULL, ctl->output == CTL_WIDE);
   for (i = 0; i < count; i++)
-    row(&t, list[i], ctl->output == CTL_WIDE);
+    row(&t, list[i]);
   buf_add_byte(page, '\n');
   table_print(&t, ctl->width, ctl->color, page);
   table_free(&t);

@@ -2,44 +2,33 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
 
 #define NODES_MAX 64 /* more than a cluster has */
 
-/* The newest version in the repository; ctl_fail() has said what is wrong when it returns another code than CTL_OK. */
-static int find_newest(struct ctl *ctl, json_t **ret) {
-  struct err err;
-  return api_call(ctl, "GET", "/api/v1/cluster/update", NULL, ret, &err) < 0 ? ctl_fail(ctl, &err) : CTL_OK;
+static void row(struct table *t, const json_t *node) {
+  table_cell(t, TABLE_PLAIN, json_text(node, "name"));
+  table_cell(t, TABLE_PLAIN, *json_text(node, "packages") ? json_text(node, "packages") : "not installed as packages");
 }
 
 static int show(struct ctl *ctl, json_t *found) {
-  json_t *reply, *node;
+  json_t *reply;
   struct err err;
-  size_t i;
   if (api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, &err) < 0)
     return ctl_fail(ctl, &err);
   if (ctl->output == CTL_JSON) {
     json_t *nodes = json_object();
-    json_array_foreach(json_object_get(reply, "nodes"), i, node)
-        json_object_set_new(nodes, api_str(node, "name"), json_string(api_str(node, "packages")));
+    json_each(node, json_object_get(reply, "nodes")) json_object_set_new(nodes, json_text(node, "name"), json_string(json_text(node, "packages")));
     json_object_set_new(found, "nodes", nodes);
     ctl_print_json(ctl, found);
   } else {
-    struct table t = {0};
-    table_column(&t, "NODE", false);
-    table_column(&t, "VERSION", false);
-    json_array_foreach(json_object_get(reply, "nodes"), i, node) {
-      const char *version = api_str(node, "packages");
-      table_cell(&t, TABLE_PLAIN, api_str(node, "name"));
-      table_cell(&t, TABLE_PLAIN, *version ? version : "not installed as packages");
-    }
-    view_print(ctl, &t);
-    table_free(&t);
-    view_say(stdout, "%s %s of channel %s", json_is_true(json_object_get(found, "newer")) ? "There is a newer version:" : "The newest version is",
-             api_str(found, "newest"), api_str(found, "channel"));
-    if (*api_str(found, "remark"))
-      view_say(stdout, "%s", api_str(found, "remark"));
+    view_table(ctl, &(struct table_form){row, .heads = {"NODE", "VERSION"}}, json_object_get(reply, "nodes"), NULL);
+    view_say(stdout, "%s %s of channel %s", json_flag(found, "newer") ? "There is a newer version:" : "The newest version is",
+             json_text(found, "newest"), json_text(found, "channel"));
+    if (*json_text(found, "remark"))
+      view_say(stdout, "%s", json_text(found, "remark"));
   }
   json_decref(reply);
   return CTL_OK;
@@ -51,30 +40,27 @@ struct progress {
 };
 
 static void show_progress(const struct ctl *ctl, const json_t *nodes, const char *version, struct progress *p) {
-  static const struct { const char *state, *text; } texts[] = {{"installing", "installing"}, {"done", "works with the new version"}};
   const json_t *node;
   size_t i;
   p->waiting = p->failed = 0;
   json_array_foreach(nodes, i, node) {
     const json_t *reboot = json_object_get(node, "reboot");
-    const char *state = api_str(reboot, "state"), *text = "";
-    if (strcmp(api_str(reboot, "version"), version) != 0 || i >= NODES_MAX)
+    const char *state = json_text(reboot, "state");
+    if (strcmp(json_text(reboot, "version"), version) != 0 || i >= NODES_MAX)
       continue;
     bool failed = strcmp(state, "failed") == 0;
-    if (failed && strcmp(api_str(node, "packages"), version) == 0)
+    if (failed && strcmp(json_text(node, "packages"), version) == 0)
       continue; /* it got the version by hand, after it had failed */
     p->failed += failed;
     p->waiting += !failed && strcmp(state, "done") != 0;
     if (strcmp(p->last[i], state) == 0)
       continue;
     snprintf(p->last[i], sizeof p->last[i], "%s", state);
-    for (size_t n = 0; n < sizeof texts / sizeof *texts; n++)
-      if (strcmp(texts[n].state, state) == 0)
-        text = texts[n].text;
+    const char *text = strcmp(state, "installing") == 0 ? state : strcmp(state, "done") == 0 ? "works with the new version" : "";
     if (failed)
-      view_say(stderr, "orcactl: %s: %s", api_str(node, "name"), api_str(reboot, "error"));
+      view_say(stderr, "orcactl: %s: %s", json_text(node, "name"), json_text(reboot, "error"));
     else if (*text && ctl->output != CTL_JSON)
-      view_say(stdout, "%s: %s", api_str(node, "name"), text);
+      view_say(stdout, "%s: %s", json_text(node, "name"), text);
   }
   fflush(stdout);
 }
@@ -105,15 +91,15 @@ int cmd_update(struct ctl *ctl) {
   json_t *found = NULL;
   struct err err;
   char version[80];
-  int rc = to ? CTL_OK : find_newest(ctl, &found);
-  if (rc != CTL_OK)
-    return rc;
+  int rc;
+  if (!to && api_call(ctl, "GET", "/api/v1/cluster/update", NULL, &found, &err) < 0)
+    return ctl_fail(ctl, &err);
   if (ctl_flag(ctl, "check")) {
     rc = to ? ctl_usage(ctl, "--check shows the newest version: leave out --to") : show(ctl, found);
     json_decref(found);
     return rc;
   }
-  snprintf(version, sizeof version, "%s", to ? to : api_str(found, "newest"));
+  snprintf(version, sizeof version, "%s", to ? to : json_text(found, "newest"));
   json_decref(found);
   json_t *body = json_pack("{s:s}", "version", version);
   rc = api_call(ctl, "POST", "/api/v1/cluster/update", body, NULL, &err);

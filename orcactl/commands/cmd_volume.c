@@ -4,41 +4,30 @@
 #include <string.h>
 
 #include "common/http/http.h"
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
 
+static void row(struct table *t, const json_t *v) {
+  json_t *service;
+  size_t k;
+  struct buf services = BUF_INIT(8192);
+  bool used = json_flag(v, "in_use");
+  json_array_foreach(json_object_get(v, "services"), k, service) buf_printf(&services, "%s%s", k ? ", " : "", json_string_value(service));
+  table_cellf(t, TABLE_PLAIN, "%s/%s", json_text(v, "project"), json_text(v, "name"));
+  table_cell(t, TABLE_PLAIN, json_text(v, "node"));
+  table_cell(t, used ? TABLE_PLAIN : TABLE_DIM, used ? "in use" : "old");
+  table_cell(t, TABLE_PLAIN, used ? buf_str(&services) : "");
+  buf_free(&services);
+}
+
 int cmd_volume_list(struct ctl *ctl) {
-  struct err err;
+  static const struct table_form form = {row, .heads = {"VOLUME", "NODE", "COPY", "SERVICES"}};
   char path[300] = "/api/v1/volumes", escaped[200];
-  json_t *reply, *v, *service;
-  size_t i, k;
   if (ctl_value(ctl, "project") && http_escape(ctl_value(ctl, "project"), escaped, sizeof escaped) == 0)
     snprintf(path, sizeof path, "/api/v1/volumes?project=%s", escaped);
-  if (api_call(ctl, "GET", path, NULL, &reply, &err) < 0)
-    return ctl_fail(ctl, &err);
-  if (ctl->output == CTL_JSON) {
-    ctl_print_json(ctl, reply);
-  } else {
-    struct table t = {0};
-    static const char *const heads[] = {"VOLUME", "NODE", "COPY", "SERVICES"};
-    for (size_t n = 0; n < sizeof heads / sizeof *heads; n++)
-      table_column(&t, heads[n], false);
-    json_array_foreach(json_object_get(reply, "volumes"), i, v) {
-      struct buf services = BUF_INIT(8192);
-      bool used = json_is_true(json_object_get(v, "in_use"));
-      json_array_foreach(json_object_get(v, "services"), k, service) buf_printf(&services, "%s%s", k ? ", " : "", json_string_value(service));
-      table_cellf(&t, TABLE_PLAIN, "%s/%s", api_str(v, "project"), api_str(v, "name"));
-      table_cell(&t, TABLE_PLAIN, api_str(v, "node"));
-      table_cell(&t, used ? TABLE_PLAIN : TABLE_DIM, used ? "in use" : "old");
-      table_cell(&t, TABLE_PLAIN, used ? buf_str(&services) : "");
-      buf_free(&services);
-    }
-    view_print(ctl, &t);
-    table_free(&t);
-  }
-  json_decref(reply);
-  return CTL_OK;
+  return view_list(ctl, path, "volumes", &form, NULL);
 }
 
 struct moving {
@@ -51,19 +40,17 @@ static bool on_event(void *arg, const char *event, const char *data) {
   struct moving *m = arg;
   json_t *json = json_loads(data, 0, NULL);
   if (strcmp(event, "step") == 0 && m->ctl->output != CTL_JSON) {
-    char *text = text_cleaned(api_str(json, "step"));
-    printf("%s\n", text ? text : "");
+    printf("%s\n", CLEAN(json_text(json, "step")));
     fflush(stdout);
-    free(text);
   } else if (strcmp(event, "done") == 0) {
     m->done = true;
     if (m->ctl->output == CTL_JSON)
       ctl_print_json(m->ctl, json);
     else
-      printf("moved to %s; its services were stopped for %.1f s. The old copy stays on %s\n", api_str(json, "to"),
-             (double)api_int(json, "stopped_ms") / 1000, api_str(json, "from"));
+      printf("moved to %s; its services were stopped for %.1f s. The old copy stays on %s\n", json_text(json, "to"),
+             (double)json_int(json, "stopped_ms") / 1000, json_text(json, "from"));
   } else if (strcmp(event, "failed") == 0) {
-    snprintf(m->error, sizeof m->error, "%s", api_str(json, "error"));
+    snprintf(m->error, sizeof m->error, "%s", json_text(json, "error"));
   }
   json_decref(json);
   return !m->done && !m->error[0];

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/spec/spec_units.h"
 #include "common/subprocess.h"
 #include "orcactl/core/ctl.h"
@@ -23,11 +24,7 @@ struct env {
 static int add_env(struct env *env, const char *name, const char *value, struct err *err) {
   if (env->count == ENV_MAX)
     return err_set(err, ERR_INVALID, "more than %d variables", ENV_MAX - 3);
-  if (asprintf(&env->list[env->count], "%s%s%s", name, *name ? "=" : "", value) < 0) {
-    env->list[env->count] = NULL;
-    return err_set(err, ERR_MEMORY, "no memory");
-  }
-  env->count++;
+  env->list[env->count++] = xasprintf("%s%s%s", name, *name ? "=" : "", value);
   return 0;
 }
 
@@ -94,6 +91,5 @@ int cmd_wasm_run(struct ctl *ctl) {
   if (port)
     fprintf(stderr, "http://127.0.0.1:%s/ answers until Ctrl-C\n", port);
   execve(program, (char *const *)(uintptr_t)words, env.list);
-  err_set(&err, ERR_NOT_FOUND, "%s can't be started: install the package orca-wasm", program);
-  return ctl_fail(ctl, &err);
+  return ctl_error(ctl, ERR_NOT_FOUND, "%s can't be started: install the package orca-wasm", program);
 }

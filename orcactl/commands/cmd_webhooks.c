@@ -5,6 +5,7 @@
 
 #include "common/crypto/crypto.h"
 #include "common/http/http.h"
+#include "common/json.h"
 #include "common/tls/cert.h"
 #include "orcactl/commands/tables.h"
 #include "orcactl/core/api.h"
@@ -16,14 +17,7 @@
 #define SECRET_LEN 40
 #define SECRET_MAX ((size_t)1024)
 
-/* "/api/v1/webhooks/ID" + tail */
-static int webhook_path(const char *id, const char *tail, char out[512], struct err *err) {
-  char name[200];
-  if (!*id || http_escape(id, name, sizeof name) < 0)
-    return err_set(err, ERR_INVALID, "not the ID of a webhook: %.80s", id);
-  snprintf(out, 512, "/api/v1/webhooks/%s%s", name, tail);
-  return 0;
-}
+static const struct api_collection webhooks = {"/api/v1/webhooks", "the ID of a webhook"};
 
 /* ---- add ---- */
 
@@ -36,25 +30,15 @@ static int make_secret(struct buf *secret, struct err *err) {
   return rc == 0 ? 0 : err_set(err, ERR_MEMORY, "no memory for a secret");
 }
 
-static void print_text(const char *text, const char *more) {
-  char *clean = text_cleaned(text);
-  printf("%s%s\n", clean ? clean : "", more);
-  free(clean);
-}
-
 static void print_new(const json_t *reply, struct buf *made) {
   const json_t *hook = json_object_get(reply, "webhook");
-  const char *url = api_str(reply, "url");
-  char *id = text_cleaned(api_str(hook, "id"));
-  printf("Webhook %s: pushes to ", id ? id : "");
-  free(id);
-  print_text(api_str(hook, "repo"), "");
-  fputs("URL:     ", stdout);
-  print_text(url, "github  (or gitlab, gitea, generic)");
+  const char *url = json_text(reply, "url");
+  printf("Webhook %s: pushes to %s\n", CLEAN(json_text(hook, "id")), CLEAN(json_text(hook, "repo")));
+  printf("URL:     %sgithub  (or gitlab, gitea, generic)\n", CLEAN(url));
   if (made->len)
     printf("Secret:  %s\n", buf_str(made));
-  puts(strncmp(api_str(hook, "service"), "previews of ", 12) == 0 ? "Content: application/json, on pull requests (GitLab: merge requests)"
-                                                                  : "Content: application/json, on pushes");
+  puts(strncmp(json_text(hook, "service"), "previews of ", 12) == 0 ? "Content: application/json, on pull requests (GitLab: merge requests)"
+                                                                    : "Content: application/json, on pushes");
   fflush(stdout);
   if (*url == '/')
     fputs("The git host needs an address of this cluster in front of it: `[cluster] domain` in cluster.toml gives it one, orca.DOMAIN\n", stderr);
@@ -100,7 +84,7 @@ int cmd_webhooks_add(struct ctl *ctl) {
     print_new(reply, given ? &none : &secret);
   }
   json_decref(reply);
-  tls_wipe(&secret);
+  buf_wipe(&secret);
   return code;
 }
 
@@ -110,74 +94,50 @@ static enum table_color result_color(const char *result) {
   return strcmp(result, "failed") == 0 ? TABLE_RED : strcmp(result, "deployed") == 0 ? TABLE_GREEN : TABLE_PLAIN;
 }
 
-void webhooks_columns(struct table *t) {
-  static const char *const heads[] = {"WEBHOOK", "REPOSITORY", "BRANCH", "DEPLOYS", "LAST DELIVERY", "RESULT", "AGE", "BY"};
-  for (size_t k = 0; k < sizeof heads / sizeof *heads; k++)
-    table_column(t, heads[k], false);
-  t->minor = "AGE,BY";
-}
-
-void webhooks_row(struct table *t, const json_t *hook) {
-  char age[16], last[32];
+static void webhooks_row(struct table *t, const json_t *hook) {
+  char last[32];
   const json_t *newest = json_array_get(json_object_get(hook, "deliveries"), 0);
-  const char *branch = api_str(hook, "branch"), *result = api_str(newest, "result");
-  view_age(api_str(hook, "created"), age);
-  view_when(api_str(newest, "time"), last);
-  table_cell(t, TABLE_PLAIN, api_str(hook, "id"));
-  table_cell(t, TABLE_PLAIN, api_str(hook, "repo"));
+  const char *branch = json_text(hook, "branch"), *result = json_text(newest, "result");
+  view_when(json_text(newest, "time"), last);
+  table_cell(t, TABLE_PLAIN, json_text(hook, "id"));
+  table_cell(t, TABLE_PLAIN, json_text(hook, "repo"));
   table_cell(t, TABLE_PLAIN, *branch ? branch : "(each)");
-  table_cell(t, TABLE_PLAIN, api_str(hook, "service"));
+  table_cell(t, TABLE_PLAIN, json_text(hook, "service"));
   table_cell(t, TABLE_PLAIN, *last ? last : "none yet");
   table_cell(t, result_color(result), result);
-  table_cell(t, TABLE_PLAIN, age);
-  table_cell(t, TABLE_PLAIN, api_str(hook, "created_by"));
+  table_cell(t, TABLE_PLAIN, AGE(json_text(hook, "created")));
+  table_cell(t, TABLE_PLAIN, json_text(hook, "created_by"));
 }
 
-void deliveries_columns(struct table *t) {
-  static const char *const heads[] = {"WHEN", "HOST", "BRANCH", "COMMIT", "RESULT", "MESSAGE"};
-  for (size_t k = 0; k < sizeof heads / sizeof *heads; k++)
-    table_column(t, heads[k], false);
-  t->remark = "MESSAGE";
+const struct table_form webhooks_table = {
+    webhooks_row, {"WEBHOOK", "REPOSITORY", "BRANCH", "DEPLOYS", "LAST DELIVERY", "RESULT", "AGE", "BY"}, .minor = "AGE,BY"};
+
+static void deliveries_row(struct table *t, const json_t *delivery) {
+  table_cell(t, TABLE_PLAIN, WHEN(json_text(delivery, "time")));
+  table_cell(t, TABLE_PLAIN, json_text(delivery, "host"));
+  table_cell(t, TABLE_PLAIN, json_text(delivery, "branch"));
+  table_cellf(t, TABLE_PLAIN, "%.12s", json_text(delivery, "sha"));
+  table_cell(t, result_color(json_text(delivery, "result")), json_text(delivery, "result"));
+  table_cell(t, TABLE_PLAIN, json_text(delivery, "message"));
 }
 
-void deliveries_row(struct table *t, const json_t *delivery) {
-  char when[32];
-  view_when(api_str(delivery, "time"), when);
-  table_cell(t, TABLE_PLAIN, when);
-  table_cell(t, TABLE_PLAIN, api_str(delivery, "host"));
-  table_cell(t, TABLE_PLAIN, api_str(delivery, "branch"));
-  table_cellf(t, TABLE_PLAIN, "%.12s", api_str(delivery, "sha"));
-  table_cell(t, result_color(api_str(delivery, "result")), api_str(delivery, "result"));
-  table_cell(t, TABLE_PLAIN, api_str(delivery, "message"));
-}
-
-static void print_list(const struct ctl *ctl, const json_t *list, void (*columns)(struct table *t), void (*row)(struct table *t, const json_t *one)) {
-  struct table t = {0};
-  size_t i;
-  json_t *one;
-  columns(&t);
-  json_array_foreach(list, i, one) row(&t, one);
-  view_print(ctl, &t);
-  table_free(&t);
-}
+const struct table_form deliveries_table = {deliveries_row, {"WHEN", "HOST", "BRANCH", "COMMIT", "RESULT", "MESSAGE"}, .remark = "MESSAGE"};
 
 int cmd_webhooks_list(struct ctl *ctl) {
   struct err err;
-  json_t *reply, *one, *found = NULL;
-  size_t i;
+  json_t *reply, *found = NULL;
   if (api_call(ctl, "GET", "/api/v1/webhooks", NULL, &reply, &err) < 0)
     return ctl_fail(ctl, &err);
-  json_array_foreach(json_object_get(reply, "webhooks"), i, one) if (ctl->argc && strcmp(api_str(one, "id"), ctl->argv[0]) == 0) found = one;
+  json_each(one, json_object_get(reply, "webhooks")) if (ctl->argc && strcmp(json_text(one, "id"), ctl->argv[0]) == 0) found = one;
   int rc = CTL_OK;
   if (ctl->argc && !found) {
-    err_set(&err, ERR_NOT_FOUND, "webhook not found: %.80s", ctl->argv[0]);
-    rc = ctl_fail(ctl, &err);
+    rc = ctl_error(ctl, ERR_NOT_FOUND, "webhook not found: %.80s", ctl->argv[0]);
   } else if (ctl->output == CTL_JSON) {
     rc = ctl_print_json(ctl, found ? found : reply);
   } else if (found) {
-    print_list(ctl, json_object_get(found, "deliveries"), deliveries_columns, deliveries_row);
+    view_table(ctl, &deliveries_table, json_object_get(found, "deliveries"), NULL);
   } else {
-    print_list(ctl, json_object_get(reply, "webhooks"), webhooks_columns, webhooks_row);
+    view_table(ctl, &webhooks_table, json_object_get(reply, "webhooks"), NULL);
   }
   json_decref(reply);
   return rc;
@@ -185,34 +145,16 @@ int cmd_webhooks_list(struct ctl *ctl) {
 
 /* ---- test, rm ---- */
 
+static void print_test(struct ctl *ctl, const json_t *reply) {
+  ctl_say(ctl, "%s\n", CLEAN(json_text(json_array_get(json_object_get(reply, "deliveries"), 0), "message")));
+}
+
 int cmd_webhooks_test(struct ctl *ctl) {
   struct err err;
   char path[512];
-  json_t *reply;
-  if (webhook_path(ctl->argv[0], "/test", path, &err) < 0 || api_call(ctl, "POST", path, NULL, &reply, &err) < 0)
-    return ctl_fail(ctl, &err);
-  if (ctl->output == CTL_JSON)
-    ctl_print_json(ctl, reply);
-  else
-    print_text(api_str(json_array_get(json_object_get(reply, "deliveries"), 0), "message"), "");
-  json_decref(reply);
-  return CTL_OK;
+  return api_item_path(&webhooks, ctl->argv[0], "/test", path, &err) < 0 ? ctl_fail(ctl, &err) : api_show(ctl, "POST", path, NULL, print_test);
 }
 
 int cmd_webhooks_rm(struct ctl *ctl) {
-  int rc = CTL_OK;
-  json_t *done = json_array();
-  for (int i = 0; i < ctl->argc && rc != CTL_UNREACHABLE; i++) {
-    struct err err;
-    char path[512];
-    if (webhook_path(ctl->argv[i], "", path, &err) < 0 || api_call(ctl, "DELETE", path, NULL, NULL, &err) < 0) {
-      rc = ctl_fail(ctl, &err);
-      continue;
-    }
-    json_array_append_new(done, json_string(ctl->argv[i]));
-    if (ctl->output != CTL_JSON)
-      printf("%s: deleted\n", ctl->argv[i]);
-  }
-  ctl_print_done(ctl, "removed", done);
-  return rc;
+  return api_for_each(ctl, "DELETE", &webhooks, "", "removed", "deleted");
 }

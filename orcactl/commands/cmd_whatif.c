@@ -5,25 +5,12 @@
 #include "orcactl/core/api.h"
 #include "orcactl/views/plan_view.h"
 
-static int ask(struct ctl *ctl, const char *path) {
-  json_t *plan;
-  struct err err;
-  if (api_call(ctl, "GET", path, NULL, &plan, &err) < 0)
-    return ctl_fail(ctl, &err);
-  if (ctl->output == CTL_JSON)
-    ctl_print_json(ctl, plan);
-  else
-    plan_print_steps(ctl, plan);
-  json_decref(plan);
-  return CTL_OK;
-}
-
 static int ask_node(struct ctl *ctl, const char *question) {
   char path[512], node[400];
   if (http_escape(ctl->argv[0], node, sizeof node) < 0)
     return ctl_usage(ctl, "the name of the node is too long");
   snprintf(path, sizeof path, "/api/v1/whatif?%s=%s", question, node);
-  return ask(ctl, path);
+  return api_show(ctl, "GET", path, NULL, plan_print_steps);
 }
 
 int cmd_whatif_node_down(struct ctl *ctl) {
@@ -35,7 +22,7 @@ int cmd_whatif_drain(struct ctl *ctl) {
 }
 
 int cmd_whatif_node_add(struct ctl *ctl) {
-  return ask(ctl, "/api/v1/whatif?node_add=true");
+  return api_show(ctl, "GET", "/api/v1/whatif?node_add=true", NULL, plan_print_steps);
 }
 
 int cmd_whatif_scale(struct ctl *ctl) {
@@ -44,5 +31,5 @@ int cmd_whatif_scale(struct ctl *ctl) {
   if (strspn(ctl->argv[1], "0123456789") != strlen(ctl->argv[1]) || strlen(ctl->argv[1]) > 5)
     return ctl_usage(ctl, "%s: want a number of instances from 0 to 10000", ctl->argv[1]);
   snprintf(query, sizeof query, "replicas=%s", ctl->argv[1]);
-  return api_service_path(ctl->argv[0], "/whatif", query, path, &err) < 0 ? ctl_fail(ctl, &err) : ask(ctl, path);
+  return api_service_path(ctl->argv[0], "/whatif", query, path, &err) < 0 ? ctl_fail(ctl, &err) : api_show(ctl, "GET", path, NULL, plan_print_steps);
 }

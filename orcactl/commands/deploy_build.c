@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/context/context.h"
+#include "common/json.h"
 #include "orcactl/commands/build_follow.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/infra.h"
@@ -66,7 +67,7 @@ int deploy_build(struct ctl *ctl, const struct spec_set *set, const json_t *body
   const char *dockerfile = spec->build->dockerfile && *spec->build->dockerfile ? spec->build->dockerfile : "Dockerfile";
   if (send_folder(ctl, service, folder, dockerfile, &reply, &err) < 0)
     return ctl_fail(ctl, &err);
-  uint64_t number = (uint64_t)api_int(reply, "build");
+  uint64_t number = (uint64_t)json_int(reply, "build");
   json_decref(reply);
   return build_follow(ctl, service, number, true);
 }

@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "common/crypto/crypto.h"
+#include "common/json.h"
 #include "orcactl/connect/ca_pin.h"
 #include "orcactl/core/api.h"
 #include "orcactl/setup/join_word.h"
@@ -20,12 +21,12 @@
 /* Adds the master's address to [api] listen. */
 static int open_api(struct ctl *ctl, const json_t *place, struct err *err) {
   char listen[300];
-  const char *address = api_str(place, "address");
+  const char *address = json_text(place, "address");
   struct in6_addr any;
   if (inet_pton(AF_INET, address, &any) != 1 && inet_pton(AF_INET6, address, &any) != 1)
     return err_set(err, ERR_INVALID, "the master's answer has no address");
   json_t *all = json_deep_copy(json_object_get(place, "listen"));
-  snprintf(listen, sizeof listen, strchr(address, ':') ? "[%s]:%lld" : "%s:%lld", address, api_int(place, "port"));
+  snprintf(listen, sizeof listen, strchr(address, ':') ? "[%s]:%lld" : "%s:%lld", address, json_int(place, "port"));
   json_array_append_new(all, json_string(listen));
   json_t *body = json_pack("{s:[],s:{s:{s:o,s:b}}}", "services", "cluster", "api", "listen", all, "tls", 1);
   int rc = api_call(ctl, "POST", "/api/v1/deploy", body, NULL, err);
@@ -38,7 +39,7 @@ static int open_api(struct ctl *ctl, const json_t *place, struct err *err) {
 
 /* Whether the master was made for its machine alone. Clusters with their files in another folder have all their nodes on one machine. */
 static bool is_unreachable(const struct ctl *ctl, const json_t *place) {
-  return json_is_true(json_object_get(place, "local")) && strcmp(api_str(place, "address"), "127.0.0.1") == 0 &&
+  return json_flag(place, "local") && strcmp(json_text(place, "address"), "127.0.0.1") == 0 &&
          strncmp(ctl->context.node, SYSTEM_CONFIG, strlen(SYSTEM_CONFIG)) == 0;
 }
 
@@ -50,10 +51,10 @@ static int make_reachable(struct ctl *ctl, const json_t *place, int *code, struc
     return err_set(err, ERR_CONFLICT,
                    "other machines can't reach this master, since its address is 127.0.0.1. Give it one of this machine's (`ip address` shows them): "
                    "sudo orcactl node address IP");
-  if (json_is_true(json_object_get(place, "open")))
+  if (json_flag(place, "open"))
     return 0;
   snprintf(question, sizeof question, "Other machines can't reach the API yet. Open it on %.100s:%lld, with TLS and tokens?",
-           api_str(place, "address"), api_int(place, "port"));
+           json_text(place, "address"), json_int(place, "port"));
   *code = ctl_confirm(ctl, question);
   return *code == CTL_OK ? open_api(ctl, place, err) : 0;
 }
@@ -88,7 +89,7 @@ static void install_command(const json_t *place, const struct join_word *word, c
   char pin[64], *colon = strchr(word->host, ':');
   struct err err;
   out[0] = 0;
-  if (!*word->ca_sha256 || !json_is_true(json_object_get(place, "packages")))
+  if (!*word->ca_sha256 || !json_flag(place, "packages"))
     return;
   if (server_key(word, pin, &err) < 0) {
     fprintf(stderr, "Warning: the API does not answer there yet: %s\n", err.msg);
@@ -110,12 +111,12 @@ static int install_over_ssh(const char *target, const char *install, struct err 
 }
 
 static int use_token(struct ctl *ctl, const json_t *place, const json_t *reply, const char *ssh_target, bool master, struct err *err) {
-  struct join_word word = {.port = (uint16_t)api_int(place, "port")};
+  struct join_word word = {.port = (uint16_t)json_int(place, "port")};
   char line[JOIN_WORD_MAX], install[INSTALL_MAX];
-  snprintf(word.token, sizeof word.token, "%s", api_str(reply, "value"));
-  snprintf(word.host, sizeof word.host, "%s", api_str(place, "address"));
-  if (!json_is_true(json_object_get(place, "local")))
-    snprintf(word.ca_sha256, sizeof word.ca_sha256, "%s", api_str(place, "ca_sha256"));
+  snprintf(word.token, sizeof word.token, "%s", json_text(reply, "value"));
+  snprintf(word.host, sizeof word.host, "%s", json_text(place, "address"));
+  if (!json_flag(place, "local"))
+    snprintf(word.ca_sha256, sizeof word.ca_sha256, "%s", json_text(place, "ca_sha256"));
   join_word_print(&word, line);
   if (join_word_parse(line, &word, err) < 0)
     return err_context(err, "the master's answer");
@@ -144,7 +145,7 @@ static int use_token(struct ctl *ctl, const json_t *place, const json_t *reply, 
   return rc;
 }
 
-static int create(struct ctl *ctl, const char *ssh_target, bool master) {
+int token_join_machine(struct ctl *ctl, const char *ssh_target, bool master) {
   struct err err;
   json_t *place = NULL, *reply = NULL, *body = NULL;
   int code = CTL_OK, rc = 0;
@@ -166,20 +167,16 @@ static int create(struct ctl *ctl, const char *ssh_target, bool master) {
 int token_create_join(struct ctl *ctl) {
   if (ctl_value(ctl, "role") || ctl_value(ctl, "project"))
     return ctl_usage(ctl, "--join makes a token that machines join with: it has no other role, and no projects");
-  return create(ctl, NULL, ctl_flag(ctl, "master"));
+  return token_join_machine(ctl, NULL, ctl_flag(ctl, "master"));
 }
 
 bool token_join_is_target(const char *text) {
   return *text && *text != '-' && strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789@.:_-[]%") == strlen(text);
 }
 
-int token_join_machine(struct ctl *ctl, const char *target, bool master) {
-  return create(ctl, target, master);
-}
-
 int cmd_node_add(struct ctl *ctl) {
   const char *target = ctl->argv[0];
   if (!token_join_is_target(target))
     return ctl_usage(ctl, "%s: want USER@HOST, as for ssh", target);
-  return create(ctl, target, ctl_flag(ctl, "master"));
+  return token_join_machine(ctl, target, ctl_flag(ctl, "master"));
 }

@@ -17,6 +17,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/crypto/crypto.h"
 
 #define WAIT_S 5
@@ -82,7 +83,7 @@ static char *to_pem(X509 *cert) {
   char *text, *copy = NULL;
   if (bio && PEM_write_bio_X509(bio, cert) == 1) {
     long len = BIO_get_mem_data(bio, &text);
-    copy = len > 0 ? strndup(text, (size_t)len) : NULL;
+    copy = len > 0 ? xstrndup(text, (size_t)len) : NULL;
   }
   BIO_free(bio);
   return copy;

@@ -8,9 +8,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/buf.h"
 #include "common/crypto/crypto.h"
 #include "common/file.h"
+#include "common/json.h"
 #include "common/spec/spec.h"
 
 static int home_path(char out[PATH_MAX], const char *below, struct err *err) {
@@ -28,7 +30,7 @@ static int home_path(char out[PATH_MAX], const char *below, struct err *err) {
 }
 
 /* Returns the content of config.json; an empty object if there is no file. */
-static json_t *read_config(struct err *err) {
+json_t *context_all(struct err *err) {
   char path[PATH_MAX];
   if (home_path(path, "config.json", err) < 0)
     return NULL;
@@ -73,24 +75,22 @@ static int read_token(struct context *c, struct err *err) {
     memcpy(c->token, text.len ? (const char *)text.data : "", text.len);
     c->token[text.len] = 0;
   }
-  if (text.data)
-    crypto_wipe(text.data, text.size);
-  buf_free(&text);
+  buf_wipe(&text);
   return rc;
 }
 
 int context_load(const char *name, struct context *ret, struct err *err) {
-  json_t *config = read_config(err);
+  json_t *config = context_all(err);
   if (!config)
     return -1;
   *ret = (struct context){0};
   const char *wanted = name ? name : getenv("ORCA_CONTEXT");
   if (!wanted || !*wanted)
-    wanted = json_string_value(json_object_get(config, "current"));
+    wanted = json_text_or_null(config, "current");
   const json_t *entry = wanted ? json_object_get(json_object_get(config, "contexts"), wanted) : NULL;
-  const char *url = json_string_value(json_object_get(entry, "url")), *ca = json_string_value(json_object_get(entry, "ca"));
-  const char *node = json_string_value(json_object_get(entry, "node"));
-  const char *masters = json_string_value(json_object_get(entry, "masters"));
+  const char *url = json_text_or_null(entry, "url"), *ca = json_text_or_null(entry, "ca");
+  const char *node = json_text_or_null(entry, "node");
+  const char *masters = json_text_or_null(entry, "masters");
   int rc = 0;
   if (!wanted && json_object_size(json_object_get(config, "contexts")))
     rc = err_set(err, ERR_NOT_FOUND, "there is no current context: `orcactl context use NAME` sets it, `orcactl context list` shows all");
@@ -122,13 +122,9 @@ void context_free(struct context *context) {
 /* Takes config. */
 static int write_config(json_t *config, struct err *err) {
   char path[PATH_MAX];
-  int rc = home_path(path, "config.json", err);
-  char *text = rc == 0 ? json_dumps(config, JSON_INDENT(2) | JSON_SORT_KEYS) : NULL;
+  char *text = allocated(json_dumps(config, JSON_INDENT(2) | JSON_SORT_KEYS));
+  int rc = home_path(path, "config.json", err) < 0 ? -1 : file_write(path, text, strlen(text), 0600, err);
   json_decref(config);
-  if (rc == 0 && !text)
-    return err_set(err, ERR_MEMORY, "no memory");
-  if (rc == 0)
-    rc = file_write(path, text, strlen(text), 0600, err);
   free(text);
   return rc;
 }
@@ -144,7 +140,7 @@ int context_save(const struct context *c, bool use, struct err *err) {
   char path[PATH_MAX], folder[PATH_MAX];
   if (home_path(folder, "tokens", err) < 0 || file_mkdir_p(folder, 0700, err) < 0 || token_path(path, c->name, err) < 0)
     return -1;
-  json_t *config = read_config(err);
+  json_t *config = context_all(err);
   if (!config)
     return -1;
   json_t *contexts = json_object_get(config, "contexts"), *entry = json_pack("{s:s}", "url", c->url);
@@ -169,7 +165,7 @@ int context_save(const struct context *c, bool use, struct err *err) {
 }
 
 int context_save_masters(const struct context *c, struct err *err) {
-  json_t *config = read_config(err), *entry = json_object_get(json_object_get(config, "contexts"), c->name);
+  json_t *config = context_all(err), *entry = json_object_get(json_object_get(config, "contexts"), c->name);
   if (!config)
     return -1;
   if (!entry) { /* it was removed meanwhile, or never saved */
@@ -183,12 +179,8 @@ int context_save_masters(const struct context *c, struct err *err) {
   return write_config(config, err);
 }
 
-json_t *context_all(struct err *err) {
-  return read_config(err);
-}
-
 int context_use(const char *name, struct err *err) {
-  json_t *config = read_config(err);
+  json_t *config = context_all(err);
   if (!config)
     return -1;
   if (!json_object_get(json_object_get(config, "contexts"), name)) {
@@ -201,14 +193,14 @@ int context_use(const char *name, struct err *err) {
 
 int context_remove(const char *name, struct err *err) {
   char path[PATH_MAX];
-  json_t *config = read_config(err);
+  json_t *config = context_all(err);
   if (!config)
     return -1;
   if (!spec_name_valid(name) || json_object_del(json_object_get(config, "contexts"), name) < 0) {
     json_decref(config);
     return err_set(err, ERR_NOT_FOUND, "no context is named %.64s: `orcactl context list` shows them", name);
   }
-  const char *current = json_string_value(json_object_get(config, "current"));
+  const char *current = json_text_or_null(config, "current");
   if (current && strcmp(current, name) == 0) {
     json_t *before = json_object_get(config, "before");
     if (json_is_string(before) && json_object_get(json_object_get(config, "contexts"), json_string_value(before)))

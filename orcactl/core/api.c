@@ -8,10 +8,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/crypto/crypto.h"
 #include "common/daemon/daemon.h"
 #include "common/file.h"
 #include "common/http/http.h"
+#include "common/json.h"
 #include "common/spec/spec.h"
 #include "orcactl/connect/loopback.h"
 #include "common/http/sse.h"
@@ -71,8 +73,8 @@ static int load_context(struct ctl *ctl, struct err *err) {
 
 int api_refused(struct ctl *ctl, long status, struct buf *body, struct err *err) {
   json_t *json = json_loadb(buf_str(body), body->len, 0, NULL);
-  const char *text = api_str(json, "error");
-  enum err_code code = *api_str(json, "code") ? err_code_from_text(api_str(json, "code")) : ERR_INTERNAL;
+  const char *text = json_text(json, "error");
+  enum err_code code = *json_text(json, "code") ? err_code_from_text(json_text(json, "code")) : ERR_INTERNAL;
   if (status == 401)
     code = ERR_UNAUTHENTICATED;
   else if (status == 403)
@@ -89,10 +91,8 @@ int api_refused(struct ctl *ctl, long status, struct buf *body, struct err *err)
   return -1;
 }
 
-static struct curl_slist *add(struct curl_slist *list, const char *line, bool *failed) {
-  struct curl_slist *longer = curl_slist_append(list, line);
-  *failed = *failed || !longer;
-  return longer ? longer : list;
+static struct curl_slist *add(struct curl_slist *list, const char *line) {
+  return allocated(curl_slist_append(list, line));
 }
 
 static bool is_plain(const struct ctl *ctl) {
@@ -250,20 +250,19 @@ static int transfer(struct transfer *t, const char *method, const char *path, co
   char url[65536], header[512];
   if (snprintf(url, sizeof url, "%s%s", ctl->context.url, path) >= (int)sizeof url)
     return err_set(err, ERR_INVALID, "name too long");
-  char *text = body ? json_dumps(body, JSON_COMPACT) : strdup("");
-  bool failed = !text;
+  char *text = body ? allocated(json_dumps(body, JSON_COMPACT)) : xstrdup("");
   struct curl_slist *headers = NULL;
   snprintf(header, sizeof header, "Authorization: Bearer %s", ctl->context.token);
-  headers = add(headers, header, &failed);
+  headers = add(headers, header);
   crypto_wipe(header, sizeof header);
-  headers = add(headers, t->stream ? "Accept: text/event-stream, application/json" : "Accept: application/json", &failed);
-  headers = add(headers, t->upload ? "Content-Type: application/x-tar" : "Content-Type: application/json", &failed);
+  headers = add(headers, t->stream ? "Accept: text/event-stream, application/json" : "Accept: application/json");
+  headers = add(headers, t->upload ? "Content-Type: application/x-tar" : "Content-Type: application/json");
   if (t->upload)
-    headers = add(headers, "Transfer-Encoding: chunked", &failed);
-  headers = add(headers, "Expect:", &failed);
+    headers = add(headers, "Transfer-Encoding: chunked");
+  headers = add(headers, "Expect:");
   if (last_id && *last_id) {
     snprintf(header, sizeof header, "Last-Event-ID: %s", last_id);
-    headers = add(headers, header, &failed);
+    headers = add(headers, header);
   }
   curl_easy_setopt(curl, CURLOPT_URL, url);
   curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, method);
@@ -271,7 +270,7 @@ static int transfer(struct transfer *t, const char *method, const char *path, co
     curl_easy_setopt(curl, CURLOPT_POST, 1L);
     curl_easy_setopt(curl, CURLOPT_READFUNCTION, on_upload);
     curl_easy_setopt(curl, CURLOPT_READDATA, t);
-  } else if (strcmp(method, "GET") != 0 && text) {
+  } else if (strcmp(method, "GET") != 0) {
     curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)strlen(text));
     curl_easy_setopt(curl, CURLOPT_POSTFIELDS, text);
   }
@@ -280,7 +279,7 @@ static int transfer(struct transfer *t, const char *method, const char *path, co
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_data);
   curl_easy_setopt(curl, CURLOPT_WRITEDATA, t);
   curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, t->stream || t->upload ? 0L : 60000L);
-  CURLcode rc = failed ? CURLE_OUT_OF_MEMORY : t->stream ? perform_stream(t) : curl_easy_perform(curl);
+  CURLcode rc = t->stream ? perform_stream(t) : curl_easy_perform(curl);
   long status = 0;
   curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
   curl_slist_free_all(headers);
@@ -326,6 +325,44 @@ static int call(struct transfer *t, const char *method, const char *path, const 
 int api_call(struct ctl *ctl, const char *method, const char *path, const json_t *body, json_t **ret, struct err *err) {
   struct transfer t = {.ctl = ctl, .body = BUF_INIT(ANSWER_MAX)};
   return call(&t, method, path, body, ret, err);
+}
+
+int api_show(struct ctl *ctl, const char *method, const char *path, const json_t *body, void (*print)(struct ctl *ctl, const json_t *reply)) {
+  struct err err;
+  json_t *reply;
+  if (api_call(ctl, method, path, body, &reply, &err) < 0)
+    return ctl_fail(ctl, &err);
+  if (ctl->output == CTL_JSON)
+    ctl_print_json(ctl, reply);
+  else
+    print(ctl, reply);
+  json_decref(reply);
+  return CTL_OK;
+}
+
+int api_item_path(const struct api_collection *of, const char *name, const char *tail, char out[512], struct err *err) {
+  char escaped[256];
+  if (!*name || http_escape(name, escaped, sizeof escaped) < 0)
+    return err_set(err, ERR_INVALID, "not %s: %.80s", of->noun, name);
+  snprintf(out, 512, "%s/%s%s", of->path, escaped, tail);
+  return 0;
+}
+
+int api_for_each(struct ctl *ctl, const char *method, const struct api_collection *of, const char *tail, const char *key, const char *said) {
+  json_t *names = json_array();
+  int code = CTL_OK;
+  for (int i = 0; i < ctl->argc && code != CTL_UNREACHABLE; i++) {
+    struct err err;
+    char path[512];
+    if (api_item_path(of, ctl->argv[i], tail, path, &err) < 0 || api_call(ctl, method, path, NULL, NULL, &err) < 0) {
+      code = ctl_fail(ctl, &err);
+      continue;
+    }
+    json_array_append_new(names, json_string(ctl->argv[i]));
+    ctl_say(ctl, "%s: %s\n", ctl->argv[i], said);
+  }
+  ctl_print_done(ctl, key, names);
+  return code;
 }
 
 int api_upload(struct ctl *ctl, const char *path, int fd, json_t **ret, struct err *err) {
@@ -394,15 +431,6 @@ int api_add_query(struct buf *path, const char *key, const char *value) {
   if (http_escape(value, escaped, sizeof escaped) < 0)
     return -1;
   return buf_printf(path, "&%s=%s", key, escaped);
-}
-
-const char *api_str(const json_t *object, const char *key) {
-  const char *s = json_string_value(json_object_get(object, key));
-  return s ? s : "";
-}
-
-long long api_int(const json_t *object, const char *key) {
-  return json_integer_value(json_object_get(object, key));
 }
 
 double api_num(const json_t *object, const char *key) {

@@ -14,6 +14,16 @@
 /* Sends a request. ret may be NULL; the caller decrefs it. path starts with a slash. */
 int api_call(struct ctl *ctl, const char *method, const char *path, const json_t *body, json_t **ret, struct err *err);
 
+/* The usual end of a command: sends a request, reports its failure, or prints the response as JSON or by `print`. Returns the exit code. */
+int api_show(struct ctl *ctl, const char *method, const char *path, const json_t *body, void (*print)(struct ctl *ctl, const json_t *reply));
+/* Objects of one kind: {"/api/v1/tokens", "the name of a token"}. */
+struct api_collection {
+  const char *path, *noun;
+};
+/* Writes PATH/NAME + tail, with the name escaped. */
+int api_item_path(const struct api_collection *of, const char *name, const char *tail, char out[512], struct err *err);
+/* Sends that request for each argument and prints "NAME: SAID", or {KEY: [NAME]} at the end. Returns the exit code. */
+int api_for_each(struct ctl *ctl, const char *method, const struct api_collection *of, const char *tail, const char *key, const char *said);
 /* Sends what `fd` has, up to its end, as the body of a POST. */
 int api_upload(struct ctl *ctl, const char *path, int fd, json_t **ret, struct err *err);
 
@@ -32,9 +42,7 @@ int api_job_path(const char *name, const char *tail, const char *query, char out
 /* Appends "&KEY=VALUE", escaped; nothing if value is NULL. -1: too long, nothing was appended. */
 int api_add_query(struct buf *path, const char *key, const char *value);
 
-/* Read a field of a response; "" or 0 if it is missing or has another type. */
-const char *api_str(const json_t *object, const char *key);
-long long api_int(const json_t *object, const char *key);
+/* Reads a number of a response; 0 if it is missing or has another type. */
 double api_num(const json_t *object, const char *key);
 
 #endif

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/json.h"
 #include "common/spec/spec.h"
 #include "orcactl/core/api.h"
 #include "orcactl/core/ctl.h"
@@ -130,7 +131,7 @@ static void complete_contexts(const struct line *line) {
     return;
   json_object_foreach(json_object_get(all, "contexts"), name, one) {
     if (spec_name_valid(name))
-      print_candidate(line, name, api_str(one, "url"));
+      print_candidate(line, name, json_text(one, "url"));
   }
   json_decref(all);
 }

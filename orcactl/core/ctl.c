@@ -11,7 +11,9 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/crypto/crypto.h"
+#include "common/json.h"
 #include "common/spec/spec.h"
 #include "orcactl/core/api.h"
 #include "orcactl/core/complete.h"
@@ -107,22 +109,6 @@ static void print_usage(const struct ctl_command *c, FILE *to) {
   fprintf(to, "orcactl %s%s%s%s", c->name, c->options[0].name || !c->run ? " [options]" : "", *c->args ? " " : "", c->args);
 }
 
-static void help_group(const struct ctl *ctl, const struct ctl_command *head) {
-  print_usage(head, stdout);
-  printf("\n\n");
-  print_text(ctl, head->summary);
-  if (head->details) {
-    printf("\n");
-    print_text(ctl, head->details);
-  }
-  printf("\n");
-  for (size_t i = 0; i < ctl_command_count; i++)
-    if (sub_verb(&ctl_commands[i], head->name))
-      print_command(ctl, &ctl_commands[i]);
-  print_globals(ctl);
-  printf("\n`orcactl %s VERB --help` shows options and examples.\n", head->name);
-}
-
 static bool is_grouped(const struct ctl_command *c) {
   for (size_t i = 0; i < ctl_command_count; i++)
     if (!ctl_commands[i].run && sub_verb(c, ctl_commands[i].name))
@@ -199,10 +185,6 @@ static void print_examples(const struct ctl *ctl, const char *examples) {
 }
 
 static void help_one(const struct ctl *ctl, const struct ctl_command *c) {
-  if (!c->run) {
-    help_group(ctl, c);
-    return;
-  }
   print_usage(c, stdout);
   printf("\n\n");
   print_text(ctl, c->summary);
@@ -210,22 +192,24 @@ static void help_one(const struct ctl *ctl, const struct ctl_command *c) {
     printf("\n");
     print_text(ctl, c->details);
   }
-  if (c->options[0].name)
+  if (c->options[0].name || !c->run)
     printf("\n");
+  for (size_t i = 0; !c->run && i < ctl_command_count; i++)
+    if (sub_verb(&ctl_commands[i], c->name))
+      print_command(ctl, &ctl_commands[i]);
   for (size_t i = 0; i < CTL_OPTIONS_MAX && c->options[i].name; i++)
     print_option(ctl, &c->options[i]);
   print_globals(ctl);
-  if (c->examples)
+  if (!c->run)
+    printf("\n`orcactl %s VERB --help` shows options and examples.\n", c->name);
+  else if (c->examples)
     print_examples(ctl, c->examples);
 }
 
 /* ---- errors ---- */
 
 static void print_error(const struct ctl *ctl, const char *text) {
-  struct buf b = BUF_INIT((size_t)1 << 20);
-  text_clean(text, &b);
-  fprintf(stderr, "%sorcactl: %s%s\n", ctl->complain_color ? "\033[31m" : "", buf_str(&b), ctl->complain_color ? "\033[0m" : "");
-  buf_free(&b);
+  fprintf(stderr, "%sorcactl: %s%s\n", ctl->complain_color ? "\033[31m" : "", CLEAN(text), ctl->complain_color ? "\033[0m" : "");
 }
 
 int ctl_usage(struct ctl *ctl, const char *fmt, ...) {
@@ -246,16 +230,9 @@ int ctl_usage(struct ctl *ctl, const char *fmt, ...) {
 }
 
 static void print_details(const json_t *details) {
-  size_t i;
-  json_t *one;
-  json_array_foreach(details, i, one) {
-    struct buf b = BUF_INIT((size_t)1 << 20);
-    text_clean(api_str(one, "path"), &b);
-    if (b.len)
-      buf_add_str(&b, ": ");
-    text_clean(api_str(one, "message"), &b);
-    fprintf(stderr, "  %s\n", buf_str(&b));
-    buf_free(&b);
+  json_each(one, details) {
+    const char *path = CLEAN(json_text(one, "path"));
+    fprintf(stderr, "  %s%s%s\n", path, *path ? ": " : "", CLEAN(json_text(one, "message")));
   }
 }
 
@@ -286,6 +263,36 @@ int ctl_fail(struct ctl *ctl, const struct err *err) {
   default:
     return CTL_FAILED;
   }
+}
+
+int ctl_error(struct ctl *ctl, enum err_code code, const char *fmt, ...) {
+  struct err err;
+  char text[2 * sizeof err.msg]; /* err_set() shortens it */
+  va_list ap;
+  va_start(ap, fmt);
+  vsnprintf(text, sizeof text, fmt, ap);
+  va_end(ap);
+  err_set(&err, code, "%s", text);
+  return ctl_fail(ctl, &err);
+}
+
+void ctl_say(const struct ctl *ctl, const char *fmt, ...) {
+  va_list ap;
+  va_start(ap, fmt);
+  if (ctl->output != CTL_JSON)
+    vprintf(fmt, ap);
+  va_end(ap);
+}
+
+int ctl_confirm_arguments(struct ctl *ctl, const char *before, const char *after) {
+  struct buf question = BUF_INIT((size_t)1 << 16);
+  buf_add_str(&question, before);
+  for (int i = 0; i < ctl->argc; i++)
+    buf_printf(&question, "%s %s", i ? "," : "", ctl->argv[i]);
+  buf_add_str(&question, after);
+  int rc = ctl_confirm(ctl, buf_str(&question));
+  buf_free(&question);
+  return rc;
 }
 
 int ctl_confirm(struct ctl *ctl, const char *question) {
@@ -564,7 +571,7 @@ int ctl_parse(struct ctl *ctl, int argc, char **argv, bool *ret_stop) {
     return help ? CTL_OK : CTL_USAGE;
   }
   if (!ctl->command->run) {
-    help_group(ctl, ctl->command);
+    help_one(ctl, ctl->command);
     return CTL_USAGE;
   }
   if (ctl->argc < ctl->command->min_args)
@@ -628,21 +635,14 @@ static bool has_no(const char *dir, const char *name) {
 }
 
 char *ctl_infra_dir(struct ctl *ctl, struct err *err) {
-  const char *env = getenv("ORCA_DIR");
-  char *dir = ctl->dir ? strdup(ctl->dir) : env && *env ? strdup(env) : NULL, *cwd = NULL;
-  if (!dir && !ctl->dir && !(env && *env)) {
-    cwd = getcwd(NULL, 0);
-    dir = cwd ? spec_find_infra(cwd) : NULL;
-    free(cwd);
-    if (!dir)
-      err_set(err, ERR_NOT_FOUND, "no cluster.toml in this folder or above it: name the infra directory with -C DIR or $ORCA_DIR");
-  } else if (!dir) {
-    err_set(err, ERR_MEMORY, "no memory");
-  } else if (has_no(dir, "cluster.toml") && has_no(dir, "services")) {
-    err_set(err, ERR_NOT_FOUND, "%s is not an infra directory: it has neither cluster.toml nor services/", dir);
-    free(dir);
+  const char *env = getenv("ORCA_DIR"), *given = ctl->dir ? ctl->dir : env && *env ? env : NULL;
+  if (given && has_no(given, "cluster.toml") && has_no(given, "services")) {
+    err_set(err, ERR_NOT_FOUND, "%s is not an infra directory: it has neither cluster.toml nor services/", given);
     return NULL;
   }
+  char cwd[PATH_MAX], *dir = given ? xstrdup(given) : getcwd(cwd, sizeof cwd) ? spec_find_infra(cwd) : NULL;
+  if (!dir)
+    err_set(err, ERR_NOT_FOUND, "no cluster.toml in this folder or above it: name the infra directory with -C DIR or $ORCA_DIR");
   return dir;
 }
 
@@ -717,10 +717,7 @@ void ctl_set_interrupt_note(const char *fmt, ...) {
   va_start(ap, fmt);
   vsnprintf(raw, sizeof raw, fmt, ap);
   va_end(ap);
-  struct buf text = BUF_INIT(sizeof told_on_interrupt);
-  text_clean(raw, &text);
-  snprintf(told_on_interrupt, sizeof told_on_interrupt, "\norcactl: %s\n", buf_str(&text));
-  buf_free(&text);
+  snprintf(told_on_interrupt, sizeof told_on_interrupt, "\norcactl: %s\n", CLEAN(raw));
   sigaction(SIGINT, &act, NULL);
 }
 
@@ -731,6 +728,7 @@ int ctl_main(int argc, char **argv) {
   struct winsize size;
   signal(SIGPIPE, SIG_IGN); /* `orcactl events -f | head` ends when a write fails */
   crypto_private_process(); /* this process holds a token and secret values */
+  json_set_alloc_funcs(xmalloc, free);
   text_init();
   if (argc == 2 && strcmp(argv[1], "--man") == 0)
     return manual_print();

@@ -90,9 +90,13 @@ const char *ctl_value_at(const struct ctl *ctl, const char *option, size_t n);
 
 /* Prints "orcactl: MESSAGE", the details of the response and advice. Returns the exit code. */
 int ctl_fail(struct ctl *ctl, const struct err *err);
+int ctl_error(struct ctl *ctl, enum err_code code, const char *fmt, ...) __attribute__((format(printf, 3, 4))); /* the same from a text */
 int ctl_usage(struct ctl *ctl, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Asks for confirmation on the terminal; --yes confirms. Without a terminal: a usage error. CTL_OK: confirmed. */
 int ctl_confirm(struct ctl *ctl, const char *question);
+int ctl_confirm_arguments(struct ctl *ctl, const char *before, const char *after); /* asks "BEFORE a, bAFTER" */
+/* printf(), unless the output is JSON. */
+void ctl_say(const struct ctl *ctl, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Returns the infra directory: -C, $ORCA_DIR, or the nearest parent with a cluster.toml. The caller frees it. */
 char *ctl_infra_dir(struct ctl *ctl, struct err *err);
 /* Prints JSON to stdout, indented. */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 
@@ -29,13 +30,11 @@ const struct resource_source *resource_source(const struct ctl_command *c) {
 
 void resource_names_each(const struct resource_source *source, const json_t *reply, void (*take)(void *arg, const char *project, const char *name),
                          void *arg) {
-  size_t i;
-  json_t *one;
   for (size_t k = 0; source->lists[k]; k++)
-    json_array_foreach(json_object_get(reply, source->lists[k]), i, one) {
-      const char *name = json_string_value(one) ? json_string_value(one) : api_str(one, "name");
+    json_each(one, json_object_get(reply, source->lists[k])) {
+      const char *name = json_string_value(one) ? json_string_value(one) : json_text(one, "name");
       if (*name)
-        take(arg, api_str(one, "project"), name);
+        take(arg, json_text(one, "project"), name);
     }
 }
 
@@ -80,20 +79,11 @@ void resource_names_suggest(struct ctl *ctl, const struct err *err) {
   struct asked asked = {.names = json_array(), .with_project = strchr(asked_for, '/') != NULL, .name = asked_for};
   resource_names_each(source, reply, consider_name, &asked);
   const char *near = ctl_nearest(asked_for, name_at, asked.names);
-  struct buf b = BUF_INIT((size_t)1 << 16);
-  if (*asked.project) {
-    buf_add_str(&b, "Project ");
-    text_clean(asked.project, &b);
-    buf_add_str(&b, " has one: -p ");
-    text_clean(asked.project, &b);
-    buf_add_str(&b, ". ");
-  } else if (near) {
-    buf_add_str(&b, "Did you mean ");
-    text_clean(near, &b);
-    buf_add_str(&b, "? ");
-  }
-  fprintf(stderr, "%s`%s` lists all.\n", buf_str(&b), source->verb);
-  buf_free(&b);
+  if (*asked.project)
+    fprintf(stderr, "Project %s has one: -p %s. ", CLEAN(asked.project), CLEAN(asked.project));
+  else if (near)
+    fprintf(stderr, "Did you mean %s? ", CLEAN(near));
+  fprintf(stderr, "`%s` lists all.\n", source->verb);
   json_decref(asked.names);
   json_decref(reply);
 }

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/core/resource_names.h"
 
@@ -52,13 +54,9 @@ int service_names_read(struct ctl *ctl) {
   if (!ctl->argc && ctl_value(ctl, "instance"))
     return ctl_usage(ctl, "--instance: of which service? want NAME.NUMBER");
   for (int i = 0; i < names && rc == CTL_OK; i++) {
-    char *full;
     rc = read_instance(ctl, ctl->argv[i], names);
-    if (rc != CTL_OK || !project || strchr(ctl->argv[i], '/'))
-      continue;
-    if (asprintf(&full, "%s/%s", project, ctl->argv[i]) < 0)
-      return CTL_FAILED;
-    ctl->argv[i] = full; /* never freed */
+    if (rc == CTL_OK && project && !strchr(ctl->argv[i], '/'))
+      ctl->argv[i] = xasprintf("%s/%s", project, ctl->argv[i]); /* never freed */
   }
   return rc;
 }
@@ -66,7 +64,7 @@ int service_names_read(struct ctl *ctl) {
 int service_names_keep_instance(const struct ctl *ctl, json_t *instances, struct err *err) {
   const char *number = ctl_value(ctl, "instance");
   for (size_t i = json_array_size(instances); number && i-- > 0;) {
-    const char *dot = strrchr(api_str(json_array_get(instances, i), "id"), '.');
+    const char *dot = strrchr(json_text(json_array_get(instances, i), "id"), '.');
     if (!dot || strcmp(dot + 1, number) != 0)
       json_array_remove(instances, i);
   }

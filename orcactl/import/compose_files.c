@@ -235,8 +235,7 @@ static const struct tree_node *read_project(struct importer *im, const char *con
 int import_compose(const struct import_source *source, const struct import_options *options, const char *const *files, size_t count,
                    struct import_project *ret, struct err *err) {
   struct importer im;
-  if (importer_start(&im, source, options, ret, err) < 0)
-    return -1;
+  importer_start(&im, source, options, ret, err);
   const struct tree_node *root = read_project(&im, files, count);
   return importer_end(&im, root ? map_services(&im, root) : -1);
 }

@@ -1,6 +1,7 @@
 /* Containers of this machine: what `docker inspect` shows, without what their images say anyway. */
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/import/engine.h"
 #include "orcactl/import/engine_tree.h"
 
@@ -8,7 +9,7 @@ const char *engine_project(const json_t *labels) {
   static const char *const keys[] = {"coolify.projectName", "com.docker.compose.project", "com.docker.stack.namespace"};
   for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
     if (json_string_length(json_object_get(labels, keys[i])))
-      return json_string_value(json_object_get(labels, keys[i]));
+      return json_text_or_null(labels, keys[i]);
   return "default";
 }
 
@@ -18,7 +19,7 @@ static const char *service_name(const json_t *container) {
   const char *name = json_text_at(container, "Name");
   for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
     if (json_string_length(json_object_get(labels, keys[i])))
-      return json_string_value(json_object_get(labels, keys[i]));
+      return json_text_or_null(labels, keys[i]);
   return *name == '/' ? name + 1 : name;
 }
 
@@ -43,9 +44,7 @@ static void take_ports(struct importer *im, struct tree_node *service, const jso
 
 static void take_mounts(struct importer *im, struct tree_node *service, struct tree_node *volumes, const json_t *mounts) {
   struct tree_node *list_of = tree_new(&im->tree, TREE_LIST, service);
-  size_t i;
-  json_t *one;
-  json_array_foreach(mounts, i, one) {
+  json_each(one, mounts) {
     struct tree_node *volume = tree_new(&im->tree, TREE_MAP, service);
     const char *name = json_text_at(one, "Name"), *target = json_text_at(one, "Destination");
     take(im, volume, "type", one, NULL, "Type");
@@ -126,13 +125,10 @@ int import_containers(const struct import_source *source, const struct import_op
                       struct import_project *ret, struct err *err) {
   struct importer im;
   struct tree_node *services = NULL, *volumes = NULL;
-  size_t i;
-  json_t *one;
-  if (importer_start(&im, source, options, ret, err) < 0)
-    return -1;
+  importer_start(&im, source, options, ret, err);
   importer_name(&im, project);
   const struct tree_node *root = new_root(&im, "docker", &services, &volumes);
-  json_array_foreach(containers, i, one) {
+  json_each(one, containers) {
     const json_t *container = json_object_get(one, "container");
     const char *name = service_name(container);
     struct tree_node *service = container_tree(&im, root, volumes, container, json_object_get(one, "image"));

@@ -3,6 +3,9 @@
 #include <curl/curl.h>
 #include <stdbool.h>
 
+#include "common/alloc.h"
+#include "common/json.h"
+
 #define ANSWER_MAX ((size_t)64 << 20)
 #define TIMEOUT_SECONDS 30L
 
@@ -13,14 +16,10 @@ static size_t collect(char *data, size_t size, size_t count, void *arg) {
 static json_t *call(const char *socket, const char *path, bool post, struct err *err) {
   char url[512], why[CURL_ERROR_SIZE] = "";
   struct buf answer = BUF_INIT(ANSWER_MAX);
-  CURL *curl = curl_easy_init();
+  CURL *curl = allocated(curl_easy_init());
   json_t *json = NULL;
   long status = 0;
   snprintf(url, sizeof url, "http://docker%s", path);
-  if (!curl) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
   curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, socket);
   curl_easy_setopt(curl, CURLOPT_URL, url);
   curl_easy_setopt(curl, CURLOPT_PROXY, "");
@@ -35,7 +34,7 @@ static json_t *call(const char *socket, const char *path, bool post, struct err 
   bool done = post && (status == 204 || status == 304); /* 304: it was so already */
   if (rc == CURLE_OK)
     json = done ? json_true() : json_loadb(buf_str(&answer), answer.len, 0, NULL);
-  const char *message = json_string_value(json_object_get(json, "message"));
+  const char *message = json_text_or_null(json, "message");
   if (rc != CURLE_OK)
     err_set(err, ERR_IO, "Docker does not answer at %s: %s", socket, *why ? why : curl_easy_strerror(rc));
   else if (!done && (status != 200 || !json))

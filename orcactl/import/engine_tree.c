@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "common/json.h"
+
 const json_t *json_at(const json_t *object, const char *path) {
   while (object && *path) {
     char key[64] = "";
@@ -84,12 +86,10 @@ void take_healthcheck(struct importer *im, struct tree_node *service, const json
 
 void take_environment(struct importer *im, struct tree_node *service, const json_t *env, const json_t *of_image) {
   struct tree_node *to = tree_new(&im->tree, TREE_MAP, service);
-  size_t i, k;
-  json_t *one, *other;
-  json_array_foreach(env, i, one) {
+  json_each(one, env) {
     const char *text = json_string_value(one), *equals = text ? strchr(text, '=') : NULL;
     bool usual = false;
-    json_array_foreach(of_image, k, other) usual |= json_equal(one, other);
+    json_each(other, of_image) usual |= json_equal(one, other);
     if (equals && !usual)
       tree_set_text(&im->tree, to, tree_copy(&im->tree, text, (size_t)(equals - text)), plain(im, service, equals + 1));
   }

@@ -1,6 +1,7 @@
 /* `environment`: what looks like a secret is kept apart. */
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/import/importer.h"
 #include "orcactl/import/merge.h"
 
@@ -14,7 +15,7 @@ static const char *with_values(struct importer *im, const char *text) {
     if (!*text)
       break;
     len = strcspn(text + 1, "\3");
-    const char *value = json_string_value(json_object_get(im->out->secrets, tree_copy(&im->tree, text + 1, len)));
+    const char *value = json_text_or_null(im->out->secrets, tree_copy(&im->tree, text + 1, len));
     buf_add_str(&out, value ? value : "");
     text += len + 2;
   }

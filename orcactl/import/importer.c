@@ -9,8 +9,8 @@ void import_project_free(struct import_project *project) {
   *project = (struct import_project){0};
 }
 
-int importer_start(struct importer *im, const struct import_source *source, const struct import_options *options, struct import_project *out,
-                   struct err *err) {
+void importer_start(struct importer *im, const struct import_source *source, const struct import_options *options, struct import_project *out,
+                    struct err *err) {
   *im = (struct importer){.source = source, .options = options, .out = out, .there = "", .folder = ".", .err = err, .dotenv = json_object()};
   *out = (struct import_project){.services = json_array(),
                                  .jobs = json_array(),
@@ -19,10 +19,6 @@ int importer_start(struct importer *im, const struct import_source *source, cons
                                  .files = json_array(),
                                  .volumes = json_array(),
                                  .policy = json_object()};
-  if (im->dotenv && out->services && out->jobs && out->notes && out->secrets && out->files && out->volumes && out->policy)
-    return 0;
-  im->tree.failed = true;
-  return importer_end(im, -1);
 }
 
 int importer_end(struct importer *im, int rc) {

@@ -34,8 +34,8 @@ struct mapping {
   json_t *out;
 };
 
-int importer_start(struct importer *im, const struct import_source *source, const struct import_options *options, struct import_project *out,
-                   struct err *err);
+void importer_start(struct importer *im, const struct import_source *source, const struct import_options *options, struct import_project *out,
+                    struct err *err);
 /* Ends the import: -1 when it has failed or memory ran out, and then `out` is empty. */
 int importer_end(struct importer *im, int rc);
 /* Sets the project's names from the one that it has there. */

@@ -112,8 +112,7 @@ int import_kamal(const struct import_source *source, const struct import_options
   struct buf text = BUF_INIT(IMPORT_FILE_MAX);
   const struct tree_file from = {file, "."}; /* its paths begin where Kamal runs */
   const struct tree_node *root = NULL;
-  if (importer_start(&im, source, options, ret, err) < 0)
-    return -1;
+  importer_start(&im, source, options, ret, err);
   if (source->read(source->arg, file, &text, err) == 0)
     root = yaml_read(&im.tree, &from, buf_str(&text), text.len, err);
   buf_free(&text);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/import/importer.h"
 #include "orcactl/import/merge.h"
 
@@ -13,9 +14,7 @@ struct labels {
 };
 
 static void add_once(json_t *to, const char *text, size_t len) {
-  json_t *one;
-  size_t i;
-  json_array_foreach(to, i, one) if (json_string_length(one) == len && strncmp(json_string_value(one), text, len) == 0) return;
+  json_each(one, to) if (json_string_length(one) == len && strncmp(json_string_value(one), text, len) == 0) return;
   json_array_append_new(to, json_stringn(text, len));
 }
 

@@ -1,6 +1,7 @@
 /* Orbit's file of a service: its containers share a network, so they become one service with sidecars. */
 #include <string.h>
 
+#include "common/json.h"
 #include "common/spec/spec_units.h"
 #include "orcactl/import/engine.h"
 #include "orcactl/import/importer.h"
@@ -139,12 +140,11 @@ static void add_ports_and_probe(const struct mapping *m, const struct tree_node 
 /* Makes a sidecar of what was mapped as a service. */
 static void add_sidecar(const struct mapping *m, json_t *service) {
   static const char *const same[] = {"name", "image", "command", "entrypoint", "user", "port", "env", "resources", "volumes", "mounts"};
-  json_t *one = json_object(), *volume;
-  size_t i;
+  json_t *one = json_object();
   for (size_t k = 0; k < sizeof same / sizeof *same; k++)
     if (json_object_get(service, same[k]))
       json_object_set(one, same[k], json_object_get(service, same[k]));
-  json_array_foreach(json_object_get(service, "volumes"), i, volume) {
+  json_each(volume, json_object_get(service, "volumes")) {
     const char *text = json_string_value(volume);
     int len = text ? (int)strcspn(text, ":") : 0;
     if (len) /* sidecars have volumes of the service only */
@@ -205,8 +205,7 @@ int import_orbit(const struct import_source *source, const struct import_options
   struct buf text = BUF_INIT(IMPORT_FILE_MAX);
   const struct tree_file from = {file, "."};
   const struct tree_node *root = NULL;
-  if (importer_start(&im, source, options, ret, err) < 0)
-    return -1;
+  importer_start(&im, source, options, ret, err);
   if (source->read(source->arg, file, &text, err) == 0)
     root = yaml_read(&im.tree, &from, buf_str(&text), text.len, err);
   buf_free(&text);

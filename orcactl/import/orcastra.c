@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/import/importer.h"
 
 /* ---- reading ---- */
@@ -128,7 +129,7 @@ int orcastra_add_anchor(const struct buf *text, unsigned line, const json_t *key
   if (!place)
     return err_set(err, ERR_NOT_FOUND, "its `name` is not in a line of its own");
   buf_add(to, text->data, (size_t)(place - (const char *)text->data));
-  buf_printf(to, "%sanchor = \"%s\"\n%s", place[-1] == '\n' ? "" : "\n", json_string_value(json_object_get(keys, "anchor")),
+  buf_printf(to, "%sanchor = \"%s\"\n%s", place[-1] == '\n' ? "" : "\n", json_text_or_null(keys, "anchor"),
              json_object_get(keys, "restart_with_anchor") ? "restart_with_anchor = true\n" : "");
   buf_add(to, place, (size_t)(end - place));
   return buf_failed(to) ? err_set(err, ERR_MEMORY, "no memory") : 0;

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/json.h"
 #include "common/spec/ids.h"
 #include "orcactl/import/importer.h"
 
@@ -72,7 +73,7 @@ const char *secret_keep(struct importer *im, const char *service, const char *na
   char plain[SPEC_SECRET_NAME_MAX + 1], longer[SPEC_SECRET_NAME_MAX + 1];
   snprintf(plain, sizeof plain, "%s", name);
   make_valid(plain);
-  const char *kept = plain, *old = json_string_value(json_object_get(im->out->secrets, plain));
+  const char *kept = plain, *old = json_text_or_null(im->out->secrets, plain);
   if (old && value && strcmp(old, value) != 0 && *service) {
     size_t len = (size_t)snprintf(longer, sizeof longer, "%.60s_%s", service, name);
     for (size_t i = 0; i < len && i < strlen(service); i++)

@@ -1,6 +1,7 @@
 /* The mapping: a service of Docker Compose becomes one of orca, or a job. */
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/import/checked.h"
 #include "orcactl/import/importer.h"
 #include "orcactl/import/merge.h"
@@ -100,9 +101,8 @@ static void add_alias(const struct mapping *m, const struct tree_node *at, const
          tree_printf(&m->im->tree, "use %s where they name it", m->name));
     return;
   }
-  json_t *aliases = list(m, "aliases"), *one;
-  size_t i;
-  json_array_foreach(aliases, i, one) if (strcmp(json_string_value(one), name) == 0) return;
+  json_t *aliases = list(m, "aliases");
+  json_each(one, aliases) if (strcmp(json_string_value(one), name) == 0) return;
   json_array_append_new(aliases, json_string(name));
 }
 
@@ -159,13 +159,12 @@ static void map_rights(const struct mapping *m) {
 }
 
 void policy_allow(struct importer *im, const char *key, const char *what) {
-  json_t *allowed = json_object_get(im->out->policy, key), *one;
-  size_t i;
+  json_t *allowed = json_object_get(im->out->policy, key);
   if (!allowed) {
     json_object_set_new(im->out->policy, key, json_array());
     allowed = json_object_get(im->out->policy, key);
   }
-  json_array_foreach(allowed, i, one) if (strcmp(json_string_value(one), what) == 0) return;
+  json_each(one, allowed) if (strcmp(json_string_value(one), what) == 0) return;
   json_array_append_new(allowed, json_string(what));
 }
 
@@ -196,9 +195,7 @@ static void map_service(const struct mapping *m) {
 static bool is_taken(const struct import_project *project, const char *name) {
   json_t *const lists[] = {project->services, project->jobs};
   for (size_t k = 0; k < 2; k++) {
-    size_t i;
-    json_t *one;
-    json_array_foreach(lists[k], i, one) if (strcmp(json_string_value(json_object_get(one, "name")), name) == 0) return true;
+    json_each(one, lists[k]) if (strcmp(json_text_or_null(one, "name"), name) == 0) return true;
   }
   return false;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/crypto/crypto.h"
+#include "common/json.h"
 #include "orcactl/import/engine.h"
 #include "orcactl/import/engine_tree.h"
 
@@ -10,9 +11,8 @@
 
 /* The config's text; NULL: it is none, or unknown. */
 static const char *config_text(struct importer *im, const json_t *configs, const char *id) {
-  size_t i, len;
-  json_t *one;
-  json_array_foreach(configs, i, one) {
+  size_t len;
+  json_each(one, configs) {
     const char *data = json_text_at(one, "Spec.Data");
     if (strcmp(json_text_at(one, "ID"), id) != 0)
       continue;
@@ -54,9 +54,7 @@ static void take_files(struct importer *im, struct tree_node *root, struct tree_
 
 static void take_mounts(struct importer *im, struct tree_node *service, struct tree_node *volumes, const json_t *mounts) {
   struct tree_node *list_of = tree_new(&im->tree, TREE_LIST, service);
-  size_t i;
-  json_t *one;
-  json_array_foreach(mounts, i, one) {
+  json_each(one, mounts) {
     struct tree_node *item = tree_new(&im->tree, TREE_MAP, service);
     const char *source = json_text_at(one, "Source"), *target = json_text_at(one, "Target");
     take(im, item, "type", one, NULL, "Type");
@@ -80,9 +78,7 @@ static void take_mounts(struct importer *im, struct tree_node *service, struct t
 
 static void take_ports(struct importer *im, struct tree_node *service, const json_t *ports) {
   struct tree_node *list_of = tree_new(&im->tree, TREE_LIST, service);
-  size_t i;
-  json_t *one;
-  json_array_foreach(ports, i, one) {
+  json_each(one, ports) {
     struct tree_node *item = tree_new(&im->tree, TREE_MAP, service);
     take(im, item, "target", one, NULL, "TargetPort");
     take(im, item, "published", one, NULL, "PublishedPort");
@@ -147,13 +143,10 @@ int import_swarm(const struct import_source *source, const struct import_options
                  const json_t *configs, struct import_project *ret, struct err *err) {
   struct importer im;
   struct tree_node *all = NULL, *volumes = NULL;
-  size_t i;
-  json_t *one;
-  if (importer_start(&im, source, options, ret, err) < 0)
-    return -1;
+  importer_start(&im, source, options, ret, err);
   importer_name(&im, project);
   struct tree_node *root = new_root(&im, "swarm", &all, &volumes);
-  json_array_foreach(services, i, one) {
+  json_each(one, services) {
     const char *name = json_text_at(one, "Spec.Name");
     size_t len = strlen(project);
     if (strncmp(name, project, len) == 0 && name[len] == '_' && name[len + 1])

@@ -117,9 +117,7 @@ static int collect_secrets(const char *folder, const struct spec_set *set, json_
   for (size_t i = 0; rc == 0 && i < set->service_count; i++)
     if (spec_secret_names(set->services[i], add_secret, secrets) < 0)
       rc = err_set(err, ERR_INTERNAL, "cannot make a random secret");
-  if (old.data)
-    crypto_wipe(old.data, old.size);
-  buf_free(&old);
+  buf_wipe(&old);
   return rc;
 }
 

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+
 #define CHUNK ((size_t)64 << 10)
 #define BYTES_MAX ((size_t)256 << 20)
 
@@ -30,7 +32,7 @@ void *tree_alloc(struct tree *tree, size_t size) {
     return NULL;
   if (!chunk || chunk->size - chunk->used < size) {
     size_t room = size > CHUNK ? size : CHUNK;
-    chunk = tree->bytes + room > BYTES_MAX ? NULL : calloc(1, sizeof *chunk + room);
+    chunk = tree->bytes + room > BYTES_MAX ? NULL : xcalloc(1, sizeof *chunk + room);
     if (!chunk) {
       tree->failed = true;
       return NULL;

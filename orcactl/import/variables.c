@@ -1,6 +1,7 @@
 /* ${NAME}, ${NAME:-default}, ${NAME:?message}, ${NAME:+other}, $NAME and $$, as Docker Compose reads them. */
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/import/importer.h"
 
 #define DEPTH_MAX 16
@@ -19,7 +20,7 @@ static int refuse(const struct filler *f, const char *why) {
 
 const char *variables_value(const struct importer *im, const char *name) {
   const char *value = im->source->variable(im->source->arg, name);
-  return value ? value : json_string_value(json_object_get(im->dotenv, name));
+  return value ? value : json_text_or_null(im->dotenv, name);
 }
 
 static size_t name_length(const char *p) {

@@ -1,6 +1,7 @@
 /* `volumes`, `configs` and `secrets`: named volumes, files that go along, paths of the host. */
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/import/importer.h"
 
 struct volume {
@@ -80,9 +81,7 @@ static void add_named(const struct mapping *m, struct volume *v) {
 }
 
 void volume_from(struct importer *im, const char *volume, const char *from) {
-  size_t i;
-  json_t *one;
-  json_array_foreach(im->out->volumes, i, one) if (strcmp(json_string_value(json_object_get(one, "volume")), volume) == 0) return;
+  json_each(one, im->out->volumes) if (strcmp(json_text_or_null(one, "volume"), volume) == 0) return;
   json_array_append_new(im->out->volumes, json_pack("{s:s, s:s}", "volume", volume, "from", from));
 }
 
@@ -94,9 +93,7 @@ static const char *infra_path(struct importer *im, const char *path) {
 }
 
 static void add_file(struct importer *im, const char *to, const char *kind, const char *what) {
-  size_t i;
-  json_t *one;
-  json_array_foreach(im->out->files, i, one) if (strcmp(json_string_value(json_object_get(one, "to")), to) == 0) return;
+  json_each(one, im->out->files) if (strcmp(json_text_or_null(one, "to"), to) == 0) return;
   json_array_append_new(im->out->files, json_pack("{s:s, s:s}", "to", to, kind, what));
 }
 

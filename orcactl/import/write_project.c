@@ -10,8 +10,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/crypto/crypto.h"
 #include "common/file.h"
+#include "common/json.h"
 #include "common/spec/read_file.h"
 #include "common/spec/spec.h"
 
@@ -106,10 +108,8 @@ static int copy_any(struct writer *w, const char *from, const char *below, unsig
 }
 
 static int write_files(struct writer *w, const json_t *files) {
-  size_t i;
-  json_t *one;
-  json_array_foreach(files, i, one) {
-    const char *to = json_string_value(json_object_get(one, "to")), *from = json_string_value(json_object_get(one, "from"));
+  json_each(one, files) {
+    const char *to = json_text_or_null(one, "to"), *from = json_text_or_null(one, "from");
     const json_t *content = json_object_get(one, "content");
     if ((from ? copy_any(w, from, to, 0) : write_text(w, to, json_string_value(content), json_string_length(content), 0644)) < 0)
       return -1;
@@ -132,9 +132,7 @@ static int write_secrets(struct writer *w, const struct import_project *project)
       rc = write_text(w, ".gitignore", ignored.data, ignored.len, 0644);
     }
   }
-  if (text.data)
-    crypto_wipe(text.data, text.size);
-  buf_free(&text);
+  buf_wipe(&text);
   buf_free(&ignored);
   return rc;
 }
@@ -163,8 +161,8 @@ int import_write_shared(const struct import_project *project, const char *dir, j
 
 char *import_target_dir(const char *given) {
   const char *env = getenv("ORCA_DIR");
-  char *found = given ? strdup(given) : env && *env ? strdup(env) : spec_find_infra(".");
-  return found ? found : strdup("infra");
+  char *found = given ? xstrdup(given) : env && *env ? xstrdup(env) : spec_find_infra(".");
+  return found ? found : xstrdup("infra");
 }
 
 static int refuse_existing(const struct writer *w, const struct import_project *project) {
@@ -176,9 +174,7 @@ static int refuse_existing(const struct writer *w, const struct import_project *
 
 /* After a failure: the project's folder is new, so all in it is ours. */
 static void remove_written(const struct writer *w) {
-  size_t i;
-  json_t *one;
-  json_array_foreach(w->written, i, one) {
+  json_each(one, w->written) {
     char path[PATH_MAX];
     size_t root = strlen(w->dir);
     snprintf(path, sizeof path, "%s/%s", w->dir, json_string_value(one));

@@ -6,9 +6,11 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/download.h"
+#include "common/json.h"
 #include "common/spec/misplaced_files.h"
 #include "common/spec/spec_wasm.h"
 #include "orcactl/core/api.h"
@@ -56,13 +58,12 @@ static void keep_wanted(struct spec_set *set, const char *project, const char *c
     if (keep)
       set->services[kept++] = set->services[i];
     else
-      model__service_spec__free_unpacked(set->services[i], NULL);
+      pb_free(set->services[i]);
   }
   set->service_count = kept;
   for (; placed && set->place_count > kept; set->place_count--)
     free(set->places[set->place_count - 1].file);
-  if (set->cluster)
-    model__cluster_spec__free_unpacked(set->cluster, NULL);
+  pb_free(set->cluster);
   set->cluster = NULL;
   kept = 0;
   for (size_t i = 0; i < set->file_count; i++)
@@ -106,7 +107,7 @@ static int locate(const char *file, char **ret_dir, char project[64], struct err
   if (!path || stat(path, &st) < 0) {
     err_errno(err, errno, "%s", file);
   } else if (S_ISDIR(st.st_mode)) {
-    *ret_dir = strdup(path);
+    *ret_dir = xstrdup(path);
   } else {
     bool is_service = strcmp(slash, "/service.toml") == 0;
     *slash = 0;
@@ -143,7 +144,7 @@ void infra_name_faults(const char *dir, const struct spec_set *set, json_t *deta
   size_t i;
   json_t *one;
   json_array_foreach(details, i, one) {
-    const char *path = api_str(one, "path");
+    const char *path = json_text(one, "path");
     char *end;
     bool jobs = strncmp(path, "jobs[", 5) == 0;
     if (!jobs && strncmp(path, "services[", 9) != 0)
@@ -163,7 +164,7 @@ void infra_name_faults(const char *dir, const struct spec_set *set, json_t *deta
   }
   one = json_array_size(details) == 1 ? json_array_get(details, 0) : NULL;
   if (one && err)
-    err_set(err, err->code, "%s: %s", api_str(one, "path"), api_str(one, "message"));
+    err_set(err, err->code, "%s: %s", json_text(one, "path"), json_text(one, "message"));
 }
 
 int infra_refused(struct ctl *ctl, const struct spec_set *set, struct err *err) {
@@ -217,9 +218,7 @@ static size_t warn_of_unread_files(const char *dir, const struct spec_set *set) 
   size_t count = misplaced_files_find(dir, set, &lines);
   for (char *line = (char *)lines.data, *end; line && (end = strchr(line, '\n')); line = end + 1) {
     *end = 0;
-    char *text = text_cleaned(line);
-    fprintf(stderr, "warning: %s\n", text ? text : "");
-    free(text);
+    fprintf(stderr, "warning: %s\n", CLEAN(line));
   }
   buf_free(&lines);
   return count;
@@ -241,7 +240,7 @@ static int get_module(void *arg, const char *project, const char *module, struct
   int rc = api_add_query(&path, "image", image) == 0 ? 0 : err_set(err, ERR_INVALID, "%.300s is too long", module);
   if (rc == 0)
     rc = api_call(ctl, "GET", buf_str(&path), NULL, &answer, err);
-  const char *text = api_str(answer, "module");
+  const char *text = json_text(answer, "module");
   size_t len = strlen(text), size;
   if (rc == 0 && buf_reserve(to, len / 4 * 3) < 0)
     rc = err_set(err, ERR_TOO_LARGE, "%.300s: larger than %zu MiB", module, to->cap >> 20);
@@ -291,8 +290,7 @@ int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body) {
   } else if (spec_get_modules(&set, get_module, ctl, &err) < 0) {
     rc = ctl_fail(ctl, &err);
   } else if (!(*body = spec_set_to_json(&set))) {
-    err_set(&err, ERR_MEMORY, "no memory for a deploy");
-    rc = ctl_fail(ctl, &err);
+    rc = ctl_error(ctl, ERR_MEMORY, "no memory for a deploy");
   } else {
     *ret = set;
     set = (struct spec_set){0};

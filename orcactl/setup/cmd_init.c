@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/core/ctl.h"
 #include "orcactl/setup/init.h"
@@ -47,7 +48,7 @@ int cmd_init(struct ctl *ctl) {
   if (!options.node.root)
     printf("Start it: systemctl enable --now orca-master.target\n");
   json_t *contexts = context_all(&err);
-  const char *current = contexts ? api_str(contexts, "current") : made.context;
+  const char *current = contexts ? json_text(contexts, "current") : made.context;
   if (strcmp(current, made.context) != 0)
     printf("The current context is still %s: `orcactl context use %s` changes that\n", current, made.context);
   json_decref(contexts);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/file.h"
 #include "common/spec/faults.h"
 #include "common/spec/node_config.h"
@@ -49,7 +50,7 @@ static char *unit_text(const struct unit_file *unit, const char *folder) {
     p = at + sizeof PACKAGED - 1;
   }
   buf_add_str(&text, p);
-  char *copy = buf_failed(&text) ? NULL : strdup(buf_str(&text));
+  char *copy = buf_failed(&text) ? NULL : xstrdup(buf_str(&text));
   buf_free(&text);
   return copy;
 }

@@ -6,8 +6,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/crypto/crypto.h"
 #include "common/file.h"
+#include "common/json.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_table.h"
 #include "orcactl/connect/ca_pin.h"
@@ -90,8 +92,8 @@ static int add_itself(struct node_setup *node, const json_t *reply, struct node_
   static const char *const names[] = {"api", "gateway", "store", "raft"};
   const json_t *ports = json_object_get(reply, "ports");
   for (unsigned i = 0; i < 4; i++)
-    if (api_int(ports, names[i]))
-      node->ports[i] = (uint16_t)api_int(ports, names[i]);
+    if (json_int(ports, names[i]))
+      node->ports[i] = (uint16_t)json_int(ports, names[i]);
   memcpy(self->name, node->name, sizeof self->name);
   memcpy(self->address, node->address, sizeof self->address);
   return node_setup_public_key(node, "apiserver", self->key, err) < 0 || node_setup_public_key(node, "store", self->store_key, err) < 0 ? -1 : 0;
@@ -99,10 +101,10 @@ static int add_itself(struct node_setup *node, const json_t *reply, struct node_
 
 static int write_files(struct node_setup *node, const json_t *reply, struct err *err) {
   const json_t *list = json_object_get(reply, "masters");
-  const char *ca = api_str(reply, "ca_pem"), *id = api_str(reply, "cluster_id");
+  const char *ca = json_text(reply, "ca_pem"), *id = json_text(reply, "cluster_id");
   size_t count = json_array_size(list);
   char path[PATH_MAX];
-  struct node_setup_master *masters = count ? calloc(count + 1, sizeof *masters) : NULL;
+  struct node_setup_master *masters = count ? xcalloc(count + 1, sizeof *masters) : NULL;
   if (!masters || strlen(id) >= sizeof node->cluster_id) {
     free(masters);
     return err_set(err, ERR_INTERNAL, "the master's answer names no master or no cluster");
@@ -110,21 +112,21 @@ static int write_files(struct node_setup *node, const json_t *reply, struct err 
   bool valid = strspn(id, "abcdefghijklmnopqrstuvwxyz0123456789") == strlen(id) && *id;
   for (size_t i = 0; i < count; i++) {
     const json_t *one = json_array_get(list, i);
-    valid = valid && spec_name_valid(api_str(one, "name")) && !spec_check_host(api_str(one, "address")) && *api_str(one, "key") &&
-            !spec_check_curve_key(api_str(one, "key"));
-    snprintf(masters[i].name, sizeof masters[i].name, "%s", api_str(one, "name"));
-    snprintf(masters[i].address, sizeof masters[i].address, "%s", api_str(one, "address"));
-    snprintf(masters[i].key, sizeof masters[i].key, "%s", api_str(one, "key"));
-    valid = valid && (!*api_str(one, "store_key") || !spec_check_curve_key(api_str(one, "store_key")));
+    valid = valid && spec_name_valid(json_text(one, "name")) && !spec_check_host(json_text(one, "address")) && *json_text(one, "key") &&
+            !spec_check_curve_key(json_text(one, "key"));
+    snprintf(masters[i].name, sizeof masters[i].name, "%s", json_text(one, "name"));
+    snprintf(masters[i].address, sizeof masters[i].address, "%s", json_text(one, "address"));
+    snprintf(masters[i].key, sizeof masters[i].key, "%s", json_text(one, "key"));
+    valid = valid && (!*json_text(one, "store_key") || !spec_check_curve_key(json_text(one, "store_key")));
     if (!node->worker)
-      snprintf(masters[i].store_key, sizeof masters[i].store_key, "%s", api_str(one, "store_key"));
+      snprintf(masters[i].store_key, sizeof masters[i].store_key, "%s", json_text(one, "store_key"));
   }
   if (!valid) {
     free(masters);
     return err_set(err, ERR_INVALID, "the master's answer has an invalid name, address or key");
   }
   memcpy(node->cluster_id, id, strlen(id) + 1);
-  node->ports[PORT_GATEWAY] = (uint16_t)api_int(reply, "gateway_port");
+  node->ports[PORT_GATEWAY] = (uint16_t)json_int(reply, "gateway_port");
   if (!node->worker && add_itself(node, reply, &masters[count++], err) < 0) {
     free(masters);
     return -1;
@@ -146,8 +148,8 @@ static int wait_ready(struct ctl *ctl, const char *name, struct err *err) {
     if (api_call(ctl, "GET", path, NULL, &reply, err) < 0)
       return -1;
     const json_t *node = json_object_get(reply, "node");
-    bool ready = strcmp(api_str(node, "state"), "ready") == 0;
-    snprintf(why, sizeof why, "%s", api_str(node, "reason"));
+    bool ready = strcmp(json_text(node, "state"), "ready") == 0;
+    snprintf(why, sizeof why, "%s", json_text(node, "reason"));
     json_decref(reply);
     if (ready)
       return 0;
@@ -162,7 +164,7 @@ static int wait_for_witness(struct ctl *ctl, const struct node_setup *node, stru
     json_t *reply = NULL;
     if (ask_as_witness(ctl, node, &reply, err) < 0)
       return -1;
-    bool connected = json_is_true(json_object_get(reply, "connected"));
+    bool connected = json_flag(reply, "connected");
     json_decref(reply);
     if (connected)
       return 0;
@@ -185,8 +187,7 @@ static int start(struct ctl *ctl, const struct node_setup *node, struct err *err
   }
   if (run_program(enable, err) < 0 || (witness ? wait_for_witness(ctl, node, err) : wait_ready(ctl, node->name, err)) < 0)
     return -1;
-  if (ctl->output != CTL_JSON)
-    printf("%s %s is ready.\n", witness ? "Witness" : "Node", node->name);
+  ctl_say(ctl, "%s %s is ready.\n", witness ? "Witness" : "Node", node->name);
   return 0;
 }
 

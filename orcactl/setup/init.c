@@ -12,6 +12,7 @@
 #include "common/buf.h"
 #include "common/crypto/crypto.h"
 #include "common/file.h"
+#include "common/json.h"
 #include "common/spec/node_config.h"
 #include "common/spec/spec.h"
 #include "common/tls/cert.h"
@@ -27,7 +28,7 @@ struct plan {
 
 /* Whether the context belongs to another cluster that may still exist: replacing it would lose its only token. */
 static bool is_of_another_cluster(const struct plan *plan, const json_t *context) {
-  const char *url = json_string_value(json_object_get(context, "url")), *node = json_string_value(json_object_get(context, "node"));
+  const char *url = json_text_or_null(context, "url"), *node = json_text_or_null(context, "node");
   char address[INET6_ADDRSTRLEN];
   unsigned port;
   if (!url)
@@ -55,7 +56,7 @@ static int plan_context(struct plan *plan, const struct init_options *o, struct 
       snprintf(plan->context, sizeof plan->context, "%.50s-%u", wanted, n);
     else
       rc = err_set(err, ERR_CONFLICT, "context %s leads to %.200s: give the new cluster's a name of its own, --context NAME", plan->context,
-                   json_string_value(json_object_get(taken, "url")));
+                   json_text_or_null(taken, "url"));
   json_decref(all);
   return rc;
 }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/crypto/crypto.h"
 #include "orcactl/setup/run_program.h"
 
@@ -51,7 +52,7 @@ static const char start_script[] = "set -eu\n"
 
 /* The last line that the server has printed: ssh's own complaint, or that of a script. */
 static int fail(struct buf *output, struct err *err) {
-  char *text = strdup(buf_str(output)), *save = NULL, last[400] = "";
+  char *text = xstrdup(buf_str(output)), *save = NULL, last[400] = "";
   for (char *line = text ? strtok_r(text, "\r\n", &save) : NULL; line; line = strtok_r(NULL, "\r\n", &save))
     snprintf(last, sizeof last, "%s", line);
   free(text);
@@ -160,8 +161,6 @@ int server_start(const struct server *server, struct server_login *ret, struct e
   int rc = run_script(server, true, start_script, (const char *const[]){server->address, name}, &output, err);
   if (rc == 0)
     rc = read_login(buf_str(&output), ret, err);
-  if (output.data)
-    crypto_wipe(output.data, output.size);
-  buf_free(&output);
+  buf_wipe(&output);
   return rc;
 }

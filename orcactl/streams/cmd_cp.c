@@ -11,13 +11,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/file.h"
 #include "orcactl/core/api.h"
 #include "orcactl/streams/exec_client.h"
 
 #define TAR_BLOCK 512
 #define TAR_TYPE 156 /* place of the type in a header */
-
-extern char **environ;
 
 /* NAME:/PATH. false: it is a local path. */
 static bool split(const char *text, char name[256], const char **path) {
@@ -48,24 +47,36 @@ static int stream(struct ctl *ctl, const char *name, const char *path, bool writ
   return rc;
 }
 
-/* Starts tar; fd is its stdin or stdout. */
-static pid_t start_tar(char *const argv[], int fd, int as) {
-  posix_spawn_file_actions_t actions;
-  pid_t pid = -1;
-  posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_adddup2(&actions, fd, as);
-  int rc = posix_spawnp(&pid, "tar", &actions, NULL, argv, environ);
-  posix_spawn_file_actions_destroy(&actions);
-  errno = rc;
-  return rc ? -1 : pid;
-}
-
-static int wait_tar(pid_t pid) {
+/* Returns whether the process succeeded. */
+static bool wait_for(pid_t pid) {
   int status = 0;
   while (waitpid(pid, &status, 0) < 0)
     if (errno != EINTR)
-      return -1;
-  return WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : -1;
+      return false;
+  return status == 0;
+}
+
+/* Connects tar to a stream of the API: its stdout with `write`, else its stdin. Returns an exit code. */
+static int run_tar(struct ctl *ctl, const char *const *argv, const char *name, const char *path, bool write, const char *local) {
+  posix_spawn_file_actions_t actions;
+  struct err err;
+  int ends[2];
+  pid_t pid;
+  if (pipe2(ends, O_CLOEXEC) < 0)
+    return CTL_FAILED;
+  int tars = ends[write], ours = ends[!write];
+  posix_spawn_file_actions_init(&actions);
+  posix_spawn_file_actions_adddup2(&actions, tars, write ? STDOUT_FILENO : STDIN_FILENO);
+  int failed = posix_spawnp(&pid, "tar", &actions, NULL, (char *const *)(uintptr_t)argv, environ);
+  posix_spawn_file_actions_destroy(&actions);
+  if (failed)
+    err_errno(&err, failed, "tar");
+  close(tars);
+  int rc = failed ? ctl_fail(ctl, &err) : stream(ctl, name, path, write, write ? ours : -1, write ? -1 : ours, false);
+  close(ours);
+  if (!failed && !wait_for(pid) && rc == CTL_OK)
+    rc = ctl_error(ctl, ERR_IO, "%s: tar could not %s", local, write ? "read all of it" : "unpack it");
+  return rc;
 }
 
 /* Removes trailing slashes; returns the last part. */
@@ -93,17 +104,8 @@ static int take_over(struct ctl *ctl, const char *scratch, const char *part, con
   return ctl_fail(ctl, &err);
 }
 
-static void remove_scratch(char *scratch) {
-  char rm[] = "rm", force[] = "-rf", end[] = "--";
-  char *const argv[] = {rm, force, end, scratch, NULL};
-  pid_t pid;
-  if (rmdir(scratch) < 0 && errno == ENOTEMPTY && posix_spawnp(&pid, "rm", NULL, NULL, argv, environ) == 0)
-    wait_tar(pid);
-}
-
 static int copy_out(struct ctl *ctl, const char *name, const char *path, const char *local) {
   char scratch[PATH_MAX], source[PATH_MAX], beside[PATH_MAX];
-  int ends[2];
   struct err err;
   struct stat st;
   snprintf(source, sizeof source, "%s", path);
@@ -120,33 +122,20 @@ static int copy_out(struct ctl *ctl, const char *name, const char *path, const c
     err_errno(&err, errno, "%s", local);
     return ctl_fail(ctl, &err);
   }
-  char tar[] = "tar", how[] = "-xf", from[] = "-", where[] = "-C", own[] = "--no-same-owner";
-  char *const argv[] = {tar, how, from, own, where, scratch, NULL};
-  int rc = CTL_FAILED;
-  pid_t pid = -1;
-  if (pipe2(ends, O_CLOEXEC) == 0) {
-    if ((pid = start_tar(argv, ends[0], STDIN_FILENO)) < 0)
-      err_errno(&err, errno, "tar");
-    close(ends[0]);
-    rc = pid < 0 ? ctl_fail(ctl, &err) : stream(ctl, name, path, false, -1, ends[1], false);
-    close(ends[1]);
-  }
-  if (pid >= 0 && wait_tar(pid) < 0 && rc == CTL_OK)
-    rc = ctl_fail(ctl, (err_set(&err, ERR_IO, "%s: tar could not unpack it", local), &err));
+  int rc = run_tar(ctl, (const char *[]){"tar", "-xf", "-", "--no-same-owner", "-C", scratch, NULL}, name, path, false, local);
   if (rc == CTL_OK)
     rc = take_over(ctl, scratch, part, local);
-  remove_scratch(scratch);
+  file_remove_tree(scratch);
   return rc;
 }
 
 /* ---- into a container ---- */
 
-/* Whether the path is a folder in the container: the first header of its archive says so. *exists: there is something. */
-static bool is_folder(struct ctl *ctl, const char *name, const char *path, bool *exists) {
+/* Whether the path is a folder in the container: the first header of its archive says so. */
+static bool is_folder(struct ctl *ctl, const char *name, const char *path) {
   int ends[2];
   uint8_t header[TAR_BLOCK] = {0};
   size_t have = 0;
-  *exists = false;
   if (pipe2(ends, O_CLOEXEC) < 0)
     return false;
   pid_t pid = fork();
@@ -160,9 +149,8 @@ static bool is_folder(struct ctl *ctl, const char *name, const char *path, bool 
     have += (size_t)n;
   close(ends[0]);
   if (pid > 0)
-    wait_tar(pid);
-  *exists = have == sizeof header;
-  return *exists && header[TAR_TYPE] == '5';
+    wait_for(pid);
+  return have == sizeof header && header[TAR_TYPE] == '5';
 }
 
 /* For the right side of tar's --transform: its special characters are escaped. */
@@ -180,13 +168,12 @@ static int copy_in(struct ctl *ctl, const char *local, const char *name, const c
   char source[PATH_MAX], folder[PATH_MAX], target[PATH_MAX], part[2 * NAME_MAX + 4], rule[2 * NAME_MAX + 40];
   struct stat st;
   struct err err;
-  bool exists;
   if (!realpath(local, source) || stat(source, &st) < 0) {
     err_errno(&err, errno, "%s", local);
     return ctl_fail(ctl, &err);
   }
   snprintf(target, sizeof target, "%s", path);
-  bool slash = path[strlen(path) - 1] == '/', into = is_folder(ctl, name, path, &exists);
+  bool slash = path[strlen(path) - 1] == '/', into = is_folder(ctl, name, path);
   if ((slash || strcmp(path, "/") == 0) && !into)
     return ctl_usage(ctl, "%s:%s: there is no such folder", name, path);
   const char *end = last_part(target);
@@ -203,20 +190,7 @@ static int copy_in(struct ctl *ctl, const char *local, const char *name, const c
     *(char *)(uintptr_t)file = 0;
   }
   snprintf(rule, sizeof rule, S_ISDIR(st.st_mode) ? "--transform=flags=r;s|^\\.|%s|" : "--transform=flags=r;s|^.*$|%s|", part);
-  char tar[] = "tar", how[] = "-cf", to[] = "-", where[] = "-C", rest[] = "--";
-  char *const argv[] = {tar, how, to, rule, where, from_folder, rest, item, NULL};
-  int ends[2], rc = CTL_FAILED;
-  pid_t pid = -1;
-  if (pipe2(ends, O_CLOEXEC) == 0) {
-    if ((pid = start_tar(argv, ends[1], STDOUT_FILENO)) < 0)
-      err_errno(&err, errno, "tar");
-    close(ends[1]);
-    rc = pid < 0 ? ctl_fail(ctl, &err) : stream(ctl, name, folder, true, ends[0], -1, false);
-    close(ends[0]);
-  }
-  if (pid >= 0 && wait_tar(pid) < 0 && rc == CTL_OK)
-    rc = ctl_fail(ctl, (err_set(&err, ERR_IO, "%s: tar could not read all of it", local), &err));
-  return rc;
+  return run_tar(ctl, (const char *[]){"tar", "-cf", "-", rule, "-C", from_folder, "--", item, NULL}, name, folder, true, local);
 }
 
 int cmd_cp(struct ctl *ctl) {

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/http/http.h"
 #include "orcactl/core/api.h"
 #include "orcactl/streams/exec_client.h"
@@ -12,7 +13,7 @@
 
 static void add_query(struct buf *path, const char *key, const char *value) {
   size_t size = 3 * strlen(value) + 1;
-  char *escaped = malloc(size);
+  char *escaped = xmalloc(size);
   buf_printf(path, "%c%s=", memchr(path->data, '?', path->len) ? '&' : '?', key);
   if (escaped && http_escape(value, escaped, size) == 0)
     buf_add_str(path, escaped);
@@ -108,8 +109,7 @@ int cmd_exec(struct ctl *ctl) {
     }
   }
   if (buf_failed(&path)) {
-    err_set(&err, ERR_TOO_LARGE, "the command is too long");
-    rc = ctl_fail(ctl, &err);
+    rc = ctl_error(ctl, ERR_TOO_LARGE, "the command is too long");
   } else {
     rc = exec_client_run(ctl, buf_str(&path), &options);
   }

@@ -14,8 +14,11 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/buf.h"
+#include "common/crypto/crypto.h"
 #include "common/http/http.h"
+#include "common/json.h"
 #include "common/logs/mark.h"
 #include "orcactl/core/api.h"
 #include "orcactl/streams/logs.h"
@@ -55,9 +58,7 @@ static struct seen *position_of(struct reader *r, const char *instance) {
                                        "\033[96m", "\033[93m", "\033[92m", "\033[95m", "\033[94m"};
   struct seen *s = &r->list[r->count];
   *s = (struct seen){.number = number, .color = colors[r->count % (sizeof colors / sizeof *colors)]};
-  char *label = text_cleaned(slash ? slash + 1 : instance);
-  snprintf(s->label, sizeof s->label, "%.60s", label ? label : "");
-  free(label);
+  snprintf(s->label, sizeof s->label, "%.60s", CLEAN(slash ? slash + 1 : instance));
   unsigned width = text_width(s->label);
   r->label_width = width > r->label_width ? width : r->label_width;
   r->count++;
@@ -75,56 +76,38 @@ static int64_t time_ns(const char *text) {
   return seconds * INT64_C(1000000000) + ns;
 }
 
-static int digit(char c) {
-  if (c >= 'A' && c <= 'Z')
-    return c - 'A';
-  if (c >= 'a' && c <= 'z')
-    return c - 'a' + 26;
-  if (c >= '0' && c <= '9')
-    return c - '0' + 52;
-  return c == '+' ? 62 : c == '/' ? 63 : -1;
-}
-
 static void print_base64(const char *s) {
-  uint32_t bits = 0;
-  unsigned have = 0;
-  for (int d; (d = digit(*s)) >= 0; s++) {
-    bits = bits << 6 | (uint32_t)d;
-    have += 6;
-    if (have >= 8) {
-      have -= 8;
-      putchar((int)(bits >> have & 0xff));
-    }
-  }
+  size_t len = strlen(s);
+  char *bytes = xmalloc(len);
+  if (crypto_from_base64(s, len, bytes, len, &len) == 0)
+    fwrite(bytes, 1, len, stdout);
+  free(bytes);
 }
 
 /* ---- one line ---- */
 
 static void print_raw(const json_t *line, const char *time, const struct seen *s, bool err, bool timestamps) {
   const json_t *text = json_object_get(line, "text");
-  const char *base64 = api_str(line, "base64");
+  const char *base64 = json_text(line, "base64");
   if (timestamps && !s->in_pieces[err])
     printf("%s ", time);
   if (*base64)
     print_base64(base64);
   else
     fwrite(json_string_value(text), 1, json_string_length(text), stdout);
-  if (!json_is_true(json_object_get(line, "partial")))
+  if (!json_flag(line, "partial"))
     putchar('\n');
 }
 
 static void print_for_people(struct reader *r, const json_t *line, const char *time, const struct seen *s, bool err) {
   const json_t *text = json_object_get(line, "text");
   size_t len = json_string_length(text);
-  char *copy = malloc(len + 1);
-  if (!copy)
-    return;
-  memcpy(copy, json_string_value(text), len);
-  copy[len] = 0;
+  char *copy = xmemdup(json_string_value(text), len);
   for (size_t i = 0; i < len; i++)
     if (!copy[i])
       copy[i] = ' ';
-  char *clean = text_cleaned(copy), *when = text_cleaned(time);
+  char *clean = text_cleaned(copy); /* a line may be longer than a field */
+  ;
   bool goes_on = r->torn == s && s->in_pieces[err];
   if (r->torn && !goes_on)
     putchar('\n');
@@ -132,29 +115,28 @@ static void print_for_people(struct reader *r, const json_t *line, const char *t
     const char *color = r->ctl->color ? s->color : "", *reset = r->ctl->color ? "\033[0m" : "";
     printf("%s%-*s |%s ", color, (int)r->label_width, s->label, reset);
     if (r->timestamps)
-      printf("%s ", when ? when : "");
+      printf("%s ", CLEAN(time));
   }
-  fputs(clean ? clean : "", stdout);
-  r->torn = json_is_true(json_object_get(line, "partial")) ? s : NULL;
+  fputs(clean, stdout);
+  r->torn = json_flag(line, "partial") ? s : NULL;
   if (!r->torn)
     putchar('\n');
   free(clean);
-  free(when);
   free(copy);
 }
 
 static void on_line(struct reader *r, const json_t *line, const char *data) {
-  const char *time = api_str(line, "time");
+  const char *time = json_text(line, "time");
   int64_t ns = time_ns(time);
-  bool err = strcmp(api_str(line, "stream"), "stderr") == 0;
-  struct seen *s = position_of(r, api_str(line, "instance"));
+  bool err = strcmp(json_text(line, "stream"), "stderr") == 0;
+  struct seen *s = position_of(r, json_text(line, "instance"));
   if (!s || !ns || !json_is_string(json_object_get(line, "text")))
     return;
   /* Docker cuts lines at 16 KiB: the first piece decides. */
   if (!s->in_pieces[err])
-    s->hidden[err] = r->only && regexec(r->only, json_string_value(json_object_get(line, "text")), 0, NULL, 0) != 0;
+    s->hidden[err] = r->only && regexec(r->only, json_text_or_null(line, "text"), 0, NULL, 0) != 0;
   if (s->hidden[err]) {
-    s->in_pieces[err] = json_is_true(json_object_get(line, "partial"));
+    s->in_pieces[err] = json_flag(line, "partial");
     log_mark_seen(&s->mark, err, ns);
     return;
   }
@@ -168,17 +150,13 @@ static void on_line(struct reader *r, const json_t *line, const char *data) {
   } else {
     print_raw(line, time, s, err, r->timestamps);
   }
-  s->in_pieces[err] = json_is_true(json_object_get(line, "partial"));
+  s->in_pieces[err] = json_flag(line, "partial");
   log_mark_seen(&s->mark, err, ns);
 }
 
-static void on_note(struct reader *r, const json_t *note) {
-  char *instance = text_cleaned(api_str(note, "instance")), *text = text_cleaned(api_str(note, "text"));
+static void on_note(const json_t *note) {
   fflush(stdout);
-  fprintf(stderr, "orcactl: %s: %s\n", instance ? instance : "", text ? text : "");
-  free(instance);
-  free(text);
-  (void)r;
+  fprintf(stderr, "orcactl: %s: %s\n", CLEAN(json_text(note, "instance")), CLEAN(json_text(note, "text")));
 }
 
 static bool on_event(void *arg, const char *event, const char *data) {
@@ -188,9 +166,9 @@ static bool on_event(void *arg, const char *event, const char *data) {
   if (json && strcmp(event, "log") == 0)
     on_line(r, json, data);
   else if (json && strcmp(event, "note") == 0)
-    on_note(r, json);
+    on_note(json);
   else if (json && strcmp(event, "start") == 0 && !r->began_ns)
-    r->began_ns = strtoll(api_str(json, "time_ns"), NULL, 10);
+    r->began_ns = strtoll(json_text(json, "time_ns"), NULL, 10);
   json_decref(json);
   return !ferror(stdout); /* the pipe was closed */
 }
@@ -262,11 +240,11 @@ static int add_option(const struct ctl *ctl, struct buf *query, const char *opti
 int logs_follow_run(struct ctl *ctl, const char *job, long long run, bool *ret_some) {
   char path[512], query[80];
   struct err err;
-  struct reader r = {.ctl = ctl, .plain = true, .list = calloc(INSTANCES_MAX, sizeof *r.list)};
+  struct reader r = {.ctl = ctl, .plain = true, .list = xcalloc(INSTANCES_MAX, sizeof *r.list)};
   int code = CTL_FAILED;
   snprintf(query, sizeof query, "events=true&follow=true&run=%lld", run);
-  if (!r.list || api_service_path(job, "/logs", query, path, &err) < 0)
-    ctl_fail(ctl, r.list ? &err : (err_set(&err, ERR_MEMORY, "no memory"), &err));
+  if (api_service_path(job, "/logs", query, path, &err) < 0)
+    ctl_fail(ctl, &err);
   else
     code = read_all(&r, path, true, false);
   *ret_some = r.count != 0;
@@ -296,12 +274,10 @@ static int show(struct ctl *ctl, const char *name) {
   bool fits = add_option(ctl, &query, "tail") == 0 && add_option(ctl, &query, "since") == 0 && add_option(ctl, &query, "instance") == 0 &&
               add_option(ctl, &query, "container") == 0 && query.len < 256;
   struct reader r = {
-      .ctl = ctl, .timestamps = ctl_flag(ctl, "timestamps"), .only = pattern ? &only : NULL, .list = calloc(INSTANCES_MAX, sizeof *r.list)};
+      .ctl = ctl, .timestamps = ctl_flag(ctl, "timestamps"), .only = pattern ? &only : NULL, .list = xcalloc(INSTANCES_MAX, sizeof *r.list)};
   int code;
   if (!fits)
     code = ctl_usage(ctl, "--since, --instance or --container is too long");
-  else if (!r.list)
-    code = ctl_fail(ctl, (err_set(&err, ERR_MEMORY, "no memory"), &err));
   else if (api_service_path(name, "/logs", buf_str(&query), path, &err) < 0)
     code = ctl_fail(ctl, &err);
   else {
@@ -316,15 +292,14 @@ static int show(struct ctl *ctl, const char *name) {
 /* The names of all services of a project. */
 static json_t *services_of(struct ctl *ctl, const char *project, struct err *err) {
   char path[512], escaped[200];
-  json_t *reply, *names = json_array(), *one;
-  size_t i;
+  json_t *reply, *names = json_array();
   if (http_escape(project, escaped, sizeof escaped) < 0) {
     err_set(err, ERR_INVALID, "--project is too long");
   } else {
     snprintf(path, sizeof path, "/api/v1/status?project=%s", escaped);
     if (api_call(ctl, "GET", path, NULL, &reply, err) == 0) {
-      json_array_foreach(json_object_get(reply, "services"), i, one)
-          json_array_append_new(names, json_sprintf("%s/%s", api_str(one, "project"), api_str(one, "name")));
+      json_each(one, json_object_get(reply, "services"))
+          json_array_append_new(names, json_sprintf("%s/%s", json_text(one, "project"), json_text(one, "name")));
       json_decref(reply);
       if (json_array_size(names))
         return names;
@@ -338,12 +313,10 @@ static json_t *services_of(struct ctl *ctl, const char *project, struct err *err
 /* Follows each service in a child process, which ends with this one. */
 static int follow_all(struct ctl *ctl, const json_t *names) {
   int worst = CTL_OK, status;
-  size_t i;
-  json_t *name;
   api_end(ctl); /* processes can't share a connection */
   ctl->has_context = false;
   fflush(stdout);
-  json_array_foreach(names, i, name) {
+  json_each(name, names) {
     pid_t child = fork();
     if (child == 0) {
       prctl(PR_SET_PDEATHSIG, SIGTERM);

@@ -121,9 +121,7 @@ static int send_request(struct client *c, const char *path, const char *key, str
     else
       rc = errno == EAGAIN ? wait_for(c->fd, POLLOUT, until, c->ctl, err) : err_set(err, ERR_UNAVAILABLE, "%s closed the connection", context->url);
   }
-  if (b.data)
-    crypto_wipe(b.data, b.size);
-  buf_free(&b);
+  buf_wipe(&b);
   return rc;
 }
 

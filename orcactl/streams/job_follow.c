@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/streams/logs.h"
 #include "orcactl/terminal/text.h"
@@ -41,29 +42,24 @@ void job_print_log(const struct ctl *ctl, const char *log) {
 }
 
 static void print_state(struct follow *f, const json_t *run) {
-  const char *state = api_str(run, "state");
-  char *job = text_cleaned(api_str(run, "job")), *reason = text_cleaned(api_str(run, "reason")), *node = text_cleaned(api_str(run, "node"));
-  char *state_text = text_cleaned(state);
+  const char *state = json_text(run, "state");
+  const char *job = CLEAN(json_text(run, "job")), *reason = CLEAN(json_text(run, "reason")), *node = CLEAN(json_text(run, "node"));
   bool other = strcmp(state, f->said) != 0;
   snprintf(f->said, sizeof f->said, "%s", state);
-  bool again = strcmp(state, "pending") == 0 && api_int(run, "attempts") && *api_str(run, "next_try");
-  bool shown = other && job && reason && node && state_text && f->ctl->output != CTL_JSON && json_is_integer(json_object_get(run, "run"));
+  bool again = strcmp(state, "pending") == 0 && json_int(run, "attempts") && *json_text(run, "next_try");
+  bool shown = other && f->ctl->output != CTL_JSON && json_is_integer(json_object_get(run, "run"));
   if (shown && again)
-    fprintf(stderr, "%s run %lld: attempt %lld failed: %s; it is tried again\n", job, api_int(run, "run"), api_int(run, "attempts"), reason);
+    fprintf(stderr, "%s run %lld: attempt %lld failed: %s; it is tried again\n", job, json_int(run, "run"), json_int(run, "attempts"), reason);
   else if (shown)
-    fprintf(stderr, "%s run %lld: %s%s%s%s%s\n", job, api_int(run, "run"), state_text, *node ? " on " : "", node, *reason ? ": " : "", reason);
-  else if (f->over && job && reason && f->ctl->output != CTL_JSON && !json_is_integer(json_object_get(run, "run")))
+    fprintf(stderr, "%s run %lld: %s%s%s%s%s\n", job, json_int(run, "run"), CLEAN(state), *node ? " on " : "", node, *reason ? ": " : "", reason);
+  else if (f->over && f->ctl->output != CTL_JSON && !json_is_integer(json_object_get(run, "run")))
     fprintf(stderr, "%s: no run: %s\n", job, reason);
-  free(job);
-  free(reason);
-  free(node);
-  free(state_text);
 }
 
 /* Stops the run with a separate request while the stream is open. */
 static void stop_run(struct follow *f) {
   struct ctl beside = {.command = f->ctl->command, .context_name = f->ctl->context_name};
-  const char *job = api_str(f->last, "job");
+  const char *job = json_text(f->last, "job");
   char path[512];
   struct err err;
   if (f->asked_to_stop || !*job)
@@ -95,11 +91,11 @@ static bool on_event(void *arg, const char *event, const char *data) {
   f->over = strcmp(event, "done") == 0;
   if (f->interrupted)
     stop_run(f);
-  if (*api_str(run, "job") && !f->owned)
-    ctl_set_interrupt_note("the run continues: `orcactl job stop %s` stops it, `orcactl logs -f %s` shows its log", api_str(run, "job"),
-                           api_str(run, "job"));
+  if (*json_text(run, "job") && !f->owned)
+    ctl_set_interrupt_note("the run continues: `orcactl job stop %s` stops it, `orcactl logs -f %s` shows its log", json_text(run, "job"),
+                           json_text(run, "job"));
   print_state(f, run);
-  return !f->over && !(wants_reader(f) && api_int(run, "run"));
+  return !f->over && !(wants_reader(f) && json_int(run, "run"));
 }
 
 /* Starts a child process that prints the output over its own connection, while this one follows the run. */
@@ -112,7 +108,7 @@ static void start_reader(struct follow *f) {
   bool some = false;
   prctl(PR_SET_PDEATHSIG, SIGTERM);
   signal(SIGINT, SIG_IGN); /* keep printing output while the run is being stopped */
-  logs_follow_run(&own, api_str(f->last, "job"), api_int(f->last, "run"), &some);
+  logs_follow_run(&own, json_text(f->last, "job"), json_int(f->last, "run"), &some);
   fflush(stdout);
   _exit(some ? 0 : 1);
 }
@@ -137,11 +133,11 @@ static int finish_run(struct follow *f) {
   if (f->ctl->output == CTL_JSON)
     ctl_print_json(f->ctl, run);
   else if (!printed)
-    job_print_log(f->ctl, api_str(run, "log"));
+    job_print_log(f->ctl, json_text(run, "log"));
   fflush(stdout);
   if (json_is_integer(json_object_get(run, "exit_code")))
-    code = (int)api_int(run, "exit_code") & 0xff;
-  if (strcmp(api_str(run, "state"), "succeeded") == 0)
+    code = (int)json_int(run, "exit_code") & 0xff;
+  if (strcmp(json_text(run, "state"), "succeeded") == 0)
     code = CTL_OK;
   else if (code == CTL_OK)
     code = CTL_FAILED;
@@ -160,13 +156,13 @@ int job_follow(struct ctl *ctl, const char *path, const json_t *body, bool owned
     ctl_on_interrupt(ctl, on_interrupt, &f);
   int rc = api_stream(ctl, "POST", whole, body, no_id, on_event, &f, &err);
   for (unsigned tries = 0; !f.over; tries++) {
-    bool known = rc == 0 && wants_reader(&f) && api_int(f.last, "run");
+    bool known = rc == 0 && wants_reader(&f) && json_int(f.last, "run");
     if (known)
       start_reader(&f);
     bool lost = rc == 0 || ctl->unreachable || err.code == ERR_UNAVAILABLE || err.code == ERR_NO_LEADER;
     char query[64];
     /* Repeating the request would start another run, so after a lost connection it is followed by its number. */
-    if (!lost || !f.last || !api_int(f.last, "run") || tries == LOST_TRIES) {
+    if (!lost || !f.last || !json_int(f.last, "run") || tries == LOST_TRIES) {
       if (rc == 0)
         err_set(&err, ERR_UNAVAILABLE, "the apiserver stopped reporting progress; `orcactl job history` shows the state");
       json_decref(f.last);
@@ -174,8 +170,8 @@ int job_follow(struct ctl *ctl, const char *path, const json_t *body, bool owned
     }
     if (!known)
       nanosleep(&(struct timespec){.tv_nsec = 500000000}, NULL);
-    snprintf(query, sizeof query, "run=%lld&wait=true", api_int(f.last, "run"));
-    if (api_job_path(api_str(f.last, "job"), "", query, again, &err) < 0)
+    snprintf(query, sizeof query, "run=%lld&wait=true", json_int(f.last, "run"));
+    if (api_job_path(json_text(f.last, "job"), "", query, again, &err) < 0)
       rc = -1;
     else
       rc = api_stream(ctl, "GET", again, NULL, no_id, on_event, &f, &err);
@@ -183,21 +179,13 @@ int job_follow(struct ctl *ctl, const char *path, const json_t *body, bool owned
   return finish_run(&f);
 }
 
+static void print_started(struct ctl *ctl, const json_t *run) {
+  if (json_is_integer(json_object_get(run, "run")))
+    ctl_say(ctl, "%s run %lld\n", CLEAN(json_text(run, "job")), json_int(run, "run"));
+  else
+    ctl_say(ctl, "%s: requested; the scheduler has not started it yet\n", CLEAN(json_text(run, "job")));
+}
+
 int job_start(struct ctl *ctl, const char *path, const json_t *body) {
-  struct err err;
-  json_t *run;
-  if (api_call(ctl, "POST", path, body, &run, &err) < 0)
-    return ctl_fail(ctl, &err);
-  if (ctl->output == CTL_JSON) {
-    ctl_print_json(ctl, run);
-  } else {
-    char *job = text_cleaned(api_str(run, "job"));
-    if (json_is_integer(json_object_get(run, "run")))
-      printf("%s run %lld\n", job ? job : "", api_int(run, "run"));
-    else
-      printf("%s: requested; the scheduler has not started it yet\n", job ? job : "");
-    free(job);
-  }
-  json_decref(run);
-  return CTL_OK;
+  return api_show(ctl, "POST", path, body, print_started);
 }

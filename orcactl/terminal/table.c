@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/json.h"
 #include "orcactl/terminal/text.h"
 
 #define GAP 2
@@ -29,22 +31,16 @@ void table_column(struct table *t, const char *head, bool right) {
 }
 
 void table_cell(struct table *t, enum table_color color, const char *text) {
-  if (t->count == t->size) {
-    size_t size = t->size ? 2 * t->size : 64;
-    struct table_cell *cells = reallocarray(t->cells, size, sizeof *cells);
-    if (!cells) {
-      t->failed = true;
-      return;
-    }
-    t->cells = cells;
-    t->size = size;
-  }
-  char *copy = text_cleaned(text ? text : "");
-  if (!copy) {
-    t->failed = true;
-    return;
-  }
-  t->cells[t->count++] = (struct table_cell){copy, color};
+  ARRAY_PUSH(t->cells, t->count, t->size) = (struct table_cell){text_cleaned(text ? text : ""), color};
+}
+
+struct table table_of(const struct table_form *form, const json_t *list, bool wide) {
+  struct table t = {.minor = form->minor, .whole = form->whole, .remark = form->remark, .wide = wide};
+  for (size_t i = 0; i < TABLE_COLUMNS_MAX && form->heads[i]; i++)
+    if (wide || *form->heads[i] != '+')
+      table_column(&t, form->heads[i] + strspn(form->heads[i], "+>"), strchr(form->heads[i], '>'));
+  json_each(one, list) form->row(&t, one);
+  return t;
 }
 
 void table_cellf(struct table *t, enum table_color color, const char *fmt, ...) {
@@ -58,19 +54,9 @@ void table_cellf(struct table *t, enum table_color color, const char *fmt, ...) 
 }
 
 const char *table_color_code(enum table_color color) {
-  switch (color) {
-  case TABLE_GREEN:
-    return "\033[32m";
-  case TABLE_YELLOW:
-    return "\033[33m";
-  case TABLE_RED:
-    return "\033[31m";
-  case TABLE_DIM:
-    return "\033[2m";
-  case TABLE_PLAIN:
-    break;
-  }
-  return "";
+  static const char *const codes[] = {
+      [TABLE_PLAIN] = "", [TABLE_GREEN] = "\033[32m", [TABLE_YELLOW] = "\033[33m", [TABLE_RED] = "\033[31m", [TABLE_DIM] = "\033[2m"};
+  return codes[color];
 }
 
 #define USUAL 60 /* terminal width from which identifying columns aren't cut */

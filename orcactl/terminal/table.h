@@ -5,6 +5,7 @@
 #ifndef ORCA_ORCACTL_TABLE_H
 #define ORCA_ORCACTL_TABLE_H
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -27,8 +28,17 @@ struct table {
   const char *remark;       /* head of the column that may be printed below the table; NULL: none */
   struct table_cell *cells; /* row by row */
   size_t count, size;
-  bool failed; /* out of memory */
+  bool wide; /* -o wide */
 };
+
+/* A table of a list in a response. */
+struct table_form {
+  void (*row)(struct table *t, const json_t *one); /* adds the cells of one item; none to leave it out */
+  const char *heads[TABLE_COLUMNS_MAX];            /* "+HEAD": only with -o wide; ">HEAD": aligned right; "+>HEAD": both */
+  const char *minor, *whole, *remark;
+};
+
+struct table table_of(const struct table_form *form, const json_t *list, bool wide);
 
 void table_free(struct table *t);
 void table_column(struct table *t, const char *head, bool right); /* call it before adding cells */

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <wchar.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 
 static bool ascii_only;
@@ -106,10 +107,23 @@ void text_clean_lines(const char *s, struct buf *to) {
 char *text_cleaned(const char *s) {
   struct buf b = BUF_INIT((size_t)64 << 20);
   text_clean(s, &b);
-  size_t len;
-  char *text = (char *)buf_take(&b, &len);
+  char *text = (char *)buf_take(&b, NULL);
+  return text ? text : xstrdup("");
+}
+
+char *text_clean_field(const char *s, char out[TEXT_FIELD_MAX]) {
+  struct buf b = BUF_INIT(TEXT_FIELD_MAX - 1);
+  text_clean(s, &b);
+  memcpy(out, buf_str(&b), b.len + 1);
   buf_free(&b);
-  return text ? text : strdup("");
+  return out;
+}
+
+void text_print_lines(const char *s) {
+  struct buf b = BUF_INIT((size_t)64 << 20);
+  text_clean_lines(s, &b);
+  fputs(buf_str(&b), stdout);
+  buf_free(&b);
 }
 
 static unsigned columns_of(uint32_t c) {
@@ -152,8 +166,8 @@ void text_wrap(const char *s, unsigned used, unsigned indent, unsigned columns, 
   bool fresh = true; /* the line contains nothing of s yet */
   while (*(s += strspn(s, " \n"))) {
     size_t len = strcspn(s, " \n");
-    char *word = strndup(s, len);
-    unsigned width = word ? text_width(word) : 0;
+    char *word = xstrndup(s, len);
+    unsigned width = text_width(word);
     free(word);
     if (!fresh && used + 1 + width > columns) {
       buf_printf(to, "\n%*s", (int)indent, "");
@@ -168,7 +182,7 @@ void text_wrap(const char *s, unsigned used, unsigned indent, unsigned columns, 
   }
 }
 
-void text_bytes(uint64_t bytes, char out[16]) {
+char *text_bytes(uint64_t bytes, char out[16]) {
   static const char *const units[] = {"", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"};
   double v = (double)bytes;
   size_t unit = 0;
@@ -177,6 +191,7 @@ void text_bytes(uint64_t bytes, char out[16]) {
     unit++;
   }
   snprintf(out, 16, unit && v < 10 ? "%.1f%s" : "%.0f%s", v, units[unit]);
+  return out;
 }
 
 void text_age(int64_t seconds, char out[16]) {

@@ -107,8 +107,7 @@ static void carry_out(struct session *s, struct tui_action *a) {
     s->ended = true;
     break;
   case TUI_CALL:
-    if (fetch_call(s->fetch, a->request, a->method, a->path, json_incref(a->body), &err) < 0)
-      failed_to_start(s, a, &err);
+    fetch_call(s->fetch, a->request, a->method, a->path, json_incref(a->body));
     break;
   case TUI_FOLLOW:
     if (fetch_follow(s->fetch, a->request, a->path, &err) < 0)
@@ -194,10 +193,7 @@ static int show(struct ctl *ctl, struct session *s, struct err *err) {
   s->tui.columns = columns;
   step(s, &(struct tui_event){.type = TUI_TIME});
   while (!s->ended) {
-    if (tui_draw(&s->tui, &s->grid) < 0) {
-      screen_close();
-      return err_set(err, ERR_MEMORY, "no memory for the screen");
-    }
+    tui_draw(&s->tui, &s->grid);
     screen_show(&s->grid);
     wait_for_events(s);
   }

@@ -9,6 +9,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "orcactl/core/api.h"
 
 #define FETCH_RESULTS_MAX 2000 /* of streams; then their threads wait */
@@ -50,7 +51,7 @@ static void wake(int fd) {
 /* Takes json. A stream waits while there are too many results. False: it was ended. */
 static bool add_result(struct worker *w, unsigned request, const char *name, json_t *json, const struct err *err) {
   struct fetch *f = w->of;
-  struct fetch_result *r = calloc(1, sizeof *r);
+  struct fetch_result *r = xcalloc(1, sizeof *r);
   pthread_mutex_lock(&f->mutex);
   while (!w->ended && w != f->sender && f->count >= FETCH_RESULTS_MAX)
     pthread_cond_wait(&f->changed, &f->mutex);
@@ -96,9 +97,7 @@ void fetch_result_free(struct fetch_result *result) {
 /* ---- threads ---- */
 
 static struct worker *worker_new(struct fetch *f, void *(*run)(void *arg), const char *path, unsigned request) {
-  struct worker *w = calloc(1, sizeof *w);
-  if (!w)
-    return NULL;
+  struct worker *w = xcalloc(1, sizeof *w);
   w->of = f;
   w->request = request;
   w->ctl.context = f->context; /* the threads change their own copies */
@@ -186,11 +185,7 @@ static void *read_stream(void *arg) {
 /* ---- the owner's side ---- */
 
 struct fetch *fetch_new(const struct ctl *ctl, struct err *err) {
-  struct fetch *f = calloc(1, sizeof *f);
-  if (!f) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
+  struct fetch *f = xcalloc(1, sizeof *f);
   f->context = ctl->context;
   pthread_mutex_init(&f->mutex, NULL);
   pthread_cond_init(&f->changed, NULL);
@@ -239,12 +234,8 @@ int fetch_fd(const struct fetch *f) {
   return f->fd;
 }
 
-int fetch_call(struct fetch *f, unsigned request, const char *method, const char *path, json_t *body, struct err *err) {
-  struct call *c = calloc(1, sizeof *c);
-  if (!c) {
-    json_decref(body);
-    return err_set(err, ERR_MEMORY, "no memory for a request");
-  }
+void fetch_call(struct fetch *f, unsigned request, const char *method, const char *path, json_t *body) {
+  struct call *c = xcalloc(1, sizeof *c);
   *c = (struct call){.request = request, .body = body};
   snprintf(c->method, sizeof c->method, "%s", method);
   snprintf(c->path, sizeof c->path, "%s", path);
@@ -253,7 +244,6 @@ int fetch_call(struct fetch *f, unsigned request, const char *method, const char
   f->last_call = &c->next;
   pthread_cond_broadcast(&f->changed);
   pthread_mutex_unlock(&f->mutex);
-  return 0;
 }
 
 int fetch_follow(struct fetch *f, unsigned request, const char *path, struct err *err) {

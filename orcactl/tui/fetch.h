@@ -27,7 +27,7 @@ void fetch_free(struct fetch *f);    /* ends all threads */
 int fetch_fd(const struct fetch *f); /* readable: there are results */
 
 /* Sends a request. body is taken; it may be NULL. method and path are copied. */
-int fetch_call(struct fetch *f, unsigned request, const char *method, const char *path, json_t *body, struct err *err);
+void fetch_call(struct fetch *f, unsigned request, const char *method, const char *path, json_t *body);
 /* Reads a stream until fetch_unfollow(), and reconnects it when it is lost. */
 int fetch_follow(struct fetch *f, unsigned request, const char *path, struct err *err);
 void fetch_unfollow(struct fetch *f, unsigned request);

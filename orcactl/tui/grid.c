@@ -3,20 +3,18 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "orcactl/terminal/text.h"
 
-int grid_resize(struct grid *g, unsigned rows, unsigned columns) {
+void grid_resize(struct grid *g, unsigned rows, unsigned columns) {
   size_t count = (size_t)rows * columns;
-  struct grid_cell *cells = calloc(count + 1, sizeof *cells);
-  if (!cells)
-    return -1;
+  struct grid_cell *cells = xcalloc(count + 1, sizeof *cells);
   for (size_t i = 0; i < count; i++)
     cells[i].text[0] = ' ';
   free(g->cells);
   g->cells = cells;
   g->rows = rows;
   g->columns = columns;
-  return 0;
 }
 
 void grid_free(struct grid *g) {

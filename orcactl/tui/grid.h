@@ -20,7 +20,7 @@ struct grid {
   struct grid_cell *cells;
 };
 
-int grid_resize(struct grid *g, unsigned rows, unsigned columns); /* also clears it; -1: no memory */
+void grid_resize(struct grid *g, unsigned rows, unsigned columns); /* also clears it */
 void grid_free(struct grid *g);
 /* Draws clean text from a column on, cut at the right edge, and returns the column after it. Color codes of table.h change the color. */
 unsigned grid_put(struct grid *g, unsigned row, unsigned column, struct grid_style style, const char *text);

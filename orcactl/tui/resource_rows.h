@@ -7,16 +7,8 @@
 
 #include "orcactl/terminal/table.h"
 
-void rows_service_columns(struct table *t);
-void rows_service(struct table *t, const json_t *service);
-void rows_instance_columns(struct table *t);
-void rows_instance(struct table *t, const json_t *instance);
-void rows_usage_columns(struct table *t); /* of an instance in GET /top */
-void rows_usage(struct table *t, const json_t *instance);
-void rows_node_columns(struct table *t);
-void rows_node(struct table *t, const json_t *node);
-void rows_event_columns(struct table *t);
-void rows_event(struct table *t, const json_t *event);
+extern const struct table_form rows_usage_table; /* of an instance in GET /top */
+extern const struct table_form rows_event_table;
 
 /* Whether the row needs attention. */
 bool rows_service_is_bad(const json_t *service);

@@ -4,10 +4,12 @@
 #include <string.h>
 
 #include "common/http/http.h"
+#include "common/json.h"
 #include "orcactl/commands/tables.h"
 #include "orcactl/core/api.h"
 #include "orcactl/tui/resource_rows.h"
 #include "orcactl/views/job_view.h"
+#include "orcactl/views/view.h"
 
 #define LOGS                                                                                                                                         \
   { 'l', "logs", .kind = TUI_OPEN, .view = "logs" }
@@ -19,7 +21,7 @@
 // clang-format off
 const struct tui_view tui_views[] = {
   {"services", "services, those with problems first", TUI_OF_STATUS, .list = "services", .objects = "services",
-   .columns = rows_service_columns, .row = rows_service, .is_bad = rows_service_is_bad, .graphs = {"cpu", "requests_rate", "errors_rate", "memory"},
+   .table = &view_service_table, .is_bad = rows_service_is_bad, .graphs = {"cpu", "requests_rate", "errors_rate", "memory"},
    .commands = {{'i', "instances", .kind = TUI_OPEN, .view = "service"}, LOGS, SHELL,
     {'x', "explain", .kind = TUI_RUN, .words = "explain %s", .pauses = true},
     {'e', "events", .kind = TUI_OPEN, .view = "events"},
@@ -31,39 +33,39 @@ const struct tui_view tui_views[] = {
     POST('R', "start again", "/start", NULL, "is starting"),
     {'B', "back up its volumes now", .kind = TUI_RUN, .words = "backup create %s", .pauses = true}}},
   {"instances", "instances of all services, with their usage", TUI_OF_TOP, .objects = "services", .items = rows_instances_of_all,
-   .columns = rows_usage_columns, .row = rows_usage, .is_bad = rows_instance_is_bad, .graphs = {"cpu", "memory"}, .commands = {LOGS, SHELL}},
+   .table = &rows_usage_table, .is_bad = rows_instance_is_bad, .graphs = {"cpu", "memory"}, .commands = {LOGS, SHELL}},
   {"nodes", "nodes", TUI_OF_CLUSTER, "/api/v1/nodes", "nodes", "cluster/nodes",
-   .columns = rows_node_columns, .row = rows_node, .is_bad = rows_node_is_bad, .graphs = {"cpu", "memory"},
+   .table = &nodes_table, .is_bad = rows_node_is_bad, .graphs = {"cpu", "memory"},
    .commands = {POST('d', "drain", "/drain", "Move all instances away from %s?", "is draining"),
     POST('u', "undrain", "/undrain", NULL, "takes instances again")}},
-  {"jobs", "jobs and tasks", TUI_OF_STATUS, .list = "jobs", .objects = "jobs", .columns = job_columns, .row = job_row, .is_bad = rows_job_is_bad,
+  {"jobs", "jobs and tasks", TUI_OF_STATUS, .list = "jobs", .objects = "jobs", .table = &job_table, .is_bad = rows_job_is_bad,
    .commands = {{'h', "runs", .kind = TUI_OPEN, .view = "runs"}, LOGS,
     POST('r', "run now", "/run", "Run %s now?", "was started"),
     POST('S', "stop", "/stop", "Stop the runs of %s and suspend its schedule?", "is stopped"),
     POST('R', "start again", "/start", NULL, "has its schedule again")}},
-  {"events", "events, newest first", TUI_OF_CLUSTER, "/api/v1/events?limit=500", .items = rows_events_of, .columns = rows_event_columns, .row = rows_event},
-  {"alerts", "what is wrong now, and who was told", TUI_OF_CLUSTER, "/api/v1/alerts", "alerts", "alerts", .columns = alerts_columns, .row = alerts_row,
+  {"events", "events, newest first", TUI_OF_CLUSTER, "/api/v1/events?limit=500", .items = rows_events_of, .table = &rows_event_table},
+  {"alerts", "what is wrong now, and who was told", TUI_OF_CLUSTER, "/api/v1/alerts", "alerts", "alerts", .table = &alerts_table,
    .commands = {POST('m', "mute", "/silence", "Send no more messages about %s until it has ended?", "is silenced")}},
   {"certificates", "domains and their certificates", TUI_OF_CLUSTER, "/api/v1/certificates", "certificates", "certificates",
-   .columns = certificates_columns, .row = certificates_row,
+   .table = &certificates_table,
    .commands = {{'x', "explain", .kind = TUI_RUN, .words = "cert explain %s", .pauses = true},
     POST('r', "retry", "/retry", NULL, "is being ordered")}},
-  {"backups", "backups of volumes", TUI_OF_CLUSTER, "/api/v1/backups", "backups", "backups", .columns = backups_columns, .row = backups_row,
+  {"backups", "backups of volumes", TUI_OF_CLUSTER, "/api/v1/backups", "backups", "backups", .table = &backups_table,
    .commands = {POST('y', "verify", "/verify", NULL, "is being read and compared"),
     {'R', "restore", .kind = TUI_RUN, .words = "backup restore %s", .pauses = true}}},
   {"webhooks", "webhooks and their last deliveries", TUI_OF_CLUSTER, "/api/v1/webhooks", "webhooks", "webhooks",
-   .columns = webhooks_columns, .row = webhooks_row,
+   .table = &webhooks_table,
    .commands = {{'h', "deliveries", .kind = TUI_OPEN, .view = "deliveries"},
     POST('t', "test", "/test", "Do what a push to the repository of %s would do?", "was tested"),
     {'D', "delete", .kind = TUI_REQUEST, .method = "DELETE", .tail = "", .question = "Delete webhook %s?", .said = "is deleted"}}},
-  {"secrets", "names of secrets", TUI_OF_CLUSTER, "/api/v1/secrets", "secrets", "secrets", .columns = secrets_columns, .row = secrets_row},
+  {"secrets", "names of secrets", TUI_OF_CLUSTER, "/api/v1/secrets", "secrets", "secrets", .table = &secrets_table},
   {"masters", "masters and their stores", TUI_OF_CLUSTER, "/api/v1/cluster/masters", "masters", "cluster/masters",
-   .columns = masters_columns, .row = masters_row,
+   .table = &masters_table,
    .commands = {POST('p', "promote", "/promote", "Let the store of %s vote?", "votes")}},
   {"service", "instances of a service", TUI_OF_SERVICE, .list = "instances", .objects = "services",
-   .columns = rows_instance_columns, .row = rows_instance, .is_bad = rows_instance_is_bad, .graphs = {"cpu", "memory"}, .commands = {LOGS, SHELL}},
-  {"runs", "runs of a job", TUI_OF_JOB, .items = rows_runs_of, .columns = job_run_columns, .row = job_run_row},
-  {"deliveries", "the last deliveries of a webhook", TUI_OF_ROW, "/api/v1/webhooks", .items = rows_deliveries_of, .columns = deliveries_columns, .row = deliveries_row},
+   .table = &view_instance_table, .is_bad = rows_instance_is_bad, .graphs = {"cpu", "memory"}, .commands = {LOGS, SHELL}},
+  {"runs", "runs of a job", TUI_OF_JOB, .items = rows_runs_of, .table = &job_run_table},
+  {"deliveries", "the last deliveries of a webhook", TUI_OF_ROW, "/api/v1/webhooks", .items = rows_deliveries_of, .table = &deliveries_table},
   {"logs", "the log of a service, job or instance", .source = TUI_OF_LOG},
   {"details", "all fields of a row", .source = TUI_OF_TEXT},
 };
@@ -88,24 +90,24 @@ const struct tui_view *tui_view_find(const char *name) {
 /* ---- names and paths ---- */
 
 void tui_row_name(const json_t *one, char out[TUI_NAME_MAX]) {
-  const char *id = api_str(one, "id"), *sha = api_str(one, "sha"), *project = api_str(one, "project"), *name = api_str(one, "name");
+  const char *id = json_text(one, "id"), *sha = json_text(one, "sha"), *project = json_text(one, "project"), *name = json_text(one, "name");
   if (json_object_get(one, "kind")) /* an event */
-    snprintf(out, TUI_NAME_MAX, "%lld %.100s %.140s", api_int(one, "revision"), api_str(one, "kind"), api_str(one, "instance"));
+    snprintf(out, TUI_NAME_MAX, "%lld %.100s %.140s", json_int(one, "revision"), json_text(one, "kind"), json_text(one, "instance"));
   else if (*id)
     snprintf(out, TUI_NAME_MAX, "%s", id);
   else if (*name)
     snprintf(out, TUI_NAME_MAX, "%s%s%s", project, *project ? "/" : "", name);
   else if (*sha) /* a delivery */
-    snprintf(out, TUI_NAME_MAX, "%.100s %.100s", api_str(one, "time"), sha);
+    snprintf(out, TUI_NAME_MAX, "%.100s %.100s", json_text(one, "time"), sha);
   else
-    snprintf(out, TUI_NAME_MAX, "%lld", api_int(one, "run"));
+    snprintf(out, TUI_NAME_MAX, "%lld", json_int(one, "run"));
 }
 
 const char *tui_row_reason(const json_t *one) {
   static const char *const keys[] = {"reason", "last_error", "error", "message", "text", "progress"};
   for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
-    if (*api_str(one, keys[i]))
-      return api_str(one, keys[i]);
+    if (*json_text(one, keys[i]))
+      return json_text(one, keys[i]);
   return "";
 }
 

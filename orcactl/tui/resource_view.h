@@ -46,11 +46,10 @@ struct tui_view {
   const char *path, *list;                                    /* list: its key in the response */
   const char *objects;                                        /* path of one object, without its name: "services", "cluster/nodes" */
   json_t *(*items)(const json_t *reply, const char *subject); /* NULL: the array at `list`; else a new array */
-  void (*columns)(struct table *t);                           /* both NULL for text */
-  void (*row)(struct table *t, const json_t *one);
-  bool (*is_bad)(const json_t *one);             /* such rows come first; NULL: the order of the API */
-  const char *graphs[TUI_GRAPHS_MAX];            /* figures of GET /top that are drawn beside each row */
-  struct tui_command commands[TUI_COMMANDS_MAX]; /* Enter is the first one, if it is TUI_OPEN; ends with key 0 */
+  const struct table_form *table;                             /* NULL for text */
+  bool (*is_bad)(const json_t *one);                          /* such rows come first; NULL: the order of the API */
+  const char *graphs[TUI_GRAPHS_MAX];                         /* figures of GET /top that are drawn beside each row */
+  struct tui_command commands[TUI_COMMANDS_MAX];              /* Enter is the first one, if it is TUI_OPEN; ends with key 0 */
 };
 extern const struct tui_view tui_views[];
 extern const size_t tui_view_count;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/core/api.h"
 
 #define REFRESH_MS 5000 /* usage and ages change without events */
@@ -74,7 +75,7 @@ static void feed_hurry(struct tui_feed *feed) {
 }
 
 static bool has_list(const struct tui_view *view) {
-  return view->columns && view->source != TUI_OF_STATUS && view->source != TUI_OF_TOP;
+  return view->table && view->source != TUI_OF_STATUS && view->source != TUI_OF_TOP;
 }
 
 static void refresh(struct tui *t, int64_t now, struct tui_actions *ret) {
@@ -165,7 +166,7 @@ static void change_done(struct tui *t, const struct tui_event *e) {
     tui_say(t, true, "%s: %s", t->target, e->err->msg);
     return;
   }
-  const char *note = api_str(e->json, "note");
+  const char *note = json_text(e->json, "note");
   bool unchanged = json_is_false(json_object_get(e->json, "changed"));
   tui_say(t, false, "%s %s%s%s", t->target, unchanged ? "is unchanged" : t->said, *note ? "; " : "", note);
   feed_hurry(&t->status);
@@ -191,7 +192,7 @@ static void take_reply(struct tui *t, const struct tui_event *e, int64_t now) {
 /* ---- streams ---- */
 
 static void take_log(struct tui *t, const struct tui_event *e) {
-  const char *id = api_str(e->json, "instance"), *slash = strchr(id, '/');
+  const char *id = json_text(e->json, "instance"), *slash = strchr(id, '/');
   const json_t *text = json_object_get(e->json, "text");
   struct buf line = BUF_INIT((size_t)1 << 20);
   if (strcmp(e->name, "log") != 0 && strcmp(e->name, "note") != 0)

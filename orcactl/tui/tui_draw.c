@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/tui/tui.h"
@@ -10,20 +12,15 @@
 static const struct grid_style plain = {0}, bold = {.bold = true}, dim = {.color = TABLE_DIM}, red = {.color = TABLE_RED};
 
 static unsigned put_clean(struct grid *g, unsigned row, unsigned column, struct grid_style style, const char *text) {
-  char *clean = text_cleaned(text);
-  unsigned end = grid_put(g, row, column, style, clean ? clean : "");
-  free(clean);
-  return end;
+  return grid_put(g, row, column, style, CLEAN(text));
 }
 
 /* Draws text over `rows` rows, between words. */
 static void put_wrapped(struct grid *g, unsigned row, unsigned rows, struct grid_style style, const char *text) {
   struct buf wrapped = BUF_INIT((size_t)1 << 20);
-  char *clean = text_cleaned(text);
-  text_wrap(clean ? clean : "", 0, 0, g->columns, &wrapped);
-  free(clean);
-  char *copy = strdup(buf_str(&wrapped)), *rest = copy, *line;
-  for (unsigned i = 0; i < rows && copy && (line = strsep(&rest, "\n")); i++)
+  text_wrap(CLEAN(text), 0, 0, g->columns, &wrapped);
+  char *copy = xstrdup(buf_str(&wrapped)), *rest = copy, *line;
+  for (unsigned i = 0; i < rows && (line = strsep(&rest, "\n")); i++)
     grid_put(g, row + i, 0, style, line);
   free(copy);
   buf_free(&wrapped);
@@ -33,9 +30,9 @@ static void put_wrapped(struct grid *g, unsigned row, unsigned rows, struct grid
 
 static void draw_headline(const struct tui *t, struct grid *g) {
   const json_t *status = t->status.reply;
-  bool failed = t->status.err.code != ERR_NONE, well = !failed && json_is_true(json_object_get(status, "well"));
+  bool failed = t->status.err.code != ERR_NONE, well = !failed && json_flag(status, "well");
   struct grid_style style = {.color = well ? TABLE_GREEN : TABLE_RED, .bold = true};
-  put_wrapped(g, 0, tui_headline_rows(t), style, failed ? t->status.err.msg : api_str(status, "summary"));
+  put_wrapped(g, 0, tui_headline_rows(t), style, failed ? t->status.err.msg : json_text(status, "summary"));
 }
 
 static void draw_title(const struct tui *t, struct grid *g) {
@@ -93,7 +90,7 @@ static const struct tui_feed *feed_of(const struct tui *t) {
 static void draw_nothing(const struct tui *t, struct grid *g, unsigned row) {
   const struct tui_place *here = &t->places[t->depth - 1];
   bool waits = here->view->source == TUI_OF_LOG || !feed_of(t)->reply;
-  if (here->view->columns && feed_of(t)->err.code != ERR_NONE) {
+  if (here->view->table && feed_of(t)->err.code != ERR_NONE) {
     put_wrapped(g, row, 3, red, feed_of(t)->err.msg);
     return;
   }
@@ -103,7 +100,7 @@ static void draw_nothing(const struct tui *t, struct grid *g, unsigned row) {
 static void draw_rows(const struct tui *t, struct grid *g) {
   const struct tui_place *here = &t->places[t->depth - 1];
   unsigned row = tui_headline_rows(t) + 1, body = tui_body_rows(t);
-  if (here->view->columns && t->page.len) {
+  if (here->view->table && t->page.len) {
     draw_graph_heads(t, g, row);
     grid_put(g, row++, 0, bold, (const char *)t->page.data);
   }
@@ -111,7 +108,7 @@ static void draw_rows(const struct tui *t, struct grid *g) {
     draw_nothing(t, g, row);
   for (size_t i = here->top; i < t->shown_count && i < here->top + body; i++, row++) {
     grid_put(g, row, 0, plain, t->shown[i].text);
-    if (here->view->columns)
+    if (here->view->table)
       draw_graphs(t, g, row, json_array_get(t->items, t->shown[i].item));
     if (i == here->row)
       grid_reverse_row(g, row);
@@ -121,7 +118,7 @@ static void draw_rows(const struct tui *t, struct grid *g) {
 /* Why the selected row is as it is. */
 static void draw_reason(const struct tui *t, struct grid *g) {
   const json_t *selected = tui_selected(t);
-  if (t->places[t->depth - 1].view->columns && selected && t->rows > 8)
+  if (t->places[t->depth - 1].view->table && selected && t->rows > 8)
     put_wrapped(g, t->rows - 3, 2, plain, tui_row_reason(selected));
 }
 
@@ -229,9 +226,8 @@ static void draw_keys(const struct tui *t, struct grid *g) {
       row = draw_help_line(g, row, column, tui_views[i].name, t->columns > VIEWS_AT + 60 ? tui_views[i].summary : "");
 }
 
-int tui_draw(struct tui *t, struct grid *to) {
-  if (grid_resize(to, t->rows, t->columns) < 0)
-    return -1;
+void tui_draw(struct tui *t, struct grid *to) {
+  grid_resize(to, t->rows, t->columns);
   tui_layout(t);
   if (t->mode == TUI_SHOW_KEYS) {
     draw_keys(t, to);
@@ -242,5 +238,4 @@ int tui_draw(struct tui *t, struct grid *to) {
   draw_rows(t, to);
   draw_reason(t, to);
   draw_last_line(t, to);
-  return 0;
 }

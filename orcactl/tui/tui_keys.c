@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/tui/tui.h"
 
@@ -93,7 +94,7 @@ static void show_details(struct tui *t, int64_t now, struct tui_actions *ret) {
     text = json_dumps(row, JSON_INDENT(2));
   } else if (here->view->source == TUI_OF_LOG && here->row < t->shown_count) {
     snprintf(name, sizeof name, "%s", here->subject);
-    text = strdup(t->shown[here->row].text);
+    text = xstrdup(t->shown[here->row].text);
   }
   if (!text)
     return;
@@ -101,7 +102,7 @@ static void show_details(struct tui *t, int64_t now, struct tui_actions *ret) {
   tui_text_free(&t->text);
   for (char *line; (line = strsep(&rest, "\n"));) {
     char *clean = text_cleaned(line);
-    add_folded(t, clean ? clean : "");
+    add_folded(t, clean);
     free(clean);
   }
   free(text);

@@ -2,6 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/tui/tui.h"
@@ -29,21 +31,9 @@ static void drop_oldest(struct tui_text *text) {
 }
 
 void tui_text_add(struct tui_text *text, const char *line) {
-  char *copy = text_cleaned(line);
   if (text->count == LINES_MAX)
     drop_oldest(text);
-  if (text->count == text->size) {
-    size_t size = text->size ? 2 * text->size : 64;
-    char **longer = (char **)realloc((void *)text->lines, size * sizeof *longer);
-    if (!longer) {
-      free(copy);
-      return;
-    }
-    text->lines = longer;
-    text->size = size;
-  }
-  if (copy)
-    text->lines[text->count++] = copy;
+  ARRAY_PUSH(text->lines, text->count, text->size) = text_cleaned(line);
 }
 
 /* ---- rows ---- */
@@ -54,10 +44,9 @@ static json_t *items_of(const struct tui *t, const struct tui_place *here) {
   json_t *items = view->items ? view->items(reply, here->subject) : json_incref(json_object_get(reply, view->list));
   if (!view->is_bad || !json_is_array(items))
     return items;
-  json_t *sorted = json_array(), *one;
-  size_t i;
+  json_t *sorted = json_array();
   for (int bad = 1; bad >= 0; bad--)
-    json_array_foreach(items, i, one) if (view->is_bad(one) == (bool)bad) json_array_append(sorted, one);
+    json_each(one, items) if (view->is_bad(one) == (bool)bad) json_array_append(sorted, one);
   json_decref(items);
   return sorted;
 }
@@ -107,26 +96,20 @@ unsigned tui_graphs(const struct tui *t) {
 }
 
 static void lay_out_table(struct tui *t, const struct tui_place *here) {
-  struct table table = {0};
-  size_t i;
-  json_t *one;
   json_decref(t->items);
   t->items = items_of(t, here);
-  here->view->columns(&table);
-  json_array_foreach(t->items, i, one) here->view->row(&table, one);
-  struct tui_row *rows = calloc(json_array_size(t->items) + 1, sizeof *rows);
+  struct table table = table_of(here->view->table, t->items, false);
+  struct tui_row *rows = xcalloc(json_array_size(t->items) + 1, sizeof *rows);
   free(t->shown);
   t->shown = rows;
   t->shown_count = 0;
   buf_free(&t->page);
   t->page = BUF_INIT((size_t)64 << 20);
-  if (rows && !table.failed) {
-    keep_matching(t, &table, here->filter);
-    size_t all = table.count;
-    table.count = t->shown_count * table.columns;
-    table_print(&table, t->columns - tui_graphs(t) * TUI_GRAPH_COLUMNS, true, &t->page);
-    table.count = all;
-  }
+  keep_matching(t, &table, here->filter);
+  size_t all = table.count;
+  table.count = t->shown_count * table.columns;
+  table_print(&table, t->columns - tui_graphs(t) * TUI_GRAPH_COLUMNS, true, &t->page);
+  table.count = all;
   table_free(&table);
   if (buf_failed(&t->page) || !t->page.len)
     t->shown_count = 0;
@@ -135,7 +118,7 @@ static void lay_out_table(struct tui *t, const struct tui_place *here) {
 }
 
 static void lay_out_text(struct tui *t, const struct tui_place *here) {
-  struct tui_row *rows = calloc(t->text.count + 1, sizeof *rows);
+  struct tui_row *rows = xcalloc(t->text.count + 1, sizeof *rows);
   free(t->shown);
   t->shown = rows;
   t->shown_count = 0;
@@ -148,7 +131,7 @@ static void lay_out_text(struct tui *t, const struct tui_place *here) {
 
 static void name_of(const struct tui *t, size_t row, char out[TUI_NAME_MAX]) {
   const json_t *one = json_array_get(t->items, t->shown[row].item);
-  if (t->places[t->depth - 1].view->columns)
+  if (t->places[t->depth - 1].view->table)
     tui_row_name(one, out);
   else
     snprintf(out, TUI_NAME_MAX, "%zu", t->text.dropped + t->shown[row].item);
@@ -159,13 +142,13 @@ unsigned tui_headline_rows(const struct tui *t) {
   const struct tui_place *here = &t->places[t->depth - 1];
   if (here->view != &tui_views[0] || t->rows < 16)
     return 1;
-  unsigned rows = text_width(api_str(t->status.reply, "summary")) / t->columns + 1;
+  unsigned rows = text_width(json_text(t->status.reply, "summary")) / t->columns + 1;
   return rows < HEADLINE_MAX ? rows : HEADLINE_MAX;
 }
 
 unsigned tui_body_rows(const struct tui *t) {
   /* The headline, the title and the last line; tables have heads, and two lines about the selected row. */
-  unsigned used = tui_headline_rows(t) + (t->places[t->depth - 1].view->columns ? 5 : 2);
+  unsigned used = tui_headline_rows(t) + (t->places[t->depth - 1].view->table ? 5 : 2);
   return t->rows > used ? t->rows - used : 1;
 }
 
@@ -192,7 +175,7 @@ void tui_layout(struct tui *t) {
   if (!t->stale)
     return;
   t->stale = false;
-  if (here->view->columns)
+  if (here->view->table)
     lay_out_table(t, here);
   else
     lay_out_text(t, here);
@@ -210,5 +193,5 @@ void tui_layout(struct tui *t) {
 
 const json_t *tui_selected(const struct tui *t) {
   const struct tui_place *here = &t->places[t->depth - 1];
-  return here->view->columns && here->row < t->shown_count ? json_array_get(t->items, t->shown[here->row].item) : NULL;
+  return here->view->table && here->row < t->shown_count ? json_array_get(t->items, t->shown[here->row].item) : NULL;
 }

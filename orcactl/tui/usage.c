@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 
@@ -30,37 +31,33 @@ static void add_one(json_t *old, const char *name, const json_t *one, json_t *to
 }
 
 json_t *usage_add(json_t *samples, const json_t *top) {
-  json_t *now = json_object(), *one, *instance;
-  size_t i, k;
-  json_array_foreach(json_object_get(top, "services"), i, one) {
-    add_one(samples, api_str(one, "service"), one, now);
-    json_array_foreach(json_object_get(one, "instances"), k, instance) add_one(samples, api_str(instance, "id"), instance, now);
+  json_t *now = json_object();
+  json_each(one, json_object_get(top, "services")) {
+    add_one(samples, json_text(one, "service"), one, now);
+    json_each(instance, json_object_get(one, "instances")) add_one(samples, json_text(instance, "id"), instance, now);
   }
-  json_array_foreach(json_object_get(top, "nodes"), i, one) add_one(samples, api_str(one, "name"), one, now);
+  json_each(one, json_object_get(top, "nodes")) add_one(samples, json_text(one, "name"), one, now);
   json_decref(samples);
   return now;
 }
 
 static double full_height(const json_t *its, size_t figure) {
   double highest = figures[figure].least, limit = api_num(its, figures[figure].limit);
-  size_t i;
-  json_t *sample;
   if (limit > 0)
     return limit;
-  json_array_foreach(json_object_get(its, figures[figure].name), i, sample) if (json_real_value(sample) > highest) highest = json_real_value(sample);
+  json_each(sample, json_object_get(its, figures[figure].name)) if (json_real_value(sample) > highest) highest = json_real_value(sample);
   return highest;
 }
 
 double usage_graph(const json_t *samples, const char *name, const char *figure, struct buf *to) {
   static const char *const marks[] = {"▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"}, *const ascii[] = {"_", ".", "-", ":", "=", "+", "*", "#"};
   const json_t *its = json_object_get(samples, name), *list = json_object_get(its, figure);
-  size_t f = 0, i;
-  json_t *sample;
+  size_t f = 0;
   while (f + 1 < sizeof figures / sizeof *figures && strcmp(figures[f].name, figure) != 0)
     f++;
   double full = full_height(its, f), last = 0;
   buf_printf(to, "%*s", (int)(USAGE_SAMPLES - json_array_size(list)), "");
-  json_array_foreach(list, i, sample) {
+  json_each(sample, list) {
     last = json_real_value(sample);
     int height = (int)(last / full * 7 + 0.5);
     height = height < 0 ? 0 : height > 7 ? 7 : height;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 
@@ -36,28 +37,25 @@ static void print_oldest(const struct oldest *o, const char *what, size_t servic
   else
     buf_add_str(to, "none");
   if (services > 1)
-    buf_printf(to, " (%s/%s)", api_str(o->service, "project"), api_str(o->service, "name"));
+    buf_printf(to, " (%s/%s)", json_text(o->service, "project"), json_text(o->service, "name"));
   buf_add_str(to, "\n");
 }
 
 static void print_failure(const json_t *service, const char *what, const char *why, struct buf *to) {
-  char *text = text_cleaned(why);
   if (*why)
-    buf_printf(to, "%s/%s: %s: %s\n", api_str(service, "project"), api_str(service, "name"), what, text ? text : "");
-  free(text);
+    buf_printf(to, "%s/%s: %s: %s\n", json_text(service, "project"), json_text(service, "name"), what, CLEAN(why));
 }
 
 void backup_summary_print(const json_t *reply, int64_t now, struct buf *to) {
   struct oldest last = {0}, proven = {0};
-  size_t i, count = 0;
-  json_t *service;
-  json_array_foreach(json_object_get(reply, "services"), i, service) {
+  size_t count = 0;
+  json_each(service, json_object_get(reply, "services")) {
     const json_t *backup = json_object_get(service, "backup");
     if (!json_is_object(backup))
       continue;
     count++;
-    compare(&last, service, api_str(backup, "last"));
-    compare(&proven, service, api_str(backup, "proven"));
+    compare(&last, service, json_text(backup, "last"));
+    compare(&proven, service, json_text(backup, "proven"));
   }
   if (!count)
     return;
@@ -67,16 +65,16 @@ void backup_summary_print(const json_t *reply, int64_t now, struct buf *to) {
   print_oldest(&proven, "last proven restore", count, now, to);
   if (json_is_null(cluster)) {
     buf_add_str(to, "the cluster's own state and keys are not backed up: `orcactl backup key`\n");
-  } else if (json_is_object(cluster) && *api_str(cluster, "last")) {
+  } else if (json_is_object(cluster) && *json_text(cluster, "last")) {
     buf_add_str(to, "last backup of the cluster's state and keys: ");
-    print_age(now - text_time(api_str(cluster, "last")), to);
+    print_age(now - text_time(json_text(cluster, "last")), to);
     buf_add_str(to, "\n");
   }
-  if (*api_str(cluster, "error"))
-    buf_printf(to, "the last backup of the cluster's state and keys failed: %s\n", api_str(cluster, "error"));
-  json_array_foreach(json_object_get(reply, "services"), i, service) {
+  if (*json_text(cluster, "error"))
+    buf_printf(to, "the last backup of the cluster's state and keys failed: %s\n", json_text(cluster, "error"));
+  json_each(service, json_object_get(reply, "services")) {
     const json_t *backup = json_object_get(service, "backup");
-    print_failure(service, "the last backup failed", api_str(backup, "error"), to);
-    print_failure(service, "the backup can't be restored", api_str(backup, "proof_error"), to);
+    print_failure(service, "the last backup failed", json_text(backup, "error"), to);
+    print_failure(service, "the backup can't be restored", json_text(backup, "proof_error"), to);
   }
 }

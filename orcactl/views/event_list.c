@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 
@@ -14,7 +15,7 @@ struct print_entries {
 };
 
 void event_list_time(const json_t *entry, char out[32]) {
-  time_t t = (time_t)text_time(api_str(entry, "time"));
+  time_t t = (time_t)text_time(json_text(entry, "time"));
   struct tm tm;
   if (t < 0 || !localtime_r(&t, &tm) || !strftime(out, 32, "%Y-%m-%d %H:%M:%S", &tm))
     snprintf(out, 32, "-");
@@ -29,10 +30,8 @@ static void print(const struct print_entries *s, const json_t *entry) {
 
 /* Warns if requested entries are no longer stored. */
 static void print_gap(const json_t *from) {
-  char *time = text_cleaned(api_str(from, "oldest_time"));
-  fprintf(stderr, "orcactl: events before %s (revision %lld) are no longer stored: the output is incomplete\n", time ? time : "",
-          api_int(from, "oldest"));
-  free(time);
+  fprintf(stderr, "orcactl: events before %s (revision %lld) are no longer stored: the output is incomplete\n", CLEAN(json_text(from, "oldest_time")),
+          json_int(from, "oldest"));
 }
 
 static bool on_event(void *arg, const char *event, const char *data) {
@@ -71,8 +70,7 @@ static int print_entries(struct print_entries *s, struct buf *path) {
   struct ctl *ctl = s->ctl;
   const char *since = ctl_value(ctl, "since"), *tail = ctl_value(ctl, "tail");
   struct err err;
-  json_t *reply, *one;
-  size_t i;
+  json_t *reply;
   if (tail && (!*tail || strspn(tail, "0123456789") != strlen(tail) || strlen(tail) > 5))
     return ctl_usage(ctl, "--tail %s: want a number", tail);
   buf_printf(path, "%s?limit=%s", s->of->path, tail ? tail : since ? "10000" : "100");
@@ -82,11 +80,11 @@ static int print_entries(struct print_entries *s, struct buf *path) {
     return CTL_USAGE;
   if (api_call(ctl, "GET", buf_str(path), NULL, &reply, &err) < 0)
     return ctl_fail(ctl, &err);
-  if (json_is_true(json_object_get(reply, "trimmed")))
+  if (json_flag(reply, "trimmed"))
     print_gap(reply);
-  json_array_foreach(json_object_get(reply, s->of->list), i, one) print(s, one);
+  json_each(one, json_object_get(reply, s->of->list)) print(s, one);
   buf_reset(path);
-  buf_printf(path, "%s?follow=true&since=%lld", s->of->path, api_int(reply, "revision"));
+  buf_printf(path, "%s?follow=true&since=%lld", s->of->path, json_int(reply, "revision"));
   json_decref(reply);
   if (!ctl_flag(ctl, "follow"))
     return CTL_OK;

@@ -8,11 +8,9 @@
 #include "orcactl/terminal/table.h"
 
 enum table_color job_color(const char *state);
-void job_columns(struct table *t);
-void job_row(struct table *t, const json_t *job);
+extern const struct table_form job_table;
 /* The table of a job's runs. */
-void job_run_columns(struct table *t);
-void job_run_row(struct table *t, const json_t *run);
+extern const struct table_form job_run_table;
 
 /* `explain` and `inspect` of a job. */
 void job_explain(struct ctl *ctl, const json_t *reply);

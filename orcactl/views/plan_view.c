@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/table.h"
 #include "orcactl/terminal/text.h"
@@ -23,37 +24,22 @@ static void print_diff(const struct ctl *ctl, const char *diff) {
 }
 
 static void print_change(const struct ctl *ctl, const json_t *c) {
-  static const struct {
-    const char *action, *sign;
-    enum table_color color;
-  } kinds[] = {{"create", "+", TABLE_GREEN}, {"remove", "-", TABLE_RED}};
-  const char *action = api_str(c, "action"), *sign = "~";
-  enum table_color color = TABLE_YELLOW;
-  for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
-    if (strcmp(kinds[i].action, action) == 0) {
-      sign = kinds[i].sign;
-      color = kinds[i].color;
-    }
+  const char *action = json_text(c, "action");
+  bool creates = strcmp(action, "create") == 0, removes = strcmp(action, "remove") == 0;
+  const char *color = ctl->color ? table_color_code(creates ? TABLE_GREEN : removes ? TABLE_RED : TABLE_YELLOW) : "";
   struct buf b = BUF_INIT((size_t)1 << 20);
-  if (ctl->color)
-    buf_add_str(&b, table_color_code(color));
-  buf_printf(&b, "%s ", sign);
-  text_clean(api_str(c, "service"), &b);
-  if (ctl->color)
-    buf_add_str(&b, "\033[0m");
-  buf_add_str(&b, "  ");
-  text_clean(action, &b);
-  if (json_is_true(json_object_get(c, "job")))
-    buf_printf(&b, " a job%s", json_is_true(json_object_get(c, "runs")) ? "; it runs once" : "");
+  buf_printf(&b, "%s%c %s%s  %s", color, creates ? '+' : removes ? '-' : '~', CLEAN(json_text(c, "service")), *color ? "\033[0m" : "", CLEAN(action));
+  if (json_flag(c, "job"))
+    buf_printf(&b, " a job%s", json_flag(c, "runs") ? "; it runs once" : "");
   else if (json_is_integer(json_object_get(c, "revision")))
-    buf_printf(&b, ", revision %lld, %lld instance%s", api_int(c, "revision"), api_int(c, "replicas"), api_int(c, "replicas") == 1 ? "" : "s");
-  if (json_is_true(json_object_get(c, "stop_first")))
+    buf_printf(&b, ", revision %lld, %lld instance%s", json_int(c, "revision"), json_int(c, "replicas"), json_int(c, "replicas") == 1 ? "" : "s");
+  if (json_flag(c, "stop_first"))
     buf_add_str(&b, "; the old one stops first: it binds a port or a volume of its node");
-  if (json_is_true(json_object_get(c, "release")))
+  if (json_flag(c, "release"))
     buf_add_str(&b, "; its release command runs first");
   puts(buf_str(&b));
   buf_free(&b);
-  print_diff(ctl, api_str(c, "diff"));
+  print_diff(ctl, json_text(c, "diff"));
 }
 
 static const char *sign_of(const char *action, enum table_color *ret) {
@@ -72,59 +58,40 @@ static const char *sign_of(const char *action, enum table_color *ret) {
 }
 
 static void step_text(const json_t *s, struct buf *b) {
-  const char *action = api_str(s, "action"), *node = api_str(s, "node"), *reason = api_str(s, "reason");
+  const char *action = json_text(s, "action"), *node = json_text(s, "node"), *reason = json_text(s, "reason");
   text_clean(action, b);
-  if (*api_str(s, "instance"))
+  if (*json_text(s, "instance"))
     buf_add_byte(b, ' ');
-  text_clean(api_str(s, "instance"), b);
+  text_clean(json_text(s, "instance"), b);
   if (strcmp(action, "move") == 0) {
-    buf_add_str(b, " from ");
-    text_clean(api_str(s, "from"), b);
-    buf_add_str(b, " to ");
-    text_clean(node, b);
+    buf_printf(b, " from %s to %s", CLEAN(json_text(s, "from")), CLEAN(node));
   } else if (*node) {
-    buf_add_str(b, " on ");
-    text_clean(node, b);
+    buf_printf(b, " on %s", CLEAN(node));
   }
   if (strcmp(action, "create") == 0 || strcmp(action, "move") == 0) {
-    buf_printf(b, ", revision %lld", api_int(s, "revision"));
-    size_t i;
-    json_t *v;
-    json_array_foreach(json_object_get(s, "verdicts"), i, v) if (json_is_true(json_object_get(v, "chosen")) && *api_str(v, "reason")) {
-      buf_add_str(b, " (");
-      text_clean(api_str(v, "reason"), b);
-      buf_add_byte(b, ')');
+    buf_printf(b, ", revision %lld", json_int(s, "revision"));
+    json_each(v, json_object_get(s, "verdicts")) if (json_flag(v, "chosen") && *json_text(v, "reason")) {
+      buf_printf(b, " (%s)", CLEAN(json_text(v, "reason")));
     }
   }
-  if (*reason) {
-    buf_add_str(b, ": ");
-    text_clean(reason, b);
-  }
+  if (*reason)
+    buf_printf(b, ": %s", CLEAN(reason));
 }
 
 /* Prints the reason of each node for an instance that fits on none. */
 static void print_rejections(const json_t *verdicts) {
-  size_t i;
-  json_t *v;
-  json_array_foreach(verdicts, i, v) {
-    struct buf b = BUF_INIT((size_t)1 << 20);
-    text_clean(api_str(v, "node"), &b);
-    buf_add_str(&b, ": ");
-    text_clean(api_str(v, "reason"), &b);
-    printf("           %s\n", buf_str(&b));
-    buf_free(&b);
+  json_each(v, verdicts) {
+    printf("           %s: %s\n", CLEAN(json_text(v, "node")), CLEAN(json_text(v, "reason")));
   }
 }
 
-void plan_print_steps(const struct ctl *ctl, const json_t *plan) {
+void plan_print_steps(struct ctl *ctl, const json_t *plan) {
   const json_t *steps = json_object_get(plan, "steps");
   size_t i;
   json_t *s;
   if (!json_is_array(steps)) {
-    struct buf b = BUF_INIT((size_t)1 << 20);
-    text_clean(api_str(plan, "steps_missing"), &b);
-    printf("\nThe instances to create and stop are not known: %s\n", b.len ? buf_str(&b) : "the apiserver gave no reason");
-    buf_free(&b);
+    const char *why = CLEAN(json_text(plan, "steps_missing"));
+    printf("\nThe instances to create and stop are not known: %s\n", *why ? why : "the apiserver gave no reason");
     return;
   }
   if (!json_array_size(steps)) {
@@ -134,24 +101,20 @@ void plan_print_steps(const struct ctl *ctl, const json_t *plan) {
   printf("\nIn this order:\n");
   json_array_foreach(steps, i, s) {
     enum table_color color;
-    const char *sign = sign_of(api_str(s, "action"), &color);
+    const char *sign = sign_of(json_text(s, "action"), &color);
     struct buf b = BUF_INIT((size_t)1 << 20);
     step_text(s, &b);
     printf("%5zu. %s%s %s%s\n", i + 1, ctl->color ? table_color_code(color) : "", sign, buf_str(&b),
            ctl->color && color != TABLE_PLAIN ? "\033[0m" : "");
     buf_free(&b);
-    if (strcmp(api_str(s, "action"), "blocked") == 0)
+    if (strcmp(json_text(s, "action"), "blocked") == 0)
       print_rejections(json_object_get(s, "verdicts"));
   }
 }
 
 void plan_warn(const json_t *plan) {
-  size_t i;
-  json_t *one;
-  json_array_foreach(json_object_get(plan, "warnings"), i, one) {
-    char *text = text_cleaned(json_is_string(one) ? json_string_value(one) : "");
-    fprintf(stderr, "warning: %s\n", text ? text : "");
-    free(text);
+  json_each(one, json_object_get(plan, "warnings")) {
+    fprintf(stderr, "warning: %s\n", CLEAN(json_as_text(one)));
   }
 }
 
@@ -162,7 +125,7 @@ void plan_print_kept(const json_t *plan) {
   json_t *one;
   json_array_foreach(kept, i, one) {
     buf_add_str(&names, i ? ", " : "");
-    text_clean(json_is_string(one) ? json_string_value(one) : "", &names);
+    text_clean(json_as_text(one), &names);
   }
   if (names.len)
     printf("The cluster keeps its settings in %s: cluster.toml has no such section (an empty section clears them)\n", buf_str(&names));
@@ -170,18 +133,16 @@ void plan_print_kept(const json_t *plan) {
 }
 
 void plan_print_changes(struct ctl *ctl, const json_t *changes) {
-  size_t i;
-  json_t *c;
-  json_array_foreach(changes, i, c) print_change(ctl, c);
+  json_each(c, changes) print_change(ctl, c);
 }
 
 void plan_print(struct ctl *ctl, const json_t *plan) {
   size_t changes = json_array_size(json_object_get(plan, "deployed")), removed = json_array_size(json_object_get(plan, "removed"));
   plan_print_changes(ctl, json_object_get(plan, "changes"));
-  bool cluster = json_is_true(json_object_get(plan, "cluster_changed"));
+  bool cluster = json_flag(plan, "cluster_changed");
   if (cluster) {
     printf("~ cluster.toml\n");
-    print_diff(ctl, api_str(plan, "cluster_diff"));
+    print_diff(ctl, json_text(plan, "cluster_diff"));
   }
   plan_print_kept(plan);
   if (changes || removed)

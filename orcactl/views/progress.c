@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
@@ -15,9 +17,7 @@ void progress_free(struct progress *p) {
 }
 
 static void copy(char *to, size_t size, const char *from) {
-  char *clean = text_cleaned(from);
-  snprintf(to, size, "%s", clean ? clean : "");
-  free(clean);
+  snprintf(to, size, "%s", CLEAN(from));
 }
 
 static struct progress_line *line_of(struct progress *p, const char *service) {
@@ -26,9 +26,7 @@ static struct progress_line *line_of(struct progress *p, const char *service) {
       return &p->lines[i];
   if (p->count == PROGRESS_MAX)
     return NULL;
-  struct progress_line *lines = reallocarray(p->lines, p->count + 1, sizeof *lines);
-  if (!lines)
-    return NULL;
+  struct progress_line *lines = xreallocarray(p->lines, p->count + 1, sizeof *lines);
   p->lines = lines;
   lines[p->count] = (struct progress_line){0};
   copy(lines[p->count].service, sizeof lines[p->count].service, service);
@@ -71,21 +69,21 @@ static void draw(struct progress *p, const struct progress_line *changed, struct
 }
 
 static void on_progress(struct progress *p, const json_t *data, struct buf *out) {
-  struct progress_line *l = line_of(p, api_str(data, "service"));
+  struct progress_line *l = line_of(p, json_text(data, "service"));
   if (!l)
     return;
-  const char *why = api_str(data, "last_error");
-  copy(l->state, sizeof l->state, api_str(data, "state"));
-  copy(l->phase, sizeof l->phase, *why ? why : api_str(data, "phase"));
-  l->ready = api_int(data, "ready");
-  l->replicas = api_int(data, "replicas");
-  l->old_ready = api_int(data, "old_ready");
+  const char *why = json_text(data, "last_error");
+  copy(l->state, sizeof l->state, json_text(data, "state"));
+  copy(l->phase, sizeof l->phase, *why ? why : json_text(data, "phase"));
+  l->ready = json_int(data, "ready");
+  l->replicas = json_int(data, "replicas");
+  l->old_ready = json_int(data, "old_ready");
   draw(p, l, out);
 }
 
 long long progress_new_release(struct progress *p, const json_t *data) {
-  long long run = api_int(data, "release_run");
-  struct progress_line *l = run ? line_of(p, api_str(data, "service")) : NULL;
+  long long run = json_int(data, "release_run");
+  struct progress_line *l = run ? line_of(p, json_text(data, "service")) : NULL;
   if (!l || l->release == run)
     return 0;
   l->release = run;
@@ -94,30 +92,25 @@ long long progress_new_release(struct progress *p, const json_t *data) {
 }
 
 static void on_done(struct progress *p, const json_t *data, struct buf *out) {
-  size_t i;
-  json_t *s;
-  json_array_foreach(json_object_get(data, "services"), i, s) {
-    const char *state = api_str(s, "state");
+  json_each(s, json_object_get(data, "services")) {
+    const char *state = json_text(s, "state");
     if (!view_status_is_bad(state))
       continue;
     buf_add_str(out, p->color ? table_color_code(TABLE_RED) : "");
-    text_clean(api_str(s, "service"), out);
-    buf_add_str(out, ": ");
+    buf_printf(out, "%s: ", CLEAN(json_text(s, "service")));
     for (const char *c = state; *c; c++)
       if (*c >= 'a' && *c <= 'z')
         buf_add_byte(out, (uint8_t)*c);
       else
         buf_add_byte(out, ' ');
     buf_add_str(out, p->color ? "\033[0m" : "");
-    if (*api_str(s, "reason")) {
-      buf_add_str(out, ": ");
-      text_clean(api_str(s, "reason"), out);
-    }
+    if (*json_text(s, "reason"))
+      buf_printf(out, ": %s", CLEAN(json_text(s, "reason")));
     if (strcmp(state, "pending") == 0)
       buf_add_str(out, "; it is deployed and will start automatically");
     buf_add_byte(out, '\n');
-    const struct progress_line *l = line_of(p, api_str(s, "service"));
-    if (!(l && l->release && json_is_true(json_object_get(s, "release_failed")))) /* else it was printed while it ran */
+    const struct progress_line *l = line_of(p, json_text(s, "service"));
+    if (!(l && l->release && json_flag(s, "release_failed"))) /* else it was printed while it ran */
       view_add_output(out, json_object_get(s, "output"));
   }
 }

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/job_view.h"
@@ -38,18 +39,19 @@ bool view_status_is_bad(const char *s) {
 void view_join(const json_t *strings, struct buf *to) {
   size_t i;
   json_t *one;
-  json_array_foreach(strings, i, one) buf_printf(to, "%s%s", i ? "," : "", json_is_string(one) ? json_string_value(one) : "");
+  json_array_foreach(strings, i, one) buf_printf(to, "%s%s", i ? "," : "", json_as_text(one));
 }
 
-void view_age(const char *rfc3339, char out[16]) {
+char *view_age(const char *rfc3339, char out[16]) {
   int64_t at = text_time(rfc3339);
   if (at < 0)
     snprintf(out, 16, "-");
   else
     text_age((int64_t)time(NULL) - at, out);
+  return out;
 }
 
-void view_when(const char *rfc3339, char out[32]) {
+char *view_when(const char *rfc3339, char out[32]) {
   int64_t at = text_time(rfc3339), now = (int64_t)time(NULL);
   char age[16];
   if (at < 0) {
@@ -61,13 +63,13 @@ void view_when(const char *rfc3339, char out[32]) {
     text_age(now - at, age);
     snprintf(out, 32, "%s ago", age);
   }
+  return out;
 }
 
 void view_line(const char *name, const char *value) {
-  char *text = text_cleaned(value);
-  if (text && *text)
+  const char *text = CLEAN(value);
+  if (*text)
     printf("%-12s %s\n", name, text);
-  free(text);
 }
 
 void view_put(struct buf *line) {
@@ -77,14 +79,11 @@ void view_put(struct buf *line) {
 
 void view_say(FILE *to, const char *fmt, ...) {
   char text[2048];
-  struct buf line = BUF_INIT((size_t)1 << 16);
   va_list ap;
   va_start(ap, fmt);
   vsnprintf(text, sizeof text, fmt, ap);
   va_end(ap);
-  text_clean(text, &line);
-  fprintf(to, "%s\n", buf_str(&line));
-  buf_free(&line);
+  fprintf(to, "%s\n", CLEAN(text));
 }
 
 void view_colored(const struct ctl *ctl, struct buf *to, enum table_color color, const char *text) {
@@ -103,12 +102,8 @@ void view_after(struct buf *to, const char *before, const char *text) {
 }
 
 void view_add_output(struct buf *to, const json_t *lines) {
-  size_t i;
-  json_t *line;
-  json_array_foreach(lines, i, line) {
-    buf_add_str(to, "    | ");
-    text_clean(json_is_string(line) ? json_string_value(line) : "", to);
-    buf_add_byte(to, '\n');
+  json_each(line, lines) {
+    buf_printf(to, "    | %s\n", CLEAN(json_as_text(line)));
   }
 }
 
@@ -123,11 +118,35 @@ void view_spec(const json_t *spec) {
   free(text);
 }
 
-void view_print(const struct ctl *ctl, const struct table *t) {
+void view_table(const struct ctl *ctl, const struct table_form *form, const json_t *list, const char *empty) {
   struct buf out = BUF_INIT((size_t)64 << 20);
-  table_print(t, ctl->width, ctl->color, &out);
-  fputs(buf_str(&out), stdout);
+  struct table t = table_of(form, list, ctl->output == CTL_WIDE);
+  table_print(&t, ctl->width, ctl->color, &out);
+  fputs(empty && !t.count ? empty : buf_str(&out), stdout);
   buf_free(&out);
+  table_free(&t);
+}
+
+int view_list(struct ctl *ctl, const char *path, const char *key, const struct table_form *form, const char *empty) {
+  struct err err;
+  json_t *reply;
+  if (api_call(ctl, "GET", path, NULL, &reply, &err) < 0)
+    return ctl_fail(ctl, &err);
+  if (ctl->output == CTL_JSON)
+    ctl_print_json(ctl, reply);
+  else
+    view_table(ctl, form, json_object_get(reply, key), empty);
+  json_decref(reply);
+  return CTL_OK;
+}
+
+void view_add_table(const struct ctl *ctl, const struct table_form *form, const json_t *list, struct buf *to) {
+  struct table t = table_of(form, list, ctl->output == CTL_WIDE);
+  if (t.count) {
+    buf_add_byte(to, '\n');
+    table_print(&t, ctl->width, ctl->color, to);
+  }
+  table_free(&t);
 }
 
 /* Color codes have no width. */
@@ -176,162 +195,103 @@ void view_draw(struct buf *page) {
 
 /* ---- instances ---- */
 
-void view_instance_columns(struct table *t, bool wide) {
-  table_column(t, "INSTANCE", false);
-  table_column(t, "STATE", false);
-  table_column(t, "READY", false);
-  table_column(t, "RESTARTS", true);
-  table_column(t, "NODE", false);
-  table_column(t, "ADDRESS", false);
-  table_column(t, "REV", true);
-  table_column(t, "AGE", true);
-  if (wide) {
-    table_column(t, "CONTAINER", false);
-    table_column(t, "CPU", true);
-    table_column(t, "MEMORY", true);
-    table_column(t, "EXIT", true);
-  }
-  table_column(t, "REASON", false);
-  t->minor = "CONTAINER,EXIT,REV,CPU,MEMORY,AGE,ADDRESS,NODE";
-  t->whole = "STATE,NODE,ADDRESS,CONTAINER";
-  t->remark = "REASON";
-}
-
 static const char *dash(const char *s) {
   return *s ? s : "-";
 }
 
-void view_instance_row(struct table *t, const json_t *in, bool wide) {
-  char age[16], memory[16];
-  const char *state = api_str(in, "state");
+static void view_instance_row(struct table *t, const json_t *in) {
+  const char *state = json_text(in, "state");
   const json_t *exit_code = json_object_get(in, "exit_code");
-  view_age(*api_str(in, "started") ? api_str(in, "started") : api_str(in, "created"), age);
-  text_bytes((uint64_t)api_int(in, "memory"), memory);
-  bool ready = json_is_true(json_object_get(in, "ready"));
-  table_cell(t, TABLE_PLAIN, api_str(in, "id"));
+  bool ready = json_flag(in, "ready");
+  table_cell(t, TABLE_PLAIN, json_text(in, "id"));
   table_cell(t, view_status_color(state), state);
   table_cell(t, ready ? TABLE_GREEN : TABLE_PLAIN, ready ? "yes" : "no");
-  table_cellf(t, TABLE_PLAIN, "%lld", api_int(in, "restarts"));
-  table_cell(t, TABLE_PLAIN, dash(api_str(in, "node")));
-  table_cell(t, TABLE_PLAIN, dash(api_str(in, "address")));
-  table_cellf(t, TABLE_PLAIN, "%lld", api_int(in, "revision"));
-  table_cell(t, TABLE_PLAIN, age);
-  if (wide) {
-    table_cellf(t, TABLE_PLAIN, "%.12s", dash(api_str(in, "container_id")));
+  table_cellf(t, TABLE_PLAIN, "%lld", json_int(in, "restarts"));
+  table_cell(t, TABLE_PLAIN, dash(json_text(in, "node")));
+  table_cell(t, TABLE_PLAIN, dash(json_text(in, "address")));
+  table_cellf(t, TABLE_PLAIN, "%lld", json_int(in, "revision"));
+  table_cell(t, TABLE_PLAIN, AGE(*json_text(in, "started") ? json_text(in, "started") : json_text(in, "created")));
+  if (t->wide) {
+    table_cellf(t, TABLE_PLAIN, "%.12s", dash(json_text(in, "container_id")));
     table_cellf(t, TABLE_PLAIN, "%.3f", api_num(in, "cpu"));
-    table_cell(t, TABLE_PLAIN, memory);
+    table_cell(t, TABLE_PLAIN, BYTES(json_int(in, "memory")));
     if (json_is_integer(exit_code))
       table_cellf(t, TABLE_PLAIN, "%lld", (long long)json_integer_value(exit_code));
     else
       table_cell(t, TABLE_PLAIN, "-");
   }
-  table_cellf(t, TABLE_PLAIN, "%s%s%s", api_str(in, "reason"), *api_str(in, "reason") && *api_str(in, "progress") ? ": " : "",
-              api_str(in, "progress"));
+  table_cellf(t, TABLE_PLAIN, "%s%s%s", json_text(in, "reason"), *json_text(in, "reason") && *json_text(in, "progress") ? ": " : "",
+              json_text(in, "progress"));
 }
 
+const struct table_form view_instance_table = {
+    view_instance_row,
+    {"INSTANCE", "STATE", "READY", ">RESTARTS", "NODE", "ADDRESS", ">REV", ">AGE", "+CONTAINER", "+>CPU", "+>MEMORY", "+>EXIT", "REASON"},
+    .minor = "CONTAINER,EXIT,REV,CPU,MEMORY,AGE,ADDRESS,NODE",
+    .whole = "STATE,NODE,ADDRESS,CONTAINER",
+    .remark = "REASON"};
+
 void view_instances(const struct ctl *ctl, const json_t *instances) {
-  struct table t = {0};
-  size_t i;
-  json_t *one;
   if (!json_array_size(instances))
     return;
-  view_instance_columns(&t, ctl->output == CTL_WIDE);
-  json_array_foreach(instances, i, one) view_instance_row(&t, one, ctl->output == CTL_WIDE);
   putchar('\n');
-  view_print(ctl, &t);
-  table_free(&t);
+  view_table(ctl, &view_instance_table, instances, NULL);
 }
 
 /* ---- services ---- */
 
-void view_service_columns(struct table *t, bool wide) {
-  table_column(t, "SERVICE", false);
-  table_column(t, "STATUS", false);
-  table_column(t, "READY", true);
-  table_column(t, "IMAGE", false);
-  table_column(t, "DOMAIN", false);
-  table_column(t, "REV", true);
-  if (wide)
-    table_column(t, "NODES", false);
-  table_column(t, "CPU", true);
-  table_column(t, "MEMORY", true);
-  t->minor = "CPU,REV,MEMORY,NODES,IMAGE";
-  t->whole = "STATUS,DOMAIN";
-}
-
-void view_service_row(struct table *t, const json_t *s, bool wide) {
-  const char *status = api_str(s, "status");
-  char memory[16];
-  text_bytes((uint64_t)api_int(s, "memory"), memory);
-  table_cellf(t, TABLE_PLAIN, "%s/%s", api_str(s, "project"), api_str(s, "name"));
+static void view_service_row(struct table *t, const json_t *s) {
+  const char *status = json_text(s, "status");
+  table_cellf(t, TABLE_PLAIN, "%s/%s", json_text(s, "project"), json_text(s, "name"));
   table_cell(t, view_status_color(status), status);
-  table_cellf(t, TABLE_PLAIN, "%lld/%lld", api_int(s, "ready_replicas"), api_int(s, "replicas"));
-  table_cell(t, TABLE_PLAIN, dash(api_str(s, "image")));
-  table_cell(t, TABLE_PLAIN, dash(api_str(s, "domain")));
-  table_cellf(t, TABLE_PLAIN, "%lld", api_int(s, "revision"));
-  if (wide) {
+  table_cellf(t, TABLE_PLAIN, "%lld/%lld", json_int(s, "ready_replicas"), json_int(s, "replicas"));
+  table_cell(t, TABLE_PLAIN, dash(json_text(s, "image")));
+  table_cell(t, TABLE_PLAIN, dash(json_text(s, "domain")));
+  table_cellf(t, TABLE_PLAIN, "%lld", json_int(s, "revision"));
+  if (t->wide) {
     struct buf nodes = BUF_INIT((size_t)1 << 16);
     view_join(json_object_get(s, "nodes"), &nodes);
     table_cell(t, TABLE_PLAIN, dash(buf_str(&nodes)));
     buf_free(&nodes);
   }
   table_cellf(t, TABLE_PLAIN, "%.2f", api_num(s, "cpu"));
-  table_cell(t, TABLE_PLAIN, memory);
+  table_cell(t, TABLE_PLAIN, BYTES(json_int(s, "memory")));
 }
 
+const struct table_form view_service_table = {view_service_row,
+                                              {"SERVICE", "STATUS", ">READY", "IMAGE", "DOMAIN", ">REV", "+NODES", ">CPU", ">MEMORY"},
+                                              .minor = "CPU,REV,MEMORY,NODES,IMAGE",
+                                              .whole = "STATUS,DOMAIN"};
+
 static void headline(const struct ctl *ctl, const json_t *reply, struct buf *to) {
-  bool well = json_is_true(json_object_get(reply, "well")), notes = json_array_size(json_object_get(reply, "reasons")) != 0;
-  if (ctl->color)
-    buf_add_str(to, table_color_code(!well ? TABLE_RED : notes ? TABLE_YELLOW : TABLE_GREEN));
-  text_clean(api_str(reply, "summary"), to);
-  buf_printf(to, "%s\n", ctl->color ? "\033[0m" : "");
+  bool well = json_flag(reply, "well"), notes = json_array_size(json_object_get(reply, "reasons")) != 0;
+  view_colored(ctl, to, !well ? TABLE_RED : notes ? TABLE_YELLOW : TABLE_GREEN, json_text(reply, "summary"));
+  buf_add_byte(to, '\n');
 }
 
 void view_status(const struct ctl *ctl, const json_t *reply, struct buf *to) {
   const json_t *services = json_object_get(reply, "services");
-  size_t i;
-  json_t *s;
   headline(ctl, reply, to);
-  if (json_array_size(services)) {
-    buf_add_byte(to, '\n');
-    struct table t = {0};
-    view_service_columns(&t, ctl->output == CTL_WIDE);
-    json_array_foreach(services, i, s) view_service_row(&t, s, ctl->output == CTL_WIDE);
-    table_print(&t, ctl->width, ctl->color, to);
-    table_free(&t);
-  }
-  if (json_array_size(json_object_get(reply, "jobs"))) {
-    buf_add_byte(to, '\n');
-    struct table t = {0};
-    job_columns(&t);
-    json_array_foreach(json_object_get(reply, "jobs"), i, s) job_row(&t, s);
-    table_print(&t, ctl->width, ctl->color, to);
-    table_free(&t);
-  }
+  view_add_table(ctl, &view_service_table, services, to);
+  view_add_table(ctl, &job_table, json_object_get(reply, "jobs"), to);
   bool first = true;
-  json_array_foreach(services, i, s) {
-    if (!json_is_true(json_object_get(s, "secrets_newer")))
+  json_each(s, services) {
+    if (!json_flag(s, "secrets_newer"))
       continue;
     buf_add_str(to, first ? "\n" : "");
     first = false;
-    text_clean(api_str(s, "project"), to);
-    buf_add_byte(to, '/');
-    text_clean(api_str(s, "name"), to);
-    buf_add_str(to, ": secrets have changed since the instance started: `orcactl redeploy` applies them\n");
+    buf_printf(to, "%s/%s: secrets have changed since the instance started: `orcactl redeploy` applies them\n", CLEAN(json_text(s, "project")),
+               CLEAN(json_text(s, "name")));
   }
-  json_array_foreach(services, i, s) {
-    if (!*api_str(s, "last_error"))
+  json_each(s, services) {
+    if (!*json_text(s, "last_error"))
       continue;
     if (first)
       buf_add_byte(to, '\n');
     first = false;
-    text_clean(api_str(s, "project"), to);
-    buf_add_byte(to, '/');
-    text_clean(api_str(s, "name"), to);
-    buf_add_str(to, ": ");
-    if (strcmp(api_str(s, "status"), "rolled_back") == 0)
-      buf_printf(to, "rolled back to revision %lld: ", api_int(s, "revision"));
-    text_clean(api_str(s, "last_error"), to);
-    buf_add_byte(to, '\n');
+    buf_printf(to, "%s/%s: ", CLEAN(json_text(s, "project")), CLEAN(json_text(s, "name")));
+    if (strcmp(json_text(s, "status"), "rolled_back") == 0)
+      buf_printf(to, "rolled back to revision %lld: ", json_int(s, "revision"));
+    buf_printf(to, "%s\n", CLEAN(json_text(s, "last_error")));
   }
 }

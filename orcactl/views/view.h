@@ -11,8 +11,8 @@
 enum table_color view_status_color(const char *status);
 bool view_status_is_bad(const char *status);                                         /* needs attention */
 void view_join(const json_t *strings, struct buf *to);                               /* "n1,n2" */
-void view_age(const char *rfc3339, char out[16]);                                    /* "3h", "-" */
-void view_when(const char *rfc3339, char out[32]);                                   /* "in 12s", "3m ago", "" */
+char *view_age(const char *rfc3339, char out[16]);                                   /* "3h", "-" */
+char *view_when(const char *rfc3339, char out[32]);                                  /* "in 12s", "3m ago", "" */
 void view_line(const char *name, const char *value);                                 /* to stdout, if there is a value */
 void view_put(struct buf *line);                                                     /* prints to stdout with a newline; frees the buffer */
 void view_say(FILE *to, const char *fmt, ...) __attribute__((format(printf, 2, 3))); /* one line of cleaned text */
@@ -22,16 +22,22 @@ void view_after(struct buf *to, const char *before, const char *text);
 void view_add_output(struct buf *to, const json_t *lines);           /* output of a container, indented and cleaned */
 void view_spec(const json_t *spec);                                  /* to stdout */
 void view_explain_instance(struct ctl *ctl, const json_t *instance); /* cmd_explain.c; to stdout */
-void view_service_columns(struct table *t, bool wide);
-void view_service_row(struct table *t, const json_t *service, bool wide);
-void view_instance_columns(struct table *t, bool wide);
-void view_instance_row(struct table *t, const json_t *instance, bool wide);
+extern const struct table_form view_service_table;
+extern const struct table_form view_instance_table;
 void view_instances(const struct ctl *ctl, const json_t *instances); /* to stdout, as a table after an empty line; prints nothing for an empty list */
 /* The output of `orcactl status`: the health summary, the table, and problems. */
 void view_status(const struct ctl *ctl, const json_t *reply, struct buf *to);
-void view_print(const struct ctl *ctl, const struct table *t); /* to stdout */
+/* To stdout. empty: printed instead of a table without rows; NULL: its head is. */
+void view_table(const struct ctl *ctl, const struct table_form *form, const json_t *list, const char *empty);
+/* A whole list command: requests the path, and prints the response as JSON or its member `key` as a table. Returns the exit code. */
+int view_list(struct ctl *ctl, const char *path, const char *key, const struct table_form *form, const char *empty);
+void view_add_table(const struct ctl *ctl, const struct table_form *form, const json_t *list,
+                    struct buf *to); /* after an empty line, if it has rows */
 /* Replaces the previous page on a terminal, cut to its rows. */
 void view_draw(struct buf *page);
 void view_fit(const char *page, unsigned rows, unsigned columns, struct buf *to); /* the visible part of the page; 0: unknown size, all of it */
+/* Valid to the end of the block. */
+#define AGE(rfc3339) view_age(rfc3339, (char[16]){0})
+#define WHEN(rfc3339) view_when(rfc3339, (char[32]){0})
 
 #endif

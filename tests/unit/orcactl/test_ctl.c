@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/http/http.h"
+#include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/core/ctl.h"
 #include "orcactl/infra/infra.h"
@@ -225,10 +226,10 @@ static void test_only_named_services(void **state) {
   json_t *details = json_pack("[{s:s,s:s},{s:s},{s:s},{s:s}]", "path", "services[0].port", "message", "m", "path", "services[9].x", "path",
                               "services[0]", "path", "cluster.name");
   infra_name_faults(NULL, &set, details, NULL);
-  assert_string_equal(api_str(json_array_get(details, 0), "path"), "shop/db: port");
-  assert_string_equal(api_str(json_array_get(details, 1), "path"), "services[9].x");
-  assert_string_equal(api_str(json_array_get(details, 2), "path"), "shop/db");
-  assert_string_equal(api_str(json_array_get(details, 3), "path"), "cluster.name");
+  assert_string_equal(json_text(json_array_get(details, 0), "path"), "shop/db: port");
+  assert_string_equal(json_text(json_array_get(details, 1), "path"), "services[9].x");
+  assert_string_equal(json_text(json_array_get(details, 2), "path"), "shop/db");
+  assert_string_equal(json_text(json_array_get(details, 3), "path"), "cluster.name");
   json_decref(details);
   spec_set_free(&set);
   spec_faults_free(&faults);

@@ -86,7 +86,7 @@ static void start(struct screen *s, unsigned rows, unsigned columns) {
 
 static const char *drawn(struct screen *s) {
   size_t used = 0;
-  assert_int_equal(tui_draw(&s->tui, &s->grid), 0);
+  tui_draw(&s->tui, &s->grid);
   for (unsigned row = 0; row < s->grid.rows; row++) {
     for (unsigned c = 0; c < s->grid.columns; c++) {
       const char *cell = s->grid.cells[(size_t)row * s->grid.columns + c].text;
@@ -329,7 +329,7 @@ static void test_verbs_run_in_this_context(void **state) {
 static void test_cells(void **state) {
   (void)state;
   struct grid g = {0};
-  assert_int_equal(grid_resize(&g, 1, 6), 0);
+  grid_resize(&g, 1, 6);
   assert_int_equal(grid_put(&g, 0, 0, (struct grid_style){0}, "a\xcc\x81\033[31m\xe6\x97\xa5\033[0mbcd"), 6);
   assert_string_equal(g.cells[0].text, "a\xcc\x81"); /* with its accent */
   assert_string_equal(g.cells[1].text, "\xe6\x97\xa5");

@@ -1,0 +1,152 @@
+/* Verbs that change services, with one request for each: start, stop, restart, redeploy, promote, rollback, scale, rm, pause, resume. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/json.h"
+#include "common/spec/spec.h"
+#include "orcactl/core/api.h"
+#include "orcactl/terminal/text.h"
+
+static void print_result(const json_t *reply, const char *said) {
+  const char *note = CLEAN(json_text(reply, "note"));
+  bool changed = !json_is_false(json_object_get(reply, "changed"));
+  printf("%s: %s%s%s\n", CLEAN(json_text(reply, "service")), changed ? said : "unchanged", *note ? "; " : "", note);
+}
+
+/* Sends METHOD /services/NAME/TAIL?QUERY for each of the first `names` arguments and prints "shop/api: SAID", or that nothing has changed. */
+static int change(struct ctl *ctl, int names, const char *method, const char *tail, const char *query, const json_t *body, const char *said) {
+  int worst = CTL_OK;
+  json_t *all = json_array();
+  for (int i = 0; i < names; i++) {
+    char path[512];
+    struct err err;
+    json_t *reply = NULL;
+    if (api_service_path(ctl->argv[i], tail, query, path, &err) < 0 || api_call(ctl, method, path, body, &reply, &err) < 0) {
+      worst = ctl_fail(ctl, &err);
+      if (worst == CTL_UNREACHABLE)
+        break;
+      continue;
+    }
+    if (ctl->output == CTL_JSON)
+      json_array_append(all, reply);
+    else
+      print_result(reply, said);
+    json_decref(reply);
+  }
+  if (ctl->output == CTL_JSON)
+    ctl_print_json(ctl, json_array_size(all) == 1 ? json_array_get(all, 0) : all);
+  json_decref(all);
+  return worst;
+}
+
+int cmd_start(struct ctl *ctl) {
+  return change(ctl, ctl->argc, "POST", "/start", "", NULL, "runs again");
+}
+
+static void print_stopped(struct ctl *ctl, const json_t *reply) {
+  json_each(one, json_object_get(reply, "stopped")) ctl_say(ctl, "%s: stopped; its spec is kept\n", CLEAN(json_as_text(one)));
+}
+
+/* Stops all services and jobs of a project; NULL: of the cluster. */
+static int stop_all(struct ctl *ctl, const char *project) {
+  char question[200], path[200] = "/api/v1/stop";
+  if (project && !spec_name_valid(project))
+    return ctl_usage(ctl, "--project %s: not the name of a project", project);
+  snprintf(question, sizeof question, project ? "Stop every service of project %s?" : "Stop every service of the cluster?", project);
+  int rc = ctl_confirm(ctl, question);
+  if (rc != CTL_OK)
+    return rc;
+  if (project)
+    snprintf(path, sizeof path, "/api/v1/projects/%s", project);
+  return api_show(ctl, project ? "DELETE" : "POST", path, NULL, print_stopped);
+}
+
+int cmd_stop(struct ctl *ctl) {
+  if (ctl_flag(ctl, "all"))
+    return ctl->argc ? ctl_usage(ctl, "--all or names, not both") : stop_all(ctl, ctl_value(ctl, "project"));
+  if (!ctl->argc)
+    return ctl_usage(ctl, "`stop` needs NAME... or --all");
+  return change(ctl, ctl->argc, "POST", "/stop", "", NULL, "stopped; its spec is kept, `orcactl start` starts it again");
+}
+
+int cmd_restart(struct ctl *ctl) {
+  return change(ctl, ctl->argc, "POST", "/restart", "", NULL, "replacing all instances; `orcactl status --watch` shows the progress");
+}
+
+int cmd_redeploy(struct ctl *ctl) {
+  return change(ctl, ctl->argc, "POST", "/redeploy", "", NULL,
+                "pulling the image and replacing all instances; `orcactl status --watch` shows the progress");
+}
+
+int cmd_promote(struct ctl *ctl) {
+  return change(ctl, ctl->argc, "POST", "/promote", ctl_flag(ctl, "full") ? "full=true" : "", NULL,
+                "the canary gets its next weight, or replaces the old revision; `orcactl status --watch` shows the progress");
+}
+
+int cmd_rollback(struct ctl *ctl) {
+  const char *to = ctl->argc > 1 ? ctl->argv[1] : ctl_value(ctl, "to");
+  char query[40] = "";
+  if (to && (!*to || strspn(to, "0123456789") != strlen(to) || strlen(to) > 18))
+    return ctl_usage(ctl, "%s: want the number of a revision, as `orcactl history` lists them", to);
+  if (to)
+    snprintf(query, sizeof query, "to=%s", to);
+  return change(ctl, 1, "POST", "/rollback", query, NULL, "rolling back; `orcactl status --watch` shows the progress");
+}
+
+#define REPLICAS_MAX 10000
+
+int cmd_scale(struct ctl *ctl) {
+  char *end, said[64], *equals = strchr(ctl->argv[0], '=');
+  const char *number = ctl->argc > 1 ? ctl->argv[1] : equals ? equals + 1 : ctl_value(ctl, "replicas");
+  if (!number)
+    return ctl_usage(ctl, "`scale` needs NAME N");
+  if (ctl->argc == 1 && equals) /* web=3, as in docker compose */
+    *equals = 0;
+  long n = strtol(number, &end, 10);
+  if (number[0] < '0' || number[0] > '9' || *end || n > REPLICAS_MAX)
+    return ctl_usage(ctl, "%s: want a number of instances from 0 to %d", number, REPLICAS_MAX);
+  json_t *body = json_pack("{s:I}", "replicas", (json_int_t)n);
+  snprintf(said, sizeof said, "scaled to %ld", n);
+  int rc = change(ctl, 1, "POST", "/scale", "", body, said);
+  json_decref(body);
+  return rc;
+}
+
+int cmd_rm(struct ctl *ctl) {
+  ctl->yes = ctl->yes || ctl_flag(ctl, "force");
+  if (!ctl_flag(ctl, "purge"))
+    return change(ctl, ctl->argc, "DELETE", "", "", NULL, "stopped; its spec is kept (`orcactl rm --purge` deletes it)");
+  int rc = ctl_confirm_arguments(ctl, "Forget", ", with spec and revisions?");
+  return rc == CTL_OK ? change(ctl, ctl->argc, "DELETE", "", "purge=true", NULL, "removed") : rc;
+}
+
+static int pause_or_resume(struct ctl *ctl, const char *tail, const char *list, const char *said) {
+  const char *query = ctl_flag(ctl, "dependents") ? "dependents=true" : "";
+  int worst = CTL_OK;
+  for (int n = 0; n < ctl->argc; n++) {
+    char path[512];
+    struct err err;
+    json_t *reply = NULL;
+    if (api_service_path(ctl->argv[n], tail, query, path, &err) < 0 || api_call(ctl, "POST", path, NULL, &reply, &err) < 0) {
+      worst = ctl_fail(ctl, &err);
+      continue;
+    }
+    if (ctl->output == CTL_JSON)
+      ctl_print_json(ctl, reply);
+    else
+      json_each(one, json_object_get(reply, list)) {
+        printf("%s: %s\n", CLEAN(json_as_text(one)), said);
+      }
+    json_decref(reply);
+  }
+  return worst;
+}
+
+int cmd_pause(struct ctl *ctl) {
+  return pause_or_resume(ctl, "/pause", "paused", "paused; `orcactl resume` starts it again");
+}
+
+int cmd_resume(struct ctl *ctl) {
+  return pause_or_resume(ctl, "/resume", "resumed", "runs again");
+}
