@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/list.h"
 
 #define MAX_SIGNALS 8
 #define EVENTS_PER_ROUND 64
@@ -180,11 +181,7 @@ void loop_io_remove(struct loop *loop, struct loop_io *io) {
 /* ---- hooks ---- */
 
 void loop_hook_add(struct loop *loop, struct loop_hook *hook) {
-  hook->prev = NULL;
-  hook->next = loop->hooks;
-  if (hook->next)
-    hook->next->prev = hook;
-  loop->hooks = hook;
+  DLIST_PUSH(loop->hooks, hook);
 }
 
 void loop_hook_remove(struct loop *loop, struct loop_hook *hook) {
@@ -312,11 +309,7 @@ int loop_signal(struct loop *loop, int signo, void (*cb)(void *arg, int signo), 
 /* ---- the loop ---- */
 
 struct loop *loop_new(const struct loop_clock *clock, struct err *err) {
-  struct loop *loop = calloc(1, sizeof *loop);
-  if (!loop) {
-    err_set(err, ERR_MEMORY, "no memory for an event loop");
-    return NULL;
-  }
+  struct loop *loop = xcalloc(1, sizeof *loop);
   loop->clock = clock ? *clock : (struct loop_clock){real_mono, real_wall, NULL, NULL};
   loop->signal_fd = -1;
   pthread_mutex_init(&loop->post_lock, NULL);

@@ -173,9 +173,9 @@ int agent_open(struct agent *a, struct daemon *d, struct err *err) {
   agent_node_status_init(a);
   secret_files_open(&a->secret_files, config->run_dir, a->core.cluster8, a->core.node);
   if (!(a->files = files_open(config->state_dir, err)) || !(a->verdicts = verdicts_open(a, err)) || !(a->bus = daemon_bus(d, err)) ||
-      !(a->http = http_client_new(a->loop, err)) || !(a->keeper = keeper_open(a, err)) ||
-      !(a->exec_marks = exec_marks_open(files_dir(a->files), err)))
+      !(a->keeper = keeper_open(a, err)) || !(a->exec_marks = exec_marks_open(files_dir(a->files), err)))
     return -1;
+  a->http = http_client_new(a->loop);
   a->docker = docker_new(a->loop, a->http, config->docker);
   a->usage = usage_open(a);
   a->packages = packages_open(a);

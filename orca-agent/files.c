@@ -17,13 +17,14 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/daemon/daemon.h"
 #include "common/file.h"
 
 #define MAX_FILES 10000u
 
 struct files {
   char dir[PATH_MAX / 2];
-  int lock_fd;
+  int lock_fd; /* two agents with one state folder would act as the same node */
 };
 
 static int make_dir(const char *path, mode_t mode, struct err *err) {
@@ -41,27 +42,6 @@ static int path_join(char out[PATH_MAX], struct err *err, const char *fmt, ...) 
   return n < 0 || n >= PATH_MAX ? err_set(err, ERR_TOO_LARGE, "a path is too long") : 0;
 }
 
-/* Two agents with one state folder would act as the same node: the second one fails and names the first one's process. */
-static int take_lock(struct files *f, struct err *err) {
-  char path[PATH_MAX], pid[32] = "";
-  if (path_join(path, err, "%s/lock", f->dir) < 0)
-    return -1;
-  f->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-  if (f->lock_fd < 0)
-    return err_errno(err, errno, "open %s", path);
-  if (flock(f->lock_fd, LOCK_EX | LOCK_NB) < 0) {
-    int why = errno;
-    ssize_t n = read(f->lock_fd, pid, sizeof pid - 1);
-    return why == EWOULDBLOCK ? err_set(err, ERR_CONFLICT, "%s is in use by another orca-agent, process %.*s", f->dir,
-                                        n > 0 ? (int)strcspn(pid, " \n") : 1, n > 0 ? pid : "?")
-                              : err_errno(err, why, "lock %s", path);
-  }
-  int len = snprintf(pid, sizeof pid, "%-10d\n", (int)getpid());
-  if (write(f->lock_fd, pid, (size_t)len) != len && errno != ENOSPC) /* the process id is only informative: start on a full disk as well */
-    return err_errno(err, errno, "write %s", path);
-  return 0;
-}
-
 struct files *files_open(const char *state_dir, struct err *err) {
   struct files *f = xcalloc(1, sizeof *f);
   char real[PATH_MAX], path[PATH_MAX];
@@ -74,7 +54,7 @@ struct files *files_open(const char *state_dir, struct err *err) {
   f->lock_fd = -1;
   if (snprintf(f->dir, sizeof f->dir, "%s/agent", real) >= (int)sizeof f->dir || make_dir(f->dir, 0711, err) < 0 ||
       path_join(path, err, "%s/content", f->dir) < 0 || make_dir(path, 0700, err) < 0 || path_join(path, err, "%s/mounts", f->dir) < 0 ||
-      make_dir(path, 0711, err) < 0 || take_lock(f, err) < 0) {
+      make_dir(path, 0711, err) < 0 || path_join(path, err, "%s/lock", f->dir) < 0 || (f->lock_fd = daemon_lock(path, f->dir, "agent", err)) < 0) {
     files_close(f);
     return NULL;
   }

@@ -33,7 +33,10 @@ static int open_workers(struct api *api, struct err *err) {
   previews_open(api);
   scaler_open(api);
   recorder_open(api);
-  return acme_open(api, err) < 0 ? -1 : triggers_open(api, err);
+  if (acme_open(api, err) < 0)
+    return -1;
+  triggers_open(api);
+  return 0;
 }
 
 static int run(struct daemon *d) {

@@ -9,6 +9,8 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
+
 #define ANSWER_MAX 1024
 #define SERVICE_MAX 100 /* so that lengths take one byte */
 
@@ -198,11 +200,7 @@ static int make_session(struct grpc_health *h, const char *authority) {
 
 struct grpc_health *grpc_health_start(struct loop *loop, const struct sockaddr *to, socklen_t len, const char *authority, const char *service,
                                       grpc_health_done *done, void *arg, struct err *err) {
-  struct grpc_health *h = calloc(1, sizeof *h);
-  if (!h) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
+  struct grpc_health *h = xcalloc(1, sizeof *h);
   if (strlen(service) > SERVICE_MAX) {
     free(h);
     err_set(err, ERR_INVALID, "the service's name is too long");

@@ -3,7 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/list.h"
 #include "common/log.h"
 #include "orca-keeper/probe_attempt.h"
 
@@ -66,9 +68,7 @@ static struct item **bucket_slot(struct keeper *k, const char *instance) {
 
 static void grow(struct keeper *k) {
   size_t count = k->bucket_count * 2;
-  struct item **buckets = calloc(count, sizeof(struct item *));
-  if (!buckets)
-    return; /* the table still works, with longer chains */
+  struct item **buckets = xcalloc(count, sizeof(struct item *));
   free(k->buckets);
   k->buckets = buckets;
   k->bucket_count = count;
@@ -106,13 +106,7 @@ static void start_attempt(struct keeper *k, struct probe_slot *p) {
   const Keeper__Target *wire = p->item->wire;
   const struct probe_attempt_params what = {p->probe, wire->instance, wire->container_id, PB_STR(wire->address), p->timeout};
   p->attempt = probe_attempt_start(&tools, &what, on_result, p);
-  if (p->attempt) {
-    k->running_attempts++;
-    return;
-  }
-  log_error("no memory for a probe", "instance", wire->instance);
-  struct keeper_target_step step = keeper_target_result(&p->item->target, p->kind, false, "the keeper has no memory for it", loop_now(k->loop));
-  apply_step(p->item, &step);
+  k->running_attempts++;
 }
 
 static void run_queue(struct keeper *k) {
@@ -190,14 +184,9 @@ static void item_free(struct item *item) {
   struct keeper *k = item->keeper;
   cancel_attempts(item);
   loop_timer_cancel(k->loop, &item->timer);
-  if (item->prev)
-    item->prev->next = item->next;
-  else
-    k->first = item->next;
-  if (item->next)
-    item->next->prev = item->prev;
+  DLIST_REMOVE(k->first, item);
   k->count--;
-  keeper__target__free_unpacked(item->wire, NULL);
+  pb_free(item->wire);
   free(item);
 }
 
@@ -273,25 +262,16 @@ int keeper_set_target(struct keeper *k, const Keeper__Target *target, struct err
   if (!item && k->count >= KEEPER_MAX_TARGETS)
     return err_set(err, ERR_BUSY, "%.120s: more than %u targets", target->instance, KEEPER_MAX_TARGETS);
   Keeper__Target *wire = (Keeper__Target *)pb_clone(&target->base);
-  if (!wire)
-    return err_set(err, ERR_MEMORY, "no memory for a target");
   if (item) {
     cancel_attempts(item);
     loop_timer_cancel(k->loop, &item->timer);
-    keeper__target__free_unpacked(item->wire, NULL);
+    pb_free(item->wire);
   } else {
-    item = calloc(1, sizeof *item);
-    if (!item) {
-      keeper__target__free_unpacked(wire, NULL);
-      return err_set(err, ERR_MEMORY, "no memory for a target");
-    }
+    item = xcalloc(1, sizeof *item);
     item->keeper = k;
     item->timer = (struct loop_timer){.cb = on_timer, .arg = item};
     *at = item;
-    item->next = k->first;
-    if (k->first)
-      k->first->prev = item;
-    k->first = item;
+    DLIST_PUSH(k->first, item);
     k->count++;
   }
   item->wire = wire;
@@ -357,25 +337,10 @@ void keeper_reports_lost(struct keeper *k) {
 
 /* ---- */
 
-struct keeper *keeper_new(struct loop *loop, const struct keeper_config *config, struct err *err) {
-  struct keeper *k = calloc(1, sizeof *k);
-  if (k) {
-    k->loop = loop;
-    k->config = *config;
-    k->queue_end = &k->queue;
-    k->bucket_count = 64;
-    k->buckets = calloc(k->bucket_count, sizeof(struct item *));
-  }
-  if (!k || !k->buckets) {
-    free(k);
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
-  k->http = http_client_new(loop, err);
-  if (!k->http) {
-    keeper_free(k);
-    return NULL;
-  }
+struct keeper *keeper_new(struct loop *loop, const struct keeper_config *config) {
+  struct keeper *k = xmalloc(sizeof *k);
+  *k = (struct keeper){.loop = loop, .config = *config, .http = http_client_new(loop), .queue_end = &k->queue, .bucket_count = 64};
+  k->buckets = xcalloc(k->bucket_count, sizeof(struct item *));
   return k;
 }
 

@@ -22,7 +22,7 @@ struct keeper_config {
   void (*reports_pending)(void *arg); /* called when keeper_take_reports() has something to return */
   void *arg;
 };
-struct keeper *keeper_new(struct loop *loop, const struct keeper_config *config, struct err *err);
+struct keeper *keeper_new(struct loop *loop, const struct keeper_config *config);
 void keeper_free(struct keeper *k);
 void keeper_set_agent(struct keeper *k, struct bus_conn *agent); /* for exec probes; borrowed */
 

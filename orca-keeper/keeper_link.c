@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "orca-keeper/keeper.h"
@@ -48,20 +49,13 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   struct keeper_link *r = arg;
   struct err err;
   Keeper__Item *item = (Keeper__Item *)pb_unpack(&keeper__item__descriptor, body, len, &err);
-  if (!item) {
+  if (!item)
     log_warn("an item of the agent is not understood", "error", err.msg);
-    return;
-  }
-  switch (item->body_case) {
-  case KEEPER__ITEM__BODY_TARGETS:
+  else if (item->body_case == KEEPER__ITEM__BODY_TARGETS)
     apply_targets(r, item->targets);
-    break;
-  case KEEPER__ITEM__BODY__NOT_SET:
-  case _KEEPER__ITEM__BODY__CASE_IS_INT_SIZE:
+  else
     log_warn("an item of the agent says nothing this version knows");
-    break;
-  }
-  keeper__item__free_unpacked(item, NULL);
+  pb_free(item);
 }
 
 static void hello_failed(void *arg, const struct err *why) {
@@ -88,8 +82,6 @@ static void send_hello(struct keeper_link *r) {
   call.body_case = KEEPER__CALL__BODY_HELLO;
   call.hello = &hello;
   r->hello = bus_call(r->conn, &call.base, 0, &ops, r);
-  if (!r->hello)
-    retry_later(r);
 }
 
 /* ---- verdicts out ---- */
@@ -139,10 +131,6 @@ static void send_reports(struct keeper_link *r) {
   call.body_case = KEEPER__CALL__BODY_VERDICTS;
   call.verdicts = &message;
   r->report_call = bus_call(r->conn, &call.base, CALL_TIMEOUT_NS, &ops, r);
-  if (!r->report_call) {
-    keeper_reports_lost(r->keeper);
-    retry_later(r);
-  }
 }
 
 static void on_reports_pending(void *arg) {
@@ -185,18 +173,14 @@ static void on_down(void *arg, struct bus_conn *conn, const struct err *why) {
 
 struct keeper_link *keeper_link_new(struct loop *loop, struct bus *bus, const struct bus_address *agent, struct err *err) {
   static const struct bus_conn_ops ops = {.up = on_up, .down = on_down};
-  struct keeper_link *r = calloc(1, sizeof *r);
-  if (!r) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
+  struct keeper_link *r = xcalloc(1, sizeof *r);
   r->loop = loop;
   r->retry_timer = (struct loop_timer){.cb = on_retry, .arg = r};
   r->hook = (struct loop_hook){.cb = on_round_end, .arg = r};
   loop_hook_add(loop, &r->hook);
   const struct keeper_config config = {on_reports_pending, r};
-  r->keeper = keeper_new(loop, &config, err);
-  r->conn = r->keeper ? bus_connect(bus, agent, 1, &ops, r, err) : NULL;
+  r->keeper = keeper_new(loop, &config);
+  r->conn = bus_connect(bus, agent, 1, &ops, r, err);
   if (!r->conn) {
     keeper_link_free(r);
     return NULL;

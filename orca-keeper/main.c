@@ -7,18 +7,17 @@
 
 #include "common/bus/bus.h"
 #include "common/daemon/daemon.h"
+#include "common/file.h"
 #include "orca-keeper/keeper_link.h"
 
 static int read_public_key(const char *dir, const char *name, char out[BUS_KEY_LEN + 1], struct err *err) {
   char path[4096];
   if (snprintf(path, sizeof path, "%s/%s.pub", dir, name) >= (int)sizeof path)
     return err_set(err, ERR_INVALID, "key_dir is too long");
-  int fd = open(path, O_RDONLY | O_CLOEXEC);
-  if (fd < 0)
+  char text[BUS_KEY_LEN + 2];
+  ssize_t n = file_read_start(path, text, sizeof text);
+  if (n < 0)
     return err_errno(err, errno, "%s", path);
-  char text[BUS_KEY_LEN + 2] = "";
-  ssize_t n = read(fd, text, sizeof text - 1);
-  close(fd);
   if (n < BUS_KEY_LEN || (text[BUS_KEY_LEN] && text[BUS_KEY_LEN] != '\n'))
     return err_set(err, ERR_INVALID, "%s: not a key of %d characters", path, BUS_KEY_LEN);
   memcpy(out, text, BUS_KEY_LEN);

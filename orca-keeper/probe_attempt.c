@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/err.h"
 #include "common/daemon/daemon.h"
@@ -35,7 +36,6 @@ struct probe_attempt {
   struct bus_call *call;
   struct loop_timer timer; /* the timeout of a TCP attempt, or the delivery of an immediate result */
   bool immediate, immediate_success;
-  bool broken; /* no memory for the timer: the attempt did not start */
   char immediate_reason[REASON];
 };
 
@@ -277,8 +277,7 @@ static void exec_done(void *arg, const uint8_t *body, size_t len) {
     else
       snprintf(reason, sizeof reason, "exec %.60s: exit %d%s%.120s", t->subject, PB_GET(result, exit_code, -1), *output ? ": " : "", output);
   }
-  if (reply)
-    keeper__reply__free_unpacked(reply, NULL);
+  pb_free(reply);
   finish(t, success, reason);
 }
 
@@ -303,17 +302,13 @@ static void start_exec(struct probe_attempt *t, const struct probe_attempt_param
   PB_SET(&exec, timeout_ms, (uint32_t)(params->timeout / NS_PER_MS));
   snprintf(t->subject, sizeof t->subject, "%.120s", params->probe->exec[0]);
   t->call = bus_call(t->context.agent, &call.base, params->timeout + EXEC_GRACE_NS, &ops, t);
-  if (!t->call)
-    finish_in_loop(t, false, "exec: no memory");
 }
 
 /* ---- */
 
 struct probe_attempt *probe_attempt_start(const struct probe_attempt_context *context, const struct probe_attempt_params *params,
                                           probe_attempt_done *done, void *arg) {
-  struct probe_attempt *t = calloc(1, sizeof *t);
-  if (!t)
-    return NULL;
+  struct probe_attempt *t = xcalloc(1, sizeof *t);
   t->context = *context;
   t->done = done;
   t->arg = arg;
@@ -330,18 +325,13 @@ struct probe_attempt *probe_attempt_start(const struct probe_attempt_context *co
     start_http(t, params, port);
   else
     finish_in_loop(t, false, "the probe asks for nothing");
-  if (t->broken) {
-    probe_attempt_cancel(t);
-    return NULL;
-  }
   return t;
 }
 
 void probe_attempt_cancel(struct probe_attempt *t) {
   if (!t)
     return;
-  if (t->request)
-    http_cancel(t->request);
+  http_cancel(t->request);
   if (t->call)
     bus_call_cancel(t->call);
   attempt_free(t);

@@ -31,7 +31,7 @@ struct probe_attempt_params { /* borrowed until probe_attempt_start() returns */
 /* reason: "" on success; borrowed. The attempt has already been freed. */
 typedef void probe_attempt_done(void *arg, bool success, const char *reason);
 
-/* Never calls done before it returns. Returns NULL when memory runs out. */
+/* Never calls done before it returns. */
 struct probe_attempt *probe_attempt_start(const struct probe_attempt_context *context, const struct probe_attempt_params *params,
                                           probe_attempt_done *done, void *arg);
 void probe_attempt_cancel(struct probe_attempt *t); /* frees the attempt without calling done; accepts NULL */

@@ -9,17 +9,7 @@
 #define SPREAD_NS INT64_C(500000000)
 
 const char *keeper_probe_name(enum keeper_probe_kind kind) {
-  switch (kind) {
-  case KEEPER_STARTUP:
-    return "startup";
-  case KEEPER_READINESS:
-    return "readiness";
-  case KEEPER_LIVENESS:
-    return "liveness";
-  case KEEPER_PROBE_KINDS:
-    break;
-  }
-  return "probe";
+  return kind == KEEPER_STARTUP ? "startup" : kind == KEEPER_READINESS ? "readiness" : "liveness";
 }
 
 static void activate(struct keeper_target *t, enum keeper_probe_kind kind, int64_t now) {

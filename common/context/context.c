@@ -15,25 +15,19 @@
 
 #include "common/buf.h"
 #include "common/context/ignore.h"
+#include "common/file.h"
 
 #define IGNORE_FILE ".dockerignore"
 #define IGNORE_MAX ((size_t)1 << 20)
 #define LIST_MAX ((size_t)256 << 20) /* names of all files */
 
-extern char **environ;
-
 static int read_ignore(const char *folder, struct ignore *ignore, struct err *err) {
   char path[PATH_MAX];
   struct buf text = BUF_INIT(IGNORE_MAX);
   snprintf(path, sizeof path, "%.3900s/" IGNORE_FILE, folder);
-  int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-  if (fd < 0)
-    return errno == ENOENT ? 0 : err_errno(err, errno, "%s", path);
-  ssize_t n;
-  while ((n = buf_read(&text, fd, (size_t)64 << 10)) > 0)
-    ;
-  close(fd);
-  int rc = n < 0 ? err_errno(err, errno, "%s", path) : ignore_read(ignore, buf_str(&text), text.len) < 0 ? err_set(err, ERR_MEMORY, "no memory") : 0;
+  int rc = file_read(path, FILE_NO_LINK, &text, err) < 0 && err->sys_errno != ENOENT ? -1 : 0;
+  if (rc == 0)
+    ignore_read(ignore, buf_str(&text), text.len);
   buf_free(&text);
   return rc;
 }
@@ -75,14 +69,9 @@ static int start_tar(const char *folder, const struct buf *names, int out, pid_t
   const char *const argv[] = {
       "tar",       "--create",  "--file=-",        where, "--null", "--verbatim-files-from", "--no-recursion", "--files-from=-",
       "--owner=0", "--group=0", "--numeric-owner", NULL};
-  int list = memfd_create("context", MFD_CLOEXEC), rc = 0;
-  for (size_t done = 0; list >= 0 && rc == 0 && done < names->len;) {
-    ssize_t n = write(list, names->data + done, names->len - done);
-    rc = n < 0 ? errno : 0;
-    done += n > 0 ? (size_t)n : 0;
-  }
-  if (list < 0 || rc || lseek(list, 0, SEEK_SET) < 0) {
-    err_errno(err, rc ? rc : errno, "the list of files");
+  int list = memfd_create("context", MFD_CLOEXEC);
+  if (list < 0 || file_write_all(list, names->data, names->len) < 0 || lseek(list, 0, SEEK_SET) < 0) {
+    err_errno(err, errno, "the list of files");
     if (list >= 0)
       close(list);
     return -1;
@@ -91,7 +80,7 @@ static int start_tar(const char *folder, const struct buf *names, int out, pid_t
   posix_spawn_file_actions_init(&actions);
   posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
   posix_spawn_file_actions_adddup2(&actions, list, STDIN_FILENO);
-  rc = posix_spawnp(pid, "tar", &actions, NULL, (char *const *)(uintptr_t)argv, environ);
+  int rc = posix_spawnp(pid, "tar", &actions, NULL, (char *const *)(uintptr_t)argv, environ);
   posix_spawn_file_actions_destroy(&actions);
   close(list);
   return rc ? err_errno(err, rc, "tar") : 0;
@@ -105,15 +94,9 @@ static int wait_for(pid_t pid) {
   return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
-static int remove_one(const char *path, const struct stat *info, int type, struct FTW *where) {
-  (void)info, (void)type, (void)where;
-  remove(path);
-  return 0;
-}
-
 static void remove_plan(struct build_files *files) {
   if (*files->plan)
-    nftw(files->plan, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    file_remove_tree(files->plan);
   *files->plan = '\0';
 }
 

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+
 #define STEPS_MAX 20000u /* of one comparison: many ** in a pattern would take very long */
 
 /* Takes out "." and empty parts, and resolves "..". In place. */
@@ -28,7 +30,7 @@ static void clean(char *path) {
   *to = 0;
 }
 
-int ignore_read(struct ignore *ignore, const char *text, size_t len) {
+void ignore_read(struct ignore *ignore, const char *text, size_t len) {
   for (const char *line = text, *end = text + len; line < end;) {
     const char *stop = memchr(line, '\n', (size_t)(end - line));
     const char *next = stop ? stop + 1 : end;
@@ -41,24 +43,19 @@ int ignore_read(struct ignore *ignore, const char *text, size_t len) {
       n--;
     }
     bool keeps = n > 1 && *line == '!';
-    char *pattern = comment || !n ? NULL : strndup(line + keeps, n - keeps);
+    char *pattern = comment || !n ? NULL : xstrndup(line + keeps, n - keeps);
     line = next;
     if (!pattern)
       continue;
     clean(pattern);
-    struct ignore_rule *rules = reallocarray(ignore->rules, ignore->count + 1, sizeof *rules);
-    if (rules)
-      ignore->rules = rules;
-    if (!rules || !*pattern) { /* "." alone would leave out everything, and Docker ignores it */
+    if (!*pattern) { /* "." alone would leave out everything, and Docker ignores it */
       free(pattern);
-      if (!rules)
-        return -1;
       continue;
     }
+    ignore->rules = xreallocarray(ignore->rules, ignore->count + 1, sizeof *ignore->rules);
     ignore->rules[ignore->count++] = (struct ignore_rule){pattern, keeps};
     ignore->has_keeps |= keeps;
   }
-  return 0;
 }
 
 static bool matches_part(const char *pattern, size_t pattern_len, const char *path, size_t path_len) {

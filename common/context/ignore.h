@@ -15,8 +15,7 @@ struct ignore {
   size_t count;
   bool has_keeps; /* a folder that is left out may have files that are not */
 };
-/* -1: no memory; what was read so far is kept, and freed by ignore_free(). */
-int ignore_read(struct ignore *ignore, const char *text, size_t len);
+void ignore_read(struct ignore *ignore, const char *text, size_t len);
 /* path: relative to the context, without a slash at its ends. */
 bool ignore_matches(const struct ignore *ignore, const char *path);
 void ignore_free(struct ignore *ignore);

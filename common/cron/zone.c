@@ -8,6 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
+
 #define HEADER 44u
 #define DAY INT64_C(86400)
 #define RULE_MAX 128u
@@ -259,9 +261,9 @@ static size_t read_head(const uint8_t *p, size_t len, size_t word, struct head *
 
 static int read_changes(struct zone *z, const uint8_t *p, const struct head *h) {
   const uint8_t *which = p + h->times * 8, *types = which + h->times;
-  z->at = calloc(h->times + 1, sizeof *z->at);
-  z->offset = calloc(h->times + 1, sizeof *z->offset);
-  if (!z->at || !z->offset || !h->types)
+  z->at = xcalloc(h->times + 1, sizeof *z->at);
+  z->offset = xcalloc(h->times + 1, sizeof *z->offset);
+  if (!h->types)
     return -1;
   z->first = (int32_t)be32(types);
   for (size_t i = 0; i < h->times; i++) {
@@ -296,8 +298,8 @@ struct zone *zone_parse(const uint8_t *data, size_t len, struct err *err) {
     goto bad;
   memcpy(text, rule + 1, (size_t)(end - rule) - 1);
   text[end - rule - 1] = 0;
-  z = calloc(1, sizeof *z);
-  if (z && read_changes(z, data + HEADER, &h) == 0 && parse_rule(z, text))
+  z = xcalloc(1, sizeof *z);
+  if (read_changes(z, data + HEADER, &h) == 0 && parse_rule(z, text))
     return z;
 bad:
   zone_free(z);
@@ -326,7 +328,7 @@ struct zone *zone_load(const char *name, struct err *err) {
   size_t len = 0;
   if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode)) {
     err_set(err, ERR_NOT_FOUND, "there is no time zone %s", name);
-  } else if (st.st_size <= 0 || st.st_size > (off_t)ZONE_FILE_MAX || !(data = malloc((size_t)st.st_size))) {
+  } else if (st.st_size <= 0 || st.st_size > (off_t)ZONE_FILE_MAX || !(data = xmalloc((size_t)st.st_size))) {
     err_set(err, ERR_INVALID, "%s: not a time zone's file", name);
   } else {
     ssize_t got;

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "common/crypto/crypto.h"
+#include "common/file.h"
 #include "common/log.h"
 #include "common/spec/faults.h"
 
@@ -179,12 +180,8 @@ bool daemon_start(struct daemon *d, int argc, char **argv, const char *name) {
   return true;
 }
 
-int daemon_hold(struct daemon *d, struct err *err) {
-  char path[4096], pid[32] = "";
-  if (snprintf(path, sizeof path, "%s/%s.lock", d->config.run_dir, d->name) >= (int)sizeof path)
-    return err_set(err, ERR_INVALID, "run_dir is too long");
-  if (mkdir(d->config.run_dir, 0755) < 0 && errno != EEXIST)
-    return err_errno(err, errno, "run_dir %s", d->config.run_dir);
+int daemon_lock(const char *path, const char *what, const char *name, struct err *err) {
+  char pid[32] = "";
   int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
   if (fd < 0)
     return err_errno(err, errno, "%s", path);
@@ -193,7 +190,7 @@ int daemon_hold(struct daemon *d, struct err *err) {
     ssize_t n = pread(fd, pid, sizeof pid - 1, 0);
     pid[n > 0 ? strcspn(pid, " \n") : 0] = 0;
     close(fd);
-    return why == EWOULDBLOCK ? err_set(err, ERR_CONFLICT, "%s is in use by another orca-%s, process %s", path, d->name, *pid ? pid : "?")
+    return why == EWOULDBLOCK ? err_set(err, ERR_CONFLICT, "%s is in use by another orca-%s, process %s", what, name, *pid ? pid : "?")
                               : err_errno(err, why, "lock %s", path);
   }
   int len = snprintf(pid, sizeof pid, "%-10ld\n", (long)getpid());
@@ -202,8 +199,17 @@ int daemon_hold(struct daemon *d, struct err *err) {
     close(fd);
     return -1;
   }
-  d->lock_fd = fd;
-  return 0;
+  return fd;
+}
+
+int daemon_hold(struct daemon *d, struct err *err) {
+  char path[4096];
+  if (snprintf(path, sizeof path, "%s/%s.lock", d->config.run_dir, d->name) >= (int)sizeof path)
+    return err_set(err, ERR_INVALID, "run_dir is too long");
+  if (mkdir(d->config.run_dir, 0755) < 0 && errno != EEXIST)
+    return err_errno(err, errno, "run_dir %s", d->config.run_dir);
+  d->lock_fd = daemon_lock(path, path, d->name, err);
+  return d->lock_fd < 0 ? -1 : 0;
 }
 
 static void report_peer(void *arg, const char *peer, const char *what) {
@@ -222,11 +228,7 @@ struct bus *daemon_bus(struct daemon *d, struct err *err) {
 }
 
 void daemon_boot(char out[DAEMON_BOOT_MAX]) {
-  int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
-  ssize_t n = fd < 0 ? 0 : read(fd, out, DAEMON_BOOT_MAX - 1);
-  if (fd >= 0)
-    close(fd);
-  out[n > 0 ? n : 0] = 0;
+  file_read_start("/proc/sys/kernel/random/boot_id", out, DAEMON_BOOT_MAX); /* empty when it can't be read */
   out[strcspn(out, "\n")] = 0;
 }
 

@@ -42,6 +42,8 @@ bool daemon_start(struct daemon *d, int argc, char **argv, const char *name);
 /* Ensures that only one process of this daemon runs on the node: holds RUN_DIR/NAME.lock until it ends. ERR_CONFLICT: the message has the pid of the
  * other one. Daemons with a state folder lock that instead. */
 int daemon_hold(struct daemon *d, struct err *err);
+/* Locks a file and writes the process id into it. Returns its descriptor. ERR_CONFLICT: "WHAT is in use by another orca-NAME". */
+int daemon_lock(const char *path, const char *what, const char *name, struct err *err);
 /* A bus with this daemon's key (key_dir/NAME.key), reporting to the log. */
 struct bus *daemon_bus(struct daemon *d, struct err *err);
 /* The kernel's boot_id, by which masters tell a copied machine from the first one; "" if it can't be read. */

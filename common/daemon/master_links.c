@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/list.h"
 #include "common/log.h"
 
 #define HELLO_AGAIN NS_PER_SEC
@@ -129,13 +131,18 @@ static bool in_node_toml(const struct node_config *config, const char *name, str
 }
 
 static void link_free(struct link *l) {
-  struct link **at = &l->all->links;
-  while (*at != l)
-    at = &(*at)->next;
-  *at = l->next;
+  LIST_UNLINK(l->all->links, l);
   loop_timer_cancel(l->all->daemon->loop, &l->again);
   bus_conn_free(l->conn);
   free(l);
+}
+
+static void drop(struct link *l, const char *reason) {
+  struct err why;
+  err_set(&why, ERR_UNAVAILABLE, "%s", reason);
+  if (l->all->primary == l)
+    replace_primary(l, next_connected(l), &why);
+  link_free(l);
 }
 
 static int link_new(struct master_links *m, const struct master_entry where[2], struct err *err) {
@@ -143,9 +150,7 @@ static int link_new(struct master_links *m, const struct master_entry where[2], 
   char endpoints[2][MASTERS_ENDPOINT_MAX];
   struct bus_address addresses[2];
   size_t count = 0;
-  struct link *l = calloc(1, sizeof *l), **end = &m->links;
-  if (!l)
-    return err_set(err, ERR_MEMORY, "no memory for a master");
+  struct link *l = xcalloc(1, sizeof *l), **end = &m->links;
   *l = (struct link){.all = m, .where = {where[0], where[1]}, .again = {.cb = on_again, .arg = l}};
   for (size_t i = 0; i < 2; i++) {
     if (!*where[i].name || (i && strcmp(where[0].address, where[1].address) == 0 && strcmp(where[0].key, where[1].key) == 0))
@@ -183,12 +188,7 @@ static int use_master(struct master_links *m, const char *name, struct err *err)
     if (strcmp(l->where[0].name, name) == 0) {
       if (same_place(&l->where[0], &where[0]))
         return 0;
-      if (m->primary == l) {
-        struct err why;
-        err_set(&why, ERR_UNAVAILABLE, "the master has another address now");
-        replace_primary(l, next_connected(l), &why);
-      }
-      link_free(l);
+      drop(l, "the master has another address now");
       break;
     }
   return link_new(m, where, err);
@@ -200,12 +200,7 @@ static void drop_masters_that_left(struct master_links *m) {
     if (master_list_get(&m->known, l->where[0].name))
       continue;
     log_info("a master has left the cluster", "name", l->where[0].name);
-    if (m->primary == l) {
-      struct err why;
-      err_set(&why, ERR_UNAVAILABLE, "the master has left the cluster");
-      replace_primary(l, next_connected(l), &why);
-    }
-    link_free(l);
+    drop(l, "the master has left the cluster");
   }
 }
 
@@ -247,11 +242,7 @@ struct bus_conn *master_links_connected(const struct master_links *m, size_t i) 
 
 struct master_links *master_links_open(struct daemon *d, struct bus *bus, const char *folder, const struct master_links_ops *ops, void *arg,
                                        struct err *err) {
-  struct master_links *m = calloc(1, sizeof *m);
-  if (!m) {
-    err_set(err, ERR_MEMORY, "no memory for the masters");
-    return NULL;
-  }
+  struct master_links *m = xcalloc(1, sizeof *m);
   *m = (struct master_links){.daemon = d, .bus = bus, .ops = ops, .arg = arg, .follow = {.cb = on_follow, .arg = m}};
   if (snprintf(m->path, sizeof m->path, "%s/%s/masters", d->config.state_dir, folder) >= (int)sizeof m->path) {
     err_set(err, ERR_INVALID, "state_dir is too long");

@@ -7,7 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/buf.h"
+#include "common/file.h"
 
 int masters_endpoint(const char *address, uint16_t port, char out[MASTERS_ENDPOINT_MAX], struct err *err) {
   int n = snprintf(out, MASTERS_ENDPOINT_MAX, strchr(address, ':') ? "tcp://[%s]:%u" : "tcp://%s:%u", address, port);
@@ -22,17 +24,14 @@ static int add(struct masters *m, const struct node_master *master, uint16_t por
   return 0;
 }
 
-static int begin(const struct node_config *config, struct masters *m, struct err *err) {
-  *m = (struct masters){.list = calloc(config->master_count + 1, sizeof *m->list),
-                        .endpoints = calloc(config->master_count + 1, sizeof *m->endpoints)};
-  if (m->list && m->endpoints)
-    return 0;
-  masters_free(m);
-  return err_set(err, ERR_MEMORY, "no memory for addresses");
+static void begin(const struct node_config *config, struct masters *m) {
+  *m = (struct masters){.list = xcalloc(config->master_count + 1, sizeof *m->list),
+                        .endpoints = xcalloc(config->master_count + 1, sizeof *m->endpoints)};
 }
 
 int masters_gateways(const struct node_config *config, struct masters *ret, struct err *err) {
-  int rc = begin(config, ret, err);
+  int rc = 0;
+  begin(config, ret);
   for (size_t i = 0; i < config->master_count && rc == 0; i++)
     rc = add(ret, &config->masters[i], config->port_gateway, config->masters[i].key, err);
   if (rc < 0)
@@ -41,7 +40,8 @@ int masters_gateways(const struct node_config *config, struct masters *ret, stru
 }
 
 int masters_stores(const struct node_config *config, struct masters *ret, struct err *err) {
-  int rc = begin(config, ret, err);
+  int rc = 0;
+  begin(config, ret);
   for (int own = 1; own >= 0 && rc == 0 && !ret->count; own--)
     for (size_t i = 0; i < config->master_count && rc == 0; i++) {
       const struct node_master *m = &config->masters[i];
@@ -115,22 +115,10 @@ int master_list_read(const char *path, struct master_list *ret, struct err *err)
 }
 
 int master_list_write(const char *path, const struct master_list *m, struct err *err) {
-  char new[4096];
   struct buf text = BUF_INIT(sizeof *m + MASTERS_MAX * 4);
   for (size_t i = 0; i < m->count; i++)
     buf_printf(&text, "%s %s %s\n", m->list[i].name, m->list[i].address, m->list[i].key);
-  if (snprintf(new, sizeof new, "%s.new", path) >= (int)sizeof new || text.failed) {
-    buf_free(&text);
-    return err_set(err, ERR_INVALID, "%s can't be written: its path is too long, or memory runs out", path);
-  }
-  int fd = open(new, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-  int rc = fd < 0 ? err_errno(err, errno, "%s", new) : 0;
-  if (rc == 0 && (write(fd, text.data, text.len) != (ssize_t)text.len || fdatasync(fd) < 0))
-    rc = err_errno(err, errno ? errno : ENOSPC, "%s", new);
-  if (fd >= 0)
-    close(fd);
-  if (rc == 0 && rename(new, path) < 0)
-    rc = err_errno(err, errno, "%s", path);
+  int rc = buf_failed(&text) ? err_set(err, ERR_MEMORY, "no memory to write %s", path) : file_write(path, text.data, text.len, 0600, err);
   buf_free(&text);
   return rc;
 }

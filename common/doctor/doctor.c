@@ -9,6 +9,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/alloc.h"
+
 #define DAY_S INT64_C(86400)
 #define GIB ((double)(UINT64_C(1) << 30))
 
@@ -26,7 +28,7 @@ static void printable(char *s) {
 void doctor_add(struct doctor_report *r, enum doctor_level level, const char *check, const char *advice, const char *fmt, ...) {
   if (r->count == r->size) {
     size_t size = r->size ? r->size * 2 : 16;
-    struct doctor_finding *list = size > DOCTOR_MAX ? NULL : reallocarray(r->list, size, sizeof *list);
+    struct doctor_finding *list = size > DOCTOR_MAX ? NULL : xreallocarray(r->list, size, sizeof *list);
     if (!list)
       return;
     r->list = list;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/doctor/doctor.h"
 
 #define LISTED_MAX 12u
@@ -42,13 +43,10 @@ static bool is_declared(const struct doctor_socket *s, const struct doctor_socke
 
 void doctor_check_outside(struct doctor_report *r, const struct doctor_socket *sockets, size_t count, const struct doctor_port *ports,
                           size_t port_count) {
-  struct doctor_socket *list = calloc(count + 1, sizeof *list);
+  struct doctor_socket *list = xmemdup(sockets, count * sizeof *list);
   char text[280] = "";
   unsigned others = 0;
   uint16_t last = 0;
-  if (!list)
-    return;
-  memcpy(list, sockets, count * sizeof *list);
   qsort(list, count, sizeof *list, by_port);
   for (size_t i = 0; i < count; i++) {
     const struct doctor_socket *s = &list[i];

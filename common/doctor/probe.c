@@ -16,29 +16,19 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/doctor/processes.h"
+#include "common/file.h"
 
 #define TEXT_MAX ((size_t)4 << 20) /* /proc/net/tcp of a busy node */
-#define PIECE ((size_t)64 << 10)   /* /proc/sys refuses a read as large as that */
 
 /* The file as text; the caller frees. NULL: it can't be read. */
 static char *read_text(const char *path) {
-  int fd = open(path, O_RDONLY | O_CLOEXEC);
-  char *text = fd < 0 ? NULL : malloc(TEXT_MAX + 1);
-  size_t len = 0;
-  while (text && len < TEXT_MAX) {
-    ssize_t n = read(fd, text + len, TEXT_MAX - len < PIECE ? TEXT_MAX - len : PIECE);
-    if (n < 0 && errno == EINTR)
-      continue;
-    if (n <= 0)
-      break;
-    len += (size_t)n;
-  }
-  if (fd >= 0)
-    close(fd);
-  if (text)
-    text[len] = 0;
-  return text;
+  struct buf text = BUF_INIT(TEXT_MAX);
+  int rc = file_read(path, 0, &text, NULL);
+  char *copy = rc == 0 || text.len ? xstrdup(buf_str(&text)) : NULL; /* of a longer file, its start */
+  buf_free(&text);
+  return copy;
 }
 
 void doctor_read_clock(struct doctor_clock *ret) {
@@ -123,15 +113,9 @@ void doctor_probe_forward(struct doctor_report *r) {
 
 /* Returns the listening sockets, which the caller frees; NULL: they could not be read. */
 static struct doctor_socket *read_sockets(size_t *count) {
-  struct doctor_socket *list = calloc(DOCTOR_SOCKETS, sizeof *list);
   char *v4 = read_text("/proc/net/tcp"), *v6 = read_text("/proc/net/tcp6");
-  *count = 0;
-  if (!v4) {
-    free(list);
-    list = NULL;
-  }
-  if (list)
-    *count = doctor_parse_sockets(v4, false, list, DOCTOR_SOCKETS);
+  struct doctor_socket *list = v4 ? xcalloc(DOCTOR_SOCKETS, sizeof *list) : NULL;
+  *count = list ? doctor_parse_sockets(v4, false, list, DOCTOR_SOCKETS) : 0;
   if (list && v6)
     *count += doctor_parse_sockets(v6, true, list + *count, DOCTOR_SOCKETS - *count);
   free(v4);

@@ -176,9 +176,7 @@ static int parse(const char *text, size_t len, envfile_pair_fn *each, void *arg,
     else
       rc = read_pair(&r, &names, &value, each, arg, err);
   }
-  if (value.data)
-    crypto_wipe(value.data, value.size);
-  buf_free(&value);
+  buf_wipe(&value);
   buf_free(&names);
   return rc;
 }
@@ -190,8 +188,6 @@ int envfile_parse(const char *text, size_t len, envfile_pair_fn *each, void *arg
   int rc = buf_reserve(&utf8, len * 2) < 0 ? err_set(err, ERR_MEMORY, "no memory") : text_to_utf8(text, len, &utf8, err);
   if (rc == 0)
     rc = parse(buf_str(&utf8), utf8.len, each, arg, err);
-  if (utf8.data)
-    crypto_wipe(utf8.data, utf8.size);
-  buf_free(&utf8);
+  buf_wipe(&utf8);
   return rc;
 }

@@ -13,7 +13,9 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/buf.h"
+#include "common/list.h"
 
 #define DEFAULT_MAX_BODY ((size_t)16 << 20)
 #define DEFAULT_CONNECT_TIMEOUT (10 * NS_PER_SEC)
@@ -70,7 +72,7 @@ struct http_client {
   struct loop *loop;
   struct http_request *requests;
   struct connection *idle;
-  uint8_t *buffer; /* READ_SIZE; wiped after use: answers tell the environment of containers */
+  uint8_t buffer[READ_SIZE]; /* wiped after use: answers tell the environment of containers */
 };
 
 /* ---- connections ---- */
@@ -80,14 +82,6 @@ static void connection_close(struct connection *c) {
   if (c->fd >= 0)
     close(c->fd);
   free(c);
-}
-
-static void idle_remove(struct connection *c) {
-  for (struct connection **at = &c->client->idle; *at; at = &(*at)->next)
-    if (*at == c) {
-      *at = c->next;
-      return;
-    }
 }
 
 static bool same_address(const union address *a, const union address *b) {
@@ -109,7 +103,7 @@ static bool same_address(const union address *a, const union address *b) {
 static struct connection *idle_take(struct http_client *client, const union address *to) {
   for (struct connection *c = client->idle; c; c = c->next)
     if (same_address(&c->to, to)) {
-      idle_remove(c);
+      LIST_UNLINK(c->client->idle, c);
       return c;
     }
   return NULL;
@@ -133,11 +127,7 @@ static void idle_add(struct connection *c) {
 static void on_io(void *arg, uint32_t events);
 
 static struct connection *connection_new(struct http_client *client, const union address *to, struct err *err) {
-  struct connection *c = calloc(1, sizeof *c);
-  if (!c) {
-    err_set(err, ERR_MEMORY, "no memory for a connection");
-    return NULL;
-  }
+  struct connection *c = xcalloc(1, sizeof *c);
   c->client = client;
   c->io = (struct loop_io){.cb = on_io, .arg = c};
   c->to = *to;
@@ -159,12 +149,7 @@ static void request_free(struct http_request *r) {
     connection_close(r->connection);
   buf_free(&r->out);
   buf_free(&r->body);
-  if (r->prev)
-    r->prev->next = r->next;
-  else if (client->requests == r)
-    client->requests = r->next;
-  if (r->next)
-    r->next->prev = r->prev;
+  DLIST_REMOVE(client->requests, r);
   free(r);
 }
 
@@ -375,8 +360,7 @@ static bool send_more(struct http_request *r) {
   if (r->wants_room && r->sent == r->out.len && !ask_for_more(r))
     return false;
   uint32_t events = r->sent < r->out.len ? (uint32_t)EPOLLIN | (uint32_t)EPOLLOUT : (uint32_t)EPOLLIN;
-  int rc = c->io.active ? loop_io_change(r->client->loop, &c->io, events, &err) : loop_io_add(r->client->loop, &c->io, c->fd, events, &err);
-  if (rc == 0)
+  if (loop_io_set(r->client->loop, &c->io, c->fd, events, &err) == 0)
     return true;
   finish(r, &err);
   return false;
@@ -418,7 +402,7 @@ static void on_io(void *arg, uint32_t events) {
   struct connection *c = arg;
   struct http_request *r = c->request;
   if (!r) { /* idle: its end, or bytes nobody asked for */
-    idle_remove(c);
+    LIST_UNLINK(c->client->idle, c);
     connection_close(c);
     return;
   }
@@ -579,11 +563,7 @@ static void begin_or_report(struct http_request *r) {
 }
 
 struct http_request *http_start(struct http_client *client, const struct http_options *options, struct err *err) {
-  struct http_request *r = calloc(1, sizeof *r);
-  if (!r) {
-    err_set(err, ERR_MEMORY, "no memory for a request");
-    return NULL;
-  }
+  struct http_request *r = xcalloc(1, sizeof *r);
   int64_t now = loop_now(client->loop), connect_ns = options->connect_timeout_ns ? options->connect_timeout_ns : DEFAULT_CONNECT_TIMEOUT;
   r->client = client;
   r->max_body = options->max_body ? options->max_body : DEFAULT_MAX_BODY;
@@ -600,10 +580,7 @@ struct http_request *http_start(struct http_client *client, const struct http_op
   r->arg = options->arg;
   llhttp_init(&r->parser, HTTP_RESPONSE, &settings);
   r->parser.data = r;
-  r->next = client->requests;
-  if (r->next)
-    r->next->prev = r;
-  client->requests = r;
+  DLIST_PUSH(client->requests, r);
   const char *host = "";
   size_t host_len = 0;
   if (parse_target(r, options, &host, &host_len, err) < 0 || write_request(r, options, host, host_len, err) < 0) {
@@ -635,15 +612,8 @@ void http_cancel(struct http_request *r) {
     request_free(r);
 }
 
-struct http_client *http_client_new(struct loop *loop, struct err *err) {
-  struct http_client *client = calloc(1, sizeof *client);
-  if (client)
-    client->buffer = malloc(READ_SIZE);
-  if (!client || !client->buffer) {
-    free(client);
-    err_set(err, ERR_MEMORY, "no memory for an HTTP client");
-    return NULL;
-  }
+struct http_client *http_client_new(struct loop *loop) {
+  struct http_client *client = xcalloc(1, sizeof *client);
   client->loop = loop;
   return client;
 }
@@ -658,7 +628,6 @@ void http_client_free(struct http_client *client) {
     client->idle = c->next;
     connection_close(c);
   }
-  free(client->buffer);
   free(client);
 }
 

@@ -17,7 +17,7 @@
 struct http_client;
 struct http_request;
 
-struct http_client *http_client_new(struct loop *loop, struct err *err);
+struct http_client *http_client_new(struct loop *loop);
 void http_client_free(struct http_client *client); /* ends all its requests without callbacks */
 
 struct http_answer {

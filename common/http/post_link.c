@@ -41,9 +41,7 @@ static void stop(struct post_link *l) {
   if (l->process.pid)
     subprocess_finish(&l->process, &l->answer);
   l->process.pid = 0;
-  if (l->head.data)
-    crypto_wipe(l->head.data, l->head.size);
-  buf_reset(&l->head);
+  buf_wipe(&l->head);
   buf_reset(&l->answer);
 }
 
@@ -122,21 +120,14 @@ static int start_program(struct post_link *l, struct err *err) {
   return loop_io_add(l->loop, &l->out, l->process.output, EPOLLIN, err);
 }
 
-static void fail(struct post_link *l, const struct err *err) {
-  stop(l);
-  finish(l, 0, err->msg);
-}
-
 static void send_now(struct post_link *l) {
   struct err err;
   buf_printf(&l->head, "%zu %s\n", l->body->len, l->path);
   l->sent = 0;
-  if (buf_failed(&l->head)) {
-    err_set(&err, ERR_MEMORY, "no memory");
-    fail(l, &err);
-  } else if (loop_io_add(l->loop, &l->in, l->in.fd, EPOLLOUT, &err) < 0) {
-    fail(l, &err);
-  }
+  if (buf_failed(&l->head))
+    finish(l, 0, "no memory");
+  else if (loop_io_add(l->loop, &l->in, l->in.fd, EPOLLOUT, &err) < 0)
+    finish(l, 0, err.msg);
 }
 
 void post_link_login(struct post_link *l, const char *user, const char *password) {
@@ -153,7 +144,7 @@ void post_link_login(struct post_link *l, const char *user, const char *password
     len--;
   buf_printf(&l->head, "%.*s\n%s\n%s\n", len, l->url, PB_STR(user), PB_STR(password));
   if (start_program(l, &err) < 0)
-    fail(l, &err);
+    finish(l, 0, err.msg);
   else
     send_now(l);
 }
@@ -163,16 +154,13 @@ static void on_timer(void *arg) {
   struct post_link *l = arg;
   struct err err;
   if (l->sent != SIZE_MAX) {
-    stop(l);
     finish(l, 0, "no answer in time");
     return;
   }
   l->sent = 0;
   loop_timer_in(l->loop, &l->timer, TIMEOUT);
   if (l->process.pid) {
-    if (l->head.data)
-      crypto_wipe(l->head.data, l->head.size); /* the login */
-    buf_reset(&l->head);
+    buf_wipe(&l->head); /* the login */
     send_now(l);
   } else if (!l->asks) {
     l->asks = true; /* it may answer at once */

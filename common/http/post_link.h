@@ -16,7 +16,7 @@ struct post_link_ops {
   void (*done)(void *arg, int status, const char *why); /* status 0: there was no answer */
 };
 
-/* url: "https://logs.example.com", copied. NULL: no memory. */
+/* url: "https://logs.example.com", copied. */
 struct post_link *post_link_new(struct loop *loop, const char *url, const struct post_link_ops *ops, void *arg);
 void post_link_free(struct post_link *l); /* accepts NULL */
 /* path: below the url, "/loki/api/v1/push"; static. One body at a time, borrowed until `done`, which is never called before this returns. */

@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/file.h"
+
 #define DIGITS "0123456789"
 #define SMALL "abcdefghijklmnopqrstuvwxyz"
 #define LARGE "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -128,19 +130,7 @@ int package_found_parse(const char *text, struct package_found *ret, struct err 
 /* ---- files ---- */
 
 int package_file_write(const char *path, const char *text, struct err *err) {
-  char temporary[PATH_MAX];
-  size_t len = strlen(text);
-  snprintf(temporary, sizeof temporary, "%s.new", path);
-  if (unlink(temporary) < 0 && errno != ENOENT)
-    return err_errno(err, errno, "%s", temporary);
-  int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0644);
-  if (fd < 0)
-    return err_errno(err, errno, "%s", temporary);
-  bool failed = fchmod(fd, 0644) < 0 || write(fd, text, len) != (ssize_t)len || fsync(fd) < 0;
-  int why = errno;
-  if (close(fd) < 0 || failed || rename(temporary, path) < 0)
-    return err_errno(err, failed ? why : errno, "%s", path);
-  return 0;
+  return file_write(path, text, strlen(text), 0644, err);
 }
 
 int package_file_read(const char *path, char out[PACKAGE_TEXT_MAX], struct err *err) {

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <wslay/wslay.h>
 
+#include "common/alloc.h"
 #include "common/buf.h"
 #include "common/crypto/crypto.h"
 
@@ -123,9 +124,7 @@ struct ws *ws_new(enum ws_role role, size_t max, const struct ws_ops *ops, void 
                                                          .genmask_callback = on_mask,
                                                          .on_frame_recv_start_callback = on_frame,
                                                          .on_msg_recv_callback = on_message};
-  struct ws *ws = calloc(1, sizeof *ws);
-  if (!ws)
-    return NULL;
+  struct ws *ws = xcalloc(1, sizeof *ws);
   ws->ops = *ops;
   ws->arg = arg;
   ws->role = role;
@@ -134,10 +133,8 @@ struct ws *ws_new(enum ws_role role, size_t max, const struct ws_ops *ops, void 
   ws->waiting.cap = 2 * max + ((size_t)1 << 20);
   int rc =
       role == WS_SERVER ? wslay_event_context_server_init(&ws->wslay, &callbacks, ws) : wslay_event_context_client_init(&ws->wslay, &callbacks, ws);
-  if (rc != 0) {
-    free(ws);
-    return NULL;
-  }
+  if (rc != 0)
+    out_of_memory();
   wslay_event_config_set_max_recv_msg_length(ws->wslay, max);
   return ws;
 }
@@ -234,12 +231,7 @@ void ws_resume(struct ws *ws) {
   while (!ws->held && ws->waiting.len) {
     uint32_t len;
     memcpy(&len, ws->waiting.data, sizeof len);
-    uint8_t *copy = malloc(len + 1); /* the callback may hold again, and more may come */
-    if (!copy) {
-      ws_close(ws, WS_INTERNAL, "no memory");
-      return;
-    }
-    memcpy(copy, ws->waiting.data + sizeof len, len);
+    uint8_t *copy = xmemdup(ws->waiting.data + sizeof len, len); /* the callback may hold again, and more may come */
     buf_consume(&ws->waiting, sizeof len + len);
     ws->ops.message(ws->arg, copy, len);
     free(copy);

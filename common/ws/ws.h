@@ -38,7 +38,7 @@ struct ws_ops {
   void (*message)(void *arg, const uint8_t *data, size_t len); /* borrowed */
 };
 
-/* max: size of one received message with all its fragments. Returns NULL when memory ran out. */
+/* max: size of one received message with all its fragments. */
 struct ws *ws_new(enum ws_role role, size_t max, const struct ws_ops *ops, void *arg);
 void ws_free(struct ws *ws); /* accepts NULL */
 

@@ -227,11 +227,10 @@ static void stop(void *arg) {
   t->api->triggers = NULL;
 }
 
-int triggers_open(struct api *api, struct err *err) {
+void triggers_open(struct api *api) {
   static const struct worker_ops ops = {.run = on_timer, .stored = on_made, .stop = stop};
   struct triggers *t = api->triggers = worker_new(api, sizeof *t, &ops);
   t->api = api;
-  t->http = http_client_new(api->loop, err);
+  t->http = http_client_new(api->loop);
   worker_run_in(&t->worker, EVERY);
-  return t->http ? 0 : -1;
 }

@@ -6,7 +6,7 @@
 
 #include "orca-apiserver/rest/api.h"
 
-int triggers_open(struct api *api, struct err *err);
+void triggers_open(struct api *api);
 
 /* Since this process started, of messages that it has delivered itself. */
 struct trigger_counts {

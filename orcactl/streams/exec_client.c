@@ -362,8 +362,7 @@ static void disconnect(struct ctl *ctl) {
 static int start(struct client *c, const char *path, struct err *err) {
   static const struct ws_ops ops = {.read = on_read, .write = on_write, .message = on_message};
   char key[WS_KEY_LEN + 1];
-  if (!(c->ws = ws_new(WS_CLIENT, EXEC_MESSAGE_MAX, &ops, c)))
-    return err_set(err, ERR_MEMORY, "no memory");
+  c->ws = ws_new(WS_CLIENT, EXEC_MESSAGE_MAX, &ops, c);
   if (connect_api(c, err) < 0 || ws_new_key(key, err) < 0 || send_request(c, path, key, err) < 0 || read_answer(c, key, err) < 0)
     return -1;
   if (c->options->redirected)

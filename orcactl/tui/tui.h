@@ -131,7 +131,7 @@ void tui_step(struct tui *t, const struct tui_event *event, int64_t now_ms, stru
 void tui_actions_free(struct tui_actions *actions);
 /* When TUI_TIME is due at the latest, in ms of the same clock. */
 int64_t tui_wakes_at(const struct tui *t);
-/* Draws the screen; -1: no memory. */
+/* Draws the screen. */
 void tui_draw(struct tui *t, struct grid *to);
 
 #define TUI_GRAPH_COLUMNS (USAGE_SAMPLES + 1) /* with the space before it */

@@ -231,7 +231,7 @@ void tui_draw(struct tui *t, struct grid *to) {
   tui_layout(t);
   if (t->mode == TUI_SHOW_KEYS) {
     draw_keys(t, to);
-    return 0;
+    return;
   }
   draw_headline(t, to);
   draw_title(t, to);

@@ -97,7 +97,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   struct err err;
   if (size < 2 || size > 16384)
     return 0;
-  struct http_client *client = http_client_new(loop, &err);
+  struct http_client *client = http_client_new(loop);
   if (!client)
     abort();
   one(client, data[0], data + 1, size - 1);

@@ -30,8 +30,7 @@ void bare_agent_free(struct agent *a) {
 }
 
 void bare_agent_connect(struct agent *a, const char *path) {
-  struct err err;
-  assert_non_null(a->http = http_client_new(a->loop, &err));
+  assert_non_null(a->http = http_client_new(a->loop));
   assert_non_null(a->docker = docker_new(a->loop, a->http, path));
 }
 

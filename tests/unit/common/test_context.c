@@ -11,7 +11,7 @@
 
 static bool ignores(const char *rules, const char *path) {
   struct ignore ignore = {0};
-  assert_int_equal(ignore_read(&ignore, rules, strlen(rules)), 0);
+  ignore_read(&ignore, rules, strlen(rules));
   bool ret = ignore_matches(&ignore, path);
   ignore_free(&ignore);
   return ret;

@@ -143,7 +143,7 @@ struct world {
 static int set_up(void **state) {
   static struct world w;
   w.loop = loop_new(NULL, NULL);
-  w.client = http_client_new(w.loop, NULL);
+  w.client = http_client_new(w.loop);
   *state = &w;
   return w.loop && w.client ? 0 : -1;
 }
@@ -345,7 +345,7 @@ static void cancelled(void **state) {
   http_cancel(http_start(w->client, &o, &err)); /* before it was told that it fails */
   assert_non_null(http_start(w->client, &o, &err));
   http_client_free(w->client); /* with one that waits */
-  w->client = http_client_new(w->loop, &err);
+  w->client = http_client_new(w->loop);
 }
 
 static void out_of_reach(void **state) {

@@ -37,7 +37,7 @@ static void an_agent_that_lists_is_told_everything(void **state) {
   struct loop *loop = loop_new(NULL, &err);
   assert_non_null(loop);
   const struct keeper_config config = {on_news, NULL};
-  struct keeper *k = keeper_new(loop, &config, &err);
+  struct keeper *k = keeper_new(loop, &config);
   assert_non_null(k);
   int64_t now_ms = loop_wall(loop) / NS_PER_MS;
   set(k, "shop/a.1", now_ms);

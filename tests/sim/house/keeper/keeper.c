@@ -13,9 +13,8 @@
 /* A keeper finds its machine by the client that it makes for its probes. */
 static struct engine *opening;
 
-struct http_client *http_client_new(struct loop *loop, struct err *err) {
+struct http_client *http_client_new(struct loop *loop) {
   (void)loop;
-  (void)err;
   return (struct http_client *)(void *)opening;
 }
 
