@@ -24,7 +24,6 @@ int log_enabled(enum log_level level);
 /* Keys and values alternate; the last argument is NULL. A NULL value leaves its pair out. */
 void log_event(enum log_level level, const char *msg, ...) __attribute__((sentinel));
 
-#define log_trace(...) log_at(LOG_LEVEL_TRACE, __VA_ARGS__)
 #define log_debug(...) log_at(LOG_LEVEL_DEBUG, __VA_ARGS__)
 #define log_info(...) log_at(LOG_LEVEL_INFO, __VA_ARGS__)
 #define log_warn(...) log_at(LOG_LEVEL_WARN, __VA_ARGS__)

@@ -9,7 +9,6 @@
 #include "common/log.h"
 #include "orca-agent/assets/assets.h"
 #include "orca-agent/gossip/gossip.h"
-#include "orca-agent/node/diagnose.h"
 #include "orca-agent/node/packages.h"
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/exec/exec_marks.h"

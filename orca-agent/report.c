@@ -52,12 +52,9 @@ void report_event(struct report *r, const struct agent_action *act, const char *
   if (r->event_count >= REPORT_MAX_EVENTS && r->event_sent == 0) {
     pb_free(r->events[0]);
     memmove(r->events, r->events + 1, --r->event_count * sizeof *r->events);
-    r->event_dropped++;
   }
-  if (r->event_count >= 2 * REPORT_MAX_EVENTS) {
-    r->event_dropped++;
+  if (r->event_count >= 2 * REPORT_MAX_EVENTS)
     return;
-  }
   Model__Event *event = pb_new(&model__event__descriptor);
   PB_SET(event, ms, wall_ms);
   event->kind = xstrdup(act->name);

@@ -19,7 +19,7 @@ struct report {
   Node__ImageResolved **images;
   size_t image_count, image_size, image_sent;
   Model__Event **events;
-  size_t event_count, event_size, event_sent, event_dropped;
+  size_t event_count, event_size, event_sent;
 };
 
 void report_fini(struct report *r);

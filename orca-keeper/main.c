@@ -1,6 +1,5 @@
 /* orca-keeper: probes the containers of this node and reports the verdicts to its agent. See README.md. */
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>

@@ -1,14 +1,13 @@
 #include "orca-keeper/target.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "common/bus/pb.h"
 #include "common/mutant.h"
 
 #define SPREAD_NS INT64_C(500000000)
 
-const char *keeper_probe_name(enum keeper_probe_kind kind) {
+static const char *keeper_probe_name(enum keeper_probe_kind kind) {
   return kind == KEEPER_STARTUP ? "startup" : kind == KEEPER_READINESS ? "readiness" : "liveness";
 }
 

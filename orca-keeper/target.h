@@ -46,6 +46,4 @@ struct keeper_target_step keeper_target_time(struct keeper_target *t, int64_t no
 /* The result of an attempt. reason: why it failed, "http 503 from /healthz". */
 struct keeper_target_step keeper_target_result(struct keeper_target *t, enum keeper_probe_kind kind, bool success, const char *reason, int64_t now);
 
-const char *keeper_probe_name(enum keeper_probe_kind kind); /* "readiness" */
-
 #endif

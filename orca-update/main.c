@@ -2,7 +2,6 @@
  * order, and again when it was ended before the order was done: every step can be repeated. Exit code 0: the order is done, whatever came of it. */
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -1,7 +1,6 @@
 /* wasi:http/types for a handler of requests: the request comes from the call, the response goes to its output. Handlers make no requests themselves.
  *
  * Fields are kept as a sequence of entries: the name, a NUL, the value, a NUL. No value has a NUL. */
-#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 

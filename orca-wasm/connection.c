@@ -18,7 +18,7 @@
 
 struct connection {
   int fd;
-  bool trigger, complete, keep_alive, expects_continue;
+  bool trigger, complete, keep_alive;
   llhttp_t parser;
   llhttp_settings_t settings;
   struct buf in;     /* bytes that were read and not parsed */

@@ -2,10 +2,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <link.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/sendfile.h>
 #include <sys/socket.h>
@@ -14,7 +12,6 @@
 #include <unistd.h>
 
 #include "common/buf.h"
-#include "common/subprocess.h"
 
 #define BLOCK 512
 #define FILES_MAX 32

@@ -1,7 +1,6 @@
 /* orca-wasm: runs a WebAssembly module. Agents start it in a container for each instance of a service; `orcactl wasm run` starts it on this machine.
  */
 #include <getopt.h>
-#include <inttypes.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -28,11 +28,6 @@ struct wasm_module {
   struct ticker *ticker;
 };
 
-const char *wasm_outcome_text(enum wasm_outcome outcome) {
-  static const char *const texts[] = {"ok", "exited", "trapped", "timeout", "out of fuel"};
-  return texts[outcome];
-}
-
 /* Consumes `message`. The cause stands after a backtrace; without one it is the first line. */
 static void take_message(wasm_byte_vec_t *message, char *out, size_t size) {
   static const char *const marks[] = {"wasm trap: ", "Caused by:\n"};

@@ -38,7 +38,6 @@ enum wasm_outcome {
   WASM_TIMEOUT,     /* ended after timeout_ms */
   WASM_OUT_OF_FUEL, /* ended after `fuel` */
 };
-const char *wasm_outcome_text(enum wasm_outcome outcome);
 
 struct wasm_call {
   const char *const *names, *const *values; /* the environment, UTF-8 */

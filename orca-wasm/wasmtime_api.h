@@ -73,10 +73,8 @@ typedef struct {
     } other;
   } of;
 } wasmtime_extern_t;
-#define WASMTIME_EXTERN_FUNC 0
 #define WASMTIME_EXTERN_MEMORY 3
 
-#define WASMTIME_TRAP_CODE_STACK_OVERFLOW 0
 #define WASMTIME_TRAP_CODE_INTERRUPT 10
 #define WASMTIME_TRAP_CODE_OUT_OF_FUEL 11
 

@@ -1,7 +1,6 @@
 #include "common/cron/cron.h"
 
 #include <stddef.h>
-#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 

@@ -80,7 +80,7 @@ void doctor_read_disk(const char *path, struct doctor_disk *ret) {
   ret->read_only = (fs.f_flag & ST_RDONLY) && went_read_only(path, true);
 }
 
-void doctor_read_key(const char *path, struct doctor_key *ret) {
+static void doctor_read_key(const char *path, struct doctor_key *ret) {
   struct stat st;
   *ret = (struct doctor_key){.path = path};
   if (lstat(path, &st) < 0) {

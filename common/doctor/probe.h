@@ -9,7 +9,6 @@
 
 void doctor_read_clock(struct doctor_clock *ret);
 void doctor_read_disk(const char *path, struct doctor_disk *ret); /* borrows path */
-void doctor_read_key(const char *path, struct doctor_key *ret);   /* borrows path */
 /* Read and check in one call. */
 void doctor_probe_files(struct doctor_report *report, const char *who);
 void doctor_probe_cgroup(struct doctor_report *report);

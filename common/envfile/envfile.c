@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/buf.h"
-#include "common/crypto/crypto.h"
 #include "common/to_utf8.h"
 
 #define VALUE_MAX ((size_t)1 << 20)

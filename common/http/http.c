@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <llhttp.h>
 #include <netinet/in.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>

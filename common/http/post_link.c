@@ -11,7 +11,6 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/crypto/crypto.h"
 #include "common/subprocess.h"
 
 #define PROGRAM "orca-post"

@@ -2,8 +2,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 void log_mark_seen(struct log_mark *mark, bool err, int64_t ns) {
   if (ns <= mark->newest[err]) {

@@ -3,11 +3,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/file.h"
@@ -24,7 +22,7 @@ bool package_version_valid(const char *text) {
   return len > 0 && len < PACKAGE_VERSION_MAX && strchr(DIGITS, text[0]) && strspn(text, DIGITS SMALL LARGE ".+~-") == len;
 }
 
-bool package_channel_valid(const char *text) {
+static bool package_channel_valid(const char *text) {
   size_t len = strlen(text);
   return len > 0 && len < PACKAGE_CHANNEL_MAX && strchr(SMALL, text[0]) && strspn(text, DIGITS SMALL "-") == len;
 }

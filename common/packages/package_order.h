@@ -57,7 +57,6 @@ struct package_found {
 
 /* As dpkg defines versions, without an epoch. */
 bool package_version_valid(const char *text);
-bool package_channel_valid(const char *text);
 
 #define PACKAGE_TEXT_MAX 1024
 void package_order_print(const struct package_order *order, char out[PACKAGE_TEXT_MAX]);

@@ -17,7 +17,6 @@ struct ws {
   wslay_event_context_ptr wslay;
   struct ws_ops ops;
   void *arg;
-  enum ws_role role;
   struct buf given;   /* came with the handshake, or was there when it was held */
   struct buf waiting; /* messages that came out of wslay's own buffer while held: length, bytes */
   bool held, over, broken, eof;
@@ -127,7 +126,6 @@ struct ws *ws_new(enum ws_role role, size_t max, const struct ws_ops *ops, void 
   struct ws *ws = xcalloc(1, sizeof *ws);
   ws->ops = *ops;
   ws->arg = arg;
-  ws->role = role;
   ws->given.cap = (size_t)1 << 20;
   /* While held nothing new is read: what is left is in wslay's buffer (4 KiB), a message in progress, and what was given. */
   ws->waiting.cap = 2 * max + ((size_t)1 << 20);

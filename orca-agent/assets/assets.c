@@ -8,7 +8,6 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/alloc.h"
@@ -57,7 +56,8 @@ void asset_folder(const char *dir, const Model__Asset *asset, char out[PATH_MAX]
   snprintf(out, PATH_MAX, "%.3000s/assets/%.32s", dir, hex);
 }
 
-void asset_file_name(const Model__Asset *asset, char out[256]) {
+/* The last part of its URL: the file's name in that folder. */
+static void asset_file_name(const Model__Asset *asset, char out[256]) {
   const char *url = PB_STR(asset->url), *path = strstr(url, "://");
   size_t len = strcspn(url, "?#"), from = len;
   while (from && url[from - 1] != '/')

@@ -16,8 +16,6 @@ void assets_close(struct assets *all);
 
 /* The folder on the node that is mounted at the asset's target. dir: files_dir(). */
 void asset_folder(const char *dir, const Model__Asset *asset, char out[PATH_MAX]);
-/* The last part of its URL: the file's name in that folder. */
-void asset_file_name(const Model__Asset *asset, char out[256]);
 
 /* Fetches what is missing of the spec's assets, and calls `done`; at once when nothing is missing. */
 typedef void assets_done_fn(void *arg, enum err_code code, const char *why);

@@ -1,7 +1,6 @@
 #include "orca-agent/backup/restic_output.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"

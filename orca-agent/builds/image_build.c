@@ -15,7 +15,7 @@
 #include "orca-agent/builds/build_session.h"
 #include "orca-agent/docker/docker_auth.h"
 #include "orca-agent/docker/docker_lines.h"
-#include "orca-agent/exec/exec_session.h"
+#include "orca-agent/exec/exec_request.h"
 #include "orca-agent/replies.h"
 
 #define URL_MAX ((size_t)15 << 10)

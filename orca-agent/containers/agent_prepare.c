@@ -8,7 +8,6 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
-#include "common/log.h"
 #include "common/spec/spec.h"
 #include "orca-agent/agent.h"
 #include "orca-agent/assets/assets.h"

@@ -7,7 +7,6 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/spec/read_file.h"

@@ -9,7 +9,6 @@
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "orca-agent/assets/assets.h"
-#include "common/crypto/crypto.h"
 #include "common/spec/spec.h"
 #include "orca-agent/network/device_names.h"
 #include "orca-agent/network/egress_rules.h"

@@ -1,12 +1,10 @@
 #include "orca-agent/containers/start_check.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/http/http.h"
 #include "common/json.h"
 
 #define QUICK (30 * NS_PER_SEC)

@@ -1,5 +1,4 @@
 /* Applies an assignment to an instance, and restores the status that an earlier agent process reported. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"

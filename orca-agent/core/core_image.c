@@ -6,8 +6,6 @@
  *   always, forced            pull, look (a local build may stand in, unless the spec itself says always)
  *   if-absent                 look; missing: pull, look
  *   never                     look */
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"

@@ -11,7 +11,6 @@
  *   has ended for good                is stopped
  *   is to be removed                  ends when the main container has ended */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/bus/pb.h"

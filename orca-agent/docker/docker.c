@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
-#include "common/buf.h"
 #include "common/json.h"
 #include "common/list.h"
 #include "orca-agent/docker/docker_lines.h"

@@ -1,6 +1,5 @@
 #include "orca-agent/docker/docker_parse.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,5 @@
 #include "orca-agent/exec/exec_request.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 #include "common/bus/pb.h"

@@ -9,6 +9,7 @@
 #include "common/err.h"
 #include "proto/node.pb-c.h"
 
+#define EXEC_INPUT_MAX ((size_t)64 << 10) /* bytes of one ExecInput */
 #define EXEC_ARGS_MAX 256u
 #define EXEC_TEXT_MAX ((size_t)128 << 10) /* arguments and environment together */
 

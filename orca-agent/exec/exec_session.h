@@ -12,7 +12,6 @@
 #include "proto/node.pb-c.h"
 
 #define EXEC_SESSIONS_MAX 64u
-#define EXEC_INPUT_MAX ((size_t)64 << 10) /* bytes of one ExecInput */
 
 struct agent;
 struct exec_sessions;

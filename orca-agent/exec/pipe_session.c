@@ -2,13 +2,11 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "common/alloc.h"
@@ -17,7 +15,7 @@
 #include "common/json.h"
 #include "common/list.h"
 #include "common/log.h"
-#include "orca-agent/exec/exec_session.h"
+#include "orca-agent/exec/exec_request.h"
 #include "orca-agent/replies.h"
 
 #define PIECE ((size_t)32 << 10)

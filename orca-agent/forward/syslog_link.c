@@ -31,7 +31,8 @@ struct syslog_link {
   void *arg;
 };
 
-int syslog_address(const char *url, struct sockaddr_storage *ret, socklen_t *ret_len) {
+/* url: "tcp://10.0.0.5:514", "tcp://[fd00::5]:514". */
+static int syslog_address(const char *url, struct sockaddr_storage *ret, socklen_t *ret_len) {
   char host[64];
   const char *at = strncmp(url, "tcp://", 6) == 0 ? url + 6 : "", *end = *at == '[' ? strchr(at, ']') : strchr(at, ':');
   const char *colon = end && *end == ']' ? end + 1 : end;

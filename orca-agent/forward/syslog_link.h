@@ -12,8 +12,6 @@
 struct syslog_link;
 typedef void syslog_done_fn(void *arg, const struct err *why); /* NULL: it was taken */
 
-/* url: "tcp://10.0.0.5:514", "tcp://[fd00::5]:514". */
-int syslog_address(const char *url, struct sockaddr_storage *ret, socklen_t *ret_len);
 struct syslog_link *syslog_link_new(struct loop *loop, const char *url, syslog_done_fn *done, void *arg, struct err *err);
 void syslog_link_free(struct syslog_link *l); /* accepts NULL */
 /* One body at a time, borrowed until `done`, which is never called before this returns. */

@@ -1,7 +1,6 @@
 #include "orca-agent/images/image_archive.h"
 
 #include <jansson.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define BLOCK 512u

@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
@@ -13,7 +12,6 @@
 #include "orca-agent/images/image_archive.h"
 
 struct fetch {
-  struct agent *a;
   struct bus_call *stream;
   struct docker_call *load;
   struct docker_lines lines;
@@ -110,7 +108,7 @@ void image_fetch(struct agent *a, const char *id, image_fetch_fn *done, void *ar
   struct fetch *f = xcalloc(1, sizeof *f);
   Node__FetchImage fetch = NODE__FETCH_IMAGE__INIT;
   Node__Call call = NODE__CALL__INIT;
-  *f = (struct fetch){.a = a, .lines = DOCKER_LINES_INIT, .done = done, .arg = arg};
+  *f = (struct fetch){.lines = DOCKER_LINES_INIT, .done = done, .arg = arg};
   image_archive_init(&f->archive);
   fetch.image = (char *)(uintptr_t)id;
   call.body_case = NODE__CALL__BODY_FETCH_IMAGE;

@@ -1,7 +1,6 @@
 #include "orca-agent/keeper/keeper_rpc.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -130,7 +130,8 @@ static bool read_offset(const uint8_t *s, size_t len, int *ret_secs) {
   return hours >= 0 && hours < 24 && minutes >= 0 && minutes < 60;
 }
 
-int64_t log_lines_time(struct log_lines *l, const uint8_t *s, size_t len) {
+/* "2026-11-21T12:00:00.123456789Z", or with an offset such as +02:00, in ns since 1970; -1: anything else. */
+static int64_t log_lines_time(struct log_lines *l, const uint8_t *s, size_t len) {
   int offset;
   if (len <= FRACTION_END || s[SECOND_LEN] != '.' || !read_offset(s + FRACTION_END, len - FRACTION_END, &offset))
     return -1;

@@ -44,7 +44,4 @@ int log_lines_next(struct log_lines *l, struct log_line *ret);
 /* Returns whether the response is complete and all lines were taken. */
 bool log_lines_over(const struct log_lines *l);
 
-/* "2026-11-21T12:00:00.123456789Z", or with an offset such as +02:00, in ns since 1970; -1: anything else. */
-int64_t log_lines_time(struct log_lines *l, const uint8_t *text, size_t len);
-
 #endif

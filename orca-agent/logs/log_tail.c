@@ -6,7 +6,6 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/list.h"
-#include "common/log.h"
 #include "orca-agent/logs/docker_logs.h"
 
 #define AT_ONCE 16u

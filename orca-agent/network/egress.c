@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
-#include "common/bus/pb.h"
 #include "common/child.h"
 #include "common/cidr.h"
 #include "common/log.h"

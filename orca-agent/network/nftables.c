@@ -1,7 +1,6 @@
 #include "orca-agent/network/nftables.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <string.h>
 #include <sys/wait.h>
 

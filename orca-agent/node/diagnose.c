@@ -33,7 +33,8 @@ static bool has_selinux(const json_t *info) {
   return false;
 }
 
-void diagnose_docker(struct doctor_report *r, const json_t *info, const json_t *version, const char *error) {
+/* Evaluates GET /info and GET /version; either may be NULL. */
+static void diagnose_docker(struct doctor_report *r, const json_t *info, const json_t *version, const char *error) {
   struct docker_engine engine;
   struct err unsupported = {.msg = ""};
   if (json_is_object(info) && json_is_object(version) && docker_engine_version(version, &engine, &unsupported) == 0)
@@ -72,7 +73,8 @@ static size_t add_port(struct doctor_port *list, size_t count, size_t size, cons
   return count + 1;
 }
 
-size_t diagnose_ports(const struct agent_core *core, struct doctor_port *list, size_t size) {
+/* Writes the host ports of all assigned instances to list. Returns how many there are. */
+static size_t diagnose_ports(const struct agent_core *core, struct doctor_port *list, size_t size) {
   size_t count = 0;
   for (size_t n = 0; n < core->count; n++) {
     const struct agent_instance *i = core->instances[n];

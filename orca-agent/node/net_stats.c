@@ -2,8 +2,6 @@
 
 #include <arpa/inet.h>
 #include <dirent.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <linux/if_bridge.h>
 #include <stdbool.h>

@@ -1,5 +1,4 @@
 /* The reported status of the node: capacity, versions, Docker's state, named volumes. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
@@ -10,7 +9,6 @@
 #include "common/bus/pb.h"
 #include "common/file.h"
 #include "common/json.h"
-#include "common/log.h"
 #include "orca-agent/agent.h"
 
 #define MAX_VOLUMES 4096u

@@ -10,7 +10,6 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/log.h"
 #include "common/packages/package_order.h"
 #include "orca-agent/replies.h"
 

@@ -5,7 +5,6 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/log.h"
 #include "orca-agent/node/cgroup.h"
 #include "orca-agent/node/figures.h"
 #include "orca-agent/node/net_stats.h"

@@ -11,7 +11,6 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "common/bus/pb.h"
 #include "common/file.h"
 #include "common/spec/ids.h"
 #include "orca-agent/secrets/secret_values.h"

@@ -1,7 +1,6 @@
 /* orcactl ask, generate. */
 #include <ctype.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/json.h"

@@ -1,6 +1,5 @@
 /* alerts list, test, silence. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "common/http/http.h"
 #include "common/json.h"

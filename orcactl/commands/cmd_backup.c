@@ -1,6 +1,5 @@
 /* backup create, list, restore, verify, key. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 

@@ -7,7 +7,6 @@
 #include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/commands/build_follow.h"
-#include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
 
 static void row(struct table *t, const json_t *b) {

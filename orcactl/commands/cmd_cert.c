@@ -5,7 +5,6 @@
 #include "common/json.h"
 #include "orcactl/commands/tables.h"
 #include "orcactl/core/api.h"
-#include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
 
 static void certificates_row(struct table *t, const json_t *cert) {

@@ -1,6 +1,5 @@
 #include <stdio.h>
 
-#include "common/http/http.h"
 #include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/json.h"
-#include "orcactl/core/api.h"
 #include "orcactl/terminal/table.h"
 #include "orcactl/views/view.h"
 

@@ -1,13 +1,11 @@
 /* orcactl env create | list | rm. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "common/http/http.h"
 #include "common/json.h"
 #include "orcactl/core/api.h"
-#include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
 
 #define LOOK_EVERY_NS 300000000

@@ -1,10 +1,8 @@
 /* orcactl events. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/json.h"
-#include "orcactl/core/api.h"
 #include "orcactl/terminal/table.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/event_list.h"

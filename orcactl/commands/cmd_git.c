@@ -1,6 +1,5 @@
 /* The infra repository: git status, git key, drift, deploy --confirm. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 

@@ -1,11 +1,7 @@
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "common/json.h"
-#include "orcactl/core/api.h"
 #include "orcactl/core/service_names.h"
-#include "orcactl/terminal/text.h"
 #include "orcactl/views/job_view.h"
 #include "orcactl/views/view.h"
 

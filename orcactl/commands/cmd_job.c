@@ -1,6 +1,5 @@
 /* job list, run, history, stop, start, rm. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/json.h"

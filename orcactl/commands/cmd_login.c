@@ -8,7 +8,6 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "common/spec/spec.h"
 #include "orcactl/connect/ca_pin.h"

@@ -1,6 +1,5 @@
 /* orcactl master list | promote | rm. */
 #include <stdio.h>
-#include <string.h>
 
 #include "common/http/http.h"
 #include "common/json.h"

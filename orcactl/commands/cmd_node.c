@@ -1,10 +1,8 @@
 /* orcactl node drain | undrain | accept | label | rm. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"
-#include "common/http/http.h"
 #include "orcactl/core/api.h"
 
 static const struct api_collection nodes = {"/api/v1/cluster/nodes", "the name of a node"};

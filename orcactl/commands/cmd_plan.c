@@ -1,4 +1,3 @@
-#include <stdio.h>
 
 #include "orcactl/core/api.h"
 #include "orcactl/infra/infra.h"

@@ -1,6 +1,5 @@
 /* queue push, list, rm. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -1,5 +1,4 @@
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "common/json.h"
 #include "orcactl/core/api.h"

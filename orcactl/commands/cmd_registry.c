@@ -1,11 +1,8 @@
 /* registry login, list, logout. */
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "common/http/http.h"
 #include "common/json.h"
-#include "common/tls/cert.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/prompt.h"
 #include "orcactl/terminal/table.h"

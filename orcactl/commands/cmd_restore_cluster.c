@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "common/subprocess.h"
-#include "common/crypto/crypto.h"
 #include "common/spec/faults.h"
 #include "common/spec/node_config.h"
 #include "orcactl/commands/restore_volumes.h"

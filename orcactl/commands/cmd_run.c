@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "orcactl/core/api.h"
 #include "orcactl/streams/job_follow.h"
 
 static json_t *variables(struct ctl *ctl, const char **ret_bad) {

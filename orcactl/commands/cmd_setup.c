@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -10,7 +9,6 @@
 #include "common/crypto/crypto.h"
 #include "common/file.h"
 #include "common/json.h"
-#include "common/spec/spec.h"
 #include "common/spec/spec_table.h"
 #include "orcactl/commands/token_join.h"
 #include "orcactl/connect/context.h"

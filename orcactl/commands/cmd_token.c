@@ -5,7 +5,6 @@
 #include <time.h>
 
 #include "common/crypto/crypto.h"
-#include "common/http/http.h"
 #include "common/json.h"
 #include "orcactl/commands/token_join.h"
 #include "orcactl/core/api.h"

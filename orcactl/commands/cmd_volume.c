@@ -1,6 +1,5 @@
 /* orcactl volume list | move. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/http/http.h"

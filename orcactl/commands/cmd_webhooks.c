@@ -1,12 +1,9 @@
 /* webhooks add, list, test, rm. `add` makes up a secret unless one is given on stdin, and prints it once. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/crypto/crypto.h"
-#include "common/http/http.h"
 #include "common/json.h"
-#include "common/tls/cert.h"
 #include "orcactl/commands/tables.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/prompt.h"

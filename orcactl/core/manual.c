@@ -2,7 +2,6 @@
 
 #include <stdbool.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "common/daemon/daemon.h"
 #include "orcactl/core/ctl.h"

@@ -1,12 +1,9 @@
 #include "orcactl/core/service_names.h"
 
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"
 #include "common/json.h"
-#include "orcactl/core/api.h"
 #include "orcactl/core/resource_names.h"
 
 /* The number of arguments that are names of services or jobs. */

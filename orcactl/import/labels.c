@@ -1,5 +1,4 @@
 /* Labels: those of Traefik and caddy-docker-proxy say which domains lead to a service, as does VIRTUAL_HOST of nginx-proxy; others are kept. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/json.h"

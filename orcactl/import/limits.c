@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "orcactl/import/importer.h"
-#include "orcactl/import/merge.h"
 
 /* ---- resources ---- */
 

@@ -1,13 +1,10 @@
 /* Services of a Docker swarm, as /services lists them. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "orcactl/import/engine.h"
 #include "orcactl/import/engine_tree.h"
-
-#define CONFIG_MAX ((size_t)1 << 20)
 
 /* The config's text; NULL: it is none, or unknown. */
 static const char *config_text(struct importer *im, const json_t *configs, const char *id) {

@@ -1,6 +1,5 @@
 #include "orcactl/import/template.h"
 
-#include <errno.h>
 #include <glob.h>
 #include <limits.h>
 #include <stdio.h>

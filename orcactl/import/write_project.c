@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
-#include "common/crypto/crypto.h"
 #include "common/file.h"
 #include "common/json.h"
 #include "common/spec/read_file.h"

@@ -89,7 +89,8 @@ int infra_keep(struct spec_set *set, const char *const *names, int count, struct
   return 0;
 }
 
-int infra_keep_project(struct spec_set *set, const char *project, struct err *err) {
+/* Keeps the services of a project. -1: no service belongs to it. */
+static int infra_keep_project(struct spec_set *set, const char *project, struct err *err) {
   for (size_t i = 0; i < set->service_count; i++)
     if (strcmp(PB_STR(set->services[i]->project), project) == 0) {
       keep_wanted(set, project, NULL, 0);

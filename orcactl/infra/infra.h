@@ -12,8 +12,6 @@ int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body);
 void infra_deploy_path(const struct ctl *ctl, const char *more, char out[128]);
 /* Removes services that aren't in the list, cluster.toml, and files that are no longer mounted. -1: a name matches nothing. */
 int infra_keep(struct spec_set *set, const char *const *names, int count, struct err *err);
-/* The same for a project. -1: no service belongs to it. */
-int infra_keep_project(struct spec_set *set, const char *project, struct err *err);
 /* Rewrites paths in the server's errors: "services[2].port" becomes "services/shop/service.toml:12:3: shop/api: port"; the same for jobs. Without the
  * file's position if it is unknown (dir NULL). err (may be NULL) gets the error if there is only one. */
 void infra_name_faults(const char *dir, const struct spec_set *set, json_t *details, struct err *err);

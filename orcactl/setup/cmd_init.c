@@ -1,10 +1,8 @@
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/json.h"
-#include "orcactl/core/api.h"
 #include "orcactl/core/ctl.h"
 #include "orcactl/setup/init.h"
 

@@ -5,14 +5,12 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/signalfd.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "common/crypto/crypto.h"
 #include "common/daemon/daemon.h"
 #include "common/http/upgrade.h"
 #include "common/ws/exec_wire.h"

@@ -1,11 +1,9 @@
 #include "orcactl/tui/resource_rows.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "common/json.h"
 #include "orcactl/commands/tables.h"
-#include "orcactl/core/api.h"
 #include "orcactl/views/event_list.h"
 #include "orcactl/views/job_view.h"
 #include "orcactl/views/view.h"

@@ -111,7 +111,8 @@ const char *tui_row_reason(const json_t *one) {
   return "";
 }
 
-void tui_split_instance(const char *id, char service[TUI_NAME_MAX], char number[24]) {
+/* "shop/web.3" → "shop/web", "3"; without a number: "". */
+static void tui_split_instance(const char *id, char service[TUI_NAME_MAX], char number[24]) {
   const char *dot = strrchr(id, '.'); /* names of services have none */
   snprintf(service, TUI_NAME_MAX, "%.*s", dot ? (int)(dot - id) : TUI_NAME_MAX - 1, id);
   snprintf(number, 24, "%s", dot ? dot + 1 : "");

@@ -66,7 +66,5 @@ const char *tui_row_reason(const json_t *one);
 int tui_list_path(const struct tui_view *view, const char *subject, char out[512], struct err *err);
 /* Path of one object of the view + tail. */
 int tui_object_path(const struct tui_view *view, const char *name, const char *tail, char out[512], struct err *err);
-/* "shop/web.3" → "shop/web", "3"; without a number: "". */
-void tui_split_instance(const char *id, char service[TUI_NAME_MAX], char number[24]);
 
 #endif

@@ -2,7 +2,6 @@
 
 #include <ncurses.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/buf.h"
 #include "orcactl/terminal/terminal.h"

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "common/json.h"
-#include "orcactl/core/api.h"
 
 #define REFRESH_MS 5000 /* usage and ages change without events */
 #define SOONEST_MS 1000 /* between two requests for the same list, however many events there are */

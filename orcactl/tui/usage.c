@@ -1,6 +1,5 @@
 #include "orcactl/tui/usage.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "common/json.h"

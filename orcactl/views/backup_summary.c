@@ -1,10 +1,6 @@
 #include "orcactl/views/backup_summary.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "common/json.h"
-#include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 
 struct oldest { /* of all services */

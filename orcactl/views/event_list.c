@@ -1,7 +1,6 @@
 #include "orcactl/views/event_list.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 

@@ -3,12 +3,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "common/alloc.h"
 #include "common/json.h"
 #include "orcactl/core/api.h"
-#include "orcactl/streams/job_follow.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
 

@@ -1,7 +1,5 @@
 #include "orcactl/views/limits_view.h"
 
-#include <stdio.h>
-
 #include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/table.h"

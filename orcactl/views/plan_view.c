@@ -1,11 +1,9 @@
 #include "orcactl/views/plan_view.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/json.h"
-#include "orcactl/core/api.h"
 #include "orcactl/terminal/table.h"
 #include "orcactl/terminal/text.h"
 

@@ -6,7 +6,6 @@
 
 #include "common/alloc.h"
 #include "common/json.h"
-#include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
 

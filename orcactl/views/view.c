@@ -140,7 +140,7 @@ int view_list(struct ctl *ctl, const char *path, const char *key, const struct t
   return CTL_OK;
 }
 
-void view_add_table(const struct ctl *ctl, const struct table_form *form, const json_t *list, struct buf *to) {
+static void view_add_table(const struct ctl *ctl, const struct table_form *form, const json_t *list, struct buf *to) {
   struct table t = table_of(form, list, ctl->output == CTL_WIDE);
   if (t.count) {
     buf_add_byte(to, '\n');

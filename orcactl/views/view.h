@@ -31,8 +31,6 @@ void view_status(const struct ctl *ctl, const json_t *reply, struct buf *to);
 void view_table(const struct ctl *ctl, const struct table_form *form, const json_t *list, const char *empty);
 /* A whole list command: requests the path, and prints the response as JSON or its member `key` as a table. Returns the exit code. */
 int view_list(struct ctl *ctl, const char *path, const char *key, const struct table_form *form, const char *empty);
-void view_add_table(const struct ctl *ctl, const struct table_form *form, const json_t *list,
-                    struct buf *to); /* after an empty line, if it has rows */
 /* Replaces the previous page on a terminal, cut to its rows. */
 void view_draw(struct buf *page);
 void view_fit(const char *page, unsigned rows, unsigned columns, struct buf *to); /* the visible part of the page; 0: unknown size, all of it */
