@@ -17,7 +17,7 @@
 #include "orca-agent/forward/forwarder.h"
 #include "orca-agent/gateway/alone.h"
 #include "orca-agent/gateway/gateway_rpc.h"
-#include "orca-agent/gateway/needed_query.h"
+#include "orca-agent/gateway/queries.h"
 #include "orca-agent/builds/image_build.h"
 #include "orca-agent/keeper/keeper_rpc.h"
 #include "orca-agent/logs/log_files.h"

@@ -9,6 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
+#include "common/file.h"
 #include "common/spec/read_file.h"
 
 struct state {
@@ -33,11 +35,7 @@ static int take_lock(struct state *s, const char *path, struct err *err) {
 
 struct state *state_open(const char *state_dir, struct err *err) {
   char path[4096];
-  struct state *s = malloc(sizeof *s);
-  if (!s) {
-    err_set(err, ERR_MEMORY, "no memory for the state folder");
-    return NULL;
-  }
+  struct state *s = xmalloc(sizeof *s);
   *s = (struct state){-1, -1};
   if (snprintf(path, sizeof path, "%s/proxy", state_dir) >= (int)sizeof path) {
     err_set(err, ERR_INVALID, "the path of the state folder is too long");
@@ -65,19 +63,6 @@ void state_close(struct state *s) {
   free(s);
 }
 
-static int write_all(int fd, const uint8_t *data, size_t len) {
-  while (len) {
-    ssize_t n = write(fd, data, len);
-    if (n < 0 && errno == EINTR)
-      continue;
-    if (n < 0)
-      return -1;
-    data += n;
-    len -= (size_t)n;
-  }
-  return 0;
-}
-
 int state_write(struct state *s, const char *name, const struct buf *data, mode_t mode, struct err *err) {
   char new[64];
   snprintf(new, sizeof new, "%s.new", name);
@@ -87,7 +72,7 @@ int state_write(struct state *s, const char *name, const struct buf *data, mode_
   int fd = openat(s->dir, new, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
   if (fd < 0)
     return err_errno(err, errno, "%s", new);
-  bool ok = write_all(fd, data->data, data->len) == 0 && fdatasync(fd) == 0;
+  bool ok = file_write_all(fd, data->data, data->len) == 0 && fdatasync(fd) == 0;
   int e = errno;
   close(fd);
   if (!ok) {

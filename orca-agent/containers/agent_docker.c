@@ -16,7 +16,7 @@
 #include "orca-agent/docker/docker_auth.h"
 #include "orca-agent/docker/docker_cause.h"
 #include "orca-agent/docker/docker_lines.h"
-#include "orca-agent/gateway/gateway_rpc.h"
+#include "orca-agent/gateway/queries.h"
 #include "orca-agent/gc/cleaner.h"
 #include "orca-agent/containers/start_check.h"
 #include "orca-agent/core/probes.h"
@@ -522,7 +522,6 @@ static void on_image_made(void *arg, enum err_code code, const char *why) {
 }
 
 static void do_pull(struct agent *a, const struct agent_action *act) {
-  struct err err;
   if (wasm_image_is(act->name)) {
     wasm_image_import(a->loop, a->daemon->config.docker, act->name, on_image_made, operation_new(a, act));
     return;
@@ -536,7 +535,9 @@ static void do_pull(struct agent *a, const struct agent_action *act) {
   p->idle = (struct loop_timer){.cb = on_pull_idle, .arg = p};
   if (image_ref_parse(act->name, &p->ref) < 0)
     pull_end(p, ERR_INVALID, "not a name of an image");
-  else if (!a->gateway || gateway_get_login(a->gateway, act->name, on_cluster_login, p, &err) < 0)
+  else if (a->gateway)
+    gateway_get_login(a->gateway, act->name, on_cluster_login, p);
+  else
     use_own_login(p, p->ref.registry);
 }
 

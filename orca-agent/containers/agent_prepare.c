@@ -14,7 +14,7 @@
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/containers/container_json.h"
 #include "orca-agent/containers/volume_copy.h"
-#include "orca-agent/gateway/gateway_rpc.h"
+#include "orca-agent/gateway/queries.h"
 #include "orca-agent/network/egress.h"
 
 #define VOLUME_TIMEOUT (60 * NS_PER_SEC)
@@ -136,7 +136,8 @@ static int fetch_missing(struct prepare *p, struct err *err) {
       if (files_have(p->a->files, sha))
         continue;
       p->fetching = sha;
-      return gateway_get_file(p->a->gateway, sha, on_file, p, err) < 0 ? -1 : 1;
+      gateway_get_file(p->a->gateway, sha, on_file, p);
+      return 1;
     }
   }
   return 0;

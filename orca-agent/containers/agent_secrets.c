@@ -11,7 +11,7 @@
 #include "common/log.h"
 #include "common/spec/read_file.h"
 #include "common/spec/spec.h"
-#include "orca-agent/gateway/gateway_rpc.h"
+#include "orca-agent/gateway/queries.h"
 #include "orca-agent/secrets/secret_user.h"
 #include "orca-agent/secrets/secret_values.h"
 
@@ -154,7 +154,6 @@ static void on_secrets(void *arg, Node__Secrets *values, const struct err *why) 
 void agent_secrets_fetch(struct agent *a, const char *instance, agent_secrets_fn *done, void *arg) {
   const struct agent_instance *i = agent_core_find(&a->core, instance);
   struct fetching *f = i && i->assigned ? xcalloc(1, sizeof *f) : NULL;
-  struct err err;
   if (!f) {
     done(arg, ERR_CONFLICT, "no longer assigned");
     return;
@@ -163,8 +162,7 @@ void agent_secrets_fetch(struct agent *a, const char *instance, agent_secrets_fn
   snprintf(f->instance, sizeof f->instance, "%s", instance);
   char of[INSTANCE_ID_MAX]; /* the masters know instances, not their sidecars */
   instance_id(of, i->project, i->service, i->number);
-  if (gateway_get_secrets(a->gateway, of, f->revision, on_secrets, f, &err) < 0)
-    fetched(f, err.code, err.msg);
+  gateway_get_secrets(a->gateway, of, f->revision, on_secrets, f);
 }
 
 /* ---- before a start ---- */

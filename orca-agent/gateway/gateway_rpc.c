@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/crypto/crypto.h"
 #include "common/daemon/master_links.h"
 #include "common/log.h"
 #include "common/mutant.h"
@@ -25,10 +25,9 @@
 #include "orca-agent/network/addresses.h"
 #include "orca-agent/network/network.h"
 #include "orca-agent/node/usage.h"
+#include "orca-agent/replies.h"
 
 #define REPORT_TIMEOUT (10 * NS_PER_SEC)
-#define FILE_TIMEOUT (30 * NS_PER_SEC)
-#define LOGIN_TIMEOUT (5 * NS_PER_SEC) /* the pull waits for it */
 #define RETRY (500 * NS_PER_MS)
 #define FIRST_REPORT_WAIT (5 * NS_PER_SEC)   /* how long the first report waits for Docker's list of containers */
 #define FULL_REPORT_EVERY (300 * NS_PER_SEC) /* corrects what the store holds, such as an older report that reached it late */
@@ -45,11 +44,6 @@ struct gateway {
   int64_t up_since;
   bool live; /* a master takes the reports */
   bool said_hello_failed;
-};
-
-struct file_call {
-  gateway_file_fn *done;
-  void *arg;
 };
 
 static struct bus_conn *primary(const struct gateway *g) {
@@ -136,20 +130,10 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
     cut_primary(g);
     return;
   }
-  switch (item->body_case) {
-  case NODE__ITEM__BODY_DESIRED:
+  if (item->body_case == NODE__ITEM__BODY_DESIRED)
     on_desired(g, item->desired);
-    break;
-  case NODE__ITEM__BODY_ROUTES:
-  case NODE__ITEM__BODY_SITES:
-  case NODE__ITEM__BODY_LOG:
-  case NODE__ITEM__BODY_EXEC:
-  case NODE__ITEM__BODY_BACKUP:
-  case NODE__ITEM__BODY__NOT_SET:
-  case _NODE__ITEM__BODY__CASE_IS_INT_SIZE:
+  else
     log_warn("refused from the master", "error", "an item that is not for agents");
-    break;
-  }
   node__item__free_unpacked(item, NULL);
 }
 
@@ -199,8 +183,6 @@ static void send_hello(struct gateway *g) {
   call.body_case = NODE__CALL__BODY_AGENT_HELLO;
   call.agent_hello = &hello;
   g->hello = bus_call(primary(g), &call.base, 0, &ops, g);
-  if (!g->hello)
-    retry_later(g);
 }
 
 /* ---- reports ---- */
@@ -250,8 +232,8 @@ static void send_figures(const struct gateway *g, const Node__StatusReport *repo
   const struct bus_conn *reported = primary(g);
   struct bus_conn *conn;
   for (size_t i = 0; (conn = master_links_connected(g->masters, i)); i++)
-    if (conn != reported && !bus_call(conn, &call.base, REPORT_TIMEOUT, &ops, NULL))
-      log_debug("no memory for figures", "peer", bus_peer_name(conn));
+    if (conn != reported)
+      bus_call(conn, &call.base, REPORT_TIMEOUT, &ops, NULL);
 }
 
 void gateway_flush(struct gateway *g) {
@@ -275,11 +257,6 @@ void gateway_flush(struct gateway *g) {
   g->reporting = bus_call(primary(g), &call.base, REPORT_TIMEOUT, &ops, g);
   send_figures(g, m);
   node__status_report__free_unpacked(m, NULL);
-  if (!g->reporting) {
-    report_failed(&a->report);
-    retry_later(g);
-    return;
-  }
   a->report.full = a->report.node_dirty = false;
 }
 
@@ -318,160 +295,6 @@ void gateway_report_failed_node(void *agent, const char *node) {
   struct bus_conn *conn;
   for (size_t i = 0; (conn = master_links_connected(g->masters, i)); i++)
     bus_call(conn, &call.base, REPORT_TIMEOUT, &ops, NULL);
-}
-
-/* ---- files ---- */
-
-static void on_file_done(void *arg, const uint8_t *body, size_t len) {
-  struct file_call *f = arg;
-  struct err err;
-  Node__Reply *reply = (Node__Reply *)pb_unpack(&node__reply__descriptor, body, len, &err);
-  if (reply && reply->body_case == NODE__REPLY__BODY_FILE && reply->file->has_content) {
-    static const uint8_t empty[1];
-    f->done(f->arg, reply->file->content.len ? reply->file->content.data : empty, reply->file->content.len, NULL);
-  } else {
-    if (reply)
-      err_set(&err, ERR_INVALID, "the master's answer holds no file");
-    f->done(f->arg, NULL, 0, &err);
-  }
-  if (reply)
-    node__reply__free_unpacked(reply, NULL);
-  free(f);
-}
-
-static void on_file_failed(void *arg, const struct err *why) {
-  struct file_call *f = arg;
-  f->done(f->arg, NULL, 0, why);
-  free(f);
-}
-
-int gateway_get_file(struct gateway *g, const char *sha256, gateway_file_fn *done, void *arg, struct err *err) {
-  static const struct bus_call_ops ops = {.done = on_file_done, .failed = on_file_failed};
-  struct file_call *f = malloc(sizeof *f);
-  char *name = strdup(sha256);
-  if (!f || !name) {
-    free(f);
-    free(name);
-    return err_set(err, ERR_MEMORY, "no memory");
-  }
-  *f = (struct file_call){done, arg};
-  Node__GetFile get = NODE__GET_FILE__INIT;
-  get.sha256 = name;
-  Node__Call call = NODE__CALL__INIT;
-  call.body_case = NODE__CALL__BODY_GET_FILE;
-  call.get_file = &get;
-  struct bus_call *sent = bus_call(master_links_for_call(g->masters), &call.base, FILE_TIMEOUT, &ops, f);
-  free(name);
-  if (sent)
-    return 0;
-  free(f);
-  return err_set(err, ERR_MEMORY, "no memory");
-}
-
-/* ---- secrets ---- */
-
-struct secrets_call {
-  gateway_secrets_fn *done;
-  void *arg;
-};
-
-static void on_secrets_done(void *arg, const uint8_t *body, size_t len) {
-  struct secrets_call *s = arg;
-  struct err err;
-  Node__Secrets *values = NULL;
-  Node__Reply *reply = (Node__Reply *)pb_unpack(&node__reply__descriptor, body, len, &err);
-  if (reply && reply->body_case == NODE__REPLY__BODY_SECRETS) {
-    values = reply->secrets;
-    reply->body_case = NODE__REPLY__BODY__NOT_SET; /* the callback owns the values now */
-    reply->secrets = NULL;
-  } else if (reply) {
-    err_set(&err, ERR_INVALID, "the master's answer holds no secrets");
-  }
-  s->done(s->arg, values, values ? NULL : &err);
-  if (reply)
-    node__reply__free_unpacked(reply, NULL);
-  free(s);
-}
-
-static void on_secrets_failed(void *arg, const struct err *why) {
-  struct secrets_call *s = arg;
-  s->done(s->arg, NULL, why);
-  free(s);
-}
-
-int gateway_get_secrets(struct gateway *g, const char *instance, uint64_t revision, gateway_secrets_fn *done, void *arg, struct err *err) {
-  static const struct bus_call_ops ops = {.done = on_secrets_done, .failed = on_secrets_failed};
-  struct secrets_call *s = malloc(sizeof *s);
-  char id[INSTANCE_ID_MAX];
-  if (!s)
-    return err_set(err, ERR_MEMORY, "no memory");
-  *s = (struct secrets_call){done, arg};
-  snprintf(id, sizeof id, "%s", instance);
-  Node__GetSecrets get = NODE__GET_SECRETS__INIT;
-  get.instance = id;
-  PB_SET(&get, revision, revision);
-  Node__Call call = NODE__CALL__INIT;
-  call.body_case = NODE__CALL__BODY_GET_SECRETS;
-  call.get_secrets = &get;
-  if (bus_call(master_links_for_call(g->masters), &call.base, FILE_TIMEOUT, &ops, s))
-    return 0;
-  free(s);
-  return err_set(err, ERR_MEMORY, "no memory");
-}
-
-/* ---- logins of registries ---- */
-
-struct login_call {
-  gateway_login_fn *done;
-  void *arg;
-};
-
-static void on_login_done(void *arg, const uint8_t *body, size_t len) {
-  struct login_call *l = arg;
-  struct err err;
-  Node__Reply *reply = (Node__Reply *)pb_unpack(&node__reply__descriptor, body, len, &err);
-  const Node__RegistryLogin *login = reply && reply->body_case == NODE__REPLY__BODY_REGISTRY_LOGIN ? reply->registry_login : NULL;
-  bool is_there = login && (*PB_STR(login->username) || *PB_STR(login->password));
-  l->done(l->arg, is_there ? PB_STR(login->username) : NULL, is_there ? PB_STR(login->password) : NULL);
-  if (is_there && login->password && *login->password)
-    crypto_wipe(login->password, strlen(login->password));
-  if (reply)
-    node__reply__free_unpacked(reply, NULL);
-  free(l);
-}
-
-static void on_login_failed(void *arg, const struct err *why) {
-  struct login_call *l = arg;
-  log_debug("no login from a master", "error", why->msg); /* one of an earlier version has none */
-  l->done(l->arg, NULL, NULL);
-  free(l);
-}
-
-static int get_login(struct gateway *g, Node__GetRegistryLogin *get, gateway_login_fn *done, void *arg, struct err *err) {
-  static const struct bus_call_ops ops = {.done = on_login_done, .failed = on_login_failed};
-  struct login_call *l = malloc(sizeof *l);
-  Node__Call call = NODE__CALL__INIT;
-  call.body_case = NODE__CALL__BODY_GET_REGISTRY_LOGIN;
-  call.get_registry_login = get;
-  if (l)
-    *l = (struct login_call){done, arg};
-  struct bus_call *sent = l ? bus_call(master_links_for_call(g->masters), &call.base, LOGIN_TIMEOUT, &ops, l) : NULL;
-  if (sent)
-    return 0;
-  free(l);
-  return err_set(err, ERR_MEMORY, "no memory");
-}
-
-int gateway_get_login(struct gateway *g, const char *image, gateway_login_fn *done, void *arg, struct err *err) {
-  Node__GetRegistryLogin get = NODE__GET_REGISTRY_LOGIN__INIT;
-  get.image = (char *)(uintptr_t)image;
-  return get_login(g, &get, done, arg, err);
-}
-
-int agent_get_target_login(struct agent *a, const char *url, agent_login_fn *done, void *arg, struct err *err) {
-  Node__GetRegistryLogin get = NODE__GET_REGISTRY_LOGIN__INIT;
-  get.log_target = (char *)(uintptr_t)url;
-  return a->gateway ? get_login(a->gateway, &get, done, arg, err) : err_set(err, ERR_UNAVAILABLE, "no master is known");
 }
 
 /* ---- the connections ---- */
@@ -521,14 +344,6 @@ static struct bus_call *standby_hello(void *arg, struct bus_conn *conn, const st
 
 /* ---- requests of the masters ---- */
 
-static void reply_done(struct bus_call *call) {
-  Node__Done done = NODE__DONE__INIT;
-  Node__Reply reply = NODE__REPLY__INIT;
-  reply.body_case = NODE__REPLY__BODY_DONE;
-  reply.done = &done;
-  bus_reply(call, &reply.base);
-}
-
 static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, const uint8_t *body, size_t len) {
   struct gateway *g = arg;
   struct err err;
@@ -554,7 +369,7 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     break;
   case NODE__CALL__BODY_WATCH_FIGURES:
     usage_watch(g->a->usage, PB_GET(said->watch_figures, interval_ms, 0), PB_GET(said->watch_figures, for_ms, 0));
-    reply_done(call);
+    reply_done(&call);
     break;
   case NODE__CALL__BODY_DIAGNOSE:
     diagnose(g->a, call);
@@ -569,7 +384,7 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     if (addresses_step_back(g->a->addresses, PB_STR(said->step_back->ip), PB_GET(said->step_back, for_ms, 0) * NS_PER_MS, &err) < 0)
       bus_fail(call, &err);
     else
-      reply_done(call);
+      reply_done(&call);
     break;
   case NODE__CALL__BODY_CLEAN_UP:
     if (said->clean_up->n_volumes)
@@ -584,7 +399,7 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     packages_find(g->a->packages, said->find_version, call);
     break;
   case NODE__CALL__BODY_PING:
-    reply_done(call);
+    reply_done(&call);
     break;
   default:
     err_set(&err, ERR_UNSUPPORTED, "not a call for an agent");
@@ -596,11 +411,7 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
 
 struct gateway *gateway_open(struct agent *a, struct err *err) {
   static const struct master_links_ops ops = {.primary = on_primary, .lost = on_lost, .hello = standby_hello, .call = on_call};
-  struct gateway *g = calloc(1, sizeof *g);
-  if (!g) {
-    err_set(err, ERR_MEMORY, "no memory");
-    return NULL;
-  }
+  struct gateway *g = xcalloc(1, sizeof *g);
   g->a = a;
   g->retry = (struct loop_timer){.cb = on_retry, .arg = g};
   g->first_report = (struct loop_timer){.cb = on_first_report, .arg = g};

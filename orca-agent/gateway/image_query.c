@@ -4,8 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
+#include "orca-agent/replies.h"
 
 #define LOOK_TIMEOUT (2 * NS_PER_SEC)
 
@@ -23,18 +25,15 @@ static void inspect_next(struct query *q);
 
 static void answer(struct query *q) {
   Node__Images images = NODE__IMAGES__INIT;
-  Node__ImageFound *found = calloc(q->count + 1, sizeof *found), **list = calloc(q->count + 1, sizeof(Node__ImageFound *));
+  Node__ImageFound *found = xcalloc(q->count + 1, sizeof *found), **list = xcalloc(q->count + 1, sizeof(Node__ImageFound *));
   images.images = list;
-  for (size_t n = 0; found && list && n < q->count; n++) {
+  for (size_t n = 0; n < q->count; n++) {
     node__image_found__init(&found[n]);
     found[n].image = q->list[n].found;
     PB_SET(&found[n], local, q->list[n].local);
     list[images.n_images++] = &found[n];
   }
-  Node__Reply reply = NODE__REPLY__INIT;
-  reply.body_case = NODE__REPLY__BODY_IMAGES;
-  reply.images = &images;
-  bus_reply(q->call, &reply.base);
+  bus_reply(q->call, NODE_REPLY(IMAGES, .images = &images));
   free(list);
   free(found);
 }
@@ -73,24 +72,13 @@ static void inspect_next(struct query *q) {
   finish(q);
 }
 
-static void cancelled(void *arg) {
-  ((struct query *)arg)->call = NULL;
-}
-
 void image_query(struct agent *a, const Node__LookAtImages *what, struct bus_call *call) {
-  static const struct bus_answer_ops ops = {.cancelled = cancelled};
   size_t count = what->n_images < IMAGE_QUERY_MAX ? what->n_images : IMAGE_QUERY_MAX;
-  struct query *q = calloc(1, sizeof *q + count * sizeof *q->list);
-  if (!q) {
-    struct err err;
-    err_set(&err, ERR_MEMORY, "no memory to look at images");
-    bus_fail(call, &err);
-    return;
-  }
-  *q = (struct query){.a = a, .call = call, .count = count};
+  struct query *q = xcalloc(1, sizeof *q + count * sizeof *q->list);
+  *q = (struct query){.a = a, .count = count};
   for (size_t n = 0; n < count; n++)
     if (strlen(what->images[n]) < AGENT_IMAGE_MAX)
       snprintf(q->list[n].ref, sizeof q->list[n].ref, "%s", what->images[n]);
-  bus_answer_on(call, &ops, q);
+  reply_later(&q->call, call);
   inspect_next(q);
 }

@@ -266,10 +266,8 @@ static void on_usage(void *arg, const struct docker_reply *reply) {
   if (run->usage.images < DISK_USAGE_MAX && run->usage.volumes < DISK_USAGE_MAX)
     gc_record_forget_missing(&c->record);
   Node__FindNeeded *what = disk_usage_question(&run->usage);
-  int rc = c->ask(c->a, what, on_needed, run, &err);
+  c->ask(c->a, what, on_needed, run);
   pb_free(what);
-  if (rc < 0)
-    finish(run, &err);
 }
 
 /* ---- starting ---- */

@@ -9,8 +9,8 @@
 
 /* needed: NULL when no master has answered, and err says why. Borrowed. */
 typedef void cleaner_needed_fn(void *arg, const Node__Needed *needed, const struct err *err);
-/* Asks a master; calls `done` later, in any case. -1: it will not be called. */
-typedef int cleaner_ask_fn(struct agent *a, Node__FindNeeded *what, cleaner_needed_fn *done, void *arg, struct err *err);
+/* Asks a master; calls `done` later, in any case. */
+typedef void cleaner_ask_fn(struct agent *a, Node__FindNeeded *what, cleaner_needed_fn *done, void *arg);
 
 struct cleaner *cleaner_open(struct agent *a, cleaner_ask_fn *ask);
 void cleaner_close(struct cleaner *c); /* once Docker's and the masters' calls have ended */

@@ -129,8 +129,6 @@ void gw_links_end_round(struct gw_links *l) {
   if (!l->lease_id || l->writing || !l->changed.count || loop_timer_is_set(&l->again))
     return;
   struct storec_txn *txn = storec_txn_new();
-  if (!txn)
-    return;
   while (l->changed.count && storec_txn_ops(txn) < LINKS_AT_ONCE) {
     const char *node = l->changed.list[l->changed.count - 1].key;
     write_link(l, txn, node);

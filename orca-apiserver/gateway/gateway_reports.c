@@ -145,12 +145,6 @@ static void on_transaction_done(void *arg, bool succeeded, uint64_t revision, co
 /* Stores round->in_flight and the events of r->in_flight. */
 static void send_batch(struct gw_reports *r) {
   struct storec_txn *txn = storec_txn_new();
-  struct err err;
-  if (!txn) {
-    err_set(&err, ERR_MEMORY, "no memory for a transaction");
-    fail_batches(r, &err);
-    return;
-  }
   api_report_batch_add_conditions(r->round, txn);
   if (r->ops->bind)
     r->ops->bind(r->arg, txn);
