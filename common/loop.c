@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/clock.h"
 #include "common/list.h"
 
 #define MAX_SIGNALS 8
@@ -46,12 +47,6 @@ struct loop {
   struct posted *running; /* taken out of posted, being called now */
   size_t running_len;
 };
-
-static int64_t clock_ns(clockid_t id) {
-  struct timespec ts;
-  clock_gettime(id, &ts);
-  return (int64_t)ts.tv_sec * NS_PER_SEC + ts.tv_nsec;
-}
 
 static int64_t real_mono(void *arg) {
   (void)arg;

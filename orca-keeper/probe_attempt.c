@@ -1,6 +1,5 @@
 #include "orca-keeper/probe_attempt.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdio.h>
@@ -14,6 +13,7 @@
 #include "common/bus/pb.h"
 #include "common/err.h"
 #include "common/daemon/daemon.h"
+#include "common/socket_address.h"
 #include "orca-keeper/grpc_health.h"
 #include "proto/keeper.pb-c.h"
 
@@ -170,38 +170,17 @@ static void on_connected(void *arg, uint32_t events) {
     finish(t, true, "");
 }
 
-static bool parse_address(const char *text, uint32_t port, struct sockaddr_storage *ret, socklen_t *len) {
-  struct sockaddr_in *v4 = (struct sockaddr_in *)ret;
-  struct sockaddr_in6 *v6 = (struct sockaddr_in6 *)ret;
-  memset(ret, 0, sizeof *ret);
-  if (port == 0 || port > 65535)
-    return false;
-  if (inet_pton(AF_INET, text, &v4->sin_addr) == 1) {
-    v4->sin_family = AF_INET;
-    v4->sin_port = htons((uint16_t)port);
-    *len = sizeof *v4;
-    return true;
-  }
-  if (inet_pton(AF_INET6, text, &v6->sin6_addr) != 1)
-    return false;
-  v6->sin6_family = AF_INET6;
-  v6->sin6_port = htons((uint16_t)port);
-  *len = sizeof *v6;
-  return true;
-}
-
 static void start_tcp(struct probe_attempt *t, const struct probe_attempt_params *params, uint32_t port) {
-  struct sockaddr_storage to;
-  socklen_t len;
+  union socket_address to;
   struct err err;
   char text[96], reason[REASON];
   snprintf(t->subject, sizeof t->subject, "port %u", port);
-  if (!parse_address(params->address, port, &to, &len)) {
+  if (!socket_address_set(&to, params->address, port)) {
     finish_in_loop(t, false, "tcp: there is no address to connect to");
     return;
   }
-  t->fd = socket(to.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  int error = t->fd < 0 || connect(t->fd, (struct sockaddr *)&to, len) < 0 ? errno : 0;
+  t->fd = socket(to.sa.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  int error = t->fd < 0 || connect(t->fd, &to.sa, socket_address_len(&to)) < 0 ? errno : 0;
   if (t->fd < 0 || (error && error != EINPROGRESS)) {
     snprintf(reason, sizeof reason, "tcp %.60s: %.120s", t->subject, strerror_r(error, text, sizeof text));
     finish_in_loop(t, false, reason);
@@ -238,17 +217,16 @@ static void on_health(void *arg, bool serving, const char *why) {
 }
 
 static void start_grpc(struct probe_attempt *t, const struct probe_attempt_params *params, uint32_t port) {
-  struct sockaddr_storage to;
-  socklen_t len;
+  union socket_address to;
   struct err err;
   char authority[96], reason[REASON];
   snprintf(t->subject, sizeof t->subject, "%.60s port %u", params->probe->grpc, port);
   snprintf(authority, sizeof authority, strchr(params->address, ':') ? "[%.64s]:%u" : "%.64s:%u", params->address, port);
-  if (!parse_address(params->address, port, &to, &len)) {
+  if (!socket_address_set(&to, params->address, port)) {
     finish_in_loop(t, false, "grpc: there is no address to connect to");
     return;
   }
-  t->health = grpc_health_start(t->context.loop, (const struct sockaddr *)&to, len, authority, params->probe->grpc, on_health, t, &err);
+  t->health = grpc_health_start(t->context.loop, &to.sa, socket_address_len(&to), authority, params->probe->grpc, on_health, t, &err);
   if (t->health) {
     loop_timer_in(t->context.loop, &t->timer, params->timeout);
     return;

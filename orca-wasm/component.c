@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "orca-wasm/cgi.h"
 #include "orca-wasm/compile.h"
 #include "orca-wasm/component_host.h"
@@ -173,12 +174,7 @@ static wasmtime_component_export_index_t *find_export(const struct component *c,
 }
 
 struct component *component_new(const wasm_engine_t *engine, wasmtime_component_t *compiled, struct err *err) {
-  struct component *c = calloc(1, sizeof *c);
-  if (!c) {
-    wasmtime_component_delete(compiled);
-    err_set(err, ERR_MEMORY, "no memory for a component");
-    return NULL;
-  }
+  struct component *c = xcalloc(1, sizeof *c);
   c->compiled = compiled;
   wasmtime_component_type_t *type = wasmtime_component_type(compiled);
   c->entry = find_export(c, engine, type, "wasi:http/incoming-handler", "handle");

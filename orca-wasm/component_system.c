@@ -5,16 +5,11 @@
 #include <sys/random.h>
 #include <time.h>
 
+#include "common/clock.h"
 #include "orca-wasm/component_host.h"
 
 #define NS 1000000000LL
 #define RANDOM_MAX 65536 /* bytes of one call */
-
-static int64_t now_ns(clockid_t clock) {
-  struct timespec t;
-  clock_gettime(clock, &t);
-  return t.tv_sec * NS + t.tv_nsec;
-}
 
 /* ---- wasi:cli ---- */
 
@@ -88,7 +83,7 @@ static wasmtime_error_t *get_stderr(struct host *h, const value_t *args, value_t
 
 static wasmtime_error_t *monotonic_now(struct host *h, const value_t *args, value_t *ret) {
   (void)h, (void)args;
-  value_number(ret, WASMTIME_COMPONENT_U64, (uint64_t)now_ns(CLOCK_MONOTONIC));
+  value_number(ret, WASMTIME_COMPONENT_U64, (uint64_t)clock_ns(CLOCK_MONOTONIC));
   return NULL;
 }
 
@@ -110,7 +105,7 @@ static void datetime(uint64_t seconds, uint32_t ns, value_t *ret) {
 
 static wasmtime_error_t *wall_now(struct host *h, const value_t *args, value_t *ret) {
   (void)h, (void)args;
-  int64_t now = now_ns(CLOCK_REALTIME);
+  int64_t now = clock_ns(CLOCK_REALTIME);
   datetime((uint64_t)(now / NS), (uint32_t)(now % NS), ret);
   return NULL;
 }
@@ -134,7 +129,7 @@ static wasmtime_error_t *subscribe_instant(struct host *h, const value_t *args, 
 }
 
 static wasmtime_error_t *subscribe_duration(struct host *h, const value_t *args, value_t *ret) {
-  return ready_at(h, (uint64_t)now_ns(CLOCK_MONOTONIC), args[0].of.u64, ret);
+  return ready_at(h, (uint64_t)clock_ns(CLOCK_MONOTONIC), args[0].of.u64, ret);
 }
 
 static wasmtime_error_t *subscribe(struct host *h, const value_t *args, value_t *ret) {
@@ -148,7 +143,7 @@ static wasmtime_error_t *sleep_until(struct host *h, int64_t until) {
   if (h->state->late)
     until = h->state->deadline_ns;
   struct timespec t = {.tv_sec = until / NS, .tv_nsec = until % NS};
-  while (until > now_ns(CLOCK_MONOTONIC) && clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &t, NULL) == EINTR)
+  while (until > clock_ns(CLOCK_MONOTONIC) && clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &t, NULL) == EINTR)
     continue;
   return h->state->late ? wasmtime_error_new("timeout") : NULL;
 }
@@ -157,7 +152,7 @@ static wasmtime_error_t *pollable_ready(struct host *h, const value_t *args, val
   wasmtime_error_t *error;
   const struct resource *r = resource_of(h, &args[0], RESOURCE_POLLABLE, NULL, &error);
   if (r)
-    value_number(ret, WASMTIME_COMPONENT_BOOL, r->ready_ns <= now_ns(CLOCK_MONOTONIC));
+    value_number(ret, WASMTIME_COMPONENT_BOOL, r->ready_ns <= clock_ns(CLOCK_MONOTONIC));
   return error;
 }
 
@@ -182,7 +177,7 @@ static wasmtime_error_t *poll_list(struct host *h, const value_t *args, value_t 
     first = times[i] < first ? times[i] : first;
   }
   wasmtime_error_t *error = sleep_until(h, first);
-  int64_t now = now_ns(CLOCK_MONOTONIC);
+  int64_t now = clock_ns(CLOCK_MONOTONIC);
   for (size_t i = 0; i < count; i++)
     ready += times[i] <= now;
   if (error)

@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/clock.h"
 #include "orca-wasm/request_log.h"
 #include "orca-wasm/server.h"
 
@@ -141,12 +142,6 @@ static void answer_text(struct connection *c, int status, const char *text) {
   add_body(c, (const uint8_t *)text, strlen(text), c->parser.method == HTTP_HEAD);
 }
 
-static int64_t now_us(void) {
-  struct timespec t;
-  clock_gettime(CLOCK_MONOTONIC, &t);
-  return t.tv_sec * 1000000LL + t.tv_nsec / 1000;
-}
-
 /* The cause is for the log; clients learn only that it failed. Triggers are orca's own: they get the cause. */
 static int answer_failed(struct connection *c, const struct wasm_call *call, const char *why) {
   int status = call->outcome == WASM_TIMEOUT ? 504 : 500;
@@ -207,9 +202,9 @@ static void run_request(struct connection *c, struct wasm_module *module, const 
                            .output = BUF_INIT(WASM_OUTPUT_MAX),
                            .log = BUF_INIT(WASM_LOG_MAX)};
   char why[300] = "";
-  int64_t start = now_us();
+  int64_t start = clock_ns(CLOCK_MONOTONIC) / 1000;
   wasm_module_call(module, &call);
-  int64_t took = now_us() - start;
+  int64_t took = clock_ns(CLOCK_MONOTONIC) / 1000 - start;
   int status = answer(c, &call, why, sizeof why);
   ssize_t n = send(c->fd, c->out.data, c->out.len, MSG_NOSIGNAL | MSG_DONTWAIT); /* before the log: the client need not wait for that */
   c->sent = n > 0 ? (size_t)n : 0;

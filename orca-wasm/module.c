@@ -5,6 +5,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/alloc.h"
+#include "common/clock.h"
 #include "orca-wasm/compile.h"
 #include "orca-wasm/component.h"
 #include "orca-wasm/ticker.h"
@@ -94,17 +96,15 @@ static int load(struct wasm_module *m, const uint8_t *binary, size_t len, struct
   return 0;
 }
 
-static int copy_args(struct wasm_module *m, struct err *err) {
+static void copy_args(struct wasm_module *m) {
   size_t count = 0;
   while (m->options.args && m->options.args[count])
     count++;
-  if (!(m->argv = calloc(count + 2, sizeof *m->argv)))
-    return err_set(err, ERR_MEMORY, "no memory for arguments");
+  m->argv = xcalloc(count + 2, sizeof *m->argv);
   m->argv[0] = "module";
   for (size_t i = 0; i < count; i++)
     m->argv[i + 1] = m->options.args[i];
   m->argc = count + 1;
-  return 0;
 }
 
 /* For modules with folders. */
@@ -164,13 +164,10 @@ static int try_instance(struct wasm_module *m, struct err *err) {
 }
 
 struct wasm_module *wasm_module_new(const uint8_t *binary, size_t len, const struct wasm_options *options, struct err *err) {
-  struct wasm_module *m = calloc(1, sizeof *m);
-  if (!m) {
-    err_set(err, ERR_MEMORY, "no memory for a module");
-    return NULL;
-  }
+  struct wasm_module *m = xcalloc(1, sizeof *m);
   m->options = *options;
-  if (copy_args(m, err) == 0 && load(m, binary, len, err) == 0 && (m->ticker = ticker_new(m->engine, err)) && try_instance(m, err) == 0)
+  copy_args(m);
+  if (load(m, binary, len, err) == 0 && (m->ticker = ticker_new(m->engine, err)) && try_instance(m, err) == 0)
     return m;
   wasm_module_free(m);
   return NULL;
@@ -226,14 +223,9 @@ static void judge(struct wasi_state *state, wasmtime_error_t *error, wasm_trap_t
     wasm_trap_delete(trap);
 }
 
-static int64_t now_ns(void) {
-  struct timespec t;
-  clock_gettime(CLOCK_MONOTONIC, &t);
-  return t.tv_sec * 1000000000LL + t.tv_nsec;
-}
-
 void wasm_module_call(struct wasm_module *m, struct wasm_call *call) {
-  struct wasi_state state = {.call = call, .argv = m->argv, .argc = m->argc, .deadline_ns = now_ns() + (int64_t)m->options.timeout_ms * 1000000};
+  struct wasi_state state = {
+      .call = call, .argv = m->argv, .argc = m->argc, .deadline_ns = clock_ns(CLOCK_MONOTONIC) + (int64_t)m->options.timeout_ms * 1000000};
   wasmtime_store_t *store = wasmtime_store_new(m->engine, &state, NULL);
   wasmtime_context_t *context = wasmtime_store_context(store);
   wasmtime_instance_t instance;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "common/alloc.h"
 #include "orca-wasm/request_log.h"
 
 #define TICK_MS 10
@@ -44,16 +45,13 @@ static void *run(void *arg) {
 }
 
 struct ticker *ticker_new(const wasm_engine_t *engine, struct err *err) {
-  struct ticker *t = calloc(1, sizeof *t);
-  if (t) {
-    t->engine = engine;
-    pthread_mutex_init(&t->lock, NULL);
-    pthread_cond_init(&t->wake, NULL);
-    int why = pthread_create(&t->thread, NULL, run, t);
-    if (why == 0)
-      return t;
-    free(t);
-  }
+  struct ticker *t = xcalloc(1, sizeof *t);
+  t->engine = engine;
+  pthread_mutex_init(&t->lock, NULL);
+  pthread_cond_init(&t->wake, NULL);
+  if (pthread_create(&t->thread, NULL, run, t) == 0)
+    return t;
+  free(t);
   err_set(err, ERR_MEMORY, "a thread can't be started");
   return NULL;
 }

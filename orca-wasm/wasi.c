@@ -5,6 +5,8 @@
 #include <sys/random.h>
 #include <time.h>
 
+#include "common/clock.h"
+
 #define NS 1000000000LL
 #define SLACK 1000000 /* ns, between two readings of the clocks */
 
@@ -105,18 +107,12 @@ static uint32_t environ_sizes_get(const struct guest *g) {
 
 /* ---- time and chance ---- */
 
-static int64_t now_ns(clockid_t clock) {
-  struct timespec t;
-  clock_gettime(clock, &t);
-  return t.tv_sec * NS + t.tv_nsec;
-}
-
 static uint32_t clock_res_get(const struct guest *g) {
   return arg(g, 0) > 3 ? INVAL : store64(g, arg(g, 1), 1);
 }
 
 static uint32_t clock_time_get(const struct guest *g) {
-  return arg(g, 0) > 3 ? INVAL : store64(g, arg(g, 2), (uint64_t)now_ns(arg(g, 0) == 0 ? CLOCK_REALTIME : CLOCK_MONOTONIC));
+  return arg(g, 0) > 3 ? INVAL : store64(g, arg(g, 2), (uint64_t)clock_ns(arg(g, 0) == 0 ? CLOCK_REALTIME : CLOCK_MONOTONIC));
 }
 
 static uint32_t random_get(const struct guest *g) {
@@ -148,14 +144,14 @@ static int64_t wakes_at(const uint8_t *subscription, int64_t start) {
     return start;
   if (!(load32(subscription + 40) & 1))
     return start + wait;
-  return load32(subscription + 16) == 0 ? start + wait - now_ns(CLOCK_REALTIME) : wait;
+  return load32(subscription + 16) == 0 ? start + wait - clock_ns(CLOCK_REALTIME) : wait;
 }
 
 static uint32_t poll_oneoff(const struct guest *g) {
   uint32_t count = arg(g, 2), happened = 0;
   const uint8_t *in = bytes_at(g, arg(g, 0), (uint64_t)count * 48);
   uint8_t *out = bytes_at(g, arg(g, 1), (uint64_t)count * 32);
-  int64_t start = now_ns(CLOCK_MONOTONIC), until = g->state->deadline_ns;
+  int64_t start = clock_ns(CLOCK_MONOTONIC), until = g->state->deadline_ns;
   if (!count)
     return INVAL;
   if (!in || !out)

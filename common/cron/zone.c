@@ -328,10 +328,11 @@ struct zone *zone_load(const char *name, struct err *err) {
   size_t len = 0;
   if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode)) {
     err_set(err, ERR_NOT_FOUND, "there is no time zone %s", name);
-  } else if (st.st_size <= 0 || st.st_size > (off_t)ZONE_FILE_MAX || !(data = xmalloc((size_t)st.st_size))) {
+  } else if (st.st_size <= 0 || st.st_size > (off_t)ZONE_FILE_MAX) {
     err_set(err, ERR_INVALID, "%s: not a time zone's file", name);
   } else {
     ssize_t got;
+    data = xmalloc((size_t)st.st_size);
     while (len < (size_t)st.st_size && ((got = read(fd, data + len, (size_t)st.st_size - len)) > 0 || (got < 0 && errno == EINTR)))
       len += got > 0 ? (size_t)got : 0;
     zone = zone_parse(data, len, err);

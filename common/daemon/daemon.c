@@ -9,12 +9,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "common/crypto/crypto.h"
+#include "common/daemon/fdstore.h"
 #include "common/file.h"
 #include "common/log.h"
 #include "common/spec/faults.h"
@@ -55,27 +54,9 @@ static void on_hup(void *arg, int signo) {
     d->on_reload(d->reload_arg);
 }
 
-/* sd_notify(3): one datagram to the socket that systemd names; written here rather than linking libsystemd into every daemon. */
-static void notify(const char *text) {
-  const char *path = getenv("NOTIFY_SOCKET");
-  struct sockaddr_un to = {.sun_family = AF_UNIX};
-  if (!path || (path[0] != '/' && path[0] != '@') || strlen(path) >= sizeof to.sun_path)
-    return;
-  memcpy(to.sun_path, path, strlen(path));
-  if (path[0] == '@')
-    to.sun_path[0] = 0;
-  int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  if (fd < 0)
-    return;
-  socklen_t len = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + strlen(path));
-  if (sendto(fd, text, strlen(text), MSG_NOSIGNAL, (const struct sockaddr *)&to, len) < 0)
-    log_warn("systemd could not be told", "error", strerror(errno));
-  close(fd);
-}
-
 static void feed_watchdog(void *arg) {
   struct daemon *d = arg;
-  notify("WATCHDOG=1");
+  systemd_notify("WATCHDOG=1", -1);
   loop_timer_in(d->loop, &d->watchdog, d->watchdog_ns);
 }
 
@@ -233,7 +214,7 @@ void daemon_boot(char out[DAEMON_BOOT_MAX]) {
 
 void daemon_ready(struct daemon *d, const char *status) {
   log_info("ready", "version", ORCA_VERSION, "status", status);
-  notify("READY=1");
+  systemd_notify("READY=1", -1);
   daemon_status(d, status);
 }
 
@@ -243,13 +224,13 @@ void daemon_status(struct daemon *d, const char *status) {
     return;
   char text[256];
   snprintf(text, sizeof text, "STATUS=%s", status);
-  notify(text);
+  systemd_notify(text, -1);
 }
 
 int daemon_run(struct daemon *d) {
   struct err err;
   int rc = loop_run(d->loop, &err);
-  notify("STOPPING=1");
+  systemd_notify("STOPPING=1", -1);
   d->exit_code = rc < 0 ? daemon_fail(d, &err) : 0;
   return d->exit_code;
 }

@@ -24,7 +24,7 @@ bool fdstore_has(void) {
   return notify_path() != NULL;
 }
 
-static void say(const char *text, int fd) {
+void systemd_notify(const char *text, int fd) {
   struct sockaddr_un to = {.sun_family = AF_UNIX};
   const char *path = notify_path();
   if (!path)
@@ -47,7 +47,7 @@ static void say(const char *text, int fd) {
   }
   int s = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (s < 0 || sendmsg(s, &msg, MSG_NOSIGNAL) < 0)
-    log_warn("systemd could not be told of a socket", "error", strerror(errno));
+    log_warn("systemd could not be told", "error", strerror(errno));
   if (s >= 0)
     close(s);
 }
@@ -55,13 +55,13 @@ static void say(const char *text, int fd) {
 void fdstore_put(const char *name, int fd) {
   char text[320];
   if ((size_t)snprintf(text, sizeof text, "FDSTORE=1\nFDNAME=%s", name) < sizeof text)
-    say(text, fd);
+    systemd_notify(text, fd);
 }
 
 void fdstore_remove(const char *name) {
   char text[320];
   if ((size_t)snprintf(text, sizeof text, "FDSTOREREMOVE=1\nFDNAME=%s", name) < sizeof text)
-    say(text, -1);
+    systemd_notify(text, -1);
 }
 
 unsigned fdstore_take(int *ret, unsigned max) {

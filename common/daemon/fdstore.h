@@ -5,6 +5,8 @@
 
 #include <stdbool.h>
 
+/* sd_notify(3) without libsystemd: sends one datagram, with the descriptor unless that is -1. */
+void systemd_notify(const char *text, int fd);
 /* Returns whether systemd runs this process. */
 bool fdstore_has(void);
 /* Stores a copy of the descriptor in systemd; the same file is not stored twice. name: letters, digits, -; several may have one name. */

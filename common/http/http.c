@@ -1,6 +1,5 @@
 #include "common/http/http.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <llhttp.h>
 #include <netinet/in.h>
@@ -9,12 +8,12 @@
 #include <strings.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "common/alloc.h"
 #include "common/buf.h"
 #include "common/list.h"
+#include "common/socket_address.h"
 
 #define DEFAULT_MAX_BODY ((size_t)16 << 20)
 #define DEFAULT_CONNECT_TIMEOUT (10 * NS_PER_SEC)
@@ -25,20 +24,13 @@
 #define READS_AT_ONCE 8
 #define IDLE_MAX 8
 
-union address {
-  struct sockaddr sa;
-  struct sockaddr_un un;
-  struct sockaddr_in in;
-  struct sockaddr_in6 in6;
-};
-
 /* Of a request, or idle. */
 struct connection {
   struct http_client *client;
   struct http_request *request; /* NULL: idle */
   struct loop_io io;
   int fd;
-  union address to;
+  union socket_address to;
   struct connection *next; /* of the idle ones */
 };
 
@@ -47,7 +39,7 @@ enum stage { STAGE_CONNECT, STAGE_EXCHANGE, STAGE_OVER };
 struct http_request {
   struct http_client *client;
   struct connection *connection; /* NULL: it could not even be begun; the timer tells */
-  union address to;
+  union socket_address to;
   enum stage stage;
   llhttp_t parser;
   struct buf out; /* head and body; the first `sent` bytes are gone */
@@ -83,7 +75,7 @@ static void connection_close(struct connection *c) {
   free(c);
 }
 
-static bool same_address(const union address *a, const union address *b) {
+static bool same_address(const union socket_address *a, const union socket_address *b) {
   if (a->sa.sa_family != b->sa.sa_family)
     return false;
   switch (a->sa.sa_family) {
@@ -99,7 +91,7 @@ static bool same_address(const union address *a, const union address *b) {
   }
 }
 
-static struct connection *idle_take(struct http_client *client, const union address *to) {
+static struct connection *idle_take(struct http_client *client, const union socket_address *to) {
   for (struct connection *c = client->idle; c; c = c->next)
     if (same_address(&c->to, to)) {
       LIST_UNLINK(c->client->idle, c);
@@ -125,7 +117,7 @@ static void idle_add(struct connection *c) {
 
 static void on_io(void *arg, uint32_t events);
 
-static struct connection *connection_new(struct http_client *client, const union address *to, struct err *err) {
+static struct connection *connection_new(struct http_client *client, const union socket_address *to, struct err *err) {
   struct connection *c = xcalloc(1, sizeof *c);
   c->client = client;
   c->io = (struct loop_io){.cb = on_io, .arg = c};
@@ -427,7 +419,7 @@ static int begin(struct http_request *r, struct err *err) {
   struct loop *loop = r->client->loop;
   struct connection *c = r->connection;
   sa_family_t family = c->to.sa.sa_family;
-  socklen_t len = family == AF_UNIX ? sizeof c->to.un : family == AF_INET6 ? sizeof c->to.in6 : sizeof c->to.in;
+  socklen_t len = socket_address_len(&c->to);
   if (connect(c->fd, &c->to.sa, len) == 0)
     r->stage = STAGE_EXCHANGE; /* the first write is the loop's: it may end the request */
   else if (errno == EAGAIN && family == AF_UNIX) {
@@ -470,7 +462,7 @@ static bool is_line(const char *text, size_t len, char least) {
 }
 
 /* "127.0.0.1:80", "[::1]" */
-static int parse_address(const char *host, size_t len, union address *to) {
+static int parse_address(const char *host, size_t len, union socket_address *to) {
   char text[64];
   const char *port_text = NULL;
   bool v6 = len && host[0] == '[';
@@ -493,16 +485,7 @@ static int parse_address(const char *host, size_t len, union address *to) {
   unsigned long port = port_text ? strtoul(port_text, &rest, 10) : 80;
   if (port_text && (*port_text < '0' || *port_text > '9' || *rest))
     return -1;
-  if (!port || port > 65535)
-    return -1;
-  if (v6) {
-    to->in6.sin6_family = AF_INET6;
-    to->in6.sin6_port = htons((uint16_t)port);
-    return inet_pton(AF_INET6, text, &to->in6.sin6_addr) == 1 ? 0 : -1;
-  }
-  to->in.sin_family = AF_INET;
-  to->in.sin_port = htons((uint16_t)port);
-  return inet_pton(AF_INET, text, &to->in.sin_addr) == 1 ? 0 : -1;
+  return socket_address_set(to, text, port) && v6 == (to->sa.sa_family == AF_INET6) ? 0 : -1;
 }
 
 static int parse_target(struct http_request *r, const struct http_options *o, const char **host, size_t *host_len, struct err *err) {

@@ -1,6 +1,5 @@
 #include "orca-agent/exec/pipe_session.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +14,7 @@
 #include "common/json.h"
 #include "common/list.h"
 #include "common/log.h"
+#include "common/socket_address.h"
 #include "orca-agent/exec/exec_request.h"
 #include "orca-agent/replies.h"
 
@@ -248,15 +248,11 @@ static void on_timeout(void *arg) {
 /* ---- opening ---- */
 
 static int connect_port(struct pipe_session *s, const struct agent_instance *i, uint32_t port, struct err *err) {
-  struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
-  struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons((uint16_t)port)};
-  const char *address = i->c.host_network ? s->all->a->daemon->config.address : i->c.address;
-  bool is_v4 = inet_pton(AF_INET, address, &v4.sin_addr) == 1;
-  if (!port || port > UINT16_MAX || (!is_v4 && inet_pton(AF_INET6, address, &v6.sin6_addr) != 1))
+  union socket_address to;
+  if (!socket_address_set(&to, i->c.host_network ? s->all->a->daemon->config.address : i->c.address, port))
     return err_set(err, ERR_INVALID, "%s has no address, or %u is no port", i->id, port);
-  s->fd = socket(is_v4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (s->fd < 0 ||
-      (connect(s->fd, is_v4 ? (struct sockaddr *)&v4 : (struct sockaddr *)&v6, is_v4 ? sizeof v4 : sizeof v6) < 0 && errno != EINPROGRESS))
+  s->fd = socket(to.sa.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  if (s->fd < 0 || (connect(s->fd, &to.sa, socket_address_len(&to)) < 0 && errno != EINPROGRESS))
     return err_errno(err, errno, "%s port %u", i->id, port);
   loop_timer_in(s->all->a->loop, &s->timer, CONNECT_TIMEOUT);
   return 0;

@@ -1,6 +1,5 @@
 #include "orca-agent/forward/syslog_link.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <linux/sockios.h>
 #include <netinet/in.h>
@@ -12,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/socket_address.h"
 
 #define CHECK_MIN (NS_PER_MS / 2) /* for what the other machine has acknowledged; twice as long each time */
 #define CHECK_MAX (20 * NS_PER_MS)
@@ -21,8 +21,7 @@ struct syslog_link {
   struct loop *loop;
   struct loop_io io; /* fd -1: not connected */
   struct loop_timer timer;
-  struct sockaddr_storage address;
-  socklen_t address_len;
+  union socket_address address;
   const struct buf *body; /* NULL: none is on its way */
   size_t sent;
   bool started;
@@ -32,7 +31,7 @@ struct syslog_link {
 };
 
 /* url: "tcp://10.0.0.5:514", "tcp://[fd00::5]:514". */
-static int syslog_address(const char *url, struct sockaddr_storage *ret, socklen_t *ret_len) {
+static int syslog_address(const char *url, union socket_address *ret) {
   char host[64];
   const char *at = strncmp(url, "tcp://", 6) == 0 ? url + 6 : "", *end = *at == '[' ? strchr(at, ']') : strchr(at, ':');
   const char *colon = end && *end == ']' ? end + 1 : end;
@@ -41,16 +40,7 @@ static int syslog_address(const char *url, struct sockaddr_storage *ret, socklen
   unsigned long port = strtoul(colon + 1, NULL, 10);
   bool v6 = *at == '[';
   snprintf(host, sizeof host, "%.*s", (int)(end - at) - v6, at + v6);
-  memset(ret, 0, sizeof *ret);
-  struct sockaddr_in *four = (struct sockaddr_in *)ret;
-  struct sockaddr_in6 *six = (struct sockaddr_in6 *)ret;
-  ret->ss_family = v6 ? AF_INET6 : AF_INET;
-  if (v6)
-    six->sin6_port = htons((uint16_t)port);
-  else
-    four->sin_port = htons((uint16_t)port);
-  *ret_len = v6 ? sizeof *six : sizeof *four;
-  return port && port < 65536 && inet_pton(ret->ss_family, host, v6 ? (void *)&six->sin6_addr : (void *)&four->sin_addr) == 1 ? 0 : -1;
+  return socket_address_set(ret, host, port) && v6 == (ret->sa.sa_family == AF_INET6) ? 0 : -1;
 }
 
 static void disconnect(struct syslog_link *l) {
@@ -102,8 +92,8 @@ static void on_io(void *arg, uint32_t events) {
 }
 
 static int start_connection(struct syslog_link *l, struct err *err) {
-  int fd = socket(l->address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (fd < 0 || (connect(fd, (struct sockaddr *)&l->address, l->address_len) < 0 && errno != EINPROGRESS)) {
+  int fd = socket(l->address.sa.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  if (fd < 0 || (connect(fd, &l->address.sa, socket_address_len(&l->address)) < 0 && errno != EINPROGRESS)) {
     err_errno(err, errno, "syslog");
     if (fd >= 0)
       close(fd);
@@ -155,7 +145,7 @@ void syslog_link_send(struct syslog_link *l, const struct buf *body) {
 struct syslog_link *syslog_link_new(struct loop *loop, const char *url, syslog_done_fn *done, void *arg, struct err *err) {
   struct syslog_link *l = xcalloc(1, sizeof *l);
   *l = (struct syslog_link){.loop = loop, .io = {.cb = on_io, .arg = l, .fd = -1}, .timer = {.cb = on_timer, .arg = l}, .done = done, .arg = arg};
-  if (syslog_address(url, &l->address, &l->address_len) == 0)
+  if (syslog_address(url, &l->address) == 0)
     return l;
   err_set(err, ERR_INVALID, "%.200s: not an address like tcp://10.0.0.5:514", url);
   free(l);

@@ -44,7 +44,8 @@ static void read_cpus(Node__NodeFigures *f, const char *proc) {
 static void read_load(Node__NodeFigures *f, const char *proc) {
   FILE *file = open_file(proc, "loadavg");
   double load[3];
-  if (file && fscanf(file, "%lf %lf %lf", &load[0], &load[1], &load[2]) == 3 && (f->load_milli = xcalloc(3, sizeof *f->load_milli)))
+  f->load_milli = xcalloc(3, sizeof *f->load_milli);
+  if (file && fscanf(file, "%lf %lf %lf", &load[0], &load[1], &load[2]) == 3)
     for (; f->n_load_milli < 3; f->n_load_milli++)
       f->load_milli[f->n_load_milli] = (uint32_t)(load[f->n_load_milli] * 1000 + 0.5);
   if (file)

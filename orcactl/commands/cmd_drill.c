@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/clock.h"
 #include "common/http/http.h"
 #include "common/json.h"
 #include "orcactl/core/api.h"
@@ -19,12 +20,6 @@
 #define EVERY_MS 20
 #define DRAIN_SECONDS 300
 #define PROOF_SECONDS 3600
-
-static int64_t now_ms(void) {
-  struct timespec ts;
-  clock_gettime(CLOCK_MONOTONIC, &ts);
-  return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
 
 static void pause_ms(long ms) {
   nanosleep(&(struct timespec){.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000}, NULL);
@@ -47,16 +42,16 @@ static bool connects(struct in_addr ip, uint16_t port) {
 
 /* The longest time without a connection, ms. */
 static int64_t watch(struct in_addr ip, uint16_t port, int64_t for_ms) {
-  int64_t began = now_ms(), last = began, worst = 0;
-  while (now_ms() - began < for_ms) {
-    int64_t tried = now_ms();
+  int64_t began = monotonic_ms(), last = began, worst = 0;
+  while (monotonic_ms() - began < for_ms) {
+    int64_t tried = monotonic_ms();
     if (connects(ip, port)) {
       worst = tried - last > worst ? tried - last : worst;
-      last = now_ms();
+      last = monotonic_ms();
     }
     pause_ms(EVERY_MS);
   }
-  return now_ms() - last > worst ? now_ms() - last : worst;
+  return monotonic_ms() - last > worst ? monotonic_ms() - last : worst;
 }
 
 static const char *find_address(const json_t *list, const char *ip, const char **ret_node) {
@@ -145,16 +140,16 @@ int cmd_drill_node(struct ctl *ctl) {
   const char *node = ctl->argv[0], *name;
   json_t *before = json_object(), *down = json_object(), *value;
   struct err err, undrained;
-  int64_t began = now_ms();
+  int64_t began = monotonic_ms();
   long long left = instances_on(ctl, node, &err), had = left;
   int rc = left < 0 || find_down(ctl, before, &err) < 0 ? -1 : drain(ctl, node, true, &err);
   bool drained = rc == 0;
-  while (rc == 0 && left && now_ms() - began < DRAIN_SECONDS * 1000) {
+  while (rc == 0 && left && monotonic_ms() - began < DRAIN_SECONDS * 1000) {
     pause_ms(500);
     left = instances_on(ctl, node, &err);
     rc = left < 0 || find_down(ctl, down, &err) < 0 ? -1 : 0;
   }
-  double seconds = (double)(now_ms() - began) / 1000;
+  double seconds = (double)(monotonic_ms() - began) / 1000;
   if (drained && drain(ctl, node, false, &undrained) < 0)
     view_say(stderr, "%s takes no instances: `orcactl node undrain %s` (%s)", node, node, undrained.msg);
   if (rc == 0) {
@@ -204,7 +199,7 @@ static int prove(struct ctl *ctl, const char *id, char why[300], struct err *err
   snprintf(asked, sizeof asked, "%s", json_text(json_object_get(reply, "verify"), "requested"));
   json_decref(reply);
   snprintf(path, sizeof path, "/api/v1/backups/%.100s", id);
-  for (int64_t began = now_ms(); now_ms() - began < PROOF_SECONDS * 1000; pause_ms(500)) {
+  for (int64_t began = monotonic_ms(); monotonic_ms() - began < PROOF_SECONDS * 1000; pause_ms(500)) {
     if (api_call(ctl, "GET", path, NULL, &reply, err) < 0)
       return -1;
     const json_t *proof = json_object_get(reply, "verify");

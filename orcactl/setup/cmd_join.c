@@ -10,6 +10,7 @@
 #include "common/crypto/crypto.h"
 #include "common/file.h"
 #include "common/json.h"
+#include "common/socket_address.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_table.h"
 #include "orcactl/connect/ca_pin.h"
@@ -23,16 +24,13 @@
 
 /* The address of this machine that faces the master. */
 static int own_address(const struct join_word *word, char ret[INET6_ADDRSTRLEN], struct err *err) {
-  struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons(word->port)};
-  struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons(word->port)};
-  bool is_v4 = inet_pton(AF_INET, word->host, &v4.sin_addr) == 1;
-  if (!is_v4 && inet_pton(AF_INET6, word->host, &v6.sin6_addr) != 1)
+  union socket_address at;
+  if (!socket_address_set(&at, word->host, word->port))
     return err_set(err, ERR_INVALID, "%s is a name: say which address the other nodes reach this machine at, --address IP", word->host);
-  int fd = socket(is_v4 ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  socklen_t len = is_v4 ? sizeof v4 : sizeof v6;
-  struct sockaddr *address = is_v4 ? (struct sockaddr *)&v4 : (struct sockaddr *)&v6;
-  bool ok = fd >= 0 && connect(fd, address, len) == 0 && getsockname(fd, address, &len) == 0 &&
-            inet_ntop(address->sa_family, is_v4 ? (void *)&v4.sin_addr : (void *)&v6.sin6_addr, ret, INET6_ADDRSTRLEN);
+  int family = at.sa.sa_family, fd = socket(family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  socklen_t len = socket_address_len(&at);
+  bool ok = fd >= 0 && connect(fd, &at.sa, len) == 0 && getsockname(fd, &at.sa, &len) == 0 &&
+            inet_ntop(family, family == AF_INET ? (void *)&at.in.sin_addr : (void *)&at.in6.sin6_addr, ret, INET6_ADDRSTRLEN);
   if (fd >= 0)
     close(fd);
   return ok ? 0 : err_set(err, ERR_UNAVAILABLE, "there is no route to %s from this machine", word->host);
@@ -104,11 +102,9 @@ static int write_files(struct node_setup *node, const json_t *reply, struct err 
   const char *ca = json_text(reply, "ca_pem"), *id = json_text(reply, "cluster_id");
   size_t count = json_array_size(list);
   char path[PATH_MAX];
-  struct node_setup_master *masters = count ? xcalloc(count + 1, sizeof *masters) : NULL;
-  if (!masters || strlen(id) >= sizeof node->cluster_id) {
-    free(masters);
+  if (!count || strlen(id) >= sizeof node->cluster_id)
     return err_set(err, ERR_INTERNAL, "the master's answer names no master or no cluster");
-  }
+  struct node_setup_master *masters = xcalloc(count + 1, sizeof *masters);
   bool valid = strspn(id, "abcdefghijklmnopqrstuvwxyz0123456789") == strlen(id) && *id;
   for (size_t i = 0; i < count; i++) {
     const json_t *one = json_array_get(list, i);

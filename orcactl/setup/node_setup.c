@@ -18,6 +18,7 @@
 #include "common/buf.h"
 #include "common/crypto/crypto.h"
 #include "common/file.h"
+#include "common/socket_address.h"
 #include "common/spec/node_config.h"
 #include "common/spec/spec.h"
 
@@ -46,8 +47,6 @@ static void name_of_host(char out[64]) {
   if (!n)
     snprintf(out, 64, "n1");
 }
-
-/* ---- plan ---- */
 
 static int join_text(char out[PATH_MAX], const char *root, const char *below, struct err *err) {
   if ((size_t)snprintf(out, PATH_MAX, "%s/%s", root, below) >= PATH_MAX)
@@ -106,17 +105,15 @@ static int plan_identity(struct node_setup *plan, const struct node_setup_option
 }
 
 int node_setup_port_taken(const char *address, uint16_t port) {
-  struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons(port)};
-  struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
-  bool is_v4 = inet_pton(AF_INET, address, &v4.sin_addr) == 1;
-  if (!is_v4 && inet_pton(AF_INET6, address, &v6.sin6_addr) != 1)
+  union socket_address at;
+  if (!socket_address_set(&at, address, port))
     return EINVAL;
-  int fd = socket(is_v4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  int fd = socket(at.sa.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (fd < 0)
     return errno;
   int one = 1;
   setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
-  bool ok = bind(fd, is_v4 ? (const struct sockaddr *)&v4 : (const struct sockaddr *)&v6, is_v4 ? sizeof v4 : sizeof v6) == 0 && listen(fd, 1) == 0;
+  bool ok = bind(fd, &at.sa, socket_address_len(&at)) == 0 && listen(fd, 1) == 0;
   int why = ok ? 0 : errno;
   close(fd);
   return why;

@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/clock.h"
 #include "common/daemon/daemon.h"
 #include "common/http/upgrade.h"
 #include "common/ws/exec_wire.h"
@@ -46,12 +47,6 @@ struct client {
   int signals;
 };
 
-static int64_t now_ms(void) {
-  struct timespec ts;
-  clock_gettime(CLOCK_MONOTONIC, &ts);
-  return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
-
 /* ---- the connection ---- */
 
 static ssize_t on_read(void *arg, uint8_t *to, size_t len) {
@@ -70,7 +65,7 @@ static ssize_t on_write(void *arg, const uint8_t *data, size_t len) {
 
 static int wait_for(curl_socket_t fd, short events, int64_t until, const struct ctl *ctl, struct err *err) {
   struct pollfd p = {.fd = fd, .events = events};
-  int64_t left = until - now_ms();
+  int64_t left = until - monotonic_ms();
   int n = left > 0 ? poll(&p, 1, (int)left) : 0;
   return n > 0 || (n < 0 && errno == EINTR) ? 0 : err_set(err, ERR_UNAVAILABLE, "%s: no answer within %d s", ctl->context.url, HANDSHAKE_MS / 1000);
 }
@@ -111,7 +106,7 @@ static int send_request(struct client *c, const char *path, const char *key, str
              "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %s\r\nSec-WebSocket-Protocol: " EXEC_PROTOCOL "\r\nAuthorization: Bearer %s\r\n\r\n",
              (int)base_len, base ? base : "", path, host_len, host, key, context->token);
   int rc = buf_failed(&b) ? err_set(err, ERR_TOO_LARGE, "the command is too long") : 0;
-  int64_t until = now_ms() + HANDSHAKE_MS;
+  int64_t until = monotonic_ms() + HANDSHAKE_MS;
   for (size_t sent = 0; rc == 0 && sent < b.len;) {
     ssize_t n = on_write(c, b.data + sent, b.len - sent);
     if (n >= 0)
@@ -145,7 +140,7 @@ static int read_answer(struct client *c, const char *key, struct err *err) {
   uint8_t piece[4096];
   size_t used = 0;
   int rc = 0;
-  int64_t until = now_ms() + HANDSHAKE_MS;
+  int64_t until = monotonic_ms() + HANDSHAKE_MS;
   http_upgrade_init(&u);
   while (rc == 0 && u.state == HTTP_UPGRADE_MORE) {
     ssize_t n = on_read(c, piece, sizeof piece);
@@ -287,7 +282,7 @@ static bool has_output(const struct client *c) {
 }
 
 static void transfer(struct client *c) {
-  int64_t alive = now_ms() + ALIVE_MS;
+  int64_t alive = monotonic_ms() + ALIVE_MS;
   send_size(c);              /* the size may have changed since the request */
   c->over = !ws_read(c->ws); /* poll() doesn't report data that TLS has already read */
   while (!c->ended || has_output(c)) {
@@ -306,7 +301,7 @@ static void transfer(struct client *c) {
                           .events = POLLIN},
                          {.fd = c->sinks[0].out.len ? c->sinks[0].fd : -1, .events = POLLOUT},
                          {.fd = c->sinks[1].out.len ? STDERR_FILENO : -1, .events = POLLOUT}};
-    int64_t left = alive - now_ms();
+    int64_t left = alive - monotonic_ms();
     if (poll(p, sizeof p / sizeof *p, left > 0 ? (int)left : 0) < 0 && errno != EINTR) {
       fail_connection(c, ERR_IO, strerror(errno));
       return;
@@ -324,16 +319,16 @@ static void transfer(struct client *c) {
       read_stdin(c);
     if (!c->ended && (p[1].revents & (POLLIN | POLLHUP | POLLERR)))
       c->over = !ws_read(c->ws);
-    if (now_ms() >= alive) {
+    if (monotonic_ms() >= alive) {
       ws_pong(c->ws);
-      alive = now_ms() + ALIVE_MS;
+      alive = monotonic_ms() + ALIVE_MS;
     }
   }
 }
 
 /* Sends a close message: the server then ends the command at once. */
 static void send_close(struct client *c) {
-  int64_t until = now_ms() + FAREWELL_MS;
+  int64_t until = monotonic_ms() + FAREWELL_MS;
   struct err err;
   ws_close(c->ws, WS_GOOD, "");
   while (ws_write(c->ws) && ws_wants_write(c->ws) && wait_for(c->fd, POLLOUT, until, c->ctl, &err) == 0)

@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/clock.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/tui/fetch.h"
@@ -47,12 +48,6 @@ static int catch_signals(struct err *err) {
   for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
     sigaction(signals[i], &act, NULL);
   return 0;
-}
-
-static int64_t now_ms(void) {
-  struct timespec now;
-  clock_gettime(CLOCK_MONOTONIC, &now);
-  return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
 /* ---- programs that need the terminal ---- */
@@ -127,7 +122,7 @@ static void carry_out(struct session *s, struct tui_action *a) {
 
 static void step(struct session *s, const struct tui_event *event) {
   struct tui_actions actions;
-  tui_step(&s->tui, event, now_ms(), &actions);
+  tui_step(&s->tui, event, monotonic_ms(), &actions);
   for (size_t i = 0; i < actions.count; i++)
     carry_out(s, &actions.list[i]);
   tui_actions_free(&actions);
@@ -168,7 +163,7 @@ static void take_signals(struct session *s) {
 /* Waits until something has happened, and handles it. */
 static void wait_for_events(struct session *s) {
   struct pollfd fds[] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.fd = fetch_fd(s->fetch), .events = POLLIN}, {.fd = signal_fd, .events = POLLIN}};
-  int64_t left = tui_wakes_at(&s->tui) - now_ms();
+  int64_t left = tui_wakes_at(&s->tui) - monotonic_ms();
   int ready = poll(fds, 3, left < 0 ? 0 : left > 60000 ? 60000 : (int)left);
   if (ready == 0)
     step(s, &(struct tui_event){.type = TUI_TIME});
@@ -209,7 +204,7 @@ int cmd_tui(struct ctl *ctl) {
     return ctl_usage(ctl, "`tui` needs a terminal; `orcactl status` prints the state once");
   if (api_call(ctl, "GET", "/api/v1/status", NULL, &status, &err) < 0)
     return ctl_fail(ctl, &err);
-  tui_init(&s.tui, ctl->context.name, status, 24, 80, now_ms());
+  tui_init(&s.tui, ctl->context.name, status, 24, 80, monotonic_ms());
   json_decref(status);
   s.fetch = catch_signals(&err) < 0 ? NULL : fetch_new(ctl, &err);
   int rc = s.fetch ? show(ctl, &s, &err) : -1;
