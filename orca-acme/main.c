@@ -25,7 +25,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/daemon/daemon.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "common/tls/cert.h"
 #include "orca-acme/order.h"
 #include "orca-acme/preflight_run.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/crypto/crypto.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "common/tls/cert.h"
 
 #define NONCE_TRIES 20u /* a server may refuse a nonce for no fault of ours (RFC 8555 section 6.5) */

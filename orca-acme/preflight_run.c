@@ -6,7 +6,7 @@
 #include "common/cidr.h"
 #include "common/crypto/crypto.h"
 #include "common/daemon/daemon.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "orca-acme/dns.h"
 #include "orca-acme/jws.h"
 #include "orca-acme/preflight.h"

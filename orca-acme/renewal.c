@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/json_text.h"
+#include "common/json.h"
 #include "orca-acme/jws.h"
 
 static int no_password(char *out, int size, int writing, void *arg) {

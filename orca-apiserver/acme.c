@@ -15,7 +15,7 @@
 
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "common/subprocess.h"
 #include "common/tls/cert.h"

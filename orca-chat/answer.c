@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/json_text.h"
+#include "common/json.h"
 
 #define TEXT_MAX ((size_t)1 << 20)
 

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/curl_setup.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "orca-chat/answer.h"
 
 struct transfer {

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "common/bus/pb.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "orca-git/git.h"
 
 #define FILES_BYTES_MAX ((uint64_t)256 << 20)

@@ -10,7 +10,7 @@
 
 #include "common/bus/pb.h"
 #include "common/context/context.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "orca-git/branch.h"
 #include "orca-git/git.h"
 

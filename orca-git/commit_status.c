@@ -9,7 +9,7 @@
 #include "common/crypto/crypto.h"
 #include "common/daemon/daemon.h"
 #include "common/http/http.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "common/spec/git_address.h"
 
 #define REQUEST_MS 20000L

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "common/crypto/crypto.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "common/spec/ids.h"
 #include "common/toml/toml.h"
 #include "orca-git/git.h"

@@ -10,7 +10,7 @@
 #include "common/bus/pb.h"
 #include "common/download.h"
 #include "common/image_ref.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "common/spec/misplaced_files.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_wasm.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <zlib.h>
 
-#include "common/json_text.h"
+#include "common/json.h"
 
 #define UNPACKED_MAX ((size_t)64 << 20)
 #define TAR_BLOCK 512u

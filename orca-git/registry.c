@@ -8,7 +8,7 @@
 
 #include "common/daemon/daemon.h"
 #include "common/http/http.h"
-#include "common/json_text.h"
+#include "common/json.h"
 
 #define LOGIN_MS 20000L
 #define LOGIN_MAX ((size_t)1 << 20)

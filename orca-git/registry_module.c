@@ -7,7 +7,7 @@
 #include "common/alloc.h"
 #include "common/crypto/crypto.h"
 #include "common/image_ref.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "common/spec/spec.h"
 #include "orca-git/module_layer.h"
 #include "orca-git/registry.h"

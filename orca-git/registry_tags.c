@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "common/json_text.h"
+#include "common/json.h"
 #include "orca-git/registry.h"
 
 #define REQUEST_MS 20000L

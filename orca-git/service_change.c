@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "common/spec/read_file.h"
 #include "common/spec/spec.h"
 #include "orca-git/branch.h"

@@ -13,7 +13,7 @@
 #include "common/buf.h"
 #include "common/crypto/crypto.h"
 #include "common/curl_setup.h"
-#include "common/json_text.h"
+#include "common/json.h"
 
 #define ANSWER_MAX ((size_t)1 << 20)
 #define SECONDS_MAX 15L

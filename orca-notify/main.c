@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "common/buf.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "orca-notify/message.h"
 
 #define INPUT_MAX ((size_t)1 << 20)

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/json_text.h"
+#include "common/json.h"
 
 static bool host_is(const char *url, const char *host) {
   const char *at = strstr(url, "://");

@@ -6,7 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/http/http.h"
-#include "common/json_text.h"
+#include "common/json.h"
 
 void oidc_part(const char *login, enum oidc_part part, char out[OIDC_TEXT]) {
   uint8_t code[32], which = (uint8_t)part;

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 

@@ -7,7 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
 #include "common/tls/cert.h"

@@ -6,7 +6,7 @@
 #include <strings.h>
 
 #include "common/crypto/crypto.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "common/spec/git_address.h"
 #include "orca-apiserver/state/json_out.h"
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "common/tls/cert.h"
 #include "orca-apiserver/access/secrets.h"

@@ -6,7 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/deploy/preview_request.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/alloc.h"
-#include "common/json_text.h"
+#include "common/json.h"
 #include "orca-apiserver/rest/routes.h"
 
 #define EVENTS_MAX ((size_t)32 << 20)
