@@ -31,7 +31,7 @@ static void read_cpus(Node__NodeFigures *f, const char *proc) {
     if (sscanf(line, "btime %" SCNu64, &boot) == 1)
       PB_SET(f, boot_ms, (int64_t)boot * 1000);
     if (f->n_cpu_ms >= (size_t)CPUS_MAX * MODES ||
-        sscanf(line, "cpu%*u %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64, &t[0], &t[1], &t[2],
+        sscanf(line, "cpu%*[0-9] %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64, &t[0], &t[1], &t[2],
                &t[3], &t[4], &t[5], &t[6], &t[7]) < 4)
       continue;
     for (size_t i = 0; i < MODES; i++)
