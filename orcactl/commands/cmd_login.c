@@ -105,7 +105,7 @@ static int accept_ca(struct ctl *ctl, const struct place *place, const char *exp
   char *pem = NULL, hash[65], question[512];
   if (!expected && (ctl->yes || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))) {
     *code = ctl_usage(
-        ctl, "whose CA %.100s hasmust be confirmed by its hash, not by --yes: give --ca-hash sha256:…, which `orcactl init` printed on the master.",
+        ctl, "the CA of %.100s must be confirmed by its hash, not by --yes: give --ca-hash sha256:…, which `orcactl init` printed on the master.",
         place->host);
     return -1;
   }
