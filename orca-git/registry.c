@@ -46,14 +46,10 @@ static int get(const char *url, const char *user, const char *password, const ch
   char why[CURL_ERROR_SIZE] = "", accept[400];
   const char *scheme = strncmp(url, "http://", 7) == 0 ? "http" : "https";
   long redirects = 0;
-  CURL *curl = curl_easy_init();
+  CURL *curl = allocated(curl_easy_init());
   *a = (struct registry_answer){.body = BUF_INIT(want->max)};
   snprintf(accept, sizeof accept, "Accept: %s", want->accept ? want->accept : "*/*");
-  struct curl_slist *headers = curl ? curl_slist_append(NULL, accept) : NULL;
-  if (!headers) {
-    curl_easy_cleanup(curl);
-    return err_set(err, ERR_MEMORY, "no memory for a request");
-  }
+struct curl_slist *headers = allocated(curl_slist_append(NULL, accept));
   curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, why);
   curl_easy_setopt(curl, CURLOPT_URL, url);
   curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, scheme);

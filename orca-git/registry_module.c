@@ -92,8 +92,8 @@ json_t *registry_module_read(const json_t *request) {
   struct buf module = BUF_INIT(SPEC_FILES_MAX);
   char *text = NULL;
   int rc = registry_module_get(json_text(request, "image"), request, &module, &err);
-  if (rc == 0 && !(text = xmalloc(CRYPTO_BASE64_LEN(module.len) + 1)))
-    rc = err_set(&err, ERR_MEMORY, "no memory for a module");
+  if (rc == 0)
+text = xmalloc(CRYPTO_BASE64_LEN(module.len) + 1);
   if (rc == 0)
     crypto_base64(module.data, module.len, text);
   json_t *answer = rc == 0 ? json_pack("{s:s}", "module", text) : json_pack("{s:s}", "error", err.msg);

@@ -31,11 +31,9 @@ static json_t *request(const char *url, const char *form, const char *user, cons
   bool local = strncmp(url, "http://127.0.0.1:", 17) == 0 || strncmp(url, "http://localhost:", 17) == 0;
   struct buf body = BUF_INIT(ANSWER_MAX);
   char why[CURL_ERROR_SIZE];
-  CURL *curl = curl_easy_init();
+  CURL *curl = allocated(curl_easy_init());
   json_t *answer = NULL;
   long status = 0;
-  if (!curl)
-    return fail(url, "no memory");
   curl_setup(curl, url, local ? "http" : "https", why);
   curl_easy_setopt(curl, CURLOPT_TIMEOUT, SECONDS_MAX);
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_data);
@@ -80,7 +78,7 @@ static json_t *claims_of(const char *token) {
   while (text.len % 4)
     buf_add_byte(&text, '=');
   uint8_t *data = xmalloc(text.len + 1);
-  json_t *claims = data && !buf_failed(&text) && crypto_from_base64(buf_str(&text), text.len, data, text.len, &len) == 0
+  json_t *claims = !buf_failed(&text) && crypto_from_base64(buf_str(&text), text.len, data, text.len, &len) == 0
                        ? json_loadb((const char *)data, len, 0, NULL)
                        : NULL;
   free(data);
@@ -90,9 +88,7 @@ static json_t *claims_of(const char *token) {
 
 static json_t *ask_who(const json_t *input, const char *endpoint) {
   struct buf form = BUF_INIT(ANSWER_MAX);
-  CURL *curl = curl_easy_init();
-  if (!curl)
-    return fail(endpoint, "no memory");
+  CURL *curl = allocated(curl_easy_init());
   add_field(curl, &form, "grant_type", "authorization_code");
   add_field(curl, &form, "code", json_text(input, "code"));
   add_field(curl, &form, "redirect_uri", json_text(input, "redirect_uri"));
@@ -111,8 +107,7 @@ static json_t *ask_who(const json_t *input, const char *endpoint) {
 static json_t *answer(const json_t *input) {
   const char *issuer = json_text(input, "issuer");
   size_t len = strlen(issuer);
-  char *url = xmalloc(len + 64);
-  snprintf(url, len + 64, "%s%s", issuer, len && issuer[len - 1] == '/' ? ".well-known/openid-configuration" : "/.well-known/openid-configuration");
+char *url = xasprintf("%s%s.well-known/openid-configuration", issuer, len && issuer[len - 1] == '/' ? "" : "/");
   json_t *about = request(url, NULL, NULL, NULL), *result = NULL;
   if (json_object_get(about, "error"))
     result = json_incref(about);

@@ -21,9 +21,7 @@ static size_t drop(char *data, size_t size, size_t count, void *arg) {
 }
 
 static CURL *client_new(void) {
-  CURL *curl = curl_easy_init();
-  if (!curl)
-    return NULL;
+  CURL *curl = allocated(curl_easy_init());
   curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, LIMIT_MS);
   curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, drop);
@@ -39,7 +37,7 @@ static void send_webhook(const char *webhook, size_t number, const json_t *alert
       curl_slist_append(NULL, form == MESSAGE_NTFY ? "Content-Type: text/plain; charset=utf-8" : "Content-Type: application/json");
   long status = 0;
   CURLcode rc = CURLE_OUT_OF_MEMORY;
-  if (curl && headers && message_body(form, alert, &body) == 0) {
+  if (headers && message_body(form, alert, &body) == 0) {
     curl_easy_setopt(curl, CURLOPT_URL, url);
     curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
@@ -81,7 +79,7 @@ static void send_mail(const json_t *request, const json_t *alert) {
   struct curl_slist *receivers = curl_slist_append(NULL, email);
   CURLcode rc = CURLE_OUT_OF_MEMORY;
   strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S +0000", gmtime(&now));
-  if (curl && receivers && message_mail(alert, from, email, date, &mail) == 0) {
+  if (receivers && message_mail(alert, from, email, date, &mail) == 0) {
     curl_easy_setopt(curl, CURLOPT_URL, server);
     curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "smtp,smtps");
     curl_easy_setopt(curl, CURLOPT_USE_SSL, (long)(*json_text(request, "smtp_user") ? CURLUSESSL_ALL : CURLUSESSL_TRY)); /* no password without TLS */

@@ -19,27 +19,14 @@ void spec_faults_free(struct spec_faults *faults) {
   *faults = (struct spec_faults){0};
 }
 
-int spec_fault_add(struct spec_faults *faults, const char *file, unsigned line, unsigned column, const char *path, const char *fmt, ...) {
+void spec_fault_add(struct spec_faults *faults, const char *file, unsigned line, unsigned column, const char *path, const char *fmt, ...) {
   char message[1024];
   va_list ap;
   va_start(ap, fmt);
   vsnprintf(message, sizeof message, fmt, ap);
   va_end(ap);
-  if (faults->count == faults->size) {
-    size_t size = faults->size ? faults->size * 2 : 8;
-    struct spec_fault *list = xreallocarray(faults->list, size, sizeof *list);
-    faults->list = list;
-    faults->size = size;
-  }
-  struct spec_fault f = {xstrdup(file ? file : ""), line, column, xstrdup(path ? path : ""), xstrdup(message)};
-  if (!f.file || !f.path || !f.message) {
-    free(f.file);
-    free(f.path);
-    free(f.message);
-    return -1;
-  }
-  faults->list[faults->count++] = f;
-  return 0;
+  ARRAY_PUSH(faults->list, faults->count, faults->size) =
+      (struct spec_fault){xstrdup(file ? file : ""), line, column, xstrdup(path ? path : ""), xstrdup(message)};
 }
 
 void spec_fault_print(const struct spec_fault *fault, struct buf *to) {

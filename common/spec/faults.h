@@ -20,7 +20,7 @@ struct spec_faults {
   size_t count, size;
 };
 void spec_faults_free(struct spec_faults *faults);
-int spec_fault_add(struct spec_faults *faults, const char *file, unsigned line, unsigned column, const char *path, const char *fmt, ...)
+void spec_fault_add(struct spec_faults *faults, const char *file, unsigned line, unsigned column, const char *path, const char *fmt, ...)
     __attribute__((format(printf, 6, 7)));
 void spec_fault_print(const struct spec_fault *fault, struct buf *to); /* "file:line:column: path: message" */
 /* In order of place, from number `from` on (the faults of one file). */

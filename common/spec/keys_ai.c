@@ -12,7 +12,7 @@ static const char *check_endpoint(const char *s) {
 }
 
 static const struct spec_key alerts_keys[] = {
-    {.name = "enabled", .kind = SPEC_BOOL, .field = "enabled", .otherwise = "false", .help = "Add a diagnosis to each alert about a service."},
+    {.name = "enabled", .kind = SPEC_BOOL, .otherwise = "false", .help = "Add a diagnosis to each alert about a service."},
     {.name = "analysis_interval_secs",
      .kind = SPEC_INTEGER,
      .field = "interval_secs",
@@ -21,66 +21,36 @@ static const struct spec_key alerts_keys[] = {
      .otherwise = "60",
      .help = "The least time from one diagnosis to the next."},
 };
-static const struct spec_table alerts_table = {
-    "[ai.alerts]", "What the assistant does with alerts.", &model__ai_alerts__descriptor, alerts_keys, COUNT(alerts_keys), NULL};
+static const struct spec_table alerts_table = {"[ai.alerts]", "What the assistant does with alerts.", &model__ai_alerts__descriptor,
+                                               KEYS(alerts_keys)};
 
 static const struct spec_key remediate_keys[] = {
-    {.name = "restart_crashed",
-     .kind = SPEC_BOOL,
-     .field = "restart_crashed",
-     .otherwise = "false",
-     .help = "It may restart a service of which no instance is ready."},
-    {.name = "scale_on_pressure",
-     .kind = SPEC_BOOL,
-     .field = "scale_on_pressure",
-     .otherwise = "false",
-     .help = "It may add an instance to a service that an alert rule names."},
+    {.name = "restart_crashed", .kind = SPEC_BOOL, .otherwise = "false", .help = "It may restart a service of which no instance is ready."},
+    {.name = "scale_on_pressure", .kind = SPEC_BOOL, .otherwise = "false", .help = "It may add an instance to a service that an alert rule names."},
     {.name = "rollback_on_failure",
      .kind = SPEC_BOOL,
-     .field = "rollback_on_failure",
      .otherwise = "false",
      .help = "It may return a service of which no instance is ready to the revision before, if the last deploy was within a day."},
-    {.name = "max_actions",
-     .kind = SPEC_INTEGER,
-     .field = "max_actions",
-     .min = 1,
-     .max = 100,
-     .otherwise = "3",
-     .help = "In each `period`, in the whole cluster."},
+    {.name = "max_actions", .kind = SPEC_INTEGER, .min = 1, .max = 100, .otherwise = "3", .help = "In each `period`, in the whole cluster."},
     {.name = "period", .kind = SPEC_DURATION, .field = "period_ms", .min = 60000, .max = MS_MAX, .otherwise = "\"1h\"", .help = "See `max_actions`."},
-    {.name = "max_replicas",
-     .kind = SPEC_INTEGER,
-     .field = "max_replicas",
-     .min = 1,
-     .max = 1000,
-     .otherwise = "10",
-     .help = "It scales no service higher."},
+    {.name = "max_replicas", .kind = SPEC_INTEGER, .min = 1, .max = 1000, .otherwise = "10", .help = "It scales no service higher."},
 };
 static const struct spec_table remediate_table = {"[ai.auto_remediate]",
                                                   "What the assistant may do by itself when an alert begins. It needs `[ai.alerts] enabled = true`.",
-                                                  &model__ai_remediate__descriptor,
-                                                  remediate_keys,
-                                                  COUNT(remediate_keys),
-                                                  NULL};
+                                                  &model__ai_remediate__descriptor, KEYS(remediate_keys)};
 
 static const struct spec_key ai_keys[] = {
-    {.name = "provider",
-     .kind = SPEC_STRING,
-     .flags = SPEC_NO_REFS,
-     .field = "provider",
-     .help = "A name for people. The API is always that of OpenAI."},
+    {.name = "provider", .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .help = "A name for people. The API is always that of OpenAI."},
     {.name = "endpoint",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
-     .field = "endpoint",
      .check = check_endpoint,
      .otherwise = "\"http://localhost:11434/v1\"",
      .help = "The address up to `/v1`, as the masters reach it. The default is Ollama's."},
-    {.name = "model", .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .field = "model", .otherwise = "(no assistant)", .help = "The model's name there."},
+    {.name = "model", .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .otherwise = "(no assistant)", .help = "The model's name there."},
     {.name = "api_key",
      .kind = SPEC_STRING,
      .flags = SPEC_SECRETS,
-     .field = "api_key",
      .check = spec_check_is_secret,
      .help = "`${secrets.NAME}`, a secret without a project."},
     {.name = "timeout",
@@ -92,14 +62,12 @@ static const struct spec_key ai_keys[] = {
      .help = "For a whole answer, with all that is looked up."},
     {.name = "tokens_per_day",
      .kind = SPEC_INTEGER,
-     .field = "tokens_per_day",
      .min = 1000,
      .max = INT64_C(1000000000000),
      .otherwise = "2000000",
      .help = "Of the model, for each master. Beyond it, the assistant answers on the next day (UTC)."},
-    {.name = "alerts", .kind = SPEC_TABLE, .field = "alerts", .table = &alerts_table, .help = "Alerts."},
-    {.name = "auto_remediate", .kind = SPEC_TABLE, .field = "auto_remediate", .table = &remediate_table, .help = "What it may do by itself."},
+    {.name = "alerts", .kind = SPEC_TABLE, .table = &alerts_table, .help = "Alerts."},
+    {.name = "auto_remediate", .kind = SPEC_TABLE, .table = &remediate_table, .help = "What it may do by itself."},
 };
-const struct spec_table spec_ai_table = {
-    "[ai]", "The assistant: `orcactl ask`, `orcactl generate` and diagnoses of alerts.", &model__ai_settings__descriptor, ai_keys, COUNT(ai_keys),
-    NULL};
+const struct spec_table spec_ai_table = {"[ai]", "The assistant: `orcactl ask`, `orcactl generate` and diagnoses of alerts.",
+                                         &model__ai_settings__descriptor, KEYS(ai_keys)};

@@ -17,21 +17,15 @@ static const struct spec_choice metrics[] = {{"cpu", 0, false, false},
                                              END};
 
 static const struct spec_key rule_keys[] = {
-    {.name = "name", .kind = SPEC_STRING, .flags = SPEC_REQUIRED | SPEC_NO_REFS, .field = "name", .check = spec_check_name, .help = "Its name."},
-    {.name = "of",
-     .kind = SPEC_CHOICE,
-     .flags = SPEC_REQUIRED,
-     .field = "of",
-     .choices = things,
-     .help = "What is watched: each node, or each service."},
+    {.name = "name", .kind = SPEC_STRING, .flags = SPEC_REQUIRED | SPEC_NO_REFS, .check = spec_check_name, .help = "Its name."},
+    {.name = "of", .kind = SPEC_CHOICE, .flags = SPEC_REQUIRED, .choices = things, .help = "What is watched: each node, or each service."},
     {.name = "metric",
      .kind = SPEC_CHOICE,
      .flags = SPEC_REQUIRED,
-     .field = "metric",
      .choices = metrics,
      .help = "One of docs/observability.md: percentages are of nodes, requests and errors of services."},
-    {.name = "above", .kind = SPEC_CPU, .field = "above_milli", .min = 0, .max = INT64_C(2000000000000), .help = "Begins when the metric is higher."},
-    {.name = "below", .kind = SPEC_CPU, .field = "below_milli", .min = 0, .max = INT64_C(2000000000000), .help = "Or when it is lower."},
+    {.name = "above", .kind = SPEC_CPU, .field = "above_milli", .max = INT64_C(2000000000000), .help = "Begins when the metric is higher."},
+    {.name = "below", .kind = SPEC_CPU, .field = "below_milli", .max = INT64_C(2000000000000), .help = "Or when it is lower."},
     {.name = "for", .kind = SPEC_DURATION, .field = "for_ms", .min = 15000, .max = 3600 * 1000, .otherwise = "\"5m\"", .help = "All of this time."},
 };
 
@@ -48,9 +42,5 @@ static void finish(struct spec_reader *r, const struct toml_value *table, void *
       KEY_FAULT(r, table, "metric", "is a metric of %s", of_node ? "services" : "nodes");
 }
 
-const struct spec_table spec_alert_rules_table = {"[[observability.alerts.rules]]",
-                                                  "Alerts of your own, beside those that orca has.",
-                                                  &model__alert_rule__descriptor,
-                                                  rule_keys,
-                                                  COUNT(rule_keys),
-                                                  finish};
+const struct spec_table spec_alert_rules_table = {"[[observability.alerts.rules]]", "Alerts of your own, beside those that orca has.",
+                                                  &model__alert_rule__descriptor, KEYS(rule_keys), .finish = finish};

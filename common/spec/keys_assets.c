@@ -10,19 +10,12 @@ static const struct spec_key assets_keys[] = {
     {.name = "url",
      .kind = SPEC_STRING,
      .flags = SPEC_REQUIRED | SPEC_NO_REFS,
-     .field = "url",
      .check = spec_check_https_url,
      .help = "From where each node that runs the service fetches it: an https URL."},
-    {.name = "sha256",
-     .kind = SPEC_STRING,
-     .flags = SPEC_NO_REFS,
-     .field = "sha256",
-     .check = spec_check_sha256,
-     .help = "Of its content. Another content is refused."},
+    {.name = "sha256", .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_sha256, .help = "Of its content. Another content is refused."},
     {.name = "target",
      .kind = SPEC_STRING,
      .flags = SPEC_REQUIRED | SPEC_NO_REFS,
-     .field = "target",
      .check = spec_check_target,
      .help = "The folder in the container that has it, under the last part of its URL; read-only."},
     {.name = "refresh",
@@ -32,18 +25,8 @@ static const struct spec_key assets_keys[] = {
      .max = MS_MAX,
      .otherwise = "(never)",
      .help = "Fetched again after this time."},
-    {.name = "on_change",
-     .kind = SPEC_CHOICE,
-     .field = "on_change",
-     .choices = changes,
-     .otherwise = "\"nothing\"",
-     .help = "What follows when its content has changed."},
-    {.name = "signal",
-     .kind = SPEC_STRING,
-     .field = "signal",
-     .check = spec_check_signal,
-     .otherwise = "\"SIGHUP\"",
-     .help = "With on_change = \"signal\"."},
+    {.name = "on_change", .kind = SPEC_CHOICE, .choices = changes, .otherwise = "\"nothing\"", .help = "What follows when its content has changed."},
+    {.name = "signal", .kind = SPEC_STRING, .check = spec_check_signal, .otherwise = "\"SIGHUP\"", .help = "With on_change = \"signal\"."},
 };
 
 static void finish(struct spec_reader *r, const struct toml_value *table, void *target) {
@@ -54,6 +37,5 @@ static void finish(struct spec_reader *r, const struct toml_value *table, void *
     KEY_FAULT(r, table, "signal", "needs `on_change = \"signal\"`");
 }
 
-const struct spec_table spec_assets_table = {"[[service.assets]]",      "Files that are fetched on the node, checked, and mounted read-only.",
-                                             &model__asset__descriptor, assets_keys,
-                                             COUNT(assets_keys),        finish};
+const struct spec_table spec_assets_table = {"[[service.assets]]", "Files that are fetched on the node, checked, and mounted read-only.",
+                                             &model__asset__descriptor, KEYS(assets_keys), .finish = finish};

@@ -41,7 +41,6 @@ static const struct spec_key egress_keys[] = {
     {.name = "allow",
      .kind = SPEC_STRINGS,
      .flags = SPEC_NO_REFS,
-     .field = "allow",
      .check = check_allowed,
      .otherwise = "[]",
      .help =
@@ -50,7 +49,4 @@ static const struct spec_key egress_keys[] = {
 const struct spec_table spec_egress_table = {
     "[service.egress]",
     "What the containers may reach. Where this table is there, they reach their own network, DNS, and what `allow` names, and nothing else.",
-    &model__egress__descriptor,
-    egress_keys,
-    COUNT(egress_keys),
-    NULL};
+    &model__egress__descriptor, KEYS(egress_keys)};

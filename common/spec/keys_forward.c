@@ -40,18 +40,16 @@ static const char *check_target(const char *s) {
 }
 
 static const struct spec_key forward_keys[] = {
-    {.name = "type", .kind = SPEC_CHOICE, .flags = SPEC_REQUIRED, .field = "type", .choices = types, .help = "What receives the logs."},
+    {.name = "type", .kind = SPEC_CHOICE, .flags = SPEC_REQUIRED, .choices = types, .help = "What receives the logs."},
     {.name = "url",
      .kind = SPEC_STRING,
      .flags = SPEC_REQUIRED | SPEC_NO_REFS,
-     .field = "url",
      .check = check_target,
      .help = "Its address, as every node reaches it: `https://logs.example.com`, `http://10.0.0.5:3100`; for syslog `tcp://10.0.0.5:514`."},
-    {.name = "user", .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .field = "user", .check = spec_check_nonempty, .help = "For basic authentication."},
+    {.name = "user", .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_nonempty, .help = "For basic authentication."},
     {.name = "password",
      .kind = SPEC_STRING,
      .flags = SPEC_SECRETS,
-     .field = "password",
      .check = spec_check_is_secret,
      .help = "`${secrets.NAME}`, a secret without a project. Without `user` it is sent as a bearer token."},
 };
@@ -75,9 +73,5 @@ void spec_finish_observability(struct spec_reader *r, const struct toml_value *t
     KEY_FAULT(r, table, "otlp_user", "needs an `otlp_password`");
 }
 
-const struct spec_table spec_forward_table = {"[[logs.forward]]",
-                                              "Where each node sends the logs of its instances.",
-                                              &model__log_target__descriptor,
-                                              forward_keys,
-                                              COUNT(forward_keys),
-                                              finish};
+const struct spec_table spec_forward_table = {"[[logs.forward]]", "Where each node sends the logs of its instances.", &model__log_target__descriptor,
+                                              KEYS(forward_keys), .finish = finish};

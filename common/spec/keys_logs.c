@@ -8,24 +8,18 @@ static const struct spec_key log_files_keys[] = {
     {.name = "files",
      .kind = SPEC_STRINGS,
      .flags = SPEC_REQUIRED,
-     .field = "files",
      .check = spec_check_target,
      .help = "Where the service writes them, in one of its volumes; `*` stands for any part of a name."},
     {.name = "max_size",
      .kind = SPEC_SIZE,
-     .field = "max_size",
      .min = 4096,
      .max = BYTES_MAX,
      .otherwise = "\"50Mi\"",
      .help = "A file that is larger becomes NAME.1, NAME.1 becomes NAME.2, and so on, and NAME begins anew."},
-    {.name = "keep", .kind = SPEC_INTEGER, .field = "keep", .min = 1, .max = 100, .otherwise = "5", .help = "How many old ones stay."},
+    {.name = "keep", .kind = SPEC_INTEGER, .min = 1, .max = 100, .otherwise = "5", .help = "How many old ones stay."},
 };
-const struct spec_table spec_log_files_table = {"[service.logs]",
-                                                "Log files that the service writes into its volumes.",
-                                                &model__log_files__descriptor,
-                                                log_files_keys,
-                                                COUNT(log_files_keys),
-                                                NULL};
+const struct spec_table spec_log_files_table = {"[service.logs]", "Log files that the service writes into its volumes.",
+                                                &model__log_files__descriptor, KEYS(log_files_keys)};
 
 static bool in_volume(const Model__ServiceSpec *spec, const char *file) {
   for (size_t i = 0; i < spec->n_volumes; i++) {

@@ -10,7 +10,6 @@ static const struct spec_key maintenance_keys[] = {
     {.name = "window",
      .kind = SPEC_STRING,
      .flags = SPEC_REQUIRED | SPEC_NO_REFS,
-     .field = "window",
      .check = spec_check_schedule,
      .help = "When it begins: cron, seconds first, in UTC."},
     {.name = "length",
@@ -22,23 +21,17 @@ static const struct spec_key maintenance_keys[] = {
      .help = "No further node is begun with after this time."},
     {.name = "reboot",
      .kind = SPEC_CHOICE,
-     .field = "reboot",
      .choices = whens,
      .otherwise = "\"needed\"",
      .help = "Nodes whose packages need a reboot (`/run/reboot-required`), or all."},
     {.name = "packages",
      .kind = SPEC_BOOL,
-     .field = "packages",
      .otherwise = "false",
      .help = "Update the distribution's packages of every node first. orca's own stay: see `[update]`."},
 };
 const struct spec_table spec_maintenance_table = {
-    "[maintenance]",
-    "Reboots and package updates of nodes, one at a time, each drained before. Stops at the first that fails.",
-    &model__maintenance_policy__descriptor,
-    maintenance_keys,
-    COUNT(maintenance_keys),
-    NULL};
+    "[maintenance]", "Reboots and package updates of nodes, one at a time, each drained before. Stops at the first that fails.",
+    &model__maintenance_policy__descriptor, KEYS(maintenance_keys)};
 
 static const char *check_channel(const char *text) {
   size_t len = strlen(text);
@@ -50,21 +43,16 @@ static const struct spec_key update_keys[] = {
     {.name = "channel",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
-     .field = "channel",
      .check = check_channel,
      .otherwise = "\"stable\"",
      .help = "Of the package repository, for `orcactl update` too."},
     {.name = "window",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
-     .field = "window",
      .check = spec_check_schedule,
      .help = "When to look for a newer version and install it: cron, seconds first, in UTC. Without it: only `orcactl update`."},
 };
 const struct spec_table spec_update_table = {"[update]",
                                              "Newer versions of orca, on one node after the other. A node that does not work with one returns to the "
                                              "version before, and the others keep theirs.",
-                                             &model__update_policy__descriptor,
-                                             update_keys,
-                                             COUNT(update_keys),
-                                             NULL};
+                                             &model__update_policy__descriptor, KEYS(update_keys)};

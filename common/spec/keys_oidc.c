@@ -15,27 +15,20 @@ static const char *check_role(const char *s) {
 }
 
 static const struct spec_key oidc_keys[] = {
-    {.name = "issuer",
-     .kind = SPEC_STRING,
-     .flags = SPEC_REQUIRED,
-     .field = "issuer",
-     .check = check_issuer,
-     .help = "The provider, as it names itself."},
-    {.name = "client_id", .kind = SPEC_STRING, .flags = SPEC_REQUIRED, .field = "client_id", .help = "What the provider calls this cluster."},
+    {.name = "issuer", .kind = SPEC_STRING, .flags = SPEC_REQUIRED, .check = check_issuer, .help = "The provider, as it names itself."},
+    {.name = "client_id", .kind = SPEC_STRING, .flags = SPEC_REQUIRED, .help = "What the provider calls this cluster."},
     {.name = "client_secret",
      .kind = SPEC_STRING,
      .flags = SPEC_REQUIRED | SPEC_SECRETS,
-     .field = "client_secret",
      .check = spec_check_is_secret,
      .help = "`${secrets.NAME}`, of a secret for all projects."},
     {.name = "groups",
      .kind = SPEC_MAP,
      .flags = SPEC_REQUIRED,
-     .field = "groups",
      .check = check_role,
      .help =
          "The role of each group: { ops = \"admin\", dev = \"deployer\" }. `\"*\"` is everybody whom the provider knows. Who is in none is refused."},
-    {.name = "claim", .kind = SPEC_STRING, .field = "claim", .otherwise = "\"groups\"", .help = "The claim that has the groups."},
+    {.name = "claim", .kind = SPEC_STRING, .otherwise = "\"groups\"", .help = "The claim that has the groups."},
 };
-const struct spec_table spec_oidc_table = {
-    "[oidc]", "Single sign-on for the web page, by OpenID Connect.", &model__oidc_settings__descriptor, oidc_keys, COUNT(oidc_keys), NULL};
+const struct spec_table spec_oidc_table = {"[oidc]", "Single sign-on for the web page, by OpenID Connect.", &model__oidc_settings__descriptor,
+                                           KEYS(oidc_keys)};

@@ -4,14 +4,12 @@
 static const struct spec_key wasm_keys[] = {
     {.name = "memory",
      .kind = SPEC_SIZE,
-     .field = "memory",
      .min = 64 << 10,
      .max = INT64_C(4) << 30,
      .otherwise = "\"16Mi\"",
      .help = "That one instance may use. Beyond it, the module gets no more memory."},
     {.name = "fuel",
      .kind = SPEC_INTEGER,
-     .field = "fuel",
      .min = 1,
      .max = INT64_MAX,
      .otherwise = "(no limit)",
@@ -24,5 +22,4 @@ static const struct spec_key wasm_keys[] = {
      .otherwise = "\"10s\"",
      .help = "For each request. Then it is ended, and the client gets 504."},
 };
-const struct spec_table spec_wasm_table = {
-    "[service.wasm]", "Limits of a WebAssembly module.", &model__wasm_rules__descriptor, wasm_keys, COUNT(wasm_keys), NULL};
+const struct spec_table spec_wasm_table = {"[service.wasm]", "Limits of a WebAssembly module.", &model__wasm_rules__descriptor, KEYS(wasm_keys)};

@@ -74,7 +74,7 @@ static const struct spec_key node_keys[] = {
      .check = spec_check_absolute,
      .help = "The Docker Engine's socket."},
 };
-static const struct spec_table node_table = {"[node]", "This machine.", NULL, node_keys, COUNT(node_keys), NULL};
+static const struct spec_table node_table = {"[node]", "This machine.", NULL, KEYS(node_keys)};
 
 static const struct spec_key master_keys[] = {
     {.name = "name",
@@ -104,8 +104,8 @@ static const struct spec_key master_keys[] = {
      .check = spec_check_curve_key,
      .help = "The public key of its store; only masters need it."},
 };
-static const struct spec_table master_table = {
-    "[[cluster.masters]]", "The masters, in the order in which daemons try them.", NULL, master_keys, COUNT(master_keys), NULL};
+static const struct spec_table master_table = {"[[cluster.masters]]", "The masters, in the order in which daemons try them.", NULL,
+                                               KEYS(master_keys)};
 
 static const struct spec_key cluster_keys[] = {
     {.name = "id",
@@ -116,7 +116,7 @@ static const struct spec_key cluster_keys[] = {
      .help = "The label by which an agent knows its own containers: two clusters never touch each other's on one Docker."},
     {.name = "masters", .kind = SPEC_TABLES, .table = &master_table, .read = read_masters, .help = "Every master of the cluster."},
 };
-static const struct spec_table cluster_table = {"[cluster]", "The cluster that this node belongs to.", NULL, cluster_keys, COUNT(cluster_keys), NULL};
+static const struct spec_table cluster_table = {"[cluster]", "The cluster that this node belongs to.", NULL, KEYS(cluster_keys)};
 
 /* "http://10.0.0.9:2379" */
 static const char *check_etcd_url(const char *url) {
@@ -167,7 +167,7 @@ static const struct spec_key store_keys[] = {
      .check = spec_check_absolute,
      .help = "etcd: what every key begins with; one for each cluster."},
 };
-static const struct spec_table store_table = {"[store]", "Where the cluster's state is kept (masters).", NULL, store_keys, COUNT(store_keys), NULL};
+static const struct spec_table store_table = {"[store]", "Where the cluster's state is kept (masters).", NULL, KEYS(store_keys)};
 
 static const struct spec_key port_keys[] = {
     PORT("api", port_api, "6880", "The REST API (orca-apiserver)."),
@@ -178,7 +178,7 @@ static const struct spec_key port_keys[] = {
     PORT("http", port_http, "80", "HTTP of the proxy; cluster.toml's [proxy] http_port goes before it."),
     PORT("https", port_https, "443", "HTTPS of the proxy; cluster.toml's [proxy] https_port goes before it."),
 };
-static const struct spec_table port_table = {"[ports]", "Only where the defaults are taken.", NULL, port_keys, COUNT(port_keys), NULL};
+static const struct spec_table port_table = {"[ports]", "Only where the defaults are taken.", NULL, KEYS(port_keys)};
 
 static const struct spec_key root_keys[] = {
     {.name = "node", .kind = SPEC_TABLE, .table = &node_table},
@@ -186,8 +186,7 @@ static const struct spec_key root_keys[] = {
     {.name = "store", .kind = SPEC_TABLE, .table = &store_table},
     {.name = "ports", .kind = SPEC_TABLE, .table = &port_table},
 };
-const struct spec_table spec_node_file = {
-    "node.toml", "What one machine's daemons need before there is a cluster to ask.", NULL, root_keys, COUNT(root_keys), NULL};
+const struct spec_table spec_node_file = {"node.toml", "What one machine's daemons need before there is a cluster to ask.", NULL, KEYS(root_keys)};
 
 static void read_masters(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
   struct node_config *config = target;
@@ -215,44 +214,32 @@ static void read_endpoints(struct spec_reader *r, const struct spec_key *key, co
     spec_fault(r, value, "expected an array like [\"https://10.0.0.9:2379\"]");
     return;
   }
-  if (!(config->store_endpoints = xcalloc(value->array.count, sizeof *config->store_endpoints))) {
-    r->memory = true;
-    return;
-  }
+  config->store_endpoints = xcalloc(value->array.count, sizeof *config->store_endpoints);
   for (size_t i = 0; i < value->array.count; i++) {
     size_t mark = spec_path_push(r, "[%zu]", i);
     const char *text = spec_read_string(r, key, value->array.items[i]);
-    if (text && !(config->store_endpoints[config->store_endpoint_count++] = xstrdup(text)))
-      r->memory = true;
+    if (text)
+      config->store_endpoints[config->store_endpoint_count++] = xstrdup(text);
     spec_path_pop(r, mark);
   }
 }
 
 /* ---- defaults and what concerns several keys ---- */
 
-static void fill(char **at, const char *text, struct spec_reader *r) {
-  if (!*at && !(*at = xstrdup(text)))
-    r->memory = true;
-}
-
-static void fill_table(const struct spec_table *table, void *target, struct spec_reader *r) {
+static void fill_table(const struct spec_table *table, void *target) {
   for (size_t i = 0; i < table->count; i++) {
     const struct spec_key *key = &table->keys[i];
     char *at = (char *)target + key->offset;
     const char *text = key->otherwise;
-    if (key->kind == SPEC_STRING && !(key->flags & SPEC_LATER)) {
-      size_t len = text && *text == '"' ? strlen(text) - 2 : 0;
-      char plain[128] = "";
-      if (len && len < sizeof plain)
-        snprintf(plain, sizeof plain, "%.*s", (int)len, text + 1);
-      fill((char **)at, plain, r);
+    if (key->kind == SPEC_STRING && !(key->flags & SPEC_LATER) && !*(char **)at) {
+      *(char **)at = text && *text == '"' ? xstrndup(text + 1, strlen(text) - 2) : xstrdup("");
     } else if (key->kind == SPEC_INTEGER && *(uint16_t *)at == 0) {
       *(uint16_t *)at = (uint16_t)atoi(text);
     }
   }
 }
 
-static void own_name(struct node_config *config, struct spec_reader *r) {
+static void own_name(struct node_config *config) {
   char host[256] = "";
   if (config->name && *config->name)
     return;
@@ -262,8 +249,7 @@ static void own_name(struct node_config *config, struct spec_reader *r) {
   for (char *c = host; *c; c++)
     *c = *c >= 'A' && *c <= 'Z' ? (char)(*c + 32) : *c;
   free(config->name);
-  config->name = NULL;
-  fill(&config->name, spec_check_name(host) ? "node" : host, r);
+  config->name = xstrdup(spec_check_name(host) ? "node" : host);
 }
 
 static void check_ports(const struct node_config *config, const struct toml_value *root, struct spec_reader *r) {
@@ -296,36 +282,27 @@ static void check_store(const struct node_config *config, const struct toml_valu
   spec_path_pop(r, mark);
 }
 
-static void syntax_fault(void *arg, unsigned line, unsigned column, const char *message) {
-  struct spec_reader *r = arg;
-  if (spec_fault_add(r->faults, r->file, line, column, "", "%s", message) < 0)
-    r->memory = true;
-}
-
 int node_config_parse(const char *file, const char *text, size_t len, struct node_config *ret, struct spec_faults *faults, struct err *err) {
   struct node_config config = {0};
   struct spec_reader r = {.faults = faults, .file = file, .path = BUF_INIT(1024)};
   size_t first = faults->count;
-  struct toml_doc *doc = toml_parse(text, len, syntax_fault, &r);
-  if (doc) {
-    const struct toml_value *root = toml_root(doc);
-    r.partial = toml_fault_count(doc) > 0;
-    spec_read_table(&r, &spec_node_file, root, &config);
-    own_name(&config, &r);
-    fill_table(&node_table, &config, &r);
-    fill_table(&cluster_table, &config, &r);
-    fill_table(&store_table, &config, &r);
-    fill_table(&port_table, &config, &r);
-    for (size_t i = 0; i < config.master_count; i++)
-      fill_table(&master_table, &config.masters[i], &r);
-    check_ports(&config, root, &r);
-    if (!r.memory)
-      check_store(&config, root, &r);
-  }
+  struct toml_doc *doc = toml_parse(text, len, spec_syntax_fault, &r);
+  const struct toml_value *root = toml_root(doc);
+  r.partial = toml_fault_count(doc) > 0;
+  spec_read_table(&r, &spec_node_file, root, &config);
+  own_name(&config);
+  fill_table(&node_table, &config);
+  fill_table(&cluster_table, &config);
+  fill_table(&store_table, &config);
+  fill_table(&port_table, &config);
+  for (size_t i = 0; i < config.master_count; i++)
+    fill_table(&master_table, &config.masters[i]);
+  check_ports(&config, root, &r);
+  check_store(&config, root, &r);
   toml_free(doc);
   buf_free(&r.path);
   spec_faults_sort(faults, first);
-  int rc = !doc || r.memory ? err_set(err, ERR_MEMORY, "%s: out of memory", file) : spec_faults_err(faults, err);
+  int rc = spec_faults_err(faults, err);
   if (rc == 0)
     *ret = config;
   else

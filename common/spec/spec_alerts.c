@@ -24,24 +24,6 @@ const char *spec_check_smtp(const char *s) {
              : "must be like \"smtps://mail.example.com\"";
 }
 
-static void add(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
-  const char *text = spec_read_string(r, key, value);
-  if (text && spec_repeated_add(target, key->field, xstrdup(text)) < 0)
-    r->memory = true;
-}
-
-void spec_read_one_or_more(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
-  if (value->type != TOML_ARRAY) {
-    add(r, key, value, target);
-    return;
-  }
-  for (size_t i = 0; i < value->array.count; i++) {
-    size_t mark = spec_path_push(r, "[%zu]", i);
-    add(r, key, value->array.items[i], target);
-    spec_path_pop(r, mark);
-  }
-}
-
 void spec_finish_alerts(struct spec_reader *r, const struct toml_value *table, void *target) {
   (void)target;
   if (toml_get(table, "email") && !toml_get(table, "smtp"))

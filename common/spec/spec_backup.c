@@ -31,9 +31,8 @@ static bool next_word(const char **text, char out[TEXT_MAX]) {
   return true;
 }
 
-static void add_word(struct spec_reader *r, const struct spec_key *key, const char *word, void *target) {
-  if (spec_repeated_add(target, key->field, xstrdup(word)) < 0)
-    r->memory = true;
+static void add_word(const struct spec_key *key, const char *word, void *target) {
+  spec_repeated_add(target, spec_key_field(key), xstrdup(word));
 }
 
 static void split(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
@@ -47,7 +46,7 @@ static void split(struct spec_reader *r, const struct spec_key *key, const struc
   }
   size_t count = 0;
   for (; next_word(&text, word); count++)
-    add_word(r, key, word, target);
+    add_word(key, word, target);
   if (!text)
     spec_fault(r, value, "a quotation mark has no end");
   else if (!count)
@@ -69,7 +68,7 @@ void spec_read_command(struct spec_reader *r, const struct spec_key *key, const 
     size_t mark = spec_path_push(r, "[%zu]", i);
     const char *word = spec_read_string(r, key, value->array.items[i]);
     if (word)
-      add_word(r, key, word, target);
+      add_word(key, word, target);
     spec_path_pop(r, mark);
   }
 }

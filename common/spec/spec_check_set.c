@@ -42,17 +42,8 @@ static int by_name(const void *a, const void *b) {
   return order ? order : (x->service > y->service) - (x->service < y->service);
 }
 
-static bool add_name(struct index *index, const char *name, size_t at) {
-  if (index->count == index->size) {
-    size_t size = index->size ? index->size * 2 : 64;
-    struct named *list = xreallocarray(index->list, size, sizeof *list);
-    index->list = list;
-    index->size = size;
-  }
-  char *copy = xstrdup(name);
-  if (copy)
-    index->list[index->count++] = (struct named){copy, at};
-  return copy;
+static void add_name(struct index *index, const char *name, size_t at) {
+  ARRAY_PUSH(index->list, index->count, index->size) = (struct named){xstrdup(name), at};
 }
 
 /* The first entry of the name, or the place where it would be. */
@@ -87,20 +78,17 @@ static void full_name(const char *project, size_t project_len, const char *name,
   snprintf(out, FULL_NAME_MAX, "%.*s/%s", (int)project_len, project, name);
 }
 
-static bool build_index(struct checker *c) {
+static void build_index(struct checker *c) {
   char name[FULL_NAME_MAX];
-  if (!(c->with_ports = xcalloc(c->count + 1, sizeof *c->with_ports)))
-    return false;
+  c->with_ports = xcalloc(c->count, sizeof *c->with_ports);
   for (size_t i = 0; i < c->count; i++) {
     const Model__ServiceSpec *s = service(c, i);
     full_name(PB_STR(s->project), strlen(PB_STR(s->project)), PB_STR(s->name), name);
-    if (!add_name(&c->names, name, i))
-      return false;
+    add_name(&c->names, name, i);
     for (size_t k = 0; k < s->n_domains; k++) {
       struct spec_domain domain;
       spec_domain_forms(s->domains[k], &domain);
-      if (!add_name(&c->domains, domain.ascii, i))
-        return false;
+      add_name(&c->domains, domain.ascii, i);
     }
     if (takes_ports(s))
       c->with_ports[c->with_port_count++] = i;
@@ -109,7 +97,6 @@ static bool build_index(struct checker *c) {
     qsort(c->names.list, c->names.count, sizeof *c->names.list, by_name);
   if (c->domains.count)
     qsort(c->domains.list, c->domains.count, sizeof *c->domains.list, by_name);
-  return true;
 }
 
 static void free_checker(struct checker *c) {
@@ -252,8 +239,8 @@ static void report_circle(struct checker *c, const struct visit *stack, size_t d
 }
 
 static void check_circles(struct checker *c) {
-  uint8_t *state = xcalloc(c->count ? c->count : 1, 1);
-  struct visit *stack = xcalloc(c->count ? c->count : 1, sizeof *stack);
+  uint8_t *state = xcalloc(c->count, 1);
+  struct visit *stack = xcalloc(c->count, sizeof *stack);
   for (size_t start = 0; start < c->set->service_count; start++) {
     if (state[start])
       continue;
@@ -279,8 +266,6 @@ static void check_circles(struct checker *c) {
       stack[depth++] = (struct visit){to, 0};
     }
   }
-  if (!state || !stack)
-    spec_fault_add(c->faults, "", 0, 0, "", "out of memory");
   free(state);
   free(stack);
 }
@@ -384,19 +369,17 @@ static void check_node_ports(struct checker *c) {
 
 void spec_check_names(const struct spec_set *set, struct spec_faults *faults) {
   struct checker c = {.set = set, .count = set->service_count, .faults = faults};
-  bool built = build_index(&c);
-  for (c.at = 0; built && c.at < set->service_count; c.at++)
+  build_index(&c);
+  for (c.at = 0; c.at < set->service_count; c.at++)
     check_twice(&c);
-  if (!built)
-    spec_fault_add(faults, "", 0, 0, "", "out of memory");
   free_checker(&c);
 }
 
 void spec_check_set(const struct spec_set *set, Model__ServiceSpec *const *others, size_t other_count, const Model__ClusterSpec *cluster,
                     struct spec_faults *faults) {
   struct checker c = {.set = set, .others = others, .count = set->service_count + other_count, .faults = faults};
-  bool built = build_index(&c);
-  for (c.at = 0; built && c.at < set->service_count; c.at++) {
+  build_index(&c);
+  for (c.at = 0; c.at < set->service_count; c.at++) {
     check_names(&c);
     check_anchor(&c);
     check_domains(&c);
@@ -404,9 +387,6 @@ void spec_check_set(const struct spec_set *set, Model__ServiceSpec *const *other
     check_node_ports(&c);
     spec_each_refusal(set->services[c.at], cluster, set_fault, &c);
   }
-  if (built)
-    check_circles(&c);
-  else
-    spec_fault_add(faults, "", 0, 0, "", "out of memory");
+  check_circles(&c);
   free_checker(&c);
 }

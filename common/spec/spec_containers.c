@@ -121,7 +121,7 @@ Model__ServiceSpec *spec_sidecar(const Model__ServiceSpec *spec, size_t n) {
   one.n_mounts = c->n_mounts;
   one.volumes = list;
   one.n_volumes = c->n_volumes;
-  Model__ServiceSpec *copy = volumes && list ? (Model__ServiceSpec *)pb_clone(&one.base) : NULL;
+  Model__ServiceSpec *copy = (Model__ServiceSpec *)pb_clone(&one.base);
   free(volumes);
   free(list);
   return copy;

@@ -19,7 +19,7 @@ struct lines {
 };
 
 /* Of l->text, which is changed. */
-static int split(struct lines *l) {
+static void split(struct lines *l) {
   size_t count = 0;
   for (size_t i = 0; i < l->text.len; i++)
     count += l->text.data[i] == '\n';
@@ -29,7 +29,6 @@ static int split(struct lines *l) {
     *end = 0;
     l->at[l->count++] = s;
   }
-  return 0;
 }
 
 struct step {
@@ -44,11 +43,6 @@ static struct step *steps(const struct lines *a, const struct lines *b, size_t *
   uint16_t *len = table ? xcalloc((n + 1) * w, sizeof *len) : NULL;
   struct step *out = xcalloc(n + m + 1, sizeof *out);
   size_t count = 0, i = 0, j = 0;
-  if ((table && !len)) {
-    free(len);
-    free(out);
-    return NULL;
-  }
   for (size_t x = n; table && x-- > 0;)
     for (size_t y = m; y-- > 0;) {
       uint16_t down = len[(x + 1) * w + y], right = len[x * w + y + 1];
@@ -101,25 +95,23 @@ static void print_hunks(const struct step *s, size_t count, struct buf *out) {
 
 /* Takes the two texts. */
 static int diff(const char *name, struct lines *a, struct lines *b, struct buf *out) {
-  struct step *s = NULL;
-  size_t count = 0;
-  int rc = -1;
-  if (split(a) == 0 && split(b) == 0 && (s = steps(a, b, &count))) {
-    bool differs = false;
-    for (size_t i = 0; i < count; i++)
-      differs |= s[i].sign != ' ';
-    if (differs) {
-      buf_printf(out, "--- %s as deployed\n+++ %s as written\n", name, name);
-      print_hunks(s, count, out);
-    }
-    rc = buf_failed(out) ? -1 : 0;
+  size_t count;
+  split(a);
+  split(b);
+  struct step *s = steps(a, b, &count);
+  bool differs = false;
+  for (size_t i = 0; i < count; i++)
+    differs |= s[i].sign != ' ';
+  if (differs) {
+    buf_printf(out, "--- %s as deployed\n+++ %s as written\n", name, name);
+    print_hunks(s, count, out);
   }
   free(s);
   free(a->at);
   free(b->at);
   buf_free(&a->text);
   buf_free(&b->text);
-  return rc;
+  return buf_failed(out) ? -1 : 0;
 }
 
 int spec_diff(const Model__ServiceSpec *from, const Model__ServiceSpec *to, struct buf *out) {

@@ -89,7 +89,7 @@ static char *read_domain(struct spec_reader *r, const struct spec_key *key, cons
   if (!text)
     return NULL;
   char *domain = xstrdup(text);
-  if (!domain || spec_has_refs(text))
+  if (spec_has_refs(text))
     return domain;
   size_t len = strlen(domain);
   if (len > 1 && domain[len - 1] == '.')
@@ -107,16 +107,16 @@ static char *read_domain(struct spec_reader *r, const struct spec_key *key, cons
     spec_fault(r, value, FORM);
   else if (is_ascii(domain) || !readable(ascii, name)) /* the one form in which a name is stored that is not ASCII */
     return domain;
-  else if ((stored = xstrdup(name)) == NULL)
-    r->memory = true;
+  else
+    stored = xstrdup(name);
   free(domain);
   return stored;
 }
 
 void spec_read_domain(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
   char *domain = read_domain(r, key, value);
-  if (domain && spec_repeated_add(target, "domains", domain) < 0)
-    r->memory = true;
+  if (domain)
+    spec_repeated_add(target, "domains", domain);
 }
 
 void spec_read_cluster_domain(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
@@ -148,9 +148,5 @@ void spec_read_domains(struct spec_reader *r, const struct spec_key *key, const 
     spec_fault(r, value, "expected an array of strings");
     return;
   }
-  for (size_t i = 0; i < value->array.count; i++) {
-    size_t mark = spec_path_push(r, "[%zu]", i);
-    spec_read_domain(r, key, value->array.items[i], target);
-    spec_path_pop(r, mark);
-  }
+  spec_read_items(r, key, value, target, spec_read_domain);
 }

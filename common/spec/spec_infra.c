@@ -11,6 +11,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/spec/ids.h"
 #include "common/spec/read_file.h"
 #include "common/spec/spec_set.h"
 #include "common/spec/spec_wasm.h"
@@ -42,40 +43,21 @@ static int add_template_secret(void *arg, const char *name, bool file) {
   struct walk *w = arg;
   const Model__Mount *mount = (const Model__Mount *)w->mount;
   (void)file;
-  for (size_t i = 0; i < mount->n_template_secrets; i++)
-    if (strcmp(mount->template_secrets[i], name) == 0)
-      return 0;
-  return spec_repeated_add(w->mount, "template_secrets", xstrdup(name));
+  if (!names_contain(mount->template_secrets, mount->n_template_secrets, name))
+    spec_repeated_add(w->mount, "template_secrets", xstrdup(name));
+  return 0;
 }
 
 /* Takes `data`. path: below the mount's target. */
 static int store_file(struct walk *w, const char *path, uint8_t *data, size_t len, uint32_t mode) {
   struct infra *in = w->r->collect_arg;
-  uint8_t hash[32];
-  char hex[65];
   size_t before = in->set->file_count;
   const Model__Mount *mount = (const Model__Mount *)w->mount;
   if (mount->template_ && *path)
     spec_fault(w->r, w->at, "`template` is for one file, and this is a folder");
-  else if (mount->template_ && data && spec_template_secrets((const char *)data, len, add_template_secret, w) < 0)
-    w->r->memory = true;
-  if (data) {
-    crypto_sha256(data, len, hash);
-    crypto_hex(hash, sizeof hash, hex);
-  }
-  Model__MountFile *file = pb_new(&model__mount_file__descriptor);
-  if (!data || spec_set_add_file(in->set, hex, data, len) < 0 || !file || !(file->sha256 = xstrdup(hex)) ||
-      (*path && !(file->path = xstrdup(path)))) {
-    pb_free(file);
-    w->r->memory = true;
-    return -1;
-  }
-  file->has_mode = 1;
-  file->mode = mode;
-  if (spec_repeated_add(w->mount, "files", file) < 0) {
-    w->r->memory = true;
-    return -1;
-  }
+  else if (mount->template_)
+    spec_template_secrets((const char *)data, len, add_template_secret, w);
+  spec_mount_add_file(in->set, (Model__Mount *)w->mount, path, data, len, mode);
   if (in->set->file_count > before)
     in->bytes += len;
   if (in->bytes > SPEC_FILES_MAX) {
@@ -114,8 +96,8 @@ static void add_parts(struct walk *w, int fd) {
   const char *wrong = spec_read_fd(fd, mount->source, &content, &err) < 0 ? err.msg : spec_wasm_check(content.data, content.len);
   if (wrong)
     spec_fault(w->r, w->at, "%s", wrong);
-  else if (spec_wasm_add_parts(in->set, mount, content.data, content.len) < 0)
-    w->r->memory = true;
+  else
+    spec_wasm_add_parts(in->set, mount, content.data, content.len);
   buf_free(&content);
   for (; before < in->set->file_count; before++)
     in->bytes += in->set->files[before].len;
@@ -137,23 +119,14 @@ static void free_names(char **names, size_t count) {
 static int list_dir(int fd, char ***ret, size_t *ret_count) {
   DIR *dir = fdopendir(fd);
   char **names = NULL;
-  size_t count = 0;
+  size_t count = 0, size = 0;
   if (!dir) {
     close(fd);
     return -1;
   }
-  for (struct dirent *e; (errno = 0, e = readdir(dir));) {
-    if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0)
-      continue;
-    char **more = xreallocarray(names, count + 1, sizeof *names);
-    if (more)
-      names = more;
-    if (!more || !(names[count] = xstrdup(e->d_name))) {
-      errno = ENOMEM;
-      break;
-    }
-    count++;
-  }
+  for (struct dirent *e; (errno = 0, e = readdir(dir));)
+    if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
+      ARRAY_PUSH(names, count, size) = xstrdup(e->d_name);
   int saved = errno;
   closedir(dir);
   if (saved) {
@@ -417,10 +390,8 @@ int spec_read_environment(const char *dir, const char *environment, struct spec_
 }
 
 json_t *spec_read_encrypted(const char *dir, const struct spec_set *set, struct err *err) {
-  json_t *all = json_object();
-  int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), rc = all ? 0 : err_set(err, ERR_MEMORY, "no memory for encrypted secrets");
-  if (rc == 0 && dir_fd < 0)
-    rc = err_errno(err, errno, "%s", dir);
+  json_t *all = allocated(json_object());
+  int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), rc = dir_fd < 0 ? err_errno(err, errno, "%s", dir) : 0;
   for (size_t i = 0; rc == 0 && i < set->service_count; i++) {
     char path[PATH_LEN];
     struct stat st;

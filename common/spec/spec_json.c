@@ -23,37 +23,28 @@ struct toml_value *spec_tree_from_json(struct toml_doc *doc, const json_t *json,
   case JSON_OBJECT:
     v = toml_new(doc, TOML_TABLE);
     json_object_foreach((json_t *)(uintptr_t)json, key, item) {
-      if (json_is_null(item)) /* the same as absent */
-        continue;
-      if (!v || !toml_table_add(doc, v, key, strlen(key), spec_tree_from_json(doc, item, depth + 1)))
-        return NULL;
+      if (!json_is_null(item)) /* null is the same as absent */
+        toml_table_add(doc, v, key, strlen(key), spec_tree_from_json(doc, item, depth + 1));
     }
     return v;
   case JSON_ARRAY:
     v = toml_new(doc, TOML_ARRAY);
     json_array_foreach(json, i, item) {
-      if (!v || toml_array_add(doc, v, spec_tree_from_json(doc, item, depth + 1)) < 0)
-        return NULL;
+      toml_array_add(doc, v, spec_tree_from_json(doc, item, depth + 1));
     }
     return v;
   case JSON_STRING:
     return toml_new_string(doc, json_string_value(json), json_string_length(json));
   case JSON_INTEGER:
-    if ((v = toml_new(doc, TOML_INTEGER)))
-      v->integer = json_integer_value(json);
-    return v;
+    return toml_new_integer(doc, json_integer_value(json));
   case JSON_REAL:
-    if ((v = toml_new(doc, TOML_FLOAT)))
-      v->number = json_real_value(json);
-    return v;
+    return toml_new_float(doc, json_real_value(json));
   case JSON_TRUE:
   case JSON_FALSE:
   case JSON_NULL:
     break;
   }
-  if ((v = toml_new(doc, TOML_BOOL)))
-    v->boolean = json_is_true(json);
-  return v;
+  return toml_new_bool(doc, json_is_true(json));
 }
 
 json_t *spec_tree_to_json(const struct toml_value *value) {
@@ -99,16 +90,14 @@ json_t *spec_tree_to_json(const struct toml_value *value) {
 
 int spec_json_to_toml(const json_t *json, struct buf *to) {
   struct toml_doc *doc = toml_doc_new();
-  const struct toml_value *tree = doc ? spec_tree_from_json(doc, json, 0) : NULL;
-  int rc = tree ? toml_print(tree, to) : -1;
+  int rc = toml_print(spec_tree_from_json(doc, json, 0), to);
   toml_free(doc);
   return rc;
 }
 
 static json_t *message_to_json(const struct spec_table *table, const ProtobufCMessage *msg) {
   struct toml_doc *doc = toml_doc_new();
-  struct toml_value *tree = doc ? spec_write_table(doc, table, msg) : NULL;
-  json_t *json = tree ? spec_tree_to_json(tree) : NULL;
+  json_t *json = spec_tree_to_json(spec_write_table(doc, table, msg));
   toml_free(doc);
   return json;
 }
@@ -157,7 +146,7 @@ static uint8_t *base64_bytes(const char *text, size_t len, size_t max, size_t *r
   if (len / 4 * 3 > max + 2)
     return NULL;
   uint8_t *data = xmalloc(len / 4 * 3 + 1);
-  if (data && crypto_from_base64(text, len, data, len / 4 * 3, ret_len) < 0) {
+  if (crypto_from_base64(text, len, data, len / 4 * 3, ret_len) < 0) {
     free(data);
     return NULL;
   }
@@ -187,8 +176,7 @@ static void read_files(struct spec_reader *r, const struct toml_value *files, st
     else if (strcmp(hex, e->key) != 0)
       spec_fault(r, v, "the content's SHA-256 is another one");
     else {
-      if (spec_set_add_file(set, hex, content, len) < 0)
-        r->memory = true;
+      spec_set_add_file(set, hex, content, len);
       content = NULL;
     }
     free(content);
@@ -211,12 +199,12 @@ static void read_root(struct spec_reader *r, const struct toml_value *root, stru
       else
         spec_read_services(r, of_jobs ? &jobs : &services, e->value, set);
     } else if (strcmp(e->key, "cluster") == 0) {
-      if (e->value->type != TOML_TABLE)
+      if (e->value->type != TOML_TABLE) {
         spec_fault(r, e->value, "expected an object");
-      else if (!(set->cluster = pb_new(&model__cluster_spec__descriptor)))
-        r->memory = true;
-      else
+      } else {
+        set->cluster = pb_new(&model__cluster_spec__descriptor);
         spec_read_table(r, &spec_cluster_file, e->value, set->cluster);
+      }
     } else if (strcmp(e->key, "files") == 0) {
       read_files(r, e->value, set);
     } else {
@@ -235,11 +223,7 @@ int spec_set_from_json(const json_t *json, struct spec_set *ret, struct spec_fau
     return -1;
   }
   struct toml_doc *doc = toml_doc_new();
-  struct toml_value *root = doc ? spec_tree_from_json(doc, json, 0) : NULL;
-  if (root)
-    read_root(&r, root, &set);
-  if (!root || r.memory)
-    spec_fault_add(faults, "", 0, 0, "", "out of memory");
+  read_root(&r, spec_tree_from_json(doc, json, 0), &set);
   toml_free(doc);
   buf_free(&r.path);
   if (faults->count > first) {

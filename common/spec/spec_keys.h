@@ -55,7 +55,7 @@ extern const struct spec_table spec_wasm_table;
 
 spec_read_fn spec_read_replicas, spec_read_strip_prefix, spec_read_ports, spec_read_node_ports, spec_read_domain, spec_read_domains, spec_read_health,
     spec_read_networks, spec_read_volumes, spec_read_mounts, spec_read_services;
-spec_read_fn spec_read_token_hash, spec_read_cluster_domain, spec_read_command, spec_read_one_or_more;
+spec_read_fn spec_read_token_hash, spec_read_cluster_domain, spec_read_command;
 spec_check_fn spec_check_token_value, spec_check_collector; /* the latter: keys_forward.c */
 /* spec_proxy.c */
 #define SPEC_TEXT_FILE_MAX ((size_t)32768) /* bytes of a page or certificate that stands in a file */
@@ -90,8 +90,8 @@ void spec_finish_token(struct spec_reader *r, const struct toml_value *table, vo
 /* Values, once their references are filled in, become hashes; they are wiped also when they are refused. */
 void spec_hash_tokens(struct spec_reader *r, Model__ClusterSpec *cluster);
 void spec_finish_cluster_file(struct spec_reader *r, const struct toml_value *table, void *target);
-/* Adds the sections that the file has and that are empty. -1: memory. */
-int spec_write_empty_sections(struct toml_doc *doc, struct toml_value *tree, const Model__ClusterSpec *cluster);
+/* Adds the sections that the file has and that are empty. */
+void spec_write_empty_sections(struct toml_doc *doc, struct toml_value *tree, const Model__ClusterSpec *cluster);
 void spec_finish_git(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_finish_network(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_finish_node(struct spec_reader *r, const struct toml_value *table, void *target);

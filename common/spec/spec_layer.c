@@ -22,22 +22,20 @@ static void mark(struct toml_value *value) {
 }
 
 /* Tables are merged; everything else, arrays too, is replaced. */
-static int merge_table(struct toml_doc *doc, struct toml_value *to, const struct toml_value *from) {
+static void merge_table(struct toml_doc *doc, struct toml_value *to, const struct toml_value *from) {
   for (size_t i = 0; i < from->table.count; i++) {
     const struct toml_entry *e = &from->table.entries[i];
     struct toml_entry *old = toml_find(to, e->key, e->key_len);
     if (old && old->value->type == TOML_TABLE && e->value->type == TOML_TABLE) {
-      if (merge_table(doc, old->value, e->value) < 0)
-        return -1;
+      merge_table(doc, old->value, e->value);
       continue;
     }
-    if (!old && !(old = toml_table_add(doc, to, e->key, e->key_len, e->value)))
-      return -1;
+    if (!old)
+      old = toml_table_add(doc, to, e->key, e->key_len, e->value);
     old->value = e->value;
     old->line = e->line;
     old->column = e->column;
   }
-  return 0;
 }
 
 static struct toml_value *named(const struct toml_value *list, const struct toml_value *like) {
@@ -50,15 +48,14 @@ static struct toml_value *named(const struct toml_value *list, const struct toml
   return NULL;
 }
 
-int spec_layer_merge(struct spec_reader *r, struct toml_doc *doc, struct toml_doc *layer) {
+void spec_layer_merge(struct spec_reader *r, struct toml_doc *doc, struct toml_doc *layer) {
   struct toml_value *root = toml_root(doc), *top = toml_root(layer);
   mark(top);
   for (size_t k = 0; k < top->table.count; k++) {
     const struct toml_entry *e = &top->table.entries[k];
     struct toml_entry *list = toml_find(root, e->key, e->key_len);
     if (!list) {
-      if (!(list = toml_table_add(doc, root, e->key, e->key_len, e->value)))
-        return -1;
+      list = toml_table_add(doc, root, e->key, e->key_len, e->value);
       list->line = e->line;
       list->column = e->column;
       continue;
@@ -69,9 +66,10 @@ int spec_layer_merge(struct spec_reader *r, struct toml_doc *doc, struct toml_do
     }
     for (size_t i = 0; i < e->value->array.count; i++) {
       struct toml_value *item = e->value->array.items[i], *base = item->type == TOML_TABLE ? named(list->value, item) : NULL;
-      if (base ? merge_table(doc, base, item) < 0 : toml_array_add(doc, list->value, item) < 0)
-        return -1;
+      if (base)
+        merge_table(doc, base, item);
+      else
+        toml_array_add(doc, list->value, item);
     }
   }
-  return 0;
 }

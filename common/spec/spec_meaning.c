@@ -56,12 +56,12 @@ static void fill(const struct spec_table *table, ProtobufCMessage *msg) {
         fill(&one, inner);
       continue;
     }
-    if (!key->field) {
+    if (!spec_key_field(key)) {
       if (key->kind == SPEC_TABLE && key->table->desc == table->desc && table->desc)
         fill(key->table, msg);
       continue;
     }
-    const ProtobufCFieldDescriptor *fd = protobuf_c_message_descriptor_get_field_by_name(table->desc, key->field);
+    const ProtobufCFieldDescriptor *fd = spec_key_descriptor(table->desc, key);
     bool present = spec_field_present(msg, fd);
     if (key->kind == SPEC_TABLE) {
       ProtobufCMessage **sub = spec_field(msg, fd);

@@ -82,8 +82,7 @@ static const char *port_map(const char *text, Model__PortMap *map) {
   map->protocol = udp ? MODEL__PROTOCOL__UDP : MODEL__PROTOCOL__TCP;
   if (host_count > 1)
     PB_SET(map, count, host_count);
-  if (address_len && !(map->address = xstrdup(ip)))
-    return "out of memory";
+  map->address = address_len ? xstrdup(ip) : NULL;
   return NULL;
 }
 
@@ -101,8 +100,8 @@ void spec_read_ports(struct spec_reader *r, const struct spec_key *key, const st
     if (wrong) {
       spec_fault(r, item, "%s", wrong);
       pb_free(map);
-    } else if (text && (!map || spec_repeated_add(target, key->field, map) < 0)) {
-      r->memory = true;
+    } else if (map) {
+      spec_repeated_add(target, spec_key_field(key), map);
     }
     spec_path_pop(r, mark);
   }
@@ -122,13 +121,12 @@ static void print_range(struct buf *to, uint32_t first, uint32_t count) {
     buf_printf(to, "-%u", first + count - 1);
 }
 
-struct toml_value *spec_write_ports(struct toml_doc *doc, const struct spec_key *key, const ProtobufCMessage *msg, bool *absent) {
+struct toml_value *spec_write_ports(struct toml_doc *doc, const struct spec_key *key, const ProtobufCMessage *msg) {
   const Model__ServiceSpec *spec = (const Model__ServiceSpec *)msg;
   bool proxied = strcmp(key->name, "node_ports") == 0;
   size_t count = proxied ? spec->n_node_ports : spec->n_extra_ports;
-  *absent = count == 0;
-  struct toml_value *array = *absent ? NULL : toml_new(doc, TOML_ARRAY);
-  for (size_t i = 0; array && i < count; i++) {
+  struct toml_value *array = count ? toml_new(doc, TOML_ARRAY) : NULL;
+  for (size_t i = 0; i < count; i++) {
     const Model__PortMap *map = proxied ? spec->node_ports[i] : spec->extra_ports[i];
     struct buf text = BUF_INIT(256);
     if (map->address)
@@ -138,10 +136,8 @@ struct toml_value *spec_write_ports(struct toml_doc *doc, const struct spec_key 
     print_range(&text, map->container_port, PB_GET(map, count, 1));
     if (map->protocol == MODEL__PROTOCOL__UDP)
       buf_add_str(&text, "/udp");
-    struct toml_value *string = buf_failed(&text) ? NULL : toml_new_string(doc, buf_str(&text), text.len);
+    toml_array_add(doc, array, toml_new_string(doc, buf_str(&text), text.len));
     buf_free(&text);
-    if (toml_array_add(doc, array, string) < 0)
-      return NULL;
   }
   return array;
 }

@@ -161,8 +161,7 @@ static char *load(struct spec_reader *r, const struct toml_value *at, const char
         buf_add_byte(&text, '$');
       buf_add_byte(&text, (uint8_t)*c);
     }
-    if (!(copy = xstrdup(buf_str(&text))))
-      r->memory = true;
+    copy = xstrdup(buf_str(&text));
   }
   buf_free(&content);
   buf_free(&text);
@@ -171,7 +170,7 @@ static char *load(struct spec_reader *r, const struct toml_value *at, const char
 
 void spec_read_text_file(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
   const char *text = spec_read_string(r, key, value);
-  char **to = spec_field(target, protobuf_c_message_descriptor_get_field_by_name(((ProtobufCMessage *)target)->descriptor, key->field));
+  char **to = spec_field(target, spec_key_descriptor(((ProtobufCMessage *)target)->descriptor, key));
   char *copy = text && is_path(text) ? load(r, value, text) : text ? xstrdup(text) : NULL;
   const char *wrong = copy && key->check ? key->check(copy) : NULL;
   if (wrong)
@@ -218,8 +217,8 @@ void spec_read_error_pages(struct spec_reader *r, const struct spec_key *key, co
     if (rc < 0 && err.code == ERR_NOT_FOUND)
       continue;
     char *copy = load(r, value, path);
-    if (copy && spec_pairs_add(target, "error_pages", status, copy) < 0)
-      r->memory = true;
+    if (copy)
+      spec_pairs_add(target, "error_pages", status, copy);
     free(copy);
     found++;
   }

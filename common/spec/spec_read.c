@@ -21,8 +21,7 @@ static void add_fault(struct spec_reader *r, unsigned line, unsigned column, con
   char message[640];
   vsnprintf(message, sizeof message, fmt, ap);
   const char *file = spec_layer_file(r, &line);
-  if (spec_fault_add(r->faults, file, line, column, buf_str(&r->path), "%s", message) < 0)
-    r->memory = true;
+  spec_fault_add(r->faults, file, line, column, buf_str(&r->path), "%s", message);
 }
 
 void spec_fault(struct spec_reader *r, const struct toml_value *at, const char *fmt, ...) {
@@ -30,6 +29,11 @@ void spec_fault(struct spec_reader *r, const struct toml_value *at, const char *
   va_start(ap, fmt);
   add_fault(r, at->line, at->column, fmt, ap);
   va_end(ap);
+}
+
+void spec_syntax_fault(void *reader, unsigned line, unsigned column, const char *message) {
+  const struct spec_reader *r = reader;
+  spec_fault_add(r->faults, r->file, line, column, "", "%s", message);
 }
 
 static void key_fault(struct spec_reader *r, const struct toml_entry *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
@@ -67,6 +71,14 @@ static size_t push_key(struct spec_reader *r, const char *key, size_t len) {
 
 /* ---- messages through their descriptors ---- */
 
+const char *spec_key_field(const struct spec_key *key) {
+  return key->flags & (SPEC_NO_FIELD | SPEC_LATER) ? NULL : key->field ? key->field : key->name;
+}
+
+const ProtobufCFieldDescriptor *spec_key_descriptor(const ProtobufCMessageDescriptor *desc, const struct spec_key *key) {
+  return desc && spec_key_field(key) ? protobuf_c_message_descriptor_get_field_by_name(desc, spec_key_field(key)) : NULL;
+}
+
 void *spec_field(const ProtobufCMessage *msg, const ProtobufCFieldDescriptor *fd) {
   return (char *)PB_BORROW(msg) + fd->offset;
 }
@@ -87,35 +99,22 @@ bool spec_field_present(const ProtobufCMessage *msg, const ProtobufCFieldDescrip
   return *(protobuf_c_boolean *)((char *)PB_BORROW(msg) + fd->quantifier_offset);
 }
 
-int spec_repeated_add(ProtobufCMessage *msg, const char *field, void *item) {
+void spec_repeated_add(ProtobufCMessage *msg, const char *field, void *item) {
   const ProtobufCFieldDescriptor *fd = protobuf_c_message_descriptor_get_field_by_name(msg->descriptor, field);
   size_t *count = count_of(msg, fd);
   void ***list = spec_field(msg, fd);
-  void **larger = item ? realloc(*list, (*count + 1) * sizeof *larger) : NULL;
-  if (!larger) {
-    if (fd->type == PROTOBUF_C_TYPE_MESSAGE)
-      pb_free(item);
-    else
-      free(item);
-    return -1;
-  }
-  larger[(*count)++] = item;
-  *list = larger;
-  return 0;
+  *list = xreallocarray(*list, *count + 1, sizeof item);
+  (*list)[(*count)++] = item;
 }
 
-int spec_pairs_add(ProtobufCMessage *msg, const char *field, const char *key, const char *value) {
+void spec_pairs_add(ProtobufCMessage *msg, const char *field, const char *key, const char *value) {
   const ProtobufCFieldDescriptor *fd = protobuf_c_message_descriptor_get_field_by_name(msg->descriptor, field);
   ProtobufCMessage *pair = pb_new(fd->descriptor);
   char **k = spec_field(pair, protobuf_c_message_descriptor_get_field_by_name(pair->descriptor, "key"));
   char **v = spec_field(pair, protobuf_c_message_descriptor_get_field_by_name(pair->descriptor, "value"));
   *k = xstrdup(key);
   *v = xstrdup(value);
-  if (!*k || !*v) {
-    pb_free(pair);
-    return -1;
-  }
-  return spec_repeated_add(msg, field, pair);
+  spec_repeated_add(msg, field, pair);
 }
 
 /* Where a scalar goes: the field's place and type, has_x set; or the struct's member. */
@@ -127,10 +126,10 @@ static void put_number(const struct spec_table *table, const struct spec_key *ke
       *(uint16_t *)((char *)target + key->offset) = (uint16_t)v;
     return;
   }
-  if (!key->field)
+  if (!spec_key_field(key))
     return;
   ProtobufCMessage *msg = target;
-  const ProtobufCFieldDescriptor *fd = protobuf_c_message_descriptor_get_field_by_name(table->desc, key->field);
+  const ProtobufCFieldDescriptor *fd = spec_key_descriptor(table->desc, key);
   void *at = spec_field(msg, fd);
   switch (fd->type) {
   case PROTOBUF_C_TYPE_UINT64:
@@ -149,10 +148,9 @@ static void put_number(const struct spec_table *table, const struct spec_key *ke
 }
 
 static void put_string(const struct spec_table *table, const struct spec_key *key, void *target, const char *text) {
-  if (table->desc && !key->field)
+  if (table->desc && !spec_key_field(key))
     return;
-  char **at = table->desc ? spec_field(target, protobuf_c_message_descriptor_get_field_by_name(table->desc, key->field))
-                          : (char **)((char *)target + key->offset);
+  char **at = table->desc ? spec_field(target, spec_key_descriptor(table->desc, key)) : (char **)((char *)target + key->offset);
   free(*at);
   *at = xstrdup(text);
 }
@@ -239,7 +237,7 @@ static void read_choice(struct spec_reader *r, const struct spec_key *key, const
       spec_fault(r, value, "not supported yet: %s = \"%s\"", key->name, text);
       return;
     }
-    const ProtobufCFieldDescriptor *fd = table->desc && key->field ? protobuf_c_message_descriptor_get_field_by_name(table->desc, key->field) : NULL;
+    const ProtobufCFieldDescriptor *fd = spec_key_descriptor(table->desc, key);
     if (fd && fd->type == PROTOBUF_C_TYPE_STRING)
       put_string(table, key, target, c->text);
     else
@@ -261,7 +259,7 @@ static void read_choice(struct spec_reader *r, const struct spec_key *key, const
   buf_free(&list);
 }
 
-static void print_bound(const struct spec_key *key, int64_t bound, char out[32]) {
+void spec_print_bound(const struct spec_key *key, int64_t bound, char out[32]) {
   if (key->kind == SPEC_DURATION)
     spec_print_duration((uint64_t)bound, out);
   else if (key->kind == SPEC_SIZE)
@@ -276,8 +274,8 @@ static bool in_range(struct spec_reader *r, const struct spec_key *key, const st
   if (key->max == 0 || (v >= key->min && v <= key->max))
     return true;
   char low[32], high[32];
-  print_bound(key, key->min, low);
-  print_bound(key, key->max, high);
+  spec_print_bound(key, key->min, low);
+  spec_print_bound(key, key->max, high);
   spec_fault(r, value, "must be between %s and %s", low, high);
   return false;
 }
@@ -336,6 +334,14 @@ static void read_number(struct spec_reader *r, const struct spec_key *key, const
     put_number(table, key, target, v);
 }
 
+void spec_read_items(struct spec_reader *r, const struct spec_key *key, const struct toml_value *array, void *target, spec_read_fn *read) {
+  for (size_t i = 0; i < array->array.count; i++) {
+    size_t mark = spec_path_push(r, "[%zu]", i);
+    read(r, key, array->array.items[i], target);
+    spec_path_pop(r, mark);
+  }
+}
+
 /* A command line in one string would need a shell's rules to be split. */
 static void write_apart(struct spec_reader *r, const struct toml_value *value) {
   struct buf list = BUF_INIT(400);
@@ -351,28 +357,26 @@ static void write_apart(struct spec_reader *r, const struct toml_value *value) {
   buf_free(&list);
 }
 
+static void add_string(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
+  const char *text = spec_read_string(r, key, value);
+  if (text && spec_key_field(key))
+    spec_repeated_add(target, spec_key_field(key), xstrdup(text));
+}
+
+void spec_read_one_or_more(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
+  if (value->type == TOML_ARRAY)
+    spec_read_items(r, key, value, target, add_string);
+  else
+    add_string(r, key, value, target);
+}
+
 static void read_strings(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
-  if (value->type == TOML_STRING && !strpbrk(value->string.data, " \t\n")) { /* one alone */
-    const char *text = spec_read_string(r, key, value);
-    if (text && key->field && spec_repeated_add(target, key->field, xstrdup(text)) < 0)
-      r->memory = true;
-    return;
-  }
-  if (value->type == TOML_STRING) {
-    write_apart(r, value);
-    return;
-  }
-  if (value->type != TOML_ARRAY) {
+  if (value->type != TOML_STRING && value->type != TOML_ARRAY)
     expected(r, value, "an array of strings");
-    return;
-  }
-  for (size_t i = 0; i < value->array.count; i++) {
-    size_t mark = spec_path_push(r, "[%zu]", i);
-    const char *text = spec_read_string(r, key, value->array.items[i]);
-    if (text && key->field && spec_repeated_add(target, key->field, xstrdup(text)) < 0)
-      r->memory = true;
-    spec_path_pop(r, mark);
-  }
+  else if (value->type == TOML_STRING && strpbrk(value->string.data, " \t\n"))
+    write_apart(r, value);
+  else
+    spec_read_one_or_more(r, key, value, target);
 }
 
 static void read_map(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
@@ -387,8 +391,8 @@ static void read_map(struct spec_reader *r, const struct spec_key *key, const st
     if (wrong)
       key_fault(r, e, "the name %s", wrong);
     const char *text = spec_read_string(r, key, e->value);
-    if (text && !wrong && key->field && spec_pairs_add(target, key->field, e->key, text) < 0)
-      r->memory = true;
+    if (text && !wrong && spec_key_field(key))
+      spec_pairs_add(target, spec_key_field(key), e->key, text);
     spec_path_pop(r, mark);
   }
 }
@@ -403,45 +407,29 @@ static void read_sub_table(struct spec_reader *r, const struct spec_key *key, co
     spec_read_table(r, key->table, value, target);
     return;
   }
-  const ProtobufCFieldDescriptor *fd = key->field ? protobuf_c_message_descriptor_get_field_by_name(table->desc, key->field) : NULL;
+  const ProtobufCFieldDescriptor *fd = spec_key_descriptor(table->desc, key);
   ProtobufCMessage **at = fd ? spec_field(target, fd) : target;
-  if (fd && !*at && !(*at = pb_new(fd->descriptor))) {
-    r->memory = true;
-    return;
-  }
+  if (fd && !*at)
+    *at = pb_new(fd->descriptor);
   spec_read_table(r, key->table, value, fd ? *at : target);
 }
 
-static void read_sub_tables(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
-  if (value->type != TOML_ARRAY) {
-    expected(r, value, "an array of tables");
+static void add_table(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
+  if (value->type != TOML_TABLE) {
+    expected(r, value, "a table");
     return;
   }
-  for (size_t i = 0; i < value->array.count; i++) {
-    const struct toml_value *item = value->array.items[i];
-    size_t mark = spec_path_push(r, "[%zu]", i);
-    ProtobufCMessage *msg = NULL;
-    if (item->type != TOML_TABLE)
-      expected(r, item, "a table");
-    else if (!(msg = pb_new(key->table->desc)))
-      r->memory = true;
-    else {
-      spec_read_table(r, key->table, item, msg);
-      if (spec_repeated_add(target, key->field, msg) < 0)
-        r->memory = true;
-    }
-    spec_path_pop(r, mark);
-  }
+  ProtobufCMessage *msg = pb_new(key->table->desc);
+  spec_read_table(r, key->table, value, msg);
+  spec_repeated_add(target, spec_key_field(key), msg);
 }
 
 static void read_within(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, const struct spec_table *table,
                         ProtobufCMessage *msg) {
   const ProtobufCFieldDescriptor *fd = protobuf_c_message_descriptor_get_field_by_name(table->desc, key->within);
   ProtobufCMessage **at = spec_within(msg, key->within);
-  if (!*at && !(*at = pb_new(fd->descriptor))) {
-    r->memory = true;
-    return;
-  }
+  if (!*at)
+    *at = pb_new(fd->descriptor);
   struct spec_key plain = *key;
   const struct spec_table inner = {.desc = fd->descriptor};
   plain.within = NULL;
@@ -484,7 +472,10 @@ void spec_read_key(struct spec_reader *r, const struct spec_key *key, const stru
     read_sub_table(r, key, value, table, target);
     return;
   case SPEC_TABLES:
-    read_sub_tables(r, key, value, target);
+    if (value->type == TOML_ARRAY)
+      spec_read_items(r, key, value, target, add_table);
+    else
+      expected(r, value, "an array of tables");
     return;
   }
 }

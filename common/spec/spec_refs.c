@@ -56,9 +56,9 @@ static void unescape_key(const struct spec_key *key, const ProtobufCFieldDescrip
 static void unescape_keys(const struct spec_table *table, ProtobufCMessage *msg) {
   for (size_t i = 0; i < table->count; i++) {
     const struct spec_key *key = &table->keys[i];
-    if (!key->field || key->within || key->flags & (SPEC_SHORT | SPEC_NO_REFS | SPEC_SECRETS))
+    if (!spec_key_field(key) || key->within || key->flags & (SPEC_SHORT | SPEC_NO_REFS | SPEC_SECRETS))
       continue;
-    const ProtobufCFieldDescriptor *fd = protobuf_c_message_descriptor_get_field_by_name(msg->descriptor, key->field);
+    const ProtobufCFieldDescriptor *fd = spec_key_descriptor(msg->descriptor, key);
     if (spec_field_present(msg, fd))
       unescape_key(key, fd, msg);
   }
@@ -66,8 +66,7 @@ static void unescape_keys(const struct spec_table *table, ProtobufCMessage *msg)
 
 Model__ServiceSpec *spec_unescaped_copy(const Model__ServiceSpec *spec) {
   Model__ServiceSpec *copy = (Model__ServiceSpec *)pb_clone(&spec->base);
-  if (copy)
-    unescape_keys(&spec_service_table, &copy->base);
+  unescape_keys(&spec_service_table, &copy->base);
   return copy;
 }
 
@@ -120,11 +119,7 @@ static void resolve_string(struct resolver *s, struct toml_value *v) {
   if (buf_failed(&out)) {
     spec_fault(s->reader, v, "longer than %u bytes once its variables are filled in", VALUE_MAX);
   } else if (ok) {
-    struct toml_value *copy = toml_new_string(s->doc, buf_str(&out), out.len);
-    if (copy)
-      v->string = copy->string;
-    else
-      s->reader->memory = true;
+    v->string = toml_new_string(s->doc, buf_str(&out), out.len)->string;
   }
   buf_free(&out);
 }
@@ -152,16 +147,12 @@ static void resolve(struct resolver *s, struct toml_value *v) {
 static ProtobufCMessage *resolved(struct spec_reader *r, const struct spec_table *table, const ProtobufCMessage *msg,
                                   const char *(*lookup)(const char *)) {
   struct resolver s = {.doc = toml_doc_new(), .reader = r, .lookup = lookup};
-  struct toml_value *tree = s.doc ? spec_write_table(s.doc, table, msg) : NULL;
-  ProtobufCMessage *copy = tree ? pb_new(table->desc) : NULL;
-  if (copy) {
-    size_t before = r->faults->count;
-    resolve(&s, tree);
-    if (r->faults->count == before)
-      spec_read_table(r, table, tree, copy);
-  } else {
-    r->memory = true;
-  }
+  struct toml_value *tree = spec_write_table(s.doc, table, msg);
+  ProtobufCMessage *copy = pb_new(table->desc);
+  size_t before = r->faults->count;
+  resolve(&s, tree);
+  if (r->faults->count == before)
+    spec_read_table(r, table, tree, copy);
   toml_free(s.doc);
   return copy;
 }
@@ -182,9 +173,7 @@ int spec_resolve_env(struct spec_set *set, const char *(*lookup)(const char *nam
     size_t before = faults->count;
     ProtobufCMessage **at = cluster ? (ProtobufCMessage **)&set->cluster : (ProtobufCMessage **)&set->services[i];
     ProtobufCMessage *copy = resolved(&r, cluster ? &spec_cluster_file : spec_table_of(set->services[i]), *at, lookup);
-    if (!copy || r.memory) {
-      spec_fault_add(faults, r.file, 0, 0, "", "out of memory");
-    } else if (faults->count == before) {
+    if (faults->count == before) {
       if (cluster)
         spec_hash_tokens(&r, (Model__ClusterSpec *)copy);
       ProtobufCMessage *old = *at;

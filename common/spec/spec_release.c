@@ -12,8 +12,7 @@
 static void clear_service_keys(Model__ServiceSpec *spec) {
   for (size_t i = 0; i < spec_service_table.count; i++) {
     const struct spec_key *key = &spec_service_table.keys[i];
-    const ProtobufCFieldDescriptor *fd =
-        key->flags & SPEC_OF_SERVICE && key->field ? protobuf_c_message_descriptor_get_field_by_name(spec->base.descriptor, key->field) : NULL;
+    const ProtobufCFieldDescriptor *fd = key->flags & SPEC_OF_SERVICE && spec_key_field(key) ? spec_key_descriptor(spec->base.descriptor, key) : NULL;
     if (!fd)
       continue;
     memset(spec_field(&spec->base, fd), 0, spec_field_size(fd));

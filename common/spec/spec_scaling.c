@@ -27,21 +27,15 @@ void spec_read_replicas(struct spec_reader *r, const struct spec_key *key, const
     PB_SET(spec, replicas, (uint32_t)value->integer);
 }
 
-struct toml_value *spec_write_replicas(struct toml_doc *doc, const struct spec_key *key, const ProtobufCMessage *msg, bool *absent) {
+struct toml_value *spec_write_replicas(struct toml_doc *doc, const struct spec_key *key, const ProtobufCMessage *msg) {
   const Model__ServiceSpec *spec = (const Model__ServiceSpec *)msg;
   Model__ReplicasMode mode = PB_GET(spec, replicas_mode, MODEL__REPLICAS_MODE__REPLICAS_FIXED);
   (void)key;
-  *absent = mode == MODEL__REPLICAS_MODE__REPLICAS_FIXED && !spec->has_replicas;
-  if (*absent)
-    return NULL;
   if (mode != MODEL__REPLICAS_MODE__REPLICAS_FIXED) {
     const char *word = mode == MODEL__REPLICAS_MODE__REPLICAS_AUTO ? "auto" : "per-node";
     return toml_new_string(doc, word, strlen(word));
   }
-  struct toml_value *number = toml_new(doc, TOML_INTEGER);
-  if (number)
-    number->integer = spec->replicas;
-  return number;
+  return spec->has_replicas ? toml_new_integer(doc, spec->replicas) : NULL;
 }
 
 void spec_finish_scale(struct spec_reader *r, const struct toml_value *table, void *target) {
@@ -97,7 +91,6 @@ void spec_read_steps(struct spec_reader *r, const struct spec_key *key, const st
     return;
   }
   uint32_t *steps = xcalloc(value->array.count, sizeof *steps);
-  r->memory |= !steps;
   for (size_t i = 0; i < value->array.count; i++) {
     const struct toml_value *step = value->array.items[i];
     if (step->type != TOML_INTEGER || step->integer <= last || step->integer > 99) {
@@ -114,18 +107,12 @@ void spec_read_steps(struct spec_reader *r, const struct spec_key *key, const st
   deploy->n_steps = value->array.count;
 }
 
-struct toml_value *spec_write_steps(struct toml_doc *doc, const struct spec_key *key, const ProtobufCMessage *msg, bool *absent) {
+struct toml_value *spec_write_steps(struct toml_doc *doc, const struct spec_key *key, const ProtobufCMessage *msg) {
   const Model__DeployPolicy *deploy = (const Model__DeployPolicy *)msg;
   (void)key;
-  *absent = deploy->n_steps == 0;
-  struct toml_value *array = *absent ? NULL : toml_new(doc, TOML_ARRAY);
-  for (size_t i = 0; array && i < deploy->n_steps; i++) {
-    struct toml_value *step = toml_new(doc, TOML_INTEGER);
-    if (step)
-      step->integer = deploy->steps[i];
-    if (toml_array_add(doc, array, step) < 0)
-      return NULL;
-  }
+  struct toml_value *array = deploy->n_steps ? toml_new(doc, TOML_ARRAY) : NULL;
+  for (size_t i = 0; i < deploy->n_steps; i++)
+    toml_array_add(doc, array, toml_new_integer(doc, deploy->steps[i]));
   return array;
 }
 

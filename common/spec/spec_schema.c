@@ -11,62 +11,50 @@
 
 static json_t *table_schema(const struct spec_table *table);
 
-static json_t *string_type(void) {
-  return json_pack("{s:s}", "type", "string");
+static json_t *of_type(const char *type) {
+  return json_pack("{s:s}", "type", type);
 }
 
-static json_t *key_schema(const struct spec_key *key) {
-  json_t *s = json_object();
+static json_t *array_of(json_t *items) {
+  return json_pack("{s:s, s:o}", "type", "array", "items", items);
+}
+
+static json_t *type_schema(const struct spec_key *key) {
   switch (key->kind) {
   case SPEC_STRING:
-    json_object_set_new(s, "type", json_string("string"));
-    break;
+    return of_type("string");
   case SPEC_INTEGER:
-    json_object_set_new(s, "type", key->choices ? json_pack("[s,s]", "integer", "string") : json_string("integer"));
-    break;
+    return key->choices ? json_pack("{s:[s,s]}", "type", "integer", "string") : of_type("integer");
   case SPEC_CPU:
-    json_object_set_new(s, "type", json_string("number"));
-    break;
+    return of_type("number");
   case SPEC_BOOL:
-    json_object_set_new(s, "type", json_string("boolean"));
-    break;
+    return of_type("boolean");
   case SPEC_DURATION:
-    json_object_set_new(s, "type", json_string("string"));
-    json_object_set_new(s, "pattern", json_string("^([0-9]+(ms|s|m|h|d))+$"));
-    break;
+    return json_pack("{s:s, s:s}", "type", "string", "pattern", "^([0-9]+(ms|s|m|h|d))+$");
   case SPEC_SIZE:
-    json_object_set_new(s, "type", json_pack("[s,s]", "string", "integer"));
-    break;
+    return json_pack("{s:[s,s]}", "type", "string", "integer");
   case SPEC_CHOICE: {
     json_t *list = json_array();
     for (const struct spec_choice *c = key->choices; c->text; c++)
       if (!c->later)
         json_array_append_new(list, json_string(c->text));
-    json_object_set_new(s, "enum", list);
-    break;
+    return json_pack("{s:o}", "enum", list);
   }
   case SPEC_STRINGS:
-    json_object_set_new(s, "type", json_string("array"));
-    json_object_set_new(s, "items",
-                        key->max ? json_pack("{s:s,s:I,s:I}", "type", "integer", "minimum", (json_int_t)key->min, "maximum", (json_int_t)key->max)
-                                 : string_type());
-    break;
+    return array_of(key->max ? json_pack("{s:s,s:I,s:I}", "type", "integer", "minimum", (json_int_t)key->min, "maximum", (json_int_t)key->max)
+                             : of_type("string"));
   case SPEC_MAP:
-    json_object_set_new(s, "type", json_string("object"));
-    json_object_set_new(s, "additionalProperties", string_type());
-    break;
+    return json_pack("{s:s, s:o}", "type", "object", "additionalProperties", of_type("string"));
+  case SPEC_TABLES: /* `read` takes each also as a string */
+    return array_of(key->read ? json_pack("{s:[o,o]}", "anyOf", of_type("string"), table_schema(key->table)) : table_schema(key->table));
   case SPEC_TABLE:
-    json_decref(s);
-    s = table_schema(key->table);
-    break;
-  case SPEC_TABLES:
-    json_object_set_new(s, "type", json_string("array"));
-    if (key->read) /* each also as a string */
-      json_object_set_new(s, "items", json_pack("{s:[o,o]}", "anyOf", string_type(), table_schema(key->table)));
-    else
-      json_object_set_new(s, "items", table_schema(key->table));
     break;
   }
+  return table_schema(key->table);
+}
+
+static json_t *key_schema(const struct spec_key *key) {
+  json_t *s = type_schema(key);
   if (key->max && (key->kind == SPEC_INTEGER || key->kind == SPEC_CPU)) {
     double unit = key->kind == SPEC_CPU ? 1000 : 1;
     json_object_set_new(s, "minimum", key->kind == SPEC_CPU ? json_real((double)key->min / unit) : json_integer(key->min));
@@ -154,19 +142,9 @@ static void print_range(const struct spec_key *key, struct buf *to) {
   }
   if (!key->max)
     return;
-  if (key->kind == SPEC_DURATION) {
-    spec_print_duration((uint64_t)key->min, low);
-    spec_print_duration((uint64_t)key->max, high);
-    buf_printf(to, ", %s to %s", low, high);
-  } else if (key->kind == SPEC_SIZE) {
-    spec_print_size((uint64_t)key->min, low);
-    spec_print_size((uint64_t)key->max, high);
-    buf_printf(to, ", %s to %s", low, high);
-  } else if (key->kind == SPEC_CPU) {
-    buf_printf(to, ", %g to %g", (double)key->min / 1000, (double)key->max / 1000);
-  } else {
-    buf_printf(to, ", %lld to %lld", (long long)key->min, (long long)key->max);
-  }
+  spec_print_bound(key, key->min, low);
+  spec_print_bound(key, key->max, high);
+  buf_printf(to, ", %s to %s", low, high);
 }
 
 /* A bar would end the cell. */

@@ -30,7 +30,7 @@ int spec_template_secrets(const char *text, size_t len, spec_secret_name_fn *eac
   char *copy = xstrndup(text, len), name[SPEC_SECRET_NAME_MAX + 1];
   const char *found, *end;
   size_t name_len;
-  int rc = copy ? 0 : -1;
+  int rc = 0;
   for (const char *at = copy; rc == 0 && next_ref(at, &found, &name_len, &end); at = end) {
     memcpy(name, found, name_len);
     name[name_len] = 0;

@@ -8,23 +8,20 @@
 
 /* In the order of the table, so that a file that was printed and read again gives the same message. */
 void spec_finish_cluster_file(struct spec_reader *r, const struct toml_value *table, void *target) {
+  (void)r;
   for (size_t i = 0; i < spec_cluster_file.count; i++) {
     const char *name = spec_cluster_file.keys[i].name;
-    if (toml_get(table, name) && spec_repeated_add(target, "sections", xstrdup(name)) < 0)
-      r->memory = true;
+    if (toml_get(table, name))
+      spec_repeated_add(target, "sections", xstrdup(name));
   }
 }
 
-int spec_write_empty_sections(struct toml_doc *doc, struct toml_value *tree, const Model__ClusterSpec *cluster) {
+void spec_write_empty_sections(struct toml_doc *doc, struct toml_value *tree, const Model__ClusterSpec *cluster) {
   for (size_t i = 0; i < cluster->n_sections; i++) {
     const struct spec_key *key = spec_find_key(&spec_cluster_file, cluster->sections[i]);
-    if (!key || toml_get(tree, key->name))
-      continue;
-    struct toml_value *empty = toml_new(doc, key->kind == SPEC_TABLES ? TOML_ARRAY : TOML_TABLE);
-    if (!empty || !toml_table_add(doc, tree, key->name, strlen(key->name), empty))
-      return -1;
+    if (key && !toml_get(tree, key->name))
+      toml_table_add(doc, tree, key->name, strlen(key->name), toml_new(doc, key->kind == SPEC_TABLES ? TOML_ARRAY : TOML_TABLE));
   }
-  return 0;
 }
 
 Model__ClusterSpec *spec_merge_cluster(const Model__ClusterSpec *stored, const Model__ClusterSpec *sent, struct err *err) {

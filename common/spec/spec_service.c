@@ -53,22 +53,15 @@ static struct toml_value *mount_table(struct toml_doc *doc, const struct toml_va
     return NULL;
   struct toml_value *t = toml_new(doc, TOML_TABLE),
                     *v[3] = {toml_new_string(doc, s, (size_t)(colon - s)),
-                             toml_new_string(doc, target, mode ? (size_t)(mode - target) : strlen(target)), toml_new(doc, TOML_BOOL)};
+                             toml_new_string(doc, target, mode ? (size_t)(mode - target) : strlen(target)), toml_new_bool(doc, true)};
   static const char *const names[3] = {"source", "target", "read_only"};
-  if (v[2])
-    v[2]->boolean = mode && mode[2] == 'o';
-  for (int i = 0; t && i < (v[2] && v[2]->boolean ? 3 : 2); i++) {
-    if (!v[i])
-      return NULL;
+  for (int i = 0; i < (mode && mode[2] == 'o' ? 3 : 2); i++) {
     v[i]->line = text->line;
     v[i]->column = text->column;
-    if (!toml_table_add(doc, t, names[i], strlen(names[i]), v[i]))
-      return NULL;
+    toml_table_add(doc, t, names[i], strlen(names[i]), v[i]);
   }
-  if (t) {
-    t->line = text->line;
-    t->column = text->column;
-  }
+  t->line = text->line;
+  t->column = text->column;
   return t;
 }
 
@@ -76,7 +69,7 @@ static void read_mount(struct spec_reader *r, const struct spec_key *key, const 
   struct toml_doc *doc = NULL;
   if (item->type == TOML_STRING) {
     doc = toml_doc_new();
-    const struct toml_value *table = doc && strlen(item->string.data) == item->string.len ? mount_table(doc, item) : NULL;
+    const struct toml_value *table = strlen(item->string.data) == item->string.len ? mount_table(doc, item) : NULL;
     if (!table) {
       spec_fault(r, item, "must be \"SOURCE:/TARGET\" or \"SOURCE:/TARGET:ro\"");
       toml_free(doc);
@@ -89,38 +82,26 @@ static void read_mount(struct spec_reader *r, const struct spec_key *key, const 
     return;
   }
   ProtobufCMessage *msg = pb_new(key->table->desc);
-  if (msg) {
-    size_t before = r->faults->count;
-    spec_read_table(r, key->table, item, msg);
-    if (r->collect && r->faults->count == before && key->table == &spec_mount_table)
-      r->collect(r, item, msg);
-  }
-  if (spec_repeated_add(target, key->field, msg) < 0)
-    r->memory = true;
+  size_t before = r->faults->count;
+  spec_read_table(r, key->table, item, msg);
+  if (r->collect && r->faults->count == before && key->table == &spec_mount_table)
+    r->collect(r, item, msg);
+  spec_repeated_add(target, spec_key_field(key), msg);
   toml_free(doc);
 }
 
-static void read_mounts(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
-  if (value->type != TOML_ARRAY) {
-    spec_fault(r, value, "expected an array of tables, or of strings \"SOURCE:/TARGET[:ro]\"");
-    return;
-  }
-  for (size_t i = 0; i < value->array.count; i++) {
-    size_t mark = spec_path_push(r, "[%zu]", i);
-    read_mount(r, key, value->array.items[i], target);
-    spec_path_pop(r, mark);
-  }
-}
-
 void spec_read_mounts(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
-  read_mounts(r, key, value, target);
+  if (value->type == TOML_ARRAY)
+    spec_read_items(r, key, value, target, read_mount);
+  else
+    spec_fault(r, value, "expected an array of tables, or of strings \"SOURCE:/TARGET[:ro]\"");
 }
 
 void spec_read_volumes(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
   if (key->flags & SPEC_SHORT && value->type != TOML_ARRAY)
     read_mount(r, key, value, target);
   else
-    read_mounts(r, key, value, target);
+    spec_read_mounts(r, key, value, target);
 }
 
 /* ---- rules over several keys ---- */
@@ -162,18 +143,13 @@ static bool probe_needs_port(const Model__Probe *probe) {
   return probe && (probe->path || probe->tcp || probe->grpc) && !probe->has_port;
 }
 
-static void health(struct spec_reader *r, Model__ServiceSpec *spec, const struct toml_value *value) {
+static void health(Model__ServiceSpec *spec, const struct toml_value *value) {
   Model__Probe **const probes[] = {&spec->readiness, &spec->liveness};
   for (int i = 0; i < 2; i++) {
     if (*probes[i])
       continue;
-    Model__Probe *probe = pb_new(&model__probe__descriptor);
-    if (!(probe->path = xstrdup(value->string.data))) {
-      free(probe);
-      r->memory = true;
-      return;
-    }
-    *probes[i] = probe;
+    *probes[i] = pb_new(&model__probe__descriptor);
+    (*probes[i])->path = xstrdup(value->string.data);
   }
 }
 
@@ -262,7 +238,7 @@ void spec_finish_service(struct spec_reader *r, const struct toml_value *table, 
   spec_finish_wasm(r, table, spec);
   const struct toml_value *shorthand = toml_get(table, "health");
   if (shorthand && shorthand->type == TOML_STRING && !spec_check_http_path(shorthand->string.data))
-    health(r, spec, shorthand);
+    health(spec, shorthand);
   if (toml_get(table, "domain") && toml_get(table, "domains"))
     KEY_FAULT(r, table, "domain", "is short for `domains`: write only one of the two");
   if (toml_get(table, "volume") && toml_get(table, "volumes"))
@@ -286,20 +262,18 @@ void spec_finish_service(struct spec_reader *r, const struct toml_value *table, 
   one_target(r, table, spec);
   secret_files(r, table, spec);
   one_host_port(r, table, spec);
-  if (!r->partial)
+  if (!r->partial) {
     spec_finish_containers(r, table, spec);
-  if (!r->partial)
     spec_finish_log_files(r, table, spec);
+  }
   strip_prefix(r, table, spec);
-  if (!r->partial)
-    spec_check_excluded_volumes(r, table, spec);
-  if (!r->partial)
-    without_effect(r, table, spec);
-  if (!r->partial)
-    spec_check_strategy(r, table, spec);
-  if (!r->partial)
-    spec_check_scaling(r, table, spec);
-  if (r->partial || spec->has_port || toml_get(table, "port")) /* a faulty port is one fault, not three */
+  if (r->partial)
+    return;
+  spec_check_excluded_volumes(r, table, spec);
+  without_effect(r, table, spec);
+  spec_check_strategy(r, table, spec);
+  spec_check_scaling(r, table, spec);
+  if (spec->has_port || toml_get(table, "port")) /* a faulty port is one fault, not three */
     return;
   if (spec->n_domains)
     KEY_FAULT(r, table, toml_get(table, "domain") ? "domain" : "domains", "needs a `port` to send requests to");
@@ -322,8 +296,8 @@ void spec_finish_service(struct spec_reader *r, const struct toml_value *table, 
 
 void spec_finish_job(struct spec_reader *r, const struct toml_value *table, void *target) {
   Model__ServiceSpec *spec = target;
-  if (!spec->job && !(spec->job = pb_new(&model__job_rules__descriptor)))
-    r->memory = true; /* what makes it a job is that they are there */
+  if (!spec->job) /* what makes it a job is that they are there */
+    spec->job = pb_new(&model__job_rules__descriptor);
   spec_finish_wasm(r, table, spec);
   one_target(r, table, spec);
   if (!r->partial && toml_get(table, "tz") && !toml_get(table, "schedule"))
@@ -333,20 +307,10 @@ void spec_finish_job(struct spec_reader *r, const struct toml_value *table, void
 /* ---- [[service]] and [[job]] into the set ---- */
 
 void spec_read_services(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
-  struct spec_set *set = target;
-  if (value->type != TOML_ARRAY) {
+  if (value->type == TOML_ARRAY)
+    spec_read_items(r, key, value, target, spec_set_add);
+  else
     spec_fault(r, value, "expected an array of tables: write [[%s]]", key->table == &spec_job_table ? "job" : "service");
-    return;
-  }
-  for (size_t i = 0; i < value->array.count; i++) {
-    const struct toml_value *item = value->array.items[i];
-    size_t mark = spec_path_push(r, "[%zu]", i);
-    if (item->type != TOML_TABLE)
-      spec_fault(r, item, "expected a table");
-    else if (spec_set_add(set, r, key->table, item) < 0)
-      r->memory = true;
-    spec_path_pop(r, mark);
-  }
 }
 
 /* ---- cluster.toml ---- */

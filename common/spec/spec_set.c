@@ -5,6 +5,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/crypto/crypto.h"
 #include "common/spec/spec_keys.h"
 
 void spec_set_free(struct spec_set *set) {
@@ -23,75 +24,67 @@ void spec_set_free(struct spec_set *set) {
   *set = (struct spec_set){0};
 }
 
-int spec_set_add(struct spec_set *set, struct spec_reader *r, const struct spec_table *table, const struct toml_value *value) {
-  Model__ServiceSpec **services = xreallocarray(set->services, set->service_count + 1, sizeof *services);
-  if (services)
-    set->services = services;
-  struct spec_place *places = xreallocarray(set->places, set->place_count + 1, sizeof *places);
-  if (places)
-    set->places = places;
-  Model__ServiceSpec *spec = pb_new(table->desc);
+void spec_set_add(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
+  struct spec_set *set = target;
+  if (value->type != TOML_TABLE) {
+    spec_fault(r, value, "expected a table");
+    return;
+  }
+  set->services = xreallocarray(set->services, set->service_count + 1, sizeof *set->services);
+  set->places = xreallocarray(set->places, set->place_count + 1, sizeof *set->places);
+  Model__ServiceSpec *spec = pb_new(key->table->desc);
   unsigned line = value->line;
   const char *written = spec_layer_file(r, &line);
   char *file = xstrdup(written ? written : "");
-  if (!services || !places || !spec || !file)
-    goto memory;
-  spec_read_table(r, table, value, spec);
+  spec_read_table(r, key->table, value, spec);
   /* After a fault these may be unset; whoever gets the set may rely on them, and gets none with faults. */
-  if ((!spec->name && !(spec->name = xstrdup(""))) || (!spec->project && !(spec->project = xstrdup(r->project ? r->project : "default"))))
-    goto memory;
+  if (!spec->name)
+    spec->name = xstrdup("");
+  if (!spec->project)
+    spec->project = xstrdup(r->project ? r->project : "default");
   set->services[set->service_count++] = spec;
   set->places[set->place_count++] = (struct spec_place){file, line, value->column};
-  return 0;
-memory:
-  pb_free(spec);
-  free(file);
-  return -1;
 }
 
-int spec_set_add_file(struct spec_set *set, const char sha256[65], uint8_t *content, size_t len) {
+void spec_set_add_file(struct spec_set *set, const char sha256[65], uint8_t *content, size_t len) {
   for (size_t i = 0; i < set->file_count; i++) {
     if (strcmp(set->files[i].sha256, sha256) == 0) {
       free(content);
-      return 0;
+      return;
     }
   }
-  struct spec_file *files = xreallocarray(set->files, set->file_count + 1, sizeof *files);
-  set->files = files;
-  struct spec_file *f = &files[set->file_count++];
+  set->files = xreallocarray(set->files, set->file_count + 1, sizeof *set->files);
+  struct spec_file *f = &set->files[set->file_count++];
   memcpy(f->sha256, sha256, 65);
   f->content = content;
   f->len = len;
-  return 0;
+}
+
+void spec_mount_add_file(struct spec_set *set, Model__Mount *mount, const char *path, uint8_t *content, size_t len, uint32_t mode) {
+  uint8_t hash[32];
+  char hex[65];
+  Model__MountFile *file = pb_new(&model__mount_file__descriptor);
+  crypto_sha256(content, len, hash);
+  crypto_hex(hash, sizeof hash, hex);
+  spec_set_add_file(set, hex, content, len);
+  file->sha256 = xstrdup(hex);
+  file->path = *path ? xstrdup(path) : NULL;
+  PB_SET(file, mode, mode);
+  spec_repeated_add(&mount->base, "files", file);
 }
 
 /* ---- from TOML text ---- */
 
-static void syntax_fault(void *arg, unsigned line, unsigned column, const char *message) {
-  struct spec_reader *r = arg;
-  if (spec_fault_add(r->faults, r->file, line, column, "", "%s", message) < 0)
-    r->memory = true;
-}
-
-static void layer_fault(void *arg, unsigned line, unsigned column, const char *message) {
-  struct spec_reader *r = arg;
-  if (spec_fault_add(r->faults, r->layer->file, line, column, "", "%s", message) < 0)
-    r->memory = true;
-}
-
 int spec_parse_file(struct spec_reader *r, const char *text, size_t len, const struct spec_table *table, void *target) {
   size_t first = r->faults->count;
   r->path = BUF_INIT(1024);
-  struct toml_doc *doc = toml_parse(text, len, syntax_fault, r);
-  struct toml_doc *layer = r->layer ? toml_parse(r->layer->text, r->layer->len, layer_fault, r) : NULL;
-  if (r->layer && (!layer || !doc || spec_layer_merge(r, doc, layer) < 0))
-    r->memory = true;
-  if (doc) {
-    r->partial = toml_fault_count(doc) > 0 || (layer && toml_fault_count(layer) > 0);
-    spec_read_table(r, table, toml_root(doc), target);
-  }
-  if (!doc || r->memory)
-    spec_fault_add(r->faults, r->file, 0, 0, "", "out of memory");
+  struct toml_doc *doc = toml_parse(text, len, spec_syntax_fault, r);
+  struct spec_reader of_layer = {.faults = r->faults, .file = r->layer ? r->layer->file : NULL};
+  struct toml_doc *layer = r->layer ? toml_parse(r->layer->text, r->layer->len, spec_syntax_fault, &of_layer) : NULL;
+  if (layer)
+    spec_layer_merge(r, doc, layer);
+  r->partial = toml_fault_count(doc) > 0 || (layer && toml_fault_count(layer) > 0);
+  spec_read_table(r, table, toml_root(doc), target);
   toml_free(doc);
   toml_free(layer); /* after the tree that its values are in */
   buf_free(&r->path);

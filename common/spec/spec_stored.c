@@ -75,14 +75,10 @@ static int read_again(const Model__ServiceSpec *spec, struct err *err) {
   struct spec_reader r = {.faults = &faults, .path = BUF_INIT(1024), .resolved = true};
   const struct spec_table *table = spec_table_of(spec);
   struct toml_doc *doc = toml_doc_new();
-  struct toml_value *tree = doc ? spec_write_table(doc, table, &spec->base) : NULL;
-  Model__ServiceSpec *copy = tree ? pb_new(table->desc) : NULL;
+  Model__ServiceSpec *copy = pb_new(table->desc);
   int rc = -1;
-  if (copy)
-    spec_read_table(&r, table, tree, copy);
-  if (!copy || r.memory)
-    err_set(err, ERR_MEMORY, "no memory to check a spec");
-  else if (faults.count)
+  spec_read_table(&r, table, spec_write_table(doc, table, &spec->base), copy);
+  if (faults.count)
     err_set(err, ERR_UNPROCESSABLE, "%s: %s", faults.list[0].path, faults.list[0].message);
   else if (!pb_equal(&spec->base, &copy->base))
     err_set(err, ERR_UNPROCESSABLE, "%s: holds what cannot be written in a service.toml", first_difference(spec, copy));

@@ -45,6 +45,7 @@ enum {
   SPEC_OF_SERVICE = 32, /* of [[service]] alone: what ends has no use for it */
   SPEC_OF_JOB = 64,     /* of [[job]] alone */
   SPEC_SECRETS = 128,   /* ${secrets.X} is filled in here; elsewhere it is refused */
+  SPEC_NO_FIELD = 256,  /* it has no field of its own; the keys of such a table are fields of the same message */
 };
 
 struct spec_reader;
@@ -56,14 +57,14 @@ struct spec_key;
 
 typedef const char *spec_check_fn(const char *text);
 typedef void spec_read_fn(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target);
-/* The value to print; NULL and *absent = true when there is nothing to print; NULL alone when memory ended. */
-typedef struct toml_value *spec_write_fn(struct toml_doc *doc, const struct spec_key *key, const ProtobufCMessage *msg, bool *absent);
+/* The value to print; NULL when there is none. */
+typedef struct toml_value *spec_write_fn(struct toml_doc *doc, const struct spec_key *key, const ProtobufCMessage *msg);
 
 struct spec_key {
   const char *name;
   enum spec_kind kind;
   unsigned flags;
-  const char *field;     /* of the table's message; NULL: none */
+  const char *field;     /* of the table's message; NULL: it has the key's name. Read it with spec_key_field() */
   const char *within;    /* the message in the table's message that has the field; NULL: the table's itself */
   size_t offset;         /* of the table's struct, where it has no message */
   int64_t min, max;      /* integers and sizes as they are, durations in ms, cpu in thousandths; max 0: no bounds */
@@ -86,6 +87,7 @@ struct spec_table {
   size_t count;
   void (*finish)(struct spec_reader *r, const struct toml_value *table, void *target); /* what concerns several keys */
 };
+#define KEYS(rows) .keys = rows, .count = sizeof(rows) / sizeof *(rows)
 
 /* service.ENVIRONMENT.toml. Once it is merged, lines of its values begin at SPEC_LAYER_LINE, so that faults name the right file. */
 #define SPEC_LAYER_LINE (1u << 30)
@@ -94,8 +96,8 @@ struct spec_layer {
   size_t len;
 };
 struct spec_reader;
-/* Puts the layer's services and jobs into the tree of service.toml: keys of those with the same name replace theirs, others are added. -1: memory. */
-int spec_layer_merge(struct spec_reader *r, struct toml_doc *doc, struct toml_doc *layer);
+/* Puts the layer's services and jobs into the tree of service.toml: keys of those with the same name replace theirs, others are added. */
+void spec_layer_merge(struct spec_reader *r, struct toml_doc *doc, struct toml_doc *layer);
 /* The file that a line is of; *line becomes its number there. */
 const char *spec_layer_file(const struct spec_reader *r, unsigned *line);
 
@@ -105,7 +107,6 @@ struct spec_reader {
   struct spec_layer *layer; /* the environment's file on top of this one; NULL: none */
   struct buf path;
   bool partial;        /* the text had faults of syntax: what seems to be missing may only be unread */
-  bool memory;         /* ended */
   bool resolved;       /* orcactl has been here: no ${env.X} is left */
   const char *project; /* the default of services that name none */
   /* Called with each mount that has no fault so far (the files of those in the infra directory are collected there). NULL: not wanted. */
@@ -119,6 +120,11 @@ struct spec_reader {
 void spec_read_table(struct spec_reader *r, const struct spec_table *table, const struct toml_value *value, void *target);
 /* One key's value, also for defaults. */
 void spec_read_key(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, const struct spec_table *table, void *target);
+/* Calls `read` for each item of an array, with its index in the path of faults. */
+void spec_read_items(struct spec_reader *r, const struct spec_key *key, const struct toml_value *array, void *target, spec_read_fn *read);
+spec_read_fn spec_read_one_or_more;                                             /* strings */
+void spec_print_bound(const struct spec_key *key, int64_t bound, char out[32]); /* min or max, in the key's unit */
+toml_fault_fn spec_syntax_fault;                                                /* its arg is the reader */
 void spec_fault(struct spec_reader *r, const struct toml_value *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* Faults that belong to a part of the value: "[3]", ".name". Returns what to hand to spec_path_pop. */
 size_t spec_path_push(struct spec_reader *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -142,10 +148,11 @@ void *spec_field(const ProtobufCMessage *msg, const ProtobufCFieldDescriptor *fd
 size_t spec_field_size(const ProtobufCFieldDescriptor *fd);                     /* bytes of the field in its struct, without its count or has_ flag */
 ProtobufCMessage **spec_within(const ProtobufCMessage *msg, const char *field); /* where that message is, or is to be */
 bool spec_field_present(const ProtobufCMessage *msg, const ProtobufCFieldDescriptor *fd);
-ProtobufCMessage *spec_message_new(const ProtobufCMessageDescriptor *desc);
-/* Appends to a repeated field of pointers; takes item, frees it on failure (strings by free, messages as unpacked ones). */
-int spec_repeated_add(ProtobufCMessage *msg, const char *field, void *item);
-int spec_pairs_add(ProtobufCMessage *msg, const char *field, const char *key, const char *value);
+const char *spec_key_field(const struct spec_key *key); /* the field's name; NULL: none */
+const ProtobufCFieldDescriptor *spec_key_descriptor(const ProtobufCMessageDescriptor *desc, const struct spec_key *key); /* NULL: none */
+/* Appends to a repeated field of pointers; takes item. */
+void spec_repeated_add(ProtobufCMessage *msg, const char *field, void *item);
+void spec_pairs_add(ProtobufCMessage *msg, const char *field, const char *key, const char *value);
 
 /* ---- checks (spec_words.c) ---- */
 

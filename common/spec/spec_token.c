@@ -44,12 +44,11 @@ void spec_read_token_hash(struct spec_reader *r, const struct spec_key *key, con
   token->hash = (ProtobufCBinaryData){.len = 32, .data = hash};
 }
 
-struct toml_value *spec_write_token_hash(struct toml_doc *doc, const struct spec_key *key, const ProtobufCMessage *msg, bool *absent) {
+struct toml_value *spec_write_token_hash(struct toml_doc *doc, const struct spec_key *key, const ProtobufCMessage *msg) {
   const Model__TokenDecl *token = (const Model__TokenDecl *)msg;
   char hex[65];
   (void)key;
-  *absent = !token->has_hash || token->hash.len != 32;
-  if (*absent)
+  if (!token->has_hash || token->hash.len != 32)
     return NULL;
   crypto_hex(token->hash.data, 32, hex);
   return toml_new_string(doc, hex, 64);
@@ -68,15 +67,11 @@ static int hash_one(Model__TokenDecl *token, struct err *err) {
   const char *weak = rc == 0 ? spec_check_token_value(buf_str(&text)) : NULL;
   if (weak)
     rc = err_set(err, ERR_UNPROCESSABLE, "%s", weak);
-  uint8_t *data = rc == 0 ? xmalloc(sizeof hash) : NULL;
-  if (rc == 0 && !data)
-    rc = err_set(err, ERR_MEMORY, "out of memory");
-  if (data) {
+  if (rc == 0) {
     crypto_sha256(buf_str(&text), text.len, hash);
-    memcpy(data, hash, sizeof hash);
     free(token->hash.data);
     token->has_hash = 1;
-    token->hash = (ProtobufCBinaryData){.len = sizeof hash, .data = data};
+    token->hash = (ProtobufCBinaryData){.len = sizeof hash, .data = xmemdup(hash, sizeof hash)};
   }
   buf_wipe(&text);
   return rc;

@@ -44,12 +44,10 @@ static void routes_of_triggers(struct spec_reader *r, const struct toml_value *t
   char **routes = xcalloc(spec->n_triggers + 1, sizeof *routes);
   size_t count = 0;
   for (size_t i = 0; i < spec->n_triggers; i++)
-    if (strncmp(spec->triggers[i], http, sizeof http - 1) == 0 && !(routes[count++] = xstrdup(spec->triggers[i] + sizeof http - 1)))
-      r->memory = true;
-  if (!routes)
-    r->memory = true;
-  if (r->memory || !count || spec->n_routes || !spec->n_domains) {
-    if (!r->memory && count && spec->n_routes && !same_routes(routes, count, spec))
+    if (strncmp(spec->triggers[i], http, sizeof http - 1) == 0)
+      routes[count++] = xstrdup(spec->triggers[i] + sizeof http - 1);
+  if (!count || spec->n_routes || !spec->n_domains) {
+    if (count && spec->n_routes && !same_routes(routes, count, spec))
       key_fault(r, table, "routes", "are those of the http: triggers: write them there only");
     for (size_t i = 0; i < count; i++)
       free(routes[i]);
@@ -98,17 +96,13 @@ const char *spec_check_module(const char *text) {
 /* It travels as a mount, so that it is stored, sent to nodes and removed like other files of the infra directory. */
 static void mount_module(struct spec_reader *r, const struct toml_value *table, Model__ServiceSpec *spec) {
   Model__Mount *mount = pb_new(&model__mount__descriptor);
-  if (!(mount->source = xstrdup(spec->module)) || !(mount->target = xstrdup(SPEC_WASM_TARGET))) {
-    pb_free(mount);
-    r->memory = true;
-    return;
-  }
+  mount->source = xstrdup(spec->module);
+  mount->target = xstrdup(SPEC_WASM_TARGET);
   size_t mark = spec_path_push(r, ".module");
   const struct toml_value *at = toml_get(table, "module");
   r->collect(r, at ? at : table, &mount->base);
   spec_path_pop(r, mark);
-  if (spec_repeated_add(&spec->base, "mounts", mount) < 0)
-    r->memory = true;
+  spec_repeated_add(&spec->base, "mounts", mount);
 }
 
 static const struct {

@@ -37,8 +37,8 @@ static inline const char *spec_wasm_image(const char *module) {
 struct spec_set;
 /* NULL, or why the bytes are no module that orca can run: "is no WebAssembly module: …". */
 const char *spec_wasm_check(const uint8_t *binary, size_t len);
-/* Adds the module to the files of the set and of the mount, in parts. -1: no memory. */
-int spec_wasm_add_parts(struct spec_set *set, Model__Mount *mount, const uint8_t *binary, size_t len);
+/* Adds the module to the files of the set and of the mount, in parts. */
+void spec_wasm_add_parts(struct spec_set *set, Model__Mount *mount, const uint8_t *binary, size_t len);
 /* Gets the modules that are not in the infra directory, and adds them like its files. get: appends the module of a service of this project. -1: err
  * names the service. */
 typedef int spec_get_fn(void *arg, const char *project, const char *module, struct buf *to, struct err *err);

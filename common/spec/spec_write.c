@@ -27,83 +27,68 @@ static struct toml_value *text_value(struct toml_doc *doc, const char *text) {
 }
 
 static struct toml_value *write_choice(struct toml_doc *doc, const struct spec_key *key, const ProtobufCMessage *msg,
-                                       const ProtobufCFieldDescriptor *fd, bool *absent) {
+                                       const ProtobufCFieldDescriptor *fd) {
   if (fd->type == PROTOBUF_C_TYPE_STRING)
     return text_value(doc, *(char **)spec_field(msg, fd));
   int v = (int)number_of(msg, fd);
   for (const struct spec_choice *c = key->choices; c->text; c++)
     if (c->value == v && !c->alias && !c->later)
       return text_value(doc, c->text);
-  *absent = true; /* a value that only a newer version knows */
-  return NULL;
+  return NULL; /* a value that only a newer version knows */
 }
 
 static struct toml_value *write_strings(struct toml_doc *doc, char *const *list, size_t count) {
   struct toml_value *array = toml_new(doc, TOML_ARRAY);
-  for (size_t i = 0; array && i < count; i++)
-    if (toml_array_add(doc, array, text_value(doc, list[i])) < 0)
-      return NULL;
+  for (size_t i = 0; i < count; i++)
+    toml_array_add(doc, array, text_value(doc, list[i]));
   return array;
 }
 
 static struct toml_value *write_map(struct toml_doc *doc, Model__Pair *const *pairs, size_t count) {
   struct toml_value *table = toml_new(doc, TOML_TABLE);
-  for (size_t i = 0; table && i < count; i++) {
+  for (size_t i = 0; i < count; i++) {
     const char *key = PB_STR(pairs[i]->key);
-    if (!toml_get(table, key) && !toml_table_add(doc, table, key, strlen(key), text_value(doc, PB_STR(pairs[i]->value))))
-      return NULL;
+    if (!toml_get(table, key))
+      toml_table_add(doc, table, key, strlen(key), text_value(doc, PB_STR(pairs[i]->value)));
   }
   return table;
 }
 
 static struct toml_value *write_tables(struct toml_doc *doc, const struct spec_key *key, ProtobufCMessage *const *list, size_t count) {
   struct toml_value *array = toml_new(doc, TOML_ARRAY);
-  for (size_t i = 0; array && i < count; i++)
-    if (toml_array_add(doc, array, spec_write_table(doc, key->table, list[i])) < 0)
-      return NULL;
+  for (size_t i = 0; i < count; i++)
+    toml_array_add(doc, array, spec_write_table(doc, key->table, list[i]));
   return array;
 }
 
-static struct toml_value *write_key(struct toml_doc *doc, const struct spec_key *key, const ProtobufCMessage *msg, bool *absent) {
+static struct toml_value *write_key(struct toml_doc *doc, const struct spec_key *key, const ProtobufCMessage *msg) {
   char text[32];
-  *absent = false;
   if (key->within) {
     const ProtobufCMessage *inner = *spec_within(msg, key->within);
     struct spec_key plain = *key;
     plain.within = NULL;
-    *absent = !inner;
-    return inner ? write_key(doc, &plain, inner, absent) : NULL;
+    return inner ? write_key(doc, &plain, inner) : NULL;
   }
   if (key->write)
-    return key->write(doc, key, msg, absent);
-  if (!key->field) {
+    return key->write(doc, key, msg);
+  if (!spec_key_field(key)) {
     struct toml_value *table = key->kind == SPEC_TABLE && key->table->desc ? spec_write_table(doc, key->table, msg) : NULL;
-    *absent = !(key->kind == SPEC_TABLE && key->table->desc) || (table && table->table.count == 0);
-    return *absent ? NULL : table;
+    return table && table->table.count ? table : NULL;
   }
-  const ProtobufCFieldDescriptor *fd = protobuf_c_message_descriptor_get_field_by_name(msg->descriptor, key->field);
-  if (!spec_field_present(msg, fd)) {
-    *absent = true;
+  const ProtobufCFieldDescriptor *fd = spec_key_descriptor(msg->descriptor, key);
+  if (!spec_field_present(msg, fd))
     return NULL;
-  }
   const void *at = spec_field(msg, fd);
   size_t count = fd->label == PROTOBUF_C_LABEL_REPEATED ? *(const size_t *)((const char *)msg + fd->quantifier_offset) : 0;
-  struct toml_value *v;
   switch (key->kind) {
   case SPEC_STRING:
     return text_value(doc, *(char *const *)at);
   case SPEC_INTEGER:
-    if ((v = toml_new(doc, TOML_INTEGER)))
-      v->integer = (int64_t)number_of(msg, fd);
-    return v;
+    return toml_new_integer(doc, (int64_t)number_of(msg, fd));
   case SPEC_CPU:
-    if ((v = toml_new(doc, TOML_FLOAT)))
-      v->number = (double)number_of(msg, fd) / 1000;
-    return v;
+    return toml_new_float(doc, (double)number_of(msg, fd) / 1000);
   case SPEC_BOOL:
-    if ((v = toml_new(doc, TOML_BOOL)))
-      v->boolean = number_of(msg, fd) != 0;
-    return v;
+    return toml_new_bool(doc, number_of(msg, fd) != 0);
   case SPEC_DURATION:
     spec_print_duration(number_of(msg, fd), text);
     return text_value(doc, text);
@@ -111,7 +96,7 @@ static struct toml_value *write_key(struct toml_doc *doc, const struct spec_key 
     spec_print_size(number_of(msg, fd), text);
     return text_value(doc, text);
   case SPEC_CHOICE:
-    return write_choice(doc, key, msg, fd, absent);
+    return write_choice(doc, key, msg, fd);
   case SPEC_STRINGS:
     return write_strings(doc, *(char **const *)at, count);
   case SPEC_MAP:
@@ -121,42 +106,38 @@ static struct toml_value *write_key(struct toml_doc *doc, const struct spec_key 
   case SPEC_TABLES:
     return write_tables(doc, key, *(ProtobufCMessage * *const *)at, count);
   }
-  *absent = true;
   return NULL;
 }
 
 struct toml_value *spec_write_table(struct toml_doc *doc, const struct spec_table *table, const ProtobufCMessage *msg) {
   struct toml_value *tree = toml_new(doc, TOML_TABLE);
-  for (size_t i = 0; tree && i < table->count; i++) {
+  for (size_t i = 0; i < table->count; i++) {
     const struct spec_key *key = &table->keys[i];
     if (key->flags & (SPEC_LATER | SPEC_SHORT | spec_without(table)))
       continue;
-    bool absent;
-    struct toml_value *v = write_key(doc, key, msg, &absent);
-    if (!absent && (!v || !toml_table_add(doc, tree, key->name, strlen(key->name), v)))
-      return NULL;
+    struct toml_value *v = write_key(doc, key, msg);
+    if (v)
+      toml_table_add(doc, tree, key->name, strlen(key->name), v);
   }
-  if (tree && table == &spec_cluster_file && spec_write_empty_sections(doc, tree, (const Model__ClusterSpec *)msg) < 0)
-    return NULL;
+  if (table == &spec_cluster_file)
+    spec_write_empty_sections(doc, tree, (const Model__ClusterSpec *)msg);
   return tree;
 }
 
 int spec_service_to_toml(const Model__ServiceSpec *spec, struct buf *to) {
   struct toml_doc *doc = toml_doc_new();
-  struct toml_value *array = doc ? toml_new(doc, TOML_ARRAY) : NULL;
-  int rc = -1;
+  struct toml_value *array = toml_new(doc, TOML_ARRAY);
   const char *kind = spec->job ? "job" : "service";
-  if (array && toml_array_add(doc, array, spec_write_table(doc, spec_table_of(spec), &spec->base)) == 0 &&
-      toml_table_add(doc, toml_root(doc), kind, strlen(kind), array))
-    rc = toml_print(toml_root(doc), to);
+  toml_array_add(doc, array, spec_write_table(doc, spec_table_of(spec), &spec->base));
+  toml_table_add(doc, toml_root(doc), kind, strlen(kind), array);
+  int rc = toml_print(toml_root(doc), to);
   toml_free(doc);
   return rc;
 }
 
 int spec_cluster_to_toml(const Model__ClusterSpec *cluster, struct buf *to) {
   struct toml_doc *doc = toml_doc_new();
-  struct toml_value *tree = doc ? spec_write_table(doc, &spec_cluster_file, &cluster->base) : NULL;
-  int rc = tree ? toml_print(tree, to) : -1;
+  int rc = toml_print(spec_write_table(doc, &spec_cluster_file, &cluster->base), to);
   toml_free(doc);
   return rc;
 }

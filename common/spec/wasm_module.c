@@ -15,30 +15,13 @@ const char *spec_wasm_check(const uint8_t *binary, size_t len) {
   return known ? NULL : "is no WebAssembly module: it does not begin with \\0asm and the version of a module or component";
 }
 
-static int add_part(struct spec_set *set, Model__Mount *mount, const uint8_t *binary, size_t len, size_t number) {
-  uint8_t hash[32], *data = xmalloc(len);
-  char hex[65], name[24];
-  Model__MountFile *file = pb_new(&model__mount_file__descriptor);
-  crypto_sha256(binary, len, hash);
-  crypto_hex(hash, sizeof hash, hex);
-  snprintf(name, sizeof name, "%04zu", number);
-  if (data)
-    memcpy(data, binary, len);
-  if (!file || !(file->path = xstrdup(name)) || !(file->sha256 = xstrdup(hex))) {
-    free(data);
-  } else if (data && spec_set_add_file(set, hex, data, len) == 0) {
-    PB_SET(file, mode, 0644);
-    return spec_repeated_add(&mount->base, "files", file);
+void spec_wasm_add_parts(struct spec_set *set, Model__Mount *mount, const uint8_t *binary, size_t len) {
+  for (size_t at = 0; at < len; at += SPEC_FILE_MAX) {
+    size_t part = len - at < SPEC_FILE_MAX ? len - at : SPEC_FILE_MAX;
+    char name[24];
+    snprintf(name, sizeof name, "%04zu", at / SPEC_FILE_MAX);
+    spec_mount_add_file(set, mount, name, xmemdup(binary + at, part), part, 0644);
   }
-  pb_free(file);
-  return -1;
-}
-
-int spec_wasm_add_parts(struct spec_set *set, Model__Mount *mount, const uint8_t *binary, size_t len) {
-  for (size_t at = 0; at < len; at += SPEC_FILE_MAX)
-    if (add_part(set, mount, binary + at, len - at < SPEC_FILE_MAX ? len - at : SPEC_FILE_MAX, at / SPEC_FILE_MAX) < 0)
-      return -1;
-  return 0;
 }
 
 static int add_module(struct spec_set *set, Model__ServiceSpec *spec, const struct buf *binary, struct err *err) {
@@ -52,11 +35,11 @@ static int add_module(struct spec_set *set, Model__ServiceSpec *spec, const stru
   if (wrong)
     return err_set(err, ERR_UNPROCESSABLE, "%s %s", spec->module, wrong);
   Model__Mount *mount = pb_new(&model__mount__descriptor);
-  if (mount && (mount->source = xstrdup(SPEC_WASM_REMOTE)) && (mount->target = xstrdup(SPEC_WASM_TARGET)) &&
-      spec_wasm_add_parts(set, mount, binary->data, binary->len) == 0)
-    return spec_repeated_add(&spec->base, "mounts", mount) == 0 ? 0 : err_set(err, ERR_MEMORY, "no memory for a module");
-  pb_free(mount);
-  return err_set(err, ERR_MEMORY, "no memory for a module");
+  mount->source = xstrdup(SPEC_WASM_REMOTE);
+  mount->target = xstrdup(SPEC_WASM_TARGET);
+  spec_wasm_add_parts(set, mount, binary->data, binary->len);
+  spec_repeated_add(&spec->base, "mounts", mount);
+  return 0;
 }
 
 int spec_get_modules(struct spec_set *set, spec_get_fn *get, void *arg, struct err *err) {

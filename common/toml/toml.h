@@ -86,7 +86,7 @@ struct toml_doc;
 
 typedef void toml_fault_fn(void *arg, unsigned line, unsigned column, const char *message);
 
-/* Never fails but for memory (NULL). Every fault is handed to `fault` (NULL: only counted). */
+/* Never returns NULL. Every fault is handed to `fault` (NULL: only counted). */
 struct toml_doc *toml_parse(const char *text, size_t len, toml_fault_fn *fault, void *arg);
 struct toml_doc *toml_doc_new(void); /* an empty one, to build by hand */
 void toml_free(struct toml_doc *doc);
@@ -97,13 +97,16 @@ size_t toml_fault_count(const struct toml_doc *doc);
 struct toml_entry *toml_find(const struct toml_value *table, const char *key, size_t len); /* NULL when absent */
 struct toml_value *toml_get(const struct toml_value *table, const char *key);
 
-/* Building. NULL when memory ran out; then the document stays valid, without the new part. */
+/* Building. None of these fails. */
 struct toml_value *toml_new(struct toml_doc *doc, enum toml_type type);
+struct toml_value *toml_new_integer(struct toml_doc *doc, int64_t integer);
+struct toml_value *toml_new_float(struct toml_doc *doc, double number);
+struct toml_value *toml_new_bool(struct toml_doc *doc, bool boolean);
 struct toml_value *toml_new_string(struct toml_doc *doc, const char *s, size_t len);
 struct toml_entry *toml_table_add(struct toml_doc *doc, struct toml_value *table, const char *key, size_t len, struct toml_value *value);
 /* key: outlives the document, and is not in the table yet. */
 void toml_rename(const struct toml_value *table, struct toml_entry *entry, const char *key);
-int toml_array_add(struct toml_doc *doc, struct toml_value *array, struct toml_value *value);
+void toml_array_add(struct toml_doc *doc, struct toml_value *array, struct toml_value *value);
 
 /* ---- printing (toml_print.c) ---- */
 

@@ -18,7 +18,7 @@ struct chunk {
 
 void *toml_alloc(struct toml_doc *doc, size_t size) {
   if (size > SIZE_MAX / 2)
-    return NULL;
+    out_of_memory();
   size = (size + alignof(max_align_t) - 1) & ~(alignof(max_align_t) - 1);
   struct chunk *chunk = doc->chunks;
   if (!chunk || chunk->size - chunk->used < size) {
@@ -41,8 +41,7 @@ void *toml_alloc(struct toml_doc *doc, size_t size) {
 
 struct toml_doc *toml_doc_new(void) {
   struct toml_doc *doc = xcalloc(1, sizeof *doc);
-  if (doc)
-    doc->root = (struct toml_value){.type = TOML_TABLE, .origin = TOML_HEADER};
+  doc->root = (struct toml_value){.type = TOML_TABLE, .origin = TOML_HEADER};
   return doc;
 }
 
@@ -66,43 +65,53 @@ size_t toml_fault_count(const struct toml_doc *doc) {
 
 struct toml_value *toml_new(struct toml_doc *doc, enum toml_type type) {
   struct toml_value *v = toml_alloc(doc, sizeof *v);
-  if (v) {
-    v->type = type;
-    v->origin = TOML_CLOSED;
-  }
+  v->type = type;
+  v->origin = TOML_CLOSED;
+  return v;
+}
+
+struct toml_value *toml_new_integer(struct toml_doc *doc, int64_t integer) {
+  struct toml_value *v = toml_new(doc, TOML_INTEGER);
+  v->integer = integer;
+  return v;
+}
+
+struct toml_value *toml_new_float(struct toml_doc *doc, double number) {
+  struct toml_value *v = toml_new(doc, TOML_FLOAT);
+  v->number = number;
+  return v;
+}
+
+struct toml_value *toml_new_bool(struct toml_doc *doc, bool boolean) {
+  struct toml_value *v = toml_new(doc, TOML_BOOL);
+  v->boolean = boolean;
   return v;
 }
 
 static char *copy(struct toml_doc *doc, const char *s, size_t len) {
-  char *p = len < SIZE_MAX / 2 ? toml_alloc(doc, len + 1) : NULL;
-  if (p && len)
+  char *p = toml_alloc(doc, len + 1);
+  if (len)
     memcpy(p, s, len);
   return p;
 }
 
 struct toml_value *toml_new_string(struct toml_doc *doc, const char *s, size_t len) {
   struct toml_value *v = toml_new(doc, TOML_STRING);
-  if (!v || !(v->string.data = copy(doc, s, len)))
-    return NULL;
+  v->string.data = copy(doc, s, len);
   v->string.len = len;
   return v;
 }
 
-int toml_array_add(struct toml_doc *doc, struct toml_value *array, struct toml_value *value) {
-  if (!value)
-    return -1;
+void toml_array_add(struct toml_doc *doc, struct toml_value *array, struct toml_value *value) {
   if (array->array.count == array->array.size) {
     size_t size = array->array.size ? array->array.size * 2 : 4;
     struct toml_value **items = toml_alloc(doc, size * sizeof *items);
-    if (!items)
-      return -1;
     if (array->array.count)
       memcpy(items, array->array.items, array->array.count * sizeof *items);
     array->array.items = items;
     array->array.size = size;
   }
   array->array.items[array->array.count++] = value;
-  return 0;
 }
 
 /* ---- tables: entries in a row, and above INDEX_FROM an open-addressed index of (entry number + 1) ---- */
@@ -148,8 +157,6 @@ static void index_put(const struct toml_value *t, size_t number) {
 
 struct toml_entry *toml_table_add(struct toml_doc *doc, struct toml_value *table, const char *key, size_t len, struct toml_value *value) {
   char *name = copy(doc, key, len);
-  if (!name || !value)
-    return NULL;
   if (table->table.count == table->table.size) {
     size_t size = table->table.size ? table->table.size * 2 : 6;
     struct toml_entry *entries = toml_alloc(doc, size * sizeof *entries);
@@ -161,8 +168,8 @@ struct toml_entry *toml_table_add(struct toml_doc *doc, struct toml_value *table
         index_size *= 2;
       index = toml_alloc(doc, index_size * sizeof *index);
     }
-    if (!entries || (index_size && !index) || size >= UINT32_MAX)
-      return NULL;
+    if (size >= UINT32_MAX)
+      out_of_memory();
     if (table->table.count)
       memcpy(entries, table->table.entries, table->table.count * sizeof *entries);
     table->table.entries = entries;

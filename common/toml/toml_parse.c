@@ -22,7 +22,6 @@ struct parser {
   struct buf scratch;
   toml_fault_fn *fault;
   void *arg;
-  bool memory; /* memory ran out: stop, the document is thrown away */
 };
 
 struct key_part {
@@ -69,9 +68,11 @@ static int fault_at(struct parser *p, struct mark mark, const char *fmt, ...) {
 }
 #define fault_here(p, ...) fault_at((p), here(p), __VA_ARGS__)
 
-static int no_memory(struct parser *p) {
-  p->memory = true;
-  return -1;
+/* The buffer's cap is above the length of the whole text, so it fails only for lack of memory. */
+static struct toml_value *scratch_string(struct parser *p) {
+  if (buf_failed(&p->scratch))
+    out_of_memory();
+  return toml_new_string(p->doc, buf_str(&p->scratch), p->scratch.len);
 }
 
 /* A printable piece of the input for messages. */
@@ -328,10 +329,7 @@ static struct toml_value *string(struct parser *p) {
   buf_reset(&p->scratch);
   if ((at_text(p, three, 3) ? multi_line_string(p, quote) : single_line_string(p, quote)) < 0)
     return NULL;
-  struct toml_value *v = buf_failed(&p->scratch) ? NULL : toml_new_string(p->doc, buf_str(&p->scratch), p->scratch.len);
-  if (!v)
-    no_memory(p);
-  return v;
+  return scratch_string(p);
 }
 
 /* ---- Integer, Float ---- */
@@ -380,21 +378,7 @@ static struct toml_value *integer_of(struct parser *p, struct mark mark, const c
     }
     v = v * (uint64_t)base + d;
   }
-  struct toml_value *value = toml_new(p->doc, TOML_INTEGER);
-  if (!value)
-    no_memory(p);
-  else
-    value->integer = negative ? (int64_t)(0 - v) : (int64_t)v;
-  return value;
-}
-
-static struct toml_value *float_of(struct parser *p, double number) {
-  struct toml_value *value = toml_new(p->doc, TOML_FLOAT);
-  if (!value)
-    no_memory(p);
-  else
-    value->number = number;
-  return value;
+  return toml_new_integer(p->doc, negative ? (int64_t)(0 - v) : (int64_t)v);
 }
 
 static struct toml_value *number(struct parser *p, struct mark mark, const char *s, size_t len) {
@@ -446,7 +430,7 @@ static struct toml_value *number(struct parser *p, struct mark mark, const char 
     goto out;
   }
   plain[n] = 0;
-  value = float_of(p, strtod(plain, NULL)); /* no daemon sets a locale: the point is a point */
+  value = toml_new_float(p->doc, strtod(plain, NULL)); /* no daemon sets a locale: the point is a point */
 out:
   free(plain);
   return value;
@@ -552,10 +536,7 @@ static struct toml_value *date_or_time(struct parser *p, struct mark mark, const
     return NULL;
   }
   struct toml_value *value = toml_new(p->doc, type);
-  if (!value)
-    no_memory(p);
-  else
-    value->time = t;
+  value->time = t;
   return value;
 }
 
@@ -608,19 +589,13 @@ static struct toml_value *scalar(struct parser *p) {
   p->at = end;
   if (dated || timed)
     return date_or_time(p, mark, s, len, dated);
-  if (is(s, len, "true") || is(s, len, "false")) {
-    struct toml_value *v = toml_new(p->doc, TOML_BOOL);
-    if (!v)
-      no_memory(p);
-    else
-      v->boolean = *s == 't';
-    return v;
-  }
+  if (is(s, len, "true") || is(s, len, "false"))
+    return toml_new_bool(p->doc, *s == 't');
   size_t sign = *s == '+' || *s == '-';
   if (is(s + sign, len - sign, "inf"))
-    return float_of(p, *s == '-' ? -INFINITY : INFINITY);
+    return toml_new_float(p->doc, *s == '-' ? -INFINITY : INFINITY);
   if (is(s + sign, len - sign, "nan"))
-    return float_of(p, *s == '-' ? -NAN : NAN);
+    return toml_new_float(p->doc, *s == '-' ? -NAN : NAN);
   if (len > sign && (is_digit(s[sign]) || s[sign] == '.'))
     return number(p, mark, s, len);
   char text[48];
@@ -634,10 +609,6 @@ static int key_value(struct parser *p, struct toml_value *table, unsigned depth)
 static struct toml_value *array(struct parser *p, unsigned depth) {
   struct mark start = here(p);
   struct toml_value *a = toml_new(p->doc, TOML_ARRAY);
-  if (!a) {
-    no_memory(p);
-    return NULL;
-  }
   p->at++;
   for (;;) {
     if (space(p) < 0)
@@ -651,10 +622,7 @@ static struct toml_value *array(struct parser *p, unsigned depth) {
     struct toml_value *item = value(p, depth + 1);
     if (!item)
       return NULL;
-    if (toml_array_add(p->doc, a, item) < 0) {
-      no_memory(p);
-      return NULL;
-    }
+    toml_array_add(p->doc, a, item);
     if (space(p) < 0)
       return NULL;
     if (peek(p) == ',') {
@@ -674,10 +642,6 @@ static struct toml_value *array(struct parser *p, unsigned depth) {
 /* Inline Table: on one line, without a comma behind the last, and closed for good behind its brace. */
 static struct toml_value *inline_table(struct parser *p, unsigned depth) {
   struct toml_value *t = toml_new(p->doc, TOML_TABLE);
-  if (!t) {
-    no_memory(p);
-    return NULL;
-  }
   t->origin = TOML_HEADER; /* open until its brace */
   p->at++;
   blanks(p);
@@ -737,10 +701,7 @@ static int key_part(struct parser *p, struct key_part *part) {
     if (single_line_string(p, (char)c) < 0)
       return -1;
     part->len = p->scratch.len;
-    part->name = toml_alloc(p->doc, part->len + 1);
-    if (!part->name || buf_failed(&p->scratch))
-      return no_memory(p);
-    memcpy(part->name, buf_str(&p->scratch), part->len);
+    part->name = scratch_string(p)->string.data;
     return 0;
   }
   const char *s = p->at;
@@ -755,8 +716,6 @@ static int key_part(struct parser *p, struct key_part *part) {
     return unexpected(p, "expected a key: letters, digits, - and _, or a string in quotes");
   }
   part->name = toml_alloc(p->doc, part->len + 1);
-  if (!part->name)
-    return no_memory(p);
   memcpy(part->name, s, part->len);
   return 0;
 }
@@ -784,10 +743,6 @@ static int defined_already(struct parser *p, const struct key_part *part, const 
 
 static struct toml_entry *add(struct parser *p, struct toml_value *table, const struct key_part *part, struct toml_value *v) {
   struct toml_entry *e = toml_table_add(p->doc, table, part->name, part->len, v);
-  if (!e) {
-    no_memory(p);
-    return NULL;
-  }
   e->line = part->mark.line;
   e->column = part->mark.column;
   return e;
@@ -795,10 +750,6 @@ static struct toml_entry *add(struct parser *p, struct toml_value *table, const 
 
 static struct toml_value *new_table(struct parser *p, enum toml_origin origin, struct mark mark) {
   struct toml_value *t = toml_new(p->doc, TOML_TABLE);
-  if (!t) {
-    no_memory(p);
-    return NULL;
-  }
   t->origin = origin;
   t->line = mark.line;
   t->column = mark.column;
@@ -812,9 +763,7 @@ static struct toml_value *descend_dotted(struct parser *p, struct toml_value *ta
     const struct key_part *part = &key->part[i];
     struct toml_entry *e = toml_find(table, part->name, part->len);
     if (!e) {
-      struct toml_value *t = new_table(p, TOML_DOTTED, part->mark);
-      if (!t || !(e = add(p, table, part, t)))
-        return NULL;
+      e = add(p, table, part, new_table(p, TOML_DOTTED, part->mark));
     } else if (e->value->type != TOML_TABLE || (e->value->origin != TOML_DOTTED && e->value->origin != TOML_IMPLICIT)) {
       defined_already(p, part, e);
       return NULL;
@@ -835,8 +784,6 @@ static int key_value(struct parser *p, struct toml_value *table, unsigned depth)
   p->at++;
   blanks(p);
   struct toml_value *into = descend_dotted(p, table, &k);
-  if (p->memory)
-    return -1;
   struct toml_value *v = value(p, depth + k.count);
   if (!v)
     return -1;
@@ -848,7 +795,8 @@ static int key_value(struct parser *p, struct toml_value *table, unsigned depth)
     defined_already(p, last, there);
     return 0;
   }
-  return add(p, into, last, v) ? 0 : -1;
+  add(p, into, last, v);
+  return 0;
 }
 
 /* ---- Table, Array of Tables ---- */
@@ -856,10 +804,8 @@ static int key_value(struct parser *p, struct toml_value *table, unsigned depth)
 /* One step of a header towards its last part: a table, or the newest element of an array of tables. */
 static struct toml_value *step_into(struct parser *p, struct toml_value *table, const struct key_part *part, unsigned *depth) {
   struct toml_entry *e = toml_find(table, part->name, part->len);
-  if (!e) {
-    struct toml_value *t = new_table(p, TOML_IMPLICIT, part->mark);
-    return t && add(p, table, part, t) ? t : NULL;
-  }
+  if (!e)
+    return add(p, table, part, new_table(p, TOML_IMPLICIT, part->mark))->value;
   struct toml_value *v = e->value;
   if (v->type == TOML_ARRAY && v->origin == TOML_TABLES) {
     ++*depth;
@@ -873,10 +819,8 @@ static struct toml_value *step_into(struct parser *p, struct toml_value *table, 
 
 static struct toml_value *open_table(struct parser *p, struct toml_value *parent, const struct key_part *last, struct mark mark) {
   struct toml_entry *e = toml_find(parent, last->name, last->len); /* NOLINT(clang-analyzer-core.CallAndMessage): the same */
-  if (!e) {
-    struct toml_value *t = new_table(p, TOML_HEADER, mark);
-    return t && add(p, parent, last, t) ? t : NULL;
-  }
+  if (!e)
+    return add(p, parent, last, new_table(p, TOML_HEADER, mark))->value;
   if (e->value->type != TOML_TABLE || e->value->origin != TOML_IMPLICIT) {
     defined_already(p, last, e);
     return NULL;
@@ -893,24 +837,16 @@ static struct toml_value *open_element(struct parser *p, struct toml_value *pare
   struct toml_entry *e = toml_find(parent, last->name, last->len);
   if (!e) {
     struct toml_value *a = toml_new(p->doc, TOML_ARRAY);
-    if (!a) {
-      no_memory(p);
-      return NULL;
-    }
     a->origin = TOML_TABLES;
     a->line = mark.line;
     a->column = mark.column;
-    if (!(e = add(p, parent, last, a)))
-      return NULL;
+    e = add(p, parent, last, a);
   } else if (e->value->type != TOML_ARRAY || e->value->origin != TOML_TABLES) {
     defined_already(p, last, e);
     return NULL;
   }
   struct toml_value *t = new_table(p, TOML_HEADER, mark);
-  if (t && toml_array_add(p->doc, e->value, t) < 0) {
-    no_memory(p);
-    return NULL;
-  }
+  toml_array_add(p->doc, e->value, t);
   return t;
 }
 
@@ -937,7 +873,7 @@ static struct toml_value *header(struct parser *p, unsigned *ret_depth) {
     table = step_into(p, table, &k.part[i], ret_depth);
   if (table)
     table = element ? open_element(p, table, &k.part[k.count - 1], mark) : open_table(p, table, &k.part[k.count - 1], mark);
-  return table || p->memory ? table : new_table(p, TOML_HEADER, mark);
+  return table ? table : new_table(p, TOML_HEADER, mark);
 }
 
 /* ---- the document ---- */
@@ -970,7 +906,7 @@ static void recover(struct parser *p, bool only_header) {
 static void document(struct parser *p) {
   struct toml_value *table = &p->doc->root;
   unsigned depth = 0;
-  while (p->at < p->end && !p->memory && p->doc->faults < TOML_FAULTS_MAX) {
+  while (p->at < p->end && p->doc->faults < TOML_FAULTS_MAX) {
     blanks(p);
     int c = peek(p);
     if (c < 0 || newline(p))
@@ -1013,8 +949,6 @@ static const char *utf8_fault(const char *s, const char *end) {
 
 struct toml_doc *toml_parse(const char *text, size_t len, toml_fault_fn *fault, void *arg) {
   struct parser p = {.doc = toml_doc_new(), .at = text, .end = text + len, .line = 1, .col = 1, .fault = fault, .arg = arg};
-  if (!p.doc)
-    return NULL;
   p.scratch = BUF_INIT(len + 16);
   if (at_text(&p, "\xef\xbb\xbf", 3))
     p.at += 3;
@@ -1032,9 +966,5 @@ struct toml_doc *toml_parse(const char *text, size_t len, toml_fault_fn *fault, 
   }
   p.doc->root.line = p.doc->root.column = 1;
   buf_free(&p.scratch);
-  if (p.memory) {
-    toml_free(p.doc);
-    return NULL;
-  }
   return p.doc;
 }
