@@ -25,7 +25,8 @@ static bool is_missing(const Store__Members *members, char *name, char *address,
   return true;
 }
 
-bool store_members_missing(const struct api_cache *cache, const Store__Members *members, Store__MemberAdd *ret) {
+/* Finds a master or witness whose store is missing among the members, or is there with another address; ret borrows its texts. Pure. */
+static bool store_members_missing(const struct api_cache *cache, const Store__Members *members, Store__MemberAdd *ret) {
   struct api_records masters = api_records(cache, API_MASTERS), witnesses = api_records(cache, API_WITNESSES);
   store__member_add__init(ret);
   if (masters.count + witnesses.count < 2 && members->n_members < 2) /* a store that is alone needs no record of itself */

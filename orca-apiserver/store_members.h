@@ -16,7 +16,4 @@ void store_members_init(struct store_members *m, struct api *api);
 void store_members_fini(struct store_members *m);  /* after the store's client is freed */
 void store_members_check(struct store_members *m); /* call it when the store is connected, and when a master's record has changed */
 
-/* Finds a master or witness whose store is missing among the members, or is there with another address; ret borrows its texts. Pure. */
-bool store_members_missing(const struct api_cache *cache, const Store__Members *members, Store__MemberAdd *ret);
-
 #endif

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/alloc.h"
 #include "common/daemon/daemon.h"
 #include "common/http/http.h"
 #include "common/json.h"
@@ -49,7 +50,7 @@ static int get(const char *url, const char *user, const char *password, const ch
   CURL *curl = allocated(curl_easy_init());
   *a = (struct registry_answer){.body = BUF_INIT(want->max)};
   snprintf(accept, sizeof accept, "Accept: %s", want->accept ? want->accept : "*/*");
-struct curl_slist *headers = allocated(curl_slist_append(NULL, accept));
+  struct curl_slist *headers = allocated(curl_slist_append(NULL, accept));
   curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, why);
   curl_easy_setopt(curl, CURLOPT_URL, url);
   curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, scheme);

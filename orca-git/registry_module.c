@@ -90,10 +90,8 @@ int registry_module_get(const char *image, const json_t *login, struct buf *to, 
 json_t *registry_module_read(const json_t *request) {
   struct err err;
   struct buf module = BUF_INIT(SPEC_FILES_MAX);
-  char *text = NULL;
   int rc = registry_module_get(json_text(request, "image"), request, &module, &err);
-  if (rc == 0)
-text = xmalloc(CRYPTO_BASE64_LEN(module.len) + 1);
+  char *text = xmalloc(CRYPTO_BASE64_LEN(module.len) + 1);
   if (rc == 0)
     crypto_base64(module.data, module.len, text);
   json_t *answer = rc == 0 ? json_pack("{s:s}", "module", text) : json_pack("{s:s}", "error", err.msg);

@@ -107,7 +107,7 @@ static json_t *ask_who(const json_t *input, const char *endpoint) {
 static json_t *answer(const json_t *input) {
   const char *issuer = json_text(input, "issuer");
   size_t len = strlen(issuer);
-char *url = xasprintf("%s%s.well-known/openid-configuration", issuer, len && issuer[len - 1] == '/' ? "" : "/");
+  char *url = xasprintf("%s%s.well-known/openid-configuration", issuer, len && issuer[len - 1] == '/' ? "" : "/");
   json_t *about = request(url, NULL, NULL, NULL), *result = NULL;
   if (json_object_get(about, "error"))
     result = json_incref(about);

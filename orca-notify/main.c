@@ -7,6 +7,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/alloc.h"
 #include "common/buf.h"
 #include "common/json.h"
 #include "orca-notify/message.h"

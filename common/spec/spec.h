@@ -196,7 +196,6 @@ const Model__Mount *spec_mount(const Model__ServiceSpec *spec, size_t n);
 /* One of them has the file. */
 bool spec_mounts_file(const Model__ServiceSpec *spec, const char *sha256);
 Model__ServiceSpec *spec_sidecar(const Model__ServiceSpec *spec, size_t n);
-void spec_fill_cluster_defaults(Model__ClusterSpec *cluster); /* policy and logs are filled in only where they are there */
 void spec_fill_probe(Model__Probe *probe, uint32_t port);
 /* Hex SHA-256 of what makes a revision: the spec with defaults filled in, without replicas, [service.proxy] and [service.build]. */
 void spec_hash(const Model__ServiceSpec *spec, char out[65]);

@@ -12,9 +12,6 @@
 #define COUNT(a) (sizeof(a) / sizeof *(a))
 #define END                                                                                                                                          \
   { NULL, 0, false, false }
-#define TABLE_LATER(var, heading_, help_, ...)                                                                                                       \
-  static const struct spec_key var##_keys[] = {__VA_ARGS__};                                                                                         \
-  const struct spec_table var = {heading_, help_, NULL, var##_keys, COUNT(var##_keys), NULL}
 #define LATER(name_, kind_, otherwise_, help_)                                                                                                       \
   { .name = name_, .kind = kind_, .flags = SPEC_LATER, .otherwise = otherwise_, .help = help_ }
 

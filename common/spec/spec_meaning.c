@@ -116,10 +116,6 @@ void spec_fill_defaults(Model__ServiceSpec *spec) {
     PB_SET(spec->resources, memory_request, spec->resources->memory);
 }
 
-void spec_fill_cluster_defaults(Model__ClusterSpec *cluster) {
-  fill(&spec_cluster_file, &cluster->base);
-}
-
 /* ---- revisions ---- */
 
 static int by_key(const void *a, const void *b) {

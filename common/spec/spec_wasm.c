@@ -8,13 +8,6 @@
 #include "common/image_ref.h"
 #include "common/spec/spec_keys.h"
 
-static void key_fault(struct spec_reader *r, const struct toml_value *table, const char *key, const char *message) {
-  size_t mark = spec_path_push(r, ".%s", key);
-  const struct toml_value *at = toml_get(table, key);
-  spec_fault(r, at ? at : table, "%s", message);
-  spec_path_pop(r, mark);
-}
-
 /* ---- triggers ---- */
 
 static const char http[] = "http:";
@@ -48,7 +41,7 @@ static void routes_of_triggers(struct spec_reader *r, const struct toml_value *t
       routes[count++] = xstrdup(spec->triggers[i] + sizeof http - 1);
   if (!count || spec->n_routes || !spec->n_domains) {
     if (count && spec->n_routes && !same_routes(routes, count, spec))
-      key_fault(r, table, "routes", "are those of the http: triggers: write them there only");
+      KEY_FAULT(r, table, "routes", "are those of the http: triggers: write them there only");
     for (size_t i = 0; i < count; i++)
       free(routes[i]);
     free(routes);
@@ -57,9 +50,9 @@ static void routes_of_triggers(struct spec_reader *r, const struct toml_value *t
     spec->n_routes = count;
   }
   if (count && !spec->n_domains && !r->partial)
-    key_fault(r, table, "triggers", "http: needs a `domain` whose path it is");
+    KEY_FAULT(r, table, "triggers", "http: needs a `domain` whose path it is");
   else if (!count && spec->n_triggers && spec->n_domains)
-    key_fault(r, table, "domains", "needs an http: trigger");
+    KEY_FAULT(r, table, "domains", "needs an http: trigger");
 }
 
 /* Modules see files by their folder, and the root folder is not for them. */
@@ -67,7 +60,7 @@ static void files_in_folders(struct spec_reader *r, const struct toml_value *tab
   for (size_t i = 0; i < spec->n_mounts; i++)
     if (spec->mounts[i]->target && spec->mounts[i]->n_files == 1 && !spec->mounts[i]->files[0]->path &&
         strrchr(spec->mounts[i]->target, '/') == spec->mounts[i]->target)
-      key_fault(r, table, "mounts", "a module sees a file by its folder: the target needs one, like /files/NAME");
+      KEY_FAULT(r, table, "mounts", "a module sees a file by its folder: the target needs one, like /files/NAME");
 }
 
 /* ---- the module ---- */
@@ -124,9 +117,9 @@ static const struct {
 static void finish_module(struct spec_reader *r, const struct toml_value *table, Model__ServiceSpec *spec) {
   for (size_t i = 0; i < COUNT(without_effect); i++)
     if (toml_get(table, without_effect[i].key))
-      key_fault(r, table, without_effect[i].key, without_effect[i].why);
+      KEY_FAULT(r, table, without_effect[i].key, "%s", without_effect[i].why);
   if (spec->has_port && spec->port != SPEC_WASM_PORT)
-    key_fault(r, table, "port", "is always 8080 with runtime = \"wasm\": leave it out");
+    KEY_FAULT(r, table, "port", "is always 8080 with runtime = \"wasm\": leave it out");
   PB_SET(spec, port, SPEC_WASM_PORT);
   routes_of_triggers(r, table, spec);
   files_in_folders(r, table, spec);
@@ -135,9 +128,9 @@ static void finish_module(struct spec_reader *r, const struct toml_value *table,
   else if (spec->module && r->collect && !strstr(spec->module, "://"))
     mount_module(r, table, spec);
   if (spec->module && is_url(spec->module) && !spec->module_sha256)
-    key_fault(r, table, "module", "an https URL needs `module_sha256`, so that nobody can replace it: `sha256sum FILE` prints it");
+    KEY_FAULT(r, table, "module", "an https URL needs `module_sha256`, so that nobody can replace it: `sha256sum FILE` prints it");
   else if (spec->module && !strstr(spec->module, "://") && spec->module_sha256)
-    key_fault(r, table, "module_sha256", "is for modules that are not in the infra directory");
+    KEY_FAULT(r, table, "module_sha256", "is for modules that are not in the infra directory");
 }
 
 void spec_finish_wasm(struct spec_reader *r, const struct toml_value *table, Model__ServiceSpec *spec) {
@@ -149,10 +142,10 @@ void spec_finish_wasm(struct spec_reader *r, const struct toml_value *table, Mod
     return;
   }
   if (spec_is_wasm(spec))
-    key_fault(r, table, "runtime", "\"wasm\" is for services");
+    KEY_FAULT(r, table, "runtime", "\"wasm\" is for services");
   else
     spec_finish_build(r, table, spec);
   for (size_t i = 0; i < COUNT(keys) && !spec->job; i++)
     if (toml_get(table, keys[i]))
-      key_fault(r, table, keys[i], "needs runtime = \"wasm\"");
+      KEY_FAULT(r, table, keys[i], "needs runtime = \"wasm\"");
 }

@@ -17,7 +17,7 @@ enum api_role api_role_from_text(const char *role) {
   return API_ROLE_NONE;
 }
 
-bool api_role_allows(enum api_role role, enum api_permission permission) {
+static bool api_role_allows(enum api_role role, enum api_permission permission) {
   switch (permission) {
   case API_PERM_OPEN:
     return true;

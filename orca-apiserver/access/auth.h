@@ -41,7 +41,6 @@ struct api_principal {
 enum api_role api_role_from_text(const char *role);
 const char *api_role_text(enum api_role role);              /* "none" where it is none */
 enum api_role api_role_for(enum api_permission permission); /* the lowest role with the permission */
-bool api_role_allows(enum api_role role, enum api_permission permission);
 /* authorization: the header's value, or NULL. False: no valid token. */
 bool api_auth_check(const struct api_cache *cache, const char *authorization, int64_t now_ms, struct api_principal *ret);
 /* The rights of a token. False: it has expired, or has no role. */

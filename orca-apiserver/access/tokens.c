@@ -16,7 +16,7 @@ int api_token_make_text(char out[API_TOKEN_TEXT_MAX], struct err *err) {
   return crypto_random_id(out + sizeof PREFIX - 1, LETTERS, err);
 }
 
-bool api_token_is_root(const Model__Token *t) {
+static bool api_token_is_root(const Model__Token *t) {
   return api_role_from_text(PB_STR(t->role)) == API_ROLE_ADMIN && t->n_projects == 0 && !t->expires_ms && t->hash.len == 32;
 }
 

@@ -21,7 +21,6 @@
 /* Writes a new token: "orca_" and 52 letters and digits of 5 random bits each. The caller wipes it. */
 int api_token_make_text(char out[API_TOKEN_TEXT_MAX], struct err *err);
 
-bool api_token_is_root(const Model__Token *token);
 /* Whether a token can see another: one that has access to no more projects than itself. NULL: sees none. */
 bool api_token_sees(const Model__Token *who, const Model__Token *other);
 const Model__Token *api_token_by_name(const struct api_cache *cache, const char *name, uint64_t *mod);

@@ -25,12 +25,12 @@ struct value {
 struct redactor {
   struct value *list; /* sorted by text; of values with the same beginning, the longest comes last */
   size_t count, size;
-  bool sorted, failed;
+  bool sorted;
   uint8_t begins[65536 / 8]; /* by the first two bytes: whether any value begins so */
 };
 
 static void add_text(struct redactor *r, const char *text, size_t len) {
-  if (len < REDACT_MIN || r->failed)
+  if (len < REDACT_MIN)
     return;
   ARRAY_PUSH(r->list, r->count, r->size) = (struct value){xmemdup(text, len), len};
   r->begins[(uint8_t)text[0] * 32 + (uint8_t)text[1] / 8] |= (uint8_t)(1u << (uint8_t)text[1] % 8);
@@ -78,7 +78,7 @@ static bool url_password(const char *text, size_t len, size_t *start, size_t *en
   return false;
 }
 
-int redactor_add(struct redactor *r, const char *value, size_t len) {
+void redactor_add(struct redactor *r, const char *value, size_t len) {
   size_t start, end;
   while (len && isspace((unsigned char)value[len - 1]))
     len--;
@@ -91,7 +91,6 @@ int redactor_add(struct redactor *r, const char *value, size_t len) {
     if (line >= LINE_MIN)
       add_text(r, value + at, line);
   }
-  return r->failed ? -1 : 0;
 }
 
 /* Whether a name like DB_PASSWORD or "api_key" says that its value is secret. */
@@ -153,11 +152,6 @@ struct redactor *redactor_new(const struct api_cache *cache, const struct keyrin
     return NULL;
   }
   add_variables(r, cache);
-  if (r->failed) {
-    err_set(err, ERR_MEMORY, "no memory to remove secrets");
-    redactor_free(r);
-    return NULL;
-  }
   return r;
 }
 

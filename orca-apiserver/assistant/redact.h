@@ -12,11 +12,11 @@
 
 struct redactor;
 
-/* Decrypts all secrets. NULL: one can't be decrypted, or there is no memory; then nothing may be sent. */
+/* Decrypts all secrets. NULL: one can't be decrypted; then nothing may be sent. */
 struct redactor *redactor_new(const struct api_cache *cache, const struct keyring *ring, struct err *err);
 void redactor_free(struct redactor *redactor); /* wipes the values; takes NULL */
 /* For values that are in no record. */
-int redactor_add(struct redactor *redactor, const char *value, size_t len);
+void redactor_add(struct redactor *redactor, const char *value, size_t len);
 /* Appends the text without secrets: "[redacted]" is in their place. */
 void redact(struct redactor *redactor, const char *text, size_t len, struct buf *to);
 

@@ -77,15 +77,11 @@ json_t *tool_schema(const struct tool *tool) {
 
 /* ---- requests ---- */
 
-static int add_query(struct tool_request *request, const char *key, const char *value, struct err *err) {
-  size_t n = 0, room = strlen(key) + strlen(value) + 2;
+static void add_query(struct tool_request *request, const char *key, const char *value) {
+  size_t n = 0;
   while (request->query[n])
     n++;
-  request->query[n] = xmalloc(room);
-  if (!request->query[n])
-    return err_set(err, ERR_MEMORY, "no memory for a request");
-  snprintf(request->query[n], room, "%s=%s", key, value);
-  return 0;
+  request->query[n] = xasprintf("%s=%s", key, value);
 }
 
 static int set_service(const struct tool *tool, const char *service, struct tool_request *request, struct err *err) {
@@ -95,7 +91,9 @@ static int set_service(const struct tool *tool, const char *service, struct tool
     return err_set(err, ERR_INVALID, "service: must be NAME or PROJECT/NAME");
   snprintf(request->path, sizeof request->path, "%.*s%s%s", (int)(hole - tool->path), tool->path, name, strchr(hole, '}') + 1);
   snprintf(project, sizeof project, "%.*s", slash ? (int)(slash - service) : 0, service);
-  return slash ? add_query(request, "project", project, err) : 0;
+  if (slash)
+    add_query(request, "project", project);
+  return 0;
 }
 
 /* As `orcactl deploy` sends it. */
@@ -133,8 +131,10 @@ static int set_argument(const struct tool *tool, const struct tool_argument *a, 
       return err_set(err, ERR_INVALID, "%s: must be an integer", a->name);
     snprintf(number, sizeof number, "%lld", n);
     if (a->place == TOOL_BODY)
-      return json_object_set_new(request->body, a->name, json_integer(n)) == 0 ? 0 : err_set(err, ERR_MEMORY, "no memory for a request");
-    return add_query(request, a->name, number, err);
+      json_object_set_new(request->body, a->name, json_integer(n));
+    else
+      add_query(request, a->name, number);
+    return 0;
   }
   if (!text)
     return err_set(err, ERR_INVALID, "%s: must be a string", a->name);
@@ -150,14 +150,16 @@ static int set_argument(const struct tool *tool, const struct tool_argument *a, 
   case TOOL_BODY:
     break;
   }
-  return *text ? add_query(request, a->name, text, err) : 0;
+  if (*text)
+    add_query(request, a->name, text);
+  return 0;
 }
 
 int tool_request_make(const struct tool *tool, const json_t *arguments, struct tool_request *ret, struct err *err) {
   struct tool_request request = {.body = json_object()};
   const char *key;
   json_t *value;
-  int rc = request.body ? 0 : err_set(err, ERR_MEMORY, "no memory for a request");
+  int rc = 0;
   snprintf(request.path, sizeof request.path, "%s", tool->path);
   json_object_foreach((json_t *)(uintptr_t)arguments, key, value) {
     const struct tool_argument *a = tool->arguments, *end = a + TOOL_ARGUMENTS_MAX;
@@ -173,10 +175,10 @@ int tool_request_make(const struct tool *tool, const json_t *arguments, struct t
     if (a->required && (!given || json_is_null(given)))
       rc = err_set(err, ERR_INVALID, "%s needs the argument %s", tool->name, a->name);
     else if (!given && strcmp(a->name, "tail") == 0) /* the whole log may have a million lines */
-      rc = add_query(&request, "tail", "100", err);
+      add_query(&request, "tail", "100");
   }
   if (rc == 0 && tool->query)
-    rc = add_query(&request, tool->query, "true", err);
+    add_query(&request, tool->query, "true");
   if (rc == 0)
     *ret = request;
   else

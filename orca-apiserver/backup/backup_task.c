@@ -19,7 +19,8 @@ bool backup_open_work(const Model__Backup *backup, Node__BackupWork *ret) {
   return *ret != NODE__BACKUP_WORK__WORK_VERIFY || (backup->verify && !backup->verify->ended_ms);
 }
 
-void backup_target_name(const Model__BackupTarget *target, char out[600]) {
+/* "/var/lib/orca/backups", or "https://s3.example.com/BUCKET" */
+static void backup_target_name(const Model__BackupTarget *target, char out[600]) {
   if (PB_GET(target, type, 0) == MODEL__BACKUP_TARGET_TYPE__BACKUP_S3)
     snprintf(out, 600, "%.256s/%.256s", PB_STR(target->endpoint), PB_STR(target->bucket));
   else

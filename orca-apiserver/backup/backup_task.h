@@ -21,7 +21,5 @@ bool backup_open_work(const Model__Backup *backup, Node__BackupWork *ret);
 const char *backup_node(const struct api_cache *cache, const Model__Backup *backup, Node__BackupWork work, struct err *err);
 /* The caller frees the message, which contains secrets. NULL: *err. */
 Node__RunBackup *backup_task(const struct api *api, const Model__Backup *backup, Node__BackupWork work, const char *node, struct err *err);
-/* "/var/lib/orca/backups", or "https://s3.example.com/BUCKET" */
-void backup_target_name(const Model__BackupTarget *target, char out[600]);
 
 #endif

@@ -63,12 +63,10 @@ static struct carried_out *carried_out_new(const char *host) {
 static void read_proof(struct api_request *r, bool with_token, struct push_proof *proof) {
   static const char *const names[] = {"X-Hub-Signature-256", "X-Gitea-Signature", "X-Forgejo-Signature", "X-Hub-Signature"};
   *proof = (struct push_proof){0};
-  if (!r->header)
-    return;
   if (with_token)
-    proof->token = r->header(r, "X-Gitlab-Token");
+    proof->token = api_request_header(r, "X-Gitlab-Token");
   for (size_t i = 0; i < sizeof names / sizeof *names && !proof->signature; i++)
-    proof->signature = r->header(r, names[i]);
+    proof->signature = api_request_header(r, names[i]);
 }
 
 /* Adds the webhooks whose secret the sender knows. */

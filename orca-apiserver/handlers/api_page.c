@@ -78,7 +78,7 @@ static const char *type_of(const char *name) {
 
 /* False: there is no such file. */
 static bool reply_file(struct api_request *r, const char *name, const char *const *headers) {
-  const char *accepted = r->header ? r->header(r, "Accept-Encoding") : NULL, *type = type_of(name);
+  const char *accepted = api_request_header(r, "Accept-Encoding"), *type = type_of(name);
   bool compressed = accepted && strstr(accepted, "gzip");
   int fd = type ? open_file(name, compressed ? ".gz" : "") : -1;
   if (fd < 0)

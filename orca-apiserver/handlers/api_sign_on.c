@@ -154,7 +154,7 @@ static int ask(struct sign_on *s, const char *code, struct err *err) {
 
 /* The page's own address, as the browser has it. */
 static int find_address(struct api_request *r, char out[400], struct err *err) {
-  const char *host = r->header ? r->header(r, "Host") : NULL, *proto = r->header ? r->header(r, "X-Forwarded-Proto") : NULL;
+  const char *host = api_request_header(r, "Host"), *proto = api_request_header(r, "X-Forwarded-Proto");
   bool plain = host && *host && strlen(host) < 300 && !host[strspn(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.:-[]")];
   if (!plain)
     return err_set(err, ERR_INVALID, "the request has no valid Host");
@@ -198,7 +198,7 @@ void api_get_login(struct api_request *r) {
 
 void api_get_callback(struct api_request *r) {
   size_t len = 0;
-  const char *cookie = session_cookie(r->header ? r->header(r, "Cookie") : NULL, COOKIE, &len);
+  const char *cookie = session_cookie(api_request_header(r, "Cookie"), COOKIE, &len);
   const char *state = api_request_query(r, "state"), *code = api_request_query(r, "code"), *error = api_request_query(r, "error");
   char login[OIDC_TEXT] = "", expected[OIDC_TEXT];
   if (cookie && len == OIDC_TEXT - 1)

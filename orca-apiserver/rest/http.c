@@ -535,10 +535,6 @@ void api_http_accepted(void *arg, int fd, const struct sockaddr *from, socklen_t
     log_debug("refused a connection"); /* connection limit; libmicrohttpd has closed it */
 }
 
-uint16_t api_http_port(const struct api_http *h) {
-  return h->port;
-}
-
 void api_http_close(struct api_http *h) {
   if (!h)
     return;

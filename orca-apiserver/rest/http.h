@@ -15,7 +15,6 @@ struct api_http;
 
 /* address: "127.0.0.1". Port 0 picks one. */
 struct api_http *api_http_open(struct api *api, const char *address, uint16_t port, struct err *err);
-uint16_t api_http_port(const struct api_http *http);
 void api_http_accepted(void *http, int fd, const struct sockaddr *from, socklen_t len); /* adds a connection of another listener; takes fd */
 void api_http_close(struct api_http *http);                                             /* closes all connections; takes NULL */
 

@@ -224,13 +224,6 @@ static const struct { const char *name, *json; } schemas[] = {
 };
 /* clang-format on */
 
-const char *api_openapi_schema(const char *name) {
-  for (size_t i = 0; i < sizeof schemas / sizeof schemas[0]; i++)
-    if (strcmp(schemas[i].name, name) == 0)
-      return schemas[i].json;
-  return NULL;
-}
-
 static const char *permission_text(enum api_permission permission) {
   switch (permission) {
   case API_PERM_OPEN:

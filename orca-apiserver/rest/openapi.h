@@ -4,7 +4,6 @@
 
 #include <jansson.h>
 
-json_t *api_openapi(void);                        /* NULL when memory ends */
-const char *api_openapi_schema(const char *name); /* JSON text of a named schema; NULL when there is none */
+json_t *api_openapi(void); /* NULL when memory ends */
 
 #endif

@@ -7,13 +7,9 @@
 #include "orca-apiserver/access/session.h"
 #include "orca-apiserver/rest/api.h"
 
-static const char *header(struct api_request *r, const char *name) {
-  return r->header ? r->header(r, name) : NULL;
-}
-
 /* orca-proxy, which ends TLS, says so. A client that says it falsely only gets a stricter cookie. */
 static bool is_https(struct api_request *r) {
-  const char *proto = header(r, "X-Forwarded-Proto");
+  const char *proto = api_request_header(r, "X-Forwarded-Proto");
   return proto && strcmp(proto, "https") == 0;
 }
 
@@ -23,15 +19,15 @@ static const char *cookie_name(struct api_request *r) {
 }
 
 static bool is_forged(struct api_request *r) {
-  const char *from = header(r, "Sec-Fetch-Site");
+  const char *from = api_request_header(r, "Sec-Fetch-Site");
   if (from && strcmp(from, "same-origin") != 0 && strcmp(from, "none") != 0)
     return true;
-  return strcmp(r->method, "GET") != 0 && strcmp(r->method, "HEAD") != 0 && !header(r, "Orca-Page");
+  return strcmp(r->method, "GET") != 0 && strcmp(r->method, "HEAD") != 0 && !api_request_header(r, "Orca-Page");
 }
 
 bool page_session_check(struct api_request *r) {
   size_t len;
-  const char *text = session_cookie(header(r, "Cookie"), cookie_name(r), &len);
+  const char *text = session_cookie(api_request_header(r, "Cookie"), cookie_name(r), &len);
   return text && !is_forged(r) && session_check(&r->api->cache, &r->api->keyring, text, len, api_now_ms(r->api), &r->who);
 }
 

@@ -68,6 +68,10 @@ const char *api_request_query(const struct api_request *r, const char *key) {
   return NULL;
 }
 
+const char *api_request_header(struct api_request *r, const char *name) {
+  return r->header ? r->header(r, name) : NULL;
+}
+
 static bool is_true(const char *value) {
   return !*value || strcasecmp(value, "true") == 0 || strcmp(value, "1") == 0 || strcasecmp(value, "yes") == 0;
 }

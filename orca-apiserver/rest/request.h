@@ -99,6 +99,7 @@ int api_request_add_query(struct api_request *request, const char *key, const ch
 /* Refuses unknown parameters and invalid flags of requests that change something: a misspelled ?dryrun=true would deploy. */
 int api_request_check_query(const struct api_request *request, struct err *err);
 const char *api_request_query(const struct api_request *request, const char *key); /* NULL when absent */
+const char *api_request_header(struct api_request *request, const char *name);     /* the same; only while the handler runs */
 bool api_request_flag(const struct api_request *request, const char *key);         /* true, 1, yes, or present without a value */
 /* False, and *ret stays, unless the text has only digits. A number that is too large becomes UINT64_MAX. */
 bool api_parse_number(const char *text, uint64_t *ret);

@@ -14,18 +14,14 @@
 #include "orca-apiserver/streams/exec_relay.h"
 #include "orca-apiserver/streams/sidecar_query.h"
 
-static const char *header(struct api_request *r, const char *name) {
-  return r->header ? r->header(r, name) : NULL;
-}
-
 static int accept_upgrade(struct api_request *r, char accept[WS_ACCEPT_LEN + 1], struct err *err) {
-  struct ws_offer offer = {.upgrade = header(r, "Upgrade"),
-                           .connection = header(r, "Connection"),
-                           .version = header(r, "Sec-WebSocket-Version"),
-                           .key = header(r, "Sec-WebSocket-Key"),
-                           .protocols = header(r, "Sec-WebSocket-Protocol"),
-                           .origin = header(r, "Origin"),
-                           .host = header(r, "Host")};
+  struct ws_offer offer = {.upgrade = api_request_header(r, "Upgrade"),
+                           .connection = api_request_header(r, "Connection"),
+                           .version = api_request_header(r, "Sec-WebSocket-Version"),
+                           .key = api_request_header(r, "Sec-WebSocket-Key"),
+                           .protocols = api_request_header(r, "Sec-WebSocket-Protocol"),
+                           .origin = api_request_header(r, "Origin"),
+                           .host = api_request_header(r, "Host")};
   return ws_accept(&offer, EXEC_PROTOCOL, accept, err);
 }
 

@@ -20,7 +20,8 @@ static const char *after(const char *trigger, const char *prefix) {
   return strncmp(trigger, prefix, len) == 0 ? trigger + len : NULL;
 }
 
-const Model__ServiceSpec *trigger_spec(const struct api_cache *cache, const Model__Service *service) {
+/* The wanted spec of a service, if it is a WebAssembly one that is not stopped; else NULL. */
+static const Model__ServiceSpec *trigger_spec(const struct api_cache *cache, const Model__Service *service) {
   const Model__ServiceSpec *spec = PB_GET(service, stopped, 0) ? NULL : api_service_spec(cache, service);
   return spec && spec_is_wasm(spec) ? spec : NULL;
 }

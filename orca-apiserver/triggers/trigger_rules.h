@@ -15,8 +15,6 @@
 #define QUEUE_NAME_MAX 80                  /* ".SERVICE" or a name */
 #define QUEUE_TRIGGER "queue:"
 
-/* The wanted spec of a service, if it is a WebAssembly one that is not stopped; else NULL. */
-const Model__ServiceSpec *trigger_spec(const struct api_cache *cache, const Model__Service *service);
 /* A service of the project whose triggers name the queue; NULL: there is none. */
 const Model__Service *trigger_consumer(const struct api_cache *cache, const char *project, const char *queue);
 

@@ -23,7 +23,8 @@ void certificate_view_summary(const struct api_cache *cache, int64_t now_ms, con
 }
 
 /* The error contains the type of RFC 8555 section 6.7, or names what failed on the master. */
-const char *certificate_view_advice(const char *error) {
+/* What a user can do about the error of an order; NULL: nothing, it is tried again. */
+static const char *certificate_view_advice(const char *error) {
   static const struct {
     const char *part, *advice;
   } known[] = {

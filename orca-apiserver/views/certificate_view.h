@@ -10,7 +10,4 @@ void certificate_view_summary(const struct api_cache *cache, int64_t now_ms, con
 /* Adds what `cert explain` shows besides: which certificate serves the name, its issuer, failures, and what to do. name: in ASCII. */
 void certificate_view_detail(const struct api_cache *cache, int64_t now_ms, const char *name, struct api_json *json);
 
-/* What a user can do about the error of an order; NULL: nothing, it is tried again. */
-const char *certificate_view_advice(const char *error);
-
 #endif

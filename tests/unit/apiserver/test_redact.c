@@ -14,7 +14,7 @@ static void check(const char *text, const char *expected) {
   struct buf out = BUF_INIT(4096);
   assert_non_null(r);
   for (size_t i = 0; i < sizeof secrets / sizeof *secrets; i++)
-    assert_int_equal(redactor_add(r, secrets[i], strlen(secrets[i])), 0);
+    redactor_add(r, secrets[i], strlen(secrets[i]));
   redact(r, text, strlen(text), &out);
   assert_string_equal(buf_str(&out), expected);
   buf_free(&out);
