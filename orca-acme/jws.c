@@ -12,7 +12,6 @@
 
 #include "common/alloc.h"
 #include "common/crypto/crypto.h"
-#include "common/tls/cert.h"
 
 #define COORDINATE 32u /* bytes; P-256 */
 

@@ -19,7 +19,6 @@
 #include <strings.h>
 #include <sys/wait.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"

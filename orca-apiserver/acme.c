@@ -18,13 +18,11 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/subprocess.h"
-#include "common/tls/cert.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/access/site_certs.h"
 #include "orca-apiserver/acme_lock.h"
 #include "orca-apiserver/acme_request.h"
 #include "orca-apiserver/gateway/gateway.h"
-#include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/worker.h"
 
 #define PROGRAM "orca-acme"

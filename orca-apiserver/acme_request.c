@@ -7,7 +7,6 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/log.h"
-#include "common/spec/spec.h"
 #include "common/tls/cert.h"
 #include "orca-apiserver/access/secrets.h"
 

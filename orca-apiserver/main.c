@@ -5,7 +5,6 @@
 #include "common/crypto/wiping_heap.h"
 #include "common/daemon/daemon.h"
 #include "common/daemon/masters.h"
-#include "common/log.h"
 #include "orca-apiserver/acme.h"
 #include "orca-apiserver/alerts/alerts.h"
 #include "orca-apiserver/backup/backups.h"

@@ -5,14 +5,12 @@
 #include "orca-apiserver/store_link.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/bus/pb.h"
-#include "common/daemon/daemon.h"
 #include "common/log.h"
 #include "orca-apiserver/gateway/master_keys.h"
 #include "orca-apiserver/access/node_join.h"

@@ -1,7 +1,6 @@
 #include "orca-chat/answer.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "common/json.h"
 

@@ -1,7 +1,6 @@
 #include "orca-git/branch.h"
 
 #include <errno.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>

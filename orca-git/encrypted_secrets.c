@@ -1,10 +1,7 @@
 #include "orca-git/encrypted_secrets.h"
 
-#include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
-#include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "common/spec/ids.h"
 #include "common/toml/toml.h"

@@ -1,8 +1,5 @@
 #include "orca-git/infra_repo.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

@@ -21,7 +21,6 @@
 #include <unistd.h>
 
 #include "common/buf.h"
-#include "common/crypto/crypto.h"
 #include "orca-git/build_context.h"
 #include "orca-git/commit_status.h"
 #include "orca-git/encrypted_secrets.h"

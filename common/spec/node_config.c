@@ -1,6 +1,5 @@
 #include "common/spec/node_config.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>

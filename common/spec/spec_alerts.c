@@ -1,7 +1,6 @@
 /* [observability.alerts] */
 #include <string.h>
 
-#include "common/alloc.h"
 #include "common/spec/spec_keys.h"
 
 const char *spec_check_webhook(const char *s) {

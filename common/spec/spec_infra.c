@@ -9,8 +9,6 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
-#include "common/bus/pb.h"
-#include "common/crypto/crypto.h"
 #include "common/spec/ids.h"
 #include "common/spec/read_file.h"
 #include "common/spec/spec_set.h"

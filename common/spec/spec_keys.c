@@ -2,8 +2,6 @@
 #include "common/overlay/overlay.h"
 #include "common/spec/spec_keys.h"
 
-#include <stdint.h>
-
 /* ---- service.toml ---- */
 
 static const struct spec_choice runtimes[] = {{"container", MODEL__RUNTIME__RUNTIME_CONTAINER, false, false},

@@ -2,8 +2,6 @@
 #include "common/spec/spec_keys.h"
 
 #include <arpa/inet.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/alloc.h"
-#include "common/bus/pb.h"
 #include "common/cidr.h"
 #include "common/spec/spec_keys.h"
 

@@ -2,7 +2,6 @@
 #include "common/spec/spec_keys.h"
 #include "common/spec/spec_set.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

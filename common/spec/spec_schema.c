@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/bus/pb.h"
 #include "common/spec/spec_table.h"
 
 /* ---- JSON Schema ---- */

@@ -4,8 +4,6 @@
 #include "common/spec/image_update.h"
 #include "common/spec/spec_keys.h"
 
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/bus/pb.h"

@@ -6,7 +6,6 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
-#include "common/spec/spec_keys.h"
 
 void spec_set_free(struct spec_set *set) {
   if (!set)

@@ -1,5 +1,4 @@
 /* [[token]]: its text stays with whoever wrote it. orcactl fills in ${env.X}, hashes it and sends the hash. */
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 

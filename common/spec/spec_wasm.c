@@ -1,7 +1,6 @@
 #include "common/spec/spec_wasm.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"

@@ -1,8 +1,6 @@
 /* From messages to trees, by the table; and a tree's text. */
 #include "common/spec/spec_set.h"
 
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/bus/pb.h"

@@ -1,6 +1,5 @@
 /* Modules of WebAssembly services as files of a deploy. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"

@@ -1,7 +1,6 @@
 #include "orca-apiserver/access/rule_secrets.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"

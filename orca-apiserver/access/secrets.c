@@ -1,12 +1,10 @@
 #include "orca-apiserver/access/secrets.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/log.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/state/records.h"
 

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/state/records.h"

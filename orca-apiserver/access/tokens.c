@@ -1,7 +1,5 @@
 #include "orca-apiserver/access/tokens.h"
 
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/bus/pb.h"

@@ -1,8 +1,6 @@
 #include "orca-apiserver/alerts/alerts.h"
 
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "common/bus/pb.h"
 #include "common/log.h"
@@ -10,7 +8,6 @@
 #include "orca-apiserver/alerts/alert_rules.h"
 #include "orca-apiserver/alerts/diagnosis.h"
 #include "orca-apiserver/alerts/notifier.h"
-#include "orca-apiserver/backup/backups.h"
 #include "orca-apiserver/rest/worker.h"
 
 #define EVERY (5 * NS_PER_SEC)

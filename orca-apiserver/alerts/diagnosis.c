@@ -1,7 +1,6 @@
 #include "orca-apiserver/alerts/diagnosis.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "common/bus/pb.h"
 #include "common/log.h"

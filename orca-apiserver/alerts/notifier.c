@@ -1,15 +1,6 @@
 #include "orca-apiserver/alerts/notifier.h"
 
-#include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/epoll.h>
-#include <unistd.h>
-
-#include "common/subprocess.h"
 #include "common/bus/pb.h"
-#include "common/crypto/crypto.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/rest/program.h"
 

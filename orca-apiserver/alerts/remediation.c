@@ -1,7 +1,5 @@
 #include "orca-apiserver/alerts/remediation.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "common/bus/pb.h"

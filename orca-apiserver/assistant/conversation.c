@@ -9,7 +9,6 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/crypto/crypto.h"
 #include "common/subprocess.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/assistant/tool_run.h"

@@ -1,10 +1,7 @@
 /* New records /backups/… */
-#include <stdlib.h>
-#include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/spec/spec.h"
 #include "orca-apiserver/backup/backup_state.h"
 #include "orca-apiserver/backup/backups.h"
 

@@ -1,13 +1,11 @@
 #include "orca-apiserver/backup/backup_task.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
-#include "common/spec/spec.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/backup/backup_state.h"
 #include "orca-apiserver/volumes/volume_move.h"

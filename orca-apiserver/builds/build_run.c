@@ -1,6 +1,5 @@
 #include "orca-apiserver/builds/build_run.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,11 +14,8 @@
 #include "common/image_ref.h"
 #include "common/json.h"
 #include "common/log.h"
-#include "common/spec/spec.h"
-#include "common/tls/cert.h"
 #include "orca-apiserver/access/registries.h"
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/builds/build_choice.h"
 #include "orca-apiserver/deploy/preview_spec.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/gateway/gateway.h"

@@ -1,8 +1,6 @@
 #include "orca-apiserver/builds/builds.h"
 
-#include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 

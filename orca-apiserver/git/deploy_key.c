@@ -3,7 +3,6 @@
 #include <openssl/evp.h>
 #include <string.h>
 
-#include "common/tls/cert.h"
 #include "orca-apiserver/access/secrets.h"
 
 #define NAME "key"

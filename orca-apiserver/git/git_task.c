@@ -4,12 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/epoll.h>
 #include <sys/stat.h>
 
 #include "common/alloc.h"
-#include "common/bus/pb.h"
-#include "common/crypto/crypto.h"
 #include "common/subprocess.h"
 #include "orca-apiserver/rest/program.h"
 

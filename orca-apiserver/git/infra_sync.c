@@ -10,7 +10,6 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
-#include "common/tls/cert.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_state.h"

@@ -2,7 +2,6 @@
 
 #include "common/bus/pb.h"
 #include "common/log.h"
-#include "common/tls/cert.h"
 #include "orca-apiserver/access/registries.h"
 #include "orca-apiserver/access/secrets.h"
 

@@ -5,7 +5,6 @@
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/log.h"
-#include "common/tls/cert.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/git/git_state.h"
 

@@ -1,7 +1,5 @@
 /* GET /alerts; silence one, send a test. */
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"

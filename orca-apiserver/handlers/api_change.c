@@ -6,7 +6,6 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/spec/spec.h"
 #include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/deploy_plan.h"

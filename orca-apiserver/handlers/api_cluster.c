@@ -1,6 +1,4 @@
 /* The cluster as a whole: health and info. */
-#include <stdio.h>
-#include <string.h>
 
 #include "common/bus/pb.h"
 #include "common/daemon/daemon.h"

@@ -1,12 +1,10 @@
 /* POST /webhooks/github and the like: deliveries of git hosts and CI jobs, which prove themselves by a signature instead of a token. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
-#include "common/tls/cert.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/git/infra_sync.h"
 #include "orca-apiserver/git/webhooks.h"

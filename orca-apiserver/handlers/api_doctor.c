@@ -1,5 +1,4 @@
 /* GET /doctor: checks of each node by its agent, and of the apiserver, the store and missing daemons. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +14,6 @@
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/routes.h"
-#include "orca-apiserver/views/status_view.h"
 
 #define AGENT_TIMEOUT (8 * NS_PER_SEC)
 #define STORE_TIMEOUT (2 * NS_PER_SEC)

@@ -1,7 +1,6 @@
 /* GET /cluster/addresses; POST /cluster/addresses/{name}/drill: the node that has the address gives it back for some seconds. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"

@@ -1,10 +1,8 @@
 /* POST /secrets/encrypted: a secrets.enc.toml from an infra directory. orca-git decrypts it; the values are then set like others. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/alloc.h"
-#include "common/tls/cert.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_task.h"

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/alloc.h"
-#include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/deploy/preview_request.h"
 #include "orca-apiserver/deploy/preview_spec.h"

@@ -2,7 +2,6 @@
  *
  * Events of one transaction share a revision, and the keys of the two writers are only roughly in its order, so a reader also checks LOOK_BACK
  * entries before the first new one. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,11 +1,8 @@
 /* The infra repository: GET /git, POST /git/deploy, POST /git/key, GET /drift. */
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/tls/cert.h"
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/infra_sync.h"

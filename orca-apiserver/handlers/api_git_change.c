@@ -1,14 +1,11 @@
 /* POST /git/services/{name}: a service that was edited in the browser becomes a commit of the infra repository, which then is deployed like a push.
  */
-#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "common/bus/pb.h"
-#include "common/tls/cert.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_state.h"

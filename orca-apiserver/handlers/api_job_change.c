@@ -1,6 +1,5 @@
 /* Changes existing jobs: run, stop, start, delete; and creates tasks, which are jobs with one run. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

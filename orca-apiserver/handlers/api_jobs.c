@@ -1,10 +1,7 @@
 /* GET /jobs, /jobs/{name}, /jobs/{name}/explain and /tasks. */
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "common/spec/spec.h"
 #include "orca-apiserver/rest/audit.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"

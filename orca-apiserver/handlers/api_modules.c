@@ -1,6 +1,4 @@
 /* GET /modules: a WebAssembly module from a registry, by the cluster's login, which orcactl then deploys like a file. */
-#include <stdio.h>
-#include <string.h>
 
 #include "common/image_ref.h"
 #include "orca-apiserver/git/git_task.h"

@@ -1,10 +1,7 @@
 /* GET /nodes, and changes to one node: drain, undrain, reboot, accepted capacity, labels, removal. */
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "common/spec/spec.h"
 #include "common/spec/spec_table.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/maintenance/maintenance.h"

@@ -1,5 +1,4 @@
 /* GET / and /web/{name}: the files of the web page, which `make web` builds. Each one has a compressed copy beside it. */
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
@@ -7,7 +6,6 @@
 #include <unistd.h>
 
 #include "common/subprocess.h"
-#include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 
 #define FILE_MAX ((off_t)8 << 20)

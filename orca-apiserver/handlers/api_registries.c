@@ -5,7 +5,6 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/tls/cert.h"
 #include "orca-apiserver/access/registries.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/rest/lookup.h"

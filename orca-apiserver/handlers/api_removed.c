@@ -1,8 +1,6 @@
 /* GET /removed: deleted services that can be deployed again as they were. */
-#include <stdlib.h>
 
 #include "common/bus/pb.h"
-#include "common/spec/spec.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/rest/api.h"

@@ -6,8 +6,6 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/spec/spec.h"
-#include "common/spec/spec_units.h"
 #include "common/tls/cert.h"
 #include "orca-apiserver/gateway/master_keys.h"
 #include "orca-apiserver/access/secrets.h"

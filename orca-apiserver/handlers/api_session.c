@@ -1,7 +1,5 @@
 /* /session: the web page logs in with a token, and gets a cookie that stands for it. */
-#include <string.h>
 
-#include "common/bus/pb.h"
 #include "orca-apiserver/access/session.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/page_session.h"

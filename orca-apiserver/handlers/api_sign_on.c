@@ -2,12 +2,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/epoll.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
-#include "common/subprocess.h"
 #include "orca-apiserver/access/oidc.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/access/session.h"

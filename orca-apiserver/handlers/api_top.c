@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "common/spec/spec.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"

@@ -1,5 +1,4 @@
 /* GET /cluster/update: the newest version of orca in the package repository. POST /cluster/update: all nodes get a version, one after the other. */
-#include <stdlib.h>
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/gateway/gateway.h"

@@ -8,7 +8,6 @@
 #include "common/crypto/crypto.h"
 #include "common/spec/git_address.h"
 #include "common/spec/spec.h"
-#include "common/tls/cert.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/webhooks.h"

@@ -1,6 +1,4 @@
 /* GET /whatif and /services/{name}/whatif: what the scheduler would do if a node failed, was drained or came, or a service was scaled. */
-#include <stdlib.h>
-#include <string.h>
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/deploy/plan_steps.h"

@@ -2,7 +2,6 @@
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "common/bus/pb.h"

@@ -1,7 +1,6 @@
 /* GET /metrics: Prometheus text (exposition format 0.0.4) for the whole cluster, and for this process. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 #include <time.h>
 #include <unistd.h>
 

@@ -1,6 +1,5 @@
 /* GET /metrics/nodes: figures of nodes and instances, under the names of node_exporter and cAdvisor. The label `instance` is the node, so Prometheus
  * needs honor_labels. */
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "common/bus/pb.h"

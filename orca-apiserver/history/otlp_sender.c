@@ -6,7 +6,6 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/crypto/crypto.h"
 #include "common/http/post_link.h"
 #include "common/log.h"
 #include "orca-apiserver/access/secrets.h"

@@ -2,10 +2,8 @@
 
 #include <math.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "common/bus/pb.h"
-#include "common/log.h"
 #include "orca-apiserver/history/otlp_sender.h"
 #include "orca-apiserver/rest/worker.h"
 

@@ -1,6 +1,5 @@
 #include "orca-apiserver/maintenance/orca_update.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/bus/pb.h"

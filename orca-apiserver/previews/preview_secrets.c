@@ -5,7 +5,6 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/spec.h"
-#include "common/tls/cert.h"
 #include "orca-apiserver/access/rule_secrets.h"
 #include "orca-apiserver/access/secrets.h"
 

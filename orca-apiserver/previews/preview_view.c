@@ -2,11 +2,9 @@
 
 #include <jansson.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "common/spec/spec.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/views/addresses.h"
 #include "orca-apiserver/views/status_view.h"

@@ -1,7 +1,6 @@
 #include "orca-apiserver/rebalance/rebalancer.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

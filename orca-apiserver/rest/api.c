@@ -1,6 +1,5 @@
 #include "orca-apiserver/rest/api.h"
 
-#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,6 @@
 #include <sys/socket.h>
 
 #include "common/alloc.h"
-#include "common/log.h"
 
 #define LOOK_EVERY (10 * NS_PER_SEC)
 

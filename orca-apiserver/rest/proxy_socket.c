@@ -1,7 +1,6 @@
 #include "orca-apiserver/rest/proxy_socket.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>

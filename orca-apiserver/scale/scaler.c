@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "common/log.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/worker.h"
 #include "orca-apiserver/scale/autoscale.h"

@@ -1,8 +1,5 @@
 #include "orca-apiserver/state/failed_output.h"
 
-#include <string.h>
-
-#include "common/bus/pb.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/records.h"
 

@@ -1,7 +1,5 @@
 /* GET /services/{name}/exec: runs a command in a container over WebSocket. Errors before the upgrade are HTTP responses; later ones are control
  * messages (exec_relay.c). */
-#include <stdio.h>
-#include <string.h>
 
 #include "common/bus/pb.h"
 #include "common/ws/exec_wire.h"

@@ -1,11 +1,9 @@
 #include "orca-apiserver/streams/run_relay.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"
-#include "common/bus/pb.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/views/job_view.h"
 

@@ -1,13 +1,10 @@
 #include "orca-apiserver/views/explain_view.h"
 
-#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "common/spec/spec.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/state/failed_output.h"

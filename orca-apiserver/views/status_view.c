@@ -1,6 +1,5 @@
 #include "orca-apiserver/views/status_view.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

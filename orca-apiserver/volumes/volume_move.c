@@ -8,7 +8,6 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
-#include "common/spec/spec.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/volumes/volume_end.h"
