@@ -7,7 +7,7 @@
 
 #include "orca-apiserver/rest/api.h"
 
-/* Seals both keys of this master for the one with `to->gateway_key`. The fields are allocated; model__master__free_unpacked() frees them. */
+/* Seals both keys of this master for the one with `to->gateway_key`. The fields are allocated; pb_free() frees them. */
 int master_keys_seal(const struct api *api, Model__Master *to, struct err *err);
 /* Adds the records of the other masters to the transaction of a rotation, with its new key. */
 int master_keys_rotate(const struct api *api, const struct keyring_key *key, struct storec_txn *txn, struct err *err);
