@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/bus/pb.h"
+#include "common/file.h"
 #include "common/json.h"
 #include "orca-git/git.h"
 
@@ -16,15 +17,8 @@
 
 /* ---- files in the home ---- */
 
-static int remove_one(const char *path, const struct stat *st, int type, struct FTW *at) {
-  (void)st;
-  (void)type;
-  (void)at;
-  return remove(path) < 0 && errno != ENOENT ? -1 : 0;
-}
-
 void home_remove(const char *path) {
-  nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+  file_remove_tree(path);
 }
 
 /* ---- git ---- */
@@ -85,12 +79,9 @@ static int fetch(const json_t *request, unsigned commits, struct err *err) {
 
 static void add_known_hosts(json_t *answer) {
   char text[8192];
-  FILE *file = fopen("known_hosts", "re");
-  size_t len = file ? fread(text, 1, sizeof text - 1, file) : 0;
-  if (file)
-    fclose(file);
-  if (len)
-    json_object_set_new(answer, "known_hosts", json_stringn(text, len));
+  ssize_t len = file_read_start("known_hosts", text, sizeof text);
+  if (len > 0)
+    json_object_set_new(answer, "known_hosts", json_stringn(text, (size_t)len));
 }
 
 int branch_fetch(const json_t *request, unsigned commits, json_t *answer, char commit[GIT_COMMIT_MAX], struct err *err) {
