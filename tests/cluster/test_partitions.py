@@ -47,6 +47,7 @@ def test_a_singleton_never_writes_from_two_machines():
             runs_on.heal_network()
             wait_for(lambda: m.n1.sh("orcactl nodes").count(" ready ") == 2, 60, every=0.2, message="both are back")  # n1 drains
             wait_for(lambda n=runs_on: not n.containers(), 20, every=0.2, message="what has moved is removed")
+        assert "node.suspected" in m.n1.sh("orcactl events -o json"), "gossip notices a partition before the lease does"
         with open(f"{shared}/log", encoding="ascii") as log:
             writers = [name for name, _ in itertools.groupby(line.strip() for line in log)]
         assert len(writers) == len(set(writers)) == ROUNDS + 1, "two wrote in turn"
