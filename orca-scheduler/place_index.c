@@ -154,7 +154,7 @@ static void set_bound(const struct search *s, struct subtree *tree) {
   tree->bound = !may_fit ? PLACE_EXCLUDED : (struct place_rank){query->least_spread, MIN(sum / 2, 1000), learned ? tree->bound.own : 0};
 }
 
-static bool is_worth_a_visit(struct place_rank bound, struct place_rank best) {
+static bool is_clearly_better(struct place_rank bound, struct place_rank best) {
   if (bound.spread_count != best.spread_count)
     return bound.spread_count < best.spread_count;
   return bound.own < best.own ? bound.full >= best.full : bound.full * (100 - TOLERANCE_PERCENT) > best.full * 100;
@@ -164,7 +164,7 @@ static void visit(struct search *s, struct subtree *tree) {
   if (!tree->bits) {
     size_t number = (size_t)(tree - s->index->all);
     tree->bound = s->query->rank(s->query->arg, number);
-    if (place_ranks_higher(tree->bound, s->best)) {
+    if (is_clearly_better(tree->bound, s->best)) {
       s->best = tree->bound;
       s->number = number;
     }
@@ -174,9 +174,9 @@ static void visit(struct search *s, struct subtree *tree) {
   set_bound(s, tree->child[1]);
   bool side = place_ranks_higher(tree->child[1]->bound, tree->child[0]->bound);
   struct subtree *first = tree->child[side], *second = tree->child[!side];
-  if (is_worth_a_visit(first->bound, s->best))
+  if (is_clearly_better(first->bound, s->best))
     visit(s, first);
-  if (is_worth_a_visit(second->bound, s->best))
+  if (is_clearly_better(second->bound, s->best))
     visit(s, second);
   tree->bound = place_ranks_higher(second->bound, first->bound) ? second->bound : first->bound;
   tree->bound.own = MIN(first->bound.own, second->bound.own);

@@ -152,7 +152,7 @@ static void run_history(uint64_t seed) {
 static void test_within_two_percent_of_the_scan(void **state) {
   (void)state;
   const char *seeds = getenv("ORCA_SEEDS");
-  for (uint64_t seed = 1; seed <= (seeds ? strtoull(seeds, NULL, 10) : 12); seed++)
+  for (uint64_t seed = 1; seed <= (seeds ? strtoull(seeds, NULL, 10) : 16); seed++)
     run_history(seed);
 }
 
