@@ -132,7 +132,7 @@ static ssize_t read_some(struct grpc *g, uint8_t *data, size_t size) {
 /* Sends what nghttp2 has to say. -1: the connection has failed. */
 static int flush(struct grpc *g) {
   const uint8_t *data;
-  ssize_t n;
+  ssize_t n = 0;
   struct err err;
   while (g->out.len < WINDOW && (n = nghttp2_session_mem_send(g->session, &data)) > 0)
     buf_add(&g->out, data, (size_t)n);
