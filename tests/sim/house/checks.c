@@ -147,7 +147,9 @@ static void check_ready(const struct service *s, const struct instance *i, const
   if (ready && !i->ready && !c->answered)
     house_fault("%s is ready, and has never answered a probe", c->c.name);
   /* Docker may have failed to say how its sidecars are, and the probes of a deleted service are gone. */
-  if ((m->n_containers && c->engine->faults) || !s->replicas)
+  char revision[KEY_MAX];
+  key_numbered(revision, KEY_REVISIONS, m->project, m->service, i->revision);
+  if ((m->n_containers && c->engine->faults) || !s->replicas || !store_find(revision))
     return;
   if (!ready && i->ready && i->desired == MODEL__DESIRED__DESIRED_RUN && i->started_ms == m->started_ms && m->phase == MODEL__PHASE__PHASE_RUNNING &&
       c->c.state == AGENT_C_RUNNING && time_now() - c->ready_at > NEWS_TIME)
@@ -370,6 +372,16 @@ void checks_requested(const struct node *by, const char *instance, uint64_t vers
   else if (i->exists && i->drained)
     house_fault("%s sends a request to %s, which drained %.3f s ago (routes of revision %" PRIu64 ")", by->name, instance,
                 (double)(time_now() - i->drained_at) / 1e9, version);
+}
+
+void checks_routed(const struct node *by, const char *instance, uint64_t version) {
+  char project[64], name[64];
+  uint64_t number;
+  if (!instance_id_parse(instance, project, name, &number) || number >= NUMBERS)
+    return;
+  const struct instance *i = k.services[(name[1] - '0') % SERVICES].instances[number];
+  if (i && i->drained)
+    checks_requested(by, instance, version);
 }
 
 /* ---- checks after the last fault ---- */

@@ -7,8 +7,11 @@
 
 #include "common/spec/ids.h"
 #include "orca-proxy/control_internal.h"
+#include "tests/sim/house/checks.h"
+#include "tests/sim/house/cluster.h"
 #include "tests/sim/house/disk.h"
 #include "tests/sim/house/house.h"
+#include "tests/sim/house/net.h"
 #include "tests/sim/house/parts.h"
 #include "tests/sim/house/time.h"
 
@@ -146,7 +149,12 @@ static void on_wake(void *arg) {
   struct worker *w = arg;
   uint32_t busy[256];
   size_t count = 0;
+  const struct table *old = w->table;
   w->table = atomic_load(&w->control->shared.table);
+  /* Until now it could have chosen any instance of the old table. Random requests seldom fall into that moment. */
+  for (size_t i = 0; old && i < old->endpoint_count; i++)
+    if (!in_table(w, old->endpoints[i].slot))
+      checks_routed(&cluster.nodes[net_machine(w->control->link.bus)], old->endpoints[i].instance, old->version);
   for (const struct exchange *x = w->requests; x; x = x->next) {
     bool known = in_table(w, x->slot);
     for (size_t i = 0; i < count; i++)
