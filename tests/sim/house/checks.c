@@ -374,16 +374,6 @@ void checks_requested(const struct node *by, const char *instance, uint64_t vers
                 (double)(time_now() - i->drained_at) / 1e9, version);
 }
 
-void checks_routed(const struct node *by, const char *instance, uint64_t version) {
-  char project[64], name[64];
-  uint64_t number;
-  if (!instance_id_parse(instance, project, name, &number) || number >= NUMBERS)
-    return;
-  const struct instance *i = k.services[(name[1] - '0') % SERVICES].instances[number];
-  if (i && i->drained)
-    checks_requested(by, instance, version);
-}
-
 /* ---- checks after the last fault ---- */
 
 static bool is_on_dead_node(const struct instance *i) {

@@ -12,8 +12,6 @@ void checks_changed(const char *key, const uint8_t *value, size_t len); /* in th
 void checks_started(const struct engine *engine, const struct engine_container *container);
 struct node;
 void checks_requested(const struct node *by, const char *instance, uint64_t version); /* a proxy has sent it a request */
-/* A worker of the proxy has the instance in its table: it must not count as drained. */
-void checks_routed(const struct node *by, const char *instance, uint64_t version);
 /* Faults have stopped long ago: everything is as people want it. drained: nothing runs on this node; NULL: none. */
 void checks_settled(const struct node *drained);
 

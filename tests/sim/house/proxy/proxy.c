@@ -7,11 +7,8 @@
 
 #include "common/spec/ids.h"
 #include "orca-proxy/control_internal.h"
-#include "tests/sim/house/checks.h"
-#include "tests/sim/house/cluster.h"
 #include "tests/sim/house/disk.h"
 #include "tests/sim/house/house.h"
-#include "tests/sim/house/net.h"
 #include "tests/sim/house/parts.h"
 #include "tests/sim/house/time.h"
 
@@ -149,12 +146,10 @@ static void on_wake(void *arg) {
   struct worker *w = arg;
   uint32_t busy[256];
   size_t count = 0;
-  const struct table *old = w->table;
+  const struct drain *drain = w->control->drain;
+  if (w->table && w->table->seq <= drain_seq(drain) && w->table->version < drain_version(drain))
+    house_fault("a proxy acknowledges the routes of revision %llu while a worker uses older ones", (unsigned long long)drain_version(drain));
   w->table = atomic_load(&w->control->shared.table);
-  /* Until now it could have chosen any instance of the old table. Random requests seldom fall into that moment. */
-  for (size_t i = 0; old && i < old->endpoint_count; i++)
-    if (!in_table(w, old->endpoints[i].slot))
-      checks_routed(&cluster.nodes[net_machine(w->control->link.bus)], old->endpoints[i].instance, old->version);
   for (const struct exchange *x = w->requests; x; x = x->next) {
     bool known = in_table(w, x->slot);
     for (size_t i = 0; i < count; i++)
