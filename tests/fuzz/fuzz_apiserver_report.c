@@ -76,8 +76,7 @@ static void store(struct api *api, struct api_report_batch *round) {
   Model__Event *events[API_TAKE_EVENTS];
   size_t count;
   while (!api_report_batch_is_empty(round)) {
-    if (api_report_batch_take(round, events, &count) < 0)
-      abort();
+    api_report_batch_take(round, events, &count);
     for (size_t i = 0; i < round->in_flight.count; i++) {
       const struct api_smap_entry *write = &round->in_flight.list[i];
       if (!write->value)
@@ -107,8 +106,7 @@ static void take(struct api *api, struct api_report_batch *round, const uint8_t 
   for (size_t i = 0; i < m->n_usage; i++)
     api_stats_set_instance(&api->stats, project, name, 1 + i % 2, m->usage[i], NOW + (int64_t)api->cache.revision);
   api_stats_set_node(&api->stats, nodes[0], m->cpu_ns, m->memory_used, NOW + (int64_t)api->cache.revision);
-  if (api_report_batch_add(round, nodes[0], m, NOW) < 0)
-    abort();
+  api_report_batch_add(round, nodes[0], m, NOW);
   node__status_report__free_unpacked(m, NULL);
   store(api, round);
 }
