@@ -380,6 +380,19 @@ static bool is_on_dead_node(const struct instance *i) {
   return i->node && cluster.nodes[i->node - 1].dead;
 }
 
+void checks_reported(void) {
+  for (unsigned n = 0; n < cluster.count; n++) {
+    const struct engine *engine = cluster.nodes[n].engine;
+    for (size_t at = 0; at < engine->count; at++) {
+      const struct engine_container *c = engine->containers[at];
+      const struct instance *i = c->c.number < NUMBERS ? k.services[(c->c.service[1] - '0') % SERVICES].instances[c->c.number] : NULL;
+      if (i && i->exists && i->node == n + 1 && i->desired == MODEL__DESIRED__DESIRED_RUN && !*c->c.sidecar && c->c.state == AGENT_C_RUNNING &&
+          c->answered && time_now() - c->ready_at > CALM_TIME && i->started_ms != c->c.started_ns / NS_PER_MS)
+        house_fault("%s runs, and the store does not know of its start", c->c.name);
+    }
+  }
+}
+
 /* Every proxy knows all instances. */
 static void check_routes(const Model__Service *m, unsigned ready) {
   char host[80];

@@ -12,6 +12,8 @@ void checks_changed(const char *key, const uint8_t *value, size_t len); /* in th
 void checks_started(const struct engine *engine, const struct engine_container *container);
 struct node;
 void checks_requested(const struct node *by, const char *instance, uint64_t version); /* a proxy has sent it a request */
+/* Soon after the last fault, before a periodic full report can hide a lost one. */
+void checks_reported(void);
 /* Faults have stopped long ago: everything is as people want it. drained: nothing runs on this node; NULL: none. */
 void checks_settled(const struct node *drained);
 

@@ -278,6 +278,7 @@ static void come_to_rest(void) {
   store_set_faults(false);
   cluster_heal();
   run_until(time_now() + 60 * NS_PER_SEC);
+  checks_reported();
   repair();
   run_until(time_now() + 400 * NS_PER_SEC);
   if (!h.result->violated)
