@@ -101,6 +101,10 @@ static void restore(struct verdicts *v) {
 
 /* Drops saved verdicts of containers that no longer exist, except for those that could not be inspected. */
 static void forget(struct verdicts *v) {
+  const struct agent_core *core = &v->a->core;
+  for (size_t n = 0; v->count && n < core->count; n++)
+    if (core->instances[n]->c.state == AGENT_C_UNKNOWN) /* any of the verdicts may be its container's */
+      return;
   size_t kept = 0;
   for (size_t n = 0; n < v->count; n++) {
     const struct agent_instance *i = agent_core_find_container(&v->a->core, v->list[n].container);
