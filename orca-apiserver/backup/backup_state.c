@@ -96,7 +96,7 @@ static int64_t next_backup(const struct api_cache *cache, const char *project, c
   const Model__Backup *last = last_scheduled(cache, project, service, &failures);
   if (last && !last->ended_ms)
     return INT64_MAX;
-  if (failures && failures <= RETRIES)
+  if (last && failures && failures <= RETRIES)
     return last->ended_ms + RETRY_MS;
   if (cron_parse(*schedule ? schedule : SPEC_BACKUP_SCHEDULE, &cron, NULL) < 0 ||
       !cron_next(&cron, (last ? last->requested_ms : created_ms) / 1000, NULL, NULL, &next))

@@ -42,7 +42,7 @@ int api_proxy_socket_listen(const char *path, struct err *err) {
   if (!slash || strlen(path) >= sizeof at.sun_path)
     return err_set(err, ERR_INVALID, "listen on %s: run_dir is too long", path);
   snprintf(folder, sizeof folder, "%.*s", (int)(slash - path), path);
-  strcpy(at.sun_path, path);
+  memcpy(at.sun_path, path, strlen(path) + 1);
   if (make_folder(folder, err) < 0 || check_folder(folder, &shared, err) < 0)
     return -1;
   int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
