@@ -190,9 +190,11 @@ int alerts_test(struct alerts *a, alerts_sent_fn *done, void *arg, struct err *e
   alert.id = id;
   alert.text = text;
   PB_SET(&alert, since_ms, api_now_ms(a->api));
+  if (notifier_send(&a->notifier, &alert, NOTIFY_TEST, on_tested, a, err) < 0)
+    return -1;
   a->tested = done;
   a->tested_arg = arg;
-  return notifier_send(&a->notifier, &alert, NOTIFY_TEST, on_tested, a, err);
+  return 0;
 }
 
 static void stop(void *arg) {

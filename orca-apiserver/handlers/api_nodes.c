@@ -144,7 +144,7 @@ static int set_label(Model__Node *node, const char *key, const char *value, stru
 static int build_labels(struct api_write *w, struct storec_txn *txn, struct err *err) {
   uint64_t mod;
   const char *key;
-  json_t *value, *labels = json_object_get(w->request->json, "labels");
+  json_t *value, *labels = json_object_get(w->ctx, "labels");
   if (!json_is_object(labels))
     return err_set(err, ERR_INVALID, "want {\"labels\": {\"zone\": \"eu-1\"}}; null removes a label");
   Model__Node *node = node_to_change(w->request, &mod, err);
@@ -171,7 +171,7 @@ static int build_labels(struct api_write *w, struct storec_txn *txn, struct err 
 
 void api_put_labels(struct api_request *r) {
   if (api_requires_all_projects(r))
-    api_write_start(r, build_labels, answer_node, NULL, NULL);
+    api_write_body(r, build_labels, answer_node);
 }
 
 /* ---- removal ---- */

@@ -28,18 +28,18 @@ void api_get_update(struct api_request *r) {
 }
 
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
-  const char *version = json_string_value(json_object_get(w->request->json, "version"));
+  const char *version = json_string_value(json_object_get(w->ctx, "version"));
   api_audit_target(w->request, "", "version %.64s", version ? version : "");
   return update_request(w->api, w->request, version ? version : "", w->request->who.name, txn, err);
 }
 
 static void answer(struct api_write *w) {
   struct api_json json = api_reply_json(w->request, 202);
-  api_json_str(&json, "version", json_string_value(json_object_get(w->request->json, "version")));
+  api_json_str(&json, "version", json_string_value(json_object_get(w->ctx, "version")));
   api_reply_end(w->request);
 }
 
 void api_post_update(struct api_request *r) {
   if (api_requires_all_projects(r))
-    api_write_start(r, build, answer, NULL, NULL);
+    api_write_body(r, build, answer);
 }

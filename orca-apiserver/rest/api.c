@@ -309,6 +309,14 @@ void api_write_start(struct api_request *r, api_build_fn *build, api_answer_fn *
   free_write(w);
 }
 
+static void free_body(void *json) {
+  json_decref(json);
+}
+
+void api_write_body(struct api_request *r, api_build_fn *build, api_answer_fn *answer) {
+  api_write_start(r, build, answer, json_incref(r->json), free_body);
+}
+
 void api_answer_removed(struct api_write *w) {
   api_reply_one(w->request, "removed", w->request->param);
 }

@@ -138,6 +138,8 @@ struct api_write {
 };
 /* Takes ctx. The request is answered by `answer`, or with the error. */
 void api_write_start(struct api_request *request, api_build_fn *build, api_answer_fn *answer, void *ctx, void (*free_ctx)(void *ctx));
+/* The same with the request's body as ctx: request->json is freed before a retry or the answer. */
+void api_write_body(struct api_request *request, api_build_fn *build, api_answer_fn *answer);
 api_answer_fn api_answer_removed; /* {"removed": the path's name} */
 
 /* Call it for every transaction that adds specs, or removes some that others may refer to. Domains, ports and names are checked against the cache; of

@@ -1,4 +1,5 @@
 """Several nodes: they join with one line, run what is placed on them, and are drained and removed."""
+import concurrent.futures
 import os
 import signal
 import time
@@ -123,3 +124,12 @@ def test_a_node_for_some_projects(cluster):
     settings.write_text(settings.read_text().replace('["other"]', '["shop"]'))
     cluster.deploy("shop", WEB.replace("replicas = 2", "replicas = 3"))
     assert nodes_of(cluster) == ["n1", "n1", "n2"]
+
+
+def test_labels_that_are_set_at_once_are_all_stored(cluster):
+    def put(i):
+        return cluster.api("PUT", "/api/v1/nodes/n1/labels", {"labels": {f"k{i}": "v"}}).status
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        for first in range(0, 30, 3):
+            assert list(pool.map(put, range(first, first + 3))) == [200] * 3
+    assert {f"k{i}" for i in range(30)} <= cluster.api("GET", "/api/v1/nodes").json()["nodes"][0]["labels"].keys()
