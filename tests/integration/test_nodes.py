@@ -128,7 +128,7 @@ def test_a_node_for_some_projects(cluster):
 
 def test_labels_that_are_set_at_once_are_all_stored(cluster):
     def put(i):
-        return cluster.api("PUT", "/api/v1/nodes/n1/labels", {"labels": {f"k{i}": "v"}}).status
+        return cluster.api("PUT", "/api/v1/cluster/nodes/n1/labels", {"labels": {f"k{i}": "v"}}).status
     with concurrent.futures.ThreadPoolExecutor(3) as pool:
         for first in range(0, 30, 3):
             assert list(pool.map(put, range(first, first + 3))) == [200] * 3
