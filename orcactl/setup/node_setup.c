@@ -106,8 +106,9 @@ static int plan_identity(struct node_setup *plan, const struct node_setup_option
 
 int node_setup_port_taken(const char *address, uint16_t port) {
   union socket_address at;
-  if (!socket_address_set(&at, address, port))
+  if (!socket_address_set(&at, address, 1))
     return EINVAL;
+  at.in.sin_port = htons(port); /* may be 0, for any; both families have it at this place */
   int fd = socket(at.sa.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (fd < 0)
     return errno;
