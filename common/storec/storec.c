@@ -163,7 +163,7 @@ static void op_end(void *arg) {
 
 struct storec_op *storec_op_new(struct storec *c, Store__Call *call, int64_t timeout_ns, storec_reply_fn *done, void *arg) {
   if (call->body_case == STORE__CALL__BODY_TXN && !call->txn->has_id) { /* an id makes it safe to send again */
-    c->last_id[1]++;
+    c->last_id[0] = c->last_id[0] * UINT64_C(6364136223846793005) + 1;  /* repeats after 2^64; stores use these bytes as a hash */
     PB_SET(call->txn, id, storec_bytes(c->last_id, sizeof c->last_id));
   }
   struct storec_op *op = xcalloc(1, sizeof *op);

@@ -17,7 +17,7 @@ struct storec {
   struct loop *loop;
   struct bus_conn *conn;
   size_t stores;
-  uint64_t last_id[2];     /* of a transaction: counts up from a random start */
+  uint64_t last_id[2];     /* of a transaction: a pseudorandom sequence with a random start */
   struct storec_op *first; /* calls that have not been answered */
   int64_t no_leader_since; /* 0: the leader answered last */
   struct storec_user *users, *users_next;
