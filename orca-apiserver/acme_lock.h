@@ -11,7 +11,7 @@ struct acme_lock;
 
 /* changed: called when the lock is held, and when it is lost. */
 struct acme_lock *acme_lock_new(struct api *api, void (*changed)(void *arg), void *arg);
-void acme_lock_free(struct acme_lock *lock); /* accepts NULL; gives the lock back */
+void acme_lock_free(struct acme_lock *lock); /* gives the lock back */
 
 /* Returns whether it is held; else asks for it, unless another apiserver has it. */
 bool acme_lock_take(struct acme_lock *lock);

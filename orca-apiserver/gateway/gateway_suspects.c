@@ -83,8 +83,8 @@ static struct check *start(struct gw_suspects *all, const char *node) {
 }
 
 void gw_suspects_reported(struct gw_suspects *all, const char *node) {
-  struct check *c = api_smap_has(&all->checks, node) ? NULL : start(all, node);
-  if (!c)
+  struct check *c = start(all, node);
+  if (!c || loop_timer_is_set(&c->timer))
     return;
   c->timer = (struct loop_timer){.cb = on_silence, .arg = c};
   loop_timer_in(all->peers->api->loop, &c->timer, ANSWER_WAIT);

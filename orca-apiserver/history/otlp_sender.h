@@ -10,7 +10,7 @@
 struct otlp_sender;
 
 struct otlp_sender *otlp_sender_new(struct api *api);
-void otlp_sender_free(struct otlp_sender *o); /* accepts NULL */
+void otlp_sender_free(struct otlp_sender *o);
 void otlp_sender_metrics(struct otlp_sender *o, const struct history *history);
 void otlp_sender_spans(struct otlp_sender *o, const char *node, const Node__Spans *spans);
 
