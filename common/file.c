@@ -125,15 +125,23 @@ ssize_t file_read_start(const char *path, char *out, size_t size) {
   return len ? (ssize_t)len : n;
 }
 
+static _Thread_local int remove_errno; /* of the first failure: nftw() passes no argument */
+
 static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw) {
   (void)st;
   (void)type;
   (void)ftw;
-  return remove(path);
+  if (remove(path) < 0 && !remove_errno)
+    remove_errno = errno;
+  return 0;
 }
 
 int file_remove_tree(const char *path) {
-  return nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+  remove_errno = 0;
+  if (nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) < 0)
+    return -1;
+  errno = remove_errno;
+  return errno ? -1 : 0;
 }
 
 DIR *file_open_dir(int parent, const char *name) {

@@ -30,7 +30,8 @@ int file_write_all(int fd, const void *data, size_t len);
 DIR *file_open_dir(int parent, const char *name);
 /* Makes a folder with this mode, and missing folders above it with 0755. */
 int file_mkdir_p(const char *path, mode_t mode, struct err *err);
-/* Removes a file, or a folder with its contents. Follows no link and stays on one file system. -1 with errno at the first failure. */
+/* Removes a file, or a folder with its contents. Follows no link and stays on one file system. Removes what it can; -1 with errno if something is
+ * left. */
 int file_remove_tree(const char *path);
 
 #endif

@@ -58,6 +58,8 @@ static int resolve_device(struct prepare *p, Model__Volume *v, struct err *err) 
       return err_context(err, "volume %s", PB_STR(v->source));
     free(option->value);
     option->value = xstrdup(real);
+    if (!pb_utf8_valid(real, strlen(real)))
+      return err_set(err, ERR_UNPROCESSABLE, "a volume's device leads to a path that is not UTF-8: rename it");
   }
   return 0;
 }

@@ -105,6 +105,10 @@ static void on_old_removed(void *arg, const struct docker_reply *reply) {
 }
 
 void tool_container_start(struct agent *a, const char *name, json_t *body, tool_container_fn *done, void *arg) {
+  if (!body) {
+    done(arg, "", "a path or argument of its container is not UTF-8");
+    return;
+  }
   struct tool *t = xcalloc(1, sizeof *t);
   char path[AGENT_NAME_MAX + 64];
   *t = (struct tool){.a = a, .body = body, .done = done, .arg = arg};

@@ -107,7 +107,6 @@ static void print_for_people(struct reader *r, const json_t *line, const char *t
     if (!copy[i])
       copy[i] = ' ';
   char *clean = text_cleaned(copy); /* a line may be longer than a field */
-  ;
   bool goes_on = r->torn == s && s->in_pieces[err];
   if (r->torn && !goes_on)
     putchar('\n');
