@@ -15,6 +15,7 @@
 
 #define DATAGRAM_MAX 4096u
 #define DATAGRAMS_AT_ONCE 256
+#define OPEN_AGAIN (5 * NS_PER_SEC)
 #define LOG_EVERY (60 * NS_PER_SEC)
 
 struct peer {
@@ -97,8 +98,7 @@ static void take_datagram(struct gossip *g, const uint8_t *data, size_t len, str
 }
 
 /* Reads before it looks at the time: answers may have arrived while this process was busy. */
-static void run(void *arg) {
-  struct gossip *g = arg;
+static void run(struct gossip *g) {
   uint8_t data[DATAGRAM_MAX];
   for (int i = 0; i < DATAGRAMS_AT_ONCE; i++) {
     struct sockaddr_in from = {0};
@@ -134,6 +134,14 @@ static int open_port(struct gossip *g, struct err *err) {
   return -1;
 }
 
+static void on_timer(void *arg) {
+  struct gossip *g = arg;
+  if (open_port(g, NULL) == 0)
+    run(g);
+  else
+    loop_timer_in(g->d->loop, &g->timer, OPEN_AGAIN);
+}
+
 int gossip_share_port(struct gossip *g, gossip_datagram_fn *receive, void *arg, struct err *err) {
   g->other = receive;
   g->other_arg = arg;
@@ -164,7 +172,7 @@ void gossip_follow(struct gossip *g, const Node__GossipGroup *group) {
   uint64_t seed;
   if (!group->n_members && !g->count)
     return;
-  if (open_port(g, &err) < 0 || crypto_random(&seed, sizeof seed, &err) < 0 || bus_key_load(g->d->config.key_dir, g->d->name, &own, &err) < 0) {
+  if (crypto_random(&seed, sizeof seed, &err) < 0 || bus_key_load(g->d->config.key_dir, g->d->name, &own, &err) < 0) {
     log_warn("no gossip with other agents: failures of nodes are noticed later", "error", err.msg);
     return;
   }
@@ -173,6 +181,8 @@ void gossip_follow(struct gossip *g, const Node__GossipGroup *group) {
   set_peers(g, group, &own);
   crypto_wipe(&own, sizeof own);
   g->group_since = loop_now(g->d->loop);
+  if (open_port(g, &err) < 0)
+    log_warn("no gossip with other agents until the port can be opened", "error", err.msg);
   loop_timer_in(g->d->loop, &g->timer, 0);
 }
 
@@ -192,7 +202,7 @@ struct gossip *gossip_open(struct daemon *d, gossip_failed_fn *failed, void *arg
   g->failed = failed;
   g->arg = arg;
   g->io = (struct loop_io){.cb = on_readable, .arg = g};
-  g->timer = (struct loop_timer){.cb = run, .arg = g};
+  g->timer = (struct loop_timer){.cb = on_timer, .arg = g};
   g->actions = (struct swim_actions){send_message, on_changed, g};
   return g;
 }

@@ -68,3 +68,5 @@ def test_a_node_without_the_port_works_and_doctor_names_it():
         wait_for(lambda: f"UDP port {c.ports['gossip']}" in c.ctl("doctor", check=False).stdout, every=0.5, message="doctor names the port")
         assert not suspected(c)
         assert "no gossip with other agents" in c.log("agent")
+        taken.close()
+        wait_for(lambda: "UDP port" not in c.ctl("doctor", check=False).stdout, every=0.5, message="the agent has opened the port")
