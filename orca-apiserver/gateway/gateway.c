@@ -12,7 +12,6 @@
 #include "orca-apiserver/rest/api.h"
 
 #define START_GRACE (10 * NS_PER_SEC) /* after this process has started: agents need time to reconnect */
-#define NODES_PER_SECOND 500u         /* whose heartbeats a master reads; gossip finds failures sooner */
 #define RETRY_AFTER (200 * NS_PER_MS)
 
 /* ---- authentication ---- */
@@ -29,11 +28,6 @@ static bool allow(void *arg, const char *public_key, char who[64], uint64_t *tag
 }
 
 /* ---- connections ---- */
-
-uint32_t gw_long_heartbeat_ms(const struct gateway *g) {
-  size_t ms = g->api->cache.tables[API_NODES].count * 1000 / NODES_PER_SECOND;
-  return ms <= 1000 ? 0 : ms < BUS_HEARTBEAT_MAX_MS ? (uint32_t)ms : BUS_HEARTBEAT_MAX_MS;
-}
 
 static void peer_up(void *arg, struct bus_conn *conn) {
   struct gateway *g = arg;
@@ -93,7 +87,7 @@ static void on_reports_stored(void *arg) {
 /* Computes our own part of the failed transaction again. */
 static void on_reports_failed(void *arg) {
   struct gateway *g = arg;
-  gw_schedule_check(g, gw_node_timeouts_start_absent(&g->lost, 0));
+  gw_schedule_check(g, gw_node_timeouts_start_absent(&g->lost, 5 * NS_PER_MS * gw_long_heartbeat_ms(g->api)));
   gw_schedule_check(g, loop_now(g->api->loop) + RETRY_AFTER);
 }
 
@@ -117,7 +111,7 @@ static void on_lease_lost(void *arg) {
 
 static bool end_of_loop_round(void *arg) {
   struct gateway *g = arg;
-  bus_listener_offer_heartbeat(g->listener, gw_long_heartbeat_ms(g));
+  bus_listener_offer_heartbeat(g->listener, gw_long_heartbeat_ms(g->api));
   gw_changes_end_round(g);
   gw_links_end_round(&g->links);
   gw_reports_end_round(&g->reports);
@@ -148,7 +142,7 @@ struct gateway *gateway_open(struct api *api, const char *endpoint, struct err *
     gw_peers_follow_node(&g->peers, NULL, API_MSG(&all[i], Model__Node));
   }
   gw_changes_mark_all(g);
-  gw_schedule_check(g, gw_node_timeouts_start_absent(&g->lost, START_GRACE + 5 * NS_PER_MS * gw_long_heartbeat_ms(g)));
+  gw_schedule_check(g, gw_node_timeouts_start_absent(&g->lost, START_GRACE + 5 * NS_PER_MS * gw_long_heartbeat_ms(g->api)));
   gw_schedule_check(g, loop_now(api->loop) + API_PROXY_GRACE);
   gw_links_open(&g->links);
   if (!(g->listener = bus_listen(api->bus, endpoint, allow, &conn_ops, g, err))) {

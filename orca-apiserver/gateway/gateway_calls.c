@@ -89,7 +89,7 @@ static bool refuses_copy(struct gateway *g, struct gw_peer *p, struct bus_call *
   }
   if (!original->copied_at)
     original->copied_at = now;
-  if (!original->copy_reported && now - original->copied_at > LOST_AFTER + 3 * NS_PER_MS * gw_long_heartbeat_ms(g)) {
+  if (!original->copy_reported && now - original->copied_at > LOST_AFTER + 3 * NS_PER_MS * gw_long_heartbeat_ms(g->api)) {
     original->copy_reported = true;
     record_event(g, p, "node.copied", "a second machine tries to connect with this node's key, and is refused");
   }

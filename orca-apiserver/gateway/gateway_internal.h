@@ -47,9 +47,6 @@ struct gateway {
 /* gateway.c: checks grace periods at this loop time or earlier; INT64_MAX: no check needed. */
 void gw_schedule_check(struct gateway *g, int64_t at);
 
-/* The heartbeat that daemons are offered; 0 in a cluster of up to 500 nodes. */
-uint32_t gw_long_heartbeat_ms(const struct gateway *g);
-
 /* gateway_calls.c: bus_conn_ops.call of a gateway. */
 void gw_peer_call(void *arg, struct bus_conn *conn, struct bus_call *call, const uint8_t *body, size_t len);
 

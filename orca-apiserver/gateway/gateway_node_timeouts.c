@@ -10,6 +10,7 @@
 #include "orca-apiserver/rest/api.h"
 
 #define NODE_TTL_MS 1000u            /* default of [cluster] node_ttl */
+#define NODES_PER_SECOND 500u        /* whose heartbeats a master reads; gossip finds failures sooner */
 #define NEXT_MASTER (30 * NS_PER_MS) /* masters store what they all see one after the other, so that the first one is enough */
 
 struct gw_node_timeout {
@@ -42,8 +43,13 @@ static int64_t start(struct gw_node_timeouts *lost, const char *node, int64_t gr
   return unreachable_at(lost, entry);
 }
 
+uint32_t gw_long_heartbeat_ms(const struct api *api) {
+  size_t ms = api->cache.tables[API_NODES].count * 1000 / NODES_PER_SECOND;
+  return ms <= 1000 ? 0 : ms < BUS_HEARTBEAT_MAX_MS ? (uint32_t)ms : BUS_HEARTBEAT_MAX_MS;
+}
+
 int64_t gw_node_timeouts_start(struct gw_node_timeouts *lost, const char *node) {
-  return start(lost, node, 0, true);
+  return start(lost, node, 2 * NS_PER_MS * gw_long_heartbeat_ms(lost->api), true); /* daemons wait up to one before they reconnect */
 }
 
 static bool is_connected(const struct gw_node_timeouts *lost, enum gw_role role, const char *node, bool disconnected) {

@@ -19,6 +19,9 @@ struct gw_node_timeouts {
 void gw_node_timeouts_init(struct gw_node_timeouts *lost, const struct api *api, const struct gw_peers *peers);
 void gw_node_timeouts_fini(struct gw_node_timeouts *lost);
 
+/* The heartbeat that daemons are offered; 0 in a cluster of up to 500 nodes. */
+uint32_t gw_long_heartbeat_ms(const struct api *api);
+
 /* Each returns the time of the next check; INT64_MAX: none needed. */
 
 /* Starts the timeout of a node whose agent, or last other daemon, has disconnected from this or another master: [cluster] node_ttl. */
