@@ -42,7 +42,8 @@ struct gateway {
   uint32_t next_part; /* the next part of a full desired state */
   uint64_t version;   /* the newest desired state, from whichever master */
   int64_t up_since;
-  bool live; /* a master takes the reports */
+  bool live;  /* a master takes the reports */
+  bool heard; /* and has confirmed one */
   bool said_hello_failed;
 };
 
@@ -59,12 +60,20 @@ static void cut_primary(const struct gateway *g) {
     bus_conn_cut(primary(g));
 }
 
-static void set_live(struct gateway *g, bool live) {
-  if (g->live == live)
+/* A connection alone does not keep the scheduler from replacing this node's instances: only a stored report does. */
+static void set_heard(struct gateway *g, bool heard) {
+  if (g->heard == heard)
     return;
+  g->heard = heard;
+  alone_set(g->a->daemon->config.state_dir, heard ? 0 : loop_now(g->a->loop));
+  agent_event(g->a, &(struct agent_event){.kind = AGENT_EV_MASTERS, .live = heard, .time_ns = loop_now(g->a->loop)});
+}
+
+static void set_live(struct gateway *g, bool live) {
+  g->a->report.node_dirty |= live && !g->live && !g->a->report.full; /* the first report has gone before, and does not count */
   g->live = live;
-  alone_set(g->a->daemon->config.state_dir, live ? 0 : loop_now(g->a->loop));
-  agent_event(g->a, &(struct agent_event){.kind = AGENT_EV_MASTERS, .live = live, .time_ns = loop_now(g->a->loop)});
+  if (!live)
+    set_heard(g, false);
 }
 
 /* ---- desired state ---- */
@@ -193,8 +202,10 @@ static void on_report_done(void *arg, const uint8_t *body, size_t len) {
   struct gateway *g = arg;
   g->reporting = NULL;
   report_acked(&g->a->report);
-  if (g->live) /* a master without the store confirms a report that tells it nothing new */
+  if (g->live) { /* a master without the store confirms a report that tells it nothing new */
+    set_heard(g, true);
     agent_event(g->a, &(struct agent_event){.kind = AGENT_EV_REPORTED});
+  }
   agent_notify_peers(g->a);
 }
 
