@@ -293,6 +293,12 @@ static bool is_same_service(const struct agent_container *a, const struct agent_
   return strcmp(a->service, b->service) == 0 && strcmp(a->project, b->project) == 0;
 }
 
+/* The limit of on_partition = "stop" that docs/servers.md states: no agent ends a replaced instance in time while its Docker hangs. */
+static bool is_beyond_its_agent(const struct service *s, const struct engine *engine, const struct agent_container *c) {
+  const struct instance *i = c->number < NUMBERS ? s->instances[c->number] : NULL;
+  return (!i || !i->exists || i->desired == MODEL__DESIRED__DESIRED_STOP) && engine->hangs_until && time_now() < engine->hangs_until + NEWS_TIME;
+}
+
 void checks_started(const struct engine *engine, const struct engine_container *started) {
   const struct agent_container *c = &started->c;
   const struct service *s = &k.services[(c->service[1] - '0') % SERVICES];
@@ -307,7 +313,7 @@ void checks_started(const struct engine *engine, const struct engine_container *
       const struct agent_container *o = &other->containers[n]->c;
       if (o->state != AGENT_C_RUNNING || *o->sidecar || !is_same_service(o, c))
         continue;
-      alive++;
+      alive += !is_beyond_its_agent(s, other, o);
       if (other != engine && o->number == c->number && strcmp(o->spec_hash, c->spec_hash) == 0) /* else of a deleted service of that name */
         house_fault("%s starts while %s still runs", c->name, o->name);
     }

@@ -359,6 +359,9 @@ void engine_do(struct engine *e, const struct agent_action *act, const struct ag
   call->outcome = e->faults && sim_chance(3) ? (sim_chance(50) ? ERR_TIMEOUT : ERR_INTERNAL) : ERR_NONE;
   call->timer = (struct loop_timer){.cb = on_effect, .arg = call};
   loop_timer_in(time_world(), &call->timer, duration(call));
+  if (act->kind == AGENT_ACT_INSTANCE && (act->op_kind == AGENT_OP_START || act->op_kind == AGENT_OP_KILL) &&
+      (call->outcome || call->timer.at > time_now() + NS_PER_SEC) && call->timer.at > e->hangs_until)
+    e->hangs_until = call->timer.at;
 }
 
 /* ---- the agent ---- */

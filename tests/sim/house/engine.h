@@ -47,6 +47,7 @@ struct engine {
   void *agent;
   uint64_t session;
   int64_t last_event;
+  int64_t hangs_until;    /* the end of the last start or kill that takes more than a second, or fails */
   struct notice *notices; /* events on their way to it */
   struct engine_call *calls;
 };
