@@ -26,7 +26,8 @@ static int check_node(const struct api *api, const Model__Node *node, struct err
   return 0;
 }
 
-static void put_waiting(const struct api *api, const Model__Node *node, uint64_t mod, const char *version, const char *by, struct storec_txn *txn) {
+static void put_waiting(const struct api *api, const Model__Node *node, uint64_t mod, const char *version, const char *by, int64_t now_ms,
+                        struct storec_txn *txn) {
   Model__Node copy = *node; /* shares its texts */
   Model__NodeReboot r = MODEL__NODE_REBOOT__INIT;
   r.by = PB_BORROW(by);
@@ -34,14 +35,15 @@ static void put_waiting(const struct api *api, const Model__Node *node, uint64_t
   r.channel = PB_BORROW(update_channel(api));
   PB_SET(&r, work, MODEL__NODE_WORK__WORK_ORCA);
   PB_SET(&r, state, MODEL__REBOOT_STATE__REBOOT_WAITING);
-  PB_SET(&r, requested_ms, api_now_ms(api));
-  PB_SET(&r, since_ms, api_now_ms(api));
+  PB_SET(&r, requested_ms, now_ms);
+  PB_SET(&r, since_ms, now_ms);
   copy.reboot = &r;
   api_put(txn, API_NODES, node->name, mod, &copy.base);
 }
 
 int update_request(struct api *api, const struct api_request *request, const char *version, const char *by, struct storec_txn *txn, struct err *err) {
   size_t wanted = 0;
+  int64_t now_ms = api_now_ms(api); /* read once: nodes with the same time belong to the same update */
   struct api_records all = api_records(&api->cache, API_NODES);
   if (!package_version_valid(version))
     return err_set(err, ERR_INVALID, "version: want that of a package, like 0.2.0-1");
@@ -51,7 +53,7 @@ int update_request(struct api *api, const struct api_request *request, const cha
     if (strcmp(api_cache_node_status(&api->cache, node->name)->packages, version) == 0)
       continue;
     wanted++;
-    put_waiting(api, node, all.mod, version, by, txn);
+    put_waiting(api, node, all.mod, version, by, now_ms, txn);
   }
   if (!wanted)
     return 1;
