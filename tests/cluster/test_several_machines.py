@@ -33,6 +33,14 @@ def test_every_proxy_reaches_every_instance(machines):
         assert len(seen) == 3, (n.name, seen)
 
 
+def join_all(machines):
+    """Long tests run without the first one."""
+    if len(machines.n1.sh("orcactl nodes").splitlines()) < 4:
+        machines.join(machines.n2)
+        machines.join(machines.n3)
+        machines.deploy("shop")
+
+
 def connects(address):
     with contextlib.suppress(OSError), socket.create_connection((address, 80), 0.2):
         return True
@@ -42,6 +50,7 @@ def connects(address):
 @pytest.fixture(scope="module")
 def shared_address(machines):
     """An address that n3 has, and n2 after it."""
+    join_all(machines)
     address = f"172.17.{os.getpid() % 50 + 200}.77"
     machines.n1.write("/root/infra/cluster.toml", f'[cluster]\nname = "test"\n[[address]]\nip = "{address}"\nnodes = ["n3", "n2"]\n')
     for n in (machines.n2, machines.n3):
@@ -91,10 +100,7 @@ def test_drills(machines, shared_address):
 @pytest.mark.long
 @pytest.mark.timeout(900)
 def test_twenty_power_cuts(machines):
-    if len(machines.n1.sh("orcactl nodes").splitlines()) < 4:
-        machines.join(machines.n2)
-        machines.join(machines.n3)
-        machines.deploy("shop")
+    join_all(machines)
     took = []
     for _ in range(20):
         dead = machines.restart("shop")
