@@ -1,3 +1,4 @@
+import os
 import pathlib
 import sys
 
@@ -12,6 +13,12 @@ from orca import Cluster  # noqa: E402
 def pytest_configure(config):
     take_sigterm()
     config.addinivalue_line("markers", "long: takes long or repeats what another test has once; run by `make test-long`")
+    config.addinivalue_line("markers", "raft: is about the files or members of orca's own store")
+
+
+def pytest_runtest_setup(item):
+    if item.get_closest_marker("raft") and os.environ.get("ORCA_TEST_STORE") == "etcd":
+        pytest.skip("etcd has files and members of its own")
 
 
 @pytest.fixture

@@ -79,7 +79,7 @@ def fill(where):
                     pass
 
 
-@pytest.mark.skipif(os.environ.get("ORCA_TEST_STORE") == "etcd", reason="the state is on etcd's disk")
+@pytest.mark.raft
 def test_a_full_disk_refuses_writes_and_nothing_else(tmp_path):
     with Cluster(start=False) as c:
         state = pathlib.Path(re.search(r'state_dir = "([^"]+)"', (c.run / "node.toml").read_text()).group(1))

@@ -112,7 +112,7 @@ def test_a_rotated_key_reaches_all_masters_and_one_can_be_removed(masters):
     assert cluster.api("PUT", "/api/v1/secrets/DB?project=shop", {"value": "after"}).status == 200
 
 
-@pytest.mark.skipif(os.environ.get("ORCA_TEST_STORE") == "etcd", reason="etcd has members of its own")
+@pytest.mark.raft
 def test_a_witness_votes_beside_two_masters():
     with Cluster() as cluster:
         second = Master(cluster, cluster.join("m2", "--master"))

@@ -9,6 +9,7 @@ import subprocess
 import threading
 import time
 
+import pytest
 from orca import BIN, Cluster, wait_for
 
 TOOLS = BIN.parent / "tests"
@@ -75,6 +76,7 @@ def check_all(store, acked):
         assert found[f"/crash/{writer:02}/{seq:010}"][1] == revision
 
 
+@pytest.mark.raft
 def test_sigkill_loses_nothing_acknowledged():
     crashes = int(os.environ.get("ORCA_CRASHES", "12"))
     rng = random.Random(int(os.environ.get("ORCA_SEED", "1")))

@@ -55,6 +55,7 @@ def test_a_second_store_is_told_who_has_the_folder(store):
     store.ctl("put", "/still", "here")
 
 
+@pytest.mark.raft
 def test_after_an_unclean_machine_the_map_is_made_anew(store):
     fill(store, 3000)
     before = state(store)
@@ -74,6 +75,7 @@ def test_after_an_unclean_machine_the_map_is_made_anew(store):
     store.verify()
 
 
+@pytest.mark.raft
 def test_a_flipped_bit_in_the_map_is_found_and_mended(store):
     store.ctl("put", "/precious", "this very value of ours")
     fill(store, 500)
@@ -98,6 +100,7 @@ def test_a_flipped_bit_in_the_map_is_found_and_mended(store):
     assert state(store) == before
 
 
+@pytest.mark.raft
 def test_a_flipped_bit_in_the_log_is_named_and_never_skipped(store):
     for i in range(5):
         store.ctl("put", f"/k/{i}", f"the value with number {i}")
@@ -118,6 +121,7 @@ def test_a_flipped_bit_in_the_log_is_named_and_never_skipped(store):
     assert state(store)["/k/2"][0] == "the value with number 2"
 
 
+@pytest.mark.raft
 def test_a_log_of_a_newer_version_is_refused_by_name(store):
     store.ctl("put", "/a", "1")
     store.kill()
@@ -159,6 +163,7 @@ def mount_small(kind, image, folder):
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to mount a small file system")
 @pytest.mark.parametrize("kind", ["tmpfs", "btrfs"])
+@pytest.mark.raft
 def test_a_full_disk_refuses_writes_and_comes_back(store, tmp_path, kind):
     store.kill(signal.SIGTERM)
     folder = store.dir()

@@ -8,6 +8,7 @@ import subprocess
 import threading
 import time
 
+import pytest
 from orca import BIN, wait_for
 from store_group import StoreGroup
 from test_store_crash import WRITERS, check_all
@@ -44,6 +45,7 @@ def disturb(rng, members):
     return dead
 
 
+@pytest.mark.raft
 def test_nothing_acknowledged_is_lost():
     rounds = int(os.environ.get("ORCA_CRASHES", "10"))
     rng = random.Random(int(os.environ.get("ORCA_SEED", "1")))

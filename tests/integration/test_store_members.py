@@ -3,10 +3,12 @@ import shutil
 import signal
 import time
 
+import pytest
 from orca import wait_for
 from store_group import StoreGroup
 
 
+@pytest.mark.raft
 def test_three_stores_replicate_and_survive_the_loss_of_one():
     with StoreGroup(3) as stores:
         wait_for(lambda: len(stores.voters()) == 3, 10, message="three voters")
@@ -26,6 +28,7 @@ def test_three_stores_replicate_and_survive_the_loss_of_one():
         wait_for(lambda: leader.json("range", "/after", "--serializable")["kvs"], 10, message="the killed one has caught up")
 
 
+@pytest.mark.raft
 def test_a_member_that_is_too_far_behind_gets_a_snapshot():
     with StoreGroup(3) as stores:
         wait_for(lambda: len(stores.voters()) == 3, 10, message="three voters")
@@ -48,6 +51,7 @@ def test_a_member_that_is_too_far_behind_gets_a_snapshot():
             assert member.json("range", "/after", "--serializable")["kvs"]
 
 
+@pytest.mark.raft
 def test_members_change_one_at_a_time():
     with StoreGroup(2) as stores:
         first, second = stores.members
@@ -72,6 +76,7 @@ def test_members_change_one_at_a_time():
         first.ctl("put", "/moved", "2")
 
 
+@pytest.mark.raft
 def test_one_copy_continues_when_most_are_lost(tmp_path):
     with StoreGroup(3) as stores:
         wait_for(lambda: len(stores.voters()) == 3, 10, message="three voters")

@@ -1,6 +1,7 @@
 """A snapshot, taken while everything runs, becomes the state of a store again: what came after it is gone, what ran then goes on."""
 import subprocess
 
+import pytest
 from orca import APP, BIN, wait_for
 
 
@@ -12,6 +13,7 @@ def storectl(c, *args, check=True):
     return subprocess.run([BIN / "orca-storectl", "-c", c.run / "node.toml", *args], capture_output=True, text=True, timeout=60, check=check)
 
 
+@pytest.mark.raft
 def test_a_snapshot_is_restored(cluster):
     c = cluster
     c.deploy("shop", service("web", "one"))
