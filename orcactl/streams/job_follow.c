@@ -101,12 +101,15 @@ static bool on_event(void *arg, const char *event, const char *data) {
 /* Starts a child process that prints the output over its own connection, while this one follows the run. */
 static void start_reader(struct follow *f) {
   fflush(stdout);
+  pid_t parent = getpid();
   f->reader = fork();
   if (f->reader)
     return;
   struct ctl own = {.command = f->ctl->command, .context_name = f->ctl->context_name, .tty = f->ctl->tty, .output = f->ctl->output};
   bool some = false;
   prctl(PR_SET_PDEATHSIG, SIGTERM);
+  if (getppid() != parent) /* it has ended before that */
+    _exit(1);
   signal(SIGINT, SIG_IGN); /* keep printing output while the run is being stopped */
   logs_follow_run(&own, json_text(f->last, "job"), json_int(f->last, "run"), &some);
   fflush(stdout);
