@@ -96,12 +96,11 @@ static int64_t next_backup(const struct api_cache *cache, const char *project, c
   const Model__Backup *last = last_scheduled(cache, project, service, &failures);
   if (last && !last->ended_ms)
     return INT64_MAX;
-  if (last && failures && failures <= RETRIES)
-    return last->ended_ms + RETRY_MS;
+  int64_t retry = last && failures && failures <= RETRIES ? last->ended_ms + RETRY_MS : INT64_MAX;
   if (cron_parse(*schedule ? schedule : SPEC_BACKUP_SCHEDULE, &cron, NULL) < 0 ||
       !cron_next(&cron, (last ? last->requested_ms : created_ms) / 1000, NULL, NULL, &next))
-    return INT64_MAX;
-  return next * 1000;
+    return retry;
+  return next * 1000 < retry ? next * 1000 : retry;
 }
 
 int64_t backup_due_ms(const struct api_cache *cache, const Model__Service *service) {
