@@ -583,7 +583,9 @@ class Soak:
         wait_for(lambda: not self.left_in_files(), QUIET_WITHIN, every=0.5, message=f"the agent keeps no files: {self.left_in_files()}")
 
         def left_in_store():
-            return [k for k in self.storectl("range", "/", "--prefix", "--keys-only").splitlines() if k.startswith(GONE) and not k.startswith(KEY_IN_USE)]
+            for_undo = self.storectl("range", "/removed/", "--prefix")  # the files that these specs mount stay
+            keys = self.storectl("range", "/", "--prefix", "--keys-only").splitlines()
+            return [k for k in keys if k.startswith(GONE) and not k.startswith(KEY_IN_USE) and not (k.startswith("/files/") and k.removeprefix("/files/") in for_undo)]
 
         with contextlib.suppress(AssertionError):
             wait_for(lambda: not left_in_store(), QUIET_WITHIN)
