@@ -100,10 +100,12 @@ static int use_token(struct api *api, const struct api_request *r, const char *n
   uint64_t mod;
   const Model__Token *old = api_record(&api->cache, API_TOKENS, r->who.token_id, &mod);
   if (!old)
-    return err_set(err, ERR_MEMORY, "no memory for a token");
+    return err_set(err, ERR_UNAUTHENTICATED, "this token is not stored: make one with `orcactl token create --join`");
   Model__Token *token = (Model__Token *)(void *)pb_clone(&old->base);
-  token->joined = xreallocarray(token->joined, token->n_joined + 1, sizeof *token->joined);
-  token->joined[token->n_joined++] = xstrdup(node);
+  if (api_role_from_text(PB_STR(token->role)) != API_ROLE_ADMIN) { /* which sees all nodes */
+    token->joined = xreallocarray(token->joined, token->n_joined + 1, sizeof *token->joined);
+    token->joined[token->n_joined++] = xstrdup(node);
+  }
   if (api_role_from_text(PB_STR(token->role)) == API_ROLE_NODE)
     PB_SET(token, uses, PB_GET(token, uses, 1) - 1);
   api_put(txn, API_TOKENS, r->who.token_id, mod, &token->base);
