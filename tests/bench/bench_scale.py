@@ -84,6 +84,10 @@ def main():
             wait_for(lambda: c.api("GET", "/api/v1/services/web?project=bench", timeout=60).json()["service"]["ready_replicas"] >= REPLICAS, 120, every=0.5, message="all instances run")
             took = time.monotonic() - began
             busy = {d: value - before[d] for d, value in used(c).items()}
+            c.write("many", "".join(f'[[service]]\nname = "s{i}"\nimage = "{APP}"\nport = 8080\n' for i in range(SERVICES // 4)))
+            began = time.monotonic()
+            c.ctl("plan", cwd=c.infra, timeout=120)
+            quarter = time.monotonic() - began
             c.write("many", "".join(f'[[service]]\nname = "s{i}"\nimage = "{APP}"\nport = 8080\n' for i in range(SERVICES)))
             began = time.monotonic()
             c.ctl("plan", cwd=c.infra, timeout=120)
@@ -103,10 +107,10 @@ def main():
                 player.kill()
                 player.wait()
     for d in MASTER:
-        rows.append([f"orca-{d}", f"{idle[d]:.1f}", f"{memory[d]:.0f}", f"{busy[d]:.1f}"])
+        rows.append([f"orca-{d}", f"{idle[d]:.1f}", f"{memory[d]:.0f}", f"{busy[d]:.2f}"])
     rows.append(["together", f"{sum(idle.values()):.1f}", f"{sum(memory.values()):.0f}", f"{sum(busy.values()):.1f}"])
     table(f"{NODES} nodes: joined in {joined:.0f} s, ready after {connected:.0f} s; {REPLICAS} instances ready in {took:.1f} s", ["one master", "idle, % of a core", "MB", "s of CPU to place"], rows)
-    print(f"  {SERVICES} new services of one project: plan {plan:.1f} s, deploy stored after {stored:.1f} s, all ready after {many:.1f} s")
+    print(f"  {SERVICES} new services of one project: plan {plan:.2f} s (a quarter of them: {quarter:.2f} s), deploy stored after {stored:.1f} s, all ready after {many:.1f} s")
     print(f"  the apiserver is killed: all agents are back after {back:.0f} s; {lost} nodes count as unreachable")
     results[NODES] = {"back_s": back, "plan_s": plan, "stored_s": stored, "many_s": many, "join_s": joined, "connect_s": connected, "idle_percent": idle, "pss_mb": memory, "deploy_s": took, "deploy_cpu_s": busy}
     return results
