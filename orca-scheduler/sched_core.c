@@ -121,9 +121,9 @@ static void describe_node(const struct sched_core *core, const struct place_node
   bool removed = !node || !node->record, may_move = node_loss_may_move(revision);
   ret->lost = removed || (may_move && node_is_lost(node) && !core->suspicious && !MUTANT(KEEP_LOST));
   ret->fenced = ret->lost && !removed && revision && PB_GET(revision->spec, on_partition, 0) == MODEL__ON_PARTITION__ON_PARTITION_STOP;
-  if (ret->fenced && now < node->unreachable_since_ms + NODE_LOSS_STOPPED_MS && !MUTANT(REPLACE_EARLY)) {
+  if (ret->fenced && now < node->lost_since_ms + NODE_LOSS_STOPPED_MS && !MUTANT(REPLACE_EARLY)) {
     ret->lost = ret->fenced = false;
-    ret->lost_from_ms = node->unreachable_since_ms + NODE_LOSS_STOPPED_MS;
+    ret->lost_from_ms = node->lost_since_ms + NODE_LOSS_STOPPED_MS;
   }
   ret->leaving = !ret->lost && may_move && !MUTANT(KEEP_DRAINED) && (PB_GET(node->record, drain, false) || !place_node_allows(node, project));
 }

@@ -567,6 +567,8 @@ static void set_node_status(struct sched_state *state, const char *name, Model__
     node_changed(state, node, false);
   if (status && is_unreachable(status) && !(old && is_unreachable(old)))
     node->unreachable_since_ms = now;
+  if (!old || !is_unreachable(old) || PB_GET(old, machine_answers, false))
+    node->lost_since_ms = now;
   place_node_set(node, node->record, status);
   free_message(old);
   drop_node_if_unused(state, node);

@@ -300,8 +300,7 @@ static void test_stop_before_the_first_report(void **state) {
   assert_int_equal(run(r, NOW + 15000), 1);
 }
 
-static void test_singleton_is_stopped_with_its_replacement(void **state) {
-  struct rig *r = *state;
+static void start_singleton(struct rig *r) {
   Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
   PB_SET(&spec, on_partition, MODEL__ON_PARTITION__ON_PARTITION_STOP);
   put_node(r, "n1", 1 << 30);
@@ -309,6 +308,29 @@ static void test_singleton_is_stopped_with_its_replacement(void **state) {
   put_service(r, "db", 1, 1);
   rig_run(r);
   rig_put_running(r, "db", 1, "n1");
+}
+
+/* An agent that restarts just as the network fails begins its own count only then. */
+static void test_singleton_waits_from_the_last_sign_of_its_machine(void **state) {
+  struct rig *r = *state;
+  Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
+  status.name = PB_BORROW("n1");
+  PB_SET(&status, state, MODEL__NODE_STATE__NODE_UNREACHABLE);
+  PB_SET(&status, machine_answers, true);
+  start_singleton(r);
+  put_node(r, "n2", 1 << 30);
+  rig_put(r, KEY_NODE_STATUS "n1", &status.base);
+  run(r, NOW + 12000);
+  rig_put_node_status(r, "n1", false, 1 << 30, 0);
+  run(r, NOW + 12000 + NODE_LOSS_STOPPED_MS - 1);
+  assert_null(rig_instance(r, "db", 2));
+  run(r, NOW + 12000 + NODE_LOSS_STOPPED_MS);
+  assert_string_equal(rig_instance(r, "db", 2)->record->node, "n2");
+}
+
+static void test_singleton_is_stopped_with_its_replacement(void **state) {
+  struct rig *r = *state;
+  start_singleton(r);
   rig_put_node_status(r, "n1", false, 1 << 30, 0);
   run(r, NOW + NODE_LOSS_STOPPED_MS);
   assert_string_equal(rig_instance(r, "db", 2)->record->node, "");
@@ -325,6 +347,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(test_many, rig_setup, rig_teardown),
       cmocka_unit_test_setup_teardown(test_singleton_is_stopped_with_its_replacement, rig_setup, rig_teardown),
+      cmocka_unit_test_setup_teardown(test_singleton_waits_from_the_last_sign_of_its_machine, rig_setup, rig_teardown),
       cmocka_unit_test_setup_teardown(test_malformed, rig_setup, rig_teardown),
       cmocka_unit_test_setup_teardown(test_a_service_created_again_under_its_name, rig_setup, rig_teardown),
       cmocka_unit_test_setup_teardown(test_removal_leaves_nothing, rig_setup, rig_teardown),
