@@ -125,6 +125,10 @@ static void link_changed(struct gateway *g, const char *key, const Model__NodeLi
   g->changes.check_drains = true;
   if (g->changes.draining.count)
     gw_links_changed(&g->links, node); /* whether the other master has to be told what the proxy acknowledges */
+  if (now && PB_GET(now, reports, false) && !(old && PB_GET(old, reports, false)) && gw_peers_reports(&g->peers, node)) {
+    gw_peers_agent_moved(&g->peers, node);
+    gw_links_changed(&g->links, node);
+  }
   bool agent_left = old && PB_GET(old, agent, false) && !(now && PB_GET(now, agent, false));
   bool proxy_left = old && PB_GET(old, proxy, false) && !(now && PB_GET(now, proxy, false));
   if ((agent_left || proxy_left) && !gw_peers_have(&g->peers, GW_AGENT, node))

@@ -187,7 +187,7 @@ static void close_stale_session(struct gw_peer *p) {
 }
 
 bool gw_peer_is_replaced(const struct gw_peer *p) {
-  return p->standby || (!p->stream && stale_session(p));
+  return p->standby || p->moved || (!p->stream && stale_session(p));
 }
 
 void gw_peer_open(struct gw_peer *p, struct bus_call *call, enum gw_hello hello, uint64_t version) {
@@ -199,7 +199,7 @@ void gw_peer_open(struct gw_peer *p, struct bus_call *call, enum gw_hello hello,
   }
   api_desired_fini(&p->desired);
   api_desired_init(&p->desired, p->node);
-  p->knows_group = false;
+  p->knows_group = p->moved = false;
   p->sites_sent = 0;
   p->sent_version = 0; /* a proxy may serve an old table from disk: send the full table */
   p->stream = call;
@@ -270,6 +270,18 @@ bool gw_peers_reports(const struct gw_peers *peers, const char *node) {
     if (p->role == GW_AGENT && p->stream && !p->standby)
       return true;
   return false;
+}
+
+void gw_peers_agent_moved(struct gw_peers *peers, const char *node) {
+  struct err why;
+  err_set(&why, ERR_CONFLICT, "this agent has said hello to another master"); /* if that was earlier, it says hello here again */
+  for (struct gw_peer *p = api_smap_get(&peers->nodes, node); p; p = p->next_of_node) {
+    if (p->role != GW_AGENT || !p->stream || p->standby)
+      continue;
+    bus_fail(p->stream, &why);
+    p->stream = NULL;
+    p->moved = true;
+  }
 }
 
 void gw_peers_end_reports(struct gw_peers *peers, const struct err *why) {
