@@ -45,7 +45,7 @@ struct op {         /* a transaction on its way */
   storec_txn_fn *done;
   void *arg;
   int64_t sent_at, deadline;
-  bool decided, succeeded;
+  bool decided, succeeded, lease_ended;
   uint64_t revision;
   unsigned machine;
   enum acl_role role;
@@ -256,9 +256,23 @@ static void apply_op(enum acl_role role, const Store__Op *op) {
     drop(at);
 }
 
+static bool has_ended_lease(const Store__TxnRequest *t) {
+  for (size_t i = 0; i < t->n_success; i++) {
+    uint64_t id = t->success[i]->op_case == STORE__OP__OP_PUT ? t->success[i]->put->lease : 0;
+    const struct storec_lease *l = s.leases;
+    while (id && l && !(l->id == id && loop_timer_is_set(&l->expiry)))
+      l = l->next;
+    if (id && !l)
+      return true;
+  }
+  return false;
+}
+
 static void decide(struct op *op) {
   const Store__TxnRequest *t = storec_txn_request(op->txn);
   op->succeeded = conditions_hold(t);
+  op->lease_ended = op->succeeded && has_ended_lease(t);
+  op->succeeded &= !op->lease_ended;
   op->decided = true;
   if (op->succeeded && t->n_success) {
     s.revision++;
@@ -290,9 +304,9 @@ static void answer(void *arg) {
   struct op copy = *(struct op *)arg;
   struct err err;
   op_free(arg);
-  if (!copy.decided || time_now() > copy.deadline)
-    err_set(&err, ERR_TIMEOUT, "the store did not answer in time");
-  copy.done(copy.arg, copy.succeeded, copy.revision, copy.decided && time_now() <= copy.deadline ? NULL : &err);
+  bool late = !copy.decided || time_now() > copy.deadline;
+  err_set(&err, late ? ERR_TIMEOUT : ERR_NOT_FOUND, late ? "the store did not answer in time" : "the lease has ended");
+  copy.done(copy.arg, copy.succeeded, copy.revision, late || copy.lease_ended ? &err : NULL);
 }
 
 /* The request reaches the leader; its answer may come long after, or never. */
@@ -569,7 +583,7 @@ static void on_renew(void *arg) {
   struct storec_lease *l = arg;
   bool reaches = store_has_quorum(l->c->machine) && !l->c->away;
   loop_timer_in(l->c->loop, &l->renew, reaches ? l->ttl / 3 : 100 * NS_PER_MS);
-  if (reaches) {
+  if (reaches && (!l->id || loop_timer_is_set(&l->expiry))) {
     bool fresh = !l->id;
     if (fresh)
       l->id = ++s.next_lease;
