@@ -293,10 +293,11 @@ static bool is_same_service(const struct agent_container *a, const struct agent_
   return strcmp(a->service, b->service) == 0 && strcmp(a->project, b->project) == 0;
 }
 
-/* The limit of on_partition = "stop" that docs/servers.md states: no agent ends a replaced instance in time while its Docker hangs. */
+/* The limit of on_partition = "stop" that docs/servers.md states: no agent ends a replaced instance in time while its Docker hangs or restarts. */
 static bool is_beyond_its_agent(const struct service *s, const struct engine *engine, const struct agent_container *c) {
   const struct instance *i = c->number < NUMBERS ? s->instances[c->number] : NULL;
-  return (!i || !i->exists || i->desired == MODEL__DESIRED__DESIRED_STOP) && engine->hangs_until && time_now() < engine->hangs_until + NEWS_TIME;
+  return (!i || !i->exists || i->desired == MODEL__DESIRED__DESIRED_STOP) &&
+         (!engine->up || (engine->hangs_until && time_now() < engine->hangs_until + NEWS_TIME));
 }
 
 void checks_started(const struct engine *engine, const struct engine_container *started) {
