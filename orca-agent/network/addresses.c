@@ -9,14 +9,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/epoll.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/child.h"
 #include "common/log.h"
-#include "common/subprocess.h"
 #include "orca-agent/gossip/gossip.h"
 #include "orca-agent/network/address_election.h"
 #include "orca-agent/network/device_of.h"
@@ -40,16 +38,22 @@ struct shared {
   int64_t unable_until;
   unsigned announce;
   int link; /* where it is; 0: nowhere */
-  struct subprocess hook;
-  struct loop_io hook_io;
-  struct loop_timer hook_limit;
-  bool hook_runs, hook_takes;
+};
+
+/* A hook that runs. It outlives its struct shared, which every change of the settings or of the nodes replaces. */
+struct hook {
+  struct addresses *all;
+  char ip[16];
+  bool takes;
+  struct child child;
+  struct hook *next;
 };
 
 struct addresses {
   struct agent *a;
   struct shared **list;
   size_t count;
+  struct hook *hooks; /* at most one for each address */
   struct rtnetlink *rtnetlink;
   struct loop_timer beat, heard;
   struct proxy_check proxy;
@@ -91,52 +95,55 @@ static void hook_path(const struct addresses *all, char out[PATH_MAX]) {
   snprintf(out, PATH_MAX, "%.4000s/../" HOOK, all->a->daemon->config.key_dir);
 }
 
-static void finish_hook(struct shared *s, bool in_time) {
-  struct buf output = BUF_INIT(4097);
-  loop_io_remove(s->all->a->loop, &s->hook_io);
-  loop_timer_cancel(s->all->a->loop, &s->hook_limit);
-  int status = subprocess_finish(&s->hook, &output);
-  s->hook_runs = false;
-  bool ok = in_time && WIFEXITED(status) && WEXITSTATUS(status) == 0;
-  const char *said = buf_str(&output), *why = !in_time ? "it did not end within 30 seconds" : *said ? said : "it failed";
-  if (!ok)
-    report(s->all, "address.hook_failed", "error", "%s %s %s: %.*s", HOOK, s->hook_takes ? "take" : "release", s->ip, (int)strcspn(why, "\n"), why);
-  if (!ok && s->hook_takes && s->by_hook) { /* another node shall try */
-    s->election.holds = false;
-    s->unable_until = loop_now(s->all->a->loop) + AGAIN;
-    update_status(s->all);
+/* Frees the address's hook, and kills it if it still runs. */
+static void end_hook(struct addresses *all, const char *ip) {
+  struct hook **at = &all->hooks;
+  while (*at && strcmp((*at)->ip, ip) != 0)
+    at = &(*at)->next;
+  struct hook *hook = *at;
+  if (!hook)
+    return;
+  *at = hook->next;
+  child_cancel(&hook->child);
+  free(hook);
+}
+
+static void on_hook_end(void *arg, const struct child_result *result) {
+  const struct hook *hook = arg;
+  struct addresses *all = hook->all;
+  bool failed = result->late || result->status;
+  const char *why = result->late ? "it did not end within 30 seconds" : result->len ? result->output : "it failed";
+  if (failed)
+    report(all, "address.hook_failed", "error", "%s %s %s: %.*s", HOOK, hook->takes ? "take" : "release", hook->ip, (int)strcspn(why, "\n"), why);
+  for (size_t i = 0; failed && hook->takes && i < all->count; i++) {
+    struct shared *s = all->list[i];
+    if (s->by_hook && strcmp(s->ip, hook->ip) == 0) { /* another node shall try */
+      s->election.holds = false;
+      s->unable_until = loop_now(all->a->loop) + AGAIN;
+      update_status(all);
+    }
   }
-  buf_free(&output);
+  end_hook(all, hook->ip);
 }
 
-static void on_hook_end(void *arg, uint32_t events) {
-  (void)events;
-  finish_hook(arg, true);
-}
-
-static void on_hook_limit(void *arg) {
-  finish_hook(arg, false);
-}
-
-static void run_hook(struct shared *s, bool take) {
+static void run_hook(const struct shared *s, bool take) {
+  struct addresses *all = s->all;
   char path[PATH_MAX];
   struct err err;
-  hook_path(s->all, path);
-  if (s->hook_runs)
-    finish_hook(s, false);
+  hook_path(all, path);
+  end_hook(all, s->ip);
   if (!s->by_hook && access(path, X_OK) < 0)
     return;
-  const char *const argv[] = {path, take ? "take" : "release", s->ip, s->all->a->core.node, NULL};
-  s->hook_takes = take;
-  if (subprocess_start(&s->hook, &(struct subprocess_options){.argv = argv, .input = "", .output_max = 4096, .errors_too = true}, &err) < 0) {
-    report(s->all, "address.hook_failed", "error", "%s", err.msg);
-    return;
+  const char *const argv[] = {path, take ? "take" : "release", s->ip, all->a->core.node, NULL};
+  const struct subprocess_options options = {.argv = argv, .input = "", .output_max = 4096, .errors_too = true};
+  struct hook *hook = xmalloc(sizeof *hook);
+  *hook = (struct hook){.all = all, .takes = take, .next = all->hooks};
+  memcpy(hook->ip, s->ip, sizeof hook->ip);
+  all->hooks = hook;
+  if (child_start(&hook->child, all->a->loop, &options, HOOK_LIMIT, on_hook_end, hook, &err) < 0) {
+    report(all, "address.hook_failed", "error", "%s", err.msg);
+    end_hook(all, s->ip);
   }
-  s->hook_runs = true;
-  if (loop_io_add(s->all->a->loop, &s->hook_io, s->hook.ended, EPOLLIN, &err) < 0)
-    finish_hook(s, false);
-  else
-    loop_timer_in(s->all->a->loop, &s->hook_limit, HOOK_LIMIT);
 }
 
 /* ---- the address ---- */
@@ -352,12 +359,6 @@ static void on_time(void *arg) {
 
 /* ---- the settings ---- */
 
-static void free_shared(struct shared *s) {
-  if (s->hook_runs)
-    finish_hook(s, true);
-  free(s);
-}
-
 static const Node__OverlayNode *find_node(const Node__Overlay *overlay, const char *name) {
   for (size_t i = 0; i < overlay->n_nodes; i++)
     if (strcmp(PB_STR(overlay->nodes[i]->name), name) == 0)
@@ -390,8 +391,6 @@ static struct shared *new_shared(struct addresses *all, const Node__Overlay *ove
   s->by_hook = strcmp(PB_STR(from->method), "hook") == 0;
   snprintf(s->ip, sizeof s->ip, "%s", from->ip);
   snprintf(s->device, sizeof s->device, "%s", PB_STR(from->device));
-  s->hook_io = (struct loop_io){.cb = on_hook_end, .arg = s, .fd = -1};
-  s->hook_limit = (struct loop_timer){.cb = on_hook_limit, .arg = s};
   s->election = (struct address_election){.self = UINT32_MAX, .began = loop_now(all->a->loop)};
   for (size_t i = 0; i < from->n_nodes; i++)
     add_candidate(s, find_node(overlay, from->nodes[i]));
@@ -437,7 +436,7 @@ void addresses_follow(struct addresses *all, const Node__Overlay *overlay) {
   for (size_t k = 0; k < all->count; k++) {
     if (all->list[k]->election.holds)
       release(all->list[k]);
-    free_shared(all->list[k]);
+    free(all->list[k]);
   }
   free(all->list);
   all->list = list;
@@ -473,7 +472,9 @@ void addresses_close(struct addresses *all) {
   if (!all)
     return;
   for (size_t i = 0; i < all->count; i++)
-    free_shared(all->list[i]);
+    free(all->list[i]);
+  while (all->hooks)
+    end_hook(all, all->hooks->ip);
   loop_timer_cancel(all->a->loop, &all->beat);
   proxy_check_stop(&all->proxy);
   loop_timer_cancel(all->a->loop, &all->heard);
