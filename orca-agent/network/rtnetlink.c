@@ -95,8 +95,9 @@ static int dump(struct rtnetlink *nl, uint16_t type, uint8_t family, mnl_cb_t ea
   struct nlmsghdr *message = mnl_nlmsg_put_header(space);
   message->nlmsg_type = type;
   message->nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
-  struct ndmsg *header = mnl_nlmsg_put_extra_header(message, sizeof *header); /* all headers of these dumps begin with the family */
-  header->ndm_family = family;
+  /* All these headers begin with the family. The kernel logs a warning for each request for links that has another size. */
+  struct rtgenmsg *header = mnl_nlmsg_put_extra_header(message, type == RTM_GETLINK ? sizeof(struct ifinfomsg) : sizeof(struct ndmsg));
+  header->rtgen_family = family;
   return request(nl, message, each, arg);
 }
 
