@@ -15,9 +15,8 @@ class DrivenNode(SystemdNode):
     """with DrivenNode("n1") as n: n.begin(DEBS); n.send("overlay", …); n.running("shop/web.1")"""
 
     def __enter__(self):
-        super().__enter__()
         self.drive, self.lines, self.said = None, queue.Queue(), []
-        return self
+        return super().__enter__()
 
     def __exit__(self, *why):
         if self.drive:

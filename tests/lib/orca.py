@@ -40,7 +40,7 @@ def wait_for(what, timeout=20.0, every=0.02, message=None):
 
 
 def docker(*args, check=True):
-    done = subprocess.run(["docker", *args], capture_output=True, text=True, check=False)
+    done = subprocess.run(["docker", *args], capture_output=True, text=True, check=False, timeout=180)
     if check and done.returncode:
         raise AssertionError(f"docker {' '.join(args)}: {done.stderr.strip()}")
     return done.stdout.strip()

@@ -20,8 +20,8 @@ PARTITION = """table inet partition {
 _numbers = itertools.count(1)
 
 
-def host_docker(*args, check=True, **kwargs):
-    done = subprocess.run(["docker", *args], capture_output=True, text=True, check=False, **kwargs)
+def host_docker(*args, check=True, timeout=180, **kwargs):
+    done = subprocess.run(["docker", *args], capture_output=True, text=True, check=False, timeout=timeout, **kwargs)
     if check and done.returncode:
         raise AssertionError(f"docker {' '.join(args)}: {done.stderr.strip()}")
     return done.stdout.strip()
