@@ -246,7 +246,7 @@ static void add_endpoints(struct table_index *x, struct table_service *s, const 
   if (s->rules && s->rules->queue_size && !s->overload_status)
     s->overload_status = 503;
   for (size_t k = 0; k < 2 * r->n_endpoints; k++) { /* canaries in the second round */
-    const Model__Endpoint *e = r->endpoints[k % r->n_endpoints];
+    const Model__Endpoint *e = r->endpoints[k < r->n_endpoints ? k : k - r->n_endpoints];
     bool canary = PB_GET(e, canary, false);
     if (canary != (k >= r->n_endpoints))
       continue;

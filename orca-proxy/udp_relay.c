@@ -319,7 +319,7 @@ static struct in6_addr map4(struct in_addr ip) {
 static void save_client(const struct client *c, struct buf *out) {
   const struct sockaddr_in *in = (const void *)&c->addr;
   struct udp_saved saved = {.port = c->place->port, .instance = c->instance, .to = c->to6.ipi6_addr};
-  union table_addr own;
+  union table_addr own = {.in = {0}};
   socklen_t len = sizeof own;
   if (getsockname(c->io.fd, &own.sa, &len) < 0)
     return;

@@ -40,7 +40,8 @@ struct release_status release_status(const struct sched_service *service) {
   uint64_t number = record ? PB_GET(record, revision, 0) : 0;
   const struct sched_revision *revision = sched_service_revision(service, number);
   bool was_complete = service->rollout && !service->rollout_is_old && PB_GET(service->rollout, stable_revision, 0) == number;
-  if (!revision || revision->gone || !revision->release || spec_awaits_build(revision->spec) || was_complete || PB_GET(record, stopped, false))
+  if (!record || !revision || revision->gone || !revision->release || spec_awaits_build(revision->spec) || was_complete ||
+      PB_GET(record, stopped, false))
     return ret;
   bool given_up = release_is_given_up(service), found = false;
   ret = (struct release_status){.state = given_up ? ROLLOUT_RELEASE_FAILED : ROLLOUT_RELEASE_RUNNING, .due = !given_up};

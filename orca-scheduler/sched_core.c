@@ -284,11 +284,10 @@ static void apply_actions(struct sched_core *core, struct run *run, size_t count
 /* 0: the revision's strategy is another. */
 static uint32_t canary_weight(const Model__Service *record, const struct sched_revision *revision) {
   const Model__DeployPolicy *deploy = revision->spec->deploy;
-  if (revision->policy.strategy != MODEL__DEPLOY_STRATEGY__CANARY)
+  if (!deploy || revision->policy.strategy != MODEL__DEPLOY_STRATEGY__CANARY)
     return 0;
   size_t step = PB_GET(record, stepped_revision, 0) == revision->number ? PB_GET(record, canary_step, 0) : 0;
-  return deploy && deploy->n_steps ? deploy->steps[step < deploy->n_steps ? step : deploy->n_steps - 1]
-                                   : PB_GET(deploy, canary_weight, CANARY_WEIGHT);
+  return deploy->n_steps ? deploy->steps[step < deploy->n_steps ? step : deploy->n_steps - 1] : PB_GET(deploy, canary_weight, CANARY_WEIGHT);
 }
 
 static void fill_input(const struct sched_core *core, const struct sched_service *service, const struct rollout *rollout, char waiting[ROLLOUT_TEXT],

@@ -89,7 +89,7 @@ static size_t run_position(const struct sched_job *job, uint64_t number, bool *f
 void sched_job_drop_run(struct sched_job *job, uint64_t number) {
   bool found;
   size_t at = run_position(job, number, &found);
-  if (!found)
+  if (!found || !job->runs)
     return;
   free_message(job->runs[at]);
   memmove(job->runs + at, job->runs + at + 1, (--job->run_count - at) * sizeof(Model__JobRun *));

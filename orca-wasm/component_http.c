@@ -109,7 +109,7 @@ static wasmtime_error_t *fields_get(struct host *h, const value_t *args, value_t
 }
 
 static wasmtime_error_t *fields_has(struct host *h, const value_t *args, value_t *ret) {
-  value_t values;
+  value_t values = {.of.list.size = 0};
   wasmtime_error_t *error = fields_get(h, args, &values);
   if (error)
     return error;

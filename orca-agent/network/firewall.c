@@ -24,7 +24,7 @@ static struct texts print(const struct network_plan *plan) {
   overlay_print_address(overlay_node_address(plan->subnet, plan->node), t.own);
   overlay_print_address((UINT32_MAX >> slice.prefix) & ~(UINT32_MAX >> network.prefix), t.mask);
   network_bridge_name(slice.address, t.bridges);
-  strcpy(t.bridges + strlen(NETWORK_BRIDGE_PREFIX) + slice.prefix / 4, "*"); /* 4 bits in each digit */
+  memcpy(t.bridges + strlen(NETWORK_BRIDGE_PREFIX) + slice.prefix / 4, "*", sizeof "*"); /* 4 bits in each digit */
   return t;
 }
 

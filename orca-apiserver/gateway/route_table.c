@@ -122,6 +122,7 @@ static void add_endpoints(const struct api_cache *cache, const Model__Service *s
   size_t count;
   const struct api_smap_entry *list = api_cache_of_service(cache, API_INSTANCES, service->project, service->name, &count);
   route->endpoints = xcalloc(count + 1, sizeof(Model__Endpoint *));
+  route->n_endpoints = 0;
   uint64_t canary;
   uint32_t weight = canary_weight(cache, service, &canary);
   const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);

@@ -200,7 +200,7 @@ int sctl_keys_load(struct sctl *ctl, FILE *file, uint64_t size, sctl_txn_fn *tak
 int sctl_keys_send(struct sctl *ctl, FILE *file, uint64_t size) {
   static uint8_t first[1] = {0};
   const struct buf from = {.data = first, .len = 1};
-  uint64_t count;
+  uint64_t count = 0;
   int rc = read_range(ctl, &from, 0, 1, find_any);
   if (rc || (rc = sctl_keys_load(ctl, file, size, send_txn, NULL, &count)))
     return rc;

@@ -53,7 +53,7 @@ static int send_folder(struct ctl *ctl, const char *service, const char *folder,
 int deploy_build(struct ctl *ctl, const struct spec_set *set, const json_t *body, const char *folder) {
   char service[130], path[128];
   struct err err;
-  json_t *reply;
+  json_t *reply = NULL;
   size_t count;
   const Model__ServiceSpec *spec = find_built(set, &count);
   if (count != 1)

@@ -329,7 +329,7 @@ int api_call(struct ctl *ctl, const char *method, const char *path, const json_t
 
 int api_show(struct ctl *ctl, const char *method, const char *path, const json_t *body, void (*print)(struct ctl *ctl, const json_t *reply)) {
   struct err err;
-  json_t *reply;
+  json_t *reply = NULL;
   if (api_call(ctl, method, path, body, &reply, &err) < 0)
     return ctl_fail(ctl, &err);
   if (ctl->output == CTL_JSON)

@@ -227,7 +227,7 @@ static const struct tree_node *read_project(struct importer *im, const char *con
   if (im->source->kind(im->source->arg, dotenv) == IMPORT_FILE && read_variables(im, dotenv, im->dotenv) < 0)
     return NULL;
   importer_name(im, project_name(im, root));
-  if (!(root = extend_all(im, root)) || !(root = variables_fill(im, root)))
+  if (!root || !(root = extend_all(im, root)) || !(root = variables_fill(im, root)))
     return NULL;
   return read_all_env_files(im, root);
 }

@@ -27,15 +27,20 @@ static int print_file(const char *path) {
   return fclose(file);
 }
 
+static const char *variable(const char *name) {
+  const char *value = getenv(name);
+  return value ? value : "";
+}
+
 int main(int argc, char **argv) {
-  const char *path = getenv("PATH_INFO") ? getenv("PATH_INFO") : "", *text = getenv("TEXT");
+  const char *path = variable("PATH_INFO"), *text = getenv("TEXT");
   char body[4096];
   int depth = 0;
   if (getenv("ORCA_TRIGGER")) { /* a message that says "fail" fails twice */
     size_t n = fread(body, 1, sizeof body - 1, stdin);
     body[n] = 0;
     fprintf(stderr, "%s attempt %s: %s\n", getenv("ORCA_TRIGGER"), getenv("ORCA_ATTEMPT"), body);
-    return strcmp(body, "fail") == 0 && atoi(getenv("ORCA_ATTEMPT")) < 3 ? 5 : 0;
+    return strcmp(body, "fail") == 0 && atoi(variable("ORCA_ATTEMPT")) < 3 ? 5 : 0;
   }
   if (strcmp(path, "/loop") == 0)
     for (volatile int forever = 1; forever;)

@@ -259,9 +259,7 @@ static void go_down(struct bus_conn *c) {
 
 static void on_watch(void *arg) {
   struct bus_conn *c = arg;
-  if (!c->inbox && !c->peer) /* what was sent before arrives first */
-    go_down(c);
-  else if (!c->peer)
+  if (c->inbox && !c->peer) /* what was sent before arrives first */
     watch(c, NS_PER_MS);
   else if (!reaches_peer(c))
     go_down(c);

@@ -212,7 +212,7 @@ static void what_docker_stores_is_told_apart(void **state) {
   char removed[200] = "";
   for (size_t i = 0; i < 8; i++)
     if (u.items[i].remove)
-      strcat(strcat(removed, u.items[i].id), " ");
+      snprintf(removed + strlen(removed), sizeof removed - strlen(removed), "%.20s ", u.items[i].id);
   assert_string_equal(removed, "sha256:aa sha256:cc x v1 ");
   disk_usage_free(&u);
   /* The record outlives the agent. */

@@ -34,9 +34,9 @@ static void test_old_files_move_on(void **state) {
   folder_make(folder);
   snprintf(pattern, sizeof pattern, "%s/*.log*", folder);
   folder_put_text(folder, "small.log", "abc");
-  for (char round = '1'; round <= '4'; round++) {
+  for (int round = '1'; round <= '4'; round++) {
     char text[] = "round  ";
-    text[6] = round;
+    text[6] = (char)round;
     folder_put_text(folder, "app.log", text);
     assert_int_equal(rotate_files(pattern, 4, 2, &err), 0);
   }

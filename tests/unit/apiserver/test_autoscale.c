@@ -68,7 +68,8 @@ static void follows_a_load(void **state) {
 static void stays_at_a_steady_load(void **state) {
   (void)state;
   double rps = 10;
-  for (int load = 0; load < 80; load++, rps *= 1.07) {
+  for (int load = 0; load < 80; load++) {
+    rps *= load ? 1.07 : 1;
     struct service s = {.rules = rules_for(1, 30, 100), .count = 15, .now = T0};
     for (int i = 0; i < 2000; i++)
       second(&s, rps);

@@ -50,12 +50,10 @@ static void the_last_rule_that_matches_decides(void **state) {
 static void a_hostile_pattern_ends(void **state) {
   (void)state;
   char rule[400] = "", path[400] = "";
-  for (int i = 0; i < 60; i++) {
-    strcat(rule, "**/a/");
-    strcat(path, "a/");
+  for (size_t i = 0; i < 60; i++) { /* each round overwrites the last letter of the one before */
+    memcpy(rule + 5 * i, "**/a/b", sizeof "**/a/b");
+    memcpy(path + 2 * i, "a/c", sizeof "a/c");
   }
-  strcat(rule, "b");
-  strcat(path, "c");
   assert_false(ignores(rule, path));
 }
 

@@ -57,7 +57,7 @@ static void add_file(struct buf *tar, const char *name, const void *content, siz
   snprintf(header, 100, "%s", name);
   snprintf(header + 124, 12, "%011zo", len);
   header[156] = '0';
-  memcpy(header + 257, "ustar", 5);
+  memcpy(header + 257, "ustar", sizeof "ustar");
   assert_int_equal(buf_add(tar, header, sizeof header), 0);
   assert_int_equal(buf_add(tar, content, len), 0);
   assert_int_equal(buf_add(tar, padding, (512 - len % 512) % 512), 0);

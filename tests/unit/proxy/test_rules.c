@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "orca-proxy/breaker.h"
@@ -130,8 +131,8 @@ static void test_what_a_client_accepts(void **state) {
   } cases[] = {
       {"gzip, deflate, br", CODING_BROTLI}, {"zstd;q=0, gzip;q=0.1", CODING_GZIP}, {"identity", CODING_NONE}, {"br ; q=0.000, GZIP", CODING_GZIP}};
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-    char request[256] = "GET / HTTP/1.1\r\nHost: x\r\nAccept-Encoding: ";
-    strcat(strcat(request, cases[i].field), "\r\n\r\n");
+    char request[256];
+    snprintf(request, sizeof request, "GET / HTTP/1.1\r\nHost: x\r\nAccept-Encoding: %s\r\n\r\n", cases[i].field);
     struct head h = parse(request);
     assert_int_equal(compress_accepted(&h), cases[i].coding);
   }

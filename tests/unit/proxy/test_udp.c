@@ -40,7 +40,7 @@ static struct udp_relay *start(uint16_t port, uint16_t target, const struct buf 
 
 /* Returns the port from which the instance gets the client's datagram, and answers it. */
 static uint16_t ask(int client, uint16_t port, int instance) {
-  struct sockaddr_in to = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK), .sin_port = htons(port)}, from;
+  struct sockaddr_in to = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK), .sin_port = htons(port)}, from = {0};
   socklen_t len = sizeof from;
   char in[16];
   assert_int_equal(sendto(client, "question", 8, 0, (struct sockaddr *)&to, sizeof to), 8);

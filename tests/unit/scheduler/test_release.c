@@ -82,6 +82,7 @@ static void assert_state(const struct rig *r, Model__RolloutState state, uint64_
 
 /* Revision 1 serves, as instance *ret_number. */
 static void serve_first(struct rig *r, bool auto_rollback, uint64_t *ret_number) {
+  *ret_number = 0;
   rig_put_node(r, "n1", true, 1 << 30, 0);
   put_revision(r, 1, auto_rollback);
   want(r, 1, 1);
