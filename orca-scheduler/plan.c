@@ -211,6 +211,7 @@ static int set_node(struct sched_plan *plan, const char *name, const Model__Node
   const Model__NodeStatus none = MODEL__NODE_STATUS__INIT, *from = reported ? reported : there && there->status ? there->status : &none;
   Model__NodeStatus status = *from;
   PB_SET(&status, state, up ? MODEL__NODE_STATE__NODE_READY : MODEL__NODE_STATE__NODE_UNREACHABLE);
+  status.has_suspected = 0; /* an added node has a copy of another one's status */
   if (up)
     PB_SET(&status, docker_ok, 1);
   key_named(key, KEY_NODE_STATUS, name);

@@ -228,6 +228,7 @@ static void test_plan_of_node_changes(void **state) {
   more.name = text("n2");
   PB_SET(&more, memory, 1000 * MIB);
   PB_SET(&more, cpu_milli, 4000);
+  PB_SET(&more, suspected, true); /* of the node that it was copied from */
   ask.n_nodes = 1;
   ask.nodes = nodes;
   ask.n_changes = 1;
