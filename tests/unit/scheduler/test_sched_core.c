@@ -320,7 +320,7 @@ static void test_singleton_waits_from_the_last_sign_of_its_machine(void **state)
   start_singleton(r);
   put_node(r, "n2", 1 << 30);
   rig_put(r, KEY_NODE_STATUS "n1", &status.base);
-  run(r, NOW + 12000);
+  r->now = NOW + 12000;
   rig_put_node_status(r, "n1", false, 1 << 30, 0);
   run(r, NOW + 12000 + NODE_LOSS_STOPPED_MS - 1);
   assert_null(rig_instance(r, "db", 2));
