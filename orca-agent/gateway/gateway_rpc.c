@@ -290,8 +290,10 @@ static void on_retry(void *arg) {
   struct gateway *g = arg;
   if (!primary(g))
     return;
-  if (!g->hello)
+  if (!g->hello) {
+    g->a->report.full = true; /* an older report may have replaced what this master has confirmed */
     send_hello(g);
+  }
   agent_notify_peers(g->a);
 }
 

@@ -125,10 +125,6 @@ static void link_changed(struct gateway *g, const char *key, const Model__NodeLi
   g->changes.check_drains = true;
   if (g->changes.draining.count)
     gw_links_changed(&g->links, node); /* whether the other master has to be told what the proxy acknowledges */
-  if (now && PB_GET(now, reports, false) && !(old && PB_GET(old, reports, false)) && gw_peers_reports(&g->peers, node)) {
-    gw_peers_agent_moved(&g->peers, node);
-    gw_links_changed(&g->links, node);
-  }
   bool agent_left = old && PB_GET(old, agent, false) && !(now && PB_GET(now, agent, false));
   bool proxy_left = old && PB_GET(old, proxy, false) && !(now && PB_GET(now, proxy, false));
   if ((agent_left || proxy_left) && !gw_peers_have(&g->peers, GW_AGENT, node))
@@ -152,6 +148,16 @@ static void correct_status(struct gateway *g, const Model__NodeStatus *status) {
     api_report_batch_add(&g->round, PB_STR(status->name), &nothing_new, api_now_ms(g->api));
 }
 
+/* If another master stores a status of an agent that reports here, one of the two has a report that the network has delayed. */
+static void check_writer(struct gateway *g, const char *key, const Model__InstanceStatus *status) {
+  const char *node = PB_STR(status->node);
+  if (g->api->cache.tables[API_MASTERS].count < 2 || !gw_peers_reports(&g->peers, node) ||
+      pb_equal(&status->base, api_smap_get(&g->round.in_flight, key)))
+    return;
+  gw_peers_restart_reports(&g->peers, node);
+  gw_links_changed(&g->links, node);
+}
+
 static void follow_suspicion(struct gateway *g, const Model__NodeStatus *old, const Model__NodeStatus *now) {
   if (!now)
     return;
@@ -173,6 +179,8 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
     break;
   case API_INSTANCE_STATUS: {
     const Model__InstanceStatus *s = (const Model__InstanceStatus *)(const void *)any;
+    if (now)
+      check_writer(g, key, s);
     if (!MUTANT(OLD_ROUTES))
       mark_service(g, PB_STR(s->project), PB_STR(s->service));
     g->changes.check_drains = true;

@@ -272,9 +272,9 @@ bool gw_peers_reports(const struct gw_peers *peers, const char *node) {
   return false;
 }
 
-void gw_peers_agent_moved(struct gw_peers *peers, const char *node) {
+void gw_peers_restart_reports(struct gw_peers *peers, const char *node) {
   struct err why;
-  err_set(&why, ERR_CONFLICT, "this agent has said hello to another master"); /* if that was earlier, it says hello here again */
+  err_set(&why, ERR_CONFLICT, "another master has stored a report of this node: say hello again");
   for (struct gw_peer *p = api_smap_get(&peers->nodes, node); p; p = p->next_of_node) {
     if (p->role != GW_AGENT || !p->stream || p->standby)
       continue;

@@ -26,7 +26,7 @@ struct gw_peer {
   bool copy_reported;      /* an event says so */
   struct bus_call *stream; /* NULL: no hello yet */
   bool standby;            /* it reports to another master: its stream stays empty */
-  bool moved;              /* it has said hello to another master since: a report that arrives now may be an old one */
+  bool moved;              /* another master has stored a report since its hello: one that arrives now may be older */
   bool no_credit;          /* it has no credit now */
   uint64_t has_version;    /* of the store's revisions, from another master: nothing older is sent until `behind_until` */
   int64_t behind_until;
@@ -91,8 +91,8 @@ bool gw_peers_have(const struct gw_peers *peers, enum gw_role role, const char *
 struct bus_conn *gw_peers_conn(const struct gw_peers *peers, enum gw_role role, const char *node);
 /* Whether the node's agent reports to this master. */
 bool gw_peers_reports(const struct gw_peers *peers, const char *node);
-/* Another master has begun to take the reports of the node's agent. */
-void gw_peers_agent_moved(struct gw_peers *peers, const char *node);
+/* Takes no more reports of the node's agent until it says hello again; it then reports everything. */
+void gw_peers_restart_reports(struct gw_peers *peers, const char *node);
 /* Ends the conversations of daemons that report here; they turn to another master. */
 void gw_peers_end_reports(struct gw_peers *peers, const struct err *why);
 size_t gw_peers_count(const struct gw_peers *peers, enum gw_role role);
