@@ -102,7 +102,7 @@ def test_the_hook_releases_an_address_that_is_removed(machines, shared_address):
     n3 = machines.n3
     wait_for(lambda: shared_address in n3.sh("ip -4 -o addr"), 20, message="n3 has the address")
     n3.write("/etc/orca/address-hook", '#!/bin/sh\nsleep 1\necho "$*" >/run/orca/slow\n')
-    machines.n1.write("/root/infra/cluster.toml", '[cluster]\nname = "test"\n')
+    machines.n1.write("/root/infra/cluster.toml", 'address = []\n[cluster]\nname = "test"\n')
     machines.n1.sh("orcactl -C /root/infra deploy 2>&1")
     wait_for(lambda: n3.sh("cat /run/orca/slow", check=False) == f"release {shared_address} n3", 10, message="the hook has run to its end")
 
