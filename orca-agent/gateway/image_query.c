@@ -64,8 +64,8 @@ static void inspect_next(struct query *q) {
   while (q->call && q->at < q->count) {
     if (image_ref_parse(q->list[q->at].ref, &ref) == 0) { /* the reference becomes part of a URL path: only valid ones */
       snprintf(path, sizeof path, "/images/%s/json", q->list[q->at].ref);
-      if (docker_call(q->a->docker, &(struct docker_options){.method = "GET", .path = path, .timeout_ns = LOOK_TIMEOUT, .done = on_image, .arg = q}))
-        return;
+      docker_call(q->a->docker, &(struct docker_options){.method = "GET", .path = path, .timeout_ns = LOOK_TIMEOUT, .done = on_image, .arg = q});
+      return;
     }
     q->at++;
   }
