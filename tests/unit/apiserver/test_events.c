@@ -119,8 +119,28 @@ static void deleted_events_are_reported(void **state) {
   api_request_unref(r);
 }
 
+static void streams_end_in_any_order(void **state) {
+  (void)state;
+  struct api api = {0};
+  struct api_request r[3] = {{.api = &api}, {.api = &api}, {.api = &api}};
+  for (size_t i = 0; i < 3; i++)
+    api_stream_link(&r[i]);
+  api_stream_unlink(&r[1]);
+  api_stream_unlink(&r[1]);
+  assert_int_equal(api.stream_count, 2);
+  api_stream_unlink(&r[2]);
+  assert_ptr_equal(api.streams, &r[0]);
+  api_stream_unlink(&r[0]);
+  assert_null(api.streams);
+}
+
 int main(void) {
 #define T(f) cmocka_unit_test_setup_teardown(f, world_setup, world_teardown)
-  const struct CMUnitTest tests[] = {T(a_stream_resumes_at_any_event), T(filters_select_events), T(deleted_events_are_reported)};
+  const struct CMUnitTest tests[] = {
+      T(a_stream_resumes_at_any_event),
+      T(filters_select_events),
+      T(deleted_events_are_reported),
+      cmocka_unit_test(streams_end_in_any_order),
+  };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -82,8 +82,33 @@ static void the_lowest_ready_instance_is_chosen(void **state) {
   assert_int_equal(code, ERR_INVALID);
 }
 
+static Node__StartExec *parse_one(Node__StartExec *(*parser)(const struct api_request *, struct err *), const char *name, const char *value) {
+  struct api_request r = {.query = {{PB_BORROW(name), PB_BORROW(value)}}, .query_count = 1};
+  struct err err;
+  return parser(&r, &err);
+}
+
+static void ports_and_paths_are_checked(void **state) {
+  (void)state;
+  Node__StartExec *m = parse_one(exec_query_port, "port", "65535");
+  assert_true(m && m->port == 65535 && m->stdin);
+  pb_free(m);
+  assert_null(parse_one(exec_query_port, "port", "65536"));
+  assert_null(parse_one(exec_query_port, "port", "0"));
+  assert_null(parse_one(exec_query_port, "path", "/"));
+  m = parse_one(exec_query_files, "path", "/data");
+  assert_true(m && strcmp(m->path, "/data") == 0 && !m->write);
+  pb_free(m);
+  assert_null(parse_one(exec_query_files, "path", "data"));
+  assert_null(parse_one(exec_query_files, "path", "/\xff"));
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(valid_queries_are_parsed), cmocka_unit_test(invalid_queries_are_refused),
-                                     cmocka_unit_test_setup_teardown(the_lowest_ready_instance_is_chosen, world_setup, world_teardown)};
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(valid_queries_are_parsed),
+      cmocka_unit_test(invalid_queries_are_refused),
+      cmocka_unit_test_setup_teardown(the_lowest_ready_instance_is_chosen, world_setup, world_teardown),
+      cmocka_unit_test(ports_and_paths_are_checked),
+  };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

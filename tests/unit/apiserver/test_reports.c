@@ -499,6 +499,21 @@ static void times_and_text(void **state) {
   assert_string_equal(cut, "ab");
 }
 
+static void the_wanted_state_comes_before_the_reported_phase(void **state) {
+  (void)state;
+  Model__Instance instance = MODEL__INSTANCE__INIT;
+  Model__InstanceStatus status = MODEL__INSTANCE_STATUS__INIT;
+  PB_SET(&status, phase, MODEL__PHASE__PHASE_PULLING);
+  assert_string_equal(api_phase_text(&instance, NULL), "pending");
+  instance.node = PB_BORROW("n1");
+  assert_string_equal(api_phase_text(&instance, NULL), "assigned");
+  assert_string_equal(api_phase_text(&instance, &status), "pulling");
+  PB_SET(&instance, desired, MODEL__DESIRED__DESIRED_DRAIN);
+  assert_string_equal(api_phase_text(&instance, &status), "draining");
+  PB_SET(&instance, desired, MODEL__DESIRED__DESIRED_STOP);
+  assert_string_equal(api_phase_text(&instance, &status), "stopping");
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
 #define T(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
@@ -519,6 +534,7 @@ int main(void) {
       T(texts_are_cut_and_sanitized),
       T(status_words),
       cmocka_unit_test(times_and_text),
+      cmocka_unit_test(the_wanted_state_comes_before_the_reported_phase),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -108,8 +108,45 @@ static void network(void **state) {
   api_stats_fini(&f);
 }
 
+static void report_revision(struct api_stats *f, const char *node, uint64_t revision, uint64_t requests, int64_t at) {
+  Node__RevisionStats r = NODE__REVISION_STATS__INIT, *revisions[] = {&r};
+  Node__ServiceStats s = NODE__SERVICE_STATS__INIT, *services[] = {&s};
+  Node__ProxyStats stats = NODE__PROXY_STATS__INIT;
+  s.project = PB_BORROW("shop");
+  s.service = PB_BORROW("web");
+  PB_SET(&s, requests, requests);
+  PB_SET(&r, requests, requests);
+  PB_SET(&r, revision, revision);
+  s.revisions = revisions;
+  stats.services = services;
+  s.n_revisions = stats.n_services = 1;
+  api_stats_set_proxy(f, node, &stats, at);
+}
+
+static void totals_grow_over_a_restart(void **state) {
+  (void)state;
+  struct api_stats f = {0};
+  struct api_totals totals;
+  report_revision(&f, "n1", 1, 0, T0);
+  report_revision(&f, "n2", 2, 0, T0);
+  report_revision(&f, "n1", 1, 100, T0 + 1000);
+  report_revision(&f, "n2", 2, 7, T0 + 1000);
+  report_revision(&f, "n1", 1, 5, T0 + 2000);
+  api_stats_totals(&f, "shop/web", 1, &totals);
+  assert_int_equal(totals.requests, 105);
+  api_stats_totals(&f, "shop/web", 0, &totals);
+  assert_int_equal(totals.requests, 112);
+  assert_int_equal(api_stats_last_request(&f, "shop/web"), T0 + 2000);
+  api_stats_fini(&f);
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(rates), cmocka_unit_test(proposed_limits), cmocka_unit_test(quantiles),
-                                     cmocka_unit_test(network)};
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(rates),
+      cmocka_unit_test(proposed_limits),
+      cmocka_unit_test(quantiles),
+      cmocka_unit_test(network),
+      cmocka_unit_test(totals_grow_over_a_restart),
+  };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -349,6 +349,44 @@ static void test_keys_of_tickets_change(void **state) {
   tls_tickets_free(t);
 }
 
+static void assert_pair_refused(const char *chain, const char *key, const char *name, int64_t days, const char *why) {
+  struct err err;
+  assert_int_equal(tls_pair_check(chain, strlen(chain), key, strlen(key), name, time(NULL) + days * DAY, &err), -1);
+  assert_non_null(strstr(err.msg, why));
+}
+
+static void test_a_users_own_certificate_is_checked(void **state) {
+  (void)state;
+  struct ca ca;
+  struct issued i;
+  struct err err;
+  struct buf reversed = BUF_INIT(TLS_PEM_MAX);
+  ca_make(&ca, 3650 * DAY);
+  issue(&i, &ca);
+  const char *chain = buf_str(&i.chain), *key = buf_str(&i.key), *name = "orca.example.com";
+  assert_int_equal(tls_pair_check(chain, strlen(chain), key, strlen(key), name, time(NULL), &err), 0);
+  assert_pair_refused(key, key, name, 0, "the certificate is not a PEM text");
+  assert_pair_refused(chain, chain, name, 0, "the key is not a PEM text");
+  assert_pair_refused(chain, ca.key, name, 0, "not the certificate's own");
+  assert_pair_refused(chain, key, "example.com", 0, "not for example.com");
+  assert_pair_refused(chain, key, name, 91, "expired");
+  assert_pair_refused(chain, key, name, -30, "not valid yet");
+  buf_printf(&reversed, "%s%s", ca.pem, chain);
+  assert_pair_refused(buf_str(&reversed), ca.key, name, 0, "certificate 1 is not signed by certificate 2");
+  buf_free(&reversed);
+  issued_free(&i);
+}
+
+static void test_a_request_has_its_names(void **state) {
+  (void)state;
+  struct issued i = {.key = BUF_INIT(TLS_PEM_MAX), .request = BUF_INIT(TLS_REQUEST_MAX)};
+  struct err err;
+  assert_int_equal(tls_key_and_request(names, sizeof names / sizeof *names, &i.key, &i.request, &err), 0);
+  assert_non_null(memmem(i.request.data, i.request.len, "orca.example.com", 16));
+  assert_int_equal(tls_key_and_request((const char *const[]){""}, 1, &i.key, &i.request, &err), -1);
+  issued_free(&i);
+}
+
 int main(void) {
   signal(SIGPIPE, SIG_IGN); /* as every daemon does */
   const struct CMUnitTest tests[] = {
@@ -360,6 +398,8 @@ int main(void) {
       cmocka_unit_test(test_older_versions_and_invalid_data_are_refused),
       cmocka_unit_test(test_pairs_that_do_not_belong_together),
       cmocka_unit_test(test_keys_of_tickets_change),
+      cmocka_unit_test(test_a_users_own_certificate_is_checked),
+      cmocka_unit_test(test_a_request_has_its_names),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

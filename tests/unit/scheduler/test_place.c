@@ -332,6 +332,22 @@ static void test_usage_never_drifts(void **state) {
   free(list);
 }
 
+static void test_sidecars_need_room_too(void **state) {
+  (void)state;
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  Model__Resources resources = MODEL__RESOURCES__INIT;
+  Model__Sidecar limited = MODEL__SIDECAR__INIT, unlimited = MODEL__SIDECAR__INIT, *list[] = {&limited, &unlimited};
+  struct place_need need;
+  PB_SET(&resources, memory, 1000);
+  PB_SET(&resources, cpu_milli, 250);
+  spec.resources = limited.resources = &resources;
+  spec.containers = list;
+  spec.n_containers = 2;
+  needs_resources(&spec, &need);
+  assert_int_equal(need.memory, 2000);
+  assert_int_equal(need.cpu_milli, 500);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(test_best_fit, setup, teardown),
@@ -345,6 +361,7 @@ int main(void) {
       cmocka_unit_test(test_needs),
       cmocka_unit_test(test_one_node_says_why),
       cmocka_unit_test_setup_teardown(test_usage_never_drifts, setup, teardown),
+      cmocka_unit_test(test_sidecars_need_room_too),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -81,7 +81,26 @@ static void test_values(void **state) {
   resolves("x${secrets.}", NULL, "an unresolved ${ is left");
 }
 
+static void test_templates(void **state) {
+  (void)state;
+  const char text[] = "$host ${HOME} $${secrets.N} <${secrets.A}>";
+  struct buf b = BUF_INIT(256);
+  struct err err;
+  assert_int_equal(spec_template_secrets(text, strlen(text), note, &b), 0);
+  assert_string_equal(buf_str(&b), "A(file) ");
+  buf_reset(&b);
+  assert_int_equal(spec_fill_template(text, lookup, NULL, &b, &err), 0);
+  assert_string_equal(buf_str(&b), "$host ${HOME} ${secrets.N} <v${secrets.X}>");
+  assert_int_equal(spec_fill_template("${secrets.NONE}", lookup, NULL, &b, &err), -1);
+  assert_string_equal(err.msg, "secret NONE is missing");
+  buf_free(&b);
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(test_names), cmocka_unit_test(test_values)};
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(test_names),
+      cmocka_unit_test(test_values),
+      cmocka_unit_test(test_templates),
+  };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
