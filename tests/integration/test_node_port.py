@@ -87,9 +87,10 @@ def test_connections_through_the_port_of_a_node(cluster):
         cluster.kill("proxy", signal.SIGTERM)
         orca.wait_for(lambda: cluster.pid("proxy") not in (None, before), message="the next proxy runs")
         assert Client(cluster, port).echo(b"new")
-        assert first.echo(b"old") and draining.echo(b"old")
-        draining.socket.shutdown(socket.SHUT_WR)
-        assert draining.lines.read() == b""
+        staying = next(c for c in others if c.host in left)  # the restart ends the other instance's drain: docs/networking.md
+        assert staying.echo(b"old")
+        staying.socket.shutdown(socket.SHUT_WR)
+        assert staying.lines.read() == b""
     finally:
         orca.docker("image", "rm", "-f", IMAGE, check=False)
 
