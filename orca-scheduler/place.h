@@ -43,7 +43,7 @@ struct place_node {
   const Model__Node *record;       /* borrowed from sched_state; NULL: not registered */
   const Model__NodeStatus *status; /* borrowed; NULL: never reported */
   int64_t unreachable_since_ms;    /* when the scheduler learned that the node is not READY, by its own clock */
-  int64_t lost_since_ms;           /* the same for the end of its last daemon's connection */
+  int64_t lost_since_ms;           /* when the scheduler learned that no daemon of the node is connected; valid only while that holds */
   uint64_t memory_used;
   uint64_t cpu_used, pids_used;
   uint32_t gpus_used[PLACE_GPU_GROUPS];

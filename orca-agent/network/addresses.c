@@ -40,7 +40,7 @@ struct shared {
   int link; /* where it is; 0: nowhere */
 };
 
-/* A hook that runs. It outlives its struct shared, which every change of the settings or of the nodes replaces. */
+/* A running address-hook process. It is separate from struct shared, which is freed when the settings or the nodes change. */
 struct hook {
   struct addresses *all;
   char ip[16];
@@ -95,7 +95,7 @@ static void hook_path(const struct addresses *all, char out[PATH_MAX]) {
   snprintf(out, PATH_MAX, "%.4000s/../" HOOK, all->a->daemon->config.key_dir);
 }
 
-/* Frees the address's hook, and kills it if it still runs. */
+/* Kills the address-hook process for this IP address if it is still running, and frees its record. */
 static void end_hook(struct addresses *all, const char *ip) {
   struct hook **at = &all->hooks;
   while (*at && strcmp((*at)->ip, ip) != 0)

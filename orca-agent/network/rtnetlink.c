@@ -95,7 +95,7 @@ static int dump(struct rtnetlink *nl, uint16_t type, uint8_t family, mnl_cb_t ea
   struct nlmsghdr *message = mnl_nlmsg_put_header(space);
   message->nlmsg_type = type;
   message->nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
-  /* All these headers begin with the family. The kernel logs a warning for each request for links that has another size. */
+  /* Every rtnetlink dump header starts with the address family. RTM_GETLINK with a struct ndmsg makes the kernel log a warning. */
   struct rtgenmsg *header = mnl_nlmsg_put_extra_header(message, type == RTM_GETLINK ? sizeof(struct ifinfomsg) : sizeof(struct ndmsg));
   header->rtgen_family = family;
   return request(nl, message, each, arg);

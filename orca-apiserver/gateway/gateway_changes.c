@@ -148,7 +148,7 @@ static void correct_status(struct gateway *g, const Model__NodeStatus *status) {
     api_report_batch_add(&g->round, PB_STR(status->name), &nothing_new, api_now_ms(g->api));
 }
 
-/* If another master stores a status of an agent that reports here, one of the two has a report that the network has delayed. */
+/* Resynchronizes an agent that reports to this master when another master writes its instance's status: either may have a stale report. */
 static void check_writer(struct gateway *g, const char *key, const Model__InstanceStatus *status) {
   const char *node = PB_STR(status->node);
   if (g->api->cache.tables[API_MASTERS].count < 2 || !gw_peers_reports(&g->peers, node) ||

@@ -91,7 +91,7 @@ bool gw_peers_have(const struct gw_peers *peers, enum gw_role role, const char *
 struct bus_conn *gw_peers_conn(const struct gw_peers *peers, enum gw_role role, const char *node);
 /* Whether the node's agent reports to this master. */
 bool gw_peers_reports(const struct gw_peers *peers, const char *node);
-/* Takes no more reports of the node's agent until it says hello again; it then reports everything. */
+/* Closes the agent's stream and rejects its status reports until it sends a new AgentHello, which a full report follows. */
 void gw_peers_restart_reports(struct gw_peers *peers, const char *node);
 /* Ends the conversations of daemons that report here; they turn to another master. */
 void gw_peers_end_reports(struct gw_peers *peers, const struct err *why);

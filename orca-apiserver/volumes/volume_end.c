@@ -138,7 +138,7 @@ static void on_input_done(void *arg, const uint8_t *body, size_t len) {
 static void on_input_failed(void *arg, const struct err *why) {
   struct volume_end *from = arg;
   from->to->input = NULL;
-  /* tar ends with its archive, before the end of its input arrives. The exit code of a program that has ended says whether that is a failure. */
+  /* tar can exit before it receives EOF. A write to an exited process is not an error here: the move checks the exit code. */
   if (why->code == ERR_NOT_FOUND || !from->to->running)
     on_input_done(from, NULL, 0);
   else

@@ -383,7 +383,7 @@ static bool is_done(struct volume_move *m) {
     open_again(m);
   if (m->step == OPEN)
     return a->ready && b->ready;
-  if (a->running || b->running || b->input) /* the answer to an input must not meet the next program */
+  if (a->running || b->running || b->input) /* a pending write to stdin must complete before the next step starts */
     return false;
   switch (m->step) {
   case LOOK:

@@ -310,7 +310,7 @@ static void start_singleton(struct rig *r) {
   rig_put_running(r, "db", 1, "n1");
 }
 
-/* An agent that restarts just as the network fails begins its own count only then. */
+/* The replacement delay starts when the node's last daemon disconnects, because a restarted agent starts its partition timer late. */
 static void test_singleton_waits_from_the_last_sign_of_its_machine(void **state) {
   struct rig *r = *state;
   Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
