@@ -187,7 +187,7 @@ static void close_stale_session(struct gw_peer *p) {
 }
 
 bool gw_peer_is_replaced(const struct gw_peer *p) {
-  return p->standby || p->moved || (!p->stream && stale_session(p));
+  return p->standby || p->needs_hello || (!p->stream && stale_session(p));
 }
 
 void gw_peer_open(struct gw_peer *p, struct bus_call *call, enum gw_hello hello, uint64_t version) {
@@ -199,7 +199,7 @@ void gw_peer_open(struct gw_peer *p, struct bus_call *call, enum gw_hello hello,
   }
   api_desired_fini(&p->desired);
   api_desired_init(&p->desired, p->node);
-  p->knows_group = p->moved = false;
+  p->knows_group = p->needs_hello = false;
   p->sites_sent = 0;
   p->sent_version = 0; /* a proxy may serve an old table from disk: send the full table */
   p->stream = call;
@@ -280,7 +280,7 @@ void gw_peers_restart_reports(struct gw_peers *peers, const char *node) {
       continue;
     bus_fail(p->stream, &why);
     p->stream = NULL;
-    p->moved = true;
+    p->needs_hello = true;
   }
 }
 

@@ -26,7 +26,7 @@ struct gw_peer {
   bool copy_reported;      /* an event says so */
   struct bus_call *stream; /* NULL: no hello yet */
   bool standby;            /* it reports to another master: its stream stays empty */
-  bool moved;              /* another master has stored a report since its hello: one that arrives now may be older */
+  bool needs_hello;        /* another master has stored a report since its hello: one that arrives now may be older */
   bool no_credit;          /* it has no credit now */
   uint64_t has_version;    /* of the store's revisions, from another master: nothing older is sent until `behind_until` */
   int64_t behind_until;
