@@ -138,6 +138,7 @@ static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct
     run_free(run);
     return;
   }
+  run->new = run->new && (err || !succeeded);
   if (err)
     log_warn("a build's record was not stored", "project", run->project, "service", run->name, "error", err->msg);
   if (err || !succeeded) { /* the service has changed meanwhile: once more, with what the cache has then */
@@ -148,7 +149,6 @@ static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct
   } else if (run->stage == OVER) {
     end_run(run);
   }
-  run->new = run->new && (err || !succeeded);
 }
 
 static void forget_old(struct build_run *run, struct storec_txn *txn) {
