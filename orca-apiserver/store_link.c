@@ -33,7 +33,6 @@
 
 struct store_link {
   struct api *api;
-  struct storec_mirror *mirror;
   struct loop_timer again;
   bool bootstrapping; /* a transaction of bootstrap() is in flight */
   struct store_members members;
@@ -352,9 +351,9 @@ struct store_link *store_link_open(struct api *api, const struct bus_address *st
       prefixes[i] = api_kind_prefix((enum api_kind)i);
     api->commit = commit;
     api->commit_arg = api->store;
-    link->mirror = storec_mirror_new(api->store, prefixes, API_KIND_COUNT, &mirror_ops, link);
+    api->mirror = storec_mirror_new(api->store, prefixes, API_KIND_COUNT, &mirror_ops, link);
   }
-  if (link->mirror)
+  if (api->mirror)
     return link;
   store_link_close(link);
   return NULL;
@@ -365,8 +364,8 @@ void store_link_close(struct store_link *link) {
     return;
   struct api *api = link->api;
   api->store_connected = false;
-  if (link->mirror)
-    storec_mirror_free(link->mirror);
+  storec_mirror_free(api->mirror);
+  api->mirror = NULL;
   gateway_release(api->gateway);
   if (api->store)
     storec_free(api->store); /* pending requests fail now, while their callbacks' owners still exist */

@@ -11,7 +11,7 @@
 struct api;
 struct store_link;
 
-/* Starts connecting and returns at once. Sets api->store and api->commit. */
+/* Starts connecting and returns at once. Sets api->store, api->mirror and api->commit. */
 struct store_link *store_link_open(struct api *api, const struct bus_address *stores, size_t count, struct err *err);
 /* Cancels pending requests and closes the gateway. */
 void store_link_close(struct store_link *link);

@@ -86,7 +86,8 @@ static void op_retry_later(struct storec_op *op) {
 
 static bool needs_leader(const Store__Call *call) {
   return call->body_case == STORE__CALL__BODY_TXN || call->body_case == STORE__CALL__BODY_LEASE_GRANT ||
-         call->body_case == STORE__CALL__BODY_LEASE_KEEP_ALIVE;
+         call->body_case == STORE__CALL__BODY_LEASE_KEEP_ALIVE ||
+         (call->body_case == STORE__CALL__BODY_RANGE && !PB_GET(call->range, serializable, false));
 }
 
 bool storec_has_no_leader(const struct storec *c) {

@@ -41,6 +41,9 @@ const Store__TxnRequest *storec_txn_request(const struct storec_txn *txn); /* th
  * afterwards. */
 typedef void storec_txn_fn(void *arg, bool succeeded, uint64_t revision, const struct err *err);
 void storec_commit(struct storec *c, struct storec_txn *txn, int64_t timeout_ns, storec_txn_fn *done, void *arg);
+/* Asks the leader for the revision, by a linearizable read: it is at least that of every transaction that was answered before this call. key: any
+ * that the caller may read. */
+void storec_read_revision(struct storec *c, const char *key, int64_t timeout_ns, storec_txn_fn *done, void *arg);
 
 /* Any call of store.proto, for storectl. reply is borrowed; NULL with err. */
 typedef void storec_reply_fn(void *arg, const Store__Reply *reply, const struct err *err);
@@ -69,6 +72,8 @@ struct storec_mirror_ops {
 struct storec_mirror;
 struct storec_mirror *storec_mirror_new(struct storec *c, const char *const *prefixes, size_t count, const struct storec_mirror_ops *ops, void *arg);
 void storec_mirror_free(struct storec_mirror *m);
+/* The store has this revision, and the owner waits for it: `end_of_revision` reaches it soon, also if it changed none of the prefixes. Takes NULL. */
+void storec_mirror_expect(struct storec_mirror *m, uint64_t revision);
 
 /* ---- leases ---- a lease kept alive for as long as the handle lives; `lost` when it has ended (then it is granted again: `granted` again). */
 struct storec_lease_ops {

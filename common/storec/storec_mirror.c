@@ -8,6 +8,8 @@
 #define READ_TIMEOUT (10 * NS_PER_SEC)
 #define AGAIN_NS (50 * NS_PER_MS)
 #define DENIED_AGAIN_NS NS_PER_SEC
+#define SILENCE_NS (25 * NS_PER_MS) /* of a watch whose owner expects a revision; doubles while that does not come */
+#define SILENCE_MAX_NS (2 * NS_PER_SEC)
 
 /* The keys and revisions that the owner knows, needed to compute the difference after a compaction. Open addressing; a deleted key stays as a
  * tombstone until the table is rebuilt. */
@@ -38,6 +40,11 @@ struct storec_mirror {
   uint32_t generation;
   uint64_t revision; /* told up to here; 0: nothing */
   bool synced, told_lost;
+
+  uint64_t expected;         /* by the owner */
+  struct loop_timer silence; /* set until `revision` has reached that */
+  uint64_t silent_at;        /* `revision` when the timer was set */
+  int64_t silence_ns;
 
   unsigned calling; /* inside a callback of the owner's: freeing waits */
   bool dead;
@@ -354,6 +361,38 @@ static void start(struct storec_mirror *m) {
   leave(m);
 }
 
+/* ---------------------------------------------------------------- a revision that the owner expects */
+
+static void await_expected(struct storec_mirror *m, int64_t ns) {
+  m->silent_at = m->revision;
+  m->silence_ns = ns < SILENCE_MAX_NS ? ns : SILENCE_MAX_NS;
+  loop_timer_in(m->c->loop, &m->silence, m->silence_ns);
+}
+
+/* A watch says nothing of revisions that change only other keys. A new one begins by telling how far the store is. */
+static void on_silence(void *arg) {
+  struct storec_mirror *m = arg;
+  bool silent = m->revision == m->silent_at;
+  if (m->revision >= m->expected)
+    return;
+  await_expected(m, silent ? 2 * m->silence_ns : SILENCE_NS);
+  if (silent && m->watch) {
+    stop(m);
+    start(m);
+  }
+}
+
+void storec_mirror_expect(struct storec_mirror *m, uint64_t revision) {
+  if (!m || revision <= m->revision)
+    return;
+  if (m->revision >= m->expected) /* else it waits already */
+    await_expected(m, SILENCE_NS);
+  if (revision > m->expected)
+    m->expected = revision;
+}
+
+/* ---------------------------------------------------------------- the connection */
+
 static void on_up(void *arg) {
   struct storec_mirror *m = arg;
   loop_timer_cancel(m->c->loop, &m->retry);
@@ -374,6 +413,7 @@ struct storec_mirror *storec_mirror_new(struct storec *c, const char *const *pre
   for (; m->count < count; m->count++)
     m->prefixes[m->count] = xstrdup(prefixes[m->count]);
   m->retry = (struct loop_timer){.cb = retry, .arg = m};
+  m->silence = (struct loop_timer){.cb = on_silence, .arg = m};
   m->user = (struct storec_user){.up = on_up, .down = on_down, .arg = m};
   /* Never from within this call: the first word comes from the loop. */
   loop_timer_in(c->loop, &m->retry, 0);
@@ -385,6 +425,7 @@ void storec_mirror_free(struct storec_mirror *m) {
   if (!m)
     return;
   stop(m);
+  loop_timer_cancel(m->c->loop, &m->silence);
   storec_user_remove(m->c, &m->user);
   m->dead = true;
   if (!m->calling)

@@ -170,6 +170,29 @@ void storec_commit(struct storec *c, struct storec_txn *txn, int64_t timeout_ns,
   storec_op_new(c, call, timeout_ns, committed, commit);
 }
 
+static void revision_read(void *arg, const Store__Reply *reply, const struct err *err) {
+  struct commit *commit = arg;
+  struct err wrong;
+  if (!err && reply->body_case != STORE__REPLY__BODY_RANGE) {
+    err_set(&wrong, ERR_INTERNAL, "the store answered a range with something else");
+    err = &wrong;
+  }
+  commit->done(commit->arg, !err, err ? 0 : PB_GET(reply->range, revision, 0), err);
+  free(commit);
+}
+
+void storec_read_revision(struct storec *c, const char *key, int64_t timeout_ns, storec_txn_fn *done, void *arg) {
+  struct commit *commit = xmalloc(sizeof *commit);
+  *commit = (struct commit){done, arg};
+  Store__Call *call = storec_new_call();
+  call->body_case = STORE__CALL__BODY_RANGE;
+  call->range = xmalloc(sizeof *call->range);
+  store__range_request__init(call->range);
+  PB_SET(call->range, key, storec_bytes(key, strlen(key)));
+  PB_SET(call->range, count_only, true);
+  storec_op_new(c, call, timeout_ns, revision_read, commit);
+}
+
 const Store__TxnRequest *storec_txn_request(const struct storec_txn *txn) {
   return txn->request;
 }

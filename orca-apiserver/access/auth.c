@@ -138,6 +138,13 @@ bool api_auth_is_limited(const struct api_cache *cache, const struct api_princip
   return !token || token->n_projects > 0;
 }
 
+bool api_auth_renew(const struct api_cache *cache, int64_t now_ms, struct api_principal *who) {
+  if (!who->token_id[0])
+    return true;
+  const Model__Token *token = api_record(cache, API_TOKENS, who->token_id, NULL);
+  return token && token->hash.len == 32 && memcmp(token->hash.data, who->hash, sizeof who->hash) == 0 && api_auth_principal(token, now_ms, who);
+}
+
 bool api_auth_is_known(const struct api_cache *cache, const struct api_principal *who, int64_t now_ms) {
   const Model__Token *token = api_auth_token(cache, who);
   return !who->token_id[0] || (token && (!token->expires_ms || token->expires_ms > now_ms));

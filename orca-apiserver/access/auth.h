@@ -55,5 +55,7 @@ bool api_auth_is_limited(const struct api_cache *cache, const struct api_princip
 
 bool api_auth_is_known(const struct api_cache *cache, const struct api_principal *who,
                        int64_t now_ms); /* the token still exists, with the same rights, and has not expired */
+/* Gives `who` the role and projects that its token has now. False: the token was deleted or replaced, or has expired. */
+bool api_auth_renew(const struct api_cache *cache, int64_t now_ms, struct api_principal *who);
 
 #endif

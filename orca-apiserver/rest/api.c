@@ -39,6 +39,7 @@ void api_init(struct api *api, struct loop *loop, const struct node_config *conf
 }
 
 void api_finish_waits(struct api *api) {
+  api_barrier_cancel(api);
   while (api->waiters) { /* the callback frees its own data */
     struct api_waiter *w = api->waiters;
     api->waiters = w->next;
@@ -172,7 +173,34 @@ bool api_requires_all_projects(struct api_request *r) {
   return false;
 }
 
+/* A read is judged by the last known state if there is no newer one. */
+static void on_token_rechecked(void *arg, const struct err *err) {
+  struct api_request *r = arg;
+  if (err && api_route_changes(r->route))
+    api_fail(r, err);
+  else if (r->wake)
+    r->wake(r);
+  api_request_unref(r);
+}
+
+/* Before a token is refused: another master may just have created it, or given it a higher role. False: the refusal stands. */
+static bool recheck_token(struct api *api, struct api_request *r, const char *authorization) {
+  if (r->token_rechecked || !api->store || !(authorization || api_request_header(r, "Cookie")))
+    return false;
+  if (!api_route_changes(r->route) && (!api->store_connected || storec_has_no_leader(api->store)))
+    return false;
+  r->token_rechecked = true;
+  api_barrier_wait(api, on_token_rechecked, api_request_ref(r));
+  return true;
+}
+
+static void reject_role(struct api_request *r) {
+  api_fail_with(r, ERR_DENIED, "token %s has the role %s: this needs %s", r->who.name, api_role_text(r->who.role),
+                api_role_text(api_role_for(r->route->permission)));
+}
+
 bool api_admit(struct api *api, struct api_request *r, const char *authorization) {
+  r->who = (struct api_principal){.local = r->who.local};
   bool known = api_auth_check(&api->cache, authorization, api_now_ms(api), &r->who) || (!authorization && page_session_check(r));
   bool throttled = known && r->who.declared && api_throttle_wait(&api->throttle, r->from.key, throttle_now(api)) > 0 &&
                    !api_token_used_from(&api->uses, r->who.token_id, r->from.key);
@@ -187,8 +215,12 @@ bool api_admit(struct api *api, struct api_request *r, const char *authorization
     return true;
   if (match == API_MATCH && r->route->permission == API_PERM_SIGNED && api->synced)
     return true;
+  if (match == API_MATCH)
+    r->allow[0] = 0;
   if (!api->synced) {
     api_fail_with(r, ERR_UNAVAILABLE, "not ready: %s", api->not_ready_reason);
+  } else if (match == API_MATCH && !(known && api_auth_allows(&r->who, r->route->permission)) && recheck_token(api, r, authorization)) {
+    return false;
   } else if (!known) {
     reject_unauthenticated(api, r, authorization != NULL, throttled);
   } else if (match == API_MATCH_NONE) {
@@ -196,10 +228,8 @@ bool api_admit(struct api *api, struct api_request *r, const char *authorization
   } else if (match == API_MATCH_NO_METHOD) {
     api_fail_with(r, ERR_METHOD, "%.16s is not allowed for this path: use %s", r->method, r->allow);
   } else if (!api_auth_allows(&r->who, r->route->permission)) {
-    api_fail_with(r, ERR_DENIED, "token %s has the role %s: this needs %s", r->who.name, api_role_text(r->who.role),
-                  api_role_text(api_role_for(r->route->permission)));
+    reject_role(r);
   } else {
-    r->allow[0] = 0;
     return true;
   }
   if (match != API_MATCH_NO_METHOD || r->status != 405)
@@ -207,24 +237,55 @@ bool api_admit(struct api *api, struct api_request *r, const char *authorization
   return false;
 }
 
-void api_dispatch(struct api *api, struct api_request *r) {
-  struct err err;
-  if (!api_auth_is_known(&api->cache, &r->who, api_now_ms(api))) { /* a body may take minutes to come */
+/* Gives the request the rights that its token has now: a body may take minutes to come, and a barrier brings the changes of other masters. False: it
+ * has been answered. */
+static bool renew_rights(struct api_request *r) {
+  if (!api_auth_renew(&r->api->cache, api_now_ms(r->api), &r->who))
     api_fail_with(r, ERR_UNAUTHENTICATED, "the token was deleted or has expired");
+  else if (r->who.token_id[0] && r->route->permission != API_PERM_SIGNED && !api_auth_allows(&r->who, r->route->permission))
+    reject_role(r);
+  return !r->answered;
+}
+
+static int read_request(struct api_request *r, struct err *err) {
+  if (r->json) /* the apiserver's own */
+    return 0;
+  if (r->query_cut)
+    return err_set(err, ERR_INVALID, "query: more than %d parameters", API_QUERY_MAX);
+  if (api_request_check_query(r, err) < 0)
+    return -1;
+  bool takes_json = r->route->takes && r->route->permission != API_PERM_SIGNED && strcmp(r->route->takes, API_ARCHIVE) != 0;
+  return takes_json ? api_request_parse(r, err) : 0;
+}
+
+/* The body is parsed only now: while it is text, it counts against the limits of http.c. */
+static void call_handler(struct api_request *r) {
+  struct err err;
+  if (!renew_rights(r))
     return;
-  }
-  if (r->query_cut) {
-    api_fail_with(r, ERR_INVALID, "query: more than %d parameters", API_QUERY_MAX);
-    return;
-  }
-  if (api_request_check_query(r, &err) < 0 ||
-      (r->route->takes && r->route->permission != API_PERM_SIGNED && strcmp(r->route->takes, API_ARCHIVE) != 0 && api_request_parse(r, &err) < 0)) {
+  if (read_request(r, &err) < 0)
     api_fail(r, &err);
-    return;
-  }
-  r->route->handler(r);
+  else
+    r->route->handler(r);
   json_decref(r->json); /* an answer may take long, and its reader longer */
   r->json = NULL;
+}
+
+static void on_request_current(void *arg, const struct err *err) {
+  struct api_request *r = arg;
+  r->current = !err;
+  if (err)
+    api_fail(r, err);
+  else
+    call_handler(r);
+  api_request_unref(r);
+}
+
+void api_dispatch(struct api *api, struct api_request *r) {
+  if (api_route_changes(r->route))
+    api_barrier_wait(api, on_request_current, api_request_ref(r));
+  else
+    call_handler(r);
 }
 
 /* ---- writes ---- */
@@ -256,6 +317,16 @@ static void on_write_visible(void *arg) {
   free_write(w);
 }
 
+static void on_write_current(void *arg, const struct err *err) {
+  struct api_write *w = arg;
+  if (!err) {
+    try_write(w);
+    return;
+  }
+  api_fail(w->request, err);
+  free_write(w);
+}
+
 static void on_write_done(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
   struct api_write *w = arg;
   w->api->disk_full = err && err->code == ERR_NO_SPACE;
@@ -269,8 +340,7 @@ static void on_write_done(void *arg, bool succeeded, uint64_t revision, const st
     api_fail_with(w->request, ERR_CONFLICT, "too many concurrent changes; try again");
     free_write(w);
   } else {
-    /* Another transaction was first: wait until the cache contains it, then try again. */
-    api_wait_for_revision(w->api, revision, 100 * NS_PER_MS, try_write, w);
+    api_barrier_wait(w->api, on_write_current, w); /* another transaction was first: the next try must see it */
   }
 }
 
@@ -301,12 +371,10 @@ static void try_write(void *arg) {
 void api_write_start(struct api_request *r, api_build_fn *build, api_answer_fn *answer, void *ctx, void (*free_ctx)(void *ctx)) {
   struct api_write *w = xmalloc(sizeof *w);
   *w = (struct api_write){.api = r->api, .request = api_request_ref(r), .build = build, .answer = answer, .free_ctx = free_ctx, .ctx = ctx};
-  if (r->api->store_connected) {
+  if (r->current && r->api->store_connected)
     try_write(w);
-    return;
-  }
-  api_fail_with(r, ERR_UNAVAILABLE, "%s", r->api->not_ready_reason);
-  free_write(w);
+  else
+    api_barrier_wait(r->api, on_write_current, w);
 }
 
 static void free_body(void *json) {

@@ -15,6 +15,7 @@
 #include "orca-apiserver/access/keyring.h"
 #include "orca-apiserver/access/throttle.h"
 #include "orca-apiserver/rest/audit.h"
+#include "orca-apiserver/rest/barrier.h"
 #include "orca-apiserver/rest/request.h"
 #include "orca-apiserver/rest/token_use.h"
 #include "orca-apiserver/state/records.h"
@@ -47,7 +48,9 @@ struct api {
   bool disk_full;             /* the store refused the last transaction because its disk is full */
   api_commit_fn *commit;
   void *commit_arg;
-  struct storec *store; /* for reads that are not cached; NULL in tests */
+  struct storec *store;         /* for reads that are not cached; NULL in tests */
+  struct storec_mirror *mirror; /* feeds the cache; NULL in tests */
+  struct api_barrier barrier;
   struct api_waiter *waiters;
   struct loop_timer waiters_timer;
   struct api_request *streams;
@@ -102,9 +105,11 @@ void api_wait_for_revision(struct api *api, uint64_t revision, int64_t wait_ns, 
 void api_cache_advanced(struct api *api); /* call it when the cache's revision has grown: wakes waiters and streams */
 void api_wake_streams(void *api);         /* call it when data outside the cache has changed */
 
-/* Handles a complete request: authentication, permission, route, handler. */
+/* Runs the handler of an admitted request whose body is complete. That of a change runs after a barrier (barrier.h), so that every answer, also
+ * "unchanged" or a refusal, rests on a state that is at least as new as the request; without a quorum the answer is 503. */
 void api_dispatch(struct api *api, struct api_request *request);
-/* Checks a request before its body is read. False: it has been answered with 401, 403, 404, 405 or 429. */
+/* Checks a request before its body is read. False: it has been answered with 401, 403, 404, 405, 429 or 503; or, if it is not answered, another
+ * master may know more about its token: call this again when the request is woken. */
 bool api_admit(struct api *api, struct api_request *request, const char *authorization);
 
 #define API_CA_MAX 8192

@@ -38,7 +38,7 @@ struct exchange { /* one request on one connection */
   struct api_http *http;
   struct MHD_Connection *connection;
   struct api_request *request;
-  bool dispatched, suspended, too_large, too_many, queued, upgraded;
+  bool admitted, dispatched, suspended, too_large, too_many, queued, upgraded;
   int64_t began;
   size_t archived; /* bytes of its archive */
   LIST_ENTRY(exchange) link;
@@ -298,6 +298,10 @@ static struct exchange *exchange_new(struct api_http *h, struct MHD_Connection *
   x->request->wake = wake;
   x->request->header = header;
   set_from(x->request, c);
+  MHD_get_connection_values(c, MHD_GET_ARGUMENT_KIND, add_query, x->request);
+  const char *last = MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Last-Event-ID");
+  if (last && strlen(last) < 64)
+    x->request->last_event_id = xstrdup(last);
   LIST_INSERT_HEAD(&h->exchanges, x, link);
   return x;
 }
@@ -326,16 +330,19 @@ static bool takes_archive(const struct api_request *r) {
   return r->route->takes && strcmp(r->route->takes, API_ARCHIVE) == 0;
 }
 
-/* Called when the head is complete: refuses requests before their body is read. */
-static enum MHD_Result head_complete(struct exchange *x) {
+/* Called when the head is complete, and again if the request had to wait: refuses requests before their body is read. */
+static enum MHD_Result admit(struct exchange *x) {
   struct api_request *r = x->request;
   struct MHD_Connection *c = x->connection;
-  MHD_get_connection_values(c, MHD_GET_ARGUMENT_KIND, add_query, r);
-  const char *last = MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Last-Event-ID");
-  if (last && strlen(last) < 64)
-    r->last_event_id = xstrdup(last);
-  if (!api_admit(x->http->api, r, MHD_lookup_connection_value(c, MHD_HEADER_KIND, MHD_HTTP_HEADER_AUTHORIZATION)))
+  if (x->http->closing)
+    return MHD_NO;
+  x->admitted = !r->answered && api_admit(x->http->api, r, MHD_lookup_connection_value(c, MHD_HEADER_KIND, MHD_HTTP_HEADER_AUTHORIZATION));
+  if (r->answered)
     return queue_answer(x);
+  if (!x->admitted) {
+    suspend(x);
+    return MHD_YES;
+  }
   const char *length = MHD_lookup_connection_value(c, MHD_HEADER_KIND, MHD_HTTP_HEADER_CONTENT_LENGTH);
   unsigned long long announced = length ? strtoull(length, NULL, 10) : 0;
   if (length && MHD_lookup_connection_value(c, MHD_HEADER_KIND, MHD_HTTP_HEADER_TRANSFER_ENCODING)) {
@@ -399,11 +406,12 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *c, const cha
   if (!x) {
     x = exchange_new(h, c, method, url);
     *con_cls = x;
-    return head_complete(x);
   }
   struct api_request *r = x->request;
   if (x->queued)
     return MHD_YES;
+  if (!x->admitted)
+    return admit(x);
   if (*upload_len) {
     bool archive = takes_archive(r);
     if (loop_now(h->api->loop) - x->began > (archive ? ARCHIVE_LIMIT : BODY_LIMIT))

@@ -84,7 +84,7 @@ static void on_timer(void *arg) {
   struct own_request *own = arg;
   if (!own->started) {
     own->started = true;
-    own->request->route->handler(own->request);
+    api_dispatch(own->request->api, own->request);
   } else if (own->request->answered) {
     read_answer(own);
   }

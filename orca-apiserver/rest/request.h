@@ -59,7 +59,9 @@ struct api_request {
   json_t *json; /* the body, if the route has one; freed when the handler returns */
   struct api_principal who;
   struct api_client_address from;
-  struct { /* for the audit log */
+  bool token_rechecked; /* its token was about to be refused, and api_admit() has asked for a barrier */
+  bool current;         /* it has passed a barrier: the cache is at least as new as the request */
+  struct {              /* for the audit log */
     char project[64], target[160], result[160], reason[200];
     bool done; /* the entry is complete, or not needed */
   } audit;

@@ -155,6 +155,10 @@ const struct api_route api_routes[] = {
 /* clang-format on */
 const size_t api_route_count = sizeof api_routes / sizeof api_routes[0];
 
+bool api_route_changes(const struct api_route *route) {
+  return strcmp(route->method, "GET") != 0 && route->permission != API_PERM_OPEN && route->permission != API_PERM_VIEW;
+}
+
 static bool path_matches(const char *pattern, const char *path, char param[API_PARAM_MAX]) {
   param[0] = 0;
   while (*pattern && *path) {

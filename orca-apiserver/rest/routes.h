@@ -20,6 +20,9 @@ struct api_route {
 extern const struct api_route api_routes[];
 extern const size_t api_route_count;
 
+/* Whether the route may change the cluster. Those that a viewer may call don't, whatever their method: logins, and questions to the assistant. */
+bool api_route_changes(const struct api_route *route);
+
 enum api_match { API_MATCH, API_MATCH_NO_METHOD, API_MATCH_NONE };
 /* Finds the route of a request. param: the value of {name}. allow, for NO_METHOD: "GET, DELETE". */
 enum api_match api_route_find(const char *method, const char *path, const struct api_route **ret, char param[API_PARAM_MAX], char allow[48]);

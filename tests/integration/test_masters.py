@@ -1,11 +1,9 @@
 """Three masters: each is killed in turn while services are scaled; keys are the same on all; all three return with the state."""
-import contextlib
-import os
-import signal
 import subprocess
 import time
 
 import pytest
+from masters import THREE, Master, stores, three_masters
 from orca import APP, BIN, Cluster, docker, wait_for
 
 SERVICE = f"""
@@ -14,42 +12,12 @@ name = "web"
 image = "{APP}"
 port = 8080
 """
-THREE = ["etcd"] * 3 if os.environ.get("ORCA_TEST_STORE") == "etcd" else ["leader", "voter", "voter"]
-
-
-class Master:
-    """The daemons of one master, killed and started without its containers."""
-
-    def __init__(self, cluster, node):
-        self.cluster, self.node = cluster, node
-        self.address, self.run = node.address, node.run
-
-    def api(self, method, path, body=None, timeout=5):
-        return self.cluster.api(method, path, body, timeout=timeout, address=self.address)
-
-    def kill(self):
-        os.killpg(self.node.supervisor.pid, signal.SIGKILL)
-        self.node.supervisor.wait(5)
-        self.node.supervisor = None
-        for pid in (self.run / "run").glob("*.pid"):
-            with contextlib.suppress(ValueError, ProcessLookupError):
-                os.kill(int(pid.read_text()), signal.SIGKILL)
-
-    def start(self):
-        self.node.start()
-
-
-def stores(master):
-    reply = master.api("GET", "/api/v1/cluster/masters")
-    return [m["store"] for m in reply.json()["masters"] if m["connected"]] if reply.status == 200 else []
 
 
 @pytest.fixture
 def masters():
     with Cluster() as cluster:
-        three = [Master(cluster, node) for node in (cluster, cluster.join("m2", "--master"), cluster.join("m3", "--master"))]
-        wait_for(lambda: sorted(stores(three[0])) == THREE, 20, message="three voting stores")
-        yield three
+        yield three_masters(cluster)
 
 
 def containers(cluster):

@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/spec/ids.h"
+#include "tests/sim/house/acknowledged.h"
 #include "tests/sim/house/checks.h"
 #include "tests/sim/house/cluster.h"
 #include "tests/sim/house/disk.h"
@@ -325,6 +326,7 @@ void house_run(uint64_t seed, bool trace, struct house_result *ret) {
   store_begin(list, masters, checks_changed);
   engine_begin(checks_started);
   checks_begin(ret);
+  acknowledged_begin();
   cluster_begin(nodes, masters);
   run_until(5 * NS_PER_SEC);
   choose_kinds();
@@ -335,6 +337,8 @@ void house_run(uint64_t seed, bool trace, struct house_result *ret) {
   for (unsigned i = 0; i < nodes; i++)
     cluster.nodes[i].engine->faults = faults;
   for (unsigned round = 0; round < 18 && !ret->violated; round++) {
+    if (sim_chance(15))
+      acknowledged_send();
     if (sim_chance(faults))
       disturb();
     else
@@ -347,6 +351,7 @@ void house_run(uint64_t seed, bool trace, struct house_result *ret) {
       house_agent_describe(cluster.nodes[i].processes[AGENT].part);
   ret->steps = time_steps();
   ret->writes = store_revision();
+  acknowledged_end();
   checks_end();
   cluster_end();
   store_end();

@@ -25,6 +25,7 @@
   X(STALE_MASTER, "stale-master", "apiserver: takes agents before its state is the store's again")                                                   \
   X(ROUTE_DRAINING, "route-draining", "apiserver: draining instances stay in the routes")                                                            \
   X(ONE_MASTER, "one-master", "apiserver: a node is unreachable though another master reaches it")                                                   \
+  X(ANSWER_FROM_CACHE, "answer-from-cache", "apiserver: answers a change from its cache, which may be behind the store")                             \
   X(ACK_AT_ONCE, "ack-at-once", "proxy: a table is acknowledged before all workers use it")                                                          \
   X(FORGET_BUSY, "forget-busy", "proxy: an instance has drained though it still has requests")                                                       \
   X(KEEP_ROUTE, "keep-route", "proxy: removed routes are kept")

@@ -374,6 +374,11 @@ void storec_commit(struct storec *c, struct storec_txn *txn, int64_t timeout_ns,
   op_new(&late, sim_delay(NS_PER_MS, 15 * NS_PER_SEC));
 }
 
+void storec_read_revision(struct storec *c, const char *key, int64_t timeout_ns, storec_txn_fn *done, void *arg) {
+  (void)key;
+  storec_commit(c, storec_txn_new(), timeout_ns, done, arg);
+}
+
 void storec_call(struct storec *c, const Store__Call *call, int64_t timeout_ns, storec_reply_fn *done, void *arg) {
   struct err err;
   (void)c;
@@ -524,6 +529,12 @@ void storec_mirror_free(struct storec_mirror *m) {
   m->dead = true;
   if (!m->calling)
     mirror_destroy(m);
+}
+
+/* Only apiservers expect revisions, and they mirror every key that is written here. */
+void storec_mirror_expect(struct storec_mirror *m, uint64_t revision) {
+  (void)m;
+  (void)revision;
 }
 
 void store_restart(unsigned machine) {

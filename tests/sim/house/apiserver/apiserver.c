@@ -24,7 +24,6 @@ struct request {
 struct part {
   struct api api;
   struct bus *bus;
-  struct storec_mirror *mirror;
   struct request *requests;
 };
 
@@ -95,7 +94,7 @@ void *house_apiserver_open(const struct house_place *place) {
   api->store = storec_new(place->bus, api->loop, NULL, 0, &err);
   api->commit = commit;
   api->commit_arg = api->store;
-  p->mirror = storec_mirror_new(api->store, prefixes, API_KIND_COUNT, &mirror_ops, api);
+  api->mirror = storec_mirror_new(api->store, prefixes, API_KIND_COUNT, &mirror_ops, api);
   return p;
 }
 
@@ -152,7 +151,8 @@ void house_apiserver_close(void *apiserver) {
     request_free(p->requests);
   }
   api->store_connected = false;
-  storec_mirror_free(p->mirror);
+  storec_mirror_free(api->mirror);
+  api->mirror = NULL;
   gateway_release(api->gateway);
   storec_free(api->store);
   api->store = NULL;
