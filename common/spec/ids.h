@@ -23,6 +23,8 @@
 #define KEY_GIT "/git"
 #define KEY_REGISTRIES "/registries/"
 #define KEY_AUDIT "/audit/"
+#define KEY_VOLUMES "/volumes/"
+#define KEY_STORAGE "/storage"
 #define KEY_BACKUPS "/backups/"
 #define KEY_BUILDS "/builds/"
 #define KEY_PREVIEWS "/previews/"

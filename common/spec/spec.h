@@ -174,7 +174,7 @@ bool spec_egress_parse(const char *text, char host[SPEC_EGRESS_HOST], uint32_t *
 const Model__NetworkDecl *spec_declared_network(const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster);
 /* It is declared, and the spec's project is one of those that share it. The cluster may be NULL. */
 bool spec_shares_network(const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster);
-/* Whether a named volume keeps its instances on the node that has it. */
+/* Whether a named volume or a writable host path keeps its instances on the node that has it. */
 bool spec_volumes_bind(const Model__ServiceSpec *spec);
 
 #define SPEC_NETWORK_MAX 130

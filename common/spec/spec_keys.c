@@ -195,6 +195,11 @@ static const struct spec_key mount_keys[] = {
      .kind = SPEC_BOOL,
      .otherwise = "false",
      .help = "Mounted so that it cannot be written. What comes from the infra directory always is."},
+    {.name = "shared",
+     .kind = SPEC_BOOL,
+     .otherwise = "false",
+     .help = "The host path has the same content on every node, or none that matters: the service may run on any node. Otherwise a writable path "
+             "keeps the service on its node, as a volume does."},
     {.name = "template",
      .kind = SPEC_BOOL,
      .otherwise = "false",

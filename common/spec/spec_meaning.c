@@ -194,13 +194,6 @@ const Model__NetworkDecl *spec_declared_network(const Model__ServiceSpec *spec, 
   return NULL;
 }
 
-bool spec_volumes_bind(const Model__ServiceSpec *spec) {
-  for (size_t i = 0; i < spec->n_volumes; i++)
-    if (!PB_GET(spec->volumes[i], shared, false))
-      return true;
-  return false;
-}
-
 void spec_network_name(const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster, char out[SPEC_NETWORK_MAX]) {
   const char *project = PB_STR(spec->project), *network = PB_STR(spec->network);
   if (strcmp(network, "host") == 0)

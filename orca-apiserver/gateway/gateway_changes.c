@@ -260,6 +260,8 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
   case API_GIT:
   case API_REGISTRIES:
   case API_AUDIT:
+  case API_VOLUMES:
+  case API_STORAGE:
   case API_BACKUPS:
   case API_BUILDS:
   case API_PREVIEWS:

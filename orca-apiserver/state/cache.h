@@ -42,6 +42,8 @@
   X(API_ALERTS, KEY_ALERTS, model__alert__descriptor, API_KEEP_MESSAGE)                                                                              \
   X(API_QUEUES, KEY_QUEUES, model__queue_message__descriptor, API_KEEP_MESSAGE)                                                                      \
   X(API_TRIGGERS, KEY_TRIGGERS, model__trigger_state__descriptor, API_KEEP_MESSAGE)                                                                  \
+  X(API_VOLUMES, KEY_VOLUMES, model__volume_record__descriptor, API_KEEP_MESSAGE)                                                                    \
+  X(API_STORAGE, KEY_STORAGE, model__storage_state__descriptor, API_KEEP_MESSAGE)                                                                    \
   X(API_BACKUPS, KEY_BACKUPS, model__backup__descriptor, API_KEEP_MESSAGE)                                                                           \
   X(API_BUILDS, KEY_BUILDS, model__build__descriptor, API_KEEP_MESSAGE)                                                                              \
   X(API_PREVIEWS, KEY_PREVIEWS, model__preview__descriptor, API_KEEP_MESSAGE)                                                                        \

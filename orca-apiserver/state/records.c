@@ -17,6 +17,14 @@ struct api_records api_records_of(const struct api_cache *cache, enum api_kind k
   return records;
 }
 
+struct api_records api_records_of_project(const struct api_cache *cache, enum api_kind kind, const char *project) {
+  char prefix[KEY_MAX];
+  struct api_records records = {0};
+  key_service(prefix, api_kind_prefix(kind), project, "");
+  records.list = api_smap_prefix(&cache->tables[kind], prefix, &records.count);
+  return records;
+}
+
 const void *api_next(struct api_records *records) {
   if (records->at == records->count)
     return NULL;

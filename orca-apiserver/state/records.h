@@ -15,7 +15,8 @@ struct api_records {
 };
 struct api_records api_records(const struct api_cache *cache, enum api_kind kind);
 struct api_records api_records_of(const struct api_cache *cache, enum api_kind kind, const char *project, const char *name); /* a service or job */
-const void *api_next(struct api_records *records);                                                                           /* NULL at the end */
+struct api_records api_records_of_project(const struct api_cache *cache, enum api_kind kind, const char *project);
+const void *api_next(struct api_records *records); /* NULL at the end */
 
 /* These return NULL when there is no such record; mod (may be NULL) gets 0 then. name: the key without the prefix of its kind. */
 const void *api_record(const struct api_cache *cache, enum api_kind kind, const char *name, uint64_t *mod);

@@ -17,9 +17,9 @@ static const char *const role_names[] = {
 /* Key prefixes per role, terminated by NULL; "" matches every key. */
 static const char *const *const may_read[ACL_ROLE_COUNT] = {
     [ACL_APISERVER] = (const char *const[]){"", NULL},
-    [ACL_SCHEDULER] =
-        (const char *const[]){"/services/", "/revisions/", "/revision-status/", "/nodes/", "/node-status/", "/instances/", "/instance-status/",
-                              "/rollouts/", "/jobs/", "/job-state/", "/job-runs/", "/cluster", "/leader/", "/history/scheduler/", NULL},
+    [ACL_SCHEDULER] = (const char *const[]){"/services/", "/revisions/", "/revision-status/", "/nodes/", "/node-status/", "/instances/",
+                                            "/instance-status/", "/rollouts/", "/jobs/", "/job-state/", "/job-runs/", "/cluster", "/leader/",
+                                            "/history/scheduler/", "/volumes/", "/storage", NULL},
     [ACL_ADMIN] = (const char *const[]){"", NULL},
 };
 
@@ -29,7 +29,7 @@ static const char *const *const may_write[ACL_ROLE_COUNT] = {
             "/cluster",    "/wanted",      "/services/", "/revisions/",   "/revision-status/",   "/files/",   "/jobs/",   "/secrets/",
             "/certs/",     "/tokens/",     "/webhooks/", "/git",          "/registries/",        "/audit/",   "/nodes/",  "/masters/",
             "/witnesses/", "/node-links/", "/networks/", "/node-status/", "/instance-status/",   "/backups/", "/builds/", "/previews/",
-            "/alerts/",    "/queues/",     "/triggers",  "/removed/",     "/history/apiserver/", NULL},
+            "/alerts/",    "/queues/",     "/triggers",  "/removed/",     "/history/apiserver/", "/volumes/", "/storage", NULL},
     [ACL_SCHEDULER] =
         (const char *const[]){"/instances/", "/rollouts/", "/job-state/", "/job-runs/", "/leader/scheduler", "/history/scheduler/", NULL},
     [ACL_ADMIN] = (const char *const[]){"", NULL},

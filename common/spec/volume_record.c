@@ -1,0 +1,202 @@
+#include "common/spec/volume_record.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "common/crypto/crypto.h"
+#include "common/spec/spec.h"
+
+#define WORD_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
+
+/* ---- specs ---- */
+
+static bool is_below(const char *path, const char *folder) {
+  size_t len = strlen(folder);
+  return strncmp(path, folder, len) == 0 && (!path[len] || path[len] == '/');
+}
+
+/* Sockets, devices and the time zone are often mounted without `:ro`, and hold no data of the service. */
+static bool keeps_data(const Model__Mount *mount) {
+  static const char *const without_data[] = {"/run", "/var/run", "/dev", "/proc", "/sys", "/etc/localtime", "/etc/timezone"};
+  const char *path = PB_STR(mount->source);
+  if (*path != '/' || PB_GET(mount, read_only, false) || PB_GET(mount, shared, false))
+    return false;
+  for (size_t i = 0; i < sizeof without_data / sizeof *without_data; i++)
+    if (is_below(path, without_data[i]))
+      return false;
+  return true;
+}
+
+/* ":srv:box" for /srv/box, which no named volume can be called. A path that is too long or has other letters gets a checksum. */
+static void name_host_path(const char *path, char out[VOLUME_NAME_MAX]) {
+  size_t whole = strlen(path);
+  while (whole > 1 && path[whole - 1] == '/')
+    whole--;
+  size_t len = strspn(path, WORD_LETTERS "/");
+  bool exact = len >= whole && whole < VOLUME_NAME_MAX;
+  len = exact ? whole : len < VOLUME_NAME_MAX - 10 ? len : VOLUME_NAME_MAX - 10;
+  for (size_t i = 0; i < len; i++)
+    out[i] = (char)(path[i] == '/' ? ':' : path[i]);
+  out[len] = 0;
+  if (!exact)
+    snprintf(out + len, VOLUME_NAME_MAX - len, "-%08x", crypto_crc32c(0, path, whole));
+}
+
+/* The mounts of the service, then those of its sidecars. NULL: there are no more. */
+static const Model__Mount *mount_at(const Model__ServiceSpec *spec, size_t at) {
+  if (at < spec->n_mounts)
+    return spec->mounts[at];
+  at -= spec->n_mounts;
+  for (size_t i = 0; i < spec->n_containers; i++) {
+    if (at < spec->containers[i]->n_mounts)
+      return spec->containers[i]->mounts[at];
+    at -= spec->containers[i]->n_mounts;
+  }
+  return NULL;
+}
+
+static Model__VolumeStorage storage_of(const Model__Volume *v) {
+  if (PB_GET(v, shared, false))
+    return MODEL__VOLUME_STORAGE__STORAGE_SHARED;
+  bool local = !*PB_STR(v->driver) || strcmp(v->driver, "local") == 0;
+  return local && !v->n_options ? MODEL__VOLUME_STORAGE__STORAGE_DOCKER : MODEL__VOLUME_STORAGE__STORAGE_DRIVER;
+}
+
+bool spec_next_volume(const Model__ServiceSpec *spec, size_t *at, struct volume_use *ret) {
+  if (*at < spec->n_volumes) {
+    const Model__Volume *v = spec->volumes[(*at)++];
+    *ret = (struct volume_use){.storage = storage_of(v), .volume = v};
+    snprintf(ret->name, sizeof ret->name, "%s", PB_STR(v->source));
+    return true;
+  }
+  for (const Model__Mount *mount; (mount = mount_at(spec, *at - spec->n_volumes));) {
+    ++*at;
+    if (!keeps_data(mount))
+      continue;
+    *ret = (struct volume_use){.storage = MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH};
+    name_host_path(mount->source, ret->name);
+    return true;
+  }
+  return false;
+}
+
+bool spec_uses_volume(const Model__ServiceSpec *spec, const char *name) {
+  struct volume_use use;
+  for (size_t at = 0; spec && spec_next_volume(spec, &at, &use);)
+    if (strcmp(use.name, name) == 0)
+      return true;
+  return false;
+}
+
+bool spec_volumes_bind(const Model__ServiceSpec *spec) {
+  struct volume_use use;
+  for (size_t at = 0; spec_next_volume(spec, &at, &use);)
+    if (use.storage != MODEL__VOLUME_STORAGE__STORAGE_SHARED)
+      return true;
+  return false;
+}
+
+/* ---- names ---- */
+
+void volume_id(char out[VOLUME_ID_MAX], const char *project, const char *name, const char *slot) {
+  snprintf(out, VOLUME_ID_MAX, "%.63s/%.64s%s%.63s", project, name, *slot ? "@" : "", slot);
+}
+
+void volume_record_id(char out[VOLUME_ID_MAX], const Model__VolumeRecord *record) {
+  volume_id(out, PB_STR(record->project), PB_STR(record->name), PB_STR(record->slot));
+}
+
+bool volume_id_parse(const char *id, char project[64], char name[VOLUME_NAME_MAX], char slot[64]) {
+  size_t project_len = strcspn(id, "/");
+  if (!id[project_len] || project_len > 63)
+    return false;
+  const char *rest = id + project_len + 1;
+  size_t name_len = strspn(rest, WORD_LETTERS ":");
+  if (name_len >= VOLUME_NAME_MAX || (rest[name_len] && (rest[name_len] != '@' || !spec_name_valid(rest + name_len + 1))))
+    return false;
+  snprintf(project, 64, "%.*s", (int)project_len, id);
+  snprintf(name, VOLUME_NAME_MAX, "%.*s", (int)name_len, rest);
+  snprintf(slot, 64, "%s", rest[name_len] ? rest + name_len + 1 : "");
+  return spec_name_valid(project) && (*name == ':' || spec_volume_name_valid(name));
+}
+
+void volume_plain_copy(char out[VOLUME_COPY_MAX], const char *project, const char *name) {
+  snprintf(out, VOLUME_COPY_MAX, "%.63s.%.64s", project, name);
+}
+
+bool volume_copy_name_valid(const char *name) {
+  size_t len = strspn(name, WORD_LETTERS);
+  return len && len < VOLUME_COPY_MAX && !name[len];
+}
+
+/* ---- records ---- */
+
+bool volume_exists(const Model__VolumeRecord *record) {
+  return record && record->state != MODEL__VOLUME_STATE__VOLUME_REMOVED;
+}
+
+const Model__VolumeCopy *volume_copy(const Model__VolumeRecord *record, uint32_t number) {
+  for (size_t i = 0; record && i < record->n_copies; i++)
+    if (record->copies[i]->number == number)
+      return record->copies[i];
+  return NULL;
+}
+
+const Model__VolumeCopy *volume_current(const Model__VolumeRecord *record) {
+  for (size_t i = 0; record && i < record->n_copies; i++)
+    if (record->copies[i]->role == MODEL__COPY_ROLE__COPY_CURRENT)
+      return record->copies[i];
+  return NULL;
+}
+
+const char *volume_home(const Model__VolumeRecord *record) {
+  const Model__VolumeCopy *current = volume_current(record);
+  return current ? PB_STR(current->node) : "";
+}
+
+const Model__VolumeOperation *volume_replacement(const Model__VolumeRecord *record) {
+  return record && record->operation && record->operation->work != MODEL__VOLUME_WORK__VOLUME_WORK_BACKUP ? record->operation : NULL;
+}
+
+bool volume_stops_users(const Model__VolumeRecord *record) {
+  return volume_replacement(record) && record->operation->phase != MODEL__VOLUME_PHASE__VOLUME_PHASE_FILL;
+}
+
+bool volume_awaits_loader(const Model__VolumeRecord *record, const char *service) {
+  const Model__VolumeOperation *operation = volume_replacement(record);
+  return operation && operation->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_LOAD && strcmp(PB_STR(operation->loader), service) == 0;
+}
+
+const Model__VolumeRecord *volume_for_node(const Model__VolumeRecord *itself, const Model__VolumeRecord *slot, const char *node, bool per_node) {
+  if (volume_exists(itself) && (itself->storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED || strcmp(volume_home(itself), node) == 0))
+    return itself;
+  if (volume_exists(slot))
+    return slot;
+  /* A volume without any current copy may have been on this node. */
+  return volume_exists(itself) && (!per_node || !volume_current(itself)) ? itself : NULL;
+}
+
+const char *volume_state_name(Model__VolumeState state) {
+  static const char *const names[] = {"filling", "ready", "moving", "restoring", "lost", "removed"};
+  return (size_t)state < sizeof names / sizeof *names ? names[state] : "unknown";
+}
+
+void volume_why_not_ready(const Model__VolumeRecord *record, char out[VOLUME_TEXT]) {
+  char id[VOLUME_ID_MAX];
+  const Model__VolumeOperation *operation = volume_replacement(record);
+  volume_record_id(id, record);
+  if (operation && operation->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE)
+    snprintf(out, VOLUME_TEXT, "volume %.130s is being moved to %.63s", id, PB_STR(operation->node));
+  else if (operation && operation->backup)
+    snprintf(out, VOLUME_TEXT, "volume %.130s is being restored from backup %.140s", id, operation->backup);
+  else if (operation)
+    snprintf(out, VOLUME_TEXT, "volume %.130s gets another copy", id);
+  else if (record->state == MODEL__VOLUME_STATE__VOLUME_FILLING)
+    snprintf(out, VOLUME_TEXT, "volume %.130s is being created", id);
+  else if (record->renamed_to)
+    snprintf(out, VOLUME_TEXT, "volume %.130s was renamed to %.130s", id, record->renamed_to);
+  else
+    snprintf(out, VOLUME_TEXT, "volume %.70s is lost (%.80s): `orcactl backup restore ID`, or start empty: `orcactl volume reset %.70s`", id,
+             PB_STR(record->reason), id);
+}

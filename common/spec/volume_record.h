@@ -1,0 +1,50 @@
+/* What a record /volumes/… means, for the apiserver, which writes it, and the scheduler, which places by it. Threads: pure functions. */
+#ifndef ORCA_COMMON_SPEC_VOLUME_RECORD_H
+#define ORCA_COMMON_SPEC_VOLUME_RECORD_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "proto/model.pb-c.h"
+
+#define VOLUME_NAME_MAX 65
+#define VOLUME_ID_MAX 200   /* "PROJECT/NAME@SLOT" */
+#define VOLUME_COPY_MAX 224 /* VolumeCopy.name */
+#define VOLUME_TEXT 320
+
+/* Something that a spec keeps data in, and that has a record: a named volume, or a writable path of the host. */
+struct volume_use {
+  char name[VOLUME_NAME_MAX];
+  Model__VolumeStorage storage;
+  const Model__Volume *volume; /* borrowed from the spec; NULL for a host path */
+};
+/* Iterates over them: *at is 0 at first. A name comes twice if it is mounted twice. The host paths of a spec with placement.node are among them. */
+bool spec_next_volume(const Model__ServiceSpec *spec, size_t *at, struct volume_use *ret);
+bool spec_uses_volume(const Model__ServiceSpec *spec, const char *name); /* false for NULL */
+
+/* "shop/data", or "shop/data@n2" with a slot. */
+void volume_id(char out[VOLUME_ID_MAX], const char *project, const char *name, const char *slot);
+void volume_record_id(char out[VOLUME_ID_MAX], const Model__VolumeRecord *record);
+/* The reverse. false: it is no such text. */
+bool volume_id_parse(const char *id, char project[64], char name[VOLUME_NAME_MAX], char slot[64]);
+/* The name that a volume's first copy gets, which is the only one that releases without records know: "shop.data". */
+void volume_plain_copy(char out[VOLUME_COPY_MAX], const char *project, const char *name);
+bool volume_copy_name_valid(const char *name);
+
+/* All of these accept NULL. Results are borrowed from the record. */
+bool volume_exists(const Model__VolumeRecord *record);                                    /* it is not removed */
+const Model__VolumeCopy *volume_copy(const Model__VolumeRecord *record, uint32_t number); /* NULL: there is none */
+const Model__VolumeCopy *volume_current(const Model__VolumeRecord *record);               /* NULL: no copy counts */
+const char *volume_home(const Model__VolumeRecord *record);                               /* the node of the current copy, or "" */
+const Model__VolumeOperation *volume_replacement(const Model__VolumeRecord *record);      /* its operation, unless that is a backup */
+bool volume_stops_users(const Model__VolumeRecord *record);                               /* its operation needs the current copy for itself */
+bool volume_awaits_loader(const Model__VolumeRecord *record, const char *service);        /* its restore wants a loading instance of this service */
+/* Which record an instance on the node uses: that of the volume itself if its copy is there, else the node's slot. A per-node instance never uses
+ * another node's volume. NULL: its volume does not exist yet. */
+const Model__VolumeRecord *volume_for_node(const Model__VolumeRecord *itself, const Model__VolumeRecord *slot, const char *node, bool per_node);
+
+const char *volume_state_name(Model__VolumeState state);
+/* Why nothing starts on a volume that is not ready, with the command that helps: "volume shop/data is being moved to n2". */
+void volume_why_not_ready(const Model__VolumeRecord *record, char out[VOLUME_TEXT]);
+
+#endif

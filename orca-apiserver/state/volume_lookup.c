@@ -1,0 +1,105 @@
+#include "orca-apiserver/state/volume_lookup.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "orca-apiserver/state/wanted_replicas.h"
+
+const Model__VolumeRecord *volume_get(const struct api_cache *cache, const char *project, const char *name, const char *slot, uint64_t *mod) {
+  char id[VOLUME_ID_MAX];
+  volume_id(id, PB_STR(project), PB_STR(name), PB_STR(slot));
+  return api_record(cache, API_VOLUMES, id, mod);
+}
+
+struct api_records volumes_of_project(const struct api_cache *cache, const char *project) {
+  return api_records_of_project(cache, API_VOLUMES, project);
+}
+
+struct api_records volume_slots(const struct api_cache *cache, const char *project, const char *name) {
+  char prefix[KEY_MAX];
+  struct api_records records = {0};
+  snprintf(prefix, sizeof prefix, KEY_VOLUMES "%s/%s@", project, name);
+  records.list = api_smap_prefix(&cache->tables[API_VOLUMES], prefix, &records.count);
+  return records;
+}
+
+const Model__VolumeRecord *volume_on_node(const struct api_cache *cache, const char *project, const char *service, const char *name,
+                                          const char *node) {
+  bool per_node = service_replicas_mode(api_cache_service(cache, project, service, NULL)) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;
+  return volume_for_node(volume_get(cache, project, name, "", NULL), volume_get(cache, project, name, node, NULL), node, per_node);
+}
+
+const Model__ServiceSpec *instance_spec(const struct api_cache *cache, const Model__Instance *instance) {
+  return api_spec(cache, instance->project, instance->service, instance->revision);
+}
+
+/* ---- users ---- */
+
+struct spec_walk specs_of_project(const struct api_cache *cache, const char *project) {
+  return (struct spec_walk){
+      .services = api_records_of_project(cache, API_SERVICES, project), .jobs = api_records_of_project(cache, API_JOBS, project), .cache = cache};
+}
+
+const Model__ServiceSpec *next_spec(struct spec_walk *walk) {
+  const Model__ServiceSpec *spec;
+  while ((walk->service = api_next(&walk->services))) {
+    walk->name = PB_STR(walk->service->name);
+    if ((spec = api_service_spec(walk->cache, walk->service)))
+      return spec;
+  }
+  for (const Model__Job *job; (job = api_next(&walk->jobs));) {
+    walk->name = PB_STR(job->name);
+    if ((spec = api_spec(walk->cache, job->project, job->name, job->revision)))
+      return spec;
+  }
+  return NULL;
+}
+
+const Model__Volume *volume_definition(const struct api_cache *cache, const char *project, const char *name) {
+  struct spec_walk walk = specs_of_project(cache, project);
+  for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));)
+    if (api_spec_volume(spec, name))
+      return api_spec_volume(spec, name);
+  return NULL;
+}
+
+/* ---- nodes ---- */
+
+const Model__FoundCopy *node_found_copy(const struct api_cache *cache, const char *node, const char *copy) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node));
+  const Model__NodeVolumes *found = status ? status->storage : NULL;
+  for (size_t low = 0, high = found ? found->n_copies : 0; low < high;) { /* the gateway stores them sorted by name */
+    size_t middle = (low + high) / 2;
+    int order = strcmp(PB_STR(found->copies[middle]->name), PB_STR(copy));
+    if (order == 0)
+      return found->copies[middle];
+    if (order < 0)
+      low = middle + 1;
+    else
+      high = middle;
+  }
+  return NULL;
+}
+
+bool node_can_work(const struct api_cache *cache, const char *node) {
+  return api_cache_node(cache, PB_STR(node), NULL) && api_node_is_ready(cache, node) && api_cache_node_status(cache, node)->docker_ok;
+}
+
+bool node_is_gone(const struct api_cache *cache, const char *node) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node));
+  return !api_cache_node(cache, PB_STR(node), NULL) || (status && status->state != MODEL__NODE_STATE__NODE_READY && !status->machine_answers);
+}
+
+bool volume_is_reachable(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  if (!volume_current(record))
+    return false;
+  Model__VolumeState state = volume_replacement(record) ? record->operation->state_before : record->state;
+  return state == MODEL__VOLUME_STATE__VOLUME_READY &&
+         (record->storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED || !node_is_gone(cache, volume_home(record)));
+}
+
+bool cluster_is_held(const struct api_cache *cache) {
+  const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
+  return state && state->held_ms;
+}
