@@ -1,10 +1,12 @@
 /* orca-apiserver: REST for people, the node gateway for daemons. README.md has the map. */
 #include <stdio.h>
+#include <unistd.h>
 
 #include "common/alloc.h"
 #include "common/crypto/wiping_heap.h"
 #include "common/daemon/daemon.h"
 #include "common/daemon/masters.h"
+#include "common/log.h"
 #include "orca-apiserver/acme.h"
 #include "orca-apiserver/alerts/alerts.h"
 #include "orca-apiserver/backup/backups.h"
@@ -38,6 +40,12 @@ static int open_workers(struct api *api, struct err *err) {
   return 0;
 }
 
+/* Nothing more may reach the nodes: they would remove the containers that the state no longer has. */
+static void on_state_lost(const struct err *why) {
+  log_error(why->msg, "code", err_code_text(why->code));
+  _exit(1);
+}
+
 static int run(struct daemon *d) {
   struct err err;
   struct api api;
@@ -47,6 +55,7 @@ static int run(struct daemon *d) {
   const char *address = node_api_address(d->config.address);
   char own[80];
   api_init(&api, d->loop, &d->config);
+  api.state_lost = on_state_lost;
   api.find_needed = needed_images;
   api.bus = daemon_hold(d, &err) < 0 || keyring_open(&api.keyring, d->config.key_dir, &err) < 0 ? NULL : daemon_bus(d, &err);
   snprintf(own, sizeof own, "%s:%u", address, d->config.port_api);

@@ -24,6 +24,7 @@
 #include "orca-apiserver/previews/previews.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/listeners.h"
+#include "orca-apiserver/state_existed.h"
 #include "orca-apiserver/store_members.h"
 
 #define AGAIN (NS_PER_SEC)
@@ -35,6 +36,7 @@ struct store_link {
   struct api *api;
   struct loop_timer again;
   bool bootstrapping; /* a transaction of bootstrap() is in flight */
+  bool marked;        /* state_mark_existed() was called */
   struct store_members members;
 };
 
@@ -243,8 +245,24 @@ static void on_del(void *arg, const char *key, uint64_t mod) {
   api_cache_del(cache, key);
 }
 
+/* A master can't remove itself, so a state without any master's record is new or was emptied. */
+static void check_state(struct store_link *link) {
+  struct api *api = link->api;
+  struct err err;
+  if (!api->cache.tables[API_MASTERS].count) {
+    if (state_may_be_new(api->config, &err) < 0)
+      api->state_lost(&err);
+  } else if (!link->marked) {
+    link->marked = true;
+    if (state_mark_existed(api->config, &err) < 0)
+      log_error("if the cluster's state is emptied, that will not be noticed", "error", err.msg);
+  }
+}
+
 static void on_revision(void *arg, uint64_t revision) {
-  struct api *api = ((struct store_link *)arg)->api;
+  struct store_link *link = arg;
+  struct api *api = link->api;
+  check_state(link);
   if (revision > api->cache.revision)
     api->cache.revision = revision;
   api_cache_advanced(api);
@@ -283,6 +301,12 @@ static void take_keys(struct api *api) {
   activate_key(api, secrets_current_key(&api->cache, NULL));
 }
 
+static void on_store_compared(void *arg, const struct err *err) {
+  (void)arg;
+  if (err) /* the barrier of the next change compares them again */
+    log_debug("the store's revision was not compared with the cache's", "error", err->msg);
+}
+
 static void on_synced(void *arg, uint64_t revision) {
   struct store_link *link = arg;
   struct api *api = link->api;
@@ -294,6 +318,7 @@ static void on_synced(void *arg, uint64_t revision) {
   infra_sync_settings_changed(api->infra);
   bootstrap(link);
   store_members_check(&link->members);
+  api_barrier_wait(api, on_store_compared, NULL); /* a watch does not tell that the store was replaced meanwhile */
 }
 
 static void on_lost(void *arg, const struct err *why) {

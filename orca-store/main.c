@@ -13,6 +13,7 @@
 #include "common/daemon/masters.h"
 #include "common/log.h"
 #include "orca-store/etcd/etcd.h"
+#include "orca-store/member/existed.h"
 #include "orca-store/member/store.h"
 #include "orca-store/peers/peers.h"
 #include "orca-store/rpc/store_rpc.h"
@@ -177,7 +178,11 @@ static void on_reload(void *arg) {
 }
 
 static void on_etcd(void *arg, const char *text) {
-  daemon_ready(&((struct app *)arg)->d, text);
+  struct app *app = arg;
+  struct err err;
+  if (existed_forget(&app->d.config, &err) < 0)
+    log_warn("the state can't move back from etcd while this file exists", "error", err.msg);
+  daemon_ready(&app->d, text);
 }
 
 static int run_etcd(struct app *app, struct bus **bus, const char *endpoint, struct err *err) {
@@ -190,6 +195,19 @@ static int run_etcd(struct app *app, struct bus **bus, const char *endpoint, str
   app->d.on_reload = on_reload;
   app->d.reload_arg = app;
   return daemon_run(&app->d);
+}
+
+static int open_store(struct app *app, const struct store_options *options, struct err *err) {
+  const struct node_config *c = &app->d.config;
+  if (existed_check(c, options->dir, err) < 0)
+    return -1;
+  if (mkdir(c->state_dir, 0700) < 0 && errno != EEXIST)
+    return err_errno(err, errno, "%s", c->state_dir);
+  if (watch_for_faults(options->dir, err) < 0 || !(app->store = store_open(options, err)))
+    return -1;
+  if (existed_mark(c, err) < 0) /* a whole store is not kept from its work for that */
+    log_error("if this store's folder is emptied, that will not be noticed", "error", err->msg);
+  return 0;
 }
 
 static int run(struct app *app, struct bus **bus, struct err *err) {
@@ -221,14 +239,11 @@ static int run(struct app *app, struct bus **bus, struct err *err) {
                                   .node = c->name,
                                   .address = c->address,
                                   .key = keys.public_key,
-                                  /* `orcactl init` names the founder first; a master that joins has the others before it. */
-                                  .joins = c->master_count > 0 && strcmp(c->masters[0].name, c->name) != 0,
+                                  .joins = !node_config_founds(c),
                                   .ops = &ops,
                                   .arg = app};
   crypto_wipe(&keys.secret_key, sizeof keys.secret_key);
-  if (mkdir(c->state_dir, 0700) < 0 && errno != EEXIST)
-    return err_errno(err, errno, "%s", c->state_dir);
-  if (watch_for_faults(dir, err) < 0 || !(app->store = store_open(&options, err)))
+  if (open_store(app, &options, err) < 0)
     return -1;
   if (!(*bus = daemon_bus(&app->d, err)) || !(app->rpc = store_rpc_new(app->d.loop, *bus, app->store, &app->acl, endpoint, err)))
     return -1;

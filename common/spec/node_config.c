@@ -345,6 +345,10 @@ void node_config_free(struct node_config *config) {
   *config = (struct node_config){0};
 }
 
+bool node_config_founds(const struct node_config *config) {
+  return !config->master_count || strcmp(config->masters[0].name, config->name) == 0;
+}
+
 const char *node_api_address(const char *node_address) {
   return strncmp(node_address, "127.", 4) == 0 ? node_address : "127.0.0.1";
 }

@@ -38,6 +38,14 @@ int node_config_read(const char *path, struct node_config *ret, struct spec_faul
 int node_config_parse(const char *file, const char *text, size_t len, struct node_config *ret, struct spec_faults *faults, struct err *err);
 void node_config_free(struct node_config *config);
 
+/* Files in key_dir that say that a state has existed, so that a missing one is not taken for a new one. The store writes the first, the apiserver
+ * the second; each folder is the only one that its daemon may write to. */
+#define NODE_STORE_MARK_DIR "store"
+#define NODE_STORE_MARK NODE_STORE_MARK_DIR "/existed"
+#define NODE_STATE_MARK "apiserver/state-existed"
+/* Whether `orcactl init` made this master: it is the first in its own list. One that joined has the others before it. */
+bool node_config_founds(const struct node_config *config);
+
 /* Where the API serves plain HTTP on a master: the node's address if it is a loopback one (several nodes on one machine), else 127.0.0.1. */
 const char *node_api_address(const char *node_address);
 /* The unix socket on which a master's apiserver takes what its node's proxy passes on. false: it does not fit. */

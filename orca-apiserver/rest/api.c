@@ -173,11 +173,19 @@ bool api_requires_all_projects(struct api_request *r) {
   return false;
 }
 
+/* For a request of which nothing was done. If only this master's store is away, the client is told that it may send it to another master. */
+static void reject_not_begun(struct api_request *r, const struct err *err) {
+  static const char *const headers[] = {"Cache-Control", "no-store", "Orca-Try-Another-Master", "true", NULL};
+  if (!r->api->store_connected)
+    r->headers = headers;
+  api_fail(r, err);
+}
+
 /* A read is judged by the last known state if there is no newer one. */
 static void on_token_rechecked(void *arg, const struct err *err) {
   struct api_request *r = arg;
   if (err && api_route_changes(r->route))
-    api_fail(r, err);
+    reject_not_begun(r, err);
   else if (r->wake)
     r->wake(r);
   api_request_unref(r);
@@ -218,7 +226,9 @@ bool api_admit(struct api *api, struct api_request *r, const char *authorization
   if (match == API_MATCH)
     r->allow[0] = 0;
   if (!api->synced) {
-    api_fail_with(r, ERR_UNAVAILABLE, "not ready: %s", api->not_ready_reason);
+    struct err err;
+    err_set(&err, ERR_UNAVAILABLE, "not ready: %s", api->not_ready_reason);
+    reject_not_begun(r, &err);
   } else if (match == API_MATCH && !(known && api_auth_allows(&r->who, r->route->permission)) && recheck_token(api, r, authorization)) {
     return false;
   } else if (!known) {
@@ -275,7 +285,7 @@ static void on_request_current(void *arg, const struct err *err) {
   struct api_request *r = arg;
   r->current = !err;
   if (err)
-    api_fail(r, err);
+    reject_not_begun(r, err);
   else
     call_handler(r);
   api_request_unref(r);

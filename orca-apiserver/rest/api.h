@@ -51,6 +51,8 @@ struct api {
   struct storec *store;         /* for reads that are not cached; NULL in tests */
   struct storec_mirror *mirror; /* feeds the cache; NULL in tests */
   struct api_barrier barrier;
+  /* Ends the process at once, since the store has lost the state that the cache has or had; NULL in tests */
+  void (*state_lost)(const struct err *why);
   struct api_waiter *waiters;
   struct loop_timer waiters_timer;
   struct api_request *streams;

@@ -15,6 +15,7 @@ struct barrier_waiter {
 struct barrier_round {
   struct api *api;
   int64_t deadline;  /* of its first waiter */
+  uint64_t seen;     /* the cache's revision when the question was asked */
   uint64_t revision; /* the store's answer */
   struct barrier_waiter *waiters;
   size_t count, size;
@@ -54,6 +55,14 @@ static void on_revision(void *arg, bool succeeded, uint64_t revision, const stru
     fail_round(round, err->code == ERR_NO_LEADER ? ERR_NO_LEADER : ERR_UNAVAILABLE, err->msg);
     return;
   }
+  if (revision < round->seen) {
+    struct err why;
+    err_set(&why, ERR_UNAVAILABLE, "the store's state was replaced by an older or an empty one: the apiserver must start again");
+    if (api->state_lost)
+      api->state_lost(&why);
+    end_round(round, &why);
+    return;
+  }
   round->revision = revision;
   storec_mirror_expect(api->mirror, revision);
   api_wait_for_revision(api, revision, round->deadline - loop_now(api->loop), on_cache_advanced, round);
@@ -64,6 +73,7 @@ static void ask(void *arg) {
   struct barrier_round *round = api->barrier.next;
   api->barrier.next = NULL;
   api->barrier.asking = true;
+  round->seen = api->cache.revision;
   storec_read_revision(api->store, KEY_CLUSTER, round->deadline - loop_now(api->loop), on_revision, round);
 }
 

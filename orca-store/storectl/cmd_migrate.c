@@ -104,7 +104,7 @@ static const char *refusal(const struct node_config *from, const struct node_con
     return "migrate: that file is of another node: copy this node's node.toml, and change only [store]";
   if (from->store_backend != STORE_ETCD && to->store_backend != STORE_ETCD)
     return "migrate: neither file has [store] backend = \"etcd\"";
-  if (to->store_backend != STORE_ETCD && to->master_count && strcmp(to->masters[0].name, to->name) != 0)
+  if (to->store_backend != STORE_ETCD && !node_config_founds(to))
     return "migrate: run it on the first master that node.toml lists, since the others join its store";
   return NULL;
 }

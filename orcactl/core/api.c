@@ -241,6 +241,12 @@ static bool is_unconnected(CURL *curl, CURLcode rc) {
   return rc == CURLE_COULDNT_CONNECT || (rc == CURLE_OPERATION_TIMEDOUT && !connected);
 }
 
+/* Whether the master has done nothing, because its store is away. */
+static bool is_sent_on(CURL *curl, long status) {
+  struct curl_header *header;
+  return status == 503 && curl_easy_header(curl, "Orca-Try-Another-Master", 0, CURLH_HEADER, -1, &header) == CURLHE_OK;
+}
+
 static int transfer(struct transfer *t, const char *method, const char *path, const json_t *body, const char *last_id, struct err *err) {
   struct ctl *ctl = t->ctl;
   char why[CURL_ERROR_SIZE] = "";
@@ -294,8 +300,10 @@ static int transfer(struct transfer *t, const char *method, const char *path, co
     return err_set(err, ERR_MEMORY, "no memory for a request");
   if (buf_failed(&t->body))
     return err_set(err, ERR_TOO_LARGE, "the answer is too large");
-  if (is_unconnected(curl, rc) && next_master(ctl))
+  if ((is_unconnected(curl, rc) || (!t->upload && is_sent_on(curl, status))) && next_master(ctl)) {
+    buf_reset(&t->body);
     return transfer(t, method, path, body, last_id, err);
+  }
   if (rc != CURLE_OK) {
     ctl->unreachable = true;
     bool unknown_ca = rc == CURLE_PEER_FAILED_VERIFICATION && !*ctl->context.ca;

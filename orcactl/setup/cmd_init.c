@@ -27,6 +27,7 @@ int cmd_init(struct ctl *ctl) {
                .free_ports = ctl_flag(ctl, "free-ports")},
       .context = ctl->context_name,
       .cluster_id = ctl_value(ctl, "cluster-id"),
+      .founds = true,
       .use = ctl_flag(ctl, "use"),
   };
   if (read_port(ctl, "http-port", &options.node.http_port) != CTL_OK || read_port(ctl, "https-port", &options.node.https_port) != CTL_OK)

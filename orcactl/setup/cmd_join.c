@@ -209,6 +209,8 @@ int cmd_join(struct ctl *ctl) {
   }
   if (rc == 0 && !again)
     rc = node_setup_plan(&options, &node, &err);
+  if (rc == 0 && !again && !node.worker)
+    rc = node_setup_check_no_store(&node, &err);
   if (rc == 0)
     rc = use_word(ctl, &word, &err);
   if (rc == 0 && !again)

@@ -190,6 +190,8 @@ int init_run(const struct init_options *options, struct init_result *ret, struct
       read_ca_hash(&plan.node, ret->ca_hash, err) < 0 || node_setup_public_key(&plan.node, "apiserver", self.key, err) < 0 ||
       node_setup_public_key(&plan.node, "store", self.store_key, err) < 0)
     return -1;
+  if (options->founds && node_setup_forget_state(&plan.node, err) < 0)
+    return -1;
   memcpy(self.name, plan.node.name, sizeof self.name);
   memcpy(self.address, plan.node.address, sizeof self.address);
   if (node_setup_finish(&plan.node, &self, 1, err) < 0)

@@ -14,6 +14,7 @@ struct init_options {
   struct node_setup_options node;
   const char *context;    /* NULL: "default" */
   const char *cluster_id; /* ID of an earlier cluster whose volumes still exist; NULL: a new one */
+  bool founds;            /* the state begins empty; else the caller restores one */
   bool use;               /* make it the current context */
 };
 struct init_result {

@@ -77,7 +77,8 @@ static int plan_root_dirs(struct node_setup *plan, const char *root, struct err 
 }
 
 static int plan_paths(struct node_setup *plan, const char *root, struct err *err) {
-  if (plan_root_dirs(plan, root, err) < 0 || join_text(plan->api_dir, plan->key_dir, "apiserver", err) < 0)
+  if (plan_root_dirs(plan, root, err) < 0 || join_text(plan->api_dir, plan->key_dir, "apiserver", err) < 0 ||
+      join_text(plan->store_mark_dir, plan->key_dir, NODE_STORE_MARK_DIR, err) < 0)
     return -1;
   snprintf(plan->config_dir, sizeof plan->config_dir, "%s", plan->node_toml);
   *strrchr(plan->config_dir, '/') = 0;
@@ -253,6 +254,9 @@ static int set_owners(const struct node_setup *plan, struct err *err) {
     if (set_owner(path, apiserver, group, 0400, err) < 0)
       return -1;
   }
+  const struct passwd *store = plan->worker ? NULL : getpwnam("orca-store");
+  if (store && set_owner(plan->store_mark_dir, store->pw_uid, group, 0700, err) < 0)
+    return -1;
   return plan->worker ? 0 : set_owner(plan->api_dir, apiserver, group, 0700, err);
 }
 
@@ -322,10 +326,33 @@ int node_setup_again(const struct node_setup_options *options, const char *maste
   return rc < 0 ? -1 : 1;
 }
 
+int node_setup_check_no_store(const struct node_setup *setup, struct err *err) {
+  char path[PATH_MAX];
+  int there = node_setup_exists(setup->key_dir, NODE_STORE_MARK, path, err);
+  if (there <= 0)
+    return there;
+  return err_set(err, ERR_CONFLICT,
+                 "%.150s has the keys of an earlier master, and a store can't return under them. Remove that master (`orcactl master rm NAME`), "
+                 "delete orca's files here (apt-get purge orca-master orca-worker orca-common), and join again",
+                 setup->key_dir);
+}
+
+int node_setup_forget_state(const struct node_setup *setup, struct err *err) {
+  static const char *const marks[] = {NODE_STORE_MARK, NODE_STATE_MARK};
+  for (size_t i = 0; i < sizeof marks / sizeof *marks; i++) {
+    char path[PATH_MAX];
+    if (join_text(path, setup->key_dir, marks[i], err) < 0)
+      return -1;
+    if (unlink(path) < 0 && errno != ENOENT)
+      return err_errno(err, errno, "%s", path);
+  }
+  return 0;
+}
+
 int node_setup_make_keys(const struct node_setup *setup, struct err *err) {
   return file_mkdir_p(setup->config_dir, 0755, err) < 0 || file_mkdir_p(setup->key_dir, 0700, err) < 0 ||
-                 (!setup->worker && file_mkdir_p(setup->api_dir, 0700, err) < 0) || file_mkdir_p(setup->state_dir, 0700, err) < 0 ||
-                 file_mkdir_p(setup->run_dir, 0755, err) < 0 || make_bus_keys(setup, err) < 0
+                 (!setup->worker && (file_mkdir_p(setup->api_dir, 0700, err) < 0 || file_mkdir_p(setup->store_mark_dir, 0700, err) < 0)) ||
+                 file_mkdir_p(setup->state_dir, 0700, err) < 0 || file_mkdir_p(setup->run_dir, 0755, err) < 0 || make_bus_keys(setup, err) < 0
              ? -1
              : 0;
 }

@@ -26,8 +26,9 @@ struct node_setup_options {
 
 struct node_setup {
   char name[64], address[INET6_ADDRSTRLEN], node_toml[PATH_MAX], config_dir[PATH_MAX], state_dir[PATH_MAX], run_dir[PATH_MAX], key_dir[PATH_MAX];
-  char api_dir[PATH_MAX]; /* of a master, readable only by the apiserver: the CA's key, master.key, the first token */
-  bool system_wide;       /* in /etc, /var/lib and /run */
+  char api_dir[PATH_MAX];        /* of a master, readable only by the apiserver: the CA's key, master.key, the first token */
+  char store_mark_dir[PATH_MAX]; /* of a master: NODE_STORE_MARK_DIR */
+  bool system_wide;              /* in /etc, /var/lib and /run */
   bool worker;
   const char *docker;
   uint16_t ports[PORT_COUNT];
@@ -44,6 +45,10 @@ int node_setup_plan(const struct node_setup_options *options, struct node_setup 
 /* For `join` on a machine that has joined the cluster of this master before, and was removed from it since, or lost the answer. Returns 1 with its
  * name, address and paths, 0 when it has no node.toml. -1: ERR_CONFLICT if it is a master, another cluster's, or has another name or address. */
 int node_setup_again(const struct node_setup_options *options, const char *master, struct node_setup *ret, struct err *err);
+/* For a master that joins. ERR_CONFLICT: a store has run with the keys that are there, so it would get that one's id. */
+int node_setup_check_no_store(const struct node_setup *setup, struct err *err);
+/* For a new cluster with the keys of an earlier one: its daemons may begin with an empty state. */
+int node_setup_forget_state(const struct node_setup *setup, struct err *err);
 int node_setup_make_keys(const struct node_setup *setup, struct err *err); /* and the folders */
 int node_setup_public_key(const struct node_setup *setup, const char *daemon, char ret[BUS_KEY_LEN + 1], struct err *err);
 /* Gives files to the daemons' users, where those exist, and writes node.toml. */

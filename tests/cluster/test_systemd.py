@@ -93,6 +93,7 @@ def test_files_have_their_owners(node):
 
     assert owner("/etc/orca/keys") == "750 root orca"
     assert owner("/etc/orca/keys/apiserver") == "700 orca-apiserver orca"
+    assert owner("/etc/orca/keys/store/existed") == "600 orca-store orca"
     assert owner("/run/orca") == "3770 root orca"
     for name in ("master.key", "ca.key", "first-token"):
         assert owner(f"/etc/orca/keys/apiserver/{name}") == "400 orca-apiserver orca"
