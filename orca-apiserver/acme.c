@@ -116,6 +116,8 @@ static void store_record(struct acme *a, Model__Certificate *cert, const char *k
   event.severity = PB_BORROW(severity);
   event.message = message;
   site_cert_write(txn, a->name, a->mod, a->task == SITE_REMOVE ? NULL : cert);
+  if (cert && cert->sealed_key.len)
+    secrets_if_key_stays(&a->api->cache, txn);
   if (a->token[0] && acme_lock_is_held(a->lock))
     acme_lock_put(a->lock, txn, NULL); /* the challenge has served its purpose */
   a->token[0] = 0;
@@ -257,6 +259,7 @@ static void store_account(struct acme *a, const char *key_pem) {
   }
   struct storec_txn *txn = storec_txn_new();
   site_cert_put(txn, SITE_ACCOUNT, &account);
+  secrets_if_key_stays(&a->api->cache, txn);
   free(account.key_id);
   free(account.sealed_key.data);
   api_commit(a->api, txn, on_account_stored, NULL);

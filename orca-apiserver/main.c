@@ -15,6 +15,7 @@
 #include "orca-apiserver/git/image_updates.h"
 #include "orca-apiserver/git/infra_sync.h"
 #include "orca-apiserver/history/recorder.h"
+#include "orca-apiserver/master_records.h"
 #include "orca-apiserver/previews/previews.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/http.h"
@@ -26,6 +27,7 @@
 #include "orca-apiserver/triggers/triggers.h"
 
 static int open_workers(struct api *api, struct err *err) {
+  master_records_open(api);
   backups_open(api);
   infra_sync_open(api);
   alerts_open(api);

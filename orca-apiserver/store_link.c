@@ -21,6 +21,7 @@
 #include "orca-apiserver/git/infra_sync.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/master_records.h"
 #include "orca-apiserver/previews/previews.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/listeners.h"
@@ -286,19 +287,14 @@ static void apply_cluster_settings(struct api *api) {
     api_listeners_update(api->listeners, cluster->api_listen, cluster->n_api_listen);
 }
 
-static void activate_key(struct api *api, const char *current) {
-  struct err err;
-  if (keyring_activate_next(&api->keyring, current, &err) < 0)
-    log_error("the new master.key is in use, and still named master.key.next", "error", err.msg);
-}
-
-/* A master that joined, or that was away while the key was rotated, finds the cluster's keys in its own record. */
+/* A master that joined, or that did not rotate the key itself, finds the cluster's keys in its own record. */
 static void take_keys(struct api *api) {
   struct err err;
-  const Model__Master *own = api_record(&api->cache, API_MASTERS, api->config->name, NULL);
-  if (own && master_keys_take(api, own, &err) < 0)
+  if (master_keys_take(api, &err) < 0)
     log_error("the cluster's keys could not be taken over", "error", err.msg);
-  activate_key(api, secrets_current_key(&api->cache, NULL));
+  if (keyring_activate_next(&api->keyring, secrets_current_key(&api->cache, NULL), &err) < 0)
+    log_error("the new master.key is in use, and still named master.key.next", "error", err.msg);
+  master_records_changed(api->master_records);
 }
 
 static void on_store_compared(void *arg, const struct err *err) {
@@ -310,9 +306,12 @@ static void on_store_compared(void *arg, const struct err *err) {
 static void on_synced(void *arg, uint64_t revision) {
   struct store_link *link = arg;
   struct api *api = link->api;
+  struct err err;
   log_info("connected to the store", "revision", log_u64(revision));
   api->synced = api->store_connected = true;
   apply_cluster_settings(api);
+  if (master_keys_drop_retired(api, &err) < 0)
+    log_error("a retired master key could not be deleted", "error", err.msg);
   take_keys(api);
   on_revision(link, revision);
   infra_sync_settings_changed(api->infra);
@@ -333,12 +332,12 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
   struct api *api = arg;
   if (kind == API_CLUSTER && api->store_connected) /* otherwise on_synced() does it */
     apply_cluster_settings(api);
-  if (kind == API_MASTERS && api->store_connected)
-    take_keys(api);
+  if (api->store_connected && (kind == API_MASTERS || (kind == API_SECRETS && strcmp(key, KEY_SECRETS_CURRENT) == 0)))
+    take_keys(api); /* a rotation changes both, in any order */
+  if (kind == API_CLUSTER)
+    master_records_changed(api->master_records);
   if ((kind == API_MASTERS || kind == API_WITNESSES) && api->store_connected)
     store_members_check(api->members);
-  if (kind == API_SECRETS && now && strcmp(key, KEY_SECRETS_CURRENT) == 0)
-    activate_key(api, PB_STR(((const Model__Secret *)(const void *)now)->key_id));
   if (kind == API_CLUSTER || kind == API_SERVICES || kind == API_REVISIONS || kind == API_CERTIFICATES)
     acme_changed(api->acme);
   if (kind == API_CLUSTER || kind == API_BACKUPS || kind == API_NODES || kind == API_NODE_STATUS || kind == API_NODE_LINKS)

@@ -29,6 +29,8 @@ struct storec_txn *storec_txn_new(void);                                        
 void storec_txn_free(struct storec_txn *txn);                                                /* frees a transaction that was not committed */
 void storec_if_mod_revision(struct storec_txn *txn, const char *key, uint64_t mod_revision); /* 0: must not exist */
 void storec_if_unchanged_since(struct storec_txn *txn, const char *key, uint64_t revision);  /* also met when it does not exist */
+/* No key with this prefix was created or changed; one may have been deleted. */
+void storec_if_prefix_unchanged_since(struct storec_txn *txn, const char *prefix, uint64_t revision);
 void storec_if_exists(struct storec_txn *txn, const char *key);
 /* One key is changed once in a txn: a later put or delete of the same key takes the place of an earlier one. */
 void storec_put(struct storec_txn *txn, const char *key, const void *value, size_t len, uint64_t lease);

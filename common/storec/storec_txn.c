@@ -51,6 +51,14 @@ void storec_if_unchanged_since(struct storec_txn *txn, const char *key, uint64_t
   add_compare(txn, key, STORE__COMPARE_RESULT__LESS, revision + 1);
 }
 
+void storec_if_prefix_unchanged_since(struct storec_txn *txn, const char *prefix, uint64_t revision) {
+  storec_if_unchanged_since(txn, prefix, revision);
+  Store__Compare *c = txn->request->compare[txn->request->n_compare - 1];
+  free(c->key.data);
+  c->has_range_end = 1;
+  storec_prefix_range(prefix, &c->key, &c->range_end);
+}
+
 void storec_if_exists(struct storec_txn *txn, const char *key) {
   add_compare(txn, key, STORE__COMPARE_RESULT__GREATER, 0);
 }

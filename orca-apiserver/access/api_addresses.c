@@ -29,11 +29,29 @@ static void add(struct addresses *a, const char *host, const char *port) {
   a->count++;
 }
 
-static bool is_master(const struct api_smap_entry *masters, size_t count, const char *host) {
-  for (size_t i = 0; i < count; i++)
-    if (strcmp(PB_STR(API_MSG(&masters[i], Model__Master)->address), host) == 0)
+static bool is_or_was_master(const struct api_smap_entry *masters, size_t count, const char *host) {
+  for (size_t i = 0; i < count; i++) {
+    const Model__Master *master = API_MSG(&masters[i], Model__Master);
+    if (strcmp(PB_STR(master->address), host) == 0 || names_contain(master->api_hosts, master->n_api_hosts, host))
       return true;
+  }
   return false;
+}
+
+void api_addresses_remember(const struct api_cache *cache, Model__Master *master) {
+  const Model__ClusterSpec *cluster = api_settings(cache);
+  size_t masters;
+  const struct api_smap_entry *all = api_cache_all(cache, API_MASTERS, &masters);
+  if (masters < 2 && !master->n_api_hosts) /* the only master is never removed */
+    return;
+  while (master->n_api_hosts)
+    free(master->api_hosts[--master->n_api_hosts]);
+  master->api_hosts = xreallocarray(master->api_hosts, cluster->n_api_listen + 1, sizeof *master->api_hosts);
+  for (size_t i = 0; i < cluster->n_api_listen; i++) {
+    char host[64];
+    if (spec_listen_host(cluster->api_listen[i], host, sizeof host) && is_or_was_master(all, masters, host))
+      master->api_hosts[master->n_api_hosts++] = xstrdup(host);
+  }
 }
 
 char **api_addresses(const struct api_cache *cache, size_t *ret_count) {
@@ -49,7 +67,7 @@ char **api_addresses(const struct api_cache *cache, size_t *ret_count) {
     if (spec_listen_is_loopback(text) || !port || !spec_listen_host(text, host, sizeof host))
       continue;
     add(&a, host, port + 1);
-    for (size_t k = 0; k < masters && is_master(all, masters, host); k++)
+    for (size_t k = 0; k < masters && is_or_was_master(all, masters, host); k++)
       add(&a, PB_STR(API_MSG(&all[k], Model__Master)->address), port + 1);
   }
   *ret_count = a.count;

@@ -1,5 +1,5 @@
-/* Where the API listens for other machines: on the addresses of [api] listen, and if one of these is a master's, on those of all masters, with the
- * same port. Threads: pure functions of the cache. */
+/* Where the API listens for other machines: on the addresses of [api] listen, and if one of these is or was a master's, on those of all masters,
+ * with the same port. Threads: pure functions of the cache. */
 #ifndef ORCA_APISERVER_API_ADDRESSES_H
 #define ORCA_APISERVER_API_ADDRESSES_H
 
@@ -10,5 +10,7 @@ char **api_addresses(const struct api_cache *cache, size_t *ret_count);
 
 /* Writes the URLs of the API on all masters, with a space between them, where there are several; else "". local_port: on loopback addresses. */
 void api_master_urls(const struct api_cache *cache, uint16_t local_port, char *out, size_t size);
+/* Sets `api_hosts` in a copy of a master's record, so that the others' addresses stay open when the master that [api] listen names is removed. */
+void api_addresses_remember(const struct api_cache *cache, Model__Master *master);
 
 #endif

@@ -14,7 +14,7 @@ static int path_of(const struct keyring *ring, const char *name, char out[PATH_M
   return snprintf(out, PATH_MAX, "%s/%s", ring->dir, name) < PATH_MAX ? 0 : err_set(err, ERR_INVALID, "key_dir is too long");
 }
 
-static void name_key(struct keyring_key *key) {
+void keyring_name_key(struct keyring_key *key) {
   static const char domain[] = "orca master key"; /* domain separation: the id is used for nothing else */
   struct crypto_sha256 hash;
   uint8_t digest[32];
@@ -64,7 +64,7 @@ static int read_key(const struct keyring *ring, const char *name, struct keyring
     rc = err_set(err, ERR_INVALID, "%s: not a key: want %d hexadecimal digits", path, HEX_LEN);
   crypto_wipe(text, sizeof text);
   if (rc == 0)
-    name_key(ret);
+    keyring_name_key(ret);
   return rc;
 }
 
@@ -135,12 +135,10 @@ static int write_key(const struct keyring *ring, const char *name, const struct 
 }
 
 int keyring_make_next(struct keyring *ring, struct err *err) {
-  if (ring->next.there)
-    return 0;
   struct keyring_key key = {0};
   if (crypto_random(key.key, sizeof key.key, err) < 0)
     return -1;
-  name_key(&key);
+  keyring_name_key(&key);
   int rc = write_key(ring, "master.key.next", &key, err);
   if (rc == 0)
     ring->next = key;
@@ -148,16 +146,24 @@ int keyring_make_next(struct keyring *ring, struct err *err) {
   return rc;
 }
 
-int keyring_take(struct keyring *ring, const uint8_t bytes[CRYPTO_KEY_LEN], struct err *err) {
-  struct keyring_key key = {0};
-  memcpy(key.key, bytes, sizeof key.key);
-  name_key(&key);
-  bool known = keyring_find(ring, key.id) != NULL, first = !ring->master.there;
-  int rc = known ? 0 : write_key(ring, first ? "master.key" : "master.key.next", &key, err);
-  if (rc == 0 && !known)
-    *(first ? &ring->master : &ring->next) = key;
-  crypto_wipe(&key, sizeof key);
-  return rc;
+int keyring_drop_next(struct keyring *ring, struct err *err) {
+  char path[PATH_MAX];
+  if (path_of(ring, "master.key.next", path, err) < 0)
+    return -1;
+  if (unlink(path) < 0 && errno != ENOENT)
+    return err_errno(err, errno, "delete %s", path);
+  crypto_wipe(&ring->next, sizeof ring->next);
+  return 0;
+}
+
+int keyring_take(struct keyring *ring, const struct keyring_key *key, const char *current, struct err *err) {
+  bool first = !ring->master.there;
+  if (keyring_find(ring, key->id) || (*current ? strcmp(key->id, current) != 0 : !first))
+    return 0;
+  if (write_key(ring, first ? "master.key" : "master.key.next", key, err) < 0)
+    return -1;
+  *(first ? &ring->master : &ring->next) = *key;
+  return 0;
 }
 
 int keyring_activate_next(struct keyring *ring, const char *current, struct err *err) {

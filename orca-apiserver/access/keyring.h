@@ -8,7 +8,7 @@
  *
  *   files                        /secrets/key     interrupted             next step
  *   master.key                   master.key       no rotation             -
- *   master.key, master.key.next  master.key       before the transaction  the next rotation uses master.key.next
+ *   master.key, master.key.next  master.key       before the transaction  the next rotation replaces master.key.next
  *   master.key, master.key.next  master.key.next  after it                master.key.next is renamed to master.key
  *
  * A transaction of a process that died, or that timed out, may still be committed. So a rotation first rewrites /secrets/key, on which all other such
@@ -44,13 +44,15 @@ void keyring_wipe(struct keyring *ring);
 const struct keyring_key *keyring_find(const struct keyring *ring, const char *id);
 /* The key for new records: the store's current one ("": none yet, use master.key). */
 const struct keyring_key *keyring_current(const struct keyring *ring, const char *current, struct err *err);
-/* Keeps a key from another master: as master.key if there is none, else as master.key.next, which becomes master.key with the rotation's transaction.
- */
-int keyring_take(struct keyring *ring, const uint8_t key[CRYPTO_KEY_LEN], struct err *err);
+void keyring_name_key(struct keyring_key *key); /* sets `id` and `there` for its bytes */
+/* Keeps a key from another master, if it is the store's current one: as master.key if there is none, else as master.key.next, to be activated. */
+int keyring_take(struct keyring *ring, const struct keyring_key *key, const char *current, struct err *err);
 /* Writes KEY_DIR/apiserver/NAME, readable by its owner: whole or not at all, and durable when it returns. */
 int keyring_put_file(const struct keyring *ring, const char *name, const void *data, size_t len, struct err *err);
-/* Creates master.key.next and syncs it, unless it exists. */
+/* Writes a new master.key.next and syncs it. One that exists may be a retired key, and is replaced: nothing may be encrypted with it, also by a
+ * transaction that can still be committed. */
 int keyring_make_next(struct keyring *ring, struct err *err);
+int keyring_drop_next(struct keyring *ring, struct err *err); /* under the same condition */
 /* Call it with the store's current key: if that is master.key.next, it is renamed to master.key. -1: the key is used, but renaming failed. */
 int keyring_activate_next(struct keyring *ring, const char *current, struct err *err);
 

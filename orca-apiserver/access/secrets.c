@@ -95,6 +95,12 @@ void secrets_require_current_key(struct storec_txn *txn, const struct keyring *r
   storec_put_message(txn, KEY_SECRETS_CURRENT, &current.base, 0);
 }
 
+void secrets_if_key_stays(const struct api_cache *cache, struct storec_txn *txn) {
+  uint64_t mod;
+  secrets_current_key(cache, &mod);
+  storec_if_mod_revision(txn, KEY_SECRETS_CURRENT, mod);
+}
+
 /* ---- values of the apiserver itself ---- */
 
 bool secrets_is_internal(const Model__Secret *secret) {

@@ -53,6 +53,8 @@ int secrets_open_internal(const struct api_cache *cache, const struct keyring *r
                           struct err *err);
 /* Requires that the key is still current when the transaction commits; mod is the revision of its record. */
 void secrets_require_current_key(struct storec_txn *txn, const struct keyring *ring, const struct keyring_key *key, uint64_t mod);
+/* For a transaction with anything else that the current key has encrypted: it conflicts with a rotation that was committed meanwhile. */
+void secrets_if_key_stays(const struct api_cache *cache, struct storec_txn *txn);
 
 /* The current versions of the secrets that a spec uses, each once; version 0: missing. The caller frees the list. */
 void secrets_versions(const struct api_cache *cache, const Model__ServiceSpec *spec, Model__SecretVersion ***ret, size_t *ret_count);

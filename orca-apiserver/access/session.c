@@ -63,11 +63,9 @@ bool session_check(const struct api_cache *cache, const struct keyring *ring, co
   int64_t expires_ms = strtoll(copy, &code, 10);
   if (*code != '.' || strlen(code + 1) != MAC_LEN || expires_ms <= now_ms)
     return false;
-  const struct keyring_key *keys[] = {&ring->master, &ring->next};
-  const Model__Token *token = NULL;
-  for (size_t i = 0; i < 2 && !token; i++)
-    if (keys[i]->there)
-      token = find_token(cache, keys[i], expires_ms, code + 1);
+  struct err err; /* without the key no session is valid */
+  const struct keyring_key *key = keyring_current(ring, secrets_current_key(cache, NULL), &err);
+  const Model__Token *token = key ? find_token(cache, key, expires_ms, code + 1) : NULL;
   return token && api_auth_principal(token, now_ms, ret);
 }
 

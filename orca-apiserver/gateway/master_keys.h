@@ -9,9 +9,13 @@
 
 /* Seals both keys of this master for the one with `to->gateway_key`. The fields are allocated; pb_free() frees them. */
 int master_keys_seal(const struct api *api, Model__Master *to, struct err *err);
-/* Adds the records of the other masters to the transaction of a rotation, with its new key. */
+/* Adds the masters' records to the transaction of a rotation, with its new key. */
 int master_keys_rotate(const struct api *api, const struct keyring_key *key, struct storec_txn *txn, struct err *err);
-/* Call it when this master's own record is there or has changed: writes the keys that KEY_DIR/apiserver lacks. */
-int master_keys_take(struct api *api, const Model__Master *own, struct err *err);
+/* Seals the current key in a copy of a record that may have another one, if this master has that key. */
+int master_keys_renew(const struct api *api, Model__Master *master, struct err *err);
+/* Call it when this master's own record or the current key may have changed: writes the keys that KEY_DIR/apiserver lacks. */
+int master_keys_take(struct api *api, struct err *err);
+/* Deletes a master.key.next that is the retired key of this master's record, as earlier releases left it. Call it between revisions. */
+int master_keys_drop_retired(struct api *api, struct err *err);
 
 #endif

@@ -110,6 +110,10 @@ static int build_change(struct api_write *w, struct storec_txn *txn, struct err 
   const Model__Certificate *before = site_cert_get(&w->api->cache, c->name, &mod);
   if (!c->cert && !(before && before->own))
     return err_set(err, ERR_NOT_FOUND, "%s has no certificate that was provided by you", c->name);
+  const char *current = secrets_current_key(&w->api->cache, NULL);
+  if (c->cert && *current && strcmp(current, PB_STR(c->cert->key_id)) != 0)
+    return err_set(err, ERR_BUSY, "the master key was rotated meanwhile: try again");
+  secrets_if_key_stays(&w->api->cache, txn);
   site_cert_write(txn, c->name, mod, c->cert);
   api_service_event(w->api, txn, w->request, c->cert ? "certificate.set" : "certificate.removed", "", "", "%s: a certificate provided by you",
                     c->name);

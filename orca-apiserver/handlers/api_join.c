@@ -12,6 +12,7 @@
 #include "common/spec/spec_table.h"
 #include "common/tls/cert.h"
 #include "orca-apiserver/gateway/master_keys.h"
+#include "orca-apiserver/access/api_addresses.h"
 #include "orca-apiserver/access/node_join.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/handlers/packages.h"
@@ -138,14 +139,17 @@ static void answer_join(struct api_write *w) {
 }
 
 /* The port at which other machines reach the API on this address, by [api] listen; 0: they don't. */
-static uint16_t open_port(const Model__ClusterSpec *cluster, const char *address) {
-  for (size_t i = 0; i < cluster->n_api_listen; i++) {
+static uint16_t open_port(const struct api_cache *cache, const char *address) {
+  size_t count;
+  uint16_t port = 0;
+  char **open = api_addresses(cache, &count);
+  for (size_t i = 0; i < count && !port; i++) {
     char host[64];
-    if (spec_listen_host(cluster->api_listen[i], host, sizeof host) &&
-        (strcmp(host, address) == 0 || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0))
-      return (uint16_t)strtoul(strrchr(cluster->api_listen[i], ':') + 1, NULL, 10);
+    if (spec_listen_host(open[i], host, sizeof host) && (strcmp(host, address) == 0 || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0))
+      port = (uint16_t)strtoul(strrchr(open[i], ':') + 1, NULL, 10);
   }
-  return 0;
+  free(open);
+  return port;
 }
 
 void api_get_join_address(struct api_request *r) {
@@ -161,7 +165,7 @@ void api_get_join_address(struct api_request *r) {
     return;
   }
   bool local = strcmp(node_api_address(config->address), config->address) == 0; /* a loopback address, where the API needs no TLS */
-  uint16_t port = local ? config->port_api : open_port(cluster, config->address);
+  uint16_t port = local ? config->port_api : open_port(&r->api->cache, config->address);
   struct api_json json = api_reply_json(r, 200);
   api_json_str(&json, "address", config->address);
   api_json_bool(&json, "local", local);

@@ -400,8 +400,12 @@ static int build_rotation(struct api_write *w, struct storec_txn *txn, struct er
     t->fenced = true; /* or it conflicts, and the next build is conditioned on the other transaction */
     return 2;
   }
-  if (keyring_make_next(t->ring, err) < 0)
+  if (keyring_activate_next(t->ring, current, err) < 0 || keyring_make_next(t->ring, err) < 0)
     return -1;
+  /* What another master adds meanwhile would stay encrypted with the retired key. */
+  storec_if_prefix_unchanged_since(txn, KEY_SECRETS, w->api->cache.revision);
+  storec_if_prefix_unchanged_since(txn, KEY_CERTIFICATES, w->api->cache.revision);
+  storec_if_prefix_unchanged_since(txn, KEY_MASTERS, w->api->cache.revision);
   struct api_records all = api_records(&w->api->cache, API_SECRETS);
   t->resealed = 0;
   for (const Model__Secret *secret; (secret = api_next(&all));) {

@@ -72,6 +72,7 @@ struct api {
   struct previews *previews;                  /* NULL in tests */
   struct infra_sync *infra;                   /* NULL in tests */
   struct store_members *members;              /* NULL in tests */
+  struct master_records *master_records;      /* NULL in tests */
   struct api_listeners *listeners;            /* NULL in tests */
   struct bus *bus;                            /* NULL in tests */
   void (*wake_scaler)(struct scaler *scaler); /* call it when requests wait for an instance; NULL until the scaler is open */

@@ -277,10 +277,10 @@ class Cluster:
     def token(self):
         return (self.dir / "home/tokens/default").read_text().strip()
 
-    def api(self, method, path, body=None, token="", timeout=10, address=None):
+    def api(self, method, path, body=None, token="", timeout=10, address=None, headers=None):
         """address: another master's."""
         connection = http.client.HTTPConnection(address or self.address, self.ports["api"], timeout=timeout)
-        headers = {}
+        headers = dict(headers or {})
         if token is not None:
             headers["Authorization"] = f"Bearer {token or self.token()}"
         data = None

@@ -97,7 +97,11 @@ static void key_rotation_survives_interruptions(void **state) {
   struct err err;
   assert_int_equal(keyring_open(&ring, dir, &err), 0);
   assert_int_equal(keyring_make_next(&ring, &err), 0);
-  assert_int_equal(keyring_make_next(&ring, &err), 0); /* the same */
+  const struct keyring_key left = ring.next;
+  assert_int_equal(keyring_make_next(&ring, &err), 0);
+  assert_string_not_equal(ring.next.id, left.id);
+  assert_int_equal(keyring_take(&ring, &left, ring.master.id, &err), 0); /* not the current one */
+  assert_null(keyring_find(&ring, left.id));
   assert_string_not_equal(ring.next.id, ring.master.id);
   assert_int_equal(keyring_open(&after, dir, &err), 0); /* cut off here: both are there */
   assert_string_equal(after.next.id, ring.next.id);
@@ -263,7 +267,7 @@ static void a_late_rotation_conflicts(void **state) {
   opens(w, "", "A", "old");
   opens(w, "", "B", "new");
   assert_false(was_committed);
-  /* The next one takes the key that is there, and all of them. */
+  /* The next one encrypts all of them. */
   json_t *done = say(w, "POST", "/api/v1/secrets/rotate-key", "a", NULL, NULL, 200);
   assert_int_equal(json_integer_value(json_object_get(done, "resealed")), 2);
   json_decref(done);

@@ -39,12 +39,16 @@ static inline bool compares_hold(struct world *w, const Store__TxnRequest *t) {
   for (size_t i = 0; i < t->n_compare; i++) {
     char key[KEY_MAX];
     snprintf(key, sizeof key, "%.*s", (int)t->compare[i]->key.len, (char *)t->compare[i]->key.data);
-    uint64_t mod = 0;
+    uint64_t mod = 0; /* of a prefix: the highest */
     for (int k = 0; k < API_KIND_COUNT; k++) {
       const struct api_object *o = api_cache_object(&w->api.cache, (enum api_kind)k, key);
       mod = o ? o->mod : mod;
+      if (!t->compare[i]->has_range_end || strcmp(api_kind_prefix((enum api_kind)k), key) != 0)
+        continue;
+      for (struct api_records all = api_records(&w->api.cache, (enum api_kind)k); api_next(&all);)
+        mod = all.mod > mod ? all.mod : mod;
     }
-    if (mod != t->compare[i]->mod_revision)
+    if (t->compare[i]->result == STORE__COMPARE_RESULT__LESS ? mod >= t->compare[i]->mod_revision : mod != t->compare[i]->mod_revision)
       return false;
   }
   return true;
