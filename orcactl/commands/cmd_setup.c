@@ -75,67 +75,153 @@ static int find_packages(const struct ctl *ctl, char out[PATH_MAX], struct err *
 
 /* ---- the cluster ---- */
 
-static int use_context(struct ctl *ctl, struct context *context, struct err *err) {
-  ctl->context = *context;
-  ctl->has_context = true;
-  return api_call(ctl, "GET", "/api/v1/cluster/info", NULL, NULL, err);
+static void name_context(const struct ctl *ctl, char out[64]) {
+  snprintf(out, 64, "%s", ctl->context_name ? ctl->context_name : ctl_value(ctl, "domain"));
+  for (char *dot = out; !ctl->context_name && (dot = strchr(dot, '.'));)
+    *dot = '-';
 }
 
-/* A context for the cluster of the first server: that of an earlier run, or a new one. */
-static int connect(struct ctl *ctl, const struct server *first, struct err *err) {
+/* ret_id: of the cluster that answers. */
+static int use_context(struct ctl *ctl, const struct context *context, char ret_id[64], struct err *err) {
+  json_t *info;
+  ctl->context = *context;
+  ctl->has_context = true;
+  if (api_call(ctl, "GET", "/api/v1/cluster/info", NULL, &info, err) < 0)
+    return -1;
+  snprintf(ret_id, 64, "%s", json_text(info, "id"));
+  json_decref(info);
+  return 0;
+}
+
+/* Makes the server a master unless it is one, and saves a context with a new token from there. */
+static int log_in(struct ctl *ctl, const struct server *first, struct err *err) {
   struct context context = {0};
   struct server_login login = {0};
-  char name[64], url[200];
-  size_t n = 0;
-  for (const char *p = ctl_value(ctl, "domain"); *p && n < sizeof name - 1; p++)
-    name[n++] = *p == '.' ? '-' : *p;
-  name[n] = 0;
-  const char *wanted = ctl->context_name ? ctl->context_name : name;
-  snprintf(url, sizeof url, strchr(first->address, ':') ? "https://[%s]:6880" : "https://%s:6880", first->address);
-  if (first->is_node && context_load(wanted, &context, NULL) == 0 && strcmp(context.url, url) == 0 && use_context(ctl, &context, err) == 0)
-    return 0;
-  context = (struct context){0};
+  char id[64];
+  name_context(ctl, context.name);
+  snprintf(context.url, sizeof context.url, strchr(first->address, ':') ? "https://[%s]:6880" : "https://%s:6880", first->address);
   int rc = server_start(first, &login, err);
   if (rc == 0) {
-    snprintf(context.name, sizeof context.name, "%s", wanted);
-    snprintf(context.url, sizeof context.url, "%s", url);
     snprintf(context.token, sizeof context.token, "%s", login.token);
     snprintf(context.ca, sizeof context.ca, "%s", login.ca);
     rc = context_save(&context, true, err);
   }
   crypto_wipe(&login, sizeof login);
   /* The proxy opens the address a moment after the API has accepted it. */
-  for (int tries = 0; rc == 0 && use_context(ctl, &context, err) < 0; tries++) {
+  for (int tries = 0; rc == 0 && use_context(ctl, &context, id, err) < 0; tries++) {
     if (tries == 100)
-      return err_context(err, "its API does not answer at %s; is port 6880 open?", url);
+      rc = err_context(err, "its API does not answer at %s; is port 6880 open?", context.url);
     nanosleep(&(struct timespec){.tv_nsec = 200000000}, NULL);
   }
+  context_free(&context);
+  return rc < 0 ? err_context(err, "%s", first->target) : 0;
+}
+
+/* Looks at the context that an earlier run may have saved. node: one of the servers that is a node, or NULL. 1: the context works for that node's
+ * cluster, and is in use now. 0: a new one may be saved. -1: it may hold the only token of another cluster. */
+static int use_saved_context(struct ctl *ctl, const struct server *node, struct err *err) {
+  struct context context = {0};
+  char name[64], id[64];
+  json_t *all = context_all(err);
+  if (!all)
+    return -1;
+  name_context(ctl, name);
+  const json_t *saved = json_object_get(json_object_get(all, "contexts"), name);
+  bool answers = saved && node && context_load(name, &context, err) == 0 && use_context(ctl, &context, id, err) == 0;
+  bool same = node && (answers ? strcmp(id, node->cluster_id) == 0 : *node->ca && strcmp(json_text(saved, "ca"), node->ca) == 0);
+  int rc = answers;
+  if (saved && !same)
+    rc = err_set(
+        err, ERR_CONFLICT,
+        "context %s leads to another cluster than that of these servers (%.150s), and may have its only token. Nothing was changed. Give this "
+        "one a name of its own, --context NAME; if that cluster is gone for good: `orcactl context rm %s`",
+        name, json_text(saved, "url"), name);
+  context_free(&context);
+  json_decref(all);
   return rc;
 }
 
-static int has_node(struct ctl *ctl, const char *address, bool *ret, struct err *err) {
-  json_t *reply;
-  *ret = false;
-  if (api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, err) < 0)
-    return -1;
-  json_each(node, json_object_get(reply, "nodes")) *ret |= strcmp(json_text(node, "address"), address) == 0;
-  json_decref(reply);
+/* ret: the first server that is a node already; NULL: none is. */
+static int find_node(const struct ctl *ctl, const struct server *servers, const struct server **ret, struct err *err) {
+  const struct server *node = NULL;
+  for (int i = 0; i < ctl->argc; i++) {
+    if (servers[i].is_node && node && strcmp(node->cluster_id, servers[i].cluster_id) != 0)
+      return err_set(err, ERR_CONFLICT,
+                     "%.100s and %.100s are nodes of different clusters (%s and %s). Nothing was changed. Name only the servers of one cluster, and "
+                     "empty ones",
+                     node->target, servers[i].target, node->cluster_id, servers[i].cluster_id);
+    if (servers[i].is_node && !node)
+      node = &servers[i];
+  }
+  *ret = node;
   return 0;
 }
 
+static int found_cluster(struct ctl *ctl, const struct server *first, struct err *err) {
+  char from[PATH_MAX];
+  if (!first->has_orca) {
+    if (find_packages(ctl, from, err) < 0)
+      return -1;
+    say(ctl, first->target, "installing orca");
+    if (server_install(first, from, err) < 0)
+      return err_context(err, "%s", first->target);
+  }
+  say(ctl, first->target, "becomes the first master");
+  return log_in(ctl, first, err);
+}
+
+/* Whether the server and the cluster agree that it is a node, or that it is none. */
+static int check_membership(const struct server *server, const json_t *nodes, struct err *err) {
+  const json_t *record = NULL;
+  json_each(one, nodes) {
+    if (strcmp(json_text(one, server->is_node ? "name" : "address"), server->is_node ? server->name : server->address) == 0)
+      record = one;
+  }
+  bool master = strcmp(json_text(record, "role"), "master") == 0;
+  if (record && !server->is_node)
+    return err_set(
+        err, ERR_CONFLICT,
+        "%.100s is empty, but the cluster still has it as %s %s: was it reinstalled? Nothing was changed. Remove it, then let it join again: "
+        "`orcactl %s rm %s`, `orcactl node add %s%.100s`",
+        server->target, master ? "master" : "node", json_text(record, "name"), master ? "master" : "node", json_text(record, "name"),
+        master ? "--master " : "", server->target);
+  if (!record && server->is_node)
+    return err_set(err, ERR_CONFLICT,
+                   "%.100s has the files of node %s, which the cluster does not have. Nothing was changed. If it was removed and shall join again, "
+                   "delete orca's files there first: apt-get purge orca-master orca-worker orca-common",
+                   server->target, server->name);
+  return 0;
+}
+
+/* A cluster is founded only if none of the servers is a node. On success ctl has its context. */
+static int open_cluster(struct ctl *ctl, const struct server *servers, const struct server *node, struct err *err) {
+  json_t *reply;
+  int connected = use_saved_context(ctl, node, err);
+  if (connected < 0)
+    return -1;
+  if (!node)
+    return found_cluster(ctl, &servers[0], err);
+  if (!connected && node != &servers[0])
+    return err_set(
+        err, ERR_CONFLICT,
+        "%.80s is a node of a cluster, so %.80s founds none, and no context here reaches that cluster. Nothing was changed. Log in to one of "
+        "its masters (`orcactl login`). If the empty server was a master: `orcactl master rm NAME`, `orcactl node add --master %.80s`. "
+        "See docs/recovery.md",
+        node->target, servers[0].target, servers[0].target);
+  if ((!connected && log_in(ctl, node, err) < 0) || api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, err) < 0)
+    return -1;
+  int rc = 0;
+  for (int i = 0; i < ctl->argc && rc == 0; i++)
+    rc = check_membership(&servers[i], json_object_get(reply, "nodes"), err);
+  json_decref(reply);
+  return rc;
+}
+
 static int add_server(struct ctl *ctl, const struct server *server, bool master) {
-  struct err err;
-  bool is_there;
-  if (has_node(ctl, server->address, &is_there, &err) < 0)
-    return ctl_fail(ctl, &err);
-  if (is_there) {
+  if (server->is_node) {
     say(ctl, server->target, "is a node already");
     return CTL_OK;
   }
-  if (server->is_node)
-    return ctl_error(ctl, ERR_CONFLICT,
-                     "%s: it is a node of another cluster. To take it, delete orca's files there: apt-get purge orca-worker orca-common",
-                     server->target);
   say(ctl, server->target, master ? "joins as a master" : "joins");
   int rc = token_join_machine(ctl, server->target, master);
   if (rc != CTL_OK)
@@ -192,18 +278,22 @@ static int deploy(const struct ctl *ctl, const char *dir, struct err *err) {
   return run_program(argv, err);
 }
 
-/* Waits for the certificates of all services. ret: the first name without one, and why. */
+/* Waits for the certificates of all services, and says what it waits for. Fails at once for a name for which none is ordered. */
 static int wait_for_certificates(struct ctl *ctl, struct err *err) {
+  char said[600] = "";
   for (int seconds = 0;; seconds++) {
     json_t *reply;
     char name[256] = "", why[300] = "";
+    bool ordered = true;
     if (api_call(ctl, "GET", "/api/v1/certificates", NULL, &reply, err) < 0)
       return -1;
     json_each(one, json_object_get(reply, "certificates")) {
-      if (!*json_text(one, "service") || strcmp(json_text(one, "state"), "valid") == 0 || *name)
+      bool none = strcmp(json_text(one, "state"), "none") == 0;
+      if (!*json_text(one, "service") || strcmp(json_text(one, "state"), "valid") == 0 || (*name && !none))
         continue;
       snprintf(name, sizeof name, "%s", json_text(one, "name"));
       snprintf(why, sizeof why, "%s", json_text(one, "error"));
+      ordered = !none;
     }
     if (!*name)
       json_each(one, json_object_get(reply, "certificates")) if (*json_text(one, "service")) {
@@ -214,6 +304,14 @@ static int wait_for_certificates(struct ctl *ctl, struct err *err) {
     json_decref(reply);
     if (!*name)
       return 0;
+    if (!ordered)
+      return err_set(err, ERR_CONFLICT, "the cluster runs, but no certificate is ordered for %s: %s. Change that, then run `orcactl deploy`", name,
+                     why);
+    char news[sizeof said];
+    snprintf(news, sizeof news, "waiting for the certificate of %s%s%s", name, *why ? ": " : "", why);
+    if (strcmp(news, said) != 0)
+      say(ctl, "", news);
+    memcpy(said, news, sizeof said);
     if (seconds == CERTIFICATE_SECONDS)
       return err_set(err, ERR_TIMEOUT, "%s has no certificate yet%s%s. `orcactl cert explain %s` says what to do; the order goes on by itself", name,
                      *why ? ": " : "", why, name);
@@ -222,27 +320,6 @@ static int wait_for_certificates(struct ctl *ctl, struct err *err) {
 }
 
 /* ---- */
-
-static int prepare_first(struct ctl *ctl, const struct server *first) {
-  struct err err;
-  char from[PATH_MAX];
-  int rc = 0;
-  if (!first->has_orca) {
-    rc = find_packages(ctl, from, &err);
-    if (rc < 0)
-      return ctl_fail(ctl, &err);
-    say(ctl, first->target, "installing orca");
-    rc = server_install(first, from, &err);
-  }
-  if (rc == 0 && !first->is_node)
-    say(ctl, first->target, "becomes the first master");
-  if (rc == 0)
-    rc = connect(ctl, first, &err);
-  if (rc == 0)
-    return CTL_OK;
-  err_context(&err, "%s", first->target);
-  return ctl_fail(ctl, &err);
-}
 
 /* All of them, before anything is changed on one. */
 static int check_servers(struct ctl *ctl, struct server *servers) {
@@ -266,9 +343,12 @@ int cmd_setup(struct ctl *ctl) {
   servers[0].target = ctl->argv[0]; /* there is one */
   if (code == CTL_OK)
     code = check_servers(ctl, servers);
-  if (code == CTL_OK)
-    code = prepare_first(ctl, &servers[0]);
-  for (int i = 1; i < ctl->argc && code == CTL_OK; i++)
+  if (code != CTL_OK)
+    return code;
+  const struct server *node = NULL;
+  if (find_node(ctl, servers, &node, &err) < 0 || open_cluster(ctl, servers, node, &err) < 0)
+    return ctl_fail(ctl, &err);
+  for (int i = node && node != servers ? 0 : 1; i < ctl->argc && code == CTL_OK; i++)
     code = add_server(ctl, &servers[i], ctl->argc > 2 && i < 3);
   if (code != CTL_OK)
     return code;

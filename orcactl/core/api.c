@@ -195,7 +195,8 @@ static void learn_masters(struct ctl *ctl) {
   struct err err;
   if (!*c->ca && !is_plain(ctl))
     return;
-  const char *now = curl_easy_header(ctl->curl, "Orca-Masters", 0, CURLH_HEADER, -1, &header) == CURLHE_OK ? header->value : "";
+  const char *only = *ctl->tried_masters ? c->url : ""; /* the last master names none, and may not be the one of the saved context */
+  const char *now = curl_easy_header(ctl->curl, "Orca-Masters", 0, CURLH_HEADER, -1, &header) == CURLHE_OK ? header->value : only;
   if (strcmp(now, c->masters) == 0 || strlen(now) >= sizeof c->masters)
     return;
   snprintf(c->masters, sizeof c->masters, "%s", now);

@@ -21,7 +21,11 @@ static const char check_script[] =
     "set -- $SSH_CONNECTION\n"
     "echo \"address=$3\"\n"
     "[ ! -e /usr/libexec/orca/orca-store ] || echo has_orca\n"
-    "[ ! -e /etc/orca/node.toml ] || echo is_node\n";
+    "[ -e /etc/orca/node.toml ] || exit 0\n"
+    "echo is_node\n"
+    "root() { if [ \"$(id -u)\" = 0 ]; then \"$@\"; else sudo -n \"$@\"; fi; }\n"
+    "root sed -n -E 's/^ *(name|id) *= *[^a-z0-9]([a-z0-9-]+).*/node_\\1=\\2/p' /etc/orca/node.toml\n"
+    "root cat /etc/orca/keys/ca.pem 2>/dev/null || true\n";
 
 static const char repository_script[] =
     "command -v curl >/dev/null || { apt-get update -q && apt-get install -y -q curl ca-certificates; } >/dev/null || exit\n"
@@ -33,22 +37,24 @@ static const char folder_script[] = "export DEBIAN_FRONTEND=noninteractive\n"
                                     "add_packages \"$1\" >/dev/null 2>&1 || { apt-get update -q >/dev/null && add_packages \"$1\"; } || exit\n"
                                     "rm -rf \"$1\"\n";
 
-static const char start_script[] = "set -eu\n"
-                                   "export HOME=/root\n"
-                                   "[ -e /etc/orca/node.toml ] || orcactl init --address \"$1\" >/dev/null\n"
-                                   "systemctl enable -q --now orca-master.target\n"
-                                   "tries=0\n"
-                                   "until orcactl nodes >/dev/null 2>&1; do\n"
-                                   "  tries=$((tries + 1))\n"
-                                   "  [ $tries -lt 120 ] || { echo 'orca does not start: see journalctl -u \"orca-*\" there'; exit 1; }\n"
-                                   "  sleep 0.5\n"
-                                   "done\n"
-                                   "dir=$(mktemp -d)\n"
-                                   "printf '[api]\\nlisten = [\"%s:6880\"]\\ntls = true\\n' \"$1\" >\"$dir/cluster.toml\"\n"
-                                   "orcactl -C \"$dir\" deploy >\"$dir/log\" 2>&1 || { cat \"$dir/log\"; exit 1; }\n"
-                                   "rm -rf \"$dir\"\n"
-                                   "cat /etc/orca/keys/ca.pem\n"
-                                   "orcactl token create --name \"$2\" --role admin\n";
+static const char start_script[] =
+    "set -eu\n"
+    "export HOME=/root\n"
+    "[ -e /etc/orca/node.toml ] || orcactl init --address \"$1\" >/dev/null\n"
+    "[ -d /root/.orca/tokens ] || { echo 'it has no admin token: log in on this machine (orcactl login), or see docs/recovery.md'; exit 1; }\n"
+    "systemctl enable -q --now orca-master.target\n"
+    "tries=0\n"
+    "until orcactl nodes >/dev/null 2>&1; do\n"
+    "  tries=$((tries + 1))\n"
+    "  [ $tries -lt 120 ] || { echo 'orca does not start: see journalctl -u \"orca-*\" there'; exit 1; }\n"
+    "  sleep 0.5\n"
+    "done\n"
+    "dir=$(mktemp -d)\n"
+    "printf '[api]\\nlisten = [\"%s:6880\"]\\ntls = true\\n' \"$1\" >\"$dir/cluster.toml\"\n"
+    "orcactl -C \"$dir\" deploy >\"$dir/log\" 2>&1 || { cat \"$dir/log\"; exit 1; }\n"
+    "rm -rf \"$dir\"\n"
+    "cat /etc/orca/keys/ca.pem\n"
+    "orcactl token create --name \"$2\" --role admin\n";
 
 /* The last line that the server has printed: ssh's own complaint, or that of a script. */
 static int fail(struct buf *output, struct err *err) {
@@ -71,15 +77,33 @@ static int run_script(const struct server *server, bool as_root, const char *scr
   return rc < 0 ? fail(output, err) : 0;
 }
 
+/* The text behind the first `label` in the output, as far as it has these letters; "" if there is none. */
+static void read_value(const char *output, const char *label, const char *letters, char *out, size_t size) {
+  const char *at = strstr(output, label), *value = at ? at + strlen(label) : "";
+  snprintf(out, size, "%.*s", (int)strspn(value, letters), value);
+}
+
+/* The first certificate in the output; "" if there is none, or it is too long. */
+static void read_ca(const char *output, char out[SERVER_CA_MAX]) {
+  static const char begin[] = "-----BEGIN CERTIFICATE-----", end[] = "-----END CERTIFICATE-----\n";
+  const char *from = strstr(output, begin), *to = from ? strstr(from, end) : NULL;
+  size_t len = to ? (size_t)(to - from) + sizeof end - 1 : 0;
+  snprintf(out, SERVER_CA_MAX, "%.*s", len < SERVER_CA_MAX ? (int)len : 0, to ? from : "");
+}
+
 int server_check(struct server *server, struct err *err) {
   struct buf output = BUF_INIT(OUTPUT_MAX);
   int rc = run_script(server, false, check_script, (const char *const[]){"", ""}, &output, err);
-  const char *address = rc == 0 ? strstr(buf_str(&output), "address=") : NULL;
-  if (address)
-    snprintf(server->address, sizeof server->address, "%.*s", (int)strspn(address + 8, "0123456789abcdefABCDEF.:"), address + 8);
+  static const char name_letters[] = "abcdefghijklmnopqrstuvwxyz0123456789-";
+  read_value(buf_str(&output), "address=", "0123456789abcdefABCDEF.:", server->address, sizeof server->address);
+  read_value(buf_str(&output), "node_name=", name_letters, server->name, sizeof server->name);
+  read_value(buf_str(&output), "node_id=", name_letters, server->cluster_id, sizeof server->cluster_id);
+  read_ca(buf_str(&output), server->ca);
   server->has_orca = strstr(buf_str(&output), "has_orca");
   server->is_node = strstr(buf_str(&output), "is_node");
   buf_free(&output);
+  if (rc == 0 && server->is_node && (!*server->name || !*server->cluster_id))
+    return err_set(err, ERR_INVALID, "its /etc/orca/node.toml does not say which node of which cluster it is");
   return rc == 0 && !*server->address ? err_set(err, ERR_INVALID, "its ssh does not say at which address it was reached") : rc;
 }
 
@@ -142,12 +166,11 @@ int server_install(const struct server *server, const char *from, struct err *er
 /* ---- the first master ---- */
 
 static int read_login(const char *text, struct server_login *ret, struct err *err) {
-  static const char begin[] = "-----BEGIN CERTIFICATE-----", end[] = "-----END CERTIFICATE-----\n";
-  const char *from = strstr(text, begin), *to = from ? strstr(from, end) : NULL, *token = strstr(text, "\norca_");
-  size_t ca = to ? (size_t)(to - from) + sizeof end - 1 : 0, len = token ? strcspn(++token, "\r\n") : 0;
-  if (!ca || ca >= sizeof ret->ca || !len || len >= sizeof ret->token)
+  const char *token = strstr(text, "\norca_");
+  size_t len = token ? strcspn(++token, "\r\n") : 0;
+  read_ca(text, ret->ca);
+  if (!*ret->ca || !len || len >= sizeof ret->token)
     return err_set(err, ERR_INVALID, "its orcactl gave no token");
-  snprintf(ret->ca, sizeof ret->ca, "%.*s", (int)ca, from);
   snprintf(ret->token, sizeof ret->token, "%.*s", (int)len, token);
   return 0;
 }

@@ -7,11 +7,15 @@
 
 #include "common/err.h"
 
+#define SERVER_CA_MAX 4096
+
 struct server {
   const char *target; /* USER@HOST */
   char address[64];   /* at which this machine has reached it */
   bool has_orca;      /* its packages */
   bool is_node;
+  char name[64], cluster_id[64]; /* of a node, from its node.toml */
+  char ca[SERVER_CA_MAX];        /* of a node's cluster, PEM; "": it has none */
 };
 
 /* Finds out what the server has, and whether orca can run on it. */
@@ -21,8 +25,8 @@ int server_check(struct server *server, struct err *err);
 int server_install(const struct server *server, const char *from, struct err *err);
 
 struct server_login {
-  char token[256]; /* of an admin; the caller wipes it */
-  char ca[4096];   /* PEM */
+  char token[256];        /* of an admin; the caller wipes it */
+  char ca[SERVER_CA_MAX]; /* PEM */
 };
 /* Makes the server a master, unless it is one, and opens its API to other machines, with TLS. */
 int server_start(const struct server *server, struct server_login *ret, struct err *err);

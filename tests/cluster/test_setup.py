@@ -1,30 +1,16 @@
-"""orcactl setup: from machines without orca to a cluster that serves a service over HTTPS. ssh and scp stand for themselves: they reach the machines by Docker."""
-import os
+"""orcactl setup: from machines without orca to a cluster that serves a service over HTTPS."""
 import pathlib
 import subprocess
 import types
 
 import pytest
 from machines import DEBS
-from orca import APP, BIN, wait_for
+from orca import APP, wait_for
 from pebble import Pebble
 from systemd_node import SystemdNode
+from workstation import Workstation
 
 pytestmark = pytest.mark.long
-SSH = """#!/usr/bin/python3
-import os, subprocess, sys
-words = sys.argv[sys.argv.index("--") + 1:]
-machines = MACHINES
-if sys.argv[0].endswith("scp"):
-    host, folder = words.pop().removeprefix("root@").split(":")
-    for file in words:
-        subprocess.run(["docker", "exec", "-i", machines[host], "sh", "-c", f"cat >{folder}{os.path.basename(file)}"], stdin=open(file), check=True)
-    sys.exit()
-host = words[0].removeprefix("root@")
-if host not in machines:
-    sys.exit(f"ssh: connect to host {host} port 22: No route to host")
-os.execvp("docker", ["docker", "exec", "-i", "-e", f"SSH_CONNECTION=192.0.2.1 5000 {host} 22", machines[host], *words[1:]])
-"""
 
 
 @pytest.fixture
@@ -36,16 +22,10 @@ def servers():
 def test_bare_servers_become_a_cluster(servers, tmp_path):
     for s in servers:
         s.load()
-    bin_dir, infra = tmp_path / "bin", tmp_path / "infra"
-    bin_dir.mkdir()
-    for name in ("ssh", "scp"):
-        (bin_dir / name).write_text(SSH.replace("MACHINES", repr({s.address: s.container for s in servers})))
-        (bin_dir / name).chmod(0o755)
-    env = {**os.environ, "PATH": f"{bin_dir}:{os.environ['PATH']}", "ORCA_HOME": str(tmp_path / "home")}
+    own, infra = Workstation(tmp_path, servers), tmp_path / "infra"
 
     def setup(*targets):
-        return subprocess.run([BIN / "orcactl", "setup", *(f"root@{t}" for t in targets), "--domain", "example.test", "--email", "ops@example.test", "--packages", DEBS],
-                              cwd=tmp_path, env=env, capture_output=True, text=True, timeout=300, check=False)
+        return own.sh(f"orcactl setup {' '.join(f'root@{t}' for t in targets)} --domain example.test --email ops@example.test --packages {DEBS}", check=False)
 
     addresses = [s.address for s in servers]
     with Pebble(types.SimpleNamespace(address=servers[0].gateway(), ports={})) as acme:
@@ -70,5 +50,5 @@ def test_bare_servers_become_a_cluster(servers, tmp_path):
                                                       capture_output=True, check=False).returncode == 0, 20, every=0.2, message=f"{address} answers over HTTPS")
         again = setup(*addresses)
         assert again.returncode == 0 and again.stdout.count("is a node already") == 2, again.stdout + again.stderr
-        masters = subprocess.run([BIN / "orcactl", "master", "list"], env=env, capture_output=True, text=True, check=True).stdout
+        masters = own.sh("orcactl master list").stdout
         assert masters.count("voter") == 2 and masters.count("leader") == 1

@@ -1,0 +1,35 @@
+"""An admin's own machine, with orcactl from the build. Its ssh and scp reach the machines of a test by Docker."""
+import os
+import subprocess
+
+from orca import BIN
+
+SSH = """#!/usr/bin/python3
+import os, subprocess, sys
+words = sys.argv[sys.argv.index("--") + 1:]
+machines = MACHINES
+if sys.argv[0].endswith("scp"):
+    host, folder = words.pop().removeprefix("root@").split(":")
+    for file in words:
+        subprocess.run(["docker", "exec", "-i", machines[host], "sh", "-c", f"cat >{folder}{os.path.basename(file)}"], stdin=open(file), check=True)
+    sys.exit()
+host = words[0].removeprefix("root@")
+if host not in machines:
+    sys.exit(f"ssh: connect to host {host} port 22: No route to host")
+os.execvp("docker", ["docker", "exec", "-i", "-e", f"SSH_CONNECTION=192.0.2.1 5000 {host} 22", machines[host], *words[1:]])
+"""
+
+
+class Workstation:
+    def __init__(self, folder, machines):
+        self.folder, self.home = folder, folder / "home"
+        (folder / "bin").mkdir()
+        for name in ("ssh", "scp"):
+            (folder / "bin" / name).write_text(SSH.replace("MACHINES", repr({m.address: m.container for m in machines})))
+            (folder / "bin" / name).chmod(0o755)
+        self.env = {**os.environ, "PATH": f"{folder}/bin:{BIN}:{os.environ['PATH']}", "ORCA_HOME": str(self.home)}
+
+    def sh(self, script, check=True, timeout=300):
+        done = subprocess.run(["sh", "-ec", script], cwd=self.folder, env=self.env, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout, check=False)
+        assert not (check and done.returncode), f"{script}: exit status {done.returncode}\n{done.stdout}{done.stderr}"
+        return done
