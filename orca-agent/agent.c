@@ -30,6 +30,9 @@
 #include "orca-agent/node/usage.h"
 #include "orca-agent/keeper/verdicts.h"
 #include "orca-agent/wasm/wasm_image.h"
+#include "orca-agent/volumes/volume_list.h"
+#include "orca-agent/volumes/volume_sizes.h"
+#include "orca-agent/volumes/volume_tasks.h"
 
 struct agent_now agent_now(const struct agent *a) {
   return (struct agent_now){loop_now(a->loop), loop_wall(a->loop) / NS_PER_MS};
@@ -143,7 +146,9 @@ void agent_notify_peers(struct agent *a) {
     log_streams_changed(a->logs);
     forwarder_changed(a->forwarder);
     egress_follow(a->egress);
+    volume_list_follow_containers(a);
   }
+  volume_tasks_step(a);
   gateway_flush(a->gateway);
 }
 
@@ -170,6 +175,8 @@ int agent_open(struct agent *a, struct daemon *d, struct err *err) {
   a->gossip = gossip_open(d, gateway_report_failed_node, a);
   a->addresses = addresses_open(a);
   agent_node_status_init(a);
+  volume_list_open(a);
+  volume_tasks_open(a);
   secret_files_open(&a->secret_files, config->run_dir, a->core.cluster8, a->core.node);
   if (!(a->files = files_open(config->state_dir, err)) || !(a->verdicts = verdicts_open(a, err)) || !(a->bus = daemon_bus(d, err)) ||
       !(a->keeper = keeper_open(a, err)) || !(a->exec_marks = exec_marks_open(files_dir(a->files), err)))
@@ -233,6 +240,9 @@ void agent_close(struct agent *a) {
   files_close(a->files);
   report_fini(&a->report);
   agent_actions_fini(&a->queue);
+  volume_sizes_close(a);
+  volume_tasks_close(a);
+  volume_list_close(a);
   agent_node_status_fini(a);
   agent_core_fini(&a->core);
 }

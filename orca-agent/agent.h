@@ -49,9 +49,12 @@ struct agent {
   struct image_build *build; /* NULL: none runs */
   struct log_files *log_files;
   struct packages *packages;
-  struct backup_run *backup;               /* NULL: none runs */
-  char held_container[AGENT_CONTAINER_ID]; /* of a backup task with `hold`, in which a master runs programs; "": there is none */
-  Model__NodeStatus node;                  /* owns its strings */
+  struct backup_run *backup; /* NULL: none runs */
+  struct volume_list *volume_list;
+  struct volume_tasks *volume_tasks;
+  struct volume_hold *volume_holds;
+  struct volume_sizes *volume_sizes; /* NULL until it is needed */
+  Model__NodeStatus node;            /* owns its strings */
   char docker_version[64], docker_error[256];
   struct report report;
   struct loop_timer tick;
@@ -85,10 +88,7 @@ typedef void agent_login_fn(void *arg, const char *user, const char *password);
 int agent_get_target_login(struct agent *a, const char *url, agent_login_fn *done, void *arg, struct err *err);
 
 void agent_node_status_init(struct agent *a);
-void agent_node_status_set_volumes(struct agent *a, const json_t *answer); /* of GET /volumes */
 void agent_node_status_measure_disks(struct agent *a);
-void agent_node_status_add_volume(struct agent *a, const char *project, const char *source);
-void agent_node_status_remove_volume(struct agent *a, const char *name); /* PROJECT/NAME */
 void agent_node_status_fini(struct agent *a);
 
 #endif

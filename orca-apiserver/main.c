@@ -25,9 +25,11 @@
 #include "orca-apiserver/scale/scaler.h"
 #include "orca-apiserver/store_link.h"
 #include "orca-apiserver/triggers/triggers.h"
+#include "orca-apiserver/volumes/volumes.h"
 
 static int open_workers(struct api *api, struct err *err) {
   master_records_open(api);
+  volumes_open(api);
   backups_open(api);
   infra_sync_open(api);
   alerts_open(api);

@@ -27,6 +27,8 @@
 #include "orca-apiserver/rest/listeners.h"
 #include "orca-apiserver/state_existed.h"
 #include "orca-apiserver/store_members.h"
+#include "orca-apiserver/volumes/volume_adoption.h"
+#include "orca-apiserver/volumes/volumes.h"
 
 #define AGAIN (NS_PER_SEC)
 #define FIRST_TOKEN_ID "first"
@@ -158,6 +160,7 @@ static int add_restored_token(const struct api *api, struct storec_txn *txn, str
   const Model__Token *old = api_record(&api->cache, API_TOKENS, RESTORED_TOKEN_ID, &mod);
   if (!old || old->hash.len != sizeof hash || memcmp(old->hash.data, hash, sizeof hash) != 0) {
     put_token(api, RESTORED_TOKEN_ID, hash, RESTORED_TOKEN_ID, mod, txn);
+    volumes_hold_cluster(&api->cache, api_now_ms(api), txn);
     return 0;
   }
   char path[PATH_MAX];
@@ -344,6 +347,7 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
     backups_changed(api->backups);
   if (kind == API_SERVICES || kind == API_REVISIONS || kind == API_BUILDS)
     builds_changed(api->builds);
+  volumes_changed(api->volumes, kind, old, now);
   if (kind == API_PREVIEWS)
     previews_changed(api->previews);
   if (kind == API_CLUSTER && api->store_connected)

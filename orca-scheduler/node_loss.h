@@ -2,7 +2,7 @@
  *
  * A node is lost when none of its daemons is connected, or an operator has removed it. If at least two nodes and half of all are lost at once, the
  * fault is more likely one of the network between the masters and them: nothing moves until some return, or an operator removes them. An instance
- * that is bound to its node, by a named volume or `placement.node`, waits for it until it is removed. */
+ * that is bound to its node, by a volume, a writable host path or `placement.node`, waits for it until it is removed. */
 #ifndef ORCA_SCHEDULER_NODE_LOSS_H
 #define ORCA_SCHEDULER_NODE_LOSS_H
 

@@ -120,8 +120,8 @@ struct place_verdict {
 };
 
 struct place_answer {
-  struct place_node *node; /* NULL: nothing fits */
-  char reason[PLACE_TEXT]; /* why the instance stays pending; "" when there is a node */
+  struct place_node *node;     /* NULL: nothing fits */
+  char reason[2 * PLACE_TEXT]; /* why the instance stays pending; "" when there is a node */
   struct place_verdict verdicts[PLACE_VERDICTS];
   size_t verdict_count;
 };

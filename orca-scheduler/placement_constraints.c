@@ -9,6 +9,7 @@
 #include "common/spec/spec.h"
 #include "orca-scheduler/anchor.h"
 #include "orca-scheduler/move.h"
+#include "orca-scheduler/volume_placement.h"
 
 bool sched_dependencies_ready(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
                               char why[ROLLOUT_TEXT], bool *ret_held) {
@@ -17,7 +18,9 @@ bool sched_dependencies_ready(const struct sched_state *state, const struct sche
     snprintf(why, ROLLOUT_TEXT, "waiting for the first build of its image");
     return false;
   }
-  for (size_t i = 0; i < revision->spec->n_depends_on; i++) {
+  if ((*ret_held = volumes_block(state, service, revision, why)))
+    return false;
+  for (size_t i = 0; i < revision->spec->n_depends_on && !volumes_await_loader(service); i++) {
     const char *reference = revision->spec->depends_on[i];
     const struct sched_service *other = sched_state_referenced(state, service->project, reference);
     if (!other || !other->record) {
@@ -28,7 +31,7 @@ bool sched_dependencies_ready(const struct sched_state *state, const struct sche
     for (size_t k = 0; k < other->instance_count; k++) {
       const struct sched_instance *instance = other->instances[k];
       const Model__InstanceStatus *status = sched_instance_status(instance);
-      ready += status && !PB_GET(instance->record, job, false) && PB_GET(status, ready, 0) &&
+      ready += status && !PB_GET(instance->record, job, false) && !PB_GET(instance->record, loading, false) && PB_GET(status, ready, 0) &&
                PB_GET(instance->record, desired, MODEL__DESIRED__DESIRED_RUN) == MODEL__DESIRED__DESIRED_RUN;
     }
     if (ready < (needed ? needed : 1)) {
@@ -82,80 +85,10 @@ static void gather_avoid(struct placement_constraints *constraints, const struct
 
 /* ---- volumes ---- */
 
-static bool node_has_volume(const struct place_node *node, const char *full_name) {
-  for (size_t i = 0; node->record && i < node->record->n_old_volumes; i++)
-    if (strcmp(node->record->old_volumes[i], full_name) == 0)
-      return false; /* the volume has moved away, or is not complete here yet */
-  for (size_t i = 0; node->status && i < node->status->n_volumes; i++)
-    if (strcmp(node->status->volumes[i], full_name) == 0)
-      return true;
-  return false;
-}
-
-static bool uses_volume(const struct sched_revision *revision, const char *source) {
-  for (size_t i = 0; i < revision->spec->n_volumes; i++)
-    if (strcmp(PB_STR(revision->spec->volumes[i]->source), source) == 0)
-      return true;
-  return false;
-}
-
-/* No agent has reported the volume yet: it is on the nodes with instances of the project that use it. */
-static size_t mark_nodes_with_users(bool *on_node, const struct sched_state *state, const char *project, const char *source) {
-  size_t found = 0;
-  for (size_t i = 0; i < state->count; i++) {
-    const struct sched_service *other = state->list[i];
-    if (!other->has_volumes || strcmp(other->project, project) != 0)
-      continue;
-    for (size_t k = 0; k < other->instance_count; k++) {
-      const struct sched_instance *instance = other->instances[k];
-      if (instance->counted && uses_volume(instance->counted_as, source)) {
-        on_node[instance->counted->index] = true;
-        found++;
-      }
-    }
-  }
-  return found;
-}
-
 static void gather_volumes(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
                            const struct sched_revision *revision) {
-  if (!spec_volumes_bind(revision->spec) || constraints->request.one_per_node) /* then each node has volumes of its own */
-    return;
-  size_t count = state->nodes.count;
-  bool *on_node = xcalloc(count, sizeof *on_node);
-  bool *on_all = xcalloc(count, sizeof *on_all);
-  bool bound = false;
-  for (size_t v = 0; v < revision->spec->n_volumes; v++) {
-    const char *source = PB_STR(revision->spec->volumes[v]->source);
-    if (PB_GET(revision->spec->volumes[v], shared, false))
-      continue;
-    char full[NEEDS_NAME_MAX * 2];
-    snprintf(full, sizeof full, "%s/%s", service->project, source);
-    size_t found = 0, first = 0;
-    for (size_t i = 0; i < count; i++) {
-      on_node[i] = node_has_volume(state->nodes.nodes[i], full);
-      found += on_node[i];
-    }
-    if (!found)
-      found = mark_nodes_with_users(on_node, state, service->project, source);
-    if (!found)
-      continue;
-    for (size_t i = count; i-- > 0;) {
-      if (on_node[i])
-        first = i;
-      on_all[i] = on_node[i] && (!bound || on_all[i]);
-    }
-    if (!bound)
-      snprintf(constraints->volume, sizeof constraints->volume, "%.90s is on %.50s", full, state->nodes.nodes[first]->name);
-    bound = true;
-  }
-  free(on_node);
-  if (!bound) {
-    free(on_all);
-    return;
-  }
-  constraints->has_volumes = on_all;
-  constraints->request.has_volumes = on_all;
+  free(constraints->has_volumes);
+  constraints->request.has_volumes = constraints->has_volumes = volumes_allow_nodes(state, service, revision, constraints->volume);
   constraints->request.volume = constraints->volume;
 }
 
@@ -211,12 +144,8 @@ void placement_constraints_add_instance(struct placement_constraints *constraint
                                         const struct sched_service *service, const struct sched_revision *revision, const struct place_node *node) {
   constraints->own[node->index]++;
   constraints->request.previous = node;
-  if (!spec_volumes_bind(revision->spec) || constraints->request.one_per_node)
-    return;
-  free(constraints->has_volumes);
-  constraints->has_volumes = NULL;
-  constraints->request.has_volumes = NULL;
-  gather_volumes(constraints, state, service, revision);
+  if (spec_volumes_bind(revision->spec) && !constraints->has_volumes && !constraints->request.one_per_node) /* new volumes have a node now */
+    gather_volumes(constraints, state, service, revision);
 }
 
 void placement_constraints_fini(struct placement_constraints *constraints) {

@@ -22,8 +22,8 @@ void placement_constraints_add_instance(struct placement_constraints *constraint
                                         const struct place_node *node); /* counts a new instance of the revision on `node` */
 void placement_constraints_fini(struct placement_constraints *constraints);
 
-/* Returns false, with "waiting for db" in `why`, while a service of depends_on has too few ready instances. *ret_held: that service waits for a
- * missing secret or the first build of its image, or depends on one that does. */
+/* Returns false, with "waiting for db" in `why`, while a volume is not ready or a service of depends_on has too few ready instances. *ret_held: it
+ * waits for a volume, a missing secret or the first build of an image, or depends on a service that does. */
 bool sched_dependencies_ready(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
                               char why[ROLLOUT_TEXT], bool *ret_held);
 

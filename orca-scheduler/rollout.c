@@ -95,6 +95,8 @@ static void step_instance(struct step *s, struct rollout_instance *i) {
       set_action(i, ROLLOUT_STOP, "still had requests when its time to drain was over");
     else
       wake_at(s, limit);
+  } else if (i->evicted && !i->lost) {
+    begin_termination(i, i->evicted);
   } else if (i->ready && !ready_long_enough(i, s->now)) {
     wake_at(s, add_delay(i->ready_since_ms, i->min_ready_ms));
   }

@@ -66,6 +66,7 @@ struct rollout_instance {
   bool fenced;             /* used by the caller alone: lost, and its agent has ended it (on_partition = "stop") */
   int64_t lost_from_ms;    /* it will be lost then; 0: no */
   int64_t look_again_ms;   /* used by the caller alone: when to describe it again */
+  const char *evicted;     /* why it ends whatever the budget says: its volume is being replaced. A literal; NULL: it does not */
   const char *leaving_why; /* a literal; NULL: its node is being drained */
   bool leaving;            /* its node is being drained, and it may run elsewhere: replaced like one of an old revision */
   bool held;               /* waits for a missing secret: the rollout does not time out until the secret is set */

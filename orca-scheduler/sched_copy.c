@@ -1,5 +1,7 @@
 #include "orca-scheduler/sched_copy.h"
 
+#include <stdio.h>
+
 #include "common/bus/pb.h"
 #include "common/spec/ids.h"
 #include "orca-scheduler/node_loss.h"
@@ -14,6 +16,20 @@ static void copy_nodes(struct sched_state *to, const struct sched_state *from, i
     key_named(key, KEY_NODE_STATUS, node->name);
     if (node->status)
       sched_state_set(to, key, node->status, now);
+  }
+}
+
+static void copy_volumes(struct sched_state *to, const struct sched_state *from, int64_t now) {
+  char key[KEY_MAX];
+  to->volumes.recorded = from->volumes.recorded;
+  for (size_t i = 0; i < from->volumes.by_id.size; i++) {
+    const struct sched_volume *volume = from->volumes.by_id.slots[i].key ? from->volumes.by_id.slots[i].value : NULL;
+    for (size_t k = 0; volume && k <= volume->slot_count; k++) {
+      const Model__VolumeRecord *record = k ? volume->slots[k - 1] : volume->itself;
+      snprintf(key, sizeof key, KEY_VOLUMES "%s%s%s", volume->id, k ? "@" : "", k ? record->slot : "");
+      if (record)
+        sched_state_set(to, key, record, now);
+    }
   }
 }
 
@@ -76,7 +92,7 @@ static bool is_only_load(const struct sched_service *service) {
   const Model__Service *record = service->record;
   const Model__Rollout *rollout = service->rollout;
   const struct sched_revision *revision = record ? sched_service_revision(service, record->revision) : NULL;
-  if (!revision || revision->need.gpu || revision->need.ports_of || service->avoids || service->has_volumes || service->follows_all || record->move)
+  if (!revision || revision->need.gpu || revision->need.ports_of || service->avoids || service->volume_count || service->follows_all || record->move)
     return false;
   if (!rollout || service->rollout_is_old || rollout->state != MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE || rollout->revision != record->revision ||
       rollout->generation != record->generation || service->instance_count != needs_count(record))
@@ -142,6 +158,7 @@ void sched_state_copy(struct sched_state *to, const struct sched_state *from, co
     if (!is_only_load(from->list[i]))
       select_service(&s, from->list[i], true);
   copy_nodes(to, from, now_ms);
+  copy_volumes(to, from, now_ms);
   for (size_t i = 0; i < from->count; i++)
     if (sched_map_get(&s.services, from->list[i]->id))
       copy_service(to, from->list[i], now_ms);

@@ -18,6 +18,7 @@
 #include "orca-scheduler/sched_run.h"
 #include "orca-scheduler/node_loss.h"
 #include "orca-scheduler/placement_constraints.h"
+#include "orca-scheduler/volume_placement.h"
 
 /* Defaults for an instance whose revision was deleted before this scheduler started. */
 #define GONE_MIN_READY_MS 5000
@@ -114,12 +115,13 @@ static bool waits_for_secret(const Model__InstanceStatus *status) {
 }
 
 /* Whether the instance is replaced because its node is lost or being drained. */
-static void describe_node(const struct sched_core *core, const struct place_node *node, const struct sched_revision *revision, const char *project,
-                          int64_t now, struct rollout_instance *ret) {
+static void describe_node(const struct sched_core *core, const struct sched_instance *instance, const struct place_node *node,
+                          const struct sched_revision *revision, int64_t now, struct rollout_instance *ret) {
+  const char *project = instance->service->project;
   if (!ret->placed)
     return;
   bool removed = !node || !node->record, may_move = node_loss_may_move(revision);
-  ret->lost = removed || (may_move && node_is_lost(node) && !core->suspicious && !MUTANT(KEEP_LOST));
+  ret->lost = removed || (node_is_lost(node) && ((may_move && !core->suspicious && !MUTANT(KEEP_LOST)) || volumes_left_node(&core->state, instance)));
   ret->fenced = ret->lost && !removed && revision && PB_GET(revision->spec, on_partition, 0) == MODEL__ON_PARTITION__ON_PARTITION_STOP;
   if (ret->fenced && now < node->lost_since_ms + NODE_LOSS_STOPPED_MS && !MUTANT(REPLACE_EARLY)) {
     ret->lost = ret->fenced = false;
@@ -156,7 +158,8 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
       .drain_limit_ms = revision ? revision->drain_limit_ms : GONE_DRAIN_MS,
       .detail = status && *PB_STR(status->reason) ? status->reason : PB_STR(record->reason),
   };
-  describe_node(core, node, revision, instance->service->project, now, ret);
+  describe_node(core, instance, node, revision, now, ret);
+  ret->evicted = volumes_evict(&core->state, instance);
   if (!ret->lost && !ret->leaving) {
     ret->leaving_why = anchor_replaces(&core->state, instance, now, &ret->look_again_ms);
     if (!ret->leaving_why && ret->placed && ret->desired == MODEL__DESIRED__DESIRED_RUN)
@@ -301,6 +304,15 @@ static void fill_input(const struct sched_core *core, const struct sched_service
   ret->replicas = PB_GET(service->record, replicas, 1);
   ret->stopped = PB_GET(service->record, stopped, 0);
   ret->watched_from_ms = core->state.synced_ms;
+  if (volumes_await_loader(service) && (ret->stopped || !ret->replicas)) {
+    ret->stopped = false;
+    ret->replicas = 1;
+  }
+  /* A rollout would end the old instances now, and could start the new ones only after the operation. */
+  if (volumes_are_replaced(service) && sched_service_revision(service, rollout->revision) && !core->ignore_deadlines) {
+    ret->revision = rollout->revision;
+    ret->generation = rollout->generation;
+  }
   const struct sched_revision *target = sched_service_revision(service, ret->revision);
   const struct sched_revision *stable = sched_service_revision(service, rollout->stable_revision);
   ret->revision_known = target && !target->gone;
@@ -400,6 +412,8 @@ static void step_job(struct run *run, struct sched_service *service) {
 
 static void run_all(struct sched_core *core, struct run *run) {
   struct sched_state *state = run->state;
+  if (state->volumes.held)
+    return;
   if (state->nodes_changed && core->suspicious != node_loss_is_suspicious(&state->nodes)) {
     core->suspicious = !core->suspicious;
     for (size_t i = 0; i < state->count; i++)

@@ -11,6 +11,7 @@
 #include "common/spec/spec.h"
 #include "orca-scheduler/job_core.h"
 #include "orca-scheduler/release.h"
+#include "orca-scheduler/volume_placement.h"
 
 #define CLOCK_CHECK_MS 60000
 #define EXIT_UNKNOWN 255
@@ -165,7 +166,7 @@ static void fill_instance(struct run *run, const struct sched_instance *from, st
       .number = from->number,
       .placed = placed,
       .stopped = PB_GET(record, desired, MODEL__DESIRED__DESIRED_RUN) == MODEL__DESIRED__DESIRED_STOP,
-      .lost = placed && !known,
+      .lost = placed && (!known || (phase == MODEL__PHASE__PHASE_WAITING && volumes_left_node(run->state, from))),
       .unreachable_ms = placed && away ? node->unreachable_since_ms : 0,
       .node_exists = node && node->record,
       .reported = status != NULL,

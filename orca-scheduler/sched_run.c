@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "orca-scheduler/anchor.h"
 #include "orca-scheduler/placement_constraints.h"
+#include "orca-scheduler/volume_placement.h"
 
 /* ---- writes ---- */
 
@@ -201,7 +202,7 @@ static void open_placing(struct run *run, struct placing *p, const struct sched_
     return;
   p->blocked = true;
   p->answer.verdict_count = 0;
-  snprintf(p->answer.reason, sizeof p->answer.reason, "%.150s", why);
+  snprintf(p->answer.reason, sizeof p->answer.reason, "%s", why);
 }
 
 static void keep_on_hold(struct run *run, struct sched_instance *instance, bool fresh) {
@@ -229,8 +230,13 @@ static void place_one(struct run *run, struct placing *p, struct sched_instance 
   }
   place_instance(&state->nodes, &p->constraints.request, &p->answer);
   if (p->answer.node) {
+    bool loads = !revision->spec->job && volumes_await_loader(service) && !volumes_have_loader(service);
+    if (loads)
+      PB_SET(instance->record, loading, true);
     assign_node(run, instance, &p->answer);
     placement_constraints_add_instance(&p->constraints, state, service, revision, p->answer.node);
+    if (loads)
+      p->revision = NULL; /* the others wait for the volume */
     return;
   }
   keep_pending(run, instance, &p->answer, fresh);

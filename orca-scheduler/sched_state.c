@@ -154,7 +154,7 @@ static struct sched_service *find_service(struct sched_state *state, const char 
   service = xcalloc(1, sizeof *service);
   service->id = xstrdup(id);
   snprintf(service->project, sizeof service->project, "%s", project);
-  snprintf(service->name, sizeof service->name, "%s", name);
+  snprintf(service->name, sizeof service->name, "%.63s", name);
   service->wake_ms = ROLLOUT_NEVER;
   service->serial = ++state->last_serial;
   sched_map_put(&state->services, service->id, service);
@@ -189,6 +189,7 @@ static void free_service(struct sched_state *state, struct sched_service *servic
   free_message(service->record);
   free_message(service->rollout);
   free_job(service->job);
+  sched_volumes_remove_user(&state->volumes, service);
   free(service->instances);
   free(service->revisions);
   free(service->id);
@@ -337,7 +338,7 @@ static void put_revision(struct sched_state *state, struct sched_service *servic
     service->revisions[at] = revision;
   }
   service->avoids |= revision->spec->placement && revision->spec->placement->n_avoid;
-  service->has_volumes |= revision->spec->n_volumes != 0;
+  sched_volumes_add_user(&state->volumes, service, revision->spec);
   service->follows_all |= *PB_STR(revision->spec->anchor) != 0;
   for (size_t i = 0; i < service->instance_count; i++)
     count(state, service->instances[i]);
@@ -534,20 +535,11 @@ static void set_node(struct sched_state *state, const char *name, Model__Node *r
   drop_node_if_unused(state, node);
 }
 
-static bool same_volumes(const Model__NodeStatus *a, const Model__NodeStatus *b) {
-  if (a->n_volumes != b->n_volumes)
-    return false;
-  for (size_t i = 0; i < a->n_volumes; i++)
-    if (strcmp(a->volumes[i], b->volumes[i]) != 0)
-      return false;
-  return true;
-}
-
 /* Whether an instance that fits nowhere may fit now. */
 static bool room_changed(const Model__NodeStatus *a, const Model__NodeStatus *b) {
   return !a || !b || PB_GET(a, state, 0) != PB_GET(b, state, 0) || PB_GET(a, docker_ok, 0) != PB_GET(b, docker_ok, 0) ||
          PB_GET(a, suspected, 0) != PB_GET(b, suspected, 0) || PB_GET(a, cpu_milli, 0) != PB_GET(b, cpu_milli, 0) ||
-         PB_GET(a, memory, 0) != PB_GET(b, memory, 0) || PB_GET(a, pids, 0) != PB_GET(b, pids, 0) || !same_volumes(a, b);
+         PB_GET(a, memory, 0) != PB_GET(b, memory, 0) || PB_GET(a, pids, 0) != PB_GET(b, pids, 0);
 }
 
 static bool is_unreachable(const Model__NodeStatus *status) {
@@ -627,13 +619,15 @@ enum key_kind {
   KEY_IS_JOB_STATE,
   KEY_IS_JOB_RUN,
   KEY_IS_NODE,
-  KEY_IS_NODE_STATUS
+  KEY_IS_NODE_STATUS,
+  KEY_IS_VOLUME,
+  KEY_IS_STORAGE
 };
 
 static const struct {
   const char *prefix;
   const ProtobufCMessageDescriptor *type;
-  int parts; /* 1: NAME, 2: PROJECT/NAME, 3: PROJECT/NAME/NUMBER */
+  int parts; /* 0: a form of its own, 1: NAME, 2: PROJECT/NAME, 3: PROJECT/NAME/NUMBER */
 } key_kinds[] = {
     [KEY_IS_SERVICE] = {KEY_SERVICES, &model__service__descriptor, 2},
     [KEY_IS_REVISION] = {KEY_REVISIONS, &model__revision__descriptor, 3},
@@ -645,11 +639,14 @@ static const struct {
     [KEY_IS_JOB_RUN] = {KEY_JOB_RUNS, &model__job_run__descriptor, 3},
     [KEY_IS_NODE] = {KEY_NODES, &model__node__descriptor, 1},
     [KEY_IS_NODE_STATUS] = {KEY_NODE_STATUS, &model__node_status__descriptor, 1},
+    [KEY_IS_VOLUME] = {KEY_VOLUMES, &model__volume_record__descriptor, 0},
+    [KEY_IS_STORAGE] = {KEY_STORAGE, &model__storage_state__descriptor, 0},
 };
 
 struct parsed_key {
   enum key_kind kind;
-  char project[64], name[64]; /* name alone for nodes */
+  char project[64], name[VOLUME_NAME_MAX]; /* name alone for nodes */
+  char slot[64];                           /* of a volume */
   uint64_t number;
 };
 
@@ -681,8 +678,10 @@ static int parse_key(const char *key, struct parsed_key *ret, struct err *err) {
     const char *at = key + len;
     int parts = key_kinds[i].parts;
     ret->kind = (enum key_kind)i;
-    bool valid = (parts < 2 || copy_part(&at, ret->project, '/')) && copy_part(&at, ret->name, parts < 3 ? 0 : '/') &&
-                 (parts < 3 || parse_number(at, &ret->number));
+    bool valid = i == KEY_IS_VOLUME    ? volume_id_parse(at, ret->project, ret->name, ret->slot)
+                 : i == KEY_IS_STORAGE ? !*at
+                                       : (parts < 2 || copy_part(&at, ret->project, '/')) && copy_part(&at, ret->name, parts < 3 ? 0 : '/') &&
+                                             (parts < 3 || parse_number(at, &ret->number));
     return valid ? 1 : err_set(err, ERR_INVALID, "%.200s: not a key of this kind", key);
   }
   return 0;
@@ -719,8 +718,34 @@ static void set_instance(struct sched_state *state, struct sched_service *servic
   }
 }
 
+static void set_volume(struct sched_state *state, const struct parsed_key *key, Model__VolumeRecord *record) {
+  const struct sched_volume *volume = sched_volumes_set(&state->volumes, key->project, key->name, key->slot, record);
+  for (size_t i = 0; volume && i < volume->user_count; i++)
+    sched_state_touch(state, volume->users[i]);
+  state->retry = true; /* other volumes may be linked with it */
+}
+
+/* Takes record. */
+static void set_storage(struct sched_state *state, Model__StorageState *record, int64_t now) {
+  bool held = record && record->held_ms;
+  if (state->volumes.held && !held)
+    state->synced_ms = now; /* deadlines have not run meanwhile */
+  state->volumes.recorded = record && record->recorded_ms;
+  state->volumes.held = held;
+  state->retry = true;
+  free_message(record);
+}
+
 /* Takes message; NULL: the key was deleted. */
 static void set_record(struct sched_state *state, const struct parsed_key *key, void *message, int64_t now) {
+  if (key->kind == KEY_IS_VOLUME) {
+    set_volume(state, key, message);
+    return;
+  }
+  if (key->kind == KEY_IS_STORAGE) {
+    set_storage(state, message, now);
+    return;
+  }
   if (key->kind == KEY_IS_NODE) {
     set_node(state, key->name, message);
     return;
@@ -771,6 +796,8 @@ static void set_record(struct sched_state *state, const struct parsed_key *key, 
     break;
   case KEY_IS_NODE:
   case KEY_IS_NODE_STATUS:
+  case KEY_IS_VOLUME:
+  case KEY_IS_STORAGE:
     break;
   }
 }
@@ -814,6 +841,7 @@ void sched_state_fini(struct sched_state *state) {
   free(state->list);
   free(state->waiting);
   sched_map_fini(&state->services);
+  sched_volumes_fini(&state->volumes);
   for (size_t i = 0; i < state->nodes.count; i++) {
     free_message((void *)(uintptr_t)state->nodes.nodes[i]->record);
     free_message((void *)(uintptr_t)state->nodes.nodes[i]->status);

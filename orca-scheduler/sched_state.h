@@ -15,6 +15,7 @@
 #include "orca-scheduler/place.h"
 #include "orca-scheduler/rollout.h"
 #include "orca-scheduler/sched_map.h"
+#include "orca-scheduler/sched_volumes.h"
 #include "proto/model.pb-c.h"
 
 struct zone;
@@ -69,12 +70,14 @@ struct sched_service {
   size_t revision_count, revision_size;
   struct sched_instance **instances; /* sorted by number */
   size_t instance_count, instance_size;
-  size_t pending;           /* RUN without a node, at its last step */
-  uint64_t serial;          /* counts up in the order of appearance */
-  bool follows_all;         /* stepped after any change: it has an anchor, or an instance that no node lists because its revision is missing */
-  bool avoids, has_volumes; /* one of its revisions does, or did */
-  bool rollout_is_old;      /* the rollout is of a deleted service of that name: only its next_number counts */
-  int64_t wake_ms;          /* ROLLOUT_NEVER */
+  struct sched_volume **volumes; /* that one of its revisions names, or did */
+  size_t volume_count, volume_size;
+  size_t pending;      /* RUN without a node, at its last step */
+  uint64_t serial;     /* counts up in the order of appearance */
+  bool follows_all;    /* stepped after any change: it has an anchor, or an instance that no node lists because its revision is missing */
+  bool avoids;         /* one of its revisions does, or did */
+  bool rollout_is_old; /* the rollout is of a deleted service of that name: only its next_number counts */
+  int64_t wake_ms;     /* ROLLOUT_NEVER */
   bool dirty;
   struct sched_service *next_dirty;
 };
@@ -92,6 +95,7 @@ struct sched_state {
   struct sched_service **waiting; /* those whose next step may be due without a change of their own records, in the same order */
   size_t waiting_count, waiting_size;
   struct place_table nodes;
+  struct sched_volumes volumes;
   bool nodes_changed; /* one has come, gone, or changed its state since the last RUN */
   struct sched_service *dirty, **dirty_end;
   bool retry;                                                   /* a change may allow pending instances to be placed */

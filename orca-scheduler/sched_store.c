@@ -19,7 +19,7 @@
 
 static const char *const mirrored[] = {KEY_CLUSTER,     "/leader/",    KEY_SERVICES,        KEY_REVISIONS, KEY_NODES,
                                        KEY_NODE_STATUS, KEY_INSTANCES, KEY_INSTANCE_STATUS, KEY_ROLLOUTS,  KEY_HISTORY_SCHEDULER,
-                                       KEY_JOBS,        KEY_JOB_STATE, KEY_JOB_RUNS};
+                                       KEY_JOBS,        KEY_JOB_STATE, KEY_JOB_RUNS,        KEY_VOLUMES,   KEY_STORAGE};
 
 struct sched_store {
   struct loop *loop;

@@ -56,17 +56,24 @@ static const Model__Mount *mount_at(const Model__ServiceSpec *spec, size_t at) {
   return NULL;
 }
 
-static Model__VolumeStorage storage_of(const Model__Volume *v) {
+Model__VolumeStorage spec_volume_storage(const Model__Volume *v) {
   if (PB_GET(v, shared, false))
     return MODEL__VOLUME_STORAGE__STORAGE_SHARED;
   bool local = !*PB_STR(v->driver) || strcmp(v->driver, "local") == 0;
   return local && !v->n_options ? MODEL__VOLUME_STORAGE__STORAGE_DOCKER : MODEL__VOLUME_STORAGE__STORAGE_DRIVER;
 }
 
+const char *spec_volume_option(const Model__Volume *volume, const char *key) {
+  for (size_t i = 0; i < volume->n_options; i++)
+    if (strcmp(PB_STR(volume->options[i]->key), key) == 0)
+      return PB_STR(volume->options[i]->value);
+  return "";
+}
+
 bool spec_next_volume(const Model__ServiceSpec *spec, size_t *at, struct volume_use *ret) {
   if (*at < spec->n_volumes) {
     const Model__Volume *v = spec->volumes[(*at)++];
-    *ret = (struct volume_use){.storage = storage_of(v), .volume = v};
+    *ret = (struct volume_use){.storage = spec_volume_storage(v), .volume = v};
     snprintf(ret->name, sizeof ret->name, "%s", PB_STR(v->source));
     return true;
   }

@@ -20,7 +20,9 @@ struct volume_use {
 };
 /* Iterates over them: *at is 0 at first. A name comes twice if it is mounted twice. The host paths of a spec with placement.node are among them. */
 bool spec_next_volume(const Model__ServiceSpec *spec, size_t *at, struct volume_use *ret);
-bool spec_uses_volume(const Model__ServiceSpec *spec, const char *name); /* false for NULL */
+Model__VolumeStorage spec_volume_storage(const Model__Volume *volume);
+const char *spec_volume_option(const Model__Volume *volume, const char *key); /* borrowed; "": it has none */
+bool spec_uses_volume(const Model__ServiceSpec *spec, const char *name);      /* false for NULL */
 
 /* "shop/data", or "shop/data@n2" with a slot. */
 void volume_id(char out[VOLUME_ID_MAX], const char *project, const char *name, const char *slot);

@@ -20,7 +20,7 @@ void backup_volume_name(const struct agent_core *core, const Node__RunBackup *ta
   if (PB_GET(task, work, NODE__BACKUP_WORK__WORK_BACKUP) == NODE__BACKUP_WORK__WORK_VERIFY)
     snprintf(out, AGENT_NAME_MAX, "orca-%s-%s-verify-%s", core->cluster8, core->node, PB_STR(volume->name));
   else
-    agent_volume_name(core, PB_STR(task->project), volume->to ? volume->to : PB_STR(volume->name), out);
+    snprintf(out, AGENT_NAME_MAX, "orca-%s-%s.%s", core->cluster8, PB_STR(task->project), volume->to ? volume->to : PB_STR(volume->name));
 }
 
 /* The node's files are in the only volume, beside the state's copy; orca-storectl finds the keys where node.toml says. */

@@ -34,7 +34,6 @@ struct backup_run {
   char name[AGENT_NAME_MAX], container[AGENT_CONTAINER_ID];
   char error[512]; /* outside of the plan's steps */
   size_t scratch;  /* volumes that are removed */
-  bool holds;
 };
 
 static void next_step(struct backup_run *run);
@@ -110,12 +109,9 @@ static void on_cancelled(void *arg) {
     run_free(run);
     return;
   }
-  log_at(run->holds ? LOG_LEVEL_INFO : LOG_LEVEL_WARN, run->holds ? "volumes are let go of" : "a backup was cancelled", "service",
-         PB_STR(run->task->service));
+  log_warn("a backup was cancelled", "service", PB_STR(run->task->service));
   if (run->command)
     exec_command_end(run->command);
-  else if (run->holds)
-    clean_up(run);
 }
 
 /* ---- the end ---- */
@@ -153,7 +149,6 @@ static bool is_work(const struct backup_run *run, Node__BackupWork work) {
 /* Removes the container, then the scratch volumes of a proof. */
 static void clean_up(struct backup_run *run) {
   char name[AGENT_NAME_MAX];
-  run->a->held_container[0] = 0;
   run->step = NULL;
   if (!run->a->closing && run->container[0]) {
     docker_ask(run->a->docker, on_container_removed, run, QUICK, NULL, "DELETE", "/containers/%s?force=1&v=1", run->container);
@@ -244,22 +239,7 @@ static void on_started(void *arg, const char *id, const char *error) {
     end_with(run, error);
     return;
   }
-  for (size_t i = 0; is_work(run, NODE__BACKUP_WORK__WORK_RESTORE) && i < run->task->n_volumes; i++) {
-    const Node__BackupVolume *volume = run->task->volumes[i];
-    agent_node_status_add_volume(run->a, PB_STR(run->task->project), volume->to ? volume->to : PB_STR(volume->name));
-  }
-  if (!PB_GET(run->task, hold, false)) {
-    next_step(run);
-  } else if (run->call) {
-    char ready[] = "ready";
-    Node__BackupItem item = NODE__BACKUP_ITEM__INIT;
-    item.step = ready;
-    run->holds = true;
-    memcpy(run->a->held_container, run->container, sizeof run->container);
-    bus_push(run->call, NODE_ITEM(BACKUP, .backup = &item)); /* the first item: there is credit */
-  } else {
-    clean_up(run);
-  }
+  next_step(run);
 }
 
 /* orca-storectl is beside this program, or installed. */
@@ -297,7 +277,7 @@ static int check(const struct agent *a, const Node__RunBackup *task, struct err 
         inet_pton(AF_INET, a->daemon->config.address, &v4) == 1 ? ntohl(v4.s_addr) >> 24 == 127 : strcmp(a->daemon->config.address, "::1") == 0;
     return loopback ? err_set(err, ERR_CONFLICT, "other nodes may share this machine") : 0;
   }
-  if (!PB_GET(task, hold, false) && access("/usr/bin/restic", X_OK) < 0 && access("/usr/local/bin/restic", X_OK) < 0)
+  if (access("/usr/bin/restic", X_OK) < 0 && access("/usr/local/bin/restic", X_OK) < 0)
     return err_set(err, ERR_UNSUPPORTED, "restic is not installed on %s: apt-get install restic", a->core.node);
   bool reads = PB_GET(task, work, NODE__BACKUP_WORK__WORK_BACKUP) == NODE__BACKUP_WORK__WORK_BACKUP && !PB_GET(task, cluster, false);
   for (size_t i = 0; reads && i < task->n_volumes; i++)

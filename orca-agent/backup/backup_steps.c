@@ -148,7 +148,7 @@ static int check_task(const Node__RunBackup *task, struct err *err) {
   bool backup = PB_GET(task, work, NODE__BACKUP_WORK__WORK_BACKUP) == NODE__BACKUP_WORK__WORK_BACKUP;
   if (PB_GET(task, work, NODE__BACKUP_WORK__WORK_BACKUP) == NODE__BACKUP_WORK__WORK_REBOOT)
     return task->n_volumes || task->n_repositories ? err_set(err, ERR_INVALID, "a reboot has no volumes") : 0;
-  if (!PB_GET(task, hold, false) && (!task->n_repositories || task->n_repositories > BACKUP_REPOSITORIES_MAX))
+  if (!task->n_repositories || task->n_repositories > BACKUP_REPOSITORIES_MAX)
     return err_set(err, ERR_INVALID, "a backup needs 1 to %u targets", BACKUP_REPOSITORIES_MAX);
   if (!task->n_volumes || task->n_volumes > BACKUP_VOLUMES_MAX)
     return err_set(err, ERR_INVALID, "a backup has 1 to %u volumes", BACKUP_VOLUMES_MAX);

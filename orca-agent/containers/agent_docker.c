@@ -22,6 +22,8 @@
 #include "orca-agent/core/probes.h"
 #include "orca-agent/images/image_fetch.h"
 #include "orca-agent/wasm/wasm_image.h"
+#include "orca-agent/volumes/volume_hold.h"
+#include "orca-agent/volumes/volume_list.h"
 #include "common/image_ref.h"
 
 #define QUICK (30 * NS_PER_SEC)
@@ -279,7 +281,7 @@ static void on_duplicate_removed(void *arg, const struct docker_reply *reply) {
     log_warn("a second network of the same name could not be removed", "error", reply->message);
 }
 
-/* ---- lists of containers, networks and volumes ---- */
+/* ---- lists of containers and networks ---- */
 
 struct listing {
   struct agent *a;
@@ -326,8 +328,10 @@ static void on_containers(void *arg, const struct docker_reply *reply) {
   listing_note(l, reply->code, reply->message);
   if (reply->code == ERR_NONE && docker_parse_list(reply->json, &l->a->self, &l->containers, &l->container_count, &err) < 0)
     listing_note(l, err.code, err.msg);
-  if (reply->code == ERR_NONE && !l->a->closing)
+  if (reply->code == ERR_NONE && !l->a->closing) {
     cleaner_note(l->a->cleaner, reply->json);
+    volume_holds_remove_leftovers(l->a, reply->json);
+  }
   listing_part(l);
 }
 
@@ -345,19 +349,12 @@ static void on_networks(void *arg, const struct docker_reply *reply) {
   listing_part(l);
 }
 
-static void on_volumes(void *arg, const struct docker_reply *reply) {
-  struct listing *l = arg;
-  if (reply->code == ERR_NONE)
-    agent_node_status_set_volumes(l->a, reply->json);
-  listing_part(l);
-}
-
 static void do_list(struct agent *a, const struct agent_action *act) {
   struct listing *l = xmalloc(sizeof *l);
-  *l = (struct listing){.a = a, .op = act->op, .left = 3};
+  *l = (struct listing){.a = a, .op = act->op, .left = 2};
   docker_list(a->docker, on_containers, l, "/containers/json?all=1&", a->self.cluster_id, a->self.node);
   docker_list(a->docker, on_networks, l, "/networks?", a->self.cluster_id, NULL);
-  docker_list(a->docker, on_volumes, l, "/volumes?", a->self.cluster_id, a->self.node);
+  volume_list_refresh(a);
 }
 
 /* ---- images ---- */

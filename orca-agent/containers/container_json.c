@@ -143,7 +143,7 @@ static json_t *mounts(const struct agent_core *core, const struct agent_instance
   for (size_t n = 0; n < spec->n_volumes; n++) {
     const Model__Volume *v = spec->volumes[n];
     char name[AGENT_NAME_MAX];
-    agent_volume_name(core, i->project, PB_STR(v->source), name);
+    agent_volume_name(core, i->assigned, PB_STR(v->source), name);
     add(array, json_pack("{s:s, s:s, s:s, s:b}", "Type", "volume", "Source", name, "Target", PB_STR(v->target), "ReadOnly", PB_GET(v, read_only, 0)),
         ok);
   }
@@ -229,9 +229,13 @@ static json_t *logs(const struct agent_core *core, bool *ok) {
   return json_pack("{s:s, s:o}", "Type", "local", "Config", config);
 }
 
+static bool is_loading(const struct agent_instance *i) {
+  return i->assigned && PB_GET(i->assigned->instance, loading, false);
+}
+
 /* How containers of a network find it where Docker answers DNS: by the names of its service. */
 static json_t *endpoint(const struct agent_core *core, const struct agent_instance *i, const Model__ServiceSpec *spec, bool *ok) {
-  if (i->assigned && PB_GET(i->assigned->instance, release, false)) /* the service's names lead to its instances only */
+  if (i->assigned && (PB_GET(i->assigned->instance, release, false) || is_loading(i))) /* the service's names lead to its instances only */
     return json_object();
   json_t *aliases = json_strings(spec->aliases, spec->n_aliases);
   add(aliases, json_string(i->service), ok);
@@ -279,7 +283,7 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
   json_t *bindings = json_object(), *exposed = json_object(), *root = json_object();
   agent_network_name(core, spec, network);
   /* Containers on the host's network use the node's ports: nothing to publish. */
-  if (*network && !ports(spec, from->node_address, bindings, exposed, &ok)) {
+  if (*network && !is_loading(i) && !ports(spec, from->node_address, bindings, exposed, &ok)) {
     json_decref(bindings);
     json_decref(exposed);
     json_decref(root);
@@ -367,23 +371,5 @@ json_t *agent_network_json(const struct agent_core *core, const char *name, cons
   if (in_overlay)
     overlay_options(core, range, root, options, &ok);
   put(root, "Options", options, &ok);
-  return whole_or_null(root, ok);
-}
-
-json_t *agent_volume_json(const struct agent_core *core, const char *project, const Model__Volume *volume) {
-  char name[AGENT_NAME_MAX];
-  bool ok = true;
-  agent_volume_name(core, project, PB_STR(volume->source), name);
-  json_t *root = json_pack("{s:s, s:s, s:{s:s, s:s, s:s, s:s}}", "Name", name, "Driver", *PB_STR(volume->driver) ? volume->driver : "local", "Labels",
-                           AGENT_LABEL_CLUSTER, core->cluster_id, AGENT_LABEL_NODE, core->node, AGENT_LABEL_PROJECT, project, AGENT_LABEL_VOLUME,
-                           PB_STR(volume->source));
-  json_t *options = json_object();
-  for (size_t n = 0; n < volume->n_options; n++) {
-    char *value = xstrdup(PB_STR(volume->options[n]->value));
-    spec_unescape_text(value);
-    put(options, PB_STR(volume->options[n]->key), json_string(value), &ok);
-    free(value);
-  }
-  put(root, "DriverOpts", options, &ok);
   return whole_or_null(root, ok);
 }

@@ -23,6 +23,5 @@ json_t *agent_container_json(const struct agent_core *core, const struct agent_i
 /* The body of POST /networks/NAME/connect, which gives the container the names of its service there. */
 json_t *agent_network_join_json(const struct agent_core *core, const struct agent_instance *i, const char *container);
 json_t *agent_network_json(const struct agent_core *core, const char *name, const char *project, const char *node_address);
-json_t *agent_volume_json(const struct agent_core *core, const char *project, const Model__Volume *volume);
 
 #endif

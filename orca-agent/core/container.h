@@ -26,6 +26,8 @@
 #define AGENT_LABEL_HEALTH "orca.health" /* the image's HEALTHCHECK, or "port": probes.h */
 #define AGENT_HEALTH_MAX 1024
 #define AGENT_LABEL_VOLUME "orca.volume" /* of a volume: its source in the spec */
+#define AGENT_LABEL_SLOT "orca.slot"     /* likewise: VolumeRecord.slot */
+#define AGENT_CONTAINER_VOLUMES 64       /* a container with more counts as having every volume */
 
 enum agent_cstate {
   AGENT_C_UNKNOWN, /* must be inspected first */
@@ -48,10 +50,12 @@ struct agent_container {
   bool stops_on_partition;
   enum agent_cstate state;
   bool host_network;
-  char network[AGENT_NAME_MAX];    /* the network it was created on */
-  char address[46];                /* on that network; "" when it has none */
-  char address6[46];               /* likewise, when the network has IPv6 too */
-  char joined[AGENT_CONTAINER_ID]; /* the container whose network name space it shares; "" when it has its own */
+  char network[AGENT_NAME_MAX];              /* the network it was created on */
+  char address[46];                          /* on that network; "" when it has none */
+  char address6[46];                         /* likewise, when the network has IPv6 too */
+  char joined[AGENT_CONTAINER_ID];           /* the container whose network name space it shares; "" when it has its own */
+  uint32_t volumes[AGENT_CONTAINER_VOLUMES]; /* checksums of the names of its named volumes */
+  size_t volume_count;
   bool detailed;                   /* the fields below are set: by inspect, not by a list */
   int64_t started_ns, finished_ns; /* Unix time; 0: never */
   int32_t exit_code;
@@ -60,5 +64,7 @@ struct agent_container {
   char secrets[AGENT_SECRETS_LABEL_MAX]; /* its label, unparsed */
   char health[AGENT_HEALTH_MAX];         /* likewise; "" for a container of a version that had no default probes */
 };
+
+void agent_container_add_volume(struct agent_container *c, const char *name); /* Docker's name of it */
 
 #endif

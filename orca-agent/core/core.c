@@ -176,10 +176,6 @@ void agent_container_name(const struct agent_core *core, const struct agent_inst
            *i->sidecar ? "." : "", i->sidecar);
 }
 
-void agent_volume_name(const struct agent_core *core, const char *project, const char *source, char out[AGENT_NAME_MAX]) {
-  snprintf(out, AGENT_NAME_MAX, "orca-%s-%s.%s", core->cluster8, project, source);
-}
-
 /* ---- Docker comes and goes ---- */
 
 static void request_list(struct agent_step *s) {
@@ -253,6 +249,7 @@ static void apply_list(struct agent_step *s, const struct agent_event *ev) {
     agent_instance_listed(s, i, c);
   }
   core->docker = AGENT_DOCKER_UP;
+  core->first_list_ns = core->ever_listed ? core->first_list_ns : s->now.mono_ns;
   core->ever_listed = true;
   for (size_t n = 0; n < core->count; n++)
     if (core->instances[n]->seen_seq != core->seq)

@@ -25,6 +25,7 @@
 #include "common/err.h"
 #include "common/overlay/overlay.h"
 #include "common/spec/ids.h"
+#include "common/spec/volume_record.h"
 #include "orca-agent/core/backoff.h"
 #include "orca-agent/core/container.h"
 #include "proto/model.pb-c.h"
@@ -34,6 +35,7 @@
 #define AGENT_COMPARE_EVERY INT64_C(30000000000)
 #define AGENT_MAX_INSTANCES 10000u
 #define AGENT_PARTITION_STOP INT64_C(10000000000) /* ns; the scheduler replaces such an instance later (NODE_LOSS_STOPPED_MS) */
+#define AGENT_VOLUMES_WAIT INT64_C(10000000000)   /* ns that a container with volumes waits for a master after the agent's start */
 
 struct agent_now {
   int64_t mono_ns, wall_ms;
@@ -186,7 +188,7 @@ struct agent_core {
   bool ever_listed; /* a list of containers has been received since the start */
   char docker_error[256];
   uint64_t seq, next_op, status_seq, list_op, list_seq;
-  int64_t compare_at;
+  int64_t compare_at, first_list_ns;
   int64_t cut_off_at; /* when instances with on_partition = "stop" end, since no master has answered; 0: one is connected */
   bool cut_off;       /* they have ended */
   bool counted;       /* a master has stored a report since then: the scheduler knows that this node runs, and they may start */
@@ -330,7 +332,18 @@ bool agent_network_subnet(const struct agent_core *core, const char *name, struc
 const struct agent_network *agent_network_before_overlay(const struct agent_core *core, const Model__ServiceSpec *spec);
 /* Returns whether the container joined the named network only because older ones used it. */
 bool agent_network_is_joined_too(const struct agent_core *core, const struct agent_container *c, const char *name);
-/* "orca-CLUSTERID8-PROJECT.SOURCE" */
-void agent_volume_name(const struct agent_core *core, const char *project, const char *source, char out[AGENT_NAME_MAX]);
+
+/* ---- volumes (core_volumes.c) ---- */
+
+/* Docker's name of a copy: "orca-CLUSTERID8-COPY". */
+void agent_copy_name(const struct agent_core *core, const char *copy, char out[AGENT_NAME_MAX]);
+/* NULL: the master is of a release without records, where every volume has its plain name. */
+const Node__VolumeBinding *agent_assignment_binding(const Node__Assignment *assigned, const char *source);
+void agent_assignment_copy(const Node__Assignment *assigned, const char *source, char out[VOLUME_COPY_MAX]);
+void agent_volume_name(const struct agent_core *core, const Node__Assignment *assigned, const char *source, char out[AGENT_NAME_MAX]);
+/* Returns whether the copy may be created if Docker lacks it: the volume is new, or its data is not in Docker's folder. */
+bool agent_assignment_may_create(const Node__Assignment *assigned, const Model__Volume *volume);
+/* Returns whether a container of an instance has the copy, or is about to. */
+bool agent_core_uses_copy(const struct agent_core *core, const char *copy);
 
 #endif

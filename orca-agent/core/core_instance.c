@@ -236,7 +236,7 @@ static void create(struct agent_step *s, struct agent_instance *i) {
     agent_instance_fail(s, i, err.code == ERR_DENIED ? "policy" : "spec", err.msg);
     return;
   }
-  if (waits_for_secret(s, i) || later)
+  if (agent_instance_waits_for_volume(s, i, true) || waits_for_secret(s, i) || later)
     return;
   if (!*i->sidecar && agent_network_awaits_subnet(s->core, spec)) {
     agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "its network has no subnet yet (a cluster has at most %u networks)",
@@ -273,6 +273,8 @@ static void create(struct agent_step *s, struct agent_instance *i) {
       i->next_try = network->next_try;
     return;
   }
+  if (i->prepared && agent_instance_waits_for_volume(s, i, false)) /* until its record says that the new volume exists */
+    return;
   agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_CREATING, "%s", "");
   if (network && network->state != AGENT_NETWORK_READY)
     return;
@@ -290,6 +292,12 @@ static void create(struct agent_step *s, struct agent_instance *i) {
 }
 
 static void start(struct agent_step *s, struct agent_instance *i) {
+  if (agent_instance_waits_for_masters(s, i) || agent_instance_waits_for_volume(s, i, false))
+    return;
+  if (agent_instance_has_other_copies(s->core, i)) {
+    agent_instance_remove(s, i);
+    return;
+  }
   if (agent_network_is_unguarded(s->core, i->c.network)) {
     agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "its network is not set up on this node%s%s", *s->core->overlay.error ? ": " : "",
                              s->core->overlay.error);

@@ -45,6 +45,11 @@ bool agent_sidecars_complete(const struct agent_core *core, struct agent_instanc
 /* After a change of an instance, or of one of its sidecars: what follows for the others. */
 void agent_sidecars_follow(struct agent_step *s, struct agent_instance *changed);
 
+/* core_volumes.c. The functions that return whether it waits set its phase then. */
+bool agent_instance_waits_for_volume(struct agent_step *s, struct agent_instance *i, bool may_fill);
+bool agent_instance_waits_for_masters(struct agent_step *s, struct agent_instance *i);
+bool agent_instance_has_other_copies(const struct agent_core *core, const struct agent_instance *i); /* its container, than those that count */
+
 /* core_assigned.c */
 void agent_instance_assign(struct agent_step *s, struct agent_instance *i, const Node__Assignment *assigned);
 void agent_instance_unassign(struct agent_instance *i);

@@ -148,6 +148,13 @@ static void read_network(const json_t *networks, const char *mode, struct agent_
   }
 }
 
+static void read_volumes(const json_t *mounts, struct agent_container *c) {
+  json_each(mount, mounts) {
+    if (strcmp(json_text(mount, "Type"), "volume") == 0 && strncmp(json_text(mount, "Name"), "orca-", 5) == 0) /* not those of an image's VOLUME */
+      agent_container_add_volume(c, json_text(mount, "Name"));
+  }
+}
+
 int docker_parse_list(const json_t *json, const struct docker_self *self, struct agent_container **ret, size_t *ret_count, struct err *err) {
   size_t count = json_array_size(json);
   if (!json_is_array(json) || count > MAX_ITEMS)
@@ -165,6 +172,7 @@ int docker_parse_list(const json_t *json, const struct docker_self *self, struct
     copy_whole(c->id, sizeof c->id, id);
     copy_whole(c->name, sizeof c->name, name + (*name == '/'));
     read_labels(json_object_get(one, "Labels"), self, c);
+    read_volumes(json_object_get(one, "Mounts"), c);
     c->state = state_of(json_text(one, "State"));
     read_network(json_object_get(json_object_get(one, "NetworkSettings"), "Networks"), json_text(json_object_get(one, "HostConfig"), "NetworkMode"),
                  c);
@@ -184,6 +192,7 @@ int docker_parse_inspect(const json_t *json, const struct docker_self *self, str
   copy_whole(c.id, sizeof c.id, id);
   copy_whole(c.name, sizeof c.name, name + (*name == '/'));
   read_labels(json_object_get(json_object_get(json, "Config"), "Labels"), self, &c);
+  read_volumes(json_object_get(json, "Mounts"), &c);
   c.state = state_of(json_text(state, "Status"));
   c.started_ns = docker_parse_time(json_text(state, "StartedAt"));
   c.finished_ns = docker_parse_time(json_text(state, "FinishedAt"));

@@ -30,6 +30,7 @@
 #include "orca-agent/exec/exec_request.h"
 #include "orca-agent/exec/pipe_session.h"
 #include "orca-agent/replies.h"
+#include "orca-agent/volumes/volume_hold.h"
 
 #define QUICK (10 * NS_PER_SEC)
 #define PIECE ((size_t)32 << 10)    /* bytes of one read, and of one item at most */
@@ -521,7 +522,7 @@ static int start(struct exec_sessions *execs, struct bus_call *call, const Node_
   struct agent *a = execs->a;
   if (!pipe_session_wanted(m) && exec_request_check(m, err) < 0)
     return -1;
-  const char *held = PB_GET(m, volumes, false) && a->held_container[0] ? a->held_container : NULL;
+  const char *held = m->volumes ? volume_hold_container(a, m->volumes) : NULL;
   const struct agent_instance *i = held ? NULL : find(a, PB_STR(m->instance), PB_STR(m->container), err);
   if (!i && !held)
     return -1;

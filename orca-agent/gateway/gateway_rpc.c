@@ -14,7 +14,6 @@
 #include "orca-agent/exec/exec_session.h"
 #include "orca-agent/forward/forwarder.h"
 #include "orca-agent/gc/cleaner.h"
-#include "orca-agent/gc/volume_removal.h"
 #include "orca-agent/gossip/gossip.h"
 #include "orca-agent/node/diagnose.h"
 #include "orca-agent/node/packages.h"
@@ -26,6 +25,9 @@
 #include "orca-agent/network/network.h"
 #include "orca-agent/node/usage.h"
 #include "orca-agent/replies.h"
+#include "orca-agent/volumes/volume_hold.h"
+#include "orca-agent/volumes/volume_sizes.h"
+#include "orca-agent/volumes/volume_tasks.h"
 
 #define REPORT_TIMEOUT (10 * NS_PER_SEC)
 #define RETRY (500 * NS_PER_MS)
@@ -122,6 +124,7 @@ static void on_desired(struct gateway *g, Node__DesiredState *d) {
     gossip_follow(g->a->gossip, d->gossip);
   network_desired(g->a->network, d);
   agent_event(g->a, &ev);
+  volume_tasks_follow(g->a, d);
   choose_heartbeat(g->a);
   if (d->cluster) {
     log_follow_level(PB_STR(d->cluster->log_level));
@@ -393,6 +396,12 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
   case NODE__CALL__BODY_RUN_BACKUP:
     backup_run(g->a, call, said->run_backup);
     break;
+  case NODE__CALL__BODY_HOLD_VOLUMES:
+    volume_hold_start(g->a, call, said->hold_volumes);
+    break;
+  case NODE__CALL__BODY_MEASURE_VOLUMES:
+    volume_sizes_answer(g->a, call);
+    break;
   case NODE__CALL__BODY_STEP_BACK:
     if (addresses_step_back(g->a->addresses, PB_STR(said->step_back->ip), PB_GET(said->step_back, for_ms, 0) * NS_PER_MS, &err) < 0)
       bus_fail(call, &err);
@@ -401,7 +410,7 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     break;
   case NODE__CALL__BODY_CLEAN_UP:
     if (said->clean_up->n_volumes)
-      volume_removal_run(g->a, said->clean_up, call);
+      reply_error(&call, ERR_UNSUPPORTED, "volumes are removed by their records: update the masters");
     else
       cleaner_run(g->a->cleaner, said->clean_up, call);
     break;

@@ -265,7 +265,7 @@ static void on_usage(void *arg, const struct docker_reply *reply) {
   run->count = run->usage.images + run->usage.volumes + run->usage.containers;
   if (run->usage.images < DISK_USAGE_MAX && run->usage.volumes < DISK_USAGE_MAX)
     gc_record_forget_missing(&c->record);
-  Node__FindNeeded *what = disk_usage_question(&run->usage);
+  Node__FindNeeded *what = disk_usage_question(&run->usage, &run->cleaner->a->core);
   c->ask(c->a, what, on_needed, run);
   pb_free(what);
 }

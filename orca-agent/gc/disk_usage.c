@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "orca-agent/docker/docker_parse.h"
+#include "orca-agent/volumes/volume_docker.h"
 
 static uint64_t bytes_of(const json_t *object, const char *key) {
   json_int_t n = json_int(object, key);
@@ -145,15 +146,18 @@ static Node__StoredImage *stored_image(const json_t *image) {
   return one;
 }
 
-Node__FindNeeded *disk_usage_question(const struct disk_usage *u) {
+Node__FindNeeded *disk_usage_question(const struct disk_usage *u, const struct agent_core *core) {
   Node__FindNeeded *what = pb_new(&node__find_needed__descriptor);
   what->images = xcalloc(u->images + 1, sizeof *what->images);
   what->volumes = xcalloc(u->volumes + 1, sizeof *what->volumes);
+  what->copies = xcalloc(u->volumes + 1, sizeof *what->copies);
   for (size_t i = 0; i < u->images; i++)
     what->images[what->n_images++] = stored_image(json_array_get(json_object_get(u->answer, "Images"), i));
   for (size_t i = 0; i < u->volumes; i++) {
     const json_t *labels = json_object_get(json_array_get(json_object_get(u->answer, "Volumes"), i), "Labels");
     what->volumes[what->n_volumes++] = xasprintf("%s/%s", json_text(labels, AGENT_LABEL_PROJECT), json_text(labels, AGENT_LABEL_VOLUME));
+    const char *copy = volume_docker_copy(core, u->items[u->images + i].id);
+    what->copies[what->n_copies++] = xstrdup(copy ? copy : "");
   }
   return what;
 }

@@ -26,7 +26,7 @@ void disk_usage_free(struct disk_usage *u);
 /* The names of an image, NAME:TAG and NAME@sha256:…; NULL: there are no more. Docker's "<none>" is left out. */
 const char *disk_usage_image_name(const struct disk_usage *u, const char *id, size_t n);
 /* A new question for a master about all images and volumes, in the order of `items` before gc_choose(). */
-Node__FindNeeded *disk_usage_question(const struct disk_usage *u);
+Node__FindNeeded *disk_usage_question(const struct disk_usage *u, const struct agent_core *core);
 /* Bytes of build cache that nothing has used since then. */
 uint64_t disk_usage_cache(const struct disk_usage *u, int64_t unused_since_ms);
 

@@ -24,11 +24,12 @@ struct log_files {
   size_t at; /* the next instance of this round */
 };
 
-static json_t *volumes(const struct agent_core *core, const Model__ServiceSpec *spec) {
+static json_t *volumes(const struct agent_core *core, const Node__Assignment *assigned) {
+  const Model__ServiceSpec *spec = assigned->revision->spec;
   json_t *mounts = json_array();
   for (size_t i = 0; i < spec->n_volumes; i++) {
     char name[AGENT_NAME_MAX], target[PATH_MAX];
-    agent_volume_name(core, PB_STR(spec->project), PB_STR(spec->volumes[i]->source), name);
+    agent_volume_name(core, assigned, PB_STR(spec->volumes[i]->source), name);
     snprintf(target, sizeof target, FOLDER "%s", PB_STR(spec->volumes[i]->target));
     json_array_append_new(mounts,
                           json_pack("{s:s, s:s, s:s, s:{s:b}}", "Type", "volume", "Source", name, "Target", target, "VolumeOptions", "NoCopy", 1));
@@ -36,8 +37,8 @@ static json_t *volumes(const struct agent_core *core, const Model__ServiceSpec *
   return mounts;
 }
 
-static json_t *body(const struct agent_core *core, const Model__ServiceSpec *spec) {
-  const Model__LogFiles *rules = spec->log_files;
+static json_t *body(const struct agent_core *core, const Node__Assignment *assigned) {
+  const Model__LogFiles *rules = assigned->revision->spec->log_files;
   char size[24], keep[16];
   snprintf(size, sizeof size, "%" PRIu64, PB_GET(rules, max_size, SPEC_LOG_FILE_SIZE));
   snprintf(keep, sizeof keep, "%u", PB_GET(rules, keep, SPEC_LOG_FILES_KEPT));
@@ -45,7 +46,7 @@ static json_t *body(const struct agent_core *core, const Model__ServiceSpec *spe
   for (size_t i = 0; i < rules->n_files; i++)
     json_array_append_new(words, json_sprintf(FOLDER "%s", rules->files[i]));
   json_t *host = json_pack("{s:b, s:[s, s, s]}", "AutoRemove", 1, "CapAdd", "DAC_OVERRIDE", "CHOWN", "FOWNER");
-  return tool_container_json(core, NULL, words, volumes(core, spec), host);
+  return tool_container_json(core, NULL, words, volumes(core, assigned), host);
 }
 
 static void wait_for(struct log_files *f, int64_t delay) {
@@ -70,6 +71,13 @@ static void on_started(void *arg, const char *id, const char *error) {
     docker_ask(f->a->docker, on_ended, f, LONGEST, NULL, "POST", "/containers/%s/wait", id);
 }
 
+static bool is_ready(const Node__Assignment *assigned) {
+  for (size_t i = 0; i < assigned->n_volumes; i++)
+    if (assigned->volumes[i]->wait || !volume_copy_name_valid(PB_STR(assigned->volumes[i]->copy)))
+      return false;
+  return true;
+}
+
 static void on_timer(void *arg) {
   struct log_files *f = arg;
   char name[AGENT_NAME_MAX];
@@ -77,10 +85,10 @@ static void on_timer(void *arg) {
   while (f->at < core->count) {
     const struct agent_instance *i = core->instances[f->at++];
     const Model__ServiceSpec *spec = agent_instance_spec(i);
-    if (!spec || !spec->log_files || *i->sidecar || i->c.state != AGENT_C_RUNNING)
+    if (!spec || !spec->log_files || *i->sidecar || i->c.state != AGENT_C_RUNNING || !is_ready(i->assigned))
       continue;
     snprintf(name, sizeof name, "orca-%s-%s-log-files", core->cluster8, core->node);
-    tool_container_start(f->a, name, body(core, spec), on_started, f);
+    tool_container_start(f->a, name, body(core, i->assigned), on_started, f);
     return;
   }
   f->at = 0;

@@ -1,4 +1,4 @@
-/* The reported status of the node: capacity, versions, Docker's state, named volumes. */
+/* The reported status of the node: capacity, versions, Docker's state. */
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
@@ -10,8 +10,6 @@
 #include "common/file.h"
 #include "common/json.h"
 #include "orca-agent/agent.h"
-
-#define MAX_VOLUMES 4096u
 
 static uint32_t pid_max(void) {
   char text[32];
@@ -73,62 +71,8 @@ void agent_node_status_measure_disks(struct agent *a) {
 
 void agent_node_status_fini(struct agent *a) {
   Model__NodeStatus *st = &a->node;
-  free_strings(st->volumes, st->n_volumes);
   char *owned[] = {st->name, st->version, st->kernel, st->arch, st->boot};
   for (size_t n = 0; n < sizeof owned / sizeof *owned; n++)
     if (owned[n] != protobuf_c_empty_string)
       free(owned[n]);
-}
-
-static int by_name(const void *a, const void *b) {
-  return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
-void agent_node_status_set_volumes(struct agent *a, const json_t *answer) {
-  const json_t *list = json_object_get(answer, "Volumes");
-  size_t count = json_array_size(list), n = 0;
-  if (count > MAX_VOLUMES)
-    count = MAX_VOLUMES;
-  char **names = xcalloc(count + 1, sizeof *names);
-  for (size_t at = 0; at < count; at++) {
-    const json_t *labels = json_object_get(json_array_get(list, at), "Labels");
-    const char *cluster = json_text_or_null(labels, AGENT_LABEL_CLUSTER), *node = json_text_or_null(labels, AGENT_LABEL_NODE);
-    const char *project = json_text_or_null(labels, AGENT_LABEL_PROJECT), *source = json_text_or_null(labels, AGENT_LABEL_VOLUME);
-    if (!cluster || !node || !project || !source || strcmp(cluster, a->self.cluster_id) != 0 || strcmp(node, a->self.node) != 0 ||
-        strlen(project) > 64 || strlen(source) > 128)
-      continue;
-    names[n++] = xasprintf("%s/%s", project, source);
-  }
-  qsort(names, n, sizeof *names, by_name);
-  bool same = n == a->node.n_volumes;
-  for (size_t at = 0; same && at < n; at++)
-    same = strcmp(names[at], a->node.volumes[at]) == 0;
-  free_strings(a->node.volumes, a->node.n_volumes);
-  a->node.volumes = names;
-  a->node.n_volumes = n;
-  a->report.node_dirty |= !same;
-}
-
-void agent_node_status_remove_volume(struct agent *a, const char *name) {
-  for (size_t i = 0; i < a->node.n_volumes; i++) {
-    if (strcmp(a->node.volumes[i], name) != 0)
-      continue;
-    free(a->node.volumes[i]);
-    memmove(&a->node.volumes[i], &a->node.volumes[i + 1], (--a->node.n_volumes - i) * sizeof(char *));
-    a->report.node_dirty = true;
-    return;
-  }
-}
-
-void agent_node_status_add_volume(struct agent *a, const char *project, const char *source) {
-  Model__NodeStatus *st = &a->node;
-  char *name = xasprintf("%s/%s", project, source);
-  if (st->n_volumes >= MAX_VOLUMES || (st->n_volumes && bsearch(&name, st->volumes, st->n_volumes, sizeof name, by_name))) {
-    free(name);
-    return;
-  }
-  st->volumes = xreallocarray(st->volumes, st->n_volumes + 1, sizeof name);
-  st->volumes[st->n_volumes++] = name;
-  qsort(st->volumes, st->n_volumes, sizeof name, by_name);
-  a->report.node_dirty = true;
 }

@@ -9,6 +9,7 @@
 #include "orca-apiserver/backup/backup_state.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/views/status_view.h"
+#include "orca-apiserver/state/volume_lookup.h"
 
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
 #define MINUTE_MS INT64_C(60000)
@@ -63,6 +64,14 @@ static void look_at_services(const struct search *s, const struct api_stats *sta
   }
 }
 
+static void look_at_volumes(const struct search *s) {
+  struct api_records all = api_records(s->cache, API_VOLUMES);
+  for (const Model__VolumeRecord *v; (v = api_next(&all));)
+    if (v->state == MODEL__VOLUME_STATE__VOLUME_LOST && !v->slot && *volume_first_user(s->cache, v))
+      report(s, "volume-lost", v->project, v->name, 0, "volume %s/%s is lost: %.200s; `orcactl status` shows the way back", v->project, v->name,
+             PB_STR(v->reason));
+}
+
 static void look_at_nodes(const struct search *s) {
   struct api_records all = api_records(s->cache, API_NODE_STATUS);
   for (const Model__NodeStatus *status; (status = api_next(&all));) {
@@ -92,6 +101,7 @@ static void look_at_certificates(const struct search *s) {
 void alert_conditions(const struct api_cache *cache, const struct api_stats *stats, int64_t now_ms, alert_condition_fn *each, void *arg) {
   const struct search s = {cache, now_ms, each, arg};
   look_at_services(&s, stats);
+  look_at_volumes(&s);
   look_at_nodes(&s);
   look_at_certificates(&s);
   look_at_backups(&s, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, now_ms, "the cluster's state and keys");

@@ -8,7 +8,7 @@
 #include "common/crypto/crypto.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/backup/backup_state.h"
-#include "orca-apiserver/volumes/volume_move.h"
+#include "orca-apiserver/state/volume_lookup.h"
 
 bool backup_open_work(const Model__Backup *backup, Node__BackupWork *ret) {
   *ret = !backup->ended_ms                               ? NODE__BACKUP_WORK__WORK_BACKUP
@@ -28,9 +28,7 @@ static void backup_target_name(const Model__BackupTarget *target, char out[600])
 /* ---- the node ---- */
 
 static const char *node_with_volume(const struct api_cache *cache, const char *project, const char *volume) {
-  char name[200];
-  snprintf(name, sizeof name, "%s/%s", project, volume);
-  return volume_node(cache, name);
+  return volume_home(volume_get(cache, project, volume, "", NULL));
 }
 
 const char *backup_node(const struct api_cache *cache, const Model__Backup *b, Node__BackupWork work, struct err *err) {

@@ -16,7 +16,6 @@
 #include "orca-apiserver/rebalance/rebalancer.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/worker.h"
-#include "orca-apiserver/volumes/volume_move.h"
 
 #define AGAIN (10 * NS_PER_SEC)
 #define SOON (50 * NS_PER_MS)
@@ -346,7 +345,6 @@ static void on_timer(void *arg) {
   }
   if (!api_leads(b->api))
     return;
-  volume_moves_recover(b->api);
   rebalancer_look(b->api);
   maintenance_advance(b->api);
   if (!make_password(b) && !request_due(b))

@@ -9,6 +9,7 @@
 #include "common/image_ref.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
+#include "orca-apiserver/state/volume_lookup.h"
 
 #define NAME_MAX_LEN 700
 
@@ -16,10 +17,9 @@ enum { NEEDED = 1, KNOWN = 2 };
 
 struct search {
   const struct api_cache *cache;
-  struct api_smap names; /* of images, by id, tag and digest → index + 1 */
-  uint8_t *marks;        /* of each image */
-  struct api_smap volumes;
-  uint8_t *needed_volumes;
+  struct api_smap names;   /* of images, by id, tag and digest → index + 1 */
+  uint8_t *marks;          /* of each image */
+  struct api_smap volumes; /* PROJECT/NAME that a revision has */
 };
 
 /* One spelling for each name: Docker shortens those of its own registry. */
@@ -69,9 +69,7 @@ static void mark_revision(struct search *s, const Model__Revision *revision, con
   for (size_t i = 0; spec && i < spec->n_volumes; i++) {
     char name[200];
     snprintf(name, sizeof name, "%.64s/%.128s", PB_STR(spec->project), PB_STR(spec->volumes[i]->source));
-    uintptr_t at = (uintptr_t)api_smap_get(&s->volumes, name);
-    if (at)
-      s->needed_volumes[at - 1] = 1;
+    api_smap_slot(&s->volumes, name);
   }
 }
 
@@ -100,23 +98,44 @@ static void add_marked(uint32_t **list, size_t *count, const uint8_t *marks, siz
       (*list)[(*count)++] = (uint32_t)i;
 }
 
-void needed_images(const struct api_cache *cache, const Node__FindNeeded *what, Node__Needed *ret) {
-  struct search s = {.cache = cache, .marks = xcalloc(what->n_images + 1, 1), .needed_volumes = xcalloc(what->n_volumes + 1, 1)};
+/* Only a volume that a spec has had, and that has been without one for some days. */
+static bool is_collectable(const struct search *s, const Model__VolumeRecord *record, int64_t now_ms) {
+  char id[VOLUME_ID_MAX];
+  volume_id(id, PB_STR(record->project), PB_STR(record->name), "");
+  return !record->operation && record->unused_ms && record->unused_ms < now_ms - VOLUME_UNUSED_MS && !api_smap_has(&s->volumes, id);
+}
+
+/* A copy that no record has is needed: nobody has looked at it yet. */
+static bool is_copy_needed(const struct search *s, const char *name, int64_t now_ms) {
+  struct api_records all = api_records(s->cache, API_VOLUMES);
+  bool recorded = false;
+  for (const Model__VolumeRecord *record; (record = api_next(&all));)
+    for (size_t i = 0; i < record->n_copies; i++) {
+      if (strcmp(PB_STR(record->copies[i]->name), name) != 0)
+        continue;
+      if (!is_collectable(s, record, now_ms))
+        return true;
+      recorded = true;
+    }
+  return !recorded || cluster_is_held(s->cache);
+}
+
+void needed_images(const struct api_cache *cache, const Node__FindNeeded *what, int64_t now_ms, Node__Needed *ret) {
+  uint8_t *needed_volumes = xcalloc(what->n_volumes + 1, 1);
+  struct search s = {.cache = cache, .marks = xcalloc(what->n_images + 1, 1)};
   for (size_t i = 0; i < what->n_images; i++) {
     add_name(&s.names, PB_STR(what->images[i]->id), i);
     for (size_t n = 0; n < what->images[i]->n_names; n++)
       add_name(&s.names, what->images[i]->names[n], i);
   }
-  for (size_t i = 0; i < what->n_volumes; i++) {
-    void **slot = api_smap_slot(&s.volumes, what->volumes[i]);
-    *slot = (void *)(uintptr_t)(i + 1); /* NOLINT(performance-no-int-to-ptr) */
-  }
   mark_all(&s);
+  for (size_t i = 0; i < what->n_volumes; i++)
+    needed_volumes[i] = i >= what->n_copies || is_copy_needed(&s, what->copies[i], now_ms);
   add_marked(&ret->images, &ret->n_images, s.marks, what->n_images, NEEDED);
   add_marked(&ret->known, &ret->n_known, s.marks, what->n_images, KNOWN);
-  add_marked(&ret->volumes, &ret->n_volumes, s.needed_volumes, what->n_volumes, 1);
+  add_marked(&ret->volumes, &ret->n_volumes, needed_volumes, what->n_volumes, 1);
   api_smap_clear(&s.names, NULL);
   api_smap_clear(&s.volumes, NULL);
   free(s.marks);
-  free(s.needed_volumes);
+  free(needed_volumes);
 }

@@ -6,7 +6,7 @@
 #include "proto/node.pb-c.h"
 
 /* Needed are the images of revisions in use, of those that a rollback returns to, and of deleted services that `orcactl undo` can bring back; and the
- * volumes of all stored revisions. The caller frees the lists of *ret. */
-void needed_images(const struct api_cache *cache, const Node__FindNeeded *what, Node__Needed *ret);
+ * copies of all volumes but those that no spec has named for VOLUME_UNUSED_MS. The caller frees the lists of *ret. */
+void needed_images(const struct api_cache *cache, const Node__FindNeeded *what, int64_t now_ms, Node__Needed *ret);
 
 #endif

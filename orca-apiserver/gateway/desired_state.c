@@ -10,6 +10,7 @@
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/gateway/masters_message.h"
 #include "orca-apiserver/gateway/overlay_message.h"
+#include "orca-apiserver/state/volume_orders.h"
 
 void api_desired_init(struct api_desired *d, const char *node) {
   *d = (struct api_desired){.full = true};
@@ -27,7 +28,7 @@ void api_desired_mark(struct api_desired *d, const char *instance) {
 }
 
 bool api_desired_pending(const struct api_desired *d) {
-  return d->full || d->cluster || d->overlay || d->dirty.count;
+  return d->full || d->cluster || d->overlay || d->volume_tasks || d->dirty.count;
 }
 
 /* What an agent needs to know after its own restart: how often the instance was restarted and how it ended; for a job, that it was started. */
@@ -68,8 +69,10 @@ static void add_assignment(Node__DesiredState *state, const struct api_cache *ca
   a->n_containers = resolved ? resolved->n_containers : 0;
   if (state->full)
     add_past(a, api_cache_instance_status(cache, instance));
-  if (revision && revision->spec)
+  if (revision && revision->spec) {
     secrets_versions(cache, revision->spec, &a->secrets, &a->n_secrets);
+    volume_bindings(cache, instance, revision->spec, a);
+  }
   state->assigned[state->n_assigned++] = a;
   *size += node__assignment__get_packed_size(a);
 }
@@ -136,6 +139,8 @@ Node__DesiredState *api_desired_build(const struct api_desired *d, const struct 
     add_changes(state, d, cache);
   if (d->cluster || first)
     add_cluster(state, api_cache_cluster(cache, NULL));
+  if (d->volume_tasks || first)
+    state->volume_tasks = volume_tasks_of_node(cache, d->node);
   if (d->overlay || first) {
     state->overlay = api_overlay_build(cache);
     state->masters = api_masters_build(cache);
@@ -145,6 +150,7 @@ Node__DesiredState *api_desired_build(const struct api_desired *d, const struct 
 
 void api_desired_free(Node__DesiredState *state) {
   free(state->cluster);
+  pb_free(state->volume_tasks);
   api_overlay_free(state->overlay);
   api_masters_free(state->masters);
   for (size_t i = 0; state->assigned && i < state->n_assigned; i++) {
@@ -152,6 +158,9 @@ void api_desired_free(Node__DesiredState *state) {
     secrets_versions_free(a->secrets, a->n_secrets);
     if (is_release(a->instance) && a->revision && a->revision->spec && a->revision->spec->job)
       free_release(a->revision);
+    for (size_t k = 0; k < a->n_volumes; k++)
+      pb_free(a->volumes[k]);
+    free(a->volumes);
     free(a->status);
     free(a);
   }
@@ -161,7 +170,7 @@ void api_desired_free(Node__DesiredState *state) {
 }
 
 void api_desired_sent(struct api_desired *d, const Node__DesiredState *state) {
-  d->cluster = d->overlay = false;
+  d->cluster = d->overlay = d->volume_tasks = false;
   if (state->full) {
     d->full = state->more;
     d->part = d->full ? d->part + 1 : 0;

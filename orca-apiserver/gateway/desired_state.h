@@ -22,6 +22,7 @@ struct api_desired {
   char after[KEY_MAX];   /* with `part`: the last instance of the previous one */
   bool cluster;          /* policy or log rotation has changed */
   bool overlay;          /* nodes, networks or masters have changed */
+  bool volume_tasks;     /* the node's may have changed */
 };
 
 void api_desired_init(struct api_desired *d, const char *node); /* starts with the full state */

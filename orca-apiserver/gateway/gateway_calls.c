@@ -181,7 +181,7 @@ static void on_find_needed(struct gateway *g, struct bus_call *call, const Node_
   if (!g->api->find_needed) {
     reject_call(g, call, ERR_UNAVAILABLE, "this master can't say which images are needed");
   } else {
-    g->api->find_needed(&g->api->cache, what, needed);
+    g->api->find_needed(&g->api->cache, what, api_now_ms(g->api), needed);
     reply.body_case = NODE__REPLY__BODY_NEEDED;
     reply.needed = needed;
     bus_reply(call, &reply.base);

@@ -13,6 +13,8 @@
 #include "orca-apiserver/gateway/node_links.h"
 #include "orca-apiserver/gateway/route_rules.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/state/volume_orders.h"
+#include "orca-apiserver/state/wanted_replicas.h"
 
 /* ---- changes of the cache ---- */
 
@@ -96,6 +98,32 @@ static void secret_changed(struct gateway *g, const Model__Secret *old, const Mo
     instance_id(id, PB_STR(instance->project), PB_STR(instance->service), instance->number);
     mark_instance(g, instance, id);
   }
+}
+
+static void mark_volume_task(void *arg, const char *node, const Node__VolumeTask *task) {
+  (void)task;
+  gw_peers_mark_volume_tasks(&((struct gateway *)arg)->peers, node);
+}
+
+static void mark_volume_users(struct gateway *g, struct api_records instances, const char *volume) {
+  char id[INSTANCE_ID_MAX];
+  for (const Model__Instance *instance; (instance = api_next(&instances));) {
+    const Model__ServiceSpec *spec = instance_spec(&g->api->cache, instance);
+    if (!spec || !spec->n_volumes || (volume && !api_spec_volume(spec, volume)))
+      continue;
+    instance_id(id, PB_STR(instance->project), PB_STR(instance->service), instance->number);
+    mark_instance(g, instance, id);
+  }
+}
+
+/* Assignments say which copy an instance gets. */
+static void volume_changed(struct gateway *g, const Model__VolumeRecord *old, const Model__VolumeRecord *now) {
+  const Model__VolumeRecord *any = now ? now : old;
+  if (old)
+    volume_each_task(&g->api->cache, old, mark_volume_task, g);
+  if (now)
+    volume_each_task(&g->api->cache, now, mark_volume_task, g);
+  mark_volume_users(g, volume_instances(&g->api->cache, any), PB_STR(any->name));
 }
 
 /* Whether the same daemons may connect. */
@@ -191,6 +219,8 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
     mark_service(g, PB_STR(s->project), PB_STR(s->name));
     const Model__Revision *r = api_cache_revision(&g->api->cache, PB_STR(s->project), PB_STR(s->name), s->revision);
     char project[64], name[64];
+    if (service_replicas_mode((const void *)old) != service_replicas_mode((const void *)now)) /* per-node instances have other volumes */
+      mark_volume_users(g, api_records_of(&g->api->cache, API_INSTANCES, PB_STR(s->project), PB_STR(s->name)), NULL);
     if (r && route_asked_service(r->spec, project, name))
       mark_service(g, project, name);
     if (r && rule_concerns_sites(r->spec)) /* it may be another revision now */
@@ -224,6 +254,11 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
     mark_settings(g);
     if (is_in_overlay(old) || is_in_overlay(now))
       gw_peers_mark_overlay(&g->peers);
+    break;
+  case API_VOLUMES:
+    volume_changed(g, (const void *)old, (const void *)now);
+    break;
+  case API_STORAGE: /* the end of a hold */
     break;
   case API_MASTERS:
     mark_settings(g);
@@ -260,8 +295,6 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
   case API_GIT:
   case API_REGISTRIES:
   case API_AUDIT:
-  case API_VOLUMES:
-  case API_STORAGE:
   case API_BACKUPS:
   case API_BUILDS:
   case API_PREVIEWS:

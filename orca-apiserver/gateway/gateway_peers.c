@@ -12,6 +12,7 @@
 #include "orca-apiserver/gateway/gossip_groups.h"
 #include "orca-apiserver/gateway/route_table.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/state/volume_lookup.h"
 
 /* ---- the log ---- */
 
@@ -48,6 +49,8 @@ static int send_item(struct gw_peer *p, const Node__Item *item, const char *what
 
 static void send_desired_state(struct gw_peer *p) {
   const struct api_cache *cache = &p->all->api->cache;
+  if (cluster_is_held(cache)) /* the state may be older than what runs: the agent keeps its containers */
+    return;
   while (p->stream && !p->no_credit && (api_desired_pending(&p->desired) || !p->knows_group)) {
     Node__DesiredState *state = api_desired_build(&p->desired, cache);
     Node__Item item = NODE__ITEM__INIT;
@@ -125,6 +128,11 @@ void gw_peers_mark(struct gw_peers *peers, const char *node, const char *instanc
   for (struct gw_peer *p = api_smap_get(&peers->nodes, node); p; p = p->next_of_node)
     if (p->role == GW_AGENT)
       api_desired_mark(&p->desired, instance);
+}
+
+void gw_peers_mark_volume_tasks(struct gw_peers *peers, const char *node) {
+  for (struct gw_peer *p = api_smap_get(&peers->nodes, node); p; p = p->next_of_node)
+    p->desired.volume_tasks = p->role == GW_AGENT;
 }
 
 void gw_peers_mark_cluster(struct gw_peers *peers) {

@@ -73,6 +73,7 @@ bool gw_peer_is_replaced(const struct gw_peer *p);
 void gw_peers_send_updates(struct gw_peers *peers); /* whatever each has still to hear */
 /* Marks as changed, for the node's agent: an instance (PROJECT/NAME.NUMBER); for all agents: the settings of cluster.toml. */
 void gw_peers_mark(struct gw_peers *peers, const char *node, const char *instance);
+void gw_peers_mark_volume_tasks(struct gw_peers *peers, const char *node);
 void gw_peers_mark_cluster(struct gw_peers *peers);
 void gw_peers_mark_overlay(struct gw_peers *peers); /* nodes or networks have changed */
 /* Call it when a node's record changes: marks the agents whose gossip group changes with it. */

@@ -1,12 +1,14 @@
 #include "orca-apiserver/gateway/node_claims.h"
 
 #include <arpa/inet.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/bus/pb.h"
 #include "common/cidr.h"
 #include "common/image_ref.h"
 #include "common/overlay/overlay.h"
+#include "common/spec/volume_record.h"
 
 static const Model__Instance *instance_on(const struct api_cache *cache, const char *node, const char *project, const char *service,
                                           const uint64_t *revision) {
@@ -114,4 +116,26 @@ void node_limit_capacity(Model__NodeStatus *status, const Model__NodeStatus *bef
   status->offered_cpu_milli = status->has_offered_cpu_milli ? cpu : 0;
   status->has_offered_memory = status->memory != memory;
   status->offered_memory = status->has_offered_memory ? memory : 0;
+}
+
+/* ---- volumes ---- */
+
+static int by_copy_name(const void *a, const void *b) {
+  return strcmp((*(Model__FoundCopy *const *)a)->name, (*(Model__FoundCopy *const *)b)->name);
+}
+
+void node_check_volumes(Model__NodeVolumes *storage) {
+  size_t kept = 0;
+  for (size_t i = 0; storage && i < storage->n_copies; i++) {
+    Model__FoundCopy *copy = storage->copies[i];
+    if (volume_copy_name_valid(PB_STR(copy->name)))
+      storage->copies[kept++] = copy;
+    else
+      pb_free(copy);
+  }
+  if (!storage)
+    return;
+  storage->n_copies = kept;
+  if (kept)
+    qsort(storage->copies, kept, sizeof(Model__FoundCopy *), by_copy_name);
 }

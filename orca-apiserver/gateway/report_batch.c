@@ -18,7 +18,7 @@
 #define FULL_EVENTS 2000u
 #define STATUS_MAX ((size_t)8 << 10) /* bytes of an instance's status */
 #define LAST_LINES_MAX 4096u
-#define NODE_STATUS_MAX ((size_t)256 << 10) /* bytes of a node's */
+#define NODE_STATUS_MAX ((size_t)1 << 20) /* bytes of a node's */
 #define IMAGE_MAX 512u
 
 void api_report_batch_init(struct api_report_batch *r, const struct api_cache *cache) {
@@ -486,6 +486,9 @@ static const Model__NodeStatus *sanitize_node(struct api_report_batch *r, const 
     sanitize_text(texts[i], 512);
   for (size_t i = 0; i < said->n_volumes; i++)
     sanitize_text(said->volumes[i], INSTANCE_ID_MAX);
+  for (size_t i = 0; said->storage && i < said->storage->n_results; i++)
+    sanitize_text(said->storage->results[i]->error, 400);
+  node_check_volumes(said->storage);
   node_limit_capacity(said, node_status(r, node, key));
   if (protobuf_c_message_get_packed_size(&said->base) <= NODE_STATUS_MAX)
     return said;

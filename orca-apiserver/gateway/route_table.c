@@ -51,7 +51,7 @@ static bool is_ready(const struct api_cache *cache, const Model__Instance *insta
   const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
   *ret = status;
   bool wanted = instance->desired == MODEL__DESIRED__DESIRED_RUN || (MUTANT(ROUTE_DRAINING) && instance->desired == MODEL__DESIRED__DESIRED_DRAIN);
-  return !instance->job && wanted && status && status->ready && *PB_STR(status->address);
+  return !instance->job && !instance->loading && wanted && status && status->ready && *PB_STR(status->address);
 }
 
 /* The revision whose domains and paths are routed. During a rollout that is the last good one until the first new instance is ready, so that new

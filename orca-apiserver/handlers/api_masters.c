@@ -8,6 +8,7 @@
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/handlers/api_volumes.h"
 
 static const Store__Member *member_of(const Store__Members *members, const char *name, size_t masters) {
   for (size_t i = 0; i < members->n_members; i++)
@@ -137,13 +138,13 @@ static void removed(void *arg, const Store__Reply *reply, const struct err *err)
   if (err && err->code != ERR_NOT_FOUND)
     api_fail(r, err);
   else
-    api_reply_one(r, "removed", r->param);
+    api_answer_node_removed(r);
   api_request_unref(r);
 }
 
 static void remove_member(struct api_write *w) {
   if (w->api->config->store_backend == STORE_ETCD)
-    api_answer_removed(w);
+    api_answer_node_removed(w->request);
   else
     ask_removal(w->request, false, removed);
 }
@@ -151,7 +152,8 @@ static void remove_member(struct api_write *w) {
 static int build_removal(struct api_write *w, struct storec_txn *txn, struct err *err) {
   static const char *const prefixes[] = {KEY_MASTERS, KEY_WITNESSES, KEY_NODES, KEY_NODE_STATUS};
   char key[KEY_MAX];
-  (void)err;
+  if (api_give_up_volumes(w->request, err) < 0)
+    return -1;
   for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
     key_named(key, prefixes[i], w->request->param);
     storec_delete(txn, key);

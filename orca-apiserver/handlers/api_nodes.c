@@ -7,6 +7,7 @@
 #include "orca-apiserver/maintenance/maintenance.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/views/node_view.h"
+#include "orca-apiserver/handlers/api_volumes.h"
 
 void api_get_nodes(struct api_request *r) {
   struct api_records all = api_records(&r->api->cache, API_NODES);
@@ -186,6 +187,8 @@ static int build_removal(struct api_write *w, struct storec_txn *txn, struct err
     return err_set(err, ERR_NOT_FOUND, "node not found: %s", r->param);
   if (strcmp(PB_STR(node->role), "master") == 0)
     return err_set(err, ERR_CONFLICT, "%s is a master: it holds the cluster's state", r->param);
+  if (api_give_up_volumes(r, err) < 0)
+    return -1;
   size_t left = api_instances_on(r, r->param);
   if (left && api_node_is_ready(&w->api->cache, r->param) && !api_request_flag(r, "force"))
     return err_set(err, ERR_CONFLICT,
@@ -198,7 +201,11 @@ static int build_removal(struct api_write *w, struct storec_txn *txn, struct err
   return 0;
 }
 
+static void answer_removal(struct api_write *w) {
+  api_answer_node_removed(w->request);
+}
+
 void api_delete_node(struct api_request *r) {
   if (api_requires_all_projects(r))
-    api_write_start(r, build_removal, api_answer_removed, NULL, NULL);
+    api_write_start(r, build_removal, answer_removal, NULL, NULL);
 }

@@ -14,6 +14,7 @@
 #include "orca-apiserver/views/health_summary.h"
 #include "orca-apiserver/views/job_view.h"
 #include "orca-apiserver/views/status_view.h"
+#include "orca-apiserver/views/volume_view.h"
 
 static void summary_json(const struct api *api, struct health_summary *h, struct api_json *json) {
   char text[3 * HEALTH_TEXT_MAX];
@@ -81,6 +82,10 @@ void api_get_status(struct api_request *r) {
     api_listeners_problems(r->api->listeners, &json);
   if (r->api->gateway)
     gateway_problems(r->api->gateway, &json);
+  struct api_records volumes = project ? volumes_of_project(cache, project) : api_records(cache, API_VOLUMES);
+  for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));)
+    if (!limited || api_auth_sees(cache, &r->who, volume->project))
+      volume_health(cache, volume, &h, &json);
   api_json_array_end(&json);
   if (!limited) /* of the cluster's state and keys */
     backup_summary_json(cache, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, &json);

@@ -43,7 +43,6 @@ void api_get_whatif(struct api_request *r) {
     if (like)
       node = *like;
     node.name = new_name;
-    node.n_volumes = 0;
     plan.nodes = list;
     plan.n_nodes = 1;
   }

@@ -11,26 +11,24 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/deploy/preview_request.h"
 #include "orca-apiserver/deploy/preview_spec.h"
-#include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/previews/preview_secrets.h"
 #include "orca-apiserver/previews/preview_view.h"
-#include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/rest/worker.h"
+#include "orca-apiserver/volumes/volume_requests.h"
+#include "orca-apiserver/volumes/volumes.h"
 
 #define SOON (50 * NS_PER_MS)
 #define EVERY NS_PER_SEC
 #define AGAIN (5 * NS_PER_SEC)
-#define REMOVAL_TIMEOUT (120 * NS_PER_SEC)
-#define GIVE_UP_MS (INT64_C(15) * 60 * 1000) /* volumes of a node that does not come back stay on it */
+#define GIVE_UP_MS (INT64_C(15) * 60 * 1000) /* a node that is away for longer deletes its volumes when it returns */
 
 struct previews {
   struct worker worker;
   struct api *api;
   struct status_reports statuses;
   struct own_request *request; /* a deploy or a removal */
-  struct bus_call *removal;    /* of volumes */
   char name[64];               /* of the preview that these are about */
 };
 
@@ -127,49 +125,29 @@ static void on_removed(void *arg, int status, const json_t *answer) {
   worker_run_within(&p->worker, status >= 400 ? AGAIN : SOON);
 }
 
-static void on_volumes_removed(void *arg, const uint8_t *body, size_t len) {
-  struct previews *p = arg;
-  (void)body;
-  (void)len;
-  p->removal = NULL;
-  worker_run_within(&p->worker, EVERY); /* the node says which volumes it has then */
-}
-
-static void on_volumes_failed(void *arg, const struct err *why) {
-  struct previews *p = arg;
-  p->removal = NULL;
-  log_warn("volumes of a preview were not removed", "preview", p->name, "error", why->msg);
-  worker_run_within(&p->worker, AGAIN);
-}
-
-/* Asks one node for the removal of those that it has. false: no connected node has any. */
+/* Returns whether a transaction is under way. */
 static bool remove_volumes(struct previews *p, const char *project) {
-  static const struct bus_call_ops ops = {.done = on_volumes_removed, .failed = on_volumes_failed};
-  size_t n = strlen(project);
-  struct api_records all = api_records(&p->api->cache, API_NODE_STATUS);
-  for (const Model__NodeStatus *status; (status = api_next(&all));) {
-    struct bus_conn *agent = p->api->gateway ? gateway_agent(p->api->gateway, PB_STR(status->name)) : NULL;
-    Node__CleanUp what = NODE__CLEAN_UP__INIT;
-    what.volumes = xcalloc(status->n_volumes + 1, sizeof(char *));
-    for (size_t k = 0; k < status->n_volumes; k++)
-      if (strncmp(status->volumes[k], project, n) == 0 && status->volumes[k][n] == '/')
-        what.volumes[what.n_volumes++] = status->volumes[k];
-    if (agent && what.n_volumes)
-      p->removal = bus_call(agent, NODE_CALL(CLEAN_UP, clean_up, &what), REMOVAL_TIMEOUT, &ops, p);
-    free(what.volumes);
-    if (p->removal)
-      return true;
+  struct api_records all = volumes_of_project(&p->api->cache, project);
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(p->api, txn, "apiserver");
+  struct err err;
+  for (const Model__VolumeRecord *record; (record = api_next(&all)) && !volume_edit_is_full(&edit);)
+    if (volume_exists(record) && volume_remove(&edit, record, 0, &err) < 0)
+      log_warn("a volume of a preview was not removed", "preview", project, "error", err.msg);
+  if (!volume_edit_end(&edit)) {
+    storec_txn_free(txn);
+    return false;
   }
-  return false;
+  worker_commit(&p->worker, txn);
+  return true;
 }
 
-static bool has_volumes(const struct api_cache *cache, const char *project) {
-  size_t n = strlen(project);
-  struct api_records all = api_records(cache, API_NODE_STATUS);
-  for (const Model__NodeStatus *status; (status = api_next(&all));)
-    for (size_t k = 0; k < status->n_volumes; k++)
-      if (strncmp(status->volumes[k], project, n) == 0 && status->volumes[k][n] == '/')
-        return true;
+/* with_copies: removed volumes count until their nodes have deleted them. */
+static bool has_volumes(const struct api_cache *cache, const char *project, bool with_copies) {
+  struct api_records all = volumes_of_project(cache, project);
+  for (const Model__VolumeRecord *record; (record = api_next(&all));)
+    if (volume_exists(record) || (with_copies && record->n_copies))
+      return true;
   return false;
 }
 
@@ -205,7 +183,7 @@ static bool remove_step(struct previews *p, const Model__Preview *preview) {
     return false; /* their containers are being stopped */
   if (remove_volumes(p, preview->name))
     return true;
-  if (has_volumes(cache, preview->name) && api_now_ms(p->api) - PB_GET(preview, ended_ms, 0) < GIVE_UP_MS)
+  if (has_volumes(cache, preview->name, api_now_ms(p->api) - PB_GET(preview, ended_ms, 0) < GIVE_UP_MS))
     return false; /* their node is away */
   forget(p, preview);
   return true;
@@ -278,7 +256,7 @@ static bool step(struct previews *p, const Model__Preview *preview) {
 static void on_timer(void *arg) {
   struct previews *p = arg;
   struct api_records all = api_records(&p->api->cache, API_PREVIEWS);
-  bool busy = p->worker.storing || p->request || p->removal;
+  bool busy = p->worker.storing || p->request;
   for (const Model__Preview *preview; p->api->store_connected && api_leads(p->api) && !busy && (preview = api_next(&all));)
     busy = step(p, preview);
   worker_run_within(&p->worker, all.count ? EVERY : AGAIN);
@@ -295,7 +273,6 @@ static void stop(void *arg) {
   struct previews *p = arg;
   status_reports_close(&p->statuses);
   own_request_free(p->request);
-  bus_call_cancel(p->removal);
   p->api->previews = NULL;
 }
 

@@ -64,6 +64,7 @@ struct api {
   struct api_sites sites;
   struct worker *workers;
   struct acme *acme;                          /* NULL in tests */
+  struct volumes *volumes;                    /* NULL in tests */
   struct backups *backups;                    /* NULL in tests */
   struct alerts *alerts;                      /* NULL in tests */
   struct triggers *triggers;                  /* NULL in tests */
@@ -79,7 +80,7 @@ struct api {
   struct otlp_sender *otlp;                   /* and what takes the proxies' spans; NULL in tests */
   void (*take_spans)(struct otlp_sender *otlp, const char *node, const Node__Spans *message);
   /* deploy/needed_images.h, for the gateway; NULL in tests */
-  void (*find_needed)(const struct api_cache *cache, const Node__FindNeeded *what, Node__Needed *ret);
+  void (*find_needed)(const struct api_cache *cache, const Node__FindNeeded *what, int64_t now_ms, Node__Needed *ret);
   struct api_audit audit;
   struct api_throttle throttle;
   struct keyring keyring;

@@ -139,7 +139,19 @@ static const struct { const char *name, *json; } schemas[] = {
   {"Environment", OBJECT(F("name", STR) "," F("from", STR) "," F("state", STR) "," F("message", STR) "," F("address", STR) "," F("branch", STR) "," F("commit", STR) "," F("pull_request", INT) "," F("fork", BOOL) "," F("created_by", STR) "," F("created", TIME) "," F("expires", TIME))},
   {"Environments", OBJECT(F("environments", LIST(REF("Environment"))))},
   {"NewEnvironment", OBJECT(F("name", STR) "," F("from", STR) "," F("branch", STR) "," F("ttl", STR))},
-  {"Volumes", OBJECT(F("volumes", LIST(OBJECT(F("project", STR) "," F("name", STR) "," F("node", STR) "," F("in_use", BOOL) "," F("services", LIST(STR))))))},
+#define LAST_BACKUP F("last_backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("id", STR) "," F("time", TIME) "}}")
+#define VOLUME_SIZE F("size", "{\"type\":[\"integer\",\"null\"]}")
+#define VOLUME_KEYS F("project", STR) "," F("name", STR) "," F("slot", STR) "," F("node", STR) "," F("state", STR) "," F("services", LIST(STR)) "," F("jobs", LIST(STR)) "," LAST_BACKUP
+#define VOLUME_OPERATION "{\"type\":[\"object\",\"null\"],\"properties\":{" F("id", STR) "," F("kind", STR) "," F("phase", STR) "," F("node", STR) "," F("by", STR) "," \
+      F("backup", STR) "," F("requested", TIME) "," F("ended", TIME) "," F("error", STR) "}}"
+  {"Volumes", OBJECT(F("volumes", LIST(OBJECT(VOLUME_KEYS "," F("copy", INT) "," F("in_use", BOOL) "," F("old", BOOL) "," VOLUME_SIZE))))},
+  {"Volume", OBJECT(VOLUME_KEYS "," F("id", STR) "," F("reason", STR) "," F("storage", STR) "," F("created", TIME) ","
+      F("copies", LIST(OBJECT(F("number", INT) "," F("node", STR) "," F("role", STR) "," F("docker_name", STR) "," F("origin", STR) "," F("since", TIME) ","
+      F("expires", TIME) "," VOLUME_SIZE))) "," F("operation", VOLUME_OPERATION) "," F("last_operation", VOLUME_OPERATION))},
+  {"VolumeRevert", OBJECT(F("copy", INT))},
+  {"VolumeRename", OBJECT(F("to", STR) "," F("replace", BOOL))},
+  {"VolumeChange", OBJECT(F("volume", STR) "," F("operation", STR))},
+  {"RemovedNode", OBJECT(F("removed", STR) "," F("volumes", LIST(OBJECT(F("volume", STR) "," LAST_BACKUP))))},
   {"VolumeMove", OBJECT(F("node", STR))},
   {"Rebalance", OBJECT(F("moves", LIST(OBJECT(F("instance", STR) "," F("from", STR) "," F("to", STR) "," F("memory", INT)))) "," F("reason", STR))},
   {"MetricsHistory", OBJECT(F("interval", INT) "," F("start", TIME) "," F("series", LIST(OBJECT(F("node", STR) "," F("service", STR) "," F("metric", STR) ","

@@ -155,7 +155,12 @@ void api_get_environments(struct api_request *request); /* api_environments.c */
 void api_post_environment(struct api_request *request);
 void api_delete_environment(struct api_request *request);
 void api_get_volumes(struct api_request *request);
-void api_post_volume_move(struct api_request *request);
+void api_get_volume(struct api_request *request);
+void api_post_volume_move(struct api_request *request); /* api_volume_change.c */
+void api_post_volume_reset(struct api_request *request);
+void api_post_volume_revert(struct api_request *request);
+void api_post_volume_rename(struct api_request *request);
+void api_delete_volume(struct api_request *request);
 void api_get_exec(struct api_request *request); /* api_exec.c */
 void api_get_port_forward(struct api_request *request);
 void api_get_files(struct api_request *request);

@@ -64,7 +64,55 @@ const Model__Volume *volume_definition(const struct api_cache *cache, const char
   return NULL;
 }
 
+const char *volume_first_user(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  struct spec_walk walk = specs_of_project(cache, PB_STR(record->project));
+  for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));)
+    if (spec_uses_volume(spec, PB_STR(record->name)))
+      return walk.name;
+  return "";
+}
+
+struct api_records volume_instances(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  return api_records_of_project(cache, API_INSTANCES, PB_STR(record->project));
+}
+
+const Model__Instance *next_volume_instance(const struct api_cache *cache, const Model__VolumeRecord *record, struct api_records *instances) {
+  for (const Model__Instance *instance; (instance = api_next(instances));) {
+    const char *node = PB_STR(instance->node);
+    const Model__ServiceSpec *spec = *node ? instance_spec(cache, instance) : NULL;
+    if (spec_uses_volume(spec, PB_STR(record->name)) && volume_on_node(cache, instance->project, instance->service, record->name, node) == record)
+      return instance;
+  }
+  return NULL;
+}
+
 /* ---- nodes ---- */
+
+const char *node_task_result(const struct api_cache *cache, const char *node, const char *task) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node));
+  for (size_t i = 0; status && status->storage && i < status->storage->n_results; i++)
+    if (strcmp(PB_STR(status->storage->results[i]->id), task) == 0)
+      return PB_STR(status->storage->results[i]->error);
+  return NULL;
+}
+
+static bool is_earlier_release(const struct api_cache *cache, const char *node) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node));
+  return status && status->version && !status->storage;
+}
+
+bool node_has_earlier_release(const struct api_cache *cache, const char *node) {
+  struct api_records masters = api_records(cache, API_MASTERS);
+  for (const Model__Master *master; (master = api_next(&masters));)
+    if (is_earlier_release(cache, master->name) && !node_is_gone(cache, master->name))
+      return true;
+  return is_earlier_release(cache, node);
+}
+
+bool nodes_may_share_docker(const struct api_cache *cache, const char *a, const char *b) {
+  const Model__Node *first = api_cache_node(cache, a, NULL), *second = api_cache_node(cache, b, NULL);
+  return !*a || !*b || strcmp(a, b) == 0 || (first && second && !first->index && !second->index);
+}
 
 const Model__FoundCopy *node_found_copy(const struct api_cache *cache, const char *node, const char *copy) {
   const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node));

@@ -6,6 +6,8 @@
 #include "common/spec/volume_record.h"
 #include "orca-apiserver/state/records.h"
 
+#define VOLUME_UNUSED_MS (INT64_C(7) * 86400000) /* a volume outlives its last user at least for as long as `orcactl undo` brings that back */
+
 /* slot "": the volume itself. NULL: there is no record; one that is there may be of a removed volume: see volume_exists(). mod may be NULL. */
 const Model__VolumeRecord *volume_get(const struct api_cache *cache, const char *project, const char *name, const char *slot, uint64_t *mod);
 struct api_records volumes_of_project(const struct api_cache *cache, const char *project);
@@ -28,8 +30,19 @@ const Model__ServiceSpec *next_spec(struct spec_walk *walk); /* NULL at the end 
 /* How the first service or job that uses the named volume defines it. NULL: none uses it. */
 const Model__Volume *volume_definition(const struct api_cache *cache, const char *project, const char *name);
 
+const char *volume_first_user(const struct api_cache *cache, const Model__VolumeRecord *record); /* a service or job; "": none names it */
+/* Iterates over the instances that have a node and use the volume, or the new copy of its operation there. */
+struct api_records volume_instances(const struct api_cache *cache, const Model__VolumeRecord *record);
+const Model__Instance *next_volume_instance(const struct api_cache *cache, const Model__VolumeRecord *record, struct api_records *instances);
+
 /* What the node has reported of a copy. NULL: it does not have it, or has not said so. */
 const Model__FoundCopy *node_found_copy(const struct api_cache *cache, const char *node, const char *copy);
+/* NULL: the node has not ended that task. Else its error, "" after a success. */
+const char *node_task_result(const struct api_cache *cache, const char *node, const char *task);
+/* Whether the node's agent, or any master, is of a release that knows no records of volumes, and so only copies with the plain name. */
+bool node_has_earlier_release(const struct api_cache *cache, const char *node);
+/* True for one node, for nodes with loopback addresses, and when one is "", which stands for all. */
+bool nodes_may_share_docker(const struct api_cache *cache, const char *a, const char *b);
 /* Whether the node is registered and connected, and its Docker answers. */
 bool node_can_work(const struct api_cache *cache, const char *node);
 /* Whether no daemon of the node answers, or it was removed. */

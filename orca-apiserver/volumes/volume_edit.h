@@ -23,6 +23,8 @@ bool volume_edit_end(struct volume_edit *edit);
 
 /* The record as changed so far, owned by the edit. Never NULL: a volume that does not exist is VOLUME_REMOVED. */
 Model__VolumeRecord *volume_edit_open(struct volume_edit *edit, const char *project, const char *name, const char *slot);
+bool volume_edit_has(const struct volume_edit *edit, const char *project, const char *name, const char *slot); /* it was opened */
+bool volume_edit_is_full(const struct volume_edit *edit); /* further records that can wait belong into the next transaction */
 Model__VolumeRecord *volume_edit_record(struct volume_edit *edit, const Model__VolumeRecord *cached);
 void volume_edit_event(struct volume_edit *edit, const Model__VolumeRecord *record, const char *severity, const char *kind, const char *fmt, ...)
     __attribute__((format(printf, 5, 6)));
@@ -32,8 +34,11 @@ void volume_create(const struct volume_edit *edit, Model__VolumeRecord *record, 
 /* name NULL: one that no copy has ever had. The result is valid until a copy is dropped. */
 Model__VolumeCopy *volume_add_copy(const struct volume_edit *edit, Model__VolumeRecord *record, const char *node, const char *name,
                                    Model__CopyRole role, const char *origin);
+/* The first copy of a new volume: it has the plain name if no recorded copy on that Docker has it. */
+void volume_add_first_copy(const struct volume_edit *edit, Model__VolumeRecord *record, const char *node);
 /* A copy that becomes old expires after VOLUME_OLD_COPY_DAYS if `expires`. */
 void volume_set_role(const struct volume_edit *edit, Model__VolumeRecord *record, uint32_t number, Model__CopyRole role, bool expires);
+void volume_set_replaced(const struct volume_edit *edit, Model__VolumeRecord *record, uint32_t number, const char *operation, bool expires);
 void volume_drop_copy(Model__VolumeRecord *record, uint32_t number);                              /* from the record; its node is not told */
 void volume_set_state(Model__VolumeRecord *record, Model__VolumeState state, const char *reason); /* reason may be NULL */
 

@@ -13,8 +13,9 @@
 #define TEXT_MAX ((size_t)4096)
 #define LINE_MAX_BYTES ((size_t)64 << 10)
 
-void volume_end_init(struct volume_end *end, struct api *api, const char *node, void (*changed)(void *arg), void *arg) {
-  *end = (struct volume_end){.api = api, .changed = changed, .arg = arg, .text = BUF_INIT(TEXT_MAX), .line = BUF_INIT(LINE_MAX_BYTES)};
+void volume_end_init(struct volume_end *end, struct api *api, const char *node, const char *operation, void (*changed)(void *arg), void *arg) {
+  *end = (struct volume_end){
+      .api = api, .operation = operation, .changed = changed, .arg = arg, .text = BUF_INIT(TEXT_MAX), .line = BUF_INIT(LINE_MAX_BYTES)};
   snprintf(end->node, sizeof end->node, "%s", node);
 }
 
@@ -40,14 +41,11 @@ static void on_holder_item(void *arg, const uint8_t *body, size_t len) {
   struct volume_end *end = arg;
   struct err err;
   Node__Item *item = (Node__Item *)(void *)pb_unpack(&node__item__descriptor, body, len, &err);
-  bool ready = item && item->body_case == NODE__ITEM__BODY_BACKUP && !item->backup->result;
-  const char *error = item && item->body_case == NODE__ITEM__BODY_BACKUP && item->backup->result ? PB_STR(item->backup->result->error)
-                                                                                                 : "its answer is not understood";
-  end->ready |= ready;
-  if (ready)
+  end->ready = item && item->body_case == NODE__ITEM__BODY_HELD;
+  if (end->ready)
     end->changed(end->arg);
   else
-    fail(end, error);
+    fail(end, "its answer is not understood");
   pb_free(item);
 }
 
@@ -62,32 +60,20 @@ static void on_holder_done(void *arg, const uint8_t *body, size_t len) {
 static void on_holder_failed(void *arg, const struct err *why) {
   struct volume_end *end = arg;
   end->holder = NULL;
-  end->busy = why->code == ERR_BUSY;
-  if (!end->busy)
+  if (why->code == ERR_BUSY && !end->ready)
+    end->changed(end->arg);
+  else
     fail(end, why->msg);
 }
 
-int volume_end_open(struct volume_end *end, const char *project, const struct api_smap *volumes, bool write, struct err *err) {
+int volume_end_open(struct volume_end *end, struct err *err) {
   static const struct bus_call_ops ops = {.done = on_holder_done, .failed = on_holder_failed, .item = on_holder_item};
-  struct bus_conn *conn = end->api->gateway ? gateway_agent(end->api->gateway, end->node) : NULL;
-  Node__RunBackup task = NODE__RUN_BACKUP__INIT;
-  end->busy = false;
+  struct bus_conn *conn = gateway_agent(end->api->gateway, end->node);
+  Node__HoldVolumes hold = NODE__HOLD_VOLUMES__INIT;
   if (!conn)
     return err_set(err, ERR_UNAVAILABLE, "the agent of node %s is not connected", end->node);
-  Node__BackupVolume *list = xcalloc(volumes->count, sizeof *list), **pointers = xcalloc(volumes->count, sizeof *pointers);
-  for (size_t i = 0; i < volumes->count; i++) {
-    node__backup_volume__init(&list[i]);
-    list[i].name = volumes->list[i].key;
-    pointers[i] = &list[i];
-  }
-  PB_SET(&task, work, write ? NODE__BACKUP_WORK__WORK_RESTORE : NODE__BACKUP_WORK__WORK_BACKUP);
-  PB_SET(&task, hold, true);
-  task.project = PB_BORROW(project);
-  task.volumes = pointers;
-  task.n_volumes = volumes->count;
-  end->holder = bus_call(conn, NODE_CALL(RUN_BACKUP, run_backup, &task), 0, &ops, end);
-  free(list);
-  free(pointers);
+  hold.operation = PB_BORROW(end->operation);
+  end->holder = bus_call(conn, NODE_CALL(HOLD_VOLUMES, hold_volumes, &hold), 0, &ops, end);
   return 0;
 }
 
@@ -218,7 +204,7 @@ int volume_end_run(struct volume_end *end, const char *const *argv, bool with_in
   end->session |= 1;
   PB_SET(&start, session, end->session);
   PB_SET(&start, stdin, with_input);
-  PB_SET(&start, volumes, true);
+  start.volumes = PB_BORROW(end->operation);
   buf_reset(&end->text);
   buf_reset(&end->line);
   memset(end->digest, 0, sizeof end->digest);

@@ -11,11 +11,11 @@
 struct volume_end {
   struct api *api;
   char node[64];
-  struct bus_call *holder; /* open for as long as the container is needed */
+  const char *operation;   /* borrowed */
+  struct bus_call *holder; /* open for as long as the container is needed; NULL again if the agent does not know of the move yet */
   struct bus_call *run, *input;
   uint64_t session;
   bool ready, running;
-  bool busy; /* the agent has another task: open it again later */
   int exit_code;
   struct buf text;   /* the beginning of what the program has written, when nothing else takes it */
   char errors[300];  /* the end of its stderr */
@@ -30,11 +30,11 @@ struct volume_end {
   void *arg;
 };
 
-void volume_end_init(struct volume_end *end, struct api *api, const char *node, void (*changed)(void *arg), void *arg);
+void volume_end_init(struct volume_end *end, struct api *api, const char *node, const char *operation, void (*changed)(void *arg), void *arg);
 void volume_end_fini(struct volume_end *end); /* the agent ends the program and removes the container */
 
 /* Lets the agent make the container; `ready` follows. The volumes are at /volumes/NAME. */
-int volume_end_open(struct volume_end *end, const char *project, const struct api_smap *volumes, bool write, struct err *err);
+int volume_end_open(struct volume_end *end, struct err *err);
 /* argv ends with NULL. `running` is false again when it has ended. */
 int volume_end_run(struct volume_end *end, const char *const *argv, bool with_input, struct err *err);
 

@@ -35,6 +35,9 @@ const Model__VolumeOperation *volume_operation_result(const struct api_cache *ca
 int volume_hold_for_backup(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, const char *backup, const char *node,
                            struct err *err);
 
+/* Gives an opened record an operation with the common fields of `shared`, in its first phase. The caller sets the fields that differ. */
+Model__VolumeOperation *volume_operation_join(const struct volume_edit *edit, Model__VolumeRecord *record, const Model__VolumeOperation *shared);
+
 /* Ends the current phase. For a backup that is the end of its hold. */
 void volume_operation_advance(struct volume_edit *edit, const struct volume_group *group);
 /* Ends the operation, and leaves the volumes as they were. Not in the phase WRITE_BACK, where it does nothing. */

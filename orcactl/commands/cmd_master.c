@@ -24,11 +24,14 @@ int cmd_master_list(struct ctl *ctl) {
 static int change(struct ctl *ctl, const char *method, const char *tail, const char *key, const char *done) {
   struct err err;
   char escaped[256], path[512];
+  json_t *reply;
   int rc = http_escape(ctl->argv[0], escaped, sizeof escaped) < 0 ? err_set(&err, ERR_INVALID, "not the name of a master: %.80s", ctl->argv[0]) : 0;
   snprintf(path, sizeof path, "/api/v1/cluster/masters/%s%s", escaped, tail);
-  if (rc < 0 || api_call(ctl, method, path, NULL, NULL, &err) < 0)
+  if (rc < 0 || api_call(ctl, method, path, NULL, &reply, &err) < 0)
     return ctl_fail(ctl, &err);
   ctl_say(ctl, "%s: %s\n", ctl->argv[0], done);
+  api_say_lost_volumes(reply);
+  json_decref(reply);
   ctl_print_done(ctl, key, json_string(ctl->argv[0]));
   return CTL_OK;
 }

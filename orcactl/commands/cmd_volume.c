@@ -1,6 +1,8 @@
-/* orcactl volume list | move. */
+/* orcactl volume list | inspect | move | reset | revert | rename | rm. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/http/http.h"
 #include "common/json.h"
@@ -8,26 +10,209 @@
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
 
+#define PATH_SIZE 700
+#define POLL_US 200000
+#define POLLS_UNANSWERED 300 /* a minute without a master */
+
+/* "/api/v1/volumes/NAME" + tail + "?project=P", from the first argument. false: the usage error has been printed. */
+static bool volume_path(struct ctl *ctl, const char *tail, char out[PATH_SIZE]) {
+  const char *name = ctl->argv[0], *slash = strchr(name, '/');
+  char volume[400], project[200], scope[64];
+  snprintf(scope, sizeof scope, "%.*s", slash ? (int)(slash - name) : 0, name);
+  const char *of = slash ? scope : ctl_value(ctl, "project");
+  if (!of || !*of)
+    return !ctl_usage(ctl, "%s: name its project, too: PROJECT/VOLUME", name);
+  if (http_escape(slash ? slash + 1 : name, volume, sizeof volume) < 0 || http_escape(of, project, sizeof project) < 0)
+    return !ctl_usage(ctl, "%s: the name is too long", name);
+  snprintf(out, PATH_SIZE, "/api/v1/volumes/%s%.20s?project=%s", volume, tail, project);
+  return true;
+}
+
+/* ---- list and inspect ---- */
+
+static const char *size_text(const json_t *of, char out[16]) {
+  return json_is_integer(json_object_get(of, "size")) ? text_bytes((uint64_t)json_int(of, "size"), out) : "-";
+}
+
+static void add_users(const json_t *volume, struct buf *to) {
+  static const char *const kinds[] = {"services", "jobs"};
+  for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+    json_each(user, json_object_get(volume, kinds[i])) buf_printf(to, "%s%s", to->len ? ", " : "", json_as_text(user));
+}
+
 static void row(struct table *t, const json_t *v) {
-  json_t *service;
-  size_t k;
-  struct buf services = BUF_INIT(8192);
-  bool used = json_flag(v, "in_use");
-  json_array_foreach(json_object_get(v, "services"), k, service) buf_printf(&services, "%s%s", k ? ", " : "", json_string_value(service));
-  table_cellf(t, TABLE_PLAIN, "%s/%s", json_text(v, "project"), json_text(v, "name"));
-  table_cell(t, TABLE_PLAIN, json_text(v, "node"));
-  table_cell(t, used ? TABLE_PLAIN : TABLE_DIM, used ? "in use" : "old");
-  table_cell(t, TABLE_PLAIN, used ? buf_str(&services) : "");
-  buf_free(&services);
+  char size[16], when[32];
+  struct buf users = BUF_INIT(8192);
+  const json_t *backup = json_object_get(v, "last_backup");
+  const char *state = json_text(v, "state"), *slot = json_text(v, "slot");
+  bool old = json_flag(v, "old") || (!*state && !json_flag(v, "in_use")), ready = !*state || strcmp(state, "ready") == 0;
+  if (!old)
+    add_users(v, &users);
+  table_cellf(t, TABLE_PLAIN, "%s/%s%s%s", json_text(v, "project"), json_text(v, "name"), *slot ? "@" : "", slot);
+  table_cell(t, TABLE_PLAIN, *json_text(v, "node") ? json_text(v, "node") : "-");
+  table_cell(t,
+             old                          ? TABLE_DIM
+             : strcmp(state, "lost") == 0 ? TABLE_RED
+                                          : TABLE_PLAIN,
+             old         ? "old"
+             : !ready    ? state
+             : users.len ? "in use"
+                         : "unused");
+  table_cell(t, TABLE_PLAIN, buf_str(&users));
+  table_cell(t, TABLE_PLAIN, size_text(v, size));
+  table_cell(t, TABLE_PLAIN, old ? "" : json_is_object(backup) ? view_when(json_text(backup, "time"), when) : "none");
+  buf_free(&users);
 }
 
 int cmd_volume_list(struct ctl *ctl) {
-  static const struct table_form form = {row, .heads = {"VOLUME", "NODE", "COPY", "SERVICES"}};
-  char path[300] = "/api/v1/volumes", escaped[200];
+  static const struct table_form form = {row, .heads = {"VOLUME", "NODE", "COPY", "SERVICES", "SIZE", "BACKUP"}};
+  char path[300] = "/api/v1/volumes?size=true", escaped[200];
   if (ctl_value(ctl, "project") && http_escape(ctl_value(ctl, "project"), escaped, sizeof escaped) == 0)
-    snprintf(path, sizeof path, "/api/v1/volumes?project=%s", escaped);
+    snprintf(path, sizeof path, "/api/v1/volumes?size=true&project=%s", escaped);
   return view_list(ctl, path, "volumes", &form, NULL);
 }
+
+static void copy_row(struct table *t, const json_t *copy) {
+  char size[16], when[32];
+  table_cellf(t, TABLE_PLAIN, "%lld", (long long)json_int(copy, "number"));
+  table_cell(t, TABLE_PLAIN, json_text(copy, "role"));
+  table_cell(t, TABLE_PLAIN, json_text(copy, "node"));
+  table_cell(t, TABLE_PLAIN, size_text(copy, size));
+  table_cell(t, TABLE_PLAIN, view_when(json_text(copy, "since"), when));
+  table_cell(t, TABLE_PLAIN, view_when(json_text(copy, "expires"), when));
+  table_cell(t, TABLE_PLAIN, json_text(copy, "origin"));
+  table_cell(t, TABLE_DIM, json_text(copy, "docker_name"));
+}
+
+static void print_operation(const char *name, const json_t *op) {
+  char text[1000], when[32];
+  const char *error = json_text(op, "error");
+  snprintf(text, sizeof text, "%s on %s, asked for by %s %s: %s%s", json_text(op, "kind"), json_text(op, "node"), json_text(op, "by"),
+           view_when(json_text(op, "requested"), when), *error ? "failed: " : json_text(op, "phase"), error);
+  if (json_is_object(op))
+    view_line(name, text);
+}
+
+static void print_volume(struct ctl *ctl, const json_t *v) {
+  static const struct table_form form = {copy_row, .heads = {"COPY", "ROLE", "NODE", "SIZE", "SINCE", "EXPIRES", "ORIGIN", "IN DOCKER"}};
+  const json_t *backup = json_object_get(v, "last_backup");
+  char text[400], when[32];
+  struct buf users = BUF_INIT(8192);
+  add_users(v, &users);
+  snprintf(text, sizeof text, "%s/%s%s%s", json_text(v, "project"), json_text(v, "name"), *json_text(v, "slot") ? "@" : "", json_text(v, "slot"));
+  view_line("volume", text);
+  view_line("id", json_text(v, "id"));
+  snprintf(text, sizeof text, "%s%s%s", json_text(v, "state"), *json_text(v, "reason") ? ": " : "", json_text(v, "reason"));
+  view_line("state", text);
+  view_line("node", json_text(v, "node"));
+  view_line("storage", json_text(v, "storage"));
+  view_line("used by", users.len ? buf_str(&users) : "nothing");
+  snprintf(text, sizeof text, "%s, %s", json_text(backup, "id"), view_when(json_text(backup, "time"), when));
+  view_line("backup", json_is_object(backup) ? text : "none");
+  print_operation("held by", json_object_get(v, "operation"));
+  print_operation("last change", json_object_get(v, "last_operation"));
+  putchar('\n');
+  view_table(ctl, &form, json_object_get(v, "copies"), "It has no copy.");
+  buf_free(&users);
+}
+
+int cmd_volume_inspect(struct ctl *ctl) {
+  char path[PATH_SIZE], sized[PATH_SIZE + 16];
+  if (!volume_path(ctl, "", path))
+    return CTL_USAGE;
+  snprintf(sized, sizeof sized, "%s&size=true", path);
+  return api_show(ctl, "GET", sized, NULL, print_volume);
+}
+
+/* ---- reset, revert, rename, rm ---- */
+
+/* Returns the volume after the operation's end. NULL: err. */
+static json_t *await_operation(struct ctl *ctl, const char *path, const char *id, struct err *err) {
+  for (unsigned unanswered = 0; unanswered < POLLS_UNANSWERED; usleep(POLL_US)) {
+    json_t *volume;
+    bool answered = api_call(ctl, "GET", path, NULL, &volume, err) == 0;
+    unanswered = answered ? 0 : ctl->unreachable || err->code == ERR_UNAVAILABLE ? unanswered + 1 : POLLS_UNANSWERED;
+    if (!answered)
+      continue;
+    const json_t *last = json_object_get(volume, "last_operation");
+    bool ended = strcmp(json_text(last, "id"), id) == 0, runs = strcmp(json_text(json_object_get(volume, "operation"), "id"), id) == 0;
+    if (ended && !*json_text(last, "error"))
+      return volume;
+    if (!runs)
+      unanswered = POLLS_UNANSWERED;
+    err_set(err, ERR_INTERNAL, "%.400s", ended ? json_text(last, "error") : "another change has followed: `orcactl volume inspect` shows the result");
+    json_decref(volume);
+  }
+  return NULL;
+}
+
+/* Takes the body. */
+static int switch_copy(struct ctl *ctl, const char *verb, json_t *body, const char *result) {
+  char path[PATH_SIZE], change[PATH_SIZE];
+  struct err err;
+  json_t *begun = NULL, *volume = NULL;
+  bool named = volume_path(ctl, "", path) && volume_path(ctl, verb, change);
+  if (named && api_call(ctl, "POST", change, body, &begun, &err) == 0)
+    volume = await_operation(ctl, path, json_text(begun, "operation"), &err);
+  json_decref(body);
+  json_decref(begun);
+  if (!volume)
+    return named ? ctl_fail(ctl, &err) : CTL_USAGE;
+  if (ctl->output == CTL_JSON)
+    ctl_print_json(ctl, volume);
+  else
+    view_say(stdout, "%s %s, on %s", ctl->argv[0], result, *json_text(volume, "node") ? json_text(volume, "node") : "every node");
+  json_decref(volume);
+  return CTL_OK;
+}
+
+int cmd_volume_reset(struct ctl *ctl) {
+  return switch_copy(ctl, "/reset", json_pack("{s:s*}", "node", ctl_value(ctl, "node")), "begins anew");
+}
+
+static json_int_t copy_number(const char *text) {
+  return strlen(text) < 10 && strspn(text, "0123456789") == strlen(text) ? strtol(text, NULL, 10) : 0;
+}
+
+int cmd_volume_revert(struct ctl *ctl) {
+  json_int_t copy = ctl->argc > 1 ? copy_number(ctl->argv[1]) : 0;
+  if (ctl->argc > 1 && !copy)
+    return ctl_usage(ctl, "%s: want the number of a copy, as `orcactl volume inspect` shows it", ctl->argv[1]);
+  return switch_copy(ctl, "/revert", copy ? json_pack("{s:I}", "copy", copy) : json_object(), "has its earlier content again");
+}
+
+static void print_renamed(struct ctl *ctl, const json_t *reply) {
+  view_say(stdout, "%s is %s now", ctl->argv[0], json_text(reply, "volume"));
+}
+
+int cmd_volume_rename(struct ctl *ctl) {
+  char path[PATH_SIZE];
+  if (!volume_path(ctl, "/rename", path))
+    return CTL_USAGE;
+  const char *to = ctl->argv[1], *project = strstr(path, "?project=") + strlen("?project=");
+  json_t *name = strchr(to, '/') ? json_string(to) : json_sprintf("%s/%s", project, to);
+  json_t *body = json_pack("{s:o, s:b}", "to", name, "replace", ctl_flag(ctl, "replace"));
+  int code = api_show(ctl, "POST", path, body, print_renamed);
+  json_decref(body);
+  return code;
+}
+
+static void print_removed(struct ctl *ctl, const json_t *reply) {
+  view_say(stdout, "%s: %s", json_text(reply, "removed"), ctl_value(ctl, "copy") ? "the old copy is removed" : "removed, with all its copies");
+}
+
+int cmd_volume_rm(struct ctl *ctl) {
+  char path[PATH_SIZE], whole[PATH_SIZE + 32];
+  const char *copy = ctl_value(ctl, "copy");
+  if (copy && !copy_number(copy))
+    return ctl_usage(ctl, "--copy: want the number of an old copy, as `orcactl volume inspect` shows it");
+  if (!volume_path(ctl, "", path))
+    return CTL_USAGE;
+  snprintf(whole, sizeof whole, "%s%s%.10s", path, copy ? "&copy=" : "", copy ? copy : "");
+  return api_show(ctl, "DELETE", whole, NULL, print_removed);
+}
+
+/* ---- move ---- */
 
 struct moving {
   struct ctl *ctl;
@@ -46,7 +231,7 @@ static bool on_event(void *arg, const char *event, const char *data) {
     if (m->ctl->output == CTL_JSON)
       ctl_print_json(m->ctl, json);
     else
-      printf("moved to %s; its services were stopped for %.1f s. The old copy stays on %s\n", json_text(json, "to"),
+      printf("moved to %s; its services were stopped for %.1f s. The old copy stays on %s for a week\n", json_text(json, "to"),
              (double)json_int(json, "stopped_ms") / 1000, json_text(json, "from"));
   } else if (strcmp(event, "failed") == 0) {
     snprintf(m->error, sizeof m->error, "%s", json_text(json, "error"));
@@ -56,23 +241,19 @@ static bool on_event(void *arg, const char *event, const char *data) {
 }
 
 int cmd_volume_move(struct ctl *ctl) {
-  const char *name = ctl->argv[0], *slash = strchr(name, '/');
-  char path[600], volume[200], project[200], last_id[64] = "", scope[64] = "";
+  char path[PATH_SIZE], last_id[64] = "";
   struct err err;
   struct moving m = {.ctl = ctl};
-  snprintf(scope, sizeof scope, "%.*s", slash ? (int)(slash - name) : 0, name);
-  const char *of = slash ? scope : ctl_value(ctl, "project");
-  if (!of || !*of)
-    return ctl_usage(ctl, "%s: name its project, too: PROJECT/VOLUME", name);
-  if (http_escape(slash ? slash + 1 : name, volume, sizeof volume) < 0 || http_escape(of, project, sizeof project) < 0)
-    return ctl_usage(ctl, "%s: the name is too long", name);
-  snprintf(path, sizeof path, "/api/v1/volumes/%s/move?project=%s", volume, project);
+  if (!volume_path(ctl, "/move", path))
+    return CTL_USAGE;
   json_t *body = json_pack("{s:s}", "node", ctl->argv[1]);
   int rc = api_stream(ctl, "POST", path, body, last_id, on_event, &m, &err);
   json_decref(body);
   if (rc == 0 && m.done)
     return CTL_OK;
-  if (rc == 0)
-    err_set(&err, ERR_INTERNAL, "%s: %.600s; the copy on its node stays in use", name, m.error[0] ? m.error : "the move was interrupted");
+  if (rc == 0 && m.error[0])
+    err_set(&err, ERR_INTERNAL, "%s: %.600s; the copy on its node stays in use", ctl->argv[0], m.error);
+  else if (rc == 0)
+    err_set(&err, ERR_INTERNAL, "%s: the connection has ended before the move: `orcactl volume inspect` shows where the volume is", ctl->argv[0]);
   return ctl_fail(ctl, &err);
 }

@@ -14,6 +14,7 @@
 #include "common/file.h"
 #include "common/http/http.h"
 #include "common/json.h"
+#include "orcactl/terminal/text.h"
 #include "common/spec/spec.h"
 #include "orcactl/connect/loopback.h"
 #include "common/http/sse.h"
@@ -357,18 +358,32 @@ int api_item_path(const struct api_collection *of, const char *name, const char 
   return 0;
 }
 
+void api_say_lost_volumes(const json_t *reply) {
+  json_each(lost, json_object_get(reply, "volumes")) {
+    const json_t *backup = json_object_get(lost, "last_backup");
+    if (json_is_object(backup))
+      fprintf(stderr, "volume %s is given up; its last backup is %s, of %s\n", CLEAN(json_text(lost, "volume")), CLEAN(json_text(backup, "id")),
+              CLEAN(json_text(backup, "time")));
+    else
+      fprintf(stderr, "volume %s is given up; it has no backup\n", CLEAN(json_text(lost, "volume")));
+  }
+}
+
 int api_for_each(struct ctl *ctl, const char *method, const struct api_collection *of, const char *tail, const char *key, const char *said) {
   json_t *names = json_array();
   int code = CTL_OK;
   for (int i = 0; i < ctl->argc && code != CTL_UNREACHABLE; i++) {
     struct err err;
     char path[512];
-    if (api_item_path(of, ctl->argv[i], tail, path, &err) < 0 || api_call(ctl, method, path, NULL, NULL, &err) < 0) {
+    json_t *reply;
+    if (api_item_path(of, ctl->argv[i], tail, path, &err) < 0 || api_call(ctl, method, path, NULL, &reply, &err) < 0) {
       code = ctl_fail(ctl, &err);
       continue;
     }
     json_array_append_new(names, json_string(ctl->argv[i]));
     ctl_say(ctl, "%s: %s\n", ctl->argv[i], said);
+    api_say_lost_volumes(reply);
+    json_decref(reply);
   }
   ctl_print_done(ctl, key, names);
   return code;

@@ -24,6 +24,7 @@ struct api_collection {
 int api_item_path(const struct api_collection *of, const char *name, const char *tail, char out[512], struct err *err);
 /* Sends that request for each argument and prints "NAME: SAID", or {KEY: [NAME]} at the end. Returns the exit code. */
 int api_for_each(struct ctl *ctl, const char *method, const struct api_collection *of, const char *tail, const char *key, const char *said);
+void api_say_lost_volumes(const json_t *reply); /* to stderr: those that the removal of a node has given up */
 /* Sends what `fd` has, up to its end, as the body of a POST. */
 int api_upload(struct ctl *ctl, const char *path, int fd, json_t **ret, struct err *err);
 

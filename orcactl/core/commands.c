@@ -2,6 +2,7 @@
 #include "orcactl/core/ctl.h"
 
 /* clang-format off */
+#define OF_VOLUME {"project", 'p', "PROJECT", "the project of VOLUME; the same as PROJECT/VOLUME"}
 #define PROJECT {"project", 'p', "PROJECT", "only this project"}
 #define OF_PROJECT {"project", 'p', "PROJECT", "the project of NAME; the same as PROJECT/NAME"}
 #define INSTANCE {"instance", 0, "NUMBER", "only this instance (see `orcactl ps`); the same as NAME.NUMBER"}
@@ -106,8 +107,9 @@ const struct ctl_command ctl_commands[] = {
   {"node accept", "NAME...", 1, -1, cmd_node_accept, "use the CPUs and the memory that a node shows now",
    "A node counts with no more than it showed when it joined, until this is said.", "orcactl node accept n2", {{0}}},
   {"node label", "NAME KEY=VALUE...", 2, -1, cmd_node_label, "set labels of a node, or remove them with KEY-", NULL, "orcactl node label n2 zone=eu-1 disk-", {{0}}},
-  {"node rm", "NAME...", 1, -1, cmd_node_rm, "remove a node from the cluster and revoke its keys at once", NULL, "orcactl node rm n2",
-   {{"force", 0, NULL, "even though it is ready and instances run on it"}}},
+  {"node rm", "NAME...", 1, -1, cmd_node_rm, "remove a node from the cluster and revoke its keys at once",
+   "It is refused while the node has the only copy of a volume. With --force such volumes are lost, and their services wait for a restore.", "orcactl node rm n2",
+   {{"force", 0, NULL, "even though it has volumes, or is ready and instances run on it"}}},
   {"node address", "IP", 1, 1, cmd_node_address, "give this master an address that other nodes reach",
    "For a master that was made without --address. Writes it to /etc/orca/node.toml and restarts the daemons; services go on. Run it as root.",
    "sudo orcactl node address 10.0.0.1", {{0}}},
@@ -116,8 +118,8 @@ const struct ctl_command ctl_commands[] = {
   {"master promote", "NAME", 1, 1, cmd_master_promote, "let the store of a master vote",
    "Stores vote by themselves as soon as there are three masters. With two, both would be needed for every change.", "orcactl master promote m2", {{0}}},
   {"master rm", "NAME", 1, 1, cmd_master_rm, "remove a master from the cluster and revoke its keys",
-   "It is refused when the remaining masters could decide nothing.", "orcactl master rm m3",
-   {{"force", 0, NULL, "even though the remaining masters that answer are no majority"}}},
+   "It is refused when the remaining masters could decide nothing, or while it has the only copy of a volume.", "orcactl master rm m3",
+   {{"force", 0, NULL, "even though it has volumes, or the remaining masters that answer are no majority"}}},
   {"events", "[NAME]", 0, 1, cmd_events, "show events of the cluster, or of one service or job",
    "With -f, new events follow as they happen; a restart of the apiserver causes neither gaps nor duplicates. With -o json, each line is one object; its\n"
    "`revision` can be given to --since.",
@@ -183,11 +185,22 @@ const struct ctl_command ctl_commands[] = {
    "Moves what [rebalance] of cluster.toml would move, without waiting for the threshold: of use after a node has joined.", "orcactl rebalance --dry-run",
    {{"dry-run", 'n', NULL, "only show what would move"}}},
   {"volume", "VERB", 0, 0, NULL, "named volumes of services", NULL, NULL, {{0}}},
-  {"volume list", "", 0, 0, cmd_volume_list, "list volumes with their nodes and services", NULL, "orcactl volume list", {PROJECT}},
+  {"volume list", "", 0, 0, cmd_volume_list, "list volumes with their nodes, users, sizes and last backups", NULL, "orcactl volume list", {PROJECT}},
+  {"volume inspect", "VOLUME", 1, 1, cmd_volume_inspect, "show the state and the copies of a volume", NULL, "orcactl volume inspect shop/data", {OF_VOLUME}},
   {"volume move", "VOLUME NODE", 2, 2, cmd_volume_move, "move a volume to another node, with the services that use it",
    "Copies it while the services run, stops them for what has changed since, compares, and starts them on the other node. Whatever interrupts this, the copy\n"
-   "that was in use stays in use. The old copy stays until somebody removes it.", "orcactl volume move shop/data n2",
-   {{"project", 'p', "PROJECT", "the project of VOLUME; the same as PROJECT/VOLUME"}}},
+   "that was in use stays in use. The old copy stays for a week.", "orcactl volume move shop/data n2", {OF_VOLUME}},
+  {"volume reset", "VOLUME", 1, 1, cmd_volume_reset, "start a volume empty, on purpose",
+   "Stops its services, gives the volume an empty copy, and starts them again. The replaced copy is kept, and `volume revert` brings it back.",
+   "orcactl volume reset shop/data", {OF_VOLUME, {"node", 0, "NODE", "where the empty copy is made; by default where the volume is, if that node answers"}}},
+  {"volume revert", "VOLUME [COPY]", 1, 2, cmd_volume_revert, "undo a restore, a reset or a move: go back to an old copy",
+   "Stops its services, makes the newest old copy the current one, or copy number COPY, and starts them again. The replaced copy is kept.",
+   "orcactl volume revert shop/data", {OF_VOLUME}},
+  {"volume rename", "VOLUME NEW", 2, 2, cmd_volume_rename, "give a volume another name, or hand it to another project",
+   "Stop its services first. No data is copied.", "orcactl volume rename wiki/data docs/data",
+   {OF_VOLUME, {"replace", 0, NULL, "even though NEW exists: its content is kept as an old copy"}}},
+  {"volume rm", "VOLUME", 1, 1, cmd_volume_rm, "delete a volume that no service or job has, with its data",
+   "Its backups stay.", "orcactl volume rm shop/data", {OF_VOLUME, {"copy", 0, "NUMBER", "delete only this old copy"}}},
   {"alerts", "VERB", 0, 0, NULL, "what is wrong now, and who is told", "[observability.alerts] in cluster.toml names webhooks and an e-mail address.", NULL, {{0}}},
   {"alerts list", "", 0, 0, cmd_alerts_list, "list what is wrong now", NULL, "orcactl alerts list", {{0}}},
   {"alerts test", "", 0, 0, cmd_alerts_test, "send a test message to everyone who gets alerts", NULL, "orcactl alerts test", {{0}}},

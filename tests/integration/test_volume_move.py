@@ -69,9 +69,10 @@ def move(size_mb, engine):
         refused = c.ctl("volume", "move", "shop/data", "n1", check=False)
         assert "the volume is on n1 already" in refused.stderr
         with subprocess.Popen([str(orca.BIN / "orcactl"), "volume", "move", "shop/data", "n2"], env=c.env, stdout=subprocess.PIPE, text=True) as interrupted:
-            assert "measuring" in [interrupted.stdout.readline().strip() for _ in range(2)]
+            assert "copying while the services run" in [interrupted.stdout.readline().strip() for _ in range(3)]
             interrupted.kill()
-        assert re.search(r"shop/data +n1 +in use +db", c.ctl("volume", "list").stdout) and c.instances("db")[0]["ready"]
+        orca.wait_for(lambda: re.search(r"shop/data +n1 +in use +db", c.ctl("volume", "list").stdout), message="the move has ended")
+        assert c.instances("db")[0]["ready"]
         orca.wait_for(lambda: "volumes are let go of" in (c.workers[0].run / "log/agent.log").read_text(), message="n2 has ended what was interrupted")
         writer = Writer(database)
         writer.start()
@@ -100,11 +101,11 @@ def test_1_gb_moves_within_5_seconds_of_interruption(engine):
     assert move(1024, engine) < 5
 
 
-def test_nodes_with_one_docker_have_one_volume():
+def test_a_volume_moves_between_nodes_with_one_docker():
     with orca.Cluster() as c:
         c.join("n2")
         c.deploy("shop", f'[[service]]\nname = "web"\nimage = "{orca.APP}"\nvolumes = ["data:/data"]\ndeploy = {{ min_ready = "0s" }}')
-        home = c.instances("web")[0]["node"]
-        refused = c.ctl("volume", "move", "shop/data", "n2" if home == "n1" else "n1", check=False)
-        assert refused.returncode == 1 and "both nodes have the same Docker" in refused.stderr, refused.stderr
-        assert c.instances("web")[0]["ready"]
+        other = "n2" if c.instances("web")[0]["node"] == "n1" else "n1"
+        c.ctl("volume", "move", "shop/data", other)
+        orca.wait_for(lambda: [i["node"] for i in c.instances("web") if i["ready"]] == [other], message="the service has followed")
+        assert len({copy["docker_name"] for copy in c.ctl_json("volume", "inspect", "shop/data")["copies"]}) == 2

@@ -9,6 +9,7 @@
 #include "common/spec/ids.h"
 #include "tests/sim/house/cluster.h"
 #include "tests/sim/house/net.h"
+#include "tests/sim/house/storage.h"
 #include "tests/sim/house/store.h"
 #include "tests/sim/house/time.h"
 
@@ -245,6 +246,7 @@ void checks_changed(const char *key, const uint8_t *value, size_t len) {
   struct service *s;
   struct instance *i;
   house_say("  %s %s", value ? "put" : "delete", key);
+  storage_changed(key, value, len);
   if ((s = service_of(key, KEY_INSTANCES, &rest)) && (i = instance_of(s, rest)))
     on_instance(s, i, key, value, len);
   else if ((s = service_of(key, KEY_INSTANCE_STATUS, &rest)) && (i = instance_of(s, rest)))
@@ -300,7 +302,7 @@ static bool is_beyond_its_agent(const struct service *s, const struct engine *en
          (!engine->up || (engine->hangs_until && time_now() < engine->hangs_until + NEWS_TIME));
 }
 
-void checks_started(const struct engine *engine, const struct engine_container *started) {
+void checks_started(const struct engine *engine, struct engine_container *started) {
   const struct agent_container *c = &started->c;
   const struct service *s = &k.services[(c->service[1] - '0') % SERVICES];
   unsigned alive = 0;
@@ -308,6 +310,7 @@ void checks_started(const struct engine *engine, const struct engine_container *
   if (*c->sidecar)
     return;
   house_say("  %s starts, epoch %" PRIu64 ", revision %" PRIu64, c->name, c->epoch, c->revision);
+  storage_started(engine, started);
   for (unsigned i = 0; i < cluster.count; i++) {
     const struct engine *other = cluster.nodes[i].engine;
     for (size_t n = 0; n < other->count; n++) {

@@ -9,7 +9,7 @@ void checks_begin(struct house_result *result);
 void checks_end(void);
 void checks_step(void);
 void checks_changed(const char *key, const uint8_t *value, size_t len); /* in the store; value NULL: deleted */
-void checks_started(const struct engine *engine, const struct engine_container *container);
+void checks_started(const struct engine *engine, struct engine_container *container);
 struct node;
 void checks_requested(const struct node *by, const char *instance, uint64_t version); /* a proxy has sent it a request */
 /* Soon after the last fault, before a periodic full report can hide a lost one. */

@@ -13,6 +13,7 @@ struct engine_call {
   struct engine *engine;
   struct agent_action act;
   struct agent_container *made;
+  struct engine_mount mount;
   unsigned image;
   uint64_t session;
   enum err_code outcome;
@@ -32,7 +33,7 @@ struct notice { /* an event on its way to the agent */
 
 static struct {
   unsigned next_id;
-  void (*started)(const struct engine *engine, const struct engine_container *container);
+  void (*started)(const struct engine *engine, struct engine_container *container);
 } all;
 
 static int64_t wall_ns(const struct engine *e) {
@@ -130,7 +131,16 @@ static enum err_code create(struct engine_call *call) {
   snprintf(c->c.id, sizeof c->c.id, "%064x", ++all.next_id);
   snprintf(call->id, sizeof call->id, "%s", c->c.id);
   e->containers[e->count++] = c;
+  memcpy(c->volume, call->mount.name, sizeof c->volume);
+  if (*c->volume)
+    engine_create_volume(e, c->volume, call->mount.volume, false);
   return ERR_NONE;
+}
+
+static enum err_code prepare(struct engine_call *call) {
+  if (*call->mount.name && call->mount.may_create)
+    engine_create_volume(call->engine, call->mount.name, call->mount.volume, true);
+  return !*call->mount.name || engine_find_volume(call->engine, call->mount.name) ? ERR_NONE : ERR_NOT_FOUND;
 }
 
 static enum err_code start(struct engine *e, struct engine_container *c) {
@@ -158,7 +168,7 @@ static enum err_code effect_on_container(struct engine_call *call) {
   if (op == AGENT_OP_CREATE)
     return create(call);
   if (op == AGENT_OP_PREPARE || op == AGENT_OP_NONE)
-    return ERR_NONE;
+    return prepare(call);
   if (!c)
     return ERR_NOT_FOUND;
   if (op == AGENT_OP_START)
@@ -345,7 +355,8 @@ static int64_t duration(const struct engine_call *call) {
   return sim_delay(2 * NS_PER_MS, 300 * NS_PER_MS);
 }
 
-void engine_do(struct engine *e, const struct agent_action *act, const struct agent_container *made, const char *image) {
+void engine_do(struct engine *e, const struct agent_action *act, const struct agent_container *made, const char *image,
+               const struct engine_mount *mount) {
   struct engine_call *call = calloc(1, sizeof *call);
   if (!call || (made && !(call->made = malloc(sizeof *made))))
     abort();
@@ -355,6 +366,8 @@ void engine_do(struct engine *e, const struct agent_action *act, const struct ag
     *copy = *made;
     call->image = engine_number_of(image);
   }
+  if (mount)
+    call->mount = *mount;
   e->calls = call;
   call->outcome = e->faults && sim_chance(3) ? (sim_chance(50) ? ERR_TIMEOUT : ERR_INTERNAL) : ERR_NONE;
   call->timer = (struct loop_timer){.cb = on_effect, .arg = call};
@@ -416,7 +429,7 @@ void engine_start(struct engine *e) {
 
 /* ---- */
 
-void engine_begin(void (*started)(const struct engine *engine, const struct engine_container *container)) {
+void engine_begin(void (*started)(const struct engine *engine, struct engine_container *container)) {
   all.next_id = 0;
   all.started = started;
 }
@@ -439,5 +452,6 @@ void engine_free(struct engine *e) {
     free(e->containers[i]);
   }
   free(e->containers);
+  free(e->volumes);
   free(e);
 }

@@ -22,7 +22,25 @@ static inline unsigned engine_image_number(unsigned serial, enum behaviour behav
 
 unsigned engine_number_of(const char *image); /* "NAME:NUMBER", "NAME@sha256:…" or "sha256:…" */
 
+#define ENGINE_VOLUMES_MAX 64
+#define CONTENT_EMPTY UINT64_C(0)
+#define CONTENT_PARTIAL UINT64_MAX
+struct engine_volume {
+  char name[AGENT_NAME_MAX], volume[VOLUME_ID_MAX]; /* Docker's; PROJECT/NAME */
+  bool labelled;                                    /* false: Docker has made it by itself, for a container */
+  uint64_t content;                                 /* storage.h */
+  bool is_new, left_behind;                         /* it has never counted; it was replaced on request, elsewhere. For storage.c */
+};
+
+/* The one volume that a container of the simulation may have. */
+struct engine_mount {
+  char name[AGENT_NAME_MAX], volume[VOLUME_ID_MAX]; /* "": it has none */
+  bool may_create;
+};
+
 struct engine_container {
+  char volume[AGENT_NAME_MAX];
+  bool left_behind; /* it runs on such a copy, and its node does not know. For storage.c */
   struct agent_container c;
   enum behaviour behaviour;
   int64_t ready_at;
@@ -41,6 +59,8 @@ struct engine {
   size_t network_count;
   unsigned images[512]; /* numbers of those that it has */
   size_t image_count;
+  struct engine_volume *volumes;
+  size_t volume_count;
   /* The connected agent; NULL: none. */
   struct loop *loop;
   void (*event)(void *agent, const struct agent_event *event);
@@ -52,14 +72,15 @@ struct engine {
   struct engine_call *calls;
 };
 
-void engine_begin(void (*started)(const struct engine *engine, const struct engine_container *container)); /* called after each start */
+void engine_begin(void (*started)(const struct engine *engine, struct engine_container *container)); /* called after each start */
 struct engine *engine_new(unsigned machine);
 void engine_free(struct engine *engine);
 
 void engine_connect(struct engine *engine, struct loop *loop, void (*event)(void *agent, const struct agent_event *event), void *agent);
 void engine_disconnect(struct engine *engine); /* what was asked is done all the same */
-/* made: of a CREATE. image: what it is made of, "sha256:…" or "NAME:NUMBER". */
-void engine_do(struct engine *engine, const struct agent_action *action, const struct agent_container *made, const char *image);
+/* made: of a CREATE. image: what it is made of, "sha256:…" or "NAME:NUMBER". mount: of a PREPARE or CREATE. */
+void engine_do(struct engine *engine, const struct agent_action *action, const struct agent_container *made, const char *image,
+               const struct engine_mount *mount);
 
 void engine_stop(struct engine *engine, bool with_containers); /* the Engine, or the machine */
 void engine_start(struct engine *engine);
@@ -68,5 +89,12 @@ void engine_kill(struct engine_container *container, int32_t code); /* it ends b
 struct engine_container *engine_find(const struct engine *engine, const char *name_or_id); /* NULL: there is none */
 /* Whether a probe of it succeeds. */
 bool engine_answers(struct engine *engine, const char *container_id);
+
+/* engine_volumes.c. Results are valid until a volume is removed. */
+struct engine_volume *engine_find_volume(const struct engine *engine, const char *name);
+struct engine_volume *engine_create_volume(struct engine *engine, const char *name, const char *volume, bool labelled); /* unless it exists */
+bool engine_uses_volume(const struct engine *engine, const char *name);
+bool engine_remove_volume(struct engine *engine, const char *name); /* false: a container has it */
+void engine_prune_volumes(struct engine *engine);
 
 #endif

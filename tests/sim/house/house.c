@@ -13,6 +13,7 @@
 #include "tests/sim/house/cluster.h"
 #include "tests/sim/house/disk.h"
 #include "tests/sim/house/net.h"
+#include "tests/sim/house/storage.h"
 #include "tests/sim/house/store.h"
 #include "tests/sim/house/time.h"
 
@@ -20,6 +21,7 @@
 
 static struct {
   bool trace;
+  bool storage; /* its services have volumes */
   struct house_result *result;
   unsigned images;
   struct kind { /* of a service */
@@ -274,12 +276,17 @@ static void come_to_rest(void) {
     node_crash(last, NS_PER_SEC);
     last->dead = true;
   }
-  if (cluster.count > 1 && sim_chance(30))
+  if (cluster.count > 1 && !h.storage && sim_chance(30))
     h.drained = &cluster.nodes[0];
   store_set_faults(false);
   cluster_heal();
   run_until(time_now() + 60 * NS_PER_SEC);
   checks_reported();
+  if (h.storage) {
+    storage_rejoin();
+    run_until(time_now() + 200 * NS_PER_SEC);
+    storage_repair();
+  }
   repair();
   run_until(time_now() + 400 * NS_PER_SEC);
   if (!h.result->violated)
@@ -315,11 +322,12 @@ static void choose_kinds(void) {
 
 void house_run(uint64_t seed, bool trace, struct house_result *ret) {
   *ret = (struct house_result){0};
-  h = (typeof(h)){.trace = trace, .result = ret};
+  h = (typeof(h)){.trace = trace, .result = ret, .storage = seed % 3 == 0};
   time_begin(seed);
   net_begin();
   unsigned nodes = 1 + (unsigned)sim_random(sim_chance(97) ? 5 : NODES_MAX), masters = nodes >= 3 && sim_chance(60) ? 3 : 1;
   unsigned list[NODES_MAX];
+  nodes += h.storage && nodes < NODES_MAX; /* a worker to move to, and to remove */
   for (unsigned i = 0; i < masters; i++)
     list[i] = i;
   house_say("seed %llu: %u nodes, %u masters", (unsigned long long)seed, nodes, masters);
@@ -330,17 +338,23 @@ void house_run(uint64_t seed, bool trace, struct house_result *ret) {
   cluster_begin(nodes, masters);
   run_until(5 * NS_PER_SEC);
   choose_kinds();
+  if (h.storage) {
+    storage_begin();
+    storage_deploy();
+  }
   h.request = (struct loop_timer){.cb = on_request_time};
   loop_timer_in(time_world(), &h.request, 0);
   unsigned faults = sim_chance(20) ? 0 : 10 + (unsigned)sim_random(40); /* percent of what happens */
   store_set_faults(faults);
   for (unsigned i = 0; i < nodes; i++)
     cluster.nodes[i].engine->faults = faults;
-  for (unsigned round = 0; round < 18 && !ret->violated; round++) {
+  for (unsigned round = 0; round < (h.storage ? 30 : 18) && !ret->violated; round++) {
     if (sim_chance(15))
       acknowledged_send();
     if (sim_chance(faults))
       disturb();
+    else if (h.storage)
+      storage_act();
     else
       act();
     run_until(time_now() + sim_delay(0, 60 * NS_PER_SEC));
@@ -352,6 +366,7 @@ void house_run(uint64_t seed, bool trace, struct house_result *ret) {
   ret->steps = time_steps();
   ret->writes = store_revision();
   acknowledged_end();
+  storage_end();
   checks_end();
   cluster_end();
   store_end();

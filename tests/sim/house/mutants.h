@@ -26,6 +26,8 @@
   X(ROUTE_DRAINING, "route-draining", "apiserver: draining instances stay in the routes")                                                            \
   X(ONE_MASTER, "one-master", "apiserver: a node is unreachable though another master reaches it")                                                   \
   X(ANSWER_FROM_CACHE, "answer-from-cache", "apiserver: answers a change from its cache, which may be behind the store")                             \
+  X(LOST_IS_NEW, "lost-is-new", "apiserver: a volume whose node was removed counts as new")                                                          \
+  X(MOVE_EMPTIES, "move-empties", "apiserver: a move fills a copy that is in use")                                                                   \
   X(ACK_AT_ONCE, "ack-at-once", "proxy: a table is acknowledged before all workers use it")                                                          \
   X(FORGET_BUSY, "forget-busy", "proxy: an instance has drained though it still has requests")                                                       \
   X(KEEP_ROUTE, "keep-route", "proxy: removed routes are kept")

@@ -54,6 +54,7 @@ struct op {         /* a transaction on its way */
 };
 
 struct storec_mirror {
+  bool expects;
   struct storec *c;
   const char **prefixes;
   size_t count, at; /* at: the next change */
@@ -497,6 +498,9 @@ static void on_mirror(void *arg) {
     read_changes(m);
   else
     read_all(m);
+  if (m->expects && !m->dead) /* also revisions that changed none of its keys */
+    m->ops.end_of_revision(m->arg, s.revision);
+  m->expects = false;
   if (m->lost && !m->dead) {
     m->lost = false;
     m->ops.synced(m->arg, s.revision);
@@ -533,8 +537,12 @@ void storec_mirror_free(struct storec_mirror *m) {
 
 /* Only apiservers expect revisions, and they mirror every key that is written here. */
 void storec_mirror_expect(struct storec_mirror *m, uint64_t revision) {
-  (void)m;
   (void)revision;
+  if (!m)
+    return;
+  m->expects = true;
+  if (!loop_timer_is_set(&m->timer))
+    loop_timer_in(m->c->loop, &m->timer, 50 * NS_PER_MS);
 }
 
 void store_restart(unsigned machine) {

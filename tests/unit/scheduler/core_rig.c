@@ -222,3 +222,21 @@ void rig_run(struct rig *r) {
   }
   fail_msg("it never comes to rest");
 }
+
+void rig_put_volume(struct rig *r, const char *name, const char *node, Model__VolumeState state) {
+  char key[KEY_MAX];
+  Model__StorageState storage = MODEL__STORAGE_STATE__INIT;
+  Model__VolumeCopy copy = MODEL__VOLUME_COPY__INIT, *copies[] = {&copy};
+  Model__VolumeRecord record = MODEL__VOLUME_RECORD__INIT;
+  PB_SET(&storage, recorded_ms, 1);
+  rig_put(r, KEY_STORAGE, &storage.base);
+  PB_SET(&copy, number, 1);
+  copy.node = text(node);
+  record.project = text("shop");
+  record.name = text(name);
+  record.copies = copies;
+  record.n_copies = 1;
+  PB_SET(&record, state, state);
+  snprintf(key, sizeof key, KEY_VOLUMES "shop/%s", name);
+  rig_put(r, key, &record.base);
+}

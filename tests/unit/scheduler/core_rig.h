@@ -96,6 +96,7 @@ void rig_put_node_status(struct rig *r, const char *name, bool ready, uint64_t m
 void rig_put_node(struct rig *r, const char *name, bool ready, uint64_t memory, int64_t since_ms); /* the record and the status */
 /* The names and the image of the spec are set here; created_ms 0: nobody says when. */
 void rig_put_revision(struct rig *r, const char *name, uint64_t number, Model__ServiceSpec *spec, int64_t created_ms);
+void rig_put_volume(struct rig *r, const char *name, const char *node, Model__VolumeState state); /* shop/NAME, and that volumes have records */
 void rig_put_service(struct rig *r, const char *name, const Model__Service *m);
 void rig_put_instance_status(struct rig *r, const char *service, const Model__InstanceStatus *m);
 /* An instance of epoch 1 runs where it was sent, and is ready. */

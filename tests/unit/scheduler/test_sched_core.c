@@ -149,14 +149,7 @@ static void test_volumes_and_avoid(void **state) {
   struct rig *r = *state;
   put_node(r, "n1", UINT64_C(8) << 30);
   put_node(r, "n2", UINT64_C(16) << 30);
-  Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
-  char *volumes[] = {text("shop/data")};
-  PB_SET(&status, state, MODEL__NODE_STATE__NODE_READY);
-  PB_SET(&status, docker_ok, 1);
-  PB_SET(&status, memory, UINT64_C(16) << 30);
-  status.n_volumes = 1;
-  status.volumes = volumes;
-  rig_put(r, "/node-status/n2", &status.base);
+  rig_put_volume(r, "data", "n2", MODEL__VOLUME_STATE__VOLUME_READY);
   put_revision(r, "db", 1, 1 << 20, "data", NULL);
   put_service(r, "db", 1, 2);
   put_revision(r, "batch", 1, 1 << 20, NULL, "db");

@@ -18,6 +18,9 @@
 #include "orca-agent/network/egress.h"
 #include "orca-agent/network/network.h"
 #include "orca-agent/node/usage.h"
+#include "orca-agent/volumes/volume_list.h"
+#include "orca-agent/volumes/volume_tasks.h"
+#include "tests/sim/house/agent/volumes.h"
 #include "tests/sim/house/disk.h"
 #include "tests/sim/house/engine.h"
 #include "tests/sim/house/house.h"
@@ -160,13 +163,34 @@ void house_agent_describe(const void *agent) {
   }
 }
 
+struct engine *engine_of(const struct agent *a) {
+  return ((const struct part *)(const void *)a)->engine;
+}
+
+uint64_t house_agent_version(const void *agent) {
+  return ((const struct part *)agent)->agent.core.desired_version;
+}
+
+static struct engine_mount mount_of(const struct agent *a, const struct agent_instance *i) {
+  const Model__ServiceSpec *spec = agent_instance_spec(i);
+  struct engine_mount mount = {0};
+  if (!spec || !spec->n_volumes)
+    return mount;
+  agent_volume_name(&a->core, i->assigned, spec->volumes[0]->source, mount.name);
+  volume_id(mount.volume, i->project, spec->volumes[0]->source, "");
+  mount.may_create = agent_assignment_may_create(i->assigned, spec->volumes[0]);
+  return mount;
+}
+
 void agent_docker_do(struct agent *a, const struct agent_action *act) {
   const struct part *p = (const struct part *)(const void *)a;
   const struct agent_instance *i = agent_core_find(&a->core, act->instance);
   if (act->kind == AGENT_ACT_INSTANCE && act->op_kind == AGENT_OP_START && i && house_agent_ends(p, act->instance, i->c.epoch))
     house_fault("%s is started with epoch %llu, and its agent knows that this one is over", act->instance, (unsigned long long)i->c.epoch);
+  if (act->kind == AGENT_ACT_LIST)
+    volume_list_refresh(a);
   if (act->kind != AGENT_ACT_INSTANCE || act->op_kind != AGENT_OP_CREATE) {
-    engine_do(p->engine, act, NULL, NULL);
+    engine_do(p->engine, act, NULL, NULL, NULL);
     return;
   }
   const struct agent_image *image = i && i->assigned ? agent_core_image(&a->core, i) : NULL;
@@ -178,16 +202,23 @@ void agent_docker_do(struct agent *a, const struct agent_action *act) {
     house_fault("%s is created from %s, and its revision says %s", act->instance, image->run, i->assigned->revision->spec->image);
   struct agent_container made;
   describe_container(a, i, &made);
-  engine_do(p->engine, act, &made, image->run);
+  const struct engine_mount mount = mount_of(a, i);
+  if (*mount.name)
+    agent_container_add_volume(&made, mount.name);
+  engine_do(p->engine, act, &made, image->run, &mount);
 }
 
 void agent_prepare(struct agent *a, const struct agent_action *act) {
-  const struct part *p = (const struct part *)(const void *)a;
-  engine_do(p->engine, act, NULL, NULL);
+  const struct engine_mount mount = mount_of(a, agent_core_find(&a->core, act->instance));
+  engine_do(engine_of(a), act, NULL, NULL, &mount);
 }
 
 static void on_engine(void *arg, const struct agent_event *event) {
-  agent_event(arg, event);
+  struct agent *a = arg;
+  const struct agent_instance *i = event->kind == AGENT_EV_DONE ? agent_core_find(&a->core, event->instance) : NULL;
+  if (i && i->op == AGENT_OP_PREPARE) /* as volume_prepare.c */
+    volume_list_refresh(a);
+  agent_event(a, event);
 }
 
 /* ---- life ---- */
@@ -229,6 +260,8 @@ void *house_agent_open(const struct house_place *place) {
   PB_SET(&a->node, memory, UINT64_C(16) << 30);
   PB_SET(&a->node, cpu_milli, 64000);
   PB_SET(&a->node, docker_ok, 1);
+  volume_list_open(a);
+  volume_tasks_open(a);
   if (agent_core_init(&a->core, config->name, config->cluster_id, 2, &err) < 0 || !(a->verdicts = verdicts_open(a, &err)) ||
       !(a->keeper = keeper_open(a, &err)) || !(a->gateway = gateway_open(a, &err)))
     house_fault("agent: %s", err.msg);
@@ -254,6 +287,9 @@ void house_agent_close(void *agent) {
   verdicts_close(a->verdicts);
   report_fini(&a->report);
   agent_actions_fini(&a->queue);
+  volume_calls_drop(a);
+  volume_tasks_close(a);
+  volume_list_close(a);
   free(a->node.name);
   agent_core_fini(&a->core);
   free(p);

@@ -8,6 +8,8 @@
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/own_request.h"
+#include "orca-apiserver/rest/worker.h"
+#include "orca-apiserver/volumes/volumes.h"
 #include "tests/sim/house/house.h"
 #include "tests/sim/house/parts.h"
 #include "tests/sim/house/time.h"
@@ -71,6 +73,7 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
   struct api *api = arg;
   if (api->gateway)
     gateway_changed(api->gateway, kind, key, old, now);
+  volumes_changed(api->volumes, kind, old, now);
 }
 
 static void commit(void *arg, struct storec_txn *txn, storec_txn_fn *done, void *done_arg) {
@@ -95,6 +98,7 @@ void *house_apiserver_open(const struct house_place *place) {
   api->commit = commit;
   api->commit_arg = api->store;
   api->mirror = storec_mirror_new(api->store, prefixes, API_KIND_COUNT, &mirror_ops, api);
+  volumes_open(api);
   return p;
 }
 
@@ -150,6 +154,7 @@ void house_apiserver_close(void *apiserver) {
       p->requests->done(p->requests->arg, 0, "");
     request_free(p->requests);
   }
+  workers_stop(api);
   api->store_connected = false;
   storec_mirror_free(api->mirror);
   api->mirror = NULL;
@@ -158,6 +163,7 @@ void house_apiserver_close(void *apiserver) {
   api->store = NULL;
   api_finish_waits(api);
   gateway_close(api->gateway);
+  workers_free(api);
   api_fini(api);
   free(p);
 }

@@ -1,14 +1,15 @@
 /* Fills a new volume with the data of another one of this Docker, [[service.volumes]] copy_from: what a container of another system has left.
  *
  * An interrupted copy begins again: a file in the agent's folder says that the volume is not whole. Threads: the loop's. */
-#ifndef ORCA_AGENT_CONTAINERS_VOLUME_COPY_H
-#define ORCA_AGENT_CONTAINERS_VOLUME_COPY_H
+#ifndef ORCA_AGENT_VOLUMES_VOLUME_COPY_H
+#define ORCA_AGENT_VOLUMES_VOLUME_COPY_H
 
 #include "orca-agent/agent.h"
 
 typedef void volume_copy_fn(void *arg, enum err_code code, const char *why);
-/* body: agent_volume_json() of the new volume; taken. Does nothing when the volume is there and whole. The callback may be called before this
- * returns. */
+/* body: volume_docker_json() of the new volume; taken. Does nothing when the volume is there and whole. from "": only removes one that is not.
+ * The callback may be called before this returns. */
 void volume_copy_start(struct agent *a, const char *from, json_t *body, volume_copy_fn *done, void *arg);
+bool volume_copy_is_partial(const struct agent *a, const char *name); /* of Docker's volume */
 
 #endif

@@ -1,4 +1,4 @@
-#include "orca-agent/containers/volume_copy.h"
+#include "orca-agent/volumes/volume_copy.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,6 +20,7 @@ struct copy {
   json_t *body;
   char from[AGENT_NAME_MAX], to[AGENT_NAME_MAX], id[AGENT_CONTAINER_ID];
   char marker[PATH_MAX]; /* is there while the volume is not whole */
+  bool synced;
   volume_copy_fn *done;
   void *arg;
 };
@@ -29,6 +30,36 @@ static void finish(struct copy *c, enum err_code code, const char *why) {
   c->done(c->arg, code, why);
   free(c);
 }
+
+static void marker_path(const struct agent *a, const char *name, char out[PATH_MAX]) {
+  snprintf(out, PATH_MAX, "%.3000s/copying/%s", files_dir(a->files), name);
+}
+
+bool volume_copy_is_partial(const struct agent *a, const char *name) {
+  char path[PATH_MAX];
+  marker_path(a, name, path);
+  return access(path, F_OK) == 0;
+}
+
+static int sync_markers(const struct copy *c) {
+  char folder[PATH_MAX];
+  marker_path(c->a, "", folder);
+  int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC), rc = fd < 0 ? -1 : fsync(fd);
+  if (fd >= 0)
+    close(fd);
+  return rc;
+}
+
+static int put_marker(const struct copy *c) {
+  int fd = open(c->marker, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+  return fd < 0 || close(fd) < 0 ? -1 : sync_markers(c);
+}
+
+static int remove_marker(const struct copy *c) {
+  return unlink(c->marker) < 0 && errno != ENOENT ? -1 : sync_markers(c);
+}
+
+static void run_program(struct copy *c, const char *program, json_t *args);
 
 static void on_removed(void *arg, const struct docker_reply *reply) {
   (void)reply; /* one that stays is removed before the next with its name */
@@ -45,7 +76,12 @@ static void on_copied(void *arg, const struct docker_reply *reply) {
     finish(c, reply->code != ERR_NONE ? reply->code : ERR_IO, why);
     return;
   }
-  if (unlink(c->marker) < 0 && errno != ENOENT) {
+  if (!c->synced) { /* a power cut must not leave a copy that counts as whole and is not */
+    c->synced = true;
+    run_program(c, "/usr/bin/sync", json_pack("[s, s]", "--file-system", "/to"));
+    return;
+  }
+  if (remove_marker(c) < 0) {
     finish(c, ERR_IO, "the agent's folder can't be written");
     return;
   }
@@ -63,27 +99,46 @@ static void on_started(void *arg, const char *id, const char *error) {
   docker_ask(c->a->docker, on_copied, c, LONGEST, NULL, "POST", "/containers/%s/wait", id);
 }
 
-static void on_created(void *arg, const struct docker_reply *reply) {
-  struct copy *c = arg;
+static void run_program(struct copy *c, const char *program, json_t *args) {
   char name[AGENT_NAME_MAX + 8];
-  if (reply->code != ERR_NONE) {
-    finish(c, reply->code, reply->message);
-    return;
-  }
   json_t *mounts = json_pack("[{s:s, s:s, s:s, s:b}, {s:s, s:s, s:s, s:{s:b}}]", "Type", "volume", "Source", c->from, "Target", "/from", "ReadOnly",
                              1, "Type", "volume", "Source", c->to, "Target", "/to", "VolumeOptions", "NoCopy", 1);
   json_t *host = json_pack("{s:[s, s, s, s, s]}", "CapAdd", "DAC_OVERRIDE", "CHOWN", "FOWNER", "SETFCAP", "MKNOD");
-  json_t *body = tool_container_json(&c->a->core, "/usr/bin/cp", json_pack("[s, s, s]", "-a", "/from/.", "/to"), mounts, host);
+  json_t *body = tool_container_json(&c->a->core, program, args, mounts, host);
   snprintf(name, sizeof name, "%s-copy", c->to);
   tool_container_start(c->a, name, body, on_started, c);
+}
+
+static void on_created(void *arg, const struct docker_reply *reply) {
+  if (reply->code != ERR_NONE)
+    finish(arg, reply->code, reply->message);
+  else
+    run_program(arg, "/usr/bin/cp", json_pack("[s, s, s]", "-a", "/from/.", "/to"));
 }
 
 static void on_dropped(void *arg, const struct docker_reply *reply) {
   struct copy *c = arg;
   if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND)
     finish(c, reply->code, reply->message);
-  else
+  else if (*c->from)
     docker_ask(c->a->docker, on_created, c, QUICK, json_incref(c->body), "POST", "/volumes/create");
+  else if (remove_marker(c) < 0)
+    finish(c, ERR_IO, "the agent's folder can't be written");
+  else
+    finish(c, ERR_NONE, "");
+}
+
+static void on_leftover_removed(void *arg, const struct docker_reply *reply) {
+  struct copy *c = arg;
+  if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND)
+    finish(c, reply->code, reply->message);
+  else
+    docker_ask(c->a->docker, on_dropped, c, QUICK, NULL, "DELETE", "/volumes/%s", c->to);
+}
+
+/* With half of the data, or none. The container of an interrupted copy still has it. */
+static void drop_target(struct copy *c) {
+  docker_ask(c->a->docker, on_leftover_removed, c, QUICK, NULL, "DELETE", "/containers/%s-copy?force=1", c->to);
 }
 
 /* What still writes there would make a copy that fits together with nothing. */
@@ -91,18 +146,16 @@ static void on_users(void *arg, const struct docker_reply *reply) {
   struct copy *c = arg;
   const char *name = json_string_value(json_array_get(json_object_get(json_array_get(reply->json, 0), "Names"), 0));
   char why[400];
-  int fd = -1;
   if (reply->code != ERR_NONE) {
     finish(c, reply->code, reply->message);
   } else if (name) {
     name += *name == '/';
     snprintf(why, sizeof why, "volume %.100s is in use: stop its container, `docker stop %.100s`, and its data is copied", c->from, name);
     finish(c, ERR_CONFLICT, why);
-  } else if ((fd = open(c->marker, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)) < 0) {
+  } else if (put_marker(c) < 0) {
     finish(c, ERR_IO, "the agent's folder can't be written");
   } else {
-    close(fd);
-    docker_ask(c->a->docker, on_dropped, c, QUICK, NULL, "DELETE", "/volumes/%s", c->to); /* with half of the data, or none */
+    drop_target(c);
   }
 }
 
@@ -126,6 +179,8 @@ static void on_target(void *arg, const struct docker_reply *reply) {
     finish(c, reply->code, reply->message);
   } else if (reply->code == ERR_NONE && access(c->marker, F_OK) < 0) {
     finish(c, ERR_NONE, "");
+  } else if (!*c->from) {
+    drop_target(c);
   } else {
     docker_ask(c->a->docker, on_source, c, QUICK, NULL, "GET", "/volumes/%s", c->from);
   }
@@ -137,11 +192,11 @@ void volume_copy_start(struct agent *a, const char *from, json_t *body, volume_c
   *c = (struct copy){.a = a, .body = body, .done = done, .arg = arg};
   snprintf(c->from, sizeof c->from, "%s", from);
   snprintf(c->to, sizeof c->to, "%s", to);
-  snprintf(c->marker, sizeof c->marker, "%.3000s/copying", files_dir(a->files));
+  marker_path(a, "", c->marker);
   if (mkdir(c->marker, 0700) < 0 && errno != EEXIST) {
     finish(c, ERR_IO, "the agent's folder can't be written");
     return;
   }
-  snprintf(c->marker, sizeof c->marker, "%.3000s/copying/%s", files_dir(a->files), to);
+  marker_path(a, to, c->marker);
   docker_ask(c->a->docker, on_target, c, QUICK, NULL, "GET", "/volumes/%s", to);
 }

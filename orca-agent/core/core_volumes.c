@@ -1,0 +1,115 @@
+/* Which copies of named volumes a container gets, and when it may start on them. The masters' records decide both (VolumeBinding in node.proto). */
+#include <stdio.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "common/crypto/crypto.h"
+#include "common/spec/volume_record.h"
+#include "orca-agent/core/core_internal.h"
+
+void agent_copy_name(const struct agent_core *core, const char *copy, char out[AGENT_NAME_MAX]) {
+  snprintf(out, AGENT_NAME_MAX, "orca-%s-%.223s", core->cluster8, copy);
+}
+
+const Node__VolumeBinding *agent_assignment_binding(const Node__Assignment *assigned, const char *source) {
+  for (size_t n = 0; assigned && n < assigned->n_volumes; n++)
+    if (strcmp(PB_STR(assigned->volumes[n]->source), source) == 0)
+      return assigned->volumes[n];
+  return NULL;
+}
+
+void agent_assignment_copy(const Node__Assignment *assigned, const char *source, char out[VOLUME_COPY_MAX]) {
+  const Node__VolumeBinding *binding = agent_assignment_binding(assigned, source);
+  if (binding)
+    snprintf(out, VOLUME_COPY_MAX, "%s", PB_STR(binding->copy));
+  else
+    volume_plain_copy(out, PB_STR(assigned->instance->project), source);
+}
+
+void agent_volume_name(const struct agent_core *core, const Node__Assignment *assigned, const char *source, char out[AGENT_NAME_MAX]) {
+  char copy[VOLUME_COPY_MAX];
+  agent_assignment_copy(assigned, source, copy);
+  agent_copy_name(core, copy, out);
+}
+
+bool agent_assignment_may_create(const Node__Assignment *assigned, const Model__Volume *volume) {
+  const Node__VolumeBinding *binding = agent_assignment_binding(assigned, PB_STR(volume->source));
+  return !binding || PB_GET(binding, fill, false) || spec_volume_storage(volume) != MODEL__VOLUME_STORAGE__STORAGE_DOCKER;
+}
+
+/* ---- what containers have ---- */
+
+void agent_container_add_volume(struct agent_container *c, const char *name) {
+  if (c->volume_count < AGENT_CONTAINER_VOLUMES)
+    c->volumes[c->volume_count++] = crypto_crc32c(0, name, strlen(name));
+}
+
+static bool has_volume(const struct agent_container *c, const char *name) {
+  uint32_t sum = crypto_crc32c(0, name, strlen(name));
+  for (size_t n = 0; n < c->volume_count; n++)
+    if (c->volumes[n] == sum)
+      return true;
+  return c->volume_count == AGENT_CONTAINER_VOLUMES;
+}
+
+/* A container that is being created, or has not been inspected yet, has the copies of its assignment. */
+static bool will_have(const struct agent_instance *i, const char *copy) {
+  char bound[VOLUME_COPY_MAX];
+  const Model__ServiceSpec *spec = agent_instance_spec(i);
+  if (i->op != AGENT_OP_PREPARE && i->op != AGENT_OP_CREATE && (i->c.state == AGENT_C_NONE || i->c.ours))
+    return false;
+  for (size_t n = 0; spec && n < spec->n_volumes; n++) {
+    agent_assignment_copy(i->assigned, PB_STR(spec->volumes[n]->source), bound);
+    if (strcmp(bound, copy) == 0)
+      return true;
+  }
+  return false;
+}
+
+bool agent_core_uses_copy(const struct agent_core *core, const char *copy) {
+  char name[AGENT_NAME_MAX];
+  agent_copy_name(core, copy, name);
+  for (size_t n = 0; n < core->count; n++) {
+    const struct agent_instance *i = core->instances[n];
+    if ((i->c.state != AGENT_C_NONE && i->c.volume_count && has_volume(&i->c, name)) || will_have(i, copy))
+      return true;
+  }
+  return false;
+}
+
+bool agent_instance_has_other_copies(const struct agent_core *core, const struct agent_instance *i) {
+  char name[AGENT_NAME_MAX];
+  const Model__ServiceSpec *spec = agent_instance_spec(i);
+  for (size_t n = 0; spec && i->c.volume_count && n < spec->n_volumes; n++) {
+    agent_volume_name(core, i->assigned, PB_STR(spec->volumes[n]->source), name);
+    if (!has_volume(&i->c, name))
+      return true;
+  }
+  return false;
+}
+
+/* ---- waiting ---- */
+
+/* Does not set a retry: the master sends the assignment again when a record changes. */
+bool agent_instance_waits_for_volume(struct agent_step *s, struct agent_instance *i, bool may_fill) {
+  for (size_t n = 0; i->assigned && n < i->assigned->n_volumes; n++) {
+    const Node__VolumeBinding *binding = i->assigned->volumes[n];
+    bool fill = PB_GET(binding, fill, false), named = volume_copy_name_valid(PB_STR(binding->copy));
+    if (named && (!binding->wait || (fill && may_fill)))
+      continue;
+    agent_instance_set_phase(s, i, named && fill ? MODEL__PHASE__PHASE_CREATING : MODEL__PHASE__PHASE_WAITING, "%s",
+                             binding->wait ? binding->wait : "the name of a volume's copy is not valid");
+    i->prepared &= named && fill;
+    return true;
+  }
+  return false;
+}
+
+bool agent_instance_waits_for_masters(struct agent_step *s, struct agent_instance *i) {
+  int64_t until = s->core->first_list_ns + AGENT_VOLUMES_WAIT;
+  if (i->want != AGENT_WANT_KEEP || !i->c.volume_count || s->now.mono_ns >= until)
+    return false;
+  agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "its volumes may have been restored elsewhere: it waits for a master");
+  i->next_try = until;
+  return true;
+}

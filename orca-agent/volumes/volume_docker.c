@@ -1,0 +1,142 @@
+#include "orca-agent/volumes/volume_docker.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/json.h"
+#include "orca-agent/tools/tool_container.h"
+
+#define QUICK (60 * NS_PER_SEC)
+#define LONGEST (24 * 3600 * NS_PER_SEC)
+
+/* The programs of a TASK_MIRROR, each in a container of its own. */
+static const struct {
+  const char *program, *args[5], *what;
+} mirror_steps[] = {
+    {"/usr/bin/find", {"/to", "-mindepth", "1", "-delete"}, "emptied"},
+    {"/usr/bin/cp", {"--archive", "--reflink=auto", "/from/.", "/to"}, "copied"},
+    {"/usr/bin/sync", {"--file-system", "/to"}, "written to the disk"},
+};
+
+struct run {
+  struct agent *a;
+  const Node__VolumeTask *task;
+  char name[AGENT_NAME_MAX], container[AGENT_NAME_MAX + 8];
+  size_t step;
+  struct err err;
+  volume_docker_fn *done;
+  void *arg;
+};
+
+void volume_docker_list(struct agent *a, docker_done_fn *done, void *arg) {
+  docker_list(a->docker, done, arg, "/volumes?", a->core.cluster_id, NULL);
+}
+
+static void finish(struct run *run, const char *error) {
+  struct err line;
+  err_set(&line, ERR_IO, "%s", error);
+  run->done(run->arg, line.msg);
+  free(run);
+}
+
+static void on_last_call(void *arg, const struct docker_reply *reply) {
+  struct run *run = arg;
+  bool was_gone = reply->code == ERR_NOT_FOUND && run->task->kind == NODE__VOLUME_TASK_KIND__TASK_REMOVE;
+  finish(run, reply->code == ERR_NONE || was_gone ? "" : reply->message);
+}
+
+/* ---- mirrors ---- */
+
+static void start_step(struct run *run);
+
+static void on_container_removed(void *arg, const struct docker_reply *reply) {
+  struct run *run = arg;
+  (void)reply; /* one that stays is removed before the next task on this copy */
+  finish(run, run->err.msg);
+}
+
+static void end_mirror(struct run *run) {
+  if (run->a->closing)
+    finish(run, "the agent has ended");
+  else
+    docker_ask(run->a->docker, on_container_removed, run, QUICK, NULL, "DELETE", "/containers/%s?force=1", run->container);
+}
+
+static void on_step_ended(void *arg, const struct docker_reply *reply) {
+  struct run *run = arg;
+  if (reply->code != ERR_NONE || json_int(reply->json, "StatusCode"))
+    err_set(&run->err, ERR_IO, "volume %s was not %s: %.200s", run->task->volume, mirror_steps[run->step].what,
+            reply->code != ERR_NONE ? reply->message : "is the disk full, or the storage read-only?");
+  if (run->err.code != ERR_NONE || ++run->step == sizeof mirror_steps / sizeof *mirror_steps)
+    end_mirror(run);
+  else
+    start_step(run);
+}
+
+static void on_step_started(void *arg, const char *id, const char *error) {
+  struct run *run = arg;
+  if (*error || run->a->closing) {
+    err_set(&run->err, ERR_IO, "volume %s: %.300s", run->task->volume, error);
+    end_mirror(run);
+  } else {
+    docker_ask(run->a->docker, on_step_ended, run, LONGEST, NULL, "POST", "/containers/%s/wait", id);
+  }
+}
+
+static void start_step(struct run *run) {
+  const struct agent_core *core = &run->a->core;
+  Node__VolumeTask source = *run->task; /* shares its texts */
+  source.copy = source.from;
+  source.from_defined = !source.from_defined;
+  json_t *mounts = json_pack("[o, o]", volume_docker_mount(core, &source, "/from", false), volume_docker_mount(core, run->task, "/to", true));
+  if (!mounts) {
+    on_step_started(run, "", "its device is not allowed by [security] of cluster.toml");
+    return;
+  }
+  json_t *args = json_array();
+  for (const char *const *arg = mirror_steps[run->step].args; *arg; arg++)
+    json_array_append_new(args, json_string(*arg));
+  json_t *host = json_pack("{s:[s, s, s, s, s, s]}", "CapAdd", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID", "SETFCAP", "MKNOD");
+  tool_container_start(run->a, run->container, tool_container_json(core, mirror_steps[run->step].program, args, mounts, host), on_step_started, run);
+}
+
+/* Docker would create a missing source, and the target would be emptied. */
+static void on_source(void *arg, const struct docker_reply *reply) {
+  struct run *run = arg;
+  if (reply->code == ERR_NONE || (reply->code == ERR_NOT_FOUND && run->task->from_defined))
+    start_step(run);
+  else
+    finish(run, reply->code == ERR_NOT_FOUND ? "the copy that has the content is gone" : reply->message);
+}
+
+/* ---- tasks ---- */
+
+static void on_leftover_removed(void *arg, const struct docker_reply *reply) {
+  struct run *run = arg;
+  const Node__VolumeTask *task = run->task;
+  char from[AGENT_NAME_MAX];
+  json_t *body;
+  volume_docker_name(&run->a->core, PB_STR(task->from), from);
+  if (run->a->closing || (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND))
+    finish(run, run->a->closing ? "the agent has ended" : reply->message);
+  else if (task->kind == NODE__VOLUME_TASK_KIND__TASK_REMOVE)
+    docker_ask(run->a->docker, on_last_call, run, LONGEST, NULL, "DELETE", "/volumes/%s", run->name);
+  else if (task->kind == NODE__VOLUME_TASK_KIND__TASK_MIRROR)
+    docker_ask(run->a->docker, on_source, run, QUICK, NULL, "GET", "/volumes/%s", from);
+  else if ((body = volume_docker_json(&run->a->core, task->copy, task->volume, task->definition, &run->err)))
+    docker_ask(run->a->docker, on_last_call, run, QUICK, body, "POST", "/volumes/create");
+  else
+    finish(run, run->err.msg);
+}
+
+void volume_docker_run(struct agent *a, const Node__VolumeTask *task, volume_docker_fn *done, void *arg) {
+  struct run *run = xmalloc(sizeof *run);
+  *run = (struct run){.a = a, .task = task, .done = done, .arg = arg};
+  volume_docker_name(&a->core, task->copy, run->name);
+  snprintf(run->container, sizeof run->container, "%s-copy", run->name);
+  /* That of an agent that was killed may still write to the copy, and keeps Docker from deleting it. */
+  docker_ask(a->docker, on_leftover_removed, run, QUICK, NULL, "DELETE", "/containers/%s?force=1", run->container);
+}

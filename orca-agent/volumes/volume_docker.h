@@ -1,0 +1,23 @@
+/* Copies of volumes as Docker has them: names, labels, mounts, and the calls that carry out a task. Threads: the loop's. */
+#ifndef ORCA_AGENT_VOLUMES_VOLUME_DOCKER_H
+#define ORCA_AGENT_VOLUMES_VOLUME_DOCKER_H
+
+#include "orca-agent/agent.h"
+
+void volume_docker_name(const struct agent_core *core, const char *copy, char out[AGENT_NAME_MAX]);
+const char *volume_docker_copy(const struct agent_core *core, const char *name); /* the reverse, borrowed from name; NULL: it is no copy's */
+
+/* The body of POST /volumes/create. volume: PROJECT/NAME[@SLOT]. definition NULL: in Docker's own folder. A device that is a path of the host is
+ * checked and resolved like that of a mount. NULL: err. */
+json_t *volume_docker_json(const struct agent_core *core, const char *copy, const char *volume, const Model__Volume *definition, struct err *err);
+/* An item of HostConfig.Mounts with the task's copy, which Docker creates if it is missing: check volume_list_has() before reading one that has no
+ * definition. NULL: the cluster does not allow its device. */
+json_t *volume_docker_mount(const struct agent_core *core, const Node__VolumeTask *permit, const char *target, bool write);
+
+void volume_docker_list(struct agent *a, docker_done_fn *done, void *arg); /* GET /volumes, of this cluster */
+
+typedef void volume_docker_fn(void *arg, const char *error); /* "": it has succeeded */
+/* Carries out a TASK_CREATE, TASK_MIRROR or TASK_REMOVE. The task is borrowed until the callback, which is never called before this returns. */
+void volume_docker_run(struct agent *a, const Node__VolumeTask *task, volume_docker_fn *done, void *arg);
+
+#endif

@@ -1,0 +1,151 @@
+#include "orca-agent/volumes/volume_hold.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/crypto/crypto.h"
+#include "common/json.h"
+#include "common/log.h"
+#include "common/spec/volume_record.h"
+#include "orca-agent/replies.h"
+#include "orca-agent/tools/tool_container.h"
+#include "orca-agent/volumes/volume_docker.h"
+#include "orca-agent/volumes/volume_list.h"
+#include "orca-agent/volumes/volume_tasks.h"
+
+#define QUICK (60 * NS_PER_SEC)
+#define LABEL_OPERATION "orca.operation"
+
+struct volume_hold {
+  struct agent *a;
+  struct bus_call *call; /* NULL: it is over */
+  char operation[128], name[AGENT_NAME_MAX], id[AGENT_CONTAINER_ID];
+  bool starting;
+  struct volume_hold *next;
+};
+
+static struct volume_hold *find(const struct agent *a, const char *operation) {
+  struct volume_hold *hold = a->volume_holds;
+  while (hold && strcmp(hold->operation, operation) != 0)
+    hold = hold->next;
+  return hold;
+}
+
+static void on_removed(void *arg, const struct docker_reply *reply) {
+  (void)arg;
+  if (reply->code == ERR_NONE)
+    log_info("volumes are let go of");
+}
+
+static void remove_container(struct agent *a, const char *id) {
+  if (*id && !a->closing) /* else the next process removes it */
+    docker_ask(a->docker, on_removed, NULL, QUICK, NULL, "DELETE", "/containers/%s?force=1", id);
+}
+
+static void end(struct volume_hold *hold) {
+  struct volume_hold **link = &hold->a->volume_holds;
+  if (hold->starting)
+    return;
+  while (*link != hold)
+    link = &(*link)->next;
+  *link = hold->next;
+  remove_container(hold->a, hold->id);
+  free(hold);
+}
+
+static void on_cancelled(void *arg) {
+  struct volume_hold *hold = arg;
+  hold->call = NULL;
+  end(hold);
+}
+
+static void on_started(void *arg, const char *id, const char *error) {
+  struct volume_hold *hold = arg;
+  Node__Done held = NODE__DONE__INIT;
+  hold->starting = false;
+  snprintf(hold->id, sizeof hold->id, "%s", id);
+  if (*error)
+    reply_error(&hold->call, ERR_IO, "%s", error);
+  if (hold->call)
+    bus_push(hold->call, NODE_ITEM(HELD, .held = &held)); /* the first item: there is credit */
+  else
+    end(hold);
+}
+
+static json_t *mounts_of(const struct agent *a, const char *operation, struct err *err) {
+  char project[64], name[VOLUME_NAME_MAX], slot[64], target[VOLUME_NAME_MAX + 16];
+  json_t *mounts = json_array();
+  size_t at = 0;
+  err_set(err, ERR_BUSY, "node %s does not know of the move yet", a->core.node);
+  for (const Node__VolumeTask *permit; (permit = volume_tasks_next_permit(a, operation, &at));) {
+    bool write = permit->kind == NODE__VOLUME_TASK_KIND__TASK_WRITE;
+    volume_id_parse(permit->volume, project, name, slot);
+    snprintf(target, sizeof target, "/volumes/%s", name);
+    if ((!write && !volume_list_has(a, permit->copy)) || json_array_append_new(mounts, volume_docker_mount(&a->core, permit, target, write)) < 0) {
+      err_set(err, volume_list_number(a) ? ERR_NOT_FOUND : ERR_BUSY, "node %s does not have volume %s", a->core.node, permit->volume);
+      json_array_clear(mounts);
+      break;
+    }
+  }
+  if (json_array_size(mounts))
+    return mounts;
+  json_decref(mounts);
+  return NULL;
+}
+
+static json_t *container_json(const struct agent_core *core, const char *operation, json_t *mounts) {
+  json_t *host =
+      json_pack("{s:{s:s}, s:[s, s, s, s, s, s]}", "Tmpfs", "/tmp", "", "CapAdd", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID", "SETFCAP", "MKNOD");
+  json_t *body = tool_container_json(core, "/usr/bin/sleep", json_pack("[s]", "infinity"), mounts, host);
+  json_object_update_new(json_object_get(body, "Labels"), json_pack("{s:s, s:s}", AGENT_LABEL_NODE, core->node, LABEL_OPERATION, operation));
+  return body;
+}
+
+void volume_hold_start(struct agent *a, struct bus_call *call, const Node__HoldVolumes *request) {
+  static const struct bus_answer_ops ops = {.cancelled = on_cancelled};
+  const char *operation = PB_STR(request->operation);
+  struct err err;
+  if (find(a, operation) || strlen(operation) >= sizeof a->volume_holds->operation) {
+    reply_error(&call, ERR_BUSY, "another master has the volumes of this move");
+    return;
+  }
+  json_t *mounts = mounts_of(a, operation, &err);
+  if (!mounts) {
+    bus_fail(call, &err);
+    return;
+  }
+  struct volume_hold *hold = xmalloc(sizeof *hold);
+  *hold = (struct volume_hold){.a = a, .call = call, .starting = true, .next = a->volume_holds};
+  a->volume_holds = hold;
+  snprintf(hold->operation, sizeof hold->operation, "%s", operation);
+  snprintf(hold->name, sizeof hold->name, "orca-%s-%s-move-%08x", a->core.cluster8, a->core.node, crypto_crc32c(0, operation, strlen(operation)));
+  bus_answer_on(call, &ops, hold);
+  tool_container_start(a, hold->name, container_json(&a->core, operation, mounts), on_started, hold);
+}
+
+const char *volume_hold_container(const struct agent *a, const char *operation) {
+  const struct volume_hold *hold = find(a, operation);
+  return hold && !hold->starting ? hold->id : NULL;
+}
+
+void volume_holds_follow(struct agent *a) {
+  for (struct volume_hold *hold = a->volume_holds, *next; hold; hold = next) {
+    size_t at = 0;
+    next = hold->next;
+    if (volume_tasks_next_permit(a, hold->operation, &at))
+      continue;
+    reply_done(&hold->call);
+    end(hold);
+  }
+}
+
+void volume_holds_remove_leftovers(struct agent *a, const json_t *containers) {
+  json_each(container, containers) {
+    const char *operation = json_text(json_object_get(container, "Labels"), LABEL_OPERATION), *id = json_text(container, "Id");
+    if (*operation && !find(a, operation) && strspn(id, "0123456789abcdef") == strlen(id))
+      remove_container(a, id);
+  }
+}

@@ -1,0 +1,13 @@
+/* The containers in which a master runs the programs of a move (HoldVolumes in node.proto). Threads: the loop's. */
+#ifndef ORCA_AGENT_VOLUMES_VOLUME_HOLD_H
+#define ORCA_AGENT_VOLUMES_VOLUME_HOLD_H
+
+#include "orca-agent/agent.h"
+
+/* Fails with ERR_BUSY while the node has no tasks of that operation. */
+void volume_hold_start(struct agent *a, struct bus_call *call, const Node__HoldVolumes *request);
+const char *volume_hold_container(const struct agent *a, const char *operation); /* its id, borrowed; NULL: there is none */
+void volume_holds_follow(struct agent *a);                                       /* ends those whose operations are over */
+void volume_holds_remove_leftovers(struct agent *a, const json_t *containers);   /* of GET /containers/json: those of an earlier process */
+
+#endif

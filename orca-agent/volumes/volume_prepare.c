@@ -1,0 +1,120 @@
+#include "orca-agent/volumes/volume_prepare.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/json.h"
+#include "common/log.h"
+#include "orca-agent/volumes/volume_docker.h"
+#include "orca-agent/volumes/volume_list.h"
+
+#define QUICK (60 * NS_PER_SEC)
+
+struct prepare {
+  struct agent *a;
+  json_t *wanted; /* the body of POST /volumes/create */
+  char volume[VOLUME_ID_MAX];
+  bool may_create, recreated;
+  volume_copy_fn *done;
+  void *arg;
+};
+
+static void finish(struct prepare *p, enum err_code code, const char *why) {
+  json_decref(p->wanted);
+  p->done(p->arg, code, why);
+  free(p);
+}
+
+static void inspect(struct prepare *p);
+
+static bool same_options(const json_t *a, const json_t *b) {
+  return json_object_size(a) ? json_equal(a, b) : !json_object_size(b);
+}
+
+/* Such a volume only says where its data is: removing it from Docker deletes nothing. */
+static bool is_mounted_device(const json_t *volume, const char *options) {
+  return strcmp(json_text(volume, "Driver"), "local") == 0 && *json_text(json_object_get(volume, options), "device");
+}
+
+static void on_removed(void *arg, const struct docker_reply *reply) {
+  struct prepare *p = arg;
+  char why[400];
+  snprintf(why, sizeof why, "the options of volume %s have changed, and another container has it: stop its services, then start them again",
+           p->volume);
+  if (reply->code == ERR_NONE || reply->code == ERR_NOT_FOUND)
+    inspect(p);
+  else
+    finish(p, reply->code, reply->code == ERR_CONFLICT ? why : reply->message);
+}
+
+static void check(struct prepare *p, const json_t *found) {
+  char why[500];
+  bool same = strcmp(json_text(found, "Driver"), json_text(p->wanted, "Driver")) == 0 &&
+              same_options(json_object_get(found, "Options"), json_object_get(p->wanted, "DriverOpts"));
+  if (strcmp(json_text(json_object_get(found, "Labels"), AGENT_LABEL_CLUSTER), p->a->core.cluster_id) != 0) {
+    finish(p, ERR_CONFLICT, "a volume's name is taken by one that is not this cluster's");
+  } else if (same) {
+    finish(p, ERR_NONE, "");
+  } else if (!p->recreated && is_mounted_device(found, "Options") && is_mounted_device(p->wanted, "DriverOpts")) {
+    p->recreated = true;
+    log_info("a volume is made again, with other options", "volume", p->volume);
+    docker_ask(p->a->docker, on_removed, p, QUICK, NULL, "DELETE", "/volumes/%s", json_text(p->wanted, "Name"));
+  } else {
+    snprintf(why, sizeof why, "volume %s has its data under another driver or other options: change them back, or give the new volume another name",
+             p->volume);
+    finish(p, ERR_CONFLICT, why);
+  }
+}
+
+static void on_volume(void *arg, const struct docker_reply *reply) {
+  struct prepare *p = arg;
+  char why[400];
+  const char *copy = volume_docker_copy(&p->a->core, json_text(p->wanted, "Name"));
+  if (p->a->closing) {
+    finish(p, ERR_CANCELLED, "the agent ends");
+    return;
+  }
+  if ((reply->code == ERR_NONE) != volume_list_has(p->a, copy))
+    volume_list_refresh(p->a);
+  snprintf(why, sizeof why, "volume %s is gone from this node: `orcactl status` says how to go on", p->volume);
+  if (reply->code == ERR_NONE)
+    check(p, reply->json);
+  else
+    finish(p, reply->code, reply->code == ERR_NOT_FOUND && !p->may_create ? why : reply->message);
+}
+
+/* Asked to create a volume that exists, Docker returns that one. */
+static void inspect(struct prepare *p) {
+  if (p->may_create)
+    docker_ask(p->a->docker, on_volume, p, QUICK, json_incref(p->wanted), "POST", "/volumes/create");
+  else
+    docker_ask(p->a->docker, on_volume, p, QUICK, NULL, "GET", "/volumes/%s", json_text(p->wanted, "Name"));
+}
+
+static void on_copied(void *arg, enum err_code code, const char *why) {
+  if (code != ERR_NONE)
+    finish(arg, code, why);
+  else
+    inspect(arg);
+}
+
+void volume_prepare(struct agent *a, const Node__Assignment *assigned, const Model__Volume *volume, volume_copy_fn *done, void *arg) {
+  char copy[VOLUME_COPY_MAX];
+  struct err err;
+  const Node__VolumeBinding *binding = agent_assignment_binding(assigned, PB_STR(volume->source));
+  struct prepare *p = xmalloc(sizeof *p);
+  *p = (struct prepare){.a = a, .may_create = agent_assignment_may_create(assigned, volume), .done = done, .arg = arg};
+  agent_assignment_copy(assigned, PB_STR(volume->source), copy);
+  volume_id(p->volume, PB_STR(assigned->instance->project), PB_STR(volume->source), binding ? PB_STR(binding->slot) : "");
+  p->wanted = volume_docker_json(&a->core, copy, p->volume, volume, &err);
+  bool is_new = !binding || PB_GET(binding, fill, false);
+  if (!p->wanted)
+    finish(p, err.code, err.msg);
+  else if (volume_copy_is_partial(a, json_text(p->wanted, "Name")) || (is_new && *PB_STR(volume->copy_from)))
+    volume_copy_start(a, PB_STR(volume->copy_from), json_incref(p->wanted), on_copied, p);
+  else
+    inspect(p);
+}

@@ -1,0 +1,275 @@
+#include "orca-apiserver/views/volume_view.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "orca-apiserver/state/wanted_replicas.h"
+
+#define STATE(name) MODEL__VOLUME_STATE__VOLUME_##name
+#define BACKUP_ID_MAX 160
+#define NAMED_IN_REFUSAL 3
+
+/* ---- backups ---- */
+
+const Model__Backup *volume_last_backup(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  const Model__Backup *newest = NULL;
+  struct api_records all = api_records(cache, API_BACKUPS);
+  for (const Model__Backup *b; (b = api_next(&all));)
+    if (strcmp(PB_STR(b->project), record->project) == 0 && b->ended_ms && !*PB_STR(b->error) &&
+        names_contain(b->volumes, b->n_volumes, record->name) && (!record->slot || strcmp(PB_STR(b->node), record->slot) == 0) &&
+        (!newest || b->ended_ms >= newest->ended_ms))
+      newest = b;
+  return newest;
+}
+
+static void backup_id(const Model__Backup *backup, char out[BACKUP_ID_MAX]) {
+  snprintf(out, BACKUP_ID_MAX, "%.63s.%.63s.%" PRIu64, PB_STR(backup->project), PB_STR(backup->service), backup->number);
+}
+
+/* "2026-01-02 03:04 UTC" */
+static void minute_text(int64_t ms, char out[32]) {
+  api_time_text(ms, out);
+  out[10] = ' ';
+  snprintf(out + 16, 32 - 16, " UTC");
+}
+
+static void last_backup_json(const struct api_cache *cache, const Model__VolumeRecord *record, struct api_json *json) {
+  char id[BACKUP_ID_MAX];
+  const Model__Backup *backup = volume_last_backup(cache, record);
+  if (!backup) {
+    api_json_null(json, "last_backup");
+    return;
+  }
+  backup_id(backup, id);
+  api_json_object(json, "last_backup");
+  api_json_str(json, "id", id);
+  api_json_time(json, "time", backup->ended_ms);
+  api_json_object_end(json);
+}
+
+/* ---- lists and details ---- */
+
+static void users_json(const struct api_cache *cache, const Model__VolumeRecord *record, const char *key, bool services, struct api_json *json) {
+  struct spec_walk walk = specs_of_project(cache, record->project);
+  api_json_array(json, key);
+  for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));)
+    if ((walk.service != NULL) == services && spec_uses_volume(spec, record->name))
+      api_json_str(json, NULL, walk.name);
+  api_json_array_end(json);
+}
+
+static void common_json(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node, struct api_json *json) {
+  api_json_str(json, "project", record->project);
+  api_json_str(json, "name", record->name);
+  api_json_str(json, "slot", PB_STR(record->slot));
+  api_json_str(json, "node", node);
+  api_json_str(json, "state", volume_state_name(record->state));
+  users_json(cache, record, "services", true, json);
+  users_json(cache, record, "jobs", false, json);
+  last_backup_json(cache, record, json);
+}
+
+static void size_json(const struct api_smap *sizes, const char *node, const Model__VolumeCopy *copy, struct api_json *json) {
+  char key[KEY_MAX];
+  snprintf(key, sizeof key, "%s/%s", node, copy ? PB_STR(copy->name) : "");
+  const uint64_t *bytes = api_smap_get(sizes, key);
+  if (bytes)
+    api_json_u64(json, "size", *bytes);
+  else
+    api_json_null(json, "size");
+}
+
+static void row_json(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy, const char *node,
+                     const struct api_smap *sizes, struct api_json *json) {
+  api_json_object(json, NULL);
+  common_json(cache, record, node, json);
+  api_json_u64(json, "copy", copy ? copy->number : 0);
+  api_json_bool(json, "in_use", copy && copy->role == MODEL__COPY_ROLE__COPY_CURRENT && record->state != STATE(LOST));
+  api_json_bool(json, "old", copy && copy->role == MODEL__COPY_ROLE__COPY_OLD);
+  size_json(sizes, node, copy, json);
+  api_json_object_end(json);
+}
+
+static void current_rows_json(const struct api_cache *cache, const Model__VolumeRecord *record, const struct api_smap *sizes, struct api_json *json) {
+  const Model__VolumeCopy *current = volume_current(record);
+  struct api_records nodes = api_records(cache, API_NODE_STATUS);
+  size_t rows = 0;
+  for (const Model__NodeStatus *status; current && !*volume_home(record) && (status = api_next(&nodes));) {
+    const Model__FoundCopy *found = node_found_copy(cache, status->name, current->name);
+    if (found && (!found->made_by || found->in_use)) {
+      row_json(cache, record, current, status->name, sizes, json);
+      rows++;
+    }
+  }
+  if (!rows)
+    row_json(cache, record, current, volume_home(record), sizes, json);
+}
+
+void volume_rows_json(const struct api_cache *cache, const Model__VolumeRecord *record, const struct api_smap *sizes, struct api_json *json) {
+  if (!volume_exists(record) || (record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH && record->state != STATE(LOST)) ||
+      (record->renamed_to && !*volume_first_user(cache, record)))
+    return;
+  current_rows_json(cache, record, sizes, json);
+  for (size_t i = 0; i < record->n_copies; i++)
+    if (record->copies[i]->role == MODEL__COPY_ROLE__COPY_OLD)
+      row_json(cache, record, record->copies[i], PB_STR(record->copies[i]->node), sizes, json);
+}
+
+static void operation_json(const char *key, const Model__VolumeOperation *op, struct api_json *json) {
+  static const char *const works[] = {"backup", "move", "restore", "switch"};
+  static const char *const phases[] = {"filling", "stopping", "finishing", "loading", "unloading", "writing back"};
+  if (!op) {
+    api_json_null(json, key);
+    return;
+  }
+  api_json_object(json, key);
+  api_json_str(json, "id", PB_STR(op->id));
+  api_json_str(json, "kind", (size_t)op->work < sizeof works / sizeof *works ? works[op->work] : "unknown");
+  api_json_str(json, "phase", op->ended_ms ? "ended" : (size_t)op->phase < sizeof phases / sizeof *phases ? phases[op->phase] : "unknown");
+  api_json_str(json, "node", PB_STR(op->node));
+  api_json_str(json, "by", PB_STR(op->by));
+  api_json_str(json, "backup", PB_STR(op->backup));
+  api_json_time(json, "requested", op->requested_ms);
+  api_json_time(json, "ended", op->ended_ms);
+  api_json_str(json, "error", PB_STR(op->error));
+  api_json_object_end(json);
+}
+
+static void copy_json(const char *cluster_id, const Model__VolumeCopy *copy, const struct api_smap *sizes, struct api_json *json) {
+  static const char *const roles[] = {"current", "new", "old", "discarded"};
+  char name[VOLUME_COPY_MAX + 16];
+  snprintf(name, sizeof name, "orca-%.8s-%s", cluster_id, PB_STR(copy->name));
+  api_json_object(json, NULL);
+  api_json_u64(json, "number", copy->number);
+  api_json_str(json, "node", PB_STR(copy->node));
+  api_json_str(json, "role", (size_t)copy->role < sizeof roles / sizeof *roles ? roles[copy->role] : "unknown");
+  api_json_str(json, "docker_name", name);
+  api_json_str(json, "origin", PB_STR(copy->origin));
+  api_json_time(json, "since", copy->since_ms);
+  api_json_time(json, "expires", copy->expires_ms);
+  size_json(sizes, PB_STR(copy->node), copy, json);
+  api_json_object_end(json);
+}
+
+void volume_detail_json(const struct api_cache *cache, const char *cluster_id, const Model__VolumeRecord *record, const struct api_smap *sizes,
+                        struct api_json *json) {
+  static const char *const storages[] = {"docker", "driver", "shared", "host path"};
+  common_json(cache, record, volume_home(record), json);
+  api_json_str(json, "id", PB_STR(record->id));
+  api_json_str(json, "reason", PB_STR(record->reason));
+  api_json_str(json, "storage", (size_t)record->storage < sizeof storages / sizeof *storages ? storages[record->storage] : "unknown");
+  api_json_time(json, "created", record->created_ms);
+  api_json_array(json, "copies");
+  for (size_t i = 0; i < record->n_copies && record->storage != MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH; i++)
+    copy_json(cluster_id, record->copies[i], sizes, json);
+  api_json_array_end(json);
+  operation_json("operation", record->operation, json);
+  operation_json("last_operation", record->last_operation, json);
+}
+
+/* ---- what is wrong ---- */
+
+static void way_back(const struct api_cache *cache, const Model__VolumeRecord *record, const char *id, struct buf *text) {
+  char backup_name[BACKUP_ID_MAX], time[32];
+  const Model__Backup *backup = volume_last_backup(cache, record);
+  for (size_t i = 0; i < record->n_copies; i++) {
+    const Model__VolumeCopy *copy = record->copies[i];
+    minute_text(copy->since_ms, time);
+    if (copy->role == MODEL__COPY_ROLE__COPY_OLD && node_can_work(cache, PB_STR(copy->node)))
+      buf_printf(text, " `orcactl volume revert %s %u` takes the copy on %s, which is old since %s.", id, copy->number, copy->node, time);
+  }
+  if (backup) {
+    backup_id(backup, backup_name);
+    minute_text(backup->ended_ms, time);
+    buf_printf(text, " `orcactl backup restore %s` restores the backup of %s.", backup_name, time);
+  } else {
+    buf_printf(text, " It has no backup.");
+  }
+  buf_printf(text, " `orcactl volume reset %s` starts it empty.", id);
+}
+
+void volume_health(const struct api_cache *cache, const Model__VolumeRecord *record, struct health_summary *h, struct api_json *problems) {
+  char id[VOLUME_ID_MAX], why[VOLUME_TEXT];
+  bool lost = record->state == STATE(LOST), away = record->state == STATE(READY) && !volume_is_reachable(cache, record);
+  if (volume_replacement(record)) {
+    volume_why_not_ready(record, why);
+    health_summary_add(h, 25, "%s", why);
+  }
+  if (!lost && !away)
+    return;
+  volume_record_id(id, record);
+  bool given_up = record->slot && !record->n_services && !api_cache_node(cache, record->slot, NULL); /* a node's own, with its node */
+  if (!*volume_first_user(cache, record) || given_up) {
+    if (lost && !record->renamed_to)
+      health_summary_add(h, 12, "volume %s, which nothing uses, is lost: `orcactl volume rm %s` forgets it", id, id);
+    return;
+  }
+  if (lost)
+    snprintf(why, sizeof why, "volume %s is lost: %.100s", id, PB_STR(record->reason));
+  else
+    snprintf(why, sizeof why, "volume %s is on %.63s, which does not answer", id, volume_home(record));
+  health_summary_add(h, lost ? 95 : 89, "%s", why);
+  if (away && record->slot) /* it can't be anywhere else */
+    return;
+  struct buf text = BUF_INIT(8192);
+  buf_printf(&text, "%s.%s", why, away ? " If that node is lost for good:" : "");
+  way_back(cache, record, id, &text);
+  api_json_str(problems, NULL, buf_str(&text));
+  buf_free(&text);
+}
+
+/* ---- the removal of a node ---- */
+
+static const Model__VolumeRecord *next_on_node(struct api_records *all, const char *node) {
+  for (const Model__VolumeRecord *record; (record = api_next(all));)
+    if (volume_exists(record) && record->state != STATE(LOST) && record->state != STATE(FILLING) && strcmp(volume_home(record), node) == 0)
+      return record;
+  return NULL;
+}
+
+/* What a per-node service keeps for its node ends with that node. A host path counts while a service has it. */
+static bool is_missed(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  if (record->slot && !record->n_services)
+    return false;
+  return record->storage != MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH || *volume_first_user(cache, record);
+}
+
+int volumes_check_node_removal(const struct api_cache *cache, const char *node, struct err *err) {
+  char id[VOLUME_ID_MAX], time[32];
+  struct buf list = BUF_INIT(4096);
+  struct api_records all = api_records(cache, API_VOLUMES);
+  size_t count = 0;
+  for (const Model__VolumeRecord *record; (record = next_on_node(&all, node));) {
+    if (!is_missed(cache, record) || ++count > NAMED_IN_REFUSAL)
+      continue;
+    const Model__Backup *backup = volume_last_backup(cache, record);
+    volume_record_id(id, record);
+    if (backup)
+      minute_text(backup->ended_ms, time);
+    buf_printf(&list, "%s%.60s (%s%s)", count > 1 ? ", " : "", id, backup ? "last backup " : "no backup", backup ? time : "");
+  }
+  if (count > NAMED_IN_REFUSAL)
+    buf_printf(&list, " and %zu more (`orcactl volume list`)", count - NAMED_IN_REFUSAL);
+  if (count)
+    err_set(err, ERR_CONFLICT, "%s has the only copy of %s: %s, or give %s up with --force", node, buf_str(&list),
+            node_is_gone(cache, node) ? "`orcactl status` shows how to restore on another node" : "first `orcactl volume move VOLUME NODE`",
+            count > 1 ? "them" : "it");
+  buf_free(&list);
+  return count ? -1 : 0;
+}
+
+void volumes_of_node_json(const struct api_cache *cache, const char *node, struct api_json *json) {
+  char id[VOLUME_ID_MAX];
+  struct api_records all = api_records(cache, API_VOLUMES);
+  api_json_array(json, "volumes");
+  for (const Model__VolumeRecord *record; (record = next_on_node(&all, node));) {
+    volume_record_id(id, record);
+    api_json_object(json, NULL);
+    api_json_str(json, "volume", id);
+    last_backup_json(cache, record, json);
+    api_json_object_end(json);
+  }
+  api_json_array_end(json);
+}

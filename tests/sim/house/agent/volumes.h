@@ -1,0 +1,11 @@
+/* Between the files of the simulated agent. */
+#ifndef ORCA_TESTS_SIM_HOUSE_AGENT_VOLUMES_H
+#define ORCA_TESTS_SIM_HOUSE_AGENT_VOLUMES_H
+
+#include "orca-agent/agent.h"
+#include "tests/sim/house/engine.h"
+
+struct engine *engine_of(const struct agent *a);
+void volume_calls_drop(const struct agent *a); /* its process ends */
+
+#endif
