@@ -21,7 +21,8 @@ min_ready = "100ms"
 
 
 class Machines:
-    def __init__(self, volumes=(), keep_addresses=False):
+    def __init__(self, volumes=(), keep_addresses=False, debs=DEBS):
+        self.debs = debs
         self.n1, self.n2, self.n3 = (SystemdNode(name, volumes, keep_addresses) for name in ("n1", "n2", "n3"))
         self.all = [self.n1, self.n2, self.n3]
 
@@ -37,7 +38,7 @@ class Machines:
         for n in self.all:
             n.__enter__()
             n.load()
-        self.n1.install(DEBS)
+        self.n1.install(self.debs)
         self.n1.sh(f"orcactl init --name n1 --address {self.n1.address} && systemctl start orca-master.target")
         wait_for(lambda: "ready" in self.n1.sh("orcactl nodes", check=False), 30, every=0.2, message="the master is ready")
         self.n1.write("/root/infra/cluster.toml", '[cluster]\nname = "test"\n')
@@ -52,8 +53,8 @@ class Machines:
         self.n1.sh("chmod 755 /root/bin/ssh && PATH=/root/bin:$PATH orcactl node add -y root@n3")
         node.run("sh", data=self.n1.run("cat", "/root/line").stdout)
 
-    def join(self, node):
-        line = self.n1.sh("orcactl token create --join --yes").splitlines()[-1]
+    def join(self, node, *options):
+        line = self.n1.sh(f"orcactl token create --join --yes {' '.join(options)}").splitlines()[-1]
         assert line.startswith("curl ")
         began = time.monotonic()
         print(node.sh(line.replace("sudo ", "") + " 2>&1"))

@@ -1,0 +1,36 @@
+"""Debian packages of an earlier commit of this repository. They are built once, and kept in build/releases/COMMIT."""
+import fcntl
+import os
+import shutil
+import subprocess
+
+import pytest
+from orca import ROOT
+
+BUILD_SECONDS = 1500
+
+
+def packages_of(commit):
+    """The folder with its packages, whose Debian revision is 1."""
+    home = ROOT / "build/releases" / commit
+    home.mkdir(parents=True, exist_ok=True)
+    with open(home / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (home / "deb").exists():
+            _build(commit, home)
+    return home / "deb"
+
+
+def _build(commit, home):
+    archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=False)
+    if archive.returncode:
+        pytest.skip(f"this clone lacks commit {commit}, whose packages the test needs: if it is shallow, `git fetch --unshallow`")
+    source = home / "source"
+    shutil.rmtree(source, ignore_errors=True)
+    source.mkdir()
+    subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
+    env = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}  # not the options of a make that runs the tests
+    built = subprocess.run(["make", f"-j{os.cpu_count()}", "deb"], cwd=source, env=env, capture_output=True, text=True, timeout=BUILD_SECONDS, check=False)
+    assert built.returncode == 0, f"the packages of {commit} were not built:\n{built.stdout[-2000:]}{built.stderr[-2000:]}"
+    (source / "build/deb").rename(home / "deb")
+    shutil.rmtree(source)
