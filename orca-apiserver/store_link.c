@@ -33,6 +33,7 @@
 #define AGAIN (NS_PER_SEC)
 #define FIRST_TOKEN_ID "first"
 #define RESTORED_TOKEN_ID "restored"
+#define RESTORED_STATE_FILE "apiserver/restored-state"
 #define RESTORED_TOKEN_FILE "apiserver/restored-token"
 
 struct store_link {
@@ -160,7 +161,6 @@ static int add_restored_token(const struct api *api, struct storec_txn *txn, str
   const Model__Token *old = api_record(&api->cache, API_TOKENS, RESTORED_TOKEN_ID, &mod);
   if (!old || old->hash.len != sizeof hash || memcmp(old->hash.data, hash, sizeof hash) != 0) {
     put_token(api, RESTORED_TOKEN_ID, hash, RESTORED_TOKEN_ID, mod, txn);
-    volumes_hold_cluster(&api->cache, api_now_ms(api), txn);
     return 0;
   }
   char path[PATH_MAX];
@@ -179,6 +179,18 @@ static int bootstrap_token(struct api *api, struct storec_txn *txn, struct err *
   if (err->code != ERR_NOT_FOUND)
     return -1;
   log_warn("the store has no token, and there is no apiserver/first-token in key_dir: no login is possible");
+  return 0;
+}
+
+/* The file says that the state is a backup's, and so may be older than the nodes' volumes. It is deleted once the cluster is held. */
+static int hold_restored_state(const struct api *api, struct storec_txn *txn, struct err *err) {
+  char path[PATH_MAX];
+  snprintf(path, sizeof path, "%s/" RESTORED_STATE_FILE, api->config->key_dir);
+  if (access(path, F_OK) < 0)
+    return errno == ENOENT ? 0 : err_errno(err, errno, "%s", path);
+  if (cluster_is_held(&api->cache))
+    return unlink(path) == 0 ? 0 : err_errno(err, errno, "%s", path);
+  volumes_hold_cluster(&api->cache, api_now_ms(api), txn);
   return 0;
 }
 
@@ -220,7 +232,8 @@ static void bootstrap(void *arg) {
   if (link->bootstrapping || !api->store_connected)
     return; /* on_synced() calls it again */
   struct storec_txn *txn = storec_txn_new();
-  if (bootstrap_node(api, txn, &err) < 0 || bootstrap_master(api, txn, &err) < 0 || bootstrap_token(api, txn, &err) < 0) {
+  if (bootstrap_node(api, txn, &err) < 0 || bootstrap_master(api, txn, &err) < 0 || bootstrap_token(api, txn, &err) < 0 ||
+      hold_restored_state(api, txn, &err) < 0) {
     storec_txn_free(txn);
     schedule_bootstrap(link, &err);
   } else if (storec_txn_ops(txn)) {

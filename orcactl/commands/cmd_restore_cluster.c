@@ -77,7 +77,9 @@ static int keep_token(const struct node_setup *setup, struct err *err) {
   char from[PATH_MAX], to[PATH_MAX];
   if (node_setup_exists(setup->api_dir, "first-token", from, err) < 0 || node_setup_exists(setup->api_dir, "restored-token", to, err) < 0)
     return -1;
-  return rename(from, to) == 0 ? 0 : err_errno(err, errno, "%s", to);
+  if (rename(from, to) < 0)
+    return err_errno(err, errno, "%s", to);
+  return node_setup_exists(setup->api_dir, "restored-state", to, err) < 0 ? -1 : RUN(err, "touch", to); /* the apiserver starts held */
 }
 
 static int restore_state(const struct lost *lost, const char *node_toml, struct err *err) {
