@@ -18,6 +18,7 @@
 #include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/rest/worker.h"
+#include "orca-apiserver/deploy/renamed_volumes.h"
 
 #define SOON (50 * NS_PER_MS)
 #define STORE_AGAIN NS_PER_SEC
@@ -226,6 +227,35 @@ static void list_removed(const json_t *removed, size_t before, char out[400]) {
   snprintf(out + used, 400 - (size_t)used, "): `orcactl deploy --confirm` lets it through");
 }
 
+struct volume_check {
+  const json_t *removed; /* PROJECT/NAME */
+  char *text;
+};
+
+static bool push_removes(void *arg, const char *project, const char *name) {
+  char id[130];
+  snprintf(id, sizeof id, "%s/%s", project, name);
+  json_each(one, ((struct volume_check *)arg)->removed) if (strcmp(json_as_text(one), id) == 0) return true;
+  return false;
+}
+
+static void hold_for_volume(void *arg, const char *text, bool with_service) {
+  if (with_service)
+    snprintf(((struct volume_check *)arg)->text, 400, "%.350s. `orcactl deploy --confirm` lets it through", text);
+}
+
+/* A body that can't be read is refused by the deploy itself. */
+static bool leaves_volume_behind(const struct api_cache *cache, const json_t *body, const json_t *removed, char text[400]) {
+  struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  *text = 0;
+  if (json_array_size(removed) && spec_set_from_json(body, &set, &faults) == 0)
+    renamed_volumes_find(cache, &set, &(struct renamed_volumes){push_removes, hold_for_volume, &(struct volume_check){removed, text}});
+  spec_set_free(&set);
+  spec_faults_free(&faults);
+  return *text;
+}
+
 /* Stores which services the deploy concerns before it starts: if it is interrupted, those that leave the repository are still known. */
 static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
   const Model__GitState *old = git_state(&s->api->cache, NULL);
@@ -233,7 +263,10 @@ static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
   char text[400];
   json_t *body = json_object_get(answer, "deploy"), *names = git_deploy_names(body);
   json_t *removed = names ? git_removed_names(&s->api->cache, old, names, &before) : NULL, *all = names ? json_copy(names) : NULL;
-  if (removed && json_array_size(removed) * 2 > before && strcmp(s->commit, s->confirmed) != 0) {
+  bool confirmed = strcmp(s->commit, s->confirmed) == 0;
+  if (!confirmed && leaves_volume_behind(&s->api->cache, body, removed, text)) {
+    store_result(s, "held", NULL, text);
+  } else if (!confirmed && removed && json_array_size(removed) * 2 > before) {
     list_removed(removed, before, text);
     store_result(s, "held", NULL, text);
   } else if (names) {

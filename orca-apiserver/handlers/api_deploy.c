@@ -27,6 +27,8 @@
 #include "orca-apiserver/views/addresses.h"
 #include "orca-apiserver/views/explain_view.h"
 #include "orca-apiserver/views/status_view.h"
+#include "orca-apiserver/deploy/renamed_volumes.h"
+#include "orca-apiserver/state/volume_lookup.h"
 
 #define DEFAULT_TIMEOUT_MS 300000u
 #define GRACE_MS 60000
@@ -208,8 +210,28 @@ static int check_cluster_secret(void *arg, const char *name, bool file) {
   return 0;
 }
 
+struct volume_warnings {
+  const struct api_plan *plan;
+  struct api_json *json;
+};
+
+static bool plan_removes(void *arg, const char *project, const char *name) {
+  const struct api_plan *plan = ((const struct volume_warnings *)arg)->plan;
+  for (size_t i = 0; i < plan->count; i++)
+    if (plan->items[i].change == API_CHANGE_REMOVE && strcmp(plan->items[i].project, project) == 0 && strcmp(plan->items[i].name, name) == 0)
+      return true;
+  return false;
+}
+
+static void warn_of_volume(void *arg, const char *text, bool with_service) {
+  char whole[RENAMED_VOLUME_TEXT + 80];
+  (void)with_service;
+  snprintf(whole, sizeof whole, "%s. After the deploy, stop the new one's service and add --replace", text);
+  api_json_str(((struct volume_warnings *)arg)->json, NULL, whole);
+}
+
 /* Writes warnings: missing secrets, and settings that have another effect than expected. */
-static void warnings_json(struct api_request *r, const struct spec_set *set, struct api_json *json) {
+static void warnings_json(struct api_request *r, const struct spec_set *set, const struct api_plan *plan, struct api_json *json) {
   const struct api_cache *cache = &r->api->cache;
   struct missing missing = {.cache = cache, .json = json};
   api_json_array(json, "warnings");
@@ -230,6 +252,7 @@ static void warnings_json(struct api_request *r, const struct spec_set *set, str
   }
   api_network_warnings(cache, set, api_request_sees, r, add_name, json);
   range_warning(cache, set, json);
+  renamed_volumes_find(cache, set, &(struct renamed_volumes){plan_removes, warn_of_volume, &(struct volume_warnings){plan, json}});
   api_json_array_end(json);
 }
 
@@ -409,7 +432,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     struct api_json json = {.out = &d->plan};
     plan_json(&plan, false, &json);
     cluster_json(w->request, d, &plan, &json);
-    warnings_json(w->request, &d->set, &json);
+    warnings_json(w->request, &d->set, &plan, &json);
   }
   if (changes && stage_files(w, &d->set, txn)) {
     api_plan_free(&plan);
@@ -442,7 +465,7 @@ struct followed {
   char phase[128], error[160];
   uint32_t ready, replicas, old_ready;
   uint64_t release; /* run of its release command; 0: none */
-  bool held;        /* it waits for a missing secret, has failed, or depends on a service that is held */
+  bool held;        /* it waits for a missing secret or a lost volume, has failed, or depends on a service that is held */
 };
 struct follow {
   struct api *api;
@@ -523,7 +546,17 @@ static bool depends_on_held(const struct follow *f, const struct followed *one, 
   return false;
 }
 
-/* Whether all unfinished services wait for what does not come by itself: a missing secret, or a service that has failed. */
+static bool has_lost_volume(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+  struct volume_use use;
+  for (size_t at = 0; spec && spec_next_volume(spec, &at, &use);) {
+    const Model__VolumeRecord *record = volume_get(cache, spec->project, use.name, "", NULL);
+    if (record && record->state == MODEL__VOLUME_STATE__VOLUME_LOST)
+      return true;
+  }
+  return false;
+}
+
+/* Whether all unfinished services wait for what does not come by itself: a missing secret, a lost volume, or a service that has failed. */
 static bool all_waiting(struct follow *f) {
   size_t left = 0;
   for (size_t i = 0; i < f->count; i++)
@@ -542,7 +575,8 @@ static bool all_waiting(struct follow *f) {
         more |= one->held;
         continue;
       }
-      one->held = v.waits_for_secret || v.build_failed || (strcmp(v.status, "pending") == 0 && depends_on_held(f, one, v.spec));
+      one->held = v.waits_for_secret || v.build_failed ||
+                  (strcmp(v.status, "pending") == 0 && (depends_on_held(f, one, v.spec) || has_lost_volume(&f->api->cache, v.spec)));
       more |= one->held;
       left += !one->held;
     }
@@ -670,7 +704,7 @@ static void answer_plan(struct api_request *r, const struct deploy *d, const str
   struct api_json json = api_reply_json(r, 200);
   plan_json(plan, true, &json);
   cluster_json(r, d, plan, &json);
-  warnings_json(r, &d->set, &json);
+  warnings_json(r, &d->set, plan, &json);
   api_plan_steps(r, json, plan);
 }
 

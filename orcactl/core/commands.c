@@ -27,7 +27,7 @@ const struct ctl_command ctl_commands[] = {
     {"no-wait", 0, NULL, "don't wait until the services are ready"},
     {"detach", 'd', NULL, "the same as --no-wait"},
     {"project", 'p', "PROJECT", "only the services and jobs of this project, without cluster.toml"},
-    {"confirm", 0, NULL, "deploy the commit of the infra repository that waits because it removes most services"},
+    {"confirm", 0, NULL, "deploy the commit of the infra repository that waits because it removes most services, or leaves a volume behind"},
     {"prune", 0, "[=all]", "remove services that are not in the infra directory; without =all, only when every service file in it was read"}}},
   {"plan", "[NAME...]", 0, -1, cmd_plan, "show what deploy would change, as a diff",
    NULL, "orcactl plan\norcactl plan --prune",
