@@ -10,6 +10,7 @@
 #include "orca-apiserver/volumes/volumes.h"
 
 #define CANCEL_TRIES 5
+#define PING (200 * NS_PER_MS) /* only a write shows that the client has disconnected */
 
 static const char *const steps[] = {"preparing", "measuring", "copying while the services run", "stopping the services", "copying the rest"};
 #define STEPS (sizeof steps / sizeof *steps)
@@ -20,6 +21,9 @@ struct follower {
   struct api_smap volumes; /* names */
   size_t told;             /* steps */
   unsigned tries;
+  struct loop_timer ping;
+  bool ping_due;
+  struct api_request *request; /* borrowed while the timer is set */
 };
 
 static size_t steps_begun(const Model__VolumeOperation *op) {
@@ -57,10 +61,22 @@ static enum api_piece fill_events(void *arg, struct buf *out) {
     api_event_end(&json);
     return API_PIECE_SOME;
   }
+  if (runs && f->ping_due) {
+    f->ping_due = false;
+    buf_add_str(out, ":\n\n");
+    return API_PIECE_SOME;
+  }
   if (runs)
     return API_PIECE_NONE;
   write_end(f, op, out);
   return API_PIECE_LAST;
+}
+
+static void on_ping(void *arg) {
+  struct follower *f = arg;
+  f->ping_due = true;
+  loop_timer_in(f->api->loop, &f->ping, PING);
+  api_stream_wake(f->request);
 }
 
 static void on_request_over(void *arg);
@@ -77,6 +93,7 @@ static void on_cancel_stored(void *arg, bool succeeded, uint64_t revision, const
 static void on_request_over(void *arg) {
   struct follower *f = arg;
   struct volume_group group;
+  loop_timer_cancel(f->api->loop, &f->ping);
   if (f->tries < CANCEL_TRIES && f->api->store_connected && volume_group_find(&f->api->cache, f->project, f->operation, &group) &&
       group.operation->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_FILL) {
     struct storec_txn *txn = storec_txn_new();
@@ -94,7 +111,8 @@ void api_follow_move(struct api_request *r, const char *project, const char *ope
   static const struct api_stream_ops ops = {.fill = fill_events, .free = on_request_over};
   struct volume_group group;
   struct follower *f = xcalloc(1, sizeof *f);
-  f->api = r->api;
+  *f = (struct follower){.api = r->api, .request = r, .ping = {.cb = on_ping, .arg = f}};
+  loop_timer_in(r->api->loop, &f->ping, PING);
   snprintf(f->project, sizeof f->project, "%s", project);
   snprintf(f->operation, sizeof f->operation, "%s", operation);
   if (volume_group_find(&r->api->cache, project, operation, &group))

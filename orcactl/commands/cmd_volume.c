@@ -167,6 +167,9 @@ static int switch_copy(struct ctl *ctl, const char *verb, json_t *body, const ch
 }
 
 int cmd_volume_reset(struct ctl *ctl) {
+  int code = ctl_confirm_arguments(ctl, "Stop the services of", ", and start them on an empty volume?");
+  if (code != CTL_OK)
+    return code;
   return switch_copy(ctl, "/reset", json_pack("{s:s*}", "node", ctl_value(ctl, "node")), "begins anew");
 }
 
@@ -209,7 +212,8 @@ int cmd_volume_rm(struct ctl *ctl) {
   if (!volume_path(ctl, "", path))
     return CTL_USAGE;
   snprintf(whole, sizeof whole, "%s%s%.10s", path, copy ? "&copy=" : "", copy ? copy : "");
-  return api_show(ctl, "DELETE", whole, NULL, print_removed);
+  int code = ctl_confirm_arguments(ctl, copy ? "Delete this old copy of" : "Delete all data of", "?");
+  return code != CTL_OK ? code : api_show(ctl, "DELETE", whole, NULL, print_removed);
 }
 
 /* ---- move ---- */

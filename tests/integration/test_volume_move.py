@@ -9,6 +9,7 @@ import orca
 import pytest
 from postgres_image import postgres_image
 from private_docker import PrivateDocker
+from volume_users import inspect
 
 IMAGE = f"orca-test/postgres-move-{os.getpid()}:1"
 PAGE = (orca.ROOT / "docs/volumes.md").read_text()
@@ -68,12 +69,14 @@ def move(size_mb, engine):
         database.sql("checkpoint", 60)
         refused = c.ctl("volume", "move", "shop/data", "n1", check=False)
         assert "the volume is on n1 already" in refused.stderr
-        with subprocess.Popen([str(orca.BIN / "orcactl"), "volume", "move", "shop/data", "n2"], env=c.env, stdout=subprocess.PIPE, text=True) as interrupted:
-            assert "copying while the services run" in [interrupted.stdout.readline().strip() for _ in range(3)]
+        command = [str(orca.BIN / "orcactl"), "volume", "move", "shop/data", "n2"]
+        with c.workers[0].frozen("agent"), subprocess.Popen(command, env=c.env, stdout=subprocess.PIPE, text=True) as interrupted:
+            assert "measuring" in [interrupted.stdout.readline().strip() for _ in range(2)]
             interrupted.kill()
-        orca.wait_for(lambda: re.search(r"shop/data +n1 +in use +db", c.ctl("volume", "list").stdout), message="the move has ended")
-        assert c.instances("db")[0]["ready"]
-        orca.wait_for(lambda: "volumes are let go of" in (c.workers[0].run / "log/agent.log").read_text(), message="n2 has ended what was interrupted")
+            ended = orca.wait_for(lambda: c.api("GET", "/api/v1/volumes/data?project=shop").json()["last_operation"], message="the move has ended")
+        assert ended["error"] == "the client has disconnected"
+        assert re.search(r"shop/data +n1 +in use +db", c.ctl("volume", "list").stdout) and c.instances("db")[0]["ready"]
+        orca.wait_for(lambda: len(inspect(c)["copies"]) == 1, message="n2 has ended what was interrupted")
         writer = Writer(database)
         writer.start()
         try:
@@ -108,4 +111,4 @@ def test_a_volume_moves_between_nodes_with_one_docker():
         other = "n2" if c.instances("web")[0]["node"] == "n1" else "n1"
         c.ctl("volume", "move", "shop/data", other)
         orca.wait_for(lambda: [i["node"] for i in c.instances("web") if i["ready"]] == [other], message="the service has followed")
-        assert len({copy["docker_name"] for copy in c.ctl_json("volume", "inspect", "shop/data")["copies"]}) == 2
+        assert len({copy["docker_name"] for copy in inspect(c)["copies"]}) == 2
