@@ -1,0 +1,327 @@
+/* Records of volumes: the upgrade, what reports can and can't change, and the phases of operations. */
+#include "orca-apiserver/state/volume_orders.h"
+#include "orca-apiserver/volumes/volume_adoption.h"
+#include "orca-apiserver/volumes/volume_reconcile.h"
+#include "orca-apiserver/volumes/volume_requests.h"
+#include "orca-apiserver/volumes/volumes.h"
+#include "tests/unit/apiserver/world.h"
+
+#define STATE(name) MODEL__VOLUME_STATE__VOLUME_##name
+#define PHASE(name) MODEL__VOLUME_PHASE__VOLUME_PHASE_##name
+#define DAY_MS INT64_C(86400000)
+
+static int64_t now;
+
+/* ---- the cluster ---- */
+
+static void put_node(struct world *w, const char *name, const char *project, const char *old_volume) {
+  char key[KEY_MAX], *projects[] = {TEXT(project)}, *old[] = {TEXT(old_volume)};
+  Model__Node node = MODEL__NODE__INIT;
+  node.name = TEXT(name);
+  node.projects = projects;
+  node.n_projects = project != NULL;
+  node.old_volumes = old;
+  node.n_old_volumes = old_volume != NULL;
+  PB_SET(&node, index, (uint32_t)(name[1] - '0'));
+  key_named(key, KEY_NODES, name);
+  put(w, key, &node.base);
+}
+
+static void put_node_status(struct world *w, const char *name, Model__NodeStatus *status) {
+  char key[KEY_MAX];
+  status->name = TEXT(name);
+  PB_SET(status, state, MODEL__NODE_STATE__NODE_READY);
+  PB_SET(status, docker_ok, 1);
+  key_named(key, KEY_NODE_STATUS, name);
+  put(w, key, &status->base);
+}
+
+static void report_as_earlier_release(struct world *w, const char *node) {
+  char *volumes[] = {TEXT("shop/data")};
+  Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
+  status.volumes = volumes;
+  status.n_volumes = 1;
+  put_node_status(w, node, &status);
+}
+
+/* copies: names of copies of shop/data in their order, ending with NULL; a "*" before one: in use. All tasks of the node get this result. */
+static void report(struct world *w, const char *node, bool listed, const char *const *copies, const char *result) {
+  Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
+  Model__NodeVolumes storage = MODEL__NODE_VOLUMES__INIT;
+  Model__FoundCopy found[4], *found_list[4];
+  Model__VolumeTaskResult results[4], *result_list[4];
+  Node__VolumeTasks *tasks = volume_tasks_of_node(&w->api.cache, node);
+  for (size_t i = 0; copies[i]; i++) {
+    model__found_copy__init(found_list[storage.n_copies++] = &found[i]);
+    found[i].name = TEXT(copies[i] + (*copies[i] == '*'));
+    found[i].volume = TEXT("shop/data");
+    PB_SET(&found[i], in_use, *copies[i] == '*');
+  }
+  for (size_t i = 0; result && i < tasks->n_tasks; i++) {
+    model__volume_task_result__init(result_list[storage.n_results++] = &results[i]);
+    results[i].id = tasks->tasks[i]->id;
+    results[i].error = TEXT(result);
+  }
+  storage.copies = found_list;
+  storage.results = result_list;
+  PB_SET(&storage, listed, listed);
+  status.storage = &storage;
+  put_node_status(w, node, &status);
+  pb_free(tasks);
+}
+#define COPIES(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define NO_COPIES ((const char *const[]){NULL})
+
+static void put_database(struct world *w, const char *device) {
+  Model__Pair option = MODEL__PAIR__INIT, *options[] = {&option};
+  Model__Volume data = MODEL__VOLUME__INIT, *volumes[] = {&data};
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  option.key = TEXT("device");
+  option.value = TEXT(device);
+  data.source = TEXT("data");
+  data.options = options;
+  data.n_options = device != NULL;
+  spec.project = TEXT("shop");
+  spec.name = TEXT("db");
+  spec.volumes = volumes;
+  spec.n_volumes = 1;
+  put_spec(w, 1, &spec);
+  put_service(w, "shop", "db", 1, 1);
+}
+
+/* ---- the controller ---- */
+
+static struct volume_edit begin(struct world *w) {
+  struct volume_edit edit = volume_edit_begin(&w->api, storec_txn_new(), "admin");
+  edit.now_ms = ++now;
+  return edit;
+}
+
+static bool commit(struct world *w, struct volume_edit *edit) {
+  volume_edit_end(edit);
+  bool any = storec_txn_ops(edit->txn);
+  api_commit(&w->api, edit->txn, api_ignore_commit, NULL);
+  return any;
+}
+
+static void settle(struct world *w) {
+  for (int round = 0;; round++) {
+    struct volume_edit edit = begin(w);
+    assert_true(round < 10);
+    volumes_reconcile(&edit);
+    if (!commit(w, &edit))
+      return;
+  }
+}
+
+static const Model__VolumeRecord *data(struct world *w) {
+  return volume_get(&w->api.cache, "shop", "data", "", NULL);
+}
+
+static const char *new_copy(struct world *w) {
+  static char name[VOLUME_COPY_MAX];
+  snprintf(name, sizeof name, "%s", volume_copy(data(w), data(w)->operation->copy)->name);
+  return name;
+}
+
+/* shop/data is ready on n2, and its service is stopped. */
+static void put_ready(struct world *w, const char *device) {
+  now = T0;
+  put_node(w, "n1", NULL, NULL);
+  put_node(w, "n2", NULL, NULL);
+  put_database(w, device);
+  report_as_earlier_release(w, "n2");
+  settle(w);
+  report(w, "n1", true, NO_COPIES, NULL);
+  report(w, "n2", true, COPIES("shop.data"), NULL);
+  settle(w);
+  assert_int_equal(data(w)->state, STATE(READY));
+  assert_string_equal(volume_home(data(w)), "n2");
+}
+
+static void begin_restore(struct world *w) {
+  struct volume_edit edit = begin(w);
+  struct err err;
+  const struct volume_restore request = {
+      .id = "restore-1", .backup = "shop.db.1", .project = "shop", .names = COPIES("data"), .count = 1, .node = "", .loader = "", .stop = true};
+  assert_int_equal(volume_begin_restore(&edit, &request, &err), 0);
+  commit(w, &edit);
+}
+
+static void end_fill(struct world *w) {
+  struct volume_edit edit = begin(w);
+  struct volume_group group;
+  assert_true(volume_group_find(&w->api.cache, "shop", "restore-1", &group));
+  volume_operation_advance(&edit, &group);
+  commit(w, &edit);
+}
+
+/* ---- the upgrade ---- */
+
+static void of_two_copies_the_one_in_use_counts(void **state) {
+  struct world *w = *state;
+  put_database(w, NULL);
+  for (const char *const *node = COPIES("n1", "n2"); *node; node++) {
+    put_node(w, *node, NULL, NULL);
+    report_as_earlier_release(w, *node);
+  }
+  put_instance(w, "shop", "db", 1, 1, "n2", MODEL__DESIRED__DESIRED_RUN);
+  settle(w);
+  assert_int_equal(data(w)->state, STATE(READY));
+  assert_string_equal(volume_home(data(w)), "n2");
+  assert_string_equal(volume_current(data(w))->name, "shop.data");
+  assert_int_equal(data(w)->n_copies, 2);
+  assert_false(data(w)->copies[0]->expires_ms);
+}
+
+static void of_two_idle_copies_none_counts_unless_one_was_moved_away(void **state) {
+  for (int moved = 0; moved < 2; moved++) {
+    struct world *w = world_new();
+    put_database(w, NULL);
+    put_node(w, "n1", NULL, moved ? "shop/data" : NULL);
+    put_node(w, "n2", NULL, NULL);
+    report_as_earlier_release(w, "n1");
+    report_as_earlier_release(w, "n2");
+    settle(w);
+    assert_int_equal(data(w)->state, moved ? STATE(READY) : STATE(LOST));
+    assert_string_equal(volume_home(data(w)), moved ? "n2" : "");
+    world_free(w);
+  }
+  (void)state;
+}
+
+/* ---- reports ---- */
+
+static void a_report_claims_no_volume(void **state) {
+  struct world *w = *state;
+  put_ready(w, NULL);
+  put_node(w, "n0", "blog", NULL);
+  report(w, "n0", true, COPIES("*shop.data"), NULL);
+  settle(w);
+  assert_int_equal(data(w)->n_copies, 1);
+  report(w, "n1", true, COPIES("*shop.data"), NULL);
+  settle(w);
+  assert_string_equal(volume_home(data(w)), "n2");
+  assert_int_equal(data(w)->copies[1]->role, MODEL__COPY_ROLE__COPY_OLD);
+  report(w, "n2", true, NO_COPIES, NULL);
+  settle(w);
+  assert_int_equal(data(w)->state, STATE(LOST));
+}
+
+static void only_a_whole_list_loses_a_volume(void **state) {
+  struct world *w = *state;
+  put_ready(w, NULL);
+  report(w, "n2", false, NO_COPIES, NULL);
+  settle(w);
+  assert_int_equal(data(w)->state, STATE(READY));
+  report(w, "n2", true, NO_COPIES, NULL);
+  settle(w);
+  assert_int_equal(data(w)->state, STATE(LOST));
+  report(w, "n2", true, COPIES("shop.data"), NULL); /* its disk is mounted again */
+  settle(w);
+  assert_int_equal(data(w)->state, STATE(READY));
+}
+
+/* ---- operations ---- */
+
+static void a_restore_waits_for_the_users_and_keeps_what_it_replaces(void **state) {
+  struct world *w = *state;
+  put_ready(w, NULL);
+  put_instance(w, "shop", "db", 1, 1, "n2", MODEL__DESIRED__DESIRED_RUN);
+  begin_restore(w);
+  const char *restored = new_copy(w);
+  end_fill(w);
+  report(w, "n2", true, COPIES(restored, "shop.data"), "");
+  settle(w);
+  assert_int_equal(data(w)->operation->phase, PHASE(STOP));
+  api_cache_del(&w->api.cache, "/instances/shop/db/0000000001");
+  settle(w);
+  assert_string_equal(volume_current(data(w))->name, restored);
+  assert_int_equal(volume_copy(data(w), 1)->role, MODEL__COPY_ROLE__COPY_OLD);
+  now += 6 * DAY_MS;
+  settle(w);
+  assert_int_equal(volume_copy(data(w), 1)->role, MODEL__COPY_ROLE__COPY_OLD);
+  now += 2 * DAY_MS;
+  settle(w);
+  assert_int_equal(volume_copy(data(w), 1)->role, MODEL__COPY_ROLE__COPY_DISCARDED);
+  report(w, "n2", true, COPIES(restored), "");
+  settle(w);
+  assert_int_equal(data(w)->n_copies, 1);
+}
+
+static void a_failed_task_leaves_the_volume_as_it_was(void **state) {
+  struct world *w = *state;
+  struct err err;
+  put_ready(w, NULL);
+  struct volume_edit edit = begin(w);
+  assert_int_equal(volume_begin_reset(&edit, data(w), "reset-1", "", &err), 0);
+  commit(w, &edit);
+  edit = begin(w);
+  assert_int_equal(volume_begin_move(&edit, data(w), "move-1", "n1", &err), -1);
+  assert_int_equal(err.code, ERR_CONFLICT);
+  commit(w, &edit);
+  report(w, "n2", true, COPIES("shop.data"), "");
+  settle(w);
+  report(w, "n2", true, COPIES("shop.data"), "no space left on device");
+  settle(w);
+  assert_int_equal(data(w)->state, STATE(READY));
+  assert_string_equal(volume_current(data(w))->name, "shop.data");
+  assert_non_null(strstr(data(w)->last_operation->error, "no space left"));
+}
+
+static void the_storage_of_a_driver_is_saved_before_it_is_written(void **state) {
+  struct world *w = *state;
+  put_ready(w, "/srv/data");
+  begin_restore(w);
+  const char *restored = new_copy(w);
+  end_fill(w);
+  for (const Model__VolumePhase *phase = (const Model__VolumePhase[]){PHASE(FINISH), PHASE(WRITE_BACK), PHASE(FILL)}; *phase; phase++) {
+    report(w, "n2", true, COPIES(restored, "shop.data"), "");
+    settle(w);
+    Node__VolumeTasks *tasks = volume_tasks_of_node(&w->api.cache, "n2");
+    assert_int_equal(data(w)->operation->phase, *phase);
+    assert_string_equal(*phase == PHASE(FINISH) ? tasks->tasks[0]->from : tasks->tasks[0]->copy, "shop.data");
+    pb_free(tasks);
+  }
+  report(w, "n2", true, COPIES(restored, "shop.data"), "input/output error");
+  settle(w);
+  assert_int_equal(data(w)->state, STATE(RESTORING)); /* half written: nothing may start */
+  report(w, "n2", true, COPIES(restored, "shop.data"), "");
+  settle(w);
+  assert_int_equal(data(w)->state, STATE(READY));
+  assert_string_equal(volume_current(data(w))->name, "shop.data");
+}
+
+/* ---- a restored state ---- */
+
+static void a_copy_in_use_outlives_a_state_from_before_its_move(void **state) {
+  struct world *w = *state;
+  put_ready(w, NULL);
+  struct volume_edit edit = begin(w);
+  volumes_hold_cluster(&w->api.cache, now, edit.txn);
+  commit(w, &edit);
+  report(w, "n1", true, COPIES("*-1-2-shop.data"), NULL);
+  settle(w);
+  assert_string_equal(volume_survives_on(&w->api.cache, data(w)), "n1");
+  edit = begin(w);
+  volumes_release_cluster(&edit);
+  commit(w, &edit);
+  settle(w);
+  assert_string_equal(volume_home(data(w)), "n1");
+  assert_false(volume_copy(data(w), 1)->expires_ms);
+}
+
+#define IN_WORLD(test) cmocka_unit_test_setup_teardown(test, world_setup, world_teardown)
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      IN_WORLD(of_two_copies_the_one_in_use_counts),
+      cmocka_unit_test(of_two_idle_copies_none_counts_unless_one_was_moved_away),
+      IN_WORLD(a_report_claims_no_volume),
+      IN_WORLD(only_a_whole_list_loses_a_volume),
+      IN_WORLD(a_restore_waits_for_the_users_and_keeps_what_it_replaces),
+      IN_WORLD(a_failed_task_leaves_the_volume_as_it_was),
+      IN_WORLD(the_storage_of_a_driver_is_saved_before_it_is_written),
+      IN_WORLD(a_copy_in_use_outlives_a_state_from_before_its_move),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
