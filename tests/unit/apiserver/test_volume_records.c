@@ -104,7 +104,7 @@ static bool commit(struct world *w, struct volume_edit *edit) {
   return any;
 }
 
-static void settle(struct world *w) {
+static void reconcile(struct world *w) {
   for (int round = 0;; round++) {
     struct volume_edit edit = begin(w);
     assert_true(round < 10);
@@ -131,10 +131,10 @@ static void put_ready(struct world *w, const char *device) {
   put_node(w, "n2", NULL, NULL);
   put_database(w, device);
   report_as_earlier_release(w, "n2");
-  settle(w);
+  reconcile(w);
   report(w, "n1", true, NO_COPIES, NULL);
   report(w, "n2", true, COPIES("shop.data"), NULL);
-  settle(w);
+  reconcile(w);
   assert_int_equal(data(w)->state, STATE(READY));
   assert_string_equal(volume_home(data(w)), "n2");
 }
@@ -166,7 +166,7 @@ static void of_two_copies_the_one_in_use_counts(void **state) {
     report_as_earlier_release(w, *node);
   }
   put_instance(w, "shop", "db", 1, 1, "n2", MODEL__DESIRED__DESIRED_RUN);
-  settle(w);
+  reconcile(w);
   assert_int_equal(data(w)->state, STATE(READY));
   assert_string_equal(volume_home(data(w)), "n2");
   assert_string_equal(volume_current(data(w))->name, "shop.data");
@@ -182,7 +182,7 @@ static void of_two_idle_copies_none_counts_unless_one_was_moved_away(void **stat
     put_node(w, "n2", NULL, NULL);
     report_as_earlier_release(w, "n1");
     report_as_earlier_release(w, "n2");
-    settle(w);
+    reconcile(w);
     assert_int_equal(data(w)->state, moved ? STATE(READY) : STATE(LOST));
     assert_string_equal(volume_home(data(w)), moved ? "n2" : "");
     world_free(w);
@@ -197,14 +197,14 @@ static void a_report_claims_no_volume(void **state) {
   put_ready(w, NULL);
   put_node(w, "n0", "blog", NULL);
   report(w, "n0", true, COPIES("*shop.data"), NULL);
-  settle(w);
+  reconcile(w);
   assert_int_equal(data(w)->n_copies, 1);
   report(w, "n1", true, COPIES("*shop.data"), NULL);
-  settle(w);
+  reconcile(w);
   assert_string_equal(volume_home(data(w)), "n2");
   assert_int_equal(data(w)->copies[1]->role, MODEL__COPY_ROLE__COPY_OLD);
   report(w, "n2", true, NO_COPIES, NULL);
-  settle(w);
+  reconcile(w);
   assert_int_equal(data(w)->state, STATE(LOST));
 }
 
@@ -212,13 +212,13 @@ static void only_a_whole_list_loses_a_volume(void **state) {
   struct world *w = *state;
   put_ready(w, NULL);
   report(w, "n2", false, NO_COPIES, NULL);
-  settle(w);
+  reconcile(w);
   assert_int_equal(data(w)->state, STATE(READY));
   report(w, "n2", true, NO_COPIES, NULL);
-  settle(w);
+  reconcile(w);
   assert_int_equal(data(w)->state, STATE(LOST));
   report(w, "n2", true, COPIES("shop.data"), NULL); /* its disk is mounted again */
-  settle(w);
+  reconcile(w);
   assert_int_equal(data(w)->state, STATE(READY));
 }
 
@@ -232,20 +232,20 @@ static void a_restore_waits_for_the_users_and_keeps_what_it_replaces(void **stat
   const char *restored = new_copy(w);
   end_fill(w);
   report(w, "n2", true, COPIES(restored, "shop.data"), "");
-  settle(w);
+  reconcile(w);
   assert_int_equal(data(w)->operation->phase, PHASE(STOP));
   api_cache_del(&w->api.cache, "/instances/shop/db/0000000001");
-  settle(w);
+  reconcile(w);
   assert_string_equal(volume_current(data(w))->name, restored);
   assert_int_equal(volume_copy(data(w), 1)->role, MODEL__COPY_ROLE__COPY_OLD);
   now += 6 * DAY_MS;
-  settle(w);
+  reconcile(w);
   assert_int_equal(volume_copy(data(w), 1)->role, MODEL__COPY_ROLE__COPY_OLD);
   now += 2 * DAY_MS;
-  settle(w);
+  reconcile(w);
   assert_int_equal(volume_copy(data(w), 1)->role, MODEL__COPY_ROLE__COPY_DISCARDED);
   report(w, "n2", true, COPIES(restored), "");
-  settle(w);
+  reconcile(w);
   assert_int_equal(data(w)->n_copies, 1);
 }
 
@@ -261,9 +261,9 @@ static void a_failed_task_leaves_the_volume_as_it_was(void **state) {
   assert_int_equal(err.code, ERR_CONFLICT);
   commit(w, &edit);
   report(w, "n2", true, COPIES("shop.data"), "");
-  settle(w);
+  reconcile(w);
   report(w, "n2", true, COPIES("shop.data"), "no space left on device");
-  settle(w);
+  reconcile(w);
   assert_int_equal(data(w)->state, STATE(READY));
   assert_string_equal(volume_current(data(w))->name, "shop.data");
   assert_non_null(strstr(data(w)->last_operation->error, "no space left"));
@@ -277,17 +277,17 @@ static void the_storage_of_a_driver_is_saved_before_it_is_written(void **state) 
   end_fill(w);
   for (const Model__VolumePhase *phase = (const Model__VolumePhase[]){PHASE(FINISH), PHASE(WRITE_BACK), PHASE(FILL)}; *phase; phase++) {
     report(w, "n2", true, COPIES(restored, "shop.data"), "");
-    settle(w);
+    reconcile(w);
     Node__VolumeTasks *tasks = volume_tasks_of_node(&w->api.cache, "n2");
     assert_int_equal(data(w)->operation->phase, *phase);
     assert_string_equal(*phase == PHASE(FINISH) ? tasks->tasks[0]->from : tasks->tasks[0]->copy, "shop.data");
     pb_free(tasks);
   }
   report(w, "n2", true, COPIES(restored, "shop.data"), "input/output error");
-  settle(w);
+  reconcile(w);
   assert_int_equal(data(w)->state, STATE(RESTORING)); /* half written: nothing may start */
   report(w, "n2", true, COPIES(restored, "shop.data"), "");
-  settle(w);
+  reconcile(w);
   assert_int_equal(data(w)->state, STATE(READY));
   assert_string_equal(volume_current(data(w))->name, "shop.data");
 }
@@ -301,12 +301,12 @@ static void a_copy_in_use_outlives_a_state_from_before_its_move(void **state) {
   volumes_hold_cluster(&w->api.cache, now, edit.txn);
   commit(w, &edit);
   report(w, "n1", true, COPIES("*-1-2-shop.data"), NULL);
-  settle(w);
+  reconcile(w);
   assert_string_equal(volume_survives_on(&w->api.cache, data(w)), "n1");
   edit = begin(w);
   volumes_release_cluster(&edit);
   commit(w, &edit);
-  settle(w);
+  reconcile(w);
   assert_string_equal(volume_home(data(w)), "n1");
   assert_false(volume_copy(data(w), 1)->expires_ms);
 }
