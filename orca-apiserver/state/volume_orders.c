@@ -133,6 +133,8 @@ static void order_operation(const struct orders *o, const Model__VolumeOperation
     order(o, *home ? home : op->node, NODE__VOLUME_TASK_KIND__TASK_RELEASE, current, NULL);
   else if (op->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_FINISH)
     order_finish(o, op);
+  else if (op->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_LOAD) /* what restore_hook has written is synced */
+    order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_READ, copy, NULL);
   else if (op->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_UNLOAD)
     order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_RELEASE, copy, NULL);
   else if (op->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_WRITE_BACK && op->into)
