@@ -233,6 +233,14 @@ void volumes_adopt_found(struct volume_edit *edit, const Model__NodeStatus *stat
 /* ---- a restored state ---- */
 
 void volumes_hold_cluster(const struct api_cache *cache, int64_t now_ms, struct storec_txn *txn) {
+  struct api_records all = api_records(cache, API_NODE_STATUS);
+  Model__NodeVolumes unknown = MODEL__NODE_VOLUMES__INIT;
+  for (const Model__NodeStatus *stored; (stored = api_next(&all));) {
+    Model__NodeStatus status = *stored; /* shares its texts */
+    status.storage = &unknown;          /* what a node had before the loss must not pass for what it has now */
+    if (stored->storage)
+      api_put_at(txn, all.key, all.mod, &status.base);
+  }
   put_storage(cache, 0, now_ms, txn);
 }
 
