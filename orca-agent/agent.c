@@ -18,6 +18,7 @@
 #include "orca-agent/gateway/alone.h"
 #include "orca-agent/gateway/gateway_rpc.h"
 #include "orca-agent/gateway/queries.h"
+#include "orca-agent/backup/backup_relay.h"
 #include "orca-agent/builds/image_build.h"
 #include "orca-agent/keeper/keeper_rpc.h"
 #include "orca-agent/logs/log_files.h"
@@ -185,6 +186,7 @@ int agent_open(struct agent *a, struct daemon *d, struct err *err) {
   a->docker = docker_new(a->loop, a->http, config->docker);
   a->usage = usage_open(a);
   a->packages = packages_open(a);
+  a->backups = backup_relay_open(a);
   a->logs = log_streams_open(a);
   a->log_tail = log_tail_open(a);
   a->forwarder = forwarder_open(a);
@@ -221,6 +223,8 @@ void agent_close(struct agent *a) {
   log_tail_close(a->log_tail);
   docker_helpers_close(&a->login_helpers);
   docker_free(a->docker);
+  backup_relay_close(a->backups);
+  a->backups = NULL;
   gateway_close(a->gateway);
   network_close(a->network);
   egress_close(a->egress);

@@ -49,7 +49,7 @@ struct agent {
   struct image_build *build; /* NULL: none runs */
   struct log_files *log_files;
   struct packages *packages;
-  struct backup_run *backup; /* NULL: none runs */
+  struct backup_relay *backups;
   struct volume_list *volume_list;
   struct volume_tasks *volume_tasks;
   struct volume_hold *volume_holds;

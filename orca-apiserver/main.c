@@ -16,6 +16,7 @@
 #include "orca-apiserver/git/infra_sync.h"
 #include "orca-apiserver/history/recorder.h"
 #include "orca-apiserver/master_records.h"
+#include "orca-apiserver/node_timer.h"
 #include "orca-apiserver/previews/previews.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/http.h"
@@ -31,6 +32,7 @@ static int open_workers(struct api *api, struct err *err) {
   master_records_open(api);
   volumes_open(api);
   backups_open(api);
+  node_timer_open(api);
   infra_sync_open(api);
   alerts_open(api);
   image_updates_open(api);

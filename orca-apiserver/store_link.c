@@ -22,6 +22,7 @@
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/master_records.h"
+#include "orca-apiserver/node_timer.h"
 #include "orca-apiserver/previews/previews.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/listeners.h"
@@ -356,8 +357,8 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
     store_members_check(api->members);
   if (kind == API_CLUSTER || kind == API_SERVICES || kind == API_REVISIONS || kind == API_CERTIFICATES)
     acme_changed(api->acme);
-  if (kind == API_CLUSTER || kind == API_BACKUPS || kind == API_NODES || kind == API_NODE_STATUS || kind == API_NODE_LINKS)
-    backups_changed(api->backups);
+  backups_changed(api->backups, kind);
+  node_timer_changed(api->node_timer, kind);
   if (kind == API_SERVICES || kind == API_REVISIONS || kind == API_BUILDS)
     builds_changed(api->builds);
   volumes_changed(api->volumes, kind, old, now);

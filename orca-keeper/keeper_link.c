@@ -5,6 +5,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
+#include "orca-keeper/backup/backup_link.h"
 #include "orca-keeper/keeper.h"
 #include "proto/keeper.pb-c.h"
 
@@ -15,6 +16,7 @@
 struct keeper_link {
   struct loop *loop;
   struct keeper *keeper;
+  struct backup_link *backups;
   struct bus_conn *conn;
   struct bus_call *hello, *report_call;
   struct loop_hook hook;
@@ -163,6 +165,7 @@ static void on_up(void *arg, struct bus_conn *conn) {
   log_info("in touch with the agent");
   if (!r->hello)
     send_hello(r);
+  backup_link_up(r->backups);
 }
 
 static void on_down(void *arg, struct bus_conn *conn, const struct err *why) {
@@ -186,6 +189,7 @@ struct keeper_link *keeper_link_new(struct loop *loop, struct bus *bus, const st
     return NULL;
   }
   keeper_set_agent(r->keeper, r->conn);
+  r->backups = backup_link_new(loop, r->conn);
   return r;
 }
 
@@ -195,6 +199,7 @@ void keeper_link_free(struct keeper_link *r) {
   loop_hook_remove(r->loop, &r->hook);
   loop_timer_cancel(r->loop, &r->retry_timer);
   keeper_free(r->keeper);
+  backup_link_free(r->backups);
   if (r->hello)
     bus_call_cancel(r->hello);
   if (r->report_call)

@@ -1,9 +1,11 @@
-/* orca-keeper: probes the containers of this node and reports the verdicts to its agent. See README.md. */
+/* orca-keeper: probes the containers of this node and runs its backups, both through its agent. See README.md. */
 #include <errno.h>
+#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/bus.h"
 #include "common/daemon/daemon.h"
 #include "common/file.h"
@@ -27,6 +29,7 @@ static int read_public_key(const char *dir, const char *name, char out[BUS_KEY_L
 int main(int argc, char **argv) {
   struct daemon d;
   struct err err;
+  json_set_alloc_funcs(xmalloc, free);
   if (!daemon_start(&d, argc, argv, "keeper"))
     return d.exit_code;
   char endpoint[4096], agent_key[BUS_KEY_LEN + 1];

@@ -26,6 +26,8 @@
 #define KEY_VOLUMES "/volumes/"
 #define KEY_STORAGE "/storage"
 #define KEY_BACKUPS "/backups/"
+#define KEY_BACKUP_TARGETS "/backup-targets/"
+#define KEY_BACKUP_SCAN "/backup-scan"
 #define KEY_BUILDS "/builds/"
 #define KEY_PREVIEWS "/previews/"
 #define KEY_REMOVED "/removed/"

@@ -227,6 +227,11 @@ static const struct spec_key service_backup_keys[] = {
      .read = spec_read_command,
      .help =
          "A command in a container of the service's image that has the restored volumes, when a restore is proven. If it fails, so does the proof."},
+    {.name = "restore_hook",
+     .kind = SPEC_STRINGS,
+     .read = spec_read_command,
+     .help = "A command that loads a restored dump, in a ready instance that runs on the restored volumes and gets no requests. If it fails, so does "
+             "the restore, and the volumes stay as they were."},
     {.name = "hook_timeout",
      .kind = SPEC_DURATION,
      .field = "hook_timeout_ms",

@@ -5,8 +5,11 @@
 
 #include "orca-agent/agent.h"
 
-/* error: "" when it ended with 0. The callback may be called before this returns. task is borrowed until then. */
+void verify_hook_container_name(const struct agent_core *core, char out[AGENT_NAME_MAX]);
+
+/* error: "" when it ended with 0. Never called before verify_hook_run() returns; task is borrowed, and the result is valid, until then. */
 typedef void verify_hook_fn(void *arg, const char *error);
-void verify_hook_run(struct agent *a, const Node__RunBackup *task, verify_hook_fn *done, void *arg);
+struct verify_hook *verify_hook_run(struct agent *a, const Node__BackupTask *task, verify_hook_fn *done, void *arg);
+void verify_hook_abort(struct verify_hook *hook); /* `done` follows later; not while the agent closes */
 
 #endif

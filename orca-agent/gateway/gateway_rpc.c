@@ -9,7 +9,8 @@
 #include "common/daemon/master_links.h"
 #include "common/log.h"
 #include "common/mutant.h"
-#include "orca-agent/backup/backup_run.h"
+#include "orca-agent/backup/backup_relay.h"
+#include "orca-agent/backup/reboot.h"
 #include "orca-agent/builds/image_build.h"
 #include "orca-agent/exec/exec_session.h"
 #include "orca-agent/forward/forwarder.h"
@@ -394,7 +395,10 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     image_query(g->a, said->look_at_images, call);
     break;
   case NODE__CALL__BODY_RUN_BACKUP:
-    backup_run(g->a, call, said->run_backup);
+    reboot_run(g->a, call, said->run_backup);
+    break;
+  case NODE__CALL__BODY_BACKUP_TASK:
+    backup_relay_assign(g->a->backups, call, said->backup_task);
     break;
   case NODE__CALL__BODY_HOLD_VOLUMES:
     volume_hold_start(g->a, call, said->hold_volumes);

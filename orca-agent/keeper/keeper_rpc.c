@@ -12,6 +12,7 @@
 #include "common/file.h"
 #include "common/list.h"
 #include "common/log.h"
+#include "orca-agent/backup/backup_relay.h"
 #include "orca-agent/core/probes.h"
 #include "orca-agent/keeper/verdicts.h"
 #include "proto/keeper.pb-c.h"
@@ -256,6 +257,11 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
   }
   case KEEPER__CALL__BODY_EXEC:
     exec(k, conn, call, m->exec);
+    break;
+  case KEEPER__CALL__BODY_TAKE_BACKUPS:
+  case KEEPER__CALL__BODY_BACKUP_STEP:
+  case KEEPER__CALL__BODY_BACKUP_REPORT:
+    backup_relay_serve(k->a->backups, call, m);
     break;
   case KEEPER__CALL__BODY__NOT_SET:
   case _KEEPER__CALL__BODY__CASE_IS_INT_SIZE:

@@ -1,5 +1,5 @@
-/* The connection to this node's keeper (keeper.proto), on ipc://RUN_DIR/agent.sock: sends targets, receives verdicts, runs commands of exec probes.
- * Threads: the loop's. */
+/* The connection to this node's keeper (keeper.proto), on ipc://RUN_DIR/agent.sock: sends targets, receives verdicts, runs commands of exec probes,
+ * and hands calls about backups to backup_relay.h. Threads: the loop's. */
 #ifndef ORCA_AGENT_KEEPER_KEEPER_RPC_H
 #define ORCA_AGENT_KEEPER_KEEPER_RPC_H
 

@@ -49,6 +49,16 @@ static void look_at_backups(const struct search *s, const char *project, const c
            what);
 }
 
+static void look_at_backups_of_jobs(const struct search *s) {
+  struct backup_subjects all = backup_subjects(s->cache);
+  char full[130];
+  for (struct backup_subject subject; backup_next_subject(&all, &subject);) {
+    snprintf(full, sizeof full, "%s/%s", subject.project, subject.name);
+    if (!subject.service)
+      look_at_backups(s, subject.project, subject.name, subject.created_ms, full);
+  }
+}
+
 static void look_at_services(const struct search *s, const struct api_stats *stats) {
   struct api_records all = api_records(s->cache, API_SERVICES);
   for (const Model__Service *service; (service = api_next(&all));) {
@@ -104,5 +114,6 @@ void alert_conditions(const struct api_cache *cache, const struct api_stats *sta
   look_at_volumes(&s);
   look_at_nodes(&s);
   look_at_certificates(&s);
+  look_at_backups_of_jobs(&s);
   look_at_backups(&s, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, now_ms, "the cluster's state and keys");
 }

@@ -1,204 +1,224 @@
 #include "orca-apiserver/backup/backup_task.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
-#include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/backup/backup_state.h"
-#include "orca-apiserver/state/volume_lookup.h"
 
-bool backup_open_work(const Model__Backup *backup, Node__BackupWork *ret) {
-  *ret = !backup->ended_ms                               ? NODE__BACKUP_WORK__WORK_BACKUP
-         : backup->restore && !backup->restore->ended_ms ? NODE__BACKUP_WORK__WORK_RESTORE
-                                                         : NODE__BACKUP_WORK__WORK_VERIFY;
-  return *ret != NODE__BACKUP_WORK__WORK_VERIFY || (backup->verify && !backup->verify->ended_ms);
-}
-
-/* "/var/lib/orca/backups", or "https://s3.example.com/BUCKET" */
-static void backup_target_name(const Model__BackupTarget *target, char out[600]) {
-  if (PB_GET(target, type, 0) == MODEL__BACKUP_TARGET_TYPE__BACKUP_S3)
-    snprintf(out, 600, "%.256s/%.256s", PB_STR(target->endpoint), PB_STR(target->bucket));
-  else
-    snprintf(out, 600, "%s", PB_STR(target->path));
-}
-
-/* ---- the node ---- */
-
-static const char *node_with_volume(const struct api_cache *cache, const char *project, const char *volume) {
-  return volume_home(volume_get(cache, project, volume, "", NULL));
-}
-
-const char *backup_node(const struct api_cache *cache, const Model__Backup *b, Node__BackupWork work, struct err *err) {
-  const char *to = b->restore ? PB_STR(b->restore->to) : "";
-  if (work == NODE__BACKUP_WORK__WORK_VERIFY && api_cache_node(cache, PB_STR(b->node), NULL))
-    return b->node;
-  for (size_t i = 0; i < b->n_volumes; i++) {
-    const char *node = node_with_volume(cache, PB_STR(b->project), work == NODE__BACKUP_WORK__WORK_RESTORE && *to ? to : b->volumes[i]);
-    if (*node)
-      return node;
-  }
-  if (work == NODE__BACKUP_WORK__WORK_BACKUP) {
-    err_set(err, ERR_NOT_FOUND, "no node has the volume %s/%s", PB_STR(b->project), b->n_volumes ? b->volumes[0] : "");
-    return "";
-  }
-  size_t count;
-  const struct api_smap_entry *nodes = api_cache_all(cache, API_NODES, &count);
-  if (api_cache_node(cache, PB_STR(b->node), NULL))
-    return b->node;
-  if (count)
-    return PB_STR(API_MSG(&nodes[0], Model__Node)->name);
-  err_set(err, ERR_UNAVAILABLE, "there is no node");
-  return "";
-}
+#define WORK(name) NODE__BACKUP_WORK__WORK_##name
 
 /* ---- repositories ---- */
 
-bool backup_is_cluster(const Model__Backup *backup) {
-  return strcmp(PB_STR(backup->project), BACKUP_CLUSTER_PROJECT) == 0;
+static bool is_cluster(const char *project) {
+  return strcmp(project, BACKUP_CLUSTER_PROJECT) == 0;
 }
 
-/* Each service's repository has a password of its own: a node learns only those of services whose volumes it has. */
-static char *derive(const struct buf *secret, const Model__Backup *b) {
-  uint8_t digest[32];
-  char name[130], *hex = xmalloc(2 * sizeof digest + 1);
-  int len = snprintf(name, sizeof name, "%s/%s", b->project, b->service);
-  crypto_hmac_sha256(secret->data, secret->len, name, len > 0 ? (size_t)len : 0, digest);
-  crypto_hex(digest, sizeof digest, hex);
-  crypto_wipe(digest, sizeof digest);
-  return hex;
+bool backup_has_cluster_key(const struct api_cache *cache) {
+  return secrets_get(cache, BACKUP_SECRETS, BACKUP_CLUSTER_KEY, NULL) != NULL;
 }
 
-static char *password(const struct api *api, const Model__Backup *b, struct err *err) {
+static char *open_secret(const struct api_cache *cache, const struct keyring *ring, const char *name, struct err *err) {
   struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
-  bool cluster = backup_is_cluster(b);
-  if (secrets_open_internal(&api->cache, &api->keyring, BACKUP_SECRETS, cluster ? BACKUP_CLUSTER_KEY : BACKUP_PASSWORD, &value, err) < 0)
-    return NULL;
-  char *text = cluster ? xstrdup(buf_str(&value)) : derive(&value, b);
+  char *text = secrets_open_internal(cache, ring, BACKUP_SECRETS, name, &value, err) < 0 ? NULL : xstrdup(buf_str(&value));
   buf_wipe(&value);
   return text;
 }
 
-static int fill_repository(const struct api *api, const Model__Backup *b, const char *password, const Model__BackupTarget *target,
-                           Node__BackupRepository *r, struct err *err) {
-  char name[600], below[140];
-  backup_target_name(target, name);
-  if (backup_is_cluster(b))
-    snprintf(below, sizeof below, "_cluster/%.*s", BACKUP_KEY_ID_LEN, password);
-  else
-    snprintf(below, sizeof below, "%.63s/%.63s", b->project, b->service);
-  r->target = xstrdup(name);
-  if (PB_GET(target, type, 0) == MODEL__BACKUP_TARGET_TYPE__BACKUP_LOCAL) {
-    r->folder = xasprintf("%s/%s", name, below);
+int backup_repository_path(const struct api_cache *cache, const struct keyring *ring, const char *project, const char *service,
+                           char out[BACKUP_PATH_MAX], struct err *err) {
+  if (!is_cluster(project)) {
+    snprintf(out, BACKUP_PATH_MAX, "%.63s/%.63s", project, service);
     return 0;
   }
-  r->region = xstrdup(PB_STR(target->region));
-  r->url = xasprintf("s3:%s/%s", name, below);
-  if (!(r->access_key = secrets_fill_in(&api->cache, &api->keyring, PB_STR(target->access_key), err)) ||
-      !(r->secret_key = secrets_fill_in(&api->cache, &api->keyring, PB_STR(target->secret_key), err)))
-    return err_context(err, "%s", name);
+  char *key = open_secret(cache, ring, BACKUP_CLUSTER_KEY, err);
+  if (!key)
+    return -1;
+  snprintf(out, BACKUP_PATH_MAX, "_cluster/%.*s", BACKUP_KEY_ID_LEN, key);
+  secrets_text_free(key);
   return 0;
 }
 
-static const char *snapshot_in(const Model__Backup *b, const Model__BackupTarget *target) {
-  char name[600];
-  backup_target_name(target, name);
-  for (size_t i = 0; i < b->n_copies; i++)
-    if (strcmp(PB_STR(b->copies[i]->target), name) == 0)
-      return PB_STR(b->copies[i]->snapshot);
-  return "";
+/* Each service's repository has a password of its own: a node learns only those of services whose volumes it has. */
+static char *password(const struct api_cache *cache, const struct keyring *ring, const char *project, const char *path, struct err *err) {
+  uint8_t digest[32];
+  char *secret = open_secret(cache, ring, is_cluster(project) ? BACKUP_CLUSTER_KEY : BACKUP_PASSWORD, err);
+  if (!secret || is_cluster(project))
+    return secret;
+  char *hex = xmalloc(2 * sizeof digest + 1);
+  crypto_hmac_sha256(secret, strlen(secret), path, strlen(path), digest);
+  crypto_hex(digest, sizeof digest, hex);
+  crypto_wipe(digest, sizeof digest);
+  secrets_text_free(secret);
+  return hex;
 }
 
-static int add_repositories(const struct api *api, const Model__Backup *b, const char *node, Node__RunBackup *task, struct err *err) {
-  const Model__BackupPolicy *policy = api_settings(&api->cache)->backup;
-  bool writes = task->work == NODE__BACKUP_WORK__WORK_BACKUP, elsewhere = false;
-  task->repositories = xcalloc(policy ? policy->n_targets : 0, sizeof *task->repositories);
-  for (size_t i = 0; policy && i < policy->n_targets; i++) {
-    const Model__BackupTarget *target = policy->targets[i];
-    const char *snapshot = writes ? "" : snapshot_in(b, target);
-    bool away = PB_GET(target, type, 0) == MODEL__BACKUP_TARGET_TYPE__BACKUP_LOCAL && strcmp(node, PB_STR(b->node)) != 0;
-    elsewhere = elsewhere || (*snapshot && away);
-    if (!writes && (!*snapshot || away))
+static bool has_copy_in(const Model__Backup *b, const char *target) {
+  for (size_t i = 0; i < b->n_copies; i++)
+    if (backup_copy_is_usable(b->copies[i]) && strcmp(PB_STR(b->copies[i]->target), target) == 0)
+      return true;
+  return false;
+}
+
+/* A restore also tries targets that have no copy on record, after the others: the repository may have been copied there. */
+static bool has_turn(const struct backup_order *o, const char *target, unsigned pass) {
+  if (o->work == WORK(RESTORE) || o->work == WORK(VERIFY))
+    return has_copy_in(o->backup, target) ? pass == 0 : pass == 1 && o->work == WORK(RESTORE);
+  return pass == 0 && !(o->skipped && api_smap_has(o->skipped, target));
+}
+
+static bool has_repository(const Node__BackupTask *task, const char *target) {
+  for (size_t i = 0; i < task->n_repositories; i++)
+    if (strcmp(task->repositories[i]->target, target) == 0)
+      return true;
+  return false;
+}
+
+static int add_repositories(const struct api_cache *cache, const struct keyring *ring, const struct backup_order *o, Node__BackupTask *task,
+                            struct err *err) {
+  const Model__BackupPolicy *policy = api_settings(cache)->backup;
+  size_t count = policy ? policy->n_targets : 0;
+  task->repositories = xcalloc(count, sizeof *task->repositories);
+  for (size_t turn = 0; turn < 2 * count; turn++) {
+    const Model__BackupTarget *target = policy->targets[turn % count];
+    char name[BACKUP_TARGET_MAX];
+    backup_target_name(target, name);
+    if (!has_turn(o, name, turn >= count) || has_repository(task, name))
       continue;
     Node__BackupRepository *r = task->repositories[task->n_repositories++] = pb_new(&node__backup_repository__descriptor);
-    if (fill_repository(api, b, task->password, target, r, err) < 0)
-      return -1;
-    r->snapshot = writes ? NULL : xstrdup(snapshot);
+    r->target = xstrdup(name);
+    backup_target_expect(cache, o->node, task->path, r);
+    if (backup_target_is_folder(name))
+      continue;
+    r->region = xstrdup(PB_STR(target->region));
+    if (!(r->access_key = secrets_fill_in(cache, ring, PB_STR(target->access_key), err)) ||
+        !(r->secret_key = secrets_fill_in(cache, ring, PB_STR(target->secret_key), err)))
+      return err_context(err, "%s", name);
   }
-  if (task->n_repositories)
-    return 0;
-  return elsewhere ? err_set(err, ERR_CONFLICT, "its copies are in folders of node %s, and the volume is on %s", PB_STR(b->node), node)
-                   : err_set(err, ERR_CONFLICT, "none of the [[backup.targets]] in cluster.toml has it");
+  if (!task->n_repositories && o->work != WORK(SCAN))
+    return err_set(err, ERR_CONFLICT, "none of the [[backup.targets]] in cluster.toml has it");
+  return 0;
+}
+
+static void add_snapshots(const struct api_cache *cache, const struct backup_order *o, Node__BackupTask *task) {
+  struct api_records list = api_records_of(cache, API_BACKUPS, o->project, o->service);
+  bool all = o->work == WORK(BACKUP) || o->work == WORK(SCAN);
+  size_t capacity = 0;
+  for (const Model__Backup *b; (b = api_next(&list));)
+    for (size_t i = 0; (all || b->number == o->backup->number) && i < b->n_copies; i++)
+      if (*PB_STR(b->copies[i]->snapshot))
+        ARRAY_PUSH(task->snapshots, task->n_snapshots, capacity) = xstrdup(b->copies[i]->snapshot);
 }
 
 /* ---- volumes and hooks ---- */
 
-static void add_volumes(const Model__Backup *b, const Model__ServiceSpec *spec, Node__RunBackup *task) {
-  const Model__BackupUse *restore = task->work == NODE__BACKUP_WORK__WORK_RESTORE ? b->restore : NULL;
-  task->volumes = xcalloc(b->n_volumes + 1, sizeof(Node__BackupVolume *));
-  for (size_t i = 0; i < b->n_volumes; i++) {
-    if (restore && *PB_STR(restore->volume) && strcmp(restore->volume, b->volumes[i]) != 0)
-      continue;
-    Node__BackupVolume *v = pb_new(&node__backup_volume__descriptor);
-    task->volumes[task->n_volumes++] = v;
-    v->name = xstrdup(b->volumes[i]);
-    const Model__Volume *volume = api_spec_volume(spec, b->volumes[i]);
-    v->target = xstrdup(volume ? PB_STR(volume->target) : "");
-    v->to = restore && *PB_STR(restore->to) ? xstrdup(restore->to) : NULL;
+static Node__BackupVolume *add_volume(Node__BackupTask *task, const char *name) {
+  task->volumes = xreallocarray(task->volumes, task->n_volumes + 1, sizeof *task->volumes);
+  Node__BackupVolume *v = task->volumes[task->n_volumes++] = pb_new(&node__backup_volume__descriptor);
+  v->name = xstrdup(name);
+  return v;
+}
+
+/* With `to`, one volume of the backup goes into a volume of another name. */
+static const char *name_in_snapshot(const struct backup_order *o, const Model__VolumeRecord *record) {
+  const Model__BackupUse *use = o->work == WORK(RESTORE) ? o->backup->restore : NULL;
+  return !use || !*PB_STR(use->to) ? record->name : *PB_STR(use->volume) ? use->volume : o->backup->volumes[0];
+}
+
+static void add_volumes(const struct backup_order *o, const Model__ServiceSpec *spec, Node__BackupTask *task) {
+  for (size_t i = 0; !o->group && o->backup && i < o->backup->n_volumes; i++) {
+    const Model__Volume *volume = api_spec_volume(spec, o->backup->volumes[i]);
+    add_volume(task, o->backup->volumes[i])->target = xstrdup(volume ? volume->target : NULL);
+  }
+  for (size_t i = 0; o->group && i < o->group->count; i++) {
+    const Model__VolumeRecord *record = o->group->records[i];
+    const Model__VolumeCopy *copy = o->work == WORK(BACKUP) ? volume_current(record) : volume_copy(record, record->operation->copy);
+    bool wanted = o->work == WORK(RESTORE) ? record->operation->fill == MODEL__VOLUME_FILL__FILL_BACKUP
+                                           : o->work == WORK(BACKUP) || record->operation->fill != MODEL__VOLUME_FILL__FILL_NONE;
+    if (copy && wanted)
+      add_volume(task, name_in_snapshot(o, record))->copy = xstrdup(copy->name);
   }
 }
 
-/* A container of the service on the node, a ready one if there is any. */
-static const char *container_of(const struct api_cache *cache, const Model__Backup *b, const char *node) {
-  const char *found = "";
-  struct api_records list = api_records_of(cache, API_INSTANCES, b->project, b->service);
-  for (const Model__Instance *instance; (instance = api_next(&list));) {
-    const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
-    if (!status || instance->release || status->phase != MODEL__PHASE__PHASE_RUNNING || strcmp(PB_STR(instance->node), node) != 0)
-      continue;
-    if (status->ready)
-      return PB_STR(status->container_id);
-    found = PB_STR(status->container_id);
+static void add_label(const struct backup_order *o, bool skips_hook, Node__BackupTask *task) {
+  const Model__Backup *b = o->backup;
+  Node__BackupSnapshot *label = task->label = pb_new(&node__backup_snapshot__descriptor);
+  PB_SET(label, number, b->number);
+  PB_SET(label, requested_ms, b->requested_ms);
+  PB_SET(label, gap, skips_hook ? MODEL__BACKUP_GAP__GAP_HOOK : b->gap);
+  label->by = xstrdup(b->by);
+  label->node = xstrdup(o->work == WORK(BACKUP) ? o->node : b->node);
+  label->slot = xstrdup(b->slot);
+  label->volumes = xcalloc(task->n_volumes, sizeof *label->volumes);
+  for (; label->n_volumes < task->n_volumes; label->n_volumes++)
+    label->volumes[label->n_volumes] = xstrdup(task->volumes[label->n_volumes]->name);
+}
+
+static void add_rules(const struct api_cache *cache, const struct backup_order *o, const struct backup_subject *subject, Node__BackupTask *task) {
+  const Model__ServiceBackup *rules = subject->spec ? subject->spec->backup : NULL;
+  const Model__BackupPolicy *policy = api_settings(cache)->backup;
+  bool without_instance = o->work == WORK(BACKUP) && !backup_instance_on(cache, o->project, o->service, o->node, false);
+  add_label(o, without_instance && rules && rules->n_pre_hook, task);
+  if (rules && !without_instance)
+    task->rules = (Model__ServiceBackup *)(void *)pb_clone(&rules->base);
+  if (policy) {
+    Model__BackupPolicy retention = *policy;
+    retention.n_targets = 0;
+    task->policy = (Model__BackupPolicy *)(void *)pb_clone(&retention.base);
   }
-  return found;
+  if (!subject->service || !subject->spec)
+    return;
+  const Model__RevisionStatus *resolved = api_cache_revision_status(cache, o->project, o->service, subject->service->revision);
+  task->image = xstrdup(resolved && *PB_STR(resolved->image) ? resolved->image : PB_STR(subject->spec->image));
+  task->user = xstrdup(PB_STR(subject->spec->user));
 }
 
-static int add_rules(const struct api_cache *cache, const Model__Backup *b, const char *node, const Model__ServiceSpec *spec, Node__RunBackup *task,
-                     struct err *err) {
-  const Model__Service *service = api_cache_service(cache, b->project, b->service, NULL);
-  const Model__ClusterSpec *cluster = api_cache_cluster(cache, NULL);
-  const char *container = container_of(cache, b, node);
-  bool hooks = spec && spec->backup && (spec->backup->n_pre_hook || spec->backup->n_post_hook);
-  if (task->work == NODE__BACKUP_WORK__WORK_BACKUP && hooks && !*container && service && !service->stopped && service->replicas)
-    return err_set(err, ERR_UNAVAILABLE, "no container of the service runs, and its hooks need one");
-  task->container = *container ? xstrdup(container) : NULL;
-  if (spec && spec->backup)
-    task->rules = (Model__ServiceBackup *)(void *)pb_clone(&spec->backup->base);
-  Model__BackupPolicy retention = *cluster->backup; /* whoever has a repository has its target, so there is a policy */
-  retention.n_targets = 0;
-  task->policy = (Model__BackupPolicy *)(void *)pb_clone(&retention.base);
-  if (!service || !spec)
-    return 0;
-  const Model__RevisionStatus *resolved = api_cache_revision_status(cache, b->project, b->service, service->revision);
-  task->image = xstrdup(resolved && *PB_STR(resolved->image) ? resolved->image : PB_STR(spec->image));
-  task->user = xstrdup(PB_STR(spec->user));
-  return 0;
+static int add_access(const struct api_cache *cache, const struct keyring *ring, const struct backup_order *o, Node__BackupTask *task,
+                      struct err *err) {
+  char path[BACKUP_PATH_MAX];
+  if (backup_repository_path(cache, ring, o->project, o->service, path, err) < 0)
+    return -1;
+  task->path = xstrdup(path);
+  add_snapshots(cache, o, task);
+  if (!(task->password = password(cache, ring, o->project, path, err)) ||
+      (task->cluster && !(task->secret = open_secret(cache, ring, BACKUP_PASSWORD, err))))
+    return -1;
+  return add_repositories(cache, ring, o, task, err);
 }
 
-Node__RunBackup *backup_task(const struct api *api, const Model__Backup *b, Node__BackupWork work, const char *node, struct err *err) {
-  const struct api_cache *cache = &api->cache;
-  const Model__ServiceSpec *spec = api_service_spec(cache, api_cache_service(cache, PB_STR(b->project), PB_STR(b->service), NULL));
-  Node__RunBackup *task = pb_new(&node__run_backup__descriptor);
-  PB_SET(task, work, work);
-  PB_SET(task, cluster, backup_is_cluster(b) && work == NODE__BACKUP_WORK__WORK_BACKUP);
-  task->project = xstrdup(b->project);
-  task->service = xstrdup(b->service);
-  task->password = password(api, b, err);
-  add_volumes(b, spec, task);
-  if (task->password && add_repositories(api, b, node, task, err) == 0 && add_rules(cache, b, node, spec, task, err) == 0)
+Node__BackupTask *backup_task(const struct api_cache *cache, const struct keyring *ring, const struct backup_order *o, struct err *err) {
+  struct backup_subject subject;
+  Node__BackupTask *task = pb_new(&node__backup_task__descriptor);
+  backup_subject_find(cache, o->project, o->service, &subject);
+  PB_SET(task, work, o->work);
+  PB_SET(task, cluster, is_cluster(o->project) && o->work == WORK(BACKUP));
+  task->project = xstrdup(o->project);
+  task->service = xstrdup(o->service);
+  task->node = xstrdup(o->node);
+  add_volumes(o, subject.spec, task);
+  if (o->backup)
+    add_rules(cache, o, &subject, task);
+  if (o->work == WORK(LOAD) || add_access(cache, ring, o, task, err) == 0)
     return task;
-  pb_free(task);
+  backup_task_free(task);
   return NULL;
+}
+
+static void wipe(char **text) {
+  secrets_text_free(*text);
+  *text = NULL;
+}
+
+void backup_task_free(Node__BackupTask *task) {
+  if (!task)
+    return;
+  wipe(&task->password);
+  wipe(&task->secret);
+  for (size_t i = 0; i < task->n_repositories; i++) {
+    wipe(&task->repositories[i]->access_key);
+    wipe(&task->repositories[i]->secret_key);
+  }
+  pb_free(task);
 }

@@ -1,10 +1,11 @@
-/* Turns a record /backups/… into the order for an agent: which node, volumes, repositories, and the secrets for them.
- * Threads: pure functions of cache and keyring. */
+/* Makes the task for a node: volumes, repositories, and the secrets for them. Threads: pure functions of cache and keyring. */
 #ifndef ORCA_APISERVER_BACKUP_TASK_H
 #define ORCA_APISERVER_BACKUP_TASK_H
 
-#include "orca-apiserver/rest/api.h"
-#include "proto/node.pb-c.h"
+#include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/backup/backup_state.h"
+#include "orca-apiserver/backup/backup_targets.h"
+#include "orca-apiserver/volumes/volume_operation.h"
 
 /* The secret from which the passwords of the services' repositories are derived, in a scope of the apiserver's own. */
 #define BACKUP_SECRETS ".backup"
@@ -14,12 +15,20 @@
 #define BACKUP_CLUSTER_KEY "cluster-key"
 #define BACKUP_KEY_ID_LEN 8
 
-bool backup_is_cluster(const Model__Backup *backup);
-/* What is to be done with a backup: restore before verify; returns false when nothing is. */
-bool backup_open_work(const Model__Backup *backup, Node__BackupWork *ret);
-/* The node that does it. "": none is known; *err says why. */
-const char *backup_node(const struct api_cache *cache, const Model__Backup *backup, Node__BackupWork work, struct err *err);
-/* The caller frees the message, which contains secrets. NULL: *err. */
-Node__RunBackup *backup_task(const struct api *api, const Model__Backup *backup, Node__BackupWork work, const char *node, struct err *err);
+bool backup_has_cluster_key(const struct api_cache *cache);
+/* Of the repository in each target: "shop/db", "_cluster/ID". */
+int backup_repository_path(const struct api_cache *cache, const struct keyring *ring, const char *project, const char *service,
+                           char out[BACKUP_PATH_MAX], struct err *err);
+
+struct backup_order {
+  Node__BackupWork work;
+  const char *project, *service, *node;
+  const Model__Backup *backup;      /* NULL for a scan */
+  const struct volume_group *group; /* the volumes that are held for it; NULL for a proof, a scan and the cluster */
+  const struct api_smap *skipped;   /* of a scan: targets that are left out; else NULL */
+};
+/* The caller frees the message with backup_task_free(). NULL: *err. A scan may have no repository. */
+Node__BackupTask *backup_task(const struct api_cache *cache, const struct keyring *ring, const struct backup_order *order, struct err *err);
+void backup_task_free(Node__BackupTask *task); /* wipes its secrets; accepts NULL */
 
 #endif

@@ -296,6 +296,8 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
   case API_REGISTRIES:
   case API_AUDIT:
   case API_BACKUPS:
+  case API_BACKUP_TARGETS:
+  case API_BACKUP_SCAN:
   case API_BUILDS:
   case API_PREVIEWS:
   case API_ALERTS:

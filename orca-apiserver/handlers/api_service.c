@@ -9,6 +9,7 @@
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/views/backup_health.h"
 #include "orca-apiserver/views/backup_view.h"
 #include "orca-apiserver/views/explain_view.h"
 #include "orca-apiserver/views/health_summary.h"
@@ -89,6 +90,7 @@ void api_get_status(struct api_request *r) {
   api_json_array_end(&json);
   if (!limited) /* of the cluster's state and keys */
     backup_summary_json(cache, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, &json);
+  backup_health_summary(&h, cache, api_now_ms(r->api), limited ? api_request_sees : NULL, r);
   summary_json(r->api, &h, &json);
   api_reply_end(r);
 }

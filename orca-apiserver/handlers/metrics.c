@@ -153,7 +153,7 @@ static void backups(struct api_request *r, struct buf *out) {
       if (g < 2)
         buf_printf(out, "} %" PRId64 "\n", (g == 0 ? s.complete->ended_ms : s.proven->verify->ended_ms) / 1000);
       else
-        buf_printf(out, "} %" PRIu64 "\n", g == 2 ? s.complete->size : (uint64_t)(s.newest != s.complete));
+        buf_printf(out, "} %" PRIu64 "\n", g == 2 ? s.complete->size : (uint64_t)(*PB_STR(s.newest->error) != 0));
     }
   }
 }

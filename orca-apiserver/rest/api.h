@@ -66,6 +66,7 @@ struct api {
   struct acme *acme;                          /* NULL in tests */
   struct volumes *volumes;                    /* NULL in tests */
   struct backups *backups;                    /* NULL in tests */
+  struct worker *node_timer;                  /* NULL in tests */
   struct alerts *alerts;                      /* NULL in tests */
   struct triggers *triggers;                  /* NULL in tests */
   struct scaler *scaler;                      /* NULL in tests */

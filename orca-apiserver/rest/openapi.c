@@ -103,11 +103,20 @@ static const struct { const char *name, *json; } schemas[] = {
   {"RemovedMessages", OBJECT(F("removed", INT))},
   {"AlertTest", OBJECT(F("sent", BOOL))},
   {"SilencedAlert", OBJECT(F("id", STR))},
-  {"NewBackup", "{\"type\":\"object\",\"required\":[\"service\"],\"additionalProperties\":false,\"properties\":{\"service\":" STR "}}"},
-  {"Restore", "{\"type\":\"object\",\"additionalProperties\":false,\"properties\":{\"volume\":" STR ",\"to\":" STR "}}"},
-  {"BackupUse", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("requested", TIME) "," F("ended", TIME) "," F("error", STR) "," F("by", STR) "," F("to", STR) "}}"},
+  {"NewBackup", "{\"type\":\"object\",\"required\":[\"service\"],\"additionalProperties\":false,\"properties\":{\"service\":" STR "," F("exclude", LIST(STR)) "}}"},
+  {"Restore", "{\"type\":\"object\",\"additionalProperties\":false,\"properties\":{\"volume\":" STR ",\"to\":" STR "," F("node", STR) "," F("stop", BOOL) "}}"},
+  {"NewBackupScan", "{\"type\":\"object\",\"additionalProperties\":false,\"properties\":{" F("project", STR) "," F("service", STR) "}}"},
+  {"BackupScan", OBJECT(F("requested", TIME) "," F("ended", TIME) "," F("problems", LIST(STR)))},
+  {"BackupInit", "{\"type\":\"object\",\"required\":[\"target\"],\"additionalProperties\":false,\"properties\":{" F("target", STR) "," F("node", STR) "}}"},
+  {"BackupInitDone", OBJECT(F("target", STR) "," F("missing", INT))},
+  {"RecoveryOrder", "{\"type\":\"object\",\"additionalProperties\":false,\"properties\":{" F("restores", LIST(STR)) "}}"},
+  {"Recovery", OBJECT(F("held", BOOL) "," F("waits_for", STR) "," F("silent_nodes", LIST(STR)) "," F("problems", LIST(STR)) "," F("restores", LIST(STR)) ","
+      F("volumes", LIST(OBJECT(F("volume", STR) "," F("action", "{\"type\":\"string\",\"enum\":[\"keep\",\"restore\",\"anew\",\"wait\",\"lost\"]}") ","
+      F("node", STR) "," F("backup", STR) "," F("from", TIME) "," F("incomplete", STR)))))},
+  {"BackupUse", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("requested", TIME) "," F("ended", TIME) "," F("error", STR) "," F("by", STR) "," F("to", STR) "," F("node", STR) "," F("kept", LIST(STR)) "}}"},
   {"Backup", OBJECT(F("id", STR) "," F("project", STR) "," F("service", STR) ","
-      F("state", "{\"type\":\"string\",\"enum\":[\"waiting\",\"running\",\"complete\",\"failed\"]}") "," F("by", STR) "," F("requested", TIME) "," F("ended", TIME) ","
+      F("state", "{\"type\":\"string\",\"enum\":[\"waiting\",\"running\",\"complete\",\"incomplete\",\"failed\",\"missing\"]}") ","
+      F("incomplete", STR) "," F("excludes", BOOL) "," F("slot", STR) "," F("newest", BOOL) "," F("others", LIST(STR)) "," F("by", STR) "," F("requested", TIME) "," F("ended", TIME) ","
       F("error", STR) "," F("node", STR) "," F("volumes", LIST(STR)) "," F("targets", LIST(OBJECT(F("target", STR) "," F("snapshot", STR) "," F("error", STR)))) ","
       F("size", INT) "," F("added", INT) "," F("restore", REF("BackupUse")) "," F("verify", REF("BackupUse")) ","
       F("progress", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("step", STR) "," F("percent", INT) "}}"))},

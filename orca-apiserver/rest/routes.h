@@ -79,6 +79,11 @@ void api_post_backup_key(struct api_request *request);
 void api_get_backup(struct api_request *request);
 void api_post_backup_restore(struct api_request *request);
 void api_post_backup_verify(struct api_request *request);
+void api_get_backup_scan(struct api_request *request); /* api_backup_targets.c */
+void api_post_backup_scan(struct api_request *request);
+void api_post_backup_init(struct api_request *request);
+void api_get_recovery(struct api_request *request); /* api_recovery.c */
+void api_post_recovery(struct api_request *request);
 void api_get_secrets(struct api_request *request); /* api_secrets.c */
 void api_post_secrets(struct api_request *request);
 void api_get_secret(struct api_request *request);

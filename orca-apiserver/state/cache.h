@@ -45,6 +45,8 @@
   X(API_VOLUMES, KEY_VOLUMES, model__volume_record__descriptor, API_KEEP_MESSAGE)                                                                    \
   X(API_STORAGE, KEY_STORAGE, model__storage_state__descriptor, API_KEEP_MESSAGE)                                                                    \
   X(API_BACKUPS, KEY_BACKUPS, model__backup__descriptor, API_KEEP_MESSAGE)                                                                           \
+  X(API_BACKUP_TARGETS, KEY_BACKUP_TARGETS, model__known_target__descriptor, API_KEEP_MESSAGE)                                                       \
+  X(API_BACKUP_SCAN, KEY_BACKUP_SCAN, model__backup_scan__descriptor, API_KEEP_MESSAGE)                                                              \
   X(API_BUILDS, KEY_BUILDS, model__build__descriptor, API_KEEP_MESSAGE)                                                                              \
   X(API_PREVIEWS, KEY_PREVIEWS, model__preview__descriptor, API_KEEP_MESSAGE)                                                                        \
   X(API_GIT, KEY_GIT, model__git_state__descriptor, API_KEEP_MESSAGE)                                                                                \

@@ -11,9 +11,11 @@ static void use_json(const char *key, const Model__BackupUse *use, struct api_js
   api_json_object(json, key);
   api_json_time(json, "requested", use->requested_ms);
   api_json_time(json, "ended", use->ended_ms);
-  api_json_str(json, "error", PB_STR(use->error));
+  api_json_str(json, "error", use->ended_ms ? PB_STR(use->error) : "");
   api_json_str(json, "by", PB_STR(use->by));
   api_json_str(json, "to", PB_STR(use->to));
+  api_json_str(json, "node", PB_STR(use->done_on));
+  api_json_strings(json, "kept", use->kept, use->n_kept);
   api_json_object_end(json);
 }
 
@@ -22,22 +24,32 @@ static void copies_json(const Model__Backup *b, struct api_json *json) {
   for (size_t i = 0; i < b->n_copies; i++) {
     api_json_object(json, NULL);
     api_json_str(json, "target", PB_STR(b->copies[i]->target));
-    api_json_str(json, "snapshot", PB_STR(b->copies[i]->snapshot));
+    api_json_str(json, "snapshot", backup_copy_is_usable(b->copies[i]) ? b->copies[i]->snapshot : "");
     api_json_str(json, "error", PB_STR(b->copies[i]->error));
     api_json_object_end(json);
   }
   api_json_array_end(json);
 }
 
-void backup_json(const struct backups *backups, const Model__Backup *b, struct api_json *json) {
+static const char *state_of(const Model__Backup *b, bool running) {
+  if (!b->ended_ms)
+    return running ? "running" : "waiting";
+  return *PB_STR(b->error) ? "failed" : !backup_is_restorable(b) ? "missing" : b->gap ? "incomplete" : "complete";
+}
+
+void backup_json(const struct api *api, const Model__Backup *b, struct api_json *json) {
   char id[BACKUP_ID_MAX];
   struct backup_progress progress;
-  bool running = backups_progress(backups, b, &progress);
+  bool open = backups_progress(api->backups, b, &progress);
   backup_id(b, id);
   api_json_str(json, "id", id);
   api_json_str(json, "project", PB_STR(b->project));
   api_json_str(json, "service", PB_STR(b->service));
-  api_json_str(json, "state", !b->ended_ms ? running ? "running" : "waiting" : *PB_STR(b->error) ? "failed" : "complete");
+  api_json_str(json, "state", state_of(b, open && progress.running));
+  api_json_str(json, "incomplete", backup_gap_text(b->gap));
+  api_json_bool(json, "excludes", b->gap == MODEL__BACKUP_GAP__GAP_EXCLUDED);
+  api_json_str(json, "slot", backup_restore_slot(&api->cache, b));
+  api_json_bool(json, "newest", backup_is_newest_whole(&api->cache, b));
   api_json_str(json, "by", PB_STR(b->by));
   api_json_time(json, "requested", b->requested_ms);
   api_json_time(json, "ended", b->ended_ms);
@@ -49,7 +61,7 @@ void backup_json(const struct backups *backups, const Model__Backup *b, struct a
   api_json_u64(json, "added", b->added);
   use_json("restore", b->restore, json);
   use_json("verify", b->verify, json);
-  if (!running) {
+  if (!open) {
     api_json_null(json, "progress");
     return;
   }

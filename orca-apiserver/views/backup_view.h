@@ -4,7 +4,7 @@
 
 #include "orca-apiserver/backup/backups.h"
 
-void backup_json(const struct backups *backups, const Model__Backup *backup, struct api_json *json); /* the fields, without braces */
+void backup_json(const struct api *api, const Model__Backup *backup, struct api_json *json); /* the fields, without braces */
 /* The key "backup" of a service: null without any. */
 void backup_summary_json(const struct api_cache *cache, const char *project, const char *service, struct api_json *json);
 

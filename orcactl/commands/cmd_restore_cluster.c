@@ -9,7 +9,7 @@
 #include "common/subprocess.h"
 #include "common/spec/faults.h"
 #include "common/spec/node_config.h"
-#include "orcactl/commands/restore_volumes.h"
+#include "orcactl/commands/recovery.h"
 #include "orcactl/core/api.h"
 #include "orcactl/setup/init.h"
 #include "orcactl/setup/run_program.h"
@@ -56,7 +56,7 @@ static int fetch(struct lost *lost, struct err *err) {
   }
   snprintf(lost->files, sizeof lost->files, "%s/volumes/cluster", lost->folder);
   snprintf(path, sizeof path, "%s/node.toml", lost->files);
-  if (RUN(err, "restic", "--quiet", "--no-cache", "restore", "latest", "--verify", "--target", lost->folder) < 0)
+  if (RUN(err, "restic", "--quiet", "--no-cache", "--no-lock", "restore", "latest", "--verify", "--target", lost->folder) < 0)
     return -1;
   int rc = node_config_read(path, &lost->config, &faults, err);
   spec_faults_free(&faults);
@@ -101,15 +101,14 @@ static int wait_for_api(struct ctl *ctl, struct err *err) {
 
 static int start(struct ctl *ctl, bool system_wide, struct err *err) {
   if (!system_wide || !systemd_units_installed()) {
-    say(ctl, "Start the daemons, then restore the volumes: orcactl backup restore --all");
+    say(ctl, "Start the daemons. The cluster is held, and starts nothing, until you restore the volumes: orcactl backup restore --all");
     return CTL_OK;
   }
   say(ctl, "Starting the daemons");
   if (RUN(err, "systemd-tmpfiles", "--create", "orca.conf") < 0 || /* gives each key to its daemon's user on this machine */
       RUN(err, "systemctl", "enable", "--now", "--quiet", "orca-master.target") < 0 || wait_for_api(ctl, err) < 0)
     return ctl_fail(ctl, err);
-  say(ctl, "Restoring the volumes");
-  return restore_volumes(ctl);
+  return recovery_continue(ctl);
 }
 
 static int rebuild(struct ctl *ctl, const struct lost *lost, struct err *err) {
@@ -141,7 +140,7 @@ static int restore(struct ctl *ctl, struct lost *lost, struct err *err) {
   snprintf(question, sizeof question, "Make this machine %.64s (%.64s), the master of cluster %.40s?", lost->config.name,
            ctl_value(ctl, "address") ? ctl_value(ctl, "address") : lost->config.address, lost->config.cluster_id);
   if (ctl_flag(ctl, "dry-run")) {
-    printf("The backup is whole. It would make this machine %s (%s), the master of cluster %s, and then restore the volumes of its services.\n",
+    printf("The backup is whole. It would make this machine %s (%s), the master of cluster %s, and then restore the volumes that no node has.\n",
            lost->config.name, lost->config.address, lost->config.cluster_id);
     return CTL_OK;
   }

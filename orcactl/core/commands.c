@@ -207,14 +207,25 @@ const struct ctl_command ctl_commands[] = {
   {"alerts silence", "ID", 1, 1, cmd_alerts_silence, "send no message about an alert, until it has ended", NULL, "orcactl alerts silence service-down.shop.db", {{0}}},
   {"backup", "VERB", 0, 0, NULL, "backups of the services' volumes",
    "[backup] in cluster.toml says when they are made, and where they go.", NULL, {{0}}},
-  {"backup create", "NAME", 1, 1, cmd_backup_create, "back up the volumes of a service now", NULL, "orcactl backup create shop/db", {OF_PROJECT}},
+  {"backup create", "NAME", 1, 1, cmd_backup_create, "back up the volumes of a service or job now",
+   "A per-node service gets one backup for each node. The exit code is 1 if one has failed, or if its pre_hook was skipped.",
+   "orcactl backup create shop/db\norcactl backup create shop/web --exclude cache",
+   {OF_PROJECT, {"exclude", 0, "VOLUME", "leave this volume out, so that the backup is not complete; may be repeated"}}},
   {"backup list", "[NAME]", 0, 1, cmd_backup_list, "list backups, and when each was last proven to restore", NULL, "orcactl backup list\norcactl backup list shop/db", {PROJECT}},
-  {"backup restore", "[ID]", 0, 1, cmd_backup_restore, "replace the content of volumes by that of a backup",
-   "Stops the service, restores, and starts it again. The old content is replaced only after the whole backup was read and compared. With --to, the service\n"
-   "goes on, and another volume of its project gets the content; it is created if there is none.",
-   "orcactl backup restore shop.db.7\norcactl backup restore shop.db.7 --to data-of-monday",
-   {{"to", 0, "VOLUME", "restore into this volume instead"}, {"volume", 0, "NAME", "only this volume of the backup"},
-    {"all", 0, NULL, "the newest backup of every service, one after another"}}},
+  {"backup restore", "[ID | PROJECT/NAME]", 0, 1, cmd_backup_restore, "replace the content of volumes by that of a backup",
+   "PROJECT/NAME stands for the newest complete backup of a service or job. The backup is read into new copies of the volumes while the service runs. Then\n"
+   "the service is stopped, restore_hook runs, and it starts on the new copies; if their node is lost, on another one. `orcactl volume revert` undoes it.\n"
+   "After `orcactl restore-cluster`, --all shows the plan, ends the hold, and restores only volumes that no node has.",
+   "orcactl backup restore shop.db.7\norcactl backup restore shop/db --node n3\norcactl backup restore shop.db.7 --to data-of-monday",
+   {{"to", 0, "VOLUME", "restore into this volume of the project instead; it is created if there is none"}, {"volume", 0, "NAME", "only this volume of the backup"},
+    {"node", 0, "NODE", "that gets the volumes; default: the one that has them, or, if that is lost, one that fits"},
+    {"all", 0, NULL, "the newest complete backup of every service and job, one after another"}}},
+  {"backup scan", "[PROJECT/NAME]", 0, 1, cmd_backup_scan, "find the backups that the targets have and the list lacks",
+   "Without a name, those of all services and jobs that the cluster knows of.", "orcactl backup scan\norcactl backup scan shop/db", {{0}}},
+  {"backup init", "TARGET", 1, 1, cmd_backup_init, "declare that a target is new or empty now",
+   "Backups fail while a target lacks what it had, as when its disk is not mounted. After this command they go to whatever is there. TARGET is a folder or\n"
+   "https://ENDPOINT/BUCKET of [[backup.targets]]. Nothing in it is deleted.",
+   "orcactl backup init /mnt/backups\norcactl backup init /var/backups/orca --node n2", {{"node", 0, "NODE", "only this node's folder, which is its own"}}},
   {"backup verify", "ID", 1, 1, cmd_backup_verify, "prove that a backup can be restored",
    "Reads every byte of it in each target, restores it into scratch volumes, compares, and runs the service's verify_hook.", "orcactl backup verify shop.db.7", {{0}}},
   {"backup key", "", 0, 0, cmd_backup_key, "make a key for backups of the cluster's state and keys, and show it once",
@@ -222,7 +233,8 @@ const struct ctl_command ctl_commands[] = {
    "backups; earlier ones still need the earlier key.", "orcactl backup key", {{0}}},
   {"restore-cluster", "TARGET", 1, 1, cmd_restore_cluster, "make an empty machine the master of a lost cluster",
    "TARGET is a folder or https://ENDPOINT/BUCKET of [[backup.targets]]; for a bucket, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY must be set. Asks for the\n"
-   "key that `orcactl backup key` has shown, restores keys and state, starts the daemons, and restores the volumes of all services. Run it as root.",
+   "key that `orcactl backup key` has shown, restores keys and state, and starts the daemons with the cluster held. Then it shows which\n"
+   "volumes are kept, because a node that answers has them, and which are restored, and asks. `orcactl backup restore --all` continues from there. Run it as root.",
    "orcactl restore-cluster /mnt/backups --dry-run\norcactl restore-cluster https://s3.example.com/my-backups --address 10.0.0.9",
    {{"dry-run", 'n', NULL, "read and check the backup, and change nothing"},
     {"address", 0, "IP", "the machine's address; default: that of the lost master"},

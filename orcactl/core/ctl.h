@@ -198,6 +198,8 @@ int cmd_backup_create(struct ctl *ctl);
 int cmd_backup_list(struct ctl *ctl);
 int cmd_backup_restore(struct ctl *ctl);
 int cmd_backup_verify(struct ctl *ctl);
+int cmd_backup_scan(struct ctl *ctl);
+int cmd_backup_init(struct ctl *ctl);
 int cmd_backup_key(struct ctl *ctl);
 int cmd_restore_cluster(struct ctl *ctl);
 int cmd_secrets_set(struct ctl *ctl);

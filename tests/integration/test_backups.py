@@ -3,7 +3,8 @@ import os
 import subprocess
 
 import pytest
-from orca import BIN, Cluster, busybox_image, docker, wait_for
+from backups import PROGRAMS, backups, container, folder_of, in_background, inside, local, s3, settings
+from orca import Cluster, busybox_image, docker, wait_for
 from s3_server import S3Server, rclone
 
 IMAGE = f"orca-test/writer-{os.getpid()}:1"
@@ -25,24 +26,9 @@ verify_hook = "grep -qx 1 /data/dump"
 
 @pytest.fixture(scope="module", autouse=True)
 def image():
-    busybox_image(IMAGE, "sh", "cp", "rm", "grep", "sleep", "tail", "cat", "false", "chown", "mkdir")
+    busybox_image(IMAGE, *PROGRAMS)
     yield
     docker("rmi", "-f", IMAGE, check=False)
-
-
-def settings(*targets, more="enabled = false"):
-    text = f'[cluster]\nname = "test"\n[backup]\n{more}\n'
-    for target in targets:
-        text += "[[backup.targets]]\n" + target
-    return text
-
-
-def local(path):
-    return f'type = "local"\npath = "{path}"\n'
-
-
-def s3(endpoint):
-    return f'type = "s3"\nendpoint = "{endpoint}"\nbucket = "backups"\naccess_key = "${{secrets.S3_KEY}}"\nsecret_key = "${{secrets.S3_SECRET}}"\n'
 
 
 def deploy(c, cluster, service=SERVICE + HOOKS):
@@ -50,16 +36,9 @@ def deploy(c, cluster, service=SERVICE + HOOKS):
     c.deploy("shop", service)
 
 
-def inside(c, *command):
-    return docker("exec", c.running("shop/db")[0]["Id"], *command)
-
-
-def volume(c, name="data"):
-    return docker("volume", "inspect", "-f", "{{.Mountpoint}}", f"orca-{c.id[:8]}-shop.{name}")
-
-
-def backups(c):
-    return c.api("GET", "/api/v1/backups").json()["backups"]
+def volume(c):
+    """Where Docker has the copy that the service uses."""
+    return container(c)["Mounts"][0]["Source"]
 
 
 def flip(path):
@@ -115,15 +94,13 @@ def test_a_flipped_byte_is_found_and_the_other_target_restores():
         refused = c.ctl("backup", "verify", "shop.db.1", check=False)
         assert refused.returncode == 1 and str(one) in refused.stderr
         c.ctl("backup", "restore", "shop.db.1", "--to", "copy")
-        assert is_sequence(open(volume(c, "copy") + "/dump").read())
+        assert is_sequence(open(folder_of(c, "copy") + "/dump").read())
         for pack in packs(two):
             flip(pack)
-        c.ctl("stop", "shop/db")
-        wait_for(lambda: not c.instances("db"))
-        before = open(volume(c) + "/log").read()
+        before = container(c)["Id"]
         refused = c.ctl("backup", "restore", "shop.db.1", "--yes", check=False)
         assert refused.returncode == 1 and refused.stderr
-        assert open(volume(c) + "/log").read() == before and os.listdir(volume(c)) == ["log"]
+        assert container(c)["Id"] == before and os.listdir(volume(c)) == ["log"]
 
 
 @pytest.mark.long
@@ -160,7 +137,7 @@ def test_a_backup_goes_on_after_its_agent_was_killed_and_left_a_lock():
         locks = c.dir / "disk/shop/db/locks"
         deploy(c, settings(local(c.dir / "disk")), SERVICE)
         inside(c, "sh", "-c", "busybox head -c 200000000 /dev/urandom >/data/big")
-        asked = subprocess.Popen([str(BIN / "orcactl"), "backup", "create", "shop/db"], env=c.env, stdout=subprocess.PIPE, text=True)
+        asked = in_background(c, "backup", "create", "shop/db")
         wait_for(lambda: list(locks.glob("*")), 60)
         c.kill("agent")
         assert "complete" in asked.communicate(timeout=120)[0]

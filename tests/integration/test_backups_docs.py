@@ -1,10 +1,11 @@
-"""docs/backups.md, followed from its first line to its last, with PostgreSQL under write load."""
+"""docs/backups.md, followed from its first line to its last, with PostgreSQL under write load; and the template of that database."""
 import os
 import re
 import shlex
 import subprocess
 
 import pytest
+from backups import deploy, local, settings
 from orca import BIN, ROOT, Cluster, docker, wait_for
 from postgres_image import postgres_image
 from s3_server import S3Server, rclone
@@ -79,8 +80,8 @@ def test_a_destroyed_database_is_complete_after_following_the_page():
         wait_for(lambda: not c.instances("db"))
         for name in ("data", "dump"):  # the disk is gone
             docker("volume", "rm", f"orca-{c.id[:8]}-shop.{name}")
-        c.ctl("start", "shop/db")
-        answers(c)
+        wait_for(lambda: "shop/data is lost" in c.ctl("volume", "inspect", "shop/data").stdout + c.ctl("status").stdout, 60, every=0.5)
+        c.ctl("start", "shop/db", check=False)
         for line in commands[setting_up + 1:]:
             if "restore-cluster" in line:  # test_restore_cluster.py
                 continue
@@ -92,3 +93,20 @@ def test_a_destroyed_database_is_complete_after_following_the_page():
         assert "shop.db.1" in reader.said["orcactl backup list"]
         status = c.ctl("status").stdout
         assert re.search(r"^last proven restore: \d+ seconds? ago$", status, re.M), status
+
+
+@pytest.mark.long
+def test_the_template_of_postgresql_loads_its_dump(cluster):
+    c = cluster
+    template = (ROOT / "share/templates/db/postgres.toml").read_text().replace("postgres:16", IMAGE).replace("db-name", "db")
+    c.ctl("secrets", "set", "DB_NAME_PASSWORD", "word", "-p", "shop")
+    deploy(c, settings(local(c.dir / "disk")), template)
+    sql(c, "create role app; create table orders (id int primary key); alter table orders owner to app; insert into orders values (1)")
+    c.ctl("backup", "create", "shop/db")
+    sql(c, "insert into orders values (2); create table later (id int references orders); alter table orders owner to postgres; drop role app")
+    c.ctl("backup", "restore", "shop/db", "--yes", timeout=120)
+    answers(c)
+    assert sql(c, "select id from orders") == ["1"] and sql(c, "select tablename, tableowner from pg_tables where schemaname = 'public'") == ["orders|app"]
+    c.ctl("volume", "revert", "shop/db-dump", "--yes")
+    answers(c)
+    assert sql(c, "select count(*) from orders, (select count(*) from later) as l") == ["2"]

@@ -1,10 +1,11 @@
-"""A team loses its only machine: state, keys, containers and volumes come back on an empty one."""
+"""A team loses its only master: state, keys, containers and volumes come back on an empty machine, and living nodes keep theirs."""
 import os
 import shutil
 import subprocess
 import time
 
 import pytest
+from backups import backups, container, deploy, inside, local, read, service, settings, write
 from orca import BIN, Cluster, busybox_image, docker, wait_for
 
 IMAGE = f"orca-test/keeper-{os.getpid()}:1"
@@ -30,8 +31,24 @@ def restore_cluster(c, key, *options):
                           text=True, env=c.env, timeout=60, check=False)
 
 
-def inside(c, *command):
-    return docker("exec", c.running("shop/db")[0]["Id"], *command)
+def lose_master(c):
+    c.stop()
+    mine = ["--filter", f"label=orca.cluster={c.id}", "--filter", "label=orca.node=n1"]
+    for listing, removal in ((["ps", "-aq"], ["rm", "-f"]), (["volume", "ls", "-q"], ["volume", "rm"])):
+        for one in docker(*listing, *mine).split():
+            docker(*removal, one)
+    shutil.rmtree(c.run)
+    shutil.rmtree(c.dir / "home")
+
+
+def return_held(c, key):
+    done = restore_cluster(c, key)
+    assert done.returncode == 0 and "orcactl backup restore --all" in done.stdout, done.stdout + done.stderr
+    c.start()
+
+
+def on(node):
+    return f'[service.placement]\nnode = "{node}"'
 
 
 @pytest.mark.long  # tests/cluster/test_restored_machine.py does it with the packages
@@ -71,3 +88,55 @@ def test_an_empty_machine_becomes_the_lost_cluster(backend, monkeypatch):
         assert inside(c, "sh", "-c", "echo $PASSWORD") == "of the shop"
         assert time.monotonic() - began < 300
         assert not list((c.run / "keys/apiserver").glob("restored-token"))
+
+
+def test_a_living_worker_keeps_its_volume_and_the_master_gets_its_newest_backup(cluster):
+    c = cluster
+    c.join("n2")
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE, more=on("n1")) + service(IMAGE, "web", ["files"], on("n2")))
+    write(c, "saved", "/files/words", name="web")
+    c.ctl("backup", "create", "shop/web")
+    key = c.ctl("backup", "key").stdout.split()[0]
+    write(c, "after-the-state")
+    c.ctl("backup", "create", "shop/db")  # the saved state does not know of it
+    write(c, "living", "/files/words", name="web")
+    web = container(c, "web")
+    lose_master(c)
+    return_held(c, key)
+
+    assert "orcactl backup restore --all" in c.ctl("status").stdout
+    assert "held" in c.ctl("backup", "create", "shop/web", check=False).stderr
+    asked = c.ctl("backup", "restore", "--all", check=False)
+    assert asked.returncode == 2 and "kept on n2" in asked.stdout and "restored from shop.db.1 of 20" in asked.stdout, asked.stdout + asked.stderr
+    assert not c.containers("shop/db")
+    c.ctl("backup", "restore", "--all", "--yes")
+    assert read(c) == "after-the-state"
+    assert read(c, "/files/words", name="web") == "living"
+    assert container(c, "web")["State"]["StartedAt"] == web["State"]["StartedAt"]
+
+
+@pytest.mark.long
+def test_after_the_loss_of_all_machines_the_last_scheduled_backups_are_restored(cluster):
+    c = cluster
+    n2 = c.join("n2")
+    c.ctl("node", "drain", "n1", "--yes")
+    db = service(IMAGE) + service(IMAGE, "cache", ["unsaved"], '[service.backup]\nexclude = ["unsaved"]')
+    deploy(c, settings(local(c.dir / "disk")), db)
+    c.ctl("node", "undrain", "n1")
+    write(c, "first-night", node="n2")
+    c.ctl("backup", "create", "shop/db")
+    key = c.ctl("backup", "key").stdout.split()[0]
+    write(c, "last-night")
+    night = time.gmtime(time.time() + 4)
+    deploy(c, settings(local(c.dir / "disk"), more=f'schedule = "{night.tm_sec} {night.tm_min} {night.tm_hour} * * *"\nverify = "never"'), db)
+    wait_for(lambda: [b["state"] for b in c.api("GET", "/api/v1/backups").json()["backups"]] == ["complete"] * 4, 60)
+    n2.cut_power()
+    lose_master(c)
+    c.remove_docker()
+    return_held(c, key)
+
+    said = c.ctl("backup", "restore", "--all", "--yes", timeout=120).stdout
+    assert "Node n2 does not answer" in said and "restored from shop.db.2" in said and "orcactl volume reset shop/unsaved" in said, said
+    assert read(c, node="n1") == "last-night"
+    assert not c.containers("shop/cache")
+    assert [(b["id"], b["state"]) for b in backups(c)] == [("shop.db.1", "complete"), ("shop.db.2", "complete")]

@@ -28,6 +28,8 @@
   X(ANSWER_FROM_CACHE, "answer-from-cache", "apiserver: answers a change from its cache, which may be behind the store")                             \
   X(LOST_IS_NEW, "lost-is-new", "apiserver: a volume whose node was removed counts as new")                                                          \
   X(MOVE_EMPTIES, "move-empties", "apiserver: a move fills a copy that is in use")                                                                   \
+  X(MISSING_IS_NEW, "missing-is-new", "keeper, apiserver: a missing repository is created anew, and the records of its backups go")                  \
+  X(RESTORE_OVER_LIVING, "restore-over-living", "apiserver: a restored cluster restores the volumes of nodes that still run")                        \
   X(ACK_AT_ONCE, "ack-at-once", "proxy: a table is acknowledged before all workers use it")                                                          \
   X(FORGET_BUSY, "forget-busy", "proxy: an instance has drained though it still has requests")                                                       \
   X(KEEP_ROUTE, "keep-route", "proxy: removed routes are kept")

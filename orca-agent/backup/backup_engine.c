@@ -1,0 +1,212 @@
+#include "orca-agent/backup/backup_engine.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/file.h"
+#include "common/subprocess.h"
+#include "orca-agent/backup/backup_commands.h"
+#include "orca-agent/backup/backup_container.h"
+#include "orca-agent/backup/mount_table.h"
+#include "orca-agent/backup/verify_hook.h"
+#include "orca-agent/exec/exec_command.h"
+#include "orca-agent/tools/tool_container.h"
+
+#define QUICK (60 * NS_PER_SEC)
+#define MOUNT_TABLE_MAX ((size_t)16 << 20)
+
+struct backup_engine_step {
+  struct agent *a;
+  const Node__BackupTask *task;
+  Keeper__BackupStep *step;
+  const struct backup_engine_ops *ops;
+  void *arg;
+  struct exec_command *command;
+  struct verify_hook *hook;
+  struct loop_timer later;
+  Keeper__StepEnd end;
+  char error[512];
+  bool returned;  /* backup_engine_run() has */
+  size_t removed; /* scratch volumes */
+};
+
+static void on_end(void *arg) {
+  struct backup_engine_step *s = arg;
+  pb_make_utf8(s->error);
+  s->end.error = s->error;
+  s->ops->ended(s->arg, &s->end);
+  pb_free(s->step);
+  free(s);
+}
+
+static void finish(struct backup_engine_step *s, const char *error) {
+  snprintf(s->error, sizeof s->error, "%s", error);
+  s->command = NULL;
+  s->hook = NULL;
+  if (s->returned)
+    on_end(s);
+  else
+    loop_timer_in(s->a->loop, &s->later, 0);
+}
+
+/* ---- the container ---- */
+
+/* In run_dir, which is in memory. */
+static void secret_path(const struct agent *a, char out[PATH_MAX]) {
+  snprintf(out, PATH_MAX, "%s/backup-secret", a->daemon->config.run_dir);
+}
+
+/* orca-storectl is beside this program, or installed. */
+static void find_storectl(char out[PATH_MAX]) {
+  struct err err;
+  if (subprocess_beside("orca-storectl", out, &err) < 0 || access(out, X_OK) < 0)
+    snprintf(out, PATH_MAX, "/usr/bin/orca-storectl");
+}
+
+/* Only Docker looks at the folder: a disk of another machine that hangs would stop this process. */
+static void on_started(void *arg, const char *id, const char *error) {
+  struct backup_engine_step *s = arg;
+  char missing[700];
+  s->end.container = *error ? NULL : PB_BORROW(id);
+  snprintf(missing, sizeof missing, "bind source path does not exist: %s", backup_folder(s->task, s->step));
+  PB_SET(&s->end, missing, *backup_folder(s->task, s->step) && strstr(error, missing));
+  finish(s, error);
+}
+
+static int read_mounted(struct backup_engine_step *s, struct err *err) {
+  const char *folder = backup_folder(s->task, s->step);
+  struct buf table = BUF_INIT(MOUNT_TABLE_MAX);
+  int rc = *folder ? file_read("/proc/self/mountinfo", 0, &table, err) : 0;
+  PB_SET(&s->end, mounted, *folder && rc == 0 && mount_table_is_mounted(buf_str(&table), folder));
+  buf_free(&table);
+  return rc;
+}
+
+static int start_container(struct backup_engine_step *s, struct err *err) {
+  char name[AGENT_NAME_MAX], storectl[PATH_MAX], secret[PATH_MAX];
+  const struct daemon *daemon = s->a->daemon;
+  if (s->task->n_repositories && access("/usr/bin/restic", X_OK) < 0 && access("/usr/local/bin/restic", X_OK) < 0)
+    return err_set(err, ERR_UNSUPPORTED, "restic is not installed on %s: apt-get install restic", s->a->core.node);
+  find_storectl(storectl);
+  secret_path(s->a, secret);
+  if (read_mounted(s, err) < 0 ||
+      (s->task->cluster && file_write_unsynced(secret, PB_STR(s->task->secret), strlen(PB_STR(s->task->secret)), 0600, err) < 0))
+    return -1;
+  const struct backup_files files = {daemon->config_file, daemon->config.key_dir, storectl, secret};
+  json_t *body = backup_container_json(s->a, s->task, s->step, &files, err);
+  if (!body)
+    return -1;
+  backup_container_name(&s->a->core, name);
+  tool_container_start(s->a, name, body, on_started, s);
+  return 0;
+}
+
+static bool is_gone(const struct docker_reply *reply) {
+  return reply->code == ERR_NONE || reply->code == ERR_NOT_FOUND;
+}
+
+static void on_removed(void *arg, const struct docker_reply *reply) {
+  finish(arg, is_gone(reply) ? "" : reply->message);
+}
+
+static int remove_container(struct backup_engine_step *s, struct err *err) {
+  char name[AGENT_NAME_MAX], secret[PATH_MAX];
+  secret_path(s->a, secret);
+  if (s->task->cluster && unlink(secret) < 0 && errno != ENOENT)
+    return err_errno(err, errno, "%s", secret);
+  backup_container_name(&s->a->core, name);
+  docker_ask(s->a->docker, on_removed, s, QUICK, NULL, "DELETE", "/containers/%s?force=1&v=1", name);
+  return 0;
+}
+
+/* After the container of verify_hook, and after each volume. */
+static void remove_next_scratch(void *arg, const struct docker_reply *reply) {
+  struct backup_engine_step *s = arg;
+  char name[AGENT_NAME_MAX];
+  if (!is_gone(reply) || s->removed == s->task->n_volumes) {
+    on_removed(s, reply);
+    return;
+  }
+  backup_scratch_name(&s->a->core, s->task->volumes[s->removed++], name);
+  docker_ask(s->a->docker, remove_next_scratch, s, QUICK, NULL, "DELETE", "/volumes/%s", name);
+}
+
+/* ---- commands ---- */
+
+static void on_output(void *arg, int stream, const uint8_t *data, size_t len) {
+  struct backup_engine_step *s = arg;
+  s->ops->output(s->arg, stream, data, len);
+}
+
+static void on_command_ended(void *arg, const struct exec_result *result) {
+  struct backup_engine_step *s = arg;
+  PB_SET(&s->end, exit_code, result->exit_code);
+  PB_SET(&s->end, timed_out, result->timed_out);
+  s->end.output = PB_BORROW(result->output);
+  finish(s, result->err ? result->err->msg : "");
+}
+
+static void run_command(struct backup_engine_step *s, const char *container) {
+  struct backup_command command;
+  bool hook = backup_step_is_hook(s->step);
+  backup_command_init(&command, s->task, s->step);
+  const struct exec_command_options options = {.container = container,
+                                               .argv = command.argv,
+                                               .argc = command.argc,
+                                               .env = (const char *const *)command.env,
+                                               .timeout_ns = command.timeout_ms * NS_PER_MS,
+                                               .errors_only = !hook,
+                                               .output = hook ? NULL : on_output,
+                                               .done = on_command_ended,
+                                               .arg = s};
+  s->command = exec_command_start(s->a, &options);
+  backup_command_fini(&command);
+}
+
+static void on_hook_ended(void *arg, const char *error) {
+  finish(arg, error);
+}
+
+struct backup_engine_step *backup_engine_run(struct agent *a, const Node__BackupTask *task, const Keeper__BackupStep *step, const char *container,
+                                             const struct backup_engine_ops *ops, void *arg) {
+  struct backup_engine_step *s = xcalloc(1, sizeof *s);
+  char name[AGENT_NAME_MAX];
+  struct err err;
+  int rc = 0;
+  *s = (struct backup_engine_step){.a = a, .task = task, .ops = ops, .arg = arg, .later = {.cb = on_end, .arg = s}, .end = KEEPER__STEP_END__INIT};
+  s->step = (Keeper__BackupStep *)pb_clone(&step->base);
+  switch (step->kind) {
+  case KEEPER__STEP_KIND__STEP_START:
+    rc = start_container(s, &err);
+    break;
+  case KEEPER__STEP_KIND__STEP_REMOVE:
+    rc = remove_container(s, &err);
+    break;
+  case KEEPER__STEP_KIND__STEP_REMOVE_SCRATCH:
+    verify_hook_container_name(&a->core, name);
+    docker_ask(a->docker, remove_next_scratch, s, QUICK, NULL, "DELETE", "/containers/%s?force=1&v=1", name);
+    break;
+  case KEEPER__STEP_KIND__STEP_VERIFY_HOOK:
+    s->hook = verify_hook_run(a, task, on_hook_ended, s);
+    break;
+  default:
+    run_command(s, container);
+  }
+  if (rc < 0)
+    finish(s, err.msg);
+  s->returned = true;
+  return s;
+}
+
+void backup_engine_abort(struct backup_engine_step *s) {
+  if (s->command)
+    exec_command_end(s->command);
+  if (s->hook)
+    verify_hook_abort(s->hook);
+}

@@ -1,0 +1,17 @@
+/* Which snapshots retention removes. Only complete ones count for keep_min, keep_daily, keep_weekly and keep_monthly, and retention_days are
+ * counted back from the newest complete one: incomplete backups, or none at all, never make a complete one go. Threads: pure functions. */
+#ifndef ORCA_KEEPER_BACKUP_RETENTION_H
+#define ORCA_KEEPER_BACKUP_RETENTION_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "proto/node.pb-c.h"
+
+/* Sets expired[i] for each snapshot of the slot that goes. snapshots: oldest first. policy may be NULL. Snapshots that are newer than now_ms, by
+ * a wrong clock, stay, and make no other one go. */
+void retention_choose(const Model__BackupPolicy *policy, Node__BackupSnapshot *const *snapshots, size_t count, const char *slot, int64_t now_ms,
+                      bool *expired);
+
+#endif

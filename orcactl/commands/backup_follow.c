@@ -1,0 +1,142 @@
+#include "orcactl/commands/backup_follow.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "common/json.h"
+#include "orcactl/core/api.h"
+#include "orcactl/terminal/text.h"
+#include "orcactl/views/view.h"
+
+#define POLL_NS 200000000
+#define QUIET_POLLS 25u /* without a terminal, why it waits is printed after so many */
+
+int backup_path(const char *id, const char *tail, char out[512], struct err *err) {
+  static const struct api_collection backups = {"/api/v1/backups", "a backup's ID"};
+  return api_item_path(&backups, id, tail, out, err);
+}
+
+int backup_list_path(const struct ctl *ctl, bool with_service, struct buf *path, const char **ret_name, struct err *err) {
+  const char *name = ctl->argc ? ctl->argv[0] : NULL, *slash = name ? strchr(name, '/') : NULL;
+  char project[64];
+  snprintf(project, sizeof project, "%.*s", slash ? (int)(slash - name) : 0, slash ? name : "");
+  *ret_name = slash ? slash + 1 : name;
+  buf_add_str(path, "/api/v1/backups");
+  if (api_add_query(path, "project", slash ? project : ctl_value(ctl, "project")) < 0 ||
+      (with_service && api_add_query(path, "service", *ret_name) < 0) || buf_failed(path))
+    return err_set(err, ERR_INVALID, "the name is too long");
+  uint8_t *first = memchr(path->data, '&', path->len);
+  if (first)
+    *first = '?';
+  return 0;
+}
+
+void backup_pause(void) {
+  nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
+}
+
+int backup_get(struct ctl *ctl, const char *path, json_t **ret, struct err *err) {
+  for (; api_call(ctl, "GET", path, NULL, ret, err) < 0; backup_pause())
+    if (!ctl->unreachable && err->code != ERR_UNAVAILABLE && err->code != ERR_NO_LEADER)
+      return -1;
+  return 0;
+}
+
+struct progress {
+  char line[400];
+  unsigned polls; /* that have shown it */
+};
+
+static void show_progress(const struct ctl *ctl, const json_t *b, struct progress *shown) {
+  const json_t *progress = json_object_get(b, "progress");
+  char line[sizeof shown->line];
+  snprintf(line, sizeof line, "%.300s", CLEAN(*json_text(progress, "step") ? json_text(progress, "step") : "in progress"));
+  if (json_int(progress, "percent"))
+    snprintf(line + strlen(line), sizeof line - strlen(line), ", %lld %%", json_int(progress, "percent"));
+  shown->polls = strcmp(line, shown->line) == 0 ? shown->polls + 1 : 0;
+  memcpy(shown->line, line, sizeof line);
+  if (ctl->live && !shown->polls) {
+    printf("\r\033[K%.*s", ctl->width > 1 ? (int)ctl->width - 1 : 79, line);
+    fflush(stdout);
+  } else if (!ctl->live && shown->polls == QUIET_POLLS && strncmp(line, "waiting: ", 9) == 0) {
+    view_say(stderr, "%s: %s", json_text(b, "id"), line);
+  }
+}
+
+/* NULL: err. The caller decrefs the last answer. */
+static json_t *wait_for_end(struct ctl *ctl, const char *id, const char *use, struct err *err) {
+  char path[512];
+  struct progress shown = {0};
+  json_t *b;
+  if (backup_path(id, "", path, err) < 0)
+    return NULL;
+  ctl_set_interrupt_note("it continues in the cluster: see `orcactl backup list`");
+  for (;; backup_pause()) {
+    if (backup_get(ctl, path, &b, err) < 0)
+      return NULL;
+    if (*json_text(use ? json_object_get(b, use) : b, "ended"))
+      break;
+    show_progress(ctl, b, &shown);
+    json_decref(b);
+  }
+  if (ctl->live)
+    fputs("\r\033[K", stdout);
+  return b;
+}
+
+/* One revert brings back all copies that the restore has replaced. */
+static void print_kept(const json_t *kept) {
+  struct buf names = BUF_INIT(16384);
+  if (!json_array_size(kept))
+    return;
+  json_each(volume, kept) buf_printf(&names, "%s%s", names.len ? ", " : "", json_as_text(volume));
+  view_say(stdout, "The earlier content of %s is kept: `orcactl volume revert %s` undoes the restore.", buf_str(&names),
+           json_as_text(json_array_get(kept, 0)));
+  buf_free(&names);
+}
+
+static int print_end(struct ctl *ctl, const json_t *b, const char *use, const char *said) {
+  const json_t *ended = use ? json_object_get(b, use) : b;
+  const char *id = json_text(b, "id"), *gap = use ? "" : json_text(b, "incomplete"), *node = use ? json_text(ended, "node") : json_text(b, "slot");
+  if (ctl->output == CTL_JSON)
+    ctl_print_json(ctl, b);
+  if (*json_text(ended, "error"))
+    return ctl_error(ctl, ERR_IO, "%s: %.480s", id, json_text(ended, "error"));
+  if (*gap && !json_flag(b, "excludes"))
+    return ctl_error(ctl, ERR_IO, "%s was saved, but something is missing in it: %.400s", id, gap);
+  if (ctl->output == CTL_JSON)
+    return CTL_OK;
+  view_say(stdout, "%s: %s%s%s%s%s%s%s%s", id, *gap ? "saved" : said, *node ? " on " : "", node, json_int(b, "size") ? " (" : "",
+           json_int(b, "size") ? BYTES(json_int(b, "size")) : "", json_int(b, "size") ? ")" : "", *gap ? "; " : "", gap);
+  print_kept(json_object_get(ended, "kept"));
+  fflush(stdout);
+  return CTL_OK;
+}
+
+int backup_follow(struct ctl *ctl, const char *id, const char *use, const char *said) {
+  struct err err;
+  json_t *b = wait_for_end(ctl, id, use, &err);
+  int rc = b ? print_end(ctl, b, use, said) : ctl_fail(ctl, &err);
+  json_decref(b);
+  return rc;
+}
+
+int backup_follow_scan(struct ctl *ctl) {
+  struct err err;
+  json_t *scan;
+  int rc = CTL_OK;
+  ctl_set_interrupt_note("it continues in the cluster: see `orcactl backup list`");
+  for (;; backup_pause()) {
+    if (backup_get(ctl, "/api/v1/backup-scan", &scan, &err) < 0)
+      return ctl_fail(ctl, &err);
+    if (*json_text(scan, "ended"))
+      break;
+    json_decref(scan);
+  }
+  if (ctl->output == CTL_JSON)
+    ctl_print_json(ctl, scan);
+  json_each(problem, json_object_get(scan, "problems")) rc = ctl_error(ctl, ERR_IO, "%s", json_as_text(problem));
+  json_decref(scan);
+  return rc;
+}

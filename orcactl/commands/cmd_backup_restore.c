@@ -1,0 +1,140 @@
+/* backup restore. */
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/json.h"
+#include "orcactl/commands/backup_follow.h"
+#include "orcactl/commands/recovery.h"
+#include "orcactl/core/api.h"
+#include "orcactl/terminal/text.h"
+#include "orcactl/views/view.h"
+
+#define BUSY_SECONDS 3600 /* for which a backup of the same volumes is waited for */
+
+static int volume_exists(struct ctl *ctl, const char *project, const char *name, bool *ret, struct err *err) {
+  struct buf path = BUF_INIT(1024);
+  json_t *reply = NULL;
+  buf_add_str(&path, "/api/v1/volumes?size=false");
+  int rc = api_add_query(&path, "project", project) < 0 ? err_set(err, ERR_INVALID, "the project's name is too long")
+                                                        : api_call(ctl, "GET", buf_str(&path), NULL, &reply, err);
+  *ret = false;
+  json_each(volume, json_object_get(reply, "volumes")) *ret |= strcmp(json_text(volume, "name"), name) == 0;
+  json_decref(reply);
+  buf_free(&path);
+  return rc;
+}
+
+/* *ret_asked: the user has agreed that content is replaced. */
+static int confirm(struct ctl *ctl, const json_t *b, bool *ret_asked) {
+  const char *to = ctl_value(ctl, "to"), *project = json_text(b, "project"), *gap = json_text(b, "incomplete"), *slot = json_text(b, "slot");
+  char what[300], question[900];
+  struct err err;
+  *ret_asked = true;
+  if (to && volume_exists(ctl, project, to, ret_asked, &err) < 0)
+    return ctl_fail(ctl, &err);
+  if (to)
+    snprintf(what, sizeof what, "volume %.63s/%.64s", project, to);
+  else
+    snprintf(what, sizeof what, "the volumes of %.63s/%.63s%s%.63s", project, json_text(b, "service"), *slot ? " on " : "", slot);
+  snprintf(question, sizeof question, "Replace the content of %s by backup %.160s of %s%s%.200s? What uses it is stopped for a moment.", what,
+           json_text(b, "id"), WHEN(json_text(b, "ended")), *gap ? ", though " : "", gap);
+  return *ret_asked ? ctl_confirm(ctl, question) : CTL_OK;
+}
+
+static int request(struct ctl *ctl, const char *id, const json_t *body, struct err *err) {
+  char path[512];
+  if (backup_path(id, "/restore", path, err) < 0)
+    return -1;
+  for (int waited = 0; api_call(ctl, "POST", path, body, NULL, err) < 0; waited++, sleep(1)) {
+    if (err->code != ERR_BUSY || waited == BUSY_SECONDS)
+      return -1;
+    if (!waited)
+      view_say(stderr, "%s: waiting: %s", id, err->msg);
+  }
+  return 0;
+}
+
+static int restore(struct ctl *ctl, const json_t *b) {
+  static const char *const options[] = {"to", "volume", "node"};
+  struct err err;
+  bool asked;
+  int rc = confirm(ctl, b, &asked);
+  if (rc != CTL_OK)
+    return rc;
+  json_t *body = json_pack("{s:b}", "stop", asked);
+  for (size_t i = 0; i < sizeof options / sizeof *options; i++)
+    if (ctl_value(ctl, options[i]) && json_object_set_new(body, options[i], json_string(ctl_value(ctl, options[i]))) < 0)
+      rc = ctl_usage(ctl, "--%s is not UTF-8", options[i]);
+  if (rc == CTL_OK)
+    rc = request(ctl, json_text(b, "id"), body, &err) < 0 ? ctl_fail(ctl, &err) : backup_follow(ctl, json_text(b, "id"), "restore", "restored");
+  json_decref(body);
+  return rc;
+}
+
+static int restore_by_id(struct ctl *ctl) {
+  char path[512];
+  struct err err;
+  json_t *b;
+  if (backup_path(ctl->argv[0], "", path, &err) < 0)
+    return ctl_usage(ctl, "not a backup's ID");
+  if (api_call(ctl, "GET", path, NULL, &b, &err) < 0)
+    return ctl_fail(ctl, &err);
+  int rc = restore(ctl, b);
+  json_decref(b);
+  return rc;
+}
+
+/* Of a per-node service there is one for each node, and --node chooses among them. */
+static json_t *newest_of(const struct ctl *ctl, const json_t *backups) {
+  const char *node = ctl_value(ctl, "to") ? NULL : ctl_value(ctl, "node");
+  json_t *list = json_array();
+  json_each(b, backups) {
+    const char *slot = json_text(b, "slot");
+    if (json_flag(b, "newest") && strcmp(json_text(b, "project"), "_") != 0 && !(node && *slot && strcmp(slot, node) != 0))
+      json_array_append(list, b);
+  }
+  return list;
+}
+
+/* Of the service that the argument names, or of all. */
+static int restore_newest(struct ctl *ctl) {
+  struct buf path = BUF_INIT(1024);
+  struct err err;
+  const char *name;
+  json_t *reply = NULL;
+  bool listed = backup_list_path(ctl, true, &path, &name, &err) == 0 && api_call(ctl, "GET", buf_str(&path), NULL, &reply, &err) == 0;
+  json_t *newest = newest_of(ctl, json_object_get(reply, "backups"));
+  int worst = listed ? CTL_OK : ctl_fail(ctl, &err);
+  if (listed && !json_array_size(newest) && ctl->argc)
+    worst = ctl_error(ctl, ERR_CONFLICT,
+                      "%.130s has no complete backup: `orcactl backup list` shows others, `orcactl backup scan %.130s` reads the targets",
+                      ctl->argv[0], ctl->argv[0]);
+  else if (listed && !json_array_size(newest))
+    ctl_say(ctl, "There are no backups of volumes.\n");
+  else if (json_array_size(newest) > 1 && ctl_value(ctl, "to"))
+    worst = ctl_usage(ctl, "each node has backups of its own: name the one that goes to --to by its ID");
+  else
+    json_each(b, newest) {
+      int rc = restore(ctl, b);
+      worst = rc == CTL_OK ? worst : rc;
+    }
+  json_decref(newest);
+  json_decref(reply);
+  buf_free(&path);
+  return worst;
+}
+
+int cmd_backup_restore(struct ctl *ctl) {
+  struct err err;
+  bool recovering;
+  if (ctl_flag(ctl, "all") != !ctl->argc)
+    return ctl_usage(ctl, "name one backup or one service, or give --all");
+  if (ctl->argc)
+    return strchr(ctl->argv[0], '/') ? restore_newest(ctl) : restore_by_id(ctl);
+  if (ctl_value(ctl, "to") || ctl_value(ctl, "volume") || ctl_value(ctl, "node"))
+    return ctl_usage(ctl, "--to, --volume and --node are for one backup, not for --all");
+  if (recovery_is_open(ctl, &recovering, &err) < 0)
+    return ctl_fail(ctl, &err);
+  return recovering ? recovery_continue(ctl) : restore_newest(ctl);
+}

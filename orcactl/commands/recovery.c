@@ -1,0 +1,120 @@
+#include "orcactl/commands/recovery.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/json.h"
+#include "orcactl/commands/backup_follow.h"
+#include "orcactl/core/api.h"
+#include "orcactl/terminal/text.h"
+#include "orcactl/views/view.h"
+
+#define PATH "/api/v1/recovery"
+#define CONTINUE "`orcactl backup restore --all` continues"
+
+int recovery_is_open(struct ctl *ctl, bool *ret, struct err *err) {
+  json_t *state = NULL;
+  /* A master of an earlier release holds nothing, and a token for some projects ends no hold. */
+  if (api_call(ctl, "GET", PATH, NULL, &state, err) < 0 && err->code != ERR_NOT_FOUND && err->code != ERR_DENIED)
+    return -1;
+  *ret = json_flag(state, "held") || json_array_size(json_object_get(state, "restores"));
+  json_decref(state);
+  return 0;
+}
+
+/* What was wrong at the last scan may have been repaired. */
+static int scan_again(struct ctl *ctl, struct err *err) {
+  json_t *state, *body = json_object();
+  int rc = backup_get(ctl, PATH, &state, err);
+  if (rc == 0 && json_array_size(json_object_get(state, "problems")))
+    rc = api_call(ctl, "POST", "/api/v1/backup-scan", body, NULL, err);
+  if (rc == 0)
+    json_decref(state);
+  json_decref(body);
+  return rc;
+}
+
+/* NULL: err. */
+static json_t *wait_for_plan(struct ctl *ctl, struct err *err) {
+  char shown[200] = "";
+  for (json_t *state;; json_decref(state), backup_pause()) {
+    if (backup_get(ctl, PATH, &state, err) < 0)
+      return NULL;
+    const char *what = json_text(state, "waits_for");
+    if (!*what)
+      return state;
+    if (strncmp(what, shown, sizeof shown - 1) != 0)
+      ctl_say(ctl, "Waiting for %s\n", CLEAN(what));
+    fflush(stdout);
+    snprintf(shown, sizeof shown, "%s", what);
+  }
+}
+
+static void volume_row(struct table *t, const json_t *v) {
+  const char *action = json_text(v, "action"), *node = json_text(v, "node"), *volume = json_text(v, "volume"), *from = json_text(v, "from");
+  table_cell(t, TABLE_PLAIN, volume);
+  if (strcmp(action, "keep") == 0)
+    table_cellf(t, TABLE_GREEN, "kept%s%s", *node ? " on " : "", node);
+  else if (strcmp(action, "restore") == 0)
+    table_cellf(t, *json_text(v, "incomplete") ? TABLE_YELLOW : TABLE_PLAIN, "restored from %s of %.10s %.8s UTC (%s)%s%s", json_text(v, "backup"),
+                from, strlen(from) > 11 ? from + 11 : "", WHEN(from), *json_text(v, "incomplete") ? "; " : "", json_text(v, "incomplete"));
+  else if (strcmp(action, "anew") == 0)
+    table_cellf(t, TABLE_YELLOW, "in no backup: begins empty with the restore of %s", json_text(v, "backup"));
+  else if (strcmp(action, "wait") == 0)
+    table_cellf(t, TABLE_YELLOW, "waits for %s, whose own it is", node);
+  else
+    table_cellf(t, TABLE_RED, "in no backup: nothing starts on it until its node is back, or `orcactl volume reset %s`", volume);
+}
+
+/* Not cut to the terminal's width: nothing of it may be missed. */
+static void print_plan(struct ctl *ctl, const json_t *plan) {
+  static const struct table_form form = {volume_row, .heads = {"VOLUME", "PLAN"}};
+  struct buf text = BUF_INIT((size_t)16 << 20);
+  if (ctl->output == CTL_JSON) {
+    ctl_print_json(ctl, plan);
+    return;
+  }
+  json_each(node, json_object_get(plan, "silent_nodes")) view_say(stdout, "Node %s does not answer.", json_as_text(node));
+  json_each(problem, json_object_get(plan, "problems")) view_say(stdout, "Backups may be missing from the plan: %s", json_as_text(problem));
+  struct table table = table_of(&form, json_object_get(plan, "volumes"), false);
+  table_print(&table, 0, ctl->color, &text);
+  fputs(table.count ? buf_str(&text) : "There are no volumes.\n", stdout);
+  fflush(stdout);
+  table_free(&table);
+  buf_free(&text);
+}
+
+/* *ret: the answer with the restores that have begun. */
+static int release(struct ctl *ctl, const json_t *plan, json_t **ret) {
+  struct err err;
+  json_t *restores = json_object_get(plan, "restores");
+  print_plan(ctl, plan);
+  int rc = ctl_confirm(ctl, json_array_size(restores) ? "Restore these volumes, and let the cluster run?" : "Let the cluster run?");
+  if (rc != CTL_OK) {
+    fputs("The cluster stays held: " CONTINUE ".\n", stderr);
+    return rc;
+  }
+  json_t *body = json_pack("{s:O?}", "restores", restores);
+  rc = api_call(ctl, "POST", PATH, body, ret, &err) < 0 ? ctl_fail(ctl, &err) : CTL_OK;
+  json_decref(body);
+  return rc;
+}
+
+int recovery_continue(struct ctl *ctl) {
+  struct err err;
+  json_t *begun = NULL;
+  ctl_set_interrupt_note(CONTINUE " while `orcactl status` says that the cluster is held; restores that have begun go on by themselves");
+  json_t *plan = scan_again(ctl, &err) < 0 ? NULL : wait_for_plan(ctl, &err);
+  if (!plan)
+    return ctl_fail(ctl, &err);
+  int worst = json_flag(plan, "held") ? release(ctl, plan, &begun) : CTL_OK;
+  json_each(id, worst == CTL_OK || begun ? json_object_get(begun ? begun : plan, "restores") : NULL) {
+    int rc = backup_follow(ctl, json_as_text(id), "restore", "restored");
+    worst = rc == CTL_OK ? worst : rc;
+  }
+  if (worst == CTL_OK)
+    ctl_say(ctl, "The cluster runs.\n");
+  json_decref(plan);
+  json_decref(begun);
+  return worst;
+}

@@ -1,0 +1,107 @@
+"""The keeper runs backups: what is interrupted is begun again, and leaves neither a hook owed nor scratch volumes."""
+import os
+import signal
+
+import pytest
+from backups import PROGRAMS, backups, container, deploy, in_background, inside, local, read, service, settings, write
+from orca import busybox_image, docker, wait_for
+
+IMAGE = f"orca-test/interrupted-{os.getpid()}:1"
+
+
+@pytest.fixture(scope="module", autouse=True)
+def image():
+    busybox_image(IMAGE, *PROGRAMS)
+    yield
+    docker("rmi", "-f", IMAGE, check=False)
+
+
+# The first pre_hook lasts until it is killed.
+HOOKS = '''[service.backup]
+pre_hook = ["sh", "-c", "echo pre >>/hooks; [ -e /again ] || { touch /again; sleep 600; }"]
+post_hook = ["sh", "-c", "echo post >>/hooks"]
+'''
+
+
+def hooks(c):
+    return docker("exec", container(c)["Id"], "cat", "/hooks", check=False).split()
+
+
+def leftovers(c):
+    label = f"label=orca.cluster={c.id}"
+    names = docker("ps", "-a", "--format", "{{.Names}}", "--filter", label).split() + docker("volume", "ls", "-q", "--filter", label).split()
+    return [name for name in names if name.endswith("-backup") or "-verify" in name]
+
+
+@pytest.mark.parametrize("daemons", ["keeper agent", *(pytest.param(one, marks=pytest.mark.long) for one in ("keeper", "agent", "apiserver"))])
+def test_a_post_hook_that_was_owed_runs_after_a_restart(cluster, daemons):
+    c = cluster
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE, more=HOOKS))
+    with in_background(c, "backup", "create", "shop/db") as asked:
+        wait_for(lambda: hooks(c) == ["pre"])
+        for daemon in daemons.split():
+            c.kill(daemon)
+        assert "complete" in asked.communicate(timeout=90)[0]
+    assert hooks(c) == ["pre", "post", "pre", "post"]
+    assert not leftovers(c) and not list(c.run.rglob("backup-task"))
+
+
+@pytest.mark.long
+def test_a_post_hook_runs_while_no_master_answers(cluster):
+    c = cluster
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE, more=HOOKS))
+    c.api("POST", "/api/v1/backups", {"service": "db"})
+    wait_for(lambda: hooks(c) == ["pre"])
+    master = c.kill("apiserver", signal.SIGSTOP)
+    try:
+        wait_for(lambda: hooks(c) == ["pre", "post"], 60)
+    finally:
+        os.kill(master, signal.SIGCONT)
+
+
+@pytest.mark.long
+def test_a_backup_waits_for_the_keeper(cluster):
+    c = cluster
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE))
+    keeper = c.kill("keeper", signal.SIGSTOP)
+    try:
+        c.api("POST", "/api/v1/backups", {"service": "db"})
+        wait_for(lambda: "keeper is not connected" in (backups(c)[0]["progress"] or {}).get("step", ""), 40)
+        assert not (c.dir / "disk").exists()
+    finally:
+        os.kill(keeper, signal.SIGCONT)
+    wait_for(lambda: backups(c)[0]["state"] == "complete", 60)
+
+
+@pytest.mark.long
+def test_an_interrupted_proof_leaves_no_scratch_volumes(cluster):
+    c = cluster
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE, more='[service.backup]\nverify_hook = "sleep 600"'))
+    c.ctl("backup", "create", "shop/db")
+    c.api("POST", "/api/v1/backups/shop.db.1/verify")
+    wait_for(lambda: any(name.endswith("-verify") for name in leftovers(c)), 60)
+    master = c.kill("apiserver", signal.SIGSTOP)
+    try:
+        c.kill("agent")
+        wait_for(lambda: not leftovers(c), 40)
+    finally:
+        os.kill(master, signal.SIGCONT)
+    wait_for(lambda: any(name.endswith("-verify") for name in leftovers(c)), 60, message="the proof is begun again")
+    c.ctl("backup", "restore", "shop.db.1", "--yes")  # it does not wait for the proof
+
+
+@pytest.mark.long
+def test_an_interrupted_restore_hook_begins_again_on_fresh_copies(cluster):
+    c, outside = cluster, cluster.dir / "outside"
+    outside.mkdir()
+    hook = 'restore_hook = ["sh", "-c", "echo loaded >>/data/words; [ -e /outside/again ] || { touch /outside/again; sleep 600; }"]'
+    cluster_file = settings(local(c.dir / "disk")) + f'[policy]\nallow_host_paths = ["{outside}"]\n'
+    deploy(c, cluster_file, service(IMAGE, more=f'mounts = [{{ source = "{outside}", target = "/outside", shared = true }}]\n[service.backup]\n{hook}'))
+    write(c, "saved")
+    c.ctl("backup", "create", "shop/db")
+    inside(c, "rm", "/data/words")
+    with in_background(c, "backup", "restore", "shop/db", "--yes") as asked:
+        wait_for((outside / "again").exists, 60)
+        c.kill("keeper")
+        assert "restored" in asked.communicate(timeout=120)[0]
+    assert read(c).split() == ["saved", "loaded"]
