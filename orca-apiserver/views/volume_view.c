@@ -5,27 +5,22 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "orca-apiserver/backup/backup_state.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define STATE(name) MODEL__VOLUME_STATE__VOLUME_##name
-#define BACKUP_ID_MAX 160
 #define NAMED_IN_REFUSAL 3
 
 /* ---- backups ---- */
 
 const Model__Backup *volume_last_backup(const struct api_cache *cache, const Model__VolumeRecord *record) {
   const Model__Backup *newest = NULL;
-  struct api_records all = api_records(cache, API_BACKUPS);
+  struct api_records all = api_records_of_project(cache, API_BACKUPS, record->project);
   for (const Model__Backup *b; (b = api_next(&all));)
-    if (strcmp(PB_STR(b->project), record->project) == 0 && b->ended_ms && !*PB_STR(b->error) &&
-        names_contain(b->volumes, b->n_volumes, record->name) && (!record->slot || strcmp(PB_STR(b->node), record->slot) == 0) &&
-        (!newest || b->ended_ms >= newest->ended_ms))
+    if (backup_is_whole(b) && names_contain(b->volumes, b->n_volumes, record->name) && backup_is_newer(b, newest) &&
+        strcmp(backup_restore_slot(cache, b), PB_STR(record->slot)) == 0)
       newest = b;
   return newest;
-}
-
-static void backup_id(const Model__Backup *backup, char out[BACKUP_ID_MAX]) {
-  snprintf(out, BACKUP_ID_MAX, "%.63s.%.63s.%" PRIu64, PB_STR(backup->project), PB_STR(backup->service), backup->number);
 }
 
 /* "2026-01-02 03:04 UTC" */
