@@ -9,9 +9,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/json.h"
 #include "common/spec/read_file.h"
 #include "common/toml/toml.h"
 #include "orcactl/core/ctl.h"
+#include "orcactl/import/earlier_copies.h"
 #include "orcactl/import/engine.h"
 #include "orcactl/import/write_project.h"
 
@@ -19,6 +21,7 @@ struct adoption {
   struct ctl *ctl;
   const char *socket, *dir;
   char project[64];
+  json_t *services, *volumes; /* names in the file that was written; of the volumes those with copy_from */
 };
 
 /* Another verb of this program, with the same cluster and the same output. */
@@ -72,57 +75,107 @@ static void post_all(const struct adoption *a, const char *verb) {
   }
 }
 
-/* Those of the file that was written. */
-static void stop_services(const struct adoption *a) {
-  char path[4200], name[200];
+static void add_name(json_t *names, const struct toml_value *name) {
+  if (name && name->type == TOML_STRING)
+    json_array_append_new(names, json_string(name->string.data));
+}
+
+static int read_names(struct adoption *a, struct err *err) {
+  char path[4200];
   struct buf text = BUF_INIT((size_t)1 << 20);
-  struct err err;
   snprintf(path, sizeof path, "%.4000s/services/%s/service.toml", a->dir, a->project);
-  struct toml_doc *doc = spec_read_file(AT_FDCWD, path, &text, &err) == 0 ? toml_parse(buf_str(&text), text.len, NULL, NULL) : NULL;
+  int rc = spec_read_file(AT_FDCWD, path, &text, err);
+  struct toml_doc *doc = rc == 0 ? toml_parse(buf_str(&text), text.len, NULL, NULL) : NULL;
   const struct toml_value *services = doc ? toml_get(toml_root(doc), "service") : NULL;
+  if (rc == 0 && !doc)
+    rc = err_set(err, ERR_INVALID, "%.400s is not TOML", path);
   for (size_t i = 0; services && services->type == TOML_ARRAY && i < services->array.count; i++) {
-    const struct toml_value *one = toml_get(services->array.items[i], "name");
-    snprintf(name, sizeof name, "%s/%s", a->project, one && one->type == TOML_STRING ? one->string.data : "");
-    run_verb(a, (const char *const[]){"stop", name, NULL});
+    const struct toml_value *volumes = toml_get(services->array.items[i], "volumes");
+    add_name(a->services, toml_get(services->array.items[i], "name"));
+    for (size_t k = 0; volumes && volumes->type == TOML_ARRAY && k < volumes->array.count; k++)
+      if (volumes->array.items[k]->type == TOML_TABLE && toml_get(volumes->array.items[k], "copy_from"))
+        add_name(a->volumes, toml_get(volumes->array.items[k], "source"));
   }
   toml_free(doc);
   buf_free(&text);
+  return rc;
 }
 
-/* Checks all containers before the first one is stopped. */
-static int check(const struct adoption *a) {
-  char secrets[4200];
-  int rc = CTL_OK;
-  snprintf(secrets, sizeof secrets, "%.4000s/services/%s/.env", a->dir, a->project);
-  if (access(secrets, F_OK) == 0)
-    rc = run_verb(a, (const char *const[]){"secrets", "import", "-f", secrets, "-p", a->project, NULL});
-  return rc == CTL_OK ? run_verb(a, (const char *const[]){"plan", "-p", a->project, NULL}) : rc;
+/* So that the next attempt copies the data again, whether by adopt or by deploy. */
+static int set_copies_aside(const struct adoption *a, struct err *err) {
+  json_t *copies = earlier_copies_find(a->ctl, a->project, a->volumes, a->services, err);
+  int rc = copies ? earlier_copies_set_aside(a->ctl, a->project, copies, err) : -1;
+  json_decref(copies);
+  return rc;
 }
 
-static int replace(const struct adoption *a) {
-  post_all(a, "stop");
-  int rc = run_verb(a, (const char *const[]){"deploy", "-p", a->project, NULL});
-  if (rc == CTL_OK) {
-    printf("\nThe old containers are stopped, and still there: docker rm NAME, when nobody needs them.\n");
-    return CTL_OK;
+static void take_back(const struct adoption *a) {
+  char name[200];
+  struct err err;
+  json_each(service, a->services) {
+    snprintf(name, sizeof name, "%s/%s", a->project, json_string_value(service));
+    run_verb(a, (const char *const[]){"stop", name, NULL});
   }
-  stop_services(a);
   post_all(a, "start");
-  fprintf(stderr, "\nThe old containers run again. Correct %s/services/%s/service.toml, then: orcactl adopt --force\n", a->dir, a->project);
+  fprintf(stderr, "\nThe old containers run again.\n");
+  if (set_copies_aside(a, &err) < 0)
+    fprintf(stderr, "The cluster still has this attempt's copies, on which `orcactl deploy` would run: %s. To try again: orcactl adopt --force\n",
+            err.msg);
+  else
+    fprintf(
+        stderr,
+        "To try again: orcactl adopt --force, which writes the file again. Or correct %s/services/%s/service.toml, stop the containers, and deploy\n",
+        a->dir, a->project);
+}
+
+/* Changes nothing: all is checked before the first container is stopped. */
+static int ask(const struct adoption *a, bool has_secrets) {
+  char question[500];
+  struct err err;
+  int rc = run_verb(a, (const char *const[]){"plan", "-p", a->project, NULL});
+  if (rc != CTL_OK)
+    return rc;
+  json_t *copies = earlier_copies_find(a->ctl, a->project, a->volumes, a->services, &err);
+  if (!copies)
+    return ctl_fail(a->ctl, &err);
+  snprintf(question, sizeof question, "%s%sStop these containers now, and start them as services of the cluster?",
+           has_secrets ? "Their secrets will be set, and replace those of the project with the same names. " : "",
+           json_array_size(copies) ? "The project has their volumes already: these will be renamed, and the data is copied again. " : "");
+  json_decref(copies);
+  return ctl_confirm(a->ctl, question);
+}
+
+static int replace(struct adoption *a) {
+  char secrets[4200];
+  struct err err;
+  snprintf(secrets, sizeof secrets, "%.4000s/services/%s/.env", a->dir, a->project);
+  bool has_secrets = access(secrets, F_OK) == 0;
+  int rc = read_names(a, &err) < 0 ? ctl_fail(a->ctl, &err) : ask(a, has_secrets);
+  if (rc == CTL_OK && set_copies_aside(a, &err) < 0)
+    rc = ctl_fail(a->ctl, &err);
+  if (rc == CTL_OK && has_secrets)
+    rc = run_verb(a, (const char *const[]){"secrets", "import", "-f", secrets, "-p", a->project, NULL});
+  if (rc != CTL_OK)
+    return rc;
+  post_all(a, "stop");
+  rc = run_verb(a, (const char *const[]){"deploy", "-p", a->project, NULL});
+  if (rc == CTL_OK)
+    printf("\nThe old containers are stopped, and still there: docker rm NAME, when nobody needs them.\n");
+  else
+    take_back(a);
   return rc;
 }
 
 int cmd_adopt(struct ctl *ctl) {
   const char *socket = ctl_value(ctl, "docker");
   char *dir = import_target_dir(ctl->dir);
-  struct adoption a = {.ctl = ctl, .socket = socket ? socket : "/run/docker.sock", .dir = dir};
+  struct adoption a = {.ctl = ctl, .socket = socket ? socket : "/run/docker.sock", .dir = dir, .services = json_array(), .volumes = json_array()};
   struct err err;
   int code = find_project(&a, &err) < 0 ? ctl_fail(ctl, &err) : cmd_import_docker(ctl);
-  if (code == CTL_OK && !ctl_flag(ctl, "dry-run")) {
-    code = check(&a);
-    code = code == CTL_OK ? ctl_confirm(ctl, "Stop these containers now, and start them as services of the cluster?") : code;
-    code = code == CTL_OK ? replace(&a) : code;
-  }
+  if (code == CTL_OK && !ctl_flag(ctl, "dry-run"))
+    code = replace(&a);
+  json_decref(a.services);
+  json_decref(a.volumes);
   free(dir);
   return code;
 }

@@ -357,7 +357,7 @@ const struct ctl_command ctl_commands[] = {
    "Reads the containers from Docker's socket; NAMEs choose some. Those of one Compose project, or of Coolify or Dokploy, become one project. Their labels say\n"
    "which domains they have. Nothing that runs is touched.", "orcactl import docker\norcactl import docker web db -p shop", {IMPORT_OPTIONS, ENGINE}},
   {"adopt", "CONTAINER...", 1, -1, cmd_adopt, "replace containers of this machine by services of the cluster, with their data",
-   "Does what `orcactl import docker` does, imports the secrets, shows the plan, stops the containers, and deploys. The service is interrupted meanwhile: Docker can't hand a running\n"
+   "Does what `orcactl import docker` does, shows the plan, asks, imports the secrets, stops the containers, and deploys. The service is interrupted meanwhile: Docker can't hand a running\n"
    "container over. If the deploy fails, the old containers are started again.", "orcactl adopt web-1 db-1\norcactl adopt gitea -p tools", {IMPORT_OPTIONS, ENGINE}},
   {"import coolify", "[NAME...]", 0, -1, cmd_import_docker, "the same for the containers of Coolify on this machine", NULL, "orcactl import coolify", {IMPORT_OPTIONS, ENGINE}},
   {"import dokploy", "[NAME...]", 0, -1, cmd_import_docker, "the same for the containers of Dokploy on this machine", NULL, "orcactl import dokploy", {IMPORT_OPTIONS, ENGINE}},
