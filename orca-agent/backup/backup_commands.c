@@ -207,7 +207,7 @@ static void add_restic_step(struct backup_command *c, const Node__BackupTask *ta
       [STEP(LIST_VOLUMES)] = "ls --json --no-lock",
       [STEP(FORGET)] = "forget --prune --quiet",
       [STEP(CHECK)] = "check --read-data --no-lock --quiet",
-      [STEP(RESTORE)] = "restore --verify --no-lock --quiet --target=" BACKUP_RESTORE_ROOT,
+      [STEP(RESTORE)] = ("restore --verify --no-lock --quiet --target=" BACKUP_RESTORE_ROOT),
   };
   Keeper__StepKind kind = step->kind;
   add_restic(c, task, step, commands[kind]);

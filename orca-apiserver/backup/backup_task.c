@@ -62,18 +62,26 @@ static bool has_copy_in(const Model__Backup *b, const char *target) {
   return false;
 }
 
+static bool reads_backup(const struct backup_order *o) {
+  return o->backup && o->work != WORK(BACKUP);
+}
+
 /* A restore also tries targets that have no copy on record, after the others: the repository may have been copied there. */
 static bool has_turn(const struct backup_order *o, const char *target, unsigned pass) {
-  if (o->work == WORK(RESTORE) || o->work == WORK(VERIFY))
+  if (reads_backup(o))
     return has_copy_in(o->backup, target) ? pass == 0 : pass == 1 && o->work == WORK(RESTORE);
   return pass == 0 && !(o->skipped && api_smap_has(o->skipped, target));
 }
 
-static bool has_repository(const Node__BackupTask *task, const char *target) {
-  for (size_t i = 0; i < task->n_repositories; i++)
-    if (strcmp(task->repositories[i]->target, target) == 0)
-      return true;
-  return false;
+/* cluster.toml may name a target twice. */
+static bool is_first_mention(const Model__BackupPolicy *policy, size_t at, const char *target) {
+  char other[BACKUP_TARGET_MAX];
+  for (size_t i = 0; i < at; i++) {
+    backup_target_name(policy->targets[i], other);
+    if (strcmp(other, target) == 0)
+      return false;
+  }
+  return true;
 }
 
 static int add_repositories(const struct api_cache *cache, const struct keyring *ring, const struct backup_order *o, Node__BackupTask *task,
@@ -85,7 +93,7 @@ static int add_repositories(const struct api_cache *cache, const struct keyring 
     const Model__BackupTarget *target = policy->targets[turn % count];
     char name[BACKUP_TARGET_MAX];
     backup_target_name(target, name);
-    if (!has_turn(o, name, turn >= count) || has_repository(task, name))
+    if (!has_turn(o, name, turn >= count) || !is_first_mention(policy, turn % count, name))
       continue;
     Node__BackupRepository *r = task->repositories[task->n_repositories++] = pb_new(&node__backup_repository__descriptor);
     r->target = xstrdup(name);
@@ -104,10 +112,9 @@ static int add_repositories(const struct api_cache *cache, const struct keyring 
 
 static void add_snapshots(const struct api_cache *cache, const struct backup_order *o, Node__BackupTask *task) {
   struct api_records list = api_records_of(cache, API_BACKUPS, o->project, o->service);
-  bool all = o->work == WORK(BACKUP) || o->work == WORK(SCAN);
   size_t capacity = 0;
   for (const Model__Backup *b; (b = api_next(&list));)
-    for (size_t i = 0; (all || b->number == o->backup->number) && i < b->n_copies; i++)
+    for (size_t i = 0; (!reads_backup(o) || b->number == o->backup->number) && i < b->n_copies; i++)
       if (*PB_STR(b->copies[i]->snapshot))
         ARRAY_PUSH(task->snapshots, task->n_snapshots, capacity) = xstrdup(b->copies[i]->snapshot);
 }

@@ -75,6 +75,10 @@ static bool is_work(const struct backup_core *c, Node__BackupWork work) {
   return c->task->work == work;
 }
 
+static bool reads_backup(const struct backup_core *c) {
+  return is_work(c, WORK(RESTORE)) || is_work(c, WORK(VERIFY));
+}
+
 static const Model__ServiceBackup *rules(const struct backup_core *c) {
   static const Model__ServiceBackup none = MODEL__SERVICE_BACKUP__INIT;
   return c->task->rules ? c->task->rules : &none;
@@ -121,16 +125,17 @@ static char *failure(const struct backup_core *c, const Keeper__StepEnd *end) {
 
 /* Takes the text. */
 static void note_target_error(struct backup_core *c, char *text) {
-  set_error(&c->result->copies[c->step.repository]->error, xasprintf("%.100s: %s", PB_STR(repository(c)->target), text));
+  Model__BackupCopy *copy = c->result->copies[c->step.repository];
+  set_error(&copy->error, xasprintf("%.100s: %s", PB_STR(repository(c)->target), text));
+  c->target_error = c->target_error ? c->target_error : copy->error;
   free(text);
 }
 
 /* ---- the order of targets, and the end ---- */
 
 static void conclude(struct backup_core *c) {
-  for (size_t i = 0; !c->restored && i < c->result->n_copies; i++)
-    if (c->result->copies[i]->error)
-      set_error(&c->result->error, xstrdup(c->result->copies[i]->error));
+  if (c->target_error && !c->restored)
+    set_error(&c->result->error, xstrdup(c->target_error));
   run(c, STEP(REMOVE));
 }
 
@@ -225,19 +230,18 @@ static void create_repository(struct backup_core *c, bool folder_exists) {
 
 static void repository_missing(struct backup_core *c, bool folder_exists) {
   const Node__BackupRepository *r = repository(c);
-  if (is_work(c, WORK(RESTORE)) || is_work(c, WORK(VERIFY)))
+  bool guarded = !MUTANT(MISSING_IS_NEW);
+  if (reads_backup(c))
     backup_not_found(c);
-  else if (MUTANT(MISSING_IS_NEW) && is_work(c, WORK(BACKUP)))
-    create_repository(c, folder_exists);
-  else if (r->expected || c->created)
+  else if ((guarded && r->expected) || c->created)
     refuse_repository(c, "is missing");
   else if (is_work(c, WORK(SCAN)))
     next_target(c);
-  else if (r->needs_mount && !c->mounted)
+  else if (guarded && r->needs_mount && !c->mounted)
     refuse_target(c, "no disk is mounted for this folder");
-  else if (r->n_witnesses && !folder_exists)
+  else if (guarded && r->n_witnesses && !folder_exists)
     refuse_target(c, "the folder is missing");
-  else if (r->n_witnesses)
+  else if (guarded && r->n_witnesses)
     run_with(c, STEP(FIND_WITNESS), r->witnesses[0]);
   else
     create_repository(c, folder_exists);
@@ -424,10 +428,6 @@ static void follow_tagged_snapshot(struct backup_core *c) {
   }
 }
 
-static bool reads_backup(const struct backup_core *c) {
-  return is_work(c, WORK(RESTORE)) || is_work(c, WORK(VERIFY));
-}
-
 static void list_ended(struct backup_core *c) {
   if (buf_failed(&c->out) || !restic_read_snapshots(buf_str(&c->out), c->opened)) {
     fail_target(c, xstrdup("restic's list of snapshots is not understood"));
@@ -559,9 +559,10 @@ void backup_core_init(struct backup_core *c, const Node__BackupTask *task) {
   result->copies = xcalloc(task->n_repositories, sizeof *result->copies);
   result->repositories = xcalloc(task->n_repositories, sizeof *result->repositories);
   result->silent_targets = xcalloc(task->n_repositories, sizeof *result->silent_targets);
-  for (; result->n_copies < task->n_repositories; result->n_copies++) {
-    result->copies[result->n_copies] = pb_new(&model__backup_copy__descriptor);
-    result->copies[result->n_copies]->target = xstrdup(PB_STR(task->repositories[result->n_copies]->target));
+  result->n_copies = task->n_repositories;
+  for (size_t i = 0; i < task->n_repositories; i++) {
+    result->copies[i] = pb_new(&model__backup_copy__descriptor);
+    result->copies[i]->target = xstrdup(PB_STR(task->repositories[i]->target));
   }
   if (task->interrupted)
     run(c, STEP(REMOVE));

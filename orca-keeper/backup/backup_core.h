@@ -34,6 +34,7 @@ struct backup_core {
   bool over; /* there is no further step, and the result is whole */
   Node__BackupResult *result;
 
+  const char *target_error; /* the first one; in the result */
   size_t tries; /* of the hook; or witnesses that were missing */
   struct buf out, errors;
   struct restic_save save;

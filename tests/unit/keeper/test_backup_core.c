@@ -43,9 +43,10 @@ static Node__BackupTask *task_of(Node__BackupWork work, size_t targets, bool hoo
   t->node = xstrdup("n1");
   t->path = xstrdup("shop/db");
   t->repositories = xcalloc(targets, sizeof *t->repositories);
-  for (; t->n_repositories < targets; t->n_repositories++) {
-    t->repositories[t->n_repositories] = pb_new(&node__backup_repository__descriptor);
-    t->repositories[t->n_repositories]->target = xasprintf("/mnt/%zu", t->n_repositories);
+  t->n_repositories = targets;
+  for (size_t i = 0; i < targets; i++) {
+    t->repositories[i] = pb_new(&node__backup_repository__descriptor);
+    t->repositories[i]->target = xasprintf("/mnt/%zu", i);
   }
   t->volumes = xcalloc(1, sizeof *t->volumes);
   t->volumes[t->n_volumes++] = pb_new(&node__backup_volume__descriptor);
