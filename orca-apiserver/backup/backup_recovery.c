@@ -123,6 +123,17 @@ void recovery_backups(const struct recovery_plan *plan, struct api_smap *ids) {
   }
 }
 
+bool recovery_has_failed(const struct api_cache *cache, const Model__Backup *b) {
+  const Model__BackupUse *use = b->restore;
+  for (size_t i = 0; use && use->ended_ms && *PB_STR(use->error) && i < use->n_lost_volumes; i++) {
+    const Model__VolumeRecord *volume = volume_get(cache, b->project, use->lost_volumes[i], backup_restore_slot(cache, b), NULL);
+    if (volume_exists(volume) && !volume_is_reachable(cache, volume) &&
+        (!volume_current(volume) || volume_current(volume)->since_ms <= use->requested_ms))
+      return true;
+  }
+  return false;
+}
+
 /* ---- the release ---- */
 
 /* At once, so that no instance gets a new, empty volume, and no restore copies one that is not there. A volume whose node is gone keeps its state:

@@ -30,6 +30,9 @@ void recovery_plan_fini(struct recovery_plan *plan);
 /* Adds the ids of the backups that the plan restores, as keys. */
 void recovery_backups(const struct recovery_plan *plan, struct api_smap *ids);
 
+/* Whether a plan's restore of this backup has failed, and a volume that it was for is still not there. */
+bool recovery_has_failed(const struct api_cache *cache, const Model__Backup *backup);
+
 /* Ends the hold, drops the work that the restored state has as open, and requests the plan's restores, which the controller carries out. */
 void recovery_release(struct volume_edit *edit, const struct recovery_plan *plan);
 

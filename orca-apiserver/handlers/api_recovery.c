@@ -66,6 +66,21 @@ static void add_open_restores(const struct api_cache *cache, struct api_smap *id
   }
 }
 
+static void failed_json(const struct api_cache *cache, struct api_json *json) {
+  struct api_records all = api_records(cache, API_BACKUPS);
+  api_json_array(json, "failed");
+  for (const Model__Backup *b; (b = api_next(&all));) {
+    if (!recovery_has_failed(cache, b))
+      continue;
+    api_json_object(json, NULL);
+    api_json_str(json, "project", PB_STR(b->project));
+    api_json_str(json, "service", PB_STR(b->service));
+    api_json_str(json, "slot", backup_restore_slot(cache, b));
+    api_json_object_end(json);
+  }
+  api_json_array_end(json);
+}
+
 /* released: the restores that this request has ordered; else NULL. */
 static void reply(struct api_request *r, const struct api_smap *released) {
   const struct api_cache *cache = &r->api->cache;
@@ -96,6 +111,7 @@ static void reply(struct api_request *r, const struct api_smap *released) {
   for (size_t i = 0; i < (released ? released : &ids)->count; i++)
     api_json_str(&json, NULL, (released ? released : &ids)->list[i].key);
   api_json_array_end(&json);
+  failed_json(cache, &json);
   api_reply_end(r);
   api_smap_clear(&ids, NULL);
   recovery_plan_fini(&plan);

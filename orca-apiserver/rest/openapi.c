@@ -111,6 +111,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"BackupInitDone", OBJECT(F("target", STR) "," F("missing", INT))},
   {"RecoveryOrder", "{\"type\":\"object\",\"additionalProperties\":false,\"properties\":{" F("restores", LIST(STR)) "}}"},
   {"Recovery", OBJECT(F("held", BOOL) "," F("waits_for", STR) "," F("silent_nodes", LIST(STR)) "," F("problems", LIST(STR)) "," F("restores", LIST(STR)) ","
+      F("failed", LIST(OBJECT(F("project", STR) "," F("service", STR) "," F("slot", STR)))) ","
       F("volumes", LIST(OBJECT(F("volume", STR) "," F("action", "{\"type\":\"string\",\"enum\":[\"keep\",\"restore\",\"anew\",\"wait\",\"lost\"]}") ","
       F("node", STR) "," F("backup", STR) "," F("from", TIME) "," F("incomplete", STR)))))},
   {"BackupUse", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("requested", TIME) "," F("ended", TIME) "," F("error", STR) "," F("by", STR) "," F("to", STR) "," F("node", STR) "," F("kept", LIST(STR)) "}}"},

@@ -85,26 +85,36 @@ static int restore_by_id(struct ctl *ctl) {
   return rc;
 }
 
+static bool is_among(const json_t *b, const json_t *services) {
+  json_each(one, services) {
+    if (strcmp(json_text(one, "project"), json_text(b, "project")) == 0 && strcmp(json_text(one, "service"), json_text(b, "service")) == 0 &&
+        strcmp(json_text(one, "slot"), json_text(b, "slot")) == 0)
+      return true;
+  }
+  return false;
+}
+
 /* Of a per-node service there is one for each node, and --node chooses among them. */
-static json_t *newest_of(const struct ctl *ctl, const json_t *backups) {
+static json_t *newest_of(const struct ctl *ctl, const json_t *backups, const json_t *only) {
   const char *node = ctl_value(ctl, "to") ? NULL : ctl_value(ctl, "node");
   json_t *list = json_array();
   json_each(b, backups) {
     const char *slot = json_text(b, "slot");
-    if (json_flag(b, "newest") && strcmp(json_text(b, "project"), "_") != 0 && !(node && *slot && strcmp(slot, node) != 0))
+    if (json_flag(b, "newest") && strcmp(json_text(b, "project"), "_") != 0 && !(node && *slot && strcmp(slot, node) != 0) &&
+        (!only || is_among(b, only)))
       json_array_append(list, b);
   }
   return list;
 }
 
-/* Of the service that the argument names, or of all. */
-static int restore_newest(struct ctl *ctl) {
+/* Of the service that the argument names, or of all. only: of these services; NULL: of any. */
+static int restore_newest(struct ctl *ctl, const json_t *only) {
   struct buf path = BUF_INIT(1024);
   struct err err;
   const char *name;
   json_t *reply = NULL;
   bool listed = backup_list_path(ctl, true, &path, &name, &err) == 0 && api_call(ctl, "GET", buf_str(&path), NULL, &reply, &err) == 0;
-  json_t *newest = newest_of(ctl, json_object_get(reply, "backups"));
+  json_t *newest = newest_of(ctl, json_object_get(reply, "backups"), only);
   int worst = listed ? CTL_OK : ctl_fail(ctl, &err);
   if (listed && !json_array_size(newest) && ctl->argc)
     worst = ctl_error(ctl, ERR_CONFLICT,
@@ -125,16 +135,29 @@ static int restore_newest(struct ctl *ctl) {
   return worst;
 }
 
+/* A target that could not be read at first may have newer backups. One that still can't be read is named, and the others may do. */
+static int restore_failed(struct ctl *ctl, const json_t *failed) {
+  struct err err;
+  json_t *body = json_object();
+  ctl_say(ctl, "Only the volumes that the restored cluster still lacks are restored.\n");
+  int rc = api_call(ctl, "POST", "/api/v1/backup-scan", body, NULL, &err) < 0 ? ctl_fail(ctl, &err) : backup_follow_scan(ctl);
+  json_decref(body);
+  return rc == CTL_OK || rc == CTL_FAILED ? restore_newest(ctl, failed) : rc;
+}
+
 int cmd_backup_restore(struct ctl *ctl) {
   struct err err;
+  json_t *failed;
   bool recovering;
   if (ctl_flag(ctl, "all") != !ctl->argc)
     return ctl_usage(ctl, "name one backup or one service, or give --all");
   if (ctl->argc)
-    return strchr(ctl->argv[0], '/') ? restore_newest(ctl) : restore_by_id(ctl);
+    return strchr(ctl->argv[0], '/') ? restore_newest(ctl, NULL) : restore_by_id(ctl);
   if (ctl_value(ctl, "to") || ctl_value(ctl, "volume") || ctl_value(ctl, "node"))
     return ctl_usage(ctl, "--to, --volume and --node are for one backup, not for --all");
-  if (recovery_is_open(ctl, &recovering, &err) < 0)
+  if (recovery_read(ctl, &recovering, &failed, &err) < 0)
     return ctl_fail(ctl, &err);
-  return recovering ? recovery_continue(ctl) : restore_newest(ctl);
+  int rc = recovering ? recovery_continue(ctl) : failed ? restore_failed(ctl, failed) : restore_newest(ctl, NULL);
+  json_decref(failed);
+  return rc;
 }

@@ -12,12 +12,13 @@
 #define PATH "/api/v1/recovery"
 #define CONTINUE "`orcactl backup restore --all` continues"
 
-int recovery_is_open(struct ctl *ctl, bool *ret, struct err *err) {
+int recovery_read(struct ctl *ctl, bool *ret_open, json_t **ret_failed, struct err *err) {
   json_t *state = NULL;
   /* A master of an earlier release holds nothing, and a token for some projects ends no hold. */
   if (api_call(ctl, "GET", PATH, NULL, &state, err) < 0 && err->code != ERR_NOT_FOUND && err->code != ERR_DENIED)
     return -1;
-  *ret = json_flag(state, "held") || json_array_size(json_object_get(state, "restores"));
+  *ret_open = json_flag(state, "held") || json_array_size(json_object_get(state, "restores"));
+  *ret_failed = json_array_size(json_object_get(state, "failed")) ? json_incref(json_object_get(state, "failed")) : NULL;
   json_decref(state);
   return 0;
 }
@@ -114,6 +115,8 @@ int recovery_continue(struct ctl *ctl) {
   }
   if (worst == CTL_OK)
     ctl_say(ctl, "The cluster runs.\n");
+  else if (begun || !json_flag(plan, "held"))
+    fputs("The cluster runs, but not all volumes are back: `orcactl backup restore --all` tries only those again.\n", stderr);
   json_decref(plan);
   json_decref(begun);
   return worst;

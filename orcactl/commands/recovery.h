@@ -4,8 +4,9 @@
 
 #include "orcactl/core/ctl.h"
 
-/* *ret: the cluster is held, or the restores that ended its hold are not over. */
-int recovery_is_open(struct ctl *ctl, bool *ret, struct err *err);
+/* *ret_open: the cluster is held, or the restores that ended its hold are not over. *ret_failed: the services, as {project, service, slot}, whose
+ * restore has failed then; NULL: there are none. The caller decrefs it. */
+int recovery_read(struct ctl *ctl, bool *ret_open, json_t **ret_failed, struct err *err);
 /* Continues wherever it is. Returns the exit code: the worst of all. */
 int recovery_continue(struct ctl *ctl);
 

@@ -90,18 +90,23 @@ def test_an_empty_machine_becomes_the_lost_cluster(backend, monkeypatch):
         assert not list((c.run / "keys/apiserver").glob("restored-token"))
 
 
-def test_a_living_worker_keeps_its_volume_and_the_master_gets_its_newest_backup(cluster):
+@pytest.mark.parametrize("target", ["mounted", pytest.param("mounted too late", marks=pytest.mark.long)])
+def test_a_living_worker_keeps_its_volume_and_the_master_gets_its_newest_backup(cluster, target):
     c = cluster
     c.join("n2")
     deploy(c, settings(local(c.dir / "disk")), service(IMAGE, more=on("n1")) + service(IMAGE, "web", ["files"], on("n2")))
     write(c, "saved", "/files/words", name="web")
     c.ctl("backup", "create", "shop/web")
+    if target != "mounted":
+        c.ctl("backup", "create", "shop/db")
     key = c.ctl("backup", "key").stdout.split()[0]
     write(c, "after-the-state")
     c.ctl("backup", "create", "shop/db")  # the saved state does not know of it
     write(c, "living", "/files/words", name="web")
     web = container(c, "web")
     lose_master(c)
+    if target != "mounted":
+        (c.dir / "disk/shop").rename(c.dir / "away")
     return_held(c, key)
 
     assert "orcactl backup restore --all" in c.ctl("status").stdout
@@ -109,6 +114,10 @@ def test_a_living_worker_keeps_its_volume_and_the_master_gets_its_newest_backup(
     asked = c.ctl("backup", "restore", "--all", check=False)
     assert asked.returncode == 2 and "kept on n2" in asked.stdout and "restored from shop.db.1 of 20" in asked.stdout, asked.stdout + asked.stderr
     assert not c.containers("shop/db")
+    if target != "mounted":
+        assert "Backups may be missing from the plan" in asked.stdout
+        assert "tries only those again" in c.ctl("backup", "restore", "--all", "--yes", check=False).stderr
+        (c.dir / "away").rename(c.dir / "disk/shop")
     c.ctl("backup", "restore", "--all", "--yes")
     assert read(c) == "after-the-state"
     assert read(c, "/files/words", name="web") == "living"
