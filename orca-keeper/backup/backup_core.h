@@ -35,7 +35,7 @@ struct backup_core {
   Node__BackupResult *result;
 
   const char *target_error; /* the first one; in the result */
-  size_t tries; /* of the hook; or witnesses that were missing */
+  size_t tries;             /* of the hook; or witnesses that were missing */
   struct buf out, errors;
   struct restic_save save;
   /* Of the current target: */
