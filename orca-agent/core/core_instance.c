@@ -292,7 +292,7 @@ static void create(struct agent_step *s, struct agent_instance *i) {
 }
 
 static void start(struct agent_step *s, struct agent_instance *i) {
-  if (agent_instance_waits_for_masters(s, i) || agent_instance_waits_for_volume(s, i, false))
+  if (agent_instance_waits_for_masters(s, i) || agent_instance_waits_for_volume(s, i, false) || agent_instance_waits_for_predecessor(s, i))
     return;
   if (agent_instance_has_other_copies(s->core, i)) {
     agent_instance_remove(s, i);

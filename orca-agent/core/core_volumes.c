@@ -105,6 +105,31 @@ bool agent_instance_waits_for_volume(struct agent_step *s, struct agent_instance
   return false;
 }
 
+static bool shares_own_volume(const struct agent_core *core, const struct agent_instance *i, const struct agent_container *other) {
+  char name[AGENT_NAME_MAX];
+  const Model__ServiceSpec *spec = agent_instance_spec(i);
+  for (size_t n = 0; spec && n < spec->n_volumes; n++) {
+    agent_volume_name(core, i->assigned, PB_STR(spec->volumes[n]->source), name);
+    if (!PB_GET(spec->volumes[n], shared, false) && has_volume(other, name))
+      return true;
+  }
+  return false;
+}
+
+/* The scheduler starts no instance before the one that it replaces has ended, but it does not know of one that a restored state lacks. */
+bool agent_instance_waits_for_predecessor(struct agent_step *s, struct agent_instance *i) {
+  for (size_t n = 0; i->assigned && i->assigned->n_volumes && n < s->core->count; n++) {
+    const struct agent_instance *other = s->core->instances[n];
+    bool may_run = other->c.state == AGENT_C_RUNNING || other->c.state == AGENT_C_UNKNOWN || other->op == AGENT_OP_START;
+    if (other->want == AGENT_WANT_NONE && may_run && strcmp(other->project, i->project) == 0 && shares_own_volume(s->core, i, &other->c)) {
+      agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "%.100s, which has the same volume, is being stopped", other->id);
+      i->next_try = s->now.mono_ns + AGENT_LOST_RETRY;
+      return true;
+    }
+  }
+  return false;
+}
+
 bool agent_instance_waits_for_masters(struct agent_step *s, struct agent_instance *i) {
   int64_t until = s->core->first_list_ns + AGENT_VOLUMES_WAIT;
   if (i->want != AGENT_WANT_KEEP || !i->c.volume_count || s->now.mono_ns >= until)
