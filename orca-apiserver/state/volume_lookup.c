@@ -136,7 +136,7 @@ bool node_can_work(const struct api_cache *cache, const char *node) {
 
 bool node_is_gone(const struct api_cache *cache, const char *node) {
   const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node));
-  return !api_cache_node(cache, PB_STR(node), NULL) || (status && status->state != MODEL__NODE_STATE__NODE_READY && !status->machine_answers);
+  return !api_cache_node(cache, PB_STR(node), NULL) || !status || (status->state != MODEL__NODE_STATE__NODE_READY && !status->machine_answers);
 }
 
 bool volume_is_reachable(const struct api_cache *cache, const Model__VolumeRecord *record) {

@@ -45,7 +45,7 @@ bool node_has_earlier_release(const struct api_cache *cache, const char *node);
 bool nodes_may_share_docker(const struct api_cache *cache, const char *a, const char *b);
 /* Whether the node is registered and connected, and its Docker answers. */
 bool node_can_work(const struct api_cache *cache, const char *node);
-/* Whether no daemon of the node answers, or it was removed. */
+/* Whether no daemon of the node answers, none ever has, or it was removed. */
 bool node_is_gone(const struct api_cache *cache, const char *node);
 /* Whether the volume's data can be used now: a copy counts, and is on a node that is not gone. */
 bool volume_is_reachable(const struct api_cache *cache, const Model__VolumeRecord *record);

@@ -250,18 +250,19 @@ static const Model__FoundCopy *living(const struct api_cache *cache, const Model
   return status && !node_is_gone(cache, copy->node) ? node_found_copy(cache, copy->node, copy->name) : NULL;
 }
 
-/* The copy that counts after the hold. A copy that was made or found later than the state was saved may be newer than the recorded one: without a
- * container that says which is in use, nobody can tell. NULL: none counts; *ret_undecided: because of that. */
+/* The copy that counts after the hold. Another copy may have come into use after the state was saved: without a container that has one, nobody can
+ * tell. Only the loss of the recorded copy's node outweighs a copy that was old then. NULL: none counts; *ret_undecided: because of that doubt. */
 static const Model__VolumeCopy *survivor(const struct api_cache *cache, const Model__VolumeRecord *record, bool *ret_undecided) {
   const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
   const Model__VolumeCopy *current = volume_current(record), *used = NULL;
+  bool home_answers = current && !node_is_gone(cache, current->node);
   size_t later = 0;
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
     const Model__FoundCopy *found = copy->content_only ? NULL : living(cache, copy);
     if (found && found->in_use && (!used || copy == current))
       used = copy;
-    later += found && (copy->role == MODEL__COPY_ROLE__COPY_NEW || (copy != current && state && copy->since_ms >= state->held_ms));
+    later += found && copy != current && (home_answers || copy->role == MODEL__COPY_ROLE__COPY_NEW || (state && copy->since_ms >= state->held_ms));
   }
   *ret_undecided = !used && later;
   return used ? used : !later && current && living(cache, current) ? current : NULL;

@@ -254,7 +254,7 @@ static void check_limits(struct progress *p) {
   const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(op->node));
   if (!api_cache_node(cache, PB_STR(op->node), NULL))
     snprintf(p->error, sizeof p->error, "node %.63s was removed", op->node);
-  else if (node_is_gone(cache, op->node) && now - status->since_ms > NODE_LIMIT_MS)
+  else if (node_is_gone(cache, op->node) && now - (status ? status->since_ms : op->since_ms) > NODE_LIMIT_MS)
     snprintf(p->error, sizeof p->error, "node %.63s does not answer", op->node);
   else if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE && op->stopped_ms && now - op->stopped_ms > MOVE_STOP_LIMIT_MS)
     snprintf(p->error, sizeof p->error, "the services would have been stopped for too long: %s",
