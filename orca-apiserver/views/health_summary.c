@@ -100,12 +100,12 @@ static void of_node(struct health_summary *h, const struct api_cache *cache, con
     health_summary_add(h, 88, "Docker on node %s does not answer%s%s", name, *PB_STR(status->docker_error) ? ": " : "", PB_STR(status->docker_error));
 }
 
-static void of_proxies(struct health_summary *h, const struct route_table *table) {
+static void of_proxies(struct health_summary *h, const struct api_cache *cache, const struct route_table *table) {
   for (size_t i = 0; i < table->proxies.count; i++) {
     const struct api_proxy *p = table->proxies.list[i].value;
-    if (p && !p->connected)
+    if (p && !p->connected && api_cache_node(cache, p->name, NULL)) /* else its node was removed */
       health_summary_add(h, 66, "the proxy on node %s is not connected", p->name);
-    else if (p && *p->fault)
+    else if (p && p->connected && *p->fault)
       health_summary_add(h, 68, "the proxy on node %s can't %s", p->name, p->fault);
   }
 }
@@ -117,7 +117,7 @@ void health_summary_cluster(struct health_summary *h, const struct api_cache *ca
   if (!api_cache_object(cache, API_LEADER, KEY_SCHEDULER_LEADER))
     health_summary_add(h, 92, "no scheduler leads: nothing new is placed");
   if (table)
-    of_proxies(h, table);
+    of_proxies(h, cache, table);
 }
 
 static size_t reasons(const struct health_summary *h, size_t of, char *out, size_t size) {

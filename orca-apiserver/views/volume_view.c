@@ -13,11 +13,19 @@
 
 /* ---- backups ---- */
 
+/* A database's files are left out of its backups, and come back through restore_hook. */
+static bool brings_back(const struct api_cache *cache, const Model__Backup *b, const char *volume) {
+  const Model__ServiceSpec *spec = api_service_spec(cache, api_cache_service(cache, b->project, b->service, NULL));
+  const Model__ServiceBackup *rules = spec ? spec->backup : NULL;
+  return names_contain(b->volumes, b->n_volumes, volume) ||
+         (rules && rules->n_restore_hook && names_contain(rules->exclude, rules->n_exclude, volume));
+}
+
 const Model__Backup *volume_last_backup(const struct api_cache *cache, const Model__VolumeRecord *record) {
   const Model__Backup *newest = NULL;
   struct api_records all = api_records_of_project(cache, API_BACKUPS, record->project);
   for (const Model__Backup *b; (b = api_next(&all));)
-    if (backup_is_whole(b) && names_contain(b->volumes, b->n_volumes, record->name) && backup_is_newer(b, newest) &&
+    if (backup_is_whole(b) && backup_is_newer(b, newest) && brings_back(cache, b, record->name) &&
         strcmp(backup_restore_slot(cache, b), PB_STR(record->slot)) == 0)
       newest = b;
   return newest;

@@ -6,7 +6,7 @@
 #include "orca-apiserver/state/volume_lookup.h"
 #include "orca-apiserver/views/health_summary.h"
 
-/* The newest complete backup that has the volume; borrowed. NULL: there is none. */
+/* The newest complete backup that has the volume, or a dump for its restore_hook; borrowed. NULL: there is none. */
 const Model__Backup *volume_last_backup(const struct api_cache *cache, const Model__VolumeRecord *record);
 
 /* sizes: NODE/COPY → uint64_t, of the copies that were measured. */

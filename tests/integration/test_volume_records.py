@@ -1,10 +1,13 @@
 """docs/volumes.md: a volume that is missing is lost, not new, and nothing starts on another copy unless somebody asks for that."""
 import json
 import re
+import shutil
 import subprocess
 
+import backups
 import pytest
 import volume_users as users
+from doc_pages import command_blocks
 from git_host import Checkout, GitHost
 from orca import BIN, Cluster, docker, wait_for
 from volume_users import deploy_on, inspect, read, ready_nodes, runs_on, service, shell, write
@@ -202,3 +205,41 @@ def test_half_a_copy_is_not_used_after_copy_from_is_removed(cluster):
     docker("run", "--rm", "--network=none", "-v", f"{name}:/data", users.IMAGE, "sh", "-c", "echo half >/data/file")
     c.deploy("shop", service())
     assert read(c) == "" and not (folder / "copying" / name).exists()
+
+
+@pytest.mark.skipif(not shutil.which("restic"), reason="no restic here")
+def test_the_procedure_for_a_lost_node():
+    with Cluster() as c:
+        n2 = c.join("n2")
+        (c.infra / "cluster.toml").write_text(backups.settings(backups.local(c.dir / "disk")))
+        deploy_on(c, "n2", service() + service("cache", 'volumes = ["cache:/data"]'))
+        write(c, "saved")
+        c.ctl("backup", "create", "shop/db")
+        n2.cut_power()
+        wait_for(lambda: "`orcactl backup restore shop.db.1`" in c.ctl("status", check=False).stdout, 30, every=0.2, message="status prints the way back")
+        for block in command_blocks("recovery.md", "A node with volumes is lost"):
+            backups.shell(c, block)
+        runs_on(c, "n1")
+        runs_on(c, "n1", "cache")
+        assert read(c) == "saved" and "All is well" in c.ctl("status").stdout
+
+
+def test_a_state_that_is_restored_by_hand_keeps_the_copy_in_use(cluster):
+    c = cluster
+    storectl = [str(BIN / "orca-storectl"), "-c", str(c.run / "node.toml"), "snapshot"]
+    c.deploy("shop", service())
+    write(c, "earlier")
+    subprocess.run([*storectl, "save", str(c.dir / "state")], check=True)
+    c.ctl("volume", "reset", "shop/data", "--yes")
+    runs_on(c, "n1")
+    write(c, "newer")
+    c.stop()
+    (c.run / "state/store").rename(c.dir / "store.before")
+    subprocess.run([*storectl, "restore", str(c.dir / "state")], check=True)
+    (c.run / "keys/apiserver/restored-state").touch()
+    c.start()
+    assert "held" in c.ctl("status", check=False).stdout
+    c.ctl("backup", "restore", "--all", "--yes")
+    wait_for(lambda: [one["Name"][-2:] for one in c.containers("shop/db")] == [".1"], message="only the state's instance has a container")
+    runs_on(c, "n1")
+    assert read(c) == "newer"
