@@ -104,6 +104,10 @@ void acknowledged_send(void) {
     loop_timer_in(time_world(), &a.next, 0);
 }
 
+void acknowledged_restored(void) {
+  a.acknowledged = stored_version();
+}
+
 void acknowledged_end(void) {
   a.left = 0;
   loop_timer_cancel(time_world(), &a.next);

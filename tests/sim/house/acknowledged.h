@@ -7,6 +7,7 @@ void acknowledged_begin(void);
 /* Starts a series of changes, which goes on while time passes. */
 void acknowledged_send(void);
 /* Sends nothing more, and checks that the last acknowledged change is still stored. */
+void acknowledged_restored(void); /* the state is a backup's, on purpose; no request is open */
 void acknowledged_end(void);
 
 #endif

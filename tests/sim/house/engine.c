@@ -132,6 +132,7 @@ static enum err_code create(struct engine_call *call) {
   snprintf(call->id, sizeof call->id, "%s", c->c.id);
   e->containers[e->count++] = c;
   memcpy(c->volume, call->mount.name, sizeof c->volume);
+  c->loading = call->mount.loading;
   if (*c->volume)
     engine_create_volume(e, c->volume, call->mount.volume, false);
   return ERR_NONE;

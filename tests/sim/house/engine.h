@@ -29,17 +29,19 @@ struct engine_volume {
   char name[AGENT_NAME_MAX], volume[VOLUME_ID_MAX]; /* Docker's; PROJECT/NAME */
   bool labelled;                                    /* false: Docker has made it by itself, for a container */
   uint64_t content;                                 /* storage.h */
+  int64_t mounted_at;                               /* last, by the container of a move or a backup */
   bool is_new, left_behind;                         /* it has never counted; it was replaced on request, elsewhere. For storage.c */
 };
 
 /* The one volume that a container of the simulation may have. */
 struct engine_mount {
   char name[AGENT_NAME_MAX], volume[VOLUME_ID_MAX]; /* "": it has none */
-  bool may_create;
+  bool may_create, loading;
 };
 
 struct engine_container {
   char volume[AGENT_NAME_MAX];
+  bool loading;     /* Instance.loading */
   bool left_behind; /* it runs on such a copy, and its node does not know. For storage.c */
   struct agent_container c;
   enum behaviour behaviour;

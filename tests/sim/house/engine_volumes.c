@@ -6,6 +6,9 @@
 #include "common/alloc.h"
 #include "tests/sim/house/engine.h"
 #include "tests/sim/house/house.h"
+#include "tests/sim/house/time.h"
+
+#define MOUNTED_FOR (6 * NS_PER_SEC) /* longer than a step of a backup */
 
 struct engine_volume *engine_find_volume(const struct engine *e, const char *name) {
   for (size_t i = 0; i < e->volume_count; i++)
@@ -51,5 +54,6 @@ bool engine_remove_volume(struct engine *e, const char *name) {
 void engine_prune_volumes(struct engine *e) {
   house_say("docker volume prune on n%u", e->machine + 1);
   for (size_t i = e->volume_count; i > 0; i--)
-    engine_remove_volume(e, e->volumes[i - 1].name);
+    if (time_now() - e->volumes[i - 1].mounted_at > MOUNTED_FOR)
+      engine_remove_volume(e, e->volumes[i - 1].name);
 }

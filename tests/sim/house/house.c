@@ -269,6 +269,27 @@ static void repair(void) {
   }
 }
 
+/* The masters lose the state, and get that of a backup; the other machines run on. */
+static void restore_cluster(void) {
+  for (unsigned i = 0; i < cluster.masters; i++) {
+    node_set_clock(&cluster.nodes[i], 0);
+    for (int k = NODE_DAEMONS; k < DAEMON_KINDS; k++)
+      process_stop(&cluster.nodes[i].processes[k], true);
+  }
+  run_until(time_now() + 120 * NS_PER_SEC);
+  for (unsigned i = 0; i < cluster.count; i++)
+    node_disturbed(&cluster.nodes[i]);
+  bool restored = storage_restore_state();
+  acknowledged_restored();
+  for (unsigned i = 0; i < cluster.masters; i++)
+    for (int k = NODE_DAEMONS; k < DAEMON_KINDS; k++)
+      process_start(&cluster.nodes[i].processes[k]);
+  run_until(time_now() + 200 * NS_PER_SEC);
+  if (restored)
+    storage_release();
+  run_until(time_now() + 300 * NS_PER_SEC);
+}
+
 static void come_to_rest(void) {
   struct node *last = &cluster.nodes[cluster.count - 1];
   house_say("no more faults");
@@ -285,6 +306,8 @@ static void come_to_rest(void) {
   if (h.storage) {
     storage_rejoin();
     run_until(time_now() + 200 * NS_PER_SEC);
+    if (sim_chance(40))
+      restore_cluster();
     storage_repair();
   }
   repair();

@@ -13,6 +13,10 @@ void storage_deploy(void); /* all services with volumes */
 void storage_act(void);    /* one request, or an accident that only concerns volumes */
 void storage_rejoin(void); /* the nodes that were removed */
 void storage_repair(void); /* as people do once the faults are over: each lost volume gets a way back */
+/* As `orcactl restore-cluster`, while no master's daemons run: an earlier state. false: none was saved. */
+bool storage_restore_state(void);
+bool storage_must_hold(void); /* as the file restored-state */
+void storage_release(void);   /* confirms the plan of the restored cluster */
 
 void storage_changed(const char *key, const uint8_t *value, size_t len); /* in the store; value NULL: deleted */
 void storage_started(const struct engine *engine, struct engine_container *container);

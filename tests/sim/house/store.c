@@ -84,6 +84,8 @@ static struct {
   int64_t sent_at;
   struct store_record **records; /* by key */
   size_t count, size;
+  struct store_record *saved;
+  size_t saved_count;
   struct change *changes;
   size_t change_count, change_size;
   struct chunk *chunks;
@@ -205,6 +207,27 @@ static void wake_mirrors(void) {
     for (struct storec_mirror *m = c->mirrors; m; m = m->next)
       if (m->read && !loop_timer_is_set(&m->timer))
         loop_timer_in(c->loop, &m->timer, sim_delay(100 * NS_PER_US, sim_chance(1) ? NS_PER_SEC : 5 * NS_PER_MS));
+}
+
+void store_save(void) {
+  s.saved = reallocarray(s.saved, s.count, sizeof *s.saved);
+  if (!s.saved)
+    abort();
+  s.saved_count = 0;
+  for (size_t i = 0; i < s.count; i++)
+    if (!s.records[i]->lease)
+      s.saved[s.saved_count++] = *s.records[i];
+}
+
+bool store_restore(void) {
+  if (!s.saved)
+    return false;
+  s.revision++;
+  while (s.count)
+    drop(s.count - 1);
+  for (size_t i = 0; i < s.saved_count; i++)
+    put((enum acl_role)s.saved[i].writer, s.saved[i].key, s.saved[i].value, s.saved[i].len, 0);
+  return true;
 }
 
 void store_put(const char *key, const ProtobufCMessage *value) {
@@ -669,6 +692,8 @@ void store_begin(const unsigned *masters, size_t count, void (*changed)(const ch
 }
 
 void store_end(void) {
+  free(s.saved);
+  s.saved = NULL;
   while (s.ops)
     op_free(s.ops);
   while (s.leases)

@@ -29,6 +29,10 @@ int64_t store_sent_at(void);             /* when the client sent the transaction
 /* As an apiserver writes it. */
 void store_put(const char *key, const ProtobufCMessage *value);
 
+/* A backup of the state, and its restore while no client runs. false: none was saved. */
+void store_save(void);
+bool store_restore(void);
+
 /* Some transactions take long: their clients give up, and they are carried out all the same. */
 void store_set_faults(bool faults);
 

@@ -1,10 +1,11 @@
 /* orca-agent in the simulation: its core, its report, its conversations with masters and keeper. Docker is simulated; what else an agent does (logs,
- * exec, networks, builds, backups) is not there. */
+ * exec, networks, builds) is not there. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/bus/pb.h"
 #include "orca-agent/agent.h"
+#include "orca-agent/backup/backup_relay.h"
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/forward/forwarder.h"
 #include "orca-agent/gateway/alone.h"
@@ -178,6 +179,7 @@ static struct engine_mount mount_of(const struct agent *a, const struct agent_in
     return mount;
   agent_volume_name(&a->core, i->assigned, spec->volumes[0]->source, mount.name);
   volume_id(mount.volume, i->project, spec->volumes[0]->source, "");
+  mount.loading = PB_GET(i->assigned->instance, loading, false);
   mount.may_create = agent_assignment_may_create(i->assigned, spec->volumes[0]);
   return mount;
 }
@@ -265,6 +267,7 @@ void *house_agent_open(const struct house_place *place) {
   if (agent_core_init(&a->core, config->name, config->cluster_id, 2, &err) < 0 || !(a->verdicts = verdicts_open(a, &err)) ||
       !(a->keeper = keeper_open(a, &err)) || !(a->gateway = gateway_open(a, &err)))
     house_fault("agent: %s", err.msg);
+  a->backups = backup_relay_open(a);
   snprintf(a->core.address, sizeof a->core.address, "%s", config->address);
   loop_hook_add(a->loop, &a->hook);
   int64_t alone = alone_since(config->state_dir);
@@ -281,6 +284,9 @@ void house_agent_close(void *agent) {
   loop_timer_cancel(a->loop, &p->start);
   loop_timer_cancel(a->loop, &a->tick);
   a->closing = true;
+  backup_steps_drop(a);
+  backup_relay_close(a->backups);
+  a->backups = NULL;
   gateway_close(a->gateway);
   gossip_close(a->gossip);
   keeper_close(a->keeper);

@@ -125,9 +125,11 @@ struct engine_volume *house_agent_mount(void *agent, const char *copy, bool writ
   if (!permit || !engine->up)
     return NULL;
   struct engine_volume *found = engine_find_volume(engine, name);
-  if (found || !write)
-    return found;
-  found = engine_create_volume(engine, name, permit->volume, true);
-  found->is_new = true;
+  if (!found && write) {
+    found = engine_create_volume(engine, name, permit->volume, true);
+    found->is_new = true;
+  }
+  if (found)
+    found->mounted_at = time_now();
   return found;
 }

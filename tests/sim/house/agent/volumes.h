@@ -6,6 +6,8 @@
 #include "tests/sim/house/engine.h"
 
 struct engine *engine_of(const struct agent *a);
-void volume_calls_drop(const struct agent *a); /* its process ends */
+/* Its process ends. */
+void volume_calls_drop(const struct agent *a);
+void backup_steps_drop(const struct agent *a);
 
 #endif

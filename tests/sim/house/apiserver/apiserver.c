@@ -1,17 +1,20 @@
-/* orca-apiserver in the simulation: its cache, its REST handlers and its node gateway. Not there are what it does by timers of its own (backups,
- * alerts, scaling, builds …), certificates, and the files of key_dir: the simulation has written a new cluster's first records. */
+/* orca-apiserver in the simulation: its cache, its REST handlers, its node gateway, volumes and backups. Not there are its other workers (alerts,
+ * scaling, builds …), certificates, and the files of key_dir: the simulation has written a new cluster's first records. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/bus/pb.h"
 #include "common/daemon/masters.h"
+#include "orca-apiserver/backup/backups.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/rest/worker.h"
+#include "orca-apiserver/volumes/volume_adoption.h"
 #include "orca-apiserver/volumes/volumes.h"
 #include "tests/sim/house/house.h"
 #include "tests/sim/house/parts.h"
+#include "tests/sim/house/storage.h"
 #include "tests/sim/house/time.h"
 
 struct request {
@@ -52,16 +55,35 @@ static void on_revision(void *arg, uint64_t revision) {
   api_cache_advanced(api);
 }
 
-static void on_synced(void *arg, uint64_t revision) {
+static void open_gateway(void *arg);
+
+static void on_held(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
+  (void)succeeded;
+  if (!err)
+    api_wait_for_revision(arg, revision, NS_PER_SEC, open_gateway, arg);
+}
+
+static void open_gateway(void *arg) {
   struct api *api = arg;
   char endpoint[MASTERS_ENDPOINT_MAX];
   struct err err;
-  api->synced = api->store_connected = true;
-  on_revision(api, revision);
-  if (api->gateway)
+  if (api->gateway || !api->store_connected)
     return;
+  if (storage_must_hold() && !cluster_is_held(&api->cache)) {
+    struct storec_txn *txn = storec_txn_new();
+    volumes_hold_cluster(&api->cache, api_now_ms(api), txn);
+    api_commit(api, txn, on_held, api);
+    return;
+  }
   if (masters_endpoint(api->config->address, api->config->port_gateway, endpoint, &err) < 0 || !(api->gateway = gateway_open(api, endpoint, &err)))
     house_fault("gateway: %s", err.msg);
+}
+
+static void on_synced(void *arg, uint64_t revision) {
+  struct api *api = arg;
+  api->synced = api->store_connected = true;
+  on_revision(api, revision);
+  open_gateway(api);
 }
 
 static void on_lost(void *arg, const struct err *why) {
@@ -74,6 +96,7 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
   if (api->gateway)
     gateway_changed(api->gateway, kind, key, old, now);
   volumes_changed(api->volumes, kind, old, now);
+  backups_changed(api->backups, kind);
 }
 
 static void commit(void *arg, struct storec_txn *txn, storec_txn_fn *done, void *done_arg) {
@@ -98,7 +121,9 @@ void *house_apiserver_open(const struct house_place *place) {
   api->commit = commit;
   api->commit_arg = api->store;
   api->mirror = storec_mirror_new(api->store, prefixes, API_KIND_COUNT, &mirror_ops, api);
+  keyring_name_key(&api->keyring.master); /* all masters have the same: zeros */
   volumes_open(api);
+  backups_open(api);
   return p;
 }
 
