@@ -14,16 +14,7 @@ from package_repo import PackageRepo
 @pytest.fixture(scope="module")
 def masters():
     with Machines(keep_addresses=True) as m:
-        m.n1.sh("systemctl enable -q orca-master.target")
-        for node in (m.n2, m.n3):
-            line = m.n1.sh("orcactl token create --join --master --yes").splitlines()[-1]
-            print(node.sh(line.replace("sudo ", "") + " 2>&1"))
-            # The first master's context leads to 127.0.0.1, where every master has its API.
-            node.sh("mkdir -p /root/.orca/tokens")
-            for file in ("config.json", "tokens/default"):
-                node.write(f"/root/.orca/{file}", m.n1.sh(f"cat /root/.orca/{file}"))
-            node.sh("chmod 600 /root/.orca/tokens/default")
-        wait_for(lambda: m.n1.sh("orcactl master list").count("voter") == 2, 30, every=0.2, message="three voting stores")
+        m.add_masters()
         m.deploy("shop")
         yield m
 

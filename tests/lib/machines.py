@@ -60,6 +60,19 @@ class Machines:
         print(node.sh(line.replace("sudo ", "") + " 2>&1"))
         return time.monotonic() - began
 
+    def add_masters(self):
+        """n2 and n3 join as masters, and orcactl works on all three."""
+        self.n1.sh("systemctl enable -q orca-master.target")
+        for node in (self.n2, self.n3):
+            line = self.n1.sh("orcactl token create --join --master --yes").splitlines()[-1]
+            print(node.sh(line.replace("sudo ", "") + " 2>&1"))
+            # The first master's context leads to 127.0.0.1, where every master has its API.
+            node.sh("mkdir -p /root/.orca/tokens")
+            for file in ("config.json", "tokens/default"):
+                node.write(f"/root/.orca/{file}", self.n1.sh(f"cat /root/.orca/{file}"))
+            node.sh("chmod 600 /root/.orca/tokens/default")
+        wait_for(lambda: self.n1.sh("orcactl master list").count("voter") == 2, 30, every=0.2, message="three voting stores")
+
     def deploy(self, project):
         self.n1.write(f"/root/infra/services/{project}/service.toml", SPEC.replace("NAME", project))
         return self.n1.sh("orcactl -C /root/infra deploy 2>&1", timeout=90)

@@ -64,6 +64,11 @@ class S3Server:
         self.process.terminate()
         self.process.wait(10)
 
+    def restart(self):
+        """After its folder was changed: it remembers what that had."""
+        self.__exit__()
+        self.__enter__()
+
     def _answers(self):
         with socket.create_connection((self.address, self.port), timeout=1):
             return True
