@@ -14,6 +14,7 @@
 #define STEP(name) KEEPER__STEP_KIND__STEP_##name
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
 #define OUTPUT_MAX ((size_t)32 << 20)
+#define NO_SPACE "no space left on device"
 #define UNTAGGED_MAX 100u /* snapshots that one task looks into: each takes a second */
 #define FORGOTTEN_MAX 500u
 #define CLOCK_SLACK_MS (INT64_C(24) * 3600 * 1000) /* a backup may be saved so long after its request */
@@ -114,7 +115,7 @@ static char *failure(const struct backup_core *c, const Keeper__StepEnd *end) {
   Keeper__StepKind kind = c->step.kind;
   char reason[RESTIC_REASON_MAX];
   bool of_restic = kind >= STEP(READ_CONFIG) && kind != STEP(COPY_STATE) && kind != STEP(FIND_FILES) && kind != STEP(CLEAR) && kind != STEP(SYNC);
-  restic_reason(PB_STR(end->output), reason);
+  restic_reason(c->no_space ? NO_SPACE : PB_STR(end->output), reason);
   if (end->timed_out)
     return xasprintf("%s: it took too long, and was ended%s%s", step_names[kind], of_restic && *PB_STR(end->output) ? ": " : "",
                      of_restic && *PB_STR(end->output) ? reason : "");
@@ -535,6 +536,7 @@ void backup_core_feed(struct backup_core *c, const Keeper__StepOutput *output) {
     buf_add(&c->out, output->out.data, output->out.len);
   if (output->errors.len)
     buf_add(&c->errors, output->errors.data, output->errors.len);
+  c->no_space |= output->errors.len && strstr(buf_str(&c->errors), NO_SPACE);
   if (c->step.kind == STEP(SAVE)) {
     restic_read_save(&c->save, &c->out);
     restic_read_save(&c->save, &c->errors);
@@ -542,6 +544,7 @@ void backup_core_feed(struct backup_core *c, const Keeper__StepOutput *output) {
   if (!output->end)
     return;
   step_ended(c, output->end);
+  c->no_space = false;
   buf_free(&c->out);
   buf_free(&c->errors);
   c->out = c->errors = BUF_INIT(OUTPUT_MAX);

@@ -37,6 +37,7 @@ struct backup_core {
   const char *target_error; /* the first one; in the result */
   size_t tries;             /* of the hook; or witnesses that were missing */
   struct buf out, errors;
+  bool no_space; /* the step has said so; the end of restic's errors may be only a stack trace */
   struct restic_save save;
   /* Of the current target: */
   bool mounted, created;

@@ -248,7 +248,8 @@ def bad_target(s, fault, then_restore):
     restored = s.any_backup() if then_restore else None
     with fault(s):
         command = s.ctl("backup", "create", "shop/db")
-        assert command.wait(180) != 0, "a backup has succeeded without its target"
+        said = command.communicate(timeout=180)[0]
+        assert command.returncode != 0 and ("no space left on device" if fault is full_folder else "is missing") in said, said
         if restored:
             s.must("backup", "restore", restored)
     return restored
