@@ -123,7 +123,8 @@ static void volume_changed(struct gateway *g, const Model__VolumeRecord *old, co
     volume_each_task(&g->api->cache, old, mark_volume_task, g);
   if (now)
     volume_each_task(&g->api->cache, now, mark_volume_task, g);
-  mark_volume_users(g, volume_instances(&g->api->cache, any), PB_STR(any->name));
+  if (any)
+    mark_volume_users(g, volume_instances(&g->api->cache, any), PB_STR(any->name));
 }
 
 /* Whether the same daemons may connect. */

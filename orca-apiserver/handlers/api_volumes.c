@@ -22,7 +22,9 @@ bool api_volume_name(struct api_request *r, struct volume_name *ret) {
     api_fail_with(r, ERR_INVALID, "project: the project of the volume");
   else if (!api_request_sees(r, project) || !volume_id_parse(id, ret->project, ret->name, ret->slot))
     api_fail_with(r, ERR_NOT_FOUND, "no node has the volume %s", id);
-  return !r->answered;
+  else
+    return true;
+  return false;
 }
 
 const Model__VolumeRecord *api_find_volume(const struct api_cache *cache, const struct volume_name *of, struct err *err) {
