@@ -58,6 +58,12 @@ def busybox_image(tag, *names):
     subprocess.run(["docker", "import", "--change", 'CMD ["/bin/busybox","sleep","1000000"]', "-", tag], input=tar.getvalue(), check=True, stdout=subprocess.DEVNULL)
 
 
+def loopback_address():
+    """One that no other test's process has, so that default ports never clash."""
+    slot = os.getpid() % 60000 + 1
+    return f"127.{100 + next(_numbers) % 100}.{slot >> 8}.{slot & 255 or 1}"
+
+
 class Answer:
     def __init__(self, status, headers, body):
         self.status, self.headers, self.body = status, headers, body
@@ -90,7 +96,7 @@ class Worker:
         self.cluster, self.name = cluster, name
         self.run = cluster.dir / name
         head, _, last = cluster.address.rpartition(".")
-        self.address = f"{head}.{(int(last) + len(cluster.workers) + 1) % 254 + 1}"
+        self.address = loopback_address() if cluster.has_own_address else f"{head}.{(int(last) + len(cluster.workers) + 1) % 254 + 1}"
         line = cluster.join_word(*role)
         cluster.ctl("join", line, *role, "--root", str(self.run), "--name", name, "--address", self.address, "--free-ports",
                     *(["--docker", docker_socket] if docker_socket else []))
@@ -144,10 +150,8 @@ class Cluster:
     """with Cluster() as c: c.deploy('shop', '[[service]] …'); c.get('shop.test', '/')"""
 
     def __init__(self, start=True, address=None, docker_socket=None):
-        # An address of its own, so that default ports never clash with those of a test beside it.
-        slot = os.getpid() % 60000 + 1
-        number = next(_numbers)
-        self.address = address or f"127.{100 + number % 100}.{slot >> 8}.{slot & 255 or 1}"
+        self.has_own_address = not address
+        self.address = address or loopback_address()
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="orca-test-"))
         self.infra = self.dir / "infra"
         self.env = {**os.environ, "ORCA_HOME": str(self.dir / "home"), "NO_COLOR": "1", "LC_ALL": "C.UTF-8"}
