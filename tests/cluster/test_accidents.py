@@ -135,6 +135,8 @@ class Scene:
         rows, self.seen = self.writer.rows[self.seen:count], count
         database, numbers = wait_for(lambda: query(address, f"select {DATABASE}, string_agg(number::text, ' ') from orders")).split("|")
         replaced = database != self.database
+        succeeded = [command.args[5] for command in self.commands if command.returncode == 0]
+        assert replaced or "restore" not in succeeded or "revert" in succeeded, "a restore has succeeded, and the database is the same"
         assert restored or not replaced, "the database is another one, and nobody has asked for a restore"
         self.required = (self.backups[restored] if replaced else self.required) | {r.number for r in rows if r.database == database or not replaced}
         self.database = database
