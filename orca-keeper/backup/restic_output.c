@@ -134,7 +134,12 @@ void restic_read_volumes(const char *text, Node__BackupSnapshot *to) {
 /* ---- errors ---- */
 
 bool restic_says_missing(const char *errors) {
-  return strstr(errors, NO_CONFIG) && (strstr(errors, "does not exist") || strstr(errors, "no such file or directory"));
+  static const char *const reasons[] = {"repository does not exist", "specified key does not exist", "specified bucket does not exist",
+                                        "no such file or directory"};
+  for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++)
+    if (strstr(errors, reasons[i]))
+      return strstr(errors, NO_CONFIG) != NULL;
+  return false;
 }
 
 bool restic_says_wrong_password(const char *errors) {

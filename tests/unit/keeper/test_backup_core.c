@@ -17,6 +17,7 @@
 #define DAY INT64_C(86400000)
 #define NOW (20000 * DAY)
 #define ID "1111111111111111111111111111111111111111111111111111111111111111"
+#define NO_CONFIG "Is there a repository at the following location?"
 #define MISSING                                                                                                                                      \
   "Fatal: unable to open config file: stat /target/shop/db/config: no such file or directory Is there a repository at the following location?"
 #define SUMMARY "{\"message_type\":\"summary\",\"total_bytes_processed\":5,\"snapshot_id\":\"aaaaaaaa\"}\n"
@@ -160,6 +161,14 @@ static void test_missing_is_new_only_in_a_target_that_is_known_to_be_right(void 
          "START READ_CONFIG REMOVE", "opening the repository: Access Denied.");
 }
 
+static void test_a_key_that_does_not_exist_is_no_missing_repository(void **state) {
+  (void)state;
+  assert_true(restic_says_missing("Fatal: unable to open config file: Stat: The specified key does not exist. " NO_CONFIG));
+  assert_true(restic_says_missing("Fatal: unable to open config file: Stat: The specified bucket does not exist " NO_CONFIG));
+  assert_false(
+      restic_says_missing("Fatal: unable to open config file: Stat: The Access Key Id you provided does not exist in our records. " NO_CONFIG));
+}
+
 static void expect_after_errors(const char *error, const char *still_there, const char *steps, const char *result) {
   char line[300], all[200], found[200];
   snprintf(found, sizeof found, "0:1000:/dev\n%s", still_there);
@@ -255,6 +264,7 @@ int main(void) {
       cmocka_unit_test(test_an_interrupted_task_only_ends),
       cmocka_unit_test(test_a_target_that_fails_does_not_stop_the_next),
       cmocka_unit_test(test_missing_is_new_only_in_a_target_that_is_known_to_be_right),
+      cmocka_unit_test(test_a_key_that_does_not_exist_is_no_missing_repository),
       cmocka_unit_test(test_vanished_and_unreadable_files),
       cmocka_unit_test(test_old_snapshots_are_looked_into_and_forgotten),
       cmocka_unit_test(test_restores_and_proofs),
