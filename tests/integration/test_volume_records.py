@@ -76,6 +76,7 @@ def test_a_pruned_volume_is_lost(cluster):
     assert "no longer has it" in c.ctl("events", "--kind", "volume.lost").stdout
 
 
+@pytest.mark.long
 def test_reset_revert_rename_and_rm(cluster):
     c = cluster
     c.deploy("shop", service())
@@ -108,6 +109,7 @@ def test_reset_revert_rename_and_rm(cluster):
     assert json.loads(c.ctl("volume", "list", "-o", "json").stdout)["volumes"] == []
 
 
+@pytest.mark.long
 def test_a_push_that_renames_a_folder_waits(cluster, tmp_path):
     c = cluster
     with GitHost() as host:
@@ -133,6 +135,7 @@ def test_a_push_that_renames_a_folder_waits(cluster, tmp_path):
         assert read(c, "docs/db") == "pages"
 
 
+@pytest.mark.long
 def test_changed_options_take_effect_or_are_refused(cluster):
     c = cluster
     memory = 'volumes = [{ source = "%s", target = "/data", options = { type = "tmpfs", device = "tmpfs", o = "size=%s" } }]'
@@ -142,11 +145,12 @@ def test_changed_options_take_effect_or_are_refused(cluster):
     c.deploy("shop", service())
     write(c, "kept")
     c.deploy("shop", service(more=memory % ("data", "1m")), "--no-wait")
-    wait_for(lambda: "volume shop/data has its data under another driver or other options" in json.dumps(c.instances("db")), message="the refusal")
+    wait_for(lambda: "volume shop/data exists with another device, driver or options" in json.dumps(c.instances("db")), message="the refusal")
     c.deploy("shop", service())
     assert read(c) == "kept"
 
 
+@pytest.mark.long
 def test_a_service_stays_with_the_host_path_that_it_writes_to(tmp_path):
     with Cluster() as c:
         c.join("n2")
@@ -168,6 +172,7 @@ def test_services_that_volumes_link_are_placed_together():
         assert ready_nodes(c, "left") == ready_nodes(c, "right") == ready_nodes(c, "saver") == ["n2"]
 
 
+@pytest.mark.long
 def test_a_move_never_touches_a_copy_that_is_in_use():
     with Cluster() as c:
         c.join("n2")
@@ -224,6 +229,7 @@ def test_the_procedure_for_a_lost_node():
         assert read(c) == "saved" and "All is well" in c.ctl("status").stdout
 
 
+@pytest.mark.long
 def test_a_state_that_is_restored_by_hand_keeps_the_copy_in_use(cluster):
     c = cluster
     storectl = [str(BIN / "orca-storectl"), "-c", str(c.run / "node.toml"), "snapshot"]
