@@ -1,7 +1,6 @@
 """Three machines with systemd, made from the packages: join, deploy, names, isolation, a power cut, return, updates and reboots, masters down."""
 import contextlib
 import json
-import os
 import socket
 import time
 
@@ -14,7 +13,7 @@ from systemd_node import host_docker
 
 @pytest.fixture(scope="module")
 def machines():
-    with Machines() as m:
+    with Machines(keep_addresses=True) as m:
         yield m
 
 
@@ -51,7 +50,7 @@ def connects(address):
 def shared_address(machines):
     """An address that n3 has, and n2 after it."""
     join_all(machines)
-    address = f"172.17.{os.getpid() % 50 + 200}.77"
+    address = machines.n1.address.rpartition(".")[0] + ".77"
     machines.n1.write("/root/infra/cluster.toml", f'[cluster]\nname = "test"\n[[address]]\nip = "{address}"\nnodes = ["n3", "n2"]\n')
     for n in (machines.n2, machines.n3):
         n.write("/etc/orca/address-hook", '#!/bin/sh\necho "$*" >>/run/orca/moved\n')
