@@ -17,7 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   if (!json)
     return 0;
   if (disk_usage_read(&u, json, &core, &record, 1000, &err) == 0) {
-    pb_free(disk_usage_question(&u));
+    pb_free(disk_usage_question(&u, &core));
     gc_choose(u.items, u.images + u.volumes + u.containers, &rules, 1000);
     for (size_t i = 0; i < u.images + u.volumes + u.containers; i++)
       if (u.items[i].remove && (u.items[i].in_use || !u.items[i].ours))

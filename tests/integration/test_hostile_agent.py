@@ -179,7 +179,7 @@ def test_a_folder_that_became_a_link_is_not_mounted_when_it_starts_again(tmp_pat
         docker("kill", a.name("web"))
         said = a.wait(lambda kind, v: kind == "status" and v["id"] == "shop/web.1" and "symbolic link" in v["reason"] and v)
         assert str(tmp_path) in said["reason"]
-        assert not a.inspect(a.name("web"))["State"]["Running"]
+        assert not docker("ps", "-q", "--filter", f"name={a.name('web')}")  # the agent may have removed it already
         # What is there is judged when it is made anew, and refused by where it leads; put right, it runs.
         a.assign("web", 1, 1, 2)
         a.wait(lambda kind, v: kind == "status" and v["epoch"] == 2 and "allow_host_paths does not allow /etc" in v["reason"] and v)

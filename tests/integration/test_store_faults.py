@@ -168,6 +168,7 @@ def test_a_full_disk_refuses_writes_and_comes_back(store, tmp_path, kind):
     store.kill(signal.SIGTERM)
     folder = store.dir()
     mount_small(kind, tmp_path / "disk", folder)
+    (store.cluster.run / "keys/store/existed").unlink()  # a new store on that disk is wanted
     ballast = pathlib.Path(folder) / "ballast"
     try:
         start(store)

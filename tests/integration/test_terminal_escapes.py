@@ -166,7 +166,8 @@ VERBS = [
     ("backup", "create", "web"), ("backup", "list"), ("backup", "restore", "x", "-y"), ("backup", "verify", "x"), ("backup", "key"), ("backup", "scan"), ("backup", "init", "x", "-y"), ("alerts", "list"), ("alerts", "test"), ("alerts", "silence", "x"),
     ("undo",), ("undo", "web"), ("mcp",), ("drill", "address"), ("drill", "node", "nothing"), ("drill", "backup"), ("ask", "is web well?"), ("generate", "a web server"), ("master", "list"), ("master", "promote", "n1"), ("master", "rm", "n1"),
     ("changes",), ("whatif", "node-down", "n1"), ("whatif", "drain", "n1"), ("whatif", "node-add"), ("whatif", "scale", "web", "2"), ("pause", "web"), ("resume", "web"), ("rebalance", "--dry-run"), ("node", "reboot", "nothing"), ("update", "--check"), ("cleanup", "--dry-run"),
-    ("env", "create", "x", "--no-wait"), ("env", "list"), ("env", "rm", "x", "-y"), ("build", "web"), ("build", "web", "--list"), ("build", "web", "--logs"), ("queue", "push", "q", "x"), ("queue", "list"), ("queue", "rm", "q"), ("volume", "list"), ("volume", "move", "x", "n1"), ("cp", "web:/app", "x.app"), ("port-forward", "nothing", "0:80"),
+    ("env", "create", "x", "--no-wait"), ("env", "list"), ("env", "rm", "x", "-y"), ("build", "web"), ("build", "web", "--list"), ("build", "web", "--logs"), ("queue", "push", "q", "x"), ("queue", "list"), ("queue", "rm", "q"), ("volume", "list"), ("volume", "inspect", "p/x"), ("volume", "reset", "p/x", "-y"), ("volume", "revert", "p/x"), ("volume", "rename", "p/x", "y"),
+    ("volume", "rm", "p/x", "-y"), ("volume", "move", "x", "n1"), ("cp", "web:/app", "x.app"), ("port-forward", "nothing", "0:80"),
     ("registry", "login", "r.test", "-u", "a"), ("registry", "list"), ("registry", "logout", "r.test"),
 ]
 GOES_ON = [("events", "-f"), ("logs", "-f", "web"), ("top",), ("status", "-w"), ("audit", "-f")]
