@@ -8,7 +8,7 @@ import pytest
 from machines import NEWER, SPEC, Machines
 from orca import wait_for
 from package_repo import PackageRepo, dummy
-from systemd_node import host_docker
+from systemd_node import Network, host_docker
 
 
 @pytest.fixture(scope="module")
@@ -182,7 +182,7 @@ def test_a_singleton_never_runs_twice(machines):
     machines.n1.sh("orcactl node undrain n1 n3")
     n2 = machines.n2
     old = n2.sh("docker ps -q --filter label=orca.project=bank")
-    host_docker("network", "disconnect", "bridge", n2.container)
+    host_docker("network", "disconnect", Network.name, n2.container)
     try:
         wait_for(lambda: machines.ready_on("bank") in (["n1"], ["n3"]), 60, every=0.2, message="another node runs it")
         ended = n2.sh(f"docker inspect -f '{{{{.State.Running}}}} {{{{.State.FinishedAt}}}}' {old}").split()
@@ -190,4 +190,4 @@ def test_a_singleton_never_runs_twice(machines):
         started = node.sh("docker inspect -f '{{.State.StartedAt}}' $(docker ps -q --filter label=orca.project=bank)")
         assert ended[0] == "false" and ended[1] < started
     finally:
-        host_docker("network", "connect", "bridge", n2.container)
+        host_docker("network", "connect", "--ip", n2.address, Network.name, n2.container)
