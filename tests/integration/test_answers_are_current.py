@@ -11,7 +11,9 @@ from orca import APP, BIN, Cluster, wait_for
 @pytest.fixture(scope="module")
 def masters():
     with Cluster() as cluster:
-        yield three_masters(cluster)
+        three = three_masters(cluster)
+        wait_for(lambda: all(master.api("GET", "/api/v1/health").status == 200 for master in three), message="every apiserver has the state")
+        yield three
 
 
 def spec(name, version="1", **more):

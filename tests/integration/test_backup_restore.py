@@ -49,6 +49,7 @@ def test_a_restore_into_another_volume_asks_only_if_that_exists(cluster):
     assert container(c)["Id"] == before
 
 
+@pytest.mark.long
 def test_a_service_whose_node_is_lost_returns_with_one_command(cluster):
     c = cluster
     n2 = c.join("n2")

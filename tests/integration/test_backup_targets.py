@@ -153,6 +153,7 @@ def test_files_that_vanish_while_they_are_saved_fail_no_backup(cluster):
         assert "complete" in c.ctl("backup", "create", "shop/db").stdout
 
 
+@pytest.mark.long
 def test_restic_alone_opens_a_backup():
     with Cluster() as c:
         deploy(c, settings(local(c.dir / "disk")), service(IMAGE))
