@@ -299,7 +299,7 @@ static json_t *fetch_request(const struct build_run *run, const Model__ServiceSp
   for (const Model__Build *one; (one = api_next(&list));)
     if (*PB_STR(one->known_hosts))
       hosts = one->known_hosts;
-  if (open_home(run, home, err) == 0 && deploy_key_private(run->api, &key, err) == 0 &&
+  if (open_home(run, home, err) == 0 && deploy_key_for_build(run->api, spec, &key, err) == 0 &&
       !(request = json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}}", "build", "home", home, "repo", PB_STR(build->repo), "branch",
                             *PB_STR(build->branch) ? build->branch : "main", "key", buf_str(&key), "known_hosts", hosts, "context",
                             *PB_STR(build->context) ? build->context : ".", "dockerfile",

@@ -112,3 +112,8 @@ int deploy_key_public(const struct api *api, struct buf *to, struct err *err) {
 int deploy_key_private(const struct api *api, struct buf *to, struct err *err) {
   return read_part(api, true, to, err);
 }
+
+int deploy_key_for_build(const struct api *api, const Model__ServiceSpec *spec, struct buf *to, struct err *err) {
+  (void)spec;
+  return deploy_key_private(api, to, err);
+}

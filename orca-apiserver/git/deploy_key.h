@@ -12,5 +12,7 @@ int deploy_key_put(const struct api *api, const struct buf *pair, struct storec_
 /* Append one part of the stored pair; nothing when there is none. The caller wipes the private one. */
 int deploy_key_public(const struct api *api, struct buf *to, struct err *err);
 int deploy_key_private(const struct api *api, struct buf *to, struct err *err);
+/* The private key with which the repository of the spec's [service.build] is read. */
+int deploy_key_for_build(const struct api *api, const Model__ServiceSpec *spec, struct buf *to, struct err *err);
 
 #endif
