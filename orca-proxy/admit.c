@@ -94,6 +94,10 @@ static bool check_password(const struct request *q, struct admission *a) {
     return true;
   }
   check->worker = q->w;
+  check->service = q->s->id;
+  rules_client_address(q->h, q->w->table->trusted, q->w->table->trusted_count, q->c->addr, check->client);
+  if (memcmp(check->client, "\0\0\0\0\0\0\0\0\0\0\xff\xff", 12) != 0) /* not IPv4: one client has all addresses of a /64 */
+    memset(check->client + 8, 0, 8);
   a->check = check;
   return true;
 }

@@ -393,7 +393,7 @@ void exchange_timeout(struct worker *w, struct exchange *x);
 void exchange_connect_timeout(struct worker *w, struct exchange *x);
 /* forward_auth has answered; answer: NULL when it has not. body: may be changed. */
 void exchange_asked(struct worker *w, struct exchange *x, struct head *answer, uint8_t *body, size_t len);
-void exchange_checked(struct worker *w, struct exchange *x, bool right); /* its password */
+void exchange_checked(struct worker *w, struct exchange *x); /* its password; frees x->check */
 
 /* exchange_log.c */
 void exchange_count(struct worker *w, const struct exchange *x);

@@ -208,6 +208,8 @@ void control_stop(struct control *c) {
   atomic_store_explicit(&c->shared.stopping, true, memory_order_release);
   atomic_store_explicit(&c->shared.pausing, false, memory_order_release);
   join_workers(c);
+  if (c->shared.passwords) /* its thread hands checks to workers */
+    passwords_wait(c->shared.passwords);
   run_pending_events(c);
   control_tables_save_due(c);
   control_listen_close(c);

@@ -55,8 +55,8 @@ static void end_exchange(struct worker *w, struct exchange *x, bool keep_client)
   struct client *c = x->client;
   if (x->state == EXCHANGE_QUEUED)
     waiting_remove(w, x);
-  if (x->check && x->state == EXCHANGE_CHECKING) /* freed when it is done */
-    x->check->exchange = NULL;
+  if (x->check && x->state == EXCHANGE_CHECKING)
+    passwords_abandon(w->shared->passwords, x->check);
   else
     password_check_free(x->check);
   ask_free(w, x->ask);
@@ -105,8 +105,8 @@ static void reset_client(struct worker *w, struct exchange *x) {
  * sent. */
 bool exchange_send_whole(struct worker *w, struct exchange *x, unsigned status, size_t n) {
   size_t used;
-  if (x->check && x->state == EXCHANGE_CHECKING) { /* it took too long; freed when it is done */
-    x->check->exchange = NULL;
+  if (x->check && x->state == EXCHANGE_CHECKING) { /* it took too long */
+    passwords_abandon(w->shared->passwords, x->check);
     x->check = NULL;
   }
   ask_free(w, x->ask);
@@ -558,7 +558,8 @@ static bool leave_queue(struct worker *w, struct exchange *x) {
 static bool advance(struct worker *w, struct exchange *x) {
   bool more = false;
   struct client *c = x->client;
-  if (c->sock.failed) {
+  /* A client that has sent FIN may still read, but most have left: it keeps no place in the queue of passwords. */
+  if (c->sock.failed || (c->sock.hung_up && x->state == EXCHANGE_CHECKING && x->check && x->check->behind)) {
     exchange_abort(w, x);
     return false;
   }

@@ -87,13 +87,21 @@ void exchange_asked(struct worker *w, struct exchange *x, struct head *answer, u
   ask_free(w, ask); /* the answer is a part of it */
 }
 
-void exchange_checked(struct worker *w, struct exchange *x, bool right) {
+void exchange_checked(struct worker *w, struct exchange *x) {
+  bool right = x->check->right, skipped = x->check->skipped;
+  password_check_free(x->check);
+  x->check = NULL;
   x->state = EXCHANGE_SENDING;
-  x->page_fields = right ? NULL : PASSWORD_CHALLENGE;
-  if (right)
+  x->page_fields = NULL;
+  if (right) {
     ask_or_send(w, x);
-  else
+  } else if (skipped) {
+    x->page_fields = "Retry-After: 1\r\n";
+    exchange_send_page(w, x, 503, "too many passwords wait for their check");
+  } else {
+    x->page_fields = PASSWORD_CHALLENGE;
     exchange_send_page(w, x, 401, "the name or the password is wrong");
+  }
 }
 
 void exchange_begin(struct worker *w, struct exchange *x) {
@@ -102,9 +110,13 @@ void exchange_begin(struct worker *w, struct exchange *x) {
     ask_or_send(w, x);
     return;
   }
+  x->check->exchange = x;
+  if (!passwords_check(w->shared->passwords, x->check)) {
+    x->check->skipped = true;
+    exchange_checked(w, x);
+    return;
+  }
   x->state = EXCHANGE_CHECKING;
   x->wait_by_ms = w->now_ms + LIMIT_PASSWORD;
-  x->check->exchange = x;
-  passwords_check(w->shared->passwords, x->check);
   wheel_set(&w->wheel, &x->client->sock.timer, x->wait_by_ms);
 }

@@ -5,14 +5,17 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <time.h>
 
 #include "common/crypto/crypto.h"
+
+#define WAIT_S 2
 
 struct passwords {
   pthread_mutex_t lock;
   pthread_cond_t ended;
-  struct password_check *first, *last;
-  bool running;
+  struct password_check *first;
+  bool running, skipping;
   void (*done)(struct password_check *c);
 };
 
@@ -33,9 +36,15 @@ struct passwords *passwords_new(void (*done)(struct password_check *c)) {
 }
 
 void passwords_wait(struct passwords *p) {
+  struct timespec until;
+  clock_gettime(CLOCK_MONOTONIC, &until);
+  until.tv_sec += WAIT_S;
   pthread_mutex_lock(&p->lock);
+  while (p->running && !p->skipping)
+    p->skipping = pthread_cond_clockwait(&p->ended, &p->lock, CLOCK_MONOTONIC, &until) != 0;
   while (p->running)
     pthread_cond_wait(&p->ended, &p->lock);
+  p->skipping = false;
   pthread_mutex_unlock(&p->lock);
 }
 
@@ -53,17 +62,49 @@ static bool is_right(const struct password_check *c, struct crypt_data *data) {
   return hash && c->known && strlen(hash) == strlen(c->hash) && crypto_equal(hash, c->hash, strlen(hash));
 }
 
+static bool same_client(const struct password_check *a, const struct password_check *b) {
+  return memcmp(a->client, b->client, sizeof a->client) == 0;
+}
+
+/* After a check, the others of its service go to the end of the queue, those of its client last. Takes out and returns those that it has answered. */
+static struct password_check *end_turn(struct passwords *p, const struct password_check *checked) {
+  enum { OTHERS, SERVICE, CLIENT, ANSWERED, LISTS };
+  struct password_check *first[LISTS] = {0}, **end[LISTS] = {&first[OTHERS], &first[SERVICE], &first[CLIENT], &first[ANSWERED]};
+  for (struct password_check *c = p->first; c; c = c->next) {
+    int list = same_client(c, checked) ? CLIENT : SERVICE;
+    if (c->service != checked->service)
+      list = OTHERS;
+    else if (crypto_equal(c->digest, checked->digest, sizeof c->digest))
+      list = ANSWERED;
+    *end[list] = c;
+    end[list] = &c->next;
+  }
+  *end[ANSWERED] = *end[CLIENT] = NULL;
+  *end[SERVICE] = first[CLIENT];
+  *end[OTHERS] = first[SERVICE];
+  p->first = first[OTHERS];
+  return first[ANSWERED];
+}
+
 static void *run(void *arg) {
   struct passwords *p = arg;
   struct crypt_data *data = calloc(1, sizeof *data);
   pthread_mutex_lock(&p->lock);
   while (p->first) {
     struct password_check *c = p->first;
-    if (!(p->first = c->next))
-      p->last = NULL;
+    p->first = c->next;
+    bool skipped = p->skipping || !data;
     pthread_mutex_unlock(&p->lock);
-    c->right = data && is_right(c, data);
-    p->done(c);
+    bool right = !skipped && is_right(c, data);
+    pthread_mutex_lock(&p->lock);
+    c->next = end_turn(p, c);
+    pthread_mutex_unlock(&p->lock);
+    for (struct password_check *next; c; c = next) {
+      next = c->next;
+      c->right = right;
+      c->skipped = skipped;
+      p->done(c);
+    }
     pthread_mutex_lock(&p->lock);
   }
   p->running = false;
@@ -75,24 +116,40 @@ static void *run(void *arg) {
   return NULL;
 }
 
-void passwords_check(struct passwords *p, struct password_check *c) {
+bool passwords_check(struct passwords *p, struct password_check *c) {
   pthread_t thread;
+  unsigned all = 0, of_service = 0, of_client = 0;
   c->next = NULL;
   pthread_mutex_lock(&p->lock);
+  struct password_check **end = &p->first;
+  for (; *end; end = &(*end)->next) {
+    all++;
+    of_service += (*end)->service == c->service;
+    of_client += same_client(*end, c);
+  }
+  c->behind = p->running;
   if (!p->running && pthread_create(&thread, NULL, run, p) == 0) {
     pthread_detach(thread);
     p->running = true;
   }
-  bool taken = p->running;
-  if (taken && p->last)
-    p->last->next = c;
-  else if (taken)
-    p->first = c;
+  bool taken = p->running && all < PASSWORDS_WAITING_MAX && of_service < PASSWORDS_OF_SERVICE_MAX && of_client < PASSWORDS_OF_CLIENT_MAX;
   if (taken)
-    p->last = c;
+    *end = c;
   pthread_mutex_unlock(&p->lock);
-  if (!taken)
-    p->done(c);
+  return taken;
+}
+
+void passwords_abandon(struct passwords *p, struct password_check *c) {
+  c->exchange = NULL;
+  pthread_mutex_lock(&p->lock);
+  struct password_check **at = &p->first;
+  while (*at && *at != c)
+    at = &(*at)->next;
+  if (*at) {
+    *at = c->next;
+    password_check_free(c);
+  }
+  pthread_mutex_unlock(&p->lock);
 }
 
 /* ---- names and passwords ---- */
@@ -147,6 +204,7 @@ struct password_check *password_check_new(struct span authorization, const char 
     struct crypto_sha256 digest;
     crypto_sha256_start(&digest);
     crypto_sha256_add(&digest, c->known ? "known" : "other", 5);
+    crypto_sha256_add(&digest, text, (size_t)(colon - text) + 1); /* else names that are unknown would share a check, and show by their speed */
     crypto_sha256_add(&digest, c->hash, sizeof c->hash);
     crypto_sha256_add(&digest, c->password, sizeof c->password);
     crypto_sha256_end(&digest, c->digest);

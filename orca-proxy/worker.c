@@ -171,14 +171,12 @@ static void take_checked(struct worker *w) {
   for (struct password_check *next; c; c = next) {
     next = c->next;
     struct exchange *x = c->exchange;
-    bool right = c->right;
-    if (right)
+    if (c->right)
       password_cache_add(&w->passwords, c->digest);
-    password_check_free(c);
-    if (x) {
-      x->check = NULL;
-      exchange_checked(w, x, right);
-    }
+    if (x)
+      exchange_checked(w, x);
+    else
+      password_check_free(c);
   }
 }
 
@@ -576,6 +574,10 @@ void worker_join(struct worker *w) {
 void worker_free(struct worker *w) {
   if (!w)
     return;
+  for (struct password_check *c = atomic_load(&w->checked), *next; c; c = next) {
+    next = c->next;
+    password_check_free(c);
+  }
   set_free(w->listeners);
   set_free(atomic_load(&w->next_listeners));
   tls_server_free(w->tls);

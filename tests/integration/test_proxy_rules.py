@@ -1,5 +1,6 @@
 """The rules of [service.proxy], each as a user writes it."""
 import base64
+import select
 import subprocess
 import threading
 import time
@@ -78,6 +79,24 @@ def test_rules_of_many_services():
             for _ in range(50):
                 assert p.get(headers=login("ann", "open sesame"), host="login.test", wire=wire).status == 200
             assert time.monotonic() - began < 25 * first, "a password that was right is not checked by bcrypt again"
+
+
+def test_too_many_passwords_of_one_client():
+    slow = Rules(f'basic_auth = "ann:{HASH.replace("$05$", "$12$")}"')
+    quick = Rules(f'basic_auth = "ann:{HASH}"')
+    with Origin() as a, Proxy([f"route shop/slow domain={HOST} {slow} {a.to}", f"route shop/quick domain=quick.test {quick} {a.to}", "trusted 127.0.0.1"],
+                              workers=1) as p:
+        wires = [p.connect() for _ in range(160)]
+        for n, wire in enumerate(wires):
+            wire.send(f"GET / HTTP/1.1\r\nHost: {HOST}\r\nAuthorization: {login('ann', n)[0][1]}\r\n\r\n".encode())
+        began = time.monotonic()
+        assert ask(p, headers=[*login("ann", "open sesame"), ("X-Forwarded-For", "192.0.2.7")], host="quick.test").status == 200
+        assert time.monotonic() - began < 5, "another service has its turn"
+        assert any(b" 503 " in sock.recv(100) for sock in select.select([wire.sock for wire in wires], [], [], 5)[0])
+        for wire in wires:
+            wire.close()
+        wait_for(lambda: ask(p, headers=login("ann", "wrong")).status == 401, 5, message="those who have left are skipped")
+        assert time.monotonic() - began < 8
 
 
 def test_a_client_stays_with_its_instance():

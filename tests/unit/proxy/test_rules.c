@@ -173,7 +173,7 @@ static void test_passwords(void **state) {
     struct password_check *c = password_check_new(text(cases[i].field), users);
     assert_non_null(c);
     assert_false(password_cache_has(&cache, c->digest));
-    passwords_check(p, c);
+    assert_true(passwords_check(p, c));
     passwords_wait(p);
     assert_ptr_equal(finished, c);
     assert_int_equal(c->right, cases[i].right);
