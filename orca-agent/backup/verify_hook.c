@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
@@ -10,6 +11,7 @@
 #include "orca-agent/backup/backup_container.h"
 #include "orca-agent/docker/docker_frames.h"
 
+#define PIDS_MAX 1024
 #define QUICK (60 * NS_PER_SEC)
 #define OUTPUT_MAX 300u
 
@@ -115,10 +117,11 @@ static json_t *mounts(const struct verify_hook *h) {
 
 static json_t *container(const struct verify_hook *h) {
   const Model__ServiceBackup *rules = h->task->rules;
-  return json_pack("{s:s, s:[s], s:o, s:s, s:{s:s}, s:{s:o, s:s, s:[s]}}", "Image", PB_STR(h->task->image), "Entrypoint", rules->verify_hook[0],
-                   "Cmd", json_strings(rules->verify_hook + 1, rules->n_verify_hook - 1), "User", PB_STR(h->task->user), "Labels",
-                   AGENT_LABEL_CLUSTER, h->a->core.cluster_id, "HostConfig", "Mounts", mounts(h), "NetworkMode", "none", "SecurityOpt",
-                   "no-new-privileges");
+  json_int_t memory = (json_int_t)sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE) / 2; /* a hook may start a database */
+  return json_pack("{s:s, s:[s], s:o, s:s, s:{s:s}, s:{s:o, s:s, s:[s], s:I, s:I, s:i}}", "Image", PB_STR(h->task->image), "Entrypoint",
+                   rules->verify_hook[0], "Cmd", json_strings(rules->verify_hook + 1, rules->n_verify_hook - 1), "User", PB_STR(h->task->user),
+                   "Labels", AGENT_LABEL_CLUSTER, h->a->core.cluster_id, "HostConfig", "Mounts", mounts(h), "NetworkMode", "none", "SecurityOpt",
+                   "no-new-privileges", "Memory", memory, "MemorySwap", memory, "PidsLimit", PIDS_MAX);
 }
 
 static void on_old_removed(void *arg, const struct docker_reply *reply) {

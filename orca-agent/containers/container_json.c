@@ -267,6 +267,9 @@ static json_t *host_config(const struct agent_core *core, const struct agent_ins
   }
   if (spec->egress && core->overlay.v6 && !instance) /* its rules are about IPv4 */
     put(hc, "Sysctls", json_pack("{s:s}", "net.ipv6.conf.all.disable_ipv6", "1"), ok);
+  /* The rules know a container by its addresses, which a raw socket can forge. Sidecars send from the same interface. */
+  if (spec->egress || i->assigned->revision->spec->egress)
+    put(hc, "CapDrop", json_pack("[s]", "NET_RAW"), ok);
   if (spec->n_caps)
     put(hc, "CapAdd", json_strings(spec->caps, spec->n_caps), ok);
   if (PB_GET(spec, privileged, 0))

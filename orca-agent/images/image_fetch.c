@@ -74,7 +74,11 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   struct err err;
   Node__Item *item = (Node__Item *)(void *)pb_unpack(&node__item__descriptor, body, len, &err);
   const Node__ExecOutput *out = item && item->body_case == NODE__ITEM__BODY_EXEC ? item->exec : NULL;
-  int rc = out ? image_archive_check(&f->archive, out->out.data, out->out.len, &err) : -1;
+  int rc = -1;
+  if (out)
+    rc = image_archive_check(&f->archive, out->out.data, out->out.len, &err);
+  else if (item)
+    err_set(&err, ERR_INVALID, "the master sent something else than a part of the image");
   if (rc == 0 && out->out.len && f->load) {
     f->bytes += out->out.len;
     if (docker_upload(f->load, out->out.data, out->out.len) < 0)
