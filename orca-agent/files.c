@@ -4,13 +4,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
-#include <linux/openat2.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "common/alloc.h"
@@ -18,6 +16,7 @@
 #include "common/crypto/crypto.h"
 #include "common/daemon/daemon.h"
 #include "common/file.h"
+#include "orca-agent/host_path.h"
 
 #define MAX_FILES 10000u
 
@@ -184,36 +183,6 @@ int files_lay(struct files *f, const char *container, size_t index, const Model_
   return 0;
 }
 
-static bool below(const char *path, const char *allowed) {
-  size_t len = strlen(allowed);
-  while (len > 1 && allowed[len - 1] == '/')
-    len--;
-  return len && allowed[0] == '/' && strncmp(path, allowed, len) == 0 && (len == 1 || path[len] == 0 || path[len] == '/');
-}
-
-int files_host_path(const char *path, const Model__ClusterSpec *cluster, char out[PATH_MAX], struct err *err) {
-  char real[PATH_MAX], allowed[PATH_MAX];
-  if (!realpath(path, real))
-    return err_errno(err, errno, "%s", path);
-  /* The target of a symbolic link must be allowed too: otherwise a link below an allowed path could reach any file. */
-  const Model__Policy *policy = cluster ? cluster->policy : NULL;
-  for (size_t n = 0; policy && n < policy->n_allow_host_paths; n++)
-    if (realpath(policy->allow_host_paths[n], allowed) && below(real, allowed))
-      return path_join(out, err, "%s", real);
-  return err_set(err, ERR_DENIED, "[policy] allow_host_paths does not allow %s", real);
-}
-
-int files_still_real(const char *path, struct err *err) {
-  const struct open_how how = {.flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_NO_SYMLINKS};
-  int fd = (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof how);
-  if (fd >= 0)
-    close(fd);
-  if (fd >= 0 || errno != ELOOP)
-    return 0;
-  return err_set(err, ERR_DENIED,
-                 "a symbolic link has taken the place of %s, or of a folder above it: deploy or restart the service to have it judged anew", path);
-}
-
 int files_source(const struct files *f, const char *container, size_t index, const Model__Mount *mount, const Model__ClusterSpec *cluster,
                  char out[PATH_MAX], struct err *err) {
   if (mount->n_files)
@@ -221,7 +190,7 @@ int files_source(const struct files *f, const char *container, size_t index, con
   const char *source = PB_STR(mount->source);
   if (source[0] != '/')
     return err_set(err, ERR_UNPROCESSABLE, "mount %s: \"%s\" is neither an absolute path nor came with files", PB_STR(mount->target), source);
-  return files_host_path(source, cluster, out, err) < 0 ? err_context(err, "mount %s", PB_STR(mount->target)) : 0;
+  return host_path_resolve(source, cluster, out, err) < 0 ? err_context(err, "mount %s", PB_STR(mount->target)) : 0;
 }
 
 void files_drop(struct files *f, const char *container) {

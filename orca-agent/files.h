@@ -1,4 +1,4 @@
-/* Files of the infra directory on the node, the check of host paths in mounts, and the lock that prevents a second agent.
+/* Files of the infra directory on the node, the sources of mounts, and the lock that prevents a second agent.
  *
  *   STATE_DIR/agent/lock                   held while the agent runs; contains its process id
  *   STATE_DIR/agent/content/SHA256         fetched content, named by its hash
@@ -29,13 +29,9 @@ bool files_have(const struct files *f, const char *sha256);
 int files_put(struct files *f, const char *sha256, const void *content, size_t len, struct err *err);
 /* Creates the files of one mount, replacing earlier ones. container: the container's name. */
 int files_lay(struct files *f, const char *container, size_t index, const Model__Mount *mount, struct err *err);
-/* Sets `out` to the path for Docker to bind: the created files, or the real path of an allowed host path. */
+/* Sets `out` to the path for Docker to bind: the created files, or an allowed host path after host_path_resolve(). */
 int files_source(const struct files *f, const char *container, size_t index, const Model__Mount *mount, const Model__ClusterSpec *cluster,
                  char out[PATH_MAX], struct err *err);
-/* Resolves an absolute host path. Fails unless [policy] allow_host_paths contains it, also after following symbolic links. */
-int files_host_path(const char *path, const Model__ClusterSpec *cluster, char out[PATH_MAX], struct err *err);
-/* Checks that no part of a path returned by files_source() has become a symbolic link. Docker reports all other errors. */
-int files_still_real(const char *path, struct err *err);
 void files_drop(struct files *f, const char *container); /* deletes the files of a removed container */
 /* Deletes the files of unknown containers (removed while no agent ran), and content that was not used for FILES_UNUSED_S. */
 void files_sweep(struct files *f, bool (*known)(void *arg, const char *container), void *arg, int64_t now_s);

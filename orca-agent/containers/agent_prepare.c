@@ -11,8 +11,10 @@
 #include "orca-agent/agent.h"
 #include "orca-agent/assets/assets.h"
 #include "orca-agent/containers/agent_secrets.h"
+#include "orca-agent/containers/link_check.h"
 #include "orca-agent/gateway/queries.h"
 #include "orca-agent/network/egress.h"
+#include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_prepare.h"
 
 struct prepare {
@@ -36,7 +38,7 @@ static void finish(void *arg, enum err_code code, const char *why) {
   free(p);
 }
 
-static void on_volume(void *arg, enum err_code code, const char *why) {
+static void on_step(void *arg, enum err_code code, const char *why) {
   if (code != ERR_NONE)
     finish(arg, code, why);
   else
@@ -99,7 +101,7 @@ static void on_assets(void *arg, enum err_code code, const char *why) {
 static void run_next_step(struct prepare *p) {
   struct err err;
   if (p->volume < p->spec->n_volumes) {
-    volume_prepare(p->a, p->assigned, p->spec->volumes[p->volume++], on_volume, p);
+    volume_prepare(p->a, p->assigned, p->spec->volumes[p->volume++], on_step, p);
     return;
   }
   int rc = fetch_missing(p, &err);
@@ -109,6 +111,28 @@ static void run_next_step(struct prepare *p) {
     finish(p, err.code, err.msg);
   else
     assets_fetch(p->a->assets, p->spec, on_assets, p);
+}
+
+/* Docker mounts volumes when it creates the container, and binds when it reads the container's files: both come before the start's own check. */
+static int list_host_paths(const struct prepare *p, json_t *paths, struct err *err) {
+  char path[PATH_MAX];
+  for (size_t n = 0; n < p->spec->n_mounts; n++) {
+    if (p->spec->mounts[n]->n_files)
+      continue;
+    if (files_source(p->a->files, p->container, n, p->spec->mounts[n], p->a->core.cluster, path, err) < 0)
+      return -1;
+    if (json_array_append_new(paths, json_string(path)) < 0)
+      return err_set(err, ERR_UNPROCESSABLE, "mount %s: the path that it leads to is not UTF-8", PB_STR(p->spec->mounts[n]->target));
+  }
+  for (size_t n = 0; n < p->spec->n_volumes; n++) {
+    json_t *options = volume_docker_options(&p->a->core, p->spec->volumes[n], err);
+    if (!options)
+      return err_context(err, "volume %s", PB_STR(p->spec->volumes[n]->source));
+    if (volume_docker_host_path(options))
+      json_array_append(paths, json_object_get(options, "device"));
+    json_decref(options);
+  }
+  return 0;
 }
 
 void agent_prepare(struct agent *a, const struct agent_action *act) {
@@ -123,8 +147,10 @@ void agent_prepare(struct agent *a, const struct agent_action *act) {
   p->spec = p->assigned->revision->spec;
   agent_container_name(&a->core, i, p->container);
   struct err err;
-  if (egress_prepare(a->egress, p->spec, &err) < 0)
+  json_t *paths = json_array();
+  if (egress_prepare(a->egress, p->spec, &err) < 0 || list_host_paths(p, paths, &err) < 0)
     finish(p, err.code, err.msg);
   else
-    run_next_step(p);
+    link_check(a, p->container, json_incref(paths), on_step, p);
+  json_decref(paths);
 }

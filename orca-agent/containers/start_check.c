@@ -6,6 +6,8 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
+#include "orca-agent/containers/link_check.h"
+#include "orca-agent/volumes/volume_docker.h"
 
 #define QUICK (30 * NS_PER_SEC)
 
@@ -16,7 +18,8 @@ struct check {
   json_t *mounts; /* of the container */
 };
 
-static void finish(struct check *c, enum err_code code, const char *why) {
+static void finish(void *arg, enum err_code code, const char *why) {
+  struct check *c = arg;
   if (code == ERR_NONE)
     c->go(c->a, &c->act);
   else
@@ -33,28 +36,30 @@ static bool is_mounted(const json_t *mounts, const char *volume) {
   return false;
 }
 
+/* volumes: of this cluster, as Docker lists them; NULL: the container has none. */
+static void check_paths(struct check *c, const json_t *volumes) {
+  json_t *paths = json_array();
+  json_each(mount, c->mounts) {
+    if (strcmp(json_text(mount, "Type"), "bind") == 0)
+      json_array_append_new(paths, allocated(json_string(json_text(mount, "Source"))));
+  }
+  json_each(volume, volumes) {
+    const char *path = volume_docker_host_path(json_object_get(volume, "Options"));
+    if (path && is_mounted(c->mounts, json_text(volume, "Name")))
+      json_array_append_new(paths, allocated(json_string(path)));
+  }
+  link_check(c->a, c->act.container, paths, finish, c);
+}
+
 static void on_volumes(void *arg, const struct docker_reply *reply) {
-  struct check *c = arg;
-  struct err err = {.code = ERR_NONE};
-  if (reply->code != ERR_NONE) {
-    finish(c, reply->code, reply->message);
-    return;
-  }
-  json_each(volume, json_object_get(reply->json, "Volumes")) {
-    const char *device = json_text(json_object_get(volume, "Options"), "device"), *name = json_text(volume, "Name");
-    if (device[0] != '/' || device[1] == '/' || !is_mounted(c->mounts, name)) /* //HOST/SHARE is a network share, not a path */
-      continue;
-    if (files_still_real(device, &err) < 0) {
-      err_context(&err, "volume %.100s (`mounts` is the way to use a path of the host)", name);
-      break;
-    }
-  }
-  finish(c, err.code, err.msg);
+  if (reply->code != ERR_NONE)
+    finish(arg, reply->code, reply->message);
+  else
+    check_paths(arg, json_object_get(reply->json, "Volumes"));
 }
 
 static void on_container(void *arg, const struct docker_reply *reply) {
   struct check *c = arg;
-  struct err err;
   bool volumes = false;
   if (reply->code != ERR_NONE) {
     finish(c, reply->code, reply->message);
@@ -63,15 +68,11 @@ static void on_container(void *arg, const struct docker_reply *reply) {
   c->mounts = json_deep_copy(json_object_get(json_object_get(reply->json, "HostConfig"), "Mounts"));
   json_each(mount, c->mounts) {
     volumes |= strcmp(json_text(mount, "Type"), "volume") == 0;
-    if (strcmp(json_text(mount, "Type"), "bind") == 0 && files_still_real(json_text(mount, "Source"), &err) < 0) {
-      finish(c, err.code, err.msg);
-      return;
-    }
   }
   if (volumes)
     docker_list(c->a->docker, on_volumes, c, "/volumes?", c->a->self.cluster_id, NULL);
   else
-    finish(c, ERR_NONE, "");
+    check_paths(c, NULL);
 }
 
 static bool has_device(const Model__Volume *v) {

@@ -4,6 +4,8 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -159,10 +161,36 @@ static void on_users(void *arg, const struct docker_reply *reply) {
   }
 }
 
+/* Returns why a service may not have the source's data, or NULL. The agent's own volumes, such as those of a backup's proof, have no project. */
+static const char *refusal(const struct copy *c, const json_t *source) {
+  const json_t *labels = json_object_get(source, "Labels"), *own = json_object_get(c->body, "Labels");
+  json_t *value;
+  const char *key;
+  char prefix[AGENT_NAME_MAX];
+  agent_copy_name(&c->a->core, "", prefix);
+  bool is_orcas = strncmp(c->from, prefix, strlen(prefix)) == 0;
+  json_object_foreach(json_object_get(source, "Labels"), key, value) is_orcas |= strncmp(key, "orca.", 5) == 0;
+  if (strcmp(json_text(source, "Name"), c->from) != 0)
+    return "is not described by Docker";
+  if (is_orcas &&
+      (strcmp(json_text(labels, AGENT_LABEL_CLUSTER), json_text(own, AGENT_LABEL_CLUSTER)) != 0 ||
+       strcmp(json_text(labels, AGENT_LABEL_PROJECT), json_text(own, AGENT_LABEL_PROJECT)) != 0 || !*json_text(labels, AGENT_LABEL_VOLUME)))
+    return "is orca's, and not of this project: remove copy_from, and bring the data with `orcactl cp`";
+  json_object_foreach(json_object_get(source, "Options"), key, value) {
+    if (strcasecmp(key, "device") == 0)
+      return "stands for a device or a path: write its `options`, or `mounts`, in place of copy_from";
+  }
+  return NULL;
+}
+
 static void on_source(void *arg, const struct docker_reply *reply) {
   struct copy *c = arg;
   char why[300];
-  if (reply->code == ERR_NOT_FOUND) {
+  const char *refused = reply->code == ERR_NONE ? refusal(c, reply->json) : NULL;
+  if (refused) {
+    snprintf(why, sizeof why, "copy_from: volume %.100s %s", c->from, refused);
+    finish(c, ERR_DENIED, why);
+  } else if (reply->code == ERR_NOT_FOUND) {
     snprintf(why, sizeof why, "copy_from: node %.60s has no volume %.100s: place the service on the node that has it, or remove copy_from",
              c->a->core.node, c->from);
     finish(c, ERR_NOT_FOUND, why);

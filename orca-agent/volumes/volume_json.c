@@ -6,8 +6,10 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
+#include "common/log.h"
 #include "common/spec/spec.h"
 #include "common/spec/volume_record.h"
+#include "orca-agent/host_path.h"
 #include "orca-agent/volumes/volume_docker.h"
 
 void volume_docker_name(const struct agent_core *core, const char *copy, char out[AGENT_NAME_MAX]) {
@@ -21,16 +23,42 @@ const char *volume_docker_copy(const struct agent_core *core, const char *name) 
   return strncmp(name, prefix, len) == 0 && volume_copy_name_valid(name + len) ? name + len : NULL;
 }
 
-/* The local driver binds the path in `device` when a container starts; //HOST/SHARE is a network share, not a path. */
-static int add_option(const struct agent_core *core, json_t *options, const Model__Pair *option, struct err *err) {
-  char real[PATH_MAX], *value = xstrdup(PB_STR(option->value));
-  spec_unescape_text(value);
-  bool is_path = strcmp(PB_STR(option->key), "device") == 0 && value[0] == '/' && value[1] != '/';
-  int rc = is_path ? files_host_path(value, core->cluster, real, err) : 0;
-  if (rc == 0 && json_object_set_new(options, PB_STR(option->key), json_string(is_path ? real : value)) < 0)
-    rc = err_set(err, ERR_UNPROCESSABLE, "an option, or the path that its device leads to, is not UTF-8");
-  free(value);
-  return rc;
+/* //HOST/SHARE is a share only for these types, and only without a flag that makes the kernel ignore the type. */
+static bool is_share(const json_t *options) {
+  static const char *const flags[] = {"bind", "rbind", "move", "remount"};
+  const char *type = json_text(options, "type");
+  for (const char *at = json_text(options, "o"); *(at += strspn(at, ","));) {
+    size_t len = strcspn(at, ",");
+    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++)
+      if (strlen(flags[i]) == len && memcmp(at, flags[i], len) == 0)
+        return false;
+    at += len;
+  }
+  return strncmp(json_text(options, "device"), "//", 2) == 0 && (strcmp(type, "cifs") == 0 || strcmp(type, "smb3") == 0);
+}
+
+const char *volume_docker_host_path(const json_t *options) {
+  const char *device = json_text(options, "device");
+  return *device == '/' && !is_share(options) ? device : NULL;
+}
+
+json_t *volume_docker_options(const struct agent_core *core, const Model__Volume *definition, struct err *err) {
+  char real[PATH_MAX];
+  json_t *options = json_object();
+  int rc = 0;
+  err_set(err, ERR_UNPROCESSABLE, "an option, or the path that its device leads to, is not UTF-8");
+  for (size_t i = 0; rc == 0 && definition && i < definition->n_options; i++) {
+    char *value = xstrdup(PB_STR(definition->options[i]->value));
+    spec_unescape_text(value);
+    rc = json_object_set_new(options, PB_STR(definition->options[i]->key), json_string(value));
+    free(value);
+  }
+  const char *path = rc == 0 ? volume_docker_host_path(options) : NULL;
+  if (path)
+    rc = host_path_resolve(path, core->cluster, real, err) < 0 ? -1 : json_object_set_new(options, "device", json_string(real));
+  if (rc < 0)
+    json_decref(options);
+  return rc < 0 ? NULL : options;
 }
 
 json_t *volume_docker_json(const struct agent_core *core, const char *copy, const char *volume, const Model__Volume *definition, struct err *err) {
@@ -39,13 +67,11 @@ json_t *volume_docker_json(const struct agent_core *core, const char *copy, cons
     err_set(err, ERR_INVALID, "not the name of a volume's copy");
     return NULL;
   }
-  json_t *options = json_object();
-  for (size_t i = 0; definition && i < definition->n_options; i++)
-    if (add_option(core, options, definition->options[i], err) < 0) {
-      err_context(err, "volume %s", source);
-      json_decref(options);
-      return NULL;
-    }
+  json_t *options = volume_docker_options(core, definition, err);
+  if (!options) {
+    err_context(err, "volume %s", source);
+    return NULL;
+  }
   volume_docker_name(core, copy, name);
   json_t *body = json_pack("{s:s, s:s, s:o, s:{s:s, s:s, s:s, s:s, s:s*}}", "Name", name, "Driver",
                            definition && *PB_STR(definition->driver) ? definition->driver : "local", "DriverOpts", options, "Labels",
@@ -59,10 +85,14 @@ json_t *volume_docker_json(const struct agent_core *core, const char *copy, cons
 json_t *volume_docker_mount(const struct agent_core *core, const Node__VolumeTask *permit, const char *target, bool write) {
   struct err err;
   json_t *body = volume_docker_json(core, PB_STR(permit->copy), PB_STR(permit->volume), permit->from_defined ? NULL : permit->definition, &err);
-  json_t *mount = !body ? NULL
-                        : json_pack("{s:s, s:O, s:s, s:b, s:{s:b, s:O, s:{s:O, s:O}}}", "Type", "volume", "Source", json_object_get(body, "Name"),
-                                    "Target", target, "ReadOnly", !write, "VolumeOptions", "NoCopy", 1, "Labels", json_object_get(body, "Labels"),
-                                    "DriverConfig", "Name", json_object_get(body, "Driver"), "Options", json_object_get(body, "DriverOpts"));
+  const char *path = volume_docker_host_path(json_object_get(body, "DriverOpts"));
+  bool refused = !body || (path && host_path_find_link(path, &err) != 0);
+  if (refused)
+    log_warn("a volume is not mounted for a task", "volume", PB_STR(permit->volume), "error", err.msg);
+  json_t *mount = refused ? NULL
+                          : json_pack("{s:s, s:O, s:s, s:b, s:{s:b, s:O, s:{s:O, s:O}}}", "Type", "volume", "Source", json_object_get(body, "Name"),
+                                      "Target", target, "ReadOnly", !write, "VolumeOptions", "NoCopy", 1, "Labels", json_object_get(body, "Labels"),
+                                      "DriverConfig", "Name", json_object_get(body, "Driver"), "Options", json_object_get(body, "DriverOpts"));
   json_decref(body);
   return mount;
 }

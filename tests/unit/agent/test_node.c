@@ -20,6 +20,7 @@
 #include "orca-agent/node/cgroup.h"
 #include "orca-agent/containers/container_json.h"
 #include "orca-agent/files.h"
+#include "orca-agent/host_path.h"
 #include "orca-agent/report.h"
 #include "orca-agent/keeper/verdicts.h"
 #include "tests/unit/agent/bare_agent.h"
@@ -234,14 +235,14 @@ static void test_host_paths(void **state) {
   char deep[200];
   snprintf(deep, sizeof deep, "%s/in", inside);
   mkdir(deep, 0755);
-  assert_int_equal(files_still_real(deep, &err), 0);
-  assert_int_equal(files_still_real(link, &err), -1);
+  assert_int_equal(host_path_find_link(deep, &err), 0);
+  assert_int_equal(host_path_find_link(link, &err), -1);
   rmdir(deep);
   rmdir(inside);
-  assert_int_equal(files_still_real(deep, &err), 0); /* that it is not there is not for us to say */
+  assert_int_equal(host_path_find_link(deep, &err), 0); /* that it is not there is not for us to say */
   assert_int_equal(symlink("/usr", inside), 0);
   snprintf(deep, sizeof deep, "%s/bin", inside);
-  assert_int_equal(files_still_real(deep, &err), -1);
+  assert_int_equal(host_path_find_link(deep, &err), -1);
   assert_int_equal(err.code, ERR_DENIED);
   mount.source = beside;
   assert_int_equal(files_source(f, "c", 0, &mount, &cluster, path, &err), -1);
@@ -289,6 +290,23 @@ static void one_init(struct one *o) {
 
 static json_t *json_of(struct one *o, struct err *err) {
   return agent_container_json(&o->core, &o->i, &(struct agent_container_source){.image = "busybox@sha256:x", .node_address = "10.0.0.1"}, err);
+}
+
+static void test_egress_rules_take_raw_sockets_away(void **state) {
+  (void)state;
+  struct one o;
+  struct err err;
+  one_init(&o);
+  json_t *json = json_of(&o, &err);
+  assert_null(json_object_get(json_object_get(json, "HostConfig"), "CapDrop"));
+  json_decref(json);
+  o.spec.egress = pb_new(protobuf_c_message_descriptor_get_field_by_name(&model__service_spec__descriptor, "egress")->descriptor);
+  json = json_of(&o, &err);
+  const char *dropped = json_string_value(json_array_get(json_object_get(json_object_get(json, "HostConfig"), "CapDrop"), 0));
+  assert_string_equal(dropped ? dropped : "", "NET_RAW");
+  json_decref(json);
+  pb_free(o.spec.egress);
+  agent_core_fini(&o.core);
 }
 
 static void test_container_json(void **state) {
@@ -535,6 +553,7 @@ int main(void) {
       cmocka_unit_test(test_files_are_swept),
       cmocka_unit_test(test_host_paths),
       cmocka_unit_test(test_container_json),
+      cmocka_unit_test(test_egress_rules_take_raw_sockets_away),
       cmocka_unit_test(test_who_resolves_names_for_a_container),
       cmocka_unit_test(test_report_resend),
       cmocka_unit_test(test_report_of_truncated_texts),

@@ -1,0 +1,13 @@
+/* Checks that paths of the host have no symbolic link, before Docker mounts them. What is hidden from the agent's user, such as a path below /root, a
+ * container examines that has only that folder, read-only. Threads: the loop's. */
+#ifndef ORCA_AGENT_CONTAINERS_LINK_CHECK_H
+#define ORCA_AGENT_CONTAINERS_LINK_CHECK_H
+
+#include "orca-agent/agent.h"
+
+typedef void link_check_fn(void *arg, enum err_code code, const char *why);
+/* paths: an array of strings; taken. owner: the name or id of the container that they are for, which has one check at a time. The callback may be
+ * called before this returns. */
+void link_check(struct agent *a, const char *owner, json_t *paths, link_check_fn *done, void *arg);
+
+#endif

@@ -1,0 +1,120 @@
+#include "orca-agent/host_path.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define LINKS_MAX 40 /* as in the kernel */
+
+static int fail(int number) {
+  errno = number;
+  return -1;
+}
+
+/* realpath(), but a hidden part is copied. Sets errno. */
+static int resolve(const char *path, char out[PATH_MAX]) {
+  char rest[PATH_MAX], target[PATH_MAX];
+  size_t len = 0, links = 0;
+  bool hidden = false;
+  if (realpath(path, out))
+    return 0;
+  if (errno != EACCES || *path != '/' || snprintf(rest, sizeof rest, "%s", path) >= PATH_MAX)
+    return -1;
+  *out = 0;
+  for (const char *at = rest; *(at += strspn(at, "/"));) {
+    int part = (int)strcspn(at, "/");
+    const char *name = at;
+    at += part;
+    if (part == 1 && *name == '.')
+      continue;
+    if (part == 2 && strncmp(name, "..", 2) == 0) {
+      if (hidden) /* where it leads depends on links that can't be seen */
+        return fail(EACCES);
+      len = len ? (size_t)(strrchr(out, '/') - out) : 0;
+      out[len] = 0;
+      continue;
+    }
+    if (snprintf(out + len, PATH_MAX - len, "/%.*s", part, name) >= (int)(PATH_MAX - len))
+      return fail(ENAMETOOLONG);
+    ssize_t got = readlink(out, target, sizeof target);
+    if (got < 0 && errno != EINVAL && errno != EACCES)
+      return -1;
+    if (got < 0) {
+      hidden |= errno == EACCES;
+      len += (size_t)part + 1;
+      continue;
+    }
+    if (++links > LINKS_MAX || (size_t)got + strlen(at) >= sizeof target)
+      return fail(ELOOP);
+    memcpy(target + got, at, strlen(at) + 1);
+    at = memcpy(rest, target, strlen(target) + 1);
+    len = *target == '/' ? 0 : len;
+    out[len] = 0;
+  }
+  return len ? 0 : fail(EACCES);
+}
+
+static bool below(const char *path, const char *allowed) {
+  size_t len = strlen(allowed);
+  return strncmp(path, allowed, len) == 0 && (len == 1 || path[len] == 0 || path[len] == '/');
+}
+
+int host_path_resolve(const char *path, const Model__ClusterSpec *cluster, char out[PATH_MAX], struct err *err) {
+  char allowed[PATH_MAX];
+  if (resolve(path, out) < 0)
+    return err_errno(err, errno, "%s", path);
+  /* The target of a symbolic link must be allowed too: otherwise a link below an allowed path could reach any file. */
+  const Model__Policy *policy = cluster ? cluster->policy : NULL;
+  for (size_t n = 0; policy && n < policy->n_allow_host_paths; n++)
+    if (resolve(policy->allow_host_paths[n], allowed) == 0 && below(out, allowed))
+      return 0;
+  return err_set(err, ERR_DENIED, "[policy] allow_host_paths does not allow %s", out);
+}
+
+/* Replaces *folder by its entry. Returns 0 or an errno; ELOOP: the entry is a link. */
+static int enter(int *folder, const char *name, size_t len) {
+  char copy[NAME_MAX + 1];
+  struct stat st;
+  if (len >= sizeof copy)
+    return ENAMETOOLONG;
+  memcpy(copy, name, len);
+  copy[len] = 0;
+  int fd = openat(*folder, copy, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+  if (fd < 0)
+    return errno;
+  close(*folder);
+  *folder = fd;
+  if (fstat(fd, &st) < 0)
+    return errno;
+  return S_ISLNK(st.st_mode) ? ELOOP : 0;
+}
+
+/* Part by part, since systemd's RestrictSUIDSGID turns openat2() off. */
+int host_path_find_link(const char *path, struct err *err) {
+  if (*path != '/')
+    return err_set(err, ERR_DENIED, "%s is not an absolute path", path);
+  int folder = open("/", O_PATH | O_CLOEXEC), error = folder < 0 ? errno : 0, seen = 0;
+  for (const char *at = path; !error && *(at += strspn(at, "/"));) {
+    size_t len = strcspn(at, "/");
+    error = enter(&folder, at, len);
+    at += len;
+    seen = error ? seen : (int)(at - path);
+  }
+  if (folder >= 0)
+    close(folder);
+  if (!error || error == ENOENT)
+    return 0;
+  if (error == ELOOP)
+    return err_set(err, ERR_DENIED,
+                   "a symbolic link has taken the place of %s, or of a folder above it: deploy or restart the service to have it judged anew", path);
+  if (error != EACCES || !seen)
+    return err_errno(err, error, "%s can't be checked for symbolic links", path);
+  err_set(err, ERR_DENIED, "%s can't be checked for symbolic links: let the agent search the folder, `setfacl -m u:orca-agent:x %.*s`", path, seen,
+          path);
+  return seen;
+}
