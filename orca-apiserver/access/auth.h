@@ -36,6 +36,7 @@ struct api_principal {
   uint64_t scope;    /* hash of its role and projects: detects changed rights */
   char project[64];  /* without a token: the only project that it sees; "": all */
   bool declared;     /* declared in cluster.toml, with a text that a person chose */
+  int64_t session;   /* of the web page, by its expiry in ms; 0: the request has the token itself */
 };
 
 enum api_role api_role_from_text(const char *role);

@@ -186,6 +186,8 @@ static void put_decl(const Model__TokenDecl *d, const Model__Token *old, uint64_
   PB_SET(&token, created_ms, old ? old->created_ms : now_ms);
   if (old && old->last_used_ms)
     PB_SET(&token, last_used_ms, old->last_used_ms);
+  token.ended_sessions = old ? old->ended_sessions : NULL;
+  token.n_ended_sessions = old ? old->n_ended_sessions : 0;
   api_put(txn, API_TOKENS, d->name, mod, &token.base);
 }
 

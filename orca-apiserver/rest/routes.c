@@ -23,7 +23,7 @@ const struct api_route api_routes[] = {
   ROUTE("POST", "/api/v1/session", API_PERM_VIEW, api_post_session, "", NULL, "Session", "Log the web page in: the response sets a cookie that stands for the token for seven days")
   ROUTE("GET", "/api/v1/session/login", API_PERM_OPEN, api_get_login, "", NULL, "text", "Single sign-on: redirects to the provider of [oidc]")
   ROUTE("GET", "/api/v1/session/callback", API_PERM_OPEN, api_get_callback, "code state error", NULL, "text", "Where the provider sends a person back: the response sets the session's cookie")
-  ROUTE("DELETE", "/api/v1/session", API_PERM_OPEN, api_delete_session, "", NULL, "SessionEnd", "Log the web page out: the response deletes the cookie")
+  ROUTE("DELETE", "/api/v1/session", API_PERM_OPEN, api_delete_session, "", NULL, "SessionEnd", "Log the web page out: its session ends on every master, and the response deletes the cookie")
   ROUTE("GET", "/metrics", API_PERM_METRICS, api_get_metrics, "", NULL, "text", "Prometheus text for the whole cluster")
   ROUTE("GET", "/metrics/nodes", API_PERM_METRICS, api_get_metrics_nodes, "", NULL, "text", "Prometheus text for nodes and instances, under the names of node_exporter and cAdvisor")
   ROUTE("GET", "/api/v1/metrics/history", API_PERM_VIEW, api_get_metrics_history, ONE " service:string node:string metric:string since:string", NULL, "MetricsHistory", "Figures of nodes and services over the last hour, or with since over up to a day")
