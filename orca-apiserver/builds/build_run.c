@@ -459,7 +459,8 @@ static int add_logins(const struct build_run *run, Node__BuildImage *build, stru
   const struct api_cache *cache = &run->api->cache;
   const Model__Preview *preview = preview_get(cache, run->project, NULL);
   struct api_records all = api_records(cache, API_REGISTRIES);
-  if (preview && preview->fork)
+  PB_SET(build, fork, preview && preview->fork);
+  if (build->fork)
     return 0;
   build->logins = xcalloc(all.count + 1, sizeof *build->logins);
   for (const Model__Registry *one; (one = api_next(&all));) {
