@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/crypto/crypto.h"
 #include "common/json.h"
@@ -181,6 +182,14 @@ static int answer_challenge(struct session *s, const char *name, const json_t *c
   return rc;
 }
 
+/* The name becomes an argument of dns_hook, which can change records of other domains too. That of a wildcard has no "*." (section 7.1.4). */
+static bool is_ordered(const struct acme_request *request, const char *name) {
+  for (size_t i = 0; i < request->name_count; i++)
+    if (strcasecmp(request->names[i] + (strncmp(request->names[i], "*.", 2) == 0 ? 2 : 0), name) == 0)
+      return true;
+  return false;
+}
+
 static int authorize(struct session *s, const char *url, struct acme_answer *answer, struct err *err) {
   const char *type = s->request->challenge;
   json_t *authorization = NULL, *after = NULL;
@@ -188,7 +197,9 @@ static int authorize(struct session *s, const char *url, struct acme_answer *ans
   const char *name = json_text(json_object_get(authorization, "identifier"), "value");
   const json_t *challenge = challenge_of(authorization, type);
   if (rc == 0 && strcmp(json_text(authorization, "status"), "valid") != 0) {
-    if (!challenge || !is_token(json_text(challenge, "token")))
+    if (!is_ordered(s->request, name))
+      rc = err_set(err, ERR_UNPROCESSABLE, "the ACME server wants proof for %.200s, which was not ordered", name);
+    else if (!challenge || !is_token(json_text(challenge, "token")))
       rc = err_set(err, ERR_UNPROCESSABLE, "%s: the ACME server offers no %s challenge", name, type);
     if (rc == 0)
       rc = answer_challenge(s, name, challenge, url, answer, &after, err);
