@@ -44,6 +44,19 @@ static int add_json(json_t *json, struct buf *to) { /* takes json */
   return rc;
 }
 
+/* Slack reads <!channel> as a mention, and <URL|words> as a link. */
+static json_t *for_slack(const char *line) {
+  struct buf text = BUF_INIT(5 * strlen(line) + 1);
+  for (; *line; line++)
+    if (strchr("<>&", *line))
+      buf_add_str(&text, *line == '<' ? "&lt;" : *line == '>' ? "&gt;" : "&amp;");
+    else
+      buf_add_byte(&text, (uint8_t)*line);
+  json_t *json = buf_failed(&text) ? NULL : json_pack("{s:s}", "text", buf_str(&text));
+  buf_free(&text);
+  return json;
+}
+
 int message_body(enum message_form form, const json_t *alert, struct buf *to) {
   struct buf line = BUF_INIT(8192);
   int rc = add_line(alert, &line);
@@ -54,9 +67,8 @@ int message_body(enum message_form form, const json_t *alert, struct buf *to) {
   else if (rc == 0 && form == MESSAGE_JSON)
     rc = add_json(json_copy((json_t *)(uintptr_t)alert), to);
   else if (rc == 0) /* nobody is mentioned, whatever a text contains */
-    rc = add_json(form == MESSAGE_SLACK ? json_pack("{s:s}", "text", buf_str(&line))
-                                        : json_pack("{s:s, s:{s:[]}}", "content", buf_str(&line), "allowed_mentions", "parse"),
-                  to);
+    rc = add_json(
+        form == MESSAGE_SLACK ? for_slack(buf_str(&line)) : json_pack("{s:s, s:{s:[]}}", "content", buf_str(&line), "allowed_mentions", "parse"), to);
   buf_free(&line);
   return rc;
 }
