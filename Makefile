@@ -30,7 +30,7 @@ comma := ,
 B := build$(if $(SAN),/san-$(subst $(comma),-,$(SAN)))$(if $(COV),/cov)$(if $(findstring clang,$(CC)),/clang)
 
 DAEMONS := orca-store orca-apiserver orca-scheduler orca-agent orca-proxy orca-keeper
-HELPERS := orca-acme orca-chat orca-fetch orca-git orca-login orca-notify orca-post orca-update orca-wasm # started by a daemon for one task
+HELPERS := orca-acme orca-chat orca-fetch orca-git orca-helper orca-login orca-notify orca-post orca-update orca-wasm # started by a daemon for one task
 PROGRAMS := $(DAEMONS) $(HELPERS) orca-storectl orcactl
 
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wcast-qual -Wformat=2 -Wimplicit-fallthrough -Wvla
@@ -314,11 +314,11 @@ UNITDIR ?= $(PREFIX)/lib/systemd/system
 ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
 DOCDIR ?= $(PREFIX)/share/doc/orca
 STRIP ?= strip
-UNITS := $(wildcard deploy/systemd/*.service deploy/systemd/*.target deploy/systemd/*.path)
+UNITS := $(wildcard deploy/systemd/*.service deploy/systemd/*.target deploy/systemd/*.path deploy/systemd/*.socket deploy/systemd/*.d/*.conf)
 MANUALS := $(wildcard deploy/man/*.[1-8])
 VERSION := $(shell sed -n 's/^\#define ORCA_VERSION "\(.*\)"/\1/p' common/daemon/daemon.h)
 
-$(B)/orcactl/setup/systemd_units.o: $(wildcard deploy/systemd/orca*)
+$(B)/orcactl/setup/systemd_units.o: $(UNITS) deploy/systemd/orca.sysusers deploy/systemd/orca.tmpfiles
 
 $(B)/share/orcactl.1 $(B)/share/orcactl.bash $(B)/share/orcactl.zsh $(B)/share/orcactl.fish &: $(B)/bin/orcactl
 	@mkdir -p $(B)/share
@@ -336,7 +336,7 @@ install: all $(if $(filter $(shell uname -m)-%,$(MACHINE)),manuals)
 	install -m 0755 -s --strip-program=$(STRIP) $(DAEMONS:%=$(B)/bin/%) $(HELPERS:%=$(B)/bin/%) $(DESTDIR)$(PREFIX)/libexec/orca
 	@[ ! -e $(B)/bin/libwasmtime.so ] || install -m 0644 $(B)/bin/libwasmtime.so $(DESTDIR)$(PREFIX)/libexec/orca # after `make wasm`
 	@[ ! -e $(WEB) ] || { install -d $(DESTDIR)$(PREFIX)/share/orca/web && install -m 0644 $(dir $(WEB))* $(DESTDIR)$(PREFIX)/share/orca/web; } # after `make web`
-	@for unit in $(UNITS); do sed 's#/usr/libexec/orca/#$(PREFIX)/libexec/orca/#' $$unit >$(B)/share/unit && install -m 0644 $(B)/share/unit $(DESTDIR)$(UNITDIR)/$${unit##*/} || exit; done
+	@for unit in $(UNITS); do sed 's#/usr/libexec/orca/#$(PREFIX)/libexec/orca/#' $$unit >$(B)/share/unit && install -D -m 0644 $(B)/share/unit $(DESTDIR)$(UNITDIR)/$${unit#deploy/systemd/} || exit; done
 	install -m 0644 deploy/systemd/orca.sysusers $(DESTDIR)$(PREFIX)/lib/sysusers.d/orca.conf
 	install -m 0644 deploy/systemd/orca.tmpfiles $(DESTDIR)$(PREFIX)/lib/tmpfiles.d/orca.conf
 	@for page in $(MANUALS) $(B)/share/orcactl.1; do install -d $(DESTDIR)$(PREFIX)/share/man/man$${page##*.} && \

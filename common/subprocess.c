@@ -48,7 +48,21 @@ static int output_pipe(int *ret_read) {
   return -1;
 }
 
-static int spawn(const struct subprocess_options *options, int in, int out, pid_t *ret) {
+/* By way of numbers above all that are in use: a file may have the number that another is to get. */
+static int add_files(posix_spawn_file_actions_t *actions, const struct subprocess_options *options, int copies[HELPER_FILES]) {
+  int rc = 0, i = 0;
+  const int *files = options->files;
+  for (; rc == 0 && i < HELPER_FILES && files[i]; i++) {
+    copies[i] = fcntl(files[i], F_DUPFD_CLOEXEC, HELPER_FIRST_FILE + HELPER_FILES);
+    rc = copies[i] < 0 ? errno : posix_spawn_file_actions_adddup2(actions, copies[i], HELPER_FIRST_FILE + i);
+  }
+  /* A helper would take what this process has inherited for a file of its task. */
+  return rc == 0 && options->helper ? posix_spawn_file_actions_addclosefrom_np(actions, HELPER_FIRST_FILE + i) : rc;
+}
+
+static int spawn(const struct subprocess_options *options, const char *const *argv, int in, int out, pid_t *ret) {
+  char *const empty[] = {NULL};
+  int copies[HELPER_FILES] = {0};
   posix_spawn_file_actions_t files;
   posix_spawnattr_t attributes;
   sigset_t none, all;
@@ -65,14 +79,19 @@ static int spawn(const struct subprocess_options *options, int in, int out, pid_
   rc = posix_spawn_file_actions_adddup2(&files, in, 0);
   if (rc == 0)
     rc = posix_spawn_file_actions_adddup2(&files, out, 1);
-  if (rc == 0)
+  if (rc == 0 && !options->errors_logged)
     rc = options->errors_too ? posix_spawn_file_actions_adddup2(&files, out, 2)
                              : posix_spawn_file_actions_addopen(&files, 2, "/dev/null", O_WRONLY, 0);
+  if (rc == 0)
+    rc = add_files(&files, options, copies);
   posix_spawnattr_setsigmask(&attributes, &none);
   posix_spawnattr_setsigdefault(&attributes, &all);
   posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
   if (rc == 0)
-    rc = posix_spawnp(ret, options->argv[0], &files, &attributes, (char *const *)(uintptr_t)options->argv, environ);
+    rc = posix_spawnp(ret, argv[0], &files, &attributes, (char *const *)(uintptr_t)argv, options->no_environment ? empty : environ);
+  for (int i = 0; i < HELPER_FILES; i++)
+    if (copies[i] > 0)
+      close(copies[i]);
   posix_spawnattr_destroy(&attributes);
   posix_spawn_file_actions_destroy(&files);
   return rc;
@@ -96,35 +115,58 @@ int subprocess_beside(const char *program, char out[PATH_MAX], struct err *err) 
   return 0;
 }
 
-int subprocess_start(struct subprocess *ret, const struct subprocess_options *options, struct err *err) {
-  int in = options->input_fd ? options->input_fd : input_file(options->input ? options->input : ""), reader = -1;
-  int out = in < 0 ? -1 : options->pipe ? output_pipe(&reader) : output_file(options->output_max);
-  int why = out < 0 ? errno : spawn(options, in, out, &ret->pid);
-  if (in >= 0 && in != options->input_fd)
-    close(in);
-  if (reader >= 0) {
-    close(out);
-    out = reader;
-  }
+static int start_child(struct subprocess *ret, const struct subprocess_options *options, int in, int out, struct err *err) {
+  char path[PATH_MAX];
+  const char *const beside[] = {path, NULL}, *const *argv = options->helper ? beside : options->argv;
+  if (options->helper && subprocess_beside(options->helper, path, err) < 0)
+    return -1;
+  int why = spawn(options, argv, in, out, &ret->pid);
   if (why == 0) {
-    ret->output = out;
     ret->ended = pidfd_open(ret->pid, 0); /* is closed on exec */
     if (ret->ended >= 0)
       return 0;
     why = errno;
     end(ret->pid);
   }
-  if (out >= 0)
+  return err_errno(err, why, "%s", argv[0]);
+}
+
+static int start_apart(struct subprocess *ret, const struct subprocess_options *options, int in, int out, struct err *err) {
+  struct helper_task task = {.input = in, .output = out, .no_environment = options->no_environment};
+  memcpy(task.files, options->files, sizeof task.files);
+  task.errors = options->errors_logged ? HELPER_ERRORS_LOGGED : options->errors_too ? HELPER_ERRORS_TO_OUTPUT : HELPER_ERRORS_DROPPED;
+  ret->pid = 0;
+  ret->ended = helper_connect(options->helper, &task, err);
+  return ret->ended < 0 ? -1 : 0;
+}
+
+int subprocess_start(struct subprocess *ret, const struct subprocess_options *options, struct err *err) {
+  int in = options->input_fd ? options->input_fd : input_file(options->input ? options->input : ""), reader = -1;
+  int out = in < 0 ? -1 : options->output_fd ? options->output_fd : options->pipe ? output_pipe(&reader) : output_file(options->output_max);
+  int rc = out < 0                                  ? err_errno(err, errno, "%s", options->helper ? options->helper : options->argv[0])
+                                            : options->helper && helpers_run_apart() ? start_apart(ret, options, in, out, err)
+                                                    : start_child(ret, options, in, out, err);
+  if (in >= 0 && in != options->input_fd)
+    close(in);
+  if (reader >= 0) {
     close(out);
-  return err_errno(err, why, "%s", options->argv[0]);
+    out = reader;
+  }
+  ret->output = options->output_fd ? -1 : out;
+  if (rc < 0 && ret->output >= 0)
+    close(ret->output);
+  return rc;
 }
 
 int subprocess_finish(struct subprocess *process, struct buf *output) {
-  int status = end(process->pid);
+  int status = process->pid ? end(process->pid) : helper_disconnect(process->ended);
+  if (process->pid)
+    close(process->ended);
+  if (process->output < 0)
+    return status;
   off_t len = lseek(process->output, 0, SEEK_CUR); /* the program's own offset */
   if (output && len > 0 && lseek(process->output, 0, SEEK_SET) == 0)
     buf_read(output, process->output, (size_t)len); /* one that fails marks the buffer */
-  close(process->ended);
   close(process->output);
   return status;
 }

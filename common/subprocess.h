@@ -11,20 +11,26 @@
 
 #include "common/buf.h"
 #include "common/err.h"
+#include "common/helper.h"
 
 struct subprocess {
-  pid_t pid;
-  int ended;  /* a pidfd; the struct owns it */
-  int output; /* a file in memory, or with `pipe` the end to read, which does not block */
+  pid_t pid;  /* 0: a helper that systemd has started */
+  int ended;  /* a pidfd, or the connection to such a helper; the struct owns it */
+  int output; /* a file in memory, or with `pipe` the end to read, which does not block; -1 with `output_fd` */
 };
 
 struct subprocess_options {
   const char *const *argv; /* ends with NULL; argv[0] is looked up in PATH */
+  const char *helper;      /* instead of argv: "orca-git". Under a daemon's unit it runs as another user, or not at all; elsewhere as a child */
   const char *input;       /* NULL: empty */
   int input_fd;            /* instead of a text, when it is not 0; the caller closes it */
+  int output_fd;           /* its stdout, when it is not 0; the caller closes it */
+  int files[HELPER_FILES]; /* become its descriptors 3 and 4, up to the first 0; the caller closes them */
   size_t output_max;       /* writes beyond it fail in the program */
   bool errors_too;         /* keep what it prints to stderr; else that is dropped */
-  bool pipe;               /* the caller reads `output` while the program runs; output_max doesn't count */
+  bool errors_logged;      /* instead: that goes to the log */
+  bool no_environment;
+  bool pipe; /* the caller reads `output` while the program runs; output_max doesn't count */
 };
 
 /* The path of a program in the folder of this one. */

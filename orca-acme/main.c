@@ -4,20 +4,17 @@
  *            "ready" for each challenge, and the key for "binding"
  *            renews: the certificate to renew, PEM, or ""; without "names", only its renewal information is asked for
  *            preflight, optional: {"resolver", "nodes", "proxies", "port", "insist"}; insist: a wrong finding ends the order
+ *   3        the program of "dns_hook", if the apiserver can run it
  *   stdout   {"account_key"} when one was made · {"checks"} of the preflight · {"challenge": {"name", "token", "key_authorization"}} ·
  *            {"binding"} when the key of [acme] eab_hmac_key is needed · in the end one of
  *            {"chain", "key", "renewal"}, {"renewal"}: {"start", "end", "explanation", "retry_after"}, or {} where the authority suggests nothing
  *            {"error", "retry_after", "preflight"}; preflight: it was not ordered, because of a wrong finding
  * Keys travel through these pipes only, never through arguments. */
 #include <curl/curl.h>
-#include <errno.h>
-#include <fcntl.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/wait.h>
 #include <time.h>
 
 #include "common/alloc.h"
@@ -26,6 +23,7 @@
 #include "common/daemon/daemon.h"
 #include "common/json.h"
 #include "common/tls/cert.h"
+#include "orca-acme/dns_hook.h"
 #include "orca-acme/order.h"
 #include "orca-acme/preflight_run.h"
 #include "orca-acme/renewal.h"
@@ -146,25 +144,7 @@ static int check_first(struct client *c, const json_t *directory, struct err *er
 
 static int set_record(void *arg, bool present, const char *name, const char *value, struct err *err) {
   const struct client *c = arg;
-  char action[] = "cleanup", other[] = "present";
-  char *argv[] = {PB_BORROW(c->dns_hook), present ? other : action, PB_BORROW(name), PB_BORROW(value), NULL};
-  posix_spawn_file_actions_t files;
-  pid_t pid;
-  int status = 0, rc = posix_spawn_file_actions_init(&files);
-  if (rc == 0) {
-    posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_adddup2(&files, 2, 1); /* our own output is the apiserver's */
-    rc = posix_spawn(&pid, c->dns_hook, &files, NULL, argv, environ);
-    posix_spawn_file_actions_destroy(&files);
-  }
-  if (rc)
-    return err_errno(err, rc, "dns_hook %s", c->dns_hook);
-  while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-    ;
-  if (!WIFEXITED(status) || WEXITSTATUS(status))
-    return err_set(err, ERR_UNPROCESSABLE, "dns_hook %s %s %s ended with exit code %d", c->dns_hook, argv[1], name,
-                   WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
-  return 0;
+  return dns_hook_run(c->dns_hook, present, name, value, err);
 }
 
 static int binding_key(void *arg, struct buf *key, struct err *err) {
@@ -254,6 +234,7 @@ static int carry_out(const json_t *request) {
     const char *chain = buf_str(&certificate.chain_pem);
     rc = say(json_pack("{s:s, s:s, s:o}", "chain", chain, "key", buf_str(&certificate.key_pem), "renewal", ask_renewal(&io, directory, chain)));
   } else {
+    pb_make_utf8(err.msg); /* the server's words may have been cut inside a character */
     say(json_pack("{s:s, s:i, s:b}", "error", err.msg, "retry_after", (int)certificate.retry_after_s, "preflight", client.held_back));
   }
   buf_wipe(&certificate.key_pem);

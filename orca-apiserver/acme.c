@@ -4,13 +4,10 @@
 #include <fcntl.h>
 #include <jansson.h>
 #include <limits.h>
-#include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/bus/pb.h"
@@ -31,6 +28,7 @@
 #define PROXIES_LIMIT (10 * NS_PER_SEC) /* time for the proxies to load a challenge */
 #define BINDING_LINE_MAX ((size_t)4000) /* less than orca-acme reads as one line */
 #define START_LIMIT_MS 10000            /* time for the proxies to connect to a new apiserver */
+#define RETRY_AFTER_MAX_S 86400
 #define LOCK_AGAIN (5 * NS_PER_SEC)
 #define PROXIES_AGAIN (20 * NS_PER_MS)
 #define SOON (100 * NS_PER_MS)
@@ -39,13 +37,13 @@
 struct acme {
   struct worker worker;
   struct api *api;
-  char program[PATH_MAX];
   struct loop_timer limit;   /* time limit of the current order */
   struct loop_timer proxies; /* checks whether the proxies serve the challenge */
   struct loop_io io;
   enum site_task task;
-  pid_t pid; /* 0: no current task */
-  int in, out;
+  bool running; /* there is a current task */
+  struct subprocess process;
+  int in; /* its stdin */
   int64_t proxies_until;
   char name[SITE_NAME_MAX];
   struct buf lines;
@@ -56,7 +54,7 @@ struct acme {
 };
 
 void acme_changed(struct acme *a) {
-  if (a && !a->pid && !a->worker.storing)
+  if (a && !a->running && !a->worker.storing)
     worker_run_within(&a->worker, SOON);
 }
 
@@ -89,11 +87,8 @@ static void end_process(struct acme *a) {
   loop_timer_cancel(loop, &a->proxies);
   loop_io_remove(loop, &a->io);
   close(a->in);
-  close(a->out);
-  kill(a->pid, SIGKILL); /* it has sent its result, or is given up */
-  while (waitpid(a->pid, NULL, 0) < 0 && errno == EINTR)
-    ;
-  a->pid = 0;
+  subprocess_finish(&a->process, NULL); /* it has sent its result, or is given up */
+  a->running = false;
   buf_wipe(&a->lines);
   a->lines = BUF_INIT(LINE_MAX_BYTES);
   json_decref(a->checks);
@@ -295,8 +290,13 @@ static void handle_message(struct acme *a, const json_t *line) {
   } else if (json_is_true(json_object_get(line, "binding"))) {
     give_binding_key(a);
   } else {
+    json_int_t wait_s = json_integer_value(json_object_get(line, "retry_after"));
     store_failure(a, *json_text(line, "error") ? json_text(line, "error") : "orca-acme wrote an invalid message",
-                  json_integer_value(json_object_get(line, "retry_after")) * 1000, json_is_true(json_object_get(line, "preflight")));
+                  (wait_s < 0                   ? 0
+                   : wait_s < RETRY_AFTER_MAX_S ? wait_s
+                                                : RETRY_AFTER_MAX_S) *
+                      1000,
+                  json_is_true(json_object_get(line, "preflight")));
   }
 }
 
@@ -304,7 +304,7 @@ static void on_output(void *arg, uint32_t events) {
   struct acme *a = arg;
   char piece[4096];
   (void)events;
-  ssize_t n = read(a->out, piece, sizeof piece);
+  ssize_t n = read(a->process.output, piece, sizeof piece);
   if (n < 0 && (errno == EAGAIN || errno == EINTR))
     return;
   if (n <= 0 || buf_add(&a->lines, piece, (size_t)n) < 0) {
@@ -312,7 +312,7 @@ static void on_output(void *arg, uint32_t events) {
     return;
   }
   crypto_wipe(piece, sizeof piece);
-  for (const uint8_t *end; a->pid && (end = memchr(a->lines.data, '\n', a->lines.len));) {
+  for (const uint8_t *end; a->running && (end = memchr(a->lines.data, '\n', a->lines.len));) {
     size_t len = (size_t)(end - a->lines.data);
     json_t *line = json_loadb((const char *)a->lines.data, len, 0, NULL);
     buf_consume(&a->lines, len + 1);
@@ -328,40 +328,32 @@ static void on_limit(void *arg) {
 /* ---- start of an order ---- */
 
 static int spawn(struct acme *a, struct err *err) {
-  int in[2], out[2];
-  char *argv[] = {a->program, NULL}, *environment[] = {NULL};
-  posix_spawn_file_actions_t files;
+  int in[2];
   if (pipe2(in, O_CLOEXEC) < 0)
     return err_errno(err, errno, "a pipe to %s", PROGRAM);
-  if (pipe2(out, O_CLOEXEC) < 0) {
-    int why = errno;
+  if (fcntl(in[1], F_SETFL, O_NONBLOCK) < 0) { /* a program that does not read must not hold up the loop */
+    err_errno(err, errno, "a pipe to %s", PROGRAM);
     close(in[0]);
     close(in[1]);
-    return err_errno(err, why, "a pipe to %s", PROGRAM);
+    return -1;
   }
-  int rc = posix_spawn_file_actions_init(&files);
-  if (rc == 0) {
-    posix_spawn_file_actions_adddup2(&files, in[0], 0);
-    posix_spawn_file_actions_adddup2(&files, out[1], 1);
-    rc = posix_spawn(&a->pid, a->program, &files, NULL, argv, environment);
-    posix_spawn_file_actions_destroy(&files);
-  }
-  close(in[0]);
-  close(out[1]);
+  int hook = acme_request_open_hook(a->api);
+  const struct subprocess_options options = {
+      .helper = PROGRAM, .input_fd = in[0], .files = {hook < 0 ? 0 : hook}, .pipe = true, .errors_logged = true, .no_environment = true};
+  a->running = subprocess_start(&a->process, &options, err) == 0;
   a->in = in[1];
-  a->out = out[0];
-  if (rc == 0)
-    return 0;
-  a->pid = 0;
-  close(a->in);
-  close(a->out);
-  return err_errno(err, rc, "%s", a->program);
+  close(in[0]);
+  if (hook >= 0)
+    close(hook);
+  if (!a->running)
+    close(a->in);
+  return a->running ? 0 : -1;
 }
 
 static int send_request(struct acme *a, struct err *err) {
   struct buf line = BUF_INIT(LINE_MAX_BYTES);
   int rc = acme_request(a->api, a->task, a->name, &line, err);
-  if (rc == 0 && write(a->in, line.data, line.len) != (ssize_t)line.len) /* less than a pipe holds, or orca-acme reads it */
+  if (rc == 0 && write(a->in, line.data, line.len) != (ssize_t)line.len) /* less than a pipe holds */
     rc = err_set(err, ERR_INTERNAL, "%s does not accept its order", PROGRAM);
   buf_wipe(&line);
   return rc;
@@ -376,9 +368,8 @@ static void start_order(struct acme *a) {
   }
   if (a->task == SITE_ORDER)
     log_info("ordering a certificate", "name", a->name);
-  fcntl(a->out, F_SETFL, O_NONBLOCK);
   loop_timer_in(a->api->loop, &a->limit, ORDER_LIMIT);
-  if (loop_io_add(a->api->loop, &a->io, a->out, EPOLLIN, &err) < 0 || send_request(a, &err) < 0)
+  if (loop_io_add(a->api->loop, &a->io, a->process.output, EPOLLIN, &err) < 0 || send_request(a, &err) < 0)
     fail_order(a, err.msg);
 }
 
@@ -406,7 +397,7 @@ static void change_state(struct acme *a) {
 static void on_order_timer(void *arg) {
   struct acme *a = arg;
   int64_t now = api_now_ms(a->api), at;
-  if (a->pid || a->worker.storing)
+  if (a->running || a->worker.storing)
     return;
   if (!a->api->store_connected || !a->api->gateway) {
     worker_run_in(&a->worker, STORE_AGAIN);
@@ -432,18 +423,18 @@ static void on_order_timer(void *arg) {
 
 static void on_lock(void *arg) {
   struct acme *a = arg;
-  if (a->pid && !acme_lock_is_held(a->lock)) {
+  if (a->running && !acme_lock_is_held(a->lock)) {
     log_warn("gave up an order: another apiserver may repeat it", "name", a->name);
     end_process(a);
     a->token[0] = 0;
   }
-  if (!a->pid && !a->worker.storing)
+  if (!a->running && !a->worker.storing)
     worker_run_in(&a->worker, acme_lock_is_held(a->lock) ? 0 : STORE_AGAIN);
 }
 
 static void stop(void *arg) {
   struct acme *a = arg;
-  if (a->pid)
+  if (a->running)
     end_process(a);
   acme_lock_free(a->lock);
   a->api->acme = NULL;
@@ -460,5 +451,6 @@ int acme_open(struct api *api, struct err *err) {
   a->proxies = (struct loop_timer){.cb = on_proxies, .arg = a};
   a->io = (struct loop_io){.cb = on_output, .arg = a, .fd = -1};
   worker_run_in(&a->worker, STORE_AGAIN);
-  return subprocess_beside(PROGRAM, a->program, err);
+  char program[PATH_MAX];
+  return subprocess_beside(PROGRAM, program, err);
 }

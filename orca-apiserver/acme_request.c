@@ -1,8 +1,11 @@
 #include "orca-apiserver/acme_request.h"
 
+#include <fcntl.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
@@ -68,6 +71,14 @@ int acme_request(const struct api *api, enum site_task task, const char *name, s
     crypto_wipe(text, len);
   free(text);
   return rc;
+}
+
+int acme_request_open_hook(const struct api *api) {
+  const Model__ClusterSpec *cluster = api_cache_cluster(&api->cache, NULL);
+  const char *path = cluster && cluster->acme ? PB_STR(cluster->acme->dns_hook) : "";
+  struct stat st;
+  bool is_program = stat(path, &st) == 0 && S_ISREG(st.st_mode) && access(path, X_OK) == 0; /* so never a key */
+  return is_program ? open(path, O_RDONLY | O_CLOEXEC) : -1;
 }
 
 int acme_request_binding_key(const struct api *api, struct buf *line, struct err *err) {

@@ -9,5 +9,7 @@
 int acme_request(const struct api *api, enum site_task task, const char *name, struct buf *line, struct err *err);
 /* Appends the line with the HMAC key of [acme] eab_hmac_key, likewise. */
 int acme_request_binding_key(const struct api *api, struct buf *line, struct err *err);
+/* Opens [acme] dns_hook for orca-acme, which is another user and may be unable to. -1: there is none that this process could run. */
+int acme_request_open_hook(const struct api *api);
 
 #endif

@@ -13,6 +13,7 @@
 
 #define FILES_BYTES_MAX ((uint64_t)256 << 20)
 #define TEXT_MAX ((size_t)64 << 10)
+#define REF_MAX 512
 #define REF "refs/orca/branch"
 
 /* ---- files in the home ---- */
@@ -56,24 +57,26 @@ static int explain_fetch(const json_t *request, struct buf *output, struct err *
   return err_set(err, ERR_UNAVAILABLE, "%.200s: %.*s", json_text(request, "repo"), (int)strcspn(last, "\n"), last);
 }
 
-static int fetch(const json_t *request, unsigned commits, struct err *err) {
+static void ref_of(const json_t *request, char out[REF_MAX]) {
   const char *branch = json_text(request, "branch");
-  char refs[512], depth[32];
+  snprintf(out, REF_MAX, "%s%s", strncmp(branch, "refs/", 5) == 0 ? "" : "refs/heads/", branch); /* a pull request has a ref of its own */
+}
+
+static int fetch(const json_t *request, unsigned commits, struct err *err) {
+  char ref[REF_MAX], refs[REF_MAX + 32], depth[32];
   struct buf output = BUF_INIT(TEXT_MAX);
   const char *const init[] = {"init", "--quiet", "--bare", "--template=", NULL};
-  snprintf(refs, sizeof refs, strncmp(branch, "refs/", 5) == 0 ? "+%s:" REF : "+refs/heads/%s:" REF,
-           branch); /* a pull request has a ref of its own */
+  ref_of(request, ref);
+  snprintf(refs, sizeof refs, "+%s:" REF, ref);
   snprintf(depth, sizeof depth, "--depth=%u", commits);
   const char *const args[] = {
       "fetch", "--quiet", "--no-tags", "--no-recurse-submodules", "--no-write-fetch-head", depth, "--", json_text(request, "repo"), refs, NULL};
-  int rc = access("repo.git/HEAD", F_OK) == 0 ? 0 : git_run(init, true, &output, err);
+  int rc = git_run(init, true, &output, err);
   if (rc == 0)
     rc = git_run(args, true, &output, err);
   if (rc > 0)
     rc = explain_fetch(request, &output, err);
   buf_free(&output);
-  if (rc < 0) /* an interrupted fetch leaves locks: the next one begins anew */
-    home_remove("repo.git");
   return rc;
 }
 
@@ -84,9 +87,37 @@ static void add_known_hosts(json_t *answer) {
     json_object_set_new(answer, "known_hosts", json_stringn(text, (size_t)len));
 }
 
+static int write_keys(const json_t *request, struct err *err) {
+  return home_write("key", json_text(request, "key"), err) < 0 ? -1 : home_write("known_hosts", json_text(request, "known_hosts"), err);
+}
+
+int branch_is_at(const json_t *request, const char *commit, json_t *answer, struct err *err) {
+  char ref[REF_MAX], line[GIT_COMMIT_MAX + REF_MAX + 2];
+  if (!*commit)
+    return 0;
+  if (write_keys(request, err) < 0)
+    return -1;
+  struct buf output = BUF_INIT(TEXT_MAX);
+  ref_of(request, ref);
+  snprintf(line, sizeof line, "%.*s\t%s\n", GIT_COMMIT_MAX - 1, commit, ref);
+  const char *const args[] = {"ls-remote", "--", json_text(request, "repo"), ref, NULL};
+  int rc = git_run(args, true, &output, err);
+  unlink("key");
+  if (rc > 0)
+    rc = explain_fetch(request, &output, err);
+  else if (rc == 0)
+    rc = strstr(buf_str(&output), line) != NULL;
+  buf_free(&output);
+  if (rc)
+    add_known_hosts(answer);
+  if (rc > 0)
+    json_object_set_new(answer, "commit", json_string(commit));
+  return rc;
+}
+
 int branch_fetch(const json_t *request, unsigned commits, json_t *answer, char commit[GIT_COMMIT_MAX], struct err *err) {
   const char *const parse[] = {"rev-parse", "--verify", REF "^{commit}", NULL};
-  if (home_write("key", json_text(request, "key"), err) < 0 || home_write("known_hosts", json_text(request, "known_hosts"), err) < 0)
+  if (write_keys(request, err) < 0)
     return -1;
   int rc = fetch(request, commits, err);
   unlink("key");

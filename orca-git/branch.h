@@ -12,6 +12,8 @@
 
 /* request: {"repo", "branch", "key", "known_hosts"}. Fetches the newest `commits` commits; adds "commit" and "known_hosts" to the answer. */
 int branch_fetch(const json_t *request, unsigned commits, json_t *answer, char commit[GIT_COMMIT_MAX], struct err *err);
+/* Asks the host without fetching. 1: `commit` is the branch's newest, and the answer has the same as after a fetch. 0: it is not, or is "". */
+int branch_is_at(const json_t *request, const char *commit, json_t *answer, struct err *err);
 void commit_add_subject(const char *commit, json_t *answer); /* as "subject" */
 /* Writes them to the folder "files" of the home. links: symbolic links become such; else files with their target as text. */
 int commit_write_files(const char *commit, bool links, struct err *err);

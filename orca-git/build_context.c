@@ -10,9 +10,11 @@
 
 #include "common/bus/pb.h"
 #include "common/context/context.h"
+#include "common/helper.h"
 #include "common/json.h"
 #include "orca-git/branch.h"
 #include "orca-git/git.h"
+#include "orca-git/links.h"
 
 #define SECONDS_MAX 100 /* the apiserver waits for 120 */
 
@@ -33,17 +35,21 @@ static int pack(const json_t *request, struct err *err) {
   struct build_files files;
   if (find_folder(json_text(request, "context"), folder, err) < 0)
     return -1;
-  int out = open("context.tar", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  if (out < 0)
-    return err_errno(err, errno, "context.tar");
-  int rc = context_pack(folder, json_text(request, "dockerfile"), out, &files, err);
-  close(out);
-  return rc == 0 ? context_packed(&files, err) : -1;
+  if (context_needs_plan(folder, json_text(request, "dockerfile")) && links_check("files", err) < 0)
+    return -1;
+  return context_pack(folder, json_text(request, "dockerfile"), HELPER_FIRST_FILE, &files, err) == 0 ? context_packed(&files, err) : -1;
 }
 
 static int read_context(const json_t *request, json_t *answer, struct err *err) {
   char commit[GIT_COMMIT_MAX];
-  if (git_open(json_text(request, "home"), SECONDS_MAX, err) < 0 || branch_fetch(request, 1, answer, commit, err) < 0)
+  if (fcntl(HELPER_FIRST_FILE, F_SETFD, FD_CLOEXEC) < 0) /* of the programs that are started, only tar gets it */
+    return err_set(err, ERR_INTERNAL, "orca-git got no file for the build's context: restart orca-apiserver");
+  if (git_open(json_text(request, "home"), SECONDS_MAX, err) < 0)
+    return -1;
+  int unchanged = branch_is_at(request, json_text(request, "last"), answer, err);
+  if (unchanged)
+    return unchanged < 0 ? -1 : 0;
+  if (branch_fetch(request, 1, answer, commit, err) < 0)
     return -1;
   if (strcmp(commit, json_text(request, "last")) == 0)
     return 0;

@@ -116,9 +116,15 @@ static int read_repo(const json_t *request, json_t *answer, struct err *err) {
   char commit[GIT_COMMIT_MAX];
   const char *last = json_text(request, "last");
   environment = json_object_get(request, "env");
-  if (git_open(json_text(request, "home"), SECONDS_MAX, err) < 0 || branch_fetch(request, DEPTH, answer, commit, err) < 0)
+  bool again = json_is_true(json_object_get(request, "again"));
+  if (git_open(json_text(request, "home"), SECONDS_MAX, err) < 0)
     return -1;
-  if (strcmp(commit, last) == 0 && !json_is_true(json_object_get(request, "again")))
+  int unchanged = again ? 0 : branch_is_at(request, last, answer, err);
+  if (unchanged)
+    return unchanged < 0 ? -1 : 0;
+  if (branch_fetch(request, DEPTH, answer, commit, err) < 0)
+    return -1;
+  if (strcmp(commit, last) == 0 && !again)
     return 0;
   commit_add_subject(commit, answer);
   json_object_set_new(answer, "forced", json_boolean(is_forced(last, commit)));

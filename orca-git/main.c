@@ -2,12 +2,13 @@
  *
  *   stdin    one JSON object, which is one of
  *            {"home", "repo", "branch", "last", "again", "key", "known_hosts", "environment", "env", "require_signed", "signers", "registries"}: read
- * the repository home: a folder of its own, kept between tasks; last: the commit that was read before, and is read only with again; key: the private
+ * the repository home: an empty folder of this task alone; last: the commit that was read before, and is read only with again; key: the private
  * key for SSH, or ""; registries: logins, each {"host", "project", "username", "password"}, project "" for all
  *            {"status": {"host", "repo", "commit", "token", "state", "description", "context", "url"}}: set a commit's status
  *            {"tags": {"registry", "path", "username", "password"}}: list the tags of an image
  *            {"module": {"image", "username", "password"}}: fetch a WebAssembly module from a registry
  *            {"build": {"home", "repo", "branch", "key", "known_hosts", "context", "dockerfile", "last"}}: pack the context of an image's build
+ * into descriptor 3
  *            {"change": {"home", "repo", "branch", "key", "known_hosts", "project", "name", "toml", "author", "message"}}: commit a changed service
  *            {"decrypt": {"home", "key", "text"}}: read a secrets.enc.toml, which was encrypted for the key
  *   stdout   {"commit", "subject", "forced", "known_hosts", "deploy", "encrypted", "faults", "error"}; deploy: the body of POST /deploy; without it

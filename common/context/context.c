@@ -125,15 +125,19 @@ static int make_dockerfile(const char *folder, const char *dockerfile, struct bu
   return 0;
 }
 
+bool context_needs_plan(const char *folder, const char *dockerfile) {
+  char path[2 * PATH_MAX];
+  snprintf(path, sizeof path, "%s/%s", folder, dockerfile);
+  return access(path, R_OK) < 0;
+}
+
 int context_pack(const char *folder, const char *dockerfile, int out, struct build_files *ret, struct err *err) {
   struct ignore ignore = {0};
   struct buf names = BUF_INIT(LIST_MAX);
-  char path[2 * PATH_MAX];
   *ret->plan = '\0';
   while (strncmp(dockerfile, "./", 2) == 0)
     dockerfile += 2;
-  snprintf(path, sizeof path, "%s/%s", folder, dockerfile);
-  int rc = access(path, R_OK) == 0 ? 0 : make_dockerfile(folder, dockerfile, ret, err);
+  int rc = context_needs_plan(folder, dockerfile) ? make_dockerfile(folder, dockerfile, ret, err) : 0;
   if (*ret->plan)
     folder = ret->plan;
   if (rc == 0)

@@ -4,6 +4,7 @@
 #define ORCA_COMMON_CONTEXT_CONTEXT_H
 
 #include <limits.h>
+#include <stdbool.h>
 #include <sys/types.h>
 
 #include "common/err.h"
@@ -13,6 +14,8 @@ struct build_files {
   char plan[PATH_MAX]; /* the folder that nixpacks has made, or "" */
 };
 
+/* Whether context_pack() would start nixpacks. */
+bool context_needs_plan(const char *folder, const char *dockerfile);
 /* Starts tar, which writes the archive to `out`. dockerfile: relative to the folder; it is always part of the archive. -1: err says what is missing.
  */
 int context_pack(const char *folder, const char *dockerfile, int out, struct build_files *ret, struct err *err);

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,8 +19,9 @@ struct post_link {
   struct loop *loop;
   char url[1100];
   const char *path;
-  struct subprocess process; /* pid 0: it does not run */
-  struct loop_io in, out;    /* its stdin and stdout; fd -1 */
+  struct subprocess process;
+  bool running;
+  struct loop_io in, out; /* its stdin and stdout; fd -1 */
   struct loop_timer timer;
   struct buf head, answer;
   const struct buf *body; /* NULL: none is on its way */
@@ -37,9 +37,9 @@ static void stop(struct post_link *l) {
   if (l->in.fd >= 0)
     close(l->in.fd);
   l->in.fd = l->out.fd = -1;
-  if (l->process.pid)
+  if (l->running)
     subprocess_finish(&l->process, &l->answer);
-  l->process.pid = 0;
+  l->running = false;
   buf_wipe(&l->head);
   buf_reset(&l->answer);
 }
@@ -99,22 +99,18 @@ static void on_readable(void *arg, uint32_t events) {
 }
 
 static int start_program(struct post_link *l, struct err *err) {
-  char path[PATH_MAX];
   int ends[2];
-  if (subprocess_beside(PROGRAM, path, err) < 0)
-    return -1;
-  const char *argv[] = {path, NULL};
   if (pipe2(ends, O_CLOEXEC) < 0)
     return err_errno(err, errno, "%s", PROGRAM);
   int rc = fcntl(ends[1], F_SETFL, O_NONBLOCK) < 0
                ? err_errno(err, errno, "%s", PROGRAM)
-               : subprocess_start(&l->process, &(struct subprocess_options){.argv = argv, .input_fd = ends[0], .pipe = true}, err);
+               : subprocess_start(&l->process, &(struct subprocess_options){.helper = PROGRAM, .input_fd = ends[0], .pipe = true}, err);
   close(ends[0]);
   if (rc < 0) {
-    l->process.pid = 0;
     close(ends[1]);
     return -1;
   }
+  l->running = true;
   l->in.fd = ends[1];
   return loop_io_add(l->loop, &l->out, l->process.output, EPOLLIN, err);
 }
@@ -158,7 +154,7 @@ static void on_timer(void *arg) {
   }
   l->sent = 0;
   loop_timer_in(l->loop, &l->timer, TIMEOUT);
-  if (l->process.pid) {
+  if (l->running) {
     buf_wipe(&l->head); /* the login */
     send_now(l);
   } else if (!l->asks) {

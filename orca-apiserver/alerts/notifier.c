@@ -63,7 +63,10 @@ static void on_ended(void *arg, const struct child_result *result) {
     text[used++] = result->output[i] == '\n' ? i + 1 == result->len ? '\0' : ';' : result->output[i];
   text[used] = 0;
   pb_make_utf8(text);
-  n->done(n->arg, !*text && result->late ? "the message was not sent within two minutes" : text);
+  if (!*text && (result->late || result->status != 0)) /* silence is success only from a program that has done its work */
+    n->done(n->arg, result->late ? "the message was not sent within two minutes" : "orca-notify ended without a result");
+  else
+    n->done(n->arg, text);
 }
 
 int notifier_send(struct notifier *n, const Model__Alert *alert, enum notifier_state state, notifier_fn *done, void *arg, struct err *err) {

@@ -113,20 +113,16 @@ static char *request_text(const struct conversation *c, const Model__AiSettings 
 
 static int start_turn(struct conversation *c, struct err *err) {
   const Model__AiSettings *ai = conversation_settings(c->options.api);
-  char program[PATH_MAX];
   if (!ai)
     return err_set(err, ERR_UNPROCESSABLE, "the cluster no longer has an assistant");
   if (++c->turns > TURNS_MAX)
     return err_set(err, ERR_TOO_LARGE, "the model gave no answer after %u lookups", TURNS_MAX);
   if (c->options.api->ai_tokens >= PB_GET(ai, tokens_per_day, DEFAULT_TOKENS))
     return err_set(err, ERR_BUSY, "the model's tokens of today are used up: see [ai] tokens_per_day in cluster.toml");
-  if (subprocess_beside(PROGRAM, program, err) < 0)
-    return -1;
   char *text = request_text(c, ai, err);
   if (!text)
     return -1;
-  const char *const argv[] = {program, NULL};
-  int rc = subprocess_start(&c->process, &(struct subprocess_options){.argv = argv, .input = text, .pipe = true}, err);
+  int rc = subprocess_start(&c->process, &(struct subprocess_options){.helper = PROGRAM, .input = text, .pipe = true}, err);
   c->estimated = strlen(text) / 4;
   c->options.api->ai_tokens += c->estimated;
   secrets_text_free(text);

@@ -20,6 +20,7 @@
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/git/deploy_key.h"
+#include "orca-apiserver/rest/build_files.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/state/build_records.h"
 
@@ -40,7 +41,8 @@ struct build_run {
   Model__Build *record; /* NULL: it is not known yet whether there is something to build */
   char project[64], name[64], node[64], repo[300];
   struct git_task *fetch;
-  int context; /* the archive; -1: none yet */
+  int context;                /* the archive; -1: none yet */
+  struct build_upload upload; /* without bytes: it is fetched from a repository */
   struct bus_call *stream, *input;
   uint64_t session;
   struct buf output; /* the newest of it */
@@ -71,6 +73,7 @@ static void cancel_calls(struct build_run *run) {
 static void run_free(struct build_run *run) {
   loop_timer_cancel(run->api->loop, &run->timer);
   git_task_cancel(run->fetch);
+  build_upload_release(&run->upload);
   cancel_calls(run);
   if (run->context >= 0)
     close(run->context);
@@ -248,19 +251,10 @@ static void wait_for_node(struct build_run *run) {
   run->all->changed(run->all->arg);
 }
 
-/* The folder in which orca-git packs the files of this service. */
-static int open_home(const struct build_run *run, char home[PATH_MAX], struct err *err) {
-  char name[130];
-  snprintf(name, sizeof name, "%s.%s", run->project, run->name); /* names have no dot */
-  return git_own_home(run->api, name, home, err);
-}
-
 static void on_fetched(void *arg, json_t *answer, const struct err *err) {
   struct build_run *run = arg;
   const Model__ServiceSpec *spec = spec_of(run);
   const char *error = err ? err->msg : json_text(answer, "error");
-  char path[PATH_MAX];
-  struct err why;
   run->fetch = NULL;
   if (!run->record && !json_is_true(json_object_get(answer, "packed")) && !*error) {
     end_run(run); /* no new commit */
@@ -275,12 +269,7 @@ static void on_fetched(void *arg, json_t *answer, const struct err *err) {
     api_set_text(&run->record->subject, json_text(answer, "subject"));
     api_set_text(&run->record->known_hosts, json_text(answer, "known_hosts"));
   }
-  if (!*error && open_home(run, path, &why) == 0) {
-    strncat(path, "/context.tar", sizeof path - strlen(path) - 1);
-    run->context = open(path, O_RDONLY | O_CLOEXEC);
-    unlink(path);
-  }
-  if (*error || run->context < 0 || !spec || !run->record) {
+  if (*error || !json_is_true(json_object_get(answer, "packed")) || !spec || !run->record) {
     finish(run, "", *error ? error : spec ? "its files can't be read" : "the service has gone");
     return;
   }
@@ -299,7 +288,7 @@ static json_t *fetch_request(const struct build_run *run, const Model__ServiceSp
   for (const Model__Build *one; (one = api_next(&list));)
     if (*PB_STR(one->known_hosts))
       hosts = one->known_hosts;
-  if (open_home(run, home, err) == 0 && deploy_key_for_build(run->api, spec, &key, err) == 0 &&
+  if (git_home(run->api, home, err) == 0 && deploy_key_for_build(run->api, spec, &key, err) == 0 &&
       !(request = json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}}", "build", "home", home, "repo", PB_STR(build->repo), "branch",
                             *PB_STR(build->branch) ? build->branch : "main", "key", buf_str(&key), "known_hosts", hosts, "context",
                             *PB_STR(build->context) ? build->context : ".", "dockerfile",
@@ -311,8 +300,9 @@ static json_t *fetch_request(const struct build_run *run, const Model__ServiceSp
 
 int build_run_fetch(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, struct err *err) {
   struct build_run *run = run_new(all, spec, record);
-  json_t *request = fetch_request(run, spec, err);
-  run->fetch = request ? git_task_start(all->api->loop, request, on_fetched, run, err) : NULL;
+  run->context = build_file_new(err);
+  json_t *request = run->context < 0 ? NULL : fetch_request(run, spec, err);
+  run->fetch = request ? git_task_start_with_file(all->api->loop, request, run->context, on_fetched, run, err) : NULL;
   if (run->fetch)
     return 0;
   unlink_run(run);
@@ -320,9 +310,10 @@ int build_run_fetch(struct build_runs *all, const Model__ServiceSpec *spec, cons
   return -1;
 }
 
-void build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, int archive) {
+void build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, int archive, uint64_t size) {
   struct build_run *run = run_new(all, spec, record);
   run->context = archive;
+  build_upload_hold(&run->upload, PB_STR(record->by), size);
   wait_for_node(run);
 }
 
@@ -582,7 +573,7 @@ bool build_runs_has(const struct build_runs *all, const char *project, const cha
 size_t build_runs_count(const struct build_runs *all) {
   size_t count = 0;
   for (const struct build_run *run = all->list; run; run = run->next)
-    count++;
+    count += !run->upload.bytes;
   return count;
 }
 

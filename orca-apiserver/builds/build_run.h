@@ -18,7 +18,7 @@ struct build_runs { /* of this master */
  * new record. */
 int build_run_fetch(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, struct err *err);
 /* The same with files that were sent: an archive, which it takes. */
-void build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, int archive);
+void build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, int archive, uint64_t size);
 /* The oldest run that waits for a node; NULL: none. The service's spec is borrowed from the cache. */
 struct build_run *build_run_waiting(const struct build_runs *all, const Model__ServiceSpec **ret_spec);
 void build_run_begin(struct build_run *run, const char *node);
@@ -28,6 +28,6 @@ void build_runs_close(struct build_runs *all);
 bool build_runs_use_node(const struct build_runs *all, const char *node);
 /* number 0: any of the service, also one that may turn out not to be needed. */
 bool build_runs_has(const struct build_runs *all, const char *project, const char *name, uint64_t number);
-size_t build_runs_count(const struct build_runs *all);
+size_t build_runs_count(const struct build_runs *all); /* of repositories */
 
 #endif

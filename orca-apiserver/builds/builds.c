@@ -16,7 +16,7 @@
 #define SOON (20 * NS_PER_MS)
 #define EVERY (5 * NS_PER_SEC)              /* looks at records of masters that have gone, and at repositories that are due */
 #define LOOK_EVERY_S 300                    /* at a branch whose pushes no webhook announces */
-#define RUNS_MAX 8u                         /* their files are in memory until a node has them */
+#define RUNS_MAX 8u                         /* their files are on disk until a node has them */
 #define LOST_MS (INT64_C(24) * 3600 * 1000) /* the longest timeout */
 
 struct builds {
@@ -84,6 +84,8 @@ static bool take_record(struct builds *b, const struct api_smap_entry *entry) {
   Model__Build record = *build;
   record.master = b->api->config->name;
   if (!spec || build_run_fetch(&b->runs, spec, &record, &err) < 0) {
+    if (spec && err.code == ERR_BUSY)
+      return false; /* it stays queued */
     log_warn("a build can't begin", "project", build->project, "service", build->service, "error", spec ? err.msg : "the service has gone");
     return put_record(b, entry, true);
   }
@@ -147,12 +149,13 @@ static void on_runs_changed(void *arg) {
 int builds_take(struct builds *b, const char *project, const char *name, uint64_t number, int archive, struct err *err) {
   const Model__ServiceSpec *spec = build_spec(&b->api->cache, api_cache_service(&b->api->cache, project, name, NULL));
   const Model__Build *record = api_build_get(&b->api->cache, project, name, number, NULL);
-  if (spec && record) {
-    build_run_take(&b->runs, spec, record, archive);
+  off_t size = lseek(archive, 0, SEEK_END);
+  if (spec && record && size > 0) {
+    build_run_take(&b->runs, spec, record, archive, (uint64_t)size);
     return 0;
   }
   close(archive);
-  return err_set(err, ERR_NOT_FOUND, "the service has gone");
+  return size > 0 ? err_set(err, ERR_NOT_FOUND, "the service has gone") : err_set(err, ERR_IO, "the build's files can't be read");
 }
 
 void builds_changed(struct builds *b) {

@@ -1,5 +1,6 @@
 #include "orca-apiserver/rest/http.h"
 
+#include <errno.h>
 #include <microhttpd.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -7,7 +8,6 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/epoll.h>
-#include <sys/mman.h>
 #include <sys/queue.h>
 #include <unistd.h>
 
@@ -15,6 +15,7 @@
 #include "common/file.h"
 #include "common/log.h"
 #include "orca-apiserver/access/api_addresses.h"
+#include "orca-apiserver/rest/build_files.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/header_timeouts.h"
 #include "orca-apiserver/rest/listeners.h"
@@ -27,7 +28,7 @@
 #define BODIES_MAX ((size_t)256 << 20) /* of all that are being read */
 #define BODIES_PER_TOKEN ((size_t)64 << 20)
 #define ARCHIVE_LIMIT (1800 * NS_PER_SEC)
-#define ARCHIVES_MAX 2u /* that are being read */
+#define DELIVERY_MAX ((size_t)2 << 20) /* a webhook's body, which is read before anything is known of its sender */
 #define DRAIN_MAX (8 * (unsigned long long)API_BODY_MAX)
 #define STREAMS_MAX 256
 #define STREAMS_PER_TOKEN 64 /* so that the clients of one token leave some for others */
@@ -40,7 +41,8 @@ struct exchange { /* one request on one connection */
   struct api_request *request;
   bool admitted, dispatched, suspended, too_large, too_many, queued, upgraded;
   int64_t began;
-  size_t archived; /* bytes of its archive */
+  size_t archived;     /* bytes of its archive */
+  struct err *refusal; /* why its archive was dropped; NULL: it was not */
   LIST_ENTRY(exchange) link;
 };
 
@@ -323,11 +325,20 @@ static void completed(void *cls, struct MHD_Connection *c, void **con_cls, enum 
   x->request->header = NULL;
   api_request_unref(x->request);
   LIST_REMOVE(x, link);
+  free(x->refusal);
   free(x);
 }
 
 static bool takes_archive(const struct api_request *r) {
   return r->route->takes && strcmp(r->route->takes, API_ARCHIVE) == 0;
+}
+
+static bool is_delivery(const struct api_request *r) {
+  return r->route && r->route->permission == API_PERM_SIGNED;
+}
+
+static size_t body_max(const struct api_request *r) {
+  return takes_archive(r) ? API_ARCHIVE_MAX : is_delivery(r) ? DELIVERY_MAX : API_BODY_MAX;
 }
 
 /* Called when the head is complete, and again if the request had to wait: refuses requests before their body is read. */
@@ -350,7 +361,7 @@ static enum MHD_Result admit(struct exchange *x) {
     api_fail_with(r, ERR_INVALID, "head: Content-Length and Transfer-Encoding");
     return queue_answer(x);
   }
-  size_t most = takes_archive(r) ? API_ARCHIVE_MAX : API_BODY_MAX;
+  size_t most = body_max(r);
   if (announced > DRAIN_MAX && announced > most) {
     api_fail_with(r, ERR_TOO_LARGE, "body: larger than %zu MiB", most >> 20);
     return queue_answer(x);
@@ -369,21 +380,47 @@ static bool has_room(const struct exchange *x, size_t more) {
   return all <= BODIES_MAX && same <= BODIES_PER_TOKEN;
 }
 
+/* Deliveries have no token and so share one budget: slow ones give way, the oldest first, or they would keep all others out. */
+static bool displace_delivery(const struct exchange *x) {
+  struct exchange *oldest = NULL;
+  for (struct exchange *y = LIST_FIRST(&x->http->exchanges); y; y = LIST_NEXT(y, link)) /* the newest first */
+    if (y != x && is_delivery(y->request) && !y->dispatched && y->request->body.len)
+      oldest = y;
+  if (!oldest)
+    return false;
+  oldest->too_many = true;
+  buf_free(&oldest->request->body);
+  return true;
+}
+
+/* An archive counts until its request is answered; by then a build holds it. */
+static int store_archive(struct exchange *x, const char *data, size_t len, struct err *err) {
+  struct api_request *r = x->request;
+  struct build_load all = {0}, own = {0};
+  for (const struct exchange *y = LIST_FIRST(&x->http->exchanges); y; y = LIST_NEXT(y, link)) {
+    if (!y->archived || y->too_large || y->refusal || y->request->answered)
+      continue;
+    build_load_add(&all, y->archived);
+    if (strcmp(y->request->who.name, r->who.name) == 0)
+      build_load_add(&own, y->archived);
+  }
+  if (build_uploads_fit(r->who.name, all, own, err) < 0 || (r->archive < 0 && (r->archive = build_file_new(err)) < 0))
+    return -1;
+  return file_write_all(r->archive, data, len) < 0 ? err_errno(err, errno, "the master can't keep the build's files") : 0;
+}
+
 static void take_archive(struct exchange *x, const char *data, size_t len) {
   struct api_request *r = x->request;
-  size_t open_count = 0;
-  for (const struct exchange *y = LIST_FIRST(&x->http->exchanges); y; y = LIST_NEXT(y, link))
-    open_count += y->request->archive >= 0;
-  if (r->archive < 0 && !x->too_many && !x->too_large) {
-    x->too_many = open_count >= ARCHIVES_MAX;
-    r->archive = x->too_many ? -1 : memfd_create("archive", MFD_CLOEXEC);
-  }
+  struct err err;
   x->archived += len;
   x->too_large |= x->archived > API_ARCHIVE_MAX;
-  if (r->archive >= 0 && (x->too_large || file_write_all(r->archive, data, len) < 0)) { /* a write fails for lack of memory, most likely */
+  if (!x->too_large && !x->refusal && store_archive(x, data, len, &err) < 0) {
+    x->refusal = xmalloc(sizeof err);
+    *x->refusal = err;
+  }
+  if (r->archive >= 0 && (x->too_large || x->refusal)) {
     close(r->archive);
     r->archive = -1;
-    x->too_many = !x->too_large;
   }
 }
 
@@ -392,8 +429,10 @@ static void take_body(struct exchange *x, const char *data, size_t len) {
   struct api_request *r = x->request;
   if (x->too_large || x->too_many || !r->route->takes)
     return;
+  while (is_delivery(r) && !has_room(x, len) && displace_delivery(x))
+    ;
   x->too_many = !has_room(x, len);
-  x->too_large = !x->too_many && (r->body.len + len > API_BODY_MAX || buf_add(&r->body, data, len) < 0);
+  x->too_large = !x->too_many && (r->body.len + len > body_max(r) || buf_add(&r->body, data, len) < 0);
   if (x->too_large || x->too_many)
     buf_free(&r->body);
 }
@@ -424,7 +463,9 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *c, const cha
     return MHD_YES;
   }
   if (x->too_large)
-    api_fail_with(r, ERR_TOO_LARGE, "body: larger than %zu MiB", (takes_archive(r) ? API_ARCHIVE_MAX : API_BODY_MAX) >> 20);
+    api_fail_with(r, ERR_TOO_LARGE, "body: larger than %zu MiB", body_max(r) >> 20);
+  else if (x->refusal)
+    api_fail(r, x->refusal);
   else if (x->too_many)
     api_fail_with(r, ERR_BUSY, "too many large requests at once: try again in a moment");
   else if (!r->answered && !x->dispatched) {

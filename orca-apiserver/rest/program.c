@@ -1,15 +1,29 @@
 #include "orca-apiserver/rest/program.h"
 
+#include <string.h>
+
 #include "orca-apiserver/access/secrets.h"
 
-int program_start(const struct program *p, struct child *child, struct loop *loop, json_t *request, void *arg, struct err *err) {
-  char path[PATH_MAX], *input = json_dumps(request, JSON_COMPACT);
-  const char *const argv[] = {path, NULL};
-  const struct subprocess_options options = {.argv = argv, .input = input, .output_max = p->output_max};
+#define AT_ONCE 6u /* MaxConnections of the sockets leaves room for those that are ending */
+#define WAITING_MAX 64u
+#define YIELDING_MAX 16u
+#define INPUT_MAX ((size_t)1 << 20) /* what the programs read */
+
+static struct child_queue queue = {.at_once = AT_ONCE};
+
+int program_start_with_file(const struct program *p, struct child *child, struct loop *loop, json_t *request, int file, void *arg, struct err *err) {
+  char *input = json_dumps(request, JSON_COMPACT);
+  const struct subprocess_options options = {.helper = p->name, .input = input, .files = {file}, .output_max = p->output_max};
   json_decref(request);
   if (!input)
     return err_set(err, ERR_MEMORY, "no memory for a task of %s", p->name);
-  int rc = subprocess_beside(p->name, path, err) < 0 ? -1 : child_start(child, loop, &options, p->limit, p->done, arg, err);
+  int rc = strlen(input) > INPUT_MAX
+               ? err_set(err, ERR_TOO_LARGE, "a task of %s may have %zu MiB", p->name, INPUT_MAX >> 20)
+               : child_enqueue(&queue, p->yields ? YIELDING_MAX : WAITING_MAX, child, loop, &options, p->limit, p->done, arg, err);
   secrets_text_free(input);
   return rc;
+}
+
+int program_start(const struct program *p, struct child *child, struct loop *loop, json_t *request, void *arg, struct err *err) {
+  return program_start_with_file(p, child, loop, request, 0, arg, err);
 }

@@ -1,4 +1,4 @@
-/* Starts orca-git, orca-login or orca-notify, which read one request as JSON. Threads: the loop's. */
+/* Starts orca-git, orca-login or orca-notify, which read one request as JSON. All tasks of this process share one queue. Threads: the loop's. */
 #ifndef ORCA_APISERVER_PROGRAM_H
 #define ORCA_APISERVER_PROGRAM_H
 
@@ -11,9 +11,13 @@ struct program {
   size_t output_max;
   int64_t limit; /* ns */
   child_fn *done;
+  bool yields; /* anybody may ask for many of these: they leave room in the queue for the cluster's own tasks */
 };
 
-/* Takes request, and wipes its text. It may be NULL, which json_pack() returns for invalid UTF-8: that is an error. */
+/* Takes request, and wipes its text. It may be NULL, which json_pack() returns for invalid UTF-8: that is an error. ERR_BUSY: the queue is full. */
 int program_start(const struct program *program, struct child *child, struct loop *loop, json_t *request, void *arg, struct err *err);
+/* The same with a file as the program's descriptor 3. The caller keeps it open until the end. */
+int program_start_with_file(const struct program *program, struct child *child, struct loop *loop, json_t *request, int file, void *arg,
+                            struct err *err);
 
 #endif

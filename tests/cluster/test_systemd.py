@@ -2,9 +2,15 @@
 import os
 import pathlib
 import re
+import shutil
+import subprocess
 import time
 
 import pytest
+from acme_server import AcmeServer
+from certificates import Authority
+from file_server import FileServer
+from git_host import Checkout, GitHost
 from load import Load
 from orca import APP, DAEMONS, ROOT, wait_for
 from systemd_node import SystemdNode
@@ -28,6 +34,7 @@ min_ready = "100ms"
 """
 
 
+HELPERS = ("git", "acme", "login", "chat", "notify", "fetch", "post")
 SECRETS = {"in_env": "value-of-the-environment-93af", "in_file": "value-of-the-file-c071"}
 
 
@@ -69,12 +76,16 @@ def test_all_daemons_run_as_their_own_users(node):
         groups = re.search(r"Groups:\s*(.*)", node.sh(f"cat /proc/{node.pid(daemon)}/status")).group(1).split()
         assert (docker in groups) == (daemon == "agent"), (daemon, groups)
         capabilities = int(re.search(r"CapBnd:\s*(\w+)", node.sh(f"cat /proc/{node.pid(daemon)}/status")).group(1), 16)
-        assert capabilities == {"proxy": 1 << 10, "agent": 1 << 0 | 1 << 2 | 1 << 5 | 1 << 12}.get(daemon, 0), (daemon, hex(capabilities))
+        assert capabilities == {"proxy": 1 << 10, "agent": 1 << 0 | 1 << 5 | 1 << 12}.get(daemon, 0), (daemon, hex(capabilities))
         assert re.search(r"Max core file size\s+0\s+0", node.sh(f"cat /proc/{node.pid(daemon)}/limits"))
 
 
+@pytest.mark.long
 def test_only_the_agent_itself_reads_dockers_log_files(node):
-    """For forwarding; nothing listens there."""
+    """With the drop-in of docs/logs.md. For forwarding; nothing listens there."""
+    folder = "/etc/systemd/system/orca-agent.service.d"
+    node.write(f"{folder}/logs.conf", re.search(r"```ini\n(.*?)```", (ROOT / "docs/logs.md").read_text(), re.S)[1])
+    node.sh("systemctl daemon-reload && systemctl restart orca-agent")
     path = "/root/infra/cluster.toml"
     text = node.sh(f"cat {path}")
     node.write(path, text + '\n[logs]\nforward = [{ type = "syslog", url = "tcp://127.0.0.1:5140" }]\n')
@@ -83,8 +94,11 @@ def test_only_the_agent_itself_reads_dockers_log_files(node):
     wait_for(lambda: "/local-logs/container.log" in node.sh(f"ls -l /proc/{pid}/fd"), message="the log of a container is open")
     inherited = int(re.search(r"CapAmb:\s*(\w+)", node.sh(f"cat /proc/{pid}/status")).group(1), 16)
     assert inherited == 1 << 0 | 1 << 5 | 1 << 12
+    seen = node.sh(f"nsenter -t {pid} -m find /etc/orca/keys /var/lib/orca/store /var/lib/orca/proxy /run/orca/api /root -type f -size +0", check=False).split()
+    assert [f for f in seen if not f.endswith((".pub", "/ca.pem"))] == ["/etc/orca/keys/agent.key"]
     node.write(path, text + "\n[logs]\nforward = []\n")
     node.sh("orcactl -C /root/infra deploy 2>&1", timeout=90)
+    node.sh(f"rm -r {folder} && systemctl daemon-reload && systemctl restart orca-agent")
 
 
 def test_files_have_their_owners(node):
@@ -211,6 +225,122 @@ def test_no_secret_lies_about(node):
     assert node.sh("find / -xdev -name 'core*' -newer /etc/orca/node.toml -size +64k -type f 2>/dev/null", check=False) == ""
 
 
+def test_only_its_daemon_starts_a_helper(node):
+    for helper in HELPERS:
+        wanted = {"fetch": "600 orca-agent", "post": "660 root orca-post-callers"}.get(helper, "600 orca-apiserver")
+        assert node.sh(f"stat -c '%a %U %G' /run/orca-helpers/{helper}").startswith(wanted)
+
+
+def install_git(n):
+    """This machine's own, with the libraries that the node lacks."""
+    programs = ["/usr/bin/git", "/usr/lib/git-core/git-remote-http"]
+    libraries = re.findall(r"=> (/\S+)", subprocess.run(["ldd", *programs], check=True, capture_output=True, text=True).stdout)
+    files = {*programs, "/usr/lib/git-core/git", *(os.path.realpath(os.path.dirname(f)) + "/" + os.path.basename(f) for f in libraries)}
+    archive = subprocess.run(["tar", "-chP", "--hard-dereference", *files], check=True, capture_output=True).stdout
+    n.run("tar", "-xP", "--skip-old-files", data=archive)
+
+
+# Notes in the image what it can see. Its output is the context of the build.
+NIXPACKS = """#!/bin/sh
+cp -r "$2/." "$4" && mkdir "$4/.nixpacks" && mv "$4/plan" "$4/.nixpacks/Dockerfile" || exit
+{
+  echo "$(id -un) $(id -Gn) $(awk '/CapBnd/ { print $2 }' /proc/self/status)"
+  for path in /etc/orca/keys /etc/orca/keys/apiserver/master.key /var/lib/orca /run/orca /run/docker.sock /run/orca-helpers/git; do
+    [ ! -r $path ] || echo "reads $path"
+  done
+  ls -d /run/orca-helpers/*/waits /proc/*/root/run/orca-helpers/*/waits /proc/*/cwd/*/waits
+} >"$4/seen" 2>/dev/null
+[ ! -e "$2/waits" ] || { setsid sleep 1000 & sleep 1000; }
+"""
+BUILT = """[[service]]
+name = "%s"
+port = 8080
+domain = "%s.test"
+[service.deploy]
+min_ready = "0s"
+[service.build]
+repo = "%s"
+"""
+
+
+def test_helpers_work_apart_from_the_keys(node, tmp_path):
+    """A push of the infra repository, with a build by nixpacks and an asset; then an alert."""
+    install_git(node)
+    node.write("/usr/local/bin/nixpacks", NIXPACKS)
+    node.sh("chmod 755 /usr/local/bin/nixpacks")
+    with GitHost(node.gateway()) as host, FileServer(node.gateway(), Authority(tmp_path / "ca")) as server:
+        node.sh("cat >>/etc/ssl/certs/ca-certificates.crt <<END\n" + server.authority.pem + "END")
+        server.files["/model.txt"] = b"weights"
+        urls = {name: host.create(name) for name in ("infra", "made", "slow")}
+        made = Checkout(host, "made", tmp_path / "made")
+        shutil.copy(ROOT / "build/tests/image/app", made.path)
+        made.push({"plan": 'FROM scratch\nCOPY app seen /\nENTRYPOINT ["/app"]\n'})
+        Checkout(host, "slow", tmp_path / "slow").push({"plan": "FROM scratch\n", "waits": ""})
+        settings = node.sh("cat /root/infra/cluster.toml") + f'\n[git]\nrepo = "{urls["infra"]}"\ninterval = "1h"\n[observability.alerts]\nwebhook = "{server.url}/hook"\n'
+        node.write("/root/infra/cluster.toml", settings)
+        node.write("/root/infra/services/other/service.toml", BUILT % ("slow", "slow", urls["slow"]))
+        node.sh("orcactl -C /root/infra deploy --no-wait 2>&1")
+        wait_for(lambda: node.sh("pgrep -c -u orca-git -x sleep", check=False) == "2", 20, every=0.1, message="another project's task runs")
+        asset = f'[[service.assets]]\nurl = "{server.url}/model.txt"\ntarget = "/models"\n'
+        Checkout(host, "infra", tmp_path / "infra").push(
+            {"cluster.toml": settings, "services/shop/service.toml": SPEC, "services/made/service.toml": BUILT % ("made", "made", urls["made"]) + asset})
+        node.sh("orcactl git deploy 2>&1")
+        ask = f"curl -sf -m 2 -H 'Host: made.test' http://{node.address}/file?"
+        seen = wait_for(lambda: node.sh(f"{ask}/seen", check=False), 60, every=0.2, message="the built service answers")
+        assert seen == "orca-git orca-git 0000000000000000"
+        assert node.sh(f"{ask}/models/model.txt") == "weights"
+        node.sh("orcactl alerts test")
+        assert [path for path, _ in server.posted][:1] == ["/hook"]
+        # Without its socket a helper is not started in another way.
+        node.sh("systemctl stop orca-helper-notify.socket")
+        assert "systemctl restart orca-helper-notify.socket" in node.sh("orcactl alerts test 2>&1", check=False)
+        # A task ends with its connection, with all that it has started. The daemon brings its sockets along.
+        assert node.sh("pgrep -c -u orca-git -x sleep") == "2"
+        node.sh("systemctl restart orca-apiserver")
+        wait_for(lambda: not node.sh("pgrep -u orca-git -x sleep", check=False), 10, every=0.1, message="the task has ended")
+        assert node.sh("systemctl is-active orca-helper-notify.socket") == "active"
+        node.write("/root/infra/cluster.toml", settings.partition("\n[git]")[0])
+        node.sh("rm -r /root/infra/services/other && orcactl -C /root/infra deploy 2>&1 && orcactl rm --purge -y made/made other/slow 2>&1")
+        wait_for(lambda: len(node.containers()) == 2, 30, every=0.2, message="the built service has gone")
+
+
+class AsksForRecords(AcmeServer):
+    """Wants one TXT record for each order, and believes in it."""
+    told = False
+
+    def answer(self, path, payload):
+        if path == "/challenge":
+            self.told = True
+        if path in ("/authorization", "/challenge"):
+            challenge = {"type": "dns-01", "token": "t", "url": f"{self.url}/challenge"}
+            return 200, {"status": "valid" if self.told else "pending", "identifier": {"value": "web.test"}, "challenges": [challenge]}, {}
+        status, content, headers = super().answer(path, payload)
+        return status, {**content, "authorizations": [f"{self.url}/authorization"]} if path == "/newOrder" else content, headers
+
+
+@pytest.mark.long
+def test_dns_hook_and_forwarding_run_apart(node, tmp_path):
+    """The hook is one that only the apiserver's user may read, and its credentials are the group's."""
+    path = "/root/infra/cluster.toml"
+    text = node.sh(f"cat {path}")
+    node.write("/etc/orca/dns-hook", '#!/bin/sh\necho "hook $1 $2 $(id -un) $(cat /etc/orca/dns-login) $(ls /etc/orca/keys 2>/dev/null | wc -l)"\n')
+    node.write("/etc/orca/dns-login", "login")
+    node.sh("cd /etc/orca && chown orca-apiserver dns-hook && chmod 700 dns-hook && chgrp orca dns-login && chmod 640 dns-login")
+    with AsksForRecords(node.gateway()) as acme, FileServer(node.gateway(), Authority(tmp_path / "ca")) as server:
+        node.sh("cat >>/etc/ssl/certs/ca-certificates.crt <<END\n" + server.authority.pem + "END")
+        node.write("/etc/orca/acme.pem", pathlib.Path(acme.ca).read_text())
+        settings = acme.settings('challenge = "dns-01"', 'dns_hook = "/etc/orca/dns-hook"', f'resolver = "{node.address}:9"').replace(acme.ca, "/etc/orca/acme.pem")
+        node.write("/root/infra/services/shop/service.toml", SPEC + "[service.proxy]\nredirect_https = false\n")
+        node.write(path, text.partition("\n[logs]")[0] + f'\n{settings}[logs]\nforward = [{{ type = "loki", url = "{server.url}" }}]\n[observability]\notlp_endpoint = "{server.url}"\n')
+        node.sh("orcactl -C /root/infra deploy 2>&1 && orcactl restart shop/web 2>&1")
+        wait_for(lambda: "valid" in node.sh("orcactl cert list"), 60, every=0.5, message="a certificate")
+        assert "hook present _acme-challenge.web.test orca-acme login 0" in node.sh("journalctl --no-pager -o cat -t orca-acme")
+        wait_for(lambda: {"/loki/api/v1/push", "/v1/metrics"} <= {path for path, _ in server.posted}, 90, every=0.5, message="both daemons post")
+        assert node.sh("ps -o user:32= -C orca-post").split() == ["orca-post"] * 2
+        node.write(path, text.partition("\n[logs]")[0] + "\n[logs]\nforward = []\n")
+        node.sh("orcactl -C /root/infra deploy 2>&1")
+
+
 def test_without_packages(node):
     """Last: it takes the packages away. State stays on removal; the units that orcactl writes run on with it; purging leaves nothing."""
     before = node.containers()
@@ -224,9 +354,11 @@ def test_without_packages(node):
     assert "/usr/local/libexec/orca/orca-agent" in node.sh("/usr/local/bin/orcactl install-service --print")
     node.sh("/usr/local/bin/orcactl install-service --start")
     assert node.sh("systemctl is-enabled orca-master.target") == "enabled"
+    assert node.sh("ls /run/orca-helpers").split() == sorted(HELPERS)
+    assert "/usr/local/libexec/orca/orca-helper orca-git" in node.sh("systemctl show -p ExecStart orca-helper-git@1.service")
     wait_for(lambda: answers(node), 20, every=0.1)
     assert node.containers() == before
-    node.sh("systemctl disable --now orca-master.target; rm /etc/systemd/system/orca-*; systemctl daemon-reload")
+    node.sh("systemctl disable --now orca-master.target; rm -r /etc/systemd/system/orca-*; systemctl daemon-reload")
     node.sh("dpkg -P orca-master orca-worker orcactl orca-common 2>&1")
     assert not node.sh("ls -d /var/lib/orca /etc/orca /run/orca", check=False)
     # And on a machine that never had a package: keys first, users after them, each file its owner's in the end.
