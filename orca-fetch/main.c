@@ -1,36 +1,54 @@
 /* Fetches one file.
  *
- *   stdin    three lines: an https URL, the SHA-256 of the content in hex or nothing, the path of the file
- *   stdout   "changed" or "same"; or why it failed, with exit code 1
+ *   stdin    four lines: an https URL; the SHA-256 of the content in hex, or nothing; the most bytes that it may have; the ranges and ports that
+ *            are closed to it (address_rule.h)
+ *   3        an empty file, for the content
+ *   4        the file that it is to replace, if there is one
+ *   stdout   "changed" or "same"; or why it failed, with exit code 1. "same" leaves 3 with any content
  *
- * The file is replaced by rename(2), after its whole content was checked. */
+ * It has no access to the folders: the agent gives the file its name, after its whole content was checked. */
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
+#include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/crypto/crypto.h"
 #include "common/curl_setup.h"
+#include "common/file.h"
+#include "common/helper.h"
+#include "orca-fetch/address_rule.h"
 
-#define SIZE_MAX_BYTES (INT64_C(10) << 30)
+#define NEW_FILE HELPER_FIRST_FILE
+#define OLD_FILE (HELPER_FIRST_FILE + 1)
 #define SLOW_SECONDS 60L /* less than 1 KB/s for so long ends it */
 
 struct target {
-  FILE *file;
-  int64_t size;
+  int64_t size, size_max;
+  int write_error;
   struct crypto_sha256 hash;
+  struct address_rule rule;
+  const char *refused; /* what the last address was; NULL: it was allowed */
 };
 
 static size_t on_data(char *data, size_t size, size_t count, void *arg) {
   struct target *t = arg;
   t->size += (int64_t)(size * count);
-  if (t->size > SIZE_MAX_BYTES)
+  if (t->size > t->size_max)
     return 0;
   crypto_sha256_add(&t->hash, data, size * count);
-  return fwrite(data, 1, size * count, t->file);
+  t->write_error = file_write_all(NEW_FILE, data, size * count) < 0 ? errno : 0;
+  return t->write_error ? 0 : size * count;
+}
+
+/* For every connection, so that neither a redirect nor a name's second answer gets around the rule. */
+static curl_socket_t on_connect(void *arg, curlsocktype purpose, struct curl_sockaddr *address) {
+  struct target *t = arg;
+  (void)purpose;
+  t->refused = address_rule_refuses(&t->rule, &address->addr);
+  return t->refused ? CURL_SOCKET_BAD : socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
 }
 
 static void read_line(char *out, size_t size) {
@@ -52,75 +70,60 @@ static int download_to(const char *url, struct target *t) {
   curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, SLOW_SECONDS);
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_data);
   curl_easy_setopt(curl, CURLOPT_WRITEDATA, t);
-  CURLcode rc = curl_easy_perform(curl);
+  curl_easy_setopt(curl, CURLOPT_OPENSOCKETDATA, t);
+  CURLcode rc = curl_easy_setopt(curl, CURLOPT_OPENSOCKETFUNCTION, on_connect);
+  if (rc == CURLE_OK)
+    rc = curl_easy_perform(curl);
   curl_easy_cleanup(curl);
   if (rc == CURLE_OK)
     return 0;
-  if (t->size > SIZE_MAX_BYTES)
-    printf("it is larger than 10 GiB\n");
+  if (t->size > t->size_max)
+    printf("it is larger than %" PRId64 " MiB, the room that this node has for it: docs/assets.md has the limits\n", t->size_max >> 20);
+  else if (t->refused && rc == CURLE_COULDNT_CONNECT)
+    printf("it leads to %s, from which no asset is fetched: serve it at another address\n", t->refused);
   else
-    printf("%s\n", ferror(t->file) ? strerror(errno) : *why ? why : curl_easy_strerror(rc));
+    printf("%s\n", t->write_error ? strerror(t->write_error) : *why ? why : curl_easy_strerror(rc));
   return -1;
 }
 
 /* Of the file that is there; "": none. */
-static void hash_of(const char *path, char out[65]) {
+static void hash_old(char out[65]) {
   static char data[65536];
   uint8_t sum[32];
   struct crypto_sha256 hash;
-  size_t n;
-  FILE *f = fopen(path, "re");
-  out[0] = 0;
-  if (!f)
-    return;
+  ssize_t n;
   crypto_sha256_start(&hash);
-  while ((n = fread(data, 1, sizeof data, f)) > 0)
-    crypto_sha256_add(&hash, data, n);
+  while ((n = read(OLD_FILE, data, sizeof data)) > 0)
+    crypto_sha256_add(&hash, data, (size_t)n);
   crypto_sha256_end(&hash, sum);
-  if (!ferror(f))
+  out[0] = 0;
+  if (n == 0)
     crypto_hex(sum, sizeof sum, out);
-  (void)fclose(f);
 }
 
 int main(void) {
-  char url[2100], wanted[80], path[PATH_MAX], temporary[PATH_MAX + 8], found[65], old[65];
+  char url[2100], wanted[80], most[32], closed[512], found[65], old[65];
   uint8_t sum[32];
   struct target t = {.size = 0};
   read_line(url, sizeof url);
   read_line(wanted, sizeof wanted);
-  read_line(path, sizeof path);
-  hash_of(path, old);
+  read_line(most, sizeof most);
+  read_line(closed, sizeof closed);
+  t.size_max = strtoll(most, NULL, 10);
+  if (fcntl(NEW_FILE, F_GETFD) < 0 || !*closed || !address_rule_parse(closed, &t.rule))
+    return printf("orca-fetch got no valid task: restart orca-agent\n"), 1;
+  hash_old(old);
   if (*wanted && strcmp(wanted, old) == 0)
     return printf("same\n") < 0;
-  snprintf(temporary, sizeof temporary, "%s.new", path);
-  unlink(temporary);
-  int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0644);
-  t.file = fd < 0 ? NULL : fdopen(fd, "w");
-  if (!t.file) {
-    printf("%s: %s\n", temporary, strerror(errno));
-    return 1;
-  }
   crypto_sha256_start(&t.hash);
   int rc = download_to(url, &t);
-  if (rc == 0 && (fflush(t.file) != 0 || fchmod(fd, 0644) < 0 || fsync(fd) < 0)) {
-    printf("%s: %s\n", temporary, strerror(errno));
-    rc = -1;
-  }
-  (void)fclose(t.file);
   crypto_sha256_end(&t.hash, sum);
   crypto_hex(sum, sizeof sum, found);
-  if (rc == 0 && *wanted && strcmp(wanted, found) != 0) {
-    printf("its SHA-256 is %s, not %s\n", found, wanted);
-    rc = -1;
-  }
-  if (rc == 0 && rename(temporary, path) < 0) {
-    printf("%s: %s\n", path, strerror(errno));
-    rc = -1;
-  }
-  if (rc < 0) {
-    unlink(temporary);
+  if (rc < 0)
     return 1;
-  }
-  printf("%s\n", strcmp(old, found) == 0 ? "same" : "changed");
-  return 0;
+  if (*wanted && strcmp(wanted, found) != 0)
+    return printf("its SHA-256 is %s, not %s\n", found, wanted), 1;
+  if (fsync(NEW_FILE) < 0)
+    return printf("%s\n", strerror(errno)), 1;
+  return printf("%s\n", strcmp(old, found) == 0 ? "same" : "changed") < 0;
 }

@@ -3,10 +3,10 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/epoll.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,28 +17,39 @@
 #include "common/file.h"
 #include "common/list.h"
 #include "common/log.h"
-#include "common/subprocess.h"
+#include "orca-agent/assets/asset_room.h"
+#include "orca-agent/network/device_names.h"
 
 #define PROGRAM "orca-fetch"
 #define FETCH_TIMEOUT (3600 * NS_PER_SEC)
 #define LOOK_EVERY (30 * NS_PER_SEC)
 #define RETRY_S 300          /* after a refresh that has failed */
-#define UNUSED_S (24 * 3600) /* a folder that no instance has is removed after this time */
+#define UNUSED_S (24 * 3600) /* a folder that no instance has, or a file that a killed agent left unfinished, is removed after this time */
 #define OUTPUT_MAX ((size_t)4096)
 
+#define AT_ONCE 4u
+#define UNFINISHED ".new" /* after the name of an asset's folder: beside it, where no container sees it */
+
+struct waiter {
+  assets_done_fn *done;
+  void *arg;
+  struct waiter *next;
+};
+
+/* One for each asset, however many instances wait for it. */
 struct fetch {
   struct assets *all;
-  Model__Asset *asset; /* a copy */
-  struct child process;
-  assets_done_fn *done; /* NULL: a refresh */
-  void *arg;
+  Model__Asset *asset;    /* a copy */
+  struct child process;   /* does not run yet while the fetch waits for its turn */
+  int64_t room;           /* bytes that it may write */
+  struct waiter *waiters; /* NULL: a refresh */
   struct fetch *next;
 };
 
 struct assets {
   struct agent *a;
-  struct fetch *running;
-  struct loop_timer refresh_timer;
+  struct fetch *fetches; /* the oldest first */
+  struct loop_timer refresh_timer, turn_timer;
   char dir[PATH_MAX];
 };
 
@@ -73,6 +84,12 @@ static void path_of(const struct assets *all, const Model__Asset *asset, char ou
   asset_folder(all->dir, asset, folder);
   asset_file_name(asset, name);
   snprintf(out, PATH_MAX, "%.3800s/%.250s", folder, name);
+}
+
+static void unfinished_path_of(const struct assets *all, const Model__Asset *asset, char out[PATH_MAX]) {
+  char folder[PATH_MAX];
+  asset_folder(all->dir, asset, folder);
+  snprintf(out, PATH_MAX, "%.3800s" UNFINISHED, folder);
 }
 
 /* ---- one fetch ---- */
@@ -112,26 +129,45 @@ static void tell_users(struct agent *a, const Model__Asset *asset) {
   }
 }
 
-static void on_ended(void *fetch, const struct child_result *result) {
-  struct fetch *f = fetch;
-  struct agent *a = f->all->a;
-  char why[500], text[400];
-  LIST_UNLINK(f->all->running, f);
-  snprintf(text, sizeof text, "%.390s", result->late ? "it takes longer than an hour" : result->output);
-  text[strcspn(text, "\n")] = 0;
-  pb_make_utf8(text);
-  bool well = !result->late && result->status == 0;
-  snprintf(why, sizeof why, "asset %.90s: %s", PB_STR(f->asset->url), *text ? text : PROGRAM " has failed");
-  if (f->done) {
-    f->done(f->arg, well ? ERR_NONE : ERR_UNAVAILABLE, well ? "" : why);
-  } else if (!well) {
+/* cause: "" after success. */
+static void end_fetch(struct fetch *f, bool changed, const char *cause) {
+  struct assets *all = f->all;
+  char why[500], path[PATH_MAX];
+  LIST_UNLINK(all->fetches, f);
+  unfinished_path_of(all, f->asset, path);
+  if (unlink(path) < 0 && errno != ENOENT)
+    log_warn("an unfinished asset was not removed", "path", path, "error", strerror(errno));
+  snprintf(why, sizeof why, "asset %.90s: %.390s", PB_STR(f->asset->url), cause);
+  pb_make_utf8(why);
+  if (!f->waiters && *cause) {
     log_warn("an asset was not fetched again", "error", why);
-  } else if (strcmp(text, "changed") == 0 && !a->closing) {
+  } else if (!f->waiters && changed && !all->a->closing) {
     log_info("an asset has changed", "url", f->asset->url);
-    tell_users(a, f->asset);
+    tell_users(all->a, f->asset);
+  }
+  for (struct waiter *w; (w = f->waiters); free(w)) {
+    f->waiters = w->next;
+    w->done(w->arg, *cause ? ERR_UNAVAILABLE : ERR_NONE, *cause ? why : "");
   }
   pb_free(f->asset);
   free(f);
+  loop_timer_in(all->a->loop, &all->turn_timer, 0);
+}
+
+static void on_ended(void *fetch, const struct child_result *result) {
+  struct fetch *f = fetch;
+  char text[400], from[PATH_MAX], to[PATH_MAX];
+  snprintf(text, sizeof text, "%.390s", result->late ? "it takes longer than an hour" : result->output);
+  text[strcspn(text, "\n")] = 0;
+  unfinished_path_of(f->all, f->asset, from);
+  path_of(f->all, f->asset, to);
+  bool changed = strcmp(text, "changed") == 0;
+  if (result->late || result->status != 0 || (!changed && strcmp(text, "same") != 0))
+    end_fetch(f, false, *text ? text : PROGRAM " has failed");
+  else if (changed && rename(from, to) < 0)
+    end_fetch(f, false, strerror(errno));
+  else
+    end_fetch(f, changed, "");
 }
 
 static int make_folder(const struct assets *all, const Model__Asset *asset, struct err *err) {
@@ -140,29 +176,89 @@ static int make_folder(const struct assets *all, const Model__Asset *asset, stru
   if (mkdir(path, 0711) < 0 && errno != EEXIST)
     return err_errno(err, errno, "%s", path);
   asset_folder(all->dir, asset, path);
-  if (mkdir(path, 0755) < 0 && errno != EEXIST)
+  if ((mkdir(path, 0755) < 0 && errno != EEXIST) || utimensat(AT_FDCWD, path, NULL, 0) < 0) /* refresh() reads the time */
     return err_errno(err, errno, "%s", path);
   return 0;
 }
 
-static int start(struct assets *all, const Model__Asset *asset, assets_done_fn *done, void *arg, struct err *err) {
-  char program[PATH_MAX], path[PATH_MAX];
-  if (make_folder(all, asset, err) < 0 || subprocess_beside(PROGRAM, program, err) < 0)
-    return -1;
-  path_of(all, asset, path);
-  char *input = xasprintf("%s\n%s\n%s\n", PB_STR(asset->url), PB_STR(asset->sha256), path);
-  const struct subprocess_options options = {.argv = (const char *[]){program, NULL}, .input = input, .output_max = OUTPUT_MAX, .errors_too = true};
-  struct fetch *f = xmalloc(sizeof *f);
-  *f = (struct fetch){.all = all, .done = done, .arg = arg, .next = all->running};
-  int rc = child_start(&f->process, all->a->loop, &options, FETCH_TIMEOUT, on_ended, f, err);
-  free(input);
-  if (rc < 0) {
-    free(f);
-    return -1;
+/* The text for orca-fetch, with the ports and ranges that are closed to it. The caller frees it. */
+static char *task_of(const struct fetch *f) {
+  const struct agent *a = f->all->a;
+  const struct node_config *config = &a->daemon->config;
+  char v4[20] = "", v6[NETWORK_V6_TEXT_SIZE] = "";
+  if (a->core.overlay.subnet.prefix) {
+    overlay_print(a->core.overlay.subnet, v4);
+    network_v6_print(config->cluster_id, a->core.overlay.subnet, v6);
   }
-  f->asset = (Model__Asset *)pb_clone(&asset->base);
-  all->running = f;
-  return 0;
+  return xasprintf("%s\n%s\n%" PRId64 "\n%u %u %u %u %u %s %s\n", PB_STR(f->asset->url), PB_STR(f->asset->sha256), f->room, config->port_api,
+                   config->port_gateway, config->port_store, config->port_raft, config->port_gossip, v4, v6);
+}
+
+static int run_program(struct fetch *f, int file, struct err *err) {
+  char path[PATH_MAX];
+  path_of(f->all, f->asset, path);
+  int old = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+  if (old < 0 && errno != ENOENT)
+    return err_errno(err, errno, "%s", path);
+  char *input = task_of(f);
+  const struct subprocess_options options = {
+      .helper = PROGRAM, .input = input, .files = {file, old < 0 ? 0 : old}, .output_max = OUTPUT_MAX, .errors_too = true};
+  int rc = child_start(&f->process, f->all->a->loop, &options, FETCH_TIMEOUT, on_ended, f, err);
+  free(input);
+  if (old >= 0)
+    close(old);
+  return rc;
+}
+
+/* 0: it runs, or waits for the room that running fetches were promised. */
+static int start(struct fetch *f, int64_t promised, struct err *err) {
+  char path[PATH_MAX];
+  snprintf(path, sizeof path, "%.3000s/assets", f->all->dir);
+  int64_t stored = make_folder(f->all, f->asset, err) < 0 ? -1 : assets_stored_bytes(path, err);
+  if (stored < 0)
+    return -1;
+  f->room = asset_room(stored, promised);
+  if (!f->room)
+    return promised ? 0
+                    : err_set(err, ERR_NO_SPACE, "this node has %" PRId64 " GiB of assets: use fewer, or another node. Unused ones go after a day",
+                              ASSETS_BYTES_MAX >> 30);
+  unfinished_path_of(f->all, f->asset, path);
+  /* A new file: the program of an earlier agent may still write to the one that is there. */
+  int file = unlink(path) < 0 && errno != ENOENT ? -1 : open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+  int rc = file < 0 || fchmod(file, 0644) < 0 ? err_errno(err, errno, "%s", path) : run_program(f, file, err);
+  if (file >= 0)
+    close(file);
+  return rc;
+}
+
+/* Fetches start in their order, so those that run come first. */
+static void on_turn(void *arg) {
+  struct assets *all = arg;
+  struct err err;
+  int64_t promised = 0;
+  unsigned count = 0;
+  for (struct fetch *f = all->fetches; f && count < AT_ONCE; f = f->next, count++) {
+    if (!f->process.running && start(f, promised, &err) < 0) {
+      end_fetch(f, false, err.msg); /* sets the timer again */
+      return;
+    }
+    if (!f->process.running)
+      return;
+    promised += f->room;
+  }
+}
+
+/* The asset's fetch, which is begun if there is none. */
+static struct fetch *fetch_of(struct assets *all, const Model__Asset *asset) {
+  struct fetch **at = &all->fetches;
+  while (*at && !is_same((*at)->asset, asset))
+    at = &(*at)->next;
+  if (!*at) {
+    *at = xmalloc(sizeof **at);
+    **at = (struct fetch){.all = all, .asset = (Model__Asset *)pb_clone(&asset->base)};
+    loop_timer_in(all->a->loop, &all->turn_timer, 0);
+  }
+  return *at;
 }
 
 /* ---- before a container is created ---- */
@@ -195,13 +291,14 @@ static void on_fetched(void *arg, enum err_code code, const char *why) {
 
 static void fetch_next(struct wanted *w) {
   char path[PATH_MAX];
-  struct err err;
   for (; w->at < w->spec->n_assets; w->at++) {
     path_of(w->all, w->spec->assets[w->at], path);
     if (access(path, F_OK) == 0)
       continue;
-    if (start(w->all, w->spec->assets[w->at], on_fetched, w, &err) < 0)
-      finish(w, err.code, err.msg);
+    struct fetch *f = fetch_of(w->all, w->spec->assets[w->at]);
+    struct waiter *waiter = xmalloc(sizeof *waiter);
+    *waiter = (struct waiter){.done = on_fetched, .arg = w, .next = f->waiters};
+    f->waiters = waiter;
     return;
   }
   finish(w, ERR_NONE, "");
@@ -215,25 +312,15 @@ void assets_fetch(struct assets *all, const Model__ServiceSpec *spec, assets_don
 
 /* ---- refreshing ---- */
 
-static bool is_running(const struct assets *all, const Model__Asset *asset) {
-  for (const struct fetch *f = all->running; f; f = f->next)
-    if (is_same(f->asset, asset))
-      return true;
-  return false;
-}
-
 /* The folder's time is that of the last attempt. */
 static void refresh(struct assets *all, const Model__Asset *asset, int64_t now_s) {
   char folder[PATH_MAX], path[PATH_MAX];
   struct stat st;
-  struct err err;
   asset_folder(all->dir, asset, folder);
   path_of(all, asset, path);
   int64_t every_s = (int64_t)PB_GET(asset, refresh_ms, 0) / 1000;
-  if (!every_s || is_running(all, asset) || stat(folder, &st) < 0 || now_s - st.st_mtim.tv_sec < (access(path, F_OK) < 0 ? RETRY_S : every_s))
-    return;
-  if (start(all, asset, NULL, NULL, &err) < 0)
-    log_warn("an asset was not fetched again", "url", asset->url, "error", err.msg);
+  if (every_s && stat(folder, &st) == 0 && now_s - st.st_mtim.tv_sec >= (access(path, F_OK) < 0 ? RETRY_S : every_s))
+    fetch_of(all, asset);
 }
 
 static bool is_used(const struct assets *all, const char *folder) {
@@ -255,7 +342,7 @@ static void sweep(const struct assets *all, int64_t now_s) {
   snprintf(path, sizeof path, "%.3000s/assets", all->dir);
   DIR *dir = opendir(path);
   for (struct dirent *e; dir && (e = readdir(dir));)
-    if (strlen(e->d_name) == 32 && !is_used(all, e->d_name) && fstatat(dirfd(dir), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+    if (strlen(e->d_name) >= 32 && !is_used(all, e->d_name) && fstatat(dirfd(dir), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
         now_s - st.st_mtim.tv_sec > UNUSED_S) {
       snprintf(path, sizeof path, "%.3000s/assets/%s", all->dir, e->d_name);
       file_remove_tree(path);
@@ -282,6 +369,7 @@ struct assets *assets_open(struct agent *a) {
   struct assets *all = xcalloc(1, sizeof *all);
   all->a = a;
   all->refresh_timer = (struct loop_timer){.cb = on_refresh_timer, .arg = all};
+  all->turn_timer = (struct loop_timer){.cb = on_turn, .arg = all};
   snprintf(all->dir, sizeof all->dir, "%.3000s", files_dir(a->files));
   loop_timer_in(a->loop, &all->refresh_timer, LOOK_EVERY);
   return all;
@@ -290,10 +378,11 @@ struct assets *assets_open(struct agent *a) {
 void assets_close(struct assets *all) {
   if (!all)
     return;
-  while (all->running) {
-    child_cancel(&all->running->process);
-    on_ended(all->running, &(struct child_result){.late = true});
+  while (all->fetches) {
+    child_cancel(&all->fetches->process);
+    end_fetch(all->fetches, false, "the agent ends");
   }
+  loop_timer_cancel(all->a->loop, &all->turn_timer);
   loop_timer_cancel(all->a->loop, &all->refresh_timer);
   free(all);
 }
