@@ -55,7 +55,7 @@ struct api_request {
   char param[API_PARAM_MAX]; /* the value of {name} in the path */
   char *last_event_id;       /* header, NULL when absent */
   struct buf body;
-  int archive;  /* in memory, of a route that takes one; the handler may take it, and leaves -1. -1: none */
+  int archive;  /* on disk, of a route that takes one; the handler may take it, and leaves -1. -1: none */
   json_t *json; /* the body, if the route has one; freed when the handler returns */
   struct api_principal who;
   struct api_client_address from;

@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-ROOMS = ["orca-store", "orca-apiserver", "orca-scheduler", "orca-agent", "orca-proxy", "orca-keeper", "orca-wasm", "orca-acme", "orca-chat", "orca-git", "orca-login", "orca-notify", "orca-fetch", "orca-post", "orca-update", "orcactl"]
+ROOMS = ["orca-store", "orca-apiserver", "orca-scheduler", "orca-agent", "orca-proxy", "orca-keeper", "orca-wasm", "orca-acme", "orca-chat", "orca-git", "orca-helper", "orca-login", "orca-notify", "orca-fetch", "orca-post", "orca-update", "orcactl"]
 # Which conversations a library of common/ may speak: the bus its own frame, the store's client the store's.
 COMMON_PROTO = {"common/bus": {"bus"}, "common/storec": {"store"}, "common/spec": {"model"}}
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.M)
