@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/spec_units.h"
+#include "orca-apiserver/access/session.h"
 #include "orca-apiserver/state/json_out.h"
 #include "orca-apiserver/state/records.h"
 
@@ -110,7 +111,7 @@ bool api_auth_check(const struct api_cache *cache, const char *authorization, in
 const Model__Token *api_auth_token(const struct api_cache *cache, const struct api_principal *who) {
   const Model__Token *token = api_record(cache, API_TOKENS, who->token_id, NULL);
   bool same = token && token->hash.len == 32 && memcmp(token->hash.data, who->hash, sizeof who->hash) == 0 && scope_of(token) == who->scope;
-  return same ? token : NULL;
+  return same && !session_has_ended(token, who->session) ? token : NULL;
 }
 
 const char *api_project_origin(const struct api_cache *cache, const char *project) {
@@ -142,7 +143,8 @@ bool api_auth_renew(const struct api_cache *cache, int64_t now_ms, struct api_pr
   if (!who->token_id[0])
     return true;
   const Model__Token *token = api_record(cache, API_TOKENS, who->token_id, NULL);
-  return token && token->hash.len == 32 && memcmp(token->hash.data, who->hash, sizeof who->hash) == 0 && api_auth_principal(token, now_ms, who);
+  return token && token->hash.len == 32 && memcmp(token->hash.data, who->hash, sizeof who->hash) == 0 && !session_has_ended(token, who->session) &&
+         api_auth_principal(token, now_ms, who);
 }
 
 bool api_auth_is_known(const struct api_cache *cache, const struct api_principal *who, int64_t now_ms) {

@@ -25,6 +25,23 @@ static void sign(const struct keyring_key *key, const Model__Token *token, int64
   crypto_hex(code, sizeof code, out);
 }
 
+bool session_has_ended(const Model__Token *token, int64_t expires_ms) {
+  for (size_t i = 0; i < token->n_ended_sessions; i++)
+    if (token->ended_sessions[i] == expires_ms)
+      return true;
+  return expires_ms && token->n_ended_sessions >= SESSIONS_ENDED_MAX && expires_ms < token->ended_sessions[0];
+}
+
+size_t session_end(const Model__Token *token, int64_t expires_ms, int64_t out[SESSIONS_ENDED_MAX]) {
+  size_t count = token->n_ended_sessions < SESSIONS_ENDED_MAX ? token->n_ended_sessions : SESSIONS_ENDED_MAX - 1, at = count;
+  for (size_t i = 0; i < count; i++)
+    out[i] = token->ended_sessions[token->n_ended_sessions - count + i];
+  for (; at && out[at - 1] > expires_ms; at--)
+    out[at] = out[at - 1];
+  out[at] = expires_ms;
+  return count + 1;
+}
+
 int session_make(const struct api_cache *cache, const struct keyring *ring, const struct api_principal *who, int64_t expires_ms,
                  char out[SESSION_TEXT_MAX], struct err *err) {
   const Model__Token *token = api_auth_token(cache, who);
@@ -33,6 +50,10 @@ int session_make(const struct api_cache *cache, const struct keyring *ring, cons
   const struct keyring_key *key = keyring_current(ring, secrets_current_key(cache, NULL), err);
   if (!key)
     return -1;
+  if (token->n_ended_sessions >= SESSIONS_ENDED_MAX && expires_ms < token->ended_sessions[0]) /* by a master whose clock is ahead */
+    expires_ms = token->ended_sessions[0];
+  while (session_has_ended(token, expires_ms))
+    expires_ms++;
   char code[MAC_LEN + 1];
   sign(key, token, expires_ms, code);
   snprintf(out, SESSION_TEXT_MAX, "%" PRId64 ".%s", expires_ms, code);
@@ -66,7 +87,10 @@ bool session_check(const struct api_cache *cache, const struct keyring *ring, co
   struct err err; /* without the key no session is valid */
   const struct keyring_key *key = keyring_current(ring, secrets_current_key(cache, NULL), &err);
   const Model__Token *token = key ? find_token(cache, key, expires_ms, code + 1) : NULL;
-  return token && api_auth_principal(token, now_ms, ret);
+  if (!token || session_has_ended(token, expires_ms) || !api_auth_principal(token, now_ms, ret))
+    return false;
+  ret->session = expires_ms;
+  return true;
 }
 
 const char *session_cookie(const char *header, const char *name, size_t *len) {

@@ -1,5 +1,6 @@
 /* Sessions of the web page. The text of one is an expiry time and an HMAC of it and of a token's hash, under the cluster's master key. Nothing is
- * stored, so every master accepts it. It ends with its token, and when the master key is replaced. Threads: the loop's. */
+ * stored at a login, so every master accepts it. It ends with its token, when the master key is replaced, and when the token's record lists its
+ * expiry as ended. Threads: the loop's. */
 #ifndef ORCA_APISERVER_SESSION_H
 #define ORCA_APISERVER_SESSION_H
 
@@ -8,6 +9,7 @@
 
 #define SESSION_TEXT_MAX 96
 #define SESSION_MS (INT64_C(7) * 24 * 3600 * 1000)
+#define SESSIONS_ENDED_MAX 64 /* of a token; with one more, all sessions up to the oldest of them end */
 
 /* A session of the principal's token. -1: the token is gone, or there is no master key. */
 int session_make(const struct api_cache *cache, const struct keyring *ring, const struct api_principal *who, int64_t expires_ms,
@@ -15,6 +17,10 @@ int session_make(const struct api_cache *cache, const struct keyring *ring, cons
 /* False: not a session of this cluster, or it or its token has expired. */
 bool session_check(const struct api_cache *cache, const struct keyring *ring, const char *text, size_t len, int64_t now_ms,
                    struct api_principal *ret);
+
+bool session_has_ended(const Model__Token *token, int64_t expires_ms); /* false for 0, which is no session */
+/* Writes the token's ended sessions with one more, which has not ended yet. Returns their number. */
+size_t session_end(const Model__Token *token, int64_t expires_ms, int64_t out[SESSIONS_ENDED_MAX]);
 
 /* Finds a cookie in a Cookie header (RFC 6265, section 4.2). Returns its value, which ends after *len bytes, or NULL. */
 const char *session_cookie(const char *header, const char *name, size_t *len);
