@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 /* The host's first character, and the path after it; NULL: there is none. */
 static const char *parts(const char *address, const char **path) {
@@ -40,4 +41,13 @@ bool git_address_web(const char *address, char out[GIT_NAME_MAX]) {
     return false;
   snprintf(out, GIT_NAME_MAX, "%s://%.*s", plain ? "http" : "https", (int)len, host);
   return true;
+}
+
+bool git_address_same(const char *a, const char *b) {
+  char name_a[GIT_NAME_MAX], name_b[GIT_NAME_MAX];
+  const char *path, *host_a = parts(a, &path), *host_b = parts(b, &path);
+  if (!host_a || !host_b || !git_address_name(a, name_a) || !git_address_name(b, name_b))
+    return false;
+  size_t len = strcspn(host_a, "/:");
+  return len == strcspn(host_b, "/:") && strncasecmp(host_a, host_b, len) == 0 && strcasecmp(name_a, name_b) == 0;
 }

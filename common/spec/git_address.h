@@ -12,5 +12,7 @@ bool git_address_name(const char *address, char out[GIT_NAME_MAX]);
  * host.
  */
 bool git_address_web(const char *address, char out[GIT_NAME_MAX]);
+/* Whether both name one repository, also over another protocol or port. */
+bool git_address_same(const char *a, const char *b);
 
 #endif

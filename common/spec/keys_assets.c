@@ -1,5 +1,5 @@
 /* Keys of service.toml: [[service.assets]]. */
-#include "common/spec/spec_keys.h"
+#include "common/spec/service_key.h"
 
 static const struct spec_choice changes[] = {{"nothing", MODEL__ASSET_CHANGE__ASSET_CHANGE_NONE, false, false},
                                              {"restart", MODEL__ASSET_CHANGE__ASSET_CHANGE_RESTART, false, false},
@@ -7,26 +7,18 @@ static const struct spec_choice changes[] = {{"nothing", MODEL__ASSET_CHANGE__AS
                                              END};
 
 static const struct spec_key assets_keys[] = {
-    {.name = "url",
-     .kind = SPEC_STRING,
-     .flags = SPEC_REQUIRED | SPEC_NO_REFS,
-     .check = spec_check_https_url,
+    {KEY("url", REACH_URL), .kind = SPEC_STRING, .flags = SPEC_REQUIRED | SPEC_NO_REFS, .check = spec_check_https_url,
      .help = "From where each node that runs the service fetches it: an https URL."},
-    {.name = "sha256", .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_sha256, .help = "Of its content. Another content is refused."},
-    {.name = "target",
-     .kind = SPEC_STRING,
-     .flags = SPEC_REQUIRED | SPEC_NO_REFS,
-     .check = spec_check_target,
+    {KEY("sha256", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_sha256,
+     .help = "Of its content. Another content is refused."},
+    {KEY("target", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_REQUIRED | SPEC_NO_REFS, .check = spec_check_target,
      .help = "The folder in the container that has it, under the last part of its URL; read-only."},
-    {.name = "refresh",
-     .kind = SPEC_DURATION,
-     .field = "refresh_ms",
-     .min = 60000,
-     .max = MS_MAX,
-     .otherwise = "(never)",
+    {KEY("refresh", REACH_NOTHING), .kind = SPEC_DURATION, .field = "refresh_ms", .min = 60000, .max = MS_MAX, .otherwise = "(never)",
      .help = "Fetched again after this time."},
-    {.name = "on_change", .kind = SPEC_CHOICE, .choices = changes, .otherwise = "\"nothing\"", .help = "What follows when its content has changed."},
-    {.name = "signal", .kind = SPEC_STRING, .check = spec_check_signal, .otherwise = "\"SIGHUP\"", .help = "With on_change = \"signal\"."},
+    {KEY("on_change", REACH_NOTHING), .kind = SPEC_CHOICE, .choices = changes, .otherwise = "\"nothing\"",
+     .help = "What follows when its content has changed."},
+    {KEY("signal", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_signal, .otherwise = "\"SIGHUP\"",
+     .help = "With on_change = \"signal\"."},
 };
 
 static void finish(struct spec_reader *r, const struct toml_value *table, void *target) {

@@ -5,7 +5,7 @@
 
 #include "common/cidr.h"
 #include "common/spec/spec.h"
-#include "common/spec/spec_keys.h"
+#include "common/spec/service_key.h"
 
 static bool is_name(const char *s) {
   size_t len = strlen(s);
@@ -38,11 +38,7 @@ static const char *check_allowed(const char *text) {
 }
 
 static const struct spec_key egress_keys[] = {
-    {.name = "allow",
-     .kind = SPEC_STRINGS,
-     .flags = SPEC_NO_REFS,
-     .check = check_allowed,
-     .otherwise = "[]",
+    {KEY("allow", REACH_NOTHING), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = check_allowed, .otherwise = "[]",
      .help =
          "IPv4 addresses, ranges and names outside of the service's own network, each alone or with a port: `10.0.0.0/8`, `api.example.com:443`."},
 };

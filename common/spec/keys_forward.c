@@ -51,7 +51,7 @@ static const struct spec_key forward_keys[] = {
      .kind = SPEC_STRING,
      .flags = SPEC_SECRETS,
      .check = spec_check_is_secret,
-     .help = "`${secrets.NAME}`, a secret without a project. Without `user` it is sent as a bearer token."},
+     .help = "`${secrets.NAME}`, a secret of the cluster. Without `user` it is sent as a bearer token."},
 };
 
 static void finish(struct spec_reader *r, const struct toml_value *table, void *target) {

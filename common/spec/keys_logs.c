@@ -2,21 +2,14 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "common/spec/spec_keys.h"
+#include "common/spec/service_key.h"
 
 static const struct spec_key log_files_keys[] = {
-    {.name = "files",
-     .kind = SPEC_STRINGS,
-     .flags = SPEC_REQUIRED,
-     .check = spec_check_target,
+    {KEY("files", REACH_NOTHING), .kind = SPEC_STRINGS, .flags = SPEC_REQUIRED, .check = spec_check_target,
      .help = "Where the service writes them, in one of its volumes; `*` stands for any part of a name."},
-    {.name = "max_size",
-     .kind = SPEC_SIZE,
-     .min = 4096,
-     .max = BYTES_MAX,
-     .otherwise = "\"50Mi\"",
+    {KEY("max_size", REACH_NOTHING), .kind = SPEC_SIZE, .min = 4096, .max = BYTES_MAX, .otherwise = "\"50Mi\"",
      .help = "A file that is larger becomes NAME.1, NAME.1 becomes NAME.2, and so on, and NAME begins anew."},
-    {.name = "keep", .kind = SPEC_INTEGER, .min = 1, .max = 100, .otherwise = "5", .help = "How many old ones stay."},
+    {KEY("keep", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 100, .otherwise = "5", .help = "How many old ones stay."},
 };
 const struct spec_table spec_log_files_table = {"[service.logs]", "Log files that the service writes into its volumes.",
                                                 &model__log_files__descriptor, KEYS(log_files_keys)};

@@ -15,6 +15,7 @@
 #include "common/buf.h"
 #include "common/err.h"
 #include "common/spec/faults.h"
+#include "common/spec/spec_reach.h"
 #include "common/spec/spec_units.h"
 #include "proto/model.pb-c.h"
 
@@ -72,6 +73,8 @@ typedef int spec_secret_name_fn(void *arg, const char *name, bool file);
 /* Each ${secrets.X} of env, its sidecars' too, then secret_files; one that is named twice comes twice. -1 from `each` ends it. */
 int spec_secret_names(const Model__ServiceSpec *spec, spec_secret_name_fn *each, void *arg);
 bool spec_names_secrets(const Model__ServiceSpec *spec);
+/* Each secret that one value of spec_walk() names: with those of builds and of the proxy's rules, which no container gets. */
+int spec_value_secrets(const struct spec_value *value, spec_secret_name_fn *each, void *arg);
 /* Each ${secrets.X} of cluster.toml: secrets without a project. */
 int spec_cluster_secret_names(const Model__ClusterSpec *cluster, spec_secret_name_fn *each, void *arg);
 /* Each ${secrets.X} of a file that is a template. */

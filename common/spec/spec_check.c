@@ -52,7 +52,7 @@ static bool below(const char *path, const char *dir) {
 }
 
 static bool path_allowed(const char *path, const Model__Policy *policy) {
-  for (size_t i = 0; policy && i < policy->n_allow_host_paths; i++)
+  for (size_t i = 0; i < policy->n_allow_host_paths; i++)
     if (below(path, policy->allow_host_paths[i]))
       return true;
   return false;
@@ -63,7 +63,7 @@ static const char *plain_cap(const char *cap) {
 }
 
 static bool cap_allowed(const char *cap, const Model__Policy *policy) {
-  for (size_t i = 0; policy && i < policy->n_allow_caps; i++)
+  for (size_t i = 0; i < policy->n_allow_caps; i++)
     if (strcmp(plain_cap(cap), plain_cap(policy->allow_caps[i])) == 0)
       return true;
   return false;
@@ -108,8 +108,8 @@ static bool volume_allowed(const Model__Volume *v, const Model__Policy *policy) 
   bool bind = has_word(o, "bind") || has_word(o, "rbind") || strcmp(type, "none") == 0 || strcmp(type, "bind") == 0;
   if (has_word(o, "move") || has_word(o, "remount"))
     return false;
-  if (bind)
-    return path_allowed(device, policy);
+  if (bind) /* two slashes would pass for a network share, whose links nobody checks */
+    return strncmp(device, "//", 2) != 0 && path_allowed(device, policy);
   if (!*type)
     return !*device;
   if (strcmp(type, "tmpfs") == 0)
@@ -126,31 +126,77 @@ const char *spec_volume_driver(const Model__Volume *v) {
   return strncmp(type, "nfs", 3) == 0 ? "nfs" : strcmp(type, "cifs") == 0 ? "cifs" : "local";
 }
 
-void spec_each_refusal(const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster, spec_refuse_fn *refuse, void *arg) {
-  const Model__Policy *p = cluster ? cluster->policy : NULL;
-  if (PB_GET(spec, privileged, 0) && !(p && PB_GET(p, allow_privileged, 0)))
-    refuse(arg, "privileged", "refused by [policy]: allow_privileged is not set");
-  if (strcmp(PB_STR(spec->network), "host") == 0 && !(p && PB_GET(p, allow_host_network, 0)))
-    refuse(arg, "network", "\"host\" is refused by [policy]: allow_host_network is not set");
-  for (size_t i = 0; i < spec->n_devices; i++)
-    if (!p || !listed(spec->devices[i], strcspn(spec->devices[i], ":"), p->allow_devices, p->n_allow_devices))
-      refuse(arg, "devices", "%s is refused by [policy]: allow_devices does not name it", spec->devices[i]);
-  for (size_t i = 0; i < spec->n_caps; i++)
-    if (!cap_allowed(spec->caps[i], p))
-      refuse(arg, "caps", "%s is refused by [policy]: allow_caps does not name it", spec->caps[i]);
-  const Model__Mount *mount;
-  for (size_t i = 0; (mount = spec_mount(spec, i)); i++) {
-    const char *source = PB_STR(mount->source);
-    if (*source == '/' && !path_allowed(source, p))
-      refuse(arg, "mounts", "%s is refused by [policy]: allow_host_paths does not name it", source);
+struct judging {
+  const Model__Policy *policy; /* never NULL */
+  spec_refuse_fn *refuse;
+  void *arg;
+  const Model__Volume *judged; /* the last one: a volume is judged once, with all of its options */
+};
+
+static void judge_options(struct judging *j, const Model__Volume *volume) {
+  if (volume != j->judged && !volume_allowed(volume, j->policy))
+    j->refuse(j->arg, "volumes",
+              "the options of %s are refused by [policy]: they reach a path of the host that allow_host_paths does not name "
+              "(`mounts` is the way to use one)",
+              PB_STR(volume->source));
+  j->judged = volume;
+}
+
+static void judge(void *arg, const struct spec_value *v) {
+  struct judging *j = arg;
+  const Model__Policy *p = j->policy;
+  switch (v->reaches) {
+  case REACH_PRIVILEGES:
+    if (((const Model__ServiceSpec *)v->table)->privileged && !PB_GET(p, allow_privileged, 0))
+      j->refuse(j->arg, "privileged", "refused by [policy]: allow_privileged is not set");
+    break;
+  case REACH_NETWORK_BY_NAME:
+    if (strcmp(v->text, "host") == 0 && !PB_GET(p, allow_host_network, 0))
+      j->refuse(j->arg, "network", "\"host\" is refused by [policy]: allow_host_network is not set");
+    break;
+  case REACH_DEVICE:
+    if (!listed(v->text, strcspn(v->text, ":"), p->allow_devices, p->n_allow_devices))
+      j->refuse(j->arg, "devices", "%s is refused by [policy]: allow_devices does not name it", v->text);
+    break;
+  case REACH_CAPABILITY:
+    if (!cap_allowed(v->text, p))
+      j->refuse(j->arg, "caps", "%s is refused by [policy]: allow_caps does not name it", v->text);
+    break;
+  case REACH_PATH:
+    if (*v->text == '/' && !path_allowed(v->text, p))
+      j->refuse(j->arg, "mounts", "%s is refused by [policy]: allow_host_paths does not name it", v->text);
+    break;
+  case REACH_VOLUME_OPTIONS:
+    judge_options(j, (const Model__Volume *)v->table);
+    break;
+  case REACH_VOLUME_DRIVER: /* judged for each volume, also one that names none */
+  case REACH_NODE_PORT:     /* daemon_ports.h */
+  case REACH_GPU:           /* nodes offer only those that cluster.toml lists */
+  case REACH_URL:
+  case REACH_MODULE:
+  case REACH_NOTHING:
+  case REACH_PROJECT:
+  /* These depend on who deploys, which the apiserver knows. */
+  case REACH_SERVICE:
+  case REACH_SERVICE_BY_LABEL:
+  case REACH_DOMAIN:
+  case REACH_IMAGE:
+  case REACH_STORED_FILE:
+  case REACH_AUTH_ADDRESS:
+  case REACH_DOCKER_VOLUME:
+  case REACH_SECRET:
+  case REACH_BUILD_SECRET:
+  case REACH_SECRETS_IN_TEXT:
+  case REACH_REPOSITORY:
+    break;
   }
-  for (size_t i = 0; i < spec->n_volumes; i++)
-    if (!volume_allowed(spec->volumes[i], p))
-      refuse(arg, "volumes",
-             "the options of %s are refused by [policy]: they reach a path of the host that allow_host_paths does not name "
-             "(`mounts` is the way to use one)",
-             PB_STR(spec->volumes[i]->source));
-  for (size_t i = 0; p && p->n_allow_volume_drivers && i < spec->n_volumes; i++) {
+}
+
+void spec_each_refusal(const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster, spec_refuse_fn *refuse, void *arg) {
+  static const Model__Policy none = MODEL__POLICY__INIT;
+  const Model__Policy *p = cluster && cluster->policy ? cluster->policy : &none;
+  spec_walk(spec, judge, &(struct judging){.policy = p, .refuse = refuse, .arg = arg});
+  for (size_t i = 0; p->n_allow_volume_drivers && i < spec->n_volumes; i++) {
     const char *driver = spec_volume_driver(spec->volumes[i]);
     if (!listed(driver, strlen(driver), p->allow_volume_drivers, p->n_allow_volume_drivers))
       refuse(arg, "volumes", SPEC_VOLUME_REFUSED, driver, PB_STR(spec->volumes[i]->source));

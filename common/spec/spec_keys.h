@@ -41,6 +41,7 @@ extern const struct spec_table spec_gc_table;
 extern const struct spec_table spec_log_files_table;
 extern const struct spec_table spec_maintenance_table;
 extern const struct spec_table spec_mount_table;
+extern const struct spec_table spec_node_gpu_table;
 extern const struct spec_table spec_oidc_table;
 extern const struct spec_table spec_proxy_table;
 extern const struct spec_table spec_rebalance_table;

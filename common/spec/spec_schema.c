@@ -179,6 +179,8 @@ static void print_keys(const struct spec_table *table, struct buf *to) {
     else
       buf_printf(to, " | `%s` | ", d);
     print_cell(key->help ? key->help : "", to);
+    if (spec_reach_text(key->reaches))
+      buf_printf(to, " *Reaches %s.*", spec_reach_text(key->reaches));
     buf_printf(to, "%s |\n", key->flags & SPEC_LATER ? " *Not supported yet.*" : "");
   }
   for (size_t i = 0; i < table->count && !is_job; i++)
@@ -202,7 +204,8 @@ int spec_reference_markdown(struct buf *to) {
       "Keys of Docker Compose that mean the same (`environment`, `restart = \"unless-stopped\"`) are read too; for the others the fault says what to "
       "write. "
       "Durations are written `\"500ms\"`, `\"30s\"`, `\"5m\"`, `\"1h30m\"`; sizes `\"512Mi\"`, `\"1.5Gi\"`, `\"512M\"` or as bytes. "
-      "Keys marked *not supported yet* are known and refused.\n");
+      "Keys marked *not supported yet* are known and refused. "
+      "Keys marked *reaches* go beyond their project: [security.md](security.md#what-a-spec-reaches) says who may use them.\n");
   print_file(&spec_service_file, to);
   print_file(&spec_cluster_file, to);
   print_file(&spec_node_file, to);

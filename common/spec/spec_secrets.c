@@ -73,6 +73,12 @@ int spec_secret_names(const Model__ServiceSpec *spec, spec_secret_name_fn *each,
   return 0;
 }
 
+int spec_value_secrets(const struct spec_value *value, spec_secret_name_fn *each, void *arg) {
+  if (value->reaches == REACH_SECRET || value->reaches == REACH_BUILD_SECRET)
+    return each(arg, value->text, true);
+  return value->reaches == REACH_SECRETS_IN_TEXT ? spec_template_secrets(value->text, strlen(value->text), each, arg) : 0;
+}
+
 static int names_in_message(const ProtobufCMessage *message, spec_secret_name_fn *each, void *arg) {
   int rc = 0;
   for (unsigned i = 0; rc == 0 && i < message->descriptor->n_fields; i++) {

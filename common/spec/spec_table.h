@@ -1,5 +1,5 @@
-/* The table of keys that drives everything: what a row says, and how a tree is read by it. Rows of service.toml and cluster.toml stand
- * in spec_keys.c, those of node.toml in node_config.c.
+/* The table of keys that drives everything: what a row says, and how a tree is read by it. Rows of service.toml stand in keys_service.c,
+ * those of cluster.toml in spec_keys.c, those of node.toml in node_config.c.
  *
  * A key's value lands in the protobuf field it names (found by descriptor), or for node.toml, which stays free of the model, at an offset.
  * Inside of common/spec only. Threads: the tables are constant; a reader has one owner. */
@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "common/spec/faults.h"
+#include "common/spec/spec_reach.h"
 #include "common/toml/toml.h"
 
 struct Model__ServiceSpec;
@@ -62,6 +63,7 @@ typedef struct toml_value *spec_write_fn(struct toml_doc *doc, const struct spec
 
 struct spec_key {
   const char *name;
+  enum spec_reach reaches; /* of the keys of service.toml: see service_key.h */
   enum spec_kind kind;
   unsigned flags;
   const char *field;     /* of the table's message; NULL: it has the key's name. Read it with spec_key_field() */

@@ -208,6 +208,7 @@ static void test_policy(void **state) {
   policy(VOLUME("type = \"none\", o = \"bind\", device = \"/etc\""), "", "volumes");
   policy(VOLUME("type = \"none\", o = \"bind\", device = \"/srv/a\""), "allow_host_paths = [\"/srv\"]", "");
   policy(VOLUME("type = \"none\", o = \"bind\", device = \"/srv/../etc\""), "allow_host_paths = [\"/srv\"]", "volumes");
+  policy(VOLUME("type = \"none\", o = \"bind\", device = \"//srv/a\""), "allow_host_paths = [\"/srv\"]", "volumes");
   policy(VOLUME("type = \"tmpfs\", o = \"rw,rbind\", device = \"etc\""), "", "volumes");
   policy(VOLUME("type = \"tmpfs\", device = \"tmpfs\", o = \"size=10m\""), "", "");
   policy(VOLUME("type = \"nfs\", device = \":/export\", o = \"addr=10.0.0.1\""), "", "");
