@@ -1,5 +1,6 @@
 #include "orca-git/registry.h"
 
+#include <arpa/inet.h>
 #include <curl/curl.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -119,10 +120,20 @@ static int log_in(const char *challenge, struct registry *r, struct err *err) {
   return rc;
 }
 
+static bool is_loopback(const char *host) {
+  char name[16];
+  struct in_addr address;
+  size_t len = strcspn(host, ":");
+  if (len >= sizeof name)
+    return false;
+  snprintf(name, sizeof name, "%.*s", (int)len, host);
+  return strcmp(name, "localhost") == 0 || (inet_pton(AF_INET, name, &address) == 1 && ntohl(address.s_addr) >> 24 == IN_LOOPBACKNET);
+}
+
 void registry_init(struct registry *r, const char *host, const char *user, const char *password) {
   host = strcmp(host, "docker.io") == 0 ? "registry-1.docker.io" : host;
   /* Docker speaks plain HTTP with registries on its own machine, too. */
-  const char *scheme = strncmp(host, "127.", 4) == 0 || strncmp(host, "localhost", 9) == 0 ? "http" : "https";
+  const char *scheme = is_loopback(host) ? "http" : "https";
   *r = (struct registry){.user = user, .password = password};
   snprintf(r->url, sizeof r->url, "%s://%.300s", scheme, host);
 }

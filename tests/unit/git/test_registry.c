@@ -20,7 +20,18 @@ static void a_challenge_has_parameters(void **state) {
   assert_false(registry_challenge("Bearer realm=\"open", "realm", value, sizeof value));
 }
 
+static void only_loopback_is_asked_without_tls(void **state) {
+  (void)state;
+  static const char *const hosts[][2] = {
+      {"localhost:5000", "http://"}, {"127.0.0.2", "http://"}, {"localhost.example.com", "https:/"}, {"127.example.com:5000", "https:/"}};
+  for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++) {
+    struct registry registry;
+    registry_init(&registry, hosts[i][0], "", "");
+    assert_memory_equal(registry.url, hosts[i][1], 7);
+  }
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(a_challenge_has_parameters)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(a_challenge_has_parameters), cmocka_unit_test(only_loopback_is_asked_without_tls)};
   return cmocka_run_group_tests_name("registry", tests, NULL, NULL);
 }
