@@ -86,14 +86,34 @@ static const Model__Instance *assigned(const struct api_desired *d, const struct
   return instance && strcmp(PB_STR(instance->node), d->node) == 0 ? instance : NULL;
 }
 
-/* Agents don't get the hashes of tokens. */
-static void add_cluster(Node__DesiredState *state, const Model__ClusterSpec *cluster) {
-  if (!cluster)
+/* An allow-list of what agents act on: other sections hold tokens, URLs with keys in them, and names of the cluster's credentials. The parts are
+ * borrowed. */
+struct node_settings {
+  Model__ClusterSpec cluster; /* first: freed through it */
+  Model__Acme acme;
+};
+
+static void add_cluster(Node__DesiredState *state, const Model__ClusterSpec *all) {
+  if (!all)
     return;
-  state->cluster = xmalloc(sizeof *state->cluster);
-  *state->cluster = *cluster;
-  state->cluster->n_tokens = 0;
-  state->cluster->tokens = NULL;
+  struct node_settings *own = xmalloc(sizeof *own);
+  *own = (struct node_settings){MODEL__CLUSTER_SPEC__INIT, MODEL__ACME__INIT};
+  Model__ClusterSpec *c = state->cluster = &own->cluster;
+  c->log_level = all->log_level;
+  c->api_listen = all->api_listen;
+  c->n_api_listen = all->n_api_listen;
+  c->has_http_port = all->has_http_port;
+  c->http_port = all->http_port;
+  c->has_https_port = all->has_https_port;
+  c->https_port = all->https_port;
+  c->policy = all->policy;
+  c->logs = all->logs;
+  c->gc = all->gc;
+  c->rebalance = all->rebalance;
+  c->networks = all->networks;
+  c->n_networks = all->n_networks;
+  c->acme = all->acme ? &own->acme : NULL;
+  own->acme.email = all->acme ? all->acme->email : NULL; /* `doctor` asks whether there is one */
 }
 
 /* Adds the next part of the full state. */

@@ -104,31 +104,44 @@ void gw_secrets_get(struct api *api, const char *node, struct bus_call *call, co
 
 /* ---- logins of registries ---- */
 
-static bool runs_image(const Model__ServiceSpec *spec, const char *image) {
-  bool found = image_ref_same_repository(PB_STR(spec->image), image);
-  for (size_t i = 0; i < spec->n_containers; i++)
-    found |= image_ref_same_repository(PB_STR(spec->containers[i]->image), image);
+static bool is_image(const char *name, const char *image, bool exactly) {
+  return exactly ? strcmp(name, image) == 0 : image_ref_same_repository(name, image);
+}
+
+static bool runs_image(const struct api_cache *cache, const Model__Instance *one, const char *image, bool exactly) {
+  const Model__ServiceSpec *spec = api_spec(cache, PB_STR(one->project), PB_STR(one->service), one->revision);
+  const Model__RevisionStatus *status = api_cache_revision_status(cache, PB_STR(one->project), PB_STR(one->service), one->revision);
+  bool found = (spec && is_image(PB_STR(spec->image), image, exactly)) || (exactly && status && is_image(PB_STR(status->image), image, true));
+  for (size_t i = 0; spec && i < spec->n_containers; i++)
+    found |= is_image(PB_STR(spec->containers[i]->image), image, exactly);
+  for (size_t i = 0; exactly && status && i < status->n_containers; i++)
+    found |= is_image(PB_STR(status->containers[i]->value), image, true);
   return found;
 }
 
-/* The login of the first project that runs the image on this node and has one. */
-static const Model__Registry *login_of(const struct api_cache *cache, const char *node, const char *image) {
+/* The login of the first project that runs the image on this node and has one. *ret_found: some project runs it. */
+static const Model__Registry *login_among(const struct api_cache *cache, const char *node, const char *image, bool exactly, bool *ret_found) {
   struct image_ref ref;
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_INSTANCES, &count);
+  const struct api_smap *all = api_cache_with(cache, API_INSTANCES, node);
   if (image_ref_parse(image, &ref) < 0)
     return NULL;
-  for (size_t i = 0; i < count; i++) {
-    const Model__Instance *one = API_MSG(&all[i], Model__Instance);
-    if (strcmp(PB_STR(one->node), node) != 0 || one->desired == MODEL__DESIRED__DESIRED_STOP)
+  for (size_t i = 0; i < all->count; i++) {
+    const Model__Instance *one = API_MSG(&all->list[i], Model__Instance);
+    if (one->desired == MODEL__DESIRED__DESIRED_STOP || !runs_image(cache, one, image, exactly))
       continue;
-    const Model__Revision *revision = api_cache_revision(cache, PB_STR(one->project), PB_STR(one->service), one->revision);
-    bool runs_it = revision && revision->spec && runs_image(revision->spec, image);
-    const Model__Registry *login = runs_it ? registry_for(cache, PB_STR(one->project), ref.registry) : NULL;
+    *ret_found = true;
+    const Model__Registry *login = registry_for(cache, PB_STR(one->project), ref.registry);
     if (login)
       return login;
   }
   return NULL;
+}
+
+/* Projects that name exactly this image decide, so that none pulls other versions of a repository with the login of its neighbour. */
+static const Model__Registry *login_of(const struct api_cache *cache, const char *node, const char *image) {
+  bool found = false;
+  const Model__Registry *login = login_among(cache, node, image, true, &found);
+  return found ? login : login_among(cache, node, image, false, &found);
 }
 
 /* The login of a target of [logs] forward. */

@@ -1,10 +1,12 @@
 #include "orca-apiserver/git/status_report.h"
 
 #include <string.h>
+#include <strings.h>
 
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/log.h"
+#include "common/spec/git_address.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/git/git_state.h"
 
@@ -44,13 +46,19 @@ static void drop_older(json_t *waiting, const struct status_report *report) {
   }
 }
 
+/* The token is for the host of the infra repository, and goes to no other. */
+static bool is_at_host(const Model__GitRepo *git, const char *repo) {
+  char own[GIT_NAME_MAX], other[GIT_NAME_MAX];
+  return git_address_web(PB_STR(git->repo), own) && git_address_web(repo, other) && strcasecmp(own, other) == 0;
+}
+
 void status_report_send(struct status_reports *all, const struct status_report *report) {
   const struct api_cache *cache = &all->api->cache;
   const Model__GitRepo *git = git_repo(cache);
   struct buf token = BUF_INIT(SECRETS_VALUE_MAX);
   struct err err;
   char description[141];
-  if (!git || !*PB_STR(git->host) || !*report->commit)
+  if (!git || !*PB_STR(git->host) || !*report->commit || !is_at_host(git, report->repo))
     return;
   api_text_copy(description, sizeof description, report->text);
   if (!all->waiting)
