@@ -10,6 +10,7 @@
 #define SECONDS_MAX 20
 #define TEXT_MAX ((size_t)1 << 20)
 
+/* 1: it is not for this key. */
 static int decrypt(const json_t *request, struct buf *plain, struct err *err) {
   const char *const argv[] = {"age", "--decrypt", "--identity", "identity", NULL};
   if (!*json_text(request, "key"))
@@ -18,7 +19,10 @@ static int decrypt(const json_t *request, struct buf *plain, struct err *err) {
     return -1;
   int rc = program_run(argv, json_text(request, "text"), false, plain, err);
   unlink("identity");
-  return rc > 0 ? err_set(err, ERR_UNPROCESSABLE, "age can't decrypt it: encrypt it as text (--armor) for the key of `orcactl git key`") : rc;
+  if (rc <= 0)
+    return rc;
+  err_set(err, ERR_UNPROCESSABLE, "age can't decrypt it: encrypt it as text (--armor) for the key of `orcactl git key --project PROJECT`");
+  return 1;
 }
 
 /* Errors name keys and lines, never values. */
@@ -46,7 +50,8 @@ static json_t *read_values(const struct buf *plain, struct err *err) {
 json_t *encrypted_secrets_read(const json_t *request) {
   struct err err;
   struct buf plain = BUF_INIT(TEXT_MAX);
-  json_t *secrets = decrypt(request, &plain, &err) == 0 ? read_values(&plain, &err) : NULL;
+  int rc = decrypt(request, &plain, &err);
+  json_t *secrets = rc == 0 ? read_values(&plain, &err) : NULL;
   buf_wipe(&plain);
-  return secrets ? json_pack("{s:o}", "secrets", secrets) : json_pack("{s:s}", "error", err.msg);
+  return secrets ? json_pack("{s:o}", "secrets", secrets) : json_pack("{s:s, s:b}", "error", err.msg, "wrong_key", rc > 0);
 }

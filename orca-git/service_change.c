@@ -49,20 +49,6 @@ int service_change_text(const struct buf *file, unsigned line, const char *table
 
 /* ---- the repository ---- */
 
-/* The text must be just this service: its token may have no rights to others. */
-static int check_text(const json_t *change, struct err *err) {
-  struct spec_set set = {0};
-  struct spec_faults faults = {0};
-  const char *text = json_text(change, "toml"), *project = json_text(change, "project"), *name = json_text(change, "name");
-  int rc = spec_parse_services("service.toml", text, strlen(text), project, &set, &faults) < 0 ? spec_faults_err(&faults, err) : 0;
-  if (rc == 0 &&
-      (set.service_count != 1 || strcmp(PB_STR(set.services[0]->name), name) != 0 || strcmp(PB_STR(set.services[0]->project), project) != 0))
-    rc = err_set(err, ERR_INVALID, "the text must be the service %s/%s, and nothing else", project, name);
-  spec_set_free(&set);
-  spec_faults_free(&faults);
-  return rc;
-}
-
 /* Where the service stands; path: its file, below "files". */
 static int find_place(const json_t *change, char path[300], unsigned *line, struct err *err) {
   struct spec_set set = {0};
@@ -125,7 +111,7 @@ static int commit(const json_t *change, const char *parent, const char *path, ch
 static int push(const json_t *change, json_t *answer, struct err *err) {
   char parent[GIT_COMMIT_MAX], hash[GIT_COMMIT_MAX], path[300], refs[400];
   unsigned line = 0;
-  if (check_text(change, err) < 0 || git_open(json_text(change, "home"), SECONDS_MAX, err) < 0 || branch_fetch(change, 1, answer, parent, err) < 0 ||
+  if (git_open(json_text(change, "home"), SECONDS_MAX, err) < 0 || branch_fetch(change, 1, answer, parent, err) < 0 ||
       commit_write_files(parent, false, err) < 0 || find_place(change, path, &line, err) < 0 || write_change(change, path, line, err) < 0 ||
       find_place(change, path, &line, err) < 0 || commit(change, parent, path, hash, err) < 0)
     return -1;

@@ -11,6 +11,19 @@
 #include "orca-apiserver/state/json_out.h"
 #include "orca-apiserver/state/records.h"
 
+struct api_principal api_principal_of_cluster(const char *name) {
+  struct api_principal who = {.role = API_ROLE_ADMIN, .local = true};
+  api_text_copy(who.name, sizeof who.name, name);
+  return who;
+}
+
+struct api_principal api_principal_of_project(const char *name, enum api_role role, const char *project) {
+  struct api_principal who = {.role = role, .local = *project != 0}; /* without a project it sees nothing */
+  api_text_copy(who.name, sizeof who.name, name);
+  api_text_copy(who.project, sizeof who.project, project);
+  return who;
+}
+
 enum api_role api_role_from_text(const char *role) {
   for (enum api_role one = API_ROLE_NODE; one <= API_ROLE_ADMIN; one++)
     if (strcmp(role, api_role_text(one)) == 0)
@@ -120,8 +133,8 @@ const char *api_project_origin(const struct api_cache *cache, const char *projec
 }
 
 bool api_auth_sees(const struct api_cache *cache, const struct api_principal *who, const char *project) {
-  if (!who->token_id[0])
-    return who->local && (!who->project[0] || strcmp(who->project, project) == 0); /* metrics on loopback, and the apiserver's own requests */
+  if (!who->token_id[0]) /* metrics on loopback, and the apiserver's own requests */
+    return who->local && (!who->project[0] || strcmp(who->project, project) == 0 || strcmp(who->project, api_project_origin(cache, project)) == 0);
   const Model__Token *token = api_auth_token(cache, who);
   if (!token)
     return false;
@@ -137,6 +150,10 @@ bool api_auth_is_limited(const struct api_cache *cache, const struct api_princip
     return !who->local || who->project[0];
   const Model__Token *token = api_auth_token(cache, who);
   return !token || token->n_projects > 0;
+}
+
+bool api_auth_is_cluster_admin(const struct api_cache *cache, const struct api_principal *who) {
+  return who->role == API_ROLE_ADMIN && !api_auth_is_limited(cache, who);
 }
 
 bool api_auth_renew(const struct api_cache *cache, int64_t now_ms, struct api_principal *who) {

@@ -34,10 +34,14 @@ struct api_principal {
   char name[64];     /* of the token, for history */
   uint8_t hash[8];   /* the start of its hash: detects another token with the same name */
   uint64_t scope;    /* hash of its role and projects: detects changed rights */
-  char project[64];  /* without a token: the only project that it sees; "": all */
+  char project[64];  /* without a token: the only project that it sees, with its previews; "": all */
   bool declared;     /* declared in cluster.toml, with a text that a person chose */
   int64_t session;   /* of the web page, by its expiry in ms; 0: the request has the token itself */
 };
+
+/* For what the apiserver does by itself. name: for events and the audit log. */
+struct api_principal api_principal_of_cluster(const char *name); /* an admin of all projects */
+struct api_principal api_principal_of_project(const char *name, enum api_role role, const char *project);
 
 enum api_role api_role_from_text(const char *role);
 const char *api_role_text(enum api_role role);              /* "none" where it is none */
@@ -52,7 +56,8 @@ bool api_auth_allows(const struct api_principal *who, enum api_permission permis
 /* The project that a preview is a copy of; the project itself when it is no preview. Who may use the one may use the other. */
 const char *api_project_origin(const struct api_cache *cache, const char *project);
 bool api_auth_sees(const struct api_cache *cache, const struct api_principal *who, const char *project);
-bool api_auth_is_limited(const struct api_cache *cache, const struct api_principal *who); /* limited to some projects, or no longer valid */
+bool api_auth_is_limited(const struct api_cache *cache, const struct api_principal *who);       /* limited to some projects, or no longer valid */
+bool api_auth_is_cluster_admin(const struct api_cache *cache, const struct api_principal *who); /* an admin of all projects */
 
 bool api_auth_is_known(const struct api_cache *cache, const struct api_principal *who,
                        int64_t now_ms); /* the token still exists, with the same rights, and has not expired */

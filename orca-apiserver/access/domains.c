@@ -40,6 +40,22 @@ static const Model__ServiceSpec *stable_spec(const struct api_cache *cache, cons
   return rollout ? api_spec(cache, s->project, s->name, PB_GET(rollout, stable_revision, 0)) : NULL;
 }
 
+/* A preview's domain is one of its project with a name in front. A wildcard of others that has the project's below it loses nothing more by that. */
+static bool is_below_origin(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *domain, const Model__ServiceSpec *theirs) {
+  const char *origin = api_project_origin(cache, spec->project), *dot = strchr(domain + (*domain == '*' ? 2 : 0), '.');
+  struct spec_domain base, whole;
+  if (!theirs || !dot || strcmp(origin, spec->project) == 0)
+    return false;
+  spec_domain_forms(dot + 1, &base);
+  spec_domain_forms(domain, &whole);
+  if (has_domain(theirs, &whole) || !has_domain(api_service_spec(cache, api_cache_service(cache, origin, spec->name, NULL)), &base))
+    return false;
+  for (size_t i = 0; i < theirs->n_domains; i++)
+    if (spec_domain_is_below(&whole, theirs->domains[i]) && !spec_domain_is_below(&base, theirs->domains[i]))
+      return false;
+  return true;
+}
+
 const char *api_domain_of_others(const struct api_cache *cache, const Model__ServiceSpec *spec, bool (*sees)(void *arg, const char *project),
                                  void *arg) {
   struct api_records all = api_records(cache, API_SERVICES);
@@ -51,7 +67,9 @@ const char *api_domain_of_others(const struct api_cache *cache, const Model__Ser
     for (size_t k = 0; k < spec->n_domains; k++) {
       struct spec_domain domain;
       spec_domain_forms(spec->domains[k], &domain);
-      if ((serves_domain(theirs, &domain) || serves_domain(stable, &domain)) && !keeps(now, spec, &domain))
+      bool taken = (serves_domain(theirs, &domain) && !is_below_origin(cache, spec, spec->domains[k], theirs)) ||
+                   (serves_domain(stable, &domain) && !is_below_origin(cache, spec, spec->domains[k], stable));
+      if (taken && !keeps(now, spec, &domain))
         return spec->domains[k];
     }
   }
@@ -76,6 +94,20 @@ static const Model__ProjectDecl *deciding(const Model__ClusterSpec *cluster, con
       found = one;
   }
   return found;
+}
+
+bool api_domain_is_reserved(const Model__ClusterSpec *cluster, const char *name, bool (*sees)(void *arg, const char *project), void *arg) {
+  struct spec_domain domain;
+  bool of_others = false;
+  spec_domain_forms(name, &domain);
+  for (size_t i = 0; cluster && i < cluster->n_projects; i++) {
+    if (!covers(cluster->projects[i], &domain))
+      continue;
+    if (sees(arg, PB_STR(cluster->projects[i]->name)))
+      return false;
+    of_others = true;
+  }
+  return of_others;
 }
 
 const char *api_domain_of_api(const Model__ClusterSpec *cluster, const Model__ServiceSpec *spec) {

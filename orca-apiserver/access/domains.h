@@ -16,6 +16,9 @@ const char *api_domain_of_others(const struct api_cache *cache, const Model__Ser
                                  void *arg);
 #define API_DOMAIN_OF_OTHERS "%s belongs to another project: paths of it are given by a token for both projects"
 
+/* Whether [[project]] gives the name only to projects that the caller can't see. cluster may be NULL. */
+bool api_domain_is_reserved(const Model__ClusterSpec *cluster, const char *name, bool (*sees)(void *arg, const char *project), void *arg);
+
 /* Returns the domain of `spec` that is the API's own, orca.DOMAIN; NULL: none. cluster may be NULL. */
 const char *api_domain_of_api(const Model__ClusterSpec *cluster, const Model__ServiceSpec *spec);
 /* Whether cluster.toml lets the service have its domains: [[project]], and [cluster] domain, whose orca.DOMAIN is the API's. Else why says which one

@@ -1,11 +1,13 @@
 #include "orca-apiserver/access/secrets.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/state/records.h"
 
 #define SEAL_OVERHEAD 64
@@ -23,6 +25,12 @@ const Model__Secret *secrets_get(const struct api_cache *cache, const char *proj
 
 const Model__Secret *secrets_find(const struct api_cache *cache, const char *project, const char *name) {
   const Model__Secret *own = *project ? secrets_get(cache, project, name, NULL) : NULL;
+  const Model__Secret *global = own ? NULL : secrets_get(cache, "", name, NULL);
+  return global && project_gets_global_secret(cache, project, name) ? global : own;
+}
+
+const Model__Secret *secrets_find_for_cluster(const struct api_cache *cache, const char *name) {
+  const Model__Secret *own = secrets_get(cache, SECRETS_OF_CLUSTER, name, NULL);
   return own ? own : secrets_get(cache, "", name, NULL);
 }
 
@@ -45,6 +53,26 @@ static size_t aad_of(const char *key_id, const Model__Secret *secret, char out[K
 size_t secrets_cost(const char *project, const char *name, size_t value_len) {
   /* The keys of compare and put; both names, the key's id, actor and time, and encryption overhead in the value; protobuf overhead. */
   return value_len + 3 * (strlen(project) + strlen(name)) + 320;
+}
+
+struct secrets_room secrets_room_used(const struct api_cache *cache) {
+  struct secrets_room room = {0};
+  struct api_records all = api_records(cache, API_SECRETS);
+  for (const Model__Secret *secret; (secret = api_next(&all));) {
+    if (!*PB_STR(secret->name))
+      continue;
+    room.count++;
+    room.bytes += secrets_cost(PB_STR(secret->project), secret->name, secret->sealed.len);
+  }
+  return room;
+}
+
+int secrets_room_check(const struct secrets_room *room, struct err *err) {
+  if (room->count > SECRETS_COUNT_MAX)
+    return err_set(err, ERR_TOO_LARGE, "there can be at most %u secrets", SECRETS_COUNT_MAX);
+  if (room->bytes > SECRETS_BYTES_MAX)
+    return err_set(err, ERR_TOO_LARGE, "all secrets together can have at most %zu KiB", SECRETS_BYTES_MAX >> 10);
+  return 0;
 }
 
 Model__Secret *secrets_new(const char *project, const char *name, const char *by) {
@@ -107,6 +135,16 @@ bool secrets_is_internal(const Model__Secret *secret) {
   return PB_STR(secret->project)[0] == '.';
 }
 
+void secrets_git_key_name(const char *project, char out[KEY_MAX]) {
+  snprintf(out, KEY_MAX, "key%s%.63s", *project ? "." : "", project);
+}
+
+bool secrets_has_git_key(const struct api_cache *cache, const char *project) {
+  char name[KEY_MAX];
+  secrets_git_key_name(project, name);
+  return secrets_get(cache, SECRETS_OF_GIT, name, NULL) != NULL;
+}
+
 int secrets_put_internal(const struct api_cache *cache, const struct keyring *ring, const char *scope, const char *name, const struct buf *value,
                          int64_t now_ms, struct storec_txn *txn, struct err *err) {
   uint64_t key_mod, mod;
@@ -152,9 +190,9 @@ struct resolving {
   struct err *err;
 };
 
-static bool open_global(void *arg, const char *name, const uint8_t **value, size_t *len) {
+static bool open_for_cluster(void *arg, const char *name, const uint8_t **value, size_t *len) {
   struct resolving *r = arg;
-  const Model__Secret *secret = secrets_get(r->cache, "", name, NULL);
+  const Model__Secret *secret = secrets_find_for_cluster(r->cache, name);
   if (!secret || secrets_open(r->ring, secret, &r->value, r->err) < 0)
     return false;
   *value = r->value.data;
@@ -165,7 +203,7 @@ static bool open_global(void *arg, const char *name, const uint8_t **value, size
 int secrets_resolve(const struct api_cache *cache, const struct keyring *ring, const char *value, struct buf *to, struct err *err) {
   struct err secret = {0};
   struct resolving r = {.cache = cache, .ring = ring, .value = BUF_INIT(SECRETS_VALUE_MAX), .err = &secret};
-  int rc = spec_resolve_secrets(value, open_global, &r, to, err);
+  int rc = spec_resolve_secrets(value, open_for_cluster, &r, to, err);
   buf_wipe(&r.value);
   if (rc < 0 && secret.code != ERR_NONE)
     *err = secret;

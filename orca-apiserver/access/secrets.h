@@ -21,20 +21,27 @@
 const char *secrets_current_key(const struct api_cache *cache, uint64_t *mod);
 /* The secret of exactly this project ("": global); NULL: none. */
 const Model__Secret *secrets_get(const struct api_cache *cache, const char *project, const char *name, uint64_t *mod);
-/* The secret that a service of the project uses: the project's own, else the global one. */
+/* The secret that a service of the project uses: the project's own, else the global one if the project gets it (projects.h). */
 const Model__Secret *secrets_find(const struct api_cache *cache, const char *project, const char *name);
+/* The secret that cluster.toml uses: the cluster's own, else the global one. */
+const Model__Secret *secrets_find_for_cluster(const struct api_cache *cache, const char *name);
 
 /* The bytes that a secret needs in that transaction. */
 size_t secrets_cost(const char *project, const char *name, size_t value_len);
+struct secrets_room {
+  size_t count, bytes;
+};
+struct secrets_room secrets_room_used(const struct api_cache *cache);
+int secrets_room_check(const struct secrets_room *room, struct err *err); /* -1: it is beyond the limits */
 Model__Secret *secrets_new(const char *project, const char *name, const char *by);
 /* Encrypts a value: sets key_id and sealed, which are freed with the message. */
 int secrets_seal(const struct keyring_key *key, Model__Secret *secret, const void *value, size_t len, struct err *err);
 int secrets_open(const struct keyring *ring, const Model__Secret *secret, struct buf *value, struct err *err);
 
-/* Appends a value of cluster.toml with its ${secrets.X}, which are those for all projects. The caller wipes `to`. */
+/* Appends a value of cluster.toml with its ${secrets.X}. The caller wipes `to`. */
 int secrets_resolve(const struct api_cache *cache, const struct keyring *ring, const char *value, struct buf *to, struct err *err);
 
-/* A setting of cluster.toml with its ${secrets.NAME} filled in, of the global scope. The caller wipes and frees it. NULL: a secret is missing. */
+/* A setting of cluster.toml with its ${secrets.NAME} filled in. The caller wipes and frees it. NULL: a secret is missing. */
 char *secrets_fill_in(const struct api_cache *cache, const struct keyring *ring, const char *text, struct err *err);
 void secrets_text_free(char *text); /* wipes it first; accepts NULL */
 
@@ -43,6 +50,11 @@ void secrets_text_free(char *text); /* wipes it first; accepts NULL */
 #define SECRETS_OF_WEBHOOKS ".webhooks"
 #define SECRETS_OF_GIT ".git"
 #define SECRETS_OF_REGISTRIES ".registries"
+#define SECRETS_FORMER ".former"
+#define SECRETS_OF_CLUSTER ".cluster" /* people set and list these, and only cluster.toml can name them */
+/* The name in SECRETS_OF_GIT of a project's key; project "": of the cluster's. */
+void secrets_git_key_name(const char *project, char out[KEY_MAX]);
+bool secrets_has_git_key(const struct api_cache *cache, const char *project);
 bool secrets_is_internal(const Model__Secret *secret);
 /* Adds such a secret to txn. Increment ring->sealing until the transaction has ended. */
 int secrets_put_internal(const struct api_cache *cache, const struct keyring *ring, const char *scope, const char *name, const struct buf *value,

@@ -294,7 +294,7 @@ struct conversation *conversation_start(const struct conversation_options *optio
   c->next = (struct loop_timer){.cb = on_next, .arg = c};
   c->deadline = loop_now(api->loop) + (int64_t)PB_GET(ai, timeout_ms, DEFAULT_TIMEOUT_MS) * NS_PER_MS;
   c->tools = offered_tools(c);
-  c->redactor = redactor_new(&api->cache, &api->keyring, err);
+  c->redactor = redactor_new(&api->cache, &api->keyring, options->who, err);
   if (c->redactor && add_message(c, json_pack("{s:s, s:o}", "role", "system", "content", json_sprintf("%s%s", options->task, rules)), err) == 0 &&
       conversation_say(c, options->question, err) == 0)
     return c;

@@ -11,7 +11,8 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/http/http.h"
-#include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/access/former_secrets.h"
+#include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/state/records.h"
 
 #define LINE_MIN 8u /* of a value with several lines: shorter ones are words like "end" */
@@ -105,32 +106,59 @@ static bool is_secret_name(const char *name, size_t len) {
   return false;
 }
 
-static int add_secrets(struct redactor *r, const struct api_cache *cache, const struct keyring *ring, struct err *err) {
-  struct api_records all = api_records(cache, API_SECRETS);
+struct collecting {
+  struct redactor *redactor;
+  const struct api_cache *cache;
+  const struct api_principal *who;
+  const char *project;     /* of the spec that is being walked */
+  struct api_smap globals; /* names of the secrets for all projects that the visible ones get */
+};
+
+static int add_global(void *arg, const char *name, bool file) {
+  struct collecting *c = arg;
+  (void)file;
+  if (!api_smap_has(&c->globals, name) && project_gets_global_secret(c->cache, c->project, name))
+    api_smap_slot(&c->globals, name);
+  return 0;
+}
+
+static void add_spec_value(void *arg, const struct spec_value *value) {
+  struct collecting *c = arg;
+  spec_value_secrets(value, add_global, c);
+  if (value->reaches == REACH_SECRETS_IN_TEXT && is_secret_name(value->label, strlen(value->label)) && !strstr(value->text, "${"))
+    redactor_add(c->redactor, value->text, strlen(value->text));
+}
+
+static void add_specs(struct collecting *c) {
+  struct api_records all = api_records(c->cache, API_REVISIONS);
+  for (const Model__Revision *revision; (revision = api_next(&all));) {
+    c->project = PB_STR(revision->project);
+    if (revision->spec && api_auth_sees(c->cache, c->who, c->project))
+      spec_walk(revision->spec, add_spec_value, c);
+  }
+}
+
+static bool is_in_reach(const struct collecting *c, const Model__Secret *secret) {
+  struct former_owner former;
+  bool is_former = former_secret_owner(secret, &former);
+  const char *project = is_former ? former.project : PB_STR(secret->project), *name = is_former ? former.name : PB_STR(secret->name);
+  return !api_auth_is_limited(c->cache, c->who) || (*project ? api_auth_sees(c->cache, c->who, project) : api_smap_has(&c->globals, name));
+}
+
+static int add_secrets(const struct collecting *c, const struct keyring *ring, struct err *err) {
+  struct api_records all = api_records(c->cache, API_SECRETS);
   for (const Model__Secret *secret; (secret = api_next(&all));) {
     struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
-    if (strcmp(all.key, KEY_SECRETS_CURRENT) == 0)
+    if (strcmp(all.key, KEY_SECRETS_CURRENT) == 0 || !is_in_reach(c, secret))
       continue;
     int rc = secrets_open(ring, secret, &value, err);
     if (rc == 0)
-      redactor_add(r, buf_str(&value), value.len);
+      redactor_add(c->redactor, buf_str(&value), value.len);
     buf_wipe(&value);
     if (rc < 0)
       return -1;
   }
   return 0;
-}
-
-static void add_variables(struct redactor *r, const struct api_cache *cache) {
-  struct api_records all = api_records(cache, API_REVISIONS);
-  for (const Model__Revision *revision; (revision = api_next(&all));) {
-    const Model__ServiceSpec *spec = revision->spec;
-    for (size_t k = 0; spec && k < spec->n_env; k++) {
-      const char *name = PB_STR(spec->env[k]->key), *value = PB_STR(spec->env[k]->value);
-      if (is_secret_name(name, strlen(name)) && !strstr(value, "${"))
-        redactor_add(r, value, strlen(value));
-    }
-  }
 }
 
 static int by_text(const void *a, const void *b) {
@@ -145,14 +173,15 @@ static void sort(struct redactor *r) {
   r->sorted = true;
 }
 
-struct redactor *redactor_new(const struct api_cache *cache, const struct keyring *ring, struct err *err) {
-  struct redactor *r = xcalloc(1, sizeof *r);
-  if (add_secrets(r, cache, ring, err) < 0) {
-    redactor_free(r);
-    return NULL;
-  }
-  add_variables(r, cache);
-  return r;
+struct redactor *redactor_new(const struct api_cache *cache, const struct keyring *ring, const struct api_principal *who, struct err *err) {
+  struct collecting c = {.redactor = xcalloc(1, sizeof *c.redactor), .cache = cache, .who = who};
+  add_specs(&c);
+  int rc = add_secrets(&c, ring, err);
+  api_smap_clear(&c.globals, NULL);
+  if (rc == 0)
+    return c.redactor;
+  redactor_free(c.redactor);
+  return NULL;
 }
 
 void redactor_free(struct redactor *r) {

@@ -64,12 +64,11 @@ struct tool_run *tool_run_start(const struct tool_run_options *options, tool_run
     return NULL;
   struct tool_run *run = xcalloc(1, sizeof *run);
   *run = (struct tool_run){.options = *options, .done = done, .arg = arg};
-  run->request = own_request_new(options->api, options->tool->method, request.path, json_incref(request.body), (const char *const *)request.query,
-                                 options->who->name, on_answer, run, err);
+  run->request = own_request_new(options->api, options->who, options->tool->method, request.path, json_incref(request.body),
+                                 (const char *const *)request.query, on_answer, run, err);
   if (run->request) {
     struct api_request *r = own_request_of(run->request);
     memcpy(r->audit.reason, request.reason, sizeof request.reason);
-    r->who = *options->who;
     r->from = *options->from;
   } else {
     free(run);

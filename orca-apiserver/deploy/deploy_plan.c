@@ -11,6 +11,7 @@
 #include "common/image_ref.h"
 #include "common/spec/daemon_ports.h"
 #include "orca-apiserver/access/domains.h"
+#include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/access/tokens.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/deploy/stored_files.h"
@@ -181,7 +182,7 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
   if (!same || rebuilt) {
     item->change = old ? API_CHANGE_UPDATE : API_CHANGE_CREATE;
-    item->revision = api_plan_revision(s, spec, o->actor, o->now_ms);
+    item->revision = api_plan_revision(s, spec, o->who->name, o->now_ms);
     if (rebuilt)
       PB_SET(item->revision, image_rebuilt, 1);
   } else if (had_failed(cache, old) || changes_network(cache, spec, cluster)) {
@@ -265,7 +266,7 @@ static void plan_job(const struct api_cache *cache, const Model__ServiceSpec *sp
   item->is_job = true;
   if (!same || rebuilt) {
     item->change = old ? API_CHANGE_UPDATE : API_CHANGE_CREATE;
-    item->job = api_job_new_revision(cache, old, spec, o->actor, o->now_ms, &item->revision);
+    item->job = api_job_new_revision(cache, old, spec, o->who->name, o->now_ms, &item->revision);
     if (rebuilt)
       PB_SET(item->revision, image_rebuilt, 1);
   } else if (old->suspended) {
@@ -303,6 +304,11 @@ static const char *sent_key(char key[KEY_MAX], bool is_job, const char *project,
   return key;
 }
 
+static bool sees(void *arg, const char *project) {
+  const struct scope *scope = arg;
+  return api_auth_sees(scope->cache, scope->who, project);
+}
+
 /* sent: the set's specs by their keys in the store, and its projects by their names. */
 static void add_unsent(struct unsent_list *to, const struct api_cache *cache, bool jobs, const struct api_smap *sent, bool all_projects,
                        const struct api_plan_options *o) {
@@ -321,7 +327,7 @@ static void add_unsent(struct unsent_list *to, const struct api_cache *cache, bo
     u.successor = api_smap_get(sent, sent_key(key, !jobs, u.project, u.name));
     if (o->prune && !(jobs && job->task)) /* tasks are never in the infra directory */
       u.pruned = o->may_prune ? o->may_prune(o->arg, u.project, u.name)
-                              : (all_projects || api_smap_has(sent, u.project)) && (!o->sees || o->sees(o->arg, u.project));
+                              : (all_projects || api_smap_has(sent, u.project)) && api_auth_sees(cache, o->who, u.project);
     ARRAY_PUSH(to->list, to->count, to->size) = u;
   }
 }
@@ -344,17 +350,6 @@ static struct unsent_list find_unsent(const struct api_cache *cache, const struc
 
 /* ---- projects that the token can't see ---- */
 
-static bool is_hidden(const struct api_plan_options *o, const char *project) {
-  return o->sees && !o->sees(o->arg, project);
-}
-
-static bool has_text(char *const *list, size_t count, const char *text) {
-  for (size_t i = 0; i < count; i++)
-    if (strcmp(list[i], text) == 0)
-      return true;
-  return false;
-}
-
 /* The deployed spec of this service or job; NULL: none. */
 static const Model__ServiceSpec *deployed(const struct api_cache *cache, const Model__ServiceSpec *spec) {
   const Model__Service *s = spec->job ? NULL : api_cache_service(cache, spec->project, spec->name, NULL);
@@ -363,57 +358,31 @@ static const Model__ServiceSpec *deployed(const struct api_cache *cache, const M
   return r ? r->spec : NULL;
 }
 
-/* Whether the deployed spec has the reference already: somebody with access created it, so it stays valid. */
-static bool reference_deployed(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *ref) {
-  const Model__ServiceSpec *before = deployed(cache, spec);
-  return before && (has_text(before->depends_on, before->n_depends_on, ref) ||
-                    (before->placement && has_text(before->placement->avoid, before->placement->n_avoid, ref)));
+static void add_reference(void *arg, const struct spec_value *value) {
+  if (value->reaches == REACH_SERVICE)
+    api_smap_slot(arg, value->text);
 }
 
-static bool is_referred_to(const struct api_cache *cache, const struct spec_set *set, const Model__ServiceSpec *other) {
-  char ref[130];
-  snprintf(ref, sizeof ref, "%s/%s", other->project, other->name);
-  for (size_t i = 0; i < set->service_count; i++)
-    if (reference_deployed(cache, set->services[i], ref))
-      return true;
-  return false;
-}
-
-/* Other projects' ports and names are in use, but errors don't name the owner, and references to them are refused. */
-static Model__ServiceSpec *as_seen(const struct api_cache *cache, const struct spec_set *set, const struct api_plan_options *o,
-                                   Model__ServiceSpec *spec, Model__ServiceSpec *copy) {
+/* Other projects' ports and names are in use, but errors don't name the owner. named: the set's references, which scope_check() has allowed. */
+static Model__ServiceSpec *as_seen(const struct scope *scope, const struct api_smap *named, Model__ServiceSpec *spec, Model__ServiceSpec *copy) {
   static char project[] = "another project", name[] = "a service";
-  if (!is_hidden(o, spec->project) || is_referred_to(cache, set, spec))
+  char reference[130];
+  snprintf(reference, sizeof reference, "%s/%s", spec->project, spec->name);
+  if (api_auth_sees(scope->cache, scope->who, spec->project) || api_smap_has(named, reference))
     return spec;
   *copy = *spec;
   copy->project = project;
   copy->name = name;
   copy->n_depends_on = 0;
+  copy->anchor = NULL;
   return copy;
 }
 
-/* Refuses `avoid` of hidden services: its placement messages would reveal whether they exist. depends_on is checked with the other references. */
-static void check_avoid(const struct api_cache *cache, const struct spec_set *set, const struct api_plan_options *o, struct spec_faults *faults) {
+static void check_domains(struct scope *scope, const Model__ClusterSpec *cluster, struct spec_faults *faults) {
+  const struct api_cache *cache = scope->cache;
+  const struct spec_set *set = scope->set;
   for (size_t i = 0; i < set->service_count; i++) {
-    const Model__ServiceSpec *s = set->services[i];
-    for (size_t k = 0; s->placement && k < s->placement->n_avoid; k++) {
-      char project[64], path[96];
-      const char *ref = s->placement->avoid[k], *slash = strchr(ref, '/');
-      if (!slash || (size_t)(slash - ref) >= sizeof project)
-        continue;
-      snprintf(project, sizeof project, "%.*s", (int)(slash - ref), ref);
-      if (!is_hidden(o, project) || reference_deployed(cache, s, ref))
-        continue;
-      snprintf(path, sizeof path, "services[%zu].placement.avoid[%zu]", i, k);
-      spec_fault_add(faults, "", 0, 0, path, "there is no service %s", ref);
-    }
-  }
-}
-
-static void check_domains(const struct api_cache *cache, const struct spec_set *set, const Model__ClusterSpec *cluster,
-                          const struct api_plan_options *o, struct spec_faults *faults) {
-  for (size_t i = 0; i < set->service_count; i++) {
-    const char *domain = api_domain_of_others(cache, set->services[i], o->sees, o->arg);
+    const char *domain = api_domain_of_others(cache, set->services[i], sees, scope);
     char path[64], why[API_DOMAIN_WHY];
     snprintf(path, sizeof path, "services[%zu].domains", i);
     if (domain)
@@ -488,64 +457,48 @@ static void check_proxy_ports(const struct spec_set *set, Model__ServiceSpec *co
 }
 
 /* Checks the set against the policy and against deployed services that stay. */
-static void check(const struct api_cache *cache, const struct spec_set *set, const struct unsent_list *unsent, const struct api_plan_options *o,
-                  struct spec_faults *faults) {
+static void check(struct scope *scope, const struct unsent_list *unsent, const struct api_plan_options *o, struct spec_faults *faults) {
+  const struct api_cache *cache = scope->cache;
+  const struct spec_set *set = scope->set;
+  struct api_smap named = {0};
   size_t others = 0;
+  for (size_t i = 0; i < set->service_count; i++)
+    spec_walk(set->services[i], add_reference, &named);
   Model__ServiceSpec **list = xcalloc(unsent->count, sizeof(Model__ServiceSpec *)), *copies = xcalloc(unsent->count, sizeof *copies);
   for (size_t i = 0; i < unsent->count; i++)
     if (unsent->list[i].spec && !unsent->list[i].pruned)
-      list[others++] = as_seen(cache, set, o, unsent->list[i].spec, &copies[i]);
+      list[others++] = as_seen(scope, &named, unsent->list[i].spec, &copies[i]);
   const Model__ClusterSpec *cluster = set->cluster ? set->cluster : api_cache_cluster(cache, NULL);
   spec_check_set(set, list, others, cluster, faults);
   check_ports(set, o->node, cluster, faults);
   check_proxy_ports(set, list, others, faults);
   api_network_check_count(cache, set, faults);
   check_volume_drivers(cache, set, cluster, faults);
-  check_avoid(cache, set, o, faults);
-  check_domains(cache, set, cluster, o, faults);
+  check_domains(scope, cluster, faults);
   check_api_domain(set, list, others, faults);
+  api_smap_clear(&named, NULL);
   free(copies);
   free(list);
 }
 
-/* Whether the file is stored and a revision that the caller can see uses it: a hash alone must not give access to another project's file. */
-static bool has_file(const struct api_cache *cache, const struct api_plan_options *o, const char *sha256) {
-  char key[KEY_MAX];
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_REVISIONS, &count);
-  key_named(key, KEY_FILES, sha256);
-  if (!api_cache_object(cache, API_FILES, key))
-    return false;
-  for (size_t i = 0; i < count; i++) {
-    const Model__Revision *r = API_MSG(&all[i], Model__Revision);
-    if (!is_hidden(o, PB_STR(r->project)) && r->spec && spec_mounts_file(r->spec, sha256))
-      return true;
+/* A preview's end deletes everything in it, so nothing else may get there. */
+static void check_scope(const struct scope *scope, const struct api_plan_options *o, struct spec_faults *faults) {
+  for (size_t i = 0; i < scope->set->service_count; i++) {
+    const Model__ServiceSpec *spec = scope->set->services[i];
+    const Model__Preview *preview = api_record(scope->cache, API_PREVIEWS, spec->project, NULL);
+    char place[48];
+    int len = snprintf(place, sizeof place, "services[%zu].", i);
+    if (!preview == !o->by_preview) {
+      scope_check(scope, spec, place, faults);
+      continue;
+    }
+    snprintf(place + len, sizeof place - (size_t)len, "project");
+    if (preview)
+      spec_fault_add(faults, "", 0, 0, place, "%s is a preview of %s: give the project another name, or remove the preview with `orcactl env rm %s`",
+                     spec->project, PB_STR(preview->from), spec->project);
+    else
+      spec_fault_add(faults, "", 0, 0, place, "%s is not a preview any more", spec->project);
   }
-  all = api_cache_all(cache, API_REMOVED, &count); /* `orcactl undo` deploys these again */
-  for (size_t i = 0; i < count; i++) {
-    const Model__Revision *r = API_MSG(&all[i], Model__Removed)->revision;
-    if (r && !is_hidden(o, PB_STR(r->project)) && r->spec && spec_mounts_file(r->spec, sha256))
-      return true;
-  }
-  return false;
-}
-
-/* Checks that all mounted files were sent or are stored. */
-static void check_files(const struct api_cache *cache, const struct spec_set *set, const struct api_plan_options *o, struct spec_faults *faults) {
-  const Model__Mount *mount;
-  for (size_t i = 0; i < set->service_count; i++)
-    for (size_t m = 0; (mount = spec_mount(set->services[i], m)); m++)
-      for (size_t f = 0; f < mount->n_files; f++) {
-        const char *sha = PB_STR(mount->files[f]->sha256);
-        bool known = false;
-        for (size_t k = 0; k < set->file_count && !known; k++)
-          known = strcmp(set->files[k].sha256, sha) == 0;
-        char path[96];
-        if (known || has_file(cache, o, sha))
-          continue;
-        snprintf(path, sizeof path, "services[%zu].mounts[%zu].files[%zu]", i, m, f);
-        spec_fault_add(faults, "", 0, 0, path, "its content %.64s was not sent", sha);
-      }
 }
 
 /* Plans the restart of a service whose network becomes shared, or stops being shared. */
@@ -573,9 +526,12 @@ static void plan_removal(const struct spec_set *set, const struct unsent *u, str
 int api_plan_make(const struct api_cache *cache, const struct spec_set *set, const struct api_plan_options *o, struct api_plan *plan,
                   struct spec_faults *faults, struct err *err) {
   *plan = (struct api_plan){0};
+  struct scope scope = {.cache = cache, .who = o->who, .set = set, .by_commit = o->by_commit};
+  check_scope(&scope, o, faults);
+  if (faults->count) /* the other checks would tell of what the caller may not see */
+    return err_set(err, ERR_UNPROCESSABLE, "%zu faults", faults->count);
   struct unsent_list unsent = find_unsent(cache, set, o);
-  check(cache, set, &unsent, o, faults);
-  check_files(cache, set, o, faults);
+  check(&scope, &unsent, o, faults);
   api_files_check(cache, set, faults);
   if (faults->count) {
     free(unsent.list);

@@ -10,6 +10,7 @@
 
 #include "common/spec/node_config.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/access/auth.h"
 #include "orca-apiserver/deploy/rebuilt_images.h"
 #include "orca-apiserver/state/cache.h"
 
@@ -44,14 +45,14 @@ struct api_plan {
 };
 
 struct api_plan_options {
-  bool prune;                     /* remove services that are not in the set: of its projects, or of all if it has cluster.toml */
-  bool diffs;                     /* fill in `diff` */
-  const char *actor;              /* token name */
-  const struct node_config *node; /* services can't use its daemons' ports */
+  bool prune;                      /* remove services that are not in the set: of its projects, or of all if it has cluster.toml */
+  bool diffs;                      /* fill in `diff` */
+  bool by_preview;                 /* the set makes a preview */
+  bool by_commit;                  /* the set is about to be committed to the infra repository */
+  const struct api_principal *who; /* prune ignores the projects that it can't see */
+  const struct node_config *node;  /* services can't use its daemons' ports */
   const struct api_rebuilt *rebuilt;
   int64_t now_ms;
-  /* Whether the caller has access to a project; prune ignores others. */
-  bool (*sees)(void *arg, const char *project);
   /* What prune may remove, in all projects; NULL: no other limit. */
   bool (*may_prune)(void *arg, const char *project, const char *name);
   void *arg;

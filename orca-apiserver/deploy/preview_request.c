@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_table.h"
+#include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/deploy/build_request.h"
 #include "orca-apiserver/deploy/preview_spec.h"
 #include "orca-apiserver/state/build_records.h"
@@ -17,19 +18,6 @@ void preview_name(const char *from, uint64_t number, char out[64]) {
   char end[24];
   snprintf(end, sizeof end, "-pr-%" PRIu64, number % 1000000000);
   snprintf(out, 64, "%.*s%s", (int)(63 - strlen(end)), from, end);
-}
-
-/* Whether something else has the name: services, jobs or secrets that would get into the preview, and go with it. */
-static bool is_taken(const struct api_cache *cache, const char *name) {
-  static const enum api_kind kinds[] = {API_SERVICES, API_JOBS, API_SECRETS};
-  for (size_t k = 0; k < sizeof kinds / sizeof *kinds; k++) {
-    char prefix[KEY_MAX];
-    snprintf(prefix, sizeof prefix, "%s%s/", api_kind_prefix(kinds[k]), name);
-    size_t at = api_smap_lower(&cache->tables[kinds[k]], prefix);
-    if (at < cache->tables[kinds[k]].count && strncmp(cache->tables[kinds[k]].list[at].key, prefix, strlen(prefix)) == 0)
-      return true;
-  }
-  return false;
 }
 
 /* *ret_repo: the address of the repository that one of them is built from; NULL: none is. */
@@ -86,14 +74,16 @@ int preview_request(struct api *api, const struct preview_wish *wish, struct sto
     return err_set(err, ERR_INVALID, "name: %s", why);
   if (old && old->state == MODEL__PREVIEW_STATE__PREVIEW_REMOVING)
     return err_set(err, ERR_BUSY, "preview %s is being removed: try again in a moment", wish->name);
-  if (old && (!wish->number || old->number != wish->number))
+  if (old && (!wish->number || old->number != wish->number || strcmp(PB_STR(old->from), wish->from) != 0))
     return err_set(err, ERR_CONFLICT, "there is a preview %s already: `orcactl env rm %s` removes it", wish->name, wish->name);
   if (!has_services(&api->cache, wish, &repo))
     return err_set(err, ERR_NOT_FOUND, "project not found: %.63s", wish->from);
   if ((wish->branch || wish->repo) && !repo)
     return err_set(err, ERR_UNPROCESSABLE, "no service of %s is built from %.200s: [service.build] repo", wish->from,
                    wish->repo ? wish->repo : "a repository");
-  if (!old && (strcmp(wish->name, wish->from) == 0 || is_taken(&api->cache, wish->name)))
+  if (preview_get(&api->cache, wish->from, NULL))
+    return err_set(err, ERR_UNPROCESSABLE, "%s is a preview: copy its project, %s", wish->from, api_project_origin(&api->cache, wish->from));
+  if (!old && project_name_is_taken(&api->cache, wish->name))
     return err_set(err, ERR_CONFLICT, "there is a project %s, which is not a preview: choose another name", wish->name);
   api_cache_all(&api->cache, API_PREVIEWS, &count);
   if (!old && count >= PREVIEWS_MAX)
@@ -112,14 +102,18 @@ int preview_request(struct api *api, const struct preview_wish *wish, struct sto
   PB_SET(&preview, fork, wish->fork);
   if (!old)
     PB_SET(&preview, created_ms, api_now_ms(api));
-  if (old && old->state == MODEL__PREVIEW_STATE__PREVIEW_FAILED)
+  if (old && old->state == MODEL__PREVIEW_STATE__PREVIEW_FAILED) { /* it is copied again, from services that may name other secrets */
     PB_SET(&preview, state, MODEL__PREVIEW_STATE__PREVIEW_WANTED);
+    PB_SET(&preview, has_secrets, 0);
+  }
   if (wish->ttl_ms)
     PB_SET(&preview, expires_ms, api_now_ms(api) + wish->ttl_ms);
   put(api, &preview, mod, txn);
-  if (!old)
-    api_service_event(api, txn, NULL, "preview.created", wish->name, "", "a copy of %s, for %s", wish->from, wish->by);
-  return old ? build_again(api, wish->name, txn, err) : 0;
+  if (old)
+    return build_again(api, wish->name, txn, err);
+  project_put_preview(txn, &preview);
+  api_service_event(api, txn, NULL, "preview.created", wish->name, "", "a copy of %s, for %s", wish->from, wish->by);
+  return 0;
 }
 
 int preview_end(struct api *api, const char *name, struct storec_txn *txn, struct err *err) {

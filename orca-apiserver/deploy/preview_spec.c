@@ -8,6 +8,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/git_address.h"
+#include "common/spec/spec_reach.h"
 
 const Model__Preview *preview_get(const struct api_cache *cache, const char *name, uint64_t *mod) {
   char key[KEY_MAX];
@@ -44,30 +45,6 @@ static void drop_text(char **field) {
   *field = NULL;
 }
 
-static void drop_pairs(Model__Pair ***list, size_t *count) {
-  for (size_t i = 0; i < *count; i++)
-    model__pair__free_unpacked((*list)[i], NULL);
-  free(*list);
-  *list = NULL;
-  *count = 0;
-}
-
-static void drop_strings(char ***list, size_t *count) {
-  for (size_t i = 0; i < *count; i++)
-    free((*list)[i]);
-  free(*list);
-  *list = NULL;
-  *count = 0;
-}
-
-static void drop_ports(Model__PortMap ***list, size_t *count) {
-  for (size_t i = 0; i < *count; i++)
-    model__port_map__free_unpacked((*list)[i], NULL);
-  free(*list);
-  *list = NULL;
-  *count = 0;
-}
-
 /* "shop/db" in a service of shop becomes "db": the preview has its own. */
 static void own_reference(char **reference, const char *from) {
   size_t n = strlen(from);
@@ -76,57 +53,58 @@ static void own_reference(char **reference, const char *from) {
     set_text(reference, own);
 }
 
-/* Ports of nodes are the project's, and its other data must not be written to. */
-static void drop_shared(Model__ServiceSpec *s) {
-  s->has_host_port = s->has_node_port = 0;
-  s->host_port = s->node_port = 0;
-  drop_ports(&s->extra_ports, &s->n_extra_ports);
-  drop_ports(&s->node_ports, &s->n_node_ports);
-  for (size_t i = 0; i < s->n_volumes; i++) {
-    Model__Volume *v = s->volumes[i];
-    drop_text(&v->driver);
-    drop_text(&v->copy_from);
-    drop_pairs(&v->options, &v->n_options);
-    v->has_shared = v->shared = 0;
+/* The allow-list. A preview must not take the project's ports or write to its other data, and a fork's code gets nothing of the host. */
+static bool keeps(void *arg, const struct spec_value *value) {
+  const bool fork = ((const Model__Preview *)arg)->fork;
+  switch (value->reaches) {
+  case REACH_NOTHING:
+  case REACH_PROJECT:
+  case REACH_SERVICE:
+  case REACH_SERVICE_BY_LABEL:
+  case REACH_DOMAIN: /* gets the preview's name */
+  case REACH_IMAGE:
+  case REACH_STORED_FILE:
+  case REACH_AUTH_ADDRESS: /* without it, everybody could enter */
+  case REACH_URL:
+  case REACH_MODULE:
+  case REACH_SECRET: /* a fork has random values */
+  case REACH_SECRETS_IN_TEXT:
+  case REACH_REPOSITORY:
+    return true;
+  case REACH_NETWORK_BY_NAME:
+    return strcmp(value->text, "host") != 0;
+  case REACH_PATH:
+    if (*value->text == '/')
+      PB_SET((Model__Mount *)value->table, read_only, 1);
+    return *value->text != '/' || !fork;
+  case REACH_PRIVILEGES:
+  case REACH_DEVICE:
+  case REACH_CAPABILITY:
+  case REACH_GPU:
+  case REACH_BUILD_SECRET:
+    return !fork;
+  case REACH_VOLUME_DRIVER:
+  case REACH_VOLUME_OPTIONS:
+  case REACH_DOCKER_VOLUME:
+  case REACH_NODE_PORT:
+    break;
   }
-  if (strcmp(PB_STR(s->network), "host") == 0)
-    drop_text(&s->network);
+  return false;
+}
+
+/* One instance with data of its own, and without what keeps a service alive for long. */
+static void make_small(Model__ServiceSpec *s) {
+  for (size_t i = 0; i < s->n_volumes; i++)
+    s->volumes[i]->has_shared = s->volumes[i]->shared = 0;
   drop_text(&s->tls_cert);
   drop_text(&s->tls_key);
-  if (s->backup)
-    model__service_backup__free_unpacked(s->backup, NULL);
-  if (s->update)
-    model__image_update__free_unpacked(s->update, NULL);
-  if (s->scale)
-    model__scale_rules__free_unpacked(s->scale, NULL);
+  pb_free(s->backup);
+  pb_free(s->update);
+  pb_free(s->scale);
   s->backup = NULL;
   s->update = NULL;
   s->scale = NULL;
-  s->has_replicas_mode = 0;
-  s->replicas_mode = MODEL__REPLICAS_MODE__REPLICAS_FIXED;
   PB_SET(s, replicas, 1);
-}
-
-/* Paths of the host are read only; a fork gets none. */
-static void restrict_mounts(Model__ServiceSpec *s, bool fork) {
-  size_t kept = 0;
-  for (size_t i = 0; i < s->n_mounts; i++) {
-    Model__Mount *m = s->mounts[i];
-    bool host = PB_STR(m->source)[0] == '/';
-    if (host && fork) {
-      model__mount__free_unpacked(m, NULL);
-      continue;
-    }
-    if (host)
-      PB_SET(m, read_only, 1);
-    s->mounts[kept++] = m;
-  }
-  s->n_mounts = kept;
-  if (!fork)
-    return;
-  s->has_privileged = s->privileged = 0;
-  drop_strings(&s->devices, &s->n_devices);
-  drop_strings(&s->caps, &s->n_caps);
 }
 
 static void set_build(Model__ServiceSpec *s, const Model__Preview *preview) {
@@ -137,13 +115,11 @@ static void set_build(Model__ServiceSpec *s, const Model__Preview *preview) {
   if (!s->build || !*PB_STR(preview->branch) || !preview_builds(s, preview))
     return;
   drop_text(&s->image); /* it is built anew */
-  if (preview->fork)
-    drop_strings(&s->build->secrets, &s->build->n_secrets);
   set_text(&s->build->branch, preview->branch);
 }
 
 Model__ServiceSpec *preview_spec(const Model__ServiceSpec *spec, const Model__Preview *preview) {
-  Model__ServiceSpec *s = (Model__ServiceSpec *)(void *)pb_clone(&spec->base);
+  Model__ServiceSpec *s = spec_filter(spec, keeps, PB_BORROW(preview));
   const char *from = PB_STR(preview->from);
   for (size_t i = 0; i < s->n_domains; i++) {
     char domain[PREVIEW_DOMAIN_MAX];
@@ -157,7 +133,6 @@ Model__ServiceSpec *preview_spec(const Model__ServiceSpec *spec, const Model__Pr
   own_reference(&s->anchor, from);
   set_build(s, preview);
   set_text(&s->project, preview->name);
-  drop_shared(s);
-  restrict_mounts(s, preview->fork);
+  make_small(s);
   return s;
 }

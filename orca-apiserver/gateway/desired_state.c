@@ -99,6 +99,7 @@ static void add_cluster(Node__DesiredState *state, const Model__ClusterSpec *all
   struct node_settings *own = xmalloc(sizeof *own);
   *own = (struct node_settings){MODEL__CLUSTER_SPEC__INIT, MODEL__ACME__INIT};
   Model__ClusterSpec *c = state->cluster = &own->cluster;
+  c->name = all->name;
   c->log_level = all->log_level;
   c->api_listen = all->api_listen;
   c->n_api_listen = all->n_api_listen;

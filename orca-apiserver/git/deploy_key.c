@@ -3,9 +3,11 @@
 #include <openssl/evp.h>
 #include <string.h>
 
+#include "common/bus/pb.h"
+#include "common/spec/git_address.h"
+#include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/secrets.h"
 
-#define NAME "key"
 #define TYPE "ssh-ed25519"
 #define KEY_LEN 32
 #define LINE_LEN 70
@@ -88,15 +90,19 @@ int deploy_key_make(const char *comment, struct buf *to, struct err *err) {
 
 /* ---- the stored pair ---- */
 
-int deploy_key_put(const struct api *api, const struct buf *pair, struct storec_txn *txn, struct err *err) {
-  return secrets_put_internal(&api->cache, &api->keyring, SECRETS_OF_GIT, NAME, pair, api_now_ms(api), txn, err);
+int deploy_key_put(const struct api *api, const char *project, const struct buf *pair, struct storec_txn *txn, struct err *err) {
+  char name[KEY_MAX];
+  secrets_git_key_name(project, name);
+  return secrets_put_internal(&api->cache, &api->keyring, SECRETS_OF_GIT, name, pair, api_now_ms(api), txn, err);
 }
 
-static int read_part(const struct api *api, bool private, struct buf *to, struct err *err) {
+static int read_part(const struct api *api, const char *project, bool private, struct buf *to, struct err *err) {
   struct buf pair = BUF_INIT(SECRETS_VALUE_MAX);
-  if (!secrets_get(&api->cache, SECRETS_OF_GIT, NAME, NULL))
+  char name[KEY_MAX];
+  if (!secrets_has_git_key(&api->cache, project))
     return 0;
-  int rc = secrets_open_internal(&api->cache, &api->keyring, SECRETS_OF_GIT, NAME, &pair, err);
+  secrets_git_key_name(project, name);
+  int rc = secrets_open_internal(&api->cache, &api->keyring, SECRETS_OF_GIT, name, &pair, err);
   const char *text = buf_str(&pair);
   size_t line = strcspn(text, "\n");
   if (rc == 0)
@@ -105,15 +111,20 @@ static int read_part(const struct api *api, bool private, struct buf *to, struct
   return rc;
 }
 
-int deploy_key_public(const struct api *api, struct buf *to, struct err *err) {
-  return read_part(api, false, to, err);
+int deploy_key_public(const struct api *api, const char *project, struct buf *to, struct err *err) {
+  return read_part(api, project, false, to, err);
 }
 
-int deploy_key_private(const struct api *api, struct buf *to, struct err *err) {
-  return read_part(api, true, to, err);
+int deploy_key_private(const struct api *api, const char *project, struct buf *to, struct err *err) {
+  return read_part(api, project, true, to, err);
 }
 
 int deploy_key_for_build(const struct api *api, const Model__ServiceSpec *spec, struct buf *to, struct err *err) {
-  (void)spec;
-  return deploy_key_private(api, to, err);
+  const Model__GitRepo *infra = api_settings(&api->cache)->git;
+  const char *project = api_project_origin(&api->cache, spec->project), *repo = PB_STR(spec->build->repo);
+  bool given = project_gets_repository(&api->cache, project, repo);
+  /* Hosts take a deploy key for one repository only, and the infra repository has the cluster's. */
+  if (given && (!secrets_has_git_key(&api->cache, project) || (infra && git_address_same(PB_STR(infra->repo), repo))))
+    project = "";
+  return deploy_key_private(api, project, to, err);
 }

@@ -37,6 +37,8 @@ struct infra_sync {
   struct api_request *drift; /* waits for an answer; NULL: the current fetch is for a deploy */
   json_t *body, *names;      /* of the deploy that is being started */
   json_t *encrypted;         /* its secrets.enc.toml that are still to be set: PROJECT → text */
+  json_t *untried;           /* those of them that are still to be tried */
+  bool checked;              /* a dry run has shown that the deploy is accepted */
   char secrets_of[100];      /* the file that is being set */
   char commit[80], subject[200], confirmed[80];
   char *hosts;          /* the git host's SSH keys, of the last fetch */
@@ -145,6 +147,16 @@ static void store_result(struct infra_sync *s, const char *result, const json_t 
 
 /* ---- the deploy ---- */
 
+/* Who may push to the branch is an admin. A commit from the page is checked with its author's rights before it is pushed. */
+static int call(struct infra_sync *s, const char *path, json_t *body, const char *const *query, own_request_fn *done, struct err *err) {
+  const struct api_principal who = api_principal_of_cluster(ACTOR);
+  s->deploy = own_request_new(s->api, &who, "POST", path, body, query, done, s, err);
+  if (!s->deploy)
+    return -1;
+  own_request_of(s->deploy)->by_git = true;
+  return 0;
+}
+
 /* "shop/api: not ready in time", of the first service that failed. */
 static void explain_failure(int status, const json_t *answer, char out[400]) {
   size_t i;
@@ -186,35 +198,45 @@ static void on_secrets(void *arg, int status, const json_t *answer) {
     store_result(s, "failed", NULL, why);
 }
 
-/* Sends the next secrets.enc.toml of the commit. false: there is none left. */
-static bool set_secrets(struct infra_sync *s) {
-  struct err err;
-  void *first = json_object_iter(s->encrypted);
-  if (!first)
-    return false;
+/* Sends the next of these secrets.enc.toml. flag: of the request, or NULL. */
+static int send_secrets(struct infra_sync *s, json_t *files, const char *flag, struct err *err) {
+  void *first = json_object_iter(files);
   char project[80];
   snprintf(project, sizeof project, "project=%.64s", json_object_iter_key(first));
   snprintf(s->secrets_of, sizeof s->secrets_of, "services/%.64s/" SPEC_ENCRYPTED_SECRETS, json_object_iter_key(first));
-  const char *const query[] = {project, NULL};
   json_t *body = json_pack("{s:O}", "file", json_object_iter_value(first));
-  json_object_del(s->encrypted, json_object_iter_key(first));
-  s->deploy = own_request_new(s->api, "POST", "/api/v1/secrets/encrypted", body, query, ACTOR, on_secrets, s, &err);
-  if (!s->deploy)
-    store_result(s, "failed", NULL, err.msg);
-  return true;
+  json_object_del(files, json_object_iter_key(first));
+  return call(s, "/api/v1/secrets/encrypted", body, (const char *const[]){project, flag, NULL}, on_secrets, err);
 }
 
-static void start_deploy(struct infra_sync *s) {
-  static const char *const query[] = {"wait", "prune", "allow_empty", NULL};
-  struct err err;
-  if (set_secrets(s))
+static void on_checked(void *arg, int status, const json_t *answer) {
+  struct infra_sync *s = arg;
+  if (status >= 400) {
+    on_deployed(s, status, answer);
     return;
-  json_t *body = s->body;
-  s->body = NULL;
-  s->deploy = own_request_new(s->api, "POST", "/api/v1/deploy", body, query, ACTOR, on_deployed, s, &err);
-  if (s->deploy)
-    own_request_of(s->deploy)->by_git = true;
-  else
+  }
+  own_request_free(s->deploy);
+  s->deploy = NULL;
+  s->checked = true;
+  start_deploy(s);
+}
+
+/* Takes the next step. Secrets are set only when the deploy is accepted and all of their files can be read: a refused push changes nothing. */
+static void start_deploy(struct infra_sync *s) {
+  struct err err;
+  int rc;
+  if (!json_object_size(s->encrypted)) {
+    json_t *body = s->body;
+    s->body = NULL;
+    rc = call(s, "/api/v1/deploy", body, (const char *const[]){"wait", "prune", "allow_empty", NULL}, on_deployed, &err);
+  } else if (!s->checked) {
+    rc = call(s, "/api/v1/deploy", json_incref(s->body), (const char *const[]){"dry_run", "prune", "allow_empty", NULL}, on_checked, &err);
+  } else if (json_object_size(s->untried)) {
+    rc = send_secrets(s, s->untried, "dry_run", &err);
+  } else {
+    rc = send_secrets(s, s->encrypted, NULL, &err);
+  }
+  if (rc < 0)
     store_result(s, "failed", NULL, err.msg);
 }
 
@@ -277,6 +299,9 @@ static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
     s->names = json_incref(names);
     json_decref(s->encrypted);
     s->encrypted = json_incref(json_object_get(answer, "encrypted"));
+    json_decref(s->untried);
+    s->untried = json_object_size(s->encrypted) > 1 ? json_copy(s->encrypted) : NULL;
+    s->checked = false;
     bool forced = json_is_true(json_object_get(answer, "forced"));
     snprintf(text, sizeof text, "the branch was pushed by force: commit %.*s is no longer in it", SHORT, old ? PB_STR(old->commit) : "");
     store(s, state, forced ? "git.forced" : NULL, text);
@@ -331,10 +356,7 @@ static void plan_drift(struct infra_sync *s, const json_t *answer, const char *e
     finish_drift(s);
     return;
   }
-  s->deploy = own_request_new(s->api, "POST", "/api/v1/deploy", json_incref(json_object_get(answer, "deploy")), query, ACTOR, on_plan, s, &err);
-  if (s->deploy) {
-    own_request_of(s->deploy)->by_git = true;
-  } else {
+  if (call(s, "/api/v1/deploy", json_incref(json_object_get(answer, "deploy")), query, on_plan, &err) < 0) {
     api_fail(s->drift, &err);
     finish_drift(s);
   }
@@ -390,7 +412,7 @@ static json_t *request_of(struct infra_sync *s, const Model__GitRepo *repo, stru
     json_object_set_new(env, repo->env[i]->key, json_string(PB_STR(repo->env[i]->value)));
   for (size_t i = 0; i < repo->n_signers; i++)
     json_array_append_new(signers, json_string(repo->signers[i]));
-  if (git_home(s->api, home, err) == 0 && deploy_key_private(s->api, &key, err) == 0) {
+  if (git_home(s->api, home, err) == 0 && deploy_key_private(s->api, "", &key, err) == 0) {
     request =
         json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:s, s:s, s:O, s:b, s:O, s:O}", "home", home, "repo", repo->repo, "branch",
                   *PB_STR(repo->branch) ? repo->branch : "main", "environment", PB_STR(repo->environment), "last", state ? PB_STR(state->commit) : "",
@@ -514,6 +536,7 @@ static void stop(void *arg) {
   json_decref(s->body);
   json_decref(s->names);
   json_decref(s->encrypted);
+  json_decref(s->untried);
   free(s->hosts);
   s->api->infra = NULL;
 }

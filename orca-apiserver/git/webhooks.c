@@ -92,7 +92,8 @@ static int preview(struct api_write *w, const Model__Webhook *hook, const struct
   char name[64], by[64];
   preview_name(hook->project, d->event.number, name);
   snprintf(by, sizeof by, "pull request %" PRIu64, d->event.number);
-  if (d->event.closed && !preview_get(&w->api->cache, name, NULL)) {
+  const Model__Preview *there = preview_get(&w->api->cache, name, NULL); /* anybody may have given this name to a preview of another project */
+  if (d->event.closed && (!there || strcmp(PB_STR(there->from), hook->project) != 0)) {
     snprintf(done, 300, "%s has no preview", by);
     return 0;
   }

@@ -173,7 +173,7 @@ static void start(struct api_request *r, bool is_file) {
   }
   struct answer *a = xcalloc(1, sizeof *a);
   *a = (struct answer){.request = r, .events = BUF_INIT(EVENTS_MAX), .is_file = is_file};
-  a->redactor = is_file ? redactor_new(&r->api->cache, &r->api->keyring, &err) : NULL;
+  a->redactor = is_file ? redactor_new(&r->api->cache, &r->api->keyring, &r->who, &err) : NULL;
   const struct conversation_options options = {.api = r->api,
                                                .who = &r->who,
                                                .from = &r->from,

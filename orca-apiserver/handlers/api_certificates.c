@@ -137,12 +137,12 @@ static struct change *change_new(struct api_request *r) {
   claim.project = claim.name = nobody;
   claim.domains = domains;
   claim.n_domains = 1;
-  if (api_domain_of_others(&r->api->cache, &claim, api_request_sees, r)) {
+  if (api_domain_of_others(&r->api->cache, &claim, api_request_sees, r) ||
+      api_domain_is_reserved(api_cache_cluster(&r->api->cache, NULL), ascii, api_request_sees, r)) {
     api_fail_with(r, ERR_DENIED, "%s belongs to another project", ascii);
     return NULL;
   }
-  if (api_domain_of_api(api_cache_cluster(&r->api->cache, NULL), &claim) &&
-      (r->who.role != API_ROLE_ADMIN || api_auth_is_limited(&r->api->cache, &r->who))) {
+  if (api_domain_of_api(api_cache_cluster(&r->api->cache, NULL), &claim) && !api_auth_is_cluster_admin(&r->api->cache, &r->who)) {
     api_fail_with(r, ERR_DENIED, "%s is the API's own name: this needs an admin token for all projects", ascii);
     return NULL;
   }

@@ -7,6 +7,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/rule_secrets.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/access/tokens.h"
@@ -63,7 +64,7 @@ static bool came_from_git(void *arg, const char *project, const char *name) {
 }
 
 static bool may_change_cluster(const struct api_request *r) {
-  return r->who.role == API_ROLE_ADMIN && !api_auth_is_limited(&r->api->cache, &r->who);
+  return api_auth_is_cluster_admin(&r->api->cache, &r->who);
 }
 
 static int merge_cluster(struct api_request *r, struct deploy *d, struct err *err) {
@@ -81,11 +82,11 @@ static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct
     return -1;
   struct api_plan_options options = {.prune = d->prune,
                                      .diffs = diffs,
-                                     .actor = r->who.name,
+                                     .by_preview = r->by_preview,
+                                     .who = &r->who,
                                      .node = r->api->config,
                                      .rebuilt = &d->rebuilt,
                                      .now_ms = api_now_ms(r->api),
-                                     .sees = api_request_sees,
                                      .may_prune = r->by_git ? came_from_git : NULL,
                                      .arg = r};
   if (api_plan_make(&r->api->cache, &d->set, &options, plan, faults, err) < 0)
@@ -194,7 +195,7 @@ static void missing_secret(struct missing *m, const char *project, const char *n
   if (*project)
     snprintf(text, sizeof *m->said, "secret %.64s/%.64s is missing: orcactl secrets set %.64s --project %.64s", project, name, name, project);
   else
-    snprintf(text, sizeof *m->said, "secret %.64s of cluster.toml is missing: orcactl secrets set %.64s --all-projects", name, name);
+    snprintf(text, sizeof *m->said, "secret %.64s of cluster.toml is missing: orcactl secrets set %.64s --cluster", name, name);
   for (size_t other = 0; other < m->count; other++)
     if (strcmp(m->said[other], text) == 0)
       return;
@@ -205,7 +206,7 @@ static void missing_secret(struct missing *m, const char *project, const char *n
 static int check_cluster_secret(void *arg, const char *name, bool file) {
   struct missing *m = arg;
   (void)file;
-  if (!secrets_get(m->cache, "", name, NULL))
+  if (!secrets_find_for_cluster(m->cache, name))
     missing_secret(m, "", name);
   return 0;
 }
@@ -412,6 +413,17 @@ static bool put_items(struct api_write *w, const struct api_plan *plan, struct s
   return true;
 }
 
+/* Returns whether these were all. */
+static bool put_projects(struct api_write *w, const struct api_plan *plan, struct storec_txn *txn) {
+  const struct api_cache *cache = &w->api->cache;
+  struct project_edit edit = {
+      .cache = cache, .by = w->request->who.name, .now_ms = api_now_ms(w->api), .for_all_projects = !api_auth_is_limited(cache, &w->request->who)};
+  for (size_t i = 0; i < plan->count; i++)
+    if (plan->items[i].revision)
+      project_edit_add_spec(&edit, plan->items[i].revision->spec);
+  return project_edit_end(&edit, txn);
+}
+
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct deploy *d = w->ctx;
   struct api_plan plan;
@@ -434,7 +446,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     cluster_json(w->request, d, &plan, &json);
     warnings_json(w->request, &d->set, &plan, &json);
   }
-  if (changes && stage_files(w, &d->set, txn)) {
+  if (changes && (stage_files(w, &d->set, txn) || !put_projects(w, &plan, txn))) {
     api_plan_free(&plan);
     return 2;
   }

@@ -11,6 +11,7 @@
 #include "orca-apiserver/gateway/route_table.h"
 #include "orca-apiserver/handlers/doctor_listen.h"
 #include "orca-apiserver/handlers/doctor_network.h"
+#include "orca-apiserver/handlers/doctor_secrets.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/routes.h"
@@ -243,6 +244,7 @@ void api_get_doctor(struct api_request *r) {
   for (size_t i = 0; i < count; i++)
     api_text_copy(list[i].name, sizeof list[i].name, PB_STR(API_MSG(&nodes[i], Model__Node)->name));
   check_apiserver(r->api, &e->own);
+  doctor_secrets_check(&e->own, &r->api->cache);
   doctor_listen_check(&e->own, &r->api->cache, doctor_listen_is_here);
   doctor_network_check(&e->own, &r->api->cache);
   backup_health_check(&e->own, &r->api->cache, api_now_ms(r->api));

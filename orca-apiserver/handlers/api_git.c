@@ -6,6 +6,7 @@
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/infra_sync.h"
+#include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 
 static void state_json(const struct api *api, struct api_json *json) {
@@ -52,6 +53,7 @@ void api_get_drift(struct api_request *r) {
 
 struct making {
   struct keyring *ring;
+  char project[64]; /* "": the cluster's key */
   struct buf pair;
 };
 
@@ -65,7 +67,7 @@ static void making_free(void *ctx) {
 static int build_key(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct making *m = w->ctx;
   struct buf there = BUF_INIT(DEPLOY_KEY_TEXT_MAX);
-  if (deploy_key_public(w->api, &there, err) < 0)
+  if (deploy_key_public(w->api, m->project, &there, err) < 0)
     return -1;
   bool is_there = there.len != 0;
   buf_free(&there);
@@ -73,14 +75,15 @@ static int build_key(struct api_write *w, struct storec_txn *txn, struct err *er
     return 1;
   if (!m->pair.len && deploy_key_make("orca", &m->pair, err) < 0)
     return -1;
-  api_service_event(w->api, txn, w->request, "git.key_created", "", "", "the master has a new key for the infra repository");
-  return deploy_key_put(w->api, &m->pair, txn, err);
+  api_service_event(w->api, txn, w->request, "git.key_created", m->project, "", "%s",
+                    *m->project ? "the project has a new key for its repositories" : "the master has a new key for the infra repository");
+  return deploy_key_put(w->api, m->project, &m->pair, txn, err);
 }
 
 static void answer_key(struct api_write *w) {
   struct buf line = BUF_INIT(DEPLOY_KEY_TEXT_MAX);
   struct err err;
-  if (deploy_key_public(w->api, &line, &err) < 0) {
+  if (deploy_key_public(w->api, ((const struct making *)w->ctx)->project, &line, &err) < 0) {
     api_fail(w->request, &err);
     return;
   }
@@ -91,11 +94,13 @@ static void answer_key(struct api_write *w) {
 }
 
 void api_post_git_key(struct api_request *r) {
-  if (!api_requires_all_projects(r))
+  char project[64];
+  if (((!api_request_query(r, "project") || api_request_flag(r, "forget_host")) && !api_requires_all_projects(r)) || !api_find_scope(r, project))
     return;
   struct making *m = xcalloc(1, sizeof *m);
   *m = (struct making){.ring = &r->api->keyring, .pair = BUF_INIT(DEPLOY_KEY_TEXT_MAX)};
   m->ring->sealing++;
-  api_audit_target(r, "", "the infra repository's key");
+  snprintf(m->project, sizeof m->project, "%s", api_project_origin(&r->api->cache, project));
+  api_audit_target(r, m->project, *m->project ? "the git key of %s" : "the infra repository's key%s", m->project);
   api_write_start(r, build_key, answer_key, m, making_free);
 }

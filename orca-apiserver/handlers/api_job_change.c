@@ -8,6 +8,8 @@
 #include "common/crypto/crypto.h"
 #include "common/spec/daemon_ports.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/access/projects.h"
+#include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/rest/api.h"
@@ -287,11 +289,18 @@ static int build_task(struct api_write *w, struct storec_txn *txn, struct err *e
   if (api_cache_job(cache, spec->project, spec->name, NULL) || api_cache_service(cache, spec->project, spec->name, NULL))
     return err_set(err, ERR_CONFLICT, "a %s %s/%s exists: delete it first, or use another name",
                    api_cache_job(cache, spec->project, spec->name, NULL) ? "job" : "service", spec->project, spec->name);
+  scope_check(&(struct scope){.cache = cache, .who = &w->request->who, .set = &t->set}, spec, "", &w->faults);
+  if (w->faults.count)
+    return err_set(err, ERR_UNPROCESSABLE, "%zu faults", w->faults.count);
   const char *key;
   if (daemon_ports_check(w->api->config, api_cache_cluster(cache, NULL), spec, &key, err) < 0)
     return err_context(err, "%s", key);
   if (spec_check_all(spec, api_cache_cluster(cache, NULL), err) < 0 || trim_tasks(cache, txn, err) < 0)
     return -1;
+  struct project_edit project = {
+      .cache = cache, .by = w->request->who.name, .now_ms = api_now_ms(w->api), .for_all_projects = !api_auth_is_limited(cache, &w->request->who)};
+  project_edit_add_spec(&project, spec);
+  project_edit_end(&project, txn);
   struct api_plan_item item = {.change = API_CHANGE_CREATE, .is_job = true};
   api_text_copy(item.project, sizeof item.project, spec->project);
   api_text_copy(item.name, sizeof item.name, spec->name);

@@ -91,7 +91,7 @@ static void call_tool(struct api_request *r, json_t *id, const json_t *params) {
     return;
   }
   struct call *c = xcalloc(1, sizeof *c);
-  *c = (struct call){.request = api_request_ref(r), .id = json_incref(id), .redactor = redactor_new(&r->api->cache, &r->api->keyring, &err)};
+  *c = (struct call){.request = api_request_ref(r), .id = json_incref(id), .redactor = redactor_new(&r->api->cache, &r->api->keyring, &r->who, &err)};
   if (c->redactor) {
     const struct tool_run_options options = {r->api, tool, arguments, &r->who, &r->from, c->redactor, TEXT_MAX};
     c->run = tool_run_start(&options, on_done, c, &err);

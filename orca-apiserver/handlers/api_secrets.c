@@ -8,6 +8,8 @@
 #include "common/bus/pb.h"
 #include "common/tls/cert.h"
 #include "orca-apiserver/gateway/master_keys.h"
+#include "orca-apiserver/access/former_secrets.h"
+#include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/access/site_certs.h"
 #include "orca-apiserver/rest/api.h"
@@ -21,6 +23,27 @@ static bool name_is_good(struct api_request *r, const char *name) {
     return true;
   api_fail_with(r, ERR_INVALID, "a secret's name is a letter or _, then letters, digits, _ . - (%d at most)", SPEC_SECRET_NAME_MAX);
   return false;
+}
+
+static bool is_of_cluster(const char *scope) {
+  return strcmp(scope, SECRETS_OF_CLUSTER) == 0;
+}
+
+/* The project of a scope, for answers, events and the audit log; "": none. */
+static const char *project_of(const char *scope) {
+  return is_of_cluster(scope) ? "" : scope;
+}
+
+/* A project, "" for all, or SECRETS_OF_CLUSTER. false: the request was answered. */
+static bool find_scope(struct api_request *r, char scope[64]) {
+  if (!api_request_flag(r, "cluster"))
+    return api_find_scope(r, scope);
+  if (api_request_query(r, "project")) {
+    api_fail_with(r, ERR_INVALID, "project and cluster: want one of them");
+    return false;
+  }
+  snprintf(scope, 64, SECRETS_OF_CLUSTER);
+  return api_requires_all_projects(r);
 }
 
 /* ---- reading ---- */
@@ -41,14 +64,15 @@ static void used_by(const struct api_cache *cache, const Model__Secret *secret, 
   for (const Model__Job *job; (job = api_next(&jobs));)
     use(cache, secret, PB_STR(job->project), PB_STR(job->name), job->revision, json);
   const Model__ClusterSpec *cluster = api_cache_cluster(cache, NULL);
-  if (cluster && !*PB_STR(secret->project) && secrets_cluster_uses(cluster, secret->name))
+  if (cluster && secrets_find_for_cluster(cache, secret->name) == secret && secrets_cluster_uses(cluster, secret->name))
     api_json_str(json, NULL, "cluster.toml");
   api_json_array_end(json);
 }
 
 static void write_fields(const struct api_cache *cache, const Model__Secret *secret, struct api_json *json) {
   api_json_str(json, "name", secret->name);
-  api_json_str(json, "project", *PB_STR(secret->project) ? secret->project : NULL);
+  api_json_str(json, "project", *project_of(PB_STR(secret->project)) ? secret->project : NULL);
+  api_json_bool(json, "cluster", is_of_cluster(PB_STR(secret->project)));
   api_json_u64(json, "version", secret->version);
   api_json_time(json, "updated", secret->updated_ms);
   api_json_str(json, "updated_by", PB_STR(secret->updated_by));
@@ -63,8 +87,8 @@ void api_get_secrets(struct api_request *r) {
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, "secrets");
   for (const Model__Secret *secret; (secret = api_next(&all));) {
-    const char *of = PB_STR(secret->project);
-    if (!*PB_STR(secret->name) || secrets_is_internal(secret) || (project && strcmp(project, of) != 0) ||
+    const char *of = project_of(PB_STR(secret->project));
+    if (!*PB_STR(secret->name) || (*of && secrets_is_internal(secret)) || (project && strcmp(project, PB_STR(secret->project)) != 0) ||
         (*of ? !api_auth_sees(cache, &r->who, of) : limited))
       continue;
     api_json_object(&json, NULL);
@@ -77,7 +101,7 @@ void api_get_secrets(struct api_request *r) {
 
 void api_get_secret(struct api_request *r) {
   char project[64];
-  if (!api_find_scope(r, project) || !name_is_good(r, r->param))
+  if (!find_scope(r, project) || !name_is_good(r, r->param))
     return;
   const Model__Secret *secret = secrets_get(&r->api->cache, project, r->param, NULL);
   if (!secret) {
@@ -95,7 +119,7 @@ struct value {
   char name[SPEC_SECRET_NAME_MAX + 1];
   uint8_t *data;
   size_t len;
-  bool changed;
+  bool changed, keeps_former;
 };
 struct change {
   struct keyring *ring;
@@ -134,36 +158,10 @@ static bool same_value(const struct keyring *ring, const Model__Secret *old, con
   return same;
 }
 
-static int check_room(const struct api_cache *cache, const struct change *c, struct err *err) {
-  size_t bytes = 0, all_count = 0;
-  struct api_records all = api_records(cache, API_SECRETS);
-  for (const Model__Secret *secret; (secret = api_next(&all));) {
-    bool replaced = false;
-    for (size_t k = 0; k < c->count && !replaced; k++)
-      replaced = strcmp(c->values[k].name, PB_STR(secret->name)) == 0 && strcmp(c->project, PB_STR(secret->project)) == 0;
-    if (replaced || !*PB_STR(secret->name))
-      continue;
-    all_count++;
-    bytes += secrets_cost(PB_STR(secret->project), secret->name, secret->sealed.len);
-  }
-  for (size_t k = 0; k < c->count; k++) {
-    all_count++;
-    bytes += secrets_cost(c->project, c->values[k].name, c->values[k].len);
-  }
-  if (all_count > SECRETS_COUNT_MAX)
-    return err_set(err, ERR_TOO_LARGE, "there can be at most %u secrets", SECRETS_COUNT_MAX);
-  if (bytes > SECRETS_BYTES_MAX)
-    return err_set(err, ERR_TOO_LARGE, "all secrets together can have at most %zu KiB", SECRETS_BYTES_MAX >> 10);
-  return 0;
-}
-
-static int put_one(struct api_write *w, const struct change *c, struct value *v, const struct keyring_key *key, struct storec_txn *txn,
+static int put_one(struct api_write *w, const struct change *c, const struct value *v, const struct keyring_key *key, struct storec_txn *txn,
                    struct err *err) {
   uint64_t mod;
   const Model__Secret *old = secrets_get(&w->api->cache, c->project, v->name, &mod);
-  v->changed = false;
-  if (old && same_value(c->ring, old, v))
-    return 0;
   Model__Secret *secret = secrets_new(c->project, v->name, w->request->who.name);
   PB_SET(secret, version, old ? old->version + 1 : secrets_highest_seen(&w->api->cache, v->name) + 1);
   PB_SET(secret, updated_ms, api_now_ms(w->api));
@@ -175,31 +173,65 @@ static int put_one(struct api_write *w, const struct change *c, struct value *v,
     api_put_at(txn, at, mod, &secret->base);
   }
   pb_free(secret);
-  if (rc < 0)
+  if (rc < 0 || (v->keeps_former && former_secret_keep(c->ring, key, old, mod, api_now_ms(w->api), txn, err) < 0))
     return -1;
-  v->changed = true;
-  api_service_event(w->api, txn, w->request, "secret.set", c->project, "", "secret %s is at version %" PRIu64, v->name, version);
+  api_service_event(w->api, txn, w->request, "secret.set", project_of(c->project), "", "secret %s is at version %" PRIu64, v->name, version);
   return 0;
+}
+
+/* Finds the values that change, and which former ones stay: those that instances have, and the others as far as they fit. */
+static int make_room(struct api_write *w, struct change *c, struct storec_txn *txn, struct err *err) {
+  const struct api_cache *cache = &w->api->cache;
+  struct secrets_room room = secrets_room_used(cache);
+  for (struct value *v = c->values; v < c->values + c->count; v++) {
+    const Model__Secret *old = secrets_get(cache, c->project, v->name, NULL);
+    v->changed = !old || !same_value(c->ring, old, v);
+    v->keeps_former = old && v->changed && former_secret_is_in_use(cache, c->project, v->name, old->version);
+    if (!v->changed)
+      continue;
+    room.count += !old || v->keeps_former;
+    room.bytes += secrets_cost(c->project, v->name, v->len) + (v->keeps_former ? former_secret_cost(old) : 0);
+    room.bytes -= old ? secrets_cost(c->project, v->name, old->sealed.len) : 0;
+  }
+  former_secrets_trim(cache, api_now_ms(w->api), &room, txn);
+  if (secrets_room_check(&room, err) < 0)
+    return -1;
+  for (struct value *v = c->values; v < c->values + c->count; v++) {
+    const Model__Secret *old = v->changed && !v->keeps_former ? secrets_get(cache, c->project, v->name, NULL) : NULL;
+    struct secrets_room with = {room.count + 1, room.bytes + (old ? former_secret_cost(old) : 0)};
+    struct err full;
+    if (old && secrets_room_check(&with, &full) == 0) {
+      v->keeps_former = true;
+      room = with;
+    }
+  }
+  return 0;
+}
+
+/* The key for a change of values, which the transaction requires to stay. */
+static const struct keyring_key *begin_change(struct api_write *w, const struct change *c, struct storec_txn *txn, struct err *err) {
+  uint64_t mod;
+  const struct keyring_key *key = keyring_current(c->ring, secrets_current_key(&w->api->cache, &mod), err);
+  if (key && c->ring->rotating) {
+    err_set(err, ERR_BUSY, "the key is being rotated: try again in a moment");
+    return NULL;
+  }
+  if (key)
+    secrets_require_current_key(txn, c->ring, key, mod);
+  return key;
 }
 
 static int build_set(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct change *c = w->ctx;
-  uint64_t mod;
-  const char *current = secrets_current_key(&w->api->cache, &mod);
-  const struct keyring_key *key = keyring_current(c->ring, current, err);
-  if (!key)
-    return -1;
-  if (c->ring->rotating)
-    return err_set(err, ERR_BUSY, "the key is being rotated: try again in a moment");
-  if (check_room(&w->api->cache, c, err) < 0)
+  const struct keyring_key *key = begin_change(w, c, txn, err);
+  if (!key || make_room(w, c, txn, err) < 0)
     return -1;
   bool changed = false;
   for (size_t i = 0; i < c->count; i++) {
-    if (put_one(w, c, &c->values[i], key, txn, err) < 0)
+    if (c->values[i].changed && put_one(w, c, &c->values[i], key, txn, err) < 0)
       return -1;
     changed = changed || c->values[i].changed;
   }
-  secrets_require_current_key(txn, c->ring, key, mod);
   return changed ? 0 : 1;
 }
 
@@ -208,12 +240,21 @@ static int build_remove(struct api_write *w, struct storec_txn *txn, struct err 
   uint64_t mod;
   char key[KEY_MAX];
   struct value *v = &c->values[0];
-  if (!secrets_get(&w->api->cache, c->project, v->name, &mod))
+  const Model__Secret *old = secrets_get(&w->api->cache, c->project, v->name, &mod);
+  if (!old)
     return err_set(err, ERR_NOT_FOUND, "secret not found: %s", v->name);
+  if (keyring_find(c->ring, PB_STR(old->key_id))) { /* one whose key is lost can be deleted, too */
+    const struct keyring_key *current = begin_change(w, c, txn, err);
+    if (!current || former_secret_keep(c->ring, current, old, mod, api_now_ms(w->api), txn, err) < 0)
+      return -1;
+  }
+  struct project_edit project = {.cache = &w->api->cache, .by = w->request->who.name, .now_ms = api_now_ms(w->api)};
+  project_edit_add_name(&project, c->project); /* or the global secret of that name would pass for one that it always had */
+  project_edit_end(&project, txn);
   key_secret(key, c->project, v->name);
   api_put_at(txn, key, mod, NULL);
   v->changed = true;
-  api_service_event(w->api, txn, w->request, "secret.removed", c->project, "", "secret %s was deleted", v->name);
+  api_service_event(w->api, txn, w->request, "secret.removed", project_of(c->project), "", "secret %s was deleted", v->name);
   return 0;
 }
 
@@ -231,7 +272,7 @@ static void answer_change(struct api_write *w) {
   names(c, true, &json);
   api_json_array(&json, "unchanged");
   names(c, false, &json);
-  api_json_str(&json, "project", *c->project ? c->project : NULL);
+  api_json_str(&json, "project", *project_of(c->project) ? c->project : NULL);
   api_reply_end(w->request);
 }
 
@@ -240,7 +281,10 @@ static void start(struct api_request *r, struct change *c) {
 }
 
 static void target(struct api_request *r, const char *project, const char *name) {
-  api_audit_target(r, project, "secret %s%s%s", project, *project ? "/" : "", name);
+  if (is_of_cluster(project))
+    api_audit_target(r, "", "secret %s of the cluster", name);
+  else
+    api_audit_target(r, project, "secret %s%s%s", project, *project ? "/" : "", name);
 }
 
 static int copy_value(struct value *v, const char *name, const void *data, size_t len, struct err *err) {
@@ -267,7 +311,7 @@ static int take_base64(struct value *v, const char *name, const char *base64, si
 
 void api_put_secret(struct api_request *r) {
   char project[64];
-  if (!api_find_scope(r, project) || !name_is_good(r, r->param))
+  if (!find_scope(r, project) || !name_is_good(r, r->param))
     return;
   target(r, project, r->param);
   const json_t *plain = json_object_get(r->json, "value"), *base64 = json_object_get(r->json, "value_base64");
@@ -292,10 +336,10 @@ void api_post_secrets(struct api_request *r) {
   char project[64];
   const char *name;
   json_t *value, *all = json_object_get(r->json, "secrets");
-  if (!api_find_scope(r, project))
+  if (!find_scope(r, project))
     return;
   size_t count = json_object_size(all);
-  api_audit_target(r, project, "%zu secrets of %s", count, *project ? project : "all");
+  api_audit_target(r, project_of(project), "%zu secrets of %s", count, is_of_cluster(project) ? "the cluster" : *project ? project : "all");
   if (!json_is_object(all) || json_object_size(r->json) != 1) {
     api_fail_with(r, ERR_INVALID, "want `secrets`, an object of names and values, and nothing else");
     return;
@@ -327,7 +371,7 @@ void api_post_secrets(struct api_request *r) {
 
 void api_delete_secret(struct api_request *r) {
   char project[64];
-  if (!api_find_scope(r, project) || !name_is_good(r, r->param))
+  if (!find_scope(r, project) || !name_is_good(r, r->param))
     return;
   target(r, project, r->param);
   struct change *c = change_new(r, project, 1);
@@ -413,7 +457,7 @@ static int build_rotation(struct api_write *w, struct storec_txn *txn, struct er
       continue;
     if (reseal(t->ring, secret, all.key, all.mod, txn, err) < 0)
       return -1;
-    t->resealed++;
+    t->resealed += strcmp(PB_STR(secret->project), SECRETS_FORMER) != 0;
   }
   if (reseal_certificates(&w->api->cache, t->ring, txn, err) < 0 || master_keys_rotate(w->api, &t->ring->next, txn, err) < 0)
     return -1;

@@ -15,8 +15,20 @@ struct adding {
   const Model__Preview *preview;
   struct storec_txn *txn;
   struct api_smap names; /* those that are added */
+  struct secrets_room room;
   struct err *err;
 };
+
+/* One that the preview has stays: it may have been changed there. */
+static int add(struct adding *a, const char *name, const struct buf *value) {
+  if (secrets_get(&a->api->cache, a->preview->name, name, NULL))
+    return 0;
+  a->room.count++;
+  a->room.bytes += secrets_cost(a->preview->name, name, value->len);
+  if (secrets_room_check(&a->room, a->err) < 0)
+    return err_context(a->err, "the preview's secrets");
+  return secrets_put_internal(&a->api->cache, &a->api->keyring, a->preview->name, name, value, api_now_ms(a->api), a->txn, a->err);
+}
 
 static int copy_secrets(struct adding *a) {
   struct api_records all = api_records(&a->api->cache, API_SECRETS);
@@ -27,7 +39,7 @@ static int copy_secrets(struct adding *a) {
       continue;
     rc = secrets_open(&a->api->keyring, secret, &value, a->err);
     if (rc == 0)
-      rc = secrets_put_internal(&a->api->cache, &a->api->keyring, a->preview->name, secret->name, &value, api_now_ms(a->api), a->txn, a->err);
+      rc = add(a, secret->name, &value);
     buf_wipe(&value);
   }
   return rc;
@@ -46,7 +58,7 @@ static int add_random(void *arg, const char *name, bool file) {
   if (crypto_random_id(text, RANDOM_LEN, a->err) < 0)
     return -1;
   buf_add_str(&value, text);
-  int rc = secrets_put_internal(&a->api->cache, &a->api->keyring, a->preview->name, name, &value, api_now_ms(a->api), a->txn, a->err);
+  int rc = add(a, name, &value);
   buf_wipe(&value);
   return rc;
 }
@@ -65,7 +77,7 @@ static int make_secrets(struct adding *a) {
 }
 
 int preview_add_secrets(struct api *api, const Model__Preview *preview, struct storec_txn *txn, struct err *err) {
-  struct adding a = {.api = api, .preview = preview, .txn = txn, .err = err};
+  struct adding a = {.api = api, .preview = preview, .txn = txn, .room = secrets_room_used(&api->cache), .err = err};
   int rc = preview->fork ? make_secrets(&a) : copy_secrets(&a);
   api_smap_clear(&a.names, NULL);
   return rc;

@@ -9,8 +9,11 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/access/former_secrets.h"
+#include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/deploy/preview_request.h"
 #include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/previews/preview_secrets.h"
 #include "orca-apiserver/previews/preview_view.h"
@@ -101,8 +104,11 @@ static void deploy(struct previews *p, const Model__Preview *preview) {
   static const char *const query[] = {NULL};
   struct err err;
   snprintf(p->name, sizeof p->name, "%s", preview->name);
-  p->request = own_request_new(p->api, "POST", "/api/v1/deploy", body_of(p, preview), query, PB_STR(preview->by), on_deployed, p, &err);
-  if (!p->request)
+  const struct api_principal who = api_principal_of_project(PB_STR(preview->by), API_ROLE_DEPLOYER, PB_STR(preview->from));
+  p->request = own_request_new(p->api, &who, "POST", "/api/v1/deploy", body_of(p, preview), query, on_deployed, p, &err);
+  if (p->request)
+    own_request_of(p->request)->by_preview = true;
+  else
     store_state(p, preview, MODEL__PREVIEW_STATE__PREVIEW_FAILED, err.msg);
 }
 
@@ -159,7 +165,10 @@ static void forget(struct previews *p, const Model__Preview *preview) {
     snprintf(key, sizeof key, "%s%s/", prefixes[i], preview->name);
     storec_delete_prefix(txn, key);
   }
+  former_secrets_forget(preview->name, txn);
   key_named(key, KEY_PREVIEWS, preview->name);
+  storec_delete(txn, key);
+  key_named(key, KEY_PROJECTS, preview->name);
   storec_delete(txn, key);
   api_service_event(p->api, txn, NULL, "preview.removed", preview->name, "", "with its secrets and volumes");
   worker_commit(&p->worker, txn);
@@ -174,7 +183,8 @@ static bool remove_step(struct previews *p, const Model__Preview *preview) {
   snprintf(p->name, sizeof p->name, "%s", preview->name);
   if (has_any(cache, API_SERVICES, preview->name) || has_any(cache, API_JOBS, preview->name)) {
     snprintf(path, sizeof path, "/api/v1/projects/%s", preview->name);
-    p->request = own_request_new(p->api, "DELETE", path, json_object(), query, PB_STR(preview->by), on_removed, p, &err);
+    const struct api_principal who = api_principal_of_project(PB_STR(preview->by), API_ROLE_DEPLOYER, preview->name);
+    p->request = own_request_new(p->api, &who, "DELETE", path, json_object(), query, on_removed, p, &err);
     if (!p->request)
       log_warn("the services of a preview were not removed", "preview", p->name, "error", err.msg);
     return p->request != NULL;
@@ -214,6 +224,41 @@ static bool report(struct previews *p, const Model__Preview *preview) {
   return true;
 }
 
+/* ---- those of earlier versions, which let a project be deployed into one ---- */
+
+static bool was_deployed_into(const struct api_cache *cache, const Model__Preview *preview) {
+  struct api_records jobs = api_records_of_project(cache, API_JOBS, preview->name);
+  struct api_records revisions = api_records_of_project(cache, API_REVISIONS, preview->name);
+  for (const Model__Job *job; (job = api_next(&jobs));)
+    if (!job->task)
+      return true;
+  for (const Model__Revision *r; (r = api_next(&revisions));) {
+    bool by_preview =
+        r->number == 1 && strcmp(PB_STR(r->created_by), PB_STR(preview->by)) == 0 && api_cache_service(cache, preview->from, r->name, NULL);
+    bool is_own = by_preview || r->force_pull || (r->spec && (r->spec->job || r->spec->build));
+    if (!is_own || git_state_has(git_state(cache, NULL), preview->name, r->name))
+      return true;
+  }
+  return false;
+}
+
+/* Where in doubt it becomes an ordinary project, which nothing deletes by itself. That of a pull request stays a preview: it may be a fork's. */
+static void give_record(struct previews *p, const Model__Preview *preview) {
+  const struct api_cache *cache = &p->api->cache;
+  struct storec_txn *txn = storec_txn_new();
+  uint64_t mod;
+  preview_get(cache, preview->name, &mod);
+  if (!preview->number && was_deployed_into(cache, preview)) {
+    api_put(txn, API_PREVIEWS, preview->name, mod, NULL);
+    api_service_event(p->api, txn, NULL, "preview.kept", preview->name, "",
+                      "services were deployed into it: it is an ordinary project now, and stays");
+  } else {
+    put(p, preview, txn);
+    project_put_preview(txn, preview);
+  }
+  worker_commit(&p->worker, txn);
+}
+
 /* ---- one round ---- */
 
 static bool is_expired(const struct previews *p, const Model__Preview *preview) {
@@ -233,6 +278,10 @@ static bool end_expired(struct previews *p, const Model__Preview *preview) {
 
 /* true: something is under way, whose end continues. */
 static bool step(struct previews *p, const Model__Preview *preview) {
+  if (!project_get(&p->api->cache, preview->name, NULL)) {
+    give_record(p, preview);
+    return true;
+  }
   switch (preview->state) {
   case MODEL__PREVIEW_STATE__PREVIEW_WANTED:
     if (is_expired(p, preview))

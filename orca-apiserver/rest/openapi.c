@@ -124,7 +124,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"BackupKey", OBJECT(F("key", STR) "," F("backup", STR))},
   {"Backups", OBJECT(F("backups", LIST(REF("Backup"))))},
   {"Secret", OBJECT(F("name", STR) "," F("project", "{\"type\":[\"string\",\"null\"]}") "," F("version", INT) "," F("updated", TIME) "," F("updated_by", STR) ","
-      F("used_by", LIST(STR)))},
+      F("cluster", BOOL) "," F("used_by", LIST(STR)))},
   {"Secrets", OBJECT(F("secrets", LIST(REF("Secret"))))},
   {"SecretValue", "{\"type\":\"object\",\"additionalProperties\":false,\"properties\":{\"value\":" STR ",\"value_base64\":{\"type\":\"string\",\"contentEncoding\":\"base64\"}}}"},
   {"SecretImport", "{\"type\":\"object\",\"additionalProperties\":false,\"required\":[\"secrets\"],\"properties\":{\"secrets\":{\"type\":\"object\",\"additionalProperties\":" STR "}}}"},

@@ -97,25 +97,27 @@ static int add_query(struct api_request *r, const char *parameter) {
   return api_request_add_query(r, key, parameter[len] ? parameter + len + 1 : "true");
 }
 
-struct own_request *own_request_new(struct api *api, const char *method, const char *path, json_t *body, const char *const *query, const char *actor,
-                                    own_request_fn *done, void *arg, struct err *err) {
+struct own_request *own_request_new(struct api *api, const struct api_principal *who, const char *method, const char *path, json_t *body,
+                                    const char *const *query, own_request_fn *done, void *arg, struct err *err) {
   struct api_request *r = api_request_new(api, method, path);
   bool ok = body && api_route_find(method, path, &r->route, r->param, r->allow) == API_MATCH;
   for (; ok && *query; query++)
     ok = add_query(r, *query) == 0;
-  if (ok) {
+  if (ok && api_auth_allows(who, r->route->permission)) {
     struct own_request *own = xmalloc(sizeof *own);
     *own = (struct own_request){.request = r, .events = BUF_INIT(EVENTS_MAX), .next = {.cb = on_timer, .arg = own}, .done = done, .arg = arg};
     r->json = body;
-    r->who = (struct api_principal){.role = API_ROLE_ADMIN, .local = true};
-    snprintf(r->who.name, sizeof r->who.name, "%s", actor);
+    r->who = *who;
     r->transport = own;
     r->wake = on_wake;
     loop_timer_in(api->loop, &own->next, 0);
     return own;
   }
   json_decref(body);
-  err_set(err, ERR_MEMORY, "no memory for a request");
+  if (ok)
+    err_set(err, ERR_DENIED, "%s may not %s %s", who->name, method, path);
+  else
+    err_set(err, ERR_MEMORY, "no memory for a request");
   api_request_unref(r);
   return NULL;
 }

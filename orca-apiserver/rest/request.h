@@ -67,7 +67,8 @@ struct api_request {
   } audit;
 
   /* the answer */
-  bool by_git; /* the deploy of a push: prune removes only what an earlier push had */
+  bool by_git;     /* the deploy of a push: prune removes only what an earlier push had */
+  bool by_preview; /* the deploy that makes a preview: no other may write into one */
   bool answered;
   bool last; /* close the connection after the response */
   int status;

@@ -41,7 +41,7 @@ static const char *certificate_view_advice(const char *error) {
       {"acme:error:externalAccountRequired", "The authority wants an account that you have with it: see [acme] eab_key_id."},
       {"acme:error:invalidContact", "Correct [acme] email in cluster.toml."},
       {"acme:error:unsupportedContact", "Correct [acme] email in cluster.toml."},
-      {"eab_hmac_key", "Set the secret that [acme] eab_hmac_key names, without a project: `orcactl secrets set NAME --all-projects`."},
+      {"eab_hmac_key", "Set the secret that [acme] eab_hmac_key names: `orcactl secrets set NAME --cluster`."},
       {"dns_hook", "Run the program of [acme] dns_hook on the master as user orca-apiserver, with the same arguments, and correct what it reports."},
       {"not the directory of an ACME server", "Correct [acme] directory in cluster.toml."},
       {"SSL certificate problem", "Set [acme] ca_file to the root certificate of the ACME server."},

@@ -259,12 +259,11 @@ static int send_certificates(struct ctl *ctl, const struct spec_set *set) {
 }
 
 /* Sends services/PROJECT/secrets.enc.toml, which the cluster decrypts, before the services that use them. */
-static int send_encrypted(struct ctl *ctl, const struct spec_set *set) {
+static int send_encrypted(struct ctl *ctl, json_t *all) {
   struct err err;
-  char *dir = ctl_infra_dir(ctl, &err);
-  json_t *all = dir ? spec_read_encrypted(dir, set, &err) : NULL, *text;
+  json_t *text;
   const char *project;
-  int rc = all ? 0 : -1;
+  int rc = 0;
   json_object_foreach(all, project, text) {
     char path[256];
     snprintf(path, sizeof path, "/api/v1/secrets/encrypted?project=%s", project);
@@ -276,9 +275,28 @@ static int send_encrypted(struct ctl *ctl, const struct spec_set *set) {
       break;
     }
   }
-  json_decref(all);
-  free(dir);
   return rc < 0 ? ctl_fail(ctl, &err) : CTL_OK;
+}
+
+/* Certificates and secrets replace what running services use, so they are sent only for a deploy that will be accepted. */
+static int send_credentials(struct ctl *ctl, const struct spec_set *set, const json_t *body) {
+  struct err err;
+  char *dir = ctl_infra_dir(ctl, &err), path[128];
+  json_t *encrypted = dir ? spec_read_encrypted(dir, set, &err) : NULL;
+  free(dir);
+  if (!encrypted)
+    return ctl_fail(ctl, &err);
+  bool any = json_object_size(encrypted) != 0;
+  for (size_t i = 0; i < set->service_count; i++)
+    any |= set->services[i]->tls_cert != NULL;
+  infra_deploy_path(ctl, "dry_run=true", path);
+  int rc = any && api_call(ctl, "POST", path, body, NULL, &err) < 0 ? infra_refused(ctl, set, &err) : CTL_OK;
+  if (rc == CTL_OK)
+    rc = send_certificates(ctl, set);
+  if (rc == CTL_OK)
+    rc = send_encrypted(ctl, encrypted);
+  json_decref(encrypted);
+  return rc;
 }
 
 int cmd_deploy(struct ctl *ctl) {
@@ -299,9 +317,7 @@ int cmd_deploy(struct ctl *ctl) {
     d.progress.height = size.ws_row;
   rc = ctl_flag(ctl, "prune") ? confirm_prune(ctl, body, &set) : CTL_OK;
   if (rc == CTL_OK)
-    rc = send_certificates(ctl, &set);
-  if (rc == CTL_OK)
-    rc = send_encrypted(ctl, &set);
+    rc = send_credentials(ctl, &set, body);
   if (rc == CTL_OK && ctl_value(ctl, "build"))
     rc = deploy_build(ctl, &set, body, ctl_value(ctl, "build"));
   if (rc == CTL_OK)

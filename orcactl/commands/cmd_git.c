@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "common/json.h"
+#include "common/spec/spec.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/plan_view.h"
@@ -71,14 +72,20 @@ int cmd_deploy_confirm(struct ctl *ctl) {
 }
 
 static void print_key(struct ctl *ctl, const json_t *reply) {
-  fprintf(stderr, "Add it to the infra repository as a deploy key; read access is enough:\n");
+  if (ctl_value(ctl, "project"))
+    fprintf(stderr, "The project's builds use this key from now on. Add it to their repositories as a deploy key; read access is enough:\n");
+  else
+    fprintf(stderr, "Add it to the infra repository as a deploy key; read access is enough:\n");
   ctl_say(ctl, "%s\n", CLEAN(json_text(reply, "public_key")));
 }
 
 int cmd_git_key(struct ctl *ctl) {
-  char path[128];
-  snprintf(path, sizeof path, "/api/v1/git/key?new=%s&forget_host=%s", ctl_flag(ctl, "new") ? "true" : "false",
-           ctl_flag(ctl, "forget-host") ? "true" : "false");
+  char path[256];
+  const char *project = ctl_value(ctl, "project");
+  if (project && !spec_name_valid(project))
+    return ctl_usage(ctl, "--project: want the name of a project");
+  snprintf(path, sizeof path, "/api/v1/git/key?new=%s&forget_host=%s%s%s", ctl_flag(ctl, "new") ? "true" : "false",
+           ctl_flag(ctl, "forget-host") ? "true" : "false", project ? "&project=" : "", project ? project : "");
   return api_show(ctl, "POST", path, NULL, print_key);
 }
 

@@ -28,7 +28,8 @@ static int secrets_path(struct ctl *ctl, const char *name, char out[1024], struc
   char at[400] = "", of[200] = "";
   if ((name && (!*name || http_escape(name, at, sizeof at) < 0)) || (project && http_escape(project, of, sizeof of) < 0))
     return err_set(err, ERR_INVALID, "a name is too long, or empty");
-  snprintf(out, 1024, "/api/v1/secrets%s%s%s%s", name ? "/" : "", at, project ? "?project=" : "", of);
+  const char *scope = project ? "?project=" : ctl_flag(ctl, "cluster") ? "?cluster=true" : "";
+  snprintf(out, 1024, "/api/v1/secrets%s%s%s%s", name ? "/" : "", at, scope, of);
   return 0;
 }
 
@@ -64,12 +65,14 @@ static int check_scope(struct ctl *ctl) {
   const char *project = ctl_value(ctl, "project");
   if (project && !*project)
     return ctl_usage(ctl, "--project is empty: want the name of a project, or --all-projects");
+  if (ctl_flag(ctl, "cluster") && (project || ctl_flag(ctl, "all-projects")))
+    return ctl_usage(ctl, "--cluster and %s: want one of them", project ? "--project" : "--all-projects");
   return project && ctl_flag(ctl, "all-projects") ? ctl_usage(ctl, "--project and --all-projects: want one of them") : CTL_OK;
 }
 
 static int print_change(struct ctl *ctl, json_t *reply) {
   bool several = json_array_size(json_object_get(reply, "changed")) + json_array_size(json_object_get(reply, "unchanged")) > 1;
-  if (!ctl_value(ctl, "project") && !ctl_flag(ctl, "all-projects"))
+  if (!ctl_value(ctl, "project") && !ctl_flag(ctl, "all-projects") && !ctl_flag(ctl, "cluster"))
     fprintf(stderr, "The services of every project can read %s: `-p PROJECT` is for one project, --all-projects for all without this note.\n",
             several ? "these values" : "this value");
   if (ctl->output == CTL_JSON) {
@@ -160,7 +163,7 @@ static void secrets_row(struct table *t, const json_t *secret) {
   struct buf users = BUF_INIT((size_t)1 << 16);
   view_join(json_object_get(secret, "used_by"), &users);
   table_cell(t, TABLE_PLAIN, json_text(secret, "name"));
-  table_cell(t, TABLE_PLAIN, *json_text(secret, "project") ? json_text(secret, "project") : "(all)");
+  table_cell(t, TABLE_PLAIN, *json_text(secret, "project") ? json_text(secret, "project") : json_flag(secret, "cluster") ? "(cluster)" : "(all)");
   table_cellf(t, TABLE_PLAIN, "%lld", json_int(secret, "version"));
   table_cell(t, TABLE_PLAIN, AGE(json_text(secret, "updated")));
   table_cell(t, TABLE_PLAIN, json_text(secret, "updated_by"));

@@ -11,6 +11,7 @@
 #define FROM {"file", 'f', "PATH", "an infra directory, like -C, or one service.toml in it: then only its project"}
 #define SECRETS_OF {"project", 'p', "PROJECT", "a secret of this project; without it, the services of every project can read it"}
 #define ALL_PROJECTS {"all-projects", 0, NULL, "a secret for the services of every project, without the note about it"}
+#define OF_CLUSTER {"cluster", 0, NULL, "a secret that only cluster.toml can name"}
 #define ENGINE {"docker", 0, "SOCKET", "Docker's socket; default: /run/docker.sock"}
 #define IMPORT_OPTIONS {"project", 'p', "PROJECT", "its name here; default: the one that it has there"}, \
     {"force", 'f', NULL, "replace files that are there"}, {"dry-run", 'n', NULL, "print the files, and write nothing"}
@@ -245,12 +246,12 @@ const struct ctl_command ctl_commands[] = {
   {"secrets set", "NAME [VALUE]", 1, 2, cmd_secrets_set, "set a secret; without VALUE, read it from the terminal or stdin",
    "A VALUE in the arguments is visible in the process list and in the shell's history. One newline at the end of stdin is removed.",
    "orcactl secrets set DB_PASSWORD -p shop\norcactl secrets set TLS_KEY -p shop <key.pem",
-   {SECRETS_OF, ALL_PROJECTS}},
+   {SECRETS_OF, ALL_PROJECTS, OF_CLUSTER}},
   {"secrets list", "", 0, 0, cmd_secrets_list, "list secrets with age and users, without their values", NULL, "orcactl secrets list -p shop", {PROJECT}},
-  {"secrets rm", "NAME...", 1, -1, cmd_secrets_rm, "delete secrets", NULL, "orcactl secrets rm DB_PASSWORD -p shop", {SECRETS_OF, ALL_PROJECTS}},
+  {"secrets rm", "NAME...", 1, -1, cmd_secrets_rm, "delete secrets", NULL, "orcactl secrets rm DB_PASSWORD -p shop", {SECRETS_OF, ALL_PROJECTS, OF_CLUSTER}},
   {"secrets import", "", 0, 0, cmd_secrets_import, "set all secrets of a .env file, or none when a line is invalid",
    "Lines have the form NAME=VALUE. Values in 'single' or \"double\" quotes may span several lines.", "orcactl secrets import -f .env -p shop",
-   {SECRETS_OF, ALL_PROJECTS, {"file", 'f', "FILE", "the .env file; -: stdin"}}},
+   {SECRETS_OF, ALL_PROJECTS, OF_CLUSTER, {"file", 'f', "FILE", "the .env file; -: stdin"}}},
   {"secrets rotate-key", "", 0, 0, cmd_secrets_rotate_key, "encrypt all secrets with a new key", NULL, "orcactl secrets rotate-key", {{0}}},
   {"token", "VERB", 0, 0, NULL, "API tokens", NULL, NULL, {{0}}},
   {"token create", "", 0, 0, cmd_token_create, "create a token; it is shown only once",
@@ -280,8 +281,9 @@ const struct ctl_command ctl_commands[] = {
   {"git status", "", 0, 0, cmd_git_status, "show the last commit and the result of its deploy", NULL, "orcactl git status", {{0}}},
   {"git deploy", "", 0, 0, cmd_git_deploy, "deploy the branch now, also when its commit is known", NULL, "orcactl git deploy", {{0}}},
   {"git key", "", 0, 0, cmd_git_key, "print the public key that reads the repository over SSH",
-   "The key is made at the first call. Add it to the repository as a deploy key.", "orcactl git key",
-   {{"new", 0, NULL, "make another key in place of it"},
+   "The key is made at the first call. Add it to the repository as a deploy key.", "orcactl git key\norcactl git key -p shop",
+   {{"project", 'p', "PROJECT", "the key of this project, for its builds and its secrets.enc.toml"},
+    {"new", 0, NULL, "make another key in place of it"},
     {"forget-host", 0, NULL, "accept a new SSH key of the git host at the next connection"}}},
   {"drift", "", 0, 0, cmd_drift, "show what differs between the infra repository and the cluster, and what was changed by hand", NULL, "orcactl drift", {{0}}},
   {"webhooks", "VERB", 0, 0, NULL, "pushes to git hosts that deploy services", NULL, NULL, {{0}}},

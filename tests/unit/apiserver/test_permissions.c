@@ -293,6 +293,7 @@ static void fill(struct world *w) {
   preview.name = TEXT("pr-1");
   preview.from = TEXT("shop");
   put(w, KEY_PREVIEWS "pr-1", &preview.base);
+  put(w, KEY_SECRETS ".git/key.shop", &(Model__Secret)MODEL__SECRET__INIT.base); /* without one, its deployers' encrypted files are refused */
   Model__Build build = MODEL__BUILD__INIT;
   build.project = TEXT("shop");
   build.service = TEXT("api");

@@ -10,7 +10,8 @@ static void check(const char *text, const char *expected) {
   static const char *const secrets[] = {
       "hunter2hunter2",      "postgres://app:s3cr3t-pw@db/app", "first line of it\nsecond line of it\n", "a\"b\\c", "abcdef", "defghi", "no",
       "with space/and slash"};
-  struct redactor *r = redactor_new(&cache, &ring, &err);
+  const struct api_principal who = api_principal_of_cluster("admin");
+  struct redactor *r = redactor_new(&cache, &ring, &who, &err);
   struct buf out = BUF_INIT(4096);
   assert_non_null(r);
   for (size_t i = 0; i < sizeof secrets / sizeof *secrets; i++)

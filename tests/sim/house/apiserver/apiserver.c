@@ -166,7 +166,8 @@ void house_apiserver_ask(void *apiserver, const char *method, const char *path, 
   snprintf(plain, sizeof plain, "%s", path);
   strsep(&rest, "?");
   const char *query[] = {rest, NULL};
-  if (!(r->own = own_request_new(&p->api, method, plain, body ? json_loads(body, 0, &fault) : json_object(), query, "somebody", on_answer, r, &err)))
+  const struct api_principal who = api_principal_of_cluster("somebody");
+  if (!(r->own = own_request_new(&p->api, &who, method, plain, body ? json_loads(body, 0, &fault) : json_object(), query, on_answer, r, &err)))
     house_fault("%s %s: %s", method, path, err.msg);
   loop_leave(p->api.loop);
 }

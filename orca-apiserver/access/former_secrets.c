@@ -1,0 +1,99 @@
+#include "orca-apiserver/access/former_secrets.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "orca-apiserver/state/records.h"
+
+#define NUMBER_LEN 22     /* "@@" and the digits of a revision */
+#define TRIM_AT_ONCE 4000 /* deletions beside the 1,000 values of an import, in one transaction */
+
+bool former_secret_owner(const Model__Secret *former, struct former_owner *ret) {
+  const char *text = PB_STR(former->name), *first = strchr(text, '@'), *last = strrchr(text, '@');
+  if (strcmp(PB_STR(former->project), SECRETS_FORMER) != 0 || first == last)
+    return false;
+  snprintf(ret->project, sizeof ret->project, "%.*s", (int)(first - text), text);
+  snprintf(ret->name, sizeof ret->name, "%.*s", (int)(last - first - 1), first + 1);
+  return true;
+}
+
+size_t former_secret_cost(const Model__Secret *secret) {
+  return secrets_cost(PB_STR(secret->project), secret->name, secret->sealed.len) + 3 * (strlen(SECRETS_FORMER) + NUMBER_LEN);
+}
+
+static struct api_records records_of(const struct api_cache *cache, enum api_kind kind, const char *project) {
+  return *project ? api_records_of_project(cache, kind, project) : api_records(cache, kind);
+}
+
+bool former_secret_is_in_use(const struct api_cache *cache, const char *project, const char *name, uint64_t version) {
+  struct api_records all = records_of(cache, API_INSTANCE_STATUS, project);
+  for (const Model__InstanceStatus *status; (status = api_next(&all));)
+    for (size_t i = 0; i < status->n_secrets; i++) {
+      const Model__SecretVersion *had = status->secrets[i];
+      if (had->version == version && (had->global != 0) == !*project && strcmp(PB_STR(had->name), name) == 0)
+        return true;
+    }
+  return false;
+}
+
+/* The store keeps the last lines of runs and builds, however old they are. */
+static bool output_is_older(const struct api_cache *cache, const char *project, int64_t ms) {
+  struct api_records runs = records_of(cache, API_JOB_RUNS, project), builds = records_of(cache, API_BUILDS, project);
+  for (const Model__JobRun *run; (run = api_next(&runs));)
+    if (run->last_lines.len && run->started_ms <= ms)
+      return true;
+  for (const Model__Build *build; (build = api_next(&builds));)
+    if (build->output.len && build->created_ms <= ms)
+      return true;
+  return false;
+}
+
+int former_secret_keep(const struct keyring *ring, const struct keyring_key *key, const Model__Secret *secret, uint64_t mod, int64_t now_ms,
+                       struct storec_txn *txn, struct err *err) {
+  struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
+  struct err unreadable;
+  char name[KEY_MAX], at[KEY_MAX];
+  if (secrets_open(ring, secret, &value, &unreadable) < 0) { /* replacing it is the remedy, and must work */
+    buf_wipe(&value);
+    return 0;
+  }
+  snprintf(name, sizeof name, "%.63s@%.128s@%" PRIu64, PB_STR(secret->project), secret->name, mod);
+  Model__Secret *former = secrets_new(SECRETS_FORMER, name, PB_STR(secret->updated_by));
+  PB_SET(former, version, secret->version);
+  PB_SET(former, updated_ms, now_ms);
+  int rc = secrets_seal(key, former, value.data, value.len, err);
+  if (rc == 0) {
+    key_secret(at, SECRETS_FORMER, name);
+    storec_put_message(txn, at, &former->base, 0);
+  }
+  buf_wipe(&value);
+  pb_free(former);
+  return rc;
+}
+
+void former_secrets_trim(const struct api_cache *cache, int64_t now_ms, struct secrets_room *room, struct storec_txn *txn) {
+  struct api_records all = api_records_of_project(cache, API_SECRETS, SECRETS_FORMER);
+  size_t trimmed = 0;
+  for (const Model__Secret *former; trimmed < TRIM_AT_ONCE && (former = api_next(&all));) {
+    struct former_owner owner;
+    struct err full;
+    if (!former_secret_owner(former, &owner))
+      continue;
+    bool expired = now_ms - former->updated_ms > FORMER_SECRETS_KEPT_MS && !output_is_older(cache, owner.project, former->updated_ms);
+    if ((!expired && secrets_room_check(room, &full) == 0) || former_secret_is_in_use(cache, owner.project, owner.name, former->version))
+      continue;
+    storec_delete(txn, all.key);
+    room->count--;
+    room->bytes -= secrets_cost(SECRETS_FORMER, former->name, former->sealed.len);
+    trimmed++;
+  }
+}
+
+void former_secrets_forget(const char *project, struct storec_txn *txn) {
+  char name[KEY_MAX], prefix[KEY_MAX];
+  snprintf(name, sizeof name, "%.63s@", project);
+  key_secret(prefix, SECRETS_FORMER, name);
+  storec_delete_prefix(txn, prefix);
+}

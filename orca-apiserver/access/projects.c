@@ -1,0 +1,154 @@
+#include "orca-apiserver/access/projects.h"
+
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/spec/spec.h"
+#include "common/spec/volume_record.h"
+#include "orca-apiserver/access/auth.h"
+#include "orca-apiserver/access/secrets.h"
+
+#define RECORDS_AT_ONCE 500u /* beside the services of a deploy in one transaction */
+
+const Model__Project *project_get(const struct api_cache *cache, const char *name, uint64_t *mod) {
+  return api_record(cache, API_PROJECTS, name, mod);
+}
+
+/* ---- its name ---- */
+
+static bool is_in_settings(const Model__ClusterSpec *cluster, const char *name) {
+  bool found = false;
+  for (size_t i = 0; i < cluster->n_projects; i++)
+    found |= strcmp(PB_STR(cluster->projects[i]->name), name) == 0;
+  for (size_t i = 0; i < cluster->n_networks; i++)
+    found |= names_contain(cluster->networks[i]->projects, cluster->networks[i]->n_projects, name);
+  for (size_t i = 0; i < cluster->n_nodes; i++)
+    found |= names_contain(cluster->nodes[i]->projects, cluster->nodes[i]->n_projects, name);
+  return found;
+}
+
+static bool is_expected(const struct api_cache *cache, const char *name) {
+  struct api_records tokens = api_records(cache, API_TOKENS), hooks = api_records(cache, API_WEBHOOKS);
+  for (const Model__Token *token; (token = api_next(&tokens));)
+    if (names_contain(token->projects, token->n_projects, name))
+      return true;
+  for (const Model__Webhook *hook; (hook = api_next(&hooks));)
+    if (strcmp(PB_STR(hook->project), name) == 0)
+      return true;
+  return is_in_settings(api_settings(cache), name) || secrets_has_git_key(cache, name);
+}
+
+bool project_name_is_taken(const struct api_cache *cache, const char *name) {
+  static const enum api_kind kinds[] = {API_SERVICES, API_JOBS, API_SECRETS, API_REMOVED, API_BACKUPS, API_REGISTRIES};
+  struct api_records volumes = api_records_of_project(cache, API_VOLUMES, name);
+  for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+    if (api_records_of_project(cache, kinds[i], name).count)
+      return true;
+  for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));)
+    if (volume_exists(volume))
+      return true;
+  return project_get(cache, name, NULL) || is_expected(cache, name);
+}
+
+/* ---- what it gets ---- */
+
+bool project_gets_global_secret(const struct api_cache *cache, const char *project, const char *name) {
+  const Model__Preview *preview = api_record(cache, API_PREVIEWS, project, NULL);
+  if (preview && preview->fork)
+    return false;
+  const Model__Project *record = project_get(cache, api_project_origin(cache, project), NULL);
+  return !record || names_contain(record->global_secrets, record->n_global_secrets, name) || !secrets_cluster_uses(api_settings(cache), name);
+}
+
+bool project_gets_repository(const struct api_cache *cache, const char *project, const char *repo) {
+  const Model__Project *record = project_get(cache, api_project_origin(cache, project), NULL);
+  return !record || names_contain(record->repositories, record->n_repositories, repo);
+}
+
+/* ---- its record ---- */
+
+struct giving {
+  const struct api_cache *cache;
+  Model__Project *record;
+  bool all; /* else only what every deployer can have */
+};
+
+static void add_once(char ***list, size_t *count, const char *text) {
+  if (names_contain(*list, *count, text))
+    return;
+  *list = xreallocarray(*list, *count + 1, sizeof **list);
+  (*list)[(*count)++] = xstrdup(text);
+}
+
+static int give_secret(void *arg, const char *name, bool file) {
+  struct giving *g = arg;
+  (void)file;
+  if (secrets_get(g->cache, g->record->name, name, NULL))
+    return 0;
+  if (g->all || (secrets_get(g->cache, "", name, NULL) && !secrets_cluster_uses(api_settings(g->cache), name)))
+    add_once(&g->record->global_secrets, &g->record->n_global_secrets, name);
+  return 0;
+}
+
+static void give_value(void *arg, const struct spec_value *value) {
+  struct giving *g = arg;
+  spec_value_secrets(value, give_secret, g);
+  if (value->reaches == REACH_REPOSITORY && g->all)
+    add_once(&g->record->repositories, &g->record->n_repositories, value->text);
+}
+
+static Model__Project *new_record(const struct project_edit *edit, const char *name) {
+  Model__Project *record = pb_new(&model__project__descriptor);
+  struct api_records revisions = api_records_of_project(edit->cache, API_REVISIONS, name);
+  record->name = xstrdup(name);
+  api_set_text(&record->created_by, edit->by);
+  PB_SET(record, created_ms, edit->now_ms);
+  for (const Model__Revision *revision; (revision = api_next(&revisions));)
+    if (revision->spec)
+      spec_walk(revision->spec, give_value, &(struct giving){.cache = edit->cache, .record = record, .all = true});
+  return record;
+}
+
+/* NULL for a preview, which has what its origin has. */
+static Model__Project *edited(struct project_edit *edit, const char *name) {
+  if (api_record(edit->cache, API_PREVIEWS, name, NULL))
+    return NULL;
+  const Model__Project *stored = project_get(edit->cache, name, NULL);
+  void **slot = api_smap_slot(&edit->records, name);
+  if (!*slot)
+    *slot = stored ? api_copy_or_new(stored, &model__project__descriptor) : new_record(edit, name);
+  return *slot;
+}
+
+void project_edit_add_spec(struct project_edit *edit, const Model__ServiceSpec *spec) {
+  Model__Project *record = edited(edit, spec->project);
+  if (record)
+    spec_walk(spec, give_value, &(struct giving){.cache = edit->cache, .record = record, .all = edit->for_all_projects});
+}
+
+void project_edit_add_name(struct project_edit *edit, const char *project) {
+  if (api_records_of_project(edit->cache, API_REVISIONS, project).count)
+    edited(edit, project);
+}
+
+bool project_edit_end(struct project_edit *edit, struct storec_txn *txn) {
+  size_t changed = 0;
+  for (size_t i = 0; i < edit->records.count; i++) {
+    uint64_t mod;
+    const Model__Project *record = edit->records.list[i].value, *stored = project_get(edit->cache, record->name, &mod);
+    if ((!stored || !pb_equal(&stored->base, &record->base)) && ++changed <= RECORDS_AT_ONCE)
+      api_put(txn, API_PROJECTS, record->name, mod, &record->base);
+  }
+  api_smap_clear(&edit->records, pb_free);
+  return changed <= RECORDS_AT_ONCE;
+}
+
+void project_put_preview(struct storec_txn *txn, const Model__Preview *preview) {
+  Model__Project record = MODEL__PROJECT__INIT;
+  record.name = preview->name;
+  record.preview_of = preview->from;
+  record.created_by = preview->by;
+  PB_SET(&record, created_ms, preview->created_ms);
+  api_put(txn, API_PROJECTS, record.name, 0, &record.base);
+}
