@@ -9,6 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/image_ref.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "orca-agent/builds/build_limits.h"
 #include "orca-agent/builds/build_output.h"
@@ -16,8 +17,10 @@
 #include "orca-agent/docker/docker_auth.h"
 #include "orca-agent/docker/docker_lines.h"
 #include "orca-agent/exec/exec_request.h"
+#include "orca-agent/network/network.h"
 #include "orca-agent/replies.h"
 
+#define QUICK (30 * NS_PER_SEC)
 #define URL_MAX ((size_t)15 << 10)
 #define TEXT_HIGH ((size_t)4 << 20) /* output that waits for the master; what comes beyond it is left out */
 #define PIECE ((size_t)32 << 10)
@@ -37,7 +40,7 @@ struct image_build {
   struct docker_lines lines;
   struct loop_timer deadline;
   struct build_limiter *limiter;
-  Node__BuildImage *order; /* likewise, until it has begun */
+  Node__BuildImage *order; /* a copy */
   struct build_output output;
   struct buf text;  /* for the master */
   struct buf query; /* what both builders take */
@@ -60,6 +63,8 @@ static void build_free(struct image_build *b) {
   struct agent *a = b->a;
   reply_error(&b->input, ERR_NOT_FOUND, "the build has ended");
   stop(b);
+  if (!a->closing)
+    network_release_builds(a->network);
   build_session_close(b->secrets);
   if (b->order) {
     for (size_t i = 0; i < b->order->n_secrets; i++)
@@ -289,7 +294,7 @@ static void on_limited(void *arg, const char *error) {
   }
   if (error)
     snprintf(b->output.error, sizeof b->output.error, "steps of BuildKit can't be limited: %.300s", error);
-  if (error && b->limiter) /* else start() is still there, and says it */
+  if (error && b->limiter) /* else on_network() is still there, and says it */
     finish(b);
   if (error)
     return;
@@ -301,6 +306,30 @@ static void on_limited(void *arg, const char *error) {
     fail_start(b, err.msg);
 }
 
+/* Steps run on Docker's default network, since BuildKit takes no other. An engine without that network gives them none. */
+static void on_network(void *arg, const struct docker_reply *reply) {
+  struct image_build *b = arg;
+  struct err err;
+  int rc = 0;
+  b->docker = NULL;
+  if (reply->code == ERR_NONE)
+    rc = network_guard_builds(b->a->network, json_text(json_object_get(reply->json, "Options"), "com.docker.network.bridge.name"),
+                              json_is_true(json_object_get(reply->json, "EnableIPv6")), &err);
+  else if (reply->code != ERR_NOT_FOUND)
+    rc = err_set(&err, reply->code, "%s", reply->message);
+  if (rc < 0) {
+    err_context(&err, "its steps can't be put behind the firewall of node %s", b->a->core.node);
+    fail_start(b, err.msg);
+    return;
+  }
+  const struct build_limits limits = {.memory = b->memory, .cpu_milli = b->cpu_milli, .timeout_ms = b->timeout_ms};
+  b->limiter = build_limiter_start(b->a, &limits, on_limited, b);
+  if (b->output.error[0])
+    finish(b);
+  else if (!b->buildkit)
+    start_classic(b, b->order); /* it has its limits with the request */
+}
+
 static int start(struct image_build *b, const Node__BuildImage *m, struct err *err) {
   uint64_t half = b->a->node.memory / 2, memory = PB_GET(m, memory, MEMORY);
   b->cpu_milli = PB_GET(m, cpu_milli, b->a->node.cpu_milli / 2);
@@ -310,16 +339,15 @@ static int start(struct image_build *b, const Node__BuildImage *m, struct err *e
   add(&b->query, "dockerfile", PB_STR(m->dockerfile));
   add(&b->query, "target", PB_STR(m->target));
   add_args(&b->query, m);
+  if (PB_GET(m, fork, false)) /* without logins it gets what is public; the node may have other projects' images */
+    add(&b->query, "pull", "1");
   if (buf_failed(&b->query))
     return err_set(err, ERR_INVALID, "the build arguments are too long");
   loop_timer_in(b->a->loop, &b->deadline, (int64_t)b->timeout_ms * NS_PER_MS);
   b->buildkit = m->n_secrets || PB_GET(m, buildkit, false);
-  b->order = b->buildkit ? (Node__BuildImage *)(void *)pb_clone(&m->base) : NULL;
-  const struct build_limits limits = {.memory = b->memory, .cpu_milli = b->cpu_milli, .timeout_ms = b->timeout_ms};
-  b->limiter = build_limiter_start(b->a, &limits, on_limited, b);
-  if (!b->buildkit)
-    start_classic(b, m); /* it has its limits with the request */
-  return b->output.error[0] ? err_set(err, ERR_UNAVAILABLE, "%s", b->output.error) : 0;
+  b->order = (Node__BuildImage *)(void *)pb_clone(&m->base);
+  b->docker = docker_ask(b->a->docker, on_network, b, QUICK, NULL, "GET", "/networks/bridge");
+  return 0;
 }
 
 void image_build_start(struct agent *a, struct bus_call *call, const Node__StartExec *m) {

@@ -53,7 +53,12 @@ static void write_sets(const struct network_plan *plan, struct buf *to) {
 
 /* Before Docker translates the addresses of published ports: what containers ask for is still to be seen. */
 static void write_prerouting(const struct network_plan *plan, const struct texts *t, struct buf *to) {
-  char from[48] = "ip saddr != @members";
+  char from[48] = "ip saddr != @members", builders[256] = "";
+  if (*plan->builders.bridge) /* steps ask the machine's own name servers, and on some clouds that is the metadata service */
+    snprintf(builders, sizeof builders,
+             "    iifname \"%s\" ip daddr " METADATA_SERVICE " meta l4proto { tcp, udp } th dport 53 accept\n"
+             "    iifname \"%s\" jump from_container\n",
+             plan->builders.bridge, plan->builders.bridge);
   if (plan->encrypted)
     snprintf(from, sizeof from, "iifname != \"%s\"", plan->tunnel.name);
   buf_printf(to,
@@ -62,12 +67,13 @@ static void write_prerouting(const struct network_plan *plan, const struct texts
              "    iifname \"lo\" accept\n"
              "    udp dport %u @th,96,24 %u %s fib daddr type local drop\n" /* the VNI: other clusters may use the port */
              "    iifname \"%s\" ip saddr != %s drop\n"
+             "%s"
              "    ip saddr @earlier jump from_container\n"
              "    ip saddr != %s accept\n"
              "    fib saddr . iif oif missing drop\n" /* a source address that belongs elsewhere */
              "    ip saddr & %s != 0.0.0.0 jump from_container\n"
              "  }\n",
-             OVERLAY_UDP_PORT, plan->link.vni, from, t->bridges, t->subnet, t->subnet, t->mask);
+             OVERLAY_UDP_PORT, plan->link.vni, from, t->bridges, t->subnet, builders, t->subnet, t->mask);
 }
 
 /* What containers reach of a node itself. family: "ip" or "ip6"; own: the node's address in the private network. */
@@ -218,6 +224,26 @@ static void write_table6(const struct network_plan *plan, const char *cluster_id
   buf_add_str(to, "}\n");
 }
 
+/* A table of its own: Docker's bridge may have IPv6 while the private network has none. */
+static void write_builders6(const struct network_plan *plan, const char *name, const char *own, const struct node_config *config, bool api_is_open,
+                            struct buf *to) {
+  buf_printf(to, "add table ip6 %s-build\ndelete table ip6 %s-build\n", name, name);
+  if (!*plan->builders.bridge)
+    return;
+  buf_printf(to,
+             "table ip6 %s-build {\n"
+             "  chain prerouting {\n"
+             "    type filter hook prerouting priority mangle; policy accept;\n"
+             "    iifname != \"%s\" accept\n"
+             "    ct state established,related accept\n"
+             "    ip6 daddr " METADATA_SERVICE6 " drop\n"
+             "    fib daddr type local jump to_node\n"
+             "  }\n",
+             name, plan->builders.bridge);
+  write_to_node("ip6", own, config, api_is_open, to);
+  buf_add_str(to, "}\n");
+}
+
 void firewall_write(const struct network_plan *plan, const char *cluster_id, const struct node_config *config, bool api_is_open, struct buf *to) {
   char name[FIREWALL_NAME_SIZE];
   struct texts t = print(plan);
@@ -233,4 +259,6 @@ void firewall_write(const struct network_plan *plan, const char *cluster_id, con
   buf_add_str(to, "}\n");
   if (plan->v6)
     write_table6(plan, cluster_id, &t, config, api_is_open, to);
+  if (plan->builders.v6)
+    write_builders6(plan, name, print6(plan, cluster_id, &t).own, config, api_is_open, to);
 }

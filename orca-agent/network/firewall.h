@@ -6,13 +6,14 @@
  *                               orca's daemons, the metadata service          refused
  *                               UDP and TCP 53 of its node's own address      allowed
  *                               all else: the nodes' other ports, outside     allowed; outside sees the node's address
+ *   a step of a build           orca's daemons, the metadata service          refused, as for all on Docker's own bridge while it runs
  *   a node's own address        containers (proxies and probes)               allowed
  *   outside                     published ports                               allowed
  *                               containers                                    refused
  *                               the VXLAN port                                refused, but for members
  *
  * With [overlay] ipv6 a second table, of the family ip6, says the same for the containers' IPv6 addresses.
- * They change with nodes and with the configuration, never with containers or networks: an address says to which network it belongs.
+ * They change with nodes, the configuration and builds, never with containers or networks: an address says to which network it belongs.
  * Threads: pure functions. */
 #ifndef ORCA_AGENT_NETWORK_FIREWALL_H
 #define ORCA_AGENT_NETWORK_FIREWALL_H

@@ -19,6 +19,7 @@
 #include "orca-agent/network/rules_reader.h"
 #include "orca-agent/network/wireguard.h"
 
+#define BUILDERS_LINGER (30 * NS_PER_SEC) /* Docker ends the steps of a cancelled build after it has answered */
 #define COMPARE_EVERY (10 * NS_PER_SEC)
 #define COMPARE_AFTER_ERROR NS_PER_SEC
 #define COMPARE_APART (100 * NS_PER_MS) /* after a first change at once: a container's start alone makes dozens */
@@ -43,6 +44,8 @@ struct network {
   struct buf rules_listed; /* the table as nft lists it since then */
   struct agent_overlay announced;
   bool was_set_up;
+  struct network_builders builders;
+  struct loop_timer builders_gone;
 };
 
 /* ---- the last message, on disk ---- */
@@ -228,6 +231,7 @@ static int set_up(struct network *network, struct agent_overlay *ret, struct err
     return -1;
   if (!plan.member_count)
     return 0;
+  plan.builders = network->builders;
   int rules = compare_rules(network, &plan, err);
   int tunnel = rules < 0 ? -1 : wireguard_set_up(a->wireguard, network->wanted, &plan, network->rtnetlink, &network->has, err);
   int links = tunnel < 0 ? -1 : compare_links(network, &plan, err);
@@ -337,6 +341,32 @@ static void on_timer(void *arg) {
     compare(network); /* reports why */
 }
 
+/* ---- builds ---- */
+
+int network_guard_builds(struct network *network, const char *bridge, bool v6, struct err *err) {
+  static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
+  if (!network->wanted || !*PB_STR(network->wanted->subnet))
+    return 0;
+  if (!*bridge || strlen(bridge) >= sizeof network->builders.bridge || bridge[strspn(bridge, letters)])
+    return err_set(err, ERR_UNAVAILABLE, "Docker's default network has no bridge with a plain name");
+  loop_timer_cancel(network->a->loop, &network->builders_gone);
+  snprintf(network->builders.bridge, sizeof network->builders.bridge, "%s", bridge);
+  network->builders.v6 |= v6;
+  compare(network);
+  return network->announced.error[0] ? err_set(err, ERR_UNAVAILABLE, "%s", network->announced.error) : 0;
+}
+
+static void on_builders_gone(void *arg) {
+  struct network *network = arg;
+  network->builders.bridge[0] = 0;
+  compare(network);
+}
+
+void network_release_builds(struct network *network) {
+  if (network->builders.bridge[0])
+    loop_timer_in(network->a->loop, &network->builders_gone, BUILDERS_LINGER);
+}
+
 /* ---- life ---- */
 
 void network_desired(struct network *network, const Node__DesiredState *desired) {
@@ -364,6 +394,7 @@ struct network *network_open(struct agent *a) {
   struct network *network = xcalloc(1, sizeof *network);
   *network = (struct network){.a = a,
                               .compare = {.cb = on_timer, .arg = network},
+                              .builders_gone = {.cb = on_builders_gone, .arg = network},
                               .reader = {.loop = a->loop, .done = on_rules, .arg = network},
                               .rules = BUF_INIT(MAX_RULES),
                               .rules_listed = BUF_INIT(MAX_RULES)};
@@ -377,6 +408,7 @@ void network_close(struct network *network) {
   if (!network)
     return;
   loop_timer_cancel(network->a->loop, &network->compare);
+  loop_timer_cancel(network->a->loop, &network->builders_gone);
   rules_reader_cancel(&network->reader);
   change_watch_close(&network->watch);
   rtnetlink_close(network->rtnetlink);

@@ -14,4 +14,9 @@ void network_close(struct network *network);   /* takes NULL */
 /* Takes in what a desired state says about the private network. Call it before the core gets the state, which may have instances for it. */
 void network_desired(struct network *network, const Node__DesiredState *desired);
 
+/* Puts the bridge of a build's steps under the containers' rules, before it returns, and until some time after network_release_builds(). Not for
+ * good: other programs' containers are on that bridge too. Does nothing in a cluster without a private network. */
+int network_guard_builds(struct network *network, const char *bridge, bool v6, struct err *err);
+void network_release_builds(struct network *network);
+
 #endif

@@ -20,6 +20,10 @@ struct network_plan {
   size_t earlier_count;
   struct kernel_link link; /* the VXLAN device; without its index */
   bool v6;                 /* each IPv4 range has its IPv6 range, too */
+  struct network_builders {
+    char bridge[NETWORK_DEVICE_SIZE]; /* of the steps of a build; "": none runs */
+    bool v6;                          /* it has IPv6, or had it at an earlier build */
+  } builders;                         /* network_plan_make() leaves it empty */
   bool encrypted;
   struct kernel_link tunnel; /* the WireGuard device: its name, MTU and own address; only with `encrypted` it is wanted */
   struct kernel_entry entries[NETWORK_MAX_ENTRIES];
