@@ -395,7 +395,7 @@ struct pulling {
   char said[64];
   int64_t said_at;
   struct docker_auth login;
-  struct image_ref ref; /* act.name, parsed */
+  struct image_ref ref; /* act.name, parsed; for an id, the name in the spec */
 };
 
 static void pull_end(struct pulling *p, enum err_code code, const char *why) {
@@ -455,6 +455,23 @@ static void on_pull_done(void *arg, const struct docker_reply *reply) {
     pull_end(p, ERR_NONE, "");
 }
 
+static void on_fetched(void *arg, enum err_code code, const char *why) {
+  pull_end(arg, code, why);
+}
+
+/* Another node says that the spec's name stands for an image of its own. It is believed only if the registry does not have that name. */
+static void on_registry_answer(void *arg, const struct docker_reply *reply) {
+  struct pulling *p = arg;
+  p->login.why[0] = 0;
+  if (p->a->closing)
+    pull_end(p, ERR_CANCELLED, "the agent ends");
+  else if (reply->code == ERR_NONE)
+    pull_end(p, ERR_DENIED,
+             "another node has its own image with a name that the registry has too: write pull = \"always\", or give yours another name");
+  else
+    image_fetch(p->a, p->act.name, on_fetched, p);
+}
+
 static void begin_pull(struct pulling *p) {
   struct agent *a = p->a;
   char name[600], escaped[1200], path[1600];
@@ -463,8 +480,14 @@ static void begin_pull(struct pulling *p) {
     pull_end(p, ERR_INVALID, "the image's name is too long");
     return;
   }
-  snprintf(path, sizeof path, "/images/create?fromImage=%s&tag=%s", escaped, *p->ref.digest ? p->ref.digest : p->ref.tag);
   const char *headers[] = {p->login.header, NULL};
+  if (image_ref_is_id(p->act.name)) {
+    snprintf(path, sizeof path, "/distribution/%s:%s/json", name, p->ref.tag);
+    docker_call(a->docker, &(struct docker_options){
+                               .method = "GET", .path = path, .headers = headers, .timeout_ns = QUICK, .done = on_registry_answer, .arg = p});
+    return;
+  }
+  snprintf(path, sizeof path, "/images/create?fromImage=%s&tag=%s", escaped, *p->ref.digest ? p->ref.digest : p->ref.tag);
   log_info("pulling", "image", p->act.name);
   p->call = docker_call(
       a->docker,
@@ -523,17 +546,22 @@ static void do_pull(struct agent *a, const struct agent_action *act) {
     wasm_image_import(a->loop, a->daemon->config.docker, act->name, on_image_made, operation_new(a, act));
     return;
   }
-  if (image_ref_is_id(act->name)) { /* no registry has it */
+  const char *name = image_ref_is_id(act->name) ? agent_core_image_name(&a->core, act->op) : act->name;
+  if (!name) {
+    answer(a, act, AGENT_EV_IMAGE_PULLED, ERR_CANCELLED, "no longer assigned");
+    return;
+  }
+  if (image_ref_is_id(act->name) && (image_ref_is_id(name) || strchr(name, '@') || wasm_image_is(name))) { /* no tag of a registry */
     image_fetch(a, act->name, on_image_made, operation_new(a, act));
     return;
   }
   struct pulling *p = xcalloc(1, sizeof *p);
   *p = (struct pulling){.a = a, .act = *act, .lines = DOCKER_LINES_INIT};
   p->idle = (struct loop_timer){.cb = on_pull_idle, .arg = p};
-  if (image_ref_parse(act->name, &p->ref) < 0)
+  if (image_ref_parse(name, &p->ref) < 0)
     pull_end(p, ERR_INVALID, "not a name of an image");
   else if (a->gateway)
-    gateway_get_login(a->gateway, act->name, on_cluster_login, p);
+    gateway_get_login(a->gateway, name, on_cluster_login, p);
   else
     use_own_login(p, p->ref.registry);
 }

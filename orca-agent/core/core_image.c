@@ -75,6 +75,14 @@ bool agent_image_wanted(const struct agent_core *core, const struct agent_image 
   return image->op_id != 0;
 }
 
+const char *agent_core_image_name(const struct agent_core *core, uint64_t op) {
+  for (size_t m = 0; m < core->image_count; m++)
+    for (size_t n = 0; core->images[m]->op_id == op && n < core->count; n++)
+      if (agent_image_is_of(core->images[m], core->instances[n]))
+        return PB_STR(core->instances[n]->assigned->revision->spec->image);
+  return NULL;
+}
+
 static void request(struct agent_step *s, struct agent_image *image, enum agent_action_kind kind) {
   struct agent_action *act = agent_add_action(s, kind);
   if (!act)
@@ -122,7 +130,11 @@ static void on_ready(struct agent_step *s, struct agent_image *image, const stru
     agent_copy(image->run, sizeof image->run, image->by_id ? ev->image_id : image->ref);
     return;
   }
-  agent_copy(image->run, sizeof image->run, ev->image_digest ? ev->image_digest : ev->image_id);
+  /* An image can have several digests, and the masters take only the one that the spec names. */
+  const char *pinned = strchr(image->ref, '@'), *digest = ev->image_digest;
+  if (pinned && digest && !strstr(digest, pinned))
+    digest = image->ref;
+  agent_copy(image->run, sizeof image->run, digest ? digest : ev->image_id);
   struct agent_action *act = agent_add_action(s, AGENT_ACT_RESOLVED);
   if (!act)
     return;

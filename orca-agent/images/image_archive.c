@@ -1,13 +1,42 @@
 #include "orca-agent/images/image_archive.h"
 
-#include <jansson.h>
+#include <stdlib.h>
 #include <string.h>
+
+#include "common/json.h"
 
 #define BLOCK 512u
 #define TEXT_MAX ((size_t)4 << 20)
-#define EXTENDED "extended" /* headers that can give the next entry another name */
+#define DIGITS "0123456789"
+#define COUNT(list) (sizeof(list) / sizeof *(list))
 
-static const char *const naming[] = {"manifest.json", "index.json", "repositories"};
+/* Fields of a ustar header. */
+enum { NAME_LEN = 100, SIZE_AT = 124, SIZE_LEN = 12, TYPE_AT = 156, LINK_AT = 157, MAGIC_AT = 257, PREFIX_AT = 345 };
+
+/* `#` stands for a digest: 64 digits of hex. */
+static const struct {
+  const char *name;
+  char type;
+  enum image_archive_entry entry;
+} entries[] = {
+    {"manifest.json", '0', ARCHIVE_MANIFEST},
+    {"repositories", '0', ARCHIVE_REPOSITORIES},
+    {"#.json", '0', ARCHIVE_OPAQUE},
+    {"#/", '5', ARCHIVE_OPAQUE},
+    {"#/VERSION", '0', ARCHIVE_OPAQUE},
+    {"#/json", '0', ARCHIVE_OPAQUE},
+    {"#/layer.tar", '0', ARCHIVE_OPAQUE},
+    {"#/layer.tar", '2', ARCHIVE_OPAQUE}, /* a layer that the image has twice */
+    /* from Docker 25 on */
+    {"index.json", '0', ARCHIVE_INDEX},
+    {"oci-layout", '0', ARCHIVE_OPAQUE},
+    {"blobs/", '5', ARCHIVE_OPAQUE},
+    {"blobs/sha256/", '5', ARCHIVE_OPAQUE},
+    {"blobs/sha256/#", '0', ARCHIVE_OPAQUE},
+    /* before an entry of 8 GiB or more */
+    {"#/PaxHeaders.0/layer.tar", 'x', ARCHIVE_PAX},
+    {"blobs/sha256/PaxHeaders.0/#", 'x', ARCHIVE_PAX},
+};
 
 void image_archive_init(struct image_archive *archive) {
   *archive = (struct image_archive){.text = BUF_INIT(TEXT_MAX)};
@@ -17,77 +46,132 @@ void image_archive_fini(struct image_archive *archive) {
   buf_free(&archive->text);
 }
 
-static int refuse(struct err *err) {
-  return err_set(err, ERR_DENIED, "the archive from another node has other images than the one that was asked for, or names");
+static int refuse(struct err *err, const char *what) {
+  return err_set(err, ERR_DENIED, "the archive from another node is not that of one image without names: %s", what);
 }
 
-/* Octal digits, or a number of eight bytes behind 0x80. */
-static uint64_t size_of(const uint8_t *field) {
-  uint64_t size = 0;
-  if (field[0] & 0x80) {
-    for (int i = 4; i < 12; i++)
-      size = size << 8 | field[i];
-    return size;
+static bool matches(const char *text, const char *pattern) {
+  for (; *pattern; pattern++) {
+    if (*pattern == '#' ? strspn(text, DIGITS "abcdef") != 64 : *text != *pattern)
+      return false;
+    text += *pattern == '#' ? 64 : 1;
   }
-  for (int i = 0; i < 12 && field[i]; i++)
-    if (field[i] >= '0' && field[i] <= '7')
-      size = size << 3 | (uint64_t)(field[i] - '0');
-  return size;
+  return !*text;
 }
 
-static bool has_names(const json_t *json) {
-  static const char *const keys[] = {"io.containerd.image.name", "org.opencontainers.image.ref.name"};
-  const json_t *annotations = json_object_get(json, "annotations"), *list = json_object_get(json, "manifests");
-  size_t i;
-  json_t *one;
-  for (i = 0; i < sizeof keys / sizeof *keys; i++)
-    if (json_object_get(annotations, keys[i]))
-      return true;
-  json_array_foreach(list, i, one) if (has_names(one)) return true;
-  return false;
+/* ---- entries that could name images ---- */
+
+/* Go takes keys in any case, so none may be there but these. keys: ends with NULL. */
+static bool has_only(const json_t *object, const char *const *keys) {
+  size_t known = 0;
+  for (; *keys; keys++)
+    known += json_object_get(object, *keys) != NULL;
+  return json_is_object(object) && known == json_object_size(object);
 }
 
-static bool is_allowed(const struct image_archive *a, const json_t *json) {
-  if (strcmp(a->name, "repositories") == 0)
-    return json_is_object(json) && json_object_size(json) == 0;
-  if (strcmp(a->name, "index.json") == 0)
-    return json_is_object(json) && json_array_size(json_object_get(json, "manifests")) == 1 && !has_names(json);
-  return json_array_size(json) == 1 && json_array_size(json_object_get(json_array_get(json, 0), "RepoTags")) == 0;
+static bool is_manifest(const json_t *json) {
+  const json_t *image = json_array_get(json, 0), *tags = json_object_get(image, "RepoTags");
+  const char *config = json_text(image, "Config");
+  json_each(layer, json_object_get(image, "Layers")) {
+    const char *path = json_string_value(layer);
+    if (!path || !(matches(path, "#/layer.tar") || matches(path, "blobs/sha256/#")))
+      return false;
+  }
+  return json_array_size(json) == 1 && has_only(image, (const char *const[]){"Config", "RepoTags", "Layers", "LayerSources", NULL}) &&
+         (matches(config, "#.json") || matches(config, "blobs/sha256/#")) && !json_array_size(tags);
+}
+
+static bool has_name(const json_t *json) {
+  const json_t *annotations = json_object_get(json, "annotations");
+  return json_object_get(annotations, "io.containerd.image.name") || json_object_get(annotations, "org.opencontainers.image.ref.name");
+}
+
+static bool is_index(const json_t *json) {
+  const json_t *list = json_object_get(json, "manifests"), *image = json_array_get(list, 0);
+  return has_only(json, (const char *const[]){"schemaVersion", "mediaType", "manifests", "annotations", NULL}) && json_array_size(list) == 1 &&
+         has_only(image, (const char *const[]){"mediaType", "digest", "size", "platform", "annotations", NULL}) && !has_name(json) &&
+         !has_name(image);
+}
+
+/* Records "LENGTH KEY=VALUE\n", of sizes and times: others can give the next entry another name or layout. */
+static bool read_pax(struct image_archive *a) {
+  const char *at = buf_str(&a->text), *end = at + a->text.len;
+  while (at < end) {
+    char *key;
+    unsigned long len = *at >= '1' && *at <= '9' ? strtoul(at, &key, 10) : 0;
+    if (!len || *key++ != ' ')
+      return false;
+    bool is_size = strncmp(key, "size=", 5) == 0;
+    if (!is_size && strncmp(key, "mtime=", 6) != 0 && strncmp(key, "atime=", 6) != 0 && strncmp(key, "ctime=", 6) != 0)
+      return false;
+    const char *value = strchr(key, '=') + 1;
+    size_t digits = strspn(value, is_size ? DIGITS : DIGITS ".");
+    if (value[digits] != '\n' || len != (size_t)(value + digits + 1 - at) || (is_size && (*value < '1' || digits > 15)))
+      return false;
+    if (is_size)
+      a->pax_size = strtoull(value, NULL, 10);
+    at += len;
+  }
+  return true;
 }
 
 static int end_entry(struct image_archive *a, struct err *err) {
+  json_t *json = a->entry == ARCHIVE_PAX ? NULL : json_loadb(buf_str(&a->text), a->text.len, JSON_REJECT_DUPLICATES, NULL);
   bool ok = !buf_failed(&a->text);
-  if (strcmp(a->name, EXTENDED) == 0) {
-    for (size_t i = 0; i < sizeof naming / sizeof *naming; i++)
-      ok = ok && !memmem(buf_str(&a->text), a->text.len, naming[i], strlen(naming[i]));
-  } else {
-    json_t *json = json_loadb(buf_str(&a->text), a->text.len, JSON_REJECT_DUPLICATES, NULL);
-    ok = ok && is_allowed(a, json);
-    json_decref(json);
-  }
+  if (a->entry == ARCHIVE_PAX)
+    ok = ok && read_pax(a);
+  else if (a->entry == ARCHIVE_MANIFEST)
+    a->has_manifest = ok = ok && is_manifest(json);
+  else if (a->entry == ARCHIVE_INDEX)
+    ok = ok && is_index(json);
+  else
+    ok = ok && json_is_object(json) && !json_object_size(json);
+  json_decref(json);
   buf_free(&a->text);
   a->text = BUF_INIT(TEXT_MAX);
-  a->name[0] = 0;
-  return ok ? 0 : refuse(err);
+  a->entry = ARCHIVE_OPAQUE;
+  return ok ? 0 : refuse(err, "it has names, further images or unknown fields");
+}
+
+/* ---- headers ---- */
+
+/* Eleven octal digits. */
+static bool read_size(const uint8_t *field, uint64_t *ret) {
+  *ret = 0;
+  for (int i = 0; i < SIZE_LEN - 1; i++) {
+    if (field[i] < '0' || field[i] > '7')
+      return false;
+    *ret = *ret << 3 | (uint64_t)(field[i] - '0');
+  }
+  return !field[SIZE_LEN - 1];
 }
 
 static int begin_entry(struct image_archive *a, struct err *err) {
-  char name[101] = "";
-  const char *plain = name;
-  memcpy(name, a->header, 100);
-  while (strncmp(plain, "./", 2) == 0 || *plain == '/')
-    plain += *plain == '/' ? 1 : 2;
+  static const uint8_t zeros[BLOCK];
+  char name[NAME_LEN + 1] = "", link[NAME_LEN + 1] = "", type = (char)a->header[TYPE_AT];
   a->have = 0;
-  a->left = size_of(a->header + 124);
-  if (a->left > UINT64_MAX / 2)
-    return refuse(err);
+  if (memcmp(a->header, zeros, BLOCK) == 0) { /* without a manifest Docker reads the oldest format, which has names elsewhere */
+    a->ended = true;
+    return a->has_manifest ? 0 : refuse(err, "it has no manifest");
+  }
+  if (a->ended || memcmp(a->header + MAGIC_AT, "ustar", 6) != 0 || memcmp(a->header + MAGIC_AT + 6, "00", 2) != 0 || a->header[PREFIX_AT] ||
+      !read_size(a->header + SIZE_AT, &a->left))
+    return refuse(err, "a header is not plain ustar");
+  memcpy(name, a->header, NAME_LEN);
+  memcpy(link, a->header + LINK_AT, NAME_LEN);
+  size_t i = 0;
+  while (i < COUNT(entries) && (entries[i].type != type || !matches(name, entries[i].name)))
+    i++;
+  if (a->pax_size)
+    a->left = a->pax_size;
+  bool has_content = type == '0' || type == 'x';
+  if (i == COUNT(entries) || (a->left && !has_content) || !matches(link, type == '2' ? "../#/layer.tar" : "") || (a->after_pax && type != '0'))
+    return refuse(err, "it has an unknown entry");
+  a->entry = entries[i].entry;
+  a->after_pax = type == 'x';
+  a->pax_size = 0;
   a->padded = (a->left + BLOCK - 1) / BLOCK * BLOCK;
-  if (strchr("xgLK", a->header[156]) && a->header[156])
-    memcpy(a->name, EXTENDED, sizeof EXTENDED);
-  for (size_t i = 0; i < sizeof naming / sizeof *naming; i++)
-    if (strcmp(plain, naming[i]) == 0)
-      memcpy(a->name, naming[i], strlen(naming[i]) + 1);
-  return a->name[0] && !a->left ? end_entry(a, err) : 0;
+  return a->entry != ARCHIVE_OPAQUE && !a->left ? end_entry(a, err) : 0;
 }
 
 int image_archive_check(struct image_archive *a, const uint8_t *data, size_t len, struct err *err) {
@@ -96,11 +180,11 @@ int image_archive_check(struct image_archive *a, const uint8_t *data, size_t len
     if (a->padded) {
       n = len < a->padded ? len : (size_t)a->padded;
       size_t content = n < a->left ? n : (size_t)a->left;
-      if (a->name[0])
+      if (a->entry != ARCHIVE_OPAQUE)
         buf_add(&a->text, data, content);
       a->left -= content;
       a->padded -= n;
-      if (a->name[0] && !a->left && end_entry(a, err) < 0)
+      if (a->entry != ARCHIVE_OPAQUE && !a->left && end_entry(a, err) < 0)
         return -1;
     } else {
       n = BLOCK - a->have < len ? BLOCK - a->have : len;
@@ -113,4 +197,8 @@ int image_archive_check(struct image_archive *a, const uint8_t *data, size_t len
     len -= n;
   }
   return 0;
+}
+
+int image_archive_check_end(const struct image_archive *a, struct err *err) {
+  return a->ended ? 0 : refuse(err, "its end is missing");
 }

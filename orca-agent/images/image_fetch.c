@@ -86,7 +86,9 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
     else
       bus_call_hold(f->stream); /* until Docker has it */
   }
-  if (rc == 0 && out->has_exit_code && docker_upload(f->load, NULL, 0) < 0)
+  if (rc == 0 && out->has_exit_code)
+    rc = image_archive_check_end(&f->archive, &err);
+  if (rc == 0 && out->has_exit_code && f->load && docker_upload(f->load, NULL, 0) < 0)
     rc = err_set(&err, ERR_MEMORY, "no memory for an image");
   pb_free(item);
   if (rc < 0)

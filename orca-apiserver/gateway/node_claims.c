@@ -33,13 +33,27 @@ bool node_runs_service(const struct api_cache *cache, const char *node, const ch
   return false;
 }
 
+/* A node reports an id for an image that was built there by hand. A spec that names the content itself, or insists on the registry, leaves no room
+ * for that. Whether a registry has a tag, the node asks that is to fetch the id. */
+static bool is_image_of(const char *wanted, bool always_pulled, const char *image) {
+  const char *pinned = image_ref_is_id(wanted) ? wanted : strstr(wanted, "@sha256:"), *at = strchr(image, '@');
+  bool is_id = image_ref_is_id(image), is_local = image_ref_is_id(wanted) || image_ref_is_built(wanted);
+  if (pinned && (is_id || !is_local) && strcmp(pinned + (*pinned == '@'), at ? at + 1 : image) != 0)
+    return false;
+  if (is_id)
+    return pinned || !always_pulled;
+  return image_ref_same_repository(wanted, image);
+}
+
 bool node_may_resolve(const struct api_cache *cache, const char *node, const Model__Revision *revision, const char *container, const char *image) {
-  const char *wanted = revision->spec && !*container ? PB_STR(revision->spec->image) : "";
-  for (size_t i = 0; *container && revision->spec && i < revision->spec->n_containers; i++)
-    if (strcmp(PB_STR(revision->spec->containers[i]->name), container) == 0)
-      wanted = PB_STR(revision->spec->containers[i]->image);
+  const Model__ServiceSpec *spec = revision->spec;
+  const char *wanted = spec && !*container ? PB_STR(spec->image) : "";
+  bool always_pulled = *wanted && spec->has_pull && spec->pull == MODEL__PULL_POLICY__PULL_ALWAYS;
+  for (size_t i = 0; *container && spec && i < spec->n_containers; i++)
+    if (strcmp(PB_STR(spec->containers[i]->name), container) == 0)
+      wanted = PB_STR(spec->containers[i]->image);
   return *wanted && instance_on(cache, node, PB_STR(revision->project), PB_STR(revision->name), &revision->number) &&
-         (image_ref_is_id(image) || image_ref_same_repository(wanted, image));
+         is_image_of(wanted, always_pulled, image);
 }
 
 /* ---- addresses ---- */

@@ -9,7 +9,7 @@
 /* Whether an instance of the service is assigned to the node, or was reported by it and is not gone yet. */
 bool node_runs_service(const struct api_cache *cache, const char *node, const char *project, const char *service);
 /* Whether the node may say which image the revision's tag names: it runs the revision, and the image is the spec's repository at a digest, or an
- * image that was built on the node. */
+ * image that was built on the node, unless the spec names a digest or has pull = "always". */
 bool node_may_resolve(const struct api_cache *cache, const char *node, const Model__Revision *revision, const char *container, const char *image);
 /* Whether a container of the node may have this address: one of the node's slice of the private network, the node's own, or a private one outside of
  * that network, as Docker gives where the node is not part of it. */

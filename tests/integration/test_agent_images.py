@@ -84,11 +84,13 @@ def test_logins_from_a_credential_helper(registry, tmp_path, monkeypatch):
 
 
 def test_a_resolved_image_of_another_node_cannot_be_made_up(registry):
-    name, _ = registry
+    host, config = registry
     with Agent() as a:
-        a.spec(service())
-        a.send("assign", "shop", "web", 1, 1, 1, "run", "sha256:" + "a" * 64)
-        assert "another node" in a.status("shop/web.1", phase="failed")["reason"]
+        shutil.copy(config, a.dir / "config.json")
+        for name, image, cause in (("web", "unknown:1", "not taken from another node"), ("api", "app:1", "the registry has too")):
+            a.spec(service(name).replace(IMAGE, f"{host}/{image}"))
+            a.send("assign", "shop", name, 1, 1, 1, "run", "sha256:" + "a" * 64)
+            assert cause in a.status(f"shop/{name}.1", phase="failed")["reason"]
 
 
 def test_latest_is_pulled_and_a_local_build_stands_in(registry):
