@@ -94,7 +94,7 @@ static int enter(int *folder, const char *name, size_t len) {
   return S_ISLNK(st.st_mode) ? ELOOP : 0;
 }
 
-/* Part by part, since systemd's RestrictSUIDSGID turns openat2() off. */
+/* Part by part, since systemd's RestrictSUIDSGID turns openat2(2) off. */
 int host_path_find_link(const char *path, struct err *err) {
   if (*path != '/')
     return err_set(err, ERR_DENIED, "%s is not an absolute path", path);

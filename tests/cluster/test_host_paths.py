@@ -1,4 +1,4 @@
-"""The check of links in host paths, under the packaged unit: without openat2(), and without the right to search every folder."""
+"""The check of links in host paths, under the packaged unit: without openat2(2), and without the right to search every folder."""
 import os
 import pathlib
 

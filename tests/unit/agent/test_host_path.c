@@ -1,4 +1,4 @@
-/* Host paths as the packaged agent sees them: without openat2(), and as a user who may not search every folder. */
+/* Host paths as the packaged agent sees them: without openat2(2), and as a user who may not search every folder. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -46,7 +46,7 @@ static int set_up(void **state) {
   user = geteuid();
   folder_make(dir);
   return chmod(dir, 0755) || mkdir(in("closed"), 0755) || mkdir(in("closed/data"), 0755) || symlink("closed/data", in("inward")) ||
-         symlink("/usr", in("outward")) || chmod(in("closed"), 0) || refuse_openat2() || (user == 0 && seteuid(NOBODY));
+         symlink("/usr", in("outward")) || chmod(in("closed"), 0) || refuse_openat2(2) || (user == 0 && seteuid(NOBODY));
 }
 
 static int tear_down(void **state) {
