@@ -1,9 +1,10 @@
 /* Speaks with a provider of OpenID Connect.
  *
- *   stdin    {"issuer"}, or {"issuer", "client_id", "client_secret", "redirect_uri", "code", "verifier"}
- *   stdout   {"authorization_endpoint": URL}, or {"claims": those of the ID token}; or {"error"}
+ *   stdin    {"issuer"}, or {"issuer", "client_id", "client_secret", "redirect_uri", "code", "verifier", "claim"}
+ *   stdout   {"authorization_endpoint", "scopes_supported"}, or {"claims"}; or {"error"}
  *
- * The ID token comes from the provider itself, over TLS: that stands for its signature (OpenID Connect Core 1.0, section 3.1.3.7, 6). */
+ * The ID token comes from the provider itself, over TLS: that stands for its signature (OpenID Connect Core 1.0, section 3.1.3.7, 6).
+ * If it lacks the claim with the groups, the claims of the UserInfo endpoint are added. */
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,15 +27,21 @@ static size_t on_data(char *data, size_t size, size_t count, void *arg) {
   return buf_add(arg, data, size * count) == 0 ? size * count : 0;
 }
 
-/* Plain HTTP is for a provider on this machine. form: of a POST; NULL: a GET. */
+static bool is_local(const char *url) {
+  if (strncmp(url, "http://127.0.0.1:", 17) != 0 && strncmp(url, "http://localhost:", 17) != 0)
+    return false;
+  const char *end = url + 17 + strspn(url + 17, "0123456789"); /* else it may be a user's name and password, before another host */
+  return !*end || *end == '/';
+}
+
+/* Plain HTTP is for a provider on this machine. form: of a POST; NULL: a GET. A password without a user is a bearer token. */
 static json_t *request(const char *url, const char *form, const char *user, const char *password) {
-  bool local = strncmp(url, "http://127.0.0.1:", 17) == 0 || strncmp(url, "http://localhost:", 17) == 0;
   struct buf body = BUF_INIT(ANSWER_MAX);
   char why[CURL_ERROR_SIZE];
   CURL *curl = allocated(curl_easy_init());
   json_t *answer = NULL;
   long status = 0;
-  curl_setup(curl, url, local ? "http" : "https", why);
+  curl_setup(curl, url, is_local(url) ? "http" : "https", why);
   curl_easy_setopt(curl, CURLOPT_TIMEOUT, SECONDS_MAX);
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_data);
   curl_easy_setopt(curl, CURLOPT_WRITEDATA, &body);
@@ -42,6 +49,9 @@ static json_t *request(const char *url, const char *form, const char *user, cons
     curl_easy_setopt(curl, CURLOPT_POSTFIELDS, form);
     curl_easy_setopt(curl, CURLOPT_USERNAME, user);
     curl_easy_setopt(curl, CURLOPT_PASSWORD, password);
+  } else if (password) {
+    curl_easy_setopt(curl, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+    curl_easy_setopt(curl, CURLOPT_XOAUTH2_BEARER, password);
   }
   CURLcode rc = curl_easy_perform(curl);
   curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
@@ -86,22 +96,54 @@ static json_t *claims_of(const char *token) {
   return claims;
 }
 
-static json_t *ask_who(const json_t *input, const char *endpoint) {
+/* Providers should decode name and password like a form (RFC 6749, section 2.3.1), and some don't: only what decoding would change is encoded. */
+static char *credential(const char *text, const char *special) {
+  char *out = xcalloc(strlen(text) + 1, 3), *at = out;
+  for (; *text; text++)
+    at += snprintf(at, 4, strchr(special, *text) ? "%%%02X" : "%c", *text);
+  return out;
+}
+
+/* Returns the program's answer. Only claims about the person are taken: what makes the ID token valid must be its own. */
+static json_t *with_user_info(json_t *claims, const char *groups, const char *endpoint, const char *token) {
+  const char *const names[] = {groups, "preferred_username", "email"};
+  json_t *info = request(endpoint, NULL, NULL, token);
+  if (json_object_get(info, "error"))
+    return info;
+  bool same = strcmp(json_text(info, "sub"), json_text(claims, "sub")) == 0;
+  for (size_t i = 0; same && i < sizeof names / sizeof *names; i++)
+    if (!json_object_get(claims, names[i]) && json_object_get(info, names[i]))
+      json_object_set(claims, names[i], json_object_get(info, names[i]));
+  json_decref(info);
+  return same ? json_pack("{s:O}", "claims", claims) : fail(endpoint, "the answer is about another person");
+}
+
+static json_t *ask_who(const json_t *input, const json_t *provider) {
+  const char *endpoint = json_text(provider, "token_endpoint"), *user_info = json_text(provider, "userinfo_endpoint");
   struct buf form = BUF_INIT(ANSWER_MAX);
   CURL *curl = allocated(curl_easy_init());
   add_field(curl, &form, "grant_type", "authorization_code");
   add_field(curl, &form, "code", json_text(input, "code"));
   add_field(curl, &form, "redirect_uri", json_text(input, "redirect_uri"));
   add_field(curl, &form, "code_verifier", json_text(input, "verifier"));
-  add_field(curl, &form, "client_id", json_text(input, "client_id"));
   curl_easy_cleanup(curl);
-  json_t *answer = request(endpoint, buf_str(&form), json_text(input, "client_id"), json_text(input, "client_secret"));
-  json_t *claims = json_object_get(answer, "error") ? NULL : claims_of(json_text(answer, "id_token"));
-  buf_free(&form);
+  char *user = credential(json_text(input, "client_id"), "%+:"), *password = credential(json_text(input, "client_secret"), "%+");
+  json_t *answer = request(endpoint, buf_str(&form), user, password), *claims = claims_of(json_text(answer, "id_token")), *result = NULL;
+  const char *groups = json_text(input, "claim"), *token = json_text(answer, "access_token");
   if (json_object_get(answer, "error"))
-    return answer;
+    result = json_incref(answer);
+  else if (!claims)
+    result = fail(endpoint, "the answer has no ID token");
+  else if (!json_object_get(claims, groups) && *user_info && *token && !strpbrk(token, "\r\n"))
+    result = with_user_info(claims, groups, user_info, token);
+  else
+    result = json_pack("{s:O}", "claims", claims);
+  free(user);
+  free(password);
+  buf_free(&form);
+  json_decref(claims);
   json_decref(answer);
-  return claims ? json_pack("{s:o}", "claims", claims) : fail(endpoint, "the answer has no ID token");
+  return result;
 }
 
 static json_t *answer(const json_t *input) {
@@ -114,9 +156,10 @@ static json_t *answer(const json_t *input) {
   else if (strcmp(json_text(about, "issuer"), issuer) != 0)
     result = fail(url, "it names another issuer: write `issuer` exactly as there");
   else if (*json_text(input, "code"))
-    result = ask_who(input, json_text(about, "token_endpoint"));
+    result = ask_who(input, about);
   else
-    result = json_pack("{s:s}", "authorization_endpoint", json_text(about, "authorization_endpoint"));
+    result = json_pack("{s:s, s:O*}", "authorization_endpoint", json_text(about, "authorization_endpoint"), "scopes_supported",
+                       json_object_get(about, "scopes_supported"));
   json_decref(about);
   free(url);
   return result;

@@ -19,13 +19,16 @@
 enum oidc_part { OIDC_STATE, OIDC_NONCE, OIDC_VERIFIER };
 void oidc_part(const char *login, enum oidc_part part, char out[OIDC_TEXT]);
 
-/* Where to send the browser. */
-void oidc_login_url(const Model__OidcSettings *settings, const char *endpoint, const char *redirect_uri, const char *login, struct buf *to);
+/* Where to send the browser. provider: authorization_endpoint and scopes_supported, as its discovery has them. */
+void oidc_login_url(const Model__OidcSettings *settings, const json_t *provider, const char *redirect_uri, const char *login, struct buf *to);
 
 struct oidc_user {
-  char name[64]; /* of the token: "alice-1a2b3c" */
+  char account[OIDC_TEXT]; /* who it is: a hash of the issuer and the subject */
+  char name[64];           /* for a new token: "alice-1a2b3c". People choose most of it, so two may have the same */
+  char long_name[64];      /* for a new token, if another account has that name */
   enum api_role role;
 };
+const char *oidc_groups_claim(const Model__OidcSettings *settings);
 /* Checks the claims of an ID token that came from the provider itself. ERR_DENIED: the person is in none of the groups. */
 int oidc_check(const Model__OidcSettings *settings, const json_t *claims, const char *login, int64_t now_ms, struct oidc_user *ret, struct err *err);
 

@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/json.h"
 #include "orca-apiserver/access/oidc.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/access/session.h"
@@ -14,8 +15,10 @@
 #include "orca-apiserver/rest/page_session.h"
 #include "orca-apiserver/rest/program.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/records.h"
 
 #define COOKIE "orca-login"
+#define CREATOR "single sign-on"
 #define AT_ONCE 8u /* anybody may ask */
 
 struct sign_on {
@@ -47,30 +50,52 @@ static void redirect(struct api_request *r, const char *to) {
 
 /* ---- the person's token ---- */
 
+static const Model__Token *token_of(const struct api_cache *cache, const char *account, uint64_t *mod) {
+  struct api_records all = api_records(cache, API_TOKENS);
+  const Model__Token *token;
+  while ((token = api_next(&all)) && strcmp(PB_STR(token->account), account) != 0)
+    ;
+  *mod = token ? all.mod : 0;
+  return token;
+}
+
+/* For a person without a token. One of single sign-on that names no account is replaced, and its sessions end: it may be another person's. */
+static char *choose_name(const struct api_cache *cache, struct oidc_user *user, uint64_t *mod) {
+  const Model__Token *other = api_token_by_name(cache, user->name, mod);
+  if (!other || (!*PB_STR(other->account) && strcmp(PB_STR(other->created_by), CREATOR) == 0))
+    return user->name;
+  return api_token_by_name(cache, user->long_name, mod) ? NULL : user->long_name;
+}
+
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct sign_on *s = w->ctx;
   uint64_t mod;
-  char role[16], by[] = "single sign-on";
-  const Model__Token *old = api_token_by_name(&w->api->cache, s->user.name, &mod);
+  char role[16], by[] = CREATOR;
+  const Model__Token *old = token_of(&w->api->cache, s->user.account, &mod);
+  char *name = old ? old->name : choose_name(&w->api->cache, &s->user, &mod);
   int64_t now = api_now_ms(w->api);
   Model__Token token = MODEL__TOKEN__INIT;
-  if (old && strcmp(PB_STR(old->created_by), by) != 0)
-    return err_set(err, ERR_CONFLICT, "there is another token named %s", s->user.name);
+  if (!name)
+    return err_set(err, ERR_CONFLICT, "there is another token named %s", s->user.long_name);
+  api_audit_target(w->request, "", "session of %s", name);
   snprintf(role, sizeof role, "%s", api_role_text(s->user.role));
   if (old && old->hash.len == sizeof s->hash) /* sessions on other devices go on */
     memcpy(s->hash, old->hash.data, sizeof s->hash);
   else if (crypto_random(s->hash, sizeof s->hash, err) < 0)
     return -1;
-  token.id = token.name = s->user.name;
+  token.id = token.name = name;
+  token.account = s->user.account;
+  token.ended_sessions = old ? old->ended_sessions : NULL;
+  token.n_ended_sessions = old ? old->n_ended_sessions : 0;
   token.role = role;
   token.created_by = by;
   token.has_hash = 1;
   token.hash = (ProtobufCBinaryData){.len = sizeof s->hash, .data = s->hash};
   PB_SET(&token, created_ms, old ? old->created_ms : now);
   PB_SET(&token, expires_ms, now + OIDC_TOKEN_MS);
-  api_put(txn, API_TOKENS, s->user.name, mod, &token.base);
+  api_put(txn, API_TOKENS, name, mod, &token.base);
   if (!old)
-    api_service_event(w->api, txn, w->request, "token.created", "", "", "token %s: %s of all projects, by single sign-on", s->user.name, role);
+    api_service_event(w->api, txn, w->request, "token.created", "", "", "token %s: %s of all projects, by single sign-on", name, role);
   return 0;
 }
 
@@ -80,7 +105,8 @@ static void answer(struct api_write *w) {
   uint64_t mod;
   char text[SESSION_TEXT_MAX];
   struct err err;
-  const Model__Token *token = api_token_by_name(&r->api->cache, s->user.name, &mod);
+  const Model__Token *token = token_of(&r->api->cache, s->user.account, &mod);
+  r->who.session = 0; /* the request may have had the cookie of an earlier login */
   if (!token || !api_auth_principal(token, api_now_ms(r->api), &r->who) ||
       session_make(&r->api->cache, &r->api->keyring, &r->who, api_now_ms(r->api) + OIDC_TOKEN_MS, text, &err) < 0) {
     api_fail_with(r, ERR_UNAVAILABLE, "the session can't be made: log in again");
@@ -88,7 +114,7 @@ static void answer(struct api_write *w) {
   }
   page_session_set_cookie(r, text, OIDC_TOKEN_MS / 1000);
   api_audit_record(r, 200, "ok");
-  redirect(r, "/");
+  redirect(r, "/#signed-on"); /* the page can't see the cookie */
 }
 
 /* ---- the provider ---- */
@@ -106,12 +132,11 @@ static void come_back(struct sign_on *s, const json_t *claims) {
   api_write_start(r, build, answer, s, sign_on_free);
 }
 
-static void go_there(struct sign_on *s, const char *endpoint) {
+static void go_there(struct sign_on *s, const json_t *provider) {
   struct api_request *r = s->request;
   struct buf url = BUF_INIT((size_t)16 << 10);
-  oidc_login_url(settings_of(r->api), endpoint, s->redirect_uri, s->login, &url);
-  snprintf(r->set_cookie, sizeof r->set_cookie, COOKIE "=%s; Path=/api/v1/session; Max-Age=%d; HttpOnly; SameSite=Lax%s", s->login, OIDC_LOGIN_S,
-           strncmp(s->redirect_uri, "https:", 6) == 0 ? "; Secure" : "");
+  oidc_login_url(settings_of(r->api), provider, s->redirect_uri, s->login, &url);
+  page_cookie_set(r, COOKIE, s->login, OIDC_LOGIN_S, "Lax"); /* the provider's redirect must bring it back */
   redirect(r, buf_str(&url));
   buf_free(&url);
   sign_on_free(s);
@@ -126,7 +151,7 @@ static void on_ended(void *arg, const struct child_result *result) {
   if (settings_of(r->api) && s->returns && json_object_get(said, "claims")) {
     come_back(s, json_object_get(said, "claims"));
   } else if (settings_of(r->api) && !s->returns && endpoint) {
-    go_there(s, endpoint);
+    go_there(s, said);
   } else {
     api_fail_with(r, ERR_UNAVAILABLE, "single sign-on does not work: %.300s", why ? why : "the provider did not answer in time");
     sign_on_free(s);
@@ -143,8 +168,8 @@ static int ask(struct sign_on *s, const char *code, struct err *err) {
   if (!secret)
     return -1;
   oidc_part(s->login, OIDC_VERIFIER, verifier);
-  json_t *all = code ? json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "issuer", settings->issuer, "client_id", settings->client_id, "client_secret",
-                                 secret, "redirect_uri", s->redirect_uri, "code", code, "verifier", verifier)
+  json_t *all = code ? json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s}", "issuer", settings->issuer, "claim", oidc_groups_claim(settings), "client_id",
+                                 settings->client_id, "client_secret", secret, "redirect_uri", s->redirect_uri, "code", code, "verifier", verifier)
                      : json_pack("{s:s}", "issuer", settings->issuer);
   secrets_text_free(secret);
   return program_start(&program, &s->child, api->loop, all, s, err);
@@ -196,7 +221,7 @@ void api_get_login(struct api_request *r) {
 
 void api_get_callback(struct api_request *r) {
   size_t len = 0;
-  const char *cookie = session_cookie(api_request_header(r, "Cookie"), COOKIE, &len);
+  const char *cookie = page_cookie(r, COOKIE, &len);
   const char *state = api_request_query(r, "state"), *code = api_request_query(r, "code"), *error = api_request_query(r, "error");
   char login[OIDC_TEXT] = "", expected[OIDC_TEXT];
   if (cookie && len == OIDC_TEXT - 1)

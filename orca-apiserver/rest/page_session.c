@@ -14,8 +14,19 @@ static bool is_https(struct api_request *r) {
 }
 
 /* Browsers accept a cookie `__Host-…` only from this host itself and over TLS, so that no other host of the domain can set it. */
-static const char *cookie_name(struct api_request *r) {
-  return is_https(r) ? "__Host-orca" : "orca";
+static const char *prefix(struct api_request *r) {
+  return is_https(r) ? "__Host-" : "";
+}
+
+const char *page_cookie(struct api_request *r, const char *name, size_t *len) {
+  char whole[32];
+  snprintf(whole, sizeof whole, "%s%s", prefix(r), name);
+  return session_cookie(api_request_header(r, "Cookie"), whole, len);
+}
+
+void page_cookie_set(struct api_request *r, const char *name, const char *text, int64_t seconds, const char *same_site) {
+  snprintf(r->set_cookie, sizeof r->set_cookie, "%s%s=%s; Path=/; Max-Age=%" PRId64 "; HttpOnly; SameSite=%s%s", prefix(r), name, text, seconds,
+           same_site, is_https(r) ? "; Secure" : "");
 }
 
 static bool is_forged(struct api_request *r) {
@@ -27,11 +38,10 @@ static bool is_forged(struct api_request *r) {
 
 bool page_session_check(struct api_request *r) {
   size_t len;
-  const char *text = session_cookie(api_request_header(r, "Cookie"), cookie_name(r), &len);
+  const char *text = page_cookie(r, "orca", &len);
   return text && !is_forged(r) && session_check(&r->api->cache, &r->api->keyring, text, len, api_now_ms(r->api), &r->who);
 }
 
 void page_session_set_cookie(struct api_request *r, const char *text, int64_t seconds) {
-  snprintf(r->set_cookie, sizeof r->set_cookie, "%s=%s; Path=/; Max-Age=%" PRId64 "; HttpOnly; SameSite=Strict%s", cookie_name(r), text, seconds,
-           is_https(r) ? "; Secure" : "");
+  page_cookie_set(r, "orca", text, seconds, "Strict");
 }

@@ -7,6 +7,10 @@
 
 #include "orca-apiserver/rest/request.h"
 
+/* A cookie of this host; over HTTPS its name has the prefix `__Host-`. Returns its value, which ends after *len bytes, or NULL. */
+const char *page_cookie(struct api_request *request, const char *name, size_t *len);
+void page_cookie_set(struct api_request *request, const char *name, const char *text, int64_t seconds, const char *same_site);
+
 /* Authenticates a request without a token by its cookie. */
 bool page_session_check(struct api_request *request);
 /* Sets the cookie with the answer. text "": deletes it. */

@@ -7,6 +7,7 @@ import json
 import threading
 import time
 import urllib.parse
+import urllib.request
 
 import pytest
 from orca import Cluster, wait_for
@@ -17,6 +18,7 @@ GROUPS = {"ann": ["ops"], "bob": ["dev", "other"], "eve": ["other"]}
 class Provider(http.server.BaseHTTPRequestHandler):
     """/authorize?user=NAME is what the person does there: its answer leads back with a code."""
     codes: dict = {}
+    scopes = ["openid", "groups"]
     change = staticmethod(lambda claims: claims)
 
     def answer(self, body, status=200, headers=()):
@@ -31,7 +33,7 @@ class Provider(http.server.BaseHTTPRequestHandler):
         issuer = f"http://127.0.0.1:{self.server.server_port}"
         url = urllib.parse.urlsplit(self.path)
         if url.path == "/.well-known/openid-configuration":
-            self.answer({"issuer": issuer, "authorization_endpoint": f"{issuer}/authorize", "token_endpoint": f"{issuer}/token"})
+            self.answer({"issuer": issuer, "authorization_endpoint": f"{issuer}/authorize", "token_endpoint": f"{issuer}/token", "scopes_supported": self.scopes})
             return
         asked = dict(urllib.parse.parse_qsl(url.query))
         code = f"code-{len(self.codes)}"
@@ -43,7 +45,7 @@ class Provider(http.server.BaseHTTPRequestHandler):
         asked = self.codes.pop(form["code"], None)
         challenge = base64.urlsafe_b64encode(hashlib.sha256(form["code_verifier"].encode()).digest()).decode().rstrip("=")
         secret = base64.b64decode(self.headers["Authorization"].split()[1]).decode()
-        if not asked or challenge != asked["code_challenge"] or secret != "orca:pass/wörd" or form["redirect_uri"] != asked["redirect_uri"]:
+        if not asked or "client_id" in form or challenge != asked["code_challenge"] or secret != "orca:pass/wörd" or form["redirect_uri"] != asked["redirect_uri"]:
             self.answer({"error": "invalid_grant"}, 400)
             return
         claims = {"iss": f"http://127.0.0.1:{self.server.server_port}", "aud": "orca", "sub": asked["user"], "exp": time.time() + 60, "nonce": asked["nonce"],
@@ -76,10 +78,10 @@ groups = {{ ops = "admin", dev = "deployer" }}
     server.shutdown()
 
 
-def visit(url, cookie=""):
+def visit(url, cookie="", method="GET", **headers):
     at = urllib.parse.urlsplit(url)
     connection = http.client.HTTPConnection(at.hostname, at.port, timeout=30)
-    connection.request("GET", f"{at.path}?{at.query}", headers={"Cookie": cookie} if cookie else {})
+    connection.request(method, f"{at.path}?{at.query}", headers={name.replace("_", "-"): value for name, value in {"Cookie": cookie, **headers}.items() if value})
     reply = connection.getresponse()
     return reply.status, reply.headers, reply.read().decode()
 
@@ -96,7 +98,7 @@ def log_in(cluster, user, change=lambda claims: claims, cookie=None):
 def test_groups_decide_what_a_person_may(cluster):
     for user, role in (("ann", "admin"), ("bob", "deployer")):
         status, headers, text = log_in(cluster, user)
-        assert (status, headers["Location"]) == (302, "/"), text
+        assert (status, headers["Location"]) == (302, "/#signed-on"), text
         session, *rules = headers["Set-Cookie"].split("; ")
         assert "HttpOnly" in rules and "SameSite=Strict" in rules
         who = json.loads(visit(f"http://{cluster.address}:{cluster.ports['api']}/api/v1/session", session)[2])
@@ -117,3 +119,53 @@ def test_who_is_refused(cluster):
     for change in ({"aud": "another"}, {"nonce": "0" * 64}, {"exp": 1}, {"iss": "https://example.com"}):
         status, _, text = log_in(cluster, "ann", lambda claims, change=change: {**claims, **change})
         assert status == 401 and "not for this" in text, text
+
+
+def session_url(cluster):
+    return f"http://{cluster.address}:{cluster.ports['api']}/api/v1/session"
+
+
+def cookie_of(reply):
+    assert reply[0] in (200, 302), reply[2]
+    return reply[1]["Set-Cookie"].split(";")[0]
+
+
+def test_groups_are_asked_for_only_where_they_are_known(cluster, monkeypatch):
+    for listed, asked in ((["openid", "groups"], "openid profile email groups"), (["openid", "email"], "openid profile email"), (None, "openid profile email")):
+        monkeypatch.setattr(Provider, "scopes", listed)
+        assert urllib.parse.parse_qs(visit(session_url(cluster) + "/login")[1]["Location"])["scope"] == [asked]
+
+
+def test_no_other_host_can_set_the_cookie_of_a_login(cluster):
+    Provider.change = staticmethod(lambda claims: claims)
+    _, headers, _ = visit(session_url(cluster) + "/login", X_Forwarded_Proto="https")
+    cookie, *rules = headers["Set-Cookie"].split("; ")
+    assert cookie.startswith("__Host-orca-login=") and {"Path=/", "Secure"} <= set(rules)
+    back = visit(headers["Location"] + "&user=ann")[1]["Location"]
+    assert visit(back, cookie.removeprefix("__Host-"), X_Forwarded_Proto="https")[0] == 401
+    assert visit(back, cookie, X_Forwarded_Proto="https")[0] == 302
+
+
+def test_accounts_with_the_same_name_stay_apart(cluster):
+    seen = {}
+    twins = next((seen[short], sub) for sub in map(str, range(10**6)) if seen.setdefault(short := hashlib.sha256(sub.encode()).hexdigest()[:6], sub) != sub)
+    cookies = [cookie_of(log_in(cluster, user, lambda claims, sub=sub: {**claims, "sub": sub, "preferred_username": "kim"})) for user, sub in zip(("bob", "ann"), twins)]
+    first, second = (json.loads(visit(session_url(cluster), cookie)[2]) for cookie in cookies)
+    assert (first["role"], second["role"]) == ("deployer", "admin") and first["name"] != second["name"]
+
+
+def test_log_out_ends_the_login_and_no_other(cluster):
+    url = session_url(cluster)
+    for new in (lambda: visit(url, method="POST", Authorization=f"Bearer {cluster.token()}"), lambda: log_in(cluster, "ann")):
+        other = cookie_of(new())
+        time.sleep(0.002)  # a login is known by its millisecond
+        cookie = cookie_of(new())
+        time.sleep(0.002)
+        renewed = cookie_of(visit(url, cookie, "POST", Orca_Page="1"))
+        with urllib.request.urlopen(urllib.request.Request(url.replace("session", "events?follow=true"), headers={"Cookie": cookie}), timeout=20) as stream:
+            assert visit(url, cookie, "DELETE", Orca_Page="1")[0] == 200
+            later = cookie_of(new())
+            assert [visit(url, one)[0] for one in (cookie, renewed, other, later)] == [401, 401, 200, 200]
+            cluster.ctl("secrets", "set", "ANY", "makes-an-event", "--all-projects")
+            assert b"ANY" not in stream.read(), "its streams end too"
+        cluster.ctl("secrets", "rm", "ANY", "--all-projects", "--yes")

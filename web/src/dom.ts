@@ -10,8 +10,8 @@ function setProp(element: HTMLElement, name: string, value: Props[string]): void
     const handler = HANDLERS.find((known) => known === name);
     if (!handler) throw new Error(`no such handler: ${name}`);
     element[handler] = value;
-  } else if (name === "href" && !/^(#|https?:\/\/)/.test(String(value))) {
-    throw new Error("a link must lead to this page, or begin with http");
+  } else if (name === "href" && !/^(#|\/api\/|https?:\/\/)/.test(String(value))) {
+    throw new Error("a link must lead to this page or its API, or begin with http");
   } else if (value !== null && value !== undefined && value !== false) {
     element.setAttribute(name, value === true ? "" : String(value));
   }

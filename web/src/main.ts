@@ -1,5 +1,5 @@
 /** The frame of the page: login, navigation, addresses, and live updates of what is shown. */
-import { errorText, messageArea } from "./actions.js";
+import { errorText, messageArea, notify } from "./actions.js";
 import { ApiError, get, send } from "./api.js";
 import { h, update } from "./dom.js";
 import { loginForm } from "./login.js";
@@ -113,8 +113,13 @@ function showLogin(): void {
 }
 
 async function logOut(): Promise<void> {
+  try {
+    await send("DELETE", "/session");
+  } catch (error) {
+    notify(`You are still logged in: ${errorText(error)}`, true);
+    return;
+  }
   leaving.abort();
-  await send("DELETE", "/session").catch(() => undefined);
   localStorage.removeItem("orca");
   showLogin();
 }
@@ -207,5 +212,10 @@ document.addEventListener("visibilitychange", () => {
   if (document.hidden) watch(false);
   else if (PAGES[parseAddress().name]?.live) void load(false);
 });
-if (lastSession()) void start();
+const isSignedOn = location.hash === "#signed-on"; // single sign-on has set the cookie, maybe for another person than the last
+if (isSignedOn) {
+  localStorage.removeItem("orca");
+  history.replaceState(null, "", "/");
+}
+if (isSignedOn || lastSession()) void start();
 else showLogin();

@@ -106,11 +106,29 @@ static void altered_and_expired_sessions_are_refused(void **state) {
   assert_int_equal(session_make(&w->api.cache, &w->api.keyring, &who, T0 + HOUR, text, &err), -1);
 }
 
+static void a_token_remembers_a_limited_number_of_ended_sessions(void **state) {
+  (void)state;
+  int64_t lists[2][SESSIONS_ENDED_MAX];
+  Model__Token token = MODEL__TOKEN__INIT;
+  for (int64_t n = 0; n < 2 * SESSIONS_ENDED_MAX; n++) {
+    int64_t session = 100 + 2 * (n ^ 1); /* not in order */
+    assert_false(session_has_ended(&token, session));
+    assert_int_equal(session_has_ended(&token, 1), n >= SESSIONS_ENDED_MAX);
+    token.n_ended_sessions = session_end(&token, session, lists[n % 2]);
+    token.ended_sessions = lists[n % 2];
+    for (int64_t before = 0; before <= n; before++)
+      assert_true(session_has_ended(&token, 100 + 2 * (before ^ 1)));
+    assert_false(session_has_ended(&token, session + 1));
+    assert_false(session_has_ended(&token, 0));
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(a_session_has_the_rights_of_its_token, setup, world_teardown),
       cmocka_unit_test_setup_teardown(forged_requests_are_refused, setup, world_teardown),
       cmocka_unit_test_setup_teardown(altered_and_expired_sessions_are_refused, setup, world_teardown),
+      cmocka_unit_test(a_token_remembers_a_limited_number_of_ended_sessions),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
