@@ -13,6 +13,8 @@
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "orca-apiserver/gateway/master_keys.h"
+#include "orca-apiserver/gateway/cluster_ca.h"
+#include "orca-apiserver/access/key_change.h"
 #include "orca-apiserver/access/node_join.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/acme.h"
@@ -55,7 +57,7 @@ static int read_line(const char *dir, const char *name, size_t len, const char *
   if (file_read_start(path, text, sizeof text) < 0)
     return err_errno(err, errno, "%s", path);
   text[strcspn(text, "\r\n")] = 0;
-  if (strlen(text) != len || (letters && strspn(text, letters) != len))
+  if (strlen(text) != len || strspn(text, letters) != len)
     return err_set(err, ERR_INVALID, "%s: not one line of %zu characters as expected", path, len);
   memcpy(out, text, len + 1);
   return 0;
@@ -72,35 +74,34 @@ static const struct node_master *own_master(const struct node_config *config) {
 
 /* This master's record, by which the nodes and the other masters find it. */
 static int bootstrap_master(struct api *api, struct storec_txn *txn, struct err *err) {
-  char gateway_key[BUS_KEY_LEN + 1];
+  char gateway_key[BUS_KEY_LEN + 1], store_key[BUS_KEY_LEN + 1];
   uint64_t mod;
   const struct node_master *own = own_master(api->config);
   const Model__Master *old = api_record(&api->cache, API_MASTERS, api->config->name, &mod);
-  if (read_line(api->config->key_dir, "apiserver.pub", BUS_KEY_LEN, NULL, gateway_key, err) < 0)
+  if (bus_key_public(api->config->key_dir, "apiserver", gateway_key, err) < 0)
     return -1;
-  Model__Master master = MODEL__MASTER__INIT;
-  if (old)
-    master = *old; /* further fields are kept */
-  else
-    PB_SET(&master, since_ms, api_now_ms(api));
-  master.name = api->config->name;
-  master.address = api->config->address;
-  master.gateway_key = gateway_key;
-  master.store_key = own && *own->store_key ? own->store_key : master.store_key;
-  if (!pb_equal(&master.base, old ? &old->base : NULL))
-    api_put(txn, API_MASTERS, master.name, mod, &master.base);
+  Model__Master *master = api_copy_or_new(old, &model__master__descriptor); /* further fields are kept */
+  if (!old)
+    PB_SET(master, since_ms, api_now_ms(api));
+  api_set_text(&master->name, api->config->name);
+  api_set_text(&master->address, api->config->address);
+  master_keys_set_gateway_key(api, master, gateway_key);
+  if (own && *own->store_key) /* as masters_stores() chooses it */
+    api_set_text(&master->store_key, bus_key_public(api->config->key_dir, "store", store_key, NULL) == 0 ? store_key : own->store_key);
+  if (!pb_equal(&master->base, old ? &old->base : NULL))
+    api_put(txn, API_MASTERS, master->name, mod, &master->base);
+  pb_free(master);
   return 0;
 }
 
-/* This node's record from node.toml and key_dir; labels and drain are kept from the store. */
+/* This node's record from node.toml and key_dir; labels, drain and announced keys are kept from the store. */
 static int bootstrap_node(struct api *api, struct storec_txn *txn, struct err *err) {
-  static const char *const roles[4] = {"agent", "proxy", "keeper", "scheduler"};
   const struct node_config *config = api->config;
   uint64_t mod;
   const Model__Node *old = api_cache_node(&api->cache, config->name, &mod);
   Model__Node node = old ? *old : (Model__Node)MODEL__NODE__INIT;
-  Model__NodeKey keys[4], *list[4];
-  char file[32], texts[4][BUS_KEY_LEN + 1];
+  Model__NodeKey keys[4], *list[4 + KEY_OF_COUNT];
+  char texts[4][BUS_KEY_LEN + 1];
   if (!old)
     PB_SET(&node, created_ms, api_now_ms(api));
   if (api_node_has_overlay(config->address) && !PB_GET(&node, index, 0))
@@ -111,14 +112,16 @@ static int bootstrap_node(struct api *api, struct storec_txn *txn, struct err *e
   node.keys = list;
   node.n_keys = config->role == NODE_MASTER ? 4 : 3;
   for (size_t i = 0; i < node.n_keys; i++) {
-    snprintf(file, sizeof file, "%s.pub", roles[i]);
-    if (read_line(config->key_dir, file, BUS_KEY_LEN, NULL, texts[i], err) < 0)
+    if (bus_key_public(config->key_dir, key_change_daemons[i], texts[i], err) < 0)
       return -1;
     model__node_key__init(&keys[i]);
-    keys[i].role = PB_BORROW(roles[i]);
+    keys[i].role = PB_BORROW(key_change_daemons[i]);
     keys[i].key = texts[i];
     list[i] = &keys[i];
   }
+  for (size_t i = 0; old && i < old->n_keys && node.n_keys < sizeof list / sizeof(Model__NodeKey *); i++)
+    if (key_change_next_role(PB_STR(old->keys[i]->role)))
+      list[node.n_keys++] = old->keys[i];
   Model__Node *labelled = api_node_with_declaration(&node, api_cache_cluster(&api->cache, NULL));
   const ProtobufCMessage *record = labelled ? &labelled->base : &node.base;
   if (!pb_equal(record, old ? &old->base : NULL))
@@ -353,7 +356,8 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
     take_keys(api); /* a rotation changes both, in any order */
   if (kind == API_CLUSTER)
     master_records_changed(api->master_records);
-  if ((kind == API_MASTERS || kind == API_WITNESSES) && api->store_connected)
+  if ((kind == API_MASTERS || kind == API_WITNESSES || (kind == API_NODES && key_change_next((const void *)now, KEY_OF_STORE))) &&
+      api->store_connected)
     store_members_check(api->members);
   if (kind == API_CLUSTER || kind == API_SERVICES || kind == API_REVISIONS || kind == API_CERTIFICATES)
     acme_changed(api->acme);
@@ -368,6 +372,8 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
     infra_sync_settings_changed(api->infra);
   if (api->gateway)
     gateway_changed(api->gateway, kind, key, old, now);
+  if (api->gateway && kind == API_SECRETS && !old && strncmp(key, KEY_CLUSTER_CA, strlen(KEY_CLUSTER_CA)) == 0)
+    gateway_ca_changed(api->gateway);
 }
 
 static void commit(void *arg, struct storec_txn *txn, storec_txn_fn *done, void *done_arg) {

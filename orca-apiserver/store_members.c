@@ -4,6 +4,7 @@
 
 #include "common/bus/pb.h"
 #include "common/log.h"
+#include "orca-apiserver/access/key_change.h"
 #include "orca-apiserver/rest/calls.h"
 
 #define AGAIN NS_PER_SEC
@@ -15,27 +16,38 @@ static const Store__Member *member_of(const Store__Members *members, const char 
   return NULL;
 }
 
-static bool is_missing(const Store__Members *members, char *name, char *address, char *key, Store__MemberAdd *ret) {
+/* The store takes only a key that was announced to it as the next one. An earlier release of it lists no keys. */
+static bool has_earlier_keys(const Store__Member *member, const char *key, const char *next_key) {
+  if (strcmp(PB_STR(member->key), key) != 0)
+    return strcmp(PB_STR(member->next_key), key) == 0;
+  return next_key && strcmp(PB_STR(member->next_key), next_key) != 0;
+}
+
+static bool is_missing(const Store__Members *members, char *name, char *address, char *key, char *next_key, Store__MemberAdd *ret) {
   const Store__Member *member = member_of(members, PB_STR(name));
-  if (!*PB_STR(key) || (member && strcmp(PB_STR(member->address), PB_STR(address)) == 0))
+  if (next_key && strcmp(next_key, PB_STR(key)) == 0)
+    next_key = NULL;
+  if (!*PB_STR(key) || (member && strcmp(PB_STR(member->address), PB_STR(address)) == 0 && !has_earlier_keys(member, key, next_key)))
     return false;
+  ret->next_key = next_key;
   ret->name = name;
   ret->address = address;
   ret->key = key;
   return true;
 }
 
-/* Finds a master or witness whose store is missing among the members, or is there with another address; ret borrows its texts. Pure. */
+/* Finds a master or witness whose store is missing among the members, or is there with another address or key; ret borrows its texts. Pure. */
 static bool store_members_missing(const struct api_cache *cache, const Store__Members *members, Store__MemberAdd *ret) {
   struct api_records masters = api_records(cache, API_MASTERS), witnesses = api_records(cache, API_WITNESSES);
   store__member_add__init(ret);
   if (masters.count + witnesses.count < 2 && members->n_members < 2) /* a store that is alone needs no record of itself */
     return false;
   for (const Model__Master *one; (one = api_next(&masters));)
-    if (is_missing(members, one->name, one->address, one->store_key, ret))
+    if (is_missing(members, one->name, one->address, one->store_key, key_change_next(api_cache_node(cache, PB_STR(one->name), NULL), KEY_OF_STORE),
+                   ret))
       return true;
   for (const Model__Witness *one; (one = api_next(&witnesses));)
-    if (is_missing(members, one->name, one->address, one->store_key, ret))
+    if (is_missing(members, one->name, one->address, one->store_key, NULL, ret))
       return true;
   return false;
 }

@@ -1,4 +1,4 @@
-/* Makes the store's members follow the masters' records: adds the stores of new masters and witnesses, and tells the others a changed address.
+/* Makes the store's members follow the masters' records: adds the stores of new masters and witnesses, and tells the others a changed address or key.
  *
  * Every apiserver does this; the store takes the same change more than once. Members leave only by `orcactl master rm`. Threads: the loop's. */
 #ifndef ORCA_APISERVER_STORE_MEMBERS_H

@@ -23,6 +23,7 @@ struct certificate {
   struct tls_server *server;
   struct buf chain;
   int64_t renew_at_s, not_after_s;
+  char ca[TLS_SHA256_LEN + 1], wanted_ca[TLS_SHA256_LEN + 1]; /* that has signed it; the cluster's, "": not known */
   char wanted[ADDRESSES_MAX][64];
   size_t wanted_count;
   struct bus_conn *conn;
@@ -55,6 +56,10 @@ static int64_t now_s(const struct certificate *c) {
 
 bool certificate_covers(const struct certificate *c, const char *address) {
   return c->server && tls_certificate_covers((const char *)c->chain.data, c->chain.len, address);
+}
+
+static bool is_of_another_ca(const struct certificate *c) {
+  return *c->wanted_ca && strcmp(c->ca, c->wanted_ca) != 0;
 }
 
 static void set_fault(struct certificate *c, const char *fault) {
@@ -90,6 +95,10 @@ static int use_pem(struct certificate *c, const char *chain, size_t chain_len, c
   buf_free(&c->chain);
   c->server = server;
   c->chain = copy;
+  const char *second = strstr(buf_str(&copy), "-----END CERTIFICATE-----\n");
+  struct tls_certificate ca;
+  second = second ? strchr(second, '\n') : "";
+  snprintf(c->ca, sizeof c->ca, "%s", tls_certificate_read(second, strlen(second), &ca, NULL) == 0 ? ca.sha256 : "");
   c->not_after_s = info.not_after_s;
   c->renew_at_s = certificate_renew_at(info.not_before_s, info.not_after_s);
   return 0;
@@ -129,7 +138,7 @@ static void check_renewal(struct certificate *c);
 static void failed(struct certificate *c, const struct err *why) {
   wake_at(c, c->again);
   c->again = c->again * 2 < AGAIN_MOST ? c->again * 2 : AGAIN_MOST;
-  if (!c->server || now_s(c) >= c->not_after_s || c->renew_at_s <= now_s(c))
+  if (!c->server || now_s(c) >= c->not_after_s || c->renew_at_s <= now_s(c) || is_of_another_ca(c))
     set_fault(c, why->msg);
 }
 
@@ -152,6 +161,11 @@ static void on_signed(void *arg, const uint8_t *body, size_t len) {
     rc = use_pem(c, (const char *)reply->certificate->chain_pem.data, reply->certificate->chain_pem.len, (const char *)c->key.data, c->key.len, &err);
   if (rc == 0)
     save(c);
+  if (rc == 0 && is_of_another_ca(c)) { /* the master, or this proxy, has not heard of the newest one yet */
+    rc = err_set(&err, ERR_CONFLICT, "the apiserver has signed it with another CA than the cluster's");
+    wake_at(c, c->again);
+    c->changed(c->arg); /* the context that it has borrowed is gone */
+  }
   tls_wipe(&c->key);
   if (reply)
     node__reply__free_unpacked(reply, NULL);
@@ -197,7 +211,7 @@ static void request_certificate(struct certificate *c) {
 }
 
 static bool is_needed(const struct certificate *c) {
-  if (c->wanted_count && (!c->server || now_s(c) >= c->renew_at_s))
+  if (c->wanted_count && (!c->server || now_s(c) >= c->renew_at_s || is_of_another_ca(c)))
     return true;
   for (size_t i = 0; i < c->wanted_count; i++)
     if (!certificate_covers(c, c->wanted[i]))
@@ -230,9 +244,16 @@ int certificate_want(struct certificate *c, const char *const *addresses, size_t
   c->wanted_count = n;
   if (!n)
     c->fault[0] = 0;
-  if (!loop_timer_is_set(&c->timer) || (c->server && !*c->fault))
+  if (!loop_timer_is_set(&c->timer) || (c->server && !*c->fault && !is_of_another_ca(c)))
     check_renewal(c);
   return 0;
+}
+
+void certificate_follow_ca(struct certificate *c, const char *sha256) {
+  if (strlen(sha256) != TLS_SHA256_LEN || strcmp(c->wanted_ca, sha256) == 0)
+    return;
+  memcpy(c->wanted_ca, sha256, sizeof c->wanted_ca);
+  check_renewal(c);
 }
 
 void certificate_connected(struct certificate *c, struct bus_conn *conn) {

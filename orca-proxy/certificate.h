@@ -1,6 +1,6 @@
 /* The certificate for clients of the API. The proxy creates the key, the apiserver signs the certificate with the cluster's CA. Both are cached in
- * STATE_DIR/proxy/api.pem (key and chain, 0400) and used while no apiserver is reachable. The certificate is renewed after two thirds of its life, or
- * when it lacks an address. Threads: the loop's. */
+ * STATE_DIR/proxy/api.pem (key and chain, 0400) and used while no apiserver is reachable. The certificate is renewed after two thirds of its life,
+ * when it lacks an address, or when the cluster has another CA. Threads: the loop's. */
 #ifndef ORCA_PROXY_CERTIFICATE_H
 #define ORCA_PROXY_CERTIFICATE_H
 
@@ -21,6 +21,8 @@ void certificate_free(struct certificate *c); /* accepts NULL */
 
 /* Sets the addresses that the certificate must cover, without ports; copied. With no address no certificate is requested. */
 int certificate_want(struct certificate *c, const char *const *addresses, size_t count, struct err *err);
+/* Sets the SHA-256 of the cluster's CA. A certificate of another one is served only until it is replaced. */
+void certificate_follow_ca(struct certificate *c, const char *sha256);
 /* Sets the connection to an apiserver; NULL: there is none. Call it again when the connection is up. */
 void certificate_connected(struct certificate *c, struct bus_conn *conn);
 

@@ -98,14 +98,14 @@ void control_link_ack(struct control *c) {
 
 static void open_stream(struct control *c);
 
-static void follow_masters(struct control *c, const Node__Masters *masters) {
+static int follow_masters(struct control *c, const Node__Masters *masters, struct err *err) {
   struct master_list list = {0};
   for (size_t i = 0; masters && i < masters->n_masters; i++) {
     const Node__MasterAddress *m = masters->masters[i];
-    if (!master_list_add(&list, PB_STR(m->name), PB_STR(m->address), PB_STR(m->gateway_key)))
+    if (!master_list_add_with_next(&list, PB_STR(m->name), PB_STR(m->address), PB_STR(m->gateway_key), PB_STR(m->next_gateway_key)))
       log_warn("a master can't be used", "name", PB_STR(m->name), "address", PB_STR(m->address));
   }
-  master_links_follow(c->link.masters, &list);
+  return master_links_follow(c->link.masters, &list, err);
 }
 
 static void on_item(void *arg, const uint8_t *body, size_t len) {
@@ -124,7 +124,9 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
     err_set(&err, ERR_INVALID, "an item that is no route table");
   }
   if (ok)
-    follow_masters(c, item->routes->masters);
+    follow_masters(c, item->routes->masters, &err); /* in use also if it could not be saved */
+  if (ok && item->routes->masters)
+    certificate_follow_ca(c->certificate, PB_STR(item->routes->masters->ca_sha256));
   bool settings = ok && (PB_GET(item->routes, full, false) || PB_GET(item->routes, settings_changed, false));
   ok = ok && control_tables_apply(c, item->routes, &err) == 0;
   if (item)
@@ -202,7 +204,10 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
   }
   if (said->body_case == NODE__CALL__BODY_WATCH_FIGURES)
     control_stats_watch(c, said->watch_figures);
-  if (said->body_case == NODE__CALL__BODY_WATCH_FIGURES || said->body_case == NODE__CALL__BODY_PING) {
+  bool keep = said->body_case == NODE__CALL__BODY_KEEP_MASTERS;
+  if (keep && follow_masters(c, said->keep_masters, &err) < 0) {
+    bus_fail(call, &err);
+  } else if (keep || said->body_case == NODE__CALL__BODY_WATCH_FIGURES || said->body_case == NODE__CALL__BODY_PING) {
     Node__Done done = NODE__DONE__INIT;
     Node__Reply reply = NODE__REPLY__INIT;
     reply.body_case = NODE__REPLY__BODY_DONE;

@@ -41,7 +41,12 @@ struct bus_key_pair {
   char secret_key[BUS_KEY_LEN + 1];
 };
 int bus_key_new(struct bus_key_pair *ret, struct err *err);
-/* Key pairs in dir: NAME.key (secret; key_file_check() must accept it) and NAME.pub. */
+/* Key pairs in dir: NAME.key (secret; key_file_check() must accept it) and NAME.pub.
+ *
+ * All pairs of a folder are replaced at one moment, by creating the file BUS_KEYS_SWITCHED: while it exists, NAME.next.key and NAME.next.pub count in
+ * place of the others. So they can be renamed one by one, and whoever reads meanwhile, or after a power failure, finds only the new keys. */
+#define BUS_KEYS_SWITCHED "switched"
+int bus_key_public(const char *dir, const char *name, char ret[BUS_KEY_LEN + 1], struct err *err); /* ERR_NOT_FOUND: there is no NAME.pub */
 int bus_key_load(const char *dir, const char *name, struct bus_key_pair *ret, struct err *err);
 int bus_key_save(const char *dir, const char *name, const struct bus_key_pair *pair,
                  struct err *err); /* creates the files with modes 0400 and 0444; never overwrites */

@@ -17,13 +17,26 @@ int bus_key_new(struct bus_key_pair *ret, struct err *err) {
   return 0;
 }
 
+/* Returns the descriptor of the file that counts, and its path. */
+static int open_key(const char *dir, const char *name, const char *suffix, char path[4096], struct err *err) {
+  const int flags = O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK; /* a pipe in its place must not hold the start up */
+  char mark[4096];
+  if (snprintf(path, 4096, "%s/%s.next.%s", dir, name, suffix) >= 4096 || snprintf(mark, sizeof mark, "%s/" BUS_KEYS_SWITCHED, dir) >= 4096)
+    return err_set(err, ERR_INVALID, "path of key %s is too long", name);
+  bool switched = access(mark, F_OK) == 0;
+  int fd = switched ? open(path, flags) : -1;
+  if (!switched || (fd < 0 && errno == ENOENT)) {
+    snprintf(path, 4096, "%s/%s.%s", dir, name, suffix);
+    fd = open(path, flags);
+  }
+  return fd < 0 ? err_errno(err, errno, "read key %s", path) : fd;
+}
+
 static int read_key(const char *dir, const char *name, const char *suffix, bool secret, char key[BUS_KEY_LEN + 1], struct err *err) {
   char path[4096];
-  if (snprintf(path, sizeof path, "%s/%s.%s", dir, name, suffix) >= (int)sizeof path)
-    return err_set(err, ERR_INVALID, "path of key %s is too long", name);
-  int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK); /* a pipe in its place must not hold the start up */
+  int fd = open_key(dir, name, suffix, path, err);
   if (fd < 0)
-    return err_errno(err, errno, "read key %s", path);
+    return -1;
   struct stat st;
   char text[BUS_KEY_LEN + 2];
   int rc = 0;
@@ -51,6 +64,10 @@ static int read_key(const char *dir, const char *name, const char *suffix, bool 
   }
   close(fd);
   return rc;
+}
+
+int bus_key_public(const char *dir, const char *name, char ret[BUS_KEY_LEN + 1], struct err *err) {
+  return read_key(dir, name, "pub", false, ret, err);
 }
 
 int bus_key_load(const char *dir, const char *name, struct bus_key_pair *ret, struct err *err) {

@@ -19,6 +19,8 @@
 #include "common/spec/faults.h"
 
 #define LARGE_BLOCK (256 << 10)
+#define KEY_CHECK NS_PER_SEC
+#define PROXY_LATER (2 * NS_PER_SEC) /* than the agent: a node without both connections looks like a dead machine */
 
 static void usage(FILE *to, const char *name) {
   fprintf(to,
@@ -69,6 +71,33 @@ static void start_watchdog(struct daemon *d) {
     return;
   d->watchdog = (struct loop_timer){.cb = feed_watchdog, .arg = d};
   loop_timer_in(d->loop, &d->watchdog, d->watchdog_ns);
+}
+
+static void end_for_new_key(void *arg) {
+  struct daemon *d = arg;
+  log_info("stopping, to start again with the new key");
+  d->stop_signal = SIGTERM;
+  loop_stop(d->loop);
+}
+
+/* Polls, since inotify's instances are few, and shared with all other processes of the user. */
+static void check_key(void *arg) {
+  struct daemon *d = arg;
+  struct bus_key_pair pair;
+  struct err err;
+  bool replaced = bus_key_public(d->config.key_dir, d->name, pair.public_key, &err) == 0 && strcmp(pair.public_key, d->public_key) != 0 &&
+                  bus_key_load(d->config.key_dir, d->name, &pair, &err) == 0; /* without a whole pair it would not start again */
+  crypto_wipe(&pair, sizeof pair);
+  if (replaced)
+    d->key_check.cb = end_for_new_key;
+  loop_timer_in(d->loop, &d->key_check, !replaced ? KEY_CHECK : strcmp(d->name, "proxy") == 0 ? PROXY_LATER : 0);
+}
+
+static void watch_key(struct daemon *d) {
+  struct err err;
+  d->key_check = (struct loop_timer){.cb = check_key, .arg = d};
+  if (bus_key_public(d->config.key_dir, d->name, d->public_key, &err) == 0) /* else daemon_bus() says what is wrong */
+    loop_timer_in(d->loop, &d->key_check, KEY_CHECK);
 }
 
 static int read_config(struct daemon *d, const char *file) {
@@ -157,6 +186,7 @@ bool daemon_start(struct daemon *d, int argc, char **argv, const char *name) {
     return false;
   }
   start_watchdog(d);
+  watch_key(d);
   return true;
 }
 
@@ -230,6 +260,7 @@ void daemon_status(struct daemon *d, const char *status) {
 int daemon_run(struct daemon *d) {
   struct err err;
   int rc = loop_run(d->loop, &err);
+  loop_timer_cancel(d->loop, &d->key_check);
   systemd_notify("STOPPING=1", -1);
   d->exit_code = rc < 0 ? daemon_fail(d, &err) : 0;
   return d->exit_code;
@@ -247,6 +278,7 @@ void daemon_fini(struct daemon *d) {
   d->lock_fd = -1;
   if (d->loop) {
     loop_timer_cancel(d->loop, &d->watchdog);
+    loop_timer_cancel(d->loop, &d->key_check);
     loop_free(d->loop);
     d->loop = NULL;
   }

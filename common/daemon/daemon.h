@@ -11,6 +11,7 @@
  * Options: -c FILE (node.toml), -n (check the configuration, print it, exit), -v (debug log; twice: trace; without it the log's level is
  * what cluster.toml says, once the daemon has heard of it: log_follow_level), --version, --help.
  * SIGTERM and SIGINT end the loop; SIGHUP calls `on_reload`. SIGPIPE is ignored.
+ * A daemon whose key was replaced in key_dir ends as by SIGTERM; its supervisor starts it again, with the new keys of the whole node.
  * The watchdog is fed from the loop when systemd asks for it (WATCHDOG_USEC). */
 #ifndef ORCA_COMMON_DAEMON_DAEMON_H
 #define ORCA_COMMON_DAEMON_DAEMON_H
@@ -35,6 +36,8 @@ struct daemon {
   void *reload_arg;
   struct loop_timer watchdog;
   int64_t watchdog_ns;
+  char public_key[BUS_KEY_LEN + 1]; /* at the start; "": there was none */
+  struct loop_timer key_check;
   int lock_fd; /* -1: none is held */
 };
 

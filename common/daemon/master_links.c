@@ -14,6 +14,7 @@ struct link {
   struct master_links *all;
   struct master_entry where[2]; /* in the cluster's list, in node.toml; an empty name: not there */
   struct bus_conn *conn;
+  bool stale;             /* `where` has changed, but this connection may last */
   struct bus_call *hello; /* the short one */
   struct loop_timer again;
   struct link *next;
@@ -24,8 +25,10 @@ struct master_links {
   struct bus *bus;
   const struct master_links_ops *ops;
   void *arg;
-  char path[4096];
-  struct master_list known; /* the cluster's list; empty: none was received yet */
+  char path[4096], outdated_path[4096];
+  struct master_list known;    /* the cluster's list; empty: none was received yet */
+  struct master_list outdated; /* what node.toml said when that list was received */
+  bool unsaved;
   struct loop_timer follow; /* connections are not closed in their own callbacks */
   struct link *links, *primary;
 };
@@ -102,6 +105,8 @@ static void on_down(void *arg, struct bus_conn *conn, const struct err *why) {
   log_warn("a master is disconnected", "peer", bus_peer_name(conn), "error", why->msg);
   if (l->all->primary == l)
     replace_primary(l, next_connected(l), why);
+  if (l->stale)
+    loop_timer_in(l->all->daemon->loop, &l->all->follow, 0);
 }
 
 static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, const uint8_t *body, size_t len) {
@@ -120,13 +125,30 @@ bool master_links_move(struct master_links *m, const struct err *why) {
 
 /* ---- connections ---- */
 
-static bool in_node_toml(const struct node_config *config, const char *name, struct master_entry *ret) {
+static void read_node_toml(const struct node_config *config, struct master_list *ret) {
+  *ret = (struct master_list){0};
+  for (size_t i = 0; i < config->master_count; i++) /* use_master() reports an entry that is not valid */
+    master_list_add(ret, config->masters[i].name, config->masters[i].address, config->masters[i].key);
+}
+
+static bool is_outdated(const struct master_links *m, const struct node_master *configured) {
+  const struct master_entry *then = master_list_get(&m->outdated, configured->name);
+  return then && strcmp(then->address, configured->address) == 0 && strcmp(then->key, configured->key) == 0;
+}
+
+/* The address in node.toml may be the only one that leads to the master from here, so it stays in use, with the keys that the cluster says. */
+static bool in_node_toml(const struct master_links *m, const char *name, const struct master_entry *known, struct master_entry *ret) {
+  const struct node_config *config = &m->daemon->config;
   struct master_list one = {0};
-  for (size_t i = 0; i < config->master_count; i++)
-    if (strcmp(config->masters[i].name, name) == 0 && master_list_add(&one, name, config->masters[i].address, config->masters[i].key)) {
+  for (size_t i = 0; i < config->master_count; i++) {
+    const struct node_master *c = &config->masters[i];
+    bool outdated = known && is_outdated(m, c);
+    if (strcmp(c->name, name) == 0 &&
+        master_list_add_with_next(&one, name, c->address, outdated ? known->key : c->key, outdated ? known->next_key : "")) {
       *ret = one.list[0];
       return true;
     }
+  }
   return false;
 }
 
@@ -148,19 +170,20 @@ static void drop(struct link *l, const char *reason) {
 static int link_new(struct master_links *m, const struct master_entry where[2], struct err *err) {
   static const struct bus_conn_ops ops = {.up = on_up, .down = on_down, .call = on_call};
   char endpoints[2][MASTERS_ENDPOINT_MAX];
-  struct bus_address addresses[2];
+  struct bus_address addresses[4];
   size_t count = 0;
   struct link *l = xcalloc(1, sizeof *l), **end = &m->links;
   *l = (struct link){.all = m, .where = {where[0], where[1]}, .again = {.cb = on_again, .arg = l}};
   for (size_t i = 0; i < 2; i++) {
-    if (!*where[i].name || (i && strcmp(where[0].address, where[1].address) == 0 && strcmp(where[0].key, where[1].key) == 0))
+    if (!*where[i].name || (i && master_entry_equal(&where[0], &where[1])))
       continue;
-    if (masters_endpoint(where[i].address, m->daemon->config.port_gateway, endpoints[count], err) < 0) {
+    if (masters_endpoint(where[i].address, m->daemon->config.port_gateway, endpoints[i], err) < 0) {
       free(l);
       return -1;
     }
-    addresses[count] = (struct bus_address){.endpoint = endpoints[count], .server_key = l->where[i].key};
-    count++;
+    addresses[count++] = (struct bus_address){.endpoint = endpoints[i], .server_key = l->where[i].key};
+    if (*where[i].next_key)
+      addresses[count++] = (struct bus_address){.endpoint = endpoints[i], .server_key = l->where[i].next_key};
   }
   if (!(l->conn = bus_connect(m->bus, addresses, count, &ops, l, err))) {
     free(l);
@@ -172,8 +195,10 @@ static int link_new(struct master_links *m, const struct master_entry where[2], 
   return 0;
 }
 
-static bool same_place(const struct master_entry *a, const struct master_entry *b) {
-  return strcmp(a->name, b->name) == 0 && strcmp(a->address, b->address) == 0 && strcmp(a->key, b->key) == 0;
+/* Whether the link is connected to the master at its present address, with a key that is still the master's. */
+static bool may_last(const struct link *l, const struct master_entry *now) {
+  const char *key = bus_peer_key(l->conn);
+  return bus_conn_is_up(l->conn) && strcmp(l->where[0].address, now->address) == 0 && (strcmp(key, now->key) == 0 || strcmp(key, now->next_key) == 0);
 }
 
 /* Connects to the master, or keeps its connection if it leads to the same places. */
@@ -182,13 +207,14 @@ static int use_master(struct master_links *m, const char *name, struct err *err)
   struct master_entry where[2] = {0};
   if (known)
     where[0] = *known;
-  if (!in_node_toml(&m->daemon->config, name, &where[known ? 1 : 0]) && !known)
+  if (!in_node_toml(m, name, known, &where[known ? 1 : 0]) && !known)
     return err_set(err, ERR_INVALID, "node.toml: the master %s needs an address and the `key` of its node gateway", name);
   for (struct link *l = m->links; l; l = l->next)
     if (strcmp(l->where[0].name, name) == 0) {
-      if (same_place(&l->where[0], &where[0]))
+      l->stale = !master_entry_equal(&l->where[0], &where[0]) || !master_entry_equal(&l->where[1], &where[1]);
+      if (!l->stale || may_last(l, &where[0]))
         return 0;
-      drop(l, "the master has another address now");
+      drop(l, "the master has another address or key now");
       break;
     }
   return link_new(m, where, err);
@@ -213,14 +239,20 @@ static void on_follow(void *arg) {
   drop_masters_that_left(m);
 }
 
-void master_links_follow(struct master_links *m, const struct master_list *list) {
-  struct err err;
-  if (!list->count || master_list_equal(list, &m->known))
-    return;
+int master_links_follow(struct master_links *m, const struct master_list *list, struct err *err) {
+  struct master_list configured;
+  if (!list->count)
+    return 0;
+  read_node_toml(&m->daemon->config, &configured);
+  if (!m->unsaved && master_list_equal(list, &m->known) && master_list_equal(&configured, &m->outdated))
+    return 0;
   m->known = *list;
-  if (master_list_write(m->path, list, &err) < 0)
-    log_warn("the list of masters could not be saved", "error", err.msg); /* node.toml has at least one of them */
+  m->outdated = configured;
   loop_timer_in(m->daemon->loop, &m->follow, 0);
+  m->unsaved = master_list_write(m->path, list, err) < 0 || master_list_write(m->outdated_path, &configured, err) < 0;
+  if (m->unsaved)
+    log_warn("the list of masters could not be saved", "error", err->msg);
+  return m->unsaved ? -1 : 0;
 }
 
 struct bus_conn *master_links_primary(const struct master_links *m) {
@@ -244,19 +276,21 @@ struct master_links *master_links_open(struct daemon *d, struct bus *bus, const 
                                        struct err *err) {
   struct master_links *m = xcalloc(1, sizeof *m);
   *m = (struct master_links){.daemon = d, .bus = bus, .ops = ops, .arg = arg, .follow = {.cb = on_follow, .arg = m}};
-  if (snprintf(m->path, sizeof m->path, "%s/%s/masters", d->config.state_dir, folder) >= (int)sizeof m->path) {
+  if (snprintf(m->path, sizeof m->path, "%s/%s/" MASTERS_FILE, d->config.state_dir, folder) >= (int)sizeof m->path ||
+      snprintf(m->outdated_path, sizeof m->outdated_path, "%s.outdated", m->path) >= (int)sizeof m->outdated_path) {
     err_set(err, ERR_INVALID, "state_dir is too long");
     free(m);
     return NULL;
   }
   struct err why;
-  if (master_list_read(m->path, &m->known, &why) < 0 && why.code != ERR_NOT_FOUND)
+  if ((master_list_read(m->path, &m->known, &why) < 0 || (m->known.count && master_list_read(m->outdated_path, &m->outdated, &why) < 0)) &&
+      why.code != ERR_NOT_FOUND)
     log_warn("the saved list of masters can't be used", "error", why.msg);
   int rc = 0;
   for (size_t i = 0; i < m->known.count && rc == 0; i++)
     rc = use_master(m, m->known.list[i].name, err);
   for (size_t i = 0; i < d->config.master_count && rc == 0; i++)
-    if (!master_list_get(&m->known, d->config.masters[i].name))
+    if (!master_list_get(&m->known, d->config.masters[i].name) && !is_outdated(m, &d->config.masters[i]))
       rc = use_master(m, d->config.masters[i].name, err);
   if (rc == 0 && !m->links)
     rc = err_set(err, ERR_INVALID, "node.toml names no master");

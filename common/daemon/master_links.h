@@ -7,7 +7,8 @@
  *       │
  *       └──there is one──▶ standby: ops.hello, repeated when it ends
  *
- * The masters are those of the cluster's list, which they send and a file keeps, until there is one also those of node.toml. Threads: the loop's. */
+ * The masters are those of the cluster's list, which they send and a file keeps. An entry of node.toml counts until a list arrives, and again once
+ * it was edited: so neither a removed master nor a replaced key is trusted after a restart. Threads: the loop's. */
 #ifndef ORCA_COMMON_DAEMON_MASTER_LINKS_H
 #define ORCA_COMMON_DAEMON_MASTER_LINKS_H
 
@@ -40,7 +41,8 @@ struct bus_conn *master_links_for_call(const struct master_links *m);
 struct bus_conn *master_links_connected(const struct master_links *m, size_t i);
 /* The primary is connected but can't do its work: another connected master takes its place. false: there is no other. */
 bool master_links_move(struct master_links *m, const struct err *why);
-/* The cluster's list, from a master: connects to new ones and leaves those that are not in it, soon. An empty list is ignored. */
-void master_links_follow(struct master_links *m, const struct master_list *list);
+/* The cluster's list, from a master: connects to new ones and leaves those that are not in it, soon. An empty list is ignored. -1: it is in use, but
+ * not on disk; that was logged, and is tried again with the next list. */
+int master_links_follow(struct master_links *m, const struct master_list *list, struct err *err);
 
 #endif

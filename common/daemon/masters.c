@@ -27,11 +27,24 @@ static void begin(const struct node_config *config, struct masters *m) {
                         .endpoints = xcalloc(config->master_count + 1, sizeof *m->endpoints)};
 }
 
+/* `configured`, if key_dir has no key of this daemon. */
+static const char *own_key(const struct node_config *config, const char *daemon, const char *configured, struct masters *m) {
+  char key[BUS_KEY_LEN + 1];
+  struct err err;
+  if (!m->own_key && config->key_dir && bus_key_public(config->key_dir, daemon, key, &err) == 0)
+    m->own_key = xstrdup(key);
+  return m->own_key ? m->own_key : configured;
+}
+
 int masters_gateways(const struct node_config *config, struct masters *ret, struct err *err) {
   int rc = 0;
   begin(config, ret);
-  for (size_t i = 0; i < config->master_count && rc == 0; i++)
-    rc = add(ret, &config->masters[i], config->port_gateway, config->masters[i].key, err);
+  for (int own = 1; own >= 0 && rc == 0 && !ret->count; own--)
+    for (size_t i = 0; i < config->master_count && rc == 0; i++) {
+      const struct node_master *m = &config->masters[i];
+      if ((strcmp(m->name, config->name) == 0) == own)
+        rc = add(ret, m, config->port_gateway, own ? own_key(config, "apiserver", m->key, ret) : m->key, err);
+    }
   if (rc < 0)
     masters_free(ret);
   return rc;
@@ -44,7 +57,7 @@ int masters_stores(const struct node_config *config, struct masters *ret, struct
     for (size_t i = 0; i < config->master_count && rc == 0; i++) {
       const struct node_master *m = &config->masters[i];
       if ((strcmp(m->name, config->name) == 0) == own && *m->store_key)
-        rc = add(ret, m, config->port_store, m->store_key, err);
+        rc = add(ret, m, config->port_store, own ? own_key(config, "store", m->store_key, ret) : m->store_key, err);
     }
   if (rc == 0 && !ret->count)
     rc = err_set(err, ERR_INVALID, "node.toml names no master with a store_key: this runs on a master");
@@ -56,6 +69,7 @@ int masters_stores(const struct node_config *config, struct masters *ret, struct
 void masters_free(struct masters *m) {
   free(m->list);
   free(m->endpoints);
+  free(m->own_key);
   *m = (struct masters){0};
 }
 
@@ -67,10 +81,16 @@ static bool is_word(const char *text, size_t size) {
 }
 
 bool master_list_add(struct master_list *m, const char *name, const char *address, const char *key) {
+  return master_list_add_with_next(m, name, address, key, "");
+}
+
+bool master_list_add_with_next(struct master_list *m, const char *name, const char *address, const char *key, const char *next_key) {
   struct master_entry *new = &m->list[m->count];
   if (m->count == MASTERS_MAX || !is_word(name, sizeof new->name) || !is_word(address, sizeof new->address) || !is_word(key, sizeof new->key) ||
-      strlen(key) != BUS_KEY_LEN || master_list_get(m, name))
+      strlen(key) != BUS_KEY_LEN || master_list_get(m, name) ||
+      (*next_key && (!is_word(next_key, sizeof new->next_key) || strlen(next_key) != BUS_KEY_LEN)))
     return false;
+  snprintf(new->next_key, sizeof new->next_key, "%s", next_key);
   snprintf(new->name, sizeof new->name, "%s", name);
   snprintf(new->address, sizeof new->address, "%s", address);
   snprintf(new->key, sizeof new->key, "%s", key);
@@ -85,10 +105,14 @@ const struct master_entry *master_list_get(const struct master_list *m, const ch
   return NULL;
 }
 
+bool master_entry_equal(const struct master_entry *a, const struct master_entry *b) {
+  return strcmp(a->name, b->name) == 0 && strcmp(a->address, b->address) == 0 && strcmp(a->key, b->key) == 0 && strcmp(a->next_key, b->next_key) == 0;
+}
+
 bool master_list_equal(const struct master_list *a, const struct master_list *b) {
   for (size_t i = 0; i < a->count; i++) {
     const struct master_entry *other = master_list_get(b, a->list[i].name);
-    if (!other || strcmp(other->address, a->list[i].address) != 0 || strcmp(other->key, a->list[i].key) != 0)
+    if (!other || !master_entry_equal(other, &a->list[i]))
       return false;
   }
   return a->count == b->count;
@@ -103,7 +127,8 @@ int master_list_read(const char *path, struct master_list *ret, struct err *err)
   int rc = 0;
   while (rc == 0 && fgets(line, sizeof line, file)) {
     char *rest = NULL, *name = strtok_r(line, " \n", &rest), *address = strtok_r(NULL, " \n", &rest), *key = strtok_r(NULL, " \n", &rest);
-    if (!key || !master_list_add(ret, name, address, key))
+    const char *next_key = strtok_r(NULL, " \n", &rest);
+    if (!key || !master_list_add_with_next(ret, name, address, key, next_key ? next_key : ""))
       rc = err_set(err, ERR_CORRUPT, "%s, line %zu: not a master's name, address and key", path, ret->count + 1);
   }
   if (rc == 0 && ferror(file))
@@ -112,11 +137,19 @@ int master_list_read(const char *path, struct master_list *ret, struct err *err)
   return rc;
 }
 
-int master_list_write(const char *path, const struct master_list *m, struct err *err) {
+static int write_list(const char *path, const struct master_list *m, mode_t mode, struct err *err) {
   struct buf text = BUF_INIT(sizeof *m + MASTERS_MAX * 4);
   for (size_t i = 0; i < m->count; i++)
-    buf_printf(&text, "%s %s %s\n", m->list[i].name, m->list[i].address, m->list[i].key);
-  int rc = buf_failed(&text) ? err_set(err, ERR_MEMORY, "no memory to write %s", path) : file_write(path, text.data, text.len, 0600, err);
+    buf_printf(&text, "%s %s %s%s%s\n", m->list[i].name, m->list[i].address, m->list[i].key, *m->list[i].next_key ? " " : "", m->list[i].next_key);
+  int rc = buf_failed(&text) ? err_set(err, ERR_MEMORY, "no memory to write %s", path) : file_write(path, text.data, text.len, mode, err);
   buf_free(&text);
   return rc;
+}
+
+int master_list_write(const char *path, const struct master_list *m, struct err *err) {
+  return write_list(path, m, 0600, err);
+}
+
+int master_list_give(const char *path, const struct master_list *m, struct err *err) {
+  return write_list(path, m, 0644, err);
 }

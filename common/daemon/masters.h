@@ -12,12 +12,16 @@
 #define MASTERS_ENDPOINT_MAX 320
 
 struct masters {
-  struct bus_address *list; /* their endpoints are in `endpoints`, their keys the configuration's */
+  struct bus_address *list; /* their endpoints are in `endpoints`, their keys the configuration's, or `own_key` */
+  char *own_key;
   size_t count;
   char (*endpoints)[MASTERS_ENDPOINT_MAX];
 };
 
-/* The node gateways of all of them; there may be none. */
+/* For this node's own daemons the keys in key_dir count, which may have been replaced since node.toml was written; what it says of other masters
+ * may be out of date.
+ *
+ * The node gateway of this node; on a node without one, those of all masters. There may be none. */
 int masters_gateways(const struct node_config *config, struct masters *ret, struct err *err);
 /* The store of this node, which passes on what only another one can answer. On a node without one: those whose store_key is known. -1: none. */
 int masters_stores(const struct node_config *config, struct masters *ret, struct err *err);
@@ -32,7 +36,8 @@ int masters_endpoint(const char *address, uint16_t port, char out[MASTERS_ENDPOI
 
 struct master_entry {
   char name[64], address[256];
-  char key[BUS_KEY_LEN + 1]; /* of its node gateway */
+  char key[BUS_KEY_LEN + 1];      /* of its node gateway */
+  char next_key[BUS_KEY_LEN + 1]; /* that will replace it; "": none */
 };
 struct master_list {
   struct master_entry list[MASTERS_MAX];
@@ -41,10 +46,16 @@ struct master_list {
 
 /* Appends a master. false: a field is not valid, the name is in the list already, or the list is full. */
 bool master_list_add(struct master_list *m, const char *name, const char *address, const char *key);
+/* The same, for a master that may have a next key. */
+bool master_list_add_with_next(struct master_list *m, const char *name, const char *address, const char *key, const char *next_key);
+bool master_entry_equal(const struct master_entry *a, const struct master_entry *b);
 const struct master_entry *master_list_get(const struct master_list *m, const char *name); /* NULL: not in the list */
 bool master_list_equal(const struct master_list *a, const struct master_list *b);
+#define MASTERS_FILE "masters" /* in the daemon's folder of state_dir */
 /* The file has one line for each master. -1 with ERR_NOT_FOUND: there is none yet. */
 int master_list_read(const char *path, struct master_list *ret, struct err *err);
 int master_list_write(const char *path, const struct master_list *m, struct err *err); /* replaces the file as a whole */
+/* The same for root, whose file the daemon must be able to read. */
+int master_list_give(const char *path, const struct master_list *m, struct err *err);
 
 #endif

@@ -6,6 +6,7 @@
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
+#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
@@ -210,6 +211,45 @@ int tls_sign(const uint8_t *request_der, size_t len, const struct tls_signing *h
   EVP_PKEY_free(key);
   ERR_clear_error();
   return rc;
+}
+
+/* ---- a new CA ---- */
+
+#define CA_DAYS 3650
+
+static X509 *sign_ca(EVP_PKEY *key, const char *cluster_id) {
+  X509 *cert = X509_new();
+  uint64_t serial;
+  char common_name[64];
+  snprintf(common_name, sizeof common_name, "orca cluster %s", cluster_id);
+  X509_NAME *name = cert ? X509_get_subject_name(cert) : NULL;
+  bool ok = cert && crypto_random(&serial, sizeof serial, NULL) == 0 && X509_set_version(cert, X509_VERSION_3) == 1 &&
+            ASN1_INTEGER_set_uint64(X509_get_serialNumber(cert), serial >> 1) == 1 && X509_gmtime_adj(X509_getm_notBefore(cert), -3600) &&
+            X509_time_adj_ex(X509_getm_notAfter(cert), CA_DAYS, 0, NULL) &&
+            X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_UTF8, (const unsigned char *)common_name, -1, -1, 0) == 1 &&
+            X509_set_issuer_name(cert, name) == 1 && X509_set_pubkey(cert, key) == 1 &&
+            add_extension(cert, cert, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
+            add_extension(cert, cert, NID_key_usage, "critical,keyCertSign,cRLSign") &&
+            add_extension(cert, cert, NID_subject_key_identifier, "hash") && X509_sign(cert, key, EVP_sha256()) > 0;
+  if (!ok) {
+    X509_free(cert);
+    return NULL;
+  }
+  return cert;
+}
+
+int tls_new_ca(const char *cluster_id, struct buf *key_pem, struct buf *cert_pem, struct err *err) {
+  EVP_PKEY *key = EVP_EC_gen("P-256");
+  X509 *cert = key ? sign_ca(key, cluster_id) : NULL;
+  BIO *key_text = BIO_new(BIO_s_secmem()), *cert_text = BIO_new(BIO_s_mem());
+  bool ok = cert && key_text && cert_text && PEM_write_bio_PKCS8PrivateKey(key_text, key, NULL, NULL, 0, NULL, NULL) == 1 &&
+            PEM_write_bio_X509(cert_text, cert) == 1 && take_text(key_text, key_pem) == 0 && take_text(cert_text, cert_pem) == 0;
+  BIO_free(key_text);
+  BIO_free(cert_text);
+  X509_free(cert);
+  EVP_PKEY_free(key);
+  ERR_clear_error();
+  return ok ? 0 : err_set(err, ERR_INTERNAL, "the cluster's CA could not be made");
 }
 
 /* ---- reading ---- */

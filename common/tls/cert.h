@@ -23,6 +23,9 @@
 /* A new P-256 key (PKCS #8, PEM) and a request signed by it, for these DNS names or addresses; none where the signer says them. */
 int tls_key_and_request(const char *const *names, size_t name_count, struct buf *key_pem, struct buf *request_der, struct err *err);
 
+/* A new CA for ten years: P-256, self-signed. */
+int tls_new_ca(const char *cluster_id, struct buf *key_pem, struct buf *cert_pem, struct err *err);
+
 struct tls_signing {
   const char *ca_pem, *ca_key_pem;
   const char *common_name;

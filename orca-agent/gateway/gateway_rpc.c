@@ -92,14 +92,14 @@ static bool is_in_order(struct gateway *g, const Node__DesiredState *d) {
   return true;
 }
 
-static void follow_masters(struct gateway *g, const Node__Masters *masters) {
+static int follow_masters(struct gateway *g, const Node__Masters *masters, struct err *err) {
   struct master_list list = {0};
   for (size_t i = 0; masters && i < masters->n_masters; i++) {
     const Node__MasterAddress *m = masters->masters[i];
-    if (!master_list_add(&list, PB_STR(m->name), PB_STR(m->address), PB_STR(m->gateway_key)))
+    if (!master_list_add_with_next(&list, PB_STR(m->name), PB_STR(m->address), PB_STR(m->gateway_key), PB_STR(m->next_gateway_key)))
       log_warn("a master can't be used", "name", PB_STR(m->name), "address", PB_STR(m->address));
   }
-  master_links_follow(g->masters, &list);
+  return master_links_follow(g->masters, &list, err);
 }
 
 /* An instance with on_partition = "stop" has to end before the masters replace it, so its agent must notice their loss at the usual time. */
@@ -119,7 +119,7 @@ static void on_desired(struct gateway *g, Node__DesiredState *d) {
   }
   g->version = PB_GET(d, version, 0);
   set_live(g, true);
-  follow_masters(g, d->masters);
+  follow_masters(g, d->masters, &(struct err){0}); /* in use also if it could not be saved */
   log_debug("desired state", "full", PB_GET(d, full, 0) ? "yes" : "no", "assigned", log_u64(d->n_assigned));
   if (d->gossip)
     gossip_follow(g->a->gossip, d->gossip);
@@ -387,6 +387,12 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
   case NODE__CALL__BODY_WATCH_FIGURES:
     usage_watch(g->a->usage, PB_GET(said->watch_figures, interval_ms, 0), PB_GET(said->watch_figures, for_ms, 0));
     reply_done(&call);
+    break;
+  case NODE__CALL__BODY_KEEP_MASTERS:
+    if (follow_masters(g, said->keep_masters, &err) < 0)
+      bus_fail(call, &err);
+    else
+      reply_done(&call);
     break;
   case NODE__CALL__BODY_DIAGNOSE:
     diagnose(g->a, call);

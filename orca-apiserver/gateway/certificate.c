@@ -13,6 +13,7 @@
 #include "common/spec/read_file.h"
 #include "common/spec/spec.h"
 #include "common/tls/cert.h"
+#include "orca-apiserver/gateway/cluster_ca.h"
 
 #define NAME_SIZE 256
 
@@ -79,15 +80,15 @@ int api_read_key_file(const struct api *api, const char *name, bool is_private, 
 }
 
 static int sign(const struct api *api, const char *node, const Node__SignCertificate *ask, struct buf *chain, int64_t *not_after_s, struct err *err) {
-  struct buf ca = BUF_INIT(TLS_PEM_MAX), key = BUF_INIT(TLS_PEM_MAX);
-  char room[API_CERTIFICATE_NAMES_MAX][NAME_SIZE];
+  struct buf key = BUF_INIT(TLS_PEM_MAX);
+  char ca[API_CA_MAX], room[API_CERTIFICATE_NAMES_MAX][NAME_SIZE];
   const char *names[API_CERTIFICATE_NAMES_MAX];
   size_t count = api_certificate_names(&api->cache, node, room);
   for (size_t i = 0; i < count; i++)
     names[i] = room[i];
   int rc = -1;
-  if (api_read_key_file(api, "ca.pem", false, &ca, err) == 0 && api_read_key_file(api, "apiserver/ca.key", true, &key, err) == 0) {
-    struct tls_signing how = {.ca_pem = buf_str(&ca),
+  if (cluster_ca_certificate(api, ca, err) == 0 && cluster_ca_key(api, &key, err) == 0) {
+    struct tls_signing how = {.ca_pem = ca,
                               .ca_key_pem = buf_str(&key),
                               .common_name = node,
                               .names = names,
@@ -96,7 +97,6 @@ static int sign(const struct api *api, const char *node, const Node__SignCertifi
                               .life_s = INT64_C(86400) * API_CERTIFICATE_DAYS};
     rc = tls_sign(ask->request_der.data, ask->has_request_der ? ask->request_der.len : 0, &how, chain, not_after_s, err);
   }
-  buf_free(&ca);
   tls_wipe(&key);
   return rc;
 }

@@ -1,5 +1,5 @@
 /* Signs certificates for the proxies, which accept the API's connections from other machines, with the cluster's CA. Only this process can read the
- * CA's key (KEY_DIR/apiserver/ca.key; the certificate is KEY_DIR/ca.pem). The key is in memory only while a certificate is signed.
+ * CA's key (gateway/cluster_ca.h). The key is in memory only while a certificate is signed.
  *
  * The names come from the store's record of the proxy's node: its name and address, the addresses of [api] listen that don't belong to another node,
  * loopback, and orca.DOMAIN. Names in the request are ignored. Threads: the loop's. */

@@ -185,10 +185,19 @@ void gateway_close(struct gateway *g) {
   free(g);
 }
 
+void gateway_ca_changed(struct gateway *g) {
+  g->changes.settings = true;
+  g->changes.revision = g->api->cache.latest;
+}
+
 /* ---- queries ---- */
 
 struct bus_conn *gateway_agent(const struct gateway *g, const char *node) {
   return gw_peers_conn(&g->peers, GW_AGENT, node);
+}
+
+struct bus_conn *gateway_proxy(const struct gateway *g, const char *node) {
+  return gw_peers_conn(&g->peers, GW_PROXY, node);
 }
 
 struct bus_conn *gateway_scheduler(const struct gateway *g) {

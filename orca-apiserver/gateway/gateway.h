@@ -24,10 +24,12 @@ void gateway_close(struct gateway *g);
 
 /* Call it for each change of the cache (api_cache_ops.changed). */
 void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now);
+void gateway_ca_changed(struct gateway *g); /* tells the proxies */
 
-/* The connection of a node's agent, or of a scheduler, for bus_call(). NULL: not connected, or before its hello. Valid until the loop's next
+/* The connection of a node's agent or proxy, or of a scheduler, for bus_call(). NULL: not connected, or before its hello. Valid until the loop's next
  * callback; bus_call() keeps what it needs. */
 struct bus_conn *gateway_agent(const struct gateway *g, const char *node);
+struct bus_conn *gateway_proxy(const struct gateway *g, const char *node);
 struct bus_conn *gateway_scheduler(const struct gateway *g);
 
 #define GATEWAY_WATCH_EVERY (2 * NS_PER_SEC)

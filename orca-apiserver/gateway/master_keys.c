@@ -70,6 +70,17 @@ int master_keys_renew(const struct api *api, Model__Master *master, struct err *
   return key && master->has_sealed_master_key && strcmp(PB_STR(master->master_key_id), key->id) != 0 ? seal_master_key(key, master, err) : 0;
 }
 
+void master_keys_set_gateway_key(const struct api *api, Model__Master *master, const char *key) {
+  struct err err;
+  if (strcmp(PB_STR(master->gateway_key), key) == 0)
+    return;
+  api_set_text(&master->gateway_key, key);
+  if (master->has_sealed_master_key && master_keys_seal(api, master, &err) < 0) {
+    log_warn("the cluster's keys were not sealed for a master's new key", "master", PB_STR(master->name), "error", err.msg);
+    api_set_text(&master->master_key_id, NULL);
+  }
+}
+
 /* The caller wipes ret. */
 static int open_master_key(const struct bus_key_pair *pair, const ProtobufCBinaryData *sealed, struct keyring_key *ret, struct err *err) {
   if (sealed->len != sizeof ret->key + KEY_SEAL_OVERHEAD)
@@ -117,8 +128,9 @@ int master_keys_take(struct api *api, struct err *err) {
     return 0;
   if (bus_key_load(api->config->key_dir, "apiserver", &pair, err) < 0)
     return -1;
-  int rc = own->has_sealed_master_key ? take_master_key(api, &pair, &own->sealed_master_key, err) : 0;
-  if (rc == 0 && own->has_sealed_ca_key)
+  bool ours = strcmp(PB_STR(own->gateway_key), pair.public_key) == 0; /* not between the switch to a new key and the change of the record */
+  int rc = ours && own->has_sealed_master_key ? take_master_key(api, &pair, &own->sealed_master_key, err) : 0;
+  if (rc == 0 && ours && own->has_sealed_ca_key)
     rc = take_ca_key(api, &pair, &own->sealed_ca_key, err);
   crypto_wipe(&pair, sizeof pair);
   return rc;

@@ -13,6 +13,9 @@ int master_keys_seal(const struct api *api, Model__Master *to, struct err *err);
 int master_keys_rotate(const struct api *api, const struct keyring_key *key, struct storec_txn *txn, struct err *err);
 /* Seals the current key in a copy of a record that may have another one, if this master has that key. */
 int master_keys_renew(const struct api *api, Model__Master *master, struct err *err);
+/* Gives a copy of a record this key of its apiserver, and seals the cluster's keys for it. If this master lacks them, another one renews the record.
+ */
+void master_keys_set_gateway_key(const struct api *api, Model__Master *master, const char *key);
 /* Call it when this master's own record or the current key may have changed: writes the keys that KEY_DIR/apiserver lacks. */
 int master_keys_take(struct api *api, struct err *err);
 /* Deletes a master.key.next that is the retired key of this master's record, as earlier releases left it. Call it between revisions. */

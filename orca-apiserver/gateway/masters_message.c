@@ -1,9 +1,12 @@
 #include "orca-apiserver/gateway/masters_message.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "orca-apiserver/gateway/cluster_ca.h"
+#include "orca-apiserver/access/key_change.h"
 
 void api_masters_free(Node__Masters *masters) {
   if (!masters)
@@ -25,7 +28,10 @@ Node__Masters *api_masters_build(const struct api_cache *cache) {
     one->name = master->name;
     one->address = master->address;
     one->gateway_key = master->gateway_key;
+    char *next = key_change_next(api_cache_node(cache, PB_STR(master->name), NULL), KEY_OF_APISERVER);
+    one->next_gateway_key = next && strcmp(next, PB_STR(master->gateway_key)) != 0 ? next : NULL;
     masters->masters[masters->n_masters++] = one;
   }
+  masters->ca_sha256 = PB_BORROW(cluster_ca_replacement(cache));
   return masters;
 }

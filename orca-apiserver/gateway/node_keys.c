@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "orca-apiserver/access/key_change.h"
 
 static const char *const roles[] = {[GW_AGENT] = "agent", [GW_PROXY] = "proxy", [GW_KEEPER] = "keeper", [GW_SCHEDULER] = "scheduler"};
 
@@ -13,10 +14,11 @@ const char *node_key_role(enum gw_role role) {
 }
 
 static void add(struct api_smap *keys, const Model__Node *node, const Model__NodeKey *key) {
+  const char *next = key_change_next_role(PB_STR(key->role));
   size_t role = GW_AGENT;
-  while (role < sizeof roles / sizeof *roles && strcmp(PB_STR(key->role), roles[role]) != 0)
+  while (role < sizeof roles / sizeof *roles && strcmp(next ? next : PB_STR(key->role), roles[role]) != 0)
     role++;
-  if (role == sizeof roles / sizeof *roles || !*PB_STR(key->key)) /* of a later version */
+  if (role == sizeof roles / sizeof *roles || !*PB_STR(key->key)) /* of a daemon that does not connect here, or of a later version */
     return;
   struct node_key *to = api_smap_record(keys, key->key, sizeof *to);
   to->role = (enum gw_role)role;

@@ -13,6 +13,7 @@
 #include "common/tls/cert.h"
 #include "orca-apiserver/gateway/master_keys.h"
 #include "orca-apiserver/access/api_addresses.h"
+#include "orca-apiserver/gateway/cluster_ca.h"
 #include "orca-apiserver/access/node_join.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/handlers/packages.h"
@@ -160,7 +161,7 @@ void api_get_join_address(struct api_request *r) {
   char pem[API_CA_MAX];
   if (!api_requires_all_projects(r))
     return;
-  if (api_read_ca(r->api, pem, &err) < 0 || tls_certificate_read(pem, strlen(pem), &ca, &err) < 0) {
+  if (cluster_ca_certificate(r->api, pem, &err) < 0 || tls_certificate_read(pem, strlen(pem), &ca, &err) < 0) {
     api_fail(r, &err);
     return;
   }
@@ -188,7 +189,7 @@ void api_post_join(struct api_request *r) {
     api_audit_target(r, "", "node %s", j.ask.name);
   if (faults.count)
     api_fail_faults(r, ERR_INVALID, &faults);
-  else if (api_read_ca(r->api, j.ca_pem, &err) < 0)
+  else if (cluster_ca_certificate(r->api, j.ca_pem, &err) < 0)
     api_fail(r, &err);
   else
     api_write_start(r, build_join, answer_join, xmemdup(&j, sizeof j), free);

@@ -235,6 +235,11 @@ static const struct { const char *name, *json; } schemas[] = {
       "\"master\":" BOOL ",\"keys\":" OBJECT(F("agent", STR) "," F("proxy", STR) "," F("keeper", STR) "," F("scheduler", STR) "," F("apiserver", STR) ","
       F("store", STR)) "}}"},
   {"Witness", "{\"type\":\"object\",\"required\":[\"name\",\"address\",\"store_key\"],\"properties\":{\"name\":" STR ",\"address\":" STR ",\"store_key\":" STR "}}"},
+  {"NodeKeys", OBJECT(F("keys", OBJECT(F("agent", STR) "," F("proxy", STR) "," F("keeper", STR) "," F("scheduler", STR) "," F("apiserver", STR) "," F("store", STR))))},
+  {"AnnouncedKeys", OBJECT(F("stores_ready", BOOL) "," F("missed", LIST(STR)))},
+  {"ClusterKeys", OBJECT(F("cluster_id", STR) "," F("ca_pem", STR) "," F("ca_sha256", STR) "," F("ca_expires", TIME) ","
+      F("masters", LIST(OBJECT(F("name", STR) "," F("address", STR) "," F("key", STR) "," F("next_key", STR) "," F("store_key", STR)))) ","
+      F("unfinished", LIST(OBJECT(F("node", STR) "," F("switched", BOOL)))))},
   {"Witnessing", OBJECT(F("node", STR) "," F("connected", BOOL) "," F("cluster_id", STR) "," F("ca_pem", STR))},
   {"Masters", OBJECT(F("masters", LIST(OBJECT(F("name", STR) "," F("address", STR) "," F("witness", BOOL) ","
       F("store", "{\"type\":\"string\",\"enum\":[\"leader\",\"voter\",\"learner\",\"joining\",\"etcd\"]}") "," F("connected", BOOL)))))},

@@ -55,6 +55,10 @@ const struct raft_members *store_members(const struct store *s, uint64_t *ret_in
   return raft_members(s->raft);
 }
 
+bool store_has_members(const struct store *s, uint64_t id) {
+  return raft_has_members(s->raft, id);
+}
+
 uint64_t store_id(const struct store *s) {
   return s->self.id;
 }

@@ -77,6 +77,7 @@ void store_receive(struct store *s, const struct raft_msg *msg, const Raft__Mess
 void store_change(struct store *s, const struct raft_change *change, store_done_fn *done, void *arg);
 void store_transfer(struct store *s, uint64_t to); /* hands the leadership over; 0: to the most up-to-date voter. It may fail silently */
 const struct raft_members *store_members(const struct store *s, uint64_t *ret_index); /* ret_index may be NULL */
+bool store_has_members(const struct store *s, uint64_t id);                           /* raft_has_members() */
 uint64_t store_id(const struct store *s);
 uint64_t store_leader(const struct store *s); /* 0: none known */
 

@@ -26,7 +26,8 @@ static enum err_code change(struct store *s, const struct raft_change *c, store_
   return said;
 }
 
-/* The founder's record has no key or name until a second member comes, and a node may get another address. Returns whether it is as it should be. */
+/* The founder's record has no key or name until a second member comes, and a node may get another address or key. Returns whether it is as it should
+ * be. */
 static bool own_record_is_current(struct store *s) {
   const struct raft_member *m = raft_members_find(raft_members(s->raft), s->self.id);
   if (!m || (strcmp(m->key, s->self.key) == 0 && strcmp(m->address, s->self.address) == 0 && strcmp(m->name, s->self.name) == 0))

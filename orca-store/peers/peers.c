@@ -15,7 +15,7 @@
 struct peer {
   struct peers *peers;
   uint64_t id; /* 0: not known yet, the first message tells */
-  char key[BUS_KEY_LEN + 1], endpoint[MASTERS_ENDPOINT_MAX];
+  char key[BUS_KEY_LEN + 1], next_key[BUS_KEY_LEN + 1], endpoint[MASTERS_ENDPOINT_MAX];
   struct bus_conn *conn;  /* ours to it */
   struct bus_call *heard; /* its messages arrive here; NULL: not connected */
   struct loop_timer again;
@@ -50,7 +50,7 @@ static struct peer *by_id(const struct peers *p, uint64_t id) {
 
 static struct peer *by_key(const struct peers *p, const char *key) {
   for (size_t i = 0; i < p->count; i++)
-    if (strcmp(p->list[i]->key, key) == 0)
+    if (strcmp(p->list[i]->key, key) == 0 || (*key && strcmp(p->list[i]->next_key, key) == 0))
       return p->list[i];
   return NULL;
 }
@@ -244,8 +244,9 @@ static struct peer *peer_new(struct peers *p, const struct raft_member *m, const
   peer->again = (struct loop_timer){.cb = listen_to, .arg = peer};
   snprintf(peer->key, sizeof peer->key, "%s", m->key);
   snprintf(peer->endpoint, sizeof peer->endpoint, "%s", endpoint);
-  struct bus_address address = {.endpoint = peer->endpoint, .server_key = peer->key};
-  peer->conn = bus_connect(p->bus, &address, 1, &ops, peer, err);
+  snprintf(peer->next_key, sizeof peer->next_key, "%s", m->next_key);
+  const struct bus_address addresses[] = {{peer->endpoint, peer->key}, {peer->endpoint, peer->next_key}};
+  peer->conn = bus_connect(p->bus, addresses, *peer->next_key ? 2 : 1, &ops, peer, err);
   if (peer->conn)
     return peer;
   free(peer);
@@ -257,7 +258,7 @@ static int follow_one(struct peers *p, const struct raft_member *m, struct err *
   if (masters_endpoint(m->address, p->port, endpoint, err) < 0)
     return -1;
   struct peer *old = by_key(p, m->key);
-  if (old && strcmp(old->endpoint, endpoint) == 0) {
+  if (old && strcmp(old->endpoint, endpoint) == 0 && strcmp(old->key, m->key) == 0 && strcmp(old->next_key, m->next_key) == 0) {
     old->id = m->id ? m->id : old->id;
     return 0;
   }
@@ -285,12 +286,33 @@ static bool has_key(const struct raft_members *members, const char *key) {
   return false;
 }
 
+/* The members of both memberships; of one that is in both, the newer record. */
+static size_t merge(const struct peers *p, const struct raft_member *ret[2 * RAFT_MEMBERS_MAX]) {
+  bool newer = p->told_index > p->own_index;
+  size_t count = 0;
+  for (size_t i = 0; newer && i < p->told.n; i++)
+    ret[count++] = &p->told.m[i];
+  for (size_t i = 0; i < p->own.n; i++)
+    if (!newer || !(raft_members_find(&p->told, p->own.m[i].id) || has_key(&p->told, p->own.m[i].key)))
+      ret[count++] = &p->own.m[i];
+  return count;
+}
+
+/* This store has an earlier key in the entries from before its replacement. */
+static bool is_other(const struct peers *p, const struct raft_member *m) {
+  return m->key[0] && m->id != p->id && !raft_member_has_key(m, p->key);
+}
+
 /* Makes the list of peers equal to the memberships. */
 static int update(struct peers *p, struct err *err) {
   static const struct bus_conn_ops ops = {.call = on_call};
-  const struct raft_members *both[2] = {&p->own, p->told_index > p->own_index ? &p->told : &p->own};
+  const struct raft_member *members[2 * RAFT_MEMBERS_MAX];
+  size_t count = merge(p, members);
   for (size_t i = 0; i < p->count;) {
-    if (has_key(both[0], p->list[i]->key) || has_key(both[1], p->list[i]->key)) {
+    bool stays = false;
+    for (size_t k = 0; k < count; k++)
+      stays |= strcmp(members[k]->key, p->list[i]->key) == 0;
+    if (stays) {
       i++;
       continue;
     }
@@ -298,12 +320,9 @@ static int update(struct peers *p, struct err *err) {
     p->list[i] = p->list[--p->count];
     peer_free(left);
   }
-  for (size_t b = 0; b < 2; b++)
-    for (size_t i = 0; i < both[b]->n; i++) {
-      const struct raft_member *m = &both[b]->m[i];
-      if (m->key[0] && strcmp(m->key, p->key) != 0 && follow_one(p, m, err) < 0)
-        return -1;
-    }
+  for (size_t i = 0; i < count; i++)
+    if (is_other(p, members[i]) && follow_one(p, members[i], err) < 0)
+      return -1;
   if (p->count && !p->socket && !(p->socket = bus_listen(p->bus, p->endpoint, allow, &ops, p, err)))
     return -1;
   if (p->socket)

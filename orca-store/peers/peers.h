@@ -1,7 +1,8 @@
 /* Connections between the members of the store (proto/raft.proto).
  *
  * Every member connects to every other one and listens to its messages, so that each pair has two connections, one for each direction. Who may
- * connect is known by the CURVE keys in the membership. A store that waits to be added knows no members yet: it accepts the masters of its node.toml.
+ * connect is known by the CURVE keys in the membership, where a member has two while its key is replaced. A store that waits to be added knows no
+ * members yet: it accepts the masters of its node.toml.
  *
  * Messages may be lost (the peer is not connected, or has no room): the core repeats them. Threads: the loop's. */
 #ifndef ORCA_STORE_PEERS_PEERS_H

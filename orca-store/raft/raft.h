@@ -50,7 +50,8 @@ struct raft_member {
   bool voter;  /* else a learner (§4.2.1): receives the log, has no vote */
   /* For the shell; the core only carries them. "" in memberships of clusters that never had a second member. */
   char address[RAFT_ADDRESS_MAX];
-  char key[RAFT_KEY_MAX]; /* CURVE public key */
+  char key[RAFT_KEY_MAX];      /* CURVE public key */
+  char next_key[RAFT_KEY_MAX]; /* that will replace it; "": none */
   char name[RAFT_NAME_MAX];
 };
 struct raft_members {
@@ -134,7 +135,9 @@ enum raft_change_type { RAFT_ADD_LEARNER, RAFT_PROMOTE, RAFT_REMOVE };
 struct raft_change {
   enum raft_change_type type;
   uint64_t id;
-  const struct raft_member *member; /* ADD_LEARNER: borrowed. Who is a member already, with the same key or none, gets this address and name */
+  /* ADD_LEARNER: borrowed. Who is a member already gets this address, name and keys, if `key` is its key or its next one, it has none, or it is the
+   * leader itself. */
+  const struct raft_member *member;
 };
 
 struct raft_event {
@@ -232,16 +235,18 @@ uint64_t raft_term_at(const struct raft *r, uint64_t index);
 /* The newest membership in the log, committed or not (§4.1), and the one as of a committed index (for a snapshot's metadata; NULL when it was
  * compacted). */
 const struct raft_members *raft_members(const struct raft *r);
-uint64_t raft_members_index(const struct raft *r); /* of its entry */
+uint64_t raft_members_index(const struct raft *r);        /* of its entry */
+bool raft_has_members(const struct raft *r, uint64_t id); /* whether that member's log has this entry; false unless r leads */
 const struct raft_members *raft_members_at(const struct raft *r, uint64_t index);
 
 /* ---------------------------------------------------------------- memberships as bytes (proto/raft.proto, Members) */
 
 /* Returns the length; 0 when cap is too small (RAFT_MEMBERS_BYTES always does). */
-#define RAFT_MEMBERS_BYTES (RAFT_MEMBERS_MAX * (RAFT_ADDRESS_MAX + RAFT_KEY_MAX + RAFT_NAME_MAX + 32))
+#define RAFT_MEMBERS_BYTES (RAFT_MEMBERS_MAX * (RAFT_ADDRESS_MAX + 2 * RAFT_KEY_MAX + RAFT_NAME_MAX + 32))
 size_t raft_members_encode(const struct raft_members *members, uint8_t *out, size_t cap);
 /* ERR_CORRUPT on anything that is not a membership: no voter, an id twice, 0, an address too long. */
 int raft_members_decode(const void *data, size_t len, struct raft_members *ret, struct err *err);
 const struct raft_member *raft_members_find(const struct raft_members *members, uint64_t id); /* NULL: not there */
+bool raft_member_has_key(const struct raft_member *m, const char *key);                       /* as its key or its next one */
 
 #endif

@@ -21,7 +21,7 @@ static enum err_code changed(const struct raft *r, const struct raft_change *c, 
     if (c->id == 0 || !c->member)
       return ERR_INVALID;
     if (there) {
-      if (to->m[at].key[0] && strcmp(to->m[at].key, c->member->key) != 0)
+      if (to->m[at].key[0] && !raft_member_has_key(&to->m[at], c->member->key) && c->id != r->id)
         return ERR_CONFLICT;
     } else {
       if (to->n == RAFT_MEMBERS_MAX)
@@ -92,6 +92,7 @@ size_t raft_members_encode(const struct raft_members *members, uint8_t *out, siz
     copies[i] = members->m[i];
     m[i].address = copies[i].address;
     m[i].key = copies[i].key[0] ? copies[i].key : NULL;
+    m[i].next_key = copies[i].next_key[0] ? copies[i].next_key : NULL;
     m[i].name = copies[i].name[0] ? copies[i].name : NULL;
     list[i] = &m[i];
   }
@@ -104,13 +105,15 @@ size_t raft_members_encode(const struct raft_members *members, uint8_t *out, siz
 
 static int take_member(struct raft_members *to, const Raft__Member *m, struct err *err) {
   uint64_t id = PB_GET(m, id, 0);
-  size_t len = strlen(PB_STR(m->address)), key = strlen(PB_STR(m->key)), name = strlen(PB_STR(m->name));
-  if (id == 0 || len >= RAFT_ADDRESS_MAX || key >= RAFT_KEY_MAX || name >= RAFT_NAME_MAX || (to->n > 0 && to->m[to->n - 1].id >= id))
+  size_t len = strlen(PB_STR(m->address)), key = strlen(PB_STR(m->key)), name = strlen(PB_STR(m->name)), next = strlen(PB_STR(m->next_key));
+  if (id == 0 || len >= RAFT_ADDRESS_MAX || key >= RAFT_KEY_MAX || next >= RAFT_KEY_MAX || name >= RAFT_NAME_MAX ||
+      (to->n > 0 && to->m[to->n - 1].id >= id))
     return err_set(err, ERR_CORRUPT, "membership: member %zu: id 0, ids not ascending, or an address, key or name too long", to->n);
   struct raft_member *at = &to->m[to->n++];
   *at = (struct raft_member){.id = id, .voter = PB_GET(m, voter, false)};
   memcpy(at->address, PB_STR(m->address), len);
   memcpy(at->key, PB_STR(m->key), key);
+  memcpy(at->next_key, PB_STR(m->next_key), next);
   memcpy(at->name, PB_STR(m->name), name);
   return 0;
 }
@@ -141,4 +144,13 @@ const struct raft_member *raft_members_find(const struct raft_members *members, 
     if (members->m[i].id == id)
       return &members->m[i];
   return NULL;
+}
+
+bool raft_member_has_key(const struct raft_member *m, const char *key) {
+  return *key && (strcmp(m->key, key) == 0 || strcmp(m->next_key, key) == 0);
+}
+
+bool raft_has_members(const struct raft *r, uint64_t id) {
+  const struct raft_member *m = raft_members_find(&r->members, id);
+  return m && r->role == RAFT_LEADER && r->commit >= r->members_index && (id == r->id || r->peers[m - r->members.m].match >= r->members_index);
 }

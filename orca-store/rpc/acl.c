@@ -1,10 +1,6 @@
 #include "orca-store/rpc/acl.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "orca-store/kv/kv.h"
 
@@ -40,37 +36,14 @@ const char *acl_role_name(enum acl_role role) {
   return role_names[role];
 }
 
-static int read_key(const char *dir, const char *name, char out[BUS_KEY_LEN + 1], struct err *err) {
-  char path[4096];
-  int n = snprintf(path, sizeof path, "%s/%s.pub", dir, name);
-  if (n < 0 || (size_t)n >= sizeof path)
-    return err_set(err, ERR_INVALID, "path too long: %s", dir);
-  int fd = open(path, O_RDONLY | O_CLOEXEC);
-  if (fd < 0)
-    return errno == ENOENT ? 0 : err_errno(err, errno, "%s", path);
-  char text[BUS_KEY_LEN + 2];
-  ssize_t got = read(fd, text, sizeof text);
-  int e = errno;
-  close(fd);
-  if (got < 0)
-    return err_errno(err, e, "%s", path);
-  if (got && text[got - 1] == '\n')
-    got--;
-  if (got != BUS_KEY_LEN)
-    return err_set(err, ERR_INVALID, "%s is not a public key: %d characters of Z85", path, BUS_KEY_LEN);
-  memcpy(out, text, BUS_KEY_LEN);
-  out[BUS_KEY_LEN] = 0;
-  return 1;
-}
-
 int acl_load(struct acl *acl, const char *dir, struct err *err) {
   struct acl loaded = {0};
   int found = 0;
   for (int r = 0; r < ACL_ROLE_COUNT; r++) {
-    int rc = read_key(dir, role_names[r], loaded.keys[r], err);
-    if (rc < 0)
+    if (bus_key_public(dir, role_names[r], loaded.keys[r], err) == 0)
+      found++;
+    else if (err->code != ERR_NOT_FOUND)
       return -1;
-    found += rc;
   }
   if (!found)
     return err_set(err, ERR_NOT_FOUND, "%s has none of apiserver.pub, scheduler.pub, admin.pub: nobody could speak to the store", dir);

@@ -35,11 +35,12 @@ static int check_majority(const struct store *store, const struct peers *peers, 
 
 static int add(const Store__MemberAdd *a, struct raft_change *ret, struct raft_member *m, struct err *err) {
   if (strlen(PB_STR(a->key)) != BUS_KEY_LEN || !*PB_STR(a->name) || strlen(a->name) >= sizeof m->name || !*PB_STR(a->address) ||
-      strlen(a->address) >= sizeof m->address)
+      strlen(a->address) >= sizeof m->address || (a->next_key && strlen(a->next_key) != BUS_KEY_LEN))
     return err_set(err, ERR_INVALID, "a member has a name, an address and a public key of %d characters", BUS_KEY_LEN);
   snprintf(m->name, sizeof m->name, "%s", a->name);
   snprintf(m->address, sizeof m->address, "%s", a->address);
   snprintf(m->key, sizeof m->key, "%s", a->key);
+  snprintf(m->next_key, sizeof m->next_key, "%s", PB_STR(a->next_key));
   *ret = (struct raft_change){.type = RAFT_ADD_LEARNER, .id = member_id_of_key(a->key), .member = m};
   return 0;
 }
@@ -50,11 +51,13 @@ int member_rpc_change(const struct store *store, const struct peers *peers, cons
   *ret = (struct raft_change){.type = RAFT_PROMOTE};
   if (q->body_case == STORE__CALL__BODY_MEMBER_ADD) {
     const struct raft_member *same = membership_by_name(store_members(store, NULL), PB_STR(q->member_add->name));
-    if (same && same->key[0] && strcmp(same->key, PB_STR(q->member_add->key)) != 0)
+    if (same && same->key[0] && !raft_member_has_key(same, PB_STR(q->member_add->key)))
       return err_set(err, ERR_CONFLICT, "there is a store on a node %s already: remove it first", same->name);
     int rc = add(q->member_add, ret, member, err);
     if (rc == 0 && same)
-      ret->id = same->id; /* the founder's does not follow from its key */
+      ret->id = same->id;                                                               /* the founder's does not follow from its key */
+    if (rc == 0 && same && !member->next_key[0] && strcmp(same->key, member->key) == 0) /* the caller may not have heard of it yet */
+      memcpy(member->next_key, same->next_key, sizeof member->next_key);
     return rc;
   }
   const char *name = PB_STR(q->body_case == STORE__CALL__BODY_MEMBER_REMOVE ? q->member_remove->name : q->member_promote->name);
@@ -78,6 +81,9 @@ void member_rpc_list(const struct store *store, const struct peers *peers, struc
     store__member__init(list[i] = &m[i]);
     m[i].name = from->name;
     m[i].address = from->address;
+    m[i].key = from->key;
+    m[i].next_key = from->next_key;
+    PB_SET(&m[i], has_members, store_has_members(store, from->id));
     PB_SET(&m[i], id, from->id);
     PB_SET(&m[i], voter, from->voter);
     PB_SET(&m[i], leader, from->id == store_leader(store));

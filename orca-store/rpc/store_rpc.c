@@ -348,8 +348,9 @@ static bool is_local(const Store__Call *q) {
   case STORE__CALL__BODY_STATUS:
   case STORE__CALL__BODY_SNAPSHOT:
   case STORE__CALL__BODY_LOG_LEVEL:
-  case STORE__CALL__BODY_MEMBER_LIST:
     return true;
+  case STORE__CALL__BODY_MEMBER_LIST:
+    return !PB_GET(q->member_list, at_leader, false);
   default:
     return false;
   }

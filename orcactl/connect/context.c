@@ -179,6 +179,20 @@ int context_save_masters(const struct context *c, struct err *err) {
   return write_config(config, err);
 }
 
+int context_replace_ca(const char *name, const char *pem, struct err *err) {
+  if (!*pem || strlen(pem) >= sizeof((struct context *)NULL)->ca)
+    return err_set(err, ERR_INVALID, "the CA's certificate is empty or too large");
+  json_t *config = context_all(err), *entry = json_object_get(json_object_get(config, "contexts"), name);
+  if (!config)
+    return -1;
+  if (!json_object_get(entry, "ca")) {
+    json_decref(config);
+    return 0;
+  }
+  json_object_set_new(entry, "ca", json_string(pem));
+  return write_config(config, err);
+}
+
 int context_use(const char *name, struct err *err) {
   json_t *config = context_all(err);
   if (!config)

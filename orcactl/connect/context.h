@@ -36,6 +36,8 @@ int context_save(const struct context *context, bool use, struct err *err);
 json_t *context_all(struct err *err);
 /* Keeps the masters' URLs for later runs. */
 int context_save_masters(const struct context *context, struct err *err);
+/* Pins this CA in place of the one that the context has; one that pins none stays as it is. */
+int context_replace_ca(const char *name, const char *pem, struct err *err);
 int context_use(const char *name, struct err *err);
 /* Deletes a context and its token. If it was the current one, the previous one becomes current. */
 int context_remove(const char *name, struct err *err);

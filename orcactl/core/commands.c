@@ -1,5 +1,6 @@
 /* The command table: parsing, --help, the manual and shell completion read it. */
 #include "orcactl/core/ctl.h"
+#include "orcactl/core/key_verbs.h"
 
 /* clang-format off */
 #define OF_VOLUME {"project", 'p', "PROJECT", "the project of VOLUME; the same as PROJECT/VOLUME"}
@@ -12,6 +13,7 @@
 #define SECRETS_OF {"project", 'p', "PROJECT", "a secret of this project; without it, the services of every project can read it"}
 #define ALL_PROJECTS {"all-projects", 0, NULL, "a secret for the services of every project, without the note about it"}
 #define OF_CLUSTER {"cluster", 0, NULL, "a secret that only cluster.toml can name"}
+#define NODE_ROOT {"root", 0, "DIR", "the node's folder, if it was made with --root"}
 #define ENGINE {"docker", 0, "SOCKET", "Docker's socket; default: /run/docker.sock"}
 #define IMPORT_OPTIONS {"project", 'p', "PROJECT", "its name here; default: the one that it has there"}, \
     {"force", 'f', NULL, "replace files that are there"}, {"dry-run", 'n', NULL, "print the files, and write nothing"}
@@ -253,6 +255,18 @@ const struct ctl_command ctl_commands[] = {
    "Lines have the form NAME=VALUE. Values in 'single' or \"double\" quotes may span several lines.", "orcactl secrets import -f .env -p shop",
    {SECRETS_OF, ALL_PROJECTS, OF_CLUSTER, {"file", 'f', "FILE", "the .env file; -: stdin"}}},
   {"secrets rotate-key", "", 0, 0, cmd_secrets_rotate_key, "encrypt all secrets with a new key", NULL, "orcactl secrets rotate-key", {{0}}},
+  {"keys", "VERB", 0, 0, NULL, "keys of the daemons, and the cluster's CA", NULL, NULL, {{0}}},
+  {"keys show", "", 0, 0, cmd_keys_show, "show the CA's hash, the masters' keys and unfinished replacements", NULL, "orcactl keys show", {{0}}},
+  {"keys rotate", "", 0, 0, cmd_keys_rotate, "replace the keys of this machine's daemons",
+   "Run it as root on the node, with an admin's context. The daemons start again with new keys while services go on; afterwards the old keys are\n"
+   "refused. If it is interrupted, run it again.",
+   "sudo orcactl keys rotate",
+   {{"force", 0, NULL, "on a master: even though some machines can't be told its new keys"}, NODE_ROOT}},
+  {"keys rotate-ca", "", 0, 0, cmd_keys_rotate_ca, "replace the CA that signs the API's certificates",
+   "Prints the new hash, for `orcactl context trust` on other machines. Certificates of domains are not affected.", "orcactl keys rotate-ca", {{0}}},
+  {"keys fetch", "", 0, 0, cmd_keys_fetch, "make this machine trust the present keys of the masters and the CA",
+   "For a node that was down while the masters' keys were replaced. Run it as root on the node, with an admin's context. Restarts agent and proxy.",
+   "sudo orcactl keys fetch", {NODE_ROOT}},
   {"token", "VERB", 0, 0, NULL, "API tokens", NULL, NULL, {{0}}},
   {"token create", "", 0, 0, cmd_token_create, "create a token; it is shown only once",
    "A token for some projects can't see the others. A token can't grant more than its creator has.\n"
@@ -322,6 +336,9 @@ const struct ctl_command ctl_commands[] = {
   {"context", "VERB", 0, 0, NULL, "clusters that orcactl can connect to", NULL, NULL, {{0}}},
   {"context list", "", 0, 0, cmd_context_list, "list contexts; * marks the current one", NULL, "orcactl context list", {{0}}},
   {"context use", "NAME", 1, 1, cmd_context_use, "set the current context", NULL, "orcactl context use production", {{0}}},
+  {"context trust", "HASH", 1, 1, cmd_context_trust, "trust the CA that has replaced the context's",
+   "After `orcactl keys rotate-ca`, which prints the hash; `orcactl keys show` on a master does too. The token stays.",
+   "orcactl context trust sha256:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08", {{0}}},
   {"context rm", "NAME", 1, 1, cmd_context_rm, "delete a context and its token", NULL, "orcactl context rm staging", {{0}}},
   {"top", "", 0, 0, cmd_top, "show the CPU, memory, network and requests of services",
    "On a terminal, updates every 2 s: q quits; c, m and r sort by CPU, memory and requests. Written to a pipe, prints once.",

@@ -1,9 +1,6 @@
 #include "orcactl/setup/init.h"
 
 #include <limits.h>
-#include <openssl/evp.h>
-#include <openssl/pem.h>
-#include <openssl/x509v3.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -17,7 +14,6 @@
 #include "common/tls/cert.h"
 #include "orcactl/connect/context.h"
 
-#define CA_DAYS 3650
 #define TOKEN_LETTERS 52 /* of 5 bits: 260 */
 
 struct plan {
@@ -76,46 +72,7 @@ static int make_master_key(const struct node_setup *node, struct err *err) {
   return rc;
 }
 
-static bool add_extension(X509 *cert, int nid, const char *value) {
-  X509V3_CTX ctx;
-  X509V3_set_ctx(&ctx, cert, cert, NULL, NULL, 0);
-  X509_EXTENSION *ext = X509V3_EXT_conf_nid(NULL, &ctx, nid, value);
-  bool ok = ext && X509_add_ext(cert, ext, -1) == 1;
-  X509_EXTENSION_free(ext);
-  return ok;
-}
-
-static X509 *sign_ca(EVP_PKEY *key, const char *cluster_id) {
-  X509 *cert = X509_new();
-  uint64_t serial;
-  char common_name[64];
-  snprintf(common_name, sizeof common_name, "orca cluster %s", cluster_id);
-  X509_NAME *name = cert ? X509_get_subject_name(cert) : NULL;
-  bool ok = cert && crypto_random(&serial, sizeof serial, NULL) == 0 && X509_set_version(cert, X509_VERSION_3) == 1 &&
-            ASN1_INTEGER_set_uint64(X509_get_serialNumber(cert), serial >> 1) == 1 && X509_gmtime_adj(X509_getm_notBefore(cert), -3600) &&
-            X509_time_adj_ex(X509_getm_notAfter(cert), CA_DAYS, 0, NULL) &&
-            X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_UTF8, (const unsigned char *)common_name, -1, -1, 0) == 1 &&
-            X509_set_issuer_name(cert, name) == 1 && X509_set_pubkey(cert, key) == 1 &&
-            add_extension(cert, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
-            add_extension(cert, NID_key_usage, "critical,keyCertSign,cRLSign") && add_extension(cert, NID_subject_key_identifier, "hash") &&
-            X509_sign(cert, key, EVP_sha256()) > 0;
-  if (!ok) {
-    X509_free(cert);
-    return NULL;
-  }
-  return cert;
-}
-
-static int save_pem(BIO *bio, const char *path, mode_t mode, struct err *err) {
-  char *text;
-  long len = BIO_get_mem_data(bio, &text);
-  int rc = len > 0 ? file_write(path, text, (size_t)len, mode, err) : err_set(err, ERR_INTERNAL, "no PEM was made for %s", path);
-  if (len > 0)
-    crypto_wipe(text, (size_t)len);
-  return rc;
-}
-
-/* Creates the cluster's CA: P-256, self-signed. The key is written first, so an existing certificate means that both exist. */
+/* Creates the cluster's CA. The key is written first, so an existing certificate means that both exist. */
 static int make_ca(const struct node_setup *node, struct err *err) {
   char cert_path[PATH_MAX], key_path[PATH_MAX];
   int there = node_setup_exists(node->key_dir, "ca.pem", cert_path, err);
@@ -123,19 +80,13 @@ static int make_ca(const struct node_setup *node, struct err *err) {
     return there < 0 ? -1 : 0;
   if (node_setup_exists(node->api_dir, "ca.key", key_path, err) < 0)
     return -1;
-  EVP_PKEY *key = EVP_EC_gen("P-256");
-  X509 *cert = key ? sign_ca(key, node->cluster_id) : NULL;
-  BIO *key_pem = BIO_new(BIO_s_mem()), *cert_pem = BIO_new(BIO_s_mem());
-  int rc;
-  if (!cert || !key_pem || !cert_pem || PEM_write_bio_PKCS8PrivateKey(key_pem, key, NULL, NULL, 0, NULL, NULL) != 1 ||
-      PEM_write_bio_X509(cert_pem, cert) != 1)
-    rc = err_set(err, ERR_INTERNAL, "the cluster's CA could not be made");
-  else
-    rc = save_pem(key_pem, key_path, 0400, err) < 0 || save_pem(cert_pem, cert_path, 0444, err) < 0 ? -1 : 0;
-  BIO_free(key_pem);
-  BIO_free(cert_pem);
-  X509_free(cert);
-  EVP_PKEY_free(key);
+  struct buf key = BUF_INIT(TLS_PEM_MAX), cert = BUF_INIT(TLS_PEM_MAX);
+  int rc = tls_new_ca(node->cluster_id, &key, &cert, err) < 0 || file_write(key_path, key.data, key.len, 0400, err) < 0 ||
+                   file_write(cert_path, cert.data, cert.len, 0444, err) < 0
+               ? -1
+               : 0;
+  tls_wipe(&key);
+  buf_free(&cert);
   return rc;
 }
 

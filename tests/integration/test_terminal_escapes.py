@@ -169,6 +169,7 @@ VERBS = [
     ("env", "create", "x", "--no-wait"), ("env", "list"), ("env", "rm", "x", "-y"), ("build", "web"), ("build", "web", "--list"), ("build", "web", "--logs"), ("queue", "push", "q", "x"), ("queue", "list"), ("queue", "rm", "q"), ("volume", "list"), ("volume", "inspect", "p/x"), ("volume", "reset", "p/x", "-y"), ("volume", "revert", "p/x"), ("volume", "rename", "p/x", "y"),
     ("volume", "rm", "p/x", "-y"), ("volume", "move", "x", "n1"), ("cp", "web:/app", "x.app"), ("port-forward", "nothing", "0:80"),
     ("registry", "login", "r.test", "-u", "a"), ("registry", "list"), ("registry", "logout", "r.test"),
+    ("keys", "show"), ("keys", "rotate-ca", "-y"), ("keys", "rotate", "--root", "nothing"), ("keys", "fetch", "--root", "nothing"), ("context", "trust", "\x1b[2Jx"),
 ]
 GOES_ON = [("events", "-f"), ("logs", "-f", "web"), ("top",), ("status", "-w"), ("audit", "-f")]
 NOT_OF_THE_CLUSTER = {"setup", "wasm run", "db create", "template list", "template show", "template add", "init", "node address", "install-service", "restore-cluster", "completion", "help", "tui"}  # tui has tests of its own

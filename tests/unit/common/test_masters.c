@@ -21,7 +21,14 @@ static void test_gateways_in_their_order(void **state) {
   (void)state;
   struct masters m;
   struct err err;
-  assert_int_equal(masters_gateways(&config, &m, &err), 0);
+  assert_int_equal(masters_gateways(&config, &m, &err), 0); /* the keys of the others may have been replaced */
+  assert_int_equal(m.count, 1);
+  assert_string_equal(m.list[0].endpoint, "tcp://[fd00::2]:6881");
+  masters_free(&m);
+  char worker[] = "worker";
+  struct node_config elsewhere = config;
+  elsewhere.name = worker;
+  assert_int_equal(masters_gateways(&elsewhere, &m, &err), 0);
   assert_int_equal(m.count, 3);
   assert_string_equal(m.list[0].endpoint, "tcp://10.0.0.1:6881");
   assert_string_equal(m.list[2].endpoint, "tcp://[fd00::2]:6881");

@@ -121,6 +121,11 @@ int64_t certificate_ends_s(const struct certificate *c) {
   return 0;
 }
 
+void certificate_follow_ca(struct certificate *c, const char *sha256) {
+  (void)c;
+  (void)sha256;
+}
+
 void certificate_connected(struct certificate *c, struct bus_conn *conn) {
   (void)c;
   (void)conn;
