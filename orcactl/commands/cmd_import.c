@@ -130,7 +130,7 @@ static int finish(struct ctl *ctl, const struct import_project *project) {
     ctl_print_json(ctl, all);
     json_decref(all);
   } else if (rc == 0) {
-    json_each(one, written) printf("%s/%s\n", dir, json_string_value(one));
+    json_each(one, written) printf("%s/%s\n", dir, CLEAN(json_as_text(one)));
     print_notes(project->notes);
     print_data(project);
     if (!dry)

@@ -51,13 +51,32 @@ bool secret_by_value(const char *name, const char *value) {
   return *value && secret_by_name(name);
 }
 
+/* Marks every occurrence, except in the names of earlier marks. */
+static const char *mark_all(struct importer *im, const char *text, const char *name, const char *value) {
+  struct buf out = BUF_INIT((size_t)4 << 20);
+  size_t len = strlen(value);
+  bool in_mark = false;
+  while (*text) {
+    if (!in_mark && strncmp(text, value, len) == 0) {
+      buf_printf(&out, "%c%s%c", MARK_SECRET, name, MARK_END);
+      text += len;
+      continue;
+    }
+    in_mark = in_mark ? *text != MARK_END : *text == MARK_SECRET || *text == MARK_ENV;
+    buf_add_byte(&out, (uint8_t)*text++);
+  }
+  im->tree.failed |= buf_failed(&out);
+  const char *marked = tree_copy(&im->tree, buf_str(&out), out.len);
+  buf_free(&out);
+  return marked;
+}
+
 const char *secrets_marked(struct importer *im, const char *text) {
   const char *name;
   json_t *value;
   json_object_foreach(im->out->secrets, name, value) {
-    const char *found = json_string_length(value) >= KNOWN_MIN ? strstr(text, json_string_value(value)) : NULL;
-    if (found)
-      text = tree_printf(&im->tree, "%.*s%c%s%c%s", (int)(found - text), text, MARK_SECRET, name, MARK_END, found + json_string_length(value));
+    if (json_string_length(value) >= KNOWN_MIN && strstr(text, json_string_value(value)))
+      text = mark_all(im, text, name, json_string_value(value));
   }
   return text;
 }

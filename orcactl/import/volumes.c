@@ -85,11 +85,35 @@ void volume_from(struct importer *im, const char *volume, const char *from) {
   json_array_append_new(im->out->volumes, json_pack("{s:s, s:s}", "volume", volume, "from", from));
 }
 
-/* Where a file of the project goes in the infra directory: below the project's folder, without "..". */
-static const char *infra_path(struct importer *im, const char *path) {
-  while (strncmp(path, "../", 3) == 0 || strncmp(path, "./", 2) == 0 || *path == '/')
-    path += *path == '/' ? 1 : strcspn(path, "/");
-  return tree_printf(&im->tree, "services/%s/%s", im->out->name, path);
+/* The path without ".", ".." and empty parts, so that it stays below any folder. */
+static const char *without_dots(struct tree *tree, const char *path) {
+  char *out = tree_alloc(tree, strlen(path) + 1);
+  size_t used = 0;
+  for (size_t len; out && *path; path += len + (path[len] == '/')) {
+    len = strcspn(path, "/");
+    if (len <= 2 && strspn(path, ".") == len)
+      continue;
+    if (used)
+      out[used++] = '/';
+    memcpy(out + used, path, len);
+    used += len;
+  }
+  return used ? out : "files";
+}
+
+static bool is_free_for(const struct importer *im, const char *to, const char *kind, const char *what) {
+  json_each(one, im->out->files) if (strcmp(json_text(one, "to"), to) == 0) return strcmp(json_text(one, kind), what) == 0;
+  return true;
+}
+
+/* Where a file of the project goes in the infra directory: below the project's folder, and not where another file is, or one that the import writes.
+ * kind and what: as for add_file(). */
+static const char *infra_path(struct importer *im, const char *path, const char *kind, const char *what) {
+  const char *below = without_dots(&im->tree, path), *to = tree_printf(&im->tree, "services/%s/%s", im->out->name, below);
+  bool ours = strcmp(below, "service.toml") == 0 || strcmp(below, ".env") == 0;
+  for (unsigned n = 2; !im->tree.failed && ((ours && n == 2) || !is_free_for(im, to, kind, what)); n++)
+    to = tree_printf(&im->tree, "services/%s/files-%u/%s", im->out->name, n, below);
+  return to;
 }
 
 static void add_file(struct importer *im, const char *to, const char *kind, const char *what) {
@@ -116,7 +140,7 @@ static void add_relative(const struct mapping *m, struct volume *v) {
   } else if (strcmp(path, im->folder) == 0) {
     note(m, v->at, "volumes", "the project's own folder was mounted, as for development", "it was left out: the program belongs into the image");
   } else if (kind == IMPORT_FILE || (kind == IMPORT_FOLDER && has_settings(v))) {
-    const char *to = infra_path(im, v->source);
+    const char *to = infra_path(im, v->source, "from", path);
     add_file(im, to, "from", path);
     if (!has_settings(v))
       note(m, v->at, "volumes", tree_printf(&im->tree, "%s is read-only in the container now", v->source),
@@ -124,7 +148,7 @@ static void add_relative(const struct mapping *m, struct volume *v) {
     v->read_only = false; /* files of the infra directory always are */
     add_mount(m, to, v);
   } else if (kind == IMPORT_ABSENT && has_settings(v)) {
-    const char *to = infra_path(im, v->source);
+    const char *to = infra_path(im, v->source, "from", path);
     note(m, v->at, "volumes", tree_printf(&im->tree, "%s does not exist here, and was left out", v->source),
          tree_printf(&im->tree, "copy it to %s in the infra directory, and write mounts = [\"%s:%s\"]", to, to, v->target));
   } else {
@@ -196,10 +220,11 @@ static void map_config(const struct mapping *m, const struct tree_node *item) {
          "save it as a file of the infra directory, and write mounts = [\"FILE:/TARGET\"]");
     return;
   }
-  const char *to = infra_path(im, file ? file : name);
+  const char *kind = file ? "from" : "content";
+  const char *what = file ? import_path(im, config->file ? config->file->folder : im->folder, file) : file_text(&im->tree, content);
+  const char *to = infra_path(im, file ? file : name, kind, what);
   bool template = content && strpbrk(content, "\1\2");
-  add_file(im, to, file ? "from" : "content",
-           file ? import_path(im, config->file ? config->file->folder : im->folder, file) : file_text(&im->tree, content));
+  add_file(im, to, kind, what);
   json_t *one =
       json_pack("{s:s, s:o}", "source", to, "target", target && *target == '/' ? json_string(target) : json_sprintf("/%s", target ? target : name));
   if (template)
@@ -226,7 +251,11 @@ static void map_secret(const struct mapping *m, const struct tree_node *item) {
   else if (file && im->source->read(im->source->arg, import_path(im, secret->file ? secret->file->folder : im->folder, file), &text, &err) == 0 &&
            !memchr(buf_str(&text), 0, text.len))
     value = buf_str(&text);
-  json_array_append_new(list(m, "secret_files"), json_string(secret_keep(im, "", kept, value)));
+  const char *other = json_text_or_null(im->out->secrets, kept), *ours = secret_keep(im, m->name, kept, value);
+  if (other && strcmp(ours, kept) != 0)
+    note(m, item, "secrets", tree_printf(&im->tree, "another secret has the name %s, so this file is /run/secrets/%s now", kept, ours),
+         "change the path that the program reads");
+  json_array_append_new(list(m, "secret_files"), json_string(ours));
   buf_free(&text);
 }
 

@@ -116,6 +116,15 @@ static int write_files(struct writer *w, const json_t *files) {
   return 0;
 }
 
+static bool has_line(const char *text, const char *line) {
+  for (size_t len; *text; text += len + (text[len] != 0)) {
+    len = strcspn(text, "\r\n");
+    if (len == strlen(line) && memcmp(text, line, len) == 0)
+      return true;
+  }
+  return false;
+}
+
 /* Secrets are for `orcactl secrets import`, not for git. */
 static int write_secrets(struct writer *w, const struct import_project *project) {
   char below[PATH_MAX], path[PATH_MAX];
@@ -126,7 +135,7 @@ static int write_secrets(struct writer *w, const struct import_project *project)
   if (rc == 0 && text.len && (rc = place(w, ".gitignore", path)) == 0) {
     if (access(path, F_OK) == 0)
       rc = file_read(path, 0, &ignored, w->err);
-    if (rc == 0 && !strstr(buf_str(&ignored), ".env")) {
+    if (rc == 0 && !has_line(buf_str(&ignored), ".env")) {
       buf_add_str(&ignored, ignored.len && ignored.data[ignored.len - 1] != '\n' ? "\n.env\n" : ".env\n");
       rc = write_text(w, ".gitignore", ignored.data, ignored.len, 0644);
     }
