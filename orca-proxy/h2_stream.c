@@ -18,7 +18,7 @@ struct h2_stream *h2_stream_new(struct h2 *h, int32_t id) {
   if (!st)
     return NULL;
   st->client = (struct client){.sock = {.kind = SOCK_H2, .fd = -1, .layered = true, .writable = true},
-                               .state = CLIENT_BUSY,
+                               .state = CLIENT_DONE, /* nothing runs it before it has begun */
                                .https = c->https,
                                .certified_for = c->certified_for,
                                .is_v6 = c->is_v6,
@@ -34,6 +34,7 @@ struct h2_stream *h2_stream_new(struct h2 *h, int32_t id) {
   h->streams.prev->next = st;
   h->streams.prev = st;
   h->stream_count++;
+  wheel_set(&h->wire.w->wheel, &st->client.sock.timer, h->wire.w->now_ms + LIMIT_HEAD);
   return st;
 }
 
@@ -45,6 +46,19 @@ static void release_block(struct h2_stream *st) {
   st->in_len = st->in_at = 0;
 }
 
+/* A stream may be reset, and freed, rounds before its turn. */
+static void leave_ready(struct h2_stream *st) {
+  struct h2 *h = st->h2;
+  struct h2_stream **at = &h->ready, *before = NULL;
+  for (; *at && *at != st; at = &before->next_ready)
+    before = *at;
+  if (!*at)
+    return;
+  *at = st->next_ready;
+  if (h->last_ready == st)
+    h->last_ready = before;
+}
+
 void h2_stream_free(struct h2_stream *st) {
   struct worker *w = st->h2->wire.w;
   struct client *c = &st->client;
@@ -52,6 +66,7 @@ void h2_stream_free(struct h2_stream *st) {
   st->prev->next = st->next;
   st->next->prev = st->prev;
   st->h2->stream_count--;
+  leave_ready(st);
   if (c->exchange)
     exchange_abort(w, c->exchange);
   if (st->in_len && st->h2->client)
@@ -76,6 +91,8 @@ void h2_stream_prepare(struct h2_stream *st, bool ended) {
   if (h->request.websocket && crypto_random(key, sizeof key, &err) == 0)
     crypto_base64(key, sizeof key, ws_key);
   size_t used, len = h2_request_write(&h->request, ended, ws_key, (char *)w->h2_text, sizeof w->h2_text);
+  wheel_clear(&c->sock.timer);
+  c->state = CLIENT_BUSY;
   st->to_head = strcmp(h->request.method, "HEAD") == 0;
   st->in_ended = ended;
   c->sock.readable = ended;
@@ -99,7 +116,7 @@ void h2_stream_prepare(struct h2_stream *st, bool ended) {
   if (chunked) /* frames have no chunks: the body ends with the stream */
     x->body.in = BODY_UNTIL_CLOSE;
   c->exchange = x;
-  c->state = CLIENT_DONE; /* nothing runs it before it has begun */
+  c->state = CLIENT_DONE; /* until its turn */
   if (h->last_ready)
     h->last_ready->next_ready = st;
   else
@@ -123,7 +140,7 @@ void h2_stream_begin_ready(struct h2 *h, int64_t end_us) {
     struct client *c = &st->client;
     if (!(h->ready = st->next_ready))
       h->last_ready = NULL;
-    if (st->closed || !c->exchange)
+    if (!c->exchange)
       continue;
     c->state = CLIENT_BUSY;
     any = true;

@@ -13,6 +13,7 @@ import tempfile
 import time
 
 import grpc
+import pytest
 from certificates import Authority
 from proxy_util import HOST, Origin, Rules, tunnel, wait_for, with_gateway
 
@@ -190,6 +191,31 @@ def test_floods_end_the_connection_and_no_other():
         assert curl(p, "/", "-w", "%{http_code}", "-o", "/dev/null").stdout == b"200"
         memory = int(pathlib.Path(f"/proc/{p.process.pid}/statm").read_text().split()[1]) * 4096
         assert memory < 64 << 20, memory
+
+
+def test_requests_that_are_given_up_before_their_turn(monkeypatch):
+    def silent(wire, origin):
+        origin.requests.append(wire.request())
+        time.sleep(3)
+
+    monkeypatch.setenv("MALLOC_PERTURB_", "165")  # glibc overwrites what is freed
+    with served(silent) as (p, origin):
+        raw, streams = Raw(p), range(1, 251, 2)
+        # Rounds pass before those ahead of them have begun.
+        raw.s.sendall(b"".join(raw.frame(HEADERS, 5, n, raw.head()) for n in streams) + b"".join(raw.frame(RST, 0, n, struct.pack(">I", 8)) for n in streams[-20:]))
+        wait_for(lambda: len(origin.requests) == len(streams) - 20)
+        time.sleep(0.2)
+        raw.send(PING, 0, 0, b"12345678")
+        assert PING in (frame[0] for frame in raw.frames(PING))
+        raw.s.close()
+
+
+@pytest.mark.long
+def test_a_head_that_never_ends():
+    with served() as (p, _):
+        raw = Raw(p)
+        raw.send(HEADERS, 1, 1, raw.head())
+        assert raw.frames(RST, timeout=15)[-1][:3] == (RST, 0, 1)
 
 
 def test_clients_that_take_no_answers_leave_room_for_others():
