@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/queue.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -44,6 +46,12 @@ struct client {
   int64_t used;
   struct client *next_in_bucket;
   struct client *older, *newer;
+  TAILQ_ENTRY(client) of_service;
+};
+
+struct share { /* a service's clients, the longest unused first */
+  TAILQ_HEAD(, client) clients;
+  unsigned count;
 };
 
 struct counters {
@@ -61,7 +69,8 @@ struct udp_relay {
   size_t place_count;
   struct udp_routes routes;
   struct client *buckets[BUCKETS], *oldest, *newest;
-  unsigned client_count;
+  unsigned client_count, clients_max;
+  struct share shares[WORKER_SERVICES_MAX];
   struct buf before; /* clients of the process before, until there are ports */
   struct loop_timer sweep;
   uint8_t data[DATAGRAM_MAX];
@@ -123,11 +132,17 @@ static size_t bucket_of(const struct place *place, const struct sockaddr_storage
 }
 
 static void unlink_use(struct udp_relay *r, struct client *c) {
+  TAILQ_REMOVE(&r->shares[c->service].clients, c, of_service);
+  r->shares[c->service].count--;
   *(c->older ? &c->older->newer : &r->oldest) = c->newer;
   *(c->newer ? &c->newer->older : &r->newest) = c->older;
 }
 
 static void link_use(struct udp_relay *r, struct client *c) {
+  struct share *share = &r->shares[c->service];
+  if (!share->count++)
+    TAILQ_INIT(&share->clients);
+  TAILQ_INSERT_TAIL(&share->clients, c, of_service);
   c->used = loop_now(r->loop);
   c->older = r->newest;
   c->newer = NULL;
@@ -145,6 +160,16 @@ static void close_client(struct udp_relay *r, struct client *c) {
   close(c->io.fd);
   free(c);
   r->client_count--;
+}
+
+static uint32_t service_of(const struct udp_port *port) {
+  return port->service < WORKER_SERVICES_MAX ? port->service : WORKER_SERVICES_MAX - 1;
+}
+
+/* Senders' addresses can be forged in any number: a service that has half of all clients displaces only its own. */
+static void make_room(struct udp_relay *r, const struct udp_port *port) {
+  const struct share *share = &r->shares[service_of(port)];
+  close_client(r, share->count >= r->clients_max / 2 ? TAILQ_FIRST(&share->clients) : r->oldest);
 }
 
 static void sweep(void *arg) {
@@ -236,7 +261,7 @@ static struct client *add_client(struct udp_relay *r, struct place *place, const
   memcpy(&c->addr, addr, sizeof c->addr);
   c->addr_len = len;
   c->instance = e->instance;
-  c->service = port->service < WORKER_SERVICES_MAX ? port->service : WORKER_SERVICES_MAX - 1;
+  c->service = service_of(port);
   struct client **bucket = &r->buckets[bucket_of(place, addr, len)];
   c->next_in_bucket = *bucket;
   *bucket = c;
@@ -254,8 +279,8 @@ static struct client *new_client(struct udp_relay *r, struct place *place, const
   int chosen = port ? udp_choose(r->routes.endpoints + port->first, port->count, ip, is4 || mapped ? 4 : 16) : -1;
   if (chosen < 0)
     return NULL;
-  if (r->client_count == CLIENTS_MAX)
-    close_client(r, r->oldest);
+  if (r->client_count == r->clients_max)
+    make_room(r, port);
   struct client *c = add_client(r, place, addr, len, port, &r->routes.endpoints[port->first + (uint32_t)chosen], 0);
   if (c)
     atomic_fetch_add_explicit(&r->counters[c->service].clients, 1, memory_order_relaxed);
@@ -342,7 +367,7 @@ static void restore_client(struct udp_relay *r, struct place *place, const struc
   memcpy(&addr, is4 ? (const void *)&in : &saved->from, is4 ? sizeof in : sizeof saved->from);
   for (uint32_t i = 0; port && i < port->count; i++) {
     const struct udp_endpoint *e = &r->routes.endpoints[port->first + i];
-    struct client *c = e->instance == saved->instance && r->client_count < CLIENTS_MAX
+    struct client *c = e->instance == saved->instance && r->client_count < r->clients_max
                            ? add_client(r, place, &addr, is4 ? sizeof in : sizeof saved->from, port, e, saved->source)
                            : NULL;
     if (!c)
@@ -519,6 +544,8 @@ struct udp_relay *udp_relay_new(const char *node_address, const struct buf *clie
     return NULL;
   }
   snprintf(r->address, sizeof r->address, "%s", node_address);
+  struct rlimit files; /* each client has a socket, and HTTP needs some too */
+  r->clients_max = getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur / 2 < CLIENTS_MAX ? (unsigned)(files.rlim_cur / 2) : CLIENTS_MAX;
   r->before = BUF_INIT(UDP_CLIENTS_MAX);
   buf_add(&r->before, clients->data, clients->len);
   r->sweep = (struct loop_timer){.cb = sweep, .arg = r};

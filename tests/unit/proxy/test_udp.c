@@ -9,6 +9,7 @@
 #include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
@@ -70,6 +71,38 @@ static void test_conversations_outlive_the_process(void **state) {
   close(instance);
 }
 
+static void test_a_crowd_displaces_no_client_of_another_service(void **state) {
+  (void)state;
+  enum { CROWD = 300 }; /* more than the relay keeps with so few files */
+  assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){256, 256}), 0);
+  uint16_t ports[2], target, own;
+  int client = open_socket(&own), instance = open_socket(&target), first = open_socket(&ports[0]);
+  close(open_socket(&ports[1]));
+  close(first);
+  struct err err;
+  struct buf none = BUF_INIT(1);
+  struct udp_routes routes = {.ports = calloc(2, sizeof *routes.ports), .endpoints = calloc(1, sizeof *routes.endpoints), 2, 1};
+  for (uint32_t i = 0; i < 2; i++)
+    routes.ports[ports[i] > ports[!i]] = (struct udp_port){.port = ports[i], .target = target, .count = 1, .service = i};
+  routes.endpoints[0] = (struct udp_endpoint){.instance = 7, .addr.in = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)}};
+  struct udp_relay *r = udp_relay_new("127.0.0.1", &none, &err);
+  assert_int_equal(udp_relay_set(r, &routes, &err), 0);
+  ask(client, ports[0], instance);
+  for (uint32_t i = 0; i < CROWD; i++) {
+    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK + 1 + i)};
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){.tv_sec = 5}, sizeof(struct timeval)), 0);
+    assert_int_equal(bind(fd, (struct sockaddr *)&at, sizeof at), 0);
+    ask(fd, ports[1], instance);
+    close(fd);
+  }
+  ask(client, ports[0], instance);
+  assert_int_equal(udp_relay_counters(r, 0).clients, 1);
+  udp_relay_free(r, NULL);
+  close(client);
+  close(instance);
+}
+
 static void test_lines(void **state) {
   (void)state;
   struct udp_saved in,
@@ -89,6 +122,7 @@ static void test_lines(void **state) {
 }
 
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(test_conversations_outlive_the_process), cmocka_unit_test(test_lines)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(test_conversations_outlive_the_process),
+                                     cmocka_unit_test(test_a_crowd_displaces_no_client_of_another_service), cmocka_unit_test(test_lines)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
