@@ -1,6 +1,7 @@
 #include "orca-proxy/rules.h"
 
 #include <arpa/inet.h>
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -101,11 +102,19 @@ struct span rules_page(const struct rules *r, unsigned status) {
 
 /* ---- answers ---- */
 
+/* CGI, PHP and WSGI make the same variable of X-User and X_User. */
+static bool is_same_variable(struct span field, const char *name) {
+  size_t i = 0;
+  for (; i < field.len && name[i]; i++)
+    if ((field.at[i] == '_' ? '-' : tolower(field.at[i])) != (name[i] == '_' ? '-' : tolower((unsigned char)name[i])))
+      return false;
+  return i == field.len && !name[i];
+}
+
 bool rules_drop_field(struct head *h, const char *name) {
-  size_t len = strlen(name);
   bool found = false;
   for (unsigned i = 0; i < h->count; i++)
-    if (h->fields[i].name.len == len && strncasecmp((const char *)h->fields[i].name.at, name, len) == 0)
+    if (is_same_variable(h->fields[i].name, name))
       h->fields[i].named_by_connection = found = true;
   return found;
 }

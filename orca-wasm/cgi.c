@@ -64,8 +64,8 @@ static const char *header(const struct cgi_request *r, const char *name) {
 static void add_headers(const struct cgi_request *r, struct buf *text, struct cgi_env *env) {
   for (size_t i = 0; i < r->header_count; i++) {
     const char *name = r->headers[i].name, *value = r->headers[i].value;
-    /* HTTP_PROXY is how programs are told which proxy to use: no client may say that. */
-    if (strcasecmp(name, "Proxy") == 0 || strcasecmp(name, "Content-Type") == 0 || strcasecmp(name, "Content-Length") == 0 ||
+    /* HTTP_PROXY is how programs are told which proxy to use: no client may say that. X_User would pass for X-User. */
+    if (strchr(name, '_') || strcasecmp(name, "Proxy") == 0 || strcasecmp(name, "Content-Type") == 0 || strcasecmp(name, "Content-Length") == 0 ||
         !pb_utf8_valid(value, strlen(value)))
       continue;
     add(env, header_variable(text, name, r->trigger), value);

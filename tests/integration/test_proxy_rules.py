@@ -212,10 +212,10 @@ def test_another_service_decides():
     with Origin(auth) as door, Origin() as a:
         rules = Rules(f'forward_auth = "http://127.0.0.1:{door.port}/verify?x"\nforward_auth_headers = ["X-User"]')
         with Proxy([f"route shop/api domain={HOST} {rules} {a.to}"], workers=1) as p:
-            m = p.ask("POST", "/a?b", [("Cookie", "s=1"), ("X-User", "root")], b"body")
+            m = p.ask("POST", "/a?b", [("Cookie", "s=1"), ("X-User", "root"), ("x_user", "root")], b"body")
             seen = m.json()
             assert m.status == 200 and seen["size"] == 4 and [v for k, v in seen["headers"] if k == "X-User"] == ["ann"]
-            assert "X-Other" not in dict(seen["headers"])
+            assert not {"X-Other", "x_user"} & set(dict(seen["headers"]))
             asked = door.requests[0]
             assert asked.start == "GET /verify?x HTTP/1.1" and asked.get("X-Forwarded-Method") == "POST" and asked.get("X-Forwarded-Uri") == "/a?b"
             m = p.get("/")

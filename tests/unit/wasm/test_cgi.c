@@ -18,9 +18,9 @@ static const char *value(const struct cgi_env *env, const char *name) {
 static void requests_become_variables(void **state) {
   (void)state;
   char greeting[] = "GREETING=a=b", latin[] = "BAD=\xff", *environment[] = {greeting, latin, NULL};
-  const struct cgi_header headers[] = {
-      {"Host", "a.test"}, {"Content-Type", "text/x"}, {"X-Some-Thing", "1"}, {"Proxy", "http://evil"}, {"Orca-Trigger", "x"}};
-  struct cgi_request request = {.method = "POST", .target = "/a%20b%?c=%20", .headers = headers, .header_count = 5, .body_len = 7};
+  const struct cgi_header headers[] = {{"Host", "a.test"},       {"Content-Type", "text/x"}, {"X-Some-Thing", "1"},
+                                       {"Proxy", "http://evil"}, {"Orca-Trigger", "x"},      {"X_Some_Thing", "2"}};
+  struct cgi_request request = {.method = "POST", .target = "/a%20b%?c=%20", .headers = headers, .header_count = 6, .body_len = 7};
   struct cgi_env own, env;
   struct err err;
   assert_int_equal(cgi_env_own(environment, &own, &err), 0);
