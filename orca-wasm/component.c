@@ -9,9 +9,9 @@
 #include "orca-wasm/compile.h"
 #include "orca-wasm/component_host.h"
 
-/* A function that a component imports. `run` is NULL when orca does not provide it: calling it ends the call. */
+/* A function that a component imports. `function` is NULL when orca does not provide it: calling it ends the call. */
 struct import {
-  host_fn *run;
+  const struct host_function *function;
   char name[];
 };
 
@@ -56,11 +56,12 @@ static size_t base_len(const char *interface, size_t len) {
   return version ? (size_t)(version - interface) : len;
 }
 
-static host_fn *find_function(const struct host_function *f, const char *interface, size_t interface_len, const char *name, size_t len) {
+static const struct host_function *find_function(const struct host_function *f, const char *interface, size_t interface_len, const char *name,
+                                                 size_t len) {
   for (; f->interface; f++)
     if (strlen(f->interface) == interface_len && memcmp(f->interface, interface, interface_len) == 0 && strlen(f->name) == len &&
         memcmp(f->name, name, len) == 0)
-      return f->run;
+      return f;
   return NULL;
 }
 
@@ -73,10 +74,17 @@ static wasmtime_error_t *on_call(void *data, wasmtime_context_t *context, const 
   (void)type;
   for (size_t i = 0; !error && i < arg_count; i++)
     error = resources_resolve(state->host, &args[i]);
-  if (error || import->run)
-    return error ? error : import->run(state->host, args, result_count ? results : NULL);
-  snprintf(why, sizeof why, "it uses %s, which components do not get", import->name);
-  return wasmtime_error_new(why);
+  if (error)
+    return error;
+  if (!import->function || !values_fit(import->function->takes, args, arg_count)) {
+    snprintf(why, sizeof why, "it uses %s%s", import->name,
+             import->function ? " with other types than WASI 0.2 has" : ", which components do not get");
+    return wasmtime_error_new(why);
+  }
+  value_t unwanted = {.kind = WASMTIME_COMPONENT_BOOL}; /* the component may have declared no result */
+  error = import->function->run(state->host, args, result_count ? results : &unwanted);
+  wasmtime_component_val_delete(&unwanted);
+  return error;
 }
 
 static wasmtime_error_t *on_drop(void *data, wasmtime_context_t *context, uint32_t number) {
@@ -92,9 +100,9 @@ static wasmtime_error_t *add_function(wasmtime_component_linker_instance_t *to, 
   struct import *import = malloc(sizeof *import + base + len + 2);
   if (!import)
     return wasmtime_error_new("no memory");
-  import->run = find_function(host_system_functions, interface, base, name, len);
-  if (!import->run)
-    import->run = find_function(host_http_functions, interface, base, name, len);
+  import->function = find_function(host_system_functions, interface, base, name, len);
+  if (!import->function)
+    import->function = find_function(host_http_functions, interface, base, name, len);
   memcpy(import->name, interface, base);
   import->name[base] = '#';
   memcpy(import->name + base + 1, name, len);

@@ -60,7 +60,12 @@ typedef wasmtime_error_t *host_fn(struct host *h, const value_t *args, value_t *
 struct host_function {
   const char *interface, *name;
   host_fn *run;
+  /* The arguments that it reads. n: a number or resource, N: a list of them, s: a string, b: bytes, B: a list of bytes, F: a list of pairs of a
+   * string and bytes, e: a result, r: a result with a resource if it is ok. */
+  const char *takes;
 };
+/* A component declares the types of its imports itself, and wasmtime passes whatever it has declared. Call it after resources_resolve(). */
+bool values_fit(const char *takes, const value_t *args, size_t count);
 /* Both end with an interface of NULL. */
 extern const struct host_function host_system_functions[], host_http_functions[];
 

@@ -13,12 +13,14 @@ struct entry {
   const char *name, *value;
 };
 
+/* Fields that have reached their limit end with a part of an entry. */
 static bool next_entry(const struct buf *fields, size_t *at, struct entry *e) {
-  if (*at >= fields->len)
+  const uint8_t *name_end = *at < fields->len ? memchr(fields->data + *at, 0, fields->len - *at) : NULL;
+  const uint8_t *end = name_end ? memchr(name_end + 1, 0, fields->len - (size_t)(name_end + 1 - fields->data)) : NULL;
+  if (!end)
     return false;
-  e->name = (const char *)fields->data + *at;
-  e->value = e->name + strlen(e->name) + 1;
-  *at += (size_t)(e->value - e->name) + strlen(e->value) + 1;
+  *e = (struct entry){(const char *)fields->data + *at, (const char *)name_end + 1};
+  *at = (size_t)(end + 1 - fields->data);
   return true;
 }
 
@@ -396,32 +398,32 @@ static wasmtime_error_t *outparam_set(struct host *h, const value_t *args, value
 }
 
 const struct host_function host_http_functions[] = {
-    {"wasi:http/types", "[constructor]fields", fields_new},
-    {"wasi:http/types", "[static]fields.from-list", fields_from_list},
-    {"wasi:http/types", "[method]fields.get", fields_get},
-    {"wasi:http/types", "[method]fields.has", fields_has},
-    {"wasi:http/types", "[method]fields.set", fields_set},
-    {"wasi:http/types", "[method]fields.delete", fields_delete},
-    {"wasi:http/types", "[method]fields.append", fields_append},
-    {"wasi:http/types", "[method]fields.entries", fields_entries},
-    {"wasi:http/types", "[method]fields.clone", fields_clone},
-    {"wasi:http/types", "[method]incoming-request.method", request_method},
-    {"wasi:http/types", "[method]incoming-request.path-with-query", request_path},
-    {"wasi:http/types", "[method]incoming-request.scheme", request_scheme},
-    {"wasi:http/types", "[method]incoming-request.authority", request_authority},
-    {"wasi:http/types", "[method]incoming-request.headers", request_headers},
-    {"wasi:http/types", "[method]incoming-request.consume", request_consume},
-    {"wasi:http/types", "[method]incoming-body.stream", request_stream},
-    {"wasi:http/types", "[static]incoming-body.finish", request_finish},
-    {"wasi:http/types", "[method]future-trailers.subscribe", trailers_subscribe},
-    {"wasi:http/types", "[method]future-trailers.get", trailers_get},
-    {"wasi:http/types", "[constructor]outgoing-response", response_new},
-    {"wasi:http/types", "[method]outgoing-response.status-code", response_status},
-    {"wasi:http/types", "[method]outgoing-response.set-status-code", response_set_status},
-    {"wasi:http/types", "[method]outgoing-response.headers", response_headers},
-    {"wasi:http/types", "[method]outgoing-response.body", response_body},
-    {"wasi:http/types", "[method]outgoing-body.write", response_write},
-    {"wasi:http/types", "[static]outgoing-body.finish", response_finish},
-    {"wasi:http/types", "[static]response-outparam.set", outparam_set},
+    {"wasi:http/types", "[constructor]fields", fields_new, ""},
+    {"wasi:http/types", "[static]fields.from-list", fields_from_list, "F"},
+    {"wasi:http/types", "[method]fields.get", fields_get, "ns"},
+    {"wasi:http/types", "[method]fields.has", fields_has, "ns"},
+    {"wasi:http/types", "[method]fields.set", fields_set, "nsB"},
+    {"wasi:http/types", "[method]fields.delete", fields_delete, "ns"},
+    {"wasi:http/types", "[method]fields.append", fields_append, "nsb"},
+    {"wasi:http/types", "[method]fields.entries", fields_entries, "n"},
+    {"wasi:http/types", "[method]fields.clone", fields_clone, "n"},
+    {"wasi:http/types", "[method]incoming-request.method", request_method, ""},
+    {"wasi:http/types", "[method]incoming-request.path-with-query", request_path, ""},
+    {"wasi:http/types", "[method]incoming-request.scheme", request_scheme, ""},
+    {"wasi:http/types", "[method]incoming-request.authority", request_authority, ""},
+    {"wasi:http/types", "[method]incoming-request.headers", request_headers, ""},
+    {"wasi:http/types", "[method]incoming-request.consume", request_consume, "n"},
+    {"wasi:http/types", "[method]incoming-body.stream", request_stream, "n"},
+    {"wasi:http/types", "[static]incoming-body.finish", request_finish, "n"},
+    {"wasi:http/types", "[method]future-trailers.subscribe", trailers_subscribe, ""},
+    {"wasi:http/types", "[method]future-trailers.get", trailers_get, "n"},
+    {"wasi:http/types", "[constructor]outgoing-response", response_new, "n"},
+    {"wasi:http/types", "[method]outgoing-response.status-code", response_status, "n"},
+    {"wasi:http/types", "[method]outgoing-response.set-status-code", response_set_status, "nn"},
+    {"wasi:http/types", "[method]outgoing-response.headers", response_headers, "n"},
+    {"wasi:http/types", "[method]outgoing-response.body", response_body, "n"},
+    {"wasi:http/types", "[method]outgoing-body.write", response_write, "n"},
+    {"wasi:http/types", "[static]outgoing-body.finish", response_finish, "n"},
+    {"wasi:http/types", "[static]response-outparam.set", outparam_set, "nr"},
     {0},
 };

@@ -89,6 +89,58 @@ struct resource *resource_of(struct host *h, const value_t *arg, enum resource_k
 
 /* ---- values ---- */
 
+static bool is_number(const value_t *v) {
+  return v->kind == WASMTIME_COMPONENT_U8 || v->kind == WASMTIME_COMPONENT_U16 || v->kind == WASMTIME_COMPONENT_U32 ||
+         v->kind == WASMTIME_COMPONENT_U64;
+}
+
+static bool is_list_of(const value_t *v, bool (*is_one)(const value_t *)) {
+  for (size_t i = 0; v->kind == WASMTIME_COMPONENT_LIST && i < v->of.list.size; i++)
+    if (!is_one(&v->of.list.data[i]))
+      return false;
+  return v->kind == WASMTIME_COMPONENT_LIST;
+}
+
+/* All elements of a list have one type. */
+static bool is_bytes(const value_t *v) {
+  return v->kind == WASMTIME_COMPONENT_LIST && (!v->of.list.size || v->of.list.data[0].kind == WASMTIME_COMPONENT_U8);
+}
+
+static bool is_field(const value_t *v) {
+  return v->kind == WASMTIME_COMPONENT_TUPLE && v->of.tuple.size == 2 && v->of.tuple.data[0].kind == WASMTIME_COMPONENT_STRING &&
+         is_bytes(&v->of.tuple.data[1]);
+}
+
+static bool fits(char shape, const value_t *v) {
+  switch (shape) {
+  case 'n':
+    return is_number(v);
+  case 'N':
+    return is_list_of(v, is_number);
+  case 's':
+    return v->kind == WASMTIME_COMPONENT_STRING;
+  case 'b':
+    return is_bytes(v);
+  case 'B':
+    return is_list_of(v, is_bytes);
+  case 'F':
+    return is_list_of(v, is_field);
+  case 'e':
+    return v->kind == WASMTIME_COMPONENT_RESULT;
+  case 'r':
+    return v->kind == WASMTIME_COMPONENT_RESULT && (!v->of.result.is_ok || (v->of.result.val && is_number(v->of.result.val)));
+  default:
+    return false;
+  }
+}
+
+bool values_fit(const char *takes, const value_t *args, size_t count) {
+  for (size_t i = 0; takes[i]; i++)
+    if (i == count || !fits(takes[i], &args[i]))
+      return false;
+  return true;
+}
+
 wasmtime_error_t *value_resource(struct host *h, enum resource_kind kind, uint32_t number, value_t *ret) {
   wasmtime_component_resource_host_t *resource = wasmtime_component_resource_host_new(true, number, kind);
   wasmtime_component_resource_any_t *any;
