@@ -611,7 +611,7 @@ static int parse_query(struct api_request *request, struct relay *r, struct err 
     return -1;
   if (since && *since) {
     if (api_time_parse(since, &ms) == 0)
-      r->since_ns = ms > 0 ? ms * NS_PER_MS : 0;
+      r->since_ns = ms > INT64_MAX / NS_PER_MS ? INT64_MAX : ms > 0 ? ms * NS_PER_MS : 0;
     else if (spec_parse_duration(since, &age, NULL) == 0 && age < INT64_MAX / NS_PER_MS)
       r->since_ns = loop_wall(request->api->loop) - (int64_t)age * NS_PER_MS;
     else
