@@ -1,30 +1,11 @@
 /* orca-keeper: probes the containers of this node and runs its backups, both through its agent. See README.md. */
-#include <errno.h>
 #include <jansson.h>
 #include <stdio.h>
-#include <string.h>
-#include <unistd.h>
 
 #include "common/alloc.h"
 #include "common/bus/bus.h"
 #include "common/daemon/daemon.h"
-#include "common/file.h"
 #include "orca-keeper/keeper_link.h"
-
-static int read_public_key(const char *dir, const char *name, char out[BUS_KEY_LEN + 1], struct err *err) {
-  char path[4096];
-  if (snprintf(path, sizeof path, "%s/%s.pub", dir, name) >= (int)sizeof path)
-    return err_set(err, ERR_INVALID, "key_dir is too long");
-  char text[BUS_KEY_LEN + 2];
-  ssize_t n = file_read_start(path, text, sizeof text);
-  if (n < 0)
-    return err_errno(err, errno, "%s", path);
-  if (n < BUS_KEY_LEN || (text[BUS_KEY_LEN] && text[BUS_KEY_LEN] != '\n'))
-    return err_set(err, ERR_INVALID, "%s: not a key of %d characters", path, BUS_KEY_LEN);
-  memcpy(out, text, BUS_KEY_LEN);
-  out[BUS_KEY_LEN] = 0;
-  return 0;
-}
 
 int main(int argc, char **argv) {
   struct daemon d;
@@ -35,7 +16,7 @@ int main(int argc, char **argv) {
   char endpoint[4096], agent_key[BUS_KEY_LEN + 1];
   int rc = daemon_hold(&d, &err);
   if (rc == 0)
-    rc = read_public_key(d.config.key_dir, "agent", agent_key, &err);
+    rc = bus_key_public(d.config.key_dir, "agent", agent_key, &err);
   if (rc == 0 && snprintf(endpoint, sizeof endpoint, "ipc://%s/agent.sock", d.config.run_dir) >= (int)sizeof endpoint)
     rc = err_set(&err, ERR_INVALID, "run_dir is too long");
   struct bus *bus = rc == 0 ? daemon_bus(&d, &err) : NULL;

@@ -10,11 +10,11 @@
 #define SITES_FILE_MAX ((size_t)64 << 20)
 
 /* Encrypts the file with a key derived from the proxy's key: a copy of the folder alone cannot be decrypted. */
-static int sealing_key(const struct control *c, uint8_t key[CRYPTO_KEY_LEN], struct err *err) {
+static int sealing_key(const struct control *c, const char *name, uint8_t key[CRYPTO_KEY_LEN], struct err *err) {
   static const char purpose[] = "orca-proxy certificates on disk";
   struct bus_key_pair pair;
   struct crypto_sha256 hash;
-  if (bus_key_load(c->daemon->config.key_dir, "proxy", &pair, err) < 0)
+  if (bus_key_load(c->daemon->config.key_dir, name, &pair, err) < 0)
     return -1;
   crypto_sha256_start(&hash);
   crypto_sha256_add(&hash, purpose, sizeof purpose);
@@ -28,7 +28,7 @@ static void save(const struct control *c, const Node__Sites *message) {
   uint8_t key[CRYPTO_KEY_LEN];
   struct err err;
   struct buf packed = BUF_INIT(SITES_FILE_MAX), file = BUF_INIT(SITES_FILE_MAX + 64);
-  int rc = sealing_key(c, key, &err);
+  int rc = sealing_key(c, "proxy", key, &err);
   if (rc == 0 && pb_pack(&message->base, &packed) < 0)
     rc = err_set(&err, ERR_MEMORY, "no memory");
   if (rc == 0)
@@ -54,7 +54,7 @@ static void save_tickets(const struct control *c, const struct tls_ticket_keys *
   uint8_t key[CRYPTO_KEY_LEN];
   struct err err;
   struct buf file = BUF_INIT(1024);
-  if (sealing_key(c, key, &err) < 0 || crypto_seal(key, TICKETS_FILE, strlen(TICKETS_FILE), keys, sizeof *keys, &file, &err) < 0 ||
+  if (sealing_key(c, "proxy", key, &err) < 0 || crypto_seal(key, TICKETS_FILE, strlen(TICKETS_FILE), keys, sizeof *keys, &file, &err) < 0 ||
       state_write(c->state, TICKETS_FILE, &file, 0600, &err) < 0)
     log_warn("the keys of TLS tickets are not kept on disk", "error", err.msg);
   crypto_wipe(key, sizeof key);
@@ -65,7 +65,7 @@ static bool load_tickets(const struct control *c, struct tls_ticket_keys *ret) {
   uint8_t key[CRYPTO_KEY_LEN];
   struct err err;
   struct buf file = BUF_INIT(1024), keys = BUF_INIT(1024);
-  bool found = state_read(c->state, TICKETS_FILE, &file, &err) == 0 && sealing_key(c, key, &err) == 0 &&
+  bool found = state_read(c->state, TICKETS_FILE, &file, &err) == 0 && sealing_key(c, "proxy", key, &err) == 0 &&
                crypto_open(key, TICKETS_FILE, strlen(TICKETS_FILE), file.data, file.len, &keys, &err) == 0 && keys.len == sizeof *ret;
   if (found)
     memcpy(ret, keys.data, sizeof *ret);
@@ -141,8 +141,10 @@ void control_sites_open(struct control *c) {
   struct buf file = BUF_INIT(SITES_FILE_MAX + 64), packed = BUF_INIT(SITES_FILE_MAX);
   int rc = state_read(c->state, SITES_FILE, &file, &err);
   if (rc == 0)
-    rc = sealing_key(c, key, &err);
+    rc = sealing_key(c, "proxy", key, &err);
   if (rc == 0)
+    rc = crypto_open(key, SITES_FILE, strlen(SITES_FILE), file.data, file.len, &packed, &err);
+  if (rc < 0 && file.len && sealing_key(c, "proxy.old", key, NULL) == 0) /* kept by `orcactl keys rotate` until a master has sent them again */
     rc = crypto_open(key, SITES_FILE, strlen(SITES_FILE), file.data, file.len, &packed, &err);
   Node__Sites *message = rc == 0 ? (Node__Sites *)pb_unpack(&node__sites__descriptor, packed.data, packed.len, &err) : NULL;
   if (!message || use_sites(c, message, &err) < 0) {

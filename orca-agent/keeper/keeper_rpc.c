@@ -275,9 +275,8 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
 /* Reads the keeper's key for each connection, so that a key created after the agent's start is accepted. */
 static bool allow(void *arg, const char *public_key, char who[64], uint64_t *tag) {
   struct keeper_link *k = arg;
-  char path[PATH_MAX], key[BUS_KEY_LEN + 1] = "";
-  snprintf(path, sizeof path, "%s/keeper.pub", k->a->daemon->config.key_dir);
-  if (file_read_start(path, key, sizeof key) != BUS_KEY_LEN || strcmp(key, public_key) != 0)
+  char key[BUS_KEY_LEN + 1];
+  if (bus_key_public(k->a->daemon->config.key_dir, "keeper", key, NULL) < 0 || strcmp(key, public_key) != 0)
     return false;
   snprintf(who, 64, "keeper@%.50s", k->a->core.node);
   *tag = 0;

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/file.h"
+#include "orca-apiserver/gateway/cluster_ca.h"
 #include "orca-apiserver/handlers/packages.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
@@ -113,7 +114,7 @@ void api_get_install(struct api_request *r) {
   char pem[API_CA_MAX];
   struct err err;
   struct buf packages = BUF_INIT(1 << 16);
-  if (api_read_ca(r->api, pem, &err) < 0) {
+  if (cluster_ca_certificate(r->api, pem, &err) < 0) {
     api_fail(r, &err);
   } else if (!packages_list(&packages)) {
     api_fail_with(

@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_table.h"
+#include "orca-apiserver/gateway/cluster_ca.h"
 #include "orca-apiserver/access/auth.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/calls.h"
@@ -100,7 +101,7 @@ void api_post_witness(struct api_request *r) {
   if (!api_requires_all_projects(r))
     return;
   struct joining j;
-  if (read_ask(r->json, &j, &err) < 0 || api_read_ca(r->api, j.ca_pem, &err) < 0) {
+  if (read_ask(r->json, &j, &err) < 0 || cluster_ca_certificate(r->api, j.ca_pem, &err) < 0) {
     api_fail(r, &err);
   } else if (r->api->config->store_backend == STORE_ETCD) {
     api_fail_with(r, ERR_CONFLICT, "the cluster's state is in etcd, where a witness has no vote: add a member to etcd instead");

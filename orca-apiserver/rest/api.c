@@ -154,13 +154,6 @@ static void reject_unauthenticated(struct api *api, struct api_request *r, bool 
   }
 }
 
-int api_read_ca(const struct api *api, char out[API_CA_MAX], struct err *err) {
-  char path[4096 + 16];
-  snprintf(path, sizeof path, "%.4000s/ca.pem", api->config->key_dir);
-  ssize_t n = file_read_start(path, out, API_CA_MAX);
-  return n > 0 && n < API_CA_MAX - 1 ? 0 : err_set(err, ERR_INTERNAL, "%s can't be read on the master", path);
-}
-
 bool api_request_sees(void *request, const char *project) {
   const struct api_request *r = request;
   return api_auth_sees(&r->api->cache, &r->who, project);

@@ -117,9 +117,7 @@ void api_dispatch(struct api *api, struct api_request *request);
  * master may know more about its token: call this again when the request is woken. */
 bool api_admit(struct api *api, struct api_request *request, const char *authorization);
 
-#define API_CA_MAX 8192
-/* Reads the certificate of the cluster's CA, PEM. */
-int api_read_ca(const struct api *api, char out[API_CA_MAX], struct err *err);
+#define API_CA_MAX 8192 /* of the certificate of the cluster's CA, PEM */
 
 /* For changes of the cluster as a whole. False: the token is limited to some projects, and the request has been answered with 403. */
 bool api_requires_all_projects(struct api_request *request);

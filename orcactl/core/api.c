@@ -308,9 +308,11 @@ static int transfer(struct transfer *t, const char *method, const char *path, co
   }
   if (rc != CURLE_OK) {
     ctl->unreachable = true;
-    bool unknown_ca = rc == CURLE_PEER_FAILED_VERIFICATION && !*ctl->context.ca;
+    const char *advice = *ctl->context.ca
+                             ? ". If the cluster's CA was replaced: `orcactl context trust HASH`, with the hash of `orcactl keys show` on a master"
+                             : ". To trust the cluster's own CA, use `orcactl login` again";
     return err_set(err, ERR_UNAVAILABLE, "%s: %s%s", ctl->context.url, *why ? why : curl_easy_strerror(rc),
-                   unknown_ca ? ". To trust the cluster's own CA, use `orcactl login` again" : "");
+                   rc == CURLE_PEER_FAILED_VERIFICATION ? advice : "");
   }
   ctl->unreachable = false;
   if (status / 100 == 2)
