@@ -46,7 +46,7 @@ static int set_up(void **state) {
   user = geteuid();
   folder_make(dir);
   return chmod(dir, 0755) || mkdir(in("closed"), 0755) || mkdir(in("closed/data"), 0755) || symlink("closed/data", in("inward")) ||
-         symlink("/usr", in("outward")) || chmod(in("closed"), 0) || refuse_openat2(2) || (user == 0 && seteuid(NOBODY));
+         symlink("/usr", in("outward")) || chmod(in("closed"), 0) || refuse_openat2() || (user == 0 && seteuid(NOBODY));
 }
 
 static int tear_down(void **state) {
