@@ -48,7 +48,8 @@ bool project_name_is_taken(const struct api_cache *cache, const char *name) {
   for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));)
     if (volume_exists(volume))
       return true;
-  return project_get(cache, name, NULL) || is_expected(cache, name);
+  const Model__Project *record = project_get(cache, name, NULL);
+  return (record && !record->preview_of) || is_expected(cache, name);
 }
 
 /* ---- what it gets ---- */
@@ -116,8 +117,8 @@ static Model__Project *edited(struct project_edit *edit, const char *name) {
     return NULL;
   const Model__Project *stored = project_get(edit->cache, name, NULL);
   void **slot = api_smap_slot(&edit->records, name);
-  if (!*slot)
-    *slot = stored ? api_copy_or_new(stored, &model__project__descriptor) : new_record(edit, name);
+  if (!*slot) /* a master of an earlier version leaves the record of a preview that it removes */
+    *slot = stored && !stored->preview_of ? api_copy_or_new(stored, &model__project__descriptor) : new_record(edit, name);
   return *slot;
 }
 
@@ -144,11 +145,13 @@ bool project_edit_end(struct project_edit *edit, struct storec_txn *txn) {
   return changed <= RECORDS_AT_ONCE;
 }
 
-void project_put_preview(struct storec_txn *txn, const Model__Preview *preview) {
+void project_put_preview(const struct api_cache *cache, const Model__Preview *preview, struct storec_txn *txn) {
+  uint64_t mod;
+  project_get(cache, preview->name, &mod);
   Model__Project record = MODEL__PROJECT__INIT;
   record.name = preview->name;
   record.preview_of = preview->from;
   record.created_by = preview->by;
   PB_SET(&record, created_ms, preview->created_ms);
-  api_put(txn, API_PROJECTS, record.name, 0, &record.base);
+  api_put(txn, API_PROJECTS, record.name, mod, &record.base);
 }

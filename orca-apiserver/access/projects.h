@@ -32,6 +32,6 @@ void project_edit_add_name(struct project_edit *edit, const char *project);
 bool project_edit_end(struct project_edit *edit, struct storec_txn *txn);
 
 /* The transaction conflicts when a project of that name has appeared meanwhile. */
-void project_put_preview(struct storec_txn *txn, const Model__Preview *preview);
+void project_put_preview(const struct api_cache *cache, const Model__Preview *preview, struct storec_txn *txn);
 
 #endif

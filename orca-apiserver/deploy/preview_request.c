@@ -111,7 +111,7 @@ int preview_request(struct api *api, const struct preview_wish *wish, struct sto
   put(api, &preview, mod, txn);
   if (old)
     return build_again(api, wish->name, txn, err);
-  project_put_preview(txn, &preview);
+  project_put_preview(&api->cache, &preview, txn);
   api_service_event(api, txn, NULL, "preview.created", wish->name, "", "a copy of %s, for %s", wish->from, wish->by);
   return 0;
 }

@@ -254,7 +254,7 @@ static void give_record(struct previews *p, const Model__Preview *preview) {
                       "services were deployed into it: it is an ordinary project now, and stays");
   } else {
     put(p, preview, txn);
-    project_put_preview(txn, preview);
+    project_put_preview(cache, preview, txn);
   }
   worker_commit(&p->worker, txn);
 }
