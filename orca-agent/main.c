@@ -1,3 +1,4 @@
+#include <errno.h>
 #include <linux/capability.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -18,7 +19,14 @@ int main(int argc, char **argv) {
     return d.exit_code;
   struct agent a;
   struct err err;
-  prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_LOWER, CAP_DAC_READ_SEARCH, 0, 0); /* for Docker's log files, and not for the programs that are started */
+  /* A drop-in may give it for Docker's log files; it is not for the programs that are started. */
+  if (prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_IS_SET, CAP_DAC_READ_SEARCH, 0, 0) == 1 &&
+      prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_LOWER, CAP_DAC_READ_SEARCH, 0, 0) < 0) {
+    err_errno(&err, errno, "CAP_DAC_READ_SEARCH can't be kept from other programs");
+    daemon_fail(&d, &err);
+    daemon_fini(&d);
+    return d.exit_code;
+  }
   if (agent_open(&a, &d, &err) < 0) {
     daemon_fail(&d, &err);
   } else {
