@@ -92,10 +92,3 @@ int git_home(const struct api *api, char home[PATH_MAX], struct err *err) {
   snprintf(home, PATH_MAX, "%.3900s/api/git", api->config->run_dir);
   return mkdir(home, 0700) == 0 || errno == EEXIST ? 0 : err_set(err, ERR_IO, "%.300s can't be made: %s", home, strerror(errno));
 }
-
-int git_own_home(const struct api *api, const char *name, char home[PATH_MAX], struct err *err) {
-  if (git_home(api, home, err) < 0)
-    return -1;
-  snprintf(home + strlen(home), PATH_MAX - strlen(home), "/%s", name);
-  return mkdir(home, 0700) == 0 || errno == EEXIST ? 0 : err_errno(err, errno, "%s", home);
-}

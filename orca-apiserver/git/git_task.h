@@ -20,7 +20,5 @@ void git_task_cancel(struct git_task *task); /* without a callback; takes NULL *
 
 /* Makes the folder below which orca-git works where it is a child of this process: in that of the proxy's socket, which is the apiserver's own. */
 int git_home(const struct api *api, char home[PATH_MAX], struct err *err);
-/* Makes a folder in it, for one kind of tasks. */
-int git_own_home(const struct api *api, const char *name, char home[PATH_MAX], struct err *err);
 
 #endif
