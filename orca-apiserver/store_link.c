@@ -94,6 +94,16 @@ static int bootstrap_master(struct api *api, struct storec_txn *txn, struct err 
   return 0;
 }
 
+/* While the keys are replaced, the record keeps the old one beside the announced one: the other masters would cut a proxy that has not started again
+ * yet, and take a node without agent and proxy for a dead machine. */
+static char *key_for_record(const Model__Node *old, enum key_change_daemon daemon, char *in_file) {
+  bool announced = strcmp(PB_STR(key_change_next(old, daemon)), in_file) == 0;
+  for (size_t i = 0; old && announced && i < old->n_keys; i++)
+    if (strcmp(PB_STR(old->keys[i]->role), key_change_daemons[daemon]) == 0)
+      return old->keys[i]->key;
+  return in_file;
+}
+
 /* This node's record from node.toml and key_dir; labels, drain and announced keys are kept from the store. */
 static int bootstrap_node(struct api *api, struct storec_txn *txn, struct err *err) {
   const struct node_config *config = api->config;
@@ -116,7 +126,7 @@ static int bootstrap_node(struct api *api, struct storec_txn *txn, struct err *e
       return -1;
     model__node_key__init(&keys[i]);
     keys[i].role = PB_BORROW(key_change_daemons[i]);
-    keys[i].key = texts[i];
+    keys[i].key = key_for_record(old, (enum key_change_daemon)i, texts[i]);
     list[i] = &keys[i];
   }
   for (size_t i = 0; old && i < old->n_keys && node.n_keys < sizeof list / sizeof(Model__NodeKey *); i++)

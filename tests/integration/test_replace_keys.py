@@ -176,7 +176,7 @@ def test_an_interruption_leaves_a_working_cluster(cluster, role, step):
     n2 = c.join("n2")
     node = c if role == "master" else n2
     keys = node.run / "keys"
-    before = public_keys(node)
+    before, old = public_keys(node), copy_of_keys(c, node)
     if step == "switched":
         with start_rotation(c, node) as rotation:
             assert "start again" in rotation.stdout.readline()
@@ -195,6 +195,7 @@ def test_an_interruption_leaves_a_working_cluster(cluster, role, step):
     if step != "announced":
         wait_for(lambda: c.api("GET", "/api/v1/cluster/keys").json()["unfinished"][0]["switched"], every=0.2, message="the daemons have started again by themselves")
     works(c, 3)
+    assert is_accepted(old, "proxy", c, "apiserver", c.ports["gateway"]), "a proxy that starts again later than the apiserver would be cut"
     for one in (n2, c):
         one.stop()
     for one in (c, n2):
@@ -203,6 +204,7 @@ def test_an_interruption_leaves_a_working_cluster(cluster, role, step):
     rotate(c, node)
     assert sorted(public_keys(node)) == sorted(before) and not set(public_keys(node).values()) & set(before.values()) and not (keys / "switched").exists()
     assert len(events(c, "node.keys_replaced")) == 1 and not shown(c)["unfinished"]
+    assert not is_accepted(old, "proxy", c, "apiserver", c.ports["gateway"])
     works(c, 2)
 
 
