@@ -20,7 +20,9 @@
 
 #define LARGE_BLOCK (256 << 10)
 #define KEY_CHECK NS_PER_SEC
-#define PROXY_LATER (2 * NS_PER_SEC) /* than the agent: a node without both connections looks like a dead machine */
+/* A node without agent and proxy looks like a dead machine, so the proxy waits until the agent is back and has had time to connect. */
+#define AGENT_WAIT (10 * NS_PER_SEC)
+#define PROXY_LATER (2 * NS_PER_SEC)
 
 static void usage(FILE *to, const char *name) {
   fprintf(to,
@@ -80,6 +82,18 @@ static void end_for_new_key(void *arg) {
   loop_stop(d->loop);
 }
 
+/* The agent makes its socket when it starts. */
+static bool agent_is_from_before_the_switch(const struct node_config *config) {
+  char path[4096];
+  struct stat mark, agent;
+  snprintf(path, sizeof path, "%.4000s/" BUS_KEYS_SWITCHED, config->key_dir);
+  if (stat(path, &mark) < 0)
+    return false;
+  snprintf(path, sizeof path, "%.4000s/agent.sock", config->run_dir);
+  return stat(path, &agent) < 0 ||
+         (agent.st_mtim.tv_sec == mark.st_mtim.tv_sec ? agent.st_mtim.tv_nsec < mark.st_mtim.tv_nsec : agent.st_mtim.tv_sec < mark.st_mtim.tv_sec);
+}
+
 /* Polls, since inotify's instances are few, and shared with all other processes of the user. */
 static void check_key(void *arg) {
   struct daemon *d = arg;
@@ -88,9 +102,14 @@ static void check_key(void *arg) {
   bool replaced = bus_key_public(d->config.key_dir, d->name, pair.public_key, &err) == 0 && strcmp(pair.public_key, d->public_key) != 0 &&
                   bus_key_load(d->config.key_dir, d->name, &pair, &err) == 0; /* without a whole pair it would not start again */
   crypto_wipe(&pair, sizeof pair);
-  if (replaced)
+  static int64_t since; /* when the key was last seen unchanged; a process is one daemon */
+  if (!replaced || !since)
+    since = loop_now(d->loop);
+  bool proxy = strcmp(d->name, "proxy") == 0;
+  bool ends = replaced && !(proxy && loop_now(d->loop) < since + AGENT_WAIT && agent_is_from_before_the_switch(&d->config));
+  if (ends)
     d->key_check.cb = end_for_new_key;
-  loop_timer_in(d->loop, &d->key_check, !replaced ? KEY_CHECK : strcmp(d->name, "proxy") == 0 ? PROXY_LATER : 0);
+  loop_timer_in(d->loop, &d->key_check, !ends ? KEY_CHECK : proxy ? PROXY_LATER : 0);
 }
 
 static void watch_key(struct daemon *d) {

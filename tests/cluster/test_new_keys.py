@@ -33,7 +33,8 @@ def test_new_keys_and_a_new_ca():
                 said = node.sh("umask 077; orcactl keys rotate 2>&1")
             assert "its old ones are refused" in said and "Warning" not in said, said
             assert load.answered and not load.failed, load.text
-            assert node.sh(FILES) == files and node.containers() == containers
+            assert node.sh(FILES) == files
+            assert node.containers() == containers, m.n1.sh("orcactl events | tail -n 20") + node.sh("journalctl -o short-precise -n 12 -g 'Start|Stop|Deactivated' _PID=1")
             assert not set(keys) & set(node.sh("cat /etc/orca/keys/*.pub").split())
             wait_for(lambda: is_well(m), 30, every=0.3, message="all are connected")
 

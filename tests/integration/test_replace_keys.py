@@ -38,7 +38,8 @@ def copy_of_keys(c, node):
 
 def is_accepted(keys, daemon, at, listener, port):
     """Whether the daemon `listener` of the master `at` answers a ping with this key."""
-    shutil.copy(at.run / f"keys/{listener}.pub", keys / "server.pub")
+    half_renamed = at.run / f"keys/{listener}.next.pub"
+    shutil.copy(half_renamed if half_renamed.exists() and (at.run / "keys/switched").exists() else at.run / f"keys/{listener}.pub", keys / "server.pub")
     done = subprocess.run([str(BIN.parent / "tests/bus-attack"), str(keys), daemon, f"tcp://{at.address}:{port}", "server", "ping"],
                           capture_output=True, text=True, timeout=20, check=True)
     return json.loads(done.stdout)["heard"]
