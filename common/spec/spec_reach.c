@@ -53,7 +53,7 @@ static bool walk_value(struct walk *w, const struct spec_key *key, const Protobu
   struct spec_value value = {.reaches = key->reaches, .path = w->path, .label = "", .text = "", .table = msg};
   if (fd->type == PROTOBUF_C_TYPE_STRING) {
     value.text = item;
-  } else if (fd->descriptor == &model__pair__descriptor) {
+  } else if (item && fd->descriptor == &model__pair__descriptor) {
     value.label = PB_STR(((const Model__Pair *)item)->key);
     value.text = PB_STR(((const Model__Pair *)item)->value);
   }
@@ -61,7 +61,7 @@ static bool walk_value(struct walk *w, const struct spec_key *key, const Protobu
     w->visit(w->arg, &value);
   else if (!w->keep(w->arg, &value))
     return false;
-  return !key->table || walk_table(w, key->table, item);
+  return !key->table || !item || walk_table(w, key->table, item);
 }
 
 static void walk_list(struct walk *w, const struct spec_key *key, const ProtobufCFieldDescriptor *fd, ProtobufCMessage *msg) {
