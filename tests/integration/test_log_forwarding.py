@@ -116,7 +116,7 @@ forward = [
   {{ type = "syslog", url = "tcp://{c.address}:1514" }},
 ]
 """)
-        assert "orcactl secrets set COLLECTOR --all-projects" in c.deploy("shop", SERVICE).stderr
+        assert "orcactl secrets set COLLECTOR --cluster" in c.deploy("shop", SERVICE).stderr
         c.ctl("secrets", "set", "COLLECTOR", "s3cret", "--all-projects")
         assert "cluster.toml" in c.ctl("secrets", "list").stdout
         wait_for(lambda: all(len(r.lines) > 50 for r in receivers), message="the first lines have arrived")
