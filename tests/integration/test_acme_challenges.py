@@ -38,6 +38,7 @@ def explained(cluster, name):
     return cluster.api("GET", f"/api/v1/certificates/{name}").json()
 
 
+@pytest.mark.long
 def test_what_would_fail_is_found_before_an_order():
     with Cluster() as c, Pebble(c) as acme:
         acme.dns("set-default-ipv4", ip="")

@@ -229,6 +229,7 @@ def test_hostile_requests_are_refused_and_it_lives_on(master):
     assert master.daemons["apiserver"].poll() is None and master.daemons["store"].poll() is None
 
 
+@pytest.mark.measures_memory
 def test_readers_that_stop_reading_hold_nothing(master):
     master.deploy(service())
     stopped = []

@@ -88,7 +88,8 @@ def test_three_masters_move_to_etcd_and_back(monkeypatch, tmp_path):
             wait_for(lambda: len(cluster.running("shop/web")) == replicas, 40, message="the new instance runs")
 
 
-@pytest.mark.parametrize("move", [migrate, pytest.param(save_and_load, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("move", [migrate, save_and_load])
 def test_a_cluster_moves_to_etcd_and_back(monkeypatch, tmp_path, move):
     monkeypatch.delenv("ORCA_TEST_STORE", raising=False)
     with Cluster() as cluster, Etcd(cluster.address, tls=True) as etcd:

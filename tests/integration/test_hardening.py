@@ -186,6 +186,7 @@ def test_garbage(shared, port):
 
 
 @pytest.mark.parametrize("port", list(OWNER))
+@pytest.mark.long
 def test_two_thousand_connections_left_open(shared, port):
     before, files = pids(shared), open_files(shared.pid(OWNER[port]))
     left, refused = [], 0

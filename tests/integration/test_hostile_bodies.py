@@ -193,6 +193,7 @@ def test_every_name_in_a_path_that_is_none(cluster):
     assert not wrong, f"{len(wrong)}: {wrong[:20]}"
 
 
+@pytest.mark.long
 def test_every_query_that_is_none(cluster):
     values = ["", "-1", "1e9", "99999999999999999999", "%00", "%ff", "%1b[2J", "a%0d%0ab", "..%2f..%2fetc", "x" * 5000, "true", "null", "NaN", "1h1", "-5m", "%E2%80%AE"]
     wrong = []

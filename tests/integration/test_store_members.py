@@ -29,6 +29,7 @@ def test_three_stores_replicate_and_survive_the_loss_of_one():
 
 
 @pytest.mark.raft
+@pytest.mark.long
 def test_a_member_that_is_too_far_behind_gets_a_snapshot():
     with StoreGroup(3) as stores:
         wait_for(lambda: len(stores.voters()) == 3, 10, message="three voters")

@@ -96,6 +96,7 @@ def test_a_connection_that_is_cut(cluster, method, path, body):
             s.close()
 
 
+@pytest.mark.long
 def test_readers_that_stopped_are_ended_by_us(cluster):
     """Their connections stay open and are not read: what has more for them than their kernel takes is ended, without their doing anything."""
     with nothing_held(cluster, 60):
