@@ -157,7 +157,8 @@ static void on_run_item(void *arg, const uint8_t *body, size_t len) {
     fail(end, "its answer is not understood");
   } else {
     end->bytes += out->out.len;
-    keep_errors(end, out->err.data, out->err.len);
+    if (out->err.len)
+      keep_errors(end, out->err.data, out->err.len);
     if (end->to && (out->out.len || out->has_exit_code))
       send_on(end, out->out.len ? &out->out : NULL, out->has_exit_code);
     else if (end->digests)
