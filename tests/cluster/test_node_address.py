@@ -2,6 +2,7 @@
 import os
 import pathlib
 
+import pytest
 from orca import APP, ROOT, wait_for
 from systemd_node import SystemdNode
 
@@ -20,6 +21,7 @@ def refused(node, command):
     return done.stderr.decode()
 
 
+@pytest.mark.long
 def test_a_master_for_one_machine_becomes_one_for_several():
     with SystemdNode("n1") as n1, SystemdNode("n2") as n2:
         n1.load()

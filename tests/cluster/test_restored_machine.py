@@ -55,6 +55,7 @@ def deploy(master, **nodes):
     master.sh("orcactl -C /root/infra deploy 2>&1", timeout=90)
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not shutil.which("restic"), reason="no restic here")
 def test_an_empty_machine_becomes_the_lost_master():
     with SystemdNode() as lost:
