@@ -1,6 +1,7 @@
 """A time limit around a run ends it with SIGTERM: fixtures then end as they do at ctrl-C. What a shell starts in the background ignores ctrl-C, and so would
 what it starts: the programs under test."""
 import signal
+import threading
 
 
 def interrupted(_signo, _frame):
@@ -10,5 +11,7 @@ def interrupted(_signo, _frame):
 
 
 def take_sigterm():
-    signal.signal(signal.SIGTERM, interrupted)
+    # Now and then a worker of pytest-xdist runs in another thread, where Python sets no handler.
+    if threading.current_thread() is threading.main_thread():
+        signal.signal(signal.SIGTERM, interrupted)
     signal.signal(signal.SIGINT, signal.default_int_handler)
