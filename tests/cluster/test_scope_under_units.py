@@ -1,0 +1,56 @@
+"""The cases of tests/integration/test_project_scope.py, against the packages under their units."""
+import json
+import os
+import pathlib
+import sys
+
+import pytest
+from git_host import GitHost
+from orca import ROOT, Answer, wait_for
+from systemd_node import SystemdNode
+
+sys.path.insert(0, str(ROOT / "tests/integration"))
+
+import test_project_scope as scope  # noqa: E402
+
+DEBS = pathlib.Path(os.environ.get("ORCA_DEBS", ROOT / "build/deb"))
+
+
+class Master:
+    """What those cases use of orca.Cluster."""
+    ports = {"api": 6880}
+
+    def __init__(self, node):
+        self.node = node
+        self.admin = json.loads(node.sh("orcactl token create --name test --role admin -o json"))["value"]
+
+    def ctl(self, *args):
+        return self.node.run("orcactl", *args)
+
+    def api(self, method, path, body=None, token=""):
+        sending = () if body is None else ("-H", "Content-Type: application/json", "--data-binary", "@-")
+        done = self.node.run("curl", "-sm", "10", "-X", method, "-H", f"Authorization: Bearer {token or self.admin}", "-w", "\n%{http_code}", *sending,
+                             f"http://127.0.0.1:6880{path}", data=json.dumps(body).encode())
+        text, _, status = done.stdout.rpartition(b"\n")
+        return Answer(int(status), {}, text)
+
+    def service(self, name):
+        return self.api("GET", f"/api/v1/services/{name}").json()
+
+
+class World(scope.World):
+    def edit_repository(self, commit):
+        self.c.node.copy(self.repo.path, "/root/infra")
+        self.c.ctl("-C", "/root/infra", "deploy", "--no-wait")
+
+
+@pytest.mark.long
+def test_a_deployer_is_refused_by_every_way(tmp_path):
+    with SystemdNode() as n, GitHost(n.gateway()) as host:
+        n.install(DEBS)
+        n.sh(f"orcactl init --name n1 --address {n.address} && systemctl start orca-master.target")
+        wait_for(lambda: "ready" in n.sh("orcactl nodes", check=False), 30, every=0.2, message="the node is ready")
+        world = World(Master(n), host, tmp_path)
+        for key in scope.CASES:
+            scope.test_a_deployer_is_refused_by_every_way(world, key)
+        scope.test_masking_confirms_no_guess_of_another_projects_secret(world)
