@@ -14,4 +14,4 @@ def take_sigterm():
     # Now and then a worker of pytest-xdist runs in another thread, where Python sets no handler.
     if threading.current_thread() is threading.main_thread():
         signal.signal(signal.SIGTERM, interrupted)
-    signal.signal(signal.SIGINT, signal.default_int_handler)
+        signal.signal(signal.SIGINT, signal.default_int_handler)
