@@ -9,7 +9,7 @@ import threading
 import urllib.request
 
 import pytest
-from orca import APP, BIN, docker
+from orca import APP, BIN, ROOT, docker
 from private_docker import PrivateDocker
 
 IMAGE = {"Config": {"Env": ["PATH=/bin"], "Cmd": ["/app"], "Labels": {"vendor": "x"}}}
@@ -93,7 +93,7 @@ def test_a_container_moves_in_with_its_data(cluster):
     docker("run", "-d", "--name", "orca-test-old", "--label", "com.docker.compose.project=old", "--label", "com.docker.compose.service=db", "-v", "orca-test-old:/data",
            APP)
     try:
-        docker("cp", str(BIN / "../../README.md"), "orca-test-old:/data/README.md")
+        docker("cp", str(ROOT / "README.md"), "orca-test-old:/data/README.md")
         cluster.ctl("-C", str(cluster.infra), "import", "docker", "orca-test-old")
         assert 'copy_from = "orca-test-old"' in (cluster.infra / "services/old/service.toml").read_text()
         early = cluster.ctl("-C", str(cluster.infra), "deploy", check=False)
