@@ -413,7 +413,7 @@ static bool put_items(struct api_write *w, const struct api_plan *plan, struct s
   return true;
 }
 
-/* Returns whether these were all. */
+/* Adds the records of the changed projects to txn. Returns false when the rest needs another transaction. */
 static bool put_projects(struct api_write *w, const struct api_plan *plan, struct storec_txn *txn) {
   const struct api_cache *cache = &w->api->cache;
   struct project_edit edit = {
