@@ -30,7 +30,8 @@ comma := ,
 B := build$(if $(SAN),/san-$(subst $(comma),-,$(SAN)))$(if $(COV),/cov)$(if $(findstring clang,$(CC)),/clang)
 
 DAEMONS := orca-store orca-apiserver orca-scheduler orca-agent orca-proxy orca-keeper
-HELPERS := orca-acme orca-chat orca-fetch orca-git orca-helper orca-login orca-notify orca-post orca-update orca-wasm # started by a daemon for one task
+HELPER_FOLDERS := $(patsubst %/main.c,%,$(wildcard orca-*/helpers/*/main.c common/helper/main.c))
+HELPERS := $(addprefix orca-,$(notdir $(HELPER_FOLDERS))) # started by a daemon for one task
 PROGRAMS := $(DAEMONS) $(HELPERS) orca-storectl orcactl
 
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wcast-qual -Wformat=2 -Wimplicit-fallthrough -Wvla
@@ -40,6 +41,7 @@ ifeq ($(SAN)$(COV),)
 HARDEN += -D_FORTIFY_SOURCE=2 -fno-asynchronous-unwind-tables # nothing unwinds in C; debuggers have .debug_frame
 # What is not asked thousands of times a second is made small instead of fast.
 SMALL := $(addsuffix /%,orca-agent orca-keeper orcactl orca-store/storectl $(addprefix common/,cron daemon doctor envfile spec tls toml))
+FAST := orca-agent/helpers/wasm/%
 endif
 CPPFLAGS := -D_GNU_SOURCE -I. -I$(B)/gen
 CFLAGS := -std=gnu17 -O2 -g -ffunction-sections -fdata-sections $(WARN) $(HARDEN)
@@ -93,9 +95,12 @@ $(B)/llhttp/%.o: $(LLHTTP)/%.c | $(B)/packages-found
 $(B)/%.o: %.c | $(GEN_H)
 	@mkdir -p $(@D)
 	$(call say,CC)
-	$(Q)$(CC) $(CPPFLAGS) $(LLHTTP_CPPFLAGS) $(CFLAGS) $(if $(filter $(SMALL),$<),-Os) -MMD -MP -c -o $@ $<
+	$(Q)$(CC) $(CPPFLAGS) $(LLHTTP_CPPFLAGS) $(CFLAGS) $(if $(filter $(SMALL),$(filter-out $(FAST),$<)),-Os) -MMD -MP -c -o $@ $<
 
-COMMON_C := $(wildcard common/*.c common/*/*.c)
+# The files that match pattern $(2) in the folders $(1) and below them.
+below = $(foreach d,$(1),$(wildcard $(d)/$(2)) $(call below,$(filter-out %/node_modules,$(patsubst %/.,%,$(wildcard $(d)/*/.))),$(2)))
+
+COMMON_C := $(filter-out %/main.c,$(call below,common,*.c))
 COMMON_O := $(COMMON_C:%.c=$(B)/%.o) $(GEN_O) $(addprefix $(B)/llhttp/,llhttp.o api.o http.o)
 $(B)/libcommon.a: $(COMMON_O)
 	@rm -f $@
@@ -104,22 +109,23 @@ $(B)/libcommon.a: $(COMMON_O)
 
 # ---------------------------------------------------------------- programs
 
-define PROGRAM
-$(1)_C := $$(filter-out $(1)/main.c orca-store/storectl/%,$$(wildcard $(1)/*.c $(1)/*/*.c))
+define PROGRAM # NAME,FOLDER
+$(1)_C := $$(filter-out $(2)/main.c $(2)/helpers/% orca-store/storectl/% common/%,$$(call below,$(2),*.c))
 $(1)_O := $$($(1)_C:%.c=$$(B)/%.o)
 $$(B)/$(1).a: $$($(1)_O)
 	@mkdir -p $$(@D) && rm -f $$@
 	$$(call say,AR)
 	$$(Q)ar rcs $$@ $$^
-$$(B)/bin/$(1): $$(B)/$(1)/main.o $$(B)/$(1).a $$(B)/libcommon.a
+$$(B)/bin/$(1): $$(B)/$(2)/main.o $$(B)/$(1).a $$(B)/libcommon.a
 	@mkdir -p $$(@D)
 	$$(call say,LD)
 	$$(Q)$$(CC) $$(LDFLAGS) -o $$@ $$^ $$(LIBS)
 .PHONY: $(1)
 $(1): $$(B)/bin/$(1)
-OBJECTS += $$($(1)_O) $$(B)/$(1)/main.o
+OBJECTS += $$($(1)_O) $$(B)/$(2)/main.o
 endef
-$(foreach p,$(DAEMONS) $(HELPERS) orcactl,$(eval $(call PROGRAM,$(p))))
+$(foreach p,$(DAEMONS) orcactl,$(eval $(call PROGRAM,$(p),$(p))))
+$(foreach d,$(HELPER_FOLDERS),$(eval $(call PROGRAM,orca-$(notdir $(d)),$(d))))
 
 STORECTL_O := $(patsubst %.c,$(B)/%.o,$(wildcard orca-store/storectl/*.c))
 $(B)/bin/orca-storectl: $(STORECTL_O) $(B)/orca-store.a $(B)/libcommon.a
@@ -136,7 +142,7 @@ UNIT_C := $(wildcard tests/unit/*/test_*.c)
 UNIT := $(UNIT_C:%.c=$(B)/%)
 TEST_LIB_O := $(patsubst %.c,$(B)/%.o,$(wildcard tests/lib/*.c))
 OBJECTS += $(TEST_LIB_O)
-daemon_archive = $(if $(wildcard orca-$(1)/*.c),$(B)/orca-$(1).a,$(if $(filter orcactl,$(1)),$(B)/orcactl.a))
+daemon_archive = $(patsubst %,$(B)/%.a,$(filter orca-$(1) $(1),$(DAEMONS) $(HELPERS) orcactl))
 unit_area = $(word 3,$(subst /, ,$(1)))
 UNIT_SHARED_C := $(filter-out $(UNIT_C),$(wildcard tests/unit/*/*.c))
 OBJECTS += $(UNIT_SHARED_C:%.c=$(B)/%.o)
@@ -290,7 +296,7 @@ up: docker-rights deps-build
 	@deploy/local/rights
 	@$(MAKE) --no-print-directory -j$$(nproc) all
 	@deploy/wasm/fetch $(B)/bin || true # only WebAssembly needs it, and it has said so
-	@web/build $(abspath $(dir $(WEB))) || true # only browsers need it, and it has said so
+	@orca-apiserver/web/build $(abspath $(dir $(WEB))) || true # only browsers need it, and it has said so
 	@deploy/local/up
 
 down:
@@ -304,9 +310,9 @@ wasm: orca-wasm
 WEB := $(B)/share/orca/web/index.html
 .PHONY: web
 web: $(WEB)
-$(WEB): web/build web/bundle.js web/package-lock.json $(wildcard web/src/*.* web/src/*/*.*)
+$(WEB): orca-apiserver/web/build orca-apiserver/web/bundle.js orca-apiserver/web/package-lock.json $(wildcard orca-apiserver/web/src/*.* orca-apiserver/web/src/*/*.*)
 	$(call say,WEB)
-	$(Q)web/build $(abspath $(@D))
+	$(Q)orca-apiserver/web/build $(abspath $(@D))
 
 # What lies where once it is installed; packages say otherwise where Debian does.
 PREFIX ?= /usr
@@ -345,7 +351,7 @@ install: all $(if $(filter $(shell uname -m)-%,$(MACHINE)),manuals)
 	install -m 0644 $(B)/share/orcactl.zsh $(DESTDIR)$(ZSHDIR)/_orcactl
 	install -m 0644 $(B)/share/orcactl.fish $(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d/orcactl.fish
 	install -d $(DESTDIR)$(PREFIX)/share/orca/templates
-	cp -r --no-preserve=mode,ownership share/templates/. $(DESTDIR)$(PREFIX)/share/orca/templates/
+	cp -r --no-preserve=mode,ownership orcactl/templates/. $(DESTDIR)$(PREFIX)/share/orca/templates/
 	cp -r --no-preserve=mode,ownership README.md docs examples $(DESTDIR)$(DOCDIR)/
 
 # Packages for Debian, in DEBDIR: orca-common, orca-master, orca-worker, orcactl; and orca-wasm, after `make wasm`.
@@ -445,7 +451,7 @@ fmt:
 lint: lint-quick
 	@$(MAKE) --no-print-directory lint-tidy lint-web
 lint-web:
-	@web/build --check
+	@orca-apiserver/web/build --check
 lint-quick: $(B)/bin/orcactl
 	@deploy/local/deps lint
 	@$(MAKE) --no-print-directory -k -j$$(nproc) lint-house lint-shell lint-docs lint-units lint-format lint-python lint-comments lint-names lint-acl lint-cores

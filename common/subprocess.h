@@ -11,7 +11,7 @@
 
 #include "common/buf.h"
 #include "common/err.h"
-#include "common/helper.h"
+#include "common/helper/helper.h"
 
 struct subprocess {
   pid_t pid;  /* 0: a helper that systemd has started */

@@ -1,4 +1,4 @@
-/* What orca-acme is told on its stdin (orca-acme/main.c lists it): made of the cache, with decrypted keys. Threads: the loop's. */
+/* What orca-acme is told on its stdin (orca-apiserver/helpers/acme/main.c lists it): made of the cache, with decrypted keys. Threads: the loop's. */
 #ifndef ORCA_APISERVER_ACME_REQUEST_H
 #define ORCA_APISERVER_ACME_REQUEST_H
 

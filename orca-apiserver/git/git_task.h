@@ -11,7 +11,7 @@ struct git_task;
 /* Called once; answer is borrowed. err: the program had no result. The task is freed when it returns. */
 typedef void git_task_fn(void *arg, json_t *answer, const struct err *err);
 
-/* Takes request; orca-git/main.c lists its keys. Its "home" is replaced by an empty folder of this task alone, which goes with the task.
+/* Takes request; orca-apiserver/helpers/git/main.c lists its keys. Its "home" is replaced by an empty folder of this task alone, which goes with the task.
  * ERR_BUSY: too many tasks wait. */
 struct git_task *git_task_start(struct loop *loop, json_t *request, git_task_fn *done, void *arg, struct err *err);
 /* For "build": the archive is written to `file`, which the caller keeps open until the end. */

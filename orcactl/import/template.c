@@ -17,9 +17,9 @@
 #define TEXT_MAX ((size_t)1 << 20)
 #define RANDOM_LEN 64 /* some programs want as many characters of a key */
 
-/* Beside the program: PREFIX/share/orca/templates, or share/templates of the source tree. */
+/* Beside the program: PREFIX/share/orca/templates, or orcactl/templates of the source tree. */
 static int find_folder(char out[PATH_MAX], struct err *err) {
-  static const char *const places[] = {"../share/orca/templates", "../../share/templates"};
+  static const char *const places[] = {"../share/orca/templates", "../../orcactl/templates"};
   char program[PATH_MAX], path[PATH_MAX + 64];
   ssize_t len = readlink("/proc/self/exe", program, sizeof program - 1);
   char *slash = len > 0 ? memrchr(program, '/', (size_t)len) : NULL;

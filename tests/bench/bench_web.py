@@ -1,4 +1,4 @@
-"""What open pages of the web page cost the apiserver: the requests of each kind of page, at the page's own pace (REFRESH_MS in web/src/main.ts)."""
+"""What open pages of the web page cost the apiserver: the requests of each kind of page, at the page's own pace (REFRESH_MS in orca-apiserver/web/src/main.ts)."""
 import http.client
 import selectors
 import time

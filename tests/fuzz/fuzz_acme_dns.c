@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "orca-acme/dns_answer.h"
+#include "orca-apiserver/helpers/acme/dns_answer.h"
 #include "tests/fuzz/fuzz.h"
 
 #define SIZE 4

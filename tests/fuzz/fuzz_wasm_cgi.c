@@ -2,7 +2,7 @@
  * response. */
 #include <string.h>
 
-#include "orca-wasm/cgi.h"
+#include "orca-agent/helpers/wasm/cgi.h"
 #include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {

@@ -98,7 +98,7 @@ def test_a_destroyed_database_is_complete_after_following_the_page():
 @pytest.mark.long
 def test_the_template_of_postgresql_loads_its_dump(cluster):
     c = cluster
-    template = (ROOT / "share/templates/db/postgres.toml").read_text().replace("postgres:16", IMAGE).replace("db-name", "db")
+    template = (ROOT / "orcactl/templates/db/postgres.toml").read_text().replace("postgres:16", IMAGE).replace("db-name", "db")
     c.ctl("secrets", "set", "DB_NAME_PASSWORD", "word", "-p", "shop")
     deploy(c, settings(local(c.dir / "disk")), template)
     sql(c, "create role app; create table orders (id int primary key); alter table orders owner to app; insert into orders values (1)")

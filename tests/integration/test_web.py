@@ -138,7 +138,7 @@ def test_without_a_mouse_on_a_phone(b, c):
         b.sees("Instances")
         assert b.run("document.activeElement.innerText") == "shop/box"  # the heading, which screen readers then say
         assert b.run("document.documentElement.scrollWidth") <= 360
-        b.run((ROOT / "web/node_modules/axe-core/axe.min.js").read_text())
+        b.run((ROOT / "orca-apiserver/web/node_modules/axe-core/axe.min.js").read_text())
         for page in ("services", "service/shop/box", "nodes", "deploy", "tokens", "logs/shop/box"):
             b.run(f"location.hash = '#/{page}'")
             b.sees("Log out")

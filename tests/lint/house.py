@@ -8,15 +8,15 @@ import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-ROOMS = ["orca-store", "orca-apiserver", "orca-scheduler", "orca-agent", "orca-proxy", "orca-keeper", "orca-wasm", "orca-acme", "orca-chat", "orca-git", "orca-helper", "orca-login", "orca-notify", "orca-fetch", "orca-post", "orca-update", "orcactl"]
+ROOM = re.compile(r"orca-\w+/helpers/\w+(?=/)|orca-\w+(?=/)|orcactl(?=/)")  # the folder of one program
 # Which conversations a library of common/ may speak: the bus its own frame, the store's client the store's.
 COMMON_PROTO = {"common/bus": {"bus"}, "common/storec": {"store"}, "common/spec": {"model"}}
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.M)
 
 
 def room_of(path):
-    top = path.split("/")[0]
-    return top if top in ROOMS else None
+    room = ROOM.match(path)
+    return room[0] if room else None
 
 
 def folder_of(path):

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "orca-acme/order.h"
+#include "orca-apiserver/helpers/acme/order.h"
 
 struct server {
   const char *asks_for;

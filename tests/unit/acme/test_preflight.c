@@ -6,7 +6,7 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "orca-acme/preflight.h"
+#include "orca-apiserver/helpers/acme/preflight.h"
 
 static struct preflight_finding findings[PREFLIGHT_FINDINGS_MAX];
 

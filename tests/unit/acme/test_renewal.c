@@ -8,7 +8,7 @@
 #include <openssl/x509v3.h>
 #include <string.h>
 
-#include "orca-acme/renewal.h"
+#include "orca-apiserver/helpers/acme/renewal.h"
 
 static void certificate(uint64_t serial, const char *issuer, struct buf *pem) {
   EVP_PKEY *key = EVP_EC_gen("P-256");

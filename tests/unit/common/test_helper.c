@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "common/child.h"
-#include "common/helper.h"
+#include "common/helper/helper.h"
 
 static char folder[] = "/tmp/orca-helper-XXXXXX";
 static struct sockaddr_un address = {.sun_family = AF_UNIX};

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 #include <arpa/inet.h>
 
-#include "orca-fetch/address_rule.h"
+#include "orca-agent/helpers/fetch/address_rule.h"
 
 static bool is_refused(const char *text, uint16_t port) {
   struct address_rule rule;

@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "orca-git/commit_status.h"
+#include "orca-apiserver/helpers/git/commit_status.h"
 
 static void each_host_has_its_address(void **state) {
   (void)state;

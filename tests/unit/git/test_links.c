@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "orca-git/links.h"
+#include "orca-apiserver/helpers/git/links.h"
 
 static void test_links(void **state) {
   (void)state;

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <zlib.h>
 
-#include "orca-git/module_layer.h"
+#include "orca-apiserver/helpers/git/module_layer.h"
 
 #define MODULE "\0asm\1\0\0\0rest"
 #define MODULE_LEN (sizeof MODULE - 1)

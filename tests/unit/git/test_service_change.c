@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "orca-git/service_change.h"
+#include "orca-apiserver/helpers/git/service_change.h"
 
 #define BEFORE "# of the shop\n[[service]]\nname = \"api\"\n[service.env]\nA = \"1\"\n\n"
 #define WEB "[[service]]\nname = \"web\" # the site\nport = 1\n[[service.volumes]]\nsource = \"x\"\n"

@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "orca-notify/message.h"
+#include "orca-apiserver/helpers/notify/message.h"
 
 static void test_slack_mentions_nobody(void **state) {
   (void)state;

@@ -47,7 +47,7 @@ static void check(const char *path) {
 
 static void test_templates(void **state) {
   (void)state;
-  static const char *const patterns[] = {"share/templates/*.toml", "share/templates/db/*.toml"};
+  static const char *const patterns[] = {"orcactl/templates/*.toml", "orcactl/templates/db/*.toml"};
   for (size_t k = 0; k < 2; k++) {
     glob_t found;
     assert_int_equal(glob(patterns[k], 0, NULL, &found), 0);

@@ -1,5 +1,5 @@
 /* A request as a module's environment, and a module's output as a response. */
-#include "orca-wasm/cgi.h"
+#include "orca-agent/helpers/wasm/cgi.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,0 +1,147 @@
+#include "orca-apiserver/helpers/git/infra_repo.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/bus/pb.h"
+#include "common/download.h"
+#include "common/image_ref.h"
+#include "common/json.h"
+#include "common/spec/misplaced_files.h"
+#include "common/spec/spec.h"
+#include "common/spec/spec_wasm.h"
+#include "orca-apiserver/helpers/git/branch.h"
+#include "orca-apiserver/helpers/git/git.h"
+#include "orca-apiserver/helpers/git/registry_module.h"
+
+#define DEPTH 50 /* commits: enough to see whether a push was forced */
+#define SECONDS_MAX 60
+#define FAULTS_LISTED 20
+#define TEXT_MAX ((size_t)64 << 10)
+
+static const json_t *environment; /* spec_resolve_env() passes no argument to its lookup */
+
+/* Whether the commit that was deployed last is no longer in the branch. Unknown (false) where the branch has grown by more than was fetched. */
+static bool is_forced(const char *last, const char *commit) {
+  char count[32], none[8];
+  const char *const ancestor[] = {"merge-base", "--is-ancestor", last, commit, NULL}, *const list[] = {"rev-list", "--count", commit, NULL};
+  return *last && git_line(ancestor, none, sizeof none) < 0 && git_line(list, count, sizeof count) == 0 && atoi(count) < DEPTH;
+}
+
+static int check_signature(const json_t *request, const char *commit, struct err *err) {
+  struct buf signers = BUF_INIT(TEXT_MAX), output = BUF_INIT(TEXT_MAX);
+  size_t i;
+  json_t *one;
+  json_array_foreach(json_object_get(request, "signers"), i, one) buf_printf(&signers, "* %s\n", json_is_string(one) ? json_string_value(one) : "");
+  const char *const args[] = {"-c", "gpg.ssh.allowedSignersFile=signers", "verify-commit", commit, NULL};
+  int rc = home_write("signers", buf_str(&signers), err);
+  if (rc == 0 && (rc = git_run(args, true, &output, err)) > 0)
+    rc = err_set(err, ERR_DENIED, "[git] require_signed: none of `signers` has signed the commit");
+  buf_free(&signers);
+  buf_free(&output);
+  return rc;
+}
+
+/* ---- the infra directory ---- */
+
+static const char *from_environment(const char *name) {
+  return json_string_value(json_object_get(environment, name));
+}
+
+static void list_faults(const struct spec_faults *faults, json_t *answer) {
+  json_t *list = json_array();
+  for (size_t i = 0; i < faults->count && i < FAULTS_LISTED; i++) {
+    struct buf text = BUF_INIT(TEXT_MAX);
+    spec_fault_print(&faults->list[i], &text);
+    json_array_append_new(list, json_string(buf_str(&text)));
+    buf_free(&text);
+  }
+  json_object_set_new(answer, "faults", list);
+}
+
+/* The login of a registry for a project: the project's own, else that of all projects. */
+static const json_t *login_for(const json_t *registries, const char *project, const char *host) {
+  const json_t *found = NULL;
+  size_t i;
+  json_t *one;
+  json_array_foreach(registries, i, one) {
+    const char *of = json_text(one, "project");
+    if (strcmp(json_text(one, "host"), host) == 0 && (strcmp(of, project) == 0 || (!*of && !found)))
+      found = one;
+  }
+  return found;
+}
+
+static int get_module(void *arg, const char *project, const char *module, struct buf *to, struct err *err) {
+  const json_t *registries = arg;
+  const char *image = spec_wasm_image(module);
+  struct image_ref ref;
+  if (!image)
+    return download(module, to, err);
+  return registry_module_get(image, image_ref_parse(image, &ref) == 0 ? login_for(registries, project, ref.registry) : NULL, to, err);
+}
+
+static int read_deploy(const char *of, json_t *registries, json_t *answer, struct err *err) {
+  struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  struct buf unread = BUF_INIT(TEXT_MAX);
+  json_t *deploy = NULL;
+  int rc = spec_read_environment("files", of, &set, &faults, err);
+  if (rc == 0 && misplaced_files_find("files", &set, &unread)) /* its services would seem to have left the repository */
+    rc = err_set(err, ERR_INVALID, "%.*s", (int)strcspn(buf_str(&unread), "\n"), buf_str(&unread));
+  if (rc == 0 && spec_resolve_env(&set, from_environment, &faults) < 0) {
+    rc = spec_faults_err(&faults, err);
+    err_context(err, "[git] env has the values of ${env.X}");
+  }
+  if (rc == 0)
+    rc = spec_get_modules(&set, get_module, registries, err);
+  if (rc == 0 && !(deploy = spec_set_to_json(&set)))
+    rc = err_set(err, ERR_MEMORY, "no memory for a deploy");
+  json_t *encrypted = rc == 0 ? spec_read_encrypted("files", &set, err) : NULL;
+  if (rc == 0 && !encrypted)
+    rc = -1;
+  if (deploy)
+    json_object_set_new(answer, "deploy", deploy);
+  if (encrypted)
+    json_object_set_new(answer, "encrypted", encrypted);
+  list_faults(&faults, answer);
+  buf_free(&unread);
+  spec_faults_free(&faults);
+  spec_set_free(&set);
+  return rc;
+}
+
+static int read_repo(const json_t *request, json_t *answer, struct err *err) {
+  char commit[GIT_COMMIT_MAX];
+  const char *last = json_text(request, "last");
+  environment = json_object_get(request, "env");
+  bool again = json_is_true(json_object_get(request, "again"));
+  if (git_open(json_text(request, "home"), SECONDS_MAX, err) < 0)
+    return -1;
+  int unchanged = again ? 0 : branch_is_at(request, last, answer, err);
+  if (unchanged)
+    return unchanged < 0 ? -1 : 0;
+  if (branch_fetch(request, DEPTH, answer, commit, err) < 0)
+    return -1;
+  if (strcmp(commit, last) == 0 && !again)
+    return 0;
+  commit_add_subject(commit, answer);
+  json_object_set_new(answer, "forced", json_boolean(is_forced(last, commit)));
+  if ((json_is_true(json_object_get(request, "require_signed")) && check_signature(request, commit, err) < 0) ||
+      commit_write_files(commit, false, err) < 0)
+    return -1;
+  int rc = read_deploy(json_text(request, "environment"), json_object_get(request, "registries"), answer, err);
+  home_remove("files");
+  return rc;
+}
+
+json_t *infra_repo_read(const json_t *request) {
+  struct err err = {0};
+  json_t *answer = json_object();
+  if (answer && read_repo(request, answer, &err) < 0) {
+    pb_make_utf8(err.msg);
+    json_object_set_new(answer, "error", json_string(err.msg));
+  }
+  return answer;
+}

@@ -1,0 +1,42 @@
+#include "orca-apiserver/helpers/git/registry_tags.h"
+
+#include <stdio.h>
+
+#include "common/json.h"
+#include "orca-apiserver/helpers/git/registry.h"
+
+#define REQUEST_MS 20000L
+#define ANSWER_MAX ((size_t)4 << 20)
+#define PAGES_MAX 20
+
+static int read_tags(const json_t *request, json_t *tags, struct err *err) {
+  static const struct registry_want want = {.max = ANSWER_MAX, .ms = REQUEST_MS};
+  struct registry registry;
+  char path[REGISTRY_URL_MAX];
+  registry_init(&registry, json_text(request, "registry"), json_text(request, "username"), json_text(request, "password"));
+  snprintf(path, sizeof path, "/v2/%.300s/tags/list?n=1000", json_text(request, "path"));
+  for (int page = 0; page < PAGES_MAX && *path; page++) {
+    struct registry_answer a = {0};
+    int rc = registry_get(&registry, path, &want, &a, err);
+    json_t *body = rc == 0 ? json_loadb(buf_str(&a.body), a.body.len, 0, NULL) : NULL;
+    if (rc == 0 && !json_is_object(body))
+      rc = err_set(err, ERR_INVALID, "%s%.200s: not a list of tags", registry.url, path);
+    if (rc == 0 && json_is_array(json_object_get(body, "tags")))
+      json_array_extend(tags, json_object_get(body, "tags"));
+    json_decref(body);
+    buf_free(&a.body);
+    if (rc < 0)
+      return -1;
+    snprintf(path, sizeof path, "%s", a.next);
+  }
+  return 0;
+}
+
+json_t *registry_tags_read(const json_t *request) {
+  struct err err;
+  json_t *tags = json_array();
+  if (tags && read_tags(request, tags, &err) == 0)
+    return json_pack("{s:o}", "tags", tags);
+  json_decref(tags);
+  return json_pack("{s:s}", "error", tags ? err.msg : "no memory for a list of tags");
+}
