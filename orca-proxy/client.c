@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "common/crypto/crypto.h"
-#include "orca-proxy/h2.h"
-#include "orca-proxy/proxy_header.h"
+#include "orca-proxy/h2/h2.h"
+#include "orca-proxy/l4/proxy_header.h"
 
 #define LINGER_BYTES ((size_t)1 << 20) /* input discarded before closing the connection of a client that still sends */
 

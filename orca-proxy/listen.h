@@ -13,7 +13,7 @@
 
 #include "common/err.h"
 #include "common/spec/spec.h"
-#include "orca-proxy/table.h"
+#include "orca-proxy/routing/table.h"
 #include "orca-proxy/worker.h"
 
 #define LISTEN_API_MAX 16 /* addresses of the API */

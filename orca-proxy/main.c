@@ -6,7 +6,7 @@
 
 #include "common/daemon/daemon.h"
 #include "common/log.h"
-#include "orca-proxy/control.h"
+#include "orca-proxy/control/control.h"
 #include "orca-proxy/worker.h"
 
 static const char help[] = "orca-proxy also takes\n"

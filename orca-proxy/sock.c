@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "orca-proxy/conn.h"
-#include "orca-proxy/h2.h"
-#include "orca-proxy/h2_link.h"
+#include "orca-proxy/h2/h2.h"
+#include "orca-proxy/h2/h2_link.h"
 
 int sock_register(struct worker *w, struct sock *s) {
   struct epoll_event ev = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, .data.ptr = s};

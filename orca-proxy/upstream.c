@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "orca-proxy/h2_link.h"
+#include "orca-proxy/h2/h2_link.h"
 
 static void unlink_idle(struct upstream *u) {
   struct endpoint *e = u->endpoint;

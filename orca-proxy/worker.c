@@ -12,9 +12,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "orca-proxy/ask.h"
-#include "orca-proxy/h2.h"
-#include "orca-proxy/h2_link.h"
+#include "orca-proxy/h2/h2.h"
+#include "orca-proxy/h2/h2_link.h"
+#include "orca-proxy/http/ask.h"
 
 #define EVENTS 256
 #define EVENT_US 10 /* what one takes, roughly */

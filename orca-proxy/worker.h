@@ -18,8 +18,8 @@
 #include <sys/un.h>
 
 #include "common/err.h"
-#include "orca-proxy/accesslog.h"
-#include "orca-proxy/table.h"
+#include "orca-proxy/http/accesslog.h"
+#include "orca-proxy/routing/table.h"
 
 #define WORKER_MAX 64
 #define WORKER_LATENCY_BUCKETS 20

@@ -4,9 +4,9 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "orca-proxy/head.h"
-#include "orca-proxy/routes.h"
-#include "orca-proxy/serial.h"
+#include "orca-proxy/http/head.h"
+#include "orca-proxy/http/serial.h"
+#include "orca-proxy/routing/routes.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check(bool ok) {

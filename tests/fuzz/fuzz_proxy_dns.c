@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "orca-proxy/dns_message.h"
-#include "orca-proxy/dns_reply.h"
+#include "orca-proxy/dns/dns_message.h"
+#include "orca-proxy/dns/dns_reply.h"
 #include "tests/fuzz/fuzz.h"
 
 #define SOURCE 0x0a410705 /* 10.65.7.5: on node 1, of network 7 */

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "common/bus/pb.h"
-#include "orca-proxy/h2.h"
+#include "orca-proxy/h2/h2.h"
 #include "tests/fuzz/fuzz.h"
 
 static uint32_t give_service(void *arg, const char *name) {

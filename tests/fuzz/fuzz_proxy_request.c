@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "orca-proxy/chunk.h"
-#include "orca-proxy/head.h"
-#include "orca-proxy/serial.h"
-#include "orca-proxy/target.h"
+#include "orca-proxy/http/chunk.h"
+#include "orca-proxy/http/head.h"
+#include "orca-proxy/http/serial.h"
+#include "orca-proxy/http/target.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check(bool ok) {

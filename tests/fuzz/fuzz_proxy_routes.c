@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "orca-proxy/routes.h"
+#include "orca-proxy/routing/routes.h"
 #include "tests/fuzz/fuzz.h"
 
 static void again(const struct routes *r) {

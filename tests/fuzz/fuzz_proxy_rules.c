@@ -1,11 +1,11 @@
 /* What rules read of a request or of a load balancer: the PROXY protocol, addresses, cookies, accepted codings, passwords, redirects. A redirect
  * never leads to a host that the rule does not name. */
-#include "orca-proxy/compress.h"
-#include "orca-proxy/passwords.h"
-#include "orca-proxy/path_rule.h"
-#include "orca-proxy/proxy_header.h"
-#include "orca-proxy/rules.h"
-#include "orca-proxy/target.h"
+#include "orca-proxy/http/compress.h"
+#include "orca-proxy/http/passwords.h"
+#include "orca-proxy/http/target.h"
+#include "orca-proxy/l4/proxy_header.h"
+#include "orca-proxy/routing/path_rule.h"
+#include "orca-proxy/routing/rules.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check(bool ok) {

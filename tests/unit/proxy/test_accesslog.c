@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "orca-proxy/accesslog.h"
+#include "orca-proxy/http/accesslog.h"
 
 static const struct accesslog_entry entry = {
     .client = "192.0.2.1", .service = "p/a", .instance = "p/a.1", .method = SPAN("GET"), .target = SPAN("/"), .minor = 1, .status = 200};

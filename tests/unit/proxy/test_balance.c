@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "orca-proxy/balance.h"
-#include "orca-proxy/page.h"
+#include "orca-proxy/http/page.h"
+#include "orca-proxy/routing/balance.h"
 #include "orca-proxy/wheel.h"
 
 static struct balance_endpoint *get(void *arg, size_t i) {

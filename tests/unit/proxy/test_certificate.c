@@ -12,7 +12,7 @@
 
 #include "common/bus/pb.h"
 #include "common/tls/cert.h"
-#include "orca-proxy/certificate.h"
+#include "orca-proxy/tls/certificate.h"
 #include "proto/node.pb-c.h"
 #include "tests/lib/ca.h"
 

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "orca-proxy/chunk.h"
+#include "orca-proxy/http/chunk.h"
 
 /* Decodes text in pieces of `piece` bytes; the body goes to out. */
 static enum chunk_result decode(const char *text, size_t len, size_t piece, char *out, size_t *out_len, size_t *ret_used, struct chunk_decoder *d) {

@@ -10,9 +10,9 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "orca-proxy/dns_message.h"
-#include "orca-proxy/dns_reply.h"
-#include "orca-proxy/dns_resolvers.h"
+#include "orca-proxy/dns/dns_message.h"
+#include "orca-proxy/dns/dns_reply.h"
+#include "orca-proxy/dns/dns_resolvers.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(const void *)(s))
 #define SHOP 7

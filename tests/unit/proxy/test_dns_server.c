@@ -13,8 +13,8 @@
 #include <unistd.h>
 
 #include "common/bus/pb.h"
-#include "orca-proxy/dns_message.h"
-#include "orca-proxy/dns_server.h"
+#include "orca-proxy/dns/dns_message.h"
+#include "orca-proxy/dns/dns_server.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(const void *)(s))
 #define SERVER 0x7f080001u /* 127.8.0.1: node 1 of 127.0.0.0/8 */

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "orca-proxy/drain.h"
+#include "orca-proxy/routing/drain.h"
 
 static uint32_t slot(struct drain *d, const char *name, uint64_t *incarnation) {
   uint64_t ignored;

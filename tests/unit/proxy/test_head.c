@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "orca-proxy/head.h"
+#include "orca-proxy/http/head.h"
 
 static struct head h;
 

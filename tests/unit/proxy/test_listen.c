@@ -11,8 +11,8 @@
 
 #include <cmocka.h>
 
-#include "orca-proxy/certificate.h"
 #include "orca-proxy/listen.h"
+#include "orca-proxy/tls/certificate.h"
 
 static unsigned forgotten;
 

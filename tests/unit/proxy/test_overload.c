@@ -7,7 +7,7 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "orca-proxy/overload.h"
+#include "orca-proxy/routing/overload.h"
 
 #define THREADS 4
 #define WORK_US 10000 /* of one request: the instance answers 400 a second */

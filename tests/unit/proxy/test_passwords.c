@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "common/alloc.h"
-#include "orca-proxy/passwords.h"
+#include "orca-proxy/http/passwords.h"
 
 static struct passwords *queue;
 static sem_t held, released;

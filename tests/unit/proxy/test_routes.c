@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "orca-proxy/routes.h"
+#include "orca-proxy/routing/routes.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(const void *)(s))
 

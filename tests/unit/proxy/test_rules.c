@@ -8,13 +8,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "orca-proxy/breaker.h"
-#include "orca-proxy/compress.h"
-#include "orca-proxy/passwords.h"
-#include "orca-proxy/path_rule.h"
-#include "orca-proxy/proxy_header.h"
-#include "orca-proxy/rate.h"
-#include "orca-proxy/rules.h"
+#include "orca-proxy/http/compress.h"
+#include "orca-proxy/http/passwords.h"
+#include "orca-proxy/l4/proxy_header.h"
+#include "orca-proxy/routing/breaker.h"
+#include "orca-proxy/routing/path_rule.h"
+#include "orca-proxy/routing/rate.h"
+#include "orca-proxy/routing/rules.h"
 
 static struct span text(const char *s) {
   return (struct span){(const uint8_t *)s, strlen(s)};

@@ -6,11 +6,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "orca-proxy/accesslog.h"
-#include "orca-proxy/routes.h"
-#include "orca-proxy/serial.h"
-#include "orca-proxy/target.h"
 #include "common/bus/pb.h"
+#include "orca-proxy/http/accesslog.h"
+#include "orca-proxy/http/serial.h"
+#include "orca-proxy/http/target.h"
+#include "orca-proxy/routing/routes.h"
 
 static struct head h;
 static struct target t;

@@ -8,10 +8,10 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "orca-proxy/drain.h"
-#include "orca-proxy/routes.h"
-#include "orca-proxy/service_ids.h"
-#include "orca-proxy/table.h"
+#include "orca-proxy/routing/drain.h"
+#include "orca-proxy/routing/routes.h"
+#include "orca-proxy/routing/service_ids.h"
+#include "orca-proxy/routing/table.h"
 
 struct world {
   struct drain *drain;

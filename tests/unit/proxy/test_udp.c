@@ -14,8 +14,8 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#include "orca-proxy/udp_clients.h"
-#include "orca-proxy/udp_relay.h"
+#include "orca-proxy/l4/udp_clients.h"
+#include "orca-proxy/l4/udp_relay.h"
 
 static int open_socket(uint16_t *ret_port) {
   struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/spec/ids.h"
-#include "orca-proxy/control_internal.h"
+#include "orca-proxy/control/control_internal.h"
 #include "tests/sim/house/disk.h"
 #include "tests/sim/house/house.h"
 #include "tests/sim/house/parts.h"

@@ -1,0 +1,32 @@
+/* The names of services, as containers of each network find them: "db" and its aliases, "db.shop" with the project, "2.db" for one instance. Threads:
+ * one; no I/O. */
+#ifndef ORCA_PROXY_DNS_NAMES_H
+#define ORCA_PROXY_DNS_NAMES_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/overlay/overlay.h"
+#include "orca-proxy/dns/dns_message.h"
+#include "proto/node.pb-c.h"
+
+struct dns_names;
+
+/* Borrows the routes. NULL: no memory. */
+struct dns_names *dns_names_new(const Node__Route *const *routes, size_t count);
+void dns_names_free(struct dns_names *n); /* accepts NULL */
+
+struct dns_wanted {
+  struct overlay_range subnet;
+  uint32_t network; /* the asking container's */
+  const char *name; /* in lower case */
+  bool v6;          /* only instances with an IPv6 address */
+  bool has_port;
+  uint32_t port; /* has_port: only instances with this one */
+};
+/* Lists the ready instances that a container finds, at most `size`. They borrow the routes. Returns how many; -1: there is no such name on the
+ * network. */
+int dns_names_find(const struct dns_names *n, const struct dns_wanted *wanted, struct dns_instance *list, size_t size);
+
+#endif

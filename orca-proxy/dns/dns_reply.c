@@ -1,0 +1,56 @@
+#include "orca-proxy/dns/dns_reply.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "orca-proxy/dns/dns_message.h"
+
+#define TTL_S 1
+#define INSTANCES_MAX 4096u /* more than fit into a message */
+
+/* "_8080._tcp.db": the instances of db with that port. */
+static void read_port(struct dns_wanted *wanted) {
+  static const char protocol[] = "._tcp.";
+  const char *name = wanted->name, *dot = strchr(name, '.');
+  if (*name != '_' || !dot || strncmp(dot, protocol, strlen(protocol)) != 0)
+    return;
+  char *end;
+  unsigned long port = name[1] >= '0' && name[1] <= '9' ? strtoul(name + 1, &end, 10) : 0;
+  wanted->has_port = true;
+  wanted->port = port && port <= UINT16_MAX && end == dot ? (uint32_t)port : UINT32_MAX; /* none has it */
+  wanted->name = dot + strlen(protocol);
+}
+
+enum dns_reply dns_reply(const struct dns_view *view, uint32_t source, bool by_tcp, uint32_t random, const uint8_t *query, size_t len, uint8_t *out,
+                         size_t *ret_len) {
+  struct dns_query q;
+  struct dns_instance list[INSTANCES_MAX];
+  struct dns_wanted wanted = {.subnet = view->subnet, .name = q.name};
+  uint32_t node;
+  if (!overlay_find(view->subnet, source, &node, &wanted.network) || node != view->node)
+    return DNS_REPLY_NONE;
+  enum dns_parsed parsed = dns_parse_query(query, len, &q);
+  if (parsed == DNS_NO_QUERY)
+    return DNS_REPLY_NONE;
+  if (parsed != DNS_PARSED) {
+    *ret_len = dns_write_code(query, NULL, parsed == DNS_MALFORMED ? DNS_FORMAT_ERROR : DNS_NOT_IMPLEMENTED, out);
+    return DNS_REPLY_WRITTEN;
+  }
+  if (!wanted.network) { /* the node itself: if it had this proxy as its resolver, queries would go round in circles */
+    *ret_len = dns_write_code(query, &q, DNS_REFUSED, out);
+    return DNS_REPLY_WRITTEN;
+  }
+  read_port(&wanted);
+  wanted.v6 = q.type == DNS_TYPE_AAAA && !wanted.has_port;
+  int count = q.class == DNS_CLASS_IN ? dns_names_find(view->names, &wanted, list, INSTANCES_MAX) : -1;
+  if (count < 0)
+    return DNS_REPLY_FORWARD;
+  /* A service without ready instances, or another type: the name exists but has no such records. "No such name" would be wrong for the
+   * service, and makes clients try the name with each of their search domains, which may lead elsewhere. */
+  uint16_t type = wanted.has_port ? DNS_TYPE_SRV : wanted.v6 ? DNS_TYPE_AAAA : DNS_TYPE_A;
+  if (count == 0 || (q.type != type && q.type != DNS_TYPE_ANY))
+    *ret_len = dns_write_code(query, &q, DNS_OK, out);
+  else
+    *ret_len = dns_write_instances(query, &q, type, list, (size_t)count, random % (unsigned)count, TTL_S, out, by_tcp ? DNS_MESSAGE_MAX : q.udp_size);
+  return DNS_REPLY_WRITTEN;
+}

@@ -1,0 +1,154 @@
+/* Applies the rules of [service.proxy] to a request, before it becomes an exchange: whoever may not enter costs neither a buffer nor an instance. */
+#include "orca-proxy/http/ask.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "common/crypto/crypto.h"
+
+struct request {
+  struct worker *w;
+  const struct client *c;
+  struct head *h;
+  const struct target *t;
+  const struct table_service *s;
+  const struct rules *r;
+  bool https;
+  struct refusal *no;
+};
+
+static bool refuse(const struct request *q, unsigned status, const char *why, const char *fields) {
+  *q->no = (struct refusal){.status = status, .why = why, .fields = fields, .html = rules_page(q->r, status)};
+  return false;
+}
+
+static bool refuse_for(const struct request *q, unsigned status, const char *why, uint32_t seconds) {
+  snprintf(q->w->fields, sizeof q->w->fields, "Retry-After: %u\r\n", seconds);
+  return refuse(q, status, why, q->w->fields);
+}
+
+static bool check_client(const struct request *q) {
+  uint8_t addr[16];
+  if (!q->r->allow_count && !q->r->from->n_allow && !q->r->rate.gap_us)
+    return true;
+  rules_client_address(q->h, q->w->table->trusted, q->w->table->trusted_count, q->c->addr, addr);
+  if (q->r->from->n_allow && !cidr_has(q->r->allow, q->r->allow_count, addr))
+    return refuse(q, 403, "your address is not allowed here", NULL);
+  uint32_t wait = q->r->rate.gap_us ? rate_take(q->w->shared->rates, &q->r->rate, q->s->id, addr, q->w->now_us) : 0;
+  return !wait || refuse_for(q, 429, "too many requests from your address", wait);
+}
+
+static bool redirect(const struct request *q) {
+  static const char field[] = "Location: ";
+  char *out = q->w->fields;
+  for (unsigned i = 0; i < q->r->redirect_count; i++) {
+    const struct path_rule *r = &q->r->redirects[i];
+    size_t at = sizeof field - 1, len = path_rule_apply(r, q->https, q->t->host, q->t->path, q->t->query, out + at, sizeof q->w->fields - at - 3);
+    if (!len)
+      continue;
+    memcpy(out, field, at);
+    memcpy(out + at + len, "\r\n", 3);
+    refuse(q, r->status, "this address has moved", out);
+    return true;
+  }
+  return false;
+}
+
+static void rewrite(const struct request *q, struct span *path) {
+  for (unsigned i = 0; i < q->r->rewrite_count; i++) {
+    size_t len = path_rule_apply(&q->r->rewrites[i], q->https, q->t->host, *path, (struct span){NULL, 0}, q->w->fields, sizeof q->w->fields);
+    if (len) {
+      *path = (struct span){(const uint8_t *)q->w->fields, len};
+      return;
+    }
+  }
+}
+
+/* The users who may enter; NULL: their secret is missing. */
+static const char *users_of(const struct request *q) {
+  static const char mark[] = "${secrets.";
+  const char *text = q->r->from->basic_auth;
+  if (strncmp(text, mark, sizeof mark - 1) != 0)
+    return text;
+  return q->w->sites ? sites_secret(q->w->sites, q->s->name, text + sizeof mark - 1) : NULL;
+}
+
+static struct span authorization(const struct head *h) {
+  for (unsigned i = 0; i < h->count; i++)
+    if (span_is_nocase(h->fields[i].name, "authorization"))
+      return h->fields[i].value;
+  return (struct span){NULL, 0};
+}
+
+static bool check_password(const struct request *q, struct admission *a) {
+  const char *users = users_of(q);
+  if (!users)
+    return refuse(q, 503, "the secret with the passwords of this service is missing", NULL);
+  struct password_check *check = password_check_new(authorization(q->h), users);
+  if (!check)
+    return refuse(q, 401, "a name and a password are needed", PASSWORD_CHALLENGE);
+  if (password_cache_has(&q->w->passwords, check->digest)) {
+    password_check_free(check);
+    return true;
+  }
+  check->worker = q->w;
+  check->service = q->s->id;
+  rules_client_address(q->h, q->w->table->trusted, q->w->table->trusted_count, q->c->addr, check->client);
+  if (memcmp(check->client, "\0\0\0\0\0\0\0\0\0\0\xff\xff", 12) != 0) /* not IPv4: one client has all addresses of a /64 */
+    memset(check->client + 8, 0, 8);
+  a->check = check;
+  return true;
+}
+
+static uint64_t sticky_of(const struct request *q) {
+  struct span value = rules_cookie(q->h, q->r->cookie);
+  char text[17];
+  if (value.len != 16)
+    return 0;
+  memcpy(text, value.at, 16);
+  text[16] = 0;
+  return strtoull(text, NULL, 16);
+}
+
+static bool check_breaker(const struct request *q) {
+  struct service_state *state = q->r->breaker.errors_percent ? state_of(q->w, q->s->id) : NULL;
+  uint32_t wait = state ? breaker_refuses(&state->breaker, &q->r->breaker, q->w->now_ms) : 0;
+  return !wait || refuse_for(q, 503, "the service has failed too often, and gets time to recover", wait);
+}
+
+/* What the instance learns of forward_auth, a client must not be able to say itself. */
+static bool prepare_question(const struct request *q, struct admission *a, const struct serial_peer *peer) {
+  if (!q->r->auth_addr.sa.sa_family)
+    return refuse(q, 503, "the service that decides on requests is not ready", NULL);
+  a->ask = ask_new(q->w, q->r, q->h, q->t, peer);
+  for (size_t i = 0; i < q->r->from->n_forward_auth_headers; i++)
+    rules_drop_field(q->h, q->r->from->forward_auth_headers[i]);
+  return a->ask || refuse(q, 431, "the head of the request is too large", NULL);
+}
+
+bool admit(struct worker *w, const struct client *c, struct head *h, const struct target *t, const struct table_service *s, struct admission *a,
+           struct refusal *no) {
+  struct serial_peer peer = exchange_peer(w, c);
+  struct request q = {.w = w, .c = c, .h = h, .t = t, .s = s, .r = s->rules, .https = serial_is_https(h, &peer), .no = no};
+  if (h->size > q.r->max_header)
+    return refuse(&q, 431, "the head of the request is larger than this service takes", NULL);
+  if (q.r->from->client_ca &&
+      c->certified_for != crypto_table_hash(t->host, t->host_len)) /* 421: the client tries again on a connection of its own */
+    return refuse(&q, q.https ? 421 : 403, "this service needs HTTPS with a client certificate", NULL);
+  if (!check_client(&q) || redirect(&q))
+    return false;
+  if (PB_GET(q.r->from, maintenance, false))
+    return refuse_for(&q, 503, "this service is under maintenance", 60);
+  if (q.r->from->basic_auth && !check_password(&q, a))
+    return false;
+  if (!check_breaker(&q) || (q.r->from->forward_auth && !prepare_question(&q, a, &peer))) {
+    password_check_free(a->check);
+    return false;
+  }
+  if (q.r->cookie)
+    a->sticky = sticky_of(&q);
+  rewrite(&q, &a->path);
+  return true;
+}

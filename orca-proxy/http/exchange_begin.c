@@ -1,0 +1,122 @@
+/* The beginning of an exchange: what has to be known before the request goes to an instance, a password or the answer of forward_auth. */
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "orca-proxy/http/ask.h"
+#include "orca-proxy/http/exchange_internal.h"
+
+static void send_on(struct worker *w, struct exchange *x) {
+  x->state = EXCHANGE_SENDING;
+  if (exchange_connect(w, x))
+    exchange_run(w, x);
+}
+
+/* Asks forward_auth, where the service has it, then sends the request on. */
+static void ask_or_send(struct worker *w, struct exchange *x) {
+  if (!x->ask) {
+    send_on(w, x);
+    return;
+  }
+  x->state = EXCHANGE_CHECKING;
+  x->wait_by_ms = w->now_ms + 2 * LIMIT_ASK; /* the question has a time limit of its own */
+  wheel_set(&w->wheel, &x->client->sock.timer, x->wait_by_ms);
+  if (!ask_start(w, x->ask, x))
+    exchange_asked(w, x, NULL, NULL, 0);
+}
+
+/* Adds the fields that forward_auth_headers names to the request. false: there is no room. */
+static bool add_asked_fields(struct worker *w, struct exchange *x, const struct rules *r, const struct head *answer) {
+  size_t len = 0, at = x->head_len - 2;
+  for (size_t i = 0; i < r->from->n_forward_auth_headers; i++)
+    for (unsigned k = 0; k < answer->count; k++) {
+      const struct head_field *f = &answer->fields[k];
+      if (f->name.len != strlen(r->from->forward_auth_headers[i]) ||
+          strncasecmp((const char *)f->name.at, r->from->forward_auth_headers[i], f->name.len) != 0)
+        continue;
+      int n = snprintf(w->fields + len, sizeof w->fields - len, "%.*s: %.*s\r\n", (int)f->name.len, (const char *)f->name.at, (int)f->value.len,
+                       (const char *)f->value.at);
+      if (n < 0 || (size_t)n >= sizeof w->fields - len)
+        return false;
+      len += (size_t)n;
+    }
+  if (x->request_len + len > BLOCK_SIZE - LOGGED_TARGET_MAX)
+    return false;
+  memmove(x->request->data + at + len, x->request->data + at, x->request_len - at);
+  memcpy(x->request->data + at, w->fields, len);
+  x->request_len += len;
+  x->head_len += len;
+  return true;
+}
+
+/* The client gets the answer that refuses its request: a page, or a redirect to one where it can log in. */
+static void pass_refusal(struct worker *w, struct exchange *x, struct head *answer, uint8_t *body, size_t len) {
+  if (answer->body == BODY_CHUNKED) {
+    struct chunk_decoder d;
+    size_t used;
+    chunk_init(&d);
+    if (chunk_decode(&d, body, len, &used, &body, &len) == CHUNK_BAD)
+      len = 0;
+    chunk_fini(&d);
+  }
+  x->keep_client = exchange_keeps_client(w, x);
+  answer->body = BODY_LENGTH;
+  answer->length = len;
+  size_t n =
+      serial_answer(w->out, BLOCK_SIZE, answer, &(struct serial_answer){.http10 = x->minor == 0, .keep_alive = x->keep_client, .body = BODY_LENGTH});
+  if (n && !x->to_head && len <= BLOCK_SIZE - n) {
+    memcpy(w->out + n, body, len);
+    n += len;
+  }
+  exchange_send_whole(w, x, answer->status, n);
+}
+
+void exchange_asked(struct worker *w, struct exchange *x, struct head *answer, uint8_t *body, size_t len) {
+  struct ask *ask = x->ask;
+  const struct rules *r = exchange_rules(w, x);
+  x->ask = NULL;
+  x->state = EXCHANGE_SENDING;
+  if (!answer || answer->status < 200 || !r)
+    exchange_send_page(w, x, 503, "the service that decides on requests does not answer");
+  else if (answer->status >= 300)
+    pass_refusal(w, x, answer, body, len);
+  else if (add_asked_fields(w, x, r, answer))
+    send_on(w, x);
+  else
+    exchange_send_page(w, x, 431, "the head of the request is too large");
+  ask_free(w, ask); /* the answer is a part of it */
+}
+
+void exchange_checked(struct worker *w, struct exchange *x) {
+  bool right = x->check->right, skipped = x->check->skipped;
+  password_check_free(x->check);
+  x->check = NULL;
+  x->state = EXCHANGE_SENDING;
+  x->page_fields = NULL;
+  if (right) {
+    ask_or_send(w, x);
+  } else if (skipped) {
+    x->page_fields = "Retry-After: 1\r\n";
+    exchange_send_page(w, x, 503, "too many passwords wait for their check");
+  } else {
+    x->page_fields = PASSWORD_CHALLENGE;
+    exchange_send_page(w, x, 401, "the name or the password is wrong");
+  }
+}
+
+void exchange_begin(struct worker *w, struct exchange *x) {
+  x->client->exchange = x;
+  if (!x->check) {
+    ask_or_send(w, x);
+    return;
+  }
+  x->check->exchange = x;
+  if (!passwords_check(w->shared->passwords, x->check)) {
+    x->check->skipped = true;
+    exchange_checked(w, x);
+    return;
+  }
+  x->state = EXCHANGE_CHECKING;
+  x->wait_by_ms = w->now_ms + LIMIT_PASSWORD;
+  wheel_set(&w->wheel, &x->client->sock.timer, x->wait_by_ms);
+}

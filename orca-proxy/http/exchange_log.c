@@ -1,0 +1,126 @@
+/* What remains of an exchange that has ended: its part of the counters, and a line of the access log. */
+#include "orca-proxy/conn.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "orca-proxy/http/spans.h"
+
+static void add(_Atomic uint64_t *counter, uint64_t n) {
+  atomic_store_explicit(counter, atomic_load_explicit(counter, memory_order_relaxed) + n, memory_order_relaxed);
+}
+
+static void add_latency(struct service_counters *s, uint64_t us) {
+  unsigned bucket = us < 64 ? 0 : 64 - (unsigned)__builtin_clzll(us >> 6);
+  add(&s->latency[bucket < WORKER_LATENCY_BUCKETS ? bucket : WORKER_LATENCY_BUCKETS - 1], 1);
+}
+
+void exchange_count_failure(struct worker *w, const struct endpoint *e) {
+  struct service_counters *s = e->revision_id == UINT32_MAX ? NULL : counters_of(w, e->revision_id);
+  if (!s)
+    return;
+  add(&s->requests, 1);
+  add(&s->failed, 1);
+}
+
+static bool has_failed(const struct exchange *x) {
+  return x->cut_off || (!x->answered && x->status >= 500);
+}
+
+/* Of the revision that answered, or should have. */
+static void count_revision(struct worker *w, const struct exchange *x, uint64_t us) {
+  struct service_counters *s = counters_of(w, x->endpoint->revision_id);
+  if (!s)
+    return;
+  add(&s->requests, 1);
+  if (has_failed(x))
+    add(&s->failed, 1);
+  else if (x->status >= 500)
+    add(&s->errors_5xx, 1);
+  add_latency(s, us);
+}
+
+void exchange_count(struct worker *w, const struct exchange *x) {
+  struct service_counters *s = counters_of(w, x->service);
+  if (!s)
+    return;
+  add(&s->requests, 1);
+  if (x->status >= 500)
+    add(&s->errors_5xx, 1);
+  else if (x->status >= 400)
+    add(&s->errors_4xx, 1);
+  if (has_failed(x))
+    add(&s->failed, 1);
+  add(&s->bytes_in, x->sent + x->body.moved);
+  add(&s->bytes_out, x->answer.moved);
+  uint64_t us = (uint64_t)((x->head_us ? x->head_us : w->now_us) - x->start_us);
+  add_latency(s, us);
+  if (x->endpoint && x->endpoint->revision_id != UINT32_MAX)
+    count_revision(w, x, us);
+}
+
+/* "METHOD PATH HTTP/1.1 CR LF Host: HOST CR LF", as serial_request() wrote it. */
+static void read_start(const struct exchange *x, struct span *method, struct span *host) {
+  const uint8_t *at = x->request->data, *end_exchange = at + x->request_len;
+  const uint8_t *space = memchr(at, ' ', x->request_len), *cr = memchr(at, '\r', x->request_len);
+  if (!space || !cr || end_exchange - cr < 8)
+    return;
+  const uint8_t *name = cr + 8, *name_end = memchr(name, '\r', (size_t)(end_exchange - name));
+  *method = (struct span){at, (size_t)(space - at)};
+  if (name_end)
+    *host = (struct span){name, (size_t)(name_end - name)};
+}
+
+void exchange_log(struct worker *w, const struct exchange *x) {
+  struct head h;
+  const struct table_service *s = table_service(w->table, x->service);
+  struct accesslog_entry e = {.client = x->client->ip,
+                              .service = s ? s->name : "",
+                              .instance = x->endpoint ? x->endpoint->instance : "",
+                              .minor = x->minor,
+                              .h2 = x->client->sock.kind == SOCK_H2,
+                              .status = x->status,
+                              .attempts = x->attempts,
+                              .bytes_in = x->sent + x->body.moved,
+                              .bytes_out = x->answer.moved,
+                              .us = (uint64_t)(w->now_us - x->start_us)};
+  if (x->request) {
+    read_start(x, &e.method, &e.host);
+    e.target = (struct span){x->request->data + BLOCK_SIZE - x->target_len, x->target_len};
+    if (s && s == w->table->api)
+      e.target = target_without_query(e.target);
+  }
+  /* The head with the added fields may exceed the parser's limit: these two values are missing then. */
+  if (x->request && head_parse_request(&h, x->request->data, x->request_len) == HEAD_OK) {
+    e.referer = head_value(&h, FIELD_REFERER);
+    e.agent = head_value(&h, FIELD_USER_AGENT);
+  }
+  accesslog_add(w->shared->log, &e);
+}
+
+static void copy(char *to, size_t size, struct span from) {
+  size_t len = from.len < size - 1 ? from.len : size - 1;
+  if (len)
+    memcpy(to, from.at, len);
+  to[len] = 0;
+}
+
+void exchange_trace(struct worker *w, const struct exchange *x) {
+  struct request_span span = {.us = (uint64_t)(w->now_us - x->start_us), .status = x->status};
+  const struct table_service *s = table_service(w->table, x->service);
+  struct span method = {0}, host = {0}, target;
+  struct timespec now;
+  struct head h;
+  if (!x->request || head_parse_request(&h, x->request->data, x->request_len) != HEAD_OK || !span_read_parent(&h, x->own_trace, &span))
+    return;
+  clock_gettime(CLOCK_REALTIME, &now);
+  span.end_ns = now.tv_sec * INT64_C(1000000000) + now.tv_nsec;
+  read_start(x, &method, &host);
+  target = target_without_query((struct span){x->request->data + BLOCK_SIZE - x->target_len, x->target_len});
+  copy(span.method, sizeof span.method, method);
+  copy(span.host, sizeof span.host, host);
+  copy(span.path, sizeof span.path, target);
+  snprintf(span.service, sizeof span.service, "%s", s ? s->name : "");
+  spans_add(w->shared->spans, &span);
+}

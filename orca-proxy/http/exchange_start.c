@@ -1,0 +1,244 @@
+/* The start of an exchange: a request is made ready for an instance, or answered by the proxy itself. */
+#include "orca-proxy/http/ask.h"
+
+#include <llhttp.h>
+#include <openssl/evp.h>
+#include <openssl/sha.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "common/crypto/crypto.h"
+
+/* RFC 6455 section 4.2.2, point 5.4. */
+static void websocket_accept(struct span key, char out[29]) {
+  static const char guid[] = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
+  uint8_t text[24 + sizeof guid - 1], digest[SHA_DIGEST_LENGTH];
+  memcpy(text, key.at, 24);
+  memcpy(text + 24, guid, sizeof guid - 1);
+  SHA1(text, sizeof text, digest);
+  EVP_EncodeBlock((unsigned char *)out, digest, sizeof digest);
+}
+
+struct serial_peer exchange_peer(const struct worker *w, const struct client *c) {
+  bool trusted = c->front != FRONT_API && w->table->trusted_count && cidr_has(w->table->trusted, w->table->trusted_count, c->addr);
+  return (struct serial_peer){.ip = c->ip, .ip_len = c->ip_len, .is_v6 = c->is_v6, .trusted = trusted, .proto = c->https ? "https" : "http"};
+}
+
+/* Changes w->path. */
+static bool is_for_api(struct worker *w, const struct client *c, const struct head *h) {
+  struct target t;
+  const char *why;
+  return c->front == FRONT_API || (target_parse(&t, h, w->path, &why) && table_lookup(w->table, t.host, t.host_len, t.path).service == w->table->api);
+}
+
+/* Sends the n bytes of w->out: an answer of the proxy's own. */
+static void send_own(struct worker *w, struct client *c, const struct head *h, unsigned status, size_t n, bool keep) {
+  struct iovec iov = {.iov_base = w->out, .iov_len = n};
+  ssize_t sent = sock_write(&c->sock, &iov, 1, false);
+  if (w->shared->log) {
+    struct accesslog_entry e = {
+        .client = c->ip, .service = "", .instance = "", .minor = h ? h->minor : 1, .status = status, .bytes_out = n, .attempts = 0};
+    if (h) {
+      e.method = h->method;
+      e.host = h->host;
+      e.target = is_for_api(w, c, h) ? target_without_query(h->target) : h->target;
+    }
+    accesslog_add(w->shared->log, &e);
+  }
+  if (sent == (ssize_t)n && keep)
+    client_exchange_done(w, c, true);
+  else if (sent == (ssize_t)n)
+    client_linger(w, c);
+  else
+    client_close(w, c);
+}
+
+static struct span content_type(const struct head *h) {
+  for (unsigned i = 0; i < h->count; i++)
+    if (span_is_nocase(h->fields[i].name, "content-type"))
+      return h->fields[i].value;
+  return (struct span){NULL, 0};
+}
+
+void exchange_refuse(struct worker *w, struct client *c, const struct head *h, const struct refusal *no) {
+  bool keep = h && h->keep_alive && h->body == BODY_NONE && no->status != 400 && !w->stopping;
+  struct page page = {.status = no->status,
+                      .detail = no->why,
+                      .node = w->shared->node,
+                      .fields = no->fields,
+                      .html = no->html,
+                      .accept = h ? head_value(h, FIELD_ACCEPT) : (struct span){NULL, 0},
+                      .to_head = h && h->method_id == HTTP_HEAD,
+                      .keep_alive = keep};
+  page.grpc = h && page_is_for_grpc(content_type(h));
+  size_t n = page_write(w->out, BLOCK_SIZE, &page);
+  send_own(w, c, h, no->status, n, keep);
+}
+
+bool exchange_answer_site(struct worker *w, struct client *c, const struct head *h) {
+  struct target t;
+  const char *why;
+  if (c->front != FRONT_HTTP || !w->sites || !sites_answer(w->sites) || !target_parse(&t, h, w->path, &why))
+    return false;
+  bool keep = h->keep_alive && h->body == BODY_NONE && !w->stopping;
+  const char *answer = sites_challenge(w->sites, t.path), *connection = keep ? "" : "Connection: close\r\n";
+  if (answer) {
+    int n = snprintf((char *)w->out, sizeof w->out, "HTTP/1.1 200 OK\r\nContent-Type: application/octet-stream\r\nContent-Length: %zu\r\n%s\r\n%s",
+                     strlen(answer), connection, h->method_id == HTTP_HEAD ? "" : answer);
+    send_own(w, c, h, 200, (size_t)n, keep);
+    return true;
+  }
+  if (!sites_has(w->sites, t.host))
+    return false;
+  const struct table_service *s = table_lookup(w->table, t.host, t.host_len, t.path).service;
+  struct serial_peer peer = exchange_peer(w, c);
+  if (!s || s->stays_http || serial_is_https(h, &peer))
+    return false;
+  char port[8] = "";
+  if (sites_port(w->sites) != 443)
+    snprintf(port, sizeof port, ":%u", sites_port(w->sites));
+  int n = snprintf((char *)w->out, sizeof w->out, "HTTP/1.1 308 Permanent Redirect\r\nLocation: https://%s%s%.*s%.*s\r\nContent-Length: 0\r\n%s\r\n",
+                   t.host, port, (int)t.path.len, (const char *)t.path.at, (int)t.query.len, t.query.len ? (const char *)t.query.at : "", connection);
+  send_own(w, c, h, 308, (size_t)n, keep);
+  return true;
+}
+
+static struct exchange *new_exchange(struct worker *w) {
+  struct exchange *x = w->free_exchanges;
+  if (x) {
+    w->free_exchanges = x->next;
+    w->free_exchange_count--;
+    *x = (struct exchange){0};
+  } else if (!(x = calloc(1, sizeof *x))) {
+    return NULL;
+  }
+  x->request = block_get(w);
+  if (x->request)
+    return x;
+  x->next = w->free_exchanges;
+  w->free_exchanges = x;
+  w->free_exchange_count++;
+  return NULL;
+}
+
+static void discard(struct worker *w, struct exchange *x) {
+  password_check_free(x->check);
+  ask_free(w, x->ask);
+  flow_fini(w, &x->body);
+  block_put(w, x->request);
+  x->next = w->free_exchanges;
+  w->free_exchanges = x;
+  w->free_exchange_count++;
+}
+
+/* Names the request for logs and traces (W3C Trace Context), where the client has not. Returns the fields for the instance, written to out. */
+static struct span identify(const struct head *h, char id[33], bool *own_trace, char out[160]) {
+  uint8_t random[24];
+  char span[17];
+  struct err err;
+  bool has_id = false, has_trace = false;
+  int len = 0;
+  for (unsigned i = 0; i < h->count; i++) {
+    has_id |= span_is_nocase(h->fields[i].name, "x-request-id");
+    has_trace |= span_is_nocase(h->fields[i].name, "traceparent");
+  }
+  if ((has_id && has_trace) || crypto_random(random, sizeof random, &err) < 0)
+    return (struct span){NULL, 0};
+  crypto_hex(random, 16, id);
+  crypto_hex(random + 16, 8, span);
+  *own_trace = !has_trace;
+  if (!has_trace)
+    len += snprintf(out, 160, "traceparent: 00-%s-%s-01\r\n", id, span);
+  if (!has_id)
+    len += snprintf(out + len, 160 - (size_t)len, "X-Request-Id: %s\r\n", id);
+  else
+    id[0] = 0;
+  return (struct span){(const uint8_t *)out, (size_t)len};
+}
+
+static struct exchange *refused(struct refusal *no, unsigned status, const char *why) {
+  *no = (struct refusal){.status = status, .why = why};
+  return NULL;
+}
+
+struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h, uint8_t *rest, size_t len, size_t *used, struct refusal *no) {
+  static const char too_large[] = "the body is larger than this service takes";
+  struct target t;
+  *used = 0;
+  if (h->method_id == HTTP_CONNECT || h->method_id == HTTP_TRACE)
+    return refused(no, 405, "CONNECT and TRACE are not spoken here");
+  const char *why;
+  if (!target_parse(&t, h, w->path, &why))
+    return refused(no, 400, why);
+  struct table_match m = {.service = w->table->api};
+  if (c->front != FRONT_API)
+    m = table_lookup(w->table, t.host, t.host_len, t.path);
+  const struct table_service *s = m.service || m.host_known || c->front == FRONT_API ? m.service : w->table->fallback;
+  struct serial_peer peer = exchange_peer(w, c);
+  if (s && s == w->table->api && !serial_is_https(h, &peer))
+    return refused(no, 403, "the API is served over HTTPS only: `orcactl cert list` says whether it has a certificate");
+  if (!s)
+    return refused(no, 404, m.host_known ? "no service has a route to this path" : "no service has this host name");
+  if (h->body == BODY_LENGTH && h->length > s->max_body)
+    return refused(no, 413, too_large);
+  struct service_state *state = state_of(w, s->id);
+  if (!state || (state->open > BLOCKS_MAX / 2 && blocks_are_scarce(w)))
+    return refused(no, 503, "too many requests wait for this service");
+  struct admission a = {.path = s->strip_prefix && t.path.at[0] == '/' ? target_strip(t.path, m.prefix_len) : t.path};
+  if (s->rules && !admit(w, c, h, &t, s, &a, no))
+    return NULL;
+  struct exchange *x = new_exchange(w);
+  if (!x) {
+    password_check_free(a.check);
+    ask_free(w, a.ask);
+    return refused(no, 503, "out of memory");
+  }
+  x->check = a.check;
+  x->ask = a.ask;
+  x->sticky = a.sticky;
+  x->grpc = s->rules && PB_GET(s->rules->from, protocol, 0) == MODEL__PROXY_PROTOCOL__PROXY_GRPC && page_is_for_grpc(content_type(h));
+  if (s->rules && PB_GET(s->rules->from, compress, false) && h->minor && h->method_id != HTTP_HEAD)
+    x->coding = compress_accepted(h);
+  x->for_browser = s->rules && page_is_for_browser(head_value(h, FIELD_ACCEPT));
+  char ids[160];
+  if (s->rules && PB_GET(s->rules->from, request_ids, false))
+    peer.fields = identify(h, x->request_id, &x->own_trace, ids);
+  x->request_len = serial_request(x->request->data, SERIAL_MAX, h, &t, a.path, &peer);
+  x->head_len = x->request_len;
+  if (!x->request_len) {
+    discard(w, x);
+    return refused(no, 431, "the head is too large");
+  }
+  x->body.limit = h->body == BODY_CHUNKED ? s->max_body : 0;
+  flow_start(&x->body, &c->sock, NULL, h->body, h->body, h->length);
+  x->body.state = FLOW_OFF;
+  bool bad;
+  x->request_len += flow_encode(&x->body, x->request->data + x->request_len, BLOCK_SIZE - LOGGED_TARGET_MAX - x->request_len, rest, len, used, &bad);
+  if (bad) {
+    bool over = x->body.limit && x->body.decoded > x->body.limit;
+    discard(w, x);
+    return over ? refused(no, 413, too_large) : refused(no, 400, "malformed chunked body");
+  }
+  if (request_is_kept(w)) {
+    x->target_len = h->target.len < LOGGED_TARGET_MAX ? h->target.len : LOGGED_TARGET_MAX;
+    memcpy(x->request->data + BLOCK_SIZE - x->target_len, h->target.at, x->target_len);
+  }
+  state->open++;
+  x->client = c;
+  x->minor = h->minor;
+  x->to_head = h->method_id == HTTP_HEAD;
+  x->idempotent = h->idempotent;
+  x->expects_continue = h->expects_continue;
+  x->websocket = h->upgrade_websocket;
+  x->replayable = true;
+  x->keep_client = h->keep_alive;
+  x->service = s->id;
+  x->timeout_ms = s->timeout_ms;
+  x->start_us = w->now_us;
+  x->progress_ms = w->now_ms;
+  if (x->websocket)
+    websocket_accept(head_value(h, FIELD_WS_KEY), x->ws_accept);
+  return x;
+}

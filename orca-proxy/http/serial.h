@@ -1,0 +1,38 @@
+/* Writes the heads of requests to instances and of answers to clients. Framing and hop-by-hop fields come from the proxy, never from the peer.
+ * Threads: pure functions. */
+#ifndef ORCA_PROXY_SERIAL_H
+#define ORCA_PROXY_SERIAL_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "orca-proxy/http/head.h"
+#include "orca-proxy/http/target.h"
+
+/* Buffer size for a head: the received one plus the fields that the proxy adds. */
+#define SERIAL_MAX (HEAD_MAX + 4096)
+
+struct serial_peer {
+  const char *ip; /* the client's address as text, IPv6 without brackets */
+  size_t ip_len;
+  bool is_v6;
+  bool trusted;       /* a trusted proxy: its forwarding fields are kept and extended */
+  const char *proto;  /* "http" */
+  struct span fields; /* further lines for the instance, each with its CR LF */
+};
+
+/* Returns whether the client uses HTTPS: according to a trusted proxy, else peer->proto. */
+bool serial_is_https(const struct head *h, const struct serial_peer *peer);
+/* Both return the length, or 0 when the head does not fit. strip: the path to forward instead of t->path. */
+size_t serial_request(uint8_t *out, size_t cap, const struct head *h, const struct target *t, struct span path, const struct serial_peer *peer);
+
+struct serial_answer {
+  bool http10;         /* the client speaks 1.0 */
+  bool keep_alive;     /* the client's connection stays */
+  enum body_kind body; /* how the body goes to the client */
+  struct span fields;  /* further lines, each with its CR LF */
+};
+size_t serial_answer(uint8_t *out, size_t cap, const struct head *h, const struct serial_answer *how);
+
+#endif

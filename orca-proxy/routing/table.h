@@ -1,0 +1,106 @@
+/* The route table as the workers read it: immutable, built whole, one block of plain arrays and hashes.
+ *
+ * Lookup: the host exactly, else the longest "*." above it; then, among that one's paths, the longest. Patterns: "/api/x" is that path only; "/api/"
+ * and a star is "/api" and all below it; "/api" and a star is every path that begins so. An exact path goes before a prefix of the same length. When
+ * two services have the same host and pattern, the one whose PROJECT/NAME is first in byte order gets the requests. Cost: one probe of a hash a path
+ * segment, whatever the number of routes. Ownership: the caller of table_build() frees it when no worker uses it any more. Threads: any may read. */
+#ifndef ORCA_PROXY_TABLE_H
+#define ORCA_PROXY_TABLE_H
+
+#include <netinet/in.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/socket.h>
+
+#include "common/cidr.h"
+#include "orca-proxy/http/head.h"
+#include "orca-proxy/routing/rules.h"
+#include "proto/node.pb-c.h"
+
+/* The endpoint of the API: family AF_UNIX, and the path is worker_shared.api_socket. */
+#define TABLE_API_ADDRESS "unix"
+
+#define TABLE_FALLBACK ".fallback" /* its project */
+/* Whether the workers need the route; others are for DNS only. */
+static inline bool table_serves(const Node__Route *r) {
+  return r->n_domains || r->has_node_port || r->n_node_ports;
+}
+bool table_parse_addr(const char *text, uint32_t port, union table_addr *addr);
+
+struct table_endpoint {
+  uint32_t slot;        /* small number of the endpoint, constant until it has drained */
+  uint64_t incarnation; /* distinguishes successive endpoints with the same slot */
+  union table_addr addr;
+  const char *instance; /* "shop/api.3" */
+  bool h2;              /* it speaks HTTP/2 */
+  uint64_t sticky;      /* hash of the instance, for cookies */
+  uint64_t revision;
+  uint32_t revision_id; /* for the counters of a watched service's revision; UINT32_MAX: not counted */
+};
+
+struct table_service {
+  uint32_t id;      /* small number of PROJECT/NAME, constant while the process runs */
+  const char *name; /* "shop/api" */
+  bool strip_prefix;
+  bool stays_http; /* plain HTTP is not redirected to HTTPS */
+  uint64_t timeout_ms, max_body;
+  uint32_t first, count; /* endpoints */
+  uint32_t canaries;     /* the last ones of them, which get canary_weight percent of the requests together */
+  uint32_t canary_weight;
+  bool watched;             /* its counters are reported every second */
+  bool wake;                /* without endpoints, requests wait for the first one */
+  struct rules *rules;      /* NULL: none */
+  uint16_t overload_status; /* for requests beyond what the instances can work on; 0: they get all */
+};
+
+struct table {
+  uint64_t version; /* the apiserver's */
+  uint64_t seq;     /* number of the table within this process */
+  const struct table_service *services;
+  size_t service_count;
+  bool watched; /* some service is */
+  bool asks;    /* some service has forward_auth, whose address depends on other routes */
+  const struct table_endpoint *endpoints;
+  size_t endpoint_count;
+  const struct table_service *api;      /* the service for all requests of FRONT_API, whatever their host, and of its own domain; NULL: none */
+  const struct table_service *fallback; /* for names that no service has; NULL: none */
+  const struct cidr *trusted;
+  unsigned trusted_count;
+  struct table_index *index;
+};
+
+/* Functions that return numbers which stay the same across tables. The revisions of watched services have some, too: "shop/api@12". */
+#define TABLE_REVISION_MARK "@"
+struct table_ids {
+  uint32_t (*service)(void *arg, const char *name);
+  uint32_t (*slot)(void *arg, const char *instance, const char *address, uint32_t port, uint64_t *incarnation);
+  void *arg;
+  /* Where a host of forward_auth is: a service's name, as its own project knows it. false: unknown. */
+  bool (*address)(void *arg, const char *project, const char *host, uint32_t port, union table_addr *ret);
+  void (*keep)(void *arg, uint32_t slot); /* it is in the next table, too */
+};
+
+#define TABLE_TIMEOUT_MS UINT64_C(60000)
+#define TABLE_MAX_BODY (UINT64_C(100) << 20)
+
+/* routes: sorted by PROJECT/NAME. One without a project is the API itself: it comes first, and no other gets its domain. Invalid addresses and
+ * domains are skipped and counted in *skipped. Returns NULL when memory runs out. */
+struct table *table_build(const Node__Route *const *routes, size_t count, char *const *trusted, size_t trusted_count, const struct table_ids *ids,
+                          unsigned *skipped);
+/* A table with other endpoints for some services, which shares all else with the old one: the cost does not grow with the number of paths. NULL:
+ * build a whole one. routes: those that have changed, in nothing that table_build() puts into the index (see routes_apply()). */
+struct table *table_change(const struct table *old, Node__Route *const *routes, size_t count, const struct table_ids *ids, unsigned *skipped);
+void table_free(struct table *t);
+
+struct table_match {
+  const struct table_service *service; /* NULL: no route */
+  size_t prefix_len;                   /* length of the prefix that strip_prefix removes */
+  bool host_known;
+};
+struct table_match table_lookup(const struct table *t, const char *host, size_t host_len, struct span path);
+
+/* Finds a service by id, for a retry after the table has changed. NULL when it was removed. */
+const struct table_service *table_service(const struct table *t, uint32_t id);
+
+#endif
