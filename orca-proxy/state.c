@@ -11,7 +11,7 @@
 
 #include "common/alloc.h"
 #include "common/file.h"
-#include "common/spec/read_file.h"
+#include "common/spec/formats/read_file.h"
 
 struct state {
   int dir, lock;

@@ -9,7 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/log.h"
-#include "common/spec/read_file.h"
+#include "common/spec/formats/read_file.h"
 #include "common/spec/spec.h"
 #include "orca-agent/gateway/queries.h"
 #include "orca-agent/secrets/secret_user.h"

@@ -7,8 +7,8 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/rules/spec_wasm.h"
 #include "common/spec/spec.h"
-#include "common/spec/spec_wasm.h"
 
 #define USER "65534:65534" /* nobody */
 

@@ -7,7 +7,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/spec/spec_wasm.h"
+#include "common/spec/rules/spec_wasm.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 
 #define OPS_MAX 900        /* per transaction; the rest is deleted by the next one */

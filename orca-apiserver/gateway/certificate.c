@@ -10,7 +10,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/key_file.h"
 #include "common/log.h"
-#include "common/spec/read_file.h"
+#include "common/spec/formats/read_file.h"
 #include "common/spec/spec.h"
 #include "common/tls/cert.h"
 #include "orca-apiserver/gateway/cluster_ca.h"

@@ -5,7 +5,7 @@
 
 #include "common/bus/pb.h"
 #include "common/cron/cron.h"
-#include "common/spec/spec_wasm.h"
+#include "common/spec/rules/spec_wasm.h"
 #include "orca-apiserver/state/json_out.h"
 #include "orca-apiserver/state/records.h"
 

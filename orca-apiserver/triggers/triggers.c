@@ -9,7 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/http/http.h"
 #include "common/log.h"
-#include "common/spec/spec_wasm.h"
+#include "common/spec/rules/spec_wasm.h"
 #include "orca-apiserver/rest/worker.h"
 #include "orca-apiserver/triggers/trigger_rules.h"
 

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/rules/spec_wasm.h"
 #include "common/spec/spec.h"
-#include "common/spec/spec_wasm.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/wanted_replicas.h"

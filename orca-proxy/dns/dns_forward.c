@@ -12,7 +12,7 @@
 #include "common/buf.h"
 #include "common/crypto/crypto.h"
 #include "common/log.h"
-#include "common/spec/read_file.h"
+#include "common/spec/formats/read_file.h"
 #include "orca-proxy/dns/dns_message.h"
 #include "orca-proxy/dns/dns_resolvers.h"
 

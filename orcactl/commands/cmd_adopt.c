@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "common/json.h"
-#include "common/spec/read_file.h"
+#include "common/spec/formats/read_file.h"
 #include "common/toml/toml.h"
 #include "orcactl/core/ctl.h"
 #include "orcactl/import/earlier_copies.h"

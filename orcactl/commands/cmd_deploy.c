@@ -9,7 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/http/http.h"
 #include "common/json.h"
-#include "common/spec/read_file.h"
+#include "common/spec/formats/read_file.h"
 #include "common/tls/cert.h"
 #include "orcactl/commands/deploy_build.h"
 #include "orcactl/core/api.h"

@@ -13,7 +13,7 @@
 #include "common/alloc.h"
 #include "common/file.h"
 #include "common/json.h"
-#include "common/spec/read_file.h"
+#include "common/spec/formats/read_file.h"
 #include "common/spec/spec.h"
 
 #define DEPTH_MAX 16

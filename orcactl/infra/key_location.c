@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "common/bus/pb.h"
-#include "common/spec/read_file.h"
+#include "common/spec/formats/read_file.h"
 #include "common/toml/toml.h"
 
 #define FILE_SIZE_MAX ((size_t)4 << 20)

@@ -53,7 +53,7 @@ def main():
             if theirs and theirs != mine:
                 faults.append(f"{f}: includes {t} of another room")
             if f.startswith("common/"):
-                if generated and generated[1] not in COMMON_PROTO.get(folder_of(f), set()):
+                if generated and generated[1] not in COMMON_PROTO.get("/".join(f.split("/")[:2]), set()):
                     faults.append(f"{f}: a library of common/ speaks {generated[1]}.proto")
                 if t.startswith("common/spec/") and not f.startswith("common/spec/") and "model.pb-c.h" in str(includes.get(t)):
                     faults.append(f"{f}: includes {t}, which brings the model")

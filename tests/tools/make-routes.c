@@ -24,7 +24,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/loop.h"
-#include "common/spec/read_file.h"
+#include "common/spec/formats/read_file.h"
 #include "common/spec/spec.h"
 #include "proto/node.pb-c.h"
 

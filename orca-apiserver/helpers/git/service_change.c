@@ -5,7 +5,7 @@
 
 #include "common/bus/pb.h"
 #include "common/json.h"
-#include "common/spec/read_file.h"
+#include "common/spec/formats/read_file.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/helpers/git/branch.h"
 #include "orca-apiserver/helpers/git/git.h"

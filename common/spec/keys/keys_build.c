@@ -1,0 +1,53 @@
+/* Keys of service.toml: [service.build], and of cluster.toml: [build]. */
+
+#include <string.h>
+
+#include "common/image_ref.h"
+#include "common/spec/keys/service_key.h"
+
+static const char *check_context(const char *path) {
+  return strcmp(path, ".") == 0 || strcmp(path, "./") == 0 || !spec_check_infra_file(path) ? NULL : "must be a folder of the repository, like `web`";
+}
+
+static const char *check_dockerfile(const char *path) {
+  return spec_check_infra_file(path) ? "must be a file below `context`, like `docker/Dockerfile`" : NULL;
+}
+
+static const struct spec_key build_keys[] = {
+    {KEY("repo", REACH_REPOSITORY), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_git_url,
+     .otherwise = "(what `orcactl deploy --build DIR` sends)",
+     .help = "The repository: `git@HOST:OWNER/NAME.git`, `ssh://` or `https://`. `orcactl git key` prints the key for SSH."},
+    {KEY("branch", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_git_branch, .otherwise = "\"main\"",
+     .help = "Pushes to this branch are built and rolled out."},
+    {KEY("dockerfile", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = check_dockerfile, .otherwise = "\"Dockerfile\"",
+     .help = "Its Dockerfile, relative to `context`."},
+    {KEY("context", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = check_context, .otherwise = "\".\"",
+     .help = "The folder of the repository that the build gets, without what its `.dockerignore` names."},
+    {KEY("target", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_nonempty, .otherwise = "(the last one)",
+     .help = "The stage of the Dockerfile to build."},
+    {KEY("args", REACH_NOTHING), .kind = SPEC_MAP, .check_name = spec_check_env_name, .help = "Build arguments, the Dockerfile's `ARG`."},
+    {KEY("secrets", REACH_BUILD_SECRET), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = spec_check_secret_name,
+     .help = "Secrets of the project that a step can read with `RUN --mount=type=secret,id=NAME`. They need BuildKit on the node."},
+    {KEY("node", REACH_SERVICE_BY_LABEL), .kind = SPEC_MAP, .check_name = spec_check_node_label, .otherwise = "(any)",
+     .help = "Labels of the node that builds, all of which must match."},
+};
+const struct spec_table spec_build_table = {"[service.build]", "The image is built by the cluster, instead of `image`.",
+                                            &model__service_build__descriptor, KEYS(build_keys)};
+
+static const struct spec_key limit_keys[] = {
+    {KEY("memory", REACH_NOTHING), .kind = SPEC_SIZE, .min = 64 << 20, .max = BYTES_MAX, .otherwise = "\"2Gi\"",
+     .help = "What each step of a build may use. One that needs more is ended, and the build has failed."},
+    {KEY("cpu", REACH_NOTHING), .kind = SPEC_CPU, .field = "cpu_milli", .min = 10, .max = 1000000, .otherwise = "(half of the node's)",
+     .help = "Cores, likewise."},
+    {KEY("timeout", REACH_NOTHING), .kind = SPEC_DURATION, .field = "timeout_ms", .min = 1000, .max = INT64_C(24) * 3600 * 1000,
+     .otherwise = "\"30m\"", .help = "A build that takes longer is ended, and has failed."},
+};
+const struct spec_table spec_build_limits_table = {"[build]", "Limits of builds of images. A node builds one at a time.",
+                                                   &model__build_policy__descriptor, KEYS(limit_keys)};
+
+void spec_finish_build(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
+  if (!toml_get(table, "build") && !toml_get(table, "image"))
+    spec_fault(r, table, "`image` is missing");
+  else if (toml_get(table, "build") && spec->image && !image_ref_is_built(spec->image))
+    KEY_FAULT(r, table, "image", "has no effect with [service.build]: write only one of the two");
+}

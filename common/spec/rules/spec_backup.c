@@ -1,0 +1,124 @@
+/* [service.backup] and [backup]: hooks as words, addresses of targets, and rules over several keys. */
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/spec/keys/spec_keys.h"
+#include "common/spec/spec.h"
+
+#define BLANK " \t\r\n"
+#define TEXT_MAX 4096u
+
+/* Copies the next word of *text, without its quotes. Returns false at the end; *text is NULL when a quote has no end. */
+static bool next_word(const char **text, char out[TEXT_MAX]) {
+  const char *p = *text + strspn(*text, BLANK);
+  size_t len = 0;
+  if (!*p)
+    return false;
+  while (*p && !strchr(BLANK, *p)) {
+    char quote = *p == '"' || *p == '\'' ? *p++ : 0;
+    const char *end = quote ? strchr(p, quote) : p + 1;
+    if (!end) {
+      *text = NULL;
+      return false;
+    }
+    memcpy(out + len, p, (size_t)(end - p));
+    len += (size_t)(end - p);
+    p = quote ? end + 1 : end;
+  }
+  out[len] = 0;
+  *text = p;
+  return true;
+}
+
+static void add_word(const struct spec_key *key, const char *word, void *target) {
+  spec_repeated_add(target, spec_key_field(key), xstrdup(word));
+}
+
+static void split(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
+  const char *text = spec_read_string(r, key, value);
+  char word[TEXT_MAX];
+  if (!text)
+    return;
+  if (strlen(text) >= TEXT_MAX) {
+    spec_fault(r, value, "must not be longer than %u bytes", TEXT_MAX - 1);
+    return;
+  }
+  size_t count = 0;
+  for (; next_word(&text, word); count++)
+    add_word(key, word, target);
+  if (!text)
+    spec_fault(r, value, "a quotation mark has no end");
+  else if (!count)
+    spec_fault(r, value, "must name a program");
+}
+
+void spec_read_command(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
+  if (value->type == TOML_STRING) {
+    split(r, key, value, target);
+    return;
+  }
+  if (value->type != TOML_ARRAY) {
+    spec_fault(r, value, "expected a command, as a string or an array of strings");
+    return;
+  }
+  if (!value->array.count)
+    spec_fault(r, value, "must name a program");
+  for (size_t i = 0; i < value->array.count; i++) {
+    size_t mark = spec_path_push(r, "[%zu]", i);
+    const char *word = spec_read_string(r, key, value->array.items[i]);
+    if (word)
+      add_word(key, word, target);
+    spec_path_pop(r, mark);
+  }
+}
+
+bool spec_volume_name_valid(const char *name) {
+  return spec_check_volume_name(name) == NULL;
+}
+
+const char *spec_check_endpoint(const char *s) {
+  size_t scheme = strncmp(s, "https://", 8) == 0 ? 8 : strncmp(s, "http://", 7) == 0 ? 7 : 0;
+  const char *host = s + scheme;
+  return scheme && *host && strlen(s) <= 256 && strspn(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-:[]") == strlen(host)
+             ? NULL
+             : "must be like \"https://s3.example.com\", without a path";
+}
+
+const char *spec_check_bucket(const char *s) {
+  size_t len = strlen(s);
+  return len && len <= 256 && strspn(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_/") == len && *s != '/' &&
+                 s[len - 1] != '/' && !strstr(s, "//") && !strstr(s, "..")
+             ? NULL
+             : "must be the name of a bucket, or BUCKET/FOLDER";
+}
+
+void spec_finish_backup_target(struct spec_reader *r, const struct toml_value *table, void *target) {
+  const Model__BackupTarget *t = target;
+  static const char *const of_s3[] = {"endpoint", "bucket", "access_key", "secret_key", "region"};
+  if (!t->has_type)
+    return;
+  bool s3 = t->type == MODEL__BACKUP_TARGET_TYPE__BACKUP_S3;
+  if (t->path && strchr(t->path, ':'))
+    spec_fault(r, toml_get(table, "path"), "must not contain a colon");
+  if (s3 == (toml_get(table, "path") != NULL))
+    spec_fault(r, table, s3 ? "`path` is of a local target: an S3 target has `bucket`" : "a local target needs a `path`");
+  for (size_t i = 0; i < sizeof of_s3 / sizeof *of_s3; i++) {
+    bool given = toml_get(table, of_s3[i]) != NULL;
+    if (given && !s3)
+      spec_fault(r, table, "`%s` is of an S3 target", of_s3[i]);
+    else if (!given && s3 && strcmp(of_s3[i], "region") != 0)
+      spec_fault(r, table, "an S3 target needs `%s`", of_s3[i]);
+  }
+}
+
+void spec_check_excluded_volumes(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
+  const struct toml_value *backup = toml_get(table, "backup");
+  for (size_t i = 0; spec->backup && i < spec->backup->n_exclude; i++) {
+    bool found = false;
+    for (size_t k = 0; k < spec->n_volumes && !found; k++)
+      found = strcmp(PB_STR(spec->volumes[k]->source), spec->backup->exclude[i]) == 0;
+    if (!found)
+      spec_fault(r, backup ? backup : table, "`exclude` names %s, which is not a volume of this service", spec->backup->exclude[i]);
+  }
+}
