@@ -1,7 +1,7 @@
 #include "orca-apiserver/node_timer.h"
 
-#include "orca-apiserver/maintenance/maintenance.h"
-#include "orca-apiserver/rebalance/rebalancer.h"
+#include "orca-apiserver/controllers/maintenance/maintenance.h"
+#include "orca-apiserver/controllers/rebalancing/rebalancer.h"
 #include "orca-apiserver/rest/worker.h"
 #include "orca-apiserver/state/volume_lookup.h"
 

@@ -2,7 +2,7 @@
 #ifndef ORCA_APISERVER_BACKUP_VIEW_H
 #define ORCA_APISERVER_BACKUP_VIEW_H
 
-#include "orca-apiserver/backup/backups.h"
+#include "orca-apiserver/controllers/backups/backups.h"
 
 void backup_json(const struct api *api, const Model__Backup *backup, struct api_json *json); /* the fields, without braces */
 /* The key "backup" of a service: null without any. */

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "common/bus/pb.h"
-#include "orca-apiserver/alerts/alert_rules.h"
+#include "orca-apiserver/controllers/alerts/alert_rules.h"
 
 #define START (INT64_C(1000000) * HISTORY_COARSE_MS)
 #define MINUTE INT64_C(60000)

@@ -3,9 +3,9 @@
 
 #include <math.h>
 
-#include "orca-apiserver/scale/autoscale.h"
-#include "orca-apiserver/scale/canary_judge.h"
-#include "orca-apiserver/scale/scale_schedule.h"
+#include "orca-apiserver/controllers/scaling/autoscale.h"
+#include "orca-apiserver/controllers/scaling/canary_judge.h"
+#include "orca-apiserver/controllers/scaling/scale_schedule.h"
 
 #define SECOND INT64_C(1000)
 

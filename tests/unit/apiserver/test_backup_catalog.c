@@ -1,8 +1,8 @@
 /* The records as the cache of the repositories, and what a node must find in a target. */
 #include "tests/unit/apiserver/backup_world.h"
 
-#include "orca-apiserver/backup/backup_catalog.h"
-#include "orca-apiserver/backup/backup_results.h"
+#include "orca-apiserver/controllers/backups/backup_catalog.h"
+#include "orca-apiserver/controllers/backups/backup_results.h"
 
 struct listed {
   const char *id;

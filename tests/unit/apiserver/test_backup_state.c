@@ -1,7 +1,7 @@
 /* When backups and proofs are due, which ones count, and what people are told. */
 #include "tests/unit/apiserver/backup_world.h"
 
-#include "orca-apiserver/alerts/alert_conditions.h"
+#include "orca-apiserver/controllers/alerts/alert_conditions.h"
 #include "orca-apiserver/views/backup_health.h"
 
 static void add_backup(struct world *w, uint64_t number, int64_t at, const char *error, int64_t proven_at, const char *proof_error) {

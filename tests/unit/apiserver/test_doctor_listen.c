@@ -1,7 +1,7 @@
 /* `doctor` reports addresses of [api] listen that no node has. */
 #include "tests/unit/apiserver/world.h"
 
-#include "orca-apiserver/handlers/doctor_listen.h"
+#include "orca-apiserver/handlers/monitoring/doctor_listen.h"
 
 static bool is_here(const char *host) {
   return strcmp(host, "10.0.0.5") == 0;

@@ -3,7 +3,7 @@
 
 #include "common/overlay/overlay.h"
 #include "orca-apiserver/deploy/network_limits.h"
-#include "orca-apiserver/handlers/doctor_network.h"
+#include "orca-apiserver/handlers/monitoring/doctor_network.h"
 
 static void put_node(struct world *w, const char *name, const char *address, uint32_t index) {
   char key[KEY_MAX];

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "orca-apiserver/maintenance/node_reboot.h"
+#include "orca-apiserver/controllers/maintenance/node_reboot.h"
 
 #define NOW INT64_C(1700000000000) /* Tuesday, 2023-11-14 22:13:20 UTC */
 #define DRAINING MODEL__REBOOT_STATE__REBOOT_DRAINING

@@ -1,8 +1,8 @@
 /* Records of projects: what those of earlier versions keep, what previews get, and how long former values of secrets stay. */
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/projects.h"
+#include "orca-apiserver/controllers/previews/previews.h"
 #include "orca-apiserver/gateway/desired_state.h"
-#include "orca-apiserver/previews/previews.h"
 #include "tests/unit/apiserver/access.h"
 
 #define REPO "git@example.com:acme/shop.git"

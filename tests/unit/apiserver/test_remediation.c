@@ -1,7 +1,7 @@
 /* What [ai.auto_remediate] lets the assistant do: only what is allowed, for the alert's own service, within the budget. */
 #include "tests/unit/apiserver/world.h"
 
-#include "orca-apiserver/alerts/remediation.h"
+#include "orca-apiserver/controllers/alerts/remediation.h"
 
 #define HOUR INT64_C(3600000)
 

@@ -3,8 +3,8 @@
 
 #include <time.h>
 
+#include "orca-apiserver/controllers/scaling/scaler.h"
 #include "orca-apiserver/rest/worker.h"
-#include "orca-apiserver/scale/scaler.h"
 
 #define SERVICES 1000
 

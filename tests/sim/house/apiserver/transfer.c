@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "common/alloc.h"
+#include "orca-apiserver/controllers/volumes/volume_transfer.h"
 #include "orca-apiserver/gateway/gateway.h"
-#include "orca-apiserver/volumes/volume_transfer.h"
 #include "tests/sim/house/cluster.h"
 #include "tests/sim/house/time.h"
 

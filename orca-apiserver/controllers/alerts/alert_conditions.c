@@ -1,0 +1,119 @@
+#include "orca-apiserver/controllers/alerts/alert_conditions.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "orca-apiserver/controllers/backups/backup_state.h"
+#include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/volume_lookup.h"
+#include "orca-apiserver/views/status_view.h"
+
+#define DAY_MS (INT64_C(24) * 3600 * 1000)
+#define MINUTE_MS INT64_C(60000)
+#define DISK_LIMIT 85u
+#define CERTIFICATE_MS (14 * DAY_MS)
+
+struct search {
+  const struct api_cache *cache;
+  int64_t now;
+  alert_condition_fn *each;
+  void *arg;
+};
+
+static void __attribute__((format(printf, 6, 7)))
+report(const struct search *s, const char *kind, const char *project, const char *name, int64_t delay_ms, const char *fmt, ...) {
+  struct alert_condition c = {.project = project, .delay_ms = delay_ms};
+  va_list args;
+  snprintf(c.id, sizeof c.id, "%s.%.63s%s%.100s", kind, project, *project ? "." : "", name);
+  va_start(args, fmt);
+  vsnprintf(c.text, sizeof c.text, fmt, args);
+  va_end(args);
+  pb_make_utf8(c.text);
+  s->each(s->arg, &c);
+}
+
+static void look_at_backups(const struct search *s, const char *project, const char *name, int64_t created_ms, const char *what) {
+  struct backup_summary b;
+  backup_summary(s->cache, project, name, &b);
+  int64_t limit = backup_overdue_ms(s->cache, project, name, b.complete ? b.complete->ended_ms : created_ms);
+  if (b.newest && *PB_STR(b.newest->error))
+    report(s, "backup-failed", project, name, 0, "the last backup of %s failed: %.350s", what, b.newest->error);
+  if (b.unproven)
+    report(s, "backup-unproven", project, name, 0, "the backup of %s can't be restored: %.350s", what, PB_STR(b.unproven->verify->error));
+  if (limit <= s->now)
+    report(s, "backup-old", project, name, 60 * MINUTE_MS,
+           /* the first backup after a new schedule needs its time */ "the last complete backup of %s is older than two intervals of its schedule",
+           what);
+}
+
+static void look_at_backups_of_jobs(const struct search *s) {
+  struct backup_subjects all = backup_subjects(s->cache);
+  char full[130];
+  for (struct backup_subject subject; backup_next_subject(&all, &subject);) {
+    snprintf(full, sizeof full, "%s/%s", subject.project, subject.name);
+    if (!subject.service)
+      look_at_backups(s, subject.project, subject.name, subject.created_ms, full);
+  }
+}
+
+static void look_at_services(const struct search *s, const struct api_stats *stats) {
+  struct api_records all = api_records(s->cache, API_SERVICES);
+  for (const Model__Service *service; (service = api_next(&all));) {
+    const char *project = PB_STR(service->project), *name = PB_STR(service->name);
+    char full[130];
+    struct api_view v;
+    api_view(s->cache, stats, service, &v);
+    snprintf(full, sizeof full, "%s/%s", project, name);
+    if (v.replicas && !v.ready)
+      report(s, "service-down", project, name, MINUTE_MS, "%s is down: none of %" PRIu32 " instances is ready%s%.300s", full, v.replicas,
+             *v.last_error ? ": " : "", v.last_error);
+    look_at_backups(s, project, name, service->created_ms, full);
+  }
+}
+
+static void look_at_volumes(const struct search *s) {
+  struct api_records all = api_records(s->cache, API_VOLUMES);
+  for (const Model__VolumeRecord *v; (v = api_next(&all));)
+    if (v->state == MODEL__VOLUME_STATE__VOLUME_LOST && !v->slot && *volume_first_user(s->cache, v))
+      report(s, "volume-lost", v->project, v->name, 0, "volume %s/%s is lost: %.200s; `orcactl status` shows the way back", v->project, v->name,
+             PB_STR(v->reason));
+}
+
+static void look_at_nodes(const struct search *s) {
+  struct api_records all = api_records(s->cache, API_NODE_STATUS);
+  for (const Model__NodeStatus *status; (status = api_next(&all));) {
+    const char *name = PB_STR(status->name);
+    if (!api_cache_node(s->cache, name, NULL))
+      continue;
+    if (status->state != MODEL__NODE_STATE__NODE_READY)
+      report(s, "node-gone", "", name, MINUTE_MS / 2, "node %s is gone: %.300s", name, PB_STR(status->reason));
+    else if (PB_GET(status, disk_percent, 0) > DISK_LIMIT)
+      report(s, "disk-full", "", name, MINUTE_MS, "a disk of node %s is %u %% full", name, status->disk_percent);
+  }
+}
+
+/* Renewals happen a third of the lifetime before the end: one that is closer has failed several times, or is nobody's to renew. */
+static void look_at_certificates(const struct search *s) {
+  struct api_records all = api_records(s->cache, API_CERTIFICATES);
+  for (const Model__Certificate *cert; (cert = api_next(&all));) {
+    int64_t left = cert->not_after_ms - s->now, lifetime = cert->not_after_ms - cert->issued_ms;
+    const char *name = all.key + strlen(KEY_CERTIFICATES);
+    if (!cert->chain_pem.len || cert->unused_ms || left > CERTIFICATE_MS || (cert->issued_ms && left > lifetime / 4))
+      continue;
+    report(s, "certificate-ends", "", name, 0, "the certificate of %s %s%s%.300s", name, left > 0 ? "ends in less than 14 days" : "has ended",
+           *PB_STR(cert->last_error) ? ": " : "", PB_STR(cert->last_error));
+  }
+}
+
+void alert_conditions(const struct api_cache *cache, const struct api_stats *stats, int64_t now_ms, alert_condition_fn *each, void *arg) {
+  const struct search s = {cache, now_ms, each, arg};
+  look_at_services(&s, stats);
+  look_at_volumes(&s);
+  look_at_nodes(&s);
+  look_at_certificates(&s);
+  look_at_backups_of_jobs(&s);
+  look_at_backups(&s, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, now_ms, "the cluster's state and keys");
+}

@@ -1,0 +1,214 @@
+#include "orca-apiserver/controllers/alerts/alerts.h"
+
+#include <stdio.h>
+
+#include "common/bus/pb.h"
+#include "common/log.h"
+#include "orca-apiserver/controllers/alerts/alert_conditions.h"
+#include "orca-apiserver/controllers/alerts/alert_rules.h"
+#include "orca-apiserver/controllers/alerts/diagnosis.h"
+#include "orca-apiserver/controllers/alerts/notifier.h"
+#include "orca-apiserver/rest/worker.h"
+
+#define EVERY (5 * NS_PER_SEC)
+#define START_MS INT64_C(30000) /* after a start, agents and proxies come back first */
+#define RETRY_MS INT64_C(60000)
+#define RETRY_MAX_MS INT64_C(3600000)
+#define CONDITIONS_MAX 1000u
+
+struct alerts {
+  struct worker worker;
+  struct api *api;
+  struct notifier notifier;
+  struct diagnosis diagnosis;
+  char id[ALERT_ID_MAX]; /* whose message is being sent */
+  enum notifier_state state;
+  alerts_sent_fn *tested;
+  void *tested_arg;
+};
+
+struct round { /* compares the records with what is wrong now */
+  struct alerts *alerts;
+  struct storec_txn *txn;
+  struct api_smap seen; /* ids of conditions */
+};
+
+/* ---- records ---- */
+
+static void on_condition(void *arg, const struct alert_condition *c) {
+  struct round *r = arg;
+  uint64_t mod;
+  if (r->seen.count >= CONDITIONS_MAX)
+    return;
+  *api_smap_slot(&r->seen, c->id) = r;
+  const Model__Alert *old = api_record(&r->alerts->api->cache, API_ALERTS, c->id, &mod);
+  if (old && !PB_GET(old, ended_ms, 0))
+    return;
+  static const Model__Alert none = MODEL__ALERT__INIT;
+  Model__Alert alert = old ? *old : none; /* an end that was not told yet is none */
+  alert.has_ended_ms = 0;
+  if (!old) {
+    alert.id = PB_BORROW(c->id);
+    alert.project = *c->project ? PB_BORROW(c->project) : NULL;
+    alert.text = PB_BORROW(c->text);
+    PB_SET(&alert, since_ms, api_now_ms(r->alerts->api));
+    PB_SET(&alert, next_try_ms, alert.since_ms + c->delay_ms);
+  }
+  api_put(r->txn, API_ALERTS, c->id, mod, &alert.base);
+}
+
+/* What is no longer wrong: its end is told to those who were told of its beginning. */
+static void end_old(struct round *r) {
+  struct api_records all = api_records(&r->alerts->api->cache, API_ALERTS);
+  for (const Model__Alert *old; (old = api_next(&all));) {
+    if (PB_GET(old, ended_ms, 0) || api_smap_get(&r->seen, PB_STR(old->id)))
+      continue;
+    Model__Alert alert = *old;
+    PB_SET(&alert, ended_ms, api_now_ms(r->alerts->api));
+    PB_SET(&alert, next_try_ms, 0);
+    PB_SET(&alert, failures, 0);
+    api_put_at(r->txn, all.key, all.mod, old->told_ms && !*PB_STR(old->silenced_by) ? &alert.base : NULL);
+  }
+}
+
+/* Returns whether records have to change first. */
+static bool update_records(struct alerts *a) {
+  struct round r = {.alerts = a, .txn = storec_txn_new()};
+  alert_conditions(&a->api->cache, &a->api->stats, api_now_ms(a->api), on_condition, &r);
+  alert_rules(&a->api->cache, a->api->history, api_now_ms(a->api), on_condition, &r);
+  end_old(&r);
+  api_smap_clear(&r.seen, NULL);
+  bool changes = storec_txn_ops(r.txn);
+  if (changes)
+    worker_commit(&a->worker, r.txn);
+  else
+    storec_txn_free(r.txn);
+  return changes;
+}
+
+/* ---- messages ---- */
+
+static void on_sent(void *arg, const char *error) {
+  struct alerts *a = arg;
+  char text[400];
+  uint64_t mod;
+  const Model__Alert *old = api_record(&a->api->cache, API_ALERTS, a->id, &mod);
+  int64_t now = api_now_ms(a->api);
+  if (*error)
+    log_warn("an alert was not sent to everyone", "id", a->id, "error", error);
+  if (!old || a->worker.storing)
+    return; /* it is sent again */
+  Model__Alert alert = *old;
+  snprintf(text, sizeof text, "%s", error);
+  alert.error = *text ? text : NULL;
+  if (*error) {
+    PB_SET(&alert, failures, old->failures + 1);
+    int64_t wait = RETRY_MS << (old->failures < 6 ? old->failures : 6);
+    PB_SET(&alert, next_try_ms, now + (wait < RETRY_MAX_MS ? wait : RETRY_MAX_MS));
+  } else {
+    PB_SET(&alert, told_ms, now);
+    PB_SET(&alert, failures, 0);
+  }
+  struct storec_txn *txn = storec_txn_new();
+  api_put(txn, API_ALERTS, a->id, mod, !*error && a->state == NOTIFY_ENDED ? NULL : &alert.base);
+  worker_commit(&a->worker, txn);
+}
+
+static void send_next(struct alerts *a) {
+  struct err err;
+  struct api_records all = api_records(&a->api->cache, API_ALERTS);
+  for (const Model__Alert *alert; notifier_has_targets(a->api) && !a->notifier.child.running && (alert = api_next(&all));) {
+    bool ended = PB_GET(alert, ended_ms, 0);
+    int64_t due = PB_GET(alert, next_try_ms, 0), now = api_now_ms(a->api);
+    if (*PB_STR(alert->silenced_by) || (!ended && alert->told_ms) || due > now)
+      continue;
+    if (!ended && diagnosis_is_missing(&a->diagnosis, alert) && now < due + DIAGNOSIS_WAIT_MS)
+      continue;
+    snprintf(a->id, sizeof a->id, "%s", PB_STR(alert->id));
+    a->state = ended ? NOTIFY_ENDED : NOTIFY_BEGUN;
+    if (notifier_send(&a->notifier, alert, a->state, on_sent, a, &err) < 0)
+      on_sent(a, err.msg);
+    return;
+  }
+}
+
+/* ---- diagnoses ---- */
+
+/* Returns whether a record has to change first. */
+static bool store_diagnosis(struct alerts *a) {
+  struct diagnosis *d = &a->diagnosis;
+  uint64_t mod;
+  const Model__Alert *old = api_record(&a->api->cache, API_ALERTS, d->id, &mod);
+  struct storec_txn *txn = old ? storec_txn_new() : NULL;
+  if (txn) {
+    Model__Alert alert = *old;
+    alert.diagnosis = d->text[0] ? d->text : NULL;
+    PB_SET(&alert, diagnosed_ms, api_now_ms(a->api));
+    api_put(txn, API_ALERTS, d->id, mod, &alert.base);
+    worker_commit(&a->worker, txn);
+  }
+  diagnosis_taken(d);
+  return txn != NULL;
+}
+
+static void diagnose_next(struct alerts *a) {
+  struct api_records all = api_records(&a->api->cache, API_ALERTS);
+  for (const Model__Alert *alert; (alert = api_next(&all));) {
+    if (diagnosis_is_missing(&a->diagnosis, alert) && PB_GET(alert, next_try_ms, 0) <= api_now_ms(a->api)) {
+      diagnosis_start(&a->diagnosis, alert);
+      return;
+    }
+  }
+}
+
+static void on_timer(void *arg) {
+  struct alerts *a = arg;
+  worker_run_in(&a->worker, EVERY);
+  bool works = a->api->store_connected && a->api->gateway && api_leads(a->api) && api_now_ms(a->api) > a->api->started_ms + START_MS;
+  if (!works || a->worker.storing || a->notifier.child.running || update_records(a) || (a->diagnosis.over && store_diagnosis(a)))
+    return;
+  diagnose_next(a);
+  send_next(a);
+}
+
+/* ---- tests ---- */
+
+static void on_tested(void *arg, const char *error) {
+  struct alerts *a = arg;
+  alerts_sent_fn *done = a->tested;
+  a->tested = NULL;
+  done(a->tested_arg, error);
+}
+
+int alerts_test(struct alerts *a, alerts_sent_fn *done, void *arg, struct err *err) {
+  char id[] = "test", text[] = "this is a test of orca's alerts";
+  Model__Alert alert = MODEL__ALERT__INIT;
+  if (!notifier_has_targets(a->api))
+    return err_set(err, ERR_UNPROCESSABLE, "nobody is named: set webhook or email under [observability.alerts] in cluster.toml, and deploy it");
+  if (a->notifier.child.running)
+    return err_set(err, ERR_BUSY, "a message is being sent: try again in a moment");
+  alert.id = id;
+  alert.text = text;
+  PB_SET(&alert, since_ms, api_now_ms(a->api));
+  if (notifier_send(&a->notifier, &alert, NOTIFY_TEST, on_tested, a, err) < 0)
+    return -1;
+  a->tested = done;
+  a->tested_arg = arg;
+  return 0;
+}
+
+static void stop(void *arg) {
+  struct alerts *a = arg;
+  child_cancel(&a->notifier.child);
+  conversation_free(a->diagnosis.conversation);
+  if (a->tested)
+    on_tested(a, "the apiserver ends");
+  a->api->alerts = NULL;
+}
+
+void alerts_open(struct api *api) {
+  static const struct worker_ops ops = {.run = on_timer, .stop = stop, .not_stored = "alerts were not stored"};
+  struct alerts *a = api->alerts = worker_new(api, sizeof *a, &ops);
+  a->api = a->notifier.api = a->diagnosis.api = api;
+  worker_run_in(&a->worker, EVERY);
+}

@@ -1,0 +1,137 @@
+#include "orca-apiserver/controllers/backups/backup_results.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "orca-apiserver/controllers/backups/backup_catalog.h"
+#include "orca-apiserver/controllers/volumes/volumes.h"
+
+#define WORK(name) NODE__BACKUP_WORK__WORK_##name
+
+static void add_event(struct api *api, struct storec_txn *txn, const Model__Backup *b, const char *kind, const char *severity, const char *what,
+                      const char *why) {
+  char whole[800], text[700];
+  Model__Event event = MODEL__EVENT__INIT;
+  snprintf(whole, sizeof whole, "backup %" PRIu64 " %s%s%.600s", b->number, what, *why ? ": " : "", why);
+  api_text_copy(text, sizeof text, whole);
+  PB_SET(&event, ms, api_now_ms(api));
+  event.kind = PB_BORROW(kind);
+  event.project = b->project;
+  event.service = b->service;
+  event.node = b->node;
+  event.message = text;
+  event.severity = PB_BORROW(severity);
+  event.actor = PB_BORROW("apiserver");
+  api_event(api, txn, &event);
+}
+
+void backup_announce_restore(struct api *api, const Model__Backup *b, struct storec_txn *txn) {
+  if (b->restore->error)
+    add_event(api, txn, b, "backup.restore_failed", "error", "was not restored", b->restore->error);
+  else
+    add_event(api, txn, b, "backup.restored", "info", "was restored", "");
+}
+
+/* ---- what a node says is taken only for the targets of its task ---- */
+
+static bool is_hex(const char *text, size_t len) {
+  return strlen(PB_STR(text)) == len && strspn(text, "0123456789abcdef") == len;
+}
+
+static const Node__RepositoryState *opened_in(const Node__BackupResult *result, const char *target) {
+  for (size_t i = 0; i < result->n_repositories; i++)
+    if (strcmp(PB_STR(result->repositories[i]->target), target) == 0 && is_hex(result->repositories[i]->id, 64))
+      return result->repositories[i];
+  return NULL;
+}
+
+static void take_copies(const struct backup_run *run, Model__Backup *b) {
+  const Node__BackupResult *result = run->result;
+  b->copies = xreallocarray(b->copies, b->n_copies + run->task->n_repositories, sizeof *b->copies);
+  for (size_t i = 0; i < run->task->n_repositories && i < result->n_copies; i++) {
+    const Model__BackupCopy *said = result->copies[i];
+    char error[600];
+    Model__BackupCopy *copy = b->copies[b->n_copies++] = pb_new(&model__backup_copy__descriptor);
+    copy->target = xstrdup(run->task->repositories[i]->target);
+    api_text_copy(error, sizeof error, PB_STR(said->error));
+    copy->error = *error ? xstrdup(error) : NULL;
+    if (is_hex(said->snapshot, 8) && is_hex(said->repository, 64)) {
+      copy->snapshot = xstrdup(said->snapshot);
+      copy->repository = xstrdup(said->repository);
+    }
+  }
+  PB_SET(b, size, result->size);
+  PB_SET(b, added, result->added);
+  PB_SET(b, gap, result->gap ? MODEL__BACKUP_GAP__GAP_FILES : run->task->label->gap);
+}
+
+static void read_repositories(const struct backup_run *run, struct backup_catalog *catalog, struct storec_txn *txn) {
+  for (size_t i = 0; run->result && i < run->task->n_repositories; i++) {
+    const Node__RepositoryState *opened = opened_in(run->result, run->task->repositories[i]->target);
+    if (!opened)
+      continue;
+    backup_target_learn(catalog->cache, run->node, run->task->path, opened, txn);
+    backup_catalog_merge(catalog, run->node, opened);
+  }
+}
+
+/* ---- each kind of work ---- */
+
+static void end_backup(struct api *api, const struct backup_run *run, Model__Backup *b, struct volume_edit *edit) {
+  char operation[BACKUP_OPERATION_MAX];
+  struct volume_group group;
+  PB_SET(b, ended_ms, edit->now_ms);
+  api_set_text(&b->node, run->node[0] ? run->node : NULL);
+  if (run->result)
+    take_copies(run, b);
+  api_set_text(&b->error, run->error[0] ? run->error : backup_is_restorable(b) ? NULL : "the node names no snapshot");
+  backup_operation_id(b, b->requested_ms, 0, operation);
+  if (volume_group_find(&api->cache, b->project, operation, &group))
+    volume_operation_advance(edit, &group);
+  if (b->error)
+    add_event(api, edit->txn, b, "backup.failed", "error", "failed", b->error);
+  else if (b->gap)
+    add_event(api, edit->txn, b, "backup.incomplete", "warn", "is not complete", backup_gap_text(b->gap));
+  else
+    add_event(api, edit->txn, b, "backup.completed", "info", "is complete", "");
+}
+
+static void end_proof(struct api *api, const struct backup_run *run, Model__Backup *b, struct storec_txn *txn) {
+  PB_SET(b->verify, ended_ms, api_now_ms(api));
+  api_set_text(&b->verify->error, run->error[0] ? run->error : NULL);
+  if (run->error[0])
+    add_event(api, txn, b, "backup.proof_failed", "error", "can't be restored", run->error);
+  else
+    add_event(api, txn, b, "backup.proven", "info", "was restored into scratch volumes, and is the same", "");
+}
+
+static void end_restore_phase(struct api *api, const struct backup_run *run, Model__Backup *b, struct volume_edit *edit) {
+  struct volume_group group;
+  if (volume_group_find(&api->cache, b->project, PB_STR(b->restore->operation), &group)) {
+    backup_restore_end_phase(edit, b, &group, run->error);
+    return;
+  }
+  PB_SET(b->restore, ended_ms, edit->now_ms); /* no operation could begin */
+  api_set_text(&b->restore->error, run->error);
+  backup_announce_restore(api, b, edit->txn);
+}
+
+void backup_store_result(struct api *api, const struct backup_run *run, struct storec_txn *txn) {
+  struct backup_catalog catalog;
+  struct volume_edit edit = volume_edit_begin(api, txn, "apiserver");
+  backup_catalog_open(&catalog, &api->cache, run->project, run->service, edit.now_ms);
+  Model__Backup *b = backup_catalog_record(&catalog, run->number);
+  if (run->kind == WORK(BACKUP))
+    end_backup(api, run, b, &edit);
+  else if (run->kind == WORK(VERIFY))
+    end_proof(api, run, b, txn);
+  else if (run->kind == WORK(RESTORE))
+    end_restore_phase(api, run, b, &edit);
+  read_repositories(run, &catalog, txn);
+  backup_catalog_close(&catalog, txn);
+  volume_edit_end(&edit);
+}

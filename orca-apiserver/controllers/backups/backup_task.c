@@ -1,0 +1,231 @@
+#include "orca-apiserver/controllers/backups/backup_task.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/crypto/crypto.h"
+
+#define WORK(name) NODE__BACKUP_WORK__WORK_##name
+
+/* ---- repositories ---- */
+
+static bool is_cluster(const char *project) {
+  return strcmp(project, BACKUP_CLUSTER_PROJECT) == 0;
+}
+
+bool backup_has_cluster_key(const struct api_cache *cache) {
+  return secrets_get(cache, BACKUP_SECRETS, BACKUP_CLUSTER_KEY, NULL) != NULL;
+}
+
+static char *open_secret(const struct api_cache *cache, const struct keyring *ring, const char *name, struct err *err) {
+  struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
+  char *text = secrets_open_internal(cache, ring, BACKUP_SECRETS, name, &value, err) < 0 ? NULL : xstrdup(buf_str(&value));
+  buf_wipe(&value);
+  return text;
+}
+
+int backup_repository_path(const struct api_cache *cache, const struct keyring *ring, const char *project, const char *service,
+                           char out[BACKUP_PATH_MAX], struct err *err) {
+  if (!is_cluster(project)) {
+    snprintf(out, BACKUP_PATH_MAX, "%.63s/%.63s", project, service);
+    return 0;
+  }
+  char *key = open_secret(cache, ring, BACKUP_CLUSTER_KEY, err);
+  if (!key)
+    return -1;
+  snprintf(out, BACKUP_PATH_MAX, "_cluster/%.*s", BACKUP_KEY_ID_LEN, key);
+  secrets_text_free(key);
+  return 0;
+}
+
+/* Each service's repository has a password of its own: a node learns only those of services whose volumes it has. */
+static char *password(const struct api_cache *cache, const struct keyring *ring, const char *project, const char *path, struct err *err) {
+  uint8_t digest[32];
+  char *secret = open_secret(cache, ring, is_cluster(project) ? BACKUP_CLUSTER_KEY : BACKUP_PASSWORD, err);
+  if (!secret || is_cluster(project))
+    return secret;
+  char *hex = xmalloc(2 * sizeof digest + 1);
+  crypto_hmac_sha256(secret, strlen(secret), path, strlen(path), digest);
+  crypto_hex(digest, sizeof digest, hex);
+  crypto_wipe(digest, sizeof digest);
+  secrets_text_free(secret);
+  return hex;
+}
+
+static bool has_copy_in(const Model__Backup *b, const char *target) {
+  for (size_t i = 0; i < b->n_copies; i++)
+    if (backup_copy_is_usable(b->copies[i]) && strcmp(PB_STR(b->copies[i]->target), target) == 0)
+      return true;
+  return false;
+}
+
+static bool reads_backup(const struct backup_order *o) {
+  return o->backup && o->work != WORK(BACKUP);
+}
+
+/* A restore also tries targets that have no copy on record, after the others: the repository may have been copied there. */
+static bool has_turn(const struct backup_order *o, const char *target, unsigned pass) {
+  if (reads_backup(o))
+    return has_copy_in(o->backup, target) ? pass == 0 : pass == 1 && o->work == WORK(RESTORE);
+  return pass == 0 && !(o->skipped && api_smap_has(o->skipped, target));
+}
+
+/* cluster.toml may name a target twice. */
+static bool is_first_mention(const Model__BackupPolicy *policy, size_t at, const char *target) {
+  char other[BACKUP_TARGET_MAX];
+  for (size_t i = 0; i < at; i++) {
+    backup_target_name(policy->targets[i], other);
+    if (strcmp(other, target) == 0)
+      return false;
+  }
+  return true;
+}
+
+static int add_repositories(const struct api_cache *cache, const struct keyring *ring, const struct backup_order *o, Node__BackupTask *task,
+                            struct err *err) {
+  const Model__BackupPolicy *policy = api_settings(cache)->backup;
+  size_t count = policy ? policy->n_targets : 0;
+  task->repositories = xcalloc(count, sizeof *task->repositories);
+  for (size_t turn = 0; turn < 2 * count; turn++) {
+    const Model__BackupTarget *target = policy->targets[turn % count];
+    char name[BACKUP_TARGET_MAX];
+    backup_target_name(target, name);
+    if (!has_turn(o, name, turn >= count) || !is_first_mention(policy, turn % count, name))
+      continue;
+    Node__BackupRepository *r = task->repositories[task->n_repositories++] = pb_new(&node__backup_repository__descriptor);
+    r->target = xstrdup(name);
+    backup_target_expect(cache, o->node, task->path, r);
+    if (backup_target_is_folder(name))
+      continue;
+    r->region = xstrdup(PB_STR(target->region));
+    if (!(r->access_key = secrets_fill_in(cache, ring, PB_STR(target->access_key), err)) ||
+        !(r->secret_key = secrets_fill_in(cache, ring, PB_STR(target->secret_key), err)))
+      return err_context(err, "%s", name);
+  }
+  if (!task->n_repositories && o->work != WORK(SCAN))
+    return err_set(err, ERR_CONFLICT, "none of the [[backup.targets]] in cluster.toml has it");
+  return 0;
+}
+
+static void add_snapshots(const struct api_cache *cache, const struct backup_order *o, Node__BackupTask *task) {
+  struct api_records list = api_records_of(cache, API_BACKUPS, o->project, o->service);
+  size_t capacity = 0;
+  for (const Model__Backup *b; (b = api_next(&list));)
+    for (size_t i = 0; (!reads_backup(o) || b->number == o->backup->number) && i < b->n_copies; i++)
+      if (*PB_STR(b->copies[i]->snapshot))
+        ARRAY_PUSH(task->snapshots, task->n_snapshots, capacity) = xstrdup(b->copies[i]->snapshot);
+}
+
+/* ---- volumes and hooks ---- */
+
+static Node__BackupVolume *add_volume(Node__BackupTask *task, const char *name) {
+  task->volumes = xreallocarray(task->volumes, task->n_volumes + 1, sizeof *task->volumes);
+  Node__BackupVolume *v = task->volumes[task->n_volumes++] = pb_new(&node__backup_volume__descriptor);
+  v->name = xstrdup(name);
+  return v;
+}
+
+/* With `to`, one volume of the backup goes into a volume of another name. */
+static const char *name_in_snapshot(const struct backup_order *o, const Model__VolumeRecord *record) {
+  const Model__BackupUse *use = o->work == WORK(RESTORE) ? o->backup->restore : NULL;
+  return !use || !*PB_STR(use->to) ? record->name : *PB_STR(use->volume) ? use->volume : o->backup->volumes[0];
+}
+
+static void add_volumes(const struct backup_order *o, const Model__ServiceSpec *spec, Node__BackupTask *task) {
+  for (size_t i = 0; !o->group && o->backup && i < o->backup->n_volumes; i++) {
+    const Model__Volume *volume = api_spec_volume(spec, o->backup->volumes[i]);
+    add_volume(task, o->backup->volumes[i])->target = xstrdup(volume ? volume->target : NULL);
+  }
+  for (size_t i = 0; o->group && i < o->group->count; i++) {
+    const Model__VolumeRecord *record = o->group->records[i];
+    const Model__VolumeCopy *copy = o->work == WORK(BACKUP) ? volume_current(record) : volume_copy(record, record->operation->copy);
+    bool wanted = o->work == WORK(RESTORE) ? record->operation->fill == MODEL__VOLUME_FILL__FILL_BACKUP
+                                           : o->work == WORK(BACKUP) || record->operation->fill != MODEL__VOLUME_FILL__FILL_NONE;
+    if (copy && wanted)
+      add_volume(task, name_in_snapshot(o, record))->copy = xstrdup(copy->name);
+  }
+}
+
+static void add_label(const struct backup_order *o, bool skips_hook, Node__BackupTask *task) {
+  const Model__Backup *b = o->backup;
+  Node__BackupSnapshot *label = task->label = pb_new(&node__backup_snapshot__descriptor);
+  PB_SET(label, number, b->number);
+  PB_SET(label, requested_ms, b->requested_ms);
+  PB_SET(label, gap, skips_hook ? MODEL__BACKUP_GAP__GAP_HOOK : b->gap);
+  label->by = xstrdup(b->by);
+  label->node = xstrdup(o->work == WORK(BACKUP) ? o->node : b->node);
+  label->slot = xstrdup(b->slot);
+  label->volumes = xcalloc(task->n_volumes, sizeof *label->volumes);
+  for (; label->n_volumes < task->n_volumes; label->n_volumes++)
+    label->volumes[label->n_volumes] = xstrdup(task->volumes[label->n_volumes]->name);
+}
+
+static void add_rules(const struct api_cache *cache, const struct backup_order *o, const struct backup_subject *subject, Node__BackupTask *task) {
+  const Model__ServiceBackup *rules = subject->spec ? subject->spec->backup : NULL;
+  const Model__BackupPolicy *policy = api_settings(cache)->backup;
+  bool without_instance = o->work == WORK(BACKUP) && !backup_instance_on(cache, o->project, o->service, o->node, false);
+  add_label(o, without_instance && rules && rules->n_pre_hook, task);
+  if (rules && !without_instance)
+    task->rules = (Model__ServiceBackup *)(void *)pb_clone(&rules->base);
+  if (policy) {
+    Model__BackupPolicy retention = *policy;
+    retention.n_targets = 0;
+    task->policy = (Model__BackupPolicy *)(void *)pb_clone(&retention.base);
+  }
+  if (!subject->service || !subject->spec)
+    return;
+  const Model__RevisionStatus *resolved = api_cache_revision_status(cache, o->project, o->service, subject->service->revision);
+  task->image = xstrdup(resolved && *PB_STR(resolved->image) ? resolved->image : PB_STR(subject->spec->image));
+  task->user = xstrdup(PB_STR(subject->spec->user));
+}
+
+static int add_access(const struct api_cache *cache, const struct keyring *ring, const struct backup_order *o, Node__BackupTask *task,
+                      struct err *err) {
+  char path[BACKUP_PATH_MAX];
+  if (backup_repository_path(cache, ring, o->project, o->service, path, err) < 0)
+    return -1;
+  task->path = xstrdup(path);
+  add_snapshots(cache, o, task);
+  if (!(task->password = password(cache, ring, o->project, path, err)) ||
+      (task->cluster && !(task->secret = open_secret(cache, ring, BACKUP_PASSWORD, err))))
+    return -1;
+  return add_repositories(cache, ring, o, task, err);
+}
+
+Node__BackupTask *backup_task(const struct api_cache *cache, const struct keyring *ring, const struct backup_order *o, struct err *err) {
+  struct backup_subject subject;
+  Node__BackupTask *task = pb_new(&node__backup_task__descriptor);
+  backup_subject_find(cache, o->project, o->service, &subject);
+  PB_SET(task, work, o->work);
+  PB_SET(task, cluster, is_cluster(o->project) && o->work == WORK(BACKUP));
+  task->project = xstrdup(o->project);
+  task->service = xstrdup(o->service);
+  task->node = xstrdup(o->node);
+  add_volumes(o, subject.spec, task);
+  if (o->backup)
+    add_rules(cache, o, &subject, task);
+  if (o->work == WORK(LOAD) || add_access(cache, ring, o, task, err) == 0)
+    return task;
+  backup_task_free(task);
+  return NULL;
+}
+
+static void wipe(char **text) {
+  secrets_text_free(*text);
+  *text = NULL;
+}
+
+void backup_task_free(Node__BackupTask *task) {
+  if (!task)
+    return;
+  wipe(&task->password);
+  wipe(&task->secret);
+  for (size_t i = 0; i < task->n_repositories; i++) {
+    wipe(&task->repositories[i]->access_key);
+    wipe(&task->repositories[i]->secret_key);
+  }
+  pb_free(task);
+}

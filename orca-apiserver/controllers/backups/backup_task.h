@@ -1,0 +1,34 @@
+/* Makes the task for a node: volumes, repositories, and the secrets for them. Threads: pure functions of cache and keyring. */
+#ifndef ORCA_APISERVER_BACKUP_TASK_H
+#define ORCA_APISERVER_BACKUP_TASK_H
+
+#include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/controllers/backups/backup_state.h"
+#include "orca-apiserver/controllers/backups/backup_targets.h"
+#include "orca-apiserver/controllers/volumes/volume_operation.h"
+
+/* The secret from which the passwords of the services' repositories are derived, in a scope of the apiserver's own. */
+#define BACKUP_SECRETS ".backup"
+#define BACKUP_PASSWORD "password"
+
+/* The key that `orcactl backup key` shows: "ID-SECRET". It opens TARGET/_cluster/ID. */
+#define BACKUP_CLUSTER_KEY "cluster-key"
+#define BACKUP_KEY_ID_LEN 8
+
+bool backup_has_cluster_key(const struct api_cache *cache);
+/* Of the repository in each target: "shop/db", "_cluster/ID". */
+int backup_repository_path(const struct api_cache *cache, const struct keyring *ring, const char *project, const char *service,
+                           char out[BACKUP_PATH_MAX], struct err *err);
+
+struct backup_order {
+  Node__BackupWork work;
+  const char *project, *service, *node;
+  const Model__Backup *backup;      /* NULL for a scan */
+  const struct volume_group *group; /* the volumes that are held for it; NULL for a proof, a scan and the cluster */
+  const struct api_smap *skipped;   /* of a scan: targets that are left out; else NULL */
+};
+/* The caller frees the message with backup_task_free(). NULL: *err. A scan may have no repository. */
+Node__BackupTask *backup_task(const struct api_cache *cache, const struct keyring *ring, const struct backup_order *order, struct err *err);
+void backup_task_free(Node__BackupTask *task); /* wipes its secrets; accepts NULL */
+
+#endif

@@ -1,0 +1,589 @@
+#include "orca-apiserver/controllers/builds/build_run.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/crypto/crypto.h"
+#include "common/image_ref.h"
+#include "common/json.h"
+#include "common/log.h"
+#include "orca-apiserver/access/registries.h"
+#include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/controllers/git/deploy_key.h"
+#include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/deploy/redeploy.h"
+#include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/rest/build_files.h"
+#include "orca-apiserver/rest/calls.h"
+#include "orca-apiserver/state/build_records.h"
+
+#define OUTPUT_MAX ((size_t)64 << 10)
+#define PIECE ((size_t)64 << 10) /* EXEC_INPUT_MAX of agents */
+#define STORE_EVERY (500 * NS_PER_MS)
+#define AGAIN NS_PER_SEC
+#define KEPT 10u /* builds of a service */
+#define SHORT 10 /* characters of a commit in texts */
+
+enum stage { FETCHING, WAITING, BUILDING, OVER };
+
+struct build_run {
+  struct build_runs *all;
+  struct api *api;
+  struct build_run *next;
+  enum stage stage;
+  Model__Build *record; /* NULL: it is not known yet whether there is something to build */
+  char project[64], name[64], node[64], repo[300];
+  struct git_task *fetch;
+  int context;                /* the archive; -1: none yet */
+  struct build_upload upload; /* without bytes: it is fetched from a repository */
+  struct bus_call *stream, *input;
+  uint64_t session;
+  struct buf output; /* the newest of it */
+  uint64_t written;
+  struct loop_timer timer; /* stores what has changed */
+  bool changed, storing, closing;
+  bool new;           /* the record is not stored yet */
+  bool sent;          /* all of the context is on the node */
+  bool buildkit;      /* the Dockerfile needs it */
+  int64_t wait_until; /* a node was busy: not before that */
+};
+
+/* ---- life ---- */
+
+static void unlink_run(struct build_run *run) {
+  struct build_run **at = &run->all->list;
+  while (*at != run)
+    at = &(*at)->next;
+  *at = run->next;
+}
+
+static void cancel_calls(struct build_run *run) {
+  bus_call_cancel(run->input);
+  bus_call_cancel(run->stream);
+  run->input = run->stream = NULL;
+}
+
+static void run_free(struct build_run *run) {
+  loop_timer_cancel(run->api->loop, &run->timer);
+  git_task_cancel(run->fetch);
+  build_upload_release(&run->upload);
+  cancel_calls(run);
+  if (run->context >= 0)
+    close(run->context);
+  pb_free(run->record);
+  buf_free(&run->output);
+  free(run);
+}
+
+static void end_run(struct build_run *run) {
+  struct build_runs *all = run->all;
+  unlink_run(run);
+  run_free(run);
+  all->changed(all->arg);
+}
+
+static void on_timer(void *arg);
+
+static struct build_run *run_new(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record) {
+  struct build_run *run = xcalloc(1, sizeof *run);
+  Model__Build *copy = record ? (Model__Build *)(void *)pb_clone(&record->base) : NULL;
+  *run =
+      (struct build_run){.all = all, .api = all->api, .next = all->list, .record = copy, .context = -1, .output = BUF_INIT(2 * OUTPUT_MAX + PIECE)};
+  run->timer = (struct loop_timer){.cb = on_timer, .arg = run};
+  snprintf(run->project, sizeof run->project, "%s", spec->project);
+  snprintf(run->name, sizeof run->name, "%s", spec->name);
+  snprintf(run->repo, sizeof run->repo, "%s", PB_STR(spec->build->repo));
+  all->list = run;
+  return run;
+}
+
+static const Model__ServiceSpec *spec_of(const struct build_run *run) {
+  const struct api_cache *cache = &run->api->cache;
+  return build_spec(cache, api_cache_service(cache, run->project, run->name, NULL));
+}
+
+static void report_status(struct build_run *run, const char *state, const char *text) {
+  const Model__Preview *preview = preview_get(&run->api->cache, run->project, NULL); /* of a pull request: the token is for that repository */
+  char context[160];
+  snprintf(context, sizeof context, "orca/%s/%s", run->project, run->name);
+  status_report_send(&run->all->statuses, &(struct status_report){.repo = preview && *PB_STR(preview->repo) ? preview->repo : run->repo,
+                                                                  .commit = PB_STR(run->record->commit),
+                                                                  .context = context,
+                                                                  .state = state,
+                                                                  .text = text});
+}
+
+/* ---- the record ---- */
+
+static void store_soon(struct build_run *run, int64_t ns) {
+  if (!loop_timer_is_set(&run->timer))
+    loop_timer_in(run->api->loop, &run->timer, ns);
+}
+
+static void change(struct build_run *run) {
+  run->changed = true;
+  if (!run->storing)
+    store_soon(run, run->stage == BUILDING ? STORE_EVERY : 0);
+}
+
+static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
+  struct build_run *run = arg;
+  (void)revision;
+  run->storing = false;
+  if (run->closing) {
+    run_free(run);
+    return;
+  }
+  run->new = run->new && (err || !succeeded);
+  if (err)
+    log_warn("a build's record was not stored", "project", run->project, "service", run->name, "error", err->msg);
+  if (err || !succeeded) { /* the service has changed meanwhile: once more, with what the cache has then */
+    run->changed = true;
+    store_soon(run, AGAIN / 5);
+  } else if (run->changed) {
+    store_soon(run, run->stage == BUILDING ? STORE_EVERY : 0);
+  } else if (run->stage == OVER) {
+    end_run(run);
+  }
+}
+
+static void forget_old(struct build_run *run, struct storec_txn *txn) {
+  size_t count;
+  const struct api_smap_entry *list = api_cache_of_service(&run->api->cache, API_BUILDS, run->project, run->name, &count);
+  for (size_t i = 0; i + KEPT < count; i++)
+    if (api_build_is_over(API_MSG(&list[i], Model__Build)) && API_MSG(&list[i], Model__Build)->number != run->record->number)
+      storec_delete(txn, list[i].key);
+}
+
+/* The image becomes a new revision, unless a newer build was faster. */
+static void add_revision(struct build_run *run, struct storec_txn *txn) {
+  struct api *api = run->api;
+  uint64_t mod;
+  struct err err;
+  const Model__Service *service = api_cache_service(&api->cache, run->project, run->name, &mod);
+  const Model__ServiceSpec *spec = spec_of(run);
+  const Model__Build *newest = api_build_last_good(&api->cache, run->project, run->name);
+  if (!spec || strcmp(PB_STR(spec->image), run->record->image) == 0 || (newest && newest->number > run->record->number))
+    return;
+  if (api_deploy_image(api, service, mod, run->record->image, PB_STR(run->record->by), txn, &err) < 0)
+    log_error("a built image was not deployed", "project", run->project, "service", run->name, "error", err.msg);
+}
+
+static void add_end(struct build_run *run, struct storec_txn *txn) {
+  struct api *api = run->api;
+  const Model__Build *b = run->record;
+  char from[120] = "";
+  if (*PB_STR(b->commit))
+    snprintf(from, sizeof from, ", commit %.*s", SHORT, b->commit);
+  if (b->state == MODEL__BUILD_STATE__BUILD_SUCCEEDED) {
+    add_revision(run, txn);
+    api_service_event(api, txn, NULL, "build.succeeded", run->project, run->name, "build %" PRIu64 "%s, on %s", b->number, from, PB_STR(b->node));
+  } else {
+    api_service_event(api, txn, NULL, "build.failed", run->project, run->name, "build %" PRIu64 "%s: %s", b->number, from, PB_STR(b->error));
+  }
+  forget_old(run, txn);
+}
+
+static void on_timer(void *arg) {
+  struct build_run *run = arg;
+  struct api *api = run->api;
+  struct storec_txn *txn = storec_txn_new();
+  char key[KEY_MAX];
+  Model__Build record = *run->record; /* shares its texts */
+  size_t skip = run->output.len > OUTPUT_MAX ? run->output.len - OUTPUT_MAX : 0;
+  ProtobufCBinaryData output = {run->output.len - skip, run->output.data ? run->output.data + skip : NULL};
+  PB_SET(&record, output, output);
+  PB_SET(&record, written, run->written);
+  key_numbered(key, KEY_BUILDS, run->project, run->name, record.number);
+  if (run->new)
+    storec_if_mod_revision(txn, key, 0);
+  storec_put_message(txn, key, &record.base, 0);
+  if (run->stage == OVER)
+    add_end(run, txn);
+  run->changed = false;
+  run->storing = true;
+  api_commit(api, txn, on_stored, run);
+}
+
+static void finish(struct build_run *run, const char *image, const char *why) {
+  Model__Build *b = run->record;
+  char text[300];
+  if (run->stage == OVER)
+    return;
+  run->stage = OVER;
+  cancel_calls(run);
+  if (!b) { /* nothing has begun, and the next look may succeed */
+    log_warn("a repository was not looked at", "project", run->project, "service", run->name, "error", why);
+    end_run(run);
+    return;
+  }
+  PB_SET(b, state, *why ? MODEL__BUILD_STATE__BUILD_FAILED : MODEL__BUILD_STATE__BUILD_SUCCEEDED);
+  PB_SET(b, ended_ms, api_now_ms(run->api));
+  api_set_text(&b->error, why);
+  api_set_text(&b->image, image);
+  if (*why)
+    snprintf(text, sizeof text, "%.290s", why);
+  else
+    snprintf(text, sizeof text, "built in %" PRId64 " s", (b->ended_ms - PB_GET(b, started_ms, b->ended_ms)) / 1000);
+  log_info("a build has ended", "project", run->project, "service", run->name, "error", *why ? why : NULL);
+  report_status(run, *why ? "failure" : "success", text);
+  loop_timer_cancel(run->api->loop, &run->timer);
+  change(run);
+  run->all->changed(run->all->arg);
+}
+
+void build_run_fail(struct build_run *run, const char *why) {
+  finish(run, "", why);
+}
+
+/* ---- its files ---- */
+
+static void wait_for_node(struct build_run *run) {
+  run->stage = WAITING;
+  change(run);
+  run->all->changed(run->all->arg);
+}
+
+static void on_fetched(void *arg, json_t *answer, const struct err *err) {
+  struct build_run *run = arg;
+  const Model__ServiceSpec *spec = spec_of(run);
+  const char *error = err ? err->msg : json_text(answer, "error");
+  run->fetch = NULL;
+  if (!run->record && !json_is_true(json_object_get(answer, "packed")) && !*error) {
+    end_run(run); /* no new commit */
+    return;
+  }
+  if (!run->record && *json_text(answer, "commit") && spec) { /* a commit that nobody has announced */
+    run->record = build_record_new(&run->api->cache, spec, "git", api_now_ms(run->api));
+    run->new = true;
+  }
+  if (run->record) {
+    api_set_text(&run->record->commit, json_text(answer, "commit"));
+    api_set_text(&run->record->subject, json_text(answer, "subject"));
+    api_set_text(&run->record->known_hosts, json_text(answer, "known_hosts"));
+  }
+  if (*error || !json_is_true(json_object_get(answer, "packed")) || !spec || !run->record) {
+    finish(run, "", *error ? error : spec ? "its files can't be read" : "the service has gone");
+    return;
+  }
+  report_status(run, "pending", "waits for a node that builds it");
+  wait_for_node(run);
+}
+
+static json_t *fetch_request(const struct build_run *run, const Model__ServiceSpec *spec, struct err *err) {
+  const Model__Build *last = api_build_get(&run->api->cache, run->project, run->name, 0, NULL);
+  const Model__ServiceBuild *build = spec->build;
+  struct buf key = BUF_INIT(SECRETS_VALUE_MAX);
+  char home[PATH_MAX];
+  json_t *request = NULL;
+  struct api_records list = api_records_of(&run->api->cache, API_BUILDS, run->project, run->name);
+  const char *hosts = "";
+  for (const Model__Build *one; (one = api_next(&list));)
+    if (*PB_STR(one->known_hosts))
+      hosts = one->known_hosts;
+  if (git_home(run->api, home, err) == 0 && deploy_key_for_build(run->api, spec, &key, err) == 0 &&
+      !(request = json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}}", "build", "home", home, "repo", PB_STR(build->repo), "branch",
+                            *PB_STR(build->branch) ? build->branch : "main", "key", buf_str(&key), "known_hosts", hosts, "context",
+                            *PB_STR(build->context) ? build->context : ".", "dockerfile",
+                            *PB_STR(build->dockerfile) ? build->dockerfile : "Dockerfile", "last", run->record || !last ? "" : PB_STR(last->commit))))
+    err_set(err, ERR_MEMORY, "no memory for a build");
+  buf_wipe(&key);
+  return request;
+}
+
+int build_run_fetch(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, struct err *err) {
+  struct build_run *run = run_new(all, spec, record);
+  run->context = build_file_new(err);
+  json_t *request = run->context < 0 ? NULL : fetch_request(run, spec, err);
+  run->fetch = request ? git_task_start_with_file(all->api->loop, request, run->context, on_fetched, run, err) : NULL;
+  if (run->fetch)
+    return 0;
+  unlink_run(run);
+  run_free(run);
+  return -1;
+}
+
+void build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, int archive, uint64_t size) {
+  struct build_run *run = run_new(all, spec, record);
+  run->context = archive;
+  build_upload_hold(&run->upload, PB_STR(record->by), size);
+  wait_for_node(run);
+}
+
+/* ---- the node's work ---- */
+
+static void send_more(struct build_run *run);
+
+static void on_input_done(void *arg, const uint8_t *body, size_t len) {
+  struct build_run *run = arg;
+  (void)body;
+  (void)len;
+  run->input = NULL;
+  send_more(run);
+}
+
+static void on_input_failed(void *arg, const struct err *why) {
+  (void)why; /* the stream says how it has ended */
+  ((struct build_run *)arg)->input = NULL;
+}
+
+static void send_more(struct build_run *run) {
+  static const struct bus_call_ops ops = {.done = on_input_done, .failed = on_input_failed};
+  static uint8_t piece[PIECE]; /* used only by the loop's thread */
+  struct bus_conn *conn = run->stream && !run->sent ? gateway_agent(run->api->gateway, run->node) : NULL;
+  if (!conn)
+    return;
+  ssize_t n = read(run->context, piece, sizeof piece);
+  Node__ExecInput input = NODE__EXEC_INPUT__INIT;
+  ProtobufCBinaryData data = {n > 0 ? (size_t)n : 0, piece};
+  if (n < 0) {
+    finish(run, "", "its files can't be read");
+    return;
+  }
+  PB_SET(&input, session, run->session);
+  if (n)
+    PB_SET(&input, data, data);
+  else
+    PB_SET(&input, eof, true);
+  run->sent = !n;
+  run->input = bus_call(conn, NODE_CALL(EXEC_INPUT, exec_input, &input), 0, &ops, run);
+}
+
+static void add_output(struct build_run *run, const ProtobufCBinaryData *data) {
+  if (!data->len)
+    return;
+  buf_add(&run->output, data->data, data->len);
+  run->written += data->len;
+  if (run->output.len > 2 * OUTPUT_MAX)
+    buf_consume(&run->output, run->output.len - OUTPUT_MAX);
+  change(run);
+}
+
+static void again(struct build_run *run, int64_t wait_ns) {
+  cancel_calls(run);
+  run->node[0] = 0;
+  run->wait_until = loop_now(run->api->loop) + wait_ns;
+  run->stage = WAITING;
+  run->all->changed(run->all->arg);
+}
+
+static void on_item(void *arg, const uint8_t *body, size_t len) {
+  struct build_run *run = arg;
+  struct err err;
+  Node__Item *item = (Node__Item *)(void *)pb_unpack(&node__item__descriptor, body, len, &err);
+  const Node__ExecOutput *out = item && item->body_case == NODE__ITEM__BODY_EXEC ? item->exec : NULL;
+  if (!out) {
+    finish(run, "", "the agent's answer is not understood");
+  } else {
+    add_output(run, &out->out);
+    if (PB_GET(out, started, false))
+      send_more(run);
+    if (PB_GET(out, needs_buildkit, false) && !run->buildkit) { /* once more, with the same files */
+      run->buildkit = true;
+      again(run, 0);
+    } else if (out->has_exit_code) {
+      char image[300];
+      const char *failure = PB_STR(out->failure);
+      bool ok = out->exit_code == 0 && image_ref_is_id(PB_STR(out->image));
+      snprintf(image, sizeof image, IMAGE_REF_BUILT "%s/%s:%" PRIu64 "@%s", run->project, run->name, run->record->number, PB_STR(out->image));
+      finish(run, ok ? image : "", ok ? "" : *failure ? failure : "the node has built no image");
+    }
+  }
+  pb_free(item);
+}
+
+static void on_stream_done(void *arg, const uint8_t *body, size_t len) {
+  struct build_run *run = arg;
+  (void)body;
+  (void)len;
+  run->stream = NULL;
+  finish(run, "", "the node did not say how it has ended");
+}
+
+static void on_stream_failed(void *arg, const struct err *why) {
+  struct build_run *run = arg;
+  char text[400];
+  run->stream = NULL;
+  if (why->code == ERR_BUSY) { /* with the build of another master */
+    again(run, AGAIN);
+    return;
+  }
+  snprintf(text, sizeof text, "node %s: %.300s", run->node, why->msg);
+  finish(run, "", text);
+}
+
+struct build_run *build_run_waiting(const struct build_runs *all, const Model__ServiceSpec **ret_spec) {
+  struct build_run *found = NULL;
+  for (struct build_run *run = all->list; run; run = run->next)
+    if (run->stage == WAITING && run->wait_until <= loop_now(all->api->loop))
+      found = run;
+  *ret_spec = found ? spec_of(found) : NULL;
+  return found;
+}
+
+/* ---- its secrets ---- */
+
+static void wipe_secrets(Node__BuildImage *build) {
+  for (size_t i = 0; i < build->n_secrets; i++) {
+    if (build->secrets[i]->value.data)
+      crypto_wipe(build->secrets[i]->value.data, build->secrets[i]->value.len);
+    pb_free(build->secrets[i]);
+  }
+  free(build->secrets);
+  for (size_t i = 0; i < build->n_logins; i++) {
+    if (build->logins[i]->password)
+      crypto_wipe(build->logins[i]->password, strlen(build->logins[i]->password));
+    pb_free(build->logins[i]);
+  }
+  free(build->logins);
+}
+
+/* Those that services of the project use. A fork's Dockerfile could copy what is in private images. */
+static int add_logins(const struct build_run *run, Node__BuildImage *build, struct err *err) {
+  const struct api_cache *cache = &run->api->cache;
+  const Model__Preview *preview = preview_get(cache, run->project, NULL);
+  struct api_records all = api_records(cache, API_REGISTRIES);
+  PB_SET(build, fork, preview && preview->fork);
+  if (build->fork)
+    return 0;
+  build->logins = xcalloc(all.count + 1, sizeof *build->logins);
+  for (const Model__Registry *one; (one = api_next(&all));) {
+    struct buf password = BUF_INIT(REGISTRY_PASSWORD_MAX + 1);
+    if (registry_for(cache, run->project, PB_STR(one->host)) != one)
+      continue;
+    if (registry_password(cache, &run->api->keyring, one, &password, err) < 0) {
+      buf_wipe(&password);
+      return -1;
+    }
+    Node__RegistryLogin *login = pb_new(&node__registry_login__descriptor);
+    login->host = xstrdup(one->host);
+    login->username = xstrdup(PB_STR(one->username));
+    login->password = xstrdup(buf_str(&password));
+    buf_wipe(&password);
+    build->logins[build->n_logins++] = login;
+  }
+  return 0;
+}
+
+static int add_secrets(const struct build_run *run, const Model__ServiceSpec *spec, Node__BuildImage *build, struct err *err) {
+  build->secrets = xcalloc(spec->build->n_secrets + 1, sizeof *build->secrets);
+  for (size_t i = 0; i < spec->build->n_secrets; i++) {
+    const char *name = spec->build->secrets[i];
+    const Model__Secret *secret = secrets_find(&run->api->cache, run->project, name);
+    struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
+    if (!secret)
+      return err_set(err, ERR_NOT_FOUND, "secret %.100s is missing: orcactl secrets set %.100s --project %s", name, name, run->project);
+    if (secrets_open(&run->api->keyring, secret, &value, err) < 0) {
+      buf_wipe(&value);
+      return -1;
+    }
+    Node__SecretValue *one = pb_new(&node__secret_value__descriptor);
+    one->name = xstrdup(name);
+    one->has_value = 1;
+    one->value.data = buf_take(&value, &one->value.len);
+    build->secrets[build->n_secrets++] = one;
+  }
+  return 0;
+}
+
+static int call_agent(struct build_run *run, const Model__ServiceSpec *spec, struct err *err) {
+  static const struct bus_call_ops ops = {.done = on_stream_done, .failed = on_stream_failed, .item = on_item};
+  const Model__BuildPolicy *limits = api_settings(&run->api->cache)->build;
+  struct bus_conn *conn = gateway_agent(run->api->gateway, run->node);
+  Node__BuildImage build = NODE__BUILD_IMAGE__INIT;
+  Node__StartExec start = NODE__START_EXEC__INIT;
+  char name[200];
+  if (!conn)
+    return err_set(err, ERR_UNAVAILABLE, "the agent of node %s is not connected", run->node);
+  if (crypto_random(&run->session, sizeof run->session, err) < 0)
+    return -1;
+  run->session |= 1;
+  snprintf(name, sizeof name, IMAGE_REF_BUILT "%s/%s:%" PRIu64, run->project, run->name, run->record->number);
+  build.name = name;
+  build.dockerfile = spec->build->dockerfile;
+  build.target = spec->build->target;
+  build.args = spec->build->args;
+  build.n_args = spec->build->n_args;
+  if (run->buildkit)
+    PB_SET(&build, buildkit, true);
+  if (limits && limits->has_memory)
+    PB_SET(&build, memory, limits->memory);
+  if (limits && limits->has_cpu_milli)
+    PB_SET(&build, cpu_milli, limits->cpu_milli);
+  if (limits && limits->has_timeout_ms)
+    PB_SET(&build, timeout_ms, limits->timeout_ms);
+  start.build = &build;
+  PB_SET(&start, session, run->session);
+  PB_SET(&start, stdin, true);
+  int rc = add_secrets(run, spec, &build, err);
+  if (rc == 0)
+    rc = add_logins(run, &build, err);
+  if (rc == 0)
+    run->stream = bus_call(conn, NODE_CALL(START_EXEC, start_exec, &start), 0, &ops, run);
+  wipe_secrets(&build);
+  return rc;
+}
+
+void build_run_begin(struct build_run *run, const char *node) {
+  const Model__ServiceSpec *spec = spec_of(run);
+  struct err err;
+  char text[200];
+  snprintf(run->node, sizeof run->node, "%s", node);
+  if (!spec || lseek(run->context, 0, SEEK_SET) < 0) {
+    finish(run, "", spec ? "its files can't be read" : "the service has gone");
+    return;
+  }
+  run->stage = BUILDING;
+  run->sent = false;
+  PB_SET(run->record, state, MODEL__BUILD_STATE__BUILD_RUNNING);
+  PB_SET(run->record, started_ms, api_now_ms(run->api));
+  api_set_text(&run->record->node, node);
+  if (call_agent(run, spec, &err) < 0) {
+    finish(run, "", err.msg);
+    return;
+  }
+  snprintf(text, sizeof text, "is being built on %s", node);
+  report_status(run, "pending", text);
+  change(run);
+}
+
+/* ---- all of them ---- */
+
+bool build_runs_use_node(const struct build_runs *all, const char *node) {
+  for (const struct build_run *run = all->list; run; run = run->next)
+    if (run->stage == BUILDING && strcmp(run->node, node) == 0)
+      return true;
+  return false;
+}
+
+bool build_runs_has(const struct build_runs *all, const char *project, const char *name, uint64_t number) {
+  for (const struct build_run *run = all->list; run; run = run->next)
+    if (strcmp(run->project, project) == 0 && strcmp(run->name, name) == 0 && (!number || (run->record && run->record->number == number)))
+      return true;
+  return false;
+}
+
+size_t build_runs_count(const struct build_runs *all) {
+  size_t count = 0;
+  for (const struct build_run *run = all->list; run; run = run->next)
+    count += !run->upload.bytes;
+  return count;
+}
+
+void build_runs_close(struct build_runs *all) {
+  status_reports_close(&all->statuses);
+  while (all->list) {
+    struct build_run *run = all->list;
+    all->list = run->next;
+    run->closing = run->storing; /* on_stored() frees it then */
+    if (!run->closing)
+      run_free(run);
+  }
+}

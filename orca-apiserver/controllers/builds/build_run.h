@@ -1,0 +1,33 @@
+/* One build of an image: its files, the node's work, its record, the new revision, the commit's status. Threads: the loop's. */
+#ifndef ORCA_APISERVER_BUILD_RUN_H
+#define ORCA_APISERVER_BUILD_RUN_H
+
+#include "orca-apiserver/controllers/git/status_report.h"
+#include "orca-apiserver/rest/api.h"
+
+struct build_run;
+struct build_runs { /* of this master */
+  struct api *api;
+  struct build_run *list; /* the newest first */
+  struct status_reports statuses;
+  void (*changed)(void *arg); /* one waits for a node, or a node is free again */
+  void *arg;
+};
+
+/* Fetches the newest commit of the service's branch. record: of the waiting build, copied; NULL: build only if the commit was not built yet, under a
+ * new record. */
+int build_run_fetch(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, struct err *err);
+/* The same with files that were sent: an archive, which it takes. */
+void build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, int archive, uint64_t size);
+/* The oldest run that waits for a node; NULL: none. The service's spec is borrowed from the cache. */
+struct build_run *build_run_waiting(const struct build_runs *all, const Model__ServiceSpec **ret_spec);
+void build_run_begin(struct build_run *run, const char *node);
+void build_run_fail(struct build_run *run, const char *why);
+void build_runs_close(struct build_runs *all);
+
+bool build_runs_use_node(const struct build_runs *all, const char *node);
+/* number 0: any of the service, also one that may turn out not to be needed. */
+bool build_runs_has(const struct build_runs *all, const char *project, const char *name, uint64_t number);
+size_t build_runs_count(const struct build_runs *all); /* of repositories */
+
+#endif

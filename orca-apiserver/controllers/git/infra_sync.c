@@ -1,0 +1,549 @@
+#include "orca-apiserver/controllers/git/infra_sync.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/crypto/crypto.h"
+#include "common/json.h"
+#include "common/log.h"
+#include "common/spec/spec.h"
+#include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/controllers/git/deploy_key.h"
+#include "orca-apiserver/controllers/git/git_state.h"
+#include "orca-apiserver/controllers/git/git_task.h"
+#include "orca-apiserver/controllers/git/registry_login.h"
+#include "orca-apiserver/controllers/git/status_report.h"
+#include "orca-apiserver/deploy/renamed_volumes.h"
+#include "orca-apiserver/rest/own_request.h"
+#include "orca-apiserver/rest/worker.h"
+
+#define SOON (50 * NS_PER_MS)
+#define STORE_AGAIN NS_PER_SEC
+#define LOOK_AGAIN (30 * NS_PER_SEC)
+#define DEFAULT_INTERVAL_MS 300000
+#define DEPLOY_MAX_MS 1800000 /* then its master is taken for gone */
+#define ACTOR "git"
+#define SHORT 10 /* characters of a commit in texts */
+
+struct infra_sync {
+  struct worker worker;
+  struct api *api;
+  struct git_task *fetch;
+  struct status_reports statuses;
+  struct own_request *deploy;
+  struct api_request *drift; /* waits for an answer; NULL: the current fetch is for a deploy */
+  json_t *body, *names;      /* of the deploy that is being started */
+  json_t *encrypted;         /* its secrets.enc.toml that are still to be set: PROJECT → text */
+  json_t *untried;           /* those of them that are still to be tried */
+  bool checked;              /* a dry run has shown that the deploy is accepted */
+  char secrets_of[100];      /* the file that is being set */
+  char commit[80], subject[200], confirmed[80];
+  char *hosts;          /* the git host's SSH keys, of the last fetch */
+  uint8_t settings[32]; /* hash of [git] when it was used last */
+  bool asked;           /* by a push or a user: else only one master looks at the branch */
+  bool busy, again, full, forget_host;
+};
+
+/* The current task is over. */
+static void finish(struct infra_sync *s) {
+  const Model__GitRepo *repo = git_repo(&s->api->cache);
+  json_decref(s->body);
+  json_decref(s->names);
+  s->body = s->names = NULL;
+  s->busy = false;
+  if (s->again)
+    worker_run_in(&s->worker, SOON);
+  else if (repo)
+    worker_run_in(&s->worker, (int64_t)PB_GET(repo, interval_ms, DEFAULT_INTERVAL_MS) * NS_PER_MS);
+}
+
+/* ---- the commit's status on the git host ---- */
+
+/* state: success, failure or pending. */
+static void set_status(struct infra_sync *s, const char *state, const char *text) {
+  const Model__GitRepo *repo = git_repo(&s->api->cache);
+  const Model__ClusterSpec *cluster = api_cache_cluster(&s->api->cache, NULL);
+  char context[80];
+  if (!repo)
+    return;
+  snprintf(context, sizeof context, "orca/%.60s", *PB_STR(cluster->name) ? cluster->name : "deploy");
+  status_report_send(&s->statuses,
+                     &(struct status_report){.repo = repo->repo, .commit = s->commit, .context = context, .state = state, .text = text});
+}
+
+/* ---- the record ---- */
+
+/* A copy of the record, or a new one. */
+static Model__GitState *edit(struct infra_sync *s) {
+  Model__GitState *state = api_copy_or_new(git_state(&s->api->cache, NULL), &model__git_state__descriptor);
+  if (s->hosts)
+    api_set_text(&state->known_hosts, s->hosts);
+  return state;
+}
+
+/* The same with how the current commit stands. services: NULL keeps the list. */
+static Model__GitState *edit_commit(struct infra_sync *s, const char *result, const json_t *services) {
+  Model__GitState *state = edit(s);
+  api_set_text(&state->commit, s->commit);
+  api_set_text(&state->subject, s->subject);
+  api_set_text(&state->result, result);
+  PB_SET(state, ms, api_now_ms(s->api));
+  if (!services)
+    return state;
+  for (size_t i = 0; i < state->n_services; i++)
+    free(state->services[i]);
+  state->n_services = json_array_size(services);
+  state->services = xreallocarray(state->services, state->n_services, sizeof *state->services);
+  for (size_t i = 0; i < state->n_services; i++)
+    state->services[i] = xstrdup(json_string_value(json_array_get(services, i)));
+  return state;
+}
+
+static void start_deploy(struct infra_sync *s);
+
+static void on_stored(void *arg, bool succeeded, const struct err *err) {
+  struct infra_sync *s = arg;
+  (void)succeeded;
+  s->again |= err != NULL;
+  if (!err && s->body)
+    start_deploy(s);
+  else
+    finish(s);
+}
+
+/* Writes the record, with an event where kind is not NULL. Takes state. */
+static void store(struct infra_sync *s, Model__GitState *state, const char *kind, const char *message) {
+  const Model__GitRepo *repo = git_repo(&s->api->cache);
+  if (repo) {
+    struct storec_txn *txn = storec_txn_new();
+    api_set_text(&state->repo, repo->repo);
+    storec_put_message(txn, KEY_GIT, &state->base, 0);
+    if (kind)
+      api_service_event(s->api, txn, NULL, kind, "", "", "%s", message);
+    worker_commit(&s->worker, txn);
+  } else { /* [git] was removed meanwhile */
+    s->again = true;
+    finish(s);
+  }
+  pb_free(state);
+}
+
+/* The end of a commit's way: deployed, failed or held. */
+static void store_result(struct infra_sync *s, const char *result, const json_t *services, const char *text) {
+  char message[600], kind[32];
+  Model__GitState *state = edit_commit(s, result, services);
+  snprintf(kind, sizeof kind, "git.%s", result);
+  snprintf(message, sizeof message, "commit %.*s (%.100s)%s%s", SHORT, s->commit, s->subject, *text ? ": " : "", text);
+  api_set_text(&state->message, text);
+  api_set_text(&state->fetch_error, "");
+  json_decref(s->body);
+  s->body = NULL;
+  set_status(s, strcmp(result, "deployed") == 0 ? "success" : strcmp(result, "held") == 0 ? "pending" : "failure", *text ? text : "deployed");
+  store(s, state, kind, message);
+}
+
+/* ---- the deploy ---- */
+
+/* Who may push to the branch is an admin. A commit from the page is checked with its author's rights before it is pushed. */
+static int call(struct infra_sync *s, const char *path, json_t *body, const char *const *query, own_request_fn *done, struct err *err) {
+  const struct api_principal who = api_principal_of_cluster(ACTOR);
+  s->deploy = own_request_new(s->api, &who, "POST", path, body, query, done, s, err);
+  if (!s->deploy)
+    return -1;
+  own_request_of(s->deploy)->by_git = true;
+  return 0;
+}
+
+/* "shop/api: not ready in time", of the first service that failed. */
+static void explain_failure(int status, const json_t *answer, char out[400]) {
+  size_t i;
+  json_t *one;
+  snprintf(out, 400, "the deploy ended without a result");
+  if (status >= 400)
+    own_request_refusal(answer, out);
+  json_array_foreach(json_object_get(answer, "services"), i, one) {
+    const char *state = json_text(one, "state");
+    if (strcmp(state, "running") == 0 || strcmp(state, "stopped") == 0)
+      continue;
+    snprintf(out, 400, "%.130s is %.20s%s%.220s", json_text(one, "service"), state, *json_text(one, "reason") ? ": " : "", json_text(one, "reason"));
+    return;
+  }
+}
+
+static void on_deployed(void *arg, int status, const json_t *answer) {
+  struct infra_sync *s = arg;
+  char why[400] = "";
+  bool ok = status < 400 && json_is_true(json_object_get(answer, "ok"));
+  if (!ok)
+    explain_failure(status, answer, why);
+  json_t *names = status < 400 ? json_incref(s->names) : NULL; /* a refused deploy has changed nothing */
+  own_request_free(s->deploy);
+  s->deploy = NULL;
+  store_result(s, ok ? "deployed" : "failed", names, why);
+  json_decref(names);
+}
+
+static void on_secrets(void *arg, int status, const json_t *answer) {
+  struct infra_sync *s = arg;
+  char why[500];
+  snprintf(why, sizeof why, "%.80s: %.400s", s->secrets_of, json_text(answer, "error"));
+  own_request_free(s->deploy);
+  s->deploy = NULL;
+  if (status < 400)
+    start_deploy(s);
+  else
+    store_result(s, "failed", NULL, why);
+}
+
+/* Sends the next of these secrets.enc.toml. flag: of the request, or NULL. */
+static int send_secrets(struct infra_sync *s, json_t *files, const char *flag, struct err *err) {
+  void *first = json_object_iter(files);
+  char project[80];
+  snprintf(project, sizeof project, "project=%.64s", json_object_iter_key(first));
+  snprintf(s->secrets_of, sizeof s->secrets_of, "services/%.64s/" SPEC_ENCRYPTED_SECRETS, json_object_iter_key(first));
+  json_t *body = json_pack("{s:O}", "file", json_object_iter_value(first));
+  json_object_del(files, json_object_iter_key(first));
+  return call(s, "/api/v1/secrets/encrypted", body, (const char *const[]){project, flag, NULL}, on_secrets, err);
+}
+
+static void on_checked(void *arg, int status, const json_t *answer) {
+  struct infra_sync *s = arg;
+  if (status >= 400) {
+    on_deployed(s, status, answer);
+    return;
+  }
+  own_request_free(s->deploy);
+  s->deploy = NULL;
+  s->checked = true;
+  start_deploy(s);
+}
+
+/* Takes the next step. Secrets are set only when the deploy is accepted and all of their files can be read: a refused push changes nothing. */
+static void start_deploy(struct infra_sync *s) {
+  struct err err;
+  int rc;
+  if (!json_object_size(s->encrypted)) {
+    json_t *body = s->body;
+    s->body = NULL;
+    rc = call(s, "/api/v1/deploy", body, (const char *const[]){"wait", "prune", "allow_empty", NULL}, on_deployed, &err);
+  } else if (!s->checked) {
+    rc = call(s, "/api/v1/deploy", json_incref(s->body), (const char *const[]){"dry_run", "prune", "allow_empty", NULL}, on_checked, &err);
+  } else if (json_object_size(s->untried)) {
+    rc = send_secrets(s, s->untried, "dry_run", &err);
+  } else {
+    rc = send_secrets(s, s->encrypted, NULL, &err);
+  }
+  if (rc < 0)
+    store_result(s, "failed", NULL, err.msg);
+}
+
+static void list_removed(const json_t *removed, size_t before, char out[400]) {
+  size_t i;
+  json_t *one;
+  int used = snprintf(out, 400, "it removes %zu of %zu services (", json_array_size(removed), before);
+  json_array_foreach(removed, i, one) if (used < 250) used +=
+      snprintf(out + used, 400 - (size_t)used, "%s%.60s", i ? ", " : "", json_string_value(one));
+  snprintf(out + used, 400 - (size_t)used, "): `orcactl deploy --confirm` lets it through");
+}
+
+struct volume_check {
+  const json_t *removed; /* PROJECT/NAME */
+  char *text;
+};
+
+static bool push_removes(void *arg, const char *project, const char *name) {
+  char id[130];
+  snprintf(id, sizeof id, "%s/%s", project, name);
+  json_each(one, ((struct volume_check *)arg)->removed) if (strcmp(json_as_text(one), id) == 0) return true;
+  return false;
+}
+
+static void hold_for_volume(void *arg, const char *text, bool with_service) {
+  if (with_service)
+    snprintf(((struct volume_check *)arg)->text, 400, "%.350s. `orcactl deploy --confirm` lets it through", text);
+}
+
+/* A body that can't be read is refused by the deploy itself. */
+static bool leaves_volume_behind(const struct api_cache *cache, const json_t *body, const json_t *removed, char text[400]) {
+  struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  *text = 0;
+  if (json_array_size(removed) && spec_set_from_json(body, &set, &faults) == 0)
+    renamed_volumes_find(cache, &set, &(struct renamed_volumes){push_removes, hold_for_volume, &(struct volume_check){removed, text}});
+  spec_set_free(&set);
+  spec_faults_free(&faults);
+  return *text;
+}
+
+/* Stores which services the deploy concerns before it starts: if it is interrupted, those that leave the repository are still known. */
+static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
+  const Model__GitState *old = git_state(&s->api->cache, NULL);
+  size_t before = 0;
+  char text[400];
+  json_t *body = json_object_get(answer, "deploy"), *names = git_deploy_names(body);
+  json_t *removed = names ? git_removed_names(&s->api->cache, old, names, &before) : NULL, *all = names ? json_copy(names) : NULL;
+  bool confirmed = strcmp(s->commit, s->confirmed) == 0;
+  if (!confirmed && leaves_volume_behind(&s->api->cache, body, removed, text)) {
+    store_result(s, "held", NULL, text);
+  } else if (!confirmed && removed && json_array_size(removed) * 2 > before) {
+    list_removed(removed, before, text);
+    store_result(s, "held", NULL, text);
+  } else if (names) {
+    json_array_extend(all, removed);
+    Model__GitState *state = edit_commit(s, "deploying", all);
+    api_set_text(&state->node, s->api->config->name);
+    s->body = json_incref(body);
+    s->names = json_incref(names);
+    json_decref(s->encrypted);
+    s->encrypted = json_incref(json_object_get(answer, "encrypted"));
+    json_decref(s->untried);
+    s->untried = json_object_size(s->encrypted) > 1 ? json_copy(s->encrypted) : NULL;
+    s->checked = false;
+    bool forced = json_is_true(json_object_get(answer, "forced"));
+    snprintf(text, sizeof text, "the branch was pushed by force: commit %.*s is no longer in it", SHORT, old ? PB_STR(old->commit) : "");
+    store(s, state, forced ? "git.forced" : NULL, text);
+  } else {
+    store_result(s, "failed", NULL, "no memory for the deploy");
+  }
+  json_decref(names);
+  json_decref(removed);
+  json_decref(all);
+}
+
+/* ---- what differs ---- */
+
+static void answer_drift(struct infra_sync *s, int status, const json_t *plan) {
+  struct api_request *r = s->drift;
+  char *changes = json_dumps(json_object_get(plan, "changes"), JSON_COMPACT);
+  if (status >= 400 || !changes) {
+    char why[400];
+    explain_failure(status, plan, why);
+    api_fail_with(r, ERR_UNPROCESSABLE, "the repository can't be deployed: %s", why);
+  } else {
+    struct api_json json = api_reply_json(r, 200);
+    api_json_str(&json, "commit", s->commit);
+    api_json_str(&json, "subject", s->subject);
+    api_json_raw(&json, "changes", changes);
+    api_json_bool(&json, "cluster_changed", json_is_true(json_object_get(plan, "cluster_changed")));
+    git_changes_by_hand(&s->api->cache, ACTOR, &json);
+    api_reply_end(r);
+  }
+  free(changes);
+}
+
+static void finish_drift(struct infra_sync *s) {
+  api_request_unref(s->drift);
+  s->drift = NULL;
+  finish(s);
+}
+
+static void on_plan(void *arg, int status, const json_t *plan) {
+  struct infra_sync *s = arg;
+  answer_drift(s, status, plan);
+  own_request_free(s->deploy);
+  s->deploy = NULL;
+  finish_drift(s);
+}
+
+static void plan_drift(struct infra_sync *s, const json_t *answer, const char *error) {
+  static const char *const query[] = {"dry_run", "prune", "allow_empty", NULL};
+  struct err err;
+  if (*error) {
+    api_fail_with(s->drift, ERR_UNAVAILABLE, "the infra repository can't be read: %s", error);
+    finish_drift(s);
+    return;
+  }
+  if (call(s, "/api/v1/deploy", json_incref(json_object_get(answer, "deploy")), query, on_plan, &err) < 0) {
+    api_fail(s->drift, &err);
+    finish_drift(s);
+  }
+}
+
+/* ---- the fetch ---- */
+
+/* Nothing to deploy, or the repository can't be fetched: the record changes only when that is news. */
+static void store_fetch(struct infra_sync *s, const char *error) {
+  const Model__GitState *old = git_state(&s->api->cache, NULL);
+  bool same_hosts = !s->hosts || (old && strcmp(PB_STR(old->known_hosts), s->hosts) == 0);
+  if (same_hosts && strcmp(old ? PB_STR(old->fetch_error) : "", error) == 0) {
+    finish(s);
+    return;
+  }
+  Model__GitState *state = edit(s);
+  api_set_text(&state->fetch_error, error);
+  if (*error)
+    log_warn("the infra repository was not fetched", "error", error);
+  store(s, state, *error ? "git.fetch_failed" : NULL, error);
+}
+
+static void on_fetched(void *arg, json_t *answer, const struct err *err) {
+  struct infra_sync *s = arg;
+  const char *error = err ? err->msg : json_text(answer, "error"), *fault = json_string_value(json_array_get(json_object_get(answer, "faults"), 0));
+  s->fetch = NULL;
+  api_text_copy(s->commit, sizeof s->commit, json_text(answer, "commit"));
+  api_text_copy(s->subject, sizeof s->subject, json_text(answer, "subject"));
+  if (*json_text(answer, "known_hosts")) {
+    free(s->hosts);
+    s->hosts = xstrdup(json_text(answer, "known_hosts"));
+  }
+  if (s->drift) {
+    plan_drift(s, answer, fault ? fault : error);
+  } else if (!git_repo(&s->api->cache)) { /* [git] was removed meanwhile */
+    finish(s);
+  } else if (*error && s->commit[0]) {
+    store_result(s, "failed", NULL, fault ? fault : error);
+  } else if (*error || !json_object_get(answer, "deploy")) {
+    store_fetch(s, error);
+  } else {
+    prepare_deploy(s, answer);
+  }
+}
+
+static json_t *request_of(struct infra_sync *s, const Model__GitRepo *repo, struct err *err) {
+  const Model__GitState *state = git_state(&s->api->cache, NULL);
+  bool anew = s->full || s->drift || !state || strcmp(PB_STR(state->result), "deploying") == 0;
+  char home[PATH_MAX];
+  struct buf key = BUF_INIT(SECRETS_VALUE_MAX);
+  json_t *env = json_object(), *signers = json_array(), *registries = registry_login_all(s->api), *request = NULL;
+  for (size_t i = 0; i < repo->n_env; i++)
+    json_object_set_new(env, repo->env[i]->key, json_string(PB_STR(repo->env[i]->value)));
+  for (size_t i = 0; i < repo->n_signers; i++)
+    json_array_append_new(signers, json_string(repo->signers[i]));
+  if (git_home(s->api, home, err) == 0 && deploy_key_private(s->api, "", &key, err) == 0) {
+    request =
+        json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:s, s:s, s:O, s:b, s:O, s:O}", "home", home, "repo", repo->repo, "branch",
+                  *PB_STR(repo->branch) ? repo->branch : "main", "environment", PB_STR(repo->environment), "last", state ? PB_STR(state->commit) : "",
+                  "again", anew, "key", buf_str(&key), "known_hosts", state && !s->forget_host ? PB_STR(state->known_hosts) : "", "env", env,
+                  "require_signed", repo->require_signed, "signers", signers, "registries", registries);
+    if (!request)
+      err_set(err, ERR_MEMORY, "no memory for a fetch");
+  }
+  json_decref(env);
+  json_decref(signers);
+  json_decref(registries);
+  buf_wipe(&key);
+  return request;
+}
+
+static void start(struct infra_sync *s) {
+  struct err err;
+  const Model__GitRepo *repo = git_repo(&s->api->cache);
+  s->again = false;
+  if (!repo && s->drift) {
+    api_fail_with(s->drift, ERR_UNPROCESSABLE, "cluster.toml has no infra repository: [git] repo");
+    finish_drift(s);
+    return;
+  }
+  if (!repo)
+    return;
+  s->busy = true;
+  json_t *request = request_of(s, repo, &err);
+  s->fetch = request ? git_task_start(s->api->loop, request, on_fetched, s, &err) : NULL;
+  if (!s->drift)
+    s->full = s->forget_host = false;
+  if (!s->fetch)
+    on_fetched(s, NULL, &err);
+}
+
+/* Whether another master deploys now, or is the one that looks at the branch: the scheduler's. */
+static bool is_of_another(const struct infra_sync *s) {
+  const struct api_cache *cache = &s->api->cache;
+  const Model__GitState *state = git_state(cache, NULL);
+  bool deploying = state && strcmp(PB_STR(state->result), "deploying") == 0 && strcmp(PB_STR(state->node), s->api->config->name) != 0 &&
+                   api_now_ms(s->api) - state->ms < DEPLOY_MAX_MS;
+  return deploying || (!s->asked && !api_leads(s->api));
+}
+
+static void on_timer(void *arg) {
+  struct infra_sync *s = arg;
+  if (!s->api->store_connected) {
+    worker_run_in(&s->worker, STORE_AGAIN);
+  } else if (!s->busy && is_of_another(s)) {
+    worker_run_in(&s->worker, s->asked ? STORE_AGAIN : LOOK_AGAIN);
+  } else if (!s->busy) {
+    s->asked = false;
+    start(s);
+  }
+}
+
+/* ---- from outside ---- */
+
+static void check_branch(struct infra_sync *s) {
+  s->again = s->busy;
+  if (!s->busy)
+    worker_run_in(&s->worker, 0);
+}
+
+void infra_sync_now(struct infra_sync *s) {
+  if (!s)
+    return;
+  s->asked = true;
+  check_branch(s);
+}
+
+void infra_sync_again(struct infra_sync *s, bool confirm) {
+  const Model__GitState *state = git_state(&s->api->cache, NULL);
+  if (confirm && state && strcmp(PB_STR(state->result), "held") == 0)
+    snprintf(s->confirmed, sizeof s->confirmed, "%s", PB_STR(state->commit));
+  s->full = true;
+  infra_sync_now(s);
+}
+
+void infra_sync_forget_host(struct infra_sync *s) {
+  s->forget_host = true;
+  infra_sync_now(s);
+}
+
+bool infra_sync_is_busy(const struct infra_sync *s) {
+  return s && (s->busy || s->again || (s->full && loop_timer_is_set(&s->worker.timer)));
+}
+
+void infra_sync_settings_changed(struct infra_sync *s) {
+  static const uint8_t none[32];
+  struct buf packed = BUF_INIT((size_t)1 << 20);
+  uint8_t hash[32];
+  const Model__GitRepo *repo = s ? git_repo(&s->api->cache) : NULL;
+  if (!repo)
+    return;
+  pb_pack(&repo->base, &packed);
+  crypto_sha256(buf_str(&packed), packed.len, hash);
+  buf_free(&packed);
+  if (memcmp(hash, s->settings, sizeof hash) == 0)
+    return;
+  s->full |= memcmp(s->settings, none, sizeof none) != 0; /* not after a restart */
+  memcpy(s->settings, hash, sizeof hash);
+  check_branch(s);
+}
+
+void infra_sync_drift(struct infra_sync *s, struct api_request *r) {
+  if (!s || s->busy) {
+    api_fail_with(r, ERR_BUSY, "the infra repository is being deployed: try again in a moment");
+    return;
+  }
+  s->drift = api_request_ref(r);
+  start(s);
+}
+
+static void stop(void *arg) {
+  struct infra_sync *s = arg;
+  git_task_cancel(s->fetch);
+  status_reports_close(&s->statuses);
+  own_request_free(s->deploy);
+  api_request_unref(s->drift);
+  json_decref(s->body);
+  json_decref(s->names);
+  json_decref(s->encrypted);
+  json_decref(s->untried);
+  free(s->hosts);
+  s->api->infra = NULL;
+}
+
+void infra_sync_open(struct api *api) {
+  static const struct worker_ops ops = {
+      .run = on_timer, .stored = on_stored, .stop = stop, .not_stored = "the state of the infra repository was not stored"};
+  struct infra_sync *s = api->infra = worker_new(api, sizeof *s, &ops);
+  s->api = s->statuses.api = api;
+}

@@ -1,0 +1,249 @@
+#include "orca-apiserver/controllers/maintenance/maintenance.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/spec/spec.h"
+#include "orca-apiserver/controllers/maintenance/node_orders.h"
+#include "orca-apiserver/controllers/maintenance/node_reboot.h"
+#include "orca-apiserver/controllers/maintenance/orca_update.h"
+#include "orca-apiserver/gateway/node_links.h"
+
+#define WINDOW_MS (UINT64_C(2) * 3600 * 1000)
+
+static bool is_master(const Model__Node *node) {
+  return strcmp(PB_STR(node->role), "master") == 0;
+}
+
+static size_t movable_on(const struct api_cache *cache, const char *node) {
+  size_t movable = 0;
+  struct api_records all = api_records(cache, API_INSTANCES);
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    const Model__ServiceSpec *spec = api_spec(cache, instance->project, instance->service, instance->revision);
+    bool bound = spec && (spec_volumes_bind(spec) || (spec->placement && *PB_STR(spec->placement->node)));
+    movable += strcmp(PB_STR(instance->node), node) == 0 && !bound;
+  }
+  return movable;
+}
+
+/* Whether the node does its work with the new version of orca: its agent and its proxy are connected, and on a master the apiserver has a store. */
+static bool works(const struct api_cache *cache, const Model__Node *node) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, node->name);
+  size_t count;
+  const struct api_smap_entry *links = api_cache_all(cache, API_NODE_LINKS, &count);
+  bool proxy = false, master = !is_master(node);
+  for (size_t i = 0; i < count; i++) {
+    struct node_link link = node_link_read(&links[i]);
+    proxy |= strcmp(link.node, node->name) == 0 && PB_GET(link.record, proxy, false);
+    master |= strcmp(link.master, node->name) == 0;
+  }
+  return proxy && master && api_node_is_ready(cache, node->name) && PB_GET(status, docker_ok, false) &&
+         strcmp(PB_STR(status->packages), PB_STR(node->reboot->version)) == 0;
+}
+
+static bool reboots_always(const struct api_cache *cache) {
+  const Model__ClusterSpec *cluster = api_cache_cluster(cache, NULL);
+  return cluster && cluster->maintenance &&
+         PB_GET(cluster->maintenance, reboot, MODEL__REBOOT_WHEN__REBOOT_NEEDED) == MODEL__REBOOT_WHEN__REBOOT_ALWAYS;
+}
+
+static struct reboot_candidate candidate(const struct api *api, const Model__Node *node) {
+  return (struct reboot_candidate){.name = node->name,
+                                   .is_master = is_master(node),
+                                   .leads = strcmp(node->name, api->config->name) == 0,
+                                   .ready = api_node_is_ready(&api->cache, node->name),
+                                   .state = node->reboot ? node->reboot->state : MODEL__REBOOT_STATE__REBOOT_DONE,
+                                   .requested_ms = node->reboot ? node->reboot->requested_ms : 0};
+}
+
+/* Of the nodes that wait for an update. *ret_stopped_by: another one of the same update that has failed; "": none. */
+static bool has_turn(const struct api *api, const Model__Node *node, const char **ret_stopped_by) {
+  size_t count;
+  const struct api_smap_entry *all = api_cache_all(&api->cache, API_NODES, &count);
+  struct reboot_candidate *list = xcalloc(count + 1, sizeof *list);
+  *ret_stopped_by = "";
+  for (size_t i = 0; i < count; i++) {
+    const Model__Node *other = API_MSG(&all[i], Model__Node);
+    list[i] = candidate(api, other);
+    if (list[i].state == MODEL__REBOOT_STATE__REBOOT_FAILED && list[i].requested_ms == node->reboot->requested_ms)
+      *ret_stopped_by = other->name;
+  }
+  const char *name = reboot_turn(list, count);
+  free(list);
+  return name && strcmp(name, node->name) == 0;
+}
+
+static void read_facts(const struct api *api, const Model__Node *node, struct reboot_facts *ret) {
+  const struct api_cache *cache = &api->cache;
+  const Model__NodeStatus *status = api_cache_node_status(cache, node->name);
+  const Model__PackageWork *said = status ? status->package_work : NULL;
+  struct api_records all = api_records(cache, API_NODES);
+  *ret = (struct reboot_facts){.state = node->reboot->state,
+                               .work = node->reboot->work,
+                               .since_ms = node->reboot->since_ms,
+                               .movable = movable_on(cache, node->name),
+                               .ready = api_node_is_ready(cache, node->name),
+                               .booted = status && strcmp(PB_STR(status->boot), PB_STR(node->reboot->boot)) != 0,
+                               .is_master = is_master(node),
+                               .others = true,
+                               .packages = said && PB_GET(said, order, 0) == (uint64_t)node->reboot->requested_ms ? said : NULL,
+                               .must_reboot = node->reboot->work == MODEL__NODE_WORK__WORK_PACKAGES &&
+                                              (reboots_always(cache) || (status && PB_GET(status, needs_reboot, false)))};
+  if (ret->state == MODEL__REBOOT_STATE__REBOOT_WAITING)
+    ret->turn = has_turn(api, node, &ret->stopped_by);
+  for (const Model__Node *other; (other = api_next(&all));)
+    ret->others &= other == node || !is_master(other) || api_node_is_ready(cache, other->name);
+}
+
+/* ---- records ---- */
+
+struct ordered { /* sent once the record says that it is on its way */
+  struct api *api;
+  char node[64];
+};
+
+static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
+  struct ordered *o = arg;
+  (void)revision;
+  (void)err;
+  if (succeeded)
+    order_reboot(o->api, o->node);
+  free(o);
+}
+
+/* Of the end; why: "" when all went well. */
+static void add_event(struct api *api, const Model__Node *node, const char *why, struct storec_txn *txn) {
+  const char *version = PB_STR(node->reboot->version);
+  bool update = node->reboot->work == MODEL__NODE_WORK__WORK_ORCA, packages = node->reboot->state == MODEL__REBOOT_STATE__REBOOT_INSTALLING;
+  if (update && *why)
+    api_service_event(api, txn, NULL, "node.update_failed", "", "", "node %s does not have version %s of orca: %s", node->name, version, why);
+  else if (update)
+    api_service_event(api, txn, NULL, "node.updated", "", "", "node %s has version %s of orca", node->name, version);
+  else if (*why)
+    api_service_event(api, txn, NULL, "node.reboot_failed", "", "", "node %s: %s", node->name, why);
+  else
+    api_service_event(api, txn, NULL, "node.rebooted", "", "", "node %s has %s and takes instances again", node->name,
+                      packages ? "updated its packages" : "rebooted");
+}
+
+static void change_state(struct api *api, const Model__Node *node, uint64_t mod, Model__RebootState state, const char *why) {
+  const Model__NodeStatus *status = api_cache_node_status(&api->cache, node->name);
+  struct storec_txn *txn = storec_txn_new();
+  struct ordered *order = state == MODEL__REBOOT_STATE__REBOOT_REBOOTING ? xmalloc(sizeof *order) : NULL;
+  Model__Node copy = *node; /* both share their texts */
+  Model__NodeReboot reboot = *node->reboot;
+  copy.reboot = &reboot;
+  PB_SET(&reboot, state, state);
+  PB_SET(&reboot, since_ms, api_now_ms(api));
+  reboot.error = *why ? PB_BORROW(why) : NULL;
+  if (order) {
+    reboot.boot = status ? status->boot : NULL;
+    order->api = api;
+    snprintf(order->node, sizeof order->node, "%s", node->name);
+  }
+  if (state == MODEL__REBOOT_STATE__REBOOT_DONE && !reboot.was_drained && reboot.work != MODEL__NODE_WORK__WORK_ORCA)
+    PB_SET(&copy, drain, false);
+  api_put(txn, API_NODES, node->name, mod, &copy.base);
+  if (!reboot_under_way(state))
+    add_event(api, node, why, txn);
+  api_commit(api, txn, order ? on_stored : api_ignore_commit, order);
+}
+
+static void request_reboot(const struct api *api, const char *name, const char *by, Model__NodeWork work, struct storec_txn *txn) {
+  uint64_t mod;
+  Model__Node node = *api_cache_node(&api->cache, name, &mod); /* shares its texts */
+  Model__NodeReboot reboot = MODEL__NODE_REBOOT__INIT;
+  reboot.by = PB_BORROW(by);
+  PB_SET(&reboot, work, work);
+  PB_SET(&reboot, requested_ms, api_now_ms(api));
+  PB_SET(&reboot, since_ms, api_now_ms(api));
+  PB_SET(&reboot, was_drained, PB_GET(&node, drain, false));
+  PB_SET(&node, drain, true);
+  node.reboot = &reboot;
+  api_put(txn, API_NODES, name, mod, &node.base);
+}
+
+/* ---- [maintenance] ---- */
+
+static void begin_next(struct api *api) {
+  const Model__MaintenancePolicy *policy = api_settings(&api->cache)->maintenance;
+  bool packages = policy && PB_GET(policy, packages, false);
+  size_t count;
+  const struct api_smap_entry *all = api_cache_all(&api->cache, API_NODES, &count);
+  int64_t window = policy ? reboot_window(PB_STR(policy->window), PB_GET(policy, length_ms, WINDOW_MS), api_now_ms(api)) : 0;
+  struct reboot_candidate *list = window ? xcalloc(count + 1, sizeof *list) : NULL;
+  for (size_t i = 0; list && i < count; i++) {
+    const Model__Node *node = API_MSG(&all[i], Model__Node);
+    const Model__NodeStatus *status = api_cache_node_status(&api->cache, PB_STR(node->name));
+    list[i] = candidate(api, node);
+    if (node->reboot && node->reboot->work == MODEL__NODE_WORK__WORK_ORCA && !reboot_under_way(node->reboot->state)) {
+      list[i].state = MODEL__REBOOT_STATE__REBOOT_DONE; /* an update of orca says nothing about this window */
+      list[i].requested_ms = 0;
+    }
+    /* Somebody has rebooted it since the window began: its packages are still to be updated. */
+    if (packages && node->reboot && node->reboot->work == MODEL__NODE_WORK__WORK_NONE && node->reboot->state == MODEL__REBOOT_STATE__REBOOT_DONE)
+      list[i].requested_ms = 0;
+    list[i].wanted = packages || reboots_always(&api->cache) || (status && PB_GET(status, needs_reboot, false));
+  }
+  const char *name = list ? reboot_choose(list, count, window) : NULL;
+  if (name) {
+    struct storec_txn *txn = storec_txn_new();
+    request_reboot(api, name, "[maintenance]", packages ? MODEL__NODE_WORK__WORK_PACKAGES : MODEL__NODE_WORK__WORK_NONE, txn);
+    api_service_event(api, txn, NULL, "node.rebooting", "", "", "node %s is drained, then %s: [maintenance]", name,
+                      packages ? "its packages are updated" : "reboots");
+    api_commit(api, txn, api_ignore_commit, NULL);
+  }
+  free(list);
+}
+
+/* Until the node says that it has the order, and until it says that it has heard of the confirmation. */
+static void order_next(const struct api *api, const Model__Node *node, const struct reboot_facts *facts) {
+  if (facts->state != MODEL__REBOOT_STATE__REBOOT_INSTALLING)
+    return;
+  if (!facts->packages)
+    order_packages(api, node, false);
+  else if (facts->packages->state == MODEL__PACKAGE_STATE__PACKAGES_CHECKING && works(&api->cache, node))
+    order_packages(api, node, true);
+}
+
+void maintenance_advance(struct api *api) {
+  struct api_records all = api_records(&api->cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&all));) {
+    struct reboot_facts facts;
+    char why[400];
+    if (!node->reboot || !reboot_under_way(node->reboot->state))
+      continue;
+    read_facts(api, node, &facts);
+    Model__RebootState next = reboot_next(&facts, api_now_ms(api), why);
+    if (next == facts.state) {
+      order_next(api, node, &facts);
+      continue;
+    }
+    change_state(api, node, all.mod, next, why);
+    return; /* the next round sees the record */
+  }
+  begin_next(api);
+  update_automatically(api);
+}
+
+/* ---- by hand ---- */
+
+int maintenance_reboot(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  struct api_request *r = w->request;
+  const Model__Node *node = api_cache_node(&r->api->cache, r->param, NULL);
+  api_audit_target(r, "", "node %s", r->param);
+  if (!node)
+    return err_set(err, ERR_NOT_FOUND, "node not found: %s", r->param);
+  if (strncmp(PB_STR(node->address), "127.", 4) == 0 || strcmp(PB_STR(node->address), "::1") == 0)
+    return err_set(err, ERR_CONFLICT, "%s has the address %s: other nodes may share its machine, so it is not rebooted", r->param, node->address);
+  if (!api_node_is_ready(&r->api->cache, node->name))
+    return err_set(err, ERR_CONFLICT, "%s is not ready", r->param);
+  if (node->reboot && reboot_under_way(node->reboot->state))
+    return node->reboot->work == MODEL__NODE_WORK__WORK_ORCA ? err_set(err, ERR_CONFLICT, "%s gets another version of orca", r->param) : 1;
+  request_reboot(r->api, r->param, r->who.name, MODEL__NODE_WORK__WORK_NONE, txn);
+  api_service_event(r->api, txn, r, "node.rebooting", "", "", "node %s is drained, then reboots", r->param);
+  return 0;
+}

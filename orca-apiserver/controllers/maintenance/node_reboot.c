@@ -1,0 +1,109 @@
+#include "orca-apiserver/controllers/maintenance/node_reboot.h"
+
+#include <stdio.h>
+
+#include "common/bus/pb.h"
+#include "common/cron/cron.h"
+
+#define DRAIN_MS (INT64_C(600) * 1000)
+#define REBOOT_MS (INT64_C(900) * 1000)
+#define INSTALL_MS (INT64_C(3600) * 1000)
+
+static Model__RebootState after_drain(const struct reboot_facts *f, int64_t now_ms) {
+  if ((f->is_master && !f->others) || (f->movable && now_ms - f->since_ms < DRAIN_MS))
+    return f->state;
+  return f->work == MODEL__NODE_WORK__WORK_PACKAGES ? MODEL__REBOOT_STATE__REBOOT_INSTALLING : MODEL__REBOOT_STATE__REBOOT_REBOOTING;
+}
+
+static Model__RebootState after_packages(const struct reboot_facts *f, int64_t now_ms, char why[400]) {
+  Model__PackageState state = f->packages ? f->packages->state : MODEL__PACKAGE_STATE__PACKAGES_INSTALLING;
+  if (state == MODEL__PACKAGE_STATE__PACKAGES_FAILED) {
+    snprintf(why, 400, "%.390s", PB_STR(f->packages->error));
+    return MODEL__REBOOT_STATE__REBOOT_FAILED;
+  }
+  if (state == MODEL__PACKAGE_STATE__PACKAGES_DONE && f->must_reboot)
+    return MODEL__REBOOT_STATE__REBOOT_REBOOTING;
+  if (state == MODEL__PACKAGE_STATE__PACKAGES_DONE && f->ready)
+    return MODEL__REBOOT_STATE__REBOOT_DONE;
+  if (now_ms - f->since_ms < INSTALL_MS)
+    return f->state;
+  snprintf(why, 400, "its packages were not installed within an hour");
+  return MODEL__REBOOT_STATE__REBOOT_FAILED;
+}
+
+static Model__RebootState after_boot(const struct reboot_facts *f, int64_t now_ms, char why[400]) {
+  if (f->ready && f->booted)
+    return MODEL__REBOOT_STATE__REBOOT_DONE;
+  if (now_ms - f->since_ms < REBOOT_MS)
+    return f->state;
+  snprintf(why, 400, f->ready ? "it has not rebooted within 15 minutes" : "it has not come back within 15 minutes");
+  return MODEL__REBOOT_STATE__REBOOT_FAILED;
+}
+
+Model__RebootState reboot_next(const struct reboot_facts *f, int64_t now_ms, char why[400]) {
+  why[0] = 0;
+  switch (f->state) {
+  case MODEL__REBOOT_STATE__REBOOT_WAITING:
+    if (*PB_STR(f->stopped_by)) {
+      snprintf(why, 400, "not begun, since the update of %s has failed", f->stopped_by);
+      return MODEL__REBOOT_STATE__REBOOT_FAILED;
+    }
+    return f->turn ? MODEL__REBOOT_STATE__REBOOT_INSTALLING : f->state;
+  case MODEL__REBOOT_STATE__REBOOT_DRAINING:
+    return after_drain(f, now_ms);
+  case MODEL__REBOOT_STATE__REBOOT_INSTALLING:
+    return after_packages(f, now_ms, why);
+  case MODEL__REBOOT_STATE__REBOOT_REBOOTING:
+    return after_boot(f, now_ms, why);
+  case MODEL__REBOOT_STATE__REBOOT_DONE:
+  case MODEL__REBOOT_STATE__REBOOT_FAILED:
+  case _MODEL__REBOOT_STATE_IS_INT_SIZE:
+    break;
+  }
+  return f->state;
+}
+
+bool reboot_under_way(Model__RebootState state) {
+  return state != MODEL__REBOOT_STATE__REBOOT_DONE && state != MODEL__REBOOT_STATE__REBOOT_FAILED;
+}
+
+const char *reboot_choose(const struct reboot_candidate *nodes, size_t count, int64_t window_ms) {
+  const struct reboot_candidate *found = NULL;
+  for (size_t i = 0; i < count; i++) {
+    const struct reboot_candidate *n = &nodes[i];
+    if ((n->requested_ms && reboot_under_way(n->state)) || !n->ready ||
+        (n->requested_ms >= window_ms && n->state == MODEL__REBOOT_STATE__REBOOT_FAILED))
+      return NULL;
+    if (n->wanted && n->requested_ms < window_ms && (!found || (found->is_master && !n->is_master)))
+      found = n;
+  }
+  return found ? found->name : NULL;
+}
+
+static unsigned rank(const struct reboot_candidate *n) {
+  return n->leads ? 2 : n->is_master;
+}
+
+const char *reboot_turn(const struct reboot_candidate *nodes, size_t count) {
+  const struct reboot_candidate *found = NULL;
+  for (size_t i = 0; i < count; i++) {
+    const struct reboot_candidate *n = &nodes[i];
+    bool waits = n->requested_ms && n->state == MODEL__REBOOT_STATE__REBOOT_WAITING;
+    if (!n->ready || (n->requested_ms && !waits && reboot_under_way(n->state)))
+      return NULL;
+    if (waits && (!found || rank(n) < rank(found)))
+      found = n;
+  }
+  return found ? found->name : NULL;
+}
+
+int64_t reboot_window(const char *window, uint64_t length_ms, int64_t now_ms) {
+  struct cron cron;
+  struct err err;
+  int64_t at, began = 0, from = (now_ms - (int64_t)length_ms) / 1000;
+  if (!*window || cron_parse(window, &cron, &err) < 0)
+    return 0;
+  while (cron_next(&cron, from, NULL, NULL, &at) && at * 1000 <= now_ms)
+    began = from = at;
+  return began * 1000;
+}

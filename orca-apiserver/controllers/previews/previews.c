@@ -1,0 +1,333 @@
+#include "orca-apiserver/controllers/previews/previews.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/json.h"
+#include "common/log.h"
+#include "common/spec/spec.h"
+#include "orca-apiserver/access/former_secrets.h"
+#include "orca-apiserver/access/projects.h"
+#include "orca-apiserver/controllers/git/git_state.h"
+#include "orca-apiserver/controllers/git/status_report.h"
+#include "orca-apiserver/controllers/previews/preview_secrets.h"
+#include "orca-apiserver/controllers/previews/preview_view.h"
+#include "orca-apiserver/controllers/volumes/volume_requests.h"
+#include "orca-apiserver/controllers/volumes/volumes.h"
+#include "orca-apiserver/deploy/preview_request.h"
+#include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/rest/own_request.h"
+#include "orca-apiserver/rest/worker.h"
+
+#define SOON (50 * NS_PER_MS)
+#define EVERY NS_PER_SEC
+#define AGAIN (5 * NS_PER_SEC)
+#define GIVE_UP_MS (INT64_C(15) * 60 * 1000) /* a node that is away for longer deletes its volumes when it returns */
+
+struct previews {
+  struct worker worker;
+  struct api *api;
+  struct status_reports statuses;
+  struct own_request *request; /* a deploy or a removal */
+  char name[64];               /* of the preview that these are about */
+};
+
+/* Writes a changed copy of the record; it shares its texts with the cache. */
+static void put(const struct previews *p, const Model__Preview *preview, struct storec_txn *txn) {
+  uint64_t mod;
+  preview_get(&p->api->cache, preview->name, &mod);
+  api_put(txn, API_PREVIEWS, preview->name, mod, &preview->base);
+}
+
+static void store_state(struct previews *p, const Model__Preview *preview, Model__PreviewState state, const char *error) {
+  Model__Preview changed = *preview;
+  char text[400];
+  api_text_copy(text, sizeof text, error);
+  PB_SET(&changed, state, state);
+  changed.error = text;
+  struct storec_txn *txn = storec_txn_new();
+  if (*error)
+    api_service_event(p->api, txn, NULL, "preview.failed", preview->name, "", "%s", text);
+  put(p, &changed, txn);
+  worker_commit(&p->worker, txn);
+}
+
+/* ---- making one ---- */
+
+static void add_secrets(struct previews *p, const Model__Preview *preview) {
+  struct storec_txn *txn = storec_txn_new();
+  struct err err;
+  Model__Preview changed = *preview;
+  PB_SET(&changed, has_secrets, 1);
+  if (preview_add_secrets(p->api, preview, txn, &err) == 0) {
+    put(p, &changed, txn);
+    worker_commit_secrets(&p->worker, txn);
+    return;
+  }
+  storec_txn_free(txn);
+  store_state(p, preview, MODEL__PREVIEW_STATE__PREVIEW_FAILED, err.msg);
+}
+
+static void on_deployed(void *arg, int status, const json_t *answer) {
+  struct previews *p = arg;
+  const Model__Preview *preview = preview_get(&p->api->cache, p->name, NULL);
+  char why[400] = "";
+  if (status >= 400)
+    own_request_refusal(answer, why);
+  own_request_free(p->request);
+  p->request = NULL;
+  if (preview && preview->state == MODEL__PREVIEW_STATE__PREVIEW_WANTED)
+    store_state(p, preview, *why ? MODEL__PREVIEW_STATE__PREVIEW_FAILED : MODEL__PREVIEW_STATE__PREVIEW_DEPLOYED, why);
+  else
+    worker_run_within(&p->worker, SOON);
+}
+
+static json_t *body_of(const struct previews *p, const Model__Preview *preview) {
+  const struct api_cache *cache = &p->api->cache;
+  struct api_records all = api_records(cache, API_SERVICES);
+  json_t *services = json_array();
+  for (const Model__Service *s; (s = api_next(&all));) {
+    const Model__Revision *r = api_cache_revision(cache, s->project, s->name, s->revision);
+    if (strcmp(s->project, preview->from) != 0 || s->stopped || !r || !r->spec)
+      continue;
+    Model__ServiceSpec *spec = preview_spec(r->spec, preview);
+    json_array_append_new(services, spec ? spec_service_to_json(spec) : NULL);
+    pb_free(spec);
+  }
+  return json_pack("{s:o}", "services", services);
+}
+
+static void deploy(struct previews *p, const Model__Preview *preview) {
+  static const char *const query[] = {NULL};
+  struct err err;
+  snprintf(p->name, sizeof p->name, "%s", preview->name);
+  const struct api_principal who = api_principal_of_project(PB_STR(preview->by), API_ROLE_DEPLOYER, PB_STR(preview->from));
+  p->request = own_request_new(p->api, &who, "POST", "/api/v1/deploy", body_of(p, preview), query, on_deployed, p, &err);
+  if (p->request)
+    own_request_of(p->request)->by_preview = true;
+  else
+    store_state(p, preview, MODEL__PREVIEW_STATE__PREVIEW_FAILED, err.msg);
+}
+
+/* ---- removing one ---- */
+
+static bool has_any(const struct api_cache *cache, enum api_kind kind, const char *project) {
+  char prefix[KEY_MAX];
+  snprintf(prefix, sizeof prefix, "%s%s/", api_kind_prefix(kind), project);
+  size_t count;
+  api_smap_prefix(&cache->tables[kind], prefix, &count);
+  return count;
+}
+
+static void on_removed(void *arg, int status, const json_t *answer) {
+  struct previews *p = arg;
+  if (status >= 400)
+    log_warn("the services of a preview were not removed", "preview", p->name, "error", json_text(answer, "error"));
+  own_request_free(p->request);
+  p->request = NULL;
+  worker_run_within(&p->worker, status >= 400 ? AGAIN : SOON);
+}
+
+/* Returns whether a transaction is under way. */
+static bool remove_volumes(struct previews *p, const char *project) {
+  struct api_records all = volumes_of_project(&p->api->cache, project);
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(p->api, txn, "apiserver");
+  struct err err;
+  for (const Model__VolumeRecord *record; (record = api_next(&all)) && !volume_edit_is_full(&edit);)
+    if (volume_exists(record) && volume_remove(&edit, record, 0, &err) < 0)
+      log_warn("a volume of a preview was not removed", "preview", project, "error", err.msg);
+  if (!volume_edit_end(&edit)) {
+    storec_txn_free(txn);
+    return false;
+  }
+  worker_commit(&p->worker, txn);
+  return true;
+}
+
+/* with_copies: removed volumes count until their nodes have deleted them. */
+static bool has_volumes(const struct api_cache *cache, const char *project, bool with_copies) {
+  struct api_records all = volumes_of_project(cache, project);
+  for (const Model__VolumeRecord *record; (record = api_next(&all));)
+    if (volume_exists(record) || (with_copies && record->n_copies))
+      return true;
+  return false;
+}
+
+static void forget(struct previews *p, const Model__Preview *preview) {
+  static const char *const prefixes[] = {KEY_SECRETS, KEY_BUILDS, KEY_REMOVED};
+  struct storec_txn *txn = storec_txn_new();
+  char key[KEY_MAX];
+  for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
+    snprintf(key, sizeof key, "%s%s/", prefixes[i], preview->name);
+    storec_delete_prefix(txn, key);
+  }
+  former_secrets_forget(preview->name, txn);
+  key_named(key, KEY_PREVIEWS, preview->name);
+  storec_delete(txn, key);
+  key_named(key, KEY_PROJECTS, preview->name);
+  storec_delete(txn, key);
+  api_service_event(p->api, txn, NULL, "preview.removed", preview->name, "", "with its secrets and volumes");
+  worker_commit(&p->worker, txn);
+}
+
+/* true: something is under way. */
+static bool remove_step(struct previews *p, const Model__Preview *preview) {
+  static const char *const query[] = {"purge", NULL};
+  const struct api_cache *cache = &p->api->cache;
+  struct err err;
+  char path[128];
+  snprintf(p->name, sizeof p->name, "%s", preview->name);
+  if (has_any(cache, API_SERVICES, preview->name) || has_any(cache, API_JOBS, preview->name)) {
+    snprintf(path, sizeof path, "/api/v1/projects/%s", preview->name);
+    const struct api_principal who = api_principal_of_project(PB_STR(preview->by), API_ROLE_DEPLOYER, preview->name);
+    p->request = own_request_new(p->api, &who, "DELETE", path, json_object(), query, on_removed, p, &err);
+    if (!p->request)
+      log_warn("the services of a preview were not removed", "preview", p->name, "error", err.msg);
+    return p->request != NULL;
+  }
+  if (has_any(cache, API_INSTANCES, preview->name) || has_any(cache, API_INSTANCE_STATUS, preview->name))
+    return false; /* their containers are being stopped */
+  if (remove_volumes(p, preview->name))
+    return true;
+  if (has_volumes(cache, preview->name, api_now_ms(p->api) - PB_GET(preview, ended_ms, 0) < GIVE_UP_MS))
+    return false; /* their node is away */
+  forget(p, preview);
+  return true;
+}
+
+/* ---- what its commit says ---- */
+
+static bool report(struct previews *p, const Model__Preview *preview) {
+  struct preview_state state;
+  char reported[200];
+  Model__Preview changed = *preview;
+  if (!*PB_STR(preview->repo) || !*PB_STR(preview->commit))
+    return false;
+  preview_state(p->api, preview, &state);
+  snprintf(reported, sizeof reported, "%.100s %s", preview->commit, state.word);
+  if (strcmp(reported, PB_STR(preview->reported)) == 0)
+    return false;
+  status_report_send(&p->statuses, &(struct status_report){.repo = preview->repo,
+                                                           .commit = preview->commit,
+                                                           .context = "orca/preview",
+                                                           .state = state.word,
+                                                           .text = state.text,
+                                                           .url = *state.url ? state.url : NULL});
+  changed.reported = reported;
+  struct storec_txn *txn = storec_txn_new();
+  put(p, &changed, txn);
+  worker_commit(&p->worker, txn);
+  return true;
+}
+
+/* ---- those of earlier versions, which let a project be deployed into one ---- */
+
+static bool was_deployed_into(const struct api_cache *cache, const Model__Preview *preview) {
+  struct api_records jobs = api_records_of_project(cache, API_JOBS, preview->name);
+  struct api_records revisions = api_records_of_project(cache, API_REVISIONS, preview->name);
+  for (const Model__Job *job; (job = api_next(&jobs));)
+    if (!job->task)
+      return true;
+  for (const Model__Revision *r; (r = api_next(&revisions));) {
+    bool by_preview =
+        r->number == 1 && strcmp(PB_STR(r->created_by), PB_STR(preview->by)) == 0 && api_cache_service(cache, preview->from, r->name, NULL);
+    bool is_own = by_preview || r->force_pull || (r->spec && (r->spec->job || r->spec->build));
+    if (!is_own || git_state_has(git_state(cache, NULL), preview->name, r->name))
+      return true;
+  }
+  return false;
+}
+
+/* Where in doubt it becomes an ordinary project, which nothing deletes by itself. That of a pull request stays a preview: it may be a fork's. */
+static void give_record(struct previews *p, const Model__Preview *preview) {
+  const struct api_cache *cache = &p->api->cache;
+  struct storec_txn *txn = storec_txn_new();
+  uint64_t mod;
+  preview_get(cache, preview->name, &mod);
+  if (!preview->number && was_deployed_into(cache, preview)) {
+    api_put(txn, API_PREVIEWS, preview->name, mod, NULL);
+    api_service_event(p->api, txn, NULL, "preview.kept", preview->name, "",
+                      "services were deployed into it: it is an ordinary project now, and stays");
+  } else {
+    put(p, preview, txn);
+    project_put_preview(cache, preview, txn);
+  }
+  worker_commit(&p->worker, txn);
+}
+
+/* ---- one round ---- */
+
+static bool is_expired(const struct previews *p, const Model__Preview *preview) {
+  return PB_GET(preview, expires_ms, 0) && preview->expires_ms < api_now_ms(p->api);
+}
+
+static bool end_expired(struct previews *p, const Model__Preview *preview) {
+  struct storec_txn *txn = storec_txn_new();
+  struct err err;
+  if (preview_end(p->api, preview->name, txn, &err) < 0) {
+    storec_txn_free(txn);
+    return false;
+  }
+  worker_commit(&p->worker, txn);
+  return true;
+}
+
+/* true: something is under way, whose end continues. */
+static bool step(struct previews *p, const Model__Preview *preview) {
+  if (!project_get(&p->api->cache, preview->name, NULL)) {
+    give_record(p, preview);
+    return true;
+  }
+  switch (preview->state) {
+  case MODEL__PREVIEW_STATE__PREVIEW_WANTED:
+    if (is_expired(p, preview))
+      return end_expired(p, preview);
+    if (PB_GET(preview, has_secrets, false))
+      deploy(p, preview);
+    else
+      add_secrets(p, preview);
+    return true;
+  case MODEL__PREVIEW_STATE__PREVIEW_DEPLOYED:
+  case MODEL__PREVIEW_STATE__PREVIEW_FAILED:
+    return is_expired(p, preview) ? end_expired(p, preview) : report(p, preview);
+  case MODEL__PREVIEW_STATE__PREVIEW_REMOVING:
+    return remove_step(p, preview);
+  case _MODEL__PREVIEW_STATE_IS_INT_SIZE:
+    break;
+  }
+  return false;
+}
+
+static void on_timer(void *arg) {
+  struct previews *p = arg;
+  struct api_records all = api_records(&p->api->cache, API_PREVIEWS);
+  bool busy = p->worker.storing || p->request;
+  for (const Model__Preview *preview; p->api->store_connected && api_leads(p->api) && !busy && (preview = api_next(&all));)
+    busy = step(p, preview);
+  worker_run_within(&p->worker, all.count ? EVERY : AGAIN);
+}
+
+/* ---- life ---- */
+
+void previews_changed(struct previews *p) {
+  if (p)
+    worker_run_within(&p->worker, SOON);
+}
+
+static void stop(void *arg) {
+  struct previews *p = arg;
+  status_reports_close(&p->statuses);
+  own_request_free(p->request);
+  p->api->previews = NULL;
+}
+
+void previews_open(struct api *api) {
+  static const struct worker_ops ops = {.run = on_timer, .stop = stop, .after_commit = SOON, .after_error = AGAIN};
+  struct previews *p = api->previews = worker_new(api, sizeof *p, &ops);
+  p->api = p->statuses.api = api;
+  worker_run_within(&p->worker, AGAIN);
+}

@@ -1,0 +1,355 @@
+#include "orca-apiserver/controllers/scaling/scaler.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "orca-apiserver/controllers/scaling/autoscale.h"
+#include "orca-apiserver/controllers/scaling/canary_judge.h"
+#include "orca-apiserver/controllers/scaling/scale_schedule.h"
+#include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/rest/worker.h"
+#include "orca-apiserver/state/wanted_replicas.h"
+
+#define EVERY NS_PER_SEC
+#define FRESH_MS 40000      /* older figures of an instance count as missing */
+#define NODE_GONE_MS 30000  /* a node that answers again sooner keeps its instance */
+#define SAMPLES 3u          /* requests are counted over the last two seconds */
+#define LAST_REPORT_MS 2500 /* after the end of a rollout, the proxies have told of its last requests */
+#define CHANGES_MAX 100u    /* of one transaction */
+
+struct sample {
+  int64_t at_ms;
+  struct api_totals totals;
+};
+
+struct service_memory {
+  struct autoscale_memory autoscale;
+  struct sample samples[SAMPLES]; /* the newest first */
+  uint64_t mod;                   /* of the service whose schedule was looked at */
+  int64_t min_until_ms;
+  uint32_t min;
+  int64_t fewer_nodes_ms; /* since when fewer nodes answer than there are instances; 0: they don't */
+  uint64_t canary;        /* the revision that is being judged, and its weight */
+  uint32_t weight;
+  struct sample canary_start;
+  struct api_totals stable_start;
+  uint64_t rollout; /* the revision that is being rolled out; 0: none */
+  struct api_totals rollout_start;
+  int64_t rollout_ended_ms;
+  bool seen;
+};
+
+struct scaler {
+  struct worker worker;
+  struct api *api;
+  struct api_smap services; /* PROJECT/NAME → struct service_memory */
+};
+
+struct round {
+  struct scaler *scaler;
+  struct storec_txn *txn;
+  unsigned changes;
+  int64_t now;
+  bool needs_usage; /* cpu or memory decide */
+};
+
+/* ---- changes ---- */
+
+static void put(struct round *r, const Model__Service *service, uint64_t mod) {
+  api_put_service(r->txn, mod, service);
+  r->changes++;
+}
+
+static void set_count(struct round *r, const Model__Service *old, uint64_t mod, uint32_t replicas, const char *reason) {
+  Model__Service changed = *old; /* borrows from the cache */
+  PB_SET(&changed, replicas, replicas);
+  PB_SET(&changed, scaled_ms, r->now);
+  PB_SET(&changed, updated_ms, r->now);
+  changed.scaled_reason = PB_BORROW(reason);
+  put(r, &changed, mod);
+  api_service_event(r->scaler->api, r->txn, NULL, "service.scaled", old->project, old->name, "from %u to %u replicas: %s", old->replicas, replicas,
+                    reason);
+}
+
+/* ---- figures ---- */
+
+struct sum {
+  double total;
+  uint32_t count;
+};
+
+static void add(struct sum *sum, double value) {
+  sum->total += value;
+  sum->count++;
+}
+
+static double average(const struct sum *sum, uint32_t of) {
+  return sum->count && sum->count == of ? sum->total / of : -1; /* one that is missing makes all unknown */
+}
+
+static void measure_instances(const struct round *r, const Model__Service *service, const Model__ServiceSpec *spec, struct autoscale_input *in) {
+  const struct api *api = r->scaler->api;
+  struct sum cpu = {0}, memory = {0}, node_cpu = {0};
+  uint64_t cpu_limit = spec->resources ? PB_GET(spec->resources, cpu_milli, 0) : 0,
+           memory_limit = spec->resources ? PB_GET(spec->resources, memory, 0) : 0;
+  struct api_records all = api_records_of(&api->cache, API_INSTANCES, service->project, service->name);
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    const Model__InstanceStatus *status = api_cache_instance_status(&api->cache, instance);
+    if (PB_GET(instance, job, false) || PB_GET(instance, desired, 0) != MODEL__DESIRED__DESIRED_RUN || !status || !PB_GET(status, ready, false))
+      continue;
+    in->measured++;
+    const struct api_usage *use = api_stats_instance(&api->stats, service->project, service->name, instance->number);
+    const struct api_node_use *node = api_stats_node(&api->stats, PB_STR(instance->node));
+    const Model__NodeStatus *machine = api_cache_node_status(&api->cache, PB_STR(instance->node));
+    if (use && use->at_ms > r->now - FRESH_MS && cpu_limit)
+      add(&cpu, 100.0 * use->cpu_milli / (double)cpu_limit);
+    if (use && use->at_ms > r->now - FRESH_MS && memory_limit)
+      add(&memory, 100.0 * (double)use->memory / (double)memory_limit);
+    if (node && node->at_ms > r->now - FRESH_MS && machine && PB_GET(machine, cpu_milli, 0))
+      add(&node_cpu, 100.0 * node->cpu_milli / machine->cpu_milli);
+  }
+  in->figures[AUTOSCALE_CPU] = average(&cpu, in->measured);
+  in->figures[AUTOSCALE_MEMORY] = average(&memory, in->measured);
+  in->figures[AUTOSCALE_NODE_CPU] = average(&node_cpu, in->measured);
+}
+
+static void subtract(struct api_totals *from, const struct api_totals *what) {
+  from->requests -= what->requests;
+  from->errors_5xx -= what->errors_5xx;
+  from->failed -= what->failed;
+  for (size_t i = 0; i < API_LATENCY_BUCKETS; i++)
+    from->latency[i] -= what->latency[i];
+}
+
+static void measure_requests(const struct round *r, const char *id, struct service_memory *m, struct autoscale_input *in) {
+  const struct api *api = r->scaler->api;
+  struct sample now = {.at_ms = r->now};
+  in->waiting = api_stats_totals(&api->stats, id, 0, &now.totals);
+  in->requests_known = api->gateway && gateway_has_proxies(api->gateway);
+  in->last_request_ms = api_stats_last_request(&api->stats, id);
+  struct sample before = m->samples[SAMPLES - 1];
+  if (r->now >= m->samples[0].at_ms + EVERY / NS_PER_MS / 2) { /* not in an extra round */
+    memmove(m->samples + 1, m->samples, (SAMPLES - 1) * sizeof *m->samples);
+    m->samples[0] = now;
+  }
+  if (!before.at_ms || !in->requests_known || now.at_ms <= before.at_ms || !in->measured)
+    return;
+  subtract(&now.totals, &before.totals);
+  int64_t p95 = api_stats_quantile(now.totals.latency, 0.95);
+  in->figures[AUTOSCALE_RPS] = (double)now.totals.requests * 1000 / (double)(now.at_ms - before.at_ms) / in->measured;
+  in->figures[AUTOSCALE_LATENCY] = p95 < 0 ? 0 : (double)p95 / 1000;
+}
+
+/* ---- one service ---- */
+
+static void scale(struct round *r, const char *id, const Model__Service *service, uint64_t mod, const Model__ServiceSpec *spec,
+                  struct service_memory *m) {
+  struct autoscale_input in = {.rules = service->scale, .current = service->replicas};
+  char reason[AUTOSCALE_REASON];
+  if (m->mod != mod || r->now >= m->min_until_ms) {
+    m->mod = mod;
+    m->min = scale_schedule_min(service->scale, r->now, &m->min_until_ms);
+  }
+  in.min = m->min;
+  for (size_t i = 0; i < AUTOSCALE_FIGURES; i++)
+    in.figures[i] = -1;
+  r->needs_usage |= service->scale->has_cpu_percent || service->scale->has_cpu_node_percent || service->scale->has_memory_percent;
+  measure_instances(r, service, spec, &in);
+  measure_requests(r, id, m, &in);
+  uint32_t wanted = autoscale_decide(&in, &m->autoscale, r->now, reason);
+  if (wanted != service->replicas)
+    set_count(r, service, mod, wanted, reason);
+}
+
+static void follow_nodes(struct round *r, const Model__Service *service, uint64_t mod, const Model__ServiceSpec *spec, struct service_memory *m) {
+  uint32_t nodes = eligible_nodes(&r->scaler->api->cache, spec, false), with_lost = eligible_nodes(&r->scaler->api->cache, spec, true);
+  char reason[AUTOSCALE_REASON];
+  if (nodes >= service->replicas)
+    m->fewer_nodes_ms = 0;
+  else if (!m->fewer_nodes_ms)
+    m->fewer_nodes_ms = r->now;
+  if (m->fewer_nodes_ms && r->now < m->fewer_nodes_ms + NODE_GONE_MS)
+    nodes = with_lost < service->replicas ? with_lost : service->replicas;
+  if (nodes == service->replicas)
+    return;
+  snprintf(reason, sizeof reason, "one on each of %u node%s", nodes, nodes == 1 ? "" : "s");
+  set_count(r, service, mod, nodes, reason);
+}
+
+/* ---- canaries ---- */
+
+static void promote(struct round *r, const Model__Service *old, uint64_t mod, const Model__DeployPolicy *deploy) {
+  Model__Service changed = *old;
+  uint32_t next = PB_GET(old, stepped_revision, 0) == old->revision ? PB_GET(old, canary_step, 0) + 1 : 1;
+  if (next < deploy->n_steps) {
+    PB_SET(&changed, stepped_revision, old->revision);
+    PB_SET(&changed, canary_step, next);
+    api_service_event(r->scaler->api, r->txn, NULL, "service.promoted", old->project, old->name,
+                      "revision %" PRIu64 " gets %" PRIu32 " %% of the requests: its analysis is good", old->revision, deploy->steps[next]);
+  } else {
+    PB_SET(&changed, promoted_revision, old->revision);
+    api_service_event(r->scaler->api, r->txn, NULL, "service.promoted", old->project, old->name,
+                      "revision %" PRIu64 " replaces the old one: its analysis is good", old->revision);
+  }
+  put(r, &changed, mod);
+}
+
+static void withdraw(struct round *r, const Model__Service *old, uint64_t mod, const char *reason) {
+  Model__Service changed = *old;
+  PB_SET(&changed, withdrawn_revision, old->revision);
+  changed.withdrawn_reason = PB_BORROW(reason);
+  put(r, &changed, mod); /* the scheduler's events say what follows */
+}
+
+static void judge(struct round *r, const char *id, const Model__Service *service, uint64_t mod, const Model__ServiceSpec *spec,
+                  struct service_memory *m) {
+  const struct api *api = r->scaler->api;
+  const Model__Rollout *rollout = api_cache_rollout(&api->cache, service->project, service->name);
+  uint32_t weight = rollout && rollout->revision == service->revision ? PB_GET(rollout, canary_weight, 0) : 0;
+  struct api_totals canary, stable;
+  char reason[CANARY_REASON];
+  if (!weight || !PB_GET(rollout, canary_ready, false) || PB_GET(service, withdrawn_revision, 0) == service->revision ||
+      PB_GET(service, promoted_revision, 0) == service->revision) {
+    m->canary = 0;
+    return;
+  }
+  api_stats_totals(&api->stats, id, service->revision, &canary);
+  api_stats_totals(&api->stats, id, rollout->stable_revision, &stable);
+  if (m->canary != service->revision || m->weight != weight) {
+    m->canary = service->revision;
+    m->weight = weight;
+    m->canary_start = (struct sample){.at_ms = r->now, .totals = canary};
+    m->stable_start = stable;
+    return;
+  }
+  subtract(&canary, &m->canary_start.totals);
+  subtract(&stable, &m->stable_start);
+  switch (canary_judge(spec->deploy->analysis, &canary, &stable, r->now - m->canary_start.at_ms, reason)) {
+  case CANARY_GOOD:
+    promote(r, service, mod, spec->deploy);
+    return;
+  case CANARY_BAD:
+    withdraw(r, service, mod, reason);
+    return;
+  case CANARY_WAITS:
+    return;
+  }
+}
+
+/* ---- the record of a rollout ---- */
+
+static void write_rollout_record(struct round *r, const Model__Service *service, uint64_t number, const struct api_totals *counted) {
+  char key[KEY_MAX];
+  key_numbered(key, KEY_REVISION_STATUS, service->project, service->name, number);
+  const struct api_object *old = api_cache_object(&r->scaler->api->cache, API_REVISION_STATUS, key);
+  if (!old || !counted->requests)
+    return;
+  Model__RevisionStatus status = *(const Model__RevisionStatus *)(const void *)old->msg;
+  PB_SET(&status, rollout_requests, counted->requests);
+  PB_SET(&status, rollout_failed, counted->failed);
+  api_put_at(r->txn, key, old->mod, &status.base);
+  r->changes++;
+}
+
+static bool is_rolling(const Model__Rollout *rollout) {
+  Model__RolloutState state = rollout ? PB_GET(rollout, state, 0) : MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE;
+  return state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING || state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK;
+}
+
+static void count_rollout(struct round *r, const char *id, const Model__Service *service, const Model__Rollout *rollout, struct service_memory *m) {
+  struct api_totals now;
+  if (is_rolling(rollout)) {
+    if (m->rollout != rollout->revision)
+      api_stats_totals(&r->scaler->api->stats, id, 0, &m->rollout_start);
+    m->rollout = rollout->revision;
+    m->rollout_ended_ms = 0;
+    return;
+  }
+  if (!m->rollout)
+    return;
+  if (!m->rollout_ended_ms)
+    m->rollout_ended_ms = r->now;
+  if (r->now < m->rollout_ended_ms + LAST_REPORT_MS)
+    return;
+  api_stats_totals(&r->scaler->api->stats, id, 0, &now);
+  subtract(&now, &m->rollout_start);
+  write_rollout_record(r, service, m->rollout, &now);
+  m->rollout = 0;
+}
+
+/* ---- all services ---- */
+
+static void look_at(struct round *r, const char *id, const Model__Service *service, uint64_t mod) {
+  Model__ReplicasMode mode = service_replicas_mode(service);
+  const Model__ServiceSpec *spec = api_service_spec(&r->scaler->api->cache, service);
+  const Model__Rollout *rollout = api_cache_rollout(&r->scaler->api->cache, service->project, service->name);
+  const struct service_memory *known = api_smap_get(&r->scaler->services, id);
+  bool analysis = spec && spec->deploy && spec->deploy->analysis, counted = is_rolling(rollout) || (known && known->rollout);
+  if (!spec || PB_GET(service, stopped, false) || (mode == MODEL__REPLICAS_MODE__REPLICAS_FIXED && !analysis && !counted))
+    return;
+  struct service_memory *m = api_smap_record(&r->scaler->services, id, sizeof *m);
+  m->seen = true;
+  count_rollout(r, id, service, rollout, m);
+  unsigned before = r->changes;
+  if (mode == MODEL__REPLICAS_MODE__REPLICAS_AUTO && service->scale)
+    scale(r, id, service, mod, spec, m);
+  else if (mode == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE)
+    follow_nodes(r, service, mod, spec, m);
+  if (analysis && r->changes == before) /* one change of a service in a transaction */
+    judge(r, id, service, mod, spec, m);
+}
+
+static void forget_unseen(struct scaler *s) {
+  for (size_t i = s->services.count; i-- > 0;) {
+    struct service_memory *m = s->services.list[i].value;
+    if (!m->seen)
+      free(api_smap_take(&s->services, s->services.list[i].key));
+    else
+      m->seen = false;
+  }
+}
+
+static void run(struct scaler *s) {
+  struct api *api = s->api;
+  if (s->worker.storing || !api->store_connected || api->cache.revision < s->worker.revision)
+    return;
+  if (!api_leads(api)) {
+    api_smap_clear(&s->services, free);
+    return;
+  }
+  struct round r = {.scaler = s, .txn = storec_txn_new(), .now = api_now_ms(api)};
+  struct api_records all = api_records(&api->cache, API_SERVICES);
+  for (const Model__Service *service; r.changes < CHANGES_MAX && (service = api_next(&all));)
+    look_at(&r, all.key + strlen(KEY_SERVICES), service, all.mod);
+  if (r.changes < CHANGES_MAX)
+    forget_unseen(s);
+  if (r.needs_usage && api->gateway)
+    gateway_watch_stats(api->gateway);
+  if (r.changes)
+    worker_commit(&s->worker, r.txn);
+  else
+    storec_txn_free(r.txn);
+}
+
+static void on_timer(void *arg) {
+  struct scaler *s = arg;
+  worker_run_in(&s->worker, EVERY);
+  run(s);
+}
+
+static void stop(void *arg) {
+  struct scaler *s = arg;
+  s->api->wake_scaler = NULL;
+  api_smap_clear(&s->services, free);
+}
+
+void scaler_open(struct api *api) {
+  static const struct worker_ops ops = {.run = on_timer, .stop = stop, .not_stored = "the number of instances was not changed"};
+  struct scaler *s = api->scaler = worker_new(api, sizeof *s, &ops);
+  s->api = api;
+  api->wake_scaler = run;
+  worker_run_in(&s->worker, EVERY);
+}

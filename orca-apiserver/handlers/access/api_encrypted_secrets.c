@@ -1,0 +1,129 @@
+/* POST /secrets/encrypted: a secrets.enc.toml from an infra directory. orca-git decrypts it; the values are then set like others.
+ *
+ * A file belongs to the project for whose key it is encrypted. One for the cluster's key may be any project's, so only a token for all projects can
+ * have it decrypted. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/controllers/git/deploy_key.h"
+#include "orca-apiserver/controllers/git/git_task.h"
+#include "orca-apiserver/rest/lookup.h"
+#include "orca-apiserver/rest/own_request.h"
+#include "orca-apiserver/rest/routes.h"
+
+struct decrypting {
+  struct api_request *request; /* referenced */
+  struct own_request *change;
+  char project[64];
+  char *file;
+  bool with_cluster_key; /* the project's has been tried, or it has none */
+};
+
+static void finish(struct decrypting *d) {
+  own_request_free(d->change);
+  api_request_unref(d->request);
+  free(d->file);
+  free(d);
+}
+
+static void on_changed(void *arg, int status, const json_t *answer) {
+  struct decrypting *d = arg;
+  char *text = answer ? json_dumps(answer, JSON_COMPACT) : NULL;
+  api_audit_skip(d->request); /* the change has its own entry */
+  if (text) {
+    buf_reset(&d->request->out);
+    buf_add_str(&d->request->out, text);
+    api_reply_text(d->request, status, "application/json");
+  } else {
+    api_fail_with(d->request, ERR_INTERNAL, "the secrets were not set");
+  }
+  free(text);
+  finish(d);
+}
+
+static int set_values(struct decrypting *d, json_t *secrets, struct err *err) {
+  char project[80];
+  snprintf(project, sizeof project, "project=%s", d->project);
+  /* A deployer may set secrets in this way only. */
+  const struct api_principal who = api_principal_of_project(d->request->who.name, API_ROLE_ADMIN, d->project);
+  d->change = own_request_new(d->request->api, &who, "POST", "/api/v1/secrets", json_pack("{s:O}", "secrets", secrets),
+                              (const char *const[]){project, NULL}, on_changed, d, err);
+  return d->change ? 0 : -1;
+}
+
+static int decrypt(struct decrypting *d, struct err *err);
+
+static void answer_dry_run(struct decrypting *d) {
+  struct api_json json = api_reply_json(d->request, 200);
+  api_json_array(&json, "changed");
+  api_json_array_end(&json);
+  api_json_array(&json, "unchanged");
+  api_json_array_end(&json);
+  api_json_str(&json, "project", d->project);
+  api_audit_skip(d->request);
+  api_reply_end(d->request);
+  finish(d);
+}
+
+static void on_decrypted(void *arg, json_t *answer, const struct err *why) {
+  struct decrypting *d = arg;
+  struct err err;
+  const char *error = why ? why->msg : json_string_value(json_object_get(answer, "error"));
+  int rc;
+  if (json_is_true(json_object_get(answer, "wrong_key")) && !d->with_cluster_key) {
+    d->with_cluster_key = true;
+    rc = decrypt(d, &err);
+  } else if (error) {
+    rc = err_set(&err, ERR_UNPROCESSABLE, "%s", error);
+  } else if (api_request_flag(d->request, "dry_run")) {
+    answer_dry_run(d);
+    return;
+  } else {
+    rc = set_values(d, json_object_get(answer, "secrets"), &err);
+  }
+  if (rc == 0)
+    return;
+  api_fail(d->request, &err);
+  finish(d);
+}
+
+static int decrypt(struct decrypting *d, struct err *err) {
+  struct api *api = d->request->api;
+  const char *origin = api_project_origin(&api->cache, d->project);
+  char home[PATH_MAX];
+  struct buf key = BUF_INIT(SECRETS_VALUE_MAX);
+  bool has_own = secrets_has_git_key(&api->cache, origin);
+  d->with_cluster_key |= !has_own;
+  if (d->with_cluster_key && (api_auth_is_limited(&api->cache, &d->request->who) || (has_own && !secrets_has_git_key(&api->cache, ""))))
+    return err_set(err, ERR_DENIED, "it is not encrypted for project %s: encrypt it as text (--armor) for the key of `orcactl git key --project %s`",
+                   origin, origin);
+  if (git_home(api, home, err) < 0 || deploy_key_private(api, d->with_cluster_key ? "" : origin, &key, err) < 0) {
+    buf_wipe(&key);
+    return -1;
+  }
+  json_t *request = json_pack("{s:{s:s, s:s, s:s}}", "decrypt", "home", home, "key", buf_str(&key), "text", d->file);
+  buf_wipe(&key);
+  return git_task_start(api->loop, request, on_decrypted, d, err) ? 0 : -1;
+}
+
+void api_post_encrypted_secrets(struct api_request *r) {
+  char project[64];
+  const char *file = json_string_value(json_object_get(r->json, "file"));
+  struct err err;
+  if (!api_find_scope(r, project))
+    return;
+  if (!*project || !file || json_object_size(r->json) != 1) {
+    api_fail_with(r, ERR_INVALID, *project ? "want `file`, the text of a secrets.enc.toml, and nothing else" : "project: name one");
+    return;
+  }
+  struct decrypting *d = xmalloc(sizeof *d);
+  *d = (struct decrypting){.request = api_request_ref(r), .file = xstrdup(file)};
+  memcpy(d->project, project, sizeof project);
+  if (decrypt(d, &err) < 0) {
+    api_fail(r, &err);
+    finish(d);
+  }
+}

@@ -1,0 +1,161 @@
+/* GET /cluster/install: the script that installs orca on a new machine and lets it join; GET /cluster/packages/{name}: what it installs. The line
+ * that `orcactl token create --join` prints fetches the script over a connection whose key it pins; the script trusts the cluster's CA from then on.
+ */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/file.h"
+#include "orca-apiserver/gateway/cluster_ca.h"
+#include "orca-apiserver/handlers/cluster/packages.h"
+#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/rest/routes.h"
+
+/* Of the package orca-master; and where a machine that joined keeps those that it was installed from. */
+static const char *const folders[] = {"/usr/share/orca/packages", "/var/lib/orca/packages"};
+
+static const char script_begin[] = "#!/bin/sh\n"
+                                   "# Installs orca on this machine and makes it a node: sh -s TOKEN@HOST [--master | --witness]\n"
+                                   "set -eu\n"
+                                   "fail() { echo \"$1\" >&2; exit 1; }\n"
+                                   "[ $# -ge 1 ] || fail 'want TOKEN@HOST, as `orcactl token create --join` prints it'\n"
+                                   "[ \"$(id -u)\" = 0 ] || fail 'run this as root: … | sudo sh -s …'\n"
+                                   "command -v apt-get >/dev/null || fail 'this script installs Debian packages: install orca-worker and orcactl "
+                                   "yourself, then run `orcactl join`'\n"
+                                   "host=${1##*@} token=${1%%.*} dir=$(mktemp -d)\n"
+                                   "trap 'rm -rf \"$dir\"' EXIT\n"
+                                   "cat >\"$dir/ca.pem\" <<'END'\n";
+
+static const char script_end[] =
+    "master=\n"
+    "for option; do case $option in --master | --witness) master=1 ;; esac; done\n"
+    "architecture=$(dpkg --print-architecture)\n"
+    "case \"$packages\" in *\"_$architecture.deb\"*) ;; *)\n"
+    "  [ -e /etc/apt/sources.list.d/orca.sources ] ||\n"
+    "    fail \"this master has no packages for $architecture: install orca-worker and orcactl yourself, then run 'orcactl join'\"\n"
+    "  version=${packages#*_} packages=\n"
+    "  version=${version%%_*}\n"
+    "  set_of=\"orca-common=$version orca-worker=$version orcactl=$version${master:+ orca-master=$version}\" ;;\n"
+    "esac\n"
+    "for package in $packages; do\n"
+    "  case $package in orca-master_*) [ -n \"$master\" ] || continue ;; esac\n"
+    "  curl -fsS --cacert \"$dir/ca.pem\" -H \"Authorization: Bearer $token\" -o \"$dir/$package\" "
+    "\"https://$host/api/v1/cluster/packages/$package\"\n"
+    "done\n"
+    "chmod 755 \"$dir\"\n"
+    "echo 'installing orca' >&2\n"
+    "export DEBIAN_FRONTEND=noninteractive\n"
+    "[ -n \"$packages\" ] && set_of=$(echo \"$dir\"/*.deb)\n"
+    "add_packages() { apt-get install -y -q --no-install-recommends $set_of >\"$dir/log\" 2>&1; }\n"
+    "add_packages || { apt-get update -q >/dev/null 2>&1 && add_packages; } || { tail -n 20 \"$dir/log\" >&2; fail 'the "
+    "packages could not be installed'; }\n"
+    "[ -z \"$packages\" ] || install -D -m 644 -t /var/lib/orca/packages \"$dir\"/*.deb\n"
+    "orcactl join \"$@\"\n";
+
+static bool is_package(const char *name) {
+  size_t len = strlen(name);
+  return len > 4 && strcmp(name + len - 4, ".deb") == 0 && strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789.+-_~") == len && name[0] != '.';
+}
+
+static size_t list_folder(const char *folder, struct buf *out) {
+  DIR *dir = opendir(folder);
+  size_t count = 0;
+  for (const struct dirent *entry; dir && (entry = readdir(dir));) {
+    if (!is_package(entry->d_name))
+      continue;
+    if (out)
+      buf_printf(out, "%s%s", count ? " " : "", entry->d_name);
+    count++;
+  }
+  if (dir)
+    closedir(dir);
+  return count;
+}
+
+size_t packages_list(struct buf *out) {
+  size_t count = 0;
+  for (size_t i = 0; i < 2 && !count; i++)
+    count = list_folder(folders[i], out);
+  return count;
+}
+
+/* Lets the new machine have a file of this one. */
+static bool add_file(struct buf *out, const char *path) {
+  char text[8192];
+  ssize_t len = file_read_start(path, text, sizeof text);
+  if (len <= 0 || len == sizeof text - 1 || text[len - 1] != '\n' || strstr(text, "\nEND\n"))
+    return false;
+  buf_printf(out, "cat >'%s' <<'END'\n%sEND\nchmod 644 '%s'\n", path, text, path);
+  return true;
+}
+
+/* The package repository that this master was installed from, if it was: updates of the new machine come from there. */
+static void add_repository(struct buf *out) {
+  static const char source[] = "/etc/apt/sources.list.d/orca.sources",
+                    allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-/";
+  char line[512], key[256] = "";
+  FILE *f = fopen(source, "re");
+  while (f && fgets(line, sizeof line, f))
+    if (sscanf(line, "Signed-By: %255s", key) == 1)
+      break;
+  if (f)
+    (void)fclose(f);
+  if (*key != '/' || strspn(key, allowed) < strlen(key) || !add_file(out, key))
+    return;
+  add_file(out, source);
+  add_file(out, "/etc/apt/preferences.d/orca");
+}
+
+void api_get_install(struct api_request *r) {
+  char pem[API_CA_MAX];
+  struct err err;
+  struct buf packages = BUF_INIT(1 << 16);
+  if (cluster_ca_certificate(r->api, pem, &err) < 0) {
+    api_fail(r, &err);
+  } else if (!packages_list(&packages)) {
+    api_fail_with(
+        r, ERR_NOT_FOUND,
+        "this master has no packages in /usr/share/orca/packages: install orca-worker and orcactl on the new machine, then run `orcactl join`");
+  } else {
+    buf_add_str(&r->out, script_begin);
+    buf_add_str(&r->out, pem);
+    buf_printf(&r->out, "END\npackages='%s'\n", buf_str(&packages));
+    add_repository(&r->out);
+    buf_add_str(&r->out, script_end);
+    api_reply_text(r, 200, "text/x-shellscript; charset=utf-8");
+  }
+  buf_free(&packages);
+}
+
+void api_get_package(struct api_request *r) {
+  char path[512];
+  struct stat info;
+  int fd = -1;
+  for (size_t i = 0; i < 2 && fd < 0 && is_package(r->param); i++) {
+    snprintf(path, sizeof path, "%s/%s", folders[i], r->param);
+    fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+  }
+  if (fd < 0 || fstat(fd, &info) < 0 || !S_ISREG(info.st_mode)) {
+    if (fd >= 0)
+      close(fd);
+    api_fail_with(r, ERR_NOT_FOUND, "no such package: %.100s", r->param);
+    return;
+  }
+  char chunk[65536];
+  ssize_t n;
+
+  while ((n = read(fd, chunk, sizeof chunk)) > 0 && buf_add(&r->out, chunk, (size_t)n) == 0)
+    ;
+  int why = errno;
+  close(fd);
+  if (n < 0)
+    api_fail_with(r, ERR_IO, "%s: %s", path, strerror(why));
+  else if (buf_failed(&r->out))
+    api_fail_with(r, ERR_MEMORY, "no memory for %s", r->param);
+  else
+    api_reply_text(r, 200, "application/vnd.debian.binary-package");
+}

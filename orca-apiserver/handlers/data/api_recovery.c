@@ -1,0 +1,180 @@
+/* GET and POST /recovery: the plan for the volumes of a restored cluster, and the end of its hold. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/json.h"
+#include "orca-apiserver/controllers/backups/backup_recovery.h"
+#include "orca-apiserver/controllers/volumes/volumes.h"
+#include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/rest/routes.h"
+
+#define NODES_WAIT_MS 15000  /* an agent tries to connect every second, and reports within five */
+#define DOUBT_WAIT_MS 120000 /* for a node that neither reports its volumes nor counts as unreachable; they are kept after that */
+
+static bool is_silent(const struct api *api, const char *node) {
+  return !api->gateway || !gateway_agent(api->gateway, node);
+}
+
+/* The restored state has each node as it was before the loss, until the node reports or its node_ttl is over. */
+static bool waits_for_node(const struct api *api, const char *node) {
+  const Model__StorageState *state = api_record_at(&api->cache, API_STORAGE, KEY_STORAGE, NULL);
+  const Model__NodeStatus *status = api_cache_node_status(&api->cache, node);
+  int64_t waited = api_now_ms(api) - (state->held_ms > api->started_ms ? state->held_ms : api->started_ms);
+  bool ready = status && status->state == MODEL__NODE_STATE__NODE_READY, silent = is_silent(api, node);
+  if (!silent && ready && status->storage && status->storage->listed)
+    return false;
+  bool cannot_report = silent ? !ready : ready && !status->storage; /* the latter has an earlier release */
+  return waited >= 0 && waited < (cannot_report ? NODES_WAIT_MS : DOUBT_WAIT_MS);
+}
+
+/* Of a cluster that is held. "": its plan is final. */
+static const char *waits_for(const struct api *api) {
+  const Model__StorageState *state = api_record_at(&api->cache, API_STORAGE, KEY_STORAGE, NULL);
+  const Model__BackupScan *scan = api_record_at(&api->cache, API_BACKUP_SCAN, KEY_BACKUP_SCAN, NULL);
+  struct api_records nodes = api_records(&api->cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&nodes));)
+    if (waits_for_node(api, PB_STR(node->name)))
+      return "nodes that may still run";
+  if (!state->recorded_ms)
+    return "the records of the volumes";
+  return scan && scan->held_ms == state->held_ms && scan->ended_ms ? "" : "the lists of backups in the targets";
+}
+
+static void volume_json(const char *id, const struct recovery_volume *v, struct api_json *json) {
+  char backup[BACKUP_ID_MAX] = "";
+  if (v->backup)
+    backup_id(v->backup, backup);
+  api_json_object(json, NULL);
+  api_json_str(json, "volume", id);
+  api_json_str(json, "action", recovery_action_name(v->action));
+  api_json_str(json, "node", v->node);
+  api_json_str(json, "backup", backup);
+  api_json_time(json, "from", v->backup ? v->backup->ended_ms : 0);
+  api_json_str(json, "incomplete", v->backup ? backup_gap_text(v->backup->gap) : "");
+  api_json_object_end(json);
+}
+
+static void add_open_restores(const struct api_cache *cache, struct api_smap *ids) {
+  struct api_records all = api_records(cache, API_BACKUPS);
+  char id[BACKUP_ID_MAX];
+  for (const Model__Backup *b; (b = api_next(&all));) {
+    backup_id(b, id);
+    if (backup_use_is_open(b->restore) && b->restore->n_lost_volumes)
+      api_smap_slot(ids, id);
+  }
+}
+
+static void failed_json(const struct api_cache *cache, struct api_json *json) {
+  struct api_records all = api_records(cache, API_BACKUPS);
+  api_json_array(json, "failed");
+  for (const Model__Backup *b; (b = api_next(&all));) {
+    if (!recovery_has_failed(cache, b))
+      continue;
+    api_json_object(json, NULL);
+    api_json_str(json, "project", PB_STR(b->project));
+    api_json_str(json, "service", PB_STR(b->service));
+    api_json_str(json, "slot", backup_restore_slot(cache, b));
+    api_json_object_end(json);
+  }
+  api_json_array_end(json);
+}
+
+/* released: the restores that this request has ordered; else NULL. */
+static void reply(struct api_request *r, const struct api_smap *released) {
+  const struct api_cache *cache = &r->api->cache;
+  const Model__BackupScan *scan = api_record_at(cache, API_BACKUP_SCAN, KEY_BACKUP_SCAN, NULL);
+  struct api_records nodes = api_records(cache, API_NODES);
+  struct recovery_plan plan = {0};
+  struct api_smap ids = {0};
+  bool held = cluster_is_held(cache), final = held && !*waits_for(r->api);
+  if (final)
+    recovery_plan(cache, &plan);
+  recovery_backups(&plan, &ids);
+  if (!held)
+    add_open_restores(cache, &ids);
+  struct api_json json = api_reply_json(r, released ? 202 : 200);
+  api_json_bool(&json, "held", held);
+  api_json_str(&json, "waits_for", held ? waits_for(r->api) : "");
+  api_json_array(&json, "silent_nodes");
+  for (const Model__Node *node; held && (node = api_next(&nodes));)
+    if (is_silent(r->api, PB_STR(node->name)))
+      api_json_str(&json, NULL, node->name);
+  api_json_array_end(&json);
+  api_json_strings(&json, "problems", final ? scan->problems : NULL, final ? scan->n_problems : 0);
+  api_json_array(&json, "volumes");
+  for (size_t i = 0; i < plan.volumes.count; i++)
+    volume_json(plan.volumes.list[i].key, plan.volumes.list[i].value, &json);
+  api_json_array_end(&json);
+  api_json_array(&json, "restores");
+  for (size_t i = 0; i < (released ? released : &ids)->count; i++)
+    api_json_str(&json, NULL, (released ? released : &ids)->list[i].key);
+  api_json_array_end(&json);
+  failed_json(cache, &json);
+  api_reply_end(r);
+  api_smap_clear(&ids, NULL);
+  recovery_plan_fini(&plan);
+}
+
+void api_get_recovery(struct api_request *r) {
+  if (api_requires_all_projects(r))
+    reply(r, NULL);
+}
+
+struct release {
+  json_t *confirmed; /* the restores that the caller has seen; NULL: any */
+  struct api_smap restores;
+};
+
+static bool is_confirmed(const struct release *release) {
+  json_each(id, release->confirmed) if (!api_smap_has(&release->restores, json_as_text(id))) return false;
+  return !release->confirmed || json_array_size(release->confirmed) == release->restores.count;
+}
+
+static int build_release(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  struct release *release = w->ctx;
+  struct recovery_plan plan;
+  if (!cluster_is_held(&w->api->cache))
+    return err_set(err, ERR_CONFLICT, "the cluster is not held");
+  if (*waits_for(w->api))
+    return err_set(err, ERR_CONFLICT, "the plan is not final: it waits for %s", waits_for(w->api));
+  recovery_plan(&w->api->cache, &plan);
+  api_smap_clear(&release->restores, NULL);
+  recovery_backups(&plan, &release->restores);
+  bool confirmed = is_confirmed(release);
+  if (confirmed) {
+    struct volume_edit edit = volume_edit_begin(w->api, txn, w->request->who.name);
+    recovery_release(&edit, &plan);
+    volume_edit_end(&edit);
+    api_service_event(w->api, txn, w->request, "cluster.released", "", "", "the restored cluster runs again; %zu backups are restored",
+                      release->restores.count);
+  }
+  recovery_plan_fini(&plan);
+  return confirmed ? 0 : err_set(err, ERR_CONFLICT, "the plan has changed, and nothing was done: `orcactl backup restore --all` shows the new one");
+}
+
+static void answer_release(struct api_write *w) {
+  reply(w->request, &((const struct release *)w->ctx)->restores);
+}
+
+static void free_release(void *ctx) {
+  struct release *release = ctx;
+  json_decref(release->confirmed);
+  api_smap_clear(&release->restores, NULL);
+  free(release);
+}
+
+void api_post_recovery(struct api_request *r) {
+  json_t *confirmed = json_object_get(r->json, "restores");
+  if (!api_requires_all_projects(r))
+    return;
+  if (json_object_size(r->json) != (confirmed ? 1u : 0u) || (confirmed && !json_is_array(confirmed))) {
+    api_fail_with(r, ERR_INVALID, "expected restores, a list of backups' ids, or no key");
+    return;
+  }
+  struct release *release = xcalloc(1, sizeof *release);
+  release->confirmed = json_incref(confirmed);
+  api_audit_target(r, "", "hold of the restored cluster");
+  api_write_start(r, build_release, answer_release, release, free_release);
+}

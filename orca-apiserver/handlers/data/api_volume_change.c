@@ -1,0 +1,181 @@
+/* Changes of one volume: move, reset, revert, rename and removal. volumes/volume_requests.h decides; this reads requests and answers them. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/json.h"
+#include "orca-apiserver/controllers/volumes/volume_requests.h"
+#include "orca-apiserver/controllers/volumes/volumes.h"
+#include "orca-apiserver/handlers/data/api_volumes.h"
+#include "orca-apiserver/rest/routes.h"
+
+#define BACKUP_WAIT (30 * NS_PER_SEC) /* for a backup to let go of the volume; less than clients wait */
+
+enum verb { MOVE, RESET, REVERT, RENAME, REMOVE };
+static const char *const verbs[] = {"move", "reset", "revert", "rename", "remove"};
+
+struct change {
+  struct api_request *request; /* counted while it waits for a backup */
+  enum verb verb;
+  struct volume_name of, to;
+  char node[64], operation[128];
+  uint32_t copy;
+  bool replace;
+  int64_t wait_until;
+};
+
+static int apply(struct volume_edit *edit, const struct change *c, const Model__VolumeRecord *record, struct err *err) {
+  switch (c->verb) {
+  case MOVE:
+    return volume_begin_move(edit, record, c->operation, c->node, err);
+  case RESET:
+    return volume_begin_reset(edit, record, c->operation, c->node, err);
+  case REVERT:
+    return volume_begin_revert(edit, record, c->operation, c->copy, err);
+  case RENAME:
+    return volume_rename(edit, record, c->to.project, c->to.name, c->replace, err);
+  case REMOVE:
+    break;
+  }
+  return volume_remove(edit, record, c->copy, err);
+}
+
+/* A name without a slot stands for all its slots when it is renamed or removed. */
+static int apply_to_all(struct volume_edit *edit, const struct change *c, struct err *err) {
+  const Model__VolumeRecord *record = api_find_volume(edit->cache, &c->of, err);
+  struct api_records slots = volume_slots(edit->cache, c->of.project, c->of.name);
+  bool with_slots = (c->verb == RENAME || c->verb == REMOVE) && !*c->of.slot && !c->copy;
+  int rc = record ? apply(edit, c, record, err) : with_slots && err->code != ERR_NOT_FOUND ? 0 : -1;
+  while (rc == 0 && with_slots && (record = api_next(&slots)))
+    rc = volume_exists(record) ? apply(edit, c, record, err) : 0;
+  return rc;
+}
+
+static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  struct volume_edit edit = volume_edit_begin(w->api, txn, w->request->who.name);
+  int rc = apply_to_all(&edit, w->ctx, err);
+  volume_edit_end(&edit);
+  api_serialize_spec_change(w->api, txn); /* what was checked against the specs still holds */
+  if (rc < 0 && err->code == ERR_BUSY)
+    err->code = ERR_CONFLICT;
+  return rc;
+}
+
+static void answer(struct api_write *w) {
+  const struct change *c = w->ctx;
+  char id[VOLUME_ID_MAX];
+  if (c->verb == MOVE) {
+    api_follow_move(w->request, c->of.project, c->operation);
+    return;
+  }
+  const struct volume_name *name = c->verb == RENAME ? &c->to : &c->of;
+  bool goes_on = c->verb == RESET || c->verb == REVERT;
+  struct api_json json = api_reply_json(w->request, goes_on ? 202 : 200);
+  volume_id(id, name->project, name->name, c->of.slot);
+  api_json_str(&json, c->verb == REMOVE ? "removed" : "volume", id);
+  if (goes_on)
+    api_json_str(&json, "operation", c->operation);
+  api_reply_end(w->request);
+}
+
+static bool waits_for_backup(const struct change *c) {
+  struct err err;
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(c->request->api, txn, c->request->who.name);
+  bool busy = apply_to_all(&edit, c, &err) < 0 && err.code == ERR_BUSY;
+  volume_edit_end(&edit);
+  storec_txn_free(txn);
+  return busy;
+}
+
+static void write_when_free(void *arg) {
+  struct change *c = arg;
+  struct api_request *r = c->request;
+  if (r->transport && r->api->store_connected && loop_now(r->api->loop) < c->wait_until && waits_for_backup(c)) {
+    api_wait_for_revision(r->api, r->api->cache.revision + 1, NS_PER_SEC, write_when_free, c);
+    return;
+  }
+  api_write_start(r, build, answer, c, free);
+  api_request_unref(r);
+}
+
+static void start(struct api_request *r, struct change *c) {
+  if (!api_volume_name(r, &c->of))
+    return;
+  const char *to = *c->node ? c->node : c->to.name;
+  api_audit_target(r, c->of.project, "volume %s%s%s", r->param, *to ? " to " : "", to);
+  snprintf(c->operation, sizeof c->operation, "%s-%.63s-%" PRIx64 "-%" PRIx32, verbs[c->verb], r->api->config->name, (uint64_t)api_now_ms(r->api),
+           r->api->event_seq++);
+  c->request = api_request_ref(r);
+  c->wait_until = loop_now(r->api->loop) + BACKUP_WAIT;
+  write_when_free(xmemdup(c, sizeof *c));
+}
+
+/* ---- the requests ---- */
+
+static bool has_only(const json_t *body, const char *key, const char *other) {
+  return json_is_object(body) && json_object_size(body) == (size_t)(json_object_get(body, key) != NULL) + (json_object_get(body, other) != NULL);
+}
+
+static bool read_node(const json_t *body, struct change *c) {
+  const char *node = json_text(body, "node");
+  snprintf(c->node, sizeof c->node, "%s", node);
+  return spec_name_valid(node);
+}
+
+void api_post_volume_move(struct api_request *r) {
+  struct change c = {.verb = MOVE};
+  if (!api_requires_all_projects(r))
+    return;
+  if (read_node(r->json, &c))
+    start(r, &c);
+  else
+    api_fail_with(r, ERR_INVALID, "want {\"node\": \"n2\"}: where the volume is to be");
+}
+
+void api_post_volume_reset(struct api_request *r) {
+  struct change c = {.verb = RESET};
+  if (!api_requires_all_projects(r))
+    return;
+  if (has_only(r->json, "node", "") && (!json_object_size(r->json) || read_node(r->json, &c)))
+    start(r, &c);
+  else
+    api_fail_with(r, ERR_INVALID, "want {}, or {\"node\": \"n2\"}: where the empty volume is to be");
+}
+
+void api_post_volume_revert(struct api_request *r) {
+  json_int_t copy = json_int(r->json, "copy");
+  struct change c = {.verb = REVERT, .copy = (uint32_t)copy};
+  if (!api_requires_all_projects(r))
+    return;
+  if (has_only(r->json, "copy", "") && (!json_object_size(r->json) || (copy > 0 && copy <= UINT32_MAX)))
+    start(r, &c);
+  else
+    api_fail_with(r, ERR_INVALID, "want {} for the newest old copy, or {\"copy\": 2}");
+}
+
+void api_post_volume_rename(struct api_request *r) {
+  const json_t *replace = json_object_get(r->json, "replace");
+  struct change c = {.verb = RENAME, .replace = json_is_true(replace)};
+  if (!api_requires_all_projects(r))
+    return;
+  if (has_only(r->json, "to", "replace") && (!replace || json_is_boolean(replace)) &&
+      volume_id_parse(json_text(r->json, "to"), c.to.project, c.to.name, c.to.slot) && !*c.to.slot && spec_volume_name_valid(c.to.name))
+    start(r, &c);
+  else
+    api_fail_with(r, ERR_INVALID, "want {\"to\": \"PROJECT/NAME\"}, and perhaps \"replace\": true");
+}
+
+void api_delete_volume(struct api_request *r) {
+  const char *text = api_request_query(r, "copy");
+  uint64_t copy = 0;
+  if (!api_requires_all_projects(r))
+    return;
+  if (text && (!api_parse_number(text, &copy) || !copy || copy > UINT32_MAX))
+    api_fail_with(r, ERR_INVALID, "copy: the number of an old copy, as `orcactl volume inspect` shows it");
+  else
+    start(r, &(struct change){.verb = REMOVE, .copy = (uint32_t)copy});
+}

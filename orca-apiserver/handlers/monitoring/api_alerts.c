@@ -1,0 +1,90 @@
+/* GET /alerts; silence one, send a test. */
+#include <stdlib.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "orca-apiserver/controllers/alerts/alert_conditions.h"
+#include "orca-apiserver/controllers/alerts/alerts.h"
+#include "orca-apiserver/rest/audit.h"
+#include "orca-apiserver/rest/routes.h"
+
+static bool may_see(const struct api_request *r, const Model__Alert *alert) {
+  return api_auth_sees(&r->api->cache, &r->who, PB_STR(alert->project));
+}
+
+static void alert_json(const Model__Alert *alert, struct api_json *json) {
+  api_json_str(json, "id", PB_STR(alert->id));
+  api_json_str(json, "project", PB_STR(alert->project));
+  api_json_str(json, "text", PB_STR(alert->text));
+  api_json_time(json, "since", alert->since_ms);
+  api_json_time(json, "told", alert->told_ms);
+  api_json_str(json, "silenced_by", PB_STR(alert->silenced_by));
+  api_json_str(json, "error", PB_STR(alert->error));
+  api_json_str(json, "diagnosis", PB_STR(alert->diagnosis));
+}
+
+void api_get_alerts(struct api_request *r) {
+  struct api_records all = api_records(&r->api->cache, API_ALERTS);
+  struct api_json json = api_reply_json(r, 200);
+  api_json_array(&json, "alerts");
+  for (const Model__Alert *alert; (alert = api_next(&all));) {
+    if (PB_GET(alert, ended_ms, 0) || !may_see(r, alert))
+      continue;
+    api_json_object(&json, NULL);
+    alert_json(alert, &json);
+    api_json_object_end(&json);
+  }
+  api_json_array_end(&json);
+  api_reply_end(r);
+}
+
+/* ---- silence ---- */
+
+static int build_silence(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  const char *id = w->ctx;
+  uint64_t mod;
+  const Model__Alert *old = api_record(&w->api->cache, API_ALERTS, id, &mod);
+  if (!old || !may_see(w->request, old))
+    return err_set(err, ERR_NOT_FOUND, "alert not found: %.100s", id);
+  Model__Alert alert = *old;
+  alert.silenced_by = w->request->who.name;
+  api_put(txn, API_ALERTS, id, mod, &alert.base);
+  return 0;
+}
+
+static void answer_silence(struct api_write *w) {
+  api_reply_one(w->request, "id", w->ctx);
+}
+
+void api_post_alert_silence(struct api_request *r) {
+  char *id = xmalloc(ALERT_ID_MAX);
+  api_text_copy(id, ALERT_ID_MAX, r->param);
+  api_audit_target(r, "", "alert %s", id);
+  api_write_start(r, build_silence, answer_silence, id, free);
+}
+
+/* ---- test ---- */
+
+static void on_tested(void *arg, const char *error) {
+  struct api_request *r = arg;
+  if (*error) {
+    api_fail_with(r, ERR_IO, "not everyone got the message: %.400s", error);
+  } else {
+    struct api_json json = api_reply_json(r, 200);
+    api_json_bool(&json, "sent", true);
+    api_reply_end(r);
+  }
+  api_request_unref(r);
+}
+
+void api_post_alerts_test(struct api_request *r) {
+  struct err err;
+  if (!api_requires_all_projects(r))
+    return;
+  if (!r->api->alerts)
+    api_fail_with(r, ERR_UNAVAILABLE, "this apiserver sends no alerts");
+  else if (alerts_test(r->api->alerts, on_tested, r, &err) < 0)
+    api_fail(r, &err);
+  else
+    api_request_ref(r);
+}

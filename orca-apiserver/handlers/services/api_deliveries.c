@@ -1,0 +1,150 @@
+/* POST /webhooks/github and the like: deliveries of git hosts and CI jobs, which prove themselves by a signature instead of a token. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/crypto/crypto.h"
+#include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/controllers/git/infra_sync.h"
+#include "orca-apiserver/controllers/git/webhooks.h"
+#include "orca-apiserver/rest/routes.h"
+
+#define BODY_MAX ((size_t)2 << 20) /* hashed once for each webhook, before anything else is known of the sender */
+#define REFUSALS_EVERY_MS 60000    /* anyone can cause them: at most one event in this time */
+#define ANSWER_MAX ((size_t)1 << 20)
+
+struct carried_out {
+  struct webhook_delivery delivery;
+  char ids[WEBHOOKS_MAX][WEBHOOK_ID_MAX];
+  size_t count;
+  bool failed;
+  struct buf results; /* of the last attempt, as JSON */
+};
+
+static void carried_out_free(void *ctx) {
+  struct carried_out *c = ctx;
+  buf_free(&c->results);
+  free(c);
+}
+
+static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  struct carried_out *c = w->ctx;
+  struct api_json json = {.out = &c->results};
+  buf_reset(&c->results);
+  c->failed = c->delivery.fetches = false;
+  for (size_t i = 0; i < c->count; i++)
+    webhook_deliver(w, c->ids[i], &c->delivery, txn, &json, &c->failed);
+  return buf_failed(&c->results) ? err_set(err, ERR_MEMORY, "no memory for an answer") : 0;
+}
+
+static void answer(struct api_write *w) {
+  struct carried_out *c = w->ctx;
+  if (c->delivery.fetches)
+    infra_sync_now(w->api->infra);
+  struct api_json json = api_reply_json(w->request, c->failed ? 422 : 200); /* so that the host's list of deliveries shows the failure */
+  api_json_array(&json, "deliveries");
+  buf_add(&w->request->out, c->results.data, c->results.len);
+  api_json_array_end(&json);
+  api_reply_end(w->request);
+}
+
+static struct carried_out *carried_out_new(const char *host) {
+  struct carried_out *c = xcalloc(1, sizeof *c);
+  c->delivery.host = host;
+  c->results = BUF_INIT(ANSWER_MAX);
+  return c;
+}
+
+/* ---- who sent it ---- */
+
+static void read_proof(struct api_request *r, bool with_token, struct push_proof *proof) {
+  static const char *const names[] = {"X-Hub-Signature-256", "X-Gitea-Signature", "X-Forgejo-Signature", "X-Hub-Signature"};
+  *proof = (struct push_proof){0};
+  if (with_token)
+    proof->token = api_request_header(r, "X-Gitlab-Token");
+  for (size_t i = 0; i < sizeof names / sizeof *names && !proof->signature; i++)
+    proof->signature = api_request_header(r, names[i]);
+}
+
+/* Adds the webhooks whose secret the sender knows. */
+static void find_proven(struct api_request *r, const struct push_proof *proof, struct carried_out *c) {
+  struct api_records all = api_records(&r->api->cache, API_WEBHOOKS);
+  for (const Model__Webhook *hook; c->count < WEBHOOKS_MAX && (hook = api_next(&all));) {
+    struct buf secret = BUF_INIT(SECRETS_VALUE_MAX);
+    struct err err;
+    if (secrets_open_internal(&r->api->cache, &r->api->keyring, SECRETS_OF_WEBHOOKS, PB_STR(hook->id), &secret, &err) == 0 &&
+        push_is_proven(proof, secret.data, secret.len, r->body.data, r->body.len))
+      snprintf(c->ids[c->count++], WEBHOOK_ID_MAX, "%s", hook->id);
+    buf_wipe(&secret);
+  }
+}
+
+static void refuse(struct api_request *r, const char *host, const struct push_proof *proof) {
+  struct api *api = r->api;
+  const char *why = proof->signature || proof->token ? "no webhook has the secret that it is signed with" : "it has no signature";
+  struct storec_txn *txn = api_now_ms(api) - api->refused_delivery_ms >= REFUSALS_EVERY_MS ? storec_txn_new() : NULL;
+  if (txn) {
+    api->refused_delivery_ms = api_now_ms(api);
+    api_service_event(api, txn, NULL, "webhook.refused", "", "", "a delivery (%s) from %s: %s", host, r->from.text, why);
+    api_commit(api, txn, api_ignore_commit, NULL);
+  }
+  api_fail_with(r, ERR_UNAUTHENTICATED, "the delivery is refused: %s; `orcactl webhooks list` shows the webhooks", why);
+}
+
+static void deliver(struct api_request *r, const char *host, bool with_token) {
+  struct push_proof proof;
+  struct err err;
+  if (r->body.len > BODY_MAX) {
+    api_fail_with(r, ERR_TOO_LARGE, "body: larger than %zu MiB", BODY_MAX >> 20);
+    return;
+  }
+  read_proof(r, with_token, &proof);
+  struct carried_out *c = carried_out_new(host);
+  find_proven(r, &proof, c);
+  if (!c->count) {
+    refuse(r, host, &proof);
+    carried_out_free(c);
+    return;
+  }
+  r->who = (struct api_principal){.local = r->who.local, .name = "webhook"};
+  crypto_sha256(r->body.data, r->body.len, c->delivery.digest);
+  if (api_request_parse(r, &err) < 0) {
+    api_fail(r, &err);
+    carried_out_free(c);
+    return;
+  }
+  push_event_read(r->json, &c->delivery.event);
+  api_audit_target(r, "", "push to %s", c->delivery.event.repo);
+  api_write_start(r, build, answer, c, carried_out_free);
+}
+
+void api_post_webhook_github(struct api_request *r) {
+  deliver(r, "github", false);
+}
+void api_post_webhook_gitlab(struct api_request *r) {
+  deliver(r, "gitlab", true);
+}
+void api_post_webhook_gitea(struct api_request *r) {
+  deliver(r, "gitea", false);
+}
+void api_post_webhook_generic(struct api_request *r) {
+  deliver(r, "generic", false);
+}
+
+/* ---- a test by the user ---- */
+
+void api_post_webhook_test(struct api_request *r) {
+  const Model__Webhook *hook = webhook_get(&r->api->cache, r->param, NULL);
+  if (!hook || !api_auth_sees(&r->api->cache, &r->who, PB_STR(hook->project))) {
+    api_fail_with(r, ERR_NOT_FOUND, "webhook not found: %s", r->param);
+    return;
+  }
+  struct carried_out *c = carried_out_new("test");
+  api_audit_target(r, PB_STR(hook->project), "webhook %s", hook->id);
+  c->delivery.is_test = c->delivery.event.is_push = true;
+  api_text_copy(c->delivery.event.repo, sizeof c->delivery.event.repo, PB_STR(hook->repo));
+  api_text_copy(c->delivery.event.branch, sizeof c->delivery.event.branch, PB_STR(hook->branch));
+  snprintf(c->ids[c->count++], WEBHOOK_ID_MAX, "%s", hook->id);
+  api_write_start(r, build, answer, c, carried_out_free);
+}

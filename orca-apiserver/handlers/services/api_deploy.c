@@ -1,0 +1,799 @@
+/* POST /deploy: checks and plans a deploy, writes it in one transaction (a very large one in several) and, on request, reports its progress. */
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "orca-apiserver/access/projects.h"
+#include "orca-apiserver/access/rule_secrets.h"
+#include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/access/tokens.h"
+#include "orca-apiserver/controllers/git/git_state.h"
+#include "orca-apiserver/deploy/cluster_settings.h"
+#include "orca-apiserver/deploy/deploy_jobs.h"
+#include "orca-apiserver/deploy/deploy_plan.h"
+#include "orca-apiserver/deploy/garbage_collection.h"
+#include "orca-apiserver/deploy/network_limits.h"
+#include "orca-apiserver/deploy/network_warnings.h"
+#include "orca-apiserver/deploy/plan_steps.h"
+#include "orca-apiserver/deploy/renamed_volumes.h"
+#include "orca-apiserver/deploy/stored_files.h"
+#include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/failed_output.h"
+#include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/state/volume_lookup.h"
+#include "orca-apiserver/views/addresses.h"
+#include "orca-apiserver/views/explain_view.h"
+#include "orca-apiserver/views/status_view.h"
+
+#define DEFAULT_TIMEOUT_MS 300000u
+#define GRACE_MS 60000
+#define ROUTED (2 * NS_PER_SEC)
+#define OUTPUT_WAIT (12 * NS_PER_SEC) /* more than the usual stop_grace */
+#define WARNINGS_MAX 32u
+#define PLAN_MAX ((size_t)32 << 20)
+
+struct deploy {
+  struct spec_set set;      /* its `cluster`: all settings after the deploy, computed again for each plan */
+  Model__ClusterSpec *sent; /* the sections of cluster.toml that came with the request */
+  bool prune, wait;
+  struct api_rebuilt rebuilt;
+  struct api_request *request; /* referenced while agents are asked */
+  struct buf plan;             /* the answer's fields, as JSON */
+  bool begun;                  /* a part is stored: `plan` stays */
+  unsigned tries;              /* api_write.tries of the last part */
+};
+
+static void deploy_free(void *ctx) {
+  struct deploy *d = ctx;
+  spec_set_free(&d->set);
+  pb_free(d->sent);
+  buf_free(&d->plan);
+  api_rebuilt_fini(&d->rebuilt);
+  free(d);
+}
+
+static bool came_from_git(void *arg, const char *project, const char *name) {
+  const struct api_request *r = arg;
+  return git_state_has(git_state(&r->api->cache, NULL), project, name);
+}
+
+static bool may_change_cluster(const struct api_request *r) {
+  return api_auth_is_cluster_admin(&r->api->cache, &r->who);
+}
+
+static int merge_cluster(struct api_request *r, struct deploy *d, struct err *err) {
+  if (!d->sent)
+    d->sent = d->set.cluster;
+  else if (d->set.cluster)
+    pb_free(d->set.cluster);
+  d->set.cluster = d->sent ? api_cluster_after(&r->api->cache, d->sent, err) : NULL;
+  return d->sent && !d->set.cluster ? -1 : 0;
+}
+
+static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct api_plan *plan, struct spec_faults *faults, struct err *err) {
+  *plan = (struct api_plan){0};
+  if (merge_cluster(r, d, err) < 0)
+    return -1;
+  struct api_plan_options options = {.prune = d->prune,
+                                     .diffs = diffs,
+                                     .by_preview = r->by_preview,
+                                     .who = &r->who,
+                                     .node = r->api->config,
+                                     .rebuilt = &d->rebuilt,
+                                     .now_ms = api_now_ms(r->api),
+                                     .may_prune = r->by_git ? came_from_git : NULL,
+                                     .arg = r};
+  if (api_plan_make(&r->api->cache, &d->set, &options, plan, faults, err) < 0)
+    return -1;
+  if (!plan->cluster_changes || !may_change_cluster(r)) /* the plan would reveal the names of tokens */
+    return 0;
+  if (api_tokens_declare(&r->api->cache, d->set.cluster, r->who.name, options.now_ms, NULL, err) == 0)
+    return 0;
+  api_plan_free(plan);
+  return -1;
+}
+
+static void write_names(struct api_json *json, const char *key, const struct api_plan *plan, bool (*which)(enum api_change change)) {
+  api_json_array(json, key);
+  for (size_t i = 0; i < plan->count; i++) {
+    if (!which(plan->items[i].change))
+      continue;
+    api_json_id(json, NULL, plan->items[i].project, plan->items[i].name);
+  }
+  api_json_array_end(json);
+}
+
+static bool is_unchanged(enum api_change c) {
+  return c == API_CHANGE_NONE;
+}
+static bool is_removal(enum api_change c) {
+  return c == API_CHANGE_REMOVE;
+}
+static bool is_deployed(enum api_change c) {
+  return c != API_CHANGE_NONE && c != API_CHANGE_REMOVE;
+}
+
+static void add_name(void *json, const char *name) {
+  api_json_str(json, NULL, name);
+}
+
+/* The changes of the cluster's settings, for tokens that may change them. */
+static void cluster_json(struct api_request *r, const struct deploy *d, const struct api_plan *plan, struct api_json *json) {
+  if (!d->sent || !may_change_cluster(r))
+    return;
+  struct buf diff = BUF_INIT(PLAN_MAX);
+  if (plan->cluster_changes && api_cluster_diff(&r->api->cache, d->set.cluster, &diff) == 0)
+    api_json_str(json, "cluster_diff", buf_str(&diff));
+  buf_free(&diff);
+  api_json_array(json, "cluster_kept");
+  api_cluster_kept(&r->api->cache, d->sent, add_name, json);
+  api_json_array_end(json);
+}
+
+static void plan_json(const struct api_plan *plan, bool dry_run, struct api_json *json) {
+  write_names(json, "deployed", plan, is_deployed);
+  write_names(json, "unchanged", plan, is_unchanged);
+  write_names(json, "removed", plan, is_removal);
+  api_json_array(json, "errors");
+  api_json_array_end(json);
+  api_json_bool(json, "dry_run", dry_run);
+  api_json_bool(json, "cluster_changed", plan->cluster_changes);
+  api_json_array(json, "changes");
+  for (size_t i = 0; i < plan->count; i++) {
+    const struct api_plan_item *item = &plan->items[i];
+    if (item->change == API_CHANGE_NONE)
+      continue;
+    api_json_object(json, NULL);
+    api_json_id(json, "service", item->project, item->name);
+    api_json_bool(json, "job", item->is_job);
+    api_json_str(json, "action", api_change_text(item->change));
+    if (item->job) {
+      api_json_u64(json, "revision", item->job->revision);
+      api_json_bool(json, "runs", item->revision && !*PB_STR(item->revision->spec->job->schedule));
+    }
+    if (item->service) {
+      api_json_u64(json, "revision", item->service->revision);
+      api_json_u64(json, "replicas", item->service->replicas);
+      api_json_bool(json, "stop_first", item->stop_first);
+      api_json_bool(json, "release", item->revision && item->revision->spec && item->revision->spec->release);
+    }
+    if (item->diff)
+      api_json_str(json, "diff", item->diff);
+    api_json_object_end(json);
+  }
+  api_json_array_end(json);
+}
+
+/* After a change of the private network's range. Only an administrator of all projects sends cluster.toml. */
+static void range_warning(const struct api_cache *cache, const struct spec_set *set, struct api_json *json) {
+  char names[400], text[600];
+  if (!set->cluster || strcmp(PB_STR(set->cluster->overlay_subnet), PB_STR(api_settings(cache)->overlay_subnet)) == 0 ||
+      !api_network_outside(cache, set->cluster, names, sizeof names))
+    return;
+  snprintf(text, sizeof text, "[overlay] subnet changes: these services reach no other node until `orcactl restart %s`", names);
+  api_json_str(json, NULL, text);
+}
+
+struct missing {
+  const struct api_cache *cache;
+  struct api_json *json;
+  char said[WARNINGS_MAX][320];
+  size_t count;
+};
+
+/* Each secret once, although several services may name it. project "": cluster.toml does. */
+static void missing_secret(struct missing *m, const char *project, const char *name) {
+  if (m->count == WARNINGS_MAX)
+    return;
+  char *text = m->said[m->count];
+  if (*project)
+    snprintf(text, sizeof *m->said, "secret %.64s/%.64s is missing: orcactl secrets set %.64s --project %.64s", project, name, name, project);
+  else
+    snprintf(text, sizeof *m->said, "secret %.64s of cluster.toml is missing: orcactl secrets set %.64s --cluster", name, name);
+  for (size_t other = 0; other < m->count; other++)
+    if (strcmp(m->said[other], text) == 0)
+      return;
+  m->count++;
+  api_json_str(m->json, NULL, text);
+}
+
+static int check_cluster_secret(void *arg, const char *name, bool file) {
+  struct missing *m = arg;
+  (void)file;
+  if (!secrets_find_for_cluster(m->cache, name))
+    missing_secret(m, "", name);
+  return 0;
+}
+
+struct volume_warnings {
+  const struct api_plan *plan;
+  struct api_json *json;
+};
+
+static bool plan_removes(void *arg, const char *project, const char *name) {
+  const struct api_plan *plan = ((const struct volume_warnings *)arg)->plan;
+  for (size_t i = 0; i < plan->count; i++)
+    if (plan->items[i].change == API_CHANGE_REMOVE && strcmp(plan->items[i].project, project) == 0 && strcmp(plan->items[i].name, name) == 0)
+      return true;
+  return false;
+}
+
+static void warn_of_volume(void *arg, const char *text, bool with_service) {
+  char whole[RENAMED_VOLUME_TEXT + 80];
+  (void)with_service;
+  snprintf(whole, sizeof whole, "%s. After the deploy, stop the new one's service and add --replace", text);
+  api_json_str(((struct volume_warnings *)arg)->json, NULL, whole);
+}
+
+/* Writes warnings: missing secrets, and settings that have another effect than expected. */
+static void warnings_json(struct api_request *r, const struct spec_set *set, const struct api_plan *plan, struct api_json *json) {
+  const struct api_cache *cache = &r->api->cache;
+  struct missing missing = {.cache = cache, .json = json};
+  api_json_array(json, "warnings");
+  if (set->cluster)
+    spec_cluster_secret_names(set->cluster, check_cluster_secret, &missing);
+  for (size_t i = 0; i < set->service_count; i++) {
+    Model__SecretVersion **list = NULL;
+    size_t n = 0;
+    const char *project = PB_STR(set->services[i]->project);
+    char of_rule[65];
+    if (rule_secret_name(set->services[i], of_rule) && !secrets_find(cache, project, of_rule))
+      missing_secret(&missing, project, of_rule);
+    secrets_versions(cache, set->services[i], &list, &n);
+    for (size_t k = 0; k < n; k++)
+      if (!list[k]->version)
+        missing_secret(&missing, project, PB_STR(list[k]->name));
+    secrets_versions_free(list, n);
+  }
+  api_network_warnings(cache, set, api_request_sees, r, add_name, json);
+  range_warning(cache, set, json);
+  renamed_volumes_find(cache, set, &(struct renamed_volumes){plan_removes, warn_of_volume, &(struct volume_warnings){plan, json}});
+  api_json_array_end(json);
+}
+
+/* ---- the transaction ---- */
+
+static void put_job(struct api_write *w, const struct api_plan_item *item, struct storec_txn *txn) {
+  api_plan_put_job(&w->api->cache, item, txn);
+  if (item->change == API_CHANGE_REMOVE)
+    api_service_event(w->api, txn, w->request, "job.removed", item->project, item->name, "not in the infra directory any more");
+  else if (!item->revision)
+    api_service_event(w->api, txn, w->request, "job.resumed", item->project, item->name, "its schedule is active again");
+  else
+    api_service_event(w->api, txn, w->request, "job.deployed", item->project, item->name, "revision %" PRIu64 ": %s", item->job->revision,
+                      PB_STR(item->revision->spec->image));
+}
+
+static void put_item(struct api_write *w, const struct api_plan_item *item, struct storec_txn *txn) {
+  char key[KEY_MAX];
+  key_service(key, KEY_SERVICES, item->project, item->name);
+  if (item->change == API_CHANGE_NONE)
+    return;
+  if (item->is_job) {
+    put_job(w, item, txn);
+    return;
+  }
+  storec_if_mod_revision(txn, key, item->service_mod);
+  if (item->change == API_CHANGE_CREATE && !item->takes_over) { /* and no job with this name exists */
+    char job_key[KEY_MAX];
+    key_service(job_key, KEY_JOBS, item->project, item->name);
+    storec_if_mod_revision(txn, job_key, 0);
+  }
+  if (item->change == API_CHANGE_REMOVE) {
+    api_gc_purge_service(&w->api->cache, item->project, item->name, api_now_ms(w->api), txn);
+    api_service_event(w->api, txn, w->request, "service.removed", item->project, item->name, "not in the infra directory any more");
+    return;
+  }
+  storec_put_message(txn, key, &item->service->base, 0);
+  if (item->revision) {
+    api_plan_put_revision(item->revision, txn);
+    api_gc_revisions(&w->api->cache, item->project, item->name, txn);
+  }
+  switch (item->change) {
+  case API_CHANGE_SCALE:
+    api_service_event(w->api, txn, w->request, "service.scaled", item->project, item->name, "to %u replicas", item->service->replicas);
+    break;
+  case API_CHANGE_START:
+    api_service_event(w->api, txn, w->request, "service.started", item->project, item->name, "started again");
+    break;
+  case API_CHANGE_RETRY:
+    api_service_event(w->api, txn, w->request, "service.deployed", item->project, item->name, "revision %" PRIu64 " is tried again",
+                      item->service->revision);
+    break;
+  default:
+    assert(item->revision);
+    api_service_event(w->api, txn, w->request, "service.deployed", item->project, item->name, "revision %" PRIu64 ": %s", item->service->revision,
+                      PB_STR(item->revision->spec->image));
+  }
+}
+
+static bool is_sent(const struct spec_set *set, const char *sha256) {
+  for (size_t i = 0; i < set->file_count; i++)
+    if (strcmp(set->files[i].sha256, sha256) == 0)
+      return true;
+  return false;
+}
+
+/* Requires that files which were not sent are still stored when the transaction commits. */
+static void expect_files(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct spec_set *set, struct storec_txn *txn) {
+  const Model__Mount *mount;
+  for (size_t m = 0; (mount = spec_mount(spec, m)); m++)
+    for (size_t f = 0; f < mount->n_files; f++) {
+      const char *sha256 = PB_STR(mount->files[f]->sha256);
+      char key[KEY_MAX];
+      key_named(key, KEY_FILES, sha256);
+      const struct api_object *there = api_cache_object(cache, API_FILES, key);
+      if (there && !is_sent(set, sha256))
+        storec_if_mod_revision(txn, key, there->mod);
+    }
+}
+
+/* Adds new files, and requires that the others are still stored when the transaction commits. */
+static size_t put_files(struct api_write *w, const struct spec_set *set, struct storec_txn *txn) {
+  size_t written = 0;
+  for (size_t i = 0; i < set->file_count; i++) {
+    char key[KEY_MAX];
+    key_named(key, KEY_FILES, set->files[i].sha256);
+    const struct api_object *there = api_cache_object(&w->api->cache, API_FILES, key);
+    storec_if_mod_revision(txn, key, there ? there->mod : 0);
+    if (there)
+      continue;
+    Model__File file = MODEL__FILE__INIT;
+    file.has_content = 1;
+    file.content = (ProtobufCBinaryData){.len = set->files[i].len, .data = set->files[i].content};
+    storec_put_message(txn, key, &file.base, 0);
+    written++;
+  }
+  return written;
+}
+
+#define STAGE_BYTES ((size_t)2 << 20) /* of files in one transaction, which holds 4 MiB and 10,000 operations in all */
+#define STAGE_FILES 300u
+
+/* Writes files before the services if they exceed one transaction. Their keys are content hashes, so unused ones do no harm. */
+static bool stage_files(struct api_write *w, const struct spec_set *set, struct storec_txn *txn) {
+  size_t bytes = 0, missing = 0;
+  struct spec_set part = {.files = set->files};
+  for (size_t i = 0; i < set->file_count; i++) {
+    char key[KEY_MAX];
+    key_named(key, KEY_FILES, set->files[i].sha256);
+    if (api_cache_object(&w->api->cache, API_FILES, key))
+      continue;
+    if (++missing > STAGE_FILES || (bytes += set->files[i].len) > STAGE_BYTES) {
+      part.file_count = i;
+      put_files(w, &part, txn);
+      return true;
+    }
+  }
+  return false;
+}
+
+static int put_cluster(struct api_write *w, const struct api_plan *plan, const Model__ClusterSpec *cluster, struct storec_txn *txn, struct err *err) {
+  Model__ClusterSpec stored = api_cluster_without_tokens(cluster);
+  api_put_at(txn, KEY_CLUSTER, plan->cluster_mod, &stored.base);
+  api_service_event(w->api, txn, w->request, "cluster.changed", "", "", "cluster.toml has changed");
+  struct api_records nodes = api_records(&w->api->cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&nodes));) {
+    Model__Node *changed = api_node_with_declaration(node, cluster);
+    if (!changed)
+      continue;
+    api_put_at(txn, nodes.key, nodes.mod, &changed->base);
+    pb_free(changed);
+  }
+  return api_tokens_declare(&w->api->cache, cluster, w->request->who.name, api_now_ms(w->api), txn, err);
+}
+
+#define PART_OPS 7000u /* a transaction has at most 10,000, and 4 MiB */
+#define PART_BYTES ((size_t)2 << 20)
+
+static size_t size_of(const struct api_plan_item *item) {
+  return (item->revision ? model__revision__get_packed_size(item->revision) : 0) +
+         (item->service ? model__service__get_packed_size(item->service) : 0);
+}
+
+/* Returns whether these were all. What is written is unchanged in the next plan, so the next part has the rest, also after a restart or an error when
+ * the same deploy is sent again. */
+static bool put_items(struct api_write *w, const struct api_plan *plan, struct storec_txn *txn) {
+  size_t count = 0, bytes = 0;
+  for (size_t i = 0; i < plan->count; i++) {
+    if (plan->items[i].change == API_CHANGE_NONE)
+      continue;
+    bytes += size_of(&plan->items[i]);
+    if (count && (storec_txn_ops(txn) > PART_OPS || bytes > PART_BYTES))
+      return false;
+    put_item(w, &plan->items[i], txn);
+    count++;
+  }
+  return true;
+}
+
+/* Adds the records of the changed projects to txn. Returns false when the rest needs another transaction. */
+static bool put_projects(struct api_write *w, const struct api_plan *plan, struct storec_txn *txn) {
+  const struct api_cache *cache = &w->api->cache;
+  struct project_edit edit = {
+      .cache = cache, .by = w->request->who.name, .now_ms = api_now_ms(w->api), .for_all_projects = !api_auth_is_limited(cache, &w->request->who)};
+  for (size_t i = 0; i < plan->count; i++)
+    if (plan->items[i].revision)
+      project_edit_add_spec(&edit, plan->items[i].revision->spec);
+  return project_edit_end(&edit, txn);
+}
+
+static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  struct deploy *d = w->ctx;
+  struct api_plan plan;
+  if (make_plan(w->request, d, false, &plan, &w->faults, err) < 0)
+    return -1;
+  if (plan.cluster_changes && !may_change_cluster(w->request)) {
+    api_plan_free(&plan);
+    return err_set(err, ERR_DENIED, "cluster.toml has changed: this needs an admin token for all projects");
+  }
+  bool all = true;
+  size_t changes = plan.cluster_changes;
+  for (size_t i = 0; i < plan.count; i++)
+    changes += plan.items[i].change != API_CHANGE_NONE;
+  d->begun |= w->more && w->tries == d->tries; /* else another transaction was first */
+  d->tries = w->tries;
+  if (!d->begun) {
+    buf_reset(&d->plan);
+    struct api_json json = {.out = &d->plan};
+    plan_json(&plan, false, &json);
+    cluster_json(w->request, d, &plan, &json);
+    warnings_json(w->request, &d->set, &plan, &json);
+  }
+  if (changes && (stage_files(w, &d->set, txn) || !put_projects(w, &plan, txn))) {
+    api_plan_free(&plan);
+    return 2;
+  }
+  if (changes) {
+    api_serialize_spec_change(w->api, txn);
+    all = put_items(w, &plan, txn);
+    if (plan.cluster_changes && put_cluster(w, &plan, d->set.cluster, txn, err) < 0) {
+      api_plan_free(&plan);
+      return -1;
+    }
+    put_files(w, &d->set, txn);
+    for (size_t i = 0; i < d->set.service_count; i++)
+      expect_files(&w->api->cache, d->set.services[i], &d->set, txn);
+    api_files_make_room(&w->api->cache, &d->set, txn);
+    api_files_sweep(&w->api->cache, &d->set, txn);
+  }
+  api_plan_free(&plan);
+  if (buf_failed(&d->plan))
+    return err_set(err, ERR_MEMORY, "no memory for a plan");
+  return !changes ? 1 : all ? 0 : 2;
+}
+
+/* ---- progress ---- */
+
+struct followed {
+  char project[64], name[64];
+  const char *status; /* last reported status: static text */
+  char phase[128], error[160];
+  uint32_t ready, replicas, old_ready;
+  uint64_t release; /* run of its release command; 0: none */
+  bool held;        /* it waits for a missing secret or a lost volume, has failed, or depends on a service that is held */
+};
+struct follow {
+  struct api *api;
+  struct buf plan;
+  bool plan_sent;
+  struct followed *list;
+  size_t count;
+  int64_t until;     /* of the loop's clock, as the next */
+  int64_t routed_by; /* deadline for the proxies; 0: not set */
+  int64_t output_by; /* deadline for the last output of failed instances */
+};
+
+static void follow_free(void *arg) {
+  struct follow *f = arg;
+  buf_free(&f->plan);
+  free(f->list);
+  free(f);
+}
+
+/* Whether the run has a container, or had one. Before that it may wait for a secret, and nobody should wait for its output. */
+static bool has_begun(const struct api_cache *cache, const Model__JobRun *run) {
+  const Model__Instance *instance = api_cache_instance(cache, PB_STR(run->project), PB_STR(run->name), run->instance);
+  const Model__InstanceStatus *status = instance ? api_cache_instance_status(cache, instance) : NULL;
+  return run->state != MODEL__RUN_STATE__RUN_PENDING || (status && status->phase != MODEL__PHASE__PHASE_WAITING);
+}
+
+static void write_progress(struct followed *one, const struct api_view *v, struct buf *out) {
+  const char *phase = v->rollout ? PB_STR(v->rollout->phase) : "";
+  char short_phase[sizeof one->phase], error[sizeof one->error];
+  api_text_copy(short_phase, sizeof short_phase, phase);
+  api_text_copy(error, sizeof error, v->last_error);
+  uint32_t old_ready = v->ready - v->target_ready;
+  const Model__JobRun *run = v->rollout && v->rollout->state != MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE ? api_release_run(v->cache, v->service) : NULL;
+  uint64_t release = run && has_begun(v->cache, run) ? run->number : one->release;
+  if (one->release == release && one->status == v->status && one->ready == v->target_ready && one->replicas == v->replicas &&
+      one->old_ready == old_ready && strcmp(one->phase, short_phase) == 0 && strcmp(one->error, error) == 0)
+    return;
+  one->release = release;
+  one->status = v->status;
+  one->ready = v->target_ready;
+  one->replicas = v->replicas;
+  one->old_ready = old_ready;
+  memcpy(one->phase, short_phase, sizeof one->phase);
+  memcpy(one->error, error, sizeof one->error);
+  struct api_json json = api_event_begin(out, "progress");
+  api_json_id(&json, "service", one->project, one->name);
+  api_json_str(&json, "state", v->status);
+  api_json_str(&json, "phase", short_phase);
+  api_json_u64(&json, "ready", v->target_ready);
+  api_json_u64(&json, "replicas", v->replicas);
+  api_json_u64(&json, "old_ready", old_ready); /* instances of the previous revision, which serve until they are replaced */
+  api_json_str(&json, "last_error", v->last_error);
+  if (release)
+    api_json_u64(&json, "release_run", release); /* its output: /services/NAME/logs?run=N */
+  api_event_end(&json);
+}
+
+static bool service_settled(struct follow *f, struct followed *one, struct api_view *v, bool *ok) {
+  const Model__Service *s = api_cache_service(&f->api->cache, one->project, one->name, NULL);
+  if (!s) { /* removed during the deploy */
+    *ok = false;
+    return true;
+  }
+  api_view(&f->api->cache, &f->api->stats, s, v);
+  return api_view_settled(v, ok);
+}
+
+static bool depends_on_held(const struct follow *f, const struct followed *one, const Model__ServiceSpec *spec) {
+  for (size_t k = 0; spec && k < spec->n_depends_on; k++)
+    for (size_t i = 0; i < f->count; i++) {
+      char id[130];
+      snprintf(id, sizeof id, "%s/%s", f->list[i].project, f->list[i].name);
+      const char *on = spec->depends_on[k];
+      if (f->list[i].held &&
+          (strchr(on, '/') ? strcmp(on, id) == 0 : strcmp(f->list[i].project, one->project) == 0 && strcmp(on, f->list[i].name) == 0))
+        return true;
+    }
+  return false;
+}
+
+static bool has_lost_volume(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+  struct volume_use use;
+  for (size_t at = 0; spec && spec_next_volume(spec, &at, &use);) {
+    const Model__VolumeRecord *record = volume_get(cache, spec->project, use.name, "", NULL);
+    if (record && record->state == MODEL__VOLUME_STATE__VOLUME_LOST)
+      return true;
+  }
+  return false;
+}
+
+/* Whether all unfinished services wait for what does not come by itself: a missing secret, a lost volume, or a service that has failed. */
+static bool all_waiting(struct follow *f) {
+  size_t left = 0;
+  for (size_t i = 0; i < f->count; i++)
+    f->list[i].held = false;
+  for (bool more = true; more;) {
+    more = false;
+    left = 0;
+    for (size_t i = 0; i < f->count; i++) {
+      struct followed *one = &f->list[i];
+      struct api_view v = {0};
+      bool ok, settled = service_settled(f, one, &v, &ok);
+      if (one->held)
+        continue;
+      if (settled) {
+        one->held = !ok && !v.ready;
+        more |= one->held;
+        continue;
+      }
+      one->held = v.waits_for_secret || v.build_failed ||
+                  (strcmp(v.status, "pending") == 0 && (depends_on_held(f, one, v.spec) || has_lost_volume(&f->api->cache, v.spec)));
+      more |= one->held;
+      left += !one->held;
+    }
+  }
+  return !left;
+}
+
+static void write_done(struct follow *f, bool timed_out, struct buf *out) {
+  bool all = true;
+  for (size_t i = 0; i < f->count; i++) {
+    struct api_view v;
+    bool ok;
+    all = service_settled(f, &f->list[i], &v, &ok) && ok && all;
+  }
+  struct api_json json = api_event_begin(out, "done");
+  api_json_bool(&json, "ok", all);
+  api_json_array(&json, "services");
+  for (size_t i = 0; i < f->count; i++) {
+    struct api_view v = {.status = "removed", .last_error = "it was removed during the deploy"};
+    bool ok, settled = service_settled(f, &f->list[i], &v, &ok);
+    api_json_object(&json, NULL);
+    api_json_id(&json, "service", f->list[i].project, f->list[i].name);
+    api_json_str(&json, "state", settled || !timed_out ? v.status : "timeout");
+    api_json_str(&json, "reason", v.last_error);
+    api_addresses_json(&f->api->cache, settled && ok && v.ready ? v.spec : NULL, f->api->config, &json);
+    api_json_bool(&json, "release_failed", api_failed_release(&f->api->cache, f->list[i].project, f->list[i].name) != NULL);
+    const ProtobufCBinaryData output = api_failed_output(&f->api->cache, f->list[i].project, f->list[i].name);
+    api_lines_json(&json, "output", &output);
+    api_json_object_end(&json);
+  }
+  api_json_array_end(&json);
+  api_event_end(&json);
+}
+
+/* Waits until the proxies serve the new routes, so that requests after a deploy reach it. A proxy that doesn't respond is ignored after a while. */
+static bool is_routed(struct follow *f) {
+  struct api *api = f->api;
+  bool routed = true;
+  for (size_t i = 0; api->gateway && i < f->count && routed; i++)
+    routed = gateway_is_routed(api->gateway, f->list[i].project, f->list[i].name);
+  if (!routed && !f->routed_by) {
+    f->routed_by = loop_now(api->loop) + ROUTED;
+    api_wait_for_revision(api, UINT64_MAX, ROUTED, api_wake_streams, api);
+  }
+  return routed || loop_now(api->loop) >= f->routed_by;
+}
+
+/* After a rollback, waits until the failed instances have stopped and their last output is stored. */
+static bool has_output(struct follow *f) {
+  struct api *api = f->api;
+  bool due = false;
+  for (size_t i = 0; i < f->count; i++)
+    due |= api_failed_output_is_due(&api->cache, f->list[i].project, f->list[i].name);
+  if (due && !f->output_by) {
+    f->output_by = loop_now(api->loop) + OUTPUT_WAIT;
+    api_wait_for_revision(api, UINT64_MAX, OUTPUT_WAIT, api_wake_streams, api);
+  }
+  return !due || loop_now(api->loop) >= f->output_by;
+}
+
+static enum api_piece fill(void *arg, struct buf *out) {
+  struct follow *f = arg;
+  if (!f->plan_sent) {
+    f->plan_sent = true;
+    struct api_json json = api_event_begin(out, "plan");
+    buf_add(out, f->plan.data, f->plan.len);
+    api_event_end(&json);
+    buf_free(&f->plan);
+  }
+  bool settled = true;
+  for (size_t i = 0; i < f->count; i++) {
+    struct api_view v = {0};
+    bool ok;
+    if (!api_cache_service(&f->api->cache, f->list[i].project, f->list[i].name, NULL))
+      continue;
+    settled = service_settled(f, &f->list[i], &v, &ok) && settled;
+    write_progress(&f->list[i], &v, out);
+  }
+  bool timed_out = !settled && loop_now(f->api->loop) > f->until;
+  if (!settled && !timed_out && !all_waiting(f))
+    return out->len ? API_PIECE_SOME : API_PIECE_NONE;
+  if (settled && (!is_routed(f) || !has_output(f)))
+    return out->len ? API_PIECE_SOME : API_PIECE_NONE;
+  write_done(f, timed_out, out);
+  return API_PIECE_LAST;
+}
+
+static const struct api_stream_ops follow_ops = {.fill = fill, .free = follow_free};
+
+static void follow(struct api_request *r, struct deploy *d) {
+  struct follow *f = xcalloc(1, sizeof *f);
+  struct followed *list = xcalloc(d->set.service_count + 1, sizeof *list);
+  *f = (struct follow){.api = r->api, .plan = d->plan, .list = list};
+  d->plan = BUF_INIT(PLAN_MAX);
+  uint64_t longest = DEFAULT_TIMEOUT_MS;
+  for (size_t i = 0; i < d->set.service_count; i++) {
+    const Model__ServiceSpec *spec = d->set.services[i];
+    if (spec->job) /* jobs may run for days; `job run` waits for one */
+      continue;
+    struct followed *one = &f->list[f->count++];
+    snprintf(one->project, sizeof one->project, "%s", spec->project);
+    snprintf(one->name, sizeof one->name, "%s", spec->name);
+    if (spec->deploy && PB_GET(spec->deploy, timeout_ms, 0) > longest)
+      longest = spec->deploy->timeout_ms;
+  }
+  /* A limit for the case that no scheduler ends the rollout: twice the timeout, for deploy and rollback. */
+  f->until = loop_now(r->api->loop) + ((int64_t)(longest * 2) + GRACE_MS) * NS_PER_MS;
+  api_reply_stream(r, &follow_ops, f);
+}
+
+/* ---- the request ---- */
+
+static void answer(struct api_write *w) {
+  struct deploy *d = w->ctx;
+  if (d->wait) {
+    follow(w->request, d);
+    return;
+  }
+  api_reply_json(w->request, 200);
+  buf_add(&w->request->out, d->plan.data, d->plan.len);
+  api_reply_end(w->request);
+}
+
+static void answer_plan(struct api_request *r, const struct deploy *d, const struct api_plan *plan) {
+  struct api_json json = api_reply_json(r, 200);
+  plan_json(plan, true, &json);
+  cluster_json(r, d, plan, &json);
+  warnings_json(r, &d->set, plan, &json);
+  api_plan_steps(r, json, plan);
+}
+
+/* "shop/api", "3 services of shop", "cluster.toml and 3 services". */
+static void set_audit_target(struct api_request *r, const struct spec_set *set) {
+  const char *project = set->service_count ? set->services[0]->project : "";
+  for (size_t i = 1; i < set->service_count; i++)
+    if (strcmp(set->services[i]->project, project) != 0)
+      project = "";
+  if (set->service_count == 1)
+    api_audit_target(r, project, "%s%s/%s", set->cluster ? "cluster.toml and " : "", project, set->services[0]->name);
+  else
+    api_audit_target(r, set->cluster ? "" : project, "%s%zu services%s%s", set->cluster ? "cluster.toml and " : "", set->service_count,
+                     *project ? " of " : "", project);
+}
+
+static bool may_touch(struct api_request *r, const struct spec_set *set) {
+  set_audit_target(r, set);
+  for (size_t i = 0; i < set->service_count; i++)
+    if (!api_auth_sees(&r->api->cache, &r->who, set->services[i]->project)) {
+      api_fail_with(r, ERR_DENIED, "token %s has no access to project %s", r->who.name, set->services[i]->project);
+      return false;
+    }
+  return true;
+}
+
+static void answer_dry_run(struct api_request *r, struct deploy *d) {
+  struct spec_faults faults = {0};
+  struct api_plan plan = {0};
+  struct err err;
+  if (make_plan(r, d, true, &plan, &faults, &err) == 0)
+    answer_plan(r, d, &plan);
+  else if (faults.count)
+    api_fail_faults(r, ERR_UNPROCESSABLE, &faults);
+  else
+    api_fail(r, &err);
+  api_plan_free(&plan);
+  spec_faults_free(&faults);
+}
+
+/* Continues when the agents have reported the current images. */
+static void continue_deploy(void *arg, struct api_rebuilt *rebuilt) {
+  struct deploy *d = arg;
+  struct api_request *r = d->request;
+  d->rebuilt = *rebuilt;
+  if (api_request_flag(r, "dry_run")) {
+    answer_dry_run(r, d);
+    deploy_free(d);
+  } else {
+    api_write_start(r, build, answer, d, deploy_free);
+  }
+  api_request_unref(r);
+}
+
+void api_post_deploy(struct api_request *r) {
+  struct deploy *d = xcalloc(1, sizeof *d);
+  d->plan = BUF_INIT(PLAN_MAX);
+  d->prune = api_request_flag(r, "prune");
+  d->wait = api_request_flag(r, "wait");
+  if (api_request_flag(r, "dry_run"))
+    api_audit_skip(r);
+  struct spec_faults faults = {0};
+  if (spec_set_from_json(r->json, &d->set, &faults) < 0) {
+    if (faults.count)
+      api_fail_faults(r, ERR_INVALID, &faults);
+    else
+      api_fail_with(r, ERR_INVALID, "body: not a deploy");
+  } else if (!may_touch(r, &d->set)) {
+    /* answered */
+  } else if (d->prune && !d->set.service_count && !api_request_flag(r, "allow_empty")) {
+    api_fail_with(r, ERR_UNPROCESSABLE, "the deploy has no services or jobs, so prune would remove all: to remove all, add allow_empty=true");
+  } else {
+    d->request = api_request_ref(r);
+    api_rebuilt_find(r->api, &d->set, continue_deploy, d);
+    d = NULL;
+  }
+  spec_faults_free(&faults);
+  if (d)
+    deploy_free(d);
+}

@@ -1,0 +1,113 @@
+/* Previews: GET, POST and DELETE /environments. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/spec/spec.h"
+#include "orca-apiserver/controllers/previews/preview_view.h"
+#include "orca-apiserver/deploy/preview_request.h"
+#include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/rest/routes.h"
+
+void api_get_environments(struct api_request *r) {
+  struct api_records all = api_records(&r->api->cache, API_PREVIEWS);
+  struct api_json json = api_reply_json(r, 200);
+  api_json_array(&json, "environments");
+  for (const Model__Preview *preview; (preview = api_next(&all));) {
+    if (!api_auth_sees(&r->api->cache, &r->who, preview->from))
+      continue;
+    api_json_object(&json, NULL);
+    preview_json(r->api, preview, &json);
+    api_json_object_end(&json);
+  }
+  api_json_array_end(&json);
+  api_reply_end(r);
+}
+
+/* ---- a new one ---- */
+
+struct making {
+  char name[64], from[64], branch[256];
+  int64_t ttl_ms;
+};
+
+static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  const struct making *m = w->ctx;
+  const struct preview_wish wish = {
+      .name = m->name, .from = m->from, .by = w->request->who.name, .branch = m->branch[0] ? m->branch : NULL, .ttl_ms = m->ttl_ms};
+  if (!api_auth_sees(&w->api->cache, &w->request->who, m->from))
+    return err_set(err, ERR_NOT_FOUND, "project not found: %s", m->from);
+  return preview_request(w->api, &wish, txn, err);
+}
+
+static void answer(struct api_write *w) {
+  const Model__Preview *preview = preview_get(&w->api->cache, ((const struct making *)w->ctx)->name, NULL);
+  struct api_json json = api_reply_json(w->request, 200);
+  if (preview)
+    preview_json(w->api, preview, &json);
+  api_reply_end(w->request);
+}
+
+/* The project that is copied: the only one, unless the request names it. */
+static int find_from(const struct api_request *r, struct making *m, struct err *err) {
+  struct api_records all = api_records(&r->api->cache, API_SERVICES);
+  for (const Model__Service *service; (service = api_next(&all));) {
+    const char *project = service->project;
+    if (!api_auth_sees(&r->api->cache, &r->who, project) || preview_get(&r->api->cache, project, NULL) || strcmp(project, m->from) == 0)
+      continue;
+    if (m->from[0])
+      return err_set(err, ERR_INVALID, "from: there are several projects: name the one to copy");
+    snprintf(m->from, sizeof m->from, "%s", project);
+  }
+  return m->from[0] ? 0 : err_set(err, ERR_NOT_FOUND, "there is no project to copy");
+}
+
+static int read_body(const struct api_request *r, struct making *m, struct err *err) {
+  const char *key;
+  json_t *value;
+  json_object_foreach(r->json, key, value) {
+    const char *text = json_string_value(value);
+    uint64_t ms;
+    struct err unused;
+    if (!text)
+      return err_set(err, ERR_INVALID, "%.60s: must be a string", key);
+    if (strcmp(key, "name") == 0 && strlen(text) < sizeof m->name)
+      snprintf(m->name, sizeof m->name, "%s", text);
+    else if (strcmp(key, "from") == 0 && strlen(text) < sizeof m->from)
+      snprintf(m->from, sizeof m->from, "%s", text);
+    else if (strcmp(key, "branch") == 0 && strlen(text) < sizeof m->branch)
+      snprintf(m->branch, sizeof m->branch, "%s", text);
+    else if (strcmp(key, "ttl") == 0 && spec_parse_duration(text, &ms, &unused) == 0 && ms >= 60000)
+      m->ttl_ms = (int64_t)ms;
+    else
+      return err_set(err, ERR_INVALID, "%.60s: want name, from, branch and ttl, a duration like 3d", key);
+  }
+  return m->name[0] ? 0 : err_set(err, ERR_INVALID, "name: is missing");
+}
+
+void api_post_environment(struct api_request *r) {
+  struct err err;
+  struct making *m = xcalloc(1, sizeof *m);
+  if (read_body(r, m, &err) < 0 || (!m->from[0] && find_from(r, m, &err) < 0)) {
+    api_fail(r, &err);
+    free(m);
+    return;
+  }
+  api_audit_target(r, m->from, "preview %s", m->name);
+  api_write_start(r, build, answer, m, free);
+}
+
+/* ---- its end ---- */
+
+static int build_end(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  const Model__Preview *preview = preview_get(&w->api->cache, w->request->param, NULL);
+  if (!preview || !api_auth_sees(&w->api->cache, &w->request->who, preview->from))
+    return err_set(err, ERR_NOT_FOUND, "there is no preview %.63s", w->request->param);
+  api_audit_target(w->request, preview->from, "preview %s", preview->name);
+  return preview_end(w->api, preview->name, txn, err);
+}
+
+void api_delete_environment(struct api_request *r) {
+  api_write_start(r, build_end, api_answer_removed, NULL, NULL);
+}

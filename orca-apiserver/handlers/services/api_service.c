@@ -1,0 +1,129 @@
+/* Reads services: status, details, history, explanation. */
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "orca-apiserver/controllers/backups/backup_state.h"
+#include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/rest/listeners.h"
+#include "orca-apiserver/rest/lookup.h"
+#include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/views/backup_health.h"
+#include "orca-apiserver/views/backup_view.h"
+#include "orca-apiserver/views/explain_view.h"
+#include "orca-apiserver/views/health_summary.h"
+#include "orca-apiserver/views/job_view.h"
+#include "orca-apiserver/views/status_view.h"
+#include "orca-apiserver/views/volume_view.h"
+
+static void summary_json(const struct api *api, struct health_summary *h, struct api_json *json) {
+  char text[3 * HEALTH_TEXT_MAX];
+  if (!api->store_connected)
+    health_summary_add(h, 100, "the store is not reachable; this is the last known state: %s", api->not_ready_reason);
+  else if (api->store && storec_has_no_leader(api->store))
+    health_summary_add(h, 99, "most masters can't be reached: changes are refused until they are back");
+  else if (api->disk_full)
+    health_summary_add(h, 98, "the store's disk is full: changes are refused");
+  health_summary_cluster(h, &api->cache, api->gateway ? gateway_routes(api->gateway) : NULL);
+  health_summary_text(h, text, sizeof text);
+  api_json_bool(json, "well", !h->wrong);
+  api_json_str(json, "summary", text);
+  api_json_array(json, "reasons");
+  for (size_t i = 0; i < h->count; i++)
+    api_json_str(json, NULL, h->reasons[i].text);
+  api_json_array_end(json);
+}
+
+static const Model__Instance *without_node(const struct api_cache *cache, const Model__Job *job) {
+  struct api_records list = api_records_of(cache, API_INSTANCES, PB_STR(job->project), PB_STR(job->name));
+  for (const Model__Instance *one; (one = api_next(&list));)
+    if (!*PB_STR(one->node) && one->desired == MODEL__DESIRED__DESIRED_RUN && *PB_STR(one->reason))
+      return one;
+  return NULL;
+}
+
+static void jobs_json(struct api_request *r, const char *project, struct health_summary *h, struct api_json *json) {
+  const struct api_cache *cache = &r->api->cache;
+  struct api_records all = api_records(cache, API_JOBS);
+  api_json_array(json, "jobs");
+  for (const Model__Job *job; (job = api_next(&all));) {
+    if (job->task || (project && strcmp(project, PB_STR(job->project)) != 0) || !api_auth_sees(cache, &r->who, PB_STR(job->project)))
+      continue;
+    api_json_object(json, NULL);
+    api_job_json(cache, job, 1, false, json);
+    api_json_object_end(json);
+    headline_job(h, job, api_cache_job_state(cache, job->project, job->name), api_last_run(cache, job->project, job->name, true),
+                 without_node(cache, job));
+  }
+  api_json_array_end(json);
+}
+
+void api_get_status(struct api_request *r) {
+  const struct api_cache *cache = &r->api->cache;
+  const char *project = api_request_query(r, "project");
+  struct api_records all = api_records(cache, API_SERVICES);
+  bool limited = api_auth_is_limited(cache, &r->who);
+  struct health_summary h = {.project = project};
+  struct api_json json = api_reply_json(r, 200);
+  api_json_array(&json, "services");
+  for (const Model__Service *s; (s = api_next(&all));) {
+    if ((!project || strcmp(project, PB_STR(s->project)) == 0) && (!limited || api_auth_sees(cache, &r->who, PB_STR(s->project)))) {
+      struct api_view v;
+      api_view(cache, &r->api->stats, s, &v);
+      api_view_status_json(&v, &json);
+      health_summary_service(&h, &v);
+      health_summary_certificates(&h, cache, v.spec, api_now_ms(r->api));
+    }
+  }
+  api_json_array_end(&json);
+  jobs_json(r, project, &h, &json);
+  api_json_array(&json, "problems");
+  if (r->api->listeners)
+    api_listeners_problems(r->api->listeners, &json);
+  if (r->api->gateway)
+    gateway_problems(r->api->gateway, &json);
+  struct api_records volumes = project ? volumes_of_project(cache, project) : api_records(cache, API_VOLUMES);
+  for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));)
+    if (!limited || api_auth_sees(cache, &r->who, volume->project))
+      volume_health(cache, volume, &h, &json);
+  api_json_array_end(&json);
+  if (!limited) /* of the cluster's state and keys */
+    backup_summary_json(cache, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, &json);
+  backup_health_summary(&h, cache, api_now_ms(r->api), limited ? api_request_sees : NULL, r);
+  summary_json(r->api, &h, &json);
+  api_reply_end(r);
+}
+
+void api_get_service(struct api_request *r) {
+  const Model__Service *s = api_find_service(r);
+  if (!s)
+    return;
+  struct api_json json = api_reply_json(r, 200);
+  api_view_detail_json(&r->api->cache, &r->api->stats, s, &json);
+  api_reply_end(r);
+}
+
+void api_get_history(struct api_request *r) {
+  struct api_subject of;
+  struct err err;
+  if (api_find_subject(r, &of, &err) == 0 && of.job)
+    err_set(&err, ERR_NOT_FOUND, "%s/%s is a job: `orcactl job history %s/%s` shows its runs", of.project, of.name, of.project, of.name);
+  const Model__Service *s = of.service;
+  if (!s) {
+    api_fail(r, &err);
+    return;
+  }
+  struct api_json json = api_reply_json(r, 200);
+  api_view_revisions_json(&r->api->cache, s, true, &json);
+  api_reply_end(r);
+}
+
+void api_get_explain(struct api_request *r) {
+  const Model__Service *s = api_find_service(r);
+  if (!s)
+    return;
+  struct api_json json = api_reply_json(r, 200);
+  api_explain_json(&r->api->cache, &r->api->stats, r->api->gateway ? gateway_routes(r->api->gateway) : NULL, s, &json);
+  api_reply_end(r);
+}
