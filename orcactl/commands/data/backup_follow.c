@@ -1,4 +1,4 @@
-#include "orcactl/commands/backup_follow.h"
+#include "orcactl/commands/data/backup_follow.h"
 
 #include <stdio.h>
 #include <string.h>

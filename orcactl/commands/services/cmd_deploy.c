@@ -11,7 +11,7 @@
 #include "common/json.h"
 #include "common/spec/formats/read_file.h"
 #include "common/tls/cert.h"
-#include "orcactl/commands/deploy_build.h"
+#include "orcactl/commands/services/deploy_build.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/infra.h"
 #include "orcactl/streams/logs.h"

@@ -1,4 +1,4 @@
-#include "orcactl/commands/deploy_build.h"
+#include "orcactl/commands/services/deploy_build.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -8,7 +8,7 @@
 
 #include "common/context/context.h"
 #include "common/json.h"
-#include "orcactl/commands/build_follow.h"
+#include "orcactl/commands/services/build_follow.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/infra.h"
 

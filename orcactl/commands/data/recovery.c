@@ -1,10 +1,10 @@
-#include "orcactl/commands/recovery.h"
+#include "orcactl/commands/data/recovery.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "common/json.h"
-#include "orcactl/commands/backup_follow.h"
+#include "orcactl/commands/data/backup_follow.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"

@@ -1,4 +1,4 @@
-#include "orcactl/commands/build_follow.h"
+#include "orcactl/commands/services/build_follow.h"
 
 #include <inttypes.h>
 #include <stdio.h>

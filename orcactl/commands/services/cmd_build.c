@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "common/json.h"
+#include "orcactl/commands/services/build_follow.h"
 #include "orcactl/core/api.h"
-#include "orcactl/commands/build_follow.h"
 #include "orcactl/views/view.h"
 
 static void row(struct table *t, const json_t *b) {

@@ -6,10 +6,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/subprocess.h"
 #include "common/spec/faults.h"
 #include "common/spec/node_config.h"
-#include "orcactl/commands/recovery.h"
+#include "common/subprocess.h"
+#include "orcactl/commands/data/recovery.h"
 #include "orcactl/core/api.h"
 #include "orcactl/setup/init.h"
 #include "orcactl/setup/run_program.h"

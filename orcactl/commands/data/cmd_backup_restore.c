@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "common/json.h"
-#include "orcactl/commands/backup_follow.h"
-#include "orcactl/commands/recovery.h"
+#include "orcactl/commands/data/backup_follow.h"
+#include "orcactl/commands/data/recovery.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"

@@ -1,4 +1,4 @@
-#include "orcactl/commands/token_join.h"
+#include "orcactl/commands/access/token_join.h"
 
 #include <arpa/inet.h>
 #include <stdbool.h>

@@ -10,7 +10,7 @@
 #include "common/file.h"
 #include "common/json.h"
 #include "common/spec/spec_table.h"
-#include "orcactl/commands/token_join.h"
+#include "orcactl/commands/access/token_join.h"
 #include "orcactl/connect/context.h"
 #include "orcactl/core/api.h"
 #include "orcactl/setup/run_program.h"

@@ -6,7 +6,7 @@
 
 #include "common/crypto/crypto.h"
 #include "common/json.h"
-#include "orcactl/commands/token_join.h"
+#include "orcactl/commands/access/token_join.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/table.h"
 #include "orcactl/terminal/text.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/json.h"
-#include "orcactl/commands/backup_follow.h"
+#include "orcactl/commands/data/backup_follow.h"
 #include "orcactl/commands/tables.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
