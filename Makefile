@@ -138,13 +138,13 @@ OBJECTS += $(COMMON_C:%.c=$(B)/%.o) $(STORECTL_O)
 
 # ---------------------------------------------------------------- tests: units, tools, simulators, fuzzers
 
-UNIT_C := $(wildcard tests/unit/*/test_*.c)
+UNIT_C := $(call below,tests/unit,test_*.c)
 UNIT := $(UNIT_C:%.c=$(B)/%)
 TEST_LIB_O := $(patsubst %.c,$(B)/%.o,$(wildcard tests/lib/*.c))
 OBJECTS += $(TEST_LIB_O)
 daemon_archive = $(patsubst %,$(B)/%.a,$(filter orca-$(1) $(1),$(DAEMONS) $(HELPERS) orcactl))
 unit_area = $(word 3,$(subst /, ,$(1)))
-UNIT_SHARED_C := $(filter-out $(UNIT_C),$(wildcard tests/unit/*/*.c))
+UNIT_SHARED_C := $(filter-out $(UNIT_C),$(call below,tests/unit,*.c))
 OBJECTS += $(UNIT_SHARED_C:%.c=$(B)/%.o)
 unit_shared = $(patsubst %.c,$(B)/%.o,$(filter tests/unit/$(1)/%,$(UNIT_SHARED_C)))
 
@@ -202,18 +202,19 @@ $(BENCH): $(B)/tests/bench/%: $(B)/tests/bench/%.o $(B)/orca-scheduler.a $(B)/or
 OBJECTS += $(BENCH_C:%.c=$(B)/%.o)
 
 # The same entry points without a fuzzer: each runs its corpus once, for coverage.
-REPLAYS := $(patsubst tests/fuzz/%.c,$(B)/replay/%,$(wildcard tests/fuzz/fuzz_*.c))
+FUZZ_C := $(wildcard tests/fuzz/fuzz_*.c tests/fuzz/*/fuzz_*.c)
+fuzz_object = $(patsubst %.c,%.o,$(filter %/$(1).c,$(FUZZ_C)))
+REPLAYS := $(patsubst %.c,$(B)/replay/%,$(notdir $(FUZZ_C)))
 define REPLAY_RULE
-$(B)/replay/$(1): $(B)/tests/fuzz/$(1).o $(B)/tests/fuzz/replay.o $$(patsubst %,$(B)/%.a,$$(call fuzz_daemon,$(1))) $(B)/libcommon.a
+$(B)/replay/$(1): $(B)/$(call fuzz_object,$(1)) $(B)/tests/fuzz/replay.o $$(patsubst %,$(B)/%.a,$$(call fuzz_daemon,$(1))) $(B)/libcommon.a
 	@mkdir -p $$(@D)
 	$$(call say,LD)
 	$$(Q)$$(CC) $$(LDFLAGS) -o $$@ $$^ $$(LIBS)
 endef
 
 # A fuzzer of a daemon's (or orcactl's) parser is named fuzz_DAEMON_what.c and linked with that archive, built for fuzzing.
-FUZZ_C := $(wildcard tests/fuzz/fuzz_*.c)
 OBJECTS += $(FUZZ_C:%.c=$(B)/%.o) $(B)/tests/fuzz/replay.o
-FUZZERS := $(patsubst tests/fuzz/%.c,$(B)/fuzz/%,$(FUZZ_C))
+FUZZERS := $(patsubst %.c,$(B)/fuzz/%,$(notdir $(FUZZ_C)))
 FUZZ_CFLAGS := -std=gnu17 -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -D_GNU_SOURCE -DORCA_FUZZ=1 -I. -I$(B)/gen $(LLHTTP_CPPFLAGS)
 $(B)/fuzz/obj/%.o: %.c | $(GEN_H)
 	@mkdir -p $(@D)
@@ -241,7 +242,7 @@ $(foreach p,$(DAEMONS) $(HELPERS) orcactl,$(eval $(call FUZZ_ARCHIVE,$(p))))
 fuzz_daemon = $(filter $(DAEMONS) $(HELPERS) orcactl,orca-$(word 2,$(subst _, ,$(1))) $(word 2,$(subst _, ,$(1))))
 $(foreach f,$(notdir $(REPLAYS)),$(eval $(call REPLAY_RULE,$(f))))
 define FUZZ_RULE
-$(B)/fuzz/$(1): $(B)/fuzz/obj/tests/fuzz/$(1).o $(patsubst %,$(B)/fuzz/%.a,$(call fuzz_daemon,$(1))) $(B)/fuzz/libcommon.a
+$(B)/fuzz/$(1): $(B)/fuzz/obj/$(call fuzz_object,$(1)) $(patsubst %,$(B)/fuzz/%.a,$(call fuzz_daemon,$(1))) $(B)/fuzz/libcommon.a
 	$$(call say,LD)
 	$$(Q)clang -fsanitize=fuzzer,address,undefined -Wl,--as-needed -o $$@ $$^ $$(LIBS)
 endef

@@ -15,7 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 
 from figures import median, quantile, table  # noqa: E402
 from orca import APP, Cluster, docker, wait_for  # noqa: E402
-from private_docker import PrivateDocker  # noqa: E402
+from servers.private_docker import PrivateDocker  # noqa: E402
 
 
 class UnixConnection(http.client.HTTPConnection):

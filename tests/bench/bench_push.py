@@ -12,7 +12,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 
 from figures import median, quantile, table  # noqa: E402
-from git_host import Checkout, GitHost  # noqa: E402
+from servers.git_host import Checkout, GitHost  # noqa: E402
 from orca import APP, Cluster, wait_for  # noqa: E402
 
 ROUNDS = 10

@@ -14,9 +14,9 @@ import pytest
 from machine_probe import MachineProbe
 from machines import Machines
 from orca import docker, wait_for
-from postgres_image import postgres_image
-from postgres_writer import DATABASE, Writer, query
-from s3_server import S3Server, rclone
+from servers.postgres_image import postgres_image
+from servers.postgres_writer import DATABASE, Writer, query
+from servers.s3_server import S3Server, rclone
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 SEED = int(os.environ.get("ORCA_ACCIDENT_SEED", "1"))

@@ -77,7 +77,7 @@ def test_an_empty_machine_becomes_the_lost_master():
         assert "ready" in new.sh("orcactl nodes")
 
 
-@pytest.mark.long  # tests/integration/test_restore_cluster.py does it without the packages
+@pytest.mark.long  # tests/integration/data/test_restore_cluster.py does it without the packages
 @pytest.mark.skipif(not shutil.which("restic"), reason="no restic here")
 def test_the_master_is_lost_and_a_worker_keeps_its_volume():
     with SystemdNode("n1") as n1, SystemdNode("n2") as n2:

@@ -1,15 +1,15 @@
-"""The cases of tests/integration/test_project_scope.py, against the packages under their units."""
+"""The cases of tests/integration/access/test_project_scope.py, against the packages under their units."""
 import json
 import os
 import pathlib
 import sys
 
 import pytest
-from git_host import GitHost
+from servers.git_host import GitHost
 from orca import ROOT, Answer, wait_for
 from systemd_node import SystemdNode
 
-sys.path.insert(0, str(ROOT / "tests/integration"))
+sys.path[:0] = map(str, (ROOT / "tests/integration").glob("[a-z]*/"))
 
 import test_project_scope as scope  # noqa: E402
 

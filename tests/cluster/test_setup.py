@@ -6,7 +6,7 @@ import types
 import pytest
 from machines import DEBS
 from orca import APP, wait_for
-from pebble import Pebble
+from servers.pebble import Pebble
 from systemd_node import SystemdNode
 from workstation import Workstation
 

@@ -7,7 +7,7 @@ import time
 import pytest
 from machines import NEWER, SPEC, Machines
 from orca import wait_for
-from package_repo import PackageRepo, dummy
+from servers.package_repo import PackageRepo, dummy
 from systemd_node import Network, host_docker
 
 

@@ -7,10 +7,10 @@ import subprocess
 import time
 
 import pytest
-from acme_server import AcmeServer
+from servers.acme_server import AcmeServer
 from certificates import Authority
-from file_server import FileServer
-from git_host import Checkout, GitHost
+from servers.file_server import FileServer
+from servers.git_host import Checkout, GitHost
 from load import Load
 from orca import APP, DAEMONS, ROOT, wait_for
 from systemd_node import SystemdNode

@@ -8,7 +8,7 @@ import pytest
 from load import Load
 from orca import wait_for
 from machines import NEWER, Machines
-from package_repo import PackageRepo
+from servers.package_repo import PackageRepo
 
 
 @pytest.fixture(scope="module")

@@ -5,7 +5,7 @@ import pathlib
 import socket
 
 import pytest
-from dns import A, Dns
+from servers.dns import A, Dns
 from orca import APP, ROOT, wait_for
 from systemd_node import SystemdNode
 

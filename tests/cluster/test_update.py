@@ -6,7 +6,7 @@ import time
 import pytest
 from machines import DEBS, NEWER, Machines
 from orca import DAEMONS, wait_for
-from package_repo import PackageRepo, rebuild
+from servers.package_repo import PackageRepo, rebuild
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 OLD, NEW, BROKEN = "0.1.0-1", "0.1.0-2", "0.1.0-3"

@@ -18,8 +18,8 @@ from earlier_release import packages_of
 from load import Load
 from machines import NEWER, Machines
 from orca import APP, busybox_image, docker, wait_for
-from package_repo import PackageRepo
-from pebble import Pebble
+from servers.package_repo import PackageRepo
+from servers.pebble import Pebble
 from writer import Writer, https_get
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2400), pytest.mark.skipif(not shutil.which("restic"), reason="no restic here")]

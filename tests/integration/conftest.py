@@ -4,7 +4,8 @@ import sys
 
 import pytest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path[:0] = map(str, [HERE.parent / "lib", *HERE.glob("[a-z]*/")])  # tests take fixtures from those of other folders
 
 from interrupts import take_sigterm  # noqa: E402
 from orca import Cluster  # noqa: E402

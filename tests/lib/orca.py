@@ -14,7 +14,7 @@ import tarfile
 import tempfile
 import time
 
-from etcd import Etcd
+from servers.etcd import Etcd
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BIN = pathlib.Path(os.environ.get("ORCA_BIN", ROOT / "build/bin"))

@@ -1,0 +1,166 @@
+"""docs/builds.md: a push becomes an image and a rollout, on a cluster without a registry."""
+import hashlib
+import hmac
+import http.client
+import json
+import os
+import re
+import shutil
+import subprocess
+
+import pytest
+from servers.git_host import Checkout, GitHost
+from orca import APP, BIN, ROOT, Cluster, wait_for
+from servers.private_docker import PrivateDocker
+from servers.registry import Registry
+
+SECRET = "0123456789abcdef-of-the-test"
+BUSYBOX = "FROM scratch\nCOPY busybox /bin/busybox\n"
+
+
+def service(url, more=""):
+    example = re.search(r"```toml\n(.*?)```", (ROOT / "docs/builds.md").read_text(), re.S)[1]
+    return example.replace("https://git.example.com/acme/shop.git", url).replace("[service.build]", '[service.deploy]\nmin_ready = "0s"\n[service.build]') + more
+
+
+def dockerfile(text):
+    return f'FROM scratch AS base\nCOPY app /app\nARG GREETING=none\nENV TEXT="{text} $GREETING"\nENTRYPOINT ["/app"]\nFROM base AS other\nENV TEXT=other\n'
+
+
+def notify(cluster, commit):
+    body = json.dumps({"ref": "refs/heads/main", "after": commit, "repository": {"full_name": "acme/shop"}}).encode()
+    connection = http.client.HTTPConnection(cluster.address, cluster.ports["api"], timeout=10)
+    connection.request("POST", "/api/v1/webhooks/gitea", body, {"X-Gitea-Signature": hmac.new(SECRET.encode(), body, hashlib.sha256).hexdigest()})
+    answer = connection.getresponse()
+    said = answer.read()
+    assert answer.status == 200, said
+    connection.close()
+
+
+def builds(cluster):
+    return cluster.api("GET", "/api/v1/services/web/builds").json()["builds"]
+
+
+def ended(cluster, commit, timeout=30):
+    def newest():
+        one = builds(cluster)[0]
+        return one["commit"] == commit and one["state"] in ("succeeded", "failed") and one
+    return wait_for(newest, timeout, message=f"a build of {commit}")
+
+
+def test_a_push_is_built_and_rolled_out(cluster, tmp_path):
+    c = cluster
+    with GitHost() as host:
+        url = host.create("acme/shop")
+        repo = Checkout(host, "acme/shop", tmp_path / "shop")
+        shutil.copy(ROOT / "build/tests/image/app", tmp_path / "shop/app")
+        first = repo.push({"Dockerfile": dockerfile("first"), ".dockerignore": "*\n!app\n", "large": "x" * 1000}, "begin")
+        (c.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[git]\nrepo = "{url}"\nhost = "gitea"\nstatus_token = "${{secrets.GIT_TOKEN}}"\ninterval = "1h"\n[build]\nmemory = "64Mi"\n')
+        c.ctl("secrets", "set", "GIT_TOKEN", "token-of-the-host", "--all-projects")
+        # The first deploy waits for the first build.
+        said = c.deploy("shop", service(url, 'args = { GREETING = "hello" }\ntarget = "base"\n'))
+        assert c.get("shop.example.com").text == "first hello\n", said.stdout
+        assert builds(c)[0]["commit"] == first
+        # A push, announced by the host's webhook.
+        c.api("POST", "/api/v1/webhooks", {"repo": "acme/shop", "service_name": "shop/web", "branch": "main", "secret": SECRET})
+        second = repo.push({"Dockerfile": dockerfile("second")}, "more")
+        notify(c, second)
+        assert ended(c, second)["state"] == "succeeded"
+        wait_for(lambda: c.get("shop.example.com").text == "second hello\n")
+        # By hand, with the output; and failures, whose cause is at the commit.
+        shown = c.ctl("build", "shop/web").stdout
+        assert "Successfully built" in shown and "build 3 of shop/web has succeeded" in shown, shown
+        shutil.copy("/bin/busybox", tmp_path / "shop/busybox")
+        for command, cause in [('RUN --mount=type=cache,target=/cache ["/bin/busybox","tail","/dev/zero"]', "out of memory"), ("COPY nothing /", "nothing"), ('RUN ["/bin/busybox","sleep","1000"]', "ended after 2 s")]:
+            if "sleep" in command:
+                with open(c.infra / "cluster.toml", "a", encoding="utf-8") as settings:
+                    settings.write('timeout = "2s"\n')
+                c.ctl("-C", str(c.infra), "deploy")
+            commit = repo.push({"Dockerfile": f"FROM scratch AS base\nCOPY busybox /bin/busybox\n{command}\n", ".dockerignore": None if "tail" in command else ""})
+            said = c.ctl("build", "shop/web", check=False)
+            assert said.returncode == 1 and cause in said.stderr, said.stderr
+            wait_for(lambda: host.statuses[-1]["state"] == "failure" and cause in host.statuses[-1]["description"] and commit in host.statuses[-1]["path"])
+        assert c.get("shop.example.com").text == "second hello\n"
+        assert "out of memory" in c.ctl("build", "shop/web", "--list").stdout
+        assert '"/dev/zero"' in c.ctl("build", "shop/web", "--logs", "--number", "4", check=False).stdout
+
+
+def test_an_image_reaches_the_node_that_runs_it(tmp_path):
+    with PrivateDocker() as engine, Cluster() as c, GitHost() as host:
+        c.join("n2", docker_socket=engine.socket)
+        url = host.create("acme/shop")
+        repo = Checkout(host, "acme/shop", tmp_path / "shop")
+        shutil.copy(ROOT / "build/tests/image/app", tmp_path / "shop/app")
+        repo.push({"Dockerfile": dockerfile("built elsewhere")})
+        c.ctl("node", "label", "n1", "builds=yes")
+        c.deploy("shop", service(url, 'node = { builds = "yes" }\n[service.placement]\nnode = "n2"\n'))
+        [one] = c.instances("web")
+        assert one["node"] == "n2" and one["ready"] and builds(c)[0]["node"] == "n1"
+        assert engine.docker("ps", "-q", "--filter", "label=orca.service=web")
+        # The id is the digest of the image's configuration, so both engines have the same content.
+        image = builds(c)[0]["image"].rpartition("@")[2]
+        assert engine.docker("inspect", "-f", "{{.Id}}", image) == image
+
+
+def test_a_working_directory_is_built(cluster, tmp_path):
+    c, work = cluster, tmp_path / "work"
+    (work / "left-out").mkdir(parents=True)
+    shutil.copy(ROOT / "build/tests/image/app", work / "app")
+    (work / "left-out/large").write_bytes(b"x" * 5_000_000)
+    (work / ".dockerignore").write_text("left-out\n")
+    (work / "Dockerfile").write_text("FROM scratch\nCOPY . /\nENV TEXT=working\nENTRYPOINT [\"/app\"]\n")
+    c.write("shop", '[[service]]\nname = "web"\nport = 8080\ndomain = "shop.example.com"\n[service.deploy]\nmin_ready = "0s"\n[service.build]\n')
+    said = c.ctl("-C", str(c.infra), "deploy", "--build", str(work))
+    assert "Successfully built" in said.stdout and c.get("shop.example.com").text == "working\n", said.stdout
+    assert c.get("shop.example.com", "/file?/left-out/large").status == 404
+    (work / "Dockerfile").rename(tmp_path / "made")
+    missing = c.ctl("-C", str(c.infra), "deploy", "--build", str(work), check=False)
+    assert missing.returncode == 1 and "there is no Dockerfile" in missing.stderr
+    # The program nixpacks is called as `nixpacks build FOLDER --out PLAN`.
+    (tmp_path / "nixpacks").write_text(
+        f'#!/bin/sh -e\ncp -r "$2/." "$4"\nmkdir "$4/.nixpacks"\nsed s/working/made/ "{tmp_path}/made" >"$4/.nixpacks/Dockerfile"\n')
+    (tmp_path / "nixpacks").chmod(0o755)
+    c.env["PATH"] = f"{tmp_path}:{os.environ['PATH']}"
+    c.ctl("-C", str(c.infra), "deploy", "--build", str(work))
+    assert c.get("shop.example.com").text == "made\n"
+
+
+def test_buildkit_gets_secrets(cluster, tmp_path):
+    c, work = cluster, tmp_path / "work"
+    work.mkdir()
+    for program in (ROOT / "build/tests/image/app", "/bin/busybox"):
+        shutil.copy(program, work)
+    c.ctl("secrets", "set", "NPM_TOKEN", "s3cret", "--project", "shop")
+    (work / "Dockerfile").write_text('FROM scratch\nCOPY app busybox /bin/\n'
+                                     'RUN --mount=type=secret,id=NPM_TOKEN ["/bin/busybox","cp","/run/secrets/NPM_TOKEN","/copy"]\nENTRYPOINT ["/bin/app"]\n')
+    c.write("shop", '[[service]]\nname = "web"\nport = 8080\ndomain = "web.test"\n[service.deploy]\nmin_ready = "0s"\n[service.build]\nsecrets = ["NPM_TOKEN"]\n')
+    said = c.ctl("-C", str(c.infra), "deploy", "--build", str(work)).stdout
+    assert "RUN --mount" in said and "s3cret" not in said and c.get("web.test", "/file?/copy").text == "s3cret"
+
+
+@pytest.mark.long  # a step gets only the time that the machine has left
+def test_the_older_builder_limits_memory(cluster, tmp_path):
+    c = cluster
+    shutil.copy("/bin/busybox", tmp_path)
+    (tmp_path / "Dockerfile").write_text(BUSYBOX + 'RUN ["/bin/busybox","tail","/dev/zero"]\n')
+    (c.infra / "cluster.toml").write_text('[cluster]\nname = "test"\n[build]\nmemory = "64Mi"\n')
+    c.write("shop", '[[service]]\nname = "web"\n[service.build]\n')
+    eats = c.ctl("-C", str(c.infra), "deploy", "--build", str(tmp_path), check=False, timeout=280)
+    assert eats.returncode == 1 and "64 MiB" in eats.stderr, eats.stdout + eats.stderr
+
+
+@pytest.mark.long
+def test_a_build_begins_from_a_private_image(cluster, tmp_path):
+    c = cluster
+    shutil.copy("/bin/busybox", tmp_path)
+    with Registry() as registry:
+        c.write("shop", '[[service]]\nname = "web"\nport = 8080\ndomain = "web.test"\n[service.deploy]\nmin_ready = "0s"\n[service.build]\n')
+        for step in ("ENV TEXT=older", 'RUN --mount=type=cache,target=/cache ["/busybox","true"]'):
+            base = registry.push(f"shop/base:{len(step)}", APP)
+            (tmp_path / "Dockerfile").write_text(f"FROM {base}\nCOPY busybox /busybox\n{step}\n")
+            refused = c.ctl("-C", str(c.infra), "deploy", "--build", str(tmp_path), check=False)
+            assert refused.returncode == 1, refused.stdout
+            subprocess.run([BIN / "orcactl", "registry", "login", registry.name, "-u", registry.user, "--password-stdin"], input=registry.password.encode(), env=c.env, check=True)
+            said = c.ctl("-C", str(c.infra), "deploy", "--build", str(tmp_path))
+            assert registry.password not in said.stdout
+            c.ctl("registry", "logout", registry.name)

@@ -1,0 +1,99 @@
+"""Logins that the cluster keeps: used by the nodes that pull, for the project that they are for, and never shown."""
+import json
+import subprocess
+
+from orca import APP, BIN, docker, wait_for
+from servers.registry import Registry
+
+SERVICE = '[[service]]\nname = "{}"\nimage = "{}"\nport = 8080\n[service.deploy]\nmin_ready = "0s"\ntimeout = "20s"\n'
+
+
+def login(cluster, registry, *args, password=None):
+    return subprocess.run([str(BIN / "orcactl"), "registry", "login", registry.name, "-u", registry.user, *args], input=(password or registry.password) + "\n", text=True,
+                          env=cluster.env, capture_output=True, check=False)
+
+
+def forget(image):
+    docker("rmi", "-f", image, check=False)
+
+
+def test_a_login_is_for_its_project(cluster):
+    c = cluster
+    with Registry() as registry:
+        image, other = registry.push("shop/api:1", APP), registry.push("blog/web:1", APP)
+        refused = c.deploy("shop", SERVICE.format("api", image), check=False)
+        assert refused.returncode == 1 and "auth" in refused.stdout + refused.stderr
+        assert login(c, registry, "-p", "shop").returncode == 0
+        c.deploy("shop", SERVICE.format("api", image))
+        assert len(c.running("shop/api")) == 1
+        # Another project has no use of it.
+        done = c.deploy("blog", SERVICE.format("web", other), "blog/web", check=False)
+        assert done.returncode == 1 and not c.running("blog/web")
+        assert login(c, registry).returncode == 0
+        c.deploy("blog", SERVICE.format("web", other), "blog/web")
+        assert len(c.running("blog/web")) == 1
+        listed = json.loads(c.ctl("-o", "json", "registry", "list").stdout)["registries"]
+        assert {(r["host"], r["project"], r["username"]) for r in listed} == {(registry.name, "shop", "orca"), (registry.name, None, "orca")}
+        assert "(all)" in c.ctl("registry", "list").stdout
+        # It is in none of the logs, events and answers, and a new key changes nothing.
+        texts = c.logs() + c.api("GET", "/api/v1/events?since=0").text + c.api("GET", "/api/v1/audit").text + json.dumps(listed) + c.api("GET", "/api/v1/secrets").text
+        assert registry.password not in texts
+        c.ctl("secrets", "rotate-key")
+        third = registry.push("shop/api:2", APP)
+        c.deploy("shop", SERVICE.format("api", third), "shop/api")
+        # After the logout a pull is refused again.
+        c.ctl("registry", "logout", registry.name, "-p", "shop")
+        c.ctl("registry", "logout", registry.name)
+        assert not json.loads(c.ctl("-o", "json", "registry", "list").stdout)["registries"]
+        again = c.ctl("registry", "logout", registry.name, check=False)
+        assert again.returncode == 1 and "no login of" in again.stderr
+        fourth = registry.push("shop/api:3", APP)
+        assert c.deploy("shop", SERVICE.format("api", fourth), "shop/api", check=False).returncode == 1
+
+
+def test_a_moved_tag_is_pulled_anew_by_a_webhook(cluster, tmp_path):
+    c = cluster
+    with Registry() as registry:
+        image = registry.push("shop/api:main", APP)
+        assert login(c, registry).returncode == 0
+        c.deploy("shop", SERVICE.format("api", image))
+        before = c.running("shop/api")[0]["Image"]
+        (tmp_path / "Dockerfile").write_text(f"FROM {APP}\nLABEL build=2\n")
+        docker("build", "--quiet", "-t", f"{APP}-next", str(tmp_path))
+        registry.push("shop/api:main", f"{APP}-next")
+        done = c.ctl("webhooks", "add", "--repo", "acme/shop", "--service", "shop/api").stdout
+        c.ctl("webhooks", "test", done.split()[1].rstrip(":"))
+        wait_for(lambda: [x["Image"] for x in c.running("shop/api")] not in ([], [before]) and len(c.running("shop/api")) == 1, 40)
+        assert c.running("shop/api")[0]["Config"]["Labels"]["build"] == "2"
+        forget(f"{APP}-next")
+
+
+def test_bad_logins_are_refused(cluster):
+    c = cluster
+    for body, word in (({"host": "registry", "username": "a", "password": "b"}, "host"), ({"host": "r.example", "username": "a"}, "password"),
+                       ({"host": "r.example", "username": "a", "password": "b", "token": "c"}, "token"), ({"host": 7, "username": "a", "password": "b"}, "host")):
+        answer = c.api("POST", "/api/v1/registries", body)
+        assert answer.status == 400 and word in answer.json()["error"]
+    assert c.api("POST", "/api/v1/registries", {"host": "https://index.docker.io/v1/", "username": "a", "password": "b"}).json()["registry"]["host"] == "docker.io"
+
+
+def test_newer_versions_in_the_range_are_rolled_out(cluster):
+    c = cluster
+    with Registry() as registry:
+        first = registry.push("shop/api:1.0.0", APP)
+        spec = SERVICE.format("api", first) + '[service.update]\nmatch = "1.x"\ninterval = "5s"\n'
+        c.deploy("shop", spec, "--no-wait")
+        # Without a login neither the node nor the master gets anything, and the events say so once.
+        [failed] = wait_for(lambda: [e for e in c.api("GET", "/api/v1/events?since=0&kind=service.update_failed").json()["events"]], 30)
+        assert "orcactl registry login" in failed["message"]
+        assert login(c, registry, "-p", "shop").returncode == 0
+        c.deploy("shop", spec)
+        newest = registry.push("shop/api:1.10.0", APP)
+        for other in ("1.9.0", "2.0.0", "1.11.0-rc1", "latest"):
+            registry.push(f"shop/api:{other}", APP)
+        wait_for(lambda: c.service("api")["spec"]["image"] == newest and len(c.running("shop/api")) == 1 and c.service("api")["service"]["status"] == "running", 60)
+        [event] = c.api("GET", "/api/v1/events?since=0&kind=service.updated").json()["events"]
+        assert event["message"] == f"from {first} to {newest}"
+        # The file still names the first version: a deploy leaves the newer one.
+        assert "Nothing to change" in c.deploy("shop", spec).stdout
+        assert c.service("api")["spec"]["image"] == newest

@@ -1,0 +1,96 @@
+/* Which image a revision runs, where an engine's image store gives local images digests too. */
+#include "tests/unit/agent/core/core_rig.h"
+
+#define HASH "sha256:00000000000000000000000000000000000000000000000000000000000000a1"
+#define OTHER "sha256:00000000000000000000000000000000000000000000000000000000000000b2"
+
+static const struct agent_action *asked(enum agent_action_kind kind, const char *name) {
+  for (size_t n = 0; n < rig.out.count; n++)
+    if (rig.out.list[n].kind == kind && strcmp(rig.out.list[n].name, name) == 0)
+      return &rig.out.list[n];
+  fail_msg("nothing of %s is asked for", name);
+  return NULL;
+}
+
+static void answer(struct agent_event ev) {
+  rig.out.count = 0;
+  agent_core_step(&rig.core, &ev, rig_now(), &rig.out);
+}
+
+/* shop/api.1 is wanted with this image; given: what its revision was resolved to. */
+static void want(const char *image, const char *given) {
+  rig_begin(7, false);
+  rig_come_up();
+  rig_run_for(1);
+  Node__Assignment *a = rig_assignment(API, 0), *list[] = {a};
+  free(a->revision->spec->image);
+  a->revision->spec->image = strdup(image);
+  a->image = given ? strdup(given) : NULL;
+  Node__DesiredState d = NODE__DESIRED_STATE__INIT;
+  d.assigned = list;
+  d.n_assigned = 1;
+  PB_SET(&d, full, 1);
+  answer((struct agent_event){.kind = AGENT_EV_DESIRED, .desired = &d});
+  node__assignment__free_unpacked(a, NULL);
+}
+
+static const char *run(void) {
+  return rig.core.images[0]->run;
+}
+
+static void end(void) {
+  rig.out.count = 0;
+  rig_finish();
+}
+
+static void test_local_latest_stands_in_for_a_failed_pull(void **state) {
+  (void)state;
+  /* Containerd image store: the digest is the id, and nobody knows whether a registry has it too. */
+  want("app:latest", NULL);
+  uint64_t op = asked(AGENT_ACT_IMAGE_PULL, "app:latest")->op;
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_PULLED, .op = op, .code = ERR_NOT_FOUND, .text = "pull access denied"});
+  op = asked(AGENT_ACT_IMAGE_INSPECT, "app:latest")->op;
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_INSPECTED, .op = op, .image_id = HASH, .image_digest = "app@" HASH});
+  assert_string_equal(run(), "app@" HASH);
+  assert_non_null(strstr(asked(AGENT_ACT_EVENT, "image.not_pulled")->text, "pull access denied"));
+  end();
+  /* Docker's older store: it has a digest because it came from a registry. */
+  want("app:latest", NULL);
+  op = asked(AGENT_ACT_IMAGE_PULL, "app:latest")->op;
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_PULLED, .op = op, .code = ERR_NOT_FOUND, .text = "pull access denied"});
+  op = asked(AGENT_ACT_IMAGE_INSPECT, "app:latest")->op;
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_INSPECTED, .op = op, .image_id = OTHER, .image_digest = "app@" HASH});
+  assert_int_equal(rig.core.images[0]->state, AGENT_IMAGE_FAILED);
+  end();
+}
+
+static void test_a_local_image_without_its_tag_is_found_by_its_digest(void **state) {
+  (void)state;
+  want("app:1", "app@" HASH);
+  uint64_t op = asked(AGENT_ACT_IMAGE_INSPECT, "app@" HASH)->op;
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_INSPECTED, .op = op, .code = ERR_NOT_FOUND, .text = "no such image"});
+  op = asked(AGENT_ACT_IMAGE_INSPECT, HASH)->op;
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_INSPECTED, .op = op, .image_id = HASH});
+  assert_string_equal(run(), HASH);
+  end();
+  /* Not there at all: it is pulled under its name. */
+  want("app:1", "app@" HASH);
+  op = asked(AGENT_ACT_IMAGE_INSPECT, "app@" HASH)->op;
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_INSPECTED, .op = op, .code = ERR_NOT_FOUND, .text = "no such image"});
+  op = asked(AGENT_ACT_IMAGE_INSPECT, HASH)->op;
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_INSPECTED, .op = op, .code = ERR_NOT_FOUND, .text = "no such image"});
+  op = asked(AGENT_ACT_IMAGE_PULL, "app@" HASH)->op;
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_PULLED, .op = op});
+  op = asked(AGENT_ACT_IMAGE_INSPECT, "app@" HASH)->op;
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_INSPECTED, .op = op, .image_id = OTHER, .image_digest = "app@" HASH});
+  assert_string_equal(run(), "app@" HASH);
+  end();
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(test_local_latest_stands_in_for_a_failed_pull),
+      cmocka_unit_test(test_a_local_image_without_its_tag_is_found_by_its_digest),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}

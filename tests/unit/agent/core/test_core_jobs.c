@@ -1,0 +1,112 @@
+/* A run is begun once, whoever takes its container away, whatever Docker says, and however many agents it outlives. */
+#include "tests/unit/agent/core/core_rig.h"
+
+/* Once is once: whatever the spec says of restarting, and whoever takes the container away. */
+static void test_a_job_is_never_started_again(void **state) {
+  (void)state;
+  const struct agent_instance *i = rig_running();
+  PB_SET(i->assigned->instance, job, 1);
+  rig_run_for(31); /* a comparison has seen it */
+  unsigned starts = rig.starts;
+  rig_end(&rig.containers[0], 3);
+  rig_run_for(120);
+  assert_int_equal(rig.starts, starts);
+  assert_int_equal(i->phase, MODEL__PHASE__PHASE_EXITED);
+  assert_int_equal(i->last_exit, 3);
+  assert_int_equal(i->restarts, 0);
+  rig_remove(&rig.containers[0]);
+  rig_run_for(120);
+  assert_int_equal(rig.starts, starts);
+  assert_int_equal(i->phase, MODEL__PHASE__PHASE_EXITED);
+  assert_string_equal(i->reason, "its container is gone");
+  rig_finish();
+}
+
+static void run_that_ended(void) {
+  rig_wanted(5, JOB);
+  rig_run_for(5);
+  rig_end(&rig.containers[0], 3);
+}
+
+/* Docker's user tidied up between two agents. What is left of the run is what the store has. */
+static void test_a_reported_run_is_not_started_again(void **state) {
+  (void)state;
+  run_that_ended();
+  rig_run_for(5);
+  rig_report_all();
+  rig_remove(&rig.containers[0]);
+  for (unsigned agents = 0; agents < 2; agents++) {
+    rig_replace_agent();
+    rig_assign_all();
+    rig_run_for(40);
+    const struct agent_instance *i = agent_core_find(&rig.core, "shop/job.1");
+    assert_int_equal(i->phase, MODEL__PHASE__PHASE_EXITED);
+    rig_report_all();
+    assert_true(rig.want[JOB][0].told->has_exit_code);
+    assert_int_equal(rig.want[JOB][0].told->exit_code, 3);
+  }
+  assert_int_equal(rig.starts, 1);
+  rig_finish();
+}
+
+/* What was told once is not taken back while its last words are read anew. */
+static void test_a_reported_exit_is_kept(void **state) {
+  (void)state;
+  run_that_ended();
+  rig_run_for(5);
+  rig_report_all();
+  rig_replace_agent();
+  const struct agent_instance *i = NULL;
+  while (!i || !i->log_tail_ns) { /* as the container's label says */
+    assert_true(rig_advance(rig.now + NS_PER_SEC));
+    i = agent_core_find(&rig.core, "shop/job.1");
+  }
+  assert_int_equal(i->phase, MODEL__PHASE__PHASE_STOPPING);
+  rig_assign_all();
+  assert_int_equal(i->phase, MODEL__PHASE__PHASE_EXITED);
+  assert_true(i->log_tail_ns);
+  rig_run_for(5);
+  assert_int_equal(i->phase, MODEL__PHASE__PHASE_EXITED);
+  rig_finish();
+}
+
+/* Docker says that it could not start it, and has. */
+static void test_a_job_that_started_despite_an_error(void **state) {
+  (void)state;
+  rig_wanted(5, JOB);
+  rig_until(AGENT_OP_START);
+  rig_run_effect(rig.pending[0]);
+  rig_end(&rig.containers[0], 3);
+  rig.event_count = 0;
+  rig.pending[0]->outcome = ERR_INTERNAL;
+  rig_run_for(60);
+  const struct agent_instance *i = agent_core_find(&rig.core, "shop/job.1");
+  assert_int_equal(i->phase, MODEL__PHASE__PHASE_EXITED);
+  assert_int_equal(i->last_exit, 3);
+  assert_int_equal(rig.container_count, 1);
+  assert_int_equal(rig.starts, 1);
+  rig_finish();
+}
+
+/* It has ended, and somebody's removal of it came half the way. */
+static void test_a_job_with_a_broken_container(void **state) {
+  (void)state;
+  run_that_ended();
+  rig.containers[0].state = AGENT_C_BROKEN;
+  rig_replace_agent();
+  rig_assign_all();
+  rig_run_for(40);
+  assert_int_equal(agent_core_find(&rig.core, "shop/job.1")->phase, MODEL__PHASE__PHASE_EXITED);
+  assert_int_equal(rig.container_count, 0);
+  assert_int_equal(rig.starts, 1);
+  rig_finish();
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(test_a_job_is_never_started_again),  cmocka_unit_test(test_a_reported_run_is_not_started_again),
+      cmocka_unit_test(test_a_reported_exit_is_kept),       cmocka_unit_test(test_a_job_that_started_despite_an_error),
+      cmocka_unit_test(test_a_job_with_a_broken_container),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,171 @@
+/* Which network a container is on: with the private network of all nodes, without it, and while a project moves from one to the other. */
+#include "tests/unit/agent/core/core_rig.h"
+
+#define BEFORE "orca-cluster0-shop"
+#define WITHIN "orca-cluster0--10.65.7.0-shop"
+
+static char shop_name[] = "shop";
+static Model__Network shop;
+static Node__Overlay message;
+
+/* The masters' message, with an index for the project's network or without; what the node makes of it. */
+static void overlay(uint32_t network_index, const char *subnet, const char *error) {
+  static Model__Network *networks[] = {&shop};
+  struct agent_overlay has = {.node = 1, .mtu = 1450, .message = &message};
+  model__network__init(&shop);
+  node__overlay__init(&message);
+  shop.name = shop_name;
+  PB_SET(&shop, index, network_index);
+  message.networks = networks;
+  message.n_networks = network_index ? 1 : 0;
+  if (subnet)
+    assert_int_equal(overlay_parse(subnet, &has.subnet, NULL), 0);
+  snprintf(has.error, sizeof has.error, "%s", error);
+  rig_step(&(struct agent_event){.kind = AGENT_EV_OVERLAY, .overlay = &has});
+}
+
+static bool network_exists(const char *name) {
+  for (unsigned n = 0; n < rig.network_count; n++)
+    if (strcmp(rig.networks[n].name, name) == 0)
+      return true;
+  return false;
+}
+
+static const struct agent_instance *instance(const char *id) {
+  const struct agent_instance *i = agent_core_find(&rig.core, id);
+  assert_non_null(i);
+  return i;
+}
+
+static void test_a_container_waits_for_its_subnet(void **state) {
+  (void)state;
+  rig_begin(3, false);
+  rig_come_up();
+  overlay(0, OVERLAY_SUBNET, "");
+  rig_want(API, 1, 1);
+  rig_want(OPEN, 1, 1); /* on the host's network */
+  rig_assign_all();
+  rig_run_for(5);
+  assert_int_equal(instance("shop/api.1")->phase, MODEL__PHASE__PHASE_WAITING);
+  assert_int_equal(instance("shop/web.1")->phase, MODEL__PHASE__PHASE_RUNNING);
+  assert_int_equal(rig.network_count, 0);
+  overlay(7, OVERLAY_SUBNET, "");
+  rig_run_for(5);
+  assert_int_equal(instance("shop/api.1")->phase, MODEL__PHASE__PHASE_RUNNING);
+  assert_string_equal(instance("shop/api.1")->c.network, WITHIN);
+  assert_true(network_exists(WITHIN));
+  rig_finish();
+}
+
+static void test_a_project_moves_with_its_rollouts(void **state) {
+  (void)state;
+  rig_wanted(3, API);
+  rig_run_for(5);
+  assert_string_equal(instance("shop/api.1")->c.network, BEFORE);
+  overlay(7, OVERLAY_SUBNET, "");
+  rig_run_for(100);
+  assert_int_equal(rig.creates, 1); /* nothing is replaced for it */
+  assert_true(network_exists(BEFORE));
+
+  /* What is new is on the new network, and joins the earlier one. */
+  rig_want(STORES, 1, 1);
+  rig_assign_all();
+  rig_run_for(5);
+  const struct agent_instance *db = instance("shop/db.1");
+  const struct agent_network *joined = agent_network_before_overlay(&rig.core, agent_instance_spec(db));
+  assert_string_equal(db->c.network, WITHIN);
+  assert_non_null(joined);
+  assert_string_equal(joined->name, BEFORE);
+  assert_true(agent_network_is_joined_too(&rig.core, &db->c, BEFORE));
+  assert_false(agent_network_is_joined_too(&rig.core, &db->c, WITHIN));
+  assert_false(agent_network_is_joined_too(&rig.core, &instance("shop/api.1")->c, BEFORE));
+
+  /* The last of the old ones is replaced: the earlier network goes, though a container has joined it. */
+  rig_want(API, 2, 2);
+  rig_assign_all();
+  rig_run_for(5);
+  assert_string_equal(instance("shop/api.1")->c.network, WITHIN);
+  assert_null(agent_network_before_overlay(&rig.core, agent_instance_spec(db)));
+  rig_run_for(2 * AGENT_COMPARE_EVERY / NS_PER_SEC);
+  assert_false(network_exists(BEFORE));
+  assert_true(network_exists(WITHIN));
+  rig_finish();
+}
+
+/* Nothing starts on a network that this node does not route and guard. */
+static void test_without_its_network_a_container_is_made_again(void **state) {
+  (void)state;
+  rig_begin(3, false);
+  rig_come_up();
+  overlay(7, OVERLAY_SUBNET, "");
+  rig_want(API, 1, 1);
+  rig_assign_all();
+  rig_run_for(5);
+  overlay(7, NULL, "10.64.0.0/11 overlaps the route 10.0.0.0/8 on tun0");
+  rig_run_for(5);
+  assert_int_equal(rig.creates, 1); /* what runs goes on */
+  rig_end(&rig.containers[0], 1);
+  rig_run_for(5);
+  assert_int_equal(instance("shop/api.1")->phase, MODEL__PHASE__PHASE_RUNNING);
+  assert_string_equal(instance("shop/api.1")->c.network, BEFORE);
+  assert_int_equal(rig.creates, 2);
+  rig_finish();
+}
+
+static void test_without_masters_it_waits_for_its_network(void **state) {
+  (void)state;
+  rig_begin(3, false);
+  rig.container_count = 1;
+  rig.containers[0] = (struct agent_container){.id = "abcdefabcdef",
+                                               .name = "orca-cluster0-n1.shop.api.1",
+                                               .ours = true,
+                                               .project = "shop",
+                                               .service = "api",
+                                               .number = 1,
+                                               .epoch = 1,
+                                               .revision = 1,
+                                               .state = AGENT_C_EXITED,
+                                               .exit_code = 1,
+                                               .finished_ns = 1,
+                                               .network = WITHIN};
+  rig_come_up();
+  rig_run_for(100);
+  assert_int_equal(rig.starts, 0);
+  assert_int_equal(rig.container_count, 1);
+  overlay(7, OVERLAY_SUBNET, "");
+  rig_run_for(5);
+  assert_int_equal(rig.starts, 1);
+  rig_finish();
+}
+
+static void test_subnets_of_networks(void **state) {
+  (void)state;
+  static const char *const none[] = {BEFORE,
+                                     "orca-cluster0--10.66.7.0-shop",
+                                     "orca-cluster0--10.96.7.0-shop",
+                                     "orca-cluster0--10.65.7-shop",
+                                     "orca-cluster0--10.65.7.0",
+                                     "orca-cluster1--10.65.7.0-shop"};
+  struct overlay_range range;
+  char text[20];
+  rig_begin(3, false);
+  assert_false(agent_network_subnet(&rig.core, WITHIN, &range));
+  overlay(7, OVERLAY_SUBNET, "");
+  assert_true(agent_network_subnet(&rig.core, WITHIN, &range));
+  overlay_print(range, text);
+  assert_string_equal(text, "10.65.7.0/24");
+  for (size_t n = 0; n < sizeof none / sizeof *none; n++)
+    assert_false(agent_network_subnet(&rig.core, none[n], &range));
+  rig_finish();
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(test_a_container_waits_for_its_subnet),
+      cmocka_unit_test(test_a_project_moves_with_its_rollouts),
+      cmocka_unit_test(test_without_its_network_a_container_is_made_again),
+      cmocka_unit_test(test_without_masters_it_waits_for_its_network),
+      cmocka_unit_test(test_subnets_of_networks),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,144 @@
+/* Which volumes a restored cluster keeps and restores, and which node gets a backup's secrets. */
+#include "tests/unit/apiserver/controllers/backup_world.h"
+
+#include "orca-apiserver/controllers/backups/backup_records.h"
+#include "orca-apiserver/controllers/backups/backup_recovery.h"
+#include "orca-apiserver/controllers/backups/backup_restore.h"
+#include "orca-apiserver/controllers/backups/backup_work.h"
+#include "orca-apiserver/controllers/volumes/volumes.h"
+
+/* The volume is on n2. */
+static struct world *held(bool n2_answers) {
+  struct world *w = backup_world();
+  put_storage(w, T0 + 9 * DAY);
+  put_node(w, "n1", true, NULL);
+  put_node(w, "n2", n2_answers, "shop.data");
+  put_volume(w, "data", "", "n2");
+  put_backup(w, new_backup(1, T0, "aaaaaaaa"));
+  put_backup(w, new_backup(2, T0 + DAY, "bbbbbbbb"));
+  Model__Backup *b = new_backup(3, T0 + 2 * DAY, "cccccccc");
+  PB_SET(b, gap, MODEL__BACKUP_GAP__GAP_HOOK);
+  put_backup(w, b);
+  b = new_backup(4, T0 + 3 * DAY, NULL);
+  b->has_ended_ms = b->ended_ms = 0;
+  put_backup(w, b);
+  return w;
+}
+
+static void expect_plan_and_release(struct world *w, const char *expected) {
+  struct recovery_plan plan;
+  struct buf text = BUF_INIT(1024);
+  struct storec_txn *txn = storec_txn_new();
+  recovery_plan(&w->api.cache, &plan);
+  for (size_t i = 0; i < plan.volumes.count; i++) {
+    const struct recovery_volume *v = plan.volumes.list[i].value;
+    buf_printf(&text, "%s %s %d; ", plan.volumes.list[i].key, recovery_action_name(v->action), v->backup ? (int)v->backup->number : 0);
+  }
+  assert_string_equal(buf_str(&text), expected);
+  struct volume_edit edit = volume_edit_begin(&w->api, txn, "admin");
+  recovery_release(&edit, &plan);
+  volume_edit_end(&edit);
+  recovery_plan_fini(&plan);
+  buf_free(&text);
+  commit(w, txn);
+  assert_false(cluster_is_held(&w->api.cache));
+  assert_null(backup_number(w, 4));
+}
+
+static int begin_restore(struct world *w, struct err *err) {
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(&w->api, txn, "admin");
+  Model__Backup *record = api_copy_or_new(backup_number(w, 2), &model__backup__descriptor);
+  int rc = backup_restore_begin(&edit, record, err);
+  volume_edit_end(&edit);
+  pb_free(record);
+  storec_txn_free(txn);
+  return rc;
+}
+
+static void test_a_living_nodes_volume_is_kept(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  put_volume(w, "unsaved", "", "n1");
+  expect_plan_and_release(w, "shop/data keep 0; shop/unsaved lost 0; ");
+  assert_null(backup_number(w, 2)->restore);
+  assert_int_equal(volume_get(&w->api.cache, "shop", "unsaved", "", NULL)->state, MODEL__VOLUME_STATE__VOLUME_LOST);
+  world_free(w);
+}
+
+static void test_the_newest_whole_backup_is_restored_unless_the_node_returns(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  struct err err;
+  expect_plan_and_release(w, "shop/data restore 2; ");
+  assert_int_equal(begin_restore(w, &err), 0);
+  put_node(w, "n2", true, "shop.data");
+  assert_int_equal(begin_restore(w, &err), -1);
+  assert_non_null(strstr(err.msg, "the volume is kept"));
+  world_free(w);
+}
+
+static void test_a_volume_that_the_state_does_not_know_does_not_start_empty(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  struct err err;
+  api_cache_del(&w->api.cache, KEY_VOLUMES "shop/data");
+  expect_plan_and_release(w, "shop/data restore 2; ");
+  assert_int_equal(volume_get(&w->api.cache, "shop", "data", "", NULL)->state, MODEL__VOLUME_STATE__VOLUME_LOST);
+  assert_int_equal(begin_restore(w, &err), 0);
+  world_free(w);
+}
+
+static void test_a_nodes_own_volume_waits_for_it(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  api_cache_del(&w->api.cache, KEY_VOLUMES "shop/data");
+  put_volume(w, "data", "n1", "n1");
+  put_volume(w, "data", "n2", "n2");
+  Model__Backup *b = new_backup(5, T0, "dddddddd");
+  b->slot = xstrdup("n2");
+  put_backup(w, b);
+  expect_plan_and_release(w, "shop/data@n1 restore 2; shop/data@n2 wait 5; ");
+  world_free(w);
+}
+
+static void test_no_backup_is_made_while_the_cluster_is_held(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  struct err err;
+  assert_int_equal(backup_check_cluster(&w->api.cache, &err), -1);
+  assert_non_null(strstr(err.msg, "`orcactl backup restore --all`"));
+  world_free(w);
+}
+
+static void do_nothing(void *arg) {
+  (void)arg;
+}
+
+static void test_a_node_that_claims_a_volume_does_not_get_its_backup(void **state) {
+  (void)state;
+  static const struct worker_ops ops = {.run = do_nothing, .stop = do_nothing};
+  struct world *w = held(true);
+  struct backup_runs runs = {.worker = worker_new(&w->api, sizeof(struct worker), &ops)};
+  put_storage(w, 0);
+  put_node(w, "n1", true, "shop.data");
+  struct backup_run *run = backup_run_get(&runs, NODE__BACKUP_WORK__WORK_BACKUP, "shop", "db", 4, T0);
+  assert_null(backup_work_advance(&w->api, backup_number(w, 4), run));
+  assert_string_equal(run->step, "waiting: node n2 is not connected");
+  backup_run_free(run);
+  workers_stop(&w->api);
+  workers_free(&w->api);
+  world_free(w);
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(test_a_living_nodes_volume_is_kept),
+      cmocka_unit_test(test_the_newest_whole_backup_is_restored_unless_the_node_returns),
+      cmocka_unit_test(test_a_volume_that_the_state_does_not_know_does_not_start_empty),
+      cmocka_unit_test(test_a_nodes_own_volume_waits_for_it),
+      cmocka_unit_test(test_no_backup_is_made_while_the_cluster_is_held),
+      cmocka_unit_test(test_a_node_that_claims_a_volume_does_not_get_its_backup),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
