@@ -4,8 +4,9 @@
 #include <string.h>
 
 #include "common/cidr.h"
-#include "common/spec/keys/service_key.h"
 #include "common/spec/spec.h"
+
+#include "common/spec/keys/service_key.h" /* last: it forbids the identifier `name` */
 
 static bool is_name(const char *s) {
   size_t len = strlen(s);
