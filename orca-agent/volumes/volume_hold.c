@@ -23,37 +23,46 @@ struct volume_hold {
   struct agent *a;
   struct bus_call *call; /* NULL: it is over */
   char operation[128], name[AGENT_NAME_MAX], id[AGENT_CONTAINER_ID];
-  bool starting;
+  bool starting, removing;
   struct volume_hold *next;
 };
 
 static struct volume_hold *find(const struct agent *a, const char *operation) {
   struct volume_hold *hold = a->volume_holds;
-  while (hold && strcmp(hold->operation, operation) != 0)
+  while (hold && (hold->removing || strcmp(hold->operation, operation) != 0))
     hold = hold->next;
   return hold;
 }
 
-static void on_removed(void *arg, const struct docker_reply *reply) {
-  (void)arg;
-  if (reply->code == ERR_NONE)
-    log_info("volumes are let go of");
-}
-
-static void remove_container(struct agent *a, const char *id) {
-  if (*id && !a->closing) /* else the next process removes it */
-    docker_ask(a->docker, on_removed, NULL, QUICK, NULL, "DELETE", "/containers/%s?force=1", id);
-}
-
-static void end(struct volume_hold *hold) {
-  struct volume_hold **link = &hold->a->volume_holds;
-  if (hold->starting)
-    return;
+static void forget(struct volume_hold *hold) {
+  struct agent *a = hold->a;
+  struct volume_hold **link = &a->volume_holds;
   while (*link != hold)
     link = &(*link)->next;
   *link = hold->next;
-  remove_container(hold->a, hold->id);
   free(hold);
+  volume_list_refresh(a); /* its answer starts the removals that have waited */
+}
+
+static void on_removed(void *hold, const struct docker_reply *reply) {
+  if (reply->code == ERR_NONE)
+    log_info("volumes are let go of");
+  if (hold)
+    forget(hold);
+}
+
+static void remove_container(struct agent *a, const char *id, struct volume_hold *hold) {
+  docker_ask(a->docker, on_removed, hold, QUICK, NULL, "DELETE", "/containers/%s?force=1", id);
+}
+
+static void end(struct volume_hold *hold) {
+  if (hold->starting || hold->removing)
+    return;
+  hold->removing = true;
+  if (*hold->id && !hold->a->closing) /* else the next process removes it */
+    remove_container(hold->a, hold->id, hold);
+  else
+    forget(hold);
 }
 
 static void on_cancelled(void *arg) {
@@ -142,10 +151,17 @@ void volume_holds_follow(struct agent *a) {
   }
 }
 
+bool volume_holds_ending(const struct agent *a) {
+  for (const struct volume_hold *hold = a->volume_holds; hold; hold = hold->next)
+    if (!hold->call)
+      return true;
+  return false;
+}
+
 void volume_holds_remove_leftovers(struct agent *a, const json_t *containers) {
   json_each(container, containers) {
     const char *operation = json_text(json_object_get(container, "Labels"), LABEL_OPERATION), *id = json_text(container, "Id");
-    if (*operation && !find(a, operation) && strspn(id, "0123456789abcdef") == strlen(id))
-      remove_container(a, id);
+    if (*operation && !a->closing && !find(a, operation) && strspn(id, "0123456789abcdef") == strlen(id))
+      remove_container(a, id, NULL);
   }
 }

@@ -9,5 +9,7 @@ void volume_hold_start(struct agent *a, struct bus_call *call, const Node__HoldV
 const char *volume_hold_container(const struct agent *a, const char *operation); /* its id, borrowed; NULL: there is none */
 void volume_holds_follow(struct agent *a);                                       /* ends those whose operations are over */
 void volume_holds_remove_leftovers(struct agent *a, const json_t *containers);   /* of GET /containers/json: those of an earlier process */
+/* Whether the container of a move that is over may still come, or is still there. Docker creates the volumes that it mounts, and keeps them. */
+bool volume_holds_ending(const struct agent *a);
 
 #endif

@@ -77,7 +77,7 @@ static void advance(struct agent *a, struct task *t) {
     return;
   if (t->order->kind == KIND(RELEASE)) {
     t->ended = true;
-  } else if (may_begin(a->volume_tasks, t)) {
+  } else if (may_begin(a->volume_tasks, t) && !(t->order->kind == KIND(REMOVE) && volume_holds_ending(a))) {
     t->running = true;
     volume_docker_run(a, t->order, on_ended, t);
   }
@@ -167,8 +167,8 @@ void volume_tasks_follow(struct agent *a, const Node__DesiredState *desired) {
       want(a, orders->tasks[i]);
     else
       log_warn("refused from the master", "error", "a task on a volume that is not valid");
-  volume_tasks_step(a);
   volume_holds_follow(a);
+  volume_tasks_step(a);
 }
 
 const Node__VolumeTask *volume_tasks_permit(const struct agent *a, const char *copy, bool write) {

@@ -7,6 +7,7 @@ import time
 
 import orca
 import pytest
+from servers.fake_engine import FakeEngine
 from servers.postgres_image import postgres_image
 from servers.private_docker import PrivateDocker
 from volume_users import inspect
@@ -112,3 +113,33 @@ def test_a_volume_moves_between_nodes_with_one_docker():
         c.ctl("volume", "move", "shop/data", other)
         orca.wait_for(lambda: [i["node"] for i in c.instances("web") if i["ready"]] == [other], message="the service has followed")
         assert len({copy["docker_name"] for copy in inspect(c)["copies"]}) == 2
+
+
+class SlowMoves(FakeEngine):
+    """Creates the container of a move only when it is told to."""
+
+    def __init__(self):
+        super().__init__()
+        self.creating, self.go_on = threading.Event(), threading.Event()
+
+    def changed(self, method, path):
+        if path.startswith("/containers/create") and "-move-" in path:
+            self.creating.set()
+            self.go_on.wait(60)
+        return super().changed(method, path)
+
+
+def test_a_move_that_ends_while_its_container_is_created_leaves_no_copy():
+    with SlowMoves() as slow, orca.Cluster() as c:
+        c.deploy("shop", f'[[service]]\nname = "web"\nimage = "{orca.APP}"\nvolumes = ["data:/data"]\ndeploy = {{ min_ready = "0s" }}')
+        c.join("n2", docker_socket=slow.socket)
+        with subprocess.Popen([str(orca.BIN / "orcactl"), "volume", "move", "shop/data", "n2"], env=c.env, stdout=subprocess.DEVNULL) as interrupted:
+            began = slow.creating.wait(30)
+            interrupted.kill()
+        assert began
+        orca.wait_for(lambda: c.api("GET", "/api/v1/volumes/data?project=shop").json()["last_operation"], message="the move has ended")
+        time.sleep(1)  # for a removal that comes too early
+        slow.go_on.set()
+        orca.wait_for(lambda: "volumes are let go of" in (c.workers[0].run / "log/agent.log").read_text(), message="the container has come and gone")
+        orca.wait_for(lambda: len(orca.docker("volume", "ls", "-q", "--filter", f"label=orca.cluster={c.id}").split()) == 1, message="n2 has no copy")
+        orca.wait_for(lambda: len(inspect(c)["copies"]) == 1, message="no other copy is listed")
