@@ -2,8 +2,10 @@
 of a running cluster, and as nobody. Whatever it says, every daemon lives on as the same process, serves, counts, keeps its size and its log."""
 import collections
 import json
+import os
 import pathlib
 import re
+import signal
 import subprocess
 
 import pytest
@@ -149,9 +151,12 @@ def test_many_conversations_under_one_key(cluster, role, server):
 @pytest.mark.parametrize("role,denied", [("agent", 300), ("proxy", 300), ("keeper", 800)])
 def test_another_roles_calls(cluster, role, denied):
     w = Watch(cluster)
-    told = attack(cluster, role, "apiserver", "node")
-    # The real agent or proxy comes back and cuts us off: then it is unavailable.
-    assert told["errors"]["denied"] > 10 and told["errors"]["denied"] + told["errors"].get("unavailable", 0) >= denied
+    real = cluster.kill(role, signal.SIGSTOP)  # else it connects again with the same key, which ends our connection
+    try:
+        told = attack(cluster, role, "apiserver", "node")
+    finally:
+        os.kill(real, signal.SIGCONT)
+    assert told["errors"]["denied"] >= denied
     w.check(["orca_gateway_refused_total"])
 
 
