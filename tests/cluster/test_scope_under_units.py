@@ -44,13 +44,25 @@ class World(scope.World):
         self.c.ctl("-C", "/root/infra", "deploy", "--no-wait")
 
 
-@pytest.mark.long
-def test_a_deployer_is_refused_by_every_way(tmp_path):
-    with SystemdNode() as n, GitHost(n.gateway()) as host:
+@pytest.fixture
+def master():
+    with SystemdNode() as n:
         n.install(DEBS)
         n.sh(f"orcactl init --name n1 --address {n.address} && systemctl start orca-master.target")
         wait_for(lambda: "ready" in n.sh("orcactl nodes", check=False), 30, every=0.2, message="the node is ready")
-        world = World(Master(n), host, tmp_path)
+        yield Master(n)
+
+
+@pytest.mark.long
+def test_a_deployer_is_refused_by_every_way(master, tmp_path):
+    with GitHost(master.node.gateway()) as host:
+        world = World(master, host, tmp_path)
         for key in scope.CASES:
             scope.test_a_deployer_is_refused_by_every_way(world, key)
         scope.test_masking_confirms_no_guess_of_another_projects_secret(world)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("case", [scope.test_a_preview_and_a_project_are_never_each_other, scope.test_the_secrets_of_a_preview_count_for_the_limit])
+def test_previews_stay_within_their_project(master, case):
+    case(master)

@@ -226,11 +226,13 @@ class Cluster:
         path = self.run / "log" / f"{daemon}.log"
         return path.read_text(errors="replace") if path.exists() else ""
 
-    def logs(self):
-        return "\n".join(f"--- {daemon}\n" + "\n".join(self.log(daemon).splitlines()[-40:]) for daemon in [*DAEMONS, "supervise"])
+    def logs(self, last=0):
+        """Of all nodes: whole, or the last lines of each."""
+        files = [file for node in [self, *self.workers] for file in sorted(node.run.glob("log/*.log"))]
+        return "\n".join(f"--- {file.relative_to(self.dir)}\n" + "\n".join(file.read_text(errors="replace").splitlines()[-last:]) for file in files)
 
     def show_logs(self):
-        print(self.logs())
+        print(self.logs(40))
 
     def close(self):
         try:

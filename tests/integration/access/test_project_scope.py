@@ -258,6 +258,16 @@ def test_a_preview_and_a_project_are_never_each_other(cluster):
     assert c.api("PUT", "/api/v1/certificates/reserved.test", {"chain": "x", "key": "x"}, token).status == 403
 
 
+def test_the_secrets_of_a_preview_count_for_the_limit(cluster):
+    c = cluster
+    assert c.api("POST", "/api/v1/deploy", body(service("web"))).status == 200
+    for n in range(30):  # more than half of the room
+        assert c.api("PUT", f"/api/v1/secrets/S{n}?project=shop", {"value": "x" * 65000}).status == 200
+    c.api("POST", "/api/v1/environments", {"name": "try", "from": "shop"}, make_token(c, "deployer", "shop"))
+    wait_for(lambda: "the preview's secrets" in json.dumps(previews(c)["try"]), message="a refusal")
+    assert c.api("PUT", "/api/v1/secrets/MORE?project=shop", {"value": "x"}).status == 200
+
+
 def running(name, more):
     return service(name, f'{more}\ndeploy.min_ready = "0s"').replace('placement.node = "nowhere"\n', "").replace("port = 9000", "port = 8080")
 

@@ -1,4 +1,5 @@
 """The keeper runs backups: what is interrupted is begun again, and leaves neither a hook owed nor scratch volumes."""
+import json
 import os
 import signal
 
@@ -80,6 +81,9 @@ def test_an_interrupted_proof_leaves_no_scratch_volumes(cluster):
     c.ctl("backup", "create", "shop/db")
     c.api("POST", "/api/v1/backups/shop.db.1/verify")
     wait_for(lambda: any(name.endswith("-verify") for name in leftovers(c)), 60)
+    hook = next(name for name in leftovers(c) if name.endswith("-verify"))
+    limits = json.loads(docker("container", "inspect", "--format", "{{json .HostConfig}}", hook))
+    assert limits["Memory"] > 0 and limits["PidsLimit"] > 0
     master = c.kill("apiserver", signal.SIGSTOP)
     try:
         c.kill("agent")

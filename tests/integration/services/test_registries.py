@@ -51,6 +51,16 @@ def test_a_login_is_for_its_project(cluster):
         assert c.deploy("shop", SERVICE.format("api", fourth), "shop/api", check=False).returncode == 1
 
 
+def test_a_neighbour_of_the_same_repository_lends_no_login(cluster):
+    c = cluster
+    with Registry() as registry:
+        released, unreleased = registry.push("shop/api:1", APP), registry.push("shop/api:2", APP)
+        assert login(c, registry, "-p", "shop").returncode == 0
+        c.deploy("shop", SERVICE.format("api", released))
+        refused = c.deploy("blog", SERVICE.format("web", unreleased), "blog/web", check=False)
+        assert refused.returncode == 1 and "auth" in refused.stdout + refused.stderr and not c.running("blog/web")
+
+
 def test_a_moved_tag_is_pulled_anew_by_a_webhook(cluster, tmp_path):
     c = cluster
     with Registry() as registry:
