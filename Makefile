@@ -151,8 +151,8 @@ help:
 	  'make coverage     lines that unit tests, simulation and corpus run, of parsers and cores, against what is asked of them' \
 	  'make soak MINUTES=30  deploys, kills, scales and rolls at random, with a model beside it' \
 	  'make lint         clang-tidy, shellcheck, the rules of the house, the reference beside the table of keys' \
-	  'make docs         docs/reference.md from the table of keys' \
-	  'make picture      docs/tui.svg and docs/web*.png: orcactl tui and the web page on clusters with examples' \
+	  'make docs         docs/reference/configuration.md from the table of keys' \
+	  'make picture      docs/cluster/tui.svg and docs/cluster/web*.png: orcactl tui and the web page on clusters with examples' \
 	  'make fmt          clang-format' \
 	  'make install DESTDIR=… PREFIX=…   programs, units, manual, completion, documents' \
 	  'make deb          packages for Debian, in build/deb; ARCH=arm64: for that architecture' \

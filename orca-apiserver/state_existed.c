@@ -22,10 +22,11 @@ int state_may_be_new(const struct node_config *config, struct err *err) {
     return -1;
   if (!marked && node_config_founds(config))
     return 0;
-  return err_set(err, ERR_CONFLICT,
-                 "the store has no state%s%.100s, but this cluster has existed: it is not founded a second time. Check [store] in node.toml. If the "
-                 "state is lost, bring it back from a backup: `orcactl restore-cluster`, or `orca-storectl snapshot restore`. See docs/recovery.md",
-                 etcd ? " in etcd below " : "", etcd ? config->store_prefix : "");
+  return err_set(
+      err, ERR_CONFLICT,
+      "the store has no state%s%.100s, but this cluster has existed: it is not founded a second time. Check [store] in node.toml. If the "
+      "state is lost, bring it back from a backup: `orcactl restore-cluster`, or `orca-storectl snapshot restore`. See docs/cluster/recovery.md",
+      etcd ? " in etcd below " : "", etcd ? config->store_prefix : "");
 }
 
 int state_mark_existed(const struct node_config *config, struct err *err) {

@@ -156,7 +156,7 @@ soak: all
 	@tests/run soak --minutes $(MINUTES) $(if $(SEED),--seed $(SEED))
 
 docs: $(B)/tests/spec-reference
-	@$< >docs/reference.md
+	@$< >docs/reference/configuration.md
 
 .PHONY: picture
 picture: all web

@@ -1,4 +1,4 @@
-/* node.toml: the little that one machine's daemons need before there is a cluster to ask (docs/config reference).
+/* node.toml: the little that one machine's daemons need before there is a cluster to ask (docs/reference/configuration.md).
  *
  * Every default of the reference is filled in; all strings are owned by the struct and never NULL unless said so.
  * Threads: read-only after reading. */

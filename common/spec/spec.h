@@ -229,6 +229,6 @@ bool spec_volume_name_valid(const char *name);
 json_t *spec_json_schema_service(void); /* JSON Schema of one service as the API takes it */
 json_t *spec_json_schema_job(void);
 json_t *spec_json_schema_cluster(void);
-int spec_reference_markdown(struct buf *to); /* docs/reference.md */
+int spec_reference_markdown(struct buf *to); /* docs/reference/configuration.md */
 
 #endif

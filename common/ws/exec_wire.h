@@ -1,5 +1,5 @@
-/* `orca.exec.v1`, the WebSocket subprotocol of exec: each binary message is one channel byte, then bytes. docs/exec-protocol.md is for people.
- * Threads: pure functions. */
+/* `orca.exec.v1`, the WebSocket subprotocol of exec: each binary message is one channel byte, then bytes. docs/reference/exec-protocol.md is for
+ * people. Threads: pure functions. */
 #ifndef ORCA_COMMON_WS_EXEC_WIRE_H
 #define ORCA_COMMON_WS_EXEC_WIRE_H
 

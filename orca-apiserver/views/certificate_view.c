@@ -66,7 +66,7 @@ static const char *advice(const struct api_cache *cache, int64_t now_ms, const c
                                         : "Replace its files before it expires, and run `orcactl deploy`.";
   if (cert && cert->chain_pem.len)
     return "";
-  return site_cert_not_ordered(cache, name) ? "See docs/https.md for the ways to a certificate." : "Nothing: it is being ordered.";
+  return site_cert_not_ordered(cache, name) ? "See docs/services/https.md for the ways to a certificate." : "Nothing: it is being ordered.";
 }
 
 void certificate_view_detail(const struct api_cache *cache, int64_t now_ms, const char *name, struct api_json *json) {

@@ -40,7 +40,7 @@ int existed_check(const struct node_config *config, const char *dir, struct err 
   return err_set(err, ERR_CONFLICT,
                  "%.90s has no log, but this store has existed: it does not start empty. If its disk is not mounted, mount it. If other masters are "
                  "left, run `orcactl master rm %.63s` on one of them, purge orca here, and join again: `orcactl token create --join --master`. If "
-                 "this was the only master, use `orcactl restore-cluster`. See docs/recovery.md",
+                 "this was the only master, use `orcactl restore-cluster`. See docs/cluster/recovery.md",
                  dir, config->name);
 }
 

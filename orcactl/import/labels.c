@@ -108,7 +108,7 @@ static void read_labels(struct labels *l, const struct tree_node *labels) {
   }
   if (l->rules)
     note(l->m, labels, "labels", "rules of the old proxy, such as its middlewares, were not taken over",
-         "write [service.proxy]: docs/proxy.md has them");
+         "write [service.proxy]: docs/services/proxy.md has them");
   l->rules = false;
 }
 

@@ -21,7 +21,7 @@ static void map_image(const struct mapping *m) {
     put(m, "image", json_sprintf("%s-%s:latest", m->im->there, m->there));
   if (build && build->type != TREE_NULL)
     note(m, build, "build", image ? "the image is taken from its registry" : "the image that `docker compose build` made is used",
-         "to have the cluster build it from its repository, write [service.build] instead of `image` (docs/builds.md)");
+         "to have the cluster build it from its repository, write [service.build] instead of `image` (docs/services/builds.md)");
   if (build && !image)
     put(m, "pull", json_string("never"));
   else if (policy && (strcmp(policy, "always") == 0 || strcmp(policy, "never") == 0))

@@ -1,4 +1,4 @@
-"""The masters' procedures of docs/recovery.md, with their commands as they stand there, and `orcactl setup` after a reinstallation. The tests of the three
+"""The masters' procedures of docs/cluster/recovery.md, with their commands as they stand there, and `orcactl setup` after a reinstallation. The tests of the three
 masters build on each other."""
 import json
 import shutil
@@ -17,7 +17,7 @@ SERVICE = f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\nreplicas = 
 
 
 def steps(heading, replace=None):
-    return [f"set -e\n{block}" for block in command_blocks("recovery.md", heading, replace)]
+    return [f"set -e\n{block}" for block in command_blocks("cluster/recovery.md", heading, replace)]
 
 
 def run_setup(c, options=""):

@@ -69,7 +69,7 @@ def test_an_empty_machine_becomes_the_lost_master():
     with SystemdNode() as new:
         machine(new)
         new.run("tar", "-C", "/mnt", "-x", data=disk)
-        restore = command_blocks("recovery.md", "All machines are lost", {"192.0.2.20": new.address})[0]
+        restore = command_blocks("cluster/recovery.md", "All machines are lost", {"192.0.2.20": new.address})[0]
         done = new.run("sh", "-c", restore, data=key.encode(), check=False, timeout=240)
         assert done.returncode == 0, (done.stdout + done.stderr).decode() + new.sh("journalctl -u 'orca-*' -n 60 --no-pager", check=False)
         wait_for(lambda: answers(new), 60, every=0.2, message="the service answers")
@@ -90,7 +90,7 @@ def test_the_master_is_lost_and_a_worker_keeps_its_volume():
         n2.write(f"{volume(n2, 'files')}/words", "living")
         running = n2.sh("docker ps -q --filter label=orca.service=files")
         n1.sh("systemctl stop orca-master.target && rm -rf /etc/orca/* /var/lib/orca/* /root/.orca && docker rm -f $(docker ps -aq) && docker volume rm $(docker volume ls -q)")
-        restore, = command_blocks("recovery.md", "The only master is lost, and workers still run")
+        restore, = command_blocks("cluster/recovery.md", "The only master is lost, and workers still run")
         done = n1.run("sh", "-c", restore, data=key.encode(), check=False, timeout=200)
         assert done.returncode == 0 and b"kept on n2" in done.stdout, (done.stdout + done.stderr).decode()
         assert n1.sh(f"cat {volume(n1, 'db')}/words") == "precious"

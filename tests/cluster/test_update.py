@@ -1,4 +1,4 @@
-"""docs/maintenance.md: versions of orca on three machines, with daemons that are killed meanwhile, with a version that does not work, and by [update]."""
+"""docs/cluster/maintenance.md: versions of orca on three machines, with daemons that are killed meanwhile, with a version that does not work, and by [update]."""
 import json
 import threading
 import time

@@ -32,7 +32,7 @@ lint-format:
 lint-shell:
 	@grep -rlEI --exclude-dir=.git --exclude-dir=build --exclude-dir=.run --exclude-dir=node_modules '^#!.*\b(ba)?sh$$' . | xargs shellcheck
 lint-docs: $(B)/tests/spec-reference
-	@$< | diff -u docs/reference.md - || { echo 'docs/reference.md is not what the table of keys says: make docs' >&2; false; }
+	@$< | diff -u docs/reference/configuration.md - || { echo 'docs/reference/configuration.md is not what the table of keys says: make docs' >&2; false; }
 TIDY = find common orca-* orcactl examples tests -name '*.c' -print0 | xargs -0 -n 8 -P $$(nproc) sh -c 'exec tests/lint/tidy $(1) "$$@" -- $(CPPFLAGS) $(LLHTTP_CPPFLAGS) -std=gnu17' tidy
 lint-tidy: $(GEN_H)
 	@$(call TIDY)

@@ -1,4 +1,4 @@
-/* spec-reference: docs/reference.md, from the table of keys, on stdout. */
+/* spec-reference: docs/reference/configuration.md, from the table of keys, on stdout. */
 #include <stdio.h>
 
 #include "common/spec/spec.h"

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes docs/tui.svg: `orcactl tui` on a cluster with several services, one of which has failed. `make picture` runs it."""
+"""Writes docs/cluster/tui.svg: `orcactl tui` on a cluster with several services, one of which has failed. `make picture` runs it."""
 import contextlib
 import html
 import pathlib
@@ -81,7 +81,7 @@ def main():
         for host, pause in (("shop.test", 0.01), ("api.test", 0.03), ("blog.test", 0.1)):  # one after the other, for different graphs
             stack.enter_context(Loop(cluster, host, pause=pause))
             watch(terminal, 13)
-        (ROOT / "docs/tui.svg").write_text(picture(terminal.screen))
+        (ROOT / "docs/cluster/tui.svg").write_text(picture(terminal.screen))
 
 
 main()

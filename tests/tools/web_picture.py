@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes docs/web.png and docs/web-deploy.png: the web page on a cluster with two services. `make picture` runs it."""
+"""Writes docs/cluster/web.png and docs/cluster/web-deploy.png: the web page on a cluster with two services. `make picture` runs it."""
 import contextlib
 import pathlib
 import sys
@@ -41,13 +41,13 @@ def main():
         browser.sees("Revisions")
         browser.run("document.querySelector('.graphs canvas') ? true : new Promise(done => setTimeout(done, 1000))")
         time.sleep(1)  # the graphs are drawn once they have their width
-        browser.picture(ROOT / "docs/web.png")
+        browser.picture(ROOT / "docs/cluster/web.png")
         browser.click("Edit")
         browser.sees("[service]")
         browser.run("(() => { const t = document.querySelector('textarea'); t.value = t.value.replace('replicas = 3', 'replicas = 4'); t.dispatchEvent(new Event('input')) })()")
         browser.click("Plan")
         browser.sees("as written")
-        browser.picture(ROOT / "docs/web-deploy.png")
+        browser.picture(ROOT / "docs/cluster/web-deploy.png")
 
 
 main()

@@ -23,7 +23,7 @@ static const struct spec_key rule_keys[] = {
      .kind = SPEC_CHOICE,
      .flags = SPEC_REQUIRED,
      .choices = metrics,
-     .help = "One of docs/observability.md: percentages are of nodes, requests and errors of services."},
+     .help = "One of docs/cluster/metrics.md: percentages are of nodes, requests and errors of services."},
     {.name = "above", .kind = SPEC_CPU, .field = "above_milli", .max = INT64_C(2000000000000), .help = "Begins when the metric is higher."},
     {.name = "below", .kind = SPEC_CPU, .field = "below_milli", .max = INT64_C(2000000000000), .help = "Or when it is lower."},
     {.name = "for", .kind = SPEC_DURATION, .field = "for_ms", .min = 15000, .max = 3600 * 1000, .otherwise = "\"5m\"", .help = "All of this time."},

@@ -78,7 +78,7 @@ static int download_to(const char *url, struct target *t) {
   if (rc == CURLE_OK)
     return 0;
   if (t->size > t->size_max)
-    printf("it is larger than %" PRId64 " MiB, the room that this node has for it: docs/assets.md has the limits\n", t->size_max >> 20);
+    printf("it is larger than %" PRId64 " MiB, the room that this node has for it: docs/services/assets.md has the limits\n", t->size_max >> 20);
   else if (t->refused && rc == CURLE_COULDNT_CONNECT)
     printf("it leads to %s, from which no asset is fetched: serve it at another address\n", t->refused);
   else

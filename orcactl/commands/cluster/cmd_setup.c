@@ -206,7 +206,7 @@ static int open_cluster(struct ctl *ctl, const struct server *servers, const str
         err, ERR_CONFLICT,
         "%.80s is a node of a cluster, so %.80s founds none, and no context here reaches that cluster. Nothing was changed. Log in to one of "
         "its masters (`orcactl login`). If the empty server was a master: `orcactl master rm NAME`, `orcactl node add --master %.80s`. "
-        "See docs/recovery.md",
+        "See docs/cluster/recovery.md",
         node->target, servers[0].target, servers[0].target);
   if ((!connected && log_in(ctl, node, err) < 0) || api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, err) < 0)
     return -1;

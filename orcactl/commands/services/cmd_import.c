@@ -57,7 +57,7 @@ static void take_data(const struct import_project *project) {
 
 static void print_data(const struct import_project *project) {
   if (json_array_size(project->volumes))
-    printf("\nData to take over: write copy_from = \"VOLUME\" below [[service.volumes]] (docs/compose.md, \"Data in volumes\"):\n");
+    printf("\nData to take over: write copy_from = \"VOLUME\" below [[service.volumes]] (docs/start/compose.md, \"Data in volumes\"):\n");
   json_each(one, project->volumes) {
     struct buf line = BUF_INIT((size_t)1 << 16);
     buf_printf(&line, "  %s  ->  volume %s of project %s\n", json_text(one, "from"), json_text(one, "volume"), project->name);

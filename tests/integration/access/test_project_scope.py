@@ -1,6 +1,6 @@
-"""docs/security.md: a token for one project reaches that project and nothing else, by whatever way its text comes in.
+"""docs/cluster/security.md: a token for one project reaches that project and nothing else, by whatever way its text comes in.
 
-The keys that reach further are read from docs/reference.md, which is made from the table of keys: one without a case here fails."""
+The keys that reach further are read from docs/reference/configuration.md, which is made from the table of keys: one without a case here fails."""
 import hashlib
 import json
 import re
@@ -75,7 +75,7 @@ CASES = {
 
 def reaching_keys():
     found, table = set(), None
-    for line in (ROOT / "docs/reference.md").read_text().splitlines():
+    for line in (ROOT / "docs/reference/configuration.md").read_text().splitlines():
         if heading := re.match(r"### `\[+(?:service|job)\.?([a-z_.]*)\]+`", line):
             table = heading[1]
         elif "*Reaches " in line:

@@ -29,7 +29,7 @@ def refused(c, name="db"):
 
 def test_a_target_that_is_not_mounted_fails_the_backup_and_nothing_is_forgotten(cluster):
     c, disk = cluster, cluster.dir / "disk"
-    again, anew = command_blocks("recovery.md", "A backup target is missing or full", {"/mnt/backups": disk})
+    again, anew = command_blocks("cluster/recovery.md", "A backup target is missing or full", {"/mnt/backups": disk})
     deploy(c, settings(local(disk)), service(IMAGE) + service(IMAGE, "web", ["files"]))
     c.ctl("backup", "create", "shop/db")
     disk.rename(c.dir / "away")
@@ -165,6 +165,6 @@ def test_restic_alone_opens_a_backup():
         assert "nobody can open" not in c.ctl("status").stdout
         assert not list(c.run.rglob("backup-secret"))
         c.stop()
-        script, = command_blocks("recovery.md", "Open a backup with restic alone", {"/mnt/backups": c.dir / "disk", "/root/shop-db": c.dir / "out"})
+        script, = command_blocks("cluster/recovery.md", "Open a backup with restic alone", {"/mnt/backups": c.dir / "disk", "/root/shop-db": c.dir / "out"})
         assert "orca.number=1" in shell(c, script, key + "\n")
         assert (c.dir / "out/volumes/data/words").read_text() == "precious\n"

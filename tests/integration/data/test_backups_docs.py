@@ -1,4 +1,4 @@
-"""docs/backups.md, followed from its first line to its last, with PostgreSQL under write load; and the template of that database."""
+"""docs/services/backups.md, followed from its first line to its last, with PostgreSQL under write load; and the template of that database."""
 import os
 import re
 import shlex
@@ -23,7 +23,7 @@ def image():
 
 
 def examples():
-    text = (ROOT / "docs/backups.md").read_text()
+    text = (ROOT / "docs/services/backups.md").read_text()
     return re.findall(r"```toml\n(.*?)```", text, re.S), re.findall(r"^    (orcactl .*)$", text, re.M)
 
 

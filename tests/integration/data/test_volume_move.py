@@ -1,4 +1,4 @@
-"""docs/volumes.md: a database moves to another node while rows are written into it; none is lost, and an interrupted move changes nothing."""
+"""docs/services/volumes.md: a database moves to another node while rows are written into it; none is lost, and an interrupted move changes nothing."""
 import os
 import re
 import subprocess
@@ -13,7 +13,7 @@ from servers.private_docker import PrivateDocker
 from volume_users import inspect
 
 IMAGE = f"orca-test/postgres-move-{os.getpid()}:1"
-PAGE = (orca.ROOT / "docs/volumes.md").read_text()
+PAGE = (orca.ROOT / "docs/services/volumes.md").read_text()
 SERVICE = re.search(r"```toml\n(.*?)```", PAGE, re.S)[1].replace("registry.example.com/shop/postgres:15", IMAGE)
 
 

@@ -1,4 +1,4 @@
-"""docs/volumes.md: a volume that is missing is lost, not new, and nothing starts on another copy unless somebody asks for that."""
+"""docs/services/volumes.md: a volume that is missing is lost, not new, and nothing starts on another copy unless somebody asks for that."""
 import json
 import re
 import shutil
@@ -222,7 +222,7 @@ def test_the_procedure_for_a_lost_node():
         c.ctl("backup", "create", "shop/db")
         n2.cut_power()
         wait_for(lambda: "`orcactl backup restore shop.db.1`" in c.ctl("status", check=False).stdout, 30, every=0.2, message="status prints the way back")
-        for block in command_blocks("recovery.md", "A node with volumes is lost"):
+        for block in command_blocks("cluster/recovery.md", "A node with volumes is lost"):
             backups.shell(c, block)
         runs_on(c, "n1")
         runs_on(c, "n1", "cache")

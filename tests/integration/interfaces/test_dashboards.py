@@ -1,4 +1,4 @@
-"""Prometheus scrapes a cluster as docs/observability.md says, and evaluates every query of the dashboards; a collector gets metrics and spans."""
+"""Prometheus scrapes a cluster as docs/cluster/metrics.md says, and evaluates every query of the dashboards; a collector gets metrics and spans."""
 import contextlib
 import http.server
 import json
@@ -20,7 +20,7 @@ ABSENT = {"node_hwmon_temp_celsius", "node_disk"}  # not every machine has senso
 @contextlib.contextmanager
 def prometheus(c):
     """With the example of the documentation, for this cluster's address."""
-    text = (ROOT / "docs/observability.md").read_text()
+    text = (ROOT / "docs/cluster/metrics.md").read_text()
     config = re.search(r"```yaml\n(scrape_configs:.*?)```", text, re.S)[1]
     config = config.replace("127.0.0.1:6880", f"{c.address}:{c.ports['api']}")
     path = c.dir / "prometheus.yml"

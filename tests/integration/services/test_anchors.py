@@ -1,9 +1,9 @@
-"""docs/anchors.md: services that stay on the node of another one, follow it, and are paused with it."""
+"""docs/services/anchors.md: services that stay on the node of another one, follow it, and are paused with it."""
 import re
 
 import orca
 
-PAGE = (orca.ROOT / "docs/anchors.md").read_text()
+PAGE = (orca.ROOT / "docs/services/anchors.md").read_text()
 SERVICE = re.sub(r"registry.example.com/shop/\w+:1", orca.APP, re.search(r"```toml\n(.*?)```", PAGE, re.S)[1]).replace("port = 8080", 'port = 8080\ndeploy = { min_ready = "0s" }')
 
 

@@ -1,9 +1,9 @@
-"""docs/balance.md: labels of what runs on a node, and an instance that moves to a node which has joined."""
+"""docs/services/placement.md: labels of what runs on a node, and an instance that moves to a node which has joined."""
 import re
 
 import orca
 
-PAGE = (orca.ROOT / "docs/balance.md").read_text()
+PAGE = (orca.ROOT / "docs/services/placement.md").read_text()
 SERVICE, CLUSTER = re.findall(r"```toml\n(.*?)```", PAGE, re.S)
 SERVICE = re.sub(r"registry.example.com/shop/\w+:1", orca.APP, SERVICE).replace("port = 8080", 'port = 8080\ndeploy = { min_ready = "0s" }')
 

@@ -1,4 +1,4 @@
-"""docs/builds.md: a push becomes an image and a rollout, on a cluster without a registry."""
+"""docs/services/builds.md: a push becomes an image and a rollout, on a cluster without a registry."""
 import hashlib
 import hmac
 import http.client
@@ -19,7 +19,7 @@ BUSYBOX = "FROM scratch\nCOPY busybox /bin/busybox\n"
 
 
 def service(url, more=""):
-    example = re.search(r"```toml\n(.*?)```", (ROOT / "docs/builds.md").read_text(), re.S)[1]
+    example = re.search(r"```toml\n(.*?)```", (ROOT / "docs/services/builds.md").read_text(), re.S)[1]
     return example.replace("https://git.example.com/acme/shop.git", url).replace("[service.build]", '[service.deploy]\nmin_ready = "0s"\n[service.build]') + more
 
 

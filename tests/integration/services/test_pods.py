@@ -1,4 +1,4 @@
-"""docs/sidecars.md: sidecars share their instance's network, start and stop with it, and outlive a crash of each other."""
+"""docs/services/sidecars.md: sidecars share their instance's network, start and stop with it, and outlive a crash of each other."""
 import os
 import re
 import socket
@@ -9,7 +9,7 @@ import orca
 import pytest
 
 TOOLS = f"orca-test/pod-tools:run-{os.getpid()}"
-PAGE = (orca.ROOT / "docs/sidecars.md").read_text()
+PAGE = (orca.ROOT / "docs/services/sidecars.md").read_text()
 SERVICE = re.search(r"```toml\n(.*?)```", PAGE, re.S)[1].replace("registry.example.com/shop/tools:1", TOOLS)
 SERVICE = re.sub(r"registry.example.com/shop/\w+:1", orca.APP, SERVICE).replace('stop_grace', 'deploy = { min_ready = "0s" }\nstop_grace').replace('"2s"', '"100ms"')
 
@@ -63,7 +63,7 @@ def test_a_pod_lives_longer_than_a_crash(pod):
 
 
 def test_files_are_copied_and_ports_forwarded(pod, tmp_path):
-    """docs/exec.md"""
+    """docs/services/exec.md"""
     pod.ctl("start", "web")
     orca.wait_for(lambda: pod.instances("web")[0]["ready"], message="the pod is ready")
     site = tmp_path / "site"
@@ -93,8 +93,8 @@ def test_files_are_copied_and_ports_forwarded(pod, tmp_path):
 
 
 def test_a_file_gets_its_secrets_in_memory(pod):
-    """docs/secrets.md"""
-    page = (orca.ROOT / "docs/secrets.md").read_text()
+    """docs/services/secrets.md"""
+    page = (orca.ROOT / "docs/services/secrets.md").read_text()
     service = next(block for block in re.findall(r"```toml\n(.*?)```", page, re.S) if "template = true" in block)
     template = re.search(r"```ini\n(.*?)```", page, re.S)[1]
     pod.ctl("secrets", "set", "DB_PASSWORD", "swordfish", "-p", "crm")
@@ -108,8 +108,8 @@ def test_a_file_gets_its_secrets_in_memory(pod):
 
 
 def test_log_files_in_volumes_are_rotated(pod, tmp_path):
-    """docs/logs.md"""
-    page = (orca.ROOT / "docs/logs.md").read_text()
+    """docs/services/logs.md"""
+    page = (orca.ROOT / "docs/services/logs.md").read_text()
     service = next(block for block in re.findall(r"```toml\n(.*?)```", page, re.S) if "[service.logs]" in block)
     pod.deploy("app", re.sub(r'image = ".*"', f'image = "{orca.APP}"\nport = 8080\ndomain = "app.test"\ndeploy = {{ min_ready = "0s" }}', service)
                .replace("50Mi", "4Ki"))

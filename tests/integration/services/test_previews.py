@@ -1,4 +1,4 @@
-"""docs/previews.md: a copy of a project for a branch or pull request, which comes and goes with its data."""
+"""docs/services/previews.md: a copy of a project for a branch or pull request, which comes and goes with its data."""
 import hashlib
 import hmac
 import http.client
@@ -10,7 +10,7 @@ from servers.git_host import Checkout, GitHost, git
 from orca import APP, ROOT, docker, wait_for
 
 SECRET = "0123456789abcdef-of-the-test"
-PROJECT = re.search(r"```toml\n(.*?)```", (ROOT / "docs/previews.md").read_text(), re.S)[1]
+PROJECT = re.search(r"```toml\n(.*?)```", (ROOT / "docs/services/previews.md").read_text(), re.S)[1]
 
 
 def dockerfile(text):

@@ -295,7 +295,7 @@ static bool is_same_service(const struct agent_container *a, const struct agent_
   return strcmp(a->service, b->service) == 0 && strcmp(a->project, b->project) == 0;
 }
 
-/* Returns true if the agent cannot stop this replaced container because Docker hangs or restarts. docs/servers.md documents this limit. */
+/* Returns true if the agent cannot stop this replaced container because Docker hangs or restarts. docs/cluster/servers.md documents this limit. */
 static bool is_beyond_its_agent(const struct service *s, const struct engine *engine, const struct agent_container *c) {
   const struct instance *i = c->number < NUMBERS ? s->instances[c->number] : NULL;
   return (!i || !i->exists || i->desired == MODEL__DESIRED__DESIRED_STOP) &&

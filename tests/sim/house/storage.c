@@ -70,7 +70,7 @@ static void on_write_time(void *arg) {
   loop_timer_in(time_world(), &g.write, sim_delay(200 * NS_PER_MS, 5 * NS_PER_SEC));
 }
 
-/* A node that has not heard of a replacement keeps its containers running on the replaced copy; docs/volumes.md says so. */
+/* A node that has not heard of a replacement keeps its containers running on the replaced copy; docs/services/volumes.md says so. */
 void storage_started(const struct engine *engine, struct engine_container *c) {
   const struct engine_volume *copy = engine_find_volume(engine, c->volume);
   const void *agent = cluster.nodes[engine->machine].processes[AGENT].part;

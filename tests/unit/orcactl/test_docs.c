@@ -42,7 +42,7 @@ static char *slurp(const char *path) {
 }
 
 static void each_page(void (*page)(const char *path, char *text)) {
-  static const char *const patterns[] = {"README.md", "docs/*.md", "docs/moving/*.md", "orca-*/README.md", "orcactl/README.md", "deploy/README.md"};
+  static const char *const patterns[] = {"README.md", "docs/*.md", "docs/*/*.md", "orca-*/README.md", "orcactl/README.md", "deploy/README.md"};
   complaints = 0;
   for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++) {
     glob_t found;
@@ -361,11 +361,11 @@ static void test_index(void **state) {
   char *index = slurp("docs/README.md");
   glob_t found;
   assert_non_null(index);
-  assert_int_equal(glob("docs/*.md", 0, NULL, &found), 0);
+  assert_int_equal(glob("docs/*/*.md", 0, NULL, &found), 0);
   for (size_t i = 0; i < found.gl_pathc; i++) {
     char link[256];
     snprintf(link, sizeof link, "](%s)", found.gl_pathv[i] + strlen("docs/"));
-    if (!strstr(index, link) && strcmp(found.gl_pathv[i], "docs/README.md") != 0)
+    if (!strstr(index, link))
       fail_msg("docs/README.md does not name %s", found.gl_pathv[i]);
   }
   globfree(&found);
