@@ -140,7 +140,7 @@ static void write_docker_rules(const char *family, const char *listed, const cha
   }
 }
 
-/* Without the chain Docker does not run yet, or uses the old iptables (docs/services/networking.md). */
+/* Without the chain Docker does not run yet, or uses the old iptables (docs/cluster/network.md). */
 static int compare_docker_chain(struct network *network, const struct network_plan *plan, struct err *err) {
   struct buf rules = BUF_INIT(1024), listed = BUF_INIT(MAX_RULES);
   int exists = nftables_list("chain ip " DOCKER_CHAIN, &listed, err);

@@ -265,7 +265,7 @@ static int restore_map(struct sctl *ctl, const char *file, int fd, uint64_t size
 static int restore_to_etcd(struct sctl *ctl, const char *file, int fd, uint64_t size) {
   struct err err;
   if (!is_keys(fd)) {
-    err_set(&err, ERR_UNSUPPORTED, "%s is of a store without etcd: restore it without [store], then move the keys (docs/cluster/masters.md)", file);
+    err_set(&err, ERR_UNSUPPORTED, "%s is of a store without etcd: restore it without [store], then move the keys (docs/cluster/etcd.md)", file);
     return sctl_fail(&err);
   }
   FILE *keys = open_keys(fd, &err);

@@ -49,7 +49,7 @@ def save_and_load(cluster, path, toml):
 
 
 def migrate(cluster, path, toml):
-    """The same for all masters, as docs/cluster/masters.md says."""
+    """The same for all masters, as docs/cluster/etcd.md says."""
     masters = [cluster, *cluster.workers]
     path.write_text(toml)
     refused = storectl(cluster, "--timeout", "1", "migrate", path)
