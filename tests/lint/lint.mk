@@ -1,6 +1,6 @@
 # Formats and lints the sources; included by the Makefile at the top.
 
-.PHONY: fmt lint lint-quick lint-tidy lint-bugs lint-shell lint-house lint-units lint-docs lint-format lint-python lint-web lint-comments lint-names lint-acl lint-cores
+.PHONY: fmt lint lint-quick lint-tidy lint-bugs lint-shell lint-house lint-units lint-docs lint-links lint-format lint-python lint-web lint-comments lint-names lint-acl lint-cores
 
 fmt:
 	clang-format -i $$(git ls-files '*.[ch]')
@@ -12,7 +12,7 @@ lint-web:
 	@orca-apiserver/web/build --check
 lint-quick: $(B)/bin/orcactl
 	@deploy/local/deps lint
-	@$(MAKE) --no-print-directory -k -j$$(nproc) lint-house lint-shell lint-docs lint-units lint-format lint-python lint-comments lint-names lint-acl lint-cores
+	@$(MAKE) --no-print-directory -k -j$$(nproc) lint-house lint-shell lint-docs lint-links lint-units lint-format lint-python lint-comments lint-names lint-acl lint-cores
 lint-units:
 	@tests/lint/units deploy/systemd
 lint-house:
@@ -23,6 +23,8 @@ lint-names:
 	@python3 tests/lint/names.py
 lint-acl:
 	@python3 tests/lint/acl.py
+lint-links:
+	@python3 tests/lint/links.py
 lint-cores: all
 	@python3 tests/lint/cores.py $(B)
 lint-python:

@@ -1,12 +1,11 @@
-/* Checks README.md and docs/: each `orcactl` line is parsed with the command table, each TOML block with its parser, each link and anchor is
- * followed. examples/every-key must contain every supported key, without errors. */
+/* Checks README.md and docs/: each `orcactl` line is parsed with the command table, each TOML block with its parser. examples/every-key must contain
+ * every supported key, without errors. tests/lint/links.py follows the links. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #include <cmocka.h>
-#include <ctype.h>
 #include <fcntl.h>
 #include <glob.h>
 #include <stdio.h>
@@ -261,64 +260,6 @@ static void test_toml(void **state) {
   each_page(blocks_of);
 }
 
-/* ---- links ---- */
-
-/* As GitHub makes it of a heading's text. */
-static void slug(const char *heading, char *out, size_t size) {
-  size_t n = 0;
-  for (const char *p = heading + strspn(heading, "# "); *p && *p != '\n' && n + 1 < size; p++)
-    if (isalnum((unsigned char)*p) || *p == '-' || *p == '_')
-      out[n++] = (char)tolower((unsigned char)*p);
-    else if (*p == ' ')
-      out[n++] = '-';
-  out[n] = 0;
-}
-
-static bool has_anchor(const char *text, const char *anchor) {
-  bool fence = false;
-  for (const char *at = text; at; at = strchr(at, '\n'), at = at ? at + 1 : NULL) {
-    char one[512];
-    fence ^= strncmp(at, "```", 3) == 0;
-    if (*at != '#' || fence)
-      continue;
-    slug(at, one, sizeof one);
-    if (strcmp(one, anchor) == 0)
-      return true;
-  }
-  return false;
-}
-
-static void links_of(const char *file, char *text) {
-  const char *slash = strrchr(file, '/');
-  for (char *at = text; (at = strstr(at, "](")); at++) {
-    char target[512], path[1024];
-    size_t len = strcspn(at + 2, ")\n");
-    if (len >= sizeof target || strncmp(at + 2, "http", 4) == 0)
-      continue;
-    snprintf(target, sizeof target, "%.*s", (int)len, at + 2);
-    char *anchor = strchr(target, '#');
-    if (anchor)
-      *anchor++ = 0;
-    snprintf(path, sizeof path, "%.*s%s", slash ? (int)(slash - file + 1) : 0, file, *target ? target : slash ? slash + 1 : file);
-    unsigned line = 1;
-    for (const char *p = text; p < at; p++)
-      line += *p == '\n';
-    if (access(path, R_OK) < 0) {
-      complain(file, line, "leads nowhere", path);
-    } else if (anchor) {
-      char *there = slurp(path);
-      if (!there || !has_anchor(there, anchor))
-        complain(file, line, "no such heading there", anchor);
-      free(there);
-    }
-  }
-}
-
-static void test_links(void **state) {
-  (void)state;
-  each_page(links_of);
-}
-
 /* ---- tables ---- */
 
 static unsigned cells_of(const char *row) {
@@ -353,23 +294,6 @@ static void tables_of(const char *file, char *text) {
 static void test_tables(void **state) {
   (void)state;
   each_page(tables_of);
-}
-
-/* Each page is in the index. */
-static void test_index(void **state) {
-  (void)state;
-  char *index = slurp("docs/README.md");
-  glob_t found;
-  assert_non_null(index);
-  assert_int_equal(glob("docs/*/*.md", 0, NULL, &found), 0);
-  for (size_t i = 0; i < found.gl_pathc; i++) {
-    char link[256];
-    snprintf(link, sizeof link, "](%s)", found.gl_pathv[i] + strlen("docs/"));
-    if (!strstr(index, link))
-      fail_msg("docs/README.md does not name %s", found.gl_pathv[i]);
-  }
-  globfree(&found);
-  free(index);
 }
 
 /* ---- the example with every key ---- */
@@ -469,7 +393,6 @@ static void test_every_key(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(test_commands), cmocka_unit_test(test_examples_of_help), cmocka_unit_test(test_toml),
-                                     cmocka_unit_test(test_links),    cmocka_unit_test(test_tables),           cmocka_unit_test(test_index),
-                                     cmocka_unit_test(test_every_key)};
+                                     cmocka_unit_test(test_tables), cmocka_unit_test(test_every_key)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
