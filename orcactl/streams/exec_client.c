@@ -339,10 +339,12 @@ static int finish_session(struct client *c) {
   terminal_restore();
   if (!c->failed)
     return c->exit_code & 0xff;
-  if (c->started)
+  /* The news of its start may be what was lost. */
+  bool may_have_run = c->started || c->why.code == ERR_UNAVAILABLE || c->why.code == ERR_TIMEOUT;
+  if (may_have_run)
     c->why.code = ERR_INTERNAL; /* no advice about the connection: the command has ended too */
   int rc = c->options->quiet ? CTL_FAILED : ctl_fail(c->ctl, &c->why);
-  return c->started ? LOST : rc;
+  return may_have_run ? LOST : rc;
 }
 
 /* A handle with CONNECT_ONLY can't send other requests, so this one isn't reused. */
