@@ -48,18 +48,17 @@ static int number(const char *text, uint64_t most, uint64_t *ret) {
 /* A module sees a file by its folder. Returns -1 for the root folder: the module would reach the container's /proc. */
 static int add_folder(struct settings *s, const char *path) {
   struct stat st;
-  char *folder = strdup(path);
+  static char kept[FOLDERS_MAX][PATH_MAX];
   bool is_file = stat(path, &st) == 0 && !S_ISDIR(st.st_mode);
-  if (!folder || s->folder_count == FOLDERS_MAX)
+  if (s->folder_count == FOLDERS_MAX || snprintf(kept[s->folder_count], PATH_MAX, "%s", path) >= PATH_MAX)
     return -1;
-  if (is_file)
-    folder = dirname(folder);
+  const char *folder = is_file ? dirname(kept[s->folder_count]) : kept[s->folder_count];
   if (strspn(folder, "/") == strlen(folder))
     return -1;
   for (size_t i = 0; i < s->folder_count; i++)
     if (strcmp(s->folders[i], folder) == 0)
       return 0;
-  s->folders[s->folder_count++] = folder; /* kept until the process ends */
+  s->folders[s->folder_count++] = folder;
   return 0;
 }
 
@@ -141,8 +140,10 @@ static int call_once(struct wasm_module *module, struct err *err) {
     return -1;
   }
   wasm_module_call(module, &call);
-  fwrite(call.log.data, 1, call.log.len, stderr);
-  fwrite(call.output.data, 1, call.output.len, stdout);
+  if (call.log.len)
+    fwrite(call.log.data, 1, call.log.len, stderr);
+  if (call.output.len)
+    fwrite(call.output.data, 1, call.output.len, stdout);
   char why[300];
   wasm_outcome_explain(&call, why, sizeof why);
   if (call.outcome != WASM_OK && call.outcome != WASM_EXITED)
