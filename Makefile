@@ -50,6 +50,8 @@ endif
 ifneq ($(SAN),)
 CFLAGS += -fsanitize=$(SAN) -fno-sanitize-recover=all -fno-omit-frame-pointer -O1
 LDFLAGS += -fsanitize=$(SAN)
+# As shared libraries, gcc's two sanitizers ignore UBSan's log_path, where tests look for its findings.
+LDFLAGS += $(if $(findstring clang,$(CC)),,$(if $(findstring undefined,$(SAN)),-static-libasan -static-libubsan))
 endif
 ifneq ($(COV),)
 CFLAGS += --coverage -O0

@@ -14,7 +14,7 @@ from orca import Cluster  # noqa: E402
 def pytest_configure(config):
     take_sigterm()
     config.addinivalue_line("markers", "long: takes long or repeats what another test has once; run by `make test-long`")
-    config.addinivalue_line("markers", "measures_memory: has a limit for a daemon's memory, which a sanitizer's own would break")
+    config.addinivalue_line("markers", "measures_memory: limits or searches a daemon's memory, which a sanitizer multiplies")
     config.addinivalue_line("markers", "raft: is about the files or members of orca's own store")
 
 

@@ -102,6 +102,7 @@ def of_orca(c):
     return {d: c.pid(d) for d in DAEMONS}
 
 
+@pytest.mark.measures_memory
 def test_a_value_is_nowhere_else(cluster):
     c = cluster
     typed, imported, passed = (f"leak{uuid.uuid4().hex}" for _ in range(3))
