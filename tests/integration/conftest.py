@@ -8,7 +8,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = map(str, [HERE.parent / "lib", *HERE.glob("[a-z]*/")])  # tests take fixtures from those of other folders
 
 from interrupts import take_sigterm  # noqa: E402
-from orca import Cluster  # noqa: E402
+from orca import Cluster, open_clusters  # noqa: E402
 
 
 def pytest_configure(config):
@@ -33,5 +33,5 @@ def cluster():
 def pytest_runtest_makereport(item, call):
     outcome = yield
     report = outcome.get_result()
-    if report.failed and report.when == "call" and "cluster" in item.funcargs:
-        report.sections.append(("the daemons' logs", item.funcargs["cluster"].logs(40)))
+    if report.failed:
+        report.sections += [("the daemons' logs", c.logs(40)) for c in open_clusters]

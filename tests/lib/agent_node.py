@@ -82,7 +82,7 @@ class Agent:
         self.stop_master()
         self.log.close()
         if kind:
-            print((self.dir / "log").read_text()[-8000:])
+            print((self.dir / "log").read_text()[-8000:], *self.said[-6:], sep="\n")
         self.clean()
 
     def clean(self):

@@ -21,6 +21,7 @@ BIN = pathlib.Path(os.environ.get("ORCA_BIN", ROOT / "build/bin"))
 DAEMONS = ["store", "apiserver", "scheduler", "agent", "proxy", "keeper"]
 APP = os.environ.get("ORCA_TEST_IMAGE", "orca-test/app:1")
 _numbers = itertools.count(1)
+open_clusters = []  # whose logs a test that fails shows
 
 
 def wait_for(what, timeout=20.0, every=0.02, message=None):
@@ -172,6 +173,7 @@ class Cluster:
                 name, port = line.split("=")
                 self.ports[name.strip()] = int(port)
         self.etcd = None
+        open_clusters.append(self)
         if os.environ.get("ORCA_TEST_STORE") == "etcd":  # the whole suite on the other backend
             self.etcd = Etcd(self.address)
             self.etcd.start()
@@ -235,6 +237,8 @@ class Cluster:
         print(self.logs(40))
 
     def close(self):
+        if self in open_clusters:
+            open_clusters.remove(self)
         try:
             for worker in self.workers:
                 worker.stop()

@@ -78,7 +78,9 @@ class PrivateDocker:
         self.start()
         return self
 
-    def __exit__(self, *_):
+    def __exit__(self, kind, *_):
+        if kind:
+            print("--- dockerd\n" + (self.dir / "log").read_text(errors="replace")[-4000:])
         try:
             found = self.docker("ps", "-aq", check=False).split() if self.process else []
             if found:
