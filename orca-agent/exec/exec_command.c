@@ -14,16 +14,18 @@
 
 #define TAIL EXEC_COMMAND_TAIL
 #define QUICK (10 * NS_PER_SEC)
+#define LOOK_AGAIN (50 * NS_PER_MS) /* for the process of a command whose time ended while Docker started it */
 
 struct exec_command {
   struct agent *a;
   struct exec_command_options options; /* container, argv and env are not valid after the start */
-  struct docker_call *docker;
+  struct docker_call *docker, *inspection;
   struct loop_timer timer;
   char container[AGENT_CONTAINER_ID], id[AGENT_CONTAINER_ID];
   struct docker_frames frames;
   char tail[TAIL];
   size_t tail_len, total;
+  int64_t give_up_at; /* the wait for a process to end */
   bool timed_out, bad_frames;
   bool finished; /* no process of it is known to run */
 };
@@ -37,6 +39,8 @@ static void end(struct exec_command *e, const struct err *err, int32_t exit_code
   }
   text[n] = 0;
   loop_timer_cancel(e->a->loop, &e->timer);
+  docker_cancel(e->docker);
+  docker_cancel(e->inspection);
   if (e->id[0] && e->finished)
     exec_unmark(e->a->exec_marks, e->id);
   e->options.done(e->options.arg, &(struct exec_result){.err = err, .exit_code = exit_code, .timed_out = e->timed_out, .output = text});
@@ -74,6 +78,8 @@ static void on_output(void *arg, int stream, const uint8_t *data, size_t len) {
 
 static bool on_stream(void *arg, const uint8_t *data, size_t len) {
   struct exec_command *e = arg;
+  if (e->timed_out)
+    return true;
   e->total += len;
   e->bad_frames = !docker_frames_feed(&e->frames, data, len, on_output, e) || (e->options.max_output && e->total > e->options.max_output);
   return !e->bad_frames;
@@ -81,7 +87,7 @@ static bool on_stream(void *arg, const uint8_t *data, size_t len) {
 
 static void on_inspected(void *arg, const struct docker_reply *reply) {
   struct exec_command *e = arg;
-  e->docker = NULL;
+  e->inspection = NULL;
   if (reply->code != ERR_NONE) {
     e->finished = reply->code == ERR_NOT_FOUND;
     fail(e, reply->code, reply->message);
@@ -89,6 +95,14 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
   }
   bool running = json_flag(reply->json, "Running");
   json_int_t code = json_int(reply->json, "ExitCode");
+  if (e->timed_out && e->docker && !exec_process_pid(reply->json) && loop_now(e->a->loop) < e->give_up_at) {
+    loop_timer_in(e->a->loop, &e->timer, LOOK_AGAIN);
+    return;
+  }
+  if (e->timed_out && e->docker && !exec_process_pid(reply->json)) { /* it keeps its mark: it may still start */
+    fail(e, ERR_TIMEOUT, "Docker does not start the command");
+    return;
+  }
   if (e->timed_out && running)
     exec_process_signal(e->container, exec_process_pid(reply->json), SIGKILL);
   e->finished = !running || e->timed_out;
@@ -100,7 +114,8 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
 }
 
 static void inspect(struct exec_command *e) {
-  e->docker = docker_ask(e->a->docker, on_inspected, e, QUICK, NULL, "GET", "/exec/%s/json", e->id);
+  docker_cancel(e->inspection);
+  e->inspection = docker_ask(e->a->docker, on_inspected, e, QUICK, NULL, "GET", "/exec/%s/json", e->id);
 }
 
 static void on_ended(void *arg, const struct docker_reply *reply) {
@@ -134,8 +149,8 @@ static void on_created(void *arg, const struct docker_reply *reply) {
 
 static void on_timeout(void *arg) {
   struct exec_command *e = arg;
-  docker_cancel(e->docker);
-  e->docker = NULL;
+  if (!e->timed_out)
+    e->give_up_at = loop_now(e->a->loop) + QUICK;
   e->timed_out = true;
   if (e->id[0])
     inspect(e);

@@ -6,6 +6,7 @@ import subprocess
 import time
 
 from agent_node import IMAGE, Agent, docker, service, wait_for
+from servers.fake_engine import FakeEngine
 
 
 def pid_and_start(agent, name):
@@ -372,3 +373,22 @@ def test_docker_that_answers_nonsense(tmp_path):
         stop = True
         server.close()
         assert json.dumps(a.all("status")[-1])
+
+
+class SlowExecs(FakeEngine):
+    def changed(self, method, path):
+        if path.startswith("/exec/") and path.endswith("/start"):
+            time.sleep(1)
+        return super().changed(method, path)
+
+
+def test_a_command_whose_time_ends_while_docker_starts_it_is_ended():
+    with SlowExecs() as slow, Agent(docker_socket=slow.socket) as a:
+        a.spec(service(extra='[service.liveness]\nexec = ["/bin/busybox", "sleep", "77"]'))
+        a.send("keeper")
+        a.assign("web")
+        container = a.wait(lambda kind, v: kind == "target" and v)["container"]
+        a.send("exec", "shop/web.1", container, 500, "/bin/busybox", "sleep", "77")
+        assert a.wait(lambda kind, v: kind == "exec" and v)["timed_out"]
+        wait_for(lambda: "exec_die" in docker("events", "--since", "0", "--until", "0s", "--filter", f"container={container}"), message="it has come and gone")
+        assert "sleep 77" not in docker("top", container)
