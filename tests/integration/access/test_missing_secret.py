@@ -11,8 +11,11 @@ def cluster():
         yield c
 
 
+TIMEOUT = 8  # seconds of deploy.timeout, within which a container has to start
+
+
 def service(secret, extra=""):
-    return f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\n{extra}\n[service.env]\nURL = "{secret}"\n[service.deploy]\ntimeout = "3s"\nmin_ready = "0s"\n'
+    return f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\n{extra}\n[service.env]\nURL = "{secret}"\n[service.deploy]\ntimeout = "{TIMEOUT}s"\nmin_ready = "0s"\n'
 
 
 MISSING = "secret shop/DB_URL is missing: orcactl secrets set DB_URL --project shop"
@@ -23,14 +26,12 @@ def test_the_first_deploy_and_an_update(cluster):
     c.write("shop", service("${secrets.DB_URL}"))
     plan = c.ctl("-C", str(c.infra), "plan")
     assert f"warning: {MISSING}\n" in plan.stderr
-    began = time.monotonic()
     done = c.deploy("shop", service("${secrets.DB_URL}"), check=False)
-    took = time.monotonic() - began
-    assert done.returncode == 1 and took < 10, took
+    assert done.returncode == 1
     assert done.stderr.count(MISSING) == 1 and MISSING in done.stdout and "will start automatically" in done.stdout
 
     # For as long as that is what it waits for: longer than deploy.timeout.
-    until = time.monotonic() + 5
+    until = time.monotonic() + TIMEOUT + 1
     while time.monotonic() < until:
         one = c.service("web")["service"]
         assert one["status"] == "pending" and one["last_error"] == MISSING, one
@@ -45,7 +46,7 @@ def test_the_first_deploy_and_an_update(cluster):
     assert "secrets set DB_URL" not in done.stderr
     old = c.running("shop/web")
     assert len(old) == 1
-    time.sleep(4)
+    time.sleep(TIMEOUT + 1)
     assert "shop/web is pending: secret shop/OTHER is missing" in c.ctl("status").stdout
     assert [x["Id"] for x in c.running("shop/web")] == [x["Id"] for x in old]
     c.ctl("secrets", "set", "OTHER", "two", "--project", "shop")

@@ -24,7 +24,8 @@ def service(url, more=""):
 
 
 def dockerfile(text):
-    return f'FROM scratch AS base\nCOPY app /app\nARG GREETING=none\nENV TEXT="{text} $GREETING"\nENTRYPOINT ["/app"]\nFROM base AS other\nENV TEXT=other\n'
+    """With layers of its own: another cluster on this Docker could remove shared ones during a build."""
+    return f'FROM scratch AS base\nLABEL test={os.getpid()}\nCOPY app /app\nARG GREETING=none\nENV TEXT="{text} $GREETING"\nENTRYPOINT ["/app"]\nFROM base AS other\nENV TEXT=other\n'
 
 
 def notify(cluster, commit):

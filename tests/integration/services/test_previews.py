@@ -3,6 +3,7 @@ import hashlib
 import hmac
 import http.client
 import json
+import os
 import re
 import shutil
 
@@ -14,7 +15,8 @@ PROJECT = re.search(r"```toml\n(.*?)```", (ROOT / "docs/services/previews.md").r
 
 
 def dockerfile(text):
-    return f'FROM scratch\nCOPY app /app\nENV TEXT="{text}"\nENTRYPOINT ["/app"]\n'
+    """With layers of its own: another cluster on this Docker could remove shared ones during a build."""
+    return f'FROM scratch\nLABEL test={os.getpid()}\nCOPY app /app\nENV TEXT="{text}"\nENTRYPOINT ["/app"]\n'
 
 
 def pull_request(cluster, action, commit, branch, fork=False):
