@@ -254,9 +254,9 @@ static const struct spec_key service_keys[] = {
     {KEY("caps", REACH_CAPABILITY), .kind = SPEC_STRINGS, .check = spec_check_cap,
      .help = "Capabilities to add; [policy] allow_caps must name them."},
     {KEY("env", REACH_SECRETS_IN_TEXT), .kind = SPEC_MAP, .flags = SPEC_SECRETS, .check_name = spec_check_env_name,
-     .help =
-         "Its environment. `${secrets.X}` is the secret X, of the project or else of the cluster; `${env.X}` is taken from orcactl's environment at "
-         "deploy; `$${` is a literal `${`."},
+     .help = "Its environment. `${secrets.X}` is the secret X, of the project or else for all projects; `${env.X}` is taken from orcactl's "
+             "environment at "
+             "deploy; `$${` is a literal `${`."},
     {KEY("resources", REACH_NOTHING), .kind = SPEC_TABLE, .flags = SPEC_ALWAYS, .table = &resources_table, .help = "Limits and reservations."},
     {KEY("deploy", REACH_NOTHING), .kind = SPEC_TABLE, .flags = SPEC_OF_SERVICE | SPEC_ALWAYS, .table = &spec_deploy_table,
      .help = "How changes are rolled out."},
