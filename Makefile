@@ -33,7 +33,7 @@ HELPERS := $(addprefix orca-,$(notdir $(HELPER_FOLDERS))) # started by a daemon 
 PROGRAMS := $(DAEMONS) $(HELPERS) orca-storectl orcactl
 
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wcast-qual -Wformat=2 -Wimplicit-fallthrough -Wvla
-MACHINE := $(shell $(CC) -dumpmachine)
+MACHINE := $(shell $(CC) -dumpmachine 2>/dev/null)# empty until `make up` has installed the compiler
 HARDEN := -fstack-protector-strong -fstack-clash-protection $(if $(filter x86_64%,$(MACHINE)),-fcf-protection,-mbranch-protection=standard) -fPIE
 ifeq ($(SAN)$(COV),)
 HARDEN += -D_FORTIFY_SOURCE=2 -fno-asynchronous-unwind-tables # nothing unwinds in C; debuggers have .debug_frame
@@ -167,7 +167,7 @@ docker-rights:
 	@deploy/local/rights
 
 deps-build: | docker-rights
-	@deploy/local/deps build run
+	@deploy/local/deps build run web
 
 # The second make sees the libraries that the first has just installed.
 up: docker-rights deps-build
@@ -197,13 +197,14 @@ test:
 	@deploy/local/deps test
 	@tests/run all
 
-test-long: all
+test-long:
 	@deploy/local/deps test
 	@tests/run long
 	@tests/run soak --minutes $(MINUTES) $(if $(SEED),--seed $(SEED))
 
-bench: all bench-tools tools
+bench:
 	@deploy/local/deps bench
+	@$(MAKE) --no-print-directory -j$$(nproc) all bench-tools tools
 	@python3 tests/bench/run.py
 
 clean:
