@@ -16,7 +16,7 @@ from machines import Machines
 from orca import docker, wait_for
 from servers.postgres_image import postgres_image
 from servers.postgres_writer import DATABASE, Writer, query
-from servers.s3_server import S3Server, rclone
+from servers.s3_server import S3Server
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 SEED = int(os.environ.get("ORCA_ACCIDENT_SEED", "1"))
@@ -298,8 +298,6 @@ def folder(tmp_path):
 
 @pytest.fixture
 def scene(folder, tmp_path):
-    if not rclone():
-        pytest.skip("no S3 server here")
     with contextlib.ExitStack() as stack:
         postgres_image(IMAGE)
         stack.callback(docker, "rmi", "-f", IMAGE, check=False)

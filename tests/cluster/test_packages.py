@@ -1,10 +1,8 @@
 """The packages as files: what Debian's own checker says, what they hold, and that the same input makes the same bytes."""
 import os
 import pathlib
-import shutil
 import subprocess
 
-import pytest
 from orca import ROOT
 
 DEBS = pathlib.Path(os.environ.get("ORCA_DEBS", ROOT / "build/deb"))
@@ -20,7 +18,6 @@ def said(*args):
     return subprocess.run(args, check=True, capture_output=True, text=True).stdout
 
 
-@pytest.mark.skipif(not shutil.which("lintian"), reason="no lintian here")
 def test_lintian():
     done = subprocess.run(["lintian", "--allow-root", "--fail-on", "error,warning", *map(deb, PACKAGES)], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout

@@ -16,10 +16,6 @@ DEBS = pathlib.Path(os.environ.get("ORCA_DEBS", ROOT / "build/deb"))
 @pytest.fixture(scope="module")
 def node():
     with SystemdNode() as n:
-        try:
-            wait_for(lambda: n.sh("docker version -f '{{.Server.Version}}'", check=False), 30, every=0.2)
-        except AssertionError:
-            pytest.skip("Docker does not run inside of a container here")
         n.install(DEBS)
         n.load()
         n.sh(f"orcactl init --name n1 --address {n.address}")

@@ -116,7 +116,6 @@ def test_the_last_master_continues_alone(three):
     works(three)
 
 
-@pytest.mark.skipif(not shutil.which("restic"), reason="no restic here")
 def test_the_only_master_is_emptied_and_restored():
     with SystemdNode() as n:
         n.install(DEBS)

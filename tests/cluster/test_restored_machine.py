@@ -56,7 +56,6 @@ def deploy(master, **nodes):
 
 
 @pytest.mark.long
-@pytest.mark.skipif(not shutil.which("restic"), reason="no restic here")
 def test_an_empty_machine_becomes_the_lost_master():
     with SystemdNode() as lost:
         start_master(lost)
@@ -78,7 +77,6 @@ def test_an_empty_machine_becomes_the_lost_master():
 
 
 @pytest.mark.long  # tests/integration/data/test_restore_cluster.py does it without the packages
-@pytest.mark.skipif(not shutil.which("restic"), reason="no restic here")
 def test_the_master_is_lost_and_a_worker_keeps_its_volume():
     with SystemdNode("n1") as n1, SystemdNode("n2") as n2:
         start_master(n1)
@@ -98,7 +96,6 @@ def test_the_master_is_lost_and_a_worker_keeps_its_volume():
 
 
 @pytest.mark.long
-@pytest.mark.skipif(not shutil.which("restic"), reason="no restic here")
 def test_a_folder_of_each_node_follows_a_move_and_a_mounted_one_must_be_mounted():
     with SystemdNode("n1") as n1, SystemdNode("n2") as n2:
         start_master(n1)

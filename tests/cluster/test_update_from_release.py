@@ -22,7 +22,7 @@ from servers.package_repo import PackageRepo
 from servers.pebble import Pebble
 from writer import Writer, https_get
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2400), pytest.mark.skipif(not shutil.which("restic"), reason="no restic here")]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
 RELEASE = "e7d9312"
 BOX = f"orca-test/update:run-{os.getpid()}"
 HOOK_SECRET = "0123456789abcdef-of-the-test"

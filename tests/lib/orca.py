@@ -65,6 +65,13 @@ def loopback_address():
     return f"127.{100 + next(_numbers) % 100}.{slot >> 8}.{slot & 255 or 1}"
 
 
+def has_ipv6():
+    """On loopback, where containers often have it turned off."""
+    with contextlib.suppress(OSError), socket.create_server(("::1", 0), family=socket.AF_INET6):
+        return True
+    return False
+
+
 class Answer:
     def __init__(self, status, headers, body):
         self.status, self.headers, self.body = status, headers, body

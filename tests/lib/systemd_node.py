@@ -5,7 +5,6 @@ import os
 import pathlib
 import subprocess
 
-import pytest
 from orca import APP, ROOT, wait_for
 
 CAPABILITIES = (
@@ -85,10 +84,8 @@ class SystemdNode:
             wait_for(lambda: self.sh("systemctl is-system-running", check=False) in ("running", "degraded"), 60, every=0.2, message="systemd in a container")
             wait_for(lambda: self.sh("docker version -f '{{.Server.Version}}'", check=False), 30, every=0.2, message="Docker in a container")
             self.address = host_docker("inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", self.container)
-        except BaseException as why:
+        except BaseException:
             self.__exit__()
-            if isinstance(why, AssertionError):
-                pytest.skip(f"a machine inside of a container can't be had here: {why}")
             raise
         return self
 

@@ -7,7 +7,8 @@ import socket
 import threading
 import time
 
-from orca import APP, DAEMONS, docker, wait_for
+import pytest
+from orca import APP, DAEMONS, docker, has_ipv6, wait_for
 
 WEB = f"""
 [[service]]
@@ -83,17 +84,24 @@ def asks(address, port, timeout=2):
     return connection, connection.getresponse().read()
 
 
+@pytest.mark.skipif(not has_ipv6(), reason="the kernel has no IPv6 on loopback")
+def test_api_listen_opens_and_closes_an_ipv6_address(cluster):
+    own, port = f'{cluster.address}:{cluster.ports["api"]}', cluster.ports["api"] + 1000
+    settings(cluster, f'[api]\nlisten = ["{own}", "[::1]:{port}"]')
+    assert b'"ok"' in wait_for(lambda: asks("::1", port))[1]
+    settings(cluster, f'[api]\nlisten = ["{own}"]')
+    wait_for(lambda: socket.socket(socket.AF_INET6).connect_ex(("::1", port)) != 0)
+
+
 def test_api_listen_opens_and_closes_addresses_and_keeps_what_is_connected(cluster):
     other, third = cluster.address.rsplit(".", 1)[0] + ".250", cluster.address.rsplit(".", 1)[0] + ".251"
-    settings(cluster, f'[api]\nlisten = ["{cluster.address}:{cluster.ports["api"]}", "{other}:7001", "[::1]:{cluster.ports["api"] + 1000}"]')
+    settings(cluster, f'[api]\nlisten = ["{cluster.address}:{cluster.ports["api"]}", "{other}:7001"]')
     kept, body = wait_for(lambda: asks(other, 7001))
     assert b'"ok"' in body
-    assert b'"ok"' in asks("::1", cluster.ports["api"] + 1000)[1]
     settings(cluster, f'[api]\nlisten = ["{other}:7001", "{third}:7002"]')
     wait_for(lambda: asks(third, 7002))
     kept.request("GET", "/api/v1/health")
     assert b'"ok"' in kept.getresponse().read()
-    assert socket.socket(socket.AF_INET6).connect_ex(("::1", cluster.ports["api"] + 1000)) != 0
     # A port that is taken is said, kills nothing, and is had as soon as it is free.
     with socket.create_server((other, 7003)):
         settings(cluster, f'[api]\nlisten = ["{other}:7003", "{third}:7002"]')

@@ -137,8 +137,9 @@ def test_a_value_is_nowhere_else(cluster):
         assert not has([done.stdout.encode(), done.stderr.encode()], needles), verb
 
     # every file of the cluster's, every command line and environment but the container's own
+    source = pathlib.Path(next(m["Source"] for m in container["Mounts"] if m["Destination"] == "/run/secrets"))
     for path in c.dir.rglob("*"):
-        if path.is_file() and not path.is_symlink():
+        if path.is_file() and not path.is_symlink() and path.parent != source:  # which is here where this folder is a tmpfs
             assert not has(written(path), needles), path
     inside = {container["State"]["Pid"]}
     found = set()
@@ -153,7 +154,6 @@ def test_a_value_is_nowhere_else(cluster):
                 continue
     assert found == {(pid, "environ") for pid in inside}
     files = [p for p in pathlib.Path("/dev/shm").rglob("*") if p.is_file() and has([p.read_bytes()], needles)]
-    source = pathlib.Path(next(m["Source"] for m in container["Mounts"] if m["Destination"] == "/run/secrets"))
     assert (source / "TYPED").read_text() == typed and all(f.parent == source for f in files)
 
     # no core file can be written, and what passed through is wiped

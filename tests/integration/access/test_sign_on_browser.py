@@ -9,7 +9,7 @@ from orca import BIN, ROOT, Cluster, wait_for
 
 SECRET = "with+plus/and%41"
 
-pytestmark = [pytest.mark.long, pytest.mark.skipif(not shutil.which("chromium") or not shutil.which("npm"), reason="no chromium, or no npm, here")]
+pytestmark = pytest.mark.long
 
 
 @pytest.fixture

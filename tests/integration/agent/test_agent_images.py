@@ -12,8 +12,6 @@ from agent_node import IMAGE, Agent, docker, make_image, service, wait_for
 
 @pytest.fixture
 def registry(tmp_path):
-    if not shutil.which("docker-registry"):
-        pytest.skip("no docker-registry here")
     make_image()
     with socket.socket() as s:
         s.bind(("127.0.0.1", 0))

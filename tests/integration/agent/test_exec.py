@@ -358,8 +358,7 @@ def test_bad_queries(cluster, query):
 
 def test_a_viewer_is_denied_and_a_revoked_token_ends_what_it_opened(cluster):
     made = cluster.api("POST", "/api/v1/tokens", {"name": "watcher", "role": "viewer"})
-    if made.status != 200:
-        pytest.skip("no tokens to make")
+    assert made.status == 200, made.text
     with pytest.raises(Refused) as refused:
         connect(cluster, "true", token=made.json()["value"])
     assert refused.value.status == 403

@@ -22,9 +22,7 @@ SOURCE = ROOT / "tests/lib/wasm/function.c"
 @pytest.fixture(scope="module", autouse=True)
 def library():
     if not (BIN / "libwasmtime.so").exists():
-        done = subprocess.run([str(ROOT / "deploy/wasm/fetch"), str(BIN)], capture_output=True, text=True, check=False)
-        if done.returncode:
-            pytest.skip(f"wasmtime can't be had: {done.stderr.strip()}")
+        subprocess.run([ROOT / "deploy/wasm/fetch", BIN], check=True)
 
 
 @pytest.fixture(scope="module")
@@ -233,7 +231,7 @@ def test_the_example_of_a_component_greets(tmp_path):
     assert (said.stdout, said.stderr) == ("Status: 200\ncontent-type: text/plain\n\nHello, orca!\n", "greeted somebody\n")
 
 
-@pytest.mark.parametrize("source", ["c/hello.c", "rust/hello.rs"])
+@pytest.mark.parametrize("source", ["c/hello.c", pytest.param("rust/hello.rs", marks=pytest.mark.long)])
 def test_the_examples_greet(source, tmp_path):
     out, path = tmp_path / "hello.wasm", ROOT / "examples/wasm" / source
     c = ["clang", "--target=wasm32-wasi", "--sysroot=/usr", "-O2", "-o", str(out), str(path)]

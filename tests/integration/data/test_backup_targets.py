@@ -9,7 +9,7 @@ import pytest
 from backups import PROGRAMS, backups, deploy, inside, local, password, read, restic, s3, service, settings, shell, states, write
 from doc_pages import command_blocks
 from orca import Cluster, busybox_image, docker, wait_for
-from servers.s3_server import S3Server, rclone
+from servers.s3_server import S3Server
 
 IMAGE = f"orca-test/targets-{os.getpid()}:1"
 
@@ -78,7 +78,6 @@ def test_another_repository_is_refused_and_an_earlier_one_is_found_again(cluster
 
 
 @pytest.mark.long
-@pytest.mark.skipif(rclone() is None, reason="rclone can't be had from PyPI")
 def test_an_emptied_bucket_is_not_taken_for_a_new_one(cluster):
     c, bucket = cluster, cluster.dir / "s3/backups"
     bucket.mkdir(parents=True)

@@ -5,7 +5,7 @@ import subprocess
 import pytest
 from backups import PROGRAMS, backups, container, folder_of, in_background, inside, local, s3, settings
 from orca import Cluster, busybox_image, docker, wait_for
-from servers.s3_server import S3Server, rclone
+from servers.s3_server import S3Server
 
 IMAGE = f"orca-test/writer-{os.getpid()}:1"
 # Appends numbered lines for as long as it runs; a dump is what it had at one moment.
@@ -57,7 +57,6 @@ def is_sequence(text):
     return lines and lines == [str(n + 1) for n in range(len(lines))]
 
 
-@pytest.mark.skipif(rclone() is None, reason="rclone can't be had from PyPI")
 def test_a_service_that_writes_comes_back_whole_from_a_folder_and_from_s3():
     with Cluster() as c, S3Server(c.address, c.dir / "s3", "key", "secret word") as server:
         c.ctl("secrets", "set", "S3_KEY", "key", "--all-projects")
@@ -152,7 +151,6 @@ def test_the_schedule_makes_and_proves_backups():
         wait_for(lambda: any(b["verify"] and b["verify"]["ended"] and not b["verify"]["error"] for b in backups(c)), 90)
 
 
-@pytest.mark.skipif(rclone() is None, reason="rclone can't be had from PyPI")
 def test_a_wrong_key_and_a_server_that_is_away_are_named():
     with Cluster() as c, S3Server(c.address, c.dir / "s3", "key", "secret") as server:
         (c.dir / "s3/backups").mkdir()

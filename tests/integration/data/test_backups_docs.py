@@ -8,7 +8,7 @@ import pytest
 from backups import deploy, local, settings
 from orca import BIN, ROOT, Cluster, docker, wait_for
 from servers.postgres_image import postgres_image
-from servers.s3_server import S3Server, rclone
+from servers.s3_server import S3Server
 
 IMAGE = f"orca-test/postgres-{os.getpid()}:1"
 # pgbench moves money: all four sums are the same in every consistent copy.
@@ -53,7 +53,6 @@ def answers(c):
     return wait_for(lambda: c.running("shop/db") and docker("exec", c.running("shop/db")[0]["Id"], "pg_isready", check=False).endswith("accepting connections"), 60, message="PostgreSQL answers")
 
 
-@pytest.mark.skipif(rclone() is None, reason="rclone can't be had from PyPI")
 @pytest.mark.long
 def test_a_destroyed_database_is_complete_after_following_the_page():
     tables, commands = examples()

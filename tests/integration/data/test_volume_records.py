@@ -1,7 +1,6 @@
 """docs/services/volumes.md: a volume that is missing is lost, not new, and nothing starts on another copy unless somebody asks for that."""
 import json
 import re
-import shutil
 import subprocess
 
 import backups
@@ -212,7 +211,6 @@ def test_half_a_copy_is_not_used_after_copy_from_is_removed(cluster):
     assert read(c) == "" and not (folder / "copying" / name).exists()
 
 
-@pytest.mark.skipif(not shutil.which("restic"), reason="no restic here")
 def test_the_procedure_for_a_lost_node():
     with Cluster() as c:
         n2 = c.join("n2")

@@ -1,9 +1,7 @@
 """orcactl's completion and manual: made from its command table, and good in the shells that are here."""
-import pathlib
 import shutil
 import subprocess
 
-import pytest
 from orca import BIN
 
 ORCACTL = str(BIN / "orcactl")
@@ -74,9 +72,8 @@ def test_names_come_from_the_cluster(cluster):
 
 
 def test_install_service_needs_systemd():
-    if pathlib.Path("/run/systemd/system").exists():
-        pytest.skip("systemd runs here, and this test installs nothing")
-    done = subprocess.run([ORCACTL, "install-service", "--role", "worker"], capture_output=True, text=True, check=False)
+    without_systemd = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs run /run && exec "$@"', "sh"]
+    done = subprocess.run([*without_systemd, ORCACTL, "install-service", "--role", "worker"], capture_output=True, text=True, check=False)
     assert done.returncode != 0 and "this machine doesn't run systemd" in done.stderr
     printed = subprocess.run([ORCACTL, "install-service", "--role", "worker", "--print"], capture_output=True, text=True, check=True).stdout
     assert f"ExecStart={BIN}/orca-agent -c" in printed and "system/orca-store.service" not in printed
@@ -91,7 +88,6 @@ def test_bash(tmp_path):
     assert done.stdout.strip() == "deploy" and done.stderr == ""
 
 
-@pytest.mark.skipif(not shutil.which("zsh"), reason="no zsh here")
 def test_zsh(tmp_path):
     file = tmp_path / "_orcactl"
     file.write_text(script("zsh"))
@@ -101,7 +97,6 @@ def test_zsh(tmp_path):
     assert done.stdout.startswith("deploy:apply the infra directory") and done.stderr == ""
 
 
-@pytest.mark.skipif(not shutil.which("fish"), reason="no fish here")
 def test_fish(tmp_path):
     file = tmp_path / "orcactl.fish"
     file.write_text(script("fish"))

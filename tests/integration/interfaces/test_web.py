@@ -1,7 +1,6 @@
 """The web page in headless Chromium, as people use it."""
 import json
 import os
-import shutil
 import subprocess
 
 import pytest
@@ -29,8 +28,6 @@ name = "absent"
 image = "{IMAGE}-absent"
 pull = "never"
 """
-
-pytestmark = pytest.mark.skipif(not shutil.which("chromium") or not shutil.which("npm"), reason="no chromium, or no npm, here")
 
 
 @pytest.fixture(scope="module")

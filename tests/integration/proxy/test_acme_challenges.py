@@ -1,13 +1,10 @@
 """Certificates by challenges other than http-01, which test_https.py has, and what is checked before the first order."""
-import shutil
 import socket
 import ssl
 
 import pytest
 from orca import APP, Cluster, wait_for
 from servers.pebble import Pebble
-
-pytestmark = pytest.mark.skipif(not shutil.which("pebble"), reason="no pebble here")
 
 
 def service(name, domain):

@@ -1,12 +1,11 @@
 """A hundred certificates by each kind of challenge, from a server that refuses half of the nonces, while an apiserver is killed."""
-import shutil
 import time
 
 import pytest
 from orca import APP, Cluster, wait_for
 from servers.pebble import Pebble
 
-pytestmark = [pytest.mark.long, pytest.mark.skipif(not shutil.which("pebble"), reason="no pebble here"), pytest.mark.timeout(1500)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
 COUNT = 100
 
 

@@ -11,8 +11,6 @@ import pytest
 from orca import APP, Cluster, wait_for
 from servers.pebble import Pebble
 
-pytestmark = pytest.mark.skipif(not shutil.which("pebble"), reason="no pebble here")
-
 
 @pytest.fixture(scope="module")
 def served():

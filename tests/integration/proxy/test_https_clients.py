@@ -1,7 +1,6 @@
 """Real clients of a service with a domain, over HTTPS through the proxy: curl, a browser, and a WebSocket client."""
 import os
 import re
-import shutil
 import signal
 import socket
 import ssl
@@ -45,7 +44,6 @@ def test_curl(c):
     assert moved.stdout == "hello\n", moved.stderr
 
 
-@pytest.mark.skipif(not shutil.which("chromium") or not shutil.which("certutil"), reason="no chromium, or no certutil, here")
 def test_a_browser_loads_a_page_and_opens_a_websocket(c):
     home = c.dir / "browser"
     store = home / ".pki/nssdb"

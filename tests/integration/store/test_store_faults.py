@@ -2,7 +2,6 @@
 import json
 import os
 import pathlib
-import shutil
 import signal
 import socket
 import struct
@@ -152,8 +151,6 @@ def mount_small(kind, image, folder):
     if kind == "tmpfs":
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=40m", "tmpfs", folder], check=True)
         return
-    if not shutil.which("mkfs.btrfs"):
-        pytest.skip("no btrfs-progs here")
     with open(image, "wb") as f:
         f.truncate(128 << 20)
     subprocess.run(["mkfs.btrfs", "-q", "--mixed", image], check=True)

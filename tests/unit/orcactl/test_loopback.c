@@ -96,17 +96,34 @@ static enum err_code judged(uid_t user, const char *on, const char *server, enum
   return err.code;
 }
 
+static void owner_is_checked(const char *on, const char *server) {
+  for (enum act act = WAITS; act <= ACCEPTS_AND_CLOSES; act++) {
+    assert_int_equal(judged(0, on, server, act), ERR_NONE);
+    if (geteuid() == 0 && judged(STRANGER, on, server, act) != ERR_DENIED)
+      fail_msg("%s on %s, %d", server, on, (int)act);
+  }
+}
+
 static void the_owner_of_a_port_is_checked(void **state) {
   (void)state;
-  static const struct {
-    const char *on, *server;
-  } cases[] = {{"127.0.0.1", "127.0.0.1"}, {"0.0.0.0", "127.0.0.1"}, {"127.3.2.1", "127.3.2.1"}, {"::1", "::1"}, {"::", "::1"}, {"::", "127.0.0.1"}};
-  for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
-    for (enum act act = WAITS; act <= ACCEPTS_AND_CLOSES; act++) {
-      assert_int_equal(judged(0, cases[i].on, cases[i].server, act), ERR_NONE);
-      if (geteuid() == 0 && judged(STRANGER, cases[i].on, cases[i].server, act) != ERR_DENIED)
-        fail_msg("%s on %s, %d", cases[i].server, cases[i].on, (int)act);
-    }
+  owner_is_checked("127.0.0.1", "127.0.0.1");
+  owner_is_checked("0.0.0.0", "127.0.0.1");
+  owner_is_checked("127.3.2.1", "127.3.2.1");
+}
+
+static void the_owner_of_an_ipv6_port_is_checked(void **state) {
+  (void)state;
+  union address at;
+  socklen_t len = make("::1", 0, &at);
+  int fd = socket(AF_INET6, SOCK_STREAM, 0), bound = bind(fd, &at.any, len);
+  close(fd);
+  if (bound < 0) {
+    print_message("the kernel has no IPv6 on loopback\n");
+    skip();
+  }
+  owner_is_checked("::1", "::1");
+  owner_is_checked("::", "::1");
+  owner_is_checked("::", "127.0.0.1");
 }
 
 static void ports_of_containers_are_refused(void **state) {
@@ -124,7 +141,7 @@ static void ports_without_a_program_are_refused(void **state) {
 }
 
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(the_owner_of_a_port_is_checked), cmocka_unit_test(ports_of_containers_are_refused),
-                                     cmocka_unit_test(ports_without_a_program_are_refused)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(the_owner_of_a_port_is_checked), cmocka_unit_test(the_owner_of_an_ipv6_port_is_checked),
+                                     cmocka_unit_test(ports_of_containers_are_refused), cmocka_unit_test(ports_without_a_program_are_refused)};
   return cmocka_run_group_tests_name("loopback", tests, NULL, NULL);
 }
