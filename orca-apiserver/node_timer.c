@@ -3,7 +3,7 @@
 #include "orca-apiserver/controllers/maintenance/maintenance.h"
 #include "orca-apiserver/controllers/rebalancing/rebalancer.h"
 #include "orca-apiserver/rest/worker.h"
-#include "orca-apiserver/state/volume_lookup.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 
 #define AGAIN (10 * NS_PER_SEC)
 #define SOON (50 * NS_PER_MS)

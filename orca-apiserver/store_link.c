@@ -21,7 +21,6 @@
 #include "orca-apiserver/controllers/git/infra_sync.h"
 #include "orca-apiserver/controllers/masters/master_records.h"
 #include "orca-apiserver/controllers/previews/previews.h"
-#include "orca-apiserver/controllers/volumes/volume_adoption.h"
 #include "orca-apiserver/controllers/volumes/volumes.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/gateway/cluster_ca.h"
@@ -30,6 +29,7 @@
 #include "orca-apiserver/node_timer.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/listeners.h"
+#include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "orca-apiserver/state_existed.h"
 #include "orca-apiserver/store_members.h"
 

@@ -9,7 +9,7 @@
 #include "common/image_ref.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
-#include "orca-apiserver/state/volume_lookup.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 
 #define NAME_MAX_LEN 700
 

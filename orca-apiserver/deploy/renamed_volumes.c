@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "orca-apiserver/state/volume_lookup.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 
 struct search {
   const struct api_cache *cache;

@@ -10,7 +10,7 @@
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/gateway/masters_message.h"
 #include "orca-apiserver/gateway/overlay_message.h"
-#include "orca-apiserver/state/volume_orders.h"
+#include "orca-apiserver/state/volumes/volume_orders.h"
 
 void api_desired_init(struct api_desired *d, const char *node) {
   *d = (struct api_desired){.full = true};

@@ -13,7 +13,7 @@
 #include "orca-apiserver/gateway/node_links.h"
 #include "orca-apiserver/gateway/route_rules.h"
 #include "orca-apiserver/rest/api.h"
-#include "orca-apiserver/state/volume_orders.h"
+#include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 /* ---- changes of the cache ---- */

@@ -12,7 +12,7 @@
 #include "orca-apiserver/gateway/gossip_groups.h"
 #include "orca-apiserver/gateway/route_table.h"
 #include "orca-apiserver/rest/api.h"
-#include "orca-apiserver/state/volume_lookup.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 
 /* ---- the log ---- */
 

@@ -1,7 +1,7 @@
 #include "orca-apiserver/views/backup_view.h"
 
 #include "common/bus/pb.h"
-#include "orca-apiserver/controllers/backups/backup_state.h"
+#include "orca-apiserver/state/backups/backup_state.h"
 
 static void use_json(const char *key, const Model__BackupUse *use, struct api_json *json) {
   if (!use) {

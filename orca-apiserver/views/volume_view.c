@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "orca-apiserver/controllers/backups/backup_state.h"
+#include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define STATE(name) MODEL__VOLUME_STATE__VOLUME_##name

@@ -3,7 +3,7 @@
 #define ORCA_APISERVER_VIEWS_VOLUME_VIEW_H
 
 #include "orca-apiserver/state/json_out.h"
-#include "orca-apiserver/state/volume_lookup.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/views/health_summary.h"
 
 /* The newest complete backup that has the volume, or a dump for its restore_hook; borrowed. NULL: there is none. */

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "orca-apiserver/controllers/backups/backup_state.h"
+#include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/records.h"
-#include "orca-apiserver/state/volume_lookup.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/views/status_view.h"
 
 #define DAY_MS (INT64_C(24) * 3600 * 1000)

@@ -3,7 +3,7 @@
 #define ORCA_APISERVER_ALERT_RULES_H
 
 #include "orca-apiserver/controllers/alerts/alert_conditions.h"
-#include "orca-apiserver/controllers/history/history.h"
+#include "orca-apiserver/state/history.h"
 
 /* Calls `each` for every node or service whose metric has been beyond the limit for the rule's time. An alert that has begun goes on while the
  * history is younger than that, as after a restart. */

@@ -7,7 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/mutant.h"
 #include "common/spec/spec.h"
-#include "orca-apiserver/controllers/backups/backup_targets.h"
+#include "orca-apiserver/state/backups/backup_targets.h"
 
 #define FAILED_KEPT 10u
 #define FOUND_MAX 500u                  /* records that one listing adds; the next one adds the others */

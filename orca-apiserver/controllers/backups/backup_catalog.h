@@ -4,7 +4,7 @@
 #ifndef ORCA_APISERVER_BACKUP_BACKUP_CATALOG_H
 #define ORCA_APISERVER_BACKUP_BACKUP_CATALOG_H
 
-#include "orca-apiserver/controllers/backups/backup_state.h"
+#include "orca-apiserver/state/backups/backup_state.h"
 #include "proto/node.pb-c.h"
 
 struct backup_catalog {

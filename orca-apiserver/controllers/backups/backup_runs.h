@@ -3,9 +3,9 @@
 #ifndef ORCA_APISERVER_BACKUP_BACKUP_RUNS_H
 #define ORCA_APISERVER_BACKUP_BACKUP_RUNS_H
 
-#include "orca-apiserver/controllers/backups/backup_restore.h"
 #include "orca-apiserver/controllers/backups/backup_task.h"
 #include "orca-apiserver/rest/worker.h"
+#include "orca-apiserver/state/backups/backup_restore.h"
 
 struct backup_runs {
   struct worker *worker; /* is run when a call ends */

@@ -3,9 +3,9 @@
 #define ORCA_APISERVER_BACKUP_TASK_H
 
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/controllers/backups/backup_state.h"
-#include "orca-apiserver/controllers/backups/backup_targets.h"
-#include "orca-apiserver/controllers/volumes/volume_operation.h"
+#include "orca-apiserver/state/backups/backup_state.h"
+#include "orca-apiserver/state/backups/backup_targets.h"
+#include "orca-apiserver/state/volumes/volume_operation.h"
 
 /* The secret from which the passwords of the services' repositories are derived, in a scope of the apiserver's own. */
 #define BACKUP_SECRETS ".backup"

@@ -5,11 +5,11 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/log.h"
-#include "orca-apiserver/controllers/backups/backup_records.h"
 #include "orca-apiserver/controllers/backups/backup_results.h"
 #include "orca-apiserver/controllers/backups/backup_scan.h"
 #include "orca-apiserver/controllers/backups/backup_work.h"
 #include "orca-apiserver/controllers/volumes/volumes.h"
+#include "orca-apiserver/state/backups/backup_records.h"
 
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
 #define AGAIN (10 * NS_PER_SEC)

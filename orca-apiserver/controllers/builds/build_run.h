@@ -2,7 +2,7 @@
 #ifndef ORCA_APISERVER_BUILD_RUN_H
 #define ORCA_APISERVER_BUILD_RUN_H
 
-#include "orca-apiserver/controllers/git/status_report.h"
+#include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/rest/api.h"
 
 struct build_run;

@@ -3,7 +3,7 @@
 #define ORCA_APISERVER_HISTORY_OTLP_FORMAT_H
 
 #include "common/buf.h"
-#include "orca-apiserver/controllers/history/history.h"
+#include "orca-apiserver/state/history.h"
 #include "proto/node.pb-c.h"
 
 /* The whole body for /v1/metrics: the newest values. */

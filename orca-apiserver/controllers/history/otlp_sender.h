@@ -3,8 +3,8 @@
 #ifndef ORCA_APISERVER_HISTORY_OTLP_SENDER_H
 #define ORCA_APISERVER_HISTORY_OTLP_SENDER_H
 
-#include "orca-apiserver/controllers/history/history.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/state/history.h"
 #include "proto/node.pb-c.h"
 
 struct otlp_sender;

@@ -3,8 +3,8 @@
 #ifndef ORCA_APISERVER_RECORDER_H
 #define ORCA_APISERVER_RECORDER_H
 
-#include "orca-apiserver/controllers/history/history.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/state/history.h"
 
 void recorder_open(struct api *api); /* sets api->history */
 

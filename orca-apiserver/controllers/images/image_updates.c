@@ -10,10 +10,10 @@
 #include "common/image_ref.h"
 #include "common/log.h"
 #include "common/spec/image_update.h"
-#include "orca-apiserver/controllers/git/git_state.h"
-#include "orca-apiserver/controllers/git/git_task.h"
-#include "orca-apiserver/controllers/git/registry_login.h"
 #include "orca-apiserver/deploy/redeploy.h"
+#include "orca-apiserver/git/git_state.h"
+#include "orca-apiserver/git/git_task.h"
+#include "orca-apiserver/git/registry_login.h"
 #include "orca-apiserver/rest/worker.h"
 
 #define EVERY (5 * NS_PER_SEC) /* looks which services are due, in the cache alone */

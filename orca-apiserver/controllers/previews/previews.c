@@ -11,16 +11,16 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/projects.h"
-#include "orca-apiserver/controllers/git/git_state.h"
-#include "orca-apiserver/controllers/git/status_report.h"
 #include "orca-apiserver/controllers/previews/preview_secrets.h"
-#include "orca-apiserver/controllers/previews/preview_view.h"
-#include "orca-apiserver/controllers/volumes/volume_requests.h"
 #include "orca-apiserver/controllers/volumes/volumes.h"
 #include "orca-apiserver/deploy/preview_request.h"
 #include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/git/git_state.h"
+#include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/rest/worker.h"
+#include "orca-apiserver/state/volumes/volume_requests.h"
+#include "orca-apiserver/views/preview_view.h"
 
 #define SOON (50 * NS_PER_MS)
 #define EVERY NS_PER_SEC

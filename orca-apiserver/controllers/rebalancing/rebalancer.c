@@ -7,8 +7,8 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
-#include "orca-apiserver/controllers/rebalancing/rebalance.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/rebalance.h"
 
 #define THRESHOLD 85u
 #define DIFFERENCE (UINT64_C(2) << 30)

@@ -10,8 +10,8 @@
 #include "common/http/http.h"
 #include "common/log.h"
 #include "common/spec/rules/spec_wasm.h"
-#include "orca-apiserver/controllers/triggers/trigger_rules.h"
 #include "orca-apiserver/rest/worker.h"
+#include "orca-apiserver/state/trigger_rules.h"
 
 #define EVERY NS_PER_SEC
 #define DELIVERIES_MAX 32u      /* at the same time */

@@ -6,9 +6,9 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/mutant.h"
-#include "orca-apiserver/controllers/volumes/volume_adoption.h"
-#include "orca-apiserver/controllers/volumes/volume_operation.h"
-#include "orca-apiserver/state/volume_orders.h"
+#include "orca-apiserver/state/volumes/volume_adoption.h"
+#include "orca-apiserver/state/volumes/volume_operation.h"
+#include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define RESULT_KEPT_MS INT64_C(3600000) /* of the last operation of a volume that does not exist */

@@ -2,7 +2,7 @@
 #ifndef ORCA_APISERVER_VOLUMES_VOLUME_RECONCILE_H
 #define ORCA_APISERVER_VOLUMES_VOLUME_RECONCILE_H
 
-#include "orca-apiserver/controllers/volumes/volume_edit.h"
+#include "orca-apiserver/state/volumes/volume_edit.h"
 
 /* A second round on its result changes nothing, unless the edit was full or an operation can take its next step. */
 void volumes_reconcile(struct volume_edit *edit);

@@ -4,8 +4,8 @@
 #ifndef ORCA_APISERVER_VOLUMES_VOLUME_TRANSFER_H
 #define ORCA_APISERVER_VOLUMES_VOLUME_TRANSFER_H
 
-#include "orca-apiserver/controllers/volumes/volume_operation.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/state/volumes/volume_operation.h"
 
 enum transfer_state { TRANSFER_MEASURING, TRANSFER_COPYING, TRANSFER_COPIED, TRANSFER_FINISHING, TRANSFER_DONE, TRANSFER_FAILED };
 

@@ -3,8 +3,8 @@
 #ifndef ORCA_APISERVER_VOLUMES_VOLUMES_H
 #define ORCA_APISERVER_VOLUMES_VOLUMES_H
 
-#include "orca-apiserver/controllers/volumes/volume_edit.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/state/volumes/volume_edit.h"
 
 void volumes_open(struct api *api);
 /* Call it for each change of the cache. Accepts NULL. */

@@ -8,8 +8,8 @@
 
 #include "common/alloc.h"
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/controllers/git/deploy_key.h"
-#include "orca-apiserver/controllers/git/git_task.h"
+#include "orca-apiserver/git/deploy_key.h"
+#include "orca-apiserver/git/git_task.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/rest/routes.h"

@@ -7,10 +7,10 @@
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/spec/spec.h"
-#include "orca-apiserver/controllers/backups/backup_records.h"
-#include "orca-apiserver/controllers/backups/backup_targets.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/backups/backup_records.h"
+#include "orca-apiserver/state/backups/backup_targets.h"
 
 struct change {
   char project[64], service[64], node[64], target[BACKUP_TARGET_MAX];

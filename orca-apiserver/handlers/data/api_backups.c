@@ -9,13 +9,13 @@
 #include "common/json.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/controllers/backups/backup_records.h"
-#include "orca-apiserver/controllers/backups/backup_restore.h"
 #include "orca-apiserver/controllers/backups/backup_task.h"
 #include "orca-apiserver/controllers/volumes/volumes.h"
 #include "orca-apiserver/rest/audit.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/backups/backup_records.h"
+#include "orca-apiserver/state/backups/backup_restore.h"
 #include "orca-apiserver/views/backup_view.h"
 
 void api_get_backups(struct api_request *r) {

@@ -5,10 +5,10 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
-#include "orca-apiserver/controllers/backups/backup_recovery.h"
 #include "orca-apiserver/controllers/volumes/volumes.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
 
 #define NODES_WAIT_MS 15000  /* an agent tries to connect every second, and reports within five */
 #define DOUBT_WAIT_MS 120000 /* for a node that neither reports its volumes nor counts as unreachable; they are kept after that */

@@ -7,10 +7,10 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
-#include "orca-apiserver/controllers/volumes/volume_requests.h"
 #include "orca-apiserver/controllers/volumes/volumes.h"
 #include "orca-apiserver/handlers/data/api_volumes.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/volumes/volume_requests.h"
 
 #define BACKUP_WAIT (30 * NS_PER_SEC) /* for a backup to let go of the volume; less than clients wait */
 

@@ -5,9 +5,9 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
-#include "orca-apiserver/controllers/volumes/volume_operation.h"
 #include "orca-apiserver/controllers/volumes/volumes.h"
 #include "orca-apiserver/handlers/data/api_volumes.h"
+#include "orca-apiserver/state/volumes/volume_operation.h"
 
 #define CANCEL_TRIES 5
 #define PING (200 * NS_PER_MS) /* only a write shows that the client has disconnected */

@@ -4,7 +4,7 @@
 
 #include "common/spec/spec.h"
 #include "orca-apiserver/rest/api.h"
-#include "orca-apiserver/state/volume_lookup.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 
 struct volume_name {
   char project[64], name[VOLUME_NAME_MAX], slot[64];

@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "orca-apiserver/controllers/history/history.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/history.h"
 
 #define HOUR_MS INT64_C(3600000)
 

@@ -8,12 +8,12 @@
 #include "common/bus/pb.h"
 #include "common/daemon/daemon.h"
 #include "orca-apiserver/access/site_certs.h"
-#include "orca-apiserver/controllers/backups/backup_state.h"
 #include "orca-apiserver/controllers/triggers/triggers.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/handlers/monitoring/metrics_text.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/views/status_view.h"
 

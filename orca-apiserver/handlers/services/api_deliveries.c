@@ -7,7 +7,7 @@
 #include "common/crypto/crypto.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/controllers/git/infra_sync.h"
-#include "orca-apiserver/controllers/git/webhooks.h"
+#include "orca-apiserver/git/webhooks.h"
 #include "orca-apiserver/rest/routes.h"
 
 #define BODY_MAX ((size_t)2 << 20) /* hashed once for each webhook, before anything else is known of the sender */

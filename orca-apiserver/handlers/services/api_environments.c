@@ -5,10 +5,10 @@
 
 #include "common/alloc.h"
 #include "common/spec/spec.h"
-#include "orca-apiserver/controllers/previews/preview_view.h"
 #include "orca-apiserver/deploy/preview_request.h"
 #include "orca-apiserver/deploy/preview_spec.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/views/preview_view.h"
 
 void api_get_environments(struct api_request *r) {
   struct api_records all = api_records(&r->api->cache, API_PREVIEWS);

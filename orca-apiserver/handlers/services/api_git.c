@@ -3,9 +3,9 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "orca-apiserver/controllers/git/deploy_key.h"
-#include "orca-apiserver/controllers/git/git_state.h"
 #include "orca-apiserver/controllers/git/infra_sync.h"
+#include "orca-apiserver/git/deploy_key.h"
+#include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 

@@ -1,8 +1,8 @@
 /* GET /modules: a WebAssembly module from a registry, by the cluster's login, which orcactl then deploys like a file. */
 
 #include "common/image_ref.h"
-#include "orca-apiserver/controllers/git/git_task.h"
-#include "orca-apiserver/controllers/git/registry_login.h"
+#include "orca-apiserver/git/git_task.h"
+#include "orca-apiserver/git/registry_login.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 

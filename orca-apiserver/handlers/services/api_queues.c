@@ -6,9 +6,9 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
-#include "orca-apiserver/controllers/triggers/trigger_rules.h"
 #include "orca-apiserver/controllers/triggers/triggers.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/trigger_rules.h"
 
 #define REMOVED_AT_ONCE 500u
 

@@ -2,12 +2,12 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "orca-apiserver/controllers/backups/backup_state.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/listeners.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/views/backup_health.h"
 #include "orca-apiserver/views/backup_view.h"

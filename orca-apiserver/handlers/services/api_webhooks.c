@@ -9,8 +9,8 @@
 #include "common/spec/git_address.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/controllers/git/git_state.h"
-#include "orca-apiserver/controllers/git/webhooks.h"
+#include "orca-apiserver/git/git_state.h"
+#include "orca-apiserver/git/webhooks.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 

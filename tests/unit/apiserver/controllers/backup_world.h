@@ -5,7 +5,7 @@
 #include "tests/unit/apiserver/world.h"
 
 #include "common/alloc.h"
-#include "orca-apiserver/controllers/backups/backup_state.h"
+#include "orca-apiserver/state/backups/backup_state.h"
 
 #define HOUR INT64_C(3600000)
 #define DAY (24 * HOUR)

@@ -1,11 +1,11 @@
 /* Which volumes a restored cluster keeps and restores, and which node gets a backup's secrets. */
 #include "tests/unit/apiserver/controllers/backup_world.h"
 
-#include "orca-apiserver/controllers/backups/backup_records.h"
-#include "orca-apiserver/controllers/backups/backup_recovery.h"
-#include "orca-apiserver/controllers/backups/backup_restore.h"
 #include "orca-apiserver/controllers/backups/backup_work.h"
 #include "orca-apiserver/controllers/volumes/volumes.h"
+#include "orca-apiserver/state/backups/backup_records.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
+#include "orca-apiserver/state/backups/backup_restore.h"
 
 /* The volume is on n2. */
 static struct world *held(bool n2_answers) {

@@ -10,8 +10,8 @@
 #include <cmocka.h>
 #include <jansson.h>
 
-#include "orca-apiserver/controllers/history/history.h"
 #include "orca-apiserver/controllers/history/otlp_format.h"
+#include "orca-apiserver/state/history.h"
 
 #define START (INT64_C(1000000) * HISTORY_COARSE_MS)
 #define HOUR INT64_C(3600000)

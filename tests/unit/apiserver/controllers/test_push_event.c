@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/spec/git_address.h"
-#include "orca-apiserver/controllers/git/push_event.h"
+#include "orca-apiserver/git/push_event.h"
 
 static void a_signature_is_that_of_the_body_and_secret(void **state) {
   (void)state;

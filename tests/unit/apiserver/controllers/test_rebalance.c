@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "orca-apiserver/controllers/rebalancing/rebalance.h"
+#include "orca-apiserver/state/rebalance.h"
 
 #define GIB (UINT64_C(1) << 30)
 #define NOW INT64_C(10000000)

@@ -1,5 +1,5 @@
 /* What schedules, events and queues of WebAssembly services make, who takes it, and when it is tried again. */
-#include "orca-apiserver/controllers/triggers/trigger_rules.h"
+#include "orca-apiserver/state/trigger_rules.h"
 
 #include "tests/unit/apiserver/world.h"
 

@@ -1,9 +1,9 @@
 /* Records of volumes: the upgrade, what reports can and can't change, and the phases of operations. */
-#include "orca-apiserver/controllers/volumes/volume_adoption.h"
 #include "orca-apiserver/controllers/volumes/volume_reconcile.h"
-#include "orca-apiserver/controllers/volumes/volume_requests.h"
 #include "orca-apiserver/controllers/volumes/volumes.h"
-#include "orca-apiserver/state/volume_orders.h"
+#include "orca-apiserver/state/volumes/volume_adoption.h"
+#include "orca-apiserver/state/volumes/volume_orders.h"
+#include "orca-apiserver/state/volumes/volume_requests.h"
 #include "tests/unit/apiserver/world.h"
 
 #define STATE(name) MODEL__VOLUME_STATE__VOLUME_##name

@@ -1,0 +1,24 @@
+/* Statuses of commits on the git host, one after the other. [git] of cluster.toml says whose API takes them, and with which token.
+ * Threads: the loop's. */
+#ifndef ORCA_APISERVER_STATUS_REPORT_H
+#define ORCA_APISERVER_STATUS_REPORT_H
+
+#include <jansson.h>
+
+#include "orca-apiserver/git/git_task.h"
+
+struct status_reports {
+  struct api *api;
+  struct git_task *task;
+  json_t *waiting; /* requests of orca-git */
+};
+struct status_report {
+  const char *repo, *commit, *context; /* context: which of the commit's statuses this is */
+  const char *state;                   /* success, failure or pending */
+  const char *text, *url;              /* url: where the status leads; NULL: nowhere */
+};
+/* Does nothing where [git] names no host. A status that still waits is replaced by a newer one with the same context. */
+void status_report_send(struct status_reports *all, const struct status_report *report);
+void status_reports_close(struct status_reports *all);
+
+#endif

@@ -1,0 +1,181 @@
+#include "orca-apiserver/git/webhooks.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "orca-apiserver/deploy/build_request.h"
+#include "orca-apiserver/deploy/preview_request.h"
+#include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/deploy/redeploy.h"
+#include "orca-apiserver/git/git_state.h"
+#include "orca-apiserver/state/build_records.h"
+
+#define LISTED_MAX 20u
+#define SUCCEEDED_MAX 200u
+
+const Model__Webhook *webhook_get(const struct api_cache *cache, const char *id, uint64_t *mod) {
+  return api_record(cache, API_WEBHOOKS, id, mod);
+}
+
+void webhook_delivery_json(const Model__WebhookDelivery *d, struct api_json *json) {
+  api_json_time(json, "time", d->ms);
+  api_json_str(json, "host", PB_STR(d->host));
+  api_json_str(json, "branch", PB_STR(d->branch));
+  api_json_str(json, "sha", PB_STR(d->sha));
+  api_json_str(json, "result", PB_STR(d->result));
+  api_json_str(json, "message", PB_STR(d->message));
+}
+
+static bool has_succeeded(const Model__Webhook *hook, const uint8_t digest[32]) {
+  for (size_t i = 0; i < hook->n_succeeded; i++)
+    if (hook->succeeded[i].len == 32 && memcmp(hook->succeeded[i].data, digest, 32) == 0)
+      return true;
+  return false;
+}
+
+/* Why the delivery is not for this webhook. false: it is. */
+static bool is_ignored(const Model__Webhook *hook, const struct webhook_delivery *d, char why[300]) {
+  if (PB_GET(hook, previews, false) ? !d->event.is_pull_request : !d->event.is_push)
+    snprintf(why, 300, "%s", d->event.is_push ? "a push, and this webhook is for pull requests" : d->event.other);
+  else if (strcasecmp(d->event.repo, PB_STR(hook->repo)) != 0)
+    snprintf(why, 300, "the repository is %.120s, not %.120s", d->event.repo, PB_STR(hook->repo));
+  else if (*PB_STR(hook->branch) && strcmp(d->event.branch, hook->branch) != 0)
+    snprintf(why, 300, "the branch is %.120s, not %.120s", d->event.branch, hook->branch);
+  else if (!d->is_test && has_succeeded(hook, d->digest))
+    snprintf(why, 300, "this delivery has been carried out before");
+  else
+    return false;
+  return true;
+}
+
+static bool has_repository(const struct api_cache *cache, const Model__Service *service) {
+  const Model__ServiceSpec *spec = build_spec(cache, service);
+  return spec && *PB_STR(spec->build->repo);
+}
+
+static int redeploy(struct api_write *w, const Model__Webhook *hook, struct storec_txn *txn, char done[300], struct err *err) {
+  uint64_t mod;
+  const Model__Service *old = api_cache_service(&w->api->cache, hook->project, hook->service, &mod);
+  if (!old)
+    return err_set(err, ERR_NOT_FOUND, "there is no service %s/%s", hook->project, hook->service);
+  if (has_repository(&w->api->cache, old)) {
+    uint64_t number = build_request(w->api, old, "webhook", txn, err);
+    snprintf(done, 300, "%s/%s: build %" PRIu64 " has been started", hook->project, hook->service, number);
+    return number ? 0 : -1;
+  }
+  Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
+  PB_SET(s, updated_ms, api_now_ms(w->api));
+  int rc = api_redeploy(w->api, w->request, s, txn, err);
+  if (rc == 0) {
+    api_put_service(txn, mod, s);
+    snprintf(done, 300, "%s/%s: revision %" PRIu64 " pulls the image again", s->project, s->name, s->revision);
+  }
+  pb_free(s);
+  return rc;
+}
+
+static int fetch(const struct api *api, struct webhook_delivery *d, char done[300], struct err *err) {
+  if (!git_repo(&api->cache))
+    return err_set(err, ERR_UNPROCESSABLE, "cluster.toml has no infra repository: [git] repo");
+  d->fetches = true;
+  snprintf(done, 300, "the infra repository is fetched: `orcactl git status` shows the result");
+  return 0;
+}
+
+static int preview(struct api_write *w, const Model__Webhook *hook, const struct webhook_delivery *d, struct storec_txn *txn, char done[300],
+                   struct err *err) {
+  char name[64], by[64];
+  preview_name(hook->project, d->event.number, name);
+  snprintf(by, sizeof by, "pull request %" PRIu64, d->event.number);
+  const Model__Preview *there = preview_get(&w->api->cache, name, NULL); /* anybody may have given this name to a preview of another project */
+  if (d->event.closed && (!there || strcmp(PB_STR(there->from), hook->project) != 0)) {
+    snprintf(done, 300, "%s has no preview", by);
+    return 0;
+  }
+  const struct preview_wish wish = {.name = name,
+                                    .from = hook->project,
+                                    .by = by,
+                                    .branch = d->event.branch,
+                                    .repo = d->event.repo,
+                                    .commit = d->event.sha,
+                                    .number = d->event.number,
+                                    .fork = d->event.fork};
+  int rc = d->event.closed ? preview_end(w->api, name, txn, err) : preview_request(w->api, &wish, txn, err);
+  snprintf(done, 300, d->event.closed ? "%s: its preview is removed" : "%s: preview %s", by, name);
+  return rc;
+}
+
+void webhook_target(const Model__Webhook *hook, char out[WEBHOOK_TARGET_MAX]) {
+  if (PB_GET(hook, previews, false))
+    snprintf(out, WEBHOOK_TARGET_MAX, "previews of %s", PB_STR(hook->project));
+  else
+    snprintf(out, WEBHOOK_TARGET_MAX, hook->infra ? WEBHOOK_INFRA : "%s/%s", PB_STR(hook->project), PB_STR(hook->service));
+}
+
+/* ---- the record ---- */
+
+static void add_entry(Model__Webhook *hook, const struct webhook_delivery *d, int64_t now_ms, const char *result, const char *message) {
+  Model__WebhookDelivery *entry = pb_new(&model__webhook_delivery__descriptor);
+  PB_SET(entry, ms, now_ms);
+  entry->host = xstrdup(d->host);
+  entry->branch = xstrdup(d->event.branch);
+  entry->sha = xstrdup(d->event.sha);
+  entry->result = xstrdup(result);
+  api_set_text(&entry->message, message);
+  if (hook->n_deliveries >= LISTED_MAX) {
+    pb_free(hook->deliveries[0]);
+    memmove(hook->deliveries, hook->deliveries + 1, --hook->n_deliveries * sizeof(void *));
+  }
+  hook->deliveries = xreallocarray(hook->deliveries, hook->n_deliveries + 1, sizeof *hook->deliveries);
+  hook->deliveries[hook->n_deliveries++] = entry;
+}
+
+static void add_succeeded(Model__Webhook *hook, const uint8_t digest[32]) {
+  if (hook->n_succeeded >= SUCCEEDED_MAX) {
+    free(hook->succeeded[0].data);
+    memmove(hook->succeeded, hook->succeeded + 1, --hook->n_succeeded * sizeof *hook->succeeded);
+  }
+  hook->succeeded = xreallocarray(hook->succeeded, hook->n_succeeded + 1, sizeof *hook->succeeded);
+  hook->succeeded[hook->n_succeeded++] = (ProtobufCBinaryData){.len = 32, .data = xmemdup(digest, 32)};
+}
+
+void webhook_deliver(struct api_write *w, const char *id, struct webhook_delivery *d, struct storec_txn *txn, struct api_json *json,
+                     bool *ret_failed) {
+  uint64_t mod;
+  char message[300];
+  struct err why;
+  const Model__Webhook *old = webhook_get(&w->api->cache, id, &mod);
+  if (!old) /* deleted meanwhile */
+    return;
+  const char *result = "ignored";
+  if (!is_ignored(old, d, message)) {
+    bool ok = (old->infra                     ? fetch(w->api, d, message, &why)
+               : PB_GET(old, previews, false) ? preview(w, old, d, txn, message, &why)
+                                              : redeploy(w, old, txn, message, &why)) == 0;
+    result = ok ? "deployed" : "failed";
+    if (!ok) {
+      snprintf(message, sizeof message, "%.290s", why.msg);
+      api_service_event(w->api, txn, w->request, "webhook.failed", PB_STR(old->project), PB_STR(old->service), "a delivery for %s: %s", old->repo,
+                        why.msg);
+    }
+    *ret_failed |= !ok;
+  }
+  Model__Webhook *hook = (Model__Webhook *)(void *)pb_clone(&old->base);
+  add_entry(hook, d, api_now_ms(w->api), result, message);
+  if (!d->is_test && strcmp(result, "deployed") == 0)
+    add_succeeded(hook, d->digest);
+  char service[WEBHOOK_TARGET_MAX];
+  webhook_target(hook, service);
+  api_put(txn, API_WEBHOOKS, id, mod, &hook->base);
+  api_json_object(json, NULL);
+  api_json_str(json, "webhook", id);
+  api_json_str(json, "service", service);
+  webhook_delivery_json(hook->deliveries[hook->n_deliveries - 1], json);
+  api_json_object_end(json);
+  pb_free(hook);
+}

@@ -1,0 +1,193 @@
+#include "orca-apiserver/state/backups/backup_recovery.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/mutant.h"
+#include "orca-apiserver/state/volumes/volume_adoption.h"
+#include "orca-apiserver/state/wanted_replicas.h"
+
+#define NOT_FOUND "no node had it when the cluster was restored"
+
+const char *recovery_action_name(enum recovery_action action) {
+  static const char *const names[] = {"keep", "restore", "anew", "wait", "lost"};
+  return names[action];
+}
+
+static struct recovery_volume *volume_at(const struct recovery_plan *plan, size_t at) {
+  return plan->volumes.list[at].value;
+}
+
+static struct recovery_volume *find(const struct recovery_plan *plan, const char *project, const char *name, const char *slot) {
+  char id[VOLUME_ID_MAX];
+  volume_id(id, project, name, slot);
+  return api_smap_get(&plan->volumes, id);
+}
+
+static struct recovery_volume *add(struct recovery_plan *plan, const char *project, const char *name, const char *slot) {
+  char id[VOLUME_ID_MAX];
+  volume_id(id, project, name, slot);
+  struct recovery_volume *v = api_smap_record(&plan->volumes, id, sizeof *v);
+  *v = (struct recovery_volume){.project = project, .name = name, .slot = slot, .action = RECOVERY_LOST, .node = slot};
+  return v;
+}
+
+/* ---- the plan ---- */
+
+/* A node that is there, and has not said which volumes it has, may have any. */
+static const char *survivor_of(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  const char *home = volume_home(record);
+  const Model__NodeStatus *status = api_cache_node_status(cache, home);
+  if (status && !node_is_gone(cache, home) && !(status->storage && status->storage->listed))
+    return home;
+  return volume_survives_on(cache, record);
+}
+
+static void add_recorded(const struct api_cache *cache, struct recovery_plan *plan) {
+  struct api_records all = api_records(cache, API_VOLUMES);
+  for (const Model__VolumeRecord *record; (record = api_next(&all));) {
+    if (!volume_exists(record) || record->renamed_to || record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH)
+      continue;
+    struct recovery_volume *v = add(plan, PB_STR(record->project), PB_STR(record->name), PB_STR(record->slot));
+    const char *survivor = MUTANT(RESTORE_OVER_LIVING) ? NULL : survivor_of(cache, record);
+    v->record = record;
+    v->node = survivor ? survivor : *v->slot ? v->slot : volume_home(record);
+    v->action = survivor ? RECOVERY_KEEP : RECOVERY_LOST;
+  }
+}
+
+/* A volume that the state does not know is restored if a spec names it. Storage of a driver may have outlived its node. */
+static struct recovery_volume *add_unrecorded(const struct api_cache *cache, struct recovery_plan *plan, const Model__Backup *b, const char *name) {
+  const Model__Volume *definition = volume_definition(cache, b->project, name);
+  const char *slot = backup_restore_slot(cache, b);
+  if (!definition || spec_volume_storage(definition) != MODEL__VOLUME_STORAGE__STORAGE_DOCKER ||
+      volume_exists(volume_get(cache, b->project, name, slot, NULL)) || (*slot && !api_cache_node(cache, slot, NULL)))
+    return NULL;
+  return add(plan, b->project, name, slot);
+}
+
+/* A backup in which something is missing is the last resort. */
+static bool is_better(const Model__Backup *b, const Model__Backup *than) {
+  return !than || (backup_is_whole(b) != backup_is_whole(than) ? backup_is_whole(b) : backup_is_newer(b, than));
+}
+
+static void choose_backups(const struct api_cache *cache, struct recovery_plan *plan) {
+  struct api_records all = api_records(cache, API_BACKUPS);
+  for (const Model__Backup *b; (b = api_next(&all));)
+    for (size_t i = 0; !backup_is_cluster(b) && backup_is_restorable(b) && i < b->n_volumes; i++) {
+      struct recovery_volume *v = find(plan, b->project, b->volumes[i], backup_restore_slot(cache, b));
+      v = v ? v : add_unrecorded(cache, plan, b, b->volumes[i]);
+      if (!v || v->action == RECOVERY_KEEP || !is_better(b, v->backup))
+        continue;
+      bool own = *v->slot || service_replicas_mode(api_cache_service(cache, b->project, b->service, NULL)) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;
+      v->backup = b;
+      v->action = own && *v->node && node_is_gone(cache, v->node) ? RECOVERY_WAIT : RECOVERY_RESTORE;
+    }
+}
+
+/* A restore gives the lost volumes of the same service or job an empty copy: see volume_begin_restore(). */
+static void mark_companions(const struct api_cache *cache, const struct recovery_plan *plan, const struct recovery_volume *restored) {
+  struct spec_walk walk = specs_of_project(cache, restored->project);
+  for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));)
+    for (size_t i = 0; api_spec_volume(spec, restored->name) && i < spec->n_volumes; i++) {
+      struct recovery_volume *v = find(plan, restored->project, PB_STR(spec->volumes[i]->source), restored->slot);
+      if (v && v->action == RECOVERY_LOST) {
+        v->action = RECOVERY_ANEW;
+        v->backup = restored->backup;
+      }
+    }
+}
+
+void recovery_plan(const struct api_cache *cache, struct recovery_plan *plan) {
+  *plan = (struct recovery_plan){0};
+  add_recorded(cache, plan);
+  choose_backups(cache, plan);
+  for (size_t i = 0; i < plan->volumes.count; i++)
+    if (volume_at(plan, i)->action == RECOVERY_RESTORE)
+      mark_companions(cache, plan, volume_at(plan, i));
+}
+
+void recovery_plan_fini(struct recovery_plan *plan) {
+  api_smap_clear(&plan->volumes, free);
+}
+
+void recovery_backups(const struct recovery_plan *plan, struct api_smap *ids) {
+  char id[BACKUP_ID_MAX];
+  for (size_t i = 0; i < plan->volumes.count; i++) {
+    if (volume_at(plan, i)->action != RECOVERY_RESTORE)
+      continue;
+    backup_id(volume_at(plan, i)->backup, id);
+    api_smap_slot(ids, id);
+  }
+}
+
+bool recovery_has_failed(const struct api_cache *cache, const Model__Backup *b) {
+  const Model__BackupUse *use = b->restore;
+  for (size_t i = 0; use && use->ended_ms && *PB_STR(use->error) && i < use->n_lost_volumes; i++) {
+    const Model__VolumeRecord *volume = volume_get(cache, b->project, use->lost_volumes[i], backup_restore_slot(cache, b), NULL);
+    if (volume_exists(volume) && !volume_is_reachable(cache, volume) &&
+        (!volume_current(volume) || volume_current(volume)->since_ms <= use->requested_ms))
+      return true;
+  }
+  return false;
+}
+
+/* ---- the release ---- */
+
+/* At once, so that no instance gets a new, empty volume, and no restore copies one that is not there. A volume whose node is gone keeps its state:
+ * that node may return. */
+static void mark_lost(struct volume_edit *edit, const struct recovery_volume *v) {
+  if (v->action == RECOVERY_KEEP || (v->record && node_is_gone(edit->cache, volume_home(v->record))) || MUTANT(RESTORE_OVER_LIVING))
+    return;
+  Model__VolumeRecord *record = volume_edit_open(edit, v->project, v->name, v->slot);
+  if (!volume_exists(record))
+    volume_create(edit, record, MODEL__VOLUME_STORAGE__STORAGE_DOCKER, MODEL__VOLUME_STATE__VOLUME_LOST);
+  if (record->state != MODEL__VOLUME_STATE__VOLUME_FILLING || v->backup)
+    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, NOT_FOUND);
+}
+
+static Model__BackupUse *restore_request(const struct volume_edit *edit, const struct recovery_plan *plan, const Model__Backup *b) {
+  Model__BackupUse *use = pb_new(&model__backup_use__descriptor);
+  use->lost_volumes = xcalloc(b->n_volumes, sizeof *use->lost_volumes);
+  for (size_t i = 0; i < b->n_volumes; i++) {
+    const struct recovery_volume *v = find(plan, b->project, b->volumes[i], backup_restore_slot(edit->cache, b));
+    if (v && v->action == RECOVERY_RESTORE && v->backup == b)
+      use->lost_volumes[use->n_lost_volumes++] = xstrdup(b->volumes[i]);
+  }
+  if (!use->n_lost_volumes) {
+    pb_free(use);
+    return NULL;
+  }
+  PB_SET(use, requested_ms, edit->now_ms);
+  PB_SET(use, stop, true);
+  use->by = xstrdup(edit->by);
+  return use;
+}
+
+static void drop_use(Model__BackupUse **use) {
+  pb_free(*use);
+  *use = NULL;
+}
+
+void recovery_release(struct volume_edit *edit, const struct recovery_plan *plan) {
+  struct api_records all = api_records(edit->cache, API_BACKUPS);
+  volumes_release_cluster(edit);
+  for (size_t i = 0; i < plan->volumes.count; i++)
+    mark_lost(edit, volume_at(plan, i));
+  for (const Model__Backup *b; (b = api_next(&all));) {
+    Model__BackupUse *restore = restore_request(edit, plan, b);
+    if (b->ended_ms && !restore && !backup_use_is_open(b->restore) && !backup_use_is_open(b->verify))
+      continue;
+    Model__Backup *record = api_copy_or_new(b, &model__backup__descriptor);
+    if (backup_use_is_open(b->verify))
+      drop_use(&record->verify);
+    if (restore || backup_use_is_open(b->restore)) {
+      drop_use(&record->restore);
+      record->restore = restore;
+    }
+    api_put_at(edit->txn, all.key, all.mod, b->ended_ms ? &record->base : NULL);
+    pb_free(record);
+  }
+}

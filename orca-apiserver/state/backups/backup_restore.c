@@ -1,0 +1,162 @@
+#include "orca-apiserver/state/backups/backup_restore.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/crypto/crypto.h"
+#include "common/mutant.h"
+#include "orca-apiserver/state/volumes/volume_requests.h"
+
+#define ATTEMPTS_MAX 4u
+#define LOADER_LIMIT_MS (INT64_C(15) * 60 * 1000) /* its image may have to be pulled, and a database created */
+#define LOADER_RESTARTS_MAX 3u
+
+void backup_operation_id(const Model__Backup *backup, int64_t requested_ms, uint32_t attempt, char out[BACKUP_OPERATION_MAX]) {
+  char id[BACKUP_ID_MAX];
+  backup_id(backup, id);
+  snprintf(out, BACKUP_OPERATION_MAX, "%" PRIx64 "-%08x-%u", (uint64_t)requested_ms, crypto_crc32c(0, id, strlen(id)), attempt);
+}
+
+/* ---- volumes of living nodes, which the restore of a cluster leaves alone ---- */
+
+/* A copy that has come since the request is one that another restore of the same recovery has made empty. */
+static bool is_living(const struct api_cache *cache, const Model__Backup *b, const char *name) {
+  const Model__VolumeRecord *volume = volume_get(cache, b->project, name, backup_restore_slot(cache, b), NULL);
+  return !MUTANT(RESTORE_OVER_LIVING) && b->restore->n_lost_volumes && volume_is_reachable(cache, volume) &&
+         volume_current(volume)->since_ms <= b->restore->requested_ms;
+}
+
+static int check_still_lost(const struct api_cache *cache, const Model__Backup *b, struct err *err) {
+  for (size_t i = 0; i < b->restore->n_lost_volumes; i++)
+    if (is_living(cache, b, b->restore->lost_volumes[i]))
+      return err_set(err, ERR_UNPROCESSABLE, "the node of volume %s/%s answers again, so the volume is kept", b->project,
+                     b->restore->lost_volumes[i]);
+  return 0;
+}
+
+/* ---- the beginning ---- */
+
+static bool is_chosen(const Model__BackupUse *use, const char *name) {
+  if (use->n_lost_volumes)
+    return names_contain(use->lost_volumes, use->n_lost_volumes, name);
+  return !*PB_STR(use->volume) || strcmp(use->volume, name) == 0;
+}
+
+/* The hook may need any volume of the backup, and may change any of the service. */
+static const char *loader_of(const struct api_cache *cache, const Model__Backup *b, size_t chosen) {
+  const Model__ServiceSpec *spec = api_service_spec(cache, api_cache_service(cache, b->project, b->service, NULL));
+  bool uses_one = false;
+  if (!spec || !spec->backup || !spec->backup->n_restore_hook || *PB_STR(b->restore->to) || chosen < b->n_volumes)
+    return "";
+  for (size_t i = 0; i < spec->n_volumes; i++) {
+    if (is_living(cache, b, PB_STR(spec->volumes[i]->source)))
+      return "";
+    uses_one |= names_contain(b->volumes, b->n_volumes, PB_STR(spec->volumes[i]->source));
+  }
+  return uses_one ? b->service : "";
+}
+
+int backup_restore_begin(struct volume_edit *edit, Model__Backup *b, struct err *err) {
+  Model__BackupUse *use = b->restore;
+  const char *names[BACKUP_VOLUMES_MAX], *to = PB_STR(use->to);
+  char id[BACKUP_ID_MAX], operation[BACKUP_OPERATION_MAX];
+  size_t count = 0;
+  backup_id(b, id);
+  for (size_t i = 0; i < b->n_volumes && count < BACKUP_VOLUMES_MAX; i++)
+    if (is_chosen(use, b->volumes[i]))
+      names[count++] = *to ? to : b->volumes[i];
+  if (!count)
+    return err_set(err, ERR_NOT_FOUND, "backup %s has no volume %s", id, PB_STR(use->volume));
+  if (*to && count > 1)
+    return err_set(err, ERR_INVALID, "backup %s has %zu volumes: name the one that goes to %s", id, count, to);
+  backup_operation_id(b, use->requested_ms, use->attempts + 1, operation);
+  /* A volume of another name goes to the node that is sure to see the backup's folder. */
+  bool beside = *to && !*PB_STR(use->node) && !volume_exists(volume_get(edit->cache, b->project, to, "", NULL)) &&
+                !volume_definition(edit->cache, b->project, to);
+  struct volume_restore request = {.id = operation,
+                                   .backup = id,
+                                   .project = b->project,
+                                   .slot = *to ? "" : backup_restore_slot(edit->cache, b),
+                                   .names = names,
+                                   .count = count,
+                                   .node = beside && backup_node_may_read(edit->cache, b, PB_STR(b->node)) ? b->node : PB_STR(use->node),
+                                   .loader = loader_of(edit->cache, b, count),
+                                   .stop = use->stop};
+  if (check_still_lost(edit->cache, b, err) < 0 || volume_begin_restore(edit, &request, err) < 0)
+    return -1;
+  api_set_text(&use->operation, operation);
+  PB_SET(use, attempts, use->attempts + 1);
+  use->has_loading = use->loading = use->has_again = use->again = false;
+  return 0;
+}
+
+/* ---- phases ---- */
+
+void backup_restore_end_phase(struct volume_edit *edit, Model__Backup *b, const struct volume_group *group, const char *error) {
+  struct err err;
+  if (!*error && check_still_lost(edit->cache, b, &err) < 0)
+    error = err.msg;
+  api_set_text(&b->restore->error, *error ? error : NULL);
+  if (*error)
+    volume_operation_fail(edit, group, error);
+  else
+    volume_operation_advance(edit, group);
+}
+
+void backup_restore_repeat(struct volume_edit *edit, Model__Backup *b, const struct volume_group *group) {
+  PB_SET(b->restore, again, b->restore->attempts < ATTEMPTS_MAX);
+  volume_operation_fail(edit, group, "restore_hook was interrupted");
+}
+
+static void note_kept(const struct api_cache *cache, Model__Backup *b) {
+  Model__BackupUse *use = b->restore;
+  struct api_records all = volumes_of_project(cache, b->project);
+  for (const Model__VolumeRecord *volume; (volume = api_next(&all));)
+    for (size_t i = 0; i < volume->n_copies; i++) {
+      char id[VOLUME_ID_MAX];
+      volume_record_id(id, volume);
+      if (strcmp(PB_STR(volume->copies[i]->replaced_by), use->operation) != 0 || names_contain(use->kept, use->n_kept, id))
+        continue;
+      use->kept = xreallocarray(use->kept, use->n_kept + 1, sizeof *use->kept);
+      use->kept[use->n_kept++] = xstrdup(id);
+    }
+}
+
+bool backup_restore_conclude(const struct api_cache *cache, Model__Backup *b, int64_t now_ms) {
+  Model__BackupUse *use = b->restore;
+  const Model__VolumeOperation *result = volume_operation_result(cache, b->project, use->operation);
+  if (use->again) {
+    api_set_text(&use->operation, NULL);
+    return false;
+  }
+  if (result && *PB_STR(result->error))
+    api_set_text(&use->error, result->error);
+  else if (!result && !use->error)
+    api_set_text(&use->error, "how it has ended is not known any more: see `orcactl events`");
+  if (result)
+    api_set_text(&use->done_on, result->node);
+  if (!use->error)
+    note_kept(cache, b);
+  PB_SET(use, ended_ms, now_ms);
+  return true;
+}
+
+int backup_restore_check_loader(const struct api_cache *cache, const Model__Backup *b, const struct volume_group *group, int64_t now_ms,
+                                struct err *err) {
+  const Model__VolumeOperation *op = group->operation;
+  const Model__ServiceSpec *spec = api_service_spec(cache, api_cache_service(cache, b->project, PB_STR(op->loader), NULL));
+  const Model__Instance *instance = backup_instance_on(cache, b->project, PB_STR(op->loader), PB_STR(op->node), true);
+  const Model__InstanceStatus *status = instance ? api_cache_instance_status(cache, instance) : NULL;
+  const char *why = !status ? "it was not started" : *PB_STR(status->ended_by) ? status->ended_by : PB_STR(status->reason);
+  if (!spec || !spec->backup || !spec->backup->n_restore_hook)
+    return err_set(err, ERR_CONFLICT, "the service or its restore_hook was removed meanwhile");
+  if (status && status->ready)
+    return 0;
+  if (now_ms - op->since_ms > LOADER_LIMIT_MS || (status && (status->restarts >= LOADER_RESTARTS_MAX || status->phase == MODEL__PHASE__PHASE_FAILED)))
+    return err_set(err, ERR_TIMEOUT, "the instance for restore_hook does not become ready%s%.300s", *why ? ": " : "", why);
+  return err_set(err, ERR_BUSY, "starting an instance for restore_hook");
+}

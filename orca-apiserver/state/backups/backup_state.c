@@ -1,0 +1,269 @@
+#include "orca-apiserver/state/backups/backup_state.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "common/cron/cron.h"
+#include "common/spec/spec.h"
+#include "orca-apiserver/state/wanted_replicas.h"
+
+#define DAY_MS (INT64_C(24) * 3600 * 1000)
+#define RETRY_MS (INT64_C(10) * 60 * 1000)
+#define RETRIES 2u
+
+void backup_id(const Model__Backup *backup, char out[BACKUP_ID_MAX]) {
+  snprintf(out, BACKUP_ID_MAX, "%.63s.%.63s.%" PRIu64, PB_STR(backup->project), PB_STR(backup->service), backup->number);
+}
+
+void backup_key(const Model__Backup *backup, char out[KEY_MAX]) {
+  key_numbered(out, KEY_BACKUPS, PB_STR(backup->project), PB_STR(backup->service), backup->number);
+}
+
+const Model__Backup *backup_by_id(const struct api_cache *cache, const char *id, uint64_t *mod) {
+  char text[BACKUP_ID_MAX], key[KEY_MAX], *end;
+  snprintf(text, sizeof text, "%s", id);
+  char *service = strchr(text, '.'), *number = service ? strchr(service + 1, '.') : NULL;
+  if (!number || number[1] < '0' || number[1] > '9')
+    return NULL;
+  *service++ = *number++ = 0;
+  uint64_t n = strtoull(number, &end, 10);
+  if (*end || strlen(text) > 63 || strlen(service) > 63)
+    return NULL;
+  key_numbered(key, KEY_BACKUPS, text, service, n);
+  return api_record_at(cache, API_BACKUPS, key, mod);
+}
+
+static bool is_failed(const char *error) {
+  return *PB_STR(error) != 0;
+}
+
+bool backup_is_cluster(const Model__Backup *backup) {
+  return strcmp(PB_STR(backup->project), BACKUP_CLUSTER_PROJECT) == 0;
+}
+
+bool backup_use_is_open(const Model__BackupUse *use) {
+  return use && !use->ended_ms;
+}
+
+bool backup_copy_is_usable(const Model__BackupCopy *copy) {
+  return *PB_STR(copy->snapshot) && !copy->lost;
+}
+
+bool backup_is_restorable(const Model__Backup *backup) {
+  for (size_t i = 0; backup->ended_ms && i < backup->n_copies; i++)
+    if (backup_copy_is_usable(backup->copies[i]))
+      return true;
+  return false;
+}
+
+bool backup_is_whole(const Model__Backup *backup) {
+  return !backup->gap && backup_is_restorable(backup);
+}
+
+bool backup_is_complete(const Model__Backup *backup) {
+  return !is_failed(backup->error) && backup_is_whole(backup);
+}
+
+/* Numbers are safe from a wrong clock, but one that was found may have got its number late. */
+bool backup_is_newer(const Model__Backup *backup, const Model__Backup *than) {
+  if (!than)
+    return true;
+  bool by_number = !backup->found && !than->found && strcmp(PB_STR(backup->service), PB_STR(than->service)) == 0;
+  return by_number || backup->ended_ms / 1000 == than->ended_ms / 1000 ? backup->number > than->number : backup->ended_ms > than->ended_ms;
+}
+
+const char *backup_gap_text(Model__BackupGap gap) {
+  static const char *const texts[] = {[MODEL__BACKUP_GAP__GAP_NONE] = "",
+                                      [MODEL__BACKUP_GAP__GAP_HOOK] = "its pre_hook was skipped, since no instance of the service ran",
+                                      [MODEL__BACKUP_GAP__GAP_EXCLUDED] = "volumes were left out on request",
+                                      [MODEL__BACKUP_GAP__GAP_VOLUMES] = "some of the volumes are on another node",
+                                      [MODEL__BACKUP_GAP__GAP_FILES] = "some files could not be read"};
+  return (size_t)gap < sizeof texts / sizeof *texts ? texts[gap] : "something is missing in it";
+}
+
+const char *backup_restore_slot(const struct api_cache *cache, const Model__Backup *b) {
+  if (*PB_STR(b->slot) || !b->n_volumes || !*PB_STR(b->node) || volume_exists(volume_get(cache, b->project, b->volumes[0], "", NULL)))
+    return PB_STR(b->slot);
+  bool per_node = service_replicas_mode(api_cache_service(cache, b->project, b->service, NULL)) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;
+  return per_node || volume_exists(volume_get(cache, b->project, b->volumes[0], b->node, NULL)) ? b->node : "";
+}
+
+bool backup_node_may_read(const struct api_cache *cache, const Model__Backup *backup, const char *node) {
+  if (!node_can_work(cache, node))
+    return false;
+  return backup_is_cluster(backup) ? api_record(cache, API_MASTERS, node, NULL) != NULL
+                                   : node_takes_project(api_cache_node(cache, node, NULL), PB_STR(backup->project));
+}
+
+bool backup_is_newest_whole(const struct api_cache *cache, const Model__Backup *backup) {
+  size_t count;
+  const struct api_smap_entry *list = api_cache_of_service(cache, API_BACKUPS, PB_STR(backup->project), PB_STR(backup->service), &count);
+  if (!backup_is_whole(backup))
+    return false;
+  for (size_t i = count; i-- > 0;) {
+    const Model__Backup *b = API_MSG(&list[i], Model__Backup);
+    if (backup_is_whole(b) && backup_is_newer(b, backup) && strcmp(backup_restore_slot(cache, b), backup_restore_slot(cache, backup)) == 0)
+      return false;
+  }
+  return true;
+}
+
+/* ---- summaries ---- */
+
+static bool is_proven_later(const Model__Backup *b, const Model__Backup *than) {
+  return !than || b->verify->ended_ms > than->verify->ended_ms;
+}
+
+void backup_summary_of_part(const struct api_cache *cache, const char *project, const char *service, const char *slot, struct backup_summary *ret) {
+  struct api_records list = api_records_of(cache, API_BACKUPS, project, service);
+  *ret = (struct backup_summary){0};
+  for (const Model__Backup *b; (b = api_next(&list));) {
+    const Model__BackupUse *proof = b->verify && b->verify->ended_ms ? b->verify : NULL;
+    if (!b->ended_ms || strcmp(backup_restore_slot(cache, b), slot) != 0)
+      continue;
+    if ((b->gap != MODEL__BACKUP_GAP__GAP_EXCLUDED || is_failed(b->error)) && backup_is_newer(b, ret->newest))
+      ret->newest = b;
+    if (backup_is_complete(b) && backup_is_newer(b, ret->complete))
+      ret->complete = b;
+    if (proof && !is_failed(proof->error) && backup_is_whole(b) && is_proven_later(b, ret->proven))
+      ret->proven = b;
+    if (proof && is_failed(proof->error) && backup_is_restorable(b) && is_proven_later(b, ret->unproven))
+      ret->unproven = b;
+  }
+  if (ret->unproven && ret->proven && is_proven_later(ret->proven, ret->unproven))
+    ret->unproven = NULL;
+}
+
+static unsigned badness(const Model__Backup *b) {
+  return !b ? 0 : is_failed(b->error) ? 3 : b->gap ? 2 : 1;
+}
+
+void backup_summary(const struct api_cache *cache, const char *project, const char *service, struct backup_summary *ret) {
+  struct backup_subject subject;
+  struct backup_part part = {0};
+  struct backup_summary other;
+  bool has_part = backup_subject_find(cache, project, service, &subject) && backup_next_part(cache, &subject, &part);
+  backup_summary_of_part(cache, project, service, has_part ? part.slot : "", ret);
+  while (has_part && backup_next_part(cache, &subject, &part)) {
+    backup_summary_of_part(cache, project, service, part.slot, &other);
+    if (badness(other.newest) > badness(ret->newest))
+      ret->newest = other.newest;
+    if (ret->complete && (!other.complete || other.complete->ended_ms < ret->complete->ended_ms))
+      ret->complete = other.complete;
+    if (ret->proven && (!other.proven || is_proven_later(ret->proven, other.proven)))
+      ret->proven = other.proven;
+    if (other.unproven)
+      ret->unproven = other.unproven;
+  }
+}
+
+/* ---- the schedule ---- */
+
+/* The newest backup that the schedule made, and how many such ones before it have failed without a success between them. */
+static const Model__Backup *last_scheduled(const struct api_cache *cache, const char *project, const char *service, const char *slot,
+                                           unsigned *ret_failures) {
+  size_t count;
+  const struct api_smap_entry *list = api_cache_of_service(cache, API_BACKUPS, project, service, &count);
+  const Model__Backup *last = NULL;
+  bool counting = true;
+  *ret_failures = 0;
+  for (size_t i = count; i-- > 0 && (counting || last->found);) {
+    const Model__Backup *b = API_MSG(&list[i], Model__Backup);
+    if (strcmp(PB_STR(b->by), BACKUP_BY_SCHEDULE) != 0 || strcmp(PB_STR(b->slot), slot) != 0)
+      continue;
+    if (!last || (last->found && b->requested_ms > last->requested_ms)) {
+      last = b;
+      counting = true;
+    }
+    counting = counting && b->ended_ms && is_failed(b->error);
+    *ret_failures += counting;
+  }
+  return last;
+}
+
+bool backup_has_targets(const struct api_cache *cache) {
+  const Model__BackupPolicy *policy = api_settings(cache)->backup;
+  return policy && policy->n_targets;
+}
+
+/* The policy, when it makes backups by schedule. */
+static const Model__BackupPolicy *active_policy(const struct api_cache *cache) {
+  const Model__BackupPolicy *policy = api_settings(cache)->backup;
+  return policy && policy->n_targets && PB_GET(policy, enabled, true) ? policy : NULL;
+}
+
+static int64_t next_backup(const struct api_cache *cache, const char *project, const char *service, const char *slot, const char *schedule,
+                           int64_t created_ms) {
+  struct cron cron;
+  unsigned failures;
+  int64_t next;
+  const Model__Backup *last = last_scheduled(cache, project, service, slot, &failures);
+  if (last && !last->ended_ms)
+    return INT64_MAX;
+  int64_t retry = last && failures && failures <= RETRIES ? last->ended_ms + RETRY_MS : INT64_MAX;
+  if (cron_parse(*schedule ? schedule : SPEC_BACKUP_SCHEDULE, &cron, NULL) < 0 ||
+      !cron_next(&cron, (last ? last->requested_ms : created_ms) / 1000, NULL, NULL, &next))
+    return retry;
+  return next * 1000 < retry ? next * 1000 : retry;
+}
+
+static const char *schedule_of(const Model__BackupPolicy *policy, const Model__ServiceSpec *spec) {
+  return spec && spec->backup && *PB_STR(spec->backup->schedule) ? spec->backup->schedule : PB_STR(policy->schedule);
+}
+
+int64_t backup_due_ms(const struct api_cache *cache, const struct backup_subject *s, const char *slot) {
+  const Model__BackupPolicy *policy = active_policy(cache);
+  if (!policy || backup_is_of_preview(cache, s->project))
+    return INT64_MAX;
+  return next_backup(cache, s->project, s->name, slot, schedule_of(policy, s->spec), s->created_ms);
+}
+
+int64_t backup_overdue_ms(const struct api_cache *cache, const char *project, const char *service, int64_t since_ms) {
+  const Model__BackupPolicy *policy = active_policy(cache);
+  struct backup_subject subject = {0};
+  struct backup_part part = {0};
+  bool cluster = strcmp(project, BACKUP_CLUSTER_PROJECT) == 0;
+  if (!policy || backup_is_of_preview(cache, project) ||
+      (cluster ? backup_cluster_due_ms(cache) == INT64_MAX
+               : !backup_subject_find(cache, project, service, &subject) || !backup_next_part(cache, &subject, &part)))
+    return INT64_MAX;
+  const char *schedule = schedule_of(policy, subject.spec);
+  struct cron cron;
+  int64_t next = since_ms / 1000;
+  if (cron_parse(*schedule ? schedule : SPEC_BACKUP_SCHEDULE, &cron, NULL) < 0)
+    return INT64_MAX;
+  for (int i = 0; i < 3; i++) /* the third one is late by two whole intervals */
+    if (!cron_next(&cron, next, NULL, NULL, &next))
+      return INT64_MAX;
+  return next * 1000;
+}
+
+int64_t backup_cluster_due_ms(const struct api_cache *cache) {
+  const Model__BackupPolicy *policy = active_policy(cache);
+  size_t count;
+  const struct api_smap_entry *list = api_cache_of_service(cache, API_BACKUPS, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, &count);
+  if (!policy || !count) /* the first one is made with its key */
+    return INT64_MAX;
+  return next_backup(cache, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, "", PB_STR(policy->schedule),
+                     API_MSG(&list[0], Model__Backup)->requested_ms);
+}
+
+int64_t backup_proof_due_ms(const struct api_cache *cache, const char *project, const char *service, const char *slot, const Model__Backup **ret) {
+  static const int64_t intervals[] = {[MODEL__BACKUP_VERIFY__VERIFY_DAILY] = DAY_MS,
+                                      [MODEL__BACKUP_VERIFY__VERIFY_WEEKLY] = 7 * DAY_MS,
+                                      [MODEL__BACKUP_VERIFY__VERIFY_MONTHLY] = 30 * DAY_MS};
+  const Model__BackupPolicy *policy = active_policy(cache);
+  unsigned how_often = policy ? PB_GET(policy, verify, MODEL__BACKUP_VERIFY__VERIFY_WEEKLY) : MODEL__BACKUP_VERIFY__VERIFY_NEVER;
+  struct backup_summary s;
+  backup_summary_of_part(cache, project, service, slot, &s);
+  *ret = s.complete;
+  if (!policy || !s.complete || how_often == MODEL__BACKUP_VERIFY__VERIFY_NEVER || how_often >= sizeof intervals / sizeof *intervals ||
+      backup_use_is_open(s.complete->verify))
+    return INT64_MAX;
+  if (s.unproven)
+    return s.unproven->verify->ended_ms + DAY_MS;
+  return s.proven ? s.proven->verify->ended_ms + intervals[how_often] : 0;
+}

@@ -1,0 +1,319 @@
+#include "orca-apiserver/state/volumes/volume_adoption.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "orca-apiserver/state/wanted_replicas.h"
+
+#define OLD_COPIES_MAX 64u /* of one volume: reports can't make its record grow without a limit */
+#define UNDECIDED "several nodes have a copy, and none is in use: `orcactl volume inspect` lists them, `orcactl volume revert` chooses one"
+#define UNCONFIRMED "a node has a copy that the cluster has no record of: `orcactl volume revert` takes it"
+
+static Model__VolumeStorage storage_by_specs(const struct api_cache *cache, const char *project, const char *name) {
+  const Model__Volume *definition = volume_definition(cache, project, name);
+  return *name == ':' ? MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH
+         : definition ? spec_volume_storage(definition)
+                      : MODEL__VOLUME_STORAGE__STORAGE_DOCKER;
+}
+
+static bool may_have_project(const struct api_cache *cache, const char *name, const char *project) {
+  const Model__Node *node = api_cache_node(cache, PB_STR(name), NULL);
+  return node && node_takes_project(node, project);
+}
+
+/* The instance on the node that uses the volume; one with a container if there is any. NULL: there is none. */
+static const Model__Instance *user_on(const struct api_cache *cache, const char *node, const char *project, const char *name,
+                                      bool *ret_has_container) {
+  const struct api_smap *instances = api_cache_with(cache, API_INSTANCES, node);
+  const Model__Instance *user = NULL;
+  *ret_has_container = false;
+  for (size_t i = 0; i < instances->count && !*ret_has_container; i++) {
+    const Model__Instance *instance = API_MSG(&instances->list[i], Model__Instance);
+    if (strcmp(PB_STR(instance->project), project) != 0 || !spec_uses_volume(instance_spec(cache, instance), name))
+      continue;
+    const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
+    *ret_has_container = status && *PB_STR(status->container_id);
+    user = instance;
+  }
+  return user;
+}
+
+/* ---- the upgrade ---- */
+
+enum claim { CLAIM_NONE, CLAIM_OLD, CLAIM_REPORTED, CLAIM_IN_USE };
+
+static enum claim claim_of(const struct api_cache *cache, const Model__Node *node, const char *id, const char *project, const char *name) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node->name));
+  bool has_container;
+  const Model__Instance *user = user_on(cache, PB_STR(node->name), project, name, &has_container);
+  bool reported = status && names_contain(status->volumes, status->n_volumes, id);
+  if (has_container || (user && reported))
+    return CLAIM_IN_USE;
+  if (!reported || !node_takes_project(node, project))
+    return CLAIM_NONE;
+  return names_contain(node->old_volumes, node->n_old_volumes, id) ? CLAIM_OLD : CLAIM_REPORTED;
+}
+
+static bool has_per_node_user(const struct api_cache *cache, const char *project, const char *name) {
+  struct spec_walk walk = specs_of_project(cache, project);
+  for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));)
+    if (service_replicas_mode(walk.service) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE && spec_uses_volume(spec, name))
+      return true;
+  return false;
+}
+
+static void record_copy(struct volume_edit *edit, Model__VolumeRecord *record, Model__VolumeStorage storage, const char *node, bool counts) {
+  char plain[VOLUME_COPY_MAX];
+  volume_plain_copy(plain, record->project, record->name);
+  if (!volume_exists(record)) {
+    volume_create(edit, record, storage, MODEL__VOLUME_STATE__VOLUME_LOST);
+    api_set_text(&record->reason, UNDECIDED);
+  }
+  volume_add_copy(edit, record, node, plain, counts ? MODEL__COPY_ROLE__COPY_CURRENT : MODEL__COPY_ROLE__COPY_OLD, "found on its node");
+  if (counts)
+    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);
+}
+
+static void migrate_volume(struct volume_edit *edit, const char *id, const char *project, const char *name) {
+  const struct api_cache *cache = edit->cache;
+  size_t counts[CLAIM_IN_USE + 1] = {0};
+  Model__VolumeStorage storage = storage_by_specs(cache, project, name);
+  struct api_records nodes = api_records(cache, API_NODES), again = nodes;
+  for (const Model__Node *node; (node = api_next(&nodes));)
+    counts[claim_of(cache, node, id, project, name)]++;
+  if (counts[CLAIM_NONE] == nodes.count)
+    return;
+  if (storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED) {
+    record_copy(edit, volume_edit_open(edit, project, name, ""), storage, "", true);
+    return;
+  }
+  bool per_node = has_per_node_user(cache, project, name);
+  enum claim best = counts[CLAIM_IN_USE] ? CLAIM_IN_USE : CLAIM_REPORTED;
+  for (const Model__Node *node; (node = api_next(&again));) {
+    enum claim claim = claim_of(cache, node, id, project, name);
+    bool own = per_node || counts[CLAIM_IN_USE] > 1; /* each running container keeps the copy that it has */
+    if (claim != CLAIM_NONE)
+      record_copy(edit, volume_edit_open(edit, project, name, own ? node->name : ""), storage, node->name,
+                  own || (claim == best && counts[best] == 1));
+  }
+}
+
+/* The names of all volumes that nodes report or instances have, as PROJECT/NAME. */
+static void collect_names(const struct api_cache *cache, struct api_smap *names) {
+  char id[VOLUME_ID_MAX];
+  struct volume_use use;
+  struct api_records statuses = api_records(cache, API_NODE_STATUS), instances = api_records(cache, API_INSTANCES);
+  for (const Model__NodeStatus *status; (status = api_next(&statuses));)
+    for (size_t i = 0; i < status->n_volumes; i++)
+      api_smap_slot(names, status->volumes[i]);
+  for (const Model__Instance *instance; (instance = api_next(&instances));) {
+    const Model__ServiceSpec *spec = instance_spec(cache, instance);
+    for (size_t at = 0; spec && spec_next_volume(spec, &at, &use);) {
+      volume_id(id, PB_STR(instance->project), use.name, "");
+      api_smap_slot(names, id);
+    }
+  }
+}
+
+/* A move of an earlier release stopped services by pausing them, and only its own leader resumed them. */
+static void resume_moved_services(struct volume_edit *edit) {
+  struct api_records all = api_records(edit->cache, API_SERVICES);
+  for (const Model__Service *service; (service = api_next(&all));) {
+    if (strncmp(PB_STR(service->paused_with), "volume ", 7) != 0)
+      continue;
+    Model__Service resumed = *service; /* shares its texts */
+    resumed.has_paused = resumed.has_stopped = 0;
+    resumed.paused_with = NULL;
+    api_put_at(edit->txn, all.key, all.mod, &resumed.base);
+  }
+}
+
+static void put_storage(const struct api_cache *cache, int64_t recorded_ms, int64_t held_ms, struct storec_txn *txn) {
+  uint64_t mod;
+  const Model__StorageState *stored = api_record_at(cache, API_STORAGE, KEY_STORAGE, &mod);
+  Model__StorageState state = stored ? *stored : (Model__StorageState)MODEL__STORAGE_STATE__INIT;
+  if (recorded_ms)
+    PB_SET(&state, recorded_ms, recorded_ms);
+  state.has_held_ms = held_ms != 0;
+  state.held_ms = held_ms;
+  api_put_at(txn, KEY_STORAGE, mod, &state.base);
+}
+
+bool volumes_migrate(struct volume_edit *edit) {
+  const Model__StorageState *state = api_record_at(edit->cache, API_STORAGE, KEY_STORAGE, NULL);
+  struct api_smap names = {0};
+  char project[64], name[VOLUME_NAME_MAX], slot[64];
+  if (state && state->recorded_ms)
+    return false;
+  collect_names(edit->cache, &names);
+  for (size_t i = 0; i < names.count && !volume_edit_is_full(edit); i++)
+    if (volume_id_parse(names.list[i].key, project, name, slot) && !*slot && !volume_get(edit->cache, project, name, "", NULL) &&
+        !volume_slots(edit->cache, project, name).count)
+      migrate_volume(edit, names.list[i].key, project, name);
+  api_smap_clear(&names, NULL);
+  if (volume_edit_is_full(edit))
+    return true;
+  resume_moved_services(edit);
+  put_storage(edit->cache, edit->now_ms, state ? state->held_ms : 0, edit->txn);
+  return true;
+}
+
+/* ---- copies that no record has ---- */
+
+static const Model__VolumeCopy *copy_on(const Model__VolumeRecord *record, const char *node, const char *name) {
+  for (size_t i = 0; record && i < record->n_copies; i++) {
+    const Model__VolumeCopy *copy = record->copies[i];
+    if (strcmp(PB_STR(copy->name), name) == 0 && (!*PB_STR(copy->node) || strcmp(copy->node, node) == 0))
+      return copy;
+  }
+  return NULL;
+}
+
+/* The labels of a copy name the volume that it was made for; it may have been renamed since. NULL: no record has it. */
+static const Model__VolumeRecord *record_with(const struct api_cache *cache, const char *node, const Model__FoundCopy *found) {
+  const Model__VolumeRecord *record = api_record(cache, API_VOLUMES, PB_STR(found->volume), NULL);
+  struct api_records all = api_records(cache, API_VOLUMES);
+  while (!copy_on(record, node, PB_STR(found->name)))
+    if (!(record = api_next(&all)))
+      return NULL;
+  return record;
+}
+
+/* Whether the copy is the node's own: not another node's on the same Docker. */
+static bool is_own(const struct api_cache *cache, const char *node, const Model__FoundCopy *found) {
+  return !found->made_by || (!api_cache_node(cache, found->made_by, NULL) && api_cache_node(cache, node, NULL)->index);
+}
+
+/* The opened record that an unknown copy belongs to. NULL: the node may not have it, or it is about to get a record for its instance. */
+static Model__VolumeRecord *open_owner(struct volume_edit *edit, const char *node, const Model__FoundCopy *found) {
+  const struct api_cache *cache = edit->cache;
+  char project[64], name[VOLUME_NAME_MAX], slot[64], plain[VOLUME_COPY_MAX];
+  bool has_container;
+  if (!volume_id_parse(PB_STR(found->volume), project, name, slot) || *name == ':' || !may_have_project(cache, node, project) ||
+      !is_own(cache, node, found))
+    return NULL;
+  volume_plain_copy(plain, project, name);
+  const Model__Instance *user = user_on(cache, node, project, name, &has_container);
+  if (user && strcmp(found->name, plain) == 0 && !cluster_is_held(cache) && !volume_on_node(cache, project, user->service, name, node))
+    return NULL;
+  bool own = volume_exists(volume_get(cache, project, name, node, NULL)) || has_per_node_user(cache, project, name);
+  return volume_edit_open(edit, project, name, own || *slot ? node : "");
+}
+
+/* A copy that a master has is as trustworthy as the state: it is how a new cluster takes over the volumes of an earlier one. */
+static void adopt(struct volume_edit *edit, Model__VolumeRecord *record, const char *node, const Model__FoundCopy *found) {
+  bool first = !volume_exists(record), trusted = first && api_record(edit->cache, API_MASTERS, node, NULL);
+  if (record->n_copies >= OLD_COPIES_MAX)
+    return;
+  if (first) {
+    volume_create(edit, record, storage_by_specs(edit->cache, record->project, record->name), MODEL__VOLUME_STATE__VOLUME_LOST);
+    api_set_text(&record->reason, UNCONFIRMED);
+  }
+  bool shared = first && record->storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED;
+  const Model__VolumeCopy *copy =
+      volume_add_copy(edit, record, shared ? "" : node, found->name, trusted || shared ? MODEL__COPY_ROLE__COPY_CURRENT : MODEL__COPY_ROLE__COPY_OLD,
+                      "found on its node");
+  if (trusted || shared)
+    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);
+  volume_edit_event(edit, record, trusted ? "info" : "warn", "volume.copy_found", "has a copy on %s that was not recorded: %s %u", node,
+                    trusted || shared ? "it counts, as copy" : "it is kept as old copy", copy->number);
+}
+
+void volumes_adopt_found(struct volume_edit *edit, const Model__NodeStatus *status) {
+  const char *node = PB_STR(status->name);
+  for (size_t i = 0; status->storage && i < status->storage->n_copies && !volume_edit_is_full(edit); i++) {
+    const Model__FoundCopy *found = status->storage->copies[i];
+    Model__VolumeRecord *record = record_with(edit->cache, node, found) ? NULL : open_owner(edit, node, found);
+    if (record && !copy_on(record, node, found->name))
+      adopt(edit, record, node, found);
+  }
+}
+
+/* ---- a restored state ---- */
+
+void volumes_hold_cluster(const struct api_cache *cache, int64_t now_ms, struct storec_txn *txn) {
+  struct api_records all = api_records(cache, API_NODE_STATUS);
+  Model__NodeVolumes unknown = MODEL__NODE_VOLUMES__INIT;
+  for (const Model__NodeStatus *stored; (stored = api_next(&all));) {
+    Model__NodeStatus status = *stored; /* shares its texts */
+    status.storage = &unknown;          /* what a node had before the loss must not pass for what it has now */
+    if (stored->storage)
+      api_put_at(txn, all.key, all.mod, &status.base);
+  }
+  put_storage(cache, 0, now_ms, txn);
+}
+
+/* Whether a node that answers has the copy; the name of another node's copy on the same Docker does not count. */
+static const Model__FoundCopy *living(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(copy->node));
+  return status && !node_is_gone(cache, copy->node) ? node_found_copy(cache, copy->node, copy->name) : NULL;
+}
+
+/* The copy that counts after the hold. Another copy may have come into use after the state was saved: without a container that has one, nobody can
+ * tell. Only the loss of the recorded copy's node outweighs a copy that was old then. NULL: none counts; *ret_undecided: because of that doubt. */
+static const Model__VolumeCopy *survivor(const struct api_cache *cache, const Model__VolumeRecord *record, bool *ret_undecided) {
+  const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
+  const Model__VolumeCopy *current = volume_current(record), *used = NULL;
+  bool home_answers = current && !node_is_gone(cache, current->node);
+  size_t later = 0;
+  for (size_t i = 0; i < record->n_copies; i++) {
+    const Model__VolumeCopy *copy = record->copies[i];
+    const Model__FoundCopy *found = copy->content_only ? NULL : living(cache, copy);
+    if (found && found->in_use && (!used || copy == current))
+      used = copy;
+    later += found && copy != current && (home_answers || copy->role == MODEL__COPY_ROLE__COPY_NEW || (state && copy->since_ms >= state->held_ms));
+  }
+  *ret_undecided = !used && later;
+  return used ? used : !later && current && living(cache, current) ? current : NULL;
+}
+
+const char *volume_survives_on(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  bool undecided;
+  const char *home = volume_home(record);
+  if (!volume_exists(record))
+    return NULL;
+  if (record->storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED)
+    return "";
+  if (record->storage != MODEL__VOLUME_STORAGE__STORAGE_DOCKER || node_has_earlier_release(cache, home))
+    return node_is_gone(cache, home) ? NULL : home;
+  const Model__VolumeCopy *copy = survivor(cache, record, &undecided);
+  for (size_t i = 0; undecided && !copy && i < record->n_copies; i++) /* nothing is restored over these either */
+    copy = living(cache, record->copies[i]) ? record->copies[i] : NULL;
+  return copy ? copy->node : NULL;
+}
+
+static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *cached) {
+  bool undecided;
+  const Model__VolumeCopy *current = volume_current(cached), *counts = survivor(edit->cache, cached, &undecided);
+  bool pending = false;
+  for (size_t i = 0; i < cached->n_copies; i++)
+    pending |= cached->copies[i]->role == MODEL__COPY_ROLE__COPY_DISCARDED || cached->copies[i]->expires_ms;
+  if (!cached->operation && !pending && !undecided && (!counts || counts == current))
+    return;
+  Model__VolumeRecord *record = volume_edit_record(edit, cached);
+  if (volume_replacement(record))
+    PB_SET(record, state, record->operation->state_before);
+  pb_free(record->operation);
+  record->operation = NULL;
+  /* Any of them may have come into use after the state was saved, on a node that does not answer now: none is deleted by itself. */
+  for (size_t i = 0; i < cached->n_copies; i++)
+    if (cached->copies[i] != current || undecided || (counts && counts != current))
+      volume_set_role(edit, record, cached->copies[i]->number, MODEL__COPY_ROLE__COPY_OLD, false);
+  if (undecided) {
+    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, UNDECIDED);
+  } else if (counts && counts != current) {
+    volume_set_role(edit, record, counts->number, MODEL__COPY_ROLE__COPY_CURRENT, false);
+    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);
+    volume_edit_event(edit, record, "warn", "volume.kept", "keeps its copy %u on %s, which is in use there", counts->number, counts->node);
+  } else if (!volume_exists(record) && record->n_copies) {
+    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, UNCONFIRMED);
+  }
+}
+
+void volumes_release_cluster(struct volume_edit *edit) {
+  struct api_records all = api_records(edit->cache, API_VOLUMES);
+  for (const Model__VolumeRecord *record; (record = api_next(&all));)
+    release_volume(edit, record);
+  put_storage(edit->cache, 0, 0, edit->txn);
+}

@@ -1,0 +1,23 @@
+/* Gives records to copies that nodes have and the state does not know: at the upgrade from a release without records, when a node returns, and when
+ * the state was restored from a backup. Threads: pure functions. */
+#ifndef ORCA_APISERVER_VOLUMES_VOLUME_ADOPTION_H
+#define ORCA_APISERVER_VOLUMES_VOLUME_ADOPTION_H
+
+#include "orca-apiserver/state/volumes/volume_edit.h"
+
+/* Makes the records of all volumes that an earlier release has left, and then sets StorageState.recorded_ms. Where there are several copies, the one
+ * in use counts. Returns false once that is done; until then nothing else may write records. */
+bool volumes_migrate(struct volume_edit *edit);
+
+/* Adds the unknown copies of a node as old ones. A report never makes a copy count for a volume that has a record; a volume without one is lost
+ * until somebody chooses the copy, unless it is on a master. */
+void volumes_adopt_found(struct volume_edit *edit, const Model__NodeStatus *status);
+
+/* Holds a cluster whose state was restored: see cluster_is_held(). Its records may be older than what the nodes have. */
+void volumes_hold_cluster(const struct api_cache *cache, int64_t now_ms, struct storec_txn *txn);
+/* What the end of the hold would make of a volume. NULL: no node that answers has it. Else the node whose copy stays in use; borrowed. */
+const char *volume_survives_on(const struct api_cache *cache, const Model__VolumeRecord *record);
+/* Ends the hold. Operations of the restored state are dropped, and a copy that a container uses on a node that answers becomes the current one. */
+void volumes_release_cluster(struct volume_edit *edit);
+
+#endif

@@ -1,0 +1,176 @@
+#include "orca-apiserver/state/volumes/volume_links.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "orca-apiserver/state/wanted_replicas.h"
+
+/* ---- which volumes ---- */
+
+static const struct linked_volume *find(const struct volume_links *links, const char *name) {
+  for (size_t i = 0; i < links->count; i++)
+    if (strcmp(links->volumes[i].name, name) == 0)
+      return &links->volumes[i];
+  return NULL;
+}
+
+static int add(const struct api_cache *cache, struct volume_links *links, const char *name, Model__VolumeStorage storage, struct err *err) {
+  if (find(links, name))
+    return 0;
+  if (links->count == VOLUME_GROUP_MAX)
+    return err_set(err, ERR_UNPROCESSABLE, "services link more than %d volumes with %s/%s", VOLUME_GROUP_MAX, links->project, links->volumes[0].name);
+  struct linked_volume *v = &links->volumes[links->count++];
+  const Model__VolumeRecord *itself = volume_get(cache, links->project, name, "", NULL);
+  *v = (struct linked_volume){.record = itself};
+  if (*links->slot)
+    v->record = volume_for_node(itself, volume_get(cache, links->project, name, links->slot, NULL), links->slot, true);
+  v->storage = volume_exists(v->record) ? v->record->storage : storage;
+  snprintf(v->name, sizeof v->name, "%s", name);
+  snprintf(v->slot, sizeof v->slot, "%s", v->record ? PB_STR(v->record->slot) : storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED ? "" : links->slot);
+  return 0;
+}
+
+static bool is_pinned(const Model__ServiceSpec *spec) {
+  return spec->placement && *PB_STR(spec->placement->node);
+}
+
+/* Services that only have a shared volume in common run where they like. */
+static bool is_user(const struct volume_links *links, const Model__ServiceSpec *spec) {
+  struct volume_use use;
+  for (size_t at = 0; spec_next_volume(spec, &at, &use);) {
+    const struct linked_volume *v = find(links, use.name);
+    if (v && (v->storage != MODEL__VOLUME_STORAGE__STORAGE_SHARED || v == links->volumes))
+      return true;
+  }
+  return false;
+}
+
+static int add_volumes_of(const struct api_cache *cache, struct volume_links *links, const Model__ServiceSpec *spec, struct err *err) {
+  struct volume_use use;
+  for (size_t at = 0; spec_next_volume(spec, &at, &use);)
+    if ((use.volume || !is_pinned(spec)) && add(cache, links, use.name, use.storage, err) < 0)
+      return -1;
+  return 0;
+}
+
+int volume_links_find(const struct api_cache *cache, const char *project, const char *slot, const char *const *names, size_t count,
+                      struct volume_links *ret, struct err *err) {
+  ret->project = project;
+  ret->slot = slot;
+  ret->per_node = "";
+  ret->count = 0;
+  for (size_t i = 0; i < count; i++) {
+    const Model__Volume *definition = volume_definition(cache, project, names[i]);
+    if (add(cache, ret, names[i], definition ? spec_volume_storage(definition) : MODEL__VOLUME_STORAGE__STORAGE_DOCKER, err) < 0)
+      return -1;
+  }
+  for (size_t before = 0; before != ret->count;) {
+    struct spec_walk walk = specs_of_project(cache, project);
+    before = ret->count;
+    for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));) {
+      if (!is_user(ret, spec))
+        continue;
+      if (service_replicas_mode(walk.service) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE)
+        ret->per_node = walk.name;
+      if (add_volumes_of(cache, ret, spec, err) < 0)
+        return -1;
+    }
+  }
+  return 0;
+}
+
+/* ---- which node ---- */
+
+int volume_check_release(const struct api_cache *cache, const char *node, struct err *err) {
+  if (node_has_earlier_release(cache, node))
+    return err_set(err, ERR_CONFLICT, "node %s or a master runs an earlier release of orca: finish `orcactl update` first", node);
+  return 0;
+}
+
+static int check_users(const struct api_cache *cache, const struct volume_links *links, const Model__Node *node, struct err *err) {
+  struct spec_walk walk = specs_of_project(cache, links->project);
+  for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));) {
+    const Model__Placement *placement = spec->placement;
+    if (!placement || !is_user(links, spec))
+      continue;
+    if (is_pinned(spec) && strcmp(placement->node, node->name) != 0)
+      return err_set(err, ERR_UNPROCESSABLE, "%s: its [service.placement] wants node %s", walk.name, placement->node);
+    for (size_t i = 0; i < placement->n_labels; i++) /* labels orca.service/NAME are about what runs there, and are left to the scheduler */
+      if (strncmp(PB_STR(placement->labels[i]->key), "orca.service/", 13) != 0 && !node_has_labels(node, &placement->labels[i], 1))
+        return err_set(err, ERR_UNPROCESSABLE, "%s: its [service.placement] wants the label %s, which %s lacks", walk.name,
+                       PB_STR(placement->labels[i]->key), node->name);
+  }
+  return 0;
+}
+
+static int check_works(const struct api_cache *cache, const char *node, struct err *err) {
+  if (!api_cache_node(cache, node, NULL))
+    return err_set(err, ERR_UNPROCESSABLE, "node: there is no node %s", node);
+  return node_can_work(cache, node) ? volume_check_release(cache, node, err) : err_set(err, ERR_UNPROCESSABLE, "node: %s is not ready", node);
+}
+
+int volume_links_check_node(const struct api_cache *cache, const struct volume_links *links, const char *name, struct err *err) {
+  const Model__Node *node = api_cache_node(cache, name, NULL);
+  if (check_works(cache, name, err) < 0)
+    return -1;
+  if (PB_GET(node, drain, false))
+    return err_set(err, ERR_UNPROCESSABLE, "node: %s is being drained", name);
+  if (!node_takes_project(node, links->project))
+    return err_set(err, ERR_UNPROCESSABLE, "node: %s is not for project %s", name, links->project);
+  for (size_t i = 0; i < links->count; i++)
+    if (!*links->volumes[i].slot && volume_exists(volume_get(cache, links->project, links->volumes[i].name, name, NULL)))
+      return err_set(err, ERR_UNPROCESSABLE, "node: %s has a volume %s/%s of its own", name, links->project, links->volumes[i].name);
+  return check_users(cache, links, node, err);
+}
+
+/* The volume that keeps the others on its node. NULL: none does. */
+static const Model__VolumeRecord *anchor_of(const struct api_cache *cache, const struct volume_links *links) {
+  for (size_t i = 0; i < links->count; i++) {
+    const struct linked_volume *v = &links->volumes[i];
+    if (!v->replaced && volume_is_reachable(cache, v->record) && *volume_home(v->record))
+      return v->record;
+  }
+  return NULL;
+}
+
+static const char *present_node(const struct api_cache *cache, const struct volume_links *links) {
+  for (size_t i = 0; i < links->count; i++) {
+    const char *home = volume_home(links->volumes[i].record);
+    if (*home && !node_is_gone(cache, home))
+      return home;
+  }
+  return "";
+}
+
+static int choose_emptiest(const struct api_cache *cache, const struct volume_links *links, char out[64], struct err *err) {
+  struct api_records nodes = api_records(cache, API_NODES);
+  struct err why = {.msg = "there is none"};
+  uint32_t least = UINT32_MAX;
+  for (const Model__Node *node; (node = api_next(&nodes));) {
+    if (!node_can_work(cache, node->name) || volume_links_check_node(cache, links, node->name, &why) < 0)
+      continue;
+    uint32_t used = api_cache_node_status(cache, node->name)->disk_percent;
+    if (used < least)
+      snprintf(out, 64, "%s", node->name);
+    least = used < least ? used : least;
+  }
+  return least != UINT32_MAX ? 0 : err_set(err, ERR_UNPROCESSABLE, "no node can take the volume: %s", why.msg);
+}
+
+int volume_links_choose_node(const struct api_cache *cache, const struct volume_links *links, const char *wanted, char out[64], struct err *err) {
+  const Model__VolumeRecord *anchor = anchor_of(cache, links);
+  const char *fixed = *links->slot ? links->slot : volume_home(anchor), *present = present_node(cache, links);
+  if (*links->slot && *wanted && strcmp(wanted, fixed) != 0)
+    return err_set(err, ERR_UNPROCESSABLE, "node: this volume is %s's own", fixed);
+  if (*fixed && *wanted && strcmp(wanted, fixed) != 0)
+    return err_set(err, ERR_UNPROCESSABLE, "node: its services also have the volume %s, which is on %s: `orcactl volume move` moves them all",
+                   anchor->name, fixed);
+  const char *node = *fixed ? fixed : *wanted ? wanted : present;
+  if (!*node)
+    return choose_emptiest(cache, links, out, err);
+  snprintf(out, 64, "%s", node);
+  if (*fixed || strcmp(node, present) == 0)
+    return check_works(cache, node, err);
+  return *present && volume_check_release(cache, present, err) < 0 ? -1 : volume_links_check_node(cache, links, node, err);
+}

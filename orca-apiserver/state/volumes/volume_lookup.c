@@ -1,0 +1,153 @@
+#include "orca-apiserver/state/volumes/volume_lookup.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "orca-apiserver/state/wanted_replicas.h"
+
+const Model__VolumeRecord *volume_get(const struct api_cache *cache, const char *project, const char *name, const char *slot, uint64_t *mod) {
+  char id[VOLUME_ID_MAX];
+  volume_id(id, PB_STR(project), PB_STR(name), PB_STR(slot));
+  return api_record(cache, API_VOLUMES, id, mod);
+}
+
+struct api_records volumes_of_project(const struct api_cache *cache, const char *project) {
+  return api_records_of_project(cache, API_VOLUMES, project);
+}
+
+struct api_records volume_slots(const struct api_cache *cache, const char *project, const char *name) {
+  char prefix[KEY_MAX];
+  struct api_records records = {0};
+  snprintf(prefix, sizeof prefix, KEY_VOLUMES "%s/%s@", project, name);
+  records.list = api_smap_prefix(&cache->tables[API_VOLUMES], prefix, &records.count);
+  return records;
+}
+
+const Model__VolumeRecord *volume_on_node(const struct api_cache *cache, const char *project, const char *service, const char *name,
+                                          const char *node) {
+  bool per_node = service_replicas_mode(api_cache_service(cache, project, service, NULL)) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;
+  return volume_for_node(volume_get(cache, project, name, "", NULL), volume_get(cache, project, name, node, NULL), node, per_node);
+}
+
+const Model__ServiceSpec *instance_spec(const struct api_cache *cache, const Model__Instance *instance) {
+  return api_spec(cache, instance->project, instance->service, instance->revision);
+}
+
+/* ---- users ---- */
+
+struct spec_walk specs_of_project(const struct api_cache *cache, const char *project) {
+  return (struct spec_walk){
+      .services = api_records_of_project(cache, API_SERVICES, project), .jobs = api_records_of_project(cache, API_JOBS, project), .cache = cache};
+}
+
+const Model__ServiceSpec *next_spec(struct spec_walk *walk) {
+  const Model__ServiceSpec *spec;
+  while ((walk->service = api_next(&walk->services))) {
+    walk->name = PB_STR(walk->service->name);
+    if ((spec = api_service_spec(walk->cache, walk->service)))
+      return spec;
+  }
+  for (const Model__Job *job; (job = api_next(&walk->jobs));) {
+    walk->name = PB_STR(job->name);
+    if ((spec = api_spec(walk->cache, job->project, job->name, job->revision)))
+      return spec;
+  }
+  return NULL;
+}
+
+const Model__Volume *volume_definition(const struct api_cache *cache, const char *project, const char *name) {
+  struct spec_walk walk = specs_of_project(cache, project);
+  for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));)
+    if (api_spec_volume(spec, name))
+      return api_spec_volume(spec, name);
+  return NULL;
+}
+
+const char *volume_first_user(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  struct spec_walk walk = specs_of_project(cache, PB_STR(record->project));
+  for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));)
+    if (spec_uses_volume(spec, PB_STR(record->name)))
+      return walk.name;
+  return "";
+}
+
+struct api_records volume_instances(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  return api_records_of_project(cache, API_INSTANCES, PB_STR(record->project));
+}
+
+const Model__Instance *next_volume_instance(const struct api_cache *cache, const Model__VolumeRecord *record, struct api_records *instances) {
+  for (const Model__Instance *instance; (instance = api_next(instances));) {
+    const char *node = PB_STR(instance->node);
+    const Model__ServiceSpec *spec = *node ? instance_spec(cache, instance) : NULL;
+    if (spec_uses_volume(spec, PB_STR(record->name)) && volume_on_node(cache, instance->project, instance->service, record->name, node) == record)
+      return instance;
+  }
+  return NULL;
+}
+
+/* ---- nodes ---- */
+
+const char *node_task_result(const struct api_cache *cache, const char *node, const char *task) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node));
+  for (size_t i = 0; status && status->storage && i < status->storage->n_results; i++)
+    if (strcmp(PB_STR(status->storage->results[i]->id), task) == 0)
+      return PB_STR(status->storage->results[i]->error);
+  return NULL;
+}
+
+static bool is_earlier_release(const struct api_cache *cache, const char *node) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node));
+  return status && status->version && !status->storage;
+}
+
+bool node_has_earlier_release(const struct api_cache *cache, const char *node) {
+  struct api_records masters = api_records(cache, API_MASTERS);
+  for (const Model__Master *master; (master = api_next(&masters));)
+    if (is_earlier_release(cache, master->name) && !node_is_gone(cache, master->name))
+      return true;
+  return is_earlier_release(cache, node);
+}
+
+bool nodes_may_share_docker(const struct api_cache *cache, const char *a, const char *b) {
+  const Model__Node *first = api_cache_node(cache, a, NULL), *second = api_cache_node(cache, b, NULL);
+  return !*a || !*b || strcmp(a, b) == 0 || (first && second && !first->index && !second->index);
+}
+
+const Model__FoundCopy *node_found_copy(const struct api_cache *cache, const char *node, const char *copy) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node));
+  const Model__NodeVolumes *found = status ? status->storage : NULL;
+  for (size_t low = 0, high = found ? found->n_copies : 0; low < high;) { /* the gateway stores them sorted by name */
+    size_t middle = (low + high) / 2;
+    int order = strcmp(PB_STR(found->copies[middle]->name), PB_STR(copy));
+    if (order == 0)
+      return found->copies[middle];
+    if (order < 0)
+      low = middle + 1;
+    else
+      high = middle;
+  }
+  return NULL;
+}
+
+bool node_can_work(const struct api_cache *cache, const char *node) {
+  return api_cache_node(cache, PB_STR(node), NULL) && api_node_is_ready(cache, node) && api_cache_node_status(cache, node)->docker_ok;
+}
+
+bool node_is_gone(const struct api_cache *cache, const char *node) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node));
+  return !api_cache_node(cache, PB_STR(node), NULL) || !status || (status->state != MODEL__NODE_STATE__NODE_READY && !status->machine_answers);
+}
+
+bool volume_is_reachable(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  if (!volume_current(record))
+    return false;
+  Model__VolumeState state = volume_replacement(record) ? record->operation->state_before : record->state;
+  return state == MODEL__VOLUME_STATE__VOLUME_READY &&
+         (record->storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED || !node_is_gone(cache, volume_home(record)));
+}
+
+bool cluster_is_held(const struct api_cache *cache) {
+  const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
+  return state && state->held_ms;
+}

@@ -1,0 +1,307 @@
+#include "orca-apiserver/state/volumes/volume_operation.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "orca-apiserver/state/volumes/volume_orders.h"
+
+#define STOP_LIMIT_MS INT64_C(600000)      /* for the users to end; a job may take longer than any service */
+#define MOVE_STOP_LIMIT_MS INT64_C(100000) /* a move that keeps its services stopped for longer is given up */
+#define NODE_LIMIT_MS INT64_C(60000)       /* for a node that has gone to come back, and for a copy to be reported */
+
+#define PHASE(name) MODEL__VOLUME_PHASE__VOLUME_PHASE_##name
+
+/* ---- finding one ---- */
+
+bool volume_group_find(const struct api_cache *cache, const char *project, const char *id, struct volume_group *ret) {
+  struct api_records all = volumes_of_project(cache, project);
+  ret->count = 0;
+  for (const Model__VolumeRecord *record; (record = api_next(&all)) && ret->count < VOLUME_GROUP_MAX;)
+    if (record->operation && strcmp(PB_STR(record->operation->id), id) == 0)
+      ret->records[ret->count++] = record;
+  ret->operation = ret->count ? ret->records[0]->operation : NULL;
+  return ret->count != 0;
+}
+
+const Model__VolumeOperation *volume_operation_result(const struct api_cache *cache, const char *project, const char *id) {
+  struct api_records all = volumes_of_project(cache, project);
+  for (const Model__VolumeRecord *record; (record = api_next(&all));)
+    if (record->last_operation && strcmp(PB_STR(record->last_operation->id), id) == 0)
+      return record->last_operation;
+  return NULL;
+}
+
+/* ---- its beginning ---- */
+
+Model__VolumeOperation *volume_operation_join(const struct volume_edit *edit, Model__VolumeRecord *record, const Model__VolumeOperation *shared) {
+  Model__VolumeOperation *op = (Model__VolumeOperation *)(void *)pb_clone(&shared->base);
+  pb_free(record->operation); /* a backup on a node that is gone */
+  record->operation = op;
+  api_set_text(&op->by, edit->by);
+  PB_SET(op, requested_ms, edit->now_ms);
+  PB_SET(op, since_ms, edit->now_ms);
+  PB_SET(op, state_before, record->state);
+  PB_SET(op, phase, op->work == MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH ? PHASE(STOP) : PHASE(FILL));
+  if (op->phase == PHASE(STOP))
+    PB_SET(op, stopped_ms, edit->now_ms);
+  if (op->work != MODEL__VOLUME_WORK__VOLUME_WORK_BACKUP)
+    PB_SET(record, state,
+           op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE ? MODEL__VOLUME_STATE__VOLUME_MOVING : MODEL__VOLUME_STATE__VOLUME_RESTORING);
+  return op;
+}
+
+int volume_hold_for_backup(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, const char *backup, const char *node,
+                           struct err *err) {
+  char why[VOLUME_TEXT];
+  Model__VolumeRecord *held = volume_edit_record(edit, record);
+  if (held->operation && !volume_replacement(held))
+    return err_set(err, ERR_BUSY, "backup %s reads volume %s/%s", PB_STR(held->operation->backup), held->project, held->name);
+  if (held->state != MODEL__VOLUME_STATE__VOLUME_READY) {
+    volume_why_not_ready(held, why);
+    return err_set(err, held->operation ? ERR_BUSY : ERR_CONFLICT, "%s", why);
+  }
+  Model__VolumeOperation op = MODEL__VOLUME_OPERATION__INIT;
+  PB_SET(&op, work, MODEL__VOLUME_WORK__VOLUME_WORK_BACKUP);
+  op.id = PB_BORROW(id);
+  op.backup = PB_BORROW(backup);
+  op.node = PB_BORROW(node);
+  volume_operation_join(edit, held, &op);
+  return 0;
+}
+
+/* ---- its end ---- */
+
+static void end(const struct volume_edit *edit, Model__VolumeRecord *record, const char *error) {
+  Model__VolumeOperation *op = record->operation;
+  record->operation = NULL;
+  if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_BACKUP) {
+    pb_free(op);
+    return;
+  }
+  PB_SET(op, ended_ms, edit->now_ms);
+  api_set_text(&op->error, error);
+  pb_free(record->last_operation);
+  record->last_operation = op;
+}
+
+static void discard_new_copies(const struct volume_edit *edit, Model__VolumeRecord *record) {
+  for (size_t i = 0; i < record->n_copies; i++)
+    if (record->copies[i]->role == MODEL__COPY_ROLE__COPY_NEW)
+      volume_set_role(edit, record, record->copies[i]->number, MODEL__COPY_ROLE__COPY_DISCARDED, false);
+}
+
+static const char *work_name(const Model__VolumeOperation *op) {
+  return op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE ? "move" : op->work == MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE ? "restore" : "switch";
+}
+
+void volume_operation_fail(struct volume_edit *edit, const struct volume_group *group, const char *error) {
+  for (size_t i = 0; i < group->count && group->operation->phase != PHASE(WRITE_BACK); i++) {
+    Model__VolumeRecord *record = volume_edit_record(edit, group->records[i]);
+    if (!record->operation)
+      continue;
+    if (volume_replacement(record)) {
+      discard_new_copies(edit, record);
+      PB_SET(record, state, record->operation->state_before);
+      volume_edit_event(edit, record, "error", "volume.unchanged", "stays as it was: its %s has failed: %s", work_name(record->operation), error);
+    }
+    end(edit, record, error);
+  }
+}
+
+static void announce_switch(struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeRecord *before) {
+  const Model__VolumeOperation *op = record->operation;
+  bool is_reset = volume_copy(before, op->copy)->role == MODEL__COPY_ROLE__COPY_NEW;
+  if (op->fill == MODEL__VOLUME_FILL__FILL_TRANSFER)
+    volume_edit_event(edit, record, "info", "volume.moved", "is on %s now, not on %s", op->node, volume_home(before));
+  else if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE)
+    volume_edit_event(edit, record, "warn", "volume.restored", "%s backup %s, on %s",
+                      op->fill == MODEL__VOLUME_FILL__FILL_BACKUP  ? "has the content of"
+                      : op->fill == MODEL__VOLUME_FILL__FILL_CLONE ? "was changed by the restore of"
+                                                                   : "began anew, for the restore of",
+                      PB_STR(op->backup), op->node);
+  else if (is_reset)
+    volume_edit_event(edit, record, "warn", "volume.reset", "begins anew on %s, as %s has asked", op->node, PB_STR(op->by));
+  else
+    volume_edit_event(edit, record, "warn", "volume.reverted", "has its copy %u on %s now, as %s has asked", op->copy, op->node, PB_STR(op->by));
+}
+
+/* A replaced copy that nobody could look at may have the newest data: it stays until somebody removes it. */
+static void replace_current(const struct volume_edit *edit, Model__VolumeRecord *record, uint32_t number) {
+  const Model__VolumeCopy *current = volume_current(record);
+  const Model__VolumeOperation *op = record->operation;
+  if (current && current->number != number && record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH)
+    volume_drop_copy(record, current->number);
+  else if (current && current->number != number)
+    volume_set_replaced(edit, record, current->number, op->id,
+                        op->state_before == MODEL__VOLUME_STATE__VOLUME_READY && !node_is_gone(edit->cache, current->node));
+  volume_set_role(edit, record, number, MODEL__COPY_ROLE__COPY_CURRENT, false);
+}
+
+static void switch_copies(struct volume_edit *edit, const struct volume_group *group) {
+  for (size_t i = 0; i < group->count; i++) {
+    Model__VolumeRecord *record = volume_edit_record(edit, group->records[i]);
+    const Model__VolumeOperation *op = record->operation;
+    replace_current(edit, record, op->into ? op->into : op->copy);
+    if (op->saved)
+      volume_set_replaced(edit, record, op->saved, op->id, true);
+    discard_new_copies(edit, record); /* what was written back */
+    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);
+    api_set_text(&record->renamed_to, NULL);
+    announce_switch(edit, record, group->records[i]);
+    end(edit, record, "");
+  }
+}
+
+/* ---- phases ---- */
+
+static bool has_work(const struct volume_group *group, Model__VolumePhase phase) {
+  if (phase == PHASE(LOAD) || phase == PHASE(UNLOAD))
+    return *PB_STR(group->operation->loader);
+  for (size_t i = 0; i < group->count && phase == PHASE(WRITE_BACK); i++)
+    if (group->records[i]->operation->into)
+      return true;
+  return phase != PHASE(WRITE_BACK); /* FINISH also waits until the node reports the new copies */
+}
+
+void volume_operation_advance(struct volume_edit *edit, const struct volume_group *group) {
+  Model__VolumePhase phase = group->operation->phase;
+  bool backup = group->operation->work == MODEL__VOLUME_WORK__VOLUME_WORK_BACKUP;
+  do
+    phase++;
+  while (phase <= PHASE(WRITE_BACK) && !has_work(group, phase));
+  if (!backup && phase > PHASE(WRITE_BACK)) {
+    switch_copies(edit, group);
+    return;
+  }
+  for (size_t i = 0; i < group->count; i++) {
+    Model__VolumeRecord *record = volume_edit_record(edit, group->records[i]);
+    if (!record->operation)
+      continue;
+    PB_SET(record->operation, phase, phase);
+    PB_SET(record->operation, since_ms, edit->now_ms);
+    if (phase == PHASE(STOP))
+      PB_SET(record->operation, stopped_ms, edit->now_ms);
+    if (backup)
+      end(edit, record, "");
+  }
+}
+
+struct progress {
+  const struct volume_edit *edit;
+  const Model__VolumeOperation *operation;
+  char waits_for[VOLUME_TEXT], error[512]; /* "": nothing */
+};
+
+/* Nobody waits for a node that is gone to let go of a copy that is replaced elsewhere: whatever still runs there changes only that copy. */
+static bool is_left_behind(const struct progress *p, const char *node) {
+  return p->operation->work != MODEL__VOLUME_WORK__VOLUME_WORK_MOVE && strcmp(node, PB_STR(p->operation->node)) != 0 &&
+         node_is_gone(p->edit->cache, node);
+}
+
+static void check_task(void *arg, const char *node, const Node__VolumeTask *task) {
+  struct progress *p = arg;
+  bool reports = task->kind == NODE__VOLUME_TASK_KIND__TASK_RELEASE || task->kind == NODE__VOLUME_TASK_KIND__TASK_CREATE ||
+                 task->kind == NODE__VOLUME_TASK_KIND__TASK_MIRROR;
+  if (!reports || is_left_behind(p, node))
+    return;
+  const char *result = node_task_result(p->edit->cache, node, task->id);
+  if (!result)
+    snprintf(p->waits_for, sizeof p->waits_for, "node %.63s has not %s %.130s", node,
+             task->kind == NODE__VOLUME_TASK_KIND__TASK_RELEASE ? "ended the containers with" : "made the copy of", task->volume);
+  else if (*result)
+    snprintf(p->error, sizeof p->error, "node %.63s: %.400s", node, result);
+}
+
+static void check_users(struct progress *p, const Model__VolumeRecord *record) {
+  const struct api_cache *cache = p->edit->cache;
+  struct api_records all = volume_instances(cache, record);
+  for (const Model__Instance *instance; (instance = next_volume_instance(cache, record, &all));) {
+    const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
+    bool waiting_job = instance->job && (!status || status->phase == MODEL__PHASE__PHASE_WAITING); /* it starts when the operation is over */
+    if (!waiting_job && !is_left_behind(p, instance->node))
+      snprintf(p->waits_for, sizeof p->waits_for, "%.63s/%.63s still runs on %.63s", instance->project, instance->service, instance->node);
+  }
+}
+
+static bool is_reported(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  const Model__VolumeOperation *op = record->operation;
+  const Model__VolumeCopy *copy = volume_copy(record, op->copy);
+  bool taken_as_it_is = op->fill == MODEL__VOLUME_FILL__FILL_NONE && copy && copy->role == MODEL__COPY_ROLE__COPY_NEW;
+  return taken_as_it_is || (copy && node_found_copy(cache, copy->node, copy->name));
+}
+
+static void check_progress(struct progress *p, const struct volume_group *group) {
+  const Model__VolumeOperation *op = group->operation;
+  for (size_t i = 0; i < group->count; i++) {
+    volume_each_task(p->edit->cache, group->records[i], check_task, p);
+    if (op->phase == PHASE(STOP) || op->phase == PHASE(UNLOAD))
+      check_users(p, group->records[i]);
+  }
+  for (size_t i = 0; i < group->count && op->phase == PHASE(FINISH) && !p->waits_for[0]; i++) {
+    if (is_reported(p->edit->cache, group->records[i]))
+      continue;
+    snprintf(p->waits_for, sizeof p->waits_for, "node %.63s does not have the copy of %.64s", op->node, group->records[i]->name);
+    if (op->work != MODEL__VOLUME_WORK__VOLUME_WORK_MOVE && p->edit->now_ms - op->since_ms > NODE_LIMIT_MS)
+      snprintf(p->error, sizeof p->error, "%s", p->waits_for);
+  }
+}
+
+static void check_limits(struct progress *p) {
+  const Model__VolumeOperation *op = p->operation;
+  const struct api_cache *cache = p->edit->cache;
+  int64_t now = p->edit->now_ms;
+  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(op->node));
+  if (!api_cache_node(cache, PB_STR(op->node), NULL))
+    snprintf(p->error, sizeof p->error, "node %.63s was removed", op->node);
+  else if (node_is_gone(cache, op->node) && now - (status ? status->since_ms : op->since_ms) > NODE_LIMIT_MS)
+    snprintf(p->error, sizeof p->error, "node %.63s does not answer", op->node);
+  else if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE && op->stopped_ms && now - op->stopped_ms > MOVE_STOP_LIMIT_MS)
+    snprintf(p->error, sizeof p->error, "the services would have been stopped for too long: %s",
+             op->phase == PHASE(STOP) ? p->waits_for : "so much changes in the volumes");
+  else if ((op->phase == PHASE(STOP) || op->phase == PHASE(UNLOAD)) && p->waits_for[0] && now - op->since_ms > STOP_LIMIT_MS)
+    snprintf(p->error, sizeof p->error, "%s after %d minutes", p->waits_for, (int)(STOP_LIMIT_MS / 60000));
+}
+
+/* The storage has a part of the new content, and nobody can complete it. */
+static void lose_written_back(struct volume_edit *edit, const struct volume_group *group, const char *error) {
+  for (size_t i = 0; i < group->count; i++) {
+    Model__VolumeRecord *record = volume_edit_record(edit, group->records[i]);
+    const Model__VolumeCopy *current = volume_current(record);
+    volume_set_replaced(edit, record, record->operation->saved, record->operation->id, false);
+    if (record->operation->into && current)
+      volume_drop_copy(record, current->number);
+    discard_new_copies(edit, record);
+    volume_set_state(record, record->operation->into ? MODEL__VOLUME_STATE__VOLUME_LOST : record->operation->state_before, error);
+    end(edit, record, error);
+  }
+}
+
+/* Time limits count from now if the operation's times are of a clock that was ahead. */
+static bool correct_times(struct volume_edit *edit, const struct volume_group *group) {
+  if (group->operation->since_ms <= edit->now_ms + NODE_LIMIT_MS)
+    return false;
+  for (size_t i = 0; i < group->count; i++) {
+    Model__VolumeOperation *op = volume_edit_record(edit, group->records[i])->operation;
+    op->since_ms = edit->now_ms;
+    op->stopped_ms = op->stopped_ms ? edit->now_ms : 0;
+  }
+  return true;
+}
+
+void volume_operation_step(struct volume_edit *edit, const struct volume_group *group) {
+  const Model__VolumeOperation *op = group->operation;
+  struct progress p = {.edit = edit, .operation = op};
+  if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_BACKUP || correct_times(edit, group))
+    return;
+  check_progress(&p, group);
+  check_limits(&p);
+  bool by_others =
+      op->phase == PHASE(FILL) || op->phase == PHASE(LOAD) || (op->phase == PHASE(FINISH) && op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE);
+  if (op->phase == PHASE(WRITE_BACK) && !api_cache_node(edit->cache, PB_STR(op->node), NULL))
+    lose_written_back(edit, group, p.error);
+  else if (p.error[0])
+    volume_operation_fail(edit, group, p.error);
+  else if (!p.waits_for[0] && !by_others)
+    volume_operation_advance(edit, group);
+}

@@ -1,0 +1,171 @@
+#include "orca-apiserver/state/volumes/volume_orders.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+
+/* ---- bindings ---- */
+
+static void bind_loader(const Model__VolumeRecord *record, const Model__Instance *instance, Node__VolumeBinding *b) {
+  const Model__VolumeOperation *operation = volume_replacement(record);
+  const Model__VolumeCopy *copy = operation ? volume_copy(record, operation->copy) : NULL;
+  if (copy && strcmp(PB_STR(copy->node), instance->node) == 0)
+    b->copy = xstrdup(copy->name);
+  if (!b->copy || !volume_awaits_loader(record, PB_STR(instance->service)))
+    b->wait = xstrdup("the restore that this instance was for is over");
+}
+
+static void bind_current(const Model__VolumeRecord *record, const Model__Instance *instance, Node__VolumeBinding *b) {
+  char why[VOLUME_TEXT];
+  const Model__VolumeCopy *current = volume_current(record);
+  const Model__VolumeOperation *operation = volume_replacement(record);
+  bool here = current && (record->storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED || strcmp(PB_STR(current->node), instance->node) == 0);
+  /* While new copies are filled, the instances that there are go on, and so does the restart of their containers. */
+  Model__VolumeState state = operation && !volume_stops_users(record) ? operation->state_before : record->state;
+  if (here) {
+    b->copy = xstrdup(current->name);
+    PB_SET(b, fill, state == MODEL__VOLUME_STATE__VOLUME_FILLING);
+  }
+  if (state != MODEL__VOLUME_STATE__VOLUME_READY) {
+    volume_why_not_ready(record, why);
+    b->wait = xstrdup(why);
+  } else if (!here) {
+    b->wait = xasprintf("volume %s/%s is on %s", record->project, record->name, volume_home(record));
+  }
+}
+
+void volume_bindings(const struct api_cache *cache, const Model__Instance *instance, const Model__ServiceSpec *spec, Node__Assignment *assignment) {
+  if (!spec->n_volumes)
+    return;
+  assignment->volumes = xcalloc(spec->n_volumes, sizeof(Node__VolumeBinding *));
+  for (size_t i = 0; i < spec->n_volumes; i++) {
+    const char *source = PB_STR(spec->volumes[i]->source);
+    const Model__VolumeRecord *record = volume_on_node(cache, instance->project, instance->service, source, instance->node);
+    Node__VolumeBinding *b = assignment->volumes[assignment->n_volumes++] = pb_new(&node__volume_binding__descriptor);
+    b->source = xstrdup(source);
+    b->slot = record ? xstrdup(record->slot) : NULL;
+    if (!record)
+      b->wait = xasprintf("volume %s/%s is being created", instance->project, source);
+    else if (PB_GET(instance, loading, false) && record->operation)
+      bind_loader(record, instance, b);
+    else
+      bind_current(record, instance, b);
+  }
+}
+
+/* ---- tasks ---- */
+
+struct orders {
+  const struct api_cache *cache;
+  const Model__VolumeRecord *record;
+  volume_task_fn *each;
+  void *arg;
+};
+
+/* Whether the copy is the storage of a driver: it has to be created with the volume's definition. */
+static bool is_defined(const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  return record->storage != MODEL__VOLUME_STORAGE__STORAGE_DOCKER &&
+         (copy->role == MODEL__COPY_ROLE__COPY_CURRENT || (record->operation && copy->number == record->operation->into));
+}
+
+static void order(const struct orders *o, const char *node, Node__VolumeTaskKind kind, const Model__VolumeCopy *copy, const Model__VolumeCopy *from) {
+  const Model__VolumeOperation *operation = kind == NODE__VOLUME_TASK_KIND__TASK_REMOVE ? NULL : o->record->operation;
+  char id[400], volume[VOLUME_ID_MAX];
+  if (!copy)
+    return;
+  /* A result counts for one phase of one operation. The times tell operations apart, and a copy that is discarded a second time. */
+  snprintf(id, sizeof id, "%" PRIx64 ".%d.%d.%.223s", (uint64_t)(operation ? operation->requested_ms : copy->since_ms),
+           operation ? (int)operation->phase : 0, (int)kind, PB_STR(copy->name));
+  volume_record_id(volume, o->record);
+  Node__VolumeTask task = NODE__VOLUME_TASK__INIT;
+  task.id = id;
+  PB_SET(&task, kind, kind);
+  task.copy = copy->name;
+  task.volume = volume;
+  task.from = from ? from->name : NULL;
+  task.operation = operation ? operation->id : NULL;
+  PB_SET(&task, from_defined, from && is_defined(o->record, from));
+  if (operation && (task.from_defined || is_defined(o->record, copy)))
+    task.definition = PB_BORROW(volume_definition(o->cache, o->record->project, o->record->name));
+  o->each(o->arg, PB_STR(node), &task);
+}
+
+static void order_removal(const struct orders *o, const Model__VolumeCopy *copy) {
+  if (*PB_STR(copy->node)) {
+    order(o, copy->node, NODE__VOLUME_TASK_KIND__TASK_REMOVE, copy, NULL);
+    return;
+  }
+  struct api_records nodes = api_records(o->cache, API_NODE_STATUS);
+  for (const Model__NodeStatus *status; (status = api_next(&nodes));)
+    if (node_found_copy(o->cache, status->name, copy->name))
+      order(o, status->name, NODE__VOLUME_TASK_KIND__TASK_REMOVE, copy, NULL);
+}
+
+static void order_finish(const struct orders *o, const Model__VolumeOperation *op) {
+  const Model__VolumeCopy *copy = volume_copy(o->record, op->copy), *into = volume_copy(o->record, op->into);
+  if (op->fill == MODEL__VOLUME_FILL__FILL_EMPTY)
+    order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_CREATE, copy, NULL);
+  else if (op->fill == MODEL__VOLUME_FILL__FILL_CLONE)
+    order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_MIRROR, copy, volume_current(o->record));
+  if (into)
+    order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_MIRROR, volume_copy(o->record, op->saved), into);
+}
+
+static void order_operation(const struct orders *o, const Model__VolumeOperation *op) {
+  const Model__VolumeCopy *current = volume_current(o->record), *copy = volume_copy(o->record, op->copy);
+  const char *home = volume_home(o->record);
+  if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_BACKUP) {
+    order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_READ, current, NULL);
+    return;
+  }
+  if (op->fill == MODEL__VOLUME_FILL__FILL_TRANSFER) {
+    order(o, home, NODE__VOLUME_TASK_KIND__TASK_READ, current, NULL);
+    order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_WRITE, copy, NULL);
+  }
+  if (op->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_STOP && copy && copy->role == MODEL__COPY_ROLE__COPY_OLD) /* its node may just have returned */
+    order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_RELEASE, copy, NULL);
+  if (op->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_FILL && op->fill == MODEL__VOLUME_FILL__FILL_BACKUP)
+    order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_WRITE, copy, NULL);
+  else if (op->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_STOP && o->record->storage != MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH)
+    order(o, *home ? home : op->node, NODE__VOLUME_TASK_KIND__TASK_RELEASE, current, NULL);
+  else if (op->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_FINISH)
+    order_finish(o, op);
+  else if (op->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_LOAD) /* what restore_hook has written is synced */
+    order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_READ, copy, NULL);
+  else if (op->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_UNLOAD)
+    order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_RELEASE, copy, NULL);
+  else if (op->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_WRITE_BACK && op->into)
+    order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_MIRROR, volume_copy(o->record, op->into), copy);
+}
+
+void volume_each_task(const struct api_cache *cache, const Model__VolumeRecord *record, volume_task_fn *each, void *arg) {
+  const struct orders o = {cache, record, each, arg};
+  for (size_t i = 0; i < record->n_copies; i++)
+    if (record->copies[i]->role == MODEL__COPY_ROLE__COPY_DISCARDED)
+      order_removal(&o, record->copies[i]);
+  if (record->operation)
+    order_operation(&o, record->operation);
+}
+
+struct collected {
+  const char *node;
+  Node__VolumeTasks *tasks;
+  size_t size;
+};
+
+static void collect(void *arg, const char *node, const Node__VolumeTask *task) {
+  struct collected *c = arg;
+  if (strcmp(node, c->node) == 0)
+    ARRAY_PUSH(c->tasks->tasks, c->tasks->n_tasks, c->size) = (Node__VolumeTask *)(void *)pb_clone(&task->base);
+}
+
+Node__VolumeTasks *volume_tasks_of_node(const struct api_cache *cache, const char *node) {
+  struct collected c = {.node = node, .tasks = pb_new(&node__volume_tasks__descriptor)};
+  struct api_records all = api_records(cache, API_VOLUMES);
+  for (const Model__VolumeRecord *record; (record = api_next(&all));)
+    volume_each_task(cache, record, collect, &c);
+  return c.tasks;
+}

@@ -1,0 +1,369 @@
+#include "orca-apiserver/state/volumes/volume_requests.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "common/mutant.h"
+#include "orca-apiserver/state/volumes/volume_links.h"
+#include "orca-apiserver/state/wanted_replicas.h"
+
+#define STORAGE(name) MODEL__VOLUME_STORAGE__STORAGE_##name
+#define FILL(name) MODEL__VOLUME_FILL__FILL_##name
+
+/* ---- checks ---- */
+
+static int check_cluster(const struct api_cache *cache, struct err *err) {
+  const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
+  if (cluster_is_held(cache))
+    return err_set(err, ERR_CONFLICT, "the cluster was restored, and is held: `orcactl backup restore --all` continues");
+  return state && state->recorded_ms ? 0 : err_set(err, ERR_UNAVAILABLE, "the volumes are being recorded: try again");
+}
+
+/* A backup on a node that is gone holds nothing: it would keep people from the way back. */
+static int check_free(const struct api_cache *cache, const Model__VolumeRecord *record, struct err *err) {
+  char why[VOLUME_TEXT];
+  if (!record || !volume_exists(record))
+    return 0;
+  if (volume_replacement(record) || record->state == MODEL__VOLUME_STATE__VOLUME_FILLING) {
+    volume_why_not_ready(record, why);
+    return err_set(err, ERR_CONFLICT, "%s: wait until that has ended", why);
+  }
+  if (record->operation && !node_is_gone(cache, record->operation->node))
+    return err_set(err, ERR_BUSY, "backup %s reads volume %s/%s: wait until that has ended", PB_STR(record->operation->backup), record->project,
+                   record->name);
+  return 0;
+}
+
+static int check_unused(const struct api_cache *cache, const Model__VolumeRecord *record, bool jobs_only, struct err *err) {
+  struct api_records all = volume_instances(cache, record);
+  for (const Model__Instance *instance; (instance = next_volume_instance(cache, record, &all));) {
+    if (instance->job && !node_is_gone(cache, instance->node))
+      return err_set(err, ERR_CONFLICT, "job %s/%s runs with the volume %s: wait until it has ended", instance->project, instance->service,
+                     record->name);
+    if (!instance->job && !jobs_only)
+      return err_set(err, ERR_CONFLICT, "%s/%s uses the volume %s: stop it first", instance->project, instance->service, record->name);
+  }
+  return 0;
+}
+
+/* ---- adding a volume to an operation ---- */
+
+static Model__VolumeOperation operation_of(const char *id, Model__VolumeWork work, const char *node) {
+  Model__VolumeOperation op = MODEL__VOLUME_OPERATION__INIT;
+  op.id = PB_BORROW(id);
+  op.node = PB_BORROW(node);
+  PB_SET(&op, work, work);
+  return op;
+}
+
+static uint32_t add_new_copy(const struct volume_edit *edit, Model__VolumeRecord *record, const char *origin) {
+  return volume_add_copy(edit, record, record->operation->node, NULL, MODEL__COPY_ROLE__COPY_NEW, origin)->number;
+}
+
+/* The storage of a driver is changed in place, after its content was saved. */
+static void add_write_back(const struct volume_edit *edit, Model__VolumeRecord *record) {
+  Model__VolumeOperation *op = record->operation;
+  const Model__VolumeCopy *current = volume_current(record);
+  if (record->storage == STORAGE(DOCKER))
+    return;
+  bool here = current && (record->storage == STORAGE(SHARED) || strcmp(PB_STR(current->node), op->node) == 0);
+  const char *node = record->storage == STORAGE(SHARED) ? "" : op->node;
+  PB_SET(op, into, here ? current->number : volume_add_copy(edit, record, node, NULL, MODEL__COPY_ROLE__COPY_NEW, "created")->number);
+  Model__VolumeCopy *saved = volume_add_copy(edit, record, op->node, NULL, MODEL__COPY_ROLE__COPY_NEW, "the replaced content");
+  PB_SET(saved, content_only, true);
+  PB_SET(op, saved, saved->number);
+}
+
+static void join_filled(const struct volume_edit *edit, Model__VolumeRecord *record, const Model__VolumeOperation *shared, Model__VolumeFill fill,
+                        const char *origin) {
+  Model__VolumeOperation *op = volume_operation_join(edit, record, shared);
+  PB_SET(op, fill, fill);
+  PB_SET(op, copy, add_new_copy(edit, record, origin));
+  add_write_back(edit, record);
+}
+
+/* Nothing is emptied: a path of the host, or the storage of a driver, is taken as the node has it. */
+static void join_empty(const struct volume_edit *edit, Model__VolumeRecord *record, const Model__VolumeOperation *shared) {
+  Model__VolumeOperation *op = volume_operation_join(edit, record, shared);
+  const char *node = record->storage == STORAGE(SHARED) ? "" : op->node;
+  PB_SET(op, fill, record->storage == STORAGE(DOCKER) ? FILL(EMPTY) : FILL(NONE));
+  PB_SET(op, copy, volume_add_copy(edit, record, node, NULL, MODEL__COPY_ROLE__COPY_NEW, "began empty")->number);
+}
+
+/* ---- restore ---- */
+
+static bool is_named(const struct volume_restore *request, const char *name) {
+  for (size_t i = 0; i < request->count; i++)
+    if (strcmp(request->names[i], name) == 0)
+      return true;
+  return false;
+}
+
+/* What the loader has besides the restored volumes is changed by its hook, so it gets copies of these too. */
+static bool is_loaders(const struct api_cache *cache, const struct volume_restore *request, const char *name) {
+  return *request->loader && api_spec_volume(api_service_spec(cache, api_cache_service(cache, request->project, request->loader, NULL)), name);
+}
+
+static Model__VolumeRecord *open_or_create(struct volume_edit *edit, const struct volume_links *links, size_t at) {
+  Model__VolumeRecord *record = volume_edit_open(edit, links->project, links->volumes[at].name, links->volumes[at].slot);
+  if (!volume_exists(record))
+    volume_create(edit, record, links->volumes[at].storage, MODEL__VOLUME_STATE__VOLUME_REMOVED);
+  return record;
+}
+
+static int join_restore(struct volume_edit *edit, const struct volume_restore *request, const struct volume_links *links, size_t at,
+                        const Model__VolumeOperation *shared, struct err *err) {
+  char origin[200];
+  const struct linked_volume *v = &links->volumes[at];
+  bool named = is_named(request, v->name), loaders = is_loaders(edit->cache, request, v->name), exists = volume_exists(v->record);
+  if (!named && !loaders && (!exists || volume_is_reachable(edit->cache, v->record)))
+    return 0;
+  if (check_free(edit->cache, v->record, err) < 0 || (exists && check_unused(edit->cache, v->record, request->stop, err) < 0))
+    return -1;
+  snprintf(origin, sizeof origin, "backup %s", request->backup);
+  if (named)
+    join_filled(edit, open_or_create(edit, links, at), shared, FILL(BACKUP), origin);
+  else if (exists && volume_is_reachable(edit->cache, v->record))
+    join_filled(edit, open_or_create(edit, links, at), shared, FILL(CLONE), origin);
+  else if (v->storage != STORAGE(DOCKER) && loaders)
+    return err_set(err, ERR_CONFLICT, "volume %s/%s has a driver, and is not there: first `orcactl volume reset %s/%s`, or deploy the service",
+                   links->project, v->name, links->project, v->name);
+  else
+    join_empty(edit, open_or_create(edit, links, at), shared);
+  return 0;
+}
+
+int volume_begin_restore(struct volume_edit *edit, const struct volume_restore *request, struct err *err) {
+  struct volume_links links;
+  char node[64];
+  if (check_cluster(edit->cache, err) < 0 ||
+      volume_links_find(edit->cache, request->project, PB_STR(request->slot), request->names, request->count, &links, err) < 0)
+    return -1;
+  for (size_t i = 0; i < links.count; i++)
+    links.volumes[i].replaced = is_named(request, links.volumes[i].name);
+  if (volume_links_choose_node(edit->cache, &links, request->node, node, err) < 0)
+    return -1;
+  Model__VolumeOperation shared = operation_of(request->id, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, node);
+  shared.backup = PB_BORROW(request->backup);
+  shared.loader = *request->loader ? PB_BORROW(request->loader) : NULL;
+  for (size_t i = 0; i < links.count; i++)
+    if (join_restore(edit, request, &links, i, &shared, err) < 0)
+      return -1;
+  return 0;
+}
+
+/* ---- move ---- */
+
+static int find_links(const struct api_cache *cache, const Model__VolumeRecord *record, struct volume_links *links, struct err *err) {
+  const char *name = record->name;
+  if (check_cluster(cache, err) < 0 || check_free(cache, record, err) < 0)
+    return -1;
+  return volume_links_find(cache, record->project, PB_STR(record->slot), &name, 1, links, err);
+}
+
+static int check_movable(const struct api_cache *cache, const Model__VolumeRecord *record, const char *to, struct err *err) {
+  char why[VOLUME_TEXT];
+  const char *from = volume_home(record);
+  if (check_free(cache, record, err) < 0 || check_unused(cache, record, true, err) < 0)
+    return -1;
+  if (record->storage == STORAGE(HOST_PATH))
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "%s is a path of the host, which can't be moved: copy it to %s yourself, and give its mount `shared = true`", record->name, to);
+  if (record->storage != STORAGE(DOCKER))
+    return err_set(err, ERR_UNPROCESSABLE, "%s: a volume with a driver or options of its own can't be moved", record->name);
+  if (record->state != MODEL__VOLUME_STATE__VOLUME_READY) {
+    volume_why_not_ready(record, why);
+    return err_set(err, ERR_CONFLICT, "%s", why);
+  }
+  if (!node_can_work(cache, from))
+    return err_set(err, ERR_UNPROCESSABLE, "volume %s/%s is on %s, which is not ready", record->project, record->name, from);
+  return volume_check_release(cache, from, err);
+}
+
+int volume_begin_move(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, const char *node, struct err *err) {
+  struct volume_links links;
+  char origin[100];
+  if (find_links(edit->cache, record, &links, err) < 0)
+    return -1;
+  if (*links.per_node || record->slot)
+    return err_set(err, ERR_UNPROCESSABLE, "%s: each node has a volume of its own under this name%s%s: there is nothing to move", record->name,
+                   *links.per_node ? ", for " : "", links.per_node);
+  if (strcmp(volume_home(record), node) == 0 && !MUTANT(MOVE_EMPTIES))
+    return err_set(err, ERR_UNPROCESSABLE, "node: the volume is on %s already", node);
+  if (record->storage == STORAGE(SHARED))
+    return err_set(err, ERR_UNPROCESSABLE, "%s is shared: every node reaches it, and there is nothing to move", record->name);
+  if (volume_links_check_node(edit->cache, &links, node, err) < 0)
+    return -1;
+  const Model__VolumeOperation shared = operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, node);
+  for (size_t i = 0; i < links.count; i++) {
+    const Model__VolumeRecord *linked = links.volumes[i].record;
+    if (!volume_exists(linked) || linked->storage == STORAGE(SHARED) || (strcmp(volume_home(linked), node) == 0 && !MUTANT(MOVE_EMPTIES)))
+      continue;
+    if (check_movable(edit->cache, linked, node, err) < 0)
+      return -1;
+    if (strcmp(volume_home(linked), volume_home(record)) != 0)
+      return err_set(err, ERR_UNPROCESSABLE, "%s is on %s, and %s on %s: move one of them to the other's node", record->name, volume_home(record),
+                     linked->name, volume_home(linked));
+    snprintf(origin, sizeof origin, "moved from %s", volume_home(linked));
+    Model__VolumeRecord *moved = volume_edit_record(edit, linked);
+    join_filled(edit, moved, &shared, FILL(TRANSFER), origin);
+    if (MUTANT(MOVE_EMPTIES) && strcmp(volume_home(linked), node) == 0)
+      api_set_text(&moved->copies[moved->n_copies - 1]->name, volume_current(linked)->name);
+  }
+  return 0;
+}
+
+/* ---- reset and revert ---- */
+
+int volume_begin_reset(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, const char *node, struct err *err) {
+  struct volume_links links;
+  char chosen[64];
+  if (find_links(edit->cache, record, &links, err) < 0 || check_unused(edit->cache, record, true, err) < 0)
+    return -1;
+  bool elsewhere = record->storage != STORAGE(SHARED) && *node && strcmp(node, volume_home(record)) != 0;
+  if (record->storage != STORAGE(DOCKER) && volume_is_reachable(edit->cache, record) && !elsewhere)
+    return err_set(err, ERR_UNPROCESSABLE, "%s/%s is not in Docker's own folder: orca does not empty it", record->project, record->name);
+  links.volumes[0].replaced = true;
+  if (volume_links_choose_node(edit->cache, &links, node, chosen, err) < 0)
+    return -1;
+  const Model__VolumeOperation shared = operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, chosen);
+  join_empty(edit, volume_edit_record(edit, record), &shared);
+  return 0;
+}
+
+/* replaced_by NULL: whatever replaced it. */
+static const Model__VolumeCopy *newest_old_copy(const Model__VolumeRecord *record, const char *replaced_by) {
+  const Model__VolumeCopy *newest = NULL;
+  for (size_t i = 0; record && i < record->n_copies; i++) {
+    const Model__VolumeCopy *copy = record->copies[i];
+    if (copy->role == MODEL__COPY_ROLE__COPY_OLD && (!replaced_by || strcmp(PB_STR(copy->replaced_by), replaced_by) == 0) &&
+        (!newest || copy->since_ms >= newest->since_ms))
+      newest = copy;
+  }
+  return newest;
+}
+
+static int join_revert(struct volume_edit *edit, const Model__VolumeRecord *cached, const Model__VolumeCopy *copy,
+                       const Model__VolumeOperation *shared, struct err *err) {
+  if (check_free(edit->cache, cached, err) < 0 || check_unused(edit->cache, cached, true, err) < 0)
+    return -1;
+  if (!node_found_copy(edit->cache, copy->node, copy->name))
+    return err_set(err, ERR_CONFLICT, "node %s does not have copy %u of %s/%s", copy->node, copy->number, cached->project, cached->name);
+  Model__VolumeRecord *record = volume_edit_record(edit, cached);
+  Model__VolumeOperation *op = volume_operation_join(edit, record, shared);
+  PB_SET(op, fill, FILL(NONE));
+  PB_SET(op, copy, copy->number);
+  if (copy->content_only)
+    add_write_back(edit, record);
+  return 0;
+}
+
+int volume_begin_revert(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, uint32_t number, struct err *err) {
+  struct volume_links links;
+  const Model__VolumeCopy *copies[VOLUME_GROUP_MAX] = {number ? volume_copy(record, number) : newest_old_copy(record, NULL)};
+  char node[64];
+  if (find_links(edit->cache, record, &links, err) < 0)
+    return -1;
+  if (!copies[0] || copies[0]->role != MODEL__COPY_ROLE__COPY_OLD)
+    return err_set(err, ERR_NOT_FOUND, "volume %s/%s has no %s: `orcactl volume inspect` lists its copies", record->project, record->name,
+                   number ? "old copy of that number" : "old copy");
+  for (size_t i = 0; i < links.count; i++) {
+    if (i && copies[0]->replaced_by)
+      copies[i] = newest_old_copy(links.volumes[i].record, copies[0]->replaced_by);
+    if (copies[i] && strcmp(PB_STR(copies[i]->node), PB_STR(copies[0]->node)) != 0)
+      copies[i] = NULL;
+    links.volumes[i].replaced = copies[i] != NULL;
+  }
+  if (volume_links_choose_node(edit->cache, &links, PB_STR(copies[0]->node), node, err) < 0)
+    return -1;
+  const Model__VolumeOperation shared = operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, node);
+  for (size_t i = 0; i < links.count; i++)
+    if (copies[i] && join_revert(edit, links.volumes[i].record, copies[i], &shared, err) < 0)
+      return -1;
+  return 0;
+}
+
+/* ---- removal and renaming ---- */
+
+int volume_remove(struct volume_edit *edit, const Model__VolumeRecord *record, uint32_t number, struct err *err) {
+  const Model__VolumeCopy *copy = volume_copy(record, number);
+  const char *user = volume_first_user(edit->cache, record);
+  if (check_cluster(edit->cache, err) < 0 || (record->state != MODEL__VOLUME_STATE__VOLUME_FILLING && check_free(edit->cache, record, err) < 0))
+    return -1;
+  if (number && (!copy || copy->role != MODEL__COPY_ROLE__COPY_OLD))
+    return err_set(err, ERR_NOT_FOUND, "volume %s/%s has no old copy %u: `orcactl volume inspect` lists its copies", record->project, record->name,
+                   number);
+  /* A node's own volume outlives its node for nobody. */
+  if (!number && *user && !(record->slot && !record->n_services && !api_cache_node(edit->cache, record->slot, NULL)))
+    return err_set(err, ERR_CONFLICT,
+                   "%s/%s has the volume %s: remove it first with `orcactl rm --purge`, or empty the volume with `orcactl volume reset`",
+                   record->project, user, record->name);
+  if (!number && check_unused(edit->cache, record, false, err) < 0)
+    return -1;
+  Model__VolumeRecord *changed = volume_edit_record(edit, record);
+  for (size_t i = 0; i < record->n_copies; i++) {
+    if (record->storage == STORAGE(HOST_PATH))
+      volume_drop_copy(changed, record->copies[i]->number);
+    else if ((!number || record->copies[i] == copy) && record->copies[i]->role != MODEL__COPY_ROLE__COPY_DISCARDED)
+      volume_set_role(edit, changed, record->copies[i]->number, MODEL__COPY_ROLE__COPY_DISCARDED, false);
+  }
+  if (number) {
+    volume_edit_event(edit, record, "info", "volume.copy_removed", "no longer has its old copy %u on %s", number, PB_STR(copy->node));
+    return 0;
+  }
+  volume_edit_event(edit, record, "warn", "volume.removed", "was removed with all its copies");
+  volume_set_state(changed, MODEL__VOLUME_STATE__VOLUME_REMOVED, NULL);
+  pb_free(changed->operation);
+  changed->operation = NULL;
+  return 0;
+}
+
+static int check_rename(const struct api_cache *cache, const Model__VolumeRecord *from, const Model__VolumeRecord *to, const char *project,
+                        bool replace, struct err *err) {
+  const Model__Node *node = api_cache_node(cache, volume_home(from), NULL);
+  if (from == to)
+    return err_set(err, ERR_UNPROCESSABLE, "the volume has this name already");
+  if (from->storage == STORAGE(HOST_PATH) || !volume_current(from))
+    return err_set(err, ERR_UNPROCESSABLE, "%s/%s has no copy that could be renamed", from->project, from->name);
+  if (check_free(cache, from, err) < 0 || check_unused(cache, from, false, err) < 0 || volume_check_release(cache, volume_home(from), err) < 0)
+    return -1;
+  if (node && !node_takes_project(node, project))
+    return err_set(err, ERR_UNPROCESSABLE, "the volume is on %s, which is not for project %s", node->name, project);
+  if (!volume_exists(to))
+    return 0;
+  if (volume_current(to) && !replace)
+    return err_set(err, ERR_CONFLICT, "there is a volume %s/%s already: with --replace its content becomes an old copy", to->project, to->name);
+  return check_free(cache, to, err) < 0 ? -1 : check_unused(cache, to, false, err);
+}
+
+int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, const char *project, const char *name, bool replace, struct err *err) {
+  char id[VOLUME_ID_MAX], was[VOLUME_ID_MAX];
+  if (check_cluster(edit->cache, err) < 0 ||
+      check_rename(edit->cache, record, volume_get(edit->cache, project, name, record->slot, NULL), project, replace, err) < 0)
+    return -1;
+  Model__VolumeRecord *from = volume_edit_record(edit, record), *to = volume_edit_open(edit, project, name, record->slot);
+  if (volume_current(to))
+    volume_set_role(edit, to, volume_current(to)->number, MODEL__COPY_ROLE__COPY_OLD, true);
+  volume_create(edit, to, record->storage, record->state);
+  api_set_text(&to->id, record->id);
+  api_set_text(&to->reason, record->reason);
+  to->created_ms = record->created_ms;
+  for (size_t i = 0; i < record->n_copies; i++) {
+    const Model__VolumeCopy *copy = record->copies[i];
+    Model__VolumeCopy *moved = volume_add_copy(edit, to, PB_STR(copy->node), copy->name, copy->role, copy->origin);
+    moved->since_ms = copy->since_ms;
+    moved->has_expires_ms = copy->has_expires_ms;
+    moved->expires_ms = copy->expires_ms;
+    PB_SET(moved, content_only, copy->content_only);
+    volume_drop_copy(from, copy->number);
+  }
+  volume_record_id(id, to);
+  volume_record_id(was, record);
+  volume_set_state(from, MODEL__VOLUME_STATE__VOLUME_LOST, "it was renamed");
+  api_set_text(&from->renamed_to, id);
+  pb_free(from->operation);
+  from->operation = NULL;
+  volume_edit_event(edit, to, "info", "volume.renamed", "was %s", was);
+  return 0;
+}

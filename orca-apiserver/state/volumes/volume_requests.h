@@ -1,0 +1,35 @@
+/* What people ask of volumes: each function checks the request against the records and begins the operation (volume_operation.h), or makes the
+ * change. -1 with ERR_BUSY: a backup holds a volume, and will end; with ERR_CONFLICT: another operation does, or its state forbids it.
+ * Threads: pure functions. */
+#ifndef ORCA_APISERVER_VOLUMES_VOLUME_REQUESTS_H
+#define ORCA_APISERVER_VOLUMES_VOLUME_REQUESTS_H
+
+#include "orca-apiserver/state/volumes/volume_operation.h"
+
+struct volume_restore {
+  const char *id; /* of the operation; never used before */
+  const char *backup;
+  const char *project, *slot;
+  const char *const *names; /* the volumes that get the backup's content; those that don't exist are created */
+  size_t count;
+  const char *node;   /* "": where the volumes are, or, if that node is gone, one that their users may run on */
+  const char *loader; /* the service whose restore_hook runs; "": none */
+  bool stop;          /* false: it is refused while an instance uses one of the volumes */
+};
+/* In the phase FILL, each named volume has operation.fill = FILL_BACKUP, and operation.copy is the copy to fill, on operation.node.
+ * Further volumes join the operation: those of the same users that are not reachable start empty on that node, and the loader's others are cloned. */
+int volume_begin_restore(struct volume_edit *edit, const struct volume_restore *request, struct err *err);
+
+/* Moves the volume, with all that its users have beside it. */
+int volume_begin_move(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, const char *node, struct err *err);
+/* Gives the volume an empty copy. node "": as for a restore. */
+int volume_begin_reset(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, const char *node, struct err *err);
+/* Makes an old copy the current one, together with the copies that the same operation has replaced. number 0: the newest old copy. */
+int volume_begin_revert(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, uint32_t number, struct err *err);
+
+/* Deletes a volume that no spec names, with all its copies. number: only this old copy. */
+int volume_remove(struct volume_edit *edit, const Model__VolumeRecord *record, uint32_t number, struct err *err);
+/* No data is copied. replace: a volume that has the new name already becomes an old copy. */
+int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, const char *project, const char *name, bool replace, struct err *err);
+
+#endif

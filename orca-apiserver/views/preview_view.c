@@ -1,0 +1,83 @@
+#include "orca-apiserver/views/preview_view.h"
+
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/views/addresses.h"
+#include "orca-apiserver/views/status_view.h"
+
+#define TEXT_MAX ((size_t)1 << 20)
+
+static void set_url(const struct api *api, const Model__ServiceSpec *spec, struct preview_state *ret) {
+  struct buf text = BUF_INIT(TEXT_MAX);
+  struct api_json json = {.out = &text};
+  if (ret->url[0] || !spec || !spec->n_domains)
+    return;
+  api_json_object(&json, NULL);
+  api_addresses_json(&api->cache, spec, api->config, &json);
+  api_json_object_end(&json);
+  json_t *tree = json_loadb(buf_str(&text), text.len, 0, NULL);
+  const char *first = json_string_value(json_array_get(json_object_get(tree, "addresses"), 0));
+  snprintf(ret->url, sizeof ret->url, "%.390s", first ? first : "");
+  json_decref(tree);
+  buf_free(&text);
+}
+
+static void fail(struct preview_state *ret, const Model__Service *s, const char *why) {
+  ret->word = "failure";
+  snprintf(ret->text, sizeof ret->text, "%.63s: %.230s", s->name, why);
+}
+
+void preview_state(const struct api *api, const Model__Preview *preview, struct preview_state *ret) {
+  const struct api_cache *cache = &api->cache;
+  struct api_records all = api_records(cache, API_SERVICES);
+  *ret = (struct preview_state){.word = "success", .text = "runs"};
+  if (*PB_STR(preview->error) || preview->state != MODEL__PREVIEW_STATE__PREVIEW_DEPLOYED) {
+    ret->word = preview->state == MODEL__PREVIEW_STATE__PREVIEW_FAILED ? "failure" : "pending";
+    snprintf(ret->text, sizeof ret->text, "%.290s",
+             preview->state == MODEL__PREVIEW_STATE__PREVIEW_REMOVING ? "is being removed"
+             : *PB_STR(preview->error)                                ? preview->error
+                                                                      : "is being made");
+    return;
+  }
+  for (const Model__Service *s; (s = api_next(&all));) {
+    struct api_view v;
+    bool ok;
+    if (strcmp(s->project, preview->name) != 0)
+      continue;
+    api_view(cache, &api->stats, s, &v);
+    const Model__Build *build = v.spec && v.spec->build ? api_build_get(cache, s->project, s->name, 0, NULL) : NULL;
+    bool settled = api_view_settled(&v, &ok);
+    set_url(api, v.spec, ret);
+    if (strcmp(ret->word, "failure") == 0)
+      continue;
+    if (build && build->state == MODEL__BUILD_STATE__BUILD_FAILED)
+      fail(ret, s, PB_STR(build->error));
+    else if (settled && !ok)
+      fail(ret, s, v.last_error);
+    else if (!settled || (build && !api_build_is_over(build))) {
+      ret->word = "pending";
+      snprintf(ret->text, sizeof ret->text, "%.63s is %s", s->name, build && !api_build_is_over(build) ? "being built" : v.status);
+    }
+  }
+}
+
+void preview_json(const struct api *api, const Model__Preview *preview, struct api_json *json) {
+  struct preview_state state;
+  preview_state(api, preview, &state);
+  api_json_str(json, "name", preview->name);
+  api_json_str(json, "from", PB_STR(preview->from));
+  api_json_str(json, "state", strcmp(state.word, "success") == 0 ? "running" : strcmp(state.word, "failure") == 0 ? "failed" : state.word);
+  api_json_str(json, "message", state.text);
+  api_json_str(json, "address", state.url);
+  api_json_str(json, "branch", PB_STR(preview->branch));
+  api_json_str(json, "commit", PB_STR(preview->commit));
+  api_json_u64(json, "pull_request", PB_GET(preview, number, 0));
+  api_json_bool(json, "fork", preview->fork);
+  api_json_str(json, "created_by", PB_STR(preview->by));
+  api_json_time(json, "created", preview->created_ms);
+  api_json_time(json, "expires", PB_GET(preview, expires_ms, 0));
+}
