@@ -12,6 +12,7 @@
 #include "common/subprocess.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/assistant/tool_run.h"
+#include "orca-apiserver/rest/api.h"
 
 #define PROGRAM "orca-chat"
 #define AT_ONCE 4u
@@ -48,8 +49,8 @@ struct conversation {
   bool running;
 };
 
-const Model__AiSettings *conversation_settings(const struct api *api) {
-  const Model__ClusterSpec *cluster = api_cache_cluster(&api->cache, NULL);
+const Model__AiSettings *conversation_settings(const struct api_cache *cache) {
+  const Model__ClusterSpec *cluster = api_cache_cluster(cache, NULL);
   return cluster && cluster->ai && *PB_STR(cluster->ai->model) ? cluster->ai : NULL;
 }
 
@@ -112,7 +113,7 @@ static char *request_text(const struct conversation *c, const Model__AiSettings 
 }
 
 static int start_turn(struct conversation *c, struct err *err) {
-  const Model__AiSettings *ai = conversation_settings(c->options.api);
+  const Model__AiSettings *ai = conversation_settings(&c->options.api->cache);
   if (!ai)
     return err_set(err, ERR_UNPROCESSABLE, "the cluster no longer has an assistant");
   if (++c->turns > TURNS_MAX)
@@ -279,7 +280,7 @@ static void count_day(struct api *api) {
 
 struct conversation *conversation_start(const struct conversation_options *options, struct err *err) {
   struct api *api = options->api;
-  const Model__AiSettings *ai = conversation_settings(api);
+  const Model__AiSettings *ai = conversation_settings(&api->cache);
   struct conversation *c = ai && api->ai_running < AT_ONCE ? xcalloc(1, sizeof *c) : NULL;
   count_day(api);
   if (!c) {

@@ -7,7 +7,6 @@
 #define ORCA_APISERVER_CONVERSATION_H
 
 #include "orca-apiserver/assistant/tools.h"
-#include "orca-apiserver/rest/api.h"
 
 enum conversation_event {
   CONVERSATION_TEXT,   /* a piece of what the model says */
@@ -33,7 +32,7 @@ struct conversation_options {
 struct conversation;
 
 /* The settings; NULL: there is no assistant. */
-const Model__AiSettings *conversation_settings(const struct api *api);
+const Model__AiSettings *conversation_settings(const struct api_cache *cache);
 /* NULL: err, with ERR_BUSY when a limit is reached. */
 struct conversation *conversation_start(const struct conversation_options *options, struct err *err);
 /* Answers what the model said last. -1: err. */

@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_table.h"
+#include "orca-apiserver/access/auth.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/deploy/build_request.h"
 #include "orca-apiserver/deploy/preview_spec.h"
@@ -40,21 +41,20 @@ static bool has_services(const struct api_cache *cache, const struct preview_wis
 }
 
 /* The services of the preview that are built get its newest commit. */
-static int build_again(struct api *api, const char *name, struct storec_txn *txn, struct err *err) {
+static int build_again(struct record_writer *writer, const char *name, struct storec_txn *txn, struct err *err) {
   size_t count;
-  const struct api_smap_entry *all = api_cache_all(&api->cache, API_SERVICES, &count);
+  const struct api_smap_entry *all = api_cache_all(writer->cache, API_SERVICES, &count);
   for (size_t i = 0; i < count; i++) {
     const Model__Service *s = API_MSG(&all[i], Model__Service);
-    const Model__ServiceSpec *spec = strcmp(s->project, name) == 0 ? build_spec(&api->cache, s) : NULL;
-    if (spec && *PB_STR(spec->build->repo) && !build_request(api, s, "pull request", txn, err))
+    const Model__ServiceSpec *spec = strcmp(s->project, name) == 0 ? build_spec(writer->cache, s) : NULL;
+    if (spec && *PB_STR(spec->build->repo) && !build_request(writer, s, "pull request", txn, err))
       return -1;
   }
   return 0;
 }
 
-static void put(struct api *api, const Model__Preview *preview, uint64_t mod, struct storec_txn *txn) {
+static void put(const Model__Preview *preview, uint64_t mod, struct storec_txn *txn) {
   char key[KEY_MAX];
-  (void)api;
   key_named(key, KEY_PREVIEWS, preview->name);
   storec_if_mod_revision(txn, key, mod);
   storec_put_message(txn, key, &preview->base, 0);
@@ -64,11 +64,11 @@ static char *text(const char *s) {
   return (char *)(uintptr_t)s;
 }
 
-int preview_request(struct api *api, const struct preview_wish *wish, struct storec_txn *txn, struct err *err) {
+int preview_request(struct record_writer *writer, const struct preview_wish *wish, struct storec_txn *txn, struct err *err) {
   uint64_t mod;
   size_t count;
   const char *repo;
-  const Model__Preview *old = preview_get(&api->cache, wish->name, &mod);
+  const Model__Preview *old = preview_get(writer->cache, wish->name, &mod);
   const char *why = spec_check_name(wish->name);
   if (why)
     return err_set(err, ERR_INVALID, "name: %s", why);
@@ -76,16 +76,16 @@ int preview_request(struct api *api, const struct preview_wish *wish, struct sto
     return err_set(err, ERR_BUSY, "preview %s is being removed: try again in a moment", wish->name);
   if (old && (!wish->number || old->number != wish->number || strcmp(PB_STR(old->from), wish->from) != 0))
     return err_set(err, ERR_CONFLICT, "there is a preview %s already: `orcactl env rm %s` removes it", wish->name, wish->name);
-  if (!has_services(&api->cache, wish, &repo))
+  if (!has_services(writer->cache, wish, &repo))
     return err_set(err, ERR_NOT_FOUND, "project not found: %.63s", wish->from);
   if ((wish->branch || wish->repo) && !repo)
     return err_set(err, ERR_UNPROCESSABLE, "no service of %s is built from %.200s: [service.build] repo", wish->from,
                    wish->repo ? wish->repo : "a repository");
-  if (preview_get(&api->cache, wish->from, NULL))
-    return err_set(err, ERR_UNPROCESSABLE, "%s is a preview: copy its project, %s", wish->from, api_project_origin(&api->cache, wish->from));
-  if (!old && project_name_is_taken(&api->cache, wish->name))
+  if (preview_get(writer->cache, wish->from, NULL))
+    return err_set(err, ERR_UNPROCESSABLE, "%s is a preview: copy its project, %s", wish->from, api_project_origin(writer->cache, wish->from));
+  if (!old && project_name_is_taken(writer->cache, wish->name))
     return err_set(err, ERR_CONFLICT, "there is a project %s, which is not a preview: choose another name", wish->name);
-  api_cache_all(&api->cache, API_PREVIEWS, &count);
+  api_cache_all(writer->cache, API_PREVIEWS, &count);
   if (!old && count >= PREVIEWS_MAX)
     return err_set(err, ERR_TOO_LARGE, "there can be at most %u previews", PREVIEWS_MAX);
   Model__Preview preview = MODEL__PREVIEW__INIT;
@@ -101,29 +101,29 @@ int preview_request(struct api *api, const struct preview_wish *wish, struct sto
   PB_SET(&preview, number, wish->number);
   PB_SET(&preview, fork, wish->fork);
   if (!old)
-    PB_SET(&preview, created_ms, api_now_ms(api));
+    PB_SET(&preview, created_ms, writer_now_ms(writer));
   if (old && old->state == MODEL__PREVIEW_STATE__PREVIEW_FAILED) { /* it is copied again, from services that may name other secrets */
     PB_SET(&preview, state, MODEL__PREVIEW_STATE__PREVIEW_WANTED);
     PB_SET(&preview, has_secrets, 0);
   }
   if (wish->ttl_ms)
-    PB_SET(&preview, expires_ms, api_now_ms(api) + wish->ttl_ms);
-  put(api, &preview, mod, txn);
+    PB_SET(&preview, expires_ms, writer_now_ms(writer) + wish->ttl_ms);
+  put(&preview, mod, txn);
   if (old)
-    return build_again(api, wish->name, txn, err);
-  project_put_preview(&api->cache, &preview, txn);
-  api_service_event(api, txn, NULL, "preview.created", wish->name, "", "a copy of %s, for %s", wish->from, wish->by);
+    return build_again(writer, wish->name, txn, err);
+  project_put_preview(writer->cache, &preview, txn);
+  writer_service_event(writer, txn, NULL, "preview.created", wish->name, "", "a copy of %s, for %s", wish->from, wish->by);
   return 0;
 }
 
-int preview_end(struct api *api, const char *name, struct storec_txn *txn, struct err *err) {
+int preview_end(struct record_writer *writer, const char *name, struct storec_txn *txn, struct err *err) {
   uint64_t mod;
-  const Model__Preview *old = preview_get(&api->cache, name, &mod);
+  const Model__Preview *old = preview_get(writer->cache, name, &mod);
   if (!old)
     return err_set(err, ERR_NOT_FOUND, "there is no preview %.63s", name);
   Model__Preview preview = *old;
   PB_SET(&preview, state, MODEL__PREVIEW_STATE__PREVIEW_REMOVING);
-  PB_SET(&preview, ended_ms, api_now_ms(api));
-  put(api, &preview, mod, txn);
+  PB_SET(&preview, ended_ms, writer_now_ms(writer));
+  put(&preview, mod, txn);
   return 0;
 }

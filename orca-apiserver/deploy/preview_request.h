@@ -2,7 +2,7 @@
 #ifndef ORCA_APISERVER_PREVIEW_REQUEST_H
 #define ORCA_APISERVER_PREVIEW_REQUEST_H
 
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/state/record_writer.h"
 
 struct preview_wish { /* borrowed texts; NULL: none */
   const char *name, *from, *by;
@@ -14,9 +14,9 @@ struct preview_wish { /* borrowed texts; NULL: none */
   int64_t ttl_ms; /* 0: it stays until it is removed */
 };
 /* Adds the preview to txn, or the newer commit of one that exists for the same pull request. -1: err. */
-int preview_request(struct api *api, const struct preview_wish *wish, struct storec_txn *txn, struct err *err);
+int preview_request(struct record_writer *writer, const struct preview_wish *wish, struct storec_txn *txn, struct err *err);
 /* -1: there is none of that name. */
-int preview_end(struct api *api, const char *name, struct storec_txn *txn, struct err *err);
+int preview_end(struct record_writer *writer, const char *name, struct storec_txn *txn, struct err *err);
 /* "shop-pr-7" */
 void preview_name(const char *from, uint64_t number, char out[64]);
 

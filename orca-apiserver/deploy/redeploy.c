@@ -18,38 +18,38 @@ int api_revision_allowed(const struct api_cache *cache, const Model__Service *s,
   return spec_check_all(r->spec, api_cache_cluster(cache, NULL), err);
 }
 
-int api_redeploy(struct api *api, const struct api_request *by, Model__Service *s, struct storec_txn *txn, struct err *err) {
-  if (api_revision_allowed(&api->cache, s, s->revision, err) < 0)
+int api_redeploy(struct record_writer *writer, const char *actor, Model__Service *s, struct storec_txn *txn, struct err *err) {
+  if (api_revision_allowed(writer->cache, s, s->revision, err) < 0)
     return -1;
-  const Model__Revision *current = api_cache_revision(&api->cache, s->project, s->name, s->revision);
-  Model__Revision *r = api_plan_revision(s, current->spec, by->who.name, api_now_ms(api));
+  const Model__Revision *current = api_cache_revision(writer->cache, s->project, s->name, s->revision);
+  Model__Revision *r = api_plan_revision(s, current->spec, actor, writer_now_ms(writer));
   PB_SET(r, force_pull, 1);
   PB_SET(s, stopped, 0);
   api_plan_put_revision(r, txn);
   model__revision__free_unpacked(r, NULL);
-  api_gc_revisions(&api->cache, s->project, s->name, txn);
-  api_files_sweep(&api->cache, NULL, txn);
-  api_service_event(api, txn, by, "service.redeployed", s->project, s->name, "revision %" PRIu64 " pulls %s again", s->revision,
-                    PB_STR(current->spec->image));
+  api_gc_revisions(writer->cache, s->project, s->name, txn);
+  api_files_sweep(writer->cache, NULL, txn);
+  writer_service_event(writer, txn, actor, "service.redeployed", s->project, s->name, "revision %" PRIu64 " pulls %s again", s->revision,
+                       PB_STR(current->spec->image));
   return 0;
 }
 
-int api_deploy_image(struct api *api, const Model__Service *old, uint64_t mod, const char *image, const char *actor, struct storec_txn *txn,
-                     struct err *err) {
-  const Model__Revision *current = api_cache_revision(&api->cache, old->project, old->name, old->revision);
+int api_deploy_image(struct record_writer *writer, const Model__Service *old, uint64_t mod, const char *image, const char *actor,
+                     struct storec_txn *txn, struct err *err) {
+  const Model__Revision *current = api_cache_revision(writer->cache, old->project, old->name, old->revision);
   if (!current || !current->spec)
     return err_set(err, ERR_NOT_FOUND, "%s/%s has no current revision", old->project, old->name);
   Model__ServiceSpec changed = *current->spec; /* shares its parts */
   char key[KEY_MAX];
   changed.image = (char *)(uintptr_t)image;
   Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
-  Model__Revision *r = api_plan_revision(s, &changed, actor, api_now_ms(api));
-  PB_SET(s, updated_ms, api_now_ms(api));
+  Model__Revision *r = api_plan_revision(s, &changed, actor, writer_now_ms(writer));
+  PB_SET(s, updated_ms, writer_now_ms(writer));
   key_service(key, KEY_SERVICES, s->project, s->name);
   storec_if_mod_revision(txn, key, mod);
   storec_put_message(txn, key, &s->base, 0);
   api_plan_put_revision(r, txn);
-  api_gc_revisions(&api->cache, s->project, s->name, txn);
+  api_gc_revisions(writer->cache, s->project, s->name, txn);
   model__revision__free_unpacked(r, NULL);
   model__service__free_unpacked(s, NULL);
   return 0;

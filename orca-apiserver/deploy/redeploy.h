@@ -2,17 +2,17 @@
 #ifndef ORCA_APISERVER_REDEPLOY_H
 #define ORCA_APISERVER_REDEPLOY_H
 
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/state/record_writer.h"
 
 /* Checks a revision against the current policy, which may have changed since it was deployed. */
 int api_revision_allowed(const struct api_cache *cache, const Model__Service *service, uint64_t number, struct err *err);
 
 /* Gives `service`, a copy of the stored record, a new revision that pulls the image, and adds the revision and an event to txn; the caller puts the
  * service itself. -1: nothing was added. */
-int api_redeploy(struct api *api, const struct api_request *by, Model__Service *service, struct storec_txn *txn, struct err *err);
+int api_redeploy(struct record_writer *writer, const char *actor, Model__Service *service, struct storec_txn *txn, struct err *err);
 
 /* Adds a new revision of the service with this image to txn. old, mod: the service as it is; actor: for the history. */
-int api_deploy_image(struct api *api, const Model__Service *old, uint64_t mod, const char *image, const char *actor, struct storec_txn *txn,
-                     struct err *err);
+int api_deploy_image(struct record_writer *writer, const Model__Service *old, uint64_t mod, const char *image, const char *actor,
+                     struct storec_txn *txn, struct err *err);
 
 #endif

@@ -11,6 +11,7 @@
 #include "common/tls/cert.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/gateway/certificate.h"
+#include "orca-apiserver/rest/api.h"
 
 static int seal(const char *public_key, const void *data, size_t len, ProtobufCBinaryData *ret, struct err *err) {
   uint8_t *sealed = xmalloc(len + KEY_SEAL_OVERHEAD);
@@ -65,8 +66,8 @@ int master_keys_rotate(const struct api *api, const struct keyring_key *key, str
   return 0;
 }
 
-int master_keys_renew(const struct api *api, Model__Master *master, struct err *err) {
-  const struct keyring_key *key = keyring_find(&api->keyring, secrets_current_key(&api->cache, NULL));
+int master_keys_renew(const struct api_cache *cache, const struct keyring *ring, Model__Master *master, struct err *err) {
+  const struct keyring_key *key = keyring_find(ring, secrets_current_key(cache, NULL));
   return key && master->has_sealed_master_key && strcmp(PB_STR(master->master_key_id), key->id) != 0 ? seal_master_key(key, master, err) : 0;
 }
 

@@ -5,14 +5,17 @@
 #ifndef ORCA_APISERVER_MASTER_KEYS_H
 #define ORCA_APISERVER_MASTER_KEYS_H
 
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/access/keyring.h"
+#include "orca-apiserver/state/records.h"
+
+struct api;
 
 /* Seals both keys of this master for the one with `to->gateway_key`. The fields are allocated; pb_free() frees them. */
 int master_keys_seal(const struct api *api, Model__Master *to, struct err *err);
 /* Adds the masters' records to the transaction of a rotation, with its new key. */
 int master_keys_rotate(const struct api *api, const struct keyring_key *key, struct storec_txn *txn, struct err *err);
 /* Seals the current key in a copy of a record that may have another one, if this master has that key. */
-int master_keys_renew(const struct api *api, Model__Master *master, struct err *err);
+int master_keys_renew(const struct api_cache *cache, const struct keyring *ring, Model__Master *master, struct err *err);
 /* Gives a copy of a record this key of its apiserver, and seals the cluster's keys for it. If this master lacks them, another one renews the record.
  */
 void master_keys_set_gateway_key(const struct api *api, Model__Master *master, const char *key);

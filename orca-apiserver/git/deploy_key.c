@@ -5,6 +5,7 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/git_address.h"
+#include "orca-apiserver/access/auth.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/secrets.h"
 
@@ -90,19 +91,20 @@ int deploy_key_make(const char *comment, struct buf *to, struct err *err) {
 
 /* ---- the stored pair ---- */
 
-int deploy_key_put(const struct api *api, const char *project, const struct buf *pair, struct storec_txn *txn, struct err *err) {
+int deploy_key_put(const struct api_cache *cache, const struct keyring *ring, const char *project, const struct buf *pair, int64_t now_ms,
+                   struct storec_txn *txn, struct err *err) {
   char name[KEY_MAX];
   secrets_git_key_name(project, name);
-  return secrets_put_internal(&api->cache, &api->keyring, SECRETS_OF_GIT, name, pair, api_now_ms(api), txn, err);
+  return secrets_put_internal(cache, ring, SECRETS_OF_GIT, name, pair, now_ms, txn, err);
 }
 
-static int read_part(const struct api *api, const char *project, bool private, struct buf *to, struct err *err) {
+static int read_part(const struct api_cache *cache, const struct keyring *ring, const char *project, bool private, struct buf *to, struct err *err) {
   struct buf pair = BUF_INIT(SECRETS_VALUE_MAX);
   char name[KEY_MAX];
-  if (!secrets_has_git_key(&api->cache, project))
+  if (!secrets_has_git_key(cache, project))
     return 0;
   secrets_git_key_name(project, name);
-  int rc = secrets_open_internal(&api->cache, &api->keyring, SECRETS_OF_GIT, name, &pair, err);
+  int rc = secrets_open_internal(cache, ring, SECRETS_OF_GIT, name, &pair, err);
   const char *text = buf_str(&pair);
   size_t line = strcspn(text, "\n");
   if (rc == 0)
@@ -111,20 +113,20 @@ static int read_part(const struct api *api, const char *project, bool private, s
   return rc;
 }
 
-int deploy_key_public(const struct api *api, const char *project, struct buf *to, struct err *err) {
-  return read_part(api, project, false, to, err);
+int deploy_key_public(const struct api_cache *cache, const struct keyring *ring, const char *project, struct buf *to, struct err *err) {
+  return read_part(cache, ring, project, false, to, err);
 }
 
-int deploy_key_private(const struct api *api, const char *project, struct buf *to, struct err *err) {
-  return read_part(api, project, true, to, err);
+int deploy_key_private(const struct api_cache *cache, const struct keyring *ring, const char *project, struct buf *to, struct err *err) {
+  return read_part(cache, ring, project, true, to, err);
 }
 
-int deploy_key_for_build(const struct api *api, const Model__ServiceSpec *spec, struct buf *to, struct err *err) {
-  const Model__GitRepo *infra = api_settings(&api->cache)->git;
-  const char *project = api_project_origin(&api->cache, spec->project), *repo = PB_STR(spec->build->repo);
-  bool given = project_gets_repository(&api->cache, project, repo);
+int deploy_key_for_build(const struct api_cache *cache, const struct keyring *ring, const Model__ServiceSpec *spec, struct buf *to, struct err *err) {
+  const Model__GitRepo *infra = api_settings(cache)->git;
+  const char *project = api_project_origin(cache, spec->project), *repo = PB_STR(spec->build->repo);
+  bool given = project_gets_repository(cache, project, repo);
   /* Hosts take a deploy key for one repository only, and the infra repository has the cluster's. */
-  if (given && (!secrets_has_git_key(&api->cache, project) || (infra && git_address_same(PB_STR(infra->repo), repo))))
+  if (given && (!secrets_has_git_key(cache, project) || (infra && git_address_same(PB_STR(infra->repo), repo))))
     project = "";
-  return deploy_key_private(api, project, to, err);
+  return deploy_key_private(cache, ring, project, to, err);
 }

@@ -88,7 +88,7 @@ void git_task_cancel(struct git_task *t) {
   task_free(t);
 }
 
-int git_home(const struct api *api, char home[PATH_MAX], struct err *err) {
-  snprintf(home, PATH_MAX, "%.3900s/api/git", api->config->run_dir);
+int git_home(const struct node_config *config, char home[PATH_MAX], struct err *err) {
+  snprintf(home, PATH_MAX, "%.3900s/api/git", config->run_dir);
   return mkdir(home, 0700) == 0 || errno == EEXIST ? 0 : err_set(err, ERR_IO, "%.300s can't be made: %s", home, strerror(errno));
 }

@@ -5,10 +5,10 @@
 #include "orca-apiserver/access/registries.h"
 #include "orca-apiserver/access/secrets.h"
 
-static json_t *login_json(const struct api *api, const Model__Registry *login, struct err *err) {
+static json_t *login_json(const struct api_cache *cache, const struct keyring *ring, const Model__Registry *login, struct err *err) {
   struct buf password = BUF_INIT(SECRETS_VALUE_MAX);
   json_t *json = NULL;
-  if (!login || registry_password(&api->cache, &api->keyring, login, &password, err) == 0) {
+  if (!login || registry_password(cache, ring, login, &password, err) == 0) {
     json = json_pack("{s:s, s:s}", "username", login ? PB_STR(login->username) : "", "password", buf_str(&password));
     if (!json)
       err_set(err, ERR_MEMORY, "no memory for a login");
@@ -17,16 +17,16 @@ static json_t *login_json(const struct api *api, const Model__Registry *login, s
   return json;
 }
 
-json_t *registry_login_for(const struct api *api, const char *project, const char *host, struct err *err) {
-  return login_json(api, registry_for(&api->cache, project, host), err);
+json_t *registry_login_for(const struct api_cache *cache, const struct keyring *ring, const char *project, const char *host, struct err *err) {
+  return login_json(cache, ring, registry_for(cache, project, host), err);
 }
 
-json_t *registry_login_all(const struct api *api) {
-  struct api_records all = api_records(&api->cache, API_REGISTRIES);
+json_t *registry_login_all(const struct api_cache *cache, const struct keyring *ring) {
+  struct api_records all = api_records(cache, API_REGISTRIES);
   json_t *list = json_array();
   for (const Model__Registry *one; (one = api_next(&all));) {
     struct err err;
-    json_t *login = login_json(api, one, &err);
+    json_t *login = login_json(cache, ring, one, &err);
     if (!login) {
       log_error("a login of a registry can't be used", "registry", PB_STR(one->host), "error", err.msg);
       continue;

@@ -4,11 +4,12 @@
 
 #include <jansson.h>
 
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/access/keyring.h"
+#include "orca-apiserver/state/records.h"
 
 /* {"username", "password"}: how services of the project log in at the registry; both are "" without a login. NULL: err. */
-json_t *registry_login_for(const struct api *api, const char *project, const char *host, struct err *err);
+json_t *registry_login_for(const struct api_cache *cache, const struct keyring *ring, const char *project, const char *host, struct err *err);
 /* [{"host", "project", "username", "password"}]; project "": for all. One that can't be decrypted is logged and left out. */
-json_t *registry_login_all(const struct api *api);
+json_t *registry_login_all(const struct api_cache *cache, const struct keyring *ring);
 
 #endif

@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "orca-apiserver/git/git_task.h"
+#include "orca-apiserver/rest/api.h"
 
 struct status_reports {
   struct api *api;

@@ -64,13 +64,13 @@ static int redeploy(struct api_write *w, const Model__Webhook *hook, struct stor
   if (!old)
     return err_set(err, ERR_NOT_FOUND, "there is no service %s/%s", hook->project, hook->service);
   if (has_repository(&w->api->cache, old)) {
-    uint64_t number = build_request(w->api, old, "webhook", txn, err);
+    uint64_t number = build_request(&w->api->writer, old, "webhook", txn, err);
     snprintf(done, 300, "%s/%s: build %" PRIu64 " has been started", hook->project, hook->service, number);
     return number ? 0 : -1;
   }
   Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
   PB_SET(s, updated_ms, api_now_ms(w->api));
-  int rc = api_redeploy(w->api, w->request, s, txn, err);
+  int rc = api_redeploy(&w->api->writer, w->request->who.name, s, txn, err);
   if (rc == 0) {
     api_put_service(txn, mod, s);
     snprintf(done, 300, "%s/%s: revision %" PRIu64 " pulls the image again", s->project, s->name, s->revision);
@@ -105,7 +105,7 @@ static int preview(struct api_write *w, const Model__Webhook *hook, const struct
                                     .commit = d->event.sha,
                                     .number = d->event.number,
                                     .fork = d->event.fork};
-  int rc = d->event.closed ? preview_end(w->api, name, txn, err) : preview_request(w->api, &wish, txn, err);
+  int rc = d->event.closed ? preview_end(&w->api->writer, name, txn, err) : preview_request(&w->api->writer, &wish, txn, err);
   snprintf(done, 300, d->event.closed ? "%s: its preview is removed" : "%s: preview %s", by, name);
   return rc;
 }

@@ -14,7 +14,6 @@
 #include "orca-apiserver/rest/routes.h"
 
 #define TRIES 32
-#define TRIM_AT_ONCE 64
 
 static void wake_waiters(void *arg);
 
@@ -29,8 +28,8 @@ void api_init(struct api *api, struct loop *loop, const struct node_config *conf
   *api = (struct api){.loop = loop, .config = config};
   snprintf(api->not_ready_reason, sizeof api->not_ready_reason, "the store has not answered yet");
   api->waiters_timer = (struct loop_timer){.cb = wake_waiters, .arg = api};
+  api->writer = (struct record_writer){.cache = &api->cache, .loop = loop, .event_seq = first_sequence(config->name)};
   api->started_ms = api_now_ms(api);
-  api->event_seq = first_sequence(config->name);
   api_audit_init(&api->audit, api);
   api_token_uses_init(&api->uses, api);
   struct err err;
@@ -392,40 +391,16 @@ void api_answer_removed(struct api_write *w) {
   api_reply_one(w->request, "removed", w->request->param);
 }
 
-void api_ignore_commit(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
-  (void)arg;
-  (void)revision;
-  if (err || !succeeded)
-    log_warn("an event was not stored", "error", err ? err->msg : "a conflict");
-}
-
 /* ---- history ---- */
 
 void api_event(struct api *api, struct storec_txn *txn, const Model__Event *event) {
-  char key[KEY_MAX];
-  key_event(key, KEY_HISTORY_APISERVER, event->ms, api->event_seq++);
-  storec_put_message(txn, key, &event->base, 0);
-  size_t count;
-  const struct api_smap_entry *old = api_cache_all(&api->cache, API_HISTORY_APISERVER, &count);
-  for (size_t i = 0; i < TRIM_AT_ONCE && i + API_HISTORY_MAX < count; i++)
-    storec_delete(txn, old[i].key);
+  writer_event(&api->writer, txn, event);
 }
 
 void api_service_event(struct api *api, struct storec_txn *txn, const struct api_request *by, const char *kind, const char *project,
                        const char *service, const char *fmt, ...) {
-  char whole[1024], text[512];
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(whole, sizeof whole, fmt, ap);
+  writer_service_event_v(&api->writer, txn, by ? by->who.name : NULL, kind, project, service, fmt, ap);
   va_end(ap);
-  api_text_copy(text, sizeof text, whole);
-  Model__Event event = MODEL__EVENT__INIT;
-  PB_SET(&event, ms, api_now_ms(api));
-  event.kind = PB_BORROW(kind);
-  event.project = PB_BORROW(project);
-  event.service = PB_BORROW(service);
-  event.message = text;
-  event.severity = PB_BORROW("info");
-  event.actor = PB_BORROW(by ? by->who.name : "apiserver");
-  api_event(api, txn, &event);
 }

@@ -18,6 +18,7 @@
 #include "orca-apiserver/rest/barrier.h"
 #include "orca-apiserver/rest/request.h"
 #include "orca-apiserver/rest/token_use.h"
+#include "orca-apiserver/state/record_writer.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/stats.h"
 
@@ -42,6 +43,7 @@ struct api {
   struct loop *loop;
   const struct node_config *config;
   struct api_cache cache;
+  struct record_writer writer;
   bool synced;                /* the cache has been complete at least once */
   bool store_connected;       /* and receives changes now */
   char not_ready_reason[256]; /* if not connected */
@@ -91,7 +93,6 @@ struct api {
   unsigned ai_running; /* conversations */
   bool changes_git;    /* a change of the infra repository is on its way */
   unsigned sign_ons;   /* questions to the provider of [oidc] */
-  uint32_t event_seq;
   int64_t started_ms;
   uint64_t requests[6]; /* by status / 100, for /metrics */
   uint64_t wrong_tokens;
@@ -154,11 +155,7 @@ api_answer_fn api_answer_removed; /* {"removed": the path's name} */
  * two transactions that were planned on the same state, the second one conflicts and is planned again. */
 void api_serialize_spec_change(struct api *api, struct storec_txn *txn);
 
-/* The `done` of a transaction that only tells of something: without it the event is missing. */
-void api_ignore_commit(void *arg, bool succeeded, uint64_t revision, const struct err *err);
-
-#define API_HISTORY_MAX 5000
-/* Appends an event to the transaction, and trims this daemon's history to the newest API_HISTORY_MAX. */
+/* writer_event() and writer_service_event() for handlers. by: NULL for what the apiserver does by itself. */
 void api_event(struct api *api, struct storec_txn *txn, const Model__Event *event);
 void api_service_event(struct api *api, struct storec_txn *txn, const struct api_request *by, const char *kind, const char *project,
                        const char *service, const char *fmt, ...) __attribute__((format(printf, 7, 8)));

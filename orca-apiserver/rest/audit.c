@@ -32,7 +32,7 @@ struct audit_batch {
 static void write_pending(void *arg);
 
 void api_audit_init(struct api_audit *a, struct api *api) {
-  *a = (struct api_audit){.api = api, .seq = api->event_seq, .timer = {.cb = write_pending, .arg = a}};
+  *a = (struct api_audit){.api = api, .seq = api->writer.event_seq, .timer = {.cb = write_pending, .arg = a}};
 }
 
 void api_audit_fini(struct api_audit *a) {

@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/json.h"
+#include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 
 #define EVENTS_MAX ((size_t)32 << 20)

@@ -3,8 +3,12 @@
 #ifndef ORCA_APISERVER_OWN_REQUEST_H
 #define ORCA_APISERVER_OWN_REQUEST_H
 
-#include "orca-apiserver/rest/api.h"
+#include <jansson.h>
 
+#include "orca-apiserver/access/auth.h"
+
+struct api;
+struct api_request;
 struct own_request;
 /* Called once. answer: the response's JSON; of a stream, the data of its last event. NULL: it is no JSON. */
 typedef void own_request_fn(void *arg, int status, const json_t *answer);

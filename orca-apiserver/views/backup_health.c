@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "orca-apiserver/controllers/backups/backup_task.h"
+#include "orca-apiserver/access/backup_keys.h"
+#include "orca-apiserver/state/backups/backup_state.h"
+#include "orca-apiserver/state/backups/backup_targets.h"
 
 enum weight { NO_TARGET = 4, NOT_YET = 12, STOPPED = 14, NO_KEY = 35, OVERDUE = 52, FAILED = 54, UNPROVEN = 56, HELD = 97 };
 

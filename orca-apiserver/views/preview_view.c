@@ -6,18 +6,19 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/records.h"
 #include "orca-apiserver/views/addresses.h"
 #include "orca-apiserver/views/status_view.h"
 
 #define TEXT_MAX ((size_t)1 << 20)
 
-static void set_url(const struct api *api, const Model__ServiceSpec *spec, struct preview_state *ret) {
+static void set_url(const struct api_cache *cache, const struct node_config *config, const Model__ServiceSpec *spec, struct preview_state *ret) {
   struct buf text = BUF_INIT(TEXT_MAX);
   struct api_json json = {.out = &text};
   if (ret->url[0] || !spec || !spec->n_domains)
     return;
   api_json_object(&json, NULL);
-  api_addresses_json(&api->cache, spec, api->config, &json);
+  api_addresses_json(cache, spec, config, &json);
   api_json_object_end(&json);
   json_t *tree = json_loadb(buf_str(&text), text.len, 0, NULL);
   const char *first = json_string_value(json_array_get(json_object_get(tree, "addresses"), 0));
@@ -31,8 +32,8 @@ static void fail(struct preview_state *ret, const Model__Service *s, const char 
   snprintf(ret->text, sizeof ret->text, "%.63s: %.230s", s->name, why);
 }
 
-void preview_state(const struct api *api, const Model__Preview *preview, struct preview_state *ret) {
-  const struct api_cache *cache = &api->cache;
+void preview_state(const struct api_cache *cache, const struct api_stats *stats, const struct node_config *config, const Model__Preview *preview,
+                   struct preview_state *ret) {
   struct api_records all = api_records(cache, API_SERVICES);
   *ret = (struct preview_state){.word = "success", .text = "runs"};
   if (*PB_STR(preview->error) || preview->state != MODEL__PREVIEW_STATE__PREVIEW_DEPLOYED) {
@@ -48,10 +49,10 @@ void preview_state(const struct api *api, const Model__Preview *preview, struct 
     bool ok;
     if (strcmp(s->project, preview->name) != 0)
       continue;
-    api_view(cache, &api->stats, s, &v);
+    api_view(cache, stats, s, &v);
     const Model__Build *build = v.spec && v.spec->build ? api_build_get(cache, s->project, s->name, 0, NULL) : NULL;
     bool settled = api_view_settled(&v, &ok);
-    set_url(api, v.spec, ret);
+    set_url(cache, config, v.spec, ret);
     if (strcmp(ret->word, "failure") == 0)
       continue;
     if (build && build->state == MODEL__BUILD_STATE__BUILD_FAILED)
@@ -65,9 +66,10 @@ void preview_state(const struct api *api, const Model__Preview *preview, struct 
   }
 }
 
-void preview_json(const struct api *api, const Model__Preview *preview, struct api_json *json) {
+void preview_json(const struct api_cache *cache, const struct api_stats *stats, const struct node_config *config, const Model__Preview *preview,
+                  struct api_json *json) {
   struct preview_state state;
-  preview_state(api, preview, &state);
+  preview_state(cache, stats, config, preview, &state);
   api_json_str(json, "name", preview->name);
   api_json_str(json, "from", PB_STR(preview->from));
   api_json_str(json, "state", strcmp(state.word, "success") == 0 ? "running" : strcmp(state.word, "failure") == 0 ? "failed" : state.word);

@@ -5,6 +5,7 @@
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "orca-apiserver/controllers/alerts/remediation.h"
+#include "orca-apiserver/rest/api.h"
 
 #define DEFAULT_INTERVAL_SECS 60
 
@@ -46,12 +47,12 @@ static void on_event(void *arg, enum conversation_event event, const char *text,
 }
 
 bool diagnosis_is_missing(const struct diagnosis *d, const Model__Alert *alert) {
-  const Model__AiSettings *ai = conversation_settings(d->api);
+  const Model__AiSettings *ai = conversation_settings(&d->api->cache);
   return ai && ai->alerts && ai->alerts->enabled && !alert->diagnosed_ms && !PB_GET(alert, ended_ms, 0) && !*PB_STR(alert->silenced_by);
 }
 
 void diagnosis_start(struct diagnosis *d, const Model__Alert *alert) {
-  const Model__AiSettings *ai = conversation_settings(d->api);
+  const Model__AiSettings *ai = conversation_settings(&d->api->cache);
   int64_t now = api_now_ms(d->api), interval = ai && ai->alerts ? (int64_t)PB_GET(ai->alerts, interval_secs, DEFAULT_INTERVAL_SECS) * 1000 : 0;
   char question[1000];
   struct err err;

@@ -8,7 +8,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-apiserver/controllers/backups/backup_catalog.h"
-#include "orca-apiserver/controllers/volumes/volumes.h"
+#include "orca-apiserver/state/volumes/volume_edit.h"
 
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
 
@@ -122,7 +122,7 @@ static void end_restore_phase(struct api *api, const struct backup_run *run, Mod
 
 void backup_store_result(struct api *api, const struct backup_run *run, struct storec_txn *txn) {
   struct backup_catalog catalog;
-  struct volume_edit edit = volume_edit_begin(api, txn, "apiserver");
+  struct volume_edit edit = volume_edit_begin(&api->writer, txn, "apiserver");
   backup_catalog_open(&catalog, &api->cache, run->project, run->service, edit.now_ms);
   Model__Backup *b = backup_catalog_record(&catalog, run->number);
   if (run->kind == WORK(BACKUP))

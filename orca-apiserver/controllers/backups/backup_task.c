@@ -16,10 +16,6 @@ static bool is_cluster(const char *project) {
   return strcmp(project, BACKUP_CLUSTER_PROJECT) == 0;
 }
 
-bool backup_has_cluster_key(const struct api_cache *cache) {
-  return secrets_get(cache, BACKUP_SECRETS, BACKUP_CLUSTER_KEY, NULL) != NULL;
-}
-
 static char *open_secret(const struct api_cache *cache, const struct keyring *ring, const char *name, struct err *err) {
   struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
   char *text = secrets_open_internal(cache, ring, BACKUP_SECRETS, name, &value, err) < 0 ? NULL : xstrdup(buf_str(&value));

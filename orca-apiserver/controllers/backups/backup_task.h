@@ -2,20 +2,12 @@
 #ifndef ORCA_APISERVER_BACKUP_TASK_H
 #define ORCA_APISERVER_BACKUP_TASK_H
 
+#include "orca-apiserver/access/backup_keys.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/backups/backup_targets.h"
 #include "orca-apiserver/state/volumes/volume_operation.h"
 
-/* The secret from which the passwords of the services' repositories are derived, in a scope of the apiserver's own. */
-#define BACKUP_SECRETS ".backup"
-#define BACKUP_PASSWORD "password"
-
-/* The key that `orcactl backup key` shows: "ID-SECRET". It opens TARGET/_cluster/ID. */
-#define BACKUP_CLUSTER_KEY "cluster-key"
-#define BACKUP_KEY_ID_LEN 8
-
-bool backup_has_cluster_key(const struct api_cache *cache);
 /* Of the repository in each target: "shop/db", "_cluster/ID". */
 int backup_repository_path(const struct api_cache *cache, const struct keyring *ring, const char *project, const char *service,
                            char out[BACKUP_PATH_MAX], struct err *err);

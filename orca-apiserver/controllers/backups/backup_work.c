@@ -6,7 +6,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/controllers/backups/backup_results.h"
-#include "orca-apiserver/controllers/volumes/volumes.h"
+#include "orca-apiserver/state/volumes/volume_edit.h"
 
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
 #define PHASE(name) MODEL__VOLUME_PHASE__VOLUME_PHASE_##name
@@ -39,7 +39,7 @@ struct change {
 
 static void change_begin(struct change *c, struct api *api, const Model__Backup *b, const char *by) {
   c->txn = storec_txn_new();
-  c->edit = volume_edit_begin(api, c->txn, PB_STR(by));
+  c->edit = volume_edit_begin(&api->writer, c->txn, PB_STR(by));
   c->record = api_copy_or_new(b, &model__backup__descriptor);
 }
 

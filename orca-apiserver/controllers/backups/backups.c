@@ -8,8 +8,8 @@
 #include "orca-apiserver/controllers/backups/backup_results.h"
 #include "orca-apiserver/controllers/backups/backup_scan.h"
 #include "orca-apiserver/controllers/backups/backup_work.h"
-#include "orca-apiserver/controllers/volumes/volumes.h"
 #include "orca-apiserver/state/backups/backup_records.h"
+#include "orca-apiserver/state/volumes/volume_edit.h"
 
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
 #define AGAIN (10 * NS_PER_SEC)
@@ -123,7 +123,7 @@ static bool end_abandoned_operation(struct backups *b) {
         !volume_group_find(cache, volume->project, PB_STR(volume->operation->id), &group))
       continue;
     struct storec_txn *txn = storec_txn_new();
-    struct volume_edit edit = volume_edit_begin(b->api, txn, "apiserver");
+    struct volume_edit edit = volume_edit_begin(&b->api->writer, txn, "apiserver");
     volume_operation_fail(&edit, &group, "its backup's record is gone, or has ended");
     volume_edit_end(&edit);
     return commit(b, txn);

@@ -20,6 +20,7 @@
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/git/deploy_key.h"
+#include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/build_files.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/state/build_records.h"
@@ -172,7 +173,7 @@ static void add_revision(struct build_run *run, struct storec_txn *txn) {
   const Model__Build *newest = api_build_last_good(&api->cache, run->project, run->name);
   if (!spec || strcmp(PB_STR(spec->image), run->record->image) == 0 || (newest && newest->number > run->record->number))
     return;
-  if (api_deploy_image(api, service, mod, run->record->image, PB_STR(run->record->by), txn, &err) < 0)
+  if (api_deploy_image(&api->writer, service, mod, run->record->image, PB_STR(run->record->by), txn, &err) < 0)
     log_error("a built image was not deployed", "project", run->project, "service", run->name, "error", err.msg);
 }
 
@@ -288,7 +289,7 @@ static json_t *fetch_request(const struct build_run *run, const Model__ServiceSp
   for (const Model__Build *one; (one = api_next(&list));)
     if (*PB_STR(one->known_hosts))
       hosts = one->known_hosts;
-  if (git_home(run->api, home, err) == 0 && deploy_key_for_build(run->api, spec, &key, err) == 0 &&
+  if (git_home(run->api->config, home, err) == 0 && deploy_key_for_build(&run->api->cache, &run->api->keyring, spec, &key, err) == 0 &&
       !(request = json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}}", "build", "home", home, "repo", PB_STR(build->repo), "branch",
                             *PB_STR(build->branch) ? build->branch : "main", "key", buf_str(&key), "known_hosts", hosts, "context",
                             *PB_STR(build->context) ? build->context : ".", "dockerfile",

@@ -113,7 +113,7 @@ static bool look_at_services(struct builds *b) {
     if (!spec || !*PB_STR(spec->build->repo) || build_runs_has(&b->runs, s->project, s->name, 0))
       continue;
     struct storec_txn *txn = build_is_due(&b->api->cache, s, spec) ? storec_txn_new() : NULL;
-    if (txn && build_request(b->api, s, "deploy", txn, &err)) {
+    if (txn && build_request(&b->api->writer, s, "deploy", txn, &err)) {
       worker_commit(&b->worker, txn);
       return true;
     }

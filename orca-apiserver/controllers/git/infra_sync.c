@@ -407,12 +407,12 @@ static json_t *request_of(struct infra_sync *s, const Model__GitRepo *repo, stru
   bool anew = s->full || s->drift || !state || strcmp(PB_STR(state->result), "deploying") == 0;
   char home[PATH_MAX];
   struct buf key = BUF_INIT(SECRETS_VALUE_MAX);
-  json_t *env = json_object(), *signers = json_array(), *registries = registry_login_all(s->api), *request = NULL;
+  json_t *env = json_object(), *signers = json_array(), *registries = registry_login_all(&s->api->cache, &s->api->keyring), *request = NULL;
   for (size_t i = 0; i < repo->n_env; i++)
     json_object_set_new(env, repo->env[i]->key, json_string(PB_STR(repo->env[i]->value)));
   for (size_t i = 0; i < repo->n_signers; i++)
     json_array_append_new(signers, json_string(repo->signers[i]));
-  if (git_home(s->api, home, err) == 0 && deploy_key_private(s->api, "", &key, err) == 0) {
+  if (git_home(s->api->config, home, err) == 0 && deploy_key_private(&s->api->cache, &s->api->keyring, "", &key, err) == 0) {
     request =
         json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:s, s:s, s:O, s:b, s:O, s:O}", "home", home, "repo", repo->repo, "branch",
                   *PB_STR(repo->branch) ? repo->branch : "main", "environment", PB_STR(repo->environment), "last", state ? PB_STR(state->commit) : "",

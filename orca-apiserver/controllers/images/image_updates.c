@@ -54,7 +54,7 @@ static bool store_update(struct image_updates *u, const Model__Service *old, uin
   struct api *api = u->api;
   struct storec_txn *txn = storec_txn_new();
   struct err err;
-  if (api_deploy_image(api, old, mod, image, ACTOR, txn, &err) < 0) {
+  if (api_deploy_image(&api->writer, old, mod, image, ACTOR, txn, &err) < 0) {
     storec_txn_free(txn);
     return false;
   }
@@ -116,7 +116,7 @@ static json_t *request_for(const struct api *api, const Model__ServiceSpec *spec
     err_set(err, ERR_INVALID, "%.200s is not the name of an image", PB_STR(spec->image));
     return NULL;
   }
-  json_t *tags = registry_login_for(api, PB_STR(spec->project), ref.registry, err);
+  json_t *tags = registry_login_for(&api->cache, &api->keyring, PB_STR(spec->project), ref.registry, err);
   if (!tags)
     return NULL;
   json_object_set_new(tags, "registry", json_string(ref.registry));

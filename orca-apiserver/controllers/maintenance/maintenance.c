@@ -11,6 +11,7 @@
 #include "orca-apiserver/controllers/maintenance/node_reboot.h"
 #include "orca-apiserver/controllers/maintenance/orca_update.h"
 #include "orca-apiserver/gateway/node_links.h"
+#include "orca-apiserver/state/node_maintenance.h"
 
 #define WINDOW_MS (UINT64_C(2) * 3600 * 1000)
 
@@ -152,20 +153,6 @@ static void change_state(struct api *api, const Model__Node *node, uint64_t mod,
   api_commit(api, txn, order ? on_stored : api_ignore_commit, order);
 }
 
-static void request_reboot(const struct api *api, const char *name, const char *by, Model__NodeWork work, struct storec_txn *txn) {
-  uint64_t mod;
-  Model__Node node = *api_cache_node(&api->cache, name, &mod); /* shares its texts */
-  Model__NodeReboot reboot = MODEL__NODE_REBOOT__INIT;
-  reboot.by = PB_BORROW(by);
-  PB_SET(&reboot, work, work);
-  PB_SET(&reboot, requested_ms, api_now_ms(api));
-  PB_SET(&reboot, since_ms, api_now_ms(api));
-  PB_SET(&reboot, was_drained, PB_GET(&node, drain, false));
-  PB_SET(&node, drain, true);
-  node.reboot = &reboot;
-  api_put(txn, API_NODES, name, mod, &node.base);
-}
-
 /* ---- [maintenance] ---- */
 
 static void begin_next(struct api *api) {
@@ -191,7 +178,7 @@ static void begin_next(struct api *api) {
   const char *name = list ? reboot_choose(list, count, window) : NULL;
   if (name) {
     struct storec_txn *txn = storec_txn_new();
-    request_reboot(api, name, "[maintenance]", packages ? MODEL__NODE_WORK__WORK_PACKAGES : MODEL__NODE_WORK__WORK_NONE, txn);
+    reboot_request(&api->writer, name, "[maintenance]", packages ? MODEL__NODE_WORK__WORK_PACKAGES : MODEL__NODE_WORK__WORK_NONE, txn);
     api_service_event(api, txn, NULL, "node.rebooting", "", "", "node %s is drained, then %s: [maintenance]", name,
                       packages ? "its packages are updated" : "reboots");
     api_commit(api, txn, api_ignore_commit, NULL);
@@ -227,23 +214,4 @@ void maintenance_advance(struct api *api) {
   }
   begin_next(api);
   update_automatically(api);
-}
-
-/* ---- by hand ---- */
-
-int maintenance_reboot(struct api_write *w, struct storec_txn *txn, struct err *err) {
-  struct api_request *r = w->request;
-  const Model__Node *node = api_cache_node(&r->api->cache, r->param, NULL);
-  api_audit_target(r, "", "node %s", r->param);
-  if (!node)
-    return err_set(err, ERR_NOT_FOUND, "node not found: %s", r->param);
-  if (strncmp(PB_STR(node->address), "127.", 4) == 0 || strcmp(PB_STR(node->address), "::1") == 0)
-    return err_set(err, ERR_CONFLICT, "%s has the address %s: other nodes may share its machine, so it is not rebooted", r->param, node->address);
-  if (!api_node_is_ready(&r->api->cache, node->name))
-    return err_set(err, ERR_CONFLICT, "%s is not ready", r->param);
-  if (node->reboot && reboot_under_way(node->reboot->state))
-    return node->reboot->work == MODEL__NODE_WORK__WORK_ORCA ? err_set(err, ERR_CONFLICT, "%s gets another version of orca", r->param) : 1;
-  request_reboot(r->api, r->param, r->who.name, MODEL__NODE_WORK__WORK_NONE, txn);
-  api_service_event(r->api, txn, r, "node.rebooting", "", "", "node %s is drained, then reboots", r->param);
-  return 0;
 }

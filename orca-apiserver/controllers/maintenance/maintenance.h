@@ -8,7 +8,4 @@
 /* For the leader, every few seconds. */
 void maintenance_advance(struct api *api);
 
-/* Adds the reboot of the request's node to the transaction. Returns what api_write.build returns. */
-int maintenance_reboot(struct api_write *w, struct storec_txn *txn, struct err *err);
-
 #endif

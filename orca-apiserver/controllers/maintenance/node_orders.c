@@ -1,15 +1,11 @@
 #include "orca-apiserver/controllers/maintenance/node_orders.h"
 
-#include <stdlib.h>
-
-#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/calls.h"
 
 #define ANSWER_TIMEOUT (10 * NS_PER_SEC)
-#define SEARCH_TIMEOUT (55 * NS_PER_SEC)
 
 static void on_done(void *arg, const uint8_t *body, size_t len) {
   (void)arg;
@@ -63,43 +59,4 @@ void order_packages(const struct api *api, const Model__Node *node, bool confirm
   }
   if (conn)
     bus_call(conn, NODE_CALL(CHANGE_PACKAGES, change_packages, &what), ANSWER_TIMEOUT, &ops, NULL);
-}
-
-/* ---- search ---- */
-
-struct search {
-  order_found_fn *found;
-  void *arg;
-};
-
-static void on_found(void *arg, const uint8_t *body, size_t len) {
-  struct search *s = arg;
-  struct err err;
-  Node__Reply *reply = (Node__Reply *)(void *)pb_unpack(&node__reply__descriptor, body, len, &err);
-  bool ok = reply && reply->body_case == NODE__REPLY__BODY_VERSION;
-  if (reply && !ok)
-    err_set(&err, ERR_INVALID, "an agent answers something else");
-  s->found(s->arg, ok ? reply->version : NULL, &err);
-  pb_free(reply);
-  free(s);
-}
-
-static void on_search_failed(void *arg, const struct err *why) {
-  struct search *s = arg;
-  s->found(s->arg, NULL, why);
-  free(s);
-}
-
-void order_search(const struct api *api, const char *node, const char *channel, order_found_fn *found, void *arg) {
-  static const struct bus_call_ops ops = {.done = on_found, .failed = on_search_failed};
-  struct bus_conn *conn = api->gateway ? gateway_agent(api->gateway, node) : NULL;
-  Node__FindVersion what = NODE__FIND_VERSION__INIT;
-  struct err err;
-  what.channel = PB_BORROW(channel);
-  if (conn) {
-    bus_call(conn, NODE_CALL(FIND_VERSION, find_version, &what), SEARCH_TIMEOUT, &ops, xmemdup(&(struct search){found, arg}, sizeof(struct search)));
-    return;
-  }
-  err_set(&err, ERR_UNAVAILABLE, "the agent of %s is not connected", node);
-  found(arg, NULL, &err);
 }

@@ -4,6 +4,7 @@
 
 #include "common/bus/pb.h"
 #include "common/cron/cron.h"
+#include "orca-apiserver/state/node_maintenance.h"
 
 #define DRAIN_MS (INT64_C(600) * 1000)
 #define REBOOT_MS (INT64_C(900) * 1000)
@@ -61,10 +62,6 @@ Model__RebootState reboot_next(const struct reboot_facts *f, int64_t now_ms, cha
     break;
   }
   return f->state;
-}
-
-bool reboot_under_way(Model__RebootState state) {
-  return state != MODEL__REBOOT_STATE__REBOOT_DONE && state != MODEL__REBOOT_STATE__REBOOT_FAILED;
 }
 
 const char *reboot_choose(const struct reboot_candidate *nodes, size_t count, int64_t window_ms) {

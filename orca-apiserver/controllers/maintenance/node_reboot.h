@@ -51,9 +51,6 @@ const char *reboot_choose(const struct reboot_candidate *nodes, size_t count, in
  * is being worked on. */
 const char *reboot_turn(const struct reboot_candidate *nodes, size_t count);
 
-/* Whether something is done with the node, or will be. */
-bool reboot_under_way(Model__RebootState state);
-
 /* When the window that is open now began; 0: none is. window: cron, in UTC. */
 int64_t reboot_window(const char *window, uint64_t length_ms, int64_t now_ms);
 

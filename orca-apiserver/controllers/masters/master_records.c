@@ -23,7 +23,7 @@ static void run(void *arg) {
   for (const Model__Master *stored; (stored = api_next(&all));) {
     struct err err;
     Model__Master *master = (Model__Master *)(void *)pb_clone(&stored->base);
-    if (master_keys_renew(api, master, &err) < 0)
+    if (master_keys_renew(&api->cache, &api->keyring, master, &err) < 0)
       log_error("the master key could not be passed on", "master", PB_STR(master->name), "error", err.msg);
     api_addresses_remember(&api->cache, master);
     if (!pb_equal(&master->base, &stored->base))

@@ -12,13 +12,13 @@
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/controllers/previews/preview_secrets.h"
-#include "orca-apiserver/controllers/volumes/volumes.h"
 #include "orca-apiserver/deploy/preview_request.h"
 #include "orca-apiserver/deploy/preview_spec.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/rest/worker.h"
+#include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 #include "orca-apiserver/views/preview_view.h"
 
@@ -135,7 +135,7 @@ static void on_removed(void *arg, int status, const json_t *answer) {
 static bool remove_volumes(struct previews *p, const char *project) {
   struct api_records all = volumes_of_project(&p->api->cache, project);
   struct storec_txn *txn = storec_txn_new();
-  struct volume_edit edit = volume_edit_begin(p->api, txn, "apiserver");
+  struct volume_edit edit = volume_edit_begin(&p->api->writer, txn, "apiserver");
   struct err err;
   for (const Model__VolumeRecord *record; (record = api_next(&all)) && !volume_edit_is_full(&edit);)
     if (volume_exists(record) && volume_remove(&edit, record, 0, &err) < 0)
@@ -207,7 +207,7 @@ static bool report(struct previews *p, const Model__Preview *preview) {
   Model__Preview changed = *preview;
   if (!*PB_STR(preview->repo) || !*PB_STR(preview->commit))
     return false;
-  preview_state(p->api, preview, &state);
+  preview_state(&p->api->cache, &p->api->stats, p->api->config, preview, &state);
   snprintf(reported, sizeof reported, "%.100s %s", preview->commit, state.word);
   if (strcmp(reported, PB_STR(preview->reported)) == 0)
     return false;
@@ -268,7 +268,7 @@ static bool is_expired(const struct previews *p, const Model__Preview *preview) 
 static bool end_expired(struct previews *p, const Model__Preview *preview) {
   struct storec_txn *txn = storec_txn_new();
   struct err err;
-  if (preview_end(p->api, preview->name, txn, &err) < 0) {
+  if (preview_end(&p->api->writer, preview->name, txn, &err) < 0) {
     storec_txn_free(txn);
     return false;
   }

@@ -15,14 +15,6 @@ struct volumes {
   struct volume_moves moves;
 };
 
-static void add_event(void *api, struct storec_txn *txn, const Model__Event *event) {
-  api_event(api, txn, event);
-}
-
-struct volume_edit volume_edit_begin(struct api *api, struct storec_txn *txn, const char *by) {
-  return (struct volume_edit){.cache = &api->cache, .txn = txn, .now_ms = api_now_ms(api), .by = by, .event = add_event, .arg = api};
-}
-
 static void run_soon(void *arg) {
   struct volumes *v = arg;
   const struct api_cache *cache = &v->worker.api->cache;
@@ -47,7 +39,7 @@ static void run(void *arg) {
   if (!leads || v->worker.storing || api->cache.revision < v->worker.revision) /* the change of the cache starts the next round */
     return;
   struct storec_txn *txn = storec_txn_new();
-  struct volume_edit edit = volume_edit_begin(api, txn, "apiserver");
+  struct volume_edit edit = volume_edit_begin(&api->writer, txn, "apiserver");
   if (!cluster_is_held(&api->cache))
     volume_moves_step(&v->moves, &edit);
   volumes_reconcile(&edit);

@@ -3,10 +3,11 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/spec_table.h"
-#include "orca-apiserver/controllers/maintenance/maintenance.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/handlers/data/api_volumes.h"
+#include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/node_maintenance.h"
 #include "orca-apiserver/views/node_view.h"
 
 void api_get_nodes(struct api_request *r) {
@@ -79,13 +80,30 @@ void api_post_undrain(struct api_request *r) {
     api_write_start(r, build_drain, answer_node, NULL, NULL);
 }
 
+static int build_reboot(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  struct api_request *r = w->request;
+  const Model__Node *node = api_cache_node(&r->api->cache, r->param, NULL);
+  api_audit_target(r, "", "node %s", r->param);
+  if (!node)
+    return err_set(err, ERR_NOT_FOUND, "node not found: %s", r->param);
+  if (strncmp(PB_STR(node->address), "127.", 4) == 0 || strcmp(PB_STR(node->address), "::1") == 0)
+    return err_set(err, ERR_CONFLICT, "%s has the address %s: other nodes may share its machine, so it is not rebooted", r->param, node->address);
+  if (!api_node_is_ready(&r->api->cache, node->name))
+    return err_set(err, ERR_CONFLICT, "%s is not ready", r->param);
+  if (node->reboot && reboot_under_way(node->reboot->state))
+    return node->reboot->work == MODEL__NODE_WORK__WORK_ORCA ? err_set(err, ERR_CONFLICT, "%s gets another version of orca", r->param) : 1;
+  reboot_request(&r->api->writer, r->param, r->who.name, MODEL__NODE_WORK__WORK_NONE, txn);
+  api_service_event(r->api, txn, r, "node.rebooting", "", "", "node %s is drained, then reboots", r->param);
+  return 0;
+}
+
 static void answer_reboot(struct api_write *w) {
   reply_node(w, 202);
 }
 
 void api_post_reboot(struct api_request *r) {
   if (api_requires_all_projects(r))
-    api_write_start(r, maintenance_reboot, answer_reboot, NULL, NULL);
+    api_write_start(r, build_reboot, answer_reboot, NULL, NULL);
 }
 
 /* ---- capacity ---- */

@@ -1,11 +1,11 @@
 /* GET /cluster/update: the newest version of orca in the package repository. POST /cluster/update: all nodes get a version, one after the other. */
 
 #include "common/bus/pb.h"
-#include "orca-apiserver/controllers/maintenance/node_orders.h"
-#include "orca-apiserver/controllers/maintenance/orca_update.h"
 #include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/gateway/version_search.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/node_maintenance.h"
 
 static void on_found(void *arg, const Node__Version *version, const struct err *why) {
   struct api_request *r = arg;
@@ -13,7 +13,7 @@ static void on_found(void *arg, const Node__Version *version, const struct err *
     struct api_json json = api_reply_json(r, 200);
     api_json_str(&json, "newest", PB_STR(version->newest));
     api_json_bool(&json, "newer", PB_GET(version, newer, false));
-    api_json_str(&json, "channel", update_channel(r->api));
+    api_json_str(&json, "channel", update_channel(&r->api->cache));
     api_json_str(&json, "remark", PB_STR(version->remark));
     api_reply_end(r);
   } else {
@@ -23,14 +23,15 @@ static void on_found(void *arg, const Node__Version *version, const struct err *
 }
 
 void api_get_update(struct api_request *r) {
+  const char *node = r->api->config->name;
   if (api_requires_all_projects(r))
-    order_search(r->api, r->api->config->name, update_channel(r->api), on_found, api_request_ref(r));
+    version_search(r->api->gateway ? gateway_agent(r->api->gateway, node) : NULL, node, update_channel(&r->api->cache), on_found, api_request_ref(r));
 }
 
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   const char *version = json_string_value(json_object_get(w->ctx, "version"));
   api_audit_target(w->request, "", "version %.64s", version ? version : "");
-  return update_request(w->api, w->request, version ? version : "", w->request->who.name, txn, err);
+  return update_request(&w->api->writer, w->request->who.name, version ? version : "", w->request->who.name, txn, err);
 }
 
 static void answer(struct api_write *w) {

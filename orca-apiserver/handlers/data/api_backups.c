@@ -8,14 +8,14 @@
 #include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/access/backup_keys.h"
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/controllers/backups/backup_task.h"
-#include "orca-apiserver/controllers/volumes/volumes.h"
 #include "orca-apiserver/rest/audit.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/backups/backup_records.h"
 #include "orca-apiserver/state/backups/backup_restore.h"
+#include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/views/backup_view.h"
 
 void api_get_backups(struct api_request *r) {
@@ -215,7 +215,7 @@ static int build_use(struct api_write *w, struct storec_txn *txn, struct err *er
   use->to = *c->to ? xstrdup(c->to) : NULL;
   use->volume = *c->volume ? xstrdup(c->volume) : NULL;
   use->node = *c->node ? xstrdup(c->node) : NULL;
-  struct volume_edit edit = volume_edit_begin(w->api, txn, w->request->who.name);
+  struct volume_edit edit = volume_edit_begin(&w->api->writer, txn, w->request->who.name);
   int rc = c->restore ? backup_restore_begin(&edit, record, err) : 0;
   volume_edit_end(&edit);
   backup_key(b, key);

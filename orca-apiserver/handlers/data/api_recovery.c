@@ -5,10 +5,11 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
-#include "orca-apiserver/controllers/volumes/volumes.h"
 #include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
+#include "orca-apiserver/state/volumes/volume_edit.h"
 
 #define NODES_WAIT_MS 15000  /* an agent tries to connect every second, and reports within five */
 #define DOUBT_WAIT_MS 120000 /* for a node that neither reports its volumes nor counts as unreachable; they are kept after that */
@@ -144,7 +145,7 @@ static int build_release(struct api_write *w, struct storec_txn *txn, struct err
   recovery_backups(&plan, &release->restores);
   bool confirmed = is_confirmed(release);
   if (confirmed) {
-    struct volume_edit edit = volume_edit_begin(w->api, txn, w->request->who.name);
+    struct volume_edit edit = volume_edit_begin(&w->api->writer, txn, w->request->who.name);
     recovery_release(&edit, &plan);
     volume_edit_end(&edit);
     api_service_event(w->api, txn, w->request, "cluster.released", "", "", "the restored cluster runs again; %zu backups are restored",

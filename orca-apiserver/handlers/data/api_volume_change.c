@@ -7,9 +7,9 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
-#include "orca-apiserver/controllers/volumes/volumes.h"
 #include "orca-apiserver/handlers/data/api_volumes.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 
 #define BACKUP_WAIT (30 * NS_PER_SEC) /* for a backup to let go of the volume; less than clients wait */
@@ -55,7 +55,7 @@ static int apply_to_all(struct volume_edit *edit, const struct change *c, struct
 }
 
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
-  struct volume_edit edit = volume_edit_begin(w->api, txn, w->request->who.name);
+  struct volume_edit edit = volume_edit_begin(&w->api->writer, txn, w->request->who.name);
   int rc = apply_to_all(&edit, w->ctx, err);
   volume_edit_end(&edit);
   api_serialize_spec_change(w->api, txn); /* what was checked against the specs still holds */
@@ -84,7 +84,7 @@ static void answer(struct api_write *w) {
 static bool waits_for_backup(const struct change *c) {
   struct err err;
   struct storec_txn *txn = storec_txn_new();
-  struct volume_edit edit = volume_edit_begin(c->request->api, txn, c->request->who.name);
+  struct volume_edit edit = volume_edit_begin(&c->request->api->writer, txn, c->request->who.name);
   bool busy = apply_to_all(&edit, c, &err) < 0 && err.code == ERR_BUSY;
   volume_edit_end(&edit);
   storec_txn_free(txn);
@@ -108,7 +108,7 @@ static void start(struct api_request *r, struct change *c) {
   const char *to = *c->node ? c->node : c->to.name;
   api_audit_target(r, c->of.project, "volume %s%s%s", r->param, *to ? " to " : "", to);
   snprintf(c->operation, sizeof c->operation, "%s-%.63s-%" PRIx64 "-%" PRIx32, verbs[c->verb], r->api->config->name, (uint64_t)api_now_ms(r->api),
-           r->api->event_seq++);
+           r->api->writer.event_seq++);
   c->request = api_request_ref(r);
   c->wait_until = loop_now(r->api->loop) + BACKUP_WAIT;
   write_when_free(xmemdup(c, sizeof *c));

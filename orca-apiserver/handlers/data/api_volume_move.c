@@ -5,8 +5,8 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
-#include "orca-apiserver/controllers/volumes/volumes.h"
 #include "orca-apiserver/handlers/data/api_volumes.h"
+#include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/volumes/volume_operation.h"
 
 #define CANCEL_TRIES 5
@@ -97,7 +97,7 @@ static void on_request_over(void *arg) {
   if (f->tries < CANCEL_TRIES && f->api->store_connected && volume_group_find(&f->api->cache, f->project, f->operation, &group) &&
       group.operation->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_FILL) {
     struct storec_txn *txn = storec_txn_new();
-    struct volume_edit edit = volume_edit_begin(f->api, txn, "apiserver");
+    struct volume_edit edit = volume_edit_begin(&f->api->writer, txn, "apiserver");
     volume_operation_fail(&edit, &group, "the client has disconnected");
     volume_edit_end(&edit);
     api_commit(f->api, txn, on_cancel_stored, f);

@@ -165,7 +165,7 @@ static void start(struct api_request *r, bool is_file) {
     api_fail_with(r, ERR_INVALID, "question: a text is needed");
     return;
   }
-  if (!conversation_settings(r->api)) {
+  if (!conversation_settings(&r->api->cache)) {
     struct api_json json = api_reply_json(r, 200);
     api_json_bool(&json, "assistant", false);
     api_reply_end(r);

@@ -68,7 +68,8 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   api_audit_target(w->request, s->project, "build of %s/%s", s->project, s->name);
   snprintf(a->project, sizeof a->project, "%s", s->project);
   snprintf(a->name, sizeof a->name, "%s", s->name);
-  a->number = (a->archive >= 0 ? build_request_of_files : build_request)(w->api, s, w->request->who.name, txn, err);
+  a->number = a->archive >= 0 ? build_request_of_files(&w->api->writer, s, w->request->who.name, w->api->config->name, txn, err)
+                              : build_request(&w->api->writer, s, w->request->who.name, txn, err);
   if (!a->number)
     return -1;
   return storec_txn_ops(txn) ? 0 : 1;

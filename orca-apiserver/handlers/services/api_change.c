@@ -102,7 +102,7 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
     return 0;
   }
   case VERB_REDEPLOY:
-    return api_redeploy(api, w->request, s, txn, err);
+    return api_redeploy(&api->writer, w->request->who.name, s, txn, err);
   case VERB_PROMOTE: {
     const Model__Rollout *rollout = api_cache_rollout(&api->cache, p, n);
     if (old->promoted_revision == old->revision)

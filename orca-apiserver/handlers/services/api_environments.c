@@ -7,6 +7,7 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/deploy/preview_request.h"
 #include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/views/preview_view.h"
 
@@ -18,7 +19,7 @@ void api_get_environments(struct api_request *r) {
     if (!api_auth_sees(&r->api->cache, &r->who, preview->from))
       continue;
     api_json_object(&json, NULL);
-    preview_json(r->api, preview, &json);
+    preview_json(&r->api->cache, &r->api->stats, r->api->config, preview, &json);
     api_json_object_end(&json);
   }
   api_json_array_end(&json);
@@ -38,14 +39,14 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
       .name = m->name, .from = m->from, .by = w->request->who.name, .branch = m->branch[0] ? m->branch : NULL, .ttl_ms = m->ttl_ms};
   if (!api_auth_sees(&w->api->cache, &w->request->who, m->from))
     return err_set(err, ERR_NOT_FOUND, "project not found: %s", m->from);
-  return preview_request(w->api, &wish, txn, err);
+  return preview_request(&w->api->writer, &wish, txn, err);
 }
 
 static void answer(struct api_write *w) {
   const Model__Preview *preview = preview_get(&w->api->cache, ((const struct making *)w->ctx)->name, NULL);
   struct api_json json = api_reply_json(w->request, 200);
   if (preview)
-    preview_json(w->api, preview, &json);
+    preview_json(&w->api->cache, &w->api->stats, w->api->config, preview, &json);
   api_reply_end(w->request);
 }
 
@@ -105,7 +106,7 @@ static int build_end(struct api_write *w, struct storec_txn *txn, struct err *er
   if (!preview || !api_auth_sees(&w->api->cache, &w->request->who, preview->from))
     return err_set(err, ERR_NOT_FOUND, "there is no preview %.63s", w->request->param);
   api_audit_target(w->request, preview->from, "preview %s", preview->name);
-  return preview_end(w->api, preview->name, txn, err);
+  return preview_end(&w->api->writer, preview->name, txn, err);
 }
 
 void api_delete_environment(struct api_request *r) {

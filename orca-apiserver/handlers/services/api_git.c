@@ -67,7 +67,7 @@ static void making_free(void *ctx) {
 static int build_key(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct making *m = w->ctx;
   struct buf there = BUF_INIT(DEPLOY_KEY_TEXT_MAX);
-  if (deploy_key_public(w->api, m->project, &there, err) < 0)
+  if (deploy_key_public(&w->api->cache, &w->api->keyring, m->project, &there, err) < 0)
     return -1;
   bool is_there = there.len != 0;
   buf_free(&there);
@@ -77,13 +77,13 @@ static int build_key(struct api_write *w, struct storec_txn *txn, struct err *er
     return -1;
   api_service_event(w->api, txn, w->request, "git.key_created", m->project, "", "%s",
                     *m->project ? "the project has a new key for its repositories" : "the master has a new key for the infra repository");
-  return deploy_key_put(w->api, m->project, &m->pair, txn, err);
+  return deploy_key_put(&w->api->cache, &w->api->keyring, m->project, &m->pair, api_now_ms(w->api), txn, err);
 }
 
 static void answer_key(struct api_write *w) {
   struct buf line = BUF_INIT(DEPLOY_KEY_TEXT_MAX);
   struct err err;
-  if (deploy_key_public(w->api, ((const struct making *)w->ctx)->project, &line, &err) < 0) {
+  if (deploy_key_public(&w->api->cache, &w->api->keyring, ((const struct making *)w->ctx)->project, &line, &err) < 0) {
     api_fail(w->request, &err);
     return;
   }

@@ -90,7 +90,7 @@ static json_t *task_of(struct api_request *r, const Model__GitRepo *repo, const 
   struct buf key = BUF_INIT(SECRETS_VALUE_MAX);
   json_t *task = NULL;
   snprintf(subject, sizeof subject, "Change %.60s/%.60s", project, r->param);
-  if (git_home(r->api, home, err) == 0 && deploy_key_private(r->api, "", &key, err) == 0 &&
+  if (git_home(r->api->config, home, err) == 0 && deploy_key_private(&r->api->cache, &r->api->keyring, "", &key, err) == 0 &&
       !(task =
             json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}}", "change", "home", home, "repo", repo->repo, "branch",
                       *PB_STR(repo->branch) ? repo->branch : "main", "key", buf_str(&key), "known_hosts", state ? PB_STR(state->known_hosts) : "",

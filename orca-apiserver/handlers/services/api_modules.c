@@ -30,7 +30,7 @@ void api_get_module(struct api_request *r) {
     api_fail_with(r, ERR_INVALID, "image: must be REGISTRY/NAME:TAG");
     return;
   }
-  json_t *task = registry_login_for(r->api, project, ref.registry, &err);
+  json_t *task = registry_login_for(&r->api->cache, &r->api->keyring, project, ref.registry, &err);
   if (task) {
     json_object_set_new(task, "image", json_string(image));
     task = json_pack("{s:o}", "module", task);

@@ -80,7 +80,7 @@ static int build_push(struct api_write *w, struct storec_txn *txn, struct err *e
   struct push *p = w->ctx;
   char trigger[QUEUE_NAME_MAX + sizeof QUEUE_TRIGGER], prefix[KEY_MAX], key[KEY_MAX];
   int64_t now = api_now_ms(w->api);
-  uint32_t seq = ++w->api->event_seq;
+  uint32_t seq = ++w->api->writer.event_seq;
   if (find_project(w->request, p->project, err) < 0)
     return -1;
   Model__QueueMessage m = MODEL__QUEUE_MESSAGE__INIT;

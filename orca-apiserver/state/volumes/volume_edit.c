@@ -13,6 +13,10 @@
 #define RECORDS_AT_ONCE 200u
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
 
+struct volume_edit volume_edit_begin(struct record_writer *writer, struct storec_txn *txn, const char *by) {
+  return (struct volume_edit){.cache = writer->cache, .txn = txn, .now_ms = writer_now_ms(writer), .by = by, .writer = writer};
+}
+
 /* ---- the edit ---- */
 
 Model__VolumeRecord *volume_edit_open(struct volume_edit *edit, const char *project, const char *name, const char *slot) {
@@ -81,7 +85,7 @@ void volume_edit_event(struct volume_edit *edit, const Model__VolumeRecord *reco
   event.message = text;
   event.severity = PB_BORROW(severity);
   event.actor = PB_BORROW(edit->by);
-  edit->event(edit->arg, edit->txn, &event);
+  writer_event(edit->writer, edit->txn, &event);
 }
 
 /* ---- one record ---- */

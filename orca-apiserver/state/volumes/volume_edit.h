@@ -1,8 +1,9 @@
 /* Changes of volumes' records, collected for one transaction. A record is read, changed any number of times, and written once, on the condition that
- * nobody else has changed it. Threads: pure but for the callback; valid while the cache does not change. */
+ * nobody else has changed it. Threads: pure but for the writer; valid while the cache does not change. */
 #ifndef ORCA_APISERVER_VOLUMES_VOLUME_EDIT_H
 #define ORCA_APISERVER_VOLUMES_VOLUME_EDIT_H
 
+#include "orca-apiserver/state/record_writer.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
 #define VOLUME_OLD_COPY_DAYS 7 /* how long a replaced copy is kept */
@@ -11,12 +12,13 @@ struct volume_edit {
   const struct api_cache *cache;
   struct storec_txn *txn;
   int64_t now_ms;
-  const char *by; /* name of a token, or of the daemon */
-  void (*event)(void *arg, struct storec_txn *txn, const Model__Event *event);
-  void *arg;
-  struct api_smap records; /* PROJECT/NAME[@SLOT] → Model__VolumeRecord */
+  const char *by;               /* name of a token, or of the daemon */
+  struct record_writer *writer; /* takes its events */
+  struct api_smap records;      /* PROJECT/NAME[@SLOT] → Model__VolumeRecord */
 };
 
+/* An edit that adds to the transaction, with this master's clock and history. by: borrowed until volume_edit_end(). */
+struct volume_edit volume_edit_begin(struct record_writer *writer, struct storec_txn *txn, const char *by);
 /* Writes the records that differ from the cache into the transaction, and frees the edit. A removed volume without copies is deleted. Returns
  * whether anything was written. Call it also after an error. */
 bool volume_edit_end(struct volume_edit *edit);

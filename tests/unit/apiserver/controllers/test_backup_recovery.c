@@ -2,10 +2,10 @@
 #include "tests/unit/apiserver/controllers/backup_world.h"
 
 #include "orca-apiserver/controllers/backups/backup_work.h"
-#include "orca-apiserver/controllers/volumes/volumes.h"
 #include "orca-apiserver/state/backups/backup_records.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/backups/backup_restore.h"
+#include "orca-apiserver/state/volumes/volume_edit.h"
 
 /* The volume is on n2. */
 static struct world *held(bool n2_answers) {
@@ -35,7 +35,7 @@ static void expect_plan_and_release(struct world *w, const char *expected) {
     buf_printf(&text, "%s %s %d; ", plan.volumes.list[i].key, recovery_action_name(v->action), v->backup ? (int)v->backup->number : 0);
   }
   assert_string_equal(buf_str(&text), expected);
-  struct volume_edit edit = volume_edit_begin(&w->api, txn, "admin");
+  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
   recovery_release(&edit, &plan);
   volume_edit_end(&edit);
   recovery_plan_fini(&plan);
@@ -47,7 +47,7 @@ static void expect_plan_and_release(struct world *w, const char *expected) {
 
 static int begin_restore(struct world *w, struct err *err) {
   struct storec_txn *txn = storec_txn_new();
-  struct volume_edit edit = volume_edit_begin(&w->api, txn, "admin");
+  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
   Model__Backup *record = api_copy_or_new(backup_number(w, 2), &model__backup__descriptor);
   int rc = backup_restore_begin(&edit, record, err);
   volume_edit_end(&edit);

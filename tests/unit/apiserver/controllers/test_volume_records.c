@@ -1,7 +1,7 @@
 /* Records of volumes: the upgrade, what reports can and can't change, and the phases of operations. */
 #include "orca-apiserver/controllers/volumes/volume_reconcile.h"
-#include "orca-apiserver/controllers/volumes/volumes.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
+#include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 #include "tests/unit/apiserver/world.h"
@@ -92,7 +92,7 @@ static void put_database(struct world *w, const char *device) {
 /* ---- the controller ---- */
 
 static struct volume_edit begin(struct world *w) {
-  struct volume_edit edit = volume_edit_begin(&w->api, storec_txn_new(), "admin");
+  struct volume_edit edit = volume_edit_begin(&w->api.writer, storec_txn_new(), "admin");
   edit.now_ms = ++now;
   return edit;
 }

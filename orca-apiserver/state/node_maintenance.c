@@ -1,0 +1,79 @@
+#include "orca-apiserver/state/node_maintenance.h"
+
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "common/packages/package_order.h"
+
+#define UPDATE_CHANNEL "stable"
+
+bool reboot_under_way(Model__RebootState state) {
+  return state != MODEL__REBOOT_STATE__REBOOT_DONE && state != MODEL__REBOOT_STATE__REBOOT_FAILED;
+}
+
+void reboot_request(const struct record_writer *writer, const char *name, const char *by, Model__NodeWork work, struct storec_txn *txn) {
+  uint64_t mod;
+  Model__Node node = *api_cache_node(writer->cache, name, &mod); /* shares its texts */
+  Model__NodeReboot reboot = MODEL__NODE_REBOOT__INIT;
+  reboot.by = PB_BORROW(by);
+  PB_SET(&reboot, work, work);
+  PB_SET(&reboot, requested_ms, writer_now_ms(writer));
+  PB_SET(&reboot, since_ms, writer_now_ms(writer));
+  PB_SET(&reboot, was_drained, PB_GET(&node, drain, false));
+  PB_SET(&node, drain, true);
+  node.reboot = &reboot;
+  api_put(txn, API_NODES, name, mod, &node.base);
+}
+
+/* ---- another version of orca ---- */
+
+const char *update_channel(const struct api_cache *cache) {
+  const Model__ClusterSpec *cluster = api_cache_cluster(cache, NULL);
+  return cluster && cluster->update && *PB_STR(cluster->update->channel) ? cluster->update->channel : UPDATE_CHANNEL;
+}
+
+static int check_node(const struct api_cache *cache, const Model__Node *node, struct err *err) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node->name));
+  if (!status || status->state != MODEL__NODE_STATE__NODE_READY)
+    return err_set(err, ERR_CONFLICT, "%s is not ready: updates need all nodes, so that one at a time can be missing", node->name);
+  if (!*PB_STR(status->packages))
+    return err_set(err, ERR_CONFLICT, "orca was not installed as packages on %s, or has a version before updates: update it by hand", node->name);
+  if (node->reboot && reboot_under_way(node->reboot->state))
+    return err_set(err, ERR_CONFLICT, "%s is being rebooted or updated", node->name);
+  return 0;
+}
+
+static void put_waiting(const struct api_cache *cache, const Model__Node *node, uint64_t mod, const char *version, const char *by, int64_t now_ms,
+                        struct storec_txn *txn) {
+  Model__Node copy = *node; /* shares its texts */
+  Model__NodeReboot r = MODEL__NODE_REBOOT__INIT;
+  r.by = PB_BORROW(by);
+  r.version = PB_BORROW(version);
+  r.channel = PB_BORROW(update_channel(cache));
+  PB_SET(&r, work, MODEL__NODE_WORK__WORK_ORCA);
+  PB_SET(&r, state, MODEL__REBOOT_STATE__REBOOT_WAITING);
+  PB_SET(&r, requested_ms, now_ms);
+  PB_SET(&r, since_ms, now_ms);
+  copy.reboot = &r;
+  api_put(txn, API_NODES, node->name, mod, &copy.base);
+}
+
+int update_request(struct record_writer *writer, const char *actor, const char *version, const char *by, struct storec_txn *txn, struct err *err) {
+  size_t wanted = 0;
+  int64_t now_ms = writer_now_ms(writer); /* read once: nodes with the same time belong to the same update */
+  struct api_records all = api_records(writer->cache, API_NODES);
+  if (!package_version_valid(version))
+    return err_set(err, ERR_INVALID, "version: want that of a package, like 0.2.0-1");
+  for (const Model__Node *node; (node = api_next(&all));) {
+    if (check_node(writer->cache, node, err) < 0)
+      return -1;
+    if (strcmp(api_cache_node_status(writer->cache, node->name)->packages, version) == 0)
+      continue;
+    wanted++;
+    put_waiting(writer->cache, node, all.mod, version, by, now_ms, txn);
+  }
+  if (!wanted)
+    return 1;
+  writer_service_event(writer, txn, actor, "cluster.updating", "", "", "%zu nodes get version %s of orca, one after the other", wanted, version);
+  return 0;
+}

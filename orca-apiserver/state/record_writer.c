@@ -1,0 +1,54 @@
+#include "orca-apiserver/state/record_writer.h"
+
+#include <stdio.h>
+
+#include "common/bus/pb.h"
+#include "common/log.h"
+#include "orca-apiserver/state/json_out.h"
+
+#define TRIM_AT_ONCE 64
+
+int64_t writer_now_ms(const struct record_writer *writer) {
+  return loop_wall(writer->loop) / NS_PER_MS;
+}
+
+void writer_event(struct record_writer *writer, struct storec_txn *txn, const Model__Event *event) {
+  char key[KEY_MAX];
+  key_event(key, KEY_HISTORY_APISERVER, event->ms, writer->event_seq++);
+  storec_put_message(txn, key, &event->base, 0);
+  size_t count;
+  const struct api_smap_entry *old = api_cache_all(writer->cache, API_HISTORY_APISERVER, &count);
+  for (size_t i = 0; i < TRIM_AT_ONCE && i + API_HISTORY_MAX < count; i++)
+    storec_delete(txn, old[i].key);
+}
+
+void writer_service_event_v(struct record_writer *writer, struct storec_txn *txn, const char *actor, const char *kind, const char *project,
+                            const char *service, const char *fmt, va_list args) {
+  char whole[1024], text[512];
+  vsnprintf(whole, sizeof whole, fmt, args);
+  api_text_copy(text, sizeof text, whole);
+  Model__Event event = MODEL__EVENT__INIT;
+  PB_SET(&event, ms, writer_now_ms(writer));
+  event.kind = PB_BORROW(kind);
+  event.project = PB_BORROW(project);
+  event.service = PB_BORROW(service);
+  event.message = text;
+  event.severity = PB_BORROW("info");
+  event.actor = PB_BORROW(actor ? actor : "apiserver");
+  writer_event(writer, txn, &event);
+}
+
+void writer_service_event(struct record_writer *writer, struct storec_txn *txn, const char *actor, const char *kind, const char *project,
+                          const char *service, const char *fmt, ...) {
+  va_list args;
+  va_start(args, fmt);
+  writer_service_event_v(writer, txn, actor, kind, project, service, fmt, args);
+  va_end(args);
+}
+
+void api_ignore_commit(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
+  (void)arg;
+  (void)revision;
+  if (err || !succeeded)
+    log_warn("an event was not stored", "error", err ? err->msg : "a conflict");
+}
