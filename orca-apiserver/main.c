@@ -7,44 +7,13 @@
 #include "common/daemon/daemon.h"
 #include "common/daemon/masters.h"
 #include "common/log.h"
-#include "orca-apiserver/controllers/alerts/alerts.h"
-#include "orca-apiserver/controllers/backups/backups.h"
-#include "orca-apiserver/controllers/builds/builds.h"
-#include "orca-apiserver/controllers/certificates/acme.h"
-#include "orca-apiserver/controllers/git/infra_sync.h"
-#include "orca-apiserver/controllers/history/recorder.h"
-#include "orca-apiserver/controllers/images/image_updates.h"
-#include "orca-apiserver/controllers/masters/master_records.h"
-#include "orca-apiserver/controllers/previews/previews.h"
-#include "orca-apiserver/controllers/scaling/scaler.h"
-#include "orca-apiserver/controllers/triggers/triggers.h"
-#include "orca-apiserver/controllers/volumes/volumes.h"
-#include "orca-apiserver/deploy/needed_images.h"
-#include "orca-apiserver/node_timer.h"
+#include "orca-apiserver/controller_host.h"
+#include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/http.h"
 #include "orca-apiserver/rest/listeners.h"
 #include "orca-apiserver/rest/no_gnutls.h"
-#include "orca-apiserver/rest/worker.h"
 #include "orca-apiserver/store_link.h"
-
-static int open_workers(struct api *api, struct err *err) {
-  master_records_open(api);
-  volumes_open(api);
-  backups_open(api);
-  node_timer_open(api);
-  infra_sync_open(api);
-  alerts_open(api);
-  image_updates_open(api);
-  builds_open(api);
-  previews_open(api);
-  scaler_open(api);
-  recorder_open(api);
-  if (acme_open(api, err) < 0)
-    return -1;
-  triggers_open(api);
-  return 0;
-}
 
 /* Nothing more may reach the nodes: they would remove the containers that the state no longer has. */
 static void on_state_lost(const struct err *why) {
@@ -61,13 +30,15 @@ static int run(struct daemon *d) {
   const char *address = node_api_address(d->config.address);
   char own[80];
   api_init(&api, d->loop, &d->config);
-  api.state_lost = on_state_lost;
-  api.find_needed = needed_images;
-  api.bus = daemon_hold(d, &err) < 0 || keyring_open(&api.keyring, d->config.key_dir, &err) < 0 ? NULL : daemon_bus(d, &err);
+  const struct controller_context context = controller_host_context(&api);
+  struct bus *bus = daemon_hold(d, &err) < 0 || keyring_open(&api.keyring, d->config.key_dir, &err) < 0 ? NULL : daemon_bus(d, &err);
+  if (bus)
+    api.bus_counters = bus_counters(bus);
   snprintf(own, sizeof own, "%s:%u", address, d->config.port_api);
-  if (!api.bus || masters_stores(&d->config, &stores, &err) < 0 || !(http = api_http_open(&api, address, d->config.port_api, &err)) ||
+  if (!bus || masters_stores(&d->config, &stores, &err) < 0 || !(http = api_http_open(&api, address, d->config.port_api, &err)) ||
       !(api.listeners = api_listeners_new(&api, own, api_http_accepted, http, &err)) ||
-      !(link = store_link_open(&api, stores.list, stores.count, &err)) || open_workers(&api, &err) < 0) {
+      !(link = store_link_open(&api, bus, stores.list, stores.count, on_state_lost, &err)) ||
+      controllers_start(&api.controllers, &context, controller_table, &err) < 0) {
     daemon_fail(d, &err);
   } else {
     char status[96];
@@ -75,15 +46,15 @@ static int run(struct daemon *d) {
     daemon_ready(d, status);
     daemon_run(d);
   }
-  workers_stop(&api);
+  controllers_stop(&api.controllers);
   api_listeners_free(api.listeners);
   api.listeners = NULL;
   api_http_close(http);
   store_link_close(link);
   masters_free(&stores);
-  bus_free(api.bus);
+  bus_free(bus);
   api_fini(&api);
-  workers_free(&api);
+  controllers_free(&api.controllers);
   return d->exit_code;
 }
 

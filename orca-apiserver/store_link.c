@@ -15,18 +15,11 @@
 #include "orca-apiserver/access/key_change.h"
 #include "orca-apiserver/access/node_join.h"
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/controllers/backups/backups.h"
-#include "orca-apiserver/controllers/builds/builds.h"
-#include "orca-apiserver/controllers/certificates/acme.h"
-#include "orca-apiserver/controllers/git/infra_sync.h"
-#include "orca-apiserver/controllers/masters/master_records.h"
-#include "orca-apiserver/controllers/previews/previews.h"
-#include "orca-apiserver/controllers/volumes/volumes.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
+#include "orca-apiserver/deploy/needed_images.h"
 #include "orca-apiserver/gateway/cluster_ca.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/gateway/master_keys.h"
-#include "orca-apiserver/node_timer.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/listeners.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
@@ -41,6 +34,9 @@
 
 struct store_link {
   struct api *api;
+  struct bus *bus;
+  struct storec_mirror *mirror;
+  api_state_lost_fn *state_lost;
   struct loop_timer again;
   bool bootstrapping; /* a transaction of bootstrap() is in flight */
   bool marked;        /* state_mark_existed() was called */
@@ -230,7 +226,7 @@ static void open_gateway(struct store_link *link) {
   struct err err;
   char endpoint[MASTERS_ENDPOINT_MAX];
   if (masters_endpoint(api->config->address, api->config->port_gateway, endpoint, &err) == 0)
-    api->gateway = gateway_open(api, endpoint, &err);
+    api->gateway = gateway_open(api, link->bus, endpoint, needed_images, &err);
   if (!api->gateway) {
     err_context(&err, "node gateway");
     schedule_bootstrap(link, &err);
@@ -282,7 +278,7 @@ static void check_state(struct store_link *link) {
   struct err err;
   if (!api->cache.tables[API_MASTERS].count) {
     if (state_may_be_new(api->config, &err) < 0)
-      api->state_lost(&err);
+      link->state_lost(&err);
   } else if (!link->marked) {
     link->marked = true;
     if (state_mark_existed(api->config, &err) < 0)
@@ -324,7 +320,6 @@ static void take_keys(struct api *api) {
     log_error("the cluster's keys could not be taken over", "error", err.msg);
   if (keyring_activate_next(&api->keyring, secrets_current_key(&api->cache, NULL), &err) < 0)
     log_error("the new master.key is in use, and still named master.key.next", "error", err.msg);
-  master_records_changed(api->master_records);
 }
 
 static void on_store_compared(void *arg, const struct err *err) {
@@ -344,7 +339,7 @@ static void on_synced(void *arg, uint64_t revision) {
     log_error("a retired master key could not be deleted", "error", err.msg);
   take_keys(api);
   on_revision(link, revision);
-  infra_sync_settings_changed(api->infra);
+  controllers_synced(&api->controllers);
   bootstrap(link);
   store_members_check(&link->members);
   api_barrier_wait(api, on_store_compared, NULL); /* a watch does not tell that the store was replaced meanwhile */
@@ -359,27 +354,16 @@ static void on_lost(void *arg, const struct err *why) {
 }
 
 static void on_changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
-  struct api *api = arg;
+  struct store_link *link = arg;
+  struct api *api = link->api;
   if (kind == API_CLUSTER && api->store_connected) /* otherwise on_synced() does it */
     apply_cluster_settings(api);
   if (api->store_connected && (kind == API_MASTERS || (kind == API_SECRETS && strcmp(key, KEY_SECRETS_CURRENT) == 0)))
     take_keys(api); /* a rotation changes both, in any order */
-  if (kind == API_CLUSTER)
-    master_records_changed(api->master_records);
   if ((kind == API_MASTERS || kind == API_WITNESSES || (kind == API_NODES && key_change_next((const void *)now, KEY_OF_STORE))) &&
       api->store_connected)
-    store_members_check(api->members);
-  if (kind == API_CLUSTER || kind == API_SERVICES || kind == API_REVISIONS || kind == API_CERTIFICATES)
-    acme_changed(api->acme);
-  backups_changed(api->backups, kind);
-  node_timer_changed(api->node_timer, kind);
-  if (kind == API_SERVICES || kind == API_REVISIONS || kind == API_BUILDS)
-    builds_changed(api->builds);
-  volumes_changed(api->volumes, kind, old, now);
-  if (kind == API_PREVIEWS)
-    previews_changed(api->previews);
-  if (kind == API_CLUSTER && api->store_connected)
-    infra_sync_settings_changed(api->infra);
+    store_members_check(&link->members);
+  controllers_changed(&api->controllers, kind, key, old, now);
   if (api->gateway)
     gateway_changed(api->gateway, kind, key, old, now);
   if (api->gateway && kind == API_SECRETS && !old && strncmp(key, KEY_CLUSTER_CA, strlen(KEY_CLUSTER_CA)) == 0)
@@ -394,24 +378,26 @@ static const struct storec_mirror_ops mirror_ops = {
     .put = on_put, .del = on_del, .end_of_revision = on_revision, .synced = on_synced, .lost = on_lost};
 static const struct api_cache_ops cache_ops = {.changed = on_changed};
 
-struct store_link *store_link_open(struct api *api, const struct bus_address *stores, size_t count, struct err *err) {
+struct store_link *store_link_open(struct api *api, struct bus *bus, const struct bus_address *stores, size_t count, api_state_lost_fn *state_lost,
+                                   struct err *err) {
   struct store_link *link = xcalloc(1, sizeof *link);
   link->api = api;
+  link->bus = bus;
+  link->state_lost = api->barrier.state_lost = state_lost;
   link->again = (struct loop_timer){.cb = bootstrap, .arg = link};
   store_members_init(&link->members, api);
-  api->members = &link->members;
   api->cache.ops = &cache_ops;
-  api->cache.arg = api;
-  api->store = storec_new(api->bus, api->loop, stores, count, err);
+  api->cache.arg = link;
+  api->store = storec_new(bus, api->loop, stores, count, err);
   if (api->store) {
     const char *prefixes[API_KIND_COUNT];
     for (int i = 0; i < API_KIND_COUNT; i++)
       prefixes[i] = api_kind_prefix((enum api_kind)i);
     api->commit = commit;
     api->commit_arg = api->store;
-    api->mirror = storec_mirror_new(api->store, prefixes, API_KIND_COUNT, &mirror_ops, link);
+    link->mirror = api->barrier.mirror = storec_mirror_new(api->store, prefixes, API_KIND_COUNT, &mirror_ops, link);
   }
-  if (api->mirror)
+  if (link->mirror)
     return link;
   store_link_close(link);
   return NULL;
@@ -422,8 +408,8 @@ void store_link_close(struct store_link *link) {
     return;
   struct api *api = link->api;
   api->store_connected = false;
-  storec_mirror_free(api->mirror);
-  api->mirror = NULL;
+  storec_mirror_free(link->mirror);
+  api->barrier.mirror = NULL;
   gateway_release(api->gateway);
   if (api->store)
     storec_free(api->store); /* pending requests fail now, while their callbacks' owners still exist */
@@ -433,6 +419,6 @@ void store_link_close(struct store_link *link) {
   gateway_close(api->gateway);
   api->gateway = NULL;
   store_members_fini(&link->members);
-  api->members = NULL;
+  api->cache.ops = NULL;
   free(link);
 }

@@ -121,9 +121,10 @@ static bool end_of_loop_round(void *arg) {
 
 /* ---- open and close ---- */
 
-struct gateway *gateway_open(struct api *api, const char *endpoint, struct err *err) {
+struct gateway *gateway_open(struct api *api, struct bus *bus, const char *endpoint, gateway_needed_fn *find_needed, struct err *err) {
   struct gateway *g = xcalloc(1, sizeof *g);
   g->api = api;
+  g->find_needed = find_needed;
   api_report_batch_init(&g->round, &api->cache);
   gw_peers_init(&g->peers, api, &g->table);
   gw_node_timeouts_init(&g->lost, api, &g->peers);
@@ -145,7 +146,7 @@ struct gateway *gateway_open(struct api *api, const char *endpoint, struct err *
   gw_schedule_check(g, gw_node_timeouts_start_absent(&g->lost, START_GRACE + 5 * NS_PER_MS * gw_long_heartbeat_ms(g->api)));
   gw_schedule_check(g, loop_now(api->loop) + API_PROXY_GRACE);
   gw_links_open(&g->links);
-  if (!(g->listener = bus_listen(api->bus, endpoint, allow, &conn_ops, g, err))) {
+  if (!(g->listener = bus_listen(bus, endpoint, allow, &conn_ops, g, err))) {
     gateway_close(g);
     return NULL;
   }

@@ -11,13 +11,17 @@
 #include "common/err.h"
 #include "orca-apiserver/state/cache.h"
 #include "orca-apiserver/state/json_out.h"
+#include "proto/node.pb-c.h"
 
 struct api;
 struct route_table;
 struct gateway;
 
+/* Answers an agent's question which images and volumes are needed: needed_images() of deploy/, which builds on this folder. */
+typedef void gateway_needed_fn(const struct api_cache *cache, const Node__FindNeeded *what, int64_t now_ms, Node__Needed *ret);
+
 /* Call it when the cache is complete: its content is sent to peers from then on. endpoint: "tcp://10.0.0.1:6881". */
-struct gateway *gateway_open(struct api *api, const char *endpoint, struct err *err);
+struct gateway *gateway_open(struct api *api, struct bus *bus, const char *endpoint, gateway_needed_fn *find_needed, struct err *err);
 const char *gateway_endpoint(const struct gateway *g);
 void gateway_release(struct gateway *g); /* call it before the store's client is freed; accepts NULL */
 void gateway_close(struct gateway *g);

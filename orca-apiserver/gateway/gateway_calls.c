@@ -169,8 +169,8 @@ static void on_proxy_stats(struct gateway *g, struct gw_peer *p, struct bus_call
   api_stats_set_proxy(&g->api->stats, p->node, stats, api_now_ms(g->api));
   reply_done(call);
   for (size_t i = 0; i < stats->n_services; i++)
-    if (PB_GET(stats->services[i], waiting, 0) && g->api->wake_scaler) {
-      g->api->wake_scaler(g->api->scaler);
+    if (PB_GET(stats->services[i], waiting, 0)) {
+      controllers_requests_wait(&g->api->controllers);
       return;
     }
 }
@@ -178,14 +178,10 @@ static void on_proxy_stats(struct gateway *g, struct gw_peer *p, struct bus_call
 static void on_find_needed(struct gateway *g, struct bus_call *call, const Node__FindNeeded *what) {
   Node__Needed *needed = pb_new(&node__needed__descriptor);
   Node__Reply reply = NODE__REPLY__INIT;
-  if (!g->api->find_needed) {
-    reject_call(g, call, ERR_UNAVAILABLE, "this master can't say which images are needed");
-  } else {
-    g->api->find_needed(&g->api->cache, what, api_now_ms(g->api), needed);
-    reply.body_case = NODE__REPLY__BODY_NEEDED;
-    reply.needed = needed;
-    bus_reply(call, &reply.base);
-  }
+  g->find_needed(&g->api->cache, what, api_now_ms(g->api), needed);
+  reply.body_case = NODE__REPLY__BODY_NEEDED;
+  reply.needed = needed;
+  bus_reply(call, &reply.base);
   pb_free(needed);
 }
 
@@ -236,8 +232,7 @@ static void dispatch(struct gateway *g, struct gw_peer *p, struct bus_call *call
     on_proxy_stats(g, p, call, said->proxy_stats);
     return;
   case NODE__CALL__BODY_SPANS:
-    if (g->api->take_spans)
-      g->api->take_spans(g->api->otlp, p->node, said->spans);
+    controllers_spans(&g->api->controllers, p->node, said->spans);
     reply_done(call);
     return;
   case NODE__CALL__BODY_SIGN_CERTIFICATE:

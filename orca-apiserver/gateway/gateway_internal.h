@@ -28,6 +28,7 @@ struct gw_changes {                /* gateway_changes.c's */
 
 struct gateway {
   struct api *api;
+  gateway_needed_fn *find_needed;
   struct bus_listener *listener;
   struct loop_hook hook;
   struct loop_timer timer; /* grace periods */

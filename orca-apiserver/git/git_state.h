@@ -8,6 +8,7 @@
 #include "orca-apiserver/state/cache.h"
 #include "orca-apiserver/state/json_out.h"
 
+#define GIT_ACTOR "git"      /* who deploys the repository, in revisions and events */
 #define GIT_STATE_ID_MAX 130 /* "PROJECT/NAME" */
 
 /* [git] of cluster.toml; NULL: there is none. */

@@ -21,8 +21,8 @@ static void on_sent(void *arg, json_t *answer, const struct err *err) {
   if (*why) {
     struct storec_txn *txn = storec_txn_new();
     log_warn("a commit's status was not set", "error", why);
-    api_service_event(all->api, txn, NULL, "git.status_failed", "", "", "the git host did not take the commit's status: %s", why);
-    api_commit(all->api, txn, api_ignore_commit, NULL);
+    writer_service_event(all->ctx->writer, txn, NULL, "git.status_failed", "", "", "the git host did not take the commit's status: %s", why);
+    all->ctx->store->commit(all->ctx->host, txn, api_ignore_commit, NULL);
   }
   send_next(all);
 }
@@ -32,7 +32,7 @@ static void send_next(struct status_reports *all) {
   while (!all->task && json_array_size(all->waiting)) {
     json_t *next = json_incref(json_array_get(all->waiting, 0));
     json_array_remove(all->waiting, 0);
-    all->task = git_task_start(all->api->loop, next, on_sent, all, &err);
+    all->task = git_task_start(all->ctx->loop, next, on_sent, all, &err);
     if (!all->task)
       log_warn("a commit's status was not set", "error", err.msg);
   }
@@ -53,7 +53,7 @@ static bool is_at_host(const Model__GitRepo *git, const char *repo) {
 }
 
 void status_report_send(struct status_reports *all, const struct status_report *report) {
-  const struct api_cache *cache = &all->api->cache;
+  const struct api_cache *cache = all->ctx->cache;
   const Model__GitRepo *git = git_repo(cache);
   struct buf token = BUF_INIT(SECRETS_VALUE_MAX);
   struct err err;
@@ -64,7 +64,7 @@ void status_report_send(struct status_reports *all, const struct status_report *
   if (!all->waiting)
     all->waiting = json_array();
   drop_older(all->waiting, report);
-  if (secrets_resolve(cache, &all->api->keyring, PB_STR(git->status_token), &token, &err) < 0) {
+  if (secrets_resolve(cache, all->ctx->keyring, PB_STR(git->status_token), &token, &err) < 0) {
     log_warn("the commit's status was not set: [git] status_token", "error", err.msg);
   } else if (json_array_size(all->waiting) < WAITING_MAX) {
     json_array_append_new(all->waiting, json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}}", "status", "host", git->host, "repo", report->repo,

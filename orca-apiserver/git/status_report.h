@@ -5,11 +5,11 @@
 
 #include <jansson.h>
 
+#include "orca-apiserver/controllers/controller.h"
 #include "orca-apiserver/git/git_task.h"
-#include "orca-apiserver/rest/api.h"
 
 struct status_reports {
-  struct api *api;
+  const struct controller_context *ctx;
   struct git_task *task;
   json_t *waiting; /* requests of orca-git */
 };

@@ -25,7 +25,8 @@ static uint32_t first_sequence(const char *master) {
 }
 
 void api_init(struct api *api, struct loop *loop, const struct node_config *config) {
-  *api = (struct api){.loop = loop, .config = config};
+  static const struct bus_counters no_bus = {0};
+  *api = (struct api){.loop = loop, .config = config, .bus_counters = &no_bus};
   snprintf(api->not_ready_reason, sizeof api->not_ready_reason, "the store has not answered yet");
   api->waiters_timer = (struct loop_timer){.cb = wake_waiters, .arg = api};
   api->writer = (struct record_writer){.cache = &api->cache, .loop = loop, .event_seq = first_sequence(config->name)};
@@ -55,11 +56,6 @@ void api_fini(struct api *api) {
   keyring_wipe(&api->keyring);
   api_cache_fini(&api->cache);
   api_stats_fini(&api->stats);
-}
-
-bool api_leads(const struct api *api) {
-  const Model__Leader *leader = api_record_at(&api->cache, API_LEADER, KEY_SCHEDULER_LEADER, NULL);
-  return leader && strcmp(PB_STR(leader->node), api->config->name) == 0;
 }
 
 int64_t api_now_ms(const struct api *api) {

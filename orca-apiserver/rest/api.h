@@ -14,6 +14,7 @@
 #include "common/storec/storec.h"
 #include "orca-apiserver/access/keyring.h"
 #include "orca-apiserver/access/throttle.h"
+#include "orca-apiserver/controllers/controller_set.h"
 #include "orca-apiserver/rest/audit.h"
 #include "orca-apiserver/rest/barrier.h"
 #include "orca-apiserver/rest/request.h"
@@ -50,40 +51,19 @@ struct api {
   bool disk_full;             /* the store refused the last transaction because its disk is full */
   api_commit_fn *commit;
   void *commit_arg;
-  struct storec *store;         /* for reads that are not cached; NULL in tests */
-  struct storec_mirror *mirror; /* feeds the cache; NULL in tests */
+  struct storec *store; /* for reads that are not cached; NULL unless the store's link is open */
   struct api_barrier barrier;
-  /* Ends the process at once, since the store has lost the state that the cache has or had; NULL in tests */
-  void (*state_lost)(const struct err *why);
   struct api_waiter *waiters;
   struct loop_timer waiters_timer;
   struct api_request *streams;
   size_t stream_count;
   LIST_HEAD(, exec_relay) execs;
-  struct api_stats stats;        /* statistics that nodes report; not stored */
-  const struct history *history; /* of these; NULL in tests */
-  struct gateway *gateway;       /* NULL until it is open */
+  struct api_stats stats;  /* statistics that nodes report; not stored */
+  struct gateway *gateway; /* NULL until it is open */
   struct api_sites sites;
-  struct worker *workers;
-  struct acme *acme;                          /* NULL in tests */
-  struct volumes *volumes;                    /* NULL in tests */
-  struct backups *backups;                    /* NULL in tests */
-  struct worker *node_timer;                  /* NULL in tests */
-  struct alerts *alerts;                      /* NULL in tests */
-  struct triggers *triggers;                  /* NULL in tests */
-  struct scaler *scaler;                      /* NULL in tests */
-  struct builds *builds;                      /* NULL in tests */
-  struct previews *previews;                  /* NULL in tests */
-  struct infra_sync *infra;                   /* NULL in tests */
-  struct store_members *members;              /* NULL in tests */
-  struct master_records *master_records;      /* NULL in tests */
-  struct api_listeners *listeners;            /* NULL in tests */
-  struct bus *bus;                            /* NULL in tests */
-  void (*wake_scaler)(struct scaler *scaler); /* call it when requests wait for an instance; NULL until the scaler is open */
-  struct otlp_sender *otlp;                   /* and what takes the proxies' spans; NULL in tests */
-  void (*take_spans)(struct otlp_sender *otlp, const char *node, const Node__Spans *message);
-  /* deploy/needed_images.h, for the gateway; NULL in tests */
-  void (*find_needed)(const struct api_cache *cache, const Node__FindNeeded *what, int64_t now_ms, Node__Needed *ret);
+  struct controller_set controllers;       /* for notices, and for the interfaces that README.md lists */
+  struct api_listeners *listeners;         /* NULL unless they are open */
+  const struct bus_counters *bus_counters; /* for /metrics; zeroes until the bus is open */
   struct api_audit audit;
   struct api_throttle throttle;
   struct keyring keyring;
@@ -96,7 +76,6 @@ struct api {
   int64_t started_ms;
   uint64_t requests[6]; /* by status / 100, for /metrics */
   uint64_t wrong_tokens;
-  int64_t update_searched_ms;  /* when [update] last looked for a newer version */
   int64_t refused_delivery_ms; /* when the last event about a wrong signature was written */
 };
 
@@ -104,8 +83,6 @@ void api_init(struct api *api, struct loop *loop, const struct node_config *conf
 void api_fini(struct api *api);
 void api_finish_waits(struct api *api); /* runs all waiting callbacks at once */
 int64_t api_now_ms(const struct api *api);
-/* Whether this master does what only one may do by itself, such as backups and alerts: it is that of the leading scheduler. */
-bool api_leads(const struct api *api);
 /* Calls cb when the cache has reached the revision, after wait_ns at the latest. If it already has, cb runs before the function returns. */
 void api_wait_for_revision(struct api *api, uint64_t revision, int64_t wait_ns, void (*cb)(void *arg), void *arg);
 void api_cache_advanced(struct api *api); /* call it when the cache's revision has grown: wakes waiters and streams */

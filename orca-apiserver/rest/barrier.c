@@ -58,13 +58,12 @@ static void on_revision(void *arg, bool succeeded, uint64_t revision, const stru
   if (revision < round->seen) {
     struct err why;
     err_set(&why, ERR_UNAVAILABLE, "the store's state was replaced by an older or an empty one: the apiserver must start again");
-    if (api->state_lost)
-      api->state_lost(&why);
+    api->barrier.state_lost(&why);
     end_round(round, &why);
     return;
   }
   round->revision = revision;
-  storec_mirror_expect(api->mirror, revision);
+  storec_mirror_expect(api->barrier.mirror, revision);
   api_wait_for_revision(api, revision, round->deadline - loop_now(api->loop), on_cache_advanced, round);
 }
 

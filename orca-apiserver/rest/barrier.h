@@ -13,7 +13,12 @@
 
 struct api;
 
+/* Called when the store has lost the state that the cache has or had. It should end the process at once. */
+typedef void api_state_lost_fn(const struct err *why);
+
 struct api_barrier {
+  struct storec_mirror *mirror; /* feeds the cache. Whoever sets api->store sets this and the next */
+  api_state_lost_fn *state_lost;
   struct barrier_round *next; /* those who wait for a question that has not been asked yet; NULL: nobody */
   bool asking;
   struct loop_timer ask;

@@ -1,7 +1,6 @@
 #include "orca-apiserver/views/backup_view.h"
 
 #include "common/bus/pb.h"
-#include "orca-apiserver/state/backups/backup_state.h"
 
 static void use_json(const char *key, const Model__BackupUse *use, struct api_json *json) {
   if (!use) {
@@ -37,19 +36,17 @@ static const char *state_of(const Model__Backup *b, bool running) {
   return *PB_STR(b->error) ? "failed" : !backup_is_restorable(b) ? "missing" : b->gap ? "incomplete" : "complete";
 }
 
-void backup_json(const struct api *api, const Model__Backup *b, struct api_json *json) {
+void backup_json(const struct api_cache *cache, const Model__Backup *b, const struct backup_progress *progress, struct api_json *json) {
   char id[BACKUP_ID_MAX];
-  struct backup_progress progress;
-  bool open = backups_progress(api->backups, b, &progress);
   backup_id(b, id);
   api_json_str(json, "id", id);
   api_json_str(json, "project", PB_STR(b->project));
   api_json_str(json, "service", PB_STR(b->service));
-  api_json_str(json, "state", state_of(b, open && progress.running));
+  api_json_str(json, "state", state_of(b, progress && progress->running));
   api_json_str(json, "incomplete", backup_gap_text(b->gap));
   api_json_bool(json, "excludes", b->gap == MODEL__BACKUP_GAP__GAP_EXCLUDED);
-  api_json_str(json, "slot", backup_restore_slot(&api->cache, b));
-  api_json_bool(json, "newest", backup_is_newest_whole(&api->cache, b));
+  api_json_str(json, "slot", backup_restore_slot(cache, b));
+  api_json_bool(json, "newest", backup_is_newest_whole(cache, b));
   api_json_str(json, "by", PB_STR(b->by));
   api_json_time(json, "requested", b->requested_ms);
   api_json_time(json, "ended", b->ended_ms);
@@ -61,13 +58,13 @@ void backup_json(const struct api *api, const Model__Backup *b, struct api_json 
   api_json_u64(json, "added", b->added);
   use_json("restore", b->restore, json);
   use_json("verify", b->verify, json);
-  if (!open) {
+  if (!progress) {
     api_json_null(json, "progress");
     return;
   }
   api_json_object(json, "progress");
-  api_json_str(json, "step", progress.step);
-  api_json_u64(json, "percent", progress.percent);
+  api_json_str(json, "step", progress->step);
+  api_json_u64(json, "percent", progress->percent);
   api_json_object_end(json);
 }
 

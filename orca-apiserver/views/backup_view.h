@@ -2,9 +2,11 @@
 #ifndef ORCA_APISERVER_BACKUP_VIEW_H
 #define ORCA_APISERVER_BACKUP_VIEW_H
 
-#include "orca-apiserver/controllers/backups/backups.h"
+#include "orca-apiserver/state/backups/backup_state.h"
+#include "orca-apiserver/state/json_out.h"
 
-void backup_json(const struct api *api, const Model__Backup *backup, struct api_json *json); /* the fields, without braces */
+/* The fields, without braces. progress: NULL when this master knows of no open work. */
+void backup_json(const struct api_cache *cache, const Model__Backup *backup, const struct backup_progress *progress, struct api_json *json);
 /* The key "backup" of a service: null without any. */
 void backup_summary_json(const struct api_cache *cache, const char *project, const char *service, struct api_json *json);
 

@@ -2,10 +2,9 @@
 #ifndef ORCA_APISERVER_ALERT_CONDITIONS_H
 #define ORCA_APISERVER_ALERT_CONDITIONS_H
 
+#include "orca-apiserver/controllers/alerts/alerts.h"
 #include "orca-apiserver/state/cache.h"
 #include "orca-apiserver/state/stats.h"
-
-#define ALERT_ID_MAX 200
 
 struct alert_condition {
   char id[ALERT_ID_MAX]; /* "service-down.shop.db": one segment of a path */

@@ -8,7 +8,8 @@
 #include "orca-apiserver/controllers/alerts/alert_rules.h"
 #include "orca-apiserver/controllers/alerts/diagnosis.h"
 #include "orca-apiserver/controllers/alerts/notifier.h"
-#include "orca-apiserver/rest/worker.h"
+#include "orca-apiserver/controllers/history/recorder.h"
+#include "orca-apiserver/controllers/table.h"
 
 #define EVERY (5 * NS_PER_SEC)
 #define START_MS INT64_C(30000) /* after a start, agents and proxies come back first */
@@ -17,8 +18,8 @@
 #define CONDITIONS_MAX 1000u
 
 struct alerts {
-  struct worker worker;
-  struct api *api;
+  struct controller controller;
+  const struct controller_context *ctx;
   struct notifier notifier;
   struct diagnosis diagnosis;
   char id[ALERT_ID_MAX]; /* whose message is being sent */
@@ -41,7 +42,7 @@ static void on_condition(void *arg, const struct alert_condition *c) {
   if (r->seen.count >= CONDITIONS_MAX)
     return;
   *api_smap_slot(&r->seen, c->id) = r;
-  const Model__Alert *old = api_record(&r->alerts->api->cache, API_ALERTS, c->id, &mod);
+  const Model__Alert *old = api_record(r->alerts->ctx->cache, API_ALERTS, c->id, &mod);
   if (old && !PB_GET(old, ended_ms, 0))
     return;
   static const Model__Alert none = MODEL__ALERT__INIT;
@@ -51,7 +52,7 @@ static void on_condition(void *arg, const struct alert_condition *c) {
     alert.id = PB_BORROW(c->id);
     alert.project = *c->project ? PB_BORROW(c->project) : NULL;
     alert.text = PB_BORROW(c->text);
-    PB_SET(&alert, since_ms, api_now_ms(r->alerts->api));
+    PB_SET(&alert, since_ms, controller_now_ms(r->alerts->ctx));
     PB_SET(&alert, next_try_ms, alert.since_ms + c->delay_ms);
   }
   api_put(r->txn, API_ALERTS, c->id, mod, &alert.base);
@@ -59,12 +60,12 @@ static void on_condition(void *arg, const struct alert_condition *c) {
 
 /* What is no longer wrong: its end is told to those who were told of its beginning. */
 static void end_old(struct round *r) {
-  struct api_records all = api_records(&r->alerts->api->cache, API_ALERTS);
+  struct api_records all = api_records(r->alerts->ctx->cache, API_ALERTS);
   for (const Model__Alert *old; (old = api_next(&all));) {
     if (PB_GET(old, ended_ms, 0) || api_smap_get(&r->seen, PB_STR(old->id)))
       continue;
     Model__Alert alert = *old;
-    PB_SET(&alert, ended_ms, api_now_ms(r->alerts->api));
+    PB_SET(&alert, ended_ms, controller_now_ms(r->alerts->ctx));
     PB_SET(&alert, next_try_ms, 0);
     PB_SET(&alert, failures, 0);
     api_put_at(r->txn, all.key, all.mod, old->told_ms && !*PB_STR(old->silenced_by) ? &alert.base : NULL);
@@ -74,13 +75,13 @@ static void end_old(struct round *r) {
 /* Returns whether records have to change first. */
 static bool update_records(struct alerts *a) {
   struct round r = {.alerts = a, .txn = storec_txn_new()};
-  alert_conditions(&a->api->cache, &a->api->stats, api_now_ms(a->api), on_condition, &r);
-  alert_rules(&a->api->cache, a->api->history, api_now_ms(a->api), on_condition, &r);
+  alert_conditions(a->ctx->cache, a->ctx->stats, controller_now_ms(a->ctx), on_condition, &r);
+  alert_rules(a->ctx->cache, recorder_history(a->controller.set), controller_now_ms(a->ctx), on_condition, &r);
   end_old(&r);
   api_smap_clear(&r.seen, NULL);
   bool changes = storec_txn_ops(r.txn);
   if (changes)
-    worker_commit(&a->worker, r.txn);
+    controller_commit(&a->controller, r.txn);
   else
     storec_txn_free(r.txn);
   return changes;
@@ -92,11 +93,11 @@ static void on_sent(void *arg, const char *error) {
   struct alerts *a = arg;
   char text[400];
   uint64_t mod;
-  const Model__Alert *old = api_record(&a->api->cache, API_ALERTS, a->id, &mod);
-  int64_t now = api_now_ms(a->api);
+  const Model__Alert *old = api_record(a->ctx->cache, API_ALERTS, a->id, &mod);
+  int64_t now = controller_now_ms(a->ctx);
   if (*error)
     log_warn("an alert was not sent to everyone", "id", a->id, "error", error);
-  if (!old || a->worker.storing)
+  if (!old || a->controller.storing)
     return; /* it is sent again */
   Model__Alert alert = *old;
   snprintf(text, sizeof text, "%s", error);
@@ -111,15 +112,15 @@ static void on_sent(void *arg, const char *error) {
   }
   struct storec_txn *txn = storec_txn_new();
   api_put(txn, API_ALERTS, a->id, mod, !*error && a->state == NOTIFY_ENDED ? NULL : &alert.base);
-  worker_commit(&a->worker, txn);
+  controller_commit(&a->controller, txn);
 }
 
 static void send_next(struct alerts *a) {
   struct err err;
-  struct api_records all = api_records(&a->api->cache, API_ALERTS);
-  for (const Model__Alert *alert; notifier_has_targets(a->api) && !a->notifier.child.running && (alert = api_next(&all));) {
+  struct api_records all = api_records(a->ctx->cache, API_ALERTS);
+  for (const Model__Alert *alert; notifier_has_targets(a->ctx) && !a->notifier.child.running && (alert = api_next(&all));) {
     bool ended = PB_GET(alert, ended_ms, 0);
-    int64_t due = PB_GET(alert, next_try_ms, 0), now = api_now_ms(a->api);
+    int64_t due = PB_GET(alert, next_try_ms, 0), now = controller_now_ms(a->ctx);
     if (*PB_STR(alert->silenced_by) || (!ended && alert->told_ms) || due > now)
       continue;
     if (!ended && diagnosis_is_missing(&a->diagnosis, alert) && now < due + DIAGNOSIS_WAIT_MS)
@@ -138,23 +139,23 @@ static void send_next(struct alerts *a) {
 static bool store_diagnosis(struct alerts *a) {
   struct diagnosis *d = &a->diagnosis;
   uint64_t mod;
-  const Model__Alert *old = api_record(&a->api->cache, API_ALERTS, d->id, &mod);
+  const Model__Alert *old = api_record(a->ctx->cache, API_ALERTS, d->id, &mod);
   struct storec_txn *txn = old ? storec_txn_new() : NULL;
   if (txn) {
     Model__Alert alert = *old;
     alert.diagnosis = d->text[0] ? d->text : NULL;
-    PB_SET(&alert, diagnosed_ms, api_now_ms(a->api));
+    PB_SET(&alert, diagnosed_ms, controller_now_ms(a->ctx));
     api_put(txn, API_ALERTS, d->id, mod, &alert.base);
-    worker_commit(&a->worker, txn);
+    controller_commit(&a->controller, txn);
   }
   diagnosis_taken(d);
   return txn != NULL;
 }
 
 static void diagnose_next(struct alerts *a) {
-  struct api_records all = api_records(&a->api->cache, API_ALERTS);
+  struct api_records all = api_records(a->ctx->cache, API_ALERTS);
   for (const Model__Alert *alert; (alert = api_next(&all));) {
-    if (diagnosis_is_missing(&a->diagnosis, alert) && PB_GET(alert, next_try_ms, 0) <= api_now_ms(a->api)) {
+    if (diagnosis_is_missing(&a->diagnosis, alert) && PB_GET(alert, next_try_ms, 0) <= controller_now_ms(a->ctx)) {
       diagnosis_start(&a->diagnosis, alert);
       return;
     }
@@ -163,9 +164,10 @@ static void diagnose_next(struct alerts *a) {
 
 static void on_timer(void *arg) {
   struct alerts *a = arg;
-  worker_run_in(&a->worker, EVERY);
-  bool works = a->api->store_connected && a->api->gateway && api_leads(a->api) && api_now_ms(a->api) > a->api->started_ms + START_MS;
-  if (!works || a->worker.storing || a->notifier.child.running || update_records(a) || (a->diagnosis.over && store_diagnosis(a)))
+  controller_run_in(&a->controller, EVERY);
+  bool works = a->ctx->store->is_connected(a->ctx->host) && a->ctx->nodes->can_connect(a->ctx->host) && controller_leads(a->ctx) &&
+               controller_now_ms(a->ctx) > a->ctx->started_ms + START_MS;
+  if (!works || a->controller.storing || a->notifier.child.running || update_records(a) || (a->diagnosis.over && store_diagnosis(a)))
     return;
   diagnose_next(a);
   send_next(a);
@@ -180,16 +182,19 @@ static void on_tested(void *arg, const char *error) {
   done(a->tested_arg, error);
 }
 
-int alerts_test(struct alerts *a, alerts_sent_fn *done, void *arg, struct err *err) {
+int alerts_test(const struct controller_set *set, alerts_sent_fn *done, void *arg, struct err *err) {
+  struct alerts *a = controllers_find(set, &alerts_controller);
   char id[] = "test", text[] = "this is a test of orca's alerts";
   Model__Alert alert = MODEL__ALERT__INIT;
-  if (!notifier_has_targets(a->api))
+  if (!a)
+    return err_set(err, ERR_UNAVAILABLE, "this apiserver sends no alerts");
+  if (!notifier_has_targets(a->ctx))
     return err_set(err, ERR_UNPROCESSABLE, "nobody is named: set webhook or email under [observability.alerts] in cluster.toml, and deploy it");
   if (a->notifier.child.running)
     return err_set(err, ERR_BUSY, "a message is being sent: try again in a moment");
   alert.id = id;
   alert.text = text;
-  PB_SET(&alert, since_ms, api_now_ms(a->api));
+  PB_SET(&alert, since_ms, controller_now_ms(a->ctx));
   if (notifier_send(&a->notifier, &alert, NOTIFY_TEST, on_tested, a, err) < 0)
     return -1;
   a->tested = done;
@@ -203,12 +208,18 @@ static void stop(void *arg) {
   conversation_free(a->diagnosis.conversation);
   if (a->tested)
     on_tested(a, "the apiserver ends");
-  a->api->alerts = NULL;
 }
 
-void alerts_open(struct api *api) {
-  static const struct worker_ops ops = {.run = on_timer, .stop = stop, .not_stored = "alerts were not stored"};
-  struct alerts *a = api->alerts = worker_new(api, sizeof *a, &ops);
-  a->api = a->notifier.api = a->diagnosis.api = api;
-  worker_run_in(&a->worker, EVERY);
+static void start(void *arg) {
+  struct alerts *a = arg;
+  a->ctx = a->notifier.ctx = a->diagnosis.ctx = a->controller.ctx;
+  controller_run_in(&a->controller, EVERY);
 }
+
+const struct controller_ops alerts_controller = {
+    .size = sizeof(struct alerts),
+    .start = start,
+    .run = on_timer,
+    .stop = stop,
+    .not_stored = "alerts were not stored",
+};

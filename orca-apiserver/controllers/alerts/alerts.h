@@ -5,13 +5,13 @@
 #ifndef ORCA_APISERVER_ALERTS_H
 #define ORCA_APISERVER_ALERTS_H
 
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/controllers/controller_set.h"
 
-void alerts_open(struct api *api);
+#define ALERT_ID_MAX 200
 
 /* Sends a test message to everyone who would be told. done: "" when all have it, else what failed; called later. -1: nobody is named, or a message is
  * being sent. */
 typedef void alerts_sent_fn(void *arg, const char *error);
-int alerts_test(struct alerts *alerts, alerts_sent_fn *done, void *arg, struct err *err);
+int alerts_test(const struct controller_set *set, alerts_sent_fn *done, void *arg, struct err *err);
 
 #endif

@@ -5,7 +5,6 @@
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "orca-apiserver/controllers/alerts/remediation.h"
-#include "orca-apiserver/rest/api.h"
 
 #define DEFAULT_INTERVAL_SECS 60
 
@@ -16,19 +15,19 @@ static const char task[] = "You watch over orca, which runs containers and WebAs
                            "reason.";
 
 static const Model__Alert *alert_of(const struct diagnosis *d) {
-  return api_record(&d->api->cache, API_ALERTS, d->id, NULL);
+  return api_record(d->ctx->cache, API_ALERTS, d->id, NULL);
 }
 
 static bool offers(void *arg, const struct tool *tool) {
   const struct diagnosis *d = arg;
   const Model__Alert *alert = alert_of(d);
-  return !tool->changes || (alert && remediation_allows(&d->api->cache, alert, tool->name, api_now_ms(d->api)));
+  return !tool->changes || (alert && remediation_allows(d->ctx->cache, alert, tool->name, controller_now_ms(d->ctx)));
 }
 
 static int check(void *arg, const struct tool *tool, json_t *arguments, struct err *err) {
   const struct diagnosis *d = arg;
   const Model__Alert *alert = alert_of(d);
-  return alert ? remediation_check(&d->api->cache, alert, tool->name, arguments, api_now_ms(d->api), err)
+  return alert ? remediation_check(d->ctx->cache, alert, tool->name, arguments, controller_now_ms(d->ctx), err)
                : err_set(err, ERR_NOT_FOUND, "the alert has ended");
 }
 
@@ -47,13 +46,13 @@ static void on_event(void *arg, enum conversation_event event, const char *text,
 }
 
 bool diagnosis_is_missing(const struct diagnosis *d, const Model__Alert *alert) {
-  const Model__AiSettings *ai = conversation_settings(&d->api->cache);
+  const Model__AiSettings *ai = conversation_settings(d->ctx->cache);
   return ai && ai->alerts && ai->alerts->enabled && !alert->diagnosed_ms && !PB_GET(alert, ended_ms, 0) && !*PB_STR(alert->silenced_by);
 }
 
 void diagnosis_start(struct diagnosis *d, const Model__Alert *alert) {
-  const Model__AiSettings *ai = conversation_settings(&d->api->cache);
-  int64_t now = api_now_ms(d->api), interval = ai && ai->alerts ? (int64_t)PB_GET(ai->alerts, interval_secs, DEFAULT_INTERVAL_SECS) * 1000 : 0;
+  const Model__AiSettings *ai = conversation_settings(d->ctx->cache);
+  int64_t now = controller_now_ms(d->ctx), interval = ai && ai->alerts ? (int64_t)PB_GET(ai->alerts, interval_secs, DEFAULT_INTERVAL_SECS) * 1000 : 0;
   char question[1000];
   struct err err;
   if (d->id[0] || !ai || (d->started_ms && now < d->started_ms + interval))
@@ -68,16 +67,9 @@ void diagnosis_start(struct diagnosis *d, const Model__Alert *alert) {
   snprintf(d->id, sizeof d->id, "%s", PB_STR(alert->id));
   d->started_ms = now;
   d->text[0] = 0;
-  d->conversation = conversation_start(&(struct conversation_options){.api = d->api,
-                                                                      .who = &who,
-                                                                      .from = &from,
-                                                                      .task = task,
-                                                                      .question = question,
-                                                                      .offers = offers,
-                                                                      .check = check,
-                                                                      .on_event = on_event,
-                                                                      .arg = d},
-                                       &err);
+  const struct conversation_options options = {
+      .who = &who, .from = &from, .task = task, .question = question, .offers = offers, .check = check, .on_event = on_event, .arg = d};
+  d->conversation = d->ctx->requests->ask_assistant(d->ctx->host, &options, &err);
   if (!d->conversation)
     on_event(d, CONVERSATION_FAILED, err.msg, NULL);
 }

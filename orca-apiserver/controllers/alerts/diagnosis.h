@@ -4,12 +4,13 @@
 
 #include "orca-apiserver/assistant/conversation.h"
 #include "orca-apiserver/controllers/alerts/alert_conditions.h"
+#include "orca-apiserver/controllers/controller.h"
 
 #define DIAGNOSIS_MAX 1200u              /* bytes */
 #define DIAGNOSIS_WAIT_MS INT64_C(30000) /* a message waits no longer for it */
 
 struct diagnosis {
-  struct api *api;
+  const struct controller_context *ctx;
   struct conversation *conversation; /* NULL: none runs */
   int64_t started_ms;
   char id[ALERT_ID_MAX]; /* of the alert; "": none */

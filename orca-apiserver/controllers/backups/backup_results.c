@@ -12,13 +12,13 @@
 
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
 
-static void add_event(struct api *api, struct storec_txn *txn, const Model__Backup *b, const char *kind, const char *severity, const char *what,
-                      const char *why) {
+static void add_event(const struct controller_context *ctx, struct storec_txn *txn, const Model__Backup *b, const char *kind, const char *severity,
+                      const char *what, const char *why) {
   char whole[800], text[700];
   Model__Event event = MODEL__EVENT__INIT;
   snprintf(whole, sizeof whole, "backup %" PRIu64 " %s%s%.600s", b->number, what, *why ? ": " : "", why);
   api_text_copy(text, sizeof text, whole);
-  PB_SET(&event, ms, api_now_ms(api));
+  PB_SET(&event, ms, controller_now_ms(ctx));
   event.kind = PB_BORROW(kind);
   event.project = b->project;
   event.service = b->service;
@@ -26,14 +26,14 @@ static void add_event(struct api *api, struct storec_txn *txn, const Model__Back
   event.message = text;
   event.severity = PB_BORROW(severity);
   event.actor = PB_BORROW("apiserver");
-  api_event(api, txn, &event);
+  writer_event(ctx->writer, txn, &event);
 }
 
-void backup_announce_restore(struct api *api, const Model__Backup *b, struct storec_txn *txn) {
+void backup_announce_restore(const struct controller_context *ctx, const Model__Backup *b, struct storec_txn *txn) {
   if (b->restore->error)
-    add_event(api, txn, b, "backup.restore_failed", "error", "was not restored", b->restore->error);
+    add_event(ctx, txn, b, "backup.restore_failed", "error", "was not restored", b->restore->error);
   else
-    add_event(api, txn, b, "backup.restored", "info", "was restored", "");
+    add_event(ctx, txn, b, "backup.restored", "info", "was restored", "");
 }
 
 /* ---- what a node says is taken only for the targets of its task ---- */
@@ -81,7 +81,7 @@ static void read_repositories(const struct backup_run *run, struct backup_catalo
 
 /* ---- each kind of work ---- */
 
-static void end_backup(struct api *api, const struct backup_run *run, Model__Backup *b, struct volume_edit *edit) {
+static void end_backup(const struct controller_context *ctx, const struct backup_run *run, Model__Backup *b, struct volume_edit *edit) {
   char operation[BACKUP_OPERATION_MAX];
   struct volume_group group;
   PB_SET(b, ended_ms, edit->now_ms);
@@ -90,47 +90,47 @@ static void end_backup(struct api *api, const struct backup_run *run, Model__Bac
     take_copies(run, b);
   api_set_text(&b->error, run->error[0] ? run->error : backup_is_restorable(b) ? NULL : "the node names no snapshot");
   backup_operation_id(b, b->requested_ms, 0, operation);
-  if (volume_group_find(&api->cache, b->project, operation, &group))
+  if (volume_group_find(ctx->cache, b->project, operation, &group))
     volume_operation_advance(edit, &group);
   if (b->error)
-    add_event(api, edit->txn, b, "backup.failed", "error", "failed", b->error);
+    add_event(ctx, edit->txn, b, "backup.failed", "error", "failed", b->error);
   else if (b->gap)
-    add_event(api, edit->txn, b, "backup.incomplete", "warn", "is not complete", backup_gap_text(b->gap));
+    add_event(ctx, edit->txn, b, "backup.incomplete", "warn", "is not complete", backup_gap_text(b->gap));
   else
-    add_event(api, edit->txn, b, "backup.completed", "info", "is complete", "");
+    add_event(ctx, edit->txn, b, "backup.completed", "info", "is complete", "");
 }
 
-static void end_proof(struct api *api, const struct backup_run *run, Model__Backup *b, struct storec_txn *txn) {
-  PB_SET(b->verify, ended_ms, api_now_ms(api));
+static void end_proof(const struct controller_context *ctx, const struct backup_run *run, Model__Backup *b, struct storec_txn *txn) {
+  PB_SET(b->verify, ended_ms, controller_now_ms(ctx));
   api_set_text(&b->verify->error, run->error[0] ? run->error : NULL);
   if (run->error[0])
-    add_event(api, txn, b, "backup.proof_failed", "error", "can't be restored", run->error);
+    add_event(ctx, txn, b, "backup.proof_failed", "error", "can't be restored", run->error);
   else
-    add_event(api, txn, b, "backup.proven", "info", "was restored into scratch volumes, and is the same", "");
+    add_event(ctx, txn, b, "backup.proven", "info", "was restored into scratch volumes, and is the same", "");
 }
 
-static void end_restore_phase(struct api *api, const struct backup_run *run, Model__Backup *b, struct volume_edit *edit) {
+static void end_restore_phase(const struct controller_context *ctx, const struct backup_run *run, Model__Backup *b, struct volume_edit *edit) {
   struct volume_group group;
-  if (volume_group_find(&api->cache, b->project, PB_STR(b->restore->operation), &group)) {
+  if (volume_group_find(ctx->cache, b->project, PB_STR(b->restore->operation), &group)) {
     backup_restore_end_phase(edit, b, &group, run->error);
     return;
   }
   PB_SET(b->restore, ended_ms, edit->now_ms); /* no operation could begin */
   api_set_text(&b->restore->error, run->error);
-  backup_announce_restore(api, b, edit->txn);
+  backup_announce_restore(ctx, b, edit->txn);
 }
 
-void backup_store_result(struct api *api, const struct backup_run *run, struct storec_txn *txn) {
+void backup_store_result(const struct controller_context *ctx, const struct backup_run *run, struct storec_txn *txn) {
   struct backup_catalog catalog;
-  struct volume_edit edit = volume_edit_begin(&api->writer, txn, "apiserver");
-  backup_catalog_open(&catalog, &api->cache, run->project, run->service, edit.now_ms);
+  struct volume_edit edit = volume_edit_begin(ctx->writer, txn, "apiserver");
+  backup_catalog_open(&catalog, ctx->cache, run->project, run->service, edit.now_ms);
   Model__Backup *b = backup_catalog_record(&catalog, run->number);
   if (run->kind == WORK(BACKUP))
-    end_backup(api, run, b, &edit);
+    end_backup(ctx, run, b, &edit);
   else if (run->kind == WORK(VERIFY))
-    end_proof(api, run, b, txn);
+    end_proof(ctx, run, b, txn);
   else if (run->kind == WORK(RESTORE))
-    end_restore_phase(api, run, b, &edit);
+    end_restore_phase(ctx, run, b, &edit);
   read_repositories(run, &catalog, txn);
   backup_catalog_close(&catalog, txn);
   volume_edit_end(&edit);

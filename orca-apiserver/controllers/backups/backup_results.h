@@ -6,8 +6,8 @@
 #include "orca-apiserver/controllers/backups/backup_runs.h"
 
 /* For a run that has ended, and whose work is still open. */
-void backup_store_result(struct api *api, const struct backup_run *run, struct storec_txn *txn);
+void backup_store_result(const struct controller_context *ctx, const struct backup_run *run, struct storec_txn *txn);
 /* The event for the end of record->restore. */
-void backup_announce_restore(struct api *api, const Model__Backup *record, struct storec_txn *txn);
+void backup_announce_restore(const struct controller_context *ctx, const Model__Backup *record, struct storec_txn *txn);
 
 #endif

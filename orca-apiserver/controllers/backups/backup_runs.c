@@ -8,7 +8,6 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/list.h"
-#include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/calls.h"
 
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
@@ -19,7 +18,7 @@
 #define INTERRUPTIONS_MAX 10u
 
 static int64_t now_of(const struct backup_run *run) {
-  return api_now_ms(run->all->worker->api);
+  return controller_now_ms(run->all->controller->ctx);
 }
 
 struct backup_run *backup_run_get(struct backup_runs *all, Node__BackupWork kind, const char *project, const char *service, uint64_t number,
@@ -63,7 +62,7 @@ void backup_run_end(struct backup_run *run, const char *error) {
   run->ended = true;
   run->waits_since_ms = run->not_before_ms = 0;
   api_text_copy(run->error, sizeof run->error, error);
-  worker_run_within(run->all->worker, 0);
+  controller_run_within(run->all->controller, 0);
 }
 
 /* People wait for a scan, and a service may be stopped while its restore waits. */
@@ -87,14 +86,14 @@ void backup_run_wait(struct backup_run *run, const char *fmt, ...) {
   }
   snprintf(text, sizeof text, "waiting: %s", why);
   api_text_copy(run->step, sizeof run->step, text);
-  worker_run_within(run->all->worker, (pause < PAUSE_MAX_MS ? pause : PAUSE_MAX_MS) * NS_PER_MS);
+  controller_run_within(run->all->controller, (pause < PAUSE_MAX_MS ? pause : PAUSE_MAX_MS) * NS_PER_MS);
 }
 
 static bool is_paused(const struct backup_run *run) {
   int64_t left = run->not_before_ms - now_of(run);
   if (left <= 0 || left > INTERRUPTED_PAUSE_MS) /* or the clock was set back */
     return false;
-  worker_run_within(run->all->worker, left * NS_PER_MS);
+  controller_run_within(run->all->controller, left * NS_PER_MS);
   return true;
 }
 
@@ -111,15 +110,15 @@ static bool is_in_the_way(struct backup_run *other, const struct backup_run *run
 }
 
 bool backup_run_may_call(struct backup_run *run, const char *node) {
-  const struct api *api = run->all->worker->api;
+  const struct controller_context *ctx = run->all->controller->ctx;
   snprintf(run->node, sizeof run->node, "%s", node);
   if (is_paused(run))
     return false;
-  if (!api->gateway || !gateway_agent(api->gateway, node)) {
+  if (!ctx->nodes->agent(ctx->host, node)) {
     backup_run_wait(run, "node %s is not connected", node);
     return false;
   }
-  if (node_has_earlier_release(&api->cache, node)) {
+  if (node_has_earlier_release(ctx->cache, node)) {
     backup_run_wait(run, "node %s or a master has an earlier release: finish `orcactl update`", node);
     return false;
   }
@@ -195,7 +194,7 @@ static Node__BackupTask *outline_of(Node__BackupTask *task) {
 
 void backup_run_call(struct backup_run *run, const struct backup_order *order) {
   static const struct bus_call_ops ops = {.done = on_done, .failed = on_failed, .item = on_item};
-  const struct api *api = run->all->worker->api;
+  const struct controller_context *ctx = run->all->controller->ctx;
   struct err err;
   char waiting[sizeof run->step];
   memcpy(waiting, run->step, sizeof waiting);
@@ -204,12 +203,12 @@ void backup_run_call(struct backup_run *run, const struct backup_order *order) {
   run->work = order->work;
   run->interrupted = run->may_load = false;
   snprintf(run->operation, sizeof run->operation, "%s", order->group ? PB_STR(order->group->operation->id) : "");
-  Node__BackupTask *task = backup_task(&api->cache, &api->keyring, order, &err);
+  Node__BackupTask *task = backup_task(ctx->cache, ctx->keyring, order, &err);
   if (!task || (order->work == WORK(SCAN) && !task->n_repositories)) {
     backup_run_end(run, task ? "" : err.msg);
   } else {
     run->task = outline_of(task);
-    run->call = bus_call(gateway_agent(api->gateway, order->node), NODE_CALL(BACKUP_TASK, backup_task, task), 0, &ops, run);
+    run->call = bus_call(ctx->nodes->agent(ctx->host, order->node), NODE_CALL(BACKUP_TASK, backup_task, task), 0, &ops, run);
   }
   backup_task_free(task);
 }

@@ -4,11 +4,11 @@
 #define ORCA_APISERVER_BACKUP_BACKUP_RUNS_H
 
 #include "orca-apiserver/controllers/backups/backup_task.h"
-#include "orca-apiserver/rest/worker.h"
+#include "orca-apiserver/controllers/controller.h"
 #include "orca-apiserver/state/backups/backup_restore.h"
 
 struct backup_runs {
-  struct worker *worker; /* is run when a call ends */
+  struct controller *controller; /* is run when a call ends */
   struct backup_run *list;
 };
 

@@ -40,13 +40,14 @@ static void begin(struct backup_scan *s, const struct api_cache *cache, const Mo
     add_name(s, b->project, b->service);
 }
 
-static void end(const struct backup_scan *s, const struct api *api, const Model__BackupScan *request, uint64_t mod, struct storec_txn *txn) {
+static void end(const struct backup_scan *s, const struct controller_context *ctx, const Model__BackupScan *request, uint64_t mod,
+                struct storec_txn *txn) {
   char *problems[PROBLEMS_MAX];
   Model__BackupScan record = *request;
   record.problems = problems;
   for (record.n_problems = 0; record.n_problems < s->problems.count && record.n_problems < PROBLEMS_MAX; record.n_problems++)
     problems[record.n_problems] = s->problems.list[record.n_problems].key;
-  PB_SET(&record, ended_ms, api_now_ms(api));
+  PB_SET(&record, ended_ms, controller_now_ms(ctx));
   api_put_at(txn, KEY_BACKUP_SCAN, mod, &record.base);
 }
 
@@ -62,20 +63,20 @@ static bool is_home(const struct api_cache *cache, const struct backup_run *run,
   return false;
 }
 
-static bool has_own_folder(const struct api *api, const struct backup_run *run, const Model__Node *node) {
+static bool has_own_folder(const struct controller_context *ctx, const struct backup_run *run, const Model__Node *node) {
   char path[BACKUP_PATH_MAX];
   snprintf(path, sizeof path, "%s/%s", run->project, run->service);
-  if (strcmp(node->name, api->config->name) == 0 || !node_can_work(&api->cache, node->name))
+  if (strcmp(node->name, ctx->config->name) == 0 || !node_can_work(ctx->cache, node->name))
     return false;
   if (strcmp(run->project, BACKUP_CLUSTER_PROJECT) == 0)
-    return api_record(&api->cache, API_MASTERS, node->name, NULL) != NULL;
-  return node_takes_project(node, run->project) && (is_home(&api->cache, run, node->name) || backup_folder_is_known(&api->cache, node->name, path));
+    return api_record(ctx->cache, API_MASTERS, node->name, NULL) != NULL;
+  return node_takes_project(node, run->project) && (is_home(ctx->cache, run, node->name) || backup_folder_is_known(ctx->cache, node->name, path));
 }
 
 /* Sets the run's service. NULL: the scan is over. */
-static const char *next_node(struct backup_scan *s, const struct api *api, struct backup_run *run) {
+static const char *next_node(struct backup_scan *s, const struct controller_context *ctx, struct backup_run *run) {
   size_t count;
-  const struct api_smap_entry *nodes = api_cache_all(&api->cache, API_NODES, &count);
+  const struct api_smap_entry *nodes = api_cache_all(ctx->cache, API_NODES, &count);
   for (; s->at < s->names.count; s->at++, s->node = 0, api_smap_clear(&s->buckets, NULL)) {
     const char *name = s->names.list[s->at].key;
     int len = (int)strcspn(name, "/");
@@ -84,24 +85,24 @@ static const char *next_node(struct backup_scan *s, const struct api *api, struc
     for (; s->node <= count; s->node++) {
       const Model__Node *node = s->node ? API_MSG(&nodes[s->node - 1], Model__Node) : NULL;
       char all_targets[70];
-      snprintf(all_targets, sizeof all_targets, "%.63s ", node ? node->name : api->config->name);
-      if (!api_smap_has(&s->silent, all_targets) && (!node || has_own_folder(api, run, node)))
-        return node ? node->name : api->config->name;
+      snprintf(all_targets, sizeof all_targets, "%.63s ", node ? node->name : ctx->config->name);
+      if (!api_smap_has(&s->silent, all_targets) && (!node || has_own_folder(ctx, run, node)))
+        return node ? node->name : ctx->config->name;
     }
   }
   return NULL;
 }
 
 /* A node that had the volumes once does not get the keys of buckets. */
-static void call(const struct backup_scan *s, const struct api *api, struct backup_run *run) {
-  const Model__BackupPolicy *policy = api_settings(&api->cache)->backup;
+static void call(const struct backup_scan *s, const struct controller_context *ctx, struct backup_run *run) {
+  const Model__BackupPolicy *policy = api_settings(ctx->cache)->backup;
   struct api_smap skipped = {0};
   for (size_t i = 0; policy && i < policy->n_targets; i++) {
     char target[BACKUP_TARGET_MAX], pair[BACKUP_TARGET_MAX + 70];
     backup_target_name(policy->targets[i], target);
     snprintf(pair, sizeof pair, "%s %s", run->node, target);
     if (api_smap_has(&s->silent, pair) ||
-        (!backup_target_is_folder(target) && s->node && (api_smap_has(&s->buckets, target) || !is_home(&api->cache, run, run->node))))
+        (!backup_target_is_folder(target) && s->node && (api_smap_has(&s->buckets, target) || !is_home(ctx->cache, run, run->node))))
       api_smap_slot(&skipped, target);
   }
   backup_run_call(
@@ -139,18 +140,18 @@ static void note_result(struct backup_scan *s, const struct backup_run *run) {
 }
 
 void backup_scan_advance(struct backup_scan *s, struct backup_runs *runs, struct storec_txn *txn) {
-  struct api *api = runs->worker->api;
+  const struct controller_context *ctx = runs->controller->ctx;
   uint64_t mod;
-  const Model__BackupScan *request = api_record_at(&api->cache, API_BACKUP_SCAN, KEY_BACKUP_SCAN, &mod);
+  const Model__BackupScan *request = api_record_at(ctx->cache, API_BACKUP_SCAN, KEY_BACKUP_SCAN, &mod);
   if (!request || request->ended_ms)
     return;
   struct backup_run *run = backup_run_get(runs, NODE__BACKUP_WORK__WORK_SCAN, "", "", 0, request->requested_ms);
   if (s->requested_ms != request->requested_ms)
-    begin(s, &api->cache, request);
+    begin(s, ctx->cache, request);
   if (run->call)
     return;
   if (run->ended && s->commits++ < COMMITS_MAX) /* the result is stored when it changes nothing any more */
-    backup_store_result(api, run, txn);
+    backup_store_result(ctx, run, txn);
   if (storec_txn_ops(txn))
     return;
   if (run->ended) {
@@ -161,9 +162,9 @@ void backup_scan_advance(struct backup_scan *s, struct backup_runs *runs, struct
     s->commits = run->interruptions = 0;
     s->node++;
   }
-  const char *node = next_node(s, api, run);
+  const char *node = next_node(s, ctx, run);
   if (!node)
-    end(s, api, request, mod, txn);
+    end(s, ctx, request, mod, txn);
   else if (backup_run_may_call(run, node))
-    call(s, api, run);
+    call(s, ctx, run);
 }

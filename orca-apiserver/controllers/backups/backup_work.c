@@ -37,9 +37,9 @@ struct change {
   Model__Backup *record;
 };
 
-static void change_begin(struct change *c, struct api *api, const Model__Backup *b, const char *by) {
+static void change_begin(struct change *c, const struct controller_context *ctx, const Model__Backup *b, const char *by) {
   c->txn = storec_txn_new();
-  c->edit = volume_edit_begin(&api->writer, c->txn, PB_STR(by));
+  c->edit = volume_edit_begin(ctx->writer, c->txn, PB_STR(by));
   c->record = api_copy_or_new(b, &model__backup__descriptor);
 }
 
@@ -92,22 +92,23 @@ static int choose_node(const struct api_cache *cache, const Model__Backup *b, co
   return **ret ? 0 : err_set(err, ERR_BUSY, "no node that works has the volumes");
 }
 
-static bool awaits_instance(const struct api *api, const Model__Backup *b, const struct backup_subject *s, const struct backup_run *run) {
+static bool awaits_instance(const struct controller_context *ctx, const Model__Backup *b, const struct backup_subject *s,
+                            const struct backup_run *run) {
   bool hooks = s->spec && s->spec->backup && s->spec->backup->n_pre_hook;
   return hooks && s->service && !s->service->stopped && s->service->replicas &&
-         !backup_instance_on(&api->cache, b->project, b->service, run->node, false) &&
-         (!run->waits_since_ms || api_now_ms(api) - run->waits_since_ms < INSTANCE_WAIT_MS);
+         !backup_instance_on(ctx->cache, b->project, b->service, run->node, false) &&
+         (!run->waits_since_ms || controller_now_ms(ctx) - run->waits_since_ms < INSTANCE_WAIT_MS);
 }
 
-static struct storec_txn *hold_volumes(struct api *api, const Model__Backup *b, struct backup_run *run, const char *operation) {
+static struct storec_txn *hold_volumes(const struct controller_context *ctx, const Model__Backup *b, struct backup_run *run, const char *operation) {
   struct change c;
   struct err err;
   char id[BACKUP_ID_MAX];
   size_t held = 0;
   backup_id(b, id);
-  change_begin(&c, api, b, b->by);
+  change_begin(&c, ctx, b, b->by);
   for (size_t i = 0; i < b->n_volumes; i++) {
-    const Model__VolumeRecord *volume = volume_get(&api->cache, b->project, b->volumes[i], b->slot, NULL);
+    const Model__VolumeRecord *volume = volume_get(ctx->cache, b->project, b->volumes[i], b->slot, NULL);
     if (*volume_home(volume) && strcmp(volume_home(volume), run->node) != 0) {
       PB_SET(c.record, gap, MODEL__BACKUP_GAP__GAP_VOLUMES);
       continue;
@@ -122,17 +123,17 @@ static struct storec_txn *hold_volumes(struct api *api, const Model__Backup *b, 
   return change_end(&c);
 }
 
-static struct storec_txn *advance_backup(struct api *api, const Model__Backup *b, struct backup_run *run) {
+static struct storec_txn *advance_backup(const struct controller_context *ctx, const Model__Backup *b, struct backup_run *run) {
   char operation[BACKUP_OPERATION_MAX];
   struct backup_subject subject;
   struct volume_group group;
   struct err err;
-  const char *node = api->config->name;
+  const char *node = ctx->config->name;
   run->operation[0] = 0;
   backup_operation_id(b, b->requested_ms, 0, operation);
-  backup_subject_find(&api->cache, b->project, b->service, &subject);
-  bool cluster = backup_is_cluster(b), held = !cluster && volume_group_find(&api->cache, b->project, operation, &group);
-  if (!cluster && choose_node(&api->cache, b, &subject, &node, &err) < 0) {
+  backup_subject_find(ctx->cache, b->project, b->service, &subject);
+  bool cluster = backup_is_cluster(b), held = !cluster && volume_group_find(ctx->cache, b->project, operation, &group);
+  if (!cluster && choose_node(ctx->cache, b, &subject, &node, &err) < 0) {
     if (err.code == ERR_BUSY && !held)
       backup_run_wait(run, "%s", err.msg);
     else
@@ -141,45 +142,46 @@ static struct storec_txn *advance_backup(struct api *api, const Model__Backup *b
   }
   if (held && (group.count != b->n_volumes || strcmp(PB_STR(group.operation->node), node) != 0)) {
     struct change c; /* another operation has taken a part of the hold, or a shared volume's instance has moved */
-    change_begin(&c, api, b, b->by);
+    change_begin(&c, ctx, b, b->by);
     volume_operation_advance(&c.edit, &group);
     return change_end(&c);
   }
   if (!backup_run_may_call(run, node))
     return NULL;
-  if (awaits_instance(api, b, &subject, run))
+  if (awaits_instance(ctx, b, &subject, run))
     backup_run_wait(run, "no instance of the service runs, and its pre_hook needs one");
   else if (cluster || held)
     call(run, WORK(BACKUP), b, held ? &group : NULL);
   else
-    return hold_volumes(api, b, run, operation);
+    return hold_volumes(ctx, b, run, operation);
   return NULL;
 }
 
 /* ---- restores ---- */
 
-static struct storec_txn *begin_restore(struct api *api, const Model__Backup *b, struct backup_run *run) {
+static struct storec_txn *begin_restore(const struct controller_context *ctx, const Model__Backup *b, struct backup_run *run) {
   struct change c;
   struct err err;
   run->node[0] = 0;
-  change_begin(&c, api, b, b->restore->by);
+  change_begin(&c, ctx, b, b->restore->by);
   if (backup_restore_begin(&c.edit, c.record, &err) == 0)
     return change_end(&c);
   bool passing = err.code == ERR_BUSY || err.code == ERR_UNAVAILABLE || (err.code == ERR_CONFLICT && b->restore->stop);
   return change_refused(&c, run, passing, &err);
 }
 
-static struct storec_txn *advance_load(struct api *api, const Model__Backup *b, struct backup_run *run, const struct volume_group *group) {
+static struct storec_txn *advance_load(const struct controller_context *ctx, const Model__Backup *b, struct backup_run *run,
+                                       const struct volume_group *group) {
   struct change c;
   struct err err;
   if (b->restore->loading && !run->may_load) {
-    change_begin(&c, api, b, b->restore->by);
+    change_begin(&c, ctx, b, b->restore->by);
     backup_restore_repeat(&c.edit, c.record, group);
     return change_end(&c);
   }
-  if (backup_restore_check_loader(&api->cache, b, group, api_now_ms(api), &err) < 0) {
+  if (backup_restore_check_loader(ctx->cache, b, group, controller_now_ms(ctx), &err) < 0) {
     api_text_copy(run->step, sizeof run->step, err.msg);
-    worker_run_within(run->all->worker, LOADER_POLL);
+    controller_run_within(run->all->controller, LOADER_POLL);
     if (err.code != ERR_BUSY)
       backup_run_end(run, err.msg);
     return NULL;
@@ -191,12 +193,12 @@ static struct storec_txn *advance_load(struct api *api, const Model__Backup *b, 
     return NULL;
   }
   run->may_load = true;
-  change_begin(&c, api, b, b->restore->by);
+  change_begin(&c, ctx, b, b->restore->by);
   PB_SET(c.record->restore, loading, true);
   return change_end(&c);
 }
 
-static struct storec_txn *advance_restore(struct api *api, const Model__Backup *b, struct backup_run *run) {
+static struct storec_txn *advance_restore(const struct controller_context *ctx, const Model__Backup *b, struct backup_run *run) {
   static const char *const phases[] = {[PHASE(STOP)] = "stopping the services",
                                        [PHASE(FINISH)] = "preparing the other volumes",
                                        [PHASE(UNLOAD)] = "stopping the instance of restore_hook",
@@ -204,11 +206,11 @@ static struct storec_txn *advance_restore(struct api *api, const Model__Backup *
   struct volume_group group;
   struct change c;
   if (!b->restore->operation)
-    return begin_restore(api, b, run);
-  if (!volume_group_find(&api->cache, b->project, b->restore->operation, &group)) {
-    change_begin(&c, api, b, b->restore->by);
-    if (backup_restore_conclude(&api->cache, c.record, c.edit.now_ms))
-      backup_announce_restore(api, c.record, c.txn);
+    return begin_restore(ctx, b, run);
+  if (!volume_group_find(ctx->cache, b->project, b->restore->operation, &group)) {
+    change_begin(&c, ctx, b, b->restore->by);
+    if (backup_restore_conclude(ctx->cache, c.record, c.edit.now_ms))
+      backup_announce_restore(ctx, c.record, c.txn);
     return change_end(&c);
   }
   Model__VolumePhase phase = group.operation->phase;
@@ -216,7 +218,7 @@ static struct storec_txn *advance_restore(struct api *api, const Model__Backup *
   snprintf(run->operation, sizeof run->operation, "%s", b->restore->operation);
   snprintf(run->node, sizeof run->node, "%s", PB_STR(group.operation->node));
   if (phase == PHASE(LOAD))
-    return advance_load(api, b, run, &group);
+    return advance_load(ctx, b, run, &group);
   if (phase != PHASE(FILL))
     snprintf(run->step, sizeof run->step, "%s", (size_t)phase < sizeof phases / sizeof *phases ? phases[phase] : "");
   else if (backup_run_may_call(run, PB_STR(group.operation->node)))
@@ -227,8 +229,8 @@ static struct storec_txn *advance_restore(struct api *api, const Model__Backup *
 /* ---- proofs ---- */
 
 /* The node that has saved the backup is the one that is sure to see its folder. */
-static const char *proof_node(const struct api *api, const Model__Backup *b) {
-  const struct api_cache *cache = &api->cache;
+static const char *proof_node(const struct controller_context *ctx, const Model__Backup *b) {
+  const struct api_cache *cache = ctx->cache;
   const char *saver = PB_STR(b->node);
   const char *home = b->n_volumes ? volume_home(volume_get(cache, b->project, b->volumes[0], backup_restore_slot(cache, b), NULL)) : "";
   bool in_folder = false;
@@ -236,15 +238,15 @@ static const char *proof_node(const struct api *api, const Model__Backup *b) {
     in_folder |= backup_copy_is_usable(b->copies[i]) && backup_target_is_folder(PB_STR(b->copies[i]->target));
   if (in_folder && (backup_node_may_read(cache, b, saver) || (*home && strcmp(home, saver) == 0 && api_cache_node(cache, saver, NULL))))
     return saver;
-  return backup_node_may_read(cache, b, home) ? home : api->config->name;
+  return backup_node_may_read(cache, b, home) ? home : ctx->config->name;
 }
 
-struct storec_txn *backup_work_advance(struct api *api, const Model__Backup *b, struct backup_run *run) {
+struct storec_txn *backup_work_advance(const struct controller_context *ctx, const Model__Backup *b, struct backup_run *run) {
   if (run->kind == WORK(BACKUP))
-    return advance_backup(api, b, run);
+    return advance_backup(ctx, b, run);
   if (run->kind == WORK(RESTORE))
-    return advance_restore(api, b, run);
-  if (backup_run_may_call(run, proof_node(api, b)))
+    return advance_restore(ctx, b, run);
+  if (backup_run_may_call(run, proof_node(ctx, b)))
     call(run, WORK(VERIFY), b, NULL);
   return NULL;
 }

@@ -8,6 +8,7 @@
 #include "orca-apiserver/controllers/backups/backup_results.h"
 #include "orca-apiserver/controllers/backups/backup_scan.h"
 #include "orca-apiserver/controllers/backups/backup_work.h"
+#include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/state/backups/backup_records.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 
@@ -17,8 +18,8 @@
 #define SOON (20 * NS_PER_MS)
 
 struct backups {
-  struct worker worker;
-  struct api *api;
+  struct controller controller;
+  const struct controller_context *ctx;
   struct backup_runs runs;
   struct backup_scan scan;
   bool adopted; /* since this master leads, no repository of an earlier release is without a record */
@@ -27,7 +28,7 @@ struct backups {
 /* Each of the following steps returns whether it has begun a commit, which ends the round. */
 static bool commit(struct backups *b, struct storec_txn *txn) {
   if (txn && storec_txn_ops(txn)) {
-    worker_commit(&b->worker, txn);
+    controller_commit(&b->controller, txn);
     return true;
   }
   if (txn)
@@ -40,7 +41,7 @@ static bool commit(struct backups *b, struct storec_txn *txn) {
 static const Model__Backup *record_of(const struct backups *b, const struct backup_run *run) {
   char key[KEY_MAX];
   key_numbered(key, KEY_BACKUPS, run->project, run->service, run->number);
-  return api_record_at(&b->api->cache, API_BACKUPS, key, NULL);
+  return api_record_at(b->ctx->cache, API_BACKUPS, key, NULL);
 }
 
 static void drop_runs(struct backups *b) {
@@ -52,7 +53,7 @@ static void drop_runs(struct backups *b) {
 
 /* A result stays in its run until the cache shows that the work has gone on. */
 static void drop_finished_runs(struct backups *b) {
-  const struct api_cache *cache = &b->api->cache;
+  const struct api_cache *cache = b->ctx->cache;
   const Model__BackupScan *scan = api_record_at(cache, API_BACKUP_SCAN, KEY_BACKUP_SCAN, NULL);
   for (struct backup_run *run = b->runs.list, *next; run; run = next) {
     const Model__Backup *record = run->kind == WORK(SCAN) || cluster_is_held(cache) ? NULL : record_of(b, run);
@@ -70,7 +71,7 @@ static bool store_results(struct backups *b) {
     if (!run->ended || run->kind == WORK(SCAN))
       continue;
     struct storec_txn *txn = storec_txn_new();
-    backup_store_result(b->api, run, txn);
+    backup_store_result(b->ctx, run, txn);
     if (commit(b, txn))
       return true;
   }
@@ -78,24 +79,24 @@ static bool store_results(struct backups *b) {
 }
 
 static bool advance_work(struct backups *b, Node__BackupWork kind) {
-  struct api_records all = api_records(&b->api->cache, API_BACKUPS);
+  struct api_records all = api_records(b->ctx->cache, API_BACKUPS);
   for (const Model__Backup *record; (record = api_next(&all));) {
     int64_t requested_ms = backup_open_since(record, kind);
     if (!requested_ms)
       continue;
     struct backup_run *run = backup_run_get(&b->runs, kind, PB_STR(record->project), PB_STR(record->service), record->number, requested_ms);
-    if (!run->call && !run->ended && commit(b, backup_work_advance(b->api, record, run)))
+    if (!run->call && !run->ended && commit(b, backup_work_advance(b->ctx, record, run)))
       return true;
   }
   return false;
 }
 
 static bool advance_scan(struct backups *b) {
-  const Model__StorageState *state = api_record_at(&b->api->cache, API_STORAGE, KEY_STORAGE, NULL);
-  const Model__BackupScan *scan = api_record_at(&b->api->cache, API_BACKUP_SCAN, KEY_BACKUP_SCAN, NULL);
+  const Model__StorageState *state = api_record_at(b->ctx->cache, API_STORAGE, KEY_STORAGE, NULL);
+  const Model__BackupScan *scan = api_record_at(b->ctx->cache, API_BACKUP_SCAN, KEY_BACKUP_SCAN, NULL);
   struct storec_txn *txn = storec_txn_new();
   if (state->held_ms && (!scan || scan->held_ms != state->held_ms))
-    backup_add_scan(&b->api->cache, NULL, NULL, api_now_ms(b->api), txn);
+    backup_add_scan(b->ctx->cache, NULL, NULL, controller_now_ms(b->ctx), txn);
   else
     backup_scan_advance(&b->scan, &b->runs, txn);
   return commit(b, txn);
@@ -115,7 +116,7 @@ static bool is_abandoned(const struct api_cache *cache, const Model__VolumeOpera
 }
 
 static bool end_abandoned_operation(struct backups *b) {
-  const struct api_cache *cache = &b->api->cache;
+  const struct api_cache *cache = b->ctx->cache;
   struct api_records all = api_records(cache, API_VOLUMES);
   struct volume_group group;
   for (const Model__VolumeRecord *volume; (volume = api_next(&all));) {
@@ -123,7 +124,7 @@ static bool end_abandoned_operation(struct backups *b) {
         !volume_group_find(cache, volume->project, PB_STR(volume->operation->id), &group))
       continue;
     struct storec_txn *txn = storec_txn_new();
-    struct volume_edit edit = volume_edit_begin(&b->api->writer, txn, "apiserver");
+    struct volume_edit edit = volume_edit_begin(b->ctx->writer, txn, "apiserver");
     volume_operation_fail(&edit, &group, "its backup's record is gone, or has ended");
     volume_edit_end(&edit);
     return commit(b, txn);
@@ -135,22 +136,22 @@ static bool end_abandoned_operation(struct backups *b) {
 
 /* Makes the password of the repositories, with the first target. */
 static bool make_password(struct backups *b) {
-  const struct api *api = b->api;
+  const struct controller_context *ctx = b->ctx;
   struct err err;
   uint8_t random[32];
   char password[65];
-  if (!backup_has_targets(&api->cache) || secrets_get(&api->cache, BACKUP_SECRETS, BACKUP_PASSWORD, NULL))
+  if (!backup_has_targets(ctx->cache) || secrets_get(ctx->cache, BACKUP_SECRETS, BACKUP_PASSWORD, NULL))
     return false;
   struct storec_txn *txn = storec_txn_new();
   int rc = crypto_random(random, sizeof random, &err);
   if (rc == 0) {
     crypto_hex(random, sizeof random, password);
     const struct buf value = {.data = (uint8_t *)password, .len = 64};
-    rc = secrets_put_internal(&api->cache, &api->keyring, BACKUP_SECRETS, BACKUP_PASSWORD, &value, api_now_ms(api), txn, &err);
+    rc = secrets_put_internal(ctx->cache, ctx->keyring, BACKUP_SECRETS, BACKUP_PASSWORD, &value, controller_now_ms(ctx), txn, &err);
     crypto_wipe(password, sizeof password);
   }
   if (rc == 0) {
-    worker_commit_secrets(&b->worker, txn);
+    controller_commit_secrets(&b->controller, txn);
     return true;
   }
   log_warn("the password of backups can't be made", "error", err.msg);
@@ -159,16 +160,16 @@ static bool make_password(struct backups *b) {
 }
 
 static bool adopt_repositories(struct backups *b) {
-  const struct api *api = b->api;
+  const struct controller_context *ctx = b->ctx;
   char cluster_path[BACKUP_PATH_MAX] = "";
   struct err err;
   if (b->adopted)
     return false;
-  if (backup_has_cluster_key(&api->cache) &&
-      backup_repository_path(&api->cache, &api->keyring, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, cluster_path, &err) < 0)
+  if (backup_has_cluster_key(ctx->cache) &&
+      backup_repository_path(ctx->cache, ctx->keyring, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, cluster_path, &err) < 0)
     log_warn("the key of the cluster's backups can't be read", "error", err.msg);
   struct storec_txn *txn = storec_txn_new();
-  backup_targets_adopt(&api->cache, cluster_path, txn);
+  backup_targets_adopt(ctx->cache, cluster_path, txn);
   b->adopted = !commit(b, txn);
   return !b->adopted;
 }
@@ -179,14 +180,14 @@ static bool request_due_proof(struct backups *b, const char *project, const char
   const Model__Backup *backup;
   char key[KEY_MAX], by[] = BACKUP_BY_SCHEDULE;
   uint64_t mod;
-  if (backup_proof_due_ms(&b->api->cache, project, service, slot, &backup) > api_now_ms(b->api))
+  if (backup_proof_due_ms(b->ctx->cache, project, service, slot, &backup) > controller_now_ms(b->ctx))
     return false;
   backup_key(backup, key);
-  api_record_at(&b->api->cache, API_BACKUPS, key, &mod);
+  api_record_at(b->ctx->cache, API_BACKUPS, key, &mod);
   struct storec_txn *txn = storec_txn_new();
   Model__Backup record = *backup;
   Model__BackupUse verify = MODEL__BACKUP_USE__INIT;
-  PB_SET(&verify, requested_ms, api_now_ms(b->api));
+  PB_SET(&verify, requested_ms, controller_now_ms(b->ctx));
   verify.by = by;
   record.verify = &verify;
   api_put_at(txn, key, mod, &record.base);
@@ -195,12 +196,12 @@ static bool request_due_proof(struct backups *b, const char *project, const char
 
 /* subject NULL: the cluster. A refusal is no error: one is under way, or the masters are being updated, and it stays due. */
 static bool request_backup(struct backups *b, const struct backup_subject *subject, const char *slot) {
-  const struct backup_request request = {.by = BACKUP_BY_SCHEDULE, .now_ms = api_now_ms(b->api), .slot = slot};
+  const struct backup_request request = {.by = BACKUP_BY_SCHEDULE, .now_ms = controller_now_ms(b->ctx), .slot = slot};
   struct storec_txn *txn = storec_txn_new();
   struct backup_numbers numbers;
   struct err err;
-  int rc = subject ? backup_add_records(&b->api->cache, subject, &request, txn, &numbers, &err)
-                   : backup_add_cluster_record(&b->api->cache, request.by, request.now_ms, txn, &numbers.first, &err);
+  int rc = subject ? backup_add_records(b->ctx->cache, subject, &request, txn, &numbers, &err)
+                   : backup_add_cluster_record(b->ctx->cache, request.by, request.now_ms, txn, &numbers.first, &err);
   if (rc == 0)
     return commit(b, txn);
   storec_txn_free(txn);
@@ -208,10 +209,10 @@ static bool request_backup(struct backups *b, const struct backup_subject *subje
 }
 
 static bool request_due(struct backups *b) {
-  const struct api_cache *cache = &b->api->cache;
+  const struct api_cache *cache = b->ctx->cache;
   struct backup_subjects all = backup_subjects(cache);
   struct backup_subject s;
-  int64_t now = api_now_ms(b->api);
+  int64_t now = controller_now_ms(b->ctx);
   if (!backup_has_targets(cache))
     return false;
   while (backup_next_subject(&all, &s))
@@ -226,31 +227,36 @@ static bool request_due(struct backups *b) {
 
 static void run_round(void *arg) {
   struct backups *b = arg;
-  const struct api *api = b->api;
-  const Model__StorageState *state = api_record_at(&api->cache, API_STORAGE, KEY_STORAGE, NULL);
-  bool behind = api->store_connected && api->cache.revision < b->worker.revision;
-  worker_run_in(&b->worker, behind ? SOON : b->runs.list ? AFTER_ERROR : AGAIN);
-  if (b->worker.storing || behind || !api->store_connected || !api->gateway)
+  const struct controller_context *ctx = b->ctx;
+  const Model__StorageState *state = api_record_at(ctx->cache, API_STORAGE, KEY_STORAGE, NULL);
+  bool behind = ctx->store->is_connected(ctx->host) && ctx->cache->revision < b->controller.revision;
+  controller_run_in(&b->controller, behind ? SOON : b->runs.list ? AFTER_ERROR : AGAIN);
+  if (b->controller.storing || behind || !ctx->store->is_connected(ctx->host) || !ctx->nodes->can_connect(ctx->host))
     return;
-  if (!api_leads(api) || !state || !state->recorded_ms) {
+  if (!controller_leads(ctx) || !state || !state->recorded_ms) {
     drop_runs(b); /* the next leader must have each repository for itself */
     return;
   }
   drop_finished_runs(b);
-  if (store_results(b) || make_password(b) || adopt_repositories(b) || advance_scan(b) || cluster_is_held(&api->cache))
+  if (store_results(b) || make_password(b) || adopt_repositories(b) || advance_scan(b) || cluster_is_held(ctx->cache))
     return;
   if (!end_abandoned_operation(b) && !advance_work(b, WORK(RESTORE)) && !advance_work(b, WORK(BACKUP)) && !advance_work(b, WORK(VERIFY)))
     request_due(b);
 }
 
-void backups_changed(struct backups *b, enum api_kind kind) {
+static void on_changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
+  struct backups *b = arg;
+  (void)key;
+  (void)old;
+  (void)now;
   bool always = kind == API_CLUSTER || kind == API_BACKUPS || kind == API_BACKUP_SCAN || kind == API_STORAGE || kind == API_LEADER;
   bool for_runs = kind == API_VOLUMES || kind == API_NODES || kind == API_NODE_STATUS || kind == API_NODE_LINKS;
-  if (b && !b->worker.storing && (always || (for_runs && b->runs.list)))
-    worker_run_within(&b->worker, SOON);
+  if (!b->controller.storing && (always || (for_runs && b->runs.list)))
+    controller_run_within(&b->controller, SOON);
 }
 
-bool backups_progress(const struct backups *b, const Model__Backup *backup, struct backup_progress *ret) {
+bool backups_progress(const struct controller_set *set, const Model__Backup *backup, struct backup_progress *ret) {
+  const struct backups *b = controllers_find(set, &backups_controller);
   const struct backup_run *found = NULL;
   for (const struct backup_run *run = b ? b->runs.list : NULL; run; run = run->next)
     if (run->kind != WORK(SCAN) && record_of(b, run) == backup && backup_open_since(backup, run->kind) && (!found || run->kind == WORK(RESTORE)))
@@ -263,14 +269,22 @@ bool backups_progress(const struct backups *b, const Model__Backup *backup, stru
 static void stop(void *arg) {
   struct backups *b = arg;
   drop_runs(b);
-  b->api->backups = NULL;
 }
 
-void backups_open(struct api *api) {
-  static const struct worker_ops ops = {
-      .run = run_round, .stop = stop, .not_stored = "a backup's record was not stored", .after_commit = SOON, .after_error = AFTER_ERROR};
-  struct backups *b = api->backups = worker_new(api, sizeof *b, &ops);
-  b->api = api;
-  b->runs.worker = &b->worker;
-  worker_run_in(&b->worker, AFTER_ERROR);
+static void start(void *arg) {
+  struct backups *b = arg;
+  b->ctx = b->controller.ctx;
+  b->runs.controller = &b->controller;
+  controller_run_in(&b->controller, AFTER_ERROR);
 }
+
+const struct controller_ops backups_controller = {
+    .size = sizeof(struct backups),
+    .start = start,
+    .run = run_round,
+    .stop = stop,
+    .changed = on_changed,
+    .not_stored = "a backup's record was not stored",
+    .after_commit = SOON,
+    .after_error = AFTER_ERROR,
+};

@@ -6,17 +6,10 @@
 #ifndef ORCA_APISERVER_BACKUPS_H
 #define ORCA_APISERVER_BACKUPS_H
 
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/controllers/controller_set.h"
+#include "orca-apiserver/state/backups/backup_state.h"
 
-void backups_open(struct api *api);
-void backups_changed(struct backups *backups, enum api_kind kind); /* call it for each change of the cache; accepts NULL */
-
-struct backup_progress {
-  const char *step; /* "saving: /var/lib/orca/backups", "waiting: node n2 is not connected"; borrowed */
-  unsigned percent;
-  bool running; /* a node works on it */
-};
 /* Of the open work on a backup. false: this master knows of none. */
-bool backups_progress(const struct backups *backups, const Model__Backup *backup, struct backup_progress *ret);
+bool backups_progress(const struct controller_set *set, const Model__Backup *backup, struct backup_progress *ret);
 
 #endif

@@ -18,9 +18,7 @@
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/deploy/preview_spec.h"
 #include "orca-apiserver/deploy/redeploy.h"
-#include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/git/deploy_key.h"
-#include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/build_files.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/state/build_records.h"
@@ -36,7 +34,7 @@ enum stage { FETCHING, WAITING, BUILDING, OVER };
 
 struct build_run {
   struct build_runs *all;
-  struct api *api;
+  const struct controller_context *ctx;
   struct build_run *next;
   enum stage stage;
   Model__Build *record; /* NULL: it is not known yet whether there is something to build */
@@ -72,7 +70,7 @@ static void cancel_calls(struct build_run *run) {
 }
 
 static void run_free(struct build_run *run) {
-  loop_timer_cancel(run->api->loop, &run->timer);
+  loop_timer_cancel(run->ctx->loop, &run->timer);
   git_task_cancel(run->fetch);
   build_upload_release(&run->upload);
   cancel_calls(run);
@@ -96,7 +94,7 @@ static struct build_run *run_new(struct build_runs *all, const Model__ServiceSpe
   struct build_run *run = xcalloc(1, sizeof *run);
   Model__Build *copy = record ? (Model__Build *)(void *)pb_clone(&record->base) : NULL;
   *run =
-      (struct build_run){.all = all, .api = all->api, .next = all->list, .record = copy, .context = -1, .output = BUF_INIT(2 * OUTPUT_MAX + PIECE)};
+      (struct build_run){.all = all, .ctx = all->ctx, .next = all->list, .record = copy, .context = -1, .output = BUF_INIT(2 * OUTPUT_MAX + PIECE)};
   run->timer = (struct loop_timer){.cb = on_timer, .arg = run};
   snprintf(run->project, sizeof run->project, "%s", spec->project);
   snprintf(run->name, sizeof run->name, "%s", spec->name);
@@ -106,12 +104,12 @@ static struct build_run *run_new(struct build_runs *all, const Model__ServiceSpe
 }
 
 static const Model__ServiceSpec *spec_of(const struct build_run *run) {
-  const struct api_cache *cache = &run->api->cache;
+  const struct api_cache *cache = run->ctx->cache;
   return build_spec(cache, api_cache_service(cache, run->project, run->name, NULL));
 }
 
 static void report_status(struct build_run *run, const char *state, const char *text) {
-  const Model__Preview *preview = preview_get(&run->api->cache, run->project, NULL); /* of a pull request: the token is for that repository */
+  const Model__Preview *preview = preview_get(run->ctx->cache, run->project, NULL); /* of a pull request: the token is for that repository */
   char context[160];
   snprintf(context, sizeof context, "orca/%s/%s", run->project, run->name);
   status_report_send(&run->all->statuses, &(struct status_report){.repo = preview && *PB_STR(preview->repo) ? preview->repo : run->repo,
@@ -125,7 +123,7 @@ static void report_status(struct build_run *run, const char *state, const char *
 
 static void store_soon(struct build_run *run, int64_t ns) {
   if (!loop_timer_is_set(&run->timer))
-    loop_timer_in(run->api->loop, &run->timer, ns);
+    loop_timer_in(run->ctx->loop, &run->timer, ns);
 }
 
 static void change(struct build_run *run) {
@@ -157,7 +155,7 @@ static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct
 
 static void forget_old(struct build_run *run, struct storec_txn *txn) {
   size_t count;
-  const struct api_smap_entry *list = api_cache_of_service(&run->api->cache, API_BUILDS, run->project, run->name, &count);
+  const struct api_smap_entry *list = api_cache_of_service(run->ctx->cache, API_BUILDS, run->project, run->name, &count);
   for (size_t i = 0; i + KEPT < count; i++)
     if (api_build_is_over(API_MSG(&list[i], Model__Build)) && API_MSG(&list[i], Model__Build)->number != run->record->number)
       storec_delete(txn, list[i].key);
@@ -165,36 +163,38 @@ static void forget_old(struct build_run *run, struct storec_txn *txn) {
 
 /* The image becomes a new revision, unless a newer build was faster. */
 static void add_revision(struct build_run *run, struct storec_txn *txn) {
-  struct api *api = run->api;
+  const struct controller_context *ctx = run->ctx;
   uint64_t mod;
   struct err err;
-  const Model__Service *service = api_cache_service(&api->cache, run->project, run->name, &mod);
+  const Model__Service *service = api_cache_service(ctx->cache, run->project, run->name, &mod);
   const Model__ServiceSpec *spec = spec_of(run);
-  const Model__Build *newest = api_build_last_good(&api->cache, run->project, run->name);
+  const Model__Build *newest = api_build_last_good(ctx->cache, run->project, run->name);
   if (!spec || strcmp(PB_STR(spec->image), run->record->image) == 0 || (newest && newest->number > run->record->number))
     return;
-  if (api_deploy_image(&api->writer, service, mod, run->record->image, PB_STR(run->record->by), txn, &err) < 0)
+  if (api_deploy_image(ctx->writer, service, mod, run->record->image, PB_STR(run->record->by), txn, &err) < 0)
     log_error("a built image was not deployed", "project", run->project, "service", run->name, "error", err.msg);
 }
 
 static void add_end(struct build_run *run, struct storec_txn *txn) {
-  struct api *api = run->api;
+  const struct controller_context *ctx = run->ctx;
   const Model__Build *b = run->record;
   char from[120] = "";
   if (*PB_STR(b->commit))
     snprintf(from, sizeof from, ", commit %.*s", SHORT, b->commit);
   if (b->state == MODEL__BUILD_STATE__BUILD_SUCCEEDED) {
     add_revision(run, txn);
-    api_service_event(api, txn, NULL, "build.succeeded", run->project, run->name, "build %" PRIu64 "%s, on %s", b->number, from, PB_STR(b->node));
+    writer_service_event(ctx->writer, txn, NULL, "build.succeeded", run->project, run->name, "build %" PRIu64 "%s, on %s", b->number, from,
+                         PB_STR(b->node));
   } else {
-    api_service_event(api, txn, NULL, "build.failed", run->project, run->name, "build %" PRIu64 "%s: %s", b->number, from, PB_STR(b->error));
+    writer_service_event(ctx->writer, txn, NULL, "build.failed", run->project, run->name, "build %" PRIu64 "%s: %s", b->number, from,
+                         PB_STR(b->error));
   }
   forget_old(run, txn);
 }
 
 static void on_timer(void *arg) {
   struct build_run *run = arg;
-  struct api *api = run->api;
+  const struct controller_context *ctx = run->ctx;
   struct storec_txn *txn = storec_txn_new();
   char key[KEY_MAX];
   Model__Build record = *run->record; /* shares its texts */
@@ -210,7 +210,7 @@ static void on_timer(void *arg) {
     add_end(run, txn);
   run->changed = false;
   run->storing = true;
-  api_commit(api, txn, on_stored, run);
+  ctx->store->commit(ctx->host, txn, on_stored, run);
 }
 
 static void finish(struct build_run *run, const char *image, const char *why) {
@@ -226,7 +226,7 @@ static void finish(struct build_run *run, const char *image, const char *why) {
     return;
   }
   PB_SET(b, state, *why ? MODEL__BUILD_STATE__BUILD_FAILED : MODEL__BUILD_STATE__BUILD_SUCCEEDED);
-  PB_SET(b, ended_ms, api_now_ms(run->api));
+  PB_SET(b, ended_ms, controller_now_ms(run->ctx));
   api_set_text(&b->error, why);
   api_set_text(&b->image, image);
   if (*why)
@@ -235,7 +235,7 @@ static void finish(struct build_run *run, const char *image, const char *why) {
     snprintf(text, sizeof text, "built in %" PRId64 " s", (b->ended_ms - PB_GET(b, started_ms, b->ended_ms)) / 1000);
   log_info("a build has ended", "project", run->project, "service", run->name, "error", *why ? why : NULL);
   report_status(run, *why ? "failure" : "success", text);
-  loop_timer_cancel(run->api->loop, &run->timer);
+  loop_timer_cancel(run->ctx->loop, &run->timer);
   change(run);
   run->all->changed(run->all->arg);
 }
@@ -262,7 +262,7 @@ static void on_fetched(void *arg, json_t *answer, const struct err *err) {
     return;
   }
   if (!run->record && *json_text(answer, "commit") && spec) { /* a commit that nobody has announced */
-    run->record = build_record_new(&run->api->cache, spec, "git", api_now_ms(run->api));
+    run->record = build_record_new(run->ctx->cache, spec, "git", controller_now_ms(run->ctx));
     run->new = true;
   }
   if (run->record) {
@@ -279,17 +279,17 @@ static void on_fetched(void *arg, json_t *answer, const struct err *err) {
 }
 
 static json_t *fetch_request(const struct build_run *run, const Model__ServiceSpec *spec, struct err *err) {
-  const Model__Build *last = api_build_get(&run->api->cache, run->project, run->name, 0, NULL);
+  const Model__Build *last = api_build_get(run->ctx->cache, run->project, run->name, 0, NULL);
   const Model__ServiceBuild *build = spec->build;
   struct buf key = BUF_INIT(SECRETS_VALUE_MAX);
   char home[PATH_MAX];
   json_t *request = NULL;
-  struct api_records list = api_records_of(&run->api->cache, API_BUILDS, run->project, run->name);
+  struct api_records list = api_records_of(run->ctx->cache, API_BUILDS, run->project, run->name);
   const char *hosts = "";
   for (const Model__Build *one; (one = api_next(&list));)
     if (*PB_STR(one->known_hosts))
       hosts = one->known_hosts;
-  if (git_home(run->api->config, home, err) == 0 && deploy_key_for_build(&run->api->cache, &run->api->keyring, spec, &key, err) == 0 &&
+  if (git_home(run->ctx->config, home, err) == 0 && deploy_key_for_build(run->ctx->cache, run->ctx->keyring, spec, &key, err) == 0 &&
       !(request = json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}}", "build", "home", home, "repo", PB_STR(build->repo), "branch",
                             *PB_STR(build->branch) ? build->branch : "main", "key", buf_str(&key), "known_hosts", hosts, "context",
                             *PB_STR(build->context) ? build->context : ".", "dockerfile",
@@ -303,7 +303,7 @@ int build_run_fetch(struct build_runs *all, const Model__ServiceSpec *spec, cons
   struct build_run *run = run_new(all, spec, record);
   run->context = build_file_new(err);
   json_t *request = run->context < 0 ? NULL : fetch_request(run, spec, err);
-  run->fetch = request ? git_task_start_with_file(all->api->loop, request, run->context, on_fetched, run, err) : NULL;
+  run->fetch = request ? git_task_start_with_file(all->ctx->loop, request, run->context, on_fetched, run, err) : NULL;
   if (run->fetch)
     return 0;
   unlink_run(run);
@@ -338,7 +338,7 @@ static void on_input_failed(void *arg, const struct err *why) {
 static void send_more(struct build_run *run) {
   static const struct bus_call_ops ops = {.done = on_input_done, .failed = on_input_failed};
   static uint8_t piece[PIECE]; /* used only by the loop's thread */
-  struct bus_conn *conn = run->stream && !run->sent ? gateway_agent(run->api->gateway, run->node) : NULL;
+  struct bus_conn *conn = run->stream && !run->sent ? run->ctx->nodes->agent(run->ctx->host, run->node) : NULL;
   if (!conn)
     return;
   ssize_t n = read(run->context, piece, sizeof piece);
@@ -370,7 +370,7 @@ static void add_output(struct build_run *run, const ProtobufCBinaryData *data) {
 static void again(struct build_run *run, int64_t wait_ns) {
   cancel_calls(run);
   run->node[0] = 0;
-  run->wait_until = loop_now(run->api->loop) + wait_ns;
+  run->wait_until = loop_now(run->ctx->loop) + wait_ns;
   run->stage = WAITING;
   run->all->changed(run->all->arg);
 }
@@ -423,7 +423,7 @@ static void on_stream_failed(void *arg, const struct err *why) {
 struct build_run *build_run_waiting(const struct build_runs *all, const Model__ServiceSpec **ret_spec) {
   struct build_run *found = NULL;
   for (struct build_run *run = all->list; run; run = run->next)
-    if (run->stage == WAITING && run->wait_until <= loop_now(all->api->loop))
+    if (run->stage == WAITING && run->wait_until <= loop_now(all->ctx->loop))
       found = run;
   *ret_spec = found ? spec_of(found) : NULL;
   return found;
@@ -448,7 +448,7 @@ static void wipe_secrets(Node__BuildImage *build) {
 
 /* Those that services of the project use. A fork's Dockerfile could copy what is in private images. */
 static int add_logins(const struct build_run *run, Node__BuildImage *build, struct err *err) {
-  const struct api_cache *cache = &run->api->cache;
+  const struct api_cache *cache = run->ctx->cache;
   const Model__Preview *preview = preview_get(cache, run->project, NULL);
   struct api_records all = api_records(cache, API_REGISTRIES);
   PB_SET(build, fork, preview && preview->fork);
@@ -459,7 +459,7 @@ static int add_logins(const struct build_run *run, Node__BuildImage *build, stru
     struct buf password = BUF_INIT(REGISTRY_PASSWORD_MAX + 1);
     if (registry_for(cache, run->project, PB_STR(one->host)) != one)
       continue;
-    if (registry_password(cache, &run->api->keyring, one, &password, err) < 0) {
+    if (registry_password(cache, run->ctx->keyring, one, &password, err) < 0) {
       buf_wipe(&password);
       return -1;
     }
@@ -477,11 +477,11 @@ static int add_secrets(const struct build_run *run, const Model__ServiceSpec *sp
   build->secrets = xcalloc(spec->build->n_secrets + 1, sizeof *build->secrets);
   for (size_t i = 0; i < spec->build->n_secrets; i++) {
     const char *name = spec->build->secrets[i];
-    const Model__Secret *secret = secrets_find(&run->api->cache, run->project, name);
+    const Model__Secret *secret = secrets_find(run->ctx->cache, run->project, name);
     struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
     if (!secret)
       return err_set(err, ERR_NOT_FOUND, "secret %.100s is missing: orcactl secrets set %.100s --project %s", name, name, run->project);
-    if (secrets_open(&run->api->keyring, secret, &value, err) < 0) {
+    if (secrets_open(run->ctx->keyring, secret, &value, err) < 0) {
       buf_wipe(&value);
       return -1;
     }
@@ -496,8 +496,8 @@ static int add_secrets(const struct build_run *run, const Model__ServiceSpec *sp
 
 static int call_agent(struct build_run *run, const Model__ServiceSpec *spec, struct err *err) {
   static const struct bus_call_ops ops = {.done = on_stream_done, .failed = on_stream_failed, .item = on_item};
-  const Model__BuildPolicy *limits = api_settings(&run->api->cache)->build;
-  struct bus_conn *conn = gateway_agent(run->api->gateway, run->node);
+  const Model__BuildPolicy *limits = api_settings(run->ctx->cache)->build;
+  struct bus_conn *conn = run->ctx->nodes->agent(run->ctx->host, run->node);
   Node__BuildImage build = NODE__BUILD_IMAGE__INIT;
   Node__StartExec start = NODE__START_EXEC__INIT;
   char name[200];
@@ -544,7 +544,7 @@ void build_run_begin(struct build_run *run, const char *node) {
   run->stage = BUILDING;
   run->sent = false;
   PB_SET(run->record, state, MODEL__BUILD_STATE__BUILD_RUNNING);
-  PB_SET(run->record, started_ms, api_now_ms(run->api));
+  PB_SET(run->record, started_ms, controller_now_ms(run->ctx));
   api_set_text(&run->record->node, node);
   if (call_agent(run, spec, &err) < 0) {
     finish(run, "", err.msg);

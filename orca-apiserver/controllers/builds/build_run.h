@@ -2,12 +2,12 @@
 #ifndef ORCA_APISERVER_BUILD_RUN_H
 #define ORCA_APISERVER_BUILD_RUN_H
 
+#include "orca-apiserver/controllers/controller.h"
 #include "orca-apiserver/git/status_report.h"
-#include "orca-apiserver/rest/api.h"
 
 struct build_run;
 struct build_runs { /* of this master */
-  struct api *api;
+  const struct controller_context *ctx;
   struct build_run *list; /* the newest first */
   struct status_reports statuses;
   void (*changed)(void *arg); /* one waits for a node, or a node is free again */

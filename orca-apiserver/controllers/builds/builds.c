@@ -8,9 +8,8 @@
 #include "common/log.h"
 #include "orca-apiserver/controllers/builds/build_choice.h"
 #include "orca-apiserver/controllers/builds/build_run.h"
+#include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/build_request.h"
-#include "orca-apiserver/gateway/gateway.h"
-#include "orca-apiserver/rest/worker.h"
 #include "orca-apiserver/state/build_records.h"
 
 #define SOON (20 * NS_PER_MS)
@@ -20,8 +19,8 @@
 #define LOST_MS (INT64_C(24) * 3600 * 1000) /* the longest timeout */
 
 struct builds {
-  struct worker worker;
-  struct api *api;
+  struct controller controller;
+  const struct controller_context *ctx;
   struct build_runs runs;
   struct api_smap looked; /* PROJECT/NAME → when its branch was looked at, in seconds of the loop's clock */
 };
@@ -30,7 +29,7 @@ struct builds {
 
 static bool may_use(void *arg, const char *node) {
   const struct builds *b = arg;
-  return b->api->gateway && gateway_agent(b->api->gateway, node) && !build_runs_use_node(&b->runs, node);
+  return b->ctx->nodes->agent(b->ctx->host, node) && !build_runs_use_node(&b->runs, node);
 }
 
 static void use_free_nodes(struct builds *b) {
@@ -38,7 +37,7 @@ static void use_free_nodes(struct builds *b) {
   struct build_run *run;
   while ((run = build_run_waiting(&b->runs, &spec))) {
     bool any;
-    const char *node = spec ? build_choose_node(&b->api->cache, spec, may_use, b, &any) : NULL;
+    const char *node = spec ? build_choose_node(b->ctx->cache, spec, may_use, b, &any) : NULL;
     if (!spec)
       build_run_fail(run, "the service has gone");
     else if (node)
@@ -53,9 +52,9 @@ static void use_free_nodes(struct builds *b) {
 /* Of a master that was restarted, or has gone: its files went with it. */
 static bool is_lost(const struct builds *b, const Model__Build *build) {
   const char *master = PB_STR(build->master);
-  bool own = strcmp(master, b->api->config->name) == 0 && build->created_ms < b->api->started_ms;
+  bool own = strcmp(master, b->ctx->config->name) == 0 && build->created_ms < b->ctx->started_ms;
   return *master && !api_build_is_over(build) && !build_runs_has(&b->runs, build->project, build->service, build->number) &&
-         (own || (api_leads(b->api) && api_now_ms(b->api) - build->created_ms > LOST_MS));
+         (own || (controller_leads(b->ctx) && controller_now_ms(b->ctx) - build->created_ms > LOST_MS));
 }
 
 /* Changes the record with this master's name in it, or as failed. */
@@ -63,26 +62,27 @@ static bool put_record(struct builds *b, const struct api_smap_entry *entry, boo
   Model__Build record = *API_MSG(entry, Model__Build); /* shares its texts */
   char why[] = "the master that led it was restarted";
   struct storec_txn *txn = storec_txn_new();
-  record.master = b->api->config->name;
+  record.master = b->ctx->config->name;
   if (lost) {
     PB_SET(&record, state, MODEL__BUILD_STATE__BUILD_FAILED);
-    PB_SET(&record, ended_ms, api_now_ms(b->api));
+    PB_SET(&record, ended_ms, controller_now_ms(b->ctx));
     record.error = why;
   }
   api_put_at(txn, entry->key, ((const struct api_object *)entry->value)->mod, &record.base);
-  worker_commit(&b->worker, txn);
+  controller_commit(&b->controller, txn);
   return true;
 }
 
 /* A waiting build first gets the name of the master that leads it, then that master starts it. */
 static bool take_record(struct builds *b, const struct api_smap_entry *entry) {
   const Model__Build *build = API_MSG(entry, Model__Build);
-  const Model__ServiceSpec *spec = build_spec(&b->api->cache, api_cache_service(&b->api->cache, build->project, build->service, NULL));
+  const Model__ServiceSpec *spec = build_spec(b->ctx->cache, api_cache_service(b->ctx->cache, build->project, build->service, NULL));
   struct err err;
-  if (build->state != MODEL__BUILD_STATE__BUILD_QUEUED || *PB_STR(build->master) || !api_leads(b->api) || build_runs_count(&b->runs) >= RUNS_MAX)
+  if (build->state != MODEL__BUILD_STATE__BUILD_QUEUED || *PB_STR(build->master) || !controller_leads(b->ctx) ||
+      build_runs_count(&b->runs) >= RUNS_MAX)
     return false;
   Model__Build record = *build;
-  record.master = b->api->config->name;
+  record.master = b->ctx->config->name;
   if (!spec || build_run_fetch(&b->runs, spec, &record, &err) < 0) {
     if (spec && err.code == ERR_BUSY)
       return false; /* it stays queued */
@@ -96,7 +96,7 @@ static bool look_due(struct builds *b, const Model__Service *s) {
   char id[130];
   snprintf(id, sizeof id, "%s/%s", s->project, s->name);
   void **at = api_smap_slot(&b->looked, id);
-  uintptr_t now = (uintptr_t)(loop_now(b->api->loop) / NS_PER_SEC);
+  uintptr_t now = (uintptr_t)(loop_now(b->ctx->loop) / NS_PER_SEC);
   bool first = !*at;
   if (!first && now - (uintptr_t)*at < LOOK_EVERY_S)
     return false;
@@ -106,15 +106,15 @@ static bool look_due(struct builds *b, const Model__Service *s) {
 
 /* true: a transaction is in flight, and its end continues. */
 static bool look_at_services(struct builds *b) {
-  struct api_records all = api_records(&b->api->cache, API_SERVICES);
-  for (const Model__Service *s; api_leads(b->api) && (s = api_next(&all));) {
-    const Model__ServiceSpec *spec = build_spec(&b->api->cache, s);
+  struct api_records all = api_records(b->ctx->cache, API_SERVICES);
+  for (const Model__Service *s; controller_leads(b->ctx) && (s = api_next(&all));) {
+    const Model__ServiceSpec *spec = build_spec(b->ctx->cache, s);
     struct err err;
     if (!spec || !*PB_STR(spec->build->repo) || build_runs_has(&b->runs, s->project, s->name, 0))
       continue;
-    struct storec_txn *txn = build_is_due(&b->api->cache, s, spec) ? storec_txn_new() : NULL;
-    if (txn && build_request(&b->api->writer, s, "deploy", txn, &err)) {
-      worker_commit(&b->worker, txn);
+    struct storec_txn *txn = build_is_due(b->ctx->cache, s, spec) ? storec_txn_new() : NULL;
+    if (txn && build_request(b->ctx->writer, s, "deploy", txn, &err)) {
+      controller_commit(&b->controller, txn);
       return true;
     }
     storec_txn_free(txn);
@@ -127,9 +127,9 @@ static bool look_at_services(struct builds *b) {
 static void on_timer(void *arg) {
   struct builds *b = arg;
   size_t count;
-  const struct api_smap_entry *all = api_cache_all(&b->api->cache, API_BUILDS, &count);
-  if (!b->api->store_connected || b->worker.storing) {
-    worker_run_within(&b->worker, EVERY);
+  const struct api_smap_entry *all = api_cache_all(b->ctx->cache, API_BUILDS, &count);
+  if (!b->ctx->store->is_connected(b->ctx->host) || b->controller.storing) {
+    controller_run_within(&b->controller, EVERY);
     return;
   }
   for (size_t i = 0; i < count; i++)
@@ -137,18 +137,23 @@ static void on_timer(void *arg) {
       return; /* the end of the transaction sets the timer */
   use_free_nodes(b);
   if (!look_at_services(b))
-    worker_run_within(&b->worker, EVERY);
+    controller_run_within(&b->controller, EVERY);
 }
 
 /* ---- life ---- */
 
-static void on_runs_changed(void *arg) {
-  builds_changed(arg);
+static void run_soon(void *arg) {
+  controller_run_within(arg, SOON);
 }
 
-int builds_take(struct builds *b, const char *project, const char *name, uint64_t number, int archive, struct err *err) {
-  const Model__ServiceSpec *spec = build_spec(&b->api->cache, api_cache_service(&b->api->cache, project, name, NULL));
-  const Model__Build *record = api_build_get(&b->api->cache, project, name, number, NULL);
+int builds_take(const struct controller_set *set, const char *project, const char *name, uint64_t number, int archive, struct err *err) {
+  struct builds *b = controllers_find(set, &builds_controller);
+  if (!b) {
+    close(archive);
+    return err_set(err, ERR_UNAVAILABLE, "the apiserver is stopping");
+  }
+  const Model__ServiceSpec *spec = build_spec(b->ctx->cache, api_cache_service(b->ctx->cache, project, name, NULL));
+  const Model__Build *record = api_build_get(b->ctx->cache, project, name, number, NULL);
   off_t size = lseek(archive, 0, SEEK_END);
   if (spec && record && size > 0) {
     build_run_take(&b->runs, spec, record, archive, (uint64_t)size);
@@ -158,22 +163,33 @@ int builds_take(struct builds *b, const char *project, const char *name, uint64_
   return size > 0 ? err_set(err, ERR_NOT_FOUND, "the service has gone") : err_set(err, ERR_IO, "the build's files can't be read");
 }
 
-void builds_changed(struct builds *b) {
-  if (b)
-    worker_run_within(&b->worker, SOON);
+static void on_changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
+  (void)key;
+  (void)old;
+  (void)now;
+  if (kind == API_SERVICES || kind == API_REVISIONS || kind == API_BUILDS)
+    run_soon(arg);
 }
 
 static void stop(void *arg) {
   struct builds *b = arg;
   build_runs_close(&b->runs);
   api_smap_clear(&b->looked, NULL);
-  b->api->builds = NULL;
 }
 
-void builds_open(struct api *api) {
-  static const struct worker_ops ops = {.run = on_timer, .stop = stop, .after_commit = SOON, .after_error = EVERY};
-  struct builds *b = api->builds = worker_new(api, sizeof *b, &ops);
-  b->api = api;
-  b->runs = (struct build_runs){.api = api, .statuses.api = api, .changed = on_runs_changed, .arg = b};
-  worker_run_within(&b->worker, EVERY);
+static void start(void *arg) {
+  struct builds *b = arg;
+  b->ctx = b->controller.ctx;
+  b->runs = (struct build_runs){.ctx = b->ctx, .statuses.ctx = b->ctx, .changed = run_soon, .arg = b};
+  controller_run_within(&b->controller, EVERY);
 }
+
+const struct controller_ops builds_controller = {
+    .size = sizeof(struct builds),
+    .start = start,
+    .run = on_timer,
+    .stop = stop,
+    .changed = on_changed,
+    .after_commit = SOON,
+    .after_error = EVERY,
+};

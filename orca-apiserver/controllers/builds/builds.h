@@ -3,11 +3,9 @@
 #ifndef ORCA_APISERVER_BUILDS_H
 #define ORCA_APISERVER_BUILDS_H
 
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/controllers/controller_set.h"
 
-void builds_open(struct api *api);
 /* Gives a build of build_request_of_files() its files, an archive, which it takes. */
-int builds_take(struct builds *builds, const char *project, const char *name, uint64_t number, int archive, struct err *err);
-void builds_changed(struct builds *builds); /* call it when a service, revision or build has changed; takes NULL */
+int builds_take(const struct controller_set *set, const char *project, const char *name, uint64_t number, int archive, struct err *err);
 
 #endif

@@ -1,5 +1,6 @@
-#include "orca-apiserver/controllers/certificates/acme.h"
-
+/* Orders and renews certificates for the domains of services, one at a time: site_certs.h determines the next domain, the program orca-acme carries
+ * out the order, and the result is written to the store. If an order fails, the existing certificate stays and the order is repeated later. Threads:
+ * the loop's. */
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
@@ -19,8 +20,7 @@
 #include "orca-apiserver/access/site_certs.h"
 #include "orca-apiserver/controllers/certificates/acme_lock.h"
 #include "orca-apiserver/controllers/certificates/acme_request.h"
-#include "orca-apiserver/gateway/gateway.h"
-#include "orca-apiserver/rest/worker.h"
+#include "orca-apiserver/controllers/table.h"
 
 #define PROGRAM "orca-acme"
 #define LINE_MAX_BYTES ((size_t)1 << 20)
@@ -35,8 +35,8 @@
 #define STORE_AGAIN NS_PER_SEC
 
 struct acme {
-  struct worker worker;
-  struct api *api;
+  struct controller controller;
+  const struct controller_context *ctx;
   struct loop_timer limit;   /* time limit of the current order */
   struct loop_timer proxies; /* checks whether the proxies serve the challenge */
   struct loop_io io;
@@ -53,9 +53,14 @@ struct acme {
   struct acme_lock *lock;
 };
 
-void acme_changed(struct acme *a) {
-  if (a && !a->running && !a->worker.storing)
-    worker_run_within(&a->worker, SOON);
+static void on_changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
+  struct acme *a = arg;
+  (void)key;
+  (void)old;
+  (void)now;
+  bool matters = kind == API_CLUSTER || kind == API_SERVICES || kind == API_REVISIONS || kind == API_CERTIFICATES;
+  if (matters && !a->running && !a->controller.storing)
+    controller_run_within(&a->controller, SOON);
 }
 
 static void on_challenge_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
@@ -69,20 +74,20 @@ static void on_challenge_stored(void *arg, bool succeeded, uint64_t revision, co
 /* Proxies get it with the next change of the cache. */
 static void store_challenge(struct acme *a, const char *token, const char *key_authorization) {
   struct storec_txn *txn = storec_txn_new();
-  bool by_alpn = site_cert_challenge(&a->api->cache, a->name) == MODEL__ACME_CHALLENGE__ACME_TLS_ALPN_01;
+  bool by_alpn = site_cert_challenge(a->ctx->cache, a->name) == MODEL__ACME_CHALLENGE__ACME_TLS_ALPN_01;
   Model__AcmeOrder order = MODEL__ACME_ORDER__INIT;
   snprintf(a->token, sizeof a->token, "%s", token);
   order.token = a->token;
   order.key_authorization = PB_BORROW(key_authorization);
   order.alpn_name = by_alpn ? a->name : NULL;
   acme_lock_put(a->lock, txn, &order);
-  api_commit(a->api, txn, on_challenge_stored, NULL);
+  a->ctx->store->commit(a->ctx->host, txn, on_challenge_stored, NULL);
 }
 
 /* ---- the end of an order ---- */
 
 static void end_process(struct acme *a) {
-  struct loop *loop = a->api->loop;
+  struct loop *loop = a->ctx->loop;
   loop_timer_cancel(loop, &a->limit);
   loop_timer_cancel(loop, &a->proxies);
   loop_io_remove(loop, &a->io);
@@ -105,28 +110,28 @@ static void on_record_stored(void *arg, bool succeeded, const struct err *err) {
 static void store_record(struct acme *a, Model__Certificate *cert, const char *kind, const char *severity, char *message) {
   struct storec_txn *txn = storec_txn_new();
   Model__Event event = MODEL__EVENT__INIT;
-  PB_SET(&event, ms, api_now_ms(a->api));
+  PB_SET(&event, ms, controller_now_ms(a->ctx));
   event.kind = PB_BORROW(kind);
   event.actor = PB_BORROW("apiserver");
   event.severity = PB_BORROW(severity);
   event.message = message;
   site_cert_write(txn, a->name, a->mod, a->task == SITE_REMOVE ? NULL : cert);
   if (cert && cert->sealed_key.len)
-    secrets_if_key_stays(&a->api->cache, txn);
+    secrets_if_key_stays(a->ctx->cache, txn);
   if (a->token[0] && acme_lock_is_held(a->lock))
     acme_lock_put(a->lock, txn, NULL); /* the challenge has served its purpose */
   a->token[0] = 0;
   if (kind) {
     pb_make_utf8(message);
-    api_event(a->api, txn, &event);
+    writer_event(a->ctx->writer, txn, &event);
   }
-  worker_commit(&a->worker, txn);
+  controller_commit(&a->controller, txn);
   pb_free(cert);
 }
 
 /* A copy of the domain's record, or a new one. */
 static Model__Certificate *record_of(struct acme *a) {
-  return api_copy_or_new(site_cert_get(&a->api->cache, a->name, &a->mod), &model__certificate__descriptor);
+  return api_copy_or_new(site_cert_get(a->ctx->cache, a->name, &a->mod), &model__certificate__descriptor);
 }
 
 static void store_renewal(struct acme *a, const json_t *renewal);
@@ -146,7 +151,7 @@ static void store_failure(struct acme *a, const char *why, int64_t retry_after_m
   if (is_new || !held_back)
     log_warn("no certificate", "name", a->name, "error", why);
   api_set_text(&cert->last_error, why);
-  int64_t now = api_now_ms(a->api), wait = SITE_PREFLIGHT_AGAIN_MS;
+  int64_t now = controller_now_ms(a->ctx), wait = SITE_PREFLIGHT_AGAIN_MS;
   if (!held_back) {
     PB_SET(cert, failures, cert->failures + 1);
     wait = site_cert_backoff_ms(cert->failures);
@@ -164,7 +169,7 @@ static void fail_order(struct acme *a, const char *why) {
 }
 
 static const struct keyring_key *current_key(struct acme *a, struct err *err) {
-  return keyring_current(&a->api->keyring, secrets_current_key(&a->api->cache, NULL), err);
+  return keyring_current(a->ctx->keyring, secrets_current_key(a->ctx->cache, NULL), err);
 }
 
 /* Where no random number is to be had, the window's start serves. */
@@ -173,7 +178,7 @@ static void set_renewal(struct acme *a, Model__Certificate *cert, const json_t *
   struct err err;
   if (crypto_random(&random, sizeof random, &err) < 0)
     log_warn("no random time for the renewal", "name", a->name, "error", err.msg);
-  site_cert_set_renewal(cert, renewal, api_now_ms(a->api), random);
+  site_cert_set_renewal(cert, renewal, controller_now_ms(a->ctx), random);
 }
 
 static void store_renewal(struct acme *a, const json_t *renewal) {
@@ -185,7 +190,8 @@ static void store_renewal(struct acme *a, const json_t *renewal) {
 
 static int fill_certificate(struct acme *a, Model__Certificate *cert, const char *chain, const char *key_pem, struct err *err) {
   const struct keyring_key *key = current_key(a, err);
-  if (!key || site_cert_set_chain(cert, chain, api_now_ms(a->api), err) < 0 || site_cert_seal(key, a->name, cert, key_pem, strlen(key_pem), err) < 0)
+  if (!key || site_cert_set_chain(cert, chain, controller_now_ms(a->ctx), err) < 0 ||
+      site_cert_seal(key, a->name, cert, key_pem, strlen(key_pem), err) < 0)
     return -1;
   api_set_text(&cert->last_error, NULL);
   PB_SET(cert, next_try_ms, 0);
@@ -220,18 +226,17 @@ static void finish_order(struct acme *a, const char *chain, const char *key_pem,
 /* ---- messages of orca-acme ---- */
 
 static bool is_served(const struct acme *a) {
-  const Model__Certificate *record = site_cert_get(&a->api->cache, SITE_ORDER_RECORD, NULL);
-  return record && record->order && strcmp(PB_STR(record->order->token), a->token) == 0 &&
-         (!a->api->gateway || gateway_sites_served(a->api->gateway));
+  const Model__Certificate *record = site_cert_get(a->ctx->cache, SITE_ORDER_RECORD, NULL);
+  return record && record->order && strcmp(PB_STR(record->order->token), a->token) == 0 && a->ctx->nodes->sites_served(a->ctx->host);
 }
 
 static void on_proxies(void *arg) {
   struct acme *a = arg;
   if (!is_served(a)) {
-    if (loop_now(a->api->loop) >= a->proxies_until)
+    if (loop_now(a->ctx->loop) >= a->proxies_until)
       fail_order(a, "a connected proxy did not load the challenge within 10 s: see its log");
     else
-      loop_timer_in(a->api->loop, &a->proxies, PROXIES_AGAIN);
+      loop_timer_in(a->ctx->loop, &a->proxies, PROXIES_AGAIN);
   } else if (write(a->in, "ready\n", 6) != 6) {
     fail_order(a, "orca-acme does not listen");
   }
@@ -254,17 +259,17 @@ static void store_account(struct acme *a, const char *key_pem) {
   }
   struct storec_txn *txn = storec_txn_new();
   site_cert_put(txn, SITE_ACCOUNT, &account);
-  secrets_if_key_stays(&a->api->cache, txn);
+  secrets_if_key_stays(a->ctx->cache, txn);
   free(account.key_id);
   free(account.sealed_key.data);
-  api_commit(a->api, txn, on_account_stored, NULL);
+  a->ctx->store->commit(a->ctx->host, txn, on_account_stored, NULL);
 }
 
 /* Decrypts the secret of [acme] eab_hmac_key: only when an account is created. */
 static void give_binding_key(struct acme *a) {
   struct err err;
   struct buf line = BUF_INIT(BINDING_LINE_MAX);
-  int rc = acme_request_binding_key(a->api, &line, &err);
+  int rc = acme_request_binding_key(a->ctx, &line, &err);
   if (rc == 0 && write(a->in, line.data, line.len) != (ssize_t)line.len)
     rc = err_set(&err, ERR_INTERNAL, "%s does not take the key", PROGRAM);
   buf_wipe(&line);
@@ -276,7 +281,7 @@ static void handle_message(struct acme *a, const json_t *line) {
   const json_t *challenge = json_object_get(line, "challenge");
   if (json_is_object(challenge)) {
     store_challenge(a, json_text(challenge, "token"), json_text(challenge, "key_authorization"));
-    a->proxies_until = loop_now(a->api->loop) + PROXIES_LIMIT;
+    a->proxies_until = loop_now(a->ctx->loop) + PROXIES_LIMIT;
     on_proxies(a);
   } else if (json_is_array(json_object_get(line, "checks"))) {
     json_decref(a->checks);
@@ -337,7 +342,7 @@ static int spawn(struct acme *a, struct err *err) {
     close(in[1]);
     return -1;
   }
-  int hook = acme_request_open_hook(a->api);
+  int hook = acme_request_open_hook(a->ctx);
   const struct subprocess_options options = {
       .helper = PROGRAM, .input_fd = in[0], .files = {hook < 0 ? 0 : hook}, .pipe = true, .errors_logged = true, .no_environment = true};
   a->running = subprocess_start(&a->process, &options, err) == 0;
@@ -352,7 +357,7 @@ static int spawn(struct acme *a, struct err *err) {
 
 static int send_request(struct acme *a, struct err *err) {
   struct buf line = BUF_INIT(LINE_MAX_BYTES);
-  int rc = acme_request(a->api, a->task, a->name, &line, err);
+  int rc = acme_request(a->ctx, a->task, a->name, &line, err);
   if (rc == 0 && write(a->in, line.data, line.len) != (ssize_t)line.len) /* less than a pipe holds */
     rc = err_set(err, ERR_INTERNAL, "%s does not accept its order", PROGRAM);
   buf_wipe(&line);
@@ -363,13 +368,13 @@ static void start_order(struct acme *a) {
   struct err err;
   if (spawn(a, &err) < 0) {
     log_error("no certificates can be ordered", "error", err.msg);
-    worker_run_in(&a->worker, 60 * NS_PER_SEC);
+    controller_run_in(&a->controller, 60 * NS_PER_SEC);
     return;
   }
   if (a->task == SITE_ORDER)
     log_info("ordering a certificate", "name", a->name);
-  loop_timer_in(a->api->loop, &a->limit, ORDER_LIMIT);
-  if (loop_io_add(a->api->loop, &a->io, a->process.output, EPOLLIN, &err) < 0 || send_request(a, &err) < 0)
+  loop_timer_in(a->ctx->loop, &a->limit, ORDER_LIMIT);
+  if (loop_io_add(a->ctx->loop, &a->io, a->process.output, EPOLLIN, &err) < 0 || send_request(a, &err) < 0)
     fail_order(a, err.msg);
 }
 
@@ -378,7 +383,7 @@ static void change_state(struct acme *a) {
   Model__Certificate *cert = record_of(a);
   const char *kind = NULL;
   char message[300];
-  int64_t now = api_now_ms(a->api);
+  int64_t now = controller_now_ms(a->ctx);
   if (a->task == SITE_MARK_UNUSED || a->task == SITE_MARK_USED)
     PB_SET(cert, unused_ms, a->task == SITE_MARK_UNUSED ? now : 0);
   if (a->task == SITE_REPORT_EXPIRY) {
@@ -396,24 +401,24 @@ static void change_state(struct acme *a) {
 
 static void on_order_timer(void *arg) {
   struct acme *a = arg;
-  int64_t now = api_now_ms(a->api), at;
-  if (a->running || a->worker.storing)
+  int64_t now = controller_now_ms(a->ctx), at;
+  if (a->running || a->controller.storing)
     return;
-  if (!a->api->store_connected || !a->api->gateway) {
-    worker_run_in(&a->worker, STORE_AGAIN);
-    return;
-  }
-  if (!gateway_has_proxies(a->api->gateway) && now < a->api->started_ms + START_LIMIT_MS) {
-    worker_run_in(&a->worker, SOON);
+  if (!a->ctx->store->is_connected(a->ctx->host) || !a->ctx->nodes->can_connect(a->ctx->host)) {
+    controller_run_in(&a->controller, STORE_AGAIN);
     return;
   }
-  a->task = site_certs_next(&a->api->cache, now, a->name, &at);
+  if (!a->ctx->nodes->has_proxies(a->ctx->host) && now < a->ctx->started_ms + START_LIMIT_MS) {
+    controller_run_in(&a->controller, SOON);
+    return;
+  }
+  a->task = site_certs_next(a->ctx->cache, now, a->name, &at);
   if (a->task == SITE_NOTHING || at > now) {
     acme_lock_release(a->lock);
     if (a->task != SITE_NOTHING)
-      worker_run_in(&a->worker, (at - now < 24 * 3600 * 1000 ? at - now : 24 * 3600 * 1000) * NS_PER_MS);
+      controller_run_in(&a->controller, (at - now < 24 * 3600 * 1000 ? at - now : 24 * 3600 * 1000) * NS_PER_MS);
   } else if (!acme_lock_take(a->lock)) {
-    worker_run_in(&a->worker, LOCK_AGAIN); /* on_lock() or acme_changed() is earlier */
+    controller_run_in(&a->controller, LOCK_AGAIN); /* on_lock() or on_changed() is earlier */
   } else if (a->task == SITE_ORDER || a->task == SITE_ASK_RENEWAL) {
     start_order(a);
   } else {
@@ -428,8 +433,13 @@ static void on_lock(void *arg) {
     end_process(a);
     a->token[0] = 0;
   }
-  if (!a->running && !a->worker.storing)
-    worker_run_in(&a->worker, acme_lock_is_held(a->lock) ? 0 : STORE_AGAIN);
+  if (!a->running && !a->controller.storing)
+    controller_run_in(&a->controller, acme_lock_is_held(a->lock) ? 0 : STORE_AGAIN);
+}
+
+static int check(struct err *err) {
+  char program[PATH_MAX];
+  return subprocess_beside(PROGRAM, program, err);
 }
 
 static void stop(void *arg) {
@@ -437,20 +447,27 @@ static void stop(void *arg) {
   if (a->running)
     end_process(a);
   acme_lock_free(a->lock);
-  a->api->acme = NULL;
 }
 
-int acme_open(struct api *api, struct err *err) {
-  static const struct worker_ops ops = {
-      .run = on_order_timer, .stored = on_record_stored, .stop = stop, .after_commit = SOON, .after_error = STORE_AGAIN};
-  struct acme *a = api->acme = worker_new(api, sizeof *a, &ops);
-  a->api = api;
-  a->lock = acme_lock_new(api, on_lock, a);
+static void start(void *arg) {
+  struct acme *a = arg;
+  a->ctx = a->controller.ctx;
+  a->lock = acme_lock_new(a->ctx, on_lock, a);
   a->lines = BUF_INIT(LINE_MAX_BYTES);
   a->limit = (struct loop_timer){.cb = on_limit, .arg = a};
   a->proxies = (struct loop_timer){.cb = on_proxies, .arg = a};
   a->io = (struct loop_io){.cb = on_output, .arg = a, .fd = -1};
-  worker_run_in(&a->worker, STORE_AGAIN);
-  char program[PATH_MAX];
-  return subprocess_beside(PROGRAM, program, err);
+  controller_run_in(&a->controller, STORE_AGAIN);
 }
+
+const struct controller_ops certificates_controller = {
+    .size = sizeof(struct acme),
+    .start = start,
+    .check = check,
+    .run = on_order_timer,
+    .stored = on_record_stored,
+    .stop = stop,
+    .changed = on_changed,
+    .after_commit = SOON,
+    .after_error = STORE_AGAIN,
+};

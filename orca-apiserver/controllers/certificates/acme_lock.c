@@ -11,7 +11,7 @@
 #define LEASE_NS (10 * NS_PER_SEC)
 
 struct acme_lock {
-  struct api *api;
+  const struct controller_context *ctx;
   void (*changed)(void *arg);
   void *arg;
   struct storec_lease *lease; /* NULL: not wanted */
@@ -19,9 +19,9 @@ struct acme_lock {
   bool held, writing, freed;
 };
 
-struct acme_lock *acme_lock_new(struct api *api, void (*changed)(void *arg), void *arg) {
+struct acme_lock *acme_lock_new(const struct controller_context *ctx, void (*changed)(void *arg), void *arg) {
   struct acme_lock *lock = xcalloc(1, sizeof *lock);
-  *lock = (struct acme_lock){.api = api, .changed = changed, .arg = arg};
+  *lock = (struct acme_lock){.ctx = ctx, .changed = changed, .arg = arg};
   return lock;
 }
 
@@ -58,7 +58,7 @@ void acme_lock_put(const struct acme_lock *lock, struct storec_txn *txn, const M
   Model__Certificate record = MODEL__CERTIFICATE__INIT;
   if (order)
     content = *order;
-  content.node = lock->api->config->name;
+  content.node = lock->ctx->config->name;
   record.order = &content;
   storec_put_message(txn, KEY_CERTIFICATES SITE_ORDER_RECORD, &record.base, lock->lease_id);
 }
@@ -74,10 +74,10 @@ static void on_granted(void *arg, uint64_t id) {
   struct storec_txn *txn = storec_txn_new();
   lock->lease_id = id;
   lock->writing = true;
-  site_cert_get(&lock->api->cache, SITE_ORDER_RECORD, &mod);
+  site_cert_get(lock->ctx->cache, SITE_ORDER_RECORD, &mod);
   storec_if_mod_revision(txn, KEY_CERTIFICATES SITE_ORDER_RECORD, mod);
   acme_lock_put(lock, txn, NULL);
-  api_commit(lock->api, txn, on_written, lock);
+  lock->ctx->store->commit(lock->ctx->host, txn, on_written, lock);
 }
 
 static void on_lost(void *arg) {
@@ -93,11 +93,11 @@ bool acme_lock_is_held(const struct acme_lock *lock) {
 
 bool acme_lock_take(struct acme_lock *lock) {
   static const struct storec_lease_ops ops = {.granted = on_granted, .lost = on_lost};
-  const Model__Certificate *record = site_cert_get(&lock->api->cache, SITE_ORDER_RECORD, NULL);
+  const Model__Certificate *record = site_cert_get(lock->ctx->cache, SITE_ORDER_RECORD, NULL);
   const char *holder = record && record->order ? PB_STR(record->order->node) : "";
   /* A record of this node is a previous process's: there is one apiserver on a node. */
-  if (lock->held || lock->lease || lock->writing || (*holder && strcmp(holder, lock->api->config->name) != 0))
+  if (lock->held || lock->lease || lock->writing || (*holder && strcmp(holder, lock->ctx->config->name) != 0))
     return lock->held;
-  lock->lease = storec_lease_new(lock->api->store, LEASE_NS, &ops, lock);
+  lock->lease = lock->ctx->store->lease_new(lock->ctx->host, LEASE_NS, &ops, lock);
   return false;
 }

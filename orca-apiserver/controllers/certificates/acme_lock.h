@@ -5,12 +5,12 @@
 
 #include <stdbool.h>
 
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/controllers/controller.h"
 
 struct acme_lock;
 
 /* changed: called when the lock is held, and when it is lost. */
-struct acme_lock *acme_lock_new(struct api *api, void (*changed)(void *arg), void *arg);
+struct acme_lock *acme_lock_new(const struct controller_context *ctx, void (*changed)(void *arg), void *arg);
 void acme_lock_free(struct acme_lock *lock); /* gives the lock back */
 
 /* Returns whether it is held; else asks for it, unless another apiserver has it. */

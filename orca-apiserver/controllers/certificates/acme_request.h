@@ -3,13 +3,13 @@
 #define ORCA_APISERVER_ACME_REQUEST_H
 
 #include "orca-apiserver/access/site_certs.h"
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/controllers/controller.h"
 
 /* Appends the task as one line of JSON. The caller wipes the buffer: it has the account's key. */
-int acme_request(const struct api *api, enum site_task task, const char *name, struct buf *line, struct err *err);
+int acme_request(const struct controller_context *ctx, enum site_task task, const char *name, struct buf *line, struct err *err);
 /* Appends the line with the HMAC key of [acme] eab_hmac_key, likewise. */
-int acme_request_binding_key(const struct api *api, struct buf *line, struct err *err);
+int acme_request_binding_key(const struct controller_context *ctx, struct buf *line, struct err *err);
 /* Opens [acme] dns_hook for orca-acme, which is another user and may be unable to. -1: there is none that this process could run. */
-int acme_request_open_hook(const struct api *api);
+int acme_request_open_hook(const struct controller_context *ctx);
 
 #endif

@@ -11,6 +11,7 @@
 #include "common/log.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/renamed_volumes.h"
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_state.h"
@@ -18,28 +19,27 @@
 #include "orca-apiserver/git/registry_login.h"
 #include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/rest/own_request.h"
-#include "orca-apiserver/rest/worker.h"
 
 #define SOON (50 * NS_PER_MS)
 #define STORE_AGAIN NS_PER_SEC
 #define LOOK_AGAIN (30 * NS_PER_SEC)
 #define DEFAULT_INTERVAL_MS 300000
 #define DEPLOY_MAX_MS 1800000 /* then its master is taken for gone */
-#define ACTOR "git"
-#define SHORT 10 /* characters of a commit in texts */
+#define SHORT 10              /* characters of a commit in texts */
 
 struct infra_sync {
-  struct worker worker;
-  struct api *api;
+  struct controller controller;
+  const struct controller_context *ctx;
   struct git_task *fetch;
   struct status_reports statuses;
   struct own_request *deploy;
-  struct api_request *drift; /* waits for an answer; NULL: the current fetch is for a deploy */
-  json_t *body, *names;      /* of the deploy that is being started */
-  json_t *encrypted;         /* its secrets.enc.toml that are still to be set: PROJECT → text */
-  json_t *untried;           /* those of them that are still to be tried */
-  bool checked;              /* a dry run has shown that the deploy is accepted */
-  char secrets_of[100];      /* the file that is being set */
+  infra_drift_fn *drift; /* waits for an answer; NULL: the current fetch is for a deploy */
+  void *drift_arg;
+  json_t *body, *names; /* of the deploy that is being started */
+  json_t *encrypted;    /* its secrets.enc.toml that are still to be set: PROJECT → text */
+  json_t *untried;      /* those of them that are still to be tried */
+  bool checked;         /* a dry run has shown that the deploy is accepted */
+  char secrets_of[100]; /* the file that is being set */
   char commit[80], subject[200], confirmed[80];
   char *hosts;          /* the git host's SSH keys, of the last fetch */
   uint8_t settings[32]; /* hash of [git] when it was used last */
@@ -49,23 +49,23 @@ struct infra_sync {
 
 /* The current task is over. */
 static void finish(struct infra_sync *s) {
-  const Model__GitRepo *repo = git_repo(&s->api->cache);
+  const Model__GitRepo *repo = git_repo(s->ctx->cache);
   json_decref(s->body);
   json_decref(s->names);
   s->body = s->names = NULL;
   s->busy = false;
   if (s->again)
-    worker_run_in(&s->worker, SOON);
+    controller_run_in(&s->controller, SOON);
   else if (repo)
-    worker_run_in(&s->worker, (int64_t)PB_GET(repo, interval_ms, DEFAULT_INTERVAL_MS) * NS_PER_MS);
+    controller_run_in(&s->controller, (int64_t)PB_GET(repo, interval_ms, DEFAULT_INTERVAL_MS) * NS_PER_MS);
 }
 
 /* ---- the commit's status on the git host ---- */
 
 /* state: success, failure or pending. */
 static void set_status(struct infra_sync *s, const char *state, const char *text) {
-  const Model__GitRepo *repo = git_repo(&s->api->cache);
-  const Model__ClusterSpec *cluster = api_cache_cluster(&s->api->cache, NULL);
+  const Model__GitRepo *repo = git_repo(s->ctx->cache);
+  const Model__ClusterSpec *cluster = api_cache_cluster(s->ctx->cache, NULL);
   char context[80];
   if (!repo)
     return;
@@ -78,7 +78,7 @@ static void set_status(struct infra_sync *s, const char *state, const char *text
 
 /* A copy of the record, or a new one. */
 static Model__GitState *edit(struct infra_sync *s) {
-  Model__GitState *state = api_copy_or_new(git_state(&s->api->cache, NULL), &model__git_state__descriptor);
+  Model__GitState *state = api_copy_or_new(git_state(s->ctx->cache, NULL), &model__git_state__descriptor);
   if (s->hosts)
     api_set_text(&state->known_hosts, s->hosts);
   return state;
@@ -90,7 +90,7 @@ static Model__GitState *edit_commit(struct infra_sync *s, const char *result, co
   api_set_text(&state->commit, s->commit);
   api_set_text(&state->subject, s->subject);
   api_set_text(&state->result, result);
-  PB_SET(state, ms, api_now_ms(s->api));
+  PB_SET(state, ms, controller_now_ms(s->ctx));
   if (!services)
     return state;
   for (size_t i = 0; i < state->n_services; i++)
@@ -116,14 +116,14 @@ static void on_stored(void *arg, bool succeeded, const struct err *err) {
 
 /* Writes the record, with an event where kind is not NULL. Takes state. */
 static void store(struct infra_sync *s, Model__GitState *state, const char *kind, const char *message) {
-  const Model__GitRepo *repo = git_repo(&s->api->cache);
+  const Model__GitRepo *repo = git_repo(s->ctx->cache);
   if (repo) {
     struct storec_txn *txn = storec_txn_new();
     api_set_text(&state->repo, repo->repo);
     storec_put_message(txn, KEY_GIT, &state->base, 0);
     if (kind)
-      api_service_event(s->api, txn, NULL, kind, "", "", "%s", message);
-    worker_commit(&s->worker, txn);
+      writer_service_event(s->ctx->writer, txn, NULL, kind, "", "", "%s", message);
+    controller_commit(&s->controller, txn);
   } else { /* [git] was removed meanwhile */
     s->again = true;
     finish(s);
@@ -149,12 +149,11 @@ static void store_result(struct infra_sync *s, const char *result, const json_t 
 
 /* Who may push to the branch is an admin. A commit from the page is checked with its author's rights before it is pushed. */
 static int call(struct infra_sync *s, const char *path, json_t *body, const char *const *query, own_request_fn *done, struct err *err) {
-  const struct api_principal who = api_principal_of_cluster(ACTOR);
-  s->deploy = own_request_new(s->api, &who, "POST", path, body, query, done, s, err);
-  if (!s->deploy)
-    return -1;
-  own_request_of(s->deploy)->by_git = true;
-  return 0;
+  const struct api_principal who = api_principal_of_cluster(GIT_ACTOR);
+  const struct controller_request request = {
+      .who = &who, .method = "POST", .path = path, .body = body, .query = query, .by_git = true, .done = done, .arg = s};
+  s->deploy = s->ctx->requests->start(s->ctx->host, &request, err);
+  return s->deploy ? 0 : -1;
 }
 
 /* "shop/api: not ready in time", of the first service that failed. */
@@ -280,13 +279,13 @@ static bool leaves_volume_behind(const struct api_cache *cache, const json_t *bo
 
 /* Stores which services the deploy concerns before it starts: if it is interrupted, those that leave the repository are still known. */
 static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
-  const Model__GitState *old = git_state(&s->api->cache, NULL);
+  const Model__GitState *old = git_state(s->ctx->cache, NULL);
   size_t before = 0;
   char text[400];
   json_t *body = json_object_get(answer, "deploy"), *names = git_deploy_names(body);
-  json_t *removed = names ? git_removed_names(&s->api->cache, old, names, &before) : NULL, *all = names ? json_copy(names) : NULL;
+  json_t *removed = names ? git_removed_names(s->ctx->cache, old, names, &before) : NULL, *all = names ? json_copy(names) : NULL;
   bool confirmed = strcmp(s->commit, s->confirmed) == 0;
-  if (!confirmed && leaves_volume_behind(&s->api->cache, body, removed, text)) {
+  if (!confirmed && leaves_volume_behind(s->ctx->cache, body, removed, text)) {
     store_result(s, "held", NULL, text);
   } else if (!confirmed && removed && json_array_size(removed) * 2 > before) {
     list_removed(removed, before, text);
@@ -294,7 +293,7 @@ static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
   } else if (names) {
     json_array_extend(all, removed);
     Model__GitState *state = edit_commit(s, "deploying", all);
-    api_set_text(&state->node, s->api->config->name);
+    api_set_text(&state->node, s->ctx->config->name);
     s->body = json_incref(body);
     s->names = json_incref(names);
     json_decref(s->encrypted);
@@ -315,58 +314,50 @@ static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
 
 /* ---- what differs ---- */
 
-static void answer_drift(struct infra_sync *s, int status, const json_t *plan) {
-  struct api_request *r = s->drift;
-  char *changes = json_dumps(json_object_get(plan, "changes"), JSON_COMPACT);
-  if (status >= 400 || !changes) {
-    char why[400];
-    explain_failure(status, plan, why);
-    api_fail_with(r, ERR_UNPROCESSABLE, "the repository can't be deployed: %s", why);
-  } else {
-    struct api_json json = api_reply_json(r, 200);
-    api_json_str(&json, "commit", s->commit);
-    api_json_str(&json, "subject", s->subject);
-    api_json_raw(&json, "changes", changes);
-    api_json_bool(&json, "cluster_changed", json_is_true(json_object_get(plan, "cluster_changed")));
-    git_changes_by_hand(&s->api->cache, ACTOR, &json);
-    api_reply_end(r);
-  }
-  free(changes);
-}
-
-static void finish_drift(struct infra_sync *s) {
-  api_request_unref(s->drift);
+/* One of drift and err is NULL. */
+static void finish_drift(struct infra_sync *s, const struct infra_drift *drift, const struct err *err) {
+  s->drift(s->drift_arg, drift, err);
   s->drift = NULL;
   finish(s);
 }
 
 static void on_plan(void *arg, int status, const json_t *plan) {
   struct infra_sync *s = arg;
-  answer_drift(s, status, plan);
-  own_request_free(s->deploy);
+  struct own_request *request = s->deploy; /* owns the plan */
+  char *changes = json_dumps(json_object_get(plan, "changes"), JSON_COMPACT);
   s->deploy = NULL;
-  finish_drift(s);
+  if (status >= 400 || !changes) {
+    char why[400];
+    struct err err;
+    explain_failure(status, plan, why);
+    err_set(&err, ERR_UNPROCESSABLE, "the repository can't be deployed: %s", why);
+    finish_drift(s, NULL, &err);
+  } else {
+    const struct infra_drift drift = {
+        .commit = s->commit, .subject = s->subject, .changes = changes, .cluster_changed = json_is_true(json_object_get(plan, "cluster_changed"))};
+    finish_drift(s, &drift, NULL);
+  }
+  free(changes);
+  own_request_free(request);
 }
 
 static void plan_drift(struct infra_sync *s, const json_t *answer, const char *error) {
   static const char *const query[] = {"dry_run", "prune", "allow_empty", NULL};
   struct err err;
   if (*error) {
-    api_fail_with(s->drift, ERR_UNAVAILABLE, "the infra repository can't be read: %s", error);
-    finish_drift(s);
+    err_set(&err, ERR_UNAVAILABLE, "the infra repository can't be read: %s", error);
+    finish_drift(s, NULL, &err);
     return;
   }
-  if (call(s, "/api/v1/deploy", json_incref(json_object_get(answer, "deploy")), query, on_plan, &err) < 0) {
-    api_fail(s->drift, &err);
-    finish_drift(s);
-  }
+  if (call(s, "/api/v1/deploy", json_incref(json_object_get(answer, "deploy")), query, on_plan, &err) < 0)
+    finish_drift(s, NULL, &err);
 }
 
 /* ---- the fetch ---- */
 
 /* Nothing to deploy, or the repository can't be fetched: the record changes only when that is news. */
 static void store_fetch(struct infra_sync *s, const char *error) {
-  const Model__GitState *old = git_state(&s->api->cache, NULL);
+  const Model__GitState *old = git_state(s->ctx->cache, NULL);
   bool same_hosts = !s->hosts || (old && strcmp(PB_STR(old->known_hosts), s->hosts) == 0);
   if (same_hosts && strcmp(old ? PB_STR(old->fetch_error) : "", error) == 0) {
     finish(s);
@@ -391,7 +382,7 @@ static void on_fetched(void *arg, json_t *answer, const struct err *err) {
   }
   if (s->drift) {
     plan_drift(s, answer, fault ? fault : error);
-  } else if (!git_repo(&s->api->cache)) { /* [git] was removed meanwhile */
+  } else if (!git_repo(s->ctx->cache)) { /* [git] was removed meanwhile */
     finish(s);
   } else if (*error && s->commit[0]) {
     store_result(s, "failed", NULL, fault ? fault : error);
@@ -403,16 +394,16 @@ static void on_fetched(void *arg, json_t *answer, const struct err *err) {
 }
 
 static json_t *request_of(struct infra_sync *s, const Model__GitRepo *repo, struct err *err) {
-  const Model__GitState *state = git_state(&s->api->cache, NULL);
+  const Model__GitState *state = git_state(s->ctx->cache, NULL);
   bool anew = s->full || s->drift || !state || strcmp(PB_STR(state->result), "deploying") == 0;
   char home[PATH_MAX];
   struct buf key = BUF_INIT(SECRETS_VALUE_MAX);
-  json_t *env = json_object(), *signers = json_array(), *registries = registry_login_all(&s->api->cache, &s->api->keyring), *request = NULL;
+  json_t *env = json_object(), *signers = json_array(), *registries = registry_login_all(s->ctx->cache, s->ctx->keyring), *request = NULL;
   for (size_t i = 0; i < repo->n_env; i++)
     json_object_set_new(env, repo->env[i]->key, json_string(PB_STR(repo->env[i]->value)));
   for (size_t i = 0; i < repo->n_signers; i++)
     json_array_append_new(signers, json_string(repo->signers[i]));
-  if (git_home(s->api->config, home, err) == 0 && deploy_key_private(&s->api->cache, &s->api->keyring, "", &key, err) == 0) {
+  if (git_home(s->ctx->config, home, err) == 0 && deploy_key_private(s->ctx->cache, s->ctx->keyring, "", &key, err) == 0) {
     request =
         json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:s, s:s, s:O, s:b, s:O, s:O}", "home", home, "repo", repo->repo, "branch",
                   *PB_STR(repo->branch) ? repo->branch : "main", "environment", PB_STR(repo->environment), "last", state ? PB_STR(state->commit) : "",
@@ -428,20 +419,20 @@ static json_t *request_of(struct infra_sync *s, const Model__GitRepo *repo, stru
   return request;
 }
 
-static void start(struct infra_sync *s) {
+static void start_fetch(struct infra_sync *s) {
   struct err err;
-  const Model__GitRepo *repo = git_repo(&s->api->cache);
+  const Model__GitRepo *repo = git_repo(s->ctx->cache);
   s->again = false;
   if (!repo && s->drift) {
-    api_fail_with(s->drift, ERR_UNPROCESSABLE, "cluster.toml has no infra repository: [git] repo");
-    finish_drift(s);
+    err_set(&err, ERR_UNPROCESSABLE, "cluster.toml has no infra repository: [git] repo");
+    finish_drift(s, NULL, &err);
     return;
   }
   if (!repo)
     return;
   s->busy = true;
   json_t *request = request_of(s, repo, &err);
-  s->fetch = request ? git_task_start(s->api->loop, request, on_fetched, s, &err) : NULL;
+  s->fetch = request ? git_task_start(s->ctx->loop, request, on_fetched, s, &err) : NULL;
   if (!s->drift)
     s->full = s->forget_host = false;
   if (!s->fetch)
@@ -450,22 +441,22 @@ static void start(struct infra_sync *s) {
 
 /* Whether another master deploys now, or is the one that looks at the branch: the scheduler's. */
 static bool is_of_another(const struct infra_sync *s) {
-  const struct api_cache *cache = &s->api->cache;
+  const struct api_cache *cache = s->ctx->cache;
   const Model__GitState *state = git_state(cache, NULL);
-  bool deploying = state && strcmp(PB_STR(state->result), "deploying") == 0 && strcmp(PB_STR(state->node), s->api->config->name) != 0 &&
-                   api_now_ms(s->api) - state->ms < DEPLOY_MAX_MS;
-  return deploying || (!s->asked && !api_leads(s->api));
+  bool deploying = state && strcmp(PB_STR(state->result), "deploying") == 0 && strcmp(PB_STR(state->node), s->ctx->config->name) != 0 &&
+                   controller_now_ms(s->ctx) - state->ms < DEPLOY_MAX_MS;
+  return deploying || (!s->asked && !controller_leads(s->ctx));
 }
 
 static void on_timer(void *arg) {
   struct infra_sync *s = arg;
-  if (!s->api->store_connected) {
-    worker_run_in(&s->worker, STORE_AGAIN);
+  if (!s->ctx->store->is_connected(s->ctx->host)) {
+    controller_run_in(&s->controller, STORE_AGAIN);
   } else if (!s->busy && is_of_another(s)) {
-    worker_run_in(&s->worker, s->asked ? STORE_AGAIN : LOOK_AGAIN);
+    controller_run_in(&s->controller, s->asked ? STORE_AGAIN : LOOK_AGAIN);
   } else if (!s->busy) {
     s->asked = false;
-    start(s);
+    start_fetch(s);
   }
 }
 
@@ -474,38 +465,47 @@ static void on_timer(void *arg) {
 static void check_branch(struct infra_sync *s) {
   s->again = s->busy;
   if (!s->busy)
-    worker_run_in(&s->worker, 0);
+    controller_run_in(&s->controller, 0);
 }
 
-void infra_sync_now(struct infra_sync *s) {
+void infra_sync_now(const struct controller_set *set) {
+  struct infra_sync *s = controllers_find(set, &git_controller);
   if (!s)
     return;
   s->asked = true;
   check_branch(s);
 }
 
-void infra_sync_again(struct infra_sync *s, bool confirm) {
-  const Model__GitState *state = git_state(&s->api->cache, NULL);
+void infra_sync_again(const struct controller_set *set, bool confirm) {
+  struct infra_sync *s = controllers_find(set, &git_controller);
+  if (!s)
+    return;
+  const Model__GitState *state = git_state(s->ctx->cache, NULL);
   if (confirm && state && strcmp(PB_STR(state->result), "held") == 0)
     snprintf(s->confirmed, sizeof s->confirmed, "%s", PB_STR(state->commit));
   s->full = true;
-  infra_sync_now(s);
+  infra_sync_now(set);
 }
 
-void infra_sync_forget_host(struct infra_sync *s) {
+void infra_sync_forget_host(const struct controller_set *set) {
+  struct infra_sync *s = controllers_find(set, &git_controller);
+  if (!s)
+    return;
   s->forget_host = true;
-  infra_sync_now(s);
+  infra_sync_now(set);
 }
 
-bool infra_sync_is_busy(const struct infra_sync *s) {
-  return s && (s->busy || s->again || (s->full && loop_timer_is_set(&s->worker.timer)));
+bool infra_sync_is_busy(const struct controller_set *set) {
+  const struct infra_sync *s = controllers_find(set, &git_controller);
+  return s && (s->busy || s->again || (s->full && loop_timer_is_set(&s->controller.timer)));
 }
 
-void infra_sync_settings_changed(struct infra_sync *s) {
+static void follow_settings(void *arg) {
+  struct infra_sync *s = arg;
   static const uint8_t none[32];
   struct buf packed = BUF_INIT((size_t)1 << 20);
   uint8_t hash[32];
-  const Model__GitRepo *repo = s ? git_repo(&s->api->cache) : NULL;
+  const Model__GitRepo *repo = git_repo(s->ctx->cache);
   if (!repo)
     return;
   pb_pack(&repo->base, &packed);
@@ -518,13 +518,26 @@ void infra_sync_settings_changed(struct infra_sync *s) {
   check_branch(s);
 }
 
-void infra_sync_drift(struct infra_sync *s, struct api_request *r) {
+static void on_changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
+  const struct infra_sync *s = arg;
+  (void)key;
+  (void)old;
+  (void)now;
+  if (kind == API_CLUSTER && s->ctx->store->is_connected(s->ctx->host)) /* otherwise they are followed at the connection */
+    follow_settings(arg);
+}
+
+void infra_sync_drift(const struct controller_set *set, infra_drift_fn *done, void *arg) {
+  struct infra_sync *s = controllers_find(set, &git_controller);
+  struct err err;
   if (!s || s->busy) {
-    api_fail_with(r, ERR_BUSY, "the infra repository is being deployed: try again in a moment");
+    err_set(&err, ERR_BUSY, "the infra repository is being deployed: try again in a moment");
+    done(arg, NULL, &err);
     return;
   }
-  s->drift = api_request_ref(r);
-  start(s);
+  s->drift = done;
+  s->drift_arg = arg;
+  start_fetch(s);
 }
 
 static void stop(void *arg) {
@@ -532,18 +545,27 @@ static void stop(void *arg) {
   git_task_cancel(s->fetch);
   status_reports_close(&s->statuses);
   own_request_free(s->deploy);
-  api_request_unref(s->drift);
+  if (s->drift)
+    s->drift(s->drift_arg, NULL, NULL);
   json_decref(s->body);
   json_decref(s->names);
   json_decref(s->encrypted);
   json_decref(s->untried);
   free(s->hosts);
-  s->api->infra = NULL;
 }
 
-void infra_sync_open(struct api *api) {
-  static const struct worker_ops ops = {
-      .run = on_timer, .stored = on_stored, .stop = stop, .not_stored = "the state of the infra repository was not stored"};
-  struct infra_sync *s = api->infra = worker_new(api, sizeof *s, &ops);
-  s->api = s->statuses.api = api;
+static void start(void *arg) {
+  struct infra_sync *s = arg;
+  s->ctx = s->statuses.ctx = s->controller.ctx;
 }
+
+const struct controller_ops git_controller = {
+    .size = sizeof(struct infra_sync),
+    .start = start,
+    .run = on_timer,
+    .stored = on_stored,
+    .stop = stop,
+    .changed = on_changed,
+    .synced = follow_settings,
+    .not_stored = "the state of the infra repository was not stored",
+};

@@ -10,18 +10,22 @@
 #ifndef ORCA_APISERVER_INFRA_SYNC_H
 #define ORCA_APISERVER_INFRA_SYNC_H
 
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/controllers/controller_set.h"
 
-void infra_sync_open(struct api *api);
-
-void infra_sync_now(struct infra_sync *sync); /* after a push; takes NULL */
-/* Call it when cluster.toml has changed. Takes NULL. */
-void infra_sync_settings_changed(struct infra_sync *sync);
+void infra_sync_now(const struct controller_set *set); /* after a push */
 /* Deploys the branch although its commit is known; confirm: also when that removes most services. */
-void infra_sync_again(struct infra_sync *sync, bool confirm);
-void infra_sync_forget_host(struct infra_sync *sync); /* the next connection accepts any key of the git host */
-bool infra_sync_is_busy(const struct infra_sync *sync);
-/* Answers the request with what a deploy of the branch would change now. */
-void infra_sync_drift(struct infra_sync *sync, struct api_request *request);
+void infra_sync_again(const struct controller_set *set, bool confirm);
+void infra_sync_forget_host(const struct controller_set *set); /* the next connection accepts any key of the git host */
+bool infra_sync_is_busy(const struct controller_set *set);
+
+struct infra_drift { /* borrowed texts */
+  const char *commit, *subject;
+  const char *changes; /* as in the plan of a deploy: a JSON array */
+  bool cluster_changed;
+};
+/* Either drift or err; neither when the apiserver ends first. */
+typedef void infra_drift_fn(void *arg, const struct infra_drift *drift, const struct err *err);
+/* Finds what a deploy of the branch would change now. Calls done once, perhaps before it returns. */
+void infra_sync_drift(const struct controller_set *set, infra_drift_fn *done, void *arg);
 
 #endif

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/state/json_out.h"
 
 static void attribute(struct api_json *json, const char *key, const char *value) {
   api_json_object(json, NULL);

@@ -16,7 +16,7 @@
 #define SPANS_BEGIN "{\"resourceSpans\":["
 
 struct otlp_sender {
-  struct api *api;
+  const struct controller_context *ctx;
   struct post_link *link;    /* NULL: there is no endpoint */
   char url[1100];            /* the link's */
   struct buf metrics, spans; /* what waits; spans: without the end */
@@ -26,10 +26,10 @@ struct otlp_sender {
 
 static int give_login(void *arg, struct post_link *l, const char *url, struct err *err) {
   const struct otlp_sender *o = arg;
-  const Model__ClusterSpec *cluster = api_settings(&o->api->cache);
+  const Model__ClusterSpec *cluster = api_settings(o->ctx->cache);
   char *password = NULL;
   (void)url;
-  if (*PB_STR(cluster->otlp_password) && !(password = secrets_fill_in(&o->api->cache, &o->api->keyring, cluster->otlp_password, err)))
+  if (*PB_STR(cluster->otlp_password) && !(password = secrets_fill_in(o->ctx->cache, o->ctx->keyring, cluster->otlp_password, err)))
     return -1;
   post_link_login(l, cluster->otlp_user, password);
   secrets_text_free(password);
@@ -55,7 +55,7 @@ static void on_done(void *arg, int status, const char *why) {
 /* Returns whether there is an endpoint. */
 static bool follow_settings(struct otlp_sender *o) {
   static const struct post_link_ops ops = {give_login, on_done};
-  const char *url = PB_STR(api_settings(&o->api->cache)->otlp_endpoint);
+  const char *url = PB_STR(api_settings(o->ctx->cache)->otlp_endpoint);
   if (strcmp(o->url, url) != 0) {
     post_link_free(o->link);
     o->link = NULL;
@@ -63,7 +63,7 @@ static bool follow_settings(struct otlp_sender *o) {
     o->failed = false;
     snprintf(o->url, sizeof o->url, "%s", url);
   }
-  if (*url && !o->link && !(o->link = post_link_new(o->api->loop, url, &ops, o)))
+  if (*url && !o->link && !(o->link = post_link_new(o->ctx->loop, url, &ops, o)))
     log_error("no memory to send metrics and spans");
   return o->link != NULL;
 }
@@ -85,10 +85,10 @@ static void send_next(struct otlp_sender *o) {
 }
 
 void otlp_sender_metrics(struct otlp_sender *o, const struct history *history) {
-  if (!follow_settings(o) || !api_leads(o->api))
+  if (!follow_settings(o) || !controller_leads(o->ctx))
     return;
   buf_free(&o->metrics); /* older values that still wait */
-  otlp_format_metrics(history, PB_STR(api_settings(&o->api->cache)->name), api_now_ms(o->api), &o->metrics);
+  otlp_format_metrics(history, PB_STR(api_settings(o->ctx->cache)->name), controller_now_ms(o->ctx), &o->metrics);
   if (buf_failed(&o->metrics)) {
     log_error("no memory to send metrics");
     buf_free(&o->metrics);
@@ -109,9 +109,9 @@ void otlp_sender_spans(struct otlp_sender *o, const char *node, const Node__Span
   send_next(o);
 }
 
-struct otlp_sender *otlp_sender_new(struct api *api) {
+struct otlp_sender *otlp_sender_new(const struct controller_context *ctx) {
   struct otlp_sender *o = xcalloc(1, sizeof *o);
-  *o = (struct otlp_sender){.api = api, .metrics = BUF_INIT(BODY_MAX), .spans = BUF_INIT(SPANS_MAX)};
+  *o = (struct otlp_sender){.ctx = ctx, .metrics = BUF_INIT(BODY_MAX), .spans = BUF_INIT(SPANS_MAX)};
   return o;
 }
 

@@ -3,13 +3,13 @@
 #ifndef ORCA_APISERVER_HISTORY_OTLP_SENDER_H
 #define ORCA_APISERVER_HISTORY_OTLP_SENDER_H
 
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/controllers/controller.h"
 #include "orca-apiserver/state/history.h"
 #include "proto/node.pb-c.h"
 
 struct otlp_sender;
 
-struct otlp_sender *otlp_sender_new(struct api *api);
+struct otlp_sender *otlp_sender_new(const struct controller_context *ctx);
 void otlp_sender_free(struct otlp_sender *o);
 void otlp_sender_metrics(struct otlp_sender *o, const struct history *history);
 void otlp_sender_spans(struct otlp_sender *o, const char *node, const Node__Spans *spans);

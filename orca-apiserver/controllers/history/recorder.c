@@ -5,22 +5,23 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/controllers/history/otlp_sender.h"
-#include "orca-apiserver/rest/worker.h"
+#include "orca-apiserver/controllers/table.h"
 
 #define OLD_MS 60000 /* older figures count as missing */
 
 struct recorder {
-  struct worker worker;
-  struct api *api;
+  struct controller controller;
+  const struct controller_context *ctx;
   struct history history;
+  struct otlp_sender *otlp;
 };
 
 static void record_node(struct recorder *r, const Model__Node *node) {
   const char *name = PB_STR(node->name);
-  const Model__NodeStatus *status = api_cache_node_status(&r->api->cache, name);
-  const struct api_node_use *use = api_stats_node(&r->api->stats, name);
+  const Model__NodeStatus *status = api_cache_node_status(r->ctx->cache, name);
+  const struct api_node_use *use = api_stats_node(r->ctx->stats, name);
   char key[200];
-  if (!status || !use || api_now_ms(r->api) - use->at_ms > OLD_MS)
+  if (!status || !use || controller_now_ms(r->ctx) - use->at_ms > OLD_MS)
     return;
   double cores = status->cpu_milli / 1000.0, memory = (double)status->memory;
   const double values[HISTORY_METRICS] = {use->cpu_milli / 1000.0,
@@ -37,12 +38,12 @@ static void record_node(struct recorder *r, const Model__Node *node) {
 static void record_service(struct recorder *r, const Model__Service *s) {
   const char *project = PB_STR(s->project), *name = PB_STR(s->name);
   double cpu = 0, memory = 0, rx = NAN, tx = NAN;
-  int64_t now = api_now_ms(r->api);
+  int64_t now = controller_now_ms(r->ctx);
   struct api_rates rates;
   char key[200];
-  struct api_records all = api_records_of(&r->api->cache, API_INSTANCES, project, name);
+  struct api_records all = api_records_of(r->ctx->cache, API_INSTANCES, project, name);
   for (const Model__Instance *instance; (instance = api_next(&all));) {
-    const struct api_usage *u = api_stats_instance(&r->api->stats, project, name, instance->number);
+    const struct api_usage *u = api_stats_instance(r->ctx->stats, project, name, instance->number);
     if (!u || now - u->at_ms > OLD_MS)
       continue;
     cpu += u->cpu_milli / 1000.0;
@@ -53,7 +54,7 @@ static void record_service(struct recorder *r, const Model__Service *s) {
     }
   }
   snprintf(key, sizeof key, "%.64s/%.64s", project, name);
-  api_stats_traffic(&r->api->stats, key, now, &rates);
+  api_stats_traffic(r->ctx->stats, key, now, &rates);
   const double values[HISTORY_METRICS] = {cpu,
                                           memory,
                                           rx,
@@ -67,31 +68,43 @@ static void record_service(struct recorder *r, const Model__Service *s) {
 
 static void on_timer(void *arg) {
   struct recorder *r = arg;
-  struct api_records nodes = api_records(&r->api->cache, API_NODES), services = api_records(&r->api->cache, API_SERVICES);
-  worker_run_in(&r->worker, HISTORY_FINE_MS * NS_PER_MS);
-  history_advance(&r->history, api_now_ms(r->api));
+  struct api_records nodes = api_records(r->ctx->cache, API_NODES), services = api_records(r->ctx->cache, API_SERVICES);
+  controller_run_in(&r->controller, HISTORY_FINE_MS * NS_PER_MS);
+  history_advance(&r->history, controller_now_ms(r->ctx));
   for (const Model__Node *node; (node = api_next(&nodes));)
     record_node(r, node);
   for (const Model__Service *service; (service = api_next(&services));)
     record_service(r, service);
-  otlp_sender_metrics(r->api->otlp, &r->history);
+  otlp_sender_metrics(r->otlp, &r->history);
+}
+
+static void on_spans(void *arg, const char *node, const Node__Spans *spans) {
+  otlp_sender_spans(((struct recorder *)arg)->otlp, node, spans);
+}
+
+const struct history *recorder_history(const struct controller_set *set) {
+  static const struct history none = {.fine = 0};
+  const struct recorder *r = controllers_find(set, &history_controller);
+  return r ? &r->history : &none;
 }
 
 static void stop(void *arg) {
   struct recorder *r = arg;
-  r->api->history = NULL;
-  r->api->take_spans = NULL;
-  otlp_sender_free(r->api->otlp);
-  r->api->otlp = NULL;
+  otlp_sender_free(r->otlp);
   history_fini(&r->history);
 }
 
-void recorder_open(struct api *api) {
-  static const struct worker_ops ops = {.run = on_timer, .stop = stop};
-  struct recorder *r = worker_new(api, sizeof *r, &ops);
-  r->api = api;
-  api->otlp = otlp_sender_new(api);
-  api->history = &r->history;
-  api->take_spans = otlp_sender_spans;
-  worker_run_in(&r->worker, 2 * NS_PER_SEC); /* nodes have reported by then */
+static void start(void *arg) {
+  struct recorder *r = arg;
+  r->ctx = r->controller.ctx;
+  r->otlp = otlp_sender_new(r->ctx);
+  controller_run_in(&r->controller, 2 * NS_PER_SEC); /* nodes have reported by then */
 }
+
+const struct controller_ops history_controller = {
+    .size = sizeof(struct recorder),
+    .start = start,
+    .run = on_timer,
+    .stop = stop,
+    .spans = on_spans,
+};

@@ -3,9 +3,10 @@
 #ifndef ORCA_APISERVER_RECORDER_H
 #define ORCA_APISERVER_RECORDER_H
 
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/controllers/controller_set.h"
 #include "orca-apiserver/state/history.h"
 
-void recorder_open(struct api *api); /* sets api->history */
+/* Borrowed until the loop's next callback. Never NULL: it is empty while the controller does not run. */
+const struct history *recorder_history(const struct controller_set *set);
 
 #endif

@@ -1,5 +1,5 @@
-#include "orca-apiserver/controllers/images/image_updates.h"
-
+/* [service.update]: looks for newer versions of images in their registries, one service after the other, and rolls them out. With several masters,
+ * that of the active scheduler does it. Threads: the loop's. */
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,19 +10,19 @@
 #include "common/image_ref.h"
 #include "common/log.h"
 #include "common/spec/image_update.h"
+#include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/git_task.h"
 #include "orca-apiserver/git/registry_login.h"
-#include "orca-apiserver/rest/worker.h"
 
 #define EVERY (5 * NS_PER_SEC) /* looks which services are due, in the cache alone */
 #define DEFAULT_INTERVAL_MS 300000
 #define ACTOR "update"
 
 struct image_updates {
-  struct worker worker;
-  struct api *api;
+  struct controller controller;
+  const struct controller_context *ctx;
   struct git_task *task; /* NULL: no registry is being asked */
   char project[64], name[64];
   struct api_smap asked;    /* PROJECT/NAME → when, in seconds of the loop's clock */
@@ -41,7 +41,7 @@ static void on_stored(void *arg, bool succeeded, const struct err *err) {
   (void)succeeded; /* somebody changed the service meanwhile: the next look decides again */
   if (err)
     log_warn("an image was not updated", "project", u->project, "service", u->name, "error", err->msg);
-  worker_run_in(&u->worker, 0);
+  controller_run_in(&u->controller, 0);
 }
 
 /* The image with another tag. A digest is left out: it was that of the old one. */
@@ -51,15 +51,15 @@ static void with_tag(const char *image, const struct image_ref *ref, const char 
 }
 
 static bool store_update(struct image_updates *u, const Model__Service *old, uint64_t mod, const Model__ServiceSpec *spec, const char *image) {
-  struct api *api = u->api;
+  const struct controller_context *ctx = u->ctx;
   struct storec_txn *txn = storec_txn_new();
   struct err err;
-  if (api_deploy_image(&api->writer, old, mod, image, ACTOR, txn, &err) < 0) {
+  if (api_deploy_image(ctx->writer, old, mod, image, ACTOR, txn, &err) < 0) {
     storec_txn_free(txn);
     return false;
   }
-  api_service_event(api, txn, NULL, "service.updated", old->project, old->name, "from %s to %s", PB_STR(spec->image), image);
-  worker_commit(&u->worker, txn);
+  writer_service_event(ctx->writer, txn, NULL, "service.updated", old->project, old->name, "from %s to %s", PB_STR(spec->image), image);
+  controller_commit(&u->controller, txn);
   return true;
 }
 
@@ -75,14 +75,15 @@ static void record_failure(struct image_updates *u, const char *why) {
   *last = *why ? xstrdup(why) : NULL;
   struct storec_txn *txn = *why ? storec_txn_new() : NULL;
   if (txn) {
-    api_service_event(u->api, txn, NULL, "service.update_failed", u->project, u->name, "its registry was not asked for newer versions: %s", why);
-    api_commit(u->api, txn, api_ignore_commit, NULL);
+    writer_service_event(u->ctx->writer, txn, NULL, "service.update_failed", u->project, u->name, "its registry was not asked for newer versions: %s",
+                         why);
+    u->ctx->store->commit(u->ctx->host, txn, api_ignore_commit, NULL);
   }
 }
 
 static void on_tags(void *arg, json_t *answer, const struct err *err) {
   struct image_updates *u = arg;
-  const struct api_cache *cache = &u->api->cache;
+  const struct api_cache *cache = u->ctx->cache;
   uint64_t mod;
   const char *why = err ? err->msg : json_string_value(json_object_get(answer, "error"));
   const Model__Service *s = api_cache_service(cache, u->project, u->name, &mod);
@@ -91,7 +92,7 @@ static void on_tags(void *arg, json_t *answer, const struct err *err) {
   u->task = NULL;
   record_failure(u, why ? why : "");
   if (!spec || image_ref_parse(PB_STR(spec->image), &ref) < 0) {
-    worker_run_in(&u->worker, 0);
+    controller_run_in(&u->controller, 0);
     return;
   }
   const char *newest = ref.tag;
@@ -105,18 +106,18 @@ static void on_tags(void *arg, json_t *answer, const struct err *err) {
   char image[600];
   with_tag(spec->image, &ref, newest, image);
   if (newest == ref.tag || !store_update(u, s, mod, spec, image))
-    worker_run_in(&u->worker, 0);
+    controller_run_in(&u->controller, 0);
 }
 
 /* ---- which service is next ---- */
 
-static json_t *request_for(const struct api *api, const Model__ServiceSpec *spec, struct err *err) {
+static json_t *request_for(const struct controller_context *ctx, const Model__ServiceSpec *spec, struct err *err) {
   struct image_ref ref;
   if (image_ref_parse(PB_STR(spec->image), &ref) < 0) {
     err_set(err, ERR_INVALID, "%.200s is not the name of an image", PB_STR(spec->image));
     return NULL;
   }
-  json_t *tags = registry_login_for(&api->cache, &api->keyring, PB_STR(spec->project), ref.registry, err);
+  json_t *tags = registry_login_for(ctx->cache, ctx->keyring, PB_STR(spec->project), ref.registry, err);
   if (!tags)
     return NULL;
   json_object_set_new(tags, "registry", json_string(ref.registry));
@@ -128,7 +129,7 @@ static bool is_due(struct image_updates *u, const Model__Service *s, const Model
   char id[GIT_STATE_ID_MAX];
   snprintf(id, sizeof id, "%s/%s", s->project, s->name);
   void **asked = api_smap_slot(&u->asked, id);
-  uintptr_t now = (uintptr_t)(loop_now(u->api->loop) / NS_PER_SEC),
+  uintptr_t now = (uintptr_t)(loop_now(u->ctx->loop) / NS_PER_SEC),
             interval = (uintptr_t)(PB_GET(spec->update, interval_ms, DEFAULT_INTERVAL_MS) / 1000);
   if (*asked && now - (uintptr_t)*asked < interval)
     return false;
@@ -138,22 +139,22 @@ static bool is_due(struct image_updates *u, const Model__Service *s, const Model
 
 static void on_timer(void *arg) {
   struct image_updates *u = arg;
-  struct api *api = u->api;
-  struct api_records all = api_records(&api->cache, API_SERVICES);
-  for (const Model__Service *s; api->store_connected && api_leads(api) && (s = api_next(&all));) {
-    const Model__ServiceSpec *spec = spec_of(&api->cache, s);
+  const struct controller_context *ctx = u->ctx;
+  struct api_records all = api_records(ctx->cache, API_SERVICES);
+  for (const Model__Service *s; ctx->store->is_connected(ctx->host) && controller_leads(ctx) && (s = api_next(&all));) {
+    const Model__ServiceSpec *spec = spec_of(ctx->cache, s);
     struct err err;
     if (!spec || !is_due(u, s, spec))
       continue;
     snprintf(u->project, sizeof u->project, "%s", s->project);
     snprintf(u->name, sizeof u->name, "%s", s->name);
-    json_t *request = request_for(api, spec, &err);
-    u->task = request ? git_task_start(api->loop, request, on_tags, u, &err) : NULL;
+    json_t *request = request_for(ctx, spec, &err);
+    u->task = request ? git_task_start(ctx->loop, request, on_tags, u, &err) : NULL;
     if (u->task)
       return; /* on_tags() continues */
     record_failure(u, err.msg);
   }
-  worker_run_in(&u->worker, EVERY);
+  controller_run_in(&u->controller, EVERY);
 }
 
 static void stop(void *arg) {
@@ -163,9 +164,16 @@ static void stop(void *arg) {
   api_smap_clear(&u->failures, free);
 }
 
-void image_updates_open(struct api *api) {
-  static const struct worker_ops ops = {.run = on_timer, .stored = on_stored, .stop = stop};
-  struct image_updates *u = worker_new(api, sizeof *u, &ops);
-  u->api = api;
-  worker_run_in(&u->worker, EVERY);
+static void start(void *arg) {
+  struct image_updates *u = arg;
+  u->ctx = u->controller.ctx;
+  controller_run_in(&u->controller, EVERY);
 }
+
+const struct controller_ops images_controller = {
+    .size = sizeof(struct image_updates),
+    .start = start,
+    .run = on_timer,
+    .stored = on_stored,
+    .stop = stop,
+};

@@ -1,5 +1,5 @@
-#include "orca-apiserver/controllers/maintenance/maintenance.h"
-
+/* Carries out node_reboot.h on the leading master: by [maintenance], and for `orcactl node reboot`. It looks every ten seconds, and soon after a
+ * change of nodes or settings. Threads: the loop's. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,10 +10,19 @@
 #include "orca-apiserver/controllers/maintenance/node_orders.h"
 #include "orca-apiserver/controllers/maintenance/node_reboot.h"
 #include "orca-apiserver/controllers/maintenance/orca_update.h"
+#include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/gateway/node_links.h"
 #include "orca-apiserver/state/node_maintenance.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 
+#define AGAIN (10 * NS_PER_SEC)
+#define SOON (50 * NS_PER_MS)
 #define WINDOW_MS (UINT64_C(2) * 3600 * 1000)
+
+struct maintenance {
+  struct controller controller;
+  struct auto_update update;
+};
 
 static bool is_master(const Model__Node *node) {
   return strcmp(PB_STR(node->role), "master") == 0;
@@ -51,24 +60,24 @@ static bool reboots_always(const struct api_cache *cache) {
          PB_GET(cluster->maintenance, reboot, MODEL__REBOOT_WHEN__REBOOT_NEEDED) == MODEL__REBOOT_WHEN__REBOOT_ALWAYS;
 }
 
-static struct reboot_candidate candidate(const struct api *api, const Model__Node *node) {
+static struct reboot_candidate candidate(const struct controller_context *ctx, const Model__Node *node) {
   return (struct reboot_candidate){.name = node->name,
                                    .is_master = is_master(node),
-                                   .leads = strcmp(node->name, api->config->name) == 0,
-                                   .ready = api_node_is_ready(&api->cache, node->name),
+                                   .leads = strcmp(node->name, ctx->config->name) == 0,
+                                   .ready = api_node_is_ready(ctx->cache, node->name),
                                    .state = node->reboot ? node->reboot->state : MODEL__REBOOT_STATE__REBOOT_DONE,
                                    .requested_ms = node->reboot ? node->reboot->requested_ms : 0};
 }
 
 /* Of the nodes that wait for an update. *ret_stopped_by: another one of the same update that has failed; "": none. */
-static bool has_turn(const struct api *api, const Model__Node *node, const char **ret_stopped_by) {
+static bool has_turn(const struct controller_context *ctx, const Model__Node *node, const char **ret_stopped_by) {
   size_t count;
-  const struct api_smap_entry *all = api_cache_all(&api->cache, API_NODES, &count);
+  const struct api_smap_entry *all = api_cache_all(ctx->cache, API_NODES, &count);
   struct reboot_candidate *list = xcalloc(count + 1, sizeof *list);
   *ret_stopped_by = "";
   for (size_t i = 0; i < count; i++) {
     const Model__Node *other = API_MSG(&all[i], Model__Node);
-    list[i] = candidate(api, other);
+    list[i] = candidate(ctx, other);
     if (list[i].state == MODEL__REBOOT_STATE__REBOOT_FAILED && list[i].requested_ms == node->reboot->requested_ms)
       *ret_stopped_by = other->name;
   }
@@ -77,8 +86,8 @@ static bool has_turn(const struct api *api, const Model__Node *node, const char 
   return name && strcmp(name, node->name) == 0;
 }
 
-static void read_facts(const struct api *api, const Model__Node *node, struct reboot_facts *ret) {
-  const struct api_cache *cache = &api->cache;
+static void read_facts(const struct controller_context *ctx, const Model__Node *node, struct reboot_facts *ret) {
+  const struct api_cache *cache = ctx->cache;
   const Model__NodeStatus *status = api_cache_node_status(cache, node->name);
   const Model__PackageWork *said = status ? status->package_work : NULL;
   struct api_records all = api_records(cache, API_NODES);
@@ -94,7 +103,7 @@ static void read_facts(const struct api *api, const Model__Node *node, struct re
                                .must_reboot = node->reboot->work == MODEL__NODE_WORK__WORK_PACKAGES &&
                                               (reboots_always(cache) || (status && PB_GET(status, needs_reboot, false)))};
   if (ret->state == MODEL__REBOOT_STATE__REBOOT_WAITING)
-    ret->turn = has_turn(api, node, &ret->stopped_by);
+    ret->turn = has_turn(ctx, node, &ret->stopped_by);
   for (const Model__Node *other; (other = api_next(&all));)
     ret->others &= other == node || !is_master(other) || api_node_is_ready(cache, other->name);
 }
@@ -102,7 +111,7 @@ static void read_facts(const struct api *api, const Model__Node *node, struct re
 /* ---- records ---- */
 
 struct ordered { /* sent once the record says that it is on its way */
-  struct api *api;
+  const struct controller_context *ctx;
   char node[64];
 };
 
@@ -111,61 +120,62 @@ static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct
   (void)revision;
   (void)err;
   if (succeeded)
-    order_reboot(o->api, o->node);
+    order_reboot(o->ctx, o->node);
   free(o);
 }
 
 /* Of the end; why: "" when all went well. */
-static void add_event(struct api *api, const Model__Node *node, const char *why, struct storec_txn *txn) {
+static void add_event(const struct controller_context *ctx, const Model__Node *node, const char *why, struct storec_txn *txn) {
   const char *version = PB_STR(node->reboot->version);
   bool update = node->reboot->work == MODEL__NODE_WORK__WORK_ORCA, packages = node->reboot->state == MODEL__REBOOT_STATE__REBOOT_INSTALLING;
   if (update && *why)
-    api_service_event(api, txn, NULL, "node.update_failed", "", "", "node %s does not have version %s of orca: %s", node->name, version, why);
+    writer_service_event(ctx->writer, txn, NULL, "node.update_failed", "", "", "node %s does not have version %s of orca: %s", node->name, version,
+                         why);
   else if (update)
-    api_service_event(api, txn, NULL, "node.updated", "", "", "node %s has version %s of orca", node->name, version);
+    writer_service_event(ctx->writer, txn, NULL, "node.updated", "", "", "node %s has version %s of orca", node->name, version);
   else if (*why)
-    api_service_event(api, txn, NULL, "node.reboot_failed", "", "", "node %s: %s", node->name, why);
+    writer_service_event(ctx->writer, txn, NULL, "node.reboot_failed", "", "", "node %s: %s", node->name, why);
   else
-    api_service_event(api, txn, NULL, "node.rebooted", "", "", "node %s has %s and takes instances again", node->name,
-                      packages ? "updated its packages" : "rebooted");
+    writer_service_event(ctx->writer, txn, NULL, "node.rebooted", "", "", "node %s has %s and takes instances again", node->name,
+                         packages ? "updated its packages" : "rebooted");
 }
 
-static void change_state(struct api *api, const Model__Node *node, uint64_t mod, Model__RebootState state, const char *why) {
-  const Model__NodeStatus *status = api_cache_node_status(&api->cache, node->name);
+static void change_state(const struct controller_context *ctx, const Model__Node *node, uint64_t mod, Model__RebootState state, const char *why) {
+  const Model__NodeStatus *status = api_cache_node_status(ctx->cache, node->name);
   struct storec_txn *txn = storec_txn_new();
   struct ordered *order = state == MODEL__REBOOT_STATE__REBOOT_REBOOTING ? xmalloc(sizeof *order) : NULL;
   Model__Node copy = *node; /* both share their texts */
   Model__NodeReboot reboot = *node->reboot;
   copy.reboot = &reboot;
   PB_SET(&reboot, state, state);
-  PB_SET(&reboot, since_ms, api_now_ms(api));
+  PB_SET(&reboot, since_ms, controller_now_ms(ctx));
   reboot.error = *why ? PB_BORROW(why) : NULL;
   if (order) {
     reboot.boot = status ? status->boot : NULL;
-    order->api = api;
+    order->ctx = ctx;
     snprintf(order->node, sizeof order->node, "%s", node->name);
   }
   if (state == MODEL__REBOOT_STATE__REBOOT_DONE && !reboot.was_drained && reboot.work != MODEL__NODE_WORK__WORK_ORCA)
     PB_SET(&copy, drain, false);
   api_put(txn, API_NODES, node->name, mod, &copy.base);
   if (!reboot_under_way(state))
-    add_event(api, node, why, txn);
-  api_commit(api, txn, order ? on_stored : api_ignore_commit, order);
+    add_event(ctx, node, why, txn);
+  ctx->store->commit(ctx->host, txn, order ? on_stored : api_ignore_commit, order);
 }
 
 /* ---- [maintenance] ---- */
 
-static void begin_next(struct api *api) {
-  const Model__MaintenancePolicy *policy = api_settings(&api->cache)->maintenance;
+static void begin_next(const struct controller_context *ctx) {
+  const Model__MaintenancePolicy *policy = api_settings(ctx->cache)->maintenance;
   bool packages = policy && PB_GET(policy, packages, false);
   size_t count;
-  const struct api_smap_entry *all = api_cache_all(&api->cache, API_NODES, &count);
-  int64_t window = policy ? reboot_window(PB_STR(policy->window), PB_GET(policy, length_ms, WINDOW_MS), api_now_ms(api)) : 0;
+  const struct api_smap_entry *all = api_cache_all(ctx->cache, API_NODES, &count);
+  int64_t window = policy ? reboot_window(PB_STR(policy->window), PB_GET(policy, length_ms, WINDOW_MS), controller_now_ms(ctx)) : 0;
   struct reboot_candidate *list = window ? xcalloc(count + 1, sizeof *list) : NULL;
   for (size_t i = 0; list && i < count; i++) {
     const Model__Node *node = API_MSG(&all[i], Model__Node);
-    const Model__NodeStatus *status = api_cache_node_status(&api->cache, PB_STR(node->name));
-    list[i] = candidate(api, node);
+    const Model__NodeStatus *status = api_cache_node_status(ctx->cache, PB_STR(node->name));
+    list[i] = candidate(ctx, node);
     if (node->reboot && node->reboot->work == MODEL__NODE_WORK__WORK_ORCA && !reboot_under_way(node->reboot->state)) {
       list[i].state = MODEL__REBOOT_STATE__REBOOT_DONE; /* an update of orca says nothing about this window */
       list[i].requested_ms = 0;
@@ -173,45 +183,75 @@ static void begin_next(struct api *api) {
     /* Somebody has rebooted it since the window began: its packages are still to be updated. */
     if (packages && node->reboot && node->reboot->work == MODEL__NODE_WORK__WORK_NONE && node->reboot->state == MODEL__REBOOT_STATE__REBOOT_DONE)
       list[i].requested_ms = 0;
-    list[i].wanted = packages || reboots_always(&api->cache) || (status && PB_GET(status, needs_reboot, false));
+    list[i].wanted = packages || reboots_always(ctx->cache) || (status && PB_GET(status, needs_reboot, false));
   }
   const char *name = list ? reboot_choose(list, count, window) : NULL;
   if (name) {
     struct storec_txn *txn = storec_txn_new();
-    reboot_request(&api->writer, name, "[maintenance]", packages ? MODEL__NODE_WORK__WORK_PACKAGES : MODEL__NODE_WORK__WORK_NONE, txn);
-    api_service_event(api, txn, NULL, "node.rebooting", "", "", "node %s is drained, then %s: [maintenance]", name,
-                      packages ? "its packages are updated" : "reboots");
-    api_commit(api, txn, api_ignore_commit, NULL);
+    reboot_request(ctx->writer, name, "[maintenance]", packages ? MODEL__NODE_WORK__WORK_PACKAGES : MODEL__NODE_WORK__WORK_NONE, txn);
+    writer_service_event(ctx->writer, txn, NULL, "node.rebooting", "", "", "node %s is drained, then %s: [maintenance]", name,
+                         packages ? "its packages are updated" : "reboots");
+    ctx->store->commit(ctx->host, txn, api_ignore_commit, NULL);
   }
   free(list);
 }
 
 /* Until the node says that it has the order, and until it says that it has heard of the confirmation. */
-static void order_next(const struct api *api, const Model__Node *node, const struct reboot_facts *facts) {
+static void order_next(const struct controller_context *ctx, const Model__Node *node, const struct reboot_facts *facts) {
   if (facts->state != MODEL__REBOOT_STATE__REBOOT_INSTALLING)
     return;
   if (!facts->packages)
-    order_packages(api, node, false);
-  else if (facts->packages->state == MODEL__PACKAGE_STATE__PACKAGES_CHECKING && works(&api->cache, node))
-    order_packages(api, node, true);
+    order_packages(ctx, node, false);
+  else if (facts->packages->state == MODEL__PACKAGE_STATE__PACKAGES_CHECKING && works(ctx->cache, node))
+    order_packages(ctx, node, true);
 }
 
-void maintenance_advance(struct api *api) {
-  struct api_records all = api_records(&api->cache, API_NODES);
+static void advance(struct maintenance *m) {
+  const struct controller_context *ctx = m->controller.ctx;
+  struct api_records all = api_records(ctx->cache, API_NODES);
   for (const Model__Node *node; (node = api_next(&all));) {
     struct reboot_facts facts;
     char why[400];
     if (!node->reboot || !reboot_under_way(node->reboot->state))
       continue;
-    read_facts(api, node, &facts);
-    Model__RebootState next = reboot_next(&facts, api_now_ms(api), why);
+    read_facts(ctx, node, &facts);
+    Model__RebootState next = reboot_next(&facts, controller_now_ms(ctx), why);
     if (next == facts.state) {
-      order_next(api, node, &facts);
+      order_next(ctx, node, &facts);
       continue;
     }
-    change_state(api, node, all.mod, next, why);
+    change_state(ctx, node, all.mod, next, why);
     return; /* the next round sees the record */
   }
-  begin_next(api);
-  update_automatically(api);
+  begin_next(ctx);
+  update_automatically(&m->update);
 }
+
+static void run(void *arg) {
+  struct maintenance *m = arg;
+  const struct controller_context *ctx = m->controller.ctx;
+  controller_run_in(&m->controller, AGAIN);
+  if (ctx->store->is_connected(ctx->host) && ctx->nodes->can_connect(ctx->host) && controller_leads(ctx) && !cluster_is_held(ctx->cache))
+    advance(m);
+}
+
+static void on_changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
+  (void)key;
+  (void)old;
+  (void)now;
+  if (kind == API_CLUSTER || kind == API_NODES || kind == API_NODE_STATUS || kind == API_NODE_LINKS)
+    controller_run_in(arg, SOON);
+}
+
+static void start(void *arg) {
+  struct maintenance *m = arg;
+  m->update.ctx = m->controller.ctx;
+  controller_run_in(&m->controller, AGAIN);
+}
+
+const struct controller_ops maintenance_controller = {
+    .size = sizeof(struct maintenance),
+    .start = start,
+    .run = run,
+    .changed = on_changed,
+};

@@ -2,7 +2,6 @@
 
 #include "common/bus/pb.h"
 #include "common/log.h"
-#include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/calls.h"
 
 #define ANSWER_TIMEOUT (10 * NS_PER_SEC)
@@ -29,9 +28,9 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   pb_free(item);
 }
 
-void order_reboot(const struct api *api, const char *node) {
+void order_reboot(const struct controller_context *ctx, const char *node) {
   static const struct bus_call_ops ops = {.done = on_done, .failed = on_reboot_failed, .item = on_item};
-  struct bus_conn *conn = api->gateway ? gateway_agent(api->gateway, node) : NULL;
+  struct bus_conn *conn = ctx->nodes->agent(ctx->host, node);
   Node__RunBackup task = NODE__RUN_BACKUP__INIT;
   PB_SET(&task, work, NODE__BACKUP_WORK__WORK_REBOOT);
   if (conn)
@@ -47,9 +46,9 @@ static void on_packages_failed(void *arg, const struct err *why) {
   log_info("an order about packages was not taken", "reason", why->msg);
 }
 
-void order_packages(const struct api *api, const Model__Node *node, bool confirm) {
+void order_packages(const struct controller_context *ctx, const Model__Node *node, bool confirm) {
   static const struct bus_call_ops ops = {.done = on_done, .failed = on_packages_failed};
-  struct bus_conn *conn = api->gateway ? gateway_agent(api->gateway, node->name) : NULL;
+  struct bus_conn *conn = ctx->nodes->agent(ctx->host, node->name);
   Node__ChangePackages what = NODE__CHANGE_PACKAGES__INIT;
   PB_SET(&what, order, (uint64_t)node->reboot->requested_ms);
   PB_SET(&what, confirm, confirm);

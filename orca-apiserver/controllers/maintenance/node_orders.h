@@ -2,10 +2,10 @@
 #ifndef ORCA_APISERVER_MAINTENANCE_NODE_ORDERS_H
 #define ORCA_APISERVER_MAINTENANCE_NODE_ORDERS_H
 
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/controllers/controller.h"
 
-void order_reboot(const struct api *api, const char *node);
+void order_reboot(const struct controller_context *ctx, const char *node);
 /* By the node's record; confirm: the node works with its new packages, which stay. */
-void order_packages(const struct api *api, const Model__Node *node, bool confirm);
+void order_packages(const struct controller_context *ctx, const Model__Node *node, bool confirm);
 
 #endif

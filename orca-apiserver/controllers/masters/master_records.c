@@ -1,31 +1,35 @@
-#include "orca-apiserver/controllers/masters/master_records.h"
+/* Keeps in the records of all masters what they must know of each other, whichever release has written them and whichever masters have left since:
+ * the current master key (gateway/master_keys.h), and the hosts of [api] listen that stand for all masters (access/api_addresses.h).
+ *
+ * Every master does this; of two that see the same gap, one transaction conflicts. Threads: the loop's. */
+#include <string.h>
 
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "orca-apiserver/access/api_addresses.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/gateway/master_keys.h"
-#include "orca-apiserver/rest/worker.h"
 
 #define AGAIN NS_PER_SEC
 
 struct master_records {
-  struct worker worker;
+  struct controller controller;
 };
 
 static void run(void *arg) {
   struct master_records *m = arg;
-  struct api *api = m->worker.api;
-  if (m->worker.storing || !api->store_connected)
+  const struct controller_context *ctx = m->controller.ctx;
+  if (m->controller.storing || !ctx->store->is_connected(ctx->host))
     return; /* it runs again after the transaction, and after the reconnection */
   struct storec_txn *txn = storec_txn_new();
-  struct api_records all = api_records(&api->cache, API_MASTERS);
+  struct api_records all = api_records(ctx->cache, API_MASTERS);
   for (const Model__Master *stored; (stored = api_next(&all));) {
     struct err err;
     Model__Master *master = (Model__Master *)(void *)pb_clone(&stored->base);
-    if (master_keys_renew(&api->cache, &api->keyring, master, &err) < 0)
+    if (master_keys_renew(ctx->cache, ctx->keyring, master, &err) < 0)
       log_error("the master key could not be passed on", "master", PB_STR(master->name), "error", err.msg);
-    api_addresses_remember(&api->cache, master);
+    api_addresses_remember(ctx->cache, master);
     if (!pb_equal(&master->base, &stored->base))
       api_put_at(txn, all.key, all.mod, &master->base);
     pb_free(master);
@@ -34,21 +38,29 @@ static void run(void *arg) {
     storec_txn_free(txn);
     return;
   }
-  secrets_if_key_stays(&api->cache, txn);
-  worker_commit(&m->worker, txn);
+  secrets_if_key_stays(ctx->cache, txn);
+  controller_commit(&m->controller, txn);
 }
 
-static void stop(void *arg) {
-  ((struct master_records *)arg)->worker.api->master_records = NULL;
+static void run_soon(void *arg) {
+  controller_run_within(arg, 0);
 }
 
-void master_records_open(struct api *api) {
-  static const struct worker_ops ops = {
-      .run = run, .stop = stop, .not_stored = "the masters' records were not brought up to date", .after_commit = AGAIN, .after_error = AGAIN};
-  api->master_records = worker_new(api, sizeof *api->master_records, &ops);
+static void on_changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
+  const struct controller_context *ctx = ((struct master_records *)arg)->controller.ctx;
+  (void)old;
+  (void)now;
+  bool keys = kind == API_MASTERS || (kind == API_SECRETS && strcmp(key, KEY_SECRETS_CURRENT) == 0);
+  if (kind == API_CLUSTER || (keys && ctx->store->is_connected(ctx->host)))
+    run_soon(arg);
 }
 
-void master_records_changed(struct master_records *m) {
-  if (m)
-    worker_run_within(&m->worker, 0);
-}
+const struct controller_ops masters_controller = {
+    .size = sizeof(struct master_records),
+    .run = run,
+    .changed = on_changed,
+    .synced = run_soon,
+    .not_stored = "the masters' records were not brought up to date",
+    .after_commit = AGAIN,
+    .after_error = AGAIN,
+};

@@ -11,7 +11,7 @@
 #define RANDOM_LEN 32 /* characters */
 
 struct adding {
-  struct api *api;
+  const struct controller_context *ctx;
   const Model__Preview *preview;
   struct storec_txn *txn;
   struct api_smap names; /* those that are added */
@@ -21,23 +21,23 @@ struct adding {
 
 /* One that the preview has stays: it may have been changed there. */
 static int add(struct adding *a, const char *name, const struct buf *value) {
-  if (secrets_get(&a->api->cache, a->preview->name, name, NULL))
+  if (secrets_get(a->ctx->cache, a->preview->name, name, NULL))
     return 0;
   a->room.count++;
   a->room.bytes += secrets_cost(a->preview->name, name, value->len);
   if (secrets_room_check(&a->room, a->err) < 0)
     return err_context(a->err, "the preview's secrets");
-  return secrets_put_internal(&a->api->cache, &a->api->keyring, a->preview->name, name, value, api_now_ms(a->api), a->txn, a->err);
+  return secrets_put_internal(a->ctx->cache, a->ctx->keyring, a->preview->name, name, value, controller_now_ms(a->ctx), a->txn, a->err);
 }
 
 static int copy_secrets(struct adding *a) {
-  struct api_records all = api_records(&a->api->cache, API_SECRETS);
+  struct api_records all = api_records(a->ctx->cache, API_SECRETS);
   int rc = 0;
   for (const Model__Secret *secret; rc == 0 && (secret = api_next(&all));) {
     struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
     if (!*PB_STR(secret->name) || strcmp(PB_STR(secret->project), a->preview->from) != 0)
       continue;
-    rc = secrets_open(&a->api->keyring, secret, &value, a->err);
+    rc = secrets_open(a->ctx->keyring, secret, &value, a->err);
     if (rc == 0)
       rc = add(a, secret->name, &value);
     buf_wipe(&value);
@@ -64,9 +64,9 @@ static int add_random(void *arg, const char *name, bool file) {
 }
 
 static int make_secrets(struct adding *a) {
-  struct api_records all = api_records(&a->api->cache, API_SERVICES);
+  struct api_records all = api_records(a->ctx->cache, API_SERVICES);
   for (const Model__Service *s; (s = api_next(&all));) {
-    const Model__Revision *r = api_cache_revision(&a->api->cache, s->project, s->name, s->revision);
+    const Model__Revision *r = api_cache_revision(a->ctx->cache, s->project, s->name, s->revision);
     char rule[65];
     if (strcmp(s->project, a->preview->from) != 0 || !r || !r->spec)
       continue;
@@ -76,8 +76,8 @@ static int make_secrets(struct adding *a) {
   return 0;
 }
 
-int preview_add_secrets(struct api *api, const Model__Preview *preview, struct storec_txn *txn, struct err *err) {
-  struct adding a = {.api = api, .preview = preview, .txn = txn, .room = secrets_room_used(&api->cache), .err = err};
+int preview_add_secrets(const struct controller_context *ctx, const Model__Preview *preview, struct storec_txn *txn, struct err *err) {
+  struct adding a = {.ctx = ctx, .preview = preview, .txn = txn, .room = secrets_room_used(ctx->cache), .err = err};
   int rc = preview->fork ? make_secrets(&a) : copy_secrets(&a);
   api_smap_clear(&a.names, NULL);
   return rc;

@@ -2,9 +2,9 @@
 #ifndef ORCA_APISERVER_PREVIEW_SECRETS_H
 #define ORCA_APISERVER_PREVIEW_SECRETS_H
 
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/controllers/controller.h"
 
-/* Adds them to txn. Increment api->keyring.sealing until the transaction has ended. */
-int preview_add_secrets(struct api *api, const Model__Preview *preview, struct storec_txn *txn, struct err *err);
+/* Adds them to txn. Commit it with controller_commit_secrets(). */
+int preview_add_secrets(const struct controller_context *ctx, const Model__Preview *preview, struct storec_txn *txn, struct err *err);
 
 #endif

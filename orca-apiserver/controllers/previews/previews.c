@@ -1,5 +1,5 @@
-#include "orca-apiserver/controllers/previews/previews.h"
-
+/* Previews: copies of a project for a branch or pull request. The leading master makes and removes them, one step after the other, by their records.
+ * Threads: the loop's. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,12 +12,12 @@
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/controllers/previews/preview_secrets.h"
+#include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/preview_request.h"
 #include "orca-apiserver/deploy/preview_spec.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/rest/own_request.h"
-#include "orca-apiserver/rest/worker.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 #include "orca-apiserver/views/preview_view.h"
@@ -28,8 +28,8 @@
 #define GIVE_UP_MS (INT64_C(15) * 60 * 1000) /* a node that is away for longer deletes its volumes when it returns */
 
 struct previews {
-  struct worker worker;
-  struct api *api;
+  struct controller controller;
+  const struct controller_context *ctx;
   struct status_reports statuses;
   struct own_request *request; /* a deploy or a removal */
   char name[64];               /* of the preview that these are about */
@@ -38,7 +38,7 @@ struct previews {
 /* Writes a changed copy of the record; it shares its texts with the cache. */
 static void put(const struct previews *p, const Model__Preview *preview, struct storec_txn *txn) {
   uint64_t mod;
-  preview_get(&p->api->cache, preview->name, &mod);
+  preview_get(p->ctx->cache, preview->name, &mod);
   api_put(txn, API_PREVIEWS, preview->name, mod, &preview->base);
 }
 
@@ -50,9 +50,9 @@ static void store_state(struct previews *p, const Model__Preview *preview, Model
   changed.error = text;
   struct storec_txn *txn = storec_txn_new();
   if (*error)
-    api_service_event(p->api, txn, NULL, "preview.failed", preview->name, "", "%s", text);
+    writer_service_event(p->ctx->writer, txn, NULL, "preview.failed", preview->name, "", "%s", text);
   put(p, &changed, txn);
-  worker_commit(&p->worker, txn);
+  controller_commit(&p->controller, txn);
 }
 
 /* ---- making one ---- */
@@ -62,9 +62,9 @@ static void add_secrets(struct previews *p, const Model__Preview *preview) {
   struct err err;
   Model__Preview changed = *preview;
   PB_SET(&changed, has_secrets, 1);
-  if (preview_add_secrets(p->api, preview, txn, &err) == 0) {
+  if (preview_add_secrets(p->ctx, preview, txn, &err) == 0) {
     put(p, &changed, txn);
-    worker_commit_secrets(&p->worker, txn);
+    controller_commit_secrets(&p->controller, txn);
     return;
   }
   storec_txn_free(txn);
@@ -73,7 +73,7 @@ static void add_secrets(struct previews *p, const Model__Preview *preview) {
 
 static void on_deployed(void *arg, int status, const json_t *answer) {
   struct previews *p = arg;
-  const Model__Preview *preview = preview_get(&p->api->cache, p->name, NULL);
+  const Model__Preview *preview = preview_get(p->ctx->cache, p->name, NULL);
   char why[400] = "";
   if (status >= 400)
     own_request_refusal(answer, why);
@@ -82,11 +82,11 @@ static void on_deployed(void *arg, int status, const json_t *answer) {
   if (preview && preview->state == MODEL__PREVIEW_STATE__PREVIEW_WANTED)
     store_state(p, preview, *why ? MODEL__PREVIEW_STATE__PREVIEW_FAILED : MODEL__PREVIEW_STATE__PREVIEW_DEPLOYED, why);
   else
-    worker_run_within(&p->worker, SOON);
+    controller_run_within(&p->controller, SOON);
 }
 
 static json_t *body_of(const struct previews *p, const Model__Preview *preview) {
-  const struct api_cache *cache = &p->api->cache;
+  const struct api_cache *cache = p->ctx->cache;
   struct api_records all = api_records(cache, API_SERVICES);
   json_t *services = json_array();
   for (const Model__Service *s; (s = api_next(&all));) {
@@ -105,10 +105,16 @@ static void deploy(struct previews *p, const Model__Preview *preview) {
   struct err err;
   snprintf(p->name, sizeof p->name, "%s", preview->name);
   const struct api_principal who = api_principal_of_project(PB_STR(preview->by), API_ROLE_DEPLOYER, PB_STR(preview->from));
-  p->request = own_request_new(p->api, &who, "POST", "/api/v1/deploy", body_of(p, preview), query, on_deployed, p, &err);
-  if (p->request)
-    own_request_of(p->request)->by_preview = true;
-  else
+  const struct controller_request request = {.who = &who,
+                                             .method = "POST",
+                                             .path = "/api/v1/deploy",
+                                             .body = body_of(p, preview),
+                                             .query = query,
+                                             .by_preview = true,
+                                             .done = on_deployed,
+                                             .arg = p};
+  p->request = p->ctx->requests->start(p->ctx->host, &request, &err);
+  if (!p->request)
     store_state(p, preview, MODEL__PREVIEW_STATE__PREVIEW_FAILED, err.msg);
 }
 
@@ -128,14 +134,14 @@ static void on_removed(void *arg, int status, const json_t *answer) {
     log_warn("the services of a preview were not removed", "preview", p->name, "error", json_text(answer, "error"));
   own_request_free(p->request);
   p->request = NULL;
-  worker_run_within(&p->worker, status >= 400 ? AGAIN : SOON);
+  controller_run_within(&p->controller, status >= 400 ? AGAIN : SOON);
 }
 
 /* Returns whether a transaction is under way. */
 static bool remove_volumes(struct previews *p, const char *project) {
-  struct api_records all = volumes_of_project(&p->api->cache, project);
+  struct api_records all = volumes_of_project(p->ctx->cache, project);
   struct storec_txn *txn = storec_txn_new();
-  struct volume_edit edit = volume_edit_begin(&p->api->writer, txn, "apiserver");
+  struct volume_edit edit = volume_edit_begin(p->ctx->writer, txn, "apiserver");
   struct err err;
   for (const Model__VolumeRecord *record; (record = api_next(&all)) && !volume_edit_is_full(&edit);)
     if (volume_exists(record) && volume_remove(&edit, record, 0, &err) < 0)
@@ -144,7 +150,7 @@ static bool remove_volumes(struct previews *p, const char *project) {
     storec_txn_free(txn);
     return false;
   }
-  worker_commit(&p->worker, txn);
+  controller_commit(&p->controller, txn);
   return true;
 }
 
@@ -170,21 +176,23 @@ static void forget(struct previews *p, const Model__Preview *preview) {
   storec_delete(txn, key);
   key_named(key, KEY_PROJECTS, preview->name);
   storec_delete(txn, key);
-  api_service_event(p->api, txn, NULL, "preview.removed", preview->name, "", "with its secrets and volumes");
-  worker_commit(&p->worker, txn);
+  writer_service_event(p->ctx->writer, txn, NULL, "preview.removed", preview->name, "", "with its secrets and volumes");
+  controller_commit(&p->controller, txn);
 }
 
 /* true: something is under way. */
 static bool remove_step(struct previews *p, const Model__Preview *preview) {
   static const char *const query[] = {"purge", NULL};
-  const struct api_cache *cache = &p->api->cache;
+  const struct api_cache *cache = p->ctx->cache;
   struct err err;
   char path[128];
   snprintf(p->name, sizeof p->name, "%s", preview->name);
   if (has_any(cache, API_SERVICES, preview->name) || has_any(cache, API_JOBS, preview->name)) {
     snprintf(path, sizeof path, "/api/v1/projects/%s", preview->name);
     const struct api_principal who = api_principal_of_project(PB_STR(preview->by), API_ROLE_DEPLOYER, preview->name);
-    p->request = own_request_new(p->api, &who, "DELETE", path, json_object(), query, on_removed, p, &err);
+    const struct controller_request request = {
+        .who = &who, .method = "DELETE", .path = path, .body = json_object(), .query = query, .done = on_removed, .arg = p};
+    p->request = p->ctx->requests->start(p->ctx->host, &request, &err);
     if (!p->request)
       log_warn("the services of a preview were not removed", "preview", p->name, "error", err.msg);
     return p->request != NULL;
@@ -193,7 +201,7 @@ static bool remove_step(struct previews *p, const Model__Preview *preview) {
     return false; /* their containers are being stopped */
   if (remove_volumes(p, preview->name))
     return true;
-  if (has_volumes(cache, preview->name, api_now_ms(p->api) - PB_GET(preview, ended_ms, 0) < GIVE_UP_MS))
+  if (has_volumes(cache, preview->name, controller_now_ms(p->ctx) - PB_GET(preview, ended_ms, 0) < GIVE_UP_MS))
     return false; /* their node is away */
   forget(p, preview);
   return true;
@@ -207,7 +215,7 @@ static bool report(struct previews *p, const Model__Preview *preview) {
   Model__Preview changed = *preview;
   if (!*PB_STR(preview->repo) || !*PB_STR(preview->commit))
     return false;
-  preview_state(&p->api->cache, &p->api->stats, p->api->config, preview, &state);
+  preview_state(p->ctx->cache, p->ctx->stats, p->ctx->config, preview, &state);
   snprintf(reported, sizeof reported, "%.100s %s", preview->commit, state.word);
   if (strcmp(reported, PB_STR(preview->reported)) == 0)
     return false;
@@ -220,7 +228,7 @@ static bool report(struct previews *p, const Model__Preview *preview) {
   changed.reported = reported;
   struct storec_txn *txn = storec_txn_new();
   put(p, &changed, txn);
-  worker_commit(&p->worker, txn);
+  controller_commit(&p->controller, txn);
   return true;
 }
 
@@ -244,41 +252,41 @@ static bool was_deployed_into(const struct api_cache *cache, const Model__Previe
 
 /* Where in doubt it becomes an ordinary project, which nothing deletes by itself. That of a pull request stays a preview: it may be a fork's. */
 static void give_record(struct previews *p, const Model__Preview *preview) {
-  const struct api_cache *cache = &p->api->cache;
+  const struct api_cache *cache = p->ctx->cache;
   struct storec_txn *txn = storec_txn_new();
   uint64_t mod;
   preview_get(cache, preview->name, &mod);
   if (!preview->number && was_deployed_into(cache, preview)) {
     api_put(txn, API_PREVIEWS, preview->name, mod, NULL);
-    api_service_event(p->api, txn, NULL, "preview.kept", preview->name, "",
-                      "services were deployed into it: it is an ordinary project now, and stays");
+    writer_service_event(p->ctx->writer, txn, NULL, "preview.kept", preview->name, "",
+                         "services were deployed into it: it is an ordinary project now, and stays");
   } else {
     put(p, preview, txn);
     project_put_preview(cache, preview, txn);
   }
-  worker_commit(&p->worker, txn);
+  controller_commit(&p->controller, txn);
 }
 
 /* ---- one round ---- */
 
 static bool is_expired(const struct previews *p, const Model__Preview *preview) {
-  return PB_GET(preview, expires_ms, 0) && preview->expires_ms < api_now_ms(p->api);
+  return PB_GET(preview, expires_ms, 0) && preview->expires_ms < controller_now_ms(p->ctx);
 }
 
 static bool end_expired(struct previews *p, const Model__Preview *preview) {
   struct storec_txn *txn = storec_txn_new();
   struct err err;
-  if (preview_end(&p->api->writer, preview->name, txn, &err) < 0) {
+  if (preview_end(p->ctx->writer, preview->name, txn, &err) < 0) {
     storec_txn_free(txn);
     return false;
   }
-  worker_commit(&p->worker, txn);
+  controller_commit(&p->controller, txn);
   return true;
 }
 
 /* true: something is under way, whose end continues. */
 static bool step(struct previews *p, const Model__Preview *preview) {
-  if (!project_get(&p->api->cache, preview->name, NULL)) {
+  if (!project_get(p->ctx->cache, preview->name, NULL)) {
     give_record(p, preview);
     return true;
   }
@@ -304,30 +312,41 @@ static bool step(struct previews *p, const Model__Preview *preview) {
 
 static void on_timer(void *arg) {
   struct previews *p = arg;
-  struct api_records all = api_records(&p->api->cache, API_PREVIEWS);
-  bool busy = p->worker.storing || p->request;
-  for (const Model__Preview *preview; p->api->store_connected && api_leads(p->api) && !busy && (preview = api_next(&all));)
+  struct api_records all = api_records(p->ctx->cache, API_PREVIEWS);
+  bool busy = p->controller.storing || p->request;
+  for (const Model__Preview *preview; p->ctx->store->is_connected(p->ctx->host) && controller_leads(p->ctx) && !busy && (preview = api_next(&all));)
     busy = step(p, preview);
-  worker_run_within(&p->worker, all.count ? EVERY : AGAIN);
+  controller_run_within(&p->controller, all.count ? EVERY : AGAIN);
 }
 
 /* ---- life ---- */
 
-void previews_changed(struct previews *p) {
-  if (p)
-    worker_run_within(&p->worker, SOON);
+static void on_changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
+  (void)key;
+  (void)old;
+  (void)now;
+  if (kind == API_PREVIEWS)
+    controller_run_within(arg, SOON);
 }
 
 static void stop(void *arg) {
   struct previews *p = arg;
   status_reports_close(&p->statuses);
   own_request_free(p->request);
-  p->api->previews = NULL;
 }
 
-void previews_open(struct api *api) {
-  static const struct worker_ops ops = {.run = on_timer, .stop = stop, .after_commit = SOON, .after_error = AGAIN};
-  struct previews *p = api->previews = worker_new(api, sizeof *p, &ops);
-  p->api = p->statuses.api = api;
-  worker_run_within(&p->worker, AGAIN);
+static void start(void *arg) {
+  struct previews *p = arg;
+  p->ctx = p->statuses.ctx = p->controller.ctx;
+  controller_run_within(&p->controller, AGAIN);
 }
+
+const struct controller_ops previews_controller = {
+    .size = sizeof(struct previews),
+    .start = start,
+    .run = on_timer,
+    .stop = stop,
+    .changed = on_changed,
+    .after_commit = SOON,
+    .after_error = AGAIN,
+};

@@ -1,5 +1,9 @@
-#include "orca-apiserver/controllers/scaling/scaler.h"
-
+/* Changes the number of instances of services with replicas = "auto" or "per-node", and promotes or withdraws canaries that have an analysis.
+ *
+ * It also counts the requests during each rollout, for `orcactl history`.
+ *
+ * It looks at the figures once a second, and when a request waits for an instance. Of several masters, the one whose scheduler leads does it.
+ * Threads: the loop's. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,8 +13,7 @@
 #include "orca-apiserver/controllers/scaling/autoscale.h"
 #include "orca-apiserver/controllers/scaling/canary_judge.h"
 #include "orca-apiserver/controllers/scaling/scale_schedule.h"
-#include "orca-apiserver/gateway/gateway.h"
-#include "orca-apiserver/rest/worker.h"
+#include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define EVERY NS_PER_SEC
@@ -43,8 +46,8 @@ struct service_memory {
 };
 
 struct scaler {
-  struct worker worker;
-  struct api *api;
+  struct controller controller;
+  const struct controller_context *ctx;
   struct api_smap services; /* PROJECT/NAME → struct service_memory */
 };
 
@@ -70,8 +73,8 @@ static void set_count(struct round *r, const Model__Service *old, uint64_t mod, 
   PB_SET(&changed, updated_ms, r->now);
   changed.scaled_reason = PB_BORROW(reason);
   put(r, &changed, mod);
-  api_service_event(r->scaler->api, r->txn, NULL, "service.scaled", old->project, old->name, "from %u to %u replicas: %s", old->replicas, replicas,
-                    reason);
+  writer_service_event(r->scaler->ctx->writer, r->txn, NULL, "service.scaled", old->project, old->name, "from %u to %u replicas: %s", old->replicas,
+                       replicas, reason);
 }
 
 /* ---- figures ---- */
@@ -91,19 +94,19 @@ static double average(const struct sum *sum, uint32_t of) {
 }
 
 static void measure_instances(const struct round *r, const Model__Service *service, const Model__ServiceSpec *spec, struct autoscale_input *in) {
-  const struct api *api = r->scaler->api;
+  const struct controller_context *ctx = r->scaler->ctx;
   struct sum cpu = {0}, memory = {0}, node_cpu = {0};
   uint64_t cpu_limit = spec->resources ? PB_GET(spec->resources, cpu_milli, 0) : 0,
            memory_limit = spec->resources ? PB_GET(spec->resources, memory, 0) : 0;
-  struct api_records all = api_records_of(&api->cache, API_INSTANCES, service->project, service->name);
+  struct api_records all = api_records_of(ctx->cache, API_INSTANCES, service->project, service->name);
   for (const Model__Instance *instance; (instance = api_next(&all));) {
-    const Model__InstanceStatus *status = api_cache_instance_status(&api->cache, instance);
+    const Model__InstanceStatus *status = api_cache_instance_status(ctx->cache, instance);
     if (PB_GET(instance, job, false) || PB_GET(instance, desired, 0) != MODEL__DESIRED__DESIRED_RUN || !status || !PB_GET(status, ready, false))
       continue;
     in->measured++;
-    const struct api_usage *use = api_stats_instance(&api->stats, service->project, service->name, instance->number);
-    const struct api_node_use *node = api_stats_node(&api->stats, PB_STR(instance->node));
-    const Model__NodeStatus *machine = api_cache_node_status(&api->cache, PB_STR(instance->node));
+    const struct api_usage *use = api_stats_instance(ctx->stats, service->project, service->name, instance->number);
+    const struct api_node_use *node = api_stats_node(ctx->stats, PB_STR(instance->node));
+    const Model__NodeStatus *machine = api_cache_node_status(ctx->cache, PB_STR(instance->node));
     if (use && use->at_ms > r->now - FRESH_MS && cpu_limit)
       add(&cpu, 100.0 * use->cpu_milli / (double)cpu_limit);
     if (use && use->at_ms > r->now - FRESH_MS && memory_limit)
@@ -125,11 +128,11 @@ static void subtract(struct api_totals *from, const struct api_totals *what) {
 }
 
 static void measure_requests(const struct round *r, const char *id, struct service_memory *m, struct autoscale_input *in) {
-  const struct api *api = r->scaler->api;
+  const struct controller_context *ctx = r->scaler->ctx;
   struct sample now = {.at_ms = r->now};
-  in->waiting = api_stats_totals(&api->stats, id, 0, &now.totals);
-  in->requests_known = api->gateway && gateway_has_proxies(api->gateway);
-  in->last_request_ms = api_stats_last_request(&api->stats, id);
+  in->waiting = api_stats_totals(ctx->stats, id, 0, &now.totals);
+  in->requests_known = ctx->nodes->has_proxies(ctx->host);
+  in->last_request_ms = api_stats_last_request(ctx->stats, id);
   struct sample before = m->samples[SAMPLES - 1];
   if (r->now >= m->samples[0].at_ms + EVERY / NS_PER_MS / 2) { /* not in an extra round */
     memmove(m->samples + 1, m->samples, (SAMPLES - 1) * sizeof *m->samples);
@@ -165,7 +168,7 @@ static void scale(struct round *r, const char *id, const Model__Service *service
 }
 
 static void follow_nodes(struct round *r, const Model__Service *service, uint64_t mod, const Model__ServiceSpec *spec, struct service_memory *m) {
-  uint32_t nodes = eligible_nodes(&r->scaler->api->cache, spec, false), with_lost = eligible_nodes(&r->scaler->api->cache, spec, true);
+  uint32_t nodes = eligible_nodes(r->scaler->ctx->cache, spec, false), with_lost = eligible_nodes(r->scaler->ctx->cache, spec, true);
   char reason[AUTOSCALE_REASON];
   if (nodes >= service->replicas)
     m->fewer_nodes_ms = 0;
@@ -187,12 +190,12 @@ static void promote(struct round *r, const Model__Service *old, uint64_t mod, co
   if (next < deploy->n_steps) {
     PB_SET(&changed, stepped_revision, old->revision);
     PB_SET(&changed, canary_step, next);
-    api_service_event(r->scaler->api, r->txn, NULL, "service.promoted", old->project, old->name,
-                      "revision %" PRIu64 " gets %" PRIu32 " %% of the requests: its analysis is good", old->revision, deploy->steps[next]);
+    writer_service_event(r->scaler->ctx->writer, r->txn, NULL, "service.promoted", old->project, old->name,
+                         "revision %" PRIu64 " gets %" PRIu32 " %% of the requests: its analysis is good", old->revision, deploy->steps[next]);
   } else {
     PB_SET(&changed, promoted_revision, old->revision);
-    api_service_event(r->scaler->api, r->txn, NULL, "service.promoted", old->project, old->name,
-                      "revision %" PRIu64 " replaces the old one: its analysis is good", old->revision);
+    writer_service_event(r->scaler->ctx->writer, r->txn, NULL, "service.promoted", old->project, old->name,
+                         "revision %" PRIu64 " replaces the old one: its analysis is good", old->revision);
   }
   put(r, &changed, mod);
 }
@@ -206,8 +209,8 @@ static void withdraw(struct round *r, const Model__Service *old, uint64_t mod, c
 
 static void judge(struct round *r, const char *id, const Model__Service *service, uint64_t mod, const Model__ServiceSpec *spec,
                   struct service_memory *m) {
-  const struct api *api = r->scaler->api;
-  const Model__Rollout *rollout = api_cache_rollout(&api->cache, service->project, service->name);
+  const struct controller_context *ctx = r->scaler->ctx;
+  const Model__Rollout *rollout = api_cache_rollout(ctx->cache, service->project, service->name);
   uint32_t weight = rollout && rollout->revision == service->revision ? PB_GET(rollout, canary_weight, 0) : 0;
   struct api_totals canary, stable;
   char reason[CANARY_REASON];
@@ -216,8 +219,8 @@ static void judge(struct round *r, const char *id, const Model__Service *service
     m->canary = 0;
     return;
   }
-  api_stats_totals(&api->stats, id, service->revision, &canary);
-  api_stats_totals(&api->stats, id, rollout->stable_revision, &stable);
+  api_stats_totals(ctx->stats, id, service->revision, &canary);
+  api_stats_totals(ctx->stats, id, rollout->stable_revision, &stable);
   if (m->canary != service->revision || m->weight != weight) {
     m->canary = service->revision;
     m->weight = weight;
@@ -244,7 +247,7 @@ static void judge(struct round *r, const char *id, const Model__Service *service
 static void write_rollout_record(struct round *r, const Model__Service *service, uint64_t number, const struct api_totals *counted) {
   char key[KEY_MAX];
   key_numbered(key, KEY_REVISION_STATUS, service->project, service->name, number);
-  const struct api_object *old = api_cache_object(&r->scaler->api->cache, API_REVISION_STATUS, key);
+  const struct api_object *old = api_cache_object(r->scaler->ctx->cache, API_REVISION_STATUS, key);
   if (!old || !counted->requests)
     return;
   Model__RevisionStatus status = *(const Model__RevisionStatus *)(const void *)old->msg;
@@ -263,7 +266,7 @@ static void count_rollout(struct round *r, const char *id, const Model__Service 
   struct api_totals now;
   if (is_rolling(rollout)) {
     if (m->rollout != rollout->revision)
-      api_stats_totals(&r->scaler->api->stats, id, 0, &m->rollout_start);
+      api_stats_totals(r->scaler->ctx->stats, id, 0, &m->rollout_start);
     m->rollout = rollout->revision;
     m->rollout_ended_ms = 0;
     return;
@@ -274,7 +277,7 @@ static void count_rollout(struct round *r, const char *id, const Model__Service 
     m->rollout_ended_ms = r->now;
   if (r->now < m->rollout_ended_ms + LAST_REPORT_MS)
     return;
-  api_stats_totals(&r->scaler->api->stats, id, 0, &now);
+  api_stats_totals(r->scaler->ctx->stats, id, 0, &now);
   subtract(&now, &m->rollout_start);
   write_rollout_record(r, service, m->rollout, &now);
   m->rollout = 0;
@@ -284,8 +287,8 @@ static void count_rollout(struct round *r, const char *id, const Model__Service 
 
 static void look_at(struct round *r, const char *id, const Model__Service *service, uint64_t mod) {
   Model__ReplicasMode mode = service_replicas_mode(service);
-  const Model__ServiceSpec *spec = api_service_spec(&r->scaler->api->cache, service);
-  const Model__Rollout *rollout = api_cache_rollout(&r->scaler->api->cache, service->project, service->name);
+  const Model__ServiceSpec *spec = api_service_spec(r->scaler->ctx->cache, service);
+  const Model__Rollout *rollout = api_cache_rollout(r->scaler->ctx->cache, service->project, service->name);
   const struct service_memory *known = api_smap_get(&r->scaler->services, id);
   bool analysis = spec && spec->deploy && spec->deploy->analysis, counted = is_rolling(rollout) || (known && known->rollout);
   if (!spec || PB_GET(service, stopped, false) || (mode == MODEL__REPLICAS_MODE__REPLICAS_FIXED && !analysis && !counted))
@@ -312,44 +315,51 @@ static void forget_unseen(struct scaler *s) {
   }
 }
 
-static void run(struct scaler *s) {
-  struct api *api = s->api;
-  if (s->worker.storing || !api->store_connected || api->cache.revision < s->worker.revision)
+static void run(void *arg) {
+  struct scaler *s = arg;
+  const struct controller_context *ctx = s->ctx;
+  if (s->controller.storing || !ctx->store->is_connected(ctx->host) || ctx->cache->revision < s->controller.revision)
     return;
-  if (!api_leads(api)) {
+  if (!controller_leads(ctx)) {
     api_smap_clear(&s->services, free);
     return;
   }
-  struct round r = {.scaler = s, .txn = storec_txn_new(), .now = api_now_ms(api)};
-  struct api_records all = api_records(&api->cache, API_SERVICES);
+  struct round r = {.scaler = s, .txn = storec_txn_new(), .now = controller_now_ms(ctx)};
+  struct api_records all = api_records(ctx->cache, API_SERVICES);
   for (const Model__Service *service; r.changes < CHANGES_MAX && (service = api_next(&all));)
     look_at(&r, all.key + strlen(KEY_SERVICES), service, all.mod);
   if (r.changes < CHANGES_MAX)
     forget_unseen(s);
-  if (r.needs_usage && api->gateway)
-    gateway_watch_stats(api->gateway);
+  if (r.needs_usage)
+    ctx->nodes->watch_stats(ctx->host);
   if (r.changes)
-    worker_commit(&s->worker, r.txn);
+    controller_commit(&s->controller, r.txn);
   else
     storec_txn_free(r.txn);
 }
 
 static void on_timer(void *arg) {
   struct scaler *s = arg;
-  worker_run_in(&s->worker, EVERY);
+  controller_run_in(&s->controller, EVERY);
   run(s);
 }
 
 static void stop(void *arg) {
   struct scaler *s = arg;
-  s->api->wake_scaler = NULL;
   api_smap_clear(&s->services, free);
 }
 
-void scaler_open(struct api *api) {
-  static const struct worker_ops ops = {.run = on_timer, .stop = stop, .not_stored = "the number of instances was not changed"};
-  struct scaler *s = api->scaler = worker_new(api, sizeof *s, &ops);
-  s->api = api;
-  api->wake_scaler = run;
-  worker_run_in(&s->worker, EVERY);
+static void start(void *arg) {
+  struct scaler *s = arg;
+  s->ctx = s->controller.ctx;
+  controller_run_in(&s->controller, EVERY);
 }
+
+const struct controller_ops scaling_controller = {
+    .size = sizeof(struct scaler),
+    .start = start,
+    .run = on_timer,
+    .stop = stop,
+    .requests_wait = run,
+    .not_stored = "the number of instances was not changed",
+};

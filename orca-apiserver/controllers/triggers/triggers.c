@@ -10,7 +10,7 @@
 #include "common/http/http.h"
 #include "common/log.h"
 #include "common/spec/rules/spec_wasm.h"
-#include "orca-apiserver/rest/worker.h"
+#include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/state/trigger_rules.h"
 
 #define EVERY NS_PER_SEC
@@ -30,8 +30,8 @@ struct delivery {
 };
 
 struct triggers {
-  struct worker worker; /* stores the messages of schedules and events */
-  struct api *api;
+  struct controller controller; /* stores the messages of schedules and events */
+  const struct controller_context *ctx;
   struct http_client *http;
   struct delivery *deliveries;
   struct api_smap counts; /* PROJECT/SERVICE → struct trigger_counts */
@@ -48,7 +48,8 @@ static struct trigger_counts *counts_of(struct triggers *t, const char *project,
   return api_smap_record(&t->counts, id, sizeof(struct trigger_counts));
 }
 
-const struct trigger_counts *triggers_counts(const struct triggers *t, const char *project, const char *service) {
+const struct trigger_counts *triggers_counts(const struct controller_set *set, const char *project, const char *service) {
+  const struct triggers *t = controllers_find(set, &triggers_controller);
   char id[140];
   snprintf(id, sizeof id, "%.64s/%.64s", project, service);
   return t ? api_smap_get(&t->counts, id) : NULL;
@@ -66,7 +67,7 @@ static void delivery_free(struct delivery *d) {
 /* The cache has the result: before that, the message would look as if it were still to be delivered. */
 static void on_result_seen(void *arg) {
   struct delivery *d = arg;
-  worker_run_in(&d->t->worker, 0);
+  controller_run_in(&d->t->controller, 0);
   delivery_free(d);
 }
 
@@ -75,14 +76,14 @@ static void on_result_stored(void *arg, bool succeeded, uint64_t revision, const
   (void)succeeded; /* else somebody has deleted the message meanwhile */
   if (err)
     log_warn("the result of a message was not stored: it may be delivered again", "key", d->key, "error", err->msg);
-  if (err || d->t->worker.stopped)
+  if (err || d->t->controller.stopped)
     on_result_seen(d);
   else
-    api_wait_for_revision(d->t->api, revision, RESULT_TIMEOUT, on_result_seen, d);
+    d->t->ctx->store->wait_for_revision(d->t->ctx->host, revision, RESULT_TIMEOUT, on_result_seen, d);
 }
 
 static void store_result(struct delivery *d, const char *error) {
-  const struct api_object *object = api_cache_object(&d->t->api->cache, API_QUEUES, d->key);
+  const struct api_object *object = api_cache_object(d->t->ctx->cache, API_QUEUES, d->key);
   struct storec_txn *txn = object ? storec_txn_new() : NULL;
   char text[400];
   if (!txn) {
@@ -94,16 +95,16 @@ static void store_result(struct delivery *d, const char *error) {
   if (*error) {
     api_text_copy(text, sizeof text, error);
     message.error = text;
-    queue_failed(&message, api_now_ms(d->t->api));
+    queue_failed(&message, controller_now_ms(d->t->ctx));
     storec_put_message(txn, d->key, &message.base, 0);
     if (PB_GET(&message, dead, 0))
-      api_service_event(d->t->api, txn, NULL, "queue.dead_letter", message.project, *message.queue == '.' ? message.queue + 1 : "",
-                        "%s failed %u times: %.200s", PB_STR(message.trigger), QUEUE_ATTEMPTS, text);
+      writer_service_event(d->t->ctx->writer, txn, NULL, "queue.dead_letter", message.project, *message.queue == '.' ? message.queue + 1 : "",
+                           "%s failed %u times: %.200s", PB_STR(message.trigger), QUEUE_ATTEMPTS, text);
   } else {
     storec_delete(txn, d->key);
   }
   d->storing = true;
-  api_commit(d->t->api, txn, on_result_stored, d);
+  d->t->ctx->store->commit(d->t->ctx->host, txn, on_result_stored, d);
 }
 
 static void on_answer(void *arg, const struct http_answer *answer, const struct err *err) {
@@ -111,22 +112,22 @@ static void on_answer(void *arg, const struct http_answer *answer, const struct 
   d->request = NULL;
   d->counts->delivered++;
   d->counts->failed += err || answer->status != 200;
-  d->counts->us += (uint64_t)(loop_now(d->t->api->loop) - d->started) / 1000;
+  d->counts->us += (uint64_t)(loop_now(d->t->ctx->loop) - d->started) / 1000;
   store_result(d, err ? err->msg : answer->status == 200 ? "" : answer->len ? (const char *)answer->body : "the instance refused it");
 }
 
 /* False: no instance can take it now. */
 static bool deliver(struct triggers *t, const char *key, const Model__QueueMessage *m) {
-  const Model__Service *service = trigger_consumer(&t->api->cache, PB_STR(m->project), PB_STR(m->queue));
+  const Model__Service *service = trigger_consumer(t->ctx->cache, PB_STR(m->project), PB_STR(m->queue));
   uint64_t timeout_ms;
-  const Model__InstanceStatus *status = service ? trigger_instance(&t->api->cache, service, t->turn++, &timeout_ms) : NULL;
+  const Model__InstanceStatus *status = service ? trigger_instance(t->ctx->cache, service, t->turn++, &timeout_ms) : NULL;
   struct delivery *d = status ? xcalloc(1, sizeof *d) : NULL;
   struct err err;
   char url[128], trigger[400], id[80], attempt[48];
   if (!d)
     return false;
   *d = (struct delivery){
-      .t = t, .next = t->deliveries, .counts = counts_of(t, PB_STR(service->project), PB_STR(service->name)), .started = loop_now(t->api->loop)};
+      .t = t, .next = t->deliveries, .counts = counts_of(t, PB_STR(service->project), PB_STR(service->name)), .started = loop_now(t->ctx->loop)};
   snprintf(d->key, sizeof d->key, "%s", key);
   snprintf(url, sizeof url, strchr(status->address, ':') ? "http://[%s]:%u/" : "http://%s:%u/", status->address, SPEC_WASM_TRIGGER_PORT);
   snprintf(trigger, sizeof trigger, "Orca-Trigger: %.380s", PB_STR(m->trigger));
@@ -166,8 +167,8 @@ static bool same_queue(const Model__QueueMessage *a, const Model__QueueMessage *
 
 static void deliver_due(struct triggers *t) {
   size_t count;
-  const struct api_smap_entry *all = api_cache_all(&t->api->cache, API_QUEUES, &count);
-  int64_t now = api_now_ms(t->api);
+  const struct api_smap_entry *all = api_cache_all(t->ctx->cache, API_QUEUES, &count);
+  int64_t now = controller_now_ms(t->ctx);
   for (size_t i = 0; i < count && t->count < DELIVERIES_MAX; i++) {
     const Model__QueueMessage *m = API_MSG(&all[i], Model__QueueMessage);
     if (!PB_GET(m, dead, 0) && PB_GET(m, next_try_ms, 0) <= now && !is_under_way(t, all[i].key) && !deliver(t, all[i].key, m))
@@ -184,17 +185,17 @@ static void on_made(void *arg, bool succeeded, const struct err *err) {
     t->seen = 0; /* once more */
   else
     t->events_from = t->seen;
-  worker_run_in(&t->worker, 0);
+  controller_run_in(&t->controller, 0);
 }
 
 static void make_messages(struct triggers *t) {
-  int64_t now = api_now_ms(t->api);
-  if (t->worker.storing || (t->seen == t->api->cache.revision && now < t->next_ms))
+  int64_t now = controller_now_ms(t->ctx);
+  if (t->controller.storing || (t->seen == t->ctx->cache->revision && now < t->next_ms))
     return;
   struct storec_txn *txn = storec_txn_new();
-  t->seen = t->api->cache.revision;
-  if (trigger_make_messages(&t->api->cache, now, t->events_from, &t->seq, txn, &t->next_ms)) {
-    worker_commit(&t->worker, txn);
+  t->seen = t->ctx->cache->revision;
+  if (trigger_make_messages(t->ctx->cache, now, t->events_from, &t->seq, txn, &t->next_ms)) {
+    controller_commit(&t->controller, txn);
   } else {
     t->events_from = t->seen;
     storec_txn_free(txn);
@@ -203,16 +204,17 @@ static void make_messages(struct triggers *t) {
 
 static void on_timer(void *arg) {
   struct triggers *t = arg;
-  worker_run_in(&t->worker, EVERY);
-  if (!t->api->store_connected || !t->api->gateway || !api_leads(t->api))
+  controller_run_in(&t->controller, EVERY);
+  if (!t->ctx->store->is_connected(t->ctx->host) || !t->ctx->nodes->can_connect(t->ctx->host) || !controller_leads(t->ctx))
     return;
   make_messages(t);
   deliver_due(t);
 }
 
-void triggers_wake(struct triggers *t) {
+void triggers_wake(const struct controller_set *set) {
+  struct triggers *t = controllers_find(set, &triggers_controller);
   if (t)
-    worker_run_in(&t->worker, 0);
+    controller_run_in(&t->controller, 0);
 }
 
 static void stop(void *arg) {
@@ -224,13 +226,19 @@ static void stop(void *arg) {
       delivery_free(d);
   }
   api_smap_clear(&t->counts, free);
-  t->api->triggers = NULL;
 }
 
-void triggers_open(struct api *api) {
-  static const struct worker_ops ops = {.run = on_timer, .stored = on_made, .stop = stop};
-  struct triggers *t = api->triggers = worker_new(api, sizeof *t, &ops);
-  t->api = api;
-  t->http = http_client_new(api->loop);
-  worker_run_in(&t->worker, EVERY);
+static void start(void *arg) {
+  struct triggers *t = arg;
+  t->ctx = t->controller.ctx;
+  t->http = http_client_new(t->ctx->loop);
+  controller_run_in(&t->controller, EVERY);
 }
+
+const struct controller_ops triggers_controller = {
+    .size = sizeof(struct triggers),
+    .start = start,
+    .run = on_timer,
+    .stored = on_made,
+    .stop = stop,
+};

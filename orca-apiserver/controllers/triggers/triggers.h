@@ -4,16 +4,14 @@
 #ifndef ORCA_APISERVER_TRIGGERS_H
 #define ORCA_APISERVER_TRIGGERS_H
 
-#include "orca-apiserver/rest/api.h"
-
-void triggers_open(struct api *api);
+#include "orca-apiserver/controllers/controller_set.h"
 
 /* Since this process started, of messages that it has delivered itself. */
 struct trigger_counts {
   uint64_t delivered, failed, us; /* us: the time until the answers */
 };
-/* NULL: the service was given none. t may be NULL. */
-const struct trigger_counts *triggers_counts(const struct triggers *t, const char *project, const char *service);
-void triggers_wake(struct triggers *t); /* there is a new message; takes NULL */
+/* NULL: the service was given none. */
+const struct trigger_counts *triggers_counts(const struct controller_set *set, const char *project, const char *service);
+void triggers_wake(const struct controller_set *set); /* there is a new message */
 
 #endif

@@ -7,15 +7,15 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
-#include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/calls.h"
 
 #define TEXT_MAX ((size_t)4096)
 #define LINE_MAX_BYTES ((size_t)64 << 10)
 
-void volume_end_init(struct volume_end *end, struct api *api, const char *node, const char *operation, void (*changed)(void *arg), void *arg) {
+void volume_end_init(struct volume_end *end, const struct controller_context *ctx, const char *node, const char *operation,
+                     void (*changed)(void *arg), void *arg) {
   *end = (struct volume_end){
-      .api = api, .operation = operation, .changed = changed, .arg = arg, .text = BUF_INIT(TEXT_MAX), .line = BUF_INIT(LINE_MAX_BYTES)};
+      .ctx = ctx, .operation = operation, .changed = changed, .arg = arg, .text = BUF_INIT(TEXT_MAX), .line = BUF_INIT(LINE_MAX_BYTES)};
   snprintf(end->node, sizeof end->node, "%s", node);
 }
 
@@ -68,7 +68,7 @@ static void on_holder_failed(void *arg, const struct err *why) {
 
 int volume_end_open(struct volume_end *end, struct err *err) {
   static const struct bus_call_ops ops = {.done = on_holder_done, .failed = on_holder_failed, .item = on_holder_item};
-  struct bus_conn *conn = gateway_agent(end->api->gateway, end->node);
+  struct bus_conn *conn = end->ctx->nodes->agent(end->ctx->host, end->node);
   Node__HoldVolumes hold = NODE__HOLD_VOLUMES__INIT;
   if (!conn)
     return err_set(err, ERR_UNAVAILABLE, "the agent of node %s is not connected", end->node);
@@ -135,7 +135,7 @@ static void on_input_failed(void *arg, const struct err *why) {
 static void send_on(struct volume_end *from, const ProtobufCBinaryData *data, bool eof) {
   static const struct bus_call_ops ops = {.done = on_input_done, .failed = on_input_failed};
   struct volume_end *to = from->to;
-  struct bus_conn *conn = to->running ? gateway_agent(to->api->gateway, to->node) : NULL;
+  struct bus_conn *conn = to->running ? to->ctx->nodes->agent(to->ctx->host, to->node) : NULL;
   Node__ExecInput input = NODE__EXEC_INPUT__INIT;
   if (!conn)
     return;
@@ -191,7 +191,7 @@ static void on_run_failed(void *arg, const struct err *why) {
 
 int volume_end_run(struct volume_end *end, const char *const *argv, bool with_input, struct err *err) {
   static const struct bus_call_ops ops = {.done = on_run_done, .failed = on_run_failed, .item = on_run_item};
-  struct bus_conn *conn = gateway_agent(end->api->gateway, end->node);
+  struct bus_conn *conn = end->ctx->nodes->agent(end->ctx->host, end->node);
   Node__StartExec start = NODE__START_EXEC__INIT;
   if (!conn)
     return err_set(err, ERR_UNAVAILABLE, "the agent of node %s is not connected", end->node);

@@ -3,13 +3,13 @@
 #ifndef ORCA_APISERVER_VOLUMES_VOLUME_END_H
 #define ORCA_APISERVER_VOLUMES_VOLUME_END_H
 
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/controllers/controller.h"
 #include "proto/node.pb-c.h"
 
 #define VOLUME_END_WORDS_MAX 80u
 
 struct volume_end {
-  struct api *api;
+  const struct controller_context *ctx;
   char node[64];
   const char *operation;   /* borrowed */
   struct bus_call *holder; /* open for as long as the container is needed; NULL again if the agent does not know of the move yet */
@@ -30,7 +30,8 @@ struct volume_end {
   void *arg;
 };
 
-void volume_end_init(struct volume_end *end, struct api *api, const char *node, const char *operation, void (*changed)(void *arg), void *arg);
+void volume_end_init(struct volume_end *end, const struct controller_context *ctx, const char *node, const char *operation,
+                     void (*changed)(void *arg), void *arg);
 void volume_end_fini(struct volume_end *end); /* the agent ends the program and removes the container */
 
 /* Lets the agent make the container; `ready` follows. The volumes are at /volumes/NAME. */

@@ -8,9 +8,9 @@
 
 #define PHASE(name) MODEL__VOLUME_PHASE__VOLUME_PHASE_##name
 
-void volume_moves_init(struct volume_moves *moves, struct api *api, void (*changed)(void *arg), void *arg) {
-  *moves = (struct volume_moves){.api = api, .changed = changed, .arg = arg};
-  snprintf(moves->runner, sizeof moves->runner, "%.63s/%" PRIi64, api->config->name, api->started_ms);
+void volume_moves_init(struct volume_moves *moves, const struct controller_context *ctx, void (*changed)(void *arg), void *arg) {
+  *moves = (struct volume_moves){.ctx = ctx, .changed = changed, .arg = arg};
+  snprintf(moves->runner, sizeof moves->runner, "%.63s/%" PRIi64, ctx->config->name, ctx->started_ms);
 }
 
 static void free_transfer(void *transfer) {
@@ -65,7 +65,7 @@ static struct volume_transfer *step_move(struct volume_moves *moves, struct volu
   } else if (strcmp(op->runner, moves->runner) != 0 || (!transfer && op->phase != PHASE(FILL))) {
     volume_operation_fail(edit, group, "the master that copied it has stopped, or does not lead any more");
   } else {
-    transfer = transfer ? transfer : volume_transfer_start(moves->api, group, moves->changed, moves->arg);
+    transfer = transfer ? transfer : volume_transfer_start(moves->ctx, group, moves->changed, moves->arg);
     follow_transfer(edit, group, transfer);
   }
   return transfer;

@@ -8,7 +8,7 @@
 #include "orca-apiserver/controllers/volumes/volume_transfer.h"
 
 struct volume_moves {
-  struct api *api;
+  const struct controller_context *ctx;
   char runner[96];
   struct api_smap transfers; /* PROJECT/OPERATION → struct volume_transfer */
   void (*changed)(void *arg);
@@ -16,7 +16,7 @@ struct volume_moves {
 };
 
 /* changed: a transfer has come further; call volume_moves_step() soon. */
-void volume_moves_init(struct volume_moves *moves, struct api *api, void (*changed)(void *arg), void *arg);
+void volume_moves_init(struct volume_moves *moves, const struct controller_context *ctx, void (*changed)(void *arg), void *arg);
 void volume_moves_fini(struct volume_moves *moves); /* ends all transfers; it may be used again */
 void volume_moves_step(struct volume_moves *moves, struct volume_edit *edit);
 

@@ -27,7 +27,7 @@ enum step {
 };
 
 struct volume_transfer {
-  struct api *api;
+  const struct controller_context *ctx;
   struct transfer_status status;
   char *operation;
   struct api_smap volumes; /* names */
@@ -196,10 +196,10 @@ static void check_result(struct volume_transfer *t) {
 static bool has_ended(struct volume_transfer *t) {
   const struct volume_end *a = &t->source, *b = &t->target;
   if (t->step == OPEN && (!a->holder || !b->holder)) {
-    if (loop_now(t->api->loop) > t->open_until)
+    if (loop_now(t->ctx->loop) > t->open_until)
       fail(t, "a node has not learned of the move");
     t->started = false;
-    loop_timer_in(t->api->loop, &t->timer, OPEN_EVERY);
+    loop_timer_in(t->ctx->loop, &t->timer, OPEN_EVERY);
   }
   if (t->step == OPEN)
     return a->ready && b->ready;
@@ -240,22 +240,23 @@ static void go_on(void *arg) {
 static void on_end_changed(void *arg) {
   struct volume_transfer *t = arg;
   if (!loop_timer_is_set(&t->timer))
-    loop_timer_in(t->api->loop, &t->timer, 0);
+    loop_timer_in(t->ctx->loop, &t->timer, 0);
 }
 
-struct volume_transfer *volume_transfer_start(struct api *api, const struct volume_group *group, void (*changed)(void *arg), void *arg) {
+struct volume_transfer *volume_transfer_start(const struct controller_context *ctx, const struct volume_group *group, void (*changed)(void *arg),
+                                              void *arg) {
   struct volume_transfer *t = xcalloc(1, sizeof *t);
-  *t = (struct volume_transfer){.api = api,
+  *t = (struct volume_transfer){.ctx = ctx,
                                 .operation = xstrdup(PB_STR(group->operation->id)),
-                                .open_until = loop_now(api->loop) + OPEN_LIMIT,
+                                .open_until = loop_now(ctx->loop) + OPEN_LIMIT,
                                 .timer = {.cb = go_on, .arg = t},
                                 .changed = changed,
                                 .arg = arg};
   for (size_t i = 0; i < group->count; i++)
     api_smap_slot(&t->volumes, PB_STR(group->records[i]->name));
-  volume_end_init(&t->source, api, volume_home(group->records[0]), t->operation, on_end_changed, t);
-  volume_end_init(&t->target, api, PB_STR(group->operation->node), t->operation, on_end_changed, t);
-  loop_timer_in(api->loop, &t->timer, 0);
+  volume_end_init(&t->source, ctx, volume_home(group->records[0]), t->operation, on_end_changed, t);
+  volume_end_init(&t->target, ctx, PB_STR(group->operation->node), t->operation, on_end_changed, t);
+  loop_timer_in(ctx->loop, &t->timer, 0);
   return t;
 }
 
@@ -263,7 +264,7 @@ void volume_transfer_finish(struct volume_transfer *t) {
   t->step = COPY_REST;
   t->started = false;
   t->status.state = TRANSFER_FINISHING;
-  loop_timer_in(t->api->loop, &t->timer, 0);
+  loop_timer_in(t->ctx->loop, &t->timer, 0);
 }
 
 const struct transfer_status *volume_transfer_status(const struct volume_transfer *t) {
@@ -273,7 +274,7 @@ const struct transfer_status *volume_transfer_status(const struct volume_transfe
 void volume_transfer_free(struct volume_transfer *t) {
   if (!t)
     return;
-  loop_timer_cancel(t->api->loop, &t->timer);
+  loop_timer_cancel(t->ctx->loop, &t->timer);
   volume_end_fini(&t->source);
   volume_end_fini(&t->target);
   api_smap_clear(&t->volumes, NULL);

@@ -4,7 +4,7 @@
 #ifndef ORCA_APISERVER_VOLUMES_VOLUME_TRANSFER_H
 #define ORCA_APISERVER_VOLUMES_VOLUME_TRANSFER_H
 
-#include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/controllers/controller.h"
 #include "orca-apiserver/state/volumes/volume_operation.h"
 
 enum transfer_state { TRANSFER_MEASURING, TRANSFER_COPYING, TRANSFER_COPIED, TRANSFER_FINISHING, TRANSFER_DONE, TRANSFER_FAILED };
@@ -18,7 +18,8 @@ struct transfer_status {
 struct volume_transfer;
 
 /* changed: called when the state has changed, never from within one of these functions. */
-struct volume_transfer *volume_transfer_start(struct api *api, const struct volume_group *group, void (*changed)(void *arg), void *arg);
+struct volume_transfer *volume_transfer_start(const struct controller_context *ctx, const struct volume_group *group, void (*changed)(void *arg),
+                                              void *arg);
 void volume_transfer_finish(struct volume_transfer *transfer); /* in TRANSFER_COPIED, once nothing writes to the volumes any more */
 const struct transfer_status *volume_transfer_status(const struct volume_transfer *transfer);
 void volume_transfer_free(struct volume_transfer *transfer); /* accepts NULL */

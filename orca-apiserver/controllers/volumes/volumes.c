@@ -1,9 +1,9 @@
-#include "orca-apiserver/controllers/volumes/volumes.h"
-
+/* The controller of volumes: on the leading master it keeps the records equal to what exists, and takes operations through their phases.
+ * Threads: the loop's. */
 #include "common/bus/pb.h"
+#include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/controllers/volumes/volume_moves.h"
 #include "orca-apiserver/controllers/volumes/volume_reconcile.h"
-#include "orca-apiserver/rest/worker.h"
 
 #define SOON (2 * NS_PER_MS)            /* a new service waits for two rounds */
 #define BUSY NS_PER_SEC                 /* while operations have time limits */
@@ -11,14 +11,14 @@
 #define PER_RECORD (20 * INT64_C(1000)) /* ns between rounds, so that a large cluster spends a bounded share of its time on them */
 
 struct volumes {
-  struct worker worker;
+  struct controller controller;
   struct volume_moves moves;
 };
 
 static void run_soon(void *arg) {
   struct volumes *v = arg;
-  const struct api_cache *cache = &v->worker.api->cache;
-  worker_run_within(&v->worker, SOON + PER_RECORD * (int64_t)(cache->tables[API_VOLUMES].count + cache->tables[API_INSTANCES].count));
+  const struct api_cache *cache = v->controller.ctx->cache;
+  controller_run_within(&v->controller, SOON + PER_RECORD * (int64_t)(cache->tables[API_VOLUMES].count + cache->tables[API_INSTANCES].count));
 }
 
 static bool has_operations(const struct api_cache *cache) {
@@ -31,21 +31,21 @@ static bool has_operations(const struct api_cache *cache) {
 
 static void run(void *arg) {
   struct volumes *v = arg;
-  struct api *api = v->worker.api;
-  bool leads = api->store_connected && api->gateway && api_leads(api);
-  worker_run_in(&v->worker, leads && !has_operations(&api->cache) ? IDLE : BUSY);
-  if (api->store_connected && !api_leads(api))
+  const struct controller_context *ctx = v->controller.ctx;
+  bool leads = ctx->store->is_connected(ctx->host) && ctx->nodes->can_connect(ctx->host) && controller_leads(ctx);
+  controller_run_in(&v->controller, leads && !has_operations(ctx->cache) ? IDLE : BUSY);
+  if (ctx->store->is_connected(ctx->host) && !controller_leads(ctx))
     volume_moves_fini(&v->moves);
-  if (!leads || v->worker.storing || api->cache.revision < v->worker.revision) /* the change of the cache starts the next round */
+  if (!leads || v->controller.storing || ctx->cache->revision < v->controller.revision) /* the change of the cache starts the next round */
     return;
   struct storec_txn *txn = storec_txn_new();
-  struct volume_edit edit = volume_edit_begin(&api->writer, txn, "apiserver");
-  if (!cluster_is_held(&api->cache))
+  struct volume_edit edit = volume_edit_begin(ctx->writer, txn, "apiserver");
+  if (!cluster_is_held(ctx->cache))
     volume_moves_step(&v->moves, &edit);
   volumes_reconcile(&edit);
   volume_edit_end(&edit);
   if (storec_txn_ops(txn))
-    worker_commit(&v->worker, txn);
+    controller_commit(&v->controller, txn);
   else
     storec_txn_free(txn);
 }
@@ -77,15 +77,16 @@ static bool matters(const struct api_cache *cache, enum api_kind kind, const voi
   return kind == API_VOLUMES || kind == API_STORAGE || kind == API_LEADER;
 }
 
-void volumes_changed(struct volumes *v, enum api_kind kind, const ProtobufCMessage *old, const ProtobufCMessage *now) {
-  if (v && matters(&v->worker.api->cache, kind, old, now))
+static void on_changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
+  struct volumes *v = arg;
+  (void)key;
+  if (matters(v->controller.ctx->cache, kind, old, now))
     run_soon(v);
 }
 
 static void stop(void *arg) {
   struct volumes *v = arg;
   volume_moves_fini(&v->moves);
-  v->worker.api->volumes = NULL;
 }
 
 static void on_stored(void *arg, bool succeeded, const struct err *err) {
@@ -94,10 +95,19 @@ static void on_stored(void *arg, bool succeeded, const struct err *err) {
     run_soon(arg);
 }
 
-void volumes_open(struct api *api) {
-  static const struct worker_ops ops = {
-      .run = run, .stored = on_stored, .stop = stop, .not_stored = "a volume's record was not stored", .after_error = BUSY};
-  struct volumes *v = api->volumes = worker_new(api, sizeof *v, &ops);
-  volume_moves_init(&v->moves, api, run_soon, v);
-  worker_run_in(&v->worker, SOON);
+static void start(void *arg) {
+  struct volumes *v = arg;
+  volume_moves_init(&v->moves, v->controller.ctx, run_soon, v);
+  controller_run_in(&v->controller, SOON);
 }
+
+const struct controller_ops volumes_controller = {
+    .size = sizeof(struct volumes),
+    .start = start,
+    .run = run,
+    .stored = on_stored,
+    .stop = stop,
+    .changed = on_changed,
+    .not_stored = "a volume's record was not stored",
+    .after_error = BUSY,
+};

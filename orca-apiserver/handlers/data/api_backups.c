@@ -10,6 +10,8 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/backup_keys.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/controllers/backups/backups.h"
+#include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/audit.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
@@ -17,6 +19,11 @@
 #include "orca-apiserver/state/backups/backup_restore.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/views/backup_view.h"
+
+static void write_backup(const struct api *api, const Model__Backup *b, struct api_json *json) {
+  struct backup_progress progress;
+  backup_json(&api->cache, b, backups_progress(&api->controllers, b, &progress) ? &progress : NULL, json);
+}
 
 void api_get_backups(struct api_request *r) {
   const struct api_cache *cache = &r->api->cache;
@@ -29,7 +36,7 @@ void api_get_backups(struct api_request *r) {
         !api_auth_sees(cache, &r->who, PB_STR(b->project)))
       continue;
     api_json_object(&json, NULL);
-    backup_json(r->api, b, &json);
+    write_backup(r->api, b, &json);
     api_json_object_end(&json);
   }
   api_json_array_end(&json);
@@ -52,7 +59,7 @@ void api_get_backup(struct api_request *r) {
     return;
   }
   struct api_json json = api_reply_json(r, 200);
-  backup_json(r->api, b, &json);
+  write_backup(r->api, b, &json);
   api_reply_end(r);
 }
 
@@ -75,7 +82,7 @@ static void answer(struct api_write *w) {
     return;
   }
   struct api_json json = api_reply_json(w->request, 202);
-  backup_json(w->api, b, &json);
+  write_backup(w->api, b, &json);
   api_json_array(&json, "others");
   for (uint64_t i = 1; i <= c->others; i++) {
     char id[BACKUP_ID_MAX];

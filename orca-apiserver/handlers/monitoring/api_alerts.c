@@ -3,8 +3,8 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "orca-apiserver/controllers/alerts/alert_conditions.h"
 #include "orca-apiserver/controllers/alerts/alerts.h"
+#include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/audit.h"
 #include "orca-apiserver/rest/routes.h"
 
@@ -81,9 +81,7 @@ void api_post_alerts_test(struct api_request *r) {
   struct err err;
   if (!api_requires_all_projects(r))
     return;
-  if (!r->api->alerts)
-    api_fail_with(r, ERR_UNAVAILABLE, "this apiserver sends no alerts");
-  else if (alerts_test(r->api->alerts, on_tested, r, &err) < 0)
+  if (alerts_test(&r->api->controllers, on_tested, r, &err) < 0)
     api_fail(r, &err);
   else
     api_request_ref(r);

@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "orca-apiserver/controllers/history/recorder.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
-#include "orca-apiserver/state/history.h"
 
 #define HOUR_MS INT64_C(3600000)
 
@@ -53,8 +53,7 @@ static void thing_json(struct api_request *r, const struct api_smap_entry *thing
 }
 
 void api_get_metrics_history(struct api_request *r) {
-  static const struct history none = {.fine = 0};
-  const struct history *h = r->api->history ? r->api->history : &none;
+  const struct history *h = recorder_history(&r->api->controllers);
   const struct wanted w = {api_request_query(r, "node"), api_request_query(r, "service"), api_request_query(r, "project"),
                            api_request_query(r, "metric")};
   uint64_t after = 0;

@@ -80,7 +80,7 @@ static void triggers(struct api_request *r, struct buf *out) {
     metrics_head(out, counters[c].name, "counter", counters[c].help);
     struct api_records all = api_records(&r->api->cache, API_SERVICES);
     for (const Model__Service *s; (s = next_service(r, &all));) {
-      const struct trigger_counts *of = triggers_counts(r->api->triggers, PB_STR(s->project), PB_STR(s->name));
+      const struct trigger_counts *of = triggers_counts(&r->api->controllers, PB_STR(s->project), PB_STR(s->name));
       if (!of)
         continue;
       of_service(out, counters[c].name, s);
@@ -324,9 +324,7 @@ static void gateway_and_bus(struct api *api, struct buf *out) {
     number(out, "orca_gateway_refused_total", "counter", "Refused calls of agents and proxies.", (double)c.refused);
     number(out, "orca_gateway_routes", "gauge", "Services in the route table.", (double)c.routes);
   }
-  if (!api->bus)
-    return;
-  const struct bus_counters *b = bus_counters(api->bus);
+  const struct bus_counters *b = api->bus_counters;
   number(out, "orca_bus_sent_total", "counter", "Messages sent on the bus.", (double)b->sent);
   number(out, "orca_bus_received_total", "counter", "Messages received on the bus.", (double)b->received);
   number(out, "orca_bus_refused_malformed_total", "counter", "Malformed messages refused.", (double)b->refused_malformed);

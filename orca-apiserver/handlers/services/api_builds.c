@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "orca-apiserver/controllers/builds/builds.h"
 #include "orca-apiserver/deploy/build_request.h"
+#include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/build_records.h"
@@ -80,7 +81,7 @@ static void answer(struct api_write *w) {
   struct err err;
   int archive = a->archive;
   a->archive = -1;
-  if (archive >= 0 && builds_take(w->api->builds, a->project, a->name, a->number, archive, &err) < 0) {
+  if (archive >= 0 && builds_take(&w->api->controllers, a->project, a->name, a->number, archive, &err) < 0) {
     api_fail(w->request, &err);
     return;
   }

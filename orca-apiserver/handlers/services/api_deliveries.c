@@ -8,6 +8,7 @@
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/controllers/git/infra_sync.h"
 #include "orca-apiserver/git/webhooks.h"
+#include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 
 #define BODY_MAX ((size_t)2 << 20) /* hashed once for each webhook, before anything else is known of the sender */
@@ -41,7 +42,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
 static void answer(struct api_write *w) {
   struct carried_out *c = w->ctx;
   if (c->delivery.fetches)
-    infra_sync_now(w->api->infra);
+    infra_sync_now(&w->api->controllers);
   struct api_json json = api_reply_json(w->request, c->failed ? 422 : 200); /* so that the host's list of deliveries shows the failure */
   api_json_array(&json, "deliveries");
   buf_add(&w->request->out, c->results.data, c->results.len);

@@ -6,6 +6,7 @@
 #include "orca-apiserver/controllers/git/infra_sync.h"
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_state.h"
+#include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 
@@ -21,7 +22,7 @@ static void state_json(const struct api *api, struct api_json *json) {
   api_json_str(json, "message", PB_STR(state->message));
   api_json_time(json, "time", state->ms);
   api_json_str(json, "fetch_error", PB_STR(state->fetch_error));
-  api_json_bool(json, "busy", infra_sync_is_busy(api->infra));
+  api_json_bool(json, "busy", infra_sync_is_busy(&api->controllers));
   api_json_strings(json, "services", state->services, state->n_services);
 }
 
@@ -36,17 +37,33 @@ void api_get_git(struct api_request *r) {
 void api_post_git_deploy(struct api_request *r) {
   if (!api_requires_all_projects(r))
     return;
-  if (!git_repo(&r->api->cache) || !r->api->infra) {
+  if (!git_repo(&r->api->cache)) {
     api_fail_with(r, ERR_UNPROCESSABLE, "cluster.toml has no infra repository: [git] repo");
     return;
   }
-  infra_sync_again(r->api->infra, api_request_flag(r, "confirm"));
+  infra_sync_again(&r->api->controllers, api_request_flag(r, "confirm"));
   api_get_git(r);
+}
+
+static void on_drift(void *arg, const struct infra_drift *drift, const struct err *err) {
+  struct api_request *r = arg;
+  if (drift) {
+    struct api_json json = api_reply_json(r, 200);
+    api_json_str(&json, "commit", drift->commit);
+    api_json_str(&json, "subject", drift->subject);
+    api_json_raw(&json, "changes", drift->changes);
+    api_json_bool(&json, "cluster_changed", drift->cluster_changed);
+    git_changes_by_hand(&r->api->cache, GIT_ACTOR, &json);
+    api_reply_end(r);
+  } else if (err) {
+    api_fail(r, err);
+  }
+  api_request_unref(r);
 }
 
 void api_get_drift(struct api_request *r) {
   if (api_requires_all_projects(r))
-    infra_sync_drift(r->api->infra, r);
+    infra_sync_drift(&r->api->controllers, on_drift, api_request_ref(r));
 }
 
 /* ---- the key ---- */
@@ -87,8 +104,8 @@ static void answer_key(struct api_write *w) {
     api_fail(w->request, &err);
     return;
   }
-  if (api_request_flag(w->request, "forget_host") && w->api->infra)
-    infra_sync_forget_host(w->api->infra);
+  if (api_request_flag(w->request, "forget_host"))
+    infra_sync_forget_host(&w->api->controllers);
   api_reply_one(w->request, "public_key", buf_str(&line));
   buf_free(&line);
 }

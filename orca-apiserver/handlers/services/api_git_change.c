@@ -75,8 +75,7 @@ static void on_pushed(void *arg, json_t *answer, const struct err *err) {
   if (error || !commit) {
     api_fail_with(r, ERR_UNPROCESSABLE, "%s", error ? error : "orca-git has no result");
   } else {
-    if (r->api->infra)
-      infra_sync_again(r->api->infra, false);
+    infra_sync_again(&r->api->controllers, false);
     api_audit_record(r, 200, "ok");
     api_reply_one(r, "commit", commit);
   }

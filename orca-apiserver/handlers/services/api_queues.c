@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/controllers/triggers/triggers.h"
+#include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/trigger_rules.h"
 
@@ -106,7 +107,7 @@ static void answer_push(struct api_write *w) {
   api_json_str(&json, "queue", w->request->param);
   api_json_str(&json, "id", p->id);
   api_reply_end(w->request);
-  triggers_wake(w->api->triggers);
+  triggers_wake(&w->api->controllers);
 }
 
 void api_post_queue(struct api_request *r) {

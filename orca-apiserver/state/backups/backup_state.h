@@ -40,6 +40,13 @@ void backup_summary_of_part(const struct api_cache *cache, const char *project, 
 /* Of all parts, for each field that of the part which is worst off. */
 void backup_summary(const struct api_cache *cache, const char *project, const char *service, struct backup_summary *ret);
 
+/* Of open work, which is not stored: only the leading master knows it. */
+struct backup_progress {
+  const char *step; /* "saving: /var/lib/orca/backups", "waiting: node n2 is not connected"; borrowed */
+  unsigned percent;
+  bool running; /* a node works on it */
+};
+
 bool backup_has_targets(const struct api_cache *cache);
 /* When the next backup of a part is due by the schedule; INT64_MAX: never. In the past: now. */
 int64_t backup_due_ms(const struct api_cache *cache, const struct backup_subject *subject, const char *slot);

@@ -1,7 +1,7 @@
 /* Records of projects: what those of earlier versions keep, what previews get, and how long former values of secrets stay. */
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/projects.h"
-#include "orca-apiserver/controllers/previews/previews.h"
+#include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/gateway/desired_state.h"
 #include "tests/unit/apiserver/access.h"
 
@@ -87,8 +87,8 @@ static void an_earlier_preview_that_was_deployed_into_becomes_a_project(void **s
   put_revision(w, "staging", "web", 2, "x:2", NULL);
   put_preview(w, "try", false);
   put_preview(w, "staging", false);
-  previews_open(&w->api);
-  previews_changed(w->api.previews);
+  start_controller(w, &previews_controller);
+  controllers_changed(&w->api.controllers, API_PREVIEWS, KEY_PREVIEWS "try", NULL, api_record(cache, API_PREVIEWS, "try", NULL));
   for (unsigned waited = 0; waited < 500 && !project_get(cache, "try", NULL); waited++)
     run_for(w, 10);
   assert_string_equal(project_get(cache, "try", NULL)->preview_of, "shop");

@@ -15,6 +15,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/storec/storec.h"
+#include "orca-apiserver/controller_host.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 
@@ -23,6 +24,7 @@
 struct world {
   struct loop *loop;
   struct api api;
+  struct controller_context context;
   struct node_config config;
   uint64_t revision;
   unsigned refuse; /* so many commits to come find that somebody was faster */
@@ -89,6 +91,7 @@ static inline struct world *world_new_at(const struct loop_clock *clock) {
   assert_non_null(w->loop);
   w->config = (struct node_config){.name = name, .address = address, .cluster_id = id};
   api_init(&w->api, w->loop, &w->config);
+  w->context = controller_host_context(&w->api);
   w->api.commit = world_commit;
   w->api.commit_arg = w;
   w->api.synced = w->api.store_connected = true;
@@ -100,9 +103,18 @@ static inline struct world *world_new(void) {
 }
 
 static inline void world_free(struct world *w) {
+  controllers_stop(&w->api.controllers);
   api_fini(&w->api);
+  controllers_free(&w->api.controllers);
   loop_free(w->loop);
   free(w);
+}
+
+/* It runs until world_free(). Changes of the cache are not passed on to it. */
+static inline struct controller *start_controller(struct world *w, const struct controller_ops *ops) {
+  struct err err;
+  assert_int_equal(controllers_start(&w->api.controllers, &w->context, (const struct controller_ops *const[]){ops, NULL}, &err), 0);
+  return controllers_find(&w->api.controllers, ops);
 }
 
 static inline int world_setup(void **state) {

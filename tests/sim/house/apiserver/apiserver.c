@@ -1,16 +1,16 @@
-/* orca-apiserver in the simulation: its cache, its REST handlers, its node gateway, volumes and backups. Not there are its other workers (alerts,
+/* orca-apiserver in the simulation: its cache, its REST handlers, its node gateway, volumes and backups. Not there are its other controllers (alerts,
  * scaling, builds …), certificates, and the files of key_dir: the simulation has written a new cluster's first records. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/bus/pb.h"
 #include "common/daemon/masters.h"
-#include "orca-apiserver/controllers/backups/backups.h"
-#include "orca-apiserver/controllers/volumes/volumes.h"
+#include "orca-apiserver/controller_host.h"
+#include "orca-apiserver/controllers/table.h"
+#include "orca-apiserver/deploy/needed_images.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/own_request.h"
-#include "orca-apiserver/rest/worker.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "tests/sim/house/house.h"
 #include "tests/sim/house/parts.h"
@@ -27,7 +27,8 @@ struct request {
 };
 
 struct part {
-  struct api api;
+  struct api api; /* first: callbacks get its address */
+  struct controller_context context;
   struct bus *bus;
   struct request *requests;
 };
@@ -75,7 +76,8 @@ static void open_gateway(void *arg) {
     api_commit(api, txn, on_held, api);
     return;
   }
-  if (masters_endpoint(api->config->address, api->config->port_gateway, endpoint, &err) < 0 || !(api->gateway = gateway_open(api, endpoint, &err)))
+  if (masters_endpoint(api->config->address, api->config->port_gateway, endpoint, &err) < 0 ||
+      !(api->gateway = gateway_open(api, ((struct part *)arg)->bus, endpoint, needed_images, &err)))
     house_fault("gateway: %s", err.msg);
 }
 
@@ -83,6 +85,7 @@ static void on_synced(void *arg, uint64_t revision) {
   struct api *api = arg;
   api->synced = api->store_connected = true;
   on_revision(api, revision);
+  controllers_synced(&api->controllers);
   open_gateway(api);
 }
 
@@ -95,8 +98,12 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
   struct api *api = arg;
   if (api->gateway)
     gateway_changed(api->gateway, kind, key, old, now);
-  volumes_changed(api->volumes, kind, old, now);
-  backups_changed(api->backups, kind);
+  controllers_changed(&api->controllers, kind, key, old, now);
+}
+
+/* All daemons share this process, so it does not end. The barrier refuses the request. */
+static void on_state_lost(const struct err *why) {
+  (void)why;
 }
 
 static void commit(void *arg, struct storec_txn *txn, storec_txn_fn *done, void *done_arg) {
@@ -107,6 +114,7 @@ void *house_apiserver_open(const struct house_place *place) {
   static const struct storec_mirror_ops mirror_ops = {
       .put = on_put, .del = on_del, .end_of_revision = on_revision, .synced = on_synced, .lost = on_lost};
   static const struct api_cache_ops cache_ops = {.changed = on_changed};
+  static const struct controller_ops *const controllers[] = {&volumes_controller, &backups_controller, NULL};
   struct part *p = calloc(1, sizeof *p);
   struct api *api = &p->api;
   const char *prefixes[API_KIND_COUNT];
@@ -114,16 +122,18 @@ void *house_apiserver_open(const struct house_place *place) {
   api_init(api, place->daemon->loop, &place->daemon->config);
   for (int i = 0; i < API_KIND_COUNT; i++)
     prefixes[i] = api_kind_prefix((enum api_kind)i);
-  api->bus = place->bus;
+  p->bus = place->bus;
+  p->context = controller_host_context(api);
+  api->barrier.state_lost = on_state_lost;
   api->cache.ops = &cache_ops;
   api->cache.arg = api;
   api->store = storec_new(place->bus, api->loop, NULL, 0, &err);
   api->commit = commit;
   api->commit_arg = api->store;
-  api->mirror = storec_mirror_new(api->store, prefixes, API_KIND_COUNT, &mirror_ops, api);
+  api->barrier.mirror = storec_mirror_new(api->store, prefixes, API_KIND_COUNT, &mirror_ops, api);
   keyring_name_key(&api->keyring.master); /* all masters have the same: zeros */
-  volumes_open(api);
-  backups_open(api);
+  if (controllers_start(&api->controllers, &p->context, controllers, &err) < 0)
+    house_fault("controllers: %s", err.msg);
   return p;
 }
 
@@ -180,16 +190,16 @@ void house_apiserver_close(void *apiserver) {
       p->requests->done(p->requests->arg, 0, "");
     request_free(p->requests);
   }
-  workers_stop(api);
+  controllers_stop(&api->controllers);
   api->store_connected = false;
-  storec_mirror_free(api->mirror);
-  api->mirror = NULL;
+  storec_mirror_free(api->barrier.mirror);
+  api->barrier.mirror = NULL;
   gateway_release(api->gateway);
   storec_free(api->store);
   api->store = NULL;
   api_finish_waits(api);
   gateway_close(api->gateway);
-  workers_free(api);
+  controllers_free(&api->controllers);
   api_fini(api);
   free(p);
 }

@@ -126,9 +126,9 @@ static void test_a_result_can_be_stored_again_after_a_failed_commit(void **state
   task.label = &label;
   const struct backup_run run = {.project = "shop", .service = "db", .number = 1, .node = "n1", .ended = true, .task = &task, .result = &result};
   struct storec_txn *lost = storec_txn_new(), *txn = storec_txn_new();
-  backup_store_result(&w->api, &run, lost);
+  backup_store_result(&w->context, &run, lost);
   storec_txn_free(lost);
-  backup_store_result(&w->api, &run, txn);
+  backup_store_result(&w->context, &run, txn);
   commit(w, txn);
   expect_records(w, "1:aaaaaaaa ");
   pb_free(saved);

@@ -117,17 +117,15 @@ static void do_nothing(void *arg) {
 
 static void test_a_node_that_claims_a_volume_does_not_get_its_backup(void **state) {
   (void)state;
-  static const struct worker_ops ops = {.run = do_nothing, .stop = do_nothing};
+  static const struct controller_ops ops = {.size = sizeof(struct controller), .run = do_nothing};
   struct world *w = held(true);
-  struct backup_runs runs = {.worker = worker_new(&w->api, sizeof(struct worker), &ops)};
+  struct backup_runs runs = {.controller = start_controller(w, &ops)};
   put_storage(w, 0);
   put_node(w, "n1", true, "shop.data");
   struct backup_run *run = backup_run_get(&runs, NODE__BACKUP_WORK__WORK_BACKUP, "shop", "db", 4, T0);
-  assert_null(backup_work_advance(&w->api, backup_number(w, 4), run));
+  assert_null(backup_work_advance(&w->context, backup_number(w, 4), run));
   assert_string_equal(run->step, "waiting: node n2 is not connected");
   backup_run_free(run);
-  workers_stop(&w->api);
-  workers_free(&w->api);
   world_free(w);
 }
 

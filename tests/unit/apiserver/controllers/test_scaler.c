@@ -3,8 +3,7 @@
 
 #include <time.h>
 
-#include "orca-apiserver/controllers/scaling/scaler.h"
-#include "orca-apiserver/rest/worker.h"
+#include "orca-apiserver/controllers/table.h"
 
 #define SERVICES 1000
 
@@ -62,22 +61,18 @@ static void scales_what_is_loaded(void **state) {
   struct world *w = *state;
   put_scaled(w, "busy", 90);
   put_scaled(w, "calm", 40);
-  scaler_open(&w->api);
-  struct scaler *scaler = w->api.scaler;
-  assert_non_null(scaler);
-  w->api.wake_scaler(scaler);
+  start_controller(w, &scaling_controller);
+  controllers_requests_wait(&w->api.controllers);
   assert_int_equal(w->commits, 0); /* this master does not lead */
   lead(w);
-  w->api.wake_scaler(scaler);
+  controllers_requests_wait(&w->api.controllers);
   assert_int_equal(w->commits, 1);
   const Model__Service *busy = api_cache_service(&w->api.cache, "shop", "busy", NULL);
   assert_int_equal(busy->replicas, 2);
   assert_string_equal(busy->scaled_reason, "cpu at 90 % of the limit, above 50 %");
   assert_int_equal(api_cache_service(&w->api.cache, "shop", "calm", NULL)->replicas, 1);
-  w->api.wake_scaler(scaler);
+  controllers_requests_wait(&w->api.controllers);
   assert_int_equal(w->commits, 1);
-  workers_stop(&w->api);
-  workers_free(&w->api);
 }
 
 static void thousand_services(void **state) {
@@ -90,20 +85,16 @@ static void thousand_services(void **state) {
     snprintf(name, sizeof name, "s%04d", i);
     put_scaled(w, name, 40);
   }
-  scaler_open(&w->api);
-  struct scaler *scaler = w->api.scaler;
-  assert_non_null(scaler);
+  start_controller(w, &scaling_controller);
   long count = rounds ? strtol(rounds, NULL, 10) : 1;
   clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &a);
   for (long i = 0; i < count; i++)
-    w->api.wake_scaler(scaler);
+    controllers_requests_wait(&w->api.controllers);
   clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &b);
   if (rounds)
     printf("%d services: %.0f us for each round\n", SERVICES,
            ((double)(b.tv_sec - a.tv_sec) * 1e6 + (double)(b.tv_nsec - a.tv_nsec) / 1e3) / (double)count);
   assert_int_equal(w->commits, 0);
-  workers_stop(&w->api);
-  workers_free(&w->api);
 }
 
 int main(void) {
