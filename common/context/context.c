@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <fts.h>
 #include <ftw.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -16,6 +15,7 @@
 #include "common/buf.h"
 #include "common/context/ignore.h"
 #include "common/file.h"
+#include "common/file_tree.h"
 
 #define IGNORE_FILE ".dockerignore"
 #define IGNORE_MAX ((size_t)1 << 20)
@@ -34,13 +34,10 @@ static int read_ignore(const char *folder, struct ignore *ignore, struct err *er
 
 /* Appends the names of all files and folders that belong to the context, each with a NUL behind it. */
 static int list_files(const char *folder, const char *dockerfile, const struct ignore *ignore, struct buf *names, struct err *err) {
-  char root[PATH_MAX];
-  snprintf(root, sizeof root, "%s", folder);
-  char *const roots[] = {root, NULL};
-  FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR | FTS_COMFOLLOW, NULL);
+  FTS *tree = file_tree_open(folder, err);
   if (!tree)
-    return err_errno(err, errno, "%s", folder);
-  size_t skip = strlen(root) + 1;
+    return -1;
+  size_t skip = strlen(folder) + 1;
   int rc = 0;
   for (FTSENT *e; rc == 0 && (e = fts_read(tree));) {
     const char *path = e->fts_pathlen >= skip ? e->fts_path + skip : "";

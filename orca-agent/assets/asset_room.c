@@ -1,18 +1,13 @@
 #include "orca-agent/assets/asset_room.h"
 
-#include <errno.h>
-#include <fts.h>
-#include <limits.h>
-#include <stdio.h>
 #include <sys/stat.h>
 
+#include "common/file_tree.h"
+
 int64_t assets_stored_bytes(const char *dir, struct err *err) {
-  char root[PATH_MAX];
-  snprintf(root, sizeof root, "%s", dir);
-  char *const roots[] = {root, NULL};
-  FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR | FTS_COMFOLLOW, NULL);
+  FTS *tree = file_tree_open(dir, err);
   if (!tree)
-    return err_errno(err, errno, "%s", dir);
+    return -1;
   int64_t sum = 0;
   for (const FTSENT *e; sum >= 0 && (e = fts_read(tree));)
     if (e->fts_info == FTS_DNR || e->fts_info == FTS_ERR || e->fts_info == FTS_NS)

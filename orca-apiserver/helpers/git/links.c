@@ -1,11 +1,11 @@
 #include "orca-apiserver/helpers/git/links.h"
 
 #include <errno.h>
-#include <fts.h>
 #include <limits.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+
+#include "common/file_tree.h"
 
 bool link_stays_inside(const char *target, unsigned depth) {
   if (*target == '/')
@@ -39,15 +39,12 @@ static int check_one(const FTSENT *e, size_t skip, struct err *err) {
 }
 
 int links_check(const char *folder, struct err *err) {
-  char root[PATH_MAX];
-  snprintf(root, sizeof root, "%s", folder);
-  char *const roots[] = {root, NULL};
-  FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR | FTS_COMFOLLOW, NULL);
+  FTS *tree = file_tree_open(folder, err);
   if (!tree)
-    return err_errno(err, errno, "%s", folder);
+    return -1;
   int rc = 0;
   for (const FTSENT *e; rc == 0 && (errno = 0, e = fts_read(tree));)
-    rc = check_one(e, strlen(root) + 1, err);
+    rc = check_one(e, strlen(folder) + 1, err);
   if (rc == 0 && errno)
     rc = err_errno(err, errno, "%s", folder);
   fts_close(tree);
