@@ -1,0 +1,233 @@
+/* Creates, starts, inspects, stops and removes the container of an instance. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/json.h"
+#include "common/log.h"
+#include "common/spec/daemon_ports.h"
+#include "common/spec/spec.h"
+#include "orca-agent/containers/agent_secrets.h"
+#include "orca-agent/containers/container_json.h"
+#include "orca-agent/containers/operation.h"
+#include "orca-agent/containers/start_check.h"
+
+#define START_TIMEOUT (120 * NS_PER_SEC) /* enough for a busy machine; Docker itself has no timeout */
+#define PORT_TIMEOUT (500 * NS_PER_MS)   /* more for each published port: Docker starts a process for it */
+#define STOP_MARGIN (10 * NS_PER_SEC)
+
+/* Returns whether the core still waits for this action. An action may be delayed by a request to a master or by the end of a log. If the connection
+ * to Docker was lost meanwhile, the core has started again and ignores the result. */
+static bool is_in_flight(const struct agent *a, const struct agent_action *act) {
+  const struct agent_instance *i = agent_core_find(&a->core, act->instance);
+  return i && i->op == act->op_kind && i->op_id == act->op;
+}
+
+static void on_simple(void *arg, const struct docker_reply *reply) {
+  struct operation *d = arg;
+  operation_answer(d->a, &d->act, AGENT_EV_DONE, reply->code, reply->message);
+  free(d);
+}
+
+static void on_disconnected(void *arg, const struct docker_reply *reply) {
+  struct operation *d = arg;
+  log_warn("a dead endpoint stood in the way of a start", "instance", d->act.instance, "error", reply->code == ERR_NONE ? NULL : reply->message);
+  operation_answer(d->a, &d->act, AGENT_EV_DONE, ERR_INTERNAL, d->act.text);
+  free(d);
+}
+
+/* If dockerd stops during a start, the container's endpoint stays on its network and every later start fails: disconnect it first. */
+static void on_started(void *arg, const struct docker_reply *reply) {
+  struct operation *d = arg;
+  const struct agent_instance *i = agent_core_find(&d->a->core, d->act.instance);
+  if (reply->code == ERR_NONE || !i || !*i->c.network || !strstr(reply->message, "already exists in network")) {
+    on_simple(arg, reply);
+    return;
+  }
+  char name[AGENT_NAME_MAX];
+  agent_container_name(&d->a->core, i, name);
+  snprintf(d->act.text, sizeof d->act.text, "%s", reply->message);
+  json_t *body = json_pack("{s:s, s:b}", "Container", name, "Force", 1);
+  docker_ask(d->a->docker, on_disconnected, d, QUICK, body, "POST", "/networks/%s/disconnect", i->c.network);
+}
+
+static void on_joined(void *arg, const struct docker_reply *reply) {
+  struct operation *d = arg;
+  if (reply->code != ERR_NONE) /* it has its own network; only instances that are older than that one don't reach it */
+    log_warn("an earlier network was not joined", "instance", d->act.instance, "error", reply->message);
+  operation_answer(d->a, &d->act, AGENT_EV_DONE, ERR_NONE, d->act.container);
+  free(d);
+}
+
+/* Instances that are on the earlier network of the project find this one there. */
+static bool join_earlier_network(struct operation *d) {
+  const struct agent_core *core = &d->a->core;
+  const struct agent_instance *i = agent_core_find(core, d->act.instance);
+  const Model__ServiceSpec *spec = i ? agent_instance_spec(i) : NULL;
+  const struct agent_network *earlier = spec && !*i->sidecar ? agent_network_before_overlay(core, spec) : NULL;
+  json_t *body = earlier ? agent_network_join_json(core, i, d->act.container) : NULL;
+  if (!body)
+    return false;
+  docker_ask(d->a->docker, on_joined, operation_new(d->a, &d->act), QUICK, body, "POST", "/networks/%s/connect", earlier->name);
+  return true;
+}
+
+static void on_created(void *arg, const struct docker_reply *reply) {
+  struct operation *d = arg;
+  const char *id = json_text_or_null(reply->json, "Id");
+  if (reply->code != ERR_NONE) {
+    operation_answer(d->a, &d->act, AGENT_EV_DONE, reply->code, reply->message);
+  } else if (!id || strlen(id) >= AGENT_CONTAINER_ID) {
+    operation_answer(d->a, &d->act, AGENT_EV_DONE, ERR_CONFLICT, "Docker's answer names no container");
+  } else {
+    snprintf(d->act.container, sizeof d->act.container, "%s", id);
+    if (!join_earlier_network(d))
+      operation_answer(d->a, &d->act, AGENT_EV_DONE, ERR_NONE, id);
+  }
+  free(d);
+}
+
+static void on_inspected(void *arg, const struct docker_reply *reply) {
+  struct operation *d = arg;
+  struct agent_container c = {0};
+  struct err err;
+  struct agent_event ev = {
+      .kind = AGENT_EV_DONE, .op = d->act.op, .instance = d->act.instance, .code = reply->code, .text = reply->message, .containers = &c};
+  if (reply->code == ERR_NONE && docker_parse_inspect(reply->json, &d->a->self, &c, &err) < 0) {
+    ev.code = err.code;
+    ev.text = err.msg;
+  }
+  agent_event(d->a, &ev);
+  free(d);
+}
+
+static int host_sources(struct agent *a, const struct agent_instance *i, const Model__ServiceSpec *spec, char **sources, struct err *err) {
+  char name[AGENT_NAME_MAX], path[PATH_MAX];
+  agent_container_name(&a->core, i, name);
+  for (size_t n = 0; n < spec->n_mounts; n++) {
+    if (spec->mounts[n]->n_template_secrets) {
+      char folder[PATH_MAX];
+      if (secret_files_path(&a->secret_files, name, folder, err) < 0)
+        return -1;
+      snprintf(path, sizeof path, "%.4000s/" SECRET_TEMPLATE, folder, n);
+    } else if (files_source(a->files, name, n, spec->mounts[n], a->core.cluster, path, err) < 0)
+      return -1;
+    sources[n] = xstrdup(path);
+  }
+  return 0;
+}
+
+static int check_ports(const struct agent *a, const Model__ServiceSpec *spec, struct err *err) {
+  const char *key;
+  return daemon_ports_check(&a->daemon->config, a->core.cluster, spec, &key, err) < 0 ? err_context(err, "%s", key) : 0;
+}
+
+static void do_create(struct agent *a, const struct agent_action *act) {
+  const struct agent_instance *i = agent_core_find(&a->core, act->instance);
+  const Model__ServiceSpec *spec = i ? agent_instance_spec(i) : NULL;
+  const struct agent_image *image = i ? agent_core_image(&a->core, i) : NULL;
+  if (!spec || !image) {
+    operation_answer(a, act, AGENT_EV_DONE, ERR_CONFLICT, "no longer assigned");
+    return;
+  }
+  struct err err;
+  if (check_ports(a, spec, &err) < 0) {
+    operation_answer(a, act, AGENT_EV_DONE, err.code, err.msg);
+    return;
+  }
+  json_t *body = NULL;
+  char name[AGENT_NAME_MAX], secrets_dir[PATH_MAX] = "";
+  agent_container_name(&a->core, i, name);
+  const Node__Secrets *secrets = agent_secrets_held(a, act->instance);
+  if ((!secrets && spec_names_secrets(spec)) || (spec->n_secret_files && secret_files_path(&a->secret_files, name, secrets_dir, &err) < 0)) {
+    operation_answer(a, act, AGENT_EV_DONE, ERR_INTERNAL, "its secrets are not at hand");
+    return;
+  }
+  char **sources = xcalloc(spec->n_mounts + 1, sizeof *sources);
+  if (host_sources(a, i, spec, sources, &err) == 0)
+    body = agent_container_json(
+        &a->core, i,
+        &(struct agent_container_source){image->run, a->daemon->config.address, sources, secrets, secrets_dir, image->health, files_dir(a->files)},
+        &err);
+  agent_secrets_drop(a, act->instance);
+  free_strings(sources, spec->n_mounts);
+  if (body)
+    docker_ask(a->docker, on_created, operation_new(a, act), CREATE_TIMEOUT, body, "POST", "/containers/create?name=%s", name);
+  else
+    operation_answer(a, act, AGENT_EV_DONE, err.code, err.msg);
+}
+
+static int64_t start_timeout(const struct agent *a, const struct agent_action *act) {
+  const struct agent_instance *i = agent_core_find(&a->core, act->instance);
+  const Model__ServiceSpec *spec = i ? agent_instance_spec(i) : NULL;
+  int64_t timeout = START_TIMEOUT;
+  Model__PortMap map;
+  for (size_t n = 0; spec && spec_node_port(spec, n, &map); n++)
+    timeout += PB_GET(&map, count, 1) * PORT_TIMEOUT;
+  return timeout;
+}
+
+static void start_now(struct agent *a, const struct agent_action *act) {
+  if (!is_in_flight(a, act)) {
+    log_debug("a start was overtaken", "instance", act->instance);
+    return;
+  }
+  docker_ask(a->docker, on_started, operation_new(a, act), start_timeout(a, act), NULL, "POST", "/containers/%s/start", act->container);
+}
+
+void agent_docker_start_container(struct agent *a, const struct agent_action *act) {
+  struct err err;
+  if (!is_in_flight(a, act))
+    return;
+  const Model__ServiceSpec *spec = agent_instance_spec(agent_core_find(&a->core, act->instance));
+  if (spec && check_ports(a, spec, &err) < 0) /* the container may have been created before its ports were reserved */
+    operation_answer(a, act, AGENT_EV_DONE, err.code, err.msg);
+  else if (!start_check_needed(a, act))
+    start_now(a, act);
+  else
+    start_check(a, act, start_now);
+}
+
+void container_action_do(struct agent *a, const struct agent_action *act) {
+  if (!is_in_flight(a, act))
+    return;
+  switch (act->op_kind) {
+  case AGENT_OP_CREATE:
+    do_create(a, act);
+    break;
+  case AGENT_OP_START:
+    if (!agent_secrets_before_start(a, act))
+      agent_docker_start_container(a, act);
+    break;
+  case AGENT_OP_INSPECT:
+    docker_ask(a->docker, on_inspected, operation_new(a, act), QUICK, NULL, "GET", "/containers/%s/json", act->container);
+    break;
+  case AGENT_OP_STOP:
+    docker_ask(a->docker, on_simple, operation_new(a, act), (int64_t)act->grace_ms * NS_PER_MS + STOP_MARGIN, NULL, "POST",
+               "/containers/%s/stop?t=%" PRIu64, act->container, (act->grace_ms + 999) / 1000);
+    break;
+  case AGENT_OP_KILL:
+    docker_ask(a->docker, on_simple, operation_new(a, act), QUICK, NULL, "POST", "/containers/%s/kill?signal=SIGKILL", act->container);
+    break;
+  case AGENT_OP_REMOVE:
+    /* v: with its anonymous volumes; named ones stay. */
+    docker_ask(a->docker, on_simple, operation_new(a, act), CREATE_TIMEOUT, NULL, "DELETE", "/containers/%s?v=1&force=1", act->container);
+    break;
+  case AGENT_OP_PREPARE:
+  case AGENT_OP_NONE:
+    break;
+  }
+}
+
+static void on_stray(void *arg, const struct docker_reply *reply) {
+  struct operation *d = arg;
+  log_warn("removed a second container of an instance", "container", d->act.container, "error", reply->code == ERR_NONE ? NULL : reply->message);
+  free(d);
+}
+
+void container_action_remove_stray(struct agent *a, const struct agent_action *act) {
+  docker_ask(a->docker, on_stray, operation_new(a, act), CREATE_TIMEOUT, NULL, "DELETE", "/containers/%s?v=1&force=1", act->container);
+}

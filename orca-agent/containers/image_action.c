@@ -1,0 +1,225 @@
+/* Inspects an image, or gets it: from its registry with the right login, from another node, or from a WebAssembly module. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/image_ref.h"
+#include "common/log.h"
+#include "orca-agent/containers/operation.h"
+#include "orca-agent/core/probes.h"
+#include "orca-agent/docker/docker_auth.h"
+#include "orca-agent/docker/docker_lines.h"
+#include "orca-agent/gateway/queries.h"
+#include "orca-agent/images/image_fetch.h"
+#include "orca-agent/wasm/wasm_image.h"
+
+#define PULL_TIMEOUT (3600 * NS_PER_SEC)
+#define PULL_IDLE (120 * NS_PER_SEC)
+
+static void on_image(void *arg, const struct docker_reply *reply) {
+  struct operation *d = arg;
+  char id[AGENT_IMAGE_MAX] = "", digest[AGENT_IMAGE_MAX] = "", health[AGENT_HEALTH_MAX] = "";
+  struct err err;
+  struct agent_event ev = {.kind = AGENT_EV_IMAGE_INSPECTED, .op = d->act.op, .code = reply->code, .text = reply->message, .image_id = id};
+  if (reply->code == ERR_NONE && docker_parse_image(reply->json, d->act.name, id, digest, &err) < 0) {
+    ev.code = err.code;
+    ev.text = err.msg;
+  }
+  ev.image_digest = *digest ? digest : NULL;
+  agent_health_label(reply->json, health);
+  ev.image_health = health;
+  agent_event(d->a, &ev);
+  free(d);
+}
+
+void image_action_inspect(struct agent *a, const struct agent_action *act) {
+  struct image_ref ref;
+  /* The name becomes part of a URL path: only valid ones are allowed. */
+  if (!image_ref_is_id(act->name) && image_ref_parse(act->name, &ref) < 0) {
+    operation_answer(a, act, AGENT_EV_IMAGE_INSPECTED, ERR_INVALID, "not a name of an image");
+    return;
+  }
+  docker_ask(a->docker, on_image, operation_new(a, act), QUICK, NULL, "GET", "/images/%s/json", act->name);
+}
+
+struct pulling {
+  struct agent *a;
+  struct agent_action act;
+  struct docker_call *call;
+  struct docker_lines lines;
+  struct docker_pull pull;
+  struct loop_timer idle;
+  char said[64];
+  int64_t said_at;
+  struct docker_auth login;
+  struct image_ref ref; /* act.name, parsed; for an id, the name in the spec */
+};
+
+static void pull_end(struct pulling *p, enum err_code code, const char *why) {
+  char text[400];
+  if (code != ERR_NONE && *p->login.why) /* the cause comes first, because messages are truncated at their end */
+    snprintf(text, sizeof text, "the registry's login cannot be used: %.200s; Docker: %.150s", p->login.why, why);
+  else
+    snprintf(text, sizeof text, "%.390s", why);
+  operation_answer(p->a, &p->act, AGENT_EV_IMAGE_PULLED, code, text);
+  docker_auth_fini(&p->login);
+  loop_timer_cancel(p->a->loop, &p->idle);
+  docker_lines_fini(&p->lines);
+  free(p);
+}
+
+static void on_pull_idle(void *arg) {
+  struct pulling *p = arg;
+  docker_cancel(p->call);
+  pull_end(p, ERR_TIMEOUT, "the pull has made no progress for two minutes");
+}
+
+static bool on_pull_line(void *arg, const char *text, size_t len) {
+  struct pulling *p = arg;
+  json_t *line = docker_parse_json(text, len);
+  if (!line)
+    return false;
+  docker_pull_line(&p->pull, line);
+  json_decref(line);
+  return true;
+}
+
+static bool on_pull_data(void *arg, const uint8_t *data, size_t len) {
+  struct pulling *p = arg;
+  if (!docker_lines_feed(&p->lines, data, len, on_pull_line, p))
+    return false;
+  char text[64];
+  docker_pull_text(&p->pull, text);
+  int64_t now = loop_now(p->a->loop);
+  /* Limit progress reports to two per second. */
+  if (strcmp(text, p->said) != 0 && now - p->said_at >= 500 * NS_PER_MS) {
+    memcpy(p->said, text, sizeof text);
+    p->said_at = now;
+    operation_answer(p->a, &p->act, AGENT_EV_IMAGE_PROGRESS, ERR_NONE, text);
+  }
+  loop_timer_in(p->a->loop, &p->idle, PULL_IDLE);
+  return true;
+}
+
+static void on_pull_done(void *arg, const struct docker_reply *reply) {
+  struct pulling *p = arg;
+  if (reply->code != ERR_NONE)
+    pull_end(p, reply->code == ERR_CANCELLED ? ERR_INVALID : reply->code,
+             reply->code == ERR_CANCELLED ? "Docker's answer is not understood" : reply->message);
+  else if (p->pull.error[0])
+    pull_end(p, ERR_NOT_FOUND, p->pull.error);
+  else
+    pull_end(p, ERR_NONE, "");
+}
+
+static void on_fetched(void *arg, enum err_code code, const char *why) {
+  pull_end(arg, code, why);
+}
+
+/* Another node says that the spec's name stands for an image of its own. It is believed only if the registry does not have that name. */
+static void on_registry_answer(void *arg, const struct docker_reply *reply) {
+  struct pulling *p = arg;
+  p->login.why[0] = 0;
+  if (p->a->closing)
+    pull_end(p, ERR_CANCELLED, "the agent ends");
+  else if (reply->code == ERR_NONE)
+    pull_end(p, ERR_DENIED,
+             "another node has its own image with a name that the registry has too: write pull = \"always\", or give yours another name");
+  else
+    image_fetch(p->a, p->act.name, on_fetched, p);
+}
+
+static void begin_pull(struct pulling *p) {
+  struct agent *a = p->a;
+  char name[600], escaped[1200], path[1600];
+  snprintf(name, sizeof name, "%s/%s", p->ref.registry, p->ref.path);
+  if (http_escape(name, escaped, sizeof escaped) < 0) {
+    pull_end(p, ERR_INVALID, "the image's name is too long");
+    return;
+  }
+  const char *headers[] = {p->login.header, NULL};
+  if (image_ref_is_id(p->act.name)) {
+    snprintf(path, sizeof path, "/distribution/%s:%s/json", name, p->ref.tag);
+    docker_call(a->docker, &(struct docker_options){
+                               .method = "GET", .path = path, .headers = headers, .timeout_ns = QUICK, .done = on_registry_answer, .arg = p});
+    return;
+  }
+  snprintf(path, sizeof path, "/images/create?fromImage=%s&tag=%s", escaped, *p->ref.digest ? p->ref.digest : p->ref.tag);
+  log_info("pulling", "image", p->act.name);
+  p->call = docker_call(
+      a->docker,
+      &(struct docker_options){
+          .method = "POST", .path = path, .headers = headers, .timeout_ns = PULL_TIMEOUT, .data = on_pull_data, .done = on_pull_done, .arg = p});
+  loop_timer_in(a->loop, &p->idle, PULL_IDLE);
+}
+
+static void on_login(void *arg, const char *user, const char *secret, const char *why) {
+  struct pulling *p = arg;
+  if (p->a->closing) {
+    pull_end(p, ERR_CANCELLED, why);
+    return;
+  }
+  if (user) {
+    docker_auth_fini(&p->login);
+    p->login.header = docker_auth_header(p->ref.registry, user, secret);
+  }
+  if (*why)
+    snprintf(p->login.why, sizeof p->login.why, "%s", why);
+  begin_pull(p);
+}
+
+/* The login of `docker login` on this node. */
+static void use_own_login(struct pulling *p, const char *registry) {
+  struct err err;
+  docker_auth_read(registry, &p->login);
+  if (*p->login.helper) {
+    if (docker_helper_get(&p->a->login_helpers, p->login.helper, docker_auth_server(registry), on_login, p, &err) == 0)
+      return;
+    snprintf(p->login.why, sizeof p->login.why, "%.390s", err.msg);
+  }
+  begin_pull(p);
+}
+
+static void on_cluster_login(void *arg, const char *user, const char *password) {
+  struct pulling *p = arg;
+  if (p->a->closing) {
+    pull_end(p, ERR_CANCELLED, "the agent ends");
+  } else if (user) {
+    p->login.header = docker_auth_header(p->ref.registry, user, password);
+    begin_pull(p);
+  } else {
+    use_own_login(p, p->ref.registry);
+  }
+}
+
+static void on_image_made(void *arg, enum err_code code, const char *why) {
+  struct operation *d = arg;
+  operation_answer(d->a, &d->act, AGENT_EV_IMAGE_PULLED, code, why);
+  free(d);
+}
+
+void image_action_pull(struct agent *a, const struct agent_action *act) {
+  if (wasm_image_is(act->name)) {
+    wasm_image_import(a->loop, a->daemon->config.docker, act->name, on_image_made, operation_new(a, act));
+    return;
+  }
+  const char *name = image_ref_is_id(act->name) ? agent_core_image_name(&a->core, act->op) : act->name;
+  if (!name) {
+    operation_answer(a, act, AGENT_EV_IMAGE_PULLED, ERR_CANCELLED, "no longer assigned");
+    return;
+  }
+  if (image_ref_is_id(act->name) && (image_ref_is_id(name) || strchr(name, '@') || wasm_image_is(name))) { /* no tag of a registry */
+    image_fetch(a, act->name, on_image_made, operation_new(a, act));
+    return;
+  }
+  struct pulling *p = xcalloc(1, sizeof *p);
+  *p = (struct pulling){.a = a, .act = *act, .lines = DOCKER_LINES_INIT};
+  p->idle = (struct loop_timer){.cb = on_pull_idle, .arg = p};
+  if (image_ref_parse(name, &p->ref) < 0)
+    pull_end(p, ERR_INVALID, "not a name of an image");
+  else if (a->gateway)
+    gateway_get_login(a->gateway, name, on_cluster_login, p);
+  else
+    use_own_login(p, p->ref.registry);
+}

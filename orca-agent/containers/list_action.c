@@ -1,0 +1,90 @@
+/* Lists the containers and networks that Docker has, for the core, and sweeps what is left over beside them. */
+#include <stdlib.h>
+
+#include "common/alloc.h"
+#include "common/log.h"
+#include "orca-agent/containers/agent_secrets.h"
+#include "orca-agent/containers/operation.h"
+#include "orca-agent/gc/cleaner.h"
+#include "orca-agent/volumes/volume_hold.h"
+#include "orca-agent/volumes/volume_list.h"
+
+static void on_duplicate_removed(void *arg, const struct docker_reply *reply) {
+  (void)arg;
+  if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND)
+    log_warn("a second network of the same name could not be removed", "error", reply->message);
+}
+
+struct listing {
+  struct agent *a;
+  uint64_t op;
+  unsigned left;
+  struct agent_container *containers;
+  size_t container_count;
+  struct agent_found_network *networks;
+  size_t network_count;
+  struct err err;
+};
+
+static void listing_note(struct listing *l, enum err_code code, const char *why) {
+  if (l->err.code == ERR_NONE && code != ERR_NONE)
+    err_set(&l->err, code, "%s", why);
+}
+
+static void listing_part(struct listing *l) {
+  if (--l->left)
+    return;
+  struct agent_event ev = {.kind = AGENT_EV_LISTED,
+                           .op = l->op,
+                           .code = l->err.code,
+                           .text = l->err.msg,
+                           .containers = l->containers,
+                           .container_count = l->container_count,
+                           .networks = l->networks,
+                           .network_count = l->network_count};
+  if (l->err.code != ERR_NONE && l->err.code != ERR_CANCELLED)
+    log_warn("Docker could not be listed", "error", l->err.msg);
+  agent_event(l->a, &ev);
+  if (!l->a->closing)
+    agent_secrets_sweep(l->a);
+  if (!l->a->closing && l->a->core.have_desired && l->a->core.ever_listed)
+    files_sweep(l->a->files, agent_knows, l->a, loop_wall(l->a->loop) / (1000 * NS_PER_MS));
+  free(l->containers);
+  free(l->networks);
+  free(l);
+}
+
+static void on_containers(void *arg, const struct docker_reply *reply) {
+  struct listing *l = arg;
+  struct err err;
+  listing_note(l, reply->code, reply->message);
+  if (reply->code == ERR_NONE && docker_parse_list(reply->json, &l->a->self, &l->containers, &l->container_count, &err) < 0)
+    listing_note(l, err.code, err.msg);
+  if (reply->code == ERR_NONE && !l->a->closing) {
+    cleaner_note(l->a->cleaner, reply->json);
+    volume_holds_remove_leftovers(l->a, reply->json);
+  }
+  listing_part(l);
+}
+
+static void on_networks(void *arg, const struct docker_reply *reply) {
+  struct listing *l = arg;
+  struct err err;
+  listing_note(l, reply->code, reply->message);
+  if (reply->code == ERR_NONE && docker_parse_networks(reply->json, &l->a->self, &l->networks, &l->network_count, &err) < 0)
+    listing_note(l, err.code, err.msg);
+  for (size_t n = 0; n < l->network_count; n++) {
+    const char *id = network_duplicate(l->networks, l->network_count, n);
+    if (id)
+      docker_ask(l->a->docker, on_duplicate_removed, NULL, QUICK, NULL, "DELETE", "/networks/%s", id);
+  }
+  listing_part(l);
+}
+
+void list_action_do(struct agent *a, const struct agent_action *act) {
+  struct listing *l = xmalloc(sizeof *l);
+  *l = (struct listing){.a = a, .op = act->op, .left = 2};
+  docker_list(a->docker, on_containers, l, "/containers/json?all=1&", a->self.cluster_id, a->self.node);
+  docker_list(a->docker, on_networks, l, "/networks?", a->self.cluster_id, NULL);
+  volume_list_refresh(a);
+}

@@ -1,0 +1,111 @@
+/* Creates and removes the Docker networks of projects. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/json.h"
+#include "common/log.h"
+#include "orca-agent/containers/container_json.h"
+#include "orca-agent/containers/operation.h"
+
+/* Docker lets two agents create networks of the same name at the same time, and then starts no container on either. The older one stays; the agent
+ * that created the other removes it. Returns the id of list[n] if it must be removed, else NULL. */
+const char *network_duplicate(const struct agent_found_network *list, size_t count, size_t n) {
+  for (size_t m = 0; m < count && list[n].ours; m++) {
+    if (m == n || strcmp(list[m].name, list[n].name) != 0)
+      continue;
+    if (list[m].created_ns < list[n].created_ns || (list[m].created_ns == list[n].created_ns && strcmp(list[m].id, list[n].id) < 0))
+      return list[n].id;
+  }
+  return NULL;
+}
+
+static void network_answer(struct agent *a, const struct agent_action *act, enum err_code code, const char *why, bool ours) {
+  struct agent_event ev = {.kind = AGENT_EV_NETWORK_DONE, .op = act->op, .code = code, .text = why, .ours = ours};
+  agent_event(a, &ev);
+}
+
+static void on_network_found(void *arg, const struct docker_reply *reply) {
+  struct operation *d = arg;
+  const json_t *labels = json_object_get(reply->json, "Labels");
+  const char *cluster = json_text_or_null(labels, AGENT_LABEL_CLUSTER), *node = json_text_or_null(labels, AGENT_LABEL_NODE);
+  bool cluster_ok = cluster && strcmp(cluster, d->a->self.cluster_id) == 0;
+  if (reply->code == ERR_NONE && !cluster_ok)
+    network_answer(d->a, &d->act, ERR_CONFLICT, "its name is taken by a network that is not this cluster's", false);
+  else
+    network_answer(d->a, &d->act, reply->code, reply->message, cluster_ok && node && strcmp(node, d->a->self.node) == 0);
+  free(d);
+}
+
+static void on_duplicate_created_removed(void *arg, const struct docker_reply *reply) {
+  struct operation *d = arg;
+  network_answer(d->a, &d->act, reply->code == ERR_NOT_FOUND ? ERR_NONE : reply->code, reply->message, false);
+  free(d);
+}
+
+static void on_networks_after(void *arg, const struct docker_reply *reply) {
+  struct operation *d = arg;
+  struct agent_found_network *list = NULL;
+  size_t count = 0;
+  struct err err;
+  char path[AGENT_CONTAINER_ID + 32] = "";
+  if (reply->code == ERR_NONE && docker_parse_networks(reply->json, &d->a->self, &list, &count, &err) == 0)
+    for (size_t n = 0; n < count; n++)
+      if (strcmp(list[n].name, d->act.name) == 0 && network_duplicate(list, count, n))
+        snprintf(path, sizeof path, "/networks/%s", list[n].id);
+  free(list);
+  if (*path)
+    docker_ask(d->a->docker, on_duplicate_created_removed, operation_new(d->a, &d->act), CREATE_TIMEOUT, NULL, "DELETE", "%s", path);
+  else
+    network_answer(d->a, &d->act, reply->code, reply->message, true);
+  free(d);
+}
+
+static void on_network_created(void *arg, const struct docker_reply *reply) {
+  struct operation *d = arg;
+  if (reply->code == ERR_NONE) {
+    docker_list(d->a->docker, on_networks_after, operation_new(d->a, &d->act), "/networks?", d->a->self.cluster_id, NULL);
+  } else if (reply->code == ERR_CONFLICT) {
+    /* The name is in use: by another agent of this cluster on the same Docker, or by something else. */
+    docker_ask(d->a->docker, on_network_found, operation_new(d->a, &d->act), QUICK, NULL, "GET", "/networks/%s", d->act.name);
+  } else {
+    network_answer(d->a, &d->act, reply->code, reply->message, true);
+  }
+  free(d);
+}
+
+void network_action_create(struct agent *a, const struct agent_action *act) {
+  docker_ask(a->docker, on_network_created, operation_new(a, act), CREATE_TIMEOUT,
+             agent_network_json(&a->core, act->name, act->project, a->daemon->config.address), "POST", "/networks/create");
+}
+
+static void on_network_removed(void *arg, const struct docker_reply *reply) {
+  struct operation *d = arg;
+  if (reply->code != ERR_NONE && reply->code != ERR_DENIED && reply->code != ERR_NOT_FOUND)
+    log_warn("network not removed", "network", d->act.name, "error", reply->message);
+  network_answer(d->a, &d->act, reply->code, reply->message, true);
+  free(d);
+}
+
+static void on_left(void *arg, const struct docker_reply *reply) {
+  struct operation *d = arg;
+  if (reply->code != ERR_NONE) /* most had left it already, or never joined */
+    log_debug("a network was not left", "network", d->act.name, "error", reply->message);
+  network_action_remove(d->a, &d->act);
+  free(d);
+}
+
+/* Containers that joined the network only for the sake of older ones leave it, one after the other: Docker removes no network that is in use.
+ * act->number: how many instances have been asked. */
+void network_action_remove(struct agent *a, const struct agent_action *act) {
+  struct agent_action next = *act;
+  while (next.number < a->core.count) {
+    const struct agent_instance *i = a->core.instances[next.number++];
+    if (!agent_network_is_joined_too(&a->core, &i->c, act->name))
+      continue;
+    docker_ask(a->docker, on_left, operation_new(a, &next), QUICK, json_pack("{s:s}", "Container", i->c.id), "POST", "/networks/%s/disconnect",
+               act->name);
+    return;
+  }
+  docker_ask(a->docker, on_network_removed, operation_new(a, act), CREATE_TIMEOUT, NULL, "DELETE", "/networks/%s", act->name);
+}
