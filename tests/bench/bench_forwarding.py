@@ -8,7 +8,7 @@ import tempfile
 import threading
 import time
 
-from figures import cpu_seconds, table
+from figures import cpu_seconds, require, table
 from orca import APP, Cluster, docker, wait_for
 
 KBPS = 10_000
@@ -112,6 +112,7 @@ def measure(kind, length):
 
 
 def main():
+    require("rsyslogd")
     results = {}
     for length in (100, 1000):
         results.update({f"{kind}_{length}": measure(kind, length) for kind in ("loki", "otlp", "syslog")}, **{f"rsyslog_{length}": rsyslog(length)})

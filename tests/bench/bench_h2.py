@@ -4,12 +4,11 @@ import argparse
 import json
 import pathlib
 import re
-import shutil
 import time
 
 from bench_proxy import BUILD, HAPROXY, NGINX, free_port
 from bench_tls import NAME, Tls
-from figures import median, run_seconds, table
+from figures import median, require, run_seconds, table
 
 MESSAGE = b"\0\0\0\0\5\n\3abc"  # one gRPC message
 
@@ -17,6 +16,7 @@ MESSAGE = b"\0\0\0\0\5\n\3abc"  # one gRPC message
 class H2(Tls):
     def grpc_origin(self):
         """Answers each call with its message and grpc-status 0."""
+        require("nghttpd", "h2load")
         port = free_port()
         self.start(self.load_core, ["nghttpd", "--no-tls", "--echo-upload", "--trailer=grpc-status: 0", "-a", "127.0.0.1", port], port)
         return port
@@ -34,14 +34,16 @@ class H2(Tls):
             self.orca_grpc(grpc)
         both = self.dir / "both.pem"
         both.write_text(self.chain.read_text() + self.key.read_text())
-        if shutil.which("nginx") and (not only or "nginx" in only):
+        if not only or "nginx" in only:
+            require("nginx")
             port, config = free_port(), self.dir / "nginx.conf"
             text = NGINX.format(port=port, origin=origin, dir=self.dir).replace(f"listen 127.0.0.1:{port};", f"listen 127.0.0.1:{port} ssl http2; ssl_certificate {both}; ssl_certificate_key {both};"
                                                                                 f" keepalive_requests 1000000000; location /bench. {{ grpc_pass grpc://g; }}")
             text = text.replace("  upstream o", f"  upstream g {{ server 127.0.0.1:{grpc}; keepalive 128; keepalive_requests 100000000; }}\n  upstream o")
             config.write_text(text)
             found["nginx"] = port, self.start(self.proxy_core, ["nginx", "-c", config, "-e", self.dir / "error.log"], port)
-        if shutil.which("haproxy") and (not only or "haproxy" in only):
+        if not only or "haproxy" in only:
+            require("haproxy")
             port, config = free_port(), self.dir / "haproxy.cfg"
             text = HAPROXY.format(port=port, origin=origin).replace(f"bind 127.0.0.1:{port}", f"bind 127.0.0.1:{port} ssl crt {both} alpn h2,http/1.1\n  use_backend grpc if {{ path_beg /bench. }}")
             config.write_text(text + f"\nbackend grpc\n  server g 127.0.0.1:{grpc} proto h2\n")

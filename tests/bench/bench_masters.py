@@ -1,4 +1,4 @@
-"""Three stores beside three members of Debian's etcd (packages etcd-server and nghttp2-client), 256-byte values, every sync real, interleaved: commits,
+"""Three stores beside three members of Debian's etcd (packages etcd-server, etcd-client and nghttp2-client), 256-byte values, every sync real, interleaved: commits,
 linearizable reads, and the time from the leader's SIGKILL to the next accepted write."""
 import contextlib
 import json
@@ -15,7 +15,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 
-from figures import median, table  # noqa: E402
+from figures import median, require, table  # noqa: E402
 from orca import wait_for  # noqa: E402
 from store_group import StoreGroup  # noqa: E402
 
@@ -108,21 +108,21 @@ def failover(stores):
 
 
 def main(rounds=3):
+    require("etcd", "etcdctl", "h2load")
     rows, out = [], {}
     with StoreGroup(3) as stores, contextlib.ExitStack() as stack:
         wait_for(lambda: len(stores.voters()) == 3, 20, message="three voters")
-        etcd = Etcd() if shutil.which("etcd") and shutil.which("h2load") else None
-        if etcd:
-            stack.callback(etcd.close)
+        etcd = Etcd()
+        stack.callback(etcd.close)
         for kind, outstanding, total in KINDS:
             own, theirs = [], []
             for _ in range(rounds):
                 own.append(ours(stores, kind, outstanding, total))
-                theirs.append(etcd.run(kind, outstanding, total // 4 if outstanding > 1 else total) if etcd else float("nan"))
+                theirs.append(etcd.run(kind, outstanding, total // 4 if outstanding > 1 else total))
             out[f"{kind}_{outstanding}"] = {"orca": median(own), "etcd": median(theirs)}
             rows.append([f"{kind}/s, {outstanding} outstanding", f"{median(own):,.0f}", f"{median(theirs):,.0f}", f"{median(own) / median(theirs):.2f}"])
         own = median([failover(stores) for _ in range(5)])
-        theirs = etcd.failover() if etcd else float("nan")
+        theirs = etcd.failover()
         out["failover_s"] = {"orca": own, "etcd": theirs}
         rows.append(["leader killed → next write, s", f"{own:.2f}", f"{theirs:.2f}", f"{own / theirs:.2f}"])
     table("three stores beside three members of etcd", ["", "orca", "etcd", "ratio"], rows)

@@ -3,12 +3,11 @@ both ends, rounds interleaved. CPU is the process's own time for the same bytes.
 import argparse
 import json
 import pathlib
-import shutil
 import subprocess
 import time
 
 from bench_proxy import BUILD, NODE, Bench, children, free_port
-from figures import median, run_seconds, table
+from figures import median, require, run_seconds, table
 
 DATAGRAM = 1200
 HAPROXY = """global
@@ -54,7 +53,8 @@ class Ports(Bench):
                        input=f"route bench/iperf tcp={port}:{target} udp={port}:{target} to=bench/iperf.1@127.0.0.1@{target}\n")
         add("orca", [self.build / "bin/orca-proxy", "-c", d / "node.toml", "--workers", 1], port)
         for name, text in (("haproxy", HAPROXY), ("nginx", NGINX)):
-            if shutil.which(name):
+            if not only or name in only:
+                require(name)
                 port, config = free_port(), self.dir / f"{name}.conf"
                 config.write_text(text.format(port=port, target=target, dir=self.dir))
                 add(name, ["haproxy", "-db", "-f", config] if name == "haproxy" else ["nginx", "-c", config, "-e", self.dir / "error.log"], port)

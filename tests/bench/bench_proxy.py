@@ -13,7 +13,7 @@ import subprocess
 import tempfile
 import time
 
-from figures import cpu_seconds, median, table
+from figures import cpu_seconds, median, require, table
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("ORCA_BIN", ROOT / "build/bin")).parent
@@ -135,11 +135,13 @@ class Bench:
         subprocess.run([self.build / "tests/make-routes", "file", d / "state/proxy/routes"], check=True, text=True,
                        input=f"route bench/origin domain=127.0.0.1 to=bench/origin.1@127.0.0.1@{origin}\n")
         add("orca", [self.build / "bin/orca-proxy", "-c", d / "node.toml", "--workers", 1], port)
-        if shutil.which("haproxy"):
+        if not only or "haproxy" in only:
+            require("haproxy")
             port = free_port()
             (d / "haproxy.cfg").write_text(HAPROXY.format(port=port, origin=origin))
             add("haproxy", ["haproxy", "-db", "-f", d / "haproxy.cfg"], port)
-        if shutil.which("nginx"):
+        if not only or "nginx" in only:
+            require("nginx")
             port = free_port()
             (d / "nginx.conf").write_text(NGINX.format(port=port, origin=origin, dir=d))
             add("nginx", ["nginx", "-c", d / "nginx.conf", "-e", d / "error.log"], port)

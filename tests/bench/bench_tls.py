@@ -5,13 +5,12 @@ import contextlib
 import json
 import pathlib
 import re
-import shutil
 import subprocess
 import sys
 import time
 
 from bench_proxy import BUILD, CONNECTIONS, HAPROXY, NGINX, Bench, children, free_port
-from figures import median, pss_bytes, run_seconds, table
+from figures import median, pss_bytes, require, run_seconds, table
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from certificates import Authority  # noqa: E402
@@ -65,13 +64,15 @@ class Tls(Bench):
             found["orca"] = self.orca(origin)
         both = self.dir / "both.pem"
         both.write_text(self.chain.read_text() + self.key.read_text())
-        if shutil.which("nginx") and (not only or "nginx" in only):
+        if not only or "nginx" in only:
+            require("nginx")
             port, config = free_port(), self.dir / "nginx.conf"
             text = NGINX.format(port=port, origin=origin, dir=self.dir).replace(f"listen 127.0.0.1:{port};", f"listen 127.0.0.1:{port} ssl;\n    ssl_certificate {both}; ssl_certificate_key {both};"
                                                                                 " ssl_protocols TLSv1.2 TLSv1.3; keepalive_timeout 600s;")
             config.write_text(text.replace("worker_connections 4096", "worker_connections 16384").replace("worker_processes 1;", "worker_processes 1;\nworker_rlimit_nofile 20000;"))
             found["nginx"] = port, self.start(self.proxy_core, ["nginx", "-c", config, "-e", self.dir / "error.log"], port)
-        if shutil.which("haproxy") and (not only or "haproxy" in only):
+        if not only or "haproxy" in only:
+            require("haproxy")
             port, config = free_port(), self.dir / "haproxy.cfg"
             config.write_text(HAPROXY.format(port=port, origin=origin).replace(f"bind 127.0.0.1:{port}", f"bind 127.0.0.1:{port} ssl crt {both}").replace("maxconn 4096", "maxconn 9000")
                               .replace("timeout client 60s", "timeout client 600s"))

@@ -1,8 +1,18 @@
-"""What the benchmarks share: medians, tables, CPU time of processes."""
+"""What the benchmarks share: their peers, medians, tables, CPU time of processes."""
 import os
+import shutil
 import statistics
 
 TICK = os.sysconf("SC_CLK_TCK")
+
+
+def require(*programs):
+    """Raises unless these peers are installed: a comparison without them says nothing."""
+    if "/usr/sbin" not in os.environ["PATH"].split(":"):  # nginx, haproxy and rsyslogd are there, and only root has it in its PATH
+        os.environ["PATH"] += ":/usr/sbin"
+    missing = [program for program in programs if not shutil.which(program)]
+    if missing:
+        raise RuntimeError(f"not installed: {', '.join(missing)}; `deploy/local/deps bench` installs the peers")
 
 
 def median(values):
