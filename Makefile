@@ -57,7 +57,7 @@ ifneq ($(COV),)
 CFLAGS += --coverage -O0
 LDFLAGS += --coverage
 endif
-LIBS := -lzmq -lyaml -lprotobuf-c -llmdb -lcurl -lmicrohttpd -ljansson -lwslay -lsodium -lssl -lcrypto -lidn2 -lmnl -lncursesw -lcrypt -lnghttp2 -lz -lbrotlienc -lzstd -lm -pthread
+LIBS := -lczmq -lzmq -lyaml -lprotobuf-c -llmdb -lcurl -lmicrohttpd -ljansson -lwslay -lsodium -lssl -lcrypto -lidn2 -lmnl -lncursesw -lcrypt -lnghttp2 -lz -lbrotlienc -lzstd -lm -pthread
 LLHTTP := /usr/share/llhttp
 LLHTTP_CPPFLAGS := -isystem /usr/share/include/llhttp
 

@@ -1,18 +1,13 @@
 #include "common/bus/bus.h"
 
 #include <assert.h>
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/epoll.h>
 
 #include "common/alloc.h"
 #include "common/bus/internal.h"
 #include "common/crypto/crypto.h"
-
-/* One raw libzmq context per bus, not czmq's global one: czmq brings an atexit handler, a signal handler and a megabyte of
- * resident memory per daemon, and one context per bus lets tests hold several in a process. */
 
 /* ---- tables ---- */
 
@@ -132,144 +127,11 @@ static void bus_pump_all(struct bus *bus) {
 
 /* ZMQ_FD stays readable until libzmq has looked into its mailbox, and every send looks, too. So a socket is asked for its events (two system
  * calls) after its descriptor has said something and after each send, and not else. */
-static void on_descriptor(void *arg, uint32_t events) {
+void bus_on_descriptor(void *arg, uint32_t events) {
   (void)events;
   struct bus_socket *s = arg;
   s->check_events = true;
   bus_pump_all(s->bus);
-}
-
-int bus_socket_set(struct bus_socket *s, int option, int value, struct err *err) {
-  if (zmq_setsockopt(s->zmq, option, &value, sizeof value) == 0)
-    return 0;
-  return err_set(err, ERR_INTERNAL, "socket option %d: %s", option, zmq_strerror(zmq_errno()));
-}
-
-int bus_socket_common(struct bus_socket *s, struct err *err) {
-  const int64_t max = (int64_t)BUS_MAX_MESSAGE + 1024; /* CURVE's frame around it */
-  if (zmq_setsockopt(s->zmq, ZMQ_MAXMSGSIZE, &max, sizeof max) != 0)
-    return err_set(err, ERR_INTERNAL, "socket option: %s", zmq_strerror(zmq_errno()));
-  static const struct {
-    int option, value;
-  } options[] = {
-      {ZMQ_LINGER, 0},
-      {ZMQ_SNDHWM, 32},
-      {ZMQ_RCVHWM, 32},
-      {ZMQ_HANDSHAKE_IVL, 5000},
-      {ZMQ_TCP_KEEPALIVE, 1},
-      {ZMQ_TCP_KEEPALIVE_IDLE, 30},
-      {ZMQ_TCP_KEEPALIVE_INTVL, 10},
-      {ZMQ_TCP_KEEPALIVE_CNT, 3},
-  };
-  for (size_t i = 0; i < sizeof options / sizeof *options; i++)
-    if (bus_socket_set(s, options[i].option, options[i].value, err) < 0)
-      return -1;
-  return 0;
-}
-
-int bus_socket_open(struct bus *bus, struct bus_socket *s, int type, struct err *err) {
-  if (!bus->zmq) {
-    bus->zmq = zmq_ctx_new();
-    if (!bus->zmq)
-      return err_set(err, ERR_MEMORY, "start ZeroMQ: %s", zmq_strerror(zmq_errno()));
-    zmq_ctx_set(bus->zmq, ZMQ_BLOCKY, 0);
-  }
-  s->zmq = zmq_socket(bus->zmq, type);
-  if (!s->zmq)
-    return err_set(err, ERR_INTERNAL, "open a ZeroMQ socket: %s", zmq_strerror(zmq_errno()));
-  int fd;
-  size_t len = sizeof fd;
-  s->bus = bus;
-  s->check_events = true;
-  s->io = (struct loop_io){.cb = on_descriptor, .arg = s};
-  if (zmq_getsockopt(s->zmq, ZMQ_FD, &fd, &len) != 0)
-    err_set(err, ERR_INTERNAL, "ZeroMQ socket: %s", zmq_strerror(zmq_errno()));
-  else if (loop_io_add(bus->loop, &s->io, fd, EPOLLIN, err) == 0)
-    return 0;
-  zmq_close(s->zmq);
-  s->zmq = NULL;
-  return -1;
-}
-
-int bus_socket_monitor(struct bus *bus, struct bus_socket *s, struct bus_socket *monitor, int events, struct err *err) {
-  char name[64];
-  snprintf(name, sizeof name, "inproc://monitor-%llu", (unsigned long long)++bus->numbers);
-  if (bus_socket_open(bus, monitor, ZMQ_PAIR, err) < 0)
-    return -1;
-  if (bus_socket_set(monitor, ZMQ_RCVHWM, 0, err) == 0 && zmq_socket_monitor(s->zmq, name, events) == 0 && zmq_connect(monitor->zmq, name) == 0)
-    return 0;
-  err_set(err, ERR_INTERNAL, "watch a socket: %s", zmq_strerror(zmq_errno()));
-  zmq_socket_monitor(s->zmq, NULL, 0);
-  bus_socket_close(bus, monitor, 0);
-  return -1;
-}
-
-/* The I/O thread waits for ever, and holds a lock, when it reports an event to a monitor that is full or gone: so ours is never full, and
- * reporting ends before the monitor does. */
-void bus_socket_close_monitored(struct bus *bus, struct bus_socket *s, struct bus_socket *monitor, int linger_ms) {
-  if (s->zmq)
-    zmq_socket_monitor(s->zmq, NULL, 0);
-  bus_socket_close(bus, monitor, 0);
-  bus_socket_close(bus, s, linger_ms);
-}
-
-void bus_socket_close(struct bus *bus, struct bus_socket *s, int linger_ms) {
-  if (!s->zmq)
-    return;
-  loop_io_remove(bus->loop, &s->io);
-  zmq_setsockopt(s->zmq, ZMQ_LINGER, &linger_ms, sizeof linger_ms);
-  zmq_close(s->zmq);
-  s->zmq = NULL;
-}
-
-bool bus_socket_readable(struct bus_socket *s) {
-  int events = 0;
-  size_t len = sizeof events;
-  if (!s->zmq || !s->check_events)
-    return false;
-  s->check_events = zmq_getsockopt(s->zmq, ZMQ_EVENTS, &events, &len) == 0 && (events & ZMQ_POLLIN);
-  return s->check_events;
-}
-
-int bus_socket_receive(struct bus_socket *s, zmq_msg_t *parts, unsigned max, unsigned *ret_parts) {
-  unsigned count = 0;
-  for (;;) {
-    zmq_msg_t part;
-    zmq_msg_init(&part);
-    if (zmq_msg_recv(&part, s->zmq, ZMQ_DONTWAIT) < 0) {
-      zmq_msg_close(&part);
-      for (unsigned i = 0; i < count && i < max; i++)
-        zmq_msg_close(&parts[i]);
-      return -1; /* EAGAIN; the parts of one message are never split by it */
-    }
-    int more = zmq_msg_more(&part);
-    if (count < max) {
-      zmq_msg_init(&parts[count]);
-      zmq_msg_move(&parts[count], &part);
-    }
-    zmq_msg_close(&part);
-    count++;
-    if (!more)
-      break;
-  }
-  *ret_parts = count;
-  return 0;
-}
-
-unsigned bus_monitor_next(struct bus_socket *monitor, uint32_t *ret_value) {
-  zmq_msg_t parts[2];
-  unsigned count;
-  if (!monitor->zmq || !bus_socket_readable(monitor) || bus_socket_receive(monitor, parts, 2, &count) < 0)
-    return 0;
-  uint16_t event = 0;
-  if (zmq_msg_size(&parts[0]) == sizeof event + sizeof *ret_value) {
-    const uint8_t *p = zmq_msg_data(&parts[0]);
-    memcpy(&event, p, sizeof event);
-    memcpy(ret_value, p + sizeof event, sizeof *ret_value);
-  }
-  for (unsigned i = 0; i < count && i < 2; i++)
-    zmq_msg_close(&parts[i]);
-  return event;
 }
 
 /* ---- the bus ---- */
@@ -329,7 +191,7 @@ static void on_again(void *arg) {
 
 /* After the sends of this very hook. */
 static bool more_to_read(struct bus *bus) {
-  bool more = bus_socket_readable(&bus->zap);
+  bool more = bus_zap_readable(bus);
   for (struct bus_listener *l = bus->listeners; l && !more; l = l->next)
     more = bus_socket_readable(&l->socket);
   for (struct bus_conn *c = bus->connectors; c && !more; c = c->next)
@@ -353,17 +215,36 @@ static bool bus_hook(void *arg) {
   return worked || bus->broken || bus->resumed || more_to_read(bus);
 }
 
+bool bus_key_decode(const char *text, uint8_t ret[32]) {
+  /* libzmq: czmq's zarmour_decode does not report invalid text, and leaves copies of a secret on the heap. */
+  return text && strnlen(text, BUS_KEY_LEN + 1) == BUS_KEY_LEN && zmq_z85_decode(ret, text);
+}
+
+/* Returns NULL when they are not keys. */
+static zcert_t *cert_new(const struct bus_key_pair *keys) {
+  uint8_t public_key[32], secret_key[32];
+  bool valid = bus_key_decode(keys->public_key, public_key) && bus_key_decode(keys->secret_key, secret_key);
+  zcert_t *cert = valid ? zcert_new_from(public_key, secret_key) : NULL;
+  crypto_wipe(secret_key, sizeof secret_key);
+  return cert;
+}
+
+/* zcert_destroy() does not wipe its two copies of the secret key. */
+static void cert_free(zcert_t *cert) {
+  crypto_wipe((void *)(uintptr_t)zcert_secret_key(cert), 32);
+  crypto_wipe((void *)(uintptr_t)zcert_secret_txt(cert), BUS_KEY_LEN);
+  zcert_destroy(&cert);
+}
+
 struct bus *bus_new(struct loop *loop, const struct bus_config *config, struct err *err) {
-  uint8_t raw[32];
-  if (!zmq_z85_decode(raw, config->keys->public_key) || !zmq_z85_decode(raw, config->keys->secret_key)) {
-    crypto_wipe(raw, sizeof raw);
+  zcert_t *cert = cert_new(config->keys);
+  if (!cert) {
     err_set(err, ERR_INVALID, "the bus's own keys are not keys");
     return NULL;
   }
-  crypto_wipe(raw, sizeof raw);
   struct bus *bus = xcalloc(1, sizeof *bus);
   bus->loop = loop;
-  bus->keys = *config->keys;
+  bus->cert = cert;
   bus->heartbeat = config->heartbeat_ns > 0 ? config->heartbeat_ns : NS_PER_SEC;
   bus->report = config->report;
   bus->report_arg = config->report_arg;
@@ -390,12 +271,11 @@ void bus_free(struct bus *bus) {
     struct bus_call *call = bus->orphans;
     bus_call_fail(call, &why);
   }
-  bus_socket_close(bus, &bus->zap, 0);
+  bus_zap_close(bus);
   loop_hook_remove(bus->loop, &bus->hook);
   loop_timer_cancel(bus->loop, &bus->again);
-  if (bus->zmq)
-    zmq_ctx_term(bus->zmq); /* waits as long as the sockets linger */
+  bus_context_release(bus);
   run_deferred_frees(bus);
-  crypto_wipe(&bus->keys, sizeof bus->keys);
+  cert_free(bus->cert);
   free(bus);
 }

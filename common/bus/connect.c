@@ -22,13 +22,12 @@
   (ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH | ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL | ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL |    \
    ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_CLOSED)
 
-static int transmit(struct bus_conn *conn, const uint8_t *header, size_t len, zmq_msg_t *body) {
-  if (!conn->socket.zmq)
+static int transmit(struct bus_conn *conn, const uint8_t *header, size_t len, zframe_t **body) {
+  if (!conn->socket.handle)
     return ENOTCONN;
   bus_touched(conn->bus, &conn->socket);
-  if (zmq_send(conn->socket.zmq, header, len, ZMQ_DONTWAIT | ZMQ_SNDMORE) < 0 || zmq_msg_send(body, conn->socket.zmq, ZMQ_DONTWAIT) < 0)
-    return zmq_errno();
-  return 0;
+  int code = bus_socket_send_copy(&conn->socket, header, len, true);
+  return code ? code : bus_socket_send(&conn->socket, body, false);
 }
 
 static void send_ping(struct bus_conn *conn) {
@@ -51,17 +50,13 @@ static void on_tick(void *arg) {
 }
 
 static int configure(struct bus_conn *conn, const struct bus_address *to, struct err *err) {
-  struct bus *bus = conn->bus;
   struct bus_socket *s = &conn->socket;
-  if (bus_socket_common(s, err) < 0 || bus_socket_set(s, ZMQ_IMMEDIATE, 1, err) < 0 || bus_socket_set(s, ZMQ_RECONNECT_IVL, -1, err) < 0)
-    return -1;
-  if (strchr(to->endpoint, '[') && bus_socket_set(s, ZMQ_IPV6, 1, err) < 0)
-    return -1;
-  if (zmq_setsockopt(s->zmq, ZMQ_CURVE_SERVERKEY, to->server_key, BUS_KEY_LEN + 1) != 0 ||
-      zmq_setsockopt(s->zmq, ZMQ_CURVE_PUBLICKEY, bus->keys.public_key, BUS_KEY_LEN + 1) != 0 ||
-      zmq_setsockopt(s->zmq, ZMQ_CURVE_SECRETKEY, bus->keys.secret_key, BUS_KEY_LEN + 1) != 0 || zmq_connect(s->zmq, to->endpoint) != 0)
-    return err_set(err, ERR_INVALID, "connect to %s: %s", to->endpoint, zmq_strerror(zmq_errno()));
-  return 0;
+  bus_socket_common(s, to->endpoint);
+  zsock_set_immediate(s->handle, 1);
+  zsock_set_reconnect_ivl(s->handle, -1);
+  zsock_set_curve_serverkey(s->handle, to->server_key);
+  int code = bus_socket_connect(s, to->endpoint);
+  return code ? err_set(err, ERR_INVALID, "connect to %s: %s", to->endpoint, bus_strerror(code)) : 0;
 }
 
 static void close_sockets(struct bus_conn *conn, int linger_ms) {
@@ -85,7 +80,7 @@ static void start(struct bus_conn *conn) {
 
 static void on_retry(void *arg) {
   struct bus_conn *conn = arg;
-  if (conn->socket.zmq)
+  if (conn->socket.handle)
     bus_conn_break(conn, ERR_UNAVAILABLE, "no answer to the first ping");
   else
     start(conn);
@@ -104,19 +99,18 @@ static void note_up(struct bus_conn *conn) {
 static bool read_batch(struct bus_conn *conn) {
   bool worked = false;
   for (unsigned n = 0; n < BUS_BATCH && !conn->gone && !conn->broken && bus_socket_readable(&conn->socket); n++) {
-    zmq_msg_t parts[2];
-    unsigned count;
-    if (bus_socket_receive(&conn->socket, parts, 2, &count) < 0)
+    zframe_t *parts[2];
+    unsigned count = bus_socket_receive(&conn->socket, parts, 2);
+    if (!count)
       break;
     worked = true;
     if (count == 2) {
-      bus_conn_receive(conn, zmq_msg_data(&parts[0]), zmq_msg_size(&parts[0]), zmq_msg_data(&parts[1]), zmq_msg_size(&parts[1]));
+      bus_conn_receive(conn, zframe_data(parts[0]), zframe_size(parts[0]), zframe_data(parts[1]), zframe_size(parts[1]));
     } else {
       conn->bus->counters.received++;
       bus_conn_misbehaved(conn, "sent a message that is not of two parts");
     }
-    for (unsigned i = 0; i < count && i < 2; i++)
-      zmq_msg_close(&parts[i]);
+    bus_parts_free(parts, 2);
     if (!conn->gone && conn->up)
       note_up(conn);
   }
@@ -144,9 +138,8 @@ static void on_event(struct bus_conn *conn, unsigned event) {
 
 bool bus_connector_pump(struct bus_conn *conn) {
   bool worked = read_batch(conn);
-  uint32_t value;
   unsigned event;
-  while (!conn->gone && !conn->broken && (event = bus_monitor_next(&conn->monitor, &value))) {
+  while (!conn->gone && !conn->broken && (event = bus_monitor_next(&conn->monitor))) {
     /* Read the messages that arrived before the connection ended. */
     worked = true;
     if (event == ZMQ_EVENT_DISCONNECTED || event == ZMQ_EVENT_CLOSED)
@@ -202,7 +195,7 @@ void bus_accept_long_heartbeat(struct bus *bus, bool accept) {
 
 static bool key_is_valid(const char *key) {
   uint8_t raw[32];
-  return key && strlen(key) == BUS_KEY_LEN && zmq_z85_decode(raw, key);
+  return bus_key_decode(key, raw);
 }
 
 struct bus_conn *bus_connect(struct bus *bus, const struct bus_address *addresses, size_t count, const struct bus_conn_ops *ops, void *arg,

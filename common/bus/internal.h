@@ -1,21 +1,20 @@
 /* Internals of the bus. Private, except for its tests and its fuzzer.
  *
  *   bus.c      the bus itself: its hook, deferred frees, reports
+ *   sockets.c  czmq: the context of the process, sockets, their frames and monitors
  *   frame.c    the frame, checked
  *   talk.c     one connection: what a frame does, calls and answers, the queue; no sockets: it speaks through conn->transmit
  *   listen.c   ROUTER: peers by routing id     connect.c   DEALER: reconnecting     zap.c   who may connect
  *
  * Callbacks come only from the loop (the hook, a timer, a descriptor), never from within a function that the owner calls, except for the three that
  * free. So sending never closes a connection immediately: it is marked as broken, and the hook closes it. Memory is freed at the next start of the
- * hook, when no function of the bus is on the stack: callbacks may free anything. */
+ * hook, when no function of the bus is on the stack: callbacks may free anything.
+ *
+ * czmq has one context in a process, and a context has one ZAP handler. So all buses of a process belong to one thread. */
 #ifndef ORCA_COMMON_BUS_INTERNAL_H
 #define ORCA_COMMON_BUS_INTERNAL_H
 
-#include <zmq.h>
-
-#ifndef ZMQ_ZAP_ENFORCE_DOMAIN
-#define ZMQ_ZAP_ENFORCE_DOMAIN 93 /* declared among the drafts, there in the packaged library */
-#endif
+#include <czmq.h>
 
 #include "common/bus/bus.h"
 #include "common/bus/frame.h"
@@ -48,7 +47,7 @@ struct bus_slot *bus_table_any(const struct bus_table *t);
 void bus_table_free(struct bus_table *t);
 
 struct bus_socket {
-  void *zmq;
+  void *handle; /* of zsys_socket(), which zsock_set_*() and zframe_*() take like a zsock_t; NULL: closed */
   struct bus *bus;
   struct loop_io io;
   bool check_events; /* ZMQ_EVENTS may have changed: its descriptor has said so, or something was sent */
@@ -57,7 +56,7 @@ struct bus_socket {
 struct bus_out { /* waits because ZeroMQ's buffer for the peer is full */
   struct bus_out *next;
   size_t header_len;
-  zmq_msg_t body;
+  zframe_t *body;
   uint8_t header[];
 };
 
@@ -106,8 +105,8 @@ struct bus_conn {
   bool up, gone;
   int64_t last_sent, last_received, last_report;
   struct loop_timer tick;
-  /* Takes body (zmq_msg_t) on 0, else an errno: EAGAIN, EHOSTUNREACH … */
-  int (*transmit)(struct bus_conn *conn, const uint8_t *header, size_t header_len, zmq_msg_t *body);
+  /* Takes *body and returns 0, or returns an errno: EAGAIN, EHOSTUNREACH … */
+  int (*transmit)(struct bus_conn *conn, const uint8_t *header, size_t header_len, zframe_t **body);
   struct bus_table calls, answers;
   uint64_t last_id;
   struct bus_out *queue, **queue_tail;
@@ -152,20 +151,19 @@ struct bus_named { /* peers that were reported, whatever connection of theirs it
 
 struct bus {
   struct loop *loop;
-  struct bus_key_pair keys;
+  zcert_t *cert; /* its own keys */
   int64_t heartbeat;
   bool accepts_long_heartbeat;
   void (*report)(void *arg, const char *peer, const char *what);
   void *report_arg;
   struct bus_counters counters;
-  void *zmq;
+  bool holds_context;
   struct loop_hook hook;
-  struct bus_socket zap;
+  struct bus *next_listening; /* in the ZAP handler's list */
   struct bus_refusal refusals[32];
   struct bus_named named[32];
   struct bus_listener *listeners, *listener_cursor;
   struct bus_conn *connectors, *connector_cursor;
-  uint64_t numbers; /* for inproc names and domains */
   struct bus_deferred_free *deferred_frees;
   struct bus_conn *queued, *broken;
   struct bus_call *resumed, *orphans;
@@ -179,18 +177,32 @@ void bus_defer_free(struct bus *bus, struct bus_deferred_free *deferred_free);
 uint64_t bus_random(void);
 void bus_touched(struct bus *bus, struct bus_socket *s); /* with every send */
 void bus_report(struct bus *bus, int64_t *last, const char *peer, const char *what);
+void bus_on_descriptor(void *arg, uint32_t events);     /* the loop's callback for a struct bus_socket */
+bool bus_key_decode(const char *text, uint8_t ret[32]); /* false: it is not a key */
+
+/* sockets.c */
+uint64_t bus_unique_number(void); /* in the process: for inproc names and ZAP domains */
+const char *bus_strerror(int code);
+/* Call it when all sockets of the bus are closed. For the last bus of the process it waits while they linger, and ends ZeroMQ's threads. */
+void bus_context_release(struct bus *bus);
 int bus_socket_open(struct bus *bus, struct bus_socket *s, int type, struct err *err);
-int bus_socket_set(struct bus_socket *s, int option, int value, struct err *err);
-int bus_socket_common(struct bus_socket *s, struct err *err); /* bounds and timeouts of both kinds */
+void bus_socket_common(struct bus_socket *s, const char *endpoint); /* bounds, timeouts and own keys of both kinds */
+int bus_socket_bind(struct bus_socket *s, const char *endpoint);    /* returns 0 or an errno */
+int bus_socket_connect(struct bus_socket *s, const char *endpoint); /* returns 0 or an errno */
 int bus_socket_monitor(struct bus *bus, struct bus_socket *s, struct bus_socket *monitor, int events, struct err *err);
 void bus_socket_close(struct bus *bus, struct bus_socket *s, int linger_ms);
 void bus_socket_close_monitored(struct bus *bus, struct bus_socket *s, struct bus_socket *monitor, int linger_ms);
 bool bus_socket_readable(struct bus_socket *s);
-/* Receives one whole message. Parts over max are dropped and counted in *ret_parts. The caller closes the first min(max, *ret_parts). 0, or -1:
- * nothing there. */
-int bus_socket_receive(struct bus_socket *s, zmq_msg_t *parts, unsigned max, unsigned *ret_parts);
+zframe_t *bus_part_new(const void *data, size_t len); /* data NULL: the caller fills it. Never returns NULL */
+void bus_parts_free(zframe_t **parts, unsigned max);
+/* Send one part of a message without waiting; more: another part follows. They return 0 or an errno. The first takes *part on 0. */
+int bus_socket_send(struct bus_socket *s, zframe_t **part, bool more);
+int bus_socket_send_copy(struct bus_socket *s, const void *data, size_t len, bool more);
+/* Receives one whole message and returns the number of its parts; 0: nothing is there. Parts over max are dropped, and missing ones are NULL. The
+ * caller frees them with bus_parts_free(). */
+unsigned bus_socket_receive(struct bus_socket *s, zframe_t **parts, unsigned max);
 /* One event of a monitor: its number, or 0: none. */
-unsigned bus_monitor_next(struct bus_socket *monitor, uint32_t *ret_value);
+unsigned bus_monitor_next(struct bus_socket *monitor);
 
 /* talk.c */
 void bus_conn_init(struct bus_conn *conn, struct bus *bus);
@@ -211,6 +223,8 @@ bool bus_conn_silent(struct bus_conn *conn); /* asked at its tick */
 
 /* zap.c */
 int bus_zap_open(struct bus *bus, struct err *err);
+void bus_zap_close(struct bus *bus); /* when the bus has no listeners any more */
+bool bus_zap_readable(struct bus *bus);
 bool bus_zap_pump(struct bus *bus);
 
 /* listen.c, connect.c: read what has arrived (true: something was), and what becomes of a broken connection */

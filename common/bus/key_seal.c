@@ -2,7 +2,7 @@
 
 #include <sodium.h>
 #include <string.h>
-#include <zmq.h>
+#include <zmq.h> /* for Z85: czmq's zarmour_decode does not report invalid text, and leaves copies of a secret on the heap */
 
 #include "common/crypto/crypto.h"
 

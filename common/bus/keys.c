@@ -1,3 +1,7 @@
+/* Makes, reads and writes key pairs.
+ *
+ * libzmq, not czmq: orcactl needs these functions and no bus, and would load czmq, libsystemd and five more libraries at each start. Nor can zcert
+ * read these files, which hold one key each, or derive a public key from its secret one. */
 #include "common/bus/bus.h"
 
 #include <errno.h>

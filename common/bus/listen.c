@@ -12,15 +12,19 @@
 /* ROUTER: one socket, many peers. A peer's routing id is libzmq's own (a zero byte and a number of 32 bits, never used again within a
  * socket's life); a peer that chose its id itself is refused, and so is one that comes under another's id with another key. */
 
+#ifndef ZMQ_ZAP_ENFORCE_DOMAIN
+#define ZMQ_ZAP_ENFORCE_DOMAIN 93 /* declared among the drafts, there in the packaged library */
+#endif
+
 #define ROUTING_ID_LEN 5
 #define PROBE_AFTER (10 * NS_PER_MS)
 #define PROBE_AFTER_EACH (200 * NS_PER_US) /* a probe writes to every peer: this limits its share of the time */
 
 #define OWNER(slot_) ((struct bus_conn *)((char *)(slot_)-offsetof(struct bus_conn, slot)))
 
-static bool routing_key(zmq_msg_t *id, uint64_t *ret) {
-  const uint8_t *p = zmq_msg_data(id);
-  if (zmq_msg_size(id) != ROUTING_ID_LEN || p[0] != 0)
+static bool routing_key(zframe_t *id, uint64_t *ret) {
+  const uint8_t *p = zframe_data(id);
+  if (zframe_size(id) != ROUTING_ID_LEN || p[0] != 0)
     return false;
   uint32_t number;
   memcpy(&number, p + 1, sizeof number);
@@ -29,19 +33,19 @@ static bool routing_key(zmq_msg_t *id, uint64_t *ret) {
 }
 
 /* Takes body on success. Everything after the first part cannot fail: ROUTER decides for the whole message there. */
-static int router_send(struct bus_listener *listener, uint64_t routing, const uint8_t *header, size_t len, zmq_msg_t *body) {
+static int router_send(struct bus_listener *listener, uint64_t routing, const uint8_t *header, size_t len, zframe_t **body) {
   uint8_t id[ROUTING_ID_LEN] = {0};
   uint32_t number = (uint32_t)routing;
   memcpy(id + 1, &number, sizeof number);
-  void *zmq = listener->socket.zmq;
-  bus_touched(listener->bus, &listener->socket);
-  if (zmq_send(zmq, id, sizeof id, ZMQ_DONTWAIT | ZMQ_SNDMORE) < 0 || zmq_send(zmq, header, len, ZMQ_DONTWAIT | ZMQ_SNDMORE) < 0 ||
-      zmq_msg_send(body, zmq, ZMQ_DONTWAIT) < 0)
-    return zmq_errno();
-  return 0;
+  struct bus_socket *s = &listener->socket;
+  bus_touched(listener->bus, s);
+  int code = bus_socket_send_copy(s, id, sizeof id, true);
+  if (!code)
+    code = bus_socket_send_copy(s, header, len, true);
+  return code ? code : bus_socket_send(s, body, false);
 }
 
-static int transmit(struct bus_conn *conn, const uint8_t *header, size_t len, zmq_msg_t *body) {
+static int transmit(struct bus_conn *conn, const uint8_t *header, size_t len, zframe_t **body) {
   return router_send(conn->listener, conn->slot.key, header, len, body);
 }
 
@@ -49,12 +53,11 @@ static int transmit(struct bus_conn *conn, const uint8_t *header, size_t len, zm
 static void refuse(struct bus_listener *listener, uint64_t routing, enum err_code code, const char *why) {
   struct bus_frame frame = {.kind = BUS__KIND__ERROR};
   uint8_t header[FRAME_MAX];
-  zmq_msg_t body;
   err_set(&frame.error, code, "%s", why);
   size_t len = bus_frame_encode(&frame, header);
-  zmq_msg_init(&body);
+  zframe_t *body = bus_part_new(NULL, 0);
   if (router_send(listener, routing, header, len, &body) != 0)
-    zmq_msg_close(&body); /* disconnected or not reading: it will notice by itself */
+    zframe_destroy(&body); /* disconnected or not reading: it will notice by itself */
 }
 
 static void on_tick(void *arg) {
@@ -118,11 +121,11 @@ static struct bus_conn *new_peer(struct bus_listener *listener, uint64_t routing
   return conn;
 }
 
-static void on_message(struct bus_listener *listener, zmq_msg_t *parts, unsigned count) {
+static void on_message(struct bus_listener *listener, zframe_t **parts, unsigned count) {
   struct bus *bus = listener->bus;
-  const char *key = count > 1 ? zmq_msg_gets(&parts[1], "User-Id") : NULL;
+  const char *key = count > 1 ? zframe_meta(parts[1], "User-Id") : NULL;
   uint64_t routing;
-  if (!key || strlen(key) != BUS_KEY_LEN || !routing_key(&parts[0], &routing)) {
+  if (!key || strlen(key) != BUS_KEY_LEN || !routing_key(parts[0], &routing)) {
     bus->counters.received++;
     bus->counters.refused_malformed++;
     bus_report(bus, &listener->last_report, key ? key : "a peer", "came under an id of its own choice");
@@ -141,8 +144,8 @@ static void on_message(struct bus_listener *listener, zmq_msg_t *parts, unsigned
     bus_report(bus, conn ? &conn->last_report : &listener->last_report, conn ? bus_peer_name(conn) : key, "sent a message that is not of two parts");
     return;
   }
-  const uint8_t *header = zmq_msg_data(&parts[1]), *body = zmq_msg_data(&parts[2]);
-  size_t len = zmq_msg_size(&parts[1]), body_len = zmq_msg_size(&parts[2]);
+  const uint8_t *header = zframe_data(parts[1]), *body = zframe_data(parts[2]);
+  size_t len = zframe_size(parts[1]), body_len = zframe_size(parts[2]);
   if (!conn)
     conn = new_peer(listener, routing, key, header, len, body_len);
   if (conn)
@@ -162,17 +165,15 @@ static void on_probe(void *arg) {
 bool bus_listener_pump(struct bus_listener *listener) {
   bool worked = false;
   for (unsigned n = 0; n < BUS_BATCH && !listener->gone && bus_socket_readable(&listener->socket); n++) {
-    zmq_msg_t parts[3];
-    unsigned count;
-    if (bus_socket_receive(&listener->socket, parts, 3, &count) < 0)
+    zframe_t *parts[3];
+    unsigned count = bus_socket_receive(&listener->socket, parts, 3);
+    if (!count)
       break;
     worked = true;
     on_message(listener, parts, count);
-    for (unsigned i = 0; i < count && i < 3; i++)
-      zmq_msg_close(&parts[i]);
+    bus_parts_free(parts, 3);
   }
-  uint32_t value;
-  while (!listener->gone && bus_monitor_next(&listener->monitor, &value)) {
+  while (!listener->gone && bus_monitor_next(&listener->monitor)) {
     if (!loop_timer_is_set(&listener->probe))
       loop_timer_in(listener->bus->loop, &listener->probe, PROBE_AFTER + (int64_t)listener->peers.count * PROBE_AFTER_EACH);
   }
@@ -221,29 +222,27 @@ static mode_t socket_umask(const char *path) {
 }
 
 static int configure(struct bus_listener *l, const char *endpoint, struct err *err) {
-  struct bus *bus = l->bus;
   struct bus_socket *s = &l->socket;
-  if (bus_socket_common(s, err) < 0 || bus_socket_set(s, ZMQ_ROUTER_MANDATORY, 1, err) < 0 || bus_socket_set(s, ZMQ_CURVE_SERVER, 1, err) < 0 ||
-      bus_socket_set(s, ZMQ_ZAP_ENFORCE_DOMAIN, 1, err) < 0 || bus_socket_set(s, ZMQ_BACKLOG, 1024, err) < 0)
-    return -1;
-  if (zmq_setsockopt(s->zmq, ZMQ_CURVE_SECRETKEY, bus->keys.secret_key, BUS_KEY_LEN + 1) != 0 ||
-      zmq_setsockopt(s->zmq, ZMQ_ZAP_DOMAIN, l->domain, strlen(l->domain)) != 0)
-    return err_set(err, ERR_INTERNAL, "encrypt %s: %s", endpoint, zmq_strerror(zmq_errno()));
-  if (strchr(endpoint, '[') && bus_socket_set(s, ZMQ_IPV6, 1, err) < 0)
-    return -1;
+  bus_socket_common(s, endpoint);
+  zsock_set_router_mandatory(s->handle, 1);
+  zsock_set_backlog(s->handle, 1024);
+  zsock_set_curve_server(s->handle, 1);
+  zsock_set_zap_domain(s->handle, l->domain);
+  /* Without this, every key is let in while there is no ZAP handler. libzmq: zsock_set_zap_enforce_domain does nothing in a czmq without drafts. */
+  if (zmq_setsockopt(s->handle, ZMQ_ZAP_ENFORCE_DOMAIN, &(int){1}, sizeof(int)) != 0)
+    return err_set(err, ERR_INTERNAL, "encrypt %s: %s", endpoint, bus_strerror(errno));
   bool ipc = strncmp(endpoint, "ipc://", 6) == 0;
   mode_t old = ipc ? umask(socket_umask(endpoint + sizeof "ipc://" - 1)) : 0;
-  int rc = zmq_bind(s->zmq, endpoint);
-  int code = zmq_errno();
+  int code = bus_socket_bind(s, endpoint);
   if (ipc)
     umask(old);
-  if (rc != 0)
+  if (code)
     return code == EADDRINUSE || code == EACCES || code == EADDRNOTAVAIL || code == ENOENT
                ? err_errno(err, code, "listen on %s", endpoint)
-               : err_set(err, ERR_INVALID, "listen on %s: %s", endpoint, zmq_strerror(code));
-  size_t len = sizeof l->endpoint;
-  if (zmq_getsockopt(s->zmq, ZMQ_LAST_ENDPOINT, l->endpoint, &len) != 0)
-    return err_set(err, ERR_INTERNAL, "listen on %s: %s", endpoint, zmq_strerror(zmq_errno()));
+               : err_set(err, ERR_INVALID, "listen on %s: %s", endpoint, bus_strerror(code));
+  char *bound = allocated(zsock_last_endpoint(s->handle));
+  snprintf(l->endpoint, sizeof l->endpoint, "%s", bound);
+  zstr_free(&bound);
   return 0;
 }
 
@@ -255,7 +254,7 @@ struct bus_listener *bus_listen(struct bus *bus, const char *endpoint, bus_allow
   l->ops = ops;
   l->arg = arg;
   l->probe = (struct loop_timer){.cb = on_probe, .arg = l};
-  snprintf(l->domain, sizeof l->domain, "listener-%llu", (unsigned long long)++bus->numbers);
+  snprintf(l->domain, sizeof l->domain, "listener-%llu", (unsigned long long)bus_unique_number());
   /* The domain must be known to ZAP before the first peer can come. */
   l->next = bus->listeners;
   if (l->next)

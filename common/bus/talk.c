@@ -17,6 +17,7 @@
  * dropped; frames about a call that was never made are not, and count as malformed. */
 
 #define PUSH_ROOM (BUS_MAX_QUEUED / 4) /* streams wait when this much is queued, and leave the rest to calls and replies */
+#define PART_OVERHEAD 384u             /* bytes that a zframe_t takes beside its data */
 #define MAX_CREDIT 1000000u
 
 #define OWNER(slot_) ((struct bus_call *)((char *)(slot_)-offsetof(struct bus_call, slot)))
@@ -41,7 +42,7 @@ void bus_conn_drop_queue(struct bus_conn *conn) {
   while (conn->queue) {
     struct bus_out *out = conn->queue;
     conn->queue = out->next;
-    zmq_msg_close(&out->body);
+    zframe_destroy(&out->body);
     free(out);
   }
   conn->queue_tail = &conn->queue;
@@ -53,21 +54,23 @@ static void sent(struct bus_conn *conn) {
   conn->bus->counters.sent++;
 }
 
-static void enqueue(struct bus_conn *conn, const uint8_t *header, size_t len, zmq_msg_t *body) {
-  size_t size = sizeof(struct bus_out) + len + zmq_msg_size(body);
+static size_t queued_size(size_t header_len, zframe_t *body) {
+  return sizeof(struct bus_out) + header_len + PART_OVERHEAD + zframe_size(body);
+}
+
+static void enqueue(struct bus_conn *conn, const uint8_t *header, size_t len, zframe_t *body) {
+  size_t size = queued_size(len, body);
   if (conn->queued + size > BUS_MAX_QUEUED) {
     conn->bus->counters.cut_slow++;
     bus_conn_break(conn, ERR_UNAVAILABLE, "does not read: %zu bytes wait for it", conn->queued);
-    zmq_msg_close(body);
+    zframe_destroy(&body);
     return;
   }
   struct bus_out *out = xmalloc(sizeof *out + len);
   out->next = NULL;
   out->header_len = len;
   memcpy(out->header, header, len);
-  zmq_msg_init(&out->body);
-  zmq_msg_move(&out->body, body);
-  zmq_msg_close(body);
+  out->body = body;
   *conn->queue_tail = out;
   conn->queue_tail = &out->next;
   conn->queued += size;
@@ -79,7 +82,7 @@ static void enqueue(struct bus_conn *conn, const uint8_t *header, size_t len, zm
 }
 
 static void send_failed(struct bus_conn *conn, int code) {
-  bus_conn_break(conn, ERR_UNAVAILABLE, "%s", code == EHOSTUNREACH ? "disconnected" : zmq_strerror(code));
+  bus_conn_break(conn, ERR_UNAVAILABLE, "%s", code == EHOSTUNREACH ? "disconnected" : bus_strerror(code));
 }
 
 static void notify_ready(struct bus_conn *conn) {
@@ -108,7 +111,7 @@ static void notify_ready(struct bus_conn *conn) {
 bool bus_conn_flush(struct bus_conn *conn) {
   while (conn->queue && !conn->broken) {
     struct bus_out *out = conn->queue;
-    size_t size = sizeof *out + out->header_len + zmq_msg_size(&out->body);
+    size_t size = queued_size(out->header_len, out->body);
     int rc = conn->transmit(conn, out->header, out->header_len, &out->body);
     if (rc == EAGAIN)
       break;
@@ -131,39 +134,38 @@ bool bus_conn_flush(struct bus_conn *conn) {
 }
 
 /* Takes body. */
-static void transmit(struct bus_conn *conn, const struct bus_frame *frame, zmq_msg_t *body) {
+static void transmit(struct bus_conn *conn, const struct bus_frame *frame, zframe_t *body) {
   if (conn->broken || conn->gone) {
-    zmq_msg_close(body);
+    zframe_destroy(&body);
     return;
   }
   uint8_t header[FRAME_MAX];
   size_t len = bus_frame_encode(frame, header);
-  int rc = conn->queue ? EAGAIN : conn->transmit(conn, header, len, body);
+  int rc = conn->queue ? EAGAIN : conn->transmit(conn, header, len, &body);
   if (rc == 0) {
     sent(conn);
   } else if (rc == EAGAIN) {
     enqueue(conn, header, len, body);
   } else {
-    zmq_msg_close(body);
+    zframe_destroy(&body);
     send_failed(conn, rc);
   }
 }
 
-static int pack(const ProtobufCMessage *from, zmq_msg_t *to) {
+static int pack(const ProtobufCMessage *from, zframe_t **to) {
   size_t len = from ? protobuf_c_message_get_packed_size(from) : 0;
   if (len > BUS_MAX_MESSAGE)
     return ERR_TOO_LARGE;
-  if (zmq_msg_init_size(to, len) != 0)
-    out_of_memory();
+  *to = bus_part_new(NULL, len);
   if (from)
-    protobuf_c_message_pack(from, zmq_msg_data(to));
+    protobuf_c_message_pack(from, zframe_data(*to));
   return 0;
 }
 
 void bus_conn_send(struct bus_conn *conn, const struct bus_frame *frame, const ProtobufCMessage *body) {
-  zmq_msg_t msg;
+  zframe_t *msg;
   if (pack(body, &msg) == 0)
-    transmit(conn, frame, &msg);
+    transmit(conn, frame, msg);
   else
     bus_conn_break(conn, ERR_TOO_LARGE, "a message to it is too large");
 }
@@ -271,7 +273,7 @@ struct bus_call *bus_call(struct bus_conn *conn, const ProtobufCMessage *body, i
     snprintf(text, sizeof text, "not connected to %s", bus_peer_name(conn));
     return make_orphan(call, ERR_UNAVAILABLE, text);
   }
-  zmq_msg_t msg;
+  zframe_t *msg;
   int rc = pack(body, &msg);
   if (rc)
     return make_orphan(call, (enum err_code)rc, "the call is too large for the bus");
@@ -286,7 +288,7 @@ struct bus_call *bus_call(struct bus_conn *conn, const ProtobufCMessage *body, i
   }
   if (ops->item)
     frame.credit = call->allowed = BUS_STREAM_CREDIT;
-  transmit(conn, &frame, &msg);
+  transmit(conn, &frame, msg);
   return call;
 }
 
@@ -401,10 +403,10 @@ void bus_reply(struct bus_call *call, const ProtobufCMessage *body) {
   struct bus_conn *conn = call->conn;
   struct bus_frame frame = {.kind = BUS__KIND__REPLY, .id = call->slot.key};
   end(call);
-  zmq_msg_t msg;
+  zframe_t *msg;
   int rc = pack(body, &msg);
   if (rc == 0)
-    transmit(conn, &frame, &msg);
+    transmit(conn, &frame, msg);
   else
     send_error(conn, frame.id, (enum err_code)rc, "the answer is too large for the bus");
 }
@@ -426,12 +428,12 @@ int bus_push(struct bus_call *call, const ProtobufCMessage *item) {
     call->conn->push_waits |= call->credit != 0;
     return 1;
   }
-  zmq_msg_t msg;
+  zframe_t *msg;
   if (pack(item, &msg) != 0)
     return -1;
   struct bus_frame frame = {.kind = BUS__KIND__ITEM, .id = call->slot.key};
   call->credit--;
-  transmit(call->conn, &frame, &msg);
+  transmit(call->conn, &frame, msg);
   return 0;
 }
 

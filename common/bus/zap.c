@@ -1,17 +1,22 @@
 #include "common/bus/internal.h"
 
-#include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
-/* ZAP (RFC 27, "1.0") is answered on the loop's thread: REP on inproc://zeromq.zap.01 of the bus's own context. The domain names the
+#include "common/alloc.h"
+
+/* ZAP (RFC 27, "1.0") is answered on the loop's thread: REP on inproc://zeromq.zap.01 of the process's context. The domain names the
  * listener. A refusal is a 400: libzmq's client then gives its connection up at once, and our connectors, which never let libzmq
- * reconnect, come again with a fresh socket, so a key that becomes known later needs no 300 and no handshake time-out. */
+ * reconnect, come again with a fresh socket, so a key that becomes known later needs no 300 and no handshake time-out.
+ *
+ * czmq's zauth cannot be the handler: it knows keys only from a folder of certificates, and ours come from each listener's allow function. */
 
 enum { ZAP_VERSION, ZAP_REQUEST, ZAP_DOMAIN, ZAP_ADDRESS, ZAP_ROUTING_ID, ZAP_MECHANISM, ZAP_CREDENTIALS, ZAP_PARTS };
 
-static bool is_text(zmq_msg_t *msg, const char *text) {
-  return zmq_msg_size(msg) == strlen(text) && memcmp(zmq_msg_data(msg), text, strlen(text)) == 0;
-}
+#define ZAP_ENDPOINT "inproc://zeromq.zap.01"
+
+static struct bus_socket handler; /* the loop of handler.bus answers for all */
+static struct bus *listening;     /* the buses that have or had a listener */
 
 static void report_refusal(struct bus *bus, const char *key) {
   bus->counters.refused_unauthorized++;
@@ -33,67 +38,107 @@ static void report_refusal(struct bus *bus, const char *key) {
   bus_report(bus, &oldest->at, key, "is not on the allow-list");
 }
 
-static bool allowed(struct bus *bus, zmq_msg_t *parts, char key[BUS_KEY_LEN + 1]) {
-  if (!is_text(&parts[ZAP_VERSION], "1.0") || !is_text(&parts[ZAP_MECHANISM], "CURVE") || zmq_msg_size(&parts[ZAP_CREDENTIALS]) != 32)
+static void encode_key(zframe_t *raw, char ret[BUS_KEY_LEN + 1]) {
+  zarmour_t *armour = allocated(zarmour_new());
+  zarmour_set_mode(armour, ZARMOUR_MODE_Z85);
+  char *text = allocated(zarmour_encode(armour, zframe_data(raw), zframe_size(raw)));
+  snprintf(ret, BUS_KEY_LEN + 1, "%s", text);
+  zstr_free(&text);
+  zarmour_destroy(&armour);
+}
+
+static struct bus_listener *find_listener(zframe_t *domain) {
+  for (struct bus *bus = listening; bus; bus = bus->next_listening)
+    for (struct bus_listener *l = bus->listeners; l; l = l->next)
+      if (zframe_streq(domain, l->domain))
+        return l;
+  return NULL;
+}
+
+static bool allowed(zframe_t **parts, char key[BUS_KEY_LEN + 1]) {
+  if (!zframe_streq(parts[ZAP_VERSION], "1.0") || !zframe_streq(parts[ZAP_MECHANISM], "CURVE") || zframe_size(parts[ZAP_CREDENTIALS]) != 32)
     return false;
-  zmq_z85_encode(key, zmq_msg_data(&parts[ZAP_CREDENTIALS]), 32);
+  encode_key(parts[ZAP_CREDENTIALS], key);
   char who[64] = "";
   uint64_t tag = 0;
-  for (struct bus_listener *l = bus->listeners; l; l = l->next)
-    if (is_text(&parts[ZAP_DOMAIN], l->domain)) {
-      if (l->allow(l->arg, key, who, &tag))
-        return true;
-      break;
-    }
-  report_refusal(bus, key);
+  struct bus_listener *l = find_listener(parts[ZAP_DOMAIN]);
+  if (l && l->allow(l->arg, key, who, &tag))
+    return true;
+  report_refusal(l ? l->bus : handler.bus, key);
   return false;
 }
 
-static void answer(struct bus *bus, zmq_msg_t *request, bool ok, const char *key) {
+static void answer(struct bus *bus, zframe_t *request, bool ok, const char *key) {
   const struct {
     const void *data;
     size_t len;
   } parts[] = {{"1.0", 3},
-               {zmq_msg_data(request), zmq_msg_size(request)},
+               {zframe_data(request), zframe_size(request)},
                {ok ? "200" : "400", 3},
                {ok ? "OK" : "No access", ok ? 2 : 9},
                {key, ok ? BUS_KEY_LEN : 0},
                {"", 0}};
   const size_t count = sizeof parts / sizeof *parts;
-  bus_touched(bus, &bus->zap);
+  bus_touched(bus, &handler);
   for (size_t i = 0; i < count; i++)
-    if (zmq_send(bus->zap.zmq, parts[i].data, parts[i].len, ZMQ_DONTWAIT | (i + 1 < count ? ZMQ_SNDMORE : 0)) < 0)
+    if (bus_socket_send_copy(&handler, parts[i].data, parts[i].len, i + 1 < count) != 0)
       return; /* the handshake has ended */
 }
 
+bool bus_zap_readable(struct bus *bus) {
+  return handler.bus == bus && bus_socket_readable(&handler);
+}
+
 bool bus_zap_pump(struct bus *bus) {
-  if (!bus->zap.zmq)
-    return false;
   bool worked = false;
-  for (unsigned n = 0; n < BUS_BATCH && bus_socket_readable(&bus->zap); n++) {
-    zmq_msg_t parts[ZAP_PARTS];
-    unsigned count;
-    if (bus_socket_receive(&bus->zap, parts, ZAP_PARTS, &count) < 0)
+  for (unsigned n = 0; n < BUS_BATCH && bus_zap_readable(bus); n++) {
+    zframe_t *parts[ZAP_PARTS];
+    unsigned count = bus_socket_receive(&handler, parts, ZAP_PARTS);
+    if (!count)
       break;
     worked = true;
     char key[BUS_KEY_LEN + 1] = "";
-    bool ok = count == ZAP_PARTS && allowed(bus, parts, key);
+    bool ok = count == ZAP_PARTS && allowed(parts, key);
     if (count > ZAP_REQUEST)
-      answer(bus, &parts[ZAP_REQUEST], ok, key);
-    for (unsigned i = 0; i < count && i < ZAP_PARTS; i++)
-      zmq_msg_close(&parts[i]);
+      answer(bus, parts[ZAP_REQUEST], ok, key);
+    bus_parts_free(parts, ZAP_PARTS);
   }
   return worked;
 }
 
-int bus_zap_open(struct bus *bus, struct err *err) {
-  if (bus->zap.zmq)
-    return 0;
-  if (bus_socket_open(bus, &bus->zap, ZMQ_REP, err) < 0)
+static int open_handler(struct bus *bus, struct err *err) {
+  if (bus_socket_open(bus, &handler, ZMQ_REP, err) < 0)
     return -1;
-  if (zmq_bind(bus->zap.zmq, "inproc://zeromq.zap.01") == 0)
+  int code = bus_socket_bind(&handler, ZAP_ENDPOINT);
+  if (!code)
     return 0;
-  int code = zmq_errno();
-  bus_socket_close(bus, &bus->zap, 0);
-  return err_set(err, ERR_INTERNAL, "bind the ZAP handler: %s", zmq_strerror(code));
+  bus_socket_close(bus, &handler, 0);
+  return err_set(err, ERR_INTERNAL, "bind the ZAP handler: %s", bus_strerror(code));
+}
+
+/* Returns the link of `listening` that points to the bus, or the last one, which is NULL. */
+static struct bus **link_to(const struct bus *bus) {
+  struct bus **at = &listening;
+  while (*at && *at != bus)
+    at = &(*at)->next_listening;
+  return at;
+}
+
+int bus_zap_open(struct bus *bus, struct err *err) {
+  *link_to(bus) = bus;
+  return handler.handle ? 0 : open_handler(bus, err);
+}
+
+void bus_zap_close(struct bus *bus) {
+  struct bus **at = link_to(bus);
+  if (*at)
+    *at = bus->next_listening;
+  if (!handler.handle || handler.bus != bus)
+    return;
+  /* Closing frees the name later, on another thread. libzmq: zsock_unbind takes only what zsock_new has made. */
+  zmq_unbind(handler.handle, ZAP_ENDPOINT);
+  bus_socket_close(bus, &handler, 0);
+  handler.bus = NULL;
+  if (listening)
+    open_handler(listening, NULL); /* if this fails, the other buses refuse new peers */
 }

@@ -12,7 +12,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#include "common/bus/internal.h"
+#include "common/bus/bus.h"
 #include "common/bus/pb.h"
 #include "common/loop.h"
 #include "common/spec/ids.h"
@@ -259,10 +259,6 @@ static void connect_all(void) {
   for (size_t i = 0; i < node_count; i++) {
     struct node *n = &nodes[i];
     n->bus = bus_new(loop, &(struct bus_config){.keys = &n->keys}, &err);
-    if (n->bus && i) { /* all share one ZeroMQ context, since each has two threads */
-      n->bus->zmq = nodes[0].bus->zmq;
-      n->bus->numbers = i << 32;
-    }
     n->conn = n->bus ? bus_connect(n->bus, &to, 1, &ops, n, &err) : NULL;
     n->figures = (struct loop_timer){.cb = on_figures, .arg = n};
     n->again = (struct loop_timer){.cb = on_again, .arg = n};

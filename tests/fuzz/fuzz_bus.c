@@ -6,13 +6,13 @@
 #include "common/bus/internal.h"
 #include "tests/fuzz/fuzz.h"
 
-static int transmit(struct bus_conn *conn, const uint8_t *header, size_t len, zmq_msg_t *body) {
+static int transmit(struct bus_conn *conn, const uint8_t *header, size_t len, zframe_t **body) {
   struct bus_frame frame;
   struct err err;
   (void)conn;
-  if (bus_frame_decode(header, len, zmq_msg_size(body), &frame, &err) < 0)
+  if (bus_frame_decode(header, len, zframe_size(*body), &frame, &err) < 0)
     abort(); /* what we say must be right, whatever was said to us */
-  zmq_msg_close(body);
+  zframe_destroy(body);
   return 0;
 }
 

@@ -19,7 +19,8 @@ static void test_restart(void **state) {
     assert_int_equal(w.code, ERR_UNAVAILABLE);
     run_for(&w, 30 * NS_PER_MS);
     make_side(&w.server, w.loop);
-    listen_at(&w, endpoint);
+    /* The client keeps the context alive, so the old port closes on ZeroMQ's own thread. */
+    RUN_UNTIL(&w, (w.listener = bus_listen(w.server.bus, endpoint, allow, &server_ops, &w, NULL)));
     RUN_UNTIL(&w, w.client.ups == 2 && w.server.ups == 2);
     call(&w, "echo", NS_PER_SEC, &plain_ops);
     RUN_UNTIL(&w, w.done == 1);

@@ -26,14 +26,14 @@ struct world {
 
 static struct world *world; /* for transmit(), which knows only its conversation */
 
-static int transmit(struct bus_conn *conn, const uint8_t *header, size_t len, zmq_msg_t *body) {
+static int transmit(struct bus_conn *conn, const uint8_t *header, size_t len, zframe_t **body) {
   struct err err;
   (void)conn;
   if (world->transmit_says)
     return world->transmit_says;
-  assert_int_equal(bus_frame_decode(header, len, zmq_msg_size(body), &world->last, &err), 0);
+  assert_int_equal(bus_frame_decode(header, len, zframe_size(*body), &world->last, &err), 0);
   world->sent++;
-  zmq_msg_close(body);
+  zframe_destroy(body);
   return 0;
 }
 
