@@ -13,7 +13,7 @@ CORES = {
     "orca-apiserver": ["deploy_plan.o", "deploy_jobs.o", "desired_state.o", "route_table.o", "report_batch.o", "status_view.o", "explain_view.o", "certificate_view.o", "site_certs.o", "failed_output.o", "backup_state.o", "backup_parts.o", "backup_records.o", "backup_targets.o", "backup_catalog.o", "backup_restore.o", "backup_recovery.o", "backup_health.o", "alert_conditions.o", "autoscale.o", "canary_judge.o", "wanted_replicas.o", "alert_rules.o", "needed_images.o", "history.o", "gossip_groups.o", "volume_edit.o", "volume_operation.o", "volume_requests.o", "volume_links.o", "volume_adoption.o", "volume_reconcile.o", "volume_orders.o"],
     "orca-keeper": ["probe.o", "target.o", "backup_core.o", "retention.o", "restic_output.o", "snapshot_tags.o"],
     "orca-proxy": ["head.o", "chunk.o", "serial.o", "target.o", "balance.o", "drain.o", "routes.o", "table.o", "overload.o", "breaker.o", "rate.o", "rules.o", "path_rule.o", "proxy_header.o", "compress.o", "h2_request.o"],
-    "orca-scheduler": ["place.o", "place_index.o", "needs.o", "rollout.o", "job_core.o", "sched_core.o", "sched_run.o", "sched_state.o", "sched_volumes.o", "volume_placement.o", "plan.o"],
+    "orca-scheduler": ["place.o", "place_index.o", "needs.o", "rollout.o", "job_core.o", "sched_core.o", "sched_run.o", "sched_state.o", "sched_mirror.o", "sched_volumes.o", "volume_placement.o", "plan.o"],
     "orca-store": ["raft.o", "raft_change.o", "raft_election.o", "raft_follower.o", "raft_leader.o", "kv_check.o"],
 }
 IMPURE = {"open", "openat", "read", "write", "pread", "pwrite", "close", "unlink", "rename", "fsync", "fdatasync", "fopen", "socket", "connect", "accept", "send", "recv", "sendmsg", "recvmsg",
