@@ -43,6 +43,11 @@ static void on_disconnected(void *arg, const struct docker_reply *reply) {
 static void on_started(void *arg, const struct docker_reply *reply) {
   struct operation *d = arg;
   const struct agent_instance *i = agent_core_find(&d->a->core, d->act.instance);
+  if (reply->code != ERR_NONE && strstr(reply->message, "is ambiguous")) {
+    operation_answer(d->a, &d->act, AGENT_EV_DONE, ERR_BUSY, reply->message);
+    free(d);
+    return;
+  }
   if (reply->code == ERR_NONE || !i || !*i->c.network || !strstr(reply->message, "already exists in network")) {
     on_simple(arg, reply);
     return;

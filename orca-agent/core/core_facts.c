@@ -248,6 +248,13 @@ static void on_started(struct agent_step *s, struct agent_instance *i, const str
   i->recreate = true;
   int64_t at = s->now.wall_ms * NS_PER_MS, handled = past_time(s, i->exit_handled_ns);
   i->exit_handled_ns = at > handled ? at : handled;
+  if (ev->code == ERR_BUSY) { /* by that second network, which is no failure of the instance */
+    i->operation_failed = false;
+    i->prepared = false;
+    i->next_try = s->now.mono_ns + NS_PER_SEC;
+    agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "%s", ev->text);
+    return;
+  }
   agent_instance_fail(s, i, "start", ev->text);
 }
 

@@ -159,12 +159,33 @@ static void test_subnets_of_networks(void **state) {
   rig_finish();
 }
 
+/* Three failures in a row would end its rollout. */
+static void test_a_second_network_of_its_name_is_waited_out(void **state) {
+  (void)state;
+  rig_begin(3, false);
+  rig_come_up();
+  rig_want(API, 1, 1);
+  rig_assign_all();
+  for (int n = 0; n < 4; n++) {
+    rig_until(AGENT_OP_START);
+    rig_refuse(rig.pending[0], ERR_BUSY);
+    while (instance("shop/api.1")->op == AGENT_OP_START)
+      assert_true(rig_advance(INT64_MAX));
+    assert_int_equal(instance("shop/api.1")->phase, MODEL__PHASE__PHASE_WAITING);
+  }
+  rig_run_for(5);
+  assert_int_equal(instance("shop/api.1")->phase, MODEL__PHASE__PHASE_RUNNING);
+  assert_int_equal(instance("shop/api.1")->restarts, 0);
+  rig_finish();
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_container_waits_for_its_subnet),
       cmocka_unit_test(test_a_project_moves_with_its_rollouts),
       cmocka_unit_test(test_without_its_network_a_container_is_made_again),
       cmocka_unit_test(test_without_masters_it_waits_for_its_network),
+      cmocka_unit_test(test_a_second_network_of_its_name_is_waited_out),
       cmocka_unit_test(test_subnets_of_networks),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
