@@ -47,7 +47,8 @@ struct bus_slot *bus_table_any(const struct bus_table *t);
 void bus_table_free(struct bus_table *t);
 
 struct bus_socket {
-  void *handle; /* of zsys_socket(), which zsock_set_*() and zframe_*() take like a zsock_t; NULL: closed */
+  void *handle;      /* of zsys_socket(), which zsock_set_*() and zframe_*() take like a zsock_t; NULL: closed */
+  zframe_t *scratch; /* for the parts that are copied: a new frame for each costs an allocation */
   struct bus *bus;
   struct loop_io io;
   bool check_events; /* ZMQ_EVENTS may have changed: its descriptor has said so, or something was sent */

@@ -130,6 +130,7 @@ void bus_socket_close(struct bus *bus, struct bus_socket *s, int linger_ms) {
   if (!s->handle)
     return;
   loop_io_remove(bus->loop, &s->io);
+  zframe_destroy(&s->scratch);
   zsock_set_linger(s->handle, linger_ms);
   zsys_close(s->handle, NULL, 0);
   s->handle = NULL;
@@ -153,15 +154,19 @@ void bus_parts_free(zframe_t **parts, unsigned max) {
     zframe_destroy(&parts[i]);
 }
 
+static int send_part(struct bus_socket *s, zframe_t **part, bool more, int flags) {
+  return zframe_send(part, s->handle, flags | ZFRAME_DONTWAIT | (more ? ZFRAME_MORE : 0)) == 0 ? 0 : errno;
+}
+
 int bus_socket_send(struct bus_socket *s, zframe_t **part, bool more) {
-  return zframe_send(part, s->handle, ZFRAME_DONTWAIT | (more ? ZFRAME_MORE : 0)) == 0 ? 0 : errno;
+  return send_part(s, part, more, 0);
 }
 
 int bus_socket_send_copy(struct bus_socket *s, const void *data, size_t len, bool more) {
-  zframe_t *part = bus_part_new(data, len);
-  int code = bus_socket_send(s, &part, more);
-  zframe_destroy(&part);
-  return code;
+  if (!s->scratch)
+    s->scratch = bus_part_new(NULL, 0);
+  zframe_reset(s->scratch, data, len);
+  return send_part(s, &s->scratch, more, ZFRAME_REUSE);
 }
 
 /* Not zmsg_recv, which keeps as many parts as a peer sends. */
