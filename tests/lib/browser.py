@@ -1,8 +1,13 @@
 """Headless Chromium for tests, driven over its DevTools protocol: `with Browser(folder) as b: b.open(url); b.click('Log in')`."""
 import base64
+import ctypes
+import errno
 import json
 import os
 import pathlib
+import platform
+import socket
+import struct
 import subprocess
 import urllib.request
 
@@ -12,6 +17,17 @@ from websocket import WebSocket
 FLAGS = ["--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--disable-quic", "--no-first-run", "--disable-background-networking",
          "--disable-component-update", "--disable-sync", "--hide-scrollbars", "--remote-debugging-port=0"]
 KEYS = {"Tab": 9, "Enter": 13, "Escape": 27, " ": 32}
+
+
+def refuse_netlink():
+    """Chromium fails its requests (ERR_NETWORK_CHANGED) when it hears of a new address, such as that of another test's Docker network."""
+    load, equal, give, socket_call = 0x20, 0x15, 0x06, {"x86_64": 41, "aarch64": 198}[platform.machine()]
+    allow, refuse = 0x7FFF0000, 0x50000 | errno.EAFNOSUPPORT
+    rules = [(load, 0, 0, 0), (equal, 0, 3, socket_call), (load, 0, 0, 16), (equal, 0, 1, socket.AF_NETLINK), (give, 0, 0, refuse), (give, 0, 0, allow)]
+    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *rule) for rule in rules))
+    prctl, no_new_privileges, seccomp = ctypes.CDLL(None, use_errno=True).prctl, 38, 22
+    if prctl(no_new_privileges, *map(ctypes.c_ulong, (1, 0, 0, 0))) or prctl(seccomp, ctypes.c_ulong(2), struct.pack("HP", len(rules), ctypes.addressof(code))):
+        raise OSError(ctypes.get_errno(), "seccomp")
 
 
 class Browser:
@@ -24,7 +40,8 @@ class Browser:
         flags = [*FLAGS, *self.flags, f"--user-data-dir={self.folder}", f"--window-size={self.size[0]},{self.size[1]}"]
         if os.geteuid() == 0:
             flags.append("--no-sandbox")
-        self.process = subprocess.Popen(["chromium", *flags, "about:blank"], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.process = subprocess.Popen(["chromium", *flags, "about:blank"], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+                                        preexec_fn=refuse_netlink)
         try:
             port = wait_for(lambda: int((self.folder / "DevToolsActivePort").read_text().splitlines()[0]), message="chromium")
             with urllib.request.urlopen(f"http://127.0.0.1:{port}/json/list", timeout=10) as reply:
