@@ -13,6 +13,7 @@ import subprocess
 import tarfile
 import tempfile
 import time
+import urllib.parse
 
 from servers.etcd import Etcd
 
@@ -45,6 +46,19 @@ def docker(*args, check=True):
     if check and done.returncode:
         raise AssertionError(f"docker {' '.join(args)}: {done.stderr.strip()}")
     return done.stdout.strip()
+
+
+def docker_get(path, **filters):
+    """Docker's answer, None for what is gone. For what tests ask in a loop: each start of `docker` costs 35 ms of processor time."""
+    with contextlib.closing(http.client.HTTPConnection("docker")) as connection:
+        connection.sock = socket.socket(socket.AF_UNIX)
+        connection.sock.settimeout(180)
+        connection.sock.connect("/run/docker.sock")
+        connection.request("GET", path + ("?all=1&filters=" + urllib.parse.quote(json.dumps(filters)) if filters else ""))
+        reply = connection.getresponse()
+        body = reply.read()
+    assert reply.status in (200, 404), f"{path}: {body}"
+    return json.loads(body) if reply.status == 200 else None
 
 
 def busybox_image(tag, *names):
@@ -258,11 +272,14 @@ class Cluster:
                 self.etcd.__exit__()
 
     def remove_docker(self):
-        label = f"label=orca.cluster={self.id}"
-        for listing, remove in ((["ps", "-aq"], ["rm", "-fv"]), (["network", "ls", "-q"], ["network", "rm"]), (["volume", "ls", "-q"], ["volume", "rm", "-f"])):
-            found = docker(*listing, "--filter", label, check=False).split()
-            if found:
-                docker(*remove, *found, check=False)
+        label = [f"orca.cluster={self.id}"]
+        with contextlib.suppress(OSError, AssertionError):  # the test has failed already if Docker is away
+            if found := [one["Id"] for one in docker_get("/containers/json", label=label)]:
+                docker("rm", "-fv", *found, check=False)
+            if found := [one["Id"] for one in docker_get("/networks", label=label)]:
+                docker("network", "rm", *found, check=False)
+            if found := [one["Name"] for one in docker_get("/volumes", label=label)["Volumes"] or []]:
+                docker("volume", "rm", "-f", *found, check=False)
         for left in pathlib.Path("/dev/shm").glob(f"orca-{self.id[:8]}-*"):  # files of secrets, of containers that no agent has seen go
             shutil.rmtree(left, ignore_errors=True)
 
@@ -327,12 +344,12 @@ class Cluster:
 
     def containers(self, service=None, everything=True):
         """docker inspect of this cluster's containers, of one service (PROJECT/NAME) or all."""
-        filters = ["--filter", f"label=orca.cluster={self.id}"]
+        labels = [f"orca.cluster={self.id}"]
         if service:
             project, name = service.split("/")
-            filters += ["--filter", f"label=orca.project={project}", "--filter", f"label=orca.service={name}"]
-        ids = docker("ps", "-q", *(["-a"] if everything else []), *filters).split()
-        return json.loads(docker("inspect", *ids, check=False) or "[]") if ids else []
+            labels += [f"orca.project={project}", f"orca.service={name}"]
+        listed = [one["Id"] for one in docker_get("/containers/json", label=labels) if everything or one["State"] in ("running", "paused", "restarting")]
+        return [found for one in listed if (found := docker_get(f"/containers/{one}/json"))]
 
     def running(self, service):
         return [c for c in self.containers(service) if c["State"]["Running"]]
