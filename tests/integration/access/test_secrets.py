@@ -126,11 +126,11 @@ image = "{APP}"
 port = 8080
 depends_on = ["db"]
 [service.deploy]
-timeout = "2s"
+timeout = "8s"
 min_ready = "0s"
 """, "--no-wait")
     wait_for(lambda: "is missing" in state(c, "db")["last_error"], message="db waits")
-    time.sleep(5)  # more than deploy.timeout
+    time.sleep(9)  # more than deploy.timeout
     assert state(c, "web")["status"] == "pending" and "waiting for" in state(c, "web")["last_error"], state(c, "web")
     set_secret(c, "DB", b"hunter2")
     wait_for(lambda: all(state(c, name)["status"] == "running" for name in ("db", "web")), message="both run")

@@ -10,7 +10,7 @@ import subprocess
 import termios
 
 import pytest
-from orca import BIN, ROOT
+from orca import BIN, ROOT, loopback_address
 
 ORCACTL = str(BIN / "orcactl")
 
@@ -78,7 +78,7 @@ def test_init_leaves_the_context_of_a_cluster_elsewhere(tmp_path):
     (home / "tokens").mkdir(parents=True)
     (home / "config.json").write_text(json.dumps({"current": "default", "contexts": {"default": {"url": "https://10.0.0.1:6880", "ca": "x"}}}))
     (home / "tokens/default").write_text("orca_far")
-    refused = subprocess.run([ORCACTL, "init", "--root", "node"], cwd=tmp_path, env={**os.environ, "ORCA_HOME": str(home)}, capture_output=True,
+    refused = subprocess.run([ORCACTL, "init", "--root", "node", "--address", loopback_address()], cwd=tmp_path, env={**os.environ, "ORCA_HOME": str(home)}, capture_output=True,
                              text=True, check=False, timeout=20)
     assert refused.returncode == 1 and "context default leads to https://10.0.0.1:6880: " in refused.stderr and "--context NAME" in refused.stderr
     assert (home / "tokens/default").read_text() == "orca_far" and not (tmp_path / "node/node.toml").exists()
@@ -92,7 +92,7 @@ def test_two_clusters_on_one_machine_have_a_context_each(tmp_path):
     (tmp_path / "b").mkdir()
     first = json.loads(orcactl(tmp_path, "init", "--root", "a/run", "--context", "run", "--free-ports", "--use", "-o", "json").stdout)
     token = (tmp_path / "tokens/run").read_text()
-    taken = orcactl(tmp_path, "init", "--root", "b/run", "--context", "run", "--http-port", "18080", "--https-port", "18443")
+    taken = orcactl(tmp_path, "init", "--root", "b/run", "--context", "run", "--address", loopback_address(), "--http-port", "18080", "--https-port", "18443")
     assert first["context"] == "run" and taken.returncode == 1 and "give the new cluster's a name of its own" in taken.stderr
     second = json.loads(orcactl(tmp_path, "init", "--root", "b/run", "--context", "run", "--free-ports", "--use", "-o", "json").stdout)
     assert second["context"] == "run-2" and contexts() == {"run": False, "run-2": True}

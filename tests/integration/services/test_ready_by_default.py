@@ -39,7 +39,7 @@ def test_a_healthcheck_of_the_image_decides(shared):
     subprocess.run(["docker", "build", "-q", "-t", image, "-"], check=True, capture_output=True, text=True, env={"DOCKER_BUILDKIT": "0", "PATH": "/usr/bin:/bin"},
                    input=f'FROM {APP}\nHEALTHCHECK --interval=1s --retries=1 CMD ["/not-there"]\n')
     try:
-        done = shared.deploy("sick", service("sick", image=image) + deploy_section().replace("20s", "2s"), check=False)
+        done = shared.deploy("sick", service("sick", image=image) + deploy_section().replace("20s", "8s"), check=False)
         assert done.returncode == 1 and "/not-there" in done.stdout
     finally:
         shutil.rmtree(shared.infra / "services/sick")
@@ -56,7 +56,7 @@ def test_a_slow_start_is_not_killed_by_health(shared):
 def test_the_output_of_a_failed_version_is_shown(shared):
     good = service("out", env='TEXT = "good"') + deploy_section()
     shared.deploy("out", good)
-    bad = service("out", env='START_DELAY_MS = "60000"') + deploy_section().replace("20s", "2s")
+    bad = service("out", env='START_DELAY_MS = "60000"') + deploy_section().replace("20s", "8s")
     done = shared.deploy("out", bad, check=False)
     assert done.returncode == 1 and "rolled back" in done.stdout and "    | app starting" in done.stdout, done.stdout
     assert "    | app starting" in shared.ctl("explain", "out").stdout

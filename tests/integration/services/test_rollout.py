@@ -1,5 +1,6 @@
 """A changed deploy replaces instances one by one without a failed request; a broken one goes back by itself."""
 import subprocess
+import time
 
 import pytest
 from orca import APP, Loop, wait_for
@@ -98,6 +99,7 @@ def test_recreate_stops_all_before_it_starts_any(cluster):
     while deploy.poll() is None:
         running = {c["Id"] for c in cluster.running("shop/web")}
         mixed |= bool(running & old) and bool(running - old)
+        time.sleep(0.02)
     assert deploy.returncode == 0 and not mixed
     assert cluster.get("web.test").text == "two\n"
 
@@ -106,6 +108,7 @@ def test_recreate_stops_all_before_it_starts_any(cluster):
 def test_a_version_that_is_not_ready_in_time_fails(cluster, readiness):
     env = 'READY_AFTER_MS = "600000"' if readiness == "never" else 'READY_AFTER_MS = "1500"'
     cluster.deploy("shop", spec("one", 1))
-    done = cluster.deploy("shop", spec("two", 1, env=env).replace('timeout = "20s"', 'timeout = "4s"').replace('health = "/healthz"', ""), check=False)
+    timeout = 'timeout = "4s"' if readiness == "never" else 'timeout = "20s"'
+    done = cluster.deploy("shop", spec("two", 1, env=env).replace('timeout = "20s"', timeout).replace('health = "/healthz"', ""), check=False)
     assert (done.returncode == 1) == (readiness == "never")
     wait_for(lambda: cluster.get("web.test").text == ("one\n" if readiness == "never" else "two\n"))

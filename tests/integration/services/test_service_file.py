@@ -80,7 +80,7 @@ name = "migrate"
 image = "%s"
 restart = "on-failure"
 env = { EXIT_AFTER_MS = "1", EXIT_CODE = "0" }
-deploy = { timeout = "2s" }
+deploy = { timeout = "8s" }
 """ % APP, check=False)
     assert failed.returncode == 1 and "exit code 0" in failed.stdout + failed.stderr and "[[job]]" in failed.stdout + failed.stderr, failed.stdout
     assert "[[job]]" in cluster.ctl("explain", "migrate").stdout
