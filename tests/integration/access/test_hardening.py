@@ -40,6 +40,7 @@ def open_files(pid):
 
 
 @pytest.mark.parametrize("daemon", DAEMONS)
+@pytest.mark.long
 def test_a_second_daemon_says_who_is_there(cluster, daemon):
     before = pids(cluster)
     cluster.deploy("shop", spec())

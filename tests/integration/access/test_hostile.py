@@ -113,6 +113,7 @@ def test_bodies_that_are_no_calls(cluster, role, server):
 
 
 @pytest.mark.parametrize("role,server", [("agent", "apiserver"), ("apiserver", "store"), ("keeper", "agent")])
+@pytest.mark.long
 def test_bodies_that_grow_when_unpacked(cluster, role, server):
     w = Watch(cluster)
     assert attack(cluster, role, server, "bomb")["heard"]
@@ -134,6 +135,7 @@ def test_floods_of_calls(cluster, role, server, n):
 
 
 @pytest.mark.parametrize("role,server,n", [("agent", "apiserver", 2000), ("scheduler", "store", 5000), ("keeper", "agent", 2000)])
+@pytest.mark.long
 def test_streams_without_credit(cluster, role, server, n):
     w = Watch(cluster)
     told = attack(cluster, role, server, "streams", n)
@@ -142,6 +144,7 @@ def test_streams_without_credit(cluster, role, server, n):
 
 
 @pytest.mark.parametrize("role,server", [("agent", "apiserver"), ("proxy", "apiserver"), ("scheduler", "store"), ("keeper", "agent")])
+@pytest.mark.long
 def test_many_conversations_under_one_key(cluster, role, server):
     w = Watch(cluster)
     attack(cluster, role, server, "hellos", 400)
@@ -171,6 +174,7 @@ def test_what_an_agent_may_say_of_whom(cluster):
     assert [n["name"] for n in cluster.api("GET", "/api/v1/nodes").json()["nodes"]] == ["n1"]
 
 
+@pytest.mark.long
 def test_events_without_end(cluster):
     w = Watch(cluster)
     attack(cluster, "agent", "apiserver", "events", 200)
@@ -188,6 +192,7 @@ def test_keys_of_others_in_the_store(cluster, role):
         assert [s["name"] for s in cluster.api("GET", "/api/v1/status").json()["services"]] == ["web"]
 
 
+@pytest.mark.long
 def test_leases_without_end(cluster):
     w = Watch(cluster)
     attack(cluster, "scheduler", "store", "leases", 5000)
@@ -201,8 +206,8 @@ def test_the_agents_own_socket(cluster):
     w.check()
 
 
-@pytest.mark.parametrize("role,server", [("stranger", "apiserver"), ("stranger", "store"), ("stranger", "agent"), ("agent", "store"), ("proxy", "store"),
-                                         ("keeper", "store"), ("agent", "agent")])
+@pytest.mark.parametrize("role,server", [("stranger", "apiserver"), ("agent", "store"), *(pytest.param(*pair, marks=pytest.mark.long) for pair in [
+    ("stranger", "store"), ("stranger", "agent"), ("proxy", "store"), ("keeper", "store"), ("agent", "agent")])])
 def test_keys_that_are_not_listed(cluster, role, server):
     w = Watch(cluster)
     for _ in range(3):

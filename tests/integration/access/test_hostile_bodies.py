@@ -248,6 +248,7 @@ def chunk(data):
     return f"{len(data):x}\r\n".encode() + data + b"\r\n"
 
 
+@pytest.mark.long
 def test_chunked_bodies(cluster):
     body = b'{"replicas": 0}'
     path = f"/api/v1/services/{GOOD_NAME}/scale"
@@ -313,6 +314,7 @@ def test_a_body_that_never_comes_or_stops_is_ended(cluster):
         assert time.monotonic() - began < 45
 
 
+@pytest.mark.long
 def test_bodies_without_end_have_a_bounded_share_of_memory(cluster):
     """220 MiB in twenty requests of one token that are never ended: 64 of them are kept; the next is told to wait, another token's is not."""
     large, held, path = 11 << 20, [], "/api/v1/deploy"

@@ -111,6 +111,7 @@ def services_and_runs(cluster):
     return [(s["name"], s.get("revision"), s.get("replicas"), s.get("state")) for s in told["services"]]
 
 
+@pytest.mark.long
 def test_nothing_that_was_let_in_can_be_scaled_started_or_made_anew_once_the_policy_is_tightened(cluster, let_in):
     failures = []
     before = services_and_runs(cluster)

@@ -332,6 +332,7 @@ def test_prune_goes_without_names(cluster):
     wait_for(lambda: not cluster.containers("shop/web"))
 
 
+@pytest.mark.long
 def test_rollout_keys_hold_their_budget_and_stop_where_they_say(cluster):
     def text(says, extra=""):
         budget = 'max_unavailable = 1\nmax_surge = 0\nauto_rollback = false\ntimeout = "8s"\n'

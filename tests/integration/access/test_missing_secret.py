@@ -21,6 +21,7 @@ def service(secret, extra=""):
 MISSING = "secret shop/DB_URL is missing: orcactl secrets set DB_URL --project shop"
 
 
+@pytest.mark.long
 def test_the_first_deploy_and_an_update(cluster):
     c = cluster
     c.write("shop", service("${secrets.DB_URL}"))

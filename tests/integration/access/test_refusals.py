@@ -88,6 +88,7 @@ def test_what_does_not_exist_yet_is_said(cluster, spec, words):
 
 
 @pytest.mark.parametrize("port", ["gateway", "store", "http", "api"])
+@pytest.mark.long
 def test_garbage_on_any_port_is_closed_and_harms_nobody(cluster, port):
     cluster.deploy("shop", service('port = 8080\ndomain = "web.test"\nenv = { TEXT = "one" }'))
     for garbage in (b"\x00" * 4096, b"GET / HTTP/1.1\r\n\r\n\r\n" * 100, bytes(range(256)) * 64, b"\xff\x00\x00\x00\x00\x00\x00\x00\x01\x7f" + b"A" * 1000):

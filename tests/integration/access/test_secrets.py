@@ -13,6 +13,7 @@ import tarfile
 import threading
 import time
 
+import pytest
 from orca import APP, BIN, Cluster, docker, wait_for
 
 SERVICE = f"""
@@ -108,6 +109,7 @@ def test_from_missing_to_forgotten(cluster):
     wait_for(lambda: not folder.parent.exists(), message="no files are left, nor the folder around them")
 
 
+@pytest.mark.long
 def test_what_depends_on_one_that_waits_waits_with_it(cluster):
     c = cluster
     c.deploy("shop", f"""
@@ -178,6 +180,7 @@ def named_user_image():
     return tag
 
 
+@pytest.mark.long
 def test_files_belong_to_a_user_that_only_the_image_knows(cluster):
     c = cluster
     tag = named_user_image()

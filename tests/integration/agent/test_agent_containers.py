@@ -5,6 +5,7 @@ import os
 import subprocess
 import time
 
+import pytest
 from agent_node import IMAGE, Agent, docker, service, wait_for
 from servers.fake_engine import FakeEngine
 
@@ -78,6 +79,7 @@ def test_agent_restart_keeps_containers():
             assert pid_and_start(a, a.name("web")) == before
 
 
+@pytest.mark.long
 def test_crash_is_back_and_loop_backs_off():
     with Agent() as a:
         a.spec(service() + service("loop", '["/bin/busybox", "false"]'))

@@ -28,6 +28,7 @@ def test_docker_29_refuses_old_versions_and_gives_local_images_a_digest():
     ({"kind": "docker-19.03"}, "install Docker 20.10"),
     ({"security": ["name=rootless"]}, "rootless"),
 ])
+@pytest.mark.long
 def test_engines_that_are_refused_by_name(engine, words):
     with FakeEngine(**engine) as e, Agent(docker_socket=e.socket) as a:
         error = a.wait(lambda kind, v: kind == "node" and v["docker_error"])

@@ -35,7 +35,7 @@ def settled(cluster, engine):
     return len(said) == 2 and said == given
 
 
-@pytest.mark.parametrize("signo", [signal.SIGTERM, signal.SIGKILL])
+@pytest.mark.parametrize("signo", [pytest.param(signal.SIGTERM, marks=pytest.mark.long), signal.SIGKILL])
 def test_docker_restarted_beneath(engine, signo):
     with Cluster(docker_socket=engine.socket) as c:
         c.deploy("shop", WEB)

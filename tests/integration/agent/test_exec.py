@@ -413,8 +413,8 @@ def test_an_agent_that_dies_is_told(cluster):
     orca.wait_for(lambda: run(cluster, "box", "--", "true").returncode == 0, 30, message="it works again")
 
 
-@pytest.mark.parametrize("signo", [signal.SIGKILL, signal.SIGTERM])
-@pytest.mark.parametrize("ran", [0, 1])
+@pytest.mark.parametrize("signo", [signal.SIGKILL, pytest.param(signal.SIGTERM, marks=pytest.mark.long)])
+@pytest.mark.parametrize("ran", [0, pytest.param(1, marks=pytest.mark.long)])
 def test_what_an_agent_left_behind_is_ended(cluster, signo, ran):
     """By the next one, however the first one went, and however little it knew of the command."""
     process = start(cluster, "box", "--", "sh", "-c", "trap '' HUP; sleep 1000; sleep 2000")

@@ -3,6 +3,7 @@ import json
 import subprocess
 import time
 
+import pytest
 from orca import APP, BIN, wait_for
 
 SPEC = """
@@ -39,6 +40,7 @@ def test_filters_and_replay(cluster):
     assert events(cluster, "--since", str(middle)) == [e for e in everything if e["revision"] > middle]
 
 
+@pytest.mark.long
 def test_followed_over_restarts_without_gap_or_repeat(cluster):
     cluster.deploy("shop", spec("zero"))
     out = cluster.dir / "events"

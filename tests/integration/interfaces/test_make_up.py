@@ -54,6 +54,7 @@ def test_make_up_adds_nodes_and_keeps_them(place):
     assert not docker("ps", "-aq", "--filter", f"label=orca.cluster={cluster}")
 
 
+@pytest.mark.long
 def test_its_state_can_be_in_etcd(place):
     run, _, local = place
     local("up", STORE="etcd")

@@ -121,6 +121,7 @@ def test_a_viewer_changes_nothing(b, c):
     b.sees("Log in")
 
 
+@pytest.mark.long
 def test_without_a_mouse_on_a_phone(b, c):
     b.resize(360, 740)
     try:

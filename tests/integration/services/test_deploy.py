@@ -1,6 +1,7 @@
 """A spec becomes a running, probed, routed container, and an unchanged one changes nothing."""
 import json
 
+import pytest
 from orca import APP, wait_for
 
 HELLO = f"""
@@ -34,6 +35,7 @@ def test_a_deployed_service_answers_through_the_proxy(cluster):
     assert container["Config"]["Labels"]["orca.cluster"] == cluster.id
 
 
+@pytest.mark.long
 def test_a_deploy_ends_when_the_proxy_has_its_route(cluster):
     for n in range(12):
         cluster.write("shop", HELLO.replace("web.test", f"web{n}.test").replace("200ms", "0s").replace('name = "web"', f'name = "web{n}"'))

@@ -142,6 +142,7 @@ def test_a_schedule_of_every_second_runs_each_once_and_is_pruned(shared):
 
 
 @pytest.mark.parametrize("overlap", ["forbid", "replace"])
+@pytest.mark.long
 def test_overlap(shared, overlap):
     name = f"lap-{overlap}"
     shared.deploy(name, job("long", "sleep 600", f'schedule = "* * * * * *"\noverlap = "{overlap}"\nhistory = 100'))

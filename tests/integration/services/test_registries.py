@@ -2,6 +2,7 @@
 import json
 import subprocess
 
+import pytest
 from orca import APP, BIN, docker, wait_for
 from servers.registry import Registry
 
@@ -17,6 +18,7 @@ def forget(image):
     docker("rmi", "-f", image, check=False)
 
 
+@pytest.mark.long
 def test_a_login_is_for_its_project(cluster):
     c = cluster
     with Registry() as registry:

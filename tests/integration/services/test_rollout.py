@@ -105,6 +105,7 @@ def test_recreate_stops_all_before_it_starts_any(cluster):
 
 
 @pytest.mark.parametrize("readiness", ["never", "slow"])
+@pytest.mark.long
 def test_a_version_that_is_not_ready_in_time_fails(cluster, readiness):
     env = 'READY_AFTER_MS = "600000"' if readiness == "never" else 'READY_AFTER_MS = "1500"'
     cluster.deploy("shop", spec("one", 1))

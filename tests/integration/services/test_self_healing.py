@@ -112,6 +112,7 @@ interval_secs = 1
         docker("image", "rm", image)
 
 
+@pytest.mark.long
 def test_a_probe_that_hangs_does_not_outlive_its_agent(cluster):
     image = "orca-test/hangs:1"
     busybox_image(image, "sh", "sleep")
@@ -133,6 +134,7 @@ def test_a_probe_that_hangs_does_not_outlive_its_agent(cluster):
         docker("image", "rm", image)
 
 
+@pytest.mark.long
 def test_every_daemon_killed_in_turn_changes_no_container(cluster):
     cluster.deploy("shop", WEB)
     before = cluster.containers("shop/web")[0]["State"]
