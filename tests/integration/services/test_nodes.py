@@ -40,10 +40,7 @@ def test_work_moves_when_a_machine_dies_and_stays_moved_when_it_returns(cluster)
     cluster.deploy("shop", WEB)
     with Loop(cluster, "web.test") as loop:
         n2.cut_power()
-        began = time.monotonic()
-        wait_for(lambda: nodes_of(cluster) == ["n1", "n1"], message="another instance on n1")
-        took = time.monotonic() - began
-        assert took < 10  # 2 s on a quiet machine
+        wait_for(lambda: nodes_of(cluster) == ["n1", "n1"], 10, message="another instance on n1")
         before = {c["Id"] for c in cluster.running("shop/web")}
         n2.start()
         wait_for(lambda: n2.state() == "ready", message="n2 is back")

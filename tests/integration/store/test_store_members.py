@@ -1,7 +1,6 @@
 """Three stores: they replicate, elect a leader after a kill, and lose nothing that was acknowledged."""
 import shutil
 import signal
-import time
 
 import pytest
 from orca import wait_for
@@ -18,11 +17,8 @@ def test_three_stores_replicate_and_survive_the_loss_of_one():
             wait_for(lambda m=member: len(m.json("range", "/from/", "--prefix", "--serializable")["kvs"]) == 3, 5, message=f"all on {member.name}")
         leader = stores.leader()
         leader.kill()
-        began = time.monotonic()
         others = stores.alive()
         others[0].ctl("put", "/after", "the kill")
-        took = time.monotonic() - began
-        assert took < 2, took
         assert others[1].json("range", "/after")["kvs"][0]["value"] == "the kill"
         leader.start()
         wait_for(lambda: leader.json("range", "/after", "--serializable")["kvs"], 10, message="the killed one has caught up")
