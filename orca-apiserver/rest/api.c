@@ -368,7 +368,13 @@ static void try_write(void *arg) {
 
 void api_write_start(struct api_request *r, api_build_fn *build, api_answer_fn *answer, void *ctx, void (*free_ctx)(void *ctx)) {
   struct api_write *w = xmalloc(sizeof *w);
-  *w = (struct api_write){.api = r->api, .request = api_request_ref(r), .build = build, .answer = answer, .free_ctx = free_ctx, .ctx = ctx};
+  *w = (struct api_write){.api = r->api,
+                          .began_ms = api_now_ms(r->api),
+                          .request = api_request_ref(r),
+                          .build = build,
+                          .answer = answer,
+                          .free_ctx = free_ctx,
+                          .ctx = ctx};
   if (r->current && r->api->store_connected)
     try_write(w);
   else

@@ -119,6 +119,7 @@ struct api_write {
   void (*free_ctx)(void *ctx); /* may be NULL */
   void *ctx;
   struct spec_faults faults;
+  int64_t began_ms; /* one time for all that it does: `orcactl undo` knows by it what was removed together */
   unsigned tries;
   bool more; /* the last build returned 2 */
 };

@@ -36,7 +36,7 @@ static void purge_service(struct api_write *w, const Model__Service *s, uint64_t
   char key[KEY_MAX];
   key_service(key, KEY_SERVICES, s->project, s->name);
   storec_if_mod_revision(txn, key, mod);
-  api_gc_purge_service(&w->api->cache, s->project, s->name, api_now_ms(w->api), txn);
+  api_gc_purge_service(&w->api->cache, s->project, s->name, w->began_ms, txn);
   api_service_event(w->api, txn, w->request, "service.removed", s->project, s->name, "deleted with its spec");
 }
 

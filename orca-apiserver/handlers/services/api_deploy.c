@@ -276,7 +276,7 @@ static void put_item(struct api_write *w, const struct api_plan_item *item, stru
     storec_if_mod_revision(txn, job_key, 0);
   }
   if (item->change == API_CHANGE_REMOVE) {
-    api_gc_purge_service(&w->api->cache, item->project, item->name, api_now_ms(w->api), txn);
+    api_gc_purge_service(&w->api->cache, item->project, item->name, w->began_ms, txn);
     api_service_event(w->api, txn, w->request, "service.removed", item->project, item->name, "not in the infra directory any more");
     return;
   }

@@ -178,3 +178,5 @@ def test_a_deploy_that_exceeds_one_transaction(cluster):
     cluster.write("many", "")
     cluster.ctl("deploy", "--no-wait", "--prune=all", "-y", cwd=cluster.infra)
     assert "many/" not in cluster.ctl("status").stdout
+    times = [one["removed"] for one in cluster.api("GET", "/api/v1/removed").json()["removed"] if one["project"] == "many"]
+    assert len(times) == len(names) and len(set(times)) == 1, "undo takes back those with the newest time"
