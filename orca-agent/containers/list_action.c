@@ -9,12 +9,6 @@
 #include "orca-agent/volumes/volume_hold.h"
 #include "orca-agent/volumes/volume_list.h"
 
-static void on_duplicate_removed(void *arg, const struct docker_reply *reply) {
-  (void)arg;
-  if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND)
-    log_warn("a second network of the same name could not be removed", "error", reply->message);
-}
-
 struct listing {
   struct agent *a;
   uint64_t op;
@@ -73,11 +67,7 @@ static void on_networks(void *arg, const struct docker_reply *reply) {
   listing_note(l, reply->code, reply->message);
   if (reply->code == ERR_NONE && docker_parse_networks(reply->json, &l->a->self, &l->networks, &l->network_count, &err) < 0)
     listing_note(l, err.code, err.msg);
-  for (size_t n = 0; n < l->network_count; n++) {
-    const char *id = network_duplicate(l->networks, l->network_count, n);
-    if (id)
-      docker_ask(l->a->docker, on_duplicate_removed, NULL, QUICK, NULL, "DELETE", "/networks/%s", id);
-  }
+  network_remove_twins(l->a, l->networks, l->network_count);
   listing_part(l);
 }
 

@@ -3,21 +3,52 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "orca-agent/containers/container_json.h"
 #include "orca-agent/containers/operation.h"
 
-/* Docker lets two agents create networks of the same name at the same time, and then starts no container on either. The older one stays; the agent
- * that created the other removes it. Returns the id of list[n] if it must be removed, else NULL. */
-const char *network_duplicate(const struct agent_found_network *list, size_t count, size_t n) {
-  for (size_t m = 0; m < count && list[n].ours; m++) {
+/* Docker lets two agents create networks of the same name at the same time, and then starts no container on either. Returns the id of an older
+ * network with the name of list[n], or NULL. */
+static const char *older_twin(const struct agent_found_network *list, size_t count, size_t n) {
+  for (size_t m = 0; m < count; m++) {
     if (m == n || strcmp(list[m].name, list[n].name) != 0)
       continue;
     if (list[m].created_ns < list[n].created_ns || (list[m].created_ns == list[n].created_ns && strcmp(list[m].id, list[n].id) < 0))
-      return list[n].id;
+      return list[m].id;
   }
   return NULL;
+}
+
+struct twins {
+  struct agent *a;
+  char older[AGENT_CONTAINER_ID]; /* "": its removal was asked for */
+};
+
+/* Docker lists a network only some time after its date, so a container may have started on the newer one: then the older one goes. */
+static void on_twin_removed(void *arg, const struct docker_reply *reply) {
+  struct twins *t = arg;
+  if (reply->code != ERR_NONE && *t->older && !t->a->closing && strstr(reply->message, "has active endpoints")) {
+    docker_ask(t->a->docker, on_twin_removed, t, CREATE_TIMEOUT, NULL, "DELETE", "/networks/%s", t->older);
+    *t->older = 0;
+    return;
+  }
+  if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND)
+    log_warn("a second network of the same name could not be removed", "error", reply->message);
+  free(t);
+}
+
+void network_remove_twins(struct agent *a, const struct agent_found_network *list, size_t count) {
+  for (size_t n = 0; n < count; n++) {
+    const char *older = older_twin(list, count, n);
+    if (!older)
+      continue;
+    struct twins *t = xcalloc(1, sizeof *t);
+    t->a = a;
+    snprintf(t->older, sizeof t->older, "%s", older);
+    docker_ask(a->docker, on_twin_removed, t, CREATE_TIMEOUT, NULL, "DELETE", "/networks/%s", list[n].id);
+  }
 }
 
 static void network_answer(struct agent *a, const struct agent_action *act, enum err_code code, const char *why, bool ours) {
@@ -51,7 +82,7 @@ static void on_networks_after(void *arg, const struct docker_reply *reply) {
   char path[AGENT_CONTAINER_ID + 32] = "";
   if (reply->code == ERR_NONE && docker_parse_networks(reply->json, &d->a->self, &list, &count, &err) == 0)
     for (size_t n = 0; n < count; n++)
-      if (strcmp(list[n].name, d->act.name) == 0 && network_duplicate(list, count, n))
+      if (strcmp(list[n].name, d->act.name) == 0 && list[n].ours && older_twin(list, count, n))
         snprintf(path, sizeof path, "/networks/%s", list[n].id);
   free(list);
   if (*path)

@@ -32,6 +32,6 @@ void list_action_do(struct agent *a, const struct agent_action *act);
 /* network_action.c */
 void network_action_create(struct agent *a, const struct agent_action *act);
 void network_action_remove(struct agent *a, const struct agent_action *act);
-const char *network_duplicate(const struct agent_found_network *list, size_t count, size_t n);
+void network_remove_twins(struct agent *a, const struct agent_found_network *list, size_t count); /* one of two that have the same name */
 
 #endif

@@ -7,6 +7,7 @@ import time
 
 import pytest
 from agent_node import IMAGE, Agent, docker, service, wait_for
+from orca import docker_get
 from servers.fake_engine import FakeEngine
 
 
@@ -394,3 +395,25 @@ def test_a_command_whose_time_ends_while_docker_starts_it_is_ended():
         assert a.wait(lambda kind, v: kind == "exec" and v)["timed_out"]
         wait_for(lambda: "exec_die" in docker("events", "--since", "0", "--until", "0s", "--filter", f"container={container}"), message="it has come and gone")
         assert "sleep 77" not in docker("top", container)
+
+
+def test_of_two_networks_with_one_name_the_unused_one_goes():
+    """As after two agents have created one at once, and a container has started on the newer one."""
+    with Agent() as a:
+        a.spec(service() + service("later"))
+        a.assign("web")
+        a.status("shop/web.1", phase="running")
+        (older,) = docker_get("/networks", label=[f"orca.cluster={a.cluster}"])
+        body = json.dumps({"Name": older["Name"], "Labels": older["Labels"], "CheckDuplicate": False})
+        a.kill()
+        made = subprocess.run(["curl", "-s", "--unix-socket", "/run/docker.sock", "--json", body, "http://docker/networks/create"], capture_output=True, check=True)
+        if "Id" not in json.loads(made.stdout):
+            assert "already exists" in made.stdout.decode()  # Docker 25 and later have no such networks
+            return
+        newer = json.loads(made.stdout)["Id"]
+        docker("network", "disconnect", older["Id"], a.name("web"))
+        docker("network", "connect", newer, a.name("web"))
+        a.start()
+        a.assign("later")
+        a.status("shop/later.1", phase="running", restarts=0)
+        assert [one["Id"] for one in docker_get("/networks", label=[f"orca.cluster={a.cluster}"])] == [newer]
