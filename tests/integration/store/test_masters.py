@@ -16,6 +16,7 @@ port = 8080
 @pytest.fixture
 def masters():
     with Cluster() as cluster:
+        (cluster.infra / "cluster.toml").write_text('[cluster]\nname = "test"\nnode_ttl = "2m"\n')  # a master returns before its node counts as lost
         yield three_masters(cluster)
 
 
