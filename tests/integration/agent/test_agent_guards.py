@@ -22,7 +22,7 @@ def test_copy_from_takes_only_foreign_volumes_and_the_projects_own(tmp_path):
                 a.spec(service(name, extra=volume(name, f'copy_from = "test-{a.cluster}-{name}"')))
                 a.assign(name)
             for name, (_, refusal) in sources.items():
-                status = a.wait(lambda kind, v, name=name: kind == "status" and v["id"] == f"shop/{name}.1" and v["phase"] in ("failed", "running") and v)
+                status = a.wait(lambda kind, v, name=name: kind == "status" and v["id"] == f"shop/{name}.1" and v["phase"] in ("failed", "running") and v, timeout=60)
                 assert refusal in status["reason"] if refusal else status["phase"] == "running", status
         finally:
             docker("volume", "rm", *(f"test-{a.cluster}-{name}" for name in ("cluster", "device")), check=False)

@@ -1,5 +1,6 @@
 """Files that nodes fetch: checked, visible in the container, replaced when they change."""
 import hashlib
+import ipaddress
 import os
 import subprocess
 import time
@@ -27,7 +28,8 @@ target = "/models"
 @pytest.fixture
 def server(tmp_path):
     """On this machine, but not on loopback."""
-    address = docker("network", "inspect", "-f", "{{(index .IPAM.Config 0).Gateway}}", "bridge")
+    subnet = docker("network", "inspect", "-f", "{{(index .IPAM.Config 0).Subnet}}", "bridge")  # an engine's first run names no gateway
+    address = str(ipaddress.ip_network(subnet)[1])
     with FileServer(address, Authority(tmp_path / "ca")) as s:
         yield s
 

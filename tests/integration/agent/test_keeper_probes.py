@@ -63,9 +63,10 @@ def test_a_slow_starter_is_not_killed_by_its_liveness_probe(cluster):
 
 
 def test_what_is_not_alive_is_restarted(cluster):
-    cluster.deploy("shop", spec('[service.liveness]\npath = "/healthz"\ninterval_secs = 1\nfailure_threshold = 2\n'))
+    # Failures count from the probe's first success on.
+    cluster.deploy("shop", spec('[service.liveness]\npath = "/healthz"\ninterval_secs = 1\nfailure_threshold = 2\n', min_ready="3s"))
     pid = cluster.containers("shop/web")[0]["State"]["Pid"]
-    cluster.get("web.test", "/unhealthy")
+    assert cluster.get("web.test", "/unhealthy").status == 200
     wait_for(lambda: cluster.running("shop/web") and cluster.running("shop/web")[0]["State"]["Pid"] not in (0, pid))
     wait_for(lambda: cluster.instances("web")[0]["restarts"] == 1)
     assert "liveness" in cluster.log("agent")

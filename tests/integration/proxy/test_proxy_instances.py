@@ -345,7 +345,7 @@ def test_ipv6_clients():
         try:
             s = socket.create_connection(("::1", p.port), 2)
         except OSError:
-            pytest.skip("no IPv6 here")
+            pytest.skip("the kernel has no IPv6 on loopback")
         from proxy_util import Wire
         w = Wire(s)
         w.send(f"GET / HTTP/1.1\r\nHost: {HOST}\r\n\r\n")

@@ -14,7 +14,7 @@ class PrivateDocker:
 
     def __init__(self, pool=150, remap=None, zone=None):
         """remap: the first of 65536 ids that users of containers become (userns-remap). zone: the engine's time zone."""
-        self.dir = pathlib.Path(tempfile.mkdtemp(prefix="orca-docker-"))
+        self.dir = pathlib.Path(tempfile.mkdtemp(prefix="orca-docker-", dir="/var/tmp" if remap else None))  # remapped layers don't work on a tmpfs
         self.socket = str(self.dir / "docker.sock")
         self.pool, self.remap, self.zone = pool, remap, zone
         self.process = None
