@@ -70,7 +70,8 @@ def test_failing_readiness_takes_it_out_of_the_routes_and_back(cluster):
 
 
 def test_failing_liveness_restarts_it(cluster):
-    cluster.deploy("shop", WEB.replace("[service.readiness]", "[service.liveness]").replace("failure_threshold = 1", "failure_threshold = 2"))
+    text = WEB.replace("[service.readiness]", "[service.liveness]").replace("failure_threshold = 1", "failure_threshold = 2")
+    cluster.deploy("shop", text.replace('min_ready = "100ms"', 'min_ready = "3s"'))  # failures count from the first success on
     before = cluster.containers("shop/web")[0]["State"]["Pid"]
     cluster.get("web.test", "/unhealthy")
     wait_for(lambda: cluster.running("shop/web") and cluster.running("shop/web")[0]["State"]["Pid"] != before)
