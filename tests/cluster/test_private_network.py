@@ -55,7 +55,7 @@ def network_of(node, instance):
 
 def test_an_overlap_changes_nothing_and_is_reported(machines):
     n2 = machines[1]
-    n2.sh("ip route add 10.70.0.0/16 via 172.17.0.1")
+    n2.sh(f"ip route add 10.70.0.0/16 via {n2.gateway()}")
     n2.send(*overlay(machines))
     error = n2.wait(lambda kind, v: kind == "node" and v["overlay_error"], "the overlap is reported")
     assert "the route 10.70.0.0/16 on eth0" in error and '"10.0.0.0/11"' in error, error
