@@ -6,6 +6,9 @@
 #   tests/bench/*.c             build/tests/bench/*
 #   tests/fuzz/**/fuzz_*.c      build/fuzz/fuzz_* (clang's libFuzzer)
 
+# lld links unit tests and replays in a third of the time; `make test` installs it.
+TEST_LDFLAGS := $(if $(shell command -v ld.lld),-fuse-ld=lld $(subst $(comma)-z$(comma)pack-relative-relocs,,$(LDFLAGS)),$(LDFLAGS))
+
 UNIT_C := $(call below,tests/unit,test_*.c)
 UNIT := $(UNIT_C:%.c=$(B)/%)
 TEST_LIB_O := $(patsubst %.c,$(B)/%.o,$(wildcard tests/lib/*.c))
@@ -19,7 +22,7 @@ unit_shared = $(patsubst %.c,$(B)/%.o,$(filter tests/unit/$(1)/%,$(UNIT_SHARED_C
 define UNIT_RULE
 $(B)/$(basename $(1)): $(B)/$(basename $(1)).o $$(call unit_shared,$$(call unit_area,$(1))) $$(TEST_LIB_O) $$(call daemon_archive,$$(call unit_area,$(1))) $$(B)/libcommon.a
 	$$(call say,LD)
-	$$(Q)$$(CC) $$(LDFLAGS) -o $$@ $$^ -lcmocka $$(LIBS)
+	$$(Q)$$(CC) $$(TEST_LDFLAGS) -o $$@ $$^ -lcmocka $$(LIBS)
 OBJECTS += $(B)/$(basename $(1)).o
 endef
 $(foreach t,$(UNIT_C),$(eval $(call UNIT_RULE,$(t))))
@@ -77,7 +80,7 @@ define REPLAY_RULE
 $(B)/replay/$(1): $(B)/$(call fuzz_object,$(1)) $(B)/tests/fuzz/replay.o $$(patsubst %,$(B)/%.a,$$(call fuzz_daemon,$(1))) $(B)/libcommon.a
 	@mkdir -p $$(@D)
 	$$(call say,LD)
-	$$(Q)$$(CC) $$(LDFLAGS) -o $$@ $$^ $$(LIBS)
+	$$(Q)$$(CC) $$(TEST_LDFLAGS) -o $$@ $$^ $$(LIBS)
 endef
 
 # A fuzzer of a daemon's (or orcactl's) parser is named fuzz_DAEMON_what.c and linked with that archive, built for fuzzing.
