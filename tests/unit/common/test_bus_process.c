@@ -56,15 +56,20 @@ static unsigned zeromq_threads(void) {
   return count;
 }
 
+/* A thread names itself once it runs, and /proc shows a joined one for a moment. */
+static void wait_for_threads(unsigned count) {
+  for (int64_t until = mono() + 5 * NS_PER_SEC; zeromq_threads() != count && mono() < until;)
+    usleep(1000);
+  assert_int_equal(zeromq_threads(), count);
+}
+
 static void test_last_bus_ends_the_threads(void **state) {
   (void)state;
   struct world w;
   start_world(&w, endpoint_of(0), false);
-  assert_int_equal(zeromq_threads(), 2);
+  wait_for_threads(2);
   stop_world(&w);
-  for (int64_t until = mono() + 5 * NS_PER_SEC; zeromq_threads() && mono() < until;)
-    usleep(1000); /* /proc shows a joined thread for a moment */
-  assert_int_equal(zeromq_threads(), 0);
+  wait_for_threads(0);
 }
 
 /* The first world's loop answers ZAP for both, until its bus is freed. */
