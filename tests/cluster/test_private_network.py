@@ -291,6 +291,7 @@ def test_another_range(network):
         n.running("shop/web.%d" % number, since=mark, epoch=3)
 
 
+@pytest.mark.long
 def test_a_node_that_boots_without_a_master(network):
     n1, n2 = network
     n1.sh("systemctl enable orca-worker.target && systemctl disable orca-keeper orca-proxy", check=False)

@@ -341,6 +341,7 @@ def test_dns_hook_and_forwarding_run_apart(node, tmp_path):
         node.sh("orcactl -C /root/infra deploy 2>&1")
 
 
+@pytest.mark.long
 def test_without_packages(node):
     """Last: it takes the packages away. State stays on removal; the units that orcactl writes run on with it; purging leaves nothing."""
     before = node.containers()

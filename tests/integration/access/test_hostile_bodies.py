@@ -147,6 +147,7 @@ def test_every_route_that_takes_a_body_refuses_what_is_none(cluster):
     assert not wrong, f"{len(wrong)}: {wrong[:20]}"
 
 
+@pytest.mark.long
 def test_every_other_route_is_not_moved_by_one(cluster):
     """What takes no body does what it does, or refuses it: never a 5xx, never another's effect."""
     wrong, seen = [], 0

@@ -117,6 +117,7 @@ def test_history_tail_since_and_instances_in_order(cluster):
     assert cluster.ctl("logs", "nothing", check=False).returncode == 1
 
 
+@pytest.mark.long
 def test_follow_goes_on_over_restarts_of_container_agent_and_apiserver(cluster):
     cluster.deploy("shop", service(LOG_LINES=3000, LOG_LEN=200, LOG_KBPS=200, LOG_ERR=0))
     with Follower(cluster, "web") as follower:

@@ -61,6 +61,7 @@ def test_followed_over_restarts_without_gap_or_repeat(cluster):
     assert followed == whole
 
 
+@pytest.mark.long
 def test_history_says_who_when_and_what(cluster):
     cluster.deploy("shop", spec("one"))
     cluster.deploy("shop", spec("two"))

@@ -89,6 +89,7 @@ def test_a_swarm(engine, tmp_path):
     assert "orcactl secrets set key -p blog" in done.stdout
 
 
+@pytest.mark.long
 def test_a_container_moves_in_with_its_data(cluster):
     docker("run", "-d", "--name", "orca-test-old", "--label", "com.docker.compose.project=old", "--label", "com.docker.compose.service=db", "-v", "orca-test-old:/data",
            APP)

@@ -275,6 +275,7 @@ def test_missed_ticks_run_once_and_no_crash_doubles_a_run(cluster):
     assert count_starts(cluster, "often") <= sum(r["attempts"] for r in started)
 
 
+@pytest.mark.long
 def test_a_run_goes_on_over_crashes_of_agent_scheduler_and_apiserver(cluster):
     cluster.deploy("shop", job("steady", "echo begun; sleep 12; echo done; exit 5"))
     wait_for(lambda: cluster.running("shop/steady"), message="running")

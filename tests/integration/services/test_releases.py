@@ -69,6 +69,7 @@ def share(cluster, text, requests=1000):
     return sum(cluster.get("web.test").text == text for _ in range(requests)) * 100 / requests
 
 
+@pytest.mark.long
 def test_a_canary_gets_its_share_until_it_is_promoted(cluster):
     cluster.deploy("shop", canary("one"))
     refused = cluster.ctl("promote", "web", check=False)

@@ -49,6 +49,7 @@ def test_the_same_under_many_connections(cluster):
     assert "Non-2xx" not in report and "Socket errors" not in report, report
 
 
+@pytest.mark.long
 def test_a_broken_version_is_rolled_back_and_said(cluster):
     cluster.deploy("shop", spec("one"))
     before = sorted(c["Id"] for c in cluster.containers("shop/web"))

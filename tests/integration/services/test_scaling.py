@@ -1,4 +1,5 @@
 """How many instances run, and how a new revision takes over: one on every node, and blue-green."""
+import pytest
 from orca import APP, Loop, wait_for
 
 
@@ -19,6 +20,7 @@ min_ready = "0s"
 """
 
 
+@pytest.mark.long
 def test_one_on_every_node(cluster):
     cluster.deploy("shop", spec("one", "", 'replicas = "per-node"'))
     assert len(cluster.instances("web")) == 1
