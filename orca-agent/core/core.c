@@ -250,6 +250,7 @@ static void apply_list(struct agent_step *s, const struct agent_event *ev) {
   }
   core->docker = AGENT_DOCKER_UP;
   core->first_list_ns = core->ever_listed ? core->first_list_ns : s->now.mono_ns;
+  core->status_seq += !core->ever_listed; /* a keeper that connected meanwhile waits for its targets, even if there are none */
   core->ever_listed = true;
   for (size_t n = 0; n < core->count; n++)
     if (core->instances[n]->seen_seq != core->seq)
