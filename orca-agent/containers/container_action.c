@@ -180,7 +180,15 @@ static void start_now(struct agent *a, const struct agent_action *act) {
     log_debug("a start was overtaken", "instance", act->instance);
     return;
   }
-  docker_ask(a->docker, on_started, operation_new(a, act), start_timeout(a, act), NULL, "POST", "/containers/%s/start", act->container);
+  /* A start during the engine's shutdown leaves the container's root mounted, and it can't be removed until the machine reboots. */
+  char *path = xasprintf("/containers/%s/start", act->container);
+  docker_call(a->docker, &(struct docker_options){.method = "POST",
+                                                  .path = path,
+                                                  .fresh_connection = true,
+                                                  .timeout_ns = start_timeout(a, act),
+                                                  .done = on_started,
+                                                  .arg = operation_new(a, act)});
+  free(path);
 }
 
 void agent_docker_start_container(struct agent *a, const struct agent_action *act) {

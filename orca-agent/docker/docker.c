@@ -168,6 +168,7 @@ struct docker_call *docker_call(struct docker *d, const struct docker_options *o
       .timeout_ns = o->timeout_ns,
       .connect_timeout_ns = 5 * NS_PER_SEC,
       .max_body = MAX_ANSWER,
+      .fresh_connection = o->fresh_connection,
       .room = o->room ? on_room : NULL,
       .data = o->data ? on_data : NULL,
       .done = on_done,

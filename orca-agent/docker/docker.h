@@ -36,6 +36,7 @@ typedef bool docker_data_fn(void *arg, const uint8_t *data, size_t len); /* retu
 struct docker_options {
   const char *method, *path; /* "/containers/json?all=1"; the API version is added */
   bool any_version;          /* do not add the API version */
+  bool fresh_connection;     /* an engine that is shutting down refuses new connections, but still serves open ones */
   json_t *body;              /* takes ownership; NULL: none */
   const void *raw;           /* instead of body: bytes that are no JSON, copied */
   size_t raw_len;
