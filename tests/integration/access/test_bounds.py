@@ -42,8 +42,11 @@ def test_tasks_of_orca_git_wait_up_to_a_bound(cluster):
 def test_uploads_wait_on_disk_up_to_a_bound(cluster):
     c = cluster
     c.write("shop", BUILT)
+    (c.infra / "cluster.toml").write_text('[cluster]\nname = "test"\nnode_ttl = "2m"\n')
     c.ctl("-C", str(c.infra), "deploy", "--no-wait")
-    c.kill("agent")  # so that builds wait
+    (c.run / "keys/agent.key").unlink()  # it does not start again, so that builds wait
+    c.kill("agent")
+    wait_for(lambda: 'msg="peer is gone" peer=agent@n1' in c.log("apiserver"))
     archive = io.BytesIO()
     with tarfile.open(fileobj=archive, mode="w") as tar:
         tar.addfile(tarfile.TarInfo("Dockerfile"))
