@@ -10,7 +10,7 @@ import threading
 import time
 import uuid
 
-from orca import BIN as BUILT, ROOT, docker, wait_for
+from orca import BIN as BUILT, ROOT, docker, docker_get, remove_from_docker, wait_for
 
 BIN = pathlib.Path(os.environ.get("ORCA_BIN", BUILT))  # another build's programs
 IMAGE = "orca-test/busybox:1"
@@ -18,7 +18,7 @@ IMAGE = "orca-test/busybox:1"
 
 def make_image():
     """A static busybox, as an image: nothing can be pulled here."""
-    if docker("image", "inspect", IMAGE, check=False) not in ("", "[]"):
+    if docker_get(f"/images/{IMAGE}/json"):
         return IMAGE
     with tempfile.TemporaryDirectory() as d:
         tree = pathlib.Path(d) / "root"
@@ -86,11 +86,7 @@ class Agent:
         self.clean()
 
     def clean(self):
-        label = f"label=orca.cluster={self.cluster}"
-        for what, listing in (("container", ["ps", "-aq"]), ("network", ["network", "ls", "-q"]), ("volume", ["volume", "ls", "-q"])):
-            found = docker(*listing, "--filter", label, "--no-trunc", check=False).split() if what != "volume" else docker(*listing, "--filter", label).split()
-            if found:
-                docker(what, "rm", *(["-f"] if what != "network" else []), *found, check=False)
+        remove_from_docker(self.cluster)
         shutil.rmtree(self.dir, ignore_errors=True)
 
     # ---- talk
@@ -152,11 +148,13 @@ class Agent:
     def assign(self, name, number=1, revision=1, epoch=1, desired="run", *image):
         self.send("assign", "shop", name, number, revision, epoch, desired, *image)
 
-    def containers(self, *extra):
-        return docker("ps", "-aq", "--no-trunc", "--filter", f"label=orca.cluster={self.cluster}", *extra).split()
+    def containers(self, *labels, **filters):
+        return [one["Id"] for one in docker_get("/containers/json", label=[f"orca.cluster={self.cluster}", *labels], **filters)]
 
     def inspect(self, instance_or_id):
-        return json.loads(docker("inspect", instance_or_id))[0]
+        found = docker_get(f"/containers/{instance_or_id}/json")
+        assert found, f"there is no container {instance_or_id}"
+        return found
 
     def name(self, service, number=1):
         return f"orca-{self.cluster[:8]}-{self.node}.shop.{service}.{number}"

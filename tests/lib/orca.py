@@ -1,4 +1,5 @@
 """A cluster of one node for a test: the real daemons, real Docker, real sockets, in a folder and on a loopback address of its own."""
+import concurrent.futures
 import contextlib
 import http.client
 import io
@@ -48,17 +49,34 @@ def docker(*args, check=True):
     return done.stdout.strip()
 
 
-def docker_get(path, **filters):
-    """Docker's answer, None for what is gone. For what tests ask in a loop: each start of `docker` costs 35 ms of processor time."""
+def _docker_request(method, path):
+    """For what all tests do, or do in a loop: each start of `docker` costs 35 ms of processor time."""
     with contextlib.closing(http.client.HTTPConnection("docker")) as connection:
         connection.sock = socket.socket(socket.AF_UNIX)
         connection.sock.settimeout(180)
         connection.sock.connect("/run/docker.sock")
-        connection.request("GET", path + ("?all=1&filters=" + urllib.parse.quote(json.dumps(filters)) if filters else ""))
+        connection.request(method, path)
         reply = connection.getresponse()
-        body = reply.read()
-    assert reply.status in (200, 404), f"{path}: {body}"
-    return json.loads(body) if reply.status == 200 else None
+        return reply.status, reply.read()
+
+
+def docker_get(path, **filters):
+    """Docker's answer, None for what is gone."""
+    status, body = _docker_request("GET", path + ("?all=1&filters=" + urllib.parse.quote(json.dumps(filters)) if filters else ""))
+    assert status in (200, 404), f"{path}: {body}"
+    return json.loads(body) if status == 200 else None
+
+
+def remove_from_docker(cluster_id):
+    """The containers, networks and volumes of a cluster, as far as Docker lets them go."""
+    label = [f"orca.cluster={cluster_id}"]
+    containers = [f"/containers/{one['Id']}?force=1&v=1" for one in docker_get("/containers/json", label=label)]
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda path: _docker_request("DELETE", path), containers))
+    for one in docker_get("/networks", label=label):
+        _docker_request("DELETE", f"/networks/{one['Id']}")
+    for one in docker_get("/volumes", label=label)["Volumes"] or []:
+        _docker_request("DELETE", f"/volumes/{one['Name']}?force=1")
 
 
 def busybox_image(tag, *names):
@@ -272,14 +290,8 @@ class Cluster:
                 self.etcd.__exit__()
 
     def remove_docker(self):
-        label = [f"orca.cluster={self.id}"]
         with contextlib.suppress(OSError, AssertionError):  # the test has failed already if Docker is away
-            if found := [one["Id"] for one in docker_get("/containers/json", label=label)]:
-                docker("rm", "-fv", *found, check=False)
-            if found := [one["Id"] for one in docker_get("/networks", label=label)]:
-                docker("network", "rm", *found, check=False)
-            if found := [one["Name"] for one in docker_get("/volumes", label=label)["Volumes"] or []]:
-                docker("volume", "rm", "-f", *found, check=False)
+            remove_from_docker(self.id)
         for left in pathlib.Path("/dev/shm").glob(f"orca-{self.id[:8]}-*"):  # files of secrets, of containers that no agent has seen go
             shutil.rmtree(left, ignore_errors=True)
 

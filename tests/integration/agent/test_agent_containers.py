@@ -156,8 +156,8 @@ def test_two_agents_on_one_docker():
                 agent.status("shop/web.1", phase="running")
             # Each is told that nothing is wanted: each removes its own, and nothing else.
             a.send("unassign", "shop", "web", 1)
-            wait_for(lambda: a.containers("--filter", "label=orca.node=n1") == [])
-            assert len(b.containers("--filter", "label=orca.node=n2")) == 1 and len(other.containers()) == 1
+            wait_for(lambda: a.containers("orca.node=n1") == [])
+            assert len(b.containers("orca.node=n2")) == 1 and len(other.containers()) == 1
             assert a.inspect(stranger)["State"]["Running"]
         finally:
             docker("rm", "-f", stranger)
@@ -188,7 +188,7 @@ def test_unacknowledged_reports_come_again():
         a.spec(service())
         a.send("mute")
         a.assign("web")
-        wait_for(lambda: len(a.containers("--filter", "status=running")) == 1)
+        wait_for(lambda: len(a.containers(status=["running"])) == 1)
         time.sleep(1)
         assert a.all("status") == []
         a.send("unmute")
