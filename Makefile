@@ -194,7 +194,7 @@ $(WEB): orca-apiserver/web/build orca-apiserver/web/bundle.js orca-apiserver/web
 	$(Q)orca-apiserver/web/build $(abspath $(@D))
 
 test:
-	@deploy/local/deps test
+	@deploy/local/deps build run web unit
 	@tests/run all
 
 test-long:
