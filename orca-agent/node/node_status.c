@@ -10,6 +10,7 @@
 #include "common/file.h"
 #include "common/json.h"
 #include "orca-agent/agent.h"
+#include "orca-agent/node/faults.h"
 
 static uint32_t pid_max(void) {
   char text[32];
@@ -75,4 +76,5 @@ void agent_node_status_fini(struct agent *a) {
   for (size_t n = 0; n < sizeof owned / sizeof *owned; n++)
     if (owned[n] != protobuf_c_empty_string)
       free(owned[n]);
+  node_faults_fini(a);
 }

@@ -478,12 +478,18 @@ static const Model__NodeStatus *sanitize_node(struct api_report_batch *r, const 
   char *const texts[] = {said->version,
                          said->docker_version,
                          said->docker_error,
+                         said->overlay_error,
                          said->kernel,
                          said->arch,
                          said->packages,
                          said->package_work ? said->package_work->error : NULL};
   for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
     sanitize_text(texts[i], 512);
+  for (size_t i = 0; i < said->n_faults; i++) {
+    sanitize_text(said->faults[i]->peer, 63);
+    sanitize_text(said->faults[i]->text, 300);
+    sanitize_text(said->faults[i]->remedy, 400);
+  }
   for (size_t i = 0; i < said->n_volumes; i++)
     sanitize_text(said->volumes[i], INSTANCE_ID_MAX);
   for (size_t i = 0; said->storage && i < said->storage->n_results; i++)
