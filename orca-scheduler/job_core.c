@@ -94,7 +94,7 @@ static void end_run(struct step *s, struct job_run *run, Model__RunState state, 
 
 /* Ends an attempt: retries the run, or ends it when no attempts are left. The caller has set the run's reason. */
 static void attempt_failed(struct step *s, struct job_run *run, bool timed_out) {
-  if (run->attempts > s->in->rules.retries) {
+  if (run->attempts > s->in->rules.retries + run->rescheduled) {
     end_run(s, run, timed_out ? MODEL__RUN_STATE__RUN_TIMED_OUT : MODEL__RUN_STATE__RUN_FAILED, timed_out ? JOB_TIMED_OUT : JOB_FAILED);
     return;
   }
@@ -143,6 +143,7 @@ static void update_run(struct step *s, struct job_run *run) {
     attempt_failed(s, run, false);
   } else if (i->lost) {
     set_reason(run, "its node cannot be reached");
+    run->rescheduled += s->in->rules.reschedule && run->rescheduled < JOB_RESCHEDULES;
     attempt_failed(s, run, false);
   } else if (i->cannot_start && i->tries >= JOB_CANNOT_START) {
     set_reason(run, "cannot be started: %.255s", i->detail ? i->detail : "");

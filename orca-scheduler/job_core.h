@@ -6,7 +6,8 @@
  *   run         leaves it when                                                     for
  *   PENDING     its instance runs                                                  RUNNING
  *   both        its instance ended with exit code 0                                SUCCEEDED
- *               the attempt failed (exit code, cannot be made, its node is gone)   PENDING, with attempts left; else FAILED
+ *               its node is gone                                                   PENDING, with reschedules left; else as below
+ *               the attempt failed (exit code, cannot be made)                     PENDING, with attempts left; else FAILED
  *               the attempt was too long                                           PENDING, with attempts left; else TIMED_OUT
  *               the job is stopped, or removed, or another run replaces it         STOPPED
  * A run that waits for a retry has no instance. An instance is stopped when its run has ended or has a newer instance.
@@ -43,6 +44,7 @@
 #define JOB_LAST_LINES_MS 3000 /* how long an ended instance is kept until its last log lines arrive */
 #define JOB_UNSEEN_MS 5000     /* how long an instance that was stopped before its agent reported it may still start */
 #define JOB_NODE_LOST_MS 30000 /* how long an agent may be unreachable (an upgrade, a network failure) before the attempt fails */
+#define JOB_RESCHEDULES 3u     /* of a run: it may be what kills the nodes */
 #define JOB_LIVE_MAX 100u      /* runs at once, with overlap = allow; beyond it ticks are skipped */
 #define JOB_FORGET_MAX 100u    /* deleted runs per step: the size of a transaction is limited */
 #define JOB_NEW_RUNS 8u        /* new runs per step */
@@ -55,6 +57,7 @@ struct job_rules {
   const char *error; /* why the schedule cannot be used; NULL: it can; borrowed */
   Model__Overlap overlap;
   uint32_t retries, history;
+  bool reschedule;     /* an attempt whose node is lost is repeated */
   uint64_t timeout_ms; /* 0: none */
 };
 
@@ -102,7 +105,7 @@ struct job_run {
   uint64_t number, revision, instance; /* instance 0: none at present */
   Model__RunState state;
   int64_t scheduled_ms, started_ms, ended_ms, next_try_ms;
-  uint32_t attempts;
+  uint32_t attempts, rescheduled; /* the latter are among the former, and have used up no retry */
   int32_t exit_code;
   uint64_t generation; /* of the service, when it was requested; 0: a job's */
   uint64_t request;    /* which of the job's; 0: a tick */

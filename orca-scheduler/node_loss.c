@@ -1,13 +1,39 @@
 #include "orca-scheduler/node_loss.h"
 
 #include "common/bus/pb.h"
+#include "common/node_faults.h"
 #include "common/spec/spec.h"
+#include "orca-scheduler/placement_constraints.h"
 
 bool node_is_lost(const struct place_node *node) {
-  if (!node->record)
-    return true;
-  return node->status && PB_GET(node->status, state, MODEL__NODE_STATE__NODE_UNREACHABLE) != MODEL__NODE_STATE__NODE_READY &&
-         !PB_GET(node->status, machine_answers, false);
+  return !node->record || node_machine_is_lost(node->status);
+}
+
+int64_t node_loss_docker_at(const struct place_node *node) {
+  bool down = node->status && node->status->state == MODEL__NODE_STATE__NODE_READY && !PB_GET(node->status, docker_ok, false);
+  return down ? node->docker_down_since_ms + NODE_LOSS_DOCKER_MS : 0;
+}
+
+static bool fits_elsewhere(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision) {
+  struct placement_constraints constraints = {0};
+  placement_constraints_init(&constraints, state, service, revision);
+  bool fits = place_exact(&state->nodes, &constraints.request);
+  placement_constraints_fini(&constraints);
+  return fits;
+}
+
+bool node_loss_evacuates(const struct sched_state *state, struct sched_instance *instance, const struct sched_revision *revision, int64_t now,
+                         int64_t *look_again_ms) {
+  const struct place_node *node = instance->counted;
+  if (!node || !node->fault || !revision || !node_loss_may_move(revision) || instance->record->desired != MODEL__DESIRED__DESIRED_RUN) {
+    instance->evacuated = false;
+  } else if (now < node->fault_since_ms + NODE_LOSS_FAULT_MS) {
+    *look_again_ms = node->fault_since_ms + NODE_LOSS_FAULT_MS;
+  } else if (!instance->evacuated) { /* asked once: its replacement may take the last room */
+    instance->evacuated = fits_elsewhere(state, instance->service, revision);
+    instance->service->pending += !instance->evacuated;
+  }
+  return instance->evacuated;
 }
 
 bool node_loss_is_suspicious(const struct place_table *nodes) {

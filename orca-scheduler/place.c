@@ -332,7 +332,7 @@ static enum place_reason check_node(const struct place_node *node, const struct 
     return PLACE_CPU;
   if (need->pids && PB_GET(status, pids, 0) && need->pids > room(PB_GET(status, pids, 0), node->pids_used))
     return PLACE_PIDS;
-  return PLACE_FITS;
+  return node->fault && !request->accepts_faults ? PLACE_FAULT : PLACE_FITS;
 }
 
 uint32_t place_fullness(const struct place_node *node, const struct place_need *need) {
@@ -425,6 +425,9 @@ static void verdict_text(const struct place_node *node, const struct place_reque
   case PLACE_PIDS:
     snprintf(out, PLACE_TEXT, "pids: needs %" PRIu32 ", %" PRIu64 " free", need->pids, room(PB_GET(status, pids, 0), node->pids_used));
     return;
+  case PLACE_FAULT:
+    snprintf(out, PLACE_TEXT, "fault: %.140s", PB_STR(node->fault->text));
+    return;
   case PLACE_REASON_COUNT:
     break;
   }
@@ -450,7 +453,8 @@ static const char *reason_word(enum place_reason reason) {
                                                         [PLACE_GPU] = "gpu",
                                                         [PLACE_MEMORY] = "memory",
                                                         [PLACE_CPU] = "cpu",
-                                                        [PLACE_PIDS] = "pids"};
+                                                        [PLACE_PIDS] = "pids",
+                                                        [PLACE_FAULT] = "fault"};
   return words[reason];
 }
 
@@ -598,9 +602,18 @@ static struct place_node *search_index(const struct place_table *table, const st
   return found == SIZE_MAX ? NULL : table->nodes[found];
 }
 
+/* A service that is bound to a node with a fault, or has no other, would else be down for certain. */
+static struct place_node *accept_fault(const struct place_table *table, const struct place_request *request) {
+  struct place_request lenient = *request;
+  lenient.accepts_faults = true;
+  return place_exact(table, &lenient);
+}
+
 void place_instance(const struct place_table *table, const struct place_request *request, struct place_answer *ret) {
   bool small = table->count <= PLACE_EXACT_NODES;
   ret->node = small ? place_exact(table, request) : search_index(table, request);
+  if (!ret->node && table->faults)
+    ret->node = accept_fault(table, request);
   ret->reason[0] = 0;
   ret->verdict_count = 0;
   if (ret->node)

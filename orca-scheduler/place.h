@@ -3,7 +3,7 @@
  * Nodes are filtered first: each excluded node has exactly one reason (enum place_reason, in the order of the checks). Among the others: the one
  * with the fewest instances of the service, or, if the spec names a `spread` label, with the value that has the fewest; then the best fit (fullest
  * after); ties go to the node with the fewest instances of the service, then to the first by name. The same state gives the same result on every
- * master.
+ * master. A node with a fault is chosen only if no other fits.
  *
  * Up to PLACE_EXACT_NODES nodes, a decision reads them all. With more it uses place_index.h: the spread is the same, the fit is at most 2 % worse,
  * and a placed instance gets only the verdict of its own node. All nodes are still read when none fits, to count the reasons, and once for each
@@ -44,6 +44,9 @@ struct place_node {
   const Model__NodeStatus *status; /* borrowed; NULL: never reported */
   int64_t unreachable_since_ms;    /* when the scheduler learned that the node is not READY, by its own clock */
   int64_t lost_since_ms;           /* when the scheduler learned that no daemon of the node is connected; valid only while that holds */
+  int64_t docker_down_since_ms;    /* when it learned that Docker does not answer there; valid only while that holds */
+  const Model__NodeFault *fault;   /* of `status`: why instances are better off elsewhere; NULL: they are not */
+  int64_t fault_since_ms;          /* when it learned of one; valid only while there is one */
   uint64_t memory_used;
   uint64_t cpu_used, pids_used;
   uint32_t gpus_used[PLACE_GPU_GROUPS];
@@ -57,6 +60,7 @@ struct place_node {
 struct place_table {
   struct place_node **nodes; /* sorted by name */
   size_t count, size;
+  size_t faults;             /* nodes with a `fault` */
   struct place_cache *cache; /* what decisions derive from the nodes and keep */
 };
 
@@ -92,6 +96,7 @@ enum place_reason {
   PLACE_MEMORY,
   PLACE_CPU,
   PLACE_PIDS,
+  PLACE_FAULT,
   PLACE_REASON_COUNT
 };
 
@@ -109,6 +114,7 @@ struct place_request {
   const char *anchor;                /* for the message: "db is on n1" */
   const bool *has_services;          /* nodes with the services of its labels orca.service/NAME; NULL: it has none */
   const char *only;                  /* the only node that it may run on now; NULL: any */
+  bool accepts_faults;               /* used by place.c alone */
   /* The node of the table's last decision, if that was for this request and the only change since is that instance; else NULL. */
   const struct place_node *previous;
 };
@@ -134,7 +140,8 @@ const char *place_label_service(const Model__Pair *label); /* its NAME; NULL for
 bool place_node_allows(const struct place_node *node, const char *project);
 
 void place_instance(const struct place_table *table, const struct place_request *request, struct place_answer *ret);
-/* The exact best fit, from a pass over all nodes; NULL: none fits. It uses no earlier decision, and does not count as one. */
+/* The exact best fit among the nodes without a fault, from a pass over all; NULL: none fits. It uses no earlier decision, and does not count as one.
+ */
 struct place_node *place_exact(const struct place_table *table, const struct place_request *request);
 /* Returns the share of the node's CPU and memory that would be requested with the instance, in thousandths. */
 uint32_t place_fullness(const struct place_node *node, const struct place_need *need);

@@ -7,6 +7,8 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/ids.h"
+#include "common/spec/spec.h"
+#include "orca-scheduler/node_loss.h"
 #include "orca-scheduler/sched_map.h"
 
 #define HORIZON_MS (INT64_C(7) * 86400 * 1000) /* the simulation stops at events that are further ahead */
@@ -212,11 +214,27 @@ static int set_node(struct sched_plan *plan, const char *name, const Model__Node
   Model__NodeStatus status = *from;
   PB_SET(&status, state, up ? MODEL__NODE_STATE__NODE_READY : MODEL__NODE_STATE__NODE_UNREACHABLE);
   status.has_suspected = 0; /* an added node has a copy of another one's status */
+  status.n_faults = 0;
   if (up)
     PB_SET(&status, docker_ok, 1);
   key_named(key, KEY_NODE_STATUS, name);
   sched_core_set(plan->core, key, &status, plan->now);
   return 0;
+}
+
+/* Instances that wait for the node come first: their services would be down. */
+static void add_stranded_steps(struct sched_plan *plan, const char *name) {
+  const struct place_node *node = place_node_find(&sched_core_state(plan->core)->nodes, name);
+  for (const struct sched_instance *i = node ? node->first_instance : NULL; i; i = i->next_on_node) {
+    char id[INSTANCE_ID_MAX];
+    if (is_terminating(i->record) || PB_GET(i->record, job, 0) || node_loss_may_move(i->counted_as))
+      continue;
+    instance_id(id, i->service->project, i->service->name, i->number);
+    add_step(plan, "blocked", id, name,
+             spec_volumes_bind(i->counted_as->spec) ? "it would be down: its data is on this node"
+                                                    : "it would be down: `placement.node` names this node",
+             PB_GET(i->record, revision, 0));
+  }
 }
 
 static int drain_node(struct sched_plan *plan, const char *name, struct err *err) {
@@ -258,9 +276,11 @@ struct sched_plan *sched_plan_new(const struct sched_core *core, const Node__Pla
   for (size_t i = 0; i < ask->n_nodes; i++)
     if (set_node(plan, PB_STR(ask->nodes[i]->name), ask->nodes[i], true, err) < 0)
       goto failed;
-  for (size_t i = 0; i < ask->n_nodes_down; i++)
+  for (size_t i = 0; i < ask->n_nodes_down; i++) {
     if (set_node(plan, PB_STR(ask->nodes_down[i]), NULL, false, err) < 0)
       goto failed;
+    add_stranded_steps(plan, ask->nodes_down[i]);
+  }
   for (size_t i = 0; i < ask->n_nodes_drained; i++)
     if (drain_node(plan, PB_STR(ask->nodes_drained[i]), err) < 0)
       goto failed;

@@ -457,24 +457,36 @@ static void remove_old(struct step *s, uint32_t keep_available, uint32_t at_once
   }
 }
 
-/* Stops lost instances for which others are placed; those of an old revision once the new one is available everywhere. */
+/* Whether a lost instance would serve again at once if its node returned. */
+static bool is_worth_keeping(const struct rollout_instance *i) {
+  return i->ready && !i->fenced;
+}
+
+static bool is_lost_and_kept(const struct rollout_instance *i) {
+  return i->lost && !i->aside && i->desired == MODEL__DESIRED__DESIRED_RUN && i->action == ROLLOUT_KEEP;
+}
+
+/* Stops lost instances for which others are available, or at least placed if they are not worth keeping; those of an old revision once the new one is
+ * available everywhere. */
 static void stop_lost(struct step *s) {
   uint32_t placed = 0, lost = 0;
   struct counts t = count_instances(s);
-  bool replaced = t.current - t.current_unavailable >= s->wanted;
+  uint32_t available = t.current - t.current_unavailable;
   for (size_t k = 0; k < s->count; k++) {
     const struct rollout_instance *i = &s->list[k];
     placed += keeps_running(i) && is_wanted(s, i) && i->placed;
-    lost += i->lost && !i->aside && i->desired == MODEL__DESIRED__DESIRED_RUN && is_wanted(s, i);
+    lost += is_lost_and_kept(i) && is_wanted(s, i);
   }
-  for (size_t k = 0; k < s->count; k++) {
-    struct rollout_instance *i = &s->list[k];
-    if (!i->lost || i->aside || i->desired != MODEL__DESIRED__DESIRED_RUN)
-      continue;
-    if (i->node_exists && (is_wanted(s, i) ? placed + lost-- <= s->wanted : !replaced))
-      continue;
-    set_action(i, ROLLOUT_STOP, ROLLOUT_WHY_LOST);
-  }
+  for (int worth = 0; worth < 2; worth++)
+    for (size_t k = 0; k < s->count; k++) {
+      struct rollout_instance *i = &s->list[k];
+      if (!is_lost_and_kept(i) || (i->node_exists && is_worth_keeping(i)) != worth)
+        continue;
+      if (i->node_exists && (is_wanted(s, i) ? (worth ? available : placed) + lost <= s->wanted : available < s->wanted))
+        continue;
+      lost -= is_wanted(s, i);
+      set_action(i, ROLLOUT_STOP, ROLLOUT_WHY_LOST);
+    }
 }
 
 static void replace_instances(struct step *s) {

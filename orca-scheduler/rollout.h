@@ -27,7 +27,8 @@
  * Blue-green: the new revision is started completely beside the stable one, without requests. Once it is complete, it gets all of them at once, and
  * the old one stays without requests for keep_ms: a return to it needs no start.
  *
- * A lost instance is not counted as running. It is stopped once another one is placed for it, so that a node that returns before that keeps it.
+ * A lost instance is not counted as running. It is stopped once another one is available for it, so that a node that returns before that keeps it;
+ * one that was not ready, or is fenced, once another one is placed.
  * Available: RUN, ready, and ready for min_ready of its own revision.
  * Times: Unix ms; durations ms. Threads: none. */
 #ifndef ORCA_SCHEDULER_ROLLOUT_H
@@ -62,8 +63,8 @@ struct rollout_instance {
   bool node_exists; /* and the node is registered */
   bool reported;    /* its agent has reported a status */
   bool running, ready, drained, cannot_start;
-  bool lost;               /* its node is gone, and it may run elsewhere: stopped once its replacement is placed */
-  bool fenced;             /* used by the caller alone: lost, and its agent has ended it (on_partition = "stop") */
+  bool lost;               /* its node is gone, and it may run elsewhere */
+  bool fenced;             /* lost, and its agent has ended it (on_partition = "stop") */
   int64_t lost_from_ms;    /* it will be lost then; 0: no */
   int64_t look_again_ms;   /* used by the caller alone: when to describe it again */
   const char *evicted;     /* why it ends whatever the budget says: its volume is being replaced. A literal; NULL: it does not */

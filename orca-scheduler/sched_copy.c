@@ -46,6 +46,7 @@ static void copy_instance(struct sched_state *to, const struct sched_service *se
   copy->ready_since_ms = from->ready_since_ms;
   copy->first_ready_ms = from->first_ready_ms;
   copy->was_available = from->was_available;
+  copy->evacuated = from->evacuated;
   copy->orphan = from->orphan;
 }
 
@@ -83,7 +84,7 @@ static bool is_at_rest(const struct sched_instance *instance, const struct sched
   const struct place_node *node = instance->counted;
   return instance->counted_as == revision && !instance->orphan && !PB_GET(record, job, false) &&
          record->generation == instance->service->record->generation &&
-         PB_GET(record, desired, MODEL__DESIRED__DESIRED_RUN) == MODEL__DESIRED__DESIRED_RUN && !node_is_lost(node) &&
+         PB_GET(record, desired, MODEL__DESIRED__DESIRED_RUN) == MODEL__DESIRED__DESIRED_RUN && !node_is_lost(node) && !node->fault &&
          !PB_GET(node->record, drain, false) && place_node_allows(node, instance->service->project);
 }
 

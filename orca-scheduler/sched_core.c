@@ -122,7 +122,13 @@ static void describe_node(const struct sched_core *core, const struct sched_inst
     return;
   bool removed = !node || !node->record, may_move = node_loss_may_move(revision);
   ret->lost = removed || (node_is_lost(node) && ((may_move && !core->suspicious && !MUTANT(KEEP_LOST)) || volumes_left_node(&core->state, instance)));
-  ret->fenced = ret->lost && !removed && revision && PB_GET(revision->spec, on_partition, 0) == MODEL__ON_PARTITION__ON_PARTITION_STOP;
+  bool is_singleton = revision && PB_GET(revision->spec, on_partition, 0) == MODEL__ON_PARTITION__ON_PARTITION_STOP;
+  int64_t docker_lost_at = !ret->lost && may_move && !is_singleton ? node_loss_docker_at(node) : 0;
+  if (docker_lost_at > now)
+    ret->lost_from_ms = docker_lost_at;
+  else if (docker_lost_at)
+    ret->lost = true;
+  ret->fenced = ret->lost && !removed && is_singleton;
   if (ret->fenced && now < node->lost_since_ms + NODE_LOSS_STOPPED_MS && !MUTANT(REPLACE_EARLY)) {
     ret->lost = ret->fenced = false;
     ret->lost_from_ms = node->lost_since_ms + NODE_LOSS_STOPPED_MS;
@@ -164,6 +170,8 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
     ret->leaving_why = anchor_replaces(&core->state, instance, now, &ret->look_again_ms);
     if (!ret->leaving_why && ret->placed && ret->desired == MODEL__DESIRED__DESIRED_RUN)
       ret->leaving_why = move_replaces(instance);
+    if (!ret->leaving_why && node_loss_evacuates(&core->state, instance, revision, now, &ret->look_again_ms))
+      ret->leaving_why = "its node has a fault: `orcactl nodes` names it";
     ret->leaving = ret->leaving_why != NULL;
   }
   int64_t seen_by = ret->desired_since_ms + UNSEEN_MS;

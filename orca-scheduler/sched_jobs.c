@@ -51,6 +51,7 @@ static void load_rules(struct run *run, struct sched_job *job, const struct sche
   *ret = (struct job_rules){.scheduled = *PB_STR(rules->schedule) != 0,
                             .overlap = PB_GET(rules, overlap, MODEL__OVERLAP__OVERLAP_FORBID),
                             .retries = PB_GET(rules, retries, 0),
+                            .reschedule = job->record && PB_GET(rules, reschedule, true), /* never a release command */
                             .timeout_ms = PB_GET(rules, timeout_ms, 0),
                             .history = PB_GET(rules, history, 20)};
   if (job->rules_of != revision->record) {
@@ -142,6 +143,7 @@ static void fill_run(const struct sched_service *service, const Model__JobRun *f
                           .ended_ms = PB_GET(from, ended_ms, 0),
                           .next_try_ms = PB_GET(from, next_try_ms, 0),
                           .attempts = PB_GET(from, attempts, 0),
+                          .rescheduled = PB_GET(from, rescheduled, 0),
                           .exit_code = PB_GET(from, exit_code, 0),
                           .exit_known = from->has_exit_code,
                           .request = PB_GET(from, request, 0),
@@ -257,6 +259,8 @@ static void write_run(struct run *run, struct sched_service *service, const stru
   PB_SET(r, attempts, from->attempts);
   PB_SET(r, exit_code, from->exit_code);
   r->has_exit_code = from->exit_known;
+  if (from->rescheduled)
+    PB_SET(r, rescheduled, from->rescheduled);
   if (from->request)
     PB_SET(r, request, from->request);
   if (from->generation)

@@ -8,6 +8,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/node_faults.h"
 #include "common/cron/zone.h"
 #include "common/spec/spec.h"
 #include "orca-scheduler/sched_state_internal.h"
@@ -516,6 +517,27 @@ static void node_changed(struct sched_state *state, struct place_node *node, boo
   state->retry = state->nodes_changed = true;
 }
 
+static const Model__NodeStatus *status_of(const void *table, const char *name) {
+  const struct place_node *node = place_node_find(table, name);
+  return node && node->record ? node->status : NULL;
+}
+
+/* One node's status may put the blame for a broken path on another. */
+static void judge_faults(struct sched_state *state, int64_t now) {
+  const struct node_statuses all = {status_of, &state->nodes};
+  state->nodes.faults = 0;
+  for (size_t i = 0; i < state->nodes.count; i++) {
+    struct place_node *node = state->nodes.nodes[i];
+    bool had = node->fault;
+    node->fault = node->record ? node_fault_to_avoid(node->status, &all) : NULL;
+    state->nodes.faults += node->fault != NULL;
+    if (had == (node->fault != NULL))
+      continue;
+    node->fault_since_ms = now;
+    node_changed(state, node, false);
+  }
+}
+
 /* Takes record; NULL: it is gone. */
 void sched_state_set_node(struct sched_state *state, const char *name, Model__Node *record) {
   struct place_node *node = record ? get_or_create_node(state, name) : place_node_find(&state->nodes, name);
@@ -526,6 +548,8 @@ void sched_state_set_node(struct sched_state *state, const char *name, Model__No
   place_node_set(node, record, node->status);
   free_message(old);
   node_changed(state, node, gpus_changed);
+  if (state->reporting_faults)
+    judge_faults(state, state->synced_ms);
   drop_node_if_unused(state, node);
 }
 
@@ -549,13 +573,18 @@ void sched_state_set_node_status(struct sched_state *state, const char *name, Mo
   if (room_changed(old, status))
     state->retry = true;
   if (!old || !status || PB_GET(old, state, 0) != PB_GET(status, state, 0) ||
-      PB_GET(old, machine_answers, false) != PB_GET(status, machine_answers, false))
+      PB_GET(old, machine_answers, false) != PB_GET(status, machine_answers, false) || PB_GET(old, docker_ok, 0) != PB_GET(status, docker_ok, 0))
     node_changed(state, node, false);
+  if (!old || PB_GET(old, docker_ok, 0) || is_unreachable(old))
+    node->docker_down_since_ms = now;
   if (status && is_unreachable(status) && !(old && is_unreachable(old)))
     node->unreachable_since_ms = now;
   if (!old || !is_unreachable(old) || PB_GET(old, machine_answers, false))
     node->lost_since_ms = now;
   place_node_set(node, node->record, status);
+  state->reporting_faults += (size_t)(status && status->n_faults) - (size_t)(old && old->n_faults);
+  if (state->reporting_faults || state->nodes.faults)
+    judge_faults(state, now);
   free_message(old);
   drop_node_if_unused(state, node);
 }

@@ -41,6 +41,7 @@ struct sched_instance {
   bool on_hold;                           /* of a job: not placed while another instance of the job may still run */
   bool being_deleted;                     /* of a job: this step deletes its record */
   bool was_available;                     /* this scheduler has seen it ready for min_ready */
+  bool evacuated;                         /* its node has a fault, and another one had room for it */
   bool orphan;                            /* its service was deleted: it does not belong to a later service of that name */
   struct place_node *counted;             /* the node that its resources are counted on; NULL: none */
   const struct sched_revision *counted_as;
@@ -95,6 +96,7 @@ struct sched_state {
   struct sched_service **waiting; /* those whose next step may be due without a change of their own records, in the same order */
   size_t waiting_count, waiting_size;
   struct place_table nodes;
+  size_t reporting_faults; /* nodes whose status has any */
   struct sched_volumes volumes;
   bool nodes_changed; /* one has come, gone, or changed its state since the last RUN */
   struct sched_service *dirty, **dirty_end;

@@ -5,6 +5,7 @@
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/mutant.h"
+#include "common/node_faults.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/rule_secrets.h"
 #include "orca-apiserver/access/secrets.h"
@@ -191,7 +192,7 @@ static void follow_suspicion(struct gateway *g, const Model__NodeStatus *old, co
   if (!now)
     return;
   gw_suspects_recheck(&g->suspects, PB_STR(now->name)); /* this master may reach what another one does not */
-  if (PB_GET(now, suspected, false) == (old && PB_GET(old, suspected, false)))
+  if (PB_GET(now, suspected, false) == (old && PB_GET(old, suspected, false)) && node_machine_is_lost(now) == node_machine_is_lost(old))
     return;
   const struct api_smap *found = api_cache_with(&g->api->cache, API_INSTANCES, PB_STR(now->name));
   for (size_t i = 0; i < found->count; i++) {

@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/mutant.h"
+#include "common/node_faults.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/api_addresses.h"
 #include "orca-apiserver/gateway/masters_message.h"
@@ -148,13 +149,13 @@ static void add_endpoints(const struct api_cache *cache, const Model__Service *s
   }
 }
 
-/* Removes the endpoints on suspected nodes, unless there are no others: the suspicion may be wrong. */
+/* Removes the endpoints on suspected and lost nodes, unless there are no others: the suspicion may be wrong. */
 static void omit_suspected(const struct api_cache *cache, Node__Route *route) {
   size_t kept = 0;
   for (size_t i = 0; i < route->n_endpoints; i++) {
     Model__Endpoint *e = route->endpoints[i];
     const Model__NodeStatus *node = api_cache_node_status(cache, e->node);
-    if (node && PB_GET(node, suspected, false))
+    if (node && (PB_GET(node, suspected, false) || node_machine_is_lost(node)))
       continue;
     route->endpoints[i] = route->endpoints[kept];
     route->endpoints[kept++] = e;
@@ -427,15 +428,10 @@ static bool is_acknowledged(const struct api_proxy *p, uint64_t version, const c
   return MUTANT(DRAINED_UNASKED) || (p->acked_any && p->acked >= version && !route_table_proxy_drains(p, instance));
 }
 
-/* Whether none of the node's daemons is connected to any master. */
-static bool machine_is_lost(const struct api_cache *cache, const char *node) {
-  const Model__NodeStatus *status = api_cache_node_status(cache, node);
-  return status && status->state == MODEL__NODE_STATE__NODE_UNREACHABLE && !PB_GET(status, machine_answers, false);
-}
-
 /* Whether draining waits for a proxy that is not connected here. */
 static bool is_waited_for(const struct api_cache *cache, const char *master, const struct api_proxy *p, int64_t now) {
-  return now - p->lost_at < API_PROXY_GRACE && !machine_is_lost(cache, p->name) && !node_links_proxy_elsewhere(cache, master, p->name, false);
+  return now - p->lost_at < API_PROXY_GRACE && !node_machine_is_lost(api_cache_node_status(cache, p->name)) &&
+         !node_links_proxy_elsewhere(cache, master, p->name, false);
 }
 
 bool route_table_drained(const struct route_table *t, const struct api_cache *cache, const char *master, const Model__Instance *instance, int64_t now,

@@ -75,6 +75,7 @@ const struct ctl_command ctl_commands[] = {
     {"cpu", 0, "CORES", "CPU limit and reservation, like 0.5"},
     {"env", 'e', "KEY=VALUE", "set an environment variable; may be given several times"},
     {"project", 'p', "PROJECT", "project of the task; default: default"},
+    {"no-reschedule", 0, NULL, "don't start it again if its node is lost"},
     {"timeout", 0, "TIME", "stop the container after this time, like 10m"},
     {"detach", 'd', NULL, "don't wait for the end"},
     {"rm", 0, NULL, "accepted as in `docker run`; the container is always removed when it has ended"}}},

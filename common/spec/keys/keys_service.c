@@ -307,6 +307,8 @@ static const struct spec_key service_keys[] = {
      .help = "When it is time and one still runs: leave this tick out, run beside it, or stop the one that runs."},
     {KEY("retries", REACH_NOTHING), .kind = SPEC_INTEGER, .flags = SPEC_OF_JOB, .within = "job", .max = 1000, .otherwise = "0",
      .help = "Further attempts of a run that failed, after 1 s, 2 s, 4 s … and at most 5 m."},
+    {KEY("reschedule", REACH_NOTHING), .kind = SPEC_BOOL, .flags = SPEC_OF_JOB, .within = "job", .otherwise = "true",
+     .help = "A run whose node is lost starts again, up to three times beside `retries`. false: for work that must not be done twice."},
     {KEY("timeout", REACH_NOTHING), .kind = SPEC_DURATION, .flags = SPEC_OF_JOB, .within = "job", .field = "timeout_ms", .min = 1000, .max = MS_MAX,
      .otherwise = "(none)", .help = "Of one attempt, from its being sent to a node; then it is stopped."},
     {KEY("history", REACH_NOTHING), .kind = SPEC_INTEGER, .flags = SPEC_OF_JOB, .within = "job", .min = 1, .max = 1000, .otherwise = "20",

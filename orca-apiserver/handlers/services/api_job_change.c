@@ -207,7 +207,8 @@ static int add_ports(Model__ServiceSpec *spec, const json_t *bindings, struct er
 
 /* Converts the body to the keys of a [[job]], which the spec parser checks. NULL: ?project= is not UTF-8, or there is no random number. */
 static json_t *service_to_job(const struct api_request *r, struct spec_faults *faults) {
-  static const char *const same[] = {"name", "image", "command", "entrypoint", "env", "project", "timeout", "retries", "user", "workdir", "labels"};
+  static const char *const same[] = {"name",    "image",   "command",    "entrypoint", "env",     "project",
+                                     "timeout", "retries", "reschedule", "user",       "workdir", "labels"};
   json_t *job = json_object(), *resources = json_object();
   const char *key;
   json_t *value;
@@ -229,7 +230,7 @@ static json_t *service_to_job(const struct api_request *r, struct spec_faults *f
       spec_fault_add(
           faults, "", 0, 0, pb_utf8_valid(key, strlen(key)) ? key : "?",
           "unknown key: known are image, name, project, command, entrypoint, env, memory, cpu, portBindings, nodeSelectors, restartPolicy, "
-          "retries, timeout, user, workdir, labels");
+          "retries, reschedule, timeout, user, workdir, labels");
     }
   }
   if (json_object_size(resources))

@@ -1,9 +1,12 @@
 /* GET /whatif and /services/{name}/whatif: what the scheduler would do if a node failed, was drained or came, or a service was scaled. */
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-apiserver/deploy/plan_steps.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/wanted_replicas.h"
 
 #define REPLICAS_MAX 10000
 
@@ -15,6 +18,23 @@ static const Model__NodeStatus *largest(const struct api_cache *cache) {
     if (!best || PB_GET(status, memory, 0) > PB_GET(best, memory, 0))
       best = status;
   return best;
+}
+
+/* The scaler would give each service with replicas = "per-node" a further instance, unless it wants labels. The caller frees the changes. */
+static void add_per_node_changes(const struct api_cache *cache, Node__Plan *plan) {
+  struct api_records all = api_records(cache, API_SERVICES);
+  size_t size = 0;
+  for (const Model__Service *service; (service = api_next(&all));) {
+    const Model__ServiceSpec *spec = api_spec(cache, service->project, service->name, service->revision);
+    if (service_replicas_mode(service) != MODEL__REPLICAS_MODE__REPLICAS_PER_NODE || !spec || (spec->placement && spec->placement->n_labels))
+      continue;
+    Node__PlannedChange *change = pb_new(&node__planned_change__descriptor);
+    change->project = xstrdup(service->project);
+    change->name = xstrdup(service->name);
+    change->service = (Model__Service *)(void *)pb_clone(&service->base);
+    PB_SET(change->service, replicas, service->replicas + 1);
+    ARRAY_PUSH(plan->changes, plan->n_changes, size) = change;
+  }
 }
 
 void api_get_whatif(struct api_request *r) {
@@ -45,8 +65,12 @@ void api_get_whatif(struct api_request *r) {
     node.name = new_name;
     plan.nodes = list;
     plan.n_nodes = 1;
+    add_per_node_changes(cache, &plan);
   }
   api_ask_steps(r, api_reply_json(r, 200), &plan);
+  for (size_t i = 0; i < plan.n_changes; i++)
+    pb_free(plan.changes[i]);
+  free(plan.changes);
 }
 
 void api_get_service_whatif(struct api_request *r) {

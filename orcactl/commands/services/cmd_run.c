@@ -33,6 +33,8 @@ int cmd_run(struct ctl *ctl) {
       json_object_set_new(body, plain[i], json_string(ctl_value(ctl, plain[i])));
   if (cpu)
     json_object_set_new(body, "cpu", json_real(strtod(cpu, &end)));
+  if (ctl_flag(ctl, "no-reschedule"))
+    json_object_set_new(body, "reschedule", json_false());
   if (json_array_size(command))
     json_object_set(body, "command", command);
   if (json_object_size(env))

@@ -316,7 +316,8 @@ static void check_run(struct sim *s, const struct sched_action *a, bool adopts, 
   bool over = job_run_is_over(is->state);
   say(&s->h, "  run %" PRIu64 " state %d attempt %u instance %" PRIu64 " %s", is->number, (int)is->state, is->attempts, is->instance,
       PB_STR(is->reason));
-  CHECK(&s->h, is->attempts <= s->most_retries + 1, "run %" PRIu64 ": %u attempts", is->number, is->attempts);
+  CHECK(&s->h, is->rescheduled <= JOB_RESCHEDULES && is->attempts <= s->most_retries + 1 + is->rescheduled, "run %" PRIu64 ": %u attempts",
+        is->number, is->attempts);
   if (was && job_run_is_over(was->state))
     CHECK(&s->h,
           is->state == was->state && is->ended_ms == was->ended_ms && is->attempts == was->attempts && is->exit_code == was->exit_code &&

@@ -1,5 +1,6 @@
 /* Jobs through the whole core, from records to transactions, with a model of the store: crashes between a decision and its transaction and right
  * after it, and transactions that are lost. No tick is taken twice, none is lost, nothing is written where nothing has changed. */
+#include "orca-scheduler/job_core.h"
 #include "tests/unit/scheduler/core_rig.h"
 #include "tests/unit/scheduler/xorshift.h"
 
@@ -8,6 +9,7 @@
 struct world {
   struct rig rig;
   uint64_t seed, starts;
+  bool reschedule; /* of its job */
 };
 
 static uint64_t below(struct world *w, uint64_t n) {
@@ -66,6 +68,7 @@ static void put_job(struct world *w, const char *schedule, uint64_t requested) {
   spec.job = &rules;
   rules.schedule = text(schedule);
   PB_SET(&rules, history, 1000);
+  rules.has_reschedule = !w->reschedule;
   job.project = text("shop");
   job.name = text("j");
   PB_SET(&job, revision, 1);
@@ -352,6 +355,29 @@ static void a_node_is_away_by_the_schedulers_own_clock(void **state) {
 }
 
 /* The clock was a year ahead when these were written, and the scheduler was started again since. */
+static void a_run_leaves_lost_nodes_three_times(void **state) {
+  (void)state;
+  struct world *w = new_world(3);
+  w->reschedule = true;
+  one_runs(w, 1);
+  for (unsigned lost = 1; lost <= JOB_RESCHEDULES + 1; lost++) {
+    char name[16], next[16];
+    snprintf(name, sizeof name, "n%u", lost);
+    snprintf(next, sizeof next, "n%u", lost + 1);
+    rig_put_node(&w->rig, next, true, 1 << 30, 0);
+    rig_put_node_status(&w->rig, name, false, 1 << 30, 0);
+    for (int i = 0; i < 2; i++) { /* until it is lost, and until the next attempt */
+      w->rig.now += JOB_NODE_LOST_MS;
+      rig_run(&w->rig);
+    }
+    Model__JobRun *run = job_run(w, 1);
+    assert_int_equal(run->state, lost <= JOB_RESCHEDULES ? MODEL__RUN_STATE__RUN_PENDING : MODEL__RUN_STATE__RUN_FAILED);
+    assert_string_equal(run->node, lost <= JOB_RESCHEDULES ? next : name);
+    free_message(run);
+  }
+  free_world(w);
+}
+
 static void what_lies_in_the_future(void **state) {
   (void)state;
   const int64_t ahead = INT64_C(365) * 86400000;
@@ -480,6 +506,7 @@ int main(void) {
       cmocka_unit_test(at_rest_nothing_is_written),
       cmocka_unit_test(a_long_history_goes_in_parts),
       cmocka_unit_test(an_unreachable_node),
+      cmocka_unit_test(a_run_leaves_lost_nodes_three_times),
       cmocka_unit_test(numbers_that_are_taken),
       cmocka_unit_test(a_run_whose_revision_is_gone),
       cmocka_unit_test(a_node_is_away_by_the_schedulers_own_clock),

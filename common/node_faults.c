@@ -1,0 +1,73 @@
+#include "common/node_faults.h"
+
+#include <string.h>
+
+#include "common/bus/pb.h"
+
+static bool is_ready(const Model__NodeStatus *status) {
+  return status && PB_GET(status, state, MODEL__NODE_STATE__NODE_UNREACHABLE) == MODEL__NODE_STATE__NODE_READY;
+}
+
+bool node_machine_is_lost(const Model__NodeStatus *status) {
+  return status && !is_ready(status) && !PB_GET(status, machine_answers, false);
+}
+
+/* peer NULL: any. */
+static const Model__NodeFault *find_fault(const Model__NodeStatus *status, Model__NodeFaultKind kind, const char *peer) {
+  for (size_t i = 0; i < status->n_faults; i++)
+    if (status->faults[i]->kind == kind && (!peer || strcmp(PB_STR(status->faults[i]->peer), peer) == 0))
+      return status->faults[i];
+  return NULL;
+}
+
+/* The other end of a broken path; NULL: the fault is another, or that node's state explains it. */
+static const Model__NodeStatus *other_end(const Model__NodeFault *fault, const struct node_statuses *all) {
+  const Model__NodeStatus *peer = fault->kind == MODEL__NODE_FAULT_KIND__FAULT_PATH ? all->find(all->arg, PB_STR(fault->peer)) : NULL;
+  if (!is_ready(peer) || PB_GET(peer, suspected, false))
+    return NULL;
+  return find_fault(peer, MODEL__NODE_FAULT_KIND__FAULT_OVERLAY, NULL) || find_fault(peer, MODEL__NODE_FAULT_KIND__FAULT_ADDRESS, NULL) ? NULL : peer;
+}
+
+static size_t broken_paths(const Model__NodeStatus *status, const struct node_statuses *all) {
+  size_t count = 0;
+  for (size_t i = 0; i < status->n_faults; i++)
+    count += other_end(status->faults[i], all) != NULL;
+  return count;
+}
+
+/* One of its broken paths, if the node is to blame for them. */
+static const Model__NodeFault *cut_off(const Model__NodeStatus *status, const struct node_statuses *all) {
+  size_t own = broken_paths(status, all);
+  const Model__NodeFault *first = NULL;
+  for (size_t i = 0; i < status->n_faults; i++) {
+    const Model__NodeStatus *peer = other_end(status->faults[i], all);
+    if (!peer || !find_fault(peer, MODEL__NODE_FAULT_KIND__FAULT_PATH, PB_STR(status->name)) || broken_paths(peer, all) >= own)
+      continue;
+    if (first)
+      return first;
+    first = status->faults[i];
+  }
+  return NULL;
+}
+
+const Model__NodeFault *node_fault_to_avoid(const Model__NodeStatus *status, const struct node_statuses *all) {
+  static const Model__NodeFaultKind causes_first[] = {MODEL__NODE_FAULT_KIND__FAULT_ADDRESS, MODEL__NODE_FAULT_KIND__FAULT_OVERLAY,
+                                                      MODEL__NODE_FAULT_KIND__FAULT_DISK, MODEL__NODE_FAULT_KIND__FAULT_NAMES};
+  if (!is_ready(status))
+    return NULL;
+  for (size_t i = 0; i < sizeof causes_first / sizeof *causes_first; i++) {
+    const Model__NodeFault *fault = find_fault(status, causes_first[i], NULL);
+    if (fault)
+      return fault;
+  }
+  return cut_off(status, all);
+}
+
+bool node_fault_is_shown(const Model__NodeStatus *status, const Model__NodeFault *fault, const struct node_statuses *all) {
+  if (!is_ready(status))
+    return false;
+  if (fault->kind != MODEL__NODE_FAULT_KIND__FAULT_PATH)
+    return true;
+  const Model__NodeStatus *peer = other_end(fault, all);
+  return peer && !cut_off(peer, all) && !find_fault(status, MODEL__NODE_FAULT_KIND__FAULT_ADDRESS, NULL);
+}
