@@ -28,6 +28,7 @@
 #include "orca-agent/network/egress.h"
 #include "orca-agent/network/network.h"
 #include "orca-agent/network/wireguard.h"
+#include "orca-agent/node/node_checks.h"
 #include "orca-agent/node/usage.h"
 #include "orca-agent/keeper/verdicts.h"
 #include "orca-agent/wasm/wasm_image.h"
@@ -185,6 +186,7 @@ int agent_open(struct agent *a, struct daemon *d, struct err *err) {
   a->http = http_client_new(a->loop);
   a->docker = docker_new(a->loop, a->http, config->docker);
   a->usage = usage_open(a);
+  a->checks = node_checks_open(a, keeper_is_connected);
   a->packages = packages_open(a);
   a->backups = backup_relay_open(a);
   a->logs = log_streams_open(a);
@@ -221,6 +223,7 @@ void agent_close(struct agent *a) {
   assets_close(a->assets);
   log_streams_close(a->logs);
   log_tail_close(a->log_tail);
+  node_checks_close(a->checks);
   docker_helpers_close(&a->login_helpers);
   docker_free(a->docker);
   backup_relay_close(a->backups);

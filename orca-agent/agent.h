@@ -37,6 +37,7 @@ struct agent {
   struct addresses *addresses;
   struct wireguard *wireguard;
   struct usage *usage;
+  struct node_checks *checks;
   struct log_streams *logs;
   struct log_tail *log_tail;
   struct verdicts *verdicts;
@@ -88,7 +89,7 @@ typedef void agent_login_fn(void *arg, const char *user, const char *password);
 int agent_get_target_login(struct agent *a, const char *url, agent_login_fn *done, void *arg, struct err *err);
 
 void agent_node_status_init(struct agent *a);
-void agent_node_status_measure_disks(struct agent *a);
+void agent_node_status_check_reboot(struct agent *a);
 void agent_node_status_fini(struct agent *a);
 
 #endif

@@ -397,6 +397,10 @@ static void ping(void *d) {
                      .method = "GET", .path = "/version", .any_version = true, .timeout_ns = PING_TIMEOUT, .done = on_version, .arg = d});
 }
 
+bool docker_is_up(const struct docker *d) {
+  return d->up;
+}
+
 void docker_link_start(struct docker *d, const char *filters, const struct docker_link_ops *ops, void *arg) {
   d->filters = xstrdup(filters);
   d->ops = ops;

@@ -67,6 +67,7 @@ struct docker_link_ops {
   void (*down)(void *arg, const char *why); /* called once per lost connection, and once if the first connection fails */
   void (*event)(void *arg, const json_t *event);
 };
+bool docker_is_up(const struct docker *d);
 /* filters: JSON of the events wanted, borrowed. */
 void docker_link_start(struct docker *d, const char *filters, const struct docker_link_ops *ops, void *arg);
 

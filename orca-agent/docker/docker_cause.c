@@ -1,5 +1,6 @@
 #include "orca-agent/docker/docker_cause.h"
 
+#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -14,12 +15,28 @@ static const char *clauses_before(const char *message, const char *cause) {
   return at;
 }
 
+/* runc says `exec: "PROGRAM": WHY` after several clauses about itself. */
+static bool explain_program(const char *message, char *out, size_t size) {
+  static const char mark[] = "exec: \"";
+  const char *program = strstr(message, mark), *end = program ? strstr(program += strlen(mark), "\": ") : NULL;
+  if (!end)
+    return false;
+  int len = end - program < 120 ? (int)(end - program) : 120;
+  if (strstr(end, "executable file not found") || strstr(end, "no such file or directory"))
+    snprintf(out, size, "the image has no program \"%.*s\": change `entrypoint` or `command`%s", len, program,
+             memchr(program, ' ', (size_t)len) ? ", which take each argument as a string of its own" : "");
+  else if (strstr(end, "permission denied") || strstr(end, "is a directory"))
+    snprintf(out, size, "\"%.*s\" in the image is not executable: change its mode, or `entrypoint` or `command`", len, program);
+  else
+    return false;
+  return true;
+}
+
 void docker_cause_first(const char *message, char *out, size_t size) {
   static const char *const causes[] = {
       "address already in use",
       "port is already allocated",
       "cannot assign requested address",
-      "executable file not found in $PATH",
       "exec format error",
       "no such file or directory",
       "permission denied",
@@ -36,6 +53,8 @@ void docker_cause_first(const char *message, char *out, size_t size) {
       "certificate signed by unknown authority",
       "server gave HTTP response to HTTPS client",
   };
+  if (explain_program(message, out, size))
+    return;
   for (size_t i = 0; i < sizeof causes / sizeof *causes; i++) {
     const char *at = strstr(message, causes[i]);
     if (!at || at - message <= NEAR)

@@ -43,6 +43,10 @@ int docker_engine_info(const json_t *info, struct docker_engine *engine, struct 
   engine->remaps_users = false;
   snprintf(engine->root, sizeof engine->root, "%s", json_text(info, "DockerRootDir"));
   engine->systemd_groups = strcmp(json_text(info, "CgroupDriver"), "systemd") == 0;
+  engine->containerd_store = false;
+  json_each(pair, json_object_get(info, "DriverStatus")) {
+    engine->containerd_store |= strstr(json_as_text(json_array_get(pair, 1)), "io.containerd.snapshotter") != NULL;
+  }
   json_each(option, json_object_get(info, "SecurityOptions")) {
     const char *text = json_string_value(option);
     if (text && strncmp(text, "name=rootless", 13) == 0)

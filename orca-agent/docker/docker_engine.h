@@ -18,8 +18,9 @@ struct docker_engine {
   unsigned api;      /* the minor number: 41 is 1.41; 0: not known yet */
   bool remaps_users; /* userns-remap: user N of a container is root_uid + N outside */
   uint32_t root_uid;
-  char root[256];      /* the folder of its data */
-  bool systemd_groups; /* systemd manages the containers' control groups */
+  char root[256];        /* the folder of its data */
+  bool containerd_store; /* containerd keeps the images, outside of `root` */
+  bool systemd_groups;   /* systemd manages the containers' control groups */
 };
 
 /* Evaluates GET /version. Fails for Podman and for engines without a supported API version. */

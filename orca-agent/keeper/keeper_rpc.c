@@ -302,6 +302,10 @@ struct keeper_link *keeper_open(struct agent *a, struct err *err) {
   return k;
 }
 
+bool keeper_is_connected(const struct keeper_link *k) {
+  return k->streams;
+}
+
 void keeper_close(struct keeper_link *k) {
   if (!k)
     return;

@@ -7,6 +7,7 @@
 
 struct keeper_link *keeper_open(struct agent *a, struct err *err);
 void keeper_close(struct keeper_link *k);
+bool keeper_is_connected(const struct keeper_link *k); /* and has asked for its targets */
 /* Sends the keeper what has changed in its targets. Call it after the core's state has changed. */
 void keeper_flush(struct keeper_link *k);
 

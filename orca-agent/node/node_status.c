@@ -1,7 +1,6 @@
 /* The reported status of the node: capacity, versions, Docker's state. */
 #include <stdlib.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -49,24 +48,11 @@ void agent_node_status_init(struct agent *a) {
   }
 }
 
-static unsigned used_percent(const char *path) {
-  struct statvfs fs;
-  if (statvfs(path, &fs) < 0 || !fs.f_blocks)
-    return 0;
-  uint64_t used = fs.f_blocks - fs.f_bfree, usable = used + fs.f_bavail; /* as df(1) counts */
-  return usable ? (unsigned)((used * 100 + usable - 1) / usable) : 0;
-}
-
-void agent_node_status_measure_disks(struct agent *a) {
-  unsigned own = used_percent(a->daemon->config.state_dir), docker = used_percent("/var/lib/docker"), most = own > docker ? own : docker;
+void agent_node_status_check_reboot(struct agent *a) {
   bool needs_reboot = access("/run/reboot-required", F_OK) == 0;
-  if (PB_GET(&a->node, needs_reboot, false) != needs_reboot) {
-    PB_SET(&a->node, needs_reboot, needs_reboot);
-    a->report.node_dirty = true;
-  }
-  if (PB_GET(&a->node, disk_percent, 0) == most)
+  if (PB_GET(&a->node, needs_reboot, false) == needs_reboot)
     return;
-  PB_SET(&a->node, disk_percent, most);
+  PB_SET(&a->node, needs_reboot, needs_reboot);
   a->report.node_dirty = true;
 }
 

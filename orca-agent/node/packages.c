@@ -57,7 +57,7 @@ static void read_status(struct packages *p) {
   PB_SET(&p->work, state, states[status.state]);
   p->work.error = p->error;
   p->a->node.package_work = &p->work;
-  agent_node_status_measure_disks(p->a); /* whether a reboot is due: masters decide by both */
+  agent_node_status_check_reboot(p->a); /* whether a reboot is due: masters decide by both */
   p->a->report.node_dirty = true;
 }
 

@@ -140,7 +140,7 @@ static void sample_all(struct usage *u) {
 static void on_timer(void *arg) {
   struct usage *u = arg;
   sample_all(u);
-  agent_node_status_measure_disks(u->a);
+  agent_node_status_check_reboot(u->a);
   loop_timer_in(u->a->loop, &u->timer, u->watched_until > loop_now(u->a->loop) ? u->watched_every : EVERY);
 }
 

@@ -1,0 +1,16 @@
+/* Keeps testing what the node's containers depend on: room on the disks, a Docker that answers, a keeper that probes. Threads: the loop's. */
+#ifndef ORCA_AGENT_NODE_NODE_CHECKS_H
+#define ORCA_AGENT_NODE_NODE_CHECKS_H
+
+#include <sys/statvfs.h>
+
+#include "orca-agent/agent.h"
+
+/* keeper_probes: whether a keeper is connected. */
+struct node_checks *node_checks_open(struct agent *a, bool (*keeper_probes)(const struct keeper_link *k));
+void node_checks_close(struct node_checks *c); /* before docker_free() */
+
+/* Whether too few bytes or inodes are left to start a container. A disk that was full needs twice as many. */
+bool disk_is_full(const struct statvfs *fs, bool was_full);
+
+#endif
