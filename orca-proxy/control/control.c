@@ -103,6 +103,7 @@ struct control *control_start(struct daemon *d, const struct control_options *o,
   }
   if (!(c->state = state_open(d->config.state_dir, err)))
     goto fail;
+  control_predecessor_open(c);
   if (control_tables_open(c, err) < 0)
     goto fail;
   if (o->log != ACCESSLOG_OFF && !(c->shared.log = accesslog_new(o->log, STDOUT_FILENO, err)))
@@ -176,6 +177,7 @@ void control_hand_over(struct control *c) {
   control_dns_close(c);  /* and answers at the same address */
   control_udp_hand_over(c);
   control_tables_save_due(c);
+  control_predecessor_become(c);
   state_release(c->state);
   atomic_store_explicit(&c->shared.pausing, true, memory_order_release);
   join_workers(c);
@@ -217,6 +219,7 @@ void control_stop(struct control *c) {
   udp_relay_free(c->udp, NULL);
   control_link_close(c);
   control_stats_close(c);
+  control_predecessor_close(c);
   loop_timer_cancel(c->loop, &c->spans_timer);
   certificate_free(c->certificate);
   sites_free(c->sites);

@@ -76,6 +76,11 @@ struct control_stats {
   struct loop_timer next;
 };
 
+struct control_predecessor {
+  struct buf names; /* of the instances that it may use, each followed by a NUL; empty: it has ended */
+  struct loop_timer look;
+};
+
 struct control {
   struct daemon *daemon;
   struct loop *loop;
@@ -97,6 +102,7 @@ struct control {
   struct control_dns dns;
   struct control_link link;
   struct control_stats stats;
+  struct control_predecessor predecessor;
   struct loop_timer spans_timer;
   struct udp_relay *udp; /* NULL: no service has had a port of UDP */
 };
@@ -110,6 +116,13 @@ void control_tables_save_due(struct control *c); /* saves now what would be save
 /* worker_events: on a worker's thread. */
 void control_tables_switched(void *arg, unsigned worker, uint64_t seq, const uint32_t *busy, size_t count);
 void control_tables_idle(void *arg, unsigned worker, uint32_t slot);
+
+/* control_predecessor.c: the process before a restart, which still completes requests. */
+void control_predecessor_become(struct control *c); /* before the state is released */
+void control_predecessor_open(struct control *c);
+/* Appends the instances that it may use to `count` others, as drain_list() does. */
+size_t control_predecessor_list(const struct control *c, const char **list, size_t count, size_t max);
+void control_predecessor_close(struct control *c);
 
 /* control_spans.c */
 void control_spans_follow(struct control *c); /* call it when the settings may have changed */

@@ -47,7 +47,7 @@ static void send_ack(struct control_ack *a) {
   static const struct bus_call_ops ops = {.done = ack_done, .failed = ack_failed};
   struct control *c = a->control;
   const char *draining[DRAINING_MAX];
-  size_t n = drain_list(c->drain, draining, DRAINING_MAX);
+  size_t n = control_predecessor_list(c, draining, drain_list(c->drain, draining, DRAINING_MAX), DRAINING_MAX);
   Node__RouteAck ack = NODE__ROUTE_ACK__INIT;
   Node__Call call = NODE__CALL__INIT;
   PB_SET(&ack, version, drain_version(c->drain));

@@ -241,13 +241,21 @@ uint64_t drain_seq(const struct drain *d) {
   return d->seq;
 }
 
-size_t drain_list(const struct drain *d, const char **ret, size_t max) {
+static size_t list(const struct drain *d, bool all, const char **ret, size_t max) {
   size_t n = 0;
   for (size_t i = 0; i < d->count; i++)
-    if (d->slots[i].key && d->slots[i].removed) {
+    if (d->slots[i].key && (all || d->slots[i].removed)) {
       if (n < max)
         ret[n] = d->slots[i].instance;
       n++;
     }
   return n;
+}
+
+size_t drain_list(const struct drain *d, const char **ret, size_t max) {
+  return list(d, false, ret, max);
+}
+
+size_t drain_list_all(const struct drain *d, const char **ret, size_t max) {
+  return list(d, true, ret, max);
 }

@@ -36,5 +36,6 @@ uint64_t drain_version(const struct drain *d); /* acknowledged; 0: none */
 uint64_t drain_seq(const struct drain *d);     /* every worker has left the tables before this one */
 /* Lists the instances that still drain: fills at most max borrowed names, returns how many there are. */
 size_t drain_list(const struct drain *d, const char **ret, size_t max);
+size_t drain_list_all(const struct drain *d, const char **ret, size_t max); /* the same with those in the table */
 
 #endif
