@@ -18,8 +18,11 @@ void store_fatal(struct store *s, const struct err *err) {
   s->ops->fatal(s->arg, err);
 }
 
-void store_note_fault(struct store *s, const struct err *err) {
+void store_note_fault(struct store *s, struct err *err) {
   if (err->code == ERR_NO_SPACE) {
+    if (*s->self.name)
+      err_context(err, "master %s", s->self.name);
+    store_members_hand_over(s);
     if (!s->fault[0])
       s->ops->note(s->arg, "writes are refused", err->msg);
     snprintf(s->fault, sizeof s->fault, "writes are refused: %.200s", err->msg);

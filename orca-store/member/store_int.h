@@ -86,7 +86,8 @@ struct store {
   struct store_outgoing messages; /* store_messages.c */
 
   struct { /* store_members.c */
-    struct loop_timer promote;
+    struct loop_timer promote, step_down;
+    int64_t next_step_down; /* not before this time */
   } members;
 
   struct { /* store_apply.c */
@@ -118,8 +119,8 @@ struct store {
 
 /* store.c */
 void store_fatal(struct store *s, const struct err *err);
-void store_note_fault(struct store *s,
-                      const struct err *err); /* records an error for lack of space; ignores others. ERR_NONE: there is space again */
+/* Records an error for lack of space, and puts the master's name into it; ignores others. ERR_NONE: there is space again. */
+void store_note_fault(struct store *s, struct err *err);
 void store_set_timer(struct store *s, struct loop_timer *timer, int64_t at); /* INT64_MAX: never */
 
 /* store_recover.c: restores log, map and core. When it fails, the caller closes those already opened. */
@@ -161,6 +162,7 @@ void store_messages_synced(struct store *s, uint64_t ticket);
 void store_messages_fini(struct store *s);
 
 /* store_members.c */
+void store_members_hand_over(struct store *s); /* a leader whose disk is full lets another voter lead */
 void store_members_init(struct store *s);
 void store_members_fini(struct store *s);
 void store_members_changed(struct store *s); /* call it when the membership or this member's role has changed */

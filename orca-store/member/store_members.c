@@ -6,6 +6,7 @@
 
 #include "orca-store/member/membership.h"
 
+#define STEP_DOWN_NS (10 * NS_PER_SEC) /* between two: the other disks may be full too */
 #define PROMOTE_NS (200 * NS_PER_MS)
 
 /* Returns what the core says; the change is done when `done` is called. */
@@ -68,6 +69,19 @@ void store_transfer(struct store *s, uint64_t to) {
   store_step(s, &ev);
 }
 
+static void step_down(void *arg) {
+  struct store *s = arg;
+  s->members.next_step_down = loop_now(s->loop) + STEP_DOWN_NS;
+  if (!s->stopping)
+    store_transfer(s, 0);
+}
+
+/* By a timer, since the fault may be noted within a step of the core. */
+void store_members_hand_over(struct store *s) {
+  if (s->raft && store_is_leader(s) && loop_now(s->loop) >= s->members.next_step_down)
+    store_set_timer(s, &s->members.step_down, loop_now(s->loop));
+}
+
 /* ---------------------------------------------------------------- learners */
 
 static void promote(void *arg) {
@@ -91,8 +105,10 @@ void store_members_changed(struct store *s) {
 
 void store_members_init(struct store *s) {
   s->members.promote = (struct loop_timer){.cb = promote, .arg = s};
+  s->members.step_down = (struct loop_timer){.cb = step_down, .arg = s};
 }
 
 void store_members_fini(struct store *s) {
   loop_timer_cancel(s->loop, &s->members.promote);
+  loop_timer_cancel(s->loop, &s->members.step_down);
 }

@@ -2,6 +2,7 @@
 import json
 import os
 import pathlib
+import shutil
 import signal
 import socket
 import struct
@@ -9,6 +10,7 @@ import subprocess
 
 import pytest
 from orca import BIN, Cluster, wait_for
+from store_group import StoreGroup
 from test_store_crash import Store
 
 
@@ -156,6 +158,30 @@ def mount_small(kind, image, folder):
     subprocess.run(["mkfs.btrfs", "-q", "--mixed", image], check=True)
     if subprocess.run(["mount", "-o", "loop", image, folder], check=False).returncode:
         pytest.skip("this kernel mounts no btrfs")
+
+
+@pytest.mark.long
+@pytest.mark.raft
+def test_a_leader_with_a_full_disk_lets_another_lead():
+    with StoreGroup(3) as stores:
+        wait_for(lambda: len(stores.voters()) == 3)
+        full, copy = stores[0], stores[0].cluster.dir / "copy"
+        full.kill(signal.SIGTERM)
+        shutil.copytree(full.dir(), copy)
+        mount_small("tmpfs", None, full.dir())
+        try:
+            subprocess.run(["cp", "-a", "--sparse=always", f"{copy}/.", full.dir()], check=True)
+            full.start()
+            wait_for(lambda: stores.leader().ctl("transfer", "m1", check=False) and stores.leader() is full, every=0.3)
+            with open(full.dir() / "ballast", "wb") as f, pytest.raises(OSError):
+                while True:
+                    os.write(f.fileno(), b"\0" * 65536)
+            refused = [done.stderr for i in range(150) if (done := stores[1].ctl("put", f"/fill/{i}", "v" * 60000, check=False)).returncode]
+            assert 1 <= len(refused) <= 3 and "master m1: " in refused[0], refused
+            assert stores.leader() is not full
+        finally:
+            full.kill()
+            subprocess.run(["umount", full.dir()], check=True)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to mount a small file system")
