@@ -254,9 +254,7 @@ void doctor_check_sockets(struct doctor_report *r, const struct doctor_socket *l
   }
   char text[240] = "", one[80];
   for (size_t i = 0; i < count; i++) {
-    bool known = is_loopback(&list[i]);
-    for (size_t p = 0; p < port_count && !known; p++)
-      known = ports[p].port == list[i].port;
+    bool known = is_loopback(&list[i]) || doctor_is_declared(&list[i], list, count, ports, port_count);
     for (size_t k = 0; k < i && !known; k++)
       known = list[k].port == list[i].port && !is_loopback(&list[k]);
     if (known)

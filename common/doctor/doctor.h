@@ -81,6 +81,9 @@ struct doctor_port {
   bool expected; /* it should be listened on now; else it is only used to explain conflicts */
   bool wanted;   /* it will be needed, and orca does not use it yet: another listener is a conflict */
 };
+/* Whether the socket has one of the ports, or belongs to the user of one of orca's: the proxy also serves names and the ports of services. */
+bool doctor_is_declared(const struct doctor_socket *s, const struct doctor_socket *list, size_t count, const struct doctor_port *ports,
+                        size_t port_count);
 /* Compares the listening sockets with the declared ports. complete: the table of sockets was readable. */
 void doctor_check_sockets(struct doctor_report *report, const struct doctor_socket *list, size_t count, const struct doctor_port *ports,
                           size_t port_count, bool complete);

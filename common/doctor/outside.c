@@ -28,8 +28,7 @@ static int by_port(const void *a, const void *b) {
   return (x->port > y->port) - (x->port < y->port);
 }
 
-/* Ports of other services that this node's proxy serves belong to the proxy's user, like those for HTTP. */
-static bool is_declared(const struct doctor_socket *s, const struct doctor_socket *list, size_t count, const struct doctor_port *ports,
+bool doctor_is_declared(const struct doctor_socket *s, const struct doctor_socket *list, size_t count, const struct doctor_port *ports,
                         size_t port_count) {
   for (size_t i = 0; i < port_count; i++)
     if (ports[i].port == s->port)
@@ -50,7 +49,7 @@ void doctor_check_outside(struct doctor_report *r, const struct doctor_socket *s
   qsort(list, count, sizeof *list, by_port);
   for (size_t i = 0; i < count; i++) {
     const struct doctor_socket *s = &list[i];
-    if (s->port == last || is_local(s) || is_declared(s, list, count, ports, port_count))
+    if (s->port == last || is_local(s) || doctor_is_declared(s, list, count, ports, port_count))
       continue;
     last = s->port;
     const struct passwd *user = getpwuid(s->user);

@@ -85,6 +85,7 @@ static const struct { const char *name, *json; } schemas[] = {
       F("nodes", INT) "," F("services", INT) "," F("instances", INT))},
   {"Node", OBJECT(F("name", STR) "," F("address", STR) "," F("role", STR) ","
       F("state", "{\"type\":\"string\",\"enum\":[\"ready\",\"degraded\",\"draining\",\"unreachable\"]}") "," F("reason", STR) "," F("since", TIME) ","
+      F("problems", LIST(OBJECT(F("check", STR) "," F("text", STR) "," F("remedy", STR)))) ","
       F("labels", "{\"type\":\"object\",\"additionalProperties\":" STR "}") "," F("capacity", OBJECT(F("cpu", NUM) "," F("memory", INT) "," F("pids", INT))) ","
       F("used", OBJECT(F("cpu", NUM) "," F("memory", INT))) "," F("instances", INT) "," F("version", STR) "," F("docker_version", STR) "," F("kernel", STR) ","
       F("arch", STR))},
@@ -179,7 +180,7 @@ static const struct { const char *name, *json; } schemas[] = {
       F("labels", "{\"type\":\"object\",\"additionalProperties\":" STR "}") "," F("memory", "{\"type\":[\"string\",\"integer\"]}") "," F("cpu", NUM) ","
       F("portBindings", "{\"type\":\"object\",\"additionalProperties\":{\"type\":[\"string\",\"integer\"]}}") ","
       F("nodeSelectors", "{\"type\":\"object\",\"additionalProperties\":" STR "}") ","
-      F("restartPolicy", "{\"type\":\"string\",\"enum\":[\"no\",\"never\"]}") "," F("retries", INT) "," F("timeout", STR) "," F("user", STR) "," F("workdir", STR) "}}"},
+      F("restartPolicy", "{\"type\":\"string\",\"enum\":[\"no\",\"never\"]}") "," F("retries", INT) "," F("reschedule", BOOL) "," F("timeout", STR) "," F("user", STR) "," F("workdir", STR) "}}"},
   {"NewToken", "{\"type\":\"object\",\"required\":[\"name\",\"role\"],\"additionalProperties\":false,\"properties\":{\"name\":{\"type\":\"string\"},"
       "\"role\":{\"type\":\"string\",\"enum\":[\"admin\",\"deployer\",\"viewer\",\"node\"]},\"uses\":{\"type\":\"integer\"},\"masters\":{\"type\":\"boolean\"},\"projects\":{\"type\":\"array\",\"maxItems\":64,\"items\":" STR "},"
       "\"expires\":{\"type\":[\"string\",\"null\"]}}}"},

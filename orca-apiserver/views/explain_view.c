@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/state/failed_output.h"
@@ -156,6 +157,10 @@ bool api_explain_receives(const struct api_cache *cache, const struct route_tabl
     list_draining_proxies(table, id, proxies);
     return not_routed(why, "%s%s%s%s", instance->desired == MODEL__DESIRED__DESIRED_DRAIN ? "it drains" : "it is being stopped", *reason ? ": " : "",
                       reason, proxies);
+  }
+  if (instance_is_lost(cache, instance)) {
+    instance_lost_reason(cache, instance, why, API_WHY_MAX);
+    return false;
   }
   if (!status)
     return not_routed(why, "the agent of %s has not reported it yet", instance->node);
@@ -315,8 +320,9 @@ void api_explain_json(const struct api_cache *cache, const struct api_stats *sta
     api_json_object(json, NULL);
     api_json_str(json, "id", id);
     api_json_str(json, "node", PB_STR(instance->node));
-    api_json_str(json, "state", api_phase_text(instance, status));
-    api_json_bool(json, "ready", status && status->ready && instance->desired == MODEL__DESIRED__DESIRED_RUN);
+    bool wanted = instance->desired == MODEL__DESIRED__DESIRED_RUN, lost = wanted && instance_is_lost(cache, instance);
+    api_json_str(json, "state", lost ? "lost" : api_phase_text(instance, status));
+    api_json_bool(json, "ready", status && status->ready && wanted && !lost);
     api_json_str(json, "reason", *PB_STR(instance->reason) ? instance->reason : status ? PB_STR(status->reason) : "");
     api_json_bool(json, "receives", api_explain_receives(cache, table, instance, why));
     api_json_str(json, "receives_not", why);

@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/site_certs.h"
+#include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/records.h"
 
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
@@ -96,8 +97,21 @@ static void of_node(struct health_summary *h, const struct api_cache *cache, con
     health_summary_add(h, 90, "node %s has not reported yet", name);
   else if (status->state != MODEL__NODE_STATE__NODE_READY)
     health_summary_add(h, 90, "node %s is unreachable%s%s", name, *PB_STR(status->reason) ? ": " : "", PB_STR(status->reason));
-  else if (!status->docker_ok)
-    health_summary_add(h, 88, "Docker on node %s does not answer%s%s", name, *PB_STR(status->docker_error) ? ": " : "", PB_STR(status->docker_error));
+  struct node_problem problems[NODE_PROBLEMS_MAX];
+  for (size_t i = 0, count = node_problems(cache, status, problems); i < count; i++)
+    health_summary_add(h, 88, "node %s: %s", name, problems[i].text);
+}
+
+void health_summary_remedies(const struct api_cache *cache, struct api_json *json) {
+  struct api_records nodes = api_records(cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&nodes));) {
+    struct node_problem problems[NODE_PROBLEMS_MAX];
+    for (size_t i = 0, count = node_problems(cache, api_cache_node_status(cache, PB_STR(node->name)), problems); i < count; i++) {
+      char text[1024];
+      snprintf(text, sizeof text, "node %.63s: %s; %.400s", PB_STR(node->name), problems[i].text, problems[i].remedy);
+      api_json_str(json, NULL, text);
+    }
+  }
 }
 
 static void of_proxies(struct health_summary *h, const struct api_cache *cache, const struct route_table *table) {
@@ -148,12 +162,12 @@ void health_summary_text(const struct health_summary *h, char *out, size_t size)
     snprintf(counts, sizeof counts, "nothing is deployed yet");
   if (h->wrong) {
     reasons(h, h->wrong, list, sizeof list);
-    snprintf(whole, sizeof whole, "Not well: %s", list);
+    snprintf(whole, sizeof whole, "Not healthy: %s", list);
   } else if (h->notes) {
     reasons(h, h->notes, list, sizeof list);
-    snprintf(whole, sizeof whole, "All is well: %s; %s", counts, list);
+    snprintf(whole, sizeof whole, "Healthy: %s; %s", counts, list);
   } else {
-    snprintf(whole, sizeof whole, "All is well: %s", counts);
+    snprintf(whole, sizeof whole, "Healthy: %s", counts);
   }
   api_text_copy(out, size, whole);
 }

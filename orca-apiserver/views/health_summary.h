@@ -8,7 +8,7 @@
 
 #define HEALTH_REASONS 8
 #define HEALTH_TEXT_MAX 300
-#define HEALTH_WRONG 50 /* reasons of this weight or more make the summary "Not well" */
+#define HEALTH_WRONG 50 /* reasons of this weight or more make the summary "Not healthy" */
 
 struct health_reason {
   int weight;
@@ -32,7 +32,9 @@ void headline_job(struct health_summary *h, const Model__Job *job, const Model__
                   const Model__Instance *instance);
 /* Adds the problems of nodes, the scheduler and proxies. table NULL: proxies are unknown. */
 void health_summary_cluster(struct health_summary *h, const struct api_cache *cache, const struct route_table *table);
-/* "All is well: 3 services, 2 jobs, 5 of 5 instances ready", "Not well: A; B (and 2 more)". */
+/* Adds what is wrong with connected nodes to an array, each with its remedy. */
+void health_summary_remedies(const struct api_cache *cache, struct api_json *json);
+/* "Healthy: 3 services, 2 jobs, 5 of 5 instances ready", "Not healthy: A; B (and 2 more)". */
 void health_summary_text(const struct health_summary *h, char *out, size_t size);
 
 #endif

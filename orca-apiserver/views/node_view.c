@@ -5,22 +5,24 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/state/node_health.h"
 
-static const char *node_state_text(const Model__Node *node, const Model__NodeStatus *status) {
+static const char *node_state_text(const struct api_cache *cache, const Model__Node *node, const Model__NodeStatus *status) {
   if (!status || status->state != MODEL__NODE_STATE__NODE_READY)
     return "unreachable";
   if (node->drain)
     return "draining";
-  return status->docker_ok ? "ready" : "degraded";
+  return node_is_degraded(cache, status) ? "degraded" : "ready";
 }
 
-static void node_reason(const Model__NodeStatus *status, char out[256]) {
+/* problem: the node's first; NULL: it has none. */
+static void node_reason(const Model__NodeStatus *status, const struct node_problem *problem, char out[256]) {
   if (!status)
     snprintf(out, 256, "it has not reported yet");
   else if (status->state == MODEL__NODE_STATE__NODE_READY && status->suspected)
     snprintf(out, 256, "suspected: it answers neither other nodes nor a master");
-  else if (status->state == MODEL__NODE_STATE__NODE_READY && !status->docker_ok)
-    snprintf(out, 256, "Docker does not answer%s%.200s", *PB_STR(status->docker_error) ? ": " : "", PB_STR(status->docker_error));
+  else if (problem)
+    api_text_copy(out, 256, problem->text);
   else if (status->state == MODEL__NODE_STATE__NODE_READY && (status->offered_cpu_milli || status->offered_memory))
     snprintf(out, 256, "it shows more CPUs or memory than when it joined: to use them, `orcactl node accept %.63s`", PB_STR(status->name));
   else
@@ -44,10 +46,21 @@ void api_node_json(const struct api_request *r, const Model__Node *node, const c
   api_json_str(json, "name", PB_STR(node->name));
   api_json_str(json, "address", PB_STR(node->address));
   api_json_str(json, "role", PB_STR(node->role));
-  api_json_str(json, "state", node_state_text(node, status));
+  api_json_str(json, "state", node_state_text(&api->cache, node, status));
   char reason[256];
-  node_reason(status, reason);
+  struct node_problem problems[NODE_PROBLEMS_MAX];
+  size_t count = node_problems(&api->cache, status, problems);
+  node_reason(status, count ? problems : NULL, reason);
   api_json_str(json, "reason", reason);
+  api_json_array(json, "problems");
+  for (size_t i = 0; i < count; i++) {
+    api_json_object(json, NULL);
+    api_json_str(json, "check", problems[i].check);
+    api_json_str(json, "text", problems[i].text);
+    api_json_str(json, "remedy", problems[i].remedy);
+    api_json_object_end(json);
+  }
+  api_json_array_end(json);
   api_json_bool(json, "suspected", status && status->suspected);
   api_json_time(json, "since", status ? status->since_ms : 0);
   api_json_object(json, "labels");

@@ -9,6 +9,7 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/views/backup_view.h"
 
@@ -122,6 +123,8 @@ static const char *status_word(const struct api_view *v, bool pending, bool cras
   bool enough = v->ready >= service->replicas;
   if (v->waits_for_secret || (pending && !enough))
     return "pending";
+  if (*v->lost && !enough)
+    return "degraded";
   if (current && PB_GET(v->rollout, canary_ready, false))
     return "canary";
   if (!current || v->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING || v->existing < service->replicas)
@@ -217,8 +220,14 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
       continue; /* only kept for a rollback */
     v->existing++;
     v->restarts += status ? status->restarts : 0;
-    if (instance->desired != MODEL__DESIRED__DESIRED_RUN)
+    if (instance->desired != MODEL__DESIRED__DESIRED_RUN) {
+      v->abandoned += instance_is_lost(cache, instance);
       continue;
+    }
+    if (instance_is_lost(cache, instance)) {
+      instance_lost_reason(cache, instance, v->lost, sizeof v->lost);
+      continue;
+    }
     pending = pending || !*PB_STR(instance->node);
     if (status && secrets_is_waiting(status) && !v->waits_for_secret) {
       v->waits_for_secret = true;
@@ -240,6 +249,8 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
   v->status = status_word(v, pending, crashing, coming);
   if (!*error && strcmp(v->status, "deploying") != 0) /* during a deploy, errors of the old revision would mislead */
     error = old_error;
+  if (!*error && v->ready < v->replicas)
+    error = v->lost;
   if (v->waits_for_secret)
     error = missing;
   bool gave_up =
@@ -264,7 +275,7 @@ bool api_view_settled(const struct api_view *v, bool *ok) {
     return true;
   switch (v->rollout->state) {
   case MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE:
-    return v->target_ready >= v->replicas && v->existing <= v->replicas;
+    return v->target_ready >= v->replicas && v->existing - v->abandoned <= v->replicas;
   case MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK:
   case MODEL__ROLLOUT_STATE__ROLLOUT_FAILED:
     *ok = false;
@@ -424,7 +435,7 @@ void api_view_revisions_json(const struct api_cache *cache, const Model__Service
   api_json_array_end(json);
 }
 
-static void instance_json(const struct one *one, struct api_json *json) {
+static void instance_json(const struct api_cache *cache, const struct one *one, struct api_json *json) {
   const Model__Instance *instance = one->instance;
   const Model__InstanceStatus *status = one->status;
   const struct api_usage *use = one->use;
@@ -435,10 +446,16 @@ static void instance_json(const struct one *one, struct api_json *json) {
                                                                                                                   : "";
   if (instance->release && !*reason)
     reason = "runs the release command";
+  char why_lost[160];
+  bool wanted = instance->desired == MODEL__DESIRED__DESIRED_RUN, lost = wanted && instance_is_lost(cache, instance);
+  if (lost) {
+    instance_lost_reason(cache, instance, why_lost, sizeof why_lost);
+    reason = why_lost;
+  }
   api_json_object(json, NULL);
   api_json_str(json, "id", id);
-  api_json_str(json, "state", api_phase_text(instance, status));
-  api_json_bool(json, "ready", status && status->ready && instance->desired == MODEL__DESIRED__DESIRED_RUN);
+  api_json_str(json, "state", lost ? "lost" : api_phase_text(instance, status));
+  api_json_bool(json, "ready", status && status->ready && wanted && !lost);
   api_json_str(json, "reason", reason);
   api_json_u64(json, "restarts", status ? status->restarts : 0);
   if (status && status->has_exit_code)
@@ -477,7 +494,7 @@ void api_view_instances_json(const struct api_cache *cache, const struct api_sta
   struct instances all = instances_of(cache, stats, project, name);
   api_json_array(json, "instances");
   for (struct one one; next_instance(&all, &one);)
-    instance_json(&one, json);
+    instance_json(cache, &one, json);
   api_json_array_end(json);
 }
 

@@ -18,9 +18,11 @@ struct api_view {
   const struct api_smap_entry *instances; /* all instances; borrowed from the cache */
   size_t instance_count;
   uint32_t replicas, existing, running, ready;
+  uint32_t abandoned;    /* of `existing`: told to end, on a node that can't confirm it */
   uint32_t target_ready; /* ready instances of the desired revision and generation */
   uint64_t cpu_milli, memory, restarts;
   const char *last_error; /* "" when there is none */
+  char lost[160];         /* why an instance on an unreachable node is not ready; "": there is none */
   bool waits_for_secret;  /* a desired instance waits until a missing secret is set */
   char build[400];        /* why there is no image yet; "": there is one */
   bool build_failed;      /* the next build needs a push, or somebody who asks for it */

@@ -282,6 +282,8 @@ int ctl_parse(struct ctl *ctl, int argc, char **argv, bool *ret_stop) {
       ctl_help_all(ctl);
     return help ? CTL_OK : CTL_USAGE;
   }
+  if (!ctl->command->run && find_sub(ctl->command->name, "list"))
+    ctl->command = find_sub(ctl->command->name, "list");
   if (!ctl->command->run) {
     ctl_help_one(ctl, ctl->command);
     return CTL_USAGE;

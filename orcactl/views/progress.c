@@ -51,12 +51,21 @@ static void print_line(const struct progress *p, const struct progress_line *l, 
   buf_free(&rest);
 }
 
-static void draw(struct progress *p, const struct progress_line *changed, struct buf *out) {
-  if (!p->live || p->count + 1 >= p->height) {
-    print_line(p, changed, out);
-    buf_add_byte(out, '\n');
+/* Leaves out a reason that repeats the last one, and the scheduler's count, which the line has already. */
+static void append(const struct progress *p, struct progress_line *l, bool moved, struct buf *out) {
+  unsigned available, wanted;
+  int counted = 0;
+  if ((sscanf(l->phase, "%u of %u available%n", &available, &wanted, &counted) == 2 && counted) || (*l->told && strstr(l->phase, l->told)))
+    l->phase[0] = 0;
+  if (*l->phase)
+    memcpy(l->told, l->phase, sizeof l->told);
+  else if (!moved)
     return;
-  }
+  print_line(p, l, out);
+  buf_add_byte(out, '\n');
+}
+
+static void draw(struct progress *p, struct buf *out) {
   if (p->drawn)
     buf_printf(out, "\033[%zuA", p->drawn);
   for (size_t i = 0; i < p->count; i++) {
@@ -72,12 +81,16 @@ static void on_progress(struct progress *p, const json_t *data, struct buf *out)
   if (!l)
     return;
   const char *why = json_text(data, "last_error");
+  bool moved = strcmp(l->state, json_text(data, "state")) != 0 || l->ready != json_int(data, "ready") || l->replicas != json_int(data, "replicas");
   copy(l->state, sizeof l->state, json_text(data, "state"));
   copy(l->phase, sizeof l->phase, *why ? why : json_text(data, "phase"));
   l->ready = json_int(data, "ready");
   l->replicas = json_int(data, "replicas");
   l->old_ready = json_int(data, "old_ready");
-  draw(p, l, out);
+  if (p->live && p->count + 1 < p->height)
+    draw(p, out);
+  else
+    append(p, l, moved, out);
 }
 
 long long progress_new_release(struct progress *p, const json_t *data) {

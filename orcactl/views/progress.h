@@ -1,4 +1,5 @@
-/* Shows the progress of a deploy, one line per service. A terminal updates the lines in place; otherwise each change is a new line. Threads: none. */
+/* Shows the progress of a deploy, one line per service. A terminal updates the lines in place; otherwise a new state, count or
+ * reason is a new line. Threads: none. */
 #ifndef ORCA_ORCACTL_PROGRESS_H
 #define ORCA_ORCACTL_PROGRESS_H
 
@@ -12,6 +13,7 @@
 
 struct progress_line {
   char service[136], state[32], phase[320];
+  char told[320]; /* without a terminal: the last phase or error that was printed */
   long long ready, replicas, old_ready;
   long long release; /* the run of its release command whose output was printed; 0: none */
 };

@@ -7,12 +7,15 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/backups/backup_state.h"
+#include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/views/status_view.h"
 
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
 #define MINUTE_MS INT64_C(60000)
+#define NODE_GONE_MS 20000   /* with the time to notice it: told within 30 s */
+#define NODE_PROBLEM_MS 5000 /* the same: agents have waited themselves */
 #define DISK_LIMIT 85u
 #define CERTIFICATE_MS (14 * DAY_MS)
 
@@ -89,9 +92,15 @@ static void look_at_nodes(const struct search *s) {
     if (!api_cache_node(s->cache, name, NULL))
       continue;
     if (status->state != MODEL__NODE_STATE__NODE_READY)
-      report(s, "node-gone", "", name, MINUTE_MS / 2, "node %s is gone: %.300s", name, PB_STR(status->reason));
+      report(s, "node-gone", "", name, NODE_GONE_MS, "node %s is gone: %.300s", name, PB_STR(status->reason));
     else if (PB_GET(status, disk_percent, 0) > DISK_LIMIT)
       report(s, "disk-full", "", name, MINUTE_MS, "a disk of node %s is %u %% full", name, status->disk_percent);
+    struct node_problem problems[NODE_PROBLEMS_MAX];
+    for (size_t i = 0, count = node_problems(s->cache, status, problems); i < count; i++) {
+      char kind[32];
+      snprintf(kind, sizeof kind, "node-%.20s", problems[i].check);
+      report(s, kind, "", name, NODE_PROBLEM_MS, "node %s: %s; %s", name, problems[i].text, problems[i].remedy);
+    }
   }
 }
 

@@ -15,6 +15,7 @@
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/views/backup_health.h"
 
 #define AGENT_TIMEOUT (8 * NS_PER_SEC)
@@ -97,8 +98,17 @@ static void report_json(const struct doctor_report *r, unsigned counts[3], struc
   }
 }
 
+static bool is_found_wrong(const Node__Diagnosis *found, const char *check) {
+  for (size_t i = 0; found && i < found->n_findings; i++)
+    if (PB_GET(found->findings[i], level, 0) == DOCTOR_WRONG && strcmp(PB_STR(found->findings[i]->check), check) == 0)
+      return true;
+  return false;
+}
+
 static void node_json(struct examined *n, unsigned counts[3], struct api_json *json) {
+  const struct api_cache *cache = &n->all->request->api->cache;
   struct doctor_report skew = {0};
+  struct node_problem problems[NODE_PROBLEMS_MAX];
   api_json_object(json, NULL);
   api_json_str(json, "node", n->name);
   api_json_array(json, "findings");
@@ -108,6 +118,12 @@ static void node_json(struct examined *n, unsigned counts[3], struct api_json *j
   else if (n->found->has_now_ms)
     doctor_check_skew(&skew, n->name, n->ahead_ms, n->rtt_ms);
   report_json(&skew, counts, json);
+  for (size_t i = 0, count = node_problems(cache, api_cache_node_status(cache, n->name), problems); i < count; i++) {
+    if (is_found_wrong(n->found, problems[i].check))
+      continue;
+    finding_json(json, problems[i].check, DOCTOR_WRONG, problems[i].text, problems[i].remedy);
+    counts[DOCTOR_WRONG]++;
+  }
   for (size_t i = 0; n->found && i < n->found->n_findings && i < DOCTOR_MAX; i++) {
     const Node__Finding *f = n->found->findings[i];
     unsigned level = PB_GET(f, level, 0) < 3 ? PB_GET(f, level, 0) : 2;

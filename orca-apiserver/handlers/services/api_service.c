@@ -79,6 +79,7 @@ void api_get_status(struct api_request *r) {
   api_json_array_end(&json);
   jobs_json(r, project, &h, &json);
   api_json_array(&json, "problems");
+  health_summary_remedies(cache, &json);
   if (r->api->listeners)
     api_listeners_problems(r->api->listeners, &json);
   if (r->api->gateway)

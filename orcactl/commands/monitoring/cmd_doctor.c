@@ -108,7 +108,8 @@ int cmd_doctor(struct ctl *ctl) {
         findings(ctl, title, json_object_get(node, "findings"), &tally);
       }
     }
-    printf("\n%u well, %u to look at, %u wrong\n", tally.well, tally.warnings, tally.wrong);
+    printf("\n%u healthy, %u warning%s, %u error%s\n", tally.well, tally.warnings, tally.warnings == 1 ? "" : "s", tally.wrong,
+           tally.wrong == 1 ? "" : "s");
   }
   json_decref(here);
   json_decref(reply);

@@ -37,9 +37,9 @@ def test_the_first_deploy_and_an_update(cluster):
         one = c.service("web")["service"]
         assert one["status"] == "pending" and one["last_error"] == MISSING, one
         time.sleep(0.2)
-    assert c.ctl("status").stdout.startswith("Not well: shop/web is pending: " + MISSING)
+    assert c.ctl("status").stdout.startswith("Not healthy: shop/web is pending: " + MISSING)
     c.ctl("secrets", "set", "DB_URL", "one", "--project", "shop")
-    wait_for(lambda: c.ctl("status").stdout.startswith("All is well: 1 service, 1 of 1"), message="it runs")
+    wait_for(lambda: c.ctl("status").stdout.startswith("Healthy: 1 service, 1 of 1"), message="it runs")
 
     # An update: the old instance goes on.
     done = c.deploy("shop", service("${secrets.OTHER}"), check=False)
@@ -51,5 +51,5 @@ def test_the_first_deploy_and_an_update(cluster):
     assert "shop/web is pending: secret shop/OTHER is missing" in c.ctl("status").stdout
     assert [x["Id"] for x in c.running("shop/web")] == [x["Id"] for x in old]
     c.ctl("secrets", "set", "OTHER", "two", "--project", "shop")
-    wait_for(lambda: c.ctl("status").stdout.startswith("All is well: 1 service, 1 of 1 instance ready\n"), message="the update completes")
+    wait_for(lambda: c.ctl("status").stdout.startswith("Healthy: 1 service, 1 of 1 instance ready\n"), message="the update completes")
     assert [x["Id"] for x in c.running("shop/web")] != [x["Id"] for x in old]

@@ -24,7 +24,7 @@ def test_a_backup_without_its_hook_or_a_volume_is_not_complete(cluster):
     c = cluster
     db = service(IMAGE, volumes=["data", "dump", "logs"], more='[service.backup]\npre_hook = "touch /dump/all"\nexclude = ["data"]')
     c.deploy("shop", db)
-    assert summary(c).startswith("All is well") and "no backup: there is no target" in summary(c)
+    assert summary(c).startswith("Healthy") and "no backup: there is no target" in summary(c)
     deploy(c, settings(local(c.dir / "disk")), db)
     assert "volume shop/dump and 1 more have no backup" in summary(c)
     assert "has no volume other" in c.ctl("backup", "create", "shop/db", "--exclude", "other", check=False).stderr

@@ -45,7 +45,7 @@ def test_a_removed_node_leaves_its_volume_lost_and_brings_back_an_old_copy():
         assert "volume shop/data is given up; it has no backup" in c.ctl("node", "rm", "n2", "--force", "--yes").stderr
         wait_for(lambda: is_pending_for_its_volume(c), 30, message="the service waits")
         status = c.ctl("status", check=False).stdout
-        assert "Not well: volume shop/data is lost: its node n2 was removed" in status and "`orcactl volume reset shop/data`" in status, status
+        assert "Not healthy: volume shop/data is lost: its node n2 was removed" in status and "`orcactl volume reset shop/data`" in status, status
         assert c.deploy("shop", service(more='volumes = ["data:/data"]\nenv = { A = "1" }'), check=False, timeout=30).returncode != 0
 
         c.ctl("volume", "reset", "shop/data", "--yes")
@@ -224,7 +224,7 @@ def test_the_procedure_for_a_lost_node():
             backups.shell(c, block)
         runs_on(c, "n1")
         runs_on(c, "n1", "cache")
-        assert read(c) == "saved" and "All is well" in c.ctl("status").stdout
+        assert read(c) == "saved" and "Healthy" in c.ctl("status").stdout
 
 
 @pytest.mark.long

@@ -35,7 +35,7 @@ def test_what_is_well_and_what_is_not(cluster):
     assert not any("can't report" in text for text in said)
     assert sum(text.startswith("the clock is ") for text in said) == 1, said  # one machine has one clock
     text = cluster.ctl("doctor", check=False).stdout
-    assert "node n1" in text and "✓" in text and " well, " in text
+    assert "node n1" in text and "✓" in text and " healthy, " in text
 
     # A key that others can read.
     key = cluster.run / "keys" / "agent.key"

@@ -37,7 +37,7 @@ def headline(c):
 
 def test_a_service_that_is_well(cluster):
     cluster.deploy("shop", spec())
-    wait_for(lambda: headline(cluster).startswith("All is well: 1 service, 1 of 1 instance ready"))
+    wait_for(lambda: headline(cluster).startswith("Healthy: 1 service, 1 of 1 instance ready"))
     told = wait_for(lambda: (e := explain(cluster, "web")) and all(p["up_to_date"] for p in e["route"]["proxies"]) and e)
     instance = told["instances"][0]
     assert told["route"]["domains"] == ["web.test"] and told["route"]["endpoints"] == 1
@@ -49,7 +49,7 @@ def test_a_service_that_is_well(cluster):
 
 def test_pending_for_memory(cluster):
     cluster.deploy("shop", spec(extra="", more='[service.resources]\nmemory = "900Gi"'), "--no-wait")
-    wait_for(lambda: headline(cluster).startswith("Not well: shop/web is pending: no node fits: n1: memory: needs"))
+    wait_for(lambda: headline(cluster).startswith("Not healthy: shop/web is pending: no node fits: n1: memory: needs"))
     instance = explain(cluster, "web")["instances"][0]
     assert instance["node"] == "" and not instance["receives"] and instance["receives_not"].startswith("it is not assigned to a node yet: no node fits")
     assert "does not fit" in cluster.ctl("explain", "web").stdout
@@ -90,11 +90,11 @@ def test_node_and_scheduler_away(cluster):
         wait_for(lambda: "node n1 is unreachable" in headline(cluster), 30)
     finally:
         os.kill(agent, signal.SIGCONT)
-    wait_for(lambda: headline(cluster).startswith("All is well"), 30)
+    wait_for(lambda: headline(cluster).startswith("Healthy"), 30)
     store = cluster.pid("store")
     os.kill(store, signal.SIGSTOP)
     try:
         wait_for(lambda: "the store is not reachable" in summary(cluster), 30)
     finally:
         os.kill(store, signal.SIGCONT)
-    wait_for(lambda: headline(cluster).startswith("All is well"), 40)
+    wait_for(lambda: headline(cluster).startswith("Healthy"), 40)

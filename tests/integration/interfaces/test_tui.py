@@ -36,7 +36,7 @@ def shop(cluster):
 
 def test_views_changes_and_a_shell(shop):
     with Terminal(shop, "tui") as t:
-        t.sees("All is well", "shop/web", "running", "2/2")
+        t.sees("Healthy", "shop/web", "running", "2/2")
         t.type(ENTER, "shop/web.1", "shop/web.2", "RESTARTS")
         t.type("l", "web.1 | it has begun", "web.1 | red  text")
         t.type(ESC, "RESTARTS")

@@ -27,7 +27,7 @@ def test_only_jobs_are_deployed(cluster):
     assert "nothing is deployed yet" in cluster.ctl("status").stdout
     cluster.deploy("shop", job("hello", "echo one; echo two; echo three", 'schedule = "0 0 1 1 *"'))
     status = cluster.ctl("status").stdout
-    assert status.splitlines()[0] == "All is well: 1 job" and "shop/hello" in status and "0 0 1 1 *" in status
+    assert status.splitlines()[0] == "Healthy: 1 job" and "shop/hello" in status and "0 0 1 1 *" in status
     explained = cluster.ctl("explain", "hello").stdout
     assert "job shop/hello: waiting" in explained and re.search(r"next run in \w+ \(\d{4}-01-01T00:00:00Z\)", explained) and "It has not run yet" in explained
     assert cluster.ctl("logs", "hello").stdout == ""
@@ -79,13 +79,13 @@ def test_why_a_run_waits_and_what_failed(cluster):
     text = wait_for(lambda: (t := cluster.ctl("explain", "huge").stdout) and "does not fit" in t and t, message="verdicts")
     assert "job wait/huge: pending" in text and "memory" in text
     first = cluster.ctl("status").stdout.splitlines()[0]
-    assert first.startswith("Not well: job wait/huge is pending")
+    assert first.startswith("Not healthy: job wait/huge is pending")
     forget(cluster, "wait", "huge")
     cluster.deploy("fails", job("bad", "echo it went wrong; exit 9"))
     ended_runs = wait_for(lambda: [r for r in runs(cluster, "bad", "fails") if r["state"] == "failed" and r["log"]], message="failed")
     assert ended_runs[0]["exit_code"] == 9
     first = cluster.ctl("status").stdout.splitlines()[0]
-    assert first == "Not well: the last run of job fails/bad has failed: exit code 9", first
+    assert first == "Not healthy: the last run of job fails/bad has failed: exit code 9", first
     text = cluster.ctl("explain", "bad").stdout
     assert "run 1: failed on n1" in text and "exit code 9" in text and "| it went wrong" in text
     history = cluster.ctl("history", "bad", check=False)

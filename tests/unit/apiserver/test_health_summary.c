@@ -22,42 +22,42 @@ static void add(struct health_summary *h, const char *name, const char *status, 
 static void a_healthy_cluster(void **state) {
   (void)state;
   struct health_summary h = {0};
-  assert_string_equal(line(&h), "All is well: nothing is deployed yet");
+  assert_string_equal(line(&h), "Healthy: nothing is deployed yet");
   struct health_summary noted = {0}, other = {.project = "shp"};
   health_summary_add(&noted, 10, "a certificate ends soon");
-  assert_string_equal(line(&noted), "All is well: nothing is deployed yet; a certificate ends soon");
-  assert_string_equal(line(&other), "All is well: project shp has no services or jobs");
+  assert_string_equal(line(&noted), "Healthy: nothing is deployed yet; a certificate ends soon");
+  assert_string_equal(line(&other), "Healthy: project shp has no services or jobs");
   add(&h, "web", "running", "", 2, 2, false);
-  assert_string_equal(line(&h), "All is well: 1 service, 2 of 2 instances ready");
+  assert_string_equal(line(&h), "Healthy: 1 service, 2 of 2 instances ready");
   struct health_summary surge = {0};
   add(&surge, "web", "deploying", "", 4, 3, false);
-  assert_string_equal(line(&surge), "All is well: 1 service, 3 of 3 instances ready; shop/web is being deployed");
+  assert_string_equal(line(&surge), "Healthy: 1 service, 3 of 3 instances ready; shop/web is being deployed");
   add(&h, "db", "stopped", "", 0, 0, false);
-  assert_string_equal(line(&h), "All is well: 2 services, 2 of 2 instances ready");
+  assert_string_equal(line(&h), "Healthy: 2 services, 2 of 2 instances ready");
   add(&h, "api", "deploying", "", 0, 1, false);
-  assert_string_equal(line(&h), "All is well: 3 services, 2 of 3 instances ready; shop/api is being deployed");
+  assert_string_equal(line(&h), "Healthy: 3 services, 2 of 3 instances ready; shop/api is being deployed");
   add(&h, "old", "running", "", 1, 1, true);
-  assert_string_equal(line(&h), "All is well: 4 services, 3 of 4 instances ready; shop/api is being deployed; shop/old runs with outdated secrets");
+  assert_string_equal(line(&h), "Healthy: 4 services, 3 of 4 instances ready; shop/api is being deployed; shop/old runs with outdated secrets");
 }
 
 static void the_two_most_important_reasons_are_shown(void **state) {
   (void)state;
   struct health_summary h = {0};
   add(&h, "web", "degraded", "", 1, 2, false);
-  assert_string_equal(line(&h), "Not well: shop/web has too few ready instances");
+  assert_string_equal(line(&h), "Not healthy: shop/web has too few ready instances");
   add(&h, "db", "crashing", "exit code 1", 0, 1, false);
-  assert_string_equal(line(&h), "Not well: shop/db is in a crash loop: exit code 1; shop/web has too few ready instances");
+  assert_string_equal(line(&h), "Not healthy: shop/db is in a crash loop: exit code 1; shop/web has too few ready instances");
   add(&h, "api", "pending", "no node fits: n1: memory: needs 80 MiB, 20 MiB free", 0, 1, false);
   add(&h, "x", "deploying", "", 0, 1, false);
   assert_string_equal(
       line(&h),
-      "Not well: shop/db is in a crash loop: exit code 1; shop/api is pending: no node fits: n1: memory: needs 80 MiB, 20 MiB free (and 1 more)");
+      "Not healthy: shop/db is in a crash loop: exit code 1; shop/api is pending: no node fits: n1: memory: needs 80 MiB, 20 MiB free (and 1 more)");
   add(&h, "y", "failed", "no progress for 300 s", 0, 1, false);
   health_summary_add(&h, 98, "the store's disk is full: changes are refused");
-  assert_memory_equal(line(&h), "Not well: the store's disk is full: changes are refused; shop/y has failed: no progress for 300 s (and 3 more)",
+  assert_memory_equal(line(&h), "Not healthy: the store's disk is full: changes are refused; shop/y has failed: no progress for 300 s (and 3 more)",
                       100);
   health_summary_add(&h, 100, "the store is away");
-  assert_memory_equal(line(&h), "Not well: the store is away; the store's disk is full", 50);
+  assert_memory_equal(line(&h), "Not healthy: the store is away; the store's disk is full", 50);
 }
 
 static void jobs(void **state) {
@@ -71,29 +71,29 @@ static void jobs(void **state) {
   job.project = project;
   job.name = name;
   headline_job(&h, &job, NULL, NULL, NULL);
-  assert_string_equal(line(&h), "All is well: 1 job");
+  assert_string_equal(line(&h), "Healthy: 1 job");
   headline_job(&h, &job, &told, &last, NULL);
   add(&h, "web", "running", "", 2, 2, false);
-  assert_string_equal(line(&h), "All is well: 1 service, 2 jobs, 2 of 2 instances ready");
+  assert_string_equal(line(&h), "Healthy: 1 service, 2 jobs, 2 of 2 instances ready");
   last.state = MODEL__RUN_STATE__RUN_SUCCEEDED;
   headline_job(&h, &job, &told, &last, NULL);
   assert_int_equal(h.wrong, 0);
   last.state = MODEL__RUN_STATE__RUN_FAILED;
   last.reason = reason;
   headline_job(&h, &job, &told, &last, NULL);
-  assert_string_equal(line(&h), "Not well: the last run of job shop/nightly has failed: exit code 3");
+  assert_string_equal(line(&h), "Not healthy: the last run of job shop/nightly has failed: exit code 3");
   last.state = MODEL__RUN_STATE__RUN_TIMED_OUT;
   h = (struct health_summary){0};
   headline_job(&h, &job, &told, &last, NULL);
-  assert_memory_equal(line(&h), "Not well: the last run of job shop/nightly has timed out", 50);
+  assert_memory_equal(line(&h), "Not healthy: the last run of job shop/nightly has timed out", 50);
   instance.reason = nowhere;
   h = (struct health_summary){0};
   headline_job(&h, &job, &told, &last, &instance);
-  assert_string_equal(line(&h), "Not well: job shop/nightly is pending: no node fits");
+  assert_string_equal(line(&h), "Not healthy: job shop/nightly is pending: no node fits");
   told.error = zone;
   h = (struct health_summary){0};
   headline_job(&h, &job, &told, &last, NULL);
-  assert_string_equal(line(&h), "Not well: job shop/nightly: time zone X is not known here");
+  assert_string_equal(line(&h), "Not healthy: job shop/nightly: time zone X is not known here");
 }
 
 static void further_reasons_are_counted(void **state) {
@@ -120,14 +120,14 @@ static void nodes_and_scheduler(void **state) {
   assert_int_equal(api_cache_put_message(&cache, "/nodes/n1", &node.base, 1, NULL), 0);
   assert_int_equal(api_cache_put_message(&cache, "/node-status/n1", &status.base, 2, NULL), 0);
   health_summary_cluster(&h, &cache, NULL);
-  assert_string_equal(line(&h), "Not well: no scheduler leads: nothing new is placed; node n1 is unreachable: agent is not connected");
+  assert_string_equal(line(&h), "Not healthy: no scheduler leads: nothing new is placed; node n1 is unreachable: agent is not connected");
   PB_SET(&status, state, MODEL__NODE_STATE__NODE_READY);
   status.docker_error = docker;
   assert_int_equal(api_cache_put_message(&cache, "/node-status/n1", &status.base, 3, NULL), 0);
   assert_int_equal(api_cache_put_message(&cache, KEY_SCHEDULER_LEADER, &leader.base, 4, NULL), 0);
   h = (struct health_summary){0};
   health_summary_cluster(&h, &cache, NULL);
-  assert_string_equal(line(&h), "Not well: Docker on node n1 does not answer: connection refused");
+  assert_string_equal(line(&h), "Not healthy: node n1: Docker does not answer: connection refused");
   api_cache_fini(&cache);
 }
 
@@ -152,16 +152,16 @@ static void certificates(void **state) {
   cert.last_error = why;
   assert_int_equal(api_cache_put_message(&cache, "/certs/shop.example.com", &cert.base, 2, NULL), 0);
   health_summary_certificates(&h, &cache, &spec, 100 * day);
-  assert_string_equal(line(&h), "Not well: shop.example.com has no certificate: port 80 is closed");
+  assert_string_equal(line(&h), "Not healthy: shop.example.com has no certificate: port 80 is closed");
   static const struct {
     int days;
     bool own;
     const char *text;
-  } cases[] = {{40, true, "All is well: nothing is deployed yet"},
-               {20, false, "All is well: nothing is deployed yet"},
-               {20, true, "All is well: nothing is deployed yet; the certificate of shop.example.com expires in 20 days"},
-               {3, false, "Not well: the certificate of shop.example.com expires in 3 days"},
-               {-1, true, "Not well: the certificate of shop.example.com has expired"}};
+  } cases[] = {{40, true, "Healthy: nothing is deployed yet"},
+               {20, false, "Healthy: nothing is deployed yet"},
+               {20, true, "Healthy: nothing is deployed yet; the certificate of shop.example.com expires in 20 days"},
+               {3, false, "Not healthy: the certificate of shop.example.com expires in 3 days"},
+               {-1, true, "Not healthy: the certificate of shop.example.com has expired"}};
   cert.last_error = NULL;
   cert.has_chain_pem = 1;
   cert.chain_pem = (ProtobufCBinaryData){.len = 3, .data = chain};

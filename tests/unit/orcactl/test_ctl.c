@@ -149,7 +149,9 @@ static void test_sub_verbs(void **state) {
   assert_string_equal(ctl.argv[1], "-v");
   assert_string_equal(ctl_value(&ctl, "project"), "shop");
   assert_true(ctl.output == CTL_JSON);
-  assert_int_equal(PARSE(&ctl, &stop, "secrets"), CTL_USAGE);
+  assert_int_equal(PARSE(&ctl, &stop, "secrets"), CTL_OK);
+  assert_string_equal(ctl.command->name, "secrets list");
+  assert_int_equal(PARSE(&ctl, &stop, "import"), CTL_USAGE);
   assert_int_equal(PARSE(&ctl, &stop, "secrets", "--help"), CTL_OK);
   assert_int_equal(PARSE(&ctl, &stop, "secrets", "lst"), CTL_USAGE);
   assert_int_equal(PARSE(&ctl, &stop, "secrets set", "A"), CTL_USAGE);
@@ -251,6 +253,14 @@ static void test_progress(void **state) {
   assert_string_equal(buf_str(&out), "shop/api  deploying     1/2 ready  one of two\n");
   feed(&p, "progress", "{\"service\":\"shop/api\",\"state\":\"deploying\",\"phase\":\"\",\"ready\":0,\"replicas\":2,\"old_ready\":2}", &out);
   assert_string_equal(buf_str(&out), "shop/api  deploying     0/2 ready, 2 old still serving\n");
+  feed(&p, "progress", "{\"service\":\"shop/api\",\"state\":\"deploying\",\"phase\":\"0 of 2 available\",\"ready\":0,\"replicas\":2}", &out);
+  assert_string_equal(buf_str(&out), "");
+  for (int crash = 0; crash < 2; crash++) {
+    feed(&p, "progress", "{\"service\":\"shop/api\",\"state\":\"deploying\",\"last_error\":\"exit code 3\",\"replicas\":2}", &out);
+    assert_string_equal(buf_str(&out), crash ? "" : "shop/api  deploying     0/2 ready  exit code 3\n");
+    feed(&p, "progress", "{\"service\":\"shop/api\",\"state\":\"deploying\",\"replicas\":2}", &out);
+    assert_string_equal(buf_str(&out), "");
+  }
   feed(&p, "done",
        "{\"ok\":false,\"services\":[{\"service\":\"shop/api\",\"state\":\"rolled_back\",\"reason\":\"it "
        "\\u001b[1mcrashed\"},{\"service\":\"a/b\",\"state\":\"running\",\"reason\":\"\"}]}",

@@ -13,7 +13,7 @@
 #include "orcactl/tui/tui.h"
 
 #define STATUS                                                                                                                                       \
-  "{'well': false, 'summary': 'Not well: shop/api has failed', 'jobs': [], 'services': ["                                                            \
+  "{'well': false, 'summary': 'Not healthy: shop/api has failed', 'jobs': [], 'services': ["                                                         \
   "{'project': 'shop', 'name': 'web', 'status': 'running', 'replicas': 2, 'ready_replicas': 2, 'image': 'web:1', 'revision': 3, 'memory': 1024},"    \
   "{'project': 'shop', 'name': 'api', 'status': 'failed', 'replicas': 1, 'ready_replicas': 0, 'image': 'api:1', 'revision': 1, 'memory': 0,"         \
   " 'last_error': 'no such image \\u001b[31m'}]}"
@@ -112,7 +112,7 @@ static void test_problems_come_first(void **state) {
   (void)state;
   struct screen s;
   start(&s, 24, 80);
-  sees(&s, "Not well: shop/api has failed");
+  sees(&s, "Not healthy: shop/api has failed");
   const char *api = strstr(s.text, "shop/api  failed"), *web = strstr(s.text, "shop/web  running");
   assert_true(api && web && api < web);
   sees(&s, "no such image    "); /* without its escape sequence */
