@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/alloc.h"
+#include "common/bus/pb.h"
 #include "common/log.h"
 #include "orca-apiserver/rest/api.h"
 
@@ -117,6 +118,20 @@ static void fail_batches(struct gw_reports *r, const struct err *err) {
 
 static void send_batch(struct gw_reports *r);
 
+/* An event about a node's state belongs to the write of its status. Where that was dropped, the other master has stored its own event. */
+static void drop_node_events(struct gw_reports *r) {
+  struct gw_batch *batch = r->in_flight;
+  size_t kept = 0;
+  for (size_t i = 0; i < batch->event_count; i++) {
+    Model__Event *event = batch->events[i];
+    if (api_report_batch_is_outdated(r->round, event))
+      pb_free(event);
+    else
+      batch->events[kept++] = event;
+  }
+  batch->event_count = kept;
+}
+
 /* Another master has stored newer statuses: what remains is stored without them. */
 static void on_conflict_visible(void *arg) {
   struct gw_reports *r = arg;
@@ -127,6 +142,7 @@ static void on_conflict_visible(void *arg) {
     fail_batches(r, &err);
     return;
   }
+  drop_node_events(r);
   err_set(&err, ERR_CONFLICT, "another master has stored the node's status meanwhile: report again");
   if (reported)
     answer(r->in_flight, &err);

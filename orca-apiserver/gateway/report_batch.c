@@ -435,6 +435,15 @@ void api_report_batch_set_suspected(struct api_report_batch *r, const char *node
     node_event(r, node, "node.suspected", "it answers neither other nodes nor a master: requests go to other instances", "warn", now_ms);
 }
 
+bool api_report_batch_is_outdated(const struct api_report_batch *r, const Model__Event *event) {
+  char key[KEY_MAX];
+  const char *kind = PB_STR(event->kind);
+  if (strcmp(kind, "node.ready") != 0 && strcmp(kind, "node.unreachable") != 0 && strcmp(kind, "node.suspected") != 0)
+    return false;
+  key_named(key, KEY_NODE_STATUS, PB_STR(event->node));
+  return !api_smap_has(&r->in_flight, key) && !api_smap_has(&r->writes, key);
+}
+
 void api_report_batch_add_event(struct api_report_batch *r, const Model__Event *event) {
   ARRAY_PUSH(r->events, r->event_count, r->event_size) = (Model__Event *)(void *)pb_clone(&event->base);
 }
@@ -475,14 +484,8 @@ static const Model__NodeStatus *sanitize_node(struct api_report_batch *r, const 
   char key[KEY_MAX];
   if (!said)
     return NULL;
-  char *const texts[] = {said->version,
-                         said->docker_version,
-                         said->docker_error,
-                         said->overlay_error,
-                         said->kernel,
-                         said->arch,
-                         said->packages,
-                         said->package_work ? said->package_work->error : NULL};
+  char *const texts[] = {said->version, said->docker_version, said->docker_error, said->overlay_error,
+                         said->kernel,  said->arch,           said->packages,     said->package_work ? said->package_work->error : NULL};
   for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
     sanitize_text(texts[i], 512);
   for (size_t i = 0; i < said->n_faults; i++) {

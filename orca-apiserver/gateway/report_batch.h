@@ -53,6 +53,8 @@ void api_report_batch_add(struct api_report_batch *r, const char *node, const No
 void api_report_batch_set_unreachable(struct api_report_batch *r, const char *node, bool machine_answers, int64_t now_ms);
 void api_report_batch_set_suspected(struct api_report_batch *r, const char *node, bool suspected, int64_t now_ms);
 void api_report_batch_add_drained(struct api_report_batch *r, const Model__Instance *instance);
+/* After api_report_batch_drop_conflicts(): whether the event tells of a node's state that is no longer written. */
+bool api_report_batch_is_outdated(const struct api_report_batch *r, const Model__Event *event);
 void api_report_batch_add_event(struct api_report_batch *r, const Model__Event *event); /* copied */
 
 #endif

@@ -7,6 +7,7 @@ import signal
 import subprocess
 
 import pytest
+from masters import three_masters
 from orca import APP, Cluster, docker, wait_for
 from servers.private_docker import PrivateDocker
 
@@ -56,6 +57,17 @@ def test_a_service_on_a_dead_node_is_down_and_others_are_deployed(cluster):
     assert "receives requests" not in cluster.ctl("explain", "shop/web").stdout
     cluster.write("other", web('env = {TEXT = "two"}'))
     cluster.ctl("-C", str(cluster.infra), "deploy", "other/web")
+
+
+def test_three_masters_tell_of_a_silent_node_once(cluster):
+    three_masters(cluster)
+    n4 = cluster.join("n4")
+    for _ in range(3):
+        with n4.frozen("agent", "proxy"):
+            wait_for(lambda: n4.state() == "unreachable")
+        wait_for(lambda: n4.state() == "ready")
+    kinds = [event["kind"] for event in cluster.api("GET", "/api/v1/events?limit=200").json()["events"] if event["node"] == "n4"]
+    assert kinds.count("node.suspected") <= 3 and kinds.count("node.ready") == 4, kinds
 
 
 def test_a_further_node_gets_an_instance_of_a_per_node_service(cluster):
