@@ -21,6 +21,7 @@
 #include "orca-agent/backup/backup_relay.h"
 #include "orca-agent/builds/image_build.h"
 #include "orca-agent/keeper/keeper_rpc.h"
+#include "orca-agent/logs/kept_logs.h"
 #include "orca-agent/logs/log_files.h"
 #include "orca-agent/logs/log_tail.h"
 #include "orca-agent/logs/log_stream.h"
@@ -71,12 +72,20 @@ static void gone(struct agent *a, const struct agent_action *act) {
     report_gone(&a->report, act->instance);
 }
 
+static void remove_container(struct agent *a, const struct agent_action *act) {
+  kept_logs_save(a->kept_logs, act);
+  if (!log_streams_hold(a->logs, act))
+    agent_docker_do(a, act);
+}
+
 static void carry_out(struct agent *a, const struct agent_action *act) {
   switch (act->kind) {
   case AGENT_ACT_INSTANCE:
     if (act->op_kind == AGENT_OP_PREPARE)
       agent_prepare(a, act);
-    else if (act->op_kind != AGENT_OP_REMOVE || !log_streams_hold(a->logs, act))
+    else if (act->op_kind == AGENT_OP_REMOVE)
+      remove_container(a, act);
+    else
       agent_docker_do(a, act);
     break;
   case AGENT_ACT_LIST:
@@ -191,6 +200,7 @@ int agent_open(struct agent *a, struct daemon *d, struct err *err) {
   a->backups = backup_relay_open(a);
   a->logs = log_streams_open(a);
   a->log_tail = log_tail_open(a);
+  a->kept_logs = kept_logs_open(a);
   a->forwarder = forwarder_open(a);
   a->assets = assets_open(a);
   a->log_files = log_files_open(a);
@@ -239,6 +249,7 @@ void agent_close(struct agent *a) {
   usage_close(a->usage);
   http_client_free(a->http);
   bus_free(a->bus);
+  kept_logs_close(a->kept_logs);
   log_files_close(a->log_files);
   cleaner_close(a->cleaner);
   verdicts_close(a->verdicts);

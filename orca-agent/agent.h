@@ -40,6 +40,7 @@ struct agent {
   struct node_checks *checks;
   struct log_streams *logs;
   struct log_tail *log_tail;
+  struct kept_logs *kept_logs;
   struct verdicts *verdicts;
   struct exec_marks *exec_marks;
   struct exec_sessions *execs;

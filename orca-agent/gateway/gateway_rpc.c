@@ -21,6 +21,7 @@
 #include "orca-agent/gateway/alone.h"
 #include "orca-agent/gateway/image_query.h"
 #include "orca-agent/keeper/keeper_rpc.h"
+#include "orca-agent/logs/kept_logs.h"
 #include "orca-agent/logs/log_stream.h"
 #include "orca-agent/network/addresses.h"
 #include "orca-agent/network/network.h"
@@ -382,7 +383,10 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
       exec_sessions_input(g->a->execs, call, said->exec_input);
     break;
   case NODE__CALL__BODY_READ_LOGS:
-    log_streams_read(g->a->logs, call, said->read_logs);
+    if (said->read_logs->has_previous_since_ms)
+      kept_logs_read(g->a->kept_logs, call, said->read_logs);
+    else
+      log_streams_read(g->a->logs, call, said->read_logs);
     break;
   case NODE__CALL__BODY_WATCH_FIGURES:
     usage_watch(g->a->usage, PB_GET(said->watch_figures, interval_ms, 0), PB_GET(said->watch_figures, for_ms, 0));

@@ -617,7 +617,7 @@ static void on_limit(void *arg) {
 bool log_streams_hold(struct log_streams *all, const struct agent_action *removal) {
   bool any = false;
   for (struct log_stream *s = all->streams; s; s = s->next)
-    any |= strcmp(s->instance, removal->instance) == 0 && strcmp(s->container, removal->container) == 0;
+    any |= strcmp(s->instance, removal->instance) == 0 && (strcmp(s->container, removal->container) == 0 || (s->sink && !s->follow));
   struct held *h = any ? xmalloc(sizeof *h) : NULL;
   if (!h)
     return false;

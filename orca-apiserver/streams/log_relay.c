@@ -27,7 +27,7 @@ struct chunk {
   int64_t arrived;
 };
 
-struct source { /* one instance */
+struct source { /* one instance; with `previous`, one node */
   struct relay *relay;
   uint64_t number, epoch;
   char id[INSTANCE_ID_MAX], node[64];
@@ -52,7 +52,9 @@ struct relay {
   uint64_t only;    /* only this instance; 0: all */
   bool job;         /* its runs are instances; the last lines of finished ones are stored with the run */
   bool follow, events, timestamps, begun, any_output;
-  uint64_t run; /* only this run of a job, and the stream ends with it; 0: all */
+  bool previous;      /* what nodes have kept of removed instances */
+  int64_t created_ms; /* of the service or job */
+  uint64_t run;       /* only this run of a job, and the stream ends with it; 0: all */
   uint64_t tail;
   bool has_tail;
   int64_t since_ns;
@@ -311,6 +313,8 @@ static void request_log(struct source *s, struct bus_conn *conn) {
   read.instance = s->id;
   read.container = *r->sidecar ? r->sidecar : NULL;
   PB_SET(&read, follow, r->follow);
+  if (r->previous)
+    PB_SET(&read, previous_since_ms, r->created_ms);
   bool resumed = r->resume.began_ns || r->resume.count;
   if (s->mark.ns) {
     PB_SET(&read, after_ns, s->mark.ns);
@@ -374,6 +378,21 @@ static const Model__JobRun *kept_run(const struct relay *r) {
       return run;
   }
   return NULL;
+}
+
+/* Any node may have run an instance. */
+static void add_node_sources(struct relay *r) {
+  struct api_records all = api_records(&r->request->api->cache, API_NODES);
+  for (const Model__Node *node; r->count < SOURCES_MAX && (node = api_next(&all));) {
+    struct source *s = xmalloc(sizeof *s);
+    *s = (struct source){.relay = r, .first = true, .known = true};
+    if (r->only)
+      instance_id(s->id, r->project, r->name, r->only);
+    else
+      snprintf(s->id, sizeof s->id, "%s/%s", r->project, r->name);
+    api_text_copy(s->node, sizeof s->node, node->name);
+    ARRAY_PUSH(r->sources, r->count, r->size) = s;
+  }
 }
 
 static void update_sources(struct relay *r) {
@@ -451,6 +470,12 @@ static void relay_free(void *arg) {
 
 static void emit(struct source *s, int64_t until, struct buf *out) {
   const Node__LogChunk *chunk = s->chunks[0].item->log;
+  if (s->relay->previous && s->number != chunk->number) {
+    end_partial_line(s->relay, out);
+    s->number = chunk->number;
+    s->mark = (struct log_mark){0};
+    instance_id(s->id, s->relay->project, s->relay->name, s->number);
+  }
   if (s->lost)
     write_note(s->relay, out, s->id, "lines are missing here: they were deleted by log rotation before they were read");
   s->lost = false;
@@ -563,7 +588,7 @@ static enum api_piece fill(void *arg, struct buf *out) {
   write_notes(r, out);
   if (is_over(r)) {
     end_partial_line(r, out);
-    if (r->job && (!r->follow || r->run) && !r->any_output && !resumed)
+    if (r->job && !r->previous && (!r->follow || r->run) && !r->any_output && !resumed)
       write_kept_lines(r, out);
     return API_PIECE_LAST;
   }
@@ -586,6 +611,7 @@ static int find_subject(struct api_request *request, struct relay *r, struct err
   api_text_copy(r->project, sizeof r->project, of.project);
   api_text_copy(r->name, sizeof r->name, of.name);
   r->job = of.job != NULL;
+  r->created_ms = of.job ? of.job->created_ms : of.service->created_ms;
   return 0;
 }
 
@@ -628,15 +654,19 @@ static int parse_query(struct api_request *request, struct relay *r, struct err 
   r->job |= r->run != 0; /* a release command runs like a job */
   if (r->run && !kept_run(r))
     return err_set(err, ERR_NOT_FOUND, "%s/%s has no run %" PRIu64, r->project, r->name, r->run);
+  r->previous = api_request_flag(request, "previous");
+  if (r->previous && (r->follow || r->run || resume))
+    return err_set(err, ERR_INVALID, "previous: these logs have ended: leave out follow, run, release and resume");
   if (instance && *instance) {
     const char *dot = strrchr(instance, '.'); /* accepts 3, web.3 and shop/web.3 */
     if (parse_number(dot ? dot + 1 : instance, "instance", &r->only, err) < 0)
       return -1;
     bool there = r->only && api_cache_instance(&request->api->cache, r->project, r->name, r->only);
-    if (!there && !(r->only && r->job && kept_run(r)))
-      return err_set(err, ERR_NOT_FOUND, "no such instance: %s/%s.%" PRIu64, r->project, r->name, r->only);
+    if (!there && !(r->only && (r->previous || (r->job && kept_run(r)))))
+      return err_set(err, ERR_NOT_FOUND, "no such instance: %s/%s.%" PRIu64 "; `--previous` reads the logs of removed ones", r->project, r->name,
+                     r->only);
   }
-  if (!resume && request->last_event_id)
+  if (!resume && !r->previous)
     resume = request->last_event_id;
   return resume ? log_resume_parse(resume, &r->resume, err) : 0;
 }
@@ -652,7 +682,10 @@ void api_get_logs(struct api_request *request) {
     relay_free(r);
     return;
   }
-  update_sources(r);
+  if (r->previous)
+    add_node_sources(r);
+  else
+    update_sources(r);
   open_due_streams(r, NULL);
   size_t away = 0;
   for (size_t i = 0; i < r->count; i++)

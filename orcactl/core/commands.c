@@ -146,6 +146,7 @@ const struct ctl_command ctl_commands[] = {
     {"project", 'p', "PROJECT", "the project of NAME; without NAME, all its services"},
     INSTANCE,
     CONTAINER,
+    {"previous", 0, NULL, "instead: the last lines of instances that were removed in the last 7 days"},
     {"release", 0, NULL, "only the newest release command of the service"},
     {"summarize", 0, NULL, "say in short what the newest lines are about"},
     {"timestamps", 't', NULL, "print the time of each line"}}},

@@ -270,6 +270,8 @@ static int show(struct ctl *ctl, const char *name) {
   buf_add_str(&query, follow ? "events=true&follow=true" : "events=true");
   if (ctl_flag(ctl, "release"))
     buf_add_str(&query, "&release=true");
+  if (ctl_flag(ctl, "previous"))
+    buf_add_str(&query, "&previous=true");
   bool fits = add_option(ctl, &query, "tail") == 0 && add_option(ctl, &query, "since") == 0 && add_option(ctl, &query, "instance") == 0 &&
               add_option(ctl, &query, "container") == 0 && query.len < 256;
   struct reader r = {

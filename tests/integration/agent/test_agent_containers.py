@@ -113,7 +113,7 @@ def test_what_cannot_start_says_why():
         a.spec(service("bad", '["/no/such/program"]') + service("absent").replace(IMAGE, "orca-test/absent:1").replace("stop_grace", 'pull = "never"\nstop_grace'))
         a.assign("bad")
         a.assign("absent")
-        assert "no such file" in a.status("shop/bad.1", phase="failed")["reason"]
+        assert 'the image has no program "/no/such/program"' in a.status("shop/bad.1", phase="failed")["reason"]
         assert "not on this node" in a.status("shop/absent.1", phase="failed")["reason"]
         a.assign("bad", desired="stop")
         a.assign("absent", desired="stop")

@@ -8,6 +8,7 @@ import time
 
 import pytest
 
+from agent_node import make_image
 from orca import APP, BIN, Cluster, docker, wait_for
 
 SERVICE = """
@@ -222,3 +223,26 @@ def test_an_agent_that_is_away_is_said_and_escapes_stay_out_of_terminals(cluster
     assert "\x1b[31mred" in raw
     shown = subprocess.run(["script", "-qec", f"{BIN}/orcactl logs web", "/dev/null"], env={**cluster.env, "TERM": "xterm"}, capture_output=True, text=True, check=True).stdout
     assert "red starting" in shown and "\x1b[31m" not in shown and "web.1 |" in shown
+
+
+@pytest.mark.long
+def test_logs_of_removed_instances_stay_with_their_service(cluster):
+    def previous(*options):
+        return [(line["instance"], line["text"]) for line in map(json.loads, cluster.ctl("logs", "web", "--previous", "-o", "json", *options).stdout.splitlines())]
+
+    def deploy(text):
+        cluster.deploy("shop", f'[[service]]\nname = "web"\nimage = "{make_image()}"\nstop_grace = "0s"\n'
+                               f'command = ["/bin/sh", "-c", "busybox seq 2500 | busybox sed s/^/{text}/; sleep 1000"]\n[service.deploy]\nmin_ready = "500ms"\n')
+    cluster.join("n2")
+    for text in "abc":
+        deploy(text)
+    assert previous() == [(f"shop/web.{number}", f"{text}{n}") for number, text in ((1, "a"), (2, "b")) for n in range(501, 2501)]
+    assert previous("--instance", "2", "--tail", "1") == [("shop/web.2", "b2500")]
+    assert cluster.ctl("logs", "web", "--previous", "-f", check=False).returncode
+    for file in cluster.dir.glob("*/**/agent/logs/shop.web.1.*"):
+        os.utime(file, (0, time.time() - 8 * 86400))
+    assert {instance for instance, _ in previous()} == {"shop/web.2"}
+    cluster.ctl("rm", "shop/web", "--purge", "--yes")
+    wait_for(lambda: not cluster.containers("shop/web"))
+    deploy("d")
+    assert previous() == []
