@@ -33,6 +33,8 @@
 #define KEY_PREVIEWS "/previews/"
 #define KEY_REMOVED "/removed/"
 #define KEY_ALERTS "/alerts/"
+#define KEY_NOTICES "/notices"
+#define KEY_HEARTBEAT "/heartbeat"
 #define KEY_QUEUES "/queues/"
 #define KEY_TRIGGERS "/triggers"
 #define KEY_NODES "/nodes/"

@@ -304,6 +304,8 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
   case API_PROJECTS:
   case API_PREVIEWS:
   case API_ALERTS:
+  case API_NOTICES:
+  case API_HEARTBEAT:
   case API_QUEUES:
   case API_TRIGGERS:
   case API_REMOVED:

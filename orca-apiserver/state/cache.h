@@ -40,6 +40,8 @@
   X(API_WEBHOOKS, KEY_WEBHOOKS, model__webhook__descriptor, API_KEEP_MESSAGE)                                                                        \
   X(API_REMOVED, KEY_REMOVED, model__removed__descriptor, API_KEEP_MESSAGE)                                                                          \
   X(API_ALERTS, KEY_ALERTS, model__alert__descriptor, API_KEEP_MESSAGE)                                                                              \
+  X(API_NOTICES, KEY_NOTICES, model__notice_queue__descriptor, API_KEEP_MESSAGE)                                                                     \
+  X(API_HEARTBEAT, KEY_HEARTBEAT, model__heartbeat__descriptor, API_KEEP_MESSAGE)                                                                    \
   X(API_QUEUES, KEY_QUEUES, model__queue_message__descriptor, API_KEEP_MESSAGE)                                                                      \
   X(API_TRIGGERS, KEY_TRIGGERS, model__trigger_state__descriptor, API_KEEP_MESSAGE)                                                                  \
   X(API_VOLUMES, KEY_VOLUMES, model__volume_record__descriptor, API_KEEP_MESSAGE)                                                                    \
