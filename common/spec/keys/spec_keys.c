@@ -143,10 +143,25 @@ static const struct spec_key acme_keys[] = {
      .choices = challenges,
      .otherwise = "\"http-01\"",
      .help = "How control of a domain is shown. Wildcard domains always take dns-01."},
+    {.name = "dns_provider",
+     .kind = SPEC_STRING,
+     .check = spec_check_dns_provider,
+     .help =
+         "For dns-01: who hosts the domains' DNS, by the name that `lego dnshelp` lists, like `hetzner` or `rfc2136`. Needs lego on the masters."},
+    {.name = "dns_env",
+     .kind = SPEC_MAP,
+     .flags = SPEC_SECRETS,
+     .check_name = spec_check_dns_variable,
+     .help = "The provider's variables, as `lego dnshelp -c PROVIDER` lists them. Credentials are `${secrets.NAME}`, set with `--cluster`."},
+    {.name = "dns_propagation_check",
+     .kind = SPEC_BOOL,
+     .otherwise = "true",
+     .help = "lego waits until all name servers of the domain have the record. Turn it off where the masters can't ask these."},
     {.name = "dns_hook",
      .kind = SPEC_STRING,
      .check = spec_check_absolute,
-     .help = "For dns-01: a program on the masters, called with `present` or `cleanup`, the name of a TXT record and its value. It returns once the "
+     .help = "For dns-01 without `dns_provider`: a program on the masters, called with `present` or `cleanup`, the name of a TXT record and its "
+             "value. It returns once the "
              "record is "
              "served."},
     {.name = "eab_key_id",
@@ -162,12 +177,12 @@ static const struct spec_key acme_keys[] = {
      .kind = SPEC_STRING,
      .check = spec_check_resolver,
      .otherwise = "(the master's)",
-     .help =
-         "The DNS server that says where a domain leads, before its first order: an IPv4 address, with a port or without. Set it where the masters' "
-         "own servers answer otherwise than those on the Internet."},
+     .help = "The DNS server that says where a domain leads, before its first order, and that lego asks: an IPv4 address, with a port or without. "
+             "Set it where the masters' "
+             "own servers answer otherwise than those on the Internet."},
 };
 static const struct spec_table acme_table = {"[acme]", "Certificates for the domains of services, ordered and renewed by themselves.",
-                                             &model__acme__descriptor, KEYS(acme_keys)};
+                                             &model__acme__descriptor, KEYS(acme_keys), .finish = spec_finish_acme};
 
 static const struct spec_key git_keys[] = {
     {.name = "repo",
@@ -308,6 +323,26 @@ static const struct spec_key alerts_keys[] = {
      .check = spec_check_is_secret,
      .help = "Its password: `${secrets.NAME}`, a secret of the cluster."},
     {.name = "from", .kind = SPEC_STRING, .check = spec_check_email, .otherwise = "(`email`)", .help = "The sender's address."},
+    {.name = "apprise",
+     .kind = SPEC_STRINGS,
+     .flags = SPEC_SECRETS,
+     .check = spec_check_apprise,
+     .read = spec_read_one_or_more,
+     .help = "A URL of Apprise, or several, for Telegram, Matrix, Teams and others: `${secrets.NAME}`, a secret of the cluster. Needs apprise on the "
+             "masters."},
+    {.name = "successful_deploys", .kind = SPEC_BOOL, .otherwise = "false", .help = "Each completed rollout is told too."},
+    {.name = "heartbeat",
+     .kind = SPEC_STRING,
+     .flags = SPEC_SECRETS,
+     .check = spec_check_heartbeat,
+     .help = "The address of an outside monitor, which gets a GET request again and again while the masters work. May be `${secrets.NAME}`."},
+    {.name = "heartbeat_interval",
+     .kind = SPEC_DURATION,
+     .field = "heartbeat_interval_ms",
+     .min = 1000,
+     .max = INT64_C(24) * 3600 * 1000,
+     .otherwise = "\"30s\"",
+     .help = "How often."},
     {.name = "rules", .kind = SPEC_TABLES, .table = &spec_alert_rules_table, .help = "Alerts of your own."},
 };
 static const struct spec_table alerts_table = {"[observability.alerts]", "Who is told when something is wrong, and when it has ended.",

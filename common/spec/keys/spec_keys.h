@@ -82,6 +82,8 @@ void spec_finish_job(struct spec_reader *r, const struct toml_value *table, void
 void spec_finish_backup_target(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_check_excluded_volumes(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec);
 void spec_finish_observability(struct spec_reader *r, const struct toml_value *table, void *target);
+spec_check_fn spec_check_apprise, spec_check_heartbeat, spec_check_dns_provider, spec_check_dns_variable;
+void spec_finish_acme(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_finish_alerts(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_finish_api(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_finish_token(struct spec_reader *r, const struct toml_value *table, void *target);

@@ -3,16 +3,30 @@
 
 #include "common/spec/keys/spec_keys.h"
 
+static bool is_http_url(const char *s) {
+  bool is_http = strncmp(s, "https://", 8) == 0 || strncmp(s, "http://", 7) == 0;
+  size_t len = strlen(s);
+  for (size_t i = 0; i < len; i++)
+    is_http = is_http && s[i] > ' ' && s[i] < 0x7f;
+  return is_http && len > 8 && len <= 1024;
+}
+
 const char *spec_check_webhook(const char *s) {
   static const char *const forms[] = {"slack+", "discord+", "ntfy+"};
   for (size_t i = 0; i < sizeof forms / sizeof *forms; i++)
     if (strncmp(s, forms[i], strlen(forms[i])) == 0)
       s += strlen(forms[i]);
-  bool is_http = strncmp(s, "https://", 8) == 0 || strncmp(s, "http://", 7) == 0;
-  size_t len = strlen(s);
-  for (size_t i = 0; i < len; i++)
-    is_http = is_http && s[i] > ' ' && s[i] < 0x7f;
-  return is_http && len > 8 && len <= 1024 ? NULL : "must be an address like \"https://hooks.example.com/path\"";
+  return is_http_url(s) ? NULL : "must be an address like \"https://hooks.example.com/path\"";
+}
+
+const char *spec_check_heartbeat(const char *s) {
+  return is_http_url(s) ? NULL : "must be an address like \"https://monitor.example.com/ping/ID\"";
+}
+
+/* Only texts without a reference are checked. */
+const char *spec_check_apprise(const char *s) {
+  (void)s;
+  return "must be a secret, since such URLs contain credentials: \"${secrets.NAME}\", set by `orcactl secrets set NAME --cluster`";
 }
 
 const char *spec_check_smtp(const char *s) {
@@ -29,4 +43,6 @@ void spec_finish_alerts(struct spec_reader *r, const struct toml_value *table, v
     spec_fault(r, toml_get(table, "email"), "needs `smtp`, the mail server");
   if (!toml_get(table, "smtp_user") != !toml_get(table, "smtp_password"))
     spec_fault(r, table, "`smtp_user` and `smtp_password` belong together");
+  if (toml_get(table, "heartbeat_interval") && !toml_get(table, "heartbeat"))
+    KEY_FAULT(r, table, "heartbeat_interval", "needs `heartbeat`, the address of the monitor");
 }
