@@ -1,6 +1,9 @@
 #include "orca-apiserver/rest/program.h"
 
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "orca-apiserver/access/secrets.h"
 
@@ -26,4 +29,17 @@ int program_start_with_file(const struct program *p, struct child *child, struct
 
 int program_start(const struct program *p, struct child *child, struct loop *loop, json_t *request, void *arg, struct err *err) {
   return program_start_with_file(p, child, loop, request, 0, arg, err);
+}
+
+int program_find(const char *name, const char *node, char path[PATH_MAX], struct err *err) {
+  const char *folders = getenv("PATH");
+  for (const char *at = folders ? folders : "/usr/local/bin:/usr/bin:/bin"; *at; at += strspn(at, ":")) {
+    struct stat st;
+    size_t len = strcspn(at, ":");
+    bool fits = *at == '/' && snprintf(path, PATH_MAX, "%.*s/%s", (int)len, at, name) < PATH_MAX;
+    if (fits && stat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_mode & S_IXUSR)
+      return 0;
+    at += len;
+  }
+  return err_set(err, ERR_UNSUPPORTED, "%s is not installed on the master %s: run `apt-get install %s` on every master", name, node, name);
 }

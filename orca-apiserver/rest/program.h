@@ -3,6 +3,7 @@
 #define ORCA_APISERVER_PROGRAM_H
 
 #include <jansson.h>
+#include <limits.h>
 
 #include "common/child.h"
 
@@ -19,5 +20,8 @@ int program_start(const struct program *program, struct child *child, struct loo
 /* The same with a file as the program's descriptor 3. The caller keeps it open until the end. */
 int program_start_with_file(const struct program *program, struct child *child, struct loop *loop, json_t *request, int file, void *arg,
                             struct err *err);
+
+/* Finds a program in this process's PATH, for a helper to run. Its Debian package has the same name. node: this master, for the error. */
+int program_find(const char *name, const char *node, char path[PATH_MAX], struct err *err);
 
 #endif
