@@ -1,5 +1,6 @@
 #include "orca-apiserver/controllers/builds/builds.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -67,6 +68,7 @@ static bool put_record(struct builds *b, const struct api_smap_entry *entry, boo
     PB_SET(&record, state, MODEL__BUILD_STATE__BUILD_FAILED);
     PB_SET(&record, ended_ms, controller_now_ms(b->ctx));
     record.error = why;
+    writer_service_event(b->ctx->writer, txn, NULL, "build.failed", record.project, record.service, "build %" PRIu64 ": %s", record.number, why);
   }
   api_put_at(txn, entry->key, ((const struct api_object *)entry->value)->mod, &record.base);
   controller_commit(&b->controller, txn);
