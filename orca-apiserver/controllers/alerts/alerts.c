@@ -10,20 +10,20 @@
 #include "orca-apiserver/controllers/alerts/notifier.h"
 #include "orca-apiserver/controllers/history/recorder.h"
 #include "orca-apiserver/controllers/table.h"
+#include "orca-apiserver/state/notice_queue.h"
 
 #define EVERY (5 * NS_PER_SEC)
 #define START_MS INT64_C(30000) /* after a start, agents and proxies come back first */
-#define RETRY_MS INT64_C(60000)
-#define RETRY_MAX_MS INT64_C(3600000)
 #define CONDITIONS_MAX 1000u
 
 struct alerts {
   struct controller controller;
   const struct controller_context *ctx;
-  struct notifier notifier;
+  struct notifier notifier, tester;
   struct diagnosis diagnosis;
   char id[ALERT_ID_MAX]; /* whose message is being sent */
   enum notifier_state state;
+  bool has_result; /* of that message, and it is not stored yet */
   alerts_sent_fn *tested;
   void *tested_arg;
 };
@@ -48,6 +48,9 @@ static void on_condition(void *arg, const struct alert_condition *c) {
   static const Model__Alert none = MODEL__ALERT__INIT;
   Model__Alert alert = old ? *old : none; /* an end that was not told yet is none */
   alert.has_ended_ms = 0;
+  if (alert.n_delivered) /* unless some receivers have heard of it */
+    PB_SET(&alert, told_ms, 0);
+  alert.n_delivered = 0;
   if (!old) {
     alert.id = PB_BORROW(c->id);
     alert.project = *c->project ? PB_BORROW(c->project) : NULL;
@@ -68,7 +71,8 @@ static void end_old(struct round *r) {
     PB_SET(&alert, ended_ms, controller_now_ms(r->alerts->ctx));
     PB_SET(&alert, next_try_ms, 0);
     PB_SET(&alert, failures, 0);
-    api_put_at(r->txn, all.key, all.mod, old->told_ms && !*PB_STR(old->silenced_by) ? &alert.base : NULL);
+    alert.n_delivered = 0;
+    api_put_at(r->txn, all.key, all.mod, (old->told_ms || old->n_delivered) && !*PB_STR(old->silenced_by) ? &alert.base : NULL);
   }
 }
 
@@ -89,36 +93,47 @@ static bool update_records(struct alerts *a) {
 
 /* ---- messages ---- */
 
-static void on_sent(void *arg, const char *error) {
-  struct alerts *a = arg;
-  char text[400];
+/* Repeated until it succeeds: a lost result would send the message again. */
+static void store_result(struct alerts *a) {
+  struct notifier *n = &a->notifier;
   uint64_t mod;
   const Model__Alert *old = api_record(a->ctx->cache, API_ALERTS, a->id, &mod);
   int64_t now = controller_now_ms(a->ctx);
-  if (*error)
-    log_warn("an alert was not sent to everyone", "id", a->id, "error", error);
-  if (!old || a->controller.storing)
-    return; /* it is sent again */
-  Model__Alert alert = *old;
-  snprintf(text, sizeof text, "%s", error);
-  alert.error = *text ? text : NULL;
-  if (*error) {
-    PB_SET(&alert, failures, old->failures + 1);
-    int64_t wait = RETRY_MS << (old->failures < 6 ? old->failures : 6);
-    PB_SET(&alert, next_try_ms, now + (wait < RETRY_MAX_MS ? wait : RETRY_MAX_MS));
-  } else {
-    PB_SET(&alert, told_ms, now);
-    PB_SET(&alert, failures, 0);
+  if (!old || !PB_GET(old, ended_ms, 0) != (a->state == NOTIFY_BEGUN)) { /* another master has gone on */
+    a->has_result = false;
+    return;
   }
+  Model__Alert alert = *old;
+  alert.error = *n->error ? n->error : NULL;
+  alert.delivered = n->delivered;
+  alert.n_delivered = *n->error ? n->delivered_count : 0;
+  PB_SET(&alert, failures, *n->error ? old->failures + 1 : 0);
+  if (*n->error)
+    PB_SET(&alert, next_try_ms, now + notice_retry_ms(alert.failures));
+  else
+    PB_SET(&alert, told_ms, now);
   struct storec_txn *txn = storec_txn_new();
-  api_put(txn, API_ALERTS, a->id, mod, !*error && a->state == NOTIFY_ENDED ? NULL : &alert.base);
+  api_put(txn, API_ALERTS, a->id, mod, !*n->error && a->state == NOTIFY_ENDED ? NULL : &alert.base);
   controller_commit(&a->controller, txn);
 }
 
+static void on_sent(void *arg, const char *error) {
+  struct alerts *a = arg;
+  if (*error)
+    log_warn("an alert was not sent to everyone", "id", a->id, "error", error);
+  a->has_result = true;
+  store_result(a);
+}
+
+static void on_stored(void *arg, bool succeeded, const struct err *err) {
+  struct alerts *a = arg;
+  (void)err;
+  a->has_result &= !succeeded;
+}
+
 static void send_next(struct alerts *a) {
-  struct err err;
   struct api_records all = api_records(a->ctx->cache, API_ALERTS);
-  for (const Model__Alert *alert; notifier_has_targets(a->ctx) && !a->notifier.child.running && (alert = api_next(&all));) {
+  for (const Model__Alert *alert; notifier_has_targets(a->ctx) && (alert = api_next(&all));) {
     bool ended = PB_GET(alert, ended_ms, 0);
     int64_t due = PB_GET(alert, next_try_ms, 0), now = controller_now_ms(a->ctx);
     if (*PB_STR(alert->silenced_by) || (!ended && alert->told_ms) || due > now)
@@ -127,8 +142,14 @@ static void send_next(struct alerts *a) {
       continue;
     snprintf(a->id, sizeof a->id, "%s", PB_STR(alert->id));
     a->state = ended ? NOTIFY_ENDED : NOTIFY_BEGUN;
-    if (notifier_send(&a->notifier, alert, a->state, on_sent, a, &err) < 0)
-      on_sent(a, err.msg);
+    const struct notifier_message message = {.state = a->state,
+                                             .id = alert->id,
+                                             .text = alert->text,
+                                             .diagnosis = alert->diagnosis,
+                                             .since_ms = alert->since_ms,
+                                             .delivered = alert->delivered,
+                                             .delivered_count = alert->n_delivered};
+    notifier_send(&a->notifier, &message, on_sent, a);
     return;
   }
 }
@@ -167,7 +188,11 @@ static void on_timer(void *arg) {
   controller_run_in(&a->controller, EVERY);
   bool works = a->ctx->store->is_connected(a->ctx->host) && a->ctx->nodes->can_connect(a->ctx->host) && controller_leads(a->ctx) &&
                controller_now_ms(a->ctx) > a->ctx->started_ms + START_MS;
-  if (!works || a->controller.storing || a->notifier.child.running || update_records(a) || (a->diagnosis.over && store_diagnosis(a)))
+  if (a->controller.storing || a->notifier.running || a->ctx->cache->revision < a->controller.revision)
+    return;
+  if (a->has_result && a->ctx->store->is_connected(a->ctx->host))
+    store_result(a);
+  if (!works || a->has_result || a->controller.storing || update_records(a) || (a->diagnosis.over && store_diagnosis(a)))
     return;
   diagnose_next(a);
   send_next(a);
@@ -184,19 +209,16 @@ static void on_tested(void *arg, const char *error) {
 
 int alerts_test(const struct controller_set *set, alerts_sent_fn *done, void *arg, struct err *err) {
   struct alerts *a = controllers_find(set, &alerts_controller);
-  char id[] = "test", text[] = "this is a test of orca's alerts";
-  Model__Alert alert = MODEL__ALERT__INIT;
   if (!a)
     return err_set(err, ERR_UNAVAILABLE, "this apiserver sends no alerts");
   if (!notifier_has_targets(a->ctx))
-    return err_set(err, ERR_UNPROCESSABLE, "nobody is named: set webhook or email under [observability.alerts] in cluster.toml, and deploy it");
-  if (a->notifier.child.running)
-    return err_set(err, ERR_BUSY, "a message is being sent: try again in a moment");
-  alert.id = id;
-  alert.text = text;
-  PB_SET(&alert, since_ms, controller_now_ms(a->ctx));
-  if (notifier_send(&a->notifier, &alert, NOTIFY_TEST, on_tested, a, err) < 0)
-    return -1;
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "nobody is named: set webhook, email or apprise under [observability.alerts] in cluster.toml, and deploy it");
+  if (a->tester.running)
+    return err_set(err, ERR_BUSY, "a test message is being sent: try again in a moment");
+  const struct notifier_message message = {
+      .state = NOTIFY_TEST, .id = "test", .text = "this is a test of orca's alerts", .since_ms = controller_now_ms(a->ctx)};
+  notifier_send(&a->tester, &message, on_tested, a);
   a->tested = done;
   a->tested_arg = arg;
   return 0;
@@ -204,7 +226,8 @@ int alerts_test(const struct controller_set *set, alerts_sent_fn *done, void *ar
 
 static void stop(void *arg) {
   struct alerts *a = arg;
-  child_cancel(&a->notifier.child);
+  notifier_fini(&a->notifier);
+  notifier_fini(&a->tester);
   conversation_free(a->diagnosis.conversation);
   if (a->tested)
     on_tested(a, "the apiserver ends");
@@ -212,7 +235,7 @@ static void stop(void *arg) {
 
 static void start(void *arg) {
   struct alerts *a = arg;
-  a->ctx = a->notifier.ctx = a->diagnosis.ctx = a->controller.ctx;
+  a->ctx = a->notifier.ctx = a->tester.ctx = a->diagnosis.ctx = a->controller.ctx;
   controller_run_in(&a->controller, EVERY);
 }
 
@@ -220,6 +243,7 @@ const struct controller_ops alerts_controller = {
     .size = sizeof(struct alerts),
     .start = start,
     .run = on_timer,
+    .stored = on_stored,
     .stop = stop,
     .not_stored = "alerts were not stored",
 };

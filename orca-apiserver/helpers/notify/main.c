@@ -1,7 +1,8 @@
-/* Sends one alert.
+/* Sends one message to one receiver.
  *
- *   stdin    {"alert": {"id", "cluster", "text", "state", "since", "diagnosis"}, "webhooks": [URL], "email", "from", "smtp", "smtp_user",
- * "smtp_password"} stdout   one line for each receiver that did not get it, without its address: those of webhooks are secrets */
+ *   stdin    {"alert": {"id", "cluster", "text", "state", "since", "diagnosis", "kind"}, "receiver": {"type", "address"}, "apprise": PROGRAM}
+ *            type: "webhook", "apprise", "heartbeat" (without "alert"), or "email" with "from", "smtp", "smtp_user" and "smtp_password"
+ *   stdout   nothing, or one line that says why it failed. It never has the address, which may be a secret */
 #include <curl/curl.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,7 +10,9 @@
 
 #include "common/alloc.h"
 #include "common/buf.h"
+#include "common/crypto/crypto.h"
 #include "common/json.h"
+#include "orca-apiserver/helpers/notify/apprise.h"
 #include "orca-apiserver/helpers/notify/message.h"
 
 #define INPUT_MAX ((size_t)1 << 20)
@@ -29,28 +32,39 @@ static CURL *client_new(void) {
   return curl;
 }
 
-static void send_webhook(const char *webhook, size_t number, const json_t *alert) {
+static void request_url(CURL *curl, const char *url) {
+  long status = 0;
+  curl_easy_setopt(curl, CURLOPT_URL, url);
+  curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
+  CURLcode rc = curl_easy_perform(curl);
+  curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+  if (rc != CURLE_OK)
+    puts(curl_easy_strerror(rc));
+  else if (status < 200 || status > 299)
+    printf("HTTP status %ld\n", status);
+}
+
+static void send_heartbeat(const char *url) {
+  CURL *curl = client_new();
+  request_url(curl, url);
+  curl_easy_cleanup(curl);
+}
+
+static void send_webhook(const char *webhook, const json_t *alert) {
   const char *url;
   enum message_form form = message_form(webhook, &url);
   struct buf body = BUF_INIT(INPUT_MAX);
   CURL *curl = client_new();
   struct curl_slist *headers =
       curl_slist_append(NULL, form == MESSAGE_NTFY ? "Content-Type: text/plain; charset=utf-8" : "Content-Type: application/json");
-  long status = 0;
-  CURLcode rc = CURLE_OUT_OF_MEMORY;
   if (headers && message_body(form, alert, &body) == 0) {
-    curl_easy_setopt(curl, CURLOPT_URL, url);
-    curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
     curl_easy_setopt(curl, CURLOPT_POSTFIELDS, buf_str(&body));
     curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE, (long)body.len);
-    rc = curl_easy_perform(curl);
-    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    request_url(curl, url);
+  } else {
+    puts("no memory for the message");
   }
-  if (rc != CURLE_OK)
-    printf("webhook %zu: %s\n", number, curl_easy_strerror(rc));
-  else if (status < 200 || status > 299)
-    printf("webhook %zu: HTTP status %ld\n", number, status);
   curl_slist_free_all(headers);
   curl_easy_cleanup(curl);
   buf_free(&body);
@@ -69,9 +83,9 @@ static size_t read_mail(char *to, size_t size, size_t count, void *arg) {
   return len;
 }
 
-static void send_mail(const json_t *request, const json_t *alert) {
-  const char *email = json_text(request, "email"), *from = *json_text(request, "from") ? json_text(request, "from") : email,
-             *server = json_text(request, "smtp");
+static void send_mail(const json_t *receiver, const json_t *alert) {
+  const char *email = json_text(receiver, "address"), *from = *json_text(receiver, "from") ? json_text(receiver, "from") : email,
+             *server = json_text(receiver, "smtp");
   char date[64];
   time_t now = time(NULL);
   struct buf mail = BUF_INIT(INPUT_MAX);
@@ -83,10 +97,11 @@ static void send_mail(const json_t *request, const json_t *alert) {
   if (receivers && message_mail(alert, from, email, date, &mail) == 0) {
     curl_easy_setopt(curl, CURLOPT_URL, server);
     curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "smtp,smtps");
-    curl_easy_setopt(curl, CURLOPT_USE_SSL, (long)(*json_text(request, "smtp_user") ? CURLUSESSL_ALL : CURLUSESSL_TRY)); /* no password without TLS */
-    if (*json_text(request, "smtp_user")) {
-      curl_easy_setopt(curl, CURLOPT_USERNAME, json_text(request, "smtp_user"));
-      curl_easy_setopt(curl, CURLOPT_PASSWORD, json_text(request, "smtp_password"));
+    curl_easy_setopt(curl, CURLOPT_USE_SSL,
+                     (long)(*json_text(receiver, "smtp_user") ? CURLUSESSL_ALL : CURLUSESSL_TRY)); /* no password without TLS */
+    if (*json_text(receiver, "smtp_user")) {
+      curl_easy_setopt(curl, CURLOPT_USERNAME, json_text(receiver, "smtp_user"));
+      curl_easy_setopt(curl, CURLOPT_PASSWORD, json_text(receiver, "smtp_password"));
     }
     curl_easy_setopt(curl, CURLOPT_MAIL_FROM, from);
     curl_easy_setopt(curl, CURLOPT_MAIL_RCPT, receivers);
@@ -96,26 +111,36 @@ static void send_mail(const json_t *request, const json_t *alert) {
     rc = curl_easy_perform(curl);
   }
   if (rc != CURLE_OK)
-    printf("e-mail by %s: %s\n", server, curl_easy_strerror(rc));
+    puts(curl_easy_strerror(rc));
   curl_slist_free_all(receivers);
   curl_easy_cleanup(curl);
   buf_free(&mail);
 }
 
+static int carry_out(const json_t *request) {
+  const json_t *alert = json_object_get(request, "alert"), *receiver = json_object_get(request, "receiver");
+  const char *type = json_text(receiver, "type"), *address = json_text(receiver, "address");
+  struct err err;
+  if (strcmp(type, "heartbeat") == 0)
+    send_heartbeat(address);
+  else if (alert && strcmp(type, "webhook") == 0)
+    send_webhook(address, alert);
+  else if (alert && strcmp(type, "email") == 0)
+    send_mail(receiver, alert);
+  else if (!alert || strcmp(type, "apprise") != 0)
+    return -1;
+  else if (apprise_send(json_text(request, "apprise"), address, alert, &err) < 0)
+    puts(err.msg);
+  return 0;
+}
+
 int main(void) {
-  json_error_t error;
-  json_t *request = json_loadf(stdin, 0, &error), *webhook;
-  const json_t *alert = json_object_get(request, "alert");
-  size_t i;
-  if (!json_is_object(alert) || curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) {
-    printf("orca-notify got no valid message\n");
-    return 1;
-  }
-  json_array_foreach(json_object_get(request, "webhooks"), i, webhook)
-      send_webhook(json_string_value(webhook) ? json_string_value(webhook) : "", i + 1, alert);
-  if (*json_text(request, "email"))
-    send_mail(request, alert);
+  crypto_private_process();
+  json_t *request = json_loadf(stdin, 0, NULL);
+  int rc = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK ? carry_out(request) : -1;
+  if (rc < 0)
+    puts("orca-notify got no valid message");
   json_decref(request);
   curl_global_cleanup();
-  return 0;
+  return rc == 0 ? 0 : 1;
 }

@@ -1,5 +1,6 @@
 #include "orca-apiserver/helpers/notify/message.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -57,6 +58,16 @@ static json_t *for_slack(const char *line) {
   return json;
 }
 
+/* Some of Apprise's channels read @everyone and <@ID> as mentions. A space of no width after the @ keeps them from it. */
+static int add_without_mentions(const char *line, struct buf *to) {
+  for (const char *at = line; *at; at++) {
+    buf_add_byte(to, (uint8_t)*at);
+    if (*at == '@' && (at == line || !isalnum((unsigned char)at[-1]) || strncmp(at, "@everyone", 9) == 0 || strncmp(at, "@here", 5) == 0))
+      buf_add_str(to, "\xe2\x80\x8b");
+  }
+  return buf_failed(to) ? -1 : 0;
+}
+
 int message_body(enum message_form form, const json_t *alert, struct buf *to) {
   struct buf line = BUF_INIT(8192);
   int rc = add_line(alert, &line);
@@ -64,6 +75,8 @@ int message_body(enum message_form form, const json_t *alert, struct buf *to) {
     rc = buf_printf(&line, "\n%s", json_text(alert, "diagnosis"));
   if (rc == 0 && form == MESSAGE_NTFY)
     rc = buf_add_str(to, buf_str(&line));
+  else if (rc == 0 && form == MESSAGE_APPRISE)
+    rc = add_without_mentions(buf_str(&line), to);
   else if (rc == 0 && form == MESSAGE_JSON)
     rc = add_json(json_copy((json_t *)(uintptr_t)alert), to);
   else if (rc == 0) /* nobody is mentioned, whatever a text contains */

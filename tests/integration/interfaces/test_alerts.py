@@ -1,12 +1,12 @@
 """Alerts go to webhooks and by e-mail: once, and once more when their cause has ended."""
 import contextlib
-import http.server
 import json
 import os
 import socketserver
 import threading
 
 import pytest
+from servers.hooks import Hooks
 from servers.model_server import ModelServer, call, text
 from orca import Cluster, busybox_image, docker, wait_for
 
@@ -40,31 +40,6 @@ def serving(server):
         server.server_close()
 
 
-class Hooks(http.server.ThreadingHTTPServer):
-    """Takes webhooks: (path, content type, body)."""
-
-    def __init__(self, address):
-        self.got, self.broken = [], False
-        super().__init__((address, 0), Hook)
-        self.url = f"http://{address}:{self.server_port}"
-
-    def of(self, path):
-        return [body for at, _, body in self.got if at == path]
-
-
-class Hook(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        body = self.rfile.read(int(self.headers["Content-Length"])).decode()
-        if not self.server.broken:
-            self.server.got.append((self.path, self.headers["Content-Type"], body))
-        self.send_response(500 if self.server.broken else 200)
-        self.send_header("Content-Length", "0")
-        self.end_headers()
-
-    def log_message(self, *_):
-        pass
-
-
 class Mails(socketserver.ThreadingTCPServer):
     """As much of a mail server as a client needs that says its one mail."""
 
@@ -93,7 +68,7 @@ class Mail(socketserver.StreamRequestHandler):
 
 
 def test_an_alert_is_told_once_and_so_is_its_end():
-    with Cluster() as c, serving(Hooks(c.address)) as hooks, serving(Mails(c.address)) as mails, ModelServer(c.address) as model:
+    with Cluster() as c, Hooks(c.address) as hooks, serving(Mails(c.address)) as mails, ModelServer(c.address) as model:
         refused = c.ctl("alerts", "test", check=False)
         assert refused.returncode == 1 and "[observability.alerts]" in refused.stderr
         c.ctl("secrets", "set", "HOOK", f"{hooks.url}/json", "--all-projects")
@@ -116,10 +91,10 @@ enabled = true
 ''')
         model.answer(call("restart", service="shop/db"), text("The command false in pre_hook\nalways fails."))
         c.deploy("shop", SERVICE % "false")
-        hooks.broken = True
+        hooks.broken = {"/json", "/slack", "/discord", "/ntfy"}
         refused = c.ctl("alerts", "test", check=False)
         assert refused.returncode == 1 and "webhook 1: HTTP status 500" in refused.stderr and hooks.url not in refused.stderr
-        hooks.broken = False
+        hooks.broken = set()
         c.ctl("alerts", "test")
         assert json.loads(hooks.of("/json")[0])["state"] == "test" and len(mails.got) == 2
         assert hooks.of("/ntfy") == ["[test] this is a test of orca's alerts"]
