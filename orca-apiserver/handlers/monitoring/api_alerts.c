@@ -1,4 +1,4 @@
-/* GET /alerts; silence one, send a test. */
+/* GET /alerts, with notices that wait and the heartbeat; silence one, send a test. */
 #include <stdlib.h>
 
 #include "common/alloc.h"
@@ -6,7 +6,9 @@
 #include "orca-apiserver/controllers/alerts/alerts.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/audit.h"
+#include "orca-apiserver/rest/program.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/notice_queue.h"
 
 static bool may_see(const struct api_request *r, const Model__Alert *alert) {
   return api_auth_sees(&r->api->cache, &r->who, PB_STR(alert->project));
@@ -23,6 +25,50 @@ static void alert_json(const Model__Alert *alert, struct api_json *json) {
   api_json_str(json, "diagnosis", PB_STR(alert->diagnosis));
 }
 
+static void notices_json(const struct api_request *r, struct api_json *json) {
+  const Model__NoticeQueue *queue = api_record_at(&r->api->cache, API_NOTICES, KEY_NOTICES, NULL);
+  api_json_array(json, "notices");
+  for (size_t i = 0; queue && i < queue->n_notices; i++) {
+    const Model__Notice *notice = queue->notices[i];
+    char text[NOTICE_TEXT_MAX];
+    if (!api_auth_sees(&r->api->cache, &r->who, PB_STR(notice->project)))
+      continue;
+    notice_text(notice, text);
+    api_json_object(json, NULL);
+    api_json_str(json, "id", PB_STR(notice->id));
+    api_json_str(json, "project", PB_STR(notice->project));
+    api_json_str(json, "text", text);
+    api_json_time(json, "since", notice->since_ms);
+    api_json_time(json, "next_try", notice->next_try_ms);
+    api_json_str(json, "error", PB_STR(notice->error));
+    api_json_object_end(json);
+  }
+  api_json_array_end(json);
+}
+
+/* settings: NULL where there are none, or the caller may not see them. */
+static void heartbeat_json(const struct api_request *r, const Model__AlertTargets *settings, struct api_json *json) {
+  bool enabled = settings && *PB_STR(settings->heartbeat);
+  const Model__Heartbeat *beat = enabled ? api_record_at(&r->api->cache, API_HEARTBEAT, KEY_HEARTBEAT, NULL) : NULL;
+  api_json_object(json, "heartbeat");
+  api_json_bool(json, "enabled", enabled);
+  api_json_time(json, "sent", beat ? beat->sent_ms : 0);
+  api_json_str(json, "error",
+               !beat                                   ? ""
+               : api_now_ms(r->api) > beat->overdue_ms ? "no master leads with a quorum: see `orcactl status`"
+                                                       : PB_STR(beat->error));
+  api_json_object_end(json);
+}
+
+static void warnings_json(const struct api_request *r, const Model__AlertTargets *settings, struct api_json *json) {
+  char path[PATH_MAX];
+  struct err err;
+  api_json_array(json, "warnings");
+  if (settings && settings->n_apprise && program_find("apprise", r->api->config->name, path, &err) < 0)
+    api_json_str(json, NULL, err.msg);
+  api_json_array_end(json);
+}
+
 void api_get_alerts(struct api_request *r) {
   struct api_records all = api_records(&r->api->cache, API_ALERTS);
   struct api_json json = api_reply_json(r, 200);
@@ -35,6 +81,10 @@ void api_get_alerts(struct api_request *r) {
     api_json_object_end(&json);
   }
   api_json_array_end(&json);
+  const Model__AlertTargets *settings = api_auth_is_limited(&r->api->cache, &r->who) ? NULL : api_settings(&r->api->cache)->alerts;
+  notices_json(r, &json);
+  heartbeat_json(r, settings, &json);
+  warnings_json(r, settings, &json);
   api_reply_end(r);
 }
 

@@ -22,10 +22,26 @@ static void alerts_row(struct table *t, const json_t *alert) {
 
 const struct table_form alerts_table = {alerts_row, {"ID", "SINCE", "TOLD", "TEXT"}, .remark = "TEXT"};
 
+static void print_notice(const json_t *notice) {
+  const char *error = json_text(notice, "error");
+  view_say(stdout, "Not told yet: %s", json_text(notice, "text"));
+  view_say(stdout, "  %s%snext try %s", error, *error ? "; " : "", WHEN(json_text(notice, "next_try")));
+}
+
+static void print_heartbeat(const json_t *heartbeat) {
+  const char *error = json_text(heartbeat, "error"), *sent = json_text(heartbeat, "sent");
+  if (json_flag(heartbeat, "enabled"))
+    view_say(stdout, "Heartbeat: %s%s%s%s%s", *error ? "failing: " : "", error, *error ? "; " : "", *sent ? "last sent " : "none was sent yet",
+             WHEN(sent));
+}
+
 static void print_alerts(struct ctl *ctl, const json_t *reply) {
   const json_t *list = json_object_get(reply, "alerts");
   view_table(ctl, &alerts_table, list, "No alerts.\n");
   json_each(alert, list) if (*json_text(alert, "diagnosis")) view_say(stdout, "%s: %s", json_text(alert, "id"), json_text(alert, "diagnosis"));
+  json_each(notice, json_object_get(reply, "notices")) print_notice(notice);
+  print_heartbeat(json_object_get(reply, "heartbeat"));
+  json_each(warning, json_object_get(reply, "warnings")) view_say(stdout, "warning: %s", json_as_text(warning));
 }
 
 int cmd_alerts_list(struct ctl *ctl) {

@@ -1,0 +1,108 @@
+#include "orca-apiserver/controllers/notices/notice_events.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "orca-apiserver/state/records.h"
+
+/* Events that are so much older than the last reading are not news: a restore has stored them again, or nobody was to be told. The masters' clocks
+ * may differ by less. */
+#define OLD_MS INT64_C(600000)
+
+enum told { EACH, REPEATS, BY_CHOICE };
+
+static const struct {
+  const char *kind, *id;
+  enum told told;
+  const char *before, *after; /* the subject */
+} kinds[] = {
+    {"job.failed", "job-failed", REPEATS, "job", " failed"},
+    {"job.timed_out", "job-failed", REPEATS, "job", " failed"},
+    {"build.failed", "build-failed", EACH, "a build of", " failed"},
+    {"rollout.rolling_back", "rollback", EACH, "", " is rolled back"},
+    {"rollout.failed", "rollout-failed", EACH, "the rollout of", " failed"},
+    {"rollout.completed", "deployed", BY_CHOICE, "", " is deployed"},
+    {"git.failed", "git-failed", EACH, "the deploy from git failed", ""},
+    {"git.held", "git-held", EACH, "the deploy from git is held", ""},
+    {"git.fetch_failed", "git-unreachable", REPEATS, "the infra repository can't be fetched", ""},
+    {"webhook.failed", "push-failed", EACH, "the deploy", " after a push failed"},
+    {"preview.failed", "preview-failed", EACH, "the preview", " failed"},
+};
+
+bool notice_of_event(const struct api_cache *cache, const Model__Event *event, bool successful_deploys, struct notice_news *ret) {
+  const char *project = PB_STR(event->project), *name = PB_STR(event->service);
+  size_t k = 0;
+  char subject[130];
+  while (k < sizeof kinds / sizeof *kinds && strcmp(kinds[k].kind, PB_STR(event->kind)) != 0)
+    k++;
+  if (k == sizeof kinds / sizeof *kinds || (kinds[k].told == BY_CHOICE && !successful_deploys))
+    return false;
+  *ret = (struct notice_news){.project = project, .kind = kinds[k].kind, .ms = event->ms, .repeats = kinds[k].told == REPEATS};
+  const Model__Job *job = *name ? api_cache_job(cache, project, name, NULL) : NULL;
+  if (job && job->task) /* each has another name, so they are counted by project */
+    snprintf(ret->id, sizeof ret->id, "task-failed.%.63s", project);
+  else
+    snprintf(ret->id, sizeof ret->id, "%.30s%s%.63s%s%.63s", kinds[k].id, *project ? "." : "", project, *name ? "." : "", name);
+  snprintf(subject, sizeof subject, "%.63s%s%.63s", project, *name ? "/" : "", name);
+  snprintf(ret->text, sizeof ret->text, "%.40s%s%s%.20s: %.400s", kinds[k].before, *subject && *kinds[k].before ? " " : "", subject, kinds[k].after,
+           PB_STR(event->message));
+  return true;
+}
+
+/* ---- the history ---- */
+
+struct unread {
+  const struct api_smap_entry **list;
+  size_t count;
+};
+
+static const struct api_object *object_of(const struct api_smap_entry *entry) {
+  return entry->value;
+}
+
+/* Keys have the time of their master's clock, so a new event need not be the last. */
+static void find_unread(const struct api_cache *cache, enum api_kind history, uint64_t after, struct unread *u) {
+  size_t count;
+  const struct api_smap_entry *all = api_cache_all(cache, history, &count);
+  u->list = xreallocarray(u->list, u->count + count + 1, sizeof *u->list);
+  for (size_t i = 0; i < count; i++)
+    if (object_of(&all[i])->mod > after && object_of(&all[i])->mod <= cache->revision)
+      u->list[u->count++] = &all[i];
+}
+
+static int by_revision(const void *a, const void *b) {
+  const struct api_smap_entry *x = *(const struct api_smap_entry *const *)a, *y = *(const struct api_smap_entry *const *)b;
+  return object_of(x)->mod != object_of(y)->mod ? (object_of(x)->mod < object_of(y)->mod ? -1 : 1) : strcmp(x->key, y->key);
+}
+
+bool notice_read_events(const struct api_cache *cache, Model__NoticeQueue *q, uint64_t known_quiet, int64_t now_ms) {
+  uint64_t settings_mod;
+  const Model__ClusterSpec *cluster = api_cache_cluster(cache, &settings_mod);
+  bool successes = cluster && cluster->alerts && cluster->alerts->successful_deploys;
+  bool is_new = !q->has_event_revision, restored = q->event_revision > cache->revision;
+  bool changed = is_new || restored || successes != !!q->successful_deploys;
+  uint64_t after = is_new ? settings_mod - !!settings_mod : restored ? 0 : q->event_revision > known_quiet ? q->event_revision : known_quiet;
+  int64_t oldest_ms = is_new ? now_ms - OLD_MS : restored ? q->read_ms + 1 : q->read_ms - OLD_MS;
+  struct unread unread = {0};
+  find_unread(cache, API_HISTORY_APISERVER, after, &unread);
+  find_unread(cache, API_HISTORY_SCHEDULER, after, &unread);
+  qsort(unread.list, unread.count, sizeof *unread.list, by_revision);
+  for (size_t i = 0; i < unread.count; i++) {
+    const struct api_object *object = object_of(unread.list[i]);
+    struct notice_news news;
+    Model__Event *event = (Model__Event *)(void *)pb_unpack(&model__event__descriptor, object->bytes, object->len, NULL);
+    if (event && event->ms >= oldest_ms && notice_of_event(cache, event, object->mod < settings_mod ? q->successful_deploys : successes, &news)) {
+      notice_add(q, &news, now_ms);
+      changed = true;
+    }
+    pb_free(event);
+  }
+  free(unread.list);
+  PB_SET(q, event_revision, cache->revision);
+  PB_SET(q, read_ms, now_ms);
+  PB_SET(q, successful_deploys, successes);
+  return changed;
+}
