@@ -13,6 +13,8 @@
   X(maintenance)                                                                                                                                     \
   X(git)                                                                                                                                             \
   X(alerts)                                                                                                                                          \
+  X(notices)                                                                                                                                         \
+  X(heartbeat)                                                                                                                                       \
   X(images)                                                                                                                                          \
   X(builds)                                                                                                                                          \
   X(previews)                                                                                                                                        \

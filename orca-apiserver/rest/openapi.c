@@ -91,7 +91,9 @@ static const struct { const char *name, *json; } schemas[] = {
       F("arch", STR))},
   {"Removed", OBJECT(F("removed", LIST(OBJECT(F("project", STR) "," F("name", STR) "," F("removed", TIME) "," F("spec", REF("ServiceSpec"))))))},
   {"Alerts", OBJECT(F("alerts", LIST(OBJECT(F("id", STR) "," F("project", STR) "," F("text", STR) "," F("since", TIME) "," F("told", TIME) ","
-      F("silenced_by", STR) "," F("error", STR) "," F("diagnosis", STR)))))},
+      F("silenced_by", STR) "," F("error", STR) "," F("diagnosis", STR)))) ","
+      F("notices", LIST(OBJECT(F("id", STR) "," F("project", STR) "," F("text", STR) "," F("since", TIME) "," F("next_try", TIME) "," F("error", STR)))) ","
+      F("heartbeat", OBJECT(F("enabled", BOOL) "," F("sent", TIME) "," F("error", STR))) "," F("warnings", LIST(STR)))},
   {"SharedAddresses", OBJECT(F("addresses", LIST(OBJECT(F("ip", STR) "," F("method", STR) "," F("node", "{\"type\":[\"string\",\"null\"]}") "," F("nodes", LIST(STR))))))},
   {"AddressDrill", OBJECT(F("node", STR) "," F("seconds", INT))},
   {"Question", "{\"type\":\"object\",\"required\":[\"question\"],\"additionalProperties\":false,\"properties\":{\"question\":" STR "}}"},

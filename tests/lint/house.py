@@ -25,6 +25,7 @@ TABLE = CONTROLLERS + "table.h"
 HANDLERS = "orca-apiserver/handlers/"
 INTERFACES = {
     "alerts/alerts.h": (HANDLERS,),
+    "alerts/notifier.h": (CONTROLLERS + "notices/", CONTROLLERS + "heartbeat/"),
     "backups/backups.h": (HANDLERS,),
     "builds/builds.h": (HANDLERS,),
     "git/infra_sync.h": (HANDLERS,),
