@@ -68,6 +68,7 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/api/v1/certificates", API_PERM_VIEW, api_get_certificates, "", NULL, "Certificates", "Domains of services, with their certificates")
   ROUTE("GET", "/api/v1/certificates/{name}", API_PERM_VIEW, api_get_certificate, "", NULL, "CertificateDetail", "One name's certificate: where it comes from, why one is missing, what to do")
   ROUTE("POST", "/api/v1/certificates/{name}/retry", API_PERM_DEPLOY, api_post_certificate_retry, "", NULL, "Done", "Repeat a failed order now")
+  ROUTE("POST", "/api/v1/certificates/{name}/renew", API_PERM_DEPLOY, api_post_certificate_renew, "", NULL, "Done", "Order a new certificate now, although the present one is valid")
   ROUTE("PUT", "/api/v1/certificates/{name}", API_PERM_DEPLOY, api_put_certificate, "", "OwnCertificate", "Done", "Serve a domain with a certificate of your own")
   ROUTE("DELETE", "/api/v1/certificates/{name}", API_PERM_DEPLOY, api_delete_certificate, "", NULL, "Done", "Remove it: the domain gets an ordered one again")
   ROUTE("GET", "/api/v1/tokens", API_PERM_ADMIN, api_get_tokens, "", NULL, "Tokens", "Tokens with name, role, projects and last use, without their text")

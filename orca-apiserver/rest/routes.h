@@ -114,6 +114,7 @@ void api_delete_certificate(struct api_request *request);
 void api_get_certificates(struct api_request *request); /* api_certificates.c */
 void api_get_certificate(struct api_request *request);
 void api_post_certificate_retry(struct api_request *request);
+void api_post_certificate_renew(struct api_request *request);
 void api_get_tokens(struct api_request *request); /* api_tokens.c */
 void api_get_token(struct api_request *request);
 void api_post_token(struct api_request *request);

@@ -285,10 +285,11 @@ const struct ctl_command ctl_commands[] = {
   {"token rm", "NAME...", 1, -1, cmd_token_rm, "revoke tokens at once", NULL, "orcactl token rm ci", {{0}}},
   {"registry", "VERB", 0, 0, NULL, "logins of image registries", NULL, NULL, {{0}}},
   {"registry login", "HOST", 1, 1, cmd_registry_login, "save the login of a registry in the cluster",
-   "Asks for the password, or reads it from stdin. Every node that pulls an image of a service uses the login; nobody can read it.",
+   "Asks for the password, or reads it from stdin, and tries it from this machine.\nEvery node that pulls an image of a service uses the login; nobody can read it.",
    "orcactl registry login ghcr.io -u acme-bot -p shop",
    {{"username", 'u', "USER", "the user's name there"},
     {"project", 'p', "PROJECT", "only for services of this project; default: of all projects"},
+    {"no-verify", 0, NULL, "save it without trying it at the registry"},
     {"password-stdin", 0, NULL, "accepted as in `docker login`; stdin is read when it is no terminal"}}},
   {"registry list", "", 0, 0, cmd_registry_list, "list logins, without their passwords", NULL, "orcactl registry list", {{0}}},
   {"registry logout", "HOST", 1, 1, cmd_registry_logout, "delete the login of a registry", NULL, "orcactl registry logout ghcr.io -p shop",
@@ -329,6 +330,8 @@ const struct ctl_command ctl_commands[] = {
    "orcactl cert explain shop.example.com", {{0}}},
   {"cert retry", "NAME", 1, 1, cmd_cert_retry, "repeat a failed order now, once its cause is gone",
    "Failed orders are repeated by themselves, but after hours when they have failed several times: authorities limit them.", "orcactl cert retry shop.example.com", {{0}}},
+  {"cert renew", "NAME", 1, 1, cmd_cert_renew, "order a new certificate now, although the present one is valid",
+   "The present one serves until the new one is there. Let's Encrypt issues only a few for the same name in a week.", "orcactl cert renew shop.example.com", {{0}}},
   {"login", "HOST", 1, 1, cmd_login, "connect to another cluster: HOST or HOST:PORT",
    "Asks for a token (or reads it from stdin), checks it, and saves both as a context, named like the host or --context NAME. Connections to other machines\n"
    "use TLS 1.3. orca.DOMAIN, by `[cluster] domain` of cluster.toml, has a public certificate. At an address, the cluster's CA is verified by its hash,\n"

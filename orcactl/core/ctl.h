@@ -226,6 +226,7 @@ int cmd_audit(struct ctl *ctl);
 int cmd_cert_list(struct ctl *ctl);
 int cmd_cert_explain(struct ctl *ctl);
 int cmd_cert_retry(struct ctl *ctl);
+int cmd_cert_renew(struct ctl *ctl);
 int cmd_login(struct ctl *ctl);
 int cmd_context_list(struct ctl *ctl);
 int cmd_context_use(struct ctl *ctl);

@@ -159,7 +159,7 @@ VERBS = [
     ("status",), ("ps",), ("inspect", "web"), ("inspect", "once"), ("explain", "web"), ("explain", "once"), ("history", "web"), ("plan",), ("deploy", "--dry-run"), ("deploy", "--no-wait"), ("deploy",), ("scale", "web", "2"),
     ("stop", "web"), ("start", "web"), ("restart", "web"), ("redeploy", "web"), ("rollback", "web"), ("promote", "web"), ("run", APP, "--", "/app", "--exit", "0"), ("run", "-d", APP), ("job", "list", "--tasks"), ("job", "run", "once"),
     ("job", "history", "once"), ("job", "stop", "once"), ("job", "start", "once"), ("nodes",), ("events",), ("logs", "web"), ("logs", "-t", "web"), ("exec", "web", "--", "/app"), ("exec", "-it", "web", "--", "/app"), ("secrets", "set", "X", "1"),
-    ("secrets", "list"), ("secrets", "import", "-f", "x.env"), ("secrets", "rotate-key"), ("secrets", "rm", "X"), ("token", "create", "--name", "t", "--role", "viewer"), ("token", "list"), ("token", "rm", "t"), ("audit",), ("cert", "list"), ("cert", "explain", "web.test"), ("cert", "retry", "web.test"),
+    ("secrets", "list"), ("secrets", "import", "-f", "x.env"), ("secrets", "rotate-key"), ("secrets", "rm", "X"), ("token", "create", "--name", "t", "--role", "viewer"), ("token", "list"), ("token", "rm", "t"), ("audit",), ("cert", "list"), ("cert", "explain", "web.test"), ("cert", "retry", "web.test"), ("cert", "renew", "web.test"),
     ("node", "add", "nobody@127.0.0.1"), ("node", "label", "n1", "a=b"), ("node", "drain", "n1"), ("node", "undrain", "n1"), ("node", "accept", "n1"), ("node", "rm", "n1"), ("join", "T@127.0.0.1:1"), ("token", "create", "--join", "-y"),
     ("top", "--once"), ("doctor",), ("version",), ("context", "list"), ("login", "127.0.0.1:1"), ("context", "use", "\x1b[2Jx"), ("context", "rm", "\x1b[2Jx"), ("rm", "web"), ("rm", "--purge", "nothing"), ("job", "rm", "nothing"),
     ("webhooks", "add", "--repo", "a/b", "--service", "web"), ("webhooks", "list"), ("webhooks", "test", "x"), ("webhooks", "rm", "x"), ("git", "status"), ("git", "key"), ("git", "deploy"), ("drift",),
@@ -168,7 +168,7 @@ VERBS = [
     ("changes",), ("whatif", "node-down", "n1"), ("whatif", "drain", "n1"), ("whatif", "node-add"), ("whatif", "scale", "web", "2"), ("pause", "web"), ("resume", "web"), ("rebalance", "--dry-run"), ("node", "reboot", "nothing"), ("update", "--check"), ("cleanup", "--dry-run"),
     ("env", "create", "x", "--no-wait"), ("env", "list"), ("env", "rm", "x", "-y"), ("build", "web"), ("build", "web", "--list"), ("build", "web", "--logs"), ("queue", "push", "q", "x"), ("queue", "list"), ("queue", "rm", "q"), ("volume", "list"), ("volume", "inspect", "p/x"), ("volume", "reset", "p/x", "-y"), ("volume", "revert", "p/x"), ("volume", "rename", "p/x", "y"),
     ("volume", "rm", "p/x", "-y"), ("volume", "move", "x", "n1"), ("cp", "web:/app", "x.app"), ("port-forward", "nothing", "0:80"),
-    ("registry", "login", "r.test", "-u", "a"), ("registry", "list"), ("registry", "logout", "r.test"),
+    ("registry", "login", "r.test", "-u", "a", "--no-verify"), ("registry", "list"), ("registry", "logout", "r.test"),
     ("keys", "show"), ("keys", "rotate-ca", "-y"), ("keys", "rotate", "--root", "nothing"), ("keys", "fetch", "--root", "nothing"), ("context", "trust", "\x1b[2Jx"),
 ]
 GOES_ON = [("events", "-f"), ("logs", "-f", "web"), ("top",), ("status", "-w"), ("audit", "-f")]

@@ -80,6 +80,7 @@ static const struct {
     {"GET /api/v1/certificates", 'v', LIST, "/api/v1/certificates", NULL, NULL},
     {"GET /api/v1/certificates/{name}", 'v', NAMED, "/api/v1/certificates/a.test", NULL, NULL},
     {"POST /api/v1/certificates/{name}/retry", 'd', MAKES, "/api/v1/certificates/a.test/retry", NULL, NULL},
+    {"POST /api/v1/certificates/{name}/renew", 'd', MAKES, "/api/v1/certificates/a.test/renew", NULL, NULL},
     {"PUT /api/v1/certificates/{name}", 'd', MAKES, "/api/v1/certificates/a.test", NULL, "{\"chain\":\"x\",\"key\":\"y\"}"},
     {"DELETE /api/v1/certificates/{name}", 'd', MAKES, "/api/v1/certificates/a.test", NULL, NULL},
     {"GET /api/v1/tokens", 'a', LIST, "/api/v1/tokens", NULL, NULL},
