@@ -17,6 +17,8 @@
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
 #define UNUSED_DAYS 30
 #define MINUTE_MS (INT64_C(60) * 1000)
+#define LETS_ENCRYPT "https://acme-v02.api.letsencrypt.org/directory"
+#define LETS_ENCRYPT_STAGING "https://acme-staging-v02.api.letsencrypt.org/directory"
 
 static void key_of(char key[KEY_MAX], const char *name) {
   snprintf(key, KEY_MAX, "%s%.*s", KEY_CERTIFICATES, SITE_NAME_MAX - 1, name);
@@ -63,6 +65,7 @@ int site_cert_set_chain(Model__Certificate *cert, const char *chain_pem, int64_t
   PB_SET(cert, not_after_ms, read.not_after_s * 1000);
   PB_SET(cert, issued_ms, now_ms);
   PB_SET(cert, expiry_reported, 0);
+  PB_SET(cert, renewal_requested, 0);
   PB_SET(cert, renewal_start_ms, 0); /* the window was the old one's */
   PB_SET(cert, renewal_end_ms, 0);
   PB_SET(cert, renew_ms, 0);
@@ -87,6 +90,30 @@ void site_cert_set_checks(Model__Certificate *cert, const json_t *checks) {
     PB_SET(to, level, (uint32_t)json_integer_value(json_object_get(one, "level")));
     cert->checks[cert->n_checks++] = to;
   }
+}
+
+/* ---- from whom ---- */
+
+const char *site_certs_directory(const struct api_cache *cache) {
+  const Model__Acme *acme = api_settings(cache)->acme;
+  return acme && *PB_STR(acme->directory) ? acme->directory : LETS_ENCRYPT;
+}
+
+bool site_cert_is_of_other_authority(const struct api_cache *cache, const Model__Certificate *cert) {
+  return *PB_STR(cert->directory) && strcmp(cert->directory, site_certs_directory(cache)) != 0;
+}
+
+const char *site_cert_likely_directory(const struct api_cache *cache, const Model__Certificate *cert) {
+  struct tls_certificate read;
+  struct err err;
+  bool is_staging =
+      tls_certificate_read((const char *)cert->chain_pem.data, cert->chain_pem.len, &read, &err) == 0 && strstr(read.issuer, "(STAGING)");
+  return is_staging ? LETS_ENCRYPT_STAGING : site_certs_directory(cache);
+}
+
+/* No browser trusts the staging server's certificates: a try of it must not replace those that work. */
+static bool is_to_be_replaced(const struct api_cache *cache, const Model__Certificate *cert) {
+  return cert->renewal_requested || (site_cert_is_of_other_authority(cache, cert) && strcmp(site_certs_directory(cache), LETS_ENCRYPT_STAGING) != 0);
 }
 
 /* ---- when ---- */
@@ -145,6 +172,11 @@ Model__AcmeChallenge site_cert_challenge(const struct api_cache *cache, const ch
   return cluster && cluster->acme ? PB_GET(cluster->acme, challenge, MODEL__ACME_CHALLENGE__ACME_HTTP_01) : MODEL__ACME_CHALLENGE__ACME_HTTP_01;
 }
 
+bool site_cert_is_by_lego(const struct api_cache *cache, const char *name) {
+  const Model__Acme *acme = api_settings(cache)->acme;
+  return acme && *PB_STR(acme->dns_provider) && site_cert_challenge(cache, name) == MODEL__ACME_CHALLENGE__ACME_DNS_01;
+}
+
 const char *site_cert_not_ordered(const struct api_cache *cache, const char *name) {
   const Model__Certificate *cert = site_cert_get(cache, name, NULL);
   if (cert && cert->own)
@@ -154,8 +186,9 @@ const char *site_cert_not_ordered(const struct api_cache *cache, const char *nam
   uint8_t address[16];
   if (!acme || !*PB_STR(acme->email))
     return "[acme] email is not set in cluster.toml";
-  if (site_cert_challenge(cache, name) == MODEL__ACME_CHALLENGE__ACME_DNS_01 && !*PB_STR(acme->dns_hook))
-    return *name == '*' ? "a wildcard needs [acme] dns_hook, or a certificate of your own" : "[acme] dns_hook is not set in cluster.toml";
+  if (site_cert_challenge(cache, name) == MODEL__ACME_CHALLENGE__ACME_DNS_01 && !*PB_STR(acme->dns_hook) && !*PB_STR(acme->dns_provider))
+    return *name == '*' ? "a wildcard needs [acme] dns_provider or dns_hook, or a certificate of your own"
+                        : "neither [acme] dns_provider nor dns_hook is set in cluster.toml";
   if (len >= SITE_NAME_MAX)
     return "the name is too long";
   if (inet_pton(AF_INET, name, address) == 1 || strchr(name, ':'))
@@ -173,7 +206,7 @@ static int64_t due_at(const struct api_cache *cache, const char *name) {
   if (!cert)
     return 0;
   (void)api_cache_cluster(cache, &settings_changed);
-  int64_t renew = cert->chain_pem.len ? site_cert_renew_at(cert, name) : 0;
+  int64_t renew = cert->chain_pem.len && !is_to_be_replaced(cache, cert) ? site_cert_renew_at(cert, name) : 0;
   return renew > cert->next_try_ms || settings_changed > changed ? renew : cert->next_try_ms;
 }
 
@@ -195,7 +228,7 @@ struct next_task {
   int64_t now_ms, at_ms;
   enum site_task task;
   char *name;
-  struct api_smap used;
+  struct api_smap used, client_cas;
 };
 
 static void consider(struct next_task *next, enum site_task task, const char *name, int64_t at_ms) {
@@ -221,15 +254,43 @@ static void add_used(struct next_task *next, const char *name) {
     *above = by_wildcard;
 }
 
-static void consider_name(void *arg, const char *name, const Model__Service *service) {
+/* Wildcards come first, since they may spare the other names their orders. */
+static void consider_wildcard(void *arg, const char *name, const Model__Service *service) {
   struct next_task *next = arg;
   (void)service;
   add_used(next, name);
+  if (*name == '*' && !site_cert_not_ordered(next->cache, name))
+    consider(next, SITE_ORDER, name, due_at(next->cache, name));
+}
+
+/* Until when a name without a certificate needs none, because a wildcard's serves it; 0: it needs one. Authorities limit new names for each week.
+ *
+ * A client CA belongs to one certificate. And any deployer can provide a certificate that nobody trusts: that counts only for services, and where a
+ * service has the wildcard itself. */
+static int64_t spared_until(const struct next_task *next, const char *name, const Model__Service *service) {
+  char served_by[SITE_NAME_MAX];
+  const Model__Certificate *cert = site_cert_serving(next->cache, name, served_by);
+  if (!cert || strcmp(served_by, name) == 0 || api_smap_get(&next->client_cas, name) || api_smap_get(&next->client_cas, served_by))
+    return 0;
+  bool is_wanted = api_smap_get(&next->used, served_by) == exactly;
+  if (cert->own ? !service || !is_wanted : site_cert_is_of_other_authority(next->cache, cert))
+    return 0;
+  int64_t margin = (cert->not_after_ms - cert->issued_ms) / 12; /* less than is left when a renewal begins */
+  return cert->not_after_ms - (margin < 7 * DAY_MS ? margin : 7 * DAY_MS);
+}
+
+static void consider_name(void *arg, const char *name, const Model__Service *service) {
+  struct next_task *next = arg;
   const Model__Certificate *cert = site_cert_get(next->cache, name, NULL);
   if (site_cert_not_ordered(next->cache, name))
     return;
-  consider(next, SITE_ORDER, name, due_at(next->cache, name));
-  if (cert && cert->chain_pem.len)
+  int64_t spared = spared_until(next, name, service), due = due_at(next->cache, name);
+  consider(next, SITE_ORDER, name, spared > due ? spared : due);
+  if (cert && spared > next->now_ms)
+    consider(next, SITE_FORGET, name, 0);
+  else if (cert && cert->chain_pem.len && !*PB_STR(cert->directory))
+    consider(next, SITE_NOTE_ISSUER, name, 0);
+  else if (cert && cert->chain_pem.len && !site_cert_is_of_other_authority(next->cache, cert))
     consider(next, SITE_ASK_RENEWAL, name, cert->renewal_ask_ms);
 }
 
@@ -249,10 +310,13 @@ static void consider_record(struct next_task *next, const char *name, const Mode
 enum site_task site_certs_next(const struct api_cache *cache, int64_t now_ms, char name[SITE_NAME_MAX], int64_t *ret_at_ms) {
   struct next_task next = {.cache = cache, .now_ms = now_ms, .name = name};
   struct api_records all = api_records(cache, API_CERTIFICATES);
+  rule_client_cas(cache, &next.client_cas);
+  site_certs_each(cache, consider_wildcard, &next);
   site_certs_each(cache, consider_name, &next);
   for (const Model__Certificate *certificate; (certificate = api_next(&all));)
     consider_record(&next, all.key + strlen(KEY_CERTIFICATES), certificate);
   api_smap_clear(&next.used, NULL);
+  api_smap_clear(&next.client_cas, NULL);
   *ret_at_ms = next.at_ms;
   return next.task;
 }

@@ -33,10 +33,20 @@ enum site_task {
   SITE_MARK_UNUSED,   /* no service has the domain any more */
   SITE_MARK_USED,     /* one has it again */
   SITE_REMOVE,        /* nobody has had it for 30 days */
+  SITE_FORGET,        /* its orders have failed, and a wildcard's certificate serves it now */
+  SITE_NOTE_ISSUER,   /* an older release has stored it without its authority */
   SITE_REPORT_EXPIRY, /* it expires soon, and will not be renewed in time */
 };
 /* Returns what is to be done next, for which domain, and when. */
 enum site_task site_certs_next(const struct api_cache *cache, int64_t now_ms, char name[SITE_NAME_MAX], int64_t *ret_at_ms);
+/* [acme] directory, or its default. */
+const char *site_certs_directory(const struct api_cache *cache);
+/* Whether the certificate is from another authority than that one. */
+bool site_cert_is_of_other_authority(const struct api_cache *cache, const Model__Certificate *cert);
+/* For SITE_NOTE_ISSUER: the directory that it has come from, as far as one can tell. */
+const char *site_cert_likely_directory(const struct api_cache *cache, const Model__Certificate *cert);
+/* Whether orca-acme lets lego order it. */
+bool site_cert_is_by_lego(const struct api_cache *cache, const char *name);
 /* How control of the name is shown: [acme] challenge, or dns-01 for a wildcard. */
 Model__AcmeChallenge site_cert_challenge(const struct api_cache *cache, const char *name);
 /* The reason why no certificate is ordered for the domain; NULL: one is ordered. */

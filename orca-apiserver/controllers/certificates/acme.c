@@ -46,6 +46,7 @@ struct acme {
   int in; /* its stdin */
   int64_t proxies_until;
   char name[SITE_NAME_MAX];
+  char *directory; /* of the current order: the settings may change meanwhile */
   struct buf lines;
   json_t *checks;  /* of the order's preflight; NULL: there was none */
   uint64_t mod;    /* of the record that is being changed */
@@ -115,7 +116,7 @@ static void store_record(struct acme *a, Model__Certificate *cert, const char *k
   event.actor = PB_BORROW("apiserver");
   event.severity = PB_BORROW(severity);
   event.message = message;
-  site_cert_write(txn, a->name, a->mod, a->task == SITE_REMOVE ? NULL : cert);
+  site_cert_write(txn, a->name, a->mod, a->task == SITE_REMOVE || a->task == SITE_FORGET ? NULL : cert);
   if (cert && cert->sealed_key.len)
     secrets_if_key_stays(a->ctx->cache, txn);
   if (a->token[0] && acme_lock_is_held(a->lock))
@@ -193,6 +194,7 @@ static int fill_certificate(struct acme *a, Model__Certificate *cert, const char
   if (!key || site_cert_set_chain(cert, chain, controller_now_ms(a->ctx), err) < 0 ||
       site_cert_seal(key, a->name, cert, key_pem, strlen(key_pem), err) < 0)
     return -1;
+  api_set_text(&cert->directory, a->directory);
   api_set_text(&cert->last_error, NULL);
   PB_SET(cert, next_try_ms, 0);
   PB_SET(cert, failures, 0);
@@ -373,6 +375,7 @@ static void start_order(struct acme *a) {
   }
   if (a->task == SITE_ORDER)
     log_info("ordering a certificate", "name", a->name);
+  api_set_text(&a->directory, site_certs_directory(a->ctx->cache));
   loop_timer_in(a->ctx->loop, &a->limit, ORDER_LIMIT);
   if (loop_io_add(a->ctx->loop, &a->io, a->process.output, EPOLLIN, &err) < 0 || send_request(a, &err) < 0)
     fail_order(a, err.msg);
@@ -386,6 +389,8 @@ static void change_state(struct acme *a) {
   int64_t now = controller_now_ms(a->ctx);
   if (a->task == SITE_MARK_UNUSED || a->task == SITE_MARK_USED)
     PB_SET(cert, unused_ms, a->task == SITE_MARK_UNUSED ? now : 0);
+  if (a->task == SITE_NOTE_ISSUER)
+    api_set_text(&cert->directory, site_cert_likely_directory(a->ctx->cache, cert));
   if (a->task == SITE_REPORT_EXPIRY) {
     PB_SET(cert, expiry_reported, 1);
     kind = "certificate.expiring";
@@ -447,6 +452,7 @@ static void stop(void *arg) {
   if (a->running)
     end_process(a);
   acme_lock_free(a->lock);
+  free(a->directory);
 }
 
 static void start(void *arg) {

@@ -188,7 +188,7 @@ static int build_retry(struct api_write *w, struct storec_txn *txn, struct err *
   if (!before)
     return err_set(err, ERR_NOT_FOUND, "no certificate was ordered for %s", c->name);
   if (!*PB_STR(before->last_error))
-    return err_set(err, ERR_CONFLICT, "%s has no failed order to repeat", c->name);
+    return err_set(err, ERR_CONFLICT, "%s has no failed order to repeat; `orcactl cert renew` replaces a valid certificate", c->name);
   Model__Certificate cert = *before; /* shares its texts */
   PB_SET(&cert, next_try_ms, 0);
   site_cert_write(txn, c->name, mod, &cert);
@@ -199,6 +199,36 @@ void api_post_certificate_retry(struct api_request *r) {
   struct change *c = change_new(r);
   if (c)
     api_write_start(r, build_retry, answer_change, c, change_free);
+}
+
+static int build_renew(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  const struct change *c = w->ctx;
+  const struct api_cache *cache = &w->api->cache;
+  uint64_t mod;
+  char served_by[SITE_NAME_MAX];
+  struct wanting who = {.request = w->request, .name = c->name};
+  const Model__Certificate *before = site_cert_get(cache, c->name, &mod);
+  const char *why_not = site_cert_not_ordered(cache, c->name);
+  site_certs_each(cache, wanting_service, &who);
+  if (!who.found)
+    return err_set(err, ERR_NOT_FOUND, "no service has the domain %s", c->name);
+  if (why_not)
+    return err_set(err, ERR_CONFLICT, "no certificate is ordered for %s: %s", c->name, why_not);
+  if (!before && site_cert_serving(cache, c->name, served_by))
+    return err_set(err, ERR_CONFLICT, "%s is served by the certificate of %s: renew that one", c->name, served_by);
+  if (!before)
+    return err_set(err, ERR_CONFLICT, "the first certificate of %s is being ordered", c->name);
+  Model__Certificate cert = *before; /* shares its texts */
+  PB_SET(&cert, renewal_requested, 1);
+  PB_SET(&cert, next_try_ms, 0);
+  site_cert_write(txn, c->name, mod, &cert);
+  return 0;
+}
+
+void api_post_certificate_renew(struct api_request *r) {
+  struct change *c = change_new(r);
+  if (c)
+    api_write_start(r, build_renew, answer_change, c, change_free);
 }
 
 void api_delete_certificate(struct api_request *r) {

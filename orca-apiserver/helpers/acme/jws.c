@@ -74,14 +74,23 @@ void jws_key_free(struct jws_key *k) {
   free(k);
 }
 
-int jws_key_pem(const struct jws_key *k, struct buf *pem, struct err *err) {
+static int write_pem(const struct jws_key *k, bool traditional, struct buf *pem, struct err *err) {
   BIO *bio = BIO_new(BIO_s_secmem());
   char *text;
-  bool ok = bio && PEM_write_bio_PKCS8PrivateKey(bio, k->key, NULL, NULL, 0, NULL, NULL) == 1;
+  bool ok = bio && (traditional ? PEM_write_bio_PrivateKey_traditional(bio, k->key, NULL, NULL, 0, NULL, NULL)
+                                : PEM_write_bio_PKCS8PrivateKey(bio, k->key, NULL, NULL, 0, NULL, NULL)) == 1;
   long len = ok ? BIO_get_mem_data(bio, &text) : 0;
   ok = len > 0 && buf_add(pem, text, (size_t)len) == 0;
   BIO_free(bio);
   return ok ? 0 : err_set(err, ERR_INTERNAL, "the account's key can't be written");
+}
+
+int jws_key_pem(const struct jws_key *k, struct buf *pem, struct err *err) {
+  return write_pem(k, false, pem, err);
+}
+
+int jws_key_traditional_pem(const struct jws_key *k, struct buf *pem, struct err *err) {
+  return write_pem(k, true, pem, err);
 }
 
 /* ES256 (RFC 7518 section 3.4): both numbers, each of 32 bytes. */

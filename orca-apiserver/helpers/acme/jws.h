@@ -14,6 +14,7 @@ struct jws_key;
 struct jws_key *jws_key_open(const char *pem, struct err *err);
 void jws_key_free(struct jws_key *key); /* accepts NULL */
 int jws_key_pem(const struct jws_key *key, struct buf *pem, struct err *err);
+int jws_key_traditional_pem(const struct jws_key *key, struct buf *pem, struct err *err); /* RFC 5915 in place of PKCS #8 */
 
 /* The body of a POST to url. kid: the account's address, or NULL to send the public key. payload: JSON, or "" for a POST-as-GET. */
 json_t *jws_sign(const struct jws_key *key, const char *url, const char *nonce, const char *kid, const char *payload, struct err *err);

@@ -4,6 +4,7 @@
  *            "ready" for each challenge, and the key for "binding"
  *            renews: the certificate to renew, PEM, or ""; without "names", only its renewal information is asked for
  *            preflight, optional: {"resolver", "nodes", "proxies", "port", "insist"}; insist: a wrong finding ends the order
+ *            lego, optional: {"program", "provider", "env", "secrets", "resolver", "check_propagation"}; secrets: values that no error may quote
  *   3        the program of "dns_hook", if the apiserver can run it
  *   stdout   {"account_key"} when one was made · {"checks"} of the preflight · {"challenge": {"name", "token", "key_authorization"}} ·
  *            {"binding"} when the key of [acme] eab_hmac_key is needed · in the end one of
@@ -24,6 +25,7 @@
 #include "common/json.h"
 #include "common/tls/cert.h"
 #include "orca-apiserver/helpers/acme/dns_hook.h"
+#include "orca-apiserver/helpers/acme/lego.h"
 #include "orca-apiserver/helpers/acme/order.h"
 #include "orca-apiserver/helpers/acme/preflight_run.h"
 #include "orca-apiserver/helpers/acme/renewal.h"
@@ -191,6 +193,18 @@ static json_t *ask_renewal(const struct acme_io *io, const json_t *directory, co
                    (int)window.retry_after_s);
 }
 
+static int order_by_lego(const struct acme_io *io, const json_t *request, const struct jws_key *account, const struct acme_request *what,
+                         struct acme_certificate *certificate, struct err *err) {
+  char account_url[ACME_HEADER_MAX];
+  const struct lego_order order = {.settings = json_object_get(request, "lego"),
+                                   .server = json_text(request, "directory"),
+                                   .ca_file = json_text(request, "ca_file"),
+                                   .request = what,
+                                   .account = account,
+                                   .account_url = account_url};
+  return acme_account(io, account, what, account_url, err) == 0 ? lego_order(&order, certificate, err) : -1;
+}
+
 static int order(const struct acme_io *io, struct client *client, const json_t *directory, struct acme_certificate *certificate, struct err *err) {
   const json_t *request = client->request, *list = json_object_get(request, "names");
   size_t count = json_array_size(list);
@@ -210,7 +224,9 @@ static int order(const struct acme_io *io, struct client *client, const json_t *
                                     .names = names,
                                     .name_count = count,
                                     .challenge = json_text(request, "challenge")};
-  int rc = account ? acme_order(io, account, &what, certificate, err) : -1;
+  int rc = !account                           ? -1
+           : json_object_get(request, "lego") ? order_by_lego(io, request, account, &what, certificate, err)
+                                              : acme_order(io, account, &what, certificate, err);
   jws_key_free(account);
   buf_free(&replaces);
   free(names);

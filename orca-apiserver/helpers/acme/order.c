@@ -106,7 +106,9 @@ static int create_bound_account(struct session *s, struct acme_answer *answer, s
 
 static int open_account(struct session *s, struct acme_answer *answer, struct err *err) {
   int rc = post_account(s, *s->request->binding_id, NULL, answer, err);
-  if (rc < 0 && *s->request->binding_id && is_problem(answer, "accountDoesNotExist"))
+  if (rc < 0 && *s->request->binding_id &&
+      (is_problem(answer, "accountDoesNotExist") ||
+       is_problem(answer, "externalAccountRequired"))) /* some authorities want the binding even for a lookup */
     rc = create_bound_account(s, answer, err);
   if (rc < 0)
     return -1;
@@ -243,14 +245,15 @@ static char *finalize_payload(const struct acme_request *request, struct buf *ke
   return text;
 }
 
-/* Names the certificate that is renewed (RFC 9773 section 5) where the server knows that field; refused for that reason, orders without it. */
+/* Names the certificate that is renewed (RFC 9773 section 5) where the server knows that field. A refused order is repeated without it: the
+ * certificate may be unknown, replaced already, or of an account whose key was lost, and servers have different errors for each. */
 static int post_order(struct session *s, struct acme_answer *answer, json_t **ret, struct err *err) {
   bool replaces = *s->request->replaces && *json_text(s->request->directory, "renewalInfo");
   for (;;) {
     char *text = order_payload(s->request, replaces);
     int rc = text ? post(s, "order", json_text(s->request->directory, "newOrder"), text, answer, ret, err) : err_set(err, ERR_MEMORY, "no memory");
     free(text);
-    if (rc == 0 || !replaces || !(is_problem(answer, "alreadyReplaced") || is_problem(answer, "malformed")))
+    if (rc == 0 || !replaces || answer->status < 400 || answer->status > 499 || is_problem(answer, "rateLimited"))
       return rc;
     replaces = false;
   }
@@ -299,6 +302,16 @@ json_t *acme_directory(const struct acme_io *io, const char *url, struct err *er
   json_decref(directory);
   err_set(err, ERR_UNPROCESSABLE, "%.200s is not the directory of an ACME server", url);
   return NULL;
+}
+
+int acme_account(const struct acme_io *io, const struct jws_key *account, const struct acme_request *request, char url[ACME_HEADER_MAX],
+                 struct err *err) {
+  struct session s = {.io = io, .account = account, .request = request};
+  struct acme_answer answer = {.body = BUF_INIT((size_t)1 << 20)};
+  int rc = open_account(&s, &answer, err);
+  memcpy(url, s.kid, sizeof s.kid);
+  buf_free(&answer.body);
+  return rc;
 }
 
 int acme_order(const struct acme_io *io, const struct jws_key *account, const struct acme_request *request, struct acme_certificate *ret,

@@ -47,6 +47,9 @@ struct acme_certificate {
 
 /* Reads the server's directory; the caller frees it. */
 json_t *acme_directory(const struct acme_io *io, const char *url, struct err *err);
+/* Only the first step of an order: finds the account of this key, or creates it. */
+int acme_account(const struct acme_io *io, const struct jws_key *account, const struct acme_request *request, char url[ACME_HEADER_MAX],
+                 struct err *err);
 int acme_order(const struct acme_io *io, const struct jws_key *account, const struct acme_request *request, struct acme_certificate *ret,
                struct err *err);
 

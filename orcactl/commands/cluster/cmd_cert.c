@@ -73,6 +73,10 @@ int cmd_cert_retry(struct ctl *ctl) {
   return request(ctl, "POST", "/retry", print_ordered);
 }
 
+int cmd_cert_renew(struct ctl *ctl) {
+  return request(ctl, "POST", "/renew", print_ordered);
+}
+
 static void explain(struct ctl *ctl, const json_t *reply) {
   (void)ctl;
   const char *served_by = json_text(reply, "served_by");

@@ -50,6 +50,22 @@ def test_a_renewal_names_what_it_replaces(world):
     assert acme.asked[0].count(".") == 1
 
 
+@pytest.mark.long
+def test_another_authority_replaces_the_certificates(world):
+    c, first, dns = world
+    c.deploy("shop", service("a", "a.test"))
+    wait_for(lambda: c.explain("a.test")["state"] == "valid", 20, message="a certificate")
+    with AcmeServer(c.address, window=(7 * 86400, 8 * 86400), life=9 * 86400) as second:
+        before = c.explain("a.test")["expires"]
+        (c.infra / "cluster.toml").write_text(PORTS + second.settings(f'resolver = "{dns.server}"'))
+        c.ctl("-C", str(c.infra), "deploy")
+        replaced = wait_for(lambda: (now := c.explain("a.test"))["expires"] > before and now, 20, message="one of the second authority")
+        c.ctl("cert", "renew", "a.test")
+        wait_for(lambda: c.explain("a.test")["issued"] > replaced["issued"], 20, message="its renewal on request")
+        assert len(first.orders) == 1 and ["replaces" in order for order in second.orders] == [False, True]
+    assert "no service has the domain" in c.ctl("cert", "renew", "b.test", check=False).stderr
+
+
 def store(cluster, *args, **more):
     return subprocess.run([str(BIN / "orca-storectl"), "-c", str(cluster.run / "node.toml"), *args], check=True, capture_output=True, **more)
 

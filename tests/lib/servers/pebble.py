@@ -46,9 +46,11 @@ class Resolver(threading.Thread):
 
 class Pebble:
     """with Pebble(cluster) as acme: …; cluster.toml needs acme.settings(). The cluster's proxies get ports 80 and 443, which authorities ask.
-    account_keys: key identifiers with their HMAC keys, one of which a new account needs."""
+    account_keys: key identifiers with their HMAC keys, one of which a new account needs. dns_server: ADDRESS:PORT of a real one, in place
+    of pebble's own; then no nonce is refused, since lego gives up after a few."""
 
-    def __init__(self, cluster, http_port=80, account_keys=None):
+    def __init__(self, cluster, http_port=80, account_keys=None, dns_server=None):
+        self.dns_server = dns_server
         self.address, self.http_port, self.account_keys = cluster.address, http_port, account_keys
         cluster.ports.update(http=80, https=443)
         self.dir = tempfile.mkdtemp(prefix="orca-pebble-")
@@ -68,7 +70,7 @@ class Pebble:
                     f"{self.address}:8055", "-dns01", dns)
         self.resolver = Resolver((self.address, 8054), (self.address, 8053))
         self.resolver.start()
-        self._start("pebble", "-config", f"{self.dir}/config.json", "-strict", "-dnsserver", dns)
+        self._start("pebble", "-config", f"{self.dir}/config.json", "-strict", "-dnsserver", self.dns_server or dns)
         wait_for(self.root, 10, message="pebble")
         return self
 
@@ -84,14 +86,14 @@ class Pebble:
 
     def _start(self, *command):
         log = open(f"{self.dir}/log", "a")  # the process keeps it
-        env = {**os.environ, "PEBBLE_WFE_NONCEREJECT": "50", "PEBBLE_VA_NOSLEEP": "1"}
+        env = {**os.environ, "PEBBLE_WFE_NONCEREJECT": "0" if self.dns_server else "50", **({"PEBBLE_AUTHZREUSE": "0"} if self.dns_server else {}), "PEBBLE_VA_NOSLEEP": "1"}
         self.processes.append(subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=env))
         log.close()
 
     def settings(self, *more):
         """For cluster.toml, with these lines in [acme]."""
         return "\n".join(['[cluster]\nname = "test"\n[proxy]\nhttp_port = 80\nhttps_port = 443\n[acme]\nemail = "ops@example.com"', f'directory = "{self.directory}"',
-                          f'ca_file = "{self.ca}"', f'resolver = "{self.address}:8054"', *more, ""])
+                          f'ca_file = "{self.ca}"', f'resolver = "{self.dns_server or self.address + ":8054"}"', *more, ""])
 
     def dns(self, command, **what):
         """Changes the answers of this server's DNS: dns("add-a", host="a.test.", addresses=["127.0.0.1"])."""

@@ -30,6 +30,7 @@ static void put_certificate(struct world *w, const char *name, int64_t issued, i
   PB_SET(&cert, own, own);
   PB_SET(&cert, renewal_ask_ms, NOW + 1000 * DAY);
   PB_SET(&cert, expiry_reported, 1);
+  cert.directory = own || !issued ? NULL : TEXT(site_certs_directory(&w->api.cache));
   put(w, key, &cert.base);
 }
 
@@ -162,6 +163,72 @@ static void a_certificate_that_nobody_renews_is_reported(void **state) {
   world_free(w);
 }
 
+static Model__Certificate *stored(struct world *w, const char *name) {
+  return PB_BORROW(site_cert_get(&w->api.cache, name, NULL));
+}
+
+static void another_authority_replaces_certificates(void **state) {
+  (void)state;
+  static const char staging[] = "https://acme-staging-v02.api.letsencrypt.org/directory";
+  struct world *w = world_new();
+  int64_t at;
+  put_acme(w, staging, NULL);
+  put_domain(w, "a", "a.example.com");
+  put_certificate(w, "a.example.com", NOW - DAY, NOW + 89 * DAY, 0, false);
+  assert_true(task(w, NOW, &at) == SITE_ORDER && at > NOW + 50 * DAY);
+  put_acme(w, NULL, NULL);
+  assert_true(task(w, NOW, &at) == SITE_ORDER && at == NOW);
+  /* Trying the staging server leaves a trusted certificate alone. */
+  put_certificate(w, "a.example.com", NOW - DAY, NOW + 89 * DAY, 0, false);
+  put_acme(w, staging, NULL);
+  assert_true(task(w, NOW, &at) == SITE_ORDER && at > NOW + 50 * DAY);
+  PB_SET(stored(w, "a.example.com"), renewal_requested, 1);
+  assert_true(task(w, NOW, &at) == SITE_ORDER && at == NOW);
+  put_state(w, "/certs/a.example.com", 0, false); /* as an older release has stored it */
+  assert_int_equal(task(w, NOW, &at), SITE_NOTE_ISSUER);
+  world_free(w);
+}
+
+static void a_wildcard_spares_other_names_their_orders(void **state) {
+  (void)state;
+  struct world *w = world_new();
+  int64_t at;
+  put_acme(w, NULL, "/etc/orca/dns-hook");
+  put_domain(w, "a", "pr-1.example.com");
+  put_domain(w, "z", "*.example.com");
+  assert_string_equal(next(w, &at), "*.example.com");
+  put_certificate(w, "*.example.com", 0, 0, NOW + 5000, false); /* while it fails, they get their own */
+  assert_string_equal(next(w, &at), "pr-1.example.com");
+  put_certificate(w, "*.example.com", NOW - DAY, NOW + 89 * DAY, 0, false);
+  assert_string_equal(next(w, &at), "*.example.com");
+  assert_true(at > NOW + 50 * DAY);
+  put_certificate(w, "*.example.com", NOW - 84 * DAY, NOW + 6 * DAY, NOW + DAY, false); /* likewise before it ends */
+  assert_string_equal(next(w, &at), "pr-1.example.com");
+  put_certificate(w, "*.example.com", NOW - DAY, NOW + 89 * DAY, 0, false);
+  put_certificate(w, "pr-1.example.com", 0, 0, NOW + 5000, false);
+  assert_int_equal(task(w, NOW, &at), SITE_FORGET);
+  put_domain(w, "a", "deeper.pr-1.example.com");
+  assert_string_equal(next(w, &at), "deeper.pr-1.example.com");
+  world_free(w);
+}
+
+static void some_names_need_their_own_beside_a_wildcard(void **state) {
+  (void)state;
+  struct world *w = world_new();
+  int64_t at;
+  put_acme(w, NULL, NULL);
+  put_domain(w, "a", "a.example.com");
+  put_certificate(w, "*.example.com", NOW - DAY, NOW + 89 * DAY, 0, true); /* provided, and of no service */
+  assert_true(task(w, NOW, &at) == SITE_ORDER && at == NOW);
+  put_domain(w, "z", "*.example.com");
+  assert_true(task(w, NOW, &at) == SITE_ORDER && at == NOW + 82 * DAY);
+  Model__ServiceSpec *spec = PB_BORROW(api_spec(&w->api.cache, "shop", "a", 1));
+  spec->proxy = pb_new(&model__proxy_rules__descriptor);
+  api_set_text(&spec->proxy->client_ca, "PEM");
+  assert_true(task(w, NOW, &at) == SITE_ORDER && at == NOW);
+  world_free(w);
+}
+
 static void what_proxies_are_told(void **state) {
   (void)state;
   uint8_t chains[] = "AB";
@@ -239,6 +306,9 @@ static void failures_increase_the_delay(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(no_orders_without_an_acme_email),
+                                     cmocka_unit_test(another_authority_replaces_certificates),
+                                     cmocka_unit_test(a_wildcard_spares_other_names_their_orders),
+                                     cmocka_unit_test(some_names_need_their_own_beside_a_wildcard),
                                      cmocka_unit_test(unverifiable_names_are_not_ordered),
                                      cmocka_unit_test(the_earliest_order_is_next),
                                      cmocka_unit_test(failures_increase_the_delay),
