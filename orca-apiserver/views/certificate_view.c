@@ -10,7 +10,12 @@
 void certificate_view_summary(const struct api_cache *cache, int64_t now_ms, const char *domain, struct api_json *json) {
   char ascii[SPEC_DOMAIN_MAX];
   const char *name = spec_domain_ascii(domain, ascii) ? ascii : domain;
-  const Model__Certificate *cert = site_cert_get(cache, name, NULL);
+  char served_by[SITE_NAME_MAX];
+  const Model__Certificate *cert = site_cert_get(cache, name, NULL), *wildcard = cert ? NULL : site_cert_serving(cache, name, served_by);
+  if (wildcard && wildcard->not_after_ms > now_ms) {
+    cert = wildcard;
+    name = served_by;
+  }
   const char *not_ordered = site_cert_not_ordered(cache, name), *error = cert ? PB_STR(cert->last_error) : "";
   bool there = cert && cert->chain_pem.len, over = there && cert->not_after_ms <= now_ms;
   api_json_str(json, "state", over ? "expired" : there ? "valid" : *error ? "failed" : not_ordered ? "none" : "ordered");
@@ -28,12 +33,13 @@ static const char *certificate_view_advice(const char *error) {
   static const struct {
     const char *part, *advice;
   } known[] = {
+      {"acme:error:caa", "Name the authority in the domain's CAA record, or remove that record."},
+      {"acme:error:rateLimited", "The authority's limit is reached. Wait for the next try, or set another authority with [acme] directory."},
+      {"lego: ", "Check [acme] dns_provider and dns_env against `lego dnshelp -c PROVIDER` on a master; then `orcactl cert retry`."},
       {"acme:error:connection",
        "Open the port that the authority asks (80, or 443 with tls-alpn-01) from everywhere, in firewalls and routers, for every "
        "address that the name resolves to."},
       {"acme:error:dns", "Create a DNS record for the name that points to a node."},
-      {"acme:error:caa", "Name the authority in the domain's CAA record, or remove that record."},
-      {"acme:error:rateLimited", "The authority's limit is reached. Wait for the next try, or set another authority with [acme] directory."},
       {"acme:error:unauthorized", "Another server answers for the name: point every DNS record of the name (A and AAAA) to this cluster."},
       {"acme:error:incorrectResponse", "Another server answers for the name: point every DNS record of the name (A and AAAA) to this cluster."},
       {"acme:error:tls", "Port 443 of the name's address has to reach the nodes without a proxy that ends TLS; else use the challenge http-01."},
@@ -64,7 +70,9 @@ static const char *advice(const struct api_cache *cache, int64_t now_ms, const c
   if (cert && cert->own)
     return cert->not_after_ms <= now_ms ? "Replace its files and run `orcactl deploy`."
                                         : "Replace its files before it expires, and run `orcactl deploy`.";
-  if (cert && cert->chain_pem.len)
+  char served_by[SITE_NAME_MAX];
+  const Model__Certificate *serving = site_cert_serving(cache, name, served_by);
+  if (serving && (serving == cert || serving->not_after_ms > now_ms))
     return "";
   return site_cert_not_ordered(cache, name) ? "See docs/services/https.md for the ways to a certificate." : "Nothing: it is being ordered.";
 }
