@@ -17,6 +17,7 @@
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/network_limits.h"
 #include "orca-apiserver/deploy/network_warnings.h"
+#include "orca-apiserver/deploy/settings_warnings.h"
 #include "orca-apiserver/deploy/plan_steps.h"
 #include "orca-apiserver/deploy/renamed_volumes.h"
 #include "orca-apiserver/deploy/stored_files.h"
@@ -226,8 +227,10 @@ static void warnings_json(struct api_request *r, const struct spec_set *set, con
   const struct api_cache *cache = &r->api->cache;
   struct missing missing = {.cache = cache, .json = json};
   api_json_array(json, "warnings");
-  if (set->cluster)
+  if (set->cluster) {
     spec_cluster_secret_names(set->cluster, check_cluster_secret, &missing);
+    api_settings_warnings(cache, set->cluster, r->api->config->name, add_name, json);
+  }
   for (size_t i = 0; i < set->service_count; i++) {
     Model__SecretVersion **list = NULL;
     size_t n = 0;
