@@ -1,7 +1,9 @@
 #include "orca-apiserver/git/push_event.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -26,6 +28,21 @@ bool push_is_proven(const struct push_proof *proof, const void *secret, size_t s
 }
 
 /* ---- the hosts' bodies ---- */
+
+bool push_form_payload(const uint8_t *body, size_t len, struct buf *to) {
+  static const char field[] = "payload=";
+  if (len < sizeof field - 1 || memcmp(body, field, sizeof field - 1) != 0)
+    return false;
+  for (size_t i = sizeof field - 1; i < len && body[i] != '&'; i++) {
+    if (body[i] == '%' && i + 2 < len && isxdigit(body[i + 1]) && isxdigit(body[i + 2])) {
+      buf_add_byte(to, (uint8_t)strtoul((const char[]){(char)body[i + 1], (char)body[i + 2], 0}, NULL, 16));
+      i += 2;
+    } else {
+      buf_add_byte(to, body[i] == '+' ? ' ' : body[i]);
+    }
+  }
+  return !buf_failed(to);
+}
 
 static void set_repo(struct push_event *e, const char *repo) {
   char name[PUSH_TEXT_MAX];

@@ -7,6 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/buf.h"
+
 #define PUSH_TEXT_MAX 256 /* as GIT_NAME_MAX */
 
 /* What a request brought to prove that it knows the webhook's secret. Borrowed texts; NULL: the header is absent. */
@@ -16,6 +18,10 @@ struct push_proof {
 };
 /* Compares in constant time. */
 bool push_is_proven(const struct push_proof *proof, const void *secret, size_t secret_len, const void *body, size_t len);
+
+/* GitHub by default, and Gitea by choice, send a form whose field `payload` has the JSON. Appends that; false: the body is no such form. The
+ * content type does not decide it, since curl sends JSON under that of a form. */
+bool push_form_payload(const uint8_t *body, size_t len, struct buf *to);
 
 struct push_event {
   bool is_push;             /* of a branch, or what a CI job reports */

@@ -11,7 +11,7 @@
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 
-#define BODY_MAX ((size_t)2 << 20) /* hashed once for each webhook, before anything else is known of the sender */
+#define BODY_MAX ((size_t)2 << 20) /* hashed for each webhook, before anything else is known of the sender */
 #define REFUSALS_EVERY_MS 60000    /* anyone can cause them: at most one event in this time */
 #define ANSWER_MAX ((size_t)1 << 20)
 
@@ -68,14 +68,15 @@ static void read_proof(struct api_request *r, bool with_token, struct push_proof
     proof->signature = api_request_header(r, names[i]);
 }
 
-/* Adds the webhooks whose secret the sender knows. */
-static void find_proven(struct api_request *r, const struct push_proof *proof, struct carried_out *c) {
+/* Adds the webhooks whose secret the sender knows. Of a form, GitHub signs the whole body, and Gitea only the payload. */
+static void find_proven(struct api_request *r, const struct push_proof *proof, const struct buf *payload, struct carried_out *c) {
   struct api_records all = api_records(&r->api->cache, API_WEBHOOKS);
   for (const Model__Webhook *hook; c->count < WEBHOOKS_MAX && (hook = api_next(&all));) {
     struct buf secret = BUF_INIT(SECRETS_VALUE_MAX);
     struct err err;
     if (secrets_open_internal(&r->api->cache, &r->api->keyring, SECRETS_OF_WEBHOOKS, PB_STR(hook->id), &secret, &err) == 0 &&
-        push_is_proven(proof, secret.data, secret.len, r->body.data, r->body.len))
+        (push_is_proven(proof, secret.data, secret.len, r->body.data, r->body.len) ||
+         (payload && push_is_proven(proof, secret.data, secret.len, payload->data, payload->len))))
       snprintf(c->ids[c->count++], WEBHOOK_ID_MAX, "%s", hook->id);
     buf_wipe(&secret);
   }
@@ -102,7 +103,15 @@ static void deliver(struct api_request *r, const char *host, bool with_token) {
   }
   read_proof(r, with_token, &proof);
   struct carried_out *c = carried_out_new(host);
-  find_proven(r, &proof, c);
+  struct buf payload = BUF_INIT(BODY_MAX);
+  bool is_form = push_form_payload(r->body.data, r->body.len, &payload);
+  find_proven(r, &proof, is_form ? &payload : NULL, c);
+  if (is_form) { /* so that a delivery has one digest, however it is encoded */
+    buf_free(&r->body);
+    r->body = payload;
+  } else {
+    buf_free(&payload);
+  }
   if (!c->count) {
     refuse(r, host, &proof);
     carried_out_free(c);

@@ -4,6 +4,7 @@ import hashlib
 import hmac
 import http.client
 import json
+import urllib.parse
 
 from orca import APP, Answer, wait_for
 
@@ -107,3 +108,15 @@ def test_webhooks_on_the_command_line(cluster):
     assert result(deliver(c, "github", github("3" * 40), secret=secret)) == [("shop/api", "deployed")]
     c.ctl("webhooks", "rm", name)
     assert deliver(c, "github", github("4" * 40), secret=secret).status == 401
+
+
+def test_a_form_is_the_same_delivery_as_its_json(cluster):
+    c = cluster
+    c.deploy("shop", SERVICE.format("api"), "--no-wait")
+    c.api("POST", "/api/v1/webhooks", {"repo": "acme/shop", "service_name": "shop/api", "secret": SECRET})
+    payload = json.dumps(github()).encode()
+    form, as_form = urllib.parse.urlencode({"payload": payload}).encode(), {"Content-Type": "application/x-www-form-urlencoded"}
+    assert deliver(c, "github", form, as_form, secret="another").status == 401
+    assert result(deliver(c, "github", form, as_form)) == [("shop/api", "deployed")]
+    by_gitea = {**as_form, "X-Gitea-Signature": hmac.new(SECRET.encode(), payload, hashlib.sha256).hexdigest()}  # which signs the payload alone
+    assert result(deliver(c, "gitea", form, by_gitea, signature=None)) == result(deliver(c, "github", payload)) == [("shop/api", "ignored")]

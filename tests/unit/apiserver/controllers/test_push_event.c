@@ -106,9 +106,26 @@ static void pushes_are_read_as_each_host_sends_them(void **state) {
   }
 }
 
+static void a_form_has_a_payload(void **state) {
+  (void)state;
+  static const char *const forms[][2] = {{"payload=%7B%22a+b%22%3a1%7D", "{\"a b\":1}"},
+                                         {"payload=%2B&other=1", "+"},
+                                         {"payload=%zz%4", "%zz%4"},
+                                         {"payload=", ""},
+                                         {"{\"payload=\":1}", NULL},
+                                         {"pay", NULL}};
+  for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
+    struct buf payload = BUF_INIT(100);
+    assert_int_equal(push_form_payload((const uint8_t *)forms[i][0], strlen(forms[i][0]), &payload), forms[i][1] != NULL);
+    assert_string_equal(buf_str(&payload), forms[i][1] ? forms[i][1] : "");
+    buf_free(&payload);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_signature_is_that_of_the_body_and_secret),
+      cmocka_unit_test(a_form_has_a_payload),
       cmocka_unit_test(a_repository_has_one_name),
       cmocka_unit_test(a_repository_has_a_web_address),
       cmocka_unit_test(pushes_are_read_as_each_host_sends_them),
