@@ -1,5 +1,6 @@
 #include "common/image_ref.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static bool digest_valid(const char *s) {
@@ -90,4 +91,22 @@ bool image_ref_floats(const char *text) {
 bool image_ref_same_repository(const char *a, const char *b) {
   struct image_ref ra, rb;
   return image_ref_parse(a, &ra) == 0 && image_ref_parse(b, &rb) == 0 && strcmp(ra.registry, rb.registry) == 0 && strcmp(ra.path, rb.path) == 0;
+}
+
+bool image_ref_registry_host(const char *text, char out[IMAGE_REF_HOST_MAX]) {
+  const char *scheme = strstr(text, "://");
+  char host[IMAGE_REF_HOST_MAX], image[IMAGE_REF_HOST_MAX + 8];
+  struct image_ref ref;
+  text = scheme ? scheme + 3 : text;
+  size_t len = strcspn(text, "/");
+  if (!len || len >= sizeof host)
+    return false;
+  snprintf(host, sizeof host, "%.*s", (int)len, text);
+  if (strcmp(host, "index.docker.io") == 0 || strcmp(host, "registry-1.docker.io") == 0) /* as logins and Docker's own requests call it */
+    snprintf(host, sizeof host, "docker.io");
+  snprintf(image, sizeof image, "%s/x/y", host);
+  if (image_ref_parse(image, &ref) < 0 || strcmp(ref.registry, host) != 0) /* a name without a dot or port is no host in an image's name */
+    return false;
+  memcpy(out, host, sizeof host);
+  return true;
 }

@@ -2,16 +2,15 @@
 #ifndef ORCA_APISERVER_REGISTRIES_H
 #define ORCA_APISERVER_REGISTRIES_H
 
+#include "common/image_ref.h"
 #include "orca-apiserver/access/keyring.h"
 #include "orca-apiserver/state/cache.h"
 
 #define REGISTRIES_MAX 50u /* all secrets have to fit into one transaction */
-#define REGISTRY_HOST_MAX 128
+#define REGISTRY_HOST_MAX IMAGE_REF_HOST_MAX
 #define REGISTRY_USER_MAX 256
 #define REGISTRY_PASSWORD_MAX 8192
 
-/* "https://index.docker.io/v1/" becomes "docker.io"; others lose their scheme and path. false: not a registry. */
-bool registry_host(const char *text, char out[REGISTRY_HOST_MAX]);
 /* The name of its password among the internal secrets, and of its record after KEY_REGISTRIES. project "": all projects. */
 void registry_id(const char *project, const char *host, char out[KEY_MAX]);
 

@@ -57,7 +57,7 @@ static void read_body(const json_t *body, struct login *l, struct spec_faults *f
     if (!text || !*text) {
       api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?", "must be a text");
     } else if (strcmp(key, "host") == 0) {
-      if (!registry_host(text, l->host))
+      if (!image_ref_registry_host(text, l->host))
         api_fault(faults, key, "must be the registry's host as in names of images: registry.example.com, localhost:5000");
     } else if (strcmp(key, "username") == 0) {
       if ((size_t)snprintf(l->username, sizeof l->username, "%s", text) >= sizeof l->username)
@@ -133,7 +133,7 @@ static int build_logout(struct api_write *w, struct storec_txn *txn, struct err 
   const char *asked = api_request_query(w->request, "project"), *project = asked ? asked : "";
   char host[REGISTRY_HOST_MAX], id[KEY_MAX];
   uint64_t mod;
-  if (!registry_host(w->request->param, host) || !registry_get(&w->api->cache, project, host, &mod))
+  if (!image_ref_registry_host(w->request->param, host) || !registry_get(&w->api->cache, project, host, &mod))
     return err_set(err, ERR_NOT_FOUND, "no login of %.100s for %s", w->request->param, *project ? project : "all projects");
   registry_id(project, host, id);
   api_put(txn, API_REGISTRIES, id, mod, NULL);

@@ -10,7 +10,7 @@
 #include "common/json.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/helpers/git/module_layer.h"
-#include "orca-apiserver/helpers/git/registry.h"
+#include "common/registry_client.h"
 
 #define MANIFEST_MAX ((size_t)4 << 20)
 #define MANIFEST_MS 15000L
@@ -26,7 +26,7 @@ static int get_by_digest(struct registry *r, const char *path, const char *diges
   char hex[65];
   if (!image_ref_is_id(digest))
     return err_set(err, ERR_UNPROCESSABLE, "has a digest that is no SHA-256");
-  if (registry_get(r, path, want, a, err) < 0)
+  if (registry_fetch(r, path, want, a, err) < 0)
     return -1;
   crypto_sha256(buf_str(&a->body), a->body.len, hash);
   crypto_hex(hash, sizeof hash, hex);
@@ -39,7 +39,7 @@ static json_t *get_manifest(struct registry *r, const char *name, const char *ta
   struct registry_answer a = {0};
   char path[REGISTRY_URL_MAX];
   snprintf(path, sizeof path, "/v2/%.300s/manifests/%.130s", name, tag);
-  int rc = image_ref_is_id(tag) ? get_by_digest(r, path, tag, &want, &a, err) : registry_get(r, path, &want, &a, err);
+  int rc = image_ref_is_id(tag) ? get_by_digest(r, path, tag, &want, &a, err) : registry_fetch(r, path, &want, &a, err);
   json_t *manifest = rc == 0 ? json_loadb(buf_str(&a.body), a.body.len, 0, NULL) : NULL;
   if (rc == 0 && !manifest)
     err_set(err, ERR_UNPROCESSABLE, "the registry has sent no manifest");

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "common/json.h"
-#include "orca-apiserver/helpers/git/registry.h"
+#include "common/registry_client.h"
 
 #define REQUEST_MS 20000L
 #define ANSWER_MAX ((size_t)4 << 20)
@@ -17,7 +17,7 @@ static int read_tags(const json_t *request, json_t *tags, struct err *err) {
   snprintf(path, sizeof path, "/v2/%.300s/tags/list?n=1000", json_text(request, "path"));
   for (int page = 0; page < PAGES_MAX && *path; page++) {
     struct registry_answer a = {0};
-    int rc = registry_get(&registry, path, &want, &a, err);
+    int rc = registry_fetch(&registry, path, &want, &a, err);
     json_t *body = rc == 0 ? json_loadb(buf_str(&a.body), a.body.len, 0, NULL) : NULL;
     if (rc == 0 && !json_is_object(body))
       rc = err_set(err, ERR_INVALID, "%s%.200s: not a list of tags", registry.url, path);

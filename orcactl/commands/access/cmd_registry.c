@@ -1,8 +1,11 @@
 /* registry login, list, logout. */
 #include <stdio.h>
 
+#include "common/crypto/crypto.h"
 #include "common/http/http.h"
+#include "common/image_ref.h"
 #include "common/json.h"
+#include "common/registry_client.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/prompt.h"
 #include "orcactl/terminal/table.h"
@@ -21,6 +24,23 @@ static int registries_path(const struct ctl *ctl, const char *name, char out[102
   return 0;
 }
 
+/* From this machine: a master that tried it would let a project's token send requests to every address that the master reaches. Nodes may reach a
+ * registry that this machine doesn't, so only a refusal counts. The API refuses what is no host, and empty values. */
+static int try_login(const char *name, const char *user, const char *password, struct err *err) {
+  char host[IMAGE_REF_HOST_MAX];
+  struct registry registry;
+  if (!image_ref_registry_host(name, host) || !*user || !*password)
+    return 0;
+  registry_init(&registry, host, user, password);
+  enum registry_verdict verdict = registry_try_login(&registry, err);
+  crypto_wipe(registry.token, sizeof registry.token);
+  if (verdict == REGISTRY_UNKNOWN)
+    view_say(stderr, "warning: the login could not be tried from this machine: %s", err->msg);
+  if (verdict != REGISTRY_REFUSES)
+    return 0;
+  return err_set(err, ERR_UNPROCESSABLE, "%s refuses this user or password, so nothing was saved; --no-verify saves it without a try", host);
+}
+
 int cmd_registry_login(struct ctl *ctl) {
   struct err err;
   struct buf password = BUF_INIT(PASSWORD_MAX);
@@ -36,6 +56,8 @@ int cmd_registry_login(struct ctl *ctl) {
     rc = prompt_hidden(prompt, &password, &err);
   if (rc == 0 && !(body = json_pack("{s:s, s:s, s:s}", "host", ctl->argv[0], "username", ctl_value(ctl, "username"), "password", buf_str(&password))))
     rc = err_set(&err, ERR_INVALID, "not UTF-8 text: the host, the user or the password");
+  if (rc == 0 && !ctl_flag(ctl, "no-verify"))
+    rc = try_login(ctl->argv[0], ctl_value(ctl, "username"), buf_str(&password), &err);
   if (rc == 0)
     rc = api_call(ctl, "POST", path, body, &reply, &err);
   int code = rc == 0 ? CTL_OK : ctl_fail(ctl, &err);

@@ -1,6 +1,10 @@
 """Logins that the cluster keeps: used by the nodes that pull, for the project that they are for, and never shown."""
+import base64
+import http.server
 import json
 import subprocess
+import threading
+import types
 
 import pytest
 from orca import APP, BIN, docker, wait_for
@@ -87,6 +91,46 @@ def test_bad_logins_are_refused(cluster):
         answer = c.api("POST", "/api/v1/registries", body)
         assert answer.status == 400 and word in answer.json()["error"]
     assert c.api("POST", "/api/v1/registries", {"host": "https://index.docker.io/v1/", "username": "a", "password": "b"}).json()["registry"]["host"] == "docker.io"
+
+
+class TokenRegistry(http.server.BaseHTTPRequestHandler):
+    """Sends clients to a server for tokens, as Docker Hub and ghcr.io do."""
+
+    def do_GET(self):
+        login, body = self.headers.get("Authorization", ""), b""
+        if self.path.startswith("/token"):
+            password = base64.b64decode(login.split()[1]).decode().partition(":")[2]
+            status, body = {"right": (200, b'{"token": "t"}'), "outage": (503, b"")}.get(password, (403, b""))
+        else:
+            status = 200 if login == "Bearer t" else 401
+        self.send_response(status)
+        self.send_header("WWW-Authenticate", f'Bearer realm="http://{self.headers["Host"]}/token",service="test"')
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, *_):
+        pass
+
+
+@pytest.mark.long
+def test_a_login_is_tried_first(cluster):
+    c = cluster
+    with Registry() as real, http.server.HTTPServer((c.address, 0), TokenRegistry) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        by_token = types.SimpleNamespace(name=f"{c.address}:{server.server_port}", user="orca", password="right")
+        for registry in (real, by_token):
+            refused = login(c, registry, password="wrong-password")
+            assert refused.returncode == 1 and "refuses this user or password" in refused.stderr and "wrong-password" not in refused.stderr
+            assert registry.name not in c.ctl("registry", "list").stdout
+            accepted = login(c, registry)
+            assert (accepted.returncode, accepted.stderr) == (0, "")
+        assert login(c, real, "--no-verify", password="wrong-password").returncode == 0
+        unknown = login(c, by_token, password="outage")
+        assert unknown.returncode == 0 and "could not be tried" in unknown.stderr
+        server.shutdown()
+    unreachable = login(c, real, "-p", "shop")
+    assert unreachable.returncode == 0 and "could not be tried" in unreachable.stderr and "shop" in c.ctl("registry", "list").stdout
 
 
 def test_newer_versions_in_the_range_are_rolled_out(cluster):

@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "orca-apiserver/helpers/git/registry.h"
+#include "common/registry_client.h"
 
 static void a_challenge_has_parameters(void **state) {
   (void)state;

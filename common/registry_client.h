@@ -1,6 +1,6 @@
 /* Requests to an image registry (OCI Distribution Specification), with the login that it asks for. They block. Threads: none. */
-#ifndef ORCA_GIT_REGISTRY_H
-#define ORCA_GIT_REGISTRY_H
+#ifndef ORCA_COMMON_REGISTRY_CLIENT_H
+#define ORCA_COMMON_REGISTRY_CLIENT_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -38,6 +38,10 @@ bool registry_challenge(const char *header, const char *name, char *out, size_t 
 /* host: as in names of images. */
 void registry_init(struct registry *r, const char *host, const char *user, const char *password);
 /* Gets a path such as "/v2/NAME/tags/list". The caller frees the answer's body, also after -1. ERR_NOT_FOUND: the registry doesn't have it. */
-int registry_get(struct registry *r, const char *path, const struct registry_want *want, struct registry_answer *answer, struct err *err);
+int registry_fetch(struct registry *r, const char *path, const struct registry_want *want, struct registry_answer *answer, struct err *err);
+
+enum registry_verdict { REGISTRY_ACCEPTS, REGISTRY_REFUSES, REGISTRY_UNKNOWN };
+/* Whether the registry takes the user and password. REGISTRY_UNKNOWN: *err says why. */
+enum registry_verdict registry_try_login(struct registry *r, struct err *err);
 
 #endif

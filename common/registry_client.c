@@ -1,4 +1,4 @@
-#include "orca-apiserver/helpers/git/registry.h"
+#include "common/registry_client.h"
 
 #include <arpa/inet.h>
 #include <curl/curl.h>
@@ -13,6 +13,7 @@
 #include "common/json.h"
 
 #define LOGIN_MS 20000L
+#define TRY_MS 10000L
 #define LOGIN_MAX ((size_t)1 << 20)
 #define REDIRECTS_MAX 5L
 
@@ -107,10 +108,12 @@ static int log_in(const char *challenge, struct registry *r, struct err *err) {
     return err_set(err, ERR_UNSUPPORTED, "the registry asks for a kind of login that orca doesn't know");
   if (http_escape(service, escaped[0], sizeof escaped[0]) < 0 || http_escape(scope, escaped[1], sizeof escaped[1]) < 0)
     return err_set(err, ERR_INVALID, "the registry's request for a login is too long");
-  snprintf(url, sizeof url, "%s%sservice=%s&scope=%s", realm, strchr(realm, '?') ? "&" : "?", escaped[0], escaped[1]);
+  snprintf(url, sizeof url, "%s%sservice=%s%s%s", realm, strchr(realm, '?') ? "&" : "?", escaped[0], *scope ? "&scope=" : "", escaped[1]);
   int rc = get(url, r->user, r->password, "", &want, &a, err);
   json_t *answer = rc == 0 ? json_loadb(buf_str(&a.body), a.body.len, 0, NULL) : NULL;
   const char *token = *json_text(answer, "token") ? json_text(answer, "token") : json_text(answer, "access_token");
+  if (rc == 0 && (a.status >= 500 || a.status == 429))
+    rc = err_set(err, ERR_UNAVAILABLE, "the registry's server for logins answers %ld", a.status);
   if (rc == 0 && (!*token || strlen(token) >= sizeof r->token))
     rc = err_set(err, ERR_UNAUTHENTICATED, "the registry refuses the login (%ld): `orcactl registry login`", a.status);
   if (rc == 0)
@@ -138,7 +141,7 @@ void registry_init(struct registry *r, const char *host, const char *user, const
   snprintf(r->url, sizeof r->url, "%s://%.300s", scheme, host);
 }
 
-int registry_get(struct registry *r, const char *path, const struct registry_want *want, struct registry_answer *a, struct err *err) {
+int registry_fetch(struct registry *r, const char *path, const struct registry_want *want, struct registry_answer *a, struct err *err) {
   char url[REGISTRY_URL_MAX + sizeof r->url];
   snprintf(url, sizeof url, "%s%.*s", r->url, REGISTRY_URL_MAX - 1, path);
   for (int tries = 0;; tries++) {
@@ -157,4 +160,17 @@ int registry_get(struct registry *r, const char *path, const struct registry_wan
                  : a->status == 404 ? ERR_NOT_FOUND
                                     : ERR_UNAVAILABLE,
                  "%.200s: %ld%s", url, a->status, a->status == 401 || a->status == 403 ? ": `orcactl registry login`" : "");
+}
+
+enum registry_verdict registry_try_login(struct registry *r, struct err *err) {
+  const struct registry_want want = {.max = LOGIN_MAX, .ms = TRY_MS};
+  struct registry_answer a = {0};
+  int rc = registry_fetch(r, "/v2/", &want, &a, err);
+  buf_free(&a.body);
+  if (rc < 0)
+    return err->code == ERR_UNAUTHENTICATED ? REGISTRY_REFUSES : REGISTRY_UNKNOWN;
+  if (r->basic || *r->token)
+    return REGISTRY_ACCEPTS;
+  err_set(err, ERR_UNSUPPORTED, "the registry asks for none");
+  return REGISTRY_UNKNOWN;
 }
