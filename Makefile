@@ -198,7 +198,7 @@ test:
 	@tests/run all
 
 test-long:
-	@deploy/local/deps test
+	@deploy/local/deps test long
 	@tests/run long
 	@tests/run soak --minutes $(MINUTES) $(if $(SEED),--seed $(SEED))
 
