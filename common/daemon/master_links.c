@@ -8,6 +8,8 @@
 #include "common/list.h"
 #include "common/log.h"
 
+#define MOVES_MAX 6u /* within MOVES_WINDOW: enough to try each of seven masters */
+#define MOVES_WINDOW (500 * NS_PER_MS)
 #define HELLO_AGAIN NS_PER_SEC
 
 struct link {
@@ -31,6 +33,8 @@ struct master_links {
   bool unsaved;
   struct loop_timer follow; /* connections are not closed in their own callbacks */
   struct link *links, *primary;
+  int64_t moves_since;
+  unsigned moves;
 };
 
 /* ---- which master is the primary ---- */
@@ -116,7 +120,12 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
 
 bool master_links_move(struct master_links *m, const struct err *why) {
   struct link *old = m->primary, *next = old ? next_connected(old) : NULL;
-  if (!next)
+  int64_t now = loop_now(m->daemon->loop);
+  if (now - m->moves_since >= MOVES_WINDOW) {
+    m->moves_since = now;
+    m->moves = 0;
+  }
+  if (!next || m->moves++ >= MOVES_MAX) /* without a quorum all refuse at once, one after the other */
     return false;
   replace_primary(old, next, why);
   say_hello(old);

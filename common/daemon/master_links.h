@@ -39,7 +39,8 @@ struct bus_conn *master_links_primary(const struct master_links *m); /* NULL: no
 struct bus_conn *master_links_for_call(const struct master_links *m);
 /* The i-th connected master, the primary too; NULL: there are fewer. */
 struct bus_conn *master_links_connected(const struct master_links *m, size_t i);
-/* The primary is connected but can't do its work: another connected master takes its place. false: there is no other. */
+/* The primary is connected but can't do its work: another connected master takes its place. false: there is no other, or all have just
+ * been tried. */
 bool master_links_move(struct master_links *m, const struct err *why);
 /* The cluster's list, from a master: connects to new ones and leaves those that are not in it, soon. An empty list is ignored. -1: it is in use, but
  * not on disk; that was logged, and is tried again with the next list. */
