@@ -1,7 +1,7 @@
 #include "orca-scheduler/node_loss.h"
 
 #include "common/bus/pb.h"
-#include "common/node_faults.h"
+#include "common/spec/node_faults.h"
 #include "common/spec/spec.h"
 #include "orca-scheduler/placement_constraints.h"
 

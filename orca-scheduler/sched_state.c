@@ -8,7 +8,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/node_faults.h"
+#include "common/spec/node_faults.h"
 #include "common/cron/zone.h"
 #include "common/spec/spec.h"
 #include "orca-scheduler/sched_state_internal.h"

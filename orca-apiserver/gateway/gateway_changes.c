@@ -5,7 +5,7 @@
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/mutant.h"
-#include "common/node_faults.h"
+#include "common/spec/node_faults.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/rule_secrets.h"
 #include "orca-apiserver/access/secrets.h"

@@ -7,7 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/mutant.h"
-#include "common/node_faults.h"
+#include "common/spec/node_faults.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/api_addresses.h"
 #include "orca-apiserver/gateway/masters_message.h"

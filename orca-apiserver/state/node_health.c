@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "common/node_faults.h"
+#include "common/spec/node_faults.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/state/records.h"
 

@@ -78,7 +78,7 @@ struct control_stats {
 
 struct control_predecessor {
   struct buf names; /* of the instances that it may use, each followed by a NUL; empty: it has ended */
-  struct loop_timer look;
+  struct loop_timer timer;
 };
 
 struct control {

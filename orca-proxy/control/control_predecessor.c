@@ -52,7 +52,7 @@ static bool still_runs(const struct control *c) {
 static void look_again(void *arg) {
   struct control *c = arg;
   if (still_runs(c)) {
-    loop_timer_in(c->loop, &c->predecessor.look, LOOK_EVERY);
+    loop_timer_in(c->loop, &c->predecessor.timer, LOOK_EVERY);
     return;
   }
   buf_free(&c->predecessor.names);
@@ -62,7 +62,7 @@ static void look_again(void *arg) {
 void control_predecessor_open(struct control *c) {
   struct control_predecessor *p = &c->predecessor;
   struct err err;
-  *p = (struct control_predecessor){.names = BUF_INIT(NAMES_MAX), .look = {.cb = look_again, .arg = c}};
+  *p = (struct control_predecessor){.names = BUF_INIT(NAMES_MAX), .timer = {.cb = look_again, .arg = c}};
   if (!still_runs(c))
     return;
   if (state_read(c->state, "in-use", &p->names, &err) < 0)
@@ -70,7 +70,7 @@ void control_predecessor_open(struct control *c) {
   for (size_t i = 0; i < p->names.len; i++)
     if (p->names.data[i] == '\n')
       p->names.data[i] = 0;
-  loop_timer_in(c->loop, &p->look, LOOK_EVERY);
+  loop_timer_in(c->loop, &p->timer, LOOK_EVERY);
 }
 
 size_t control_predecessor_list(const struct control *c, const char **list, size_t count, size_t max) {
@@ -84,6 +84,6 @@ size_t control_predecessor_list(const struct control *c, const char **list, size
 }
 
 void control_predecessor_close(struct control *c) {
-  loop_timer_cancel(c->loop, &c->predecessor.look);
+  loop_timer_cancel(c->loop, &c->predecessor.timer);
   buf_free(&c->predecessor.names);
 }

@@ -1,7 +1,7 @@
 /* Says which of the faults that nodes report are their own. Both ends report a broken path, and every node reports the path to a dead one.
  * Threads: pure functions. */
-#ifndef ORCA_COMMON_NODE_FAULTS_H
-#define ORCA_COMMON_NODE_FAULTS_H
+#ifndef ORCA_COMMON_SPEC_NODE_FAULTS_H
+#define ORCA_COMMON_SPEC_NODE_FAULTS_H
 
 #include <stdbool.h>
 

@@ -1,4 +1,4 @@
-#include "common/node_faults.h"
+#include "common/spec/node_faults.h"
 
 #include <string.h>
 
