@@ -37,6 +37,12 @@ static const struct spec_key node_keys[] = {
      .otherwise = "\"127.0.0.1\"",
      .check = spec_check_host,
      .help = "What the other nodes reach it by; loopback while there is one node."},
+    {.name = "behind_nat",
+     .kind = SPEC_BOOL,
+     .flags = SPEC_NO_REFS,
+     AT(behind_nat),
+     .otherwise = "false",
+     .help = "`address` is a public IPv4 address that a router translates to one of this machine."},
     {.name = "role",
      .kind = SPEC_CHOICE,
      .flags = SPEC_NO_REFS,
@@ -347,6 +353,14 @@ void node_config_free(struct node_config *config) {
 
 bool node_config_founds(const struct node_config *config) {
   return !config->master_count || strcmp(config->masters[0].name, config->name) == 0;
+}
+
+const char *node_listen_address(const struct node_config *config) {
+  return config->behind_nat ? "0.0.0.0" : config->address;
+}
+
+const char *node_connect_address(const struct node_config *config, const char *address) {
+  return config->behind_nat && strcmp(address, config->address) == 0 ? "127.0.0.1" : address;
 }
 
 const char *node_api_address(const char *node_address) {

@@ -21,6 +21,7 @@ struct node_master {
 
 struct node_config {
   char *name, *address, *state_dir, *run_dir, *key_dir, *docker;
+  bool behind_nat; /* `address` is not on this machine: a router translates it */
   enum node_role { NODE_MASTER, NODE_WORKER } role;
   enum store_backend { STORE_RAFT, STORE_ETCD } store_backend;
   size_t store_endpoint_count; /* etcd's; the rest concerns etcd too */
@@ -45,6 +46,11 @@ void node_config_free(struct node_config *config);
 #define NODE_STATE_MARK "apiserver/state-existed"
 /* Whether `orcactl init` made this master: it is the first in its own list. One that joined has the others before it. */
 bool node_config_founds(const struct node_config *config);
+
+/* Where this node's daemons listen for other nodes: its address, or behind NAT all addresses of the machine. */
+const char *node_listen_address(const struct node_config *config);
+/* Where this node connects to `address`: to loopback if that is its own one behind NAT, since not every router sends such packets back. */
+const char *node_connect_address(const struct node_config *config, const char *address);
 
 /* Where the API serves plain HTTP on a master: the node's address if it is a loopback one (several nodes on one machine), else 127.0.0.1. */
 const char *node_api_address(const char *node_address);

@@ -119,8 +119,10 @@ void spec_pairs_add(ProtobufCMessage *msg, const char *field, const char *key, c
 
 /* Where a scalar goes: the field's place and type, has_x set; or the struct's member. */
 static void put_number(const struct spec_table *table, const struct spec_key *key, void *target, uint64_t v) {
-  if (!table->desc) { /* structs have only ports and enums: both are told apart by kind */
-    if (key->kind == SPEC_CHOICE)
+  if (!table->desc) { /* structs have only ports, flags and enums, which are told apart by kind */
+    if (key->kind == SPEC_BOOL)
+      *(bool *)((char *)target + key->offset) = v != 0;
+    else if (key->kind == SPEC_CHOICE)
       *(int *)((char *)target + key->offset) = (int)v;
     else
       *(uint16_t *)((char *)target + key->offset) = (uint16_t)v;
