@@ -225,7 +225,7 @@ static void open_gateway(struct store_link *link) {
   struct api *api = link->api;
   struct err err;
   char endpoint[MASTERS_ENDPOINT_MAX];
-  if (masters_endpoint(api->config->address, api->config->port_gateway, endpoint, &err) == 0)
+  if (masters_endpoint(node_listen_address(api->config), api->config->port_gateway, endpoint, &err) == 0)
     api->gateway = gateway_open(api, link->bus, endpoint, needed_images, &err);
   if (!api->gateway) {
     err_context(&err, "node gateway");

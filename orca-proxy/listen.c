@@ -78,7 +78,7 @@ static bool is_own(const union table_addr *a) {
   return own;
 }
 
-bool listen_api(const char *text, struct listen_address *ret) {
+static bool parse(const char *text, struct listen_address *ret) {
   char host[64];
   struct in_addr ip4;
   struct in6_addr ip6;
@@ -93,7 +93,24 @@ bool listen_api(const char *text, struct listen_address *ret) {
     ret->addr = v6(ip6, (uint16_t)port);
   else
     return false;
-  return is_own(&ret->addr);
+  return true;
+}
+
+bool listen_api(const char *text, struct listen_address *ret) {
+  return parse(text, ret) && is_own(&ret->addr);
+}
+
+/* Not all addresses: the apiserver has the same port on loopback. Connecting a UDP socket sends nothing. */
+bool listen_api_behind_nat(const char *text, struct listen_address *ret) {
+  struct sockaddr_in own = {0};
+  socklen_t len = sizeof own;
+  int fd = parse(text, ret) && ret->addr.sa.sa_family == AF_INET ? socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
+  if (fd < 0)
+    return false;
+  bool found = connect(fd, &ret->addr.sa, sizeof ret->addr.in) == 0 && getsockname(fd, (struct sockaddr *)&own, &len) == 0;
+  close(fd);
+  ret->addr.in.sin_addr = own.sin_addr;
+  return found;
 }
 
 void listen_name(const union table_addr *a, char out[LISTEN_NAME_MAX]) {

@@ -42,6 +42,9 @@ struct listen_sockets {
 unsigned listen_http(const char *node_address, uint16_t port, struct listen_address ret[2]);
 /* Parses "ADDRESS:PORT". Returns false when it is invalid, or not an address of this machine. */
 bool listen_api(const char *text, struct listen_address *ret);
+/* For "ADDRESS:PORT" with a public IPv4 address that a router translates: that port of the address from which this machine reaches the router.
+ * Returns false when it is invalid, or there is no route. */
+bool listen_api_behind_nat(const char *text, struct listen_address *ret);
 
 /* Takes ownership of fd: keeps a listening TCP socket, closes anything else. */
 void listen_adopt(struct listen_sockets *s, int fd);

@@ -129,7 +129,7 @@ static int open_peers(struct app *app, struct bus *bus, const char *key, struct 
   static const struct peers_ops ops = {.message = on_message, .forwarded = on_forwarded};
   const struct node_config *c = &app->d.config;
   char endpoint[MASTERS_ENDPOINT_MAX];
-  if (masters_endpoint(c->address, c->port_raft, endpoint, err) < 0)
+  if (masters_endpoint(node_listen_address(c), c->port_raft, endpoint, err) < 0)
     return -1;
   struct peers_options options = {.bus = bus,
                                   .loop = app->d.loop,
@@ -224,7 +224,7 @@ static int run(struct app *app, struct bus **bus, struct err *err) {
   int n = snprintf(dir, sizeof dir, "%s/store", c->state_dir);
   if (n < 0 || (size_t)n >= sizeof dir)
     return err_set(err, ERR_INVALID, "state_dir is too long");
-  if (masters_endpoint(c->address, c->port_store, endpoint, err) < 0)
+  if (masters_endpoint(node_connect_address(c, c->address), c->port_store, endpoint, err) < 0)
     return -1;
   if (acl_load(&app->acl, c->key_dir, err) < 0)
     return -1;

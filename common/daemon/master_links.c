@@ -186,7 +186,7 @@ static int link_new(struct master_links *m, const struct master_entry where[2], 
   for (size_t i = 0; i < 2; i++) {
     if (!*where[i].name || (i && master_entry_equal(&where[0], &where[1])))
       continue;
-    if (masters_endpoint(where[i].address, m->daemon->config.port_gateway, endpoints[i], err) < 0) {
+    if (masters_endpoint(node_connect_address(&m->daemon->config, where[i].address), m->daemon->config.port_gateway, endpoints[i], err) < 0) {
       free(l);
       return -1;
     }

@@ -14,8 +14,8 @@ int masters_endpoint(const char *address, uint16_t port, char out[MASTERS_ENDPOI
   return n < MASTERS_ENDPOINT_MAX ? 0 : err_set(err, ERR_INVALID, "node.toml: the address %.40s… is too long", address);
 }
 
-static int add(struct masters *m, const struct node_master *master, uint16_t port, const char *key, struct err *err) {
-  if (masters_endpoint(master->address, port, m->endpoints[m->count], err) < 0)
+static int add(struct masters *m, const char *address, uint16_t port, const char *key, struct err *err) {
+  if (masters_endpoint(address, port, m->endpoints[m->count], err) < 0)
     return -1;
   m->list[m->count] = (struct bus_address){.endpoint = m->endpoints[m->count], .server_key = key};
   m->count++;
@@ -43,7 +43,7 @@ int masters_gateways(const struct node_config *config, struct masters *ret, stru
     for (size_t i = 0; i < config->master_count && rc == 0; i++) {
       const struct node_master *m = &config->masters[i];
       if ((strcmp(m->name, config->name) == 0) == own)
-        rc = add(ret, m, config->port_gateway, own ? own_key(config, "apiserver", m->key, ret) : m->key, err);
+        rc = add(ret, node_connect_address(config, m->address), config->port_gateway, own ? own_key(config, "apiserver", m->key, ret) : m->key, err);
     }
   if (rc < 0)
     masters_free(ret);
@@ -57,7 +57,8 @@ int masters_stores(const struct node_config *config, struct masters *ret, struct
     for (size_t i = 0; i < config->master_count && rc == 0; i++) {
       const struct node_master *m = &config->masters[i];
       if ((strcmp(m->name, config->name) == 0) == own && *m->store_key)
-        rc = add(ret, m, config->port_store, own ? own_key(config, "store", m->store_key, ret) : m->store_key, err);
+        rc = add(ret, node_connect_address(config, m->address), config->port_store, own ? own_key(config, "store", m->store_key, ret) : m->store_key,
+                 err);
     }
   if (rc == 0 && !ret->count)
     rc = err_set(err, ERR_INVALID, "node.toml names no master with a store_key: this runs on a master");

@@ -153,10 +153,10 @@ static void do_create(struct agent *a, const struct agent_action *act) {
   }
   char **sources = xcalloc(spec->n_mounts + 1, sizeof *sources);
   if (host_sources(a, i, spec, sources, &err) == 0)
-    body = agent_container_json(
-        &a->core, i,
-        &(struct agent_container_source){image->run, a->daemon->config.address, sources, secrets, secrets_dir, image->health, files_dir(a->files)},
-        &err);
+    body = agent_container_json(&a->core, i,
+                                &(struct agent_container_source){image->run, node_listen_address(&a->daemon->config), sources, secrets, secrets_dir,
+                                                                 image->health, files_dir(a->files)},
+                                &err);
   agent_secrets_drop(a, act->instance);
   free_strings(sources, spec->n_mounts);
   if (body)

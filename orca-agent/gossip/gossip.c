@@ -123,7 +123,7 @@ static int open_port(struct gossip *g, struct err *err) {
   struct sockaddr_in own = {.sin_family = AF_INET, .sin_port = htons(config->port_gossip)};
   if (g->io.active)
     return 0;
-  if (inet_pton(AF_INET, config->address, &own.sin_addr) != 1)
+  if (inet_pton(AF_INET, node_listen_address(config), &own.sin_addr) != 1)
     return err_set(err, ERR_UNSUPPORTED, "%s is no IPv4 address", config->address);
   int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd >= 0 && bind(fd, (const struct sockaddr *)&own, sizeof own) == 0 && loop_io_add(g->d->loop, &g->io, fd, EPOLLIN, err) == 0)

@@ -82,6 +82,10 @@ static bool follow_https(struct control *c, bool wait_if_taken, struct err *faul
   return true;
 }
 
+static bool find_api_address(const struct node_config *config, const char *listen, const char *host, struct listen_address *ret) {
+  return config->behind_nat && strcmp(host, config->address) == 0 ? listen_api_behind_nat(listen, ret) : listen_api(listen, ret);
+}
+
 /* Applies [api] listen and its certificate. Returns whether the sockets have changed. */
 static bool follow_api(struct control *c, bool wait_if_taken, struct err *fault) {
   struct listen_address keep[LISTEN_API_MAX], a;
@@ -94,7 +98,7 @@ static bool follow_api(struct control *c, bool wait_if_taken, struct err *fault)
   unsigned n = 0, kept = 0;
   bool changed = false;
   for (size_t i = 0; i < count && n < LISTEN_API_MAX; i++)
-    if (listen_api(list[i], &a) && spec_listen_host(list[i], hosts[n], sizeof hosts[n])) {
+    if (spec_listen_host(list[i], hosts[n], sizeof hosts[n]) && find_api_address(&c->daemon->config, list[i], hosts[n], &a)) {
       keep[n] = a;
       own[n] = hosts[n];
       n++;
