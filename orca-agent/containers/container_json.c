@@ -264,6 +264,9 @@ static json_t *host_config(const struct agent_core *core, const struct agent_ins
     char address[16];
     overlay_print_address(overlay_node_address(core->overlay.subnet, core->overlay.node), address);
     put(hc, "Dns", json_pack("[s]", address), ok);
+    /* Any option replaces all of the node's, and this one is the resolvers' default. With an `ndots` of any value, Docker would not forward names
+     * without a dot. Only together with Dns: else Docker 20.10 looks for the node's loopback resolver inside the container. */
+    put(hc, "DnsOptions", json_pack("[s]", "attempts:2"), ok);
   }
   if (spec->egress && core->overlay.v6 && !instance) /* its rules are about IPv4 */
     put(hc, "Sysctls", json_pack("{s:s}", "net.ipv6.conf.all.disable_ipv6", "1"), ok);

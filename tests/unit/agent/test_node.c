@@ -382,6 +382,7 @@ static void test_who_resolves_names_for_a_container(void **state) {
   endpoints = json_object_get(json_object_get(json, "NetworkingConfig"), "EndpointsConfig");
   assert_int_equal(json_object_size(json_object_get(endpoints, "orca-cluster0--10.66.7.0-shop")), 0);
   assert_string_equal(json_string_value(json_array_get(json_object_get(json_object_get(json, "HostConfig"), "Dns"), 0)), "10.66.0.1");
+  assert_string_equal(json_string_value(json_array_get(json_object_get(json_object_get(json, "HostConfig"), "DnsOptions"), 0)), "attempts:2");
   json_decref(json);
   json = agent_network_join_json(&o.core, &o.i, "0123"); /* on the network from before Docker resolves them */
   assert_int_equal(json_array_size(json_object_get(json_object_get(json, "EndpointConfig"), "Aliases")), 2);
