@@ -5,20 +5,41 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/overlay/overlay.h"
 #include "common/spec/spec.h"
 
 #define DNS_PORT 53 /* of the node's private address, where its proxy answers */
 
-/* Daemons listen on the node's address or on loopback. */
+/* Daemons listen on the node's address or on loopback; behind NAT on all addresses. */
 static bool has_daemons(const char *address, const struct node_config *node) {
-  return !address || !*address || strcmp(address, "0.0.0.0") == 0 || strcmp(address, "::") == 0 || strncmp(address, "127.", 4) == 0 ||
-         strcmp(address, "::1") == 0 || strcmp(address, node->address) == 0;
+  return node->behind_nat || !address || !*address || strcmp(address, "0.0.0.0") == 0 || strcmp(address, "::") == 0 ||
+         strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0 || strcmp(address, node->address) == 0;
 }
 
 /* "10.0.0.1:6880" */
 static uint32_t port_of(const char *listen) {
   const char *colon = strrchr(listen, ':');
   return colon ? (uint32_t)strtoul(colon + 1, NULL, 10) : 0;
+}
+
+/* The kernel takes the ports of VXLAN and WireGuard on every address. */
+static const char *udp_owner(const struct node_config *node, const char *address, uint32_t first, uint32_t last, uint32_t *ret_port) {
+  bool gossips = has_daemons(address, node);
+  const struct {
+    uint32_t port;
+    const char *owner;
+  } ports[] = {
+      {gossips ? node->port_gossip : 0, "orca-agent"},
+      {gossips ? 6884 : 0, "orca-agent"},
+      {OVERLAY_UDP_PORT, "orca's private network (VXLAN)"},
+      {OVERLAY_WIREGUARD_PORT, "orca's private network (WireGuard)"},
+  };
+  for (size_t n = 0; n < sizeof ports / sizeof *ports; n++)
+    if (ports[n].port && ports[n].port >= first && ports[n].port <= last) {
+      *ret_port = ports[n].port;
+      return ports[n].owner;
+    }
+  return NULL;
 }
 
 const char *daemon_port_owner(const struct node_config *node, const Model__ClusterSpec *cluster, const char *address, uint32_t first, uint32_t last,
@@ -44,7 +65,9 @@ const char *daemon_port_owner(const struct node_config *node, const Model__Clust
       {node->port_http, "orca-proxy (http)"},
       {node->port_https, "orca-proxy (https)"},
   };
-  if (protocol != MODEL__PROTOCOL__TCP || !has_daemons(address, node))
+  if (protocol == MODEL__PROTOCOL__UDP)
+    return udp_owner(node, address, first, last, ret_port);
+  if (!has_daemons(address, node))
     return NULL;
   for (size_t n = 0; n < sizeof ports / sizeof *ports; n++)
     if (ports[n].port && ports[n].port >= first && ports[n].port <= last) {

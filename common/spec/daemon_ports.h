@@ -1,4 +1,4 @@
-/* The TCP ports of a node on which orca's own daemons listen. No service may publish one: while the daemon restarts, the container would get its
+/* The ports of a node on which orca's own daemons listen. No service may publish one: while the daemon restarts, the container would get its
  * connections, and the tokens in them.
  * Threads: pure functions. */
 #ifndef ORCA_COMMON_SPEC_DAEMON_PORTS_H

@@ -42,7 +42,12 @@ static void test_owners(void **state) {
   port_is(NULL, 7443, 7443, tcp, "orca's API"); /* [api] listen */
   port_is(NULL, 6000, 7000, tcp, "orca's API");
   port_is(NULL, 6000, 6879, tcp, "");
-  port_is(NULL, 6880, 6880, udp, "");
+  port_is(NULL, 6880, 6883, udp, "");
+  port_is(NULL, 6000, 7000, udp, "orca-agent");
+  port_is(NULL, 6885, 6885, udp, "orca's private network (VXLAN)");
+  port_is("192.0.2.11", 6884, 6884, udp, "");
+  port_is("192.0.2.11", 6886, 6886, udp, "orca's private network (WireGuard)");
+  port_is(NULL, 6885, 6886, tcp, "");
   port_is(NULL, 443, 443, tcp, "orca-proxy (https)");
   port_is(NULL, 8080, 8080, tcp, "orca-proxy (http)");
   port_is(NULL, 8081, 8081, tcp, "orca-proxy (http)");
