@@ -170,6 +170,10 @@ static const char *wireguard_key(const void *of) {
   return of ? PB_STR(((const Model__NodeStatus *)of)->wireguard_key) : "";
 }
 
+static uint32_t overlay_mtu(const void *of) {
+  return of ? ((const Model__NodeStatus *)of)->overlay_mtu : 0;
+}
+
 /* A master that can't reach a node takes it for lost while the only other one that can is the node's own. */
 static void correct_status(struct gateway *g, const Model__NodeStatus *status) {
   Node__StatusReport nothing_new = NODE__STATUS_REPORT__INIT; /* but that its agent is connected */
@@ -288,7 +292,7 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
     follow_suspicion(g, (const void *)old, (const void *)now);
     /* Draining does not wait for the proxy of a lost machine. */
     g->changes.check_drains |= g->changes.draining.count != 0;
-    if (strcmp(wireguard_key(old), wireguard_key(now)) != 0)
+    if (strcmp(wireguard_key(old), wireguard_key(now)) != 0 || overlay_mtu(old) != overlay_mtu(now))
       gw_peers_mark_overlay(&g->peers);
     return;
   case API_TOKENS:

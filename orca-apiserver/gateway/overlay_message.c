@@ -22,6 +22,8 @@ static void add_overlay_node(Node__Overlay *overlay, const Model__Node *node, co
   one->address = node->address;
   if (status)
     one->wireguard_key = status->wireguard_key;
+  if (status && status->has_overlay_mtu)
+    PB_SET(one, mtu, status->overlay_mtu);
   PB_SET(one, index, node->index);
   overlay->nodes[overlay->n_nodes++] = one;
 }
