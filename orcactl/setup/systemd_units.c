@@ -13,6 +13,8 @@ FILE_TEXT(unit_scheduler, "orca-scheduler.service");
 FILE_TEXT(unit_agent, "orca-agent.service");
 FILE_TEXT(unit_keeper, "orca-keeper.service");
 FILE_TEXT(unit_proxy, "orca-proxy.service");
+FILE_TEXT(unit_firewalld, "orca-firewalld.service");
+FILE_TEXT(unit_firewalld_wants, "firewalld.service.d/orca.conf");
 FILE_TEXT(unit_master, "orca-master.target");
 FILE_TEXT(unit_witness, "orca-witness.target");
 FILE_TEXT(unit_worker, "orca-worker.target");
@@ -40,6 +42,8 @@ const struct unit_file unit_files[] = {
     {UNITS "orca-agent.service", unit_agent, false},
     {UNITS "orca-keeper.service", unit_keeper, false},
     {UNITS "orca-proxy.service", unit_proxy, false},
+    {UNITS "orca-firewalld.service", unit_firewalld, false},
+    {UNITS "firewalld.service.d/orca.conf", unit_firewalld_wants, false},
     {UNITS "orca-worker.target", unit_worker, false},
     {UNITS "orca-store.service", unit_store, true},
     {UNITS "orca-apiserver.service", unit_apiserver, true},
