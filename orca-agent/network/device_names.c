@@ -19,6 +19,11 @@ void network_bridge_name(uint32_t address, char out[NETWORK_DEVICE_SIZE]) {
   snprintf(out, NETWORK_DEVICE_SIZE, NETWORK_BRIDGE_PREFIX "%08" PRIx32, address);
 }
 
+void network_bridge_pattern(struct overlay_range slice, char out[NETWORK_DEVICE_SIZE]) {
+  network_bridge_name(slice.address, out);
+  memcpy(out + strlen(NETWORK_BRIDGE_PREFIX) + slice.prefix / 4, "*", sizeof "*"); /* 4 bits in each digit */
+}
+
 uint32_t network_vni(const char *cluster_id) {
   uint32_t vni = crypto_crc32c(0, cluster_id, strlen(cluster_id)) & 0xffffff;
   return vni ? vni : 1;

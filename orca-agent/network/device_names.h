@@ -20,6 +20,8 @@ void network_device_name(const char *cluster_id, char out[NETWORK_DEVICE_SIZE]);
 void network_tunnel_name(const char *cluster_id, char out[NETWORK_DEVICE_SIZE]);
 /* "orca-0a410700": the bridge of the network whose subnet begins with this address. */
 void network_bridge_name(uint32_t address, char out[NETWORK_DEVICE_SIZE]);
+/* "orca-0a41*": the bridges of the node with this slice, as a pattern of nftables. Another cluster on the machine has others. */
+void network_bridge_pattern(struct overlay_range slice, char out[NETWORK_DEVICE_SIZE]);
 /* The VXLAN network identifier: 24 bits, not 0. */
 uint32_t network_vni(const char *cluster_id);
 /* The MAC address of the VXLAN device of the node with this address in the private network, so that no node has to ask. */

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #define METADATA_SERVICE "169.254.169.254" /* of cloud providers: hands out the machine's credentials */
+#define DNS_QUERIES_PER_SECOND 4000u       /* of one container */
+#define DNS_QUERIES_BURST 300u
 
 void firewall_name(const char *cluster_id, char out[FIREWALL_NAME_SIZE]) {
   snprintf(out, FIREWALL_NAME_SIZE, "orca-%.8s", cluster_id);
@@ -23,8 +25,7 @@ static struct texts print(const struct network_plan *plan) {
   overlay_print(slice, t.slice);
   overlay_print_address(overlay_node_address(plan->subnet, plan->node), t.own);
   overlay_print_address((UINT32_MAX >> slice.prefix) & ~(UINT32_MAX >> network.prefix), t.mask);
-  network_bridge_name(slice.address, t.bridges);
-  memcpy(t.bridges + strlen(NETWORK_BRIDGE_PREFIX) + slice.prefix / 4, "*", sizeof "*"); /* 4 bits in each digit */
+  network_bridge_pattern(slice, t.bridges);
   return t;
 }
 
@@ -108,11 +109,13 @@ static void write_untracked(struct buf *to) {
                hooks[n], OVERLAY_UDP_PORT);
 }
 
-static void write_forward(const struct texts *t, struct buf *to) {
+static void write_forward(const struct network_plan *plan, const struct texts *t, struct buf *to) {
   buf_printf(to,
-             "  chain forward {\n"
+             "  chain " FIREWALL_CHAIN " {\n"
              "    type filter hook forward priority filter - 10; policy accept;\n"
              "    ip daddr @members udp dport %u drop\n" /* would leave with a member's address */
+             "    iifname \"%s\" drop\n"
+             "    iifname \"%s\" ip daddr != %s drop\n" /* no node is the others' router */
              "    ip daddr != %s accept\n"
              "    ct state established,related accept\n"
              "    ct status dnat accept\n" /* a published port */
@@ -121,17 +124,20 @@ static void write_forward(const struct texts *t, struct buf *to) {
              "    ip saddr & %s . ip daddr & %s @same_network accept\n"
              "    drop\n"
              "  }\n",
-             OVERLAY_UDP_PORT, t->subnet, t->subnet, t->mask, t->mask, t->mask);
+             OVERLAY_UDP_PORT, plan->tunnel.name, plan->link.name, t->subnet, t->subnet, t->subnet, t->mask, t->mask, t->mask);
 }
 
-/* Packets of other nodes' containers to this machine itself: bridges have addresses of every network. */
+/* Packets from other nodes to this machine itself. The machine's own firewall admits both devices (host_chains.h), so all is refused here but
+ * answers, the nodes' checks, and VXLAN inside of WireGuard. */
 static void write_input(const struct network_plan *plan, const struct texts *t, struct buf *to) {
   buf_printf(to,
              "  chain input {\n"
              "    type filter hook input priority filter - 10; policy accept;\n"
              "    iifname \"%s\" ct state new ip saddr & %s != 0.0.0.0 drop\n"
+             "    iifname \"%s\" udp dport %u accept\n"
+             "    iifname { \"%s\", \"%s\" } ct state new meta l4proto != icmp drop\n"
              "  }\n",
-             plan->link.name, t->mask);
+             plan->link.name, t->mask, plan->tunnel.name, OVERLAY_UDP_PORT, plan->link.name, plan->tunnel.name);
 }
 
 /* A container that uses a port published on its own node gets its answer from there, not from the container behind it. */
@@ -144,6 +150,27 @@ static void write_postrouting(const struct texts *t, struct buf *to) {
              "    ip saddr @earlier ip daddr != @earlier masquerade\n"
              "  }\n",
              t->slice, t->subnet, t->slice);
+}
+
+/* The node's proxy and probes reach containers on the host's network at the node's address, and not every router sends such packets back. */
+static void write_own_address(const struct network_plan *plan, struct buf *to) {
+  char address[16];
+  overlay_print_address(plan->members[0], address);
+  buf_printf(to, "  chain own_address {\n    type nat hook output priority -110; policy accept;\n    ip daddr %s redirect\n  }\n", address);
+}
+
+/* All queries wait in one socket of the proxy, which a single container could fill. A table of its own: the set changes with the traffic, and the
+ * main table is compared with what it was. */
+static void write_dns_shares(const char *name, const struct texts *t, struct buf *to) {
+  buf_printf(to,
+             "add table ip %s-dns\ndelete table ip %s-dns\ntable ip %s-dns {\n"
+             "  set sources {\n    type ipv4_addr\n    size 65535\n    flags dynamic, timeout\n    timeout 10s\n  }\n"
+             "  chain input {\n"
+             "    type filter hook input priority filter - 5; policy accept;\n"
+             "    ip daddr %s udp dport 53 update @sources { ip saddr limit rate over %u/second burst %u packets } drop\n"
+             "  }\n"
+             "}\n",
+             name, name, name, t->own, DNS_QUERIES_PER_SECOND, DNS_QUERIES_BURST);
 }
 
 /* ---- IPv6 ---- */
@@ -253,10 +280,13 @@ void firewall_write(const struct network_plan *plan, const char *cluster_id, con
   write_prerouting(plan, &t, to);
   write_from_container(&t, config, api_is_open, to);
   write_untracked(to);
-  write_forward(&t, to);
+  write_forward(plan, &t, to);
   write_input(plan, &t, to);
   write_postrouting(&t, to);
+  if (config->behind_nat)
+    write_own_address(plan, to);
   buf_add_str(to, "}\n");
+  write_dns_shares(name, &t, to);
   if (plan->v6)
     write_table6(plan, cluster_id, &t, config, api_is_open, to);
   if (plan->builders.v6)

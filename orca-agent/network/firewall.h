@@ -4,10 +4,11 @@
  *   a container                 containers of its network, on every node      allowed
  *                               other containers                              refused, but for published ports
  *                               orca's daemons, the metadata service          refused
- *                               UDP and TCP 53 of its node's own address      allowed
+ *                               UDP and TCP 53 of its node's own address      allowed, up to a rate for each container
  *                               all else: the nodes' other ports, outside     allowed; outside sees the node's address
  *   a step of a build           orca's daemons, the metadata service          refused, as for all on Docker's own bridge while it runs
  *   a node's own address        containers (proxies and probes)               allowed
+ *                               other nodes' own addresses                    refused, but for ICMP
  *   outside                     published ports                               allowed
  *                               containers                                    refused
  *                               the VXLAN port                                refused, but for members
@@ -23,6 +24,7 @@
 #include "orca-agent/network/network_plan.h"
 
 #define FIREWALL_NAME_SIZE 16
+#define FIREWALL_CHAIN "forward" /* the one that keeps networks apart */
 
 /* "orca-CLUSTER8": the table, of the family ip, and that of the family ip6. */
 void firewall_name(const char *cluster_id, char out[FIREWALL_NAME_SIZE]);

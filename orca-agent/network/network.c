@@ -13,7 +13,9 @@
 #include "orca-agent/network/addresses.h"
 #include "orca-agent/network/bridges.h"
 #include "orca-agent/network/change_watch.h"
+#include "orca-agent/network/checks.h"
 #include "orca-agent/network/firewall.h"
+#include "orca-agent/network/host_chains.h"
 #include "orca-agent/network/nftables.h"
 #include "orca-agent/network/rtnetlink.h"
 #include "orca-agent/network/rules_reader.h"
@@ -25,7 +27,7 @@
 #define COMPARE_APART (100 * NS_PER_MS) /* after a first change at once: a container's start alone makes dozens */
 #define MAX_MESSAGE ((size_t)1 << 20)
 #define MAX_RULES ((size_t)1 << 20)
-#define DOCKER_CHAIN "filter DOCKER-USER" /* of the families ip and ip6 */
+#define MAX_COMMANDS 8192u
 
 struct network {
   struct agent *a;
@@ -36,7 +38,9 @@ struct network {
   struct loop_timer compare;
   int64_t compared_at, read_at; /* read_at: when the rules were last compared */
   struct rules_reader reader;
-  bool docker_has_v6;   /* Docker has a chain for IPv6 too, as from version 27 */
+  struct host_chains host_chains;
+  bool host_chains_failed;
+  struct checks *checks;
   bool rules_are_right; /* in the kernel, as they were made: not to be read again by the next comparison */
   struct kernel_state has;
   struct bridges bridges;
@@ -127,36 +131,55 @@ static int compare_rules(struct network *network, const struct network_plan *pla
   return changed;
 }
 
-/* Docker refuses what comes from elsewhere to its bridges, but for what its own chain for such rules accepts. Our table has judged it before. Packets
- * in the other direction are accepted there too: Docker would compare them with several rules for each of its networks. Writes the commands that add
- * what is missing in the chain. */
-static void write_docker_rules(const char *family, const char *listed, const char *device, struct buf *to) {
-  static const char *const directions[] = {"iifname", "oifname"};
-  char match[64];
-  for (size_t n = 0; n < sizeof directions / sizeof *directions; n++) {
-    snprintf(match, sizeof match, "%s \"%s\"", directions[n], device);
-    if (!strstr(listed, match))
-      buf_printf(to, "insert rule %s " DOCKER_CHAIN " %s counter accept\n", family, match);
-  }
+/* nft (1.0.6 to 1.1.3) finds only what the last of several `list` commands asks for, unless another command follows. This one changes nothing. */
+static void end_lists(const char *table, struct buf *lists) {
+  buf_printf(lists, "add table ip %s\n", table);
 }
 
-/* Without the chain Docker does not run yet, or uses the old iptables (docs/cluster/network.md). */
-static int compare_docker_chain(struct network *network, const struct network_plan *plan, struct err *err) {
-  struct buf rules = BUF_INIT(1024), listed = BUF_INIT(MAX_RULES);
-  int exists = nftables_list("chain ip " DOCKER_CHAIN, &listed, err);
-  if (exists > 0)
-    write_docker_rules("ip", buf_str(&listed), plan->link.name, &rules);
-  if (exists >= 0 && plan->v6) {
+/* Returns 1 when rules were added, 0 when all were there. */
+static int compare_host_chains(struct network *network, const struct network_plan *plan, struct err *err) {
+  struct buf commands = BUF_INIT(MAX_COMMANDS), listed = BUF_INIT(MAX_RULES);
+  char name[FIREWALL_NAME_SIZE];
+  int changed = nftables_read(HOST_CHAINS_LIST, &listed, err);
+  if (changed == 0) {
+    network->host_chains = host_chains_find(plan, buf_str(&listed));
+    firewall_name(network->a->core.cluster_id, name);
+    host_chains_write_lists(&network->host_chains, &commands);
+    end_lists(name, &commands);
     buf_reset(&listed);
-    exists = nftables_list("chain ip6 " DOCKER_CHAIN, &listed, err);
-    network->docker_has_v6 = exists > 0;
-    if (exists > 0)
-      write_docker_rules("ip6", buf_str(&listed), plan->link.name, &rules);
+    changed = nftables_read(buf_str(&commands), &listed, err);
   }
-  int changed = exists < 0 ? -1 : !rules.len ? 0 : nftables_run(buf_str(&rules), err) < 0 ? -1 : 1;
-  buf_free(&rules);
+  if (changed == 0) {
+    buf_reset(&commands);
+    host_chains_write_missing(&network->host_chains, buf_str(&listed), &commands);
+    changed = !commands.len ? 0 : nftables_run(buf_str(&commands), err) < 0 ? -1 : 1;
+  }
+  buf_free(&commands);
   buf_free(&listed);
   return changed;
+}
+
+/* Returns whether rules were added. A failure does not end the set-up: these chains may drop nothing, and if they do, the checks find it. */
+static bool repair_host_chains(struct network *network, const struct network_plan *plan) {
+  struct err err;
+  int changed = compare_host_chains(network, plan, &err);
+  if (changed < 0 && !network->host_chains_failed)
+    log_warn("the firewall rules of Docker or of this machine may block the private network", "error", err.msg);
+  network->host_chains_failed = changed < 0;
+  return changed > 0;
+}
+
+/* Without the table, networks reach each other: after `nft flush ruleset` it is put back before anything is compared. */
+static void restore_table(struct network *network) {
+  char name[FIREWALL_NAME_SIZE];
+  struct err err;
+  firewall_name(network->a->core.cluster_id, name);
+  if (!network->announced.subnet.prefix || !nftables_lacks_chain(name, FIREWALL_CHAIN))
+    return;
+  if (nftables_run(buf_str(&network->rules), &err) < 0)
+    log_warn("the private network's rules were removed, and are not back yet", "error", err.msg);
+  else
+    log_info("private network repaired", "firewall", "restored");
 }
 
 /* ---- links and routes ---- */
@@ -203,6 +226,8 @@ static void compare_by(struct network *network, int64_t at) {
 
 static void on_kernel_change(void *arg) {
   struct network *network = arg;
+  if (network->watch.rules_changed)
+    restore_table(network);
   compare_by(network, network->compared_at + COMPARE_APART);
 }
 
@@ -236,13 +261,14 @@ static int set_up(struct network *network, struct agent_overlay *ret, struct err
   int tunnel = rules < 0 ? -1 : wireguard_set_up(a->wireguard, network->wanted, &plan, network->rtnetlink, &network->has, err);
   int links = tunnel < 0 ? -1 : compare_links(network, &plan, err);
   int bridges = links < 0 ? -1 : bridges_follow(&network->bridges, &network->has, network->rtnetlink, err);
-  int docker = bridges < 0 ? -1 : network->rules_are_right ? 0 : compare_docker_chain(network, &plan, err);
-  if (docker < 0)
+  if (bridges < 0)
     return -1;
-  if (rules || tunnel || links || bridges || docker)
+  bool chains = (rules || !network->rules_are_right) && repair_host_chains(network, &plan);
+  if (rules || tunnel || links || bridges || chains)
     log_info(network->was_set_up ? "private network repaired" : "private network set up", "nodes", log_u64(plan.member_count), "firewall",
              rules ? "replaced" : NULL, "WireGuard", tunnel ? "changed" : NULL, "links", links ? "changed" : NULL, "bridges",
-             bridges ? "brought back" : NULL, "docker", docker ? "admits it" : NULL);
+             bridges ? "brought back" : NULL, "other_chains", chains ? "admit it" : NULL);
+  checks_set_up(network->checks, &plan, network->rtnetlink, &network->has);
   network->was_set_up = true;
   *ret = (struct agent_overlay){.subnet = plan.subnet, .node = plan.node, .mtu = plan.link.mtu, .v6 = plan.v6, .message = network->wanted};
   return 0;
@@ -270,8 +296,9 @@ static void compare(struct network *network) {
   struct agent_overlay overlay = {0};
   struct err err;
   network->compared_at = loop_now(network->a->loop);
-  if (network->wanted && *PB_STR(network->wanted->subnet)) {
-    bool failed = set_up(network, &overlay, &err) < 0;
+  bool is_wanted = network->wanted && *PB_STR(network->wanted->subnet), failed = false;
+  if (is_wanted) {
+    failed = set_up(network, &overlay, &err) < 0;
     if (failed) {
       /* A repair that failed does not end what is set up: containers stay on their networks, and it is tried again. */
       if (network->announced.subnet.prefix && err.code != ERR_CONFLICT && err.code != ERR_INVALID) {
@@ -286,6 +313,7 @@ static void compare(struct network *network) {
     compare_by(network, network->compared_at + (failed ? COMPARE_AFTER_ERROR : COMPARE_EVERY));
   }
   network->rules_are_right = false;
+  checks_follow(network->checks, is_wanted ? network->wanted : NULL, &overlay, failed ? &err : NULL);
   announce(network, &overlay);
 }
 
@@ -293,15 +321,10 @@ static void compare(struct network *network) {
 
 static void on_rules(void *arg, const char *rules) {
   struct network *network = arg;
-  size_t len = network->rules_listed.len; /* the table comes first, then Docker's chain */
+  size_t len = network->rules_listed.len; /* the table comes first, then the others' chains */
   if (len && strncmp(rules, buf_str(&network->rules_listed), len) == 0) {
-    char device[NETWORK_DEVICE_SIZE];
-    struct buf missing = BUF_INIT(1024);
-    const char *second = network->docker_has_v6 ? strstr(rules + len, "table ip6 ") : NULL;
-    network_device_name(network->a->core.cluster_id, device);
-    write_docker_rules("ip", rules + len, device, &missing);
-    if (second)
-      write_docker_rules("ip6", second, device, &missing);
+    struct buf missing = BUF_INIT(MAX_COMMANDS);
+    host_chains_write_missing(&network->host_chains, rules + len, &missing);
     network->rules_are_right = !missing.len;
     buf_free(&missing);
   }
@@ -312,7 +335,8 @@ static void on_rules(void *arg, const char *rules) {
 static void on_timer(void *arg) {
   struct network *network = arg;
   int64_t now = loop_now(network->a->loop);
-  char name[FIREWALL_NAME_SIZE], lists[300];
+  char name[FIREWALL_NAME_SIZE];
+  struct buf lists = BUF_INIT(MAX_COMMANDS);
   struct err err;
   if (network->reader.nft.running) {
     compare_by(network, now + COMPARE_APART);
@@ -330,15 +354,14 @@ static void on_timer(void *arg) {
   network->watch.rules_changed = false;
   network->read_at = network->compared_at = now;
   firewall_name(network->a->core.cluster_id, name);
-  /* nft 1.0.6 finds only what the last of several `list` commands asks for, unless there is another command. This one changes nothing. */
-  int len = snprintf(lists, sizeof lists, "add table ip %s\nlist table ip %s\n", name, name);
+  buf_printf(&lists, "list table ip %s\n", name);
   if (network->announced.v6)
-    len += snprintf(lists + len, sizeof lists - (size_t)len, "list table ip6 %s\n", name);
-  len += snprintf(lists + len, sizeof lists - (size_t)len, "list chain ip " DOCKER_CHAIN "\n");
-  if (network->docker_has_v6)
-    snprintf(lists + len, sizeof lists - (size_t)len, "list chain ip6 " DOCKER_CHAIN "\n");
-  if (rules_reader_start(&network->reader, lists, &err) < 0)
+    buf_printf(&lists, "list table ip6 %s\n", name);
+  host_chains_write_lists(&network->host_chains, &lists);
+  end_lists(name, &lists);
+  if (rules_reader_start(&network->reader, buf_str(&lists), &err) < 0)
     compare(network); /* reports why */
+  buf_free(&lists);
 }
 
 /* ---- builds ---- */
@@ -393,6 +416,7 @@ void network_desired(struct network *network, const Node__DesiredState *desired)
 struct network *network_open(struct agent *a) {
   struct network *network = xcalloc(1, sizeof *network);
   *network = (struct network){.a = a,
+                              .checks = checks_open(a),
                               .compare = {.cb = on_timer, .arg = network},
                               .builders_gone = {.cb = on_builders_gone, .arg = network},
                               .reader = {.loop = a->loop, .done = on_rules, .arg = network},
@@ -409,6 +433,7 @@ void network_close(struct network *network) {
     return;
   loop_timer_cancel(network->a->loop, &network->compare);
   loop_timer_cancel(network->a->loop, &network->builders_gone);
+  checks_close(network->checks);
   rules_reader_cancel(&network->reader);
   change_watch_close(&network->watch);
   rtnetlink_close(network->rtnetlink);

@@ -159,13 +159,12 @@ static void add_peer(struct network_plan *plan, uint32_t index, uint32_t address
 }
 
 static void add_self(struct network_plan *plan, const char *cluster_id, const struct kernel_state *has, uint32_t address) {
-  bool is_local;
   uint32_t own = overlay_node_address(plan->subnet, plan->node);
   plan->members[plan->member_count++] = address;
-  plan->tunnel.mtu = underlay_mtu(has, address, &is_local) - NETWORK_WIREGUARD_OVERHEAD;
+  plan->tunnel.mtu = underlay_mtu(has, address, &plan->has_address) - NETWORK_WIREGUARD_OVERHEAD;
   plan->tunnel.local = overlay_tunnel_address(plan->subnet, plan->node);
   plan->link.mtu = plan->tunnel.mtu + (plan->encrypted ? 0 : NETWORK_WIREGUARD_OVERHEAD) - NETWORK_VXLAN_OVERHEAD;
-  plan->link.local = plan->encrypted ? plan->tunnel.local : is_local ? address : 0;
+  plan->link.local = plan->encrypted ? plan->tunnel.local : plan->has_address ? address : 0;
   plan->link.vni = network_vni(cluster_id);
   plan->link.udp_port = OVERLAY_UDP_PORT;
   plan->link.is_vxlan = plan->link.up = true;
@@ -215,8 +214,10 @@ int network_plan_make(const Node__Overlay *overlay, const char *node, const char
   for (size_t n = 0; n < overlay->n_nodes && !plan.node; n++) {
     if (strcmp(PB_STR(overlay->nodes[n]->name), node) != 0)
       continue;
-    if (parse_node(overlay->nodes[n], &plan.node, &address, err) < 0 || (!is_set_up(&plan, has) && check_overlap(&plan, has, err) < 0))
+    if (parse_node(overlay->nodes[n], &plan.node, &address, err) < 0)
       return -1;
+    if (check_overlap(&plan, has, &plan.overlap) < 0 && !is_set_up(&plan, has))
+      return err_set(err, ERR_CONFLICT, "%s", plan.overlap.msg);
     add_self(&plan, cluster_id, has, address);
     add_earlier_networks(&plan, has);
     taken[plan.node] = true;

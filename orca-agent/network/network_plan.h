@@ -25,13 +25,15 @@ struct network_plan {
     bool v6;                          /* it has IPv6, or had it at an earlier build */
   } builders;                         /* network_plan_make() leaves it empty */
   bool encrypted;
+  bool has_address;          /* the machine has the node's address, members[0] */
+  struct err overlap;        /* ERR_CONFLICT: one that was added after the private network was set up, and would keep it from being set up again */
   struct kernel_link tunnel; /* the WireGuard device: its name, MTU and own address; only with `encrypted` it is wanted */
   struct kernel_entry entries[NETWORK_MAX_ENTRIES];
   size_t entry_count;
 };
 
-/* Fails when the subnet overlaps addresses or routes that are not orca's (ERR_CONFLICT; names them and a free range), or when the masters' message
- * is not usable. A plan without members: this node has no place in the private network. */
+/* Fails when the subnet overlaps addresses or routes that are not orca's (ERR_CONFLICT; names them, and after a colon the remedy), or when the
+ * masters' message is not usable. A plan without members: this node has no place in the private network. */
 int network_plan_make(const Node__Overlay *overlay, const char *node, const char *cluster_id, const struct kernel_state *has,
                       struct network_plan *ret, struct err *err);
 

@@ -1,6 +1,10 @@
 #include "orca-agent/network/nftables.h"
 
 #include <errno.h>
+#include <libmnl/libmnl.h>
+#include <linux/netfilter.h>
+#include <linux/netfilter/nf_tables.h>
+#include <linux/netfilter/nfnetlink.h>
 #include <string.h>
 #include <sys/wait.h>
 
@@ -47,4 +51,28 @@ int nftables_list(const char *what, struct buf *rules, struct err *err) {
     code = refused(rules, err);
   buf_reset(rules);
   return missing ? 0 : code;
+}
+
+int nftables_read(const char *commands, struct buf *listed, struct err *err) {
+  static const char *const argv[] = {"nft", "--stateless", "-f", "-", NULL};
+  int code = run(argv, commands, listed, err);
+  return code > 0 ? refused(listed, err) : code;
+}
+
+bool nftables_lacks_chain(const char *table, const char *chain) {
+  char space[8192] = "";
+  struct nlmsghdr *message = mnl_nlmsg_put_header(space);
+  message->nlmsg_type = NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETCHAIN;
+  message->nlmsg_flags = NLM_F_REQUEST;
+  struct nfgenmsg *header = mnl_nlmsg_put_extra_header(message, sizeof *header);
+  header->nfgen_family = NFPROTO_IPV4;
+  mnl_attr_put_strz(message, NFTA_CHAIN_TABLE, table);
+  mnl_attr_put_strz(message, NFTA_CHAIN_NAME, chain);
+  struct mnl_socket *socket = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC | SOCK_NONBLOCK);
+  if (!socket)
+    return false;
+  ssize_t len = mnl_socket_sendto(socket, message, message->nlmsg_len) < 0 ? -1 : mnl_socket_recvfrom(socket, space, sizeof space);
+  bool lacks = len > 0 && mnl_cb_run(space, (size_t)len, 0, 0, NULL, NULL) < 0 && errno == ENOENT;
+  mnl_socket_close(socket);
+  return lacks;
 }

@@ -3,6 +3,8 @@
 #ifndef ORCA_AGENT_NETWORK_NFTABLES_H
 #define ORCA_AGENT_NETWORK_NFTABLES_H
 
+#include <stdbool.h>
+
 #include "common/buf.h"
 #include "common/err.h"
 
@@ -11,5 +13,9 @@ int nftables_run(const char *commands, struct err *err);
 /* Writes the rules of a table or chain ("table ip NAME", "chain ip TABLE NAME") to an empty buffer, as text without counters. Returns 1, or 0 when it
  * does not exist. */
 int nftables_list(const char *what, struct buf *rules, struct err *err);
+/* Runs commands that list something, and appends what they print, without counters. */
+int nftables_read(const char *commands, struct buf *listed, struct err *err);
+/* Returns whether the kernel says that a table of the family ip, or its chain, does not exist. Starts no program, and takes microseconds. */
+bool nftables_lacks_chain(const char *table, const char *chain);
 
 #endif

@@ -17,7 +17,8 @@
 #include "orca-proxy/dns/dns_message.h"
 
 #define BACKLOG 64
-#define DATAGRAMS 64 /* in one round of the event loop */
+#define RECEIVE_BUFFER (1 << 20) /* bytes, as far as the kernel allows: more than the burst that the agent's firewall lets one container send */
+#define DATAGRAMS 64             /* in one round of the event loop */
 
 struct dns_server {
   struct loop *loop;
@@ -124,6 +125,11 @@ static int open_udp(struct dns_server *s, struct err *err) {
   return -1;
 }
 
+static int enlarge_buffer(int fd, struct err *err) {
+  int size = RECEIVE_BUFFER;
+  return setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size) == 0 ? 0 : err_errno(err, errno, "the buffer for DNS queries");
+}
+
 static void close_socket(struct dns_server *s, struct loop_io *io) {
   if (io->fd < 0)
     return;
@@ -145,7 +151,7 @@ struct dns_server *dns_server_open(struct loop *loop, const struct dns_server_op
   s->connections = dns_connections_new(loop, answer, s);
   if (!s->forwarder || !s->connections)
     err_set(err, ERR_MEMORY, "no memory to answer DNS");
-  else if (open_udp(s, err) == 0)
+  else if (open_udp(s, err) == 0 && enlarge_buffer(s->udp.fd, err) == 0)
     return s;
   dns_server_close(s);
   return NULL;

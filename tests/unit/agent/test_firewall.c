@@ -46,6 +46,8 @@ static void test_the_default_range(void **state) {
   has(&rules, " 0.0.0.0 . 0.0.0.0", false);
   has(&rules, "iifname \"orca-0a42*\"", true);
   has(&rules, "tcp dport { 6881, 6882, 6883, 6884, 6880 } drop", true);
+  has(&rules, "ip daddr 10.66.0.1 udp dport 53 update @sources", true);
+  has(&rules, "redirect", false); /* it is not behind NAT */
   buf_free(&rules);
 }
 

@@ -164,6 +164,11 @@ static void test_our_own_routes_are_no_overlap(void **state) {
   carry_out(&has, &plan, &steps);
   entries[has.entry_count++] = (struct kernel_entry){.kind = KERNEL_ROUTE, .link = 3, .range = {ADDRESS(10, 0, 0, 0), 8}};
   assert_int_equal(network_plan_make(&overlay, "n1", CLUSTER, &has, &plan, NULL), 0);
+  assert_int_equal(plan.overlap.code, ERR_CONFLICT);
+  assert_non_null(strstr(plan.overlap.msg, "the route 10.0.0.0/8 on tun0"));
+  has.entry_count--;
+  assert_int_equal(network_plan_make(&overlay, "n1", CLUSTER, &has, &plan, NULL), 0);
+  assert_int_equal(plan.overlap.code, ERR_NONE);
 }
 
 static void test_networks_from_before_a_change_of_the_range(void **state) {

@@ -1,0 +1,131 @@
+#include "orca-agent/network/host_chains.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum rule { FROM_VXLAN, TO_VXLAN, FROM_TUNNEL, TO_TUNNEL, QUERIES, TO_BRIDGES, RULES };
+
+#define BIT(n) (1u << (n))
+#define INPUT (BIT(FROM_VXLAN) | BIT(FROM_TUNNEL) | BIT(QUERIES))
+#define OUTPUT (BIT(TO_VXLAN) | BIT(TO_TUNNEL) | BIT(TO_BRIDGES))
+#define FORWARD (BIT(FROM_VXLAN) | BIT(TO_VXLAN))
+
+static const struct chain {
+  const char *table, *name;
+  unsigned rules;
+} all[] = {
+    /* Docker refuses what comes from elsewhere to its bridges. */
+    {"ip filter", "DOCKER-USER", FORWARD},
+    {"ip6 filter", "DOCKER-USER", FORWARD},
+    /* From version 28 it does so here too, and knows no trusted interfaces of networks that an older version has created. */
+    {"ip raw", "PREROUTING", BIT(FROM_VXLAN)},
+    {"ip6 raw", "PREROUTING", BIT(FROM_VXLAN)},
+    /* The same with the nftables backend of Docker 29. */
+    {"ip docker-bridges", "filter-FORWARD", FORWARD},
+    {"ip6 docker-bridges", "filter-FORWARD", FORWARD},
+    {"ip docker-bridges", "raw-PREROUTING", BIT(FROM_VXLAN)},
+    {"ip6 docker-bridges", "raw-PREROUTING", BIT(FROM_VXLAN)},
+    /* ufw, and whatever else uses iptables. */
+    {"ip filter", "INPUT", INPUT},
+    {"ip filter", "OUTPUT", OUTPUT},
+    /* As named in the /etc/nftables.conf of Debian and Ubuntu. */
+    {"inet filter", "input", INPUT},
+    {"inet filter", "forward", FORWARD},
+    {"inet filter", "output", OUTPUT},
+};
+#define CHAINS (sizeof all / sizeof *all)
+
+struct match {
+  char device[32]; /* "": the rule is not wanted */
+  char address[32];
+};
+
+static struct match match_of(const struct host_chains *chains, enum rule rule) {
+  struct match match = {0};
+  const char *device = rule == FROM_VXLAN || rule == TO_VXLAN     ? chains->vxlan
+                       : rule == FROM_TUNNEL || rule == TO_TUNNEL ? chains->tunnel
+                                                                  : chains->bridges;
+  if (*device)
+    snprintf(match.device, sizeof match.device, "%s \"%.15s\" ", BIT(rule) & INPUT ? "iifname" : "oifname", device);
+  if (rule == QUERIES) /* orca's table admits no other port of this address than 53 */
+    snprintf(match.address, sizeof match.address, "ip daddr %.15s ", chains->own);
+  return match;
+}
+
+/* Returns what follows the prefix; NULL: the text is NULL, or begins otherwise. */
+static const char *after(const char *text, const char *prefix) {
+  return text && strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+}
+
+/* iptables may change the order of the matches when it saves and restores a rule. */
+static bool is_rule(const char *line, const struct match *match) {
+  const char *rest = after(after(line, match->device), match->address);
+  if (!rest)
+    rest = after(after(line, match->address), match->device);
+  return after(rest, "counter accept") || after(rest, "counter packets 0 bytes 0 accept");
+}
+
+static const char *next_line(const char *line) {
+  line += strcspn(line, "\n");
+  return line + strspn(line, "\n\t ");
+}
+
+/* table: what follows "table " in its heading. Returns CHAINS for a chain that needs no rules. */
+static size_t find_chain(const struct host_chains *chains, const char *table, const char *name) {
+  size_t n = 0;
+  while (n < CHAINS && !(after(after(table, all[n].table), " {") && after(after(name, all[n].name), " {")))
+    n++;
+  return !chains->v6 && after(table, "ip6 ") ? CHAINS : n;
+}
+
+/* Returns a bit for each chain that is listed, and sets one in found[chain] for each of its rules. */
+static unsigned read_listing(const struct host_chains *chains, const char *listed, unsigned found[CHAINS]) {
+  struct match matches[RULES];
+  const char *table = NULL;
+  size_t chain = CHAINS;
+  unsigned existing = 0;
+  for (enum rule rule = 0; rule < RULES; rule++)
+    matches[rule] = match_of(chains, rule);
+  for (const char *line = listed; *line; line = next_line(line)) {
+    if (after(line, "table "))
+      table = after(line, "table ");
+    if (after(line, "chain "))
+      chain = find_chain(chains, table, after(line, "chain "));
+    if (chain == CHAINS)
+      continue;
+    existing |= BIT(chain);
+    for (enum rule rule = 0; rule < RULES; rule++)
+      if (!*matches[rule].device || is_rule(line, &matches[rule]))
+        found[chain] |= BIT(rule);
+  }
+  return existing;
+}
+
+struct host_chains host_chains_find(const struct network_plan *plan, const char *names) {
+  struct host_chains chains = {.v6 = plan->v6};
+  unsigned found[CHAINS] = {0};
+  memcpy(chains.vxlan, plan->link.name, sizeof chains.vxlan);
+  if (plan->encrypted)
+    memcpy(chains.tunnel, plan->tunnel.name, sizeof chains.tunnel);
+  network_bridge_pattern(overlay_node_slice(plan->subnet, plan->node), chains.bridges);
+  overlay_print_address(overlay_node_address(plan->subnet, plan->node), chains.own);
+  chains.existing = read_listing(&chains, names, found);
+  return chains;
+}
+
+void host_chains_write_lists(const struct host_chains *chains, struct buf *to) {
+  buf_add_str(to, HOST_CHAINS_LIST);
+  for (size_t n = 0; n < CHAINS; n++)
+    if (chains->existing & BIT(n))
+      buf_printf(to, "list chain %s %s\n", all[n].table, all[n].name);
+}
+
+void host_chains_write_missing(const struct host_chains *chains, const char *listed, struct buf *to) {
+  unsigned found[CHAINS] = {0}, existing = read_listing(chains, listed, found);
+  for (size_t n = 0; n < CHAINS; n++)
+    for (enum rule rule = 0; existing & BIT(n) && rule < RULES; rule++) {
+      struct match match = match_of(chains, rule);
+      if (all[n].rules & ~found[n] & BIT(rule))
+        buf_printf(to, "insert rule %s %s %s%scounter accept\n", all[n].table, all[n].name, match.device, match.address);
+    }
+}
