@@ -29,7 +29,7 @@ stop_grace = "0s"
 @pytest.fixture(scope="module")
 def machines():
     make_image()
-    with DrivenNode("n1") as n1, DrivenNode("n2") as n2:
+    with DrivenNode("n1", firewall="none") as n1, DrivenNode("n2", firewall="none") as n2:  # the tests use many ports of the nodes
         for n in (n1, n2):
             n.begin(DEBS)
             n.copy("/bin/busybox", "/root/busybox")
@@ -200,7 +200,7 @@ def test_encrypted_between_nodes(network):
     n1, n2 = network
     target = n2.running("shop/web.2")
     for n in network:  # only this test needs them
-        n.sh("apt-get update && apt-get install -y --no-install-recommends wireguard-go wireguard-tools && chmod 666 /dev/net/tun")
+        n.apt_install("wireguard-go", "wireguard-tools")
 
     def key_of(node, but=""):
         return node.wait(lambda kind, v: kind == "node" and v["wireguard_key"] not in ("", but) and v["wireguard_key"], "a key")

@@ -5,7 +5,7 @@ import pathlib
 import time
 
 from orca import APP, ROOT, wait_for
-from systemd_node import SystemdNode
+from systemd_node import FIREWALL, SYSTEM, SystemdNode
 
 DEBS = pathlib.Path(os.environ.get("ORCA_DEBS", ROOT / "build/deb"))
 NEWER = pathlib.Path(os.environ.get("ORCA_DEBS_NEXT", ROOT / "build/deb-next"))
@@ -21,9 +21,9 @@ min_ready = "100ms"
 
 
 class Machines:
-    def __init__(self, volumes=(), keep_addresses=False, debs=DEBS):
+    def __init__(self, volumes=(), keep_addresses=False, debs=DEBS, system=SYSTEM, firewall=FIREWALL):
         self.debs = debs
-        self.n1, self.n2, self.n3 = (SystemdNode(name, volumes, keep_addresses) for name in ("n1", "n2", "n3"))
+        self.n1, self.n2, self.n3 = (SystemdNode(name, volumes, keep_addresses, system, firewall) for name in ("n1", "n2", "n3"))
         self.all = [self.n1, self.n2, self.n3]
 
     def __enter__(self):

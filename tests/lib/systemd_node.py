@@ -1,4 +1,6 @@
-"""A machine with systemd and Docker for a test: a container made of tests/cluster/node-image."""
+"""A machine with systemd and Docker for a test: a container made of tests/cluster/node-image.
+
+ORCA_TEST_SYSTEM (debian12, debian13) and ORCA_TEST_FIREWALL (none, ufw, firewalld) choose for the machines whose test does not."""
 import itertools
 import json
 import os
@@ -16,6 +18,9 @@ PARTITION = """table inet partition {
   chain out { type filter hook postrouting priority 310; oifname "eth0" drop; }
 }
 """
+SYSTEM = os.environ.get("ORCA_TEST_SYSTEM", "debian12")
+FIREWALL = os.environ.get("ORCA_TEST_FIREWALL", "none")
+OPEN_PORTS = ("22/tcp", "80/tcp", "443/tcp", "6880/tcp", "6881/tcp", "6883/tcp", "6884-6886/udp")  # as the manual says
 _numbers = itertools.count(1)
 
 
@@ -26,8 +31,8 @@ def host_docker(*args, check=True, timeout=180, **kwargs):
     return done.stdout.strip()
 
 
-def image():
-    return subprocess.run([ROOT / "tests/cluster/node-image"], check=True, capture_output=True, text=True).stdout.strip()
+def image(system=SYSTEM):
+    return subprocess.run([ROOT / "tests/cluster/node-image", system], check=True, capture_output=True, text=True).stdout.strip()
 
 
 class Network:
@@ -59,9 +64,10 @@ class Network:
 class SystemdNode:
     """with SystemdNode() as n: n.install(FOLDER); n.sh('systemctl status'); n.load(IMAGE)"""
 
-    def __init__(self, name="n1", volumes=(), keeps_address=False):
+    def __init__(self, name="n1", volumes=(), keeps_address=False, system=SYSTEM, firewall=FIREWALL):
         """volumes: as `docker run -v` takes them. keeps_address: also when several machines are switched off at once."""
         self.name, self.volumes, self.keeps_address = name, volumes, keeps_address
+        self.system, self.firewall = system, firewall
         self.container = f"orca-test-node-{os.getpid()}-{next(_numbers)}"
         self.address = None
 
@@ -74,9 +80,9 @@ class SystemdNode:
             args += ["--cap-add", capability]
         for volume in self.volumes:
             args += ["-v", volume]
-        if pathlib.Path("/dev/net/tun").exists():  # for wireguard-go
+        if pathlib.Path("/dev/net/tun").exists():  # for the agent's checks, and for wireguard-go
             args += ["--device", "/dev/net/tun"]
-        name = image()
+        name = image(self.system)
         try:
             if self.keeps_address:
                 args += ["--ip", Network.address(), "--network", Network.name]
@@ -84,10 +90,26 @@ class SystemdNode:
             wait_for(lambda: self.sh("systemctl is-system-running", check=False) in ("running", "degraded"), 60, every=0.2, message="systemd in a container")
             wait_for(lambda: self.sh("docker version -f '{{.Server.Version}}'", check=False), 30, every=0.2, message="Docker in a container")
             self.address = host_docker("inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", self.container)
+            if self.firewall != "none":
+                self.enable_firewall(self.firewall)
         except BaseException:
             self.__exit__()
             raise
         return self
+
+    def enable_firewall(self, firewall):
+        """With the documented ports open. ufw opens those of the cluster to the machine's own network only."""
+        if firewall == "ufw":
+            servers = self.sh("ip route show dev eth0 scope link").split()[0]
+            rules = [f"ufw allow from {servers if port.startswith('688') else 'any'} to any port {port.replace('-', ':').replace('/', ' proto ')}" for port in OPEN_PORTS]
+            self.sh(" && ".join([*rules, "ufw --force enable"]))
+        else:
+            assert firewall == "firewalld", f"unknown firewall {firewall}: none, ufw or firewalld"
+            self.apt_install("firewalld")
+            self.sh(f"systemctl start firewalld && firewall-cmd --permanent {' '.join(f'--add-port={port}' for port in OPEN_PORTS)} && firewall-cmd --reload")
+
+    def apt_install(self, *arguments):
+        self.sh(f"apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends {' '.join(arguments)}", timeout=400)
 
     def cut_power(self):
         """Every process of the machine ends at once, and its address answers nobody."""
