@@ -406,6 +406,21 @@ static void test_nodes(void **state) {
   }
 }
 
+static void test_node_behind_nat(void **state) {
+  (void)state;
+  static const char text[] = "[node]\naddress = \"203.0.113.1\"\nbehind_nat = true\n[cluster]\nid = \"0123456789ab\"\n";
+  struct node_config c = {0};
+  struct spec_faults faults = {0};
+  assert_int_equal(node_config_parse("f", text, strlen(text), &c, &faults, NULL), 0);
+  assert_string_equal(node_listen_address(&c), "0.0.0.0");
+  assert_string_equal(node_connect_address(&c, "203.0.113.1"), "127.0.0.1");
+  assert_string_equal(node_connect_address(&c, "203.0.113.2"), "203.0.113.2");
+  c.behind_nat = false;
+  assert_string_equal(node_listen_address(&c), "203.0.113.1");
+  assert_string_equal(node_connect_address(&c, "203.0.113.1"), "203.0.113.1");
+  node_config_free(&c);
+}
+
 static void test_node_defaults(void **state) {
   (void)state;
   static const char text[] = "[node]\nname = \"n2\"\nrole = \"worker\"\n[cluster]\nid = \"0123456789ab\"\n"
@@ -617,8 +632,9 @@ static void test_units(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_services), cmocka_unit_test(test_clusters),    cmocka_unit_test(test_nodes),        cmocka_unit_test(test_node_defaults),
-      cmocka_unit_test(test_json),     cmocka_unit_test(test_json_bounds), cmocka_unit_test(test_tree_to_json), cmocka_unit_test(test_units),
+      cmocka_unit_test(test_services),        cmocka_unit_test(test_clusters),      cmocka_unit_test(test_nodes),
+      cmocka_unit_test(test_node_behind_nat), cmocka_unit_test(test_node_defaults), cmocka_unit_test(test_json),
+      cmocka_unit_test(test_json_bounds),     cmocka_unit_test(test_tree_to_json),  cmocka_unit_test(test_units),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
