@@ -257,8 +257,9 @@ def test_a_deleted_bridge_is_brought_back(network):
 
 def test_flushed_rules_and_a_restarted_docker(network):
     n1 = network[0]
-    n1.sh("nft flush ruleset")
+    since = n1.sh("date +%s.%6N && nft flush ruleset")
     wait_for(lambda: n1.sh(f"nft list chain {TABLE} forward | grep same_network", check=False), 1, message="the table is back")
+    wait_for(lambda: "firewall=restored" in n1.sh(f"journalctl -o cat -u orca-agent --since @{since}"), 5, message="on the kernel's event, without a comparison first")
     assert reached(network) == WITHIN_PROJECTS
     mark = n1.mark()
     n1.sh("systemctl restart docker")
