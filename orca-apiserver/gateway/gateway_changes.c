@@ -292,9 +292,10 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
     follow_suspicion(g, (const void *)old, (const void *)now);
     /* Draining does not wait for the proxy of a lost machine. */
     g->changes.check_drains |= g->changes.draining.count != 0;
-    if (strcmp(wireguard_key(old), wireguard_key(now)) != 0 || overlay_mtu(old) != overlay_mtu(now))
-      gw_peers_mark_overlay(&g->peers);
-    return;
+    if (strcmp(wireguard_key(old), wireguard_key(now)) == 0 && overlay_mtu(old) == overlay_mtu(now))
+      return;
+    gw_peers_mark_overlay(&g->peers);
+    break;
   case API_TOKENS:
   case API_WITNESSES:
   case API_WEBHOOKS:
