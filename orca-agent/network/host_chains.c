@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum rule { FROM_VXLAN, TO_VXLAN, FROM_TUNNEL, TO_TUNNEL, QUERIES, TO_BRIDGES, RULES };
+enum rule { FROM_VXLAN, TO_VXLAN, FROM_TUNNEL, TO_TUNNEL, QUERIES, FROM_BRIDGES, TO_BRIDGES, RULES };
 
 #define BIT(n) (1u << (n))
 #define INPUT (BIT(FROM_VXLAN) | BIT(FROM_TUNNEL) | BIT(QUERIES))
@@ -13,25 +13,28 @@ enum rule { FROM_VXLAN, TO_VXLAN, FROM_TUNNEL, TO_TUNNEL, QUERIES, TO_BRIDGES, R
 static const struct chain {
   const char *table, *name;
   unsigned rules;
+  bool at_end; /* they override only the chain's policy */
 } all[] = {
     /* Docker refuses what comes from elsewhere to its bridges. */
-    {"ip filter", "DOCKER-USER", FORWARD},
-    {"ip6 filter", "DOCKER-USER", FORWARD},
+    {"ip filter", "DOCKER-USER", FORWARD, false},
+    {"ip6 filter", "DOCKER-USER", FORWARD, false},
     /* From version 28 it does so here too, and knows no trusted interfaces of networks that an older version has created. */
-    {"ip raw", "PREROUTING", BIT(FROM_VXLAN)},
-    {"ip6 raw", "PREROUTING", BIT(FROM_VXLAN)},
+    {"ip raw", "PREROUTING", BIT(FROM_VXLAN), false},
+    {"ip6 raw", "PREROUTING", BIT(FROM_VXLAN), false},
     /* The same with the nftables backend of Docker 29. */
-    {"ip docker-bridges", "filter-FORWARD", FORWARD},
-    {"ip6 docker-bridges", "filter-FORWARD", FORWARD},
-    {"ip docker-bridges", "raw-PREROUTING", BIT(FROM_VXLAN)},
-    {"ip6 docker-bridges", "raw-PREROUTING", BIT(FROM_VXLAN)},
+    {"ip docker-bridges", "filter-FORWARD", FORWARD, false},
+    {"ip6 docker-bridges", "filter-FORWARD", FORWARD, false},
+    {"ip docker-bridges", "raw-PREROUTING", BIT(FROM_VXLAN), false},
+    {"ip6 docker-bridges", "raw-PREROUTING", BIT(FROM_VXLAN), false},
     /* ufw, and whatever else uses iptables. */
-    {"ip filter", "INPUT", INPUT},
-    {"ip filter", "OUTPUT", OUTPUT},
+    {"ip filter", "INPUT", INPUT, false},
+    {"ip filter", "OUTPUT", OUTPUT, false},
+    /* ufw forwards no IPv6, and Docker before version 27 does nothing about it. Later versions' rules stay in force. */
+    {"ip6 filter", "FORWARD", FORWARD | BIT(FROM_BRIDGES), true},
     /* As named in the /etc/nftables.conf of Debian and Ubuntu. */
-    {"inet filter", "input", INPUT},
-    {"inet filter", "forward", FORWARD},
-    {"inet filter", "output", OUTPUT},
+    {"inet filter", "input", INPUT, false},
+    {"inet filter", "forward", FORWARD, false},
+    {"inet filter", "output", OUTPUT, false},
 };
 #define CHAINS (sizeof all / sizeof *all)
 
@@ -46,7 +49,7 @@ static struct match match_of(const struct host_chains *chains, enum rule rule) {
                        : rule == FROM_TUNNEL || rule == TO_TUNNEL ? chains->tunnel
                                                                   : chains->bridges;
   if (*device)
-    snprintf(match.device, sizeof match.device, "%s \"%.15s\" ", BIT(rule) & INPUT ? "iifname" : "oifname", device);
+    snprintf(match.device, sizeof match.device, "%s \"%.15s\" ", BIT(rule) & OUTPUT ? "oifname" : "iifname", device);
   if (rule == QUERIES) /* orca's table admits no other port of this address than 53 */
     snprintf(match.address, sizeof match.address, "ip daddr %.15s ", chains->own);
   return match;
@@ -126,6 +129,7 @@ void host_chains_write_missing(const struct host_chains *chains, const char *lis
     for (enum rule rule = 0; existing & BIT(n) && rule < RULES; rule++) {
       struct match match = match_of(chains, rule);
       if (all[n].rules & ~found[n] & BIT(rule))
-        buf_printf(to, "insert rule %s %s %s%scounter accept\n", all[n].table, all[n].name, match.device, match.address);
+        buf_printf(to, "%s rule %s %s %s%scounter accept\n", all[n].at_end ? "add" : "insert", all[n].table, all[n].name, match.device,
+                   match.address);
     }
 }

@@ -1,5 +1,5 @@
 /* Lets the private network's packets through the nftables chains of Docker and of the machine's own firewall (ufw, iptables, nftables.conf). An
- * accept in orca's table does not override a drop in another one, so each of these chains gets rules at its top. They name orca's own devices only,
+ * accept in orca's table does not override a drop in another one, so each of these chains gets accepting rules. They name orca's own devices only,
  * and orca's table still judges every packet (firewall.h). They use nothing that iptables-nft can't list. No chain is created.
  *
  * firewalld lets no other program change its table: orca-firewalld.service asks it instead. Threads: pure functions. */

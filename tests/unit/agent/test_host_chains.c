@@ -45,6 +45,15 @@ static void test_missing_rules_are_inserted(void **state) {
         "insert rule ip raw PREROUTING iifname \"orcavx-1\" counter accept\n");
 }
 
+static void test_ipv6_is_forwarded_after_all_other_rules(void **state) {
+  (void)state;
+  lacks(CHAIN("ip6 filter", "FORWARD", ""), "");
+  plan.v6 = true;
+  lacks(CHAIN("ip6 filter", "FORWARD", "\t\tiifname \"orcavx-1\" counter accept\n\t\toifname \"orcavx-1\" counter accept\n"),
+        "add rule ip6 filter FORWARD iifname \"orca-0a42*\" counter accept\n");
+  plan.v6 = false;
+}
+
 static void test_rules_are_recognised_after_iptables_has_restored_them(void **state) {
   (void)state;
   static const char listed[] = CHAIN("ip filter", "INPUT", "") CHAIN("ip filter", "INPUT",
@@ -60,6 +69,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_only_known_chains_that_exist_are_listed),
       cmocka_unit_test(test_missing_rules_are_inserted),
+      cmocka_unit_test(test_ipv6_is_forwarded_after_all_other_rules),
       cmocka_unit_test(test_rules_are_recognised_after_iptables_has_restored_them),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
