@@ -20,12 +20,18 @@ static const Model__NodeFault *find_fault(const Model__NodeStatus *status, Model
   return NULL;
 }
 
+/* A node that reports its MTU is still part of the private network: its containers work until it reboots. */
+static const Model__NodeFault *outside_overlay(const Model__NodeStatus *status) {
+  const Model__NodeFault *fault = find_fault(status, MODEL__NODE_FAULT_KIND__FAULT_ADDRESS, NULL);
+  return fault || PB_GET(status, overlay_mtu, 0) ? fault : find_fault(status, MODEL__NODE_FAULT_KIND__FAULT_OVERLAY, NULL);
+}
+
 /* The other end of a broken path; NULL: the fault is another, or that node's state explains it. */
 static const Model__NodeStatus *other_end(const Model__NodeFault *fault, const struct node_statuses *all) {
   const Model__NodeStatus *peer = fault->kind == MODEL__NODE_FAULT_KIND__FAULT_PATH ? all->find(all->arg, PB_STR(fault->peer)) : NULL;
   if (!is_ready(peer) || PB_GET(peer, suspected, false))
     return NULL;
-  return find_fault(peer, MODEL__NODE_FAULT_KIND__FAULT_OVERLAY, NULL) || find_fault(peer, MODEL__NODE_FAULT_KIND__FAULT_ADDRESS, NULL) ? NULL : peer;
+  return outside_overlay(peer) ? NULL : peer;
 }
 
 static size_t broken_paths(const Model__NodeStatus *status, const struct node_statuses *all) {
@@ -51,16 +57,14 @@ static const Model__NodeFault *cut_off(const Model__NodeStatus *status, const st
 }
 
 const Model__NodeFault *node_fault_to_avoid(const Model__NodeStatus *status, const struct node_statuses *all) {
-  static const Model__NodeFaultKind causes_first[] = {MODEL__NODE_FAULT_KIND__FAULT_ADDRESS, MODEL__NODE_FAULT_KIND__FAULT_OVERLAY,
-                                                      MODEL__NODE_FAULT_KIND__FAULT_DISK, MODEL__NODE_FAULT_KIND__FAULT_NAMES};
   if (!is_ready(status))
     return NULL;
-  for (size_t i = 0; i < sizeof causes_first / sizeof *causes_first; i++) {
-    const Model__NodeFault *fault = find_fault(status, causes_first[i], NULL);
-    if (fault)
-      return fault;
-  }
-  return cut_off(status, all);
+  const Model__NodeFault *fault = outside_overlay(status);
+  if (!fault)
+    fault = find_fault(status, MODEL__NODE_FAULT_KIND__FAULT_DISK, NULL);
+  if (!fault)
+    fault = find_fault(status, MODEL__NODE_FAULT_KIND__FAULT_NAMES, NULL);
+  return fault ? fault : cut_off(status, all);
 }
 
 bool node_fault_is_shown(const Model__NodeStatus *status, const Model__NodeFault *fault, const struct node_statuses *all) {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
@@ -126,6 +127,12 @@ static void check_gossip(const struct agent *a, struct doctor_report *r) {
   buf_free(&silent);
 }
 
+static void check_tun(const struct agent *a, struct doctor_report *r) {
+  if (a->core.overlay.subnet.prefix && access("/dev/net/tun", R_OK | W_OK) < 0)
+    doctor_add(r, DOCTOR_WARNING, "network", "`modprobe tun`, or give this machine the device; then `systemctl restart orca-agent`",
+               "without /dev/net/tun, names and the paths to other nodes are not checked");
+}
+
 /* ---- the whole report ---- */
 
 static void check_all(struct diagnosis *d, struct doctor_report *r) {
@@ -140,6 +147,7 @@ static void check_all(struct diagnosis *d, struct doctor_report *r) {
   diagnose_docker(r, d->info, d->version, d->error);
   check_ports(d->a, r);
   check_gossip(d->a, r);
+  check_tun(d->a, r);
   doctor_probe_files(r, "the agent");
   doctor_probe_cgroup(r);
   doctor_probe_forward(r);
