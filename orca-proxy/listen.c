@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/crypto/crypto.h"
+#include "common/socket_address.h"
 
 #define BACKLOG 4096
 #define TAKEN_TRIES 50
@@ -100,17 +101,11 @@ bool listen_api(const char *text, struct listen_address *ret) {
   return parse(text, ret) && is_own(&ret->addr);
 }
 
-/* Not all addresses: the apiserver has the same port on loopback. Connecting a UDP socket sends nothing. */
+/* Not all addresses: the apiserver has the same port on loopback. */
 bool listen_api_behind_nat(const char *text, struct listen_address *ret) {
-  struct sockaddr_in own = {0};
-  socklen_t len = sizeof own;
-  int fd = parse(text, ret) && ret->addr.sa.sa_family == AF_INET ? socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
-  if (fd < 0)
-    return false;
-  bool found = connect(fd, &ret->addr.sa, sizeof ret->addr.in) == 0 && getsockname(fd, (struct sockaddr *)&own, &len) == 0;
-  close(fd);
-  ret->addr.in.sin_addr = own.sin_addr;
-  return found;
+  char host[64], own[INET6_ADDRSTRLEN];
+  return parse(text, ret) && ret->addr.sa.sa_family == AF_INET && spec_listen_host(text, host, sizeof host) && socket_address_facing(host, own) &&
+         inet_pton(AF_INET, own, &ret->addr.in.sin_addr) == 1;
 }
 
 void listen_name(const union table_addr *a, char out[LISTEN_NAME_MAX]) {
