@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/socket_address.h"
 #include "common/spec/formats/read_file.h"
 #include "common/spec/spec_table.h"
 
@@ -21,6 +22,10 @@ static spec_read_fn read_masters, read_endpoints;
 
 static const struct spec_choice roles[] = {{"master", NODE_MASTER, false, false}, {"worker", NODE_WORKER, false, false}, {NULL, 0, false, false}};
 static const struct spec_choice backends[] = {{"raft", STORE_RAFT, false, false}, {"etcd", STORE_ETCD, false, false}, {NULL, 0, false, false}};
+
+static const char *check_public_address(const char *text) {
+  return !*text || socket_address_is_for_others(text) ? NULL : "expected an IP address that other machines reach, like \"203.0.113.7\"";
+}
 
 static const struct spec_key node_keys[] = {
     {.name = "name",
@@ -43,6 +48,13 @@ static const struct spec_key node_keys[] = {
      AT(behind_nat),
      .otherwise = "false",
      .help = "`address` is a public IPv4 address that a router translates to one of this machine."},
+    {.name = "public_address",
+     .kind = SPEC_STRING,
+     .flags = SPEC_NO_REFS,
+     AT(public_address),
+     .otherwise = "\"\"",
+     .check = check_public_address,
+     .help = "Of a master: a second IP address at which people reach its API. It is on the machine, or a router translates it."},
     {.name = "role",
      .kind = SPEC_CHOICE,
      .flags = SPEC_NO_REFS,
@@ -329,6 +341,7 @@ void node_config_free(struct node_config *config) {
     return;
   free(config->name);
   free(config->address);
+  free(config->public_address);
   free(config->state_dir);
   free(config->run_dir);
   free(config->key_dir);

@@ -21,7 +21,8 @@ struct node_master {
 
 struct node_config {
   char *name, *address, *state_dir, *run_dir, *key_dir, *docker;
-  bool behind_nat; /* `address` is not on this machine: a router translates it */
+  bool behind_nat;      /* `address` is not on this machine: a router translates it */
+  char *public_address; /* where people reach a master's API; "": at `address` */
   enum node_role { NODE_MASTER, NODE_WORKER } role;
   enum store_backend { STORE_RAFT, STORE_ETCD } store_backend;
   size_t store_endpoint_count; /* etcd's; the rest concerns etcd too */
