@@ -31,6 +31,7 @@
 #define BUS_STREAM_CREDIT 64u             /* items in flight unless the caller says otherwise */
 #define BUS_HEARTBEAT_MAX_MS 10000u       /* of an offer */
 #define BUS_KEY_LEN 40                    /* Z85 text of a CURVE key, without NUL */
+#define BUS_ADDRESS_MAX 48                /* of a peer's IP address, with NUL */
 
 struct bus;
 struct bus_conn;
@@ -108,8 +109,9 @@ void bus_conn_refused(struct bus_conn *conn, const char *what);
 void bus_conn_cut(struct bus_conn *conn); /* disconnects the peer: `down` is called soon; a connector then reconnects */
 
 bool bus_conn_is_up(const struct bus_conn *conn);
-const char *bus_peer_name(const struct bus_conn *conn); /* `who` of the allow function; for a connector the endpoint */
-const char *bus_peer_key(const struct bus_conn *conn);  /* Z85 */
+const char *bus_peer_name(const struct bus_conn *conn);    /* `who` of the allow function; for a connector the endpoint */
+const char *bus_peer_key(const struct bus_conn *conn);     /* Z85 */
+const char *bus_peer_address(const struct bus_conn *conn); /* the IP address from which a listener's peer has connected; "": not known */
 uint64_t bus_peer_tag(const struct bus_conn *conn);
 void bus_conn_set_data(struct bus_conn *conn, void *data); /* the owner's own pointer */
 void *bus_conn_data(const struct bus_conn *conn);

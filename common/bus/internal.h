@@ -99,7 +99,7 @@ struct bus_conn {
   struct bus_conn *next, *prev;
   const struct bus_conn_ops *ops;
   void *arg, *data;
-  char who[64], key[BUS_KEY_LEN + 1];
+  char who[64], key[BUS_KEY_LEN + 1], address[BUS_ADDRESS_MAX];
   uint64_t tag;
   uint64_t session, peer_session; /* random per connection */
   uint32_t offered_ms;            /* the heartbeat in the last PONG; a connector keeps it while it reconnects */

@@ -121,6 +121,14 @@ static struct bus_conn *new_peer(struct bus_listener *listener, uint64_t routing
   return conn;
 }
 
+/* A socket for both families shows an IPv4 peer as ::ffff:10.0.0.2. */
+static void set_address(struct bus_conn *conn, const char *address) {
+  static const char mapped[] = "::ffff:";
+  if (address && strncmp(address, mapped, sizeof mapped - 1) == 0)
+    address += sizeof mapped - 1;
+  snprintf(conn->address, sizeof conn->address, "%.47s", address ? address : "");
+}
+
 static void on_message(struct bus_listener *listener, zframe_t **parts, unsigned count) {
   struct bus *bus = listener->bus;
   const char *key = count > 1 ? zframe_meta(parts[1], "User-Id") : NULL;
@@ -146,10 +154,14 @@ static void on_message(struct bus_listener *listener, zframe_t **parts, unsigned
   }
   const uint8_t *header = zframe_data(parts[1]), *body = zframe_data(parts[2]);
   size_t len = zframe_size(parts[1]), body_len = zframe_size(parts[2]);
-  if (!conn)
-    conn = new_peer(listener, routing, key, header, len, body_len);
+  if (!conn && (conn = new_peer(listener, routing, key, header, len, body_len)))
+    set_address(conn, zframe_meta(parts[1], "Peer-Address"));
   if (conn)
     bus_conn_receive(conn, header, len, body, body_len);
+}
+
+const char *bus_peer_address(const struct bus_conn *conn) {
+  return conn->address;
 }
 
 /* A connection has ended, but libzmq does not report which. Sending to a disconnected peer fails immediately, so send a message to each. */

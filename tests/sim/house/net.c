@@ -385,6 +385,11 @@ const char *bus_peer_key(const struct bus_conn *c) {
   return c->key;
 }
 
+const char *bus_peer_address(const struct bus_conn *c) {
+  (void)c;
+  return "";
+}
+
 uint64_t bus_peer_tag(const struct bus_conn *c) {
   return c->tag;
 }
