@@ -257,7 +257,9 @@ struct bus *daemon_bus(struct daemon *d, struct err *err) {
 }
 
 void daemon_boot(char out[DAEMON_BOOT_MAX]) {
-  file_read_start("/proc/sys/kernel/random/boot_id", out, DAEMON_BOOT_MAX); /* empty when it can't be read */
+  const char *given = getenv("ORCA_BOOT_ID"); /* by a unit that hides /proc/sys */
+  if (file_read_start("/proc/sys/kernel/random/boot_id", out, DAEMON_BOOT_MAX) <= 0 && given)
+    snprintf(out, DAEMON_BOOT_MAX, "%s", given);
   out[strcspn(out, "\n")] = 0;
 }
 
