@@ -12,6 +12,7 @@
 
 #include "common/bus/pb.h"
 #include "common/log.h"
+#include "orca-apiserver/access/api_addresses.h"
 #include "orca-apiserver/access/key_change.h"
 #include "orca-apiserver/access/node_join.h"
 #include "orca-apiserver/access/secrets.h"
@@ -80,7 +81,9 @@ static int bootstrap_master(struct api *api, struct storec_txn *txn, struct err 
   if (!old)
     PB_SET(master, since_ms, api_now_ms(api));
   api_set_text(&master->name, api->config->name);
-  api_set_text(&master->address, api->config->address);
+  api_addresses_move(master, api->config->address);
+  free(master->public_address);
+  master->public_address = *api->config->public_address ? xstrdup(api->config->public_address) : NULL;
   master_keys_set_gateway_key(api, master, gateway_key);
   if (own && *own->store_key) /* as masters_stores() chooses it */
     api_set_text(&master->store_key, bus_key_public(api->config->key_dir, "store", store_key, NULL) == 0 ? store_key : own->store_key);

@@ -19,6 +19,8 @@
 #define TLS_PEM_MAX ((size_t)65536)
 #define TLS_REQUEST_MAX ((size_t)8192)
 #define TLS_SHA256_LEN 64 /* as lower-case hex */
+/* In the API's certificates of masters only. Who trusts the cluster's CA knows a master by it, at whatever address a router or tunnel shows it. */
+#define TLS_MASTER_NAME "master.orca.internal"
 
 /* A new P-256 key (PKCS #8, PEM) and a request signed by it, for these DNS names or addresses; none where the signer says them. */
 int tls_key_and_request(const char *const *names, size_t name_count, struct buf *key_pem, struct buf *request_der, struct err *err);

@@ -54,6 +54,9 @@ size_t api_certificate_names(const struct api_cache *cache, const char *node, ch
   char text[NAME_SIZE];
   add(room, &count, node);
   add(room, &count, record ? PB_STR(record->address) : "");
+  const Model__Master *master = api_record(cache, API_MASTERS, node, NULL);
+  add(room, &count, master ? TLS_MASTER_NAME : "");
+  add(room, &count, master ? PB_STR(master->public_address) : "");
   add(room, &count, "localhost");
   add(room, &count, "127.0.0.1");
   if (cluster && *PB_STR(cluster->domain) && (size_t)snprintf(text, sizeof text, "orca.%s", cluster->domain) < sizeof text)
@@ -86,6 +89,9 @@ static int sign(const struct api *api, const char *node, const Node__SignCertifi
   size_t count = api_certificate_names(&api->cache, node, room);
   for (size_t i = 0; i < count; i++)
     names[i] = room[i];
+  const Model__Node *record = api_cache_node(&api->cache, node, NULL);
+  if (!record || strcmp(PB_STR(record->role), "worker") == 0) /* it could pose as the API at an address of its choice */
+    return err_set(err, ERR_DENIED, "only masters serve the API");
   int rc = -1;
   if (cluster_ca_certificate(api, ca, err) == 0 && cluster_ca_key(api, &key, err) == 0) {
     struct tls_signing how = {.ca_pem = ca,

@@ -2,7 +2,8 @@
  * CA's key (gateway/cluster_ca.h). The key is in memory only while a certificate is signed.
  *
  * The names come from the store's record of the proxy's node: its name and address, the addresses of [api] listen that don't belong to another node,
- * loopback, and orca.DOMAIN. Names in the request are ignored. Threads: the loop's. */
+ * loopback, orca.DOMAIN, a master's public address, and TLS_MASTER_NAME. Workers get no certificate. Names in the request are ignored. Threads: the
+ * loop's. */
 #ifndef ORCA_APISERVER_CERTIFICATE_H
 #define ORCA_APISERVER_CERTIFICATE_H
 

@@ -83,7 +83,8 @@ static bool follow_https(struct control *c, bool wait_if_taken, struct err *faul
 }
 
 static bool find_api_address(const struct node_config *config, const char *listen, const char *host, struct listen_address *ret) {
-  return config->behind_nat && strcmp(host, config->address) == 0 ? listen_api_behind_nat(listen, ret) : listen_api(listen, ret);
+  bool may_be_translated = (config->behind_nat && strcmp(host, config->address) == 0) || strcmp(host, config->public_address) == 0;
+  return listen_api(listen, ret) || (may_be_translated && listen_api_behind_nat(listen, ret));
 }
 
 /* Applies [api] listen and its certificate. Returns whether the sockets have changed. */

@@ -35,6 +35,10 @@ static bool is_a_nodes(const struct api_cache *cache, const char *host) {
   for (const Model__Node *node; (node = api_next(&nodes));)
     if (strcmp(PB_STR(node->address), host) == 0)
       return true;
+  struct api_records masters = api_records(cache, API_MASTERS);
+  for (const Model__Master *master; (master = api_next(&masters));)
+    if (strcmp(PB_STR(master->public_address), host) == 0)
+      return true;
   return false;
 }
 

@@ -76,7 +76,7 @@ def test_a_client_that_knows_the_ca_is_served_by_tls_1_3(c):
         assert s.version() == "TLSv1.3" and s.cipher()[0].startswith("TLS_")
         certificate = s.getpeercert()
         names = {v for _, v in certificate["subjectAltName"]}
-        assert {c.host, c.address, "n1", "localhost", "127.0.0.1"} == names, names
+        assert {c.host, c.address, "n1", "master.orca.internal", "localhost", "127.0.0.1"} == names, names
         days = (ssl.cert_time_to_seconds(certificate["notAfter"]) - time.time()) / 86400
         assert 6 < days <= 7
         w = Wire(s)

@@ -46,6 +46,21 @@ static void names_come_from_the_nodes_record(void **state) {
   expect(w, "gone", "gone localhost 127.0.0.1");
 }
 
+static void only_masters_have_the_name_of_masters(void **state) {
+  struct world *w = *state;
+  char key[KEY_MAX];
+  Model__Master m = MODEL__MASTER__INIT;
+  m.name = TEXT("n1");
+  m.address = TEXT("10.0.0.1");
+  m.public_address = TEXT("203.0.113.1");
+  key_named(key, KEY_MASTERS, "n1");
+  put(w, key, &m.base);
+  put_node(w, "n1", "10.0.0.1");
+  put_node(w, "n2", "10.0.0.2");
+  expect(w, "n1", "n1 10.0.0.1 master.orca.internal 203.0.113.1 localhost 127.0.0.1");
+  expect(w, "n2", "n2 10.0.0.2 localhost 127.0.0.1");
+}
+
 static void the_number_of_names_is_limited(void **state) {
   struct world *w = *state;
   static char text[200][32];
@@ -62,6 +77,7 @@ static void the_number_of_names_is_limited(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test_setup_teardown(only_masters_have_the_name_of_masters, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(names_come_from_the_nodes_record, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(the_number_of_names_is_limited, world_setup, world_teardown),
   };
