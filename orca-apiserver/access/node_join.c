@@ -15,6 +15,15 @@ bool api_node_has_overlay(const char *address) {
   return inet_pton(AF_INET, address, &v4) == 1 && ntohl(v4.s_addr) >> 24 != 127;
 }
 
+const Model__NodeDecl *api_node_declaration(const Model__ClusterSpec *cluster, const char *name, const char *address) {
+  for (size_t i = 0; cluster && i < cluster->n_nodes; i++) {
+    const Model__NodeDecl *d = cluster->nodes[i];
+    if (d->name ? strcmp(d->name, name) == 0 : d->address && strcmp(d->address, address) == 0)
+      return d;
+  }
+  return NULL;
+}
+
 uint32_t api_node_free_index(const struct api_cache *cache) {
   bool taken[OVERLAY_NODES] = {true};
   struct api_records all = api_records(cache, API_NODES);
@@ -61,15 +70,30 @@ static const Model__Node *node_at(const struct api_cache *cache, const struct no
   return NULL;
 }
 
+int api_node_join_check_token(const Model__Token *by, bool master, struct err *err) {
+  if (!by)
+    return err_set(err, ERR_UNAUTHENTICATED, "the token of this request was deleted");
+  if (api_role_from_text(PB_STR(by->role)) != API_ROLE_NODE)
+    return 0;
+  if (master && !PB_GET(by, masters, false))
+    return err_set(err, ERR_DENIED, "this token makes workers: `orcactl token create --join --master` makes one for masters");
+  if (!PB_GET(by, uses, 1))
+    return err_set(err, ERR_DENIED, "the token %s has been used: make another one with `orcactl token create --join`", PB_STR(by->name));
+  return 0;
+}
+
 int api_node_join_check(const struct api_cache *cache, const Model__Token *by, const struct node_join *ask, bool *ret_known, struct err *err) {
   const Model__Node *same = api_cache_node(cache, ask->name, NULL), *other;
   *ret_known = same && has_all_keys(same, ask) && strcmp(PB_STR(same->address), ask->address) == 0;
   if (!by)
-    return err_set(err, ERR_UNAUTHENTICATED, "the token of this request was deleted");
+    return api_node_join_check_token(by, false, err);
   if (*ret_known)
     return 0;
-  if (*ask->store && api_role_from_text(PB_STR(by->role)) == API_ROLE_NODE && !PB_GET(by, masters, false))
-    return err_set(err, ERR_DENIED, "this token makes workers: `orcactl token create --join --master` makes one for masters");
+  if (same && has_all_keys(same, ask))
+    return err_set(err, ERR_CONFLICT,
+                   "this machine is node %s already, which has the address %s. To change that, and keep its volumes and labels, run here: `sudo "
+                   "orcactl node address %s`. If it is a copy of that node, delete /etc/orca first",
+                   ask->name, PB_STR(same->address), ask->address);
   if (same)
     return err_set(err, ERR_CONFLICT,
                    "a node %s exists already, with the address %s: give this one another name (--name), or remove that one: `orcactl node rm %s`",
@@ -81,8 +105,8 @@ int api_node_join_check(const struct api_cache *cache, const Model__Token *by, c
   if ((other = node_at(cache, ask)))
     return err_set(err, ERR_CONFLICT, "node %s has the address %s already: `orcactl node rm %s` if it is gone", PB_STR(other->name), ask->address,
                    PB_STR(other->name));
-  if (api_role_from_text(PB_STR(by->role)) == API_ROLE_NODE && !PB_GET(by, uses, 1))
-    return err_set(err, ERR_DENIED, "the token %s has been used: make another one with `orcactl token create --join`", PB_STR(by->name));
+  if (api_node_join_check_token(by, *ask->store != 0, err) < 0)
+    return -1;
   if (api_node_has_overlay(ask->address) && !api_node_free_index(cache))
     return err_set(err, ERR_CONFLICT, "the cluster has %u nodes already, which is the most that it can have", OVERLAY_NODES - 1);
   return 0;

@@ -25,6 +25,11 @@ struct node_join {
 
 /* Whether the node may join now, or has joined with these keys before (*ret_known). by: the token; NULL: it was deleted. */
 int api_node_join_check(const struct api_cache *cache, const Model__Token *by, const struct node_join *ask, bool *ret_known, struct err *err);
+/* The part of that which concerns only the token, for a machine that has not joined before. */
+int api_node_join_check_token(const Model__Token *by, bool master, struct err *err);
+
+/* The first [[node]] of cluster.toml for a node with this name and address; NULL: none, also without a cluster.toml. */
+const Model__NodeDecl *api_node_declaration(const Model__ClusterSpec *cluster, const char *name, const char *address);
 
 /* The smallest index that no node has; 0: all are taken. */
 uint32_t api_node_free_index(const struct api_cache *cache);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "orca-apiserver/access/node_join.h"
 
 static bool has_open_run(const struct api_cache *cache, const Model__Job *job, uint64_t number) {
   size_t count;
@@ -100,12 +101,9 @@ static void set_label(Model__Node *node, Model__Pair *label) {
 }
 
 Model__Node *api_node_with_declaration(const Model__Node *node, const Model__ClusterSpec *cluster) {
-  const Model__NodeDecl none = MODEL__NODE_DECL__INIT, *decl = &none;
-  for (size_t i = 0; cluster && i < cluster->n_nodes && decl == &none; i++) {
-    const Model__NodeDecl *d = cluster->nodes[i];
-    if (d->name ? strcmp(d->name, PB_STR(node->name)) == 0 : d->address && strcmp(d->address, PB_STR(node->address)) == 0)
-      decl = d;
-  }
+  const Model__NodeDecl none = MODEL__NODE_DECL__INIT, *decl = api_node_declaration(cluster, PB_STR(node->name), PB_STR(node->address));
+  if (!decl)
+    decl = &none;
   Model__Node changed = *node; /* shares its parts */
   changed.gpus = decl->gpus;
   changed.n_gpus = decl->n_gpus;

@@ -247,7 +247,9 @@ static const struct { const char *name, *json; } schemas[] = {
   {"Masters", OBJECT(F("masters", LIST(OBJECT(F("name", STR) "," F("address", STR) "," F("witness", BOOL) ","
       F("store", "{\"type\":\"string\",\"enum\":[\"leader\",\"voter\",\"learner\",\"joining\",\"etcd\"]}") "," F("connected", BOOL)))))},
   {"Promoted", OBJECT(F("promoted", STR))},
-  {"JoinAddress", OBJECT(F("address", STR) "," F("local", BOOL) "," F("open", BOOL) "," F("port", INT) "," F("ca_sha256", STR) "," F("packages", BOOL) "," F("listen", LIST(STR)))},
+  {"JoinRequirements", OBJECT(F("cluster_id", STR) "," F("client_address", STR) "," F("subnet", STR) "," F("wireguard", BOOL) "," F("gateway_port", INT) ","
+      F("raft_port", INT) "," F("masters", LIST(OBJECT(F("name", STR) "," F("address", STR) "," F("ready", BOOL)))))},
+  {"JoinAddress", OBJECT(F("address", STR) "," F("public_address", STR) "," F("local", BOOL) "," F("open", BOOL) "," F("port", INT) "," F("ca_sha256", STR) "," F("packages", BOOL) "," F("listen", LIST(STR)))},
   {"Joined", OBJECT(F("node", STR) "," F("address", STR) "," F("cluster_id", STR) "," F("ca_pem", STR) "," F("gateway_port", INT) ","
       F("ports", OBJECT(F("api", INT) "," F("gateway", INT) "," F("store", INT) "," F("raft", INT))) ","
       F("masters", LIST(OBJECT(F("name", STR) "," F("address", STR) "," F("key", STR) "," F("store_key", STR)))))},

@@ -162,6 +162,7 @@ const struct api_route api_routes[] = {
   ROUTE("DELETE", "/api/v1/cluster/masters/{name}", API_PERM_ADMIN, api_delete_master, "force:boolean", NULL, "RemovedNode", "Remove a master from the cluster and revoke its keys")
   ROUTE("POST", "/api/v1/cluster/witnesses", API_PERM_JOIN, api_post_witness, "", "Witness", "Witnessing", "Join the cluster with a store only, which votes")
   ROUTE("GET", "/api/v1/cluster/join", API_PERM_ADMIN, api_get_join_address, "", NULL, "JoinAddress", "Where machines that join reach this master")
+  ROUTE("GET", "/api/v1/cluster/join-requirements", API_PERM_JOIN, api_get_join_requirements, "new:boolean master:boolean", NULL, "JoinRequirements", "What a machine checks before it joins")
   ROUTE("POST", "/api/v1/cluster/join", API_PERM_JOIN, api_post_join, "", "Join", "Joined", "Join the cluster as a node")
   ROUTE("GET", "/api/v1/cluster/install", API_PERM_OPEN, api_get_install, "", NULL, "text", "The script that installs orca on a new machine")
   ROUTE("GET", "/api/v1/cluster/packages/{name}", API_PERM_JOIN, api_get_package, "", NULL, "text", "A package for a new machine")

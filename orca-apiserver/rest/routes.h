@@ -43,6 +43,7 @@ void api_delete_master(struct api_request *request);
 void api_post_join(struct api_request *request); /* api_join.c */
 void api_get_join(struct api_request *request);
 void api_get_join_address(struct api_request *request);
+void api_get_join_requirements(struct api_request *request);
 void api_get_keys(struct api_request *request); /* api_keys.c */
 void api_put_next_keys(struct api_request *request);
 void api_put_keys(struct api_request *request);

@@ -1,5 +1,6 @@
 /* POST /cluster/join: a machine becomes a node. GET /cluster/join/{name}: whether it is ready, for the token that it has joined with.
- * GET /cluster/join: where machines reach this master, for `orcactl token create --join`. */
+ * GET /cluster/join-requirements: what a machine checks before it joins. GET /cluster/join: where machines reach this master, for `orcactl token
+ * create --join`. */
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,6 +9,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
+#include "common/overlay/overlay.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_table.h"
 #include "common/tls/cert.h"
@@ -169,12 +171,45 @@ void api_get_join_address(struct api_request *r) {
   uint16_t port = local ? config->port_api : open_port(&r->api->cache, config->address);
   struct api_json json = api_reply_json(r, 200);
   api_json_str(&json, "address", config->address);
+  api_json_str(&json, "public_address", PB_STR(config->public_address));
   api_json_bool(&json, "local", local);
   api_json_bool(&json, "open", port != 0);
   api_json_u64(&json, "port", port ? port : config->port_api);
   api_json_str(&json, "ca_sha256", ca.sha256);
   api_json_bool(&json, "packages", packages_list(NULL) > 0);
   api_json_strings(&json, "listen", cluster->api_listen, cluster->n_api_listen);
+  api_reply_end(r);
+}
+
+void api_get_join_requirements(struct api_request *r) {
+  const struct api_cache *cache = &r->api->cache;
+  const Model__ClusterSpec *cluster = api_settings(cache);
+  char from[API_CLIENT_ADDRESS_MAX];
+  struct err err;
+  if (!api_requires_all_projects(r))
+    return;
+  if (api_request_flag(r, "new") && api_node_join_check_token(api_auth_token(cache, &r->who), api_request_flag(r, "master"), &err) < 0) {
+    api_fail(r, &err);
+    return;
+  }
+  snprintf(from, sizeof from, "%.*s", (int)strcspn(r->from.text, " "), r->from.text);
+  struct api_json json = api_reply_json(r, 200);
+  api_json_str(&json, "cluster_id", r->api->config->cluster_id);
+  api_json_str(&json, "client_address", from);
+  api_json_str(&json, "subnet", *PB_STR(cluster->overlay_subnet) ? cluster->overlay_subnet : OVERLAY_SUBNET);
+  api_json_bool(&json, "wireguard", *PB_STR(cluster->overlay_encrypt) != 0);
+  api_json_u64(&json, "gateway_port", r->api->config->port_gateway);
+  api_json_u64(&json, "raft_port", r->api->config->store_backend == STORE_ETCD ? 0 : r->api->config->port_raft);
+  struct api_records masters = api_records(cache, API_MASTERS);
+  api_json_array(&json, "masters");
+  for (const Model__Master *master; (master = api_next(&masters));) {
+    api_json_object(&json, NULL);
+    api_json_str(&json, "name", PB_STR(master->name));
+    api_json_str(&json, "address", PB_STR(master->address));
+    api_json_bool(&json, "ready", strcmp(PB_STR(master->name), r->api->config->name) == 0 || api_node_is_ready(cache, PB_STR(master->name)));
+    api_json_object_end(&json);
+  }
+  api_json_array_end(&json);
   api_reply_end(r);
 }
 

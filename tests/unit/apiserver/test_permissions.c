@@ -143,6 +143,7 @@ static const struct {
     {"DELETE /api/v1/cluster/masters/{name}", 'a', CLUSTER, "/api/v1/cluster/masters/n1", NULL, NULL},
     {"POST /api/v1/cluster/witnesses", 'a', CLUSTER, "/api/v1/cluster/witnesses", NULL, "{\"name\":\"n2\"}"},
     {"GET /api/v1/cluster/join", 'a', CLUSTER, "/api/v1/cluster/join", NULL, NULL},
+    {"GET /api/v1/cluster/join-requirements", 'a', CLUSTER, "/api/v1/cluster/join-requirements", NULL, NULL},
     {"GET /api/v1/cluster/install", 'o', SAME, "/api/v1/cluster/install", NULL, NULL},
     {"GET /api/v1/cluster/packages/{name}", 'a', ABSENT, "/api/v1/cluster/packages/x.deb", NULL, NULL},
     {"POST /api/v1/cluster/join", 'a', CLUSTER, "/api/v1/cluster/join", NULL, "{\"name\":\"n2\"}"},
