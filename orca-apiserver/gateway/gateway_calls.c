@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/gateway/node_address.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/gateway/certificate.h"
 #include "orca-apiserver/gateway/gateway_files.h"
@@ -78,24 +79,28 @@ static void record_event(struct gateway *g, const struct gw_peer *p, const char 
 }
 
 #define LOST_AFTER (5 * NS_PER_SEC) /* longer than the three heartbeats after which a dead connection ends */
+#define IS_COPY                                                                                                                                      \
+  "another machine is connected with this node's key, so this one is a copy: delete its folder of keys, and let it join under another name"
 
 /* After a crash of the machine its old connection refuses it too, until that has ended. */
 static bool refuses_copy(struct gateway *g, struct gw_peer *p, struct bus_call *call, const char *boot) {
   struct gw_peer *original = gw_peer_original(p, boot);
   int64_t now = loop_now(g->api->loop);
+  p->is_copy = original != NULL;
   if (!original) {
     snprintf(p->boot, sizeof p->boot, "%s", boot);
     return false;
   }
   if (!original->copied_at)
     original->copied_at = now;
-  if (!original->copy_reported && now - original->copied_at > LOST_AFTER + 3 * NS_PER_MS * gw_long_heartbeat_ms(g->api)) {
+  if (p->role == GW_AGENT && !original->copy_reported && now - original->copied_at > LOST_AFTER + 3 * NS_PER_MS * gw_long_heartbeat_ms(g->api)) {
+    char text[200];
     original->copy_reported = true;
-    record_event(g, p, "node.copied", "a second machine tries to connect with this node's key, and is refused");
+    snprintf(text, sizeof text, "a second machine, at %.47s, tries to connect with this node's key, and is refused; the first one is at %.47s",
+             p->from, original->from);
+    record_event(g, p, "node.copied", text);
   }
-  reject_call(
-      g, call, ERR_CONFLICT,
-      "another machine is connected with this node's key, so this one is a copy: delete its folder of keys, and let it join under another name");
+  reject_call(g, call, ERR_CONFLICT, IS_COPY);
   return true;
 }
 
@@ -143,6 +148,17 @@ static void on_standby_hello(struct gateway *g, struct gw_peer *p, struct bus_ca
     return;
   p->takes_sites = true; /* proxies that know this call do */
   open_peer(g, p, call, GW_STANDBY, 0);
+}
+
+static void on_change_address(struct gateway *g, struct gw_peer *p, struct bus_call *call, const Node__ChangeAddress *change) {
+  if (gw_peer_original(p, PB_STR(change->boot))) /* or the connection from the old address has not ended yet */
+    reject_call(g, call, ERR_BUSY, IS_COPY);
+  else
+    node_address_store(g->api, p->node, PB_STR(change->address), call);
+}
+
+static bool is_hello(Node__Call__BodyCase what) {
+  return what == NODE__CALL__BODY_AGENT_HELLO || what == NODE__CALL__BODY_PROXY_HELLO || what == NODE__CALL__BODY_STANDBY_HELLO;
 }
 
 static void on_get_file(struct gateway *g, struct gw_peer *p, struct bus_call *call, const Node__GetFile *get) {
@@ -195,6 +211,7 @@ static bool call_allowed(enum gw_role role, Node__Call__BodyCase what) {
   case NODE__CALL__BODY_FIND_NEEDED:
   case NODE__CALL__BODY_FETCH_IMAGE:
   case NODE__CALL__BODY_SUSPECT:
+  case NODE__CALL__BODY_CHANGE_ADDRESS:
     return role == GW_AGENT;
   case NODE__CALL__BODY_PROXY_HELLO:
   case NODE__CALL__BODY_ROUTE_ACK:
@@ -256,6 +273,9 @@ static void dispatch(struct gateway *g, struct gw_peer *p, struct bus_call *call
   case NODE__CALL__BODY_FETCH_IMAGE:
     gw_image_fetch(g->api, p->node, call, said->fetch_image);
     return;
+  case NODE__CALL__BODY_CHANGE_ADDRESS:
+    on_change_address(g, p, call, said->change_address);
+    return;
   case NODE__CALL__BODY_SUSPECT:
     gw_suspects_reported(&g->suspects, PB_STR(said->suspect->node));
     reply_done(call);
@@ -276,6 +296,8 @@ void gw_peer_call(void *arg, struct bus_conn *conn, struct bus_call *call, const
   } else if (said->body_case != NODE__CALL__BODY__NOT_SET && !call_allowed(p->role, said->body_case)) {
     bus_conn_refused(conn, "refused a call that its role does not allow");
     reject_call(g, call, ERR_DENIED, "not a call for this role");
+  } else if (p->is_copy && !is_hello(said->body_case)) {
+    reject_call(g, call, ERR_CONFLICT, IS_COPY);
   } else {
     dispatch(g, p, call, said);
   }

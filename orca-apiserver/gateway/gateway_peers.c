@@ -180,9 +180,13 @@ static struct gw_peer *stale_session(const struct gw_peer *p) {
   return NULL;
 }
 
+static bool known_to_differ(const char *a, const char *b) {
+  return *a && *b && strcmp(a, b) != 0;
+}
+
 struct gw_peer *gw_peer_original(const struct gw_peer *p, const char *boot) {
   struct gw_peer *other = stale_session(p);
-  return other && *other->boot && *boot && strcmp(other->boot, boot) != 0 ? other : NULL;
+  return other && (known_to_differ(other->boot, boot) || known_to_differ(other->from, p->from)) ? other : NULL;
 }
 
 static void close_stale_session(struct gw_peer *p) {
@@ -341,6 +345,7 @@ struct gw_peer *gw_peer_new(struct gw_peers *peers, struct bus_conn *conn, enum 
   p->conn = conn;
   p->role = role;
   snprintf(p->node, sizeof p->node, "%s", node);
+  snprintf(p->from, sizeof p->from, "%s", bus_peer_address(conn));
   gw_peers_add(peers, p);
   api_desired_init(&p->desired, p->node);
   bus_conn_set_data(conn, p);

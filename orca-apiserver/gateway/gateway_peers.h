@@ -21,14 +21,16 @@ struct gw_peer {
   struct bus_conn *conn;
   enum gw_role role;
   char node[64];
-  char boot[40];           /* its machine's boot, by its hello; "": an earlier release's */
-  int64_t copied_at;       /* when another machine with the same key was refused first; 0: never */
-  bool copy_reported;      /* an event says so */
-  struct bus_call *stream; /* NULL: no hello yet */
-  bool standby;            /* it reports to another master: its stream stays empty */
-  bool needs_hello;        /* another master has stored a report since its hello: one that arrives now may be older */
-  bool no_credit;          /* it has no credit now */
-  uint64_t has_version;    /* of the store's revisions, from another master: nothing older is sent until `behind_until` */
+  char boot[40];              /* its machine's boot, by its hello; "": an earlier release's */
+  char from[BUS_ADDRESS_MAX]; /* the address that it has connected from; "": not known */
+  bool is_copy;               /* its hello was refused, since another machine is connected with its key */
+  int64_t copied_at;          /* when another machine with the same key was refused first; 0: never */
+  bool copy_reported;         /* an event says so */
+  struct bus_call *stream;    /* NULL: no hello yet */
+  bool standby;               /* it reports to another master: its stream stays empty */
+  bool needs_hello;           /* another master has stored a report since its hello: one that arrives now may be older */
+  bool no_credit;             /* it has no credit now */
+  uint64_t has_version;       /* of the store's revisions, from another master: nothing older is sent until `behind_until` */
   int64_t behind_until;
   struct api_desired desired;
   uint64_t sent_version; /* proxies */
@@ -64,7 +66,8 @@ enum gw_hello { GW_REPORTS, GW_STANDBY };
 /* Call it for a peer's hello: `call` becomes its stream, which starts with the full state. Replaces an earlier stream of this or an older connection.
  * version: of the newest state that the peer has; if this master is behind, it waits for a while. */
 void gw_peer_open(struct gw_peer *p, struct bus_call *call, enum gw_hello hello, uint64_t version);
-/* The connected peer of another machine that has the same key, as a copied machine does; NULL: there is none. */
+/* The connected peer of another machine that has the same key, as a copied machine does: it has another boot, or has connected from another
+ * address. NULL: there is none. */
 struct gw_peer *gw_peer_original(const struct gw_peer *p, const char *boot);
 /* Whether the peer has sent no hello as the one that reports here, but another connection of its node and role has sent one. */
 bool gw_peer_is_replaced(const struct gw_peer *p);

@@ -202,6 +202,12 @@ static void a_second_machine_with_the_same_key_is_recognized(void **state) {
   assert_ptr_equal(gw_peer_original(&second, "boot 2"), &first);
   assert_null(gw_peer_original(&second, "boot 1")); /* the same machine has connected again */
   assert_null(gw_peer_original(&second, ""));       /* an earlier release */
+  strcpy(first.from, "10.0.0.2");
+  strcpy(second.from, "10.0.0.2");
+  assert_null(gw_peer_original(&second, ""));
+  strcpy(second.from, "10.0.0.7");
+  assert_ptr_equal(gw_peer_original(&second, ""), &first);
+  assert_ptr_equal(gw_peer_original(&second, "boot 1"), &first); /* a snapshot with its memory */
   second.role = GW_PROXY;
   assert_null(gw_peer_original(&second, "boot 2"));
   gw_peers_remove(&l->peers, &first);
