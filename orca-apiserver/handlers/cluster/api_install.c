@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/file.h"
+#include "common/packages/recommended.h"
 #include "orca-apiserver/gateway/cluster_ca.h"
 #include "orca-apiserver/handlers/cluster/packages.h"
 #include "orca-apiserver/rest/api.h"
@@ -30,9 +31,18 @@ static const char script_begin[] = "#!/bin/sh\n"
                                    "trap 'rm -rf \"$dir\"' EXIT\n"
                                    "cat >\"$dir/ca.pem\" <<'END'\n";
 
-static const char script_end[] =
-    "master=\n"
-    "for option; do case $option in --master | --witness) master=1 ;; esac; done\n"
+/* The token is checked first; a machine that has keys may repeat its join with a used one. */
+static const char script_check[] =
+    "master= witness=\n"
+    "for option; do case $option in --master) master=1 ;; --witness) master=1 witness=1 ;; esac; done\n"
+    "get() { printf 'Authorization: Bearer %s\\n' \"$token\" | curl -sS --cacert \"$dir/ca.pem\" -H @- \"$@\"; }\n"
+    "new=true\n"
+    "[ ! -e /etc/orca/keys/agent.pub ] || new=false\n"
+    "status=$(get -o \"$dir/answer\" -w '%{http_code}' \"https://$host/api/v1/cluster/join-requirements?new=$new&master=${master:-0}\")\n"
+    "[ \"$status\" = 200 ] || fail \"nothing was installed: $(sed -n 's/.*\"error\": *\"\\([^\"]*\\)\".*/\\1/p' \"$dir/answer\")\"\n"
+    "encrypt=$(grep -o '\"wireguard\": *true' \"$dir/answer\" || true)\n";
+
+static const char script_end[] = PACKAGES_ADD_RECOMMENDED
     "architecture=$(dpkg --print-architecture)\n"
     "case \"$packages\" in *\"_$architecture.deb\"*) ;; *)\n"
     "  [ -e /etc/apt/sources.list.d/orca.sources ] ||\n"
@@ -43,17 +53,17 @@ static const char script_end[] =
     "esac\n"
     "for package in $packages; do\n"
     "  case $package in orca-master_*) [ -n \"$master\" ] || continue ;; esac\n"
-    "  curl -fsS --cacert \"$dir/ca.pem\" -H \"Authorization: Bearer $token\" -o \"$dir/$package\" "
-    "\"https://$host/api/v1/cluster/packages/$package\"\n"
+    "  get -f -o \"$dir/$package\" \"https://$host/api/v1/cluster/packages/$package\"\n"
     "done\n"
     "chmod 755 \"$dir\"\n"
     "echo 'installing orca' >&2\n"
     "export DEBIAN_FRONTEND=noninteractive\n"
     "[ -n \"$packages\" ] && set_of=$(echo \"$dir\"/*.deb)\n"
-    "add_packages() { apt-get install -y -q --no-install-recommends $set_of >\"$dir/log\" 2>&1; }\n"
+    "add_packages() { apt-get install -y -q $set_of </dev/null >\"$dir/log\" 2>&1; }\n"
     "add_packages || { apt-get update -q >/dev/null 2>&1 && add_packages; } || { tail -n 20 \"$dir/log\" >&2; fail 'the "
     "packages could not be installed'; }\n"
     "[ -z \"$packages\" ] || install -D -m 644 -t /var/lib/orca/packages \"$dir\"/*.deb\n"
+    "[ -n \"$witness\" ] || add_recommended \"$encrypt\"\n"
     "orcactl join \"$@\"\n";
 
 static bool is_package(const char *name) {
@@ -124,6 +134,7 @@ void api_get_install(struct api_request *r) {
     buf_add_str(&r->out, script_begin);
     buf_add_str(&r->out, pem);
     buf_printf(&r->out, "END\npackages='%s'\n", buf_str(&packages));
+    buf_add_str(&r->out, script_check);
     add_repository(&r->out);
     buf_add_str(&r->out, script_end);
     api_reply_text(r, 200, "text/x-shellscript; charset=utf-8");
