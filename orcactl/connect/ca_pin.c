@@ -18,6 +18,7 @@
 
 #include "common/alloc.h"
 #include "common/crypto/crypto.h"
+#include "common/tls/cert.h"
 
 #define WAIT_S 5
 
@@ -56,19 +57,24 @@ static X509 *ca_of_chain(const SSL *ssl) {
   return NULL;
 }
 
+static bool is_for_host_or_master(X509 *leaf, const char *host) {
+  struct in6_addr any;
+  bool ip = inet_pton(AF_INET, host, &any) == 1 || inet_pton(AF_INET6, host, &any) == 1;
+  return (ip ? X509_check_ip_asc(leaf, host, 0) : X509_check_host(leaf, host, 0, 0, NULL)) == 1 ||
+         X509_check_host(leaf, TLS_MASTER_NAME, 0, X509_CHECK_FLAG_NO_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
+}
+
 /* Verifies the chain with the CA as the only root, and the server's name. */
 static int verify(const SSL *ssl, X509 *ca, const char *host, struct err *err) {
   X509_STORE *store = X509_STORE_new();
   X509_STORE_CTX *ctx = X509_STORE_CTX_new();
   X509 *leaf = SSL_get0_peer_certificate(ssl);
-  struct in6_addr any;
-  bool ip = inet_pton(AF_INET, host, &any) == 1 || inet_pton(AF_INET6, host, &any) == 1;
   int rc = -1;
   if (!store || !ctx || !leaf || X509_STORE_add_cert(store, ca) != 1 || X509_STORE_CTX_init(ctx, store, leaf, NULL) != 1)
     err_set(err, ERR_MEMORY, "no memory to check a certificate");
   else if (X509_STORE_CTX_set_purpose(ctx, X509_PURPOSE_SSL_SERVER) != 1 || X509_verify_cert(ctx) != 1)
     err_set(err, ERR_INVALID, "%s: the server's certificate is invalid: %s", host, X509_verify_cert_error_string(X509_STORE_CTX_get_error(ctx)));
-  else if ((ip ? X509_check_ip_asc(leaf, host, 0) : X509_check_host(leaf, host, 0, 0, NULL)) != 1)
+  else if (!is_for_host_or_master(leaf, host))
     err_set(err, ERR_INVALID, "%s: the server's certificate is for other names", host);
   else
     rc = 0;
@@ -187,6 +193,47 @@ int ca_check_public(const char *host, uint16_t port, struct err *err) {
   close(fd);
   ERR_clear_error();
   return rc;
+}
+
+bool ca_pin_split_url(const char *url, char ret_host[254], uint16_t *ret_port) {
+  char *host = NULL, *port = NULL;
+  CURLU *parts = allocated(curl_url());
+  bool valid = curl_url_set(parts, CURLUPART_URL, url, 0) == CURLUE_OK && curl_url_get(parts, CURLUPART_HOST, &host, 0) == CURLUE_OK &&
+               curl_url_get(parts, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) == CURLUE_OK && strlen(host) < 254;
+  if (valid) {
+    const char *bare = host + (*host == '[');
+    snprintf(ret_host, 254, "%.*s", (int)strcspn(bare, "]"), bare);
+    *ret_port = (uint16_t)strtoul(port, NULL, 10);
+  }
+  curl_free(host);
+  curl_free(port);
+  curl_url_cleanup(parts);
+  return valid;
+}
+
+/* In place of OpenSSL's own check of the chain, which it includes. */
+static int verify_chain_and_name(X509_STORE_CTX *chain, void *url) {
+  char host[254];
+  uint16_t port;
+  if (X509_verify_cert(chain) != 1)
+    return 0;
+  if (ca_pin_split_url(url, host, &port) && is_for_host_or_master(X509_STORE_CTX_get0_cert(chain), host))
+    return 1;
+  X509_STORE_CTX_set_error(chain, X509_V_ERR_HOSTNAME_MISMATCH);
+  return 0;
+}
+
+static CURLcode on_tls_context(CURL *curl, void *context, void *url) {
+  (void)curl;
+  SSL_CTX_set_cert_verify_callback(context, verify_chain_and_name, url);
+  return CURLE_OK;
+}
+
+void ca_pin_accept_masters(CURL *curl, char *url) {
+  const char *library = curl_version_info(CURLVERSION_NOW)->ssl_version;
+  if (library && strncmp(library, "OpenSSL/3.", 10) == 0 && curl_easy_setopt(curl, CURLOPT_SSL_CTX_DATA, url) == CURLE_OK &&
+      curl_easy_setopt(curl, CURLOPT_SSL_CTX_FUNCTION, on_tls_context) == CURLE_OK)
+    curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, 0L); /* verify_chain_and_name() does it */
 }
 
 int ca_pin_of_pem(const char *pem, char ret_hash[65]) {

@@ -16,6 +16,7 @@
 #include "common/json.h"
 #include "orcactl/terminal/text.h"
 #include "common/spec/spec.h"
+#include "orcactl/connect/ca_pin.h"
 #include "orcactl/connect/loopback.h"
 #include "common/http/sse.h"
 #include "orcactl/core/api_curl.h"
@@ -149,6 +150,8 @@ int api_prepare(struct ctl *ctl, char why[CURL_ERROR_SIZE], struct err *err) {
   curl_easy_setopt(curl, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_3);
   curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, 1L);
   curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, 2L);
+  if (*ctl->context.ca)
+    ca_pin_accept_masters(curl, ctl->context.url);
   curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
   curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, *ctl->context.masters ? 1500L : 5000L);
   curl_easy_setopt(curl, CURLOPT_TCP_KEEPALIVE, 1L);
