@@ -4,6 +4,9 @@
 
 /* clang-format off */
 #define OF_VOLUME {"project", 'p', "PROJECT", "the project of VOLUME; the same as PROJECT/VOLUME"}
+#define BEHIND_NAT {"behind-nat", 0, NULL, "the address is not on the machine: a router translates it"}
+#define PUBLIC_ADDRESS {"public-address", 0, "IP", "of a master: where people reach its API, if not at the node's address"}
+#define JOIN_NETWORK {"network", 0, "CIDR", "other nodes reach this one at its address in this range"}
 #define PROJECT {"project", 'p', "PROJECT", "only this project"}
 #define OF_PROJECT {"project", 'p', "PROJECT", "the project of NAME; the same as PROJECT/NAME"}
 #define INSTANCE {"instance", 0, "NUMBER", "only this instance (see `orcactl ps`); the same as NAME.NUMBER"}
@@ -97,7 +100,9 @@ const struct ctl_command ctl_commands[] = {
   {"node", "VERB", 0, 0, NULL, "changes to a node", NULL, NULL, {{0}}},
   {"node add", "USER@HOST", 1, 1, cmd_node_add, "install orca on another machine by ssh, and let it join",
    "Does over ssh what `orcactl token create --join` prints. USER is root, or may use sudo without a password.", "orcactl node add root@10.0.0.2",
-   {{"master", 0, NULL, "make the machine a master"}}},
+   {{"master", 0, NULL, "make the machine a master"},
+    {"network", 0, "CIDR", "other nodes reach it at its address in this range; `public`: where ssh does; default: the address that faces the master"},
+    {"address", 0, "IP", "other nodes reach it at this address"}, BEHIND_NAT}},
   {"node drain", "NAME...", 1, -1, cmd_node_drain, "move a node's instances to other nodes, and place nothing more on it",
    "Replacements start first. Instances with a named volume stay, since the volume is on the node.", "orcactl node drain n2", {{0}}},
   {"node undrain", "NAME...", 1, -1, cmd_node_undrain, "place instances on a node again", NULL, "orcactl node undrain n2", {{0}}},
@@ -114,9 +119,11 @@ const struct ctl_command ctl_commands[] = {
   {"node rm", "NAME...", 1, -1, cmd_node_rm, "remove a node from the cluster and revoke its keys at once",
    "It is refused while the node has the only copy of a volume. With --force such volumes are lost, and their services wait for a restore.", "orcactl node rm n2",
    {{"force", 0, NULL, "even though it has volumes, or is ready and instances run on it"}}},
-  {"node address", "IP", 1, 1, cmd_node_address, "give this master an address that other nodes reach",
-   "For a master that was made without --address. Writes it to /etc/orca/node.toml and restarts the daemons; services go on. Run it as root.",
-   "sudo orcactl node address 10.0.0.1", {{0}}},
+  {"node address", "IP", 1, 1, cmd_node_address, "give this machine's node another address",
+   "After the machine's address has changed, or for a master that was made without --address. Tells the masters, writes /etc/orca/node.toml and restarts the\n"
+   "daemons. The node keeps its name, labels and volumes. Run it as root, on that machine.",
+   "sudo orcactl node address 10.0.0.7\nsudo orcactl node address 10.0.0.9 --of n1",
+   {BEHIND_NAT, PUBLIC_ADDRESS, {"of", 0, "MASTER", "it is this master's new address, which no other master could pass on"}}},
   {"master", "VERB", 0, 0, NULL, "the masters, which hold the cluster's state", NULL, NULL, {{0}}},
   {"master list", "", 0, 0, cmd_master_list, "list masters, and whether their stores lead, vote or follow", NULL, "orcactl master list", {{0}}},
   {"master promote", "NAME", 1, 1, cmd_master_promote, "let the store of a master vote",
@@ -409,13 +416,14 @@ const struct ctl_command ctl_commands[] = {
    "orcactl setup root@a.example.com root@b.example.com root@c.example.com --domain example.com --email ops@example.com",
    {{"domain", 0, "DOMAIN", "*.DOMAIN has to lead to the servers"},
     {"email", 0, "ADDRESS", "for the authority that signs certificates"},
+    {"network", 0, "CIDR", "nodes use their addresses in this range; `public`: those that ssh reaches; default: a private network of all, if there is one"},
     {"packages", 0, "PLACE", "where orca's packages are: the address of a repository, or a folder; default: where this machine has them from"}}},
   {"init", "", 0, 0, cmd_init, "make this machine a master",
    "Creates keys, the cluster's CA, master.key, the first admin token, node.toml and a context (--context NAME, default: \"default\").\n"
    "Then start the daemons: `systemctl enable --now orca-master.target`.",
    "orcactl init --address 10.0.0.1",
    {{"name", 0, "NAME", "name of this node; default: the host's name"},
-    {"address", 0, "IP", "address at which other nodes reach this one; default: 127.0.0.1"},
+    {"address", 0, "IP", "address at which other nodes reach this one; default: 127.0.0.1"}, BEHIND_NAT, PUBLIC_ADDRESS,
     {"root", 0, "DIR", "keep all files in DIR; default: /etc/orca, /var/lib/orca, /run/orca"},
     {"docker", 0, "SOCKET", "Docker's socket; default: /run/docker.sock"},
     {"http-port", 0, "PORT", "HTTP port of the proxy; default: 80"},
@@ -424,22 +432,28 @@ const struct ctl_command ctl_commands[] = {
     {"free-ports", 0, NULL, "choose a free port, or context name, instead of one that is in use"},
     {"cluster-id", 0, "ID", "ID of an earlier cluster on this machine, whose volumes the new one takes over; default: a new ID"}}},
   {"join", "TOKEN@HOST", 1, 1, cmd_join, "make this machine a node of a cluster",
-   "`orcactl token create --join` on a master prints TOKEN@HOST. Creates the daemons' keys and node.toml, starts the daemons, and returns when the node is\n"
-   "ready. Run it as root.",
+   "`orcactl token create --join` on a master prints TOKEN@HOST. Checks the machine, creates the daemons' keys and node.toml, starts the daemons, and returns\n"
+   "when the node is ready. Run it as root.",
    "sudo orcactl join TOKEN@10.0.0.1",
    {{"master", 0, NULL, "make it a master; the token was made with --master"},
     {"witness", 0, NULL, "only let a store on it vote, beside two masters; the token was made with --master"},
     {"name", 0, "NAME", "name of this node; default: the host's name"},
-    {"address", 0, "IP", "address at which other nodes reach this one; default: the one that faces the master"},
+    {"address", 0, "IP", "address at which other nodes reach this one; default: the one at which the master sees it"},
+    JOIN_NETWORK, BEHIND_NAT, PUBLIC_ADDRESS,
     {"root", 0, "DIR", "keep all files in DIR; default: /etc/orca, /var/lib/orca, /run/orca"},
     {"docker", 0, "SOCKET", "Docker's socket; default: /run/docker.sock"},
     {"free-ports", 0, NULL, "choose free ports for HTTP and HTTPS if theirs are in use"}}},
   {"install-service", "", 0, 0, cmd_install_service, "install systemd units, where orca is not installed as a package",
-   "Creates the daemons' users and folders, writes units for the programs beside this orcactl and enables the target. Run it as root after `orcactl init`.",
-   "sudo orcactl install-service --start",
+   "Creates the daemons' users and folders, writes units for the programs beside this orcactl and enables the target. Run it as root after `orcactl init`.\n"
+   "With --leader the machine also joins that master's cluster as a worker, and starts.",
+   "sudo orcactl install-service --start\nsudo orcactl install-service --leader 10.0.0.1:6880",
    {{"role", 0, "ROLE", "master or worker; default: from node.toml"},
     {"print", 0, NULL, "only print what would be written"},
-    {"start", 0, NULL, "start the daemons too"}}},
+    {"start", 0, NULL, "start the daemons too"},
+    {"leader", 0, "HOST:PORT", "join the cluster of this master as a worker"},
+    {"token", 0, "TOKEN", "with --leader: what `orcactl token create --join` has printed; default: it is asked for, or read from stdin"},
+    {"name", 0, "NAME", "with --leader: name of this node; default: the host's name"},
+    {"address", 0, "IP", "with --leader: address at which other nodes reach this one"}, JOIN_NETWORK, BEHIND_NAT}},
   {"drill", "VERB", 0, 0, NULL, "try in good times what happens in bad ones", NULL, NULL, {{0}}},
   {"drill address", "[IP]", 0, 1, cmd_drill_address, "let another node take a shared address for some seconds, and measure the gap",
    "Connects to the address again and again from here. The node that has it gives it back after ten seconds at the latest. Without IP: the first [[address]].",
