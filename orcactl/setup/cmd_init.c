@@ -22,6 +22,8 @@ int cmd_init(struct ctl *ctl) {
   struct init_options options = {
       .node = {.name = ctl_value(ctl, "name"),
                .address = ctl_value(ctl, "address"),
+               .behind_nat = ctl_flag(ctl, "behind-nat"),
+               .public_address = ctl_value(ctl, "public-address"),
                .root = ctl_value(ctl, "root"),
                .docker = ctl_value(ctl, "docker"),
                .free_ports = ctl_flag(ctl, "free-ports")},

@@ -6,12 +6,15 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/crypto/crypto.h"
 #include "common/file.h"
 #include "common/spec/faults.h"
 #include "common/spec/node_config.h"
 #include "orcactl/core/ctl.h"
+#include "orcactl/setup/join.h"
 #include "orcactl/setup/run_program.h"
 #include "orcactl/setup/systemd_units.h"
+#include "orcactl/terminal/prompt.h"
 
 #define NODE_TOML "/etc/orca/node.toml"
 #define PACKAGED "/usr/libexec/orca/"
@@ -75,13 +78,17 @@ static int role_of(struct ctl *ctl, bool *ret_master, struct err *err) {
   return rc;
 }
 
-static int check_machine(struct err *err) {
+static bool is_packaged(void) {
+  return access("/lib/systemd/system/orca-agent.service", F_OK) == 0;
+}
+
+static int check_machine(bool joins, struct err *err) {
   if (geteuid() != 0)
     return err_set(err, ERR_DENIED, "creating users and units needs root: use sudo (--print shows them first)");
   if (access("/run/systemd/system", F_OK) < 0)
     return err_set(err, ERR_UNSUPPORTED,
                    "this machine doesn't run systemd: start the daemons with your init system (`make up` starts a test cluster)");
-  if (access("/lib/systemd/system/orca-agent.service", F_OK) == 0)
+  if (is_packaged() && !joins)
     return err_set(err, ERR_CONFLICT,
                    "orca is installed as a package here, with its units: systemctl enable --now orca-master.target (or orca-worker.target)");
   return 0;
@@ -114,12 +121,50 @@ static int install(bool master, bool start, const char *folder, struct err *err)
              : 0;
 }
 
+/* The token comes with the leader's address, from --token or from stdin; an address behind the latter two is replaced. */
+static int read_word(const struct ctl *ctl, const char *leader, struct join_word *ret, struct err *err) {
+  struct buf token = BUF_INIT(JOIN_WORD_MAX);
+  char text[2 * JOIN_WORD_MAX];
+  if (strchr(leader, '@'))
+    return join_word_parse(leader, ret, err);
+  int rc = 0;
+  if (ctl_value(ctl, "token"))
+    buf_add_str(&token, ctl_value(ctl, "token"));
+  else
+    rc = prompt_hidden("Token of `orcactl token create --join` (input is not shown): ", &token, err);
+  snprintf(text, sizeof text, "%.*s@%.300s", (int)strcspn(buf_str(&token), "@ \r\n"), buf_str(&token), leader);
+  if (rc == 0 && join_word_parse(text, ret, err) < 0)
+    rc = err_context(err, "--leader HOST:PORT needs a token, on stdin or by --token");
+  crypto_wipe(text, sizeof text);
+  buf_wipe(&token);
+  return rc;
+}
+
+static int join_leader(struct ctl *ctl, const char *leader) {
+  struct join_word word;
+  struct join join;
+  struct err err;
+  char folder[PATH_MAX];
+  const char *role = ctl_value(ctl, "role");
+  if (ctl_flag(ctl, "print") || (role && strcmp(role, "worker") != 0))
+    return ctl_usage(ctl, "--leader joins as a worker, and not with --print. For a master: --role master, then `orcactl join --master`");
+  bool failed = check_machine(true, &err) < 0 || (!is_packaged() && programs_folder(folder, &err) < 0) || read_word(ctl, leader, &word, &err) < 0 ||
+                join_prepare(ctl, &word, &join, &err) < 0 || (!is_packaged() && install(false, false, folder, &err) < 0) ||
+                join_run(ctl, &join, &err) < 0;
+  crypto_wipe(&word, sizeof word);
+  return failed ? ctl_fail(ctl, &err) : CTL_OK;
+}
+
 int cmd_install_service(struct ctl *ctl) {
+  if (ctl_value(ctl, "leader"))
+    return join_leader(ctl, ctl_value(ctl, "leader"));
+  if (ctl_value(ctl, "token") || ctl_value(ctl, "name") || ctl_value(ctl, "address") || ctl_value(ctl, "network") || ctl_flag(ctl, "behind-nat"))
+    return ctl_usage(ctl, "--token, --name, --address, --network and --behind-nat are for joining: add --leader HOST:PORT");
   struct err err;
   bool master = false;
   char folder[PATH_MAX];
   bool print = ctl_flag(ctl, "print");
-  if ((!print && check_machine(&err) < 0) || role_of(ctl, &master, &err) < 0 || programs_folder(folder, &err) < 0)
+  if ((!print && check_machine(false, &err) < 0) || role_of(ctl, &master, &err) < 0 || programs_folder(folder, &err) < 0)
     return ctl_fail(ctl, &err);
   if (!print) {
     if (install(master, ctl_flag(ctl, "start"), folder, &err) < 0)

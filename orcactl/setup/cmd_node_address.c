@@ -1,75 +1,89 @@
-/* orcactl node address: makes a master that was made for this machine alone reachable for other nodes. */
-#include <arpa/inet.h>
+/* orcactl node address: gives this machine's node another address, or tells it that of a master. It can be repeated. */
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
-#include "common/file.h"
+#include "common/socket_address.h"
+#include "common/spec/faults.h"
 #include "orcactl/core/ctl.h"
-#include "orcactl/setup/node_address.h"
+#include "orcactl/setup/address_change.h"
 #include "orcactl/setup/node_setup.h"
-#include "orcactl/setup/run_program.h"
-#include "orcactl/setup/systemd_units.h"
 
 #define NODE_TOML "/etc/orca/node.toml"
+#define WITNESS_ENABLED "/etc/systemd/system/multi-user.target.wants/orca-witness.target"
 
-static bool is_for_others(const char *address) {
-  struct in_addr v4;
-  struct in6_addr v6;
-  if (inet_pton(AF_INET, address, &v4) == 1)
-    return v4.s_addr != INADDR_ANY && !IN_MULTICAST(ntohl(v4.s_addr)) && ntohl(v4.s_addr) >> 24 != 127;
-  return inet_pton(AF_INET6, address, &v6) == 1 && !IN6_IS_ADDR_UNSPECIFIED(&v6) && !IN6_IS_ADDR_MULTICAST(&v6) && !IN6_IS_ADDR_LOOPBACK(&v6);
-}
-
-static int check(const char *address, struct err *err) {
-  if (!is_for_others(address))
-    return err_set(err, ERR_INVALID, "%.80s is not an IP address at which other machines reach this one", address);
+static int read_config(const char *address, struct node_config *ret, struct err *err) {
+  struct spec_faults faults = {0};
+  if (!socket_address_is_for_others(address))
+    return err_set(err, ERR_INVALID, "%.80s is not an IP address at which other machines reach a node", address);
   if (geteuid() != 0)
     return err_set(err, ERR_DENIED, "%s is root's to change: run it with sudo", NODE_TOML);
-  if (node_setup_port_taken(address, 0) == 0)
-    return 0;
-  return err_set(err, ERR_INVALID, "%s is no address of this machine (`ip address` shows them)", address);
+  if (access(NODE_TOML, F_OK) < 0)
+    return err_set(err, ERR_NOT_FOUND, "this machine is no node: run it on the one whose address has changed");
+  if (access(WITNESS_ENABLED, F_OK) == 0)
+    return err_set(err, ERR_CONFLICT,
+                   "this machine is a witness, which has nothing to keep: remove it (`orcactl master rm NAME`), and let it join again");
+  int rc = node_config_read(NODE_TOML, ret, &faults, err);
+  spec_faults_free(&faults);
+  return rc;
 }
 
-static int change_file(const char *address, struct err *err) {
-  struct buf before = BUF_INIT((size_t)1 << 20), after = BUF_INIT((size_t)1 << 20);
-  int rc = file_read(NODE_TOML, 0, &before, err);
-  if (rc == 0)
-    rc = node_address_change(buf_str(&before), before.len, address, &after, err);
-  if (rc > 0 && file_write(NODE_TOML, after.data, after.len, 0644, err) < 0)
-    rc = -1;
-  buf_free(&before);
-  buf_free(&after);
-  return rc < 0 ? err_context(err, NODE_TOML) : rc;
+/* The masters come first: what they refuse is not written. A master goes on without the others, since they may need it for their majority. Returns 1
+ * if other masters have stored it. */
+static int change_own(const struct node_config *config, struct node_address *change, struct err *err) {
+  bool worker = config->role != NODE_MASTER;
+  if (node_setup_check_address(change->address, change->behind_nat || config->behind_nat, &change->behind_nat, err) < 0 ||
+      (change->public_address && node_setup_check_public_address(change->public_address, worker, err) < 0) ||
+      address_change_write(NODE_TOML, change, true, err) < 0)
+    return -1;
+  int stored = address_change_ask_masters(config, change->address, err);
+  if (stored < 0 && (worker || err->code != ERR_UNAVAILABLE))
+    return err_context(err, "nothing was changed");
+  if (stored < 0)
+    fprintf(stderr, "Warning: %s. If `orcactl master list` does not show them connected afterwards, see docs/cluster/masters.md\n", err->msg);
+  if (address_change_write(NODE_TOML, change, false, err) < 0 ||
+      (!worker && address_change_write_lists(config, config->name, change->address, err) < 0))
+    return -1;
+  return stored > 0;
 }
 
-static int systemctl(const char *verb, const char *unit, struct err *err) {
-  const char *const argv[] = {"systemctl", verb, "--quiet", unit, NULL};
-  return run_program(argv, err) < 0 ? err_context(err, "%s", unit) : 0;
+static int change_masters(const struct node_config *config, const struct node_address *change, struct err *err) {
+  if (change->behind_nat || change->public_address || strcmp(change->master, config->name) == 0)
+    return err_set(err, ERR_INVALID, "--of names another machine, and takes no further options");
+  return address_change_write_lists(config, change->master, change->address, err) < 0 ? -1 : address_change_write(NODE_TOML, change, false, err);
 }
 
-/* One after the other, each ready before the next, masters' first. */
-static int restart(struct err *err) {
-  static const char *const units[] = {"orca-store", "orca-apiserver", "orca-scheduler", "orca-agent", "orca-keeper", "orca-proxy"};
-  int rc = 0;
-  for (size_t i = 0; i < sizeof units / sizeof *units && rc == 0; i++)
-    rc = systemctl("restart", units[i], err);
-  if (rc < 0)
-    return err_context(err, "the new address is in " NODE_TOML ", but not every daemon has started with it (`journalctl -u 'orca-*'`)");
-  return 0;
+static void print_result(const struct node_config *before, const struct node_address *change, bool stored, bool runs) {
+  const char *when = runs ? "now" : "once its daemons are started again";
+  if (change->master) {
+    printf("This node reaches master %s at %s %s.\n", change->master, change->address, when);
+    return;
+  }
+  printf("Other nodes reach %s at %s %s.\n", before->name, change->address, when);
+  if (!socket_address_is_for_others(before->address)) {
+    printf("To add a machine: orcactl token create --join\n");
+  } else if (before->role == NODE_MASTER && strcmp(before->address, change->address) != 0) {
+    if (!stored)
+      printf("On each other node, run: sudo orcactl node address %s --of %s\n", change->address, before->name);
+    printf("Replace %s in [api] listen of cluster.toml, and in contexts: `orcactl login %s`\n", before->address, change->address);
+  }
 }
 
 int cmd_node_address(struct ctl *ctl) {
-  const char *address = ctl->argv[0];
+  struct node_address change = {.address = ctl->argv[0],
+                                .master = ctl_value(ctl, "of"),
+                                .behind_nat = ctl_flag(ctl, "behind-nat"),
+                                .public_address = ctl_value(ctl, "public-address")};
+  struct node_config config;
   struct err err;
-  if (check(address, &err) < 0 || change_file(address, &err) < 0)
+  if (read_config(change.address, &config, &err) < 0)
     return ctl_fail(ctl, &err);
-  bool runs = systemd_units_installed() && systemctl("is-active", "orca-master.target", &err) == 0;
-  if (runs && restart(&err) < 0) /* also when an earlier try has changed only the file */
-    return ctl_fail(ctl, &err);
-  ctl_print_done(ctl, "address", json_string(address));
-  if (ctl->output == CTL_JSON)
-    return CTL_OK;
-  printf("Other nodes reach this master at %s%s.\n", address, runs ? " now" : " once its daemons are started again");
-  printf("To add a machine: orcactl token create --join\n");
-  return CTL_OK;
+  int stored = change.master ? change_masters(&config, &change, &err) : change_own(&config, &change, &err);
+  int runs = stored < 0 ? -1 : address_change_restart(config.role == NODE_MASTER, &err); /* also when an earlier try has changed only the file */
+  if (runs >= 0)
+    ctl_print_done(ctl, "address", json_string(change.address));
+  if (runs >= 0 && ctl->output != CTL_JSON)
+    print_result(&config, &change, stored, runs);
+  node_config_free(&config);
+  return runs < 0 ? ctl_fail(ctl, &err) : CTL_OK;
 }

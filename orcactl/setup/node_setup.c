@@ -30,11 +30,7 @@ static const struct {
 
 /* ---- plan ---- */
 
-/* The node's name from the host name: lower case, [-a-z0-9], up to the first dot. */
-static void name_of_host(char out[64]) {
-  char host[256] = "";
-  if (gethostname(host, sizeof host - 1) < 0)
-    host[0] = 0;
+void node_setup_name_of_host(const char *host, char out[64]) {
   size_t n = 0;
   for (const char *p = host; *p && *p != '.' && n < 62; p++) {
     char c = (char)tolower((unsigned char)*p);
@@ -85,19 +81,47 @@ static int plan_paths(struct node_setup *plan, const char *root, struct err *err
   return 0;
 }
 
+int node_setup_check_address(const char *address, bool allow_nat, bool *ret_behind_nat, struct err *err) {
+  union socket_address at;
+  if (!socket_address_set(&at, address, 1))
+    return err_set(err, ERR_INVALID, "not an IP address: %.80s", address);
+  *ret_behind_nat = node_setup_port_taken(address, 0) == EADDRNOTAVAIL;
+  if (*ret_behind_nat && !allow_nat)
+    return err_set(err, ERR_INVALID,
+                   "%s is no address of this machine (`ip address` shows them). If a router translates it to this machine, as clouds do with public "
+                   "addresses, add --behind-nat",
+                   address);
+  if (*ret_behind_nat && (at.sa.sa_family != AF_INET || !socket_address_is_for_others(address)))
+    return err_set(err, ERR_INVALID, "%s is no address of this machine, and --behind-nat needs an IPv4 address that other machines reach", address);
+  return 0;
+}
+
+int node_setup_check_public_address(const char *address, bool is_worker, struct err *err) {
+  if (is_worker)
+    return err_set(err, ERR_INVALID, "--public-address is where people reach the API, which only a master has");
+  return socket_address_is_for_others(address)
+             ? 0
+             : err_set(err, ERR_INVALID, "--public-address %.80s: want an IP address that other machines reach", address);
+}
+
 static int plan_identity(struct node_setup *plan, const struct node_setup_options *o, struct err *err) {
+  char host[256] = "";
+  if (gethostname(host, sizeof host - 1) < 0)
+    host[0] = 0;
   if (o->name)
     snprintf(plan->name, sizeof plan->name, "%s", o->name);
   else
-    name_of_host(plan->name);
+    node_setup_name_of_host(host, plan->name);
   if (!spec_name_valid(plan->name) || (o->name && strcmp(plan->name, o->name) != 0))
     return err_set(err, ERR_INVALID, "not a node name: %s (lower-case letters, digits and -, at most 63)", o->name ? o->name : plan->name);
   const char *address = o->address ? o->address : "127.0.0.1";
-  struct in6_addr any;
-  if (inet_pton(AF_INET, address, &any) != 1 && inet_pton(AF_INET6, address, &any) != 1)
-    return err_set(err, ERR_INVALID, "not an IP address: %s", address);
+  if (node_setup_check_address(address, o->behind_nat, &plan->behind_nat, err) < 0 ||
+      (o->public_address && node_setup_check_public_address(o->public_address, o->worker, err) < 0))
+    return -1;
   snprintf(plan->address, sizeof plan->address, "%s", address);
-  plan->docker = o->docker ? o->docker : "/run/docker.sock";
+  if (o->public_address && strcmp(o->public_address, address) != 0)
+    snprintf(plan->public_address, sizeof plan->public_address, "%s", o->public_address);
+  snprintf(plan->docker, sizeof plan->docker, "%s", o->docker ? o->docker : "/run/docker.sock");
   struct sockaddr_un un;
   if (strlen(plan->run_dir) + sizeof "/agent.sock" > sizeof un.sun_path)
     return err_set(err, ERR_INVALID, "%s: too long for the sockets in it (%zu characters at most)", plan->run_dir,
@@ -136,8 +160,6 @@ static bool port_planned(const struct node_setup *plan, unsigned before, uint16_
 }
 
 static int refuse_port(const struct node_setup *plan, unsigned i, uint32_t port, int why, struct err *err) {
-  if (why == EADDRNOTAVAIL)
-    return err_set(err, ERR_INVALID, "--address %s: that is no address of this machine (`ip address` shows them)", plan->address);
   return err_set(err, why == EACCES ? ERR_DENIED : ERR_CONFLICT, "port %" PRIu32 " (%s) %s%s: %sor take what is free: --free-ports", port,
                  port_names[i], why == EACCES ? "is root's to open on " : "is taken on ", plan->address,
                  i == PORT_HTTP    ? "name another, --http-port PORT, "
@@ -147,6 +169,7 @@ static int refuse_port(const struct node_setup *plan, unsigned i, uint32_t port,
 
 static int plan_ports(struct node_setup *plan, const struct node_setup_options *o, struct err *err) {
   static const uint16_t defaults[PORT_COUNT] = {6880, 6881, 6882, 6883, 6884, 80, 443};
+  const char *address = plan->behind_nat ? "0.0.0.0" : plan->address;
   for (unsigned i = 0; i < PORT_COUNT; i++) {
     uint32_t first = i == PORT_HTTP && o->http_port ? o->http_port : i == PORT_HTTPS && o->https_port ? o->https_port : defaults[i];
     uint32_t port = first;
@@ -156,8 +179,8 @@ static int plan_ports(struct node_setup *plan, const struct node_setup_options *
       continue;
     }
     while (port <= UINT16_MAX && (port_planned(plan, i, (uint16_t)port) ||
-                                  (why = (i < PORT_HTTP ? node_setup_port_taken : http_port_taken)(plan->address, (uint16_t)port)) != 0)) {
-      if (!o->free_ports || why == EADDRNOTAVAIL)
+                                  (why = (i < PORT_HTTP ? node_setup_port_taken : http_port_taken)(address, (uint16_t)port)) != 0)) {
+      if (!o->free_ports)
         return refuse_port(plan, i, port, why, err);
       port = port < 1024 ? port + 8000 : port + 10;
     }
@@ -193,6 +216,27 @@ static int make_bus_keys(const struct node_setup *plan, struct err *err) {
     if (rc < 0)
       return -1;
   }
+  return 0;
+}
+
+bool node_setup_has_keys(const struct node_setup *setup) {
+  char path[PATH_MAX];
+  return node_setup_exists(setup->key_dir, "agent.pub", path, NULL) > 0;
+}
+
+int node_setup_remove_keys(const struct node_setup *setup, struct err *err) {
+  for (size_t i = 0; i < 2 * (sizeof keys / sizeof *keys); i++) {
+    char file[80], path[PATH_MAX];
+    snprintf(file, sizeof file, "%s.%s", keys[i / 2].daemon, i % 2 ? "key" : "pub");
+    if (join_text(path, setup->key_dir, file, err) < 0)
+      return -1;
+    if (unlink(path) < 0 && errno != ENOENT)
+      return err_errno(err, errno, "%s", path);
+  }
+  const char *const folders[] = {setup->api_dir, setup->store_mark_dir, setup->key_dir, setup->state_dir, setup->run_dir};
+  for (size_t i = 0; i < sizeof folders / sizeof *folders && !setup->system_wide; i++) /* the system's belong to the packages */
+    if (rmdir(folders[i]) < 0 && errno != ENOENT && errno != ENOTEMPTY)
+      return err_errno(err, errno, "%s", folders[i]);
   return 0;
 }
 
@@ -264,10 +308,12 @@ static int write_node_toml(const struct node_setup *plan, const struct node_setu
   struct buf text = BUF_INIT(1 << 16);
   buf_printf(&text,
              "# Written by orcactl %s. What this machine's daemons need before there is a cluster to ask.\n"
-             "[node]\nname = \"%s\"\naddress = \"%s\"\nrole = \"%s\"\nstate_dir = \"%s\"\nrun_dir = \"%s\"\nkey_dir = \"%s\"\ndocker = \"%s\"\n\n"
-             "[cluster]\nid = \"%s\"\nmasters = [",
-             plan->worker ? "join" : "init", plan->name, plan->address, plan->worker ? "worker" : "master", plan->state_dir, plan->run_dir,
-             plan->key_dir, plan->docker, plan->cluster_id);
+             "[node]\nname = \"%s\"\naddress = \"%s\"\n%s",
+             plan->worker ? "join" : "init", plan->name, plan->address, plan->behind_nat ? "behind_nat = true\n" : "");
+  if (*plan->public_address)
+    buf_printf(&text, "public_address = \"%s\"\n", plan->public_address);
+  buf_printf(&text, "role = \"%s\"\nstate_dir = \"%s\"\nrun_dir = \"%s\"\nkey_dir = \"%s\"\ndocker = \"%s\"\n\n[cluster]\nid = \"%s\"\nmasters = [",
+             plan->worker ? "worker" : "master", plan->state_dir, plan->run_dir, plan->key_dir, plan->docker, plan->cluster_id);
   for (size_t i = 0; i < count; i++) {
     /* Z85 contains no quotes or backslashes, so a literal string needs no escapes. */
     buf_printf(&text, "%s{ name = \"%s\", address = \"%s\", key = '%s'", i ? ", " : "", masters[i].name, masters[i].address, masters[i].key);
@@ -316,9 +362,11 @@ int node_setup_again(const struct node_setup_options *options, const char *maste
   if (config.role == NODE_MASTER || !has_master(&config, master))
     rc = err_set(err, ERR_CONFLICT, "%s exists: this machine is %s. To make it a node of another cluster, remove orca's files first", ret->node_toml,
                  config.role == NODE_MASTER ? "a master" : "a node of a cluster with other masters");
-  else if ((options->name && strcmp(options->name, config.name) != 0) || (options->address && strcmp(options->address, config.address) != 0))
-    rc = err_set(err, ERR_CONFLICT, "%s exists: this machine is node %s at %s. Join without --name and --address, or delete that file first",
-                 ret->node_toml, config.name, config.address);
+  else if (options->name && strcmp(options->name, config.name) != 0)
+    rc = err_set(err, ERR_CONFLICT, "%s exists: this machine is node %s at %s. Join without --name, or delete that file first", ret->node_toml,
+                 config.name, config.address);
+  ret->behind_nat = config.behind_nat;
+  snprintf(ret->docker, sizeof ret->docker, "%s", config.docker);
   snprintf(ret->name, sizeof ret->name, "%s", config.name);
   snprintf(ret->address, sizeof ret->address, "%s", config.address);
   snprintf(ret->key_dir, sizeof ret->key_dir, "%s", config.key_dir);

@@ -46,4 +46,3 @@ def test_a_master_for_one_machine_becomes_one_for_several():
         line = n1.sh("orcactl token create --join --yes").splitlines()[-1]
         n2.sh(line.replace("sudo ", "") + " 2>&1")
         assert n1.sh("orcactl nodes").count(" ready ") == 2
-        assert "other nodes may know it" in refused(n1, "ip address add 192.0.2.1/32 dev lo && orcactl node address 192.0.2.1")

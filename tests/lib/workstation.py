@@ -7,7 +7,10 @@ from orca import BIN
 SSH = """#!/usr/bin/python3
 import os, subprocess, sys
 words = sys.argv[sys.argv.index("--") + 1:]
-machines = MACHINES
+machines, inner = MACHINES
+if "-G" in sys.argv:
+    print(f"user root\\nhostname {words[0].removeprefix('root@')}")
+    sys.exit()
 if sys.argv[0].endswith("scp"):
     host, folder = words.pop().removeprefix("root@").split(":")
     for file in words:
@@ -16,16 +19,17 @@ if sys.argv[0].endswith("scp"):
 host = words[0].removeprefix("root@")
 if host not in machines:
     sys.exit(f"ssh: connect to host {host} port 22: No route to host")
-os.execvp("docker", ["docker", "exec", "-i", "-e", f"SSH_CONNECTION=192.0.2.1 5000 {host} 22", machines[host], *words[1:]])
+os.execvp("docker", ["docker", "exec", "-i", "-e", f"SSH_CONNECTION=192.0.2.1 5000 {inner.get(host, host)} 22", machines[host], *words[1:]])
 """
 
 
 class Workstation:
-    def __init__(self, folder, machines):
+    def __init__(self, folder, machines, inner=None):
+        """inner: {address: the machine's own one} for those behind NAT."""
         self.folder, self.home = folder, folder / "home"
         (folder / "bin").mkdir()
         for name in ("ssh", "scp"):
-            (folder / "bin" / name).write_text(SSH.replace("MACHINES", repr({m.address: m.container for m in machines})))
+            (folder / "bin" / name).write_text(SSH.replace("MACHINES", repr(({m.address: m.container for m in machines}, inner or {}))))
             (folder / "bin" / name).chmod(0o755)
         self.env = {**os.environ, "PATH": f"{folder}/bin:{BIN}:{os.environ['PATH']}", "ORCA_HOME": str(self.home)}
 

@@ -7,16 +7,20 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/cidr.h"
 #include "common/crypto/crypto.h"
 #include "common/json.h"
+#include "common/socket_address.h"
 #include "orcactl/connect/ca_pin.h"
 #include "orcactl/core/api.h"
 #include "orcactl/setup/join_word.h"
 #include "orcactl/setup/run_program.h"
+#include "orcactl/setup/server.h"
 
 #define EXPIRES "24h"
 #define SYSTEM_CONFIG "/etc/orca/"
-#define INSTALL_MAX (JOIN_WORD_MAX + 512)
+#define OPTIONS_MAX 200
+#define INSTALL_MAX (JOIN_WORD_MAX + OPTIONS_MAX + 512)
 
 /* Adds the master's address to [api] listen. */
 static int open_api(struct ctl *ctl, const json_t *place, struct err *err) {
@@ -73,9 +77,22 @@ static json_t *token_body(const struct ctl *ctl, bool master, struct err *err) {
   return body;
 }
 
+/* Where this machine reaches the master that has answered: the address that nodes use may be a private one, or one that a router translates. */
+static void find_master(const struct ctl *ctl, const json_t *place, const struct join_word *word, char host[254], uint16_t *port) {
+  const struct context *c = &ctl->context;
+  bool plain = strncmp(c->url, "http://", 7) == 0;
+  *port = word->port;
+  if ((!plain && *c->ca && ca_pin_split_url(c->url, host, port)) || (plain && *c->node && socket_address_facing(word->host, host)))
+    return;
+  snprintf(host, 254, "%s", *json_text(place, "public_address") ? json_text(place, "public_address") : word->host);
+}
+
 /* The key of the API's server. The proxy opens an address a moment after it was added to [api] listen. */
-static int server_key(const struct join_word *word, char ret[64], struct err *err) {
-  for (int tries = 0; ca_pin_server_key(word->host, word->port, word->ca_sha256, ret, err) < 0; tries++) {
+static int server_key(const struct ctl *ctl, const json_t *place, const struct join_word *word, char ret[64], struct err *err) {
+  char host[254];
+  uint16_t port;
+  find_master(ctl, place, word, host, &port);
+  for (int tries = 0; ca_pin_server_key(host, port, word->ca_sha256, ret, err) < 0; tries++) {
     if (tries == 50)
       return -1;
     nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
@@ -84,19 +101,19 @@ static int server_key(const struct join_word *word, char ret[64], struct err *er
 }
 
 /* The command for a machine without orca. "": this master has no packages to give, or runs on a loopback address. */
-static void install_command(const json_t *place, const struct join_word *word, const char *line, const char *as_root, const char *role,
-                            char out[INSTALL_MAX]) {
+static void install_command(const struct ctl *ctl, const json_t *place, const struct join_word *word, const char *line, const char *as_root,
+                            const char *options, char out[INSTALL_MAX]) {
   char pin[64], *colon = strchr(word->host, ':');
   struct err err;
   out[0] = 0;
   if (!*word->ca_sha256 || !json_flag(place, "packages"))
     return;
-  if (server_key(word, pin, &err) < 0) {
+  if (server_key(ctl, place, word, pin, &err) < 0) {
     fprintf(stderr, "Warning: the API does not answer there yet: %s\n", err.msg);
     return;
   }
   snprintf(out, INSTALL_MAX, "curl -fsSk --pinnedpubkey '%s' https://%s%s%s:%u/api/v1/cluster/install | %ssh -s %s%s", pin, colon ? "[" : "",
-           word->host, colon ? "]" : "", word->port, as_root, line, role);
+           word->host, colon ? "]" : "", word->port, as_root, line, options);
 }
 
 /* Runs the command on another machine: it goes to a shell there by stdin, since arguments can be read by other users. */
@@ -110,7 +127,23 @@ static int install_over_ssh(const char *target, const char *install, struct err 
   return run_program_with_input(argv, install, err);
 }
 
-static int use_token(struct ctl *ctl, const json_t *place, const json_t *reply, const char *ssh_target, bool master, struct err *err) {
+/* The options of `orcactl join`, each after a space. Addresses and ranges have been checked: they go to a shell. */
+static int join_options(const struct joining_machine *machine, const json_t *place, char out[OPTIONS_MAX], struct err *err) {
+  char host[254], reached[INET6_ADDRSTRLEN];
+  bool is_public = machine->network && strcmp(machine->network, "public") == 0;
+  bool follows = machine->master && !machine->public_address && *json_text(place, "public_address");
+  bool located = machine->target && (is_public || follows) && server_locate(machine->target, host, reached);
+  if (is_public && !located)
+    return err_set(err, ERR_INVALID, "--network public: %s has no address that other machines reach; say it with --address IP", machine->target);
+  const char *address = is_public ? reached : machine->address, *network = is_public ? NULL : machine->network;
+  const char *public_address = follows && located ? reached : machine->public_address;
+  snprintf(out, OPTIONS_MAX, "%s%s%.45s%s%.50s%s%s%.45s", machine->master ? " --master" : "", address ? " --address " : "", address ? address : "",
+           network ? " --network " : "", network ? network : "", is_public || machine->behind_nat ? " --behind-nat" : "",
+           public_address ? " --public-address " : "", public_address ? public_address : "");
+  return 0;
+}
+
+static int use_token(struct ctl *ctl, const json_t *place, const json_t *reply, const char *ssh_target, const char *options, struct err *err) {
   struct join_word word = {.port = (uint16_t)json_int(place, "port")};
   char line[JOIN_WORD_MAX], install[INSTALL_MAX];
   snprintf(word.token, sizeof word.token, "%s", json_text(reply, "value"));
@@ -120,10 +153,9 @@ static int use_token(struct ctl *ctl, const json_t *place, const json_t *reply, 
   join_word_print(&word, line);
   if (join_word_parse(line, &word, err) < 0)
     return err_context(err, "the master's answer");
-  const char *role = master ? " --master" : "";
   bool root = ssh_target && strncmp(ssh_target, "root@", 5) == 0;
   int rc = 0;
-  install_command(place, &word, line, root ? "" : ssh_target ? "sudo -n " : "sudo ", role, install);
+  install_command(ctl, place, &word, line, root ? "" : ssh_target ? "sudo -n " : "sudo ", options, install);
   if (ssh_target) {
     rc = install_over_ssh(ssh_target, install, err);
   } else if (ctl->output == CTL_JSON) {
@@ -137,7 +169,7 @@ static int use_token(struct ctl *ctl, const json_t *place, const json_t *reply, 
     if (*install)
       puts(install);
     else
-      printf("sudo orcactl join %s%s\n", line, role);
+      printf("sudo orcactl join %s%s\n", line, options);
   }
   crypto_wipe(&word, sizeof word);
   crypto_wipe(line, sizeof line);
@@ -145,19 +177,22 @@ static int use_token(struct ctl *ctl, const json_t *place, const json_t *reply, 
   return rc;
 }
 
-int token_join_machine(struct ctl *ctl, const char *ssh_target, bool master) {
+int token_join_machine(struct ctl *ctl, const struct joining_machine *machine) {
   struct err err;
+  char options[OPTIONS_MAX];
   json_t *place = NULL, *reply = NULL, *body = NULL;
   int code = CTL_OK, rc = 0;
   rc = api_call(ctl, "GET", "/api/v1/cluster/join", NULL, &place, &err);
   if (rc == 0)
+    rc = join_options(machine, place, options, &err);
+  if (rc == 0)
     rc = make_reachable(ctl, place, &code, &err);
   if (rc == 0 && code == CTL_OK) {
-    body = token_body(ctl, master, &err);
+    body = token_body(ctl, machine->master, &err);
     rc = body ? api_call(ctl, "POST", "/api/v1/tokens", body, &reply, &err) : -1;
   }
   if (rc == 0 && code == CTL_OK)
-    rc = use_token(ctl, place, reply, ssh_target, master, &err);
+    rc = use_token(ctl, place, reply, machine->target, options, &err);
   json_decref(body);
   json_decref(place);
   json_decref(reply);
@@ -167,16 +202,31 @@ int token_join_machine(struct ctl *ctl, const char *ssh_target, bool master) {
 int token_create_join(struct ctl *ctl) {
   if (ctl_value(ctl, "role") || ctl_value(ctl, "project"))
     return ctl_usage(ctl, "--join makes a token that machines join with: it has no other role, and no projects");
-  return token_join_machine(ctl, NULL, ctl_flag(ctl, "master"));
+  return token_join_machine(ctl, &(struct joining_machine){.master = ctl_flag(ctl, "master")});
 }
 
 bool token_join_is_target(const char *text) {
   return *text && *text != '-' && strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789@.:_-[]%") == strlen(text);
 }
 
+int token_join_check_network(struct ctl *ctl) {
+  const char *network = ctl_value(ctl, "network");
+  struct cidr range;
+  if (!network || strcmp(network, "public") == 0 || (cidr_parse(network, &range) && !network[strspn(network, "0123456789abcdefABCDEF.:/")]))
+    return CTL_OK;
+  return ctl_usage(ctl, "--network %s: want a range like 10.0.0.0/16, or `public`", network);
+}
+
 int cmd_node_add(struct ctl *ctl) {
-  const char *target = ctl->argv[0];
-  if (!token_join_is_target(target))
-    return ctl_usage(ctl, "%s: want USER@HOST, as for ssh", target);
-  return token_join_machine(ctl, target, ctl_flag(ctl, "master"));
+  const struct joining_machine machine = {.target = ctl->argv[0],
+                                          .master = ctl_flag(ctl, "master"),
+                                          .address = ctl_value(ctl, "address"),
+                                          .network = ctl_value(ctl, "network"),
+                                          .behind_nat = ctl_flag(ctl, "behind-nat")};
+  if (!token_join_is_target(machine.target))
+    return ctl_usage(ctl, "%s: want USER@HOST, as for ssh", machine.target);
+  if (machine.address && (machine.network || !socket_address_is_for_others(machine.address)))
+    return ctl_usage(ctl, "--address %s: want an IP address at which other machines reach that one, and no --network beside it", machine.address);
+  int code = token_join_check_network(ctl);
+  return code == CTL_OK ? token_join_machine(ctl, &machine) : code;
 }

@@ -2,10 +2,12 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/crypto/crypto.h"
 #include "common/file.h"
 #include "common/json.h"
@@ -13,11 +15,10 @@
 #include "orcactl/commands/access/token_join.h"
 #include "orcactl/connect/context.h"
 #include "orcactl/core/api.h"
+#include "orcactl/setup/cluster_plan.h"
 #include "orcactl/setup/run_program.h"
-#include "orcactl/setup/server.h"
 #include "orcactl/views/view.h"
 
-#define SERVERS_MAX 31 /* nodes of a cluster */
 #define CERTIFICATE_SECONDS 180
 
 static void say(const struct ctl *ctl, const char *where, const char *what) {
@@ -42,8 +43,8 @@ static int check_arguments(struct ctl *ctl) {
     return ctl_usage(ctl, "--domain %s: want a name like example.com", domain);
   if (!is_email(email))
     return ctl_usage(ctl, "--email %s: want an address like ops@example.com", email);
-  if (ctl->argc > SERVERS_MAX)
-    return ctl_usage(ctl, "a cluster has at most %d nodes", SERVERS_MAX);
+  if ((size_t)ctl->argc > CLUSTER_SERVERS_MAX)
+    return ctl_usage(ctl, "a cluster has at most %u nodes", CLUSTER_SERVERS_MAX);
   for (int i = 0; i < ctl->argc; i++) {
     if (!token_join_is_target(ctl->argv[i]))
       return ctl_usage(ctl, "%s: want USER@HOST, as for ssh", ctl->argv[i]);
@@ -51,7 +52,11 @@ static int check_arguments(struct ctl *ctl) {
       if (strcmp(ctl->argv[i], ctl->argv[j]) == 0)
         return ctl_usage(ctl, "%s is there twice", ctl->argv[i]);
   }
-  return CTL_OK;
+  return token_join_check_network(ctl);
+}
+
+static const char *infra_dir(const struct ctl *ctl) {
+  return ctl->dir ? ctl->dir : "infra";
 }
 
 /* --packages, or where this machine has orca's from. */
@@ -94,13 +99,13 @@ static int use_context(struct ctl *ctl, const struct context *context, char ret_
 }
 
 /* Makes the server a master unless it is one, and saves a context with a new token from there. */
-static int log_in(struct ctl *ctl, const struct server *first, struct err *err) {
+static int log_in(struct ctl *ctl, const struct server *first, const struct server_overlay *overlay, struct err *err) {
   struct context context = {0};
   struct server_login login = {0};
   char id[64];
   name_context(ctl, context.name);
-  snprintf(context.url, sizeof context.url, strchr(first->address, ':') ? "https://[%s]:6880" : "https://%s:6880", first->address);
-  int rc = server_start(first, &login, err);
+  snprintf(context.url, sizeof context.url, strchr(first->host, ':') ? "https://[%.230s]:6880" : "https://%.230s:6880", first->host);
+  int rc = server_start(first, overlay, &login, err);
   if (rc == 0) {
     snprintf(context.token, sizeof context.token, "%s", login.token);
     snprintf(context.ca, sizeof context.ca, "%s", login.ca);
@@ -157,24 +162,65 @@ static int find_node(const struct ctl *ctl, const struct server *servers, const 
   return 0;
 }
 
-static int found_cluster(struct ctl *ctl, const struct server *first, struct err *err) {
-  char from[PATH_MAX];
+/* The others get the first server's packages, or those of its repository. */
+static int check_packages(const struct ctl *ctl, const struct server *servers, char from[PATH_MAX], struct err *err) {
+  if (servers[0].has_orca)
+    return 0;
+  if (find_packages(ctl, from, err) < 0)
+    return -1;
+  for (int i = 0; i < ctl->argc; i++)
+    if (!server_packages_fit(from, servers[i].architecture))
+      return err_set(err, ERR_NOT_FOUND, "%.200s: no packages of orca for %s, which %.100s has: `make deb ARCH=%s` makes them", from,
+                     servers[i].architecture, servers[i].target, servers[i].architecture);
+  return 0;
+}
+
+static void say_plan(const struct ctl *ctl, const struct server *servers, const struct server_overlay *overlay, const char *overlap) {
+  char text[400];
+  for (int i = 0; i < ctl->argc; i++) {
+    const struct server_network *network = &servers[i].network;
+    snprintf(text, sizeof text, "other nodes reach it at %s%s", network->address, network_is_behind_nat(network) ? ", through NAT" : "");
+    say(ctl, servers[i].target, text);
+  }
+  if (overlay->wireguard)
+    say(ctl, "", "traffic between nodes is encrypted with WireGuard ([overlay] encrypt), on UDP port 6886");
+  snprintf(text, sizeof text, "containers get the range %s ([overlay] subnet), since %.200s", overlay->subnet, overlap);
+  if (*overlap)
+    say(ctl, "", text);
+}
+
+static int found_cluster(struct ctl *ctl, struct server *servers, struct err *err) {
+  const struct server *first = &servers[0];
+  struct server_overlay overlay;
+  char from[PATH_MAX] = "", overlap[200];
+  size_t count = (size_t)ctl->argc;
+  if (check_packages(ctl, servers, from, err) < 0 || cluster_plan_addresses(servers, count, ctl_value(ctl, "network"), err) < 0 ||
+      cluster_plan_overlay(servers, count, infra_dir(ctl), &overlay, overlap, err) < 0 || cluster_plan_check_ports(servers, count, err) < 0)
+    return err_context(err, "nothing was changed");
+  say_plan(ctl, servers, &overlay, overlap);
   if (!first->has_orca) {
-    if (find_packages(ctl, from, err) < 0)
-      return -1;
     say(ctl, first->target, "installing orca");
     if (server_install(first, from, err) < 0)
       return err_context(err, "%s", first->target);
   }
   say(ctl, first->target, "becomes the first master");
-  return log_in(ctl, first, err);
+  return log_in(ctl, first, &overlay, err);
+}
+
+/* An empty server is known by its addresses. */
+static bool is_record_of(const json_t *node, const struct server *server) {
+  const char *address = json_text(node, "address");
+  if (server->is_node)
+    return strcmp(json_text(node, "name"), server->name) == 0;
+  return strcmp(address, server->network.reached) == 0 ||
+         (machine_network_has(&server->network.machine, address) && strcmp(json_text(node, "state"), "ready") != 0);
 }
 
 /* Whether the server and the cluster agree that it is a node, or that it is none. */
 static int check_membership(const struct server *server, const json_t *nodes, struct err *err) {
   const json_t *record = NULL;
   json_each(one, nodes) {
-    if (strcmp(json_text(one, server->is_node ? "name" : "address"), server->is_node ? server->name : server->address) == 0)
+    if (is_record_of(one, server))
       record = one;
   }
   bool master = strcmp(json_text(record, "role"), "master") == 0;
@@ -194,13 +240,13 @@ static int check_membership(const struct server *server, const json_t *nodes, st
 }
 
 /* A cluster is founded only if none of the servers is a node. On success ctl has its context. */
-static int open_cluster(struct ctl *ctl, const struct server *servers, const struct server *node, struct err *err) {
+static int open_cluster(struct ctl *ctl, struct server *servers, const struct server *node, struct err *err) {
   json_t *reply;
   int connected = use_saved_context(ctl, node, err);
   if (connected < 0)
     return -1;
   if (!node)
-    return found_cluster(ctl, &servers[0], err);
+    return found_cluster(ctl, servers, err);
   if (!connected && node != &servers[0])
     return err_set(
         err, ERR_CONFLICT,
@@ -208,7 +254,7 @@ static int open_cluster(struct ctl *ctl, const struct server *servers, const str
         "its masters (`orcactl login`). If the empty server was a master: `orcactl master rm NAME`, `orcactl node add --master %.80s`. "
         "See docs/cluster/recovery.md",
         node->target, servers[0].target, servers[0].target);
-  if ((!connected && log_in(ctl, node, err) < 0) || api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, err) < 0)
+  if ((!connected && log_in(ctl, node, &(struct server_overlay){0}, err) < 0) || api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, err) < 0)
     return -1;
   int rc = 0;
   for (int i = 0; i < ctl->argc && rc == 0; i++)
@@ -217,13 +263,22 @@ static int open_cluster(struct ctl *ctl, const struct server *servers, const str
   return rc;
 }
 
+/* A server that joins an existing cluster has no address yet, and chooses one by the way to the master. */
 static int add_server(struct ctl *ctl, const struct server *server, bool master) {
+  const struct server_network *network = &server->network;
+  bool planned = *network->address;
+  const struct joining_machine machine = {.target = server->target,
+                                          .master = master,
+                                          .address = planned ? network->address : NULL,
+                                          .network = planned ? NULL : ctl_value(ctl, "network"),
+                                          .behind_nat = planned && network_is_behind_nat(network),
+                                          .public_address = planned && master ? network_public_address(network) : NULL};
   if (server->is_node) {
     say(ctl, server->target, "is a node already");
     return CTL_OK;
   }
   say(ctl, server->target, master ? "joins as a master" : "joins");
-  int rc = token_join_machine(ctl, server->target, master);
+  int rc = token_join_machine(ctl, &machine);
   if (rc != CTL_OK)
     view_say(stderr, "orcactl: %s did not join. Run the same command again when the cause is removed", server->target);
   return rc;
@@ -242,7 +297,28 @@ static int write_file(const char *dir, const char *below, const char *text, stru
   return file_write(path, text, strlen(text), 0644, err);
 }
 
-static int write_infra(const struct ctl *ctl, const char *dir, const struct server *first, struct err *err) {
+/* Appends [api] and [overlay] as the cluster has them. */
+static int print_network(struct ctl *ctl, struct buf *to, struct err *err) {
+  json_t *place, *needs = NULL;
+  struct server_overlay overlay = {0};
+  if (api_call(ctl, "GET", "/api/v1/cluster/join", NULL, &place, err) < 0)
+    return -1;
+  char *addresses = json_dumps(json_object_get(place, "listen"), 0); /* an array of strings is the same in TOML */
+  if (addresses)
+    buf_printf(to, "\n[api]\nlisten = %s\ntls = true\n", addresses);
+  free(addresses);
+  json_decref(place);
+  if (api_call(ctl, "GET", "/api/v1/cluster/join-requirements", NULL, &needs, err) < 0)
+    return err->code == ERR_NOT_FOUND ? 0 : -1; /* of an earlier release; a section that is left out stays as it is */
+  if (strcmp(json_text(needs, "subnet"), OVERLAY_SUBNET) != 0)
+    snprintf(overlay.subnet, sizeof overlay.subnet, "%.19s", json_text(needs, "subnet"));
+  overlay.wireguard = json_flag(needs, "wireguard");
+  server_overlay_print(&overlay, to);
+  json_decref(needs);
+  return 0;
+}
+
+static int write_infra(struct ctl *ctl, const char *dir, struct err *err) {
   char text[2048], path[PATH_MAX];
   const char *domain = ctl_value(ctl, "domain");
   snprintf(path, sizeof path, "%s/cluster.toml", dir);
@@ -260,17 +336,19 @@ static int write_infra(const struct ctl *ctl, const char *dir, const struct serv
            domain);
   if (write_file(dir, "services/hello/service.toml", text, err) < 0)
     return -1;
-  snprintf(text, sizeof text,
-           "[cluster]\n"
-           "name = \"production\"\n"
-           "domain = \"%s\"                 # the API and the web page: https://orca.%s/\n\n"
-           "[api]\n"
-           "listen = [\"%s:6880\"]\n"
-           "tls = true\n\n"
-           "[acme]\n"
-           "email = \"%s\"\n",
-           domain, domain, first->address, ctl_value(ctl, "email"));
-  return write_file(dir, "cluster.toml", text, err); /* last: with it, nothing is written again */
+  struct buf settings = BUF_INIT(65536);
+  buf_printf(&settings,
+             "[cluster]\n"
+             "name = \"production\"\n"
+             "domain = \"%s\"                 # the API and the web page: https://orca.%s/\n\n"
+             "[acme]\n"
+             "email = \"%s\"\n",
+             domain, domain, ctl_value(ctl, "email"));
+  int rc = print_network(ctl, &settings, err);
+  if (rc == 0) /* last: with it, nothing is written again */
+    rc = write_file(dir, "cluster.toml", buf_str(&settings), err);
+  buf_free(&settings);
+  return rc;
 }
 
 static int deploy(const struct ctl *ctl, const char *dir, struct err *err) {
@@ -321,13 +399,22 @@ static int wait_for_certificates(struct ctl *ctl, struct err *err) {
 
 /* ---- */
 
+static int check_name(const struct server *servers, int index, struct err *err) {
+  const struct server *server = &servers[index];
+  for (int i = 0; i < index; i++)
+    if (strcmp(servers[i].name, server->name) == 0 && !(servers[i].is_node && server->is_node))
+      return err_set(err, ERR_CONFLICT, "it would be node %s, as %.100s: give one another host name (hostnamectl set-hostname NAME)", server->name,
+                     servers[i].target);
+  return 0;
+}
+
 /* All of them, before anything is changed on one. */
 static int check_servers(struct ctl *ctl, struct server *servers) {
   int failed = 0;
   for (int i = 0; i < ctl->argc; i++) {
     struct err err;
     servers[i].target = ctl->argv[i];
-    if (server_check(&servers[i], &err) < 0) {
+    if (server_check(&servers[i], cluster_plan_is_master((size_t)i, (size_t)ctl->argc), &err) < 0 || check_name(servers, i, &err) < 0) {
       err_context(&err, "%s", ctl->argv[i]);
       failed = ctl_fail(ctl, &err);
     }
@@ -335,25 +422,30 @@ static int check_servers(struct ctl *ctl, struct server *servers) {
   return failed;
 }
 
-int cmd_setup(struct ctl *ctl) {
-  struct server servers[SERVERS_MAX] = {0};
+static int set_up(struct ctl *ctl, struct server *servers) {
   struct err err;
-  const char *dir = ctl->dir ? ctl->dir : "infra";
-  int code = check_arguments(ctl);
-  servers[0].target = ctl->argv[0]; /* there is one */
-  if (code == CTL_OK)
-    code = check_servers(ctl, servers);
+  const struct server *node = NULL;
+  int code = check_servers(ctl, servers);
   if (code != CTL_OK)
     return code;
-  const struct server *node = NULL;
   if (find_node(ctl, servers, &node, &err) < 0 || open_cluster(ctl, servers, node, &err) < 0)
     return ctl_fail(ctl, &err);
   for (int i = node && node != servers ? 0 : 1; i < ctl->argc && code == CTL_OK; i++)
-    code = add_server(ctl, &servers[i], ctl->argc > 2 && i < 3);
+    code = add_server(ctl, &servers[i], ctl->argc > 2 && cluster_plan_is_master((size_t)i, (size_t)ctl->argc));
   if (code != CTL_OK)
     return code;
-  if (write_infra(ctl, dir, &servers[0], &err) < 0 || deploy(ctl, dir, &err) < 0 || wait_for_certificates(ctl, &err) < 0)
+  if (write_infra(ctl, infra_dir(ctl), &err) < 0 || deploy(ctl, infra_dir(ctl), &err) < 0 || wait_for_certificates(ctl, &err) < 0)
     return ctl_fail(ctl, &err);
   ctl_print_done(ctl, "context", json_string(ctl->context.name));
   return CTL_OK;
+}
+
+int cmd_setup(struct ctl *ctl) {
+  int code = check_arguments(ctl);
+  if (code != CTL_OK)
+    return code;
+  struct server *servers = xcalloc((size_t)ctl->argc, sizeof *servers);
+  code = set_up(ctl, servers);
+  free(servers);
+  return code;
 }

@@ -115,6 +115,8 @@ static int rebuild(struct ctl *ctl, const struct lost *lost, struct err *err) {
   const char *address = ctl_value(ctl, "address");
   struct init_options options = {.node = {.name = lost->config.name,
                                           .address = address ? address : lost->config.address,
+                                          .behind_nat = lost->config.behind_nat,
+                                          .public_address = !address && *lost->config.public_address ? lost->config.public_address : NULL,
                                           .root = ctl_value(ctl, "root"),
                                           .docker = ctl_value(ctl, "docker"),
                                           .http_port = lost->config.port_http,

@@ -13,10 +13,10 @@
 #define NODE "# é: kept\n[node]\nname = \"n1\" # 127.0.0.1\naddress = \"%s\" # kept too\nrole = \"%s\"\n\n"
 #define CLUSTER "[cluster]\nid = \"abcdefghijklmnop\"\nmasters = [{ name = \"n1\", address = '%s', key = " KEY ", store_key = " KEY " }]\n"
 
-static void change(const char *text, const char *address, int rc, const char *expected) {
+static void apply(const char *text, struct node_address wanted, int rc, const char *expected) {
   struct buf out = BUF_INIT(1 << 16);
   struct err err = {0};
-  int got = node_address_change(text, strlen(text), address, &out, &err);
+  int got = node_address_change(text, strlen(text), &wanted, &out, &err);
   if (got != rc)
     fail_msg("%d instead of %d: %s", got, rc, err.msg);
   if (rc < 0)
@@ -26,6 +26,10 @@ static void change(const char *text, const char *address, int rc, const char *ex
   buf_free(&out);
 }
 
+static void change(const char *text, const char *address, int rc, const char *expected) {
+  apply(text, (struct node_address){.address = address}, rc, expected);
+}
+
 static void test_change(void **state) {
   (void)state;
   char before[2000], after[2000];
@@ -33,25 +37,54 @@ static void test_change(void **state) {
   snprintf(after, sizeof after, NODE CLUSTER, "10.0.0.1", "master", "10.0.0.1");
   change(before, "10.0.0.1", 1, after);
   change(after, "10.0.0.1", 0, "");
-  change(after, "10.0.0.2", -1, "has the address 10.0.0.1");
+  snprintf(before, sizeof before, NODE CLUSTER, "10.0.0.222", "master", "10.0.0.222");
+  change(before, "10.0.0.1", 1, after);
   snprintf(before, sizeof before, CLUSTER NODE, "127.0.0.1", "127.0.0.1", "master");
   snprintf(after, sizeof after, CLUSTER NODE, "fd00::1", "fd00::1", "master");
   change(before, "fd00::1", 1, after);
 }
 
+#define WORKER "[node]\nname = \"n2\"\naddress = \"%s\"\n%srole = \"worker\"\n" CLUSTER
+
+static void test_worker(void **state) {
+  (void)state;
+  char before[2000], after[2000];
+  snprintf(before, sizeof before, WORKER, "10.0.0.2", "", "10.0.0.1");
+  snprintf(after, sizeof after, WORKER, "10.0.0.7", "", "10.0.0.1");
+  change(before, "10.0.0.7", 1, after);
+  snprintf(after, sizeof after, WORKER, "10.0.0.2", "", "10.0.0.9");
+  apply(before, (struct node_address){.address = "10.0.0.9", .master = "n1"}, 1, after);
+  apply(before, (struct node_address){.address = "10.0.0.9", .master = "joined-later"}, 0, "");
+  snprintf(after, sizeof after, WORKER, "203.0.113.2", "behind_nat = true\n", "10.0.0.1");
+  apply(before, (struct node_address){.address = "203.0.113.2", .behind_nat = true}, 1, after);
+  change(after, "10.0.0.2", 1, before);
+}
+
+#define PUBLIC "[node]\nname = \"n1\"\naddress = \"%s\"\n%s" CLUSTER
+
+static void test_public_address(void **state) {
+  (void)state;
+  char plain[2000], with[2000], other[2000];
+  snprintf(plain, sizeof plain, PUBLIC, "10.0.0.1", "", "10.0.0.1");
+  snprintf(with, sizeof with, PUBLIC, "10.0.0.1", "public_address = \"203.0.113.1\"\n", "10.0.0.1");
+  apply(plain, (struct node_address){.address = "10.0.0.1", .public_address = "203.0.113.1"}, 1, with);
+  apply(with, (struct node_address){.address = "10.0.0.1", .public_address = "10.0.0.1"}, 1, plain);
+  snprintf(other, sizeof other, PUBLIC, "10.0.0.5", "public_address = \"203.0.113.1\"\n", "10.0.0.5");
+  change(with, "10.0.0.5", 1, other);
+}
+
 static void test_refused(void **state) {
   (void)state;
   char text[2000];
-  snprintf(text, sizeof text, NODE CLUSTER, "127.0.0.1", "worker", "127.0.0.1");
-  change(text, "10.0.0.1", -1, "is a worker");
   snprintf(text, sizeof text, "[node]\nname = \"n1\"\n" CLUSTER, "127.0.0.1");
-  change(text, "10.0.0.1", -1, "write address = \"10.0.0.1\" in both");
+  change(text, "10.0.0.1", -1, "write address = \"10.0.0.1\" there");
   snprintf(text, sizeof text, "[node]\naddress = \"\"\"127.0.0.1\"\"\"\n" CLUSTER, "127.0.0.1");
   change(text, "10.0.0.1", -1, "not a plain string");
   change("[node", "10.0.0.1", -1, "");
 }
 
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(test_change), cmocka_unit_test(test_refused)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(test_change), cmocka_unit_test(test_worker), cmocka_unit_test(test_public_address),
+                                     cmocka_unit_test(test_refused)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
