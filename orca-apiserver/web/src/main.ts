@@ -165,7 +165,9 @@ function open(): void {
   leaving.abort();
   leaving = new AbortController();
   clearTimeout(timer);
-  showNavigation(parseAddress().name);
+  const { name } = parseAddress();
+  if (!PAGES[name]?.live) watch(false); // an event would load the page a second time
+  showNavigation(name);
   void load(true);
 }
 
