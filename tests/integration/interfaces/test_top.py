@@ -1,4 +1,5 @@
 """`orcactl top`: what services use and answer, faster while somebody looks, and back again."""
+import contextlib
 import json
 import os
 import pty
@@ -86,14 +87,12 @@ def on_a_terminal(cluster, keys):
         else:
             top_.terminate()
         code = top_.wait(10)
-    os.set_blocking(master, False)
-    try:
-        shown += os.read(master, 65536)
-    except BlockingIOError:
-        pass
     after = termios.tcgetattr(slave)
-    os.close(master)
     os.close(slave)
+    with contextlib.suppress(OSError):  # EIO, once all is read
+        while more := os.read(master, 65536):
+            shown += more
+    os.close(master)
     return code, shown, before, during, after
 
 
