@@ -55,7 +55,9 @@ def test_a_removed_node_leaves_its_volume_lost_and_brings_back_an_old_copy():
         (c.dir / "n2").rename(c.dir / "n2-before")
         c.join("n2")
         wait_for(lambda: re.search(r"shop/data +n2 +old", c.ctl("volume", "list").stdout), message="the returned copy is an old one")
+        before = c.instances("db")[-1]["id"]
         c.ctl("restart", "shop/db")
+        wait_for(lambda: before not in [one["id"] for one in c.instances("db")], 30, message="it is replaced")
         runs_on(c, "n1")
         assert read(c) == "second"
         c.ctl("volume", "revert", "shop/data")
