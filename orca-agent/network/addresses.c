@@ -22,7 +22,8 @@
 #include "orca-agent/network/rtnetlink.h"
 
 #define MESSAGE_MAX 4096u
-#define ANNOUNCEMENTS 5 /* one with each beat: switches and hosts may miss the first */
+/* One with each beat, for 2 s: hosts may miss the first, and Linux overhears them for 1 s after it has learnt an address (its `locktime`). */
+#define ANNOUNCEMENTS 9
 #define HOOK "address-hook"
 #define HOOK_LIMIT (30 * NS_PER_SEC)
 #define AGAIN (5 * NS_PER_SEC) /* after a failure */
@@ -36,8 +37,8 @@ struct shared {
   uint32_t peers[ELECTION_NODES]; /* their addresses */
   struct address_election election;
   int64_t unable_until;
-  unsigned announce;
-  int link; /* where it is; 0: nowhere */
+  unsigned announce; /* how many are left */
+  int link;          /* where it is; 0: nowhere */
 };
 
 /* A running address-hook process. It is separate from struct shared, which is freed when the settings or the nodes change. */
@@ -54,6 +55,8 @@ struct addresses {
   struct shared **list;
   size_t count;
   struct hook *hooks; /* at most one for each address */
+  uint32_t *others;   /* the addresses of all other nodes */
+  size_t other_count;
   struct rtnetlink *rtnetlink;
   struct loop_timer beat, heard;
   struct proxy_check proxy;
@@ -159,23 +162,31 @@ static int ask_neighbour(const struct shared *s, int fd, uint32_t neighbour, str
                                                                                                       : err_errno(err, errno, "sending a datagram");
 }
 
-/* Asks for the other nodes and the gateway. */
-static int announce(const struct shared *s, struct err *err) {
+/* Asks for the other nodes and the gateway: who is asked believes it at once. */
+static int ask_neighbours(const struct shared *s, struct err *err) {
   struct sockaddr_in own = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(s->address)};
   struct kernel_state has = {0};
-  int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), rc = 0;
-  if (fd < 0 || bind(fd, (const struct sockaddr *)&own, sizeof own) < 0 || rtnetlink_read(s->all->rtnetlink, &has, err) < 0)
-    rc = err_errno(err, errno, "a socket");
-  for (unsigned i = 0; rc == 0 && i < s->election.count; i++)
-    if (i != s->election.self)
-      rc = ask_neighbour(s, fd, s->peers[i], err);
-  for (size_t i = 0; rc == 0 && i < has.entry_count; i++)
+  int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  bool ready = fd >= 0 && bind(fd, (const struct sockaddr *)&own, sizeof own) == 0 && rtnetlink_read(s->all->rtnetlink, &has, err) == 0;
+  int rc = ready ? 0 : err_errno(err, errno, "a socket");
+  for (size_t i = 0; ready && i < s->all->other_count; i++)
+    rc |= ask_neighbour(s, fd, s->all->others[i], err);
+  for (size_t i = 0; ready && i < has.entry_count; i++)
     if (has.entries[i].kind == KERNEL_ROUTE && !has.entries[i].range.prefix && has.entries[i].link == s->link && has.entries[i].via)
-      rc = ask_neighbour(s, fd, has.entries[i].via, err);
+      rc |= ask_neighbour(s, fd, has.entries[i].via, err);
   kernel_state_fini(&has);
   if (fd >= 0)
     close(fd);
   return rc;
+}
+
+static void announce(struct shared *s) {
+  struct err err;
+  if (!s->election.holds || !s->announce || !s->link)
+    return;
+  s->announce--;
+  if (ask_neighbours(s, &err) < 0 && !s->announce)
+    log_warn("a shared address was not announced: neighbours find it when they ask again", "ip", s->ip, "error", err.msg);
 }
 
 static struct kernel_entry entry_of(const struct shared *s) {
@@ -206,6 +217,7 @@ static void take(struct shared *s) {
   }
   s->election.holds = true;
   s->announce = s->by_hook ? 0 : ANNOUNCEMENTS;
+  announce(s);
   run_hook(s, true);
   update_status(s->all);
   report(s->all, "address.taken", "info", "this node has %s now", s->ip);
@@ -300,12 +312,6 @@ static void decide(struct shared *s) {
     release(s);
     break;
   }
-  if (s->election.holds && s->announce && s->link) {
-    struct err err;
-    s->announce--;
-    if (announce(s, &err) < 0 && !s->announce)
-      log_warn("a shared address was not announced: neighbours find it when they ask again", "ip", s->ip, "error", err.msg);
-  }
 }
 
 /* Only a node's own address counts: what it says of another is ignored. */
@@ -352,6 +358,8 @@ static void check_proxy(struct addresses *all) {
 static void on_time(void *arg) {
   struct addresses *all = arg;
   check_proxy(all);
+  for (size_t i = 0; i < all->count; i++)
+    announce(all->list[i]);
   decide_all(all);
   send_beats(all);
   loop_timer_in(all->a->loop, &all->beat, ELECTION_BEAT);
@@ -410,6 +418,7 @@ static void adopt(struct shared *s, struct shared *before) {
   s->election.holds = before->election.holds;
   s->election.began = before->election.began;
   s->link = before->link;
+  s->announce = before->announce;
   s->unable_until = before->unable_until;
   for (unsigned i = 0; i < s->election.count; i++)
     for (unsigned k = 0; k < before->election.count; k++)
@@ -417,10 +426,22 @@ static void adopt(struct shared *s, struct shared *before) {
         s->election.others[i] = before->election.others[k];
 }
 
+static void follow_others(struct addresses *all, const Node__Overlay *overlay) {
+  size_t count = overlay ? overlay->n_nodes : 0;
+  struct in_addr in;
+  free(all->others);
+  all->others = xcalloc(count + 1, sizeof *all->others);
+  all->other_count = 0;
+  for (size_t i = 0; i < count; i++)
+    if (strcmp(PB_STR(overlay->nodes[i]->name), all->a->core.node) != 0 && inet_pton(AF_INET, PB_STR(overlay->nodes[i]->address), &in) == 1)
+      all->others[all->other_count++] = ntohl(in.s_addr);
+}
+
 void addresses_follow(struct addresses *all, const Node__Overlay *overlay) {
   size_t wanted = overlay ? overlay->n_addresses : 0, count = 0;
   struct shared **list = xcalloc(wanted + 1, sizeof *list);
   struct err err;
+  follow_others(all, overlay);
   for (size_t i = 0; i < wanted; i++) {
     struct shared *s = new_shared(all, overlay, overlay->addresses[i]), *before = NULL;
     for (size_t k = 0; s && k < all->count; k++)
@@ -482,6 +503,7 @@ void addresses_close(struct addresses *all) {
   free(all->a->node.shared_addresses);
   all->a->node.shared_addresses = NULL;
   all->a->node.n_shared_addresses = 0;
+  free(all->others);
   free(all->list);
   free(all);
 }
