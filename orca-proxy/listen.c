@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/crypto/crypto.h"
+#include "common/doctor/port_owner.h"
 #include "common/socket_address.h"
 
 #define BACKLOG 4096
@@ -207,9 +208,12 @@ int listen_ensure(struct listen_sockets *s, enum front front, const struct liste
   while (s->count > before)
     close(s->list[--s->count].fd);
   inet_ntop(at.sa.sa_family, at.sa.sa_family == AF_INET ? (const void *)&at.in.sin_addr : (const void *)&at.in6.sin6_addr, text, sizeof text);
+  uint16_t port = ntohs(port_of(&at));
   if (front != FRONT_API)
-    return err_errno(err, why, "listen on port %u", ntohs(port_of(&at)));
-  return err_errno(err, why, at.sa.sa_family == AF_INET ? "listen for the API on %s:%u" : "listen for the API on [%s]:%u", text, ntohs(port_of(&at)));
+    err_errno(err, why, "listen on port %u", port);
+  else
+    err_errno(err, why, at.sa.sa_family == AF_INET ? "listen for the API on %s:%u" : "listen for the API on [%s]:%u", text, port);
+  return port_owner_explain(err, IPPROTO_TCP, port);
 }
 
 void listen_adopt(struct listen_sockets *s, int fd) {

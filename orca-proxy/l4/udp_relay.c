@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/crypto/crypto.h"
+#include "common/doctor/port_owner.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "orca-proxy/l4/udp_clients.h"
@@ -503,8 +504,10 @@ int udp_relay_set(struct udp_relay *r, struct udp_routes *routes, struct err *er
     bool ok = true;
     for (unsigned k = 0; k < count && ok; k++)
       ok = open_place(change, &at[k], port) == 0;
-    if (!ok && rc == 0)
+    if (!ok && rc == 0) {
       rc = err_errno(err, errno, "listen on UDP port %u", port);
+      port_owner_explain(err, IPPROTO_UDP, port);
+    }
     if (ok)
       wanted[port / 64] |= bit;
   }

@@ -55,7 +55,8 @@ static void check_proxy(struct api *api, const struct route_table *table, const 
   if (!p || !p->connected)
     doctor_add(r, DOCTOR_WRONG, "proxy", "`systemctl status orca-proxy` there", "the proxy of %s is not connected", node);
   else if (*p->fault)
-    doctor_add(r, DOCTOR_WRONG, "proxy", "free the port it needs, or change [proxy] in cluster.toml", "the proxy of %s can't %.200s", node, p->fault);
+    doctor_add(r, DOCTOR_WRONG, "proxy", "free the port, or choose another: in the service, or in [proxy] of cluster.toml",
+               "the proxy of %s can't %.200s", node, p->fault);
   else if (p->acked < table->version)
     doctor_add(r, DOCTOR_WARNING, "proxy", "wait a moment, then check its log", "the proxy of %s has not loaded the newest routes", node);
   if (!p || !p->certificate_ends_ms)
