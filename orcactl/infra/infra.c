@@ -260,6 +260,20 @@ void infra_deploy_path(const struct ctl *ctl, const char *more, char out[128]) {
            prune && *prune ? "&allow_empty=true" : "");
 }
 
+int infra_check(struct ctl *ctl, const char *dir) {
+  struct err err;
+  struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  int rc = CTL_OK;
+  if (spec_read_environment(dir, "", &set, &faults, &err) < 0) {
+    key_location_refine(dir, &set, &faults);
+    rc = report_conflict(ctl, dir, &faults, &err);
+  }
+  spec_set_free(&set);
+  spec_faults_free(&faults);
+  return rc;
+}
+
 int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body) {
   struct err err;
   struct spec_set set = {0};

@@ -113,7 +113,7 @@ int cluster_plan_check_ports(const struct server *servers, size_t count, struct 
 
 /* ---- the containers' network ---- */
 
-/* What is wrong with the rest of the file, the deploy says. */
+/* The file has been checked, if there is one. */
 static int read_overlay(const char *dir, struct server_overlay *ret, bool *ret_has_section, struct err *err) {
   char path[PATH_MAX];
   struct buf text = BUF_INIT((size_t)4 << 20);

@@ -84,6 +84,12 @@ def test_all_servers_are_checked_before_one_is_changed(cloud):
     s1.sh("nft delete table ip wall")
     assert refused.returncode == 1 and f"can't connect to {PRIVATE}.11:6881" in refused.stderr, refused
 
+    (cloud.infra / "services/shop").mkdir(parents=True)
+    (cloud.infra / "cluster.toml").write_text("[overlay]\nencrypt = true\n")
+    refused = run_setup(cloud, cloud.all)
+    shutil.rmtree(cloud.infra)
+    assert refused.returncode and "cluster.toml:2:11: overlay.encrypt: expected a string" in refused.stderr, refused
+
     refused = run_setup(cloud, cloud.all, "--network 10.200.0.0/24")
     assert refused.returncode == 1 and f"has no address in 10.200.0.0/24; it has {PRIVATE}.11" in refused.stderr, refused
     assert not any(s.sh("ls /usr/bin/orcactl", check=False) for s in cloud.all)

@@ -15,6 +15,7 @@
 #include "orcactl/commands/access/token_join.h"
 #include "orcactl/connect/context.h"
 #include "orcactl/core/api.h"
+#include "orcactl/infra/infra.h"
 #include "orcactl/setup/cluster_plan.h"
 #include "orcactl/setup/run_program.h"
 #include "orcactl/views/view.h"
@@ -353,7 +354,11 @@ static int write_infra(struct ctl *ctl, const char *dir, struct err *err) {
 
 static int deploy(const struct ctl *ctl, const char *dir, struct err *err) {
   const char *const argv[] = {"/proc/self/exe", "-C", dir, "--context", ctl->context.name, "deploy", NULL};
-  return run_program(argv, err);
+  if (run_program(argv, err) == 0)
+    return 0;
+  return err->sys_errno ? -1
+                        : err_set(err, err->code,
+                                  "the cluster runs, but the deploy of %.200s has failed. Remove the cause above, then run `orcactl deploy`", dir);
 }
 
 /* Waits for the certificates of all services, and says what it waits for. Fails at once for a name for which none is ordered. */
@@ -408,6 +413,13 @@ static int check_name(const struct server *servers, int index, struct err *err) 
   return 0;
 }
 
+/* Files that are there are deployed at the end. */
+static int check_infra(struct ctl *ctl) {
+  char path[PATH_MAX];
+  snprintf(path, sizeof path, "%s/cluster.toml", infra_dir(ctl));
+  return access(path, F_OK) == 0 ? infra_check(ctl, infra_dir(ctl)) : CTL_OK;
+}
+
 /* All of them, before anything is changed on one. */
 static int check_servers(struct ctl *ctl, struct server *servers) {
   int failed = 0;
@@ -425,7 +437,9 @@ static int check_servers(struct ctl *ctl, struct server *servers) {
 static int set_up(struct ctl *ctl, struct server *servers) {
   struct err err;
   const struct server *node = NULL;
-  int code = check_servers(ctl, servers);
+  int code = check_infra(ctl);
+  if (code == CTL_OK)
+    code = check_servers(ctl, servers);
   if (code != CTL_OK)
     return code;
   if (find_node(ctl, servers, &node, &err) < 0 || open_cluster(ctl, servers, node, &err) < 0)
