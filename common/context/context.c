@@ -17,7 +17,6 @@
 #include "common/file.h"
 #include "common/file_tree.h"
 
-#define IGNORE_FILE ".dockerignore"
 #define IGNORE_MAX ((size_t)1 << 20)
 #define LIST_MAX ((size_t)256 << 20) /* names of all files */
 

@@ -10,8 +10,7 @@
 
 #define STEPS_MAX 20000u /* of one comparison: many ** in a pattern would take very long */
 
-/* Takes out "." and empty parts, and resolves "..". In place. */
-static void clean(char *path) {
+void context_path_clean(char *path) {
   char *to = path;
   for (const char *from = path; *from;) {
     size_t n = strcspn(from, "/");
@@ -47,7 +46,7 @@ void ignore_read(struct ignore *ignore, const char *text, size_t len) {
     line = next;
     if (!pattern)
       continue;
-    clean(pattern);
+    context_path_clean(pattern);
     if (!*pattern) { /* "." alone would leave out everything, and Docker ignores it */
       free(pattern);
       continue;

@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#define IGNORE_FILE ".dockerignore" /* NAME.dockerignore beside the Dockerfile NAME takes its place */
+
 struct ignore_rule {
   char *pattern; /* without ! and slashes at its ends */
   bool keeps;    /* !PATTERN */
@@ -19,5 +21,8 @@ void ignore_read(struct ignore *ignore, const char *text, size_t len);
 /* path: relative to the context, without a slash at its ends. */
 bool ignore_matches(const struct ignore *ignore, const char *path);
 void ignore_free(struct ignore *ignore);
+
+/* Makes a path relative to the context, in place: takes out "." and empty parts, and resolves "..", which ends at the top. */
+void context_path_clean(char *path);
 
 #endif

@@ -1,156 +1,173 @@
 #include "orca-agent/builds/build_limits.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <limits.h>
-#include <stdbool.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "common/alloc.h"
-#include "orca-agent/tools/tool_container.h"
+#include "common/file.h"
+#include "orca-agent/builds/build_cgroup.h"
 
-#define PERIOD 100000u  /* µs */
-#define ROOT "/cgroups" /* where the container has the machine's */
-#define EVERY_NS 50000000
+#define PERIOD 100000u /* µs */
+#define EVERY_MS 25
+#define FAILURES_MAX 8 /* rounds in a row: writes also fail while a step's group is being removed */
+#define PROC_TEXT_MAX 8192
 
-/* 0 also when the file, and so the controller, is not there. */
-static int write_value(const char *group, const char *file, const char *value) {
+struct limit {
+  const char *controller;
+  int (*set)(const char *group, bool v2, uint64_t value, struct err *err); /* value 0: no limit */
+  uint64_t value;
+  bool found;
+  struct build_cgroup steps;
+  unsigned failures;
+};
+
+/* ---- one group ---- */
+
+static int write_value(const char *group, const char *file, const char *value, struct err *err) {
   char path[PATH_MAX];
-  if (snprintf(path, sizeof path, "%s/%s", group, file) >= (int)sizeof path)
-    return -1;
+  snprintf(path, sizeof path, "%.4000s/%.80s", group, file);
   int fd = open(path, O_WRONLY | O_CLOEXEC);
-  if (fd < 0)
-    return access(path, F_OK) == 0 ? -1 : 0;
-  ssize_t n = write(fd, value, strlen(value));
-  close(fd);
-  return n < 0 ? -1 : 0;
-}
-
-/* Only what leaves a core idle goes to this group. Linux before 5.15 knows but weights, of which these are the lowest. */
-static int put_last(const char *group) {
-  char path[PATH_MAX];
-  snprintf(path, sizeof path, "%.4000s/cpu.idle", group);
-  return access(path, F_OK) == 0 ? write_value(group, "cpu.idle", "1")
-                                 : write_value(group, "cpu.shares", "2") | write_value(group, "cpu.weight", "1");
-}
-
-/* Names of both versions of control groups: each has one of them. */
-static int limit(const char *group, uint64_t memory, uint32_t cpu_milli) {
-  char bytes[32], quota[16], whole[40], period[16];
-  snprintf(bytes, sizeof bytes, "%" PRIu64, memory);
-  snprintf(quota, sizeof quota, "%u", cpu_milli * (PERIOD / 1000));
-  snprintf(period, sizeof period, "%u", PERIOD);
-  snprintf(whole, sizeof whole, "%s %s", quota, period);
-  int rc = write_value(group, "memory.limit_in_bytes", bytes) | write_value(group, "memory.max", bytes);
-  rc |= write_value(group, "cpu.cfs_period_us", period) | write_value(group, "cpu.cfs_quota_us", quota) | write_value(group, "cpu.max", whole);
-  rc |= put_last(group);
-  write_value(group, "memory.memsw.limit_in_bytes", bytes); /* not on machines without swap accounting */
-  write_value(group, "memory.swap.max", "0");
-  return rc ? -1 : 0;
-}
-
-/* Docker puts the steps below docker/buildkit, or beside the others as system.slice:docker:ID where systemd manages the groups. */
-static int limit_below(const char *root, uint64_t memory, uint32_t cpu_milli) {
-  static const char prefix[] = "system.slice:docker:";
-  char path[PATH_MAX];
-  snprintf(path, sizeof path, "%.3900s/docker/buildkit", root);
-  int rc = access(path, F_OK) == 0 ? limit(path, memory, cpu_milli) : 0;
-  snprintf(path, sizeof path, "%.3900s/" BUILD_GROUP, root);
-  rc |= put_last(path);
-  snprintf(path, sizeof path, "%.3900s/" BUILD_SLICE, root);
-  rc |= put_last(path);
-  DIR *dir = opendir(root);
-  for (const struct dirent *e; dir && (e = readdir(dir));) {
-    if (strncmp(e->d_name, prefix, sizeof prefix - 1) != 0)
-      continue;
-    snprintf(path, sizeof path, "%.3800s/%.250s", root, e->d_name);
-    rc |= limit(path, memory, cpu_milli);
-  }
-  if (dir)
-    closedir(dir);
+  int rc = fd < 0 || write(fd, value, strlen(value)) < 0 ? err_errno(err, errno, "/sys/fs/cgroup%s", path + strlen(BUILD_LIMITS_ROOT)) : 0;
+  if (fd >= 0)
+    close(fd);
   return rc;
 }
 
-/* Each step may have a new group. */
-static int limit_all(uint64_t memory, uint32_t cpu_milli) {
-  static const char *const roots[] = {ROOT, ROOT "/memory", ROOT "/cpu"}; /* the latter two in version 1 */
+/* For a file that not every kernel has. */
+static int write_optional(const char *group, const char *file, const char *value, struct err *err) {
+  return write_value(group, file, value, err) < 0 && err->sys_errno != ENOENT ? -1 : 0;
+}
+
+static int set_memory(const char *group, bool v2, uint64_t bytes, struct err *err) {
+  char text[32];
+  if (bytes)
+    snprintf(text, sizeof text, "%" PRIu64, bytes);
+  else
+    snprintf(text, sizeof text, v2 ? "max" : "-1");
+  if (v2)
+    return write_optional(group, "memory.swap.max", bytes ? "0" : "max", err) < 0 ? -1 : write_value(group, "memory.max", text, err);
+  /* The limit with swap can't be below the one without: it is raised first, but lowered last. */
+  bool swap_set = write_optional(group, "memory.memsw.limit_in_bytes", text, err) == 0;
+  if (write_value(group, "memory.limit_in_bytes", text, err) < 0)
+    return -1;
+  return swap_set ? 0 : write_optional(group, "memory.memsw.limit_in_bytes", text, err);
+}
+
+/* The group gets only the time that its siblings leave. Linux before 5.15 has only weights. */
+static int set_priority(const char *group, bool v2, bool low, struct err *err) {
+  if (write_value(group, "cpu.idle", low ? "1" : "0", err) == 0)
+    return 0;
+  return v2 ? write_value(group, "cpu.weight", low ? "1" : "100", err) : write_value(group, "cpu.shares", low ? "2" : "1024", err);
+}
+
+static int set_cpu(const char *group, bool v2, uint64_t milli, struct err *err) {
+  char text[32];
+  if (milli)
+    snprintf(text, sizeof text, "%" PRIu64, milli * (PERIOD / 1000)); /* of the period that new groups have */
+  else
+    snprintf(text, sizeof text, v2 ? "max" : "-1");
+  return set_priority(group, v2, milli != 0, err) < 0 ? -1 : write_value(group, v2 ? "cpu.max" : "cpu.cfs_quota_us", text, err);
+}
+
+/* ---- all steps ---- */
+
+static int apply(const struct limit *l, uint64_t value, struct err *err) {
+  char path[PATH_MAX];
+  snprintf(path, sizeof path, BUILD_LIMITS_ROOT "%.3000s", l->steps.path);
+  if (!l->steps.shared) /* made before the first step, which then is never without its limit */
+    return mkdir(path, 0755) < 0 && errno != EEXIST ? err_errno(err, errno, "/sys/fs/cgroup%s", l->steps.path)
+                                                    : l->set(path, l->steps.v2, value, err);
+  DIR *dir = opendir(path);
+  if (!dir)
+    return err_errno(err, errno, "/sys/fs/cgroup%s", l->steps.path);
+  struct err why;
   int rc = 0;
-  for (size_t i = 0; i < sizeof roots / sizeof *roots; i++)
-    rc |= access(roots[i], F_OK) == 0 ? limit_below(roots[i], memory, cpu_milli) : 0;
+  for (const struct dirent *e; (e = readdir(dir));) {
+    snprintf(path, sizeof path, BUILD_LIMITS_ROOT "%.3000s/%.255s", l->steps.path, e->d_name);
+    if (build_cgroup_is_step(e->d_name) && l->set(path, l->steps.v2, value, &why) < 0) {
+      *err = why;
+      rc = -1;
+    }
+  }
+  closedir(dir);
   return rc;
+}
+
+static void warn(const struct limit *l, const struct err *err) {
+  printf("[build] %s is not applied: %s\n", l->controller, err->msg);
+}
+
+/* Warns once. */
+static void keep(struct limit *l, bool first) {
+  struct err err;
+  if (!l->found)
+    return;
+  bool ok = apply(l, l->value, &err) == 0;
+  if (l->failures == FAILURES_MAX)
+    return;
+  l->failures = ok ? 0 : first && !l->steps.shared ? FAILURES_MAX : l->failures + 1;
+  if (l->failures == FAILURES_MAX)
+    warn(l, &err);
+}
+
+/* ---- the program ---- */
+
+/* Neither a rootless engine nor one in a container, which has a second pid. */
+static bool is_system_dockerd(const char *pid) {
+  char path[300], status[PROC_TEXT_MAX], alone[300];
+  snprintf(path, sizeof path, "/proc/%.255s/status", pid);
+  snprintf(alone, sizeof alone, "\nNSpid:\t%.255s\n", pid);
+  return file_read_start(path, status, sizeof status) > 0 && strncmp(status, "Name:\tdockerd\n", 14) == 0 && strstr(status, "\nUid:\t0\t") &&
+         strstr(status, alone);
+}
+
+static void read_groups_of_dockerd(char out[PROC_TEXT_MAX]) {
+  DIR *proc = opendir("/proc");
+  *out = 0;
+  for (const struct dirent *e; proc && !*out && (e = readdir(proc));) {
+    char path[300];
+    snprintf(path, sizeof path, "/proc/%.255s/cgroup", e->d_name);
+    if (*e->d_name >= '1' && *e->d_name <= '9' && is_system_dockerd(e->d_name))
+      file_read_start(path, out, PROC_TEXT_MAX);
+  }
+  if (proc)
+    closedir(proc);
 }
 
 int build_limits_main(char **argv) {
-  uint64_t memory = strtoull(argv[1], NULL, 10), rounds = strtoull(argv[3], NULL, 10) * 1000000 / EVERY_NS;
-  uint32_t cpu_milli = (uint32_t)strtoul(argv[2], NULL, 10);
-  bool said = false;
-  for (; rounds; rounds--) {
-    if (limit_all(memory, cpu_milli) < 0 && !said) {
-      said = true;
-      fputs("a control group can't be written\n", stderr);
-    }
-    nanosleep(&(struct timespec){.tv_nsec = EVERY_NS}, NULL);
+  struct limit limits[] = {{.controller = "memory", .set = set_memory, .value = strtoull(argv[1], NULL, 10)},
+                           {.controller = "cpu", .set = set_cpu, .value = strtoull(argv[2], NULL, 10)}};
+  const size_t count = sizeof limits / sizeof *limits;
+  char own[PROC_TEXT_MAX], dockerd[PROC_TEXT_MAX];
+  struct err err;
+  sigset_t end;
+  sigemptyset(&end);
+  sigaddset(&end, SIGTERM);
+  sigprocmask(SIG_BLOCK, &end, NULL);
+  setvbuf(stdout, NULL, _IOLBF, 0);
+  file_read_start("/proc/self/cgroup", own, sizeof own); /* empty after an error, which build_cgroup_find() reports */
+  read_groups_of_dockerd(dockerd);
+  for (struct limit *l = limits; l < limits + count; l++) {
+    l->found = build_cgroup_find(l->controller, own, dockerd, &l->steps, &err) == 0;
+    if (!l->found)
+      warn(l, &err);
+    keep(l, true);
   }
-  return said;
-}
-
-/* ---- its container ---- */
-
-struct build_limiter {
-  struct agent *a;
-  void (*done)(void *arg, const char *error);
-  void *arg;
-  bool started, stopped;
-  char name[AGENT_NAME_MAX];
-};
-
-static json_t *body(const struct agent_core *core, const struct build_limits *limits) {
-  json_t *args = json_pack("[s, o, o, o]", "limit-builds", json_sprintf("%" PRIu64, limits->memory), json_sprintf("%u", limits->cpu_milli),
-                           json_sprintf("%" PRIu64, limits->timeout_ms));
-  json_t *mounts = json_pack("[o]", tool_container_bind("/sys/fs/cgroup", ROOT, false));
-  return tool_container_json(core, NULL, args, mounts, json_pack("{s:b}", "AutoRemove", 1));
-}
-
-static void on_removed(void *arg, const struct docker_reply *reply) {
-  (void)reply; /* it ends by itself, too */
-  free(arg);
-}
-
-static void remove_container(struct build_limiter *l) {
-  if (l->a->closing)
-    free(l);
-  else
-    docker_ask(l->a->docker, on_removed, l, 60 * NS_PER_SEC, NULL, "DELETE", "/containers/%s?force=1&v=1", l->name);
-}
-
-static void on_started(void *arg, const char *id, const char *error) {
-  struct build_limiter *l = arg;
-  (void)id;
-  l->started = true;
-  if (l->stopped)
-    remove_container(l);
-  else
-    l->done(l->arg, *error ? error : NULL);
-}
-
-struct build_limiter *build_limiter_start(struct agent *a, const struct build_limits *limits, void (*done)(void *arg, const char *error), void *arg) {
-  struct build_limiter *l = xcalloc(1, sizeof *l);
-  *l = (struct build_limiter){.a = a, .done = done, .arg = arg};
-  /* The container of the build before may still be being removed. */
-  snprintf(l->name, sizeof l->name, "orca-%s-%s-build-limits-%" PRId64, a->core.cluster8, a->core.node, loop_now(a->loop) / NS_PER_MS);
-  tool_container_start(a, l->name, body(&a->core, limits), on_started, l);
-  return l;
-}
-
-void build_limiter_stop(struct build_limiter *l) {
-  if (!l)
-    return;
-  l->stopped = true;
-  if (l->started) /* else on_started() does it */
-    remove_container(l);
+  puts(BUILD_LIMITS_READY);
+  const struct timespec pause = {.tv_nsec = EVERY_MS * 1000000L};
+  for (uint64_t rounds = strtoull(argv[3], NULL, 10) / EVERY_MS + 1; rounds && sigtimedwait(&end, NULL, &pause) < 0; rounds--)
+    for (size_t i = 0; i < count; i++)
+      keep(&limits[i], false);
+  int status = 0;
+  for (size_t i = 0; i < count; i++) /* a parent stays, and would limit `docker build` too */
+    status |= limits[i].found && !limits[i].steps.shared && apply(&limits[i], 0, &err) < 0;
+  return status;
 }

@@ -1,9 +1,12 @@
 #include "orca-agent/builds/build_output.h"
 
+#include <ctype.h>
+#include <inttypes.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
@@ -14,8 +17,7 @@
 
 #define TRACE "moby.buildkit.trace"
 #define TRACE_MAX ((size_t)1 << 20)
-
-/* ---- BuildKit ---- */
+#define API_WITH_HEREDOCS 42u /* Docker 23 */
 
 /* Whether the step was not named before. */
 static bool is_new(struct build_output *o, const char *digest) {
@@ -52,28 +54,56 @@ static void read_trace(struct build_output *o, const char *base64, struct buf *t
   free(data);
 }
 
-/* ---- both builders ---- */
-
 void build_output_read(struct build_output *o, const json_t *line, struct buf *text) {
-  const char *stream = json_text(line, "stream"), *status = json_text(line, "status"), *error = json_text(line, "error");
+  const char *error = json_text(line, "error");
   const char *image = json_text(json_object_get(line, "aux"), "ID");
   if (strcmp(json_text(line, "id"), TRACE) == 0)
     read_trace(o, json_text(line, "aux"), text);
-  buf_add_str(text, stream);
-  if (*status && !json_object_get(line, "progressDetail")) /* of a pull; its progress would be hundreds of lines */
-    buf_printf(text, "%s\n", status);
+  buf_add_str(text, json_text(line, "stream")); /* warnings of the engine */
   if (image_ref_is_id(image))
     snprintf(o->image, sizeof o->image, "%s", image);
   if (*error && !o->error[0]) {
-    snprintf(o->error, sizeof o->error, "%.500s", error);
+    size_t len = strlen(error); /* a step's error has its whole command, and the exit code behind it */
+    if (len < sizeof o->error)
+      snprintf(o->error, sizeof o->error, "%.511s", error);
+    else
+      snprintf(o->error, sizeof o->error, "%.300s ... %.200s", error, error + len - 200);
     pb_make_utf8(o->error);
   }
 }
 
-bool build_output_was_killed(const struct build_output *o) {
-  return strstr(o->error, "returned a non-zero code: 137") || strstr(o->error, "exit code: 137");
+/* ---- causes ---- */
+
+/* Returns the number of the first RUN, COPY or ADD line with a heredoc, or 0. */
+static unsigned find_heredoc(const char *text, size_t len) {
+  unsigned number = 1;
+  for (const char *end = text + len; text < end; number++) {
+    const char *stop = memchr(text, '\n', (size_t)(end - text));
+    size_t n = (size_t)((stop ? stop : end) - text);
+    char line[1024];
+    snprintf(line, sizeof line, "%.*s", n < sizeof line ? (int)n : (int)sizeof line - 1, text);
+    const char *word = line + strspn(line, " \t"), *mark = strstr(word, "<<");
+    bool takes = strncasecmp(word, "RUN ", 4) == 0 || strncasecmp(word, "COPY ", 5) == 0 || strncasecmp(word, "ADD ", 4) == 0;
+    if (takes && mark && (isalpha((uint8_t)mark[2]) || (mark[2] && strchr("-\"'_", mark[2]))))
+      return number;
+    text += n + (stop != NULL);
+  }
+  return 0;
 }
 
-bool build_output_needs_buildkit(const struct build_output *o) {
-  return strstr(o->error, "BuildKit") || strstr(o->error, "buildkit");
+void build_output_explain(struct build_output *o, const struct build_setting *setting) {
+  static const char remedy[] = "begin the Dockerfile with the line `# syntax=docker/dockerfile:1`, or install";
+  char said[sizeof o->error];
+  memcpy(said, o->error, sizeof said);
+  bool syntax = strcasestr(said, "parse error");
+  unsigned heredoc = syntax && setting->api < API_WITH_HEREDOCS ? find_heredoc(setting->dockerfile, setting->dockerfile_len) : 0;
+  if (strstr(said, "exit code: 137") || strstr(said, "did not complete successfully: cannot allocate memory"))
+    snprintf(o->error, sizeof o->error, "a step was killed, most likely since it was out of memory: [build] memory allows %" PRIu64 " MiB",
+             setting->memory >> 20);
+  else if (heredoc)
+    snprintf(o->error, sizeof o->error, "line %u of the Dockerfile has a heredoc, which Docker %.40s does not know: %s Docker 23 or newer (%.250s)",
+             heredoc, setting->version, remedy, said);
+  else if (syntax && strcasestr(said, "unknown flag"))
+    snprintf(o->error, sizeof o->error, "%.250s: if the flag is newer than Docker %.40s, %s a newer Docker", said, setting->version, remedy);
+  pb_make_utf8(o->error);
 }

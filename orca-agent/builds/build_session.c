@@ -6,20 +6,25 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/alloc.h"
 #include "common/buf.h"
 #include "common/bus/pb.h"
+#include "common/context/ignore.h"
 #include "common/crypto/crypto.h"
 #include "common/http/upgrade.h"
 #include "common/list.h"
+#include "orca-agent/builds/file_sync.h"
 #include "orca-agent/docker/docker.h"
 
 #define GET_SECRET "/moby.buildkit.secrets.v1.Secrets/GetSecret"
 #define GET_LOGIN "/moby.filesync.v1.Auth/Credentials"
+#define GET_FILES "/moby.filesync.v1.FileSync/DiffCopy"
 #define CHECK "/grpc.health.v1.Health/Check"
-#define QUESTION_MAX ((size_t)16 << 10)
+#define QUESTION_MAX ((size_t)64 << 10)
+#define OUT_HIGH ((size_t)256 << 10) /* files wait while so much is not sent yet */
 #define OUT_MAX ((size_t)4 << 20)
 #define FRAME 5u /* a message begins with whether it is compressed, and its length */
 #define GRPC_NOT_FOUND "5"
@@ -30,6 +35,10 @@ struct question { /* one call of Docker */
   struct buf body;
   struct buf answer;
   size_t sent;
+  bool wants_dockerfile; /* of GET_FILES; else the context */
+  size_t paths;          /* how many it is limited to; 0: it wants all */
+  bool wants_ignore_file;
+  struct file_sync sync;
   struct question *next, *prev;
 };
 
@@ -44,6 +53,7 @@ struct build_session {
   struct question *questions;
   struct buf out;
   const Node__BuildImage *build;
+  const struct context_index *context;
   void (*ready)(void *arg, const char *why);
   void *arg;
 };
@@ -124,6 +134,48 @@ static const char *answer(const struct build_session *s, struct question *q) {
   return "0";
 }
 
+/* ---- files ---- */
+
+static bool is_for_files(const struct question *q) {
+  return strcmp(q->path, GET_FILES) == 0;
+}
+
+/* BuildKit picks what it needs from more than it has asked for. It asks for the ignore file alone at first, which is worth the exception. */
+static void choose_files(const struct context_index *context, struct question *q) {
+  const struct context_file *ignore = context_index_find(context, IGNORE_FILE);
+  if (q->wants_dockerfile)
+    q->sync = (struct file_sync){.files = &context->dockerfile, .count = 1};
+  else if (q->paths == 1 && q->wants_ignore_file && (!ignore || S_ISREG(ignore->mode)))
+    q->sync = (struct file_sync){.files = ignore, .count = ignore != NULL};
+  else
+    q->sync = (struct file_sync){.files = context->files, .count = context->count};
+}
+
+static bool receive_packets(struct question *q) {
+  size_t at = 0;
+  for (size_t len; q->body.len - at >= FRAME; at += FRAME + len) {
+    const uint8_t *frame = q->body.data + at;
+    len = (size_t)frame[1] << 24 | (size_t)frame[2] << 16 | (size_t)frame[3] << 8 | frame[4];
+    if (len > q->body.len - at - FRAME)
+      break;
+    if (frame[0] || !file_sync_receive(&q->sync, frame + FRAME, len))
+      return false;
+  }
+  buf_consume(&q->body, at);
+  return true;
+}
+
+/* Replaces the answer, which is sent, by the next packet, if there is one now. */
+static void next_packet(struct question *q) {
+  buf_reset(&q->answer);
+  q->sent = 0;
+  begin_message(&q->answer);
+  if (file_sync_next(&q->sync, &q->answer))
+    end_message(&q->answer);
+  else
+    q->sent = q->answer.len;
+}
+
 /* ---- callbacks of nghttp2 ---- */
 
 #define FIELD(name_, value_, len_)                                                                                                                   \
@@ -136,6 +188,7 @@ static void question_free(struct build_session *s, struct question *q) {
   DLIST_REMOVE(s->questions, q);
   buf_wipe(&q->answer);
   buf_free(&q->body);
+  file_sync_fini(&q->sync);
   free(q);
 }
 
@@ -150,14 +203,25 @@ static int on_begin(nghttp2_session *http2, const nghttp2_frame *frame, void *ar
   return nghttp2_session_set_stream_user_data(http2, frame->hd.stream_id, q) == 0 ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
 }
 
+static bool is_text(const uint8_t *data, size_t len, const char *text) {
+  return len == strlen(text) && memcmp(data, text, len) == 0;
+}
+
 static int on_header(nghttp2_session *http2, const nghttp2_frame *frame, const uint8_t *name, size_t name_len, const uint8_t *value, size_t value_len,
                      uint8_t flags, void *arg) {
   struct question *q = nghttp2_session_get_stream_user_data(http2, frame->hd.stream_id);
   (void)flags;
   (void)arg;
-  if (q && name_len == 5 && memcmp(name, ":path", 5) == 0 && value_len < sizeof q->path) {
+  if (!q)
+    return 0;
+  if (is_text(name, name_len, ":path") && value_len < sizeof q->path) {
     memcpy(q->path, value, value_len);
     q->path[value_len] = 0;
+  } else if (is_text(name, name_len, "dir-name")) {
+    q->wants_dockerfile = is_text(value, value_len, "dockerfile");
+  } else if (is_text(name, name_len, "followpaths")) {
+    q->paths++;
+    q->wants_ignore_file = is_text(value, value_len, IGNORE_FILE);
   }
   return 0;
 }
@@ -166,17 +230,31 @@ static int on_data(nghttp2_session *http2, uint8_t flags, int32_t id, const uint
   struct question *q = nghttp2_session_get_stream_user_data(http2, id);
   (void)flags;
   (void)arg;
-  return !q || buf_add(&q->body, data, len) == 0 ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
+  if (!q)
+    return 0;
+  if (buf_add(&q->body, data, len) < 0)
+    return NGHTTP2_ERR_CALLBACK_FAILURE;
+  if (!is_for_files(q))
+    return 0;
+  if (!receive_packets(q))
+    return nghttp2_submit_rst_stream(http2, NGHTTP2_FLAG_NONE, id, NGHTTP2_CANCEL) == 0 ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
+  return nghttp2_session_resume_data(http2, id) == NGHTTP2_ERR_NOMEM ? NGHTTP2_ERR_CALLBACK_FAILURE : 0; /* it need not have been waiting */
 }
 
 static ssize_t next_data(nghttp2_session *http2, int32_t id, uint8_t *to, size_t max, uint32_t *flags, nghttp2_data_source *source, void *arg) {
   static const nghttp2_nv trailers[] = {FIXED("grpc-status", "0")};
   struct question *q = source->ptr;
-  size_t left = q->answer.len - q->sent, n = left < max ? left : max;
   (void)arg;
+  if (is_for_files(q) && q->sent == q->answer.len)
+    next_packet(q);
+  if (buf_failed(&q->answer))
+    return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+  size_t left = q->answer.len - q->sent, n = left < max ? left : max;
+  if (!left)
+    return NGHTTP2_ERR_DEFERRED;
   memcpy(to, q->answer.data + q->sent, n);
   q->sent += n;
-  if (q->sent == q->answer.len) {
+  if (q->sent == q->answer.len && (!is_for_files(q) || q->sync.done)) {
     *flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
     if (nghttp2_submit_trailer(http2, id, trailers, 1) != 0)
       return NGHTTP2_ERR_CALLBACK_FAILURE;
@@ -185,10 +263,14 @@ static ssize_t next_data(nghttp2_session *http2, int32_t id, uint8_t *to, size_t
 }
 
 static int on_frame(nghttp2_session *http2, const nghttp2_frame *frame, void *arg) {
-  struct question *q = frame->hd.flags & NGHTTP2_FLAG_END_STREAM ? nghttp2_session_get_stream_user_data(http2, frame->hd.stream_id) : NULL;
-  if (!q || (frame->hd.type != NGHTTP2_DATA && frame->hd.type != NGHTTP2_HEADERS))
+  const struct build_session *s = arg;
+  struct question *q = nghttp2_session_get_stream_user_data(http2, frame->hd.stream_id);
+  bool headers = frame->hd.type == NGHTTP2_HEADERS, last = (headers || frame->hd.type == NGHTTP2_DATA) && frame->hd.flags & NGHTTP2_FLAG_END_STREAM;
+  if (!q || !(is_for_files(q) ? headers && frame->headers.cat == NGHTTP2_HCAT_REQUEST : last)) /* files are a stream in both directions */
     return 0;
-  const char *status = answer(arg, q);
+  if (is_for_files(q))
+    choose_files(s->context, q);
+  const char *status = is_for_files(q) ? "0" : answer(s, q);
   const nghttp2_nv good[] = {FIXED(":status", "200"), FIXED("content-type", "application/grpc")};
   const nghttp2_nv bad[] = {good[0], good[1], FIELD("grpc-status", status, strlen(status))};
   const nghttp2_data_provider provider = {.source.ptr = q, .read_callback = next_data};
@@ -222,11 +304,12 @@ static void end(struct build_session *s, const char *why) {
 static int write_out(struct build_session *s) {
   const uint8_t *data;
   ssize_t n = 0;
-  while (s->http2 && (n = nghttp2_session_mem_send(s->http2, &data)) > 0)
+  while (s->out.len < OUT_HIGH && (n = nghttp2_session_mem_send(s->http2, &data)) > 0)
     buf_add(&s->out, data, (size_t)n);
   if (n < 0 || buf_failed(&s->out) || buf_send(&s->out, s->fd) < 0)
     return -1;
-  return loop_io_change(s->loop, &s->io, (uint32_t)EPOLLIN | (s->out.len ? (uint32_t)EPOLLOUT : 0u), NULL);
+  bool more = s->out.len || nghttp2_session_want_write(s->http2);
+  return loop_io_change(s->loop, &s->io, (uint32_t)EPOLLIN | (more ? (uint32_t)EPOLLOUT : 0u), NULL);
 }
 
 static int take(struct build_session *s, const uint8_t *data, size_t len) {
@@ -250,7 +333,7 @@ static void on_io(void *arg, uint32_t events) {
   ssize_t n = events & (EPOLLIN | EPOLLHUP | EPOLLERR) ? recv(s->fd, data, sizeof data, MSG_DONTWAIT) : -1;
   bool failed = n == 0 || (n < 0 && events & (EPOLLHUP | EPOLLERR) && errno != EAGAIN) || (n > 0 && take(s, data, (size_t)n) < 0) || write_out(s) < 0;
   if (failed)
-    end(s, "Docker takes no session for secrets: it may have no BuildKit");
+    end(s, "Docker has refused the session that BuildKit needs: see `journalctl -u docker` on the node");
   else if (s->upgraded)
     report_ready(s, NULL);
 }
@@ -270,18 +353,21 @@ static void make_http2(struct build_session *s) {
 }
 
 struct build_session *build_session_open(struct loop *loop, const char *docker_socket, const char *api, const Node__BuildImage *build,
-                                         void (*ready)(void *arg, const char *why), void *arg, struct err *err) {
+                                         const struct context_index *context, void (*ready)(void *arg, const char *why), void *arg, struct err *err) {
   struct build_session *s = xcalloc(1, sizeof *s);
-  *s = (struct build_session){.loop = loop, .fd = -1, .out = BUF_INIT(OUT_MAX), .build = build, .ready = ready, .arg = arg};
+  *s = (struct build_session){.loop = loop, .fd = -1, .out = BUF_INIT(OUT_MAX), .build = build, .context = context, .ready = ready, .arg = arg};
   s->io = (struct loop_io){.cb = on_io, .arg = s};
   http_upgrade_init(&s->head);
   int rc = crypto_random_id(s->id, sizeof s->id - 1, err);
   make_http2(s);
+  /* Of sessions with the same shared key, BuildKit would take files with equal sizes and times for the same. */
   buf_printf(&s->out,
-             "POST %s/session HTTP/1.1\r\nHost: docker\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nX-Docker-Expose-Session-Uuid: %s\r\n"
-             "X-Docker-Expose-Session-Name: orca\r\nX-Docker-Expose-Session-Grpc-Method: " GET_SECRET "\r\n"
-             "X-Docker-Expose-Session-Grpc-Method: " GET_LOGIN "\r\nX-Docker-Expose-Session-Grpc-Method: " CHECK "\r\nContent-Length: 0\r\n\r\n",
-             api, s->id);
+             "POST %s/session HTTP/1.1\r\nHost: docker\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nContent-Length: 0\r\n"
+             "X-Docker-Expose-Session-Uuid: %s\r\nX-Docker-Expose-Session-Sharedkey: %s\r\nX-Docker-Expose-Session-Name: orca\r\n",
+             api, s->id, s->id);
+  for (const char *const *method = (const char *const[]){GET_FILES, GET_SECRET, GET_LOGIN, CHECK, NULL}; *method; method++)
+    buf_printf(&s->out, "X-Docker-Expose-Session-Grpc-Method: %s\r\n", *method);
+  buf_add_str(&s->out, "\r\n");
   if (rc == 0 && (s->fd = docker_connect(docker_socket, err)) >= 0 && loop_io_add(loop, &s->io, s->fd, EPOLLIN | EPOLLOUT, err) == 0)
     return s;
   build_session_close(s);

@@ -1,4 +1,4 @@
-/* Builds one image at a time with Docker's own builder. The context comes as the input of a stream of a master, the build's output goes back on it
+/* Builds one image at a time with Docker's BuildKit. The context comes as the input of a stream of a master, the build's output goes back on it
  * (StartExec.build). Every step has a limit of memory and of CPU, and the lowest weight beside services; the build as a whole has a deadline. When
  * the stream is cancelled or lost, Docker ends the build. Threads: the loop's. */
 #ifndef ORCA_AGENT_BUILDS_IMAGE_BUILD_H

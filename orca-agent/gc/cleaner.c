@@ -190,7 +190,8 @@ static void prune_cache(struct cleaning *run) {
   char filters[80], escaped[240];
   int64_t now_ms = loop_wall(run->cleaner->a->loop) / NS_PER_MS;
   uint64_t bytes = disk_usage_cache(&run->usage, now_ms - run->rules.grace_ms);
-  if (!bytes || run->dry_run) {
+  /* The cache still holds the layers of images that were just removed. */
+  if (run->dry_run || (!bytes && !run->cleaned.n_items)) {
     if (bytes)
       add_item(run, "cache", "build cache", bytes, NULL);
     finish(run, NULL);

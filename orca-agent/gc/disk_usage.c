@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/image_ref.h"
 #include "common/json.h"
 #include "orca-agent/docker/docker_parse.h"
 #include "orca-agent/volumes/volume_docker.h"
@@ -75,14 +76,25 @@ static bool set_repository(struct gc_item *item, const json_t *image) {
   return false;
 }
 
+/* Whether only orca's builds have named it. Builds of several services may give the same image. */
+static bool is_built(const json_t *image) {
+  size_t n = 0;
+  for (const char *name; (name = name_in(image, n)); n++)
+    if (strncmp(name, IMAGE_REF_BUILT, strlen(IMAGE_REF_BUILT)) != 0)
+      return false;
+  return n > 0;
+}
+
 static void read_image(struct gc_item *item, const json_t *image, const struct agent_core *core, struct gc_record *record, int64_t now_ms) {
   uint64_t size = bytes_of(image, "Size"), shared = bytes_of(image, "SharedSize");
   *item =
       (struct gc_item){.kind = GC_IMAGE, .id = json_text(image, "Id"), .created_ms = (int64_t)bytes_of(image, "Created") * 1000, .used_ms = now_ms};
   item->bytes = size > shared ? size - shared : 0;
-  item->in_use = set_repository(item, image) || json_int(image, "Containers") != 0;
+  item->in_use = (set_repository(item, image) && !is_built(image)) || json_int(image, "Containers") != 0;
   const char *tag = name_in(image, 0);
   item->needed = tag && strcmp(tag, core->wasm_image) == 0;
+  if (is_built(image) && !gc_record_find(record, item->id)) /* it may never run on the node that has built it */
+    gc_record_use(record, item->id, item->repository, now_ms);
   const struct gc_used *used = gc_record_find(record, item->id);
   if (!used)
     return;

@@ -27,7 +27,7 @@ static const struct spec_key build_keys[] = {
      .help = "The stage of the Dockerfile to build."},
     {KEY("args", REACH_NOTHING), .kind = SPEC_MAP, .check_name = spec_check_env_name, .help = "Build arguments, the Dockerfile's `ARG`."},
     {KEY("secrets", REACH_BUILD_SECRET), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = spec_check_secret_name,
-     .help = "Secrets of the project that a step can read with `RUN --mount=type=secret,id=NAME`. They need BuildKit on the node."},
+     .help = "Secrets of the project that a step can read with `RUN --mount=type=secret,id=NAME`."},
     {KEY("node", REACH_SERVICE_BY_LABEL), .kind = SPEC_MAP, .check_name = spec_check_node_label, .otherwise = "(any)",
      .help = "Labels of the node that builds, all of which must match."},
 };

@@ -50,7 +50,6 @@ struct build_run {
   bool changed, storing, closing;
   bool new;           /* the record is not stored yet */
   bool sent;          /* all of the context is on the node */
-  bool buildkit;      /* the Dockerfile needs it */
   int64_t wait_until; /* a node was busy: not before that */
 };
 
@@ -386,10 +385,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
     add_output(run, &out->out);
     if (PB_GET(out, started, false))
       send_more(run);
-    if (PB_GET(out, needs_buildkit, false) && !run->buildkit) { /* once more, with the same files */
-      run->buildkit = true;
-      again(run, 0);
-    } else if (out->has_exit_code) {
+    if (out->has_exit_code) {
       char image[300];
       const char *failure = PB_STR(out->failure);
       bool ok = out->exit_code == 0 && image_ref_is_id(PB_STR(out->image));
@@ -512,8 +508,7 @@ static int call_agent(struct build_run *run, const Model__ServiceSpec *spec, str
   build.target = spec->build->target;
   build.args = spec->build->args;
   build.n_args = spec->build->n_args;
-  if (run->buildkit)
-    PB_SET(&build, buildkit, true);
+  PB_SET(&build, buildkit, true);
   if (limits && limits->has_memory)
     PB_SET(&build, memory, limits->memory);
   if (limits && limits->has_cpu_milli)

@@ -7,10 +7,11 @@ import os
 import re
 import shutil
 import subprocess
+import time
 
 import pytest
 from servers.git_host import Checkout, GitHost
-from orca import APP, BIN, ROOT, Cluster, wait_for
+from orca import APP, BIN, ROOT, Cluster, docker, wait_for
 from servers.private_docker import PrivateDocker
 from servers.registry import Registry
 
@@ -72,7 +73,7 @@ def test_a_push_is_built_and_rolled_out(cluster, tmp_path):
         shown = c.ctl("build", "shop/web").stdout
         assert "Successfully built" in shown and "build 3 of shop/web has succeeded" in shown, shown
         shutil.copy("/bin/busybox", tmp_path / "shop/busybox")
-        for command, cause in [('RUN --mount=type=cache,target=/cache ["/bin/busybox","tail","/dev/zero"]', "out of memory"), ("COPY nothing /", "nothing"), ('RUN ["/bin/busybox","sleep","1000"]', "ended after 2 s")]:
+        for command, cause in [('RUN ["/bin/busybox","tail","/dev/zero"]', "out of memory"), ("COPY nothing /", "nothing"), ('RUN ["/bin/busybox","sleep","1000"]', "ended after 2 s")]:
             if "sleep" in command:
                 with open(c.infra / "cluster.toml", "a", encoding="utf-8") as settings:
                     settings.write('timeout = "2s"\n')
@@ -108,12 +109,12 @@ def test_a_working_directory_is_built(cluster, tmp_path):
     (work / "left-out").mkdir(parents=True)
     shutil.copy(ROOT / "build/tests/image/app", work / "app")
     (work / "left-out/large").write_bytes(b"x" * 5_000_000)
-    (work / ".dockerignore").write_text("left-out\n")
+    (work / ".dockerignore").write_text("left-out\nDockerfile\n")
     (work / "Dockerfile").write_text("FROM scratch\nCOPY . /\nENV TEXT=working\nENTRYPOINT [\"/app\"]\n")
     c.write("shop", '[[service]]\nname = "web"\nport = 8080\ndomain = "shop.example.com"\n[service.deploy]\nmin_ready = "0s"\n[service.build]\n')
     said = c.ctl("-C", str(c.infra), "deploy", "--build", str(work))
     assert "Successfully built" in said.stdout and c.get("shop.example.com").text == "working\n", said.stdout
-    assert c.get("shop.example.com", "/file?/left-out/large").status == 404
+    assert c.get("shop.example.com", "/file?/left-out/large").status == 404 and c.get("shop.example.com", "/file?/Dockerfile").status == 404
     (work / "Dockerfile").rename(tmp_path / "made")
     missing = c.ctl("-C", str(c.infra), "deploy", "--build", str(work), check=False)
     assert missing.returncode == 1 and "there is no Dockerfile" in missing.stderr
@@ -139,15 +140,65 @@ def test_buildkit_gets_secrets(cluster, tmp_path):
     assert "RUN --mount" in said and "s3cret" not in said and c.get("web.test", "/file?/copy").text == "s3cret"
 
 
-@pytest.mark.long  # a step gets only the time that the machine has left
-def test_the_older_builder_limits_memory(cluster, tmp_path):
-    c = cluster
-    shutil.copy("/bin/busybox", tmp_path)
-    (tmp_path / "Dockerfile").write_text(BUSYBOX + 'RUN ["/bin/busybox","tail","/dev/zero"]\n')
-    (c.infra / "cluster.toml").write_text('[cluster]\nname = "test"\n[build]\nmemory = "64Mi"\n')
-    c.write("shop", '[[service]]\nname = "web"\n[service.build]\n')
-    eats = c.ctl("-C", str(c.infra), "deploy", "--build", str(tmp_path), check=False, timeout=280)
-    assert eats.returncode == 1 and "64 MiB" in eats.stderr, eats.stdout + eats.stderr
+def build(cluster, folder, dockerfile_text, project="shop", keys=""):
+    """Builds the folder, with busybox in it, as the service `web` of the project, which then sleeps."""
+    folder.mkdir(exist_ok=True)
+    shutil.copy("/bin/busybox", folder)
+    (folder / "Dockerfile").write_text(dockerfile_text + 'ENTRYPOINT ["/bin/busybox", "sleep", "1000"]\n')
+    cluster.write(project, f'[[service]]\nname = "web"\nstop_grace = "0s"\ndeploy = {{ min_ready = "0s" }}\n[service.build]\n{keys}')
+    return cluster.ctl("-C", str(cluster.infra), "deploy", f"{project}/web", "--build", str(folder), check=False, timeout=280)
+
+
+@pytest.mark.long
+def test_a_heredoc_is_run_or_refused(cluster, tmp_path):
+    said = build(cluster, tmp_path / "work", BUSYBOX + 'SHELL ["/bin/busybox", "sh", "-c"]\nRUN <<EOF\nexit 17\nEOF\n')
+    old = docker("version", "-f", "{{.Server.Version}}").startswith("20.")
+    causes = ["line 4 of the Dockerfile has a heredoc", "# syntax=docker/dockerfile:1"] if old else ["exit code: 17"]
+    assert said.returncode == 1 and all(cause in said.stderr for cause in causes), said.stderr
+
+
+@pytest.mark.long
+def test_projects_share_nothing_through_the_build_cache(cluster, tmp_path):
+    file = f"/cache/{time.time_ns()}"
+    step = f"/bin/busybox cat /run/secrets/TOKEN >>{file}; echo has $(/bin/busybox cat {file})."
+    text = BUSYBOX + f'RUN --mount=type=secret,id=TOKEN --mount=type=cache,target=/cache ["/bin/busybox", "sh", "-c", "{step}"]\n'
+    for project in ("bank", "shop"):
+        cluster.ctl("secrets", "set", "TOKEN", f"of-{project}", "--project", project)
+        said = build(cluster, tmp_path / "work", text, project, 'secrets = ["TOKEN"]\n')
+        assert f"has of-{project}." in said.stdout and "warning" not in said.stdout, said.stdout + said.stderr
+
+
+@pytest.mark.long
+def test_limits_that_cannot_be_set_are_a_warning(tmp_path):
+    with PrivateDocker() as engine, Cluster(docker_socket=engine.socket) as c:
+        # An image that the limiter's container can't start from.
+        engine.docker("import", "--change", "WORKDIR /proc/none", "-", "orca-empty:1", input="\0" * 1024)
+        said = build(c, tmp_path / "work", BUSYBOX)
+        assert said.returncode == 0 and "warning: [build] memory and cpu are not applied: " in said.stdout, said.stdout + said.stderr
+
+
+@pytest.mark.long
+def test_cleanup_removes_what_builds_leave(tmp_path):
+    # An engine of its own: the cleanup prunes the build cache of the whole engine.
+    with PrivateDocker() as engine, Cluster(docker_socket=engine.socket) as c:
+        (c.infra / "cluster.toml").write_text('[cluster]\nname = "test"\n[gc]\ngrace = "0s"\nkeep_images = 0\n')
+        c.ctl("-C", str(c.infra), "deploy")
+        theirs = engine.docker("import", "-", input="\0" * 1024)
+        stage = 'FROM scratch AS tools\nCOPY busybox /bin/\nRUN ["/bin/busybox", "sh", "-c", "/bin/busybox head -c 20000000 /dev/urandom >/large; exit {}"]\n'
+        assert build(c, tmp_path / "work", stage.format(1)).returncode == 1
+        said = build(c, tmp_path / "work", stage.format(0) + "FROM scratch\nCOPY --from=tools /bin /bin\n")
+        assert said.returncode == 0, said.stdout + said.stderr
+        # As of a service that has always run on other nodes.
+        unused = engine.docker("import", "--change", "ENV UNUSED=1", "-", "orca.internal/shop/elsewhere:1", input="\0" * 1024)
+
+        def large_files():
+            return list((engine.dir / "data").glob("*/*/diff/large")) + list((engine.dir / "data").glob("vfs/dir/*/large"))
+
+        assert large_files()
+        wait_for(lambda: c.ctl("cleanup") and not large_files(), 30, every=1, message="the stages are removed")
+        left = engine.docker("images", "-aq", "--no-trunc").split()
+        assert builds(c)[0]["image"].rpartition("@")[2] in left and unused not in left
+        assert engine.docker("images", "-q", "--no-trunc", "--filter", "dangling=true") == theirs
 
 
 @pytest.mark.long
@@ -156,7 +207,7 @@ def test_a_build_begins_from_a_private_image(cluster, tmp_path):
     shutil.copy("/bin/busybox", tmp_path)
     with Registry() as registry:
         c.write("shop", '[[service]]\nname = "web"\nport = 8080\ndomain = "web.test"\n[service.deploy]\nmin_ready = "0s"\n[service.build]\n')
-        for step in ("ENV TEXT=older", 'RUN --mount=type=cache,target=/cache ["/busybox","true"]'):
+        for step in ("ENV TEXT=plain", 'RUN --mount=type=cache,target=/cache ["/busybox","true"]'):
             base = registry.push(f"shop/base:{len(step)}", APP)
             (tmp_path / "Dockerfile").write_text(f"FROM {base}\nCOPY busybox /busybox\n{step}\n")
             refused = c.ctl("-C", str(c.infra), "deploy", "--build", str(tmp_path), check=False)

@@ -7,7 +7,7 @@ from orca import APP, ROOT, docker, wait_for
 from servers.registry import Registry
 from test_previews import SECRET, dockerfile, pull_request
 
-STEPS = {"from": "FROM {}\n", "copy": "FROM scratch\nCOPY --from={} /app /taken\n", "buildkit": "FROM {}\nCOPY --chmod=644 Dockerfile /x\n"}
+STEPS = {"from": "FROM {}\n", "copy": "FROM scratch\nCOPY --from={} /app /taken\n"}
 
 
 @pytest.mark.long

@@ -226,8 +226,29 @@ static void what_docker_stores_is_told_apart(void **state) {
   folder_remove(dir);
 }
 
+static void built_images_go_even_if_they_never_ran_here(void **state) {
+  static struct agent_core core;
+  struct gc_record record = {.count = 0};
+  struct disk_usage u;
+  struct err err;
+  (void)state;
+  json_t *json = json_pack("{s:[{s:s, s:[s, s]}, {s:s, s:[s, s]}, {s:s}]}", "Images", "Id", "sha256:aa", "RepoTags", "orca.internal/shop/api:1",
+                           "orca.internal/shop/worker:1", "Id", "sha256:bb", "RepoTags", "orca.internal/shop/api:2", "mine:1", "Id", "sha256:cc");
+  const struct gc_rules rules = {.grace_ms = HOUR};
+  for (int64_t now = NOW; now <= NOW + HOUR; now += HOUR) {
+    assert_int_equal(disk_usage_read(&u, json, &core, &record, now, &err), 0);
+    gc_choose(u.items, 3, &rules, now);
+    for (size_t i = 0; i < 3; i++)
+      assert_int_equal(u.items[i].remove, now > NOW && strcmp(u.items[i].id, "sha256:aa") == 0);
+    disk_usage_free(&u);
+  }
+  json_decref(json);
+  gc_record_free(&record);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(a_filling_disk_makes_the_rules_stricter), cmocka_unit_test(an_image_in_use_is_never_removed),
-                                     cmocka_unit_test(what_docker_stores_is_told_apart)};
+                                     cmocka_unit_test(what_docker_stores_is_told_apart),
+                                     cmocka_unit_test(built_images_go_even_if_they_never_ran_here)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
