@@ -85,10 +85,6 @@ char *docker_auth_header(const char *registry, const char *user, const char *sec
   return header_of(AUTH, json_pack("{s:s, s:s, s:s}", "username", user, "password", secret, "serveraddress", docker_auth_server(registry)));
 }
 
-char *docker_auth_config(json_t *logins) {
-  return header_of("X-Registry-Config", logins);
-}
-
 void docker_auth_read_json(const json_t *config, const char *registry, struct docker_auth *ret) {
   const json_t *entry = entry_of(json_object_get(config, "auths"), registry);
   const char *auth = json_text_or_null(entry, "auth"), *token = json_text_or_null(entry, "identitytoken");

@@ -21,8 +21,6 @@ const char *docker_auth_server(const char *registry);
 /* Returns the X-Registry-Auth header; free it with docker_auth_free(). NULL: not UTF-8. It is base64url: Docker treats standard base64 with a "+" as
  * an anonymous login. */
 char *docker_auth_header(const char *registry, const char *user, const char *secret);
-/* Returns the X-Registry-Config header of a build, with all its logins; free it likewise. logins: {SERVER: {"username", "password"}}, taken. */
-char *docker_auth_config(json_t *logins);
 void docker_auth_free(char *secret); /* wipes it */
 
 #endif

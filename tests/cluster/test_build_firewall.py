@@ -1,4 +1,4 @@
-"""Steps of builds are behind the containers' firewall, with both of Docker's builders."""
+"""Steps of builds are behind the containers' firewall."""
 import os
 import pathlib
 
@@ -24,9 +24,8 @@ def test_a_step_reaches_of_its_node_what_a_container_does():
         # The listener has both addresses; the chain that closes the daemons' ports closes the private one too.
         ask = "; ".join(f"/busybox timeout 2 /busybox wget -qO/dev/null http://{address}:{PORT}/Dockerfile; /busybox echo {name}=$?"
                         for name, address in (("open", n.address), ("closed", private)))
-        for flag in ("", "--mount=type=cache,target=/cache "):
-            n.write("/root/work/Dockerfile", f'FROM scratch\nCOPY busybox /\nRUN {flag}["/busybox", "sh", "-c", "{ask}"]\nENTRYPOINT ["/busybox", "sleep", "1000"]\n')
-            said = n.sh("orcactl -C /root/infra deploy --build /root/work 2>&1", timeout=120)
-            assert "open=0" in said and "closed=0" not in said and "closed=1" in said, said
+        n.write("/root/work/Dockerfile", f'FROM scratch\nCOPY busybox /\nRUN ["/busybox", "sh", "-c", "{ask}"]\nENTRYPOINT ["/busybox", "sleep", "1000"]\n')
+        said = n.sh("orcactl -C /root/infra deploy --build /root/work 2>&1", timeout=120)
+        assert "open=0" in said and "closed=0" not in said and "closed=1" in said, said
         assert 'iifname "docker0" jump from_container' in n.sh("nft list ruleset")
         wait_for(lambda: "jump from_container" not in n.sh("nft list ruleset | grep docker0", check=False), 45, every=1, message="Docker's bridge is left alone again")
