@@ -4,6 +4,7 @@
 #include <curl/curl.h>
 #include <jansson.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -31,15 +32,40 @@ static size_t on_body(char *data, size_t size, size_t count, void *arg) {
   return buf_add(&a->body, data, size * count) == 0 ? size * count : 0;
 }
 
+/* Link: <URL>; rel="next", <URL>; rel="prev". Returns false when the next page's address is too long. */
+static bool next_link(const char *header, size_t len, char out[REGISTRY_HEADER_MAX]) {
+  char *text = xstrndup(header, len), *save = NULL;
+  bool fits = true;
+  strtok_r(text, "<", &save);
+  for (char *link; (link = strtok_r(NULL, "<", &save));) {
+    const char *end = strchr(link, '>');
+    if (end && (strcasestr(end, "next") || !strcasestr(end, "rel=")))
+      fits = snprintf(out, REGISTRY_HEADER_MAX, "%.*s", (int)(end - link), link) < REGISTRY_HEADER_MAX;
+  }
+  free(text);
+  return fits;
+}
+
+bool registry_resolve(const char *base, const char *link, char out[REGISTRY_HEADER_MAX]) {
+  CURLU *url = allocated(curl_url());
+  char *text = NULL;
+  bool ok = curl_url_set(url, CURLUPART_URL, base, 0) == CURLUE_OK && curl_url_set(url, CURLUPART_URL, link, 0) == CURLUE_OK &&
+            curl_url_get(url, CURLUPART_URL, &text, CURLU_NO_DEFAULT_PORT) == CURLUE_OK &&
+            snprintf(out, REGISTRY_HEADER_MAX, "%s", text) < REGISTRY_HEADER_MAX;
+  curl_free(text);
+  curl_url_cleanup(url);
+  return ok;
+}
+
 static size_t on_header(char *data, size_t size, size_t count, void *arg) {
   struct registry_answer *a = arg;
   size_t len = size * count;
   if (len > 17 && strncasecmp(data, "www-authenticate:", 17) == 0)
     snprintf(a->challenge, sizeof a->challenge, "%.*s", (int)(len - 17), data + 17);
-  const char *from = len > 5 && strncasecmp(data, "link:", 5) == 0 ? memchr(data, '<', len) : NULL;
-  const char *to = from ? memchr(from, '>', len - (size_t)(from - data)) : NULL;
-  if (to && from[1] == '/') /* only of this registry */
-    snprintf(a->next, sizeof a->next, "%.*s", (int)(to - from - 1), from + 1);
+  if (len > 5 && strncmp(data, "HTTP/", 5) == 0) /* after a redirect */
+    *a->next = 0;
+  if (len > 5 && strncasecmp(data, "link:", 5) == 0 && !next_link(data, len, a->next))
+    return 0;
   return len;
 }
 
@@ -78,6 +104,9 @@ static int get(const char *url, const char *user, const char *password, const ch
   CURLcode rc = curl_easy_perform(curl);
   curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &a->status);
   curl_easy_getinfo(curl, CURLINFO_REDIRECT_COUNT, &redirects);
+  char *last = NULL;
+  if (rc == CURLE_OK && *a->next && (curl_easy_getinfo(curl, CURLINFO_EFFECTIVE_URL, &last) != CURLE_OK || !registry_resolve(last, a->next, a->next)))
+    rc = CURLE_URL_MALFORMAT;
   curl_easy_cleanup(curl);
   curl_slist_free_all(headers);
   if (redirects) /* another host may not ask for the registry's login */
@@ -142,12 +171,15 @@ void registry_init(struct registry *r, const char *host, const char *user, const
 }
 
 int registry_fetch(struct registry *r, const char *path, const struct registry_want *want, struct registry_answer *a, struct err *err) {
-  char url[REGISTRY_URL_MAX + sizeof r->url];
-  snprintf(url, sizeof url, "%s%.*s", r->url, REGISTRY_URL_MAX - 1, path);
+  char url[REGISTRY_URL_MAX + sizeof r->url], top[REGISTRY_HEADER_MAX];
+  snprintf(url, sizeof url, "%s%.*s", *path == '/' ? r->url : "", REGISTRY_URL_MAX - 1, path);
+  bool own = *path == '/' || (registry_resolve(r->url, "/", top) && strncasecmp(url, top, strlen(top)) == 0);
+  if (strncmp(url, r->url, strcspn(r->url, "/")) != 0)
+    return err_set(err, ERR_UNSUPPORTED, "%s continues a list over another protocol", r->url);
   for (int tries = 0;; tries++) {
-    if (get(url, r->basic ? r->user : "", r->password, r->token, want, a, err) < 0)
+    if (get(url, own && r->basic ? r->user : "", r->password, own ? r->token : "", want, a, err) < 0)
       return -1;
-    if (a->status != 401 || tries)
+    if (a->status != 401 || tries || !own)
       break;
     buf_free(&a->body);
     if (log_in(a->challenge, r, err) < 0)

@@ -7,20 +7,24 @@
 
 #define REQUEST_MS 20000L
 #define ANSWER_MAX ((size_t)4 << 20)
-#define PAGES_MAX 20
+#define PAGES_MAX 1000 /* some registries give 100 tags a page */
+#define TAGS_MAX 100000u
 
 static int read_tags(const json_t *request, json_t *tags, struct err *err) {
-  static const struct registry_want want = {.max = ANSWER_MAX, .ms = REQUEST_MS};
+  static const struct registry_want want = {.max = ANSWER_MAX, .ms = REQUEST_MS, .redirects = true};
   struct registry registry;
   char path[REGISTRY_URL_MAX];
   registry_init(&registry, json_text(request, "registry"), json_text(request, "username"), json_text(request, "password"));
   snprintf(path, sizeof path, "/v2/%.300s/tags/list?n=1000", json_text(request, "path"));
-  for (int page = 0; page < PAGES_MAX && *path; page++) {
+  for (int page = 0; *path; page++) {
+    if (page == PAGES_MAX || json_array_size(tags) >= TAGS_MAX) /* the newest may be among the rest */
+      return err_set(err, ERR_TOO_LARGE, "%s lists more than %u tags or %d pages: deploy new versions with a webhook", registry.url, TAGS_MAX,
+                     PAGES_MAX);
     struct registry_answer a = {0};
     int rc = registry_fetch(&registry, path, &want, &a, err);
     json_t *body = rc == 0 ? json_loadb(buf_str(&a.body), a.body.len, 0, NULL) : NULL;
     if (rc == 0 && !json_is_object(body))
-      rc = err_set(err, ERR_INVALID, "%s%.200s: not a list of tags", registry.url, path);
+      rc = err_set(err, ERR_INVALID, "%s: the answer is not a list of tags", registry.url);
     if (rc == 0 && json_is_array(json_object_get(body, "tags")))
       json_array_extend(tags, json_object_get(body, "tags"));
     json_decref(body);
