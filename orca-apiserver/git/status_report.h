@@ -15,7 +15,7 @@ struct status_reports {
 };
 struct status_report {
   const char *repo, *commit, *context; /* context: which of the commit's statuses this is */
-  const char *state;                   /* success, failure or pending */
+  const char *state;                   /* pending, running, success or failure */
   const char *text, *url;              /* url: where the status leads; NULL: nowhere */
 };
 /* Does nothing where [git] names no host. A status that still waits is replaced by a newer one with the same context. */

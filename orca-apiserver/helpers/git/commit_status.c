@@ -31,12 +31,17 @@ int commit_status_url(const char *host, const char *repo, const char *commit, ch
   return n < COMMIT_STATUS_URL_MAX ? 0 : err_set(err, ERR_INVALID, "[git] repo is too long");
 }
 
-/* GitLab has other words for states, and calls the context a name. */
+const char *commit_status_state(const char *host, const char *state) {
+  if (strcmp(host, "gitlab") == 0)
+    return strcmp(state, "failure") == 0 ? "failed" : state;
+  return strcmp(state, "running") == 0 ? "pending" : state;
+}
+
+/* GitLab calls the context a name. */
 static char *body_of(const json_t *request) {
-  const char *state = json_text(request, "state"), *context = json_text(request, "context");
+  const char *state = commit_status_state(json_text(request, "host"), json_text(request, "state")), *context = json_text(request, "context");
   bool gitlab = strcmp(json_text(request, "host"), "gitlab") == 0;
-  json_t *body = json_pack("{s:s, s:s, s:s}", "state", gitlab && strcmp(state, "failure") == 0 ? "failed" : state, "description",
-                           json_text(request, "description"), gitlab ? "name" : "context", context);
+  json_t *body = json_pack("{s:s, s:s, s:s}", "state", state, "description", json_text(request, "description"), gitlab ? "name" : "context", context);
   if (body && *json_text(request, "url"))
     json_object_set(body, "target_url", json_object_get(request, "url"));
   char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
@@ -64,12 +69,15 @@ static int send_status(CURL *curl, const char *url, const char *body, struct cur
   curl_easy_setopt(curl, CURLOPT_WRITEDATA, &answer);
   CURLcode rc = curl_easy_perform(curl);
   curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+  /* GitLab refuses `pending` and `running` for a status that is in progress already. */
+  bool in_progress = status == 400 && (strstr(buf_str(&answer), "Cannot transition status via :enqueue") ||
+                                       strstr(buf_str(&answer), "Cannot transition status via :run"));
   buf_free(&answer); /* what it says is not repeated: it is the host's text */
   if (rc != CURLE_OK)
     return err_set(err, ERR_UNAVAILABLE, "%.200s: %.200s", url, *why ? why : curl_easy_strerror(rc));
   if (status == 401 || status == 403 || status == 404)
     return err_set(err, ERR_DENIED, "%.200s: %ld: may the token of [git] status_token set commit statuses there?", url, status);
-  return status / 100 == 2 ? 0 : err_set(err, ERR_UNAVAILABLE, "%.200s: %ld", url, status);
+  return status / 100 == 2 || in_progress ? 0 : err_set(err, ERR_UNAVAILABLE, "%.200s: %ld", url, status);
 }
 
 static int post(const json_t *request, struct err *err) {

@@ -13,5 +13,7 @@
 int commit_status_url(const char *host, const char *repo, const char *commit, char out[COMMIT_STATUS_URL_MAX], struct err *err);
 /* main.c lists the keys of the request and of the answer. */
 json_t *commit_status_post(const json_t *request);
+/* The host's word for pending, running, success or failure. Pure. */
+const char *commit_status_state(const char *host, const char *state);
 
 #endif

@@ -32,10 +32,19 @@ static void a_repository_without_a_host_has_none(void **state) {
   assert_int_equal(err.code, ERR_INVALID);
 }
 
+static void only_gitlab_knows_running(void **state) {
+  (void)state;
+  assert_string_equal(commit_status_state("gitlab", "running"), "running");
+  assert_string_equal(commit_status_state("gitlab", "failure"), "failed");
+  assert_string_equal(commit_status_state("github", "running"), "pending");
+  assert_string_equal(commit_status_state("gitea", "failure"), "failure");
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(each_host_has_its_address),
       cmocka_unit_test(a_repository_without_a_host_has_none),
+      cmocka_unit_test(only_gitlab_knows_running),
   };
   return cmocka_run_group_tests_name("commit_status", tests, NULL, NULL);
 }
