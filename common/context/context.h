@@ -1,21 +1,18 @@
 /* The context of an image's build: a folder as an archive, without what its `.dockerignore` leaves out. The program tar packs it. Where the folder
- * has no Dockerfile, the program nixpacks makes one, if it is installed. Threads: one call at a time. */
+ * has no Dockerfile, context_plan.h makes one. Threads: one call at a time. */
 #ifndef ORCA_COMMON_CONTEXT_CONTEXT_H
 #define ORCA_COMMON_CONTEXT_CONTEXT_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "common/err.h"
 
 struct build_files {
   pid_t pid;           /* of tar */
-  char plan[PATH_MAX]; /* the folder that nixpacks has made, or "" */
+  char plan[PATH_MAX]; /* the folder with a Dockerfile that was made, or "" */
 };
 
-/* Whether context_pack() would start nixpacks. */
-bool context_needs_plan(const char *folder, const char *dockerfile);
 /* Starts tar, which writes the archive to `out`. dockerfile: relative to the folder; it is always part of the archive. -1: err says what is missing.
  */
 int context_pack(const char *folder, const char *dockerfile, int out, struct build_files *ret, struct err *err);

@@ -15,11 +15,12 @@ struct ignore_rule {
 struct ignore {
   struct ignore_rule *rules;
   size_t count;
-  bool has_keeps; /* a folder that is left out may have files that are not */
 };
 void ignore_read(struct ignore *ignore, const char *text, size_t len);
 /* path: relative to the context, without a slash at its ends. */
 bool ignore_matches(const struct ignore *ignore, const char *path);
+/* Whether ignore_matches() may say otherwise of something in the folder than of the folder itself. */
+bool ignore_may_differ_below(const struct ignore *ignore, const char *folder);
 void ignore_free(struct ignore *ignore);
 
 /* Makes a path relative to the context, in place: takes out "." and empty parts, and resolves "..", which ends at the top. */

@@ -13,6 +13,13 @@ static const char *check_dockerfile(const char *path) {
   return spec_check_infra_file(path) ? "must be a file below `context`, like `docker/Dockerfile`" : NULL;
 }
 
+static const char *check_watch(const char *pattern) {
+  const char *path = pattern + (*pattern == '!');
+  return strpbrk(path, "\r\n") || *path == '#' || spec_check_infra_file(path)
+             ? "must be a path or pattern in the repository, like `web` or `!**/*.md`"
+             : NULL;
+}
+
 static const struct spec_key build_keys[] = {
     {KEY("repo", REACH_REPOSITORY), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_git_url,
      .otherwise = "(what `orcactl deploy --build DIR` sends)",
@@ -23,6 +30,8 @@ static const struct spec_key build_keys[] = {
      .help = "Its Dockerfile, relative to `context`."},
     {KEY("context", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = check_context, .otherwise = "\".\"",
      .help = "The folder of the repository that the build gets, without what its `.dockerignore` names."},
+    {KEY("watch", REACH_NOTHING), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = check_watch, .otherwise = "(every push is built)",
+     .help = "Paths from the top of the repository, with the patterns of `.dockerignore`. A push that changes none of them is not built."},
     {KEY("target", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_nonempty, .otherwise = "(the last one)",
      .help = "The stage of the Dockerfile to build."},
     {KEY("args", REACH_NOTHING), .kind = SPEC_MAP, .check_name = spec_check_env_name, .help = "Build arguments, the Dockerfile's `ARG`."},

@@ -16,9 +16,9 @@
 #include "common/log.h"
 #include "orca-apiserver/access/registries.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/controllers/builds/build_fetch.h"
 #include "orca-apiserver/deploy/preview_spec.h"
 #include "orca-apiserver/deploy/redeploy.h"
-#include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/rest/build_files.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/state/build_records.h"
@@ -28,6 +28,7 @@
 #define STORE_EVERY (500 * NS_PER_MS)
 #define AGAIN NS_PER_SEC
 #define KEPT 10u /* builds of a service */
+#define SKIPPED "not built: no file of [service.build] watch has changed"
 #define SHORT 10 /* characters of a commit in texts */
 
 enum stage { FETCHING, WAITING, BUILDING, OVER };
@@ -49,6 +50,7 @@ struct build_run {
   struct loop_timer timer; /* stores what has changed */
   bool changed, storing, closing;
   bool new;           /* the record is not stored yet */
+  bool skipped;       /* it has the image of the build before, and rolls nothing out */
   bool sent;          /* all of the context is on the node */
   int64_t wait_until; /* a node was busy: not before that */
 };
@@ -180,7 +182,9 @@ static void add_end(struct build_run *run, struct storec_txn *txn) {
   char from[120] = "";
   if (*PB_STR(b->commit))
     snprintf(from, sizeof from, ", commit %.*s", SHORT, b->commit);
-  if (b->state == MODEL__BUILD_STATE__BUILD_SUCCEEDED) {
+  if (run->skipped) {
+    writer_service_event(ctx->writer, txn, NULL, "build.skipped", run->project, run->name, "build %" PRIu64 "%s: " SKIPPED, b->number, from);
+  } else if (b->state == MODEL__BUILD_STATE__BUILD_SUCCEEDED) {
     add_revision(run, txn);
     writer_service_event(ctx->writer, txn, NULL, "build.succeeded", run->project, run->name, "build %" PRIu64 "%s, on %s", b->number, from,
                          PB_STR(b->node));
@@ -228,8 +232,8 @@ static void finish(struct build_run *run, const char *image, const char *why) {
   PB_SET(b, ended_ms, controller_now_ms(run->ctx));
   api_set_text(&b->error, why);
   api_set_text(&b->image, image);
-  if (*why)
-    snprintf(text, sizeof text, "%.290s", why);
+  if (*why || run->skipped)
+    snprintf(text, sizeof text, "%.290s", *why ? why : SKIPPED);
   else
     snprintf(text, sizeof text, "built in %" PRId64 " s", (b->ended_ms - PB_GET(b, started_ms, b->ended_ms)) / 1000);
   log_info("a build has ended", "project", run->project, "service", run->name, "error", *why ? why : NULL);
@@ -251,12 +255,25 @@ static void wait_for_node(struct build_run *run) {
   run->all->changed(run->all->arg);
 }
 
+static void skip(struct build_run *run, const Model__ServiceSpec *spec) {
+  const Model__Build *before = build_fetch_baseline(run->ctx->cache, spec, run->record);
+  if (!before || strcmp(before->watched, PB_STR(run->record->watched)) != 0) {
+    finish(run, "", "[service.build] or the build before has changed meanwhile: build it again with `orcactl build`");
+    return;
+  }
+  run->skipped = true;
+  buf_add_str(&run->output, SKIPPED "\n");
+  run->written = run->output.len;
+  finish(run, PB_STR(before->image), "");
+}
+
 static void on_fetched(void *arg, json_t *answer, const struct err *err) {
   struct build_run *run = arg;
   const Model__ServiceSpec *spec = spec_of(run);
   const char *error = err ? err->msg : json_text(answer, "error");
+  bool packed = json_flag(answer, "packed"), skipped = json_flag(answer, "skipped");
   run->fetch = NULL;
-  if (!run->record && !json_is_true(json_object_get(answer, "packed")) && !*error) {
+  if (!run->record && !packed && !skipped && !*error) {
     end_run(run); /* no new commit */
     return;
   }
@@ -268,40 +285,24 @@ static void on_fetched(void *arg, json_t *answer, const struct err *err) {
     api_set_text(&run->record->commit, json_text(answer, "commit"));
     api_set_text(&run->record->subject, json_text(answer, "subject"));
     api_set_text(&run->record->known_hosts, json_text(answer, "known_hosts"));
+    api_set_text(&run->record->watched, json_text(answer, "watched"));
   }
-  if (*error || !json_is_true(json_object_get(answer, "packed")) || !spec || !run->record) {
+  if (*error || !(packed || skipped) || !spec || !run->record) {
     finish(run, "", *error ? error : spec ? "its files can't be read" : "the service has gone");
+    return;
+  }
+  if (skipped) {
+    skip(run, spec);
     return;
   }
   report_status(run, "pending", "waits for a node that builds it");
   wait_for_node(run);
 }
 
-static json_t *fetch_request(const struct build_run *run, const Model__ServiceSpec *spec, struct err *err) {
-  const Model__Build *last = api_build_get(run->ctx->cache, run->project, run->name, 0, NULL);
-  const Model__ServiceBuild *build = spec->build;
-  struct buf key = BUF_INIT(SECRETS_VALUE_MAX);
-  char home[PATH_MAX];
-  json_t *request = NULL;
-  struct api_records list = api_records_of(run->ctx->cache, API_BUILDS, run->project, run->name);
-  const char *hosts = "";
-  for (const Model__Build *one; (one = api_next(&list));)
-    if (*PB_STR(one->known_hosts))
-      hosts = one->known_hosts;
-  if (git_home(run->ctx->config, home, err) == 0 && deploy_key_for_build(run->ctx->cache, run->ctx->keyring, spec, &key, err) == 0 &&
-      !(request = json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}}", "build", "home", home, "repo", PB_STR(build->repo), "branch",
-                            *PB_STR(build->branch) ? build->branch : "main", "key", buf_str(&key), "known_hosts", hosts, "context",
-                            *PB_STR(build->context) ? build->context : ".", "dockerfile",
-                            *PB_STR(build->dockerfile) ? build->dockerfile : "Dockerfile", "last", run->record || !last ? "" : PB_STR(last->commit))))
-    err_set(err, ERR_MEMORY, "no memory for a build");
-  buf_wipe(&key);
-  return request;
-}
-
 int build_run_fetch(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, struct err *err) {
   struct build_run *run = run_new(all, spec, record);
   run->context = build_file_new(err);
-  json_t *request = run->context < 0 ? NULL : fetch_request(run, spec, err);
+  json_t *request = run->context < 0 ? NULL : build_fetch_request(all->ctx, spec, record, err);
   run->fetch = request ? git_task_start_with_file(all->ctx->loop, request, run->context, on_fetched, run, err) : NULL;
   if (run->fetch)
     return 0;
@@ -546,7 +547,7 @@ void build_run_begin(struct build_run *run, const char *node) {
     return;
   }
   snprintf(text, sizeof text, "is being built on %s", node);
-  report_status(run, "pending", text);
+  report_status(run, "running", text);
   change(run);
 }
 

@@ -11,7 +11,6 @@
 #include "common/json.h"
 #include "orca-apiserver/helpers/git/git.h"
 
-#define FILES_BYTES_MAX ((uint64_t)256 << 20)
 #define TEXT_MAX ((size_t)64 << 10)
 #define REF_MAX 512
 #define REF "refs/orca/branch"
@@ -34,8 +33,7 @@ int git_line(const char *const *args, char *out, size_t size) {
   return rc == 0 ? 0 : -1;
 }
 
-/* The cause that a person can act on, from what git or ssh printed. */
-static int explain_fetch(const json_t *request, struct buf *output, struct err *err) {
+int git_explain(const char *repo, const char *branch, struct buf *output, struct err *err) {
   static const struct {
     const char *printed, *cause;
   } known[] = {
@@ -51,10 +49,10 @@ static int explain_fetch(const json_t *request, struct buf *output, struct err *
   const char *text = buf_str(output), *last = text;
   for (size_t i = 0; i < sizeof known / sizeof *known; i++)
     if (strcasestr(text, known[i].printed))
-      return err_set(err, ERR_UNAVAILABLE, "%.200s, branch %.100s: %s", json_text(request, "repo"), json_text(request, "branch"), known[i].cause);
+      return err_set(err, ERR_UNAVAILABLE, "%.200s%s%.100s: %s", repo, *branch ? ", branch " : "", branch, known[i].cause);
   for (const char *line = text; line && *line; line = strchr(line, '\n') ? strchr(line, '\n') + 1 : NULL)
     last = strncmp(line, "fatal: ", 7) == 0 ? line + 7 : last;
-  return err_set(err, ERR_UNAVAILABLE, "%.200s: %.*s", json_text(request, "repo"), (int)strcspn(last, "\n"), last);
+  return err_set(err, ERR_UNAVAILABLE, "%.200s: %.*s", repo, (int)strcspn(last, "\n"), last);
 }
 
 static void ref_of(const json_t *request, char out[REF_MAX]) {
@@ -62,25 +60,29 @@ static void ref_of(const json_t *request, char out[REF_MAX]) {
   snprintf(out, REF_MAX, "%s%s", strncmp(branch, "refs/", 5) == 0 ? "" : "refs/heads/", branch); /* a pull request has a ref of its own */
 }
 
-static int fetch(const json_t *request, unsigned commits, struct err *err) {
-  char ref[REF_MAX], refs[REF_MAX + 32], depth[32];
-  struct buf output = BUF_INIT(TEXT_MAX);
+int git_fetch(const char *repo, const char *refs, unsigned commits, struct buf *output, struct err *err) {
+  char depth[32] = "--no-depth";
   const char *const init[] = {"init", "--quiet", "--bare", "--template=", NULL};
+  const char *const args[] = {"fetch", "--quiet", "--no-tags", "--no-recurse-submodules", "--no-write-fetch-head", depth, "--", repo, refs, NULL};
+  if (commits)
+    snprintf(depth, sizeof depth, "--depth=%u", commits);
+  int rc = git_run(init, true, output, err);
+  return rc == 0 ? git_run(args, true, output, err) : rc;
+}
+
+static int fetch(const json_t *request, unsigned commits, struct err *err) {
+  char ref[REF_MAX], refs[REF_MAX + 32];
+  struct buf output = BUF_INIT(TEXT_MAX);
   ref_of(request, ref);
   snprintf(refs, sizeof refs, "+%s:" REF, ref);
-  snprintf(depth, sizeof depth, "--depth=%u", commits);
-  const char *const args[] = {
-      "fetch", "--quiet", "--no-tags", "--no-recurse-submodules", "--no-write-fetch-head", depth, "--", json_text(request, "repo"), refs, NULL};
-  int rc = git_run(init, true, &output, err);
-  if (rc == 0)
-    rc = git_run(args, true, &output, err);
+  int rc = git_fetch(json_text(request, "repo"), refs, commits, &output, err);
   if (rc > 0)
-    rc = explain_fetch(request, &output, err);
+    rc = git_explain(json_text(request, "repo"), json_text(request, "branch"), &output, err);
   buf_free(&output);
   return rc;
 }
 
-static void add_known_hosts(json_t *answer) {
+void home_add_known_hosts(json_t *answer) {
   char text[8192];
   ssize_t len = file_read_start("known_hosts", text, sizeof text);
   if (len > 0)
@@ -104,12 +106,12 @@ int branch_is_at(const json_t *request, const char *commit, json_t *answer, stru
   int rc = git_run(args, true, &output, err);
   unlink("key");
   if (rc > 0)
-    rc = explain_fetch(request, &output, err);
+    rc = git_explain(json_text(request, "repo"), json_text(request, "branch"), &output, err);
   else if (rc == 0)
     rc = strstr(buf_str(&output), line) != NULL;
   buf_free(&output);
   if (rc)
-    add_known_hosts(answer);
+    home_add_known_hosts(answer);
   if (rc > 0)
     json_object_set_new(answer, "commit", json_string(commit));
   return rc;
@@ -121,7 +123,7 @@ int branch_fetch(const json_t *request, unsigned commits, json_t *answer, char c
     return -1;
   int rc = fetch(request, commits, err);
   unlink("key");
-  add_known_hosts(answer);
+  home_add_known_hosts(answer);
   if (rc < 0)
     return -1;
   if (git_line(parse, commit, GIT_COMMIT_MAX) < 0)
@@ -140,35 +142,27 @@ void commit_add_subject(const char *commit, json_t *answer) {
 /* ---- files of a commit ---- */
 
 /* Before the files are written: compressed, they may be much smaller. */
-static int check_size(const char *commit, struct err *err) {
+static int check_size(const char *commit, uint64_t *bytes, struct err *err) {
   struct buf list = BUF_INIT((size_t)8 << 20);
   const char *const args[] = {"ls-tree", "-r", "-l", "--full-tree", commit, NULL};
-  uint64_t sum = 0;
   int rc = git_run(args, false, &list, err);
   for (const char *line = buf_str(&list); rc == 0 && line && *line; line = strchr(line, '\n') ? strchr(line, '\n') + 1 : NULL) {
     unsigned long long size; /* "100644 blob SHA    SIZE\tPATH"; of a submodule "-" */
     if (sscanf(line, "%*s %*s %*s %llu", &size) == 1)
-      sum += size;
+      *bytes += size;
   }
   buf_free(&list);
-  if (rc > 0 || sum > FILES_BYTES_MAX)
-    return err_set(err, ERR_TOO_LARGE, "the repository has more than %llu MiB of files, or too many", (unsigned long long)(FILES_BYTES_MAX >> 20));
+  if (rc > 0 || *bytes > GIT_FILES_MAX)
+    return err_set(err, ERR_TOO_LARGE, "the repository has more than %zu MiB of files, or too many", GIT_FILES_MAX >> 20);
   return rc;
 }
 
-int commit_write_files(const char *commit, bool links, struct err *err) {
+int commit_write_into(const char *commit, const char *folder, bool links, uint64_t *bytes, struct err *err) {
   struct buf output = BUF_INIT(TEXT_MAX);
-  const char *const read[] = {"read-tree", commit, NULL}, *const write[] = {"-c",
-                                                                            links ? "core.symlinks=true" : "core.symlinks=false",
-                                                                            "--work-tree=files",
-                                                                            "checkout-index",
-                                                                            "--all",
-                                                                            "--force",
-                                                                            NULL};
-  int rc = check_size(commit, err);
-  home_remove("files");
-  if (rc == 0 && mkdir("files", 0700) < 0)
-    rc = err_errno(err, errno, "files");
+  const char *const read[] = {"read-tree", commit, NULL};
+  const char *const write[] = {
+      "-c", links ? "core.symlinks=true" : "core.symlinks=false", "-C", folder, "--work-tree=.", "checkout-index", "--all", "--force", NULL};
+  int rc = check_size(commit, bytes, err);
   if (rc == 0)
     rc = git_run(read, true, &output, err);
   if (rc == 0)
@@ -177,4 +171,10 @@ int commit_write_files(const char *commit, bool links, struct err *err) {
     rc = err_set(err, ERR_IO, "the files can't be written: %.300s", buf_str(&output));
   buf_free(&output);
   return rc;
+}
+
+int commit_write_files(const char *commit, struct err *err) {
+  uint64_t bytes = 0;
+  home_remove("files");
+  return mkdir("files", 0700) < 0 ? err_errno(err, errno, "files") : commit_write_into(commit, "files", false, &bytes, err);
 }

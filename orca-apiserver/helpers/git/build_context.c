@@ -1,43 +1,54 @@
 #include "orca-apiserver/helpers/git/build_context.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
+#include <sys/stat.h>
 
 #include "common/bus/pb.h"
 #include "common/context/context.h"
+#include "common/context/context_filter.h"
 #include "common/helper/helper.h"
 #include "common/json.h"
 #include "orca-apiserver/helpers/git/branch.h"
+#include "orca-apiserver/helpers/git/checkout.h"
 #include "orca-apiserver/helpers/git/git.h"
 #include "orca-apiserver/helpers/git/links.h"
+#include "orca-apiserver/helpers/git/watched_files.h"
 
 #define SECONDS_MAX 100 /* the apiserver waits for 120 */
-
-/* The folder of the context; a link in the repository may not lead out of it. */
-static int find_folder(const char *context, char out[PATH_MAX], struct err *err) {
-  char path[PATH_MAX], files[PATH_MAX];
-  snprintf(path, sizeof path, "files/%.3000s", context);
-  if (!realpath("files", files))
-    return err_errno(err, errno, "files");
-  size_t len = strlen(files);
-  if (!realpath(path, out) || strncmp(out, files, len) != 0 || (out[len] && out[len] != '/'))
-    return err_set(err, ERR_NOT_FOUND, "the repository has no folder %.200s, which [service.build] context names", context);
-  return 0;
-}
+#define TREE_MAX ((size_t)8 << 20)
 
 static int pack(const json_t *request, struct err *err) {
+  const char *context = json_text(request, "context"), *dockerfile = json_text(request, "dockerfile");
   char folder[PATH_MAX];
+  struct context_filter filter;
   struct build_files files;
-  if (find_folder(json_text(request, "context"), folder, err) < 0)
-    return -1;
-  if (context_needs_plan(folder, json_text(request, "dockerfile")) && links_check("files", err) < 0)
-    return -1;
-  return context_pack(folder, json_text(request, "dockerfile"), HELPER_FIRST_FILE, &files, err) == 0 ? context_packed(&files, err) : -1;
+  if (!checkout_resolve(context, folder))
+    return err_set(err, ERR_NOT_FOUND, "the repository has no folder %.200s, which [service.build] context names", context);
+  int rc = context_filter_read(&filter, folder, dockerfile, err);
+  if (rc == 0 && !filter.has_dockerfile)
+    rc = links_check("files", err);
+  context_filter_free(&filter);
+  return rc == 0 && context_pack(folder, dockerfile, HELPER_FIRST_FILE, &files, err) == 0 ? context_packed(&files, err) : -1;
+}
+
+/* Adds "watched" to the answer. Returns 1 when it is that of the request. */
+static int compare_watched(const json_t *request, const char *commit, json_t *answer, struct err *err) {
+  char digest[WATCHED_DIGEST_MAX];
+  struct buf tree = BUF_INIT(TREE_MAX);
+  if (!json_array_size(json_object_get(request, "watch")))
+    return 0;
+  int rc = git_run((const char *const[]){"ls-tree", "-r", "-z", "--full-tree", commit, NULL}, false, &tree, err);
+  if (rc > 0 || buf_failed(&tree)) {
+    rc = err_set(err, ERR_TOO_LARGE, "git can't list the repository's files: they may be too many");
+  } else if (rc == 0) {
+    watched_files_digest(request, buf_str(&tree), tree.len, digest);
+    json_object_set_new(answer, "watched", json_string(digest));
+    rc = strcmp(digest, json_text(request, "watched")) == 0;
+  }
+  buf_free(&tree);
+  return rc;
 }
 
 static int read_context(const json_t *request, json_t *answer, struct err *err) {
@@ -54,8 +65,12 @@ static int read_context(const json_t *request, json_t *answer, struct err *err) 
   if (strcmp(commit, json_text(request, "last")) == 0)
     return 0;
   commit_add_subject(commit, answer);
-  int rc = commit_write_files(commit, true, err);
-  home_remove("repo.git"); /* the home is in memory */
+  unchanged = compare_watched(request, commit, answer, err);
+  if (unchanged)
+    return unchanged < 0 ? -1 : json_object_set_new(answer, "skipped", json_true());
+  umask(022); /* images get the checkout's modes, and the unit's mask would leave them to root; nobody else reaches the home */
+  int rc = checkout_write(request, commit, err);
+  home_add_known_hosts(answer);
   if (rc == 0)
     rc = pack(request, err);
   home_remove("files");

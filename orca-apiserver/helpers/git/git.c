@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -18,7 +19,8 @@
 #define OUTPUT_MAX ((size_t)8 << 20)
 #define LOOK_EVERY_MS 100
 
-static char program[PATH_MAX], packs[] = "repo.git/objects/pack";
+static char program[PATH_MAX];
+static char git_dir[PATH_MAX + 32]; /* an option; absolute, since some commands run in another folder */
 static time_t until;
 
 static time_t now(void) {
@@ -29,8 +31,10 @@ static time_t now(void) {
 
 int git_open(const char *home, int seconds, struct err *err) {
   ssize_t len = readlink("/proc/self/exe", program, sizeof program - 1);
-  if (len <= 0 || chdir(home) < 0)
+  char here[PATH_MAX];
+  if (len <= 0 || chdir(home) < 0 || !getcwd(here, sizeof here))
     return err_set(err, ERR_INTERNAL, "the folder %.300s can't be used", home);
+  snprintf(git_dir, sizeof git_dir, "--git-dir=%s/repo.git", here);
   const char *const variables[][2] = {
       {"PATH", "/usr/local/bin:/usr/bin:/bin"},
       {"HOME", home},
@@ -61,8 +65,8 @@ int home_write(const char *path, const char *text, struct err *err) {
   return ok ? 0 : err_errno(err, why, "%s", path);
 }
 
-static size_t fetched_bytes(void) {
-  DIR *dir = opendir(packs);
+static size_t bytes_in(const char *folder) {
+  DIR *dir = opendir(folder);
   size_t sum = 0;
   for (struct dirent *e; dir && (e = readdir(dir));) {
     struct stat st;
@@ -83,7 +87,7 @@ int program_run(const char *const *argv, const char *input, bool errors, struct 
   bool late = false, large = false;
   while (!late && !large && poll(&ended, 1, LOOK_EVERY_MS) <= 0) {
     late = now() >= until;
-    large = fetched_bytes() > GIT_FETCH_MAX;
+    large = bytes_in("repo.git/objects/pack") > GIT_FETCH_MAX || bytes_in("repo.git/lfs/incomplete") > GIT_FILES_MAX;
   }
   int status = subprocess_finish(&process, output);
   if (late)
@@ -94,15 +98,21 @@ int program_run(const char *const *argv, const char *input, bool errors, struct 
 }
 
 int git_run(const char *const *args, bool errors, struct buf *output, struct err *err) {
-  static const char *const first[] = {"git", "--git-dir=repo.git",       "-c", "core.hooksPath=/dev/null",
+  return git_run_with_input(args, "", errors, output, err);
+}
+
+int git_run_with_input(const char *const *args, const char *input, bool errors, struct buf *output, struct err *err) {
+  static const char *const first[] = {"git", git_dir,
+                                      "-c",  "core.hooksPath=/dev/null",
                                       "-c",  "core.symlinks=false",      /* a link would lead the reader to other files of the master */
                                       "-c",  "core.bigFileThreshold=1m", /* larger files are not read into memory as a whole */
-                                      "-c",  "fetch.unpackLimit=1",      "-c", "maintenance.auto=false"};
+                                      "-c",  "fetch.unpackLimit=1",
+                                      "-c",  "maintenance.auto=false"};
   const char *argv[ARGS_MAX];
   size_t n = sizeof first / sizeof *first;
   memcpy(argv, first, sizeof first);
   while (*args && n < ARGS_MAX - 1)
     argv[n++] = *args++;
   argv[n] = NULL;
-  return program_run(argv, "", errors, output, err);
+  return program_run(argv, input, errors, output, err);
 }

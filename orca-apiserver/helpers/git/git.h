@@ -9,6 +9,7 @@
 #include "common/err.h"
 
 #define GIT_FETCH_MAX ((size_t)128 << 20) /* of the fetched history on disk */
+#define GIT_FILES_MAX ((size_t)256 << 20) /* of a checkout, with its submodules and files of Git LFS */
 
 /* Prepares `home`, an existing folder of this process alone, for git: sets the environment of all commands, and the time after which they are ended.
  */
@@ -20,5 +21,6 @@ int program_run(const char *const *argv, const char *input, bool errors, struct 
 /* Runs `git ARGS` on the repository in the home. args ends with NULL. Returns the exit code, or -1: it didn't run, or was ended. errors: append what
  * it prints to stderr too. */
 int git_run(const char *const *args, bool errors, struct buf *output, struct err *err);
+int git_run_with_input(const char *const *args, const char *input, bool errors, struct buf *output, struct err *err);
 
 #endif

@@ -128,8 +128,7 @@ static int read_repo(const json_t *request, json_t *answer, struct err *err) {
     return 0;
   commit_add_subject(commit, answer);
   json_object_set_new(answer, "forced", json_boolean(is_forced(last, commit)));
-  if ((json_is_true(json_object_get(request, "require_signed")) && check_signature(request, commit, err) < 0) ||
-      commit_write_files(commit, false, err) < 0)
+  if ((json_is_true(json_object_get(request, "require_signed")) && check_signature(request, commit, err) < 0) || commit_write_files(commit, err) < 0)
     return -1;
   int rc = read_deploy(json_text(request, "environment"), json_object_get(request, "registries"), answer, err);
   home_remove("files");

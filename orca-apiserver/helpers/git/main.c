@@ -7,8 +7,8 @@
  *            {"status": {"host", "repo", "commit", "token", "state", "description", "context", "url"}}: set a commit's status
  *            {"tags": {"registry", "path", "username", "password"}}: list the tags of an image
  *            {"module": {"image", "username", "password"}}: fetch a WebAssembly module from a registry
- *            {"build": {"home", "repo", "branch", "key", "known_hosts", "context", "dockerfile", "last"}}: pack the context of an image's build
- * into descriptor 3
+ *            {"build": {"home", "repo", "branch", "key", "known_hosts", "context", "dockerfile", "last", "fork", "submodules", "watch", "watched"}}:
+ * pack the context of an image's build into descriptor 3, unless the digest of the files of "watch" is "watched"
  *            {"change": {"home", "repo", "branch", "key", "known_hosts", "project", "name", "toml", "author", "message"}}: commit a changed service
  *            {"decrypt": {"home", "key", "text"}}: read a secrets.enc.toml, which was encrypted for the key
  *   stdout   {"commit", "subject", "forced", "known_hosts", "deploy", "encrypted", "faults", "error"}; deploy: the body of POST /deploy; without it

@@ -112,7 +112,7 @@ static int push(const json_t *change, json_t *answer, struct err *err) {
   char parent[GIT_COMMIT_MAX], hash[GIT_COMMIT_MAX], path[300], refs[400];
   unsigned line = 0;
   if (git_open(json_text(change, "home"), SECONDS_MAX, err) < 0 || branch_fetch(change, 1, answer, parent, err) < 0 ||
-      commit_write_files(parent, false, err) < 0 || find_place(change, path, &line, err) < 0 || write_change(change, path, line, err) < 0 ||
+      commit_write_files(parent, err) < 0 || find_place(change, path, &line, err) < 0 || write_change(change, path, line, err) < 0 ||
       find_place(change, path, &line, err) < 0 || commit(change, parent, path, hash, err) < 0)
     return -1;
   snprintf(refs, sizeof refs, "%s:refs/heads/%.250s", hash, json_text(change, "branch"));

@@ -1,12 +1,15 @@
 """docs/services/builds.md: a push becomes an image and a rollout, on a cluster without a registry."""
+import base64
 import hashlib
 import hmac
 import http.client
+import http.server
 import json
 import os
 import re
 import shutil
 import subprocess
+import threading
 import time
 
 import pytest
@@ -116,11 +119,15 @@ def test_a_working_directory_is_built(cluster, tmp_path):
     assert "Successfully built" in said.stdout and c.get("shop.example.com").text == "working\n", said.stdout
     assert c.get("shop.example.com", "/file?/left-out/large").status == 404 and c.get("shop.example.com", "/file?/Dockerfile").status == 404
     (work / "Dockerfile").rename(tmp_path / "made")
+    c.env["PATH"] = "/usr/bin:/bin"
     missing = c.ctl("-C", str(c.infra), "deploy", "--build", str(work), check=False)
     assert missing.returncode == 1 and "there is no Dockerfile" in missing.stderr
-    # The program nixpacks is called as `nixpacks build FOLDER --out PLAN`.
-    (tmp_path / "nixpacks").write_text(
-        f'#!/bin/sh -e\ncp -r "$2/." "$4"\nmkdir "$4/.nixpacks"\nsed s/working/made/ "{tmp_path}/made" >"$4/.nixpacks/Dockerfile"\n')
+    # As `nixpacks build FOLDER --out PLAN` does, it copies no sources, and has the values of variables only in a command.
+    (tmp_path / "nixpacks").write_text(f"""#!/bin/sh -e
+mkdir "$4/.nixpacks"
+sed 's/ENV TEXT=working/ARG TEXT\\nENV TEXT=$TEXT/' "{tmp_path}/made" >"$4/.nixpacks/Dockerfile"
+printf 'docker build %s -f %s/.nixpacks/Dockerfile -t name --build-arg TEXT=made' "$4" "$4" >"$4/.nixpacks/build.sh"
+""")
     (tmp_path / "nixpacks").chmod(0o755)
     c.env["PATH"] = f"{tmp_path}:{os.environ['PATH']}"
     c.ctl("-C", str(c.infra), "deploy", "--build", str(work))
@@ -216,3 +223,40 @@ def test_a_build_begins_from_a_private_image(cluster, tmp_path):
             said = c.ctl("-C", str(c.infra), "deploy", "--build", str(tmp_path))
             assert registry.password not in said.stdout
             c.ctl("registry", "logout", registry.name)
+
+
+@pytest.mark.long
+def test_a_build_pulls_a_public_image_with_an_anonymous_token(cluster, tmp_path):
+    """As Docker Hub and GHCR give them. BuildKit asks the session even for such a token."""
+    class Public(http.server.BaseHTTPRequestHandler):
+        def log_message(self, *_):
+            pass
+
+        def answer(self):
+            if self.path.startswith("/token"):
+                return 200, [], b'{"token": "anybody"}'
+            if self.headers.get("Authorization") != "Bearer anybody":
+                return 401, [("WWW-Authenticate", f'Bearer realm="http://{name}/token",service="test"')], b""
+            login = base64.b64encode(f"{registry.user}:{registry.password}".encode()).decode()
+            behind = http.client.HTTPConnection(registry.name, timeout=30)
+            behind.request("GET", self.path, headers={"Authorization": f"Basic {login}", "Accept": self.headers.get("Accept", "*/*")})
+            reply = behind.getresponse()
+            return reply.status, [h for h in reply.getheaders() if h[0] in ("Content-Type", "Docker-Content-Digest")], reply.read()
+
+        def do_GET(self):
+            status, headers, body = self.answer()
+            self.send_response(status)
+            for header in (*headers, ("Content-Length", len(body))):
+                self.send_header(*header)
+            self.end_headers()
+            self.wfile.write(body if self.command == "GET" else b"")
+
+        do_HEAD = do_GET
+
+    with Registry() as registry, http.server.ThreadingHTTPServer(("127.0.0.1", 0), Public) as public:
+        name = f"127.0.0.1:{public.server_port}"
+        threading.Thread(target=public.serve_forever, daemon=True).start()
+        registry.push("library/base:1", APP)
+        said = build(cluster, tmp_path / "work", f"{BUSYBOX}COPY --from={name}/library/base:1 /app /app\n")
+        public.shutdown()
+    assert said.returncode == 0, said.stdout + said.stderr

@@ -1,4 +1,4 @@
-"""A git host on loopback: bare repositories over HTTP by git's own `http-backend`, and the API for commit statuses."""
+"""A git host on loopback: bare repositories over HTTP by git's own `http-backend`, downloads of Git LFS, and the API for commit statuses."""
 import http.server
 import json
 import os
@@ -52,6 +52,22 @@ class GitHost:
                 self.end_headers()
                 self.wfile.write(data)
 
+            def answer_lfs(self, repo, rest, body):
+                """Objects are where git-lfs puts them when it pushes to a folder."""
+                def file(oid):
+                    return host.root / repo / "lfs/objects" / oid[:2] / oid[2:4] / oid
+
+                def offer(oid):
+                    if not file(oid).exists():
+                        return {"error": {"code": 404, "message": "Object does not exist"}}
+                    return {"authenticated": True, "actions": {"download": {"href": f"{host.url}/{repo}/info/lfs/{oid}", "header": {"X-Lfs": "granted"}}}}
+
+                if rest == "objects/batch":
+                    objects = [{**one, **offer(one["oid"])} for one in json.loads(body)["objects"]]
+                    self.reply(200, json.dumps({"objects": objects}).encode(), [("Content-Type", "application/vnd.git-lfs+json")])
+                else:
+                    self.reply(200, file(rest).read_bytes())
+
             def answer(self):
                 body = self.body()
                 path, _, query = self.path.partition("?")
@@ -59,13 +75,18 @@ class GitHost:
                     host.statuses.append({"path": path, "authorization": self.headers.get("Authorization"), **json.loads(body)})
                     self.reply(201, b"{}")
                     return
-                if any(path.startswith(f"/{name}") for name in host.private):
+                repo, lfs, rest = path[1:].partition("/info/lfs/")
+                private = any(path.startswith(f"/{name}") for name in host.private)
+                if lfs and (not private or self.headers.get("X-Lfs") == "granted"):
+                    self.answer_lfs(repo, rest, body)
+                    return
+                if private:
                     self.reply(401, b"", [("WWW-Authenticate", 'Basic realm="git"')])
                     return
                 env = {**os.environ, "GIT_PROJECT_ROOT": str(host.root), "GIT_HTTP_EXPORT_ALL": "1", "PATH_INFO": path, "QUERY_STRING": query,
                        "REQUEST_METHOD": self.command, "CONTENT_TYPE": self.headers.get("Content-Type", ""), "CONTENT_LENGTH": str(len(body)),
                        "HTTP_CONTENT_ENCODING": self.headers.get("Content-Encoding", ""), "GIT_PROTOCOL": self.headers.get("Git-Protocol", "")}
-                done = subprocess.run(["git", "http-backend"], input=body, env=env, capture_output=True, check=True)
+                done = subprocess.run(["git", "http-backend"], input=body, env=env, capture_output=True, check=False)  # it answers with its errors
                 head, _, data = done.stdout.partition(b"\r\n\r\n")
                 headers = [tuple(line.split(": ", 1)) for line in head.decode().split("\r\n")]
                 status = next((int(value.split()[0]) for name, value in headers if name == "Status"), 200)
@@ -111,6 +132,17 @@ class Checkout:
         git(*self.signing, "commit", "--quiet", "--allow-empty", "-m", message, *(["--amend"] if amend else []), cwd=self.path)
         git("push", "--quiet", *(["--force"] if force else []), "origin", "HEAD:main", cwd=self.path)
         return git("rev-parse", "HEAD", cwd=self.path)
+
+    def add_submodule(self, path, url, commit):
+        """For the next push."""
+        (self.path / path).mkdir(parents=True, exist_ok=True)
+        git("update-index", "--add", "--cacheinfo", f"160000,{commit},{path}", cwd=self.path)
+        for key, value in (("path", path), ("url", url)):
+            git("config", "--file", ".gitmodules", f"submodule.{path}.{key}", value, cwd=self.path)
+
+    def use_lfs(self, pattern):
+        git("lfs", "install", "--local", cwd=self.path)
+        git("lfs", "track", pattern, cwd=self.path)
 
     def sign_with(self, key):
         self.signing = ["-c", "gpg.format=ssh", "-c", f"user.signingKey={key}", "-c", "commit.gpgSign=true"]

@@ -1,0 +1,81 @@
+#include "common/context/context_filter.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "common/alloc.h"
+#include "common/file.h"
+
+#define IGNORE_MAX ((size_t)1 << 20)
+
+bool context_path_is_within(const char *path, const char *folder) {
+  size_t len = strlen(folder);
+  return !len || (strncmp(path, folder, len) == 0 && (!path[len] || path[len] == '/'));
+}
+
+/* Returns 1 and sets the file's two names, 0 when there is no such file, or -1. top: without links, and "" for the root. */
+static int find_file(const char *top, const char *name, const char *suffix, char *names[2], struct err *err) {
+  char *path = xasprintf("%s/%s%s", top, name, suffix), *real = realpath(path, NULL);
+  struct stat st;
+  int rc = 0;
+  if (!real && errno != ENOENT && errno != ENOTDIR) {
+    rc = err_errno(err, errno, "%s%s", name, suffix);
+  } else if (real && !context_path_is_within(real, top)) {
+    rc = err_set(err, ERR_INVALID, "%.200s%s is a link that leads out of the build's context: replace it with the file", name, suffix);
+  } else if (real && stat(real, &st) == 0 && S_ISREG(st.st_mode)) {
+    names[0] = xstrdup(path + strlen(top) + 1);
+    names[1] = xstrdup(real + strlen(top) + 1);
+    context_path_clean(names[0]);
+    rc = 1;
+  }
+  free(real);
+  free(path);
+  return rc;
+}
+
+static int read_files(struct context_filter *f, const char *top, const char *dockerfile, struct err *err) {
+  while (strncmp(dockerfile, "./", 2) == 0)
+    dockerfile += 2;
+  int rc = find_file(top, dockerfile, "", f->needed, err);
+  if (rc == 0 && strcmp(dockerfile, "Dockerfile") == 0)
+    rc = find_file(top, "dockerfile", "", f->needed, err);
+  if (rc < 0)
+    return -1;
+  f->has_dockerfile = rc > 0;
+  rc = find_file(top, dockerfile, IGNORE_FILE, f->needed + 2, err);
+  if (rc == 0)
+    rc = find_file(top, "", IGNORE_FILE, f->needed + 2, err);
+  if (rc <= 0)
+    return rc;
+  char *path = xasprintf("%s/%s", top, f->needed[3]);
+  rc = file_read(path, FILE_NO_LINK, &f->rules, err);
+  free(path);
+  if (rc == 0)
+    ignore_read(&f->ignore, buf_str(&f->rules), f->rules.len);
+  return rc;
+}
+
+int context_filter_read(struct context_filter *ret, const char *folder, const char *dockerfile, struct err *err) {
+  *ret = (struct context_filter){.rules = BUF_INIT(IGNORE_MAX)};
+  char *top = realpath(folder, NULL);
+  int rc = top ? read_files(ret, top[1] ? top : "", dockerfile, err) : err_errno(err, errno, "%s", folder);
+  free(top);
+  return rc;
+}
+
+void context_filter_free(struct context_filter *filter) {
+  for (size_t i = 0; i < sizeof filter->needed / sizeof *filter->needed; i++)
+    free(filter->needed[i]);
+  ignore_free(&filter->ignore);
+  buf_free(&filter->rules);
+  *filter = (struct context_filter){0};
+}
+
+bool context_filter_takes(const struct context_filter *filter, const char *path, bool is_folder) {
+  for (size_t i = 0; i < sizeof filter->needed / sizeof *filter->needed; i++)
+    if (filter->needed[i] && context_path_is_within(filter->needed[i], path))
+      return true;
+  return !ignore_matches(&filter->ignore, path) || (is_folder && ignore_may_differ_below(&filter->ignore, path));
+}
