@@ -9,6 +9,7 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CORES = {
     "orca-apiserver/helpers/acme": ["preflight.o", "dns_answer.o", "lego_error.o"],
+    "orca-apiserver/helpers/git": ["submodule.o", "watched_files.o"],
     "orca-agent": ["swim.o", "core.o", "core_assigned.o", "core_facts.o", "core_image.o", "core_instance.o", "core_network.o", "core_phase.o", "backoff.o", "probes.o", "network_plan.o", "firewall.o", "host_chains.o", "check_core.o", "check_packet.o", "device_names.o", "backup_commands.o", "mount_table.o", "build_cgroup.o", "context_index.o", "file_sync.o", "gc_choice.o", "disk_usage.o", "log_format.o"],
     "orca-apiserver": ["deploy_plan.o", "deploy_jobs.o", "desired_state.o", "route_table.o", "report_batch.o", "status_view.o", "explain_view.o", "certificate_view.o", "site_certs.o", "failed_output.o", "backup_state.o", "backup_parts.o", "backup_records.o", "backup_targets.o", "backup_catalog.o", "backup_restore.o", "backup_recovery.o", "backup_health.o", "alert_conditions.o", "notice_events.o", "notice_queue.o", "autoscale.o", "canary_judge.o", "wanted_replicas.o", "alert_rules.o", "needed_images.o", "history.o", "gossip_groups.o", "volume_edit.o", "volume_operation.o", "volume_requests.o", "volume_links.o", "volume_adoption.o", "volume_reconcile.o", "volume_orders.o"],
     "orca-keeper": ["probe.o", "target.o", "backup_core.o", "retention.o", "restic_output.o", "snapshot_tags.o"],
