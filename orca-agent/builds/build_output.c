@@ -36,6 +36,9 @@ static void read_progress(struct build_output *o, const Buildkit__Progress *p, s
   for (size_t i = 0; i < p->n_steps; i++)
     if ((p->steps[i]->started || p->steps[i]->cached) && is_new(o, PB_STR(p->steps[i]->digest)))
       buf_printf(text, "%s%s\n", PB_STR(p->steps[i]->name), PB_GET(p->steps[i], cached, false) ? " (cached)" : "");
+  for (size_t i = 0; i < p->n_steps && !o->failed_step[0]; i++)
+    if (*PB_STR(p->steps[i]->error) && !strstr(p->steps[i]->error, "context canceled")) /* as the others are, once one has failed */
+      snprintf(o->failed_step, sizeof o->failed_step, "%.199s", PB_STR(p->steps[i]->name));
   for (size_t i = 0; i < p->n_output; i++)
     buf_add(text, p->output[i]->text.data, p->output[i]->text.len);
 }
@@ -54,8 +57,17 @@ static void read_trace(struct build_output *o, const char *base64, struct buf *t
   free(data);
 }
 
+/* Docker 20.10 begins with where in BuildKit it has failed, which would fill a commit's status. */
+static const char *without_preamble(const char *error) {
+  static const char *const parts[] = {"failed to solve with frontend dockerfile.v0: ", "failed to create LLB definition: "};
+  for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
+    if (strncmp(error, parts[i], strlen(parts[i])) == 0)
+      error += strlen(parts[i]);
+  return error;
+}
+
 void build_output_read(struct build_output *o, const json_t *line, struct buf *text) {
-  const char *error = json_text(line, "error");
+  const char *error = without_preamble(json_text(line, "error"));
   const char *image = json_text(json_object_get(line, "aux"), "ID");
   if (strcmp(json_text(line, "id"), TRACE) == 0)
     read_trace(o, json_text(line, "aux"), text);
@@ -105,5 +117,7 @@ void build_output_explain(struct build_output *o, const struct build_setting *se
              heredoc, setting->version, remedy, said);
   else if (syntax && strcasestr(said, "unknown flag"))
     snprintf(o->error, sizeof o->error, "%.250s: if the flag is newer than Docker %.40s, %s a newer Docker", said, setting->version, remedy);
+  else if (o->failed_step[0] && !strstr(said, "exit code: ")) /* the error of a pull does not name the image */
+    snprintf(o->error, sizeof o->error, "%.199s: %.300s", o->failed_step, said);
   pb_make_utf8(o->error);
 }

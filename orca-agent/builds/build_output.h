@@ -15,6 +15,7 @@
 struct build_output {
   char image[80];                  /* "sha256:…", once it is there */
   char error[512];                 /* "": none so far */
+  char failed_step[200];           /* its name; "": none so far */
   uint64_t steps[BUILD_STEPS_MAX]; /* those that were named, by their digests */
   size_t step_count;
 };
@@ -29,7 +30,8 @@ struct build_setting {
   const char *dockerfile;
   size_t dockerfile_len;
 };
-/* Adds the cause and the remedy to an error of which Docker names only the symptom: the memory limit, or syntax that is newer than the engine. */
+/* Adds the cause and the remedy to an error of which Docker names only the symptom: the memory limit, syntax that is newer than the engine, or the
+ * step. */
 void build_output_explain(struct build_output *o, const struct build_setting *setting);
 
 #endif
