@@ -105,8 +105,11 @@ static int make_plan(const char *folder, const char *dockerfile, struct context_
     *files->plan = '\0';
     return err_errno(err, errno, "%s", path);
   }
-  if (context_plan_write(folder, buf_str(&filter->rules), files->plan, err) < 0)
-    return -1;
+  int rc = context_plan_write(folder, buf_str(&filter->rules), files->plan, err);
+  if (rc) {
+    remove_plan(files);
+    return rc < 0 ? -1 : 0;
+  }
   context_filter_free(filter);
   return context_filter_read(filter, files->plan, dockerfile, err);
 }

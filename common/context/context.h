@@ -1,5 +1,5 @@
 /* The context of an image's build: a folder as an archive, without what its `.dockerignore` leaves out. The program tar packs it. Where the folder
- * has no Dockerfile, context_plan.h makes one. Threads: one call at a time. */
+ * has no Dockerfile, context_plan.h makes one, or else the node that builds does. Threads: one call at a time. */
 #ifndef ORCA_COMMON_CONTEXT_CONTEXT_H
 #define ORCA_COMMON_CONTEXT_CONTEXT_H
 

@@ -55,10 +55,10 @@ static int plan_static(const char *folder, const char *rules, const char *plan, 
       "STOPSIGNAL SIGKILL\n" /* as process 1, httpd ignores SIGTERM */
       "CMD [\"httpd\", \"-f\", \"-p\", \"8080\", \"-h\", \"/site\", \"-c\", \"/httpd.conf\"]\n";
   if (!has_file(folder, "index.html"))
-    return err_set(err, ERR_NOT_FOUND, MISSING ", no index.html of a static site, and no program nixpacks that could make a Dockerfile");
+    return 1;
   for (size_t i = 0; i < sizeof sources / sizeof *sources; i++)
     if (has_file(folder, sources[i]))
-      return err_set(err, ERR_NOT_FOUND, MISSING ", and with %s it is not a static site: add a Dockerfile, or install nixpacks", sources[i]);
+      return 1;
   return write_files(plan, dockerfile, "**/.*\n!.well-known", rules, "cgi-bin", err); /* httpd would run what is in cgi-bin */
 }
 

@@ -6,7 +6,7 @@
 #include "common/err.h"
 
 /* Writes Dockerfile, Dockerfile.dockerignore and what else they need into the empty folder `plan`, whose files are added to the context.
- * rules: the text of the folder's own ignore file. */
+ * rules: the text of the folder's own ignore file. Returns 1 when nixpacks is needed, and is not installed here. */
 int context_plan_write(const char *folder, const char *rules, const char *plan, struct err *err);
 
 /* nixpacks declares its variables as `ARG A B`, and has their values only in `command`, the text of its build.sh. Appends the Dockerfile with these

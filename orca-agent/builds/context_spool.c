@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/alloc.h"
@@ -12,6 +13,7 @@
 #define ARCHIVE_MAX ((size_t)1 << 30) /* masters send less */
 
 struct context_spool {
+  char *path;
   int fd;
   size_t size;
   void *map; /* NULL until the archive is complete */
@@ -19,16 +21,21 @@ struct context_spool {
 };
 
 struct context_spool *context_spool_new(const char *folder, struct err *err) {
-  char *path = xasprintf("%s/build-XXXXXX", folder);
   struct context_spool *spool = xcalloc(1, sizeof *spool);
-  spool->fd = mkostemp(path, O_CLOEXEC);
-  if (spool->fd < 0 || unlink(path) < 0) {
-    err_errno(err, errno, "the build's files can't be stored in %s", folder);
-    context_spool_free(spool);
-    spool = NULL;
-  }
-  free(path);
-  return spool;
+  char *own = xasprintf("%s/build", folder);
+  file_remove_tree(own);                             /* what can't be removed does not disturb this build */
+  spool->path = xasprintf("%s/context-XXXXXX", own); /* a late container of the build before must not find this one's files */
+  spool->fd = mkdir(own, 0700) < 0 && errno != EEXIST ? -1 : mkostemp(spool->path, O_CLOEXEC);
+  free(own);
+  if (spool->fd >= 0)
+    return spool;
+  err_errno(err, errno, "the build's files can't be stored in %s", folder);
+  context_spool_free(spool);
+  return NULL;
+}
+
+const char *context_spool_path(const struct context_spool *spool) {
+  return spool->path;
 }
 
 int context_spool_add(struct context_spool *spool, const void *data, size_t len, struct err *err) {
@@ -40,23 +47,33 @@ int context_spool_add(struct context_spool *spool, const void *data, size_t len,
   return 0;
 }
 
+static void unmap(struct context_spool *spool) {
+  context_index_free(&spool->index);
+  if (spool->map)
+    munmap(spool->map, spool->size);
+  spool->map = NULL;
+}
+
 const struct context_index *context_spool_index(struct context_spool *spool, const char *dockerfile, struct err *err) {
-  void *map = spool->size ? mmap(NULL, spool->size, PROT_READ, MAP_PRIVATE, spool->fd, 0) : NULL;
+  struct stat st;
+  unmap(spool);
+  void *map = fstat(spool->fd, &st) < 0 ? MAP_FAILED : st.st_size ? mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, spool->fd, 0) : NULL;
   if (map == MAP_FAILED) {
     err_errno(err, errno, "the build's files can't be read on the node");
     return NULL;
   }
   spool->map = map;
+  spool->size = (size_t)st.st_size;
   return context_index_read(&spool->index, map, spool->size, dockerfile, err) == 0 ? &spool->index : NULL;
 }
 
 void context_spool_free(struct context_spool *spool) {
   if (!spool)
     return;
-  context_index_free(&spool->index);
-  if (spool->map)
-    munmap(spool->map, spool->size);
+  unmap(spool);
   if (spool->fd >= 0)
     close(spool->fd);
+  unlink(spool->path); /* else the next build does it */
+  free(spool->path);
   free(spool);
 }

@@ -13,6 +13,7 @@
 #include "common/log.h"
 #include "orca-agent/builds/build_limiter.h"
 #include "orca-agent/builds/build_output.h"
+#include "orca-agent/builds/build_planner.h"
 #include "orca-agent/builds/build_session.h"
 #include "orca-agent/builds/context_spool.h"
 #include "orca-agent/docker/docker_lines.h"
@@ -20,6 +21,7 @@
 #include "orca-agent/network/network.h"
 #include "orca-agent/replies.h"
 
+#define DOCKERFILE "Dockerfile"
 #define QUICK (30 * NS_PER_SEC)
 #define URL_MAX ((size_t)15 << 10)
 #define TEXT_HIGH ((size_t)4 << 20) /* output that waits for the master; what comes beyond it is left out */
@@ -35,6 +37,7 @@ struct image_build {
   struct docker_call *docker;
   struct context_spool *spool;
   const struct context_index *context; /* NULL until all files are here */
+  struct build_planner *planner;
   struct build_session *grpc;
   struct docker_lines lines;
   struct loop_timer deadline;
@@ -54,6 +57,8 @@ static void stop(struct image_build *b) {
   b->docker = NULL;
   build_session_close(b->grpc);
   b->grpc = NULL;
+  build_planner_stop(b->planner);
+  b->planner = NULL;
   loop_timer_cancel(b->a->loop, &b->deadline);
   build_limiter_stop(b->limiter);
   b->limiter = NULL;
@@ -242,13 +247,27 @@ static void open_session(struct image_build *b) {
 
 /* ---- the context ---- */
 
+static void on_planned(void *arg, const char *error) {
+  struct image_build *b = arg;
+  struct err err;
+  if (error || !(b->context = context_spool_index(b->spool, DOCKERFILE, &err)))
+    fail(b, error ? error : err.msg);
+  else
+    open_session(b);
+}
+
 static int take_input(struct image_build *b, const Node__ExecInput *m, struct err *err) {
   if (context_spool_add(b->spool, m->data.data, m->data.len, err) < 0)
     return -1;
   if (!PB_GET(m, eof, false))
     return 0;
-  b->context = context_spool_index(b->spool, *PB_STR(b->order->dockerfile) ? b->order->dockerfile : "Dockerfile", err);
-  return b->context ? 0 : -1;
+  const char *dockerfile = *PB_STR(b->order->dockerfile) ? b->order->dockerfile : DOCKERFILE;
+  while (strncmp(dockerfile, "./", 2) == 0)
+    dockerfile += 2;
+  b->context = context_spool_index(b->spool, dockerfile, err);
+  if (!b->context && err->code == ERR_NOT_FOUND && strcmp(dockerfile, DOCKERFILE) == 0)
+    b->planner = build_planner_start(b->a, context_spool_path(b->spool), b->memory, on_planned, b, err);
+  return b->context || b->planner ? 0 : -1;
 }
 
 bool image_build_input(struct agent *a, struct bus_call *call, const Node__ExecInput *m) {
@@ -256,7 +275,7 @@ bool image_build_input(struct agent *a, struct bus_call *call, const Node__ExecI
   struct err err;
   if (!b || b->session != PB_GET(m, session, 0) || b->conn != bus_call_conn(call))
     return false;
-  if (b->context || b->over || m->data.len > EXEC_INPUT_MAX) {
+  if (b->context || b->planner || b->over || m->data.len > EXEC_INPUT_MAX) {
     err_set(&err, ERR_CONFLICT, "the build takes no more input");
     bus_fail(call, &err);
   } else if (take_input(b, m, &err) < 0) {

@@ -4,6 +4,7 @@ import pathlib
 import shutil
 
 import pytest
+from nixpacks import nixpacks_program
 from orca import ROOT, wait_for
 from servers.git_host import Checkout, GitHost
 from systemd_node import SystemdNode
@@ -23,12 +24,13 @@ def machine():
         n.copy("/bin/busybox", "/root/work/busybox")
         n.write("/root/infra/cluster.toml", '[cluster]\nname = "test"\n[build]\nmemory = "64Mi"\n')
         n.write("/root/infra/services/shop/service.toml", SERVICE)
+        n.sh("orcactl -C /root/infra deploy --no-wait 2>&1")  # a deploy of one service leaves cluster.toml out
         yield n
 
 
 def build(n, steps):
     n.write("/root/work/Dockerfile", BASE + steps)
-    return n.sh("orcactl -C /root/infra deploy --build /root/work 2>&1", check=False, timeout=300)
+    return n.sh("orcactl -C /root/infra deploy shop/web --build /root/work 2>&1", check=False, timeout=300)
 
 
 def in_image(n, project, command):
@@ -63,6 +65,36 @@ def test_a_user_reads_files_from_git_its_submodules_and_lfs(n, tmp_path):
         n.apt_install("git-lfs")
         n.sh("orcactl build site/web 2>&1", timeout=300)
     assert in_image(n, "site", "cd /s && cat public/index.html theme/style.css logo.png") == "page\nstyle\nlogo"
+
+
+NIXPACKS_TOML = """providers = []
+buildImage = "base:2"
+variables = { MODE = "prod", TEXT = 'a "b" $c' }
+phases.build.cmds = ["echo $MODE >built.txt"]
+start.cmd = "sleep 1000"
+"""
+
+
+@pytest.mark.timeout(1800)  # cargo may have to build it
+def test_nixpacks_gives_the_sources_and_variables_to_the_image(n):
+    # No image of nixpacks can be pulled. Its Dockerfiles need only a /bin/bash here.
+    n.write("/root/base/bin/bash", '#!/bin/sh\nexec sh "$@"\n')
+    n.sh("cd /root/base && chmod 755 bin/bash && cp /root/work/busybox bin && chroot . /bin/busybox --install -s /bin && tar -c . | docker import - base:2")
+    n.write("/root/infra/services/made/service.toml", SERVICE)
+    n.write("/root/made/.env", "secret")
+    n.write("/root/made/.dockerignore", ".*")
+    deploy = "orcactl -C /root/infra deploy made/web --build /root/made 2>&1"
+    only_on_the_node = f"PATH=/usr/bin {deploy}"
+    assert "install nixpacks in /usr/local/bin of node n1" in n.sh(deploy, check=False)
+    n.copy(nixpacks_program(), "/usr/local/bin/nixpacks")
+    assert "has failed: there is no Dockerfile in the build's context, and nixpacks does not know how" in n.sh(only_on_the_node, check=False)
+    n.write("/root/made/nixpacks.toml", NIXPACKS_TOML)
+    for number, command in enumerate((only_on_the_node, deploy)):
+        n.write("/root/made/index.txt", f"version {number}\n")
+        n.sh(command, timeout=300)
+        found = in_image(n, "made", 'cd /app && cat index.txt built.txt && echo "$MODE $TEXT" && ls -A').splitlines()
+        assert found == [f"version {number}", "prod", 'prod a "b" $c', ".nixpacks", "built.txt", "index.txt", "nixpacks.toml"]
+    wait_for(lambda: not n.sh("docker ps -aq --filter name=build-; ls /var/lib/orca/agent/build"), 30, every=0.5, message="the builds have left nothing")
 
 
 def test_a_step_is_limited_with_the_cgroup_driver_of_systemd(n):

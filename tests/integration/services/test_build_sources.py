@@ -203,4 +203,5 @@ def test_static_files_need_no_dockerfile(c, tmp_path, monkeypatch):
     assert {name.lower(): value for name, value in c.get("site.test", "/app.mjs").headers.items()}["content-type"] == "text/javascript"
     assert {c.get("site.test", path).status for path in ("/.env", "/.git/config", "/cgi-bin/x", "/draft.html", "/Dockerfile")} == {404}
     (tmp_path / "package.json").write_text("{}")
-    assert "with package.json it is not a static site" in build_folder(c, "site", tmp_path, check=False).stderr
+    refused = build_folder(c, "site", tmp_path, check=False)
+    assert refused.returncode == 1 and "nixpacks" in refused.stderr, refused.stderr
