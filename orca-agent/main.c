@@ -7,6 +7,7 @@
 #include "common/daemon/daemon.h"
 #include "orca-agent/agent.h"
 #include "orca-agent/builds/build_limits.h"
+#include "orca-agent/builds/build_planner.h"
 #include "orca-agent/logs/rotate.h"
 
 int main(int argc, char **argv) {
@@ -14,6 +15,8 @@ int main(int argc, char **argv) {
     return rotate_main(argc - 1, argv + 1);
   if (argc == 5 && strcmp(argv[1], "limit-builds") == 0)
     return build_limits_main(argv + 1);
+  if (argc == 2 && strcmp(argv[1], "plan-build") == 0)
+    return build_planner_main();
   struct daemon d;
   if (!daemon_start(&d, argc, argv, "agent"))
     return d.exit_code;
