@@ -131,10 +131,11 @@ struct endpoint {
   struct overload load;
   uint64_t sticky;      /* table_endpoint.sticky */
   uint32_t revision_id; /* for the counters of its revision; UINT32_MAX: not counted */
-  uint32_t slot;
+  uint32_t slot, service;
   uint64_t incarnation;
   bool in_table;
-  bool big; /* its last answer was long: read less with the head, splice the rest */
+  bool unreachable; /* it has left the table, and its node does not answer */
+  bool big;         /* its last answer was long: read less with the head, splice the rest */
   union table_addr addr;
   char *instance;
   int64_t keeps_since;   /* it has kept connections since then; 0: it has just closed one early, or never had one */
@@ -142,6 +143,7 @@ struct endpoint {
   struct h2_link *links; /* to it; then there are no idle upstreams */
   struct upstream *idle; /* newest first */
   unsigned idle_count;
+  struct upstream *upstreams; /* all of them: connecting, busy and idle */
 };
 
 enum upstream_state { UPSTREAM_CONNECTING, UPSTREAM_BUSY, UPSTREAM_IDLE };
@@ -154,6 +156,7 @@ struct upstream {
   struct exchange *exchange;
   struct stream *stream; /* instead of an exchange */
   struct upstream *idle_next, *idle_prev;
+  struct upstream *next, **link; /* of endpoint.upstreams; link: what points to it, NULL once it is closed */
   int64_t idle_since;
   struct block *in; /* part of an answer's head */
   size_t in_len;
@@ -388,9 +391,12 @@ void exchange_refuse(struct worker *w, struct client *c, const struct head *h, c
 /* exchange.c */
 void exchange_begin(struct worker *w, struct exchange *x);
 void exchange_run(struct worker *w, struct exchange *x);
-void exchange_abort(struct worker *w, struct exchange *x); /* the client is gone */
+void exchange_abort(struct worker *w, struct exchange *x);   /* the client is gone */
+void exchange_cut_off(struct worker *w, struct exchange *x); /* the rest of its answer will not come */
 void exchange_timeout(struct worker *w, struct exchange *x);
 void exchange_connect_timeout(struct worker *w, struct exchange *x);
+/* Repeats the request at another instance, if it still waits for its answer, may be repeated, and there is one. */
+void exchange_try_elsewhere(struct worker *w, struct exchange *x, const char *why);
 /* forward_auth has answered; answer: NULL when it has not. body: may be changed. */
 void exchange_asked(struct worker *w, struct exchange *x, struct head *answer, uint8_t *body, size_t len);
 void exchange_checked(struct worker *w, struct exchange *x); /* its password; frees x->check */
@@ -415,12 +421,17 @@ void waiting_remove(struct worker *w, struct exchange *x);
 void waiting_next(struct worker *w, uint32_t service); /* an instance of the service has room for one */
 void waiting_table_changed(struct worker *w);
 
+/* leaving.c: what is in flight at an endpoint that has left the table */
+void leaving_table_changed(struct worker *w, struct endpoint *e);
+void leaving_check(struct worker *w, struct upstream *u); /* the timer of a busy upstream has fired */
+
 /* upstream.c */
 /* A kept connection where that is safe for the request, else a new one. */
 struct upstream *upstream_get(struct worker *w, struct endpoint *e, bool repeatable, int *sys_errno);
 struct upstream *upstream_open(struct worker *w, struct endpoint *e, uint16_t port, int *sys_errno); /* a new one, whatever the protocol */
 void upstream_keep(struct worker *w, struct upstream *u);                                            /* the answer has ended well */
 int upstream_connect(const struct worker *w, const struct endpoint *e);                              /* a descriptor; -1: errno */
+void upstream_attach(struct upstream *u, struct endpoint *e);
 void upstream_close(struct worker *w, struct upstream *u);
 void upstream_close_idle(struct worker *w, struct endpoint *e);
 void upstream_event(struct worker *w, struct upstream *u);

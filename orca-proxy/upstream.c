@@ -19,9 +19,28 @@ static void unlink_idle(struct upstream *u) {
   e->idle_count--;
 }
 
+void upstream_attach(struct upstream *u, struct endpoint *e) {
+  u->endpoint = e;
+  u->next = e->upstreams;
+  if (u->next)
+    u->next->link = &u->next;
+  u->link = &e->upstreams;
+  e->upstreams = u;
+}
+
+static void detach(struct upstream *u) {
+  if (!u->link)
+    return;
+  *u->link = u->next;
+  if (u->next)
+    u->next->link = u->link;
+  u->link = NULL;
+}
+
 void upstream_close(struct worker *w, struct upstream *u) {
   if (u->sock.closed)
     return;
+  detach(u);
   if (u->sock.kind == SOCK_CALL) {
     h2_call_close(w, u);
     return;
@@ -113,7 +132,7 @@ struct upstream *upstream_open(struct worker *w, struct endpoint *e, uint16_t po
     return NULL;
   }
   u->state = UPSTREAM_CONNECTING;
-  u->endpoint = e;
+  upstream_attach(u, e);
   wheel_set(&w->wheel, &u->sock.timer, w->now_ms + LIMIT_CONNECT);
   return u;
 }
@@ -121,13 +140,9 @@ struct upstream *upstream_open(struct worker *w, struct endpoint *e, uint16_t po
 void upstream_keep(struct worker *w, struct upstream *u) {
   struct endpoint *e = u->endpoint;
   u->exchange = NULL;
-  if (u->sock.kind == SOCK_CALL) {
-    h2_call_close(w, u);
-    return;
-  }
   /* Data that arrives before the next request does not belong to its answer: do not reuse the connection. */
-  if (!e->in_table || !is_quiet(&u->sock, false) /* after a splice it is unknown whether there is more data */ || u->in_len ||
-      e->idle_count >= UPSTREAM_IDLE_MAX || w->stopping) {
+  if (u->sock.kind == SOCK_CALL || !e->in_table || !is_quiet(&u->sock, false) /* after a splice it is unknown whether there is more data */ ||
+      u->in_len || e->idle_count >= UPSTREAM_IDLE_MAX || w->stopping) {
     upstream_close(w, u);
     return;
   }
@@ -165,4 +180,6 @@ void upstream_timeout(struct worker *w, struct upstream *u) {
     exchange_connect_timeout(w, u->exchange);
   else if (u->state == UPSTREAM_CONNECTING && u->stream)
     stream_connect_timeout(w, u->stream);
+  else if (u->link)
+    leaving_check(w, u);
 }

@@ -23,6 +23,11 @@
 #define FREE_EXCHANGES_MAX 1024
 #define ACCEPT_PAUSE_MS 100
 
+static void read_clock(struct worker *w) {
+  w->now_us = worker_clock_us();
+  w->now_ms = w->now_us / 1000;
+}
+
 /* ---- counters, endpoints, tables ---- */
 
 struct service_counters *counters_of(struct worker *w, uint32_t service) {
@@ -91,6 +96,7 @@ static struct endpoint *make_endpoint(struct worker *w, const struct table_endpo
     return NULL;
   }
   e->slot = te->slot;
+  e->service = te->service;
   e->incarnation = te->incarnation;
   e->revision_id = te->revision_id;
   e->sticky = te->sticky;
@@ -122,6 +128,7 @@ void endpoint_release(struct worker *w, struct endpoint *e, struct balance_endpo
 
 static void switch_table(struct worker *w, const struct table *t) {
   w->table = t;
+  read_clock(w);
   for (size_t i = 0; i < w->endpoint_count; i++)
     if (w->endpoints[i])
       w->endpoints[i]->in_table = false;
@@ -147,6 +154,7 @@ static void switch_table(struct worker *w, const struct table *t) {
       forget_endpoint(w, e);
     else {
       upstream_close_idle(w, e);
+      leaving_table_changed(w, e);
       if (busy)
         busy[busy_count++] = e->slot;
     }
@@ -253,11 +261,6 @@ static void free_deferred(struct worker *w, int64_t end) {
     w->free_exchange_count--;
     free(x);
   }
-}
-
-static void read_clock(struct worker *w) {
-  w->now_us = worker_clock_us();
-  w->now_ms = w->now_us / 1000;
 }
 
 static void set_accepting(struct worker *w, bool on) {

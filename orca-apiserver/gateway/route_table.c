@@ -15,6 +15,7 @@
 #include "orca-apiserver/gateway/overlay_message.h"
 #include "orca-apiserver/gateway/route_rules.h"
 #include "orca-apiserver/state/json_out.h"
+#include "orca-apiserver/state/records.h"
 
 struct held {
   uint64_t changed;
@@ -149,19 +150,45 @@ static void add_endpoints(const struct api_cache *cache, const Model__Service *s
   }
 }
 
+static bool is_unreachable(const struct api_cache *cache, const char *node) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, node);
+  return status && (PB_GET(status, suspected, false) || node_machine_is_lost(status));
+}
+
+static bool has_endpoint(const Node__Route *route, const char *instance) {
+  for (size_t i = 0; route && i < route->n_endpoints; i++)
+    if (strcmp(route->endpoints[i]->instance, instance) == 0)
+      return true;
+  return false;
+}
+
 /* Removes the endpoints on suspected and lost nodes, unless there are no others: the suspicion may be wrong. */
 static void omit_suspected(const struct api_cache *cache, Node__Route *route) {
   size_t kept = 0;
   for (size_t i = 0; i < route->n_endpoints; i++) {
     Model__Endpoint *e = route->endpoints[i];
-    const Model__NodeStatus *node = api_cache_node_status(cache, e->node);
-    if (node && (PB_GET(node, suspected, false) || node_machine_is_lost(node)))
+    if (is_unreachable(cache, e->node))
       continue;
     route->endpoints[i] = route->endpoints[kept];
     route->endpoints[kept++] = e;
   }
   while (kept && route->n_endpoints > kept)
     pb_free(route->endpoints[--route->n_endpoints]);
+}
+
+/* Names the instances on such nodes, also those that drain or stop: proxies may still wait for their answers. */
+static void list_unreachable(const struct api_cache *cache, Node__Route *route) {
+  struct api_records all = api_records_of(cache, API_INSTANCES, route->project, route->service);
+  char id[INSTANCE_ID_MAX];
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    if (instance->job || !is_unreachable(cache, PB_STR(instance->node)))
+      continue;
+    instance_id(id, route->project, route->service, instance->number);
+    if (has_endpoint(route, id))
+      continue;
+    route->unreachable = xreallocarray(route->unreachable, route->n_unreachable + 1, sizeof *route->unreachable);
+    route->unreachable[route->n_unreachable++] = xstrdup(id);
+  }
 }
 
 /* Counters of each revision are wanted each second during a rollout, and always where their number decides. */
@@ -236,16 +263,11 @@ static Node__Route *derive(struct route_table *t, const struct api_cache *cache,
     spec_unescape_rules(r->rules);
   add_endpoints(cache, service, r);
   omit_suspected(cache, r);
+  if (serves_http || node_port || r->n_node_ports)
+    list_unreachable(cache, r);
   if (serves_http)
     set_scaling(cache, service, r);
   return r;
-}
-
-static bool has_endpoint(const Node__Route *route, const char *instance) {
-  for (size_t i = 0; route && i < route->n_endpoints; i++)
-    if (strcmp(route->endpoints[i]->instance, instance) == 0)
-      return true;
-  return false;
 }
 
 /* Forgets old removals; a proxy that needs them gets the full table. */

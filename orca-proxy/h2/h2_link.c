@@ -367,7 +367,9 @@ static void link_close(struct h2_link *link) {
   link->wire.sock = NULL;
   while (link->calls.next != &link->calls) {
     struct h2_call *c = link->calls.next;
-    call_failed(c); /* its exchange closes it */
+    call_failed(c);                              /* its exchange closes it */
+    if (link->calls.next == c && c->up.exchange) /* unless it waits for its client to read */
+      exchange_cut_off(link->wire.w, c->up.exchange);
     if (link->calls.next == c)
       call_free(c);
   }
@@ -446,7 +448,7 @@ struct upstream *h2_call_open(struct worker *w, struct endpoint *e, int *sys_err
   }
   c->up.sock = (struct sock){.kind = SOCK_CALL, .fd = -1, .layered = true, .writable = link->connected};
   c->up.state = link->connected ? UPSTREAM_BUSY : UPSTREAM_CONNECTING;
-  c->up.endpoint = e;
+  upstream_attach(&c->up, e);
   c->link = link;
   c->text = BUF_INIT(HEAD_MAX);
   c->trailers = BUF_INIT(CHUNK_TRAILERS_MAX);

@@ -101,6 +101,11 @@ static void reset_client(struct worker *w, struct exchange *x) {
   end_exchange(w, x, false);
 }
 
+void exchange_cut_off(struct worker *w, struct exchange *x) {
+  x->cut_off = true;
+  reset_client(w, x);
+}
+
 /* Sends the n bytes of w->out, a whole answer, instead of the instance's. Always returns false: the exchange has ended, or only waits until they are
  * sent. */
 bool exchange_send_whole(struct worker *w, struct exchange *x, unsigned status, size_t n) {
@@ -478,8 +483,7 @@ static bool pump_answer(struct worker *w, struct exchange *x, bool *more) {
   case FLOW_BAD:
     break;
   }
-  x->cut_off = true;
-  reset_client(w, x);
+  exchange_cut_off(w, x);
   return false;
 }
 
@@ -539,6 +543,15 @@ void exchange_timeout(struct worker *w, struct exchange *x) {
 
 void exchange_connect_timeout(struct worker *w, struct exchange *x) {
   if (attempt_failed(w, x, FAILED_TO_CONNECT, 504, "no connection in time"))
+    advance(w, x);
+}
+
+void exchange_try_elsewhere(struct worker *w, struct exchange *x, const char *why) {
+  const struct table_service *s = table_service(w->table, x->service);
+  bool unanswered = (x->state == EXCHANGE_SENDING || x->state == EXCHANGE_WAITING) && !x->interim;
+  if (!unanswered || !s || !s->count || !balance_may_retry(FAILED_UNANSWERED, x->attempts, x->idempotent, x->replayable, x->sent > 0))
+    return;
+  if (attempt_failed(w, x, FAILED_UNANSWERED, 504, why))
     advance(w, x);
 }
 

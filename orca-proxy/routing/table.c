@@ -220,18 +220,36 @@ static uint32_t revision_id(const struct table_ids *ids, const char *service, ui
   return ids->service(ids->arg, name);
 }
 
+/* Memory that lives as long as the index. NULL: there is none. */
+static char *keep_late(struct table_index *x, size_t size) {
+  struct late_name *late = calloc(1, sizeof *late + size);
+  if (!late)
+    return NULL;
+  late->next = x->names;
+  x->names = late;
+  return late->text;
+}
+
 /* Within `strings` while there is room, which table_build() has measured. */
 static const char *keep_name(struct table_index *x, const char *name) {
   size_t len = strlen(name);
   if (x->strings_size - x->strings_len > len)
     return keep_string(x, name, len);
-  struct late_name *late = malloc(sizeof *late + len + 1);
-  if (!late)
+  char *late = keep_late(x, len + 1);
+  return late ? memcpy(late, name, len + 1) : NULL;
+}
+
+static const char *keep_unreachable(struct table_index *x, const Node__Route *r, unsigned *skipped) {
+  size_t size = 1;
+  if (!r->n_unreachable)
     return NULL;
-  memcpy(late->text, name, len + 1);
-  late->next = x->names;
-  x->names = late;
-  return late->text;
+  for (size_t i = 0; i < r->n_unreachable; i++)
+    size += strlen(r->unreachable[i]) + 1;
+  char *names = keep_late(x, size), *at = names;
+  *skipped += !names;
+  for (size_t i = 0; names && i < r->n_unreachable; i++)
+    at = stpcpy(at, r->unreachable[i]) + 1;
+  return names;
 }
 
 /* What may change without another index: the endpoints, and how requests are shared among them. */
@@ -240,6 +258,7 @@ static void add_endpoints(struct table_index *x, struct table_service *s, const 
   s->first = (uint32_t)*count;
   s->count = s->canaries = 0;
   s->canary_weight = PB_GET(r, canary_weight, 0);
+  s->unreachable = keep_unreachable(x, r, skipped);
   s->wake = PB_GET(r, wake, false);
   s->watched = PB_GET(r, watched, false) || s->wake;
   s->overload_status = (uint16_t)PB_GET(r, overload_status, 0);
@@ -261,6 +280,7 @@ static void add_endpoints(struct table_index *x, struct table_service *s, const 
       (*skipped)++;
       continue;
     }
+    te->service = s->id;
     te->sticky = s->rules && s->rules->cookie ? path_finish(hash_bytes(HASH_SEED, te->instance, strlen(te->instance)), EXACT) : 0;
     te->h2 = s->rules && PB_GET(s->rules->from, protocol, 0) != MODEL__PROXY_PROTOCOL__PROXY_HTTP;
     te->revision = PB_GET(e, revision, 0);
@@ -586,4 +606,11 @@ struct table_match table_lookup(const struct table *t, const char *host, size_t 
 
 const struct table_service *table_service(const struct table *t, uint32_t id) {
   return id < t->index->ids && t->index->by_id[id] ? &t->services[t->index->by_id[id] - 1] : NULL;
+}
+
+bool table_is_unreachable(const struct table_service *s, const char *instance) {
+  for (const char *name = s->unreachable; name && *name; name += strlen(name) + 1)
+    if (strcmp(name, instance) == 0)
+      return true;
+  return false;
 }

@@ -31,6 +31,7 @@ bool table_parse_addr(const char *text, uint32_t port, union table_addr *addr);
 struct table_endpoint {
   uint32_t slot;        /* small number of the endpoint, constant until it has drained */
   uint64_t incarnation; /* distinguishes successive endpoints with the same slot */
+  uint32_t service;     /* its id */
   union table_addr addr;
   const char *instance; /* "shop/api.3" */
   bool h2;              /* it speaks HTTP/2 */
@@ -52,6 +53,7 @@ struct table_service {
   bool wake;                /* without endpoints, requests wait for the first one */
   struct rules *rules;      /* NULL: none */
   uint16_t overload_status; /* for requests beyond what the instances can work on; 0: they get all */
+  const char *unreachable;  /* for table_is_unreachable(): names, each with its NUL, then an empty one; NULL: none */
 };
 
 struct table {
@@ -102,5 +104,7 @@ struct table_match table_lookup(const struct table *t, const char *host, size_t 
 
 /* Finds a service by id, for a retry after the table has changed. NULL when it was removed. */
 const struct table_service *table_service(const struct table *t, uint32_t id);
+/* Whether an instance that is no endpoint of the service is on a node that does not answer. */
+bool table_is_unreachable(const struct table_service *s, const char *instance);
 
 #endif

@@ -9,7 +9,7 @@
  * A table is lines of words:
  *   version N | delta | trusted CIDR… | removed PROJECT/NAME… |
  *   route PROJECT/NAME [domain=NAME]… [path=PATTERN]… [strip] [timeout=MS] [max_body=BYTES] [watched] [wake] [overload=STATUS] [rules=FILE]
- *         [tcp=PORT:TARGET]… [udp=PORT:TARGET]… [to=INSTANCE@ADDRESS@PORT[@REVISION]]…
+ *         [tcp=PORT:TARGET]… [udp=PORT:TARGET]… [to=INSTANCE@ADDRESS@PORT[@REVISION]]… [unreachable=INSTANCE]…
  * A file of rules is a service.toml, of whose first service [service.proxy] counts.
  * `serve` also takes `site NAME CHAIN_FILE KEY_FILE [CLIENT_CA_FILE]`, a certificate that is new or replaces one: all of them are pushed after the
  * table, and "sites VERSION" is printed once the proxy uses them. */
@@ -120,6 +120,8 @@ static Node__Route *parse_route(char **save) {
       PB_SET(r, overload_status, (uint32_t)strtoul(word + 9, NULL, 10));
     else if (strncmp(word, "tcp=", 4) == 0 || strncmp(word, "udp=", 4) == 0)
       APPEND(r->node_ports, r->n_node_ports, parse_port(word));
+    else if (strncmp(word, "unreachable=", 12) == 0)
+      APPEND(r->unreachable, r->n_unreachable, copy(word + 12));
     else if (strncmp(word, "to=", 3) == 0)
       APPEND(r->endpoints, r->n_endpoints, parse_endpoint(word + 3));
     else

@@ -286,6 +286,41 @@ static void ready_instances_are_endpoints(void **state) {
   route_table_fini(&t);
 }
 
+static void put_suspected(struct world *w, const char *node, bool suspected) {
+  char key[KEY_MAX];
+  Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
+  status.name = TEXT(node);
+  PB_SET(&status, state, MODEL__NODE_STATE__NODE_READY);
+  PB_SET(&status, suspected, suspected);
+  snprintf(key, sizeof key, KEY_NODE_STATUS "%s", node);
+  put(w, key, &status.base);
+}
+
+static const Node__Route *route_of_web(struct world *w, struct route_table *t) {
+  update(w, t, "shop", "web");
+  return route_table_get(t, "shop/web");
+}
+
+static void instances_on_suspected_nodes_are_named_unreachable(void **state) {
+  struct world *w = *state;
+  struct route_table t;
+  web(w);
+  put_instance(w, "shop", "web", 2, 1, "n2", RUN);
+  put_suspected(w, "n1", true);
+  route_table_init(&t, w->revision - 1, 0);
+  const Node__Route *r = route_of_web(w, &t);
+  assert_true(r->n_endpoints == 1 && r->n_unreachable == 0); /* there is no other one */
+  put_status(w, "shop", "web", 2, "n2", RUNNING, true);
+  r = route_of_web(w, &t);
+  assert_true(r->n_endpoints == 1 && r->n_unreachable == 1);
+  assert_string_equal(r->unreachable[0], "shop/web.1");
+  put_instance(w, "shop", "web", 1, 1, "n1", MODEL__DESIRED__DESIRED_DRAIN);
+  assert_int_equal(route_of_web(w, &t)->n_unreachable, 1);
+  put_suspected(w, "n1", false);
+  assert_int_equal(route_of_web(w, &t)->n_unreachable, 0);
+  route_table_fini(&t);
+}
+
 static void status_of_another_epoch_or_node_does_not_count(void **state) {
   struct world *w = *state;
   struct route_table t;
@@ -509,6 +544,7 @@ int main(void) {
       T(a_large_full_state_is_split),
       T(changes_are_sent_between_parts),
       T(ready_instances_are_endpoints),
+      T(instances_on_suspected_nodes_are_named_unreachable),
       T(status_of_another_epoch_or_node_does_not_count),
       T(new_domains_apply_with_the_first_ready_instance),
       T(an_instance_drains_when_all_proxies_acknowledged),
