@@ -58,10 +58,11 @@
 #define LIMIT_DRAIN_IDLE 5000 /* a client between requests while draining: its next request is the last one on this connection */
 #define HANDSHAKES_MAX 256    /* per worker; beyond it the oldest one is closed */
 #define LIMIT_UPSTREAM_IDLE 30000
-#define LIMIT_ASK 10000       /* an answer of forward_auth */
-#define LIMIT_PASSWORD 10000  /* its check */
-#define LIMIT_WAKE 30000      /* a request, for the first instance of a service that wakes up */
-#define WAKE_REQUESTS_MAX 100 /* for each service */
+#define LIMIT_ASK 10000           /* an answer of forward_auth */
+#define LIMIT_PASSWORD 10000      /* its check */
+#define LIMIT_WAKE 30000          /* a request, for the first instance of a service that wakes up */
+#define WAKE_REQUESTS_MAX 100     /* for each service */
+#define RESTART_REQUESTS_MAX 1000 /* likewise, while its only instance is replaced */
 /* A request that cannot be retried reuses an idle connection only if the instance has kept connections open for REUSE_PROOF_MS and this one was idle
  * for less than REUSE_UNSAFE_MS. Otherwise the instance might close it at the same moment, and it would be unknown whether it has handled the
  * request. */
@@ -134,8 +135,9 @@ struct endpoint {
   uint32_t slot, service;
   uint64_t incarnation;
   bool in_table;
-  bool unreachable; /* it has left the table, and its node does not answer */
-  bool big;         /* its last answer was long: read less with the head, splice the rest */
+  bool unreachable;      /* it has left the table, and its node does not answer */
+  int64_t closing_since; /* it has left the table, and its streams are not waited for; 0: they are */
+  bool big;              /* its last answer was long: read less with the head, splice the rest */
   union table_addr addr;
   char *instance;
   int64_t keeps_since;   /* it has kept connections since then; 0: it has just closed one early, or never had one */
@@ -180,6 +182,7 @@ struct exchange {
   bool to_head, idempotent, expects_continue, websocket, replayable;
   bool keep_client, keep_up; /* when all ends well */
   bool length_known;         /* of the answer */
+  bool event_stream;         /* the answer is server-sent events */
   bool answered, cut_off;    /* by an instance, which began an answer; it did not complete it */
   uint8_t attempts, tried_count, interim;
   int32_t tried[BALANCE_ATTEMPTS]; /* slots */
@@ -248,7 +251,8 @@ struct client {
 struct service_state { /* of one worker, which alone uses it */
   struct breaker breaker;
   struct exchange *first_waiting, *last_waiting;
-  unsigned open; /* exchanges */
+  unsigned open;          /* exchanges */
+  int64_t holds_until_ms; /* while it is `replacing`: requests that come later don't wait; else 0 */
 };
 
 struct counters_page {
@@ -397,6 +401,8 @@ void exchange_timeout(struct worker *w, struct exchange *x);
 void exchange_connect_timeout(struct worker *w, struct exchange *x);
 /* Repeats the request at another instance, if it still waits for its answer, may be repeated, and there is one. */
 void exchange_try_elsewhere(struct worker *w, struct exchange *x, const char *why);
+/* Ends a tunnel, a gRPC call or an answer of unknown length so that its client knows to begin another. */
+void exchange_end_stream(struct worker *w, struct exchange *x);
 /* forward_auth has answered; answer: NULL when it has not. body: may be changed. */
 void exchange_asked(struct worker *w, struct exchange *x, struct head *answer, uint8_t *body, size_t len);
 void exchange_checked(struct worker *w, struct exchange *x); /* its password; frees x->check */
@@ -419,7 +425,9 @@ struct endpoint *choose_endpoint(struct worker *w, const struct exchange *x, con
 bool waiting_add(struct worker *w, struct exchange *x, uint32_t most, int64_t for_ms); /* false: `most` of the service wait already */
 void waiting_remove(struct worker *w, struct exchange *x);
 void waiting_next(struct worker *w, uint32_t service); /* an instance of the service has room for one */
-void waiting_table_changed(struct worker *w);
+/* Whether requests wait for a service without endpoints now. */
+bool waiting_is_expected(struct worker *w, const struct table_service *s);
+void waiting_table_changed(struct worker *w, const struct table *old); /* old: NULL for the first one */
 
 /* leaving.c: what is in flight at an endpoint that has left the table */
 void leaving_table_changed(struct worker *w, struct endpoint *e);
@@ -431,6 +439,7 @@ struct upstream *upstream_get(struct worker *w, struct endpoint *e, bool repeata
 struct upstream *upstream_open(struct worker *w, struct endpoint *e, uint16_t port, int *sys_errno); /* a new one, whatever the protocol */
 void upstream_keep(struct worker *w, struct upstream *u);                                            /* the answer has ended well */
 int upstream_connect(const struct worker *w, const struct endpoint *e);                              /* a descriptor; -1: errno */
+void upstream_connected(struct worker *w, struct upstream *u);
 void upstream_attach(struct upstream *u, struct endpoint *e);
 void upstream_close(struct worker *w, struct upstream *u);
 void upstream_close_idle(struct worker *w, struct endpoint *e);
@@ -440,6 +449,8 @@ void upstream_timeout(struct worker *w, struct upstream *u);
 /* stream_run.c: a connection to a `node_port` */
 void stream_accept(struct worker *w, int fd, uint32_t service, uint16_t target);
 void stream_run(struct worker *w, struct stream *s);
+void stream_end(struct worker *w, struct stream *s);
+int64_t stream_moved_ms(const struct stream *s); /* when it has last carried data */
 void stream_timeout(struct worker *w, struct stream *s);
 void stream_connect_timeout(struct worker *w, struct stream *s);
 
@@ -459,6 +470,8 @@ enum flow_result flow_pump(struct worker *w, struct flow *f, bool *more);
 size_t flow_encode(struct flow *f, uint8_t *out, size_t cap, uint8_t *data, size_t len, size_t *used, bool *bad);
 /* The same, for one way of a tunnel: an end of the sender's data is passed on. */
 enum flow_result flow_pump_tunnel(struct worker *w, struct flow *f, bool *more);
+/* Ends a flow of unknown length here, as if its sender had. */
+enum flow_result flow_end(struct worker *w, struct flow *f);
 void flow_fini(struct worker *w, struct flow *f);
 static inline bool flow_blocked(const struct flow *f) {
   return f->len || f->piped;

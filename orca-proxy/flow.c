@@ -222,10 +222,7 @@ static enum flow_result flush(struct worker *w, struct flow *f) {
   return FLOW_OK;
 }
 
-/* The sender has closed the connection, which ends a body without a length. */
-static enum flow_result end_of_data(struct worker *w, struct flow *f) {
-  if (f->in != BODY_UNTIL_CLOSE && f->in != BODY_RAW)
-    return FLOW_FROM_FAILED;
+enum flow_result flow_end(struct worker *w, struct flow *f) {
   f->in_done = f->ended_by_eof = true;
   struct iovec iov[8];
   char scratch[CHUNK_HEAD_MAX];
@@ -234,6 +231,11 @@ static enum flow_result end_of_data(struct worker *w, struct flow *f) {
   if (compress(w, f, &at, &len) != FLOW_OK)
     return FLOW_BAD;
   return send_all(w, f, iov, frame(f, iov, scratch, at, len));
+}
+
+/* The sender has closed the connection, which ends a body without a length. */
+static enum flow_result end_of_data(struct worker *w, struct flow *f) {
+  return f->in == BODY_UNTIL_CLOSE || f->in == BODY_RAW ? flow_end(w, f) : FLOW_FROM_FAILED;
 }
 
 static bool may_splice(const struct flow *f) {

@@ -19,6 +19,14 @@ static void unlink_idle(struct upstream *u) {
   e->idle_count--;
 }
 
+void upstream_connected(struct worker *w, struct upstream *u) {
+  u->state = UPSTREAM_BUSY;
+  if (u->endpoint->closing_since)
+    wheel_set(&w->wheel, &u->sock.timer, w->now_ms); /* for leaving_check() */
+  else
+    wheel_clear(&u->sock.timer);
+}
+
 void upstream_attach(struct upstream *u, struct endpoint *e) {
   u->endpoint = e;
   u->next = e->upstreams;

@@ -127,8 +127,10 @@ void endpoint_release(struct worker *w, struct endpoint *e, struct balance_endpo
 }
 
 static void switch_table(struct worker *w, const struct table *t) {
+  const struct table *old = w->table;
   w->table = t;
   read_clock(w);
+  waiting_table_changed(w, old);
   for (size_t i = 0; i < w->endpoint_count; i++)
     if (w->endpoints[i])
       w->endpoints[i]->in_table = false;
@@ -139,6 +141,7 @@ static void switch_table(struct worker *w, const struct table *t) {
       forget_endpoint(w, e);
     else if (e) {
       e->in_table = true;
+      e->closing_since = 0;
       e->revision_id = te->revision_id;
       e->sticky = te->sticky;
       e->h2 = te->h2;
@@ -161,7 +164,6 @@ static void switch_table(struct worker *w, const struct table *t) {
   }
   w->shared->events.switched(w->shared->events.arg, w->index, t->seq, busy, busy_count);
   free(busy);
-  waiting_table_changed(w);
 }
 
 /* ---- passwords ---- */

@@ -191,6 +191,40 @@ static void list_unreachable(const struct api_cache *cache, Node__Route *route) 
   }
 }
 
+/* Whether an instance that is wanted may be expected to become ready soon. */
+static bool is_starting(const struct api_cache *cache, const Model__Instance *instance, const Model__InstanceStatus *status) {
+  if (!*PB_STR(instance->node))
+    return !*PB_STR(instance->reason); /* else it says why no node takes it */
+  return !is_unreachable(cache, instance->node) && (!status || (status->phase <= MODEL__PHASE__PHASE_RUNNING && !status->restarts));
+}
+
+/* A replacement begins when the last ready instance is told to leave, and lasts until another one is ready or all successors have failed. That takes
+ * the route before this one: the records alone don't tell a successor from an instance that has stopped being ready. */
+static void set_replacement(const struct api_cache *cache, const Model__Service *service, const Model__ServiceSpec *spec, const Node__Route *before,
+                            Node__Route *route) {
+  bool ready_leaves = false, leaves = false, drains = false, wanted = false, starts = false;
+  if (service->stopped || !service->replicas)
+    return;
+  struct api_records all = api_records_of(cache, API_INSTANCES, route->project, route->service);
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
+    if (instance->job)
+      continue;
+    if (instance->desired == MODEL__DESIRED__DESIRED_RUN) {
+      wanted = true;
+      starts |= is_starting(cache, instance, status);
+    } else if (!is_unreachable(cache, PB_STR(instance->node))) {
+      leaves = true;
+      drains |= instance->desired == MODEL__DESIRED__DESIRED_DRAIN;
+      ready_leaves |= status && status->ready;
+    }
+  }
+  if (!route->n_endpoints && (ready_leaves || (before && before->replacing && (leaves || starts || !wanted))))
+    PB_SET(route, replacing, true);
+  if (drains && (route->replacing || spec_binds_node_resource(spec) || (spec->deploy && spec->deploy->strategy == MODEL__DEPLOY_STRATEGY__RECREATE)))
+    PB_SET(route, stop_first, true);
+}
+
 /* Counters of each revision are wanted each second during a rollout, and always where their number decides. */
 static void set_scaling(const struct api_cache *cache, const Model__Service *service, Node__Route *route) {
   const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
@@ -227,8 +261,8 @@ static bool is_asked(struct route_table *t, const struct api_cache *cache, const
   return api_smap_has(&t->asked, id);
 }
 
-/* NULL: the service has no route. */
-static Node__Route *derive(struct route_table *t, const struct api_cache *cache, const char *project, const char *name) {
+/* NULL: the service has no route. before: the one that it had, or NULL. */
+static Node__Route *derive(struct route_table *t, const struct api_cache *cache, const char *project, const char *name, const Node__Route *before) {
   const Model__Service *service = api_cache_service(cache, project, name, NULL);
   const Model__ServiceSpec *spec = service ? routed_spec(cache, service) : NULL;
   uint32_t network = spec ? network_index(cache, spec) : 0;
@@ -263,8 +297,10 @@ static Node__Route *derive(struct route_table *t, const struct api_cache *cache,
     spec_unescape_rules(r->rules);
   add_endpoints(cache, service, r);
   omit_suspected(cache, r);
-  if (serves_http || node_port || r->n_node_ports)
+  if (serves_http || node_port || r->n_node_ports) {
     list_unreachable(cache, r);
+    set_replacement(cache, service, spec, before, r);
+  }
   if (serves_http)
     set_scaling(cache, service, r);
   return r;
@@ -303,9 +339,9 @@ void route_table_advance(struct route_table *t) {
 bool route_table_update(struct route_table *t, const struct api_cache *cache, const char *project, const char *name) {
   char id[INSTANCE_ID_MAX];
   snprintf(id, sizeof id, "%s/%s", project, name);
-  Node__Route *route = derive(t, cache, project, name);
   struct held *h = api_smap_get(&t->routes, id);
   const Node__Route *old = h ? h->route : NULL;
+  Node__Route *route = derive(t, cache, project, name, old);
   if (old || route ? pb_equal(old ? &old->base : NULL, route ? &route->base : NULL) : true) {
     pb_free(route);
     return false;

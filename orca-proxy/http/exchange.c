@@ -168,7 +168,9 @@ static bool attempt_failed(struct worker *w, struct exchange *x, enum balance_fa
 
 /* Holds the request until an instance can take it. Returns whether the exchange continues. */
 static bool wait_for_instance(struct worker *w, struct exchange *x, const struct table_service *s) {
-  if (waiting_add(w, x, WAKE_REQUESTS_MAX, LIMIT_WAKE))
+  bool waits = s->replacing ? !blocks_are_scarce(w) && waiting_add(w, x, RESTART_REQUESTS_MAX, s->restart_wait_ms)
+                            : waiting_add(w, x, WAKE_REQUESTS_MAX, LIMIT_WAKE);
+  if (waits)
     return true;
   return exchange_send_page(w, x, 503, "%s is starting, and too many requests wait for it", s->name);
 }
@@ -177,7 +179,7 @@ bool exchange_connect(struct worker *w, struct exchange *x) {
   const struct table_service *s = table_service(w->table, x->service);
   if (s && s == w->table->api && s->count == 0)
     return exchange_send_page(w, x, 503, "the API runs on the cluster's masters only, and its name leads to another node");
-  if (s && s->count == 0 && s->wake && !w->stopping)
+  if (s && s->count == 0 && waiting_is_expected(w, s))
     return wait_for_instance(w, x, s);
   if (!s || s->count == 0)
     return exchange_send_page(w, x, 503, s ? "no instance of %s is ready" : "%s is gone", s ? s->name : "the service");
@@ -248,10 +250,8 @@ static bool send_request(struct worker *w, struct exchange *x) {
                             u->state == UPSTREAM_CONNECTING ? "the connection was refused" : "the connection was closed");
     if (n == 0)
       return true;
-    if (u->state == UPSTREAM_CONNECTING) {
-      u->state = UPSTREAM_BUSY;
-      wheel_clear(&u->sock.timer);
-    }
+    if (u->state == UPSTREAM_CONNECTING)
+      upstream_connected(w, u);
     x->sent += (size_t)n;
     x->progress_ms = w->now_ms;
   }
@@ -339,8 +339,10 @@ static bool start_final_answer(struct worker *w, struct exchange *x, struct head
   x->length_known = h->body == BODY_LENGTH || h->body == BODY_NONE;
   struct client *c = x->client;
   enum body_kind out = h->body;
-  if (!x->length_known)
+  if (!x->length_known) {
     out = x->minor == 0 ? BODY_UNTIL_CLOSE : BODY_CHUNKED;
+    x->event_stream = span_begins_nocase(head_content_type(h), "text/event-stream");
+  }
   /* The answer begins before the request is complete, which may never happen: do not reuse the client's connection. */
   x->keep_client = x->keep_client && out != BODY_UNTIL_CLOSE && x->body.in_done && !c->sock.hung_up && !w->stopping;
   struct serial_answer how = {.http10 = x->minor == 0, .keep_alive = x->keep_client, .body = out};
@@ -549,21 +551,46 @@ void exchange_connect_timeout(struct worker *w, struct exchange *x) {
 void exchange_try_elsewhere(struct worker *w, struct exchange *x, const char *why) {
   const struct table_service *s = table_service(w->table, x->service);
   bool unanswered = (x->state == EXCHANGE_SENDING || x->state == EXCHANGE_WAITING) && !x->interim;
-  if (!unanswered || !s || !s->count || !balance_may_retry(FAILED_UNANSWERED, x->attempts, x->idempotent, x->replayable, x->sent > 0))
+  if (!unanswered || !s || (!s->count && !waiting_is_expected(w, s)) ||
+      !balance_may_retry(FAILED_UNANSWERED, x->attempts, x->idempotent, x->replayable, x->sent > 0))
     return;
   if (attempt_failed(w, x, FAILED_UNANSWERED, 504, why))
     advance(w, x);
 }
 
+void exchange_end_stream(struct worker *w, struct exchange *x) {
+  struct flow *f = &x->answer;
+  if (x->state == EXCHANGE_TUNNEL) {
+    sock_end(&x->client->sock);
+    end_exchange(w, x, false);
+    return;
+  }
+  if (x->state != EXCHANGE_ANSWERING) {
+    exchange_send_page(w, x, 503, "%s is being stopped", x->endpoint->instance);
+    return;
+  }
+  if (f->in_done) /* only its client is still waited for */
+    return;
+  /* Clients of these two know that more was to come. Any other answer would look complete. */
+  bool has_trailers = x->grpc && f->decoder && !f->decoder->trailers.len;
+  if (has_trailers)
+    buf_add_str(&f->decoder->trailers, "grpc-status: 14\r\ngrpc-message: the instance is being stopped\r\n"); /* UNAVAILABLE */
+  if ((has_trailers || x->event_stream) && !flow_blocked(f) && flow_end(w, f) == FLOW_OK)
+    advance(w, x);
+  else
+    reset_client(w, x);
+}
+
 /* Passes a waiting request on once there is an instance. Returns whether the exchange continues. */
 static bool leave_queue(struct worker *w, struct exchange *x) {
   const struct table_service *s = table_service(w->table, x->service);
-  if (s && s->count == 0 && s->wake && !w->stopping)
+  if (s && s->count == 0 && waiting_is_expected(w, s))
     return true;
   bool full;
   if (s && s->count && !x->attempts && !choose_endpoint(w, x, s, &full) && full)
     return true;
   waiting_remove(w, x);
+  x->wait_by_ms = 0;
   x->state = EXCHANGE_SENDING;
   return exchange_connect(w, x);
 }

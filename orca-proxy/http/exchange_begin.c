@@ -8,6 +8,7 @@
 
 static void send_on(struct worker *w, struct exchange *x) {
   x->state = EXCHANGE_SENDING;
+  x->wait_by_ms = 0; /* that of the checks does not count for the queue */
   if (exchange_connect(w, x))
     exchange_run(w, x);
 }

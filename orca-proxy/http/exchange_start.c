@@ -55,13 +55,6 @@ static void send_own(struct worker *w, struct client *c, const struct head *h, u
     client_close(w, c);
 }
 
-static struct span content_type(const struct head *h) {
-  for (unsigned i = 0; i < h->count; i++)
-    if (span_is_nocase(h->fields[i].name, "content-type"))
-      return h->fields[i].value;
-  return (struct span){NULL, 0};
-}
-
 void exchange_refuse(struct worker *w, struct client *c, const struct head *h, const struct refusal *no) {
   bool keep = h && h->keep_alive && h->body == BODY_NONE && no->status != 400 && !w->stopping;
   struct page page = {.status = no->status,
@@ -72,7 +65,7 @@ void exchange_refuse(struct worker *w, struct client *c, const struct head *h, c
                       .accept = h ? head_value(h, FIELD_ACCEPT) : (struct span){NULL, 0},
                       .to_head = h && h->method_id == HTTP_HEAD,
                       .keep_alive = keep};
-  page.grpc = h && page_is_for_grpc(content_type(h));
+  page.grpc = h && page_is_for_grpc(head_content_type(h));
   size_t n = page_write(w->out, BLOCK_SIZE, &page);
   send_own(w, c, h, no->status, n, keep);
 }
@@ -198,7 +191,7 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
   x->check = a.check;
   x->ask = a.ask;
   x->sticky = a.sticky;
-  x->grpc = s->rules && PB_GET(s->rules->from, protocol, 0) == MODEL__PROXY_PROTOCOL__PROXY_GRPC && page_is_for_grpc(content_type(h));
+  x->grpc = s->rules && PB_GET(s->rules->from, protocol, 0) == MODEL__PROXY_PROTOCOL__PROXY_GRPC && page_is_for_grpc(head_content_type(h));
   if (s->rules && PB_GET(s->rules->from, compress, false) && h->minor && h->method_id != HTTP_HEAD)
     x->coding = compress_accepted(h);
   x->for_browser = s->rules && page_is_for_browser(head_value(h, FIELD_ACCEPT));

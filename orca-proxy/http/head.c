@@ -14,6 +14,11 @@ bool span_is_nocase(struct span s, const char *text) {
   return s.len == len && strncasecmp((const char *)s.at, text, len) == 0;
 }
 
+bool span_begins_nocase(struct span s, const char *text) {
+  size_t len = strlen(text);
+  return s.len >= len && strncasecmp((const char *)s.at, text, len) == 0;
+}
+
 bool span_same_nocase(struct span a, struct span b) {
   return a.len == b.len && strncasecmp((const char *)a.at, (const char *)b.at, a.len) == 0;
 }
@@ -65,6 +70,13 @@ enum field_id field_id_of(struct span name) {
 
 struct span head_value(const struct head *h, enum field_id id) {
   return h->first[id] >= 0 ? h->fields[h->first[id]].value : (struct span){NULL, 0};
+}
+
+struct span head_content_type(const struct head *h) {
+  for (unsigned i = 0; i < h->count; i++)
+    if (span_is_nocase(h->fields[i].name, "content-type"))
+      return h->fields[i].value;
+  return (struct span){NULL, 0};
 }
 
 static bool is_blank(uint8_t c) {

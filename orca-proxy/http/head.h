@@ -20,6 +20,7 @@ struct span {
 #define SPAN(literal) ((struct span){(const uint8_t *)(literal), sizeof(literal) - 1})
 bool span_is(struct span s, const char *text);        /* byte for byte */
 bool span_is_nocase(struct span s, const char *text); /* ASCII case-insensitive; text is lower case */
+bool span_begins_nocase(struct span s, const char *text);
 bool span_same_nocase(struct span a, struct span b);
 
 /* Fields that the proxy interprets; all others are forwarded unchanged. */
@@ -110,6 +111,7 @@ enum head_result head_parse_answer(struct head *h, const uint8_t *data, size_t l
 
 /* The value of the first field with that id, or a span with NULL. */
 struct span head_value(const struct head *h, enum field_id id);
+struct span head_content_type(const struct head *h); /* likewise */
 
 /* Iterates over the comma-separated tokens of a list field: removes the next one from *rest. Returns false at the end. */
 bool head_next_token(struct span *rest, struct span *token);

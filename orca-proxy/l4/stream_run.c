@@ -157,8 +157,7 @@ static bool is_connected(struct worker *w, struct stream *s) {
     attempt_failed(w, s);
     return false;
   }
-  u->state = UPSTREAM_BUSY;
-  wheel_clear(&u->sock.timer);
+  upstream_connected(w, u);
   balance_answered(&s->endpoint->streams);
   s->moved_ms = w->now_ms;
   if (introduce(w, s))
@@ -238,4 +237,12 @@ void stream_run(struct worker *w, struct stream *s) {
 
 void stream_timeout(struct worker *w, struct stream *s) {
   end_stream(w, s, true);
+}
+
+void stream_end(struct worker *w, struct stream *s) {
+  end_stream(w, s, flow_blocked(&s->in) || flow_blocked(&s->out));
+}
+
+int64_t stream_moved_ms(const struct stream *s) {
+  return s->moved_ms;
 }

@@ -259,6 +259,8 @@ static void add_endpoints(struct table_index *x, struct table_service *s, const 
   s->count = s->canaries = 0;
   s->canary_weight = PB_GET(r, canary_weight, 0);
   s->unreachable = keep_unreachable(x, r, skipped);
+  s->replacing = PB_GET(r, replacing, false) && s->restart_wait_ms;
+  s->stop_first = PB_GET(r, stop_first, false);
   s->wake = PB_GET(r, wake, false);
   s->watched = PB_GET(r, watched, false) || s->wake;
   s->overload_status = (uint16_t)PB_GET(r, overload_status, 0);
@@ -308,6 +310,7 @@ static int add_route(struct table *t, struct table_index *x, const Node__Route *
       .strip_prefix = PB_GET(r, strip_prefix, false),
       .stays_http = r->rules && !PB_GET(r->rules, redirect_https, true),
       .timeout_ms = rules ? PB_GET(rules, timeout_ms, TABLE_TIMEOUT_MS) : TABLE_TIMEOUT_MS,
+      .restart_wait_ms = (uint32_t)(rules ? PB_GET(rules, restart_wait_ms, TABLE_RESTART_WAIT_MS) : TABLE_RESTART_WAIT_MS),
       .max_body = rules ? PB_GET(rules, max_body, TABLE_MAX_BODY) : TABLE_MAX_BODY,
   };
   if (rules_new(rules, name, &s->rules) < 0)

@@ -46,11 +46,14 @@ struct table_service {
   bool strip_prefix;
   bool stays_http; /* plain HTTP is not redirected to HTTPS */
   uint64_t timeout_ms, max_body;
+  int64_t restart_wait_ms;
   uint32_t first, count; /* endpoints */
   uint32_t canaries;     /* the last ones of them, which get canary_weight percent of the requests together */
   uint32_t canary_weight;
   bool watched;             /* its counters are reported every second */
   bool wake;                /* without endpoints, requests wait for the first one */
+  bool replacing;           /* likewise, for a while: its last instance has left for a successor */
+  bool stop_first;          /* a successor waits for the end of an instance that drains */
   struct rules *rules;      /* NULL: none */
   uint16_t overload_status; /* for requests beyond what the instances can work on; 0: they get all */
   const char *unreachable;  /* for table_is_unreachable(): names, each with its NUL, then an empty one; NULL: none */
@@ -84,6 +87,7 @@ struct table_ids {
 };
 
 #define TABLE_TIMEOUT_MS UINT64_C(60000)
+#define TABLE_RESTART_WAIT_MS UINT64_C(30000)
 #define TABLE_MAX_BODY (UINT64_C(100) << 20)
 
 /* routes: sorted by PROJECT/NAME. One without a project is the API itself: it comes first, and no other gets its domain. Invalid addresses and

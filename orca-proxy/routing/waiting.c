@@ -54,11 +54,27 @@ void waiting_next(struct worker *w, uint32_t service) {
     worker_again(w, s->first_waiting->client);
 }
 
-void waiting_table_changed(struct worker *w) {
-  for (size_t i = 0; w->waiting_count && i < w->table->service_count; i++) {
-    const struct table_service *t = &w->table->services[i];
-    const struct service_state *s = t->count ? state_of(w, t->id) : NULL;
-    for (struct exchange *x = s ? s->first_waiting : NULL; x; x = x->wait_next)
+bool waiting_is_expected(struct worker *w, const struct table_service *s) {
+  const struct service_state *state = s->replacing ? state_of(w, s->id) : NULL;
+  return !w->stopping && (s->wake || (state && w->now_ms < state->holds_until_ms));
+}
+
+void waiting_table_changed(struct worker *w, const struct table *old) {
+  for (size_t i = 0; old && i < old->service_count; i++) {
+    const struct table_service *was = &old->services[i];
+    struct service_state *state = was->replacing || w->waiting_count ? state_of(w, was->id) : NULL;
+    const struct table_service *now = state ? table_service(w->table, was->id) : NULL;
+    if (!state || (now && now->replacing))
+      continue;
+    state->holds_until_ms = 0;
+    for (struct exchange *x = state->first_waiting; x; x = x->wait_next)
       worker_again(w, x->client);
+  }
+  /* A successor that never becomes ready must not make requests wait for good. */
+  for (size_t i = 0; i < w->table->service_count; i++) {
+    const struct table_service *s = &w->table->services[i];
+    struct service_state *state = s->replacing ? state_of(w, s->id) : NULL;
+    if (state && !state->holds_until_ms)
+      state->holds_until_ms = w->now_ms + 2 * s->restart_wait_ms;
   }
 }

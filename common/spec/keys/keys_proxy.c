@@ -56,6 +56,8 @@ static const struct spec_key proxy_keys[] = {
      .help = "Larger heads of requests get 431."},
     {KEY("timeout", REACH_NOTHING), .kind = SPEC_DURATION, .field = "timeout_ms", .min = 100, .max = 24 * 3600 * 1000, .otherwise = "\"60s\"",
      .help = "The instance must begin its answer within this time."},
+    {KEY("restart_wait", REACH_NOTHING), .kind = SPEC_DURATION, .field = "restart_wait_ms", .max = 600000, .otherwise = "\"30s\"",
+     .help = "While the only instance is replaced, a request waits so long for its successor; then 503. \"0s\": 503 at once."},
     {KEY("basic_auth", REACH_SECRETS_IN_TEXT), .kind = SPEC_STRING, .flags = SPEC_SECRETS, .check = spec_check_basic_auth,
      .help = "Users who may enter: lines of USER:HASH as `htpasswd -nB USER` prints them, best as a secret: \"${secrets.STAGING_AUTH}\"."},
     {KEY("allow", REACH_NOTHING), .kind = SPEC_STRINGS, .check = spec_check_cidr, .help = "Only clients of these networks; others get 403."},

@@ -1,9 +1,10 @@
-"""What is in flight at an instance when it leaves the routes because its node has fallen silent."""
+"""What is in flight at an instance when it leaves the routes because its node has fallen silent, or because a successor waits for its end."""
 import socket
 import threading
+import time
 
 import pytest
-from proxy_util import HOST, Origin, wait_for, with_gateway
+from proxy_util import HOST, Closed, Origin, Rules, Wire, free_port, tunnel, wait_for, with_gateway
 
 
 def route(*words):
@@ -79,3 +80,111 @@ def test_a_connect_that_hangs_goes_to_another_instance():
         assert p.get(host="other.test").status == 404
         publish(g, 2, other, "unreachable=shop/api.1")
         assert w.answer().json()["origin"] == "shop/api.2"
+
+
+def is_held(wire):
+    wire.sock.settimeout(0.3)
+    try:
+        wire.fill()
+    except TimeoutError:
+        return True
+    finally:
+        wire.sock.settimeout(10)
+    return False
+
+
+def test_requests_wait_for_the_successor():
+    with with_gateway() as (p, g), Origin(name="shop/api.2") as new:
+        publish(g, 1, "replacing")
+        held = [sent(p, "GET"), sent(p, "POST", body="x" * 50000)]
+        assert all(is_held(w) for w in held)
+        publish(g, 2, new)
+        assert [w.answer().json()["size"] for w in held] == [0, 50000]
+
+
+def test_waiting_ends_when_the_successor_fails_or_the_service_goes():
+    with with_gateway() as (p, g):
+        publish(g, 1, "replacing")
+        w = sent(p, "GET")
+        assert is_held(w)
+        publish(g, 2)
+        assert w.answer().status == 503 and p.get().status == 503
+        publish(g, 3, "replacing")
+        w = sent(p, "GET")
+        assert is_held(w)
+        g.push("delta", "version 4", "removed shop/api")
+        assert w.answer().status == 503
+
+
+def test_waiting_is_bounded_in_time():
+    rules = Rules('restart_wait = "500ms"')
+    with with_gateway() as (p, g):
+        publish(g, 1, rules, "replacing")
+        wait_for(lambda: b"no instance of shop/api is ready" in p.get().body, message="requests don't wait any more")
+        publish(g, 2, rules)
+        publish(g, 3, rules, "replacing")
+        began = time.monotonic()
+        assert p.get().status == 503 and time.monotonic() - began >= 0.49, "the next replacement has its own time"
+
+
+def test_waiting_is_bounded_in_number():
+    with with_gateway(workers=1) as (p, g):
+        publish(g, 1, "replacing")
+        held = [sent(p, "GET") for _ in range(1000)]
+        assert p.get(host="other.test").status == 404
+        assert b"too many requests wait" in p.get().body
+        assert is_held(held[0])
+        publish(g, 2)
+        for w in held:
+            assert w.answer().status == 503
+            w.close()
+
+
+def streaming(wire, origin):
+    m = wire.request()
+    origin.requests.append(m)
+    if m.target == "/ws":
+        tunnel(wire, m)
+    if m.target in ("/events", "/feed"):
+        kind = "text/event-stream; charset=utf-8" if m.target == "/events" else "application/x-ndjson"
+        wire.send(f"HTTP/1.1 200 OK\r\nContent-Type: {kind}\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n")
+    origin.gate.wait(60)
+    wire.send("HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nlate")
+
+
+def test_endless_streams_are_closed_for_a_successor():
+    port = free_port()
+    with with_gateway() as (p, g), Origin(streaming) as old:
+        old.gate = threading.Event()
+        tcp = f"tcp={port}:{old.port}"
+        publish(g, 1, tcp, old)
+        ws, events, post = p.connect(), sent(p, "GET", "/events"), sent(p, "POST")
+        ws.send(f"GET /ws HTTP/1.1\r\nHost: {HOST}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
+                "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n")
+        assert ws.answer().status == 101
+        raw = Wire(socket.create_connection(("127.0.0.1", port), 10))
+        wait_for(lambda: len(old.requests) == 3 and old.connections == 4)
+        publish(g, 2, tcp, "replacing", "stop_first")
+        assert ws.rest() == b"" and raw.rest() == b"" and events.answer().body == b"x"
+        assert g.acks()[-1] == (2, ["shop/api.1"]), "an ordinary request is waited for"
+        old.gate.set()
+        assert post.answer().body == b"late"
+        g.wait_ack(2, [])
+
+
+@pytest.mark.long
+def test_open_ended_answers_are_cut_and_long_polls_go_to_the_successor():
+    with with_gateway() as (p, g), Origin(streaming) as old, Origin(name="shop/api.2") as new:
+        old.gate = threading.Event()
+        publish(g, 1, old)
+        feed, poll = sent(p, "GET", "/feed"), sent(p, "GET", "/poll")
+        wait_for(lambda: len(old.requests) == 2)
+        began = time.monotonic()
+        publish(g, 2, "replacing", "stop_first")
+        g.wait_ack(2, [], timeout=30)
+        assert time.monotonic() - began > 9.9
+        with pytest.raises(Closed):
+            feed.answer()
+        publish(g, 3, new)
+        assert poll.answer().json()["origin"] == "shop/api.2"
+        old.gate.set()

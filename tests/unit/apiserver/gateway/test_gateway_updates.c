@@ -321,6 +321,63 @@ static void instances_on_suspected_nodes_are_named_unreachable(void **state) {
   route_table_fini(&t);
 }
 
+/* The only instance drains, stops and is deleted; its successor starts. */
+static void begin_replacement(struct world *w, struct route_table *t) {
+  char key[KEY_MAX];
+  put_service(w, "shop", "web", 1, 1);
+  put_revision(w, "shop", "web", 1, "x:1", "web.test");
+  put_instance(w, "shop", "web", 1, 1, "n1", RUN);
+  route_table_init(t, w->revision - 1, 0);
+  assert_false(route_of_web(w, t)->replacing); /* it has never served */
+  put_status(w, "shop", "web", 1, "n1", RUNNING, true);
+  assert_false(route_of_web(w, t)->replacing);
+  put_instance(w, "shop", "web", 1, 1, "n1", MODEL__DESIRED__DESIRED_DRAIN);
+  const Node__Route *r = route_of_web(w, t);
+  assert_true(r->replacing && r->stop_first);
+  put_instance(w, "shop", "web", 1, 1, "n1", MODEL__DESIRED__DESIRED_STOP);
+  put_status(w, "shop", "web", 1, "n1", MODEL__PHASE__PHASE_STOPPING, false);
+  assert_true(route_of_web(w, t)->replacing);
+  key_numbered(key, KEY_INSTANCES, "shop", "web", 1);
+  api_cache_del(&w->api.cache, key);
+  assert_true(route_of_web(w, t)->replacing);
+  put_instance(w, "shop", "web", 2, 1, "n1", RUN);
+  assert_true(route_of_web(w, t)->replacing);
+  put_status(w, "shop", "web", 2, "n1", RUNNING, false);
+  r = route_of_web(w, t);
+  assert_true(r->replacing && !r->stop_first);
+}
+
+static void a_replacement_lasts_until_the_successor_is_ready(void **state) {
+  struct world *w = *state;
+  struct route_table t;
+  begin_replacement(w, &t);
+  put_status(w, "shop", "web", 2, "n1", RUNNING, true);
+  assert_false(route_of_web(w, &t)->replacing);
+  put_status(w, "shop", "web", 2, "n1", RUNNING, false); /* its probe fails: it is simply down */
+  assert_false(route_of_web(w, &t)->replacing);
+  route_table_fini(&t);
+}
+
+static void a_replacement_ends_when_the_successor_crashes(void **state) {
+  struct world *w = *state;
+  struct route_table t;
+  begin_replacement(w, &t);
+  put_status(w, "shop", "web", 2, "n1", MODEL__PHASE__PHASE_BACKOFF, false);
+  assert_false(route_of_web(w, &t)->replacing);
+  put_status(w, "shop", "web", 2, "n1", RUNNING, false);
+  assert_false(route_of_web(w, &t)->replacing);
+  route_table_fini(&t);
+}
+
+static void a_replacement_ends_when_no_instance_is_wanted(void **state) {
+  struct world *w = *state;
+  struct route_table t;
+  begin_replacement(w, &t);
+  put_service(w, "shop", "web", 1, 0);
+  assert_false(route_of_web(w, &t)->replacing);
+  route_table_fini(&t);
+}
+
 static void status_of_another_epoch_or_node_does_not_count(void **state) {
   struct world *w = *state;
   struct route_table t;
@@ -544,6 +601,9 @@ int main(void) {
       T(a_large_full_state_is_split),
       T(changes_are_sent_between_parts),
       T(ready_instances_are_endpoints),
+      T(a_replacement_lasts_until_the_successor_is_ready),
+      T(a_replacement_ends_when_the_successor_crashes),
+      T(a_replacement_ends_when_no_instance_is_wanted),
       T(instances_on_suspected_nodes_are_named_unreachable),
       T(status_of_another_epoch_or_node_does_not_count),
       T(new_domains_apply_with_the_first_ready_instance),
