@@ -60,13 +60,14 @@ static bool use_key(SSL_CTX *ctx, const char *pem, size_t len) {
 
 /* SHA-256 first: a handshake hashes some thirty times, and processors have instructions for it. AES-256 needs SHA-384. */
 #define CIPHERS "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
+#define CIPHERS_1_2 "ECDHE+AESGCM+AES128:ECDHE+AESGCM:ECDHE+CHACHA20" /* forward secrecy, and authenticated encryption */
 
 static SSL_CTX *new_ctx(int min_version) {
   static const unsigned char context[] = "orca";
   SSL_CTX *ctx = SSL_CTX_new(TLS_server_method());
   bool made = ctx && SSL_CTX_set_min_proto_version(ctx, min_version) == 1 && SSL_CTX_set_max_early_data(ctx, 0) == 1 &&
               SSL_CTX_set_session_id_context(ctx, context, sizeof context - 1) == 1 && SSL_CTX_set_ciphersuites(ctx, CIPHERS) == 1 &&
-              SSL_CTX_set_num_tickets(ctx, 1) == 1;
+              SSL_CTX_set_cipher_list(ctx, CIPHERS_1_2) == 1 && SSL_CTX_set_num_tickets(ctx, 1) == 1;
   if (made) {
     SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
     SSL_CTX_set_read_ahead(ctx, 1);                          /* one call for the head of a record and its content */
