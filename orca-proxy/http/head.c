@@ -124,7 +124,8 @@ bool head_may_be_complete(const uint8_t *data, size_t len, size_t from) {
 
 static int on_target(llhttp_t *p, const char *at, size_t len) {
   struct head *h = p->data;
-  h->target = (struct span){(const uint8_t *)at, len};
+  const uint8_t *from = h->target.at ? h->target.at : (const uint8_t *)at; /* see execute() */
+  h->target = (struct span){from, (size_t)((const uint8_t *)at + len - from)};
   return 0;
 }
 
@@ -160,6 +161,28 @@ static enum head_result bad(struct head *h, int status, const char *why) {
   return HEAD_BAD;
 }
 
+/* Strict llhttp refuses bytes above 127 in a target, which some clients send as they are. It then reads the head again, in pieces without them;
+ * target_parse() encodes them. Every other byte is judged as before. */
+static llhttp_errno_t execute(struct head *h, llhttp_t *p, llhttp_type_t type, const char *at, size_t len) {
+  llhttp_init(p, type, &settings);
+  p->data = h;
+  llhttp_errno_t rc = llhttp_execute(p, at, len);
+  if (rc != HPE_INVALID_URL)
+    return rc;
+  const char *end = at + len, *next = llhttp_get_error_pos(p);
+  h->target = (struct span){NULL, 0};
+  llhttp_init(p, type, &settings);
+  p->data = h;
+  for (; next < end && (uint8_t)*next > ' '; next++) {
+    if ((uint8_t)*next < 0x80)
+      continue;
+    if (next > at && (rc = llhttp_execute(p, at, (size_t)(next - at))) != HPE_OK)
+      return rc;
+    at = next + 1;
+  }
+  return llhttp_execute(p, at, (size_t)(end - at));
+}
+
 static enum head_result run(struct head *h, llhttp_t *p, llhttp_type_t type, const uint8_t *data, size_t len) {
   h->size = 0;
   h->is_request = type == HTTP_REQUEST;
@@ -169,9 +192,7 @@ static enum head_result run(struct head *h, llhttp_t *p, llhttp_type_t type, con
   h->length = 0;
   h->expects_continue = h->upgrade_websocket = false;
   memset(h->first, 0xff, sizeof h->first);
-  llhttp_init(p, type, &settings);
-  p->data = h;
-  switch (llhttp_execute(p, (const char *)data, len)) {
+  switch (execute(h, p, type, (const char *)data, len)) {
   case HPE_PAUSED:
     h->size = (size_t)((const uint8_t *)llhttp_get_error_pos(p) - data);
     return HEAD_OK;

@@ -84,6 +84,7 @@ static bool remove_dots(uint8_t *path, size_t *len) {
   return true;
 }
 
+/* The path may lie at the beginning of room: it never grows. */
 static bool normalise(struct span *path, uint8_t *room, const char **why) {
   size_t n = 0;
   bool dots = false;
@@ -159,6 +160,42 @@ static bool absolute_form(struct target *t, struct span *rest, const char **why)
   return true;
 }
 
+/* Percent-encodes the bytes above 127. false: the result is longer than a head may be. */
+static bool encode_high_bytes(struct span *text, uint8_t *room) {
+  size_t n = 0;
+  for (size_t i = 0; i < text->len; i++) {
+    uint8_t c = text->at[i];
+    if (n + 3 > HEAD_MAX)
+      return false;
+    room[n++] = c < 0x80 ? c : '%';
+    if (c >= 0x80) {
+      room[n++] = (uint8_t) "0123456789ABCDEF"[c >> 4];
+      room[n++] = (uint8_t) "0123456789ABCDEF"[c & 15];
+    }
+  }
+  *text = (struct span){room, n};
+  return true;
+}
+
+static bool check_characters(struct span *rest, uint8_t *room, const char **why) {
+  bool in_query = false, high = false;
+  for (size_t i = 0; i < rest->len; i++) {
+    uint8_t c = rest->at[i];
+    if (c > '?' && c < 0x7f && c != '\\')
+      continue;
+    if (c == '#' || c <= 0x20 || c == 0x7f || (c == '\\' && !in_query)) {
+      *why = "a character that may not stand in a request target";
+      return false;
+    }
+    in_query |= c == '?';
+    high |= c >= 0x80;
+  }
+  if (!high || encode_high_bytes(rest, room))
+    return true;
+  *why = "the request target is too long";
+  return false;
+}
+
 bool target_parse(struct target *t, const struct head *h, uint8_t *room, const char **why) {
   struct span rest = h->target;
   t->authority = h->host;
@@ -176,16 +213,13 @@ bool target_parse(struct target *t, const struct head *h, uint8_t *room, const c
     *why = "the host is not a valid name";
     return false;
   }
+  if (!check_characters(&rest, room, why))
+    return false;
   const uint8_t *mark = rest.len ? memchr(rest.at, '?', rest.len) : NULL;
   t->path = (struct span){rest.at, mark ? (size_t)(mark - rest.at) : rest.len};
   t->query = mark ? (struct span){mark, (size_t)(rest.at + rest.len - mark)} : (struct span){NULL, 0};
   if (t->path.len == 0)
     t->path = SPAN("/");
-  for (size_t i = 0; i < rest.len; i++)
-    if (rest.at[i] == '#' || rest.at[i] <= 0x20 || rest.at[i] >= 0x7f || (rest.at[i] == '\\' && i < t->path.len)) {
-      *why = "a character that may not stand in a request target";
-      return false;
-    }
   return t->path.at[0] != '/' || is_plain(t->path) || normalise(&t->path, room, why);
 }
 

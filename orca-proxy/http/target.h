@@ -21,8 +21,8 @@ struct target {
   struct span query;     /* with its '?', or empty */
 };
 
-/* Reads h->target and h->host. room: at least h->target.len bytes for a path that has to be rewritten; spans point there or into the head.
- * false: *why says what is wrong (400). */
+/* Reads h->target and h->host. room: HEAD_MAX bytes for a target that has to be rewritten, as with bytes above 127, which are percent-encoded; spans
+ * point there or into the head. false: *why says what is wrong (400). */
 bool target_parse(struct target *t, const struct head *h, uint8_t *room, const char **why);
 
 /* Host as written → host for routing; false when it can't be a host. Also for the domains of a route. */

@@ -61,6 +61,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     return 0;
   check(t.path.len > 0 && (t.path.at[0] == '/' || t.path.at[0] == '*'));
   check(memmem(t.path.at, t.path.len, "/../", 4) == NULL);
+  for (size_t i = 0; i < t.path.len + t.query.len; i++) {
+    uint8_t c = i < t.path.len ? t.path.at[i] : t.query.at[i - t.path.len];
+    check(c > ' ' && c < 0x7f);
+  }
   struct serial_peer peer = {.ip = "10.0.0.1", .ip_len = 8, .trusted = size % 2, .proto = "http"};
   size_t n = serial_request(out, sizeof out, &h, &t, size % 3 ? t.path : target_strip(t.path, size % 5), &peer);
   if (!n)
