@@ -3,7 +3,7 @@
  *   QUEUED ──an instance has room──▶ SENDING: where requests may wait for one
  *   SENDING ──head and first bytes sent──▶ WAITING ──answer's head──▶ ANSWERING ──both bodies done──▶ gone
  *      ▲  │ failed, may be repeated           │  │                        ▲
- *      └──┴───────────◀───────────────────────┘  └──101 to a WebSocket──▶ TUNNEL ──both ways closed──▶ gone
+ *      └──┴───────────◀───────────────────────┘  └──101 to an upgrade───▶ TUNNEL ──both ways closed──▶ gone
  *   Any state may end with an error page (before the answer's head was forwarded) or a reset connection (after it).
  *
  * Functions that may end the exchange return false when they did; it must not be used afterwards. */
@@ -291,14 +291,23 @@ static bool forward_head(struct worker *w, struct exchange *x, size_t head_len, 
   return false;
 }
 
+static bool was_asked_for(const struct exchange *x, const struct head *h) {
+  if (x->websocket)
+    return h->upgrade_websocket && span_is(head_value(h, FIELD_WS_ACCEPT), x->ws_accept);
+  return h->upgrade && head_list_has(serial_request_value(x->request->data, x->head_len, "Upgrade"), head_value(h, FIELD_UPGRADE));
+}
+
 static bool start_tunnel(struct worker *w, struct exchange *x, const struct head *h, uint8_t *rest, size_t len) {
-  struct span accept = head_value(h, FIELD_WS_ACCEPT);
-  if (!x->websocket || !h->upgrade_websocket || !span_is(accept, x->ws_accept))
-    return exchange_send_page(w, x, 502, "%s: it switched protocols, but not to the WebSocket that was asked for", x->endpoint->instance);
+  if (!was_asked_for(x, h))
+    return exchange_send_page(w, x, 502, "%s: it switched protocols, but not to one that was asked for", x->endpoint->instance);
+  if (!x->body.in_done || flow_blocked(&x->body))
+    return exchange_send_page(w, x, 502, "%s: it switched protocols before the end of the request", x->endpoint->instance);
   struct serial_answer how = {.keep_alive = true};
   size_t n = serial_answer(w->out, BLOCK_SIZE, h, &how);
   struct client *c = x->client;
   flow_start(&x->answer, &x->up->sock, &c->sock, BODY_RAW, BODY_RAW, 0);
+  if (x->body.pipe) /* of a long body, and empty */
+    pipe_put(w, x->body.pipe, true);
   flow_start(&x->body, &c->sock, &x->up->sock, BODY_RAW, BODY_RAW, 0);
   x->state = EXCHANGE_TUNNEL;
   x->status = 101;

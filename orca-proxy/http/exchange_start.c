@@ -195,6 +195,8 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
   if (s->rules && PB_GET(s->rules->from, compress, false) && h->minor && h->method_id != HTTP_HEAD)
     x->coding = compress_accepted(h);
   x->for_browser = s->rules && page_is_for_browser(head_value(h, FIELD_ACCEPT));
+  if (h->upgrade && !h->upgrade_websocket && s->h2) /* HTTP/2 has no upgrades */
+    h->upgrade = false;
   char ids[160];
   if (s->rules && PB_GET(s->rules->from, request_ids, false))
     peer.fields = identify(h, x->request_id, &x->own_trace, ids);

@@ -1,5 +1,6 @@
 #include "orca-proxy/http/head.h"
 
+#include <ctype.h>
 #include <llhttp.h>
 #include <string.h>
 #include <strings.h>
@@ -190,7 +191,7 @@ static enum head_result run(struct head *h, llhttp_t *p, llhttp_type_t type, con
   h->method = h->target = h->reason = h->host = (struct span){NULL, 0};
   h->bad_status = 0;
   h->length = 0;
-  h->expects_continue = h->upgrade_websocket = false;
+  h->expects_continue = h->upgrade = h->upgrade_websocket = false;
   memset(h->first, 0xff, sizeof h->first);
   switch (execute(h, p, type, (const char *)data, len)) {
   case HPE_PAUSED:
@@ -316,12 +317,38 @@ static int read_framing(struct head *h, const struct counts *n) {
   return 0;
 }
 
-static bool has_token(struct span list, const char *word) {
-  struct span token;
-  while (head_next_token(&list, &token))
-    if (span_is_nocase(token, word))
+bool head_list_has(struct span list, struct span token) {
+  for (struct span one; head_next_token(&list, &one);)
+    if (span_same_nocase(one, token))
       return true;
   return false;
+}
+
+/* Whether a tunnel may be opened for each protocol of the list. Those that carry HTTP may not: its requests would pass by routes and rules. */
+static bool are_other_protocols(struct span list) {
+  struct span name;
+  bool any = false;
+  while (head_next_token(&list, &name)) {
+    for (size_t i = 0; i < name.len; i++)
+      if (!isalnum(name.at[i]) && !strchr("-._+/", name.at[i]))
+        return false;
+    const uint8_t *slash = memchr(name.at, '/', name.len);
+    name.len = slash ? (size_t)(slash - name.at) : name.len; /* without its version */
+    if (span_begins_nocase(name, "h2") || span_is_nocase(name, "http") || span_is_nocase(name, "tls"))
+      return false;
+    any = true;
+  }
+  return any;
+}
+
+/* RFC 9110 section 7.8, and RFC 6455 section 4.1. An upgrade that is not passed on is hop-by-hop: the request is an ordinary one. */
+static void read_upgrade(struct head *h) {
+  struct span list = head_value(h, FIELD_UPGRADE);
+  if (head_list_has(list, SPAN("websocket")))
+    h->upgrade = h->upgrade_websocket =
+        h->method_id == HTTP_GET && h->body == BODY_NONE && head_value(h, FIELD_WS_KEY).len == 24 && h->first[FIELD_WS_VERSION] >= 0;
+  else
+    h->upgrade = h->body != BODY_CHUNKED && are_other_protocols(list);
 }
 
 enum head_result head_parse_request(struct head *h, const uint8_t *data, size_t len) {
@@ -368,12 +395,10 @@ enum head_result head_parse_request(struct head *h, const uint8_t *data, size_t 
       return bad(h, 417, "only 100-continue can be expected");
     h->expects_continue = h->body != BODY_NONE;
   }
+  if (o.upgrade && h->minor == 1 && n.upgrade == 1)
+    read_upgrade(h);
   switch (h->method_id) {
   case HTTP_GET:
-    /* RFC 6455 section 4.1. Any other upgrade is not passed on: it is hop-by-hop. */
-    h->upgrade_websocket = o.upgrade && h->minor == 1 && h->body == BODY_NONE && n.upgrade == 1 &&
-                           has_token(head_value(h, FIELD_UPGRADE), "websocket") && head_value(h, FIELD_WS_KEY).len == 24 &&
-                           h->first[FIELD_WS_VERSION] >= 0;
     h->idempotent = !h->upgrade_websocket;
     break;
   case HTTP_HEAD:
@@ -432,6 +457,7 @@ enum head_result head_parse_answer(struct head *h, const uint8_t *data, size_t l
     h->body = BODY_UNTIL_CLOSE;
     h->keep_alive = false;
   }
-  h->upgrade_websocket = h->status == 101 && o.upgrade && n.upgrade == 1 && span_is_nocase(head_value(h, FIELD_UPGRADE), "websocket");
+  h->upgrade = h->status == 101 && o.upgrade && n.upgrade == 1 && are_other_protocols(head_value(h, FIELD_UPGRADE));
+  h->upgrade_websocket = h->upgrade && span_is_nocase(head_value(h, FIELD_UPGRADE), "websocket");
   return HEAD_OK;
 }

@@ -99,7 +99,8 @@ struct head {
   uint64_t length; /* with BODY_LENGTH */
   bool keep_alive;
   bool expects_continue;
-  bool upgrade_websocket; /* request: a valid handshake. Answer: 101 that says websocket */
+  bool upgrade;           /* request: its Upgrade is passed on. Answer: 101 that names a protocol */
+  bool upgrade_websocket; /* of these, request: a valid handshake. Answer: 101 that says websocket */
 
   int bad_status; /* with HEAD_BAD */
   const char *why;
@@ -115,6 +116,8 @@ struct span head_content_type(const struct head *h); /* likewise */
 
 /* Iterates over the comma-separated tokens of a list field: removes the next one from *rest. Returns false at the end. */
 bool head_next_token(struct span *rest, struct span *token);
+
+bool head_list_has(struct span list, struct span token); /* case-insensitive */
 
 /* Returns whether to parse the data (again): it contains a blank line, or cannot become a valid head. `from`: number of bytes that an earlier call
  * has checked. */

@@ -1,5 +1,6 @@
 #include "orca-proxy/http/serial.h"
 
+#include <stdio.h>
 #include <string.h>
 
 struct out {
@@ -151,6 +152,20 @@ static void put_body_fields(struct out *o, enum body_kind body, uint64_t length)
   }
 }
 
+static void put_upgrade(struct out *o, const struct head *h) {
+  PUT(o, "Connection: Upgrade\r\nUpgrade: ");
+  put_span(o, h->upgrade_websocket ? SPAN("websocket") : head_value(h, FIELD_UPGRADE));
+  PUT(o, "\r\n");
+}
+
+struct span serial_request_value(const uint8_t *head, size_t len, const char *name) {
+  char mark[32];
+  size_t mark_len = (size_t)snprintf(mark, sizeof mark, "\r\n%.24s: ", name);
+  const uint8_t *line = memmem(head, len, mark, mark_len), *value = line ? line + mark_len : NULL;
+  const uint8_t *end = value ? memchr(value, '\r', len - (size_t)(value - head)) : NULL;
+  return end ? (struct span){value, (size_t)(end - value)} : (struct span){NULL, 0};
+}
+
 size_t serial_request(uint8_t *buf, size_t cap, const struct head *h, const struct target *t, struct span path, const struct serial_peer *peer) {
   static const bool drop[2][FIELD_ID_COUNT] = {
 #define HOP                                                                                                                                          \
@@ -176,8 +191,8 @@ size_t serial_request(uint8_t *buf, size_t cap, const struct head *h, const stru
   put_body_fields(&o, h->body, h->length);
   if (h->expects_continue)
     PUT(&o, "Expect: 100-continue\r\n");
-  if (h->upgrade_websocket)
-    PUT(&o, "Connection: Upgrade\r\nUpgrade: websocket\r\n");
+  if (h->upgrade)
+    put_upgrade(&o, h);
   put_forwarding(&o, h, t, peer);
   put_span(&o, peer->fields);
   PUT(&o, "\r\n");
@@ -195,10 +210,8 @@ size_t serial_answer(uint8_t *buf, size_t cap, const struct head *h, const struc
   put_span(&o, h->reason);
   PUT(&o, "\r\n");
   put_fields(&o, h, drop);
-  if (h->upgrade_websocket) {
-    PUT(&o, "Connection: Upgrade\r\nUpgrade: websocket\r\n\r\n");
-    return o.full ? 0 : (size_t)(o.at - buf);
-  }
+  if (h->upgrade)
+    put_upgrade(&o, h);
   if (h->status < 200) {
     PUT(&o, "\r\n");
     return o.full ? 0 : (size_t)(o.at - buf);

@@ -26,6 +26,8 @@ struct serial_peer {
 bool serial_is_https(const struct head *h, const struct serial_peer *peer);
 /* Both return the length, or 0 when the head does not fit. strip: the path to forward instead of t->path. */
 size_t serial_request(uint8_t *out, size_t cap, const struct head *h, const struct target *t, struct span path, const struct serial_peer *peer);
+/* Of a head that serial_request() has written: the value of a field that only the proxy writes, "Host" or "Upgrade". NULL: there is none. */
+struct span serial_request_value(const uint8_t *head, size_t len, const char *name);
 
 struct serial_answer {
   bool http10;         /* the client speaks 1.0 */

@@ -284,7 +284,7 @@ static void add_endpoints(struct table_index *x, struct table_service *s, const 
     }
     te->service = s->id;
     te->sticky = s->rules && s->rules->cookie ? path_finish(hash_bytes(HASH_SEED, te->instance, strlen(te->instance)), EXACT) : 0;
-    te->h2 = s->rules && PB_GET(s->rules->from, protocol, 0) != MODEL__PROXY_PROTOCOL__PROXY_HTTP;
+    te->h2 = s->h2;
     te->revision = PB_GET(e, revision, 0);
     te->revision_id = s->watched && te->revision ? revision_id(ids, s->name, te->revision) : UINT32_MAX;
     (*count)++;
@@ -313,6 +313,8 @@ static int add_route(struct table *t, struct table_index *x, const Node__Route *
       .restart_wait_ms = (uint32_t)(rules ? PB_GET(rules, restart_wait_ms, TABLE_RESTART_WAIT_MS) : TABLE_RESTART_WAIT_MS),
       .max_body = rules ? PB_GET(rules, max_body, TABLE_MAX_BODY) : TABLE_MAX_BODY,
   };
+  Model__ProxyProtocol protocol = rules ? PB_GET(rules, protocol, 0) : MODEL__PROXY_PROTOCOL__PROXY_HTTP;
+  s->h2 = protocol == MODEL__PROXY_PROTOCOL__PROXY_H2C || protocol == MODEL__PROXY_PROTOCOL__PROXY_GRPC;
   if (rules_new(rules, name, &s->rules) < 0)
     return -1;
   if (s->rules && s->rules->from->forward_auth)

@@ -44,6 +44,7 @@ struct table_service {
   uint32_t id;      /* small number of PROJECT/NAME, constant while the process runs */
   const char *name; /* "shop/api" */
   bool strip_prefix;
+  bool h2;         /* its instances speak HTTP/2 */
   bool stays_http; /* plain HTTP is not redirected to HTTPS */
   uint64_t timeout_ms, max_body;
   int64_t restart_wait_ms;

@@ -30,7 +30,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   if (!n || n > HEAD_MAX || h.count > HEAD_FIELDS_MAX - 4)
     return 0;
   check(head_parse_answer(&again, out, n, to_head) == HEAD_OK);
-  check(again.size == n && again.status == h.status && again.minor == 1);
+  check(again.size == n && again.status == h.status && again.minor == 1 && again.upgrade == h.upgrade);
   if (body != BODY_NONE)
     check(again.body == body && (body != BODY_LENGTH || again.length == h.length));
   return 0;

@@ -74,6 +74,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   check(head_parse_request(&again, out, n) == HEAD_OK && again.size == n);
   check(again.body == h.body && again.length == h.length && again.method_id == h.method_id && again.upgrade_websocket == h.upgrade_websocket);
   check(t.authority.len == 0 || (again.host.len == t.authority.len && memcmp(again.host.at, t.authority.at, t.authority.len) == 0));
-  check(again.keep_alive);
+  check(again.keep_alive && again.upgrade == h.upgrade);
+  struct span offered = serial_request_value(out, n, "Upgrade");
+  check((offered.at != NULL) == h.upgrade && !head_list_has(offered, SPAN("h2c")) && (!h.upgrade || h.body != BODY_CHUNKED));
   return 0;
 }
