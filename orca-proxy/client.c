@@ -310,10 +310,15 @@ static void begin_handshake(struct worker *w, struct client *c) {
 
 /* ---- events ---- */
 
-static void set_address(struct client *c) {
+bool client_address_text(const uint8_t addr[16], char out[INET6_ADDRSTRLEN]) {
   static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
-  c->is_v6 = memcmp(c->addr, mapped, sizeof mapped) != 0;
-  inet_ntop(c->is_v6 ? AF_INET6 : AF_INET, c->is_v6 ? c->addr : c->addr + 12, c->ip, sizeof c->ip);
+  bool is_v6 = memcmp(addr, mapped, sizeof mapped) != 0;
+  inet_ntop(is_v6 ? AF_INET6 : AF_INET, is_v6 ? addr : addr + 12, out, INET6_ADDRSTRLEN);
+  return is_v6;
+}
+
+static void set_address(struct client *c) {
+  c->is_v6 = client_address_text(c->addr, c->ip);
   c->ip_len = (uint8_t)strlen(c->ip);
 }
 

@@ -355,6 +355,7 @@ int64_t worker_clock_us(void); /* w->now_us is the beginning of the round */
 
 /* client.c */
 void client_accept(struct worker *w, int fd, const struct sockaddr *peer, enum front front);
+bool client_address_text(const uint8_t addr[16], char out[INET6_ADDRSTRLEN]); /* returns whether it is IPv6 */
 void client_run(struct worker *w, struct client *c);
 void client_exchange_done(struct worker *w, struct client *c, bool keep); /* the exchange is gone already */
 void client_close(struct worker *w, struct client *c);

@@ -151,6 +151,16 @@ static struct span identify(const struct head *h, char id[33], bool *own_trace, 
   return (struct span){(const uint8_t *)out, (size_t)len};
 }
 
+/* The address of a trusted proxy's client by X-Forwarded-For, written to out. Empty: it names none. */
+static struct span client_behind(const struct worker *w, const struct client *c, const struct head *h, char out[INET6_ADDRSTRLEN]) {
+  uint8_t addr[16];
+  rules_client_address(h, w->table->trusted, w->table->trusted_count, c->addr, addr);
+  if (memcmp(addr, c->addr, sizeof addr) == 0)
+    return (struct span){NULL, 0};
+  client_address_text(addr, out);
+  return (struct span){(const uint8_t *)out, strlen(out)};
+}
+
 static struct exchange *refused(struct refusal *no, unsigned status, const char *why) {
   *no = (struct refusal){.status = status, .why = why};
   return NULL;
@@ -179,7 +189,14 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
   struct service_state *state = state_of(w, s->id);
   if (!state || (state->open > BLOCKS_MAX / 2 && blocks_are_scarce(w)))
     return refused(no, 503, "too many requests wait for this service");
-  struct admission a = {.path = s->strip_prefix && t.path.at[0] == '/' ? target_strip(t.path, m.prefix_len) : t.path};
+  struct admission a = {.path = t.path};
+  if (s->strip_prefix && t.path.at[0] == '/') {
+    a.path = target_strip(t.path, m.prefix_len);
+    peer.prefix = (struct span){t.path.at, m.prefix_len >= t.path.len ? t.path.len : t.path.len - a.path.len};
+  }
+  char client[INET6_ADDRSTRLEN];
+  if (peer.trusted)
+    peer.client = client_behind(w, c, h, client);
   if (s->rules && !admit(w, c, h, &t, s, &a, no))
     return NULL;
   struct exchange *x = new_exchange(w);

@@ -45,6 +45,7 @@ bool span_same_nocase(struct span a, struct span b);
   X(FIELD_X_FORWARDED_PROTO, "x-forwarded-proto")                                                                                                    \
   X(FIELD_X_FORWARDED_HOST, "x-forwarded-host")                                                                                                      \
   X(FIELD_X_FORWARDED_PORT, "x-forwarded-port")                                                                                                      \
+  X(FIELD_X_FORWARDED_PREFIX, "x-forwarded-prefix")                                                                                                  \
   X(FIELD_X_REAL_IP, "x-real-ip")                                                                                                                    \
   X(FIELD_WS_KEY, "sec-websocket-key")                                                                                                               \
   X(FIELD_WS_VERSION, "sec-websocket-version")                                                                                                       \

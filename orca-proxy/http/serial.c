@@ -104,6 +104,35 @@ bool serial_is_https(const struct head *h, const struct serial_peer *peer) {
   return span_is_nocase(scheme_of(h, peer), "https");
 }
 
+/* The value of a forwarding field, if the peer may set it. */
+static struct span trusted_value(const struct head *h, const struct serial_peer *peer, enum field_id id) {
+  return peer->trusted ? head_value(h, id) : (struct span){NULL, 0};
+}
+
+/* The port that the client has asked for, which is not the proxy's own behind NAT. */
+static struct span port_of(struct span authority, struct span proto) {
+  size_t at = authority.len;
+  while (at && authority.at[at - 1] >= '0' && authority.at[at - 1] <= '9')
+    at--;
+  if (at && at < authority.len && authority.at[at - 1] == ':')
+    return (struct span){authority.at + at, authority.len - at};
+  return proto.len == strlen("https") ? SPAN("443") : SPAN("80");
+}
+
+static struct span without_final_slashes(struct span path) {
+  while (path.len && path.at[path.len - 1] == '/')
+    path.len--;
+  return path;
+}
+
+static void put_prefix(struct out *o, struct span earlier, struct span own) {
+  if (!earlier.len && !own.len)
+    return;
+  PUT(o, "\r\nX-Forwarded-Prefix: ");
+  put_span(o, own.len ? without_final_slashes(earlier) : earlier);
+  put_span(o, own);
+}
+
 static void put_forwarding(struct out *o, const struct head *h, const struct target *t, const struct serial_peer *peer) {
   PUT(o, "X-Forwarded-For: ");
   if (peer->trusted)
@@ -112,13 +141,19 @@ static void put_forwarding(struct out *o, const struct head *h, const struct tar
   PUT(o, "\r\nX-Forwarded-Proto: ");
   struct span proto = scheme_of(h, peer);
   put_span(o, proto);
-  struct span host = peer->trusted ? head_value(h, FIELD_X_FORWARDED_HOST) : (struct span){NULL, 0};
+  struct span host = trusted_value(h, peer, FIELD_X_FORWARDED_HOST);
   if (!host.len)
     host = t->authority;
   if (host.len) {
     PUT(o, "\r\nX-Forwarded-Host: ");
     put_span(o, host);
   }
+  struct span port = trusted_value(h, peer, FIELD_X_FORWARDED_PORT), client = trusted_value(h, peer, FIELD_X_REAL_IP);
+  PUT(o, "\r\nX-Forwarded-Port: ");
+  put_span(o, port.len ? port : port_of(host, proto));
+  put_prefix(o, trusted_value(h, peer, FIELD_X_FORWARDED_PREFIX), without_final_slashes(peer->prefix));
+  PUT(o, "\r\nX-Real-IP: ");
+  put_span(o, peer->client.len ? peer->client : client.len ? client : (struct span){(const uint8_t *)peer->ip, peer->ip_len});
   PUT(o, "\r\nForwarded: ");
   if (peer->trusted)
     put_list(o, h, FIELD_FORWARDED);
@@ -167,16 +202,24 @@ struct span serial_request_value(const uint8_t *head, size_t len, const char *na
 }
 
 size_t serial_request(uint8_t *buf, size_t cap, const struct head *h, const struct target *t, struct span path, const struct serial_peer *peer) {
-  static const bool drop[2][FIELD_ID_COUNT] = {
-#define HOP                                                                                                                                          \
-  [FIELD_HOST] = true, [FIELD_CONNECTION] = true, [FIELD_CONTENT_LENGTH] = true, [FIELD_TRANSFER_ENCODING] = true, [FIELD_TE] = true,                \
-  [FIELD_UPGRADE] = true, [FIELD_KEEP_ALIVE] = true, [FIELD_PROXY_CONNECTION] = true, [FIELD_PROXY_AUTHORIZATION] = true,                            \
-  [FIELD_HTTP2_SETTINGS] = true, [FIELD_EXPECT] = true, [FIELD_FORWARDED] = true, [FIELD_X_FORWARDED_FOR] = true, [FIELD_X_FORWARDED_PROTO] = true,  \
-  [FIELD_X_FORWARDED_HOST] = true
-      {HOP, [FIELD_X_FORWARDED_PORT] = true, [FIELD_X_REAL_IP] = true},
-      {HOP},
-#undef HOP
-  };
+  static const bool drop[FIELD_ID_COUNT] = {[FIELD_HOST] = true,
+                                            [FIELD_CONNECTION] = true,
+                                            [FIELD_CONTENT_LENGTH] = true,
+                                            [FIELD_TRANSFER_ENCODING] = true,
+                                            [FIELD_TE] = true,
+                                            [FIELD_UPGRADE] = true,
+                                            [FIELD_KEEP_ALIVE] = true,
+                                            [FIELD_PROXY_CONNECTION] = true,
+                                            [FIELD_PROXY_AUTHORIZATION] = true,
+                                            [FIELD_HTTP2_SETTINGS] = true,
+                                            [FIELD_EXPECT] = true,
+                                            [FIELD_FORWARDED] = true,
+                                            [FIELD_X_FORWARDED_FOR] = true,
+                                            [FIELD_X_FORWARDED_PROTO] = true,
+                                            [FIELD_X_FORWARDED_HOST] = true,
+                                            [FIELD_X_FORWARDED_PORT] = true,
+                                            [FIELD_X_FORWARDED_PREFIX] = true,
+                                            [FIELD_X_REAL_IP] = true};
   struct out o = {buf, buf + cap, false};
   put_span(&o, h->method);
   PUT(&o, " ");
@@ -185,7 +228,7 @@ size_t serial_request(uint8_t *buf, size_t cap, const struct head *h, const stru
   PUT(&o, " HTTP/1.1\r\nHost: ");
   put_span(&o, t->authority);
   PUT(&o, "\r\n");
-  put_fields(&o, h, drop[peer->trusted]);
+  put_fields(&o, h, drop);
   if (h->body == BODY_NONE && h->first[FIELD_CONTENT_LENGTH] >= 0)
     PUT(&o, "Content-Length: 0\r\n");
   put_body_fields(&o, h->body, h->length);

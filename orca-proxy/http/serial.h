@@ -19,6 +19,8 @@ struct serial_peer {
   bool is_v6;
   bool trusted;       /* a trusted proxy: its forwarding fields are kept and extended */
   const char *proto;  /* "http" */
+  struct span client; /* of a trusted proxy: the address of its client; empty: not known */
+  struct span prefix; /* what strip_prefix has removed from the path; empty: nothing */
   struct span fields; /* further lines for the instance, each with its CR LF */
 };
 

@@ -65,11 +65,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     uint8_t c = i < t.path.len ? t.path.at[i] : t.query.at[i - t.path.len];
     check(c > ' ' && c < 0x7f);
   }
-  struct serial_peer peer = {.ip = "10.0.0.1", .ip_len = 8, .trusted = size % 2, .proto = "http"};
+  struct serial_peer peer = {
+      .ip = "10.0.0.1", .ip_len = 8, .trusted = size % 2, .proto = "http", .prefix = {t.path.at, size % 3 ? 0 : t.path.len / 2}};
   size_t n = serial_request(out, sizeof out, &h, &t, size % 3 ? t.path : target_strip(t.path, size % 5), &peer);
   if (!n)
     return 0;
-  if (n > HEAD_MAX || h.count > HEAD_FIELDS_MAX - 8 || (h.minor == 0 && !t.authority.len))
+  if (n > HEAD_MAX || h.count > HEAD_FIELDS_MAX - 10 || (h.minor == 0 && !t.authority.len))
     return 0;
   check(head_parse_request(&again, out, n) == HEAD_OK && again.size == n);
   check(again.body == h.body && again.length == h.length && again.method_id == h.method_id && again.upgrade_websocket == h.upgrade_websocket);
