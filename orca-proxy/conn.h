@@ -387,6 +387,7 @@ bool admit(struct worker *w, const struct client *c, struct head *h, const struc
 /* exchange_start.c */
 /* A request made ready: from what its head says and the bytes behind it (*used of them are its body's). NULL: refused, by *no. */
 struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h, uint8_t *rest, size_t len, size_t *used, struct refusal *no);
+const char *exchange_too_large(struct worker *w, const struct table_service *s, uint64_t limit); /* the reason of a 413, in w->fields */
 struct serial_peer exchange_peer(const struct worker *w, const struct client *c);
 /* Of plain HTTP: answers an ACME challenge, or sends the client to HTTPS where the host has a certificate. false: the request goes on. */
 bool exchange_answer_site(struct worker *w, struct client *c, const struct head *h);

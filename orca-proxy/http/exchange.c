@@ -468,7 +468,7 @@ static bool pump_body(struct worker *w, struct exchange *x, bool *more) {
     return false;
   case FLOW_BAD:
     if (x->state == EXCHANGE_WAITING && x->body.limit && x->body.decoded > x->body.limit)
-      return exchange_send_page(w, x, 413, "the body is larger than this service takes");
+      return exchange_send_page(w, x, 413, "%s", exchange_too_large(w, table_service(w->table, x->service), x->body.limit));
     if (x->state == EXCHANGE_WAITING)
       return exchange_send_page(w, x, 400, "malformed chunked body");
     reset_client(w, x);

@@ -161,13 +161,24 @@ static struct span client_behind(const struct worker *w, const struct client *c,
   return (struct span){(const uint8_t *)out, strlen(out)};
 }
 
+const char *exchange_too_large(struct worker *w, const struct table_service *s, uint64_t limit) {
+  static const char *const units[] = {"", "Ki", "Mi", "Gi", "Ti"};
+  size_t unit = 0;
+  for (; unit + 1 < sizeof units / sizeof *units && limit % 1024 == 0; limit /= 1024)
+    unit++;
+  bool has_key = s && s != w->table->api && s != w->table->fallback;
+  snprintf(w->fields, sizeof w->fields,
+           has_key ? "the body is larger than this service takes: [service.proxy] max_body = \"%llu%s\"" : "the body is larger than %llu %sB",
+           (unsigned long long)limit, units[unit]);
+  return w->fields;
+}
+
 static struct exchange *refused(struct refusal *no, unsigned status, const char *why) {
   *no = (struct refusal){.status = status, .why = why};
   return NULL;
 }
 
 struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h, uint8_t *rest, size_t len, size_t *used, struct refusal *no) {
-  static const char too_large[] = "the body is larger than this service takes";
   struct target t;
   *used = 0;
   if (h->method_id == HTTP_CONNECT || h->method_id == HTTP_TRACE)
@@ -184,8 +195,10 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
     return refused(no, 403, "the API is served over HTTPS only: `orcactl cert list` says whether it has a certificate");
   if (!s)
     return refused(no, 404, m.host_known ? "no service has a route to this path" : "no service has this host name");
-  if (h->body == BODY_LENGTH && h->length > s->max_body)
-    return refused(no, 413, too_large);
+  bool grpc = s->h2 && s->rules->from->protocol == MODEL__PROXY_PROTOCOL__PROXY_GRPC && page_is_for_grpc(head_content_type(h));
+  uint64_t max_body = grpc ? s->grpc_max_body : s->max_body;
+  if (h->body == BODY_LENGTH && max_body && h->length > max_body)
+    return refused(no, 413, exchange_too_large(w, s, max_body));
   struct service_state *state = state_of(w, s->id);
   if (!state || (state->open > BLOCKS_MAX / 2 && blocks_are_scarce(w)))
     return refused(no, 503, "too many requests wait for this service");
@@ -208,7 +221,7 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
   x->check = a.check;
   x->ask = a.ask;
   x->sticky = a.sticky;
-  x->grpc = s->rules && PB_GET(s->rules->from, protocol, 0) == MODEL__PROXY_PROTOCOL__PROXY_GRPC && page_is_for_grpc(head_content_type(h));
+  x->grpc = grpc;
   if (s->rules && PB_GET(s->rules->from, compress, false) && h->minor && h->method_id != HTTP_HEAD)
     x->coding = compress_accepted(h);
   x->for_browser = s->rules && page_is_for_browser(head_value(h, FIELD_ACCEPT));
@@ -223,7 +236,7 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
     discard(w, x);
     return refused(no, 431, "the head is too large");
   }
-  x->body.limit = h->body == BODY_CHUNKED ? s->max_body : 0;
+  x->body.limit = h->body == BODY_CHUNKED ? max_body : 0;
   flow_start(&x->body, &c->sock, NULL, h->body, h->body, h->length);
   x->body.state = FLOW_OFF;
   bool bad;
@@ -231,7 +244,7 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
   if (bad) {
     bool over = x->body.limit && x->body.decoded > x->body.limit;
     discard(w, x);
-    return over ? refused(no, 413, too_large) : refused(no, 400, "malformed chunked body");
+    return over ? refused(no, 413, exchange_too_large(w, s, max_body)) : refused(no, 400, "malformed chunked body");
   }
   if (request_is_kept(w)) {
     x->target_len = h->target.len < LOGGED_TARGET_MAX ? h->target.len : LOGGED_TARGET_MAX;
@@ -247,7 +260,7 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
   x->replayable = true;
   x->keep_client = h->keep_alive;
   x->service = s->id;
-  x->timeout_ms = s->timeout_ms;
+  x->timeout_ms = grpc ? s->grpc_timeout_ms : s->timeout_ms;
   x->start_us = w->now_us;
   x->progress_ms = w->now_ms;
   if (x->websocket)

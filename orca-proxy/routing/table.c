@@ -311,6 +311,8 @@ static int add_route(struct table *t, struct table_index *x, const Node__Route *
       .stays_http = r->rules && !PB_GET(r->rules, redirect_https, true),
       .timeout_ms = rules ? PB_GET(rules, timeout_ms, TABLE_TIMEOUT_MS) : TABLE_TIMEOUT_MS,
       .restart_wait_ms = (uint32_t)(rules ? PB_GET(rules, restart_wait_ms, TABLE_RESTART_WAIT_MS) : TABLE_RESTART_WAIT_MS),
+      .grpc_timeout_ms = rules ? PB_GET(rules, timeout_ms, TABLE_GRPC_TIMEOUT_MS) : TABLE_GRPC_TIMEOUT_MS,
+      .grpc_max_body = rules ? PB_GET(rules, max_body, 0) : 0,
       .max_body = rules ? PB_GET(rules, max_body, TABLE_MAX_BODY) : TABLE_MAX_BODY,
   };
   Model__ProxyProtocol protocol = rules ? PB_GET(rules, protocol, 0) : MODEL__PROXY_PROTOCOL__PROXY_HTTP;

@@ -44,9 +44,10 @@ struct table_service {
   uint32_t id;      /* small number of PROJECT/NAME, constant while the process runs */
   const char *name; /* "shop/api" */
   bool strip_prefix;
-  bool h2;         /* its instances speak HTTP/2 */
-  bool stays_http; /* plain HTTP is not redirected to HTTPS */
-  uint64_t timeout_ms, max_body;
+  bool h2;                                 /* its instances speak HTTP/2 */
+  bool stays_http;                         /* plain HTTP is not redirected to HTTPS */
+  uint64_t timeout_ms, max_body;           /* max_body 0: no limit */
+  uint64_t grpc_timeout_ms, grpc_max_body; /* for gRPC calls, which may be streams: no limits but those that are written */
   int64_t restart_wait_ms;
   uint32_t first, count; /* endpoints */
   uint32_t canaries;     /* the last ones of them, which get canary_weight percent of the requests together */
@@ -88,6 +89,7 @@ struct table_ids {
 };
 
 #define TABLE_TIMEOUT_MS UINT64_C(60000)
+#define TABLE_GRPC_TIMEOUT_MS UINT64_C(3600000) /* as for any stream without a byte */
 #define TABLE_RESTART_WAIT_MS UINT64_C(30000)
 #define TABLE_MAX_BODY (UINT64_C(100) << 20)
 
