@@ -156,6 +156,7 @@ static bool keep_sent_ahead(struct worker *w, struct client *c, const uint8_t *d
 static void start_request(struct worker *w, struct client *c, uint8_t *rest, size_t len) {
   leave_idle_ring(c);
   c->state = CLIENT_BUSY;
+  c->has_asked = true;
   size_t used;
   struct refusal no;
   if (exchange_answer_site(w, c, &w->head)) {
@@ -173,6 +174,23 @@ static void start_request(struct worker *w, struct client *c, uint8_t *rest, siz
   if (!keep_sent_ahead(w, c, rest + used, len - used))
     c->sock.failed = true; /* no memory for bytes sent ahead: close the connection */
   exchange_begin(w, x);
+}
+
+/* HTTP/2 with prior knowledge (RFC 9113 section 3.3). Only as the first bytes of a connection: behind another proxy, later ones may be part of what
+ * that one took for a body. Returns false when the data is something else. */
+static bool begin_plain_h2(struct worker *w, struct client *c, const uint8_t *data, size_t len) {
+  static const char preface[] = "PRI * HTTP/2.0\r\n";
+  if (c->front != FRONT_HTTP || c->has_asked || len < sizeof preface - 1 || memcmp(data, preface, sizeof preface - 1) != 0)
+    return false;
+  struct block *in = c->in; /* data may lie in it */
+  c->in = NULL;
+  c->in_len = c->in_seen = 0;
+  become_idle(w, c);
+  if (h2_begin(w, c) && h2_take(w, c, data, len))
+    worker_again(w, c);
+  if (in)
+    block_put(w, in);
+  return true;
 }
 
 /* Reads and starts one request. Returns false when no complete request is available. */
@@ -207,6 +225,8 @@ static bool next_request(struct worker *w, struct client *c) {
     start_request(w, c, data + w->head.size, len - w->head.size);
     return true;
   case HEAD_BAD:
+    if (begin_plain_h2(w, c, data, len))
+      return false;
     exchange_refuse(w, c, NULL, &(struct refusal){.status = (unsigned)w->head.bad_status, .why = w->head.why ? w->head.why : "not an HTTP request"});
     return false;
   case HEAD_PARTIAL:

@@ -228,6 +228,7 @@ struct client {
   bool again;   /* waits for another turn */
   bool running; /* client_run() is on the stack: what ends now is gone on with there */
   bool is_v6, https;
+  bool has_asked;         /* it has sent a request of HTTP/1 */
   uint64_t certified_for; /* hash of the host whose client_ca has signed the client's certificate; 0: none */
   struct h2 *h2;          /* of CLIENT_H2 */
   bool preface;           /* of a trusted proxy: a header of the PROXY protocol may come first */

@@ -207,6 +207,14 @@ void h2_close(struct worker *w, struct client *c) {
   h2_touch(&h->wire); /* flush() frees it: nghttp2 may be calling */
 }
 
+bool h2_take(struct worker *w, struct client *c, const uint8_t *data, size_t len) {
+  c->h2->body_bytes = 0;
+  if (nghttp2_session_mem_recv(c->h2->wire.session, data, len) >= 0)
+    return true;
+  client_close(w, c);
+  return false;
+}
+
 void h2_run(struct worker *w, struct client *c) {
   struct h2 *h = c->h2;
   h2_touch(&h->wire);
@@ -222,11 +230,8 @@ void h2_run(struct worker *w, struct client *c) {
     }
     if (n < 0)
       break;
-    h->body_bytes = 0;
-    if (nghttp2_session_mem_recv(h->wire.session, w->h2_in, (size_t)n) < 0) {
-      client_close(w, c);
+    if (!h2_take(w, c, w->h2_in, (size_t)n))
       return;
-    }
   }
   h2_stream_begin_ready(h, end);
   if (!c->sock.closed && (c->sock.readable || h2_may_begin(h)))

@@ -27,6 +27,8 @@
 
 /* Takes over a client that has chosen HTTP/2. false: no memory; the client is closed. */
 bool h2_begin(struct worker *w, struct client *c);
+/* Handles bytes that were read from the connection. false: the client is closed. */
+bool h2_take(struct worker *w, struct client *c, const uint8_t *data, size_t len);
 void h2_run(struct worker *w, struct client *c);     /* the connection can be read or written */
 void h2_timeout(struct worker *w, struct client *c); /* it was idle */
 void h2_close(struct worker *w, struct client *c);   /* ends all streams; for client_close() */

@@ -107,6 +107,8 @@ void h2_stream_prepare(struct h2_stream *st, bool ended) {
     exchange_refuse(w, c, NULL, &no);
     return;
   }
+  if (exchange_answer_site(w, c, &w->head))
+    return;
   bool chunked = w->head.body == BODY_CHUNKED;
   struct exchange *x = exchange_new(w, c, &w->head, w->h2_text + len, 0, &used, &no);
   if (!x) {
