@@ -85,9 +85,10 @@ enum sock_kind {
   SOCK_CLIENT,
   SOCK_H2, /* of HTTP/2: a client, too, but without a descriptor */
   SOCK_UPSTREAM,
-  SOCK_CALL, /* a stream to an instance: an upstream, too, without a descriptor */
-  SOCK_ASK,  /* a question of forward_auth */
-  SOCK_LINK, /* the connection that carries them */
+  SOCK_CALL,   /* a stream to an instance: an upstream, too, without a descriptor */
+  SOCK_ASK,    /* a question of forward_auth */
+  SOCK_LINK,   /* the connection that carries them */
+  SOCK_BUFFER, /* a request's body that is collected */
 };
 
 struct sock {
@@ -169,8 +170,9 @@ enum exchange_state {
   EXCHANGE_WAITING,   /* for the head of the answer; the request's body may still flow */
   EXCHANGE_ANSWERING, /* the answer's head has been passed on */
   EXCHANGE_TUNNEL,
-  EXCHANGE_QUEUED,   /* no instance can take it yet */
-  EXCHANGE_CHECKING, /* a password is being checked, or forward_auth asked */
+  EXCHANGE_QUEUED,     /* no instance can take it yet */
+  EXCHANGE_CHECKING,   /* a password is being checked, or forward_auth asked */
+  EXCHANGE_COLLECTING, /* its body goes into `buffer` */
 };
 
 struct exchange {
@@ -201,6 +203,7 @@ struct exchange {
   uint64_t sticky;                        /* the instance that its cookie names; 0: none */
   struct password_check *check;           /* while it runs */
   struct ask *ask;                        /* until it is answered */
+  struct body_buffer *buffer;             /* NULL: the body is passed on as it comes */
   size_t head_len;                        /* of request */
   enum coding coding;                     /* that the client accepts, where the service compresses */
   char request_id[33];                    /* "": none */

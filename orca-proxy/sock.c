@@ -10,6 +10,7 @@
 #include "orca-proxy/conn.h"
 #include "orca-proxy/h2/h2.h"
 #include "orca-proxy/h2/h2_link.h"
+#include "orca-proxy/http/body_buffer.h"
 
 int sock_register(struct worker *w, struct sock *s) {
   struct epoll_event ev = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, .data.ptr = s};
@@ -79,7 +80,10 @@ static ssize_t sock_tls_read(struct sock *s, void *data, size_t len) {
 
 ssize_t sock_read(struct sock *s, void *data, size_t len) {
   if (__builtin_expect(s->layered, 0))
-    return s->tls ? sock_tls_read(s, data, len) : s->kind == SOCK_CALL ? h2_call_read(s, data, len) : h2_read(s, data, len);
+    return s->tls                 ? sock_tls_read(s, data, len)
+           : s->kind == SOCK_CALL ? h2_call_read(s, data, len)
+           : s->kind == SOCK_H2   ? h2_read(s, data, len)
+                                  : body_buffer_read(s, data, len);
   ssize_t n = plain_recv(s->fd, data, len);
   return read_result(s, n, n == (ssize_t)len);
 }
@@ -132,7 +136,10 @@ void sock_end(struct sock *s) {
 
 ssize_t sock_write(struct sock *s, const struct iovec *iov, int count, bool more) {
   if (__builtin_expect(s->layered, 0))
-    return s->tls ? sock_tls_write(s, iov, count) : s->kind == SOCK_CALL ? h2_call_write(s, iov, count) : h2_write(s, iov, count);
+    return s->tls                 ? sock_tls_write(s, iov, count)
+           : s->kind == SOCK_CALL ? h2_call_write(s, iov, count)
+           : s->kind == SOCK_H2   ? h2_write(s, iov, count)
+                                  : body_buffer_write(s, iov, count);
   int flags = MSG_NOSIGNAL | (more ? MSG_MORE : 0);
   if (count == 1) {
     ssize_t n = plain_send(s->fd, iov->iov_base, iov->iov_len, flags);

@@ -57,6 +57,8 @@ struct worker_shared {
   struct passwords *passwords;
   _Atomic uint32_t *waiting; /* by service id, WORKER_SERVICES_MAX of them: requests that wait for an instance */
   struct sockaddr_un api_socket;
+  const char *state_dir;
+  _Atomic uint64_t buffered; /* bytes of bodies in files */
 };
 
 /* What a listener serves, and with which protocol. */

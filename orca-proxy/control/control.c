@@ -82,6 +82,7 @@ struct control *control_start(struct daemon *d, const struct control_options *o,
   control_listen_init(c);
   control_link_init(c);
   control_dns_init(c);
+  c->shared.state_dir = d->config.state_dir;
   c->shared.node = d->config.name;
   c->shared.events = (struct worker_events){control_tables_switched, control_tables_idle, control_stats_waiting, c};
   c->shared.clients_max = clients_for(workers);

@@ -1,5 +1,6 @@
 /* One request and its answer.
  *
+ *   COLLECTING ──the body is complete──▶ SENDING or QUEUED: with buffer_requests
  *   QUEUED ──an instance has room──▶ SENDING: where requests may wait for one
  *   SENDING ──head and first bytes sent──▶ WAITING ──answer's head──▶ ANSWERING ──both bodies done──▶ gone
  *      ▲  │ failed, may be repeated           │  │                        ▲
@@ -8,6 +9,7 @@
  *
  * Functions that may end the exchange return false when they did; it must not be used afterwards. */
 #include "orca-proxy/http/ask.h"
+#include "orca-proxy/http/body_buffer.h"
 #include "orca-proxy/http/exchange_internal.h"
 
 #include <errno.h>
@@ -72,6 +74,8 @@ static void end_exchange(struct worker *w, struct exchange *x, bool keep_client)
   release_endpoint(w, x);
   flow_fini(w, &x->body);
   flow_fini(w, &x->answer);
+  if (x->buffer)
+    body_buffer_free(x->buffer);
   if (x->request)
     block_put(w, x->request);
   x->next = w->free_exchanges;
@@ -467,13 +471,15 @@ static bool pump_body(struct worker *w, struct exchange *x, bool *more) {
     exchange_abort(w, x);
     return false;
   case FLOW_BAD:
-    if (x->state == EXCHANGE_WAITING && x->body.limit && x->body.decoded > x->body.limit)
+    if (x->state != EXCHANGE_ANSWERING && x->body.limit && x->body.decoded > x->body.limit)
       return exchange_send_page(w, x, 413, "%s", exchange_too_large(w, table_service(w->table, x->service), x->body.limit));
-    if (x->state == EXCHANGE_WAITING)
+    if (x->state != EXCHANGE_ANSWERING)
       return exchange_send_page(w, x, 400, "malformed chunked body");
     reset_client(w, x);
     return false;
   case FLOW_TO_FAILED:
+    if (x->state == EXCHANGE_COLLECTING)
+      return exchange_send_page(w, x, 503, "the body can't be buffered: %s", x->buffer->fault ? x->buffer->fault : "out of memory");
     /* The instance may have answered without reading the whole body: the answer is still valid. */
     x->replayable = false;
     x->body.state = FLOW_DONE;
@@ -498,6 +504,13 @@ static bool pump_answer(struct worker *w, struct exchange *x, bool *more) {
   return false;
 }
 
+static bool collect_body(struct worker *w, struct exchange *x, bool *more) {
+  if (!pump_answer(w, x, more) || !pump_body(w, x, more)) /* the answer: 100 Continue */
+    return false;
+  x->replayable = true; /* no instance has seen any of it */
+  return x->body.state != FLOW_DONE || exchange_collected(w, x);
+}
+
 static bool pump_tunnel(struct worker *w, struct exchange *x, bool *more) {
   struct flow *flows[2] = {&x->body, &x->answer};
   for (int i = 0; i < 2; i++)
@@ -519,6 +532,8 @@ static int64_t deadline_of(const struct exchange *x) {
   case EXCHANGE_QUEUED:
   case EXCHANGE_CHECKING:
     return x->wait_by_ms;
+  case EXCHANGE_COLLECTING:
+    return x->progress_ms + LIMIT_STALL;
   case EXCHANGE_SENDING:
     return x->progress_ms + patience;
   case EXCHANGE_WAITING:
@@ -546,7 +561,7 @@ void exchange_timeout(struct worker *w, struct exchange *x) {
   else if (x->state == EXCHANGE_SENDING || (x->state == EXCHANGE_WAITING && deadline_of(x) == x->answer_by_ms) ||
            (x->state == EXCHANGE_WAITING && flow_blocked(&x->body)))
     exchange_send_page(w, x, 504, "%s: no answer within %llu ms", instance, (unsigned long long)x->timeout_ms);
-  else if (x->state == EXCHANGE_WAITING)
+  else if (x->state == EXCHANGE_WAITING || x->state == EXCHANGE_COLLECTING)
     exchange_send_page(w, x, 408, "the body of the request did not come");
   else
     reset_client(w, x);
@@ -612,6 +627,8 @@ static bool advance(struct worker *w, struct exchange *x) {
     exchange_abort(w, x);
     return false;
   }
+  if (x->state == EXCHANGE_COLLECTING && !collect_body(w, x, &more))
+    return false;
   if (x->state == EXCHANGE_QUEUED && !leave_queue(w, x))
     return false;
   if (x->state == EXCHANGE_SENDING && !send_request(w, x))

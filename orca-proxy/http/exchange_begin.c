@@ -1,15 +1,61 @@
-/* The beginning of an exchange: what has to be known before the request goes to an instance, a password or the answer of forward_auth. */
+/* The beginning of an exchange: what has to be known before the request goes to an instance, a password, the answer of forward_auth, or the length of
+ * its body. */
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
 #include "orca-proxy/http/ask.h"
+#include "orca-proxy/http/body_buffer.h"
 #include "orca-proxy/http/exchange_internal.h"
+
+/* Appends the len bytes of w->fields to the head of the request. false: there is no room. */
+static bool add_fields(struct worker *w, struct exchange *x, size_t len) {
+  size_t at = x->head_len - 2;
+  if (x->request_len + len > BLOCK_SIZE - LOGGED_TARGET_MAX)
+    return false;
+  memmove(x->request->data + at + len, x->request->data + at, x->request_len - at);
+  memcpy(x->request->data + at, w->fields, len);
+  x->request_len += len;
+  x->head_len += len;
+  return true;
+}
+
+static void begin_collecting(struct worker *w, struct exchange *x) {
+  static const uint8_t go_on[] = "HTTP/1.1 100 Continue\r\n\r\n";
+  size_t used;
+  x->state = EXCHANGE_COLLECTING;
+  x->body.state = FLOW_ON;
+  x->progress_ms = w->now_ms;
+  if (x->expects_continue) {
+    x->expects_continue = false;
+    flow_start(&x->answer, NULL, &x->client->sock, BODY_NONE, BODY_NONE, 0);
+    if (flow_feed(w, &x->answer, go_on, sizeof go_on - 1, NULL, 0, &used) != FLOW_OK) {
+      exchange_abort(w, x);
+      return;
+    }
+  }
+  exchange_run(w, x);
+}
+
+bool exchange_collected(struct worker *w, struct exchange *x) {
+  uint64_t rest = x->buffer->size, length = rest + x->request_len - x->head_len;
+  enum body_kind kind = rest ? BODY_LENGTH : BODY_NONE;
+  int len = snprintf(w->fields, sizeof w->fields, "Content-Length: %llu\r\n", (unsigned long long)length);
+  if (!add_fields(w, x, (size_t)len))
+    return exchange_send_page(w, x, 431, "the head of the request is too large");
+  flow_fini(w, &x->body);
+  flow_start(&x->body, &x->buffer->sock, NULL, kind, kind, rest);
+  x->body.state = FLOW_OFF;
+  x->state = EXCHANGE_SENDING;
+  return exchange_connect(w, x);
+}
 
 static void send_on(struct worker *w, struct exchange *x) {
   x->state = EXCHANGE_SENDING;
   x->wait_by_ms = 0; /* that of the checks does not count for the queue */
-  if (exchange_connect(w, x))
+  if (x->buffer)
+    begin_collecting(w, x);
+  else if (exchange_connect(w, x))
     exchange_run(w, x);
 }
 
@@ -28,7 +74,7 @@ static void ask_or_send(struct worker *w, struct exchange *x) {
 
 /* Adds the fields that forward_auth_headers names to the request. false: there is no room. */
 static bool add_asked_fields(struct worker *w, struct exchange *x, const struct rules *r, const struct head *answer) {
-  size_t len = 0, at = x->head_len - 2;
+  size_t len = 0;
   for (size_t i = 0; i < r->from->n_forward_auth_headers; i++)
     for (unsigned k = 0; k < answer->count; k++) {
       const struct head_field *f = &answer->fields[k];
@@ -41,13 +87,7 @@ static bool add_asked_fields(struct worker *w, struct exchange *x, const struct 
         return false;
       len += (size_t)n;
     }
-  if (x->request_len + len > BLOCK_SIZE - LOGGED_TARGET_MAX)
-    return false;
-  memmove(x->request->data + at + len, x->request->data + at, x->request_len - at);
-  memcpy(x->request->data + at, w->fields, len);
-  x->request_len += len;
-  x->head_len += len;
-  return true;
+  return add_fields(w, x, len);
 }
 
 /* The client gets the answer that refuses its request: a page, or a redirect to one where it can log in. */

@@ -13,6 +13,9 @@ bool exchange_send_whole(struct worker *w, struct exchange *x, unsigned status, 
 bool exchange_keeps_client(const struct worker *w, const struct exchange *x);         /* after an answer of the proxy's own */
 const struct rules *exchange_rules(const struct worker *w, const struct exchange *x); /* NULL: none */
 
+/* exchange_begin.c */
+bool exchange_collected(struct worker *w, struct exchange *x); /* the body is complete: sends the request on, with its length */
+
 /* exchange_answer.c */
 /* A compressor for the answer; NULL: it goes on as it is. */
 struct compressor *exchange_compressor(struct worker *w, const struct exchange *x, const struct head *h);

@@ -10,6 +10,7 @@
 
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "orca-proxy/http/body_buffer.h"
 
 /* RFC 6455 section 4.2.2, point 5.4. */
 static void websocket_accept(struct span key, char out[29]) {
@@ -119,6 +120,7 @@ static struct exchange *new_exchange(struct worker *w) {
 static void discard(struct worker *w, struct exchange *x) {
   password_check_free(x->check);
   ask_free(w, x->ask);
+  body_buffer_free(x->buffer);
   flow_fini(w, &x->body);
   block_put(w, x->request);
   x->next = w->free_exchanges;
@@ -230,6 +232,14 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
   char ids[160];
   if (s->rules && PB_GET(s->rules->from, request_ids, false))
     peer.fields = identify(h, x->request_id, &x->own_trace, ids);
+  if (s->rules && h->body != BODY_NONE && !h->upgrade && !grpc && PB_GET(s->rules->from, buffer_requests, false)) {
+    x->buffer = body_buffer_new(w);
+    if (!x->buffer) {
+      discard(w, x);
+      return refused(no, 503, "out of memory");
+    }
+    peer.without_framing = true;
+  }
   x->request_len = serial_request(x->request->data, SERIAL_MAX, h, &t, a.path, &peer);
   x->head_len = x->request_len;
   if (!x->request_len) {
@@ -237,7 +247,7 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
     return refused(no, 431, "the head is too large");
   }
   x->body.limit = h->body == BODY_CHUNKED ? max_body : 0;
-  flow_start(&x->body, &c->sock, NULL, h->body, h->body, h->length);
+  flow_start(&x->body, &c->sock, x->buffer ? &x->buffer->sock : NULL, h->body, x->buffer ? BODY_LENGTH : h->body, h->length);
   x->body.state = FLOW_OFF;
   bool bad;
   x->request_len += flow_encode(&x->body, x->request->data + x->request_len, BLOCK_SIZE - LOGGED_TARGET_MAX - x->request_len, rest, len, used, &bad);

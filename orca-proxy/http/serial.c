@@ -231,8 +231,9 @@ size_t serial_request(uint8_t *buf, size_t cap, const struct head *h, const stru
   put_fields(&o, h, drop);
   if (h->body == BODY_NONE && h->first[FIELD_CONTENT_LENGTH] >= 0)
     PUT(&o, "Content-Length: 0\r\n");
-  put_body_fields(&o, h->body, h->length);
-  if (h->expects_continue)
+  if (!peer->without_framing)
+    put_body_fields(&o, h->body, h->length);
+  if (h->expects_continue && !peer->without_framing)
     PUT(&o, "Expect: 100-continue\r\n");
   if (h->upgrade)
     put_upgrade(&o, h);

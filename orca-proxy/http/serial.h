@@ -17,11 +17,12 @@ struct serial_peer {
   const char *ip; /* the client's address as text, IPv6 without brackets */
   size_t ip_len;
   bool is_v6;
-  bool trusted;       /* a trusted proxy: its forwarding fields are kept and extended */
-  const char *proto;  /* "http" */
-  struct span client; /* of a trusted proxy: the address of its client; empty: not known */
-  struct span prefix; /* what strip_prefix has removed from the path; empty: nothing */
-  struct span fields; /* further lines for the instance, each with its CR LF */
+  bool trusted;         /* a trusted proxy: its forwarding fields are kept and extended */
+  bool without_framing; /* the proxy collects the body, and adds its length to the head then */
+  const char *proto;    /* "http" */
+  struct span client;   /* of a trusted proxy: the address of its client; empty: not known */
+  struct span prefix;   /* what strip_prefix has removed from the path; empty: nothing */
+  struct span fields;   /* further lines for the instance, each with its CR LF */
 };
 
 /* Returns whether the client uses HTTPS: according to a trusted proxy, else peer->proto. */

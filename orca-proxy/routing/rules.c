@@ -14,7 +14,7 @@ static bool has_rules(const Model__ProxyRules *p) {
   return p && (PB_GET(p, sticky, false) || p->rate_limit || p->basic_auth || p->n_allow || p->n_headers || PB_GET(p, maintenance, false) ||
                p->n_error_pages || p->has_max_header || PB_GET(p, compress, false) || p->forward_auth || p->n_rewrites || p->n_redirects ||
                p->client_ca || p->queue || p->breaker || PB_GET(p, security_headers, false) || PB_GET(p, request_ids, false) ||
-               PB_GET(p, proxy_protocol, false) || PB_GET(p, protocol, 0));
+               PB_GET(p, proxy_protocol, false) || PB_GET(p, buffer_requests, false) || PB_GET(p, protocol, 0));
 }
 
 static struct path_rule *path_rules(Model__PathRule *const *list, size_t count, unsigned *ret_count) {

@@ -53,6 +53,8 @@ static const struct spec_key proxy_keys[] = {
      .help = "How many may come at once."},
     {KEY("max_body", REACH_NOTHING), .kind = SPEC_SIZE, .max = BYTES_MAX, .otherwise = "\"100Mi\"",
      .help = "Larger request bodies get 413. 0: no limit. gRPC calls have none unless it is written."},
+    {KEY("buffer_requests", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false",
+     .help = "An instance gets a request once its body is complete, always with Content-Length, as Django and PHP need it. Not for gRPC calls."},
     {KEY("max_header", REACH_NOTHING), .kind = SPEC_SIZE, .min = 1024, .max = 65536, .otherwise = "\"64Ki\"",
      .help = "Larger heads of requests get 431."},
     {KEY("timeout", REACH_NOTHING), .kind = SPEC_DURATION, .field = "timeout_ms", .min = 100, .max = 24 * 3600 * 1000, .otherwise = "\"60s\"",
