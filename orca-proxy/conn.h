@@ -142,7 +142,7 @@ struct endpoint {
   union table_addr addr;
   char *instance;
   int64_t keeps_since;   /* it has kept connections since then; 0: it has just closed one early, or never had one */
-  bool h2;               /* it speaks HTTP/2 */
+  bool h2, tls;          /* it speaks HTTP/2; HTTPS */
   struct h2_link *links; /* to it; then there are no idle upstreams */
   struct upstream *idle; /* newest first */
   unsigned idle_count;
@@ -441,7 +441,7 @@ void leaving_check(struct worker *w, struct upstream *u); /* the timer of a busy
 
 /* upstream.c */
 /* A kept connection where that is safe for the request, else a new one. */
-struct upstream *upstream_get(struct worker *w, struct endpoint *e, bool repeatable, int *sys_errno);
+struct upstream *upstream_get(struct worker *w, struct endpoint *e, const struct exchange *x, bool repeatable, int *sys_errno);
 struct upstream *upstream_open(struct worker *w, struct endpoint *e, uint16_t port, int *sys_errno); /* a new one, whatever the protocol */
 void upstream_keep(struct worker *w, struct upstream *u);                                            /* the answer has ended well */
 int upstream_connect(const struct worker *w, const struct endpoint *e);                              /* a descriptor; -1: errno */

@@ -1,8 +1,10 @@
 #include "orca-proxy/conn.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "orca-proxy/h2/h2_link.h"
@@ -69,11 +71,13 @@ void upstream_close_idle(struct worker *w, struct endpoint *e) {
     upstream_close(w, e->idle);
 }
 
-/* Returns whether there is nothing to read: no data and no end of the connection. */
+/* Returns whether there is nothing to read: no data and no end of the connection. If there is, the connection is of no more use. */
 static bool is_quiet(struct sock *s, bool always) {
   uint8_t byte;
-  if ((always || s->readable) && !(recv(s->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0 && errno == EAGAIN))
+  if ((always || s->readable) && !((s->tls ? tls_read(s->tls, &byte, 1) : recv(s->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT)) < 0 && errno == EAGAIN)) {
+    s->failed = true;
     return false;
+  }
   s->readable = false;
   return !s->hung_up && !s->failed;
 }
@@ -105,18 +109,49 @@ int upstream_connect(const struct worker *w, const struct endpoint *e) {
   return open_socket(w, &e->addr);
 }
 
-struct upstream *upstream_get(struct worker *w, struct endpoint *e, bool repeatable, int *sys_errno) {
+static struct upstream *reuse(struct upstream *u) {
+  unlink_idle(u);
+  u->state = UPSTREAM_BUSY;
+  u->reused = true;
+  wheel_clear(&u->sock.timer);
+  return u;
+}
+
+/* The request's host, by which some servers choose their certificate and their site; "" for an IP address (RFC 6066 section 3). */
+static void server_name_of(const struct exchange *x, char name[TARGET_HOST_MAX]) {
+  struct in_addr ip;
+  size_t len;
+  struct span host = serial_request_value(x->request->data, x->head_len, "Host");
+  if (!host.len || !target_host(host, name, &len) || *name == '[' || inet_pton(AF_INET, name, &ip) == 1)
+    *name = 0;
+}
+
+/* A connection serves the host that its handshake has named. */
+static struct upstream *get_with_tls(struct worker *w, struct endpoint *e, const struct exchange *x, bool repeatable, int *sys_errno) {
+  char name[TARGET_HOST_MAX];
+  server_name_of(x, name);
+  struct upstream *u = e->idle;
+  while (u && !(u->sock.tls && !u->sock.failed && strcmp(tls_server_name(u->sock.tls), name) == 0))
+    u = u->idle_next;
+  if (u && may_reuse(w, u, repeatable))
+    return reuse(u);
+  if (!(u = upstream_open(w, e, 0, sys_errno)))
+    return NULL;
+  u->sock.layered = true;
+  if ((u->sock.tls = tls_stream_to_instance(u->sock.fd, name)))
+    return u;
+  upstream_close(w, u);
+  *sys_errno = ENOMEM;
+  return NULL;
+}
+
+struct upstream *upstream_get(struct worker *w, struct endpoint *e, const struct exchange *x, bool repeatable, int *sys_errno) {
   if (e->h2)
     return h2_call_open(w, e, sys_errno);
+  if (e->tls)
+    return get_with_tls(w, e, x, repeatable, sys_errno);
   struct upstream *u = e->idle;
-  if (u && may_reuse(w, u, repeatable)) {
-    unlink_idle(u);
-    u->state = UPSTREAM_BUSY;
-    u->reused = true;
-    wheel_clear(&u->sock.timer);
-    return u;
-  }
-  return upstream_open(w, e, 0, sys_errno);
+  return u && !u->sock.tls && may_reuse(w, u, repeatable) ? reuse(u) : upstream_open(w, e, 0, sys_errno);
 }
 
 struct upstream *upstream_open(struct worker *w, struct endpoint *e, uint16_t port, int *sys_errno) {
@@ -168,8 +203,10 @@ void upstream_keep(struct worker *w, struct upstream *u) {
 }
 
 void upstream_event(struct worker *w, struct upstream *u) {
+  if (u->sock.tls) /* either may have waited for the other */
+    u->sock.readable = u->sock.writable = true;
   if (u->state == UPSTREAM_IDLE) {
-    if (!u->sock.readable && !u->sock.hung_up && !u->sock.failed)
+    if (u->sock.tls ? is_quiet(&u->sock, false) : !u->sock.readable && !u->sock.hung_up && !u->sock.failed)
       return;
     if (w->now_ms - u->idle_since < REUSE_UNSAFE_MS)
       u->endpoint->keeps_since = 0;

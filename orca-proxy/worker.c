@@ -101,6 +101,7 @@ static struct endpoint *make_endpoint(struct worker *w, const struct table_endpo
   e->revision_id = te->revision_id;
   e->sticky = te->sticky;
   e->h2 = te->h2;
+  e->tls = te->tls;
   e->addr = te->addr;
   e->instance = instance;
   e->in_table = true;
@@ -145,6 +146,7 @@ static void switch_table(struct worker *w, const struct table *t) {
       e->revision_id = te->revision_id;
       e->sticky = te->sticky;
       e->h2 = te->h2;
+      e->tls = te->tls;
     }
   }
   size_t busy_count = 0;

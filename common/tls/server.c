@@ -331,6 +331,8 @@ static int read_socket(BIO *bio, char *data, int len) {
   BIO_clear_retry_flags(bio);
   if (n < 0 && (errno == EAGAIN || errno == EINTR))
     BIO_set_retry_read(bio);
+  if (n == 0)
+    BIO_set_flags(bio, BIO_FLAGS_IN_EOF);
   set_fd(bio, fd_of(bio), n > 0 && n < len);
   return (int)n;
 }
@@ -363,10 +365,10 @@ bool tls_has_emptied_socket(const struct tls_stream *t) {
   return (uintptr_t)BIO_get_data(SSL_get_rbio(ssl)) & 1 && !SSL_has_pending(ssl);
 }
 
-struct tls_stream *tls_stream_new(struct tls_server *s, int fd) {
+static SSL *ssl_on_socket(SSL_CTX *ctx, int fd) {
   static pthread_once_t once = PTHREAD_ONCE_INIT;
   pthread_once(&once, make_socket_method);
-  SSL *ssl = SSL_new(ctx_of(s));
+  SSL *ssl = ctx ? SSL_new(ctx) : NULL;
   BIO *bio = ssl && socket_method ? BIO_new(socket_method) : NULL;
   if (!bio) {
     SSL_free(ssl);
@@ -375,8 +377,45 @@ struct tls_stream *tls_stream_new(struct tls_server *s, int fd) {
   set_fd(bio, fd, false);
   BIO_set_init(bio, 1);
   SSL_set_bio(ssl, bio, bio);
-  SSL_set_accept_state(ssl);
+  return ssl;
+}
+
+struct tls_stream *tls_stream_new(struct tls_server *s, int fd) {
+  SSL *ssl = ssl_on_socket(ctx_of(s), fd);
+  if (ssl)
+    SSL_set_accept_state(ssl);
   return (struct tls_stream *)(void *)ssl;
+}
+
+static SSL_CTX *client_ctx;
+
+static void make_client_ctx(void) {
+  SSL_CTX *ctx = SSL_CTX_new(TLS_client_method());
+  if (!ctx || SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION) != 1) {
+    SSL_CTX_free(ctx);
+    return;
+  }
+  SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
+  SSL_CTX_set_read_ahead(ctx, 1);
+  SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER | SSL_MODE_RELEASE_BUFFERS);
+  client_ctx = ctx;
+}
+
+struct tls_stream *tls_stream_to_instance(int fd, const char *name) {
+  static pthread_once_t once = PTHREAD_ONCE_INIT;
+  pthread_once(&once, make_client_ctx);
+  SSL *ssl = ssl_on_socket(client_ctx, fd);
+  if (!ssl || (*name && SSL_set_tlsext_host_name(ssl, (char *)(uintptr_t)name) != 1)) {
+    SSL_free(ssl);
+    return NULL;
+  }
+  SSL_set_connect_state(ssl);
+  return (struct tls_stream *)(void *)ssl;
+}
+
+const char *tls_server_name(const struct tls_stream *t) {
+  const char *name = SSL_get_servername((const SSL *)(const void *)t, TLSEXT_NAMETYPE_host_name);
+  return name ? name : "";
 }
 
 void tls_stream_free(struct tls_stream *t) {
@@ -411,6 +450,8 @@ static ssize_t failed(SSL *ssl, int rc) {
     return 0;
   default:
     ERR_clear_error();
+    if (!SSL_is_server(ssl) && BIO_test_flags(SSL_get_rbio(ssl), BIO_FLAGS_IN_EOF)) /* many servers close without close_notify */
+      return 0;
     errno = EIO;
     return -1;
   }

@@ -39,7 +39,11 @@ void tls_server_free(struct tls_server *s); /* accepts NULL; the last one ends i
 
 /* fd: connected, non-blocking. NULL when memory runs out. */
 struct tls_stream *tls_stream_new(struct tls_server *s, int fd);
-void tls_stream_free(struct tls_stream *t); /* accepts NULL; does not close fd */
+/* The client's side, for an instance in the private network: any certificate is accepted. fd may still be connecting; the first tls_write() makes the
+ * handshake. name: for SNI; "": none. NULL when memory runs out. */
+struct tls_stream *tls_stream_to_instance(int fd, const char *name);
+const char *tls_server_name(const struct tls_stream *t); /* of SNI; "": none */
+void tls_stream_free(struct tls_stream *t);              /* accepts NULL; does not close fd */
 
 /* 1 done, 0 more must come (or go) first, -1 refused: *why says what the peer did, for the log; a static text. */
 int tls_handshake(struct tls_stream *t, const char **why);

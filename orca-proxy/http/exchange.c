@@ -203,7 +203,7 @@ bool exchange_connect(struct worker *w, struct exchange *x) {
   x->endpoint = e;
   x->attempt_us = w->now_us;
   int sys_errno;
-  x->up = upstream_get(w, e, x->idempotent && x->attempts == 1, &sys_errno);
+  x->up = upstream_get(w, e, x, x->idempotent && x->attempts == 1, &sys_errno);
   if (!x->up && (sys_errno == EMFILE || sys_errno == ENFILE || sys_errno == ENOMEM)) /* a local error: other instances would fail as well */
     return exchange_send_page(w, x, 503, "%s", strerrordesc_np(sys_errno));
   if (!x->up)
@@ -251,7 +251,9 @@ static bool send_request(struct worker *w, struct exchange *x) {
     ssize_t n = u->sock.writable && !u->sock.failed ? sock_write(&u->sock, &iov, 1, false) : u->sock.failed ? -1 : 0;
     if (n < 0)
       return attempt_failed(w, x, u->state == UPSTREAM_CONNECTING ? FAILED_TO_CONNECT : FAILED_UNANSWERED, 502,
-                            u->state == UPSTREAM_CONNECTING ? "the connection was refused" : "the connection was closed");
+                            u->state != UPSTREAM_CONNECTING ? "the connection was closed"
+                            : u->sock.tls                   ? "the connection was refused, or it does not speak TLS"
+                                                            : "the connection was refused");
     if (n == 0)
       return true;
     if (u->state == UPSTREAM_CONNECTING)

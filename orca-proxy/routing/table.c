@@ -285,6 +285,7 @@ static void add_endpoints(struct table_index *x, struct table_service *s, const 
     te->service = s->id;
     te->sticky = s->rules && s->rules->cookie ? path_finish(hash_bytes(HASH_SEED, te->instance, strlen(te->instance)), EXACT) : 0;
     te->h2 = s->h2;
+    te->tls = s->rules && s->rules->from->protocol == MODEL__PROXY_PROTOCOL__PROXY_HTTPS;
     te->revision = PB_GET(e, revision, 0);
     te->revision_id = s->watched && te->revision ? revision_id(ids, s->name, te->revision) : UINT32_MAX;
     (*count)++;

@@ -34,7 +34,7 @@ struct table_endpoint {
   uint32_t service;     /* its id */
   union table_addr addr;
   const char *instance; /* "shop/api.3" */
-  bool h2;              /* it speaks HTTP/2 */
+  bool h2, tls;         /* it speaks HTTP/2; HTTPS */
   uint64_t sticky;      /* hash of the instance, for cookies */
   uint64_t revision;
   uint32_t revision_id; /* for the counters of a watched service's revision; UINT32_MAX: not counted */

@@ -2,6 +2,7 @@
 #include "common/spec/keys/service_key.h"
 
 static const struct spec_choice protocols[] = {{"http", MODEL__PROXY_PROTOCOL__PROXY_HTTP, false, false},
+                                               {"https", MODEL__PROXY_PROTOCOL__PROXY_HTTPS, false, false},
                                                {"h2c", MODEL__PROXY_PROTOCOL__PROXY_H2C, false, false},
                                                {"grpc", MODEL__PROXY_PROTOCOL__PROXY_GRPC, false, false},
                                                END};
@@ -81,7 +82,8 @@ static const struct spec_key proxy_keys[] = {
      .help =
          "Pages for browsers in place of errors: a folder in the infra directory with 404.html, 502.html …, or a table of files or HTML by status."},
     {KEY("protocol", REACH_NOTHING), .kind = SPEC_CHOICE, .choices = protocols, .otherwise = "\"http\"",
-     .help = "Between the proxy and the instances: HTTP/1.1, HTTP/2 without TLS, or gRPC, which is that with errors as gRPC clients expect them."},
+     .help = "Between the proxy and the instances: HTTP/1.1, that over TLS with any certificate (for probes of `port`, too), HTTP/2 without TLS, or "
+             "gRPC, which is that with errors as gRPC clients expect them."},
     {KEY("proxy_protocol", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false",
      .help = "Connections by `node_port` and `node_ports` begin with a header of the PROXY protocol, version 2, which says the client's address. TCP "
              "only."},
