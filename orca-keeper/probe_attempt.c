@@ -15,6 +15,7 @@
 #include "common/daemon/daemon.h"
 #include "common/socket_address.h"
 #include "orca-keeper/grpc_health.h"
+#include "orca-keeper/https_status.h"
 #include "proto/keeper.pb-c.h"
 
 #define MAX_BODY ((size_t)4096)
@@ -30,6 +31,7 @@ struct probe_attempt {
   char subject[128]; /* "/healthz", "port 5432" */
   struct http_request *request;
   struct grpc_health *health;
+  struct https_status *https;
   bool passed; /* the HTTP status was good when the body began */
   struct loop_io io;
   int fd; /* tcp; -1 */
@@ -41,6 +43,7 @@ struct probe_attempt {
 
 static void attempt_free(struct probe_attempt *t) {
   grpc_health_free(t->health);
+  https_status_free(t->https);
   loop_timer_cancel(t->context.loop, &t->timer);
   if (t->fd >= 0) {
     loop_io_remove(t->context.loop, &t->io);
@@ -117,6 +120,31 @@ static const char *headers_of(const Model__Probe *probe, char *list[MAX_HEADERS 
   return host;
 }
 
+static void on_https_status(void *arg, int status, const char *why) {
+  struct probe_attempt *t = arg;
+  char reason[REASON];
+  if (status)
+    snprintf(reason, sizeof reason, "https %d from %.120s", status, t->subject);
+  else
+    snprintf(reason, sizeof reason, "https %.100s: %.120s", t->subject, why);
+  finish(t, status >= 200 && status < 400, reason);
+}
+
+/* host: NULL for the address. */
+static int start_https(struct probe_attempt *t, const struct probe_attempt_params *params, uint32_t port, const char *host,
+                       const char *const *headers, struct err *err) {
+  union socket_address to;
+  char authority[96];
+  if (!socket_address_set(&to, params->address, port))
+    return err_set(err, ERR_INVALID, "https: there is no address to connect to");
+  snprintf(authority, sizeof authority, strchr(params->address, ':') ? "[%.64s]:%u" : "%.64s:%u", params->address, port);
+  const struct https_status_request request = {.to = &to, .host = host ? host : authority, .path = params->probe->path, .headers = headers};
+  if (!(t->https = https_status_start(t->context.loop, &request, on_https_status, t, err)))
+    return -1;
+  loop_timer_in(t->context.loop, &t->timer, params->timeout);
+  return 0;
+}
+
 static void start_http(struct probe_attempt *t, const struct probe_attempt_params *params, uint32_t port) {
   char agent[] = "User-Agent: orca-keeper/" ORCA_VERSION, accept[] = "Accept: */*", *headers[MAX_HEADERS + 1] = {agent, accept};
   const char *path = params->probe->path;
@@ -139,10 +167,11 @@ static void start_http(struct probe_attempt *t, const struct probe_attempt_param
                                        .done = on_answer,
                                        .arg = t};
   struct err err;
-  t->request = http_start(t->context.http, &options, &err);
+  bool started = PB_GET(params->probe, tls, false) ? start_https(t, params, port, host, options.headers, &err) == 0
+                                                   : (t->request = http_start(t->context.http, &options, &err)) != NULL;
   for (size_t n = OWN_HEADERS; headers[n]; n++)
     free(headers[n]);
-  if (!t->request)
+  if (!started)
     finish_in_loop(t, false, err.msg);
 }
 
@@ -201,6 +230,8 @@ static void on_timer(void *arg) {
   struct probe_attempt *t = arg;
   if (t->immediate)
     finish(t, t->immediate_success, t->immediate_reason);
+  else if (t->https)
+    on_https_status(t, 0, "no answer in time");
   else if (t->health)
     on_health(t, false, "no answer in time");
   else

@@ -119,6 +119,14 @@ static Model__Probe *image_probe(const char *text, uint32_t *start_secs) {
 
 /* ---- all probes ---- */
 
+static bool speaks_https(const Model__ServiceSpec *spec) {
+  return spec && spec->proxy && spec->proxy->protocol == MODEL__PROXY_PROTOCOL__PROXY_HTTPS;
+}
+
+bool agent_probes_use_tls(const struct agent_instance *i) {
+  return speaks_https(agent_instance_spec(i));
+}
+
 /* Applications that check the Host header know their domain, not the address of their container. */
 static void add_host(Model__Probe *probe, const Model__ServiceSpec *spec) {
   if (!probe->path || !spec->n_domains)
@@ -146,6 +154,8 @@ static Model__Probe *copy(const Model__ServiceSpec *spec, const Model__Probe *fr
   spec_unescape_probe(probe);
   spec_fill_probe(probe, PB_GET(spec, port, 0));
   add_host(probe, spec);
+  if (probe->path && probe->port == spec->port && speaks_https(spec))
+    PB_SET(probe, tls, true);
   return probe;
 }
 

@@ -33,5 +33,7 @@ bool agent_has_probes(const struct agent_instance *i);    /* any kind, including
 
 /* Writes the AGENT_LABEL_HEALTH value for an image's JSON: its HEALTHCHECK, or "port" if it has none that can be used. */
 void agent_health_label(const json_t *image, char out[AGENT_HEALTH_MAX]);
+/* This may change while the container runs, as all rules of the proxy do. */
+bool agent_probes_use_tls(const struct agent_instance *i);
 
 #endif

@@ -26,6 +26,7 @@ struct sent_target {
   char container[AGENT_CONTAINER_ID];
   int64_t started_ms;
   uint64_t revision, epoch;
+  bool tls;
   bool seen;
 };
 
@@ -104,11 +105,12 @@ static void send_changes(struct stream *s) {
     }
     if (!is_probed(i))
       continue;
-    struct sent_target entry = {.started_ms = i->c.started_ns / NS_PER_MS, .revision = i->c.revision, .epoch = i->c.epoch};
+    struct sent_target entry = {
+        .started_ms = i->c.started_ns / NS_PER_MS, .revision = i->c.revision, .epoch = i->c.epoch, .tls = agent_probes_use_tls(i)};
     memcpy(entry.instance, i->id, sizeof entry.instance);
     memcpy(entry.container, i->c.id, sizeof entry.container);
-    bool same =
-        s->full_sent && old && strcmp(old->container, entry.container) == 0 && old->started_ms == entry.started_ms && old->revision == entry.revision;
+    bool same = s->full_sent && old && strcmp(old->container, entry.container) == 0 && old->started_ms == entry.started_ms &&
+                old->revision == entry.revision && old->tls == entry.tls;
     if (old)
       old->seen = true;
     now[now_count++] = entry;
