@@ -22,6 +22,7 @@
 #include "orca-proxy/http/head.h"
 #include "orca-proxy/http/page.h"
 #include "orca-proxy/http/passwords.h"
+#include "orca-proxy/http/request_log.h"
 #include "orca-proxy/http/serial.h"
 #include "orca-proxy/http/target.h"
 #include "orca-proxy/routing/balance.h"
@@ -141,6 +142,7 @@ struct endpoint {
   bool big;              /* its last answer was long: read less with the head, splice the rest */
   union table_addr addr;
   char *instance;
+  uint32_t number;       /* of the instance */
   int64_t keeps_since;   /* it has kept connections since then; 0: it has just closed one early, or never had one */
   bool h2, tls;          /* it speaks HTTP/2; HTTPS */
   struct h2_link *links; /* to it; then there are no idle upstreams */
@@ -212,6 +214,9 @@ struct exchange {
   int64_t wait_by_ms;                     /* in the queue */
   struct exchange *wait_next, *wait_prev; /* of the same service; oldest first */
   struct exchange *next;                  /* free list */
+  struct request_details *details;        /* NULL: its line of the request log is not forwarded */
+  bool recorded;                          /* in the request log */
+  struct request_record record;           /* last: it is not zeroed */
 };
 
 enum client_state {
@@ -373,8 +378,9 @@ void client_drain(struct worker *w);                                 /* idle one
 struct refusal {
   unsigned status;
   const char *why;
-  const char *fields; /* further lines of the head; NULL: none */
-  struct span html;   /* a page for browsers; empty: the proxy's */
+  const char *fields;                  /* further lines of the head; NULL: none */
+  struct span html;                    /* a page for browsers; empty: the proxy's */
+  const struct table_service *service; /* that the request was for; NULL: none */
 };
 
 /* admit.c */
@@ -417,6 +423,11 @@ void exchange_checked(struct worker *w, struct exchange *x); /* its password; fr
 void exchange_count(struct worker *w, const struct exchange *x);
 void exchange_count_failure(struct worker *w, const struct endpoint *e); /* of an attempt that is repeated elsewhere */
 void exchange_log(struct worker *w, const struct exchange *x);
+/* The request log. host: that of the request, which target_parse() has accepted. */
+void exchange_record_begin(struct worker *w, struct exchange *x, const struct head *h, struct span host, const struct table_service *s);
+void exchange_record_end(struct worker *w, struct exchange *x);
+void exchange_record_refusal(struct worker *w, const struct client *c, const struct head *h, const struct table_service *s, unsigned status,
+                             size_t sent);
 void exchange_trace(struct worker *w, const struct exchange *x);
 /* The head of a request is needed until its end. */
 static inline bool request_is_kept(const struct worker *w) {

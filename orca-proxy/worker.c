@@ -104,6 +104,8 @@ static struct endpoint *make_endpoint(struct worker *w, const struct table_endpo
   e->tls = te->tls;
   e->addr = te->addr;
   e->instance = instance;
+  const char *dot = strrchr(instance, '.');
+  e->number = dot ? (uint32_t)strtoul(dot + 1, NULL, 10) : 0;
   e->in_table = true;
   w->endpoints[e->slot] = e;
   return e;

@@ -35,6 +35,7 @@ struct service_counters {
 
 struct passwords;
 struct rate_table;
+struct request_log;
 
 /* Called on the worker's thread: post the event to control and return. */
 struct worker_events {
@@ -50,7 +51,8 @@ struct worker_shared {
   struct worker_events events;
   const struct table *_Atomic table;
   _Atomic bool stopping, pausing, draining;
-  unsigned clients_max; /* of one worker */
+  unsigned clients_max;         /* of one worker */
+  struct request_log *requests; /* NULL: none */
   struct spans *spans;
   _Atomic bool traces; /* spans are wanted */
   struct rate_table *rates;

@@ -14,6 +14,7 @@
 #include "orca-proxy/control/control_internal.h"
 #include "orca-proxy/handover.h"
 #include "orca-proxy/http/passwords.h"
+#include "orca-proxy/http/request_log.h"
 #include "orca-proxy/http/spans.h"
 #include "orca-proxy/routing/rate.h"
 
@@ -96,9 +97,10 @@ struct control *control_start(struct daemon *d, const struct control_options *o,
   c->ids = service_ids_new();
   c->shared.waiting = calloc(WORKER_SERVICES_MAX, sizeof *c->shared.waiting);
   c->shared.rates = rate_table_new();
+  c->shared.requests = request_log_new();
   c->shared.spans = spans_new(); /* without it there are no spans */
   c->shared.passwords = passwords_new(worker_checked);
-  if (!c->routes || !c->drain || !c->ids || !c->shared.waiting || !c->shared.rates || !c->shared.passwords) {
+  if (!c->routes || !c->drain || !c->ids || !c->shared.waiting || !c->shared.rates || !c->shared.passwords || !c->shared.requests) {
     err_set(err, ERR_MEMORY, "no memory");
     goto fail;
   }
@@ -157,6 +159,7 @@ static void drain(struct control *c, int ask, uint64_t connections) {
   log_info("handed over", "connections", log_u64(connections), "process", log_i64(getpid()));
   listen_close_all(&c->sockets);
   join_workers(c);
+  control_requests_flush(c);
   if (c->shared.log)
     accesslog_pause(c->shared.log);
 }
@@ -183,6 +186,7 @@ void control_hand_over(struct control *c) {
   atomic_store_explicit(&c->shared.pausing, true, memory_order_release);
   join_workers(c);
   passwords_wait(c->shared.passwords);
+  control_requests_flush(c);
   if (c->shared.log)
     accesslog_pause(c->shared.log);
   uint64_t connections = connections_of(c);
@@ -220,6 +224,7 @@ void control_stop(struct control *c) {
   udp_relay_free(c->udp, NULL);
   control_link_close(c);
   control_stats_close(c);
+  control_requests_close(c);
   control_predecessor_close(c);
   loop_timer_cancel(c->loop, &c->spans_timer);
   certificate_free(c->certificate);

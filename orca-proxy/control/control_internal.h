@@ -81,6 +81,13 @@ struct control_predecessor {
   struct loop_timer timer;
 };
 
+struct control_requests {
+  struct request_reader *readers;
+  unsigned reader_count;
+  int64_t warns_again; /* loop time */
+  struct loop_timer timer;
+};
+
 struct control {
   struct daemon *daemon;
   struct loop *loop;
@@ -103,6 +110,7 @@ struct control {
   struct control_link link;
   struct control_stats stats;
   struct control_predecessor predecessor;
+  struct control_requests requests;
   struct loop_timer spans_timer;
   struct udp_relay *udp; /* NULL: no service has had a port of UDP */
 };
@@ -123,6 +131,13 @@ void control_predecessor_open(struct control *c);
 /* Appends the instances that it may use to `count` others, as drain_list() does. */
 size_t control_predecessor_list(const struct control *c, const char **list, size_t count, size_t max);
 void control_predecessor_close(struct control *c);
+
+/* control_requests.c: the request log. */
+void control_requests_read(struct control *c, struct bus_call *call, const Node__ReadLogs *what); /* answers the call, now or later */
+void control_requests_follow(struct control *c);                                                  /* call it after a table was published */
+void control_requests_forget_removed(struct control *c); /* likewise, if services or their rules may have changed */
+void control_requests_flush(struct control *c);          /* writes the lines that wait for the agent */
+void control_requests_close(struct control *c);          /* after the workers have ended, and the link is closed */
 
 /* control_spans.c */
 void control_spans_follow(struct control *c); /* call it when the settings may have changed */

@@ -205,7 +205,9 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
   if (said->body_case == NODE__CALL__BODY_WATCH_FIGURES)
     control_stats_watch(c, said->watch_figures);
   bool keep = said->body_case == NODE__CALL__BODY_KEEP_MASTERS;
-  if (keep && follow_masters(c, said->keep_masters, &err) < 0) {
+  if (said->body_case == NODE__CALL__BODY_READ_LOGS && PB_GET(said->read_logs, requests, false)) {
+    control_requests_read(c, call, said->read_logs);
+  } else if (keep && follow_masters(c, said->keep_masters, &err) < 0) {
     bus_fail(call, &err);
   } else if (keep || said->body_case == NODE__CALL__BODY_WATCH_FIGURES || said->body_case == NODE__CALL__BODY_PING) {
     Node__Done done = NODE__DONE__INIT;

@@ -160,6 +160,9 @@ static int publish(struct control *c, const Node__RouteTable *change, struct err
     c->tables.old = old;
   }
   c->tables.newest = t;
+  control_requests_follow(c);
+  if (routes_reshaped(c->routes))
+    control_requests_forget_removed(c);
   drain_publish(c->drain, t->seq, t->version);
   atomic_store_explicit(&c->shared.table, t, memory_order_release);
   for (unsigned i = 0; i < c->worker_count; i++)

@@ -66,6 +66,8 @@ static void end_exchange(struct worker *w, struct exchange *x, bool keep_client)
   state_of(w, x->service)->open--; /* there since exchange_new() */
   count_errors(w, x);
   exchange_count(w, x);
+  if (x->recorded)
+    exchange_record_end(w, x);
   if (w->shared->log)
     exchange_log(w, x);
   if (atomic_load_explicit(&w->shared->traces, memory_order_relaxed))

@@ -1,7 +1,8 @@
-/* What remains of an exchange that has ended: its part of the counters, and a line of the access log. */
+/* What remains of an exchange that has ended: its part of the counters, a line of the access log, and a record of the request log. */
 #include "orca-proxy/conn.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -123,4 +124,56 @@ void exchange_trace(struct worker *w, const struct exchange *x) {
   copy(span.path, sizeof span.path, target);
   snprintf(span.service, sizeof span.service, "%s", s ? s->name : "");
   spans_add(w->shared->spans, &span);
+}
+
+/* ---- the request log ---- */
+
+static bool is_recorded(const struct worker *w, const struct table_service *s) {
+  return w->shared->requests && s->request_log != MODEL__REQUEST_LOG__REQUEST_LOG_OFF;
+}
+
+/* Returns the details of a request whose line is forwarded, else NULL. */
+static struct request_details *begin_record(const struct worker *w, const struct client *c, const struct head *h, struct span host,
+                                            const struct table_service *s, struct request_record *r) {
+  uint8_t client[16];
+  rules_client_address(h, w->table->trusted, w->table->trusted_count, c->addr, client);
+  request_record_begin(r, h, host, client);
+  return s->request_log == MODEL__REQUEST_LOG__REQUEST_LOG_FORWARD ? request_details_new(h, host, c->sock.kind == SOCK_H2) : NULL;
+}
+
+/* Frees the details. */
+static void end_record(struct worker *w, uint32_t service, struct request_record *r, struct request_details *details) {
+  struct timespec now;
+  clock_gettime(CLOCK_REALTIME, &now);
+  request_log_add(w->shared->requests, service, r, now.tv_sec * INT64_C(1000000000) + now.tv_nsec);
+  if (!details)
+    return;
+  const struct table_service *s = table_service(w->table, service);
+  if (s)
+    request_log_forward(w->shared->requests, s->name, r, details);
+  free(details);
+}
+
+void exchange_record_begin(struct worker *w, struct exchange *x, const struct head *h, struct span host, const struct table_service *s) {
+  x->recorded = is_recorded(w, s);
+  if (x->recorded)
+    x->details = begin_record(w, x->client, h, host, s, &x->record);
+}
+
+void exchange_record_end(struct worker *w, struct exchange *x) {
+  x->record.status = (uint16_t)x->status;
+  x->record.us = (uint64_t)(w->now_us - x->start_us);
+  x->record.bytes_out = x->answer.moved;
+  x->record.instance = x->endpoint ? x->endpoint->number : 0;
+  end_record(w, x->service, &x->record, x->details);
+  x->details = NULL;
+}
+
+void exchange_record_refusal(struct worker *w, const struct client *c, const struct head *h, const struct table_service *s, unsigned status,
+                             size_t sent) {
+  struct request_record r = {.status = (uint16_t)status, .bytes_out = sent};
+  struct target t;
+  const char *why;
+  if (is_recorded(w, s) && target_parse(&t, h, w->path, &why))
+    end_record(w, s->id, &r, begin_record(w, c, h, t.authority, s, &r));
 }

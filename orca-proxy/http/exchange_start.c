@@ -68,6 +68,8 @@ void exchange_refuse(struct worker *w, struct client *c, const struct head *h, c
                       .keep_alive = keep};
   page.grpc = h && page_is_for_grpc(head_content_type(h));
   size_t n = page_write(w->out, BLOCK_SIZE, &page);
+  if (no->service)
+    exchange_record_refusal(w, c, h, no->service, no->status, n);
   send_own(w, c, h, no->status, n, keep);
 }
 
@@ -95,6 +97,7 @@ bool exchange_answer_site(struct worker *w, struct client *c, const struct head 
     snprintf(port, sizeof port, ":%u", sites_port(w->sites));
   int n = snprintf((char *)w->out, sizeof w->out, "HTTP/1.1 308 Permanent Redirect\r\nLocation: https://%s%s%.*s%.*s\r\nContent-Length: 0\r\n%s\r\n",
                    t.host, port, (int)t.path.len, (const char *)t.path.at, (int)t.query.len, t.query.len ? (const char *)t.query.at : "", connection);
+  exchange_record_refusal(w, c, h, s, 308, (size_t)n);
   send_own(w, c, h, 308, (size_t)n, keep);
   return true;
 }
@@ -104,7 +107,7 @@ static struct exchange *new_exchange(struct worker *w) {
   if (x) {
     w->free_exchanges = x->next;
     w->free_exchange_count--;
-    *x = (struct exchange){0};
+    memset(x, 0, offsetof(struct exchange, record));
   } else if (!(x = calloc(1, sizeof *x))) {
     return NULL;
   }
@@ -180,23 +183,10 @@ static struct exchange *refused(struct refusal *no, unsigned status, const char 
   return NULL;
 }
 
-struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h, uint8_t *rest, size_t len, size_t *used, struct refusal *no) {
-  struct target t;
-  *used = 0;
-  if (h->method_id == HTTP_CONNECT || h->method_id == HTTP_TRACE)
-    return refused(no, 405, "CONNECT and TRACE are not spoken here");
-  const char *why;
-  if (!target_parse(&t, h, w->path, &why))
-    return refused(no, 400, why);
-  struct table_match m = {.service = w->table->api};
-  if (c->front != FRONT_API)
-    m = table_lookup(w->table, t.host, t.host_len, t.path);
-  const struct table_service *s = m.service || m.host_known || c->front == FRONT_API ? m.service : w->table->fallback;
-  struct serial_peer peer = exchange_peer(w, c);
-  if (s && s == w->table->api && !serial_is_https(h, &peer))
-    return refused(no, 403, "the API is served over HTTPS only: `orcactl cert list` says whether it has a certificate");
-  if (!s)
-    return refused(no, 404, m.host_known ? "no service has a route to this path" : "no service has this host name");
+/* Makes the exchange for a request whose service is known. m: its route. */
+static struct exchange *prepare(struct worker *w, struct client *c, struct head *h, const struct target *t, struct table_match m,
+                                struct serial_peer *peer, uint8_t *rest, size_t len, size_t *used, struct refusal *no) {
+  const struct table_service *s = m.service;
   bool grpc = s->h2 && s->rules->from->protocol == MODEL__PROXY_PROTOCOL__PROXY_GRPC && page_is_for_grpc(head_content_type(h));
   uint64_t max_body = grpc ? s->grpc_max_body : s->max_body;
   if (h->body == BODY_LENGTH && max_body && h->length > max_body)
@@ -204,15 +194,15 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
   struct service_state *state = state_of(w, s->id);
   if (!state || (state->open > BLOCKS_MAX / 2 && blocks_are_scarce(w)))
     return refused(no, 503, "too many requests wait for this service");
-  struct admission a = {.path = t.path};
-  if (s->strip_prefix && t.path.at[0] == '/') {
-    a.path = target_strip(t.path, m.prefix_len);
-    peer.prefix = (struct span){t.path.at, m.prefix_len >= t.path.len ? t.path.len : t.path.len - a.path.len};
+  struct admission a = {.path = t->path};
+  if (s->strip_prefix && t->path.at[0] == '/') {
+    a.path = target_strip(t->path, m.prefix_len);
+    peer->prefix = (struct span){t->path.at, m.prefix_len >= t->path.len ? t->path.len : t->path.len - a.path.len};
   }
   char client[INET6_ADDRSTRLEN];
-  if (peer.trusted)
-    peer.client = client_behind(w, c, h, client);
-  if (s->rules && !admit(w, c, h, &t, s, &a, no))
+  if (peer->trusted)
+    peer->client = client_behind(w, c, h, client);
+  if (s->rules && !admit(w, c, h, t, s, &a, no))
     return NULL;
   struct exchange *x = new_exchange(w);
   if (!x) {
@@ -231,16 +221,16 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
     h->upgrade = false;
   char ids[160];
   if (s->rules && PB_GET(s->rules->from, request_ids, false))
-    peer.fields = identify(h, x->request_id, &x->own_trace, ids);
+    peer->fields = identify(h, x->request_id, &x->own_trace, ids);
   if (s->rules && h->body != BODY_NONE && !h->upgrade && !grpc && PB_GET(s->rules->from, buffer_requests, false)) {
     x->buffer = body_buffer_new(w);
     if (!x->buffer) {
       discard(w, x);
       return refused(no, 503, "out of memory");
     }
-    peer.without_framing = true;
+    peer->without_framing = true;
   }
-  x->request_len = serial_request(x->request->data, SERIAL_MAX, h, &t, a.path, &peer);
+  x->request_len = serial_request(x->request->data, SERIAL_MAX, h, t, a.path, peer);
   x->head_len = x->request_len;
   if (!x->request_len) {
     discard(w, x);
@@ -262,6 +252,7 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
   }
   state->open++;
   x->client = c;
+  exchange_record_begin(w, x, h, t->authority, s);
   x->minor = h->minor;
   x->to_head = h->method_id == HTTP_HEAD;
   x->idempotent = h->idempotent;
@@ -275,5 +266,28 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
   x->progress_ms = w->now_ms;
   if (x->websocket)
     websocket_accept(head_value(h, FIELD_WS_KEY), x->ws_accept);
+  return x;
+}
+
+struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h, uint8_t *rest, size_t len, size_t *used, struct refusal *no) {
+  struct target t;
+  *used = 0;
+  if (h->method_id == HTTP_CONNECT || h->method_id == HTTP_TRACE)
+    return refused(no, 405, "CONNECT and TRACE are not spoken here");
+  const char *why;
+  if (!target_parse(&t, h, w->path, &why))
+    return refused(no, 400, why);
+  struct table_match m = {.service = w->table->api};
+  if (c->front != FRONT_API)
+    m = table_lookup(w->table, t.host, t.host_len, t.path);
+  const struct table_service *s = m.service || m.host_known || c->front == FRONT_API ? m.service : w->table->fallback;
+  struct serial_peer peer = exchange_peer(w, c);
+  if (s && s == w->table->api && !serial_is_https(h, &peer))
+    return refused(no, 403, "the API is served over HTTPS only: `orcactl cert list` says whether it has a certificate");
+  if (!s)
+    return refused(no, 404, m.host_known ? "no service has a route to this path" : "no service has this host name");
+  m.service = s;
+  struct exchange *x = prepare(w, c, h, &t, m, &peer, rest, len, used, no);
+  no->service = s;
   return x;
 }

@@ -318,6 +318,9 @@ static int add_route(struct table *t, struct table_index *x, const Node__Route *
   };
   Model__ProxyProtocol protocol = rules ? PB_GET(rules, protocol, 0) : MODEL__PROXY_PROTOCOL__PROXY_HTTP;
   s->h2 = protocol == MODEL__PROXY_PROTOCOL__PROXY_H2C || protocol == MODEL__PROXY_PROTOCOL__PROXY_GRPC;
+  bool is_service = r->project && strcmp(r->project, TABLE_FALLBACK) != 0;
+  s->request_log = !is_service ? MODEL__REQUEST_LOG__REQUEST_LOG_OFF : rules ? PB_GET(rules, request_log, 0) : MODEL__REQUEST_LOG__REQUEST_LOG_KEEP;
+  t->forwards |= s->request_log == MODEL__REQUEST_LOG__REQUEST_LOG_FORWARD;
   if (rules_new(rules, name, &s->rules) < 0)
     return -1;
   if (s->rules && s->rules->from->forward_auth)

@@ -44,7 +44,8 @@ struct table_service {
   uint32_t id;      /* small number of PROJECT/NAME, constant while the process runs */
   const char *name; /* "shop/api" */
   bool strip_prefix;
-  bool h2;                                 /* its instances speak HTTP/2 */
+  bool h2; /* its instances speak HTTP/2 */
+  Model__RequestLog request_log;
   bool stays_http;                         /* plain HTTP is not redirected to HTTPS */
   uint64_t timeout_ms, max_body;           /* max_body 0: no limit */
   uint64_t grpc_timeout_ms, grpc_max_body; /* for gRPC calls, which may be streams: no limits but those that are written */
@@ -66,8 +67,9 @@ struct table {
   uint64_t seq;     /* number of the table within this process */
   const struct table_service *services;
   size_t service_count;
-  bool watched; /* some service is */
-  bool asks;    /* some service has forward_auth, whose address depends on other routes */
+  bool watched;  /* some service is */
+  bool forwards; /* some service forwards its request log */
+  bool asks;     /* some service has forward_auth, whose address depends on other routes */
   const struct table_endpoint *endpoints;
   size_t endpoint_count;
   const struct table_service *api;      /* the service for all requests of FRONT_API, whatever their host, and of its own domain; NULL: none */

@@ -7,6 +7,11 @@ static const struct spec_choice protocols[] = {{"http", MODEL__PROXY_PROTOCOL__P
                                                {"grpc", MODEL__PROXY_PROTOCOL__PROXY_GRPC, false, false},
                                                END};
 
+static const struct spec_choice request_logs[] = {{"keep", MODEL__REQUEST_LOG__REQUEST_LOG_KEEP, false, false},
+                                                  {"forward", MODEL__REQUEST_LOG__REQUEST_LOG_FORWARD, false, false},
+                                                  {"off", MODEL__REQUEST_LOG__REQUEST_LOG_OFF, false, false},
+                                                  END};
+
 static const struct spec_key rewrite_keys[] = {
     {KEY("from", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_REQUIRED, .check = spec_check_path_pattern,
      .help = "A path; a final `*` stands for any rest."},
@@ -97,6 +102,9 @@ static const struct spec_key proxy_keys[] = {
      .help = "Clients need a certificate that this CA has signed: a PEM file in the infra directory, or its text. It holds for the whole domain."},
     {KEY("request_ids", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false",
      .help = "Give requests an X-Request-Id and a traceparent (W3C) where they have none; the answer has the id, too."},
+    {KEY("request_log", REACH_NOTHING), .kind = SPEC_CHOICE, .choices = request_logs, .otherwise = "\"keep\"",
+     .help =
+         "Each proxy keeps the newest 1,000 requests for `orcactl logs --requests`. \"forward\" also sends all to the targets of [logs] forward."},
     {KEY("queue", REACH_NOTHING), .kind = SPEC_TABLE, .table = &queue_table, .help = "Requests that wait while all instances are busy."},
     {KEY("breaker", REACH_NOTHING), .kind = SPEC_TABLE, .table = &breaker_table, .help = "Gives a service that fails time to recover."},
 };

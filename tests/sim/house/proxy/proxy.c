@@ -75,6 +75,8 @@ int state_read(struct state *s, const char *name, struct buf *data, struct err *
     (void)c;                                                                                                                                         \
   }
 NOTHING(control_spans_follow)
+NOTHING(control_requests_follow)
+NOTHING(control_requests_forget_removed)
 NOTHING(control_listen_follow)
 NOTHING(control_dns_follow)
 NOTHING(control_dns_routes_changed)
@@ -89,6 +91,12 @@ void control_udp_follow(struct control *c, struct err *fault) {
 void control_stats_watch(struct control *c, const Node__WatchFigures *watch) {
   (void)c;
   (void)watch;
+}
+
+void control_requests_read(struct control *c, struct bus_call *call, const Node__ReadLogs *what) {
+  (void)c;
+  (void)what;
+  bus_reply(call, NULL);
 }
 
 void control_stats_start(struct control *c) {
