@@ -27,7 +27,7 @@ struct chunk {
   int64_t arrived;
 };
 
-struct source { /* one instance; with `previous`, one node */
+struct source { /* one instance; with `previous` or `requests`, one node */
   struct relay *relay;
   uint64_t number, epoch;
   char id[INSTANCE_ID_MAX], node[64];
@@ -53,6 +53,7 @@ struct relay {
   bool job;         /* its runs are instances; the last lines of finished ones are stored with the run */
   bool follow, events, timestamps, begun, any_output;
   bool previous;      /* what nodes have kept of removed instances */
+  bool requests;      /* what the proxies have answered, instead of what instances have written */
   int64_t created_ms; /* of the service or job */
   uint64_t run;       /* only this run of a job, and the stream ends with it; 0: all */
   uint64_t tail;
@@ -203,6 +204,10 @@ static void put_line(struct source *s, const Node__LogLine *line, struct buf *ou
     buf_add_str(out, mark);
     buf_add_str(out, "\nevent: log\ndata: ");
     log_line_json(out, s->id, line->ns, err, text, line->text.len, partial);
+    if (r->requests) { /* within the object. `source` stands for the instance's number in `resume` */
+      out->len--;
+      buf_printf(out, ",\"node\":\"%s\",\"source\":%" PRIu64 "}", s->node, s->number);
+    }
     buf_add(out, "\n\n", 2);
     return;
   }
@@ -310,7 +315,11 @@ static void request_log(struct source *s, struct bus_conn *conn) {
   static const struct bus_call_ops ops = {.done = on_done, .failed = on_failed, .item = on_item};
   struct relay *r = s->relay;
   Node__ReadLogs read = NODE__READ_LOGS__INIT;
-  read.instance = s->id;
+  char service[INSTANCE_ID_MAX];
+  snprintf(service, sizeof service, "%s/%s", r->project, r->name);
+  read.instance = r->requests ? service : s->id;
+  if (r->requests)
+    PB_SET(&read, requests, true);
   read.container = *r->sidecar ? r->sidecar : NULL;
   PB_SET(&read, follow, r->follow);
   if (r->previous)
@@ -352,15 +361,15 @@ static struct source *find_source(struct relay *r, uint64_t number) {
   return NULL;
 }
 
-static struct source *add_source(struct relay *r, const Model__Instance *one) {
+static struct source *add_source(struct relay *r, uint64_t number) {
   if (r->count == SOURCES_MAX)
     return NULL;
   struct source *s = xcalloc(1, sizeof *s);
   s->relay = r;
-  s->number = one->number;
+  s->number = number;
   s->first = !r->begun;
-  instance_id(s->id, r->project, r->name, one->number);
-  const struct log_resume_place *place = place_of(r, one->number);
+  instance_id(s->id, r->project, r->name, number);
+  const struct log_resume_place *place = place_of(r, number);
   if (place)
     s->mark = place->mark;
   ARRAY_PUSH(r->sources, r->count, r->size) = s;
@@ -395,7 +404,32 @@ static void add_node_sources(struct relay *r) {
   }
 }
 
+/* Every node has a proxy. */
+static void update_proxy_sources(struct relay *r) {
+  const struct api_cache *cache = &r->request->api->cache;
+  bool exists = api_cache_service(cache, r->project, r->name, NULL) != NULL;
+  struct api_records all = api_records(cache, API_NODES);
+  for (size_t i = 0; i < r->count; i++) {
+    struct source *s = r->sources[i];
+    s->known = false;
+    s->over |= !exists;
+  }
+  for (const Model__Node *node; exists && (node = api_next(&all));) {
+    uint64_t number = (uint64_t)crypto_crc32c(0, PB_STR(node->name), strlen(PB_STR(node->name))) + 1; /* the same at every master */
+    struct source *s = find_source(r, number);
+    if (!s && !(s = add_source(r, number)))
+      continue;
+    s->known = true;
+    api_text_copy(s->node, sizeof s->node, node->name);
+    snprintf(s->id, sizeof s->id, "%.63s/%.63s@%.63s", r->project, r->name, s->node);
+  }
+}
+
 static void update_sources(struct relay *r) {
+  if (r->requests) {
+    update_proxy_sources(r);
+    return;
+  }
   struct api_records all = api_records_of(&r->request->api->cache, API_INSTANCES, r->project, r->name);
   const Model__JobRun *run = r->run ? kept_run(r) : NULL;
   for (size_t i = 0; i < r->count; i++)
@@ -406,7 +440,7 @@ static void update_sources(struct relay *r) {
     struct source *s = find_source(r, one->number);
     if (!s && r->run && (!run || one->number != run->instance)) /* each attempt has its own instance */
       continue;
-    if (!s && !(s = add_source(r, one)))
+    if (!s && !(s = add_source(r, one->number)))
       continue;
     s->known = true;
     if (s->epoch != one->epoch) { /* it was placed again and has a new container */
@@ -438,7 +472,7 @@ static void open_due_streams(struct relay *r, struct buf *out) {
     struct source *s = r->sources[i];
     if (s->call || s->over || s->count || s->retry_at > now) /* the position is after the buffered lines */
       continue;
-    struct bus_conn *conn = g ? gateway_agent(g, s->node) : NULL;
+    struct bus_conn *conn = !g ? NULL : r->requests ? gateway_proxy(g, s->node) : gateway_agent(g, s->node);
     if (conn)
       request_log(s, conn);
     if (s->call)
@@ -447,7 +481,7 @@ static void open_due_streams(struct relay *r, struct buf *out) {
     s->retry_at = now + RETRY;
     if (!s->told_away && out) {
       char text[160];
-      snprintf(text, sizeof text, "the agent of node %s is not connected", s->node);
+      snprintf(text, sizeof text, "the %s of node %s is not connected", r->requests ? "proxy" : "agent", s->node);
       write_note(r, out, s->id, text);
     }
     s->told_away = s->told_away || out;
@@ -477,7 +511,9 @@ static void emit(struct source *s, int64_t until, struct buf *out) {
     instance_id(s->id, s->relay->project, s->relay->name, s->number);
   }
   if (s->lost)
-    write_note(s->relay, out, s->id, "lines are missing here: they were deleted by log rotation before they were read");
+    write_note(s->relay, out, s->id,
+               s->relay->requests ? "lines are missing here: requests came faster than they were read"
+                                  : "lines are missing here: they were deleted by log rotation before they were read");
   s->lost = false;
   do
     put_line(s, chunk->lines[s->at++], out);
@@ -657,6 +693,12 @@ static int parse_query(struct api_request *request, struct relay *r, struct err 
   r->previous = api_request_flag(request, "previous");
   if (r->previous && (r->follow || r->run || resume))
     return err_set(err, ERR_INVALID, "previous: these logs have ended: leave out follow, run, release and resume");
+  r->requests = api_request_flag(request, "requests");
+  if (r->requests && (r->job || r->previous || *r->sidecar || (instance && *instance)))
+    return err_set(err, ERR_INVALID,
+                   "requests: they are those of a whole service, not of a job: leave out instance, container, previous, run and release");
+  if (r->requests && r->since_ns < r->created_ms * NS_PER_MS) /* not those of an earlier service of that name */
+    r->since_ns = r->created_ms * NS_PER_MS;
   if (instance && *instance) {
     const char *dot = strrchr(instance, '.'); /* accepts 3, web.3 and shop/web.3 */
     if (parse_number(dot ? dot + 1 : instance, "instance", &r->only, err) < 0)
@@ -691,7 +733,7 @@ void api_get_logs(struct api_request *request) {
   for (size_t i = 0; i < r->count; i++)
     away += r->sources[i]->away;
   if (!r->follow && r->count && away == r->count) {
-    api_fail_with(request, ERR_UNAVAILABLE, "the agent of node %s is not connected", r->sources[0]->node);
+    api_fail_with(request, ERR_UNAVAILABLE, "the %s of node %s is not connected", r->requests ? "proxy" : "agent", r->sources[0]->node);
     relay_free(r);
     return;
   }

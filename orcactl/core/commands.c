@@ -154,6 +154,7 @@ const struct ctl_command ctl_commands[] = {
     INSTANCE,
     CONTAINER,
     {"previous", 0, NULL, "instead: the last lines of instances that were removed in the last 7 days"},
+    {"requests", 0, NULL, "instead: the requests that the proxies have answered, the newest 1,000 of each node"},
     {"release", 0, NULL, "only the newest release command of the service"},
     {"summarize", 0, NULL, "say in short what the newest lines are about"},
     {"timestamps", 't', NULL, "print the time of each line"}}},

@@ -46,9 +46,11 @@ struct reader {
   const regex_t *only; /* --grep; NULL: all lines */
 };
 
-static struct seen *position_of(struct reader *r, const char *instance) {
+static struct seen *position_of(struct reader *r, const json_t *line) {
+  const char *instance = json_text(line, "instance");
   const char *dot = strrchr(instance, '.'), *slash = strchr(instance, '/');
-  uint64_t number = dot ? strtoull(dot + 1, NULL, 10) : 0;
+  json_int_t source = json_int(line, "source"); /* of requests: a node's proxy */
+  uint64_t number = source > 0 ? (uint64_t)source : dot ? strtoull(dot + 1, NULL, 10) : 0;
   for (size_t i = 0; i < r->count; i++)
     if (r->list[i].number == number)
       return &r->list[i];
@@ -128,7 +130,7 @@ static void on_line(struct reader *r, const json_t *line, const char *data) {
   const char *time = json_text(line, "time");
   int64_t ns = time_ns(time);
   bool err = strcmp(json_text(line, "stream"), "stderr") == 0;
-  struct seen *s = position_of(r, json_text(line, "instance"));
+  struct seen *s = position_of(r, line);
   if (!s || !ns || !json_is_string(json_object_get(line, "text")))
     return;
   /* Docker cuts lines at 16 KiB: the first piece decides. */
@@ -272,6 +274,8 @@ static int show(struct ctl *ctl, const char *name) {
     buf_add_str(&query, "&release=true");
   if (ctl_flag(ctl, "previous"))
     buf_add_str(&query, "&previous=true");
+  if (ctl_flag(ctl, "requests"))
+    buf_add_str(&query, "&requests=true");
   bool fits = add_option(ctl, &query, "tail") == 0 && add_option(ctl, &query, "since") == 0 && add_option(ctl, &query, "instance") == 0 &&
               add_option(ctl, &query, "container") == 0 && query.len < 256;
   struct reader r = {
@@ -339,6 +343,8 @@ int cmd_logs(struct ctl *ctl) {
   struct err err;
   if (!ctl->argc && !project)
     return ctl_usage(ctl, "`logs` needs NAME..., or -p PROJECT for all services of a project");
+  if (ctl_flag(ctl, "summarize") && ctl_flag(ctl, "requests"))
+    return ctl_usage(ctl, "--summarize reads what instances have written: leave out --requests");
   if (ctl_flag(ctl, "summarize"))
     return ctl->argc == 1 ? cmd_logs_summarize(ctl) : ctl_usage(ctl, "--summarize takes one NAME");
   if (ctl->argc == 1)
