@@ -11,6 +11,7 @@
 #include "common/http/post_link.h"
 #include "common/log.h"
 #include "common/logs/mark.h"
+#include "common/logs/request_files.h"
 #include "orca-agent/forward/log_format.h"
 #include "orca-agent/forward/positions.h"
 #include "orca-agent/forward/spool.h"
@@ -27,6 +28,8 @@
 #define RETRY_MIN NS_PER_SEC
 #define RETRY_MAX (30 * NS_PER_SEC)
 #define BUFFER (UINT64_C(256) << 20)
+#define REQUESTS "requests" /* the name of their position */
+#define REQUESTS_EVERY NS_PER_SEC
 #define FINISH_TIME (2 * NS_PER_SEC)
 
 struct source { /* one log for one target */
@@ -54,8 +57,11 @@ struct target {
   unsigned failures;
   struct http_request *request;
   struct syslog_link *syslog;
-  struct post_link *post;         /* for https:// */
-  struct loop_timer flush, retry; /* when `filling` is due; when a target that has failed is tried again */
+  struct post_link *post;                       /* for https:// */
+  struct loop_timer flush, retry;               /* when `filling` is due; when a target that has failed is tried again */
+  struct log_mark requests_seen, requests_sent; /* places in the proxy's request files, as of a source */
+  struct loop_timer requests;
+  bool requests_failed;
   struct target *next;
 };
 
@@ -84,6 +90,8 @@ static void save_positions(struct target *t) {
   for (const struct source *s = t->sources; s; s = s->next)
     if (s->sent.ns)
       positions_set(&t->positions, s->instance, &s->sent);
+  if (t->requests_sent.ns)
+    positions_set(&t->positions, REQUESTS, &t->requests_sent);
   if (positions_save(&t->positions, &err) < 0)
     log_warn("how far logs were forwarded was not written", "target", t->url, "error", err.msg);
 }
@@ -199,6 +207,7 @@ static bool close_filling(struct target *t) {
   t->filling = empty;
   for (struct source *s = t->sources; s; s = s->next)
     s->sent = s->seen;
+  t->requests_sent = t->requests_seen;
   return true;
 }
 
@@ -241,6 +250,14 @@ static void work(struct target *t) {
 
 /* ---- lines ---- */
 
+static void add_chunk(struct target *t, const struct log_origin *origin, const Node__LogChunk *chunk) {
+  if (!t->filling.len) {
+    log_format_begin(t->type, &t->filling);
+    t->filling_since = loop_now(t->forwarder->a->loop);
+  }
+  log_format_chunk(t->type, origin, chunk, &t->filling);
+}
+
 static int on_push(void *arg, const Node__LogChunk *chunk) {
   struct source *s = arg;
   struct target *t = s->target;
@@ -258,12 +275,7 @@ static int on_push(void *arg, const Node__LogChunk *chunk) {
   snprintf(project, sizeof project, "%.*s", (int)strcspn(s->instance, "/"), s->instance);
   const char *name = s->instance + strlen(project) + 1;
   snprintf(service, sizeof service, "%.*s", (int)strcspn(name, "."), name);
-  if (!t->filling.len) {
-    log_format_begin(t->type, &t->filling);
-    t->filling_since = loop_now(f->a->loop);
-  }
-  log_format_chunk(t->type, &(struct log_origin){i ? i->project : project, i ? i->service : service, s->instance, f->a->core.node}, chunk,
-                   &t->filling);
+  add_chunk(t, &(struct log_origin){i ? i->project : project, i ? i->service : service, s->instance, f->a->core.node}, chunk);
   if (buf_failed(&t->filling)) {
     log_error("no memory to forward logs", "target", t->url);
     return 1;
@@ -283,6 +295,49 @@ static void on_end(void *arg, const struct err *why) {
   s->failed = why != NULL;
   if (why && !s->target->forwarder->a->closing)
     set_timer(s->target, &s->target->flush, RETRY_MIN);
+}
+
+/* ---- the proxy's request log ---- */
+
+static void add_request(struct target *t, const struct request_line *request) {
+  char instance[INSTANCE_ID_MAX];
+  Node__LogLine line = NODE__LOG_LINE__INIT, *lines[] = {&line};
+  Node__LogChunk chunk = NODE__LOG_CHUNK__INIT;
+  PB_SET(&line, ns, request->ns);
+  PB_SET(&line, text, ((ProtobufCBinaryData){.len = request->len, .data = (uint8_t *)(uintptr_t)request->text}));
+  chunk.lines = lines;
+  chunk.n_lines = 1;
+  snprintf(instance, sizeof instance, "%s/%s/" REQUESTS, request->project, request->service);
+  add_chunk(t, &(struct log_origin){request->project, request->service, instance, t->forwarder->a->core.node}, &chunk);
+}
+
+/* Adds the next lines to `filling`. Returns false when there are none. */
+static bool read_requests(struct target *t) {
+  struct buf lines = BUF_INIT(REQUEST_READ_MAX + 1);
+  struct request_line request;
+  struct err err;
+  int rc = request_files_read(t->forwarder->a->daemon->config.run_dir, &t->requests_seen, &lines, &err);
+  if (rc < 0 && !t->requests_failed)
+    log_warn("the request log is not forwarded", "error", err.msg);
+  if (rc > 0)
+    log_warn("lines of the request log were removed before they were forwarded", "target", t->url);
+  t->requests_failed = rc < 0;
+  size_t at = 0;
+  while (t->filling.len < BATCH && request_files_next_line(&lines, &at, &request))
+    add_request(t, &request);
+  t->requests_seen.count -= (uint32_t)(lines.len - at); /* what had no room is read again */
+  buf_free(&lines);
+  return at != 0;
+}
+
+static void on_requests(void *arg) {
+  struct target *t = arg;
+  bool any = false;
+  while (!t->forwarder->ending && t->filling.len < BATCH && read_requests(t))
+    any = true;
+  set_timer(t, &t->requests, t->filling.len >= BATCH && !t->failures ? REQUESTS_EVERY / 20 : REQUESTS_EVERY);
+  if (any)
+    work(t);
 }
 
 /* ---- what is read ---- */
@@ -365,6 +420,7 @@ static void free_target(struct target *t) {
   post_link_free(t->post);
   loop_timer_cancel(t->forwarder->a->loop, &t->flush);
   loop_timer_cancel(t->forwarder->a->loop, &t->retry);
+  loop_timer_cancel(t->forwarder->a->loop, &t->requests);
   positions_free(&t->positions);
   buf_free(&t->filling);
   buf_free(&t->body);
@@ -380,7 +436,8 @@ static struct target *new_target(struct forwarder *f, const Model__LogTarget *wa
                        .filling = BUF_INIT(BATCH_MAX),
                        .body = BUF_INIT(BATCH_MAX),
                        .flush = {.cb = on_timer, .arg = t},
-                       .retry = {.cb = on_timer, .arg = t}};
+                       .retry = {.cb = on_timer, .arg = t},
+                       .requests = {.cb = on_requests, .arg = t}};
   snprintf(t->url, sizeof t->url, "%s", PB_STR(wanted->url));
   size_t len = strlen(t->url);
   while (len && t->url[len - 1] == '/')
@@ -403,6 +460,10 @@ static struct target *new_target(struct forwarder *f, const Model__LogTarget *wa
   }
   if (strncmp(t->url, "https://", 8) == 0)
     t->post = post_link_new(f->a->loop, PB_STR(wanted->url), &ops, t);
+  const struct log_mark *place = positions_get(&t->positions, REQUESTS);
+  if (place)
+    t->requests_seen = t->requests_sent = *place;
+  set_timer(t, &t->requests, 0);
   return t;
 }
 

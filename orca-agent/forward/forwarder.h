@@ -1,4 +1,4 @@
-/* Sends the logs of this node's instances to the targets of [logs] forward.
+/* Sends the logs of this node's instances, and the request log that its proxy leaves in files, to the targets of [logs] forward.
  *
  * Each target has a reader for each instance, which continues from the last line that the target has taken, also after a restart. While a target does
  * not answer, its lines are kept on disk up to [logs] buffer; beyond that they stay in Docker's logs. A line can arrive twice only when the agent is
