@@ -109,10 +109,10 @@ static const struct spec_synonym synonyms[] = {
      .advice = "write [service.deploy] in service.toml: `timeout` is how long a rollout may go without progress"},
     {.table = "cluster.toml", .key = "reconcile", .advice = NO_NEED "services are read from services/PROJECT/service.toml"},
     {.table = "cluster.toml", .key = "secrets", .advice = "secrets are set with `orcactl secrets set`, or `orcactl secrets import`"},
-    {.table = "cluster.toml", .key = "cleanup", .later = true, .advice = "it will be [gc]"},
-    {.table = "cluster.toml", .key = "security_headers", .later = true},
-    {.table = "cluster.toml", .key = "fallback", .later = true},
-    {.table = "cluster.toml", .key = "mcp", .later = true},
+    {.table = "cluster.toml", .key = "cleanup", .advice = "write [gc]"},
+    {.table = "cluster.toml", .key = "security_headers", .advice = "write [service.proxy] security_headers = true in service.toml"},
+    {.table = "cluster.toml", .key = "fallback", .advice = "write [proxy] fallback = \"http://ADDRESS:PORT\""},
+    {.table = "cluster.toml", .key = "mcp", .advice = NO_NEED "the API always serves /mcp, and `orcactl mcp` does on stdin and stdout"},
     {.table = "cluster.toml", .key = "service", .advice = "services belong into services/PROJECT/service.toml"},
 };
 

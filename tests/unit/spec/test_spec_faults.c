@@ -297,6 +297,8 @@ static const struct sample clusters[] = {
     {"[cluster]\ndomain = \"https://example.com\"", "f:2:10: cluster.domain: must be a name alone: write \"example.com\""},
     {"[cluster]\nacme_email = \"x\"\napi_tokens = []\n", "f:2:1: cluster.acme_email: not supported yet: acme_email\nf:3:1: cluster.api_tokens: not "
                                                          "supported yet: api_tokens: write a [[token]] for each"},
+    {"[cleanup]\n[fallback]",
+     "f:1:2: cleanup: unknown key: write [gc]\nf:2:2: fallback: unknown key: write [proxy] fallback = \"http://ADDRESS:PORT\""},
     {"[logs]\nforward = [{ type = \"loki\", url = \"http://10.0.0.5:3100\" }, { type = \"syslog\", url = \"tcp://[fd00::1]:514\" }]", ""},
     {"[logs]\nforward = [{ type = \"loki\", url = \"http://loki:3100\" }, { type = \"otlp\", url = \"tcp://10.0.0.5:1\" }]",
      "f:2:35: logs.forward[0].url: must be like \"http://10.0.0.5:3100\", or \"tcp://10.0.0.5:514\" for syslog, with an IP address\n"
