@@ -379,7 +379,7 @@ def test_forwarding_fields_of_strangers_are_replaced(shop):
     assert values(h, "x-forwarded-proto") == ["http"]
     assert values(h, "x-forwarded-host") == [HOST]
     assert values(h, "forwarded") == [f'for=127.0.0.1;host="{HOST}";proto=http']
-    assert not any("6.6.6.6" in v for _, v in h) and not values(h, "x-forwarded-port")
+    assert not any("6.6.6.6" in v for _, v in h) and values(h, "x-forwarded-port") == ["80"]
 
 
 def test_forwarding_fields_of_trusted_proxies_are_added_to():

@@ -207,8 +207,49 @@ static void test_log_lines(void **state) {
   assert_string_equal(line, "::1 - - [13/Feb/2009:23:31:30 +0000] \"GET /\\x22\\\\x01 HTTP/1.1\" 200 2 \"-\" \"-\"\n");
 }
 
+static void test_bytes_above_127_are_encoded_and_hide_nothing(void **state) {
+  static const struct {
+    const char *target, *sent; /* sent NULL: refused */
+  } cases[] = {{"/a?q=\xc3\xb6", "/a?q=%C3%B6"},
+               {"/\xc3\xb6/../%61\xff?\x80z", "/a%FF?%80z"},
+               {"http://x/\xff", "/%FF"},
+               {"\xff/a", NULL},
+               {"http://x\xff/", NULL},
+               {"ht\xfftp://x/", NULL},
+               {"/\xff\x7f", NULL},
+               {"/\xff\ta", NULL},
+               {"/\xff a", NULL},
+               {"/\xff\r\nX: y", NULL},
+               {"/%\xff"
+                "41",
+                NULL},
+               {"/a \xff", NULL},
+               {"\xff", NULL},
+               {"/\xff#", NULL}};
+  static struct head head;
+  static uint8_t space[HEAD_MAX];
+  (void)state;
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    char text[128], sent[128];
+    struct target target;
+    const char *fault;
+    size_t len = (size_t)snprintf(text, sizeof text, "GET %.60s HTTP/1.1\r\nHost: x\r\n\r\n", cases[i].target);
+    bool taken = head_parse_request(&head, (const uint8_t *)text, len) == HEAD_OK && target_parse(&target, &head, space, &fault);
+    if (taken != (cases[i].sent != NULL))
+      fail_msg("case %zu", i);
+    if (!taken)
+      continue;
+    snprintf(sent, sizeof sent, "%.*s%.*s", (int)target.path.len, (const char *)target.path.at, (int)target.query.len,
+             target.query.len ? (const char *)target.query.at : "");
+    assert_string_equal(sent, cases[i].sent);
+    for (size_t part = 1; part < len; part++)
+      assert_int_equal(head_parse_request(&head, (const uint8_t *)text, part), HEAD_PARTIAL);
+  }
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(test_targets),
+  const struct CMUnitTest tests[] = {cmocka_unit_test(test_bytes_above_127_are_encoded_and_hide_nothing),
+                                     cmocka_unit_test(test_targets),
                                      cmocka_unit_test(test_one_scheme),
                                      cmocka_unit_test(test_hosts),
                                      cmocka_unit_test(test_strip),
