@@ -115,6 +115,16 @@ static int on_close(nghttp2_session *session, int32_t id, uint32_t error, void *
   return 0;
 }
 
+/* nghttp2 resets its stream, which it may never have opened. */
+static int on_invalid(nghttp2_session *session, const nghttp2_frame *frame, int error, void *arg) {
+  struct h2 *h = arg;
+  (void)session;
+  (void)error;
+  if (frame->hd.stream_id > h->reset_id)
+    h->reset_id = frame->hd.stream_id;
+  return 0;
+}
+
 /* The answer was sent before the request was complete: the rest is discarded for a while, since clients like curl 7.88 lose an answer that a reset
  * follows at once, even without an error (RFC 9113 section 8.1). */
 static int on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *arg) {
@@ -123,6 +133,10 @@ static int on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *a
   struct h2_stream *st = ended ? nghttp2_session_get_stream_user_data(session, frame->hd.stream_id) : NULL;
   h->begins += ended && h->begins < H2_STREAMS_MAX;
   h->taken += ended;
+  if (frame->hd.type == NGHTTP2_GOAWAY)
+    h->reset_id = INT32_MAX;
+  else if (frame->hd.type == NGHTTP2_RST_STREAM && frame->hd.stream_id > h->reset_id)
+    h->reset_id = frame->hd.stream_id;
   if (st && !st->in_ended)
     wheel_set(&h->wire.w->wheel, &st->client.sock.timer, h->wire.w->now_ms + LIMIT_LINGER);
   return 0;
@@ -148,6 +162,7 @@ static int make_session(struct h2 *h) {
   nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
   nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
   nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_close);
+  nghttp2_session_callbacks_set_on_invalid_frame_recv_callback(callbacks, on_invalid);
   nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_sent);
   nghttp2_option_set_no_auto_window_update(option, 1);
   nghttp2_option_set_no_closed_streams(option, 1);
@@ -166,6 +181,7 @@ bool h2_begin(struct worker *w, struct client *c) {
   if (h) {
     h->wire = (struct h2_wire){.w = w, .sock = &c->sock, .flush = flush};
     h->client = c;
+    h->frame_left = NGHTTP2_CLIENT_MAGIC_LEN;
     h->cheap = H2_CHEAP_BURST;
     h->begins = H2_BEGINS;
     h->cheap_ms = h->taken_ms = h->begins_ms = w->now_ms;
@@ -207,12 +223,60 @@ void h2_close(struct worker *w, struct client *c) {
   h2_touch(&h->wire); /* flush() frees it: nghttp2 may be calling */
 }
 
+/* nghttp2 remembers no closed streams here, which saves their memory, and so ignores frames for them. Only those that may have crossed a reset of
+ * ours have to be ignored (RFC 9113 sections 5.1 and 5.1.1). */
+static void refuse_if_closed(struct h2 *h, uint8_t type, int32_t id) {
+  nghttp2_session *session = h->wire.session;
+  if (id <= h->reset_id || id % 2 == 0 || nghttp2_session_get_stream_remote_close(session, id) >= 0)
+    return;
+  if (type == NGHTTP2_HEADERS) {
+    nghttp2_session_terminate_session(session, id == h->newest_id ? NGHTTP2_STREAM_CLOSED : NGHTTP2_PROTOCOL_ERROR);
+    return;
+  }
+  h->reset_id = id;
+  charge(h, 1);
+  nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id, NGHTTP2_STREAM_CLOSED);
+}
+
+/* Follows the frames' headers, and stops behind that of DATA or HEADERS for a stream that has begun earlier: *id is set then. Returns the bytes that
+ * it has passed. */
+static size_t scan_frames(struct h2 *h, const uint8_t *data, size_t len, int32_t *id) {
+  const uint8_t *head = h->frame_head;
+  size_t at = 0;
+  while (len - at > h->frame_left) {
+    at += h->frame_left;
+    size_t missing = sizeof h->frame_head - h->frame_head_len, n = len - at < missing ? len - at : missing;
+    memcpy(h->frame_head + h->frame_head_len, data + at, n);
+    at += n;
+    h->frame_left = 0;
+    h->frame_head_len = n < missing ? h->frame_head_len + n : 0;
+    if (n < missing)
+      break;
+    h->frame_left = (size_t)head[0] << 16 | (size_t)head[1] << 8 | head[2];
+    int32_t stream = (head[5] & 0x7f) << 24 | head[6] << 16 | head[7] << 8 | head[8];
+    if (head[3] == NGHTTP2_HEADERS && stream > h->newest_id) {
+      h->newest_id = stream;
+    } else if ((head[3] == NGHTTP2_HEADERS || head[3] == NGHTTP2_DATA) && stream <= h->newest_id) {
+      *id = stream;
+      return at;
+    }
+  }
+  h->frame_left -= len - at;
+  return len;
+}
+
 bool h2_take(struct worker *w, struct client *c, const uint8_t *data, size_t len) {
-  c->h2->body_bytes = 0;
-  if (nghttp2_session_mem_recv(c->h2->wire.session, data, len) >= 0)
-    return true;
-  client_close(w, c);
-  return false;
+  struct h2 *h = c->h2;
+  h->body_bytes = 0;
+  for (size_t n; len && c->h2; data += n, len -= n) {
+    int32_t id = 0;
+    n = scan_frames(h, data, len, &id);
+    if (nghttp2_session_mem_recv(h->wire.session, data, n) < 0)
+      client_close(w, c);
+    else if (id)
+      refuse_if_closed(h, h->frame_head[3], id);
+  }
+  return c->h2 != NULL;
 }
 
 void h2_run(struct worker *w, struct client *c) {

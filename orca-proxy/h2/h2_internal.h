@@ -30,10 +30,13 @@ struct h2 {
   int64_t begins_ms;
   uint32_t cheap; /* frames that it may still send */
   int64_t cheap_ms;
-  uint32_t taken;    /* answers, since it has last sent such a frame */
-  size_t body_bytes; /* of the last read */
-  size_t held;       /* bytes of answers that wait for the client */
-  int64_t taken_ms;  /* when the client has last taken some of an answer */
+  uint32_t taken;                    /* answers, since it has last sent such a frame */
+  size_t body_bytes;                 /* of the last read */
+  size_t held;                       /* bytes of answers that wait for the client */
+  int64_t taken_ms;                  /* when the client has last taken some of an answer */
+  uint8_t frame_head[9];             /* of the frame that arrives */
+  size_t frame_head_len, frame_left; /* what has come of an incomplete one; bytes before the next one */
+  int32_t newest_id, reset_id;       /* the highest stream that the client has begun; that the proxy has reset */
   struct h2 *next, *prev;
 };
 

@@ -312,3 +312,17 @@ def test_grpc_through_the_proxy():
             channel.close()
     finally:
         server.stop(0)
+
+
+def test_frames_for_closed_streams_are_refused():
+    with served() as (p, _):
+        raw = Raw(p)
+        for byte in raw.frame(HEADERS, 5, 3, raw.head()):
+            raw.s.sendall(bytes([byte]))
+        assert raw.frames(DATA)[-1][0] == DATA
+        raw.send(DATA, 1, 3, b"late")
+        assert raw.frames(RST)[-1][-1] == struct.pack(">I", 5), "STREAM_CLOSED"
+        raw.send(HEADERS, 5, 7, raw.head())
+        assert raw.frames(DATA)[-1][0] == DATA, "the connection goes on"
+        raw.send(HEADERS, 5, 5, raw.head())
+        assert raw.frames(GOAWAY)[-1][-1][4:8] == struct.pack(">I", 1), "PROTOCOL_ERROR: numbers only grow"
