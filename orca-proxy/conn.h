@@ -444,6 +444,7 @@ void waiting_remove(struct worker *w, struct exchange *x);
 void waiting_next(struct worker *w, uint32_t service); /* an instance of the service has room for one */
 /* Whether requests wait for a service without endpoints now. */
 bool waiting_is_expected(struct worker *w, const struct table_service *s);
+void waiting_stop(struct worker *w);                                   /* no further table will come */
 void waiting_table_changed(struct worker *w, const struct table *old); /* old: NULL for the first one */
 
 /* leaving.c: what is in flight at an endpoint that has left the table */

@@ -386,6 +386,7 @@ static void begin_drain(struct worker *w) {
   w->listeners = NULL;
   client_drain(w);
   h2_drain(w);
+  waiting_stop(w);
 }
 
 static void begin_stop(struct worker *w) {
@@ -396,6 +397,7 @@ static void begin_stop(struct worker *w) {
   while (w->idle.idle_next != &w->idle)
     client_close(w, w->idle.idle_next);
   h2_drain(w);
+  waiting_stop(w);
 }
 
 static void dispatch(struct worker *w, struct sock *s, uint32_t events) {

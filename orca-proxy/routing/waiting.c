@@ -59,6 +59,16 @@ bool waiting_is_expected(struct worker *w, const struct table_service *s) {
   return !w->stopping && (s->wake || (state && w->now_ms < state->holds_until_ms));
 }
 
+static void run_all(struct worker *w, const struct service_state *state) {
+  for (struct exchange *x = state ? state->first_waiting : NULL; x; x = x->wait_next)
+    worker_again(w, x->client);
+}
+
+void waiting_stop(struct worker *w) {
+  for (size_t i = 0; w->waiting_count && i < w->table->service_count; i++)
+    run_all(w, state_of(w, w->table->services[i].id));
+}
+
 void waiting_table_changed(struct worker *w, const struct table *old) {
   for (size_t i = 0; old && i < old->service_count; i++) {
     const struct table_service *was = &old->services[i];
@@ -67,8 +77,7 @@ void waiting_table_changed(struct worker *w, const struct table *old) {
     if (!state || (now && now->replacing))
       continue;
     state->holds_until_ms = 0;
-    for (struct exchange *x = state->first_waiting; x; x = x->wait_next)
-      worker_again(w, x->client);
+    run_all(w, state);
   }
   /* A successor that never becomes ready must not make requests wait for good. */
   for (size_t i = 0; i < w->table->service_count; i++) {

@@ -1,4 +1,7 @@
 """What is in flight at an instance when it leaves the routes because its node has fallen silent, or because a successor waits for its end."""
+import resource
+import selectors
+import signal
 import socket
 import threading
 import time
@@ -127,17 +130,21 @@ def test_waiting_is_bounded_in_time():
         assert p.get().status == 503 and time.monotonic() - began >= 0.49, "the next replacement has its own time"
 
 
-def test_waiting_is_bounded_in_number():
-    with with_gateway(workers=1) as (p, g):
+def test_waiting_is_bounded_in_number_and_ends_with_the_proxy():
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    with with_gateway(workers=1) as (p, g), selectors.DefaultSelector() as answered:
         publish(g, 1, "replacing")
-        held = [sent(p, "GET") for _ in range(1000)]
-        assert p.get(host="other.test").status == 404
-        assert b"too many requests wait" in p.get().body
-        assert is_held(held[0])
-        publish(g, 2)
-        for w in held:
-            assert w.answer().status == 503
+        wires = [sent(p, "GET") for _ in range(1001)]
+        for w in wires:
+            answered.register(w.sock, selectors.EVENT_READ)
+        assert len(answered.select(20)) == 1
+        p.process.send_signal(signal.SIGINT)
+        answers = [w.answer() for w in wires]
+        assert {m.status for m in answers} == {503} and sum(b"too many requests wait" in m.body for m in answers) == 1
+        for w in wires:
             w.close()
+        p.process.wait(20)
 
 
 def streaming(wire, origin):
