@@ -52,19 +52,38 @@ static const uint8_t by_length[FIELD_NAME_MAX + 1][4] = {
     [21] = {FIELD_WS_VERSION},
 };
 
+/* Eight bytes at a time. The bit 0x20 makes a letter lower case; of the characters of a token, it turns no other into a letter, a digit or '-'. */
+static bool is_usual_spelling(struct span name, const char *text) {
+  uint64_t word, wanted;
+  for (size_t at = 0; name.len >= sizeof word; at += sizeof word) {
+    bool last = at + sizeof word >= name.len;
+    at = last ? name.len - sizeof word : at;
+    memcpy(&word, name.at + at, sizeof word);
+    memcpy(&wanted, text + at, sizeof wanted);
+    if ((word | UINT64_C(0x2020202020202020)) != wanted)
+      return false;
+    if (last)
+      return true;
+  }
+  return false;
+}
+
+static bool is_any_spelling(struct span name, const char *text) {
+  for (size_t i = 0; i < name.len; i++) {
+    uint8_t b = name.at[i];
+    b = b == '_' ? '-' : (b >= 'A' && b <= 'Z') ? (uint8_t)(b | 0x20) : b;
+    if (b != (uint8_t)text[i])
+      return false;
+  }
+  return true;
+}
+
 enum field_id field_id_of(struct span name) {
   if (name.len > FIELD_NAME_MAX)
     return FIELD_OTHER;
   for (const uint8_t *id = by_length[name.len]; *id; id++) {
     const char *text = field_names[*id].name;
-    size_t i = 0;
-    for (; i < name.len; i++) {
-      uint8_t b = name.at[i];
-      b = b == '_' ? '-' : (b >= 'A' && b <= 'Z') ? (uint8_t)(b | 0x20) : b;
-      if (b != (uint8_t)text[i])
-        break;
-    }
-    if (i == name.len)
+    if ((name.at[0] | 0x20) == text[0] && (is_usual_spelling(name, text) || is_any_spelling(name, text)))
       return (enum field_id) * id;
   }
   return FIELD_OTHER;

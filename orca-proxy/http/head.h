@@ -58,7 +58,7 @@ enum field_id {
 #undef X
       FIELD_ID_COUNT
 };
-/* '_' counts as '-': servers that convert fields to variables treat them alike, which attackers could use. */
+/* name: a token (RFC 9110 section 5.6.2). '_' counts as '-': servers that convert fields to variables treat them alike, which attackers could use. */
 enum field_id field_id_of(struct span name);
 
 struct head_field {

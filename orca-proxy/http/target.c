@@ -126,18 +126,6 @@ static bool normalise(struct span *path, uint8_t *room, const char **why) {
   return true;
 }
 
-/* True when the path has nothing to normalise: the common case, found in one pass. */
-static bool is_plain(struct span path) {
-  uint8_t before = 0;
-  for (size_t i = 0; i < path.len; i++) {
-    uint8_t c = path.at[i];
-    if (c == '%' || (c == '.' && before == '/'))
-      return false;
-    before = c;
-  }
-  return true;
-}
-
 /* RFC 9112 section 3.2.2: the target names the host, whatever Host says. */
 static bool absolute_form(struct target *t, struct span *rest, const char **why) {
   size_t scheme = 7;
@@ -177,16 +165,20 @@ static bool encode_high_bytes(struct span *text, uint8_t *room) {
   return true;
 }
 
-static bool check_characters(struct span *rest, uint8_t *room, const char **why) {
+/* *plain: the path has nothing to normalise, which is the common case. */
+static bool check_characters(struct span *rest, uint8_t *room, bool *plain, const char **why) {
   bool in_query = false, high = false;
+  *plain = true;
   for (size_t i = 0; i < rest->len; i++) {
     uint8_t c = rest->at[i];
-    if (c > '?' && c < 0x7f && c != '\\')
+    if ((c >= 'a' && c <= 'z') || (c >= '/' && c <= '='))
       continue;
     if (c == '#' || c <= 0x20 || c == 0x7f || (c == '\\' && !in_query)) {
       *why = "a character that may not stand in a request target";
       return false;
     }
+    if (!in_query && (c == '%' || (c == '.' && i && rest->at[i - 1] == '/')))
+      *plain = false;
     in_query |= c == '?';
     high |= c >= 0x80;
   }
@@ -213,14 +205,15 @@ bool target_parse(struct target *t, const struct head *h, uint8_t *room, const c
     *why = "the host is not a valid name";
     return false;
   }
-  if (!check_characters(&rest, room, why))
+  bool plain;
+  if (!check_characters(&rest, room, &plain, why))
     return false;
   const uint8_t *mark = rest.len ? memchr(rest.at, '?', rest.len) : NULL;
   t->path = (struct span){rest.at, mark ? (size_t)(mark - rest.at) : rest.len};
   t->query = mark ? (struct span){mark, (size_t)(rest.at + rest.len - mark)} : (struct span){NULL, 0};
   if (t->path.len == 0)
     t->path = SPAN("/");
-  return t->path.at[0] != '/' || is_plain(t->path) || normalise(&t->path, room, why);
+  return t->path.at[0] != '/' || plain || normalise(&t->path, room, why);
 }
 
 struct span target_strip(struct span path, size_t prefix_len) {
