@@ -207,7 +207,7 @@ static int write_rules(struct egress *e, struct buf *to, bool *ret_needed, struc
 static int list_table(const struct egress *e, struct buf *to, struct err *err) {
   char what[EGRESS_TABLE_SIZE + 16] = "table ip ";
   egress_table(e->a->core.cluster_id, what + strlen(what));
-  return nftables_list(what, to, err);
+  return nftables_list(e->a->bus, what, to, err);
 }
 
 /* A file says that the node needs the table: after a reboot it is made before any container starts. */
@@ -230,7 +230,7 @@ static bool remembered(const struct egress *e) {
 }
 
 static int replace(struct egress *e, struct buf *rules, struct err *err) {
-  if (nftables_run(buf_str(rules), err) < 0)
+  if (nftables_run(e->a->bus, buf_str(rules), err) < 0)
     return -1;
   buf_free(&e->rules);
   e->rules = *rules;
@@ -268,7 +268,7 @@ static int apply(struct egress *e, bool needed, struct err *err) {
     buf_reset(&rules);
     egress_table(e->a->core.cluster_id, table);
     buf_printf(&rules, "add table ip %s\ndelete table ip %s\n", table, table);
-    rc = nftables_run(buf_str(&rules), err);
+    rc = nftables_run(e->a->bus, buf_str(&rules), err);
     if (rc == 0) {
       remember(e, false);
       e->armed = false;
@@ -334,7 +334,7 @@ struct egress *egress_open(struct agent *a) {
   if (remembered(e)) { /* until the specs are known, limited containers reach nothing new, and what the last process allowed */
     int there = list_table(e, &listed, &err);
     egress_write(a->core.cluster_id, NULL, 0, &rules);
-    if (there < 0 || (there == 0 && nftables_run(buf_str(&rules), &err) < 0))
+    if (there < 0 || (there == 0 && nftables_run(e->a->bus, buf_str(&rules), &err) < 0))
       log_error("[service.egress] limits nothing", "error", err.msg);
     e->armed = there >= 0;
   }

@@ -87,12 +87,12 @@ static int list_tables(const struct network *network, bool v6, struct buf *liste
   char table[FIREWALL_NAME_SIZE + 16] = "table ip ";
   struct buf second = BUF_INIT(MAX_RULES);
   firewall_name(network->a->core.cluster_id, table + strlen(table));
-  int exists = nftables_list(table, listed, err);
+  int exists = nftables_list(network->a->bus, table, listed, err);
   if (exists <= 0 || !v6)
     return exists;
   strcpy(table, "table ip6 ");
   firewall_name(network->a->core.cluster_id, table + strlen(table));
-  exists = nftables_list(table, &second, err);
+  exists = nftables_list(network->a->bus, table, &second, err);
   buf_add(listed, second.data, second.len);
   buf_free(&second);
   return exists;
@@ -100,7 +100,7 @@ static int list_tables(const struct network *network, bool v6, struct buf *liste
 
 static int replace_rules(struct network *network, struct buf *rules, bool v6, struct err *err) {
   struct buf listed = BUF_INIT(MAX_RULES);
-  int exists = nftables_run(buf_str(rules), err) < 0 ? -1 : list_tables(network, v6, &listed, err);
+  int exists = nftables_run(network->a->bus, buf_str(rules), err) < 0 ? -1 : list_tables(network, v6, &listed, err);
   if (exists <= 0) {
     buf_free(&listed);
     return exists < 0 ? -1 : err_set(err, ERR_INTERNAL, "nft does not list the rules that were just made");
@@ -140,19 +140,19 @@ static void end_lists(const char *table, struct buf *lists) {
 static int compare_host_chains(struct network *network, const struct network_plan *plan, struct err *err) {
   struct buf commands = BUF_INIT(MAX_COMMANDS), listed = BUF_INIT(MAX_RULES);
   char name[FIREWALL_NAME_SIZE];
-  int changed = nftables_read(HOST_CHAINS_LIST, &listed, err);
+  int changed = nftables_read(network->a->bus, HOST_CHAINS_LIST, &listed, err);
   if (changed == 0) {
     network->host_chains = host_chains_find(plan, buf_str(&listed));
     firewall_name(network->a->core.cluster_id, name);
     host_chains_write_lists(&network->host_chains, &commands);
     end_lists(name, &commands);
     buf_reset(&listed);
-    changed = nftables_read(buf_str(&commands), &listed, err);
+    changed = nftables_read(network->a->bus, buf_str(&commands), &listed, err);
   }
   if (changed == 0) {
     buf_reset(&commands);
     host_chains_write_missing(&network->host_chains, buf_str(&listed), &commands);
-    changed = !commands.len ? 0 : nftables_run(buf_str(&commands), err) < 0 ? -1 : 1;
+    changed = !commands.len ? 0 : nftables_run(network->a->bus, buf_str(&commands), err) < 0 ? -1 : 1;
   }
   buf_free(&commands);
   buf_free(&listed);
@@ -176,7 +176,7 @@ static void restore_table(struct network *network) {
   firewall_name(network->a->core.cluster_id, name);
   if (!network->announced.subnet.prefix || !nftables_lacks_chain(name, FIREWALL_CHAIN))
     return;
-  if (nftables_run(buf_str(&network->rules), &err) < 0)
+  if (nftables_run(network->a->bus, buf_str(&network->rules), &err) < 0)
     log_warn("the private network's rules were removed, and are not back yet", "error", err.msg);
   else
     log_info("private network repaired", "firewall", "restored");

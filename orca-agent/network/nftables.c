@@ -8,14 +8,17 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "common/bus/bus.h"
 #include "common/subprocess.h"
 
 #define DEADLINE_MS 2000
 #define OUTPUT_MAX ((size_t)1 << 20)
 
 /* Returns the exit code. */
-static int run(const char *const *argv, const char *input, struct buf *output, struct err *err) {
+static int run(struct bus *bus, const char *const *argv, const char *input, struct buf *output, struct err *err) {
   struct subprocess nft;
+  if (bus)
+    bus_keep_alive(bus);
   if (subprocess_start(&nft, &(struct subprocess_options){.argv = argv, .input = input, .output_max = OUTPUT_MAX, .errors_too = true}, err) < 0)
     return err->sys_errno == ENOENT ? err_set(err, ERR_UNSUPPORTED, "there is no program nft on this node: install the package nftables") : -1;
   int status = subprocess_wait(&nft, DEADLINE_MS, output);
@@ -31,19 +34,19 @@ static int refused(struct buf *output, struct err *err) {
   return err_set(err, ERR_INTERNAL, "nft: %.*s", (int)strcspn(said, "\n"), said);
 }
 
-int nftables_run(const char *commands, struct err *err) {
+int nftables_run(struct bus *bus, const char *commands, struct err *err) {
   static const char *const argv[] = {"nft", "-f", "-", NULL};
   struct buf output = BUF_INIT(OUTPUT_MAX);
-  int code = run(argv, commands, &output, err);
+  int code = run(bus, argv, commands, &output, err);
   if (code > 0)
     code = refused(&output, err);
   buf_free(&output);
   return code;
 }
 
-int nftables_list(const char *what, struct buf *rules, struct err *err) {
+int nftables_list(struct bus *bus, const char *what, struct buf *rules, struct err *err) {
   const char *const argv[] = {"nft", "--stateless", "list", what, NULL};
-  int code = run(argv, "", rules, err);
+  int code = run(bus, argv, "", rules, err);
   if (code == 0)
     return 1;
   bool missing = code > 0 && strstr(buf_str(rules), strerror(ENOENT));
@@ -53,9 +56,9 @@ int nftables_list(const char *what, struct buf *rules, struct err *err) {
   return missing ? 0 : code;
 }
 
-int nftables_read(const char *commands, struct buf *listed, struct err *err) {
+int nftables_read(struct bus *bus, const char *commands, struct buf *listed, struct err *err) {
   static const char *const argv[] = {"nft", "--stateless", "-f", "-", NULL};
-  int code = run(argv, commands, listed, err);
+  int code = run(bus, argv, commands, listed, err);
   return code > 0 ? refused(listed, err) : code;
 }
 

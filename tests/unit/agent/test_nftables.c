@@ -43,12 +43,12 @@ static int end(void **state) {
 
 static void test_run(void **state) {
   struct err err = {0};
-  assert_int_equal(nftables_run("add table ip x\n", &err), -1);
+  assert_int_equal(nftables_run(NULL, "add table ip x\n", &err), -1);
   assert_string_equal(err.msg, "there is no program nft on this node: install the package nftables");
   put_nft(*state, "#!/bin/sh\nread -r line && [ \"$*$line\" = '-f -add table ip x' ]\n");
-  assert_int_equal(nftables_run("add table ip x\n", &err), 0);
+  assert_int_equal(nftables_run(NULL, "add table ip x\n", &err), 0);
   put_nft(*state, "#!/bin/sh\necho '/dev/stdin:1:1-3: Error: syntax error' >&2\necho 'ad table' >&2\nexit 1\n");
-  assert_int_equal(nftables_run("ad table ip x\n", &err), -1);
+  assert_int_equal(nftables_run(NULL, "ad table ip x\n", &err), -1);
   assert_string_equal(err.msg, "nft: /dev/stdin:1:1-3: Error: syntax error");
 }
 
@@ -56,13 +56,13 @@ static void test_list(void **state) {
   struct err err = {0};
   struct buf rules = BUF_INIT(1 << 20);
   put_nft(*state, "#!/bin/sh\necho \"$*\"\n");
-  assert_int_equal(nftables_list("table ip x", &rules, &err), 1);
+  assert_int_equal(nftables_list(NULL, "table ip x", &rules, &err), 1);
   assert_string_equal(buf_str(&rules), "--stateless list table ip x\n");
   buf_reset(&rules);
   put_nft(*state, "#!/bin/sh\necho 'Error: No such file or directory' >&2\nexit 1\n");
-  assert_int_equal(nftables_list("table ip x", &rules, &err), 0);
+  assert_int_equal(nftables_list(NULL, "table ip x", &rules, &err), 0);
   put_nft(*state, "#!/bin/sh\necho 'Operation not permitted (you must be root)' >&2\nexit 1\n");
-  assert_int_equal(nftables_list("table ip x", &rules, &err), -1);
+  assert_int_equal(nftables_list(NULL, "table ip x", &rules, &err), -1);
   assert_string_equal(err.msg, "nft: Operation not permitted (you must be root)");
   buf_free(&rules);
 }
