@@ -31,9 +31,12 @@ struct limit {
 
 /* ---- one group ---- */
 
+/* Only if it has another one: each write of a CPU quota refills it, so that writes in every round would lift the limit. */
 static int write_value(const char *group, const char *file, const char *value, struct err *err) {
-  char path[PATH_MAX];
+  char path[PATH_MAX], has[64];
   snprintf(path, sizeof path, "%.4000s/%.80s", group, file);
+  if (file_read_start(path, has, sizeof has) > 0 && strcspn(has, " \n") == strlen(value) && strncmp(has, value, strlen(value)) == 0)
+    return 0;
   int fd = open(path, O_WRONLY | O_CLOEXEC);
   int rc = fd < 0 || write(fd, value, strlen(value)) < 0 ? err_errno(err, errno, "/sys/fs/cgroup%s", path + strlen(BUILD_LIMITS_ROOT)) : 0;
   if (fd >= 0)
