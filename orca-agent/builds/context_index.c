@@ -62,7 +62,7 @@ static struct entry *find(const struct reader *r, const char *path) {
 /* ---- the archive ---- */
 
 static int damaged(struct err *err) {
-  return err_set(err, ERR_INVALID, "the build's files are not a complete, uncompressed tar archive");
+  return err_set(err, ERR_INVALID, "the build's files are not a complete tar archive, plain or with gzip");
 }
 
 static bool read_octal(const char *field, size_t len, uint64_t *ret) {

@@ -3,19 +3,25 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#define ZLIB_CONST
+#include <zlib.h>
 
 #include "common/alloc.h"
 #include "common/file.h"
 
 #define ARCHIVE_MAX ((size_t)1 << 30) /* masters send less */
+#define GZIP_ONLY (16 + MAX_WBITS)
 
 struct context_spool {
   char *path;
   int fd;
   size_t size;
+  bool is_gzip;
+  z_stream gzip;
   void *map; /* NULL until the archive is complete */
   struct context_index index;
 };
@@ -38,13 +44,42 @@ const char *context_spool_path(const struct context_spool *spool) {
   return spool->path;
 }
 
-int context_spool_add(struct context_spool *spool, const void *data, size_t len, struct err *err) {
+static int append(struct context_spool *spool, const void *data, size_t len, struct err *err) {
   if (len > ARCHIVE_MAX - spool->size)
     return err_set(err, ERR_TOO_LARGE, "the build's files have more than %zu MiB", ARCHIVE_MAX >> 20);
   if (file_write_all(spool->fd, data, len) < 0)
     return err_errno(err, errno, "the build's files can't be stored on the node");
   spool->size += len;
   return 0;
+}
+
+/* An archive that ends too early is noticed as a tar. */
+static int append_unpacked(struct context_spool *spool, const void *data, size_t len, struct err *err) {
+  uint8_t piece[32768];
+  z_stream *z = &spool->gzip;
+  z->next_in = data;
+  z->avail_in = (uInt)len;
+  do {
+    z->next_out = piece;
+    z->avail_out = sizeof piece;
+    int code = inflate(z, Z_NO_FLUSH);
+    if (code == Z_STREAM_END) /* another part may follow */
+      code = inflateReset(z);
+    if (code != Z_OK && code != Z_BUF_ERROR)
+      return err_set(err, ERR_INVALID, "the build's files are a damaged gzip archive");
+    if (append(spool, piece, sizeof piece - z->avail_out, err) < 0)
+      return -1;
+  } while (z->avail_in || !z->avail_out);
+  return 0;
+}
+
+int context_spool_add(struct context_spool *spool, const void *data, size_t len, struct err *err) {
+  if (!spool->size && !spool->is_gzip && len >= 2 && memcmp(data, "\x1f\x8b", 2) == 0) {
+    if (inflateInit2(&spool->gzip, GZIP_ONLY) != Z_OK)
+      return err_set(err, ERR_MEMORY, "no memory to unpack the build's files");
+    spool->is_gzip = true;
+  }
+  return spool->is_gzip ? append_unpacked(spool, data, len, err) : append(spool, data, len, err);
 }
 
 static void unmap(struct context_spool *spool) {
@@ -71,6 +106,8 @@ void context_spool_free(struct context_spool *spool) {
   if (!spool)
     return;
   unmap(spool);
+  if (spool->is_gzip)
+    inflateEnd(&spool->gzip);
   if (spool->fd >= 0)
     close(spool->fd);
   unlink(spool->path); /* else the next build does it */

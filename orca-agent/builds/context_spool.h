@@ -8,6 +8,7 @@
 struct context_spool;
 /* Replaces what an earlier build has left in the folder. */
 struct context_spool *context_spool_new(const char *folder, struct err *err);
+/* Takes the pieces of a tar archive, plain or with gzip. */
 int context_spool_add(struct context_spool *spool, const void *data, size_t len, struct err *err);
 const char *context_spool_path(const struct context_spool *spool); /* borrowed */
 /* Reads the file as it is now; after success, nothing may change it any more. The spool owns the result. */
