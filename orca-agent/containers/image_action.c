@@ -11,6 +11,7 @@
 #include "orca-agent/docker/docker_auth.h"
 #include "orca-agent/docker/docker_lines.h"
 #include "orca-agent/gateway/queries.h"
+#include "orca-agent/images/image_copies.h"
 #include "orca-agent/images/image_fetch.h"
 #include "orca-agent/wasm/wasm_image.h"
 
@@ -33,6 +34,16 @@ static void on_image(void *arg, const struct docker_reply *reply) {
   free(d);
 }
 
+/* An image from a node with the other image store has another id here. */
+static void on_image_by_id(void *arg, const struct docker_reply *reply) {
+  struct operation *d = arg;
+  char copy[IMAGE_ID_SIZE];
+  if (reply->code == ERR_NOT_FOUND && strcmp(image_copies_find(files_dir(d->a->files), d->act.name, copy), d->act.name) != 0)
+    docker_ask(d->a->docker, on_image, d, QUICK, NULL, "GET", "/images/%s/json", copy);
+  else
+    on_image(d, reply);
+}
+
 void image_action_inspect(struct agent *a, const struct agent_action *act) {
   struct image_ref ref;
   /* The name becomes part of a URL path: only valid ones are allowed. */
@@ -40,7 +51,8 @@ void image_action_inspect(struct agent *a, const struct agent_action *act) {
     operation_answer(a, act, AGENT_EV_IMAGE_INSPECTED, ERR_INVALID, "not a name of an image");
     return;
   }
-  docker_ask(a->docker, on_image, operation_new(a, act), QUICK, NULL, "GET", "/images/%s/json", act->name);
+  docker_ask(a->docker, image_ref_is_id(act->name) ? on_image_by_id : on_image, operation_new(a, act), QUICK, NULL, "GET", "/images/%s/json",
+             act->name);
 }
 
 struct pulling {
@@ -54,6 +66,8 @@ struct pulling {
   int64_t said_at;
   struct docker_auth login;
   struct image_ref ref; /* act.name, parsed; for an id, the name in the spec */
+  char pull_error[256];
+  enum err_code pull_code; /* of the failed pull of a digest that other nodes are asked for; ERR_NONE otherwise */
 };
 
 static void pull_end(struct pulling *p, enum err_code code, const char *why) {
@@ -102,49 +116,81 @@ static bool on_pull_data(void *arg, const uint8_t *data, size_t len) {
   return true;
 }
 
-static void on_pull_done(void *arg, const struct docker_reply *reply) {
-  struct pulling *p = arg;
-  if (reply->code != ERR_NONE)
-    pull_end(p, reply->code == ERR_CANCELLED ? ERR_INVALID : reply->code,
-             reply->code == ERR_CANCELLED ? "Docker's answer is not understood" : reply->message);
-  else if (p->pull.error[0])
-    pull_end(p, ERR_NOT_FOUND, p->pull.error);
-  else
-    pull_end(p, ERR_NONE, "");
-}
-
 static void on_fetched(void *arg, enum err_code code, const char *why) {
-  pull_end(arg, code, why);
+  struct pulling *p = arg;
+  char text[400];
+  if (code == ERR_NONE || p->pull_code == ERR_NONE) {
+    pull_end(p, code, why);
+    return;
+  }
+  snprintf(text, sizeof text, "%.250s; %.140s", p->pull_error, why);
+  pull_end(p, p->pull_code, text);
 }
 
 /* Another node says that the spec's name stands for an image of its own. It is believed only if the registry does not have that name. */
 static void on_registry_answer(void *arg, const struct docker_reply *reply) {
   struct pulling *p = arg;
-  p->login.why[0] = 0;
+  const char *at = strchr(p->act.name, '@');
+  if (!at)
+    p->login.why[0] = 0;
   if (p->a->closing)
     pull_end(p, ERR_CANCELLED, "the agent ends");
+  else if (reply->code == ERR_NONE && at)
+    on_fetched(p, ERR_DENIED, "the registry has this tag: if you have built the image yourself, give it another name");
   else if (reply->code == ERR_NONE)
     pull_end(p, ERR_DENIED,
              "another node has its own image with a name that the registry has too: write pull = \"always\", or give yours another name");
   else
-    image_fetch(p->a, p->act.name, on_fetched, p);
+    image_fetch(p->a, at ? at + 1 : p->act.name, on_fetched, p);
+}
+
+/* p->ref: the name in the spec. */
+static void ask_registry(struct pulling *p) {
+  char path[800];
+  const char *headers[] = {p->login.header, NULL};
+  snprintf(path, sizeof path, "/distribution/%s/%s:%s/json", p->ref.registry, p->ref.path, p->ref.tag);
+  docker_call(p->a->docker,
+              &(struct docker_options){.method = "GET", .path = path, .headers = headers, .timeout_ns = QUICK, .done = on_registry_answer, .arg = p});
+}
+
+/* The containerd image store gives an image that was built by hand a digest too, which no registry knows. */
+static void on_pull_failed(struct pulling *p, enum err_code code, const char *why) {
+  const char *name = p->a->closing ? NULL : agent_core_image_tag(&p->a->core, p->act.op);
+  if (!name || image_ref_parse(name, &p->ref) < 0) {
+    pull_end(p, code, why);
+    return;
+  }
+  loop_timer_cancel(p->a->loop, &p->idle);
+  p->pull_code = code;
+  snprintf(p->pull_error, sizeof p->pull_error, "%.255s", why);
+  ask_registry(p);
+}
+
+static void on_pull_done(void *arg, const struct docker_reply *reply) {
+  struct pulling *p = arg;
+  if (reply->code == ERR_CANCELLED)
+    pull_end(p, ERR_INVALID, "Docker's answer is not understood");
+  else if (reply->code != ERR_NONE)
+    on_pull_failed(p, reply->code, reply->message);
+  else if (p->pull.error[0])
+    on_pull_failed(p, ERR_NOT_FOUND, p->pull.error);
+  else
+    pull_end(p, ERR_NONE, "");
 }
 
 static void begin_pull(struct pulling *p) {
   struct agent *a = p->a;
   char name[600], escaped[1200], path[1600];
+  if (image_ref_is_id(p->act.name)) {
+    ask_registry(p);
+    return;
+  }
   snprintf(name, sizeof name, "%s/%s", p->ref.registry, p->ref.path);
   if (http_escape(name, escaped, sizeof escaped) < 0) {
     pull_end(p, ERR_INVALID, "the image's name is too long");
     return;
   }
   const char *headers[] = {p->login.header, NULL};
-  if (image_ref_is_id(p->act.name)) {
-    snprintf(path, sizeof path, "/distribution/%s:%s/json", name, p->ref.tag);
-    docker_call(a->docker, &(struct docker_options){
-                               .method = "GET", .path = path, .headers = headers, .timeout_ns = QUICK, .done = on_registry_answer, .arg = p});
-    return;
-  }
   snprintf(path, sizeof path, "/images/create?fromImage=%s&tag=%s", escaped, *p->ref.digest ? p->ref.digest : p->ref.tag);
   log_info("pulling", "image", p->act.name);
   p->call = docker_call(

@@ -318,9 +318,11 @@ Model__RestartPolicy agent_instance_restart(const struct agent_instance *i);
 bool agent_instance_stops_on_partition(const struct agent_instance *i);
 /* Returns a secret that the spec refers to and that is not set; NULL: none is missing. */
 const Model__SecretVersion *agent_instance_missing_secret(const struct agent_instance *i);
-/* "orca-CLUSTERID8-NODE.PROJECT.SERVICE.NUMBER[.SIDECAR]" */
 /* The image that the spec names, for an AGENT_ACT_IMAGE_PULL that runs; borrowed. NULL: no instance waits for it. */
 const char *agent_core_image_name(const struct agent_core *core, uint64_t op);
+/* The same where NAME@DIGEST is pulled, and the spec allows that another node has built it by hand. NULL otherwise. */
+const char *agent_core_image_tag(const struct agent_core *core, uint64_t op);
+/* "orca-CLUSTERID8-NODE.PROJECT.SERVICE.NUMBER[.SIDECAR]" */
 void agent_container_name(const struct agent_core *core, const struct agent_instance *i, char out[AGENT_NAME_MAX]);
 /* The Docker network of a spec's containers; "" for the host's network.
  * "orca-CLUSTERID8-PROJECT[.NETWORK]", "orca-CLUSTERID8-.NETWORK" for a network shared between projects: Docker chooses the subnet.

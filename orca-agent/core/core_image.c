@@ -2,7 +2,7 @@
  * use the same image.
  *
  *   given (resolved before)   look; missing: look for the digest as an id (a local image whose tag has moved on, on the containerd image store),
- *                             pull NAME@digest; a local id is fetched from a node that has it
+ *                             pull NAME@digest; a local id, or a digest that no registry has, is fetched from a node that has it
  *   always, forced            pull, look (a local build may stand in, unless the spec itself says always)
  *   if-absent                 look; missing: pull, look
  *   never                     look */
@@ -75,12 +75,31 @@ bool agent_image_wanted(const struct agent_core *core, const struct agent_image 
   return image->op_id != 0;
 }
 
-const char *agent_core_image_name(const struct agent_core *core, uint64_t op) {
+/* Returns an instance that waits for the operation, and its image; NULL: there is none. */
+static const struct agent_instance *waiting_for(const struct agent_core *core, uint64_t op, const struct agent_image **ret_image) {
   for (size_t m = 0; m < core->image_count; m++)
     for (size_t n = 0; core->images[m]->op_id == op && n < core->count; n++)
-      if (agent_image_is_of(core->images[m], core->instances[n]))
-        return PB_STR(core->instances[n]->assigned->revision->spec->image);
+      if (agent_image_is_of(core->images[m], core->instances[n])) {
+        *ret_image = core->images[m];
+        return core->instances[n];
+      }
   return NULL;
+}
+
+const char *agent_core_image_name(const struct agent_core *core, uint64_t op) {
+  const struct agent_image *image;
+  const struct agent_instance *i = waiting_for(core, op, &image);
+  return i ? PB_STR(i->assigned->revision->spec->image) : NULL;
+}
+
+const char *agent_core_image_tag(const struct agent_core *core, uint64_t op) {
+  const struct agent_image *image;
+  const struct agent_instance *i = waiting_for(core, op, &image);
+  if (!i || !image->given || !strstr(image->ref, "@sha256:"))
+    return NULL;
+  const Model__ServiceSpec *spec = i->assigned->revision->spec;
+  bool only_from_registry = strchr(PB_STR(spec->image), '@') || (spec->has_pull && spec->pull == MODEL__PULL_POLICY__PULL_ALWAYS);
+  return only_from_registry ? NULL : PB_STR(spec->image);
 }
 
 static void request(struct agent_step *s, struct agent_image *image, enum agent_action_kind kind) {
@@ -126,8 +145,9 @@ static void on_ready(struct agent_step *s, struct agent_image *image, const stru
   image->state = AGENT_IMAGE_READY;
   image->failure.failures = 0;
   agent_copy(image->health, sizeof image->health, ev->image_health);
+  bool is_id = image_ref_is_id(image->ref); /* the image may have another one in this node's image store */
   if (image->given) {
-    agent_copy(image->run, sizeof image->run, image->by_id ? ev->image_id : image->ref);
+    agent_copy(image->run, sizeof image->run, image->by_id || is_id ? ev->image_id : image->ref);
     return;
   }
   /* An image can have several digests, and the masters take only the one that the spec names. */
@@ -143,7 +163,7 @@ static void on_ready(struct agent_step *s, struct agent_image *image, const stru
   agent_copy(act->container, sizeof act->container, image->sidecar);
   act->number = image->revision;
   act->created_ms = image->created_ms;
-  agent_copy(act->name, sizeof act->name, image->run);
+  agent_copy(act->name, sizeof act->name, is_id ? image->ref : image->run);
 }
 
 /* The containerd image store gives local builds a digest as well, equal to the image's id. */
@@ -177,11 +197,11 @@ static void on_inspected(struct agent_step *s, struct agent_image *image, const 
     on_failed(s, image, ev->text);
   } else if (image->fallback) {
     on_failed(s, image, image->error);
-  } else if (image->pulled) {
-    on_failed(s, image, "the image is not there after its pull");
   } else if (image->given && !image->by_id && strstr(image->ref, "@sha256:")) {
     image->by_id = true;
     request(s, image, AGENT_ACT_IMAGE_INSPECT);
+  } else if (image->pulled) {
+    on_failed(s, image, "the image is not there after its pull");
   } else if (image->policy == MODEL__PULL_POLICY__PULL_NEVER) {
     on_failed(s, image, "the image is not on this node, and pull = \"never\"");
   } else {

@@ -10,8 +10,10 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/file.h"
 #include "common/json.h"
 #include "common/list.h"
+#include "common/log.h"
 #include "orca-agent/docker/docker_lines.h"
 #include "orca-agent/docker/docker_parse.h"
 
@@ -370,15 +372,25 @@ static void read_events(struct docker *d) {
   d->ops->up(d->ops_arg, d->engine.version);
 }
 
+/* Docker does not say where containerd keeps the images. */
+static void find_images(struct docker_engine *engine) {
+  char config[16384]; /* `root` comes before its first table */
+  if (file_read_start(DOCKER_CONTAINERD_CONFIG, config, sizeof config) < 0 && errno != ENOENT && engine->containerd_store)
+    log_warn("containerd's default folder is taken for that of the images", "file", DOCKER_CONTAINERD_CONFIG, "error", strerror(errno));
+  docker_engine_containerd(config, engine);
+}
+
 static void on_info(void *arg, const struct docker_reply *reply) {
   struct docker *d = arg;
   struct err err;
-  if (reply->code != ERR_NONE)
+  if (reply->code != ERR_NONE) {
     contact_failed(d, reply->message);
-  else if (docker_engine_info(reply->json, &d->engine, &err) < 0)
+  } else if (docker_engine_info(reply->json, &d->engine, &err) < 0) {
     refused(d, &err);
-  else
+  } else {
+    find_images(&d->engine);
     read_events(d);
+  }
 }
 
 static void on_version(void *arg, const struct docker_reply *reply) {

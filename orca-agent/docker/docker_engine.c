@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/json.h"
+#include "common/toml/toml.h"
 
 /* "1.41" → 41; 0: not a version of the Engine API. */
 static unsigned minor_of(const char *text) {
@@ -44,6 +45,7 @@ int docker_engine_info(const json_t *info, struct docker_engine *engine, struct 
   snprintf(engine->root, sizeof engine->root, "%s", json_text(info, "DockerRootDir"));
   engine->systemd_groups = strcmp(json_text(info, "CgroupDriver"), "systemd") == 0;
   engine->containerd_store = false;
+  engine->image_root[0] = 0;
   json_each(pair, json_object_get(info, "DriverStatus")) {
     engine->containerd_store |= strstr(json_as_text(json_array_get(pair, 1)), "io.containerd.snapshotter") != NULL;
   }
@@ -65,4 +67,14 @@ int docker_engine_info(const json_t *info, struct docker_engine *engine, struct 
   if (!slash || sscanf(slash, "/%9u.%9u%n", &engine->root_uid, &gid, &end) != 2 || slash[end])
     return err_set(err, ERR_UNSUPPORTED, "Docker remaps users (userns-remap), and its root folder %.100s does not say to which", root);
   return 0;
+}
+
+void docker_engine_containerd(const char *config, struct docker_engine *engine) {
+  if (!engine->containerd_store)
+    return;
+  struct toml_doc *doc = toml_parse(config, strlen(config), NULL, NULL);
+  const struct toml_value *root = toml_get(toml_root(doc), "root");
+  bool is_set = root && root->type == TOML_STRING && *root->string.data == '/';
+  snprintf(engine->image_root, sizeof engine->image_root, "%.255s", is_set ? root->string.data : "/var/lib/containerd");
+  toml_free(doc);
 }

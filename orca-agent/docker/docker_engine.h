@@ -20,6 +20,7 @@ struct docker_engine {
   uint32_t root_uid;
   char root[256];        /* the folder of its data */
   bool containerd_store; /* containerd keeps the images, outside of `root` */
+  char image_root[256];  /* containerd's folder then; "" otherwise */
   bool systemd_groups;   /* systemd manages the containers' control groups */
 };
 
@@ -27,5 +28,8 @@ struct docker_engine {
 int docker_engine_version(const json_t *version, struct docker_engine *engine, struct err *err);
 /* Evaluates GET /info. Fails for a rootless engine. */
 int docker_engine_info(const json_t *info, struct docker_engine *engine, struct err *err);
+/* Sets image_root, after docker_engine_info(). config: the text of DOCKER_CONTAINERD_CONFIG; "": there is none. */
+#define DOCKER_CONTAINERD_CONFIG "/etc/containerd/config.toml"
+void docker_engine_containerd(const char *config, struct docker_engine *engine);
 
 #endif

@@ -7,6 +7,7 @@
 #include "common/crypto/crypto.h"
 #include "common/log.h"
 #include "orca-agent/gateway/gateway_rpc.h"
+#include "orca-agent/images/image_copies.h"
 
 #define TIMEOUT (30 * NS_PER_SEC)
 #define LOGIN_TIMEOUT (5 * NS_PER_SEC) /* the pull waits for it */
@@ -112,5 +113,6 @@ static void deliver_needed(const struct query *q, Node__Reply *reply, const stru
 }
 
 void needed_query(struct agent *a, Node__FindNeeded *what, cleaner_needed_fn *done, void *arg) {
+  image_copies_name(files_dir(a->files), what);
   ask(a->gateway, CALL(FIND_NEEDED, .find_needed = what), TIMEOUT, (struct query){NODE__REPLY__BODY_NEEDED, deliver_needed, arg, .needed = done});
 }

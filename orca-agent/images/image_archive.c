@@ -7,6 +7,7 @@
 
 #define BLOCK 512u
 #define TEXT_MAX ((size_t)4 << 20)
+#define BLOB_MAX ((size_t)1 << 20) /* a larger one is a layer */
 #define DIGITS "0123456789"
 #define COUNT(list) (sizeof(list) / sizeof *(list))
 
@@ -21,7 +22,7 @@ static const struct {
 } entries[] = {
     {"manifest.json", '0', ARCHIVE_MANIFEST},
     {"repositories", '0', ARCHIVE_REPOSITORIES},
-    {"#.json", '0', ARCHIVE_OPAQUE},
+    {"#.json", '0', ARCHIVE_CONFIG},
     {"#/", '5', ARCHIVE_OPAQUE},
     {"#/VERSION", '0', ARCHIVE_OPAQUE},
     {"#/json", '0', ARCHIVE_OPAQUE},
@@ -32,7 +33,7 @@ static const struct {
     {"oci-layout", '0', ARCHIVE_OPAQUE},
     {"blobs/", '5', ARCHIVE_OPAQUE},
     {"blobs/sha256/", '5', ARCHIVE_OPAQUE},
-    {"blobs/sha256/#", '0', ARCHIVE_OPAQUE},
+    {"blobs/sha256/#", '0', ARCHIVE_BLOB},
     /* before an entry of 8 GiB or more */
     {"#/PaxHeaders.0/layer.tar", 'x', ARCHIVE_PAX},
     {"blobs/sha256/PaxHeaders.0/#", 'x', ARCHIVE_PAX},
@@ -44,6 +45,7 @@ void image_archive_init(struct image_archive *archive) {
 
 void image_archive_fini(struct image_archive *archive) {
   buf_free(&archive->text);
+  image_ids_fini(&archive->ids);
 }
 
 static int refuse(struct err *err, const char *what) {
@@ -61,14 +63,6 @@ static bool matches(const char *text, const char *pattern) {
 
 /* ---- entries that could name images ---- */
 
-/* Go takes keys in any case, so none may be there but these. keys: ends with NULL. */
-static bool has_only(const json_t *object, const char *const *keys) {
-  size_t known = 0;
-  for (; *keys; keys++)
-    known += json_object_get(object, *keys) != NULL;
-  return json_is_object(object) && known == json_object_size(object);
-}
-
 static bool is_manifest(const json_t *json) {
   const json_t *image = json_array_get(json, 0), *tags = json_object_get(image, "RepoTags");
   const char *config = json_text(image, "Config");
@@ -77,7 +71,7 @@ static bool is_manifest(const json_t *json) {
     if (!path || !(matches(path, "#/layer.tar") || matches(path, "blobs/sha256/#")))
       return false;
   }
-  return json_array_size(json) == 1 && has_only(image, (const char *const[]){"Config", "RepoTags", "Layers", "LayerSources", NULL}) &&
+  return json_array_size(json) == 1 && image_json_has_only(image, (const char *const[]){"Config", "RepoTags", "Layers", "LayerSources", NULL}) &&
          (matches(config, "#.json") || matches(config, "blobs/sha256/#")) && !json_array_size(tags);
 }
 
@@ -88,8 +82,9 @@ static bool has_name(const json_t *json) {
 
 static bool is_index(const json_t *json) {
   const json_t *list = json_object_get(json, "manifests"), *image = json_array_get(list, 0);
-  return has_only(json, (const char *const[]){"schemaVersion", "mediaType", "manifests", "annotations", NULL}) && json_array_size(list) == 1 &&
-         has_only(image, (const char *const[]){"mediaType", "digest", "size", "platform", "annotations", NULL}) && !has_name(json) &&
+  return image_json_has_only(json, (const char *const[]){"schemaVersion", "mediaType", "manifests", "annotations", NULL}) &&
+         json_array_size(list) == 1 &&
+         image_json_has_only(image, (const char *const[]){"mediaType", "digest", "size", "platform", "annotations", NULL}) && !has_name(json) &&
          !has_name(image);
 }
 
@@ -115,18 +110,41 @@ static bool read_pax(struct image_archive *a) {
   return true;
 }
 
-static int end_entry(struct image_archive *a, struct err *err) {
-  json_t *json = a->entry == ARCHIVE_PAX ? NULL : json_loadb(buf_str(&a->text), a->text.len, JSON_REJECT_DUPLICATES, NULL);
-  bool ok = !buf_failed(&a->text);
-  if (a->entry == ARCHIVE_PAX)
-    ok = ok && read_pax(a);
-  else if (a->entry == ARCHIVE_MANIFEST)
-    a->has_manifest = ok = ok && is_manifest(json);
-  else if (a->entry == ARCHIVE_INDEX)
-    ok = ok && is_index(json);
+/* Up to version 24 Docker writes the configuration as DIGEST.json, and no manifest with a digest. */
+static void note_config(struct image_archive *a) {
+  char id[IMAGE_ID_SIZE];
+  image_id_of(buf_str(&a->text), a->text.len, id);
+  a->is_ambiguous |= *a->config != 0;
+  if (memcmp(a->header, strchr(id, ':') + 1, 64) == 0)
+    memcpy(a->config, id, sizeof id);
   else
-    ok = ok && json_is_object(json) && !json_object_size(json);
+    a->is_ambiguous = true;
+}
+
+static bool read_json(struct image_archive *a) {
+  json_t *json = json_loadb(buf_str(&a->text), a->text.len, JSON_REJECT_DUPLICATES, NULL);
+  bool ok;
+  if (a->entry == ARCHIVE_MANIFEST) {
+    a->is_ambiguous |= !matches(json_text(json_array_get(json, 0), "Config"), "#.json");
+    a->has_manifest = ok = is_manifest(json);
+  } else if (a->entry == ARCHIVE_INDEX) {
+    a->is_ambiguous = true;
+    ok = is_index(json);
+  } else {
+    ok = json_is_object(json) && !json_object_size(json);
+  }
   json_decref(json);
+  return ok;
+}
+
+static int end_entry(struct image_archive *a, struct err *err) {
+  bool ok = !buf_failed(&a->text);
+  if (ok && a->entry == ARCHIVE_BLOB)
+    image_ids_add_blob(&a->ids, buf_str(&a->text), a->text.len);
+  else if (ok && a->entry == ARCHIVE_CONFIG)
+    note_config(a);
+  else if (ok)
+    ok = a->entry == ARCHIVE_PAX ? read_pax(a) : read_json(a);
   buf_free(&a->text);
   a->text = BUF_INIT(TEXT_MAX);
   a->entry = ARCHIVE_OPAQUE;
@@ -167,7 +185,7 @@ static int begin_entry(struct image_archive *a, struct err *err) {
   bool has_content = type == '0' || type == 'x';
   if (i == COUNT(entries) || (a->left && !has_content) || !matches(link, type == '2' ? "../#/layer.tar" : "") || (a->after_pax && type != '0'))
     return refuse(err, "it has an unknown entry");
-  a->entry = entries[i].entry;
+  a->entry = entries[i].entry == ARCHIVE_BLOB && a->left > BLOB_MAX ? ARCHIVE_OPAQUE : entries[i].entry;
   a->after_pax = type == 'x';
   a->pax_size = 0;
   a->padded = (a->left + BLOCK - 1) / BLOCK * BLOCK;
@@ -201,4 +219,9 @@ int image_archive_check(struct image_archive *a, const uint8_t *data, size_t len
 
 int image_archive_check_end(const struct image_archive *a, struct err *err) {
   return a->ended ? 0 : refuse(err, "its end is missing");
+}
+
+bool image_archive_has(const struct image_archive *a, const char *wanted, const char *loaded) {
+  /* For an archive without an index containerd writes the manifest itself, of the only configuration. */
+  return image_ids_match(&a->ids, wanted, loaded) || (!a->is_ambiguous && strcmp(a->config, wanted) == 0);
 }

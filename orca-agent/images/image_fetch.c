@@ -2,16 +2,23 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/image_ref.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "orca-agent/docker/docker_lines.h"
 #include "orca-agent/gateway/gateway_rpc.h"
 #include "orca-agent/images/image_archive.h"
+#include "orca-agent/images/image_copies.h"
+
+#define LOADED "Loaded image ID: "
 
 struct fetch {
+  struct agent *a;
+  char id[IMAGE_ID_SIZE], loaded[IMAGE_ID_SIZE]; /* what is wanted, and what Docker has made of the archive */
   struct bus_call *stream;
   struct docker_call *load;
   struct docker_lines lines;
@@ -39,7 +46,9 @@ static void end(struct fetch *f, enum err_code code, const char *why) {
 static bool on_line(void *arg, const char *text, size_t len) {
   struct fetch *f = arg;
   json_t *json = docker_parse_json(text, len);
-  const char *error = json_text_or_null(json, "error");
+  const char *error = json_text_or_null(json, "error"), *said = json_text(json, "stream");
+  if (strncmp(said, LOADED, strlen(LOADED)) == 0)
+    snprintf(f->loaded, sizeof f->loaded, "%.71s", said + strlen(LOADED));
   if (error)
     snprintf(f->error, sizeof f->error, "%.290s", error);
   json_decref(json);
@@ -53,12 +62,19 @@ static bool on_answer(void *arg, const uint8_t *data, size_t len) {
 
 static void on_loaded(void *arg, const struct docker_reply *reply) {
   struct fetch *f = arg;
+  struct err err;
   f->load = NULL;
   log_info("an image was taken from another node", "bytes", log_u64(f->bytes), "error", f->error[0] ? f->error : NULL);
   if (reply->code != ERR_NONE)
     end(f, reply->code, reply->message);
+  else if (f->error[0])
+    end(f, ERR_INTERNAL, f->error);
+  else if (!image_ref_is_id(f->loaded) || !image_archive_has(&f->archive, f->id, f->loaded))
+    end(f, ERR_DENIED, "another node has sent a different image");
+  else if (image_copies_add(files_dir(f->a->files), f->id, f->loaded, &err) < 0)
+    end(f, err.code, err.msg);
   else
-    end(f, f->error[0] ? ERR_INTERNAL : ERR_NONE, f->error);
+    end(f, ERR_NONE, "");
 }
 
 static void on_room(void *arg) {
@@ -114,7 +130,8 @@ void image_fetch(struct agent *a, const char *id, image_fetch_fn *done, void *ar
   struct fetch *f = xcalloc(1, sizeof *f);
   Node__FetchImage fetch = NODE__FETCH_IMAGE__INIT;
   Node__Call call = NODE__CALL__INIT;
-  *f = (struct fetch){.lines = DOCKER_LINES_INIT, .done = done, .arg = arg};
+  *f = (struct fetch){.a = a, .lines = DOCKER_LINES_INIT, .done = done, .arg = arg};
+  snprintf(f->id, sizeof f->id, "%.71s", id);
   image_archive_init(&f->archive);
   fetch.image = (char *)(uintptr_t)id;
   call.body_case = NODE__CALL__BODY_FETCH_IMAGE;

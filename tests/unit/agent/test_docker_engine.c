@@ -78,8 +78,23 @@ static void test_json_with_any_bytes(void **state) {
   assert_null(docker_parse_json("{\"a\":", 5));
 }
 
+static void test_containerds_folder_has_the_images_of_its_store(void **state) {
+  struct docker_engine engine = {0};
+  struct err err;
+  (void)state;
+  assert_int_equal(info_gives("{\"DriverStatus\":[[\"driver-type\",\"io.containerd.snapshotter.v1\"]]}", &engine, &err), 0);
+  docker_engine_containerd("version = 2\nroot = '/srv/images'\n[plugins]\nroot = \"/cut off", &engine);
+  assert_string_equal(engine.image_root, "/srv/images");
+  docker_engine_containerd("#root = '/srv/images'\n[plugins]\nroot = '/other'\n", &engine);
+  assert_string_equal(engine.image_root, "/var/lib/containerd");
+  assert_int_equal(info_gives("{}", &engine, &err), 0);
+  docker_engine_containerd("root = '/srv/images'\n", &engine);
+  assert_string_equal(engine.image_root, "");
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test(test_containerds_folder_has_the_images_of_its_store),
       cmocka_unit_test(test_api_versions),
       cmocka_unit_test(test_users),
       cmocka_unit_test(test_json_with_any_bytes),

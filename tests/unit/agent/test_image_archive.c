@@ -120,12 +120,97 @@ static void an_archive_needs_its_manifest_and_its_end(void **state) {
   assert_false(passes(&tar));
 }
 
+/* ---- ids in the two image stores ---- */
+
+#define CONFIG "{\"rootfs\":{}}"
+#define OTHER "sha256:" HEX
+
+struct id {
+  char text[IMAGE_ID_SIZE];
+};
+
+static struct id add_blob(struct buf *tar, const char *before, const char *refers_to, const char *after) {
+  char content[600];
+  struct id id;
+  snprintf(content, sizeof content, "%s%s%s", before, refers_to, after);
+  image_id_of(content, strlen(content), id.text);
+  add(tar, "blobs/sha256/" HEX, '0', content); /* names prove nothing */
+  return id;
+}
+
+static bool has(const struct buf *tar, const char *wanted, const char *loaded) {
+  struct image_archive archive;
+  struct err err;
+  image_archive_init(&archive);
+  assert_int_equal(image_archive_check(&archive, tar->data, tar->len, &err), 0);
+  bool ret = image_archive_has(&archive, wanted, loaded);
+  image_archive_fini(&archive);
+  return ret;
+}
+
+static void an_image_is_recognised_by_the_id_of_the_other_store(void **state) {
+  (void)state;
+  struct buf tar = BUF_INIT(65536);
+  struct id config = add_blob(&tar, CONFIG, "", "");
+  struct id manifest = add_blob(&tar, "{\"schemaVersion\":2,\"layers\":[],\"config\":{\"size\":13,\"digest\":\"", config.text, "\"}}");
+  struct id index = add_blob(&tar, "{\"manifests\":[{\"digest\":\"" OTHER "\"},{\"digest\":\"", manifest.text, "\"}]}");
+  assert_true(has(&tar, config.text, config.text));
+  assert_true(has(&tar, manifest.text, config.text));
+  assert_true(has(&tar, index.text, config.text));
+  assert_true(has(&tar, config.text, manifest.text));
+  assert_false(has(&tar, config.text, index.text)); /* Docker may choose its other manifest */
+  assert_false(has(&tar, config.text, OTHER));
+  assert_false(has(&tar, manifest.text, OTHER));
+  assert_false(has(&tar, OTHER, config.text));
+  buf_free(&tar);
+}
+
+static void a_manifest_with_two_readings_proves_nothing(void **state) {
+  static const char *const ends[] = {"\"},\"Config\":{\"digest\":\"" OTHER "\"}}", "\"},\"config\":{\"digest\":\"" OTHER "\"}}",
+                                     "\",\"Digest\":\"" OTHER "\"}}", "\"},\"manifests\":[{\"digest\":\"" OTHER "\"}]}"};
+  (void)state;
+  for (size_t n = 0; n < sizeof ends / sizeof *ends; n++) {
+    struct buf tar = BUF_INIT(65536);
+    struct id config = add_blob(&tar, CONFIG, "", "");
+    struct id manifest = add_blob(&tar, "{\"config\":{\"digest\":\"", config.text, ends[n]);
+    assert_false(has(&tar, config.text, manifest.text));
+    buf_free(&tar);
+  }
+}
+
+/* An archive as Docker writes it up to version 24, with a further entry. */
+static bool older_archive_has(const char *name, const char *text) {
+  struct buf tar = BUF_INIT(65536);
+  char id[IMAGE_ID_SIZE], file[100], manifest[200];
+  image_id_of(CONFIG, strlen(CONFIG), id);
+  snprintf(file, sizeof file, "%s.json", id + strlen("sha256:"));
+  snprintf(manifest, sizeof manifest, "[{\"Config\":\"%s\"}]", file);
+  add(&tar, file, '0', CONFIG);
+  add(&tar, "manifest.json", '0', manifest);
+  add(&tar, name ? name : file, '0', text);
+  bool ret = has(&tar, id, OTHER);
+  buf_free(&tar);
+  return ret;
+}
+
+static void without_an_index_the_only_configuration_counts(void **state) {
+  (void)state;
+  assert_true(older_archive_has(HEX "/layer.tar", "layer"));
+  assert_false(older_archive_has(NULL, "{}"));
+  assert_false(older_archive_has(HEX ".json", "{}"));
+  assert_false(older_archive_has("manifest.json", "[{\"Config\":\"blobs/sha256/" HEX "\"}]"));
+  assert_false(older_archive_has("index.json", "{\"manifests\":[{\"digest\":\"" OTHER "\"}]}"));
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(one_image_without_names_passes),
       cmocka_unit_test(names_and_further_images_are_refused),
       cmocka_unit_test(what_docker_could_read_otherwise_is_refused),
       cmocka_unit_test(an_archive_needs_its_manifest_and_its_end),
+      cmocka_unit_test(an_image_is_recognised_by_the_id_of_the_other_store),
+      cmocka_unit_test(a_manifest_with_two_readings_proves_nothing),
+      cmocka_unit_test(without_an_index_the_only_configuration_counts),
   };
   return cmocka_run_group_tests_name("image_archive", tests, NULL, NULL);
 }

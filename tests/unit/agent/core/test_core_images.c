@@ -87,10 +87,57 @@ static void test_a_local_image_without_its_tag_is_found_by_its_digest(void **sta
   end();
 }
 
+static uint64_t not_found(const char *name, enum agent_action_kind next, const char *next_name) {
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_INSPECTED, .op = asked(AGENT_ACT_IMAGE_INSPECT, name)->op, .code = ERR_NOT_FOUND, .text = ""});
+  return asked(next, next_name)->op;
+}
+
+static void test_a_digest_from_another_node_arrives_without_its_name(void **state) {
+  (void)state;
+  want("app:1", "app@" HASH);
+  not_found("app@" HASH, AGENT_ACT_IMAGE_INSPECT, HASH);
+  uint64_t op = not_found(HASH, AGENT_ACT_IMAGE_PULL, "app@" HASH);
+  assert_string_equal(agent_core_image_tag(&rig.core, op), "app:1");
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_PULLED, .op = op});
+  op = not_found("app@" HASH, AGENT_ACT_IMAGE_INSPECT, HASH);
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_INSPECTED, .op = op, .image_id = OTHER});
+  assert_string_equal(run(), OTHER);
+  end();
+}
+
+static void test_a_digest_in_the_spec_comes_from_its_registry_only(void **state) {
+  (void)state;
+  want("app@" HASH, "app@" HASH);
+  not_found("app@" HASH, AGENT_ACT_IMAGE_INSPECT, HASH);
+  uint64_t op = not_found(HASH, AGENT_ACT_IMAGE_PULL, "app@" HASH);
+  assert_null(agent_core_image_tag(&rig.core, op));
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_PULLED, .op = op});
+  op = not_found("app@" HASH, AGENT_ACT_IMAGE_INSPECT, HASH);
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_INSPECTED, .op = op, .code = ERR_NOT_FOUND, .text = ""});
+  assert_int_equal(rig.core.images[0]->state, AGENT_IMAGE_FAILED);
+  end();
+}
+
+static void test_an_image_runs_by_its_local_id_and_is_reported_by_the_clusters(void **state) {
+  (void)state;
+  want("orca.internal/shop/api:1@" HASH, NULL);
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_INSPECTED, .op = asked(AGENT_ACT_IMAGE_INSPECT, HASH)->op, .image_id = OTHER});
+  assert_string_equal(run(), OTHER);
+  asked(AGENT_ACT_RESOLVED, HASH);
+  end();
+  want("app:1", HASH);
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_INSPECTED, .op = asked(AGENT_ACT_IMAGE_INSPECT, HASH)->op, .image_id = OTHER});
+  assert_string_equal(run(), OTHER);
+  end();
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_local_latest_stands_in_for_a_failed_pull),
       cmocka_unit_test(test_a_local_image_without_its_tag_is_found_by_its_digest),
+      cmocka_unit_test(test_a_digest_from_another_node_arrives_without_its_name),
+      cmocka_unit_test(test_a_digest_in_the_spec_comes_from_its_registry_only),
+      cmocka_unit_test(test_an_image_runs_by_its_local_id_and_is_reported_by_the_clusters),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
