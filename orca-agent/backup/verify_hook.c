@@ -10,6 +10,7 @@
 #include "common/spec/spec.h"
 #include "orca-agent/backup/backup_container.h"
 #include "orca-agent/docker/docker_frames.h"
+#include "orca-agent/images/image_copies.h"
 
 #define PIDS_MAX 1024
 #define QUICK (60 * NS_PER_SEC)
@@ -118,10 +119,12 @@ static json_t *mounts(const struct verify_hook *h) {
 static json_t *container(const struct verify_hook *h) {
   const Model__ServiceBackup *rules = h->task->rules;
   json_int_t memory = (json_int_t)sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE) / 2; /* a hook may start a database */
-  return json_pack("{s:s, s:[s], s:o, s:s, s:{s:s}, s:{s:o, s:s, s:[s], s:I, s:I, s:i}}", "Image", PB_STR(h->task->image), "Entrypoint",
-                   rules->verify_hook[0], "Cmd", json_strings(rules->verify_hook + 1, rules->n_verify_hook - 1), "User", PB_STR(h->task->user),
-                   "Labels", AGENT_LABEL_CLUSTER, h->a->core.cluster_id, "HostConfig", "Mounts", mounts(h), "NetworkMode", "none", "SecurityOpt",
-                   "no-new-privileges", "Memory", memory, "MemorySwap", memory, "PidsLimit", PIDS_MAX);
+  char copy[IMAGE_ID_SIZE];
+  const char *image = image_copies_find(files_dir(h->a->files), PB_STR(h->task->image), copy);
+  return json_pack("{s:s, s:[s], s:o, s:s, s:{s:s}, s:{s:o, s:s, s:[s], s:I, s:I, s:i}}", "Image", image, "Entrypoint", rules->verify_hook[0], "Cmd",
+                   json_strings(rules->verify_hook + 1, rules->n_verify_hook - 1), "User", PB_STR(h->task->user), "Labels", AGENT_LABEL_CLUSTER,
+                   h->a->core.cluster_id, "HostConfig", "Mounts", mounts(h), "NetworkMode", "none", "SecurityOpt", "no-new-privileges", "Memory",
+                   memory, "MemorySwap", memory, "PidsLimit", PIDS_MAX);
 }
 
 static void on_old_removed(void *arg, const struct docker_reply *reply) {

@@ -16,6 +16,7 @@
 #include "common/log.h"
 #include "common/socket_address.h"
 #include "orca-agent/exec/exec_request.h"
+#include "orca-agent/images/image_copies.h"
 #include "orca-agent/replies.h"
 
 #define PIECE ((size_t)32 << 10)
@@ -259,10 +260,12 @@ static int connect_port(struct pipe_session *s, const struct agent_instance *i, 
 }
 
 /* "/containers/ID/archive?path=…", or "/images/ID/get". */
-static int write_url(const struct agent_instance *i, const Node__StartExec *m, struct buf *to, struct err *err) {
+static int write_url(const struct agent *a, const struct agent_instance *i, const Node__StartExec *m, struct buf *to, struct err *err) {
   char escaped[3 * 4096 + 1];
   if (m->image) {
-    buf_printf(to, "/images/%s/get", m->image);
+    /* A copy in the classic store has lost the manifest by which the receiver would recognise it. */
+    char copy[IMAGE_ID_SIZE];
+    buf_printf(to, "/images/%s/get", docker_engine(a->docker)->containerd_store ? image_copies_find(files_dir(a->files), m->image, copy) : m->image);
     return image_ref_is_id(m->image) ? 0 : err_set(err, ERR_INVALID, "an image is asked for by its id");
   }
   if (*m->path != '/' || http_escape(m->path, escaped, sizeof escaped) < 0)
@@ -277,7 +280,7 @@ static int connect_docker(struct pipe_session *s, const struct agent_instance *i
   docker_api_prefix(s->all->a->docker, api);
   s->in_head = true;
   buf_printf(&s->out, "%s %s", s->kind == TO_PATH ? "PUT" : "GET", api);
-  if (write_url(i, m, &s->out, err) < 0)
+  if (write_url(s->all->a, i, m, &s->out, err) < 0)
     return -1;
   buf_printf(&s->out, " HTTP/1.%d\r\nHost: docker\r\n%s\r\n", s->kind == TO_PATH,
              s->kind == TO_PATH ? "Content-Type: application/x-tar\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n" : "");

@@ -57,7 +57,7 @@ static void check_disks(struct node_checks *c) {
   char store[PATH_MAX];
   snprintf(store, sizeof store, "%.4000s/store", a->daemon->config.state_dir);
   const char *paths[DISKS] = {*engine->root ? engine->root : "/var/lib/docker", a->daemon->config.state_dir, store,
-                              engine->containerd_store ? "/var/lib/containerd" : NULL};
+                              *engine->image_root ? engine->image_root : NULL};
   const char *full = NULL;
   unsigned most = 0;
   for (size_t i = 0; i < DISKS; i++) {

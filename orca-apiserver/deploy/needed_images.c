@@ -49,6 +49,8 @@ static void add_name(struct api_smap *map, const char *name, size_t index) {
 static void mark_image(struct search *s, const char *name, uint8_t mark) {
   char text[NAME_MAX_LEN];
   uintptr_t at = name && *name && spelling(name, text) ? (uintptr_t)api_smap_get(&s->names, text) : 0;
+  if (!at && name && strchr(name, '@')) /* a copy from another node has no name */
+    at = (uintptr_t)api_smap_get(&s->names, strchr(name, '@') + 1);
   if (at)
     s->marks[at - 1] |= mark;
 }

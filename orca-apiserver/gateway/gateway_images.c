@@ -30,8 +30,10 @@ static void transfer_free(struct transfer *t) {
 
 /* ---- who may have it ---- */
 
+/* In the containerd image store the digest of NAME@DIGEST is the id. */
 static bool is_image(const char *name, const char *id) {
-  return strcmp(image_ref_is_built(name) ? strchr(name, '@') + 1 : name, id) == 0;
+  const char *at = strchr(name, '@');
+  return strcmp(at ? at + 1 : name, id) == 0;
 }
 
 static bool runs_image(const struct api_cache *cache, const Model__Instance *one, const char *id) {
