@@ -244,6 +244,20 @@ static json_t *endpoint(const struct agent_core *core, const struct agent_instan
   return json_pack("{s:o}", "Aliases", aliases);
 }
 
+/* In the private network Docker must not know the names: it would answer with the instances of this node only. */
+static json_t *private_endpoint(const struct agent_core *core, const struct agent_instance *i, const char *network, bool *ok) {
+  char text[NETWORK_V6_TEXT_SIZE];
+  if (!i->fixed_address)
+    return json_object();
+  overlay_print_address(i->fixed_address, text);
+  json_t *addresses = json_pack("{s:s}", "IPv4Address", text);
+  if (agent_network_has_v6(core, network) && !agent_instance_spec(i)->egress) {
+    network_v6_print(core->cluster_id, (struct overlay_range){i->fixed_address, 32}, text);
+    put(addresses, "IPv6Address", json_string(text), ok);
+  }
+  return json_pack("{s:o}", "IPAMConfig", addresses);
+}
+
 static json_t *host_config(const struct agent_core *core, const struct agent_instance *i, const Model__ServiceSpec *spec,
                            const struct agent_container_source *from, const char *network, json_t *bindings, bool *ok) {
   json_t *hc = json_object(), *device_list = json_array();
@@ -301,8 +315,7 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
     put(root, "Hostname", json_sprintf("%.40s-%" PRIu64, i->service, i->number), &ok);
     json_t *endpoints = json_object();
     struct overlay_range range;
-    /* In the private network Docker must not know the names: it would answer with the instances of this node only. */
-    json_t *own = agent_network_subnet(core, network, &range) ? json_object() : endpoint(core, i, spec, &ok);
+    json_t *own = agent_network_subnet(core, network, &range) ? private_endpoint(core, i, network, &ok) : endpoint(core, i, spec, &ok);
     if (spec->egress) { /* the firewall knows the container by it; older engines want it outside of the endpoint */
       char mac[EGRESS_MAC_SIZE];
       egress_mac(i->id, mac);

@@ -53,6 +53,7 @@ struct agent_container {
   char network[AGENT_NAME_MAX];              /* the network it was created on */
   char address[46];                          /* on that network; "" when it has none */
   char address6[46];                         /* likewise, when the network has IPv6 too */
+  uint32_t fixed_address;                    /* the one that it gets at every start; 0: Docker chooses */
   char joined[AGENT_CONTAINER_ID];           /* the container whose network name space it shares; "" when it has its own */
   uint32_t volumes[AGENT_CONTAINER_VOLUMES]; /* checksums of the names of its named volumes */
   size_t volume_count;

@@ -83,6 +83,9 @@ struct agent_instance {
   bool queued;            /* waits until a create or start may run */
   uint64_t queued_at;
 
+  uint32_t fixed_address;   /* of its containers in the private network; 0: none */
+  bool fixed_address_taken; /* by a container that is not an instance's */
+
   bool past_restored; /* the status reported by an earlier process was restored, or there was none */
   bool checked;       /* the assigned spec is valid */
   bool prepared, recreate, gone;
@@ -332,6 +335,8 @@ void agent_network_name(const struct agent_core *core, const Model__ServiceSpec 
 bool agent_network_awaits_subnet(const struct agent_core *core, const Model__ServiceSpec *spec);
 /* The subnet of a Docker network, by its name. Returns false when Docker chooses one. */
 bool agent_network_subnet(const struct agent_core *core, const char *name, struct overlay_range *ret);
+/* Returns whether the network exists, and has IPv6 addresses too. */
+bool agent_network_has_v6(const struct agent_core *core, const char *name);
 /* The network with a subnet chosen by Docker that containers of this spec join too, because others of the same project still use it. NULL: none. */
 const struct agent_network *agent_network_before_overlay(const struct agent_core *core, const Model__ServiceSpec *spec);
 /* Returns whether the container joined the named network only because older ones used it. */

@@ -121,6 +121,7 @@ void agent_instance_listed(struct agent_step *s, struct agent_instance *i, const
     clear_container(i);
   agent_copy(i->c.id, sizeof i->c.id, found->id);
   agent_copy(i->c.network, sizeof i->c.network, found->network);
+  i->fixed_address = found->fixed_address;
   i->c.state = AGENT_C_UNKNOWN;
   i->c.detailed = false;
 }
@@ -154,6 +155,7 @@ static void on_inspected(struct agent_step *s, struct agent_instance *i, const s
   struct agent_container before = i->c;
   i->c = *c;
   i->c.detailed = true;
+  i->fixed_address = c->fixed_address;
   bool new_run = c->started_ns != before.started_ns || strcmp(c->id, before.id) != 0;
   bool began = agent_instance_is_job(i) && agent_instance_is_of_assigned(i) && !i->ran &&
                c->started_ns; /* the job's container has started, even if the start request failed */
@@ -246,6 +248,7 @@ static void on_started(struct agent_step *s, struct agent_instance *i, const str
     s->core->compare_at = s->now.mono_ns + NS_PER_SEC;
   /* Docker keeps a container that failed to start, with its error: remove and create it again. */
   i->recreate = true;
+  i->fixed_address_taken = strstr(ev->text, "Address already in use") != NULL; /* a port's error has it in lower case */
   int64_t at = s->now.wall_ms * NS_PER_MS, handled = past_time(s, i->exit_handled_ns);
   i->exit_handled_ns = at > handled ? at : handled;
   if (ev->code == ERR_BUSY) { /* by that second network, which is no failure of the instance */

@@ -288,6 +288,7 @@ static void create(struct agent_step *s, struct agent_instance *i) {
   if (!acquire_slot(s, i))
     return;
   i->prepared = false; /* valid for one container only: secrets are not kept, and volumes may be removed */
+  agent_network_fix_address(s->core, i, name);
   begin_op(s, i, AGENT_OP_CREATE);
 }
 

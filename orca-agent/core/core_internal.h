@@ -85,6 +85,8 @@ struct agent_network *agent_network_for(struct agent_step *s, const char *name, 
 void agent_network_reconcile(struct agent_step *s, struct agent_network *network);
 void agent_networks_listed(struct agent_step *s, const struct agent_event *ev);
 void agent_network_event(struct agent_step *s, const struct agent_event *ev);
+/* Sets fixed_address for the instance's next container on this network. */
+void agent_network_fix_address(const struct agent_core *core, struct agent_instance *i, const char *name);
 void agent_networks_remove_unused(struct agent_step *s);
 /* Returns whether the container's network has a subnet that this node does not route and guard (any more): it must not start there. */
 bool agent_network_is_unguarded(const struct agent_core *core, const char *name);

@@ -104,6 +104,47 @@ bool agent_network_is_joined_too(const struct agent_core *core, const struct age
   return strcmp(before, name) == 0;
 }
 
+/* ---- addresses of containers ---- */
+
+#define ADDRESSES_MAX ((UINT32_C(1) << (32 - OVERLAY_PREFIX_MIN)) / OVERLAY_NODES / OVERLAY_NETWORKS) /* of one network on one node */
+
+bool agent_network_has_v6(const struct agent_core *core, const char *name) {
+  for (size_t n = 0; n < core->network_count; n++)
+    if (strcmp(core->networks[n]->name, name) == 0)
+      return core->networks[n]->v6;
+  return false;
+}
+
+static void mark_used(bool used[ADDRESSES_MAX], struct overlay_range range, uint32_t address) {
+  if (address - range.address < ADDRESSES_MAX)
+    used[address - range.address] = true;
+}
+
+/* Routes and names on all nodes lead to addresses, and only a master changes them: so an instance keeps its address when its container, Docker or
+ * the machine restarts. Addresses are taken from the end of the subnet, since Docker gives other containers those from its beginning. */
+void agent_network_fix_address(const struct agent_core *core, struct agent_instance *i, const char *name) {
+  bool used[ADDRESSES_MAX] = {false};
+  struct overlay_range range;
+  struct in_addr in;
+  uint32_t before = i->fixed_address;
+  bool taken = i->fixed_address_taken;
+  i->fixed_address = 0;
+  i->fixed_address_taken = false;
+  if (!agent_network_subnet(core, name, &range))
+    return;
+  for (size_t n = 0; n < core->count; n++) {
+    mark_used(used, range, core->instances[n]->fixed_address);
+    if (inet_pton(AF_INET, core->instances[n]->c.address, &in) == 1)
+      mark_used(used, range, ntohl(in.s_addr));
+  }
+  /* The first two are the subnet's and the bridge's, the last one is for broadcasts. */
+  uint32_t hosts = (UINT32_MAX >> range.prefix) - 2, at = before - range.address - 2;
+  uint32_t first = at < hosts ? at + hosts - taken : 2 * hosts - 1;
+  for (uint32_t n = 0; n < hosts && !i->fixed_address; n++)
+    if (!used[2 + (first - n) % hosts])
+      i->fixed_address = range.address + 2 + (first - n) % hosts;
+}
+
 /* ---- life ---- */
 
 struct agent_network *agent_network_for(struct agent_step *s, const char *name, const char *project) {

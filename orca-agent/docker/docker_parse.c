@@ -1,5 +1,6 @@
 #include "orca-agent/docker/docker_parse.h"
 
+#include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -141,6 +142,9 @@ static void read_network(const json_t *networks, const char *mode, struct agent_
     copy_whole(c->network, sizeof c->network, name);
     if (strspn(address, "0123456789abcdefABCDEF.:") == strlen(address))
       copy_whole(c->address, sizeof c->address, address);
+    struct in_addr fixed;
+    if (inet_pton(AF_INET, json_text(json_object_get(value, "IPAMConfig"), "IPv4Address"), &fixed) == 1)
+      c->fixed_address = ntohl(fixed.s_addr);
     address = json_text(value, "GlobalIPv6Address");
     if (*c->address && strspn(address, "0123456789abcdefABCDEF:") == strlen(address))
       copy_whole(c->address6, sizeof c->address6, address);

@@ -1,4 +1,5 @@
 /* Which network a container is on: with the private network of all nodes, without it, and while a project moves from one to the other. */
+#include "orca-agent/core/core_internal.h"
 #include "tests/unit/agent/core/core_rig.h"
 
 #define BEFORE "orca-cluster0-shop"
@@ -179,8 +180,42 @@ static void test_a_second_network_of_its_name_is_waited_out(void **state) {
   rig_finish();
 }
 
+/* The address that the instance's next container would get. */
+static const char *next_address(struct agent_instance *i, const char *network) {
+  static char text[16];
+  agent_network_fix_address(&rig.core, i, network);
+  overlay_print_address(i->fixed_address, text);
+  return text;
+}
+
+static void test_an_instance_keeps_an_address_that_no_other_has(void **state) {
+  (void)state;
+  rig_begin(3, false);
+  rig_come_up();
+  overlay(7, OVERLAY_SUBNET, "");
+  rig_want(API, 1, 1);
+  rig_want(STORES, 1, 1);
+  rig_assign_all();
+  rig_run_for(5);
+  struct agent_instance *api = agent_core_find(&rig.core, "shop/api.1"), *db = agent_core_find(&rig.core, "shop/db.1");
+  api->fixed_address = db->fixed_address = 0;
+  assert_string_equal(next_address(api, WITHIN), "10.65.7.254");
+  assert_string_equal(next_address(db, WITHIN), "10.65.7.253");
+  assert_string_equal(next_address(api, BEFORE), "0.0.0.0");
+  assert_string_equal(next_address(db, WITHIN), "10.65.7.253"); /* though a higher one is free now */
+  strcpy(api->c.address, "10.65.7.252");                        /* given by Docker */
+  db->fixed_address_taken = true;
+  assert_string_equal(next_address(db, WITHIN), "10.65.7.251");
+  db->fixed_address = 0x0a410702;
+  db->fixed_address_taken = true;
+  assert_string_equal(next_address(db, WITHIN), "10.65.7.254");
+  assert_string_equal(next_address(db, "orca-cluster0--10.65.8.0-shop.back"), "10.65.8.254");
+  rig_finish();
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test(test_an_instance_keeps_an_address_that_no_other_has),
       cmocka_unit_test(test_a_container_waits_for_its_subnet),
       cmocka_unit_test(test_a_project_moves_with_its_rollouts),
       cmocka_unit_test(test_without_its_network_a_container_is_made_again),
