@@ -76,7 +76,7 @@ def test_a_project_moves_with_its_rollouts(machines):
     n1.send(*overlay(machines))
     n1.send("assign", "shop", "web", 1, 1, 1, "run")
     web = n1.running("shop/web.1")
-    assert web == "10.65.1.2" and not before.startswith("10.")
+    assert web == "10.65.1.254" and not before.startswith("10.")
     assert n1.running("shop/old.1") == before, "it was not replaced"
     # The new one has an address on both networks and is found by name; what it sends elsewhere leaves by the new one.
     found = n1.inside("shop/old.1", "/bin/busybox", "nslookup", "web", "127.0.0.11").stdout.decode()
@@ -302,5 +302,5 @@ def test_a_node_that_boots_without_a_master(network):
     lines = n1.sh("journalctl -b -o cat -u orca-agent").splitlines()
     at = {text: next(n for n, line in enumerate(lines) if text in line) for text in ("private network set up", "instance.started")}
     assert at["private network set up"] < at["instance.started"], "rules come before containers"
-    assert wait_for(lambda: answers(n2, "shop/web.2", "10.65.1.2") or answers(n2, "shop/web.2", "10.65.1.3"), 10)
-    assert not answers(n2, "blog/web.2", "10.65.1.2") and not answers(n2, "blog/web.2", "10.65.1.3")
+    assert wait_for(lambda: answers(n2, "shop/web.2", "10.65.1.254") or answers(n2, "shop/web.2", "10.65.1.253"), 10)
+    assert not answers(n2, "blog/web.2", "10.65.1.254") and not answers(n2, "blog/web.2", "10.65.1.253")
