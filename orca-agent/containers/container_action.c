@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/log.h"
+#include "common/overlay/local_network.h"
 #include "common/spec/daemon_ports.h"
 #include "common/spec/spec.h"
 #include "orca-agent/containers/agent_secrets.h"
@@ -130,6 +131,23 @@ static int check_ports(const struct agent *a, const Model__ServiceSpec *spec, st
   return daemon_ports_check(&a->daemon->config, a->core.cluster, spec, &key, err) < 0 ? err_context(err, "%s", key) : 0;
 }
 
+/* Leaves *ret as it is where the network has no such bridge here: it is older than `local_dns`, or Docker runs in a virtual machine. */
+static int find_local_dns(const struct agent *a, const Model__ServiceSpec *spec, uint32_t *ret, struct err *err) {
+  char name[SPEC_NETWORK_MAX];
+  struct local_bridge *bridges;
+  size_t count;
+  spec_network_name(spec, a->core.cluster, name);
+  if (!a->daemon->config.local_dns || !*name)
+    return 0;
+  if (local_bridges_read(a->core.cluster_id, &bridges, &count, err) < 0)
+    return -1;
+  for (size_t n = 0; n < count; n++)
+    if (bridges[n].network == local_network_number(name))
+      *ret = bridges[n].address;
+  free(bridges);
+  return 0;
+}
+
 static void do_create(struct agent *a, const struct agent_action *act) {
   const struct agent_instance *i = agent_core_find(&a->core, act->instance);
   const Model__ServiceSpec *spec = i ? agent_instance_spec(i) : NULL;
@@ -139,7 +157,8 @@ static void do_create(struct agent *a, const struct agent_action *act) {
     return;
   }
   struct err err;
-  if (check_ports(a, spec, &err) < 0) {
+  uint32_t local_dns = 0;
+  if (check_ports(a, spec, &err) < 0 || find_local_dns(a, spec, &local_dns, &err) < 0) {
     operation_answer(a, act, AGENT_EV_DONE, err.code, err.msg);
     return;
   }
@@ -155,7 +174,7 @@ static void do_create(struct agent *a, const struct agent_action *act) {
   if (host_sources(a, i, spec, sources, &err) == 0)
     body = agent_container_json(&a->core, i,
                                 &(struct agent_container_source){image->run, node_listen_address(&a->daemon->config), sources, secrets, secrets_dir,
-                                                                 image->health, files_dir(a->files)},
+                                                                 image->health, files_dir(a->files), local_dns},
                                 &err);
   agent_secrets_drop(a, act->instance);
   free_strings(sources, spec->n_mounts);

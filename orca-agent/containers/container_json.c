@@ -8,6 +8,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
+#include "common/overlay/local_network.h"
 #include "orca-agent/assets/assets.h"
 #include "common/spec/spec.h"
 #include "orca-agent/network/device_names.h"
@@ -244,8 +245,8 @@ static json_t *endpoint(const struct agent_core *core, const struct agent_instan
   return json_pack("{s:o}", "Aliases", aliases);
 }
 
-/* In the private network Docker must not know the names: it would answer with the instances of this node only. */
-static json_t *private_endpoint(const struct agent_core *core, const struct agent_instance *i, const char *network, bool *ok) {
+/* Where the proxy answers, Docker must not know the names: it would answer with the containers of this node, ready or not. */
+static json_t *unnamed_endpoint(const struct agent_core *core, const struct agent_instance *i, const char *network, bool *ok) {
   char text[NETWORK_V6_TEXT_SIZE];
   if (!i->fixed_address)
     return json_object();
@@ -274,9 +275,10 @@ static json_t *host_config(const struct agent_core *core, const struct agent_ins
   devices(spec, device_list, ok);
   resources(spec, hc, device_list, ok);
   put(hc, "Devices", device_list, ok);
-  if (!instance && agent_network_subnet(core, network, &range)) { /* the node's proxy finds services on all nodes */
+  uint32_t resolver = agent_network_subnet(core, network, &range) ? overlay_node_address(core->overlay.subnet, core->overlay.node) : from->local_dns;
+  if (!instance && resolver) { /* the node's proxy finds the ready instances on all nodes */
     char address[16];
-    overlay_print_address(overlay_node_address(core->overlay.subnet, core->overlay.node), address);
+    overlay_print_address(resolver, address);
     put(hc, "Dns", json_pack("[s]", address), ok);
     /* Any option replaces all of the node's, and this one is the resolvers' default. With an `ndots` of any value, Docker would not forward names
      * without a dot. Only together with Dns: else Docker 20.10 looks for the node's loopback resolver inside the container. */
@@ -315,7 +317,8 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
     put(root, "Hostname", json_sprintf("%.40s-%" PRIu64, i->service, i->number), &ok);
     json_t *endpoints = json_object();
     struct overlay_range range;
-    json_t *own = agent_network_subnet(core, network, &range) ? private_endpoint(core, i, network, &ok) : endpoint(core, i, spec, &ok);
+    json_t *own =
+        agent_network_subnet(core, network, &range) || from->local_dns ? unnamed_endpoint(core, i, network, &ok) : endpoint(core, i, spec, &ok);
     if (spec->egress) { /* the firewall knows the container by it; older engines want it outside of the endpoint */
       char mac[EGRESS_MAC_SIZE];
       egress_mac(i->id, mac);
@@ -379,7 +382,8 @@ static void overlay_options(const struct agent_core *core, struct overlay_range 
   put(options, "com.docker.network.bridge.trusted_host_interfaces", json_string(device), ok);
 }
 
-json_t *agent_network_json(const struct agent_core *core, const char *name, const char *project, const char *node_address) {
+json_t *agent_network_json(const struct agent_core *core, const char *name, const char *project, const struct node_config *config) {
+  const char *node_address = node_listen_address(config);
   struct overlay_range range;
   bool ok = true, in_overlay = agent_network_subnet(core, name, &range);
   json_t *options =
@@ -389,6 +393,11 @@ json_t *agent_network_json(const struct agent_core *core, const char *name, cons
                            core->cluster_id, AGENT_LABEL_NODE, core->node, AGENT_LABEL_PROJECT, project);
   if (in_overlay)
     overlay_options(core, range, root, options, &ok);
+  if (config->local_dns) {
+    char bridge[LOCAL_BRIDGE_NAME_SIZE];
+    local_bridge_name(core->cluster_id, local_network_number(agent_network_in_cluster(core, name)), bridge);
+    put(options, "com.docker.network.bridge.name", json_string(bridge), &ok);
+  }
   put(root, "Options", options, &ok);
   return whole_or_null(root, ok);
 }

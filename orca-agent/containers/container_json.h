@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "common/err.h"
+#include "common/spec/node_config.h"
 #include "orca-agent/core/core.h"
 
 struct agent_container_source {
@@ -16,12 +17,13 @@ struct agent_container_source {
   const char *secrets_dir;      /* host path of its secret files */
   const char *health;           /* AGENT_LABEL_HEALTH */
   const char *files_dir;        /* where assets are; NULL: the spec has none */
+  uint32_t local_dns;           /* where the proxy answers on a network that is not part of the private one; 0: Docker does */
 };
 /* Returns NULL and sets *err when the spec cannot be converted (an unresolved ${…}, an invalid port, a path that is not UTF-8). */
 json_t *agent_container_json(const struct agent_core *core, const struct agent_instance *i, const struct agent_container_source *from,
                              struct err *err);
 /* The body of POST /networks/NAME/connect, which gives the container the names of its service there. */
 json_t *agent_network_join_json(const struct agent_core *core, const struct agent_instance *i, const char *container);
-json_t *agent_network_json(const struct agent_core *core, const char *name, const char *project, const char *node_address);
+json_t *agent_network_json(const struct agent_core *core, const char *name, const char *project, const struct node_config *config);
 
 #endif

@@ -107,7 +107,7 @@ static void on_network_created(void *arg, const struct docker_reply *reply) {
 
 void network_action_create(struct agent *a, const struct agent_action *act) {
   docker_ask(a->docker, on_network_created, operation_new(a, act), CREATE_TIMEOUT,
-             agent_network_json(&a->core, act->name, act->project, node_listen_address(&a->daemon->config)), "POST", "/networks/create");
+             agent_network_json(&a->core, act->name, act->project, &a->daemon->config), "POST", "/networks/create");
 }
 
 static void on_network_removed(void *arg, const struct docker_reply *reply) {

@@ -335,6 +335,8 @@ void agent_network_name(const struct agent_core *core, const Model__ServiceSpec 
 bool agent_network_awaits_subnet(const struct agent_core *core, const Model__ServiceSpec *spec);
 /* The subnet of a Docker network, by its name. Returns false when Docker chooses one. */
 bool agent_network_subnet(const struct agent_core *core, const char *name, struct overlay_range *ret);
+/* Returns the part of the name of a network with a subnet chosen by Docker that spec_network_name() has given. */
+const char *agent_network_in_cluster(const struct agent_core *core, const char *name);
 /* Returns whether the network exists, and has IPv6 addresses too. */
 bool agent_network_has_v6(const struct agent_core *core, const char *name);
 /* The network with a subnet chosen by Docker that containers of this spec join too, because others of the same project still use it. NULL: none. */

@@ -37,6 +37,12 @@ static void name_before_overlay(const struct agent_core *core, const char *in_cl
   snprintf(out, AGENT_NAME_MAX, "orca-%s-%.200s", core->cluster8, in_cluster);
 }
 
+const char *agent_network_in_cluster(const struct agent_core *core, const char *name) {
+  char start[AGENT_NAME_MAX];
+  name_before_overlay(core, "", start);
+  return name + strnlen(name, strlen(start));
+}
+
 void agent_network_name(const struct agent_core *core, const Model__ServiceSpec *spec, char out[AGENT_NAME_MAX]) {
   char in_cluster[SPEC_NETWORK_MAX], address[16];
   spec_network_name(spec, core->cluster, in_cluster);

@@ -7,6 +7,7 @@
 #include "common/daemon/fdstore.h"
 #include "common/log.h"
 #include "orca-proxy/control/control_internal.h"
+#include "orca-proxy/dns/dns_bridges.h"
 
 #define PORT 53
 #define STORED "dns" /* the socket's name in systemd */
@@ -84,12 +85,31 @@ static int open_server(struct control *c, uint32_t address, struct err *err) {
   return 0;
 }
 
+static void on_open_again(void *arg) {
+  control_dns_follow(arg);
+}
+
+static void follow_bridges(struct control *c) {
+  const struct dns_server_options options = {.port = PORT, .udp_socket = -1, .resolv_conf = RESOLV_CONF, .view = view, .arg = c};
+  struct err err;
+  if (!c->dns.bridges)
+    c->dns.bridges = dns_bridges_open(c->loop, c->daemon->config.cluster_id, &options, on_open_again, &err);
+  int rc = c->dns.bridges ? dns_bridges_follow(c->dns.bridges, &err) : -1;
+  set_fault(c, rc < 0 ? err.msg : "");
+  if (rc != 0)
+    loop_timer_in(c->loop, &c->dns.again, OPEN_AGAIN);
+}
+
 void control_dns_follow(struct control *c) {
   struct err err;
   struct dns_view at = {0};
   bool inside = find_node(c, &at.subnet, &at.node);
   uint32_t address = inside ? overlay_node_address(at.subnet, at.node) : 0;
   loop_timer_cancel(c->loop, &c->dns.again);
+  if (c->daemon->config.local_dns) {
+    follow_bridges(c);
+    return;
+  }
   c->dns.view = at;
   if (address != c->dns.address) {
     close_server(c);
@@ -102,10 +122,6 @@ void control_dns_follow(struct control *c) {
     loop_timer_in(c->loop, &c->dns.again, OPEN_AGAIN);
 }
 
-static void on_open_again(void *arg) {
-  control_dns_follow(arg);
-}
-
 void control_dns_init(struct control *c) {
   c->dns.again = (struct loop_timer){.cb = on_open_again, .arg = c};
   c->dns.adopted = -1;
@@ -114,6 +130,8 @@ void control_dns_init(struct control *c) {
 void control_dns_close(struct control *c) {
   loop_timer_cancel(c->loop, &c->dns.again);
   close_server(c);
+  dns_bridges_close(c->dns.bridges);
+  c->dns.bridges = NULL;
   close_adopted(c);
   control_dns_routes_changed(c);
 }

@@ -45,8 +45,9 @@ struct control_dns {
   struct dns_server *server; /* NULL: there is no private network, or the port is in use */
   uint32_t address;          /* where it answers; 0: nowhere */
   struct dns_view view;
-  struct dns_names *names; /* of the current routes; NULL: not sorted yet */
-  char fault[256];         /* why it does not answer, reported with acknowledgements; "" without an error */
+  struct dns_bridges *bridges; /* NULL without `local_dns` */
+  struct dns_names *names;     /* of the current routes; NULL: not sorted yet */
+  char fault[256];             /* why it does not answer, reported with acknowledgements; "" without an error */
   struct loop_timer again;
 };
 

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "common/bus/pb.h"
+#include "common/overlay/local_network.h"
 
 struct name {
   const char *text;
@@ -76,15 +77,20 @@ static bool is_wanted(const struct search *s, const struct dns_instance *i) {
   return !s->wanted->has_port || i->port == s->wanted->port;
 }
 
+static bool is_on_network(const struct dns_wanted *wanted, uint32_t address) {
+  uint32_t node, network;
+  if (wanted->is_local)
+    return local_subnet_has(wanted->subnet, address);
+  return overlay_find(wanted->subnet, address, &node, &network) && network == wanted->network;
+}
+
 /* Leaves out instances that are not on the network (yet): containers of it don't reach them. */
 static void add_endpoints(struct search *s, const Node__Route *route) {
   for (size_t n = 0; n < route->n_endpoints && s->count < s->size; n++) {
     const Model__Endpoint *e = route->endpoints[n];
     const char *dot = strrchr(PB_STR(e->instance), '.');
     struct in_addr in;
-    uint32_t node, network;
-    if (inet_pton(AF_INET, PB_STR(e->address), &in) != 1 || !overlay_find(s->wanted->subnet, ntohl(in.s_addr), &node, &network) ||
-        network != s->wanted->network)
+    if (inet_pton(AF_INET, PB_STR(e->address), &in) != 1 || !is_on_network(s->wanted, ntohl(in.s_addr)))
       continue;
     struct dns_instance *i = &s->list[s->count];
     *i = (struct dns_instance){

@@ -19,6 +19,7 @@ void dns_names_free(struct dns_names *n); /* accepts NULL */
 
 struct dns_wanted {
   struct overlay_range subnet;
+  bool is_local;    /* `subnet` is that of the network, not of the private one */
   uint32_t network; /* the asking container's */
   const char *name; /* in lower case */
   bool v6;          /* only instances with an IPv6 address */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/overlay/local_network.h"
 #include "orca-proxy/dns/dns_message.h"
 
 #define TTL_S 1
@@ -21,13 +22,21 @@ static void read_port(struct dns_wanted *wanted) {
   wanted->name = dot + strlen(protocol);
 }
 
+/* Returns whether the source is on this node. *ret_network is 0 for the node itself. */
+static bool find_source(const struct dns_view *view, uint32_t source, uint32_t *ret_network) {
+  uint32_t node;
+  if (!view->local_network)
+    return overlay_find(view->subnet, source, &node, ret_network) && node == view->node;
+  *ret_network = source == view->own_address ? 0 : view->local_network;
+  return local_subnet_has(view->subnet, source);
+}
+
 enum dns_reply dns_reply(const struct dns_view *view, uint32_t source, bool by_tcp, uint32_t random, const uint8_t *query, size_t len, uint8_t *out,
                          size_t *ret_len) {
   struct dns_query q;
   struct dns_instance list[INSTANCES_MAX];
-  struct dns_wanted wanted = {.subnet = view->subnet, .name = q.name};
-  uint32_t node;
-  if (!overlay_find(view->subnet, source, &node, &wanted.network) || node != view->node)
+  struct dns_wanted wanted = {.subnet = view->subnet, .is_local = view->local_network != 0, .name = q.name};
+  if (!find_source(view, source, &wanted.network))
     return DNS_REPLY_NONE;
   enum dns_parsed parsed = dns_parse_query(query, len, &q);
   if (parsed == DNS_NO_QUERY)

@@ -12,6 +12,8 @@ struct dns_view {
   struct overlay_range subnet;
   uint32_t node; /* its index there */
   const struct dns_names *names;
+  uint32_t local_network; /* not 0: there is no private network, and `subnet` is this one's (common/overlay/local_network.h) */
+  uint32_t own_address;   /* the machine's on that network */
 };
 
 enum dns_reply { DNS_REPLY_NONE, DNS_REPLY_WRITTEN, DNS_REPLY_FORWARD };

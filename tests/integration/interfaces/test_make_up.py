@@ -6,7 +6,8 @@ import socket
 import subprocess
 
 import pytest
-from orca import BIN, ROOT, docker, wait_for
+from agent_node import IMAGE, make_image
+from orca import APP, BIN, ROOT, docker, wait_for
 
 
 def free_port():
@@ -63,3 +64,44 @@ def test_its_state_can_be_in_etcd(place):
     assert (run / "etcd.pid").read_text() == etcd and not (run / "state/store").exists()
     local("down", VOLUMES="1")
     wait_for(lambda: not os.path.exists(f"/proc/{int(etcd)}/cmdline") or not pathlib.Path(f"/proc/{int(etcd)}/cmdline").read_bytes(), message="etcd has ended")
+
+
+@pytest.mark.long
+def test_connections_by_name_survive_rollouts(place, tmp_path):
+    """Instances listen only some time after their start, so Docker's resolver would lead to them too early."""
+    run, env, local = place
+    local("up", WORKERS="1")
+    assert "local_dns = true" in (run / "node.toml").read_text(), "this test needs root, and a machine without a firewall"
+    make_image()
+    infra = tmp_path / "infra"
+    for project in ("shop", "blog"):
+        (infra / "services" / project).mkdir(parents=True)
+    (infra / "cluster.toml").write_text((ROOT / "examples/hello/cluster.toml").read_text())
+    idle = f'[[service]]\nname = "client"\nimage = "{IMAGE}"\ncommand = ["/bin/busybox", "sleep", "1000"]\nstop_grace = "0s"\n'
+    (infra / "services/blog/service.toml").write_text(idle)
+
+    def ctl(*args):
+        return subprocess.run([BIN / "orcactl", "-C", infra, *args], env=env, capture_output=True, text=True, timeout=120, check=False)
+
+    def deploy(text):
+        (infra / "services/shop/service.toml").write_text(f'{idle}[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\nreplicas = 2\n'
+                                                          f'env = {{ TEXT = "{text}", START_DELAY_MS = "500" }}\ndeploy = {{ min_ready = "200ms" }}\n')
+        done = ctl("deploy")
+        assert done.returncode == 0, done.stdout + done.stderr
+
+    def shell(project, script):
+        return ["exec", f"{project}/client", "--", "/bin/busybox", "sh", "-c", script]
+
+    get = "/bin/busybox wget -qO- http://web:8080/ 2>&1"
+    deploy("1")
+    assert ctl(*shell("shop", get)).stdout == "1\n"
+    assert "Address" not in ctl(*shell("blog", "/bin/busybox timeout 2 /bin/busybox nslookup -type=a web")).stdout.partition("Name:")[2]
+    answers = tmp_path / "answers"
+    with open(answers, "w") as out, subprocess.Popen([BIN / "orcactl", *shell("shop", f"while :; do {get}; done")], env=env, stdout=out) as client:
+        try:
+            for text in ("1", "2", "3"):
+                deploy(text)
+                wait_for(lambda t=text: answers.read_text().split("\n")[-51:-1] == [t] * 50, 60, message=f"only revision {text} answers")
+        finally:
+            client.terminate()
+    assert set(answers.read_text().split("\n")[:-1]) == {"1", "2", "3"}

@@ -124,6 +124,16 @@ static const char *ask(const char *name) {
   return ask_from(IN_SHOP, name, DNS_TYPE_A);
 }
 
+static void test_a_bridge_without_the_private_network(void **state) {
+  (void)state;
+  view = (struct dns_view){.subnet = {0xac120000, 16}, .local_network = SHOP, .own_address = 0xac120001, .names = view.names};
+  assert_string_equal(ask_from(0xac120005, "db", DNS_TYPE_A), "172.18.0.3");
+  assert_string_equal(ask_from(0xac120005, "idle", DNS_TYPE_A), "");
+  assert_string_equal(ask_from(0xac120005, "cache", DNS_TYPE_A), "forward"); /* of another network */
+  assert_string_equal(ask_from(0xac130005, "db", DNS_TYPE_A), "none");
+  assert_string_equal(ask_from(0xac120001, "db", DNS_TYPE_A), "code 5");
+}
+
 static void test_names_of_the_own_network(void **state) {
   (void)state;
   static const char *const both[] = {"db", "DB", "database", "db.internal", "db.shop", "database.shop"};
@@ -302,6 +312,7 @@ static void test_resolv_conf(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(test_names_of_the_own_network, begin, end),
+      cmocka_unit_test_setup_teardown(test_a_bridge_without_the_private_network, begin, end),
       cmocka_unit_test_setup_teardown(test_other_names_are_forwarded, begin, end),
       cmocka_unit_test_setup_teardown(test_a_shared_network, begin, end),
       cmocka_unit_test_setup_teardown(test_services_with_a_port, begin, end),
