@@ -48,6 +48,12 @@ static const struct spec_key node_keys[] = {
      AT(behind_nat),
      .otherwise = "false",
      .help = "`address` is a public IPv4 address that a router translates to one of this machine."},
+    {.name = "local_dns",
+     .kind = SPEC_BOOL,
+     .flags = SPEC_NO_REFS,
+     AT(local_dns),
+     .otherwise = "false",
+     .help = "With a loopback address: the proxy answers containers' DNS queries, not Docker. `make up` sets it on all its nodes where it can."},
     {.name = "public_address",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
@@ -299,6 +305,14 @@ static void check_store(const struct node_config *config, const struct toml_valu
   spec_path_pop(r, mark);
 }
 
+static void check_local_dns(const struct node_config *config, const struct toml_value *root, struct spec_reader *r) {
+  if (!config->local_dns || strcmp(node_api_address(config->address), config->address) == 0)
+    return;
+  size_t mark = spec_path_push(r, "node.local_dns");
+  spec_fault(r, toml_get(toml_get(root, "node"), "local_dns"), "is for loopback addresses: with any other one the proxy answers DNS anyway");
+  spec_path_pop(r, mark);
+}
+
 int node_config_parse(const char *file, const char *text, size_t len, struct node_config *ret, struct spec_faults *faults, struct err *err) {
   struct node_config config = {0};
   struct spec_reader r = {.faults = faults, .file = file, .path = BUF_INIT(1024)};
@@ -316,6 +330,7 @@ int node_config_parse(const char *file, const char *text, size_t len, struct nod
     fill_table(&master_table, &config.masters[i]);
   check_ports(&config, root, &r);
   check_store(&config, root, &r);
+  check_local_dns(&config, root, &r);
   toml_free(doc);
   buf_free(&r.path);
   spec_faults_sort(faults, first);

@@ -22,6 +22,7 @@ struct node_master {
 struct node_config {
   char *name, *address, *state_dir, *run_dir, *key_dir, *docker;
   bool behind_nat;      /* `address` is not on this machine: a router translates it */
+  bool local_dns;       /* without a private network, the proxy answers DNS all the same: common/overlay/local_network.h */
   char *public_address; /* where people reach a master's API; "": at `address` */
   enum node_role { NODE_MASTER, NODE_WORKER } role;
   enum store_backend { STORE_RAFT, STORE_ETCD } store_backend;

@@ -133,6 +133,7 @@ struct gateway *gateway_open(struct api *api, struct bus *bus, const char *endpo
   gw_reports_init(&g->reports, api, &g->round, &reports_ops, g);
   g->links = (struct gw_links){.api = api, .peers = &g->peers, .table = &g->table, .lost = on_lease_lost, .arg = g};
   route_table_init(&g->table, api->cache.revision - 1, loop_now(api->loop)); /* what there is now is a change of `revision` */
+  g->table.local_dns = api->config->local_dns;
   api->sites.version = site_version(&api->cache);
   g->timer = (struct loop_timer){.cb = on_check_timer, .arg = g};
   g->hook = (struct loop_hook){.cb = end_of_loop_round, .arg = g};

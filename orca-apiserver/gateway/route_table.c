@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/mutant.h"
+#include "common/overlay/local_network.h"
 #include "common/spec/node_faults.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/api_addresses.h"
@@ -240,11 +241,13 @@ static void set_scaling(const struct api_cache *cache, const Model__Service *ser
 }
 
 /* The index of the service's network; 0: it has none, since nodes have loopback addresses, or it is on the host's. */
-static uint32_t network_index(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+static uint32_t network_index(const struct route_table *t, const struct api_cache *cache, const Model__ServiceSpec *spec) {
   char name[SPEC_NETWORK_MAX];
   size_t count;
   const struct api_smap_entry *all = api_cache_all(cache, API_NETWORKS, &count);
   spec_network_name(spec, api_cache_cluster(cache, NULL), name);
+  if (t->local_dns && *name)
+    return local_network_number(name);
   for (size_t i = 0; i < count; i++)
     if (strcmp(PB_STR(API_MSG(&all[i], Model__Network)->name), name) == 0)
       return PB_GET(API_MSG(&all[i], Model__Network), index, 0);
@@ -265,7 +268,7 @@ static bool is_asked(struct route_table *t, const struct api_cache *cache, const
 static Node__Route *derive(struct route_table *t, const struct api_cache *cache, const char *project, const char *name, const Node__Route *before) {
   const Model__Service *service = api_cache_service(cache, project, name, NULL);
   const Model__ServiceSpec *spec = service ? routed_spec(cache, service) : NULL;
-  uint32_t network = spec ? network_index(cache, spec) : 0;
+  uint32_t network = spec ? network_index(t, cache, spec) : 0;
   bool serves_http = spec && spec->n_domains && spec->port;
   uint32_t node_port = spec && spec->port ? PB_GET(spec, node_port, 0) : 0;
   if (!spec || (!serves_http && !node_port && !spec->n_node_ports && !network && !is_asked(t, cache, project, name)))

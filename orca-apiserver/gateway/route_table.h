@@ -37,6 +37,7 @@ struct route_table {
   struct api_smap proxies;   /* node → struct api_proxy */
   struct api_smap asked;     /* PROJECT/NAME of services that rules of others name, as of route_table_begin(); filled when it is first needed */
   bool asked_known;
+  bool local_dns; /* of node.toml; set by the owner */
   size_t removed_count;
   int64_t began;
 };

@@ -408,6 +408,21 @@ static void test_nodes(void **state) {
   }
 }
 
+static void test_local_dns_needs_a_loopback_address(void **state) {
+  (void)state;
+  static const char local[] = "[node]\naddress = \"127.0.0.2\"\nlocal_dns = true\n[cluster]\nid = \"0123456789ab\"\n";
+  static const char other[] = "[node]\naddress = \"10.0.0.2\"\nlocal_dns = true\n[cluster]\nid = \"0123456789ab\"\n";
+  struct node_config c = {0};
+  struct spec_faults faults = {0};
+  struct err err;
+  assert_int_equal(node_config_parse("f", local, strlen(local), &c, &faults, &err), 0);
+  assert_true(c.local_dns);
+  node_config_free(&c);
+  assert_int_equal(node_config_parse("f", other, strlen(other), &c, &faults, &err), -1);
+  assert_non_null(strstr(err.msg, "node.local_dns: is for loopback addresses"));
+  spec_faults_free(&faults);
+}
+
 static void test_node_behind_nat(void **state) {
   (void)state;
   static const char text[] = "[node]\naddress = \"203.0.113.1\"\nbehind_nat = true\n[cluster]\nid = \"0123456789ab\"\n";
@@ -634,9 +649,16 @@ static void test_units(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_services),        cmocka_unit_test(test_clusters),      cmocka_unit_test(test_nodes),
-      cmocka_unit_test(test_node_behind_nat), cmocka_unit_test(test_node_defaults), cmocka_unit_test(test_json),
-      cmocka_unit_test(test_json_bounds),     cmocka_unit_test(test_tree_to_json),  cmocka_unit_test(test_units),
+      cmocka_unit_test(test_services),
+      cmocka_unit_test(test_clusters),
+      cmocka_unit_test(test_nodes),
+      cmocka_unit_test(test_local_dns_needs_a_loopback_address),
+      cmocka_unit_test(test_node_behind_nat),
+      cmocka_unit_test(test_node_defaults),
+      cmocka_unit_test(test_json),
+      cmocka_unit_test(test_json_bounds),
+      cmocka_unit_test(test_tree_to_json),
+      cmocka_unit_test(test_units),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
