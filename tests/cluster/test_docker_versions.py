@@ -16,6 +16,7 @@ DEBS = pathlib.Path(os.environ.get("ORCA_DEBS", ROOT / "build/deb"))
 REGISTRY = "localhost:5999"  # nothing listens there
 DATA_ROOT, IMAGE_ROOT = "/srv/docker", "/srv/images"
 CONTAINERD_STORE = {"features": {"containerd-snapshotter": True}}
+RESTART_DOCKER = "systemctl reset-failed docker && systemctl restart docker"  # its unit allows three starts a minute
 SERVE = json.dumps(["/busybox", "sh", "-c", "/busybox hostname >/www/index.html; echo serving; exec /busybox httpd -f -p 8080 -h /www"])
 DOCKERFILE = f"FROM scratch\nCOPY busybox /\nCOPY origin /www/\nCMD {SERVE}\n"
 
@@ -25,7 +26,9 @@ def service(name, more):
 
 
 def configure(node, settings):
-    node.write("/etc/docker/daemon.json", json.dumps(settings))
+    """Adds to daemon.json."""
+    old = json.loads(node.sh("cat /etc/docker/daemon.json", check=False) or "{}")
+    node.write("/etc/docker/daemon.json", json.dumps({**old, **settings, "features": {**old.get("features", {}), **settings.get("features", {})}}))
 
 
 class Cluster:
@@ -35,6 +38,8 @@ class Cluster:
     def __init__(self, stack):
         self.all = [stack.enter_context(SystemdNode(f"n{number}", ["/var/lib/containerd"], True, "debian12" if number == 4 else "debian13")) for number in (1, 2, 3, 4)]
         self.n1, self.n2, self.n3, self.n4 = self.all
+        for node in self.all:  # the engine around them gives them no IPv6
+            node.sh("sysctl -qw net.ipv6.conf.all.disable_ipv6=0")
         for folder in (DATA_ROOT, IMAGE_ROOT):
             self.n2.sh(f"mkdir {folder} && mount -t tmpfs -o size=150m,mode=711 none {folder}")
         self.n2.sh(f"""sed -i '1i root = "{IMAGE_ROOT}"' /etc/containerd/config.toml""")
@@ -45,7 +50,7 @@ class Cluster:
         self.n1.install(DEBS)
         self.n1.sh(f"orcactl init --name n1 --address {self.n1.address} && systemctl start orca-master.target")
         wait_for(lambda: "ready" in self.n1.sh("orcactl nodes", check=False), 60, every=0.2, message="the master is ready")
-        self.n1.write("/root/infra/cluster.toml", '[cluster]\nname = "test"\n[gc]\nkeep_images = 0\ngrace = "0s"\n'
+        self.n1.write("/root/infra/cluster.toml", '[cluster]\nname = "test"\n[overlay]\nipv6 = true\n[gc]\nkeep_images = 0\ngrace = "0s"\n'
                       '[backup]\nenabled = false\n[[backup.targets]]\ntype = "local"\npath = "/srv/backups"\n')
         for node in self.all:
             node.sh("mkdir /root/image /srv/backups")
@@ -217,13 +222,15 @@ def services(cluster):
 
 
 def all_is_reached(c, ignored=()):
-    """By proxies, by name within a project, and by the published port."""
+    """By proxies, by name within a project, also over IPv6, and by the published port."""
     for name in set(SERVICES) - set(ignored):
         project, short = name.split("/")
         for node in (c.n1, c.n3):
             wait_for(lambda n=node, s=short: through_proxy(n, f"{s}.test").startswith(f"{s}-"), 90, every=0.5, message=f"the proxy of {node.name} leads to {name}")
         for node, client in ((c.n1, "shop/a"), (c.n3, "shop/d")) if project == "shop" else ():
             wait_for(lambda n=node, s=short, client=client: get(n, client, s).startswith(f"{s}-"), 30, every=0.5, message=f"{client} finds {name}")
+    address6 = inside(c.n1, "shop/a", "nslookup -type=aaaa c.").split()[-1]
+    wait_for(lambda: get(c.n1, "shop/a", f"[{address6}]").startswith("c-"), 30, every=0.5, message=f"shop/c answers at {address6}")
     if "shop/b" not in ignored:
         assert c.n4.sh(f"curl -s -m 3 http://{c.n3.address}:{PUBLISHED}/").startswith("b-")
 
@@ -235,7 +242,7 @@ def test_instances_are_routed_and_named_after_a_restart_without_a_master(cluster
     wait_for(lambda: not inside(c.n3, "shop/b", "hostname"), 60, every=0.5, message="shop/b has ended")
     c.n1.sh("systemctl stop orca-store orca-apiserver orca-scheduler")
     try:
-        for restart in ("systemctl restart docker", "systemctl stop orca-agent && systemctl restart docker orca-proxy && systemctl start orca-agent"):
+        for restart in (RESTART_DOCKER, f"systemctl stop orca-agent && {RESTART_DOCKER} && systemctl restart orca-proxy orca-agent"):
             c.n3.sh(restart)
             all_is_reached(c, ignored=["shop/b"])
     finally:
@@ -245,8 +252,18 @@ def test_instances_are_routed_and_named_after_a_restart_without_a_master(cluster
 
 
 @pytest.fixture(scope="module")
-def newer_docker():
-    return pathlib.Path(subprocess.run([ROOT / "tests/cluster/newer-docker"], check=True, stdout=subprocess.PIPE, text=True).stdout.strip())
+def upgraded(cluster, services):
+    """n1 and n3 get Docker 29 while the services run."""
+    programs = pathlib.Path(subprocess.run([ROOT / "tests/cluster/newer-docker"], check=True, stdout=subprocess.PIPE, text=True).stdout.strip())
+    all_is_reached(cluster)
+    for node in (cluster.n1, cluster.n3):
+        for program in ("dockerd", "docker-proxy"):
+            node.copy(programs / program, "/root/")
+            node.sh(f"mv /root/{program} $(command -v {program})")
+        configure(node, {"features": {"time-namespaces": False}})  # Debian's runc stays, and has none
+        node.sh(RESTART_DOCKER)
+        assert node.sh("docker version -f '{{.Server.Version}}'").startswith("29.")
+    return cluster
 
 
 def everything_works(c, services, round_):
@@ -263,21 +280,13 @@ def everything_works(c, services, round_):
     all_is_reached(c)
 
 
-@pytest.mark.timeout(2400)
-def test_an_upgrade_under_running_services(cluster, services, newer_docker):
-    c = cluster
-    all_is_reached(c)
-    for node in (c.n1, c.n3):
-        for program in ("dockerd", "docker-proxy"):
-            node.copy(newer_docker / program, "/root/")
-            node.sh(f"mv /root/{program} $(command -v {program})")
-        node.sh("systemctl restart docker")
-        assert node.sh("docker version -f '{{.Server.Version}}'").startswith("29.")
-    everything_works(c, services, "upgraded")
+@pytest.mark.timeout(2400)  # the first run builds Docker
+def test_an_upgrade_under_running_services(upgraded, services):
+    everything_works(upgraded, services, "upgraded")
 
 
-def test_images_and_new_networks_after_the_upgrade(cluster, services, newer_docker):
-    c = cluster
+def test_images_and_new_networks_after_the_upgrade(upgraded):
+    c = upgraded
     for node in (c.n1, c.n3):
         hand_built_image_reaches_all(c, node)
         built_image_reaches_all(c, node)
@@ -287,11 +296,11 @@ def test_images_and_new_networks_after_the_upgrade(cluster, services, newer_dock
     c.remove("built", "web")
 
 
-def test_the_nftables_backend(cluster, services, newer_docker):
-    c = cluster
-    for node, settings in ((c.n1, {}), (c.n3, CONTAINERD_STORE)):
-        configure(node, {**settings, "firewall-backend": "nftables"})
+def test_the_nftables_backend(upgraded, services):
+    c = upgraded
+    for node in (c.n1, c.n3):
+        configure(node, {"firewall-backend": "nftables"})
         # As Docker's guide to the migration says: its earlier rules have set this policy.
-        node.sh("systemctl restart docker && iptables -P FORWARD ACCEPT")
+        node.sh(f"{RESTART_DOCKER} && iptables -P FORWARD ACCEPT")
         assert "filter-FORWARD" in node.sh("nft list table ip docker-bridges")
     everything_works(c, services, "nftables")
