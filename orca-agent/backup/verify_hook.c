@@ -10,7 +10,7 @@
 #include "common/spec/spec.h"
 #include "orca-agent/backup/backup_container.h"
 #include "orca-agent/docker/docker_frames.h"
-#include "orca-agent/images/image_copies.h"
+#include "orca-agent/docker/image_copies.h"
 
 #define PIDS_MAX 1024
 #define QUICK (60 * NS_PER_SEC)

@@ -10,8 +10,8 @@
 #include "orca-agent/core/probes.h"
 #include "orca-agent/docker/docker_auth.h"
 #include "orca-agent/docker/docker_lines.h"
+#include "orca-agent/docker/image_copies.h"
 #include "orca-agent/gateway/queries.h"
-#include "orca-agent/images/image_copies.h"
 #include "orca-agent/images/image_fetch.h"
 #include "orca-agent/wasm/wasm_image.h"
 

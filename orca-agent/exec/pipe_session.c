@@ -15,8 +15,8 @@
 #include "common/list.h"
 #include "common/log.h"
 #include "common/socket_address.h"
+#include "orca-agent/docker/image_copies.h"
 #include "orca-agent/exec/exec_request.h"
-#include "orca-agent/images/image_copies.h"
 #include "orca-agent/replies.h"
 
 #define PIECE ((size_t)32 << 10)

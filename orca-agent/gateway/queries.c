@@ -6,8 +6,8 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/log.h"
+#include "orca-agent/docker/image_copies.h"
 #include "orca-agent/gateway/gateway_rpc.h"
-#include "orca-agent/images/image_copies.h"
 
 #define TIMEOUT (30 * NS_PER_SEC)
 #define LOGIN_TIMEOUT (5 * NS_PER_SEC) /* the pull waits for it */

@@ -12,7 +12,7 @@
 
 #include "common/buf.h"
 #include "common/err.h"
-#include "orca-agent/images/image_ids.h"
+#include "orca-agent/docker/image_ids.h"
 
 enum image_archive_entry { ARCHIVE_OPAQUE, ARCHIVE_MANIFEST, ARCHIVE_INDEX, ARCHIVE_REPOSITORIES, ARCHIVE_PAX, ARCHIVE_CONFIG, ARCHIVE_BLOB };
 

@@ -10,9 +10,9 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "orca-agent/docker/docker_lines.h"
+#include "orca-agent/docker/image_copies.h"
 #include "orca-agent/gateway/gateway_rpc.h"
 #include "orca-agent/images/image_archive.h"
-#include "orca-agent/images/image_copies.h"
 
 #define LOADED "Loaded image ID: "
 

@@ -13,7 +13,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/file.h"
-#include "orca-agent/images/image_copies.h"
+#include "orca-agent/docker/image_copies.h"
 
 #define ID(last) "sha256:000000000000000000000000000000000000000000000000000000000000000" last
 

@@ -1,8 +1,8 @@
 /* Finds out from the content of an archive whether two ids name the same image. Docker's classic store takes the digest of an image's configuration
  * as its id, the containerd image store that of its manifest or index: so an image changes its id on the way from one to the other.
  * Threads: none; one owner. */
-#ifndef ORCA_AGENT_IMAGES_IMAGE_IDS_H
-#define ORCA_AGENT_IMAGES_IMAGE_IDS_H
+#ifndef ORCA_AGENT_DOCKER_IMAGE_IDS_H
+#define ORCA_AGENT_DOCKER_IMAGE_IDS_H
 
 #include <jansson.h>
 #include <stdbool.h>

@@ -1,4 +1,4 @@
-#include "orca-agent/images/image_ids.h"
+#include "orca-agent/docker/image_ids.h"
 
 #include <stdlib.h>
 #include <string.h>

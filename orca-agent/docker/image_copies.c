@@ -1,4 +1,4 @@
-#include "orca-agent/images/image_copies.h"
+#include "orca-agent/docker/image_copies.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,10 +1,10 @@
 /* The ids that images from other nodes have on this one (image_ids.h), as symbolic links STATE_DIR/agent/images/DIGEST. Without its link such an
  * image is fetched again. Threads: the loop's. */
-#ifndef ORCA_AGENT_IMAGES_IMAGE_COPIES_H
-#define ORCA_AGENT_IMAGES_IMAGE_COPIES_H
+#ifndef ORCA_AGENT_DOCKER_IMAGE_COPIES_H
+#define ORCA_AGENT_DOCKER_IMAGE_COPIES_H
 
 #include "common/err.h"
-#include "orca-agent/images/image_ids.h"
+#include "orca-agent/docker/image_ids.h"
 #include "proto/node.pb-c.h"
 
 /* dir: STATE_DIR/agent. id: what the cluster calls the image; local: what this node's Docker does. */
