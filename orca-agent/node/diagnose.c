@@ -145,6 +145,11 @@ static void check_all(struct diagnosis *d, struct doctor_report *r) {
   doctor_read_disk(c->state_dir, &disk);
   doctor_check_disk(r, "state folder", &disk);
   diagnose_docker(r, d->info, d->version, d->error);
+  const char *images = docker_engine(d->a->docker)->image_root;
+  if (*images)
+    doctor_read_disk(images, &disk);
+  if (*images && !disk.error)
+    doctor_check_disk(r, "containerd's root", &disk);
   check_ports(d->a, r);
   check_gossip(d->a, r);
   check_tun(d->a, r);
