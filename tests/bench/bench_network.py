@@ -63,7 +63,7 @@ def start_orca(n1, n2):
 def main():
     subprocess.run(["make", "-s", "deb", "tools"], cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
     make_image()
-    with DrivenNode("n1") as n1, DrivenNode("n2") as n2:
+    with DrivenNode("n1", system="debian12", firewall="none") as n1, DrivenNode("n2", system="debian12", firewall="none") as n2:
         for n in (n1, n2):
             n.begin(ROOT / "build/deb", IMAGE)
             n.sh(f"docker run -d --name host --network host {IMAGE} /usr/bin/iperf3 -s -p 5300")

@@ -107,7 +107,7 @@ def wait_until_healthy(m):
 @pytest.fixture(scope="module")
 def machines():
     busybox_image(FRONT, "sh", "httpd", "wget")
-    with Machines(system="debian13", firewall="ufw") as m:
+    with Machines(firewall="ufw") as m:
         m.n3.load(FRONT)
         m.join(m.n2)
         m.join(m.n3)

@@ -1,4 +1,6 @@
-"""Two machines, made from the packages: the second joins, and containers of a project reach each other on both, but none of another project."""
+"""Two machines, made from the packages: the second joins, and containers of a project reach each other on both, but none of another project.
+
+The master has Debian 12."""
 import json
 import os
 import pathlib
@@ -24,7 +26,7 @@ min_ready = "100ms"
 
 @pytest.fixture(scope="module")
 def machines():
-    with SystemdNode("n1") as n1, SystemdNode("n2") as n2:
+    with SystemdNode("n1", system="debian12") as n1, SystemdNode("n2") as n2:
         for n in (n1, n2):
             n.load()
         n1.install(DEBS)

@@ -1,6 +1,6 @@
 """A machine with systemd and Docker for a test: a container made of tests/cluster/node-image.
 
-ORCA_TEST_SYSTEM (debian12, debian13) and ORCA_TEST_FIREWALL (none, ufw, firewalld) choose for the machines whose test does not."""
+ORCA_TEST_SYSTEM (debian13, debian12) and ORCA_TEST_FIREWALL (ufw, firewalld, none) choose for the machines whose test does not."""
 import itertools
 import json
 import os
@@ -18,8 +18,8 @@ PARTITION = """table inet partition {
   chain out { type filter hook postrouting priority 310; oifname "eth0" drop; }
 }
 """
-SYSTEM = os.environ.get("ORCA_TEST_SYSTEM", "debian12")
-FIREWALL = os.environ.get("ORCA_TEST_FIREWALL", "none")
+SYSTEM = os.environ.get("ORCA_TEST_SYSTEM", "debian13")
+FIREWALL = os.environ.get("ORCA_TEST_FIREWALL", "ufw")
 OPEN_PORTS = ("22/tcp", "80/tcp", "443/tcp", "6880/tcp", "6881/tcp", "6883/tcp", "6884-6886/udp")  # as the manual says
 _numbers = itertools.count(1)
 
@@ -36,7 +36,9 @@ def image(system=SYSTEM):
 
 
 class Network:
-    """A network of this process's machines. On the default one, a machine that is switched off and on may get another address."""
+    """A network of this process's machines. On the default one, a machine that is switched off and on may get another address.
+
+    It lies outside the ranges from which Docker takes a /16 for each new network."""
 
     name = f"orca-test-{os.getpid()}"
     subnet = None
@@ -47,8 +49,8 @@ class Network:
         """For the next machine."""
         first = os.getpid() % 250
         for third in range(first, first + 20) if not cls.subnet else ():
-            if host_docker("network", "create", "--label", "orca.test=node", "--subnet", f"172.30.{third % 250}.0/24", cls.name, check=False):
-                cls.subnet = f"172.30.{third % 250}"
+            if host_docker("network", "create", "--label", "orca.test=node", "--subnet", f"10.213.{third % 250}.0/24", cls.name, check=False):
+                cls.subnet = f"10.213.{third % 250}"
                 break
         assert cls.subnet, "no free subnet for the machines"
         cls.used += 1
@@ -61,7 +63,71 @@ class Network:
             cls.subnet, cls.used = None, 1
 
 
-class SystemdNode:
+class Machine:
+    """What tests do with a machine. Its kind has name, address, command(), copy(), cut_power() and power_on()."""
+
+    def run(self, *args, check=True, data=None, timeout=120):
+        return subprocess.run(self.command(args, data is not None), check=check, capture_output=True, input=data, timeout=timeout)
+
+    def sh(self, script, check=True, timeout=120):
+        done = self.run("sh", "-c", script, check=False, timeout=timeout)
+        if check and done.returncode:
+            raise AssertionError(f"{script}: exit status {done.returncode}\n{done.stdout.decode(errors='replace')[-3000:]}{done.stderr.decode(errors='replace')[-3000:]}")
+        return done.stdout.decode(errors="replace").strip()
+
+    def write(self, path, text):
+        self.run("sh", "-c", f'mkdir -p "$(dirname {path})" && cat >{path}', data=text.encode())
+
+    def load(self, name=APP):
+        with subprocess.Popen(["docker", "save", name], stdout=subprocess.PIPE) as saved:
+            subprocess.run(self.command(("docker", "load", "-q"), True), stdin=saved.stdout, check=True, capture_output=True)
+
+    def install(self, folder, packages=("orca-common", "orcactl", "orca-worker", "orca-master")):
+        files = [str(f) for p in packages for f in pathlib.Path(folder).glob(f"{p}_*.deb")]
+        assert len(files) == len(packages), f"{folder}: not one file per package: make deb"
+        self.sh("rm -rf /root/debs && mkdir -p /root/debs")
+        for f in files:
+            self.copy(f, "/root/debs/")
+        return self.sh("DEBIAN_FRONTEND=noninteractive dpkg -i /root/debs/*.deb 2>&1", timeout=180)
+
+    def containers(self):
+        """Of orca: {name: (id, when it was started, pid)}"""
+        ids = self.sh("docker ps -q --filter label=orca.cluster").split()
+        if not ids:
+            return {}
+        found = json.loads(self.sh(f"docker inspect {' '.join(ids)}", check=False) or "[]")  # one may be gone by now
+        return {c["Name"]: (c["Id"], c["State"]["StartedAt"], c["State"]["Pid"]) for c in found}
+
+    def gateway(self):
+        """The address of this machine's host, for servers that a test starts."""
+        return self.sh("ip route show default").split()[2]
+
+    def pid(self, daemon):
+        return int(self.sh(f"systemctl show -p MainPID --value orca-{daemon}"))
+
+    def enable_firewall(self, firewall):
+        """With the documented ports open. ufw opens those of the cluster to the machine's own network only."""
+        if firewall == "ufw":
+            servers = self.sh("ip route show dev eth0 scope link").split()[0]
+            rules = [f"ufw allow from {servers if port.startswith('688') else 'any'} to any port {port.replace('-', ':').replace('/', ' proto ')}" for port in OPEN_PORTS]
+            self.sh(" && ".join([*rules, "ufw --force enable"]))
+        else:
+            assert firewall == "firewalld", f"unknown firewall {firewall}: none, ufw or firewalld"
+            self.apt_install("firewalld")
+            self.sh(f"systemctl start firewalld && firewall-cmd --permanent {' '.join(f'--add-port={port}' for port in OPEN_PORTS)} && firewall-cmd --reload")
+
+    def apt_install(self, *arguments):
+        self.sh(f"apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends {' '.join(arguments)}", timeout=400)
+
+    def cut_network(self):
+        """Nothing gets in or out any more. The machine goes on, and so do its open connections."""
+        self.run("nft", "-f", "-", data=PARTITION.encode())
+
+    def heal_network(self):
+        self.sh("nft delete table inet partition")
+
+
+class SystemdNode(Machine):
     """with SystemdNode() as n: n.install(FOLDER); n.sh('systemctl status'); n.load(IMAGE)"""
 
     def __init__(self, name="n1", volumes=(), keeps_address=False, system=SYSTEM, firewall=FIREWALL):
@@ -97,20 +163,6 @@ class SystemdNode:
             raise
         return self
 
-    def enable_firewall(self, firewall):
-        """With the documented ports open. ufw opens those of the cluster to the machine's own network only."""
-        if firewall == "ufw":
-            servers = self.sh("ip route show dev eth0 scope link").split()[0]
-            rules = [f"ufw allow from {servers if port.startswith('688') else 'any'} to any port {port.replace('-', ':').replace('/', ' proto ')}" for port in OPEN_PORTS]
-            self.sh(" && ".join([*rules, "ufw --force enable"]))
-        else:
-            assert firewall == "firewalld", f"unknown firewall {firewall}: none, ufw or firewalld"
-            self.apt_install("firewalld")
-            self.sh(f"systemctl start firewalld && firewall-cmd --permanent {' '.join(f'--add-port={port}' for port in OPEN_PORTS)} && firewall-cmd --reload")
-
-    def apt_install(self, *arguments):
-        self.sh(f"apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends {' '.join(arguments)}", timeout=400)
-
     def cut_power(self):
         """Every process of the machine ends at once, and its address answers nobody."""
         host_docker("kill", self.container)
@@ -119,55 +171,12 @@ class SystemdNode:
         host_docker("start", self.container)
         wait_for(lambda: self.sh("systemctl is-system-running", check=False) in ("running", "degraded"), 60, every=0.2, message="systemd in a container")
 
-    def cut_network(self):
-        """Nothing gets in or out any more. The machine goes on, and so do its open connections."""
-        self.run("nft", "-f", "-", data=PARTITION.encode())
-
-    def heal_network(self):
-        self.sh("nft delete table inet partition")
-
     def __exit__(self, *_):
         host_docker("rm", "-fv", self.container, check=False)
         Network.remove()
 
-    def run(self, *args, check=True, data=None, timeout=120):
-        return subprocess.run(["docker", "exec", *(["-i"] if data is not None else []), self.container, *args], check=check, capture_output=True, input=data, timeout=timeout)
-
-    def sh(self, script, check=True, timeout=120):
-        done = self.run("sh", "-c", script, check=False, timeout=timeout)
-        if check and done.returncode:
-            raise AssertionError(f"{script}: exit status {done.returncode}\n{done.stdout.decode(errors='replace')[-3000:]}{done.stderr.decode(errors='replace')[-3000:]}")
-        return done.stdout.decode(errors="replace").strip()
-
-    def write(self, path, text):
-        self.run("sh", "-c", f'mkdir -p "$(dirname {path})" && cat >{path}', data=text.encode())
+    def command(self, args, with_input):
+        return ["docker", "exec", *(["-i"] if with_input else []), self.container, *args]
 
     def copy(self, source, to):
         host_docker("cp", str(source), f"{self.container}:{to}")
-
-    def load(self, name=APP):
-        with subprocess.Popen(["docker", "save", name], stdout=subprocess.PIPE) as saved:
-            subprocess.run(["docker", "exec", "-i", self.container, "docker", "load", "-q"], stdin=saved.stdout, check=True, capture_output=True)
-
-    def install(self, folder, packages=("orca-common", "orcactl", "orca-worker", "orca-master")):
-        files = [str(f) for p in packages for f in pathlib.Path(folder).glob(f"{p}_*.deb")]
-        assert len(files) == len(packages), f"{folder}: not one file per package: make deb"
-        self.sh("rm -rf /root/debs && mkdir -p /root/debs")
-        for f in files:
-            self.copy(f, "/root/debs/")
-        return self.sh("DEBIAN_FRONTEND=noninteractive dpkg -i /root/debs/*.deb 2>&1", timeout=180)
-
-    def containers(self):
-        """Of orca: {name: (id, when it was started, pid)}"""
-        ids = self.sh("docker ps -q --filter label=orca.cluster").split()
-        if not ids:
-            return {}
-        found = json.loads(self.sh(f"docker inspect {' '.join(ids)}", check=False) or "[]")  # one may be gone by now
-        return {c["Name"]: (c["Id"], c["State"]["StartedAt"], c["State"]["Pid"]) for c in found}
-
-    def gateway(self):
-        """The address of this machine's host, for servers that a test starts."""
-        return self.sh("ip route show default").split()[2]
-
-    def pid(self, daemon):
-        return int(self.sh(f"systemctl show -p MainPID --value orca-{daemon}"))
