@@ -198,7 +198,7 @@ test:
 	@tests/run all
 
 test-long:
-	@deploy/local/deps test long
+	@deploy/local/deps test long vm
 	@tests/run long
 	@tests/run soak --minutes $(MINUTES) $(if $(SEED),--seed $(SEED))
 

@@ -19,7 +19,7 @@ FAULT = re.compile(r'msg="a check of this node (fails|passes again)" fault="(.*?
 
 
 class NodePair:
-    """n1, n2: a SystemdNode each."""
+    """n1, n2: a Machine each."""
 
     def __init__(self, n1: Any, n2: Any) -> None:
         self.n1, self.n2 = n1, n2
@@ -29,11 +29,11 @@ class NodePair:
         line = self.n1.sh("orcactl token create --join --yes").splitlines()[-1].split()[-1]
         self.n2.sh(f"orcactl join --name n2 --address {address} {line} 2>&1")
 
-    def deploy(self, cluster: str = "") -> None:
+    def deploy(self, cluster: str = "", timeout: int = 120) -> None:
         """cluster: more of cluster.toml."""
         self.n1.write("/root/infra/cluster.toml", f'[cluster]\nname = "test"\n{cluster}')
         self.n1.write("/root/infra/services/shop/service.toml", "".join(SERVICE.format(node=n.name, image=CLIENT_IMAGE) for n in self.all))
-        self.n1.sh("orcactl -C /root/infra deploy 2>&1", timeout=120)
+        self.n1.sh("orcactl -C /root/infra deploy 2>&1", timeout=timeout)
 
     @staticmethod
     def container(node: Any) -> str:

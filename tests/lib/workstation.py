@@ -1,5 +1,6 @@
-"""An admin's own machine, with orcactl from the build. Its ssh and scp reach the machines of a test by Docker."""
+"""An admin's own machine, with orcactl from the build. Its ssh and scp reach machines that are containers by Docker."""
 import os
+import shlex
 import subprocess
 
 from orca import BIN
@@ -24,12 +25,13 @@ os.execvp("docker", ["docker", "exec", "-i", "-e", f"SSH_CONNECTION=192.0.2.1 50
 
 
 class Workstation:
-    def __init__(self, folder, machines, inner=None):
-        """inner: {address: the machine's own one} for those behind NAT."""
+    def __init__(self, folder, machines=(), inner=None, ssh_options=()):
+        """inner: {address: the machine's own one} for those behind NAT. ssh_options: for the real ssh, which virtual machines have."""
         self.folder, self.home = folder, folder / "home"
         (folder / "bin").mkdir()
         for name in ("ssh", "scp"):
-            (folder / "bin" / name).write_text(SSH.replace("MACHINES", repr(({m.address: m.container for m in machines}, inner or {}))))
+            by_docker = SSH.replace("MACHINES", repr(({m.address: m.container for m in machines}, inner or {})))
+            (folder / "bin" / name).write_text(f'#!/bin/sh\nexec /usr/bin/{name} {shlex.join(ssh_options)} "$@"\n' if ssh_options else by_docker)
             (folder / "bin" / name).chmod(0o755)
         self.env = {**os.environ, "PATH": f"{folder}/bin:{BIN}:{os.environ['PATH']}", "ORCA_HOME": str(self.home)}
 

@@ -31,6 +31,8 @@ TYPED_PYTHON := tests/lib/built_images.py tests/lib/nixpacks.py tests/lint/chang
 lint-python:
 	@flake8 tests
 	@mypy --strict --cache-dir $(B)/mypy --no-error-summary $(TYPED_PYTHON)
+	@# It builds on modules without annotations.
+	@MYPYPATH=tests/lib mypy --strict --follow-imports=silent --allow-untyped-calls --cache-dir $(B)/mypy-on-untyped --no-error-summary tests/lib/virtual_machine.py
 lint-format:
 	@git ls-files '*.[ch]' | xargs clang-format --dry-run --Werror
 lint-shell:
