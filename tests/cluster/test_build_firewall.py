@@ -18,7 +18,7 @@ def test_a_step_reaches_of_its_node_what_a_container_does():
         private = wait_for(lambda: n.sh("ip -4 -o addr | awk '/orcavx/ { print $4 }'"), 30, every=0.2, message="the private network").split("/")[0]
         wait_for(lambda: "ready" in n.sh("orcactl nodes", check=False), 30, every=0.2, message="the node is ready")
         n.copy("/bin/busybox", "/root/work/busybox")
-        n.sh(f"systemd-run /root/work/busybox httpd -f -p {PORT} -h /root/work")
+        n.sh(f"ufw allow {PORT}/tcp && systemd-run /root/work/busybox httpd -f -p {PORT} -h /root/work")
         n.write("/root/infra/cluster.toml", '[cluster]\nname = "test"\n')
         n.write("/root/infra/services/shop/service.toml", '[[service]]\nname = "web"\nstop_grace = "0s"\ndeploy = { min_ready = "0s" }\n[service.build]\n')
         # The listener has both addresses; the chain that closes the daemons' ports closes the private one too.

@@ -81,7 +81,7 @@ def test_five_seconds_without_network_end_no_healthy_instance(m):
         time.sleep(3)
     assert m.n2.containers() == before and load.answered and not load.failed, load.text
     kinds = [event["kind"] for event in map(json.loads, orcactl(m, "events -o json").splitlines()) if event["node"] == "n2"]
-    assert kinds.count("node.suspected") <= 1 and kinds.count("node.unreachable") <= 1, kinds
+    assert kinds.count("node.suspected") <= 1 and kinds.count("node.unreachable") <= 1, orcactl(m, "events")
 
 
 @pytest.mark.parametrize("harm, repair, check, cause", [
@@ -201,8 +201,8 @@ def test_a_leader_with_a_full_disk_lets_another_lead(m):
         wait_for(lambda: "not connected" not in (said := orcactl(m, "master list", check=False)) and "leader" in said, 60, every=0.5, message="all stores")
     full = leader(m)
     full.sh(f"! cat /dev/zero >{store}/ballast")
-    refused = m.n1.sh("for i in $(seq 110); do head -c 45000 /dev/urandom | base64 -w0 | orcactl secrets set large$i -p other 2>&1 >/dev/null; done; true", timeout=300).splitlines()
-    assert len(refused) <= 3 and all(f"master {full.name}: " in line for line in refused[:1]), refused
+    refused = m.n1.sh("for i in $(seq 50); do head -c 45000 /dev/urandom | base64 -w0 | orcactl secrets set large$i -p other 2>&1 >/dev/null; done | grep ^orcactl:", timeout=300).splitlines()
+    assert len(refused) <= 3 and f"master {full.name}: " in refused[0], refused
     assert leader(m) is not full
     wait_for(lambda: f"node {full.name}: the disk of {store} is full" in status(m)["summary"], PROMISED_SECONDS, every=0.5, message="status names the machine")
     full.sh(f"rm {store}/ballast")

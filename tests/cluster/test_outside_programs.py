@@ -48,8 +48,8 @@ def served(node, name):
 
 
 def test_a_login_is_tried_first(node):
-    node.write("/etc/docker/registry/users", f"ada:{crypt.crypt('right', crypt.mksalt(crypt.METHOD_BLOWFISH, rounds=16))}\n")
-    node.sh("sed -i 's|path: /etc/docker/registry$|&/users|' /etc/docker/registry/config.yml && systemctl restart docker-registry")
+    node.write("/etc/docker/registry/htpasswd", f"ada:{crypt.crypt('right', crypt.mksalt(crypt.METHOD_BLOWFISH, rounds=16))}\n")
+    node.sh("systemctl restart docker-registry")
     wait_for(lambda: node.sh("curl -s http://127.0.0.1:5000/v2/", check=False), every=0.2, message="the registry")
     refused, taken = (node.run("orcactl", "registry", "login", "127.0.0.1:5000", "-u", "ada", data=password, check=False) for password in (b"wrong", b"right"))
     assert refused.returncode == 1 and b"refuses this user or password" in refused.stderr

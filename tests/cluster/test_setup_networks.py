@@ -23,6 +23,8 @@ def cloud(tmp_path_factory):
             s.load()
             s.sh("chmod 666 /dev/net/tun")  # as udev does
             s.sh("dpkg --purge git age openssh-client restic wireguard-tools")  # whatever the image has
+            s.sh("ufw allow 30080/tcp")
+            s.admit_servers(f"{PRIVATE}.0/24")
             router.hide(s, Network.address())
         own = Workstation(tmp_path_factory.mktemp("own"), [s1, s2, s3], router.inner)
         yield types.SimpleNamespace(all=[s1, s2, s3], own=own, inner=router.inner, infra=own.folder / "infra")
@@ -167,6 +169,7 @@ def test_a_chosen_network_and_a_range_that_is_taken(cloud):
     purge(cloud)
     for number, s in enumerate(cloud.all, 1):
         s.sh(f"ip address add 10.70.0.{number}/24 dev eth0")
+        s.admit_servers("10.70.0.0/24")
     write_infra(cloud, "s2")
     (cloud.infra / "cluster.toml").write_text('[overlay]\nsubnet = "10.64.0.0/11"\n')
     refused = run_setup(cloud, [s1, s2], "--network 10.70.0.0/24")

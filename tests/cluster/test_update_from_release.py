@@ -44,7 +44,7 @@ class Cluster(Machines):
     """Three machines; orcactl runs on n1. `facts` is for what a preparation hands to its tests."""
 
     def __init__(self, debs):
-        super().__init__(keep_addresses=True, debs=debs)
+        super().__init__(keep_addresses=True, debs=debs, system="debian12", firewall="none")  # the release does not work behind ufw
         self.facts = types.SimpleNamespace()
 
     def ctl(self, line, data=None, timeout=180):

@@ -108,13 +108,17 @@ class Machine:
     def enable_firewall(self, firewall):
         """With the documented ports open. ufw opens those of the cluster to the machine's own network only."""
         if firewall == "ufw":
-            servers = self.sh("ip route show dev eth0 scope link").split()[0]
-            rules = [f"ufw allow from {servers if port.startswith('688') else 'any'} to any port {port.replace('-', ':').replace('/', ' proto ')}" for port in OPEN_PORTS]
-            self.sh(" && ".join([*rules, "ufw --force enable"]))
+            self.sh("ufw allow 22,80,443/tcp")
+            self.admit_servers(self.sh("ip route show dev eth0 scope link").split()[0])
+            self.sh("ufw --force enable")
         else:
             assert firewall == "firewalld", f"unknown firewall {firewall}: none, ufw or firewalld"
             self.apt_install("firewalld")
             self.sh(f"systemctl start firewalld && firewall-cmd --permanent {' '.join(f'--add-port={port}' for port in OPEN_PORTS)} && firewall-cmd --reload")
+
+    def admit_servers(self, network):
+        """In ufw, whether it is on or not."""
+        self.sh(f"ufw allow from {network} to any port 6880,6881,6883 proto tcp && ufw allow from {network} to any port 6884:6886 proto udp")
 
     def apt_install(self, *arguments):
         self.sh(f"apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends {' '.join(arguments)}", timeout=400)
