@@ -482,6 +482,13 @@ int dlog_follow_snapshot(struct dlog *log, uint64_t index, uint64_t term, struct
 
 /* ---------------------------------------------------------------- opening */
 
+/* A copy of the folder, as by cp or tar, has holes where a segment's blocks were reserved. Writes would then fail on a full disk, and could not be
+ * taken back. If the disk is full already, the log can still be read. */
+static int reserve_again(struct dlog *log, const struct dlog_segment *seg, struct err *err) {
+  int rc = seg->number ? log->disk->allocate(log->disk, seg->fd, (int64_t)seg->size) : 0;
+  return rc < 0 && rc != -ENOSPC && rc != -EDQUOT ? err_errno(err, -rc, "%s: reserving segment %" PRIu64, log->dir, seg->number) : 0;
+}
+
 int dlog_open(struct dlog **ret, const struct dlog_options *o, struct dlog_found *found, struct err *err) {
   struct dlog *log = xcalloc(1, sizeof *log);
   *found = (struct dlog_found){0};
@@ -500,6 +507,8 @@ int dlog_open(struct dlog **ret, const struct dlog_options *o, struct dlog_found
   rc = rc < 0 ? err_errno(err, -rc, "%s", o->dir) : dlog_take_lock(log, err);
   if (rc == 0)
     rc = dlog_recover(log, found, err);
+  if (rc == 0)
+    rc = reserve_again(log, dlog_active(log), err) < 0 ? -1 : reserve_again(log, &log->spare, err);
   if (rc < 0) {
     dlog_close(log);
     return -1;
