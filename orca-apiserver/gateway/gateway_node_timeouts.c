@@ -81,7 +81,8 @@ int64_t gw_node_timeouts_check(struct gw_node_timeouts *lost, struct api_report_
     const struct gw_node_timeout *entry = lost->nodes.list[i].value;
     int64_t at = unreachable_at(lost, entry);
     snprintf(node, sizeof node, "%s", lost->nodes.list[i].key);
-    bool here = is_connected(lost, GW_AGENT, node, entry->lost);
+    /* While its proxy is connected the machine has not disappeared, and a master on it may be believed. */
+    bool here = is_connected(lost, GW_AGENT, node, entry->lost && !is_connected(lost, GW_PROXY, node, true));
     if (!here && now < at) {
       next = at < next ? at : next;
       i++;

@@ -193,7 +193,7 @@ def leader(m):
 
 
 def test_a_leader_with_a_full_disk_lets_another_lead(m):
-    """The stores stay on these disks, which a power cut would empty."""
+    """The stores are copied to small disks as a person would do it, with holes. They stay there, and a power cut would empty them."""
     store = "/var/lib/orca/store"
     for n in m.all:
         n.sh(f"systemctl stop orca-store && cp -a --sparse=always {store} /root/ && mount -t tmpfs -o size=256m tmpfs {store} && "

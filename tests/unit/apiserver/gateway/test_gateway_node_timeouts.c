@@ -182,6 +182,18 @@ static void a_dead_masters_link_to_its_own_machine_does_not_count(void **state) 
   assert_false(told(l, "n2")->machine_answers);
 }
 
+/* After a cut of the network, its proxy may be back at the other masters before its agent. */
+static void a_living_masters_link_to_its_own_agent_counts(void **state) {
+  struct lost_world *l = *state;
+  put_node(l, "n2", MODEL__NODE_STATE__NODE_READY);
+  put_link(l, "n2", "n2", true, false);
+  put_link(l, "n2", "n3", false, true);
+  gw_node_timeouts_start(&l->lost, "n2");
+  pass(l, 2 * NS_PER_SEC);
+  gw_node_timeouts_check(&l->lost, &l->round);
+  assert_true(api_report_batch_is_empty(&l->round));
+}
+
 /* An earlier process of this master may have left records. */
 static void own_records_do_not_count(void **state) {
   struct lost_world *l = *state;
@@ -223,6 +235,7 @@ int main(void) {
       T(agents_that_never_connected_time_out),
       T(a_node_that_another_master_has_is_not_lost),
       T(a_dead_masters_link_to_its_own_machine_does_not_count),
+      T(a_living_masters_link_to_its_own_agent_counts),
       T(own_records_do_not_count),
       T(a_second_machine_with_the_same_key_is_recognized),
   };
