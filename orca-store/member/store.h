@@ -82,6 +82,8 @@ uint64_t store_id(const struct store *s);
 uint64_t store_leader(const struct store *s); /* 0: none known */
 
 bool store_is_leader(const struct store *s);
+/* Whether another member leads, and this one has no room to apply what is committed: its state stays behind. */
+bool store_is_stuck(const struct store *s);
 void store_status(struct store *s, Store__StatusReply *ret); /* strings are borrowed */
 
 #endif

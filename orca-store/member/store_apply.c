@@ -125,6 +125,11 @@ bool store_apply_pending(const struct store *s) {
   return !s->stopping && !loop_timer_is_set(&s->apply.space_timer) && kv_state(s->kv)->applied_index < s->step.commit;
 }
 
+bool store_is_stuck(const struct store *s) {
+  return loop_timer_is_set(&s->apply.space_timer) && kv_state(s->kv)->applied_index < s->step.commit && !store_is_leader(s) &&
+         raft_members(s->raft)->n > 1;
+}
+
 void store_apply(struct store *s) {
   if (!store_apply_pending(s) || !apply_batch(s) || s->stopping)
     return;

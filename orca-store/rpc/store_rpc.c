@@ -359,6 +359,14 @@ static bool is_local(const Store__Call *q) {
 static void serve(struct store_rpc *rpc, struct bus_call *call, enum acl_role role, const uint8_t *body, size_t len, bool may_forward) {
   struct err err;
   struct bus_conn *conn = bus_call_conn(call);
+  /* Its daemons would take the old state for the present one, and wait for their own changes. Without a store they leave the work to other masters.
+   */
+  if (may_forward && (role == ACL_APISERVER || role == ACL_SCHEDULER) && store_is_stuck(rpc->store)) {
+    err_set(&err, ERR_UNAVAILABLE, "the disk of this master's store is full");
+    bus_fail(call, &err);
+    bus_conn_cut(conn);
+    return;
+  }
   Store__Call *q = (Store__Call *)pb_unpack(&store__call__descriptor, body, len, &err);
   if (!q || check_call(rpc, role, q, len, &err) < 0) {
     if (q) {

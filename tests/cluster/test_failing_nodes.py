@@ -3,6 +3,7 @@ import concurrent.futures
 import hashlib
 import hmac
 import json
+import re
 import time
 import urllib.parse
 
@@ -197,14 +198,17 @@ def test_a_leader_with_a_full_disk_lets_another_lead(m):
     store = "/var/lib/orca/store"
     for n in m.all:
         n.sh(f"systemctl stop orca-store && cp -a --sparse=always {store} /root/ && mount -t tmpfs -o size=256m tmpfs {store} && "
-             f"cp -a --sparse=always /root/store/. {store} && systemctl start orca-store")
+             f"cp -a --sparse=always /root/store/. {store} && systemctl start orca-store && systemctl restart orca-agent")  # in a container, units see no later mounts
         wait_for(lambda: "not connected" not in (said := orcactl(m, "master list", check=False)) and "leader" in said, 60, every=0.5, message="all stores")
     full = leader(m)
     full.sh(f"! cat /dev/zero >{store}/ballast")
-    refused = m.n1.sh("for i in $(seq 50); do head -c 45000 /dev/urandom | base64 -w0 | orcactl secrets set large$i -p other 2>&1 >/dev/null; done | grep ^orcactl:", timeout=300).splitlines()
+    refused = m.n1.sh("for i in $(seq 50); do head -c 45000 /dev/urandom | base64 -w0 | orcactl secrets set large$i -p other 2>&1 >/dev/null; done | grep ^orcactl:", timeout=90).splitlines()
     assert len(refused) <= 3 and f"master {full.name}: " in refused[0], refused
-    assert leader(m) is not full
-    wait_for(lambda: f"node {full.name}: the disk of {store} is full" in status(m)["summary"], PROMISED_SECONDS, every=0.5, message="status names the machine")
+    other = next(n for n in m.all if n is not full)
+    assert not re.search(f"{full.name} +leader", other.sh("orcactl master list"))
+    cause = f"node {full.name}: the disk of {store} is full"
+    wait_for(lambda: cause in other.sh("orcactl status -o json", check=False), PROMISED_SECONDS, every=0.5, message="status names the machine")
+    assert not json.loads(full.sh("orcactl status -o json", check=False))["well"]
     full.sh(f"rm {store}/ballast")
 
 
