@@ -34,5 +34,7 @@ def test_a_path_that_has_become_a_link_is_not_mounted():
             wait_for(running, 30, every=0.2, message=f"{name} starts again")
             assert "links" not in n.sh("docker ps -a"), "the container that has looked is gone"
             n.sh(f"mv {path} {path}.old && ln -s /srv/beside {path} && docker kill {running()}")
-            wait_for(lambda name=name: "symbolic link" in n.sh(f"orcactl status shop/{name} 2>&1", check=False), 30, every=0.2, message=f"{name} is refused")
+            # Status has the newest cause only, which soon is the policy's refusal of the link's target.
+            wait_for(lambda name=name: "symbolic link" in n.sh(f"orcactl events | grep shop/{name}", check=False), 30, every=0.2, message=f"{name} is refused")
+            assert n.sh(f"orcactl status shop/{name} 2>&1", check=False).startswith("Not healthy")
             assert not running()

@@ -15,7 +15,7 @@ name = "writer"
 image = "{IMAGE}"
 pull = "never"
 command = ["/bin/busybox", "sh", "-c", "while :; do echo $HOSTNAME >>/shared/log; usleep 20000; done"]
-mounts = ["/shared:/shared"]
+mounts = [{{source = "/shared", target = "/shared", shared = true}}]
 on_partition = "stop"
 stop_grace = "0s"
 [service.deploy]
