@@ -19,7 +19,9 @@
 #include "orca-agent/gateway/gateway_rpc.h"
 #include "orca-agent/gateway/queries.h"
 #include "orca-agent/backup/backup_relay.h"
+#include "orca-agent/balancer/balancer.h"
 #include "orca-agent/builds/image_build.h"
+#include "orca-agent/containers/stop_delay.h"
 #include "orca-agent/keeper/keeper_rpc.h"
 #include "orca-agent/logs/kept_logs.h"
 #include "orca-agent/logs/log_files.h"
@@ -165,6 +167,7 @@ void agent_notify_peers(struct agent *a) {
 
 /* At the end of each round, once for all that happened in it. */
 static bool on_round(void *arg) {
+  balancer_follow(((struct agent *)arg)->balancer);
   agent_notify_peers(arg);
   return false;
 }
@@ -209,6 +212,7 @@ int agent_open(struct agent *a, struct daemon *d, struct err *err) {
   if (!(a->wireguard = wireguard_open(a, err)))
     return -1;
   a->network = network_open(a);
+  a->balancer = balancer_open(a, gateway_ack_targets);
   a->egress = egress_open(a);
   a->cleaner = cleaner_open(a, needed_query);
   if (!(a->gateway = gateway_open(a, err)))
@@ -226,6 +230,7 @@ void agent_close(struct agent *a) {
   forwarder_finish(a->forwarder);
   loop_timer_cancel(a->loop, &a->tick);
   a->closing = true; /* what is in progress ends with an error, and nothing comes of it */
+  stop_delays_end(a);
   exec_sessions_close(a->execs);
   image_build_close(a);
   pipe_sessions_close(a->pipes);
@@ -239,6 +244,7 @@ void agent_close(struct agent *a) {
   backup_relay_close(a->backups);
   a->backups = NULL;
   gateway_close(a->gateway);
+  balancer_close(a->balancer);
   network_close(a->network);
   egress_close(a->egress);
   addresses_close(a->addresses);

@@ -33,6 +33,8 @@ struct agent {
   struct gossip *gossip;
   struct keeper_link *keeper;
   struct network *network;
+  struct balancer *balancer;
+  struct stop_delay *stop_delays;
   struct egress *egress;
   struct addresses *addresses;
   struct wireguard *wireguard;

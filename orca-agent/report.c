@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/loop.h"
 #include "common/mutant.h"
+#include "common/spec/spec_networks.h"
 #include "orca-agent/secrets/secret_values.h"
 
 /* ---- lists; their first entries may be in flight ---- */
@@ -159,7 +160,7 @@ Model__InstanceStatus *report_instance(const struct agent_core *core, const stru
   if (*address)
     st->address = xstrdup(address);
   const Model__ServiceSpec *spec = agent_instance_spec(i);
-  if (*i->c.address6 && spec && !spec->egress) /* with [service.egress] a container has none, although Docker gives it one */
+  if (*i->c.address6 && spec && !spec_egress(spec, core->cluster)) /* with [service.egress] a container has none, although Docker gives it one */
     st->address6 = xstrdup(i->c.address6);
   PB_SET(st, restarts, i->restarts);
   if (i->exit_handled_ns) {

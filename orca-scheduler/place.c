@@ -287,6 +287,9 @@ static uint32_t port_conflict(const struct place_node *node, const struct place_
 }
 
 bool place_node_allows(const struct place_node *node, const char *project) {
+  for (size_t i = 0; project && i < node->record->n_excluded_projects; i++)
+    if (strcmp(node->record->excluded_projects[i], project) == 0)
+      return false;
   for (size_t i = 0; project && i < node->record->n_projects; i++)
     if (strcmp(node->record->projects[i], project) == 0)
       return true;
@@ -372,7 +375,9 @@ static void verdict_text(const struct place_node *node, const struct place_reque
     snprintf(out, PLACE_TEXT, "node: an instance moves to %.64s", request->only);
     return;
   case PLACE_PROJECT:
-    snprintf(out, PLACE_TEXT, "node: only for projects of its [[node]]");
+    snprintf(out, PLACE_TEXT,
+             node->record->n_excluded_projects ? "node: not for this project, by [[node]] projects or [[project]] nodes"
+                                               : "node: only for projects of its [[node]]");
     return;
   case PLACE_LABELS: {
     const Model__Pair *label = label_missing(node, request->placement);

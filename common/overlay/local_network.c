@@ -24,6 +24,10 @@ void local_bridge_name(const char *cluster_id, uint32_t network, char out[LOCAL_
   snprintf(out, LOCAL_BRIDGE_NAME_SIZE, "orca%.5s%06x", cluster_id, network % FIRST);
 }
 
+void local_bridge_pattern(const char *cluster_id, char out[LOCAL_BRIDGE_NAME_SIZE]) {
+  snprintf(out, LOCAL_BRIDGE_NAME_SIZE, "orca%.5s*", cluster_id);
+}
+
 static uint32_t address_of(const struct sockaddr *address) {
   struct sockaddr_in in;
   memcpy(&in, address, sizeof in);

@@ -14,10 +14,8 @@
 /* What routes call the network in place of an index; never a valid index. name: by spec_network_name(). */
 uint32_t local_network_number(const char *name);
 void local_bridge_name(const char *cluster_id, uint32_t network, char out[LOCAL_BRIDGE_NAME_SIZE]);
-
-static inline bool local_subnet_has(struct overlay_range subnet, uint32_t address) {
-  return (address ^ subnet.address) >> (32 - subnet.prefix) == 0;
-}
+/* All bridges of the cluster, as a pattern of nftables. */
+void local_bridge_pattern(const char *cluster_id, char out[LOCAL_BRIDGE_NAME_SIZE]);
 
 struct local_bridge {
   uint32_t network;

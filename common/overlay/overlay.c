@@ -80,6 +80,11 @@ struct overlay_range overlay_network(struct overlay_range subnet, uint32_t node,
   return (struct overlay_range){slice.address | network << (32 - prefix), prefix};
 }
 
+struct overlay_range overlay_service_range(struct overlay_range subnet) {
+  unsigned prefix = subnet.prefix + NODE_BITS + 1;
+  return (struct overlay_range){subnet.address | UINT32_C(1) << (32 - prefix), prefix};
+}
+
 bool overlay_find(struct overlay_range subnet, uint32_t address, uint32_t *ret_node, uint32_t *ret_network) {
   if ((address & mask(subnet.prefix)) != subnet.address)
     return false;

@@ -17,6 +17,7 @@
 #define OVERLAY_NETWORKS 256u         /* likewise */
 #define OVERLAY_PREFIX_MIN 8u
 #define OVERLAY_PREFIX_MAX 14u /* leaves 5 bits for the containers of a network on a node */
+#define OVERLAY_SERVICES 4096u /* addresses of services that fit into the smallest subnet; index 0 is reserved */
 #define OVERLAY_UDP_PORT 6885u /* VXLAN */
 #define OVERLAY_WIREGUARD_PORT 6886u
 
@@ -24,6 +25,10 @@ struct overlay_range {
   uint32_t address;
   unsigned prefix;
 };
+
+static inline bool overlay_range_has(struct overlay_range range, uint32_t address) { /* its prefix is not 0 */
+  return (address ^ range.address) >> (32 - range.prefix) == 0;
+}
 
 /* Parses [overlay] subnet; NULL or "": the default. Fails unless it is a private or shared IPv4 range with a valid prefix and no bits after it. */
 int overlay_parse(const char *subnet, struct overlay_range *ret, struct err *err);
@@ -37,6 +42,8 @@ uint32_t overlay_node_address(struct overlay_range subnet, uint32_t node);
 /* Its address inside of WireGuard, in the slice of no node. */
 uint32_t overlay_tunnel_address(struct overlay_range subnet, uint32_t node);
 struct overlay_range overlay_network(struct overlay_range subnet, uint32_t node, uint32_t network);
+/* The addresses of services: the upper half of the slice of no node. */
+struct overlay_range overlay_service_range(struct overlay_range subnet);
 
 /* Which node and network the address belongs to. false: it is outside of the subnet. */
 bool overlay_find(struct overlay_range subnet, uint32_t address, uint32_t *ret_node, uint32_t *ret_network);

@@ -42,6 +42,8 @@
 #define KEY_WITNESSES "/witnesses/"
 #define KEY_NODE_LINKS "/node-links/"
 #define KEY_NETWORKS "/networks/"
+#define KEY_ADDRESSES "/addresses/"
+#define KEY_ADDRESS_POOL "/address-pool"
 #define KEY_NODE_STATUS "/node-status/"
 #define KEY_INSTANCES "/instances/"
 #define KEY_INSTANCE_STATUS "/instance-status/"

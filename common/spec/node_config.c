@@ -254,7 +254,7 @@ static void fill_table(const struct spec_table *table, void *target) {
     const struct spec_key *key = &table->keys[i];
     char *at = (char *)target + key->offset;
     const char *text = key->otherwise;
-    if (key->kind == SPEC_STRING && !(key->flags & SPEC_LATER) && !*(char **)at) {
+    if (key->kind == SPEC_STRING && !*(char **)at) {
       *(char **)at = text && *text == '"' ? xstrndup(text + 1, strlen(text) - 2) : xstrdup("");
     } else if (key->kind == SPEC_INTEGER && *(uint16_t *)at == 0) {
       *(uint16_t *)at = (uint16_t)atoi(text);

@@ -64,6 +64,8 @@ const Model__NodeFault *node_fault_to_avoid(const Model__NodeStatus *status, con
     fault = find_fault(status, MODEL__NODE_FAULT_KIND__FAULT_DISK, NULL);
   if (!fault)
     fault = find_fault(status, MODEL__NODE_FAULT_KIND__FAULT_NAMES, NULL);
+  if (!fault)
+    fault = find_fault(status, MODEL__NODE_FAULT_KIND__FAULT_BALANCING, NULL);
   return fault ? fault : cut_off(status, all);
 }
 

@@ -173,16 +173,8 @@ struct cidr;
 /* An entry of [service.egress] allow. *ret_port: 0: all ports. *ret_range: of a name, all zeroes; host: the name. false: it is none. */
 bool spec_egress_parse(const char *text, char host[SPEC_EGRESS_HOST], uint32_t *ret_port, struct cidr *ret_range);
 
-/* The [[network]] that the spec names; NULL: it names none. */
-const Model__NetworkDecl *spec_declared_network(const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster);
-/* It is declared, and the spec's project is one of those that share it. The cluster may be NULL. */
-bool spec_shares_network(const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster);
 /* Whether a named volume or a writable host path keeps its instances on the node that has it. */
 bool spec_volumes_bind(const Model__ServiceSpec *spec);
-
-#define SPEC_NETWORK_MAX 130
-/* The name of its network in the cluster (Model__Network.name): "shop", "shop.NAME", ".NAME" for a shared one; "" for the host's. */
-void spec_network_name(const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster, char out[SPEC_NETWORK_MAX]);
 
 /* ---- meaning ---- */
 

@@ -44,7 +44,7 @@ static void fill_key(const struct spec_table *table, const struct spec_key *key,
 static void fill(const struct spec_table *table, ProtobufCMessage *msg) {
   for (size_t i = 0; i < table->count; i++) {
     const struct spec_key *key = &table->keys[i];
-    if (key->flags & (SPEC_LATER | SPEC_SHORT | spec_without(table)))
+    if (key->flags & (SPEC_SHORT | spec_without(table)))
       continue;
     if (key->within) {
       ProtobufCMessage *inner = *spec_within(msg, key->within);
@@ -110,7 +110,7 @@ void spec_fill_defaults(Model__ServiceSpec *spec) {
       PB_SET(probes[i], port, spec->port);
   if (!spec->has_pull && spec->image)
     PB_SET(spec, pull, pull_by_tag(spec->image));
-  if (!spec->network && spec->project)
+  if (!spec->network && !spec->n_networks && spec->project)
     spec->network = xstrdup(spec->project);
   if (spec->resources && spec->resources->has_memory && !spec->resources->has_memory_request)
     PB_SET(spec->resources, memory_request, spec->resources->memory);
@@ -185,31 +185,4 @@ bool spec_awaits_build(const Model__ServiceSpec *spec) {
 bool spec_binds_node_resource(const Model__ServiceSpec *spec) {
   bool own_port = PB_GET(spec, port, 0) && strcmp(PB_STR(spec->network), "host") == 0; /* then it is the node's */
   return own_port || PB_GET(spec, host_port, 0) || spec->n_extra_ports || spec->n_volumes;
-}
-
-const Model__NetworkDecl *spec_declared_network(const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster) {
-  for (size_t i = 0; cluster && spec->network && i < cluster->n_networks; i++)
-    if (strcmp(PB_STR(cluster->networks[i]->name), spec->network) == 0)
-      return cluster->networks[i];
-  return NULL;
-}
-
-void spec_network_name(const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster, char out[SPEC_NETWORK_MAX]) {
-  const char *project = PB_STR(spec->project), *network = PB_STR(spec->network);
-  if (strcmp(network, "host") == 0)
-    out[0] = 0;
-  else if (spec_shares_network(spec, cluster))
-    snprintf(out, SPEC_NETWORK_MAX, ".%s", network);
-  else if (!*network || strcmp(network, "default") == 0 || strcmp(network, project) == 0)
-    snprintf(out, SPEC_NETWORK_MAX, "%s", project);
-  else
-    snprintf(out, SPEC_NETWORK_MAX, "%s.%s", project, network);
-}
-
-bool spec_shares_network(const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster) {
-  const Model__NetworkDecl *network = spec_declared_network(spec, cluster);
-  for (size_t i = 0; network && i < network->n_projects; i++)
-    if (strcmp(network->projects[i], PB_STR(spec->project)) == 0)
-      return true;
-  return false;
 }

@@ -17,6 +17,7 @@ enum spec_reach {
   /* other projects */
   REACH_SERVICE,          /* NAME or PROJECT/NAME */
   REACH_SERVICE_BY_LABEL, /* a node's label, which may be orca.service/PROJECT/NAME */
+  REACH_INTERNAL_NETWORK, /* `internal`, also where it is false */
   REACH_DOMAIN,
   REACH_IMAGE,
   REACH_STORED_FILE,  /* by its hash */

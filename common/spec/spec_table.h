@@ -39,7 +39,6 @@ struct spec_choice {
 
 enum {
   SPEC_REQUIRED = 1,
-  SPEC_LATER = 2,       /* known, its feature isn't there yet: "not supported yet: KEY" */
   SPEC_SHORT = 4,       /* a shorthand or older spelling: read, never printed */
   SPEC_ALWAYS = 8,      /* spec_fill_defaults makes this table even when it is absent */
   SPEC_NO_REFS = 16,    /* ${…} means nothing here */
@@ -78,7 +77,7 @@ struct spec_key {
   spec_read_fn *read; /* instead of what `kind` does; it then says the printed form */
   spec_write_fn *write;
   const char *help;
-  const char *instead; /* what to write: in place of a key that is not supported, or of one that is required and missing */
+  const char *instead; /* what to write where it is required and missing */
 };
 
 struct spec_table {

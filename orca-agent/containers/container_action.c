@@ -11,10 +11,12 @@
 #include "common/overlay/local_network.h"
 #include "common/spec/daemon_ports.h"
 #include "common/spec/spec.h"
+#include "common/spec/spec_networks.h"
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/containers/container_json.h"
 #include "orca-agent/containers/operation.h"
 #include "orca-agent/containers/start_check.h"
+#include "orca-agent/containers/stop_delay.h"
 
 #define START_TIMEOUT (120 * NS_PER_SEC) /* enough for a busy machine; Docker itself has no timeout */
 #define PORT_TIMEOUT (500 * NS_PER_MS)   /* more for each published port: Docker starts a process for it */
@@ -74,7 +76,7 @@ static bool join_earlier_network(struct operation *d) {
   const struct agent_instance *i = agent_core_find(core, d->act.instance);
   const Model__ServiceSpec *spec = i ? agent_instance_spec(i) : NULL;
   const struct agent_network *earlier = spec && !*i->sidecar ? agent_network_before_overlay(core, spec) : NULL;
-  json_t *body = earlier ? agent_network_join_json(core, i, d->act.container) : NULL;
+  json_t *body = earlier ? agent_network_join_json(core, i, d->act.container, earlier->name) : NULL;
   if (!body)
     return false;
   docker_ask(d->a->docker, on_joined, operation_new(d->a, &d->act), QUICK, body, "POST", "/networks/%s/connect", earlier->name);
@@ -194,11 +196,38 @@ static int64_t start_timeout(const struct agent *a, const struct agent_action *a
   return timeout;
 }
 
+static void start_now(struct agent *a, const struct agent_action *act);
+
+static void on_further_joined(void *arg, const struct docker_reply *reply) {
+  struct operation *d = arg;
+  d->act.number++;
+  if (reply->code == ERR_NONE || strstr(reply->message, "already exists") || strstr(reply->message, "already attached"))
+    start_now(d->a, &d->act);
+  else
+    operation_answer(d->a, &d->act, AGENT_EV_DONE, reply->code, reply->message);
+  free(d);
+}
+
+/* Docker before version 25 creates a container on one network only. The others are joined before each start, so that none is left out when the agent
+ * ends in between. act->number: how many are joined. */
+static bool join_further_network(struct agent *a, const struct agent_action *act) {
+  const struct agent_instance *i = agent_core_find(&a->core, act->instance);
+  const Model__ServiceSpec *spec = agent_instance_spec(i);
+  char name[AGENT_NAME_MAX];
+  if (!spec || *i->sidecar || !agent_network_further(&a->core, spec, act->number, name))
+    return false;
+  docker_ask(a->docker, on_further_joined, operation_new(a, act), QUICK, agent_network_join_json(&a->core, i, act->container, name), "POST",
+             "/networks/%s/connect", name);
+  return true;
+}
+
 static void start_now(struct agent *a, const struct agent_action *act) {
   if (!is_in_flight(a, act)) {
     log_debug("a start was overtaken", "instance", act->instance);
     return;
   }
+  if (join_further_network(a, act))
+    return;
   /* A start during the engine's shutdown leaves the container's root mounted, and it can't be removed until the machine reboots. */
   char *path = xasprintf("/containers/%s/start", act->container);
   docker_call(a->docker, &(struct docker_options){.method = "POST",
@@ -223,6 +252,12 @@ void agent_docker_start_container(struct agent *a, const struct agent_action *ac
     start_check(a, act, start_now);
 }
 
+static void stop_now(struct agent *a, const struct agent_action *act) {
+  if (is_in_flight(a, act))
+    docker_ask(a->docker, on_simple, operation_new(a, act), (int64_t)act->grace_ms * NS_PER_MS + STOP_MARGIN, NULL, "POST",
+               "/containers/%s/stop?t=%" PRIu64, act->container, (act->grace_ms + 999) / 1000);
+}
+
 void container_action_do(struct agent *a, const struct agent_action *act) {
   if (!is_in_flight(a, act))
     return;
@@ -238,8 +273,7 @@ void container_action_do(struct agent *a, const struct agent_action *act) {
     docker_ask(a->docker, on_inspected, operation_new(a, act), QUICK, NULL, "GET", "/containers/%s/json", act->container);
     break;
   case AGENT_OP_STOP:
-    docker_ask(a->docker, on_simple, operation_new(a, act), (int64_t)act->grace_ms * NS_PER_MS + STOP_MARGIN, NULL, "POST",
-               "/containers/%s/stop?t=%" PRIu64, act->container, (act->grace_ms + 999) / 1000);
+    stop_delay(a, act, stop_now);
     break;
   case AGENT_OP_KILL:
     docker_ask(a->docker, on_simple, operation_new(a, act), QUICK, NULL, "POST", "/containers/%s/kill?signal=SIGKILL", act->container);

@@ -11,6 +11,7 @@
 #include "common/overlay/local_network.h"
 #include "orca-agent/assets/assets.h"
 #include "common/spec/spec.h"
+#include "common/spec/spec_networks.h"
 #include "orca-agent/network/device_names.h"
 #include "orca-agent/network/egress_rules.h"
 #include "orca-agent/secrets/secret_values.h"
@@ -235,12 +236,19 @@ static bool is_loading(const struct agent_instance *i) {
 }
 
 /* How containers of a network find it where Docker answers DNS: by the names of its service. */
-static json_t *endpoint(const struct agent_core *core, const struct agent_instance *i, const Model__ServiceSpec *spec, bool *ok) {
-  if (i->assigned && (PB_GET(i->assigned->instance, release, false) || is_loading(i))) /* the service's names lead to its instances only */
+static json_t *endpoint(const struct agent_core *core, const struct agent_instance *i, const Model__ServiceSpec *spec, const char *network,
+                        bool *ok) {
+  const char *in_cluster = agent_network_in_cluster(core, network);
+  /* The service's names lead to its instances only. On the network of a set, the names are those of its members. */
+  if ((i->assigned && (PB_GET(i->assigned->instance, release, false) || is_loading(i))) || *in_cluster == '-')
     return json_object();
-  json_t *aliases = json_strings(spec->aliases, spec->n_aliases);
-  add(aliases, json_string(i->service), ok);
-  if (spec_shares_network(spec, core->cluster))
+  enum network_bond bond = network_bond_of(in_cluster);
+  json_t *aliases = json_strings(spec->aliases, bond == NETWORKS_INTERNAL ? 0 : spec->n_aliases);
+  if (bond != NETWORKS_INTERNAL) {
+    add(aliases, json_string(i->service), ok);
+    add(aliases, json_sprintf("tasks.%s", i->service), ok);
+  }
+  if (bond != NETWORKS_OF_PROJECT)
     add(aliases, json_sprintf("%s.%s", i->service, i->project), ok);
   return json_pack("{s:o}", "Aliases", aliases);
 }
@@ -252,7 +260,7 @@ static json_t *unnamed_endpoint(const struct agent_core *core, const struct agen
     return json_object();
   overlay_print_address(i->fixed_address, text);
   json_t *addresses = json_pack("{s:s}", "IPv4Address", text);
-  if (agent_network_has_v6(core, network) && !agent_instance_spec(i)->egress) {
+  if (agent_network_has_v6(core, network) && !spec_egress(agent_instance_spec(i), core->cluster)) {
     network_v6_print(core->cluster_id, (struct overlay_range){i->fixed_address, 32}, text);
     put(addresses, "IPv6Address", json_string(text), ok);
   }
@@ -284,10 +292,10 @@ static json_t *host_config(const struct agent_core *core, const struct agent_ins
      * without a dot. Only together with Dns: else Docker 20.10 looks for the node's loopback resolver inside the container. */
     put(hc, "DnsOptions", json_pack("[s]", "attempts:2"), ok);
   }
-  if (spec->egress && core->overlay.v6 && !instance) /* its rules are about IPv4 */
+  if (spec_egress(spec, core->cluster) && core->overlay.v6 && !instance) /* its rules are about IPv4 */
     put(hc, "Sysctls", json_pack("{s:s}", "net.ipv6.conf.all.disable_ipv6", "1"), ok);
   /* The rules know a container by its addresses, which a raw socket can forge. Sidecars send from the same interface. */
-  if (spec->egress || i->assigned->revision->spec->egress)
+  if (spec->egress || spec_egress(i->assigned->revision->spec, core->cluster))
     put(hc, "CapDrop", json_pack("[s]", "NET_RAW"), ok);
   if (spec->n_caps)
     put(hc, "CapAdd", json_strings(spec->caps, spec->n_caps), ok);
@@ -317,9 +325,9 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
     put(root, "Hostname", json_sprintf("%.40s-%" PRIu64, i->service, i->number), &ok);
     json_t *endpoints = json_object();
     struct overlay_range range;
-    json_t *own =
-        agent_network_subnet(core, network, &range) || from->local_dns ? unnamed_endpoint(core, i, network, &ok) : endpoint(core, i, spec, &ok);
-    if (spec->egress) { /* the firewall knows the container by it; older engines want it outside of the endpoint */
+    json_t *own = agent_network_subnet(core, network, &range) || from->local_dns ? unnamed_endpoint(core, i, network, &ok)
+                                                                                 : endpoint(core, i, spec, network, &ok);
+    if (spec_egress(spec, core->cluster)) { /* the firewall knows the container by it; older engines want it outside of the endpoint */
       char mac[EGRESS_MAC_SIZE];
       egress_mac(i->id, mac);
       put(own, "MacAddress", json_string(mac), &ok);
@@ -355,9 +363,9 @@ json_t *agent_container_json(const struct agent_core *core, const struct agent_i
   return json;
 }
 
-json_t *agent_network_join_json(const struct agent_core *core, const struct agent_instance *i, const char *container) {
+json_t *agent_network_join_json(const struct agent_core *core, const struct agent_instance *i, const char *container, const char *network) {
   bool ok = true;
-  json_t *config = endpoint(core, i, agent_instance_spec(i), &ok);
+  json_t *config = endpoint(core, i, agent_instance_spec(i), network, &ok);
   json_t *root = json_pack("{s:s, s:o}", "Container", container, "EndpointConfig", config);
   return whole_or_null(root, ok);
 }

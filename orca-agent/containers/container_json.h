@@ -23,7 +23,7 @@ struct agent_container_source {
 json_t *agent_container_json(const struct agent_core *core, const struct agent_instance *i, const struct agent_container_source *from,
                              struct err *err);
 /* The body of POST /networks/NAME/connect, which gives the container the names of its service there. */
-json_t *agent_network_join_json(const struct agent_core *core, const struct agent_instance *i, const char *container);
+json_t *agent_network_join_json(const struct agent_core *core, const struct agent_instance *i, const char *container, const char *network);
 json_t *agent_network_json(const struct agent_core *core, const char *name, const char *project, const struct node_config *config);
 
 #endif

@@ -331,6 +331,8 @@ void agent_container_name(const struct agent_core *core, const struct agent_inst
  * "orca-CLUSTERID8-PROJECT[.NETWORK]", "orca-CLUSTERID8-.NETWORK" for a network shared between projects: Docker chooses the subnet.
  * "orca-CLUSTERID8--ADDRESS-PROJECT[.NETWORK]" in the private network of all nodes: the subnet is the one of this address. */
 void agent_network_name(const struct agent_core *core, const Model__ServiceSpec *spec, char out[AGENT_NAME_MAX]);
+/* The n-th network that its containers join beside that one. false: there are no more. */
+bool agent_network_further(const struct agent_core *core, const Model__ServiceSpec *spec, size_t n, char out[AGENT_NAME_MAX]);
 /* Returns whether the private network has no subnet for the spec's network yet: its containers wait. */
 bool agent_network_awaits_subnet(const struct agent_core *core, const Model__ServiceSpec *spec);
 /* The subnet of a Docker network, by its name. Returns false when Docker chooses one. */

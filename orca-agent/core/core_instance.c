@@ -9,6 +9,7 @@
 #include "common/image_ref.h"
 #include "common/mutant.h"
 #include "common/spec/spec.h"
+#include "common/spec/spec_networks.h"
 #include "orca-agent/core/core_internal.h"
 
 /* ---- life ---- */
@@ -247,10 +248,8 @@ static void create(struct agent_step *s, struct agent_instance *i) {
   char name[AGENT_NAME_MAX] = "";
   if (!*i->sidecar) /* it joins its instance's */
     agent_network_name(s->core, spec, name);
-  struct agent_network *network = *name ? agent_network_for(s, name, i->project) : NULL;
   agent_image_reconcile(s, image);
-  if (network)
-    agent_network_reconcile(s, network);
+  const struct agent_network *network = *name ? agent_networks_prepare(s, i, name) : NULL;
   if (image->state == AGENT_IMAGE_FAILED) {
     if (i->phase != MODEL__PHASE__PHASE_FAILED || i->next_try < image->next_try) {
       agent_instance_fail(s, i, "image", image->error);
@@ -279,7 +278,7 @@ static void create(struct agent_step *s, struct agent_instance *i) {
   if (network && network->state != AGENT_NETWORK_READY)
     return;
   if (!i->prepared) {
-    if (spec->n_volumes || spec->n_mounts || spec->n_assets || spec_names_secrets(spec)) {
+    if (spec->n_volumes || spec->n_mounts || spec->n_assets || spec_names_secrets(spec) || spec_egress(spec, s->core->cluster)) {
       begin_op(s, i, AGENT_OP_PREPARE);
       return;
     }

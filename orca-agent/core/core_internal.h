@@ -83,6 +83,8 @@ bool agent_image_wanted(const struct agent_core *core, const struct agent_image 
 /* core_network.c */
 struct agent_network *agent_network_for(struct agent_step *s, const char *name, const char *project);
 void agent_network_reconcile(struct agent_step *s, struct agent_network *network);
+/* Creates the network of this name, and the instance's further ones. Returns one that has failed, else one that is not ready, else any. */
+const struct agent_network *agent_networks_prepare(struct agent_step *s, const struct agent_instance *i, const char *name);
 void agent_networks_listed(struct agent_step *s, const struct agent_event *ev);
 void agent_network_event(struct agent_step *s, const struct agent_event *ev);
 /* Sets fixed_address for the instance's next container on this network. */

@@ -8,6 +8,9 @@
  *   some                                 both                     stays
  *   only such as joined both             the new one              is left by them and removed
  *
+ * A container on several networks is on the bridge of that set of them (common/spec/spec_networks.h). Without the private network, whose rules
+ * connect such bridges, it joins the bridge of each of its networks too.
+ *
  * Docker sends what leaves a container through the network whose name sorts first: the names of new ones do ("--" before "-NAME" and "-."). */
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -16,7 +19,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/spec/spec.h"
+#include "common/spec/spec_networks.h"
 #include "orca-agent/core/core_internal.h"
 
 /* ---- names and subnets ---- */
@@ -56,6 +59,17 @@ void agent_network_name(const struct agent_core *core, const Model__ServiceSpec 
   }
   overlay_print_address(overlay_network(core->overlay.subnet, core->overlay.node, index).address, address);
   snprintf(out, AGENT_NAME_MAX, "orca-%s--%s-%.200s", core->cluster8, address, in_cluster);
+}
+
+bool agent_network_further(const struct agent_core *core, const Model__ServiceSpec *spec, size_t n, char out[AGENT_NAME_MAX]) {
+  struct spec_networks all;
+  if (core->overlay.subnet.prefix || (!spec->n_networks && !spec->internal))
+    return false;
+  spec_networks(spec, core->cluster, &all);
+  if (all.count < 2 || n >= all.count)
+    return false;
+  name_before_overlay(core, all.names[n], out);
+  return true;
 }
 
 bool agent_network_awaits_subnet(const struct agent_core *core, const Model__ServiceSpec *spec) {
@@ -172,6 +186,9 @@ static bool needed(const struct agent_core *core, const struct agent_network *ne
       return true;
     const Model__ServiceSpec *spec = agent_instance_spec(i);
     char name[AGENT_NAME_MAX];
+    for (size_t k = 0; spec && (i->c.id[0] || i->want == AGENT_WANT_RUN) && agent_network_further(core, spec, k, name); k++)
+      if (strcmp(name, network->name) == 0)
+        return true;
     if (!spec || i->want != AGENT_WANT_RUN)
       continue;
     agent_network_name(core, spec, name);
@@ -233,6 +250,19 @@ void agent_network_reconcile(struct agent_step *s, struct agent_network *network
   agent_copy(act->project, sizeof act->project, network->project);
   act->op = network->op_id = ++s->core->next_op;
   network->state = AGENT_NETWORK_CREATING;
+}
+
+const struct agent_network *agent_networks_prepare(struct agent_step *s, const struct agent_instance *i, const char *name) {
+  const struct agent_network *worst = NULL;
+  char further[AGENT_NAME_MAX];
+  for (size_t n = 0; name; n++) {
+    struct agent_network *network = agent_network_for(s, name, i->project);
+    agent_network_reconcile(s, network);
+    if (!worst || worst->state == AGENT_NETWORK_READY || network->state == AGENT_NETWORK_FAILED)
+      worst = network;
+    name = agent_network_further(s->core, agent_instance_spec(i), n, further) ? further : NULL;
+  }
+  return worst;
 }
 
 void agent_networks_listed(struct agent_step *s, const struct agent_event *ev) {

@@ -11,6 +11,7 @@
 #include "common/mutant.h"
 #include "orca-agent/backup/backup_relay.h"
 #include "orca-agent/backup/reboot.h"
+#include "orca-agent/balancer/balancer.h"
 #include "orca-agent/builds/image_build.h"
 #include "orca-agent/exec/exec_session.h"
 #include "orca-agent/forward/forwarder.h"
@@ -24,6 +25,7 @@
 #include "orca-agent/logs/kept_logs.h"
 #include "orca-agent/logs/log_stream.h"
 #include "orca-agent/network/addresses.h"
+#include "orca-agent/network/egress.h"
 #include "orca-agent/network/network.h"
 #include "orca-agent/node/usage.h"
 #include "orca-agent/replies.h"
@@ -43,8 +45,9 @@ struct gateway {
   struct loop_timer retry;            /* retries hello and reports */
   struct loop_timer first_report;     /* only wakes the loop: each round ends with agent_notify_peers() */
   struct loop_timer full_report;
-  uint32_t next_part; /* the next part of a full desired state */
-  uint64_t version;   /* the newest desired state, from whichever master */
+  uint32_t next_part;     /* the next part of a full desired state */
+  uint64_t version;       /* the newest desired state, from whichever master */
+  uint64_t acked_targets; /* 0: the masters do not wait for this node */
   int64_t up_since;
   bool live;  /* a master takes the reports */
   bool heard; /* and has confirmed one */
@@ -69,6 +72,7 @@ static void set_heard(struct gateway *g, bool heard) {
   if (g->heard == heard)
     return;
   g->heard = heard;
+  balancer_set_alone(g->a->balancer, !heard);
   alone_set(g->a->daemon->config.state_dir, heard ? 0 : loop_now(g->a->loop));
   agent_event(g->a, &(struct agent_event){.kind = AGENT_EV_MASTERS, .live = heard, .time_ns = loop_now(g->a->loop)});
 }
@@ -78,6 +82,31 @@ static void set_live(struct gateway *g, bool live) {
   g->live = live;
   if (!live)
     set_heard(g, false);
+}
+
+/* ---- addresses of services ---- */
+
+static bool send_targets_ack(const struct gateway *g, struct bus_conn *conn) {
+  static const struct bus_call_ops ops = {0}; /* it is lost only with its connection, and then the master waits no longer */
+  Node__TargetsAck ack = NODE__TARGETS_ACK__INIT;
+  Node__Call call = NODE__CALL__INIT;
+  if (g->acked_targets)
+    PB_SET(&ack, version, g->acked_targets);
+  call.body_case = NODE__CALL__BODY_TARGETS_ACK;
+  call.targets_ack = &ack;
+  return bus_call(conn, &call.base, REPORT_TIMEOUT, &ops, NULL) != NULL;
+}
+
+bool gateway_ack_targets(struct agent *a, uint64_t version) {
+  struct gateway *g = a->gateway;
+  struct bus_conn *conn;
+  bool sent = true;
+  if (!g || (!version && !g->acked_targets))
+    return true;
+  g->acked_targets = version;
+  for (size_t i = 0; (conn = master_links_connected(g->masters, i)); i++)
+    sent &= send_targets_ack(g, conn);
+  return sent;
 }
 
 /* ---- desired state ---- */
@@ -126,6 +155,8 @@ static void on_desired(struct gateway *g, Node__DesiredState *d) {
     gossip_follow(g->a->gossip, d->gossip);
   network_desired(g->a->network, d);
   agent_event(g->a, &ev);
+  if (d->overlay || d->cluster)
+    egress_follow(g->a->egress);
   volume_tasks_follow(g->a, d);
   choose_heartbeat(g->a);
   if (d->cluster) {
@@ -146,6 +177,8 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   }
   if (item->body_case == NODE__ITEM__BODY_DESIRED)
     on_desired(g, item->desired);
+  else if (item->body_case == NODE__ITEM__BODY_TARGETS)
+    balancer_take(g->a->balancer, item->targets);
   else
     log_warn("refused from the master", "error", "an item that is not for agents");
   node__item__free_unpacked(item, NULL);
@@ -192,11 +225,13 @@ static void send_hello(struct gateway *g) {
   hello.status = &g->a->node;
   PB_SET(&hello, version, g->version);
   hello.boot = boot;
+  PB_SET(&hello, takes_targets, true);
   Node__Call call = NODE__CALL__INIT;
   g->next_part = 0;
   call.body_case = NODE__CALL__BODY_AGENT_HELLO;
   call.agent_hello = &hello;
   g->hello = bus_call(primary(g), &call.base, 0, &ops, g);
+  gateway_ack_targets(g->a, 0); /* a master of an earlier release sends none */
 }
 
 /* ---- reports ---- */
@@ -352,12 +387,15 @@ static struct bus_call *standby_hello(void *arg, struct bus_conn *conn, const st
   Node__StandbyHello hello = NODE__STANDBY_HELLO__INIT;
   Node__Call call = NODE__CALL__INIT;
   char boot[DAEMON_BOOT_MAX];
-  (void)arg;
+  const struct gateway *g = arg;
   daemon_boot(boot);
   hello.boot = boot;
   call.body_case = NODE__CALL__BODY_STANDBY_HELLO;
   call.standby_hello = &hello;
-  return bus_call(conn, &call.base, 0, stream, stream_arg);
+  struct bus_call *sent = bus_call(conn, &call.base, 0, stream, stream_arg);
+  if (g->acked_targets)
+    send_targets_ack(g, conn);
+  return sent;
 }
 
 /* ---- requests of the masters ---- */

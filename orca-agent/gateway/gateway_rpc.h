@@ -14,5 +14,7 @@ struct bus_conn *gateway_for_call(const struct gateway *g); /* for bus_call() to
 
 /* Tells all masters that a node does not answer; a gossip_failed_fn. */
 void gateway_report_failed_node(void *agent, const char *node);
+/* A balancer_ack_fn: tells all masters. */
+bool gateway_ack_targets(struct agent *a, uint64_t version);
 
 #endif

@@ -196,6 +196,15 @@ void gossip_list_silent(const struct gossip *g, struct buf *names) {
   }
 }
 
+bool gossip_has_failed(const struct gossip *g, const char *node) {
+  for (size_t i = 0; i < g->swim.count; i++) {
+    const struct peer *p = g->swim.members[i].state == SWIM_FAILED ? find_peer(g, g->swim.members[i].id) : NULL;
+    if (p && strcmp(p->name, node) == 0)
+      return true;
+  }
+  return false;
+}
+
 struct gossip *gossip_open(struct daemon *d, gossip_failed_fn *failed, void *arg) {
   struct gossip *g = xcalloc(1, sizeof *g);
   g->d = d;

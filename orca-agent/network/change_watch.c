@@ -22,7 +22,8 @@ static bool drop_messages(struct mnl_socket *socket) {
 static void on_input(void *arg, uint32_t events) {
   struct change_watch *watch = arg;
   (void)events;
-  drop_messages(watch->sockets[0]);
+  if (drop_messages(watch->sockets[0]))
+    watch->links_changed = true;
   if (drop_messages(watch->sockets[1]))
     watch->rules_changed = true;
   watch->changed(watch->arg);

@@ -13,7 +13,8 @@ struct change_watch {
   struct mnl_socket *sockets[2];
   void (*changed)(void *arg);
   void *arg;
-  bool rules_changed; /* nftables rules, not only links, addresses or routes; the owner resets it */
+  bool rules_changed; /* nftables rules; the owner resets it */
+  bool links_changed; /* links, addresses or routes; likewise */
 };
 
 /* The struct must not move until it is closed. A failed one needs no closing. */

@@ -15,6 +15,7 @@
 #include "common/cidr.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
+#include "common/spec/spec_networks.h"
 #include "common/subprocess.h"
 #include "orca-agent/network/change_watch.h"
 #include "orca-agent/network/device_of.h"
@@ -44,7 +45,7 @@ struct name {
 
 struct limited { /* a container, with the memory that its rules borrow */
   struct egress_target targets[TARGETS_MAX];
-  struct overlay_range networks[OVERLAY_NODES];
+  struct overlay_range networks[OVERLAY_NETWORKS];
   char bridge[IF_NAMESIZE];
 };
 
@@ -157,17 +158,30 @@ static void add_resolvers(struct limited *l, struct egress_container *c) {
     fclose(file);
 }
 
-static void describe(struct egress *e, const Model__Egress *egress, uint32_t address, struct limited *l, struct egress_container *c) {
+/* The subnets that have a network in common with its own, as on the node with the index 0. */
+static void add_networks(const struct agent_overlay *overlay, uint32_t index, struct limited *l, struct egress_container *c) {
+  const Node__Overlay *all = overlay->message;
+  const Model__Network *own = NULL;
+  c->node_bits = overlay_node_slice((struct overlay_range){0, overlay->subnet.prefix}, OVERLAY_NODES - 1).address;
+  l->networks[c->network_count++] = overlay_network(overlay->subnet, 0, index);
+  for (size_t n = 0; all && n < all->n_networks; n++)
+    if (all->networks[n]->index == index)
+      own = all->networks[n];
+  for (size_t n = 0; own && n < all->n_networks && c->network_count < OVERLAY_NETWORKS; n++)
+    if (all->networks[n] != own && network_bond(own, all->networks[n]) != NETWORKS_APART)
+      l->networks[c->network_count++] = overlay_network(overlay->subnet, 0, all->networks[n]->index % OVERLAY_NETWORKS);
+}
+
+static void describe(struct egress *e, const Model__Egress *egress, bool has_way_out, uint32_t address, struct limited *l,
+                     struct egress_container *c) {
   const struct agent_overlay *overlay = &e->a->core.overlay;
   uint32_t node, network;
   *c = (struct egress_container){.address = address, .targets = l->targets, .networks = l->networks};
   device_of(address, l->bridge);
   c->bridge = l->bridge[0] ? l->bridge : NULL;
   if (overlay->subnet.prefix && overlay_find(overlay->subnet, address, &node, &network)) {
-    for (uint32_t n = 1; n < OVERLAY_NODES; n++)
-      if (n != node)
-        l->networks[c->network_count++] = overlay_network(overlay->subnet, n, network);
-  } else {
+    add_networks(overlay, network, l, c);
+  } else if (has_way_out) {
     add_resolvers(l, c);
   }
   for (size_t i = 0; i < egress->n_allow; i++)
@@ -184,14 +198,15 @@ static int write_rules(struct egress *e, struct buf *to, bool *ret_needed, struc
   for (size_t i = 0; i < core->count; i++) {
     const struct agent_instance *instance = core->instances[i];
     const Model__ServiceSpec *spec = instance->assigned ? agent_instance_spec(instance) : NULL;
+    const Model__Egress *egress = spec ? spec_egress(spec, core->cluster) : NULL;
     struct in_addr in;
-    if (!spec || !spec->egress)
+    if (!egress)
       continue;
     *ret_needed = true;
     if (*instance->sidecar || inet_pton(AF_INET, instance->c.address, &in) != 1)
       continue;
     memory[count] = xcalloc(1, sizeof **memory);
-    describe(e, spec->egress, ntohl(in.s_addr), memory[count], &list[count]);
+    describe(e, egress, egress == spec->egress, ntohl(in.s_addr), memory[count], &list[count]);
     count++;
   }
   egress_write(core->cluster_id, list, count, to);
@@ -295,7 +310,7 @@ void egress_follow(struct egress *e) {
 }
 
 int egress_prepare(struct egress *e, const Model__ServiceSpec *spec, struct err *err) {
-  if (!spec->egress || e->armed)
+  if (!spec_egress(spec, e->a->core.cluster) || e->armed)
     return 0;
   return apply(e, true, err) < 0 ? err_context(err, "[service.egress]") : 0;
 }

@@ -29,8 +29,12 @@ static void write_container(const struct egress_container *c, size_t number, str
   buf_printf(to, "  chain container%zu {\n", number);
   if (c->bridge)
     buf_printf(to, "    iifname \"%s\" oifname \"%s\" accept\n", c->bridge, c->bridge);
-  for (size_t i = 0; i < c->network_count; i++)
-    write_target(&(struct egress_target){.range = c->networks[i]}, to);
+  for (size_t i = 0; i < c->network_count; i++) {
+    char mask[16], address[16];
+    overlay_print_address(~(UINT32_MAX >> c->networks[i].prefix) & ~c->node_bits, mask);
+    overlay_print_address(c->networks[i].address, address);
+    buf_printf(to, "    ip daddr & %s == %s fib daddr type != local accept\n", mask, address);
+  }
   for (size_t i = 0; i < c->target_count; i++)
     write_target(&c->targets[i], to);
   buf_add_str(to, "  }\n");

@@ -21,8 +21,9 @@ struct egress_target {
 struct egress_container {
   uint32_t address;
   const char *bridge;                   /* the device of its network on this node; NULL: not known yet */
-  const struct overlay_range *networks; /* of its network on other nodes */
+  const struct overlay_range *networks; /* the subnets that it reaches on each node: without the bits that say which */
   size_t network_count;
+  uint32_t node_bits;
   const struct egress_target *targets;
   size_t target_count;
 };

@@ -1,3 +1,4 @@
+#include "common/spec/spec_networks.h"
 #include "orca-agent/network/firewall.h"
 
 #include <inttypes.h>
@@ -13,7 +14,7 @@ void firewall_name(const char *cluster_id, char out[FIREWALL_NAME_SIZE]) {
 }
 
 struct texts {
-  char subnet[20], slice[20], own[16];
+  char subnet[20], slice[20], services[20], own[16];
   char mask[16];                     /* the bits of an address that say which network it belongs to */
   char bridges[NETWORK_DEVICE_SIZE]; /* this node's, as a pattern: another cluster on this machine has others */
 };
@@ -23,6 +24,7 @@ static struct texts print(const struct network_plan *plan) {
   struct overlay_range slice = overlay_node_slice(plan->subnet, plan->node), network = overlay_network(plan->subnet, plan->node, 0);
   overlay_print(plan->subnet, t.subnet);
   overlay_print(slice, t.slice);
+  overlay_print(overlay_service_range(plan->subnet), t.services);
   overlay_print_address(overlay_node_address(plan->subnet, plan->node), t.own);
   overlay_print_address((UINT32_MAX >> slice.prefix) & ~(UINT32_MAX >> network.prefix), t.mask);
   network_bridge_pattern(slice, t.bridges);
@@ -109,6 +111,52 @@ static void write_untracked(struct buf *to) {
                hooks[n], OVERLAY_UDP_PORT);
 }
 
+static bool is_on(const Model__Network *set, const char *network) {
+  const char *member;
+  for (size_t n = 0; set->index && set->index < OVERLAY_NETWORKS && (member = network_member(set, n)); n++)
+    if (strcmp(member, network) == 0)
+      return true;
+  return false;
+}
+
+/* The subnets whose containers are on the network, as the masked bits of their addresses. start: what precedes these in an address. */
+static void write_subnets_on(const struct network_plan *plan, const char *network, const char *start, struct buf *to) {
+  const char *before = "{ ";
+  char text[16];
+  for (size_t n = 0; n < plan->network_count; n++) {
+    if (!is_on(plan->networks[n], network))
+      continue;
+    overlay_print_address(overlay_network((struct overlay_range){0, plan->subnet.prefix}, 0, plan->networks[n]->index).address, text);
+    buf_printf(to, "%s%s%s", before, start, text);
+    before = ", ";
+  }
+  buf_add_str(to, " }");
+}
+
+static bool is_first_set_on(const struct network_plan *plan, size_t at, const char *network) {
+  for (size_t n = 0; n < at; n++)
+    if (plan->networks[n]->n_members && is_on(plan->networks[n], network))
+      return false;
+  return is_on(plan->networks[at], network);
+}
+
+/* A rule for each network that is part of a set. Only the first packet of a connection comes so far. */
+static void write_common_networks(const struct network_plan *plan, const char *family, const char *mask, const char *start, struct buf *to) {
+  buf_add_str(to, "  chain common_network {\n");
+  for (size_t n = 0; n < plan->network_count; n++)
+    for (size_t k = 0; k < plan->networks[n]->n_members; k++) {
+      const char *network = plan->networks[n]->members[k];
+      if (!is_first_set_on(plan, n, network))
+        continue;
+      buf_printf(to, "    %s saddr & %s == ", family, mask);
+      write_subnets_on(plan, network, start, to);
+      buf_printf(to, " %s daddr & %s == ", family, mask);
+      write_subnets_on(plan, network, start, to);
+      buf_add_str(to, " accept\n");
+    }
+  buf_add_str(to, "  }\n");
+}
+
 static void write_forward(const struct network_plan *plan, const struct texts *t, struct buf *to) {
   buf_printf(to,
              "  chain " FIREWALL_CHAIN " {\n"
@@ -118,13 +166,15 @@ static void write_forward(const struct network_plan *plan, const struct texts *t
              "    iifname \"%s\" ip daddr != %s drop\n" /* no node is the others' router */
              "    ip daddr != %s accept\n"
              "    ct state established,related accept\n"
-             "    ct status dnat accept\n" /* a published port */
+             "    ct status dnat ct original ip daddr != %s accept\n" /* a published port */
              "    ip saddr != %s drop\n"
              "    ip saddr & %s == 0.0.0.0 accept\n"
              "    ip saddr & %s . ip daddr & %s @same_network accept\n"
+             "    jump common_network\n"
              "    drop\n"
              "  }\n",
-             OVERLAY_UDP_PORT, plan->tunnel.name, plan->link.name, t->subnet, t->subnet, t->subnet, t->mask, t->mask, t->mask);
+             OVERLAY_UDP_PORT, plan->tunnel.name, plan->link.name, t->subnet, t->subnet, t->services, t->subnet, t->mask, t->mask, t->mask);
+  write_common_networks(plan, "ip", t->mask, "", to);
 }
 
 /* Packets from other nodes to this machine itself. The machine's own firewall admits both devices (host_chains.h), so all is refused here but
@@ -140,16 +190,18 @@ static void write_input(const struct network_plan *plan, const struct texts *t, 
              plan->link.name, t->mask, plan->tunnel.name, OVERLAY_UDP_PORT, plan->link.name, plan->tunnel.name);
 }
 
-/* A container that uses a port published on its own node gets its answer from there, not from the container behind it. */
+/* A container that uses a port published on its own node gets its answer from there, not from the container behind it. Likewise one that a
+ * service's address leads to its own bridge; all other instances see the client's address. */
 static void write_postrouting(const struct texts *t, struct buf *to) {
   buf_printf(to,
              "  chain postrouting {\n"
              "    type nat hook postrouting priority srcnat - 10; policy accept;\n"
              "    ip saddr %s ip daddr != %s masquerade\n"
-             "    ip saddr %s ct status dnat masquerade\n"
+             "    ip saddr %s ct status dnat ct original ip daddr != %s masquerade\n"
+             "    ip daddr %s ct original ip daddr %s ip saddr & %s . ip daddr & %s @same_network masquerade\n"
              "    ip saddr @earlier ip daddr != @earlier masquerade\n"
              "  }\n",
-             t->slice, t->subnet, t->slice);
+             t->slice, t->subnet, t->slice, t->services, t->slice, t->services, t->mask, t->mask);
 }
 
 /* The node's proxy and probes reach containers on the host's network at the node's address, and not every router sends such packets back. */
@@ -220,6 +272,7 @@ static void write_ways6(const struct network_plan *plan, const struct texts6 *t,
              "    ip6 saddr != %s drop\n"
              "    ip6 saddr & %s == :: accept\n"
              "    ip6 saddr & %s . ip6 daddr & %s @same_network accept\n"
+             "    jump common_network\n"
              "    drop\n"
              "  }\n"
              "  chain input {\n"
@@ -231,6 +284,7 @@ static void write_ways6(const struct network_plan *plan, const struct texts6 *t,
              "    ip6 saddr %s ip6 daddr != %s masquerade\n"
              "  }\n",
              t->subnet, t->subnet, t->mask, t->mask, t->mask, plan->link.name, t->subnet, t->mask, t->slice, t->subnet);
+  write_common_networks(plan, "ip6", t->mask, "::", to);
 }
 
 static void write_table6(const struct network_plan *plan, const char *cluster_id, const struct texts *v4, const struct node_config *config,

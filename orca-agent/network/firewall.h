@@ -1,7 +1,7 @@
 /* The rules of the private network on this node, as nftables text.
  *
  *   from                        to                                            is
- *   a container                 containers of its network, on every node      allowed
+ *   a container                 containers of its networks, on every node     allowed, also by their service's address
  *                               other containers                              refused, but for published ports
  *                               orca's daemons, the metadata service          refused
  *                               UDP and TCP 53 of its node's own address      allowed, up to a rate for each container
@@ -14,7 +14,7 @@
  *                               the VXLAN port                                refused, but for members
  *
  * With [overlay] ipv6 a second table, of the family ip6, says the same for the containers' IPv6 addresses.
- * They change with nodes, the configuration and builds, never with containers or networks: an address says to which network it belongs.
+ * They change with nodes, the configuration, builds and sets of networks, never with containers: an address says to which networks it belongs.
  * Threads: pure functions. */
 #ifndef ORCA_AGENT_NETWORK_FIREWALL_H
 #define ORCA_AGENT_NETWORK_FIREWALL_H

@@ -3,12 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
-enum rule { FROM_VXLAN, TO_VXLAN, FROM_TUNNEL, TO_TUNNEL, QUERIES, FROM_BRIDGES, TO_BRIDGES, RULES };
+enum rule { FROM_VXLAN, TO_VXLAN, FROM_TUNNEL, TO_TUNNEL, QUERIES, FROM_BRIDGES, TO_BRIDGES, BETWEEN_BRIDGES, TO_SLICE, TO_SLICE6, RULES };
 
 #define BIT(n) (1u << (n))
 #define INPUT (BIT(FROM_VXLAN) | BIT(FROM_TUNNEL) | BIT(QUERIES))
 #define OUTPUT (BIT(TO_VXLAN) | BIT(TO_TUNNEL) | BIT(TO_BRIDGES))
-#define FORWARD (BIT(FROM_VXLAN) | BIT(TO_VXLAN))
+#define VXLAN (BIT(FROM_VXLAN) | BIT(TO_VXLAN))
+#define FORWARD (VXLAN | BIT(BETWEEN_BRIDGES))
 
 static const struct chain {
   const char *table, *name;
@@ -19,18 +20,18 @@ static const struct chain {
     {"ip filter", "DOCKER-USER", FORWARD, false},
     {"ip6 filter", "DOCKER-USER", FORWARD, false},
     /* From version 28 it does so here too, and knows no trusted interfaces of networks that an older version has created. */
-    {"ip raw", "PREROUTING", BIT(FROM_VXLAN), false},
-    {"ip6 raw", "PREROUTING", BIT(FROM_VXLAN), false},
+    {"ip raw", "PREROUTING", BIT(FROM_VXLAN) | BIT(TO_SLICE), false},
+    {"ip6 raw", "PREROUTING", BIT(FROM_VXLAN) | BIT(TO_SLICE6), false},
     /* The same with the nftables backend of Docker 29. */
     {"ip docker-bridges", "filter-FORWARD", FORWARD, false},
     {"ip6 docker-bridges", "filter-FORWARD", FORWARD, false},
-    {"ip docker-bridges", "raw-PREROUTING", BIT(FROM_VXLAN), false},
-    {"ip6 docker-bridges", "raw-PREROUTING", BIT(FROM_VXLAN), false},
+    {"ip docker-bridges", "raw-PREROUTING", BIT(FROM_VXLAN) | BIT(TO_SLICE), false},
+    {"ip6 docker-bridges", "raw-PREROUTING", BIT(FROM_VXLAN) | BIT(TO_SLICE6), false},
     /* ufw, and whatever else uses iptables. */
     {"ip filter", "INPUT", INPUT, false},
     {"ip filter", "OUTPUT", OUTPUT, false},
     /* ufw forwards no IPv6, and Docker before version 27 does nothing about it. Later versions' rules stay in force. */
-    {"ip6 filter", "FORWARD", FORWARD | BIT(FROM_BRIDGES), true},
+    {"ip6 filter", "FORWARD", VXLAN | BIT(FROM_BRIDGES), true},
     /* As named in the /etc/nftables.conf of Debian and Ubuntu. */
     {"inet filter", "input", INPUT, false},
     {"inet filter", "forward", FORWARD, false},
@@ -39,8 +40,8 @@ static const struct chain {
 #define CHAINS (sizeof all / sizeof *all)
 
 struct match {
-  char device[32]; /* "": the rule is not wanted */
-  char address[32];
+  char device[32];  /* "": the rule is not wanted */
+  char address[80]; /* or what else the packet must have */
 };
 
 static struct match match_of(const struct host_chains *chains, enum rule rule) {
@@ -48,10 +49,16 @@ static struct match match_of(const struct host_chains *chains, enum rule rule) {
   const char *device = rule == FROM_VXLAN || rule == TO_VXLAN     ? chains->vxlan
                        : rule == FROM_TUNNEL || rule == TO_TUNNEL ? chains->tunnel
                                                                   : chains->bridges;
-  if (*device)
+  if (*device && (rule < BETWEEN_BRIDGES || chains->has_sets))
     snprintf(match.device, sizeof match.device, "%s \"%.15s\" ", BIT(rule) & OUTPUT ? "oifname" : "iifname", device);
   if (rule == QUERIES) /* orca's table admits no other port of this address than 53 */
     snprintf(match.address, sizeof match.address, "ip daddr %.15s ", chains->own);
+  if (rule == BETWEEN_BRIDGES)
+    snprintf(match.address, sizeof match.address, "oifname \"%.15s\" ", device);
+  if (rule == TO_SLICE)
+    snprintf(match.address, sizeof match.address, "ip daddr %.19s ", chains->slice);
+  if (rule == TO_SLICE6)
+    snprintf(match.address, sizeof match.address, "ip6 daddr %.51s ", chains->slice6);
   return match;
 }
 
@@ -105,13 +112,15 @@ static unsigned read_listing(const struct host_chains *chains, const char *liste
 }
 
 struct host_chains host_chains_find(const struct network_plan *plan, const char *names) {
-  struct host_chains chains = {.v6 = plan->v6};
+  struct host_chains chains = {.v6 = plan->v6, .has_sets = plan->has_sets};
   unsigned found[CHAINS] = {0};
   memcpy(chains.vxlan, plan->link.name, sizeof chains.vxlan);
   if (plan->encrypted)
     memcpy(chains.tunnel, plan->tunnel.name, sizeof chains.tunnel);
   network_bridge_pattern(overlay_node_slice(plan->subnet, plan->node), chains.bridges);
   overlay_print_address(overlay_node_address(plan->subnet, plan->node), chains.own);
+  overlay_print(overlay_node_slice(plan->subnet, plan->node), chains.slice);
+  memcpy(chains.slice6, plan->slice6, sizeof chains.slice6);
   chains.existing = read_listing(&chains, names, found);
   return chains;
 }

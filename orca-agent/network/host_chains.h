@@ -13,9 +13,11 @@
 
 struct host_chains {
   char vxlan[NETWORK_DEVICE_SIZE], bridges[NETWORK_DEVICE_SIZE];
-  char tunnel[NETWORK_DEVICE_SIZE]; /* "": without encryption */
-  char own[16];                     /* the node's address in the private network */
+  char tunnel[NETWORK_DEVICE_SIZE];             /* "": without encryption */
+  char own[16];                                 /* the node's address in the private network */
+  char slice[20], slice6[NETWORK_V6_TEXT_SIZE]; /* of its containers */
   bool v6;
+  bool has_sets;     /* only then packets go from one bridge to another */
   unsigned existing; /* a bit for each chain that the machine has */
 };
 

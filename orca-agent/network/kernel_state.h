@@ -15,6 +15,7 @@ struct kernel_link {
   char name[NETWORK_DEVICE_SIZE];
   unsigned mtu;
   bool up;
+  bool hairpin; /* its bridge sends packets back to it */
   uint8_t mac[NETWORK_MAC_SIZE];
   bool is_vxlan; /* only then the following are set */
   uint32_t vni;

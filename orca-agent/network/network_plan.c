@@ -210,6 +210,10 @@ int network_plan_make(const Node__Overlay *overlay, const char *node, const char
   network_device_name(cluster_id, plan.link.name);
   network_tunnel_name(cluster_id, plan.tunnel.name);
   plan.v6 = PB_GET(overlay, ipv6, false);
+  plan.networks = overlay->networks;
+  plan.network_count = overlay->n_networks;
+  for (size_t n = 0; n < overlay->n_networks; n++)
+    plan.has_sets |= overlay->networks[n]->n_members > 0;
   plan.encrypted = strcmp(PB_STR(overlay->encrypt), "wireguard") == 0;
   for (size_t n = 0; n < overlay->n_nodes && !plan.node; n++) {
     if (strcmp(PB_STR(overlay->nodes[n]->name), node) != 0)
@@ -220,6 +224,7 @@ int network_plan_make(const Node__Overlay *overlay, const char *node, const char
       return err_set(err, ERR_CONFLICT, "%s", plan.overlap.msg);
     add_self(&plan, cluster_id, has, address);
     add_earlier_networks(&plan, has);
+    network_v6_print(cluster_id, overlay_node_slice(plan.subnet, plan.node), plan.slice6);
     taken[plan.node] = true;
   }
   for (size_t n = 0; n < overlay->n_nodes && plan.node; n++) {

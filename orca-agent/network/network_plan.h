@@ -24,6 +24,10 @@ struct network_plan {
     char bridge[NETWORK_DEVICE_SIZE]; /* of the steps of a build; "": none runs */
     bool v6;                          /* it has IPv6, or had it at an earlier build */
   } builders;                         /* network_plan_make() leaves it empty */
+  Model__Network *const *networks;    /* borrowed from the masters' message */
+  size_t network_count;
+  bool has_sets;                     /* of networks: containers reach other subnets than theirs */
+  char slice6[NETWORK_V6_TEXT_SIZE]; /* the IPv6 range of this node's containers */
   bool encrypted;
   bool has_address;          /* the machine has the node's address, members[0] */
   struct err overlap;        /* ERR_CONFLICT: one that was added after the private network was set up, and would keep it from being set up again */

@@ -169,6 +169,14 @@ static void read_vxlan(const struct nlattr *info, struct kernel_link *link) {
   link->learning = data.list[IFLA_VXLAN_LEARNING] && mnl_attr_get_u8(data.list[IFLA_VXLAN_LEARNING]);
 }
 
+static bool has_hairpin(const struct nlattr *info) {
+  struct attributes kind = {0}, port = {0};
+  mnl_attr_parse_nested(info, note_attribute, &kind);
+  if (kind.list[IFLA_INFO_SLAVE_DATA])
+    mnl_attr_parse_nested(kind.list[IFLA_INFO_SLAVE_DATA], note_attribute, &port);
+  return port.list[IFLA_BRPORT_MODE] && mnl_attr_get_u8(port.list[IFLA_BRPORT_MODE]);
+}
+
 static int on_link(const struct nlmsghdr *message, void *arg) {
   struct kernel_state *state = arg;
   const struct ifinfomsg *header = mnl_nlmsg_get_payload(message);
@@ -184,6 +192,7 @@ static int on_link(const struct nlmsghdr *message, void *arg) {
   read_mac(&all, IFLA_ADDRESS, link->mac);
   if (all.list[IFLA_LINKINFO])
     read_vxlan(all.list[IFLA_LINKINFO], link);
+  link->hairpin = link->master && all.list[IFLA_LINKINFO] && has_hairpin(all.list[IFLA_LINKINFO]);
   return MNL_CB_OK;
 }
 
@@ -319,6 +328,19 @@ int rtnetlink_set_master(struct rtnetlink *nl, int index, int bridge, struct err
   mnl_attr_put_u32(message, IFLA_MASTER, (uint32_t)bridge);
   int failed = change(nl, message, 0);
   return failed && failed != ENODEV ? err_errno(err, failed, "connecting a device to its bridge") : 0; /* its container may just have ended */
+}
+
+int rtnetlink_set_hairpin(struct rtnetlink *nl, int index, struct err *err) {
+  char space[MESSAGE_SIZE] = "";
+  struct nlmsghdr *message = mnl_nlmsg_put_header(space);
+  put_link(message, RTM_NEWLINK, index);
+  struct nlattr *info = mnl_attr_nest_start(message, IFLA_LINKINFO), *port = mnl_attr_nest_start(message, IFLA_INFO_SLAVE_DATA);
+  mnl_attr_put_u8(message, IFLA_BRPORT_MODE, 1);
+  mnl_attr_nest_end(message, port);
+  mnl_attr_nest_end(message, info);
+  int failed = change(nl, message, 0);
+  bool has_left = failed == ENODEV || failed == EOPNOTSUPP; /* its container has just ended */
+  return failed && !has_left ? err_errno(err, failed, "changing the port of a bridge") : 0;
 }
 
 int rtnetlink_create_wireguard(struct rtnetlink *nl, const char *name, struct err *err) {

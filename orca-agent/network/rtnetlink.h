@@ -20,6 +20,7 @@ void kernel_state_fini(struct kernel_state *state);
 /* Creates a VXLAN device, or without is_vxlan a bridge, that is up, and sets link->index. */
 int rtnetlink_create_link(struct rtnetlink *nl, struct kernel_link *link, struct err *err);
 int rtnetlink_set_master(struct rtnetlink *nl, int index, int bridge, struct err *err);
+int rtnetlink_set_hairpin(struct rtnetlink *nl, int index, struct err *err);
 /* It is down and has no configuration. sys_errno EOPNOTSUPP: the kernel has no WireGuard. */
 int rtnetlink_create_wireguard(struct rtnetlink *nl, const char *name, struct err *err);
 int rtnetlink_change_link(struct rtnetlink *nl, const struct kernel_link *link, struct err *err); /* its MTU, and up */

@@ -53,6 +53,8 @@ json_t *volume_docker_options(const struct agent_core *core, const Model__Volume
     rc = json_object_set_new(options, PB_STR(definition->options[i]->key), json_string(value));
     free(value);
   }
+  if (rc == 0 && definition && definition->has_size)
+    rc = json_object_set_new(options, "size", json_sprintf("%llu", (unsigned long long)definition->size));
   const char *path = rc == 0 ? volume_docker_host_path(options) : NULL;
   if (path)
     rc = host_path_resolve(path, core->cluster, real, err) < 0 ? -1 : json_object_set_new(options, "device", json_string(real));

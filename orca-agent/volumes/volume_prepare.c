@@ -63,7 +63,7 @@ static void check(struct prepare *p, const json_t *found) {
     log_info("a volume is made again, with other options", "volume", p->volume);
     docker_ask(p->a->docker, on_removed, p, QUICK, NULL, "DELETE", "/volumes/%s", json_text(p->wanted, "Name"));
   } else {
-    snprintf(why, sizeof why, "volume %s exists with another device, driver or options: change them back, or give the new volume another name",
+    snprintf(why, sizeof why, "volume %s exists with another device, driver, size or options: change them back, or give the new volume another name",
              p->volume);
     finish(p, ERR_CONFLICT, why);
   }

@@ -7,6 +7,7 @@
 /* A line for each folder of controllers/, which defines NAME_controller. They start in this order, and stop in the reverse one. */
 #define CONTROLLERS(X)                                                                                                                               \
   X(masters)                                                                                                                                         \
+  X(addresses)                                                                                                                                       \
   X(volumes)                                                                                                                                         \
   X(backups)                                                                                                                                         \
   X(rebalancing)                                                                                                                                     \

@@ -10,6 +10,7 @@
 #include "common/spec/image_update.h"
 #include "common/image_ref.h"
 #include "common/spec/daemon_ports.h"
+#include "common/spec/spec_networks.h"
 #include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/access/tokens.h"
@@ -130,7 +131,13 @@ static void fill_diff(struct api_plan_item *item, const Model__ServiceSpec *from
 
 /* Containers join a network when they are created, so declaring it in cluster.toml, or removing it, needs new containers. */
 static bool changes_network(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__ClusterSpec *wanted) {
-  return wanted && spec_shares_network(spec, wanted) != spec_shares_network(spec, api_cache_cluster(cache, NULL));
+  const Model__ClusterSpec *present = api_cache_cluster(cache, NULL);
+  char before[SPEC_NETWORK_MAX], after[SPEC_NETWORK_MAX];
+  if (!wanted)
+    return false;
+  spec_network_name(spec, present, before);
+  spec_network_name(spec, wanted, after);
+  return strcmp(before, after) != 0 || spec_egress(spec, present) != spec_egress(spec, wanted);
 }
 
 static void note_rebuilt_image(struct api_plan_item *item, const Model__ServiceSpec *spec, const struct api_rebuilt_service *rebuilt) {

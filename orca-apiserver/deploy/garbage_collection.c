@@ -8,6 +8,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/access/node_join.h"
+#include "orca-apiserver/state/wanted_replicas.h"
 
 static bool has_open_run(const struct api_cache *cache, const Model__Job *job, uint64_t number) {
   size_t count;
@@ -115,7 +116,13 @@ Model__Node *api_node_with_declaration(const Model__Node *node, const Model__Clu
     set_label(&changed, decl->labels[i]);
   for (size_t i = 0; i < node->n_own_labels; i++) /* a label of `orcactl node label` replaces a declared one of that name */
     set_label(&changed, node->own_labels[i]);
+  changed.excluded_projects = xcalloc(cluster ? cluster->n_projects : 0, sizeof(char *));
+  changed.n_excluded_projects = 0;
+  for (size_t i = 0; cluster && i < cluster->n_projects; i++)
+    if (!node_has_labels(&changed, cluster->projects[i]->nodes, cluster->projects[i]->n_nodes))
+      changed.excluded_projects[changed.n_excluded_projects++] = cluster->projects[i]->name;
   Model__Node *copy = pb_equal(&changed.base, &node->base) ? NULL : (Model__Node *)(void *)pb_clone(&changed.base);
+  free(changed.excluded_projects);
   free(changed.labels);
   return copy;
 }

@@ -6,23 +6,16 @@
 
 #include "common/bus/pb.h"
 #include "common/overlay/overlay.h"
+#include "common/spec/spec_networks.h"
 #include "orca-apiserver/gateway/network_indexes.h"
+#include "orca-apiserver/state/service_address.h"
 
 /* ---- the number of networks ---- */
-
-static bool has_overlay(const struct api_cache *cache) {
-  size_t count;
-  const struct api_smap_entry *all = api_cache_all(cache, API_NODES, &count);
-  for (size_t i = 0; i < count; i++)
-    if (PB_GET(API_MSG(&all[i], Model__Node), index, 0))
-      return true;
-  return false;
-}
 
 void api_network_check_count(const struct api_cache *cache, const struct spec_set *set, struct spec_faults *faults) {
   const Model__ClusterSpec *cluster = set->cluster ? set->cluster : api_cache_cluster(cache, NULL);
   struct api_smap new = {0};
-  size_t left = has_overlay(cache) ? api_network_free_indexes(cache, set->service_count) : SIZE_MAX;
+  size_t left = cluster_has_overlay(cache) ? api_network_free_indexes(cache, set->service_count) : SIZE_MAX;
   for (size_t i = 0; i < set->service_count && left != SIZE_MAX; i++) {
     char name[SPEC_NETWORK_MAX], path[64];
     spec_network_name(set->services[i], cluster, name);

@@ -83,6 +83,7 @@ static bool keeps(void *arg, const struct spec_value *value) {
   case REACH_GPU:
   case REACH_BUILD_SECRET:
     return !fork;
+  case REACH_INTERNAL_NETWORK:
   case REACH_VOLUME_DRIVER:
   case REACH_VOLUME_OPTIONS:
   case REACH_DOCKER_VOLUME:

@@ -63,7 +63,7 @@ static void compare(void *arg, const struct spec_value *v) {
     s->found |= spec_value_secrets(v, is_secret, s) < 0;
   else if (s->build)
     s->found |= v->reaches == REACH_REPOSITORY && pb_equal(v->table, &s->build->base);
-  else
+  else if (v->reaches != REACH_INTERNAL_NETWORK || ((const Model__ServiceSpec *)v->table)->internal)
     s->found |= v->reaches == s->value->reaches && strcmp(v->label, s->value->label) == 0 && strcmp(v->text, s->value->text) == 0;
 }
 
@@ -204,6 +204,10 @@ static void check_limited(struct check *c) {
   case REACH_SERVICE_BY_LABEL:
     if (strncmp(v->label, SERVICE_LABEL, strlen(SERVICE_LABEL)) == 0)
       check_service(c, v->label + strlen(SERVICE_LABEL));
+    break;
+  case REACH_INTERNAL_NETWORK:
+    if (c->spec->internal && !was_given(c))
+      refuse(c, "reaches services of other projects: leave it out, " ASK_AN_ADMIN);
     break;
   case REACH_IMAGE:
     check_image(c);

@@ -54,6 +54,8 @@ static void peer_down(void *arg, struct bus_conn *conn, const struct err *why) {
     return;
   int64_t now = loop_now(g->api->loop);
   if (role == GW_AGENT) {
+    route_table_agent_ack(&g->table, node, 0);
+    gw_changes_mark_drains(g);
     gw_schedule_check(g, gw_node_timeouts_start(&g->lost, node));
   } else if (role == GW_PROXY) {
     route_table_proxy_down(&g->table, node, now);

@@ -131,6 +131,7 @@ static void on_agent_hello(struct gateway *g, struct gw_peer *p, struct bus_call
     return;
   if (gw_peers_may_log(&g->peers, p->conn))
     log_info("agent connected", "node", p->node, "version", hello->status ? PB_STR(hello->status->version) : NULL);
+  p->takes_targets = PB_GET(hello, takes_targets, false);
   open_peer(g, p, call, GW_REPORTS, PB_GET(hello, version, 0));
 }
 
@@ -212,6 +213,7 @@ static bool call_allowed(enum gw_role role, Node__Call__BodyCase what) {
   case NODE__CALL__BODY_FETCH_IMAGE:
   case NODE__CALL__BODY_SUSPECT:
   case NODE__CALL__BODY_CHANGE_ADDRESS:
+  case NODE__CALL__BODY_TARGETS_ACK:
     return role == GW_AGENT;
   case NODE__CALL__BODY_PROXY_HELLO:
   case NODE__CALL__BODY_ROUTE_ACK:
@@ -244,6 +246,11 @@ static void dispatch(struct gateway *g, struct gw_peer *p, struct bus_call *call
     return;
   case NODE__CALL__BODY_ROUTE_ACK:
     on_route_ack(g, p, call, said->route_ack);
+    return;
+  case NODE__CALL__BODY_TARGETS_ACK:
+    route_table_agent_ack(&g->table, p->node, PB_GET(said->targets_ack, version, 0));
+    gw_changes_mark_drains(g);
+    reply_done(call);
     return;
   case NODE__CALL__BODY_PROXY_STATS:
     on_proxy_stats(g, p, call, said->proxy_stats);

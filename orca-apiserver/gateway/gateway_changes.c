@@ -205,6 +205,11 @@ static void follow_suspicion(struct gateway *g, const Model__NodeStatus *old, co
   }
 }
 
+static bool changes_addresses(const Model__ClusterSpec *old, const Model__ClusterSpec *now) {
+  return !old || !now || old->has_service_addresses != now->has_service_addresses || old->service_addresses != now->service_addresses ||
+         strcmp(PB_STR(old->overlay_subnet), PB_STR(now->overlay_subnet)) != 0;
+}
+
 void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
   const ProtobufCMessage *any = now ? now : old;
   switch (kind) {
@@ -245,6 +250,8 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
       g->api->sites.version = site_version(&g->api->cache);
     break;
   case API_CLUSTER:
+    if (changes_addresses((const void *)old, (const void *)now))
+      mark_services(g);
     mark_settings(g);
     gw_schedule_check(g, loop_now(g->api->loop)); /* node_ttl may have changed */
     gw_peers_mark_cluster(&g->peers);
@@ -277,6 +284,12 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
     mark_services(g); /* their routes say the network */
     mark_settings(g);
     gw_peers_mark_overlay(&g->peers);
+    break;
+  case API_ADDRESSES:
+    api_smap_slot(&g->changes.dirty_services, key + strlen(KEY_ADDRESSES));
+    g->changes.revision = g->api->cache.latest;
+    break;
+  case API_ADDRESS_POOL: /* the first one may turn them on */
     break;
   case API_CERTIFICATES:
     if (!site_cert_concerns_proxies((const Model__Certificate *)(const void *)old, (const Model__Certificate *)(const void *)now))

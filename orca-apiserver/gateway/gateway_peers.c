@@ -12,6 +12,7 @@
 #include "orca-apiserver/gateway/gossip_groups.h"
 #include "orca-apiserver/gateway/route_table.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/state/service_address.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
 /* ---- the log ---- */
@@ -101,6 +102,23 @@ static void send_routes(struct gw_peer *p) {
   route_table_changes_free(table);
 }
 
+static void send_targets(struct gw_peer *p) {
+  const struct route_table *table = p->all->table;
+  if (!p->stream || p->no_credit || !p->takes_targets)
+    return;
+  struct overlay_range range = service_address_range(&p->all->api->cache, table->local_dns);
+  bool same_range = range.address == p->sent_range.address && range.prefix == p->sent_range.prefix;
+  Node__Item item = NODE__ITEM__INIT;
+  item.body_case = NODE__ITEM__BODY_TARGETS;
+  if (!(item.targets = route_table_targets_since(table, range, same_range ? p->sent_version : 0)))
+    return;
+  if (send_item(p, &item, "addresses of services") == 0) {
+    p->sent_version = item.targets->version;
+    p->sent_range = range;
+  }
+  route_table_targets_free(item.targets);
+}
+
 /* A state that is older than what the peer has from another master would bring back what has ended. After a restore of the store the revisions are
  * smaller for good, hence the limit. */
 static bool is_behind(const struct gw_peer *p) {
@@ -110,10 +128,12 @@ static bool is_behind(const struct gw_peer *p) {
 static void send_updates(struct gw_peer *p) {
   if (p->standby || is_behind(p))
     return;
-  if (p->role == GW_AGENT)
+  if (p->role == GW_AGENT) {
+    send_targets(p); /* first: an instance may have waited for these to become ready */
     send_desired_state(p);
-  else if (p->role == GW_PROXY)
+  } else if (p->role == GW_PROXY) {
     send_routes(p);
+  }
 }
 
 void gw_peers_send_updates(struct gw_peers *peers) {

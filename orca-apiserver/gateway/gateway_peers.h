@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "common/bus/bus.h"
+#include "common/overlay/overlay.h"
 #include "orca-apiserver/gateway/desired_state.h"
 #include "orca-apiserver/state/smap.h"
 
@@ -33,9 +34,10 @@ struct gw_peer {
   uint64_t has_version;       /* of the store's revisions, from another master: nothing older is sent until `behind_until` */
   int64_t behind_until;
   struct api_desired desired;
-  uint64_t sent_version; /* proxies */
+  uint64_t sent_version;           /* of the route table */
+  struct overlay_range sent_range; /* agents: of the addresses of services */
   uint64_t sites_sent, sites_acked;
-  bool takes_sites;
+  bool takes_sites, takes_targets;
   bool knows_group; /* agents: of gossip */
   struct gw_peer *next, *prev;
   struct gw_peer *next_of_node;

@@ -6,8 +6,9 @@
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/overlay/overlay.h"
-#include "common/spec/spec.h"
+#include "common/spec/spec_networks.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/state/records.h"
 
 #define RETRY_AFTER (200 * NS_PER_MS)
 
@@ -89,19 +90,16 @@ static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct
   loop_timer_in(indexes->api->loop, &indexes->again, RETRY_AFTER);
 }
 
-static bool store_index(struct gw_network_indexes *indexes, const char *name) {
+static bool store_index(struct gw_network_indexes *indexes, Model__Network network) {
   struct api *api = indexes->api;
   uint64_t mod;
   uint32_t index = api_network_free_index(&api->cache, &mod);
   struct storec_txn *txn = index ? storec_txn_new() : NULL;
   if (!txn) {
-    log_error("no more networks: containers on it can't be reached from other nodes", "network", name, "most", log_u64(OVERLAY_NETWORKS - 1));
+    log_error("no more networks: containers on it can't be reached from other nodes", "network", network.name, "most", log_u64(OVERLAY_NETWORKS - 1));
     return false;
   }
-  char key[KEY_MAX], copy[SPEC_NETWORK_MAX];
-  Model__Network network = MODEL__NETWORK__INIT;
-  snprintf(copy, sizeof copy, "%s", name);
-  network.name = copy;
+  char key[KEY_MAX];
   PB_SET(&network, index, index);
   PB_SET(&network, created_ms, api_now_ms(api));
   network_key(key, index);
@@ -121,25 +119,25 @@ void gw_network_indexes_init(struct gw_network_indexes *indexes, struct api *api
 void gw_network_indexes_fini(struct gw_network_indexes *indexes) {
   if (indexes->api)
     loop_timer_cancel(indexes->api->loop, &indexes->again);
-  api_smap_clear(&indexes->missing, NULL);
+  api_smap_clear(&indexes->missing, pb_free);
 }
 
 void gw_network_indexes_add(struct gw_network_indexes *indexes, const Model__Instance *instance) {
   const struct api_cache *cache = &indexes->api->cache;
   const Model__Node *node = api_cache_node(cache, PB_STR(instance->node), NULL);
   char name[SPEC_NETWORK_MAX];
-  if (!node || !PB_GET(node, index, 0))
+  if (!node || (!PB_GET(node, index, 0) && !indexes->api->config->local_dns)) /* there the records tell proxies what sets consist of */
     return;
   network_of(cache, instance, name);
-  if (*name && !api_network_has_index(cache, name))
-    api_smap_slot(&indexes->missing, name);
+  if (*name && !api_network_has_index(cache, name) && !api_smap_has(&indexes->missing, name))
+    *api_smap_slot(&indexes->missing, name) =
+        spec_network_record(api_spec(cache, instance->project, instance->service, instance->revision), api_cache_cluster(cache, NULL));
 }
 
 void gw_network_indexes_end_round(struct gw_network_indexes *indexes) {
   while (indexes->api->store_connected && !indexes->in_flight && indexes->missing.count) {
-    char name[SPEC_NETWORK_MAX];
-    snprintf(name, sizeof name, "%s", indexes->missing.list[0].key);
-    if (api_network_has_index(&indexes->api->cache, name) || !store_index(indexes, name))
-      api_smap_take(&indexes->missing, name);
+    const Model__Network *network = indexes->missing.list[0].value;
+    if (api_network_has_index(&indexes->api->cache, network->name) || !store_index(indexes, *network))
+      pb_free(api_smap_take(&indexes->missing, network->name));
   }
 }

@@ -1,4 +1,5 @@
-/* Gives each network of containers its index in the private network of all nodes, when the first of its instances is placed (common/overlay).
+/* Gives each network of containers, and each set of them, its index in the private network of all nodes, when the first of its instances is placed
+ * (common/overlay).
  *
  * The index is the key (/networks/INDEX), so that two apiservers can't give it to two networks. Threads: the loop's. */
 #ifndef ORCA_APISERVER_NETWORK_INDEXES_H
@@ -14,7 +15,7 @@ struct api;
 
 struct gw_network_indexes {
   struct api *api;         /* borrowed */
-  struct api_smap missing; /* names of networks without an index */
+  struct api_smap missing; /* name → the Model__Network that lacks its index */
   struct loop_timer again;
   bool in_flight;
 };

@@ -13,6 +13,7 @@ void api_overlay_free(Node__Overlay *overlay) {
     free(overlay->nodes[i]);
   free(overlay->nodes);
   free(overlay->networks);
+  free_strings(overlay->internal_networks, overlay->n_internal_networks);
   free(overlay);
 }
 
@@ -28,6 +29,13 @@ static void add_overlay_node(Node__Overlay *overlay, const Model__Node *node, co
   overlay->nodes[overlay->n_nodes++] = one;
 }
 
+static void add_internal_networks(Node__Overlay *overlay, const Model__ClusterSpec *cluster) {
+  size_t size = 0;
+  for (size_t i = 0; cluster && i < cluster->n_networks; i++)
+    if (PB_GET(cluster->networks[i], internal, false))
+      ARRAY_PUSH(overlay->internal_networks, overlay->n_internal_networks, size) = xasprintf(".%s", PB_STR(cluster->networks[i]->name));
+}
+
 Node__Overlay *api_overlay_build(const struct api_cache *cache) {
   const Model__ClusterSpec *cluster = api_cache_cluster(cache, NULL);
   size_t nodes, networks;
@@ -38,6 +46,9 @@ Node__Overlay *api_overlay_build(const struct api_cache *cache) {
   for (size_t i = 0; i < nodes; i++)
     if (PB_GET(API_MSG(&all[i], Model__Node), index, 0))
       add_overlay_node(overlay, API_MSG(&all[i], Model__Node), api_cache_node_status(cache, PB_STR(API_MSG(&all[i], Model__Node)->name)));
+  for (size_t i = 0; i < networks; i++)
+    overlay->networks[overlay->n_networks++] = PB_BORROW(API_MSG(&all_networks[i], Model__Network));
+  add_internal_networks(overlay, cluster);
   if (!overlay->n_nodes)
     return overlay;
   overlay->subnet = PB_BORROW(cluster && *PB_STR(cluster->overlay_subnet) ? cluster->overlay_subnet : OVERLAY_SUBNET);
@@ -48,7 +59,5 @@ Node__Overlay *api_overlay_build(const struct api_cache *cache) {
     overlay->addresses = cluster->addresses;
     overlay->n_addresses = cluster->n_addresses;
   }
-  for (size_t i = 0; i < networks; i++)
-    overlay->networks[overlay->n_networks++] = PB_BORROW(API_MSG(&all_networks[i], Model__Network));
   return overlay;
 }

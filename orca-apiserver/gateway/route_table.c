@@ -10,6 +10,7 @@
 #include "common/overlay/local_network.h"
 #include "common/spec/node_faults.h"
 #include "common/spec/spec.h"
+#include "common/spec/spec_networks.h"
 #include "orca-apiserver/access/api_addresses.h"
 #include "orca-apiserver/gateway/masters_message.h"
 #include "orca-apiserver/gateway/node_links.h"
@@ -17,6 +18,7 @@
 #include "orca-apiserver/gateway/route_rules.h"
 #include "orca-apiserver/state/json_out.h"
 #include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/service_address.h"
 
 struct held {
   uint64_t changed;
@@ -45,6 +47,7 @@ void route_table_init(struct route_table *t, uint64_t revision, int64_t now) {
 void route_table_fini(struct route_table *t) {
   api_smap_clear(&t->routes, route_entry_free);
   api_smap_clear(&t->proxies, proxy_free);
+  api_smap_clear(&t->agents, free);
   api_smap_clear(&t->asked, NULL);
 }
 
@@ -283,6 +286,9 @@ static Node__Route *derive(struct route_table *t, const struct api_cache *cache,
   }
   if (network)
     PB_SET(r, network, network);
+  char address[16];
+  if (network && service_address(cache, t->local_dns, project, name, address))
+    r->address = xstrdup(address);
   if (node_port)
     PB_SET(r, node_port, node_port);
   r->node_ports = xcalloc(spec->n_node_ports + 1, sizeof *r->node_ports);
@@ -300,10 +306,10 @@ static Node__Route *derive(struct route_table *t, const struct api_cache *cache,
     spec_unescape_rules(r->rules);
   add_endpoints(cache, service, r);
   omit_suspected(cache, r);
-  if (serves_http || node_port || r->n_node_ports) {
+  if (serves_http || node_port || r->n_node_ports)
     list_unreachable(cache, r);
+  if (serves_http || node_port || r->n_node_ports || r->address)
     set_replacement(cache, service, spec, before, r);
-  }
   if (serves_http)
     set_scaling(cache, service, r);
   return r;
@@ -379,8 +385,12 @@ void route_table_settings_changed(struct route_table *t) {
 
 /* ---- updates for peers ---- */
 
+static bool needs_all(const struct route_table *t, uint64_t since) {
+  return since == 0 || since < t->first || since <= t->forgotten;
+}
+
 Node__RouteTable *route_table_changes_since(const struct route_table *t, const struct api_cache *cache, uint64_t since) {
-  bool full = since == 0 || since < t->first || since <= t->forgotten;
+  bool full = needs_all(t, since);
   if (!full && since >= t->version)
     return NULL;
   Node__RouteTable *m = pb_new(&node__route_table__descriptor);
@@ -427,6 +437,62 @@ void route_table_changes_free(Node__RouteTable *m) {
   api_overlay_free(m->overlay);
   api_masters_free(m->masters);
   free(m);
+}
+
+Node__ServiceTargets *route_table_targets_since(const struct route_table *t, struct overlay_range range, uint64_t since) {
+  bool full = needs_all(t, since);
+  if (!full && (since >= t->version || !range.prefix))
+    return NULL;
+  Node__ServiceTargets *m = pb_new(&node__service_targets__descriptor);
+  size_t services = 0, removed = 0;
+  PB_SET(m, full, full);
+  PB_SET(m, version, t->version);
+  if (!range.prefix)
+    return m;
+  m->range = xmalloc(20);
+  overlay_print(range, m->range);
+  for (size_t i = 0; i < t->routes.count; i++) {
+    const struct held *h = t->routes.list[i].value;
+    bool has_address = h->route && h->route->address;
+    if (full ? !has_address : h->changed <= since)
+      continue;
+    if (!has_address) {
+      ARRAY_PUSH(m->removed, m->n_removed, removed) = t->routes.list[i].key;
+      continue;
+    }
+    Node__ServiceTarget *target = ARRAY_PUSH(m->services, m->n_services, services) = pb_new(&node__service_target__descriptor);
+    target->service = t->routes.list[i].key;
+    target->address = h->route->address;
+    target->endpoints = h->route->endpoints;
+    target->n_endpoints = h->route->n_endpoints;
+    PB_SET(target, replacing, h->route->replacing);
+  }
+  return m;
+}
+
+void route_table_targets_free(Node__ServiceTargets *m) {
+  for (size_t i = 0; i < m->n_services; i++)
+    free(m->services[i]);
+  free(m->services);
+  free(m->removed);
+  free(m->range);
+  free(m);
+}
+
+/* ---- agents ---- */
+
+void route_table_agent_ack(struct route_table *t, const char *node, uint64_t version) {
+  if (version)
+    *(uint64_t *)api_smap_record(&t->agents, node, sizeof version) = version;
+  else
+    free(api_smap_take(&t->agents, node));
+}
+
+static bool agents_have(const struct route_table *t, uint64_t version) {
+  for (size_t i = 0; i < t->agents.count; i++)
+    if (*(const uint64_t *)t->agents.list[i].value < version)
+      return false;
+  return true;
 }
 
 /* ---- proxies ---- */
@@ -509,7 +575,7 @@ bool route_table_drained(const struct route_table *t, const struct api_cache *ca
   key_numbered(key, KEY_INSTANCES, PB_STR(instance->project), PB_STR(instance->service), instance->number);
   const struct api_object *record = api_cache_object(cache, API_INSTANCES, key);
   uint64_t drains_since = record ? record->mod : t->version; /* tables of this version and later don't have it */
-  bool all = true;
+  bool all = !(h && h->route && h->route->address) || agents_have(t, drains_since);
   for (size_t i = 0; i < t->proxies.count; i++) {
     const struct api_proxy *p = t->proxies.list[i].value;
     if ((!p->connected && !is_waited_for(cache, master, p, now)) || is_acknowledged(p, drains_since, id))

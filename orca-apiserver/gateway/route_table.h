@@ -6,6 +6,7 @@
  * Draining: an instance has drained when it is in no route, and every proxy that is connected to some master, or was to this one within the last
  * API_PROXY_GRACE and whose machine is not lost, has acknowledged a version in which it drains and doesn't list it as draining. A proxy that hasn't
  * connected since this process started may still serve an older table from its disk, so the first instances wait for API_PROXY_GRACE after the start.
+ * If its service has an address, the agents that are connected to this master must have acknowledged such a version, too.
  * Threads: one owner; no I/O, no clock: `now` is the loop's time. */
 #ifndef ORCA_APISERVER_ROUTE_TABLE_H
 #define ORCA_APISERVER_ROUTE_TABLE_H
@@ -13,6 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/overlay/overlay.h"
 #include "orca-apiserver/state/cache.h"
 #include "proto/node.pb-c.h"
 
@@ -35,6 +37,7 @@ struct route_table {
   uint64_t forgotten;        /* removals up to this version are forgotten: older proxies get the full table */
   struct api_smap routes;    /* PROJECT/NAME → its route, or its removal */
   struct api_smap proxies;   /* node → struct api_proxy */
+  struct api_smap agents;    /* node → the uint64_t version of the targets in its kernel */
   struct api_smap asked;     /* PROJECT/NAME of services that rules of others name, as of route_table_begin(); filled when it is first needed */
   bool asked_known;
   bool local_dns; /* of node.toml; set by the owner */
@@ -61,6 +64,11 @@ void route_table_settings_changed(struct route_table *t);
 /* The changes for a proxy that has version `since`; 0: the full table. NULL: no changes. Borrows from the table and the cache. */
 Node__RouteTable *route_table_changes_since(const struct route_table *t, const struct api_cache *cache, uint64_t since);
 void route_table_changes_free(Node__RouteTable *message);
+/* The same for an agent: where the addresses of services lead. range: by service_address_range(); after its change, ask for all. */
+Node__ServiceTargets *route_table_targets_since(const struct route_table *t, struct overlay_range range, uint64_t since);
+void route_table_targets_free(Node__ServiceTargets *message);
+/* version 0: drains do not wait for this agent. */
+void route_table_agent_ack(struct route_table *t, const char *node, uint64_t version);
 
 /* Whether a proxy's version is a revision. Earlier releases counted from the wall clock's milliseconds on. */
 bool route_table_is_revision(uint64_t version);

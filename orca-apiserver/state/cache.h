@@ -33,6 +33,8 @@
   X(API_MASTERS, KEY_MASTERS, model__master__descriptor, API_KEEP_MESSAGE)                                                                           \
   X(API_NODE_LINKS, KEY_NODE_LINKS, model__node_link__descriptor, API_KEEP_MESSAGE)                                                                  \
   X(API_NETWORKS, KEY_NETWORKS, model__network__descriptor, API_KEEP_MESSAGE)                                                                        \
+  X(API_ADDRESSES, KEY_ADDRESSES, model__service_address__descriptor, API_KEEP_MESSAGE)                                                              \
+  X(API_ADDRESS_POOL, KEY_ADDRESS_POOL, model__address_pool__descriptor, API_KEEP_MESSAGE)                                                           \
   X(API_NODE_STATUS, KEY_NODE_STATUS, model__node_status__descriptor, API_KEEP_MESSAGE)                                                              \
   X(API_TOKENS, KEY_TOKENS, model__token__descriptor, API_KEEP_MESSAGE)                                                                              \
   X(API_SECRETS, KEY_SECRETS, model__secret__descriptor, API_KEEP_MESSAGE)                                                                           \

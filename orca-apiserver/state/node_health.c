@@ -15,10 +15,10 @@ static const Model__NodeStatus *status_of(const void *cache, const char *name) {
 static const struct {
   Model__NodeFaultKind kind;
   const char *check;
-} checks[] = {{MODEL__NODE_FAULT_KIND__FAULT_ADDRESS, "address"}, {MODEL__NODE_FAULT_KIND__FAULT_OVERLAY, "overlay"},
-              {MODEL__NODE_FAULT_KIND__FAULT_DISK, "disk"},       {MODEL__NODE_FAULT_KIND__FAULT_NAMES, "names"},
-              {MODEL__NODE_FAULT_KIND__FAULT_PATH, "path"},       {MODEL__NODE_FAULT_KIND__FAULT_PROBES, "probes"},
-              {MODEL__NODE_FAULT_KIND__FAULT_UNKNOWN, "other"}};
+} checks[] = {{MODEL__NODE_FAULT_KIND__FAULT_ADDRESS, "address"},     {MODEL__NODE_FAULT_KIND__FAULT_OVERLAY, "overlay"},
+              {MODEL__NODE_FAULT_KIND__FAULT_DISK, "disk"},           {MODEL__NODE_FAULT_KIND__FAULT_NAMES, "names"},
+              {MODEL__NODE_FAULT_KIND__FAULT_PATH, "path"},           {MODEL__NODE_FAULT_KIND__FAULT_PROBES, "probes"},
+              {MODEL__NODE_FAULT_KIND__FAULT_BALANCING, "balancing"}, {MODEL__NODE_FAULT_KIND__FAULT_UNKNOWN, "other"}};
 #define CHECKS (sizeof checks / sizeof *checks)
 _Static_assert(CHECKS + 1 <= NODE_PROBLEMS_MAX, "one problem for each check, and Docker");
 

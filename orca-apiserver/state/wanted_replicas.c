@@ -26,7 +26,8 @@ bool node_has_labels(const Model__Node *node, Model__Pair *const *labels, size_t
 }
 
 bool node_takes_project(const Model__Node *node, const char *project) {
-  return !node->n_projects || names_contain(node->projects, node->n_projects, project);
+  return (!node->n_projects || names_contain(node->projects, node->n_projects, project)) &&
+         !names_contain(node->excluded_projects, node->n_excluded_projects, project);
 }
 
 static bool is_eligible(const struct api_cache *cache, const Model__Node *node, const Model__ServiceSpec *spec, bool lost) {

@@ -29,7 +29,7 @@ static bool find_node(const struct control *c, struct overlay_range *ret_subnet,
 static const struct dns_view *view(void *arg) {
   struct control *c = arg;
   if (!c->dns.names)
-    c->dns.names = dns_names_new(routes_list(c->routes), routes_count(c->routes));
+    c->dns.names = dns_names_new(routes_list(c->routes), routes_count(c->routes), routes_overlay(c->routes));
   c->dns.view.names = c->dns.names;
   return c->dns.names ? &c->dns.view : NULL;
 }

@@ -15,7 +15,7 @@
 
 enum { DNS_TYPE_A = 1, DNS_TYPE_AAAA = 28, DNS_TYPE_SRV = 33, DNS_TYPE_ANY = 255 };
 enum { DNS_CLASS_IN = 1 };
-enum dns_code { DNS_OK = 0, DNS_FORMAT_ERROR = 1, DNS_SERVER_FAILURE = 2, DNS_NOT_IMPLEMENTED = 4, DNS_REFUSED = 5 };
+enum dns_code { DNS_OK = 0, DNS_FORMAT_ERROR = 1, DNS_SERVER_FAILURE = 2, DNS_NO_SUCH_NAME = 3, DNS_NOT_IMPLEMENTED = 4, DNS_REFUSED = 5 };
 
 struct dns_query {
   char name[DNS_NAME_MAX]; /* in lower case, without the dot at the end; "": the root, or a name with other bytes than text */

@@ -7,46 +7,55 @@
 
 #include "common/bus/pb.h"
 #include "common/overlay/local_network.h"
+#include "common/spec/spec_networks.h"
+
+#define TASKS "tasks."
 
 struct name {
   const char *text;
   const Node__Route *route;
-  uint32_t network;
 };
 
 struct dns_names {
+  const Node__Overlay *overlay;
+  const Model__Network *networks[OVERLAY_NETWORKS]; /* by index */
+  uint32_t local_numbers[OVERLAY_NETWORKS];         /* of the same, where there is no private network */
   size_t count;
-  struct name list[]; /* sorted by network and text */
+  struct name list[]; /* sorted by text */
 };
-
-static int compare(const struct name *a, const struct name *b) {
-  return a->network != b->network ? (a->network < b->network ? -1 : 1) : strcasecmp(a->text, b->text);
-}
 
 static int by_name_and_route(const void *a, const void *b) {
   const struct name *x = a, *y = b;
-  int c = compare(x, y);
+  int c = strcasecmp(x->text, y->text);
   return c ? c : (x->route > y->route) - (x->route < y->route);
 }
 
-static void add(struct dns_names *n, const Node__Route *route, const char *text) {
-  n->list[n->count++] = (struct name){text, route, PB_GET(route, network, 0)};
+static void add_networks(struct dns_names *n) {
+  for (size_t i = 0; n->overlay && i < n->overlay->n_networks; i++) {
+    const Model__Network *network = n->overlay->networks[i];
+    if (network->index >= OVERLAY_NETWORKS)
+      continue;
+    n->networks[network->index] = network;
+    if (!n->overlay->n_nodes)
+      n->local_numbers[network->index] = local_network_number(PB_STR(network->name));
+  }
 }
 
-struct dns_names *dns_names_new(const Node__Route *const *routes, size_t count) {
+struct dns_names *dns_names_new(const Node__Route *const *routes, size_t count, const Node__Overlay *overlay) {
   size_t size = 0;
   for (size_t i = 0; i < count; i++)
     size += PB_GET(routes[i], network, 0) ? 1 + routes[i]->n_aliases : 0;
-  struct dns_names *n = malloc(sizeof *n + size * sizeof n->list[0]);
+  struct dns_names *n = calloc(1, sizeof *n + size * sizeof n->list[0]);
   if (!n)
     return NULL;
-  n->count = 0;
+  n->overlay = overlay;
+  add_networks(n);
   for (size_t i = 0; i < count; i++) {
     if (!PB_GET(routes[i], network, 0))
       continue;
-    add(n, routes[i], PB_STR(routes[i]->service));
+    n->list[n->count++] = (struct name){PB_STR(routes[i]->service), routes[i]};
     for (size_t a = 0; a < routes[i]->n_aliases; a++)
-      add(n, routes[i], routes[i]->aliases[a]);
+      n->list[n->count++] = (struct name){routes[i]->aliases[a], routes[i]};
   }
   qsort(n->list, n->count, sizeof n->list[0], by_name_and_route);
   return n;
@@ -56,9 +65,47 @@ void dns_names_free(struct dns_names *n) {
   free(n);
 }
 
+/* ---- networks ---- */
+
+/* NULL: it has no record (yet). */
+static const Model__Network *network_of(const struct dns_names *n, uint32_t number) {
+  if (number < OVERLAY_NETWORKS)
+    return n->networks[number];
+  for (size_t i = 0; i < OVERLAY_NETWORKS; i++)
+    if (n->local_numbers[i] == number)
+      return n->networks[i];
+  return NULL;
+}
+
+static enum network_bond bond(const struct dns_names *n, uint32_t asking, uint32_t other) {
+  const Model__Network *a = network_of(n, asking), *b = asking == other ? a : network_of(n, other);
+  if (a && b)
+    return network_bond(a, b);
+  return asking == other ? NETWORKS_OF_PROJECT : NETWORKS_APART;
+}
+
+static bool has_no_way_out(const struct dns_names *n, const char *network) {
+  for (size_t i = 0; i < n->overlay->n_internal_networks; i++)
+    if (strcmp(n->overlay->internal_networks[i], network) == 0)
+      return true;
+  return network_bond_of(network) == NETWORKS_INTERNAL;
+}
+
+bool dns_names_are_all(const struct dns_names *n, uint32_t network) {
+  const Model__Network *record = network_of(n, network);
+  const char *member;
+  for (size_t i = 0; record && (member = network_member(record, i)); i++)
+    if (!has_no_way_out(n, member))
+      return false;
+  return record != NULL;
+}
+
+/* ---- finding ---- */
+
 struct search {
   const struct dns_names *names;
   const struct dns_wanted *wanted;
+  bool instances;     /* theirs, not the address of their service */
   const char *number; /* of the only instance to find; NULL: all */
   size_t number_len;
   struct dns_instance *list;
@@ -77,11 +124,15 @@ static bool is_wanted(const struct search *s, const struct dns_instance *i) {
   return !s->wanted->has_port || i->port == s->wanted->port;
 }
 
-static bool is_on_network(const struct dns_wanted *wanted, uint32_t address) {
+/* Without a private network, a container on several networks has an interface on each, and Docker answers for its names there. */
+static bool is_reached(const struct search *s, const Node__Route *route, uint32_t address) {
+  const struct dns_wanted *wanted = s->wanted;
   uint32_t node, network;
-  if (wanted->is_local)
-    return local_subnet_has(wanted->subnet, address);
-  return overlay_find(wanted->subnet, address, &node, &network) && network == wanted->network;
+  if (!wanted->is_local)
+    return overlay_find(wanted->subnet, address, &node, &network) && bond(s->names, wanted->network, network) != NETWORKS_APART;
+  if (route->network == wanted->network)
+    return overlay_range_has(wanted->subnet, address);
+  return !network_of(s->names, route->network)->n_members;
 }
 
 /* Leaves out instances that are not on the network (yet): containers of it don't reach them. */
@@ -90,7 +141,7 @@ static void add_endpoints(struct search *s, const Node__Route *route) {
     const Model__Endpoint *e = route->endpoints[n];
     const char *dot = strrchr(PB_STR(e->instance), '.');
     struct in_addr in;
-    if (inet_pton(AF_INET, PB_STR(e->address), &in) != 1 || !is_on_network(s->wanted, ntohl(in.s_addr)))
+    if (inet_pton(AF_INET, PB_STR(e->address), &in) != 1 || !is_reached(s, route, ntohl(in.s_addr)))
       continue;
     struct dns_instance *i = &s->list[s->count];
     *i = (struct dns_instance){
@@ -99,23 +150,43 @@ static void add_endpoints(struct search *s, const Node__Route *route) {
   }
 }
 
-/* project: NULL for services of any. Returns whether there is one. */
-static bool find(struct search *s, const char *text, const char *project) {
-  struct name key = {.text = text, .network = s->wanted->network};
-  size_t low = 0, high = s->names->count;
+/* A service's address is of IPv4 only. With those of its instances for IPv6, clients would keep these. */
+static void add_service(struct search *s, const Node__Route *route) {
+  struct in_addr in;
+  if (s->instances || inet_pton(AF_INET, PB_STR(route->address), &in) != 1 || (s->wanted->is_local && route->network != s->wanted->network))
+    add_endpoints(s, route);
+  else if (!s->wanted->v6 && s->count < s->size)
+    s->list[s->count++] = (struct dns_instance){.address = ntohl(in.s_addr), .address6 = "", .name = {"", "", ""}};
+}
+
+static size_t first_named(const struct dns_names *n, const char *text) {
+  size_t low = 0, high = n->count;
   while (low < high) {
     size_t middle = low + (high - low) / 2;
-    if (compare(&s->names->list[middle], &key) < 0)
+    if (strcasecmp(n->list[middle].text, text) < 0)
       low = middle + 1;
     else
       high = middle;
   }
+  return low;
+}
+
+/* project: NULL for services of any. Those on a network of the asking project hide those on shared ones. Returns whether there is one. */
+static bool find(struct search *s, const char *text, const char *project) {
+  const struct dns_names *n = s->names;
+  enum network_bond closest = project ? NETWORKS_INTERNAL : NETWORKS_SHARED;
   const Node__Route *last = NULL;
-  for (; low < s->names->count && compare(&s->names->list[low], &key) == 0; low++) {
-    const Node__Route *route = s->names->list[low].route;
+  for (size_t at = first_named(n, text); at < n->count && strcasecmp(n->list[at].text, text) == 0; at++) {
+    const Node__Route *route = n->list[at].route;
     if (route == last || (project && strcasecmp(PB_STR(route->project), project) != 0)) /* an alias may repeat the service's name */
       continue;
-    add_endpoints(s, route);
+    enum network_bond found = bond(n, s->wanted->network, route->network);
+    if (found < closest)
+      continue;
+    if (found > closest)
+      s->count = 0;
+    closest = found;
+    add_service(s, route);
     last = route;
   }
   return last != NULL;
@@ -135,11 +206,14 @@ static bool find_service(struct search *s, const char *name) {
 }
 
 int dns_names_find(const struct dns_names *n, const struct dns_wanted *wanted, struct dns_instance *list, size_t size) {
-  struct search s = {.names = n, .wanted = wanted, .list = list, .size = size};
+  struct search s = {.names = n, .wanted = wanted, .instances = wanted->has_port, .list = list, .size = size};
   if (!*wanted->name || !wanted->network)
     return -1;
   if (find_service(&s, wanted->name))
     return (int)s.count;
+  s.instances = true;
+  if (strncmp(wanted->name, TASKS, strlen(TASKS)) == 0)
+    return find_service(&s, wanted->name + strlen(TASKS)) ? (int)s.count : -1;
   size_t digits = strspn(wanted->name, "0123456789");
   if (!digits || wanted->name[digits] != '.')
     return -1;

@@ -1,5 +1,5 @@
-/* The names of services, as containers of each network find them: "db" and its aliases, "db.shop" with the project, "2.db" for one instance. Threads:
- * one; no I/O. */
+/* The names of services, as containers of each network find them: "db" and its aliases, "db.shop" with the project, "tasks.db" for all instances,
+ * "2.db" for one. Threads: one; no I/O. */
 #ifndef ORCA_PROXY_DNS_NAMES_H
 #define ORCA_PROXY_DNS_NAMES_H
 
@@ -13,8 +13,8 @@
 
 struct dns_names;
 
-/* Borrows the routes. NULL: no memory. */
-struct dns_names *dns_names_new(const Node__Route *const *routes, size_t count);
+/* Borrows the routes, and the overlay, which may be NULL. Returns NULL without memory. */
+struct dns_names *dns_names_new(const Node__Route *const *routes, size_t count, const Node__Overlay *overlay);
 void dns_names_free(struct dns_names *n); /* accepts NULL */
 
 struct dns_wanted {
@@ -26,8 +26,10 @@ struct dns_wanted {
   bool has_port;
   uint32_t port; /* has_port: only instances with this one */
 };
-/* Lists the ready instances that a container finds, at most `size`. They borrow the routes. Returns how many; -1: there is no such name on the
- * network. */
+/* Lists the addresses of services or of their ready instances that a container finds, at most `size`. They borrow the routes. Returns how many; -1:
+ * there is no such name on the network. */
 int dns_names_find(const struct dns_names *n, const struct dns_wanted *wanted, struct dns_instance *list, size_t size);
+/* Whether the network has no way out, so that there are no other names. */
+bool dns_names_are_all(const struct dns_names *n, uint32_t network);
 
 #endif

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/overlay/local_network.h"
 #include "orca-proxy/dns/dns_message.h"
 
 #define TTL_S 1
@@ -28,7 +27,7 @@ static bool find_source(const struct dns_view *view, uint32_t source, uint32_t *
   if (!view->local_network)
     return overlay_find(view->subnet, source, &node, ret_network) && node == view->node;
   *ret_network = source == view->own_address ? 0 : view->local_network;
-  return local_subnet_has(view->subnet, source);
+  return overlay_range_has(view->subnet, source);
 }
 
 enum dns_reply dns_reply(const struct dns_view *view, uint32_t source, bool by_tcp, uint32_t random, const uint8_t *query, size_t len, uint8_t *out,
@@ -52,13 +51,13 @@ enum dns_reply dns_reply(const struct dns_view *view, uint32_t source, bool by_t
   read_port(&wanted);
   wanted.v6 = q.type == DNS_TYPE_AAAA && !wanted.has_port;
   int count = q.class == DNS_CLASS_IN ? dns_names_find(view->names, &wanted, list, INSTANCES_MAX) : -1;
-  if (count < 0)
+  if (count < 0 && !dns_names_are_all(view->names, wanted.network))
     return DNS_REPLY_FORWARD;
   /* A service without ready instances, or another type: the name exists but has no such records. "No such name" would be wrong for the
    * service, and makes clients try the name with each of their search domains, which may lead elsewhere. */
   uint16_t type = wanted.has_port ? DNS_TYPE_SRV : wanted.v6 ? DNS_TYPE_AAAA : DNS_TYPE_A;
-  if (count == 0 || (q.type != type && q.type != DNS_TYPE_ANY))
-    *ret_len = dns_write_code(query, &q, DNS_OK, out);
+  if (count <= 0 || (q.type != type && q.type != DNS_TYPE_ANY))
+    *ret_len = dns_write_code(query, &q, count < 0 ? DNS_NO_SUCH_NAME : DNS_OK, out);
   else
     *ret_len = dns_write_instances(query, &q, type, list, (size_t)count, random % (unsigned)count, TTL_S, out, by_tcp ? DNS_MESSAGE_MAX : q.udp_size);
   return DNS_REPLY_WRITTEN;

@@ -73,7 +73,7 @@ def test_projects_have_ipv6_too(machines):
     """Between containers of both nodes, to a machine outside, by name; but not to another project, and not with [service.egress]."""
     n1, n2 = machines
     shop, blog = Container(n1, "shop"), Container(n1, "blog")
-    found = shop.resolve("web", "ahostsv6")
+    found = shop.resolve("tasks.web", "ahostsv6")
     assert [address.split(":")[-2] for address in found] == ["a41", "a42"], found
     for address in found:
         assert shop.status(f"[{address}]") == "200"
@@ -82,7 +82,7 @@ def test_projects_have_ipv6_too(machines):
     n1.write("/root/infra/services/shut/service.toml", SERVICE.replace("PROJECT", "shut").replace("[service.deploy]", "[service.egress]\nallow = []\n[service.deploy]"))
     n1.sh("orcactl -C /root/infra deploy 2>&1", timeout=90)
     shut = Container(n1, "shut")
-    assert not shut.sh("ip -6 addr") and not shut.resolve("web", "ahostsv6") and len(shut.resolve("web")) == 2
+    assert not shut.sh("ip -6 addr") and not shut.resolve("tasks.web", "ahostsv6") and len(shut.resolve("tasks.web")) == 2
 
 
 DB = f"""
@@ -126,9 +126,9 @@ def test_services_find_each_other_by_name(machines):
         n1.write("/etc/resolv.conf", f"nameserver {gateway}\n")
         for name in ("db", "database", "db.shop", "1.db"):
             found = shop.resolve(name)
-            assert len(found) == 1 and found[0].startswith("10.66."), f"{name}: {found}"
+            assert len(found) == 1 and found[0].startswith("10.66." if name == "1.db" else "10.64.128."), f"{name}: {found}"
             assert shop.status(name) == "200", name
-        assert [a[:6] for a in shop.resolve("web")] == ["10.65.", "10.66."]
+        assert [a[:6] for a in shop.resolve("tasks.web")] == ["10.65.", "10.66."]
         assert not blog.resolve("db") and not blog.resolve("db.shop")
         assert blog.resolve("example.test") == ["192.0.2.7"]
         n1.sh("systemctl stop orca-apiserver orca-scheduler orca-store")

@@ -72,7 +72,7 @@ static size_t push_key(struct spec_reader *r, const char *key, size_t len) {
 /* ---- messages through their descriptors ---- */
 
 const char *spec_key_field(const struct spec_key *key) {
-  return key->flags & (SPEC_NO_FIELD | SPEC_LATER) ? NULL : key->field ? key->field : key->name;
+  return key->flags & SPEC_NO_FIELD ? NULL : key->field ? key->field : key->name;
 }
 
 const ProtobufCFieldDescriptor *spec_key_descriptor(const ProtobufCMessageDescriptor *desc, const struct spec_key *key) {
@@ -540,8 +540,6 @@ void spec_read_table(struct spec_reader *r, const struct spec_table *table, cons
       key_fault(r, e, "%s",
                 key->flags & SPEC_OF_JOB ? "is of a [[job]], which runs to its end; this is a [[service]]"
                                          : "is of a [[service]], which goes on running; this is a [[job]]");
-    else if (key->flags & SPEC_LATER)
-      key_fault(r, e, "not supported yet: %s%s%s", key->name, key->instead ? ": write " : "", key->instead ? key->instead : "");
     else
       spec_read_key(r, key, e->value, table, target);
     spec_path_pop(r, in_table);

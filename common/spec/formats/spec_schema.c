@@ -73,7 +73,7 @@ static json_t *table_schema(const struct spec_table *table) {
   json_t *s = json_object(), *properties = json_object(), *required = json_array();
   for (size_t i = 0; i < table->count; i++) {
     const struct spec_key *key = &table->keys[i];
-    if (key->flags & (SPEC_LATER | spec_without(table)))
+    if (key->flags & spec_without(table))
       continue;
     json_object_set_new(properties, key->name, key_schema(key));
     if (key->flags & SPEC_REQUIRED)
@@ -165,7 +165,7 @@ static void print_keys(const struct spec_table *table, struct buf *to) {
   buf_printf(to, "\n### `%s`\n\n%s\n\n| key | type | default | |\n|---|---|---|---|\n", table->heading, table->help);
   for (size_t i = 0; i < table->count; i++) {
     const struct spec_key *key = &table->keys[i];
-    if (key->flags & spec_without(table) || (is_job && key->flags & SPEC_LATER))
+    if (key->flags & spec_without(table))
       continue;
     buf_printf(to, "| `%s` | %s", key->name, type_text(key));
     print_range(key, to);
@@ -181,7 +181,7 @@ static void print_keys(const struct spec_table *table, struct buf *to) {
     print_cell(key->help ? key->help : "", to);
     if (spec_reach_text(key->reaches))
       buf_printf(to, " *Reaches %s.*", spec_reach_text(key->reaches));
-    buf_printf(to, "%s |\n", key->flags & SPEC_LATER ? " *Not supported yet.*" : "");
+    buf_add_str(to, " |\n");
   }
   for (size_t i = 0; i < table->count && !is_job; i++)
     if (table->keys[i].table && !(table->keys[i].flags & (SPEC_SHORT | spec_without(table))) && !is_printed(table->keys[i].table, to))
@@ -204,7 +204,6 @@ int spec_reference_markdown(struct buf *to) {
       "Keys of Docker Compose that mean the same (`environment`, `restart = \"unless-stopped\"`) are read too; for the others the fault says what to "
       "write. "
       "Durations are written `\"500ms\"`, `\"30s\"`, `\"5m\"`, `\"1h30m\"`; sizes `\"512Mi\"`, `\"1.5Gi\"`, `\"512M\"` or as bytes. "
-      "Keys marked *not supported yet* are known and refused. "
       "Keys marked *reaches* go beyond their project: [security.md](../cluster/security.md#what-a-spec-reaches) says who may use them.\n");
   print_file(&spec_service_file, to);
   print_file(&spec_cluster_file, to);

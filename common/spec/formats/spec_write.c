@@ -111,7 +111,7 @@ struct toml_value *spec_write_table(struct toml_doc *doc, const struct spec_tabl
   struct toml_value *tree = toml_new(doc, TOML_TABLE);
   for (size_t i = 0; i < table->count; i++) {
     const struct spec_key *key = &table->keys[i];
-    if (key->flags & (SPEC_LATER | SPEC_SHORT | spec_without(table)))
+    if (key->flags & (SPEC_SHORT | spec_without(table)))
       continue;
     struct toml_value *v = write_key(doc, key, msg);
     if (v)

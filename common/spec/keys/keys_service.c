@@ -111,7 +111,9 @@ static const struct spec_key volume_keys[] = {
      .help = "A volume in the node's Docker whose data it begins with, such as `shop_data` of a Compose project. It is copied once, when no "
              "container runs "
              "with it."},
-    LATER("size", SPEC_SIZE, NULL, "How large it may become."),
+    {KEY("size", REACH_NOTHING), .kind = SPEC_SIZE, .min = 1 << 20, .max = BYTES_MAX, .otherwise = "(no limit)",
+     .help = "How large it may become; set when it is created. Docker's own driver needs its data on XFS with `prjquota` for this: elsewhere the "
+             "instance fails and says so."},
     {KEY("options", REACH_VOLUME_OPTIONS), .kind = SPEC_MAP,
      .help = "The driver's options. Those that name a host path need [policy] allow_host_paths, those that reach other "
              "hosts (types nfs and cifs) allow_volume_drivers."},
@@ -220,13 +222,20 @@ static const struct spec_key service_keys[] = {
      .help = "Be on the node of this service (NAME or PROJECT/NAME), and follow it when it moves."},
     {KEY("restart_with_anchor", REACH_NOTHING), .kind = SPEC_BOOL, .flags = SPEC_OF_SERVICE, .otherwise = "false",
      .help = "Replaced when the anchor's instances are: by a restart or a deploy."},
+    {KEY("restart_on_anchor_crash", REACH_NOTHING), .kind = SPEC_BOOL, .flags = SPEC_OF_SERVICE, .otherwise = "(no)",
+     .help = "Replaced when the anchor's container has ended and was started again, as soon as that is ready."},
+    {KEY("anchor_cooldown", REACH_NOTHING), .kind = SPEC_DURATION, .field = "anchor_cooldown_ms", .flags = SPEC_OF_SERVICE, .min = 1000,
+     .max = 24 * 3600 * 1000, .otherwise = "(1m)", .help = "A younger instance is replaced for a crash of the anchor only when it has this age."},
     {KEY("network", REACH_NETWORK_BY_NAME), .kind = SPEC_STRING, .check = spec_check_name, .otherwise = "(the project's own)",
      .help =
          "Another network of the project, for its services that name it; or one that [[network]] of cluster.toml shares between projects; or `host`, "
          "the node's own (which [policy] allow_host_network must allow)."},
+    {KEY("networks", REACH_NETWORK_BY_NAME), .kind = SPEC_STRINGS, .check = spec_check_name,
+     .help = "Several, in place of `network`; `default` is the project's own. At most 16."},
     {KEY("aliases", REACH_PROJECT), .kind = SPEC_STRINGS, .flags = SPEC_OF_SERVICE, .check = spec_check_alias,
-     .help = "Further DNS names on that network."},
-    LATER("internal", SPEC_BOOL, "false", "Also on the cluster-wide internal network, as NAME.PROJECT."),
+     .help = "Further DNS names on its networks."},
+    {KEY("internal", REACH_INTERNAL_NETWORK), .kind = SPEC_BOOL, .otherwise = "(no)",
+     .help = "Also on the network of all services that say so, whatever their project. They find each other as NAME.PROJECT."},
     {KEY("restart", REACH_NOTHING), .kind = SPEC_CHOICE, .flags = SPEC_OF_SERVICE, .choices = restarts, .otherwise = "\"always\"",
      .help = "When its container ends."},
     {KEY("stop_signal", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_signal, .otherwise = "(the image's, else SIGTERM)",

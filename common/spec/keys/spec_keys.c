@@ -32,12 +32,6 @@ static const struct spec_key cluster_keys[] = {
      .max = 3600 * 1000,
      .otherwise = "\"1s\"",
      .help = "A node whose agent's conversation with the masters has been gone for this long is unreachable."},
-    LATER("acme_email", SPEC_STRING, NULL, "Older spelling of [acme] email."),
-    {.name = "api_tokens",
-     .kind = SPEC_STRINGS,
-     .flags = SPEC_LATER,
-     .help = "Older way of naming tokens, without role: write a [[token]] for each.",
-     .instead = "a [[token]] for each"},
 };
 static const struct spec_table cluster_table = {"[cluster]", "The cluster as a whole.", &model__cluster_spec__descriptor, KEYS(cluster_keys)};
 
@@ -369,12 +363,16 @@ static const struct spec_key network_keys[] = {
      .kind = SPEC_STRING,
      .flags = SPEC_REQUIRED | SPEC_NO_REFS,
      .check = spec_check_name,
-     .help = "What services write as `network`."},
+     .help = "What services write in `network` or `networks`."},
     {.name = "projects",
      .kind = SPEC_STRINGS,
      .flags = SPEC_REQUIRED | SPEC_NO_REFS,
      .check = spec_check_name,
      .help = "Whose services join it by naming it. In every other project that name is a network of its own."},
+    {.name = "internal",
+     .kind = SPEC_BOOL,
+     .otherwise = "false",
+     .help = "It has no way out: containers that are on such networks only reach nothing else, and find no other names."},
 };
 static const struct spec_table network_table = {"[[network]]",
                                                 "A network that projects share: their services reach each other by `name` and `aliases`, and by "
@@ -390,10 +388,10 @@ static const struct spec_key project_keys[] = {
      .check = spec_check_domain,
      .otherwise = "(any that is free)",
      .help = "The domains that its services may have, and no other project's; `*.` before a name stands for all below it."},
-    LATER("nodes", SPEC_MAP, NULL, "Labels of the nodes that it runs on."),
+    {.name = "nodes", .kind = SPEC_MAP, .flags = SPEC_NO_REFS, .help = "Its instances run only on nodes with all of these labels."},
 };
-static const struct spec_table project_table = {"[[project]]", "What a project's deployers may claim.", &model__project_decl__descriptor,
-                                                KEYS(project_keys)};
+static const struct spec_table project_table = {"[[project]]", "What a project's deployers may claim, and where it runs.",
+                                                &model__project_decl__descriptor, KEYS(project_keys)};
 
 static const struct spec_choice encryptions[] = {{"wireguard", 0, false, false}, END};
 static const struct spec_key overlay_keys[] = {
@@ -408,6 +406,10 @@ static const struct spec_key overlay_keys[] = {
      .field = "overlay_ipv6",
      .otherwise = "false",
      .help = "Containers get IPv6 addresses too, in networks that are created from then on."},
+    {.name = "service_addresses",
+     .kind = SPEC_BOOL,
+     .otherwise = "(true; false in a cluster that had services before orca had this key)",
+     .help = "A service's name gives one lasting address, which leads to its ready instances. `false`: it gives theirs."},
     {.name = "subnet",
      .kind = SPEC_STRING,
      .field = "overlay_subnet",

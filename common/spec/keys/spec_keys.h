@@ -12,8 +12,6 @@
 #define COUNT(a) (sizeof(a) / sizeof *(a))
 #define END                                                                                                                                          \
   { NULL, 0, false, false }
-#define LATER(name_, kind_, otherwise_, help_)                                                                                                       \
-  { .name = name_, .kind = kind_, .flags = SPEC_LATER, .otherwise = otherwise_, .help = help_ }
 
 #define MS_MAX (INT64_C(365) * 24 * 3600 * 1000)
 #define BYTES_MAX (INT64_C(1) << 50)

@@ -179,6 +179,7 @@ static void judge(void *arg, const struct spec_value *v) {
   /* These depend on who deploys, which the apiserver knows. */
   case REACH_SERVICE:
   case REACH_SERVICE_BY_LABEL:
+  case REACH_INTERNAL_NETWORK:
   case REACH_DOMAIN:
   case REACH_IMAGE:
   case REACH_STORED_FILE:

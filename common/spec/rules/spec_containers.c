@@ -103,6 +103,10 @@ Model__ServiceSpec *spec_sidecar(const Model__ServiceSpec *spec, size_t n) {
   one.n_env = c->n_env;
   one.resources = c->resources;
   one.network = spec->network;
+  one.networks = spec->networks;
+  one.n_networks = spec->n_networks;
+  one.has_internal = spec->has_internal;
+  one.internal = spec->internal;
   one.labels = spec->labels;
   one.n_labels = spec->n_labels;
   one.has_stop_grace_ms = spec->has_stop_grace_ms;

@@ -8,6 +8,7 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/rules/spec_wasm.h"
+#include "common/spec/spec_networks.h"
 #include "common/spec/spec_set.h"
 
 /* ---- shorthands ---- */
@@ -189,6 +190,16 @@ static void one_host_port(struct spec_reader *r, const struct toml_value *table,
               (unsigned long long)count, SPEC_PORTS_MAX);
 }
 
+static void check_networks(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
+  if (toml_get(table, "networks") && toml_get(table, "network"))
+    KEY_FAULT(r, table, "networks", "takes the place of `network`: write only one of the two");
+  if (spec->n_networks > SPEC_NETWORKS_MAX)
+    KEY_FAULT(r, table, "networks", "%zu are too many: at most %u", spec->n_networks, SPEC_NETWORKS_MAX);
+  for (size_t i = 0; i < spec->n_networks; i++)
+    if (strcmp(spec->networks[i], "host") == 0 || strcmp(spec->networks[i], "none") == 0)
+      KEY_FAULT(r, table, "networks", "\"%s\" is no network of containers: for the node's own, write network = \"host\"", spec->networks[i]);
+}
+
 /* A key that could have no effect beside the others is a fault: nothing is taken and then ignored. */
 static void without_effect(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
   const struct toml_value *domains = toml_get(table, "domains");
@@ -201,8 +212,11 @@ static void without_effect(struct spec_reader *r, const struct toml_value *table
     KEY_FAULT(r, table, "strip_prefix", "needs a `domain`, and `routes`");
   if (spec->network && strcmp(spec->network, "none") == 0)
     KEY_FAULT(r, table, "network", "\"none\" is not supported: a container without a network; another name gives a network of its own");
+  check_networks(r, table, spec);
   if (!spec->network || strcmp(spec->network, "host") != 0)
     return;
+  if (PB_GET(spec, internal, false))
+    KEY_FAULT(r, table, "internal", "has no effect with network = \"host\": it is on no network of containers");
   if (spec->has_host_port)
     KEY_FAULT(r, table, "host_port", "has no effect with network = \"host\": `port` is the node's");
   if (spec->n_extra_ports)
@@ -257,6 +271,10 @@ void spec_finish_service(struct spec_reader *r, const struct toml_value *table, 
     KEY_FAULT(r, table, "update", "needs a version in the image's tag, like 1.4.2: `%s` has no newer ones", ref.tag);
   if (spec->has_restart_with_anchor && spec->restart_with_anchor && !spec->anchor && !r->partial)
     KEY_FAULT(r, table, "restart_with_anchor", "has no effect without `anchor`");
+  if (PB_GET(spec, restart_on_anchor_crash, false) && !spec->anchor && !r->partial)
+    KEY_FAULT(r, table, "restart_on_anchor_crash", "has no effect without `anchor`");
+  if (spec->has_anchor_cooldown_ms && !PB_GET(spec, restart_on_anchor_crash, false) && !r->partial)
+    KEY_FAULT(r, table, "anchor_cooldown", "has no effect without restart_on_anchor_crash = true");
   one_target(r, table, spec);
   secret_files(r, table, spec);
   one_host_port(r, table, spec);
@@ -326,13 +344,13 @@ void spec_finish_node(struct spec_reader *r, const struct toml_value *table, voi
     spec_fault(r, table, "`name` or `address` is missing");
 }
 
-/* Not a shared network's, but of the one between nodes, which has no keys yet. */
+/* [network] is a likely mistake for [overlay]. */
 void spec_read_networks(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
   struct spec_key plain = *key;
   const struct spec_table table = {.desc = &model__cluster_spec__descriptor};
   plain.read = NULL;
   if (value->type == TOML_TABLE)
-    spec_fault(r, value, "not supported yet: [network]; [[network]] declares one that projects share");
+    spec_fault(r, value, "write [[network]] for one that projects share, or [overlay] for the one between nodes");
   else
     spec_read_key(r, &plain, value, &table, target);
 }

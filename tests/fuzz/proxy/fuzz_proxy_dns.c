@@ -31,7 +31,7 @@ int LLVMFuzzerInitialize(int *argc, char ***argv) {
     endpoints[i] = &endpoint;
   route.endpoints = endpoints;
   route.n_endpoints = ENDPOINTS;
-  view.names = dns_names_new(routes, 1);
+  view.names = dns_names_new(routes, 1, NULL);
   return view.names ? 0 : -1;
 }
 

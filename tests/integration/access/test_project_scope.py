@@ -49,6 +49,8 @@ CASES = {
     "proxy.forward_auth": Case('proxy.forward_auth = "http://admin.bank:8080/"', "must name a service of the project"),
     "mounts.files.sha256": Case(f'mounts = [{{ source = "./services/shop/f", target = "/f", files = [{{ sha256 = "{FILE}" }}] }}]', "was not sent"),
     "network": Case('network = "host"', "allow_host_network", "preview"),
+    "networks": Case('networks = ["default", "bank"]', None),  # a network of its own project
+    "internal": Case("internal = true", "reaches services of other projects", "preview"),
     "privileged": Case("privileged = true", "allow_privileged", "fork"),
     "devices": Case('devices = ["/dev/null"]', "allow_devices", "fork"),
     "caps": Case('caps = ["NET_ADMIN"]', "allow_caps", "fork"),

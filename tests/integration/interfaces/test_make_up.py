@@ -68,7 +68,7 @@ def test_its_state_can_be_in_etcd(place):
 
 @pytest.mark.long
 def test_connections_by_name_survive_rollouts(place, tmp_path):
-    """Instances listen only some time after their start, so Docker's resolver would lead to them too early."""
+    """Instances listen only some time after their start, so Docker's resolver would lead to them too early. The client looks the name up once."""
     run, env, local = place
     local("up", WORKERS="1")
     assert "local_dns = true" in (run / "node.toml").read_text(), "this test needs root, and a machine without a firewall"
@@ -96,6 +96,9 @@ def test_connections_by_name_survive_rollouts(place, tmp_path):
     deploy("1")
     assert ctl(*shell("shop", get)).stdout == "1\n"
     assert "Address" not in ctl(*shell("blog", "/bin/busybox timeout 2 /bin/busybox nslookup -type=a web")).stdout.partition("Name:")[2]
+    address = ctl(*shell("shop", "/bin/busybox nslookup -type=a web")).stdout.split()[-1]
+    assert address.startswith("10.64.128.") and not ctl(*shell("blog", f"/bin/busybox timeout 2 /bin/busybox wget -qO- http://{address}:8080/")).stdout
+    get = get.replace("web", address)
     answers = tmp_path / "answers"
     with open(answers, "w") as out, subprocess.Popen([BIN / "orcactl", *shell("shop", f"while :; do {get}; done")], env=env, stdout=out) as client:
         try:
@@ -105,3 +108,7 @@ def test_connections_by_name_survive_rollouts(place, tmp_path):
         finally:
             client.terminate()
     assert set(answers.read_text().split("\n")[:-1]) == {"1", "2", "3"}
+    both = idle.replace('"client"', '"both"') + 'networks = ["default", "back"]\n'
+    idle += both
+    deploy("3")
+    assert ctl("exec", "shop/both", "--", "/bin/busybox", "wget", "-qO-", "http://web:8080/").stdout == "3\n"

@@ -369,7 +369,7 @@ static void test_who_resolves_names_for_a_container(void **state) {
   o.spec.n_aliases = 1;
   json_t *json = json_of(&o, &err);
   const json_t *endpoints = json_object_get(json_object_get(json, "NetworkingConfig"), "EndpointsConfig");
-  assert_int_equal(json_array_size(json_object_get(json_object_get(endpoints, "orca-cluster0-shop"), "Aliases")), 2);
+  assert_int_equal(json_array_size(json_object_get(json_object_get(endpoints, "orca-cluster0-shop"), "Aliases")), 3);
   assert_null(json_object_get(json_object_get(json, "HostConfig"), "Dns"));
   json_decref(json);
   network.name = shop;
@@ -384,8 +384,8 @@ static void test_who_resolves_names_for_a_container(void **state) {
   assert_string_equal(json_string_value(json_array_get(json_object_get(json_object_get(json, "HostConfig"), "Dns"), 0)), "10.66.0.1");
   assert_string_equal(json_string_value(json_array_get(json_object_get(json_object_get(json, "HostConfig"), "DnsOptions"), 0)), "attempts:2");
   json_decref(json);
-  json = agent_network_join_json(&o.core, &o.i, "0123"); /* on the network from before Docker resolves them */
-  assert_int_equal(json_array_size(json_object_get(json_object_get(json, "EndpointConfig"), "Aliases")), 2);
+  json = agent_network_join_json(&o.core, &o.i, "0123", "orca-cluster0-shop"); /* on the network from before Docker resolves them */
+  assert_int_equal(json_array_size(json_object_get(json_object_get(json, "EndpointConfig"), "Aliases")), 3);
   json_decref(json);
   agent_core_fini(&o.core);
 }

@@ -1,6 +1,7 @@
 /* Deletion of unused revisions and files, declared nodes, and parsing of single requests. */
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/stored_files.h"
+#include "orca-apiserver/state/wanted_replicas.h"
 #include "tests/unit/apiserver/world.h"
 
 /* A revision whose service mounts these files. */
@@ -120,6 +121,29 @@ static void running_revisions_are_kept(void **state) {
   deletes(txn,
           "/revisions/shop/api/0000000001 /revision-status/shop/api/0000000001 /revisions/shop/api/0000000004 /revision-status/shop/api/0000000004 ");
   storec_txn_free(txn);
+}
+
+static void a_node_without_the_labels_of_a_project_is_not_for_it(void **state) {
+  (void)state;
+  Model__Node node = MODEL__NODE__INIT;
+  Model__Pair region = MODEL__PAIR__INIT, *labels = &region;
+  Model__ProjectDecl shop = MODEL__PROJECT_DECL__INIT, *projects = &shop;
+  Model__ClusterSpec cluster = MODEL__CLUSTER_SPEC__INIT;
+  region.key = TEXT("region");
+  region.value = TEXT("eu");
+  shop.name = TEXT("shop");
+  shop.nodes = &labels;
+  shop.n_nodes = cluster.n_projects = 1;
+  cluster.projects = &projects;
+  Model__Node *without = api_node_with_declaration(&node, &cluster);
+  assert_false(node_takes_project(without, "shop"));
+  assert_true(node_takes_project(without, "blog"));
+  node.own_labels = &labels;
+  node.n_own_labels = 1;
+  Model__Node *with = api_node_with_declaration(&node, &cluster);
+  assert_true(node_takes_project(with, "shop"));
+  pb_free(with);
+  pb_free(without);
 }
 
 static void nodes_get_their_declared_labels(void **state) {
@@ -269,6 +293,7 @@ int main(void) {
                                      WORLD(old_revisions_are_deleted_for_new_files),
                                      WORLD(running_revisions_are_kept),
                                      WORLD(nodes_get_their_declared_labels),
+                                     WORLD(a_node_without_the_labels_of_a_project_is_not_for_it),
                                      WORLD(bodies_are_parsed),
                                      WORLD(responses_are_written),
                                      WORLD(bodies_with_too_many_values_are_refused),

@@ -336,7 +336,7 @@ static bool is_asked_for(const struct spec_table *table, const struct spec_key *
   for (size_t i = 0; i < sizeof not / sizeof *not ; i++)
     if (strcmp(key->name, not [i]) == 0)
       return false;
-  return !(key->flags & (SPEC_LATER | spec_without(table)));
+  return !(key->flags & spec_without(table));
 }
 
 static void want(const struct spec_table *table, const char *path) {

@@ -48,12 +48,14 @@ static void add_endpoint(const char *instance, const char *address) {
   routes[route_count - 1].n_endpoints++;
 }
 
+static Node__Overlay overlay = NODE__OVERLAY__INIT;
 static struct dns_view view;
 
 static int begin(void **state) {
   static char *aliases[] = {TEXT("database"), TEXT("db"), TEXT("db.internal")};
   (void)state;
   route_count = endpoint_count = 0;
+  node__overlay__init(&overlay);
   add_route("blog", "db", 8);
   add_endpoint("blog/db.1", "10.65.8.2");
   add_route("shop", "db", SHOP);
@@ -70,7 +72,7 @@ static int begin(void **state) {
   add_endpoint("blog/cache.1", "10.66.9.2");
   add_route("shop", "cache", SHARED);
   add_endpoint("shop/cache.1", "10.65.9.2");
-  view = (struct dns_view){.subnet = subnet, .node = 1, .names = dns_names_new(route_list, route_count)};
+  view = (struct dns_view){.subnet = subnet, .node = 1, .names = dns_names_new(route_list, route_count, &overlay)};
   return view.names ? 0 : -1;
 }
 
@@ -132,6 +134,71 @@ static void test_a_bridge_without_the_private_network(void **state) {
   assert_string_equal(ask_from(0xac120005, "cache", DNS_TYPE_A), "forward"); /* of another network */
   assert_string_equal(ask_from(0xac130005, "db", DNS_TYPE_A), "none");
   assert_string_equal(ask_from(0xac120001, "db", DNS_TYPE_A), "code 5");
+}
+
+static void test_a_service_with_an_address(void **state) {
+  (void)state;
+  routes[1].address = TEXT("10.64.128.1");
+  routes[2].address = TEXT("10.64.128.2");
+  assert_string_equal(ask("db"), "10.64.128.1");
+  assert_string_equal(ask("database.shop"), "10.64.128.1");
+  assert_string_equal(ask("idle"), "10.64.128.2"); /* also without instances */
+  assert_string_equal(ask("tasks.db"), "10.65.7.2 10.66.7.2");
+  assert_string_equal(ask("tasks.db.shop"), "10.65.7.2 10.66.7.2");
+  assert_string_equal(ask("tasks.idle"), "");
+  assert_string_equal(ask("tasks.cache"), "forward");
+  assert_string_equal(ask("2.db"), "10.66.7.2");
+  assert_string_equal(ask_from(IN_SHOP, "db", DNS_TYPE_AAAA), "");
+}
+
+/* Gives the networks their records. The services of shop are on `first` and `second`, those of blog on theirs and `blog_too`. */
+static void use_networks(const char *first, const char *second, const char *blog_too) {
+  static Model__Network records[3], *list[3];
+  static char *members[2][2];
+  static const char *const names[] = {"-shop", "blog", ".data"};
+  for (uint32_t i = 0; i < 3; i++) {
+    model__network__init(list[i] = &records[i]);
+    records[i].name = TEXT(names[i]);
+    PB_SET(&records[i], index, SHOP + i);
+  }
+  members[0][0] = TEXT(first);
+  members[0][1] = TEXT(second);
+  members[1][0] = TEXT("blog");
+  members[1][1] = TEXT(blog_too);
+  for (size_t i = 0; i < 2; i++) {
+    records[i].members = members[i];
+    records[i].n_members = members[i][1] ? 2 : 0;
+  }
+  overlay.networks = list;
+  overlay.n_networks = 3;
+  end(NULL);
+  view.names = dns_names_new(route_list, route_count, &overlay);
+}
+
+static void test_a_container_on_several_networks(void **state) {
+  (void)state;
+  use_networks("shop", ".data", NULL);
+  assert_string_equal(ask("cache"), "10.66.9.2 10.65.9.2");
+  assert_string_equal(ask("db.blog"), "forward");
+  assert_string_equal(ask_from(0x0a410905, "db", DNS_TYPE_A), "10.65.7.2 10.66.7.2"); /* from .data */
+  use_networks("shop", ".data", ".data");
+  assert_string_equal(ask("db"), "10.65.7.2 10.66.7.2"); /* its own project's hides the other */
+  assert_string_equal(ask("db.blog"), "10.65.8.2");
+  use_networks("shop", "..internal", "..internal");
+  assert_string_equal(ask_from(0x0a410805, "idle.shop", DNS_TYPE_A), "");
+  assert_string_equal(ask_from(0x0a410805, "idle", DNS_TYPE_A), "forward"); /* there only with its project */
+}
+
+static void test_without_a_way_out_there_are_no_other_names(void **state) {
+  static char *internal[] = {TEXT(".data")};
+  (void)state;
+  overlay.internal_networks = internal;
+  overlay.n_internal_networks = 1;
+  use_networks("shop", ".data", NULL);
+  assert_string_equal(ask("example.com"), "forward");
+  assert_string_equal(ask_from(0x0a410905, "example.com", DNS_TYPE_A), "code 3");
+  use_networks("..internal", ".data", NULL);
+  assert_string_equal(ask("example.com"), "code 3");
 }
 
 static void test_names_of_the_own_network(void **state) {
@@ -319,6 +386,9 @@ int main(void) {
       cmocka_unit_test_setup_teardown(test_ipv6_addresses, begin, end),
       cmocka_unit_test_setup_teardown(test_who_gets_no_answer, begin, end),
       cmocka_unit_test_setup_teardown(test_malformed_queries, begin, end),
+      cmocka_unit_test_setup_teardown(test_a_service_with_an_address, begin, end),
+      cmocka_unit_test_setup_teardown(test_a_container_on_several_networks, begin, end),
+      cmocka_unit_test_setup_teardown(test_without_a_way_out_there_are_no_other_names, begin, end),
       cmocka_unit_test(test_long_answers),
       cmocka_unit_test(test_answers_of_resolvers),
       cmocka_unit_test(test_resolv_conf),

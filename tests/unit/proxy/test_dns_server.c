@@ -70,7 +70,7 @@ static int begin(void **state) {
   PB_SET(&route, network, 1);
   route.endpoints = endpoints;
   route.n_endpoints = 1;
-  view.names = dns_names_new(routes, 1);
+  view.names = dns_names_new(routes, 1, NULL);
   loop = loop_new(NULL, &err);
   int fd = mkstemp(resolv_conf);
   assert_true(fd >= 0 && loop && view.names);

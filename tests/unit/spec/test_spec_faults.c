@@ -41,8 +41,7 @@ static const struct sample services[] = {
      "f:6:11: service[0].placement.requires_gpu: unknown key: write resources = { gpu = { count = 1 } }\n"
      "f:7:15: service[0].env: expected a table of strings like { NAME = \"value\" }, found an array"},
     {OK "[service.volume]\npath = \"/data\"\nsize = \"10Gi\"",
-     "f:4:1: service[0].volume: `source` is missing: write source = \"data\", the name under which the volume is kept\n"
-     "f:6:1: service[0].volume.size: not supported yet: size"},
+     "f:4:1: service[0].volume: `source` is missing: write source = \"data\", the name under which the volume is kept"},
     {OK "zzzzzzzz = 1", "f:4:1: service[0].zzzzzzzz: unknown key"},
     {OK "\"x y\" = 1", "f:4:1: service[0].\"x y\": unknown key"},
     {"servce = []", "f:1:1: servce: unknown key: did you mean `service`?"},
@@ -103,7 +102,12 @@ static const struct sample services[] = {
     {OK "node_port = 30080", "f:4:13: service[0].node_port: needs a `port` to lead to"},
     {OK "port = 80\nnode_port = 65536", "f:5:13: service[0].node_port: must be between 1 and 65535"},
     {OK "restart_with_anchor = true", "f:4:23: service[0].restart_with_anchor: has no effect without `anchor`"},
-    {OK "internal = true", "f:4:1: service[0].internal: not supported yet: internal"},
+    {OK "internal = true\nnetworks = [\"default\", \"data\"]", ""},
+    {OK "internal = true\nnetwork = \"host\"",
+     "f:4:12: service[0].internal: has no effect with network = \"host\": it is on no network of containers"},
+    {OK "network = \"a\"\nnetworks = [\"b\"]", "f:5:12: service[0].networks: takes the place of `network`: write only one of the two"},
+    {OK "networks = [\"a\", \"host\"]",
+     "f:4:12: service[0].networks: \"host\" is no network of containers: for the node's own, write network = \"host\""},
     {OK "tls_cert = \"x\"\ntls_key = \"y\"", "f:4:12: service[0].tls_cert: needs a `domain`"},
     {OK "secret_files = [\"DB\", \"1X\", \"a/b\", \"DB\"]",
      "f:4:16: service[0].secret_files: DB is named twice\n"
@@ -203,7 +207,7 @@ static const struct sample services[] = {
      "f:6:13: service[0].host_port: has no effect with network = \"host\": `port` is the node's\n"
      "f:7:15: service[0].extra_ports: has no effect with network = \"host\": its ports are the node's\n"
      "f:8:11: service[0].aliases: has no effect with network = \"host\": there are no names on it"},
-    {OK "volumes = [{ source = \"a\", target = \"/a\", size = \"1Gi\" }]", "f:4:43: service[0].volumes[0].size: not supported yet: size"},
+    {OK "volumes = [{ source = \"a\", target = \"/a\", size = \"1Gi\" }]", ""},
     {OK "network = \"none\"",
      "f:4:11: service[0].network: \"none\" is not supported: a container without a network; another name gives a network of its own"},
     {OK "host_port = 80", "f:4:13: service[0].host_port: needs a `port` to lead to"},
@@ -290,13 +294,12 @@ static const struct sample clusters[] = {
     {"[acme]\nchallenge = \"dns-02\"\nemail = \"x\"\n[backup]\n[rebalance]\n[gc]\n[observability]\n[ai]\n[network]\n",
      "f:2:13: acme.challenge: must be one of \"http-01\", \"dns-01\", \"tls-alpn-01\": did you mean \"dns-01\"?\nf:3:9: acme.email: must be an "
      "e-mail address\n"
-     "f:9:1: network: not supported yet: [network]; "
-     "[[network]] declares one that projects share"},
+     "f:9:1: network: write [[network]] for one that projects share, or [overlay] for the one between nodes"},
     {"[cluster]\ndomain = \"Example.com.\"", ""},
     {"[cluster]\ndomain = \"*.example.com\"", "f:2:10: cluster.domain: must be one name, without \"*.\""},
     {"[cluster]\ndomain = \"https://example.com\"", "f:2:10: cluster.domain: must be a name alone: write \"example.com\""},
-    {"[cluster]\nacme_email = \"x\"\napi_tokens = []\n", "f:2:1: cluster.acme_email: not supported yet: acme_email\nf:3:1: cluster.api_tokens: not "
-                                                         "supported yet: api_tokens: write a [[token]] for each"},
+    {"[cluster]\nacme_email = \"x\"\napi_tokens = []\n",
+     "f:2:1: cluster.acme_email: unknown key: write [acme] email\nf:3:1: cluster.api_tokens: unknown key: write a [[token]] for each, with its role"},
     {"[cleanup]\n[fallback]",
      "f:1:2: cleanup: unknown key: write [gc]\nf:2:2: fallback: unknown key: write [proxy] fallback = \"http://ADDRESS:PORT\""},
     {"[logs]\nforward = [{ type = \"loki\", url = \"http://10.0.0.5:3100\" }, { type = \"syslog\", url = \"tcp://[fd00::1]:514\" }]", ""},
@@ -336,7 +339,7 @@ static const struct sample clusters[] = {
     {"[[network]]\nname = \"backbone\"\nprojects = [\"shop\", \"crm\"]", ""},
     {"[[network]]\nname = \"shop\"\nprojects = [\"shop\"]",
      "f:2:8: network[0].name: shop is a project's own network, or the node's: take another name"},
-    {"[network]\noverlay = true", "f:1:1: network: not supported yet: [network]; [[network]] declares one that projects share"},
+    {"[network]\noverlay = true", "f:1:1: network: write [[network]] for one that projects share, or [overlay] for the one between nodes"},
     {"[clutser]", "f:1:2: clutser: unknown key: did you mean `cluster`?"},
 };
 

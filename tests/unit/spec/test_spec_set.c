@@ -494,7 +494,7 @@ static void test_schema(void **state) {
   json_t *service = spec_json_schema_service(), *cluster = spec_json_schema_cluster();
   json_t *properties = json_object_get(service, "properties");
   assert_int_equal(json_integer_value(json_object_get(json_object_get(properties, "replicas"), "maximum")), 10000);
-  assert_null(json_object_get(properties, "internal"));
+  assert_non_null(json_object_get(properties, "internal"));
   json_t *deploy = json_object_get(json_object_get(properties, "deploy"), "properties");
   assert_string_equal(json_string_value(json_object_get(json_object_get(deploy, "timeout"), "default")), "5m");
   assert_int_equal(json_array_size(json_object_get(json_object_get(deploy, "strategy"), "enum")), 4);
@@ -503,8 +503,8 @@ static void test_schema(void **state) {
   json_decref(cluster);
   struct buf text = BUF_INIT(1u << 20);
   assert_int_equal(spec_reference_markdown(&text), 0);
-  assert_non_null(strstr(
-      buf_str(&text), "| `internal` | true or false | `false` | Also on the cluster-wide internal network, as NAME.PROJECT. *Not supported yet.* |"));
+  assert_non_null(strstr(buf_str(&text), "| `restart_with_anchor` | true or false | `false` | Replaced when the anchor's instances are"));
+  assert_null(strstr(buf_str(&text), "supported yet"));
   assert_non_null(strstr(buf_str(&text), "### `[ports]`"));
   buf_free(&text);
 }

@@ -65,12 +65,24 @@ static void test_rules_are_recognised_after_iptables_has_restored_them(void **st
   plan.encrypted = false;
 }
 
+static void test_bridges_reach_each_other_only_where_there_are_sets_of_networks(void **state) {
+  (void)state;
+  static const char listed[] = CHAIN("ip filter", "DOCKER-USER", "\t\tiifname \"orcavx-1\" counter accept\n\t\toifname \"orcavx-1\" counter accept\n")
+      CHAIN("ip raw", "PREROUTING", "\t\tiifname \"orcavx-1\" counter accept\n");
+  lacks(listed, "");
+  plan.has_sets = true;
+  lacks(listed, "insert rule ip filter DOCKER-USER iifname \"orca-0a42*\" oifname \"orca-0a42*\" counter accept\n"
+                "insert rule ip raw PREROUTING iifname \"orca-0a42*\" ip daddr 10.66.0.0/16 counter accept\n");
+  plan.has_sets = false;
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_only_known_chains_that_exist_are_listed),
       cmocka_unit_test(test_missing_rules_are_inserted),
       cmocka_unit_test(test_ipv6_is_forwarded_after_all_other_rules),
       cmocka_unit_test(test_rules_are_recognised_after_iptables_has_restored_them),
+      cmocka_unit_test(test_bridges_reach_each_other_only_where_there_are_sets_of_networks),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

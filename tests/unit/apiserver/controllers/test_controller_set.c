@@ -128,7 +128,7 @@ static void all_of_the_table_run_on_an_empty_cluster(void **state) {
   controllers_synced(&w->api.controllers);
   controllers_requests_wait(&w->api.controllers);
   run_for(w, 11000);
-  assert_int_equal(w->commits, 0);
+  assert_int_equal(w->commits, 1); /* the pool of addresses */
 }
 
 int main(void) {

@@ -1,0 +1,147 @@
+#include "orca-agent/balancer/balanced.h"
+
+#include <arpa/inet.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/cidr.h"
+
+/* ---- the masters' messages ---- */
+
+/* Returns the place of the service, or the end. */
+static size_t place_of(const Node__ServiceTargets *all, const char *service) {
+  size_t at = 0;
+  while (at < all->n_services && strcmp(PB_STR(all->services[at]->service), service) != 0)
+    at++;
+  return at;
+}
+
+bool targets_have(const Node__ServiceTargets *all, const char *service) {
+  return place_of(all, service) < all->n_services;
+}
+
+bool targets_apply(Node__ServiceTargets **all, const Node__ServiceTargets *message) {
+  Node__ServiceTargets *t = *all;
+  if (!t || PB_GET(message, full, false)) {
+    *all = (Node__ServiceTargets *)pb_clone(&message->base);
+    bool had_any = t && t->range;
+    pb_free(t);
+    return had_any || message->range;
+  }
+  bool changed = false;
+  PB_SET(t, version, message->version);
+  for (size_t i = 0; i < message->n_removed; i++) {
+    size_t at = place_of(t, message->removed[i]);
+    if (at == t->n_services)
+      continue;
+    pb_free(t->services[at]);
+    t->services[at] = t->services[--t->n_services];
+    changed = true;
+  }
+  for (size_t i = 0; i < message->n_services; i++) {
+    size_t at = place_of(t, PB_STR(message->services[i]->service));
+    if (at == t->n_services)
+      t->services = xreallocarray(t->services, ++t->n_services, sizeof(Node__ServiceTarget *));
+    else if (pb_equal(&t->services[at]->base, &message->services[i]->base))
+      continue;
+    else
+      pb_free(t->services[at]);
+    t->services[at] = (Node__ServiceTarget *)pb_clone(&message->services[i]->base);
+    changed = true;
+  }
+  return changed;
+}
+
+/* ---- what this node makes of them ---- */
+
+static bool parse_within(const char *text, struct overlay_range range, uint32_t *ret) {
+  struct in_addr in;
+  if (inet_pton(AF_INET, PB_STR(text), &in) != 1)
+    return false;
+  *ret = ntohl(in.s_addr);
+  return !range.prefix || overlay_range_has(range, *ret);
+}
+
+static struct overlay_range range_of(const Node__ServiceTargets *targets) {
+  struct cidr range;
+  uint32_t address;
+  if (!targets || !targets->range || !cidr_parse(targets->range, &range) || range.bits <= 96 + OVERLAY_PREFIX_MIN)
+    return (struct overlay_range){0};
+  memcpy(&address, range.addr + 12, sizeof address);
+  return (struct overlay_range){ntohl(address), range.bits - 96u};
+}
+
+/* Also of services, whose first field it is. */
+static int by_address(const void *a, const void *b) {
+  uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
+  return (x > y) - (x < y);
+}
+
+static size_t list_endpoints(const Node__ServiceTarget *target, const struct balanced_view *view, bool all, uint32_t *out) {
+  size_t count = 0;
+  for (size_t i = 0; i < target->n_endpoints; i++)
+    if (all || !view->is_down(view->arg, target->endpoints[i]))
+      count += parse_within(target->endpoints[i]->address, view->subnet, &out[count]);
+  qsort(out, count, sizeof *out, by_address);
+  return count;
+}
+
+/* Two have the same address for a moment at most, when it has been given again. */
+static void drop_repeated(struct balanced *b) {
+  size_t kept = 0;
+  for (size_t i = 0; i < b->count; i++)
+    if (!kept || b->list[kept - 1].address != b->list[i].address)
+      b->list[kept++] = b->list[i];
+  b->count = kept;
+}
+
+void balanced_make(const Node__ServiceTargets *targets, const struct balanced_view *view, struct balanced *ret) {
+  size_t endpoints = 0;
+  *ret = (struct balanced){.range = range_of(targets)};
+  if (!ret->range.prefix)
+    return;
+  for (size_t i = 0; i < targets->n_services; i++)
+    endpoints += targets->services[i]->n_endpoints;
+  ret->list = xcalloc(targets->n_services + 1, sizeof *ret->list);
+  uint32_t *next = ret->endpoints = xcalloc(endpoints + 1, sizeof *next);
+  for (size_t i = 0; i < targets->n_services; i++) {
+    const Node__ServiceTarget *target = targets->services[i];
+    struct balanced_service *s = &ret->list[ret->count];
+    if (!parse_within(target->address, ret->range, &s->address))
+      continue;
+    s->count = list_endpoints(target, view, false, next);
+    if (!s->count)
+      s->count = list_endpoints(target, view, true, next);
+    s->waits = !s->count && PB_GET(target, replacing, false);
+    s->endpoints = next;
+    next += s->count;
+    ret->count++;
+  }
+  qsort(ret->list, ret->count, sizeof *ret->list, by_address);
+  drop_repeated(ret);
+}
+
+void balanced_fini(struct balanced *b) {
+  free(b->list);
+  free(b->endpoints);
+  *b = (struct balanced){0};
+}
+
+const struct balanced_service *balanced_find(const struct balanced *b, uint32_t address) {
+  return b->count ? bsearch(&address, b->list, b->count, sizeof *b->list, by_address) : NULL;
+}
+
+bool balanced_leads(const struct balanced *b, uint32_t address, uint32_t endpoint) {
+  const struct balanced_service *s = balanced_find(b, address);
+  return s && bsearch(&endpoint, s->endpoints, s->count, sizeof endpoint, by_address);
+}
+
+bool balanced_has_lost(const struct balanced *before, const struct balanced *now) {
+  for (size_t i = 0; i < before->count; i++)
+    for (size_t k = 0; k < before->list[i].count; k++)
+      if (!balanced_leads(now, before->list[i].address, before->list[i].endpoints[k]))
+        return true;
+  return false;
+}

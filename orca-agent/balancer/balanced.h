@@ -1,0 +1,41 @@
+/* Where the addresses of services lead on this node: the masters' targets, as far as this node can use them. Addresses are in host byte order.
+ * Threads: pure functions. */
+#ifndef ORCA_AGENT_BALANCER_BALANCED_H
+#define ORCA_AGENT_BALANCER_BALANCED_H
+
+#include "common/overlay/overlay.h"
+#include "proto/node.pb-c.h"
+
+/* Makes *all, which may be NULL and which the caller frees with pb_free(), follow a message of the masters. Returns whether more than its version
+ * has changed. */
+bool targets_apply(Node__ServiceTargets **all, const Node__ServiceTargets *message);
+bool targets_have(const Node__ServiceTargets *all, const char *service); /* PROJECT/NAME */
+
+struct balanced_service {
+  uint32_t address;
+  bool waits;                /* without endpoints: a successor is on its way */
+  const uint32_t *endpoints; /* sorted */
+  size_t count;
+};
+struct balanced {
+  struct overlay_range range;    /* prefix 0: services have no addresses */
+  struct balanced_service *list; /* sorted by address */
+  size_t count;
+  uint32_t *endpoints; /* of all */
+};
+
+struct balanced_view {
+  struct overlay_range subnet; /* endpoints outside of it are left out, since their addresses mean something else on each node; prefix 0: none is */
+  /* What the node knows better than the targets. Endpoints that are down are left out, unless all are. */
+  bool (*is_down)(void *arg, const Model__Endpoint *endpoint);
+  void *arg;
+};
+void balanced_make(const Node__ServiceTargets *targets, const struct balanced_view *view, struct balanced *ret); /* targets may be NULL */
+void balanced_fini(struct balanced *b);
+
+const struct balanced_service *balanced_find(const struct balanced *b, uint32_t address); /* NULL: no service has it */
+bool balanced_leads(const struct balanced *b, uint32_t address, uint32_t endpoint);
+/* Whether an address of `before` no longer leads to one of its endpoints. */
+bool balanced_has_lost(const struct balanced *before, const struct balanced *now);
+
+#endif

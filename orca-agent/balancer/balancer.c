@@ -1,0 +1,293 @@
+#include "orca-agent/balancer/balancer.h"
+
+#include <errno.h>
+#include <fnmatch.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/crypto/crypto.h"
+#include "common/file.h"
+#include "common/log.h"
+#include "common/overlay/local_network.h"
+#include "orca-agent/balancer/balancer_rules.h"
+#include "orca-agent/balancer/udp_flows.h"
+#include "orca-agent/gossip/gossip.h"
+#include "orca-agent/network/change_watch.h"
+#include "orca-agent/network/nftables.h"
+#include "orca-agent/network/rtnetlink.h"
+#include "orca-agent/node/faults.h"
+
+#define RULES_MAX ((size_t)16 << 20)
+#define SAVE_AFTER (200 * NS_PER_MS)
+#define AGAIN NS_PER_SEC                /* after an error, and while no master answers */
+#define ALONE_AFTER (3 * NS_PER_SEC)    /* until then the agent may not know its own instances yet */
+#define REPLACE_EVERY (60 * NS_PER_SEC) /* undoes what others have changed within the table */
+#define FAULT_AFTER (10 * NS_PER_SEC)
+#define PORTS_APART (100 * NS_PER_MS) /* a container's start alone makes dozens of changes */
+
+struct balancer {
+  struct agent *a;
+  balancer_ack_fn *ack;
+  Node__ServiceTargets *targets; /* NULL: none were received */
+  bool changed;                  /* since the last comparison */
+  uint32_t broken_paths;         /* at the last one */
+  bool ack_is_due;
+  struct balancer_table table;        /* as in the kernel */
+  struct balanced applied;            /* likewise */
+  int64_t replaced_at;                /* 0: what the kernel has is not known */
+  int64_t alone_since, failing_since; /* 0: it is not */
+  struct loop_timer again, save, ports;
+  struct change_watch watch; /* while there is a range */
+  bool watching;
+  struct rtnetlink *rtnetlink;
+};
+
+/* ---- on disk ---- */
+
+static void saved_path(const struct balancer *b, char out[PATH_MAX]) {
+  snprintf(out, PATH_MAX, "%.4000s/targets", files_dir(b->a->files));
+}
+
+static void save(void *arg) {
+  struct balancer *b = arg;
+  struct buf packed = BUF_INIT(RULES_MAX);
+  struct err err = {.msg = "there are too many"};
+  char path[PATH_MAX];
+  saved_path(b, path);
+  if (pb_pack(&b->targets->base, &packed) < 0 || file_write(path, packed.data, packed.len, 0600, &err) < 0) {
+    log_warn("the addresses of services were not saved: after a reboot they wait for a master", "error", err.msg);
+    loop_timer_in(b->a->loop, &b->save, REPLACE_EVERY);
+  }
+  buf_free(&packed);
+}
+
+static void load(struct balancer *b) {
+  struct buf packed = BUF_INIT(RULES_MAX);
+  struct err err = {0};
+  char path[PATH_MAX];
+  saved_path(b, path);
+  if (file_read(path, FILE_NO_LINK, &packed, &err) == 0)
+    b->targets = (Node__ServiceTargets *)pb_unpack(&node__service_targets__descriptor, packed.data, packed.len, &err);
+  if (err.code != ERR_NONE && err.sys_errno != ENOENT)
+    log_warn("the addresses of services cannot be read", "file", path, "error", err.msg);
+  buf_free(&packed);
+}
+
+/* ---- a container that is led to itself ---- */
+
+/* Where bridges pass packets through netfilter, a translated one goes back to the port that it came from, which has to allow that. */
+static int allow_hairpins(struct balancer *b, struct err *err) {
+  struct kernel_state has = {0};
+  if (!b->rtnetlink && !(b->rtnetlink = rtnetlink_open(err)))
+    return -1;
+  int rc = rtnetlink_read(b->rtnetlink, &has, err);
+  for (size_t n = 0; rc == 0 && n < has.link_count; n++) {
+    const struct kernel_link *port = &has.links[n], *bridge = port->master && !port->hairpin ? kernel_link_at(&has, port->master) : NULL;
+    if (bridge && fnmatch(b->table.bridges, bridge->name, 0) == 0)
+      rc = rtnetlink_set_hairpin(b->rtnetlink, port->index, err);
+  }
+  kernel_state_fini(&has);
+  return rc;
+}
+
+static void on_ports(void *arg) {
+  struct balancer *b = arg;
+  struct err err;
+  if (allow_hairpins(b, &err) < 0)
+    log_warn("containers may not reach themselves by the name of their service", "error", err.msg);
+}
+
+static void on_kernel_change(void *arg) {
+  struct balancer *b = arg;
+  if (b->watch.rules_changed && nftables_lacks_chain(b->table.name, BALANCER_CHAIN)) {
+    b->replaced_at = 0;
+    b->changed |= !b->failing_since;
+  }
+  if (b->watch.links_changed && !loop_timer_is_set(&b->ports))
+    loop_timer_in(b->a->loop, &b->ports, PORTS_APART);
+  b->watch.rules_changed = b->watch.links_changed = false;
+}
+
+static int watch_kernel(struct balancer *b, bool wanted, struct err *err) {
+  if (b->watching && !wanted) {
+    change_watch_close(&b->watch);
+    loop_timer_cancel(b->a->loop, &b->ports);
+  }
+  if (!b->watching && wanted && change_watch_open(&b->watch, b->a->loop, on_kernel_change, b, err) < 0)
+    return -1;
+  b->watching = wanted;
+  return 0;
+}
+
+/* ---- the rules ---- */
+
+/* Without bridges: the node's containers ask Docker for names, and get no addresses of services. */
+static struct balancer_table table_of(const struct agent *a) {
+  struct balancer_table table = {.masquerades = a->daemon->config.local_dns};
+  const struct agent_overlay *overlay = &a->core.overlay;
+  if (table.masquerades) { /* the machine may be several nodes */
+    snprintf(table.name, sizeof table.name, "orca-%.8s-svc-%08x", a->core.cluster_id, crypto_crc32c(0, a->core.node, strlen(a->core.node)));
+    local_bridge_pattern(a->core.cluster_id, table.bridges);
+    return table;
+  }
+  snprintf(table.name, sizeof table.name, "orca-%.8s-svc", a->core.cluster_id);
+  if (overlay->subnet.prefix)
+    network_bridge_pattern(overlay_node_slice(overlay->subnet, overlay->node), table.bridges);
+  return table;
+}
+
+static bool path_is_broken(const Model__NodeFault *fault) {
+  return fault->kind == MODEL__NODE_FAULT_KIND__FAULT_PATH;
+}
+
+/* Changes when the nodes change that this one does not reach. */
+static uint32_t broken_paths(const Model__NodeStatus *node) {
+  uint32_t sum = 0;
+  for (size_t n = 0; n < node->n_faults; n++)
+    if (path_is_broken(node->faults[n]))
+      sum = crypto_crc32c(sum, PB_STR(node->faults[n]->peer), strlen(PB_STR(node->faults[n]->peer)) + 1);
+  return sum;
+}
+
+static bool is_down(void *arg, const Model__Endpoint *endpoint) {
+  const struct balancer *b = arg;
+  const struct agent *a = b->a;
+  for (size_t n = 0; n < a->node.n_faults; n++)
+    if (path_is_broken(a->node.faults[n]) && strcmp(PB_STR(a->node.faults[n]->peer), PB_STR(endpoint->node)) == 0)
+      return true;
+  if (!b->alone_since || loop_now(a->loop) - b->alone_since < ALONE_AFTER)
+    return false;
+  if (strcmp(PB_STR(endpoint->node), a->core.node) != 0)
+    return gossip_has_failed(a->gossip, PB_STR(endpoint->node));
+  const struct agent_instance *i = agent_core_find(&a->core, PB_STR(endpoint->instance));
+  return a->core.docker == AGENT_DOCKER_UP && !(i && i->ready);
+}
+
+static int change_kernel(struct balancer *b, const struct balancer_table *table, const struct balanced *wanted, struct err *err) {
+  struct buf commands = BUF_INIT(RULES_MAX);
+  int64_t now = loop_now(b->a->loop);
+  bool replaces = !b->replaced_at || now - b->replaced_at >= REPLACE_EVERY || strcmp(table->bridges, b->table.bridges) != 0 ||
+                  wanted->range.address != b->applied.range.address || wanted->range.prefix != b->applied.range.prefix;
+  if (!replaces)
+    balancer_write_changes(table, &b->applied, wanted, &commands);
+  else if (wanted->range.prefix || !nftables_lacks_chain(table->name, BALANCER_CHAIN))
+    balancer_write_all(table, wanted, &commands);
+  int rc = buf_failed(&commands) ? err_set(err, ERR_MEMORY, "no memory for rules")
+           : commands.len        ? nftables_run(b->a->bus, buf_str(&commands), err)
+                                 : 0;
+  buf_free(&commands);
+  b->replaced_at = rc < 0 ? 0 : replaces ? now : b->replaced_at;
+  if (rc == 0 && replaces && wanted->range.prefix)
+    loop_timer_in(b->a->loop, &b->ports, 0);
+  return rc;
+}
+
+static int compare(struct balancer *b, const struct balancer_table *table, struct err *err) {
+  struct agent *a = b->a;
+  struct balanced wanted;
+  struct err why;
+  balanced_make(*table->bridges ? b->targets : NULL, &(struct balanced_view){a->core.overlay.subnet, is_down, b}, &wanted);
+  if (watch_kernel(b, wanted.range.prefix != 0, err) < 0 || change_kernel(b, table, &wanted, err) < 0) {
+    balanced_fini(&wanted);
+    return -1;
+  }
+  if (balanced_has_lost(&b->applied, &wanted) && udp_flows_forget(&b->applied, &wanted, &why) < 0)
+    log_warn("datagrams may still go to instances that have left", "error", why.msg);
+  balanced_fini(&b->applied);
+  b->applied = wanted;
+  return 0;
+}
+
+static void report(struct balancer *b, const struct err *error) {
+  int64_t now = loop_now(b->a->loop);
+  char text[400];
+  b->ack_is_due |= (error != NULL) != (b->failing_since != 0);
+  if (!error) {
+    b->failing_since = 0;
+    node_fault_clear(b->a, MODEL__NODE_FAULT_KIND__FAULT_BALANCING, NULL);
+  } else if (!b->failing_since) {
+    b->failing_since = now;
+    log_error("the addresses of services do not lead to their present instances", "error", error->msg);
+  } else if (now - b->failing_since >= FAULT_AFTER) {
+    snprintf(text, sizeof text, "the addresses of services do not lead its containers to the present instances: %.255s", error->msg);
+    pb_make_utf8(text);
+    node_fault_set(b->a, MODEL__NODE_FAULT_KIND__FAULT_BALANCING, "", text,
+                   "repair what the error names, or write service_addresses = false in [overlay] of cluster.toml");
+  }
+}
+
+void balancer_follow(struct balancer *b) {
+  struct err err;
+  if (!b->targets || (!b->targets->range && !b->changed && !b->ack_is_due))
+    return;
+  struct balancer_table table = table_of(b->a);
+  uint32_t paths = broken_paths(&b->a->node);
+  if (b->changed || paths != b->broken_paths || strcmp(table.bridges, b->table.bridges) != 0) {
+    b->changed = false;
+    b->broken_paths = paths;
+    report(b, compare(b, &table, &err) < 0 ? &err : NULL);
+    b->table = table;
+    if (b->failing_since || b->applied.range.prefix)
+      loop_timer_in(b->a->loop, &b->again, b->failing_since || b->alone_since ? AGAIN : REPLACE_EVERY);
+  }
+  if (!b->ack_is_due)
+    return;
+  b->ack_is_due = !b->ack(b->a, b->failing_since || !b->targets->range ? 0 : b->targets->version);
+  if (b->ack_is_due)
+    loop_timer_in(b->a->loop, &b->again, AGAIN);
+}
+
+static void on_again(void *arg) {
+  ((struct balancer *)arg)->changed = true; /* the round ends with balancer_follow() */
+}
+
+/* ---- what the agent calls ---- */
+
+void balancer_take(struct balancer *b, const Node__ServiceTargets *message) {
+  bool changed = targets_apply(&b->targets, message);
+  b->ack_is_due |= changed || b->targets->range;
+  b->changed |= changed;
+  if (changed && (!loop_timer_is_set(&b->save) || b->save.at > loop_now(b->a->loop) + SAVE_AFTER))
+    loop_timer_in(b->a->loop, &b->save, SAVE_AFTER);
+}
+
+void balancer_set_alone(struct balancer *b, bool alone) {
+  b->alone_since = alone ? loop_now(b->a->loop) : 0;
+  b->changed |= b->targets && b->targets->range;
+}
+
+bool balancer_has_service(const struct balancer *b, const char *project, const char *name) {
+  char id[INSTANCE_ID_MAX];
+  snprintf(id, sizeof id, "%s/%s", project, name);
+  return b->targets && targets_have(b->targets, id);
+}
+
+struct balancer *balancer_open(struct agent *a, balancer_ack_fn *ack) {
+  struct balancer *b = xcalloc(1, sizeof *b);
+  *b =
+      (struct balancer){.a = a, .ack = ack, .again = {.cb = on_again, .arg = b}, .save = {.cb = save, .arg = b}, .ports = {.cb = on_ports, .arg = b}};
+  load(b);
+  balancer_set_alone(b, true);
+  balancer_follow(b); /* before containers start */
+  return b;
+}
+
+void balancer_close(struct balancer *b) {
+  if (!b)
+    return;
+  if (loop_timer_is_set(&b->save))
+    save(b);
+  loop_timer_cancel(b->a->loop, &b->save);
+  loop_timer_cancel(b->a->loop, &b->again);
+  loop_timer_cancel(b->a->loop, &b->ports);
+  if (b->watching)
+    change_watch_close(&b->watch);
+  rtnetlink_close(b->rtnetlink);
+  balanced_fini(&b->applied);
+  pb_free(b->targets);
+  free(b);
+}

@@ -1,0 +1,98 @@
+#include "orca-agent/balancer/udp_flows.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <libmnl/libmnl.h>
+#include <linux/netfilter/nfnetlink.h>
+#include <linux/netfilter/nfnetlink_conntrack.h>
+#include <string.h>
+
+#define MESSAGE_SIZE 512u
+#define ANSWER_SIZE 32768u
+#define TUPLE_MAX 256u
+#define FILTER_BY_PROTOCOL (1u << 3) /* CTA_FILTER_F_CTA_PROTO_NUM, which the kernel's headers do not export */
+
+struct sweep {
+  const struct balanced *before, *now;
+  struct mnl_socket *deleting; /* the other one is busy with the list */
+};
+
+static const struct nlattr *inner(const struct nlattr *outer, unsigned type) {
+  const struct nlattr *attribute;
+  if (!outer)
+    return NULL;
+  mnl_attr_for_each_nested(attribute, outer) if (mnl_attr_get_type(attribute) == type) return attribute;
+  return NULL;
+}
+
+static uint32_t address_in(const struct nlattr *tuple, unsigned type) {
+  const struct nlattr *address = inner(inner(tuple, CTA_TUPLE_IP), type);
+  return address && mnl_attr_get_payload_len(address) == sizeof(uint32_t) ? ntohl(mnl_attr_get_u32(address)) : 0;
+}
+
+static struct nlmsghdr *put_request(char space[MESSAGE_SIZE], unsigned type, uint16_t flags) {
+  memset(space, 0, MESSAGE_SIZE);
+  struct nlmsghdr *message = mnl_nlmsg_put_header(space);
+  message->nlmsg_type = (uint16_t)(NFNL_SUBSYS_CTNETLINK << 8 | type);
+  message->nlmsg_flags = NLM_F_REQUEST | flags;
+  struct nfgenmsg *header = mnl_nlmsg_put_extra_header(message, sizeof *header);
+  header->nfgen_family = AF_INET;
+  return message;
+}
+
+static int exchange(struct mnl_socket *socket, const struct nlmsghdr *message, mnl_cb_t each, void *arg) {
+  char answer[ANSWER_SIZE];
+  int more = mnl_socket_sendto(socket, message, message->nlmsg_len) < 0 ? MNL_CB_ERROR : MNL_CB_OK;
+  while (more > MNL_CB_STOP) {
+    ssize_t len = mnl_socket_recvfrom(socket, answer, sizeof answer);
+    more = len < 0 ? MNL_CB_ERROR : mnl_cb_run(answer, (size_t)len, 0, 0, each, arg);
+  }
+  return more;
+}
+
+static int delete_flow(const struct sweep *s, const struct nlattr *original) {
+  char space[MESSAGE_SIZE];
+  struct nlmsghdr *message = put_request(space, IPCTNL_MSG_CT_DELETE, NLM_F_ACK);
+  mnl_attr_put(message, CTA_TUPLE_ORIG | NLA_F_NESTED, mnl_attr_get_payload_len(original), mnl_attr_get_payload(original));
+  return exchange(s->deleting, message, NULL, NULL) < 0 && errno != ENOENT ? MNL_CB_ERROR : MNL_CB_OK;
+}
+
+static int on_flow(const struct nlmsghdr *message, void *arg) {
+  const struct sweep *s = arg;
+  const struct nlattr *attribute, *original = NULL, *reply = NULL;
+  mnl_attr_for_each(attribute, message, sizeof(struct nfgenmsg)) {
+    if (mnl_attr_get_type(attribute) == CTA_TUPLE_ORIG)
+      original = attribute;
+    if (mnl_attr_get_type(attribute) == CTA_TUPLE_REPLY)
+      reply = attribute;
+  }
+  const struct nlattr *protocol = inner(inner(original, CTA_TUPLE_PROTO), CTA_PROTO_NUM); /* kernels before 5.8 ignore the filter */
+  if (!protocol || mnl_attr_get_u8(protocol) != IPPROTO_UDP || mnl_attr_get_payload_len(original) > TUPLE_MAX)
+    return MNL_CB_OK;
+  uint32_t address = address_in(original, CTA_IP_V4_DST), endpoint = address_in(reply, CTA_IP_V4_SRC);
+  return balanced_leads(s->before, address, endpoint) && !balanced_leads(s->now, address, endpoint) ? delete_flow(s, original) : MNL_CB_OK;
+}
+
+static void put_filter(struct nlmsghdr *message) {
+  struct nlattr *tuple = mnl_attr_nest_start(message, CTA_TUPLE_ORIG), *protocol = mnl_attr_nest_start(message, CTA_TUPLE_PROTO);
+  mnl_attr_put_u8(message, CTA_PROTO_NUM, IPPROTO_UDP);
+  mnl_attr_nest_end(message, protocol);
+  mnl_attr_nest_end(message, tuple);
+  struct nlattr *filter = mnl_attr_nest_start(message, CTA_FILTER);
+  mnl_attr_put_u32(message, CTA_FILTER_ORIG_FLAGS, FILTER_BY_PROTOCOL);
+  mnl_attr_nest_end(message, filter);
+}
+
+int udp_flows_forget(const struct balanced *before, const struct balanced *now, struct err *err) {
+  char space[MESSAGE_SIZE];
+  struct mnl_socket *listing = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
+  struct sweep s = {before, now, listing ? mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC) : NULL};
+  struct nlmsghdr *message = put_request(space, IPCTNL_MSG_CT_GET, NLM_F_DUMP);
+  put_filter(message);
+  int rc = !s.deleting || exchange(listing, message, on_flow, &s) < 0 ? err_errno(err, errno, "the kernel's list of connections") : 0;
+  if (s.deleting)
+    mnl_socket_close(s.deleting);
+  if (listing)
+    mnl_socket_close(listing);
+  return rc;
+}

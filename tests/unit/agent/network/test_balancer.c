@@ -1,0 +1,130 @@
+/* Where the addresses of services lead, and the commands for it. tests/cluster/test_service_networks.py has what the kernel does with them. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "orca-agent/balancer/balancer_rules.h"
+#include "orca-agent/containers/stop_delay.h"
+
+#define TEXT(s) ((char *)(uintptr_t)(const void *)(s))
+
+static const struct balancer_table table = {.name = "t", .bridges = "orca-0a41*"};
+static Node__ServiceTargets *targets;
+static struct balanced applied;
+static const char *dead_node;
+
+static bool is_down(void *arg, const Model__Endpoint *endpoint) {
+  (void)arg;
+  return dead_node && strcmp(endpoint->node, dead_node) == 0;
+}
+
+/* Asserts the commands that follow from the present targets. Returns whether an endpoint has left. */
+static bool follows(const char *commands) {
+  struct buf written = BUF_INIT(8192);
+  struct balanced wanted;
+  balanced_make(targets, &(struct balanced_view){{0x0a400000, 11}, is_down, NULL}, &wanted);
+  balancer_write_changes(&table, &applied, &wanted, &written);
+  assert_string_equal(buf_str(&written), commands);
+  bool lost = balanced_has_lost(&applied, &wanted);
+  balanced_fini(&applied);
+  applied = wanted;
+  buf_free(&written);
+  return lost;
+}
+
+/* The endpoints are on n1 and n2; NULL: none. Returns whether it was a change. */
+static bool apply_target(const char *address, const char *first, const char *second, bool replacing) {
+  Model__Endpoint endpoints[2] = {MODEL__ENDPOINT__INIT, MODEL__ENDPOINT__INIT}, *list[] = {&endpoints[0], &endpoints[1]};
+  Node__ServiceTarget target = NODE__SERVICE_TARGET__INIT, *services = &target;
+  Node__ServiceTargets message = NODE__SERVICE_TARGETS__INIT;
+  endpoints[0].node = TEXT("n1");
+  endpoints[0].address = TEXT(first);
+  endpoints[1].node = TEXT("n2");
+  endpoints[1].address = TEXT(second);
+  target.service = TEXT("shop/web");
+  target.address = TEXT(address);
+  target.endpoints = list;
+  target.n_endpoints = (size_t)(first != NULL) + (second != NULL);
+  PB_SET(&target, replacing, replacing);
+  message.range = TEXT("10.64.128.0/17");
+  message.services = &services;
+  message.removed = &target.service;
+  *(address ? &message.n_services : &message.n_removed) = 1;
+  return targets_apply(&targets, &message);
+}
+
+static int end(void **state) {
+  (void)state;
+  pb_free(targets);
+  targets = NULL;
+  dead_node = NULL;
+  balanced_fini(&applied);
+  return 0;
+}
+
+#define FLUSH "flush chain ip t to-10.64.128.1\n"
+#define RULE "add rule ip t to-10.64.128.1 "
+#define NEW(rules) "add chain ip t to-10.64.128.1\n" rules "add element ip t services { 10.64.128.1 : jump to-10.64.128.1 }\n"
+#define BOTH RULE "numgen inc mod 2 0 dnat to 10.65.1.254\n" RULE "dnat to 10.66.1.254\n"
+
+static void test_only_what_has_changed_is_written(void **state) {
+  (void)state;
+  assert_true(apply_target("10.64.128.1", "10.65.1.254", NULL, false));
+  assert_false(follows(NEW(RULE "dnat to 10.65.1.254\n")));
+  assert_false(apply_target("10.64.128.1", "10.65.1.254", NULL, false));
+  assert_false(follows(""));
+  apply_target("10.64.128.1", "10.66.1.254", "10.65.1.254", false);
+  assert_false(follows(FLUSH BOTH));
+  apply_target("10.64.128.1", NULL, NULL, true);
+  assert_true(follows(FLUSH RULE "drop\n"));
+  apply_target("10.64.128.1", NULL, NULL, false);
+  assert_false(follows(FLUSH));
+  assert_true(apply_target(NULL, NULL, NULL, false));
+  follows("delete element ip t services { 10.64.128.1 }\n" FLUSH "delete chain ip t to-10.64.128.1\n");
+}
+
+static void test_addresses_outside_of_their_ranges_are_left_out(void **state) {
+  (void)state;
+  apply_target("192.0.2.1", "10.65.1.254", NULL, false);
+  follows("");
+  apply_target("10.64.128.1", "172.18.0.2", "; flush ruleset", false);
+  follows(NEW(""));
+}
+
+static void test_endpoints_that_are_down_are_left_out_unless_all_are(void **state) {
+  (void)state;
+  apply_target("10.64.128.1", "10.65.1.254", "10.66.1.254", false);
+  follows(NEW(BOTH));
+  dead_node = "n1";
+  assert_true(follows(FLUSH RULE "dnat to 10.66.1.254\n"));
+  apply_target("10.64.128.1", "10.65.1.254", NULL, false);
+  follows(FLUSH RULE "dnat to 10.65.1.254\n");
+}
+
+#define HEAD "  sl  local_address rem_address   st tx_queue rx_queue\n   0: 00000000:1F90 00000000:0000 0A 00000000:00000000\n"
+
+static void test_only_clients_delay_a_stop(void **state) {
+  (void)state;
+  assert_false(sockets_have_clients(""));
+  assert_false(sockets_have_clients(HEAD));
+  assert_true(sockets_have_clients(HEAD "   1: FE01410A:1F90 FD01420A:9C40 01 00000000:00000000"));
+  assert_false(sockets_have_clients(HEAD "   1: FE01410A:1F90 FD01420A:9C40 06 00000000:00000000\n")); /* closed */
+  assert_false(sockets_have_clients(HEAD "   1: FE01410A:9C40 FD01420A:1538 01 00000000:00000000\n")); /* to its database */
+  assert_false(sockets_have_clients(HEAD "   1: 0100007F:1F90 0100007F:9C40 01 00000000:00000000\n")); /* of its sidecar */
+  assert_true(sockets_have_clients(HEAD "   1: 0000000000000000FFFF0000FE01410A:1F90 0000000000000000FFFF0000FD01420A:9C40 01 00000000:00000000\n"));
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test_teardown(test_only_what_has_changed_is_written, end),
+      cmocka_unit_test_teardown(test_addresses_outside_of_their_ranges_are_left_out, end),
+      cmocka_unit_test_teardown(test_endpoints_that_are_down_are_left_out_unless_all_are, end),
+      cmocka_unit_test(test_only_clients_delay_a_stop),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
