@@ -10,7 +10,8 @@ class Load:
 
     pause_ms: of each connection after an answer, so that the load leaves the machine time for other work."""
 
-    def __init__(self, node, connections=16, host="web.test", pause_ms=0):
+    def __init__(self, node, connections=16, host="web.test", pause_ms=0, timeout=10):
+        self.timeout = timeout
         self.node, self.connections, self.host, self.pause_ms = node, connections, host, pause_ms
         self.answered, self.failed, self.text = 0, [], ""
 
@@ -18,7 +19,7 @@ class Load:
         self.script = tempfile.NamedTemporaryFile("w", suffix=".lua")  # wrk reads it more than once
         self.script.write(f'wrk.headers["Host"] = "{self.host}"\n' + (f"function delay() return {self.pause_ms} end\n" if self.pause_ms else ""))
         self.script.flush()
-        self.process = subprocess.Popen(["wrk", "-t1", f"-c{self.connections}", "-d600s", "--timeout", "10s", "-s", self.script.name, f"http://{self.node.address}/"],
+        self.process = subprocess.Popen(["wrk", "-t1", f"-c{self.connections}", "-d600s", "--timeout", f"{self.timeout}s", "-s", self.script.name, f"http://{self.node.address}/"],
                                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         time.sleep(0.5)
         return self

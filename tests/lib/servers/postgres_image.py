@@ -7,7 +7,8 @@ import subprocess
 import tarfile
 
 FOLDER = pathlib.Path("/usr/lib/postgresql/15")
-START = "[ -s $PGDATA/PG_VERSION ] || initdb -U postgres -A trust -E UTF8 --no-sync; exec postgres -c listen_addresses=* -c fsync=off"
+START = ("[ -s $PGDATA/PG_VERSION ] || { initdb -U postgres -A trust -E UTF8 --no-sync && echo host all all all trust >>$PGDATA/pg_hba.conf; }; "
+         "exec postgres -c listen_addresses=* -c fsync=off")
 USER = 999
 
 

@@ -1,0 +1,47 @@
+"""Images made of Debian's packages as this machine has installed them, with the libraries that they need and with busybox. That takes seconds."""
+import io
+import os
+import re
+import subprocess
+import tarfile
+
+LEFT_OUT = re.compile(r"/usr/share/(doc|man|lintian)/|/locale/(?!en/).*\.[mp]o$")
+USERS = b"root:x:0:0::/:/bin/sh\nwww-data:x:33:33::/:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\n"
+GROUPS = b"root:x:0:\nwww-data:x:33:\nnogroup:x:65534:\n"
+
+
+def _output(*command: str) -> str:
+    return subprocess.run(command, capture_output=True, text=True, check=True, timeout=60).stdout
+
+
+def _is_elf(path: str) -> bool:
+    with open(path, "rb") as file:
+        return file.read(4) == b"\x7fELF"
+
+
+def _files(packages: tuple[str, ...]) -> list[str]:
+    files = [path for path in _output("dpkg", "-L", *packages).splitlines() if os.path.isfile(path) and not LEFT_OUT.search(path)]
+    compiled = [f"{os.path.dirname(path)}/__pycache__/{os.path.basename(path)[:-3]}.cpython-311.pyc" for path in files if path.endswith(".py")]
+    libraries = re.findall(r"(/\S+\.so[.\d]*) \(", _output("ldd", *filter(_is_elf, files)))
+    return sorted({*files, *filter(os.path.isfile, compiled), *libraries, "/bin/busybox"})
+
+
+def _add(tar: tarfile.TarFile, name: str, kind: bytes, mode: int, data: bytes = b"", target: str = "") -> None:
+    info = tarfile.TarInfo(name)
+    info.type, info.mode, info.size, info.linkname = kind, mode, len(data), target
+    tar.addfile(info, io.BytesIO(data))
+
+
+def package_image(tag: str, *packages: str) -> str:
+    """Their dependencies are not followed, but for libraries."""
+    with subprocess.Popen(["docker", "import", "--change", "ENV PATH=/usr/sbin:/usr/bin:/bin", "-", tag], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as docker:
+        with tarfile.open(fileobj=docker.stdin, mode="w|", dereference=True) as tar:
+            for path in _files(packages):
+                tar.add(path)
+            for name in ("sh", "mkdir", "chown", "id", "cat", "sleep"):
+                _add(tar, f"bin/{name}", tarfile.SYMTYPE, 0o777, target="busybox")
+            _add(tar, "tmp", tarfile.DIRTYPE, 0o1777)
+            _add(tar, "etc/passwd", tarfile.REGTYPE, 0o644, USERS)
+            _add(tar, "etc/group", tarfile.REGTYPE, 0o644, GROUPS)
+    assert docker.returncode == 0, f"docker import of {tag} has failed"
+    return tag
