@@ -355,6 +355,10 @@ void sock_end(struct sock *s);
 ssize_t sock_splice_in(struct sock *s, int pipe, size_t len);
 ssize_t sock_splice_out(struct sock *s, int pipe, size_t len, bool more);
 struct service_counters *counters_of(struct worker *w, uint32_t service);
+static inline void count_open(struct service_counters *c, int change) { /* takes NULL */
+  if (c)
+    atomic_store_explicit(&c->open, atomic_load_explicit(&c->open, memory_order_relaxed) + (uint64_t)change, memory_order_relaxed);
+}
 struct service_state *state_of(struct worker *w, uint32_t service); /* NULL: out of memory */
 struct endpoint *endpoint_of(struct worker *w, const struct table_endpoint *te);
 void endpoint_release(struct worker *w, struct endpoint *e, struct balance_endpoint *of); /* one request, or connection, less */

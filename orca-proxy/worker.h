@@ -30,6 +30,7 @@ struct service_counters {
   _Atomic uint64_t requests, errors_4xx, errors_5xx, bytes_in, bytes_out;
   _Atomic uint64_t failed; /* no instance answered, or not completely */
   _Atomic uint64_t port_connections;
+  _Atomic uint64_t open; /* requests and connections to a `node_port` that have not ended */
   _Atomic uint64_t latency[WORKER_LATENCY_BUCKETS];
 };
 

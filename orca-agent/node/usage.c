@@ -25,6 +25,7 @@ struct sample {
   int64_t at;
   uint32_t cpu_milli;
   bool valid;
+  bool ready, was_ready;       /* at this sample, and at the one before */
   char interface[IF_NAMESIZE]; /* the host's interface; "": unknown */
   unsigned net_tries;
   bool has_net;
@@ -96,7 +97,7 @@ static void report_memory(struct usage *u) {
   uint32_t threshold = policy ? PB_GET(policy, memory_threshold_percent, MEMORY_THRESHOLD) : MEMORY_THRESHOLD;
   uint32_t before = PB_GET(node, memory_percent, 0), now = node->memory ? (uint32_t)(u->node_memory * 100 / node->memory) : 0;
   bool high = now > threshold, was_high = PB_GET(node, memory_high_since_ms, 0) != 0;
-  if (high == was_high && now < before + MEMORY_STEP && before < now + MEMORY_STEP)
+  if (!u->node_memory || (node->has_memory_percent && high == was_high && now < before + MEMORY_STEP && before < now + MEMORY_STEP))
     return;
   PB_SET(node, memory_percent, now);
   if (high != was_high)
@@ -123,6 +124,8 @@ static void sample_all(struct usage *u) {
       memcpy(now[count].instance, i->id, sizeof now[count].instance);
       now[count].pid = i->c.pid;
     }
+    now[count].was_ready = now[count].valid && now[count].ready;
+    now[count].ready = i->ready;
     take(&now[count], loop_now(u->a->loop));
     if (!i->c.host_network && !*i->sidecar)
       take_net(&now[count], i->c.address, u->watched_until > loop_now(u->a->loop));
@@ -220,6 +223,8 @@ void usage_add(struct usage *u, Node__StatusReport *m) {
     PB_SET(one, memory, s->last.memory);
     PB_SET(one, pids, s->last.pids);
     PB_SET(one, cpu_milli, s->cpu_milli);
+    if (!s->ready || !s->was_ready)
+      PB_SET(one, of_start, true);
     if (s->last.has_io) {
       PB_SET(one, read_bytes, s->last.read_bytes);
       PB_SET(one, written_bytes, s->last.written_bytes);

@@ -28,7 +28,7 @@ static const struct rebalance_node *fullest(const struct rebalance_rules *rules,
 static const struct rebalance_node *emptiest(const struct rebalance_rules *rules, const struct rebalance_node *nodes, size_t count) {
   const struct rebalance_node *found = NULL;
   for (size_t i = 0; i < count; i++)
-    if (nodes[i].takes && (!found || room_of(rules, &nodes[i]) > room_of(rules, found)))
+    if (nodes[i].takes && (rules->asked || !nodes[i].unmeasured) && (!found || room_of(rules, &nodes[i]) > room_of(rules, found)))
       found = &nodes[i];
   return found;
 }

@@ -23,7 +23,8 @@ struct rebalance_node {
   const char *name;
   uint64_t memory, used, reserved; /* bytes */
   int64_t high_since_ms;           /* since when `used` is above the threshold; 0: it is not */
-  bool takes;                      /* ready, and not drained */
+  bool takes;                      /* ready, not drained, and not being updated or rebooted */
+  bool unmeasured;                 /* it has not reported `used` since its agent started */
 };
 
 struct rebalance_instance {

@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/state/node_maintenance.h"
 
 #define THRESHOLD 85u
 #define DIFFERENCE (UINT64_C(2) << 30)
@@ -83,7 +84,9 @@ void rebalance_read_figures(const struct api_cache *cache, struct rebalance_figu
                                                         .memory = status->memory,
                                                         .used = status->memory / 100 * PB_GET(status, memory_percent, 0),
                                                         .high_since_ms = PB_GET(status, memory_high_since_ms, 0),
-                                                        .takes = status->state == MODEL__NODE_STATE__NODE_READY && !PB_GET(node, drain, false)};
+                                                        .takes = status->state == MODEL__NODE_STATE__NODE_READY && !PB_GET(node, drain, false) &&
+                                                                 !(node->reboot && reboot_under_way(node->reboot->state)),
+                                                        .unmeasured = !status->has_memory_percent};
   }
   for (const Model__Service *service; (service = api_next(&services));)
     add_instances(cache, service, f);

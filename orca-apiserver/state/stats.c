@@ -46,6 +46,7 @@ void api_stats_set_instance(struct api_stats *f, const char *project, const char
                            .memory = usage->memory,
                            .cpu_milli = usage->cpu_milli,
                            .pids = usage->pids,
+                           .of_start = PB_GET(usage, of_start, false),
                            .has_net = usage->has_net_rx && usage->has_net_tx,
                            .net_rx = usage->net_rx,
                            .net_tx = usage->net_tx,
@@ -71,8 +72,10 @@ void api_stats_remove_instance(struct api_stats *f, const char *project, const c
 
 void api_stats_set_node(struct api_stats *f, const char *node, uint64_t cpu_ns, uint64_t memory, int64_t now_ms) {
   struct api_node_use *u = api_smap_record(&f->nodes, node, sizeof *u);
-  if (u->at_ms && now_ms > u->at_ms && cpu_ns >= u->cpu_ns)
+  if (u->at_ms && now_ms > u->at_ms && cpu_ns >= u->cpu_ns) {
     u->cpu_milli = (uint32_t)((cpu_ns - u->cpu_ns) / 1000 / (uint64_t)(now_ms - u->at_ms));
+    u->has_cpu = true;
+  }
   if (cpu_ns) {
     u->cpu_ns = cpu_ns;
     u->at_ms = now_ms;
@@ -167,7 +170,7 @@ static void traffic(struct api_proxy_stats *p, const Node__ServiceStats *stats) 
   t->bytes_out = grown(copy->bytes_out, old->bytes_out, anew);
   for (size_t i = 0; i < API_LATENCY_BUCKETS; i++)
     t->latency[i] = i < copy->n_latency ? grown(copy->latency[i], i < old->n_latency ? old->latency[i] : 0, anew) : 0;
-  if (t->requests)
+  if (t->requests || copy->open || old->open || t->bytes_in || grown(copy->port_connections, old->port_connections, anew))
     t->request_ms = p->at_ms;
   if (t->last) { /* the first report may be of many days */
     t->totals.requests += t->requests;

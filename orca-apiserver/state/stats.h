@@ -18,6 +18,7 @@ struct api_usage {
   uint64_t cpu_ns, memory;
   uint32_t cpu_milli, pids;
   bool has_net, has_rates, has_io;
+  bool of_start;                      /* it was not ready during all of the interval that cpu_milli is of */
   uint64_t read_bytes, written_bytes; /* of disks, since the container's start */
   uint64_t net_rx, net_tx;            /* bytes since the container's start */
   uint64_t rx_rate, tx_rate;          /* bytes/s, over the last interval */
@@ -26,6 +27,7 @@ struct api_usage {
 struct api_node_use {
   uint64_t cpu_ns, memory;
   uint32_t cpu_milli; /* over the last interval */
+  bool has_cpu;       /* there has been one */
   int64_t at_ms;
   bool has_rates;
   uint64_t net_rx, net_tx, rx_rate, tx_rate; /* of the interfaces to other machines */
@@ -46,7 +48,7 @@ struct api_traffic { /* of one service at one proxy */
   struct api_totals totals;
   struct api_revision_traffic revisions[API_REVISIONS_MAX]; /* the newest ones */
   size_t revision_count;
-  int64_t request_ms;       /* when a report last contained new requests */
+  int64_t request_ms;       /* when a report last told of new or open requests or connections */
   Node__ServiceStats *last; /* counters since the proxy's start */
   uint64_t seq;             /* last report that contained the service; the rest is of its interval */
   uint64_t requests, errors_4xx, errors_5xx, bytes_in, bytes_out, latency[API_LATENCY_BUCKETS];

@@ -14,7 +14,7 @@
 #define WATCHED_FOR_MAX (60 * NS_PER_SEC)
 
 struct sums {
-  uint64_t requests, errors_4xx, errors_5xx, bytes_in, bytes_out, failed, port_connections, latency[WORKER_LATENCY_BUCKETS];
+  uint64_t requests, errors_4xx, errors_5xx, bytes_in, bytes_out, failed, port_connections, open, latency[WORKER_LATENCY_BUCKETS];
 };
 
 static void sum_up(const struct control *c, uint32_t id, struct sums *s) {
@@ -31,6 +31,7 @@ static void sum_up(const struct control *c, uint32_t id, struct sums *s) {
     s->bytes_out += atomic_load_explicit(&k->bytes_out, memory_order_relaxed);
     s->failed += atomic_load_explicit(&k->failed, memory_order_relaxed);
     s->port_connections += atomic_load_explicit(&k->port_connections, memory_order_relaxed);
+    s->open += atomic_load_explicit(&k->open, memory_order_relaxed);
     for (unsigned b = 0; b < WORKER_LATENCY_BUCKETS; b++)
       s->latency[b] += atomic_load_explicit(&k->latency[b], memory_order_relaxed);
   }
@@ -70,6 +71,7 @@ static void add_revision(const struct control *c, struct revisions_message *r, c
 static void add_watched(const struct control *c, struct stats_message *m, const struct table_service *s) {
   const struct table *t = c->tables.newest;
   PB_SET(&m->stats, waiting, s->id < WORKER_SERVICES_MAX ? atomic_load_explicit(&c->shared.waiting[s->id], memory_order_relaxed) : 0);
+  PB_SET(&m->stats, open, (uint32_t)m->sums.open);
   if (!(m->revisions = calloc(1, sizeof *m->revisions)))
     return;
   for (uint32_t i = 0; i < s->count; i++)

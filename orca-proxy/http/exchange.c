@@ -64,6 +64,7 @@ static void end_exchange(struct worker *w, struct exchange *x, bool keep_client)
   ask_free(w, x->ask);
   x->ask = NULL;
   state_of(w, x->service)->open--; /* there since exchange_new() */
+  count_open(counters_of(w, x->service), -1);
   count_errors(w, x);
   exchange_count(w, x);
   if (x->recorded)

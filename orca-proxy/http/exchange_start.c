@@ -251,6 +251,7 @@ static struct exchange *prepare(struct worker *w, struct client *c, struct head 
     memcpy(x->request->data + BLOCK_SIZE - x->target_len, h->target.at, x->target_len);
   }
   state->open++;
+  count_open(counters_of(w, s->id), 1);
   x->client = c;
   exchange_record_begin(w, x, h, t->authority, s);
   x->minor = h->minor;

@@ -26,6 +26,7 @@ struct stream {
   uint32_t service;
   uint16_t target; /* port of the instances; 0: that of the route */
   uint64_t counted_in, counted_out;
+  bool counted_open;
   uint32_t tried[BALANCE_ATTEMPTS]; /* slots */
   unsigned attempts;
   struct flow in, out; /* to the instance, to the client */
@@ -84,6 +85,8 @@ static void end_stream(struct worker *w, struct stream *s, bool cut) {
   leave_instance(w, s);
   c->stream = NULL;
   w->stream_count--;
+  if (s->counted_open)
+    count_open(counters_of(w, s->service), -1);
   free(s);
   if (cut || all_read)
     client_close(w, c);
@@ -187,6 +190,8 @@ void stream_accept(struct worker *w, int fd, uint32_t service, uint16_t target) 
   s->service = service;
   s->target = target;
   struct service_counters *counters = counters_of(w, service);
+  count_open(counters, 1);
+  s->counted_open = counters != NULL;
   if (counters)
     atomic_store_explicit(&counters->port_connections, atomic_load_explicit(&counters->port_connections, memory_order_relaxed) + 1,
                           memory_order_relaxed);

@@ -107,11 +107,13 @@ static void measure_instances(const struct round *r, const Model__Service *servi
     const struct api_usage *use = api_stats_instance(ctx->stats, service->project, service->name, instance->number);
     const struct api_node_use *node = api_stats_node(ctx->stats, PB_STR(instance->node));
     const Model__NodeStatus *machine = api_cache_node_status(ctx->cache, PB_STR(instance->node));
+    if (use && use->of_start) /* what a program needs to start says nothing about its load, nor about its node's */
+      continue;
     if (use && use->at_ms > r->now - FRESH_MS && cpu_limit)
       add(&cpu, 100.0 * use->cpu_milli / (double)cpu_limit);
     if (use && use->at_ms > r->now - FRESH_MS && memory_limit)
       add(&memory, 100.0 * (double)use->memory / (double)memory_limit);
-    if (node && node->at_ms > r->now - FRESH_MS && machine && PB_GET(machine, cpu_milli, 0))
+    if (use && node && node->has_cpu && node->at_ms > r->now - FRESH_MS && machine && PB_GET(machine, cpu_milli, 0))
       add(&node_cpu, 100.0 * node->cpu_milli / machine->cpu_milli);
   }
   in->figures[AUTOSCALE_CPU] = average(&cpu, in->measured);

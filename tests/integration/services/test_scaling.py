@@ -1,6 +1,12 @@
 """How many instances run, and how a new revision takes over: one on every node, and blue-green."""
+import socket
+import subprocess
+import time
+
 import pytest
+from agent_node import IMAGE, make_image
 from orca import APP, Loop, wait_for
+from websocket import WebSocket
 
 
 def spec(text, more, keys=""):
@@ -64,6 +70,46 @@ def test_the_number_of_instances_follows_the_requests(cluster):
     with Loop(cluster, "web.test", pause=0.004):
         wait_for(lambda: len(cluster.running("shop/web")) >= 3, message="more instances")
     assert "requests/s for each instance, above 10" in cluster.ctl("explain", "web").stdout
+
+
+def scalings(cluster):
+    return [line for line in cluster.ctl("events").stdout.splitlines() if "replicas:" in line]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", ["request", "websocket", "connection"])
+def test_what_is_open_keeps_a_service_awake(cluster, kind):
+    with socket.socket() as free:
+        free.bind(("127.0.0.1", 0))
+        port = free.getsockname()[1]
+    cluster.deploy("shop", spec("one", '[service.scale]\nmin = 0\nmax = 1\nwake = true\ncooldown = "3s"', f'replicas = "auto"\nnode_port = {port}'))
+    assert cluster.get("web.test").text == "one\n"
+    before = scalings(cluster)
+    if kind == "request":
+        assert cluster.get("web.test", "/slow?8000", timeout=30).status == 200
+        held = None
+    else:
+        held = WebSocket(cluster.address, cluster.ports["http"], "/ws", "", {"Host": "web.test"}) if kind == "websocket" else socket.create_connection((cluster.address, port))
+        time.sleep(8)  # several times the cooldown
+    assert scalings(cluster) == before
+    if held:
+        held.close()
+    wait_for(lambda: not cluster.containers("shop/web"), 30, message="it sleeps")
+
+
+@pytest.mark.long
+def test_the_work_of_a_start_adds_no_instance(cluster):
+    make_image()
+    start = "/bin/busybox timeout 8 /bin/sh -c 'while :; do :; done'; exec /bin/httpd -f -p 8080 -h /bin"
+    cluster.deploy("shop", f'[[service]]\nname = "web"\nimage = "{IMAGE}"\ncommand = ["/bin/sh", "-c", "{start}"]\nport = 8080\nresources.cpu = 0.1\nreplicas = "auto"\n'
+                           'scale = { min = 1, max = 4, cpu_percent = 20 }\nstop_grace = "0s"\ndeploy.min_ready = "0s"\n')
+    time.sleep(6)  # three reports of the node
+    assert not scalings(cluster)
+    with subprocess.Popen(["docker", "exec", cluster.running("shop/web")[0]["Id"], "/bin/sh", "-c", "while :; do :; done"]) as load:
+        try:
+            wait_for(lambda: scalings(cluster), 30, every=0.5, message="real work adds one")
+        finally:
+            load.kill()
 
 
 def test_a_canary_that_fails_is_withdrawn(cluster):

@@ -21,7 +21,8 @@ static const struct rebalance_instance instances[] = {{"shop", "db", 1, 0, 4 * G
 
 static size_t plan(const struct rebalance_rules *r, int64_t high_since_ms, uint64_t free_on_other, int64_t last_move_ms, struct rebalance_move *ret,
                    char why[160]) {
-  struct rebalance_node nodes[] = {{"n1", 16 * GIB, 15 * GIB, 13 * GIB, high_since_ms, true}, {"n2", 16 * GIB, 16 * GIB - free_on_other, 0, 0, true}};
+  struct rebalance_node nodes[] = {{"n1", 16 * GIB, 15 * GIB, 13 * GIB, high_since_ms, true, false},
+                                   {"n2", 16 * GIB, 16 * GIB - free_on_other, 0, 0, true, false}};
   return rebalance_plan(r, nodes, 2, instances, COUNT, last_move_ms, NOW, ret, why);
 }
 
