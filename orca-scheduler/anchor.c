@@ -9,6 +9,8 @@
 #include "orca-scheduler/node_loss.h"
 #include "orca-scheduler/placement_constraints.h"
 
+#define COOLDOWN_MS UINT64_C(60000)
+
 static const struct sched_service *anchor_of(const struct sched_state *state, const struct sched_service *service,
                                              const struct sched_revision *revision) {
   return revision ? sched_state_referenced(state, service->project, PB_STR(revision->spec->anchor)) : NULL;
@@ -55,6 +57,20 @@ static bool has_room(const struct sched_state *state, const struct sched_service
   return answer.node;
 }
 
+/* When the instance is replaced for a crash of `other`, an instance of its anchor; ROLLOUT_NEVER: there was none, or `other` is not ready again. Both
+ * are on one node, whose clock has dated the crash and the instance's start. */
+static int64_t after_crash(const struct sched_instance *instance, const struct sched_instance *other) {
+  const Model__ServiceSpec *spec = sched_instance_revision(instance)->spec;
+  const Model__InstanceStatus *own = sched_instance_status(instance), *anchor = sched_instance_status(other);
+  const struct sched_revision *of_anchor = sched_instance_revision(other);
+  if (!PB_GET(spec, restart_on_anchor_crash, false) || !own || !own->started_ms || !anchor || !of_anchor || !other->ready_since_ms ||
+      !anchor->restarts || anchor->ended_ms <= own->started_ms)
+    return ROLLOUT_NEVER;
+  int64_t stable = other->ready_since_ms + (int64_t)of_anchor->min_ready_ms;
+  int64_t rested = instance->record->desired_since_ms + (int64_t)PB_GET(spec, anchor_cooldown_ms, COOLDOWN_MS);
+  return stable > rested ? stable : rested;
+}
+
 const char *anchor_replaces(const struct sched_state *state, const struct sched_instance *instance, int64_t now_ms, int64_t *ret_next_ms) {
   const struct sched_revision *revision = sched_instance_revision(instance);
   *ret_next_ms = ROLLOUT_NEVER;
@@ -62,7 +78,7 @@ const char *anchor_replaces(const struct sched_state *state, const struct sched_
   if (!anchor || !is_settled(instance))
     return NULL;
   bool here = false, elsewhere = false, restarted = true;
-  int64_t since_ms = 0;
+  int64_t since_ms = 0, crash_ms = ROLLOUT_NEVER;
   for (size_t i = 0; i < anchor->instance_count; i++) {
     const struct sched_instance *other = anchor->instances[i];
     if (!is_settled(other))
@@ -73,8 +89,13 @@ const char *anchor_replaces(const struct sched_state *state, const struct sched_
       continue;
     }
     here = true;
+    int64_t due_ms = after_crash(instance, other);
+    crash_ms = due_ms < crash_ms ? due_ms : crash_ms;
     restarted &= other->ready_since_ms && other->number > PB_GET(instance->record, anchor_instance, 0);
   }
+  if (crash_ms <= now_ms)
+    return "its anchor has crashed";
+  *ret_next_ms = crash_ms;
   if (here)
     return restarted && PB_GET(revision->spec, restart_with_anchor, false) ? "its anchor was restarted" : NULL;
   if (!elsewhere || !node_loss_may_move(revision))

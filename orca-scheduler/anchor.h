@@ -5,6 +5,8 @@
  *   on its node                                    stays
  *   on its node, all newer than the one it         is replaced, with restart_with_anchor
  *   was placed beside
+ *   on its node, and one was restarted there       is replaced, with restart_on_anchor_crash, once that one has been ready for its min_ready, and
+ *   since this one started                         this one is older than anchor_cooldown
  *   on other nodes only                            is replaced there, once one of them has room: tried 2, 10, 60, 300 and 900 s after the
  *                                                  anchor's arrival, then every 900 s, and whenever the cluster changes
  *

@@ -136,6 +136,20 @@ static void describe_node(const struct sched_core *core, const struct sched_inst
   ret->leaving = !ret->lost && may_move && !MUTANT(KEEP_DRAINED) && (PB_GET(node->record, drain, false) || !place_node_allows(node, project));
 }
 
+/* After a change to replicas = "per-node": the node has an older instance of the same kind. */
+static bool is_second_on_node(const struct sched_instance *instance) {
+  const struct sched_service *service = instance->service;
+  if (!instance->counted || !service->record || PB_GET(service->record, replicas_mode, 0) != MODEL__REPLICAS_MODE__REPLICAS_PER_NODE)
+    return false;
+  for (size_t k = 0; k < service->instance_count; k++) {
+    const struct sched_instance *other = service->instances[k];
+    if (other->counted == instance->counted && other->number < instance->number && other->counted_as == instance->counted_as &&
+        other->record->generation == instance->record->generation && other->record->desired == MODEL__DESIRED__DESIRED_RUN)
+      return true;
+  }
+  return false;
+}
+
 static void describe_instance(const struct sched_core *core, int64_t now, struct sched_instance *instance, struct rollout_instance *ret) {
   const Model__Instance *record = instance->record;
   const Model__InstanceStatus *status = sched_instance_status(instance);
@@ -169,7 +183,7 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
   if (!ret->lost && !ret->leaving) {
     ret->leaving_why = anchor_replaces(&core->state, instance, now, &ret->look_again_ms);
     if (!ret->leaving_why && ret->placed && ret->desired == MODEL__DESIRED__DESIRED_RUN)
-      ret->leaving_why = move_replaces(instance);
+      ret->leaving_why = is_second_on_node(instance) ? "its node has another instance, and each is to have one" : move_replaces(instance);
     if (!ret->leaving_why && node_loss_evacuates(&core->state, instance, revision, now, &ret->look_again_ms))
       ret->leaving_why = "its node has a fault: `orcactl nodes` names it";
     ret->leaving = ret->leaving_why != NULL;
@@ -282,6 +296,8 @@ static void apply_actions(struct sched_core *core, struct run *run, size_t count
       decided->action = ROLLOUT_STOP;
       decided->why = ROLLOUT_WHY_LOST;
     }
+    if (decided->action != ROLLOUT_KEEP && decided->leaving_why && decided->why == decided->leaving_why) /* no deploy or node explains it */
+      run_record_event(run, core->scratch_of[i]->service, decided->number, "info", "instance.replaced", "%s", decided->why);
     if (decided->action == ROLLOUT_DELETE)
       run_delete_instance(run, core->scratch_of[i]);
     else if (decided->action == ROLLOUT_STOP && decided->fenced)

@@ -457,8 +457,8 @@ void sched_state_put_status(struct sched_state *state, struct sched_service *ser
     instance->first_ready_ms = instance->ready_since_ms;
   else if (!instance->first_ready_ms && reported_ms > 0)
     instance->first_ready_ms = reported_ms < now ? reported_ms : now;
-  if (ready != was_ready)
-    state->retry = true; /* somebody may depend on it */
+  if (ready != was_ready || anew)
+    state->retry = true; /* somebody may depend on it, or be anchored to it */
   free_message(instance->status);
   instance->status = status;
 }

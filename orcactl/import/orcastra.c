@@ -130,7 +130,7 @@ int orcastra_add_anchor(const struct buf *text, unsigned line, const json_t *key
     return err_set(err, ERR_NOT_FOUND, "its `name` is not in a line of its own");
   buf_add(to, text->data, (size_t)(place - (const char *)text->data));
   buf_printf(to, "%sanchor = \"%s\"\n%s", place[-1] == '\n' ? "" : "\n", json_text_or_null(keys, "anchor"),
-             json_object_get(keys, "restart_with_anchor") ? "restart_with_anchor = true\n" : "");
+             json_object_get(keys, "restart_with_anchor") ? "restart_with_anchor = true\nrestart_on_anchor_crash = true\n" : "");
   buf_add(to, place, (size_t)(end - place));
   return buf_failed(to) ? err_set(err, ERR_MEMORY, "no memory") : 0;
 }

@@ -50,6 +50,7 @@ static const struct {
              {"rollout.rolled_back", "rollout"},
              {"instance.started", "placement"},
              {"instance.moving", "placement"},
+             {"instance.replaced", "placement"},
              {"volume.moved", "placement"},
              {"master.", "node"},
              {"node.", "node"}};

@@ -1,7 +1,9 @@
 """docs/services/anchors.md: services that stay on the node of another one, follow it, and are paused with it."""
 import re
+import time
 
 import orca
+import pytest
 
 PAGE = (orca.ROOT / "docs/services/anchors.md").read_text()
 SERVICE = re.sub(r"registry.example.com/shop/\w+:1", orca.APP, re.search(r"```toml\n(.*?)```", PAGE, re.S)[1]).replace("port = 8080", 'port = 8080\ndeploy = { min_ready = "0s" }')
@@ -34,3 +36,24 @@ def test_a_cache_follows_its_database():
 
         refused = c.deploy("shop", SERVICE.replace('name = "db"', 'name = "db"\nanchor = "cache"').replace('anchor = "db"', 'anchor = "db"\ndepends_on = ["none"]'), check=False)
         assert "a circle: shop/db → shop/cache → shop/db" in refused.stderr and "there is no service none" in refused.stderr
+
+
+@pytest.mark.long
+def test_a_crash_of_the_anchor_restarts_those_that_ask_for_it(cluster):
+    def crash():
+        [db] = cluster.running("shop/db")
+        orca.docker("kill", db["Id"])
+        orca.wait_for(lambda: [c["State"]["StartedAt"] for c in cluster.running("shop/db")] not in ([], [db["State"]["StartedAt"]]) and nodes(cluster, "db"), 30)
+
+    def ids(name):
+        return [i["id"] for i in cluster.instances(name)]
+
+    anchored = '[[service]]\nname = "%s"\nimage = "' + orca.APP + '"\nanchor = "db"\nrestart_on_anchor_crash = true\nanchor_cooldown = "%s"\ndeploy.min_ready = "0s"\n'
+    cluster.deploy("shop", SERVICE + anchored % ("eager", "4s") + anchored % ("calm", "1h"))
+    crash()
+    orca.wait_for(lambda: ids("eager") == ["shop/eager.2"] and nodes(cluster, "eager"), 30, message="it was restarted")
+    crash()
+    orca.wait_for(lambda: ids("eager") == ["shop/eager.3"], 30, message="and again, after its cooldown")
+    assert "its anchor has crashed" in cluster.ctl("events").stdout
+    time.sleep(5)  # another cooldown, without a crash
+    assert ids("eager") + ids("calm") + ids("cache") == ["shop/eager.3", "shop/calm.1", "shop/cache.1"]

@@ -319,7 +319,7 @@ static void test_orcastra(void **state) {
   assert_int_equal(orcastra_add_anchor(&text, 3, keys, &out, &err), 0);
   assert_string_equal(buf_str(&out),
                       "[[service]]\nname = \"db\"\n[[service]]\nname = \"shop-worker\"\nanchor = \"shop-db\"\nrestart_with_anchor = true\n"
-                      "image = \"x\"\n");
+                      "restart_on_anchor_crash = true\nimage = \"x\"\n");
   buf_reset(&text);
   assert_int_equal(orcastra_add_anchor(&out, 3, keys, &text, &err), -1); /* once is enough */
   orcastra_free(&found);
