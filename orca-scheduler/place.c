@@ -463,7 +463,7 @@ static const char *reason_word(enum place_reason reason) {
   return words[reason];
 }
 
-/* "no node fits: n1: memory: …" for one node, "none of 5 nodes fits: memory 3, labels 2" for more. */
+/* "no node fits: n1: memory: …" for one node, "none of 5 nodes fits: memory (3), labels (2)" for more. */
 static void pending_text(const struct place_table *table, const struct place_request *request, char out[PLACE_TEXT]) {
   if (table->count == 0) {
     snprintf(out, PLACE_TEXT, "there is no node yet");
@@ -478,12 +478,16 @@ static void pending_text(const struct place_table *table, const struct place_req
   size_t counts[PLACE_REASON_COUNT] = {0};
   for (size_t i = 0; i < table->count; i++)
     counts[check_node(table->nodes[i], request)]++;
+  if (counts[PLACE_GPU] == table->count) {
+    snprintf(out, PLACE_TEXT, "no node has a matching GPU that is free");
+    return;
+  }
   int used = snprintf(out, PLACE_TEXT, "none of %zu nodes fits", table->count);
   const char *separator = ": ";
   for (int r = 1; r < PLACE_REASON_COUNT && used < PLACE_TEXT; r++) {
     if (!counts[r])
       continue;
-    used += snprintf(out + used, PLACE_TEXT - (size_t)used, "%s%s %zu", separator, reason_word((enum place_reason)r), counts[r]);
+    used += snprintf(out + used, PLACE_TEXT - (size_t)used, "%s%s (%zu)", separator, reason_word((enum place_reason)r), counts[r]);
     separator = ", ";
   }
 }

@@ -240,8 +240,10 @@ static void create(struct agent_step *s, struct agent_instance *i) {
   if (agent_instance_waits_for_volume(s, i, true) || waits_for_secret(s, i) || later)
     return;
   if (!*i->sidecar && agent_network_awaits_subnet(s->core, spec)) {
-    agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "its network has no subnet yet (a cluster has at most %u networks)",
-                             OVERLAY_NETWORKS - 1);
+    agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "%s",
+                             s->core->overlay.message && s->core->overlay.message->n_networks >= OVERLAY_NETWORKS - 1
+                                 ? "its network has no subnet: the cluster has as many networks as it can have"
+                                 : "its network is being set up");
     return;
   }
   struct agent_image *image = agent_image_for(s, i);

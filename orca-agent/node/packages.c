@@ -69,7 +69,7 @@ static void read_found(struct packages *p) {
       return;
     reply_error(&p->search, ERR_TIMEOUT, "orca-update has not answered: see `journalctl -u orca-update` on %s", p->a->core.node);
   } else if (!*found.newest) {
-    reply_error(&p->search, ERR_UNAVAILABLE, "%s: %s", p->a->core.node, found.remark);
+    reply_error(&p->search, ERR_UNPROCESSABLE, "%s: %s", p->a->core.node, found.remark);
   } else {
     Node__Version version = NODE__VERSION__INIT;
     version.newest = found.newest;

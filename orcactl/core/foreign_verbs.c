@@ -38,6 +38,9 @@ static const struct foreign_verb_find words[] = {
     {"images", NULL, "`orcactl status` shows the image of each service; those on a node: `docker images` there"},
     {"info", NULL, "`orcactl nodes` shows the machines, `doctor` what is wrong with them, `version` versions"},
     {"cluster-info", NULL, "`orcactl nodes` shows the machines, `doctor` what is wrong with them, `version` versions"},
+    {"shutdown", NULL,
+     "systemd runs the daemons: `systemctl stop orca-master.target`, or orca-worker.target, on each server; containers keep running"},
+    {"server", NULL, "systemd runs the daemons: `systemctl start orca-master.target`, or orca-worker.target, on each server"},
     {"config", NULL, "`orcactl context` chooses the cluster, `orcactl plan` checks the infra directory"},
 };
 

@@ -88,6 +88,17 @@ static void add_number(json_t *to, const char *key, const struct tree_node *from
     json_object_set_new(to, key, json_integer(n));
 }
 
+/* A share of a limit that the service does not have. */
+static void add_share(const struct mapping *m, json_t *scale, const char *key, const struct tree_node *limits, const char *theirs,
+                      const char *limit) {
+  if (json_object_get(json_object_get(m->out, "resources"), limit))
+    add_number(scale, key, limits, theirs, 100);
+  else if (tree_get(limits, theirs))
+    import_note(m->im, tree_get(limits, theirs), m->there, theirs,
+                tree_printf(&m->im->tree, "is a share of the limit of %s, which the service does not have; it was left out", limit),
+                tree_printf(&m->im->tree, "write resources.%s, and %s in [service.scale]", limit, key));
+}
+
 static void add_scale(const struct mapping *m, const struct tree_node *root) {
   const struct tree_node *count = tree_get(root, "instance_count"), *limits = tree_get(root, "resource_thresholds"), *codel = tree_get(root, "codel");
   const char *latency = tree_get_text(codel, "target"), *cooldown = tree_get_text(codel, "scale_cooldown");
@@ -97,20 +108,25 @@ static void add_scale(const struct mapping *m, const struct tree_node *root) {
   read_number(tree_get_text(count, "min"), 0, 10000, &least);
   read_number(tree_get_text(count, "max"), 1, 10000, &most);
   cooldown = cooldown ? cooldown : tree_get_text(tree_get(root, "scaling_policy"), "cooldown_duration");
-  if (most <= least || (!limits && !latency)) {
+  json_t *figures = json_object();
+  if (most > least) {
+    add_number(figures, "cpu_node_percent", limits, "cpu_percentage", 100);
+    add_share(m, figures, "cpu_percent", limits, "cpu_percentage_relative", "cpu");
+    add_share(m, figures, "memory_percent", limits, "memory_percentage", "memory");
+    if (latency && spec_parse_duration(latency, &ms, &err) == 0 && ms)
+      json_object_set_new(figures, "latency_ms", json_integer((json_int_t)ms));
+  }
+  if (!json_object_size(figures)) {
     if (least != 1)
       put(m, "replicas", json_integer(least));
+    json_decref(figures);
     return;
   }
   json_t *scale = table(m, "scale");
   put(m, "replicas", json_string("auto"));
   json_object_set_new(scale, "min", json_integer(least > 0 ? least : 1));
   json_object_set_new(scale, "max", json_integer(most));
-  add_number(scale, "cpu_node_percent", limits, "cpu_percentage", 100);
-  add_number(scale, "cpu_percent", limits, "cpu_percentage_relative", 100);
-  add_number(scale, "memory_percent", limits, "memory_percentage", 100);
-  if (latency && spec_parse_duration(latency, &ms, &err) == 0 && ms)
-    json_object_set_new(scale, "latency_ms", json_integer((json_int_t)ms));
+  json_object_update_new(scale, figures);
   if (cooldown)
     json_object_set_new(scale, "cooldown", json_string(cooldown));
   add_number(scale, "overload_status", codel, "overload_status_code", 599);

@@ -30,7 +30,7 @@ def machines():
         for n in (n1, n2):
             n.load()
         n1.install(DEBS)
-        n2.install(DEBS, ("orca-common", "orcactl", "orca-worker"))
+        assert "did not come back" not in n2.install(DEBS, ("orca-common", "orcactl", "orca-worker"))
         n1.sh(f"orcactl init --name n1 --address {n1.address} && systemctl start orca-master.target")
         wait_for(lambda: "ready" in n1.sh("orcactl nodes", check=False), 30, every=0.2, message="n1 is ready")
         line = n1.sh("orcactl token create --join --yes").splitlines()[-1].split()[-1]
@@ -138,3 +138,9 @@ def test_services_find_each_other_by_name(machines):
             assert blog.resolve("example.test") == ["192.0.2.7"]
         finally:
             n1.sh("systemctl start orca-master.target")
+
+
+def test_an_update_without_a_package_repository_is_no_reason_to_wait(machines):
+    wait_for(lambda: "not connected" not in machines[0].sh("orcactl update --check 2>&1", check=False), 30, every=0.3, message="the agent is back")
+    done = machines[0].run("orcactl", "update", "--check", check=False)
+    assert done.returncode == 1 and b"no package repository" in done.stderr and b"Try again" not in done.stderr, done

@@ -40,10 +40,23 @@ static bool has_begun(const struct api_cache *cache, const char *id) {
   return object && !PB_GET((const Model__Alert *)(const void *)object->msg, ended_ms, 0);
 }
 
+static void print_figure(const char *metric, double value, char out[32]) {
+  static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
+  bool is_rate = strncmp(metric, "net_", 4) == 0;
+  size_t unit = 0;
+  if (!is_rate && strcmp(metric, "memory") != 0) {
+    snprintf(out, 32, value < 10000 ? "%.4g" : "%.0f", value);
+    return;
+  }
+  for (; value >= 1024 && unit + 1 < sizeof units / sizeof *units; unit++)
+    value /= 1024;
+  snprintf(out, 32, value < 100 ? "%.3g %s%s" : "%.0f %s%s", value, units[unit], is_rate ? "/s" : "");
+}
+
 static void check_thing(const struct api_cache *cache, const struct history *h, const Model__AlertRule *rule, const struct api_smap_entry *thing,
                         unsigned metric, int64_t now_ms, alert_condition_fn *each, void *arg) {
   const char *name = strchr(thing->key, '/') + 1, *slash = strchr(name, '/');
-  char project[64] = "", duration[32];
+  char project[64] = "", duration[32], figure[32];
   double last;
   enum outcome outcome = judge(rule, h, thing->value, metric, now_ms, &last);
   struct alert_condition c = {.project = project};
@@ -55,11 +68,14 @@ static void check_thing(const struct api_cache *cache, const struct history *h, 
   if (outcome == WITHIN || (outcome == TOO_SHORT && !has_begun(cache, c.id)))
     return;
   spec_print_duration(PB_GET(rule, for_ms, FOR_MS), duration);
-  snprintf(c.text, sizeof c.text, "%s: %s of %s %.120s has been %s %g for %s", PB_STR(rule->name), PB_STR(rule->metric), PB_STR(rule->of), name,
-           rule->has_above_milli ? "above" : "below", (double)(rule->has_above_milli ? rule->above_milli : rule->below_milli) / 1000, duration);
+  print_figure(PB_STR(rule->metric), (double)(rule->has_above_milli ? rule->above_milli : rule->below_milli) / 1000, figure);
+  snprintf(c.text, sizeof c.text, "%s: %s of %s %.120s has been %s %s for %s", PB_STR(rule->name), PB_STR(rule->metric), PB_STR(rule->of), name,
+           rule->has_above_milli ? "above" : "below", figure, duration);
   size_t used = strlen(c.text);
-  if (!isnan(last))
-    snprintf(c.text + used, sizeof c.text - used, "; it is %.4g", last);
+  if (!isnan(last)) {
+    print_figure(PB_STR(rule->metric), last, figure);
+    snprintf(c.text + used, sizeof c.text - used, ALERT_RULE_FIGURE "%s", figure);
+  }
   each(arg, &c);
 }
 

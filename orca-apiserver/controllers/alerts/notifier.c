@@ -9,6 +9,7 @@
 #include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/controllers/alerts/alert_rules.h"
 #include "orca-apiserver/rest/program.h"
 
 static const Model__AlertTargets *targets(const struct controller_context *ctx) {
@@ -144,15 +145,21 @@ static void begin(struct notifier *n, notifier_fn *done, void *arg) {
   loop_timer_in(n->ctx->loop, &n->step, 0);
 }
 
+/* The figure of a rule's alert is of the time before its end. */
+static json_t *text_of(const struct notifier_message *m) {
+  const char *text = PB_STR(m->text), *figure = strncmp(PB_STR(m->id), "rule-", 5) == 0 ? strstr(text, ALERT_RULE_FIGURE) : NULL;
+  return m->state == NOTIFY_ENDED ? json_sprintf("Ended: %.*s", (int)(figure ? (size_t)(figure - text) : strlen(text)), text) : json_string(text);
+}
+
 void notifier_send(struct notifier *n, const struct notifier_message *m, notifier_fn *done, void *arg) {
   static const char *const states[] = {[NOTIFY_BEGUN] = "begun", [NOTIFY_ENDED] = "ended", [NOTIFY_TEST] = "test", [NOTIFY_EVENT] = "event"};
   const Model__AlertTargets *t = targets(n->ctx);
   char since[32];
   api_time_text(m->since_ms, since);
   begin(n, done, arg);
-  n->message = json_pack("{s:s, s:s, s:s, s:s, s:s, s:s*, s:s*}", "id", PB_STR(m->id), "cluster", PB_STR(api_settings(n->ctx->cache)->name), "text",
-                         PB_STR(m->text), "state", states[m->state], "since", since, "diagnosis", *PB_STR(m->diagnosis) ? m->diagnosis : NULL, "kind",
-                         m->kind);
+  n->message =
+      json_pack("{s:s, s:s, s:o, s:s, s:s, s:s*, s:s*}", "id", PB_STR(m->id), "cluster", PB_STR(api_settings(n->ctx->cache)->name), "text",
+                text_of(m), "state", states[m->state], "since", since, "diagnosis", *PB_STR(m->diagnosis) ? m->diagnosis : NULL, "kind", m->kind);
   n->delivered_count = m->delivered_count;
   n->delivered = m->delivered_count ? xmemdup(m->delivered, m->delivered_count * sizeof *m->delivered) : NULL;
   add_receivers(n, "webhook", t->webhook, t->n_webhook);

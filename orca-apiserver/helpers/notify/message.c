@@ -32,8 +32,7 @@ enum message_form message_form(const char *webhook, const char **ret_url) {
 
 /* "[production] Ended: shop/db is down" */
 static int add_line(const json_t *alert, struct buf *to) {
-  const char *state = json_text(alert, "state");
-  buf_printf(to, "[%s] %s%s", json_text(alert, "cluster"), strcmp(state, "ended") == 0 ? "Ended: " : "", json_text(alert, "text"));
+  buf_printf(to, "[%s] %s", json_text(alert, "cluster"), json_text(alert, "text"));
   return buf_failed(to) ? -1 : 0;
 }
 

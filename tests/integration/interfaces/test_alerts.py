@@ -111,7 +111,7 @@ enabled = true
         c.deploy("shop", SERVICE % "true")
         c.ctl("backup", "create", "shop/db")
         ended = json.loads(wait_for(lambda: hooks.of("/json")[2:], 90, message="its end")[0])
-        assert ended["id"] == begun["id"] and ended["state"] == "ended"
+        assert ended["id"] == begun["id"] and ended["state"] == "ended" and ended["text"].startswith("Ended: ")
         wait_for(lambda: "No alerts" in c.ctl("alerts", "list").stdout)
         assert "Ended: " in json.loads(hooks.of("/slack")[2])["text"] and json.loads(hooks.of("/discord")[2])["allowed_mentions"] == {"parse": []}
         assert len(hooks.of("/json")) == 3 and hooks.url not in c.logs()

@@ -32,7 +32,8 @@ def test_nothing_asked_shows_everything(tmp_path):
 def test_words_of_other_tools_lead_to_the_right_verb(tmp_path):
     for words, verb in ((("up", "-C", "x"), "deploy"), (("apply",), "deploy"), (("describe",), "inspect"), (("diff", "--prune=x", "-C", "x"), "plan")):
         assert f"`{verb}`" in orcactl(tmp_path, *words, "--help").stdout or f"orcactl {verb} " in orcactl(tmp_path, *words, "--help").stdout
-    for word, said in (("get", "`orcactl status` lists services"), ("delete", "`orcactl rm --purge NAME`"), ("down", "`orcactl stop --all`"), ("rollout", "`rollback`")):
+    for word, said in (("get", "`orcactl status` lists services"), ("delete", "`orcactl rm --purge NAME`"), ("down", "`orcactl stop --all`"),
+                       ("shutdown", "`systemctl stop orca-master.target`"), ("server", "`systemctl start orca-master.target`"), ("rollout", "`rollback`")):
         done = orcactl(tmp_path, word, "pods")
         assert done.returncode == 2 and f"there is no verb `{word}`: " in done.stderr and said in done.stderr
     for words in (("job", "ls"), ("jobs",), ("secret", "ls"), ("token", "delete", "x", "-y"), ("nodes", "ls"), ("scale", "web", "--replicas=2"), ("scale", "web=2"), ("rollback", "web", "2"),

@@ -288,6 +288,22 @@ static void test_orbit(void **state) {
   buf_free(&out);
 }
 
+static void test_a_threshold_of_orbit_without_its_limit(void **state) {
+  (void)state;
+  char text[] = "name: hello\nresource_thresholds: {memory_percentage: 85}\ninstance_count: {min: 2, max: 5}\n"
+                "spec:\n  containers:\n  - {name: main, image: \"acme/app:2\"}\n";
+  const struct import_source from = {.arg = text, .read = read_memory, .kind = absent, .variable = no_variable};
+  struct import_project project;
+  struct err err;
+  struct buf out = BUF_INIT(TEXT_MAX);
+  assert_int_equal(import_orbit(&from, &(struct import_options){0}, "compose.yaml", &project, &err), 0);
+  assert_int_equal(import_to_toml(&project, &out, &err), 0);
+  assert_true(strstr(buf_str(&out), "replicas = 2\n") && !strstr(buf_str(&out), "\n[service.scale]"));
+  assert_int_equal(json_array_size(project.notes), 1);
+  import_project_free(&project);
+  buf_free(&out);
+}
+
 /* ---- Orcastra ---- */
 
 static int read_settings(void *arg, const char *path, struct buf *to, struct err *err) {
@@ -328,7 +344,9 @@ static void test_orcastra(void **state) {
 }
 
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(test_orbit),   cmocka_unit_test(test_orcastra),          cmocka_unit_test(test_projects),
-                                     cmocka_unit_test(test_refused), cmocka_unit_test(test_exploding_aliases), cmocka_unit_test(test_kamal)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(test_orbit),    cmocka_unit_test(test_a_threshold_of_orbit_without_its_limit),
+                                     cmocka_unit_test(test_orcastra), cmocka_unit_test(test_projects),
+                                     cmocka_unit_test(test_refused),  cmocka_unit_test(test_exploding_aliases),
+                                     cmocka_unit_test(test_kamal)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -140,7 +140,7 @@ static void test_filters(void **state) {
   label.key = (char *)(uintptr_t) "ssd";
   assert_string_equal(ask(f), "");
   assert_string_equal(verdict(f, "n1"), "labels: wants ssd=b, has none");
-  assert_string_equal(f->answer.reason, "none of 4 nodes fits: labels 4");
+  assert_string_equal(f->answer.reason, "none of 4 nodes fits: labels (4)");
   placement.n_labels = 0;
 
   PB_SET(&f->status[0], state, MODEL__NODE_STATE__NODE_UNREACHABLE);
@@ -234,6 +234,7 @@ static void test_gpus(void **state) {
     place_take(f->table.nodes[1], &f->need, &group);
   assert_string_equal(ask(f), "");
   assert_string_equal(verdict(f, "n2"), "gpu: needs 1, 0 free");
+  assert_string_equal(f->answer.reason, "no node has a matching GPU that is free");
   place_release(f->table.nodes[1], &f->need, group);
   assert_string_equal(ask(f), "n2");
   PB_SET(&wanted, vram_min, 80000);

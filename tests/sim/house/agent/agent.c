@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "orca-agent/agent.h"
 #include "orca-agent/backup/backup_relay.h"
+#include "orca-agent/balancer/balancer.h"
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/forward/forwarder.h"
 #include "orca-agent/gateway/alone.h"
@@ -69,6 +70,20 @@ bool log_streams_hold(struct log_streams *all, const struct agent_action *remova
 
 void forwarder_changed(struct forwarder *f) {
   (void)f;
+}
+
+void balancer_take(struct balancer *b, const Node__ServiceTargets *message) {
+  (void)b;
+  (void)message;
+}
+
+void balancer_set_alone(struct balancer *b, bool alone) {
+  (void)b;
+  (void)alone;
+}
+
+void balancer_follow(struct balancer *b) {
+  (void)b;
 }
 
 void egress_follow(struct egress *egress) {

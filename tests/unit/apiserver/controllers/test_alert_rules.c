@@ -81,7 +81,35 @@ static void a_limit_must_be_exceeded_for_the_whole_time(void **state) {
   api_cache_fini(&cache);
 }
 
+static void sizes_have_units(void **state) {
+  Model__AlertRule rule = MODEL__ALERT_RULE__INIT, *rules = &rule;
+  Model__AlertTargets alerts = MODEL__ALERT_TARGETS__INIT;
+  Model__ClusterSpec cluster = MODEL__CLUSTER_SPEC__INIT;
+  struct api_cache cache = {.ops = NULL};
+  struct history h = {.fine = 0};
+  double figures[HISTORY_METRICS];
+  struct err err;
+  (void)state;
+  rule.name = (char[]){"big"};
+  rule.of = (char[]){"service"};
+  rule.metric = (char[]){"memory"};
+  PB_SET(&rule, above_milli, UINT64_C(60000000000));
+  alerts.rules = &rules;
+  alerts.n_rules = 1;
+  cluster.alerts = &alerts;
+  assert_int_equal(api_cache_put_message(&cache, KEY_CLUSTER, &cluster.base, 1, &err), 0);
+  for (size_t i = 0; i < HISTORY_METRICS; i++)
+    figures[i] = 93850000;
+  for (int64_t at = START; at <= START + 6 * MINUTE; at += HISTORY_FINE_MS) {
+    history_advance(&h, at);
+    history_put(&h, "service/shop/api", figures);
+  }
+  assert_non_null(strstr(alerts_of(&cache, &h, START + 6 * MINUTE), "has been above 57.2 MiB for 5m; it is 89.5 MiB\n"));
+  history_fini(&h);
+  api_cache_fini(&cache);
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(a_limit_must_be_exceeded_for_the_whole_time)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(a_limit_must_be_exceeded_for_the_whole_time), cmocka_unit_test(sizes_have_units)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
