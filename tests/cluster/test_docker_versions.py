@@ -209,13 +209,14 @@ PUBLISHED = 9080
 
 @pytest.fixture(scope="module")
 def services(cluster):
-    """Those of SERVICES, each on its node with a domain. shop/b publishes its port."""
+    """Those of SERVICES, each on its node with a domain. shop/b publishes its port, and shop/c has a bridge of its own."""
     image, _ = cluster.build_by_hand(cluster.n1)
     identity = cluster.n1.sh(f"docker image inspect -f '{{{{.Id}}}}' {image}")
     files = {}
     for name, node in SERVICES.items():
         project, short = name.split("/")
         more = f'image = "{identity}"\ndomain = "{short}.test"\nplacement = {{ node = "{node}" }}\n' + (f"host_port = {PUBLISHED}" if short == "b" else "")
+        more += 'networks = ["default", "back"]' if short == "c" else ""
         files[project] = files.get(project, "") + service(short, more)
         cluster.deploy(project, files[project])  # one after the other: the order of their addresses is not that of their next starts
     return files
@@ -229,7 +230,7 @@ def all_is_reached(c, ignored=()):
             wait_for(lambda n=node, s=short: through_proxy(n, f"{s}.test").startswith(f"{s}-"), 90, every=0.5, message=f"the proxy of {node.name} leads to {name}")
         for node, client in ((c.n1, "shop/a"), (c.n3, "shop/d")) if project == "shop" else ():
             wait_for(lambda n=node, s=short, client=client: get(n, client, s).startswith(f"{s}-"), 30, every=0.5, message=f"{client} finds {name}")
-    address6 = inside(c.n1, "shop/a", "nslookup -type=aaaa c.").split()[-1]
+    address6 = inside(c.n1, "shop/a", "nslookup -type=aaaa tasks.c.").split()[-1]
     wait_for(lambda: get(c.n1, "shop/a", f"[{address6}]").startswith("c-"), 30, every=0.5, message=f"shop/c answers at {address6}")
     if "shop/b" not in ignored:
         assert c.n4.sh(f"curl -s -m 3 http://{c.n3.address}:{PUBLISHED}/").startswith("b-")
