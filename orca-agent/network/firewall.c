@@ -51,6 +51,9 @@ static void write_sets(const struct network_plan *plan, struct buf *to) {
     overlay_print_address(overlay_network(none, 0, n).address, text);
     buf_printf(to, "%s%s . %s", n > 1 ? ", " : "", text, text);
   }
+  buf_add_str(to, " }\n  }\n  set same_last_byte {\n    type ipv4_addr . ipv4_addr\n    elements = { ");
+  for (unsigned n = 0; n < 256; n++)
+    buf_printf(to, "%s0.0.0.%u . 0.0.0.%u", n ? ", " : "", n, n);
   buf_add_str(to, " }\n  }\n");
 }
 
@@ -190,18 +193,24 @@ static void write_input(const struct network_plan *plan, const struct texts *t, 
              plan->link.name, t->mask, plan->tunnel.name, OVERLAY_UDP_PORT, plan->link.name, plan->tunnel.name);
 }
 
-/* A container that uses a port published on its own node gets its answer from there, not from the container behind it. Likewise one that a
- * service's address leads to its own bridge; all other instances see the client's address. */
+/* A container that uses a port published on its own node gets its answer from there, not from the container behind it.
+ *
+ * Where a service's address leads to the client's own bridge, the answer has to pass netfilter too. It does if the bridge hands its packets to
+ * netfilter, and then they have no input device here; but not if the client is the instance itself. */
 static void write_postrouting(const struct texts *t, struct buf *to) {
   buf_printf(to,
              "  chain postrouting {\n"
              "    type nat hook postrouting priority srcnat - 10; policy accept;\n"
              "    ip saddr %s ip daddr != %s masquerade\n"
              "    ip saddr %s ct status dnat ct original ip daddr != %s masquerade\n"
-             "    ip daddr %s ct original ip daddr %s ip saddr & %s . ip daddr & %s @same_network masquerade\n"
+             "    ip daddr %s ct original ip daddr %s ip saddr & %s . ip daddr & %s @same_network jump own_bridge\n"
              "    ip saddr @earlier ip daddr != @earlier masquerade\n"
+             "  }\n"
+             "  chain own_bridge {\n"
+             "    iifname \"%s\" masquerade\n"
+             "    ip saddr & 0.0.0.255 . ip daddr & 0.0.0.255 @same_last_byte masquerade\n"
              "  }\n",
-             t->slice, t->subnet, t->slice, t->services, t->slice, t->services, t->mask, t->mask);
+             t->slice, t->subnet, t->slice, t->services, t->slice, t->services, t->mask, t->mask, t->bridges);
 }
 
 /* The node's proxy and probes reach containers on the host's network at the node's address, and not every router sends such packets back. */

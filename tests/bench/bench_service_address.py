@@ -77,6 +77,8 @@ def main():
         for place, node in (("between nodes", "n2"), ("on one node", "n1")):
             result[f"one stream {place}, Gbit/s"] = compare(n1, stream, f"stream-{node}")
             result[f"small requests {place}, 1,000/s"] = compare(n1, requests, f"web-{node}")
+        n1.sh("sysctl -qw net.bridge.bridge-nf-call-iptables=0")  # as from Docker 27: only the way to the service's address has netfilter then
+        result["small requests on one node without br_netfilter, 1,000/s"] = compare(n1, requests, "web-n1")
     rows = [[name, f"{r['service']:.1f}", f"{r['instance']:.1f}", f"{r['ratio']:.2f}"] for name, r in result.items()]
     table("Throughput to a service's address", ["", "service", "instance", "ratio"], rows)
     return result

@@ -130,7 +130,7 @@ def test_an_address_leads_to_each_instance_in_turn_on_every_port(c):
         assert sorted(client.get("web", port=9090, times=2)) == web
         wait_for(lambda: client.get(name, seconds=2) == [f"{name}-1"], 20, message=f"{name} reaches itself by its name")
     one = c.container("shop/one")
-    assert one.get("two", "cgi-bin/client") == [f"[::ffff:{one.address}]"]
+    assert one.get("web", "cgi-bin/client", times=2) == [f"[::ffff:{one.address}]"] * 2, "on its own node too"
 
 
 def test_networks_decide_who_reaches_whom(c):

@@ -41,9 +41,8 @@ static void test_the_default_range(void **state) {
   has(&rules, "delete table ip orca-c0ffee00\n", true);
   has(&rules, "{ 192.168.0.1, 192.168.0.2 }", true);
   has(&rules, "ip saddr & 0.0.255.0 . ip daddr & 0.0.255.0 @same_network", true);
-  has(&rules, " 0.0.1.0 . 0.0.1.0,", true);
+  has(&rules, "{ 0.0.1.0 . 0.0.1.0,", true); /* not the index 0 */
   has(&rules, " 0.0.255.0 . 0.0.255.0 }", true);
-  has(&rules, " 0.0.0.0 . 0.0.0.0", false);
   has(&rules, "iifname \"orca-0a42*\"", true);
   has(&rules, "tcp dport { 6881, 6882, 6883, 6884, 6880 } drop", true);
   has(&rules, "ip daddr 10.66.0.1 udp dport 53 update @sources", true);
