@@ -9,6 +9,9 @@
 
 #define KEY_CLUSTER "/cluster"
 #define KEY_WANTED "/wanted"
+/* Deploys write these two, also while a store of an earlier release leads, which refuses prefixes that it does not know. */
+#define KEY_DEPLOYS "/wanted/deploys/"
+#define KEY_HANDOVERS "/wanted/handovers"
 #define KEY_SERVICES "/services/"
 #define KEY_REVISIONS "/revisions/"
 #define KEY_REVISION_STATUS "/revision-status/"

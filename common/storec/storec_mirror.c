@@ -407,11 +407,20 @@ static void on_down(void *arg, const struct err *why) {
   leave(m);
 }
 
+/* Its keys would be read and watched twice. */
+static bool is_within_another(const char *const *prefixes, size_t count, size_t at) {
+  for (size_t i = 0; i < count; i++)
+    if (strlen(prefixes[i]) < strlen(prefixes[at]) && strncmp(prefixes[i], prefixes[at], strlen(prefixes[i])) == 0)
+      return true;
+  return false;
+}
+
 struct storec_mirror *storec_mirror_new(struct storec *c, const char *const *prefixes, size_t count, const struct storec_mirror_ops *ops, void *arg) {
   struct storec_mirror *m = xcalloc(1, sizeof *m);
   *m = (struct storec_mirror){.c = c, .prefixes = xcalloc(count, sizeof(char *)), .ops = *ops, .arg = arg, .from = BUF_INIT(1024)};
-  for (; m->count < count; m->count++)
-    m->prefixes[m->count] = xstrdup(prefixes[m->count]);
+  for (size_t i = 0; i < count; i++)
+    if (!is_within_another(prefixes, count, i))
+      m->prefixes[m->count++] = xstrdup(prefixes[i]);
   m->retry = (struct loop_timer){.cb = retry, .arg = m};
   m->silence = (struct loop_timer){.cb = on_silence, .arg = m};
   m->user = (struct storec_user){.up = on_up, .down = on_down, .arg = m};
