@@ -131,6 +131,8 @@ static size_t count_strings(const Node__Route *const *routes, size_t count) {
     /* paths are kept once for each host */
     for (size_t k = 0; k < routes[i]->n_paths; k++)
       n += (strlen(routes[i]->paths[k]) + 1) * (routes[i]->n_domains + 1);
+    for (size_t k = 0; k < routes[i]->n_claims; k++)
+      n += strlen(routes[i]->claims[k]) + 2;
     for (size_t k = 0; k < routes[i]->n_endpoints; k++)
       n += strlen(PB_STR(routes[i]->endpoints[k]->instance)) + 1;
   }
@@ -294,6 +296,25 @@ static void add_endpoints(struct table_index *x, struct table_service *s, const 
   }
 }
 
+/* NULL: no service can have this domain. */
+static struct host_entry *add_host(const struct table *t, struct table_index *x, const char *domain, size_t domain_len, uint32_t *host_count) {
+  char host[TARGET_HOST_MAX];
+  size_t len;
+  bool wildcard = domain_len > 1 && domain[0] == '*' && domain[1] == '.';
+  x->wildcards |= wildcard;
+  if (!target_host((struct span){(const uint8_t *)domain + wildcard, domain_len - wildcard}, host, &len))
+    return NULL;
+  struct host_entry *h = find_host(x, host, len);
+  if (h->root && t->api == &x->services[h->root - 1]) /* deployed before the API had this name */
+    return NULL;
+  if (!h->name) {
+    h->name = keep_string(x, host, len);
+    h->len = (uint32_t)len;
+    h->id = (*host_count)++;
+  }
+  return h;
+}
+
 static int add_route(struct table *t, struct table_index *x, const Node__Route *r, uint32_t *host_count, const struct table_ids *ids,
                      unsigned *skipped) {
   static char every[] = "/*";
@@ -333,27 +354,17 @@ static int add_route(struct table *t, struct table_index *x, const Node__Route *
     t->api = s;
   else if (strcmp(r->project, TABLE_FALLBACK) == 0)
     t->fallback = s;
-  for (size_t i = 0; i < r->n_domains; i++) {
-    char host[TARGET_HOST_MAX];
-    size_t len;
-    bool wildcard = r->domains[i][0] == '*' && r->domains[i][1] == '.';
-    const char *name_or_suffix = r->domains[i] + wildcard;
-    x->wildcards |= wildcard;
-    if (!target_host((struct span){(const uint8_t *)name_or_suffix, strlen(name_or_suffix)}, host, &len)) {
-      (*skipped)++;
-      continue;
-    }
-    struct host_entry *h = find_host(x, host, len);
-    if (h->root && t->api == &x->services[h->root - 1]) { /* deployed before the API had this name */
-      (*skipped)++;
-      continue;
-    }
-    if (!h->name) {
-      h->name = keep_string(x, host, len);
-      h->len = (uint32_t)len;
-      h->id = (*host_count)++;
-    }
-    for (size_t k = 0; k < n_paths; k++)
+  for (size_t i = 0; i < r->n_claims; i++) {
+    size_t len = strcspn(r->claims[i], "/");
+    struct host_entry *h = add_host(t, x, r->claims[i], len, host_count);
+    *skipped += !h;
+    if (h)
+      add_path(x, h, r->claims[i] + len, index, skipped);
+  }
+  for (size_t i = 0; i < r->n_domains && !r->n_claims; i++) {
+    struct host_entry *h = add_host(t, x, r->domains[i], strlen(r->domains[i]), host_count);
+    *skipped += !h;
+    for (size_t k = 0; h && k < n_paths; k++)
       add_path(x, h, paths[k], index, skipped);
   }
   return 0;
@@ -378,8 +389,8 @@ struct table *table_build(const Node__Route *const *routes, size_t count, char *
                           unsigned *skipped) {
   size_t domains = 0, paths = 0, endpoints = 0;
   for (size_t i = 0; i < count; i++) {
-    domains += routes[i]->n_domains;
-    paths += routes[i]->n_domains * routes[i]->n_paths;
+    domains += routes[i]->n_domains + routes[i]->n_claims;
+    paths += routes[i]->n_domains * routes[i]->n_paths + routes[i]->n_claims;
     endpoints += routes[i]->n_endpoints;
   }
   *skipped = 0;
