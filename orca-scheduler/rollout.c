@@ -620,6 +620,7 @@ static void update_state(struct step *s) {
   }
   bool is_switch = is_blue_green(s); /* while its old revision is complete, too */
   done &= !is_switch || s->revision == r->revision;
+  done &= s->wanted || r->state != MODEL__ROLLOUT_STATE__ROLLOUT_FAILED; /* having no instances does not make a failed revision good */
   if (r->canary_weight)
     update_canary(s, done && s->revision == r->revision);
   if (r->canary_ready)

@@ -150,6 +150,13 @@ static void measure_requests(const struct round *r, const char *id, struct servi
 
 /* ---- one service ---- */
 
+/* It would complete without instances, although the revision may not work. */
+static bool has_open_rollout(const struct api_cache *cache, const Model__Service *service) {
+  const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
+  return rollout && (rollout->revision != service->revision || rollout->generation != service->generation ||
+                     (rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING && !rollout->canary_ready));
+}
+
 static void scale(struct round *r, const char *id, const Model__Service *service, uint64_t mod, const Model__ServiceSpec *spec,
                   struct service_memory *m) {
   struct autoscale_input in = {.rules = service->scale, .current = service->replicas};
@@ -165,7 +172,7 @@ static void scale(struct round *r, const char *id, const Model__Service *service
   measure_instances(r, service, spec, &in);
   measure_requests(r, id, m, &in);
   uint32_t wanted = autoscale_decide(&in, &m->autoscale, r->now, reason);
-  if (wanted != service->replicas)
+  if (wanted != service->replicas && (wanted || !has_open_rollout(r->scaler->ctx->cache, service)))
     set_count(r, service, mod, wanted, reason);
 }
 
