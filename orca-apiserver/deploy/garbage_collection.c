@@ -126,3 +126,25 @@ Model__Node *api_node_with_declaration(const Model__Node *node, const Model__Clu
   free(changed.labels);
   return copy;
 }
+
+const char *api_declared_label(const Model__Node *node, const Model__ClusterSpec *cluster, const char *key) {
+  const Model__NodeDecl *decl = api_node_declaration(cluster, PB_STR(node->name), PB_STR(node->address));
+  for (size_t i = 0; decl && i < decl->n_labels; i++)
+    if (strcmp(PB_STR(decl->labels[i]->key), key) == 0)
+      return PB_STR(decl->labels[i]->value);
+  return NULL;
+}
+
+Model__Node *api_node_as_declared(const Model__Node *node, const Model__ClusterSpec *cluster) {
+  Model__Node rest = *node; /* shares its parts */
+  rest.own_labels = xcalloc(node->n_own_labels + 1, sizeof(Model__Pair *));
+  rest.n_own_labels = 0;
+  for (size_t i = 0; i < node->n_own_labels; i++)
+    if (!api_declared_label(node, cluster, PB_STR(node->own_labels[i]->key)))
+      rest.own_labels[rest.n_own_labels++] = node->own_labels[i];
+  Model__Node *changed = api_node_with_declaration(&rest, cluster);
+  if (!changed && rest.n_own_labels < node->n_own_labels)
+    changed = (Model__Node *)(void *)pb_clone(&rest.base);
+  free(rest.own_labels);
+  return changed;
+}

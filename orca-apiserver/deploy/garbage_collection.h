@@ -23,5 +23,8 @@ void api_gc_purge_service(const struct api_cache *cache, const char *project, co
 void api_gc_purge_revisions(const struct api_cache *cache, const char *project, const char *name, struct storec_txn *txn);
 /* Returns the node with the labels and hardware that cluster.toml declares; NULL: no change. */
 Model__Node *api_node_with_declaration(const Model__Node *node, const Model__ClusterSpec *cluster);
+/* The same, and labels of `orcactl node label` give way to declared ones of their names. */
+Model__Node *api_node_as_declared(const Model__Node *node, const Model__ClusterSpec *cluster);
+const char *api_declared_label(const Model__Node *node, const Model__ClusterSpec *cluster, const char *key); /* its value; NULL: none */
 
 #endif

@@ -173,6 +173,10 @@ static int build_labels(struct api_write *w, struct storec_txn *txn, struct err 
   json_object_foreach(labels, key, value) {
     if (rc == 0 && !json_is_string(value) && !json_is_null(value))
       rc = err_set(err, ERR_INVALID, "labels.%.80s: must be a text, or null to remove it", key);
+    const char *declared = json_is_null(value) ? api_declared_label(node, api_cache_cluster(&w->api->cache, NULL), key) : NULL;
+    if (rc == 0 && declared)
+      rc = err_set(err, ERR_CONFLICT, "cluster.toml sets the label %.80s of %s to %.80s: remove it from that [[node]], and deploy", key, node->name,
+                   declared);
     if (rc == 0)
       rc = set_label(node, key, json_string_value(value), err);
   }
