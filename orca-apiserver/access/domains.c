@@ -156,7 +156,7 @@ int api_domains_free(const struct api_cache *cache, const Model__ServiceSpec *sp
   for (const Model__Service *other; spec->n_domains && (other = api_next(&all));) {
     const Model__ServiceSpec *theirs = api_service_spec(cache, other);
     bool same = strcmp(other->project, spec->project) == 0 && strcmp(other->name, spec->name) == 0;
-    if (same || !theirs || !spec_shares_route(spec, theirs, &domain, &path))
+    if (same || other->leaving || !theirs || !spec_shares_route(spec, theirs, &domain, &path))
       continue;
     if (sees && !sees(arg, other->project))
       return err_set(err, ERR_CONFLICT, "domains: %s%s now belongs to another project", domain, path);

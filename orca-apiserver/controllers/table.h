@@ -12,6 +12,7 @@
   X(backups)                                                                                                                                         \
   X(rebalancing)                                                                                                                                     \
   X(maintenance)                                                                                                                                     \
+  X(deploys)                                                                                                                                         \
   X(git)                                                                                                                                             \
   X(alerts)                                                                                                                                          \
   X(notices)                                                                                                                                         \

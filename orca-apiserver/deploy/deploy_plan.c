@@ -16,6 +16,7 @@
 #include "orca-apiserver/access/tokens.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/deploy/stored_files.h"
+#include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define DIFF_MAX ((size_t)1 << 20)
@@ -163,6 +164,16 @@ static Model__Revision *with_rules(const Model__Revision *current, const Model__
   return (Model__Revision *)(void *)pb_clone(&shallow.base);
 }
 
+/* Whether a route still waits for the service that the spec does not have: the service was rolled back by hand. */
+static bool waits_for_other_route(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+  const Model__Handovers *all = stored_handovers(cache, NULL);
+  char id[SERVICE_ID_MAX];
+  for (size_t i = 0; i < all->n_list; i++)
+    if (strcmp(PB_STR(all->list[i]->to), service_id(id, spec->project, spec->name)) == 0 && !spec_has_route(spec, PB_STR(all->list[i]->route)))
+      return true;
+  return false;
+}
+
 static void plan_service(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster,
                          const struct api_plan_options *o, struct api_plan *plan) {
   uint64_t mod;
@@ -175,12 +186,13 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
     spec = &updated;
   }
   const Model__Build *built = spec->build && !spec->image ? api_build_last_good(cache, spec->project, spec->name) : NULL;
-  if (built) {
-    updated.image = built->image;
+  /* Each build makes a revision itself. Where the current one has an older image, somebody has rolled back. */
+  bool has_built_image = spec->build && !spec->image && current && current->spec && current->spec->build && *PB_STR(current->spec->image);
+  if (built || has_built_image) {
+    updated.image = has_built_image ? current->spec->image : built->image;
     spec = &updated;
   }
   item->service_mod = mod;
-  item->stop_first = spec_binds_node_resource(spec);
   Model__Service *s = old ? (Model__Service *)(void *)pb_clone(&old->base) : new_service(cache, spec->project, spec->name, o->now_ms);
   item->service = s;
 
@@ -205,18 +217,31 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
     if (item->change == API_CHANGE_NONE)
       item->change = API_CHANGE_UPDATE;
   }
+  if (item->change == API_CHANGE_NONE && old && (old->leaving || waits_for_other_route(cache, spec)))
+    item->change = API_CHANGE_UPDATE;
   if (item->change == API_CHANGE_NONE) {
     model__service__free_unpacked(s, NULL);
     item->service = NULL;
     return;
   }
-  bool asleep = old && old->replicas == 0 && service_replicas_mode(old) == MODEL__REPLICAS_MODE__REPLICAS_AUTO;
-  if (rescaled || (asleep && item->revision))
+  bool replaces = old && (s->revision != old->revision || s->generation != old->generation);
+  item->stop_first = replaces && old->replicas && !old->stopped && spec_binds_node_resource(spec);
+  if (rescaled)
     set_replicas(cache, spec, old, s);
+  if (replaces)
+    wake_for_rollout(s);
+  s->has_leaving = s->leaving = false;
   PB_SET(s, stopped, PB_GET(s, paused, false)); /* `orcactl resume` starts it */
   PB_SET(s, updated_ms, o->now_ms);
   if (o->diffs && current) {
     Model__ServiceSpec deployed = spec_as_scaled(current->spec, old);
+    if (!rescaled) { /* the same number, whether or not the file has the key */
+      deployed.has_replicas = spec->has_replicas;
+      deployed.replicas = spec->replicas;
+      deployed.has_replicas_mode = spec->has_replicas_mode;
+    } else if (!current->spec->has_replicas && (deployed.replicas == 1 || deployed.replicas_mode != MODEL__REPLICAS_MODE__REPLICAS_FIXED)) {
+      deployed.has_replicas = false;
+    }
     fill_diff(item, &deployed, spec);
   } else if (o->diffs) {
     fill_diff(item, NULL, spec);
@@ -473,7 +498,7 @@ static void check(struct scope *scope, const struct unsent_list *unsent, const s
     spec_walk(set->services[i], add_reference, &named);
   Model__ServiceSpec **list = xcalloc(unsent->count, sizeof(Model__ServiceSpec *)), *copies = xcalloc(unsent->count, sizeof *copies);
   for (size_t i = 0; i < unsent->count; i++)
-    if (unsent->list[i].spec && !unsent->list[i].pruned)
+    if (unsent->list[i].spec && !unsent->list[i].pruned && !(unsent->list[i].service && unsent->list[i].service->leaving))
       list[others++] = as_seen(scope, &named, unsent->list[i].spec, &copies[i]);
   const Model__ClusterSpec *cluster = set->cluster ? set->cluster : api_cache_cluster(cache, NULL);
   spec_check_set(set, list, others, cluster, faults);

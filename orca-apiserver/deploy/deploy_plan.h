@@ -17,7 +17,7 @@
 enum api_change {
   API_CHANGE_NONE,
   API_CHANGE_CREATE,
-  API_CHANGE_UPDATE, /* a new revision */
+  API_CHANGE_UPDATE, /* a new revision, other rules, or only the end of a removal or a handover */
   API_CHANGE_RETRY,  /* the same revision again, because it failed or its network becomes shared */
   API_CHANGE_SCALE,
   API_CHANGE_START,

@@ -7,6 +7,7 @@
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/stored_files.h"
+#include "orca-apiserver/state/wanted_replicas.h"
 
 int api_revision_allowed(const struct api_cache *cache, const Model__Service *s, uint64_t number, struct err *err) {
   const Model__Revision *r = api_cache_revision(cache, s->project, s->name, number);
@@ -18,14 +19,17 @@ int api_revision_allowed(const struct api_cache *cache, const Model__Service *s,
   return spec_check_all(r->spec, api_cache_cluster(cache, NULL), err);
 }
 
-int api_redeploy(struct record_writer *writer, const char *actor, Model__Service *s, struct storec_txn *txn, struct err *err) {
+int api_redeploy(struct record_writer *writer, const char *actor, Model__Service *s, struct storec_txn *txn, char id[DEPLOY_ID_MAX],
+                 struct err *err) {
   if (api_revision_allowed(writer->cache, s, s->revision, err) < 0)
     return -1;
   const Model__Revision *current = api_cache_revision(writer->cache, s->project, s->name, s->revision);
   Model__Revision *r = api_plan_revision(s, current->spec, actor, writer_now_ms(writer));
   PB_SET(r, force_pull, 1);
   PB_SET(s, stopped, 0);
+  wake_for_rollout(s);
   api_plan_put_revision(r, txn);
+  deploy_put_single(writer, "redeploy", actor, s, r->spec, txn, id);
   model__revision__free_unpacked(r, NULL);
   api_gc_revisions(writer->cache, s->project, s->name, txn);
   api_files_sweep(writer->cache, NULL, txn);
@@ -45,6 +49,9 @@ int api_deploy_image(struct record_writer *writer, const Model__Service *old, ui
   Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
   Model__Revision *r = api_plan_revision(s, &changed, actor, writer_now_ms(writer));
   PB_SET(s, updated_ms, writer_now_ms(writer));
+  wake_for_rollout(s);
+  if (!changed.build || !deploy_follows(writer->cache, s->project, s->name, UINT64_MAX)) /* else that deploy goes on with this image */
+    deploy_put_single(writer, "image", actor, s, r->spec, txn, NULL);
   key_service(key, KEY_SERVICES, s->project, s->name);
   storec_if_mod_revision(txn, key, mod);
   storec_put_message(txn, key, &s->base, 0);

@@ -2,14 +2,15 @@
 #ifndef ORCA_APISERVER_REDEPLOY_H
 #define ORCA_APISERVER_REDEPLOY_H
 
-#include "orca-apiserver/state/record_writer.h"
+#include "orca-apiserver/state/deploy_records.h"
 
 /* Checks a revision against the current policy, which may have changed since it was deployed. */
 int api_revision_allowed(const struct api_cache *cache, const Model__Service *service, uint64_t number, struct err *err);
 
-/* Gives `service`, a copy of the stored record, a new revision that pulls the image, and adds the revision and an event to txn; the caller puts the
- * service itself. -1: nothing was added. */
-int api_redeploy(struct record_writer *writer, const char *actor, Model__Service *service, struct storec_txn *txn, struct err *err);
+/* Gives `service`, a copy of the stored record, a new revision that pulls the image, and adds the revision, an event and the record of the deploy to
+ * txn; the caller puts the service itself. id (may be NULL) gets the record's. -1: nothing was added. */
+int api_redeploy(struct record_writer *writer, const char *actor, Model__Service *service, struct storec_txn *txn, char id[DEPLOY_ID_MAX],
+                 struct err *err);
 
 /* Adds a new revision of the service with this image to txn. old, mod: the service as it is; actor: for the history. */
 int api_deploy_image(struct record_writer *writer, const Model__Service *old, uint64_t mod, const char *image, const char *actor,

@@ -14,6 +14,7 @@
 #include "orca-apiserver/gateway/node_links.h"
 #include "orca-apiserver/gateway/route_rules.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
@@ -41,6 +42,25 @@ static void mark_services(struct gateway *g) {
   const struct api_smap_entry *all = api_cache_all(&g->api->cache, API_SERVICES, &count);
   for (size_t i = 0; i < count; i++)
     mark_service(g, PB_STR(API_MSG(&all[i], Model__Service)->project), PB_STR(API_MSG(&all[i], Model__Service)->name));
+}
+
+static void mark_handover(struct gateway *g, const Model__Handover *handover) {
+  api_smap_slot(&g->changes.dirty_services, PB_STR(handover->from));
+  api_smap_slot(&g->changes.dirty_services, PB_STR(handover->to));
+}
+
+static void mark_handovers(struct gateway *g, const Model__Handovers *all) {
+  for (size_t i = 0; all && i < all->n_list; i++)
+    mark_handover(g, all->list[i]);
+  g->changes.revision = g->api->cache.latest;
+}
+
+/* Who has a route that changes hands depends on both services, and both routes have to change in one version of the table. */
+static void mark_other_parties(struct gateway *g) {
+  const Model__Handovers *all = stored_handovers(&g->api->cache, NULL);
+  for (size_t i = 0; i < all->n_list; i++)
+    if (api_smap_has(&g->changes.dirty_services, PB_STR(all->list[i]->from)) || api_smap_has(&g->changes.dirty_services, PB_STR(all->list[i]->to)))
+      mark_handover(g, all->list[i]);
 }
 
 static void instance_changed(struct gateway *g, const Model__Instance *old, const Model__Instance *now) {
@@ -243,6 +263,10 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
     mark_service(g, PB_STR(r->project), PB_STR(r->service));
     break;
   }
+  case API_HANDOVERS:
+    mark_handovers(g, (const void *)old);
+    mark_handovers(g, (const void *)now);
+    break;
   case API_REVISIONS:
   case API_REVISION_STATUS:
     revision_changed(g, key, api_kind_prefix(kind));
@@ -327,6 +351,7 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
   case API_QUEUES:
   case API_TRIGGERS:
   case API_REMOVED:
+  case API_DEPLOYS:
   case API_LEADER:
   case API_WANTED:
   case API_HISTORY_APISERVER:
@@ -348,6 +373,7 @@ static void update_routes(struct gateway *g) {
   route_table_begin(&g->table, g->changes.revision);
   if (g->changes.settings)
     route_table_settings_changed(&g->table);
+  mark_other_parties(g);
   for (size_t i = 0; i < g->changes.dirty_services.count; i++) {
     char project[64], name[64];
     const char *id = g->changes.dirty_services.list[i].key, *slash = strchr(id, '/');

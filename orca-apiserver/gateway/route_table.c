@@ -19,6 +19,7 @@
 #include "orca-apiserver/state/json_out.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/service_address.h"
+#include "orca-apiserver/state/route_claims.h"
 
 struct held {
   uint64_t changed;
@@ -52,40 +53,6 @@ void route_table_fini(struct route_table *t) {
 }
 
 /* ---- deriving ---- */
-
-static bool is_ready(const struct api_cache *cache, const Model__Instance *instance, const Model__InstanceStatus **ret) {
-  const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
-  *ret = status;
-  bool wanted = instance->desired == MODEL__DESIRED__DESIRED_RUN || (MUTANT(ROUTE_DRAINING) && instance->desired == MODEL__DESIRED__DESIRED_DRAIN);
-  return !instance->job && !instance->loading && wanted && status && status->ready && *PB_STR(status->address);
-}
-
-/* The revision whose domains and paths are routed. During a rollout that is the last good one until the first new instance is ready, so that new
- * paths always have an instance. */
-static const Model__ServiceSpec *routed_spec(const struct api_cache *cache, const Model__Service *service) {
-  const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
-  uint64_t number = service->revision;
-  uint64_t stable = rollout ? rollout->stable_revision : 0;
-  if (stable && stable != number) {
-    bool turned_back = rollout->revision == number && rollout->generation == service->generation &&
-                       (rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK || rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK);
-    bool any_new = false;
-    size_t count;
-    const struct api_smap_entry *list = api_cache_of_service(cache, API_INSTANCES, service->project, service->name, &count);
-    for (size_t i = 0; i < count && !any_new; i++) {
-      const Model__Instance *instance = API_MSG(&list[i], Model__Instance);
-      const Model__InstanceStatus *status;
-      any_new = instance->revision == number && is_ready(cache, instance, &status);
-    }
-    bool not_switched = PB_GET(rollout, idle_revision, 0) == number; /* blue-green */
-    if (turned_back || !any_new || not_switched)
-      number = stable;
-  }
-  const Model__Revision *revision = api_cache_revision(cache, service->project, service->name, number);
-  if (!revision)
-    revision = api_cache_revision(cache, service->project, service->name, service->revision);
-  return revision ? revision->spec : NULL;
-}
 
 static char **copy_texts(char **from, size_t count) {
   char **to = xcalloc(count + 1, sizeof(char *));
@@ -139,7 +106,8 @@ static void add_endpoints(const struct api_cache *cache, const Model__Service *s
     const Model__Instance *instance = API_MSG(&list[i], Model__Instance);
     const Model__InstanceStatus *status;
     const Model__Revision *revision = api_cache_revision(cache, service->project, service->name, instance->revision);
-    if (!revision || !revision->spec || ((route->n_domains || route->has_node_port) && !revision->spec->port) || !is_ready(cache, instance, &status))
+    if (!revision || !revision->spec || ((route->n_domains || route->has_node_port) && !revision->spec->port) ||
+        !instance_is_endpoint(cache, instance, &status))
       continue;
     if (idle && instance->revision == idle)
       continue;
@@ -267,6 +235,48 @@ static bool is_asked(struct route_table *t, const struct api_cache *cache, const
   return api_smap_has(&t->asked, id);
 }
 
+/* Empties the map. */
+static char **take_keys(struct api_smap *map, size_t *ret_count) {
+  char **keys = xcalloc(map->count + 1, sizeof *keys);
+  for (*ret_count = 0; *ret_count < map->count; ++*ret_count)
+    keys[*ret_count] = xstrdup(map->list[*ret_count].key);
+  api_smap_clear(map, NULL);
+  return keys;
+}
+
+/* False: the routes are not the same paths on each domain, and r stays. */
+static bool replace_domains(Node__Route *r, const struct api_smap_entry *routes, size_t count) {
+  struct api_smap domains = {0}, paths = {0};
+  for (size_t i = 0; i < count; i++) {
+    char *domain = xstrndup(routes[i].key, strcspn(routes[i].key, "/"));
+    api_smap_slot(&domains, domain);
+    api_smap_slot(&paths, routes[i].key + strlen(domain));
+    free(domain);
+  }
+  bool is_product = domains.count * paths.count == count;
+  if (is_product) {
+    free_strings(r->domains, r->n_domains);
+    free_strings(r->paths, r->n_paths);
+    r->domains = take_keys(&domains, &r->n_domains);
+    r->paths = take_keys(&paths, &r->n_paths);
+  }
+  api_smap_clear(&domains, NULL);
+  api_smap_clear(&paths, NULL);
+  return is_product;
+}
+
+/* Proxies of earlier releases know no `claims`, so these are used only where the domains have different paths. */
+static void follow_handovers(const struct api_cache *cache, const Model__Service *service, Node__Route *r) {
+  struct api_smap routes = {0};
+  service_add_routes(cache, service, &routes);
+  if (!replace_domains(r, routes.list, routes.count)) {
+    if (!r->n_domains)
+      replace_domains(r, routes.list, 1);
+    r->claims = take_keys(&routes, &r->n_claims);
+  }
+  api_smap_clear(&routes, NULL);
+}
+
 /* NULL: the service has no route. before: the one that it had, or NULL. */
 static Node__Route *derive(struct route_table *t, const struct api_cache *cache, const char *project, const char *name, const Node__Route *before) {
   const Model__Service *service = api_cache_service(cache, project, name, NULL);
@@ -274,7 +284,8 @@ static Node__Route *derive(struct route_table *t, const struct api_cache *cache,
   uint32_t network = spec ? network_index(t, cache, spec) : 0;
   bool serves_http = spec && spec->n_domains && spec->port;
   uint32_t node_port = spec && spec->port ? PB_GET(spec, node_port, 0) : 0;
-  if (!spec || (!serves_http && !node_port && !spec->n_node_ports && !network && !is_asked(t, cache, project, name)))
+  bool changes_hands = spec && service_in_handover(cache, service);
+  if (!spec || (!serves_http && !changes_hands && !node_port && !spec->n_node_ports && !network && !is_asked(t, cache, project, name)))
     return NULL;
   char *default_paths[] = {PB_BORROW("/*")};
   Node__Route *r = pb_new(&node__route__descriptor);
@@ -300,6 +311,10 @@ static Node__Route *derive(struct route_table *t, const struct api_cache *cache,
   r->paths = copy_texts(spec->n_routes ? spec->routes : default_paths, paths);
   for (; r->n_paths < paths; r->n_paths++)
     spec_unescape_text(r->paths[r->n_paths]);
+  if (changes_hands) {
+    follow_handovers(cache, service, r);
+    serves_http = r->n_domains != 0;
+  }
   PB_SET(r, strip_prefix, spec->strip_prefix);
   r->rules = spec->proxy ? (Model__ProxyRules *)(void *)pb_clone(&spec->proxy->base) : NULL;
   if (r->rules)

@@ -26,6 +26,12 @@ bool git_state_has(const Model__GitState *state, const char *project, const char
   return state && names_contain(state->services, state->n_services, id);
 }
 
+bool git_state_removes(const Model__GitState *state, const char *project, const char *name) {
+  char id[GIT_STATE_ID_MAX];
+  snprintf(id, sizeof id, "%s/%s", project, name);
+  return git_state_has(state, project, name) && !names_contain(state->unchanged, state->n_unchanged, id);
+}
+
 json_t *git_deploy_names(const json_t *deploy) {
   static const char *const lists[] = {"services", "jobs"};
   json_t *names = json_array(), *one;

@@ -17,6 +17,8 @@ const Model__GitRepo *git_repo(const struct api_cache *cache);
 const Model__GitState *git_state(const struct api_cache *cache, uint64_t *mod);
 /* Whether a push deployed this service or job. state may be NULL. */
 bool git_state_has(const Model__GitState *state, const char *project, const char *name);
+/* Whether a deploy of the repository that lacks it removes it: a push leaves out what it does not change. */
+bool git_state_removes(const Model__GitState *state, const char *project, const char *name);
 
 /* The services and jobs of a deploy's body, as a new list of "PROJECT/NAME". NULL: no memory. */
 json_t *git_deploy_names(const json_t *deploy);

@@ -70,7 +70,7 @@ static int redeploy(struct api_write *w, const Model__Webhook *hook, struct stor
   }
   Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
   PB_SET(s, updated_ms, api_now_ms(w->api));
-  int rc = api_redeploy(&w->api->writer, w->request->who.name, s, txn, err);
+  int rc = api_redeploy(&w->api->writer, w->request->who.name, s, txn, NULL, err);
   if (rc == 0) {
     api_put_service(txn, mod, s);
     snprintf(done, 300, "%s/%s: revision %" PRIu64 " pulls the image again", s->project, s->name, s->revision);

@@ -293,10 +293,7 @@ void api_commit(struct api *api, struct storec_txn *txn, storec_txn_fn *done, vo
 }
 
 void api_serialize_spec_change(struct api *api, struct storec_txn *txn) {
-  const struct api_object *last = api_cache_object(&api->cache, API_WANTED, KEY_WANTED);
-  Model__Wanted wanted = MODEL__WANTED__INIT;
-  PB_SET(&wanted, changed_ms, api_now_ms(api));
-  api_put_at(txn, KEY_WANTED, last ? last->mod : 0, &wanted.base);
+  writer_serialize_spec_change(&api->writer, txn);
 }
 
 static void try_write(void *arg);

@@ -36,7 +36,14 @@ static const struct { const char *name, *json; } schemas[] = {
         F("revision", INT) "," F("replicas", INT) "," F("stop_first", BOOL) "," F("release", BOOL) "," F("diff", STR)))) ","
       F("steps", "{\"type\":[\"array\",\"null\"],\"items\":" OBJECT(F("action", "{\"type\":\"string\",\"enum\":[\"create\",\"stop\",\"move\",\"wait\",\"blocked\",\"more\"]}") ","
         F("instance", STR) "," F("node", STR) "," F("from", STR) "," F("reason", STR) "," F("revision", INT) "," F("verdicts", LIST(REF("Verdict")))) "}") ","
-      F("steps_missing", STR))},
+      F("steps_missing", STR) "," F("deploy", STR))},
+  {"DeployRecord", OBJECT(F("id", STR) "," F("kind", STR) "," F("by", STR) "," F("commit", STR) "," F("subject", STR) "," F("atomic", BOOL) "," F("cluster_changed", BOOL) ","
+      F("state", "{\"type\":\"string\",\"enum\":[\"running\",\"returning\",\"ended\"]}") "," F("result", REF("DeployResult")) "," F("reason", STR) "," F("started", TIME) "," F("ended", TIME) ","
+      F("services", LIST(OBJECT(F("service", STR) "," F("job", BOOL) "," F("action", STR) "," F("revision", INT) "," F("changes", STR) "," F("result", REF("DeployResult")) ","
+        F("state", STR) "," F("reason", STR) "," F("returned", BOOL) "," F("notes", LIST(STR)) "," F("requests", INT) "," F("failed_requests", INT)))) ","
+      F("requests", INT) "," F("failed_requests", INT))},
+  {"DeployResult", "{\"type\":[\"string\",\"null\"],\"enum\":[\"succeeded\",\"failed\",\"blocked\",\"superseded\",\"returned\",null]}"},
+  {"DeployRecords", OBJECT(F("deploys", LIST(REF("DeployRecord"))) "," F("kept_per_project", INT) "," F("kept_days", INT))},
   {"Steps", OBJECT(F("steps", "{\"type\":[\"array\",\"null\"]}") "," F("steps_missing", STR))},
   {"Verdict", OBJECT(F("node", STR) "," F("chosen", BOOL) "," F("fits", BOOL) "," F("reason", STR))},
   {"Service", OBJECT(F("project", STR) "," F("name", STR) ","
@@ -75,7 +82,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"Doctor", OBJECT(F("master", STR) "," F("findings", LIST(REF("Finding"))) "," F("nodes", LIST(OBJECT(F("node", STR) "," F("findings", LIST(REF("Finding")))))) ","
       F("well", INT) "," F("warnings", INT) "," F("wrong", INT))},
   {"Scale", "{\"type\":\"object\",\"required\":[\"replicas\"],\"additionalProperties\":false,\"properties\":{\"replicas\":{\"type\":\"integer\",\"minimum\":0,\"maximum\":10000}}}"},
-  {"Done", OBJECT(F("service", STR) "," F("changed", BOOL) "," F("revision", INT) "," F("replicas", INT) "," F("note", STR))},
+  {"Done", OBJECT(F("service", STR) "," F("changed", BOOL) "," F("revision", INT) "," F("replicas", INT) "," F("note", STR) "," F("deploy", STR))},
   {"Stopped", OBJECT(F("stopped", LIST(STR)) "," F("removed", LIST(STR)))},
   {"Event", OBJECT(F("revision", INT) "," F("time", TIME) "," F("kind", STR) "," F("project", STR) "," F("service", STR) "," F("instance", STR) ","
       F("node", STR) "," F("message", STR) "," F("severity", STR) "," F("actor", STR))},

@@ -40,6 +40,8 @@
   X(API_SECRETS, KEY_SECRETS, model__secret__descriptor, API_KEEP_MESSAGE)                                                                           \
   X(API_CERTIFICATES, KEY_CERTIFICATES, model__certificate__descriptor, API_KEEP_MESSAGE)                                                            \
   X(API_WEBHOOKS, KEY_WEBHOOKS, model__webhook__descriptor, API_KEEP_MESSAGE)                                                                        \
+  X(API_DEPLOYS, KEY_DEPLOYS, model__deploy__descriptor, API_KEEP_MESSAGE)                                                                           \
+  X(API_HANDOVERS, KEY_HANDOVERS, model__handovers__descriptor, API_KEEP_MESSAGE)                                                                    \
   X(API_REMOVED, KEY_REMOVED, model__removed__descriptor, API_KEEP_MESSAGE)                                                                          \
   X(API_ALERTS, KEY_ALERTS, model__alert__descriptor, API_KEEP_MESSAGE)                                                                              \
   X(API_NOTICES, KEY_NOTICES, model__notice_queue__descriptor, API_KEEP_MESSAGE)                                                                     \

@@ -52,3 +52,10 @@ void api_ignore_commit(void *arg, bool succeeded, uint64_t revision, const struc
   if (err || !succeeded)
     log_warn("an event was not stored", "error", err ? err->msg : "a conflict");
 }
+
+void writer_serialize_spec_change(const struct record_writer *writer, struct storec_txn *txn) {
+  const struct api_object *last = api_cache_object(writer->cache, API_WANTED, KEY_WANTED);
+  Model__Wanted wanted = MODEL__WANTED__INIT;
+  PB_SET(&wanted, changed_ms, writer_now_ms(writer));
+  api_put_at(txn, KEY_WANTED, last ? last->mod : 0, &wanted.base);
+}

@@ -26,6 +26,9 @@ void writer_service_event(struct record_writer *writer, struct storec_txn *txn, 
 void writer_service_event_v(struct record_writer *writer, struct storec_txn *txn, const char *actor, const char *kind, const char *project,
                             const char *service, const char *fmt, va_list args) __attribute__((format(printf, 7, 0)));
 
+/* Makes txn conflict with every other change of specs that is planned on the same state. */
+void writer_serialize_spec_change(const struct record_writer *writer, struct storec_txn *txn);
+
 /* The `done` of a transaction that only tells of something: without it the event is missing. */
 void api_ignore_commit(void *arg, bool succeeded, uint64_t revision, const struct err *err);
 

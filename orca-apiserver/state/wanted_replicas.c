@@ -83,3 +83,8 @@ void set_replicas(const struct api_cache *cache, const Model__ServiceSpec *spec,
   pb_free(service->scale);
   service->scale = spec->scale ? (Model__ScaleRules *)(void *)pb_clone(&spec->scale->base) : NULL;
 }
+
+void wake_for_rollout(Model__Service *service) {
+  if (!service->replicas && service_replicas_mode(service) == MODEL__REPLICAS_MODE__REPLICAS_AUTO)
+    PB_SET(service, replicas, 1);
+}

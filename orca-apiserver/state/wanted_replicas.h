@@ -24,5 +24,7 @@ void set_replicas(const struct api_cache *cache, const Model__ServiceSpec *spec,
 
 bool node_has_labels(const Model__Node *node, Model__Pair *const *labels, size_t count);
 bool node_takes_project(const Model__Node *node, const char *project);
+/* A rollout without instances would complete unseen, so a sleeping service gets one. */
+void wake_for_rollout(Model__Service *service);
 
 #endif

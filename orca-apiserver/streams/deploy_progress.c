@@ -10,12 +10,13 @@
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/state/failed_output.h"
 #include "orca-apiserver/state/job_runs.h"
-#include "orca-apiserver/state/volumes/volume_lookup.h"
+#include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/views/addresses.h"
+#include "orca-apiserver/views/deploy_result.h"
+#include "orca-apiserver/views/deploy_view.h"
 #include "orca-apiserver/views/explain_view.h"
 #include "orca-apiserver/views/status_view.h"
 
-#define DEFAULT_TIMEOUT_MS 300000u
 #define GRACE_MS 60000
 #define ROUTED (2 * NS_PER_SEC)
 #define OUTPUT_WAIT (12 * NS_PER_SEC) /* more than the usual stop_grace */
@@ -26,22 +27,30 @@ struct followed {
   char phase[128], error[160];
   uint32_t ready, replicas, old_ready;
   uint64_t release; /* run of its release command; 0: none */
-  bool held;        /* it waits for a missing secret or a lost volume, has failed, or depends on a service that is held */
+  /* Of its failed revision. They are copied since the return of an atomic deploy takes the failure out of the cache. */
+  ProtobufCBinaryData output;
+  bool release_failed;
 };
 struct follow {
   struct api *api;
-  struct buf plan;
-  bool plan_sent;
+  struct api_principal who;
+  struct buf plan; /* empty once it is sent */
+  char id[DEPLOY_ID_MAX];
+  Model__Deploy *own; /* in place of a stored record */
+  struct deploy_watch watch;
   struct followed *list;
-  size_t count;
-  int64_t until;     /* of the loop's clock, as the next */
-  int64_t routed_by; /* deadline for the proxies; 0: not set */
-  int64_t output_by; /* deadline for the last output of failed instances */
+  size_t count, size;
+  int64_t progress_at; /* of the loop's clock, as the next */
+  int64_t routed_by;   /* deadline for the proxies; 0: not set */
+  int64_t output_by;   /* deadline for the last output of failed instances */
 };
 
 static void follow_free(void *arg) {
   struct follow *f = arg;
+  for (size_t i = 0; i < f->count; i++)
+    free(f->list[i].output.data);
   buf_free(&f->plan);
+  pb_free(f->own);
   free(f->list);
   free(f);
 }
@@ -84,91 +93,63 @@ static void write_progress(struct followed *one, const struct api_view *v, struc
   api_event_end(&json);
 }
 
-static bool service_settled(struct follow *f, struct followed *one, struct api_view *v, bool *ok) {
-  const Model__Service *s = api_cache_service(&f->api->cache, one->project, one->name, NULL);
-  if (!s) { /* removed during the deploy */
-    *ok = false;
-    return true;
-  }
-  api_view(&f->api->cache, &f->api->stats, s, v);
-  return api_view_settled(v, ok);
+static void keep_failure(const struct api_cache *cache, struct followed *one) {
+  const ProtobufCBinaryData output = api_failed_output(cache, one->project, one->name);
+  one->release_failed |= api_failed_release(cache, one->project, one->name) != NULL;
+  if (!output.len)
+    return;
+  free(one->output.data);
+  one->output = (ProtobufCBinaryData){.len = output.len, .data = xmemdup(output.data, output.len)};
 }
 
-static bool depends_on_held(const struct follow *f, const struct followed *one, const Model__ServiceSpec *spec) {
-  for (size_t k = 0; spec && k < spec->n_depends_on; k++)
-    for (size_t i = 0; i < f->count; i++) {
-      char id[130];
-      snprintf(id, sizeof id, "%s/%s", f->list[i].project, f->list[i].name);
-      const char *on = spec->depends_on[k];
-      if (f->list[i].held &&
-          (strchr(on, '/') ? strcmp(on, id) == 0 : strcmp(f->list[i].project, one->project) == 0 && strcmp(on, f->list[i].name) == 0))
-        return true;
-    }
-  return false;
+/* entry: NULL for a service that the deploy has not waited for. */
+static void write_service(const struct follow *f, const struct followed *one, const Model__DeployedService *entry, struct api_json *json) {
+  const Model__Service *service = api_cache_service(&f->api->cache, one->project, one->name, NULL);
+  struct api_view v = {.status = "removed", .last_error = ""};
+  bool ok = !entry || (entry->has_result && entry->result == MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED);
+  bool has_failed = entry && entry->result == MODEL__DEPLOY_RESULT__DEPLOY_FAILED;
+  if (service)
+    api_view(&f->api->cache, &f->api->stats, service, &v);
+  api_json_object(json, NULL);
+  api_json_id(json, "service", one->project, one->name);
+  api_json_str(json, "state", !entry ? v.status : entry->has_result ? PB_STR(entry->status) : "timeout");
+  api_json_str(json, "reason", entry && entry->has_result ? PB_STR(entry->reason) : v.last_error);
+  api_json_bool(json, "ok", ok);
+  api_json_bool(json, "returned", entry && entry->returned);
+  api_addresses_json(&f->api->cache, ok && v.ready ? v.spec : NULL, f->api->config, json);
+  api_json_bool(json, "release_failed", has_failed && one->release_failed);
+  api_lines_json(json, "output", has_failed ? &one->output : &(ProtobufCBinaryData){0});
+  api_json_object_end(json);
 }
 
-static bool has_lost_volume(const struct api_cache *cache, const Model__ServiceSpec *spec) {
-  struct volume_use use;
-  for (size_t at = 0; spec && spec_next_volume(spec, &at, &use);) {
-    const Model__VolumeRecord *record = volume_get(cache, spec->project, use.name, "", NULL);
-    if (record && record->state == MODEL__VOLUME_STATE__VOLUME_LOST)
-      return true;
-  }
-  return false;
-}
-
-/* Whether all unfinished services wait for what does not come by itself: a missing secret, a lost volume, or a service that has failed. */
-static bool all_waiting(struct follow *f) {
-  size_t left = 0;
-  for (size_t i = 0; i < f->count; i++)
-    f->list[i].held = false;
-  for (bool more = true; more;) {
-    more = false;
-    left = 0;
-    for (size_t i = 0; i < f->count; i++) {
-      struct followed *one = &f->list[i];
-      struct api_view v = {0};
-      bool ok, settled = service_settled(f, one, &v, &ok);
-      if (one->held)
-        continue;
-      if (settled) {
-        one->held = !ok && !v.ready;
-        more |= one->held;
-        continue;
-      }
-      one->held = v.waits_for_secret || v.build_failed ||
-                  (strcmp(v.status, "pending") == 0 && (depends_on_held(f, one, v.spec) || has_lost_volume(&f->api->cache, v.spec)));
-      more |= one->held;
-      left += !one->held;
+static void write_notes(const struct follow *f, const Model__Deploy *deploy, struct api_json *json) {
+  api_json_array(json, "notes");
+  for (size_t i = 0; i < deploy->n_services; i++) {
+    const Model__DeployedService *entry = deploy->services[i];
+    for (size_t k = 0; k < entry->n_notes && api_auth_sees(&f->api->cache, &f->who, PB_STR(entry->project)); k++) {
+      char *note = xasprintf("%s/%s: %s", PB_STR(entry->project), PB_STR(entry->name), entry->notes[k]);
+      api_json_str(json, NULL, note);
+      free(note);
     }
   }
-  return !left;
+  if (deploy->returning && deploy->cluster_changed && !api_auth_is_limited(&f->api->cache, &f->who))
+    api_json_str(json, NULL, "cluster.toml: its changes stay");
+  api_json_array_end(json);
 }
 
-static void write_done(struct follow *f, bool timed_out, struct buf *out) {
-  bool all = true;
-  for (size_t i = 0; i < f->count; i++) {
-    struct api_view v;
-    bool ok;
-    all = service_settled(f, &f->list[i], &v, &ok) && ok && all;
-  }
+static void write_done(const struct follow *f, const Model__Deploy *deploy, struct buf *out) {
+  Model__DeployResult result = deploy_result(&f->api->cache, &f->who, deploy);
   struct api_json json = api_event_begin(out, "done");
-  api_json_bool(&json, "ok", all);
+  api_json_bool(&json, "ok", !deploy_is_open(deploy) && result == MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED);
   api_json_array(&json, "services");
   for (size_t i = 0; i < f->count; i++) {
-    struct api_view v = {.status = "removed", .last_error = "it was removed during the deploy"};
-    bool ok, settled = service_settled(f, &f->list[i], &v, &ok);
-    api_json_object(&json, NULL);
-    api_json_id(&json, "service", f->list[i].project, f->list[i].name);
-    api_json_str(&json, "state", settled || !timed_out ? v.status : "timeout");
-    api_json_str(&json, "reason", v.last_error);
-    api_addresses_json(&f->api->cache, settled && ok && v.ready ? v.spec : NULL, f->api->config, &json);
-    api_json_bool(&json, "release_failed", api_failed_release(&f->api->cache, f->list[i].project, f->list[i].name) != NULL);
-    const ProtobufCBinaryData output = api_failed_output(&f->api->cache, f->list[i].project, f->list[i].name);
-    api_lines_json(&json, "output", &output);
-    api_json_object_end(&json);
+    const Model__DeployedService *entry = deploy_find_service(deploy, f->list[i].project, f->list[i].name);
+    write_service(f, &f->list[i], entry && (entry->has_result || deploy_is_open(deploy)) ? entry : NULL, &json);
   }
   api_json_array_end(&json);
+  api_json_str(&json, "result", deploy_is_open(deploy) ? NULL : deploy_result_text(result));
+  api_json_bool(&json, "returned", deploy->returning);
+  write_notes(f, deploy, &json);
   api_event_end(&json);
 }
 
@@ -198,51 +179,108 @@ static bool has_output(struct follow *f) {
   return !due || loop_now(api->loop) >= f->output_by;
 }
 
+/* Does for a deploy without a record what the controller does for the others. */
+static void advance_own(struct follow *f) {
+  Model__Deploy *next = api_copy_or_new(f->own, &model__deploy__descriptor);
+  enum deploy_step step = deploy_advance(&f->api->cache, &f->api->stats, next, &f->watch, loop_now(f->api->loop) / NS_PER_MS);
+  if (step == DEPLOY_ENDS)
+    PB_SET(next, ended_ms, api_now_ms(f->api));
+  pb_free(step == DEPLOY_WAITS ? next : f->own);
+  if (step != DEPLOY_WAITS)
+    f->own = next;
+}
+
+/* An open record ends by itself, unless its result can't be stored, or does not reach this master. */
+static bool may_still_end(struct follow *f, const Model__Deploy *deploy, int64_t now) {
+  if (f->own || f->progress_at == now || (now - f->progress_at) / NS_PER_MS < deploy_patience_ms(&f->api->cache, deploy) + GRACE_MS)
+    return true;
+  Model__Deploy *copy = api_copy_or_new(deploy, &model__deploy__descriptor);
+  bool is_busy = deploy_advance(&f->api->cache, &f->api->stats, copy, &f->watch, now / NS_PER_MS) == DEPLOY_WAITS; /* as with a long build */
+  pb_free(copy);
+  f->progress_at = is_busy ? now : f->progress_at;
+  return is_busy;
+}
+
 static enum api_piece fill(void *arg, struct buf *out) {
+  static const Model__Deploy missing = MODEL__DEPLOY__INIT;
   struct follow *f = arg;
-  if (!f->plan_sent) {
-    f->plan_sent = true;
+  const struct api_cache *cache = &f->api->cache;
+  int64_t now = loop_now(f->api->loop);
+  size_t len = out->len;
+  if (f->plan.len) {
     struct api_json json = api_event_begin(out, "plan");
     buf_add(out, f->plan.data, f->plan.len);
     api_event_end(&json);
     buf_free(&f->plan);
   }
-  bool settled = true;
   for (size_t i = 0; i < f->count; i++) {
-    struct api_view v = {0};
-    bool ok;
-    if (!api_cache_service(&f->api->cache, f->list[i].project, f->list[i].name, NULL))
+    const Model__Service *service = api_cache_service(cache, f->list[i].project, f->list[i].name, NULL);
+    struct api_view v;
+    if (!service)
       continue;
-    settled = service_settled(f, &f->list[i], &v, &ok) && settled;
+    api_view(cache, &f->api->stats, service, &v);
     write_progress(&f->list[i], &v, out);
+    keep_failure(cache, &f->list[i]);
   }
-  bool timed_out = !settled && loop_now(f->api->loop) > f->until;
-  if (!settled && !timed_out && !all_waiting(f))
+  if (f->own && deploy_is_open(f->own))
+    advance_own(f);
+  const Model__Deploy *deploy = f->own ? f->own : api_record(cache, API_DEPLOYS, f->id, NULL);
+  deploy = deploy ? deploy : &missing;
+  if (out->len != len)
+    f->progress_at = now;
+  if (deploy_is_open(deploy) ? may_still_end(f, deploy, now) : !is_routed(f) || !has_output(f))
     return out->len ? API_PIECE_SOME : API_PIECE_NONE;
-  if (settled && (!is_routed(f) || !has_output(f)))
-    return out->len ? API_PIECE_SOME : API_PIECE_NONE;
-  write_done(f, timed_out, out);
+  write_done(f, deploy, out);
   return API_PIECE_LAST;
 }
 
 static const struct api_stream_ops follow_ops = {.fill = fill, .free = follow_free};
 
-void deploy_progress_reply(struct api_request *r, const struct spec_set *set, struct buf plan) {
-  struct follow *f = xcalloc(1, sizeof *f);
-  struct followed *list = xcalloc(set->service_count + 1, sizeof *list);
-  *f = (struct follow){.api = r->api, .plan = plan, .list = list};
-  uint64_t longest = DEFAULT_TIMEOUT_MS;
-  for (size_t i = 0; i < set->service_count; i++) {
-    const Model__ServiceSpec *spec = set->services[i];
-    if (spec->job) /* jobs may run for days; `job run` waits for one */
-      continue;
-    struct followed *one = &f->list[f->count++];
-    snprintf(one->project, sizeof one->project, "%s", spec->project);
-    snprintf(one->name, sizeof one->name, "%s", spec->name);
-    if (spec->deploy && PB_GET(spec->deploy, timeout_ms, 0) > longest)
-      longest = spec->deploy->timeout_ms;
-  }
-  /* A limit for the case that no scheduler ends the rollout: twice the timeout, for deploy and rollback. */
-  f->until = loop_now(r->api->loop) + ((int64_t)(longest * 2) + GRACE_MS) * NS_PER_MS;
+static struct follow *follow_new(struct api_request *r, const char *id) {
+  struct follow *f = xmalloc(sizeof *f);
+  *f = (struct follow){.api = r->api, .who = r->who, .progress_at = loop_now(r->api->loop)};
+  api_text_copy(f->id, sizeof f->id, id);
+  return f;
+}
+
+/* known: PROJECT/NAME of those that are followed. */
+static void follow_service(struct follow *f, struct api_smap *known, const char *project, const char *name) {
+  char id[SERVICE_ID_MAX];
+  if (api_smap_has(known, service_id(id, project, name)) || !api_auth_sees(&f->api->cache, &f->who, project))
+    return;
+  api_smap_slot(known, id);
+  struct followed *one = &ARRAY_PUSH(f->list, f->count, f->size);
+  *one = (struct followed){0};
+  snprintf(one->project, sizeof one->project, "%.63s", project);
+  snprintf(one->name, sizeof one->name, "%.63s", name);
+}
+
+/* Jobs may run for days; `job run` waits for one. set and deploy may be NULL. */
+static void reply(struct api_request *r, struct follow *f, const struct spec_set *set, const Model__Deploy *deploy) {
+  struct api_smap known = {0};
+  for (size_t i = 0; set && i < set->service_count; i++)
+    if (!set->services[i]->job)
+      follow_service(f, &known, set->services[i]->project, set->services[i]->name);
+  for (size_t i = 0; deploy && i < deploy->n_services; i++)
+    if (!deploy->services[i]->job && !deploy_removes(deploy->services[i]))
+      follow_service(f, &known, PB_STR(deploy->services[i]->project), PB_STR(deploy->services[i]->name));
+  api_smap_clear(&known, NULL);
   api_reply_stream(r, &follow_ops, f);
+}
+
+void deploy_progress_reply(struct api_request *r, const struct spec_set *set, const char *id, struct buf plan) {
+  const struct api_cache *cache = &r->api->cache;
+  struct follow *f = follow_new(r, id);
+  f->plan = plan;
+  f->own = *id ? NULL : pb_new(&model__deploy__descriptor);
+  for (size_t i = 0; f->own && i < set->service_count; i++) {
+    const Model__Service *service = api_cache_service(cache, set->services[i]->project, set->services[i]->name, NULL);
+    if (service && !deploy_service_is_settled(cache, &r->api->stats, service))
+      deploy_add_service(f->own, cache, "none", service, NULL);
+  }
+  reply(r, f, set, api_record(cache, API_DEPLOYS, id, NULL));
+}
+
+void deploy_progress_resume(struct api_request *r, const Model__Deploy *deploy) {
+  reply(r, follow_new(r, PB_STR(deploy->id)), NULL, deploy);
 }

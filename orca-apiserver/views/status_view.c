@@ -73,6 +73,11 @@ static bool rollout_is_current(const Model__Rollout *rollout, const Model__Servi
   return rollout && rollout->revision == service->revision && rollout->generation == service->generation;
 }
 
+static bool has_given_up(const Model__Rollout *rollout) {
+  return rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_FAILED || rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK ||
+         rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK;
+}
+
 /* The problem of an instance; "": none. */
 static const char *instance_problem(const Model__Instance *instance, const Model__InstanceStatus *status) {
   if (!*PB_STR(instance->node))
@@ -109,17 +114,13 @@ static bool is_first_start(const Model__InstanceStatus *status) {
 
 static const char *status_word(const struct api_view *v, bool pending, bool crashing, bool coming) {
   const Model__Service *service = v->service;
+  bool current = rollout_is_current(v->rollout, service);
+  if (current && !service->stopped && has_given_up(v->rollout))
+    return api_rollout_state_text(v->rollout->state);
   if (!service->stopped && service->replicas == 0 && service_replicas_mode(service) == MODEL__REPLICAS_MODE__REPLICAS_AUTO && !v->existing)
     return "asleep";
   if (service->stopped || service->replicas == 0)
     return v->existing ? "stopping" : service->stopped && service->paused ? "paused" : "stopped";
-  bool current = rollout_is_current(v->rollout, service);
-  if (current && v->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK)
-    return "rolling_back";
-  if (current && v->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK)
-    return "rolled_back";
-  if (current && v->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_FAILED)
-    return "failed";
   bool enough = v->ready >= service->replicas;
   if (v->waits_for_secret || (pending && !enough))
     return "pending";
@@ -253,10 +254,9 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
     error = v->lost;
   if (v->waits_for_secret)
     error = missing;
-  bool gave_up =
-      current && (v->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_FAILED || v->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK ||
-                  v->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK);
-  v->last_error = gave_up && *PB_STR(v->rollout->reason) ? v->rollout->reason : error;
+  if (!*error && service->leaving)
+    error = "removed by a deploy: it runs until that no longer needs it";
+  v->last_error = current && has_given_up(v->rollout) && *PB_STR(v->rollout->reason) ? v->rollout->reason : error;
   if (v->spec && v->replicas && spec_awaits_build(v->spec)) {
     const Model__Build *build = api_build_get(cache, project, name, 0, NULL);
     v->build_failed = build ? build->state == MODEL__BUILD_STATE__BUILD_FAILED : !*PB_STR(v->spec->build->repo);
@@ -267,7 +267,8 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
 
 bool api_view_settled(const struct api_view *v, bool *ok) {
   *ok = true;
-  if (v->replicas == 0)
+  bool has_failed = rollout_is_current(v->rollout, v->service) && has_given_up(v->rollout);
+  if (v->service->stopped || (v->replicas == 0 && !has_failed && !(v->spec && v->spec->release))) /* nothing has to start */
     return v->existing == 0;
   if (!rollout_is_current(v->rollout, v->service))
     return false;

@@ -16,9 +16,12 @@
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/git_task.h"
+#include "orca-apiserver/git/push_changes.h"
 #include "orca-apiserver/git/registry_login.h"
 #include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/rest/own_request.h"
+#include "orca-apiserver/state/failed_output.h"
+#include "orca-apiserver/state/route_claims.h"
 
 #define SOON (50 * NS_PER_MS)
 #define STORE_AGAIN NS_PER_SEC
@@ -36,6 +39,7 @@ struct infra_sync {
   infra_drift_fn *drift; /* waits for an answer; NULL: the current fetch is for a deploy */
   void *drift_arg;
   json_t *body, *names; /* of the deploy that is being started */
+  json_t *hashes;       /* of its commit's parts: push_changes.h */
   json_t *encrypted;    /* its secrets.enc.toml that are still to be set: PROJECT → text */
   json_t *untried;      /* those of them that are still to be tried */
   bool checked;         /* a dry run has shown that the deploy is accepted */
@@ -44,6 +48,12 @@ struct infra_sync {
   char *hosts;          /* the git host's SSH keys, of the last fetch */
   uint8_t settings[32]; /* hash of [git] when it was used last */
   bool asked;           /* by a push or a user: else only one master looks at the branch */
+  bool whole_asked;     /* by `git deploy`: the next deploy also takes back what was changed by hand */
+  bool whole;           /* the current one does */
+  bool only_hashes;     /* the current fetch is for the hashes of the deployed commit, which an earlier release has not stored */
+  bool atomic;          /* the current deploy returns when it fails */
+  bool repeated;        /* it had been interrupted */
+  bool stays;           /* its changes are in the cluster */
   bool busy, again, full, forget_host;
 };
 
@@ -84,6 +94,14 @@ static Model__GitState *edit(struct infra_sync *s) {
   return state;
 }
 
+static void set_names(char ***list, size_t *count, const json_t *names) {
+  free_strings(*list, *count);
+  *count = json_array_size(names);
+  *list = xcalloc(*count + 1, sizeof **list);
+  for (size_t i = 0; i < *count; i++)
+    (*list)[i] = xstrdup(json_string_value(json_array_get(names, i)));
+}
+
 /* The same with how the current commit stands. services: NULL keeps the list. */
 static Model__GitState *edit_commit(struct infra_sync *s, const char *result, const json_t *services) {
   Model__GitState *state = edit(s);
@@ -91,14 +109,9 @@ static Model__GitState *edit_commit(struct infra_sync *s, const char *result, co
   api_set_text(&state->subject, s->subject);
   api_set_text(&state->result, result);
   PB_SET(state, ms, controller_now_ms(s->ctx));
-  if (!services)
-    return state;
-  for (size_t i = 0; i < state->n_services; i++)
-    free(state->services[i]);
-  state->n_services = json_array_size(services);
-  state->services = xreallocarray(state->services, state->n_services, sizeof *state->services);
-  for (size_t i = 0; i < state->n_services; i++)
-    state->services[i] = xstrdup(json_string_value(json_array_get(services, i)));
+  set_names(&state->unchanged, &state->n_unchanged, NULL);
+  if (services)
+    set_names(&state->services, &state->n_services, services);
   return state;
 }
 
@@ -137,6 +150,9 @@ static void store_result(struct infra_sync *s, const char *result, const json_t 
   Model__GitState *state = edit_commit(s, result, services);
   snprintf(kind, sizeof kind, "git.%s", result);
   snprintf(message, sizeof message, "commit %.*s (%.100s)%s%s", SHORT, s->commit, s->subject, *text ? ": " : "", text);
+  if (s->stays)
+    push_remember(state, s->hashes);
+  s->stays = false;
   api_set_text(&state->message, text);
   api_set_text(&state->fetch_error, "");
   json_decref(s->body);
@@ -164,25 +180,46 @@ static void explain_failure(int status, const json_t *answer, char out[400]) {
   if (status >= 400)
     own_request_refusal(answer, out);
   json_array_foreach(json_object_get(answer, "services"), i, one) {
-    const char *state = json_text(one, "state");
-    if (strcmp(state, "running") == 0 || strcmp(state, "stopped") == 0)
+    const char *state = json_text(one, "state"), *note = json_as_text(json_array_get(json_object_get(answer, "notes"), 0));
+    if (json_flag(one, "ok") || strcmp(state, "returned") == 0 || strcmp(state, "not_returned") == 0)
       continue;
-    snprintf(out, 400, "%.130s is %.20s%s%.220s", json_text(one, "service"), state, *json_text(one, "reason") ? ": " : "", json_text(one, "reason"));
+    char *text =
+        xasprintf("%s is %s%s%.220s%s%s%s", json_text(one, "service"), state, *json_text(one, "reason") ? ": " : "", json_text(one, "reason"),
+                  json_flag(answer, "returned") ? "; the push is atomic, and was returned" : "", *note ? "; " : "", note);
+    api_text_copy(out, 400, text);
+    free(text);
     return;
   }
+}
+
+/* A commit does not count as deployed while a service that it leaves alone has failed with the revision of an earlier one. */
+static bool has_earlier_failure(const struct api_cache *cache, char out[400]) {
+  const Model__GitState *state = git_state(cache, NULL);
+  for (size_t i = 0; state && i < state->n_unchanged; i++) {
+    const Model__Service *service = service_by_id(cache, state->unchanged[i]);
+    const Model__Revision *wanted = service ? api_cache_revision(cache, service->project, service->name, service->revision) : NULL;
+    if (!wanted || service->stopped || strcmp(PB_STR(wanted->created_by), GIT_ACTOR) != 0 ||
+        !api_revision_failed(cache, service->project, service->name, service->revision))
+      continue;
+    snprintf(out, 400, "%.130s has failed with an earlier commit, and this one does not change it: `orcactl git deploy` tries again",
+             state->unchanged[i]);
+    return true;
+  }
+  return false;
 }
 
 static void on_deployed(void *arg, int status, const json_t *answer) {
   struct infra_sync *s = arg;
   char why[400] = "";
-  bool ok = status < 400 && json_is_true(json_object_get(answer, "ok"));
+  bool ok = status < 400 && json_flag(answer, "ok");
   if (!ok)
     explain_failure(status, answer, why);
-  json_t *names = status < 400 ? json_incref(s->names) : NULL; /* a refused deploy has changed nothing */
+  ok = ok && !has_earlier_failure(s->ctx->cache, why);
+  /* A refused deploy has changed nothing. One that was repeated after an interruption has no record of its own, which would say `returned`. */
+  s->stays = status < 400 && !json_flag(answer, "returned") && !(s->atomic && s->repeated && !json_flag(answer, "ok"));
   own_request_free(s->deploy);
   s->deploy = NULL;
-  store_result(s, ok ? "deployed" : "failed", names, why);
-  json_decref(names);
+  store_result(s, ok ? "deployed" : "failed", s->stays ? s->names : NULL, why);
 }
 
 static void on_secrets(void *arg, int status, const json_t *answer) {
@@ -227,7 +264,7 @@ static void start_deploy(struct infra_sync *s) {
   if (!json_object_size(s->encrypted)) {
     json_t *body = s->body;
     s->body = NULL;
-    rc = call(s, "/api/v1/deploy", body, (const char *const[]){"wait", "prune", "allow_empty", NULL}, on_deployed, &err);
+    rc = call(s, "/api/v1/deploy", body, (const char *const[]){"wait", "prune", "allow_empty", s->atomic ? "atomic" : NULL, NULL}, on_deployed, &err);
   } else if (!s->checked) {
     rc = call(s, "/api/v1/deploy", json_incref(s->body), (const char *const[]){"dry_run", "prune", "allow_empty", NULL}, on_checked, &err);
   } else if (json_object_size(s->untried)) {
@@ -277,6 +314,12 @@ static bool leaves_volume_behind(const struct api_cache *cache, const json_t *bo
   return *text;
 }
 
+/* The commit's own [git] decides, so that it holds for the push that sets it. */
+static bool is_atomic(const struct api_cache *cache, const json_t *body) {
+  const json_t *git = json_object_get(json_object_get(body, "cluster"), "git");
+  return git ? json_flag(git, "atomic") : git_repo(cache)->atomic;
+}
+
 /* Stores which services the deploy concerns before it starts: if it is interrupted, those that leave the repository are still known. */
 static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
   const Model__GitState *old = git_state(s->ctx->cache, NULL);
@@ -295,9 +338,16 @@ static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
     Model__GitState *state = edit_commit(s, "deploying", all);
     api_set_text(&state->node, s->ctx->config->name);
     s->body = json_incref(body);
+    s->repeated = old && strcmp(PB_STR(old->result), "deploying") == 0;
+    s->atomic = is_atomic(s->ctx->cache, body);
     s->names = json_incref(names);
     json_decref(s->encrypted);
     s->encrypted = json_incref(json_object_get(answer, "encrypted"));
+    json_decref(s->hashes);
+    s->hashes = push_hashes(body, s->encrypted);
+    json_t *unchanged = push_leave_out_unchanged(s->whole ? NULL : old, s->hashes, body, s->encrypted);
+    set_names(&state->unchanged, &state->n_unchanged, unchanged);
+    json_decref(unchanged);
     json_decref(s->untried);
     s->untried = json_object_size(s->encrypted) > 1 ? json_copy(s->encrypted) : NULL;
     s->checked = false;
@@ -370,9 +420,18 @@ static void store_fetch(struct infra_sync *s, const char *error) {
   store(s, state, *error ? "git.fetch_failed" : NULL, error);
 }
 
+static void store_hashes(struct infra_sync *s, const json_t *answer) {
+  Model__GitState *state = edit(s);
+  json_t *hashes = push_hashes(json_object_get(answer, "deploy"), json_object_get(answer, "encrypted"));
+  push_remember(state, hashes);
+  json_decref(hashes);
+  store(s, state, NULL, NULL);
+}
+
 static void on_fetched(void *arg, json_t *answer, const struct err *err) {
   struct infra_sync *s = arg;
   const char *error = err ? err->msg : json_text(answer, "error"), *fault = json_string_value(json_array_get(json_object_get(answer, "faults"), 0));
+  const Model__GitState *state = git_state(s->ctx->cache, NULL);
   s->fetch = NULL;
   api_text_copy(s->commit, sizeof s->commit, json_text(answer, "commit"));
   api_text_copy(s->subject, sizeof s->subject, json_text(answer, "subject"));
@@ -388,6 +447,8 @@ static void on_fetched(void *arg, json_t *answer, const struct err *err) {
     store_result(s, "failed", NULL, fault ? fault : error);
   } else if (*error || !json_object_get(answer, "deploy")) {
     store_fetch(s, error);
+  } else if (s->only_hashes && state && strcmp(PB_STR(state->commit), s->commit) == 0) {
+    store_hashes(s, answer);
   } else {
     prepare_deploy(s, answer);
   }
@@ -396,6 +457,8 @@ static void on_fetched(void *arg, json_t *answer, const struct err *err) {
 static json_t *request_of(struct infra_sync *s, const Model__GitRepo *repo, struct err *err) {
   const Model__GitState *state = git_state(s->ctx->cache, NULL);
   bool anew = s->full || s->drift || !state || strcmp(PB_STR(state->result), "deploying") == 0;
+  s->only_hashes = !anew && !state->n_deployed && strcmp(PB_STR(state->result), "deployed") == 0;
+  anew |= s->only_hashes;
   char home[PATH_MAX];
   struct buf key = BUF_INIT(SECRETS_VALUE_MAX);
   json_t *env = json_object(), *signers = json_array(), *registries = registry_login_all(s->ctx->cache, s->ctx->keyring), *request = NULL;
@@ -433,8 +496,10 @@ static void start_fetch(struct infra_sync *s) {
   s->busy = true;
   json_t *request = request_of(s, repo, &err);
   s->fetch = request ? git_task_start(s->ctx->loop, request, on_fetched, s, &err) : NULL;
-  if (!s->drift)
-    s->full = s->forget_host = false;
+  if (!s->drift) {
+    s->whole = s->whole_asked;
+    s->full = s->whole_asked = s->forget_host = false;
+  }
   if (!s->fetch)
     on_fetched(s, NULL, &err);
 }
@@ -483,6 +548,7 @@ void infra_sync_again(const struct controller_set *set, bool confirm) {
   const Model__GitState *state = git_state(s->ctx->cache, NULL);
   if (confirm && state && strcmp(PB_STR(state->result), "held") == 0)
     snprintf(s->confirmed, sizeof s->confirmed, "%s", PB_STR(state->commit));
+  s->whole_asked |= !confirm;
   s->full = true;
   infra_sync_now(set);
 }
@@ -551,6 +617,7 @@ static void stop(void *arg) {
   json_decref(s->names);
   json_decref(s->encrypted);
   json_decref(s->untried);
+  json_decref(s->hashes);
   free(s->hosts);
 }
 

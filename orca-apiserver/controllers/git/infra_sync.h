@@ -5,15 +5,16 @@
  *                    → it would remove most services                 → held, until a user confirms the commit
  *                    → deploying (stored) → POST /deploy, to its end → deployed or failed → the commit's status
  *
- * A deploy that was interrupted by a restart is repeated, which changes only what is missing. One at a time. With several masters, that of the active
- * scheduler looks at the branch; a push or a user is served by the master that they reached. Threads: the loop's. */
+ * A push deploys only what differs from the commit that was deployed before. A deploy that was interrupted by a restart is repeated, which changes
+ * only what is missing. One at a time. With several masters, that of the active scheduler looks at the branch; a push or a user is served by the
+ * master that they reached. Threads: the loop's. */
 #ifndef ORCA_APISERVER_INFRA_SYNC_H
 #define ORCA_APISERVER_INFRA_SYNC_H
 
 #include "orca-apiserver/controllers/controller_set.h"
 
 void infra_sync_now(const struct controller_set *set); /* after a push */
-/* Deploys the branch although its commit is known; confirm: also when that removes most services. */
+/* Deploys all of the branch although its commit is known. confirm: instead, deploys what a held commit changes. */
 void infra_sync_again(const struct controller_set *set, bool confirm);
 void infra_sync_forget_host(const struct controller_set *set); /* the next connection accepts any key of the git host */
 bool infra_sync_is_busy(const struct controller_set *set);

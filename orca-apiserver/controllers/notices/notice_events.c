@@ -6,7 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/deploy_records.h"
 
 /* Events that are so much older than the last reading are not news: a restore has stored them again, or nobody was to be told. The masters' clocks
  * may differ by less. */
@@ -18,25 +18,27 @@ static const struct {
   const char *kind, *id;
   enum told told;
   const char *before, *after; /* the subject */
+  const char *of_deploy;      /* the event that a deploy's record has in its place; NULL: none */
 } kinds[] = {
-    {"job.failed", "job-failed", REPEATS, "job", " failed"},
-    {"job.timed_out", "job-failed", REPEATS, "job", " failed"},
-    {"build.failed", "build-failed", EACH, "a build of", " failed"},
-    {"rollout.rolling_back", "rollback", EACH, "", " is rolled back"},
-    {"rollout.failed", "rollout-failed", EACH, "the rollout of", " failed"},
-    {"rollout.completed", "deployed", BY_CHOICE, "", " is deployed"},
-    {"git.failed", "git-failed", EACH, "the deploy from git failed", ""},
-    {"git.held", "git-held", EACH, "the deploy from git is held", ""},
-    {"git.fetch_failed", "git-unreachable", REPEATS, "the infra repository can't be fetched", ""},
-    {"webhook.failed", "push-failed", EACH, "the deploy", " after a push failed"},
-    {"preview.failed", "preview-failed", EACH, "the preview", " failed"},
+    {"job.failed", "job-failed", REPEATS, "job", " failed", NULL},
+    {"job.timed_out", "job-failed", REPEATS, "job", " failed", NULL},
+    {"build.failed", "build-failed", EACH, "a build of", " failed", NULL},
+    {"rollout.rolling_back", "rollback", EACH, "", " is rolled back", "deploy.rolled_back"},
+    {"rollout.failed", "rollout-failed", EACH, "the rollout of", " failed", "deploy.failed"},
+    {"rollout.completed", "deployed", BY_CHOICE, "", " is deployed", "deploy.succeeded"},
+    {"git.failed", "git-failed", EACH, "the deploy from git failed", "", NULL},
+    {"git.held", "git-held", EACH, "the deploy from git is held", "", NULL},
+    {"git.fetch_failed", "git-unreachable", REPEATS, "the infra repository can't be fetched", "", NULL},
+    {"webhook.failed", "push-failed", EACH, "the deploy", " after a push failed", NULL},
+    {"preview.failed", "preview-failed", EACH, "the preview", " failed", NULL},
 };
 
 bool notice_of_event(const struct api_cache *cache, const Model__Event *event, bool successful_deploys, struct notice_news *ret) {
   const char *project = PB_STR(event->project), *name = PB_STR(event->service);
   size_t k = 0;
   char subject[130];
-  while (k < sizeof kinds / sizeof *kinds && strcmp(kinds[k].kind, PB_STR(event->kind)) != 0)
+  while (k < sizeof kinds / sizeof *kinds && strcmp(kinds[k].kind, PB_STR(event->kind)) != 0 &&
+         !(kinds[k].of_deploy && strcmp(kinds[k].of_deploy, PB_STR(event->kind)) == 0))
     k++;
   if (k == sizeof kinds / sizeof *kinds || (kinds[k].told == BY_CHOICE && !successful_deploys))
     return false;
@@ -78,6 +80,11 @@ static int by_revision(const void *a, const void *b) {
   return object_of(x)->mod != object_of(y)->mod ? (object_of(x)->mod < object_of(y)->mod ? -1 : 1) : strcmp(x->key, y->key);
 }
 
+/* The result of a deploy is told from its record. A rollout is told of only outside of one, as when a canary is withdrawn later. */
+static bool is_of_deploy(const struct api_cache *cache, const Model__Event *event, uint64_t stored_at) {
+  return strncmp(PB_STR(event->kind), "rollout.", 8) == 0 && deploy_follows(cache, PB_STR(event->project), PB_STR(event->service), stored_at);
+}
+
 bool notice_read_events(const struct api_cache *cache, Model__NoticeQueue *q, uint64_t known_quiet, int64_t now_ms) {
   uint64_t settings_mod;
   const Model__ClusterSpec *cluster = api_cache_cluster(cache, &settings_mod);
@@ -94,7 +101,8 @@ bool notice_read_events(const struct api_cache *cache, Model__NoticeQueue *q, ui
     const struct api_object *object = object_of(unread.list[i]);
     struct notice_news news;
     Model__Event *event = (Model__Event *)(void *)pb_unpack(&model__event__descriptor, object->bytes, object->len, NULL);
-    if (event && event->ms >= oldest_ms && notice_of_event(cache, event, object->mod < settings_mod ? q->successful_deploys : successes, &news)) {
+    if (event && event->ms >= oldest_ms && !is_of_deploy(cache, event, object->mod) &&
+        notice_of_event(cache, event, object->mod < settings_mod ? q->successful_deploys : successes, &news)) {
       notice_add(q, &news, now_ms);
       changed = true;
     }

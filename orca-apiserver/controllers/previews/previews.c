@@ -18,6 +18,7 @@
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/rest/own_request.h"
+#include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 #include "orca-apiserver/views/preview_view.h"
@@ -91,7 +92,7 @@ static json_t *body_of(const struct previews *p, const Model__Preview *preview) 
   json_t *services = json_array();
   for (const Model__Service *s; (s = api_next(&all));) {
     const Model__Revision *r = api_cache_revision(cache, s->project, s->name, s->revision);
-    if (strcmp(s->project, preview->from) != 0 || s->stopped || !r || !r->spec)
+    if (strcmp(s->project, preview->from) != 0 || s->stopped || s->leaving || !r || !r->spec)
       continue;
     Model__ServiceSpec *spec = preview_spec(r->spec, preview);
     json_array_append_new(services, spec ? spec_service_to_json(spec) : NULL);
@@ -172,6 +173,7 @@ static void forget(struct previews *p, const Model__Preview *preview) {
     storec_delete_prefix(txn, key);
   }
   former_secrets_forget(preview->name, txn);
+  deploys_forget_project(p->ctx->cache, preview->name, txn);
   key_named(key, KEY_PREVIEWS, preview->name);
   storec_delete(txn, key);
   key_named(key, KEY_PROJECTS, preview->name);

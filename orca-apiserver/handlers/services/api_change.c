@@ -30,6 +30,7 @@ struct change {
   char project[64], name[64];
   uint64_t revision;
   uint32_t now_replicas;
+  char deploy[DEPLOY_ID_MAX]; /* "": the verb has no record */
 };
 
 static void purge_service(struct api_write *w, const Model__Service *s, uint64_t mod, struct storec_txn *txn) {
@@ -102,7 +103,7 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
     return 0;
   }
   case VERB_REDEPLOY:
-    return api_redeploy(&api->writer, w->request->who.name, s, txn, err);
+    return api_redeploy(&api->writer, w->request->who.name, s, txn, c->deploy, err);
   case VERB_PROMOTE: {
     const Model__Rollout *rollout = api_cache_rollout(&api->cache, p, n);
     if (old->promoted_revision == old->revision)
@@ -167,6 +168,9 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     c->changed = true;
     return 0;
   }
+  if (old->leaving && (c->verb == VERB_RESTART || c->verb == VERB_REDEPLOY || c->verb == VERB_ROLLBACK))
+    return err_set(err, ERR_CONFLICT, "a deploy has removed %s/%s, which runs only until its domains are served: deploy it again to keep it",
+                   old->project, old->name);
   Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
   PB_SET(s, updated_ms, api_now_ms(w->api));
   int rc = apply(w, old, s, txn, err);
@@ -174,6 +178,10 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     if (!s->stopped && s->paused) {
       s->has_paused = s->paused = 0;
       api_set_text(&s->paused_with, NULL);
+    }
+    if (c->verb == VERB_RESTART || c->verb == VERB_ROLLBACK) {
+      wake_for_rollout(s);
+      deploy_put_single(&w->api->writer, c->verb == VERB_RESTART ? "restart" : "rollback", w->request->who.name, s, NULL, txn, c->deploy);
     }
     api_put_service(txn, mod, s);
     record_change(c, s);
@@ -190,6 +198,8 @@ static void answer(struct api_write *w) {
   api_json_bool(&json, "changed", c->changed);
   api_json_u64(&json, "revision", c->revision);
   api_json_u64(&json, "replicas", c->now_replicas);
+  if (*c->deploy)
+    api_json_str(&json, "deploy", c->deploy);
   if (c->verb == VERB_SCALE && c->stopped)
     api_json_str(&json, "note", "it is stopped: `orcactl start` starts its instances");
   api_reply_end(w->request);

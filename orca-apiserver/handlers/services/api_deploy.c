@@ -1,5 +1,4 @@
 /* POST /deploy: checks and plans a deploy, writes it in one transaction (a very large one in several) and answers with the plan. */
-#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,12 +18,14 @@
 #include "orca-apiserver/deploy/network_warnings.h"
 #include "orca-apiserver/deploy/settings_warnings.h"
 #include "orca-apiserver/deploy/plan_steps.h"
+#include "orca-apiserver/deploy/removal.h"
 #include "orca-apiserver/deploy/renamed_volumes.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/streams/deploy_progress.h"
+#include "orca-apiserver/views/deploy_result.h"
 
 #define WARNINGS_MAX 32u
 #define PLAN_MAX ((size_t)32 << 20)
@@ -32,7 +33,8 @@
 struct deploy {
   struct spec_set set;      /* its `cluster`: all settings after the deploy, computed again for each plan */
   Model__ClusterSpec *sent; /* the sections of cluster.toml that came with the request */
-  bool prune, wait;
+  bool prune, wait, atomic;
+  char id[DEPLOY_ID_MAX]; /* of its record; "": none */
   struct api_rebuilt rebuilt;
   struct api_request *request; /* referenced while agents are asked */
   struct buf plan;             /* the answer's fields, as JSON */
@@ -51,7 +53,7 @@ static void deploy_free(void *ctx) {
 
 static bool came_from_git(void *arg, const char *project, const char *name) {
   const struct api_request *r = arg;
-  return git_state_has(git_state(&r->api->cache, NULL), project, name);
+  return git_state_removes(git_state(&r->api->cache, NULL), project, name);
 }
 
 static bool may_change_cluster(const struct api_request *r) {
@@ -65,6 +67,24 @@ static int merge_cluster(struct api_request *r, struct deploy *d, struct err *er
     pb_free(d->set.cluster);
   d->set.cluster = d->sent ? api_cluster_after(&r->api->cache, d->sent, err) : NULL;
   return d->sent && !d->set.cluster ? -1 : 0;
+}
+
+/* Returns whether `orcactl node label` has replaced labels that the sent cluster.toml has. diff (may be NULL) gets them. */
+static bool labels_differ(const struct api_cache *cache, const struct deploy *d, struct buf *diff) {
+  struct api_records nodes = api_records(cache, API_NODES);
+  bool differ = false;
+  for (const Model__Node *node; d->sent && (node = api_next(&nodes));)
+    for (size_t i = 0; i < node->n_own_labels; i++) {
+      const char *key = PB_STR(node->own_labels[i]->key), *own = PB_STR(node->own_labels[i]->value),
+                 *declared = api_declared_label(node, d->sent, key);
+      if (!declared || strcmp(declared, own) == 0)
+        continue;
+      differ = true;
+      if (diff)
+        buf_printf(diff, "-node %s: label %s = \"%s\", by `orcactl node label`\n+node %s: label %s = \"%s\"\n", node->name, key, own, node->name, key,
+                   declared);
+    }
+  return differ;
 }
 
 static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct api_plan *plan, struct spec_faults *faults, struct err *err) {
@@ -82,6 +102,7 @@ static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct
                                      .arg = r};
   if (api_plan_make(&r->api->cache, &d->set, &options, plan, faults, err) < 0)
     return -1;
+  plan->cluster_changes |= may_change_cluster(r) && labels_differ(&r->api->cache, d, NULL);
   if (!plan->cluster_changes || !may_change_cluster(r)) /* the plan would reveal the names of tokens */
     return 0;
   if (api_tokens_declare(&r->api->cache, d->set.cluster, r->who.name, options.now_ms, NULL, err) == 0)
@@ -119,8 +140,10 @@ static void cluster_json(struct api_request *r, const struct deploy *d, const st
   if (!d->sent || !may_change_cluster(r))
     return;
   struct buf diff = BUF_INIT(PLAN_MAX);
-  if (plan->cluster_changes && api_cluster_diff(&r->api->cache, d->set.cluster, &diff) == 0)
+  if (plan->cluster_changes && api_cluster_diff(&r->api->cache, d->set.cluster, &diff) == 0) {
+    labels_differ(&r->api->cache, d, &diff);
     api_json_str(json, "cluster_diff", buf_str(&diff));
+  }
   buf_free(&diff);
   api_json_array(json, "cluster_kept");
   api_cluster_kept(&r->api->cache, d->sent, add_name, json);
@@ -252,6 +275,80 @@ static void warnings_json(struct api_request *r, const struct spec_set *set, con
 
 /* ---- the transaction ---- */
 
+/* What one transaction of the deploy is made from. */
+struct part {
+  struct service_change *changes; /* of the whole plan */
+  size_t count;
+  Model__Handovers *handovers;
+  Model__Deploy *record;
+  uint64_t record_mod;
+};
+
+static void begin_part(struct api_write *w, const struct api_plan *plan, struct part *p) {
+  const struct deploy *d = w->ctx;
+  const struct api_cache *cache = &w->api->cache;
+  const Model__GitState *git = w->request->by_git ? git_state(cache, NULL) : NULL;
+  *p = (struct part){.changes = xcalloc(plan->count + 1, sizeof *p->changes)};
+  for (size_t i = 0; i < plan->count; i++) {
+    const struct api_plan_item *item = &plan->items[i];
+    if (!item->is_job && item->change != API_CHANGE_NONE)
+      p->changes[p->count++] =
+          (struct service_change){item->project, item->name, item->revision ? item->revision->spec : api_service_spec(cache, item->service)};
+  }
+  p->handovers = handovers_after(cache, p->changes, p->count);
+  const Model__Deploy *begun = api_record(cache, API_DEPLOYS, d->id, &p->record_mod);
+  if (begun && deploy_is_open(begun)) {
+    p->record = api_copy_or_new(begun, &model__deploy__descriptor);
+    return;
+  }
+  p->record_mod = 0;
+  p->record = deploy_new(&w->api->writer, "deploy", w->request->who.name);
+  PB_SET(p->record, atomic, d->atomic);
+  api_set_text(&p->record->commit, git ? git->commit : NULL);
+  api_set_text(&p->record->subject, git ? git->subject : NULL);
+}
+
+/* The deploy also waits for the services that it leaves unchanged, if they have not settled. */
+static void record_unchanged(struct api_write *w, const struct api_plan *plan, Model__Deploy *record) {
+  const struct api_cache *cache = &w->api->cache;
+  for (size_t i = 0; i < plan->count; i++) {
+    const struct api_plan_item *item = &plan->items[i];
+    const Model__Service *service = item->change == API_CHANGE_NONE ? api_cache_service(cache, item->project, item->name, NULL) : NULL;
+    if (service && !deploy_service_is_settled(cache, &w->api->stats, service))
+      deploy_add_service(record, cache, api_change_text(item->change), service, NULL);
+  }
+}
+
+/* last: no further transaction follows. */
+static void end_part(struct api_write *w, const struct api_plan *plan, struct part *p, bool last, struct storec_txn *txn) {
+  struct deploy *d = w->ctx;
+  if (!p->record_mod)
+    record_unchanged(w, plan, p->record);
+  PB_SET(p->record, partial, !last);
+  PB_SET(p->record, cluster_changed, p->record->cluster_changed || plan->cluster_changes);
+  api_put(txn, API_DEPLOYS, p->record->id, p->record_mod, &p->record->base);
+  memcpy(d->id, p->record->id, sizeof d->id);
+  handovers_put(&w->api->cache, p->handovers, txn);
+  pb_free(p->record);
+  pb_free(p->handovers);
+  free(p->changes);
+}
+
+static bool gives_name_to_job(const struct api_plan *plan, const struct api_plan_item *item) {
+  for (size_t i = 0; i < plan->count; i++)
+    if (plan->items[i].takes_over && strcmp(plan->items[i].name, item->name) == 0 && strcmp(plan->items[i].project, item->project) == 0)
+      return true;
+  return false;
+}
+
+static void put_removal(struct api_write *w, const struct api_plan *plan, const struct api_plan_item *item, struct part *p, struct storec_txn *txn) {
+  const struct api_cache *cache = &w->api->cache;
+  const Model__Service *service = api_cache_service(cache, item->project, item->name, NULL);
+  bool waits = removal_waits(cache, service, p->handovers, p->changes, p->count, p->record->atomic) && !gives_name_to_job(plan, item);
+  deploy_add_service(p->record, cache, api_change_text(item->change), service, NULL);
+  removal_put(&w->api->writer, service, item->service_mod, waits, w->began_ms, w->request->who.name, "not in the infra directory any more", txn);
+}
+
 static void put_job(struct api_write *w, const struct api_plan_item *item, struct storec_txn *txn) {
   api_plan_put_job(&w->api->cache, item, txn);
   if (item->change == API_CHANGE_REMOVE)
@@ -263,25 +360,27 @@ static void put_job(struct api_write *w, const struct api_plan_item *item, struc
                       PB_STR(item->revision->spec->image));
 }
 
-static void put_item(struct api_write *w, const struct api_plan_item *item, struct storec_txn *txn) {
+static void put_item(struct api_write *w, const struct api_plan *plan, const struct api_plan_item *item, struct part *p, struct storec_txn *txn) {
   char key[KEY_MAX];
   key_service(key, KEY_SERVICES, item->project, item->name);
-  if (item->change == API_CHANGE_NONE)
-    return;
   if (item->is_job) {
+    deploy_add_job(p->record, &w->api->cache, api_change_text(item->change), item->project, item->name, item->revision);
     put_job(w, item, txn);
     return;
   }
+  if (item->change == API_CHANGE_REMOVE) {
+    put_removal(w, plan, item, p, txn);
+    return;
+  }
+  Model__DeployedService *entry =
+      deploy_add_service(p->record, &w->api->cache, api_change_text(item->change), item->service, item->revision ? item->revision->spec : NULL);
+  if (p->record->atomic)
+    deploy_add_taken(entry, &w->api->cache, item->revision ? item->revision->spec : api_service_spec(&w->api->cache, item->service), p->handovers);
   storec_if_mod_revision(txn, key, item->service_mod);
   if (item->change == API_CHANGE_CREATE && !item->takes_over) { /* and no job with this name exists */
     char job_key[KEY_MAX];
     key_service(job_key, KEY_JOBS, item->project, item->name);
     storec_if_mod_revision(txn, job_key, 0);
-  }
-  if (item->change == API_CHANGE_REMOVE) {
-    api_gc_purge_service(&w->api->cache, item->project, item->name, w->began_ms, txn);
-    api_service_event(w->api, txn, w->request, "service.removed", item->project, item->name, "not in the infra directory any more");
-    return;
   }
   storec_put_message(txn, key, &item->service->base, 0);
   if (item->revision) {
@@ -300,9 +399,8 @@ static void put_item(struct api_write *w, const struct api_plan_item *item, stru
                       item->service->revision);
     break;
   default:
-    assert(item->revision);
     api_service_event(w->api, txn, w->request, "service.deployed", item->project, item->name, "revision %" PRIu64 ": %s", item->service->revision,
-                      PB_STR(item->revision->spec->image));
+                      item->revision ? PB_STR(item->revision->spec->image) : "it stays as it runs");
   }
 }
 
@@ -373,7 +471,8 @@ static int put_cluster(struct api_write *w, const struct api_plan *plan, const M
   api_service_event(w->api, txn, w->request, "cluster.changed", "", "", "cluster.toml has changed");
   struct api_records nodes = api_records(&w->api->cache, API_NODES);
   for (const Model__Node *node; (node = api_next(&nodes));) {
-    Model__Node *changed = api_node_with_declaration(node, cluster);
+    Model__Node *changed =
+        ((const struct deploy *)w->ctx)->sent->n_nodes ? api_node_as_declared(node, cluster) : api_node_with_declaration(node, cluster);
     if (!changed)
       continue;
     api_put_at(txn, nodes.key, nodes.mod, &changed->base);
@@ -392,15 +491,17 @@ static size_t size_of(const struct api_plan_item *item) {
 
 /* Returns whether these were all. What is written is unchanged in the next plan, so the next part has the rest, also after a restart or an error when
  * the same deploy is sent again. */
-static bool put_items(struct api_write *w, const struct api_plan *plan, struct storec_txn *txn) {
+static bool put_items(struct api_write *w, const struct api_plan *plan, struct part *p, struct storec_txn *txn) {
   size_t count = 0, bytes = 0;
   for (size_t i = 0; i < plan->count; i++) {
-    if (plan->items[i].change == API_CHANGE_NONE)
-      continue;
-    bytes += size_of(&plan->items[i]);
+    const struct api_plan_item *item = &plan->items[i];
+    if (item->change == API_CHANGE_NONE ||
+        (p->record_mod && item->change == API_CHANGE_REMOVE && deploy_find_service(p->record, item->project, item->name) && !item->is_job))
+      continue; /* one that an earlier part has made leaving is still in the plan */
+    bytes += size_of(item);
     if (count && (storec_txn_ops(txn) > PART_OPS || bytes > PART_BYTES))
       return false;
-    put_item(w, &plan->items[i], txn);
+    put_item(w, plan, item, p, txn);
     count++;
   }
   return true;
@@ -433,6 +534,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   d->begun |= w->more && w->tries == d->tries; /* else another transaction was first */
   d->tries = w->tries;
   if (!d->begun) {
+    d->id[0] = 0;
     buf_reset(&d->plan);
     struct api_json json = {.out = &d->plan};
     plan_json(&plan, false, &json);
@@ -445,7 +547,15 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   }
   if (changes) {
     api_serialize_spec_change(w->api, txn);
-    all = put_items(w, &plan, txn);
+    struct part part;
+    begin_part(w, &plan, &part);
+    all = put_items(w, &plan, &part, txn);
+    end_part(w, &plan, &part, all, txn);
+    if (d->atomic && (!all || changes > DEPLOY_ATOMIC_MAX)) {
+      api_plan_free(&plan);
+      return err_set(err, ERR_UNPROCESSABLE, "an atomic deploy changes at most %u services, with 2 MiB of specs: deploy some of them first",
+                     DEPLOY_ATOMIC_MAX);
+    }
     if (plan.cluster_changes && put_cluster(w, &plan, d->set.cluster, txn, err) < 0) {
       api_plan_free(&plan);
       return -1;
@@ -466,8 +576,10 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
 
 static void answer(struct api_write *w) {
   struct deploy *d = w->ctx;
+  if (*d->id)
+    api_json_str(&(struct api_json){.out = &d->plan, .comma = true}, "deploy", d->id);
   if (d->wait) {
-    deploy_progress_reply(w->request, &d->set, d->plan);
+    deploy_progress_reply(w->request, &d->set, d->id, d->plan);
     d->plan = BUF_INIT(PLAN_MAX);
     return;
   }
@@ -540,6 +652,7 @@ void api_post_deploy(struct api_request *r) {
   d->plan = BUF_INIT(PLAN_MAX);
   d->prune = api_request_flag(r, "prune");
   d->wait = api_request_flag(r, "wait");
+  d->atomic = api_request_flag(r, "atomic");
   if (api_request_flag(r, "dry_run"))
     api_audit_skip(r);
   struct spec_faults faults = {0};

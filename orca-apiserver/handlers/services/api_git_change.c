@@ -75,7 +75,7 @@ static void on_pushed(void *arg, json_t *answer, const struct err *err) {
   if (error || !commit) {
     api_fail_with(r, ERR_UNPROCESSABLE, "%s", error ? error : "orca-git has no result");
   } else {
-    infra_sync_again(&r->api->controllers, false);
+    infra_sync_now(&r->api->controllers);
     api_audit_record(r, 200, "ok");
     api_reply_one(r, "commit", commit);
   }

@@ -24,6 +24,8 @@
   X(OLD_ROUTES, "old-routes", "apiserver: an instance that becomes ready changes no route")                                                          \
   X(STALE_MASTER, "stale-master", "apiserver: takes agents before its state is the store's again")                                                   \
   X(ROUTE_DRAINING, "route-draining", "apiserver: draining instances stay in the routes")                                                            \
+  X(NO_HANDOVER, "no-handover", "apiserver: a domain leaves its service before the next one serves it")                                              \
+  X(RESULT_UNSEEN, "result-unseen", "apiserver: a deploy has succeeded once its rollout has begun")                                                  \
   X(ONE_MASTER, "one-master", "apiserver: a node is unreachable though another master reaches it")                                                   \
   X(ANSWER_FROM_CACHE, "answer-from-cache", "apiserver: answers a change from its cache, which may be behind the store")                             \
   X(LOST_IS_NEW, "lost-is-new", "apiserver: a volume whose node was removed counts as new")                                                          \

@@ -36,6 +36,8 @@ static const struct {
     {"GET /api/v1/metrics/history", 'v', LIST, "/api/v1/metrics/history", NULL, NULL},
     {"GET /api/v1/openapi.json", 'o', SAME, "/api/v1/openapi.json", NULL, NULL},
     {"POST /api/v1/deploy", 'd', MAKES, "/api/v1/deploy", NULL, "{\"services\":[{\"name\":\"api\",\"project\":\"shop\",\"image\":\"y\"}]}"},
+    {"GET /api/v1/deploys", 'v', LIST, "/api/v1/deploys", NULL, NULL},
+    {"GET /api/v1/deploys/{name}", 'v', NAMED, "/api/v1/deploys/0a1b2c3d", NULL, NULL},
     {"GET /api/v1/status", 'v', LIST, "/api/v1/status", NULL, NULL},
     {"GET /api/v1/services/{name}", 'v', NAMED, "/api/v1/services/api", NULL, NULL},
     {"DELETE /api/v1/services/{name}", 'd', NAMED, "/api/v1/services/api", "project=shop", NULL},
@@ -278,6 +280,14 @@ static void fill(struct world *w) {
   PB_SET(&removed, removed_ms, INT64_MAX / 2);
   key_service(key, KEY_REMOVED, "shop", "old");
   put(w, key, &removed.base);
+  Model__DeployedService deployed = MODEL__DEPLOYED_SERVICE__INIT, *entries[] = {&deployed};
+  deployed.project = TEXT("shop");
+  deployed.name = TEXT("api");
+  Model__Deploy deploy = MODEL__DEPLOY__INIT;
+  deploy.id = TEXT("0a1b2c3d");
+  deploy.services = entries;
+  deploy.n_services = 1;
+  put(w, KEY_DEPLOYS "0a1b2c3d", &deploy.base);
   Model__Alert alert = MODEL__ALERT__INIT;
   alert.id = TEXT("service-down.shop.api");
   alert.project = TEXT("shop");

@@ -2,6 +2,7 @@
 #include "orca-apiserver/access/tokens.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
+#include "orca-apiserver/controllers/table.h"
 #include "tests/unit/apiserver/world.h"
 
 #define ONE "{\"services\":[{\"name\":\"api\",\"project\":\"shop\",\"image\":\"x:1\",\"port\":80,\"replicas\":2}]}"
@@ -418,6 +419,12 @@ static void a_deploy_reports_progress_until_its_end(void **state) {
   buf_reset(&out);
   put_status(w, "shop", "api", 2, "n1", MODEL__PHASE__PHASE_RUNNING, true);
   put_rollout(w, "shop", "api", MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE, 1, 1);
+  assert_int_equal(r->stream->fill(r->stream_arg, &out), API_PIECE_SOME); /* the result is the record's */
+  struct controller *deploys = start_controller(w, &deploys_controller);
+  Model__Leader leader = MODEL__LEADER__INIT;
+  leader.node = w->config.name;
+  put(w, KEY_SCHEDULER_LEADER, &leader.base);
+  deploys->ops->run(deploys);
   assert_int_equal(r->stream->fill(r->stream_arg, &out), API_PIECE_LAST);
   assert_non_null(strstr(buf_str(&out), "event: done\ndata: {\"ok\":true,\"services\":[{\"service\":\"shop/api\",\"state\":\"running\""));
   buf_free(&out);

@@ -468,6 +468,8 @@ static void status_words(void **state) {
   assert_true(api_view_settled(&v, &ok));
   assert_false(ok);
   put_service(w, "shop", "api", 2, 0);
+  assert_string_equal(word(w), "failed"); /* with any number of instances */
+  put_rollout(w, "shop", "api", MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE, 2, 2);
   assert_string_equal(word(w), "stopping");
   api_cache_del(&w->api.cache, "/instances/shop/api/0000000001");
   api_cache_del(&w->api.cache, "/instances/shop/api/0000000002");

@@ -1,0 +1,208 @@
+#include "orca-apiserver/controllers/deploys/deploy_return.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/spec/spec.h"
+#include "common/spec/volume_record.h"
+#include "orca-apiserver/access/domains.h"
+#include "orca-apiserver/deploy/redeploy.h"
+#include "orca-apiserver/deploy/removal.h"
+#include "orca-apiserver/state/deploy_records.h"
+#include "orca-apiserver/state/job_runs.h"
+
+struct way_back {
+  struct record_writer *writer;
+  const struct api_cache *cache;
+  Model__Deploy *deploy;
+  struct storec_txn *txn;
+};
+
+static const Model__Service *service_of(const struct way_back *w, const Model__DeployedService *entry, uint64_t *mod) {
+  const Model__Service *service = api_cache_service(w->cache, PB_STR(entry->project), PB_STR(entry->name), mod);
+  return service && !entry->job && service->created_ms == entry->created_ms ? service : NULL;
+}
+
+/* NULL: the service is new, or an earlier deploy had removed it. */
+static const Model__ServiceSpec *former_spec(const struct way_back *w, const Model__DeployedService *entry) {
+  if (entry->before && entry->before->leaving)
+    return NULL;
+  if (entry->rules_before && entry->rules_before->number == entry->before->revision)
+    return entry->rules_before->spec;
+  return entry->before ? api_spec(w->cache, entry->project, entry->name, entry->before->revision) : NULL;
+}
+
+/* ---- which services return ---- */
+
+static bool may_return(const struct way_back *w, Model__DeployedService *entry) {
+  const Model__Service *service = service_of(w, entry, NULL);
+  struct err err;
+  if (strcmp(PB_STR(entry->action), "none") == 0)
+    return false;
+  if (entry->job)
+    deploy_add_note(entry, "a job is not returned");
+  else if (!service && deploy_removes(entry))
+    deploy_add_note(entry, "it had to stop for its successor, and is deleted: `orcactl undo %s/%s` brings it back", entry->project, entry->name);
+  else if (!service || service->revision != entry->revision || service->generation != entry->generation || !service->leaving == deploy_removes(entry))
+    deploy_add_note(entry, "not returned: it has been changed since");
+  else if (entry->before && !deploy_removes(entry) && api_revision_allowed(w->cache, service, entry->before->revision, &err) < 0)
+    deploy_add_note(entry, "not returned: %s", err.msg);
+  else
+    return true;
+  return false;
+}
+
+static bool is_of_deploy(void *arg, const char *project) {
+  const Model__Deploy *deploy = arg;
+  for (size_t i = 0; i < deploy->n_services; i++)
+    if (strcmp(PB_STR(deploy->services[i]->project), project) == 0)
+      return true;
+  return false;
+}
+
+/* What is wanted of any service after the return; NULL: that it goes. */
+static const Model__ServiceSpec *spec_afterwards(const struct way_back *w, const Model__Service *service) {
+  const Model__DeployedService *entry = deploy_find_service(w->deploy, service->project, service->name);
+  return entry && entry->returned ? former_spec(w, entry) : service->leaving ? NULL : api_service_spec(w->cache, service);
+}
+
+/* A domain of the spec that another service would have too; NULL: none. */
+static const char *taken_domain(const struct way_back *w, const Model__ServiceSpec *spec) {
+  const char *domain = api_domain_of_others(w->cache, spec, is_of_deploy, w->deploy), *shared, *path;
+  struct api_records all = api_records(w->cache, API_SERVICES);
+  for (const Model__Service *other; !domain && spec->n_domains && (other = api_next(&all));) {
+    const Model__ServiceSpec *theirs = spec_afterwards(w, other);
+    if (theirs && theirs != spec && spec_shares_route(spec, theirs, &shared, &path))
+      domain = shared;
+  }
+  return domain;
+}
+
+static bool is_wanted_afterwards(const struct way_back *w, const char *route) {
+  struct api_records all = api_records(w->cache, API_SERVICES);
+  for (const Model__Service *service; (service = api_next(&all));)
+    if (spec_has_route(spec_afterwards(w, service), route))
+      return true;
+  return false;
+}
+
+/* A route that has existed before the deploy, and that would go with the return of this service; NULL: none. */
+static const char *orphaned_route(const struct way_back *w, const Model__DeployedService *entry) {
+  for (size_t i = 0; i < entry->n_taken; i++)
+    if (!is_wanted_afterwards(w, entry->taken[i]))
+      return entry->taken[i];
+  return NULL;
+}
+
+static void choose_services(const struct way_back *w) {
+  for (size_t i = 0; i < w->deploy->n_services; i++)
+    PB_SET(w->deploy->services[i], returned, may_return(w, w->deploy->services[i]));
+  for (bool again = true; again;) { /* one that stays may keep the domain of another */
+    again = false;
+    for (size_t i = 0; i < w->deploy->n_services; i++) {
+      Model__DeployedService *entry = w->deploy->services[i];
+      const Model__ServiceSpec *spec = entry->returned ? former_spec(w, entry) : NULL;
+      const char *domain = spec ? taken_domain(w, spec) : NULL;
+      const char *route = entry->returned ? orphaned_route(w, entry) : NULL;
+      if (!domain && !route)
+        continue;
+      PB_SET(entry, returned, false);
+      if (domain)
+        deploy_add_note(entry, "not returned: %s belongs to another service now", domain);
+      else
+        deploy_add_note(entry, "not returned: no service would have %s", route);
+      again = true;
+    }
+  }
+}
+
+/* ---- one service ---- */
+
+static void note_what_stays(const struct way_back *w, Model__DeployedService *entry, const Model__Service *service) {
+  const Model__ServiceSpec *spec = api_service_spec(w->cache, service);
+  const Model__JobRun *release = api_release_run(w->cache, service);
+  struct volume_use use;
+  if (!entry->rolls)
+    return;
+  if (release && release->revision == entry->revision)
+    deploy_add_note(entry, "what the release command of revision %" PRIu64 " has done is not undone", entry->revision);
+  for (size_t at = 0; spec && spec_next_volume(spec, &at, &use);)
+    deploy_add_note(entry, "volume %s keeps what revision %" PRIu64 " has written to it", use.name, entry->revision);
+}
+
+static void restore(const struct way_back *w, const Model__DeployedService *entry, const Model__Service *service, uint64_t mod) {
+  const Model__Service *before = entry->before;
+  Model__Service s = *service; /* shares its parts */
+  char key[KEY_MAX];
+  PB_SET(&s, revision, before->revision);
+  PB_SET(&s, generation, before->generation);
+  PB_SET(&s, updated_ms, writer_now_ms(w->writer));
+  PB_SET(&s, stopped, before->stopped || (service->stopped && !entry->stopped));
+  s.has_leaving = s.leaving = before->leaving;
+  if (entry->rolls)
+    PB_SET(&s, promoted_revision, before->revision);
+  if (s.spec_replicas != before->spec_replicas || s.replicas_mode != before->replicas_mode ||
+      !pb_equal((const void *)s.scale, (const void *)before->scale)) {
+    PB_SET(&s, replicas, before->replicas);
+    PB_SET(&s, spec_replicas, before->spec_replicas);
+    s.has_replicas_mode = before->has_replicas_mode;
+    s.replicas_mode = before->replicas_mode;
+    s.scale = before->scale;
+  }
+  api_put_service(w->txn, mod, &s);
+  if (entry->rules_before) {
+    key_numbered(key, KEY_REVISIONS, entry->project, entry->name, entry->rules_before->number);
+    storec_put_message(w->txn, key, &entry->rules_before->base, 0);
+  }
+  writer_service_event(w->writer, w->txn, PB_STR(w->deploy->by), "service.rollback", entry->project, entry->name,
+                       "to revision %" PRIu64 ", since the atomic deploy %s has failed", before->revision, w->deploy->id);
+}
+
+static void set_result(Model__DeployedService *entry) {
+  if (entry->has_result && (entry->result != MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED || !entry->returned))
+    return;
+  if (!entry->returned && deploy_removes(entry)) {
+    PB_SET(entry, result, MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED);
+    return;
+  }
+  PB_SET(entry, result, entry->returned ? MODEL__DEPLOY_RESULT__DEPLOY_RETURNED : MODEL__DEPLOY_RESULT__DEPLOY_SUPERSEDED);
+  api_set_text(&entry->status, entry->returned ? "returned" : "not_returned");
+  api_set_text(&entry->reason, "another service of this atomic deploy has failed");
+}
+
+void deploy_return(struct record_writer *writer, Model__Deploy *deploy, struct storec_txn *txn) {
+  const struct way_back w = {.writer = writer, .cache = writer->cache, .deploy = deploy, .txn = txn};
+  struct service_change *changes = xcalloc(deploy->n_services + 1, sizeof *changes);
+  size_t count = 0;
+  int64_t now_ms = writer_now_ms(writer);
+  choose_services(&w);
+  for (size_t i = 0; i < deploy->n_services; i++)
+    if (deploy->services[i]->returned)
+      changes[count++] = (struct service_change){deploy->services[i]->project, deploy->services[i]->name, former_spec(&w, deploy->services[i])};
+  Model__Handovers *handovers = handovers_after(w.cache, changes, count);
+  handovers_put(w.cache, handovers, txn);
+  for (size_t i = 0; i < deploy->n_services; i++) {
+    Model__DeployedService *entry = deploy->services[i];
+    uint64_t mod;
+    const Model__Service *service = service_of(&w, entry, &mod);
+    if (strcmp(PB_STR(entry->action), "none") != 0)
+      set_result(entry);
+    if (!entry->returned)
+      continue;
+    note_what_stays(&w, entry, service);
+    if (entry->result == MODEL__DEPLOY_RESULT__DEPLOY_FAILED && entry->before)
+      api_set_text(&entry->status, "rolled_back");
+    if (entry->before)
+      restore(&w, entry, service, mod);
+    else
+      removal_put(writer, service, mod, removal_waits(w.cache, service, handovers, changes, count, false), now_ms, PB_STR(deploy->by),
+                  "the atomic deploy that had created it has failed", txn);
+  }
+  PB_SET(deploy, returning, true);
+  writer_serialize_spec_change(writer, txn);
+  pb_free(handovers);
+  free(changes);
+}

@@ -1,0 +1,291 @@
+#include "orca-apiserver/controllers/deploys/deploy_round.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "orca-apiserver/controllers/deploys/deploy_return.h"
+#include "orca-apiserver/deploy/removal.h"
+#include "orca-apiserver/deploy/stored_files.h"
+#include "orca-apiserver/views/deploy_result.h"
+
+#define LAST_REPORT_MS 2500 /* after the end of a deploy, the proxies have told of its last requests */
+#define ROUND_OPS 3000u     /* a transaction has at most 10,000 */
+#define ROUND_BYTES ((size_t)1 << 20)
+#define EVENTS_MAX 250u /* of one step of a deploy: more than the queue of notices takes */
+#define NOTES_MAX 8u    /* about the routes of one service */
+
+struct followed {
+  struct deploy_watch watch;
+  struct api_smap counters; /* PROJECT/NAME → struct counter */
+  int64_t ended_ms;         /* of the watch's clock; 0: it is open */
+  bool seen;
+};
+
+struct counter {
+  uint64_t requests, failed;
+};
+
+struct round {
+  struct record_writer *writer;
+  const struct api_cache *cache;
+  const struct api_stats *stats;
+  struct storec_txn *txn;
+  int64_t clock_ms;
+  Model__Handovers *handovers; /* after this round */
+  struct api_smap kept;        /* PROJECT/NAME of those that an open atomic deploy may need again */
+  size_t bytes;
+};
+
+static void followed_free(void *value) {
+  struct followed *f = value;
+  api_smap_clear(&f->counters, free);
+  free(f);
+}
+
+void deploy_memory_fini(struct deploy_memory *memory) {
+  api_smap_clear(&memory->deploys, followed_free);
+}
+
+static bool has_room(const struct round *r) {
+  return storec_txn_ops(r->txn) < ROUND_OPS && r->bytes < ROUND_BYTES;
+}
+
+static void put(struct round *r, const Model__Deploy *deploy, uint64_t mod) {
+  api_put(r->txn, API_DEPLOYS, deploy->id, mod, &deploy->base);
+  r->bytes += model__deploy__get_packed_size(deploy);
+}
+
+/* ---- requests ---- */
+
+static struct counter counter_of(const struct round *r, const char *id) {
+  struct api_totals totals;
+  api_stats_totals(r->stats, id, 0, &totals);
+  return (struct counter){totals.requests, totals.failed};
+}
+
+static void start_counting(const struct round *r, const Model__Deploy *deploy, struct followed *f) {
+  char id[SERVICE_ID_MAX];
+  for (size_t i = 0; i < deploy->n_services; i++)
+    if (!api_smap_has(&f->counters, service_id(id, deploy->services[i]->project, deploy->services[i]->name)))
+      *(struct counter *)api_smap_record(&f->counters, id, sizeof(struct counter)) = counter_of(r, id);
+}
+
+/* Returns whether there is nothing left to count. */
+static bool count_requests(struct round *r, const Model__Deploy *stored, uint64_t mod, struct followed *f) {
+  if (!f->ended_ms)
+    f->ended_ms = r->clock_ms;
+  if (stored->counted || r->clock_ms < f->ended_ms + LAST_REPORT_MS || !has_room(r))
+    return stored->counted;
+  Model__Deploy *deploy = api_copy_or_new(stored, &model__deploy__descriptor);
+  for (size_t i = 0; i < deploy->n_services; i++) {
+    Model__DeployedService *entry = deploy->services[i];
+    char id[SERVICE_ID_MAX];
+    const struct counter *start = api_smap_get(&f->counters, service_id(id, entry->project, entry->name)), now = counter_of(r, id);
+    if (!start || now.requests <= start->requests)
+      continue;
+    PB_SET(entry, requests, now.requests - start->requests);
+    PB_SET(entry, failed_requests, now.failed > start->failed ? now.failed - start->failed : 0);
+    PB_SET(deploy, counted, true);
+  }
+  bool had_requests = deploy->counted;
+  if (had_requests)
+    put(r, deploy, mod);
+  pb_free(deploy);
+  return !had_requests;
+}
+
+/* ---- events, from which people are told ---- */
+
+static void add_event(struct round *r, const Model__Deploy *deploy, const Model__DeployedService *entry, const char *kind, const char *severity,
+                      char *message) {
+  Model__Event event = MODEL__EVENT__INIT;
+  PB_SET(&event, ms, writer_now_ms(r->writer));
+  event.kind = PB_BORROW(kind);
+  event.severity = PB_BORROW(severity);
+  event.project = entry->project;
+  event.service = entry->name;
+  event.actor = deploy->by;
+  event.message = message;
+  writer_event(r->writer, r->txn, &event);
+  free(message);
+}
+
+static void add_failure(struct round *r, const Model__Deploy *deploy, const Model__DeployedService *entry) {
+  const Model__Rollout *rollout = api_cache_rollout(r->cache, entry->project, entry->name);
+  bool rolls_back = strcmp(PB_STR(entry->status), "rolling_back") == 0 || strcmp(PB_STR(entry->status), "rolled_back") == 0;
+  const char *others = deploy->returning ? "; the deploy is atomic, and is returned" : "";
+  if (rolls_back && rollout)
+    add_event(
+        r, deploy, entry, "deploy.rolled_back", "error",
+        xasprintf("revision %" PRIu64 " goes back to %" PRIu64 ": %s%s", entry->revision, rollout->stable_revision, PB_STR(entry->reason), others));
+  else
+    add_event(r, deploy, entry, "deploy.failed", "error", xasprintf("revision %" PRIu64 ": %s%s", entry->revision, PB_STR(entry->reason), others));
+}
+
+static bool has_failed(const Model__Deploy *deploy, const Model__DeployedService *entry) {
+  return entry->result == MODEL__DEPLOY_RESULT__DEPLOY_FAILED || (deploy->returning && entry->result == MODEL__DEPLOY_RESULT__DEPLOY_BLOCKED);
+}
+
+/* A failure is told at once, a success only when nothing can take it back. */
+static void add_events(struct round *r, const Model__Deploy *stored, const Model__Deploy *deploy) {
+  const Model__AlertTargets *alerts = api_settings(r->cache)->alerts;
+  bool with_successes = !deploy_is_open(deploy) && alerts && alerts->successful_deploys;
+  size_t count = 0;
+  for (size_t i = 0; i < deploy->n_services && count < EVENTS_MAX; i++) {
+    const Model__DeployedService *entry = deploy->services[i];
+    if (!entry->rolls)
+      continue;
+    if (has_failed(deploy, entry) && !has_failed(stored, stored->services[i]))
+      add_failure(r, deploy, entry);
+    else if (with_successes && entry->result == MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED && strcmp(PB_STR(entry->status), "stopped") != 0 &&
+             !entry->stopped && strcmp(PB_STR(entry->status), "canary") != 0)
+      add_event(r, deploy, entry, "deploy.succeeded", "info", xasprintf("revision %" PRIu64, entry->revision));
+    else
+      continue;
+    count++;
+  }
+}
+
+/* ---- one deploy ---- */
+
+static void note_routes(const struct round *r, Model__DeployedService *entry) {
+  char id[SERVICE_ID_MAX];
+  size_t notes = 0, project_len = strlen(PB_STR(entry->project));
+  service_id(id, entry->project, entry->name);
+  for (size_t i = 0; i < r->handovers->n_list && notes < NOTES_MAX; i++) {
+    const Model__Handover *h = r->handovers->list[i];
+    if (h->done || strcmp(h->to, id) != 0 || strcmp(h->from, id) == 0)
+      continue;
+    const char *route = route_covers(h->route, h->former_route) ? h->former_route : h->route;
+    size_t len = strcmp(route + strcspn(route, "/"), "/*") == 0 ? strcspn(route, "/") : strlen(route);
+    deploy_add_note(entry, "%.*s stays with %s until this service serves it", (int)len, route,
+                    strncmp(h->from, id, project_len + 1) == 0 ? h->from : "its former service");
+    notes++;
+  }
+  if (deploy_removes(entry) && !entry->returned && handovers_need(r->handovers, entry->project, entry->name) && service_by_id(r->cache, id)) {
+    api_set_text(&entry->status, "leaving");
+    deploy_add_note(entry, "it runs on until its domains are served; `orcactl rm --purge %s` removes it now", id);
+  }
+}
+
+static void end(struct round *r, Model__Deploy *deploy) {
+  PB_SET(deploy, ended_ms, writer_now_ms(r->writer));
+  PB_SET(deploy, ended_at, r->cache->revision);
+  for (size_t i = 0; i < deploy->n_services; i++) {
+    Model__DeployedService *entry = deploy->services[i];
+    if (!entry->job)
+      note_routes(r, entry);
+    pb_free(entry->before);
+    pb_free(entry->rules_before);
+    while (entry->n_taken)
+      free(entry->taken[--entry->n_taken]);
+    entry->before = NULL;
+    entry->rules_before = NULL;
+  }
+}
+
+static void keep_removed(struct round *r, const Model__Deploy *deploy) {
+  char id[SERVICE_ID_MAX];
+  for (size_t i = 0; deploy->atomic && deploy_is_open(deploy) && i < deploy->n_services; i++)
+    if (deploy_removes(deploy->services[i]))
+      api_smap_slot(&r->kept, service_id(id, deploy->services[i]->project, deploy->services[i]->name));
+}
+
+/* Returns whether it has been returned. That changes services and handovers, so it ends the round. */
+static bool advance(struct round *r, const Model__Deploy *stored, uint64_t mod, struct followed *f) {
+  Model__Deploy *deploy = api_copy_or_new(stored, &model__deploy__descriptor);
+  enum deploy_step step = has_room(r) ? deploy_advance(r->cache, r->stats, deploy, &f->watch, r->clock_ms) : DEPLOY_WAITS;
+  if (step == DEPLOY_RETURNS && storec_txn_ops(r->txn))
+    step = DEPLOY_WAITS;
+  if (step == DEPLOY_RETURNS)
+    deploy_return(r->writer, deploy, r->txn);
+  if (step == DEPLOY_ENDS)
+    end(r, deploy);
+  if (step != DEPLOY_WAITS) {
+    add_events(r, stored, deploy);
+    put(r, deploy, mod);
+  }
+  keep_removed(r, deploy);
+  pb_free(deploy);
+  return step == DEPLOY_RETURNS;
+}
+
+/* ---- leaving services ---- */
+
+/* Whether a route would go with it, since the service that was to get it has been deleted. */
+static bool has_lost_successor(const struct api_cache *cache, const char *id) {
+  const Model__Handovers *all = stored_handovers(cache, NULL);
+  for (size_t i = 0; i < all->n_list; i++)
+    if (!all->list[i]->done && strcmp(PB_STR(all->list[i]->from), id) == 0 && !service_by_id(cache, all->list[i]->to))
+      return true;
+  return false;
+}
+
+/* Returns how many there are. */
+static size_t remove_leaving(struct round *r) {
+  struct api_records all = api_records(r->cache, API_SERVICES);
+  size_t count = 0, ops = storec_txn_ops(r->txn);
+  for (const Model__Service *service; (service = api_next(&all));) {
+    const char *id = all.key + strlen(KEY_SERVICES);
+    count += service->leaving;
+    if (!service->leaving || api_smap_has(&r->kept, id) || handovers_need(r->handovers, service->project, service->name))
+      continue;
+    if (has_lost_successor(r->cache, id)) {
+      Model__Service staying = *service; /* shares its parts */
+      staying.has_leaving = staying.leaving = false;
+      api_put_service(r->txn, all.mod, &staying);
+    } else if (storec_txn_ops(r->txn) < 2 * ROUND_OPS) {
+      removal_put(r->writer, service, all.mod, false, service->updated_ms, NULL, "a deploy has removed it, and no longer needs it", r->txn);
+    }
+  }
+  if (storec_txn_ops(r->txn) != ops) {
+    writer_serialize_spec_change(r->writer, r->txn);
+    api_files_sweep(r->cache, NULL, r->txn);
+  }
+  return count;
+}
+
+/* ---- all ---- */
+
+static void forget_unseen(struct deploy_memory *memory) {
+  for (size_t i = memory->deploys.count; i-- > 0;) {
+    struct followed *f = memory->deploys.list[i].value;
+    if (!f->seen)
+      followed_free(api_smap_take(&memory->deploys, memory->deploys.list[i].key));
+    else
+      f->seen = false;
+  }
+}
+
+void deploy_round(struct record_writer *writer, const struct api_stats *stats, struct deploy_memory *memory, int64_t clock_ms,
+                  struct storec_txn *txn) {
+  struct round r = {
+      .writer = writer, .cache = writer->cache, .stats = stats, .txn = txn, .clock_ms = clock_ms, .handovers = handovers_advanced(writer->cache)};
+  struct api_records all = api_records(r.cache, API_DEPLOYS);
+  bool has_returned = false, is_partial = false;
+  memory->followed = r.handovers->n_list;
+  for (const Model__Deploy *deploy; (deploy = api_next(&all));) {
+    bool open = deploy_is_open(deploy);
+    struct followed *f = open ? api_smap_record(&memory->deploys, deploy->id, sizeof *f) : api_smap_get(&memory->deploys, deploy->id);
+    if (!f)
+      continue;
+    f->seen = open || has_returned || !count_requests(&r, deploy, all.mod, f);
+    memory->followed += f->seen;
+    if (!open)
+      continue;
+    memory->followed += deploy->n_services;
+    is_partial |= deploy->partial; /* its handovers name services that are not stored yet */
+    start_counting(&r, deploy, f);
+    has_returned = has_returned || advance(&r, deploy, all.mod, f);
+  }
+  if (!has_returned && !is_partial) {
+    handovers_put(r.cache, r.handovers, txn);
+    memory->followed += remove_leaving(&r);
+  }
+  forget_unseen(memory);
+  api_smap_clear(&r.kept, NULL);
+  pb_free(r.handovers);
+}

@@ -1,0 +1,87 @@
+#include "orca-apiserver/git/push_changes.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/crypto/crypto.h"
+#include "common/json.h"
+#include "orca-apiserver/git/git_state.h"
+
+#define CLUSTER "cluster.toml"
+#define HASH_BYTES 16
+
+static const char *const lists[] = {"services", "jobs"};
+
+static const char *name_of(const json_t *spec, char id[GIT_STATE_ID_MAX]) {
+  snprintf(id, GIT_STATE_ID_MAX, "%.64s/%.64s", json_text(spec, "project"), json_text(spec, "name"));
+  return id;
+}
+
+static const char *name_of_secrets(const char *project, char id[GIT_STATE_ID_MAX]) {
+  snprintf(id, GIT_STATE_ID_MAX, "%.64s/secrets.enc.toml", project);
+  return id;
+}
+
+/* A spec has the hashes of its mounted files. */
+static void add_hash(json_t *hashes, const char *name, const json_t *part) {
+  char *text = allocated(json_dumps(part, JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY)), hex[2 * HASH_BYTES + 1];
+  uint8_t hash[32];
+  crypto_sha256(text, strlen(text), hash);
+  crypto_hex(hash, HASH_BYTES, hex);
+  json_object_set_new(hashes, name, json_string(hex));
+  free(text);
+}
+
+json_t *push_hashes(const json_t *deploy, const json_t *encrypted) {
+  json_t *hashes = allocated(json_object()), *text;
+  char id[GIT_STATE_ID_MAX];
+  const char *project;
+  for (size_t k = 0; k < 2; k++)
+    json_each(spec, json_object_get(deploy, lists[k])) add_hash(hashes, name_of(spec, id), spec);
+  if (json_object_get(deploy, "cluster"))
+    add_hash(hashes, CLUSTER, json_object_get(deploy, "cluster"));
+  json_object_foreach((json_t *)PB_BORROW(encrypted), project, text) add_hash(hashes, name_of_secrets(project, id), text);
+  return hashes;
+}
+
+json_t *push_leave_out_unchanged(const Model__GitState *state, const json_t *hashes, json_t *deploy, json_t *encrypted) {
+  json_t *same = allocated(json_object()), *names = allocated(json_array()), *text;
+  char id[GIT_STATE_ID_MAX];
+  const char *project;
+  void *next;
+  for (size_t i = 0; state && i < state->n_deployed; i++)
+    if (strcmp(json_text(hashes, PB_STR(state->deployed[i]->key)), PB_STR(state->deployed[i]->value)) == 0)
+      json_object_set_new(same, PB_STR(state->deployed[i]->key), json_true());
+  for (size_t k = 0; k < 2; k++) {
+    json_t *list = json_object_get(deploy, lists[k]);
+    for (size_t i = json_array_size(list); i-- > 0;)
+      if (json_object_get(same, name_of(json_array_get(list, i), id))) {
+        json_array_insert_new(names, 0, json_string(id));
+        json_array_remove(list, i);
+      }
+  }
+  if (json_object_get(same, CLUSTER))
+    json_object_del(deploy, "cluster");
+  json_object_foreach_safe(encrypted, next, project, text) {
+    if (json_object_get(same, name_of_secrets(project, id)))
+      json_object_del(encrypted, project);
+  }
+  json_decref(same);
+  return names;
+}
+
+void push_remember(Model__GitState *state, json_t *hashes) {
+  const char *name;
+  json_t *hash;
+  while (state->n_deployed)
+    pb_free(state->deployed[--state->n_deployed]);
+  state->deployed = xreallocarray(state->deployed, json_object_size(hashes) + 1, sizeof(Model__Pair *));
+  json_object_foreach(hashes, name, hash) {
+    Model__Pair *pair = state->deployed[state->n_deployed++] = pb_new(&model__pair__descriptor);
+    pair->key = xstrdup(name);
+    pair->value = xstrdup(json_as_text(hash));
+  }
+}

@@ -1,0 +1,16 @@
+/* What a commit of the infra repository changes, compared with the one that was deployed before it. Its parts are the services and jobs,
+ * cluster.toml, and each secrets.enc.toml; GitState.deployed has their hashes. Threads: pure functions. */
+#ifndef ORCA_APISERVER_PUSH_CHANGES_H
+#define ORCA_APISERVER_PUSH_CHANGES_H
+
+#include <jansson.h>
+
+#include "proto/model.pb-c.h"
+
+/* Returns an object with the hash of each part. deploy: the body of POST /deploy; encrypted: PROJECT → text, or NULL. */
+json_t *push_hashes(const json_t *deploy, const json_t *encrypted);
+/* Takes the parts that `state` (may be NULL) has with the same hash out of deploy and encrypted. Returns PROJECT/NAME of those services and jobs. */
+json_t *push_leave_out_unchanged(const Model__GitState *state, const json_t *hashes, json_t *deploy, json_t *encrypted);
+void push_remember(Model__GitState *state, json_t *hashes);
+
+#endif

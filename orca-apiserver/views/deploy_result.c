@@ -1,0 +1,267 @@
+#include "orca-apiserver/views/deploy_result.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/mutant.h"
+#include "common/spec/spec.h"
+#include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/route_claims.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
+#include "orca-apiserver/views/status_view.h"
+
+#define ROLLOUT_TIMEOUT_MS UINT64_C(300000)
+#define RELEASE_TIMEOUT_MS UINT64_C(600000)
+#define GRACE_MS 60000
+#define SUCCEEDED MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED
+#define SUPERSEDED MODEL__DEPLOY_RESULT__DEPLOY_SUPERSEDED
+#define BLOCKED MODEL__DEPLOY_RESULT__DEPLOY_BLOCKED
+#define FAILED MODEL__DEPLOY_RESULT__DEPLOY_FAILED
+
+/* ---- one service ---- */
+
+struct verdict {
+  bool decided, final;
+  bool busy;    /* instances are still being replaced */
+  bool held;    /* it has failed without a ready instance, or waits for what does not come by itself */
+  bool pending; /* for a node, which may be since it waits for these: */
+  const Model__ServiceSpec *spec;
+  Model__DeployResult result;
+  const char *status;
+  char reason[400];
+};
+
+static void decide(struct verdict *v, Model__DeployResult result, const char *status, const char *reason) {
+  v->decided = v->final = true;
+  v->result = result;
+  v->status = status;
+  api_text_copy(v->reason, sizeof v->reason, reason);
+}
+
+static bool has_lost_volume(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+  struct volume_use use;
+  for (size_t at = 0; spec && spec_next_volume(spec, &at, &use);) {
+    const Model__VolumeRecord *record = volume_get(cache, spec->project, use.name, "", NULL);
+    if (record && record->state == MODEL__VOLUME_STATE__VOLUME_LOST)
+      return true;
+  }
+  return false;
+}
+
+static void judge_rollout(const struct api_cache *cache, const struct api_stats *stats, const Model__Service *service, struct verdict *v) {
+  struct api_view view;
+  bool ok;
+  api_view(cache, stats, service, &view);
+  v->busy = !api_view_settled(&view, &ok) && !(MUTANT(RESULT_UNSEEN) && view.ready);
+  v->final = !ok || strcmp(view.status, "rolling_back") == 0;
+  v->decided = !v->busy || v->final;
+  v->result = v->final ? FAILED : SUCCEEDED;
+  v->status = view.status;
+  v->spec = view.spec;
+  v->pending = strcmp(view.status, "pending") == 0;
+  v->held = v->decided ? v->final && !v->busy && !view.ready
+                       : view.waits_for_secret || view.build_failed || (v->pending && has_lost_volume(cache, view.spec));
+  api_text_copy(v->reason, sizeof v->reason, view.last_error);
+}
+
+/* The rollout's record still tells how the target had ended, if that was before the service got another one. */
+static void judge_overtaken(const struct api_cache *cache, const Model__DeployedService *entry, const Model__Service *service, struct verdict *v) {
+  const Model__Rollout *r = api_cache_rollout(cache, service->project, service->name);
+  bool is_target = r && r->revision == entry->revision && r->generation == entry->generation;
+  bool is_stable = r && r->stable_revision == entry->revision && r->stable_generation == entry->generation;
+  char reason[100];
+  if (service->revision == entry->revision)
+    snprintf(reason, sizeof reason, "it was %s before this deploy had ended", service->generation == entry->generation ? "stopped" : "restarted");
+  else
+    snprintf(reason, sizeof reason, "revision %" PRIu64 " was deployed before this deploy had ended", service->revision);
+  if (is_target ? r->state == MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE : is_stable && !entry->was_stable)
+    decide(v, SUCCEEDED, service->stopped ? "stopped" : "running", "");
+  else if (is_target && r->state != MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING)
+    decide(v, FAILED, api_rollout_state_text(r->state), PB_STR(r->reason));
+  else
+    decide(v, SUPERSEDED, "superseded", reason);
+}
+
+/* Whether a build has given the target its image, or a newer one. */
+static bool is_built_from_target(const struct api_cache *cache, const Model__DeployedService *entry, const Model__Service *service) {
+  const Model__ServiceSpec *target = api_spec(cache, entry->project, entry->name, entry->revision), *now = api_service_spec(cache, service);
+  if (!target || !now || !target->build || service->revision <= entry->revision || service->generation != entry->generation ||
+      strcmp(PB_STR(target->image), PB_STR(now->image)) == 0)
+    return false;
+  Model__ServiceSpec built = *target; /* shares its parts */
+  built.image = now->image;
+  return spec_same_revision(&built, now);
+}
+
+static const Model__Service *service_of(const struct api_cache *cache, const Model__DeployedService *entry) {
+  const Model__Service *service = api_cache_service(cache, PB_STR(entry->project), PB_STR(entry->name), NULL);
+  return service && service->created_ms == entry->created_ms ? service : NULL;
+}
+
+static bool is_at_target(const Model__DeployedService *entry, const Model__Service *service) {
+  return service->revision == entry->revision && service->generation == entry->generation;
+}
+
+/* Returns whether the entry has changed. */
+static bool judge(const struct api_cache *cache, const struct api_stats *stats, Model__DeployedService *entry, struct verdict *v) {
+  const Model__Service *service = entry->job ? NULL : service_of(cache, entry);
+  bool follows_build = service && !entry->has_result && entry->rolls && is_built_from_target(cache, entry, service);
+  if (follows_build) {
+    PB_SET(entry, revision, service->revision);
+    PB_SET(entry, was_stable, false);
+  }
+  if (entry->job || deploy_removes(entry))
+    *v = (struct verdict){.decided = true, .result = SUCCEEDED, .status = deploy_removes(entry) ? "removed" : "deployed"};
+  else if (!service || service->leaving)
+    decide(v, SUPERSEDED, "removed", "it was removed during the deploy");
+  else if (entry->rolls && (!is_at_target(entry, service) || (service->stopped && !entry->stopped)))
+    judge_overtaken(cache, entry, service, v);
+  else
+    judge_rollout(cache, stats, service, v);
+  return follows_build;
+}
+
+/* ---- all of them ---- */
+
+static bool depends_on_held(const struct api_smap *held, const char *project, const Model__ServiceSpec *spec) {
+  char id[SERVICE_ID_MAX];
+  for (size_t i = 0; spec && i < spec->n_depends_on; i++)
+    if (api_smap_has(held, strchr(spec->depends_on[i], '/') ? spec->depends_on[i] : service_id(id, project, spec->depends_on[i])))
+      return true;
+  return false;
+}
+
+static void hold_dependents(const Model__Deploy *deploy, struct verdict *verdicts) {
+  struct api_smap held = {0};
+  char id[SERVICE_ID_MAX];
+  for (size_t known = SIZE_MAX; known != held.count;) {
+    known = held.count;
+    for (size_t i = 0; i < deploy->n_services; i++) {
+      const Model__DeployedService *entry = deploy->services[i];
+      struct verdict *v = &verdicts[i];
+      v->held |= !v->decided && v->pending && depends_on_held(&held, PB_STR(entry->project), v->spec);
+      if (v->held)
+        api_smap_slot(&held, service_id(id, entry->project, entry->name));
+    }
+  }
+  api_smap_clear(&held, NULL);
+}
+
+static void set_result(Model__DeployedService *entry, Model__DeployResult result, const char *status, const char *reason) {
+  PB_SET(entry, result, result);
+  api_set_text(&entry->status, status);
+  api_set_text(&entry->reason, reason);
+}
+
+static void set_last_result(Model__DeployedService *entry, const struct verdict *v) {
+  if (entry->has_result && !entry->job) {
+    if (entry->result == FAILED && v->decided && v->result == FAILED) /* it is rolled back by now */
+      api_set_text(&entry->status, v->status);
+  } else if (v->decided) {
+    set_result(entry, v->result, v->status, v->reason);
+  } else if (v->held) {
+    set_result(entry, BLOCKED, v->status, v->reason);
+  } else {
+    set_result(entry, FAILED, "timeout", *v->reason ? v->reason : "its rollout makes no progress");
+  }
+}
+
+/* A service that the deploy has not changed does not take the others back. */
+static bool has_to_return(const Model__Deploy *deploy) {
+  for (size_t i = 0; deploy->atomic && i < deploy->n_services; i++) {
+    const Model__DeployedService *entry = deploy->services[i];
+    if (entry->has_result && entry->result >= BLOCKED && strcmp(PB_STR(entry->action), "none") != 0)
+      return true;
+  }
+  return false;
+}
+
+static enum deploy_step advance_running(const struct api_cache *cache, const struct api_stats *stats, Model__Deploy *deploy, bool timed_out) {
+  struct verdict *verdicts = xcalloc(deploy->n_services + 1, sizeof *verdicts);
+  bool changed = false, waits = false;
+  for (size_t i = 0; i < deploy->n_services; i++) {
+    Model__DeployedService *entry = deploy->services[i];
+    changed |= judge(cache, stats, entry, &verdicts[i]);
+    if (verdicts[i].final && !entry->has_result) {
+      set_result(entry, verdicts[i].result, verdicts[i].status, verdicts[i].reason);
+      changed = true;
+    }
+  }
+  hold_dependents(deploy, verdicts);
+  for (size_t i = 0; i < deploy->n_services; i++)
+    waits |= verdicts[i].busy && !verdicts[i].held;
+  bool ends = !waits || timed_out, returns = has_to_return(deploy);
+  for (size_t i = 0; ends && !returns && i < deploy->n_services; i++)
+    set_last_result(deploy->services[i], &verdicts[i]);
+  free(verdicts);
+  return has_to_return(deploy) ? DEPLOY_RETURNS : ends ? DEPLOY_ENDS : changed ? DEPLOY_CHANGED : DEPLOY_WAITS;
+}
+
+static enum deploy_step advance_returning(const struct api_cache *cache, const struct api_stats *stats, Model__Deploy *deploy, bool timed_out) {
+  for (size_t i = 0; i < deploy->n_services; i++) {
+    Model__DeployedService *entry = deploy->services[i];
+    const Model__Service *service = entry->returned && entry->before ? service_of(cache, entry) : NULL;
+    struct verdict v = {0};
+    if (!service || service->revision != entry->before->revision || service->generation != entry->before->generation)
+      continue;
+    judge_rollout(cache, stats, service, &v);
+    if (v.busy && !v.held && !timed_out)
+      return DEPLOY_WAITS;
+    if (!v.busy && v.result == SUCCEEDED)
+      continue;
+    PB_SET(entry, returned, false);
+    deploy_add_note(entry, "its return to revision %" PRIu64 " has not succeeded%s%s", service->revision, *v.reason ? ": " : "", v.reason);
+    if (entry->result == MODEL__DEPLOY_RESULT__DEPLOY_RETURNED)
+      set_result(entry, FAILED, v.decided || v.held ? v.status : "timeout", v.reason);
+  }
+  return DEPLOY_ENDS;
+}
+
+/* ---- time ---- */
+
+int64_t deploy_patience_ms(const struct api_cache *cache, const Model__Deploy *deploy) {
+  uint64_t longest = 2 * ROLLOUT_TIMEOUT_MS; /* for the rollout, and for the way back */
+  for (size_t i = 0; i < deploy->n_services && !deploy->partial; i++) {
+    const Model__ServiceSpec *spec = api_spec(cache, deploy->services[i]->project, deploy->services[i]->name, deploy->services[i]->revision);
+    uint64_t ms = 2 * (spec && spec->deploy ? PB_GET(spec->deploy, timeout_ms, ROLLOUT_TIMEOUT_MS) : ROLLOUT_TIMEOUT_MS);
+    if (spec && spec->release)
+      ms += PB_GET(spec->release, timeout_ms, RELEASE_TIMEOUT_MS);
+    longest = ms > longest ? ms : longest;
+  }
+  return (deploy->partial ? 0 : (int64_t)longest) + GRACE_MS;
+}
+
+/* A number that changes with each step of a rollout or build. */
+static uint64_t progress_of(const struct api_cache *cache, const Model__Deploy *deploy) {
+  uint64_t sum = 1 + deploy->n_services + deploy->returning;
+  for (size_t i = 0; i < deploy->n_services; i++) {
+    const Model__DeployedService *entry = deploy->services[i];
+    char id[SERVICE_ID_MAX];
+    uint64_t rollout, build = 0;
+    api_record(cache, API_ROLLOUTS, service_id(id, entry->project, entry->name), &rollout);
+    api_build_get(cache, PB_STR(entry->project), PB_STR(entry->name), 0, &build);
+    sum += rollout + build;
+  }
+  return sum;
+}
+
+enum deploy_step deploy_advance(const struct api_cache *cache, const struct api_stats *stats, Model__Deploy *deploy, struct deploy_watch *watch,
+                                int64_t clock_ms) {
+  uint64_t progress = progress_of(cache, deploy);
+  if (progress != watch->progress)
+    *watch = (struct deploy_watch){.progress = progress, .since_ms = clock_ms};
+  bool timed_out = clock_ms - watch->since_ms > deploy_patience_ms(cache, deploy);
+  if (deploy->partial && !timed_out)
+    return DEPLOY_WAITS;
+  return deploy->returning ? advance_returning(cache, stats, deploy, timed_out) : advance_running(cache, stats, deploy, timed_out);
+}
+
+bool deploy_service_is_settled(const struct api_cache *cache, const struct api_stats *stats, const Model__Service *service) {
+  struct verdict v = {0};
+  judge_rollout(cache, stats, service, &v);
+  return !v.busy && v.result == SUCCEEDED;
+}

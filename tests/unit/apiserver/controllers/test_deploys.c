@@ -1,0 +1,363 @@
+/* Deploys from the request to their end: the routes that change hands, results, returns, notices and retention. */
+#include "orca-apiserver/controllers/deploys/deploy_round.h"
+#include "orca-apiserver/controllers/notices/notice_events.h"
+#include "orca-apiserver/deploy/redeploy.h"
+#include "orca-apiserver/gateway/route_table.h"
+#include "orca-apiserver/state/deploy_records.h"
+#include "orca-apiserver/state/route_claims.h"
+#include "tests/unit/apiserver/world.h"
+
+#define COMPLETE MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE
+#define ROLLED_BACK MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK
+#define BUILT "orca.internal/shop/old@sha256:000000000000000000000000000000000000000000000000000000000000000"
+#define SERVICE(name, more) "{'project':'shop','name':'" name "','image':'x:1','port':80," more "}"
+
+static struct deploy_memory memory;
+static int64_t clock_ms;
+
+static int setup(void **state) {
+  clock_ms = 1;
+  world_setup(state);
+  put_token(*state, "admin", "secret-admin", "admin", NULL, 0);
+  return 0;
+}
+
+static int teardown(void **state) {
+  deploy_memory_fini(&memory);
+  return world_teardown(state);
+}
+
+/* What the controller does until nothing is left. */
+static void run_controller(struct world *w) {
+  for (int rounds = 0;; rounds++) {
+    struct storec_txn *txn = storec_txn_new();
+    assert_true(rounds < 10);
+    deploy_round(&w->api.writer, &w->api.stats, &memory, clock_ms, txn);
+    if (!storec_txn_ops(txn))
+      deploys_forget_old(&w->api.cache, api_now_ms(&w->api), txn);
+    if (!storec_txn_ops(txn)) {
+      storec_txn_free(txn);
+      return;
+    }
+    world_commit(w, txn, api_ignore_commit, NULL);
+  }
+}
+
+/* services: JSON with ' for ". Returns the number of changes. */
+static size_t deploy(struct world *w, const char *query, const char *services) {
+  char path[100], body[2000];
+  snprintf(path, sizeof path, "/api/v1/deploy%s", query);
+  snprintf(body, sizeof body, "{'services':[%s]}", services);
+  for (char *c = body; (c = strchr(c, '\''));)
+    *c = '"';
+  json_t *plan = answer_to(w, "POST", path, "secret-admin", body, NULL, NULL, 200);
+  size_t changes = json_array_size(json_object_get(plan, "changes"));
+  json_decref(plan);
+  run_controller(w);
+  return changes;
+}
+
+/* As the scheduler and an agent end the rollout of the wanted revision. */
+static void end_rollout(struct world *w, const char *name, Model__RolloutState state) {
+  const Model__Rollout *before = api_cache_rollout(&w->api.cache, "shop", name);
+  uint64_t revision = api_cache_service(&w->api.cache, "shop", name, NULL)->revision;
+  uint64_t stable = state == COMPLETE ? revision : before ? before->stable_revision : 0;
+  if (stable) {
+    put_instance(w, "shop", name, 1, stable, "n1", MODEL__DESIRED__DESIRED_RUN);
+    put_status(w, "shop", name, 1, "n1", MODEL__PHASE__PHASE_RUNNING, true);
+  }
+  put_rollout(w, "shop", name, stable ? state : MODEL__ROLLOUT_STATE__ROLLOUT_FAILED, revision, stable);
+  Model__Rollout rollout = *api_cache_rollout(&w->api.cache, "shop", name);
+  char key[KEY_MAX];
+  PB_SET(&rollout, stable_generation, 1);
+  key_service(key, KEY_ROLLOUTS, "shop", name);
+  put(w, key, &rollout.base);
+  run_controller(w);
+}
+
+/* As a proxy gets them. */
+static void expect_routes(struct world *w, const char *name, const char *expected) {
+  struct route_table table;
+  struct buf text = BUF_INIT(4096);
+  char id[SERVICE_ID_MAX];
+  route_table_init(&table, w->revision, 0);
+  route_table_update(&table, &w->api.cache, "shop", name);
+  const Node__Route *route = route_table_get(&table, service_id(id, "shop", name));
+  for (size_t i = 0; route && i < route->n_claims; i++)
+    buf_printf(&text, "%s%s", text.len ? " " : "", route->claims[i]);
+  for (size_t i = 0; route && !route->n_claims && i < route->n_domains * route->n_paths; i++)
+    buf_printf(&text, "%s%s%s", text.len ? " " : "", route->domains[i / route->n_paths], route->paths[i % route->n_paths]);
+  assert_string_equal(buf_str(&text), expected);
+  buf_free(&text);
+  route_table_fini(&table);
+}
+
+/* age 0: the newest. */
+static void expect_result(struct world *w, size_t age, const char *expected) {
+  json_t *answer = answer_to(w, "GET", "/api/v1/deploys", "secret-admin", NULL, NULL, NULL, 200);
+  const json_t *record = json_array_get(json_object_get(answer, "deploys"), age), *result = json_object_get(record, "result");
+  assert_string_equal(json_string_value(json_is_string(result) ? result : json_object_get(record, "state")), expected);
+  json_decref(answer);
+}
+
+static void run_old(struct world *w, const char *service) {
+  deploy(w, "", service);
+  end_rollout(w, "old", COMPLETE);
+}
+
+/* ---- routes ---- */
+
+static void one_of_several_paths_moves(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'domains':['a.test','b.test'],'routes':['/x/*','/y/*']"));
+  deploy(w, "", SERVICE("old", "'domains':['a.test'],'routes':['/x/*','/y/*']") "," SERVICE("new", "'domains':['b.test'],'routes':['/x/*','/z']"));
+  end_rollout(w, "old", COMPLETE);
+  expect_routes(w, "old", "a.test/x/* a.test/y/* b.test/x/*");
+  expect_routes(w, "new", "b.test/z");
+  end_rollout(w, "new", COMPLETE);
+  expect_routes(w, "old", "a.test/x/* a.test/y/*");
+  expect_routes(w, "new", "b.test/x/* b.test/z");
+  assert_int_equal(stored_handovers(&w->api.cache, NULL)->n_list, 0);
+}
+
+static void a_narrower_route_waits_for_its_service(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'domains':['a.test','*.wild.test']"));
+  deploy(w, "", SERVICE("new", "'domains':['a.test','x.y.wild.test','own.test'],'routes':['/api/*']"));
+  expect_routes(w, "new", "own.test/api/*");
+  end_rollout(w, "new", COMPLETE);
+  expect_routes(w, "new", "a.test/api/* x.y.wild.test/api/* own.test/api/*");
+  expect_routes(w, "old", "a.test/* *.wild.test/*");
+}
+
+static void a_path_stays_until_a_wider_one_is_served(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'domain':'a.test','routes':['/api/*']"));
+  deploy(w, "?prune", SERVICE("new", "'domain':'a.test'"));
+  expect_routes(w, "old", "a.test/api/*");
+  end_rollout(w, "new", COMPLETE);
+  assert_null(service_by_id(&w->api.cache, "shop/old"));
+}
+
+static void a_former_service_that_is_rolled_back_does_not_take_its_domain_back(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'domains':['m.test','old.test']"));
+  deploy(w, "", SERVICE("old", "'domain':'old.test'") "," SERVICE("new", "'domain':'m.test'"));
+  end_rollout(w, "old", ROLLED_BACK);
+  end_rollout(w, "new", COMPLETE);
+  expect_routes(w, "old", "old.test/*");
+  expect_routes(w, "new", "m.test/*");
+  expect_result(w, 0, "failed");
+}
+
+static void a_domain_that_is_called_back_has_one_service(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'domain':'m.test'"));
+  deploy(w, "?prune", SERVICE("new", "'domain':'m.test'"));
+  deploy(w, "?prune&atomic", SERVICE("old", "'domain':'m.test','env':{'A':'1'}"));
+  expect_routes(w, "old", "m.test/*");
+  expect_routes(w, "new", "");
+}
+
+static void a_former_service_without_an_endpoint_gives_way(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'domain':'m.test'"));
+  deploy(w, "?prune", SERVICE("new", "'domain':'m.test'"));
+  put_instance(w, "shop", "new", 1, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
+  put_status(w, "shop", "new", 1, "n1", MODEL__PHASE__PHASE_RUNNING, true);
+  expect_routes(w, "new", "");
+  put_status(w, "shop", "old", 1, "n1", MODEL__PHASE__PHASE_BACKOFF, false);
+  expect_routes(w, "new", "m.test/*");
+  expect_routes(w, "old", "");
+}
+
+static void a_domain_does_not_stay_without_its_access_rule(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'domains':['admin.test','old.test'],'proxy':{'allow':['192.0.2.0/24']}"));
+  deploy(w, "", SERVICE("old", "'domain':'old.test'") "," SERVICE("new", "'domain':'admin.test','proxy':{'allow':['192.0.2.0/24']}"));
+  end_rollout(w, "old", COMPLETE);
+  expect_routes(w, "old", "old.test/*");
+}
+
+static void what_its_successor_needs_stops_first(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'domain':'m.test','volumes':['data:/data']"));
+  deploy(w, "?prune", SERVICE("new", "'domain':'m.test','volumes':['data:/data']"));
+  assert_null(service_by_id(&w->api.cache, "shop/old"));
+  expect_routes(w, "new", "m.test/*");
+}
+
+static void a_leaving_service_stays_when_its_successor_is_deleted(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'domain':'m.test'"));
+  deploy(w, "?prune", SERVICE("new", "'domain':'m.test'"));
+  json_decref(answer_to(w, "DELETE", "/api/v1/services/new?purge", "secret-admin", NULL, NULL, NULL, 200));
+  run_controller(w);
+  expect_routes(w, "old", "m.test/*");
+  assert_false(service_by_id(&w->api.cache, "shop/old")->leaving);
+  expect_result(w, 0, "superseded");
+}
+
+/* ---- returns ---- */
+
+static void rules_and_numbers_return(void **state) {
+  struct world *w = *state;
+  static const char old[] = SERVICE("old", "'domain':'m.test','proxy':{'sticky':true}");
+  run_old(w, old);
+  deploy(w, "?atomic", SERVICE("old", "'domain':'m.test','replicas':3") "," SERVICE("new", "'domain':'new.test'"));
+  end_rollout(w, "new", ROLLED_BACK);
+  expect_result(w, 0, "failed");
+  assert_null(service_by_id(&w->api.cache, "shop/new"));
+  assert_int_equal(deploy(w, "", old), 0);
+}
+
+static void a_release_command_is_named(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'domain':'m.test'"));
+  deploy(w, "?atomic", SERVICE("old", "'domain':'m.test','release':{'command':['migrate']}"));
+  Model__JobRun run = MODEL__JOB_RUN__INIT;
+  run.project = TEXT("shop");
+  run.name = TEXT("old");
+  PB_SET(&run, number, 1);
+  PB_SET(&run, revision, 2);
+  PB_SET(&run, generation, 1);
+  PB_SET(&run, state, MODEL__RUN_STATE__RUN_SUCCEEDED);
+  put(w, KEY_JOB_RUNS "shop/old/0000000001", &run.base);
+  end_rollout(w, "old", ROLLED_BACK);
+  struct api_request *r = ask(w, "GET", "/api/v1/deploys", "secret-admin", NULL, NULL, NULL);
+  assert_non_null(strstr(buf_str(&r->out), "what the release command of revision 2 has done is not undone"));
+  api_request_unref(r);
+}
+
+static void the_successor_of_a_deleted_service_does_not_return(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'domain':'m.test','volumes':['data:/data']"));
+  deploy(w, "?atomic&prune", SERVICE("new", "'domain':'m.test','volumes':['data:/data']") "," SERVICE("bad", "'domain':'bad.test'"));
+  end_rollout(w, "new", COMPLETE);
+  end_rollout(w, "bad", ROLLED_BACK);
+  expect_routes(w, "new", "m.test/*");
+  assert_false(service_by_id(&w->api.cache, "shop/new")->leaving);
+}
+
+static void a_service_that_an_earlier_deploy_has_removed_is_not_brought_back(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'domain':'m.test'"));
+  deploy(w, "?prune", SERVICE("new", "'domain':'m.test'"));
+  deploy(w, "?atomic&prune", SERVICE("new", "'domain':'m.test'") "," SERVICE("bad", "'domain':'bad.test'"));
+  end_rollout(w, "bad", ROLLED_BACK);
+  end_rollout(w, "new", COMPLETE);
+  assert_null(service_by_id(&w->api.cache, "shop/old"));
+}
+
+/* ---- records ---- */
+
+static void a_deploy_without_progress_ends(void **state) {
+  struct world *w = *state;
+  deploy(w, "", SERVICE("old", "'domain':'m.test'"));
+  clock_ms += 600000;
+  run_controller(w);
+  expect_result(w, 0, "running");
+  clock_ms += 100000;
+  run_controller(w);
+  expect_result(w, 0, "failed");
+}
+
+static void each_project_keeps_its_newest_records(void **state) {
+  struct world *w = *state;
+  char text[200];
+  deploy(w, "", "{'project':'blog','name':'notes','image':'x:1','replicas':0}");
+  put_rollout(w, "blog", "notes", COMPLETE, 1, 1);
+  for (unsigned i = 0; i < DEPLOYS_KEPT + 5; i++) {
+    snprintf(text, sizeof text, SERVICE("old", "'env':{'N':'%u'}"), i);
+    deploy(w, "", text);
+  }
+  assert_int_equal(api_records(&w->api.cache, API_DEPLOYS).count, DEPLOYS_KEPT + 1);
+  struct storec_txn *txn = storec_txn_new();
+  deploys_forget_old(&w->api.cache, api_now_ms(&w->api) + (DEPLOYS_KEPT_DAYS + 1) * INT64_C(86400000), txn);
+  world_commit(w, txn, api_ignore_commit, NULL);
+  assert_int_equal(api_records(&w->api.cache, API_DEPLOYS).count, 1); /* it is open */
+}
+
+static void put_scheduler_event(struct world *w, const char *kind) {
+  char key[KEY_MAX];
+  Model__Event event = MODEL__EVENT__INIT;
+  PB_SET(&event, ms, api_now_ms(&w->api));
+  event.kind = TEXT(kind);
+  event.project = TEXT("shop");
+  event.service = TEXT("old");
+  event.message = TEXT("by the scheduler");
+  key_event(key, KEY_HISTORY_SCHEDULER, event.ms, (uint32_t)w->revision);
+  put(w, key, &event.base);
+}
+
+static void a_failure_is_told_once_and_a_later_one_too(void **state) {
+  struct world *w = *state;
+  Model__NoticeQueue *queue = pb_new(&model__notice_queue__descriptor);
+  run_old(w, SERVICE("old", "'domain':'a.test'"));
+  deploy(w, "", SERVICE("old", "'domain':'b.test'"));
+  put_scheduler_event(w, "rollout.rolling_back");
+  end_rollout(w, "old", ROLLED_BACK);
+  put_scheduler_event(w, "rollout.failed");
+  notice_read_events(&w->api.cache, queue, 0, api_now_ms(&w->api));
+  assert_int_equal(queue->n_notices, 2);
+  assert_string_equal(queue->notices[0]->text, "shop/old is rolled back: revision 2 goes back to 1: it was not ready in time");
+  assert_string_equal(queue->notices[0]->kind, "rollout.rolling_back");
+  assert_string_equal(queue->notices[1]->id, "rollout-failed.shop.old");
+  pb_free(queue);
+}
+
+static void build(struct world *w, uint64_t number, const char *image) {
+  char key[KEY_MAX];
+  uint64_t mod;
+  struct err err;
+  Model__Build record = MODEL__BUILD__INIT;
+  record.project = TEXT("shop");
+  record.service = TEXT("old");
+  record.image = TEXT(image);
+  PB_SET(&record, number, number);
+  PB_SET(&record, state, MODEL__BUILD_STATE__BUILD_SUCCEEDED);
+  key_numbered(key, KEY_BUILDS, "shop", "old", number);
+  put(w, key, &record.base);
+  struct storec_txn *txn = storec_txn_new();
+  const Model__Service *service = api_cache_service(&w->api.cache, "shop", "old", &mod);
+  assert_int_equal(api_deploy_image(&w->api.writer, service, mod, image, "git", txn, &err), 0);
+  world_commit(w, txn, api_ignore_commit, NULL);
+  end_rollout(w, "old", COMPLETE);
+}
+
+static void a_deploy_follows_its_build_and_keeps_a_rollback(void **state) {
+  struct world *w = *state;
+  static const char file[] = "{'project':'shop','name':'old','port':80,'build':{'repo':'https://git.example/a.git'}}";
+  deploy(w, "", file);
+  build(w, 1, BUILT "1");
+  expect_result(w, 0, "succeeded");
+  assert_int_equal(api_records(&w->api.cache, API_DEPLOYS).count, 1);
+  build(w, 2, BUILT "2");
+  json_decref(answer_to(w, "POST", "/api/v1/services/old/rollback", "secret-admin", NULL, NULL, NULL, 200));
+  end_rollout(w, "old", COMPLETE);
+  assert_int_equal(deploy(w, "", file), 0);
+}
+
+int main(void) {
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+  const struct CMUnitTest tests[] = {
+      TEST(one_of_several_paths_moves),
+      TEST(a_narrower_route_waits_for_its_service),
+      TEST(a_path_stays_until_a_wider_one_is_served),
+      TEST(a_former_service_that_is_rolled_back_does_not_take_its_domain_back),
+      TEST(a_domain_that_is_called_back_has_one_service),
+      TEST(a_former_service_without_an_endpoint_gives_way),
+      TEST(a_domain_does_not_stay_without_its_access_rule),
+      TEST(what_its_successor_needs_stops_first),
+      TEST(a_leaving_service_stays_when_its_successor_is_deleted),
+      TEST(rules_and_numbers_return),
+      TEST(a_release_command_is_named),
+      TEST(the_successor_of_a_deleted_service_does_not_return),
+      TEST(a_service_that_an_earlier_deploy_has_removed_is_not_brought_back),
+      TEST(a_deploy_without_progress_ends),
+      TEST(each_project_keeps_its_newest_records),
+      TEST(a_failure_is_told_once_and_a_later_one_too),
+      TEST(a_deploy_follows_its_build_and_keeps_a_rollback),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
