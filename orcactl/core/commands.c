@@ -8,6 +8,7 @@
 #define PUBLIC_ADDRESS {"public-address", 0, "IP", "of a master: where people reach its API, if not at the node's address"}
 #define JOIN_NETWORK {"network", 0, "CIDR", "other nodes reach this one at its address in this range"}
 #define PROJECT {"project", 'p', "PROJECT", "only this project"}
+#define UNTIL_DEPLOYED {"wait", 0, NULL, "show the progress and end like `orcactl deploy`: exit code 1 when it fails"}
 #define OF_PROJECT {"project", 'p', "PROJECT", "the project of NAME; the same as PROJECT/NAME"}
 #define INSTANCE {"instance", 0, "NUMBER", "only this instance (see `orcactl ps`); the same as NAME.NUMBER"}
 #define CONTAINER {"container", 0, "NAME", "this one of [[service.containers]] instead of the service's own"}
@@ -30,11 +31,16 @@ const struct ctl_command ctl_commands[] = {
     FROM,
     ENVIRONMENT,
     {"build", 0, "DIR", "build the image of the one service that is named, or that has [service.build], from this folder"},
+    {"atomic", 0, NULL, "when a service fails, return all services of this deploy to what they were"},
     {"no-wait", 0, NULL, "don't wait until the services are ready"},
     {"detach", 'd', NULL, "the same as --no-wait"},
     {"project", 'p', "PROJECT", "only the services and jobs of this project, without cluster.toml"},
     {"confirm", 0, NULL, "deploy the commit of the infra repository that waits because it removes most services, or leaves a volume behind"},
     {"prune", 0, "[=all]", "remove services that are not in the infra directory; without =all, only when every service file in it was read"}}},
+  {"deploys", "[ID]", 0, 1, cmd_deploys, "list deploys with their results, or show one",
+   "Restarts, rollbacks and new images are deploys too. The newest 50 of each project are kept, for 90 days.",
+   "orcactl deploys\norcactl deploys --service shop/web\norcactl deploys 5f3a9c1e --wait",
+   {PROJECT, {"service", 0, "NAME", "only the deploys of this service"}, {"limit", 'n', "N", "list so many; default: 20"}, UNTIL_DEPLOYED}},
   {"plan", "[NAME...]", 0, -1, cmd_plan, "show what deploy would change, as a diff",
    NULL, "orcactl plan\norcactl plan --prune",
    {FROM, ENVIRONMENT, {"project", 'p', "PROJECT", "only the services and jobs of this project, without cluster.toml"}, {"prune", 0, "[=all]", "include what deploy --prune would remove"}}},
@@ -56,14 +62,14 @@ const struct ctl_command ctl_commands[] = {
    "`orcactl resume` starts them again, and with them those that --dependents has paused.", "orcactl pause shop/db --dependents",
    {OF_PROJECT, {"dependents", 0, NULL, "also the services that depend on them or are anchored to them"}}},
   {"resume", "NAME...", 1, -1, cmd_resume, "start paused services, and those that were paused with them", NULL, "orcactl resume shop/db", {OF_PROJECT}},
-  {"restart", "NAME...", 1, -1, cmd_restart, "replace all instances with a rolling update", NULL, "orcactl restart shop/web", {OF_PROJECT}},
-  {"redeploy", "NAME...", 1, -1, cmd_redeploy, "pull the image again and replace all instances", NULL, "orcactl redeploy shop/web", {OF_PROJECT}},
+  {"restart", "NAME...", 1, -1, cmd_restart, "replace all instances with a rolling update", NULL, "orcactl restart shop/web", {OF_PROJECT, UNTIL_DEPLOYED}},
+  {"redeploy", "NAME...", 1, -1, cmd_redeploy, "pull the image again and replace all instances", NULL, "orcactl redeploy shop/web --wait", {OF_PROJECT, UNTIL_DEPLOYED}},
   {"promote", "NAME...", 1, -1, cmd_promote, "let a canary replace the old revision",
    "A deploy with strategy = \"canary\" gives the new revision only a share of the requests. This makes it replace the old one; `orcactl rollback NAME`\n"
    "withdraws it instead. With `steps`, it gets the next of these weights first.", "orcactl promote shop/web\norcactl promote --full shop/web",
    {OF_PROJECT, {"full", 0, NULL, "leave out the further weights of `steps`"}}},
   {"rollback", "NAME [REVISION]", 1, 2, cmd_rollback, "return to an earlier revision",
-   NULL, "orcactl rollback shop/web\norcactl rollback shop/web 7", {OF_PROJECT, {"to", 0, "REVISION", "the revision to return to (see `orcactl history`); default: the previous one"}}},
+   NULL, "orcactl rollback shop/web\norcactl rollback shop/web 7", {OF_PROJECT, UNTIL_DEPLOYED, {"to", 0, "REVISION", "the revision to return to (see `orcactl history`); default: the previous one"}}},
   {"rm", "NAME...", 1, -1, cmd_rm, "stop services; with --purge, delete them",
    NULL, "orcactl rm --purge shop/web", {OF_PROJECT, {"purge", 0, NULL, "delete the spec and all revisions too"}, {"force", 'f', NULL, "don't ask for confirmation, like --yes"}}},
   {"undo", "[NAME...]", 0, -1, cmd_undo, "bring back deleted services",

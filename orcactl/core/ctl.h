@@ -121,6 +121,7 @@ int cmd_status(struct ctl *ctl);
 int cmd_ps(struct ctl *ctl);
 int cmd_inspect(struct ctl *ctl);
 int cmd_explain(struct ctl *ctl);
+int cmd_deploys(struct ctl *ctl);
 int cmd_history(struct ctl *ctl);
 int cmd_scale(struct ctl *ctl);
 int cmd_stop(struct ctl *ctl);

@@ -87,7 +87,7 @@ static const struct {
 } sections[] = {
     {"Status and troubleshooting", "status ps explain logs events changes top doctor alerts tui ask"},
     {"Services",
-     "deploy plan inspect history rollback promote scale restart redeploy stop start pause resume rm undo build env template db generate"},
+     "deploy deploys plan inspect history rollback promote scale restart redeploy stop start pause resume rm undo build env template db generate"},
     {"Commands, files and jobs", "exec run cp port-forward job queue wasm"},
     {"Volumes and backups", "volume backup restore-cluster cleanup drill"},
     {"Git and registries", "git drift webhooks registry"},

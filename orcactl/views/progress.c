@@ -118,13 +118,17 @@ static void on_done(struct progress *p, const json_t *data, struct buf *out) {
     buf_add_str(out, p->color ? "\033[0m" : "");
     if (*json_text(s, "reason"))
       buf_printf(out, ": %s", CLEAN(json_text(s, "reason")));
-    if (strcmp(state, "pending") == 0)
+    if (strcmp(state, "pending") == 0 && !json_flag(s, "returned"))
       buf_add_str(out, "; it is deployed and will start automatically");
     buf_add_byte(out, '\n');
     const struct progress_line *l = line_of(p, json_text(s, "service"));
     if (!(l && l->release && json_flag(s, "release_failed"))) /* else it was printed while it ran */
       view_add_output(out, json_object_get(s, "output"));
   }
+  if (json_flag(data, "returned"))
+    buf_add_str(out, json_array_size(json_object_get(data, "notes")) ? "The deploy is atomic: its services were returned to what they were, except:\n"
+                                                                     : "The deploy is atomic: its services were returned to what they were\n");
+  json_each(note, json_object_get(data, "notes")) buf_printf(out, "%s\n", CLEAN(json_as_text(note)));
 }
 
 void progress_event(struct progress *p, const char *event, const json_t *data, struct buf *out) {

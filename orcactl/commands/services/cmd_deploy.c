@@ -1,3 +1,5 @@
+#include "orcactl/commands/services/cmd_deploy.h"
+
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,7 +22,8 @@
 #include "orcactl/views/progress.h"
 #include "orcactl/views/view.h"
 
-#define LOST_TRIES 60 /* every half second, while the apiserver restarts */
+#define LOST_TRIES 60   /* every half second, while the apiserver restarts */
+#define POLL_TRIES 1320 /* likewise: eleven minutes, as the apiserver waits for a deploy */
 
 struct deploy {
   struct ctl *ctl;
@@ -74,9 +77,8 @@ static void print_release(struct deploy *d, const json_t *data) {
   api_end(&own);
 }
 
-static bool on_event(void *arg, const char *event, const char *data) {
-  struct deploy *d = arg;
-  json_t *json = json_loads(data, 0, NULL);
+/* Takes json. Returns whether further events follow. */
+static bool handle_event(struct deploy *d, const char *event, json_t *json) {
   if (!json)
     return true;
   bool last = strcmp(event, "done") == 0;
@@ -102,18 +104,64 @@ static bool on_event(void *arg, const char *event, const char *data) {
   return !last;
 }
 
-/* Reconnects after a lost connection by sending the deploy again: that changes nothing and resumes the progress. */
+static bool on_event(void *arg, const char *event, const char *data) {
+  return handle_event(arg, event, json_loads(data, 0, NULL));
+}
+
+static void pause_briefly(void) {
+  nanosleep(&(struct timespec){.tv_nsec = 500000000}, NULL);
+}
+
+static int record_path(const json_t *plan, char path[512], struct err *err) {
+  static const struct api_collection deploys = {"/api/v1/deploys", "the id of a deploy"};
+  return api_item_path(&deploys, json_text(plan, "deploy"), "?wait=true", path, err);
+}
+
+/* After a lost connection it follows the deploy's record. Without one it sends the deploy again: that changes nothing and resumes the progress. path
+ * NULL: begins with the record. */
 static int follow(struct deploy *d, const char *path, const json_t *body, struct err *err) {
-  char no_id[64] = "";
+  char no_id[64] = "", record[512];
   for (unsigned tries = 0;; tries++) {
-    int rc = api_stream(d->ctl, "POST", path, body, no_id, on_event, d, err);
+    bool has_record = *json_text(d->plan, "deploy");
+    if (has_record && record_path(d->plan, record, err) < 0)
+      return -1;
+    int rc = api_stream(d->ctl, has_record ? "GET" : "POST", has_record ? record : path, has_record ? NULL : body, no_id, on_event, d, err);
     if (d->done)
       return 0;
     bool lost = rc == 0 || d->ctl->unreachable || err->code == ERR_UNAVAILABLE || err->code == ERR_NO_LEADER;
+    lost |= has_record && rc < 0 && err->code == ERR_NOT_FOUND; /* another master has answered, which is behind */
     if (!lost || !d->plan || tries == LOST_TRIES)
       return rc < 0 ? -1 : err_set(err, ERR_UNAVAILABLE, "the apiserver stopped reporting progress; `orcactl status` shows the state");
-    nanosleep(&(struct timespec){.tv_nsec = 500000000}, NULL);
+    pause_briefly();
   }
+}
+
+/* An apiserver of an earlier release has no records: the service's status is read until it has settled. */
+static int poll_service(struct deploy *d, const char *name, struct err *err) {
+  static const char *const unsettled[] = {"deploying", "rolling_back", "stopping", "pending", "degraded"};
+  char path[512];
+  json_t *reply;
+  if (api_service_path(name, "", "", path, err) < 0)
+    return -1;
+  for (unsigned tries = 0; !d->done; tries++) {
+    if (api_call(d->ctl, "GET", path, NULL, &reply, err) < 0)
+      return -1;
+    const json_t *service = json_object_get(reply, "service");
+    const char *state = json_text(service, "status");
+    bool waits = false;
+    for (size_t i = 0; i < sizeof unsettled / sizeof *unsettled; i++)
+      waits |= strcmp(state, unsettled[i]) == 0;
+    if (waits && tries == POLL_TRIES)
+      state = "timeout";
+    if (waits && tries < POLL_TRIES)
+      pause_briefly();
+    else
+      handle_event(d, "done",
+                   json_pack("{s:b, s:[{s:s, s:s, s:s}]}", "ok", !view_status_is_bad(state), "services", "service", name, "state", state, "reason",
+                             json_text(service, "last_error")));
+    json_decref(reply);
+  }
+  return 0;
 }
 
 static bool has_string(const json_t *list, const char *text) {
@@ -149,7 +197,7 @@ static void print_logs_of_failed(struct deploy *d) {
   json_each(s, json_object_get(d->done, "services")) {
     char path[512], no_id[64] = "", tail[64];
     struct err err;
-    if (strcmp(json_text(s, "state"), "failed") != 0 || json_array_size(json_object_get(s, "output")))
+    if (strcmp(json_text(s, "state"), "failed") != 0 || json_flag(s, "returned") || json_array_size(json_object_get(s, "output")))
       continue;
     snprintf(tail, sizeof tail, "tail=%d&events=true", SHOWN_LINES);
     json_t *lines = json_array();
@@ -181,6 +229,28 @@ static int finish_deploy(struct deploy *d) {
   return ok ? CTL_OK : CTL_FAILED;
 }
 
+static struct deploy deploy_of(struct ctl *ctl) {
+  struct deploy d = {.ctl = ctl, .progress = {.live = ctl->live, .color = ctl->color, .width = ctl->width, .height = 24}};
+  struct winsize size;
+  if (ctl->tty && ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row)
+    d.progress.height = size.ws_row;
+  return d;
+}
+
+int deploy_wait(struct ctl *ctl, json_t *reply) {
+  struct deploy d = deploy_of(ctl);
+  struct err err;
+  d.plan = reply;
+  ctl_set_interrupt_note("the deploy continues: `orcactl status --watch` shows its progress");
+  int rc = *json_text(reply, "deploy") ? follow(&d, NULL, NULL, &err) : poll_service(&d, json_text(reply, "service"), &err);
+  rc = rc < 0 ? ctl_fail(ctl, &err) : ctl->output != CTL_JSON ? finish_deploy(&d) : json_flag(d.done, "ok") ? CTL_OK : CTL_FAILED;
+  if (d.done)
+    json_object_update(reply, d.done);
+  progress_free(&d.progress);
+  json_decref(d.done);
+  return rc;
+}
+
 /* Lists what --prune would remove and asks for confirmation before anything is changed. */
 static int confirm_prune(struct ctl *ctl, const json_t *body, const struct spec_set *set) {
   struct err err;
@@ -207,9 +277,10 @@ static int send_deploy(struct deploy *d, const struct spec_set *set, const json_
   struct ctl *ctl = d->ctl;
   struct err err;
   char path[128];
+  bool atomic = ctl_flag(ctl, "atomic");
   int rc;
   if (ctl_flag(ctl, "no-wait") || ctl_flag(ctl, "detach")) {
-    infra_deploy_path(ctl, "", path);
+    infra_deploy_path(ctl, atomic ? "atomic=true" : "", path);
     rc = api_call(ctl, "POST", path, body, &d->plan, &err);
     if (rc == 0) {
       print_plan(d);
@@ -217,7 +288,7 @@ static int send_deploy(struct deploy *d, const struct spec_set *set, const json_
         print_list(json_object_get(d->plan, "deployed"), "accepted; `orcactl status --watch` shows the progress");
     }
   } else {
-    infra_deploy_path(ctl, "wait=true", path);
+    infra_deploy_path(ctl, atomic ? "wait=true&atomic=true" : "wait=true", path);
     rc = follow(d, path, body, &err);
   }
   if (rc < 0)
@@ -304,17 +375,16 @@ int cmd_deploy(struct ctl *ctl) {
     return ctl->argc ? ctl_usage(ctl, "--confirm concerns the infra repository and can't be combined with names") : cmd_deploy_confirm(ctl);
   if (ctl_flag(ctl, "dry-run"))
     return cmd_plan(ctl);
+  if (ctl_flag(ctl, "atomic") && ctl_value(ctl, "build"))
+    return ctl_usage(ctl, "--atomic can't be combined with --build, which deploys the files before the image exists: deploy with --build first");
   if (ctl_flag(ctl, "prune") && ctl->argc)
     return ctl_usage(ctl, "--prune applies to the whole infra directory and can't be combined with names");
   struct spec_set set;
   json_t *body;
-  struct winsize size;
   int rc = infra_load(ctl, &set, &body);
   if (rc != CTL_OK)
     return rc;
-  struct deploy d = {.ctl = ctl, .progress = {.live = ctl->live, .color = ctl->color, .width = ctl->width, .height = 24}};
-  if (ctl->tty && ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row)
-    d.progress.height = size.ws_row;
+  struct deploy d = deploy_of(ctl);
   rc = ctl_flag(ctl, "prune") ? confirm_prune(ctl, body, &set) : CTL_OK;
   if (rc == CTL_OK)
     rc = send_credentials(ctl, &set, body);

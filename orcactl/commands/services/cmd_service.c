@@ -5,6 +5,7 @@
 
 #include "common/json.h"
 #include "common/spec/spec.h"
+#include "orcactl/commands/services/cmd_deploy.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 
@@ -28,11 +29,13 @@ static int change(struct ctl *ctl, int names, const char *method, const char *ta
         break;
       continue;
     }
-    if (ctl->output == CTL_JSON)
-      json_array_append(all, reply);
-    else
+    if (ctl->output != CTL_JSON && !ctl_flag(ctl, "wait"))
       print_result(reply, said);
-    json_decref(reply);
+    json_array_append_new(all, reply);
+  }
+  for (size_t i = 0; ctl_flag(ctl, "wait") && i < json_array_size(all); i++) {
+    int rc = deploy_wait(ctl, json_array_get(all, i));
+    worst = worst == CTL_OK ? rc : worst;
   }
   if (ctl->output == CTL_JSON)
     ctl_print_json(ctl, json_array_size(all) == 1 ? json_array_get(all, 0) : all);

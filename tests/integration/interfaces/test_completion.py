@@ -19,7 +19,7 @@ def script(shell):
 
 def test_verbs_and_options():
     assert {"deploy", "status", "scale", "init", "help"} <= set(offered(""))
-    assert offered("depl") == ["deploy"]
+    assert offered("depl") == ["deploy", "deploys"]
     assert "--watch" in offered("status", "--") and "--context" in offered("status", "--") and "--to" not in offered("status", "--")
     assert offered("status", "--wa") == ["--watch"]
     assert offered("-o", "") == ["table", "wide", "json"] == offered("status", "--output", "")
@@ -85,7 +85,7 @@ def test_bash(tmp_path):
     file.write_text(script("bash"))
     subprocess.run(["bash", "-n", file], check=True)
     done = subprocess.run(["bash", "-c", f'source {file}; COMP_WORDS=({ORCACTL} depl); COMP_CWORD=1; _orcactl {ORCACTL} depl {ORCACTL}; echo "${{COMPREPLY[@]}}"'], capture_output=True, text=True, check=True)
-    assert done.stdout.strip() == "deploy" and done.stderr == ""
+    assert done.stdout.strip() == "deploy deploys" and done.stderr == ""
 
 
 def test_zsh(tmp_path):

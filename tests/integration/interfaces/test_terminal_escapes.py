@@ -156,7 +156,7 @@ def clean(said, what):
 
 
 VERBS = [
-    ("status",), ("ps",), ("inspect", "web"), ("inspect", "once"), ("explain", "web"), ("explain", "once"), ("history", "web"), ("plan",), ("deploy", "--dry-run"), ("deploy", "--no-wait"), ("deploy",), ("scale", "web", "2"),
+    ("status",), ("ps",), ("inspect", "web"), ("inspect", "once"), ("explain", "web"), ("explain", "once"), ("history", "web"), ("deploys",), ("deploys", "nothing"), ("plan",), ("deploy", "--dry-run"), ("deploy", "--no-wait"), ("deploy",), ("scale", "web", "2"),
     ("stop", "web"), ("start", "web"), ("restart", "web"), ("redeploy", "web"), ("rollback", "web"), ("promote", "web"), ("run", APP, "--", "/app", "--exit", "0"), ("run", "-d", APP), ("job", "list", "--tasks"), ("job", "run", "once"),
     ("job", "history", "once"), ("job", "stop", "once"), ("job", "start", "once"), ("nodes",), ("events",), ("logs", "web"), ("logs", "-t", "web"), ("exec", "web", "--", "/app"), ("exec", "-it", "web", "--", "/app"), ("secrets", "set", "X", "1"),
     ("secrets", "list"), ("secrets", "import", "-f", "x.env"), ("secrets", "rotate-key"), ("secrets", "rm", "X"), ("token", "create", "--name", "t", "--role", "viewer"), ("token", "list"), ("token", "rm", "t"), ("audit",), ("cert", "list"), ("cert", "explain", "web.test"), ("cert", "retry", "web.test"), ("cert", "renew", "web.test"),

@@ -1,0 +1,11 @@
+/* The end of `orcactl deploy`, for the other verbs that start a deploy. Threads: none. */
+#ifndef ORCA_ORCACTL_CMD_DEPLOY_H
+#define ORCA_ORCACTL_CMD_DEPLOY_H
+
+#include "orcactl/core/ctl.h"
+
+/* Shows the progress of the deploy that `reply` names, until it ends, and returns the exit code. Adds the result to reply, which the caller prints
+ * for -o json. reply: with "deploy"; from an apiserver of an earlier release, only with "service". */
+int deploy_wait(struct ctl *ctl, json_t *reply);
+
+#endif
