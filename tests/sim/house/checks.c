@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/ids.h"
 #include "tests/sim/house/cluster.h"
+#include "tests/sim/house/deploys.h"
 #include "tests/sim/house/net.h"
 #include "tests/sim/house/storage.h"
 #include "tests/sim/house/store.h"
@@ -247,6 +248,7 @@ void checks_changed(const char *key, const uint8_t *value, size_t len) {
   struct instance *i;
   house_say("  %s %s", value ? "put" : "delete", key);
   storage_changed(key, value, len);
+  deploys_changed(key, value, len);
   if ((s = service_of(key, KEY_INSTANCES, &rest)) && (i = instance_of(s, rest)))
     on_instance(s, i, key, value, len);
   else if ((s = service_of(key, KEY_INSTANCE_STATUS, &rest)) && (i = instance_of(s, rest)))
@@ -279,6 +281,7 @@ static void check_budget(const struct service *s) {
 }
 
 void checks_step(void) {
+  deploys_step();
   if (!k.any_ended)
     return;
   k.any_ended = false;
@@ -466,6 +469,7 @@ void checks_settled(const struct node *drained) {
       house_fault("n%u is still suspected", i + 1);
   if (running != wanted)
     house_fault("%u containers run, and %u are wanted", running, wanted);
+  deploys_settled();
   if (drained && containers_on(drained))
     house_fault("%u containers run on %s, which was drained", containers_on(drained), drained->name);
 }

@@ -11,6 +11,7 @@
 #include "tests/sim/house/acknowledged.h"
 #include "tests/sim/house/checks.h"
 #include "tests/sim/house/cluster.h"
+#include "tests/sim/house/deploys.h"
 #include "tests/sim/house/disk.h"
 #include "tests/sim/house/net.h"
 #include "tests/sim/house/storage.h"
@@ -21,7 +22,8 @@
 
 static struct {
   bool trace;
-  bool storage; /* its services have volumes */
+  bool storage;   /* its services have volumes */
+  bool exchanges; /* they exchange domains: deploys.h */
   struct house_result *result;
   unsigned images;
   struct kind { /* of a service */
@@ -232,6 +234,16 @@ static void disturb(void) {
   }
 }
 
+/* The fault comes while the deploy is under way. */
+static void exchange_domains(unsigned faults) {
+  deploys_act(faults != 0);
+  if (!sim_chance(2 * faults))
+    return;
+  run_until(time_now() + sim_delay(0, 20 * NS_PER_SEC));
+  h.result->faults++;
+  deploys_disturb();
+}
+
 /* ---- the end: people repair what they have broken, and nothing else happens ---- */
 
 static bool behaves(const char *service, uint64_t revision) {
@@ -293,11 +305,11 @@ static void restore_cluster(void) {
 static void come_to_rest(void) {
   struct node *last = &cluster.nodes[cluster.count - 1];
   house_say("no more faults");
-  if (cluster.count > 3 && !last->master && sim_chance(30)) {
+  if (cluster.count > 3 && !last->master && !h.exchanges && sim_chance(30)) {
     node_crash(last, NS_PER_SEC);
     last->dead = true;
   }
-  if (cluster.count > 1 && !h.storage && sim_chance(30))
+  if (cluster.count > 1 && !h.storage && !h.exchanges && sim_chance(30))
     h.drained = &cluster.nodes[0];
   store_set_faults(false);
   cluster_heal();
@@ -310,7 +322,10 @@ static void come_to_rest(void) {
       restore_cluster();
     storage_repair();
   }
-  repair();
+  if (h.exchanges)
+    deploys_repair();
+  else
+    repair();
   run_until(time_now() + 400 * NS_PER_SEC);
   if (!h.result->violated)
     checks_settled(h.drained);
@@ -345,7 +360,7 @@ static void choose_kinds(void) {
 
 void house_run(uint64_t seed, bool trace, struct house_result *ret) {
   *ret = (struct house_result){0};
-  h = (typeof(h)){.trace = trace, .result = ret, .storage = seed % 3 == 0};
+  h = (typeof(h)){.trace = trace, .result = ret, .storage = seed % 3 == 0, .exchanges = seed % 6 == 1};
   time_begin(seed);
   net_begin();
   unsigned nodes = 1 + (unsigned)sim_random(sim_chance(97) ? 5 : NODES_MAX), masters = nodes >= 3 && sim_chance(60) ? 3 : 1;
@@ -354,6 +369,7 @@ void house_run(uint64_t seed, bool trace, struct house_result *ret) {
   for (unsigned i = 0; i < masters; i++)
     list[i] = i;
   house_say("seed %llu: %u nodes, %u masters", (unsigned long long)seed, nodes, masters);
+  deploys_begin(h.exchanges);
   store_begin(list, masters, checks_changed);
   engine_begin(checks_started);
   checks_begin(ret);
@@ -365,16 +381,22 @@ void house_run(uint64_t seed, bool trace, struct house_result *ret) {
     storage_begin();
     storage_deploy();
   }
+  if (h.exchanges) {
+    deploys_repair();
+    run_until(time_now() + 60 * NS_PER_SEC);
+  }
   h.request = (struct loop_timer){.cb = on_request_time};
   loop_timer_in(time_world(), &h.request, 0);
   unsigned faults = sim_chance(20) ? 0 : 10 + (unsigned)sim_random(40); /* percent of what happens */
   store_set_faults(faults);
   for (unsigned i = 0; i < nodes; i++)
-    cluster.nodes[i].engine->faults = faults;
+    cluster.nodes[i].engine->faults = faults && !h.exchanges;
   for (unsigned round = 0; round < (h.storage ? 30 : 18) && !ret->violated; round++) {
     if (sim_chance(15))
       acknowledged_send();
-    if (sim_chance(faults))
+    if (h.exchanges)
+      exchange_domains(faults);
+    else if (sim_chance(faults))
       disturb();
     else if (h.storage)
       storage_act();
