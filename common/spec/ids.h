@@ -32,6 +32,7 @@
 #define KEY_BACKUP_TARGETS "/backup-targets/"
 #define KEY_BACKUP_SCAN "/backup-scan"
 #define KEY_BUILDS "/builds/"
+#define KEY_IMAGES "/images/"
 #define KEY_PROJECTS "/projects/"
 #define KEY_PREVIEWS "/previews/"
 #define KEY_REMOVED "/removed/"

@@ -343,6 +343,7 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
   case API_BACKUP_TARGETS:
   case API_BACKUP_SCAN:
   case API_BUILDS:
+  case API_IMAGES:
   case API_PROJECTS:
   case API_PREVIEWS:
   case API_ALERTS:
