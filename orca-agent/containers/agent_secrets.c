@@ -101,6 +101,7 @@ static int fill_template(const struct agent *a, const char *container, const Mod
   struct buf text = BUF_INIT(FILES_MAX);
   snprintf(ret->name, sizeof ret->name, SECRET_TEMPLATE, n);
   ret->text = BUF_INIT(2 * FILES_MAX);
+  ret->mode = spec->mounts[n]->n_files ? PB_GET(spec->mounts[n]->files[0], mode, 0644) : 0400;
   int rc = files_source(a->files, container, n, spec->mounts[n], a->core.cluster, path, err);
   if (rc == 0)
     rc = spec_read_file(AT_FDCWD, path, &text, err);
@@ -241,7 +242,9 @@ static void find_user(struct starting *s) {
 
 static void on_inspected(void *arg, const struct docker_reply *reply) {
   struct starting *s = arg;
-  const char *user = json_text_or_null(json_object_get(reply->json, "Config"), "User");
+  const struct agent_instance *i = agent_core_find(&s->a->core, s->act.instance);
+  const Model__ServiceSpec *spec = i ? agent_instance_spec(i) : NULL;
+  const char *user = spec && spec->secret_files_user ? spec->secret_files_user : json_text_or_null(json_object_get(reply->json, "Config"), "User");
   uid_t uid;
   if (reply->code != ERR_NONE) {
     start_end(s, reply->code, reply->message);

@@ -201,6 +201,8 @@ static void gpus(const Model__Gpu *gpu, json_t *host_config, json_t *device_list
 
 static void resources(const Model__ServiceSpec *spec, json_t *host_config, json_t *device_list, bool *ok) {
   const Model__Resources *r = spec->resources;
+  if (PB_GET(spec, shm_size, 0) && spec->shm_size <= INT64_MAX)
+    put(host_config, "ShmSize", json_integer((json_int_t)spec->shm_size), ok);
   if (!r)
     return;
   uint64_t memory = PB_GET(r, memory, 0), request = PB_GET(r, memory_request, 0);

@@ -103,11 +103,11 @@ void secret_files_drop(struct secret_files *f, const char *container) {
     secret_files_close(f);
 }
 
-static int write_one(int folder, const char *name, const uint8_t *data, size_t len, struct err *err) {
+static int write_one(int folder, const char *name, mode_t mode, const uint8_t *data, size_t len, struct err *err) {
   int fd = openat(folder, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0400);
   if (fd < 0)
     return err_errno(err, errno, "secret file %s", name);
-  int rc = file_write_all(fd, data, len) < 0 ? err_errno(err, errno, "secret file %s", name) : 0;
+  int rc = file_write_all(fd, data, len) < 0 || fchmod(fd, mode & 0777) < 0 ? err_errno(err, errno, "secret file %s", name) : 0;
   close(fd);
   return rc;
 }
@@ -123,15 +123,16 @@ int secret_files_lay(struct secret_files *f, const char *container, const Model_
     return err_errno(err, errno, "mkdir %s/%s", f->base, container);
   int folder = openat(f->fd, container, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
   int rc = folder < 0 ? err_errno(err, errno, "%s/%s", f->base, container) : 0;
+  mode_t mode = spec->secret_files_mode ? (mode_t)strtoul(spec->secret_files_mode, NULL, 8) : 0400;
   for (size_t n = 0; n < spec->n_secret_files && rc == 0; n++) {
     const Node__SecretValue *value = secret_value_of(values, spec->secret_files[n]);
     bool valid = spec_secret_name_valid(spec->secret_files[n], strlen(spec->secret_files[n]));
     rc = !valid  ? err_set(err, ERR_INVALID, "secret_files: not a name of a secret")
-         : value ? write_one(folder, spec->secret_files[n], value->value.data, value->value.len, err)
+         : value ? write_one(folder, spec->secret_files[n], mode, value->value.data, value->value.len, err)
                  : err_set(err, ERR_UNPROCESSABLE, "secret %s is missing", spec->secret_files[n]);
   }
   for (size_t n = 0; n < template_count && rc == 0; n++)
-    rc = write_one(folder, templates[n].name, templates[n].text.data, templates[n].text.len, err);
+    rc = write_one(folder, templates[n].name, spec->secret_files_mode ? mode : templates[n].mode, templates[n].text.data, templates[n].text.len, err);
   if (rc == 0 && fchmod(folder, WHOLE) < 0)
     rc = err_errno(err, errno, "chmod %s/%s", f->base, container);
   if (folder >= 0)

@@ -1,6 +1,6 @@
 /* The secret_files of containers, on tmpfs: they are never written to a disk and do not survive a reboot.
  *
- *   BASE/CONTAINER/NAME    0400, of the container's user; the folder is bound read-only at /run/secrets
+ *   BASE/CONTAINER/NAME    0400 and of the container's user, unless the spec says otherwise; the folder is bound read-only at /run/secrets
  * BASE is RUN_DIR/agent-secrets where RUN_DIR is on tmpfs, else /dev/shm/orca-CLUSTER8-NODE; 0700. A container's folder has mode 0700 until all files
  * are written, 0750 until their owner is known, then 0755. BASE (0700) protects it from other users; the container reaches it through the bind mount.
  * Threads: one owner. Blocking I/O on small files in memory. */
@@ -28,6 +28,7 @@ void secret_files_close(struct secret_files *f);
 /* A file of a mount with secrets in it. */
 struct secret_template {
   char name[40]; /* SECRET_TEMPLATE, the mount's number */
+  mode_t mode;   /* of its source */
   struct buf text;
 };
 #define SECRET_TEMPLATE ".template-%zu"

@@ -10,15 +10,22 @@ static const struct tree_node *first_of(const struct tree_node *a, const struct 
   return a ? a : b;
 }
 
-static void add_size(const struct mapping *m, const struct tree_node *value, const char *key) {
+/* NULL: it is none, or 0. */
+static json_t *size_of(const struct tree_node *value) {
   json_int_t bytes;
   if (!read_bytes(tree_text(value), &bytes) || !bytes)
-    return;
+    return NULL;
   static const char *const units[] = {"", "Ki", "Mi", "Gi"};
   size_t unit = 0;
   for (; unit < 3 && bytes % 1024 == 0; unit++)
     bytes /= 1024;
-  json_object_set_new(table(m, "resources"), key, json_sprintf("%" JSON_INTEGER_FORMAT "%s", bytes, units[unit]));
+  return json_sprintf("%" JSON_INTEGER_FORMAT "%s", bytes, units[unit]);
+}
+
+static void add_size(const struct mapping *m, const struct tree_node *value, const char *key) {
+  json_t *size = size_of(value);
+  if (size)
+    json_object_set_new(table(m, "resources"), key, size);
 }
 
 static void add_gpus(const struct mapping *m, const struct tree_node *devices) {
@@ -43,6 +50,9 @@ void map_resources(const struct mapping *m) {
   double cpu = cpus ? strtod(cpus, NULL) : 0;
   add_size(m, first_of(tree_get(limits, "memory"), tree_get(m->service, "mem_limit")), "memory");
   add_size(m, first_of(tree_get(reservations, "memory"), tree_get(m->service, "mem_reservation")), "memory_request");
+  json_t *shm_size = size_of(tree_get(m->service, "shm_size"));
+  if (shm_size)
+    json_object_set_new(m->out, "shm_size", shm_size);
   if (cpu > 0)
     json_object_set_new(table(m, "resources"), "cpu", json_real(cpu));
   if (read_number(tree_text(first_of(tree_get(limits, "pids"), tree_get(m->service, "pids_limit"))), 1, 4194304, &pids))
@@ -157,7 +167,6 @@ static const struct {
     {"platform", "chose a processor's architecture", "write [service.placement] labels"},
     {"read_only", "made the container's files read-only", "not supported yet: they can be written"},
     {"security_opt", "changed seccomp, AppArmor or privileges", "not supported yet: Docker's defaults hold"},
-    {"shm_size", "enlarged /dev/shm", "not supported yet: it has 64 MiB"},
     {"sysctls", "set kernel parameters", "not supported yet: the node's defaults hold"},
     {"tmpfs", "kept a folder in memory", "not supported yet: it is on disk"},
     {"ulimits", "set limits of processes", "not supported yet: Docker's defaults hold"},
@@ -181,7 +190,7 @@ void note_losses(const struct mapping *m) {
   static const char mapped[] =
       " image build pull_policy entrypoint command user working_dir deploy scale profiles ports expose depends_on network_mode networks "
       "container_name hostname restart stop_signal stop_grace_period volumes configs secrets privileged devices cap_add environment "
-      "mem_limit mem_reservation cpus pids_limit gpus healthcheck labels extends env_file ";
+      "mem_limit mem_reservation cpus pids_limit shm_size gpus healthcheck labels extends env_file ";
   for (size_t i = 0; i < m->service->count; i++) {
     const char *key = m->service->entries[i].key;
     const struct tree_node *value = m->service->entries[i].value;

@@ -69,7 +69,6 @@ static const struct spec_synonym synonyms[] = {
     {.table = SERVICE, .key = "platform", .later = true, .advice = "placement.labels choose nodes"},
     {.table = SERVICE, .key = "read_only", .later = true, .off = true},
     {.table = SERVICE, .key = "security_opt", .later = true},
-    {.table = SERVICE, .key = "shm_size", .later = true},
     {.table = SERVICE, .key = "stdin_open", .later = true, .off = true},
     {.table = SERVICE, .key = "sysctls", .later = true},
     {.table = SERVICE, .key = "tmpfs", .later = true},

@@ -1,4 +1,6 @@
 /* Keys of service.toml; larger tables stand in other keys_*.c. Order here is the order of printing and of the reference. */
+#include <string.h>
+
 #include "common/spec/keys/service_key.h"
 
 static const struct spec_choice runtimes[] = {{"container", MODEL__RUNTIME__RUNTIME_CONTAINER, false, false},
@@ -172,6 +174,14 @@ static const struct spec_key service_backup_keys[] = {
 static const struct spec_table service_backup_table = {"[service.backup]",
                                                        "How the service's volumes are backed up. `[backup]` of cluster.toml says where to.",
                                                        &model__service_backup__descriptor, KEYS(service_backup_keys)};
+static const char *check_file_owner(const char *text) {
+  return spec_check_user(text) || strchr(text, ':') ? "must be USER or UID" : NULL;
+}
+
+static const char *check_file_mode(const char *text) {
+  return strcmp(text, "0400") == 0 || strcmp(text, "0440") == 0 || strcmp(text, "0444") == 0 ? NULL : "must be \"0400\", \"0440\" or \"0444\"";
+}
+
 static const struct spec_key service_keys[] = {
     {KEY("name", REACH_PROJECT), .kind = SPEC_STRING, .flags = SPEC_REQUIRED | SPEC_NO_REFS, .check = spec_check_name,
      .help = "Small letters, digits and `-`, at most 63. Unique in its project."},
@@ -256,6 +266,13 @@ static const struct spec_key service_keys[] = {
     {KEY("labels", REACH_NOTHING), .kind = SPEC_MAP, .check_name = spec_check_label_name, .help = "Labels of its containers."},
     {KEY("secret_files", REACH_SECRET), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = spec_check_secret_name,
      .help = "Secrets that are also files /run/secrets/NAME, in memory (tmpfs), readable by the container's user only."},
+    {KEY("secret_files_user", REACH_NOTHING), .kind = SPEC_STRING, .check = check_file_owner, .otherwise = "(the container's user)",
+     .help = "USER or UID that owns its secret files and templates: for a program that starts as root and has workers of another user."},
+    {KEY("secret_files_mode", REACH_NOTHING), .kind = SPEC_STRING, .check = check_file_mode,
+     .otherwise = "(0400; of a template 0644, or 0755 for a program)",
+     .help = "The mode of its secret files and templates; \"0444\" lets every user in the container read them."},
+    {KEY("shm_size", REACH_NOTHING), .kind = SPEC_SIZE, .min = 64 << 10, .max = BYTES_MAX, .otherwise = "\"64Mi\"",
+     .help = "The size of /dev/shm. Only what is used takes memory, and that counts towards `memory` of [service.resources]."},
     {KEY("privileged", REACH_PRIVILEGES), .kind = SPEC_BOOL, .otherwise = "false",
      .help = "All of the host's rights; [policy] allow_privileged must allow it."},
     {KEY("devices", REACH_DEVICE), .kind = SPEC_STRINGS, .check = spec_check_device,
