@@ -8,6 +8,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 
 #define CTRL_C 3
@@ -36,14 +37,10 @@ static int read_some(struct buf *to, bool one_line, struct err *err) {
       break;
   }
   crypto_wipe(piece, sizeof piece);
-  if (to->len && to->data[to->len - 1] == '\n')
-    to->data[--to->len] = 0;
-  if (to->len && to->data[to->len - 1] == '\r')
-    to->data[--to->len] = 0;
   return rc;
 }
 
-int prompt_hidden(const char *prompt, struct buf *to, struct err *err) {
+static int read_hidden(const char *prompt, struct buf *to, struct err *err) {
   struct termios before, hidden;
   /* Allocate the maximum: a growing buffer leaves copies in memory. */
   if (buf_reserve(to, to->cap) < 0)
@@ -67,5 +64,36 @@ int prompt_hidden(const char *prompt, struct buf *to, struct err *err) {
   fprintf(stderr, "\n");
   if (rc == 0 && to->len && memchr(to->data, CTRL_C, to->len))
     rc = err_set(err, ERR_CANCELLED, "nothing was done");
+  return rc;
+}
+
+static size_t without_line_end(const struct buf *text) {
+  size_t len = text->len - (text->len && text->data[text->len - 1] == '\n');
+  return len - (len && text->data[len - 1] == '\r');
+}
+
+static void remove_line_end(struct buf *text) {
+  if (text->len)
+    text->data[text->len = without_line_end(text)] = 0;
+}
+
+static bool is_one_line(const struct buf *text) {
+  size_t len = without_line_end(text);
+  for (size_t i = 0; i < len; i++)
+    if (text->data[i] < ' ' && text->data[i] != '\t')
+      return false;
+  return text->len && text->data[text->len - 1] == '\n' && pb_utf8_valid((const char *)text->data, len);
+}
+
+int prompt_hidden(const char *prompt, struct buf *to, struct err *err) {
+  int rc = read_hidden(prompt, to, err);
+  remove_line_end(to);
+  return rc;
+}
+
+int prompt_value(const char *prompt, struct buf *to, struct err *err) {
+  int rc = read_hidden(prompt, to, err);
+  if (isatty(STDIN_FILENO) || is_one_line(to))
+    remove_line_end(to);
   return rc;
 }

@@ -265,6 +265,45 @@ static void names(const struct change *c, bool changed, struct api_json *json) {
   api_json_array_end(json);
 }
 
+static void versions(const struct api_cache *cache, const struct change *c, struct api_json *json) {
+  api_json_object(json, "versions");
+  for (const struct value *v = c->values; v < c->values + c->count; v++) {
+    const Model__Secret *secret = secrets_get(cache, c->project, v->name, NULL);
+    if (secret)
+      api_json_u64(json, v->name, secret->version);
+  }
+  api_json_object_end(json);
+}
+
+static bool has_older_value(const struct api_cache *cache, const struct change *c, const Model__InstanceStatus *status) {
+  for (size_t i = 0; i < status->n_secrets; i++)
+    for (const struct value *v = c->values; v < c->values + c->count; v++) {
+      const Model__SecretVersion *had = status->secrets[i];
+      const Model__Secret *now = strcmp(PB_STR(had->name), v->name) == 0 ? secrets_get(cache, c->project, v->name, NULL) : NULL;
+      if (now && had->version && now == secrets_find(cache, PB_STR(status->project), v->name) &&
+          (had->version != now->version || !had->global != !!*c->project))
+        return true;
+    }
+  return false;
+}
+
+/* The services that have an instance with an older value of one of these secrets. */
+static void outdated(const struct api_cache *cache, const struct change *c, struct api_json *json) {
+  struct api_records services = api_records(cache, API_SERVICES);
+  api_json_array(json, "outdated");
+  for (const Model__Service *s; (s = api_next(&services));) {
+    struct api_records all = api_records_of(cache, API_INSTANCE_STATUS, s->project, s->name);
+    const Model__InstanceStatus *status;
+    char id[130];
+    while ((status = api_next(&all)) && (status->phase == MODEL__PHASE__PHASE_EXITED || !has_older_value(cache, c, status)))
+      ;
+    snprintf(id, sizeof id, "%s/%s", s->project, s->name);
+    if (status)
+      api_json_str(json, NULL, id);
+  }
+  api_json_array_end(json);
+}
+
 static void answer_change(struct api_write *w) {
   const struct change *c = w->ctx;
   struct api_json json = api_reply_json(w->request, 200);
@@ -272,6 +311,8 @@ static void answer_change(struct api_write *w) {
   names(c, true, &json);
   api_json_array(&json, "unchanged");
   names(c, false, &json);
+  versions(&w->api->cache, c, &json);
+  outdated(&w->api->cache, c, &json);
   api_json_str(&json, "project", *project_of(c->project) ? c->project : NULL);
   api_reply_end(w->request);
 }

@@ -50,7 +50,7 @@ static int read_value(struct ctl *ctl, struct buf *value, struct err *err) {
   if (ctl->argc == 1) {
     char prompt[256];
     snprintf(prompt, sizeof prompt, "Value of %.140s (input is not shown): ", ctl->argv[0]);
-    return prompt_hidden(prompt, value, err);
+    return prompt_value(prompt, value, err);
   }
   fprintf(stderr, "A value in the arguments is visible in the process list and in the shell's history. Without VALUE, orcactl asks for it.\n");
   size_t len = strlen(ctl->argv[1]);
@@ -79,8 +79,18 @@ static int print_change(struct ctl *ctl, json_t *reply) {
     ctl_print_json(ctl, reply);
     return CTL_OK;
   }
-  json_each(one, json_object_get(reply, "changed")) printf("%s: kept\n", CLEAN(json_as_text(one)));
+  json_each(one, json_object_get(reply, "changed")) {
+    json_int_t version = json_int(json_object_get(reply, "versions"), json_as_text(one)); /* 0: from an earlier release */
+    if (version)
+      printf("%s: %s, version %" JSON_INTEGER_FORMAT "\n", CLEAN(json_as_text(one)), version == 1 ? "created" : "changed", version);
+    else
+      printf("%s: changed\n", CLEAN(json_as_text(one)));
+  }
   json_each(one, json_object_get(reply, "unchanged")) printf("%s: unchanged: it already has this value\n", CLEAN(json_as_text(one)));
+  json_each(one, json_object_get(reply, "outdated")) {
+    const char *service = CLEAN(json_as_text(one));
+    printf("%s runs with an older value: `orcactl restart %s` applies the new one\n", service, service);
+  }
   return CTL_OK;
 }
 

@@ -253,7 +253,7 @@ def test_refusals(cluster):
         done = c.ctl("secrets", "import", "-f", "x.env", check=False)
         assert done.returncode == 1 and fault in done.stderr, (text, done.stderr)
     (c.dir / "x.env").write_text("# all\nexport ONE = 1 # one\nTWO=\"a\\nb\"\nTHREE='x\ny'\n")
-    assert c.ctl("secrets", "import", "-f", "x.env", "-p", "shop").stdout.count("kept") == 3
+    assert c.ctl("secrets", "import", "-f", "x.env", "-p", "shop").stdout.count("created, version 1") == 3
 
 
 def test_a_key_that_others_can_read_is_refused():
