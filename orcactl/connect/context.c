@@ -14,6 +14,7 @@
 #include "common/file.h"
 #include "common/json.h"
 #include "common/spec/spec.h"
+#include "orcactl/connect/environment_context.h"
 
 static int home_path(char out[PATH_MAX], const char *below, struct err *err) {
   const char *own = getenv("ORCA_HOME"), *home = getenv("HOME");
@@ -80,6 +81,8 @@ static int read_token(struct context *c, struct err *err) {
 }
 
 int context_load(const char *name, struct context *ret, struct err *err) {
+  if (!name && environment_context_is_set())
+    return environment_context_load(ret, err);
   json_t *config = context_all(err);
   if (!config)
     return -1;
@@ -165,6 +168,8 @@ int context_save(const struct context *c, bool use, struct err *err) {
 }
 
 int context_save_masters(const struct context *c, struct err *err) {
+  if (c->from_environment)
+    return 0;
   json_t *config = context_all(err), *entry = json_object_get(json_object_get(config, "contexts"), c->name);
   if (!config)
     return -1;

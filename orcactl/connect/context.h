@@ -18,14 +18,16 @@
 
 struct context {
   char name[64];
-  char url[256];       /* without a trailing slash */
-  char token[256];     /* wiped by context_free() */
-  char ca[4096];       /* PEM; "" for http */
-  char masters[1024];  /* URLs with a space between them; "": there is one master */
-  char node[PATH_MAX]; /* the node.toml of the cluster's master, if it was made on this machine; else "" */
+  char url[256];         /* without a trailing slash */
+  char token[256];       /* wiped by context_free() */
+  char ca[4096];         /* PEM; "" for http */
+  char masters[1024];    /* URLs with a space between them; "": there is one master */
+  char node[PATH_MAX];   /* the node.toml of the cluster's master, if it was made on this machine; else "" */
+  bool from_environment; /* of ORCA_URL: nothing of it is in a file */
 };
 
-/* Loads a context. name NULL: $ORCA_CONTEXT, else the current one. -1: ERR_NOT_FOUND if there is none. */
+/* Loads a context. name NULL: that of $ORCA_URL (environment_context.h), else $ORCA_CONTEXT, else the current one. -1: ERR_NOT_FOUND if there is
+ * none. */
 int context_load(const char *name, struct context *ret, struct err *err);
 void context_free(struct context *context);
 

@@ -65,8 +65,10 @@ static size_t on_upload(char *to, size_t one, size_t len, void *arg) {
 static int load_context(struct ctl *ctl, struct err *err) {
   if (ctl->has_context)
     return 0;
-  if (context_load(ctl->context_name, &ctl->context, err) < 0)
+  if (context_load(ctl->context_name, &ctl->context, err) < 0) {
+    ctl->unreachable = err->code == ERR_UNAVAILABLE;
     return -1;
+  }
   if (strncmp(ctl->context.url, "http://", 7) != 0 && strncmp(ctl->context.url, "https://", 8) != 0)
     return err_set(err, ERR_INVALID, "context %s: url must begin with http:// or https://", ctl->context.name);
   ctl->has_context = true;

@@ -50,6 +50,10 @@ int ctl_fail(struct ctl *ctl, const struct err *err) {
     print_details(ctl->details);
   switch (err->code) {
   case ERR_UNAUTHENTICATED:
+    if (ctl->context.from_environment) {
+      fprintf(stderr, "The request used ORCA_TOKEN, at %s.\n", ctl->context.url);
+      return CTL_DENIED;
+    }
     fprintf(stderr,
             "The request used the token of context %s (%s). To use another cluster: `orcactl context list`; to set a new token: `orcactl login`.\n",
             ctl->context.name, ctl->context.url);

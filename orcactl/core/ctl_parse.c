@@ -14,7 +14,7 @@
 
 /* Accepted before and after the verb. */
 const struct ctl_option ctl_globals[] = {
-    {"context", 0, "NAME", "the cluster to connect to; default: $ORCA_CONTEXT, then the current context"},
+    {"context", 0, "NAME", "the cluster to connect to; default: $ORCA_URL, $ORCA_CONTEXT, then the current context"},
     {"directory", 'C', "DIR", "the infra directory; default: $ORCA_DIR, then the nearest parent folder with a cluster.toml"},
     {"output", 'o', "FORMAT", "output format: table, wide or json"},
     {"yes", 'y', NULL, "don't ask for confirmation"},

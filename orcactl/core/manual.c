@@ -86,6 +86,7 @@ int manual_print(void) {
   printf(".SH EXIT STATUS\n0: success. 1: failure. 2: usage error. 3: the cluster is not reachable. 4: permission denied.\n"
          ".SH ENVIRONMENT\n"
          ".TP\n.B ORCA_CONTEXT\nThe context to use without \\fB\\-\\-context\\fR.\n"
+         ".TP\n.B ORCA_URL, ORCA_TOKEN, ORCA_CA_HASH\nThe cluster's address, a token and the hash of its CA, in place of a context.\n"
          ".TP\n.B ORCA_DIR\nThe infra directory to use without \\fB\\-C\\fR.\n"
          ".TP\n.B ORCA_HOME\nThe folder for contexts and tokens; default: \\fI~/.orca\\fR.\n"
          ".TP\n.B NO_COLOR\nNo colours.\n"

@@ -196,6 +196,7 @@ class Cluster:
         self.infra = self.dir / "infra"
         self.env = {**os.environ, "ORCA_HOME": str(self.dir / "home"), "NO_COLOR": "1", "LC_ALL": "C.UTF-8"}
         self.env.pop("ORCA_CONTEXT", None)
+        self.env.pop("ORCA_URL", None)
         self.env.pop("ORCA_DIR", None)
         self.supervisor = None
         self.workers = []

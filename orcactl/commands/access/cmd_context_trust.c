@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "orcactl/connect/ca_pin.h"
+#include "orcactl/connect/environment_context.h"
 #include "orcactl/core/key_verbs.h"
 
 /* url: https://HOST:PORT or https://[HOST]:PORT. */
@@ -34,6 +35,8 @@ int cmd_context_trust(struct ctl *ctl) {
   struct context context;
   struct err err;
   char *pem = NULL;
+  if (!ctl->context_name && environment_context_is_set())
+    return ctl_usage(ctl, "ORCA_URL is set: write the new hash into ORCA_CA_HASH, or name a saved context with --context");
   if (context_load(ctl->context_name, &context, &err) < 0)
     return ctl_fail(ctl, &err);
   int rc = *context.ca ? fetch_from_any(&context, hash, &pem, &err)

@@ -1,90 +1,18 @@
 /* orcactl login: creates a context for another cluster. The CA is verified by its hash; the token is read without echo. Both are tested before they
  * are saved. */
-#include <arpa/inet.h>
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <unistd.h>
 
 #include "common/json.h"
 #include "common/spec/spec.h"
 #include "orcactl/connect/ca_pin.h"
+#include "orcactl/connect/server_address.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/prompt.h"
 #include "orcactl/terminal/text.h"
-
-#define PORT_API 6880
-#define PORT_HTTPS 443
-
-struct place {
-  char host[254];
-  uint16_t port;
-  bool tls;
-  bool is_name, port_given;
-  bool is_public; /* it has a public certificate: there is nothing to pin */
-};
-
-static bool is_loopback(const char *host) {
-  struct in_addr v4;
-  struct in6_addr v6;
-  if (inet_pton(AF_INET, host, &v4) == 1)
-    return (ntohl(v4.s_addr) >> 24) == 127;
-  return strcmp(host, "localhost") == 0 || (inet_pton(AF_INET6, host, &v6) == 1 && IN6_IS_ADDR_LOOPBACK(&v6));
-}
-
-static int parse_port(const char *text, uint16_t *ret) {
-  unsigned long port = strspn(text, "0123456789") == strlen(text) && strlen(text) < 6 ? strtoul(text, NULL, 10) : 0;
-  *ret = (uint16_t)port;
-  return port && port <= 65535 ? 0 : -1;
-}
-
-/* Parses [http://|https://]HOST[:PORT]. Default: https, or http for this machine. */
-static int parse_place(const char *text, bool pinned, struct place *ret, struct err *err) {
-  bool http = strncmp(text, "http://", 7) == 0, https = strncmp(text, "https://", 8) == 0;
-  const char *p = text + (http ? 7 : https ? 8 : 0);
-  bool bracket = *p == '[';
-  size_t len = bracket ? strcspn(++p, "]") : strcspn(p, ":/");
-  const char *after = p + len + (bracket && p[len] == ']');
-  const char *colon = strchr(p, ':');
-  if (!bracket && colon && strchr(colon + 1, ':')) { /* an IPv6 address without brackets can't have a port */
-    len = strcspn(p, "/");
-    after = p + len;
-  }
-  *ret = (struct place){.port = PORT_API};
-  if (!len || len >= sizeof ret->host || (bracket && p[len] != ']') ||
-      strspn(p, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-:") < len)
-    return err_set(err, ERR_INVALID, "not a host: %.100s (HOST or HOST:PORT)", text);
-  memcpy(ret->host, p, len);
-  size_t rest = strlen(after);
-  char tail[16] = "";
-  if (rest && after[rest - 1] == '/')
-    rest--;
-  if (rest >= sizeof tail)
-    return err_set(err, ERR_INVALID, "not a port: %.20s", after);
-  memcpy(tail, after, rest);
-  if (*tail && (*tail != ':' || parse_port(tail + 1, &ret->port) < 0))
-    return err_set(err, ERR_INVALID, "not a port: %s", tail);
-  struct in6_addr any;
-  ret->port_given = *tail;
-  ret->is_name = inet_pton(AF_INET, ret->host, &any) != 1 && inet_pton(AF_INET6, ret->host, &any) != 1;
-  ret->tls = https || (!http && (pinned || !is_loopback(ret->host)));
-  if (!ret->tls && !is_loopback(ret->host))
-    return err_set(err, ERR_INVALID, "%s is not this machine: the token would be sent unencrypted. Use https:// for other machines", ret->host);
-  return 0;
-}
-
-/* orca.DOMAIN serves the API on the port of HTTPS, with a public certificate. A name with a port may have one, too. ret_why: why it has none. */
-static void find_public(struct place *place, struct err *ret_why) {
-  bool named_for_api = strncasecmp(place->host, "orca.", 5) == 0;
-  uint16_t port = place->port_given ? place->port : PORT_HTTPS;
-  *ret_why = (struct err){0};
-  if (!place->tls || !place->is_name || (!place->port_given && !named_for_api) || ca_check_public(place->host, port, ret_why) < 0)
-    return;
-  place->port = port;
-  place->is_public = true;
-}
 
 /* Derives the context's name from the host: "10.0.0.1" → "10-0-0-1". */
 static void name_of(const char *host, char out[64]) {
@@ -101,7 +29,7 @@ static void name_of(const char *host, char out[64]) {
   out[n] = 0;
 }
 
-static int accept_ca(struct ctl *ctl, const struct place *place, const char *expected, struct context *c, int *code, struct err *err) {
+static int accept_ca(struct ctl *ctl, const struct server_address *place, const char *expected, struct context *c, int *code, struct err *err) {
   char *pem = NULL, hash[65], question[512];
   if (!expected && (ctl->yes || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))) {
     *code = ctl_usage(
@@ -145,15 +73,14 @@ static int read_token(struct context *c, struct err *err) {
 }
 
 /* 1: the user declined; *code is the exit code. */
-static int make_context(struct ctl *ctl, const struct place *place, const char *expected, struct context *c, int *code, struct err *err) {
+static int make_context(struct ctl *ctl, const struct server_address *place, const char *expected, struct context *c, int *code, struct err *err) {
   if (ctl->context_name)
     snprintf(c->name, sizeof c->name, "%s", ctl->context_name);
   else
     name_of(place->host, c->name);
   if (!spec_name_valid(c->name) || (ctl->context_name && strcmp(c->name, ctl->context_name) != 0))
     return err_set(err, ERR_INVALID, "not a context's name: %s (--context NAME gives another one)", ctl->context_name ? ctl->context_name : c->name);
-  snprintf(c->url, sizeof c->url, strchr(place->host, ':') ? "http%s://[%s]:%u" : "http%s://%s:%u", place->tls ? "s" : "", place->host,
-           (unsigned)place->port);
+  server_address_url(place, c->url);
   struct context there;
   if (context_load(c->name, &there, NULL) == 0) {
     char question[700];
@@ -170,34 +97,17 @@ static int make_context(struct ctl *ctl, const struct place *place, const char *
   return read_token(c, err);
 }
 
-/* Accepts the format of `openssl x509 -fingerprint`: 32 bytes separated by colons. False: another format. */
-static bool without_colons(const char *text, char out[65]) {
-  if (strlen(text) != 95)
-    return false;
-  for (size_t i = 0, n = 0; i < 95; i++)
-    if (i % 3 == 2 && text[i] != ':')
-      return false;
-    else if (i % 3 != 2)
-      out[n++] = text[i];
-  out[64] = 0;
-  return true;
-}
-
 int cmd_login(struct ctl *ctl) {
-  const char *hash = ctl_value(ctl, "ca-hash");
+  char digits[65];
+  const char *hash = server_ca_hash(ctl_value(ctl, "ca-hash"), digits);
   struct context context = {0};
-  struct place place;
+  struct server_address place;
   struct err err, not_public = {0};
   json_t *info = NULL;
   int code = CTL_OK;
-  char plain[65];
-  if (hash && strncmp(hash, "sha256:", 7) == 0)
-    hash += 7;
-  if (hash && without_colons(hash, plain))
-    hash = plain;
-  int rc = parse_place(ctl->argv[0], hash != NULL, &place, &err);
+  int rc = server_address_parse(ctl->argv[0], hash != NULL, &place, &err);
   if (rc == 0 && !hash)
-    find_public(&place, &not_public);
+    server_address_find_public(&place, &not_public);
   if (rc == 0)
     rc = make_context(ctl, &place, hash, &context, &code, &err);
   if (rc == 0) {
