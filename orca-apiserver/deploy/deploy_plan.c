@@ -17,6 +17,7 @@
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/state/route_claims.h"
+#include "orca-apiserver/state/pushed_images.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define DIFF_MAX ((size_t)1 << 20)
@@ -85,7 +86,10 @@ Model__Revision *api_plan_revision(Model__Service *service, const Model__Service
 void api_plan_put_revision(const Model__Revision *revision, struct storec_txn *txn) {
   char key[KEY_MAX];
   key_numbered(key, KEY_REVISION_STATUS, revision->project, revision->name, revision->number);
-  storec_delete(txn, key);
+  if (revision->n_pushed)
+    pushed_images_put_status(revision, key, txn);
+  else
+    storec_delete(txn, key);
   key_numbered(key, KEY_REVISIONS, revision->project, revision->name, revision->number);
   storec_put_message(txn, key, &revision->base, 0);
 }
@@ -202,6 +206,7 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   if (!same || rebuilt) {
     item->change = old ? API_CHANGE_UPDATE : API_CHANGE_CREATE;
     item->revision = api_plan_revision(s, spec, o->who->name, o->now_ms);
+    pushed_images_pin(cache, item->revision);
     if (rebuilt)
       PB_SET(item->revision, image_rebuilt, 1);
   } else if (had_failed(cache, old) || changes_network(cache, spec, cluster)) {
@@ -280,6 +285,7 @@ Model__Job *api_job_new_revision(const struct api_cache *cache, const Model__Job
   numbers.name = job->name;
   PB_SET(&numbers, last_revision, job->last_revision);
   Model__Revision *revision = api_plan_revision(&numbers, spec, actor, now_ms);
+  pushed_images_pin(cache, revision);
   PB_SET(job, revision, numbers.revision);
   PB_SET(job, last_revision, numbers.last_revision);
   PB_SET(job, updated_ms, now_ms);

@@ -91,6 +91,9 @@ static void mark_all(struct search *s) {
     if (removed->revision)
       mark_revision(s, removed->revision, NULL, true);
   }
+  struct api_records pushed = api_records(s->cache, API_IMAGES);
+  for (const Model__PushedImage *image; (image = api_next(&pushed));)
+    mark_image(s, image->id, NEEDED | KNOWN);
 }
 
 static void add_marked(uint32_t **list, size_t *count, const uint8_t *marks, size_t size, uint8_t mark) {

@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/state/pushed_images.h"
 
 #define AGENT_TIMEOUT (2 * NS_PER_SEC)
 #define ASKED_MAX 256u /* images in one request to an agent */
@@ -85,6 +86,10 @@ static bool is_first_of_node(const struct api_rebuilt *all, size_t n) {
   return true;
 }
 
+static bool is_pinned(const Model__Revision *revision) {
+  return revision && revision->n_pushed && !*PB_STR(revision->pushed[0]->key);
+}
+
 static void add_service(struct api_rebuilt *all, const struct api_cache *cache, const Model__ServiceSpec *spec) {
   struct image_ref ref;
   const Model__Service *s = spec->job ? NULL : api_cache_service(cache, spec->project, spec->name, NULL);
@@ -92,7 +97,14 @@ static void add_service(struct api_rebuilt *all, const struct api_cache *cache, 
   uint64_t revision = s ? s->revision : j ? j->revision : 0;
   const Model__RevisionStatus *resolved = revision ? api_cache_revision_status(cache, spec->project, spec->name, revision) : NULL;
   bool pulls = spec->has_pull && spec->pull == MODEL__PULL_POLICY__PULL_ALWAYS;
-  if (!resolved || pulls || image_ref_parse(PB_STR(spec->image), &ref) < 0 || *ref.digest)
+  const Model__Revision *current = revision ? api_cache_revision(cache, spec->project, spec->name, revision) : NULL;
+  const char *pushed = current ? pushed_images_newer(cache, current) : NULL;
+  if (pushed) { /* without a node: nobody is asked */
+    all->list[all->count] = (struct api_rebuilt_service){.spec = spec, .revision = revision};
+    api_text_copy(all->list[all->count++].now, sizeof all->list->now, pushed);
+    return;
+  }
+  if (!resolved || !*PB_STR(resolved->node) || pulls || is_pinned(current) || image_ref_parse(PB_STR(spec->image), &ref) < 0 || *ref.digest)
     return;
   struct api_rebuilt_service *one = &all->list[all->count++];
   *one = (struct api_rebuilt_service){.spec = spec, .revision = revision};
@@ -107,7 +119,7 @@ void api_rebuilt_find(struct api *api, const struct spec_set *set, api_rebuilt_f
   for (size_t i = 0; i < set->service_count; i++)
     add_service(&a->result, &api->cache, set->services[i]);
   for (size_t n = 0; n < a->result.count; n++)
-    if (is_first_of_node(&a->result, n))
+    if (*list[n].node && is_first_of_node(&a->result, n))
       request_images(api, a, n);
   finish_one(a);
 }

@@ -1,5 +1,5 @@
-/* Finds local images that were rebuilt under the tag of a deployed service: a deploy of the same spec then makes a new revision with the new image.
- * The agent that resolved the revision is asked, since only its node has the image. Threads: the loop's. */
+/* Finds images that were rebuilt or pushed under the tag of a deployed service: a deploy of the same spec then makes a new revision with the new
+ * image. For a local image the agent that resolved the revision is asked, since only its node has the tag. Threads: the loop's. */
 #ifndef ORCA_APISERVER_REBUILT_IMAGES_H
 #define ORCA_APISERVER_REBUILT_IMAGES_H
 

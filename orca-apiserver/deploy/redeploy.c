@@ -8,6 +8,7 @@
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/state/wanted_replicas.h"
+#include "orca-apiserver/state/pushed_images.h"
 
 int api_revision_allowed(const struct api_cache *cache, const Model__Service *s, uint64_t number, struct err *err) {
   const Model__Revision *r = api_cache_revision(cache, s->project, s->name, number);
@@ -25,6 +26,7 @@ int api_redeploy(struct record_writer *writer, const char *actor, Model__Service
     return -1;
   const Model__Revision *current = api_cache_revision(writer->cache, s->project, s->name, s->revision);
   Model__Revision *r = api_plan_revision(s, current->spec, actor, writer_now_ms(writer));
+  pushed_images_pin(writer->cache, r);
   PB_SET(r, force_pull, 1);
   PB_SET(s, stopped, 0);
   wake_for_rollout(s);
@@ -48,6 +50,7 @@ int api_deploy_image(struct record_writer *writer, const Model__Service *old, ui
   changed.image = (char *)(uintptr_t)image;
   Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
   Model__Revision *r = api_plan_revision(s, &changed, actor, writer_now_ms(writer));
+  pushed_images_pin(writer->cache, r);
   PB_SET(s, updated_ms, writer_now_ms(writer));
   wake_for_rollout(s);
   if (!changed.build || !deploy_follows(writer->cache, s->project, s->name, UINT64_MAX)) /* else that deploy goes on with this image */
