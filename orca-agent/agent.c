@@ -22,6 +22,7 @@
 #include "orca-agent/balancer/balancer.h"
 #include "orca-agent/builds/image_build.h"
 #include "orca-agent/containers/stop_delay.h"
+#include "orca-agent/pushes/layer_upload.h"
 #include "orca-agent/keeper/keeper_rpc.h"
 #include "orca-agent/logs/kept_logs.h"
 #include "orca-agent/logs/log_files.h"
@@ -233,6 +234,7 @@ void agent_close(struct agent *a) {
   stop_delays_end(a);
   exec_sessions_close(a->execs);
   image_build_close(a);
+  layer_uploads_close(a);
   pipe_sessions_close(a->pipes);
   forwarder_close(a->forwarder);
   assets_close(a->assets);

@@ -51,6 +51,7 @@ struct agent {
   struct forwarder *forwarder;
   struct assets *assets;
   struct image_build *build; /* NULL: none runs */
+  struct layer_upload *uploads;
   struct log_files *log_files;
   struct packages *packages;
   struct backup_relay *backups;

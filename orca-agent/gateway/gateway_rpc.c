@@ -17,6 +17,8 @@
 #include "orca-agent/forward/forwarder.h"
 #include "orca-agent/gc/cleaner.h"
 #include "orca-agent/gossip/gossip.h"
+#include "orca-agent/pushes/image_load.h"
+#include "orca-agent/pushes/layer_upload.h"
 #include "orca-agent/node/diagnose.h"
 #include "orca-agent/node/packages.h"
 #include "orca-agent/gateway/alone.h"
@@ -441,6 +443,15 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     break;
   case NODE__CALL__BODY_LOOK_AT_IMAGES:
     image_query(g->a, said->look_at_images, call);
+    break;
+  case NODE__CALL__BODY_FIND_LAYERS:
+    layer_upload_find(g->a, call, said->find_layers);
+    break;
+  case NODE__CALL__BODY_PUT_LAYER:
+    layer_upload_put(g->a, call, said->put_layer);
+    break;
+  case NODE__CALL__BODY_LOAD_IMAGE:
+    image_load(g->a, call, said->load_image);
     break;
   case NODE__CALL__BODY_RUN_BACKUP:
     reboot_run(g->a, call, said->run_backup);

@@ -18,6 +18,7 @@
   X(notices)                                                                                                                                         \
   X(heartbeat)                                                                                                                                       \
   X(images)                                                                                                                                          \
+  X(platforms)                                                                                                                                       \
   X(builds)                                                                                                                                          \
   X(previews)                                                                                                                                        \
   X(scaling)                                                                                                                                         \

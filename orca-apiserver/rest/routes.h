@@ -164,6 +164,11 @@ void api_get_builds(struct api_request *request); /* api_builds.c */
 void api_post_build(struct api_request *request);
 void api_post_build_files(struct api_request *request);
 void api_get_build_output(struct api_request *request);
+void api_get_images(struct api_request *request); /* api_images.c */
+void api_post_image(struct api_request *request);
+void api_delete_image(struct api_request *request);
+void api_post_image_check(struct api_request *request); /* api_image_layers.c */
+void api_post_image_layer(struct api_request *request);
 void api_get_environments(struct api_request *request); /* api_environments.c */
 void api_post_environment(struct api_request *request);
 void api_delete_environment(struct api_request *request);

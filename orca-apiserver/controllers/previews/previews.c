@@ -165,7 +165,7 @@ static bool has_volumes(const struct api_cache *cache, const char *project, bool
 }
 
 static void forget(struct previews *p, const Model__Preview *preview) {
-  static const char *const prefixes[] = {KEY_SECRETS, KEY_BUILDS, KEY_REMOVED};
+  static const char *const prefixes[] = {KEY_SECRETS, KEY_BUILDS, KEY_IMAGES, KEY_REMOVED};
   struct storec_txn *txn = storec_txn_new();
   char key[KEY_MAX];
   for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {

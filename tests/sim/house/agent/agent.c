@@ -13,6 +13,8 @@
 #include "orca-agent/gateway/gateway_rpc.h"
 #include "orca-agent/gateway/image_query.h"
 #include "orca-agent/gossip/gossip.h"
+#include "orca-agent/pushes/image_load.h"
+#include "orca-agent/pushes/layer_upload.h"
 #include "orca-agent/keeper/keeper_rpc.h"
 #include "orca-agent/keeper/verdicts.h"
 #include "orca-agent/logs/kept_logs.h"
@@ -134,6 +136,27 @@ void image_query(struct agent *a, const Node__LookAtImages *what, struct bus_cal
   (void)what;
   err_set(&err, ERR_UNSUPPORTED, "no images are compared");
   bus_fail(call, &err);
+}
+
+static void refuse_push(struct bus_call *call) {
+  struct err err;
+  err_set(&err, ERR_UNSUPPORTED, "no images are pushed");
+  bus_fail(call, &err);
+}
+
+void layer_upload_find(struct agent *a, struct bus_call *call, const Node__FindLayers *what) {
+  (void)a, (void)what;
+  refuse_push(call);
+}
+
+void layer_upload_put(struct agent *a, struct bus_call *call, const Node__PutLayer *piece) {
+  (void)a, (void)piece;
+  refuse_push(call);
+}
+
+void image_load(struct agent *a, struct bus_call *call, const Node__LoadImage *what) {
+  (void)a, (void)what;
+  refuse_push(call);
 }
 
 /* The instance's last log line; the container is there until it was read. */
