@@ -8,6 +8,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/architecture.h"
 #include "common/spec/spec.h"
 #include "orca-scheduler/place_index.h"
 #include "orca-scheduler/sched_map.h"
@@ -167,6 +168,7 @@ void place_node_set(struct place_node *node, const Model__Node *record, const Mo
     groups_fini(&node->cache->groups);
   node->record = record;
   node->status = status;
+  node->architecture = architecture_parse(status ? status->arch : NULL);
   update_index(node);
 }
 
@@ -309,6 +311,8 @@ static enum place_reason check_node(const struct place_node *node, const struct 
     return PLACE_MOVES;
   if (!place_node_allows(node, request->project))
     return PLACE_PROJECT;
+  if (node->architecture & request->foreign)
+    return PLACE_ARCHITECTURE;
   if (placement && placement->n_labels && label_missing(node, placement))
     return PLACE_LABELS;
   if (request->has_services && !request->has_services[node->index])
@@ -379,6 +383,14 @@ static void verdict_text(const struct place_node *node, const struct place_reque
              node->record->n_excluded_projects ? "node: not for this project, by [[node]] projects or [[project]] nodes"
                                                : "node: only for projects of its [[node]]");
     return;
+  case PLACE_ARCHITECTURE: {
+    char wanted[ARCHITECTURE_TEXT], has[ARCHITECTURE_TEXT];
+    if (*architecture_text(ARCHITECTURE_ALL & ~request->foreign, wanted))
+      snprintf(out, PLACE_TEXT, "architecture: the image is for %.70s, the node is %.10s", wanted, architecture_text(node->architecture, has));
+    else
+      snprintf(out, PLACE_TEXT, "architecture: its images have none in common");
+    return;
+  }
   case PLACE_LABELS: {
     const Model__Pair *label = label_missing(node, request->placement);
     const char *has = label_of(node, PB_STR(label->key));
@@ -448,6 +460,7 @@ static const char *reason_word(enum place_reason reason) {
                                                         [PLACE_OTHER_NODE] = "other node",
                                                         [PLACE_MOVES] = "not the new node",
                                                         [PLACE_PROJECT] = "for other projects",
+                                                        [PLACE_ARCHITECTURE] = "architecture",
                                                         [PLACE_LABELS] = "labels",
                                                         [PLACE_SERVICES] = "labels of services",
                                                         [PLACE_VOLUME] = "volume",

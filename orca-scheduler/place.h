@@ -42,6 +42,7 @@ struct place_node {
   size_t index;                    /* position in the table; changes when nodes are added or removed */
   const Model__Node *record;       /* borrowed from sched_state; NULL: not registered */
   const Model__NodeStatus *status; /* borrowed; NULL: never reported */
+  uint32_t architecture;           /* of `status`, as in architecture.h; 0: not known */
   int64_t unreachable_since_ms;    /* when the scheduler learned that the node is not READY, by its own clock */
   int64_t lost_since_ms;           /* when the scheduler learned that no daemon of the node is connected; valid only while that holds */
   int64_t docker_down_since_ms;    /* when it learned that Docker does not answer there; valid only while that holds */
@@ -85,6 +86,7 @@ enum place_reason {
   PLACE_OTHER_NODE,
   PLACE_MOVES,
   PLACE_PROJECT,
+  PLACE_ARCHITECTURE,
   PLACE_LABELS,
   PLACE_SERVICES,
   PLACE_VOLUME,
@@ -114,6 +116,7 @@ struct place_request {
   const char *anchor;                /* for the message: "db is on n1" */
   const bool *has_services;          /* nodes with the services of its labels orca.service/NAME; NULL: it has none */
   const char *only;                  /* the only node that it may run on now; NULL: any */
+  uint32_t foreign;                  /* architectures on which its images do not run, as in architecture.h */
   bool accepts_faults;               /* used by place.c alone */
   /* The node of the table's last decision, if that was for this request and the only change since is that instance; else NULL. */
   const struct place_node *previous;

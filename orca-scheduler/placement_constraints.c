@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-scheduler/anchor.h"
+#include "orca-scheduler/image_placement.h"
 #include "orca-scheduler/move.h"
 #include "orca-scheduler/volume_placement.h"
 
@@ -19,6 +20,8 @@ bool sched_dependencies_ready(const struct sched_state *state, const struct sche
     return false;
   }
   if ((*ret_held = volumes_block(state, service, revision, why)))
+    return false;
+  if (images_block(state, service, revision, why))
     return false;
   for (size_t i = 0; i < revision->spec->n_depends_on && !volumes_await_loader(service); i++) {
     const char *reference = revision->spec->depends_on[i];
@@ -122,6 +125,7 @@ void placement_constraints_init(struct placement_constraints *constraints, const
   constraints->request.placement = revision->record->spec ? revision->record->spec->placement : NULL;
   constraints->request.need = &revision->need;
   constraints->request.project = service->project;
+  constraints->request.foreign = images_foreign(service, revision);
   constraints->request.only = move_target(service);
   constraints->request.one_per_node =
       service->record && PB_GET(service->record, replicas_mode, MODEL__REPLICAS_MODE__REPLICAS_FIXED) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;

@@ -175,5 +175,5 @@ void sched_state_copy(struct sched_state *to, const struct sched_state *from, co
                  &gpu_group);
   }
   sched_map_fini(&s.services);
-  to->synced = true;
+  to->synced = to->simulated = true;
 }

@@ -9,6 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/mutant.h"
 #include "orca-scheduler/anchor.h"
+#include "orca-scheduler/image_placement.h"
 #include "orca-scheduler/move.h"
 #include "orca-scheduler/needs.h"
 #include "orca-scheduler/release.h"
@@ -184,6 +185,8 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
     ret->leaving_why = anchor_replaces(&core->state, instance, now, &ret->look_again_ms);
     if (!ret->leaving_why && ret->placed && ret->desired == MODEL__DESIRED__DESIRED_RUN)
       ret->leaving_why = is_second_on_node(instance) ? "its node has another instance, and each is to have one" : move_replaces(instance);
+    if (!ret->leaving_why)
+      ret->leaving_why = images_replace(&core->state, instance);
     if (!ret->leaving_why && node_loss_evacuates(&core->state, instance, revision, now, &ret->look_again_ms))
       ret->leaving_why = "its node has a fault: `orcactl nodes` names it";
     ret->leaving = ret->leaving_why != NULL;

@@ -334,6 +334,7 @@ void sched_state_put_revision(struct sched_state *state, struct sched_service *s
     service->revisions[at] = revision;
     forget_job_rules(service, old->record);
     free_revision(state, old);
+    state->retry = true; /* services that share a new volume with it wait for its architectures */
   } else {
     service->revisions = xgrow(service->revisions, &service->revision_size, service->revision_count + 1, sizeof(struct sched_revision *));
     memmove(service->revisions + at + 1, service->revisions + at, (service->revision_count++ - at) * sizeof(struct sched_revision *));
@@ -565,6 +566,17 @@ static bool is_unreachable(const Model__NodeStatus *status) {
 }
 
 /* Takes status; NULL: it is gone. */
+static void count_architecture(struct sched_state *state, uint32_t before, uint32_t now) {
+  if (before == now)
+    return;
+  if (before && !--state->nodes_of[__builtin_ctz(before)])
+    state->architectures &= ~before;
+  if (now)
+    state->nodes_of[__builtin_ctz(now)]++;
+  state->architectures |= now;
+  state->retry = true;
+}
+
 void sched_state_set_node_status(struct sched_state *state, const char *name, Model__NodeStatus *status, int64_t now) {
   struct place_node *node = status ? get_or_create_node(state, name) : place_node_find(&state->nodes, name);
   if (!node)
@@ -581,7 +593,9 @@ void sched_state_set_node_status(struct sched_state *state, const char *name, Mo
     node->unreachable_since_ms = now;
   if (!old || !is_unreachable(old) || PB_GET(old, machine_answers, false))
     node->lost_since_ms = now;
+  uint32_t architecture = node->architecture;
   place_node_set(node, node->record, status);
+  count_architecture(state, architecture, node->architecture);
   state->reporting_faults += (size_t)(status && status->n_faults) - (size_t)(old && old->n_faults);
   if (state->reporting_faults || state->nodes.faults)
     judge_faults(state, now);

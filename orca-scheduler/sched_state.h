@@ -11,6 +11,7 @@
 
 #include "common/cron/cron.h"
 #include "common/err.h"
+#include "common/spec/architecture.h"
 #include "orca-scheduler/needs.h"
 #include "orca-scheduler/place.h"
 #include "orca-scheduler/rollout.h"
@@ -96,7 +97,10 @@ struct sched_state {
   struct sched_service **waiting; /* those whose next step may be due without a change of their own records, in the same order */
   size_t waiting_count, waiting_size;
   struct place_table nodes;
-  size_t reporting_faults; /* nodes whose status has any */
+  size_t reporting_faults;             /* nodes whose status has any */
+  size_t nodes_of[ARCHITECTURE_COUNT]; /* by the bit of their architecture */
+  uint32_t architectures;              /* that any node has */
+  bool simulated;                      /* a copy for a plan: nobody looks up its images */
   struct sched_volumes volumes;
   bool nodes_changed; /* one has come, gone, or changed its state since the last RUN */
   struct sched_service *dirty, **dirty_end;

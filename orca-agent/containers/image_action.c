@@ -2,10 +2,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/alloc.h"
 #include "common/image_ref.h"
+#include "common/json.h"
 #include "common/log.h"
+#include "common/spec/architecture.h"
 #include "orca-agent/containers/operation.h"
 #include "orca-agent/core/probes.h"
 #include "orca-agent/docker/docker_auth.h"
@@ -17,13 +20,33 @@
 
 #define PULL_TIMEOUT (3600 * NS_PER_SEC)
 #define PULL_IDLE (120 * NS_PER_SEC)
+#define BINFMT "/proc/sys/fs/binfmt_misc/"
+
+/* Whether the kernel has an emulator for programs of the architecture. */
+static bool is_emulated(const char *architecture) {
+  char path[80];
+  bool is_amd64 = strcmp(architecture, "amd64") == 0;
+  snprintf(path, sizeof path, BINFMT "qemu-%.32s", is_amd64 ? "x86_64" : strcmp(architecture, "arm64") == 0 ? "aarch64" : architecture);
+  return access(path, F_OK) == 0 || (is_amd64 && access(BINFMT "rosetta", F_OK) == 0);
+}
+
+/* Docker pulls an image of one architecture to any node, and its container then ends with "exec format error". */
+static int check_architecture(const struct agent *a, const json_t *image, struct err *err) {
+  const char *architecture = json_text(image, "Architecture");
+  char own[ARCHITECTURE_TEXT];
+  if (architecture_fits(architecture_hosts_of_one(architecture), &a->node) || is_emulated(architecture))
+    return 0;
+  return err_set(err, ERR_UNSUPPORTED, "it is for the architecture %.32s, and node %s is %s", architecture, a->core.node,
+                 architecture_text(architecture_parse(a->node.arch), own));
+}
 
 static void on_image(void *arg, const struct docker_reply *reply) {
   struct operation *d = arg;
   char id[AGENT_IMAGE_MAX] = "", digest[AGENT_IMAGE_MAX] = "", health[AGENT_HEALTH_MAX] = "";
   struct err err;
   struct agent_event ev = {.kind = AGENT_EV_IMAGE_INSPECTED, .op = d->act.op, .code = reply->code, .text = reply->message, .image_id = id};
-  if (reply->code == ERR_NONE && docker_parse_image(reply->json, d->act.name, id, digest, &err) < 0) {
+  if (reply->code == ERR_NONE &&
+      (docker_parse_image(reply->json, d->act.name, id, digest, &err) < 0 || check_architecture(d->a, reply->json, &err) < 0)) {
     ev.code = err.code;
     ev.text = err.msg;
   }

@@ -3,6 +3,7 @@
  *
  *   given (resolved before)   look; missing: look for the digest as an id (a local image whose tag has moved on, on the containerd image store),
  *                             pull NAME@digest; a local id, or a digest that no registry has, is fetched from a node that has it
+ *   pushed                    look; missing: fetch it from a node that has it, whatever a registry has under its name
  *   always, forced            pull, look (a local build may stand in, unless the spec itself says always)
  *   if-absent                 look; missing: pull, look
  *   never                     look */
@@ -15,6 +16,13 @@
 
 #define FIRST_RETRY INT64_C(1000000000)
 
+static bool is_pushed(const struct agent_image *image, const Model__Revision *revision) {
+  for (size_t n = 0; n < revision->n_pushed; n++)
+    if (strcmp(PB_STR(revision->pushed[n]->value), image->ref) == 0)
+      return true;
+  return false;
+}
+
 static void set_source(struct agent_image *image, const Node__Assignment *a) {
   const Model__ServiceSpec *spec = a->revision->spec;
   const char *given = PB_STR(a->image);
@@ -25,7 +33,7 @@ static void set_source(struct agent_image *image, const Node__Assignment *a) {
   if (PB_GET(a->revision, force_pull, false) && image->policy != MODEL__PULL_POLICY__PULL_NEVER)
     image->policy = MODEL__PULL_POLICY__PULL_ALWAYS;
   image->implicit = image->policy == MODEL__PULL_POLICY__PULL_ALWAYS && !(spec->has_pull && spec->pull == MODEL__PULL_POLICY__PULL_ALWAYS);
-  if (image->given && image->policy == MODEL__PULL_POLICY__PULL_ALWAYS)
+  if (image->given && (image->policy == MODEL__PULL_POLICY__PULL_ALWAYS || is_pushed(image, a->revision)))
     image->policy = MODEL__PULL_POLICY__PULL_IF_ABSENT; /* a digest doesn't change */
 }
 
@@ -89,7 +97,7 @@ static const struct agent_instance *waiting_for(const struct agent_core *core, u
 const char *agent_core_image_name(const struct agent_core *core, uint64_t op) {
   const struct agent_image *image;
   const struct agent_instance *i = waiting_for(core, op, &image);
-  return i ? PB_STR(i->assigned->revision->spec->image) : NULL;
+  return !i ? NULL : is_pushed(image, i->assigned->revision) ? image->ref : PB_STR(i->assigned->revision->spec->image);
 }
 
 const char *agent_core_image_tag(const struct agent_core *core, uint64_t op) {

@@ -12,6 +12,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "orca-agent/gc/disk_usage.h"
+#include "orca-agent/pushes/layer_files.h"
 #include "orca-agent/replies.h"
 
 #define SCHEDULE "0 0 */4 * * *"
@@ -202,6 +203,13 @@ static void prune_cache(struct cleaning *run) {
   docker_ask(run->cleaner->a->docker, on_cache_pruned, run, REMOVE_TIMEOUT, NULL, "POST", "/build/prune?filters=%s", escaped);
 }
 
+static void expire_layers(struct cleaning *run) {
+  const struct agent *a = run->cleaner->a;
+  uint64_t bytes = layer_files_expire(files_dir(a->files), PB_GET(&a->node, disk_percent, 0) >= GC_DISK_FILLING, run->dry_run);
+  if (bytes)
+    add_item(run, "cache", "layers of pushed images", bytes, NULL);
+}
+
 static void remove_next(struct cleaning *run) {
   while (run->at < run->count && (run->dry_run || !run->usage.items[run->at].remove)) {
     if (run->usage.items[run->at].remove)
@@ -210,6 +218,7 @@ static void remove_next(struct cleaning *run) {
       run->at++;
   }
   if (run->at == run->count) {
+    expire_layers(run);
     prune_cache(run);
     return;
   }

@@ -19,7 +19,12 @@
 #define LIST(of) "{\"type\":\"array\",\"items\":" of "}"
 #define REF(name) "{\"$ref\":\"#/components/schemas/" name "\"}"
 #define OBJECT(fields) "{\"type\":\"object\",\"properties\":{" fields "}}"
+#define OBJECT_NULL(fields) "{\"type\":[\"object\",\"null\"],\"properties\":{" fields "}}"
+#define MAP(of) "{\"type\":\"object\",\"additionalProperties\":" of "}"
 #define F(name, type) "\"" name "\":" type
+#define STEPS F("steps", "{\"type\":[\"array\",\"null\"],\"items\":" REF("Step") "}") "," F("steps_missing", STR)
+#define LAST_END                                                                                                                                     \
+  F("last_end", OBJECT_NULL(F("by", STR) "," F("time", TIME) "," F("exit_code", INT_NULL) "," F("oom_killed", BOOL) "," F("lines", LIST(STR))))
 
 /* clang-format off */
 static const struct { const char *name, *json; } schemas[] = {
@@ -32,11 +37,12 @@ static const struct { const char *name, *json; } schemas[] = {
       F("files", "{\"type\":\"object\",\"additionalProperties\":{\"type\":\"string\",\"contentEncoding\":\"base64\"}}"))},
   {"Plan", OBJECT(F("deployed", LIST(STR)) "," F("unchanged", LIST(STR)) "," F("removed", LIST(STR)) "," F("errors", LIST(STR)) "," F("warnings", LIST(STR)) "," F("dry_run", BOOL) ","
       F("cluster_changed", BOOL) "," F("cluster_diff", STR) "," F("cluster_kept", LIST(STR)) ","
-      F("changes", LIST(OBJECT(F("service", STR) "," F("job", BOOL) "," F("runs", BOOL) "," F("action", "{\"type\":\"string\",\"enum\":[\"create\",\"update\",\"retry\",\"scale\",\"start\",\"remove\"]}") ","
-        F("revision", INT) "," F("replicas", INT) "," F("stop_first", BOOL) "," F("release", BOOL) "," F("diff", STR)))) ","
-      F("steps", "{\"type\":[\"array\",\"null\"],\"items\":" OBJECT(F("action", "{\"type\":\"string\",\"enum\":[\"create\",\"stop\",\"move\",\"wait\",\"blocked\",\"more\"]}") ","
-        F("instance", STR) "," F("node", STR) "," F("from", STR) "," F("reason", STR) "," F("revision", INT) "," F("verdicts", LIST(REF("Verdict")))) "}") ","
-      F("steps_missing", STR) "," F("deploy", STR))},
+      F("changes", LIST(REF("PlannedChange"))) "," STEPS "," F("deploy", STR))},
+  {"PlannedChange", OBJECT(F("service", STR) "," F("job", BOOL) "," F("runs", BOOL) "," F("action", "{\"type\":\"string\",\"enum\":[\"create\",\"update\",\"retry\",\"scale\",\"start\",\"remove\"]}") ","
+        F("revision", INT) "," F("replicas", INT) "," F("stop_first", BOOL) "," F("release", BOOL) "," F("diff", STR))},
+  {"Step", OBJECT(F("action", "{\"type\":\"string\",\"enum\":[\"create\",\"stop\",\"move\",\"wait\",\"blocked\",\"more\"]}") ","
+        F("instance", STR) "," F("node", STR) "," F("from", STR) "," F("reason", STR) "," F("revision", INT) "," F("verdicts", LIST(REF("Verdict"))))},
+  {"Steps", OBJECT(STEPS)},
   {"DeployRecord", OBJECT(F("id", STR) "," F("kind", STR) "," F("by", STR) "," F("commit", STR) "," F("subject", STR) "," F("atomic", BOOL) "," F("cluster_changed", BOOL) ","
       F("state", "{\"type\":\"string\",\"enum\":[\"running\",\"returning\",\"ended\"]}") "," F("result", REF("DeployResult")) "," F("reason", STR) "," F("started", TIME) "," F("ended", TIME) ","
       F("services", LIST(OBJECT(F("service", STR) "," F("job", BOOL) "," F("action", STR) "," F("revision", INT) "," F("changes", STR) "," F("result", REF("DeployResult")) ","
@@ -44,15 +50,15 @@ static const struct { const char *name, *json; } schemas[] = {
       F("requests", INT) "," F("failed_requests", INT))},
   {"DeployResult", "{\"type\":[\"string\",\"null\"],\"enum\":[\"succeeded\",\"failed\",\"blocked\",\"superseded\",\"returned\",null]}"},
   {"DeployRecords", OBJECT(F("deploys", LIST(REF("DeployRecord"))) "," F("kept_per_project", INT) "," F("kept_days", INT))},
-  {"Steps", OBJECT(F("steps", "{\"type\":[\"array\",\"null\"]}") "," F("steps_missing", STR))},
   {"Verdict", OBJECT(F("node", STR) "," F("chosen", BOOL) "," F("fits", BOOL) "," F("reason", STR))},
   {"Service", OBJECT(F("project", STR) "," F("name", STR) ","
       F("status", "{\"type\":\"string\",\"enum\":[\"running\",\"deploying\",\"pending\",\"degraded\",\"crashing\",\"failed\",\"rolling_back\",\"rolled_back\",\"canary\",\"stopping\",\"stopped\",\"paused\",\"asleep\"]}") ","
       F("replicas", INT) "," F("running_replicas", INT) "," F("ready_replicas", INT) "," F("image", STR) "," F("domain", STR) "," F("revision", INT) ","
       F("nodes", LIST(STR)) "," F("cpu", NUM) "," F("memory", INT) "," F("last_error", STR) "," F("secrets_newer", BOOL) ","
+      F("wanted_revision", INT) "," F("generation", INT) "," F("stopped", BOOL) "," F("created", TIME) "," F("updated", TIME) ","
       F("backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("last", TIME) "," F("error", STR) "," F("proven", TIME) "," F("proof_error", STR) "}}"))},
   {"Status", OBJECT(F("services", LIST(REF("Service"))) "," F("jobs", LIST(REF("Job"))) "," F("problems", LIST(STR)) "," F("backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("last", TIME) "," F("error", STR) "," F("proven", TIME) "," F("proof_error", STR) "}}") "," F("well", BOOL) "," F("summary", STR) "," F("reasons", LIST(STR)))},
-  {"Revision", OBJECT(F("number", INT) "," F("created", TIME) "," F("created_by", STR) "," F("image", STR) "," F("resolved", STR) "," F("rollout", "{\"type\":[\"object\",\"null\"]}") "," F("current", BOOL) ","
+  {"Revision", OBJECT(F("number", INT) "," F("created", TIME) "," F("created_by", STR) "," F("image", STR) "," F("resolved", STR) "," F("rollout", OBJECT_NULL(F("requests", INT) "," F("failed", INT))) "," F("current", BOOL) ","
       F("stable", BOOL) "," F("state", STR) "," F("changes", STR))},
   {"History", OBJECT(F("revisions", LIST(REF("Revision"))))},
   {"Sidecar", OBJECT(F("name", STR) "," F("state", STR) "," F("restarts", INT) "," F("reason", STR) "," F("last_end", STR))},
@@ -65,18 +71,20 @@ static const struct { const char *name, *json; } schemas[] = {
       F("rollout", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("state", STR) "," F("revision", INT) "," F("stable_revision", INT) "," F("phase", STR) ","
         F("reason", STR) "," F("started", TIME) "," F("updated", TIME) "}}"))},
   {"Explanation", OBJECT(F("service", STR) "," F("status", STR) "," F("replicas", INT) "," F("ready_replicas", INT) "," F("last_error", STR) ","
-      F("rollout", "{\"type\":[\"object\",\"null\"]}") "," F("scaling", "{\"type\":[\"object\",\"null\"]}") "," F("depends_on", LIST(OBJECT(F("service", STR) "," F("satisfied", BOOL) "," F("reason", STR)))) ","
+      F("rollout", OBJECT_NULL(F("state", STR) "," F("revision", INT) "," F("stable_revision", INT) "," F("phase", STR) "," F("reason", STR) "," F("output", LIST(STR)))) ","
+      F("scaling", OBJECT_NULL(F("mode", STR) "," F("min", INT) "," F("max", INT) "," F("reason", STR) "," F("changed", TIME))) ","
+      F("depends_on", LIST(OBJECT(F("service", STR) "," F("satisfied", BOOL) "," F("reason", STR)))) ","
       F("route", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("domains", LIST(STR)) "," F("paths", LIST(STR)) "," F("endpoints", INT) "," F("version", INT) ","
+        F("node_port", INT) "," F("node_ports", LIST(STR)) "," F("order", LIST(STR)) ","
         F("proxies", LIST(OBJECT(F("node", STR) "," F("connected", BOOL) "," F("up_to_date", BOOL) "," F("fault", STR)))) "}}") "," F("no_route", STR) ","
       F("instances", LIST(OBJECT(F("id", STR) "," F("node", STR) "," F("state", STR) "," F("ready", BOOL) "," F("reason", STR) "," F("receives", BOOL) ","
         F("receives_not", STR) "," F("revision", INT) "," F("restarts", INT) "," F("since", TIME) "," F("next_try", TIME) "," F("progress", STR) ","
-        F("last_end", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("by", STR) "," F("time", TIME) "," F("exit_code", "{\"type\":[\"integer\",\"null\"]}") ","
-          F("oom_killed", BOOL) "," F("lines", LIST(STR)) "}}") "," F("containers", LIST(REF("Sidecar"))) "," F("verdicts", LIST(REF("Verdict")))))))},
+        LAST_END "," F("containers", LIST(REF("Sidecar"))) "," F("verdicts", LIST(REF("Verdict")))))))},
   {"Top", OBJECT(F("time", TIME) "," F("services", LIST(OBJECT(F("service", STR) "," F("instances", LIST(OBJECT(F("id", STR) "," F("node", STR) "," F("state", STR) ","
       F("cpu", NUM) "," F("cpu_limit", NUM) "," F("memory", INT) "," F("memory_limit", INT) "," F("pids", INT) "," F("net_rx_rate", INT_NULL) "," F("net_tx_rate", INT_NULL)))) ","
       F("cpu", NUM) "," F("cpu_limit", NUM) "," F("memory", INT) "," F("memory_limit", INT) "," F("net_rx_rate", INT_NULL) "," F("net_tx_rate", INT_NULL) ","
       F("requests_rate", NUM_NULL) "," F("errors_rate", NUM_NULL) "," F("errors_4xx_rate", NUM_NULL) "," F("p50_ms", NUM_NULL) "," F("p99_ms", NUM_NULL) ","
-      F("proposal", "{\"type\":[\"object\",\"null\"]}")))) ","
+      F("proposal", OBJECT_NULL(F("since", TIME) "," F("memory_peak", INT) "," F("memory", INT) "," F("cpu_peak", NUM) "," F("cpu", NUM)))))) ","
       F("nodes", LIST(OBJECT(F("name", STR) "," F("cpu", NUM) "," F("cpu_limit", NUM) "," F("memory", INT) "," F("memory_limit", INT)))))},
   {"Finding", OBJECT(F("check", STR) "," F("level", "{\"type\":\"string\",\"enum\":[\"well\",\"warning\",\"wrong\"]}") "," F("text", STR) "," F("advice", STR))},
   {"Doctor", OBJECT(F("master", STR) "," F("findings", LIST(REF("Finding"))) "," F("nodes", LIST(OBJECT(F("node", STR) "," F("findings", LIST(REF("Finding")))))) ","
@@ -88,15 +96,27 @@ static const struct { const char *name, *json; } schemas[] = {
       F("node", STR) "," F("message", STR) "," F("severity", STR) "," F("actor", STR))},
   {"Events", OBJECT(F("events", LIST(REF("Event"))) "," F("revision", INT) "," F("trimmed", BOOL) "," F("oldest", INT_NULL) "," F("oldest_time", TIME))},
   {"Cluster", OBJECT(F("id", STR) "," F("name", STR) "," F("domain", STR) "," F("version", STR) "," F("node", STR) "," F("started", TIME) ","
-      F("masters", LIST(OBJECT(F("name", STR) "," F("address", STR)))) "," F("scheduler", "{\"type\":[\"object\",\"null\"]}") "," F("store", "{\"type\":\"object\"}") ","
+      F("masters", LIST(OBJECT(F("name", STR) "," F("address", STR)))) "," F("scheduler", OBJECT_NULL(F("node", STR) "," F("since", TIME))) ","
+      F("store", OBJECT(F("reachable", BOOL) "," F("seen_revision", INT) "," F("node", STR) "," F("version", STR) "," F("backend", STR) "," F("leader", STR) "," F("term", INT) ","
+        F("revision", INT) "," F("commit_index", INT) "," F("applied_index", INT) "," F("compact_revision", INT) "," F("keys", INT) "," F("db_size", INT) "," F("db_used", INT) ","
+        F("log_size", INT) "," F("watchers", INT) "," F("fault", STR))) ","
       F("nodes", INT) "," F("services", INT) "," F("instances", INT))},
   {"Node", OBJECT(F("name", STR) "," F("address", STR) "," F("role", STR) ","
       F("state", "{\"type\":\"string\",\"enum\":[\"ready\",\"degraded\",\"draining\",\"unreachable\"]}") "," F("reason", STR) "," F("since", TIME) ","
       F("problems", LIST(OBJECT(F("check", STR) "," F("text", STR) "," F("remedy", STR)))) ","
       F("labels", "{\"type\":\"object\",\"additionalProperties\":" STR "}") "," F("capacity", OBJECT(F("cpu", NUM) "," F("memory", INT) "," F("pids", INT))) ","
       F("used", OBJECT(F("cpu", NUM) "," F("memory", INT))) "," F("instances", INT) "," F("version", STR) "," F("docker_version", STR) "," F("kernel", STR) ","
+      F("suspected", BOOL) "," F("needs_reboot", BOOL) "," F("packages", STR) ","
+      F("reboot", OBJECT(F("state", STR) "," F("work", STR) "," F("version", STR) "," F("requested", TIME) "," F("by", STR) "," F("error", STR))) ","
       F("arch", STR))},
-  {"Removed", OBJECT(F("removed", LIST(OBJECT(F("project", STR) "," F("name", STR) "," F("removed", TIME) "," F("spec", REF("ServiceSpec"))))))},
+  {"RemovedServices", OBJECT(F("removed", LIST(OBJECT(F("project", STR) "," F("name", STR) "," F("removed", TIME) "," F("spec", REF("ServiceSpec"))))))},
+  {"Image", OBJECT(F("project", STR) "," F("name", STR) "," F("id", STR) "," F("architecture", STR) "," F("node", STR) "," F("size", INT) "," F("pushed", TIME) ","
+      F("pushed_by", STR) "," F("in_use", BOOL))},
+  {"Images", OBJECT(F("images", LIST(REF("Image"))))},
+  {"OneImage", OBJECT(F("image", REF("Image")))},
+  {"NewImage", "{\"type\":\"object\",\"required\":[\"name\",\"config\"],\"additionalProperties\":false,\"properties\":{" F("name", STR) "," F("config", STR) "}}"},
+  {"MissingLayers", OBJECT(F("node", STR) "," F("missing", LIST(STR)))},
+  {"ReceivedLayer", OBJECT(F("received", INT))},
   {"Alerts", OBJECT(F("alerts", LIST(OBJECT(F("id", STR) "," F("project", STR) "," F("text", STR) "," F("since", TIME) "," F("told", TIME) ","
       F("silenced_by", STR) "," F("error", STR) "," F("diagnosis", STR)))) ","
       F("notices", LIST(OBJECT(F("id", STR) "," F("project", STR) "," F("text", STR) "," F("since", TIME) "," F("next_try", TIME) "," F("error", STR)))) ","
@@ -139,7 +159,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"SecretValue", "{\"type\":\"object\",\"additionalProperties\":false,\"properties\":{\"value\":" STR ",\"value_base64\":{\"type\":\"string\",\"contentEncoding\":\"base64\"}}}"},
   {"SecretImport", "{\"type\":\"object\",\"additionalProperties\":false,\"required\":[\"secrets\"],\"properties\":{\"secrets\":{\"type\":\"object\",\"additionalProperties\":" STR "}}}"},
   {"EncryptedSecrets", "{\"type\":\"object\",\"additionalProperties\":false,\"required\":[\"file\"],\"properties\":{\"file\":" STR "}}"},
-  {"SecretChange", OBJECT(F("changed", LIST(STR)) "," F("unchanged", LIST(STR)) "," F("project", "{\"type\":[\"string\",\"null\"]}"))},
+  {"SecretChange", OBJECT(F("changed", LIST(STR)) "," F("unchanged", LIST(STR)) "," F("versions", MAP(INT)) "," F("outdated", LIST(STR)) "," F("project", "{\"type\":[\"string\",\"null\"]}"))},
   {"SecretRotation", OBJECT(F("resealed", INT) "," F("key_id", STR))},
   {"Run", OBJECT(F("job", STR) "," F("run", "{\"type\":[\"integer\",\"null\"]}") ","
       F("state", "{\"type\":\"string\",\"enum\":[\"pending\",\"running\",\"succeeded\",\"failed\",\"timed_out\",\"skipped\",\"stopped\",\"forgotten\"]}") ","
@@ -152,7 +172,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"JobDetail", OBJECT(F("job", REF("Job")) "," F("spec", REF("JobSpec")) "," F("instances", LIST(REF("Instance"))))},
   {"JobExplanation", OBJECT(F("job", REF("Job")) "," F("last_run", INT) ","
       F("instances", LIST(OBJECT(F("id", STR) "," F("node", STR) "," F("state", STR) "," F("reason", STR) "," F("revision", INT) "," F("restarts", INT) ","
-        F("since", TIME) "," F("next_try", TIME) "," F("progress", STR) "," F("last_end", "{\"type\":[\"object\",\"null\"]}") "," F("containers", LIST(REF("Sidecar"))) "," F("verdicts", LIST(REF("Verdict")))))))},
+        F("since", TIME) "," F("next_try", TIME) "," F("progress", STR) "," LAST_END "," F("containers", LIST(REF("Sidecar"))) "," F("verdicts", LIST(REF("Verdict")))))))},
   {"Builds", OBJECT(F("builds", LIST(OBJECT(F("number", INT) "," F("state", STR) "," F("by", STR) "," F("commit", STR) "," F("subject", STR) "," F("node", STR) "," F("created", TIME) "," F("started", TIME) "," F("ended", TIME) "," F("image", STR) "," F("error", STR)))))},
   {API_ARCHIVE, "{\"type\":\"string\",\"format\":\"binary\"}"},
   {"BuildNumber", OBJECT(F("build", INT))},
@@ -225,7 +245,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"GitKey", OBJECT(F("public_key", STR))},
   {"GitChange", OBJECT(F("toml", STR) "," F("message", STR))},
   {"GitCommit", OBJECT(F("commit", STR))},
-  {"Drift", OBJECT(F("commit", STR) "," F("subject", STR) "," F("changes", LIST("{\"type\":\"object\"}")) "," F("cluster_changed", BOOL) "," F("by_hand", LIST(OBJECT(F("service", STR) "," F("change", STR)))))},
+  {"Drift", OBJECT(F("commit", STR) "," F("subject", STR) "," F("changes", LIST(REF("PlannedChange"))) "," F("cluster_changed", BOOL) "," F("by_hand", LIST(OBJECT(F("service", STR) "," F("change", STR)))))},
   {"RegistryLogin", "{\"type\":\"object\",\"required\":[\"host\",\"username\",\"password\"],\"additionalProperties\":false,\"properties\":{" F("host", STR) ","
       F("username", STR) "," F("password", STR) "}}"},
   {"Registry", OBJECT(F("host", STR) "," F("project", "{\"type\":[\"string\",\"null\"]}") "," F("username", STR) "," F("updated", TIME) "," F("updated_by", STR))},

@@ -64,11 +64,12 @@ size_t rebalance_plan(const struct rebalance_rules *rules, struct rebalance_node
     for (size_t i = 0; i < instance_count; i++) {
       const struct rebalance_instance *one = &instances[i];
       bool fits = one->memory <= (room_of(rules, to) - room_of(rules, from)) / 2 + (room_of(rules, to) - room_of(rules, from)) % 2;
+      fits &= !(one->foreign & to->architecture);
       if (one->moves && &nodes[one->node] == from && fits && !was_chosen(ret, count, instances, one) && (!best || one->memory > best->memory))
         best = one;
     }
     if (!best) {
-      snprintf(why, 160, "nothing on %.60s may move: volumes, ports, or `placement` keep it there, or it is too large", from->name);
+      snprintf(why, 160, "nothing on %.60s may move: volumes, ports, its architecture or `placement` keep it there, or it is too large", from->name);
       break;
     }
     struct rebalance_node *old = &nodes[from - nodes], *new = &nodes[to - nodes];

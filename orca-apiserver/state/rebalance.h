@@ -25,14 +25,16 @@ struct rebalance_node {
   int64_t high_since_ms;           /* since when `used` is above the threshold; 0: it is not */
   bool takes;                      /* ready, not drained, and not being updated or rebooted */
   bool unmeasured;                 /* it has not reported `used` since its agent started */
+  uint32_t architecture;           /* as in architecture.h */
 };
 
 struct rebalance_instance {
   const char *project, *service;
   uint64_t number;
-  size_t node;     /* index */
-  uint64_t memory; /* reserved; 0: not known */
-  bool moves;      /* it may run elsewhere, and its service has no other change under way */
+  size_t node;      /* index */
+  uint64_t memory;  /* reserved; 0: not known */
+  bool moves;       /* it may run elsewhere, and its service has no other change under way */
+  uint32_t foreign; /* architectures on which its images do not run */
 };
 
 struct rebalance_move {

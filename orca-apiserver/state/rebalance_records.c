@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/architecture.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/state/node_maintenance.h"
 
@@ -66,9 +67,14 @@ static void add_instances(const struct api_cache *cache, const Model__Service *s
       continue;
     uint64_t memory = reserved_by(revision->spec);
     f->nodes[node].reserved += memory;
-    f->instances[f->instance_count++] = (struct rebalance_instance){
-        s->project, s->name, instance->number,
-        node,       memory,  instance->desired == MODEL__DESIRED__DESIRED_RUN && may_move(cache, s, revision->spec, instance)};
+    f->instances[f->instance_count++] =
+        (struct rebalance_instance){s->project,
+                                    s->name,
+                                    instance->number,
+                                    node,
+                                    memory,
+                                    instance->desired == MODEL__DESIRED__DESIRED_RUN && may_move(cache, s, revision->spec, instance),
+                                    ARCHITECTURE_ALL & ~architecture_of_revision(revision)};
   }
 }
 
@@ -84,6 +90,7 @@ void rebalance_read_figures(const struct api_cache *cache, struct rebalance_figu
                                                         .memory = status->memory,
                                                         .used = status->memory / 100 * PB_GET(status, memory_percent, 0),
                                                         .high_since_ms = PB_GET(status, memory_high_since_ms, 0),
+                                                        .architecture = architecture_parse(status->arch),
                                                         .takes = status->state == MODEL__NODE_STATE__NODE_READY && !PB_GET(node, drain, false) &&
                                                                  !(node->reboot && reboot_under_way(node->reboot->state)),
                                                         .unmeasured = !status->has_memory_percent};

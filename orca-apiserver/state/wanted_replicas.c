@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/architecture.h"
 #include "orca-apiserver/state/records.h"
 
 #define FIXED MODEL__REPLICAS_MODE__REPLICAS_FIXED
@@ -39,12 +40,21 @@ static bool is_eligible(const struct api_cache *cache, const Model__Node *node, 
          (!spec->placement || node_has_labels(node, spec->placement->labels, spec->placement->n_labels));
 }
 
+uint32_t service_architectures(const struct api_cache *cache, const char *project, const char *name) {
+  const Model__Service *service = api_cache_service(cache, project, name, NULL);
+  const Model__Job *job = service ? NULL : api_cache_job(cache, project, name, NULL);
+  return architecture_of_revision(api_cache_revision(cache, project, name, service ? service->revision : job ? job->revision : 0));
+}
+
 uint32_t eligible_nodes(const struct api_cache *cache, const Model__ServiceSpec *spec, bool lost) {
-  uint32_t eligible = 0;
+  uint32_t eligible = 0, fitting = 0, architectures = service_architectures(cache, PB_STR(spec->project), PB_STR(spec->name));
   struct api_records all = api_records(cache, API_NODES);
   for (const Model__Node *node; (node = api_next(&all));)
-    eligible += is_eligible(cache, node, spec, lost);
-  return eligible;
+    if (is_eligible(cache, node, spec, lost)) {
+      eligible++;
+      fitting += architecture_fits(architectures, api_cache_node_status(cache, PB_STR(node->name)));
+    }
+  return fitting ? fitting : eligible; /* pending instances say why nothing runs */
 }
 
 uint32_t wanted_replicas(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__Service *old) {

@@ -11,6 +11,8 @@ Model__ReplicasMode service_replicas_mode(const Model__Service *service); /* of 
  * with the reason. */
 uint32_t eligible_nodes(const struct api_cache *cache, const Model__ServiceSpec *spec, bool lost);
 
+/* Where the images of a service or job run, as in architecture.h. */
+uint32_t service_architectures(const struct api_cache *cache, const char *project, const char *name);
 /* The revision's spec with the numbers and rules that the service has since. Borrows from both. */
 Model__ServiceSpec spec_as_scaled(const Model__ServiceSpec *spec, const Model__Service *service);
 

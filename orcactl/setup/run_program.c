@@ -11,8 +11,8 @@
 
 extern char **environ;
 
-/* input, output: file descriptors for its stdin, and for its stdout and stderr; -1: this process's. */
-static int run(const char *const *argv, int input, int output, struct err *err) {
+/* input, output, errors: file descriptors for its stdin, stdout and stderr; -1: this process's. */
+static int run(const char *const *argv, int input, int output, int errors, struct err *err) {
   pid_t pid;
   posix_spawn_file_actions_t actions;
   int status, rc = posix_spawn_file_actions_init(&actions);
@@ -20,8 +20,8 @@ static int run(const char *const *argv, int input, int output, struct err *err) 
     rc = posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
   if (rc == 0 && output >= 0)
     rc = posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
-  if (rc == 0 && output >= 0)
-    rc = posix_spawn_file_actions_adddup2(&actions, output, STDERR_FILENO);
+  if (rc == 0 && errors >= 0)
+    rc = posix_spawn_file_actions_adddup2(&actions, errors, STDERR_FILENO);
   if (rc == 0)
     rc = posix_spawnp(&pid, argv[0], &actions, NULL, (char *const *)(uintptr_t)argv, environ);
   posix_spawn_file_actions_destroy(&actions);
@@ -36,7 +36,11 @@ static int run(const char *const *argv, int input, int output, struct err *err) 
 }
 
 int run_program(const char *const *argv, struct err *err) {
-  return run(argv, -1, -1, err);
+  return run(argv, -1, -1, -1, err);
+}
+
+int run_program_into(const char *const *argv, int output, struct err *err) {
+  return run(argv, -1, output, -1, err);
 }
 
 /* A file in memory: neither side waits for the other. */
@@ -52,7 +56,7 @@ static int input_file(const char *text, struct err *err) {
 }
 
 int run_program_with_input(const char *const *argv, const char *input, struct err *err) {
-  int in = input_file(input, err), rc = in < 0 ? -1 : run(argv, in, -1, err);
+  int in = input_file(input, err), rc = in < 0 ? -1 : run(argv, in, -1, -1, err);
   if (in >= 0)
     close(in);
   return rc;
@@ -63,7 +67,7 @@ int run_program_quietly(const char *const *argv, const char *input, struct buf *
   if (in >= 0 && out < 0)
     err_errno(err, errno, "memory for a program's output");
   if (out >= 0) {
-    rc = run(argv, in, out, err);
+    rc = run(argv, in, out, out, err);
     lseek(out, 0, SEEK_SET);
     while (buf_read(output, out, 65536) > 0)
       ;

@@ -7,6 +7,8 @@
 
 /* argv ends with NULL; argv[0] is looked up in PATH. Waits until it ends; -1 unless its exit code is 0. */
 int run_program(const char *const *argv, struct err *err);
+/* The same, with this descriptor as its stdout. */
+int run_program_into(const char *const *argv, int output, struct err *err);
 /* The same, with `input` on its stdin. */
 int run_program_with_input(const char *const *argv, const char *input, struct err *err);
 /* The same; what it prints, to stderr too, is appended to `output`. */

@@ -119,13 +119,39 @@ def cluster():
 # ---- image stores ----
 
 def hand_built_image_reaches_all(c, source):
-    """Only the source knows the tag, so the revision's first instance has to run there."""
+    """Only the source knows the tag, and the revision's first instance runs elsewhere."""
     image, origin = c.build_by_hand(source)
-    c.ctl(f"node label {source.name} image=i{origin}")
+    c.ctl(f"node label {c.all[c.all.index(source) - 1].name} image=i{origin}")
     c.deploy("hand", service("web", f'image = "{image}"\nreplicas = "per-node"\nplacement = {{ labels = {{ image = "i{origin}" }} }}'))
     for node in c.all:
         c.ctl(f"node label {node.name} image=i{origin}")
     c.runs_everywhere("hand", origin)
+
+
+def pushed_image_reaches_all(c, source, receiver):
+    """Twice under one name, as from CI. The image has left the source's Docker when it is deployed."""
+    project = f"push{c.built}"
+    token = json.loads(c.n1.sh(f"orcactl token create --name {project} --role deployer -p {project} -o json"))["value"]
+    settings = c.n1.sh("cat /root/infra/cluster.toml")
+    if "[api]" not in settings:
+        c.n1.write("/root/infra/cluster.toml", f'{settings}\n[api]\nlisten = ["{c.n1.address}:6880"]\ntls = true\n')
+        c.ctl("deploy")
+    ca_hash = re.search("sha256:[0-9a-f]{64}", c.ctl("keys show")).group()
+    others = [node.name for node in c.all if node is not receiver]
+    for layers in (2, 1):
+        origin = c.new_files(source)
+        source.sh("DOCKER_BUILDKIT=0 docker build -q -t app /root/image")
+        for name in others if layers == 2 else ():
+            c.ctl(f"node drain {name} --yes")
+        said = json.loads(source.sh(f"ORCA_URL={c.n1.address} ORCA_TOKEN={token} ORCA_CA_HASH={ca_hash} orcactl image push app -o json"))
+        for name in others if layers == 2 else ():
+            c.ctl(f"node undrain {name}")
+        assert (said["image"]["node"], said["layers_sent"]) == (receiver.name, layers)
+        source.sh("docker rmi --no-prune app")
+        c.ctl("cleanup")
+        c.deploy(project, service("web", 'image = "app"\nreplicas = "per-node"'))
+        c.runs_everywhere(project, origin)
+    c.remove(project, "web")
 
 
 def built_image_reaches_all(c, builder):
@@ -168,6 +194,11 @@ def test_cleaning_keeps_the_copies_that_a_rollback_needs(cluster):
         assert len(gone.split()) == (node is not cluster.n4), f"{node.name}: only the copy of the first image, which n4 has built, goes: {gone}"
     cluster.remove("hand", "web")
     cluster.remove("built", "web")
+
+
+@pytest.mark.parametrize("source, receiver", [("n4", "n3"), ("n3", "n4"), ("n1", "n2"), ("n2", "n1")])
+def test_a_pushed_image_reaches_every_store(cluster, source, receiver):
+    pushed_image_reaches_all(cluster, getattr(cluster, source), getattr(cluster, receiver))
 
 
 # ---- other folders ----
@@ -295,6 +326,11 @@ def test_images_and_new_networks_after_the_upgrade(upgraded):
     c.ctl("cleanup")
     c.remove("hand", "web")
     c.remove("built", "web")
+
+
+@pytest.mark.parametrize("source, receiver", [("n4", "n3"), ("n3", "n1"), ("n1", "n4")])
+def test_a_pushed_image_after_the_upgrade(upgraded, source, receiver):
+    pushed_image_reaches_all(upgraded, getattr(upgraded, source), getattr(upgraded, receiver))
 
 
 def test_the_nftables_backend(upgraded, services):

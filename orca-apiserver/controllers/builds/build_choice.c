@@ -1,10 +1,14 @@
 #include "orca-apiserver/controllers/builds/build_choice.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/architecture.h"
+#include "common/spec/volume_record.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 bool build_is_due(const struct api_cache *cache, const Model__Service *service, const Model__ServiceSpec *spec) {
@@ -21,19 +25,66 @@ bool build_is_due(const struct api_cache *cache, const Model__Service *service, 
 
 /* ---- nodes ---- */
 
-static bool fits(const struct api_cache *cache, const Model__Node *node, const Model__ServiceSpec *spec) {
+static bool has_instance(const struct api_cache *cache, const char *project, const char *reference, const char *node) {
+  char other[64];
+  const char *slash = strchr(reference, '/');
+  snprintf(other, sizeof other, "%.*s", slash ? (int)(slash - reference) : 63, slash ? reference : project);
+  struct api_records all = api_records_of(cache, API_INSTANCES, other, slash ? slash + 1 : reference);
+  for (const Model__Instance *instance; (instance = api_next(&all));)
+    if (strcmp(PB_STR(instance->node), node) == 0)
+      return true;
+  return false;
+}
+
+static bool may_run(const Model__Node *node, const Model__ServiceSpec *spec) {
+  const Model__Placement *placement = spec->placement;
+  if (placement && *PB_STR(placement->node))
+    return strcmp(placement->node, node->name) == 0;
+  for (size_t i = 0; placement && i < placement->n_labels; i++)
+    if (strncmp(PB_STR(placement->labels[i]->key), "orca.service/", 13) != 0 && !node_has_labels(node, &placement->labels[i], 1))
+      return false;
+  return node_takes_project(node, PB_STR(spec->project)) && !PB_GET(node, drain, false);
+}
+
+/* Whether a volume or its anchor keeps the service on the node. */
+static bool is_bound(const struct api_cache *cache, const Model__Node *node, const Model__ServiceSpec *spec) {
+  for (size_t i = 0; i < spec->n_volumes; i++) {
+    const Model__VolumeRecord *volume = volume_get(cache, PB_STR(spec->project), PB_STR(spec->volumes[i]->source), "", NULL);
+    if (!spec->volumes[i]->shared && volume_exists(volume) && strcmp(volume_home(volume), node->name) == 0)
+      return true;
+  }
+  return *PB_STR(spec->anchor) && has_instance(cache, PB_STR(spec->project), spec->anchor, node->name);
+}
+
+static bool may_build(const struct api_cache *cache, const Model__Node *node, const Model__ServiceSpec *spec) {
   return node_takes_project(node, PB_STR(spec->project)) && node_has_labels(node, spec->build->node, spec->build->n_node) &&
          !PB_GET(node, drain, false) && api_node_is_ready(cache, node->name);
+}
+
+/* The architectures to build for. Of those that would do, the service keeps the one that it runs on. */
+static uint32_t wanted_architectures(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+  struct api_records all = api_records(cache, API_NODES);
+  uint32_t allowed = 0, bound = 0, running = 0, builders = 0;
+  for (const Model__Node *node; (node = api_next(&all));) {
+    const Model__NodeStatus *status = api_cache_node_status(cache, node->name);
+    uint32_t own = architecture_parse(status ? status->arch : NULL);
+    allowed |= may_run(node, spec) ? own : 0;
+    bound |= is_bound(cache, node, spec) ? own : 0;
+    running |= has_instance(cache, PB_STR(spec->project), PB_STR(spec->name), node->name) ? own : 0;
+    builders |= may_build(cache, node, spec) ? own : 0;
+  }
+  uint32_t wanted = bound ? bound : allowed ? allowed : ARCHITECTURE_ALL;
+  return wanted & running & builders ? wanted & running : wanted;
 }
 
 const char *build_choose_node(const struct api_cache *cache, const Model__ServiceSpec *spec, build_may_use_fn *may_use, void *arg, bool *ret_any) {
   struct api_records all = api_records(cache, API_NODES);
   const Model__Build *last = api_build_get(cache, PB_STR(spec->project), PB_STR(spec->name), 0, NULL);
   const char *found = NULL;
-  uint32_t least = 0;
+  uint32_t least = 0, wanted = wanted_architectures(cache, spec);
   *ret_any = false;
   for (const Model__Node *node; (node = api_next(&all));) {
-    if (!fits(cache, node, spec))
+    if (!may_build(cache, node, spec) || !architecture_fits(wanted, api_cache_node_status(cache, node->name)))
       continue;
     *ret_any = true;
     if (!may_use(arg, PB_STR(node->name)))

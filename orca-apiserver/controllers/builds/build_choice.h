@@ -8,8 +8,8 @@
 bool build_is_due(const struct api_cache *cache, const Model__Service *service, const Model__ServiceSpec *spec);
 
 typedef bool build_may_use_fn(void *arg, const char *node); /* its agent is connected, and it builds nothing */
-/* Where the service's last build ran, since Docker has its steps there, else the node with the least memory in use. NULL: no node is free now.
- * *ret_any: whether there is one at all. */
+/* A node of an architecture on which the service may run: where its last build ran, since Docker has its steps there, else the node with the least
+ * memory in use. NULL: no node is free now. *ret_any: whether there is one at all. */
 const char *build_choose_node(const struct api_cache *cache, const Model__ServiceSpec *spec, build_may_use_fn *may_use, void *arg, bool *ret_any);
 
 #endif

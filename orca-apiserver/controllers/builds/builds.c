@@ -44,7 +44,8 @@ static void use_free_nodes(struct builds *b) {
     else if (node)
       build_run_begin(run, node);
     else if (!any)
-      build_run_fail(run, "no node may build it: [service.build] node names labels that none has, or all are drained");
+      build_run_fail(
+          run, "no node may build it: none that is ready has the labels of [service.build] node and an architecture on which the service may run");
     else
       return;
   }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/architecture.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 /* ---- which volumes ---- */
@@ -92,7 +93,11 @@ static int check_users(const struct api_cache *cache, const struct volume_links 
   struct spec_walk walk = specs_of_project(cache, links->project);
   for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));) {
     const Model__Placement *placement = spec->placement;
-    if (!placement || !is_user(links, spec))
+    if (!is_user(links, spec))
+      continue;
+    if (!architecture_fits(service_architectures(cache, links->project, walk.name), api_cache_node_status(cache, node->name)))
+      return err_set(err, ERR_UNPROCESSABLE, "%s: its image is not for the architecture of %s", walk.name, node->name);
+    if (!placement)
       continue;
     if (is_pinned(spec) && strcmp(placement->node, node->name) != 0)
       return err_set(err, ERR_UNPROCESSABLE, "%s: its [service.placement] wants node %s", walk.name, placement->node);

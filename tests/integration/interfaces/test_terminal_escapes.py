@@ -169,6 +169,7 @@ VERBS = [
     ("env", "create", "x", "--no-wait"), ("env", "list"), ("env", "rm", "x", "-y"), ("build", "web"), ("build", "web", "--list"), ("build", "web", "--logs"), ("queue", "push", "q", "x"), ("queue", "list"), ("queue", "rm", "q"), ("volume", "list"), ("volume", "inspect", "p/x"), ("volume", "reset", "p/x", "-y"), ("volume", "revert", "p/x"), ("volume", "rename", "p/x", "y"),
     ("volume", "rm", "p/x", "-y"), ("volume", "move", "x", "n1"), ("cp", "web:/app", "x.app"), ("port-forward", "nothing", "0:80"),
     ("registry", "login", "r.test", "-u", "a", "--no-verify"), ("registry", "list"), ("registry", "logout", "r.test"),
+    ("image", "push", "orca-test/app:dev", "-p", "shop"), ("image", "list"), ("image", "rm", "web:1", "-p", "shop"),
     ("keys", "show"), ("keys", "rotate-ca", "-y"), ("keys", "rotate", "--root", "nothing"), ("keys", "fetch", "--root", "nothing"), ("context", "trust", "\x1b[2Jx"),
 ]
 GOES_ON = [("events", "-f"), ("logs", "-f", "web"), ("top",), ("status", "-w"), ("audit", "-f")]

@@ -1,0 +1,136 @@
+/* image push, list, rm. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/image_ref.h"
+#include "common/json.h"
+#include "common/spec/spec.h"
+#include "orcactl/core/api.h"
+#include "orcactl/images/image_push.h"
+#include "orcactl/setup/run_program.h"
+#include "orcactl/terminal/table.h"
+#include "orcactl/terminal/text.h"
+#include "orcactl/views/view.h"
+
+/* --project, else the token's only one. Returns the exit code. */
+static int find_project(struct ctl *ctl, char out[64]) {
+  const char *given = ctl_value(ctl, "project");
+  struct err err;
+  json_t *session = NULL;
+  if (!given && api_call(ctl, "GET", "/api/v1/session", NULL, &session, &err) < 0)
+    return ctl_fail(ctl, &err);
+  const json_t *projects = json_object_get(session, "projects");
+  const char *name = given ? given : json_array_size(projects) == 1 ? json_as_text(json_array_get(projects, 0)) : "";
+  bool valid = spec_name_valid(name);
+  snprintf(out, 64, "%.63s", name);
+  json_decref(session);
+  return valid ? CTL_OK : ctl_usage(ctl, "an image belongs to a project: want -p PROJECT, of lower case letters, digits and -");
+}
+
+/* Returns the descriptor of a file without a name. The program `docker` knows the user's contexts and DOCKER_HOST. */
+static int save_from_docker(const char *name, const char *platform, struct err *err) {
+  const char *folder = getenv("TMPDIR"), *last = strrchr(name, '/');
+  char path[PATH_MAX], tagged[700];
+  snprintf(path, sizeof path, "%.4000s/orca-image-XXXXXX", folder && *folder ? folder : "/var/tmp");
+  snprintf(tagged, sizeof tagged, "%.680s%s", name, strchr(last ? last : name, ':') ? "" : ":latest"); /* else all tags are saved */
+  const char *const argv[] = {"docker", "save", tagged, platform ? "--platform" : NULL, platform, NULL};
+  int fd = mkostemp(path, O_CLOEXEC);
+  if (fd < 0)
+    return err_errno(err, errno, "%.300s (TMPDIR names another folder)", path);
+  unlink(path);
+  if (run_program_into(argv, fd, err) == 0)
+    return fd;
+  close(fd);
+  if (err->sys_errno == ENOENT)
+    err_set(err, ERR_INVALID, "the program `docker` is not installed: with another builder, save the image and give --archive FILE");
+  return -1;
+}
+
+static int open_archive(const struct ctl *ctl, struct err *err) {
+  const char *file = ctl_value(ctl, "archive");
+  if (!file)
+    return save_from_docker(ctl->argv[0], ctl_value(ctl, "platform"), err);
+  int fd = open(file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  return fd < 0 ? err_errno(err, errno, "%.300s", file) : fd;
+}
+
+static void print_pushed(struct ctl *ctl, const char *project, const json_t *reply) {
+  const json_t *image = json_object_get(reply, "image");
+  if (ctl->output == CTL_JSON)
+    ctl_print_json(ctl, reply);
+  else
+    printf("%s is on %s, for project %s: %s of %s sent. `orcactl deploy` rolls it out.\n", ctl->argv[0], CLEAN(json_text(image, "node")), project,
+           BYTES(json_int(reply, "bytes_sent")), BYTES(json_int(image, "size")));
+}
+
+int cmd_image_push(struct ctl *ctl) {
+  const char *name = ctl->argv[0];
+  char project[64];
+  struct image_ref ref;
+  struct saved_image image;
+  struct err err;
+  json_t *reply;
+  if (image_ref_is_id(name) || image_ref_parse(name, &ref) < 0 || *ref.digest)
+    return ctl_usage(ctl, "want NAME or NAME:TAG, as services will write it; `docker tag` gives an image a name");
+  if (ctl_value(ctl, "archive") && ctl_value(ctl, "platform"))
+    return ctl_usage(ctl, "--platform chooses among Docker's images: it can't be given with --archive");
+  int code = find_project(ctl, project);
+  if (code != CTL_OK)
+    return code;
+  int fd = open_archive(ctl, &err);
+  if (fd < 0)
+    return ctl_fail(ctl, &err);
+  if (saved_image_read(fd, name, &image, &err) < 0 || image_push(ctl, project, name, &image, &reply, &err) < 0) {
+    code = ctl_fail(ctl, &err);
+  } else {
+    print_pushed(ctl, project, reply);
+    json_decref(reply);
+  }
+  buf_free(&image.text);
+  close(fd);
+  return code;
+}
+
+static void row(struct table *t, const json_t *one) {
+  table_cell(t, TABLE_PLAIN, json_text(one, "project"));
+  table_cell(t, TABLE_PLAIN, json_text(one, "name"));
+  table_cell(t, TABLE_PLAIN, json_text(one, "architecture"));
+  table_cell(t, TABLE_PLAIN, BYTES(json_int(one, "size")));
+  table_cell(t, TABLE_PLAIN, json_flag(one, "in_use") ? "yes" : "no");
+  table_cell(t, TABLE_PLAIN, json_text(one, "node"));
+  table_cell(t, TABLE_PLAIN, AGE(json_text(one, "pushed")));
+  table_cell(t, TABLE_PLAIN, json_text(one, "pushed_by"));
+  table_cell(t, TABLE_PLAIN, json_text(one, "id"));
+}
+
+int cmd_image_list(struct ctl *ctl) {
+  static const struct table_form form = {row, {"PROJECT", "IMAGE", "ARCH", ">SIZE", "USED", "NODE", "AGE", "BY", "+ID"}, .minor = "BY,NODE,ARCH"};
+  char project[64] = "", path[128];
+  int code = ctl_value(ctl, "project") ? find_project(ctl, project) : CTL_OK;
+  snprintf(path, sizeof path, "/api/v1/images%s%s", *project ? "?project=" : "", project);
+  return code != CTL_OK ? code : view_list(ctl, path, "images", &form, NULL);
+}
+
+int cmd_image_rm(struct ctl *ctl) {
+  char project[64];
+  struct err err;
+  int code = find_project(ctl, project);
+  if (code != CTL_OK)
+    return code;
+  struct buf path = BUF_INIT(1024);
+  buf_printf(&path, "/api/v1/images?project=%s", project);
+  if (api_add_query(&path, "name", ctl->argv[0]) < 0) {
+    code = ctl_usage(ctl, "the image's name is too long");
+  } else if (api_call(ctl, "DELETE", buf_str(&path), NULL, NULL, &err) < 0) {
+    code = ctl_fail(ctl, &err);
+  } else {
+    ctl_say(ctl, "%s: removed; its space is freed when the nodes clean up\n", CLEAN(ctl->argv[0]));
+    ctl_print_done(ctl, "removed", json_pack("[s]", ctl->argv[0]));
+  }
+  buf_free(&path);
+  return code;
+}
