@@ -400,8 +400,10 @@ struct store_link *store_link_open(struct api *api, struct bus *bus, const struc
     api->commit_arg = api->store;
     link->mirror = api->barrier.mirror = storec_mirror_new(api->store, prefixes, API_KIND_COUNT, &mirror_ops, link);
   }
-  if (link->mirror)
+  if (link->mirror) {
+    storec_mirror_limit_pages(link->mirror, KEY_FILES, 16); /* of up to 1 MiB each */
     return link;
+  }
   store_link_close(link);
   return NULL;
 }

@@ -73,6 +73,8 @@ struct storec_mirror_ops {
 };
 struct storec_mirror;
 struct storec_mirror *storec_mirror_new(struct storec *c, const char *const *prefixes, size_t count, const struct storec_mirror_ops *ops, void *arg);
+/* Reads this one of its prefixes in pages of `keys`, for large values: etcd limits a page by its keys only. The prefix is borrowed. */
+void storec_mirror_limit_pages(struct storec_mirror *m, const char *prefix, uint32_t keys);
 void storec_mirror_free(struct storec_mirror *m);
 /* The store has this revision, and the owner waits for it: `end_of_revision` reaches it soon, also if it changed none of the prefixes. Takes NULL. */
 void storec_mirror_expect(struct storec_mirror *m, uint64_t revision);

@@ -27,6 +27,8 @@ struct storec_mirror {
   struct storec_mirror_ops ops;
   void *arg;
   struct storec_user user;
+  const char *limited_prefix; /* NULL: none */
+  uint32_t page_keys;
 
   struct known *known;
   size_t known_size, known_used; /* used: with tombstones */
@@ -342,7 +344,14 @@ static void read_on(struct storec_mirror *m) {
   }
   if (m->read_revision)
     PB_SET(r, revision, m->read_revision);
+  if (m->limited_prefix && strcmp(m->prefixes[m->prefix], m->limited_prefix) == 0)
+    PB_SET(r, limit, m->page_keys);
   m->reading = storec_op_new(m->c, call, READ_TIMEOUT, read_page, m);
+}
+
+void storec_mirror_limit_pages(struct storec_mirror *m, const char *prefix, uint32_t keys) {
+  m->limited_prefix = prefix;
+  m->page_keys = keys;
 }
 
 static void start(struct storec_mirror *m) {

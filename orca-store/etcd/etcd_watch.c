@@ -259,7 +259,10 @@ static void on_ended(void *arg, int status, const char *why) {
   struct watching *w = arg;
   struct err err;
   w->remote = NULL;
-  etcd_error(status ? status : GRPC_UNAVAILABLE, why, &err);
+  if (status == GRPC_TOO_LARGE) /* etcd sends up to 1,000 missed revisions as one message */
+    err_set(&err, ERR_COMPACTED, "the missed changes are too large for a watch: read the keys again");
+  else
+    etcd_error(status ? status : GRPC_UNAVAILABLE, why, &err);
   watching_fail(w, &err);
 }
 

@@ -170,8 +170,12 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
   (void)flags, (void)arg;
   if (!call)
     return 0;
-  if (buf_add(&call->in, data, len) < 0)
-    return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+  if (buf_failed(&call->in))
+    return 0;
+  if (buf_add(&call->in, data, len) < 0) {
+    snprintf(call->why, sizeof call->why, "an answer is larger than %zu MiB", GRPC_MESSAGE_MAX >> 20);
+    return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id, NGHTTP2_CANCEL) == 0 ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
+  }
   while (call->in.len >= 5) { /* whether it is compressed, which is never asked for; its length */
     const uint8_t *head = call->in.data;
     size_t size = (size_t)head[1] << 24 | (size_t)head[2] << 16 | (size_t)head[3] << 8 | head[4];
@@ -188,6 +192,8 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 static int on_close(nghttp2_session *session, int32_t id, uint32_t error, void *arg) {
   struct grpc_call *call = nghttp2_session_get_stream_user_data(session, id);
   (void)arg;
+  if (call && buf_failed(&call->in))
+    call->status = GRPC_TOO_LARGE;
   if (call)
     end_call(call, call->status >= 0 ? call->status : GRPC_UNAVAILABLE, *call->why ? call->why : error ? nghttp2_http2_strerror(error) : "");
   return 0;

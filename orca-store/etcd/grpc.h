@@ -23,6 +23,7 @@ enum grpc_status { /* those that are told apart here */
                    GRPC_OUT_OF_RANGE = 11,
                    GRPC_UNAVAILABLE = 14,
                    GRPC_UNAUTHENTICATED = 16,
+                   GRPC_TOO_LARGE = 1000, /* this client's own: a message exceeds GRPC_MESSAGE_MAX */
 };
 
 struct grpc;
