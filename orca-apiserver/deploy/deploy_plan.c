@@ -564,7 +564,7 @@ static void plan_removal(const struct spec_set *set, const struct unsent *u, str
 int api_plan_make(const struct api_cache *cache, const struct spec_set *set, const struct api_plan_options *o, struct api_plan *plan,
                   struct spec_faults *faults, struct err *err) {
   *plan = (struct api_plan){0};
-  struct scope scope = {.cache = cache, .who = o->who, .set = set, .by_commit = o->by_commit};
+  struct scope scope = {.cache = cache, .who = o->who, .set = set, .by_commit = o->by_commit, .dry_run = o->dry_run};
   check_scope(&scope, o, faults);
   if (faults->count) /* the other checks would tell of what the caller may not see */
     return err_set(err, ERR_UNPROCESSABLE, "%zu faults", faults->count);

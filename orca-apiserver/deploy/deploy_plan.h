@@ -47,6 +47,7 @@ struct api_plan {
 struct api_plan_options {
   bool prune;                      /* remove services that are not in the set: of its projects, or of all if it has cluster.toml */
   bool diffs;                      /* fill in `diff` */
+  bool dry_run;                    /* the plan is only shown */
   bool by_preview;                 /* the set makes a preview */
   bool by_commit;                  /* the set is about to be committed to the infra repository */
   const struct api_principal *who; /* prune ignores the projects that it can't see */

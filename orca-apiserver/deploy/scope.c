@@ -8,6 +8,8 @@
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "common/spec/git_address.h"
+#include "common/spec/rules/spec_wasm.h"
+#include "orca-apiserver/deploy/module_uploads.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/gateway/route_rules.h"
@@ -147,8 +149,11 @@ static void check_file(const struct check *c) {
   for (size_t i = 0; i < set->file_count; i++)
     if (strcmp(set->files[i].sha256, c->value->text) == 0)
       return;
+  if (c->scope->dry_run && spec_wasm_has_part(c->spec, c->value->text))
+    return;
   key_named(key, KEY_FILES, c->value->text);
-  if (!api_cache_object(c->cache, API_FILES, key) || (c->limited && !was_given(c) && !is_in_sight(c)))
+  if (!api_cache_object(c->cache, API_FILES, key) ||
+      (c->limited && !api_upload_exists(c->cache, c->spec->project, c->value->text) && !was_given(c) && !is_in_sight(c)))
     refuse(c, "its content %.64s was not sent", c->value->text);
 }
 

@@ -11,6 +11,7 @@ struct scope {
   const struct api_principal *who;
   const struct spec_set *set; /* the files that came with the spec */
   bool by_commit;             /* the spec goes into the infra repository, and can name its files */
+  bool dry_run;               /* nothing is stored, so the parts of modules need not be there yet */
 };
 
 /* Adds a fault for each value that the caller may not use. place: begins their paths, like "services[3]."; may be "". */

@@ -9,6 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
+#include "orca-apiserver/deploy/module_uploads.h"
 
 #define OPS_MAX 900        /* per transaction; the rest is deleted by the next one */
 #define USERS_LISTED_MAX 3 /* services in one fault */
@@ -16,32 +17,38 @@
 
 struct files { /* by hash */
   struct api_smap map;
-  uint64_t bytes;
+  uint64_t bytes, module_bytes;
 };
 
-static uint64_t size_of(const struct api_cache *cache, const struct spec_set *set, const char *sha256) {
+/* unknown: the result for a file that is neither sent nor stored. */
+static uint64_t size_of(const struct api_cache *cache, const struct spec_set *set, const char *sha256, uint64_t unknown) {
   char key[KEY_MAX];
   for (size_t i = 0; set && i < set->file_count; i++)
     if (strcmp(set->files[i].sha256, sha256) == 0)
       return set->files[i].len;
   key_named(key, KEY_FILES, sha256);
   const struct api_object *there = api_cache_object(cache, API_FILES, key);
-  return there ? there->size : 0;
+  return there ? there->size : unknown;
 }
 
-static void add_file(struct files *f, const char *sha256, uint64_t size) {
+/* Returns whether it is new. */
+static bool add_file(struct files *f, const char *sha256) {
   size_t before = f->map.count;
   api_smap_slot(&f->map, sha256);
-  if (f->map.count > before)
-    f->bytes += size;
+  return f->map.count > before;
 }
 
 static void add_spec(struct files *f, const struct api_cache *cache, const struct spec_set *set, const Model__ServiceSpec *spec) {
-  const Model__Mount *mount;
+  const Model__Mount *mount, *module = spec_wasm_mount(spec);
   for (size_t m = 0; spec && (mount = spec_mount(spec, m)); m++)
     for (size_t k = 0; k < mount->n_files; k++) {
       const char *sha256 = PB_STR(mount->files[k]->sha256);
-      add_file(f, sha256, size_of(cache, set, sha256));
+      if (!add_file(f, sha256))
+        continue;
+      if (mount == module) /* a dry run comes before the parts are uploaded */
+        f->module_bytes += size_of(cache, set, sha256, SPEC_FILE_MAX);
+      else
+        f->bytes += size_of(cache, set, sha256, 0);
     }
 }
 
@@ -91,28 +98,28 @@ static int by_size(const void *a, const void *b) {
 }
 
 static void add_user(struct user *users, size_t *count, const struct api_cache *cache, const struct spec_set *set, const char *project,
-                     const char *name) {
+                     const char *name, bool modules) {
   struct files f = {0};
   for (size_t i = 0; i < *count; i++)
     if (strcmp(users[i].name, name) == 0)
       return;
   add_needed(&f, cache, set, project, name);
-  users[(*count)++] = (struct user){name, f.bytes};
+  users[(*count)++] = (struct user){name, modules ? f.module_bytes : f.bytes};
   api_smap_clear(&f.map, NULL);
 }
 
 /* "web 40.0 MiB, api 20.5 MiB", the largest first. */
-static void list_largest_users(const struct api_cache *cache, const struct spec_set *set, const char *project, struct buf *to) {
+static void list_largest_users(const struct api_cache *cache, const struct spec_set *set, const char *project, bool modules, struct buf *to) {
   size_t count, used = 0;
   const struct api_smap_entry *all = api_cache_all(cache, API_REVISIONS, &count);
   struct user *users = xcalloc(count + set->service_count + 1, sizeof *users);
   for (size_t i = 0; i < set->service_count; i++)
     if (strcmp(set->services[i]->project, project) == 0 && has_files(set->services[i]))
-      add_user(users, &used, cache, set, project, set->services[i]->name);
+      add_user(users, &used, cache, set, project, set->services[i]->name, modules);
   for (size_t i = 0; i < count; i++) {
     const Model__Revision *r = API_MSG(&all[i], Model__Revision);
     if (strcmp(PB_STR(r->project), project) == 0 && has_files(r->spec))
-      add_user(users, &used, cache, set, project, PB_STR(r->name));
+      add_user(users, &used, cache, set, project, PB_STR(r->name), modules);
   }
   qsort(users, used, sizeof *users, by_size);
   for (size_t i = 0; i < used && i < USERS_LISTED_MAX && users[i].bytes; i++)
@@ -120,19 +127,12 @@ static void list_largest_users(const struct api_cache *cache, const struct spec_
   free(users);
 }
 
-static bool has_module(const Model__ServiceSpec *spec) {
-  for (size_t m = 0; m < spec->n_mounts; m++)
-    if (strcmp(PB_STR(spec->mounts[m]->target), SPEC_WASM_TARGET) == 0 && spec->mounts[m]->n_files)
-      return true;
-  return false;
-}
-
 /* A request without orcactl may name a module and not have it. */
 static void check_modules(const struct spec_set *set, struct spec_faults *faults) {
   for (size_t i = 0; i < set->service_count; i++) {
     char path[64];
     snprintf(path, sizeof path, "services[%zu].module", i);
-    if (spec_is_wasm(set->services[i]) && !has_module(set->services[i]))
+    if (spec_is_wasm(set->services[i]) && !spec_wasm_mount(set->services[i]))
       spec_fault_add(faults, "", 0, 0, path, "its content is not in the request: `orcactl deploy` sends it, as a mount at " SPEC_WASM_TARGET);
   }
 }
@@ -145,13 +145,15 @@ void api_files_check(const struct api_cache *cache, const struct spec_set *set, 
     const char *project = set->services[i]->project;
     struct files f = {0};
     add_needed(&f, cache, set, project, NULL);
-    if (f.bytes > API_PROJECT_FILES_MAX) {
+    bool modules = f.module_bytes > API_PROJECT_MODULES_MAX;
+    if (modules || f.bytes > API_PROJECT_FILES_MAX) {
       struct buf users = BUF_INIT(1024);
       char path[64];
-      snprintf(path, sizeof path, "services[%zu].mounts", i);
-      list_largest_users(cache, set, project, &users);
-      spec_fault_add(faults, "", 0, 0, path, "the files of all mounts of project %s would take %.1f MiB, and %" PRIu64 " MiB is the limit: %s",
-                     project, (double)f.bytes / MIB, API_PROJECT_FILES_MAX >> 20, buf_str(&users));
+      snprintf(path, sizeof path, "services[%zu].%s", i, modules ? "module" : "mounts");
+      list_largest_users(cache, set, project, modules, &users);
+      spec_fault_add(faults, "", 0, 0, path, "the %s of project %s would take %.1f MiB, and %" PRIu64 " MiB is the limit: %s",
+                     modules ? "modules" : "files of all mounts", project, (double)(modules ? f.module_bytes : f.bytes) / MIB,
+                     (modules ? API_PROJECT_MODULES_MAX : API_PROJECT_FILES_MAX) >> 20, buf_str(&users));
       buf_free(&users);
     }
     api_smap_clear(&f.map, NULL);
@@ -181,9 +183,10 @@ static void make_room(const struct api_cache *cache, const struct spec_set *set,
     add_needed(&f, cache, set, project, NULL);
   }
   for (size_t i = 0; i < old && storec_txn_ops(txn) < OPS_MAX; i++) {
-    uint64_t before = f.bytes;
+    uint64_t before = f.bytes, modules_before = f.module_bytes;
     add_spec(&f, cache, set, list[i]->spec);
-    if (f.bytes > API_PROJECT_FILES_MAX && f.bytes > before) /* a revision whose files are all needed frees nothing */
+    /* A revision whose files are all needed frees nothing. */
+    if ((f.bytes > API_PROJECT_FILES_MAX && f.bytes > before) || (f.module_bytes > API_PROJECT_MODULES_MAX && f.module_bytes > modules_before))
       api_gc_delete_revision(project, PB_STR(list[i]->name), list[i]->number, txn);
   }
   api_smap_clear(&f.map, NULL);
@@ -224,7 +227,7 @@ void api_files_sweep(const struct api_cache *cache, const struct spec_set *set, 
   size_t count;
   deleted_keys(txn, &gone);
   for (size_t i = 0; set && i < set->file_count; i++)
-    add_file(&used, set->files[i].sha256, 0);
+    add_file(&used, set->files[i].sha256);
   for (size_t i = 0; set && i < set->service_count; i++)
     add_spec(&used, cache, set, set->services[i]);
   const struct api_smap_entry *list = api_cache_all(cache, API_REVISIONS, &count);
@@ -236,6 +239,14 @@ void api_files_sweep(const struct api_cache *cache, const struct spec_set *set, 
     if (!api_smap_has(&gone, list[i].key) && API_MSG(&list[i], Model__Removed)->revision)
       add_spec(&used, cache, set, API_MSG(&list[i], Model__Removed)->revision->spec);
   list = api_cache_all(cache, API_FILES, &count);
+  for (size_t i = 0; i < count; i++) {
+    struct api_upload upload;
+    if (!api_upload_from_key(list[i].key, &upload))
+      continue;
+    add_file(&used, list[i].key + sizeof KEY_FILES - 1); /* only api_uploads_release() deletes the record itself */
+    if (!api_smap_has(&gone, list[i].key))
+      add_file(&used, upload.sha256);
+  }
   for (size_t i = 0; i < count && storec_txn_ops(txn) < OPS_MAX; i++)
     if (!api_smap_has(&used.map, list[i].key + sizeof KEY_FILES - 1))
       storec_delete(txn, list[i].key);

@@ -13,8 +13,8 @@
 #include "orca-apiserver/rest/program.h"
 
 #define PROGRAM "orca-git"
-#define OUTPUT_MAX ((size_t)16 << 20) /* a deploy with its files */
-#define LIMIT (120 * NS_PER_SEC)      /* orca-git ends its commands before */
+#define OUTPUT_MAX ((size_t)192 << 20) /* a deploy with its files and new modules, in base64 */
+#define LIMIT (120 * NS_PER_SEC)       /* orca-git ends its commands before */
 
 struct git_task {
   struct child child;

@@ -21,7 +21,7 @@
 #include "common/http/sse.h"
 #include "orcactl/core/api_curl.h"
 
-#define ANSWER_MAX ((size_t)64 << 20)
+#define ANSWER_MAX ((size_t)128 << 20) /* the largest is a module from a registry, in base64 */
 
 struct transfer {
   struct ctl *ctl;

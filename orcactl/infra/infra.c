@@ -16,6 +16,7 @@
 #include "orcactl/core/api.h"
 #include "orcactl/infra/key_location.h"
 #include "orcactl/terminal/text.h"
+#include "orcactl/infra/module_upload.h"
 
 static bool is_requested(const Model__ServiceSpec *s, const char *name) {
   const char *slash = strchr(name, '/');
@@ -304,7 +305,7 @@ int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body) {
     /* said */
   } else if (spec_get_modules(&set, get_module, ctl, &err) < 0) {
     rc = ctl_fail(ctl, &err);
-  } else if (!(*body = spec_set_to_json(&set))) {
+  } else if (!(*body = module_upload_body(&set))) {
     rc = ctl_error(ctl, ERR_MEMORY, "no memory for a deploy");
   } else {
     *ret = set;

@@ -88,19 +88,16 @@ static int add_file(struct walk *w, int fd, const char *path, const struct stat 
 static void add_parts(struct walk *w, int fd) {
   struct infra *in = w->r->collect_arg;
   Model__Mount *mount = (Model__Mount *)w->mount;
-  struct buf content = BUF_INIT(SPEC_FILES_MAX);
+  struct buf content = BUF_INIT(SPEC_WASM_MODULE_MAX);
   struct err err;
-  size_t before = in->set->file_count;
-  const char *wrong = spec_read_fd(fd, mount->source, &content, &err) < 0 ? err.msg : spec_wasm_check(content.data, content.len);
+  const char *wrong = spec_read_fd(fd, mount->source, &content, &err) == 0 ? spec_wasm_check(content.data, content.len)
+                      : err.code == ERR_TOO_LARGE                          ? SPEC_WASM_TOO_LARGE
+                                                                           : err.msg;
   if (wrong)
     spec_fault(w->r, w->at, "%s", wrong);
   else
     spec_wasm_add_parts(in->set, mount, content.data, content.len);
   buf_free(&content);
-  for (; before < in->set->file_count; before++)
-    in->bytes += in->set->files[before].len;
-  if (in->bytes > SPEC_FILES_MAX)
-    spec_fault(w->r, w->at, FILES_TOO_LARGE, SPEC_FILES_MAX >> 20);
 }
 
 static int by_name(const void *a, const void *b) {

@@ -1,4 +1,5 @@
 /* The API's form. JSON becomes a tree like TOML's, so that the same reader checks both. */
+#include "common/spec/rules/spec_wasm.h"
 #include "common/spec/spec_set.h"
 
 #include <stdint.h>
@@ -158,7 +159,7 @@ static void read_files(struct spec_reader *r, const struct toml_value *files, st
     spec_fault(r, files, "expected an object of SHA-256: base64");
     return;
   }
-  size_t all = 0;
+  size_t all = 0; /* without modules: orca-git, whose deploys alone can be larger, puts the services before the files */
   for (size_t i = 0; i < files->table.count; i++) {
     const struct toml_entry *e = &files->table.entries[i];
     const struct toml_value *v = e->value;
@@ -171,7 +172,7 @@ static void read_files(struct spec_reader *r, const struct toml_value *files, st
     }
     if (!content)
       spec_fault(r, v, "must be base64 of at most %d bytes", SPEC_FILE_MAX);
-    else if (len > SPEC_FILE_MAX || (all += len) > SPEC_FILES_MAX)
+    else if (len > SPEC_FILE_MAX || (!spec_wasm_is_only_part(set, hex) && (all += len) > SPEC_FILES_MAX))
       spec_fault(r, v, "larger than %d bytes, or %d bytes of files in all", SPEC_FILE_MAX, SPEC_FILES_MAX);
     else if (strcmp(hex, e->key) != 0)
       spec_fault(r, v, "the content's SHA-256 is another one");

@@ -14,6 +14,36 @@ const char *spec_wasm_check(const uint8_t *binary, size_t len) {
   return known ? NULL : "is no WebAssembly module: it does not begin with \\0asm and the version of a module or component";
 }
 
+const Model__Mount *spec_wasm_mount(const Model__ServiceSpec *spec) {
+  for (size_t m = 0; spec && spec_is_wasm(spec) && m < spec->n_mounts; m++)
+    if (strcmp(PB_STR(spec->mounts[m]->target), SPEC_WASM_TARGET) == 0 && spec->mounts[m]->n_files)
+      return spec->mounts[m];
+  return NULL;
+}
+
+static bool mount_has_file(const Model__Mount *mount, const char *sha256) {
+  for (size_t i = 0; mount && i < mount->n_files; i++)
+    if (strcmp(PB_STR(mount->files[i]->sha256), sha256) == 0)
+      return true;
+  return false;
+}
+
+bool spec_wasm_has_part(const Model__ServiceSpec *spec, const char *sha256) {
+  return mount_has_file(spec_wasm_mount(spec), sha256);
+}
+
+bool spec_wasm_is_only_part(const struct spec_set *set, const char *sha256) {
+  bool found = false;
+  for (size_t i = 0; !found && i < set->service_count; i++)
+    found = spec_wasm_has_part(set->services[i], sha256);
+  for (size_t i = 0; found && i < set->service_count; i++) {
+    const Model__Mount *module = spec_wasm_mount(set->services[i]), *mount;
+    for (size_t m = 0; found && (mount = spec_mount(set->services[i], m)); m++)
+      found = mount == module || !mount_has_file(mount, sha256);
+  }
+  return found;
+}
+
 void spec_wasm_add_parts(struct spec_set *set, Model__Mount *mount, const uint8_t *binary, size_t len) {
   for (size_t at = 0; at < len; at += SPEC_FILE_MAX) {
     size_t part = len - at < SPEC_FILE_MAX ? len - at : SPEC_FILE_MAX;
@@ -44,10 +74,12 @@ static int add_module(struct spec_set *set, Model__ServiceSpec *spec, const stru
 int spec_get_modules(struct spec_set *set, spec_get_fn *get, void *arg, struct err *err) {
   for (size_t i = 0; i < set->service_count; i++) {
     Model__ServiceSpec *spec = set->services[i];
-    struct buf binary = BUF_INIT(SPEC_FILES_MAX);
+    struct buf binary = BUF_INIT(SPEC_WASM_MODULE_MAX);
     if (!spec_is_wasm(spec) || !strstr(PB_STR(spec->module), "://"))
       continue;
     int rc = get(arg, PB_STR(spec->project), spec->module, &binary, err);
+    if (rc < 0 && buf_failed(&binary))
+      err_set(err, ERR_TOO_LARGE, "%.200s: " SPEC_WASM_TOO_LARGE, spec->module);
     if (rc == 0)
       rc = add_module(set, spec, &binary, err);
     buf_free(&binary);

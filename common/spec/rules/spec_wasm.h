@@ -4,6 +4,7 @@
 #define ORCA_COMMON_SPEC_SPEC_WASM_H
 
 #include <stdbool.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/buf.h"
@@ -14,14 +15,24 @@
 #define SPEC_WASM_PORT 8080u
 #define SPEC_WASM_TRIGGER_PORT 8081u /* where the apiserver delivers messages */
 #define SPEC_WASM_TARGET "/module"   /* where the module's parts are mounted: 0000, 0001, … */
+#define SPEC_WASM_CACHE "/.compiled" /* where the node's folder for the service's compiled code is mounted */
+#define SPEC_WASM_AUTHORITIES "/etc/ssl/certs/ca-certificates.crt"
 
 #define SPEC_WASM_REMOTE "module.wasm" /* source of that mount, when the module is not in the infra directory */
 
-#define SPEC_WASM_MEMORY (UINT64_C(16) << 20) /* defaults of [service.wasm] */
+#define SPEC_WASM_MODULE_MAX ((size_t)80 << 20) /* bytes; they don't count towards SPEC_FILES_MAX */
+#define SPEC_WASM_TOO_LARGE "larger than 80 MiB, the limit for a module: build it without debug information, shrink it with wasm-opt, or use an image"
+
+#define SPEC_WASM_MEMORY (UINT64_C(64) << 20) /* defaults of [service.wasm] */
 #define SPEC_WASM_TIMEOUT_MS 10000u
 
 static inline bool spec_is_wasm(const Model__ServiceSpec *spec) {
   return spec->has_runtime && spec->runtime == MODEL__RUNTIME__RUNTIME_WASM;
+}
+/* The node's file with the authorities that components trust. */
+static inline const char *spec_wasm_authorities(void) {
+  const char *named = getenv("SSL_CERT_FILE");
+  return named && *named ? named : SPEC_WASM_AUTHORITIES;
 }
 /* What runs: the image, or the module. */
 static inline const char *spec_program(const Model__ServiceSpec *spec) {
@@ -34,7 +45,13 @@ static inline const char *spec_wasm_image(const char *module) {
   return strncmp(module, "oci://", 6) == 0 ? module + 6 : NULL;
 }
 
+/* The mount with the parts of the service's module. NULL: it has none. */
+const Model__Mount *spec_wasm_mount(const Model__ServiceSpec *spec);
+bool spec_wasm_has_part(const Model__ServiceSpec *spec, const char *sha256);
+
 struct spec_set;
+/* Whether the file is a part of a module of the set, and no other mount has it. */
+bool spec_wasm_is_only_part(const struct spec_set *set, const char *sha256);
 /* NULL, or why the bytes are no module that orca can run: "is no WebAssembly module: …". */
 const char *spec_wasm_check(const uint8_t *binary, size_t len);
 /* Adds the module to the files of the set and of the mount, in parts. */

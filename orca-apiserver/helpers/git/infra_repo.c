@@ -18,6 +18,7 @@
 #define DEPTH 50 /* commits: enough to see whether a push was forced */
 #define SECONDS_MAX 60
 #define FAULTS_LISTED 20
+#define NEW_MODULES_MAX ((size_t)128 << 20) /* bytes that one commit may add */
 #define TEXT_MAX ((size_t)64 << 10)
 
 static const json_t *environment; /* spec_resolve_env() passes no argument to its lookup */
@@ -82,7 +83,33 @@ static int get_module(void *arg, const char *project, const char *module, struct
   return registry_module_get(image, image_ref_parse(image, &ref) == 0 ? login_for(registries, project, ref.registry) : NULL, to, err);
 }
 
-static int read_deploy(const char *of, json_t *registries, json_t *answer, struct err *err) {
+static bool is_listed(const json_t *hashes, const char *sha256) {
+  json_each(one, hashes) if (strcmp(json_as_text(one), sha256) == 0) return true;
+  return false;
+}
+
+/* The deploy need not carry the parts of modules that the cluster has. */
+static int drop_stored_parts(struct spec_set *set, const json_t *stored, struct err *err) {
+  size_t kept = 0, bytes = 0;
+  for (size_t i = 0; i < set->file_count; i++) {
+    bool part = spec_wasm_is_only_part(set, set->files[i].sha256);
+    if (part && is_listed(stored, set->files[i].sha256)) {
+      free(set->files[i].content);
+      continue;
+    }
+    bytes += part ? set->files[i].len : 0;
+    set->files[kept++] = set->files[i];
+  }
+  set->file_count = kept;
+  return bytes <= NEW_MODULES_MAX
+             ? 0
+             : err_set(err, ERR_TOO_LARGE, "the commit has %zu MiB of new modules, and %zu MiB is the limit: push them one by one", bytes >> 20,
+                       NEW_MODULES_MAX >> 20);
+}
+
+static int read_deploy(const json_t *request, json_t *answer, struct err *err) {
+  const char *of = json_text(request, "environment");
+  json_t *registries = json_object_get(request, "registries");
   struct spec_set set = {0};
   struct spec_faults faults = {0};
   struct buf unread = BUF_INIT(TEXT_MAX);
@@ -96,6 +123,8 @@ static int read_deploy(const char *of, json_t *registries, json_t *answer, struc
   }
   if (rc == 0)
     rc = spec_get_modules(&set, get_module, registries, err);
+  if (rc == 0)
+    rc = drop_stored_parts(&set, json_object_get(request, "stored_parts"), err);
   if (rc == 0 && !(deploy = spec_set_to_json(&set)))
     rc = err_set(err, ERR_MEMORY, "no memory for a deploy");
   json_t *encrypted = rc == 0 ? spec_read_encrypted("files", &set, err) : NULL;
@@ -130,7 +159,7 @@ static int read_repo(const json_t *request, json_t *answer, struct err *err) {
   json_object_set_new(answer, "forced", json_boolean(is_forced(last, commit)));
   if ((json_is_true(json_object_get(request, "require_signed")) && check_signature(request, commit, err) < 0) || commit_write_files(commit, err) < 0)
     return -1;
-  int rc = read_deploy(json_text(request, "environment"), json_object_get(request, "registries"), answer, err);
+  int rc = read_deploy(request, answer, err);
   home_remove("files");
   return rc;
 }

@@ -6,7 +6,7 @@
 
 #include "common/json.h"
 
-#define UNPACKED_MAX ((size_t)64 << 20)
+#define UNPACKED_MAX ((size_t)96 << 20) /* the largest module in a tar archive */
 #define TAR_BLOCK 512u
 #define REMEDY "push one with `oras push REGISTRY/NAME:TAG hello.wasm:application/wasm`"
 

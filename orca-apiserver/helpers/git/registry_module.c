@@ -8,7 +8,7 @@
 #include "common/crypto/crypto.h"
 #include "common/image_ref.h"
 #include "common/json.h"
-#include "common/spec/spec.h"
+#include "common/spec/rules/spec_wasm.h"
 #include "orca-apiserver/helpers/git/module_layer.h"
 #include "common/registry_client.h"
 
@@ -50,13 +50,13 @@ static json_t *get_manifest(struct registry *r, const char *name, const char *ta
 }
 
 static int get_layer(struct registry *r, const char *name, const char *digest, struct buf *to, struct err *err) {
-  static const struct registry_want want = {.max = SPEC_FILES_MAX, .ms = LAYER_MS, .redirects = true};
+  static const struct registry_want want = {.max = SPEC_WASM_MODULE_MAX, .ms = LAYER_MS, .redirects = true};
   struct registry_answer a = {0};
   char path[REGISTRY_URL_MAX];
   snprintf(path, sizeof path, "/v2/%.300s/blobs/%.130s", name, digest);
   int rc = get_by_digest(r, path, digest, &want, &a, err);
   if (rc < 0 && err->code == ERR_TOO_LARGE)
-    err_set(err, ERR_TOO_LARGE, "its layer has more than %d MiB, which is the limit for the files of a deploy", SPEC_FILES_MAX >> 20);
+    err_set(err, ERR_TOO_LARGE, "its layer is " SPEC_WASM_TOO_LARGE);
   else if (rc == 0)
     rc = module_layer_unpack(&a.body, to, err);
   buf_free(&a.body);
@@ -89,7 +89,7 @@ int registry_module_get(const char *image, const json_t *login, struct buf *to, 
 
 json_t *registry_module_read(const json_t *request) {
   struct err err;
-  struct buf module = BUF_INIT(SPEC_FILES_MAX);
+  struct buf module = BUF_INIT(SPEC_WASM_MODULE_MAX);
   int rc = registry_module_get(json_text(request, "image"), request, &module, &err);
   char *text = xmalloc(CRYPTO_BASE64_LEN(module.len) + 1);
   if (rc == 0)

@@ -1,5 +1,7 @@
 /* Deletion of unused revisions and files, declared nodes, and parsing of single requests. */
 #include "orca-apiserver/deploy/garbage_collection.h"
+#include "common/spec/rules/spec_wasm.h"
+#include "orca-apiserver/deploy/module_uploads.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "tests/unit/apiserver/world.h"
@@ -106,6 +108,71 @@ static void old_revisions_are_deleted_for_new_files(void **state) {
   assert_int_equal(faults.count, 1);
   assert_string_equal(faults.list[0].message,
                       "the files of all mounts of project shop would take 70.0 MiB, and 64 MiB is the limit: api 60.0 MiB, web 10.0 MiB");
+  spec_faults_free(&faults);
+}
+
+static void uploaded_parts_wait_for_their_deploy(void **state) {
+  struct world *w = *state;
+  Model__File empty = MODEL__FILE__INIT;
+  put_file(w, "aa", 1);
+  put_file(w, "bb", 1);
+  put(w, KEY_UPLOADS "shop/aa/1000", &empty.base);
+  put(w, KEY_UPLOADS "shop/bb/3000", &empty.base);
+  assert_true(api_part_is_known(&w->api.cache, "shop", "bb"));
+  assert_false(api_part_is_known(&w->api.cache, "sho", "bb"));
+  assert_false(api_upload_exists(&w->api.cache, "shop", "b"));
+  struct storec_txn *txn = storec_txn_new();
+  api_files_sweep(&w->api.cache, NULL, txn);
+  deletes(txn, "");
+  assert_int_equal(api_uploads_release(&w->api.cache, NULL, 2000, txn), 1);
+  api_files_sweep(&w->api.cache, NULL, txn);
+  deletes(txn, "/files/uploads/shop/aa/1000 /files/aa ");
+  storec_txn_free(txn);
+  for (unsigned i = 2; i < API_UPLOADS_MAX; i++) {
+    char key[KEY_MAX];
+    snprintf(key, sizeof key, KEY_UPLOADS "shop/%u/3000", i);
+    put(w, key, &empty.base);
+  }
+  struct err err;
+  txn = storec_txn_new();
+  assert_int_equal(api_upload_put(&w->api.cache, "shop", &(struct spec_file){.sha256 = "cc"}, 2000, txn, &err), -1);
+  assert_int_equal(err.code, ERR_BUSY);
+  assert_int_equal(api_upload_put(&w->api.cache, "blog", &(struct spec_file){.sha256 = "aa"}, 2000, txn, &err), 0);
+  storec_txn_free(txn);
+}
+
+static void modules_have_a_limit_of_their_own(void **state) {
+  struct world *w = *state;
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT, *services = &spec;
+  Model__Mount mount = MODEL__MOUNT__INIT, *mounts = &mount;
+  Model__MountFile file = MODEL__MOUNT_FILE__INIT, *files = &file;
+  static const char *const hashes[] = {"aa", "bb", "cc"};
+  spec.project = TEXT("shop");
+  spec.name = TEXT("fn");
+  PB_SET(&spec, runtime, MODEL__RUNTIME__RUNTIME_WASM);
+  mount.target = TEXT(SPEC_WASM_TARGET);
+  mount.files = &files;
+  mount.n_files = spec.n_mounts = 1;
+  spec.mounts = &mounts;
+  for (uint64_t i = 0; i < 3; i++) {
+    put_file(w, hashes[i], 100);
+    file.sha256 = TEXT(hashes[i]);
+    if (i < 2)
+      put_spec(w, i + 1, &spec);
+  }
+  put_service(w, "shop", "fn", 2, 1);
+  struct spec_set set = {.services = &services, .service_count = 1};
+  struct spec_faults faults = {0};
+  api_files_check(&w->api.cache, &set, &faults);
+  assert_int_equal(faults.count, 0);
+  struct storec_txn *txn = storec_txn_new();
+  api_files_make_room(&w->api.cache, &set, txn);
+  deletes(txn, "/revisions/shop/fn/0000000001 /revision-status/shop/fn/0000000001 ");
+  storec_txn_free(txn);
+  put_instance(w, "shop", "fn", 1, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
+  api_files_check(&w->api.cache, &set, &faults);
+  assert_int_equal(faults.count, 1);
+  assert_string_equal(faults.list[0].message, "the modules of project shop would take 300.0 MiB, and 256 MiB is the limit: fn 300.0 MiB");
   spec_faults_free(&faults);
 }
 
@@ -291,6 +358,8 @@ int main(void) {
 #define WORLD(test) cmocka_unit_test_setup_teardown(test, world_setup, world_teardown)
   const struct CMUnitTest tests[] = {WORLD(unused_files_are_deleted),
                                      WORLD(old_revisions_are_deleted_for_new_files),
+                                     WORLD(uploaded_parts_wait_for_their_deploy),
+                                     WORLD(modules_have_a_limit_of_their_own),
                                      WORLD(running_revisions_are_kept),
                                      WORLD(nodes_get_their_declared_labels),
                                      WORLD(a_node_without_the_labels_of_a_project_is_not_for_it),
