@@ -251,6 +251,8 @@ static const struct { const char *name, *json; } schemas[] = {
   {"Registry", OBJECT(F("host", STR) "," F("project", "{\"type\":[\"string\",\"null\"]}") "," F("username", STR) "," F("updated", TIME) "," F("updated_by", STR))},
   {"Registries", OBJECT(F("registries", LIST(REF("Registry"))))},
   {"Module", OBJECT(F("module", "{\"type\":\"string\",\"contentEncoding\":\"base64\"}"))},
+  {"ModuleParts", OBJECT(F("parts", LIST(STR)) "," F("content", "{\"type\":\"string\",\"contentEncoding\":\"base64\"}"))},
+  {"MissingParts", OBJECT(F("missing", LIST(STR)))},
   {"OneRegistry", OBJECT(F("registry", REF("Registry")))},
   {"Removed", OBJECT(F("removed", STR))},
   {"AuditEntry", OBJECT(F("id", STR) "," F("revision", INT) "," F("time", TIME) "," F("actor", STR) "," F("from", STR) "," F("method", STR) "," F("path", STR) ","

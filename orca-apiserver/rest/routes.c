@@ -94,6 +94,7 @@ const struct api_route api_routes[] = {
   ROUTE("POST", "/api/v1/images", API_PERM_DEPLOY, api_post_image, ONE " node:string", "NewImage", "OneImage", "End a push: services of the project that name the image run it from their next deploy on")
   ROUTE("DELETE", "/api/v1/images", API_PERM_DEPLOY, api_delete_image, ONE " name:string", NULL, "Removed", "Remove a pushed image that no service or job names")
   ROUTE("GET", "/api/v1/modules", API_PERM_DEPLOY, api_get_module, ONE " image:string", NULL, "Module", "Fetch a WebAssembly module from a registry, with the login that services of the project have")
+  ROUTE("POST", "/api/v1/modules/parts", API_PERM_DEPLOY, api_post_module_parts, ONE, "ModuleParts", "MissingParts", "Ask which parts of a WebAssembly module the project lacks, and send one ahead of its deploy")
   ROUTE("GET", "/api/v1/git", API_PERM_VIEW, api_get_git, "", NULL, "Git", "The infra repository: the last commit and its result")
   ROUTE("POST", "/api/v1/git/deploy", API_PERM_ADMIN, api_post_git_deploy, "confirm:boolean", NULL, "Git", "Deploy the branch now; with confirm, although the commit that waits removes most services")
   ROUTE("POST", "/api/v1/git/services/{name}", API_PERM_DEPLOY, api_post_git_service, "project:string", "GitChange", "GitCommit", "Commit a changed service to the infra repository, and deploy that")

@@ -97,7 +97,8 @@ void api_get_secret(struct api_request *request);
 void api_put_secret(struct api_request *request);
 void api_delete_secret(struct api_request *request);
 void api_post_rotate_key(struct api_request *request);
-void api_get_module(struct api_request *request);             /* api_modules.c */
+void api_get_module(struct api_request *request); /* api_modules.c */
+void api_post_module_parts(struct api_request *request);
 void api_post_encrypted_secrets(struct api_request *request); /* api_encrypted_secrets.c */
 void api_get_jobs(struct api_request *request);               /* api_jobs.c */
 void api_get_job(struct api_request *request);

@@ -12,6 +12,7 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/controllers/table.h"
+#include "orca-apiserver/deploy/module_uploads.h"
 #include "orca-apiserver/deploy/renamed_volumes.h"
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_state.h"
@@ -28,6 +29,7 @@
 #define LOOK_AGAIN (30 * NS_PER_SEC)
 #define DEFAULT_INTERVAL_MS 300000
 #define DEPLOY_MAX_MS 1800000 /* then its master is taken for gone */
+#define STORED_PARTS_MAX 8192 /* hashes in a request to orca-git, which has at most 1 MiB */
 #define SHORT 10              /* characters of a commit in texts */
 
 struct infra_sync {
@@ -474,6 +476,8 @@ static json_t *request_of(struct infra_sync *s, const Model__GitRepo *repo, stru
                   "require_signed", repo->require_signed, "signers", signers, "registries", registries);
     if (!request)
       err_set(err, ERR_MEMORY, "no memory for a fetch");
+    else
+      json_object_set_new(request, "stored_parts", api_stored_parts(s->ctx->cache, STORED_PARTS_MAX));
   }
   json_decref(env);
   json_decref(signers);

@@ -17,6 +17,7 @@
 #include "orca-apiserver/deploy/network_limits.h"
 #include "orca-apiserver/deploy/network_warnings.h"
 #include "orca-apiserver/deploy/settings_warnings.h"
+#include "orca-apiserver/deploy/module_uploads.h"
 #include "orca-apiserver/deploy/plan_steps.h"
 #include "orca-apiserver/deploy/removal.h"
 #include "orca-apiserver/deploy/renamed_volumes.h"
@@ -93,6 +94,7 @@ static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct
     return -1;
   struct api_plan_options options = {.prune = d->prune,
                                      .diffs = diffs,
+                                     .dry_run = api_request_flag(r, "dry_run"),
                                      .by_preview = r->by_preview,
                                      .who = &r->who,
                                      .node = r->api->config,
@@ -564,6 +566,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     for (size_t i = 0; i < d->set.service_count; i++)
       expect_files(&w->api->cache, d->set.services[i], &d->set, txn);
     api_files_make_room(&w->api->cache, &d->set, txn);
+    api_uploads_release(&w->api->cache, all ? &d->set : NULL, api_now_ms(w->api), txn);
     api_files_sweep(&w->api->cache, &d->set, txn);
   }
   api_plan_free(&plan);

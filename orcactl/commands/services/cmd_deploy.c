@@ -21,6 +21,7 @@
 #include "orcactl/views/plan_view.h"
 #include "orcactl/views/progress.h"
 #include "orcactl/views/view.h"
+#include "orcactl/infra/module_upload.h"
 
 #define LOST_TRIES 60   /* every half second, while the apiserver restarts */
 #define POLL_TRIES 1320 /* likewise: eleven minutes, as the apiserver waits for a deploy */
@@ -390,6 +391,8 @@ int cmd_deploy(struct ctl *ctl) {
     rc = send_credentials(ctl, &set, body);
   if (rc == CTL_OK && ctl_value(ctl, "build"))
     rc = deploy_build(ctl, &set, body, ctl_value(ctl, "build"));
+  if (rc == CTL_OK)
+    rc = module_upload(ctl, &set, body);
   if (rc == CTL_OK)
     rc = send_deploy(&d, &set, body);
   progress_free(&d.progress);

@@ -107,6 +107,7 @@ static const struct {
     {"POST /api/v1/images", 'd', NAMED, "/api/v1/images", "project=shop", "{}"},
     {"DELETE /api/v1/images", 'd', NAMED, "/api/v1/images", "project=shop", NULL},
     {"GET /api/v1/modules", 'd', NAMED, "/api/v1/modules", "project=shop", NULL},
+    {"POST /api/v1/modules/parts", 'd', NAMED, "/api/v1/modules/parts", "project=shop", "{\"parts\":[]}"},
     {"GET /api/v1/git", 'v', CLUSTER, "/api/v1/git", NULL, NULL},
     {"POST /api/v1/git/deploy", 'a', CLUSTER, "/api/v1/git/deploy", NULL, NULL},
     {"POST /api/v1/git/services/{name}", 'd', NAMED, "/api/v1/git/services/api", NULL, "{\"toml\":\"\"}"},
