@@ -11,6 +11,7 @@
 
 #include "common/alloc.h"
 #include "common/child.h"
+#include "common/spec/rules/spec_wasm.h"
 #include "common/subprocess.h"
 
 #define PROGRAM "orca-wasm"
@@ -26,15 +27,20 @@ static uint64_t mix(uint64_t hash, uint64_t value) {
   return hash;
 }
 
+static uint64_t mix_file(uint64_t hash, const char *path) {
+  struct stat st;
+  return stat(path, &st) < 0 ? hash : mix(mix(mix(hash, (uint64_t)st.st_size), (uint64_t)st.st_mtim.tv_sec), (uint64_t)st.st_mtim.tv_nsec);
+}
+
 void wasm_image_name(char out[WASM_IMAGE_MAX]) {
   static const char *const files[] = {PROGRAM, LIBRARY};
-  uint64_t hash = UINT64_C(14695981039346656037);
+  /* ldconfig writes its cache with every update of a library, such as libssl. */
+  uint64_t hash = mix_file(mix_file(UINT64_C(14695981039346656037), spec_wasm_authorities()), "/etc/ld.so.cache");
   for (int i = 0; i < 2; i++) {
     char path[PATH_MAX];
-    struct stat st;
     struct err err;
-    if (subprocess_beside(files[i], path, &err) == 0 && stat(path, &st) == 0)
-      hash = mix(mix(mix(hash, (uint64_t)st.st_size), (uint64_t)st.st_mtim.tv_sec), (uint64_t)st.st_mtim.tv_nsec);
+    if (subprocess_beside(files[i], path, &err) == 0)
+      hash = mix_file(hash, path);
   }
   snprintf(out, WASM_IMAGE_MAX, PREFIX "%016" PRIx64, hash);
 }

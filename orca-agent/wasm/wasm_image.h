@@ -11,7 +11,7 @@
 
 #define WASM_IMAGE_MAX 64
 
-/* "orca-wasm:ID". The ID changes with the installed program and its library. */
+/* "orca-wasm:ID". The ID changes with the installed program, its libraries, and the authorities that the node trusts. */
 void wasm_image_name(char out[WASM_IMAGE_MAX]);
 bool wasm_image_is(const char *image);
 

@@ -2,7 +2,7 @@
 #include "common/spec/keys/service_key.h"
 
 static const struct spec_key wasm_keys[] = {
-    {KEY("memory", REACH_NOTHING), .kind = SPEC_SIZE, .min = 64 << 10, .max = INT64_C(4) << 30, .otherwise = "\"16Mi\"",
+    {KEY("memory", REACH_NOTHING), .kind = SPEC_SIZE, .min = 64 << 10, .max = INT64_C(4) << 30, .otherwise = "\"64Mi\"",
      .help = "That one instance may use. Beyond it, the module gets no more memory."},
     {KEY("fuel", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = INT64_MAX, .otherwise = "(no limit)",
      .help = "For each request: how many instructions it may run, about. It makes modules a little slower."},

@@ -7,7 +7,7 @@
 
 #include "common/bus/pb.h"
 
-#define VARIABLES 10 /* besides headers */
+#define VARIABLES 16 /* besides headers */
 #define HEADERS_MAX 100
 #define NO_HEADERS "its output has no headers: print \"Content-Type: text/plain\" and an empty line before the text"
 
@@ -61,6 +61,22 @@ static const char *header(const struct cgi_request *r, const char *name) {
   return "";
 }
 
+/* What the proxy says of the client's connection; it has removed the client's own values of these fields. */
+static void add_connection(const struct cgi_request *r, struct cgi_env *env) {
+  const char *client = header(r, "X-Real-IP"), *host = header(r, "Host"), *colon = strrchr(host, ':');
+  bool https = strcasecmp(header(r, "X-Forwarded-Proto"), "https") == 0;
+  bool has_port = colon && colon[1] && !colon[1 + strspn(colon + 1, "0123456789")];
+  if (!*client || client[strspn(client, "0123456789abcdefABCDEF.:")])
+    client = r->peer ? r->peer : "127.0.0.1";
+  add(env, "REMOTE_ADDR", client);
+  add(env, "REMOTE_HOST", client);
+  add(env, "SERVER_PORT", has_port ? colon + 1 : https ? "443" : "80");
+  add(env, "SERVER_SOFTWARE", "orca");
+  add(env, "REQUEST_SCHEME", https ? "https" : "http");
+  if (https)
+    add(env, "HTTPS", "on");
+}
+
 static void add_headers(const struct cgi_request *r, struct buf *text, struct cgi_env *env) {
   for (size_t i = 0; i < r->header_count; i++) {
     const char *name = r->headers[i].name, *value = r->headers[i].value;
@@ -101,6 +117,7 @@ int cgi_env_make(const struct cgi_request *r, const struct cgi_env *own, struct 
       add(&env, "CONTENT_LENGTH", length);
     if (*type && pb_utf8_valid(type, strlen(type)))
       add(&env, "CONTENT_TYPE", type);
+    add_connection(r, &env);
     add_headers(r, &text, &env);
     if (!buf_failed(&text)) {
       env.text = (char *)buf_take(&text, NULL);

@@ -16,6 +16,7 @@ struct cgi_header {
 
 struct cgi_request {
   const char *method, *target; /* "GET", "/a%20b?c=d" */
+  const char *peer;            /* the address that the connection comes from; NULL: this machine */
   const struct cgi_header *headers;
   size_t header_count, body_len;
   bool trigger; /* of orca: its headers Orca-X become ORCA_X, which no client's can */

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "orca-agent/helpers/wasm/code_cache.h"
 
 /* Its last line is the cause: "    1: memory has a minimum …". */
 int compile_error(wasmtime_error_t *error, const char *what, struct err *err) {
@@ -66,15 +67,16 @@ static int failed(int from, int status, struct err *err) {
   if (text.len)
     err_set(err, ERR_UNPROCESSABLE, "%s", buf_str(&text));
   else
-    err_set(err, ERR_UNPROCESSABLE, "the module can't be compiled: the compiler was ended by signal %d, as when memory runs out", WTERMSIG(status));
+    err_set(err, ERR_UNPROCESSABLE,
+            "the module can't be compiled: the compiler was ended by signal %d, as when memory runs out: raise [service.resources] memory",
+            WTERMSIG(status));
   buf_free(&text);
   return -1;
 }
 
-int compile(const uint8_t *binary, size_t len, compile_engine_fn *engine, const struct wasm_options *options, const wasm_engine_t *parent,
-            struct compiled *ret, struct err *err) {
+/* Returns a file in memory with the code, or -1. */
+static int compile_in_child(const uint8_t *binary, size_t len, compile_engine_fn *engine, const struct wasm_options *options, struct err *err) {
   int file = memfd_create("module", MFD_CLOEXEC), message[2] = {-1, -1}, status = 0, rc = -1;
-  char path[40];
   pid_t child = file < 0 || pipe2(message, O_CLOEXEC) < 0 ? -1 : fork();
   if (child == 0) {
     if (compile_here(binary, len, engine(options), file, err) < 0) {
@@ -91,16 +93,38 @@ int compile(const uint8_t *binary, size_t len, compile_engine_fn *engine, const 
   } else {
     while (waitpid(child, &status, 0) < 0 && errno == EINTR)
       continue;
-    snprintf(path, sizeof path, "/proc/self/fd/%d", file);
-    *ret = (struct compiled){0};
-    wasmtime_error_t *error = status                      ? NULL
-                              : is_component(binary, len) ? wasmtime_component_deserialize_file(parent, path, &ret->component)
-                                                          : wasmtime_module_deserialize_file(parent, path, &ret->module);
-    rc = status ? failed(message[0], status, err) : error ? compile_error(error, "the compiled module", err) : 0;
+    rc = status ? failed(message[0], status, err) : 0;
   }
   if (message[0] >= 0)
     close(message[0]);
-  if (file >= 0)
+  if (rc < 0 && file >= 0)
     close(file);
+  return rc < 0 ? -1 : file;
+}
+
+/* Takes `file`, which may be -1. */
+static int load_code(int file, bool component, const wasm_engine_t *engine, struct compiled *ret, struct err *err) {
+  char path[40];
+  if (file < 0)
+    return -1;
+  snprintf(path, sizeof path, "/proc/self/fd/%d", file);
+  *ret = (struct compiled){0};
+  wasmtime_error_t *error =
+      component ? wasmtime_component_deserialize_file(engine, path, &ret->component) : wasmtime_module_deserialize_file(engine, path, &ret->module);
+  close(file);
+  return error ? compile_error(error, "the compiled module", err) : 0;
+}
+
+int compile(const uint8_t *binary, size_t len, compile_engine_fn *engine, const struct wasm_options *options, const wasm_engine_t *parent,
+            struct compiled *ret, struct err *err) {
+  struct code_cache cache = code_cache_open(binary, len, options);
+  int rc = load_code(code_cache_get(&cache), is_component(binary, len), parent, ret, err);
+  if (rc < 0) {
+    int file = compile_in_child(binary, len, engine, options, err);
+    if (file >= 0)
+      code_cache_put(&cache, file);
+    rc = load_code(file, is_component(binary, len), parent, ret, err);
+  }
+  code_cache_close(&cache);
   return rc;
 }

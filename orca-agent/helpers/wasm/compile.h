@@ -17,7 +17,7 @@ struct compiled {
   wasmtime_module_t *module;
   wasmtime_component_t *component;
 };
-/* For the engine of the parent: both are made by `engine` with the same options. */
+/* For the engine of the parent: both are made by `engine` with the same options. Uses the options' cache. */
 int compile(const uint8_t *binary, size_t len, compile_engine_fn *engine, const struct wasm_options *options, const wasm_engine_t *parent,
             struct compiled *ret, struct err *err);
 

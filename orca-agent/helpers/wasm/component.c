@@ -33,11 +33,15 @@ static enum resource_kind resource_kind(const char *name, size_t len) {
       {"headers", RESOURCE_FIELDS},
       {"trailers", RESOURCE_FIELDS},
       {"incoming-request", RESOURCE_REQUEST},
-      {"incoming-body", RESOURCE_REQUEST_BODY},
+      {"incoming-body", RESOURCE_INCOMING_BODY},
       {"future-trailers", RESOURCE_TRAILERS},
       {"outgoing-response", RESOURCE_RESPONSE},
-      {"outgoing-body", RESOURCE_RESPONSE_BODY},
+      {"outgoing-body", RESOURCE_OUTGOING_BODY},
       {"response-outparam", RESOURCE_OUTPARAM},
+      {"outgoing-request", RESOURCE_OUTGOING_REQUEST},
+      {"request-options", RESOURCE_REQUEST_OPTIONS},
+      {"future-incoming-response", RESOURCE_FUTURE_RESPONSE},
+      {"incoming-response", RESOURCE_INCOMING_RESPONSE},
       {"input-stream", RESOURCE_INPUT},
       {"output-stream", RESOURCE_OUTPUT},
       {"pollable", RESOURCE_POLLABLE},
@@ -54,6 +58,10 @@ static enum resource_kind resource_kind(const char *name, size_t len) {
 static size_t base_len(const char *interface, size_t len) {
   const char *version = memchr(interface, '@', len);
   return version ? (size_t)(version - interface) : len;
+}
+
+static bool is_interface(const char *name, size_t len, const char *interface) {
+  return base_len(name, len) == strlen(interface) && memcmp(name, interface, strlen(interface)) == 0;
 }
 
 static const struct host_function *find_function(const struct host_function *f, const char *interface, size_t interface_len, const char *name,
@@ -103,6 +111,8 @@ static wasmtime_error_t *add_function(wasmtime_component_linker_instance_t *to, 
   import->function = find_function(host_system_functions, interface, base, name, len);
   if (!import->function)
     import->function = find_function(host_http_functions, interface, base, name, len);
+  if (!import->function)
+    import->function = find_function(host_outgoing_functions, interface, base, name, len);
   memcpy(import->name, interface, base);
   import->name[base] = '#';
   memcpy(import->name + base + 1, name, len);
@@ -145,18 +155,22 @@ static int add_imports(struct component *c, const wasm_engine_t *engine, const w
   wasmtime_component_extern_t *found;
   const char *name;
   size_t len;
+  bool makes_requests = false;
   c->linker = wasmtime_component_linker_new(engine);
   for (size_t i = 0; !error && wasmtime_component_type_import_nth(type, engine, i, &name, &len, &found); i++) {
     wasmtime_component_linker_instance_t *root = wasmtime_component_linker_root(c->linker);
     wasmtime_component_item_t item;
     wasmtime_component_extern_type(found, &item);
+    makes_requests |= is_interface(name, len, "wasi:http/outgoing-handler");
     if (item.kind == WASMTIME_COMPONENT_ITEM_COMPONENT_INSTANCE)
       error = add_interface(engine, root, name, len, item.of.component_instance);
     wasmtime_component_item_delete(&item);
     wasmtime_component_extern_delete(found);
     wasmtime_component_linker_instance_delete(root);
   }
-  return error ? compile_error(error, "the component's imports", err) : 0;
+  if (error)
+    return compile_error(error, "the component's imports", err);
+  return makes_requests ? curl_load(err) : 0;
 }
 
 /* ---- exports ---- */
@@ -169,7 +183,7 @@ static wasmtime_component_export_index_t *find_export(const struct component *c,
   size_t len;
   for (size_t i = 0; wasmtime_component_type_export_nth(type, engine, i, &name, &len, &found); i++) {
     wasmtime_component_extern_delete(found);
-    if (base_len(name, len) != strlen(interface) || memcmp(name, interface, strlen(interface)) != 0)
+    if (!is_interface(name, len, interface))
       continue;
     wasmtime_component_export_index_t *instance = wasmtime_component_get_export_index(c->compiled, NULL, name, len);
     wasmtime_component_export_index_t *entry =
@@ -245,7 +259,8 @@ static wasmtime_error_t *run(const struct host *h, const wasmtime_component_func
 }
 
 wasmtime_error_t *component_call(const struct component *c, wasmtime_context_t *context, struct wasi_state *state, bool only_try) {
-  struct host host = {.state = state, .context = context, .body = BUF_INIT(WASM_OUTPUT_MAX), .answer = BUF_INIT((size_t)512 << 10)};
+  struct host host = {
+      .state = state, .context = context, .body = BUF_INIT(WASM_OUTPUT_MAX), .answer = BUF_INIT((size_t)512 << 10), .client.log = &state->call->log};
   wasmtime_component_instance_t instance;
   wasmtime_component_func_t entry;
   state->host = &host;

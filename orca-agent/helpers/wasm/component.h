@@ -1,4 +1,5 @@
-/* A WebAssembly component: a program of `wasi:cli/command`, or a handler of `wasi:http/proxy`. It gets WASI 0.2 without files and sockets.
+/* A WebAssembly component: a program of `wasi:cli/command`, or a handler of `wasi:http/proxy`. It gets WASI 0.2 without files and sockets, and may
+ * make HTTP requests.
  *
  * Threads: component_call() from any, also at the same time; the rest by one owner. */
 #ifndef ORCA_WASM_COMPONENT_H

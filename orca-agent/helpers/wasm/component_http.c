@@ -1,57 +1,25 @@
-/* wasi:http/types for a handler of requests: the request comes from the call, the response goes to its output. Handlers make no requests themselves.
- *
- * Fields are kept as a sequence of entries: the name, a NUL, the value, a NUL. No value has a NUL. */
+/* wasi:http/types for a handler of requests: the request comes from the call, the response goes to its output. Fields and bodies also serve the
+ * requests that it makes: see component_outgoing.c. */
 #include <string.h>
 #include <strings.h>
 
 #include "orca-agent/helpers/wasm/cgi.h"
 #include "orca-agent/helpers/wasm/component_host.h"
+#include "orca-agent/helpers/wasm/fields.h"
 
 /* ---- fields ---- */
 
-struct entry {
-  const char *name, *value;
-};
-
-/* Fields that have reached their limit end with a part of an entry. */
-static bool next_entry(const struct buf *fields, size_t *at, struct entry *e) {
-  const uint8_t *name_end = *at < fields->len ? memchr(fields->data + *at, 0, fields->len - *at) : NULL;
-  const uint8_t *end = name_end ? memchr(name_end + 1, 0, fields->len - (size_t)(name_end + 1 - fields->data)) : NULL;
-  if (!end)
-    return false;
-  *e = (struct entry){(const char *)fields->data + *at, (const char *)name_end + 1};
-  *at = (size_t)(end + 1 - fields->data);
-  return true;
-}
-
-static bool valid_name(const char *name, size_t len) {
-  static const char allowed[] = "!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
-  for (size_t i = 0; i < len; i++)
-    if (!name[i] || !strchr(allowed, name[i]))
-      return false;
-  return len > 0;
-}
-
-/* Names become lower case, as the interface asks. */
 static int add_entry(struct buf *fields, const wasm_byte_vec_t *name, const value_t *value) {
-  struct buf bytes = BUF_INIT((size_t)256 << 10);
-  bool ok = valid_name(name->data, name->size) && bytes_of(value, &bytes) == 0 && (!bytes.len || !memchr(bytes.data, 0, bytes.len)) &&
-            strcspn(buf_str(&bytes), "\r\n") == bytes.len;
-  for (size_t i = 0; ok && i < name->size; i++)
-    buf_add_byte(fields, (uint8_t)(name->data[i] >= 'A' && name->data[i] <= 'Z' ? name->data[i] | 32 : name->data[i]));
-  if (ok) {
-    buf_add_byte(fields, 0);
-    buf_add_str(fields, buf_str(&bytes));
-    buf_add_byte(fields, 0);
-  }
+  struct buf bytes = BUF_INIT(FIELDS_MAX);
+  int rc = bytes_of(value, &bytes) < 0 ? -1 : fields_add(fields, name->data, name->size, buf_str(&bytes), bytes.len);
   buf_free(&bytes);
-  return ok && !buf_failed(fields) ? 0 : -1;
+  return rc;
 }
 
 static void delete_entries(struct buf *fields, const wasm_byte_vec_t *name) {
   struct buf left = BUF_INIT(fields->cap);
-  struct entry e;
-  for (size_t at = 0, start = 0; next_entry(fields, &at, &e); start = at)
+  struct field e;
+  for (size_t at = 0, start = 0; fields_next(fields, &at, &e); start = at)
     if (strlen(e.name) != name->size || strncasecmp(e.name, name->data, name->size) != 0)
       buf_add(&left, fields->data + start, at - start);
   buf_free(fields);
@@ -96,15 +64,15 @@ static wasmtime_error_t *fields_get(struct host *h, const value_t *args, value_t
   wasmtime_error_t *error;
   const struct resource *r = resource_of(h, &args[0], RESOURCE_FIELDS, NULL, &error);
   const wasm_byte_vec_t *name = &args[1].of.string;
-  struct entry e;
+  struct field e;
   size_t count = 0;
   if (!r)
     return error;
-  for (size_t at = 0; next_entry(&r->fields, &at, &e);)
+  for (size_t at = 0; fields_next(&r->fields, &at, &e);)
     count += strlen(e.name) == name->size && strncasecmp(e.name, name->data, name->size) == 0;
   value_list(ret, WASMTIME_COMPONENT_LIST, count);
   count = 0;
-  for (size_t at = 0; next_entry(&r->fields, &at, &e);)
+  for (size_t at = 0; fields_next(&r->fields, &at, &e);)
     if (strlen(e.name) == name->size && strncasecmp(e.name, name->data, name->size) == 0)
       value_bytes(&ret->of.list.data[count++], (const uint8_t *)e.value, strlen(e.value));
   return NULL;
@@ -154,15 +122,15 @@ static wasmtime_error_t *fields_delete(struct host *h, const value_t *args, valu
 static wasmtime_error_t *fields_entries(struct host *h, const value_t *args, value_t *ret) {
   wasmtime_error_t *error;
   const struct resource *r = resource_of(h, &args[0], RESOURCE_FIELDS, NULL, &error);
-  struct entry e;
+  struct field e;
   size_t count = 0;
   if (!r)
     return error;
-  for (size_t at = 0; next_entry(&r->fields, &at, &e);)
+  for (size_t at = 0; fields_next(&r->fields, &at, &e);)
     count++;
   value_list(ret, WASMTIME_COMPONENT_LIST, count);
   count = 0;
-  for (size_t at = 0; next_entry(&r->fields, &at, &e);) {
+  for (size_t at = 0; fields_next(&r->fields, &at, &e);) {
     value_t *pair = &ret->of.list.data[count++];
     value_list(pair, WASMTIME_COMPONENT_TUPLE, 2);
     value_text(&pair->of.list.data[0], e.name, strlen(e.name));
@@ -190,17 +158,8 @@ static wasmtime_error_t *fields_clone(struct host *h, const value_t *args, value
 /* ---- the request ---- */
 
 static wasmtime_error_t *request_method(struct host *h, const value_t *args, value_t *ret) {
-  static const char *const known[] = {"get", "head", "post", "put", "delete", "connect", "options", "trace", "patch"};
-  const char *method = h->state->call->request->method;
-  value_t other;
   (void)args;
-  for (size_t i = 0; i < sizeof known / sizeof *known; i++)
-    if (strcasecmp(known[i], method) == 0) {
-      value_variant(ret, known[i], NULL);
-      return NULL;
-    }
-  value_text(&other, method, strlen(method));
-  value_variant(ret, "other", &other);
+  value_method(ret, h->state->call->request->method);
   return NULL;
 }
 
@@ -235,9 +194,9 @@ static wasmtime_error_t *request_authority(struct host *h, const value_t *args, 
   const char *host = request_header(h, "Host");
   value_t text;
   (void)args;
-  if (host)
-    value_text(&text, host, strlen(host));
-  value_option(ret, host ? &text : NULL);
+  host = host ? host : "localhost"; /* JavaScript needs a whole URL for every request */
+  value_text(&text, host, strlen(host));
+  value_option(ret, &text);
   return NULL;
 }
 
@@ -246,47 +205,24 @@ static wasmtime_error_t *request_headers(struct host *h, const value_t *args, va
   struct resource *fields;
   wasmtime_error_t *error = value_new_resource(h, RESOURCE_FIELDS, &fields, ret);
   (void)args;
-  for (size_t i = 0; !error && i < r->header_count; i++) {
-    for (const char *c = r->headers[i].name; *c; c++)
-      buf_add_byte(&fields->fields, (uint8_t)(*c >= 'A' && *c <= 'Z' ? *c | 32 : *c));
-    buf_add_byte(&fields->fields, 0);
-    buf_add_str(&fields->fields, r->headers[i].value);
-    buf_add_byte(&fields->fields, 0);
-  }
+  for (size_t i = 0; !error && i < r->header_count; i++)
+    if (fields_add(&fields->fields, r->headers[i].name, strlen(r->headers[i].name), r->headers[i].value, strlen(r->headers[i].value)) < 0)
+      error = wasmtime_error_new("the request has a header that can't be passed on");
   return error;
 }
 
-/* The body or stream of a resource, which can be had once. */
-static wasmtime_error_t *take_child(struct host *h, const value_t *arg, enum resource_kind of, enum resource_kind kind, value_t *ret) {
-  wasmtime_error_t *error;
-  struct resource *r = resource_of(h, arg, of, NULL, &error), *made;
-  value_t child;
-  if (!r)
-    return error;
-  if (r->taken) {
-    value_result(ret, false, NULL);
-    return NULL;
-  }
-  r->taken = true;
-  if ((error = value_new_resource(h, kind, &made, &child)))
-    return error;
-  made->sink = SINK_BODY;
-  value_result(ret, true, &child);
-  return NULL;
-}
-
 static wasmtime_error_t *request_consume(struct host *h, const value_t *args, value_t *ret) {
-  return take_child(h, &args[0], RESOURCE_REQUEST, RESOURCE_REQUEST_BODY, ret);
+  return value_take_child(h, &args[0], RESOURCE_REQUEST, RESOURCE_INCOMING_BODY, ret);
 }
 
-static wasmtime_error_t *request_stream(struct host *h, const value_t *args, value_t *ret) {
-  return take_child(h, &args[0], RESOURCE_REQUEST_BODY, RESOURCE_INPUT, ret);
+static wasmtime_error_t *incoming_stream(struct host *h, const value_t *args, value_t *ret) {
+  return value_take_child(h, &args[0], RESOURCE_INCOMING_BODY, RESOURCE_INPUT, ret);
 }
 
-static wasmtime_error_t *request_finish(struct host *h, const value_t *args, value_t *ret) {
+static wasmtime_error_t *incoming_finish(struct host *h, const value_t *args, value_t *ret) {
   wasmtime_error_t *error;
   uint32_t number;
-  if (!resource_of(h, &args[0], RESOURCE_REQUEST_BODY, &number, &error))
+  if (!resource_of(h, &args[0], RESOURCE_INCOMING_BODY, &number, &error))
     return error;
   resource_drop(h, number);
   return value_new_resource(h, RESOURCE_TRAILERS, NULL, ret);
@@ -354,20 +290,21 @@ static wasmtime_error_t *response_headers(struct host *h, const value_t *args, v
 }
 
 static wasmtime_error_t *response_body(struct host *h, const value_t *args, value_t *ret) {
-  return take_child(h, &args[0], RESOURCE_RESPONSE, RESOURCE_RESPONSE_BODY, ret);
+  return value_take_child(h, &args[0], RESOURCE_RESPONSE, RESOURCE_OUTGOING_BODY, ret);
 }
 
-static wasmtime_error_t *response_write(struct host *h, const value_t *args, value_t *ret) {
-  return take_child(h, &args[0], RESOURCE_RESPONSE_BODY, RESOURCE_OUTPUT, ret);
+static wasmtime_error_t *outgoing_write(struct host *h, const value_t *args, value_t *ret) {
+  return value_take_child(h, &args[0], RESOURCE_OUTGOING_BODY, RESOURCE_OUTPUT, ret);
 }
 
-static wasmtime_error_t *response_finish(struct host *h, const value_t *args, value_t *ret) {
+static wasmtime_error_t *outgoing_finish(struct host *h, const value_t *args, value_t *ret) {
   wasmtime_error_t *error;
   uint32_t number;
-  if (!resource_of(h, &args[0], RESOURCE_RESPONSE_BODY, &number, &error))
+  const struct resource *r = resource_of(h, &args[0], RESOURCE_OUTGOING_BODY, &number, &error);
+  if (!r)
     return error;
+  value_http_result(ret, r->transfer ? http_transfer_finish_body(r->transfer) : NULL); /* trailers are dropped: bodies have a Content-Length */
   resource_drop(h, number);
-  value_result(ret, true, NULL); /* trailers are dropped: answers have a Content-Length */
   return NULL;
 }
 
@@ -375,7 +312,7 @@ static wasmtime_error_t *response_finish(struct host *h, const value_t *args, va
 static wasmtime_error_t *outparam_set(struct host *h, const value_t *args, value_t *ret) {
   wasmtime_error_t *error;
   uint32_t param, number;
-  struct entry e;
+  struct field e;
   (void)ret;
   if (!resource_of(h, &args[0], RESOURCE_OUTPARAM, &param, &error))
     return error;
@@ -389,7 +326,7 @@ static wasmtime_error_t *outparam_set(struct host *h, const value_t *args, value
     return error;
   h->status = r->status;
   buf_printf(&h->answer, "Status: %u\r\n", r->status);
-  for (size_t at = 0; next_entry(&r->fields, &at, &e);)
+  for (size_t at = 0; fields_next(&r->fields, &at, &e);)
     if (strcasecmp(e.name, "status") != 0)
       buf_printf(&h->answer, "%s: %s\r\n", e.name, e.value);
   buf_add_str(&h->answer, "\r\n");
@@ -413,8 +350,8 @@ const struct host_function host_http_functions[] = {
     {"wasi:http/types", "[method]incoming-request.authority", request_authority, ""},
     {"wasi:http/types", "[method]incoming-request.headers", request_headers, ""},
     {"wasi:http/types", "[method]incoming-request.consume", request_consume, "n"},
-    {"wasi:http/types", "[method]incoming-body.stream", request_stream, "n"},
-    {"wasi:http/types", "[static]incoming-body.finish", request_finish, "n"},
+    {"wasi:http/types", "[method]incoming-body.stream", incoming_stream, "n"},
+    {"wasi:http/types", "[static]incoming-body.finish", incoming_finish, "n"},
     {"wasi:http/types", "[method]future-trailers.subscribe", trailers_subscribe, ""},
     {"wasi:http/types", "[method]future-trailers.get", trailers_get, "n"},
     {"wasi:http/types", "[constructor]outgoing-response", response_new, "n"},
@@ -422,8 +359,8 @@ const struct host_function host_http_functions[] = {
     {"wasi:http/types", "[method]outgoing-response.set-status-code", response_set_status, "nn"},
     {"wasi:http/types", "[method]outgoing-response.headers", response_headers, "n"},
     {"wasi:http/types", "[method]outgoing-response.body", response_body, "n"},
-    {"wasi:http/types", "[method]outgoing-body.write", response_write, "n"},
-    {"wasi:http/types", "[static]outgoing-body.finish", response_finish, "n"},
+    {"wasi:http/types", "[method]outgoing-body.write", outgoing_write, "n"},
+    {"wasi:http/types", "[static]outgoing-body.finish", outgoing_finish, "n"},
     {"wasi:http/types", "[static]response-outparam.set", outparam_set, "nr"},
     {0},
 };

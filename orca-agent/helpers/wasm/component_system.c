@@ -1,6 +1,5 @@
-/* WASI 0.2 besides HTTP: wasi:cli, clocks, io and random, and of wasi:filesystem that there are no folders. Streams are in memory, so they never
- * wait. */
-#include <errno.h>
+/* WASI 0.2 besides HTTP: wasi:cli, clocks, io and random, and of wasi:filesystem that there are no folders. Streams are in memory, so only
+ * those of responses to the component's own requests wait. */
 #include <string.h>
 #include <sys/random.h>
 #include <time.h>
@@ -94,12 +93,8 @@ static wasmtime_error_t *resolution(struct host *h, const value_t *args, value_t
 }
 
 static void datetime(uint64_t seconds, uint32_t ns, value_t *ret) {
-  *ret = (value_t){.kind = WASMTIME_COMPONENT_RECORD};
-  wasmtime_component_valrecord_new_uninit(&ret->of.record, 2);
-  wasmtime_component_valrecord_entry_t *field = ret->of.record.data;
-  wasm_byte_vec_new(&field[0].name, 7, "seconds");
+  wasmtime_component_valrecord_entry_t *field = value_record(ret, (const char *const[]){"seconds", "nanoseconds"}, 2);
   value_number(&field[0].val, WASMTIME_COMPONENT_U64, seconds);
-  wasm_byte_vec_new(&field[1].name, 11, "nanoseconds");
   value_number(&field[1].val, WASMTIME_COMPONENT_U32, ns);
 }
 
@@ -137,22 +132,38 @@ static wasmtime_error_t *subscribe(struct host *h, const value_t *args, value_t 
   return ready_at(h, 0, 0, ret);
 }
 
-/* Sleeps, but not beyond the call's timeout, which then ends it. */
-static wasmtime_error_t *sleep_until(struct host *h, int64_t until) {
-  h->state->late = until >= h->state->deadline_ns;
-  if (h->state->late)
-    until = h->state->deadline_ns;
-  struct timespec t = {.tv_sec = until / NS, .tv_nsec = until % NS};
-  while (until > clock_ns(CLOCK_MONOTONIC) && clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &t, NULL) == EINTR)
-    continue;
-  return h->state->late ? wasmtime_error_new("timeout") : NULL;
+static bool is_ready(const struct resource *pollable, int64_t now) {
+  const struct http_transfer *t = pollable->transfer;
+  const uint8_t *data;
+  if (!t)
+    return pollable->ready_ns <= now;
+  return t->done || (pollable->awaited == AWAIT_HEAD ? t->has_head : http_transfer_peek(t, &data) > 0);
+}
+
+/* Waits until one is ready, but not beyond the call's timeout, which then ends it. The component's requests go on meanwhile. */
+static wasmtime_error_t *wait_for_any(struct host *h, const struct resource *const *pollables, size_t count) {
+  for (;;) {
+    http_client_run(&h->client);
+    int64_t now = clock_ns(CLOCK_MONOTONIC), until = h->state->deadline_ns;
+    for (size_t i = 0; i < count; i++) {
+      if (is_ready(pollables[i], now))
+        return NULL;
+      if (!pollables[i]->transfer && pollables[i]->ready_ns < until)
+        until = pollables[i]->ready_ns;
+    }
+    h->state->late = now >= h->state->deadline_ns;
+    if (h->state->late)
+      return wasmtime_error_new("timeout");
+    http_client_wait(&h->client, until);
+  }
 }
 
 static wasmtime_error_t *pollable_ready(struct host *h, const value_t *args, value_t *ret) {
   wasmtime_error_t *error;
   const struct resource *r = resource_of(h, &args[0], RESOURCE_POLLABLE, NULL, &error);
+  http_client_run(&h->client);
   if (r)
-    value_number(ret, WASMTIME_COMPONENT_BOOL, r->ready_ns <= clock_ns(CLOCK_MONOTONIC));
+    value_number(ret, WASMTIME_COMPONENT_BOOL, is_ready(r, clock_ns(CLOCK_MONOTONIC)));
   return error;
 }
 
@@ -160,72 +171,122 @@ static wasmtime_error_t *pollable_block(struct host *h, const value_t *args, val
   wasmtime_error_t *error;
   const struct resource *r = resource_of(h, &args[0], RESOURCE_POLLABLE, NULL, &error);
   (void)ret;
-  return r ? sleep_until(h, r->ready_ns) : error;
+  return r ? wait_for_any(h, &r, 1) : error;
 }
 
 static wasmtime_error_t *poll_list(struct host *h, const value_t *args, value_t *ret) {
   size_t count = args[0].of.list.size, ready = 0;
-  int64_t times[256], first = INT64_MAX;
-  if (count == 0 || count > sizeof times / sizeof *times)
+  const struct resource *pollables[256];
+  wasmtime_error_t *error;
+  if (count == 0 || count > sizeof pollables / sizeof *pollables)
     return wasmtime_error_new("it polls an empty list, or one with more than 256 elements");
-  for (size_t i = 0; i < count; i++) {
-    wasmtime_error_t *error;
-    const struct resource *r = resource_of(h, &args[0].of.list.data[i], RESOURCE_POLLABLE, NULL, &error);
-    if (!r)
+  for (size_t i = 0; i < count; i++)
+    if (!(pollables[i] = resource_of(h, &args[0].of.list.data[i], RESOURCE_POLLABLE, NULL, &error)))
       return error;
-    times[i] = r->ready_ns;
-    first = times[i] < first ? times[i] : first;
-  }
-  wasmtime_error_t *error = sleep_until(h, first);
+  if ((error = wait_for_any(h, pollables, count)))
+    return error;
   int64_t now = clock_ns(CLOCK_MONOTONIC);
   for (size_t i = 0; i < count; i++)
-    ready += times[i] <= now;
-  if (error)
-    return error;
+    ready += is_ready(pollables[i], now);
   value_list(ret, WASMTIME_COMPONENT_LIST, ready);
   for (size_t i = 0, at = 0; i < count; i++)
-    if (times[i] <= now)
+    if (is_ready(pollables[i], now))
       value_number(&ret->of.list.data[at++], WASMTIME_COMPONENT_U32, i);
   return NULL;
 }
 
 /* ---- wasi:io/streams ---- */
 
-static void closed(value_t *ret) {
-  value_t why;
-  value_variant(&why, "closed", NULL);
+/* A stream's error as the result: that of its transfer (may be NULL) if that has failed, else `closed`. */
+static wasmtime_error_t *stream_ended(struct host *h, struct http_transfer *t, value_t *ret) {
+  value_t cause, why;
+  bool failed = t && t->error;
+  wasmtime_error_t *error = failed ? value_new_part(h, RESOURCE_ERROR, t, NULL, &cause) : NULL;
+  if (error)
+    return error;
+  value_variant(&why, failed ? "last-operation-failed" : "closed", failed ? &cause : NULL);
   value_result(ret, false, &why);
+  return NULL;
+}
+
+/* What an input stream has at the moment. */
+struct input {
+  struct http_transfer *transfer; /* NULL: it is the call's input */
+  const uint8_t *data;
+  size_t len;
+  bool ended;
+};
+
+static wasmtime_error_t *peek_input(struct host *h, const value_t *stream, uint64_t most, bool blocking, struct input *ret) {
+  const struct wasm_call *call = h->state->call;
+  wasmtime_error_t *error;
+  const struct resource *r = resource_of(h, stream, RESOURCE_INPUT, NULL, &error);
+  *ret = (struct input){.transfer = r ? r->transfer : NULL};
+  if (!r)
+    return error;
+  if (r->transfer) {
+    const struct resource readable = {.transfer = r->transfer, .awaited = AWAIT_DATA}, *list = &readable;
+    if (!blocking && !is_ready(&readable, 0))
+      http_client_run(&h->client);
+    if (blocking && !is_ready(&readable, 0) && (error = wait_for_any(h, &list, 1)))
+      return error;
+    ret->len = http_transfer_peek(r->transfer, &ret->data);
+  } else {
+    ret->len = call->input_len - h->state->read;
+    ret->data = ret->len ? call->input + h->state->read : NULL;
+  }
+  ret->ended = !ret->len && most && (!r->transfer || r->transfer->done);
+  most = most < HOST_CHUNK ? most : HOST_CHUNK;
+  ret->len = ret->len < most ? ret->len : (size_t)most;
+  return NULL;
+}
+
+static void consume_input(struct host *h, const struct input *in) {
+  if (in->transfer)
+    http_transfer_consume(in->transfer, in->len);
+  else
+    h->state->read += in->len;
 }
 
 /* `skip`: the result is their number instead of the bytes. */
-static wasmtime_error_t *take_input(struct host *h, const value_t *args, bool skip, value_t *ret) {
-  const struct wasm_call *call = h->state->call;
-  wasmtime_error_t *error;
-  if (!resource_of(h, &args[0], RESOURCE_INPUT, NULL, &error))
-    return error;
-  size_t left = call->input_len - h->state->read, most = skip ? left : HOST_CHUNK;
-  size_t len = args[1].of.u64 < left ? (size_t)args[1].of.u64 : left;
-  if (left == 0 && args[1].of.u64) {
-    closed(ret);
-    return NULL;
-  }
+static wasmtime_error_t *take_input(struct host *h, const value_t *args, bool skip, bool blocking, value_t *ret) {
+  struct input in;
   value_t payload;
-  len = len < most ? len : most;
+  wasmtime_error_t *error = peek_input(h, &args[0], args[1].of.u64, blocking, &in);
+  if (error || in.ended)
+    return error ? error : stream_ended(h, in.transfer, ret);
   if (skip)
-    value_number(&payload, WASMTIME_COMPONENT_U64, len);
+    value_number(&payload, WASMTIME_COMPONENT_U64, in.len);
   else
-    value_bytes(&payload, call->input + h->state->read, len);
-  h->state->read += len;
+    value_bytes(&payload, in.data, in.len);
+  consume_input(h, &in);
   value_result(ret, true, &payload);
   return NULL;
 }
 
 static wasmtime_error_t *input_read(struct host *h, const value_t *args, value_t *ret) {
-  return take_input(h, args, false, ret);
+  return take_input(h, args, false, false, ret);
+}
+
+static wasmtime_error_t *input_blocking_read(struct host *h, const value_t *args, value_t *ret) {
+  return take_input(h, args, false, true, ret);
 }
 
 static wasmtime_error_t *input_skip(struct host *h, const value_t *args, value_t *ret) {
-  return take_input(h, args, true, ret);
+  return take_input(h, args, true, false, ret);
+}
+
+static wasmtime_error_t *input_blocking_skip(struct host *h, const value_t *args, value_t *ret) {
+  return take_input(h, args, true, true, ret);
+}
+
+static wasmtime_error_t *input_subscribe(struct host *h, const value_t *args, value_t *ret) {
+  wasmtime_error_t *error;
+  const struct resource *r = resource_of(h, &args[0], RESOURCE_INPUT, NULL, &error);
+  struct resource *pollable;
+  if (r && !(error = value_new_part(h, RESOURCE_POLLABLE, r->transfer, &pollable, ret)))
+    pollable->awaited = AWAIT_DATA;
+  return error;
 }
 
 static wasmtime_error_t *output_check(struct host *h, const value_t *args, value_t *ret) {
@@ -242,21 +303,26 @@ static wasmtime_error_t *output_flush(struct host *h, const value_t *args, value
   return NULL;
 }
 
+/* False: the stream takes no more. */
+static bool write_output(struct host *h, const struct resource *stream, const uint8_t *data, size_t len) {
+  if (stream->transfer)
+    return !http_transfer_write(stream->transfer, data, len);
+  if (stream->sink != SINK_BODY)
+    return (stream->sink == SINK_LOG ? wasi_write_log : wasi_write_output)(h->state->call, data, len) >= 0;
+  if (buf_add(&h->body, data, len) < 0)
+    h->state->call->output_too_large = true;
+  return !buf_failed(&h->body);
+}
+
+/* Takes `bytes`. */
 static wasmtime_error_t *output_bytes(struct host *h, const value_t *args, struct buf *bytes, value_t *ret) {
   wasmtime_error_t *error;
   const struct resource *r = resource_of(h, &args[0], RESOURCE_OUTPUT, NULL, &error);
-  bool written = r && !buf_failed(bytes);
-  if (written && r->sink == SINK_BODY && buf_add(&h->body, bytes->data, bytes->len) < 0) {
-    h->state->call->output_too_large = true;
-    written = false;
-  } else if (written && r->sink != SINK_BODY) {
-    written = (r->sink == SINK_LOG ? wasi_write_log : wasi_write_output)(h->state->call, bytes->data, bytes->len) >= 0;
-  }
-  buf_free(bytes);
-  if (!error && written)
+  if (r && !buf_failed(bytes) && write_output(h, r, bytes->data, bytes->len))
     value_result(ret, true, NULL);
-  else if (!error)
-    closed(ret);
+  else if (r)
+    error = stream_ended(h, r->transfer, ret);
+  buf_free(bytes);
   return error;
 }
 
@@ -278,10 +344,38 @@ static wasmtime_error_t *output_zeroes(struct host *h, const value_t *args, valu
   return output_bytes(h, args, &bytes, ret);
 }
 
-static wasmtime_error_t *error_text(struct host *h, const value_t *args, value_t *ret) {
-  (void)h, (void)args;
-  value_text(ret, "failed", 6);
+/* splice(output, input, most) → result(bytes moved) */
+static wasmtime_error_t *move_bytes(struct host *h, const value_t *args, bool blocking, value_t *ret) {
+  wasmtime_error_t *error;
+  const struct resource *r = resource_of(h, &args[0], RESOURCE_OUTPUT, NULL, &error);
+  struct input in;
+  value_t moved;
+  if (!r || (error = peek_input(h, &args[1], args[2].of.u64, blocking, &in)))
+    return error;
+  if (in.ended)
+    return stream_ended(h, in.transfer, ret);
+  if (in.len && !write_output(h, r, in.data, in.len))
+    return stream_ended(h, r->transfer, ret);
+  consume_input(h, &in);
+  value_number(&moved, WASMTIME_COMPONENT_U64, in.len);
+  value_result(ret, true, &moved);
   return NULL;
+}
+
+static wasmtime_error_t *output_splice(struct host *h, const value_t *args, value_t *ret) {
+  return move_bytes(h, args, false, ret);
+}
+
+static wasmtime_error_t *output_blocking_splice(struct host *h, const value_t *args, value_t *ret) {
+  return move_bytes(h, args, true, ret);
+}
+
+static wasmtime_error_t *error_text(struct host *h, const value_t *args, value_t *ret) {
+  wasmtime_error_t *error;
+  const struct resource *r = resource_of(h, &args[0], RESOURCE_ERROR, NULL, &error);
+  if (r)
+    value_text(ret, r->transfer->error, strlen(r->transfer->error));
+  return error;
 }
 
 /* ---- wasi:random ---- */
@@ -342,15 +436,15 @@ const struct host_function host_system_functions[] = {
     {"wasi:clocks/wall-clock", "resolution", wall_resolution, ""},
     {"wasi:filesystem/preopens", "get-directories", no_folders, ""},
     {"wasi:filesystem/types", "filesystem-error-code", none, ""},
-    {"wasi:io/error", "[method]error.to-debug-string", error_text, ""},
+    {"wasi:io/error", "[method]error.to-debug-string", error_text, "n"},
     {"wasi:io/poll", "[method]pollable.ready", pollable_ready, "n"},
     {"wasi:io/poll", "[method]pollable.block", pollable_block, "n"},
     {"wasi:io/poll", "poll", poll_list, "N"},
     {"wasi:io/streams", "[method]input-stream.read", input_read, "nn"},
-    {"wasi:io/streams", "[method]input-stream.blocking-read", input_read, "nn"},
+    {"wasi:io/streams", "[method]input-stream.blocking-read", input_blocking_read, "nn"},
     {"wasi:io/streams", "[method]input-stream.skip", input_skip, "nn"},
-    {"wasi:io/streams", "[method]input-stream.blocking-skip", input_skip, "nn"},
-    {"wasi:io/streams", "[method]input-stream.subscribe", subscribe, ""},
+    {"wasi:io/streams", "[method]input-stream.blocking-skip", input_blocking_skip, "nn"},
+    {"wasi:io/streams", "[method]input-stream.subscribe", input_subscribe, "n"},
     {"wasi:io/streams", "[method]output-stream.check-write", output_check, ""},
     {"wasi:io/streams", "[method]output-stream.write", output_write, "nb"},
     {"wasi:io/streams", "[method]output-stream.blocking-write-and-flush", output_write, "nb"},
@@ -359,6 +453,8 @@ const struct host_function host_system_functions[] = {
     {"wasi:io/streams", "[method]output-stream.subscribe", subscribe, ""},
     {"wasi:io/streams", "[method]output-stream.write-zeroes", output_zeroes, "nn"},
     {"wasi:io/streams", "[method]output-stream.blocking-write-zeroes-and-flush", output_zeroes, "nn"},
+    {"wasi:io/streams", "[method]output-stream.splice", output_splice, "nnn"},
+    {"wasi:io/streams", "[method]output-stream.blocking-splice", output_blocking_splice, "nnn"},
     {"wasi:random/random", "get-random-bytes", random_bytes, "n"},
     {"wasi:random/random", "get-random-u64", random_u64, ""},
     {"wasi:random/insecure", "get-insecure-random-bytes", random_bytes, "n"},

@@ -1,14 +1,17 @@
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/bus/pb.h"
 #include "orca-agent/helpers/wasm/component_host.h"
+#include "orca-agent/helpers/wasm/fields.h"
 
 #define RESOURCES_MAX 4096 /* of one call at the same time */
 
 void host_free(struct host *h) {
   for (size_t i = 0; i < h->count; i++)
-    buf_free(&h->resources[i].fields);
+    resource_drop(h, (uint32_t)i + 1);
+  http_client_fini(&h->client);
   free(h->resources);
   buf_free(&h->body);
   buf_free(&h->answer);
@@ -28,7 +31,7 @@ uint32_t resource_new(struct host *h, enum resource_kind kind) {
     h->resources = grown;
     h->room = room;
   }
-  h->resources[at] = (struct resource){.kind = kind, .status = 200, .fields = BUF_INIT((size_t)256 << 10)};
+  h->resources[at] = (struct resource){.kind = kind, .status = 200, .fields = BUF_INIT(FIELDS_MAX)};
   if (at == h->count)
     h->count++;
   return (uint32_t)at + 1;
@@ -40,10 +43,14 @@ struct resource *resource_at(struct host *h, uint32_t number) {
 
 void resource_drop(struct host *h, uint32_t number) {
   struct resource *r = resource_at(h, number);
-  if (r) {
-    buf_free(&r->fields);
-    r->kind = RESOURCE_NONE;
-  }
+  if (!r)
+    return;
+  if (r->kind == RESOURCE_OUTGOING_BODY && r->transfer && r->transfer->body_state == HTTP_BODY_OPEN)
+    r->transfer->body_state = HTTP_BODY_ABANDONED;
+  http_transfer_unref(r->transfer);
+  buf_free(&r->fields);
+  r->transfer = NULL;
+  r->kind = RESOURCE_NONE;
 }
 
 /* Long lists are of bytes. */
@@ -129,15 +136,27 @@ static bool fits(char shape, const value_t *v) {
     return v->kind == WASMTIME_COMPONENT_RESULT;
   case 'r':
     return v->kind == WASMTIME_COMPONENT_RESULT && (!v->of.result.is_ok || (v->of.result.val && is_number(v->of.result.val)));
+  case 'v':
+    return v->kind == WASMTIME_COMPONENT_VARIANT && (!v->of.variant.val || v->of.variant.val->kind == WASMTIME_COMPONENT_STRING);
   default:
     return false;
   }
 }
 
 bool values_fit(const char *takes, const value_t *args, size_t count) {
-  for (size_t i = 0; takes[i]; i++)
-    if (i == count || !fits(takes[i], &args[i]))
+  for (size_t i = 0; *takes; i++, takes++) {
+    if (i == count)
       return false;
+    const value_t *v = &args[i];
+    if (*takes == 'o') {
+      if (v->kind != WASMTIME_COMPONENT_OPTION)
+        return false;
+      v = v->of.option;
+      takes++;
+    }
+    if (v && !fits(*takes, v))
+      return false;
+  }
   return true;
 }
 
@@ -158,6 +177,37 @@ wasmtime_error_t *value_new_resource(struct host *h, enum resource_kind kind, st
   if (made)
     *made = resource_at(h, number);
   return value_resource(h, kind, number, ret);
+}
+
+wasmtime_error_t *value_new_part(struct host *h, enum resource_kind kind, struct http_transfer *transfer, struct resource **made, value_t *ret) {
+  struct resource *r;
+  wasmtime_error_t *error = value_new_resource(h, kind, &r, ret);
+  if (error)
+    return error;
+  r->transfer = http_transfer_ref(transfer);
+  if (made)
+    *made = r;
+  return NULL;
+}
+
+wasmtime_error_t *value_take_child(struct host *h, const value_t *arg, enum resource_kind of, enum resource_kind kind, value_t *ret) {
+  wasmtime_error_t *error;
+  struct resource *r = resource_of(h, arg, of, NULL, &error), *made;
+  value_t child;
+  if (!r)
+    return error;
+  if (r->taken) {
+    value_result(ret, false, NULL);
+    return NULL;
+  }
+  r->taken = true;
+  if ((error = value_new_part(h, kind, r->transfer, &made, &child)))
+    return error;
+  made->sink = SINK_BODY;
+  if (of == RESOURCE_OUTGOING_REQUEST)
+    made->transfer->body_state = HTTP_BODY_OPEN;
+  value_result(ret, true, &child);
+  return NULL;
 }
 
 /* The library ends the process for text that is not UTF-8. */
@@ -195,6 +245,47 @@ void value_variant(value_t *ret, const char *name, value_t *payload) {
   value_t *val = payload ? wasmtime_component_val_new(payload) : NULL;
   *ret = (value_t){.kind = WASMTIME_COMPONENT_VARIANT, .of.variant = {.val = val}};
   wasm_byte_vec_new(&ret->of.variant.discriminant, strlen(name), name);
+}
+
+wasmtime_component_valrecord_entry_t *value_record(value_t *ret, const char *const *names, size_t count) {
+  *ret = (value_t){.kind = WASMTIME_COMPONENT_RECORD};
+  wasmtime_component_valrecord_new_uninit(&ret->of.record, count);
+  for (size_t i = 0; i < count; i++)
+    wasm_byte_vec_new(&ret->of.record.data[i].name, strlen(names[i]), names[i]);
+  return ret->of.record.data;
+}
+
+void value_method(value_t *ret, const char *method) {
+  static const char *const known[] = {"get", "head", "post", "put", "delete", "connect", "options", "trace", "patch"};
+  value_t other;
+  for (size_t i = 0; i < sizeof known / sizeof *known; i++)
+    if (strcasecmp(known[i], method) == 0) {
+      value_variant(ret, known[i], NULL);
+      return;
+    }
+  value_text(&other, method, strlen(method));
+  value_variant(ret, "other", &other);
+}
+
+/* The details that some cases have are all optional. */
+void value_error_code(value_t *ret, const char *name) {
+  value_t details;
+  bool dns = strcmp(name, "DNS-error") == 0, optional = strcmp(name, "HTTP-request-body-size") == 0 || strcmp(name, "internal-error") == 0;
+  if (dns) {
+    wasmtime_component_valrecord_entry_t *entries = value_record(&details, (const char *const[]){"rcode", "info-code"}, 2);
+    value_option(&entries[0].val, NULL);
+    value_option(&entries[1].val, NULL);
+  } else if (optional) {
+    value_option(&details, NULL);
+  }
+  value_variant(ret, name, dns || optional ? &details : NULL);
+}
+
+void value_http_result(value_t *ret, const char *error) {
+  value_t code;
+  if (error)
+    value_error_code(&code, error);
+  value_result(ret, !error, error ? &code : NULL);
 }
 
 int bytes_of(const value_t *list, struct buf *to) {

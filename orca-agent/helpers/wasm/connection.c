@@ -1,5 +1,6 @@
 #include "orca-agent/helpers/wasm/connection.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <llhttp.h>
 #include <stdio.h>
@@ -19,6 +20,7 @@
 
 struct connection {
   int fd;
+  char peer[INET_ADDRSTRLEN];
   bool trigger, complete, keep_alive;
   llhttp_t parser;
   llhttp_settings_t settings;
@@ -89,6 +91,9 @@ struct connection *connection_new(int fd, bool trigger) {
     close(fd);
     return NULL;
   }
+  struct sockaddr_in from = {0};
+  if (getpeername(fd, (struct sockaddr *)&from, &(socklen_t){sizeof from}) == 0)
+    inet_ntop(AF_INET, &from.sin_addr, c->peer, sizeof c->peer);
   c->fd = fd;
   c->trigger = trigger;
   c->in = BUF_INIT(HEAD_MAX);
@@ -183,6 +188,7 @@ static void run_request(struct connection *c, struct wasm_module *module, const 
   }
   struct cgi_request request = {.method = llhttp_method_name(c->parser.method),
                                 .target = buf_str(&c->target),
+                                .peer = *c->peer ? c->peer : NULL,
                                 .headers = headers,
                                 .header_count = c->header_count,
                                 .body_len = c->body.len,

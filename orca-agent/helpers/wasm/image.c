@@ -12,9 +12,10 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/spec/rules/spec_wasm.h"
 
 #define BLOCK 512
-#define FILES_MAX 32
+#define FILES_MAX 128
 #define ANSWER_MAX ((size_t)64 << 10)
 
 struct file {
@@ -49,10 +50,22 @@ static int add_file(struct image *image, const char *from, const char *to) {
 static int on_library(struct dl_phdr_info *info, size_t size, void *arg) {
   struct image *image = arg;
   const char *name = strrchr(info->dlpi_name, '/');
+  char path[256];
   (void)size;
   if (!name) /* the program itself, or the kernel's vdso */
     return 0;
-  return add_file(image, info->dlpi_name, strcmp(name + 1, "libwasmtime.so") == 0 ? name + 1 : info->dlpi_name + 1) < 0;
+  if (strcmp(name + 1, "libwasmtime.so") == 0)
+    return add_file(image, info->dlpi_name, name + 1) < 0;
+  if (strncmp(info->dlpi_name, "/lib", 4) == 0 || strncmp(info->dlpi_name, "/usr/lib", 8) == 0)
+    return add_file(image, info->dlpi_name, info->dlpi_name + 1) < 0;
+  snprintf(path, sizeof path, "lib%.200s", name); /* it came with orca's archive, whose programs look in $ORIGIN/lib */
+  return add_file(image, info->dlpi_name, path) < 0;
+}
+
+/* The node's, where libcurl looks for them. A node without any has an image without them. */
+static int add_authorities(struct image *image) {
+  const char *from = spec_wasm_authorities();
+  return access(from, R_OK) == 0 ? add_file(image, from, &SPEC_WASM_AUTHORITIES[1]) : 0;
 }
 
 static uint64_t padded(uint64_t size) {
@@ -151,7 +164,7 @@ int image_import(const char *docker_socket, const char *name, struct err *err) {
   if (strlen(docker_socket) >= sizeof address.sun_path)
     return err_set(err, ERR_INVALID, "%s: the path of a socket that is too long", docker_socket);
   snprintf(address.sun_path, sizeof address.sun_path, "%s", docker_socket);
-  if (add_file(&image, "/proc/self/exe", "orca-wasm") == 0 && dl_iterate_phdr(on_library, &image) == 0) {
+  if (add_file(&image, "/proc/self/exe", "orca-wasm") == 0 && dl_iterate_phdr(on_library, &image) == 0 && add_authorities(&image) == 0) {
     fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     rc = fd < 0 || connect(fd, (const struct sockaddr *)&address, sizeof address) < 0 ? err_errno(err, errno, "%s", docker_socket)
                                                                                       : send_image(fd, &image, name, err);

@@ -2,6 +2,7 @@
  */
 #include <getopt.h>
 #include <libgen.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +10,9 @@
 #include <unistd.h>
 
 #include "common/daemon/daemon.h"
+#include "common/spec/rules/spec_wasm.h"
 #include "orca-agent/helpers/wasm/cgi.h"
+#include "orca-agent/helpers/wasm/curl_api.h"
 #include "orca-agent/helpers/wasm/image.h"
 #include "orca-agent/helpers/wasm/module_file.h"
 #include "orca-agent/helpers/wasm/request_log.h"
@@ -18,19 +21,21 @@
 
 #define FOLDERS_MAX 256
 
-static const char usage[] = "usage: orca-wasm serve [OPTION…] MODULE [ARGUMENT…]   answer HTTP requests, each by a new instance\n"
-                            "       orca-wasm call [OPTION…] MODULE [ARGUMENT…]    run it once, with this program's stdin, stdout and stderr\n"
-                            "       orca-wasm binary FILE.wat                      print the binary form of a module in text form\n"
-                            "       orca-wasm import DOCKER_SOCKET NAME:TAG        give Docker the image in which agents run modules\n"
-                            "MODULE: a file, or a folder with its parts\n"
-                            "  --address IP          (serve) default 0.0.0.0\n"
-                            "  --port N              (serve) default 8080\n"
-                            "  --trigger-port N      (serve) where orca delivers events and messages; default none\n"
-                            "  --memory BYTES        that an instance may use; default 16 MiB\n"
-                            "  --fuel N              instructions, about, that a call may run; default unlimited\n"
-                            "  --timeout-ms N        that a call may take; default 10000\n"
-                            "  --concurrency N       calls at the same time; default 64\n"
-                            "  --folder PATH         that the module may use; may be repeated\n";
+static const char usage[] =
+    "usage: orca-wasm serve [OPTION…] MODULE [ARGUMENT…]   answer HTTP requests, each by a new instance\n"
+    "       orca-wasm call [OPTION…] MODULE [ARGUMENT…]    run it once, with this program's stdin, stdout and stderr\n"
+    "       orca-wasm binary FILE.wat                      print the binary form of a module in text form\n"
+    "       orca-wasm import DOCKER_SOCKET NAME:TAG        give Docker the image in which agents run modules\n"
+    "MODULE: a file, or a folder with its parts\n"
+    "  --address IP          (serve) default 0.0.0.0\n"
+    "  --port N              (serve) default 8080\n"
+    "  --trigger-port N      (serve) where orca delivers events and messages; default none\n"
+    "  --memory BYTES        that an instance may use; default 64 MiB\n"
+    "  --fuel N              instructions, about, that a call may run; default unlimited\n"
+    "  --timeout-ms N        that a call may take; default 10000\n"
+    "  --concurrency N       calls at the same time; default 64\n"
+    "  --cache PATH          a folder of its own, where compiled modules are kept; default " SPEC_WASM_CACHE ", if it exists\n"
+    "  --folder PATH         that the module may use; may be repeated\n";
 
 struct settings {
   struct wasm_options module;
@@ -70,6 +75,9 @@ static int set_option(struct settings *s, int option, const char *value) {
   case 'a':
     s->server.address = value;
     break;
+  case 'k':
+    s->module.cache = value;
+    break;
   case 'p':
     rc = number(value, 65535, &n);
     s->server.port = (uint16_t)n;
@@ -100,9 +108,9 @@ static int set_option(struct settings *s, int option, const char *value) {
 
 /* Returns the index of MODULE in argv, or -1 after a message. */
 static int read_options(int argc, char **argv, struct settings *s) {
-  static const struct option options[] = {{"address", 1, NULL, 'a'},     {"port", 1, NULL, 'p'},   {"trigger-port", 1, NULL, 't'},
-                                          {"memory", 1, NULL, 'm'},      {"fuel", 1, NULL, 'f'},   {"timeout-ms", 1, NULL, 'd'},
-                                          {"concurrency", 1, NULL, 'c'}, {"folder", 1, NULL, 'o'}, {0}};
+  static const struct option options[] = {
+      {"address", 1, NULL, 'a'},    {"port", 1, NULL, 'p'},        {"trigger-port", 1, NULL, 't'}, {"memory", 1, NULL, 'm'}, {"fuel", 1, NULL, 'f'},
+      {"timeout-ms", 1, NULL, 'd'}, {"concurrency", 1, NULL, 'c'}, {"folder", 1, NULL, 'o'},       {"cache", 1, NULL, 'k'},  {0}};
   for (int option, index = 0; (option = getopt_long(argc, argv, "+", options, &index)) != -1;) {
     if (option == '?')
       return -1;
@@ -158,13 +166,14 @@ static int call_once(struct wasm_module *module, struct err *err) {
 
 static int run(int argc, char **argv, struct err *err) {
   bool serve = strcmp(argv[1], "serve") == 0;
-  struct settings s = {.module = {.memory = 16 << 20, .timeout_ms = 10000, .concurrency = 64},
+  struct settings s = {.module = {.memory = SPEC_WASM_MEMORY, .timeout_ms = 10000, .concurrency = 64, .cache = SPEC_WASM_CACHE},
                        .server = {.address = "0.0.0.0", .port = 8080, .threads = 64}};
   int at = read_options(argc - 1, argv + 1, &s) + 1;
   if (at <= 0)
     return 2;
   s.module.folders = s.folders;
   s.module.args = (const char *const *)argv + at + 1;
+  signal(SIGPIPE, SIG_IGN); /* TLS writes to sockets without MSG_NOSIGNAL */
   struct buf binary = BUF_INIT(MODULE_MAX);
   if (wasmtime_load(err) < 0 || module_read(argv[at], &binary, err) < 0)
     return -1;
@@ -199,7 +208,7 @@ int main(int argc, char **argv) {
   } else if (argc == 3 && strcmp(argv[1], "binary") == 0) {
     rc = print_binary(argv[2], &err);
   } else if (argc == 4 && strcmp(argv[1], "import") == 0) {
-    rc = wasmtime_load(&err) < 0 ? -1 : image_import(argv[2], argv[3], &err);
+    rc = wasmtime_load(&err) < 0 || curl_load(&err) < 0 ? -1 : image_import(argv[2], argv[3], &err);
   } else {
     fputs(usage, argc == 2 && strcmp(argv[1], "--help") == 0 ? stdout : stderr);
     return argc == 2 && strcmp(argv[1], "--help") == 0 ? 0 : 2;

@@ -16,7 +16,8 @@
 #define STACK_MAX ((size_t)512 << 10)     /* of the module; threads that call it need more */
 #define KEEP_RESIDENT ((size_t)128 << 10) /* of a freed memory: it is zeroed instead of unmapped */
 #define PAGE 65536u
-#define PARTS 8 /* modules that a component may have; they share one memory */
+#define PARTS 64 /* modules that a component may have, which share one memory: in Python each native library is one */
+#define TABLES 8
 
 struct wasm_module {
   wasm_engine_t *engine;
@@ -53,11 +54,13 @@ static wasm_engine_t *engine_new(const struct wasm_options *o) {
   wasmtime_pooling_allocation_config_t *pool = wasmtime_pooling_allocation_config_new();
   wasmtime_config_epoch_interruption_set(config, true);
   wasmtime_config_consume_fuel_set(config, o->fuel != 0);
+  /* It is for WASI 0.3. With it, wasmtime 50 fails a call that lends several resources, such as poll() of two. */
+  wasmtime_config_concurrency_support_set(config, false);
   wasmtime_config_max_wasm_stack_set(config, STACK_MAX);
   wasmtime_pooling_allocation_config_total_core_instances_set(pool, o->concurrency * PARTS);
   wasmtime_pooling_allocation_config_total_component_instances_set(pool, o->concurrency);
   wasmtime_pooling_allocation_config_total_memories_set(pool, o->concurrency);
-  wasmtime_pooling_allocation_config_total_tables_set(pool, o->concurrency * PARTS);
+  wasmtime_pooling_allocation_config_total_tables_set(pool, o->concurrency * TABLES);
   wasmtime_pooling_allocation_config_max_memory_size_set(pool, (o->memory + PAGE - 1) / PAGE * PAGE);
   wasmtime_pooling_allocation_config_linear_memory_keep_resident_set(pool, KEEP_RESIDENT);
   wasmtime_pooling_allocation_config_table_keep_resident_set(pool, KEEP_RESIDENT);

@@ -21,6 +21,7 @@ struct wasm_options {
   uint64_t fuel;              /* for each call; 0: no limit */
   uint64_t timeout_ms;        /* for each call */
   uint32_t concurrency;       /* calls at the same time; more wait */
+  const char *cache;          /* the folder for compiled code, see code_cache.h; borrowed; may be NULL */
   const char *const *args;    /* argv[1…], ends with NULL; borrowed */
   const char *const *folders; /* folders that the module sees under the same names, ends with NULL; borrowed */
 };

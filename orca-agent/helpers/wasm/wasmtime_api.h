@@ -211,6 +211,7 @@ typedef ptrdiff_t wasi_write_fn(void *data, const unsigned char *bytes, size_t l
   X(void, wasmtime_error_message, (const wasmtime_error_t *, wasm_byte_vec_t *))                                                                     \
   X(bool, wasmtime_error_exit_status, (const wasmtime_error_t *, int *))                                                                             \
   X(void, wasmtime_config_epoch_interruption_set, (wasm_config_t *, bool))                                                                           \
+  X(void, wasmtime_config_concurrency_support_set, (wasm_config_t *, bool))                                                                          \
   X(void, wasmtime_config_consume_fuel_set, (wasm_config_t *, bool))                                                                                 \
   X(void, wasmtime_config_max_wasm_stack_set, (wasm_config_t *, size_t))                                                                             \
   X(wasmtime_pooling_allocation_config_t *, wasmtime_pooling_allocation_config_new, (void))                                                          \

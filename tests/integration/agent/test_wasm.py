@@ -62,6 +62,8 @@ def test_a_module_answers_through_the_proxy_within_its_limits(shared, module):
     assert (answer.status, answer.text) == (200, "secret-word /a b?c=d argument\n")
     assert answer.headers["X-Method"] == "GET"
     assert post(shared, "fn.test", "/", "x" * 100_000) == (200, "secret-word /? argument\n" + "x" * 100_000)
+    client = shared.get("fn.test", "/client", headers={"X-Real-IP": "203.0.113.9", "X-Forwarded-Proto": "https"}).text
+    assert client.startswith("127.") and client.endswith(" http\n")
     assert shared.get("fn.test", "/missing").status == 404
     # Each is ended with its cause in the log; the others go on.
     assert shared.get("fn.test", "/loop").status == 504

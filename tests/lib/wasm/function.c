@@ -58,6 +58,8 @@ int main(int argc, char **argv) {
   if (strcmp(path, "/missing") == 0)
     printf("Status: 404 Not Found\n");
   printf("Content-Type: text/plain\nX-Method: %s\n\n", getenv("REQUEST_METHOD"));
+  if (strcmp(path, "/client") == 0)
+    return printf("%s %s\n", variable("REMOTE_ADDR"), variable("REQUEST_SCHEME")) < 0;
   if (strncmp(path, "/file/", 6) == 0)
     return print_file(path + 5);
   printf("%s %s?%s %s\n", text ? text : "-", path, getenv("QUERY_STRING"), argc > 1 ? argv[1] : "-");

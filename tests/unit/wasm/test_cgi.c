@@ -89,7 +89,34 @@ static void outputs_become_responses(void **state) {
   }
 }
 
+static void the_connection_becomes_variables(void **state) {
+  (void)state;
+  static const struct {
+    const char *host, *scheme, *real_ip, *address, *port, *https;
+  } samples[] = {{"a.test", "https", "203.0.113.9", "203.0.113.9", "443", "on"},
+                 {"a.test:8443", "https", "2001:db8::1", "2001:db8::1", "8443", "on"},
+                 {"[::1]", "http", "\xff", "10.0.0.5", "80", NULL},
+                 {"a.test", "", "", "10.0.0.5", "80", NULL}};
+  struct cgi_env own, env;
+  struct err err;
+  assert_int_equal(cgi_env_own((char *[]){NULL}, &own, &err), 0);
+  for (size_t i = 0; i < sizeof samples / sizeof *samples; i++) {
+    const struct cgi_header headers[] = {{"Host", samples[i].host}, {"X-Forwarded-Proto", samples[i].scheme}, {"X-Real-IP", samples[i].real_ip}};
+    const struct cgi_request request = {.method = "GET", .target = "/", .peer = "10.0.0.5", .headers = headers, .header_count = 3};
+    assert_int_equal(cgi_env_make(&request, &own, &env, &err), 0);
+    assert_string_equal(value(&env, "REMOTE_ADDR"), samples[i].address);
+    assert_string_equal(value(&env, "SERVER_PORT"), samples[i].port);
+    if (samples[i].https)
+      assert_string_equal(value(&env, "HTTPS"), samples[i].https);
+    else
+      assert_null(value(&env, "HTTPS"));
+    cgi_env_free(&env);
+  }
+  cgi_env_free(&own);
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(requests_become_variables), cmocka_unit_test(outputs_become_responses)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(requests_become_variables), cmocka_unit_test(the_connection_becomes_variables),
+                                     cmocka_unit_test(outputs_become_responses)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
