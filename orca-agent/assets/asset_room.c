@@ -13,7 +13,7 @@ int64_t assets_stored_bytes(const char *dir, struct err *err) {
     if (e->fts_info == FTS_DNR || e->fts_info == FTS_ERR || e->fts_info == FTS_NS)
       sum = err_errno(err, e->fts_errno, "%s", e->fts_path);
     else if (e->fts_info == FTS_F && e->fts_level > 1)
-      sum += e->fts_statp->st_size;
+      sum += e->fts_statp->st_size / (off_t)(e->fts_statp->st_nlink ? e->fts_statp->st_nlink : 1); /* each of its links is met */
   fts_close(tree);
   return sum;
 }

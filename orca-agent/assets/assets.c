@@ -17,6 +17,7 @@
 #include "common/file.h"
 #include "common/list.h"
 #include "common/log.h"
+#include "common/spec/rules/spec_assets.h"
 #include "orca-agent/assets/asset_room.h"
 #include "orca-agent/network/device_names.h"
 
@@ -55,34 +56,48 @@ struct assets {
 
 /* ---- names ---- */
 
-void asset_folder(const char *dir, const Model__Asset *asset, char out[PATH_MAX]) {
+static void hash_asset(struct crypto_sha256 *hash, const Model__Asset *asset) {
+  crypto_sha256_add(hash, PB_STR(asset->url), strlen(PB_STR(asset->url)) + 1);
+  crypto_sha256_add(hash, PB_STR(asset->sha256), strlen(PB_STR(asset->sha256)));
+}
+
+static void folder_of_hash(const char *dir, struct crypto_sha256 *hash, char out[PATH_MAX]) {
   uint8_t sum[32];
   char hex[65];
-  struct crypto_sha256 hash;
-  crypto_sha256_start(&hash);
-  crypto_sha256_add(&hash, PB_STR(asset->url), strlen(PB_STR(asset->url)) + 1);
-  crypto_sha256_add(&hash, PB_STR(asset->sha256), strlen(PB_STR(asset->sha256)));
-  crypto_sha256_end(&hash, sum);
+  crypto_sha256_end(hash, sum);
   crypto_hex(sum, sizeof sum, hex);
   snprintf(out, PATH_MAX, "%.3000s/assets/%.32s", dir, hex);
 }
 
-/* The last part of its URL: the file's name in that folder. */
-static void asset_file_name(const Model__Asset *asset, char out[256]) {
-  const char *url = PB_STR(asset->url), *path = strstr(url, "://");
-  size_t len = strcspn(url, "?#"), from = len;
-  while (from && url[from - 1] != '/')
-    from--;
-  bool is_host = path && (size_t)(path + 3 - url) == from;
-  snprintf(out, 256, "%.*s", (int)(len - from < 200 ? len - from : 200), url + from);
-  if (is_host || !*out || strcmp(out, ".") == 0 || strcmp(out, "..") == 0)
-    snprintf(out, 256, "file");
+static void asset_folder(const char *dir, const Model__Asset *asset, char out[PATH_MAX]) {
+  struct crypto_sha256 hash;
+  crypto_sha256_start(&hash);
+  hash_asset(&hash, asset);
+  folder_of_hash(dir, &hash, out);
+}
+
+/* For an asset that is alone at its target, this is its own folder. */
+bool asset_target_folder(const char *dir, const Model__ServiceSpec *spec, size_t n, char out[PATH_MAX]) {
+  struct crypto_sha256 hash;
+  size_t first = SIZE_MAX;
+  crypto_sha256_start(&hash);
+  for (size_t k = 0; k < spec->n_assets; k++) {
+    if (strcmp(PB_STR(spec->assets[k]->target), PB_STR(spec->assets[n]->target)) != 0)
+      continue;
+    if (first == SIZE_MAX)
+      first = k;
+    else
+      crypto_sha256_add(&hash, "", 1);
+    hash_asset(&hash, spec->assets[k]);
+  }
+  folder_of_hash(dir, &hash, out);
+  return first == n;
 }
 
 static void path_of(const struct assets *all, const Model__Asset *asset, char out[PATH_MAX]) {
   char folder[PATH_MAX], name[256];
   asset_folder(all->dir, asset, folder);
-  asset_file_name(asset, name);
+  spec_asset_file_name(asset, name);
   snprintf(out, PATH_MAX, "%.3800s/%.250s", folder, name);
 }
 
@@ -90,6 +105,33 @@ static void unfinished_path_of(const struct assets *all, const Model__Asset *ass
   char folder[PATH_MAX];
   asset_folder(all->dir, asset, folder);
   snprintf(out, PATH_MAX, "%.3800s" UNFINISHED, folder);
+}
+
+/* ---- folders of several assets ---- */
+
+/* Makes the asset's current file appear in the folder of its target. One that was not fetched yet is left out. */
+static int link_into_target(const struct assets *all, const Model__ServiceSpec *spec, size_t n, struct err *err) {
+  char from[PATH_MAX], folder[PATH_MAX], to[PATH_MAX], unfinished[PATH_MAX], name[256];
+  struct stat current, there;
+  path_of(all, spec->assets[n], from);
+  asset_target_folder(all->dir, spec, n, folder);
+  spec_asset_file_name(spec->assets[n], name);
+  snprintf(to, sizeof to, "%.3800s/%.250s", folder, name);
+  snprintf(unfinished, sizeof unfinished, "%.3800s" UNFINISHED, folder);
+  if (stat(from, &current) < 0)
+    return errno == ENOENT ? 0 : err_errno(err, errno, "%s", from);
+  if (stat(to, &there) == 0 && there.st_ino == current.st_ino)
+    return 0;
+  if ((mkdir(folder, 0755) < 0 && errno != EEXIST) || (unlink(unfinished) < 0 && errno != ENOENT) || link(from, unfinished) < 0 ||
+      rename(unfinished, to) < 0)
+    return err_errno(err, errno, "%s", to);
+  return 0;
+}
+
+static void renew_link(const struct assets *all, const Model__ServiceSpec *spec, size_t n) {
+  struct err err;
+  if (link_into_target(all, spec, n, &err) < 0)
+    log_warn("an asset was not renewed in its target", "error", err.msg);
 }
 
 /* ---- one fetch ---- */
@@ -118,14 +160,18 @@ static bool is_same(const Model__Asset *a, const Model__Asset *b) {
   return strcmp(PB_STR(a->url), PB_STR(b->url)) == 0 && strcmp(PB_STR(a->sha256), PB_STR(b->sha256)) == 0;
 }
 
-static void tell_users(struct agent *a, const Model__Asset *asset) {
+static void tell_users(const struct assets *all, const Model__Asset *asset) {
+  struct agent *a = all->a;
   for (size_t n = 0; n < a->core.count; n++) {
     const Model__ServiceSpec *spec = agent_instance_spec(a->core.instances[n]);
+    const Model__Asset *used = NULL;
     for (size_t k = 0; spec && k < spec->n_assets; k++)
       if (is_same(spec->assets[k], asset)) {
-        tell_instance(a, a->core.instances[n], spec->assets[k]);
-        break;
+        renew_link(all, spec, k);
+        used = used ? used : spec->assets[k];
       }
+    if (used)
+      tell_instance(a, a->core.instances[n], used);
   }
 }
 
@@ -143,7 +189,7 @@ static void end_fetch(struct fetch *f, bool changed, const char *cause) {
     log_warn("an asset was not fetched again", "error", why);
   } else if (!f->waiters && changed && !all->a->closing) {
     log_info("an asset has changed", "url", f->asset->url);
-    tell_users(all->a, f->asset);
+    tell_users(all, f->asset);
   }
   for (struct waiter *w; (w = f->waiters); free(w)) {
     f->waiters = w->next;
@@ -301,6 +347,12 @@ static void fetch_next(struct wanted *w) {
     f->waiters = waiter;
     return;
   }
+  struct err err;
+  for (size_t n = 0; n < w->spec->n_assets; n++)
+    if (link_into_target(w->all, w->spec, n, &err) < 0) {
+      finish(w, err.code, err.msg);
+      return;
+    }
   finish(w, ERR_NONE, "");
 }
 
@@ -331,6 +383,9 @@ static bool is_used(const struct assets *all, const char *folder) {
       asset_folder(all->dir, spec->assets[k], its);
       if (strcmp(strrchr(its, '/') + 1, folder) == 0)
         return true;
+      asset_target_folder(all->dir, spec, k, its);
+      if (strcmp(strrchr(its, '/') + 1, folder) == 0)
+        return true;
     }
   }
   return false;
@@ -358,8 +413,10 @@ static void on_refresh_timer(void *arg) {
   loop_timer_in(all->a->loop, &all->refresh_timer, LOOK_EVERY);
   for (size_t n = 0; n < core->count; n++) {
     const Model__ServiceSpec *spec = agent_instance_spec(core->instances[n]);
-    for (size_t k = 0; spec && k < spec->n_assets; k++)
+    for (size_t k = 0; spec && k < spec->n_assets; k++) {
+      renew_link(all, spec, k); /* an earlier agent may have ended between a download and this */
       refresh(all, spec->assets[k], now_s);
+    }
   }
   if (core->have_desired)
     sweep(all, now_s);

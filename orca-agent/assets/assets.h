@@ -1,7 +1,7 @@
 /* Files of [[service.assets]]: fetched before a container is created, and again at their interval, by the program orca-fetch.
  *
  * Each lies in a folder of its own, STATE_DIR/agent/assets/HASH, which containers mount: so a new file, which takes the old one's name, appears in
- * them. Threads: the loop's. */
+ * them. Assets with one target have a further folder, with hard links. Threads: the loop's. */
 #ifndef ORCA_AGENT_ASSETS_ASSETS_H
 #define ORCA_AGENT_ASSETS_ASSETS_H
 
@@ -14,8 +14,8 @@ struct assets;
 struct assets *assets_open(struct agent *a);
 void assets_close(struct assets *all);
 
-/* The folder on the node that is mounted at the asset's target. dir: files_dir(). */
-void asset_folder(const char *dir, const Model__Asset *asset, char out[PATH_MAX]);
+/* The folder on the node that is mounted at the target of the spec's asset n. dir: files_dir(). False: an earlier asset has that target too. */
+bool asset_target_folder(const char *dir, const Model__ServiceSpec *spec, size_t n, char out[PATH_MAX]);
 
 /* Fetches what is missing of the spec's assets, and calls `done`; at once when nothing is missing. */
 typedef void assets_done_fn(void *arg, enum err_code code, const char *why);

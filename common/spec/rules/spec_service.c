@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/rules/spec_assets.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "common/spec/spec_networks.h"
 #include "common/spec/spec_set.h"
@@ -154,6 +155,7 @@ static void health(Model__ServiceSpec *spec, const struct toml_value *value) {
 
 static void one_target(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
   size_t all = spec->n_mounts + spec->n_volumes;
+  spec_check_asset_targets(r, table, spec);
   for (size_t i = 0; i < all; i++) {
     const char *a = i < spec->n_mounts ? spec->mounts[i]->target : spec->volumes[i - spec->n_mounts]->target;
     for (size_t j = 0; a && j < i; j++) {

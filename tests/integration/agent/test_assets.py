@@ -63,6 +63,22 @@ def test_assets_are_checked_and_refreshed(c, server):
         docker("rmi", "orca-assets/busybox:1", check=False)
 
 
+@pytest.mark.long
+def test_assets_share_a_target(c, server):
+    server.files.update({"/v1/model.txt": b"first\n", "/plugin.txt": b"plugin\n"})
+    busybox_image("orca-assets/busybox:2")
+    try:
+        more = f'refresh = "1h"\non_change = "signal"\n[[service.assets]]\nurl = "{server.url}/plugin.txt"\ntarget = "/models"'
+        c.deploy("shop", (SERVICE % (server.url, more)).replace("cat /models/model.txt", "cat /models/*").replace("busybox:1", "busybox:2"))
+        wait_for(lambda: c.ctl("logs", "shop/reader").stdout.split() == ["first", "plugin"])
+        server.files["/v1/model.txt"] = b"second\n"
+        for folder in (c.run / "state/agent/assets").iterdir():
+            os.utime(folder, (1, 1))
+        wait_for(lambda: c.ctl("logs", "shop/reader").stdout.split()[2:] == ["signalled", "second", "plugin"], 60, 1)
+    finally:
+        docker("rmi", "orca-assets/busybox:2", check=False)
+
+
 def reader(url):
     return f'[[service]]\nname = "web"\nimage = "{APP}"\nreplicas = 2\n[service.deploy]\nmin_ready = "0s"\n[[service.assets]]\nurl = "{url}"\ntarget = "/models"\n'
 

@@ -136,6 +136,10 @@ static const struct sample services[] = {
      "f:8:12: service[0].backup.schedule: must be cron: six fields (second minute hour day month weekday) or five (without seconds), like \"0 30 2 * "
      "* "
      "*\", or @daily and such"},
+    {OK "assets = [{url = \"https://a.test/1/x\", target = \"/m\"}, {url = \"https://a.test/2/x?y\", target = \"/m\"}]",
+     "f:4:10: service[0].assets: two of them would be the file /m/x: give one another target"},
+    {OK "assets = [{url = \"https://a.test/x\", target = \"/m\"}]\nvolumes = [\"v:/m\"]",
+     "f:4:10: service[0].assets: a mount or volume has the target /m too: give the asset a folder of its own"},
     {OK "[[service.assets]]", "f:4:1: service[0].assets[0]: `url` is missing\nf:4:1: service[0].assets[0]: `target` is missing"},
     {OK "port = 80\n[[service.containers]]\nname = \"x\"\nimage = \"i:2\"\nport = 80\nvolumes = [\"v:/v\"]\n[[service.containers]]\nname = "
         "\"x\"\nimage = \"i:3\"",
