@@ -193,6 +193,19 @@ int files_source(const struct files *f, const char *container, size_t index, con
   return host_path_resolve(source, cluster, out, err) < 0 ? err_context(err, "mount %s", PB_STR(mount->target)) : 0;
 }
 
+/* Containers write it as another user; only the agent can reach it on the node. The link tells files_sweep() that the container needs it. */
+int files_compiled(struct files *f, const char *container, const char *project, const char *service, char out[PATH_MAX], struct err *err) {
+  char path[PATH_MAX];
+  if (path_join(path, err, "%s/compiled", f->dir) < 0 || make_dir(path, 0700, err) < 0 ||
+      path_join(path, err, "%s/mounts/%s", f->dir, container) < 0 || make_dir(path, 0711, err) < 0 ||
+      path_join(out, err, "%s/compiled/%s.%s", f->dir, project, service) < 0 || make_dir(out, 0777, err) < 0 ||
+      path_join(path, err, "%s/mounts/%s/compiled", f->dir, container) < 0)
+    return -1;
+  if (chmod(out, 0777) < 0 || (symlink(out, path) < 0 && errno != EEXIST))
+    return err_errno(err, errno, "%s", out);
+  return 0;
+}
+
 void files_drop(struct files *f, const char *container) {
   char path[PATH_MAX];
   if (*container && !strchr(container, '/') && container[0] != '.' && path_join(path, NULL, "%s/mounts/%s", f->dir, container) == 0)
@@ -204,9 +217,14 @@ static void sweep_mounts(struct files *f, bool (*known)(void *arg, const char *c
   DIR *dir = path_join(path, NULL, "%s/mounts", f->dir) < 0 ? NULL : opendir(path);
   if (!dir)
     return;
-  for (struct dirent *e; (e = readdir(dir));)
-    if (e->d_name[0] != '.' && !known(arg, e->d_name))
+  for (struct dirent *e; (e = readdir(dir));) {
+    if (e->d_name[0] == '.')
+      continue;
+    if (path_join(path, NULL, "%s/compiled", e->d_name) == 0)
+      utimensat(dirfd(dir), path, NULL, 0); /* marks the folder that the link leads to as used */
+    if (!known(arg, e->d_name))
       files_drop(f, e->d_name);
+  }
   closedir(dir);
 }
 
@@ -222,7 +240,21 @@ static void sweep_content(struct files *f, int64_t now_s) {
   closedir(dir);
 }
 
+static void sweep_compiled(struct files *f, int64_t now_s) {
+  char path[PATH_MAX];
+  DIR *dir = path_join(path, NULL, "%s/compiled", f->dir) < 0 ? NULL : opendir(path);
+  struct stat st;
+  if (!dir)
+    return;
+  for (struct dirent *e; (e = readdir(dir));)
+    if (e->d_name[0] != '.' && fstatat(dirfd(dir), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_mtim.tv_sec < now_s - FILES_COMPILED_UNUSED_S &&
+        path_join(path, NULL, "%s/compiled/%s", f->dir, e->d_name) == 0)
+      file_remove_tree(path);
+  closedir(dir);
+}
+
 void files_sweep(struct files *f, bool (*known)(void *arg, const char *container), void *arg, int64_t now_s) {
   sweep_mounts(f, known, arg);
   sweep_content(f, now_s);
+  sweep_compiled(f, now_s);
 }

@@ -3,6 +3,7 @@
  *   STATE_DIR/agent/lock                   held while the agent runs; contains its process id
  *   STATE_DIR/agent/content/SHA256         fetched content, named by its hash
  *   STATE_DIR/agent/mounts/CONTAINER/N/…   the tree of an instance's Nth mount, with modes; bind-mounted read-only
+ *   STATE_DIR/agent/compiled/PROJECT.NAME  the compiled WebAssembly of one service, which its containers write
  *
  * Threads: one owner. Blocking file I/O of small files. */
 #ifndef ORCA_AGENT_FILES_H
@@ -18,6 +19,7 @@
 
 #define FILES_MAX ((size_t)1 << 20) /* bytes of one */
 #define FILES_UNUSED_S 3600         /* how long unused content is kept */
+#define FILES_COMPILED_UNUSED_S (7 * 24 * 3600)
 
 struct files;
 struct files *files_open(const char *state_dir, struct err *err); /* makes the folders */
@@ -32,8 +34,10 @@ int files_lay(struct files *f, const char *container, size_t index, const Model_
 /* Sets `out` to the path for Docker to bind: the created files, or an allowed host path after host_path_resolve(). */
 int files_source(const struct files *f, const char *container, size_t index, const Model__Mount *mount, const Model__ClusterSpec *cluster,
                  char out[PATH_MAX], struct err *err);
+/* Makes the service's folder for compiled code, which stays while the container does, and sets `out` to it. */
+int files_compiled(struct files *f, const char *container, const char *project, const char *service, char out[PATH_MAX], struct err *err);
 void files_drop(struct files *f, const char *container); /* deletes the files of a removed container */
-/* Deletes the files of unknown containers (removed while no agent ran), and content that was not used for FILES_UNUSED_S. */
+/* Deletes the files of unknown containers (removed while no agent ran), and content and compiled code that were not used for their time. */
 void files_sweep(struct files *f, bool (*known)(void *arg, const char *container), void *arg, int64_t now_s);
 
 #endif

@@ -17,6 +17,7 @@
 #include "orca-agent/containers/operation.h"
 #include "orca-agent/containers/start_check.h"
 #include "orca-agent/containers/stop_delay.h"
+#include "orca-agent/wasm/wasm_image.h"
 
 #define START_TIMEOUT (120 * NS_PER_SEC) /* enough for a busy machine; Docker itself has no timeout */
 #define PORT_TIMEOUT (500 * NS_PER_MS)   /* more for each published port: Docker starts a process for it */
@@ -173,10 +174,12 @@ static void do_create(struct agent *a, const struct agent_action *act) {
     return;
   }
   char **sources = xcalloc(spec->n_mounts + 1, sizeof *sources);
-  if (host_sources(a, i, spec, sources, &err) == 0)
+  char compiled_dir[PATH_MAX];
+  bool wasm = wasm_image_is(image->run);
+  if (host_sources(a, i, spec, sources, &err) == 0 && (!wasm || files_compiled(a->files, name, i->project, i->service, compiled_dir, &err) == 0))
     body = agent_container_json(&a->core, i,
                                 &(struct agent_container_source){image->run, node_listen_address(&a->daemon->config), sources, secrets, secrets_dir,
-                                                                 image->health, files_dir(a->files), local_dns},
+                                                                 image->health, files_dir(a->files), local_dns, wasm ? compiled_dir : NULL},
                                 &err);
   agent_secrets_drop(a, act->instance);
   free_strings(sources, spec->n_mounts);

@@ -10,6 +10,7 @@
 #include "common/json.h"
 #include "common/overlay/local_network.h"
 #include "orca-agent/assets/assets.h"
+#include "common/spec/rules/spec_wasm.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_networks.h"
 #include "orca-agent/network/device_names.h"
@@ -157,11 +158,14 @@ static json_t *mounts(const struct agent_core *core, const struct agent_instance
   }
   for (size_t n = 0; n < spec->n_assets; n++) {
     char folder[PATH_MAX];
-    asset_folder(from->files_dir ? from->files_dir : "", spec->assets[n], folder);
+    if (!asset_target_folder(from->files_dir ? from->files_dir : "", spec, n, folder))
+      continue;
     add(array, json_pack("{s:s, s:s, s:s, s:b}", "Type", "bind", "Source", folder, "Target", PB_STR(spec->assets[n]->target), "ReadOnly", 1), ok);
   }
   if (spec->n_secret_files)
     add(array, json_pack("{s:s, s:s, s:s, s:b}", "Type", "bind", "Source", from->secrets_dir, "Target", "/run/secrets", "ReadOnly", 1), ok);
+  if (from->compiled_dir)
+    add(array, json_pack("{s:s, s:s, s:s, s:b}", "Type", "bind", "Source", from->compiled_dir, "Target", SPEC_WASM_CACHE, "ReadOnly", 0), ok);
   return array;
 }
 

@@ -201,6 +201,16 @@ static void test_files_are_swept(void **state) {
   assert_true(files_have(f, used));
   assert_false(files_have(f, unused));
   assert_int_equal(stat(path[0], &st), 0);
+  /* Compiled code stays while a container has it, however old it is, and for some days after that. */
+  struct timespec ancient[2] = {{.tv_sec = 1}, {.tv_sec = 1}};
+  assert_int_equal(files_compiled(f, "c1", "shop", "a", path[0], &err), 0);
+  assert_int_equal(files_compiled(f, "c2", "shop", "b", path[1], &err), 0);
+  files_sweep(f, knows_c1, NULL, now + FILES_UNUSED_S * 2);
+  for (int n = 0; n < 2; n++)
+    assert_int_equal(utimensat(AT_FDCWD, path[n], ancient, 0), 0);
+  files_sweep(f, knows_c1, NULL, now);
+  assert_int_equal(stat(path[0], &st), 0);
+  assert_int_equal(stat(path[1], &st), -1);
   files_close(f);
 }
 
