@@ -16,12 +16,13 @@
 #include "orca-agent/forward/positions.h"
 #include "orca-agent/forward/spool.h"
 #include "orca-agent/forward/syslog_link.h"
+#include "orca-agent/forward/whole_lines.h"
 #include "orca-agent/logs/log_stream.h"
 
 #define TARGETS_MAX 4u
 #define SOURCES_MAX 1000u
 #define BATCH ((size_t)512 << 10)     /* a body is sent at this size, */
-#define BATCH_MAX ((size_t)1 << 20)   /* and never larger */
+#define BATCH_MAX ((size_t)3 << 20)   /* and never larger, also with the longest lines in JSON's escapes */
 #define BATCH_TIME NS_PER_SEC         /* or after this time */
 #define OUTAGE_TIME (10 * NS_PER_SEC) /* fewer files on disk */
 #define ANSWER_TIMEOUT (30 * NS_PER_SEC)
@@ -30,16 +31,18 @@
 #define BUFFER (UINT64_C(256) << 20)
 #define REQUESTS "requests" /* the name of their position */
 #define REQUESTS_EVERY NS_PER_SEC
+#define LINE_END_WAIT (5 * NS_PER_SEC) /* then the beginning of a long line is forwarded as it is */
 #define FINISH_TIME (2 * NS_PER_SEC)
 
 struct source { /* one log for one target */
   struct target *target;
   char instance[INSTANCE_ID_MAX];
   struct log_stream *stream; /* NULL: it has ended */
-  struct log_mark seen;      /* the last line in `filling`, or before it */
-  struct log_mark sent;      /* the last line in `body` */
-  bool waits;                /* for room */
-  bool failed;               /* its reader has, and begins again */
+  struct whole_lines lines;  /* `passed`: the last line in `filling`, or before it */
+  struct loop_timer line_end;
+  struct log_mark sent; /* the last line in `body` */
+  bool waits;           /* for room */
+  bool failed;          /* its reader has, and begins again */
   struct source *next;
 };
 
@@ -206,7 +209,7 @@ static bool close_filling(struct target *t) {
   t->body = t->filling;
   t->filling = empty;
   for (struct source *s = t->sources; s; s = s->next)
-    s->sent = s->seen;
+    s->sent = s->lines.passed;
   t->requests_sent = t->requests_seen;
   return true;
 }
@@ -258,34 +261,59 @@ static void add_chunk(struct target *t, const struct log_origin *origin, const N
   log_format_chunk(t->type, origin, chunk, &t->filling);
 }
 
+static void add_lines(void *arg, const Node__LogChunk *chunk) {
+  const struct source *s = arg;
+  const struct agent_core *core = &s->target->forwarder->a->core;
+  const struct agent_instance *i = agent_core_find(core, s->instance);
+  char project[64], service[64];
+  snprintf(project, sizeof project, "%.*s", (int)strcspn(s->instance, "/"), s->instance);
+  const char *name = s->instance + strlen(project) + 1;
+  snprintf(service, sizeof service, "%.*s", (int)strcspn(name, "."), name);
+  add_chunk(s->target, &(struct log_origin){i ? i->project : project, i ? i->service : service, s->instance, core->node}, chunk);
+}
+
+static void send_when_due(struct target *t) {
+  if (!t->sending && t->filling.len >= BATCH)
+    set_timer(t, &t->flush, 0); /* not from within the reader */
+  else if (!t->sending && !loop_timer_is_set(&t->flush))
+    set_timer(t, &t->flush, BATCH_TIME);
+}
+
+static void on_line_end_timer(void *arg) {
+  struct source *s = arg;
+  struct target *t = s->target;
+  if (t->forwarder->ending || t->filling.len >= BATCH || (s->stream && s->waits)) { /* the rest may be there, and wait for room */
+    set_timer(t, &s->line_end, LINE_END_WAIT);
+    return;
+  }
+  whole_lines_flush(&s->lines, add_lines, s);
+  send_when_due(t);
+}
+
 static int on_push(void *arg, const Node__LogChunk *chunk) {
   struct source *s = arg;
   struct target *t = s->target;
-  const struct forwarder *f = t->forwarder;
-  const struct agent_instance *i = agent_core_find(&f->a->core, s->instance);
-  char project[64], service[64];
   if (!chunk->n_lines)
     return 0;
-  if (f->ending || t->filling.len >= BATCH) {
+  if (t->forwarder->ending || t->filling.len >= BATCH) {
     s->waits = true;
     return 1;
   }
   if (chunk->lost)
     log_warn("lines of a log were rotated away before they were forwarded: raise [logs] max_size", "instance", s->instance, "target", t->url);
-  snprintf(project, sizeof project, "%.*s", (int)strcspn(s->instance, "/"), s->instance);
-  const char *name = s->instance + strlen(project) + 1;
-  snprintf(service, sizeof service, "%.*s", (int)strcspn(name, "."), name);
-  add_chunk(t, &(struct log_origin){i ? i->project : project, i ? i->service : service, s->instance, f->a->core.node}, chunk);
+  const struct whole_lines before = s->lines;
+  whole_lines_add(&s->lines, chunk, add_lines, s);
   if (buf_failed(&t->filling)) {
     log_error("no memory to forward logs", "target", t->url);
+    s->lines.read = before.read;
+    s->lines.passed = before.passed;
     return 1;
   }
-  for (size_t n = 0; n < chunk->n_lines; n++)
-    log_mark_seen(&s->seen, PB_GET(chunk->lines[n], err, false), chunk->lines[n]->ns);
-  if (!t->sending && t->filling.len >= BATCH)
-    set_timer(t, &t->flush, 0); /* not from within the reader */
-  else if (!t->sending && !loop_timer_is_set(&t->flush))
-    set_timer(t, &t->flush, BATCH_TIME);
+  if (!whole_lines_waiting(&s->lines))
+    loop_timer_cancel(t->forwarder->a->loop, &s->line_end);
+  else if (PB_GET(chunk->lines[chunk->n_lines - 1], partial, false) || !loop_timer_is_set(&s->line_end))
+    set_timer(t, &s->line_end, LINE_END_WAIT);
+  send_when_due(t);
   return 0;
 }
 
@@ -347,10 +375,10 @@ static int start_reader(struct source *s, struct err *err) {
   static const struct log_sink_ops ops = {on_push, on_end};
   Node__ReadLogs what = NODE__READ_LOGS__INIT;
   PB_SET(&what, follow, true);
-  if (s->seen.ns) {
-    PB_SET(&what, after_ns, s->seen.ns);
-    PB_SET(&what, after_count, s->seen.count);
-    PB_SET(&what, after_err, s->seen.err);
+  if (s->lines.read.ns) {
+    PB_SET(&what, after_ns, s->lines.read.ns);
+    PB_SET(&what, after_count, s->lines.read.count);
+    PB_SET(&what, after_err, s->lines.read.err);
   }
   s->failed = s->waits = false;
   s->stream = log_streams_open_local(s->target->forwarder->a->logs, s->instance, &what, &ops, s, err);
@@ -364,9 +392,10 @@ static void open_source(struct target *t, const struct agent_instance *i) {
   if (!s)
     return;
   s->target = t;
+  s->line_end = (struct loop_timer){.cb = on_line_end_timer, .arg = s};
   snprintf(s->instance, sizeof s->instance, "%s", i->id);
   if (mark)
-    s->seen = s->sent = *mark;
+    s->lines.read = s->lines.passed = s->sent = *mark;
   if (start_reader(s, &err) < 0) {
     log_warn("a log is not forwarded", "instance", s->instance, "error", err.msg);
     free(s);
@@ -398,7 +427,8 @@ static void drop_sources(struct target *t, bool all) {
   for (struct source **at = &t->sources; *at;) {
     struct source *s = *at;
     const struct log_mark *safe = positions_get(&t->positions, s->instance);
-    bool over = !s->stream && !agent_core_find(&t->forwarder->a->core, s->instance) && (!s->seen.ns || (safe && safe->ns == s->seen.ns));
+    bool over = !s->stream && !whole_lines_waiting(&s->lines) && !agent_core_find(&t->forwarder->a->core, s->instance) &&
+                (!s->lines.read.ns || (safe && safe->ns == s->lines.read.ns));
     if (!all && !over) {
       at = &s->next;
       continue;
@@ -406,6 +436,8 @@ static void drop_sources(struct target *t, bool all) {
     *at = s->next;
     t->source_count--;
     log_stream_close(s->stream);
+    loop_timer_cancel(t->forwarder->a->loop, &s->line_end);
+    whole_lines_fini(&s->lines);
     if (!all)
       positions_forget(&t->positions, s->instance);
     free(s);

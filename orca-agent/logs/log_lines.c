@@ -4,6 +4,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/logs/line_joiner.h"
 #include "orca-agent/logs/log_record.h"
 
 #define FRAME 8u
@@ -189,9 +190,9 @@ int log_lines_next(struct log_lines *l, struct log_line *ret) {
   ret->err = head[0] == 2;
   ret->text = blank + 1;
   ret->len = len - (size_t)(ret->text - text);
-  ret->partial = !ret->len || ret->text[ret->len - 1] != '\n';
-  if (!ret->partial)
-    ret->len--;
+  bool has_end = ret->len && ret->text[ret->len - 1] == '\n';
+  ret->partial = !has_end && ret->len >= LOG_PIECE; /* Docker 20.10 gives a line's last piece no line end */
+  ret->len -= has_end;
   l->at += FRAME + len;
   return 1;
 }

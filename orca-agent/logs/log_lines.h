@@ -1,6 +1,6 @@
 /* Docker's answer to GET /containers/ID/logs?timestamps=1, cut into lines: chunked coding, frames of 8 bytes before each message, a timestamp with
  * nanoseconds, a space, the text. The time is UTC, or with the driver `local` up to 20.10.27, 23.0.9 and 24.0.7 the server's own time with its
- * offset. Docker cuts lines at 16 KiB: a message without a line end goes on in the next one of its stream.
+ * offset. Docker cuts lines at 16 KiB: a message of that size without a line end goes on in the next one of its stream.
  *
  * The input is untrusted: everything else is malformed, and sizes in it never lead to allocations. Data is decoded in place in one buffer, and lines
  * point into it. Threads: none; one owner. */

@@ -19,6 +19,7 @@
 #include "common/crypto/crypto.h"
 #include "common/http/http.h"
 #include "common/json.h"
+#include "common/logs/line_joiner.h"
 #include "common/logs/mark.h"
 #include "orcactl/core/api.h"
 #include "orcactl/streams/logs.h"
@@ -32,7 +33,9 @@ struct seen { /* one instance */
   char label[80]; /* "web.3" */
   const char *color;
   struct log_mark mark;
-  bool in_pieces[2], hidden[2]; /* the line continues; --grep leaves it out */
+  bool in_pieces[2];            /* of each stream: the line that was printed last continues */
+  struct line_joiner joined[2]; /* the beginning of a long line, which --grep judges when it is whole, */
+  json_t *pieces[2];            /* and its events; NULL: none */
 };
 
 struct reader {
@@ -126,23 +129,11 @@ static void print_for_people(struct reader *r, const json_t *line, const char *t
   free(copy);
 }
 
-static void on_line(struct reader *r, const json_t *line, const char *data) {
+/* data: the event's text; NULL: it is no longer at hand. */
+static void print_line(struct reader *r, struct seen *s, bool err, const json_t *line, const char *data) {
   const char *time = json_text(line, "time");
-  int64_t ns = time_ns(time);
-  bool err = strcmp(json_text(line, "stream"), "stderr") == 0;
-  struct seen *s = position_of(r, line);
-  if (!s || !ns || !json_is_string(json_object_get(line, "text")))
-    return;
-  /* Docker cuts lines at 16 KiB: the first piece decides. */
-  if (!s->in_pieces[err])
-    s->hidden[err] = r->only && regexec(r->only, json_text_or_null(line, "text"), 0, NULL, 0) != 0;
-  if (s->hidden[err]) {
-    s->in_pieces[err] = json_flag(line, "partial");
-    log_mark_seen(&s->mark, err, ns);
-    return;
-  }
   if (r->ctl->output == CTL_JSON) {
-    if (r->ctl->tty)
+    if (r->ctl->tty || !data)
       ctl_print_json_line(r->ctl, line);
     else
       puts(data);
@@ -152,7 +143,40 @@ static void on_line(struct reader *r, const json_t *line, const char *data) {
     print_raw(line, time, s, err, r->timestamps);
   }
   s->in_pieces[err] = json_flag(line, "partial");
+}
+
+/* Prints the held pieces, as one line, if it matches. */
+static void judge_pieces(struct reader *r, struct seen *s, bool err) {
+  if (!s->pieces[err])
+    return;
+  if (regexec(r->only, buf_str(&s->joined[err].text), 0, NULL, 0) == 0) {
+    json_object_del(json_array_get(s->pieces[err], json_array_size(s->pieces[err]) - 1), "partial");
+    json_each(piece, s->pieces[err]) print_line(r, s, err, piece, NULL);
+  }
+  line_joiner_clear(&s->joined[err]);
+  json_decref(s->pieces[err]);
+  s->pieces[err] = NULL;
+}
+
+static void on_line(struct reader *r, json_t *line, const char *data) {
+  int64_t ns = time_ns(json_text(line, "time"));
+  bool err = strcmp(json_text(line, "stream"), "stderr") == 0, partial = json_flag(line, "partial");
+  struct seen *s = position_of(r, line);
+  const char *text = json_text_or_null(line, "text");
+  if (!s || !ns || !text)
+    return;
   log_mark_seen(&s->mark, err, ns);
+  if (r->only && line_joiner_must_end(&s->joined[err], ns, strlen(text)))
+    judge_pieces(r, s, err);
+  if (r->only && (partial || s->pieces[err])) {
+    s->pieces[err] = s->pieces[err] ? s->pieces[err] : json_array();
+    json_array_append(s->pieces[err], line);
+    line_joiner_add(&s->joined[err], ns, text, strnlen(text, LOG_LINE_MAX));
+    if (!partial)
+      judge_pieces(r, s, err);
+  } else if (!r->only || regexec(r->only, text, 0, NULL, 0) == 0) {
+    print_line(r, s, err, line, data);
+  }
 }
 
 static void on_note(const json_t *note) {
@@ -217,6 +241,10 @@ static int read_all(struct reader *r, const char *path, bool follow, bool endles
       r->said_lost = true;
     }
     nanosleep(&(struct timespec){.tv_nsec = 300000000}, NULL);
+  }
+  for (size_t i = 0; i < r->count; i++) {
+    judge_pieces(r, &r->list[i], false);
+    judge_pieces(r, &r->list[i], true);
   }
   buf_free(&url);
   buf_free(&resume);

@@ -144,3 +144,26 @@ def test_grep_over_several_services(busybox):
         wait_for(lambda: c.ctl("logs", "-p", "shop", "--grep", "(web|db) two$").stdout.splitlines() in (["web two", "db two"], ["db two", "web two"]))
         refused = c.ctl("logs", "shop/web", "--grep", "(", check=False)
         assert refused.returncode == 2 and "--grep (" in refused.stderr
+
+
+@pytest.mark.long
+def test_long_lines_stay_whole(busybox):
+    """Docker cuts them at 16 KiB: one word lies across such a cut, and one line ends exactly at one."""
+    lines = [json.dumps({"text": "x" * 39_018, "end": "NEEDLE"}), "short", "y" * 16_381 + "ACROSS", "z" * 32_768, "\x01" * 131_072]
+    unfinished = "u" * 16_384
+    with Cluster() as c:
+        receivers = [Receiver(c.address, 3100, "loki"), Receiver(c.address, 4318, "otlp"), Receiver(c.address, 1514, "syslog")]
+        (c.infra / "lines").write_text("\n".join([*lines, "w" * 131_080, unfinished]))
+        (c.infra / "cluster.toml").write_text(f"""[cluster]
+name = "test"
+[logs]
+forward = [{{ type = "loki", url = "http://{c.address}:3100" }}, {{ type = "otlp", url = "http://{c.address}:4318" }}, {{ type = "syslog", url = "tcp://{c.address}:1514" }}]
+""")
+        c.deploy("shop", re.sub("command = .*", 'command = ["/bin/busybox", "sh", "-c", "cat /lines; sleep 1000"]\nmounts = ["./lines:/lines"]', SERVICE))
+        for r in receivers:
+            wait_for(lambda: unfinished in r.lines, 60, message=f"the last line at {r.kind}")
+            assert [len(line) for line in r.lines] == [*map(len, lines), 131_072, 8, 16_384] and r.lines[:5] == lines
+            r.stop()
+        assert c.ctl("logs", "writer").stdout.split("\n")[:6] == [*lines, "w" * 131_080]
+        for word, line in ("NEEDLE", lines[0]), ("ACROSS", lines[2]), ("^short$", "short"), ("^u", unfinished):
+            assert c.ctl("logs", "writer", "--grep", word).stdout == line + "\n", word

@@ -64,7 +64,7 @@ static void test_lines(void **state) {
     wire.len = 0;
     say(1, "2026-11-21T12:00:00.123456789Z hello\n");
     say(2, "2026-11-21T12:00:00.123456790Z \n");
-    say(1, "2026-11-21T12:00:01.000000000Z a piece");
+    say(1, "2026-11-21T12:00:01.000000000Z the last piece of Docker 20.10");
     say(1, "2026-11-21T12:00:01.000000000Z and the rest\n");
     over();
     struct log_lines l;
@@ -84,7 +84,7 @@ static void test_lines(void **state) {
     assert_string_equal(text[0], "hello");
     assert_true(line[0].ns == INT64_C(1795262400123456789) && !line[0].err && !line[0].partial);
     assert_true(line[1].err && line[1].len == 0 && line[1].ns == line[0].ns + 1);
-    assert_true(line[2].partial && !line[3].partial && line[2].ns == line[3].ns);
+    assert_true(!line[2].partial && !line[3].partial && line[2].ns == line[3].ns);
     assert_string_equal(text[3], "and the rest");
   }
 }
