@@ -62,7 +62,7 @@ static int add_filters(struct ctl *ctl, const struct entries *of, struct buf *pa
   for (const char *const *name = of->filters; *name; name++)
     if (api_add_query(path, *name, ctl_value(ctl, *name)) < 0)
       return ctl_usage(ctl, "--%s is too long", *name);
-  return CTL_OK;
+  return api_add_query(path, "service", of->service) < 0 ? ctl_usage(ctl, "the service's name is too long") : CTL_OK;
 }
 
 static int print_entries(struct print_entries *s, struct buf *path) {

@@ -12,6 +12,7 @@ struct entries {
   const char *event;                                         /* name of an entry's event in the stream */
   const char *const *filters;                                /* options that are parameters of the API with the same names; ends with NULL */
   void (*print)(const struct ctl *ctl, const json_t *entry); /* to stdout, for people */
+  const char *service;                                       /* a filter that no option gives; may be NULL */
 };
 
 /* Runs the verb with --since, --tail, --follow and the filters. Returns the exit code. */

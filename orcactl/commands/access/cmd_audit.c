@@ -23,5 +23,5 @@ static void print_entry(const struct ctl *ctl, const json_t *e) {
 
 int cmd_audit(struct ctl *ctl) {
   static const char *const filters[] = {"project", "actor", NULL};
-  return event_list_show(ctl, &(struct entries){"/api/v1/audit", "entries", "audit", filters, print_entry});
+  return event_list_show(ctl, &(struct entries){"/api/v1/audit", "entries", "audit", filters, print_entry, NULL});
 }

@@ -35,7 +35,5 @@ int cmd_events(struct ctl *ctl) {
   static const char *const filters[] = {"project", "service", "kind", NULL};
   if (ctl->argc && ctl_value(ctl, "service"))
     return ctl_usage(ctl, "--service or NAME, not both");
-  if (ctl->argc)
-    ctl_set_option(ctl, "service", ctl->argv[0]);
-  return event_list_show(ctl, &(struct entries){"/api/v1/events", "events", "event", filters, print_event});
+  return event_list_show(ctl, &(struct entries){"/api/v1/events", "events", "event", filters, print_event, ctl->argc ? ctl->argv[0] : NULL});
 }
