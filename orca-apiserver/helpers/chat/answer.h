@@ -9,13 +9,15 @@
 
 #define ANSWER_CALLS_MAX 16
 
-struct answer_call { /* a tool that the model wants */
-  char id[128], name[64];
+struct answer_call {         /* a tool that the model wants */
+  json_t *fields, *function; /* all that the server has sent of it and of its `function`, but for the index and the arguments */
   struct buf arguments;
 };
 struct answer {
   struct sse sse;
   struct buf raw, text; /* raw: what is no event stream */
+  struct buf reasoning; /* `reasoning_content`, which its servers want back with the calls */
+  size_t field_bytes;   /* of the calls' fields */
   struct answer_call calls[ANSWER_CALLS_MAX];
   size_t call_count;
   long long tokens; /* as the server counts them; 0: it does not say */

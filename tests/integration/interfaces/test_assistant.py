@@ -121,6 +121,15 @@ def test_ask_looks_things_up_and_tells_no_secret(cluster, model):
     assert not any(KEY in cluster.log(daemon) for daemon in ("apiserver", "proxy"))
 
 
+def test_calls_go_back_with_their_unknown_fields(cluster, model):
+    """Gemini refuses a request whose earlier calls lack their signature."""
+    signed = {"id": "a" * 300, "type": "function", "function": {"name": "status", "arguments": "{}"}, "extra_content": {"google": {"thought_signature": "c2ln" * 500}}}
+    model.answer([{"choices": [{"delta": {"tool_calls": [signed]}}]}], text("Yes."))
+    assert cluster.ctl("ask", "is all well?").stdout == "Yes.\n"
+    *_, asked, result = json.loads(model.seen[1])["messages"]
+    assert asked["tool_calls"] == [signed] and result["tool_call_id"] == signed["id"]
+
+
 def test_a_model_that_fails(cluster, model):
     for turn, message in ((500, "HTTP status 500: the model is out of order"), ("hang", "timeout"), ([], "answered nothing")):
         model.answer(turn)
@@ -147,6 +156,7 @@ def test_without_a_model_the_cluster_answers(cluster):
     cluster.deploy("shop", SERVICE)
     done = cluster.ctl("ask", "why is api slow?")
     assert "shop/api: running, 1 of 1 ready" in done.stdout and "rollout" in done.stdout and "set [ai]" in done.stderr
+    assert "shop/other" not in done.stdout and "cluster.changed" not in done.stdout, "only the events of that service"
     assert "node n1" in cluster.ctl("ask", "is all well?").stdout
     assert "starting" in cluster.ctl("logs", "shop/api", "--summarize").stdout
     assert 'name = "gitea"' in cluster.ctl("generate", "a Gitea with Postgres").stdout
