@@ -14,6 +14,31 @@
 #include "orcactl/import/template.h"
 #include "orcactl/import/write_project.h"
 
+static bool is_database_password(const char *variable) {
+  static const char *const names[] = {"POSTGRES_PASSWORD", "MYSQL_PASSWORD", "MARIADB_PASSWORD", "CLICKHOUSE_PASSWORD"};
+  for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    if (strcmp(variable, names[i]) == 0)
+      return true;
+  return false;
+}
+
+static bool has_in_env(const Model__ServiceSpec *s, const char *text) {
+  for (size_t i = 0; i < s->n_env; i++)
+    if (strstr(PB_STR(s->env[i]->value), text))
+      return true;
+  return false;
+}
+
+/* The first service of a template is the application, and the others are its databases. */
+static void check_login(const char *path, const Model__ServiceSpec *application, const Model__ServiceSpec *database) {
+  const char *password = "";
+  for (size_t i = 0; i < database->n_env; i++)
+    if (is_database_password(database->env[i]->key))
+      password = PB_STR(database->env[i]->value);
+  if (strncmp(password, "${secrets.", 10) != 0 || !has_in_env(application, password) || !has_in_env(application, database->name))
+    fail_msg("%s: %s does not log in to %s with a secret password", path, application->name, database->name);
+}
+
 static void check(const char *path) {
   struct spec_set set = {0};
   struct spec_faults faults = {0};
@@ -31,6 +56,10 @@ static void check(const char *path) {
   for (size_t i = 0; i < set.service_count; i++) {
     const Model__ServiceSpec *s = set.services[i];
     secrets |= spec_names_secrets(s);
+    if (i)
+      check_login(path, set.services[0], s);
+    if (!strrchr(s->image, ':') || !strpbrk(strrchr(s->image, ':'), "0123456789"))
+      fail_msg("%s: the image of %s names no version", path, s->name);
     if (!s->readiness)
       fail_msg("%s: %s has no probe", path, s->name);
     if (s->n_volumes > 1 && !s->backup)
