@@ -457,18 +457,24 @@ static ssize_t failed(SSL *ssl, int rc) {
   }
 }
 
+/* SSL_get_error() needs an empty queue. To look costs a tenth of what it does to clear it. */
+static void clear_errors(void) {
+  if (ERR_peek_error())
+    ERR_clear_error();
+}
+
 ssize_t tls_read(struct tls_stream *t, void *data, size_t len) {
   BIO *bio = SSL_get_rbio(ssl_of(t));
   size_t n;
   set_fd(bio, fd_of(bio), false); /* more may have come since an earlier call emptied it */
-  ERR_clear_error();
+  clear_errors();
   int rc = SSL_read_ex(ssl_of(t), data, len, &n);
   return rc == 1 ? (ssize_t)n : failed(ssl_of(t), rc);
 }
 
 ssize_t tls_write(struct tls_stream *t, const void *data, size_t len) {
   size_t n;
-  ERR_clear_error();
+  clear_errors();
   int rc = SSL_write_ex(ssl_of(t), data, len, &n);
   if (rc == 1)
     return (ssize_t)n;
