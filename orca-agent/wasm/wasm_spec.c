@@ -35,7 +35,8 @@ static struct words arguments(const Model__ServiceSpec *spec) {
   add(&w, "serve");
   add_number(&w, "--port", SPEC_WASM_PORT);
   add_number(&w, "--trigger-port", SPEC_WASM_TRIGGER_PORT);
-  add_number(&w, "--memory", PB_GET(rules, memory, SPEC_WASM_MEMORY));
+  if (rules->has_memory)
+    add_number(&w, "--memory", rules->memory);
   add_number(&w, "--timeout-ms", PB_GET(rules, timeout_ms, SPEC_WASM_TIMEOUT_MS));
   if (rules->has_fuel)
     add_number(&w, "--fuel", rules->fuel);

@@ -23,7 +23,8 @@
 #define SPEC_WASM_MODULE_MAX ((size_t)80 << 20) /* bytes; they don't count towards SPEC_FILES_MAX */
 #define SPEC_WASM_TOO_LARGE "larger than 80 MiB, the limit for a module: build it without debug information, shrink it with wasm-opt, or use an image"
 
-#define SPEC_WASM_MEMORY (UINT64_C(64) << 20) /* defaults of [service.wasm] */
+#define SPEC_WASM_MEMORY (UINT64_C(16) << 20)           /* defaults of [service.wasm] */
+#define SPEC_WASM_COMPONENT_MEMORY (UINT64_C(64) << 20) /* an interpreter takes 12 MiB before it runs */
 #define SPEC_WASM_TIMEOUT_MS 10000u
 
 static inline bool spec_is_wasm(const Model__ServiceSpec *spec) {

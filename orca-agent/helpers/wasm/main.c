@@ -12,6 +12,7 @@
 #include "common/daemon/daemon.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "orca-agent/helpers/wasm/cgi.h"
+#include "orca-agent/helpers/wasm/compile.h"
 #include "orca-agent/helpers/wasm/curl_api.h"
 #include "orca-agent/helpers/wasm/image.h"
 #include "orca-agent/helpers/wasm/module_file.h"
@@ -30,7 +31,7 @@ static const char usage[] =
     "  --address IP          (serve) default 0.0.0.0\n"
     "  --port N              (serve) default 8080\n"
     "  --trigger-port N      (serve) where orca delivers events and messages; default none\n"
-    "  --memory BYTES        that an instance may use; default 64 MiB\n"
+    "  --memory BYTES        that an instance may use; default 16 MiB, of a component 64 MiB\n"
     "  --fuel N              instructions, about, that a call may run; default unlimited\n"
     "  --timeout-ms N        that a call may take; default 10000\n"
     "  --concurrency N       calls at the same time; default 64\n"
@@ -166,7 +167,7 @@ static int call_once(struct wasm_module *module, struct err *err) {
 
 static int run(int argc, char **argv, struct err *err) {
   bool serve = strcmp(argv[1], "serve") == 0;
-  struct settings s = {.module = {.memory = SPEC_WASM_MEMORY, .timeout_ms = 10000, .concurrency = 64, .cache = SPEC_WASM_CACHE},
+  struct settings s = {.module = {.timeout_ms = 10000, .concurrency = 64, .cache = SPEC_WASM_CACHE},
                        .server = {.address = "0.0.0.0", .port = 8080, .threads = 64}};
   int at = read_options(argc - 1, argv + 1, &s) + 1;
   if (at <= 0)
@@ -177,6 +178,8 @@ static int run(int argc, char **argv, struct err *err) {
   struct buf binary = BUF_INIT(MODULE_MAX);
   if (wasmtime_load(err) < 0 || module_read(argv[at], &binary, err) < 0)
     return -1;
+  if (!s.module.memory)
+    s.module.memory = is_component(binary.data, binary.len) ? SPEC_WASM_COMPONENT_MEMORY : SPEC_WASM_MEMORY;
   struct wasm_module *module = wasm_module_new(binary.data, binary.len, &s.module, err);
   buf_free(&binary);
   if (!module)
