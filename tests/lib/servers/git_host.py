@@ -36,12 +36,12 @@ class GitHost:
 
             def body(self):
                 if self.headers.get("Transfer-Encoding") == "chunked":
-                    data = b""
+                    data = bytearray()
                     while size := int(self.rfile.readline(), 16):
                         data += self.rfile.read(size)
                         self.rfile.readline()
                     self.rfile.readline()
-                    return data
+                    return bytes(data)
                 return self.rfile.read(int(self.headers.get("Content-Length", 0)))
 
             def reply(self, status, data, headers=()):
