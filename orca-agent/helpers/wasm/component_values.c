@@ -180,7 +180,7 @@ wasmtime_error_t *value_new_resource(struct host *h, enum resource_kind kind, st
 }
 
 wasmtime_error_t *value_new_part(struct host *h, enum resource_kind kind, struct http_transfer *transfer, struct resource **made, value_t *ret) {
-  struct resource *r;
+  struct resource *r = NULL;
   wasmtime_error_t *error = value_new_resource(h, kind, &r, ret);
   if (error)
     return error;
@@ -192,7 +192,7 @@ wasmtime_error_t *value_new_part(struct host *h, enum resource_kind kind, struct
 
 wasmtime_error_t *value_take_child(struct host *h, const value_t *arg, enum resource_kind of, enum resource_kind kind, value_t *ret) {
   wasmtime_error_t *error;
-  struct resource *r = resource_of(h, arg, of, NULL, &error), *made;
+  struct resource *r = resource_of(h, arg, of, NULL, &error), *made = NULL;
   value_t child;
   if (!r)
     return error;

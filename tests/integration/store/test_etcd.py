@@ -1,5 +1,7 @@
 """A cluster whose state is in an existing etcd, with certificates on both sides: `[store] backend = "etcd"` in node.toml."""
+import base64
 import contextlib
+import hashlib
 import shutil
 import subprocess
 
@@ -115,3 +117,22 @@ def test_a_cluster_moves_to_etcd_and_back(monkeypatch, tmp_path, move):
         wait_for(lambda: [i["ready"] for i in cluster.instances("web")] == [True, True], message="both instances are ready")
         assert sorted(c["Id"] for c in cluster.running("shop/web")) == containers, "they went on running"
         cluster.ctl("scale", "web", "1")
+
+
+@pytest.mark.long
+def test_more_files_than_one_message_of_etcd_holds(monkeypatch):
+    """A watch that has missed them is told to read the keys again, and an apiserver reads them in pages."""
+    monkeypatch.setenv("ORCA_TEST_STORE", "etcd")
+    with Cluster() as cluster:
+        hashes = []
+        for number in range(66):
+            part = bytes([number]) * (1 << 20)
+            hashes.append(hashlib.sha256(part).hexdigest())
+            body = {"parts": hashes[-1:], "content": base64.b64encode(part).decode()}
+            assert cluster.api("POST", "/api/v1/modules/parts?project=shop", body, timeout=60).json() == {"missing": []}
+        watch = subprocess.run([BIN / "orca-storectl", "-c", cluster.run / "node.toml", "watch", "/files/", "--prefix", "--rev", "2"], stdout=subprocess.DEVNULL,
+                               stderr=subprocess.PIPE, text=True, check=False, timeout=120)
+        assert "read the keys again" in watch.stderr
+        cluster.stop()
+        cluster.start()
+        assert cluster.api("POST", "/api/v1/modules/parts?project=shop", {"parts": hashes}).json() == {"missing": []}
