@@ -40,7 +40,7 @@ def test_a_component_reaches_what_its_service_may(tmp_path):
             n1.write("/root/infra/services/shop/service.toml", SERVICES.replace("ALLOWED", f"{host}:{allowed.port}"))
             n1.copy(tmp_path / "relay.wasm", "/root/infra/")
             n1.sh("orcactl -C /root/infra deploy 2>&1", timeout=400)
-            assert relay("http://api:8080/").endswith(" 200")
+            assert relay("http://api:8080/") == "200"
             assert relay(allowed.url + "/chunks") == "one two 200"
             assert n1.sh(f"curl -s -m 20 {other.url}/chunks") == "one two"
             assert relay(other.url + "/chunks") == "ErrorCode_DestinationIpUnroutable 502"
