@@ -1,6 +1,11 @@
 """What HTTPS costs: orca-proxy beside nginx and haproxy, one core for the proxy, the other for its clients and the origin, rounds interleaved. CPU is the
-process's own time; ratios are to nginx in the same round."""
+process's own time; ratios are to nginx in the same round.
+
+All use the same cipher and write no access log. orca adds seven forwarding fields and keeps its request log in memory; nginx and haproxy add only
+X-Forwarded-For, and "haproxy+" adds the same fields as orca. The clients' core is the bottleneck, so a proxy also pays for each time that it falls
+asleep: that varies from second to second, which is why the rounds are many and short, and their order rotates."""
 import argparse
+import collections
 import contextlib
 import json
 import pathlib
@@ -10,15 +15,23 @@ import sys
 import time
 
 from bench_proxy import BUILD, CONNECTIONS, HAPROXY, NGINX, Bench, children, free_port
-from figures import median, pss_bytes, require, run_seconds, table
+from figures import median, pss_bytes, require, run_seconds, sleeps, table
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from certificates import Authority  # noqa: E402
 
 NAME = "localhost"  # wrk finds it, and asks for it by SNI
-HANDSHAKES = 4000
+HANDSHAKES = 1000
 IDLE = 4000
 CERTIFICATES = 1000
+CIPHER = "TLS_AES_128_GCM_SHA256"  # what orca chooses
+SAME_FIELDS = """  http-request set-header X-Forwarded-Proto https
+  http-request set-header X-Forwarded-Host %[req.hdr(host)]
+  http-request set-header X-Forwarded-Port %[dst_port]
+  http-request set-header X-Real-IP %[src]
+  http-request set-header Forwarded 'for=%[src];host="%[req.hdr(host)]";proto=https'
+  http-request add-header Via "1.1 haproxy"
+"""
 NODE = """[node]
 name = "bench"
 address = "127.0.0.1"
@@ -68,15 +81,17 @@ class Tls(Bench):
             require("nginx")
             port, config = free_port(), self.dir / "nginx.conf"
             text = NGINX.format(port=port, origin=origin, dir=self.dir).replace(f"listen 127.0.0.1:{port};", f"listen 127.0.0.1:{port} ssl;\n    ssl_certificate {both}; ssl_certificate_key {both};"
-                                                                                " ssl_protocols TLSv1.2 TLSv1.3; keepalive_timeout 600s;")
+                                                                                f" ssl_protocols TLSv1.2 TLSv1.3; ssl_conf_command Ciphersuites {CIPHER}; keepalive_timeout 600s;")
             config.write_text(text.replace("worker_connections 4096", "worker_connections 16384").replace("worker_processes 1;", "worker_processes 1;\nworker_rlimit_nofile 20000;"))
             found["nginx"] = port, self.start(self.proxy_core, ["nginx", "-c", config, "-e", self.dir / "error.log"], port)
-        if not only or "haproxy" in only:
+        for name, fields in ("haproxy", ""), ("haproxy+", SAME_FIELDS):
+            if only and name not in only:
+                continue
             require("haproxy")
-            port, config = free_port(), self.dir / "haproxy.cfg"
-            config.write_text(HAPROXY.format(port=port, origin=origin).replace(f"bind 127.0.0.1:{port}", f"bind 127.0.0.1:{port} ssl crt {both}").replace("maxconn 4096", "maxconn 9000")
-                              .replace("timeout client 60s", "timeout client 600s"))
-            found["haproxy"] = port, self.start(self.proxy_core, ["haproxy", "-db", "-f", config], port)
+            port, config = free_port(), self.dir / f"{name}.cfg"
+            text = HAPROXY.format(port=port, origin=origin).replace(f"bind 127.0.0.1:{port}", f"bind 127.0.0.1:{port} ssl crt {both} ciphersuites {CIPHER}")
+            config.write_text(text.replace("maxconn 4096", "maxconn 9000").replace("timeout client 60s", "timeout client 600s") + fields)
+            found[name] = port, self.start(self.proxy_core, ["haproxy", "-db", "-f", config], port)
         return found
 
     def cost(self, process, command):
@@ -91,10 +106,14 @@ class Tls(Bench):
 
     def round(self, port, process, seconds):
         shake, _ = self.cost(process, self.clients("shake", port, HANDSHAKES))
+        pids = [process.pid, *children(process.pid)]
+        slept = sum(map(sleeps, pids))
         kept, out = self.cost(process, ["wrk", "-t1", f"-c{CONNECTIONS}", f"-d{seconds}s", f"https://{NAME}:{port}/"])
-        if "Non-2xx" in out or "Socket errors" in out:
+        requests = int(re.search(r"(\d+) requests in", out).group(1))
+        if "Non-2xx" in out or "Socket errors" in out or not requests:
             raise RuntimeError(out)
-        return {"handshake_us": shake / HANDSHAKES * 1e6, "request_us": kept / int(re.search(r"(\d+) requests in", out).group(1)) * 1e6}
+        kept -= shake / HANDSHAKES * CONNECTIONS
+        return {"handshake_us": shake / HANDSHAKES * 1e6, "request_us": kept / requests * 1e6, "sleeps": (sum(map(sleeps, pids)) - slept) / requests}
 
     def idle(self, port, process):
         """Bytes of an idle connection that had one request."""
@@ -129,28 +148,32 @@ class Tls(Bench):
         return median(cpu), median(wall)
 
 
-def main(build=BUILD, rounds=3, seconds=3, only=None):
+def main(build=BUILD, rounds=12, seconds=2, only=None):
     bench = Tls(pathlib.Path(build))
     results = {}
     try:
         peers = bench.peers(bench.origin(128), only)
         samples = {name: [] for name in peers}
         idle = {name: bench.idle(*peer) for name, peer in peers.items()}
+        order = collections.deque(peers)
         for _ in range(rounds):
-            for name, peer in peers.items():
-                samples[name].append(bench.round(*peer, seconds))
+            for name in order:
+                samples[name].append(bench.round(*peers[name], seconds))
+            order.rotate()
         rows = []
         for name, runs in samples.items():
             figures = {key: median([r[key] for r in runs]) for key in runs[0]}
             figures["idle_bytes"] = idle[name]
             if "nginx" in samples:
-                for key in runs[0]:
+                for key in "handshake_us", "request_us":
                     figures[f"{key}_ratio"] = median([r[key] / n[key] for r, n in zip(runs, samples["nginx"])])
+            if "orca" in samples:
+                figures["rounds_above_orca"] = sum(r["request_us"] > o["request_us"] for r, o in zip(runs, samples["orca"]))
             results[name] = figures
             rows.append([name, f"{figures['handshake_us']:.0f}", f"{figures.get('handshake_us_ratio', 0):.2f}", f"{figures['request_us']:.1f}", f"{figures.get('request_us_ratio', 0):.2f}",
-                         f"{figures['idle_bytes'] / 1e3:.1f}"])
+                         f"{figures.get('rounds_above_orca', 0)} of {rounds}", f"{figures['sleeps']:.2f}", f"{figures['idle_bytes'] / 1e3:.1f}"])
         table("HTTPS, one core (aims: a handshake 0.80 of nginx, a request below both, 12 kB idle)",
-              ["", "CPU µs/handshake", "of nginx", "CPU µs/request", "of nginx", "kB/idle connection"], rows)
+              ["", "CPU µs/handshake", "of nginx", "CPU µs/request", "of nginx", "rounds above orca", "sleeps/request", "kB/idle connection"], rows)
         if "orca" in peers:
             cpu, wall = bench.change(peers["orca"][1])
             results["change"] = {"certificates": CERTIFICATES, "cpu_ms": cpu, "wall_ms": wall}
@@ -166,8 +189,8 @@ def main(build=BUILD, rounds=3, seconds=3, only=None):
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("--build", default=BUILD)
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=int, default=3)
+    parser.add_argument("--rounds", type=int, default=12)
+    parser.add_argument("--seconds", type=int, default=2)
     parser.add_argument("--only", nargs="*")
     args = parser.parse_args()
     print(json.dumps(main(args.build, args.rounds, args.seconds, args.only), indent=2))

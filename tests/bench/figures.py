@@ -40,6 +40,15 @@ def run_seconds(pid):
     return total / 1e9
 
 
+def sleeps(pid):
+    """How often the threads of a process have waited so far."""
+    total = 0
+    for thread in os.listdir(f"/proc/{pid}/task"):
+        with open(f"/proc/{pid}/task/{thread}/status") as f:
+            total += next(int(line.split()[1]) for line in f if line.startswith("voluntary_ctxt_switches:"))
+    return total
+
+
 def pss_bytes(pid):
     with open(f"/proc/{pid}/smaps_rollup") as f:
         for line in f:
