@@ -97,11 +97,12 @@ def test_answers_match_their_schemas(tmp_path):
     answers, expected = {}, {}
     with Cluster() as c, GitHost() as host, Registry() as registry:
         queries = {**QUERIES, "/api/v1/modules": fill(c, host, registry, tmp_path)}
+        names = {**NAMES, "deploys": [deploy["id"] for deploy in c.api("GET", "/api/v1/deploys").json()["deploys"]]}
         document = c.api("GET", "/api/v1/openapi.json").json()
         for path, methods in document["paths"].items():
             content = methods.get("get", {}).get("responses", {}).get("200", {}).get("content", {}).get("application/json")
             collection = re.search(r"([^/]+)/\{name\}", path)
-            for name in () if not content or path in NEEDS_PACKAGES else NAMES[collection[1]] if collection else [""]:
+            for name in () if not content or path in NEEDS_PACKAGES else names[collection[1]] if collection else [""]:
                 project = "project=broken&" if name in ("crash", "built") else ""
                 url = f"{path.replace('{name}', name)}?{project}{queries.get(path, '')}"
                 answer = c.api("GET", url, timeout=60)

@@ -72,7 +72,7 @@ static void it_is_pending_until_a_node_fits(void **state) {
   struct rig *r = *state;
   put_service(r, "web", 1, false);
   look_up(r, "web", "riscv64", NULL);
-  assert_string_equal(instance(r, "web", 1)->reason, "none of 2 nodes fits: architecture 2");
+  assert_string_equal(instance(r, "web", 1)->reason, "none of 2 nodes fits: architecture (2)");
   put_node(r, "r", "riscv64");
   rig_run(r);
   assert_string_equal(instance(r, "web", 1)->node, "r");

@@ -44,7 +44,7 @@ static void one_instance_moves_when_a_node_is_full_for_long(void **state) {
 
 static void an_instance_stays_on_its_architecture(void **state) {
   (void)state;
-  struct rebalance_node nodes[] = {{"x86", 16 * GIB, 15 * GIB, 13 * GIB, 1, true, 1}, {"arm", 16 * GIB, 0, 0, 0, true, 2}};
+  struct rebalance_node nodes[] = {{"x86", 16 * GIB, 15 * GIB, 13 * GIB, 1, true, false, 1}, {"arm", 16 * GIB, 0, 0, 0, true, false, 2}};
   const struct rebalance_instance two[] = {{"shop", "only", 1, 0, 2 * GIB, true, 2}, {"shop", "both", 1, 0, GIB, true, 0}};
   struct rebalance_move move[8];
   char why[160];

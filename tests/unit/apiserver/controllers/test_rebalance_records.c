@@ -33,7 +33,7 @@ static void a_node_without_a_figure_or_in_an_update_takes_none(void **state) {
 
 static void no_instance_moves_to_a_node_without_a_figure(void **state) {
   const struct rebalance_rules rules = {.threshold_percent = 1, .difference = 100, .max_moves = 1};
-  const struct rebalance_instance instance = {"shop", "web", 1, 0, 100, true};
+  const struct rebalance_instance instance = {"shop", "web", 1, 0, 100, true, 0};
   struct rebalance_move move;
   char why[160];
   (void)state;
