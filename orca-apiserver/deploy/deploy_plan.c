@@ -12,12 +12,14 @@
 #include "common/spec/daemon_ports.h"
 #include "common/spec/spec_networks.h"
 #include "orca-apiserver/access/domains.h"
+#include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/access/tokens.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/pushed_images.h"
+#include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define DIFF_MAX ((size_t)1 << 20)
@@ -178,6 +180,16 @@ static bool waits_for_other_route(const struct api_cache *cache, const Model__Se
   return false;
 }
 
+static bool has_older_secrets(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+  struct api_records all = api_records_of(cache, API_INSTANCES, spec->project, spec->name);
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
+    if (status && !instance->job && instance->desired == MODEL__DESIRED__DESIRED_RUN && secrets_are_newer(cache, spec->project, status))
+      return true;
+  }
+  return false;
+}
+
 static void plan_service(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster,
                          const struct api_plan_options *o, struct api_plan *plan) {
   uint64_t mod;
@@ -203,13 +215,14 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   bool rescaled = replicas_change(cache, spec, old), started = old && old->stopped && !old->paused;
   bool same = current && current->spec && spec_same_revision(spec, current->spec);
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
+  item->older_secrets = has_older_secrets(cache, spec);
   if (!same || rebuilt) {
     item->change = old ? API_CHANGE_UPDATE : API_CHANGE_CREATE;
     item->revision = api_plan_revision(s, spec, o->who->name, o->now_ms);
     pushed_images_pin(cache, item->revision);
     if (rebuilt)
       PB_SET(item->revision, image_rebuilt, 1);
-  } else if (had_failed(cache, old) || changes_network(cache, spec, cluster)) {
+  } else if (had_failed(cache, old) || changes_network(cache, spec, cluster) || (item->older_secrets && o->apply_secrets)) {
     item->change = API_CHANGE_RETRY;
     PB_SET(s, generation, old->generation + 1);
   } else if (started) {
@@ -230,6 +243,7 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
     return;
   }
   bool replaces = old && (s->revision != old->revision || s->generation != old->generation);
+  item->replaces = replaces;
   item->stop_first = replaces && old->replicas && !old->stopped && spec_binds_node_resource(spec);
   if (rescaled)
     set_replicas(cache, spec, old, s);

@@ -18,7 +18,7 @@ enum api_change {
   API_CHANGE_NONE,
   API_CHANGE_CREATE,
   API_CHANGE_UPDATE, /* a new revision, other rules, or only the end of a removal or a handover */
-  API_CHANGE_RETRY,  /* the same revision again, because it failed or its network becomes shared */
+  API_CHANGE_RETRY,  /* the same revision again, because it failed, its network becomes shared, or its secrets have changed */
   API_CHANGE_SCALE,
   API_CHANGE_START,
   API_CHANGE_REMOVE,
@@ -35,6 +35,8 @@ struct api_plan_item {
   Model__Revision *revision; /* to be created, or NULL */
   uint64_t service_mod;      /* mod_revision of the record it was planned on; 0: none */
   bool stop_first;           /* binds a host port or a volume: old instances stop before new ones start */
+  bool replaces;             /* its instances */
+  bool older_secrets;        /* an instance runs with an older value of one */
   char *diff;                /* unified diff in TOML; NULL: none */
 };
 struct api_plan {
@@ -48,6 +50,7 @@ struct api_plan_options {
   bool prune;                      /* remove services that are not in the set: of its projects, or of all if it has cluster.toml */
   bool diffs;                      /* fill in `diff` */
   bool dry_run;                    /* the plan is only shown */
+  bool apply_secrets;              /* replace the instances that run with older values */
   bool by_preview;                 /* the set makes a preview */
   bool by_commit;                  /* the set is about to be committed to the infra repository */
   const struct api_principal *who; /* prune ignores the projects that it can't see */

@@ -37,7 +37,7 @@ static const struct { const char *name, *json; } schemas[] = {
       F("files", "{\"type\":\"object\",\"additionalProperties\":{\"type\":\"string\",\"contentEncoding\":\"base64\"}}"))},
   {"Plan", OBJECT(F("deployed", LIST(STR)) "," F("unchanged", LIST(STR)) "," F("removed", LIST(STR)) "," F("errors", LIST(STR)) "," F("warnings", LIST(STR)) "," F("dry_run", BOOL) ","
       F("cluster_changed", BOOL) "," F("cluster_diff", STR) "," F("cluster_kept", LIST(STR)) ","
-      F("changes", LIST(REF("PlannedChange"))) "," STEPS "," F("deploy", STR))},
+      F("changes", LIST(REF("PlannedChange"))) "," STEPS "," F("deploy", STR) "," F("outdated", LIST(STR)))},
   {"PlannedChange", OBJECT(F("service", STR) "," F("job", BOOL) "," F("runs", BOOL) "," F("action", "{\"type\":\"string\",\"enum\":[\"create\",\"update\",\"retry\",\"scale\",\"start\",\"remove\"]}") ","
         F("revision", INT) "," F("replicas", INT) "," F("stop_first", BOOL) "," F("release", BOOL) "," F("diff", STR))},
   {"Step", OBJECT(F("action", "{\"type\":\"string\",\"enum\":[\"create\",\"stop\",\"move\",\"wait\",\"blocked\",\"more\"]}") ","

@@ -28,8 +28,8 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/metrics/nodes", API_PERM_METRICS, api_get_metrics_nodes, "", NULL, "text", "Prometheus text for nodes and instances, under the names of node_exporter and cAdvisor")
   ROUTE("GET", "/api/v1/metrics/history", API_PERM_VIEW, api_get_metrics_history, ONE " service:string node:string metric:string since:string", NULL, "MetricsHistory", "Figures of nodes and services over the last hour, or with since over up to a day")
   ROUTE("GET", "/api/v1/openapi.json", API_PERM_OPEN, api_get_openapi, "", NULL, "Document", "This document")
-  ROUTE("POST", "/api/v1/deploy", API_PERM_DEPLOY, api_post_deploy, "dry_run:boolean wait:boolean prune:boolean allow_empty:boolean atomic:boolean", "Deploy", "Plan",
-        "Deploy an infra directory; with wait, report progress as events; with atomic, return all its services when one fails")
+  ROUTE("POST", "/api/v1/deploy", API_PERM_DEPLOY, api_post_deploy, "dry_run:boolean wait:boolean prune:boolean allow_empty:boolean atomic:boolean apply_secrets:boolean", "Deploy", "Plan",
+        "Deploy an infra directory; with wait, report progress as events; with atomic, return all its services when one fails; with apply_secrets, replace instances that run with older values")
   ROUTE("GET", "/api/v1/deploys", API_PERM_VIEW, api_get_deploys, ONE " service:string limit:integer", NULL, "DeployRecords", "Deploys with their results, newest first")
   ROUTE("GET", "/api/v1/deploys/{name}", API_PERM_VIEW, api_get_deploy, "wait:boolean", NULL, "DeployRecord", "One deploy; with wait, its progress as events until it ends")
   ROUTE("GET", "/api/v1/status", API_PERM_VIEW, api_get_status, ONE, NULL, "Status", "State of all services and jobs")

@@ -54,6 +54,7 @@ struct ctl {
   const char *context_name, *dir;
   enum ctl_output output;
   bool yes;
+  bool applies_secrets;  /* deploys replace the instances that run with older values */
   bool tty, live, color; /* properties of stdout; live: the cursor can be moved */
   bool complain_color;
   unsigned width; /* of the terminal; 0: not a terminal, print full lines */

@@ -257,8 +257,26 @@ static int get_module(void *arg, const char *project, const char *module, struct
 
 void infra_deploy_path(const struct ctl *ctl, const char *more, char out[128]) {
   const char *prune = ctl_value(ctl, "prune");
-  snprintf(out, 128, "/api/v1/deploy%s%s%s%s%s", *more || prune ? "?" : "", more, *more && prune ? "&" : "", prune ? "prune=true" : "",
-           prune && *prune ? "&allow_empty=true" : "");
+  const char *const parts[] = {more, prune ? "prune=true" : "", prune && *prune ? "allow_empty=true" : "",
+                               ctl->applies_secrets ? "apply_secrets=true" : ""};
+  size_t start = (size_t)snprintf(out, 128, "/api/v1/deploy"), used = start;
+  for (size_t i = 0; i < sizeof parts / sizeof *parts && used < 128; i++)
+    if (*parts[i])
+      used += (size_t)snprintf(out + used, 128 - used, "%c%s", used == start ? '?' : '&', parts[i]);
+}
+
+/* A master of an earlier release refuses the parameter, and has no "outdated" in its plans. What else it refuses, the request that follows reports.
+ */
+void infra_choose_secrets(struct ctl *ctl, const struct spec_set *set, const json_t *body) {
+  bool any = false;
+  struct err err;
+  json_t *plan;
+  for (size_t i = 0; ctl->argc && i < set->service_count; i++)
+    any |= spec_names_secrets(set->services[i]);
+  if (!any || api_call(ctl, "POST", "/api/v1/deploy?dry_run=true", body, &plan, &err) < 0)
+    return;
+  ctl->applies_secrets = json_object_get(plan, "outdated") != NULL;
+  json_decref(plan);
 }
 
 int infra_check(struct ctl *ctl, const char *dir) {

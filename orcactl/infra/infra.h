@@ -12,6 +12,8 @@ int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body);
 int infra_check(struct ctl *ctl, const char *dir);
 /* The request path of a deploy, with the parameters of --prune and with `more` ("wait=true", or ""). */
 void infra_deploy_path(const struct ctl *ctl, const char *more, char out[128]);
+/* Makes a deploy of named services apply their new secrets, by the paths that follow. */
+void infra_choose_secrets(struct ctl *ctl, const struct spec_set *set, const json_t *body);
 /* Removes services that aren't in the list, cluster.toml, and files that are no longer mounted. -1: a name matches nothing. */
 int infra_keep(struct spec_set *set, const char *const *names, int count, struct err *err);
 /* Rewrites paths in the server's errors: "services[2].port" becomes "services/shop/service.toml:12:3: shop/api: port"; the same for jobs. Without the

@@ -95,6 +95,7 @@ static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct
   struct api_plan_options options = {.prune = d->prune,
                                      .diffs = diffs,
                                      .dry_run = api_request_flag(r, "dry_run"),
+                                     .apply_secrets = api_request_flag(r, "apply_secrets"),
                                      .by_preview = r->by_preview,
                                      .who = &r->who,
                                      .node = r->api->config,
@@ -247,11 +248,27 @@ static void warn_of_volume(void *arg, const char *text, bool with_service) {
   api_json_str(((struct volume_warnings *)arg)->json, NULL, whole);
 }
 
+/* The services that run with older values of secrets, and go on so. */
+static void outdated_json(const struct api_plan *plan, bool as_warnings, struct api_json *json) {
+  char id[SERVICE_ID_MAX], text[2 * SERVICE_ID_MAX + 100];
+  for (size_t i = 0; i < plan->count; i++) {
+    if (!plan->items[i].older_secrets || plan->items[i].replaces)
+      continue;
+    service_id(id, plan->items[i].project, plan->items[i].name);
+    snprintf(text, sizeof text, "%s goes on running with an older value of a secret: `orcactl deploy %s` replaces its instances", id, id);
+    api_json_str(json, NULL, as_warnings ? text : id);
+  }
+}
+
 /* Writes warnings: missing secrets, and settings that have another effect than expected. */
 static void warnings_json(struct api_request *r, const struct spec_set *set, const struct api_plan *plan, struct api_json *json) {
   const struct api_cache *cache = &r->api->cache;
   struct missing missing = {.cache = cache, .json = json};
+  api_json_array(json, "outdated");
+  outdated_json(plan, false, json);
+  api_json_array_end(json);
   api_json_array(json, "warnings");
+  outdated_json(plan, true, json);
   if (set->cluster) {
     spec_cluster_secret_names(set->cluster, check_cluster_secret, &missing);
     api_settings_warnings(cache, set->cluster, r->api->config->name, add_name, json);

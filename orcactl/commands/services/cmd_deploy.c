@@ -393,6 +393,8 @@ int cmd_deploy(struct ctl *ctl) {
     rc = deploy_build(ctl, &set, body, ctl_value(ctl, "build"));
   if (rc == CTL_OK)
     rc = module_upload(ctl, &set, body);
+  if (rc == CTL_OK && !ctl_value(ctl, "build"))
+    infra_choose_secrets(ctl, &set, body);
   if (rc == CTL_OK)
     rc = send_deploy(&d, &set, body);
   progress_free(&d.progress);

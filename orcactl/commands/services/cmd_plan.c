@@ -13,6 +13,7 @@ int cmd_plan(struct ctl *ctl) {
   int rc = infra_load(ctl, &set, &body);
   if (rc != CTL_OK)
     return rc;
+  infra_choose_secrets(ctl, &set, body);
   infra_deploy_path(ctl, "dry_run=true", path);
   if (api_call(ctl, "POST", path, body, &plan, &err) < 0) {
     rc = infra_refused(ctl, &set, &err);
