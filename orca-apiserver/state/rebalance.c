@@ -69,7 +69,7 @@ size_t rebalance_plan(const struct rebalance_rules *rules, struct rebalance_node
         best = one;
     }
     if (!best) {
-      snprintf(why, 160, "nothing on %.60s may move: volumes, ports, its architecture or `placement` keep it there, or it is too large", from->name);
+      snprintf(why, 160, "nothing on %.55s may move: volumes, ports, its architecture or `placement` keep it there, or it is too large", from->name);
       break;
     }
     struct rebalance_node *old = &nodes[from - nodes], *new = &nodes[to - nodes];
