@@ -1,14 +1,12 @@
-"""Failed requests while a domain moves under load: to another service, in an exchange, to a new name, and to a revision that fails. Also how long
-`orcactl deploy` takes for one service, from its start to its exit; ORCA_BIN names the programs of another version."""
+"""Failed requests while a domain moves under load: to another service, in an exchange, to a new name, and to a revision that fails."""
 import json
 import os
 import sys
-import time
 import types
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 
-from figures import median, table  # noqa: E402
+from figures import table  # noqa: E402
 from load import Load  # noqa: E402
 from orca import APP, Cluster  # noqa: E402
 
@@ -31,17 +29,7 @@ def failures(load):
     return sum(int(word) for line in load.failed for word in line.replace(",", " ").split() if word.isdigit())
 
 
-def deploy_ms(cluster, rounds):
-    times = []
-    for n in range(rounds):
-        cluster.write("timed", service("one", ["one.test"], f'N = "{n}"'))
-        began = time.monotonic()
-        cluster.ctl("-C", str(cluster.infra), "deploy", "timed/one")
-        times.append((time.monotonic() - began) * 1000)
-    return median(times)
-
-
-def main(rounds=15):
+def main():
     moves = {}
     with Cluster() as cluster:
         proxy = types.SimpleNamespace(address=f"{cluster.address}:{cluster.ports['http']}")
@@ -51,10 +39,9 @@ def main(rounds=15):
                 done = cluster.deploy("shop", files, "--prune", "-y", check=False)
             assert done.returncode == exit_code and load.answered, done.stdout + done.stderr + load.text
             moves[name] = {"requests": load.answered, "failed": failures(load)}
-        cluster.ctl("rm", "--purge", "-y", "shop/d")
-        result = {"moves": moves, "failed": sum(move["failed"] for move in moves.values()), "aim_failed": 0, "deploy_ms": deploy_ms(cluster, rounds)}
+    result = {"moves": moves, "failed": sum(move["failed"] for move in moves.values()), "aim_failed": 0}
     table("a domain moves under load", ["", "requests", "failed"], [[name, str(move["requests"]), str(move["failed"])] for name, move in moves.items()])
-    print(f"  failed in all: {result['failed']} (aim: 0); orcactl deploy of one service: {result['deploy_ms']:.0f} ms")
+    print(f"  failed in all: {result['failed']} (aim: 0)")
     return result
 
 

@@ -189,7 +189,8 @@ class Worker:
 class Cluster:
     """with Cluster() as c: c.deploy('shop', '[[service]] …'); c.get('shop.test', '/')"""
 
-    def __init__(self, start=True, address=None, docker_socket=None):
+    def __init__(self, start=True, address=None, docker_socket=None, programs=BIN):
+        self.programs = programs
         self.has_own_address = not address
         self.address = address or loopback_address()
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="orca-test-"))
@@ -237,7 +238,7 @@ class Cluster:
     # ---- processes
 
     def start(self):
-        self.supervisor = subprocess.Popen([str(ROOT / "deploy/local/supervise"), str(BIN), str(self.run)], start_new_session=True, env=self.env,
+        self.supervisor = subprocess.Popen([str(ROOT / "deploy/local/supervise"), str(self.programs), str(self.run)], start_new_session=True, env=self.env,
                                            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.wait_healthy()
         wait_for(lambda: any(n["state"] == "ready" for n in self.api("GET", "/api/v1/nodes").json()["nodes"]), message="node ready")
@@ -307,7 +308,7 @@ class Cluster:
     # ---- people
 
     def ctl(self, *args, check=True, cwd=None, timeout=60):
-        done = subprocess.run([str(BIN / "orcactl"), *args], capture_output=True, text=True, env=self.env, cwd=cwd or self.dir, timeout=timeout, check=False)
+        done = subprocess.run([str(self.programs / "orcactl"), *args], capture_output=True, text=True, env=self.env, cwd=cwd or self.dir, timeout=timeout, check=False)
         if check and done.returncode:
             raise AssertionError(f"orcactl {' '.join(args)}: exit {done.returncode}\n{done.stdout}\n{done.stderr}")
         return done
