@@ -3,7 +3,7 @@
 #   tests/unit/NAME/**/test_*.c build/tests/unit/NAME/test_*, linked with the folder's other sources and with orca-NAME.a where there is one
 #   tests/tools/*.c             build/tests/*
 #   tests/sim/NAME/*.c          build/tests/NAME-sim, linked with every daemon's archive; house-sim with its parts in tests/sim/house/DAEMON/
-#   tests/bench/*.c             build/tests/bench/*
+#   tests/bench/programs/*.c    build/tests/bench/programs/*
 #   tests/fuzz/**/fuzz_*.c      build/fuzz/fuzz_* (clang's libFuzzer)
 
 # lld links unit tests and replays in a third of the time; `make test` installs it.
@@ -65,7 +65,7 @@ SIM_PARTS_house += $(B)/orca-store.a
 SIM_LDFLAGS_house := -Wl,-z,muldefs
 $(foreach s,$(patsubst $(B)/tests/%-sim,%,$(SIMS)),$(eval $(call SIM_RULE,$(s))))
 
-BENCH_C := $(wildcard tests/bench/*.c)
+BENCH_C := $(wildcard tests/bench/programs/*.c)
 BENCH := $(BENCH_C:%.c=$(B)/%)
 $(BENCH): $(B)/tests/bench/%: $(B)/tests/bench/%.o $(B)/orca-scheduler.a $(B)/orca-store.a $(B)/libcommon.a
 	$(call say,LD)

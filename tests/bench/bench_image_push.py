@@ -11,7 +11,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 
-from crafted_images import Image  # noqa: E402
+from docker_images.crafted_images import Image  # noqa: E402
 from figures import table  # noqa: E402
 from orca import BIN, Cluster, docker  # noqa: E402
 

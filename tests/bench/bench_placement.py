@@ -16,7 +16,7 @@ from orca import BIN, ROOT, Cluster, wait_for
 NODES = int(os.environ.get("NODES", "10000"))
 SERVICES = int(os.environ.get("SERVICES", "10000"))
 REPLICAS = int(os.environ.get("REPLICAS", "100"))
-TOOLS = ROOT / "build/tests/bench"
+TOOLS = ROOT / "build/tests/bench/programs"
 LOAD = [str(TOOLS / "place-load"), str(NODES), str(SERVICES), str(REPLICAS)]
 KINDS = {"equal": "nodes of one size", "mixed": "nine sizes", "labels": "nine sizes, one of 8 zones", "zones": "nine sizes, spread over 8 zones"}
 TIMEOUT = 900

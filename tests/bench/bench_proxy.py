@@ -112,7 +112,7 @@ class Bench:
 
     def origin(self, size):
         port = free_port()
-        self.start(self.load_core, [self.build / "tests/bench/origin", port, size], port)
+        self.start(self.load_core, [self.build / "tests/bench/programs/origin", port, size], port)
         return port
 
     def peers(self, origin, only):
@@ -126,7 +126,7 @@ class Bench:
             found[name] = (port, p)
 
         port = free_port()
-        add("relay", [self.build / "tests/bench/relay", port, origin], port)
+        add("relay", [self.build / "tests/bench/programs/relay", port, origin], port)
         port = free_port()
         d = self.dir / f"orca-{origin}"
         for name in ("state/proxy", "run", "keys"):

@@ -1,4 +1,4 @@
-"""Masters with thousands of nodes: tests/bench/hollow.c plays the agents. NODES of the environment, 5,000 without it."""
+"""Masters with thousands of nodes: tests/bench/programs/hollow.c plays the agents. NODES of the environment, 5,000 without it."""
 import http.client
 import json
 import os
@@ -59,7 +59,7 @@ def main():
         try:
             began = time.monotonic()
             for first in range(0, NODES, EACH):
-                player = subprocess.Popen([ROOT / "build/tests/bench/hollow", str(first), str(min(EACH, NODES - first)), f"tcp://{c.address}:{c.ports['gateway']}", key],
+                player = subprocess.Popen([ROOT / "build/tests/bench/programs/hollow", str(first), str(min(EACH, NODES - first)), f"tcp://{c.address}:{c.ports['gateway']}", key],
                                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
                 players.append(player)
                 join_all(c, [player.stdout.readline() for _ in range(min(EACH, NODES - first))])

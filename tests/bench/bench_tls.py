@@ -102,7 +102,7 @@ class Tls(Bench):
         return sum(map(run_seconds, pids)) - before, out
 
     def clients(self, what, port, count):
-        return [self.build / "tests/bench/tls-clients", what, port, NAME, count]
+        return [self.build / "tests/bench/programs/tls-clients", what, port, NAME, count]
 
     def round(self, port, process, seconds):
         shake, _ = self.cost(process, self.clients("shake", port, HANDSHAKES))

@@ -7,14 +7,12 @@
 
 #include "common/err.h"
 
-#define CURL_FUNCTIONS(X)                                                                                                                            \
-  X(global_init)                                                                                                                                     \
-  X(easy_init)                                                                                                                                       \
-  X(easy_setopt)                                                                                                                                     \
-  X(easy_getinfo)                                                                                                                                    \
-  X(easy_pause)                                                                                                                                      \
-  X(easy_strerror) X(easy_cleanup) X(slist_append) X(slist_free_all) X(multi_init) X(multi_setopt) X(multi_add_handle) X(multi_remove_handle)        \
-      X(multi_perform) X(multi_poll) X(multi_info_read) X(multi_cleanup)
+/* clang-format off */
+#define CURL_FUNCTIONS(X) \
+  X(global_init) X(easy_init) X(easy_setopt) X(easy_getinfo) X(easy_pause) X(easy_strerror) X(easy_cleanup) \
+  X(slist_append) X(slist_free_all) X(multi_init) X(multi_setopt) X(multi_add_handle) \
+  X(multi_remove_handle) X(multi_perform) X(multi_poll) X(multi_info_read) X(multi_cleanup)
+/* clang-format on */
 
 struct curl_api {
 #define X(name) __typeof__(curl_##name) *name;

@@ -9,7 +9,7 @@ import urllib.request
 import pytest
 from load import Load
 from orca import ROOT, wait_for
-from package_image import package_image
+from docker_images.package_image import package_image
 from servers.git_host import Checkout, GitHost
 from servers.postgres_image import postgres_image
 from systemd_node import SystemdNode, host_docker

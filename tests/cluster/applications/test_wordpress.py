@@ -6,7 +6,7 @@ import pathlib
 import re
 
 import pytest
-from debian_image import debian_image
+from docker_images.debian_image import debian_image
 from orca import ROOT, wait_for
 from systemd_node import SystemdNode
 

@@ -3,7 +3,7 @@ import json
 import re
 
 import pytest
-from crafted_images import Image
+from docker_images.crafted_images import Image
 from orca import APP, Cluster, docker, wait_for
 from pypi_tools import check_jsonschema
 from servers.git_host import Checkout, GitHost

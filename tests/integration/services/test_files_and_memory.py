@@ -5,7 +5,7 @@ import subprocess
 import tomllib
 
 import pytest
-from crafted_images import Image
+from docker_images.crafted_images import Image
 from orca import BIN, Cluster, docker, wait_for
 from servers.postgres_image import postgres_image
 

@@ -3,7 +3,7 @@ import os
 import shutil
 
 import pytest
-from built_images import files_of
+from docker_images.built_images import files_of
 from orca import Cluster, busybox_image, docker, wait_for
 from servers.git_host import Checkout, GitHost, SshServer, git
 from test_builds import SECRET, notify

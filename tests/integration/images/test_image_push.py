@@ -5,7 +5,7 @@ import os
 import subprocess
 
 import pytest
-from crafted_images import Image, digest
+from docker_images.crafted_images import Image, digest
 from orca import APP, BIN, Cluster, docker, wait_for
 
 

@@ -4,7 +4,7 @@ import json
 import subprocess
 
 import pytest
-from crafted_images import Image, publish
+from docker_images.crafted_images import Image, publish
 from orca import Cluster, docker, wait_for
 from servers.registry import Registry
 

@@ -6,7 +6,7 @@ import subprocess
 import tarfile
 
 import pytest
-from built_images import configuration_of, files_of
+from docker_images.built_images import configuration_of, files_of
 from orca import Cluster, busybox_image, docker
 
 pytestmark = pytest.mark.long
