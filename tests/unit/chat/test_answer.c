@@ -48,8 +48,8 @@ static void unknown_fields_of_a_call_stay(void **state) {
   (void)state;
   static const char *const deltas[] = {
       "{'reasoning_content':'Let me '}", "{'reasoning_content':'look.'}",
-      "{'tool_calls':[{'index':0,'id':'a','extra_content':{'google':{'thought_signature':'S'}},'function':{'name':'logs','hint':1,'arguments':'{'}}]"
-      "}",
+      ("{'tool_calls':[{'index':0,'id':'a','extra_content':{'google':{'thought_signature':'S'}},"
+       "'function':{'name':'logs','hint':1,'arguments':'{'}}]}"),
       "{'tool_calls':[{'index':0,'id':'','type':null,'extra_content':{'google':{'more':2}},'function':{'name':null,'arguments':'}'}}]}", NULL};
   expect(streamed(deltas),
          "{'tokens':0,'message':{'role':'assistant','content':'','reasoning_content':'Let me look.','tool_calls':[{'id':'a','type':'function',"
