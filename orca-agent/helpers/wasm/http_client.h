@@ -75,7 +75,7 @@ void http_transfer_consume(struct http_transfer *t, size_t len);
 /* Pure. What a request may have as its host and port, and as its path and query. */
 bool http_authority_valid(const char *text, size_t len);
 bool http_path_valid(const char *text, size_t len);
-/* Pure. os_errno: that of connect(), or 0. */
+/* Returns wasi:http's name for an error of libcurl. os_errno: that of connect(), or 0. Pure. */
 const char *http_error_code(CURLcode code, long os_errno);
 
 #endif

@@ -12,9 +12,9 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/tar.h"
 #include "common/spec/rules/spec_wasm.h"
 
-#define BLOCK 512
 #define FILES_MAX 128
 #define ANSWER_MAX ((size_t)64 << 10)
 
@@ -68,29 +68,6 @@ static int add_authorities(struct image *image) {
   return access(from, R_OK) == 0 ? add_file(image, from, &SPEC_WASM_AUTHORITIES[1]) : 0;
 }
 
-static uint64_t padded(uint64_t size) {
-  return (size + BLOCK - 1) / BLOCK * BLOCK;
-}
-
-/* The header of a regular file in the format ustar. */
-static void tar_header(const struct file *f, char out[BLOCK]) {
-  unsigned sum = 0;
-  memset(out, 0, BLOCK);
-  snprintf(out, sizeof f->path, "%s", f->path);
-  snprintf(out + 100, 8, "%07o", 0755);
-  snprintf(out + 108, 8, "%07o", 0); /* root */
-  snprintf(out + 116, 8, "%07o", 0);
-  snprintf(out + 124, 12, "%011llo", (unsigned long long)f->size);
-  snprintf(out + 136, 12, "%011o", 0); /* the time: the same files make the same layer */
-  memset(out + 148, ' ', 8);
-  out[156] = '0';
-  snprintf(out + 257, 6, "ustar");
-  out[263] = out[264] = '0'; /* the version */
-  for (size_t i = 0; i < BLOCK; i++)
-    sum += (unsigned char)out[i];
-  snprintf(out + 148, 8, "%06o", sum);
-}
-
 static int send_all(int fd, const void *data, size_t len, struct err *err) {
   for (size_t done = 0; done < len;) {
     ssize_t n = send(fd, (const char *)data + done, len - done, MSG_NOSIGNAL);
@@ -102,10 +79,10 @@ static int send_all(int fd, const void *data, size_t len, struct err *err) {
 }
 
 static int send_file(int fd, const struct file *f, struct err *err) {
-  static const char zeroes[BLOCK];
-  char header[BLOCK];
+  static const char zeroes[TAR_BLOCK];
+  char header[TAR_BLOCK];
   off_t at = 0;
-  tar_header(f, header);
+  tar_write_header(f->path, 0755, f->size, header);
   if (send_all(fd, header, sizeof header, err) < 0)
     return -1;
   while ((uint64_t)at < f->size) {
@@ -115,7 +92,7 @@ static int send_file(int fd, const struct file *f, struct err *err) {
     if (n < 0 && errno != EINTR)
       return err_errno(err, errno, "Docker does not take the image");
   }
-  return send_all(fd, zeroes, padded(f->size) - f->size, err);
+  return send_all(fd, zeroes, tar_padding(f->size), err);
 }
 
 /* Docker answers 200 before it has read the image, and says in the body what went wrong. */
@@ -138,11 +115,11 @@ static int read_answer(int fd, struct err *err) {
 
 static int send_image(int fd, const struct image *image, const char *name, struct err *err) {
   char head[512];
-  static const char end[2 * BLOCK];
+  static const char end[2 * TAR_BLOCK];
   uint64_t size = sizeof end;
   const char *colon = strchr(name, ':');
   for (size_t i = 0; i < image->count; i++)
-    size += BLOCK + padded(image->files[i].size);
+    size += TAR_BLOCK + image->files[i].size + tar_padding(image->files[i].size);
   int len = snprintf(head, sizeof head,
                      "POST /images/create?fromSrc=-&repo=%.*s&tag=%s HTTP/1.1\r\nHost: docker\r\nContent-Type: application/x-tar\r\n"
                      "Connection: close\r\nContent-Length: %llu\r\n\r\n",
