@@ -32,7 +32,10 @@ struct spec_file { /* content that mounts refer to by hash */
 struct spec_place { /* where a service was written */
   char *file;       /* "" for JSON */
   unsigned line, column;
+  char *build_folder; /* of a service from a Compose file on this machine: the absolute path that its [service.build] context begins at. Else NULL */
+  json_t *keys;       /* likewise, from any Compose file: {KEY: {file, line}}, where keys of the spec were written */
 };
+void spec_place_free(struct spec_place *place);
 struct spec_set {
   Model__ServiceSpec **services; /* and jobs: those have ->job. Owned; as written, defaults not filled in; name and project always set */
   size_t service_count;

@@ -7,13 +7,19 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 
+void spec_place_free(struct spec_place *place) {
+  free(place->file);
+  free(place->build_folder);
+  json_decref(place->keys);
+}
+
 void spec_set_free(struct spec_set *set) {
   if (!set)
     return;
   for (size_t i = 0; i < set->service_count; i++)
     pb_free(set->services[i]);
   for (size_t i = 0; i < set->place_count; i++)
-    free(set->places[i].file);
+    spec_place_free(&set->places[i]);
   free(set->services);
   free(set->places);
   pb_free(set->cluster);
@@ -42,7 +48,7 @@ void spec_set_add(struct spec_reader *r, const struct spec_key *key, const struc
   if (!spec->project)
     spec->project = xstrdup(r->project ? r->project : "default");
   set->services[set->service_count++] = spec;
-  set->places[set->place_count++] = (struct spec_place){file, line, value->column};
+  set->places[set->place_count++] = (struct spec_place){.file = file, .line = line, .column = value->column};
 }
 
 void spec_set_add_file(struct spec_set *set, const char sha256[65], uint8_t *content, size_t len) {

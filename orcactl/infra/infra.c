@@ -63,7 +63,7 @@ static void keep_wanted(struct spec_set *set, const char *project, const char *c
   }
   set->service_count = kept;
   for (; placed && set->place_count > kept; set->place_count--)
-    free(set->places[set->place_count - 1].file);
+    spec_place_free(&set->places[set->place_count - 1]);
   pb_free(set->cluster);
   set->cluster = NULL;
   kept = 0;

@@ -119,7 +119,7 @@ static void set_fault(void *arg, const char *key, const char *fmt, ...) __attrib
 static void set_fault(void *arg, const char *key, const char *fmt, ...) {
   struct checker *c = arg;
   char no_file[] = "";
-  const struct spec_place nowhere = {no_file, 0, 0};
+  const struct spec_place nowhere = {.file = no_file};
   const struct spec_place *place = c->set->place_count == c->set->service_count ? &c->set->places[c->at] : &nowhere;
   const Model__ServiceSpec *s = c->set->services[c->at];
   char path[256], message[640];

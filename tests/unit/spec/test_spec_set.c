@@ -469,7 +469,7 @@ static void test_infra(void **state) {
          "services/shop/service.toml:5:38: service[0].mounts[1]: services/shop/linked/a.conf leads over a symbolic link: links are not shipped\n"
          "services/shop/service.toml:5:72: service[0].mounts[2]: nope: No such file or directory\n"
          "services/shop/service.toml:5:83: service[0].mounts[3]: the whole infra directory cannot be mounted: name a part of it\n"
-         "services/shop/service.toml:6:1: service[0].mounts[4]: x: larger than 1048576 bytes\n"
+         "services/shop/service.toml:6:1: service[0].mounts[4]: services/shop/big/x: larger than 1048576 bytes\n"
          "services/shop/service.toml:6:25: service[0].mounts[5]: with it, the files of all mounts are larger than 8 MiB\n"
          "services/shop/service.toml:7:1: service[0].nope: unknown key");
   folder_remove(root);
