@@ -1,4 +1,6 @@
 /* Keys of service.toml: [[service.containers]]. */
+#include "common/spec/rules/spec_files.h"
+
 #include "common/spec/keys/service_key.h"
 
 static const struct spec_key resources_keys[] = {
@@ -16,6 +18,7 @@ static const struct spec_key volume_keys[] = {
      .help = "One of the service's `volumes`."},
     {KEY("target", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_REQUIRED, .check = spec_check_target, .help = "Where in the container."},
     {KEY("read_only", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false", .help = "Mounted so that it cannot be written."},
+    {KEY("subpath", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_subpath, .help = "Only this folder of the volume is mounted."},
 };
 static const struct spec_table volume_table = {"[[service.containers.volumes]]", "Volumes of the service that this container has, too.",
                                                &model__volume__descriptor, KEYS(volume_keys)};

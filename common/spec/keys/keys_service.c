@@ -1,6 +1,8 @@
 /* Keys of service.toml; larger tables stand in other keys_*.c. Order here is the order of printing and of the reference. */
 #include <string.h>
 
+#include "common/spec/rules/spec_files.h"
+
 #include "common/spec/keys/service_key.h"
 
 static const struct spec_choice runtimes[] = {{"container", MODEL__RUNTIME__RUNTIME_CONTAINER, false, false},
@@ -113,6 +115,14 @@ static const struct spec_key volume_keys[] = {
      .help = "A volume in the node's Docker whose data it begins with, such as `shop_data` of a Compose project. It is copied once, when no "
              "container runs "
              "with it."},
+    {KEY("seed", REACH_PATH), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_seed,
+     .help = "A folder of the infra directory whose files it begins with, in place of the image's. Later changes of a folder of settings reach it "
+             "with a deploy; a folder of data is sent once."},
+    {KEY("seed_files", REACH_NOTHING), .kind = SPEC_TABLES, .table = &spec_seed_file_table, .help = "Filled in by `orcactl deploy`."},
+    {KEY("nocopy", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "(false)",
+     .help = "It begins empty: Docker does not copy into it what the image has at the target."},
+    {KEY("subpath", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_subpath,
+     .help = "Only this folder of the volume is mounted. It is made if it is absent, and begins empty."},
     {KEY("size", REACH_NOTHING), .kind = SPEC_SIZE, .min = 1 << 20, .max = BYTES_MAX, .otherwise = "(no limit)",
      .help = "How large it may become; set when it is created. Docker's own driver needs its data on XFS with `prjquota` for this: elsewhere the "
              "instance fails and says so."},
@@ -121,18 +131,8 @@ static const struct spec_key volume_keys[] = {
              "hosts (types nfs and cifs) allow_volume_drivers."},
 };
 const struct spec_table spec_volume_table = {"[[service.volumes]]", "Named volumes. They bind the service to its node, unless they are shared.",
-                                             &model__volume__descriptor, KEYS(volume_keys)};
+                                             &model__volume__descriptor, KEYS(volume_keys), .finish = spec_finish_volume};
 
-static const struct spec_key mount_file_keys[] = {
-    {KEY("path", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_below,
-     .help = "Below the target; absent for a single file."},
-    {KEY("sha256", REACH_STORED_FILE), .kind = SPEC_STRING, .flags = SPEC_REQUIRED | SPEC_NO_REFS, .check = spec_check_sha256,
-     .help = "Of the content."},
-    {KEY("mode", REACH_NOTHING), .kind = SPEC_INTEGER, .max = 0777, .help = "Permission bits."},
-};
-static const struct spec_table mount_file_table = {
-    "[[service.mounts.files]]", "The files of a mount from the infra directory: filled in by `orcactl deploy`, not written by hand.",
-    &model__mount_file__descriptor, KEYS(mount_file_keys)};
 static const struct spec_key mount_keys[] = {
     {KEY("source", REACH_PATH), .kind = SPEC_STRING, .flags = SPEC_REQUIRED | SPEC_NO_REFS, .check = spec_check_mount_source,
      .help = "A file or directory in the infra directory (shipped to the node), or an absolute host path that [policy] allow_host_paths allows."},
@@ -146,7 +146,7 @@ static const struct spec_key mount_keys[] = {
      .help = "`${secrets.X}` in the file is replaced by the secret, on the node and only in memory. For one file of the infra directory."},
     {KEY("template_secrets", REACH_SECRET), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = spec_check_secret_name,
      .help = "The secrets that a template names: filled in by `orcactl deploy`."},
-    {KEY("files", REACH_NOTHING), .kind = SPEC_TABLES, .table = &mount_file_table, .help = "Filled in by `orcactl deploy`."},
+    {KEY("files", REACH_NOTHING), .kind = SPEC_TABLES, .table = &spec_mount_file_table, .help = "Filled in by `orcactl deploy`."},
 };
 const struct spec_table spec_mount_table = {"[[service.mounts]]", "Files and directories from the infra directory, or host paths.",
                                             &model__mount__descriptor, KEYS(mount_keys)};

@@ -119,6 +119,11 @@ Model__ServiceSpec *spec_sidecar(const Model__ServiceSpec *spec, size_t n) {
     volumes[i].target = c->volumes[i]->target;
     volumes[i].has_read_only = c->volumes[i]->has_read_only;
     volumes[i].read_only = c->volumes[i]->read_only;
+    volumes[i].subpath = c->volumes[i]->subpath;
+    if (volumes[i].seed) /* the service's own container has brought the seed in */
+      PB_SET(&volumes[i], nocopy, true);
+    volumes[i].seed = NULL;
+    volumes[i].n_seed_files = 0;
     list[i] = &volumes[i];
   }
   one.mounts = c->mounts;

@@ -59,6 +59,8 @@ CASES = {
     "volumes.driver": Case(VOLUME.replace('"d"', '"d1"') + 'driver = "other"', "allow_volume_drivers", "preview"),
     "volumes.options": Case(VOLUME.replace('"d"', '"d2"') + 'options = { type = "none", o = "bind", device = "/srv/orca-test" }', "allow_host_paths", "preview"),
     "volumes.copy_from": Case(VOLUME + 'copy_from = "any"', "can read any volume", "preview"),
+    "volumes.seed": Case(VOLUME + 'seed = "/srv/orca-test"', "folder of the infra directory"),
+    "volumes.seed_files.sha256": Case(VOLUME + f'seed = "services/shop/d"\nseed_files = [{{ folder = true }}, {{ path = "f", sha256 = "{FILE}" }}]', "was not sent"),
     "host_port": Case("host_port = @PORT@", "port of orca's API", "preview"),
     "extra_ports": Case('extra_ports = ["@PORT@:80"]', "port of orca's API", "preview", task={"portBindings": {"80/tcp": "@PORT@"}}),
     "node_port": Case("node_port = @PORT@", "port of orca's API", "preview"),
@@ -177,6 +179,7 @@ def test_a_deployer_is_refused_by_every_way(world, key):
     ('mounts = ["./services/bank:/m"]', "outside of the project's folder"),
     ('mounts = ["./services/shop/../../cluster.toml:/m"]', "outside of the project's folder"),
     (SIDECAR + 'mounts = ["./cluster.toml:/m"]', "outside of the project's folder"),
+    (VOLUME + 'seed = "services/bank"', "outside of the project's folder"),
     (CASES["module"].text, "outside of the project's folder"),
     ('env.X = "${env.PRIVATE}"', "[git] env"),
     ('mounts = [{ source = "./services/shop/service.toml", target = "/m", template = true }]\n# ${secrets.S3_KEY}', "S3_KEY is the cluster's"),
@@ -214,7 +217,7 @@ def test_previews_get_what_the_allow_list_has(cluster, tmp_path):
     with GitHost() as host:
         w = World(c, host, tmp_path)
         # These name files or modules, which only the infra directory has.
-        keys = [key for key in CASES if key not in ("mounts.files.sha256", "mounts.template_secrets", "module")]
+        keys = [key for key in CASES if key not in ("mounts.files.sha256", "mounts.template_secrets", "module", "volumes.seed", "volumes.seed_files.sha256")]
         names = {key: re.sub(r"[._]", "-", key) for key in keys}
         text = "".join(service(names[key], w.fill(CASES[key].text, 21000 + n)) for n, key in enumerate(keys))
         text = text.replace('placement.node = "nowhere"\nanchor', "anchor")

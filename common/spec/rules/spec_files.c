@@ -1,0 +1,89 @@
+#include "common/spec/rules/spec_files.h"
+
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "common/spec/volume_record.h"
+
+#define SUBPATH_MAX 1024
+
+bool spec_file_list(const Model__ServiceSpec *spec, size_t n, struct spec_file_list *ret) {
+  if (!spec)
+    return false;
+  if (n < spec->n_volumes) {
+    *ret = (struct spec_file_list){spec->volumes[n]->seed_files, spec->volumes[n]->n_seed_files, NULL};
+    return true;
+  }
+  const Model__Mount *mount = spec_mount(spec, n - spec->n_volumes);
+  if (mount)
+    *ret = (struct spec_file_list){mount->files, mount->n_files, mount};
+  return mount != NULL;
+}
+
+bool spec_file_is_part(const struct spec_file_list *list, size_t n) {
+  return list->files[n]->has_part || (n + 1 < list->count && list->files[n + 1]->has_part);
+}
+
+bool spec_seed_is_streamed(const Model__Volume *volume) {
+  return volume->seed && !volume->n_seed_files;
+}
+
+const char *spec_needs_seeds(const Model__ServiceSpec *spec) {
+  struct spec_file_list list;
+  for (size_t i = 0; i < spec->n_volumes; i++)
+    if (spec->volumes[i]->seed || spec->volumes[i]->subpath || spec->volumes[i]->nocopy)
+      return "volumes";
+  for (size_t c = 0; c < spec->n_containers; c++)
+    for (size_t i = 0; i < spec->containers[c]->n_volumes; i++)
+      if (spec->containers[c]->volumes[i]->subpath)
+        return "containers";
+  for (size_t n = 0; spec_file_list(spec, n, &list); n++)
+    for (size_t i = 0; i < list.count; i++)
+      if (!list.files[i]->sha256 || list.files[i]->has_part)
+        return "mounts";
+  return NULL;
+}
+
+/* ---- checks ---- */
+
+const char *spec_check_seed(const char *text) {
+  if (*text == '/')
+    return "must be a folder of the infra directory, like services/shop/config: a path of the host belongs into `mounts`";
+  return spec_check_mount_source(text);
+}
+
+const char *spec_check_subpath(const char *text) {
+  if (!*text || strlen(text) >= SUBPATH_MAX)
+    return "must be a folder of the volume, like \"public\", of less than 1024 bytes";
+  return spec_check_below(text);
+}
+
+void spec_finish_file(struct spec_reader *r, const struct toml_value *table, void *target) {
+  const Model__MountFile *file = target;
+  int kinds = (toml_get(table, "sha256") != NULL) + (toml_get(table, "link") != NULL) + PB_GET(file, folder, false);
+  if (kinds != 1)
+    spec_fault(r, table, kinds ? "has only one of `sha256`, `link` and `folder`" : "`sha256` is missing");
+  else if (file->has_part && !toml_get(table, "sha256"))
+    spec_fault(r, table, "`part` needs `sha256`");
+  else if (file->link && !*PB_STR(file->path))
+    spec_fault(r, table, "`link` needs `path`");
+}
+
+void spec_finish_mount_file(struct spec_reader *r, const struct toml_value *table, void *target) {
+  spec_finish_file(r, table, target);
+  if (PB_GET((const Model__MountFile *)target, mode, 0) > 0777)
+    spec_fault(r, table, "`mode` must be between 0 and 511");
+}
+
+void spec_finish_volume(struct spec_reader *r, const struct toml_value *table, void *target) {
+  const Model__Volume *v = target;
+  const struct toml_value *seed = toml_get(table, "seed");
+  if (!seed && v->n_seed_files)
+    spec_fault(r, table, "`seed_files` needs `seed`");
+  else if (seed && v->copy_from)
+    spec_fault(r, seed, "`seed` and `copy_from` both say what the volume begins with: write only one of the two");
+  else if (seed && spec_volume_storage(v) != MODEL__VOLUME_STORAGE__STORAGE_DOCKER)
+    spec_fault(r, seed, "`seed` is for volumes without `driver`, `options` and `shared`, whose storage may have data already: use `orcactl cp`");
+  else if (v->n_seed_files && (*PB_STR(v->seed_files[0]->path) || !v->seed_files[0]->folder))
+    spec_fault(r, table, "`seed_files` begins with the folder itself: { folder = true, mode = 493 }");
+}
