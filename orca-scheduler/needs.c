@@ -17,7 +17,7 @@ void needs_resources(const Model__ServiceSpec *spec, struct place_need *ret) {
   if (resources) {
     uint64_t limit = PB_GET(resources, memory, 0);
     ret->memory = PB_GET(resources, memory_request, limit);
-    ret->cpu_milli = PB_GET(resources, cpu_milli, 0);
+    ret->cpu_milli = PB_GET(resources, cpu_request_milli, PB_GET(resources, cpu_milli, 0));
     ret->pids = PB_GET(resources, pids, 0);
     if (resources->gpu && PB_GET(resources->gpu, count, 1) > 0)
       ret->gpu = resources->gpu;

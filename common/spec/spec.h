@@ -204,6 +204,10 @@ int spec_diff(const Model__ServiceSpec *from, const Model__ServiceSpec *to, stru
 int spec_diff_cluster(const Model__ClusterSpec *from, const Model__ClusterSpec *to, struct buf *out); /* from may be NULL */
 /* What happens when its container ends: a job's is never started again, whatever else is written. */
 Model__RestartPolicy spec_restart(const Model__ServiceSpec *spec);
+/* The n-th name of `depends_on` and, after those, of `starts_after`. NULL: there are no more. */
+const char *spec_dependency(const Model__ServiceSpec *spec, size_t n);
+/* Whether it has a domain or a port: then it serves nobody once its program has ended. */
+bool spec_serves(const Model__ServiceSpec *spec);
 /* Whether its image is still to be built. */
 bool spec_awaits_build(const Model__ServiceSpec *spec);
 /* Binds a host port or a named volume: replaced stop-first. */

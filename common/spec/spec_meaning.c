@@ -178,6 +178,16 @@ bool spec_same_rules(const Model__ServiceSpec *a, const Model__ServiceSpec *b) {
          pb_equal(a->build ? &a->build->base : NULL, b->build ? &b->build->base : NULL);
 }
 
+const char *spec_dependency(const Model__ServiceSpec *spec, size_t n) {
+  if (n < spec->n_depends_on)
+    return spec->depends_on[n];
+  return n - spec->n_depends_on < spec->n_starts_after ? spec->starts_after[n - spec->n_depends_on] : NULL;
+}
+
+bool spec_serves(const Model__ServiceSpec *spec) {
+  return PB_GET(spec, port, 0) || spec->n_domains || spec->n_extra_ports || spec->n_node_ports;
+}
+
 bool spec_awaits_build(const Model__ServiceSpec *spec) {
   return spec->build && !*PB_STR(spec->image);
 }

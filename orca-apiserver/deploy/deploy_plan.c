@@ -425,7 +425,7 @@ static Model__ServiceSpec *as_seen(const struct scope *scope, const struct api_s
   *copy = *spec;
   copy->project = project;
   copy->name = name;
-  copy->n_depends_on = 0;
+  copy->n_depends_on = copy->n_starts_after = 0;
   copy->anchor = NULL;
   return copy;
 }

@@ -129,6 +129,8 @@ Model__ServiceSpec *preview_spec(const Model__ServiceSpec *spec, const Model__Pr
   }
   for (size_t i = 0; i < s->n_depends_on; i++)
     own_reference(&s->depends_on[i], from);
+  for (size_t i = 0; i < s->n_starts_after; i++)
+    own_reference(&s->starts_after[i], from);
   for (size_t i = 0; s->placement && i < s->placement->n_avoid; i++)
     own_reference(&s->placement->avoid[i], from);
   own_reference(&s->anchor, from);

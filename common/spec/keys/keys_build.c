@@ -2,15 +2,50 @@
 
 #include <string.h>
 
+#include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "common/spec/keys/service_key.h"
+
+#define INLINE_MAX ((size_t)64 << 10)
 
 static const char *check_context(const char *path) {
   return strcmp(path, ".") == 0 || strcmp(path, "./") == 0 || !spec_check_infra_file(path) ? NULL : "must be a folder of the repository, like `web`";
 }
 
+static const char *skip_parents(const char *path, size_t *ret_count) {
+  for (*ret_count = 0; strncmp(path, "./", 2) == 0 || strncmp(path, "../", 3) == 0; path = strchr(path, '/') + 1)
+    *ret_count += path[1] == '.';
+  return path;
+}
+
 static const char *check_dockerfile(const char *path) {
-  return spec_check_infra_file(path) ? "must be a file below `context`, like `docker/Dockerfile`" : NULL;
+  size_t parents;
+  return spec_check_infra_file(skip_parents(path, &parents)) ? "must be a file relative to `context`, like `docker/Dockerfile` or `../Dockerfile`"
+                                                             : NULL;
+}
+
+static const char *check_inline(const char *text) {
+  return !*text ? "must not be empty" : strlen(text) > INLINE_MAX ? "must not be longer than 64 KiB" : NULL;
+}
+
+static size_t depth_of(const char *folder) {
+  size_t depth = 0;
+  for (const char *at = folder; *at; at += strspn(at, "/")) {
+    size_t len = strcspn(at, "/");
+    depth += len > 1 || *at != '.';
+    at += len;
+  }
+  return depth;
+}
+
+static void finish_keys(struct spec_reader *r, const struct toml_value *table, void *target) {
+  const Model__ServiceBuild *build = target;
+  size_t parents;
+  if (build->dockerfile && build->dockerfile_inline)
+    KEY_FAULT(r, table, "dockerfile_inline", "takes the place of `dockerfile`: write only one of the two");
+  skip_parents(PB_STR(build->dockerfile), &parents);
+  if (!r->partial && parents > depth_of(PB_STR(build->context)))
+    KEY_FAULT(r, table, "dockerfile", "leads out of the repository, or of the folder that is sent");
 }
 
 static const char *check_watch(const char *pattern) {
@@ -27,7 +62,9 @@ static const struct spec_key build_keys[] = {
     {KEY("branch", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_git_branch, .otherwise = "\"main\"",
      .help = "Pushes to this branch are built and rolled out."},
     {KEY("dockerfile", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = check_dockerfile, .otherwise = "\"Dockerfile\"",
-     .help = "Its Dockerfile, relative to `context`."},
+     .help = "Its Dockerfile, relative to `context`. It may lie outside of that, like `../docker/Dockerfile`."},
+    {KEY("dockerfile_inline", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = check_inline,
+     .help = "The text of its Dockerfile, instead of a file."},
     {KEY("context", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = check_context, .otherwise = "\".\"",
      .help = "The folder of the repository that the build gets, without what its `.dockerignore` names."},
     {KEY("watch", REACH_NOTHING), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = check_watch, .otherwise = "(every push is built)",
@@ -41,7 +78,7 @@ static const struct spec_key build_keys[] = {
      .help = "Labels of the node that builds, all of which must match."},
 };
 const struct spec_table spec_build_table = {"[service.build]", "The image is built by the cluster, instead of `image`.",
-                                            &model__service_build__descriptor, KEYS(build_keys)};
+                                            &model__service_build__descriptor, KEYS(build_keys), .finish = finish_keys};
 
 static const struct spec_key limit_keys[] = {
     {KEY("memory", REACH_NOTHING), .kind = SPEC_SIZE, .min = 64 << 20, .max = BYTES_MAX, .otherwise = "\"2Gi\"",

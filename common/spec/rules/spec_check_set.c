@@ -169,6 +169,14 @@ static bool check_twice(struct checker *c) {
   return true;
 }
 
+static const char *dependency_key(const Model__ServiceSpec *s, size_t n) {
+  return n < s->n_depends_on ? "depends_on" : "starts_after";
+}
+
+static bool is_scheduled(const Model__ServiceSpec *s) {
+  return s->job && *PB_STR(s->job->schedule);
+}
+
 static void check_names(struct checker *c) {
   const Model__ServiceSpec *s = service(c, c->at);
   if (check_twice(c))
@@ -180,13 +188,18 @@ static void check_names(struct checker *c) {
                 service(c, i)->job ? "job" : "service");
       return;
     }
-  for (size_t i = 0; i < s->n_depends_on; i++) {
-    size_t to = find(c, s, s->depends_on[i]);
+  for (size_t i = 0; spec_dependency(s, i); i++) {
+    const char *name = spec_dependency(s, i);
+    size_t to = find(c, s, name);
     if (to == SIZE_MAX)
-      set_fault(c, "depends_on", "there is no service %s", s->depends_on[i]);
-    else if (service(c, to)->job)
-      set_fault(c, "depends_on", "%s is a job, which is never ready: only services can be waited for", s->depends_on[i]);
+      set_fault(c, dependency_key(s, i), "there is no service %s", name);
+    else if (i < s->n_depends_on && is_scheduled(service(c, to)))
+      set_fault(c, "depends_on", "%s is a job with a schedule: only services, and jobs that run once, can be waited for", name);
   }
+  for (size_t i = c->set->service_count; i < c->count && is_scheduled(s); i++)
+    for (size_t k = 0; k < service(c, i)->n_depends_on; k++)
+      if (find(c, service(c, i), service(c, i)->depends_on[k]) == c->at && strcmp(PB_STR(service(c, i)->project), PB_STR(s->project)) == 0)
+        set_fault(c, "schedule", "%s waits for it by `depends_on`, and can't for a job with a schedule", service(c, i)->name);
 }
 
 /* Where a chain of anchors comes back to the service that it begins at. */
@@ -230,7 +243,7 @@ static void report_circle(struct checker *c, const struct visit *stack, size_t d
     if (stack[i].service < c->set->service_count) { /* said once, at a service that this deploy brings */
       size_t saved = c->at;
       c->at = stack[i].service;
-      set_fault(c, "depends_on", "a circle: %s", buf_str(&text));
+      set_fault(c, dependency_key(service(c, c->at), stack[i].next - 1), "a circle: %s", buf_str(&text));
       c->at = saved;
       break;
     }
@@ -250,12 +263,12 @@ static void check_circles(struct checker *c) {
     while (depth) {
       struct visit *top = &stack[depth - 1];
       const Model__ServiceSpec *s = service(c, top->service);
-      if (top->next == s->n_depends_on) {
+      if (!spec_dependency(s, top->next)) {
         state[top->service] = 2;
         depth--;
         continue;
       }
-      size_t to = find(c, s, s->depends_on[top->next++]);
+      size_t to = find(c, s, spec_dependency(s, top->next++));
       if (to == SIZE_MAX || state[to] == 2)
         continue;
       if (state[to] == 1) {

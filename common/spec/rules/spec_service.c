@@ -110,6 +110,8 @@ void spec_finish_resources(struct spec_reader *r, const struct toml_value *table
   const Model__Resources *res = target;
   if (res->has_memory && res->has_memory_request && res->memory_request > res->memory)
     KEY_FAULT(r, table, "memory_request", "must not be more than `memory`");
+  if (res->has_cpu_milli && res->has_cpu_request_milli && res->cpu_request_milli > res->cpu_milli)
+    KEY_FAULT(r, table, "cpu_request", "must not be more than `cpu`");
 }
 
 void spec_finish_release(struct spec_reader *r, const struct toml_value *table, void *target) {

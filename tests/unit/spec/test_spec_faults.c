@@ -128,8 +128,13 @@ static const struct sample services[] = {
     {OK "[service.build]\nrepo = \"https://a.test/b/c\"", "f:3:9: service[0].image: has no effect with [service.build]: write only one of the two"},
     {"[[service]]\nname = \"a\"\n[service.build]\ncontext = \"../x\"\ndockerfile = \"/Dockerfile\"\nrepo = \"x y\"",
      "f:4:11: service[0].build.context: must be a folder of the repository, like `web`\n"
-     "f:5:14: service[0].build.dockerfile: must be a file below `context`, like `docker/Dockerfile`\n"
+     "f:5:14: service[0].build.dockerfile: must be a file relative to `context`, like `docker/Dockerfile` or `../Dockerfile`\n"
      "f:6:8: service[0].build.repo: must be a git address: git@HOST:OWNER/NAME.git, ssh://… or https://…"},
+    {"[[job]]\nname = \"a\"\n[job.build]\ncontext = \"./x\"\ndockerfile = \"../../Dockerfile\"",
+     "f:5:14: job[0].build.dockerfile: leads out of the repository, or of the folder that is sent"},
+    {"[[job]]\nname = \"a\"\n[job.build]\ndockerfile = \"x\"\ndockerfile_inline = \"FROM a\"",
+     "f:5:21: job[0].build.dockerfile_inline: takes the place of `dockerfile`: write only one of the two"},
+    {OK "[service.resources]\ncpu = 1\ncpu_request = 2", "f:6:15: service[0].resources.cpu_request: must not be more than `cpu`"},
     {OK "[service.backup]\npre_hook = \"a 'b\"\npost_hook = []\nexclude = [\"x\"]\nschedule = \"daily\"",
      "f:4:1: service[0]: `exclude` names x, which is not a volume of this service\n"
      "f:5:12: service[0].backup.pre_hook: a quotation mark has no end\nf:6:13: service[0].backup.post_hook: must name a program\n"

@@ -136,12 +136,13 @@ static void with_others(void **state) {
   faults = (struct spec_faults){0};
   set = read_set("[[service]]\nname = \"j\"\nimage = \"y\"\n[[service]]\nname = \"k\"\nimage = \"y\"\ndepends_on = [\"j2\"]\n[[job]]\nname = "
                  "\"j2\"\nimage = \"z\"\n"
-                 "privileged = true\n");
+                 "privileged = true\nschedule = \"@daily\"\nstarts_after = [\"k\"]\n");
   spec_check_set(&set, other.services, 1, NULL, &faults);
   buf_reset(&all);
   print_faults(&faults, &all);
   assert_non_null(strstr(buf_str(&all), "shop/j is deployed as a job"));
-  assert_non_null(strstr(buf_str(&all), "j2 is a job, which is never ready"));
+  assert_non_null(strstr(buf_str(&all), "j2 is a job with a schedule"));
+  assert_non_null(strstr(buf_str(&all), "a circle: shop/k → shop/j2 → shop/k"));
   assert_non_null(strstr(buf_str(&all), "shop/j2.privileged: refused by [policy]"));
   spec_faults_free(&faults);
   spec_set_free(&set);
