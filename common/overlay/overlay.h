@@ -20,6 +20,10 @@
 #define OVERLAY_SERVICES 4096u /* addresses of services that fit into the smallest subnet; index 0 is reserved */
 #define OVERLAY_UDP_PORT 6885u /* VXLAN */
 #define OVERLAY_WIREGUARD_PORT 6886u
+/* The first DNS server of a container that has servers of its own. The kernel marks queries to it with this DSCP, one for local use, and passes them
+ * to the proxy. That refuses all names but those of services, so that Docker asks the next server. */
+#define OVERLAY_NAMES_ONLY "169.254.53.53"
+#define OVERLAY_NAMES_ONLY_DSCP 3u
 
 struct overlay_range {
   uint32_t address;

@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/spec/rules/spec_options.h"
+
 enum { AMD64 = 1, ARM64 = 2, X86 = 4, ARM = 8 };
 
 /* In the order of their bits. */
@@ -53,9 +55,17 @@ uint32_t architecture_hosts_of_one(const char *variant) {
   return hosts_of(architecture_parse(variant));
 }
 
+static uint32_t hosts_of_platform(const Model__ContainerOptions *options) {
+  return hosts_of(options ? spec_platform_architecture(options->platform) : 0);
+}
+
 uint32_t architecture_of_revision(const Model__Revision *revision) {
   const Model__ImagePlatforms *platforms = revision ? revision->platforms : NULL;
-  return platforms && platforms->known ? parse_all(platforms->architectures, platforms->n_architectures) : ARCHITECTURE_ALL;
+  const Model__ServiceSpec *spec = revision ? revision->spec : NULL;
+  uint32_t set = platforms && platforms->known ? parse_all(platforms->architectures, platforms->n_architectures) : ARCHITECTURE_ALL;
+  for (size_t i = 0; spec && i <= spec->n_containers; i++)
+    set &= hosts_of_platform(i ? spec->containers[i - 1]->options : spec->options);
+  return set;
 }
 
 bool architecture_matters(const Model__ServiceSpec *spec) {

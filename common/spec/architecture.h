@@ -22,7 +22,7 @@ const char *architecture_text(uint32_t set, char out[ARCHITECTURE_TEXT]);
  * family only in an image without a 64-bit one: not every such processor runs it. */
 uint32_t architecture_hosts(char *const *variants, size_t count);
 uint32_t architecture_hosts_of_one(const char *variant);
-/* The nodes that run all images of the revision, as far as is known. Accepts NULL. */
+/* The nodes that run all images of the revision, as far as is known, and that `platform` allows. Accepts NULL. */
 uint32_t architecture_of_revision(const Model__Revision *revision);
 /* Whether the spec has images of its own: a WebAssembly module runs anywhere, and a first build has none yet. */
 bool architecture_matters(const Model__ServiceSpec *spec);

@@ -63,8 +63,8 @@ char *spec_find_infra(const char *from);
 int spec_resolve_env(struct spec_set *set, const char *(*lookup)(const char *name), struct spec_faults *faults);
 /* $${ → ${; ERR_UNPROCESSABLE when an unresolved ${ is left. */
 int spec_unescape(const char *value, struct buf *to, struct err *err);
-/* A copy in which each $${ is ${, for whoever carries the spec out; the caller frees. NULL: out of memory. Values of env stay as they are:
- * spec_resolve_secrets() reads those. */
+/* A copy in which each $${ is ${, for whoever carries the spec out; the caller frees. NULL: out of memory. Values of env and arguments stay as they
+ * are: spec_resolve_secrets() reads those. */
 Model__ServiceSpec *spec_unescaped_copy(const Model__ServiceSpec *spec);
 void spec_unescape_probe(Model__Probe *probe); /* the same, in place */
 void spec_unescape_rules(Model__ProxyRules *rules);
@@ -73,8 +73,10 @@ void spec_unescape_text(char *text); /* the same for one string */
 /* ---- secrets ---- */
 
 typedef int spec_secret_name_fn(void *arg, const char *name, bool file);
-/* Each ${secrets.X} of env, its sidecars' too, then secret_files; one that is named twice comes twice. -1 from `each` ends it. */
+/* Each ${secrets.X} of env, arguments and probes, its sidecars' too, then secret_files; one that is named twice comes twice. -1 from `each` ends it.
+ */
 int spec_secret_names(const Model__ServiceSpec *spec, spec_secret_name_fn *each, void *arg);
+int spec_probe_secret_names(const Model__ServiceSpec *spec, spec_secret_name_fn *each, void *arg); /* those of probes alone */
 bool spec_names_secrets(const Model__ServiceSpec *spec);
 /* Each secret that one value of spec_walk() names: with those of builds and of the proxy's rules, which no container gets. */
 int spec_value_secrets(const struct spec_value *value, spec_secret_name_fn *each, void *arg);
@@ -115,6 +117,9 @@ void spec_check_set(const struct spec_set *set, Model__ServiceSpec *const *other
                     struct spec_faults *faults);
 /* [policy] alone, as the agent checks it again: NULL cluster allows nothing special. 0, or -1 and ERR_DENIED with the key's name. */
 int spec_check_policy(const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster, struct err *err);
+/* The keys of [policy] that the set needs, in the form of cluster.toml: {"allow_caps": ["NET_RAW"], "allow_privileged": true}. Empty when it needs
+ * none. The caller decrefs. */
+json_t *spec_policy_needed(const struct spec_set *set);
 /* What [policy] allow_volume_drivers must name for it: its driver, or `nfs` or `cifs` where `local` reaches other hosts. Borrowed. */
 const char *spec_volume_driver(const Model__Volume *volume);
 #define SPEC_VOLUME_REFUSED "the driver %s of %s is refused by [policy]: allow_volume_drivers does not name it"

@@ -128,6 +128,13 @@ static void sort(Model__Pair **pairs, size_t count) {
     qsort(pairs, count, sizeof *pairs, by_key);
 }
 
+static void sort_options(Model__ContainerOptions *options) {
+  if (!options)
+    return;
+  sort(options->ulimits, options->n_ulimits);
+  sort(options->sysctls, options->n_sysctls);
+}
+
 /* A copy in which what means the same looks the same: defaults filled in, maps in order; and without what changes without new instances: their
  * number, and the rules of the proxy. */
 static Model__ServiceSpec *canonical(const Model__ServiceSpec *spec) {
@@ -145,8 +152,12 @@ static Model__ServiceSpec *canonical(const Model__ServiceSpec *spec) {
   copy->scale = NULL;
   sort(copy->labels, copy->n_labels);
   sort(copy->env, copy->n_env);
-  for (size_t i = 0; i < copy->n_containers; i++)
+  sort_options(copy->options);
+  for (size_t i = 0; i < copy->n_containers; i++) {
     sort(copy->containers[i]->env, copy->containers[i]->n_env);
+    sort(copy->containers[i]->labels, copy->containers[i]->n_labels);
+    sort_options(copy->containers[i]->options);
+  }
   if (copy->placement)
     sort(copy->placement->labels, copy->placement->n_labels);
   for (size_t i = 0; i < copy->n_volumes; i++)
@@ -194,5 +205,5 @@ bool spec_awaits_build(const Model__ServiceSpec *spec) {
 
 bool spec_binds_node_resource(const Model__ServiceSpec *spec) {
   bool own_port = PB_GET(spec, port, 0) && strcmp(PB_STR(spec->network), "host") == 0; /* then it is the node's */
-  return own_port || PB_GET(spec, host_port, 0) || spec->n_extra_ports || spec->n_volumes;
+  return own_port || PB_GET(spec, host_port, 0) || spec->n_extra_ports || spec->n_volumes || (spec->options && spec->options->mac_address);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/rules/spec_options.h"
 #include "common/spec/spec_table.h"
 #include "proto/model.pb-c.h"
 
@@ -50,7 +51,7 @@ static void clear_field(ProtobufCMessage *msg, const ProtobufCFieldDescriptor *f
 
 /* item: a string or a message; NULL for numbers and flags. Returns whether it stays. */
 static bool walk_value(struct walk *w, const struct spec_key *key, const ProtobufCFieldDescriptor *fd, ProtobufCMessage *msg, void *item) {
-  struct spec_value value = {.reaches = key->reaches, .path = w->path, .label = "", .text = "", .table = msg};
+  struct spec_value value = {.reaches = key->reaches, .path = w->path, .key = key->name, .label = "", .text = "", .table = msg};
   if (fd->type == PROTOBUF_C_TYPE_STRING) {
     value.text = item;
   } else if (item && fd->descriptor == &model__pair__descriptor) {
@@ -133,5 +134,8 @@ void spec_walk(const Model__ServiceSpec *spec, void (*visit)(void *arg, const st
 Model__ServiceSpec *spec_filter(const Model__ServiceSpec *spec, bool (*keep)(void *arg, const struct spec_value *value), void *arg) {
   Model__ServiceSpec *copy = (Model__ServiceSpec *)(void *)pb_clone(&spec->base);
   walk_table(&(struct walk){.keep = keep, .arg = arg}, spec_table_of(spec), &copy->base);
+  spec_options_tidy(&copy->options);
+  for (size_t i = 0; i < copy->n_containers; i++)
+    spec_options_tidy(&copy->containers[i]->options);
   return copy;
 }

@@ -28,6 +28,7 @@ enum spec_reach {
   REACH_PRIVILEGES,
   REACH_DEVICE,
   REACH_CAPABILITY,
+  REACH_ISOLATION, /* an option of Docker that can weaken it: spec_option_need() says whether this value does */
   REACH_GPU,
   REACH_PATH, /* of the host, or in the infra directory */
   REACH_VOLUME_DRIVER,
@@ -53,6 +54,7 @@ const char *spec_reach_text(enum spec_reach reach);
 struct spec_value {
   enum spec_reach reaches;
   const char *path;        /* "containers[0].mounts[1].source" */
+  const char *key;         /* "source" */
   const char *label;       /* in a table of strings: the name of the entry; else "" */
   const char *text;        /* a string, also one of an array or of a table of strings; else "" */
   ProtobufCMessage *table; /* that has the key. Only visitors of spec_filter() may change it, and only its numbers and flags */

@@ -40,10 +40,10 @@ int spec_template_secrets(const char *text, size_t len, spec_secret_name_fn *eac
   return rc;
 }
 
-static int names_in_env(Model__Pair *const *env, size_t count, spec_secret_name_fn *each, void *arg) {
+static int names_in_texts(char *const *texts, size_t count, spec_secret_name_fn *each, void *arg) {
   char name[SPEC_SECRET_NAME_MAX + 1];
   for (size_t i = 0; i < count; i++) {
-    const char *at = env[i]->value, *found, *end;
+    const char *at = texts[i], *found, *end;
     size_t len;
     while (at && next_ref(at, &found, &len, &end)) {
       memcpy(name, found, len);
@@ -56,21 +56,44 @@ static int names_in_env(Model__Pair *const *env, size_t count, spec_secret_name_
   return 0;
 }
 
-int spec_secret_names(const Model__ServiceSpec *spec, spec_secret_name_fn *each, void *arg) {
-  if (names_in_env(spec->env, spec->n_env, each, arg) < 0)
-    return -1;
-  for (size_t i = 0; i < spec->n_containers; i++)
-    if (names_in_env(spec->containers[i]->env, spec->containers[i]->n_env, each, arg) < 0)
+static int names_in_env(Model__Pair *const *env, size_t count, spec_secret_name_fn *each, void *arg) {
+  for (size_t i = 0; i < count; i++)
+    if (names_in_texts(&env[i]->value, 1, each, arg) < 0)
       return -1;
+  return 0;
+}
+
+static int names_of_files(char *const *names, size_t count, spec_secret_name_fn *each, void *arg) {
+  for (size_t i = 0; i < count; i++)
+    if (spec_secret_name_valid(names[i], strlen(names[i])) && each(arg, names[i], true) < 0)
+      return -1;
+  return 0;
+}
+
+int spec_probe_secret_names(const Model__ServiceSpec *spec, spec_secret_name_fn *each, void *arg) {
+  const Model__Probe *const probes[] = {spec->readiness, spec->startup, spec->liveness};
+  for (size_t i = 0; i < sizeof probes / sizeof *probes; i++)
+    if (probes[i] && names_in_texts(probes[i]->exec, probes[i]->n_exec, each, arg) < 0)
+      return -1;
+  return 0;
+}
+
+int spec_secret_names(const Model__ServiceSpec *spec, spec_secret_name_fn *each, void *arg) {
+  if (names_in_env(spec->env, spec->n_env, each, arg) < 0 || names_in_texts(spec->entrypoint, spec->n_entrypoint, each, arg) < 0 ||
+      names_in_texts(spec->command, spec->n_command, each, arg) < 0 || spec_probe_secret_names(spec, each, arg) < 0)
+    return -1;
+  for (size_t i = 0; i < spec->n_containers; i++) {
+    const Model__Sidecar *c = spec->containers[i];
+    if (names_in_env(c->env, c->n_env, each, arg) < 0 || names_in_texts(c->entrypoint, c->n_entrypoint, each, arg) < 0 ||
+        names_in_texts(c->command, c->n_command, each, arg) < 0 || names_of_files(c->secret_files, c->n_secret_files, each, arg) < 0)
+      return -1;
+  }
   const Model__Mount *mount;
   for (size_t i = 0; (mount = spec_mount(spec, i)); i++)
     for (size_t k = 0; k < mount->n_template_secrets; k++)
       if (each(arg, mount->template_secrets[k], true) < 0)
         return -1;
-  for (size_t i = 0; i < spec->n_secret_files; i++)
-    if (spec_secret_name_valid(spec->secret_files[i], strlen(spec->secret_files[i])) && each(arg, spec->secret_files[i], true) < 0)
-      return -1;
-  return 0;
+  return names_of_files(spec->secret_files, spec->n_secret_files, each, arg);
 }
 
 int spec_value_secrets(const struct spec_value *value, spec_secret_name_fn *each, void *arg) {

@@ -25,8 +25,9 @@ json_t *spec_tree_to_json(const struct toml_value *value);
 /* A message as a tree, by its table. */
 struct toml_value *spec_write_table(struct toml_doc *doc, const struct spec_table *table, const ProtobufCMessage *msg);
 
-/* What [policy] refuses of a service, each with its key. */
+/* What [policy] refuses of the n-th service, each with its key. *needed keeps spec_policy_needed() between calls: NULL at first, the caller decrefs.
+ */
 typedef void spec_refuse_fn(void *arg, const char *key, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
-void spec_each_refusal(const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster, spec_refuse_fn *refuse, void *arg);
+void spec_each_refusal(const struct spec_set *set, size_t n, const Model__ClusterSpec *cluster, json_t **needed, spec_refuse_fn *refuse, void *arg);
 
 #endif

@@ -26,7 +26,7 @@ enum spec_kind {
   SPEC_SIZE,     /* "512Mi" or bytes */
   SPEC_CHOICE,   /* one of `choices` */
   SPEC_STRINGS,  /* an array of strings; with `max`: of integers, which `read` reads */
-  SPEC_MAP,      /* a table of strings; kept as Pairs */
+  SPEC_MAP,      /* a table of strings; kept as Pairs. With `max`: of limits, which `read` reads */
   SPEC_TABLE,
   SPEC_TABLES, /* an array of tables */
 };
@@ -160,11 +160,13 @@ void spec_pairs_add(ProtobufCMessage *msg, const char *field, const char *key, c
 spec_check_fn spec_check_name, spec_check_env_name, spec_check_host, spec_check_route, spec_check_absolute, spec_check_nonempty,
     spec_check_label_name, spec_check_node_label, spec_check_service_ref, spec_check_signal, spec_check_cidr, spec_check_overlay, spec_check_listen,
     spec_check_curve_key, spec_check_cap, spec_check_device, spec_check_image, spec_check_user, spec_check_driver, spec_check_cluster_id,
-    spec_check_volume_name, spec_check_docker_volume, spec_check_alias, spec_check_http_path, spec_check_target, spec_check_below, spec_check_sha256,
-    spec_check_secret_name, spec_check_mount_source, spec_check_schedule, spec_check_zone, spec_check_header_name, spec_check_header_value,
-    spec_check_email, spec_check_https_url, spec_check_infra_file, spec_check_domain, spec_check_resolver, spec_check_is_secret, spec_check_endpoint,
-    spec_check_bucket, spec_check_git_url, spec_check_webhook, spec_check_smtp, spec_check_git_branch, spec_check_update_range, spec_check_ssh_key,
-    spec_check_trigger, spec_check_module;
+    spec_check_volume_name, spec_check_docker_volume, spec_check_alias, spec_check_http_path, spec_check_target, spec_check_mount_target,
+    spec_check_below, spec_check_sha256, spec_check_secret_name, spec_check_mount_source, spec_check_schedule, spec_check_zone,
+    spec_check_header_name, spec_check_header_value, spec_check_email, spec_check_https_url, spec_check_infra_file, spec_check_domain,
+    spec_check_resolver, spec_check_is_secret, spec_check_endpoint, spec_check_bucket, spec_check_git_url, spec_check_webhook, spec_check_smtp,
+    spec_check_git_branch, spec_check_update_range, spec_check_ssh_key, spec_check_trigger, spec_check_module;
+/* Lexically: path is dir, or lies below it. One with .. lies nowhere. */
+bool spec_path_below(const char *path, const char *dir);
 bool spec_dns_name(const char *text); /* in small letters */
 /* The nearest of the names, near enough to be meant; NULL when none is. */
 const char *spec_nearest(const char *text, const char *(*name)(const void *list, size_t i), const void *list);

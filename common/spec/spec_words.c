@@ -295,11 +295,13 @@ const char *spec_check_curve_key(const char *s) {
 }
 
 const char *spec_check_cap(const char *s) {
-  return *s && only(s, UPPER DIGITS "_") ? NULL : "must be a capability's name, like \"NET_ADMIN\"";
+  return *s && only(s, LOWER UPPER DIGITS "_") ? NULL : "must be a capability's name, like \"NET_ADMIN\"";
 }
 
 const char *spec_check_device(const char *s) {
-  return strncmp(s, "/dev/", 5) == 0 && !strstr(s, "..") && printable(s) ? NULL : "must be a device below /dev, as HOST[:CONTAINER[:rwm]]";
+  return strncmp(s, "/dev", 4) == 0 && strchr("/:", s[4]) && !strstr(s, "..") && printable(s)
+             ? NULL
+             : "must be a device below /dev, as HOST[:CONTAINER[:rwm]]";
 }
 
 const char *spec_check_image(const char *s) {
@@ -307,11 +309,10 @@ const char *spec_check_image(const char *s) {
   return image_ref_is_id(s) || image_ref_parse(s, &ref) == 0 ? NULL : "must be an image's name, like \"registry.example.com/shop/api:1.4\"";
 }
 
-/* USER, UID, either with :GROUP: what /etc/passwd can hold. */
+/* USER, UID, either with :GROUP: what /etc/passwd can hold. For an empty side Docker takes root, or the user's group. */
 const char *spec_check_user(const char *s) {
   const char *colon = strchr(s, ':');
-  size_t len = colon ? (size_t)(colon - s) : strlen(s);
-  bool ok = len && only(s, LOWER UPPER DIGITS "_.-:$") && *s != '-' && (!colon || (colon[1] && colon[1] != '-' && !strchr(colon + 1, ':')));
+  bool ok = *s && only(s, LOWER UPPER DIGITS "_.-:$@") && *s != '-' && (!colon || (colon[1] != '-' && !strchr(colon + 1, ':')));
   const char *dollar = strchr(s, '$'); /* of a machine's account, at the end of a name */
   return ok && strlen(s) <= 128 && (!dollar || !dollar[1] || dollar[1] == ':') ? NULL : "must be USER or UID, or either with :GROUP";
 }
@@ -342,23 +343,53 @@ const char *spec_check_docker_volume(const char *s) {
              : "must be the name of a volume, as `docker volume ls` shows it";
 }
 
-const char *spec_check_target(const char *s) {
+const char *spec_check_mount_target(const char *s) {
   const char *wrong = spec_check_absolute(s);
   if (wrong)
     return wrong;
   if (s[strspn(s, "/.")] == 0)
     return "must not be the container's root";
-  if (strchr(s, ':'))
-    return "must not contain :";
-  /* What the kernel shows there is what keeps a container in; mounted over, its protections are gone with it. */
-  static const char *const kernels[] = {"proc", "sys", "dev"};
-  const char *first = s;
-  while (*first == '/' || (first[0] == '.' && (first[1] == '/' || !first[1])))
-    first++;
-  for (size_t i = 0; i < sizeof kernels / sizeof *kernels; i++)
-    if (strcspn(first, "/") == strlen(kernels[i]) && strncmp(first, kernels[i], strlen(kernels[i])) == 0)
-      return "must not be /proc, /sys or /dev, or below";
-  return NULL;
+  return strchr(s, ':') ? "must not contain :" : NULL;
+}
+
+/* What the kernel shows there is what keeps a container in; mounted over, its protections are gone with it. */
+const char *spec_check_target(const char *s) {
+  const char *wrong = spec_check_mount_target(s);
+  bool kernels = spec_path_below(s, "/proc") || spec_path_below(s, "/sys") || (spec_path_below(s, "/dev") && !spec_path_below(s, "/dev/shm"));
+  return wrong ? wrong : kernels ? "must not be /proc, /sys or /dev, or below" : NULL;
+}
+
+/* One step over a path, past slashes and "."; 0 at its end. */
+static size_t next_part(const char **s) {
+  for (;;) {
+    *s += strspn(*s, "/");
+    size_t n = strcspn(*s, "/");
+    if (n != 1 || **s != '.')
+      return n;
+    *s += 1;
+  }
+}
+
+bool spec_path_below(const char *path, const char *dir) {
+  if (*path != '/' || *dir != '/')
+    return false;
+  for (const char *p = path;;) {
+    size_t n = next_part(&p);
+    if (n == 0)
+      break;
+    if (n == 2 && p[0] == '.' && p[1] == '.')
+      return false;
+    p += n;
+  }
+  for (;;) {
+    size_t n = next_part(&path), m = next_part(&dir);
+    if (m == 0)
+      return true;
+    if (n != m || memcmp(path, dir, n) != 0)
+      return false;
+    path += n;
+    dir += m;
+  }
 }
 
 const char *spec_check_below(const char *s) {
@@ -423,7 +454,14 @@ const char *spec_check_zone(const char *s) {
 }
 
 const char *spec_check_alias(const char *s) {
-  return spec_dns_name(s) ? NULL : "must be a DNS name in small letters";
+  size_t len = strlen(s);
+  bool ok = len && len <= 253 && only(s, LOWER UPPER DIGITS "-_.") && s[len - 1] != '.';
+  for (const char *label = s; ok && *label; label += *label == '.') {
+    size_t n = strcspn(label, ".");
+    ok = n && n <= 63;
+    label += n;
+  }
+  return ok ? NULL : "must be a DNS name: letters, digits, - and _, in parts of at most 63 between dots";
 }
 
 /* ---- did you mean ---- */

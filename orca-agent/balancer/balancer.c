@@ -291,3 +291,7 @@ void balancer_close(struct balancer *b) {
   pb_free(b->targets);
   free(b);
 }
+
+bool balancer_has_addresses(const struct balancer *b) {
+  return b->targets && b->targets->range;
+}

@@ -19,5 +19,7 @@ void balancer_set_alone(struct balancer *b, bool alone);
 /* Call it at the end of each round: it changes the kernel once for all messages of the round. */
 void balancer_follow(struct balancer *b);
 bool balancer_has_service(const struct balancer *b, const char *project, const char *name);
+/* Whether services of the cluster have addresses, as far as this node has heard. */
+bool balancer_has_addresses(const struct balancer *b);
 
 #endif

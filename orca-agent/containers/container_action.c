@@ -10,8 +10,10 @@
 #include "common/log.h"
 #include "common/overlay/local_network.h"
 #include "common/spec/daemon_ports.h"
+#include "common/spec/rules/spec_options.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_networks.h"
+#include "orca-agent/balancer/balancer.h"
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/containers/container_json.h"
 #include "orca-agent/containers/operation.h"
@@ -43,12 +45,27 @@ static void on_disconnected(void *arg, const struct docker_reply *reply) {
   free(d);
 }
 
+/* Docker quotes the program that it can't start. */
+static bool program_is_secret(const struct agent_instance *i) {
+  const Model__ServiceSpec *spec = i ? agent_instance_spec(i) : NULL;
+  if (!spec)
+    return i && *i->c.secrets;
+  const char *program = spec->n_entrypoint && *spec->entrypoint[0] ? spec->entrypoint[0] : spec->n_command ? spec->command[0] : "";
+  return strstr(program, "${secrets.") != NULL;
+}
+
 /* If dockerd stops during a start, the container's endpoint stays on its network and every later start fails: disconnect it first. */
 static void on_started(void *arg, const struct docker_reply *reply) {
   struct operation *d = arg;
   const struct agent_instance *i = agent_core_find(&d->a->core, d->act.instance);
   if (reply->code != ERR_NONE && strstr(reply->message, "is ambiguous")) {
     operation_answer(d->a, &d->act, AGENT_EV_DONE, ERR_BUSY, reply->message);
+    free(d);
+    return;
+  }
+  if (reply->code != ERR_NONE && program_is_secret(i) && (strstr(reply->message, "exec") || strstr(reply->message, "has no program"))) {
+    operation_answer(d->a, &d->act, AGENT_EV_DONE, reply->code,
+                     "its program can't be started, and is not shown, since it has a secret: see the first word of `entrypoint` or `command`");
     free(d);
     return;
   }
@@ -148,6 +165,8 @@ static int find_local_dns(const struct agent *a, const Model__ServiceSpec *spec,
     if (bridges[n].network == local_network_number(name))
       *ret = bridges[n].address;
   free(bridges);
+  if (*ret && spec_options(spec)->n_dns && !balancer_has_addresses(a->balancer))
+    return err_set(err, ERR_UNSUPPORTED, "dns: with local_dns in node.toml, it needs [overlay] service_addresses = true");
   return 0;
 }
 
@@ -175,16 +194,19 @@ static void do_create(struct agent *a, const struct agent_action *act) {
   }
   char **sources = xcalloc(spec->n_mounts + 1, sizeof *sources);
   char compiled_dir[PATH_MAX];
+  const char *platform = spec_options(spec)->platform;
   bool wasm = wasm_image_is(image->run);
   if (host_sources(a, i, spec, sources, &err) == 0 && (!wasm || files_compiled(a->files, name, i->project, i->service, compiled_dir, &err) == 0))
     body = agent_container_json(&a->core, i,
                                 &(struct agent_container_source){image->run, node_listen_address(&a->daemon->config), sources, secrets, secrets_dir,
-                                                                 image->health, files_dir(a->files), local_dns, wasm ? compiled_dir : NULL},
+                                                                 image->health, files_dir(a->files), local_dns, wasm ? compiled_dir : NULL,
+                                                                 balancer_has_addresses(a->balancer)},
                                 &err);
   agent_secrets_drop(a, act->instance);
   free_strings(sources, spec->n_mounts);
   if (body)
-    docker_ask(a->docker, on_created, operation_new(a, act), CREATE_TIMEOUT, body, "POST", "/containers/create?name=%s", name);
+    docker_ask(a->docker, on_created, operation_new(a, act), CREATE_TIMEOUT, body, "POST", "/containers/create?name=%s%s%s", name,
+               platform ? "&platform=" : "", PB_STR(platform));
   else
     operation_answer(a, act, AGENT_EV_DONE, err.code, err.msg);
 }

@@ -9,12 +9,16 @@
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/overlay/local_network.h"
+#include "common/spec/rules/spec_options.h"
 #include "orca-agent/assets/assets.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_networks.h"
+#include "orca-agent/containers/container_options.h"
+#include "orca-agent/core/probes.h"
 #include "orca-agent/network/device_names.h"
 #include "orca-agent/network/egress_rules.h"
+#include "orca-agent/secrets/probe_secrets.h"
 #include "orca-agent/secrets/secret_values.h"
 #include "orca-agent/wasm/wasm_image.h"
 
@@ -77,7 +81,7 @@ static json_t *labels(const struct agent_core *core, const struct agent_instance
   if (agent_instance_stops_on_partition(i))
     put(object, AGENT_LABEL_PARTITION, json_string("stop"), ok);
   if (from->health && *from->health)
-    put(object, AGENT_LABEL_HEALTH, json_string(from->health), ok);
+    put(object, AGENT_LABEL_HEALTH, json_string(PB_GET(spec_options(spec), image_healthcheck, true) ? from->health : AGENT_HEALTH_PORT), ok);
   if (secrets && secrets->n_secrets) {
     char text[AGENT_SECRETS_LABEL_MAX];
     secret_label_write(secrets, spec, text);
@@ -101,6 +105,23 @@ static json_t *env(const Model__ServiceSpec *spec, const Node__Secrets *secrets,
       add(array, json_sprintf("%s=%s", pair->key, buf_str(&value)), ok);
     }
     buf_wipe(&value);
+  }
+  if (*ok && probe_secrets_add(spec, secrets, array, err) < 0)
+    *ok = false;
+  return array;
+}
+
+static json_t *arguments(const char *key, char *const *words, size_t count, const Node__Secrets *secrets, bool *ok, struct err *err) {
+  json_t *array = json_array();
+  for (size_t n = 0; n < count && *ok; n++) {
+    struct buf word = BUF_INIT(MAX_VALUE);
+    if (secret_resolve(words[n], secrets, &word, err) < 0) {
+      *ok = false;
+      err_context(err, "%s[%zu]", key, n);
+    } else {
+      add(array, json_string(buf_str(&word)), ok);
+    }
+    buf_wipe(&word);
   }
   return array;
 }
@@ -173,14 +194,16 @@ static void device(json_t *list, const char *host, const char *container, const 
   add(list, json_pack("{s:s, s:s, s:s}", "PathOnHost", host, "PathInContainer", container, "CgroupPermissions", access), ok);
 }
 
-/* HOST[:CONTAINER[:rwm]] */
+/* HOST[:CONTAINER][:rwm] */
 static void devices(const Model__ServiceSpec *spec, json_t *list, bool *ok) {
   for (size_t n = 0; n < spec->n_devices; n++) {
     char host[256], container[256], access[8] = "rwm";
     const char *colon = strchr(spec->devices[n], ':');
     snprintf(host, sizeof host, "%.*s", colon ? (int)(colon - spec->devices[n]) : (int)strlen(spec->devices[n]), spec->devices[n]);
     snprintf(container, sizeof container, "%s", host);
-    if (colon) {
+    if (colon && colon[1] && !colon[1 + strspn(colon + 1, "rwm")]) {
+      snprintf(access, sizeof access, "%s", colon + 1);
+    } else if (colon) {
       const char *second = strchr(colon + 1, ':');
       snprintf(container, sizeof container, "%.*s", second ? (int)(second - colon - 1) : (int)strlen(colon + 1), colon + 1);
       if (second)
@@ -253,6 +276,8 @@ static json_t *endpoint(const struct agent_core *core, const struct agent_instan
   if (bond != NETWORKS_INTERNAL) {
     add(aliases, json_string(i->service), ok);
     add(aliases, json_sprintf("tasks.%s", i->service), ok);
+    if (spec_options(spec)->hostname)
+      add(aliases, json_string(spec->options->hostname), ok);
   }
   if (bond != NETWORKS_OF_PROJECT)
     add(aliases, json_sprintf("%s.%s", i->service, i->project), ok);
@@ -276,7 +301,6 @@ static json_t *unnamed_endpoint(const struct agent_core *core, const struct agen
 static json_t *host_config(const struct agent_core *core, const struct agent_instance *i, const Model__ServiceSpec *spec,
                            const struct agent_container_source *from, const char *network, json_t *bindings, bool *ok) {
   json_t *hc = json_object(), *device_list = json_array();
-  struct overlay_range range;
   const struct agent_instance *instance = *i->sidecar && *network ? agent_core_instance_of(core, i) : NULL;
   if (instance) /* Docker refuses ports, names and DNS servers for a container that joins another's network */
     put(hc, "NetworkMode", json_sprintf("container:%s", instance->c.id), ok);
@@ -289,26 +313,25 @@ static json_t *host_config(const struct agent_core *core, const struct agent_ins
   devices(spec, device_list, ok);
   resources(spec, hc, device_list, ok);
   put(hc, "Devices", device_list, ok);
-  uint32_t resolver = agent_network_subnet(core, network, &range) ? overlay_node_address(core->overlay.subnet, core->overlay.node) : from->local_dns;
-  if (!instance && resolver) { /* the node's proxy finds the ready instances on all nodes */
-    char address[16];
-    overlay_print_address(resolver, address);
-    put(hc, "Dns", json_pack("[s]", address), ok);
-    /* Any option replaces all of the node's, and this one is the resolvers' default. With an `ndots` of any value, Docker would not forward names
-     * without a dot. Only together with Dns: else Docker 20.10 looks for the node's loopback resolver inside the container. */
-    put(hc, "DnsOptions", json_pack("[s]", "attempts:2"), ok);
-  }
-  if (spec_egress(spec, core->cluster) && core->overlay.v6 && !instance) /* its rules are about IPv4 */
-    put(hc, "Sysctls", json_pack("{s:s}", "net.ipv6.conf.all.disable_ipv6", "1"), ok);
-  /* The rules know a container by its addresses, which a raw socket can forge. Sidecars send from the same interface. */
-  if (spec->egress || spec_egress(i->assigned->revision->spec, core->cluster))
-    put(hc, "CapDrop", json_pack("[s]", "NET_RAW"), ok);
-  if (spec->n_caps)
-    put(hc, "CapAdd", json_strings(spec->caps, spec->n_caps), ok);
-  if (PB_GET(spec, privileged, 0))
-    put(hc, "Privileged", json_true(), ok);
   wasm_image_sandbox(from->image, hc);
   return hc;
+}
+
+static struct container_network network_of(const struct agent_core *core, const struct agent_instance *i, const Model__ServiceSpec *spec,
+                                           const struct agent_container_source *from, const char *network) {
+  struct overlay_range range;
+  /* The rules of [service.egress] are about IPv4, and know a container by its addresses, which a raw socket can forge. Sidecars send from the same
+   * interface. */
+  struct container_network ret = {.no_raw_sockets = spec->egress || spec_egress(i->assigned->revision->spec, core->cluster)};
+  if (*i->sidecar && *network)
+    return ret;
+  ret.no_ipv6 = spec_egress(spec, core->cluster) && core->overlay.v6;
+  /* The node's proxy finds the ready instances on all nodes. */
+  ret.resolver = agent_network_subnet(core, network, &range) ? overlay_node_address(core->overlay.subnet, core->overlay.node) : from->local_dns;
+  /* Without addresses of services a name lists all instances, which a line in /etc/hosts would hide. */
+  if (from->service_addresses && !spec->job && !PB_GET(i->assigned->instance, release, false) && !is_loading(i))
+    ret.own_address = i->fixed_address;
+  return ret;
 }
 
 static json_t *container_json(const struct agent_core *core, const struct agent_instance *i, const Model__ServiceSpec *spec,
@@ -333,9 +356,12 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
     struct overlay_range range;
     json_t *own = agent_network_subnet(core, network, &range) || from->local_dns ? unnamed_endpoint(core, i, network, &ok)
                                                                                  : endpoint(core, i, spec, network, &ok);
-    if (spec_egress(spec, core->cluster)) { /* the firewall knows the container by it; older engines want it outside of the endpoint */
-      char mac[EGRESS_MAC_SIZE];
-      egress_mac(i->id, mac);
+    char limited[EGRESS_MAC_SIZE]; /* the firewall knows the container by it */
+    egress_mac(i->id, limited);
+    const char *mac = spec_egress(spec, core->cluster)                ? limited
+                      : PB_GET(i->assigned->instance, release, false) ? NULL
+                                                                      : spec_options(spec)->mac_address;
+    if (mac) { /* older engines want it outside of the endpoint */
       put(own, "MacAddress", json_string(mac), &ok);
       put(root, "MacAddress", json_string(mac), &ok);
     }
@@ -347,9 +373,9 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
   if (*PB_STR(spec->workdir))
     put(root, "WorkingDir", json_string(spec->workdir), &ok);
   if (spec->n_entrypoint)
-    put(root, "Entrypoint", json_strings(spec->entrypoint, spec->n_entrypoint), &ok);
+    put(root, "Entrypoint", arguments("entrypoint", spec->entrypoint, spec->n_entrypoint, from->secrets, &ok, err), &ok);
   if (spec->n_command)
-    put(root, "Cmd", json_strings(spec->command, spec->n_command), &ok);
+    put(root, "Cmd", arguments("command", spec->command, spec->n_command, from->secrets, &ok, err), &ok);
   put(root, "Env", env(spec, from->secrets, &ok, err), &ok);
   put(root, "Labels", labels(core, i, spec, from, &ok), &ok);
   put(root, "Healthcheck", json_pack("{s:[s]}", "Test", "NONE"), &ok); /* the keeper runs the image's HEALTHCHECK instead of Docker */
@@ -358,6 +384,8 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
   put(root, "StopTimeout", json_integer((json_int_t)((PB_GET(spec, stop_grace_ms, 10000) + 999) / 1000)), &ok);
   put(root, "ExposedPorts", exposed, &ok);
   put(root, "HostConfig", host_config(core, i, spec, from, network, bindings, &ok), &ok);
+  const struct container_network decided = network_of(core, i, spec, from, network);
+  ok = ok && container_options_add(root, spec, &decided);
   return whole_or_null(root, ok);
 }
 

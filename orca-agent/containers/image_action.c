@@ -213,8 +213,9 @@ static void begin_pull(struct pulling *p) {
     pull_end(p, ERR_INVALID, "the image's name is too long");
     return;
   }
-  const char *headers[] = {p->login.header, NULL};
-  snprintf(path, sizeof path, "/images/create?fromImage=%s&tag=%s", escaped, *p->ref.digest ? p->ref.digest : p->ref.tag);
+  const char *headers[] = {p->login.header, NULL}, *platform = agent_core_image_platform(&a->core, p->act.op);
+  snprintf(path, sizeof path, "/images/create?fromImage=%s&tag=%s%s%.60s", escaped, *p->ref.digest ? p->ref.digest : p->ref.tag,
+           platform ? "&platform=" : "", platform ? platform : "");
   log_info("pulling", "image", p->act.name);
   p->call = docker_call(
       a->docker,

@@ -325,6 +325,8 @@ const Model__SecretVersion *agent_instance_missing_secret(const struct agent_ins
 const char *agent_core_image_name(const struct agent_core *core, uint64_t op);
 /* The same where NAME@DIGEST is pulled, and the spec allows that another node has built it by hand. NULL otherwise. */
 const char *agent_core_image_tag(const struct agent_core *core, uint64_t op);
+/* The `platform` of the spec that waits for the operation; NULL: none. Borrowed. */
+const char *agent_core_image_platform(const struct agent_core *core, uint64_t op);
 /* "orca-CLUSTERID8-NODE.PROJECT.SERVICE.NUMBER[.SIDECAR]" */
 void agent_container_name(const struct agent_core *core, const struct agent_instance *i, char out[AGENT_NAME_MAX]);
 /* The Docker network of a spec's containers; "" for the host's network.

@@ -100,6 +100,13 @@ const char *agent_core_image_name(const struct agent_core *core, uint64_t op) {
   return !i ? NULL : is_pushed(image, i->assigned->revision) ? image->ref : PB_STR(i->assigned->revision->spec->image);
 }
 
+const char *agent_core_image_platform(const struct agent_core *core, uint64_t op) {
+  const struct agent_image *image;
+  const struct agent_instance *i = waiting_for(core, op, &image);
+  const Model__ContainerOptions *options = i ? i->assigned->revision->spec->options : NULL;
+  return options ? options->platform : NULL;
+}
+
 const char *agent_core_image_tag(const struct agent_core *core, uint64_t op) {
   const struct agent_image *image;
   const struct agent_instance *i = waiting_for(core, op, &image);

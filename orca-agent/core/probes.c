@@ -12,7 +12,6 @@
 #define PORT_INTERVAL_SECS 1u
 #define PORT_TIMEOUT_SECS 3u
 #define DEPLOY_TIMEOUT_MS UINT64_C(300000)
-#define DEFAULT_PORT_LABEL "port"
 /* Docker's defaults for a HEALTHCHECK. */
 #define HEALTHCHECK_SECS 30
 #define HEALTHCHECK_RETRIES 3
@@ -79,7 +78,7 @@ void agent_health_label(const json_t *image, char out[AGENT_HEALTH_MAX]) {
   const json_t *config = json_object_get(image, "Config"), *healthcheck = json_object_get(config, "Healthcheck");
   json_t *command = command_of(config, json_object_get(healthcheck, "Test"));
   json_int_t retries = json_int(healthcheck, "Retries");
-  snprintf(out, AGENT_HEALTH_MAX, "%s", DEFAULT_PORT_LABEL);
+  snprintf(out, AGENT_HEALTH_MAX, "%s", AGENT_HEALTH_PORT);
   if (json_array_size(command)) {
     json_t *label = json_pack("{s:O, s:I, s:I, s:I, s:I}", "test", command, "interval", seconds(healthcheck, "Interval", HEALTHCHECK_SECS), "timeout",
                               seconds(healthcheck, "Timeout", HEALTHCHECK_SECS), "retries", retries > 0 ? retries : HEALTHCHECK_RETRIES, "start",

@@ -10,6 +10,8 @@
 
 #include "orca-agent/core/core.h"
 
+#define AGENT_HEALTH_PORT "port" /* AGENT_LABEL_HEALTH of a container without a HEALTHCHECK to run */
+
 enum agent_probe_source {
   AGENT_PROBES_NONE, /* running is ready */
   AGENT_PROBES_SPEC,

@@ -207,27 +207,29 @@ static bool is_command(const Model__Probe *probe, const Keeper__Exec *m) {
 }
 
 /* The keeper may only run the commands of the instance's probes: its key gives no other access to containers. */
-static bool is_probe(const struct agent_instance *i, const Keeper__Exec *m) {
+static bool is_probe(const struct agent_instance *i, const Keeper__Exec *m, bool *ret_of_spec) {
   struct agent_probes probes;
   if (agent_probes_of(i, &probes) < 0)
     return false;
   bool found = is_command(probes.readiness, m) || is_command(probes.startup, m) || is_command(probes.liveness, m);
+  *ret_of_spec = probes.source != AGENT_PROBES_IMAGE;
   agent_probes_fini(&probes);
   return found;
 }
 
 static void exec(struct keeper_link *k, struct bus_conn *conn, struct bus_call *call, const Keeper__Exec *m) {
   struct err err;
+  bool of_spec;
   const struct agent_instance *i = agent_core_find(&k->a->core, PB_STR(m->instance));
   if (!i || !i->c.id[0] || strcmp(i->c.id, PB_STR(m->container_id)) != 0)
     err_set(&err, ERR_NOT_FOUND, "no such container");
   else if (!m->n_argv || m->n_argv > MAX_ARGS)
     err_set(&err, ERR_INVALID, "an exec needs a command");
-  else if (!is_probe(i, m)) {
+  else if (!is_probe(i, m, &of_spec)) {
     err_set(&err, ERR_DENIED, "not the command of a probe of %s", i->id);
     bus_conn_refused(conn, err.msg);
   } else {
-    exec_run(k->a, call, i->c.id, m->argv, m->n_argv, PB_GET(m, timeout_ms, 3000));
+    exec_run(k->a, call, m, of_spec);
     return;
   }
   bus_fail(call, &err);

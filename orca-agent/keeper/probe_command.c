@@ -1,51 +1,99 @@
 /* Runs the command of an exec probe for the keeper. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "orca-agent/agent.h"
 #include "orca-agent/exec/exec_command.h"
 #include "orca-agent/keeper/keeper_rpc.h"
 #include "orca-agent/replies.h"
+#include "orca-agent/secrets/probe_secrets.h"
 #include "proto/keeper.pb-c.h"
 
 #define MAX_OUTPUT ((size_t)16 << 20)
 #define MAX_TIMEOUT_MS 600000u
 #define TAIL 256u /* of the output, by keeper.proto */
+#define QUICK (10 * NS_PER_SEC)
 
 struct probe {
+  struct agent *a;
   struct bus_call *call; /* NULL: the keeper has disconnected */
+  Keeper__Exec *request;
+  json_t *env; /* of the container, where the command has references; else NULL */
 };
+
+static void answer(struct probe *p, const struct exec_result *result) {
+  char output[EXEC_COMMAND_TAIL + 1];
+  Keeper__ExecResult said = KEEPER__EXEC_RESULT__INIT;
+  PB_SET(&said, exit_code, result->exit_code);
+  PB_SET(&said, timed_out, result->timed_out);
+  snprintf(output, sizeof output, "%s", result->output);
+  probe_secrets_hide(p->env, output);
+  size_t len = strlen(output);
+  said.output = output + (len > TAIL ? len - TAIL : 0);
+  Keeper__Reply reply = KEEPER__REPLY__INIT;
+  reply.body_case = KEEPER__REPLY__BODY_EXEC;
+  reply.exec = &said;
+  bus_reply(p->call, &reply.base);
+}
 
 static void on_done(void *arg, const struct exec_result *result) {
   struct probe *p = arg;
   if (p->call && result->err) {
-    bus_fail(p->call, result->err);
+    struct err err = *result->err;
+    probe_secrets_hide(p->env, err.msg);
+    bus_fail(p->call, &err);
   } else if (p->call) {
-    Keeper__ExecResult said = KEEPER__EXEC_RESULT__INIT;
-    PB_SET(&said, exit_code, result->exit_code);
-    PB_SET(&said, timed_out, result->timed_out);
-    size_t len = strlen(result->output);
-    said.output = (char *)(uintptr_t)(result->output + (len > TAIL ? len - TAIL : 0));
-    Keeper__Reply reply = KEEPER__REPLY__INIT;
-    reply.body_case = KEEPER__REPLY__BODY_EXEC;
-    reply.exec = &said;
-    bus_reply(p->call, &reply.base);
+    answer(p, result);
   }
+  json_decref(p->env);
+  pb_free(p->request);
   free(p);
 }
 
-void exec_run(struct agent *a, struct bus_call *call, const char *container, char *const *argv, size_t argc, uint32_t timeout_ms) {
+static void start(struct probe *p, char *const *argv) {
+  uint32_t timeout_ms = PB_GET(p->request, timeout_ms, 3000);
   if (timeout_ms == 0 || timeout_ms > MAX_TIMEOUT_MS)
     timeout_ms = MAX_TIMEOUT_MS;
-  struct probe *p = xcalloc(1, sizeof *p);
-  struct exec_command_options options = {.container = container,
+  struct exec_command_options options = {.container = p->request->container_id,
                                          .argv = argv,
-                                         .argc = argc,
+                                         .argc = p->request->n_argv,
                                          .timeout_ns = (int64_t)timeout_ms * NS_PER_MS,
                                          .max_output = MAX_OUTPUT,
                                          .done = on_done,
                                          .arg = p};
-  exec_command_start(a, &options);
+  exec_command_start(p->a, &options);
+}
+
+static void on_inspected(void *arg, const struct docker_reply *reply) {
+  struct probe *p = arg;
+  struct err err;
+  char **argv = NULL;
+  if (reply->code != ERR_NONE) {
+    err_set(&err, reply->code, "%s", reply->message);
+  } else {
+    p->env = json_incref(json_object_get(json_object_get(reply->json, "Config"), "Env"));
+    argv = probe_secrets_fill(p->request->argv, p->request->n_argv, p->env, &err);
+  }
+  if (!argv) {
+    on_done(p, &(struct exec_result){.err = &err});
+    return;
+  }
+  start(p, argv);
+  probe_secrets_free(argv, p->request->n_argv);
+}
+
+void exec_run(struct agent *a, struct bus_call *call, const Keeper__Exec *request, bool of_spec) {
+  struct probe *p = xcalloc(1, sizeof *p);
+  bool has_references = false;
+  *p = (struct probe){.a = a, .request = (Keeper__Exec *)pb_clone(&request->base)};
+  for (size_t n = 0; of_spec && n < request->n_argv; n++)
+    has_references |= strstr(request->argv[n], "${") != NULL;
   reply_later(&p->call, call); /* without the keeper the command runs to its end, and its result is dropped */
+  if (has_references)
+    docker_ask(a->docker, on_inspected, p, QUICK, NULL, "GET", "/containers/%s/json", request->container_id);
+  else
+    start(p, request->argv);
 }

@@ -11,7 +11,8 @@
 #define SECOND_LEN 19u
 #define FRACTION_END 29u /* always nine digits */
 #define OFFSET_LEN 6u
-#define MESSAGE_MAX (LOG_LINES_BUFFER / 2) /* Docker sends chunks of slightly more than 16 KiB */
+#define TIME_MAX (FRACTION_END + OFFSET_LEN + 1) /* with the space after it */
+#define MESSAGE_MAX (LOG_LINES_BUFFER / 2)       /* Docker sends chunks of slightly more than 16 KiB */
 #define TRAILER_MAX 4096u
 
 void log_lines_init(struct log_lines *l, uint8_t *buf) {
@@ -159,6 +160,40 @@ static int64_t log_lines_time(struct log_lines *l, const uint8_t *s, size_t len)
   return l->second_ns + ns < 0 ? -1 : l->second_ns + ns;
 }
 
+/* Where the text of a message begins, after its time; NULL: it has no time. */
+static const uint8_t *after_time(struct log_lines *l, const uint8_t *message, size_t len, int64_t *ret_ns) {
+  const uint8_t *blank = memchr(message, ' ', len < TIME_MAX ? len : TIME_MAX);
+  return blank && (*ret_ns = log_lines_time(l, message, (size_t)(blank - message))) >= 0 ? blank + 1 : NULL;
+}
+
+/* Docker 20.10 gives a long line's last piece no line end: the next message's time follows at once. */
+static size_t up_to_next_time(struct log_lines *l, const uint8_t *text, size_t len) {
+  int64_t ns;
+  for (size_t at = 0; at + FRACTION_END < len; at++)
+    if (text[at + SECOND_LEN] == '.' && after_time(l, text + at, len - at, &ns))
+      return at;
+  return len;
+}
+
+/* The log of a container with a terminal has no frames: a message ends with its line, or after a piece. */
+static int next_of_terminal(struct log_lines *l, const uint8_t *head, size_t have, struct log_line *ret) {
+  bool over = l->state == LOG_CHUNK_OVER;
+  if (!(ret->text = after_time(l, head, have, &ret->ns)))
+    return have < TIME_MAX && !over ? 0 : bad(l, "a message has no time") - 1;
+  size_t rest = have - (size_t)(ret->text - head), seen = rest < LOG_PIECE ? rest : LOG_PIECE;
+  const uint8_t *end = memchr(ret->text, '\n', seen);
+  size_t len = end ? (size_t)(end - ret->text) : seen;
+  ret->len = l->in_long_line ? up_to_next_time(l, ret->text, len) : len;
+  bool has_end = end && ret->len == len;
+  if (!end && ret->len == len && len < LOG_PIECE && !over)
+    return 0;
+  ret->err = false;
+  ret->partial = l->in_long_line = ret->len == LOG_PIECE;
+  l->at += (size_t)(ret->text - head) + ret->len + has_end;
+  ret->len -= !ret->partial && ret->len && ret->text[ret->len - 1] == '\r';
+  return 1;
+}
+
 int log_lines_next(struct log_lines *l, struct log_line *ret) {
   const uint8_t *head = l->buf + l->at;
   size_t have = l->have - l->at;
@@ -169,6 +204,10 @@ int log_lines_next(struct log_lines *l, struct log_line *ret) {
     l->at += (size_t)size;
     return size > 0;
   }
+  if (have && l->format == LOG_FORMAT_UNKNOWN)
+    l->format = head[0] >= '0' && head[0] <= '9' ? LOG_FORMAT_TERMINAL : LOG_FORMAT_FRAMES;
+  if (have && l->format == LOG_FORMAT_TERMINAL)
+    return next_of_terminal(l, head, have, ret);
   if (have < FRAME)
     return 0;
   uint32_t len = (uint32_t)head[4] << 24 | (uint32_t)head[5] << 16 | (uint32_t)head[6] << 8 | head[7];
@@ -184,11 +223,9 @@ int log_lines_next(struct log_lines *l, struct log_line *ret) {
     l->fault[strcspn(l->fault, "\r\n")] = 0;
     return -1;
   }
-  const uint8_t *blank = memchr(text, ' ', len < FRACTION_END + OFFSET_LEN + 1 ? len : FRACTION_END + OFFSET_LEN + 1);
-  if (!blank || (ret->ns = log_lines_time(l, text, (size_t)(blank - text))) < 0)
+  if (!(ret->text = after_time(l, text, len, &ret->ns)))
     return bad(l, "a message has no time") - 1;
   ret->err = head[0] == 2;
-  ret->text = blank + 1;
   ret->len = len - (size_t)(ret->text - text);
   bool has_end = ret->len && ret->text[ret->len - 1] == '\n';
   ret->partial = !has_end && ret->len >= LOG_PIECE; /* Docker 20.10 gives a line's last piece no line end */

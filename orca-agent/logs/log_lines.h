@@ -1,6 +1,7 @@
 /* Docker's answer to GET /containers/ID/logs?timestamps=1, cut into lines: chunked coding, frames of 8 bytes before each message, a timestamp with
  * nanoseconds, a space, the text. The time is UTC, or with the driver `local` up to 20.10.27, 23.0.9 and 24.0.7 the server's own time with its
- * offset. Docker cuts lines at 16 KiB: a message of that size without a line end goes on in the next one of its stream.
+ * offset. Docker cuts lines at 16 KiB: a message of that size without a line end goes on in the next one of its stream. The log of
+ * a container with a terminal has no frames, and its lines end in CR LF.
  *
  * The input is untrusted: everything else is malformed, and sizes in it never lead to allocations. Data is decoded in place in one buffer, and lines
  * point into it. Threads: none; one owner. */
@@ -15,10 +16,14 @@
 
 enum log_chunk_state { LOG_CHUNK_SIZE, LOG_CHUNK_EXTENSION, LOG_CHUNK_DATA, LOG_CHUNK_DATA_END, LOG_CHUNK_TRAILER, LOG_CHUNK_OVER };
 
+enum log_format { LOG_FORMAT_UNKNOWN, LOG_FORMAT_FRAMES, LOG_FORMAT_TERMINAL };
+
 struct log_lines {
-  uint8_t *buf;    /* LOG_LINES_BUFFER bytes; the owner's */
-  size_t at, have; /* decoded data that was not taken yet: [at, have) */
-  bool records;    /* the data is of Docker's files (log_record.h), not of its API */
+  uint8_t *buf;           /* LOG_LINES_BUFFER bytes; the owner's */
+  size_t at, have;        /* decoded data that was not taken yet: [at, have) */
+  bool records;           /* the data is of Docker's files (log_record.h), not of its API */
+  enum log_format format; /* by the first byte */
+  bool in_long_line;      /* of a terminal: the last message was a full piece */
   enum log_chunk_state state;
   uint64_t left; /* of the chunk */
   unsigned digits, trailer;

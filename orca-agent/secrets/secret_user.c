@@ -24,11 +24,11 @@ static bool number(const char *text, size_t len, uid_t *ret) {
 enum secret_user secret_user_parse(const char *user, uid_t *ret_uid, char name[64]) {
   size_t len = strcspn(user, ":");
   *ret_uid = 0;
-  if (!len && !*user)
+  if (!len)
     return SECRET_USER_NUMBER; /* root */
   if (number(user, len, ret_uid))
     return SECRET_USER_NUMBER;
-  if (!len || len >= 64)
+  if (len >= 64)
     return SECRET_USER_BAD;
   memcpy(name, user, len);
   name[len] = 0;

@@ -10,6 +10,7 @@
 #include "common/spec/image_update.h"
 #include "common/image_ref.h"
 #include "common/spec/daemon_ports.h"
+#include "common/spec/rules/spec_options.h"
 #include "common/spec/spec_networks.h"
 #include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/access/secrets.h"
@@ -474,7 +475,8 @@ static void check_volume_drivers(const struct api_cache *cache, const struct spe
       if (strcmp(driver, "local") == 0 || had_volume(deployed(cache, s), s->volumes[k]))
         continue;
       snprintf(path, sizeof path, "services[%zu].volumes", i);
-      spec_fault_add(faults, "", 0, 0, path, SPEC_VOLUME_REFUSED, driver, PB_STR(s->volumes[k]->source));
+      spec_fault_add(faults, "", 0, 0, path, SPEC_VOLUME_REFUSED "; add to [policy] in cluster.toml: allow_volume_drivers = [\"local\", \"%s\"]",
+                     driver, PB_STR(s->volumes[k]->source), driver);
     }
   }
 }
@@ -490,6 +492,24 @@ static void check_ports(const struct spec_set *set, const struct node_config *no
       continue;
     snprintf(path, sizeof path, "services[%zu].%s", i, key);
     spec_fault_add(faults, "", 0, 0, path, "%s", err.msg);
+  }
+}
+
+/* An agent of an earlier release would run the container without the options that it does not know. */
+static void check_options(const struct api_cache *cache, const struct spec_set *set, struct spec_faults *faults) {
+  struct api_records all = api_records(cache, API_NODE_STATUS);
+  const Model__NodeStatus *node;
+  size_t places[2] = {0, 0}; /* in the request's services and jobs */
+  while ((node = api_next(&all)) && (!node->version || node->takes_options))
+    continue;
+  for (size_t i = 0; node && i < set->service_count; i++) {
+    bool job = set->services[i]->job != NULL;
+    const char *key = spec_first_option(set->services[i]);
+    char path[64];
+    snprintf(path, sizeof path, "%s[%zu]", job ? "jobs" : "services", places[job]++);
+    if (key)
+      spec_fault_add(faults, "", 0, 0, path, "node %s runs an earlier release, which does not know `%s`: finish `orcactl update` first",
+                     PB_STR(node->name), key);
   }
 }
 
@@ -524,6 +544,7 @@ static void check(struct scope *scope, const struct unsent_list *unsent, const s
   spec_check_set(set, list, others, cluster, faults);
   check_ports(set, o->node, cluster, faults);
   check_proxy_ports(set, list, others, faults);
+  check_options(cache, set, faults);
   api_network_check_count(cache, set, faults);
   check_volume_drivers(cache, set, cluster, faults);
   check_domains(scope, cluster, faults);

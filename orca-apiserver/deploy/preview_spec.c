@@ -8,6 +8,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/git_address.h"
+#include "common/spec/rules/spec_options.h"
 #include "common/spec/spec_reach.h"
 
 const Model__Preview *preview_get(const struct api_cache *cache, const char *name, uint64_t *mod) {
@@ -83,6 +84,8 @@ static bool keeps(void *arg, const struct spec_value *value) {
   case REACH_GPU:
   case REACH_BUILD_SECRET:
     return !fork;
+  case REACH_ISOLATION: /* a MAC address can't be there twice */
+    return !spec_option_need(value, &(struct spec_need){0}) || (!fork && strcmp(value->key, "mac_address") != 0);
   case REACH_INTERNAL_NETWORK:
   case REACH_VOLUME_DRIVER:
   case REACH_VOLUME_OPTIONS:

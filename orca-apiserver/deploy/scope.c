@@ -240,6 +240,7 @@ static void check_limited(struct check *c) {
   case REACH_PRIVILEGES:
   case REACH_DEVICE:
   case REACH_CAPABILITY:
+  case REACH_ISOLATION:
   case REACH_GPU:
   case REACH_VOLUME_DRIVER:
   case REACH_VOLUME_OPTIONS:

@@ -185,7 +185,9 @@ static bool refs_ok(struct spec_reader *r, const struct spec_key *key, const str
       return false;
     }
     if (secret && !(key->flags & SPEC_SECRETS)) {
-      spec_fault(r, value, "%.*s is not for here: a secret is a value of `env`, or named in `secret_files`", (int)(len < 100 ? len + 3 : 100), p);
+      spec_fault(r, value,
+                 "%.*s is not for here: a secret stands in `env`, `command`, `entrypoint` or a probe's `exec`, or is named in `secret_files`",
+                 (int)(len < 100 ? len + 3 : 100), p);
       return false;
     }
   }

@@ -55,11 +55,12 @@ static void unescape_key(const struct spec_key *key, const ProtobufCFieldDescrip
 static void unescape_keys(const struct spec_table *table, ProtobufCMessage *msg) {
   for (size_t i = 0; i < table->count; i++) {
     const struct spec_key *key = &table->keys[i];
-    if (!spec_key_field(key) || key->within || key->flags & (SPEC_SHORT | SPEC_NO_REFS | SPEC_SECRETS))
+    ProtobufCMessage *owner = key->within ? *spec_within(msg, key->within) : msg;
+    if (!spec_key_field(key) || !owner || key->flags & (SPEC_SHORT | SPEC_NO_REFS | SPEC_SECRETS))
       continue;
-    const ProtobufCFieldDescriptor *fd = spec_key_descriptor(msg->descriptor, key);
-    if (spec_field_present(msg, fd))
-      unescape_key(key, fd, msg);
+    const ProtobufCFieldDescriptor *fd = spec_key_descriptor(owner->descriptor, key);
+    if (spec_field_present(owner, fd))
+      unescape_key(key, fd, owner);
   }
 }
 

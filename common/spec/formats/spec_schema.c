@@ -43,7 +43,8 @@ static json_t *type_schema(const struct spec_key *key) {
     return array_of(key->max ? json_pack("{s:s,s:I,s:I}", "type", "integer", "minimum", (json_int_t)key->min, "maximum", (json_int_t)key->max)
                              : of_type("string"));
   case SPEC_MAP:
-    return json_pack("{s:s, s:o}", "type", "object", "additionalProperties", of_type("string"));
+    return json_pack("{s:s, s:o}", "type", "object", "additionalProperties",
+                     key->max ? json_pack("{s:[s,s]}", "type", "integer", "object") : of_type("string"));
   case SPEC_TABLES: /* `read` takes each also as a string */
     return array_of(key->read ? json_pack("{s:[o,o]}", "anyOf", of_type("string"), table_schema(key->table)) : table_schema(key->table));
   case SPEC_TABLE:
@@ -122,7 +123,7 @@ static const char *type_text(const struct spec_key *key) {
   case SPEC_STRINGS:
     return key->max ? "integers" : "strings";
   case SPEC_MAP:
-    return "table of strings";
+    return key->max ? "table of limits" : "table of strings";
   case SPEC_TABLE:
     return "table";
   case SPEC_TABLES:
@@ -139,7 +140,7 @@ static void print_range(const struct spec_key *key, struct buf *to) {
         buf_printf(to, "%s `\"%s\"`%s", c == key->choices ? "" : ",", c->text, c->later ? " (not yet)" : "");
     return;
   }
-  if (!key->max)
+  if (!key->max || key->kind == SPEC_MAP)
     return;
   spec_print_bound(key, key->min, low);
   spec_print_bound(key, key->max, high);

@@ -8,11 +8,12 @@ struct spec_synonym {
   const char *key;
   const char *same;   /* our key, when the value means the same there */
   const char *advice; /* else what to write; it follows "unknown key: " */
-  bool later;         /* what it does is not there yet; advice may be NULL */
   bool off;           /* false says what holds anyway */
 };
 
 #define SERVICE "[[service]]"
+#define SIDECAR "[[service.containers]]"
+#define OF_THE_NETWORK "write it in [[service]]: the containers of an instance share their network"
 #define NO_NEED "leave it out: "
 
 static const struct spec_synonym synonyms[] = {
@@ -43,7 +44,6 @@ static const struct spec_synonym synonyms[] = {
     {.table = SERVICE, .key = "expose", .advice = NO_NEED "services of a project reach each other on every port; `port` is the main one"},
     {.table = SERVICE, .key = "links", .advice = NO_NEED "services of a project reach each other by name"},
     {.table = SERVICE, .key = "container_name", .advice = NO_NEED "other services reach it by its `name`, or one of `aliases`"},
-    {.table = SERVICE, .key = "hostname", .advice = "write `aliases` for further names on its network, or `domain` for HTTP"},
     {.table = SERVICE, .key = "host", .advice = "write `domain` for requests, or `placement.node` for the node"},
     {.table = SERVICE,
      .key = "healthcheck",
@@ -59,21 +59,17 @@ static const struct spec_synonym synonyms[] = {
     {.table = SERVICE, .key = "logging", .advice = "write [logs] in cluster.toml"},
     {.table = SERVICE, .key = "profiles", .advice = "write replicas = 0 for what is started by `orcactl scale`, or a [[job]]"},
     {.table = SERVICE, .key = "cron", .advice = "write a [[job]] with `schedule`"},
-    {.table = SERVICE, .key = "cap_drop", .later = true},
-    {.table = SERVICE, .key = "dns", .later = true},
-    {.table = SERVICE, .key = "extra_hosts", .later = true},
-    {.table = SERVICE, .key = "group_add", .later = true},
-    {.table = SERVICE, .key = "init", .later = true, .off = true},
-    {.table = SERVICE, .key = "ipc", .later = true},
-    {.table = SERVICE, .key = "pid", .later = true},
-    {.table = SERVICE, .key = "platform", .later = true, .advice = "placement.labels choose nodes"},
-    {.table = SERVICE, .key = "read_only", .later = true, .off = true},
-    {.table = SERVICE, .key = "security_opt", .later = true},
-    {.table = SERVICE, .key = "stdin_open", .later = true, .off = true},
-    {.table = SERVICE, .key = "sysctls", .later = true},
-    {.table = SERVICE, .key = "tmpfs", .later = true},
-    {.table = SERVICE, .key = "tty", .later = true, .off = true},
-    {.table = SERVICE, .key = "ulimits", .later = true},
+    {.table = SERVICE, .key = "memswap_limit", .advice = "write resources = { memory = \"512Mi\", memory_swap = \"1Gi\" }"},
+    {.table = SERVICE, .key = "mem_swappiness", .advice = "write resources = { swappiness = 0 }"},
+    {.table = SIDECAR, .key = "cap_add", .same = "caps"},
+    {.table = SIDECAR, .key = "working_dir", .same = "workdir"},
+    {.table = SIDECAR, .key = "hostname", .advice = OF_THE_NETWORK},
+    {.table = SIDECAR, .key = "domainname", .advice = OF_THE_NETWORK},
+    {.table = SIDECAR, .key = "extra_hosts", .advice = OF_THE_NETWORK},
+    {.table = SIDECAR, .key = "dns", .advice = OF_THE_NETWORK},
+    {.table = SIDECAR, .key = "dns_search", .advice = OF_THE_NETWORK},
+    {.table = SIDECAR, .key = "dns_opt", .advice = OF_THE_NETWORK},
+    {.table = SIDECAR, .key = "mac_address", .advice = OF_THE_NETWORK},
     {.table = "[service.deploy]", .key = "replicas", .advice = "write `replicas` in [[service]]"},
     {.table = "[service.deploy]", .key = "resources", .advice = "write [service.resources]"},
     {.table = "[service.deploy]", .key = "placement", .advice = "write [service.placement]"},
@@ -138,8 +134,6 @@ bool spec_advise(struct spec_reader *r, const struct spec_table *table, const st
     return true;
   if (s->same)
     spec_fault(r, &at, "is another name of `%s`: write only one of the two", s->same);
-  else if (s->later)
-    spec_fault(r, &at, "not supported yet: %s%s%s", s->key, s->advice ? ": " : "", s->advice ? s->advice : "");
   else
     spec_fault(r, &at, "unknown key: %s", s->advice);
   return true;

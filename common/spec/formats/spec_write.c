@@ -14,6 +14,7 @@ static uint64_t number_of(const ProtobufCMessage *msg, const ProtobufCFieldDescr
   case PROTOBUF_C_TYPE_BOOL:
     return *(const protobuf_c_boolean *)at != 0;
   case PROTOBUF_C_TYPE_ENUM:
+  case PROTOBUF_C_TYPE_SINT32:
     return (uint64_t) * (const int *)at;
   default:
     return *(const uint32_t *)at;

@@ -3,7 +3,7 @@
 
 #include "common/spec/rules/spec_files.h"
 
-#include "common/spec/keys/service_key.h"
+#include "common/spec/keys/option_keys.h"
 
 static const struct spec_choice runtimes[] = {{"container", MODEL__RUNTIME__RUNTIME_CONTAINER, false, false},
                                               {"docker", MODEL__RUNTIME__RUNTIME_CONTAINER, false, true},
@@ -53,6 +53,7 @@ static const struct spec_key resources_keys[] = {
     {KEY("cpu_request", REACH_NOTHING), .kind = SPEC_CPU, .field = "cpu_request_milli", .max = 1024000, .otherwise = "(cpu)",
      .help = "Cores that placement reserves; 0 = none."},
     {KEY("pids", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 4194304, .otherwise = "(no limit)", .help = "Processes and threads at most."},
+    RESOURCE_OPTION_KEYS,
     {KEY("gpu", REACH_GPU), .kind = SPEC_TABLE, .table = &gpu_table, .help = "Graphics processors."},
 };
 static const struct spec_table resources_table = {"[service.resources]", "What an instance may use, and what placement reserves for it.",
@@ -83,7 +84,8 @@ static const struct spec_table placement_table = {"[service.placement]", "Where 
 static const struct spec_key probe_keys[] = {
     {KEY("path", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_http_path, .help = "HTTP: a GET of this path; 200 to 399 passes."},
     {KEY("tcp", REACH_NOTHING), .kind = SPEC_BOOL, .help = "TCP: a connection that opens passes."},
-    {KEY("exec", REACH_NOTHING), .kind = SPEC_STRINGS, .check = spec_check_nonempty, .help = "A command in the container; exit code 0 passes."},
+    {KEY("exec", REACH_SECRETS_IN_TEXT), .kind = SPEC_STRINGS, .flags = SPEC_SECRETS,
+     .help = "A command in the container; exit code 0 passes. `${secrets.X}` is filled in."},
     {KEY("grpc", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_grpc_service,
      .help = "The gRPC health protocol: SERVING for this service's name passes; \"\" asks for the server as a whole."},
     {KEY("port", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 65535, .otherwise = "(the service's port)", .help = "Where to."},
@@ -139,7 +141,7 @@ const struct spec_table spec_volume_table = {"[[service.volumes]]", "Named volum
 static const struct spec_key mount_keys[] = {
     {KEY("source", REACH_PATH), .kind = SPEC_STRING, .flags = SPEC_REQUIRED | SPEC_NO_REFS, .check = spec_check_mount_source,
      .help = "A file or directory in the infra directory (shipped to the node), or an absolute host path that [policy] allow_host_paths allows."},
-    {KEY("target", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_REQUIRED, .check = spec_check_target, .help = "Where in the container."},
+    {KEY("target", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_REQUIRED, .check = spec_check_mount_target, .help = "Where in the container."},
     {KEY("read_only", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false",
      .help = "Mounted so that it cannot be written. What comes from the infra directory always is."},
     {KEY("shared", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false",
@@ -152,7 +154,7 @@ static const struct spec_key mount_keys[] = {
     {KEY("files", REACH_NOTHING), .kind = SPEC_TABLES, .table = &spec_mount_file_table, .help = "Filled in by `orcactl deploy`."},
 };
 const struct spec_table spec_mount_table = {"[[service.mounts]]", "Files and directories from the infra directory, or host paths.",
-                                            &model__mount__descriptor, KEYS(mount_keys)};
+                                            &model__mount__descriptor, KEYS(mount_keys), .finish = spec_finish_mount_target};
 
 static const struct spec_key service_backup_keys[] = {
     {KEY("pre_hook", REACH_NOTHING), .kind = SPEC_STRINGS, .read = spec_read_command,
@@ -178,7 +180,7 @@ static const struct spec_table service_backup_table = {"[service.backup]",
                                                        "How the service's volumes are backed up. `[backup]` of cluster.toml says where to.",
                                                        &model__service_backup__descriptor, KEYS(service_backup_keys)};
 static const char *check_file_owner(const char *text) {
-  return spec_check_user(text) || strchr(text, ':') ? "must be USER or UID" : NULL;
+  return spec_check_group(text) ? "must be USER or UID" : NULL;
 }
 
 static const char *check_file_mode(const char *text) {
@@ -195,8 +197,10 @@ static const struct spec_key service_keys[] = {
     {KEY("image", REACH_IMAGE), .kind = SPEC_STRING, .check = spec_check_image,
      .otherwise = "(required for containers, unless there is [service.build])",
      .help = "The image, resolved to a digest once, at deploy; `:latest` is pulled at every deploy."},
-    {KEY("command", REACH_NOTHING), .kind = SPEC_STRINGS, .otherwise = "(the image's)", .help = "Arguments."},
-    {KEY("entrypoint", REACH_NOTHING), .kind = SPEC_STRINGS, .otherwise = "(the image's)", .help = "The program."},
+    {KEY("command", REACH_SECRETS_IN_TEXT), .kind = SPEC_STRINGS, .flags = SPEC_SECRETS, .otherwise = "(the image's)",
+     .help = "Arguments. `${secrets.X}` is filled in, as in `env`."},
+    {KEY("entrypoint", REACH_SECRETS_IN_TEXT), .kind = SPEC_STRINGS, .flags = SPEC_SECRETS, .otherwise = "(the image's)",
+     .help = "The program, likewise. `[\"\"]` takes the image's away."},
     {KEY("user", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_user, .otherwise = "(the image's)", .help = "USER or UID, or with :GROUP."},
     {KEY("workdir", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_absolute, .otherwise = "(the image's)",
      .help = "Where the program starts."},
@@ -253,12 +257,14 @@ static const struct spec_key service_keys[] = {
     {KEY("networks", REACH_NETWORK_BY_NAME), .kind = SPEC_STRINGS, .check = spec_check_name,
      .help = "Several, in place of `network`; `default` is the project's own. At most 16."},
     {KEY("aliases", REACH_PROJECT), .kind = SPEC_STRINGS, .flags = SPEC_OF_SERVICE, .check = spec_check_alias,
-     .help = "Further DNS names on its networks."},
+     .help = "Further DNS names on its networks. They may have underscores and dots; case does not matter."},
+    {KEY("names_before_ready", REACH_NOTHING), .kind = SPEC_BOOL, .flags = SPEC_OF_SERVICE, .otherwise = "(no)",
+     .help = "While no instance is ready, its names and address lead to those that run. Its domains and node ports still wait."},
     {KEY("internal", REACH_INTERNAL_NETWORK), .kind = SPEC_BOOL, .otherwise = "(no)",
      .help = "Also on the network of all services that say so, whatever their project. They find each other as NAME.PROJECT."},
     {KEY("restart", REACH_NOTHING), .kind = SPEC_CHOICE, .flags = SPEC_OF_SERVICE, .choices = restarts, .otherwise = "\"always\"",
      .help = "When its container ends."},
-    {KEY("stop_signal", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_signal, .otherwise = "(the image's, else SIGTERM)",
+    {KEY("stop_signal", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_stop_signal, .otherwise = "(the image's, else SIGTERM)",
      .help = "What asks it to end."},
     {KEY("stop_grace", REACH_NOTHING), .kind = SPEC_DURATION, .field = "stop_grace_ms", .max = 3600 * 1000, .otherwise = "\"10s\"",
      .help = "How long it may take to end before it is killed; rounded up to whole seconds."},
@@ -273,7 +279,7 @@ static const struct spec_key service_keys[] = {
      .help = "A certificate of your own for the service's domains, with its chain: a PEM file in the infra directory."},
     {KEY("tls_key", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS | SPEC_OF_SERVICE, .check = spec_check_infra_file,
      .help = "Its private key, likewise. It is sealed in the cluster; keep the file out of git."},
-    {KEY("labels", REACH_NOTHING), .kind = SPEC_MAP, .check_name = spec_check_label_name, .help = "Labels of its containers."},
+    {KEY("labels", REACH_NOTHING), .kind = SPEC_MAP, .check_name = spec_check_container_label, .help = "Labels of its containers."},
     {KEY("secret_files", REACH_SECRET), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = spec_check_secret_name,
      .help = "Secrets that are also files /run/secrets/NAME, in memory (tmpfs), readable by the container's user only."},
     {KEY("secret_files_user", REACH_NOTHING), .kind = SPEC_STRING, .check = check_file_owner, .otherwise = "(the container's user)",
@@ -286,9 +292,12 @@ static const struct spec_key service_keys[] = {
     {KEY("privileged", REACH_PRIVILEGES), .kind = SPEC_BOOL, .otherwise = "false",
      .help = "All of the host's rights; [policy] allow_privileged must allow it."},
     {KEY("devices", REACH_DEVICE), .kind = SPEC_STRINGS, .check = spec_check_device,
-     .help = "Devices, HOST[:CONTAINER[:rwm]]; [policy] allow_devices must name them."},
-    {KEY("caps", REACH_CAPABILITY), .kind = SPEC_STRINGS, .check = spec_check_cap,
-     .help = "Capabilities to add; [policy] allow_caps must name them."},
+     .help = "Devices or folders of them, HOST[:CONTAINER[:rwm]]; [policy] allow_devices must name them."},
+    {KEY("caps", REACH_CAPABILITY), .kind = SPEC_STRINGS, .check = spec_check_known_cap,
+     .help = "Capabilities to add, or `ALL`; [policy] allow_caps must name them."},
+    CONTAINER_OPTION_KEYS,
+    NETWORK_OPTION_KEYS,
+    {OPTION("image_healthcheck", REACH_NOTHING, SPEC_BOOL), .otherwise = "(yes)", .help = "false: the image's HEALTHCHECK is not run."},
     {KEY("env", REACH_SECRETS_IN_TEXT), .kind = SPEC_MAP, .flags = SPEC_SECRETS, .check_name = spec_check_env_name,
      .help = "Its environment. `${secrets.X}` is the secret X, of the project or else for all projects; `${env.X}` is taken from orcactl's "
              "environment at "

@@ -53,6 +53,19 @@ spec_read_fn spec_read_replicas, spec_read_strip_prefix, spec_read_ports, spec_r
     spec_read_networks, spec_read_volumes, spec_read_mounts, spec_read_services;
 spec_read_fn spec_read_token_hash, spec_read_cluster_domain, spec_read_command;
 spec_check_fn spec_check_token_value, spec_check_collector; /* the latter: keys_forward.c */
+/* spec_options.c and spec_option_words.c */
+extern const struct spec_choice spec_host_only[], spec_ipc_modes[], spec_cgroup_modes[];
+spec_check_fn spec_check_tmpfs, spec_check_group, spec_check_known_cap, spec_check_security_opt, spec_check_sysctl, spec_check_device_rule,
+    spec_check_oci_runtime, spec_check_platform, spec_check_hostname, spec_check_extra_host, spec_check_dns_server, spec_check_search_domain,
+    spec_check_dns_option, spec_check_mac, spec_check_cpuset, spec_check_namespace, spec_check_stop_signal, spec_check_container_label;
+spec_read_fn spec_read_ulimits, spec_read_memory_swap;
+spec_write_fn spec_write_ulimits, spec_write_memory_swap;
+void spec_finish_options(struct spec_reader *r, const struct toml_value *table, Model__ServiceSpec *spec);
+void spec_finish_sidecar(struct spec_reader *r, const struct toml_value *table, void *target);
+void spec_finish_mount_target(struct spec_reader *r, const struct toml_value *table, void *target);
+/* Options that do not go with each other, or with the rest of the container. `spec` may be that of spec_sidecar(). */
+void spec_check_options(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec);
+void spec_check_secret_files(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec);
 /* spec_proxy.c */
 #define SPEC_TEXT_FILE_MAX ((size_t)32768) /* bytes of a page or certificate that stands in a file */
 spec_check_fn spec_check_rate, spec_check_basic_auth, spec_check_error_status, spec_check_http_url, spec_check_answer_header, spec_check_path_pattern,

@@ -391,6 +391,7 @@ void spec_check_names(const struct spec_set *set, struct spec_faults *faults) {
 void spec_check_set(const struct spec_set *set, Model__ServiceSpec *const *others, size_t other_count, const Model__ClusterSpec *cluster,
                     struct spec_faults *faults) {
   struct checker c = {.set = set, .others = others, .count = set->service_count + other_count, .faults = faults};
+  json_t *needed = NULL;
   build_index(&c);
   for (c.at = 0; c.at < set->service_count; c.at++) {
     check_names(&c);
@@ -398,8 +399,9 @@ void spec_check_set(const struct spec_set *set, Model__ServiceSpec *const *other
     check_domains(&c);
     check_ports(&c);
     check_node_ports(&c);
-    spec_each_refusal(set->services[c.at], cluster, set_fault, &c);
+    spec_each_refusal(set, c.at, cluster, &needed, set_fault, &c);
   }
+  json_decref(needed);
   check_circles(&c);
   free_checker(&c);
 }

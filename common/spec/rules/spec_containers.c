@@ -51,6 +51,10 @@ static void check_one(struct spec_reader *r, const struct toml_value *at, const 
     for (size_t k = 0; k < i; k++)
       if (strcmp(target_of(c, i), target_of(c, k)) == 0)
         spec_fault(r, at, "two of its volumes and mounts have the target %s", target_of(c, i));
+  Model__ServiceSpec *alone = spec_sidecar(spec, n);
+  spec_check_secret_files(r, at, alone);
+  spec_check_options(r, at, alone);
+  pb_free(alone);
 }
 
 void spec_finish_containers(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
@@ -87,6 +91,39 @@ bool spec_mounts_file(const Model__ServiceSpec *spec, const char *sha256) {
   return false;
 }
 
+static bool has_label(const Model__Sidecar *c, const char *key) {
+  for (size_t i = 0; i < c->n_labels; i++)
+    if (strcmp(PB_STR(c->labels[i]->key), key) == 0)
+      return true;
+  return false;
+}
+
+/* The service's labels, and the sidecar's own on top. The caller frees one->labels, whose items are borrowed. */
+static void borrow_labels(const Model__ServiceSpec *spec, const Model__Sidecar *c, Model__ServiceSpec *one) {
+  one->labels = xcalloc(spec->n_labels + c->n_labels + 1, sizeof(Model__Pair *));
+  for (size_t i = 0; i < spec->n_labels; i++)
+    if (!has_label(c, PB_STR(spec->labels[i]->key)))
+      one->labels[one->n_labels++] = spec->labels[i];
+  for (size_t i = 0; i < c->n_labels; i++)
+    one->labels[one->n_labels++] = c->labels[i];
+}
+
+static void borrow_options(const Model__Sidecar *c, Model__ServiceSpec *one) {
+  one->options = c->options;
+  one->workdir = c->workdir;
+  one->stop_signal = c->stop_signal;
+  one->caps = c->caps;
+  one->n_caps = c->n_caps;
+  one->devices = c->devices;
+  one->n_devices = c->n_devices;
+  one->has_privileged = c->has_privileged;
+  one->privileged = c->privileged;
+  one->has_shm_size = c->has_shm_size;
+  one->shm_size = c->shm_size;
+  one->secret_files = c->secret_files;
+  one->n_secret_files = c->n_secret_files;
+}
+
 Model__ServiceSpec *spec_sidecar(const Model__ServiceSpec *spec, size_t n) {
   const Model__Sidecar *c = spec->containers[n];
   Model__ServiceSpec one = MODEL__SERVICE_SPEC__INIT; /* borrows from spec until it is cloned */
@@ -107,8 +144,8 @@ Model__ServiceSpec *spec_sidecar(const Model__ServiceSpec *spec, size_t n) {
   one.n_networks = spec->n_networks;
   one.has_internal = spec->has_internal;
   one.internal = spec->internal;
-  one.labels = spec->labels;
-  one.n_labels = spec->n_labels;
+  borrow_labels(spec, c, &one);
+  borrow_options(c, &one);
   one.has_stop_grace_ms = spec->has_stop_grace_ms;
   one.stop_grace_ms = spec->stop_grace_ms;
   one.has_on_partition = spec->has_on_partition;
@@ -133,5 +170,6 @@ Model__ServiceSpec *spec_sidecar(const Model__ServiceSpec *spec, size_t n) {
   Model__ServiceSpec *copy = (Model__ServiceSpec *)pb_clone(&one.base);
   free(volumes);
   free(list);
+  free(one.labels);
   return copy;
 }

@@ -112,6 +112,10 @@ void spec_finish_resources(struct spec_reader *r, const struct toml_value *table
     KEY_FAULT(r, table, "memory_request", "must not be more than `memory`");
   if (res->has_cpu_milli && res->has_cpu_request_milli && res->cpu_request_milli > res->cpu_milli)
     KEY_FAULT(r, table, "cpu_request", "must not be more than `cpu`");
+  if (res->memory_swap > 0 && !toml_get(table, "memory"))
+    KEY_FAULT(r, table, "memory_swap", "needs `memory`: it is the limit of memory and swap together");
+  else if (res->memory_swap > 0 && (uint64_t)res->memory_swap < res->memory)
+    KEY_FAULT(r, table, "memory_swap", "must not be less than `memory`: it is the limit of memory and swap together");
 }
 
 void spec_finish_release(struct spec_reader *r, const struct toml_value *table, void *target) {
@@ -131,7 +135,9 @@ void spec_finish_probe(struct spec_reader *r, const struct toml_value *table, vo
   const struct toml_value *exec = toml_get(table, "exec");
   if (kinds != 1)
     spec_fault(r, table, "%s: path, tcp = true, grpc, or exec", kinds ? "exactly one way of probing" : "a way of probing is missing");
-  else if (exec && exec->type == TOML_ARRAY && exec->array.count == 0)
+  else if (exec && exec->type == TOML_ARRAY && (exec->array.count == 0 || (probe->n_exec == exec->array.count && !*probe->exec[0])))
+    KEY_FAULT(r, table, "exec", "must name a program");
+  else if (exec && exec->type == TOML_STRING && !exec->string.len)
     KEY_FAULT(r, table, "exec", "must name a program");
   else if (exec && toml_get(table, "port"))
     KEY_FAULT(r, table, "port", "has no effect with `exec`");
@@ -227,6 +233,8 @@ static void without_effect(struct spec_reader *r, const struct toml_value *table
     KEY_FAULT(r, table, "extra_ports", "has no effect with network = \"host\": its ports are the node's");
   if (spec->n_aliases)
     KEY_FAULT(r, table, "aliases", "has no effect with network = \"host\": there are no names on it");
+  if (spec->names_before_ready)
+    KEY_FAULT(r, table, "names_before_ready", "has no effect with network = \"host\": there are no names on it");
   if (spec->egress)
     KEY_FAULT(r, table, "egress", "has no effect with network = \"host\": its packets are the node's");
 }
@@ -236,7 +244,7 @@ static bool in_secrets(const char *target) {
   return target && strncmp(target, folder, sizeof folder - 1) == 0 && (!target[sizeof folder - 1] || target[sizeof folder - 1] == '/');
 }
 
-static void secret_files(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
+void spec_check_secret_files(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
   for (size_t i = 0; i < spec->n_secret_files; i++)
     for (size_t j = 0; j < i; j++)
       if (strcmp(spec->secret_files[i], spec->secret_files[j]) == 0)
@@ -280,7 +288,8 @@ void spec_finish_service(struct spec_reader *r, const struct toml_value *table, 
   if (spec->has_anchor_cooldown_ms && !PB_GET(spec, restart_on_anchor_crash, false) && !r->partial)
     KEY_FAULT(r, table, "anchor_cooldown", "has no effect without restart_on_anchor_crash = true");
   one_target(r, table, spec);
-  secret_files(r, table, spec);
+  spec_check_secret_files(r, table, spec);
+  spec_finish_options(r, table, spec);
   one_host_port(r, table, spec);
   if (!r->partial) {
     spec_finish_containers(r, table, spec);
@@ -320,6 +329,7 @@ void spec_finish_job(struct spec_reader *r, const struct toml_value *table, void
     spec->job = pb_new(&model__job_rules__descriptor);
   spec_finish_wasm(r, table, spec);
   one_target(r, table, spec);
+  spec_finish_options(r, table, spec);
   if (!r->partial && toml_get(table, "tz") && !toml_get(table, "schedule"))
     KEY_FAULT(r, table, "tz", "has no effect without a `schedule`");
 }

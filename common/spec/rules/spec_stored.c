@@ -47,7 +47,9 @@ static const char *take_out_of_job(Model__ServiceSpec *spec) {
 size_t spec_field_size(const ProtobufCFieldDescriptor *fd) {
   if (fd->label == PROTOBUF_C_LABEL_REPEATED || fd->type == PROTOBUF_C_TYPE_STRING || fd->type == PROTOBUF_C_TYPE_MESSAGE)
     return sizeof(void *);
-  return fd->type == PROTOBUF_C_TYPE_UINT64 ? sizeof(uint64_t) : fd->type == PROTOBUF_C_TYPE_ENUM ? sizeof(int) : sizeof(uint32_t);
+  return fd->type == PROTOBUF_C_TYPE_UINT64 || fd->type == PROTOBUF_C_TYPE_SINT64 ? sizeof(uint64_t)
+         : fd->type == PROTOBUF_C_TYPE_ENUM                                       ? sizeof(int)
+                                                                                  : sizeof(uint32_t);
 }
 
 static Model__ServiceSpec only_field(const Model__ServiceSpec *spec, const ProtobufCFieldDescriptor *fd) {

@@ -21,7 +21,9 @@ KEY = "the-key-of-all-backups"
 FILE = hashlib.sha256(b"of the bank").hexdigest()
 BUILT = "orca.internal/bank/admin:1@sha256:" + "ab" * 32
 POLICY = '[policy]\nallow_privileged = true\nallow_host_network = true\nallow_devices = ["/dev/null"]\nallow_caps = ["NET_ADMIN"]\n' \
-         'allow_host_paths = ["/srv/orca-test"]\nallow_volume_drivers = ["local", "other"]\n'
+         'allow_host_paths = ["/srv/orca-test"]\nallow_volume_drivers = ["local", "other"]\n' \
+         'allow_host_namespaces = ["pid", "ipc", "uts", "cgroup", "userns"]\nallow_security_opts = ["seccomp=unconfined"]\nallow_priority = true\n' \
+         'allow_device_rules = ["c 1:11 r"]\nallow_oci_runtimes = ["other"]\nallow_sysctls = ["net.ipv4.ip_forward"]\nallow_mac_address = true\n'
 SIDECAR = f'[[service.containers]]\nname = "side"\nimage = "{APP}"\n'
 VOLUME = '[[service.volumes]]\nsource = "d"\ntarget = "/d"\n'
 
@@ -74,7 +76,24 @@ CASES = {
     "proxy.basic_auth": Case('proxy.basic_auth = "${secrets.S3_KEY}"', "S3_KEY is the cluster's"),
     "build.secrets": Case('build = { repo = "@APP_REPO@", secrets = ["S3_KEY"] }', "S3_KEY is the cluster's", "fork"),
     "build.repo": Case('build.repo = "@INFRA_REPO@"', "is the infra repository"),
+    "mac_address": Case('mac_address = "02:00:00:00:00:01"', "allow_mac_address", "preview"),
+    "command": Case('command = ["${secrets.S3_KEY}"]', "S3_KEY is the cluster's", task={"command": ["${secrets.S3_KEY}"]}),
+    "entrypoint": Case('entrypoint = ["${secrets.S3_KEY}"]', "S3_KEY is the cluster's", task={"entrypoint": ["${secrets.S3_KEY}"]}),
+    **{f"{probe}.exec": Case(f'{probe}.exec = ["${{secrets.S3_KEY}}"]', "S3_KEY is the cluster's") for probe in ("readiness", "startup", "liveness")},
 }
+OPTIONS = {
+    "security_opt": ('["seccomp:unconfined"]', "allow_security_opts"),
+    "ulimits": ("{ rtprio = 99 }", "allow_priority"),
+    "sysctls": ('{ "net.ipv4.ip_forward" = "1" }', "allow_sysctls"),
+    "oom_score_adj": ("-1", "allow_priority"),
+    "oom_kill_disable": ("true", "allow_priority"),
+    "device_cgroup_rules": ('["c 1:11 r"]', "allow_device_rules"),
+    "oci_runtime": ('"other"', "allow_oci_runtimes"),
+    **{key: ('"host"', "allow_host_namespaces") for key in ("pid", "ipc", "uts", "cgroup", "userns_mode")},
+}
+CASES |= {key: Case(f"{key} = {value}", refusal, "fork") for key, (value, refusal) in OPTIONS.items()}
+CASES |= {f"containers.{key}": Case(SIDECAR + CASES[key].text, CASES[key].refusal, CASES[key].gone)
+          for key in (*OPTIONS, "privileged", "devices", "caps", "command", "entrypoint", "secret_files")}
 
 
 def reaching_keys():

@@ -104,7 +104,7 @@ static void test_user(void **state) {
   assert_int_equal(uid, 1000);
   assert_int_equal(secret_user_parse("web:www", &uid, name), SECRET_USER_NAME);
   assert_string_equal(name, "web");
-  assert_int_equal(secret_user_parse(":www", &uid, name), SECRET_USER_BAD);
+  assert_int_equal(secret_user_parse(":www", &uid, name), SECRET_USER_NUMBER);
   assert_int_equal(secret_user_parse("4294967295", &uid, name), SECRET_USER_NAME); /* chown's "leave it" is no user */
 #define PASSWD "root:x:0:0::/:\nwebber:x:1:1::\n#\n\nweb:x:33:33::/:"
   assert_int_equal(uid_of('0', "00000000062", PASSWD, &uid), 0);

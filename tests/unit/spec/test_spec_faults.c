@@ -37,7 +37,6 @@ static const struct sample services[] = {
      "f:6:16: service[0].strip_prefix: takes off what stands before the * of each route: write routes = [\"/x/*\"] and strip_prefix = true"},
     {OK "expose = [\"80\"]\ntmpfs = [\"/tmp\"]\nplacement.requires_gpu = true\nenvironment = [\"A=b\"]",
      "f:4:1: service[0].expose: unknown key: leave it out: services of a project reach each other on every port; `port` is the main one\n"
-     "f:5:1: service[0].tmpfs: not supported yet: tmpfs\n"
      "f:6:11: service[0].placement.requires_gpu: unknown key: write resources = { gpu = { count = 1 } }\n"
      "f:7:15: service[0].env: expected a table of strings like { NAME = \"value\" }, found an array"},
     {OK "[service.volume]\npath = \"/data\"\nsize = \"10Gi\"",
@@ -116,8 +115,10 @@ static const struct sample services[] = {
     {OK "secret_files = [\"DB\"]\nmounts = [\"./a:/run/secrets/x\"]",
      "f:4:16: service[0].secret_files: a mount or volume has /run/secrets/x: secrets are there"},
     {OK "user = \"${secrets.U}\"\nlabels = { a = \"${secrets.A}\" }",
-     "f:4:8: service[0].user: ${secrets.U} is not for here: a secret is a value of `env`, or named in `secret_files`\n"
-     "f:5:16: service[0].labels.a: ${secrets.A} is not for here: a secret is a value of `env`, or named in `secret_files`"},
+     "f:4:8: service[0].user: ${secrets.U} is not for here: a secret stands in `env`, `command`, `entrypoint` or a probe's `exec`, or is named in "
+     "`secret_files`\n"
+     "f:5:16: service[0].labels.a: ${secrets.A} is not for here: a secret stands in `env`, `command`, `entrypoint` or a probe's `exec`, or is named "
+     "in `secret_files`"},
     {OK "module = \"x\"\ntriggers = []",
      "f:4:10: service[0].module: needs runtime = \"wasm\"\nf:5:12: service[0].triggers: needs runtime = \"wasm\""},
     {OK "[service.scale]\nmin = 1",

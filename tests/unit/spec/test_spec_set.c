@@ -328,12 +328,12 @@ static void test_unescape_whole_spec(void **state) {
                                            "volumes = [{ source = \"v\", target = \"/v\", options = { o = \"$${o}\" } }]\n");
   Model__ServiceSpec *plain = spec_unescaped_copy(set.services[0]);
   assert_non_null(plain);
-  assert_string_equal(plain->command[2], "serve ${PORT:-80}");
-  assert_string_equal(plain->entrypoint[0], "${a}");
+  assert_string_equal(plain->command[2], "serve $${PORT:-80}"); /* arguments may have secrets, like env */
+  assert_string_equal(plain->entrypoint[0], "$${a}");
   assert_string_equal(plain->entrypoint[1], "$$");
   assert_string_equal(plain->routes[0], "/${r}/*");
   assert_string_equal(plain->labels[0]->value, "${l}");
-  assert_string_equal(plain->readiness->exec[1], "${p}");
+  assert_string_equal(plain->readiness->exec[1], "$${p}");
   assert_string_equal(plain->mounts[0]->source, "/$${m}"); /* a path of the host takes no references */
   assert_string_equal(plain->mounts[0]->target, "/${t}");
   assert_string_equal(plain->volumes[0]->options[0]->value, "${o}");
