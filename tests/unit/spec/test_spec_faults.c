@@ -286,7 +286,7 @@ static const struct sample services[] = {
      "`timeout_secs`?"},
     {OK "[service.placement]\navoid = \"batch\"\nspread = \"zone\"", ""},
     {OK "[service.placement]\navoid = 1", "f:5:9: service[0].placement.avoid: expected an array of strings, found an integer"},
-    {OK "devices = [\"/etc/passwd\", \"/dev/../x\"]\ncaps = [\"net_admin\"]",
+    {OK "devices = [\"/etc/passwd\", \"/dev/../x\"]\ncaps = [\"net_admn\"]",
      "f:4:12: service[0].devices[0]: must be a device below /dev, as HOST[:CONTAINER[:rwm]]\n"
      "f:4:27: service[0].devices[1]: must be a device below /dev, as HOST[:CONTAINER[:rwm]]\nf:5:9: service[0].caps[0]: must be a capability's name, "
      "like \"NET_ADMIN\""},
