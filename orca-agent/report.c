@@ -167,6 +167,10 @@ Model__InstanceStatus *report_instance(const struct agent_core *core, const stru
     PB_SET(st, exit_code, i->last_exit);
     PB_SET(st, oom_killed, i->last_oom);
   }
+  if (i->phase == MODEL__PHASE__PHASE_EXITED && i->completed && !agent_instance_is_job(i))
+    PB_SET(st, completed, true);
+  if (i->phase == MODEL__PHASE__PHASE_EXITED && agent_instance_was_interrupted(i))
+    PB_SET(st, interrupted, true);
   st->reason = copy_text(i->reason);
   PB_SET(st, since_ms, i->since_ms);
   if (i->c.started_ns)

@@ -234,6 +234,8 @@ static void start_probing(struct item *item) {
     rules[kind] = rules_of(probes[kind]);
     if (kind == KEEPER_LIVENESS)
       rules[kind].start_limit = limit_ms < (uint64_t)(INT64_MAX / NS_PER_MS) ? (int64_t)limit_ms * NS_PER_MS : INT64_MAX;
+    if (kind == KEEPER_STARTUP && probes[kind]->passes_after_ms < (uint64_t)(INT64_MAX / NS_PER_MS))
+      rules[kind].passes_after = (int64_t)probes[kind]->passes_after_ms * NS_PER_MS;
     given[kind] = &rules[kind];
     item->probe_slot[kind].timeout = rules[kind].timeout;
   }

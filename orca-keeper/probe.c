@@ -2,15 +2,17 @@
 
 #include "common/loop.h"
 
-/* Offsets of the early attempts from `base`; further ones double up to the interval. */
+/* Offsets of the early attempts from `base`. */
 static const int64_t early_at[] = {20 * NS_PER_MS, 50 * NS_PER_MS, 100 * NS_PER_MS, 200 * NS_PER_MS, 500 * NS_PER_MS};
 #define EARLY (sizeof early_at / sizeof *early_at)
-#define EARLY_MAX 12u /* 500 ms doubled seven times is a minute */
+#define DOUBLINGS 7u /* 500 ms doubled so often is a minute */
+#define EVERY_SECOND 30u
+#define EVERY_OTHER_SECOND 285u /* until ten minutes */
 
 static bool waits_for_success(const struct keeper_probe *p) {
   if (p->kind == KEEPER_LIVENESS)
     return p->rules.start_limit && !p->has_passed; /* failures count only after the first success: find it early */
-  return p->opinion == KEEPER_UNDECIDED;
+  return !p->was_satisfied;
 }
 
 /* Returns the time of the first regular attempt at or after `at`. */
@@ -21,8 +23,14 @@ static int64_t on_grid(const struct keeper_probe *p, int64_t at) {
   return past ? at + interval - past : at;
 }
 
-static int64_t early_offset(uint32_t n) {
-  return n < EARLY ? early_at[n] : early_at[EARLY - 1] << (n - EARLY + 1);
+/* KEEPER_NEVER: there are no more. */
+static int64_t next_early(const struct keeper_probe *p) {
+  if (p->early < EARLY)
+    return p->base + early_at[p->early];
+  int64_t n = p->early - (int64_t)EARLY + 1;
+  if (p->kind == KEEPER_LIVENESS)
+    return n <= DOUBLINGS ? p->base + (early_at[EARLY - 1] << n) : KEEPER_NEVER;
+  return n <= EVERY_SECOND + EVERY_OTHER_SECOND ? p->base + (n <= EVERY_SECOND ? n : 2 * n - EVERY_SECOND) * NS_PER_SEC : KEEPER_NEVER;
 }
 
 static void schedule_next(struct keeper_probe *p, int64_t now) {
@@ -30,16 +38,14 @@ static void schedule_next(struct keeper_probe *p, int64_t now) {
   int64_t regular = on_grid(p, now + 1 > p->regular_from ? now + 1 : p->regular_from);
   p->next_at = regular;
   p->regular = true;
-  while (waits_for_success(p) && p->early < EARLY_MAX) {
-    int64_t at = p->base + early_offset(p->early);
-    if (at > now) {
-      if (at < regular) {
-        p->next_at = at;
-        p->regular = false;
-      }
-      return;
-    }
+  while (waits_for_success(p) && next_early(p) <= now)
     p->early++;
+  int64_t early = waits_for_success(p) ? next_early(p) : KEEPER_NEVER;
+  if (p->passes_at > now && p->passes_at < early)
+    early = p->passes_at;
+  if (early < regular) {
+    p->next_at = early;
+    p->regular = false;
   }
 }
 
@@ -54,6 +60,8 @@ void keeper_probe_begin(struct keeper_probe *p, enum keeper_probe_kind kind, con
   p->base = due > now ? due : now;
   if (__builtin_add_overflow(started, rules->start_limit, &p->counts_from))
     p->counts_from = INT64_MAX;
+  if (!rules->passes_after || __builtin_add_overflow(started, rules->passes_after, &p->passes_at))
+    p->passes_at = KEEPER_NEVER;
   if (!waits_for_success(p)) {
     p->next_at = on_grid(p, p->base);
     p->regular = true;
@@ -72,6 +80,7 @@ static struct keeper_probe_step succeeded(struct keeper_probe *p, int64_t now) {
     p->successes++;
   if (p->opinion != KEEPER_PASSES && p->successes >= p->rules.success_threshold) {
     p->opinion = KEEPER_PASSES;
+    p->was_satisfied = true;
     step.changed = true;
   }
   if (p->kind == KEEPER_STARTUP && p->opinion == KEEPER_PASSES) {
@@ -115,7 +124,7 @@ struct keeper_probe_step keeper_probe_step(struct keeper_probe *p, enum keeper_p
     if (p->state != KEEPER_PROBE_TRYING)
       return nothing;
     p->state = KEEPER_PROBE_WAITING;
-    return event == KEEPER_PROBE_SUCCESS ? succeeded(p, now) : failed(p, now);
+    return event == KEEPER_PROBE_SUCCESS || now >= p->passes_at ? succeeded(p, now) : failed(p, now);
   }
   return nothing;
 }

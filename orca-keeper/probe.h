@@ -3,8 +3,9 @@
  *   WAITING ── time ──▶ TRYING ── result ──▶ WAITING     next attempt at next_at
  *                          └── result that ends it ──▶ OVER  (a startup probe that has passed)
  *
- * Until its first success a probe (startup, readiness, liveness with a start limit) makes early attempts 20, 50, 100, 200, 500 ms … after its start,
- * to notice quickly that a container is ready. Failures of early attempts do not count, except for the first: a container always gets
+ * Until its first success a probe (startup, readiness, liveness with a start limit) makes early attempts 20, 50, 100, 200, 500 ms after its start, to
+ * notice quickly that a container is ready. Startup and readiness go on every second, after half a minute every other one, for ten minutes; liveness
+ * doubles the delay. Failures of early attempts do not count, except for the first: a container always gets
  * failure_threshold × interval to start, as in Kubernetes. Regular attempts run at multiples of the interval, shifted by a hash of the instance,
  * which spreads thousands of probes evenly. Threads: none. */
 #ifndef ORCA_KEEPER_PROBE_H
@@ -20,6 +21,7 @@ enum keeper_probe_kind { KEEPER_STARTUP, KEEPER_READINESS, KEEPER_LIVENESS, KEEP
 struct keeper_probe_rules {
   int64_t interval, timeout, initial_delay;      /* ns; interval and timeout above 0 */
   int64_t start_limit;                           /* ns; liveness: before a first success, failures count only in a container older than this */
+  int64_t passes_after;                          /* ns; startup: in a container of this age a failure counts as a success. 0: never */
   uint32_t failure_threshold, success_threshold; /* above 0 */
 };
 
@@ -33,7 +35,9 @@ struct keeper_probe {
   enum keeper_probe_opinion opinion;
   int64_t base;        /* the earliest time of the first attempt */
   int64_t counts_from; /* failures before a first success count from here on */
+  int64_t passes_at;   /* by passes_after; KEEPER_NEVER */
   bool has_passed;
+  bool was_satisfied;           /* its opinion has been PASSES */
   int64_t phase;                /* offset of the regular attempts */
   int64_t next_at;              /* WAITING: the next attempt; KEEPER_NEVER otherwise */
   int64_t regular_from;         /* regular attempts start here */

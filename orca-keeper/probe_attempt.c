@@ -21,6 +21,7 @@
 #define MAX_BODY ((size_t)4096)
 #define EXEC_GRACE_NS NS_PER_SEC /* the agent enforces the command's timeout; this extra time is for an agent that hangs */
 #define REASON 256
+#define MAX_PORTS ((size_t)32)
 #define OWN_HEADERS ((size_t)2)
 #define MAX_HEADERS (OWN_HEADERS + 33) /* a spec has at most 32, and the agent adds Host */
 
@@ -34,25 +35,42 @@ struct probe_attempt {
   struct https_status *https;
   bool passed; /* the HTTP status was good when the body began */
   struct loop_io io;
-  int fd; /* tcp; -1 */
+  int fd;                          /* tcp; -1 */
+  uint32_t other_ports[MAX_PORTS]; /* tcp: still to be tried, the last one first */
+  size_t other_port_count;
+  char address[64];
+  int64_t port_timeout; /* of each */
   struct bus_call *call;
   struct loop_timer timer; /* the timeout of a TCP attempt, or the delivery of an immediate result */
   bool immediate, immediate_success;
   char immediate_reason[REASON];
 };
 
-static void attempt_free(struct probe_attempt *t) {
-  grpc_health_free(t->health);
-  https_status_free(t->https);
+static void close_socket(struct probe_attempt *t) {
   loop_timer_cancel(t->context.loop, &t->timer);
   if (t->fd >= 0) {
     loop_io_remove(t->context.loop, &t->io);
     close(t->fd);
   }
+  t->fd = -1;
+}
+
+static void attempt_free(struct probe_attempt *t) {
+  grpc_health_free(t->health);
+  https_status_free(t->https);
+  close_socket(t);
   free(t);
 }
 
+static void connect_to(struct probe_attempt *t, uint32_t port);
+
 static void finish(struct probe_attempt *t, bool success, const char *reason) {
+  if (!success && t->other_port_count) {
+    close_socket(t);
+    t->immediate = false;
+    connect_to(t, t->other_ports[--t->other_port_count]);
+    return;
+  }
   probe_attempt_done *done = t->done;
   void *arg = t->arg;
   char copy[REASON];
@@ -199,12 +217,12 @@ static void on_connected(void *arg, uint32_t events) {
     finish(t, true, "");
 }
 
-static void start_tcp(struct probe_attempt *t, const struct probe_attempt_params *params, uint32_t port) {
+static void connect_to(struct probe_attempt *t, uint32_t port) {
   union socket_address to;
   struct err err;
   char text[96], reason[REASON];
   snprintf(t->subject, sizeof t->subject, "port %u", port);
-  if (!socket_address_set(&to, params->address, port)) {
+  if (!socket_address_set(&to, t->address, port)) {
     finish_in_loop(t, false, "tcp: there is no address to connect to");
     return;
   }
@@ -220,8 +238,16 @@ static void start_tcp(struct probe_attempt *t, const struct probe_attempt_params
     if (loop_io_add(t->context.loop, &t->io, t->fd, EPOLLOUT, &err) < 0)
       finish_in_loop(t, false, err.msg);
     else
-      loop_timer_in(t->context.loop, &t->timer, params->timeout);
+      loop_timer_in(t->context.loop, &t->timer, t->port_timeout);
   }
+}
+
+static void start_tcp(struct probe_attempt *t, const struct probe_attempt_params *params, uint32_t port) {
+  for (; t->other_port_count < params->probe->n_other_ports && t->other_port_count < MAX_PORTS; t->other_port_count++)
+    t->other_ports[t->other_port_count] = params->probe->other_ports[t->other_port_count];
+  snprintf(t->address, sizeof t->address, "%.63s", params->address);
+  t->port_timeout = params->timeout / (int64_t)(t->other_port_count + 1);
+  connect_to(t, port);
 }
 
 static void on_health(void *arg, bool serving, const char *why);

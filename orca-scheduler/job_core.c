@@ -123,7 +123,10 @@ static void update_run(struct step *s, struct job_run *run) {
     }
     return;
   }
-  if (i->ended) {
+  if (i->dependency_failed) {
+    set_reason(run, "%s", i->dependency_failed);
+    end_run(s, run, MODEL__RUN_STATE__RUN_FAILED, JOB_FAILED);
+  } else if (i->ended && !i->interrupted) {
     if (run->state != MODEL__RUN_STATE__RUN_RUNNING) /* it ended before a RUNNING status arrived */
       record_event(s, JOB_STARTED, run->number);
     run->exit_code = i->exit_code;
@@ -141,8 +144,8 @@ static void update_run(struct step *s, struct job_run *run) {
     else
       set_reason(run, "exit code %" PRId32, i->exit_code);
     attempt_failed(s, run, false);
-  } else if (i->lost) {
-    set_reason(run, "its node cannot be reached");
+  } else if (i->lost || i->ended) {
+    set_reason(run, i->ended ? "it was stopped on its node before it had finished" : "its node cannot be reached");
     run->rescheduled += s->in->rules.reschedule && run->rescheduled < JOB_RESCHEDULES;
     attempt_failed(s, run, false);
   } else if (i->cannot_start && i->tries >= JOB_CANNOT_START) {
@@ -315,6 +318,8 @@ static void reset_if_replaced(struct step *s) {
     state->handled = 0;
     state->first_number = state->next_number;
     state->last_tick_ms = state->next_tick_ms = state->last_success_ms = 0;
+    state->succeeded_revision = 0;
+    state->has_started = false;
     memset(state->ended, 0, sizeof state->ended);
     state->revision = s->in->revision;
     s->out->state_changed = true;
@@ -322,6 +327,21 @@ static void reset_if_replaced(struct step *s) {
     state->revision = s->in->revision;
     state->next_tick_ms = 0;
     s->out->state_changed = true;
+  }
+}
+
+/* Keeps what dependents wait for, beyond the history of runs. */
+static void note_achievements(struct step *s) {
+  struct job_state *state = s->state;
+  for (size_t k = 0; k < s->count; k++) {
+    const struct job_run *run = &s->runs[k];
+    bool succeeded = run->state == MODEL__RUN_STATE__RUN_SUCCEEDED && run->revision > state->succeeded_revision;
+    bool started = (run->started_ms || run->exit_known) && !state->has_started;
+    if (run->number < state->first_number || !(succeeded || started))
+      continue;
+    if (succeeded)
+      state->succeeded_revision = run->revision;
+    state->has_started = s->out->state_changed = true;
   }
 }
 
@@ -461,6 +481,7 @@ void job_step(const struct job_input *in, struct job_state *state, struct job_ru
   if (!in->exists) {
     stop_all(&s, UINT64_MAX, "the job was removed");
   } else {
+    note_achievements(&s);
     if (in->suspended)
       stop_all(&s, UINT64_MAX, in->generation ? "its rollout was stopped" : "the job was stopped");
     if (in->revision_known) {

@@ -6,7 +6,8 @@
  *   run         leaves it when                                                     for
  *   PENDING     its instance runs                                                  RUNNING
  *   both        its instance ended with exit code 0                                SUCCEEDED
- *               its node is gone                                                   PENDING, with reschedules left; else as below
+ *               a job that it waits for has failed                                 FAILED
+ *               its node is gone, or has stopped it                                PENDING, with reschedules left; else as below
  *               the attempt failed (exit code, cannot be made)                     PENDING, with attempts left; else FAILED
  *               the attempt was too long                                           PENDING, with attempts left; else TIMED_OUT
  *               the job is stopped, or removed, or another run replaces it         STOPPED
@@ -77,7 +78,9 @@ struct job_state {
   uint64_t handled, first_number, next_number, next_instance,
       revision; /* first_number: the first run of this job; earlier ones belong to a deleted job of this name */
   int64_t last_tick_ms, next_tick_ms, created_ms, last_success_ms;
-  uint64_t ended[JOB_STATES]; /* runs that have ended so far, by their state */
+  uint64_t succeeded_revision; /* the highest of which a run has succeeded */
+  bool has_started;            /* a container of one of its runs was started */
+  uint64_t ended[JOB_STATES];  /* runs that have ended so far, by their state */
   char error[JOB_TEXT];
 };
 
@@ -89,7 +92,9 @@ struct job_instance {
   bool node_exists, reported;
   bool never_reported; /* its agent has never reported a status */
   bool running, ended, cannot_start;
-  bool end_reported; /* its agent has reported how it ended, with its last log lines */
+  bool interrupted;              /* it has ended with 0 only because Docker or the machine stopped it */
+  const char *dependency_failed; /* why it will never get a node; NULL: it may; borrowed */
+  bool end_reported;             /* its agent has reported how it ended, with its last log lines */
   int32_t exit_code;
   uint32_t tries;
   int64_t since_ms; /* desired_since_ms: it was placed, or stopped */

@@ -13,37 +13,17 @@
 #include "orca-scheduler/volume_placement.h"
 
 bool sched_dependencies_ready(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
-                              char why[ROLLOUT_TEXT], bool *ret_held) {
-  *ret_held = spec_awaits_build(revision->spec);
-  if (*ret_held) {
-    snprintf(why, ROLLOUT_TEXT, "waiting for the first build of its image");
-    return false;
+                              struct dependency_wait *ret) {
+  char why[ROLLOUT_TEXT] = "waiting for the first build of its image";
+  *ret = (struct dependency_wait){0};
+  if (!volumes_await_loader(service))
+    dependencies_check(state, service, revision, ret);
+  bool held = spec_awaits_build(revision->spec) || volumes_block(state, service, revision, why);
+  if ((held || images_block(state, service, revision, why)) && ret->state != DEPENDENCY_FAILED) {
+    ret->state = held ? DEPENDENCY_HELD : ret->state ? ret->state : DEPENDENCY_STALLED;
+    memcpy(ret->why, why, sizeof why);
   }
-  if ((*ret_held = volumes_block(state, service, revision, why)))
-    return false;
-  if (images_block(state, service, revision, why))
-    return false;
-  for (size_t i = 0; i < revision->spec->n_depends_on && !volumes_await_loader(service); i++) {
-    const char *reference = revision->spec->depends_on[i];
-    const struct sched_service *other = sched_state_referenced(state, service->project, reference);
-    if (!other || !other->record) {
-      snprintf(why, ROLLOUT_TEXT, "waiting for %.130s: there is no such service", reference);
-      return false;
-    }
-    uint32_t needed = needs_count(other->record), ready = 0;
-    for (size_t k = 0; k < other->instance_count; k++) {
-      const struct sched_instance *instance = other->instances[k];
-      const Model__InstanceStatus *status = sched_instance_status(instance);
-      ready += status && !PB_GET(instance->record, job, false) && !PB_GET(instance->record, loading, false) && PB_GET(status, ready, 0) &&
-               PB_GET(instance->record, desired, MODEL__DESIRED__DESIRED_RUN) == MODEL__DESIRED__DESIRED_RUN;
-    }
-    if (ready < (needed ? needed : 1)) {
-      snprintf(why, ROLLOUT_TEXT, "waiting for %.130s", reference);
-      *ret_held = other->rollout && !other->rollout_is_old && PB_GET(other->rollout, held, false);
-      return false;
-    }
-  }
-  return true;
+  return ret->state == DEPENDENCY_MET;
 }
 
 /* ---- avoid ---- */

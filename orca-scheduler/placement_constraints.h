@@ -3,6 +3,7 @@
 #ifndef ORCA_SCHEDULER_PLACEMENT_CONSTRAINTS_H
 #define ORCA_SCHEDULER_PLACEMENT_CONSTRAINTS_H
 
+#include "orca-scheduler/dependencies.h"
 #include "orca-scheduler/sched_state.h"
 
 struct placement_constraints {
@@ -22,9 +23,8 @@ void placement_constraints_add_instance(struct placement_constraints *constraint
                                         const struct place_node *node); /* counts a new instance of the revision on `node` */
 void placement_constraints_fini(struct placement_constraints *constraints);
 
-/* Returns false, with "waiting for db" in `why`, while a volume is not ready or a service of depends_on has too few ready instances. *ret_held: it
- * waits for a volume, a missing secret or the first build of an image, or depends on a service that does. */
+/* Returns false while the revision waits for its image, a volume, or what dependencies.h says. */
 bool sched_dependencies_ready(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
-                              char why[ROLLOUT_TEXT], bool *ret_held);
+                              struct dependency_wait *ret);
 
 #endif

@@ -227,7 +227,7 @@ static void add_stranded_steps(struct sched_plan *plan, const char *name) {
   const struct place_node *node = place_node_find(&sched_core_state(plan->core)->nodes, name);
   for (const struct sched_instance *i = node ? node->first_instance : NULL; i; i = i->next_on_node) {
     char id[INSTANCE_ID_MAX];
-    if (is_terminating(i->record) || PB_GET(i->record, job, 0) || node_loss_may_move(i->counted_as))
+    if (is_terminating(i->record) || PB_GET(i->record, job, 0) || sched_instance_has_completed(i) || node_loss_may_move(i->counted_as))
       continue;
     instance_id(id, i->service->project, i->service->name, i->number);
     add_step(plan, "blocked", id, name,
@@ -302,7 +302,7 @@ static void add_blocked_steps(struct sched_plan *plan) {
     for (size_t k = 0; k < state->list[i]->instance_count && plan->planned.n_steps < PLAN_MAX_STEPS; k++) {
       const struct sched_instance *instance = state->list[i]->instances[k];
       const Model__Instance *record = instance->record;
-      if (!record || is_terminating(record) || *PB_STR(record->node) || PB_GET(record, job, 0))
+      if (!record || is_terminating(record) || *PB_STR(record->node) || PB_GET(record, job, 0) || record->completed)
         continue;
       char id[INSTANCE_ID_MAX];
       instance_id(id, instance->service->project, instance->service->name, instance->number);

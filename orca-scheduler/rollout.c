@@ -108,9 +108,18 @@ static bool is_released(const struct step *s) {
   return s->in->release == ROLLOUT_RELEASE_DONE;
 }
 
+/* Without a stable revision its instances exist, and wait for a node. */
+static bool keeps_stable_for_job(const struct step *s) {
+  return s->in->waits_for_job && s->in->stable_known && s->rollout->stable_revision != s->in->revision;
+}
+
+static bool may_start_target(const struct step *s) {
+  return is_released(s) && !keeps_stable_for_job(s);
+}
+
 static bool runs_stable(const struct step *s) {
   return s->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK || s->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK ||
-         !is_released(s);
+         !may_start_target(s);
 }
 
 static void choose_wanted(struct step *s) {
@@ -143,7 +152,7 @@ static void retarget(struct step *s) {
   r->generation = s->in->generation;
   r->reason[0] = r->phase[0] = 0;
   r->started_ms = r->progress_ms = s->now;
-  r->held = r->canary_ready = false;
+  r->held = r->awaits_dependency = r->canary_ready = false;
   r->canary_weight = 0;
   s->out->changed = true;
   record_event(s, ROLLOUT_STARTED);
@@ -228,25 +237,37 @@ static void update_progress(struct step *s) {
   }
 }
 
-/* A rollout that waits for a missing secret, or depends on a service that does, does not time out. Its timeout starts again once the secret is
- * set. */
+/* Whether the new revision has something left to start, which a dependency can delay. */
+static bool has_to_start(const struct step *s) {
+  if (!may_start_target(s))
+    return s->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING && !s->in->release_placed;
+  for (size_t k = 0; k < s->count; k++)
+    if (!s->list[k].placed && !s->list[k].completed && keeps_running(&s->list[k]) && is_wanted(s, &s->list[k]))
+      return true;
+  return false;
+}
+
+/* A rollout does not time out while it waits for a missing secret, for a service that does, or for a dependency that is on its way. Its timeout
+ * starts again afterwards. */
 static void update_held(struct step *s) {
-  bool held = false;
-  for (size_t k = 0; k < s->count; k++) {
-    const struct rollout_instance *i = &s->list[k];
-    held |= (i->held || (s->in->waits_for_held && !i->placed)) && keeps_running(i) && is_wanted(s, i);
-  }
-  if (held == s->rollout->held)
+  struct rollout *r = s->rollout;
+  bool is_delayed = s->in->waiting && has_to_start(s), held = is_delayed && s->in->waits_for_held;
+  bool awaits = is_delayed && s->in->dependency_coming && r->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING;
+  for (size_t k = 0; k < s->count; k++)
+    held |= s->list[k].held && keeps_running(&s->list[k]) && is_wanted(s, &s->list[k]);
+  if (held == r->held && awaits == r->awaits_dependency)
     return;
-  s->rollout->held = held;
-  if (!held)
-    s->rollout->progress_ms = s->now;
+  r->held = held;
+  r->awaits_dependency = awaits;
+  if (!held && !awaits)
+    r->progress_ms = s->now;
   s->out->changed = true;
 }
 
 /* Being ready between two crashes does not count: an early probe may pass before the program fails. */
 static bool crash_looping(const struct rollout_instance *i) {
-  return i->placed && !i->was_available && (i->restarts >= ROLLOUT_CRASHES || (i->cannot_start && i->restarts >= ROLLOUT_FAILURES));
+  bool is_excused = i->excused_restarts && i->restarts <= i->excused_restarts + !i->backing_off;
+  return i->placed && !i->was_available && ((i->restarts >= ROLLOUT_CRASHES && !is_excused) || (i->cannot_start && i->restarts >= ROLLOUT_FAILURES));
 }
 
 static const char stopped_phase[] = "stopped", release_phase[] = "release command";
@@ -276,7 +297,7 @@ static bool release_has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
   }
   int64_t last = last_progress(s), since = s->in->release_since_ms < s->now ? s->in->release_since_ms : s->now;
   int64_t limit = add_delay(since > last ? since : last, s->in->policy.timeout_ms);
-  if (s->in->release_placed)
+  if (s->in->release_placed || s->rollout->held || s->rollout->awaits_dependency)
     return false;
   if (limit > s->now) {
     wake_at(s, limit);
@@ -288,40 +309,50 @@ static bool release_has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
 }
 
 static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
+  if (s->in->dependency_failed && has_to_start(s)) {
+    snprintf(why, ROLLOUT_TEXT, "%s", s->in->waiting);
+    return true;
+  }
   if (!is_released(s))
     return release_has_failed(s, why);
   if (s->in->withdrawn && s->rollout->canary_weight) {
     snprintf(why, ROLLOUT_TEXT, "%s", s->in->withdrawn);
     return true;
   }
-  for (size_t k = 0; k < s->count; k++) {
+  for (size_t k = 0; k < s->count && may_start_target(s); k++) {
     const struct rollout_instance *i = &s->list[k];
-    if (!keeps_running(i) || !is_wanted(s, i) || !crash_looping(i))
+    if (!keeps_running(i) || !is_wanted(s, i))
+      continue;
+    if (i->ended && !i->was_available) {
+      snprintf(why, ROLLOUT_TEXT, "instance %" PRIu64 " has ended, and is not started again: %.240s", i->number, i->detail ? i->detail : "");
+      return true;
+    }
+    if (!crash_looping(i))
       continue;
     snprintf(why, ROLLOUT_TEXT, "instance %" PRIu64 " %s (%" PRIu32 " tries)%s%.240s", i->number,
              i->cannot_start ? "cannot be started" : "goes on crashing", i->restarts, i->detail && *i->detail ? ": " : "",
              i->detail ? i->detail : "");
     return true;
   }
-  if (s->count == 0 || s->rollout->held || s->rollout->canary_ready)
+  if (s->count == 0 || s->rollout->held || s->rollout->awaits_dependency || s->rollout->canary_ready)
     return false;
-  int64_t limit = add_delay(last_progress(s), s->policy->timeout_ms);
+  int64_t limit = add_delay(last_progress(s), s->in->policy.timeout_ms);
   if (limit > s->now) {
     wake_at(s, limit);
     return false;
   }
   const struct rollout_instance *i = first_unavailable(s);
   if (s->in->waiting)
-    snprintf(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: %.240s", s->policy->timeout_ms / 1000, s->in->waiting);
+    snprintf(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: %.240s", s->in->policy.timeout_ms / 1000, s->in->waiting);
   else if (i && i->detail && *i->detail)
-    snprintf(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: instance %" PRIu64 ": %.240s", s->policy->timeout_ms / 1000, i->number, i->detail);
+    snprintf(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: instance %" PRIu64 ": %.240s", s->in->policy.timeout_ms / 1000, i->number, i->detail);
   else if (i)
-    snprintf(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: instance %" PRIu64 " is not %s", s->policy->timeout_ms / 1000, i->number,
+    snprintf(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: instance %" PRIu64 " is not %s", s->in->policy.timeout_ms / 1000, i->number,
              !i->placed   ? "placed"
              : i->running ? "ready"
                           : "running");
   else
-    snprintf(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s", s->policy->timeout_ms / 1000);
+    snprintf(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s", s->in->policy.timeout_ms / 1000);
   return true;
 }
 
@@ -443,7 +474,7 @@ static void remove_old(struct step *s, uint32_t keep_available, uint32_t at_once
   const char *why = describe_replacement(s);
   struct counts t = count_instances(s);
   for (struct rollout_instance *i = NULL; (i = next_to_terminate(s, false, i));) {
-    if (i->placed && !MUTANT(IGNORE_BUDGET)) {
+    if ((i->placed || i->completed) && !MUTANT(IGNORE_BUDGET)) {
       /* Old instances stay until enough new ones are available, even when they are not ready themselves: a rollback needs them. */
       if (t.running <= (uint64_t)keep_available + t.current_unavailable)
         return;
@@ -529,7 +560,7 @@ static void replace_instances(struct step *s) {
 static bool is_beside(const struct step *s) {
   const struct rollout *r = s->rollout;
   bool open = r->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING || r->state == MODEL__ROLLOUT_STATE__ROLLOUT_FAILED;
-  return open && !s->in->promoted && is_released(s) && s->in->stable_known && r->stable_revision != r->revision;
+  return open && !s->in->promoted && may_start_target(s) && s->in->stable_known && r->stable_revision != r->revision;
 }
 
 static bool is_blue_green(const struct step *s) {
@@ -612,9 +643,11 @@ static void update_state(struct step *s) {
   bool done = t.current == s->wanted && t.current_unavailable == 0 && t.others == 0 && s->out->create == 0 && !s->in->stopped;
   if (r->state == MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE || r->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK)
     return;
-  if (!is_released(s) && r->state != MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK) {
+  if (!may_start_target(s) && r->state != MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK) {
     const char *reason = s->in->release_reason ? s->in->release_reason : "";
-    if (r->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING)
+    if (r->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING && is_released(s))
+      set_phase(s, "%s", s->in->stopped ? stopped_phase : s->in->waiting);
+    else if (r->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING)
       set_phase(s, "%s%s%.240s", release_phase, *reason ? ": " : "", reason);
     return;
   }
@@ -672,6 +705,8 @@ void rollout_step(const struct rollout_input *in, struct rollout *rollout, struc
   retarget(&s);
   choose_wanted(&s);
   char why[ROLLOUT_TEXT];
+  if (!is_released(&s))
+    update_held(&s);
   if (!is_released(&s) && rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING && has_failed(&s, why))
     fail(&s, why);
   if (runs_stable(&s) && !in->stable_known) {

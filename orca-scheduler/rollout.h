@@ -5,7 +5,7 @@
  *
  *   state         leaves it when                                             for
  *   PROGRESSING   all wanted are available, nothing else is un-STOPped       COMPLETE
- *                 the release command has failed: as below
+ *                 the release command or an awaited job has failed: as below
  *                 failed, and there is a stable revision to return to        ROLLING_BACK
  *                 failed, without                                            FAILED
  *   FAILED        all wanted are available after all                         COMPLETE
@@ -19,7 +19,7 @@
  *     and at least one where max_surge allows a replacement. An unavailable instance is terminated only while enough others run to cover the new
  *     ones that are not available yet;
  *   - an instance only moves forward: RUN → DRAIN → STOP → deleted.
- * Until the release command of a new revision has succeeded, the stable revision is the one to run.
+ * Until the jobs that a new revision waits for and its release command have succeeded, the stable revision is the one to run.
  *
  * A canary runs beside the stable revision, which keeps all its replicas: canary_weight percent of as many, at least one. The rollout stays
  * PROGRESSING, without a time limit while the canary is available, until the revision is promoted.
@@ -29,7 +29,7 @@
  *
  * A lost instance is not counted as running. It is stopped once another one is available for it, so that a node that returns before that keeps it;
  * one that was not ready, or is fenced, once another one is placed.
- * Available: RUN, ready, and ready for min_ready of its own revision.
+ * Available: RUN, ready, and ready for min_ready of its own revision; or completed.
  * Times: Unix ms; durations ms. Threads: none. */
 #ifndef ORCA_SCHEDULER_ROLLOUT_H
 #define ORCA_SCHEDULER_ROLLOUT_H
@@ -63,6 +63,9 @@ struct rollout_instance {
   bool node_exists; /* and the node is registered */
   bool reported;    /* its agent has reported a status */
   bool running, ready, drained, cannot_start;
+  bool ended, backing_off; /* its container has ended: for good, or until its next start */
+  bool completed;          /* then it is `ready`, too, and may be without a node */
+  bool leaves_node;        /* used by the caller alone: a completed one gives up its node */
   bool lost;               /* its node is gone, and it may run elsewhere */
   bool fenced;             /* lost, and its agent has ended it (on_partition = "stop") */
   int64_t lost_from_ms;    /* it will be lost then; 0: no */
@@ -72,10 +75,11 @@ struct rollout_instance {
   bool leaving;            /* its node is being drained, and it may run elsewhere: replaced like one of an old revision */
   bool held;               /* waits for a missing secret: the rollout does not time out until the secret is set */
   uint32_t restarts;
-  int64_t ready_since_ms; /* of the present readiness; when ready */
-  int64_t first_ready_ms; /* 0: was never ready */
-  bool was_available;     /* was available at some time: later crashes do not fail the rollout */
-  uint64_t min_ready_ms;  /* of its own revision */
+  uint32_t excused_restarts; /* so many were while what it may need was starting: it fails only by a later run */
+  int64_t ready_since_ms;    /* of the present readiness; when ready */
+  int64_t first_ready_ms;    /* 0: was never ready */
+  bool was_available;        /* was available at some time: later crashes do not fail the rollout */
+  uint64_t min_ready_ms;     /* of its own revision */
   uint64_t drain_limit_ms;
   const char *detail; /* the last known error; borrowed; may be NULL */
   /* Output. */
@@ -101,6 +105,9 @@ struct rollout_input {
   struct rollout_policy policy, stable_policy;
   const char *waiting;    /* "waiting for shop/db"; NULL when every dependency is ready; borrowed */
   bool waits_for_held;    /* that dependency itself waits for a secret */
+  bool dependency_coming; /* it is on its way, within its own time limits */
+  bool dependency_failed; /* it is a job that has failed: `waiting` says how */
+  bool waits_for_job;     /* a job of depends_on has not succeeded yet */
   uint32_t canary_weight; /* percent of the requests that the new revision gets until it is promoted; 0: it replaces the old one at once */
   bool promoted;          /* the new revision replaces the old one like a rolling update, whatever its strategy */
   const char *withdrawn;  /* why its analysis has withdrawn the canary; NULL: it has not; borrowed */
@@ -116,11 +123,11 @@ struct rollout {
   Model__RolloutState state;
   uint64_t revision, generation, stable_revision, stable_generation;
   int64_t started_ms, progress_ms;
-  bool held;
-  uint32_t canary_weight; /* 0: the new revision is no canary */
-  bool canary_ready;      /* all its instances are available */
-  uint64_t idle_revision; /* blue-green: its instances get no requests; 0: none */
-  int64_t kept_until_ms;  /* when they end; 0: they are the new ones, and being started */
+  bool held, awaits_dependency; /* with either, the timeout does not run */
+  uint32_t canary_weight;       /* 0: the new revision is no canary */
+  bool canary_ready;            /* all its instances are available */
+  uint64_t idle_revision;       /* blue-green: its instances get no requests; 0: none */
+  int64_t kept_until_ms;        /* when they end; 0: they are the new ones, and being started */
   char reason[ROLLOUT_TEXT], phase[ROLLOUT_TEXT];
 };
 

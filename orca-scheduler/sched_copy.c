@@ -4,6 +4,7 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/ids.h"
+#include "common/spec/spec.h"
 #include "orca-scheduler/node_loss.h"
 
 static void copy_nodes(struct sched_state *to, const struct sched_state *from, int64_t now) {
@@ -128,8 +129,8 @@ static void select_named(struct selection *s, const char *project, const char *r
 static void select_references(struct selection *s, const char *project, const Model__ServiceSpec *spec) {
   const Model__Placement *placement = spec->placement;
   select_named(s, project, PB_STR(spec->anchor), false);
-  for (size_t i = 0; i < spec->n_depends_on; i++)
-    select_named(s, project, spec->depends_on[i], false);
+  for (size_t i = 0; spec_dependency(spec, i); i++)
+    select_named(s, project, spec_dependency(spec, i), false);
   for (size_t i = 0; placement && i < placement->n_avoid; i++)
     select_named(s, project, placement->avoid[i], false);
   for (size_t i = 0; placement && i < placement->n_labels; i++)

@@ -108,13 +108,6 @@ static void record_rollout_event(struct run *run, const struct sched_service *se
 
 /* ---- a service's instances as input for rollout.c ---- */
 
-static bool waits_for_secret(const Model__InstanceStatus *status) {
-  for (size_t i = 0; status && i < status->n_secrets; i++)
-    if (!PB_GET(status->secrets[i], version, 0))
-      return true;
-  return false;
-}
-
 /* Whether the instance is replaced because its node is lost or being drained. */
 static void describe_node(const struct sched_core *core, const struct sched_instance *instance, const struct place_node *node,
                           const struct sched_revision *revision, int64_t now, struct rollout_instance *ret) {
@@ -151,6 +144,21 @@ static bool is_second_on_node(const struct sched_instance *instance) {
   return false;
 }
 
+/* It counts as available, and where another instance would be replaced for the sake of its node or volume, it only leaves the node. Only a new start
+ * of its anchor runs it again. */
+static void describe_completed(const struct sched_revision *revision, bool by_anchor, struct rollout_instance *ret) {
+  ret->completed = ret->ready = true;
+  ret->ended = false;
+  ret->ready_since_ms = 0;
+  ret->min_ready_ms = 0;
+  if (ret->desired != MODEL__DESIRED__DESIRED_RUN || MUTANT(RUN_COMPLETED) ||
+      (by_anchor && revision && (revision->spec->restart_with_anchor || revision->spec->restart_on_anchor_crash)))
+    return;
+  ret->leaves_node = ret->lost || ret->leaving || ret->evicted;
+  ret->lost = ret->fenced = ret->leaving = false;
+  ret->evicted = ret->leaving_why = NULL;
+}
+
 static void describe_instance(const struct sched_core *core, int64_t now, struct sched_instance *instance, struct rollout_instance *ret) {
   const Model__Instance *record = instance->record;
   const Model__InstanceStatus *status = sched_instance_status(instance);
@@ -169,7 +177,9 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
       .reported = status != NULL,
       .running = phase == MODEL__PHASE__PHASE_RUNNING,
       .cannot_start = phase == MODEL__PHASE__PHASE_FAILED,
-      .held = waits_for_secret(status),
+      .held = sched_instance_waits_for_secret(instance),
+      .ended = phase == MODEL__PHASE__PHASE_EXITED,
+      .backing_off = phase == MODEL__PHASE__PHASE_BACKOFF,
       .ready = status && PB_GET(status, ready, 0),
       .drained = status && PB_GET(status, drained, 0),
       .restarts = status ? PB_GET(status, restarts, 0) : 0,
@@ -181,8 +191,10 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
   };
   describe_node(core, instance, node, revision, now, ret);
   ret->evicted = volumes_evict(&core->state, instance);
+  bool by_anchor = false;
   if (!ret->lost && !ret->leaving) {
     ret->leaving_why = anchor_replaces(&core->state, instance, now, &ret->look_again_ms);
+    by_anchor = ret->leaving_why != NULL;
     if (!ret->leaving_why && ret->placed && ret->desired == MODEL__DESIRED__DESIRED_RUN)
       ret->leaving_why = is_second_on_node(instance) ? "its node has another instance, and each is to have one" : move_replaces(instance);
     if (!ret->leaving_why)
@@ -196,6 +208,12 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
     ret->reported = true;
     ret->look_again_ms = seen_by;
   }
+  if (sched_instance_has_completed(instance))
+    describe_completed(revision, by_anchor, ret);
+  if (!instance->was_available && revision && ret->restarts >= ROLLOUT_CRASHES &&
+      dependencies_excuse_crashes(&core->state, instance->service, revision, now))
+    instance->excused_restarts = ret->restarts;
+  ret->excused_restarts = instance->excused_restarts;
   instance->was_available |= rollout_available(ret, now);
   ret->was_available = instance->was_available;
 }
@@ -229,6 +247,7 @@ static void read_rollout(const struct sched_service *service, struct rollout *re
   ret->started_ms = PB_GET(r, started_ms, 0);
   ret->progress_ms = PB_GET(r, progress_ms, 0);
   ret->held = PB_GET(r, held, false);
+  ret->awaits_dependency = PB_GET(r, awaits_dependency, false);
   ret->canary_weight = PB_GET(r, canary_weight, 0);
   ret->canary_ready = PB_GET(r, canary_ready, false);
   ret->idle_revision = PB_GET(r, idle_revision, 0);
@@ -248,6 +267,8 @@ static void write_rollout(struct run *run, struct sched_service *service, const 
   run_set_text(&r->service, service->name);
   run_set_text(&r->reason, rollout->reason);
   run_set_text(&r->phase, rollout->phase);
+  /* Services that wait for it look again. */
+  run->state->retry |= r->state != rollout->state || r->revision != rollout->revision || r->generation != rollout->generation;
   PB_SET(r, state, rollout->state);
   PB_SET(r, revision, rollout->revision);
   PB_SET(r, generation, rollout->generation);
@@ -257,6 +278,7 @@ static void write_rollout(struct run *run, struct sched_service *service, const 
   PB_SET(r, progress_ms, rollout->progress_ms);
   run->state->retry |= PB_GET(r, held, false) != rollout->held; /* services that depend on it are held as well */
   PB_SET(r, held, rollout->held);
+  r->has_awaits_dependency = r->awaits_dependency = rollout->awaits_dependency;
   PB_SET(r, canary_weight, rollout->canary_weight);
   PB_SET(r, canary_ready, rollout->canary_ready);
   if (rollout->idle_revision || r->has_idle_revision) {
@@ -308,6 +330,8 @@ static void apply_actions(struct sched_core *core, struct run *run, size_t count
     else if (decided->action != ROLLOUT_KEEP)
       run_end_instance(run, core->scratch_of[i], decided->action == ROLLOUT_DRAIN ? MODEL__DESIRED__DESIRED_DRAIN : MODEL__DESIRED__DESIRED_STOP,
                        decided->why);
+    else if (decided->completed && (decided->leaves_node || !core->scratch_of[i]->record->completed))
+      run_complete_instance(run, core->scratch_of[i], decided->leaves_node);
   }
 }
 
@@ -320,8 +344,8 @@ static uint32_t canary_weight(const Model__Service *record, const struct sched_r
   return deploy->n_steps ? deploy->steps[step < deploy->n_steps ? step : deploy->n_steps - 1] : PB_GET(deploy, canary_weight, CANARY_WEIGHT);
 }
 
-static void fill_input(const struct sched_core *core, const struct sched_service *service, const struct rollout *rollout, char waiting[ROLLOUT_TEXT],
-                       struct rollout_input *ret) {
+static void fill_input(const struct sched_core *core, const struct sched_service *service, const struct rollout *rollout,
+                       struct dependency_wait *wait, struct rollout_input *ret) {
   *ret = (struct rollout_input){0};
   if (!service->record)
     return;
@@ -346,10 +370,12 @@ static void fill_input(const struct sched_core *core, const struct sched_service
   ret->stable_known = stable && !stable->gone;
   if (ret->revision_known) {
     ret->policy = target->policy;
-    bool held;
-    if (!sched_dependencies_ready(&core->state, service, target, waiting, &held))
-      ret->waiting = waiting;
-    ret->waits_for_held = held;
+    if (!sched_dependencies_ready(&core->state, service, target, wait))
+      ret->waiting = wait->why;
+    ret->waits_for_held = wait->state == DEPENDENCY_HELD;
+    ret->dependency_coming = wait->state == DEPENDENCY_COMING;
+    ret->dependency_failed = wait->state == DEPENDENCY_FAILED;
+    ret->waits_for_job = wait->for_job;
   }
   if (ret->stable_known)
     ret->stable_policy = stable->policy;
@@ -400,8 +426,9 @@ static void step_service(struct sched_core *core, struct run *run, struct sched_
   struct rollout rollout;
   read_rollout(service, &rollout);
   struct rollout_input input;
-  char waiting[ROLLOUT_TEXT];
-  fill_input(core, service, &rollout, waiting, &input);
+  struct dependency_wait wait;
+  fill_input(core, service, &rollout, &wait, &input);
+  service->pending += input.waits_for_job; /* its new instances may not exist yet */
   size_t count = describe_all(core, service, run->now);
   struct rollout_output out;
   rollout_step(&input, &rollout, core->scratch, count, run->now, &out);

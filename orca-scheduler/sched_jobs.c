@@ -9,6 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/cron/zone.h"
 #include "common/spec/spec.h"
+#include "orca-scheduler/dependencies.h"
 #include "orca-scheduler/job_core.h"
 #include "orca-scheduler/release.h"
 #include "orca-scheduler/volume_placement.h"
@@ -104,7 +105,7 @@ static void fill_input(const struct sched_service *service, const struct sched_r
     return;
   int64_t updated = PB_GET(record, updated_ms, 0), made = revision ? PB_GET(revision->record, created_ms, 0) : 0;
   ret->exists = true;
-  ret->suspended = PB_GET(record, suspended, 0);
+  ret->suspended = PB_GET(record, suspended, 0) || (revision && spec_awaits_build(revision->spec)); /* the build makes another revision */
   ret->task = PB_GET(record, task, 0);
   ret->revision = PB_GET(record, revision, 0);
   ret->requested = PB_GET(record, requested, 0);
@@ -126,7 +127,9 @@ static void fill_state(const Model__JobState *from, struct job_state *ret) {
                             .last_tick_ms = PB_GET(from, last_tick_ms, 0),
                             .next_tick_ms = PB_GET(from, next_tick_ms, 0),
                             .created_ms = PB_GET(from, created_ms, 0),
-                            .last_success_ms = PB_GET(from, last_success_ms, 0)};
+                            .last_success_ms = PB_GET(from, last_success_ms, 0),
+                            .succeeded_revision = PB_GET(from, succeeded_revision, 0),
+                            .has_started = PB_GET(from, has_started, false)};
   for (size_t i = 0; i < from->n_ended && i < JOB_STATES; i++)
     ret->ended[i] = from->ended[i];
   snprintf(ret->error, sizeof ret->error, "%s", PB_STR(from->error));
@@ -176,6 +179,7 @@ static void fill_instance(struct run *run, const struct sched_instance *from, st
       .running = phase == MODEL__PHASE__PHASE_RUNNING,
       .ended = phase == MODEL__PHASE__PHASE_EXITED,
       .cannot_start = phase == MODEL__PHASE__PHASE_FAILED,
+      .interrupted = status && status->interrupted,
       .end_reported = status && status->has_ended_ms,
       .exit_code = status ? PB_GET(status, exit_code, EXIT_UNKNOWN) : EXIT_UNKNOWN,
       .tries = status ? PB_GET(status, restarts, 0) : 0,
@@ -205,6 +209,9 @@ static void write_state(struct run *run, struct sched_service *service, const st
   PB_SET(s, revision, from->revision);
   PB_SET(s, created_ms, from->created_ms);
   PB_SET(s, last_success_ms, from->last_success_ms);
+  PB_SET(s, succeeded_revision, from->succeeded_revision);
+  PB_SET(s, has_started, from->has_started);
+  run->state->retry = true; /* somebody may wait for the job */
   if (s->n_ended < JOB_STATES) {
     s->ended = xreallocarray(s->ended, JOB_STATES, sizeof *s->ended);
     s->n_ended = JOB_STATES;
@@ -323,7 +330,17 @@ struct parts {
   struct job_instance *instances;
   struct sched_instance **of;
   size_t instance_count;
+  struct dependency_wait wait; /* of the first instance for which a job has failed */
 };
+
+/* A release command has no such end: its rollout fails, and stops it. */
+static const char *failed_dependency(const struct run *run, const struct sched_instance *instance, struct parts *p) {
+  const struct sched_revision *revision = sched_instance_revision(instance);
+  if (!revision || *PB_STR(instance->record->node) || instance->record->release || p->wait.state == DEPENDENCY_FAILED)
+    return NULL;
+  dependencies_check(run->state, instance->service, revision, &p->wait);
+  return p->wait.state == DEPENDENCY_FAILED ? p->wait.why : NULL;
+}
 
 static void collect_parts(struct run *run, struct sched_service *service, struct parts *p) {
   const struct sched_job *job = service->job;
@@ -335,7 +352,8 @@ static void collect_parts(struct run *run, struct sched_service *service, struct
   for (size_t i = 0; i < service->instance_count; i++)
     if (is_of_job(service->instances[i])) {
       p->of[p->instance_count] = service->instances[i];
-      fill_instance(run, service->instances[i], &p->instances[p->instance_count++]);
+      fill_instance(run, service->instances[i], &p->instances[p->instance_count]);
+      p->instances[p->instance_count++].dependency_failed = failed_dependency(run, service->instances[i], p);
     }
 }
 

@@ -218,6 +218,7 @@ static void set_record(struct sched_state *state, const struct parsed_key *key, 
   case KEY_IS_JOB:
     pb_free(sched_service_job(service)->record);
     service->job->record = message;
+    state->retry = true; /* somebody may wait for it */
     break;
   case KEY_IS_JOB_STATE:
     pb_free(sched_service_job(service)->state);

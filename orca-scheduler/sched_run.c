@@ -120,6 +120,13 @@ void run_end_instance(struct run *run, struct sched_instance *instance, Model__D
   put_instance(run, instance);
 }
 
+void run_complete_instance(struct run *run, struct sched_instance *instance, bool leaves_node) {
+  PB_SET(instance->record, completed, true);
+  if (leaves_node)
+    sched_instance_unplace(run->state, instance);
+  put_instance(run, instance);
+}
+
 void run_delete_instance(struct run *run, struct sched_instance *instance) {
   run_write_numbered(run, KEY_INSTANCES, instance->service, instance->number, NULL);
   sched_instance_drop(run->state, instance);
@@ -179,7 +186,7 @@ static void assign_node(struct run *run, struct sched_instance *instance, const 
 }
 
 static bool is_pending(const struct sched_instance *instance) {
-  return instance->record && !instance->being_deleted && !*PB_STR(instance->record->node) &&
+  return instance->record && !instance->being_deleted && !instance->record->completed && !*PB_STR(instance->record->node) &&
          PB_GET(instance->record, desired, MODEL__DESIRED__DESIRED_RUN) == MODEL__DESIRED__DESIRED_RUN;
 }
 
@@ -196,13 +203,12 @@ static void open_placing(struct run *run, struct placing *p, const struct sched_
   p->blocked = false;
   placement_constraints_init(&p->constraints, run->state, service, revision);
   p->revision = revision;
-  char why[ROLLOUT_TEXT];
-  bool held;
-  if (sched_dependencies_ready(run->state, service, revision, why, &held))
+  struct dependency_wait wait;
+  if (sched_dependencies_ready(run->state, service, revision, &wait))
     return;
   p->blocked = true;
   p->answer.verdict_count = 0;
-  snprintf(p->answer.reason, sizeof p->answer.reason, "%s", why);
+  snprintf(p->answer.reason, sizeof p->answer.reason, "%s", wait.why);
 }
 
 static void keep_on_hold(struct run *run, struct sched_instance *instance, bool fresh) {

@@ -49,6 +49,8 @@ struct sched_instance *run_create_instance(struct run *run, struct sched_service
  * case. Returns whether one has got a node. */
 bool run_place_pending(struct run *run, struct sched_service *service, bool jobs, uint64_t fresh_from);
 void run_end_instance(struct run *run, struct sched_instance *instance, Model__Desired desired, const char *why); /* DRAIN or STOP */
-void run_delete_instance(struct run *run, struct sched_instance *instance);                                       /* may free it */
+/* Stores that it has completed. leaves_node: its container is removed, and nothing but the record stays. */
+void run_complete_instance(struct run *run, struct sched_instance *instance, bool leaves_node);
+void run_delete_instance(struct run *run, struct sched_instance *instance); /* may free it */
 
 #endif

@@ -408,6 +408,21 @@ const Model__InstanceStatus *sched_instance_status(const struct sched_instance *
   return strcmp(PB_STR(status->node), PB_STR(record->node)) == 0 ? status : NULL;
 }
 
+bool sched_instance_waits_for_secret(const struct sched_instance *instance) {
+  const Model__InstanceStatus *status = sched_instance_status(instance);
+  for (size_t i = 0; status && i < status->n_secrets; i++)
+    if (!PB_GET(status->secrets[i], version, 0))
+      return true;
+  return false;
+}
+
+bool sched_instance_has_completed(const struct sched_instance *instance) {
+  const Model__InstanceStatus *status = sched_instance_status(instance);
+  if (!status || !status->completed)
+    return instance->record && instance->record->completed;
+  return instance->record->completed || (instance->counted_as && !spec_serves(instance->counted_as->spec) && !instance->record->loading);
+}
+
 struct sched_instance *sched_state_add(struct sched_state *state, struct sched_service *service, uint64_t number, Model__Instance *record) {
   struct sched_instance *instance = get_or_create_instance(service, number);
   struct place_node *before = instance->counted;
@@ -424,11 +439,17 @@ struct sched_instance *sched_state_add(struct sched_state *state, struct sched_s
   return instance;
 }
 
-void sched_instance_drop(struct sched_state *state, struct sched_instance *instance) {
+void sched_instance_unplace(struct sched_state *state, struct sched_instance *instance) {
   struct place_node *before = instance->counted;
   uncount(state, instance);
   if (before)
     drop_node_if_unused(state, before);
+  if (instance->record && instance->record->node)
+    instance->record->node[0] = 0;
+}
+
+void sched_instance_drop(struct sched_state *state, struct sched_instance *instance) {
+  sched_instance_unplace(state, instance);
   free_message(instance->record);
   instance->record = NULL;
   forget_instance_if_empty(instance);
@@ -458,7 +479,12 @@ void sched_state_put_status(struct sched_state *state, struct sched_service *ser
     instance->first_ready_ms = instance->ready_since_ms;
   else if (!instance->first_ready_ms && reported_ms > 0)
     instance->first_ready_ms = reported_ms < now ? reported_ms : now;
-  if (ready != was_ready || anew)
+  if (!instance->first_ready_ms && status->completed)
+    instance->first_ready_ms = now;
+  bool has_started = status->phase == MODEL__PHASE__PHASE_RUNNING || status->ended_ms;
+  bool had_started = old && (old->phase == MODEL__PHASE__PHASE_RUNNING || old->ended_ms);
+  if (ready != was_ready || anew || has_started != had_started || status->completed != (old && old->completed) ||
+      (instance->record && instance->record->job))
     state->retry = true; /* somebody may depend on it, or be anchored to it */
   free_message(instance->status);
   instance->status = status;

@@ -42,6 +42,7 @@ struct sched_instance {
   bool on_hold;                           /* of a job: not placed while another instance of the job may still run */
   bool being_deleted;                     /* of a job: this step deletes its record */
   bool was_available;                     /* this scheduler has seen it ready for min_ready */
+  uint32_t excused_restarts;              /* its restarts when another service that it may need was last seen starting */
   bool evacuated;                         /* its node has a fault, and another one had room for it */
   bool orphan;                            /* its service was deleted: it does not belong to a later service of that name */
   struct place_node *counted;             /* the node that its resources are counted on; NULL: none */
@@ -135,7 +136,8 @@ void sched_state_tidy(struct sched_state *state, struct sched_service *service);
 struct sched_instance *sched_state_add(struct sched_state *state, struct sched_service *service, uint64_t number,
                                        Model__Instance *record); /* takes record */
 void sched_instance_place(struct sched_state *state, struct sched_instance *instance,
-                          struct place_node *node);                                   /* sets its node and counts its resources there */
+                          struct place_node *node); /* sets its node and counts its resources there */
+void sched_instance_unplace(struct sched_state *state, struct sched_instance *instance);
 void sched_instance_drop(struct sched_state *state, struct sched_instance *instance); /* its record is deleted; the instance may be freed */
 void sched_history_add(struct sched_state *state, int64_t ms, uint32_t seq);
 
@@ -150,5 +152,8 @@ const struct sched_revision *sched_instance_revision(const struct sched_instance
 
 /* Returns the instance's status if it belongs to the current placement, else NULL. */
 const Model__InstanceStatus *sched_instance_status(const struct sched_instance *instance);
+bool sched_instance_waits_for_secret(const struct sched_instance *instance);
+/* Whether it has done its work. One with a domain or a port never has: it is there to serve. */
+bool sched_instance_has_completed(const struct sched_instance *instance);
 
 #endif

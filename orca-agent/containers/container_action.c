@@ -16,6 +16,7 @@
 #include "orca-agent/balancer/balancer.h"
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/containers/container_json.h"
+#include "orca-agent/containers/exit_check.h"
 #include "orca-agent/containers/operation.h"
 #include "orca-agent/containers/start_check.h"
 #include "orca-agent/containers/stop_delay.h"
@@ -126,7 +127,10 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
     ev.code = err.code;
     ev.text = err.msg;
   }
-  agent_event(d->a, &ev);
+  if (ev.code == ERR_NONE && exit_check_needed(d->a, &d->act, &c))
+    exit_check(d->a, &d->act, &c);
+  else
+    agent_event(d->a, &ev);
   free(d);
 }
 
@@ -200,7 +204,7 @@ static void do_create(struct agent *a, const struct agent_action *act) {
     body = agent_container_json(&a->core, i,
                                 &(struct agent_container_source){image->run, node_listen_address(&a->daemon->config), sources, secrets, secrets_dir,
                                                                  image->health, files_dir(a->files), local_dns, wasm ? compiled_dir : NULL,
-                                                                 balancer_has_addresses(a->balancer)},
+                                                                 balancer_has_addresses(a->balancer), docker_engine(a->docker)->cores},
                                 &err);
   agent_secrets_drop(a, act->instance);
   free_strings(sources, spec->n_mounts);

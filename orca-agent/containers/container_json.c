@@ -226,7 +226,7 @@ static void gpus(const Model__Gpu *gpu, json_t *host_config, json_t *device_list
       json_pack("[{s:s, s:i, s:[[s]]}]", "Driver", "nvidia", "Count", (int)(count > 64 ? 64 : count), "Capabilities", "gpu"), ok);
 }
 
-static void resources(const Model__ServiceSpec *spec, json_t *host_config, json_t *device_list, bool *ok) {
+static void resources(const Model__ServiceSpec *spec, uint32_t cores, json_t *host_config, json_t *device_list, bool *ok) {
   const Model__Resources *r = spec->resources;
   if (PB_GET(spec, shm_size, 0) && spec->shm_size <= INT64_MAX)
     put(host_config, "ShmSize", json_integer((json_int_t)spec->shm_size), ok);
@@ -240,7 +240,7 @@ static void resources(const Model__ServiceSpec *spec, json_t *host_config, json_
   if (request && request <= INT64_MAX && (!memory || request <= memory))
     put(host_config, "MemoryReservation", json_integer((json_int_t)request), ok);
   if (PB_GET(r, cpu_milli, 0))
-    put(host_config, "NanoCpus", json_integer((json_int_t)r->cpu_milli * 1000000), ok);
+    put(host_config, "NanoCpus", json_integer((json_int_t)(cores && r->cpu_milli / 1000 >= cores ? cores * 1000 : r->cpu_milli) * 1000000), ok);
   if (PB_GET(r, pids, 0))
     put(host_config, "PidsLimit", json_integer(r->pids), ok);
   if (r->gpu)
@@ -311,7 +311,7 @@ static json_t *host_config(const struct agent_core *core, const struct agent_ins
   put(hc, "Mounts", mounts(core, i, spec, from, ok), ok);
   put(hc, "LogConfig", logs(core, ok), ok);
   devices(spec, device_list, ok);
-  resources(spec, hc, device_list, ok);
+  resources(spec, from->cores, hc, device_list, ok);
   put(hc, "Devices", device_list, ok);
   wasm_image_sandbox(from->image, hc);
   return hc;

@@ -20,6 +20,7 @@ struct agent_container_source {
   uint32_t local_dns;           /* where the proxy answers on a network that is not part of the private one; 0: Docker does */
   const char *compiled_dir;     /* host path for the compiled code of a WebAssembly service; NULL: it is none */
   bool service_addresses;       /* services of the cluster have addresses of their own */
+  uint32_t cores;               /* that Docker has: it refuses a higher limit. 0: not known */
 };
 /* Returns NULL and sets *err when the spec cannot be converted (an unresolved ${…}, an invalid port, a path that is not UTF-8). */
 json_t *agent_container_json(const struct agent_core *core, const struct agent_instance *i, const struct agent_container_source *from,

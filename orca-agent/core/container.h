@@ -9,6 +9,7 @@
 #define AGENT_CONTAINER_ID 65
 #define AGENT_NAME_MAX 256
 #define AGENT_SIDECAR_MAX 32
+#define AGENT_EXPOSED_MAX 16
 
 #define AGENT_LABEL_CLUSTER "orca.cluster"
 #define AGENT_LABEL_NODE "orca.node"
@@ -61,6 +62,8 @@ struct agent_container {
   int64_t started_ns, finished_ns; /* Unix time; 0: never */
   int32_t exit_code;
   bool oom_killed;
+  bool interrupted;                    /* it has ended with 0, and Docker does not confirm that it did so by itself */
+  uint16_t exposed[AGENT_EXPOSED_MAX]; /* TCP ports of EXPOSE; 0 after the last */
   pid_t pid;
   char secrets[AGENT_SECRETS_LABEL_MAX]; /* its label, unparsed */
   char health[AGENT_HEALTH_MAX];         /* likewise; "" for a container of a version that had no default probes */

@@ -91,6 +91,7 @@ struct agent_instance {
   bool prepared, recreate, gone;
   bool sidecars_ran;       /* all its sidecars have run at one time since its container started */
   bool rejoins;            /* of a sidecar: restarted since its instance's container was, whose network it had */
+  bool completed;          /* its last run has ended by itself with 0, and its restart policy leaves it so */
   bool ran;                /* of a job: its container was started, which happens only once */
   int64_t exit_handled_ns; /* Docker's time of the last exit that was handled */
   uint64_t seen_seq;       /* step of the last list that contained it */
@@ -317,6 +318,9 @@ bool agent_image_may_be_local(const char *id, const char *digest);
 const Model__ServiceSpec *agent_instance_spec(const struct agent_instance *i);
 /* Returns the restart policy of the assigned spec, or without one that of the container's label. Always "never" for a job. */
 Model__RestartPolicy agent_instance_restart(const struct agent_instance *i);
+/* Returns whether it has ended with 0 only because Docker, the machine or the agent stopped it. */
+bool agent_instance_was_interrupted(const struct agent_instance *i);
+bool agent_instance_is_job(const struct agent_instance *i);
 /* Returns whether it may run only while a master answers: on_partition = "stop". */
 bool agent_instance_stops_on_partition(const struct agent_instance *i);
 /* Returns a secret that the spec refers to and that is not set; NULL: none is missing. */

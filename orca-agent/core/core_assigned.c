@@ -18,7 +18,11 @@ static void restore_past_status(struct agent_step *s, struct agent_instance *i, 
   bool ran_well =
       past->phase == MODEL__PHASE__PHASE_RUNNING && past->started_ms && s->now.wall_ms - past->started_ms >= AGENT_BACKOFF_RESET / NS_PER_MS;
   i->restarts += past->restarts;
-  if (agent_instance_is_job(i) && (past->phase == MODEL__PHASE__PHASE_RUNNING || past->phase == MODEL__PHASE__PHASE_EXITED)) {
+  /* Docker forgets how a container has ended when it restarts. Earlier releases and jobs report no `completed`. */
+  if (past->phase == MODEL__PHASE__PHASE_EXITED && agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS)
+    i->completed |= past->completed || (past->has_exit_code && past->exit_code == 0 && !past->interrupted);
+  bool has_ended = past->phase == MODEL__PHASE__PHASE_EXITED || (past->phase == MODEL__PHASE__PHASE_STOPPING && past->ended_ms);
+  if (agent_instance_is_job(i) && (past->phase == MODEL__PHASE__PHASE_RUNNING || has_ended)) {
     i->ran = true;
     /* Keep reporting the phase until Docker's answer arrives: another restart of the agent needs it too. */
     if (i->phase == MODEL__PHASE__PHASE_WAITING || past->phase == MODEL__PHASE__PHASE_EXITED)
@@ -80,6 +84,7 @@ void agent_instance_assign(struct agent_step *s, struct agent_instance *i, const
     i->reassigned = true;
     i->failure.failures = 0;
     if (!i->c.id[0] || !agent_instance_is_of_assigned(i)) {
+      i->completed = false;
       i->restarts = 0;
       i->crash.failures = 0;
       i->next_try = 0;
@@ -87,6 +92,7 @@ void agent_instance_assign(struct agent_step *s, struct agent_instance *i, const
     }
   }
   restore_past_status(s, i, assigned->status);
+  i->completed |= inst->completed;
   i->past_restored = true;
   i->status_seq = ++s->core->status_seq;
   agent_instance_refresh_ready(s, i);

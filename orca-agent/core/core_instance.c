@@ -330,13 +330,30 @@ Model__RestartPolicy agent_instance_restart(const struct agent_instance *i) {
   return agent_instance_is_job(i) ? MODEL__RESTART_POLICY__RESTART_NEVER : spec ? spec_restart(spec) : (Model__RestartPolicy)i->c.restart;
 }
 
+bool agent_instance_was_interrupted(const struct agent_instance *i) {
+  return i->exit_handled_ns && i->last_exit == 0 && !i->completed && agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS;
+}
+
+static const char *remark_on_exit(const struct agent_instance *i) {
+  const Model__ServiceSpec *spec = agent_instance_spec(i);
+  if (i->c.exit_code != 0 || i->forced_restart)
+    return i->c.oom_killed ? ", out of memory" : "";
+  if (agent_instance_was_interrupted(i))
+    return ", after it was stopped";
+  if (!i->completed)
+    return "; a program that ends by itself is written as a [[job]]";
+  return spec && !spec->job && spec_serves(spec) ? ": nobody serves its ports" : "";
+}
+
 static void restart_or_finish(struct agent_step *s, struct agent_instance *i) {
-  Model__RestartPolicy policy = agent_instance_restart(i);
-  const char *more = i->c.oom_killed ? ", out of memory" : "";
-  if (i->c.exit_code == 0 && !i->forced_restart && !agent_instance_is_job(i))
-    more = "; a program that ends by itself is written as a [[job]]";
-  bool stays_ended = MUTANT(STAY_DOWN) || policy == MODEL__RESTART_POLICY__RESTART_NEVER ||
-                     (policy == MODEL__RESTART_POLICY__RESTART_ON_FAILURE && i->c.exit_code == 0 && !i->forced_restart);
+  const char *more = remark_on_exit(i);
+  bool interrupted = agent_instance_was_interrupted(i);
+  if (interrupted && !i->assigned && !i->forced_restart) { /* only the masters know whether it had completed before the agent started */
+    agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "it has ended: waiting for a master");
+    return;
+  }
+  bool stays_ended = MUTANT(STAY_DOWN) || i->completed || agent_instance_is_job(i) ||
+                     (agent_instance_restart(i) == MODEL__RESTART_POLICY__RESTART_NEVER && !interrupted);
   if (stays_ended && i->log_tail_ns &&
       i->phase != MODEL__PHASE__PHASE_EXITED) { /* report the exit together with the last log lines, unless it was reported before */
     agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_STOPPING, "exit code %" PRId32 "%s", i->c.exit_code, more);
@@ -373,7 +390,7 @@ static void run_instance(struct agent_step *s, struct agent_instance *i) {
     i->delay_restored = false;
     return;
   case AGENT_C_NONE:
-    if (i->ran) /* a job runs only once, even if its container was removed */
+    if (i->ran || i->completed) /* these run only once, even if their container was removed */
       agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_EXITED, "its container is gone");
     else if (i->want == AGENT_WANT_RUN)
       create(s, i);
@@ -437,7 +454,7 @@ void agent_instance_reconcile(struct agent_step *s, struct agent_instance *i) {
   if (i->op != AGENT_OP_NONE)
     return;
   if (s->core->docker != AGENT_DOCKER_UP) {
-    if (i->c.state == AGENT_C_UNKNOWN && !i->c.id[0] && i->want == AGENT_WANT_RUN && !i->ran)
+    if (i->c.state == AGENT_C_UNKNOWN && !i->c.id[0] && i->want == AGENT_WANT_RUN && !i->ran && !i->completed)
       agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "Docker: %s",
                                s->core->docker_error[0] ? s->core->docker_error : "not connected yet");
     return;
@@ -450,7 +467,7 @@ void agent_instance_reconcile(struct agent_step *s, struct agent_instance *i) {
   if (i->want == AGENT_WANT_STOP || i->want == AGENT_WANT_NONE)
     terminate(s, i);
   else if (((s->core->cut_off && !MUTANT(RUN_CUT_OFF)) || (!s->core->counted && i->c.state != AGENT_C_RUNNING && !MUTANT(START_UNASKED))) &&
-           agent_instance_stops_on_partition(i))
+           agent_instance_stops_on_partition(i) && !(i->completed && i->c.state != AGENT_C_RUNNING))
     end_cut_off(s, i);
   else
     run_instance(s, i);

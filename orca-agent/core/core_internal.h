@@ -26,7 +26,6 @@ bool agent_instance_can_be_freed(const struct agent_instance *i);
 void agent_instance_reconcile(struct agent_step *s, struct agent_instance *i);
 void agent_instance_op_end(struct agent_step *s, struct agent_instance *i); /* nothing is in flight any more */
 void agent_slots_run(struct agent_step *s);
-bool agent_instance_is_job(const struct agent_instance *i);
 bool agent_instance_is_of_assigned(
     const struct agent_instance *i); /* whether its container was created for the current assignment, which must exist */
 bool agent_instance_mismatch(const struct agent_instance *i);

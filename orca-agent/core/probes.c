@@ -11,6 +11,8 @@
 
 #define PORT_INTERVAL_SECS 1u
 #define PORT_TIMEOUT_SECS 3u
+#define PORTS_MAX 32u
+#define RANGE_PORTS 4u /* the first ones of a range stand for it */
 #define DEPLOY_TIMEOUT_MS UINT64_C(300000)
 /* Docker's defaults for a HEALTHCHECK. */
 #define HEALTHCHECK_SECS 30
@@ -18,6 +20,33 @@
 
 static bool from_image(const char *label) {
   return *label == '{';
+}
+
+static void add_port(uint32_t ports[PORTS_MAX], size_t *count, uint32_t port) {
+  for (size_t n = 0; n < *count; n++)
+    if (ports[n] == port)
+      return;
+  if (port && *count < PORTS_MAX)
+    ports[(*count)++] = port;
+}
+
+static void add_mapped(uint32_t ports[PORTS_MAX], size_t *count, Model__PortMap *const *maps, size_t map_count) {
+  for (size_t n = 0; n < map_count; n++)
+    for (uint32_t k = 0; maps[n]->protocol == MODEL__PROTOCOL__TCP && k < PB_GET(maps[n], count, 1) && k < RANGE_PORTS; k++)
+      add_port(ports, count, maps[n]->container_port + k);
+}
+
+/* Those of which one has to be open. Returns how many there are. */
+static size_t awaited_ports(const struct agent_instance *i, const Model__ServiceSpec *spec, uint32_t ports[PORTS_MAX]) {
+  size_t count = 0;
+  add_port(ports, &count, PB_GET(spec, port, 0));
+  if (count || !spec->has_wait_for_ports_ms)
+    return count;
+  add_mapped(ports, &count, spec->node_ports, spec->n_node_ports);
+  add_mapped(ports, &count, spec->extra_ports, spec->n_extra_ports);
+  for (size_t n = 0; n < AGENT_EXPOSED_MAX; n++)
+    add_port(ports, &count, i->c.exposed[n]);
+  return count;
 }
 
 /* Jobs have no probes: only the exit code counts. */
@@ -28,7 +57,8 @@ static enum agent_probe_source source_of(const struct agent_instance *i, const M
     return AGENT_PROBES_SPEC;
   if (!spec->liveness && from_image(i->c.health))
     return AGENT_PROBES_IMAGE;
-  if (i->c.health[0] && PB_GET(spec, port, 0))
+  uint32_t ports[PORTS_MAX];
+  if (i->c.health[0] && awaited_ports(i, spec, ports))
     return AGENT_PROBES_PORT;
   return spec->liveness ? AGENT_PROBES_SPEC : AGENT_PROBES_NONE;
 }
@@ -159,11 +189,20 @@ static Model__Probe *copy(const Model__ServiceSpec *spec, const Model__Probe *fr
 }
 
 /* There is no liveness probe by default: a container that never listens keeps running, but its rollout fails and it gets no requests. */
-static Model__Probe *port_probe(uint32_t port, bool live, uint64_t limit_ms) {
+static Model__Probe *port_probe(const struct agent_instance *i, const Model__ServiceSpec *spec, uint64_t limit_ms) {
   Model__Probe *probe = pb_new(&model__probe__descriptor);
   uint64_t tries = limit_ms / 1000 / PORT_INTERVAL_SECS + 1;
+  uint32_t ports[PORTS_MAX] = {0};
+  size_t count = awaited_ports(i, spec, ports);
+  bool live = spec->liveness && !spec->has_wait_for_ports_ms;
   PB_SET(probe, tcp, 1);
-  PB_SET(probe, port, port);
+  PB_SET(probe, port, ports[0]);
+  if (count > 1) {
+    probe->n_other_ports = count - 1;
+    probe->other_ports = xmemdup(ports + 1, (count - 1) * sizeof *ports);
+  }
+  if (spec->has_wait_for_ports_ms)
+    PB_SET(probe, passes_after_ms, spec->wait_for_ports_ms);
   PB_SET(probe, interval_secs, PORT_INTERVAL_SECS);
   PB_SET(probe, timeout_secs, PORT_TIMEOUT_SECS);
   PB_SET(probe, failure_threshold, live && tries < UINT32_MAX ? (uint32_t)tries : UINT32_MAX);
@@ -182,7 +221,7 @@ int agent_probes_of(const struct agent_instance *i, struct agent_probes *ret) {
       return -1;
     ret->liveness = (Model__Probe *)pb_clone(&ret->readiness->base);
   } else {
-    ret->startup = ret->source == AGENT_PROBES_PORT ? port_probe(PB_GET(spec, port, 0), spec->liveness, limit) : copy(spec, spec->startup);
+    ret->startup = ret->source == AGENT_PROBES_PORT ? port_probe(i, spec, limit) : copy(spec, spec->startup);
     ret->readiness = copy(spec, spec->readiness);
     ret->liveness = copy(spec, spec->liveness);
   }

@@ -1,4 +1,5 @@
-/* Chooses the probes of an instance: those of its spec; without any, the HEALTHCHECK of the image; else a TCP connection to `port`.
+/* Chooses the probes of an instance: those of its spec; without any, the HEALTHCHECK of the image; else a TCP connection to `port` or, with
+ * wait_for_ports, to any of its ports.
  *
  * The last two apply only to containers that carry AGENT_LABEL_HEALTH. Those of earlier versions lack it: an upgrade doesn't make a running
  * service unready; its next rollout does, where the old instances can stay.

@@ -41,6 +41,8 @@ int docker_engine_version(const json_t *version, struct docker_engine *engine, s
 }
 
 int docker_engine_info(const json_t *info, struct docker_engine *engine, struct err *err) {
+  json_int_t cores = json_int(info, "NCPU");
+  engine->cores = cores > 0 && cores <= UINT16_MAX ? (uint32_t)cores : 0;
   engine->remaps_users = false;
   snprintf(engine->root, sizeof engine->root, "%s", json_text(info, "DockerRootDir"));
   engine->systemd_groups = strcmp(json_text(info, "CgroupDriver"), "systemd") == 0;

@@ -18,6 +18,7 @@ struct docker_engine {
   unsigned api;      /* the minor number: 41 is 1.41; 0: not known yet */
   bool remaps_users; /* userns-remap: user N of a container is root_uid + N outside */
   uint32_t root_uid;
+  uint32_t cores;        /* 0: not known */
   char root[256];        /* the folder of its data */
   bool containerd_store; /* containerd keeps the images, outside of `root` */
   char image_root[256];  /* containerd's folder then; "" otherwise */

@@ -187,6 +187,18 @@ int docker_parse_list(const json_t *json, const struct docker_self *self, struct
   return 0;
 }
 
+static void read_exposed(json_t *ports, struct agent_container *c) {
+  const char *name;
+  json_t *unused;
+  size_t count = 0;
+  json_object_foreach(ports, name, unused) {
+    char *end;
+    unsigned long port = strtoul(name, &end, 10);
+    if (port && port <= UINT16_MAX && (!*end || strcmp(end, "/tcp") == 0) && count < AGENT_EXPOSED_MAX)
+      c->exposed[count++] = (uint16_t)port;
+  }
+}
+
 int docker_parse_inspect(const json_t *json, const struct docker_self *self, struct agent_container *ret, struct err *err) {
   struct agent_container c = {.detailed = true};
   const char *id = json_text(json, "Id"), *name = json_text(json, "Name");
@@ -197,6 +209,7 @@ int docker_parse_inspect(const json_t *json, const struct docker_self *self, str
   copy_whole(c.name, sizeof c.name, name + (*name == '/'));
   read_labels(json_object_get(json_object_get(json, "Config"), "Labels"), self, &c);
   read_volumes(json_object_get(json, "Mounts"), &c);
+  read_exposed(json_object_get(json_object_get(json, "Config"), "ExposedPorts"), &c);
   c.state = state_of(json_text(state, "Status"));
   c.started_ns = docker_parse_time(json_text(state, "StartedAt"));
   c.finished_ns = docker_parse_time(json_text(state, "FinishedAt"));

@@ -18,6 +18,7 @@
 #include "orca-apiserver/access/tokens.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/deploy/stored_files.h"
+#include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/pushed_images.h"
 #include "orca-apiserver/state/records.h"
@@ -310,24 +311,40 @@ Model__Job *api_job_new_revision(const struct api_cache *cache, const Model__Job
   return job;
 }
 
-static void plan_job(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct api_plan_options *o, struct api_plan *plan) {
+/* Only where one job's result matters to another spec: others keep their result until they are changed, or run by hand. */
+static bool has_to_run_again(const struct api_cache *cache, const Model__Job *job, const Model__ServiceSpec *spec, bool awaited) {
+  for (size_t i = 0; i < spec->n_depends_on && !*PB_STR(spec->job->schedule); i++)
+    awaited |= api_job_referenced(cache, spec->project, spec->depends_on[i]) != NULL;
+  return awaited && api_job_outcome(cache, job, NULL) == JOB_OUTCOME_FAILED;
+}
+
+/* awaited: PROJECT/NAME of all that a `depends_on` names. */
+static void plan_job(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct api_smap *awaited, const struct api_plan_options *o,
+                     struct api_plan *plan) {
+  char id[SERVICE_ID_MAX];
   struct api_plan_item *item = add_item(plan, spec->project, spec->name);
   const Model__Job *old = api_cache_job(cache, spec->project, spec->name, &item->service_mod);
   const Model__Revision *current = old ? api_cache_revision(cache, spec->project, spec->name, old->revision) : NULL;
   bool same = current && current->spec && spec_same_revision(spec, current->spec);
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
   item->is_job = true;
+  item->awaited = !*PB_STR(spec->job->schedule) && api_smap_has(awaited, service_id(id, spec->project, spec->name));
   if (!same || rebuilt) {
     item->change = old ? API_CHANGE_UPDATE : API_CHANGE_CREATE;
     item->job = api_job_new_revision(cache, old, spec, o->who->name, o->now_ms, &item->revision);
     if (rebuilt)
       PB_SET(item->revision, image_rebuilt, 1);
+  } else if (has_to_run_again(cache, old, spec, item->awaited)) {
+    item->change = API_CHANGE_RETRY;
+    item->job = (Model__Job *)(void *)pb_clone(&old->base);
+    PB_SET(item->job, requested, old->requested + 1);
   } else if (old->suspended) {
     item->change = API_CHANGE_START;
     item->job = (Model__Job *)(void *)pb_clone(&old->base);
   } else {
     return;
   }
+  item->runs = item->job->requested != (old ? old->requested : 0);
   PB_SET(item->job, suspended, 0);
   PB_SET(item->job, updated_ms, o->now_ms);
   if (o->diffs && item->revision) {
@@ -596,6 +613,27 @@ static void plan_removal(const struct spec_set *set, const struct unsent *u, str
     plan->items[u->successor - set->services].takes_over = true;
 }
 
+static void add_awaited(struct api_smap *awaited, const Model__ServiceSpec *spec) {
+  char id[SERVICE_ID_MAX];
+  for (size_t i = 0; spec && i < spec->n_depends_on; i++)
+    api_smap_slot(awaited, strchr(spec->depends_on[i], '/') ? spec->depends_on[i] : service_id(id, spec->project, spec->depends_on[i]));
+}
+
+static void plan_sent(const struct api_cache *cache, const struct spec_set *set, const struct unsent_list *unsent, const struct api_plan_options *o,
+                      struct api_plan *plan) {
+  struct api_smap awaited = {0};
+  for (size_t i = 0; i < set->service_count; i++)
+    add_awaited(&awaited, set->services[i]);
+  for (size_t i = 0; i < unsent->count; i++)
+    add_awaited(&awaited, unsent->list[i].pruned ? NULL : unsent->list[i].spec);
+  for (size_t i = 0; i < set->service_count; i++)
+    if (set->services[i]->job)
+      plan_job(cache, set->services[i], &awaited, o, plan);
+    else
+      plan_service(cache, set->services[i], set->cluster, o, plan);
+  api_smap_clear(&awaited, NULL);
+}
+
 int api_plan_make(const struct api_cache *cache, const struct spec_set *set, const struct api_plan_options *o, struct api_plan *plan,
                   struct spec_faults *faults, struct err *err) {
   *plan = (struct api_plan){0};
@@ -610,11 +648,7 @@ int api_plan_make(const struct api_cache *cache, const struct spec_set *set, con
     free(unsent.list);
     return err_set(err, ERR_UNPROCESSABLE, "%zu faults", faults->count);
   }
-  for (size_t i = 0; i < set->service_count; i++)
-    if (set->services[i]->job)
-      plan_job(cache, set->services[i], o, plan);
-    else
-      plan_service(cache, set->services[i], set->cluster, o, plan);
+  plan_sent(cache, set, &unsent, o, plan);
   for (size_t i = 0; i < unsent.count; i++)
     plan_network(cache, set, &unsent.list[i], o->now_ms, plan);
   for (size_t i = 0; i < unsent.count; i++)

@@ -29,6 +29,8 @@ struct api_plan_item {
   enum api_change change;
   char project[64], name[64];
   bool is_job;
+  bool awaited;              /* a job that runs once, and that `depends_on` names: the deploy waits for it */
+  bool runs;                 /* a job that is to run now */
   bool takes_over;           /* replaces a job (or service) with the same name, which this plan removes */
   Model__Service *service;   /* the desired state; NULL for NONE, REMOVE and jobs */
   Model__Job *job;           /* the same for a job */

@@ -107,8 +107,8 @@ void api_plan_steps(struct api_request *r, struct api_json json, const struct ap
   ask.changes = list;
   for (size_t i = 0; i < plan->count; i++) {
     const struct api_plan_item *item = &plan->items[i];
-    if (item->change == API_CHANGE_NONE || item->is_job) /* the start of a job isn't a step of the deploy */
-      continue;
+    if (item->change == API_CHANGE_NONE || (item->is_job && item->change != API_CHANGE_CREATE))
+      continue; /* a job has no steps, but the scheduler must know a new one that services wait for */
     Node__PlannedChange *c = &changes[ask.n_changes];
     node__planned_change__init(c);
     c->project = (char *)(uintptr_t)item->project;

@@ -108,7 +108,8 @@ static void make_small(Model__ServiceSpec *s) {
   s->backup = NULL;
   s->update = NULL;
   s->scale = NULL;
-  PB_SET(s, replicas, 1);
+  if (!s->job)
+    PB_SET(s, replicas, 1);
 }
 
 static void set_build(Model__ServiceSpec *s, const Model__Preview *preview) {

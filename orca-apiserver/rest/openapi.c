@@ -52,7 +52,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"DeployRecords", OBJECT(F("deploys", LIST(REF("DeployRecord"))) "," F("kept_per_project", INT) "," F("kept_days", INT))},
   {"Verdict", OBJECT(F("node", STR) "," F("chosen", BOOL) "," F("fits", BOOL) "," F("reason", STR))},
   {"Service", OBJECT(F("project", STR) "," F("name", STR) ","
-      F("status", "{\"type\":\"string\",\"enum\":[\"running\",\"deploying\",\"pending\",\"degraded\",\"crashing\",\"failed\",\"rolling_back\",\"rolled_back\",\"canary\",\"stopping\",\"stopped\",\"paused\",\"asleep\"]}") ","
+      F("status", "{\"type\":\"string\",\"enum\":[\"running\",\"deploying\",\"pending\",\"degraded\",\"crashing\",\"failed\",\"rolling_back\",\"rolled_back\",\"canary\",\"stopping\",\"stopped\",\"paused\",\"asleep\",\"completed\"]}") "," F("completed_replicas", INT) ","
       F("replicas", INT) "," F("running_replicas", INT) "," F("ready_replicas", INT) "," F("image", STR) "," F("domain", STR) "," F("revision", INT) ","
       F("nodes", LIST(STR)) "," F("cpu", NUM) "," F("memory", INT) "," F("last_error", STR) "," F("secrets_newer", BOOL) ","
       F("wanted_revision", INT) "," F("generation", INT) "," F("stopped", BOOL) "," F("created", TIME) "," F("updated", TIME) ","
@@ -73,7 +73,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"Explanation", OBJECT(F("service", STR) "," F("status", STR) "," F("replicas", INT) "," F("ready_replicas", INT) "," F("last_error", STR) ","
       F("rollout", OBJECT_NULL(F("state", STR) "," F("revision", INT) "," F("stable_revision", INT) "," F("phase", STR) "," F("reason", STR) "," F("output", LIST(STR)))) ","
       F("scaling", OBJECT_NULL(F("mode", STR) "," F("min", INT) "," F("max", INT) "," F("reason", STR) "," F("changed", TIME))) ","
-      F("depends_on", LIST(OBJECT(F("service", STR) "," F("satisfied", BOOL) "," F("reason", STR)))) ","
+      F("depends_on", LIST(OBJECT(F("service", STR) "," F("until", STR) "," F("satisfied", BOOL) "," F("reason", STR)))) ","
       F("route", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("domains", LIST(STR)) "," F("paths", LIST(STR)) "," F("endpoints", INT) "," F("version", INT) ","
         F("node_port", INT) "," F("node_ports", LIST(STR)) "," F("order", LIST(STR)) ","
         F("proxies", LIST(OBJECT(F("node", STR) "," F("connected", BOOL) "," F("up_to_date", BOOL) "," F("fault", STR)))) "}}") "," F("no_route", STR) ","

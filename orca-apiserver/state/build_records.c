@@ -50,6 +50,11 @@ const Model__Build *api_build_last_good(const struct api_cache *cache, const cha
   return NULL;
 }
 
+bool api_build_is_stuck(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+  const Model__Build *build = api_build_get(cache, spec->project, spec->name, 0, NULL);
+  return build ? build->state == MODEL__BUILD_STATE__BUILD_FAILED : !*PB_STR(spec->build->repo);
+}
+
 void api_build_explain(const struct api_cache *cache, const char *project, const char *name, char out[400]) {
   const Model__Build *build = api_build_get(cache, project, name, 0, NULL);
   if (!build)

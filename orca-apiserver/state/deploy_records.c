@@ -135,6 +135,11 @@ Model__DeployedService *deploy_add_job(Model__Deploy *deploy, const struct api_c
   return entry;
 }
 
+void deploy_await_job(Model__DeployedService *entry) {
+  entry->has_result = false;
+  PB_SET(entry, rolls, true);
+}
+
 static void add_taken(Model__DeployedService *service, const char *route) {
   service->taken = xreallocarray(service->taken, service->n_taken + 1, sizeof *service->taken);
   service->taken[service->n_taken++] = xstrdup(route);

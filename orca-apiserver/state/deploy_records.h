@@ -18,6 +18,7 @@ Model__DeployedService *deploy_add_service(Model__Deploy *deploy, const struct a
                                            const Model__ServiceSpec *spec);
 Model__DeployedService *deploy_add_job(Model__Deploy *deploy, const struct api_cache *cache, const char *action, const char *project,
                                        const char *name, const Model__Revision *revision); /* revision: a new one, or NULL */
+void deploy_await_job(Model__DeployedService *entry);                                      /* its result is that of its run */
 /* For an atomic deploy: notes the routes that exist now and that the service has afterwards, by its spec. handovers: after the deploy. */
 void deploy_add_taken(Model__DeployedService *service, const struct api_cache *cache, const Model__ServiceSpec *spec,
                       const Model__Handovers *handovers);

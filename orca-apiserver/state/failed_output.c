@@ -1,5 +1,7 @@
 #include "orca-apiserver/state/failed_output.h"
 
+#include <string.h>
+
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/records.h"
 
@@ -22,14 +24,27 @@ const Model__JobRun *api_failed_release(const struct api_cache *cache, const cha
   return run && run->revision == rollout->revision && run->state != MODEL__RUN_STATE__RUN_SUCCEEDED ? run : NULL;
 }
 
+const Model__JobRun *api_failed_dependency(const struct api_cache *cache, const char *project, const char *service) {
+  const Model__Rollout *rollout = failed_rollout(cache, project, service);
+  const Model__ServiceSpec *spec =
+      rollout && rollout->stable_revision != rollout->revision ? api_spec(cache, project, service, rollout->revision) : NULL;
+  for (size_t i = 0; spec && i < spec->n_depends_on; i++) {
+    const Model__Job *job = api_job_referenced(cache, project, spec->depends_on[i]);
+    const Model__JobRun *run;
+    if (job && strcmp(job->project, project) == 0 && api_job_outcome(cache, job, &run) == JOB_OUTCOME_FAILED && run)
+      return run;
+  }
+  return NULL;
+}
+
 ProtobufCBinaryData api_failed_output(const struct api_cache *cache, const char *project, const char *service) {
   ProtobufCBinaryData output = {0};
   const Model__Rollout *rollout = failed_rollout(cache, project, service);
   if (!rollout)
     return output;
-  const Model__JobRun *release = api_failed_release(cache, project, service);
-  if (release)
-    return release->has_last_lines ? release->last_lines : output;
+  const Model__JobRun *run = api_failed_dependency(cache, project, service);
+  if (run || (run = api_failed_release(cache, project, service)))
+    return run->has_last_lines ? run->last_lines : output;
   struct api_records list = api_records_of(cache, API_INSTANCES, project, service);
   for (const Model__Instance *instance; (instance = api_next(&list));) {
     const Model__InstanceStatus *status = instance->revision == rollout->revision ? api_cache_instance_status(cache, instance) : NULL;

@@ -14,5 +14,7 @@ bool api_failed_output_is_due(const struct api_cache *cache, const char *project
 
 /* The run of the release command that made the rollout fail. NULL: none did. Borrowed from the cache. */
 const Model__JobRun *api_failed_release(const struct api_cache *cache, const char *project, const char *service);
+/* Likewise the run of a job in its own project that it has waited for. */
+const Model__JobRun *api_failed_dependency(const struct api_cache *cache, const char *project, const char *service);
 
 #endif

@@ -1,5 +1,8 @@
 #include "orca-apiserver/state/job_runs.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/records.h"
 
@@ -65,4 +68,19 @@ const char *api_run_state_text(Model__RunState state) {
     break;
   }
   return "unknown";
+}
+
+enum job_outcome api_job_outcome(const struct api_cache *cache, const Model__Job *job, const Model__JobRun **ret_newest) {
+  const Model__Revision *revision = api_cache_revision(cache, job->project, job->name, job->revision);
+  const Model__JobRun *newest = api_last_run(cache, job->project, job->name, false);
+  if (ret_newest)
+    *ret_newest = newest;
+  return job_outcome(job, revision ? revision->spec : NULL, api_cache_job_state(cache, job->project, job->name), newest);
+}
+
+const Model__Job *api_job_referenced(const struct api_cache *cache, const char *project, const char *reference) {
+  char other[64];
+  const char *slash = strchr(reference, '/');
+  snprintf(other, sizeof other, "%.*s", slash ? (int)(slash - reference) : 63, slash ? reference : project);
+  return api_cache_job(cache, other, slash ? slash + 1 : reference, NULL);
 }

@@ -3,6 +3,7 @@
 #ifndef ORCA_APISERVER_JOB_RUNS_H
 #define ORCA_APISERVER_JOB_RUNS_H
 
+#include "common/spec/job_outcome.h"
 #include "orca-apiserver/state/cache.h"
 
 const char *api_run_state_text(Model__RunState state); /* "succeeded" */
@@ -15,5 +16,10 @@ const Model__JobRun *api_last_run(const struct api_cache *cache, const char *pro
 
 /* The newest run of the release command of the revision that the service wants, started for its present generation. NULL: none. */
 const Model__JobRun *api_release_run(const struct api_cache *cache, const Model__Service *service);
+
+/* ret_newest (may be NULL): its newest run; NULL: none. */
+enum job_outcome api_job_outcome(const struct api_cache *cache, const Model__Job *job, const Model__JobRun **ret_newest);
+/* The job that a spec of `project` names as NAME or PROJECT/NAME. NULL: that is no job. */
+const Model__Job *api_job_referenced(const struct api_cache *cache, const char *project, const char *reference);
 
 #endif

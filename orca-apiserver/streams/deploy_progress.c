@@ -30,6 +30,7 @@ struct followed {
   /* Of its failed revision. They are copied since the return of an atomic deploy takes the failure out of the cache. */
   ProtobufCBinaryData output;
   bool release_failed;
+  char failed_job[64]; /* whose output that is; "": its own */
 };
 struct follow {
   struct api *api;
@@ -67,7 +68,8 @@ static void write_progress(struct followed *one, const struct api_view *v, struc
   char short_phase[sizeof one->phase], error[sizeof one->error];
   api_text_copy(short_phase, sizeof short_phase, phase);
   api_text_copy(error, sizeof error, v->last_error);
-  uint32_t old_ready = v->ready - v->target_ready;
+  uint32_t old_ready = v->ready + v->completed - v->target_ready;
+  old_ready = old_ready < v->ready ? old_ready : v->ready;
   const Model__JobRun *run = v->rollout && v->rollout->state != MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE ? api_release_run(v->cache, v->service) : NULL;
   uint64_t release = run && has_begun(v->cache, run) ? run->number : one->release;
   if (one->release == release && one->status == v->status && one->ready == v->target_ready && one->replicas == v->replicas &&
@@ -94,6 +96,9 @@ static void write_progress(struct followed *one, const struct api_view *v, struc
 }
 
 static void keep_failure(const struct api_cache *cache, struct followed *one) {
+  const Model__JobRun *job = api_failed_dependency(cache, one->project, one->name);
+  if (job)
+    snprintf(one->failed_job, sizeof one->failed_job, "%.63s", PB_STR(job->name));
   const ProtobufCBinaryData output = api_failed_output(cache, one->project, one->name);
   one->release_failed |= api_failed_release(cache, one->project, one->name) != NULL;
   if (!output.len)
@@ -102,8 +107,36 @@ static void keep_failure(const struct api_cache *cache, struct followed *one) {
   one->output = (ProtobufCBinaryData){.len = output.len, .data = xmemdup(output.data, output.len)};
 }
 
-/* entry: NULL for a service that the deploy has not waited for. */
-static void write_service(const struct follow *f, const struct followed *one, const Model__DeployedService *entry, struct api_json *json) {
+static bool is_failed_job(const Model__DeployedService *entry) {
+  return entry->job && entry->rolls && entry->has_result && entry->result != MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED;
+}
+
+static void write_failed_job(const struct follow *f, const Model__DeployedService *entry, struct api_json *json) {
+  const Model__JobRun *run = api_last_run(&f->api->cache, PB_STR(entry->project), PB_STR(entry->name), false);
+  api_json_object(json, NULL);
+  api_json_id(json, "service", PB_STR(entry->project), PB_STR(entry->name));
+  api_json_str(json, "state", PB_STR(entry->status));
+  api_json_str(json, "reason", PB_STR(entry->reason));
+  api_json_bool(json, "ok", false);
+  api_json_bool(json, "returned", false);
+  api_addresses_json(&f->api->cache, NULL, f->api->config, json);
+  api_json_bool(json, "release_failed", false);
+  api_lines_json(json, "output", run && run->revision >= entry->revision ? &run->last_lines : &(ProtobufCBinaryData){0});
+  api_json_object_end(json);
+}
+
+static bool shows_job(const Model__Deploy *deploy, const char *project, const char *name) {
+  for (size_t i = 0; *name && i < deploy->n_services; i++)
+    if (is_failed_job(deploy->services[i]) && strcmp(PB_STR(deploy->services[i]->name), name) == 0 &&
+        strcmp(PB_STR(deploy->services[i]->project), project) == 0)
+      return true;
+  return false;
+}
+
+static void write_service(const struct follow *f, const struct followed *one, const Model__Deploy *deploy, struct api_json *json) {
+  const Model__DeployedService *entry = deploy_find_service(deploy, one->project, one->name);
+  if (entry && !entry->has_result && !deploy_is_open(deploy)) /* the deploy has not waited for it */
+    entry = NULL;
   const Model__Service *service = api_cache_service(&f->api->cache, one->project, one->name, NULL);
   struct api_view v = {.status = "removed", .last_error = ""};
   bool ok = !entry || (entry->has_result && entry->result == MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED);
@@ -118,7 +151,7 @@ static void write_service(const struct follow *f, const struct followed *one, co
   api_json_bool(json, "returned", entry && entry->returned);
   api_addresses_json(&f->api->cache, ok && v.ready ? v.spec : NULL, f->api->config, json);
   api_json_bool(json, "release_failed", has_failed && one->release_failed);
-  api_lines_json(json, "output", has_failed ? &one->output : &(ProtobufCBinaryData){0});
+  api_lines_json(json, "output", has_failed && !shows_job(deploy, one->project, one->failed_job) ? &one->output : &(ProtobufCBinaryData){0});
   api_json_object_end(json);
 }
 
@@ -142,10 +175,11 @@ static void write_done(const struct follow *f, const Model__Deploy *deploy, stru
   struct api_json json = api_event_begin(out, "done");
   api_json_bool(&json, "ok", !deploy_is_open(deploy) && result == MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED);
   api_json_array(&json, "services");
-  for (size_t i = 0; i < f->count; i++) {
-    const Model__DeployedService *entry = deploy_find_service(deploy, f->list[i].project, f->list[i].name);
-    write_service(f, &f->list[i], entry && (entry->has_result || deploy_is_open(deploy)) ? entry : NULL, &json);
-  }
+  for (size_t i = 0; i < deploy->n_services; i++)
+    if (is_failed_job(deploy->services[i]) && api_auth_sees(&f->api->cache, &f->who, PB_STR(deploy->services[i]->project)))
+      write_failed_job(f, deploy->services[i], &json);
+  for (size_t i = 0; i < f->count; i++)
+    write_service(f, &f->list[i], deploy, &json);
   api_json_array_end(&json);
   api_json_str(&json, "result", deploy_is_open(deploy) ? NULL : deploy_result_text(result));
   api_json_bool(&json, "returned", deploy->returning);

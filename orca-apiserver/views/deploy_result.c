@@ -9,7 +9,9 @@
 #include "common/bus/pb.h"
 #include "common/mutant.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/views/status_view.h"
@@ -25,7 +27,7 @@
 /* ---- one service ---- */
 
 struct verdict {
-  bool decided, final;
+  bool decided, final, is_job;
   bool busy;    /* instances are still being replaced */
   bool held;    /* it has failed without a ready instance, or waits for what does not come by itself */
   bool pending; /* for a node, which may be since it waits for these: */
@@ -64,8 +66,34 @@ static void judge_rollout(const struct api_cache *cache, const struct api_stats 
   v->spec = view.spec;
   v->pending = strcmp(view.status, "pending") == 0;
   v->held = v->decided ? v->final && !v->busy && !view.ready
-                       : view.waits_for_secret || view.build_failed || (v->pending && has_lost_volume(cache, view.spec));
+                       : view.waits_for_secret || view.build_failed || view.has_ended || (v->pending && has_lost_volume(cache, view.spec));
   api_text_copy(v->reason, sizeof v->reason, view.last_error);
+}
+
+static void judge_job(const struct api_cache *cache, const Model__DeployedService *entry, struct verdict *v) {
+  const Model__Job *job = api_cache_job(cache, PB_STR(entry->project), PB_STR(entry->name), NULL);
+  const Model__JobRun *run = NULL;
+  enum job_outcome outcome = job ? api_job_outcome(cache, job, &run) : JOB_OUTCOME_OPEN;
+  if (!job) {
+    decide(v, SUPERSEDED, "removed", "it was removed during the deploy");
+  } else if (outcome != JOB_OUTCOME_OPEN) {
+    bool failed = outcome == JOB_OUTCOME_FAILED;
+    decide(v, failed ? FAILED : SUCCEEDED, failed ? "failed" : "completed", failed ? job_outcome_reason(job, run) : "");
+    v->held = failed;
+  } else {
+    const Model__Instance *instance = run ? api_cache_instance(cache, job->project, job->name, run->instance) : NULL;
+    const Model__InstanceStatus *status = instance ? api_cache_instance_status(cache, instance) : NULL;
+    v->spec = api_spec(cache, job->project, job->name, job->revision);
+    v->busy = true;
+    v->status = "pending";
+    v->pending = !instance || !*PB_STR(instance->node);
+    v->held = (status && secrets_is_waiting(status)) || (v->pending && has_lost_volume(cache, v->spec));
+    api_text_copy(v->reason, sizeof v->reason, run ? PB_STR(run->reason) : "");
+    if (v->spec && spec_awaits_build(v->spec)) {
+      v->held = api_build_is_stuck(cache, v->spec);
+      api_build_explain(cache, job->project, job->name, v->reason);
+    }
+  }
 }
 
 /* The rollout's record still tells how the target had ended, if that was before the service got another one. */
@@ -114,7 +142,9 @@ static bool judge(const struct api_cache *cache, const struct api_stats *stats, 
     PB_SET(entry, revision, service->revision);
     PB_SET(entry, was_stable, false);
   }
-  if (entry->job || deploy_removes(entry))
+  if (entry->job && entry->rolls)
+    judge_job(cache, entry, v);
+  else if (entry->job || deploy_removes(entry))
     *v = (struct verdict){.decided = true, .result = SUCCEEDED, .status = deploy_removes(entry) ? "removed" : "deployed"};
   else if (!service || service->leaving)
     decide(v, SUPERSEDED, "removed", "it was removed during the deploy");
@@ -127,11 +157,16 @@ static bool judge(const struct api_cache *cache, const struct api_stats *stats, 
 
 /* ---- all of them ---- */
 
-static bool depends_on_held(const struct api_smap *held, const char *project, const Model__ServiceSpec *spec) {
+static bool depends_on_held(const struct api_smap *held, const char *project, const struct verdict *v) {
+  const Model__ServiceSpec *spec = v->spec;
   char id[SERVICE_ID_MAX];
-  for (size_t i = 0; spec && i < spec->n_depends_on; i++)
-    if (api_smap_has(held, strchr(spec->depends_on[i], '/') ? spec->depends_on[i] : service_id(id, project, spec->depends_on[i])))
+  const char *name;
+  for (size_t i = 0; spec && (name = spec_dependency(spec, i)); i++) {
+    const struct verdict *other = api_smap_get(held, strchr(name, '/') ? name : service_id(id, project, name));
+    /* One that has failed may have started, and the scheduler itself ends what waits for a failed job. */
+    if (other && (!other->decided || (!other->is_job && i < spec->n_depends_on)) && (v->pending || (other->is_job && i < spec->n_depends_on)))
       return true;
+  }
   return false;
 }
 
@@ -143,9 +178,10 @@ static void hold_dependents(const Model__Deploy *deploy, struct verdict *verdict
     for (size_t i = 0; i < deploy->n_services; i++) {
       const Model__DeployedService *entry = deploy->services[i];
       struct verdict *v = &verdicts[i];
-      v->held |= !v->decided && v->pending && depends_on_held(&held, PB_STR(entry->project), v->spec);
+      v->held |= !v->decided && depends_on_held(&held, PB_STR(entry->project), v);
+      v->is_job = entry->job;
       if (v->held)
-        api_smap_slot(&held, service_id(id, entry->project, entry->name));
+        *api_smap_slot(&held, service_id(id, entry->project, entry->name)) = v;
     }
   }
   api_smap_clear(&held, NULL);
@@ -158,7 +194,7 @@ static void set_result(Model__DeployedService *entry, Model__DeployResult result
 }
 
 static void set_last_result(Model__DeployedService *entry, const struct verdict *v) {
-  if (entry->has_result && !entry->job) {
+  if (entry->has_result && (!entry->job || entry->rolls)) {
     if (entry->result == FAILED && v->decided && v->result == FAILED) /* it is rolled back by now */
       api_set_text(&entry->status, v->status);
   } else if (v->decided) {
@@ -249,10 +285,22 @@ static uint64_t progress_of(const struct api_cache *cache, const Model__Deploy *
   return sum;
 }
 
+/* A job may run for as long as it needs, and the scheduler limits the time of other dependencies. */
+static bool awaits_dependency(const struct api_cache *cache, const Model__Deploy *deploy) {
+  for (size_t i = 0; i < deploy->n_services && api_cache_object(cache, API_LEADER, KEY_SCHEDULER_LEADER); i++) {
+    const Model__DeployedService *entry = deploy->services[i];
+    const Model__Rollout *rollout = api_cache_rollout(cache, PB_STR(entry->project), PB_STR(entry->name));
+    const Model__JobRun *run = entry->job && entry->rolls ? api_last_run(cache, PB_STR(entry->project), PB_STR(entry->name), false) : NULL;
+    if (!entry->has_result && (run ? run->state == MODEL__RUN_STATE__RUN_RUNNING : rollout && rollout->awaits_dependency))
+      return true;
+  }
+  return false;
+}
+
 enum deploy_step deploy_advance(const struct api_cache *cache, const struct api_stats *stats, Model__Deploy *deploy, struct deploy_watch *watch,
                                 int64_t clock_ms) {
   uint64_t progress = progress_of(cache, deploy);
-  if (progress != watch->progress)
+  if (progress != watch->progress || awaits_dependency(cache, deploy))
     *watch = (struct deploy_watch){.progress = progress, .since_ms = clock_ms};
   bool timed_out = clock_ms - watch->since_ms > deploy_patience_ms(cache, deploy);
   if (deploy->partial && !timed_out)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/spec.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/wanted_replicas.h"
@@ -151,6 +152,8 @@ bool api_explain_receives(const struct api_cache *cache, const struct route_tabl
   const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
   const char *reason = PB_STR(instance->reason);
   why[0] = 0;
+  if (instance->completed)
+    return not_routed(why, "it has completed");
   if (!*PB_STR(instance->node))
     return not_routed(why, "it is not assigned to a node yet%s%s", *reason ? ": " : "", reason);
   if (instance->desired != MODEL__DESIRED__DESIRED_RUN) {
@@ -239,24 +242,55 @@ static void route_json(const struct route_table *table, const char *service, con
 
 /* ---- dependencies ---- */
 
-static void dependency_json(const struct api_cache *cache, const struct api_stats *stats, const char *project, const char *depends,
+static bool has_started(const struct api_cache *cache, const struct api_view *v) {
+  for (size_t i = 0; i < v->instance_count; i++) {
+    const Model__InstanceStatus *status = api_cache_instance_status(cache, API_MSG(&v->instances[i], Model__Instance));
+    if (status && status->ended_ms && !API_MSG(&v->instances[i], Model__Instance)->job)
+      return true;
+  }
+  return v->running || !v->service->replicas || (v->rollout && v->rollout->stable_revision);
+}
+
+static void why_job_is_awaited(const struct api_cache *cache, const Model__Job *job, bool by_start, bool is_own, char why[API_WHY_MAX]) {
+  const Model__JobState *state = api_cache_job_state(cache, job->project, job->name);
+  const Model__JobRun *run;
+  enum job_outcome outcome = api_job_outcome(cache, job, &run);
+  if (by_start ? state && state->created_ms == job->created_ms && state->has_started : outcome == JOB_OUTCOME_SUCCEEDED)
+    return;
+  if (outcome == JOB_OUTCOME_FAILED)
+    snprintf(why, API_WHY_MAX, "the job has failed%s%.150s", is_own ? ": " : "", is_own ? job_outcome_reason(job, run) : "");
+  else
+    snprintf(why, API_WHY_MAX, "the job %s", run && run->state == MODEL__RUN_STATE__RUN_RUNNING ? "is running" : "has not run yet");
+}
+
+/* n: as for spec_dependency(). was_complete: then only services of depends_on are waited for. */
+static void dependency_json(const struct api_cache *cache, const struct api_stats *stats, const Model__ServiceSpec *spec, size_t n, bool was_complete,
                             struct api_json *json) {
-  char in[64], id[INSTANCE_ID_MAX];
-  const char *slash = strchr(depends, '/'), *name = slash ? slash + 1 : depends;
+  char in[64], id[INSTANCE_ID_MAX], why[API_WHY_MAX] = "";
+  const char *project = PB_STR(spec->project), *depends = spec_dependency(spec, n), *slash = strchr(depends, '/'),
+             *name = slash ? slash + 1 : depends;
   snprintf(in, sizeof in, "%.*s", slash ? (int)(slash - depends) : (int)strlen(project), slash ? depends : project);
   snprintf(id, sizeof id, "%s/%.64s", in, name);
   const Model__Service *other = api_cache_service(cache, in, name, NULL);
+  const Model__Job *job = api_cache_job(cache, in, name, NULL);
+  bool by_start = n >= spec->n_depends_on;
   struct api_view v = {0};
   if (other)
     api_view(cache, stats, other, &v);
   uint32_t wanted = v.replicas ? v.replicas : 1;
-  char why[API_WHY_MAX] = "";
-  if (!other)
+  if (was_complete && (by_start || job))
+    why[0] = 0;
+  else if (job)
+    why_job_is_awaited(cache, job, by_start, strcmp(in, project) == 0, why);
+  else if (!other)
     snprintf(why, sizeof why, "there is no such service");
-  else if (v.ready < wanted)
+  else if (by_start && !has_started(cache, &v))
+    snprintf(why, sizeof why, "%s: not started yet", v.status);
+  else if (!by_start && v.ready + v.completed < wanted)
     snprintf(why, sizeof why, "%s: %u of %u ready", v.status, v.ready, wanted);
   api_json_object(json, NULL);
   api_json_str(json, "service", id);
+  api_json_str(json, "until", by_start ? "started" : job ? "succeeded" : "ready");
   api_json_bool(json, "satisfied", !*why);
   api_json_str(json, "reason", why);
   api_json_object_end(json);
@@ -307,8 +341,8 @@ void api_explain_json(const struct api_cache *cache, const struct api_stats *sta
   }
   scaling_json(service, json);
   api_json_array(json, "depends_on");
-  for (size_t i = 0; v.spec && i < v.spec->n_depends_on; i++)
-    dependency_json(cache, stats, project, PB_STR(v.spec->depends_on[i]), json);
+  for (size_t i = 0; v.spec && spec_dependency(v.spec, i); i++)
+    dependency_json(cache, stats, v.spec, i, v.rollout && v.rollout->stable_revision == v.revision, json);
   api_json_array_end(json);
   route_json(table, id, v.spec, json);
   struct api_records list = api_records_of(cache, API_INSTANCES, project, name);
@@ -320,7 +354,7 @@ void api_explain_json(const struct api_cache *cache, const struct api_stats *sta
     api_json_object(json, NULL);
     api_json_str(json, "id", id);
     api_json_str(json, "node", PB_STR(instance->node));
-    bool wanted = instance->desired == MODEL__DESIRED__DESIRED_RUN, lost = wanted && instance_is_lost(cache, instance);
+    bool wanted = instance->desired == MODEL__DESIRED__DESIRED_RUN, lost = api_instance_is_missed(cache, instance);
     api_json_str(json, "state", lost ? "lost" : api_phase_text(instance, status));
     api_json_bool(json, "ready", status && status->ready && wanted && !lost);
     api_json_str(json, "reason", *PB_STR(instance->reason) ? instance->reason : status ? PB_STR(status->reason) : "");

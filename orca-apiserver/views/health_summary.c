@@ -45,8 +45,9 @@ void health_summary_service(struct health_summary *h, const struct api_view *v) 
   };
   const char *project = PB_STR(v->service->project), *name = PB_STR(v->service->name);
   h->services++;
-  h->instances += v->ready < v->replicas ? v->ready : v->replicas; /* a rollout may have additional ready instances */
-  h->wanted += v->replicas;
+  uint32_t wanted = v->replicas > v->completed ? v->replicas - v->completed : 0;
+  h->instances += v->ready < wanted ? v->ready : wanted; /* a rollout may have additional ready instances */
+  h->wanted += wanted;
   for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
     if (strcmp(v->status, words[i].status) == 0) {
       health_summary_add(h, words[i].weight, "%s/%s %s%s%s", project, name, words[i].text, *v->last_error ? ": " : "", v->last_error);

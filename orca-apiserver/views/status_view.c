@@ -57,7 +57,13 @@ static const char *phase_text(Model__Phase phase) {
   return "unknown";
 }
 
+bool api_instance_is_missed(const struct api_cache *cache, const Model__Instance *instance) {
+  return instance->desired == MODEL__DESIRED__DESIRED_RUN && !instance->completed && instance_is_lost(cache, instance);
+}
+
 const char *api_phase_text(const Model__Instance *instance, const Model__InstanceStatus *status) {
+  if (instance->completed && instance->desired == MODEL__DESIRED__DESIRED_RUN)
+    return "completed";
   if (!*PB_STR(instance->node))
     return "pending";
   if (instance->desired == MODEL__DESIRED__DESIRED_STOP)
@@ -121,7 +127,7 @@ static const char *status_word(const struct api_view *v, bool pending, bool cras
     return "asleep";
   if (service->stopped || service->replicas == 0)
     return v->existing ? "stopping" : service->stopped && service->paused ? "paused" : "stopped";
-  bool enough = v->ready >= service->replicas;
+  bool enough = v->ready + v->completed >= service->replicas;
   if (v->waits_for_secret || (pending && !enough))
     return "pending";
   if (*v->lost && !enough)
@@ -131,8 +137,8 @@ static const char *status_word(const struct api_view *v, bool pending, bool cras
   if (!current || v->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING || v->existing < service->replicas)
     return "deploying";
   if (enough)
-    return "running";
-  if (coming && v->ready && !crashing)
+    return v->ready ? "running" : "completed";
+  if (coming && (v->ready || v->completed) && !crashing)
     return "deploying";
   return crashing ? "crashing" : "degraded";
 }
@@ -225,6 +231,13 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
       v->abandoned += instance_is_lost(cache, instance);
       continue;
     }
+    bool is_target = instance->revision == service->revision && instance->generation == service->generation;
+    const Model__ServiceSpec *own = status && status->completed ? api_spec(cache, project, name, instance->revision) : NULL;
+    if (instance->completed || (own && !spec_serves(own))) {
+      v->completed++;
+      v->target_ready += is_target;
+      continue;
+    }
     if (instance_is_lost(cache, instance)) {
       instance_lost_reason(cache, instance, v->lost, sizeof v->lost);
       continue;
@@ -238,9 +251,10 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
     if (status && status->phase == MODEL__PHASE__PHASE_RUNNING) {
       v->running++;
       v->ready += status->ready ? 1 : 0;
-      if (status->ready && instance->revision == service->revision && instance->generation == service->generation)
-        v->target_ready++;
+      v->target_ready += status->ready && is_target;
     }
+    v->has_ended |=
+        is_target && status && status->phase == MODEL__PHASE__PHASE_EXITED && current && v->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE;
     coming |= is_first_start(status);
     if (status && status->phase == MODEL__PHASE__PHASE_BACKOFF && status->restarts >= API_CRASH_LOOP)
       crashing = true;
@@ -250,7 +264,7 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
   v->status = status_word(v, pending, crashing, coming);
   if (!*error && strcmp(v->status, "deploying") != 0) /* during a deploy, errors of the old revision would mislead */
     error = old_error;
-  if (!*error && v->ready < v->replicas)
+  if (!*error && v->ready + v->completed < v->replicas)
     error = v->lost;
   if (v->waits_for_secret)
     error = missing;
@@ -258,8 +272,7 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
     error = "removed by a deploy: it runs until that no longer needs it";
   v->last_error = current && has_given_up(v->rollout) && *PB_STR(v->rollout->reason) ? v->rollout->reason : error;
   if (v->spec && v->replicas && spec_awaits_build(v->spec)) {
-    const Model__Build *build = api_build_get(cache, project, name, 0, NULL);
-    v->build_failed = build ? build->state == MODEL__BUILD_STATE__BUILD_FAILED : !*PB_STR(v->spec->build->repo);
+    v->build_failed = api_build_is_stuck(cache, v->spec);
     api_build_explain(cache, project, name, v->build);
     v->last_error = v->build;
   }
@@ -313,6 +326,7 @@ static void service_fields(const struct api_view *v, struct api_json *json) {
   api_json_u64(json, "replicas", v->replicas);
   api_json_u64(json, "running_replicas", v->running);
   api_json_u64(json, "ready_replicas", v->ready);
+  api_json_u64(json, "completed_replicas", v->completed);
   api_json_str(json, "image", spec ? spec_program(spec) : "");
   api_json_str(json, "domain", spec && spec->n_domains ? spec->domains[0] : "");
   api_json_u64(json, "revision", v->revision);
@@ -448,7 +462,7 @@ static void instance_json(const struct api_cache *cache, const struct one *one, 
   if (instance->release && !*reason)
     reason = "runs the release command";
   char why_lost[160];
-  bool wanted = instance->desired == MODEL__DESIRED__DESIRED_RUN, lost = wanted && instance_is_lost(cache, instance);
+  bool wanted = instance->desired == MODEL__DESIRED__DESIRED_RUN, lost = api_instance_is_missed(cache, instance);
   if (lost) {
     instance_lost_reason(cache, instance, why_lost, sizeof why_lost);
     reason = why_lost;

@@ -18,6 +18,8 @@ struct api_view {
   const struct api_smap_entry *instances; /* all instances; borrowed from the cache */
   size_t instance_count;
   uint32_t replicas, existing, running, ready;
+  uint32_t completed;    /* have done their work; they count in target_ready, but not in `ready` */
+  bool has_ended;        /* a desired instance has ended otherwise, and is not started again */
   uint32_t abandoned;    /* of `existing`: told to end, on a node that can't confirm it */
   uint32_t target_ready; /* ready instances of the desired revision and generation */
   uint64_t cpu_milli, memory, restarts;
@@ -32,6 +34,8 @@ struct api_view {
 void api_view(const struct api_cache *cache, const struct api_stats *stats, const Model__Service *service, struct api_view *ret);
 /* Whether the deployment has finished: complete with enough ready instances, rolled back, failed, or stopped. */
 bool api_view_settled(const struct api_view *view, bool *ok);
+/* Whether its node is gone while it is wanted. */
+bool api_instance_is_missed(const struct api_cache *cache, const Model__Instance *instance);
 const char *api_rollout_state_text(Model__RolloutState state);
 void api_containers_json(const Model__InstanceStatus *status, struct api_json *json); /* "containers", when it has sidecars; status may be NULL */
 const char *api_phase_text(const Model__Instance *instance, const Model__InstanceStatus *status);

@@ -39,7 +39,7 @@ static void print_line(const struct progress *p, const struct progress_line *l, 
     if (*c == '_')
       *c = ' ';
   struct buf rest = BUF_INIT(4096);
-  buf_printf(&rest, "  %lld/%lld ready", l->ready, l->replicas);
+  buf_printf(&rest, strcmp(l->state, "completed") == 0 ? "  %lld/%lld" : "  %lld/%lld ready", l->ready, l->replicas);
   if (l->old_ready)
     buf_printf(&rest, ", %lld old still serving", l->old_ready);
   if (*l->phase)

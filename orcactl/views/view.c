@@ -20,7 +20,7 @@ enum table_color view_status_color(const char *s) {
   } colors[] = {
       {"running", TABLE_GREEN}, {"complete", TABLE_GREEN}, {"ready", TABLE_GREEN},  {"stopped", TABLE_DIM}, {"paused", TABLE_DIM},
       {"exited", TABLE_DIM},    {"failed", TABLE_RED},     {"crashing", TABLE_RED}, {"backoff", TABLE_RED}, {"rolled_back", TABLE_RED},
-      {"degraded", TABLE_RED},  {"timeout", TABLE_RED},    {"removed", TABLE_RED},  {"asleep", TABLE_DIM},
+      {"degraded", TABLE_RED},  {"timeout", TABLE_RED},    {"removed", TABLE_RED},  {"asleep", TABLE_DIM},  {"completed", TABLE_GREEN},
   };
   for (size_t i = 0; i < sizeof colors / sizeof *colors; i++)
     if (strcmp(colors[i].status, s) == 0)
@@ -29,7 +29,7 @@ enum table_color view_status_color(const char *s) {
 }
 
 bool view_status_is_bad(const char *s) {
-  static const char *const good[] = {"running", "canary", "deploying", "stopping", "stopped", "paused", "asleep"};
+  static const char *const good[] = {"running", "canary", "deploying", "stopping", "stopped", "paused", "asleep", "completed"};
   for (size_t i = 0; i < sizeof good / sizeof *good; i++)
     if (strcmp(s, good[i]) == 0)
       return false;

@@ -70,7 +70,7 @@ static void look_at_services(const struct search *s, const struct api_stats *sta
     struct api_view v;
     api_view(s->cache, stats, service, &v);
     snprintf(full, sizeof full, "%s/%s", project, name);
-    if (v.replicas && !v.ready)
+    if (v.replicas > v.completed && !v.ready)
       report(s, "service-down", project, name, MINUTE_MS, "%s is down: none of %" PRIu32 " instances is ready%s%.300s", full, v.replicas,
              *v.last_error ? ": " : "", v.last_error);
     look_at_backups(s, project, name, service->created_ms, full);

@@ -56,7 +56,8 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
   (void)key;
   (void)old;
   (void)now;
-  bool is_progress = kind == API_SERVICES || kind == API_ROLLOUTS || kind == API_INSTANCES || kind == API_INSTANCE_STATUS || kind == API_BUILDS;
+  bool is_progress = kind == API_SERVICES || kind == API_ROLLOUTS || kind == API_INSTANCES || kind == API_INSTANCE_STATUS || kind == API_BUILDS ||
+                     kind == API_JOBS || kind == API_JOB_STATE || kind == API_JOB_RUNS;
   if (kind == API_DEPLOYS || kind == API_HANDOVERS || (is_progress && d->memory.followed))
     controller_run_within(&d->controller, d->memory.followed > 20 ? (int64_t)d->memory.followed * PER_SERVICE : 0);
 }

@@ -19,6 +19,7 @@
 #include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/state/deploy_records.h"
+#include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 #include "orca-apiserver/views/preview_view.h"
@@ -86,19 +87,42 @@ static void on_deployed(void *arg, int status, const json_t *answer) {
     controller_run_within(&p->controller, SOON);
 }
 
+/* Appends the preview's copy of the spec to "services" or "jobs", and the jobs that it waits for. seen: the names of those that are there. */
+static void add_spec(const struct api_cache *cache, const Model__Preview *preview, const Model__ServiceSpec *first, struct api_smap *seen,
+                     json_t *body) {
+  const Model__ServiceSpec **left = NULL;
+  size_t count = 0, size = 0;
+  ARRAY_PUSH(left, count, size) = first;
+  while (count) {
+    const Model__ServiceSpec *from = left[--count];
+    Model__ServiceSpec *spec = preview_spec(from, preview);
+    json_array_append_new(json_object_get(body, from->job ? "jobs" : "services"), spec ? spec_service_to_json(spec) : NULL);
+    pb_free(spec);
+    for (size_t i = 0; spec_dependency(from, i); i++) {
+      const Model__Job *job = api_job_referenced(cache, preview->from, spec_dependency(from, i));
+      const Model__Revision *r =
+          job && strcmp(job->project, preview->from) == 0 ? api_cache_revision(cache, job->project, job->name, job->revision) : NULL;
+      if (!r || !r->spec || api_smap_has(seen, job->name))
+        continue;
+      api_smap_slot(seen, job->name);
+      ARRAY_PUSH(left, count, size) = r->spec;
+    }
+  }
+  free(left);
+}
+
 static json_t *body_of(const struct previews *p, const Model__Preview *preview) {
   const struct api_cache *cache = p->ctx->cache;
   struct api_records all = api_records(cache, API_SERVICES);
-  json_t *services = json_array();
+  struct api_smap jobs = {0};
+  json_t *body = json_pack("{s:[], s:[]}", "services", "jobs");
   for (const Model__Service *s; (s = api_next(&all));) {
     const Model__Revision *r = api_cache_revision(cache, s->project, s->name, s->revision);
-    if (strcmp(s->project, preview->from) != 0 || s->stopped || s->leaving || !r || !r->spec)
-      continue;
-    Model__ServiceSpec *spec = preview_spec(r->spec, preview);
-    json_array_append_new(services, spec ? spec_service_to_json(spec) : NULL);
-    pb_free(spec);
+    if (strcmp(s->project, preview->from) == 0 && !s->stopped && !s->leaving && r && r->spec)
+      add_spec(cache, preview, r->spec, &jobs, body);
   }
-  return json_pack("{s:o}", "services", services);
+  api_smap_clear(&jobs, NULL);
+  return body;
 }
 
 static void deploy(struct previews *p, const Model__Preview *preview) {

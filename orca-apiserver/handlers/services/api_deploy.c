@@ -172,7 +172,7 @@ static void plan_json(const struct api_plan *plan, bool dry_run, struct api_json
     api_json_str(json, "action", api_change_text(item->change));
     if (item->job) {
       api_json_u64(json, "revision", item->job->revision);
-      api_json_bool(json, "runs", item->revision && !*PB_STR(item->revision->spec->job->schedule));
+      api_json_bool(json, "runs", item->runs);
     }
     if (item->service) {
       api_json_u64(json, "revision", item->service->revision);
@@ -372,6 +372,8 @@ static void put_job(struct api_write *w, const struct api_plan_item *item, struc
   api_plan_put_job(&w->api->cache, item, txn);
   if (item->change == API_CHANGE_REMOVE)
     api_service_event(w->api, txn, w->request, "job.removed", item->project, item->name, "not in the infra directory any more");
+  else if (item->change == API_CHANGE_RETRY)
+    api_service_event(w->api, txn, w->request, "job.deployed", item->project, item->name, "revision %" PRIu64 " is tried again", item->job->revision);
   else if (!item->revision)
     api_service_event(w->api, txn, w->request, "job.resumed", item->project, item->name, "its schedule is active again");
   else
@@ -383,7 +385,9 @@ static void put_item(struct api_write *w, const struct api_plan *plan, const str
   char key[KEY_MAX];
   key_service(key, KEY_SERVICES, item->project, item->name);
   if (item->is_job) {
-    deploy_add_job(p->record, &w->api->cache, api_change_text(item->change), item->project, item->name, item->revision);
+    Model__DeployedService *job = deploy_add_job(p->record, &w->api->cache, api_change_text(item->change), item->project, item->name, item->revision);
+    if (item->awaited)
+      deploy_await_job(job);
     put_job(w, item, txn);
     return;
   }
@@ -512,9 +516,9 @@ static size_t size_of(const struct api_plan_item *item) {
  * the same deploy is sent again. */
 static bool put_items(struct api_write *w, const struct api_plan *plan, struct part *p, struct storec_txn *txn) {
   size_t count = 0, bytes = 0;
-  for (size_t i = 0; i < plan->count; i++) {
-    const struct api_plan_item *item = &plan->items[i];
-    if (item->change == API_CHANGE_NONE ||
+  for (size_t i = 0; i < 2 * plan->count; i++) { /* twice: no part may have a service without the job that it waits for */
+    const struct api_plan_item *item = &plan->items[i % plan->count];
+    if (item->awaited != (i < plan->count) || item->change == API_CHANGE_NONE ||
         (p->record_mod && item->change == API_CHANGE_REMOVE && deploy_find_service(p->record, item->project, item->name) && !item->is_job))
       continue; /* one that an earlier part has made leaving is still in the plan */
     bytes += size_of(item);

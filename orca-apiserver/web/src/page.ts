@@ -31,7 +31,7 @@ export function address(...parts: readonly string[]): string {
   return `#/${parts.map(encodeURIComponent).join("/")}`;
 }
 
-const GOOD = ["running", "ready", "complete", "succeeded", "valid", "waiting", "deployed", "ok"];
+const GOOD = ["running", "ready", "complete", "completed", "succeeded", "valid", "waiting", "deployed", "ok"];
 const BAD = ["failed", "crashing", "degraded", "unreachable", "error", "timed_out", "rolled_back", "rolling_back", "expired"];
 
 export function badge(state: string): HTMLElement {

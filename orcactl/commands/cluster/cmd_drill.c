@@ -121,7 +121,7 @@ static int find_down(struct ctl *ctl, json_t *down, struct err *err) {
   json_each(one, json_object_get(reply, "services")) {
     char name[160];
     snprintf(name, sizeof name, "%s/%s", json_text(one, "project"), json_text(one, "name"));
-    if (json_int(one, "replicas") && !json_int(one, "ready_replicas"))
+    if (json_int(one, "replicas") > json_int(one, "completed_replicas") && !json_int(one, "ready_replicas"))
       json_object_set_new(down, name, json_true());
   }
   json_decref(reply);

@@ -129,7 +129,7 @@ static void depends(const json_t *list) {
     struct buf b = BUF_INIT((size_t)1 << 20);
     buf_add_str(&b, json_flag(d, "satisfied") ? "depends on " : "waits for ");
     text_clean(json_text(d, "service"), &b);
-    view_after(&b, ": ", json_flag(d, "satisfied") ? "ready" : json_text(d, "reason"));
+    view_after(&b, ": ", json_flag(d, "satisfied") ? *json_text(d, "until") ? json_text(d, "until") : "ready" : json_text(d, "reason"));
     view_put(&b);
   }
 }

@@ -38,7 +38,7 @@ static void print_list(const json_t *names, const char *what) {
   }
 }
 
-/* Prints jobs; deploy doesn't wait for them. */
+/* Prints jobs: they have no progress line. */
 static void print_jobs(const json_t *changes) {
   json_each(one, changes) {
     if (!json_flag(one, "job") || strcmp(json_text(one, "action"), "remove") == 0)

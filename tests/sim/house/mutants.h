@@ -9,6 +9,8 @@
   X(KEEP_LOST, "keep-lost", "scheduler: instances of a lost node are not replaced")                                                                  \
   X(KEEP_DRAINED, "keep-drained", "scheduler: instances stay on a drained node")                                                                     \
   X(RECREATE_AT_ONCE, "recreate-at-once", "scheduler: recreate starts new instances beside the old ones")                                            \
+  X(START_OUT_OF_ORDER, "start-out-of-order", "scheduler: nothing waits for depends_on and starts_after")                                            \
+  X(RUN_COMPLETED, "run-completed", "scheduler: a completed instance is replaced when its node is drained or lost")                                  \
   X(KEEP_STALE_CORE, "keep-stale-core", "scheduler: goes on after a transaction that was not stored")                                                \
   X(UNFENCED, "unfenced", "scheduler: writes without being the leader any more")                                                                     \
   X(RUN_CUT_OFF, "run-cut-off", "agent: on_partition = stop: runs on without a master")                                                              \

@@ -350,9 +350,9 @@ static void unmet_dependencies(void **state) {
   put_instance(w, "other", "cache", 1, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
   put_status(w, "other", "cache", 1, "n1", MODEL__PHASE__PHASE_RUNNING, true);
   json_t *json = explained(w, "web", &table);
-  same(json_object_get(json, "depends_on"), "[{'service': 'shop/db', 'satisfied': false, 'reason': 'deploying: 1 of 2 ready'},"
-                                            " {'service': 'other/cache', 'satisfied': true, 'reason': ''},"
-                                            " {'service': 'shop/none', 'satisfied': false, 'reason': 'there is no such service'}]");
+  same(json_object_get(json, "depends_on"), "[{'service': 'shop/db', 'until': 'ready', 'satisfied': false, 'reason': 'deploying: 1 of 2 ready'},"
+                                            " {'service': 'other/cache', 'until': 'ready', 'satisfied': true, 'reason': ''},"
+                                            " {'service': 'shop/none', 'until': 'ready', 'satisfied': false, 'reason': 'there is no such service'}]");
   same(json_object_get(json, "instances"), "[]");
   json_decref(json);
 }

@@ -71,7 +71,7 @@ static void test_a_slow_start_is_no_liveness_failure(void **state) {
 static void test_early_attempts(void **state) {
   (void)state;
   struct keeper_probe p;
-  static const int64_t due[] = {20, 50, 100, 200, 500, 1000, 2000, 4000, 8000};
+  static const int64_t due[] = {20, 50, 100, 200, 500, 1000, 2000, 3000, 4000};
   keeper_probe_begin(&p, KEEPER_READINESS, &plain, T0, SEED, T0);
   for (size_t i = 0; i < sizeof due / sizeof *due; i++) {
     assert_int_equal(p.next_at - T0, due[i] * NS_PER_MS);
@@ -80,6 +80,37 @@ static void test_early_attempts(void **state) {
     assert_int_equal(p.opinion, KEEPER_UNDECIDED);
     assert_int_equal(p.failures, 1);
   }
+}
+
+static void test_a_long_interval_does_not_delay_the_first_success(void **state) {
+  (void)state;
+  struct keeper_probe p;
+  struct keeper_probe_rules rules = plain;
+  bool changed;
+  rules.interval = 30 * NS_PER_SEC;
+  keeper_probe_begin(&p, KEEPER_READINESS, &rules, T0, SEED, T0);
+  for (int64_t now = T0; now < T0 + 590 * NS_PER_SEC; now = play(&p, "-", NS_PER_MS, &changed))
+    assert_true(p.next_at - now <= 2 * NS_PER_SEC);
+  assert_int_equal(p.opinion, KEEPER_FAILS);
+  play(&p, "+", NS_PER_MS, &changed);
+  assert_int_equal(p.opinion, KEEPER_PASSES);
+  int64_t regular = p.next_at;
+  play(&p, "-", NS_PER_MS, &changed);
+  assert_int_equal(p.next_at - regular, rules.interval);
+}
+
+static void test_a_port_that_never_opens_passes_in_the_end(void **state) {
+  (void)state;
+  struct keeper_probe p;
+  struct keeper_probe_rules rules = {
+      .interval = NS_PER_SEC, .timeout = NS_PER_SEC, .passes_after = 4500 * NS_PER_MS, .failure_threshold = UINT32_MAX, .success_threshold = 1};
+  bool changed = false;
+  int64_t now = T0;
+  keeper_probe_begin(&p, KEEPER_STARTUP, &rules, T0, SEED, T0);
+  while (!changed && now < T0 + 10 * NS_PER_SEC)
+    now = play(&p, "-", 0, &changed);
+  assert_int_equal(p.opinion, KEEPER_PASSES);
+  assert_int_equal(now - T0, rules.passes_after);
 }
 
 static void test_slow_start_gets_all_its_attempts(void **state) {
@@ -376,6 +407,8 @@ int main(void) {
       cmocka_unit_test(test_ready_at_once),
       cmocka_unit_test(test_a_slow_start_is_no_liveness_failure),
       cmocka_unit_test(test_early_attempts),
+      cmocka_unit_test(test_a_long_interval_does_not_delay_the_first_success),
+      cmocka_unit_test(test_a_port_that_never_opens_passes_in_the_end),
       cmocka_unit_test(test_slow_start_gets_all_its_attempts),
       cmocka_unit_test(test_initial_delay),
       cmocka_unit_test(test_success_and_failure_thresholds),

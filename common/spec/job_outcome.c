@@ -1,0 +1,22 @@
+#include "common/spec/job_outcome.h"
+
+#include "common/bus/pb.h"
+#include "common/spec/spec.h"
+
+enum job_outcome job_outcome(const Model__Job *job, const Model__ServiceSpec *spec, const Model__JobState *state, const Model__JobRun *newest) {
+  if (!state || state->created_ms != job->created_ms || !spec || spec_awaits_build(spec))
+    return JOB_OUTCOME_OPEN;
+  if (state->succeeded_revision == job->revision)
+    return JOB_OUTCOME_SUCCEEDED;
+  if (state->handled < job->requested)
+    return JOB_OUTCOME_OPEN;
+  if (!newest || newest->revision != job->revision)
+    return JOB_OUTCOME_FAILED;
+  if (newest->state == MODEL__RUN_STATE__RUN_PENDING || newest->state == MODEL__RUN_STATE__RUN_RUNNING)
+    return JOB_OUTCOME_OPEN;
+  return newest->state == MODEL__RUN_STATE__RUN_SUCCEEDED ? JOB_OUTCOME_SUCCEEDED : JOB_OUTCOME_FAILED;
+}
+
+const char *job_outcome_reason(const Model__Job *job, const Model__JobRun *newest) {
+  return newest && newest->revision == job->revision ? PB_STR(newest->reason) : "it was stopped before it ran";
+}

@@ -1,0 +1,18 @@
+/* Whether a job that runs once has done its work: what `depends_on` waits for. Threads: pure. */
+#ifndef ORCA_COMMON_SPEC_JOB_OUTCOME_H
+#define ORCA_COMMON_SPEC_JOB_OUTCOME_H
+
+#include "proto/model.pb-c.h"
+
+enum job_outcome {
+  JOB_OUTCOME_OPEN,      /* a run is still to come, or to end */
+  JOB_OUTCOME_SUCCEEDED, /* a run of its current revision has, whatever later ones did */
+  JOB_OUTCOME_FAILED,    /* none has, and none follows by itself */
+};
+
+/* spec: of its current revision. newest: the run with the highest number. All but `job` may be NULL. */
+enum job_outcome job_outcome(const Model__Job *job, const Model__ServiceSpec *spec, const Model__JobState *state, const Model__JobRun *newest);
+/* Why it has failed: "exit code 1". Borrowed from the run. */
+const char *job_outcome_reason(const Model__Job *job, const Model__JobRun *newest);
+
+#endif

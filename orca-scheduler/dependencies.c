@@ -1,0 +1,211 @@
+#include "orca-scheduler/dependencies.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "common/mutant.h"
+#include "common/spec/job_outcome.h"
+#include "common/spec/spec.h"
+#include "orca-scheduler/job_core.h"
+
+#define CHAIN_MAX 64u           /* jobs that wait for one another; stored records may have a circle */
+#define UNPROBED_START_MS 30000 /* how long a service without a probe may still be starting once it counts as ready */
+
+static const Model__Job *job_of(const struct sched_service *service) {
+  return service && service->job ? service->job->record : NULL;
+}
+
+static const Model__JobState *job_state_of(const struct sched_service *service) {
+  const Model__Job *job = job_of(service);
+  return job && service->job->state && service->job->state->created_ms == job->created_ms ? service->job->state : NULL;
+}
+
+static const Model__Rollout *rollout_of(const struct sched_service *service) {
+  return service->rollout_is_old ? NULL : service->rollout;
+}
+
+static bool is_rolling_out(const struct sched_service *service) {
+  const Model__Rollout *rollout = rollout_of(service);
+  return !service->record->stopped &&
+         (!rollout || rollout->revision != service->record->revision || rollout->generation != service->record->generation ||
+          rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING);
+}
+
+/* The target of a rollback has been complete, too. */
+static bool has_been_complete(const struct sched_service *service, const struct sched_revision *revision) {
+  if (!service->record)
+    return job_state_of(service) && job_state_of(service)->succeeded_revision == revision->number;
+  return (rollout_of(service) && service->rollout->stable_revision == revision->number) || service->record->promoted_revision == revision->number;
+}
+
+static bool is_replica(const struct sched_instance *instance) {
+  return instance->record && !instance->record->job && !instance->record->loading && instance->record->desired == MODEL__DESIRED__DESIRED_RUN;
+}
+
+/* ---- a service ---- */
+
+static bool is_about_to_stop(const struct sched_instance *instance) {
+  const Model__Service *record = instance->service->record;
+  const struct sched_revision *target = sched_service_revision(instance->service, record->revision);
+  return target && (target->policy.stop_first || target->policy.strategy == MODEL__DEPLOY_STRATEGY__RECREATE) && is_rolling_out(instance->service) &&
+         (instance->record->revision != record->revision || instance->record->generation != record->generation);
+}
+
+/* for_job: a run would not survive the gap of a service that is replaced stop-first, so it waits for the new instances. */
+static bool is_ready(const struct sched_service *service, bool for_job) {
+  uint32_t needed = needs_count(service->record), ready = 0;
+  for (size_t i = 0; i < service->instance_count; i++) {
+    const struct sched_instance *instance = service->instances[i];
+    const Model__InstanceStatus *status = sched_instance_status(instance);
+    ready +=
+        is_replica(instance) && ((status && status->ready) || sched_instance_has_completed(instance)) && !(for_job && is_about_to_stop(instance));
+  }
+  return ready >= (needed ? needed : 1);
+}
+
+static bool has_started(const struct sched_service *service) {
+  if (!service->record)
+    return job_state_of(service) && job_state_of(service)->has_started;
+  if ((rollout_of(service) && service->rollout->stable_revision) || !PB_GET(service->record, replicas, 1))
+    return true;
+  for (size_t i = 0; i < service->instance_count; i++) {
+    const struct sched_instance *instance = service->instances[i];
+    const Model__InstanceStatus *status = sched_instance_status(instance);
+    if (is_replica(instance) && !instance->orphan && status && (status->phase == MODEL__PHASE__PHASE_RUNNING || status->ended_ms))
+      return true;
+  }
+  return false;
+}
+
+static enum dependency_state prospect_of_service(const struct sched_service *service) {
+  if (rollout_of(service) && service->rollout->held)
+    return DEPENDENCY_HELD;
+  return is_rolling_out(service) ? DEPENDENCY_COMING : DEPENDENCY_STALLED;
+}
+
+/* ---- a job ---- */
+
+static const Model__JobRun *newest_run(const struct sched_service *service) {
+  return service->job->run_count ? service->job->runs[service->job->run_count - 1] : NULL;
+}
+
+static enum job_outcome outcome_of(const struct sched_service *service) {
+  const struct sched_revision *revision = sched_service_revision(service, job_of(service)->revision);
+  return job_outcome(job_of(service), revision ? revision->spec : NULL, service->job->state, newest_run(service));
+}
+
+/* That of the oldest run which has not ended: later ones wait for it. NULL: there is none at present. */
+static const struct sched_instance *active_instance(const struct sched_service *service) {
+  for (size_t i = 0; i < service->job->run_count; i++) {
+    const Model__JobRun *run = service->job->runs[i];
+    if (job_run_is_over(run->state))
+      continue;
+    const struct sched_instance *instance = sched_service_instance(service, run->instance);
+    return instance && instance->record ? instance : NULL;
+  }
+  return NULL;
+}
+
+/* ---- one name of a spec ---- */
+
+/* A plan knows only the revisions of jobs, and assumes that they succeed. */
+static bool is_simulated_job(const struct sched_state *state, const struct sched_service *other) {
+  return state->simulated && other && !other->record && other->revision_count && other->revisions[other->revision_count - 1]->spec->job;
+}
+
+/* n: as for spec_dependency(). */
+static bool is_met(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision, size_t n,
+                   const struct sched_service *other) {
+  bool was_complete = has_been_complete(service, revision), by_start = n >= revision->spec->n_depends_on;
+  if (is_simulated_job(state, other) || (was_complete && (by_start || job_of(other))) || MUTANT(START_OUT_OF_ORDER))
+    return true;
+  if (!other || (!other->record && !job_of(other)))
+    return false;
+  if (by_start)
+    return has_started(other);
+  return other->record ? is_ready(other, revision->spec->job) : outcome_of(other) == JOB_OUTCOME_SUCCEEDED;
+}
+
+/* The first that the revision waits for; NULL: none, or one that does not exist. */
+static const struct sched_service *first_awaited(const struct sched_state *state, const struct sched_service *service,
+                                                 const struct sched_revision *revision) {
+  for (size_t n = 0; spec_dependency(revision->spec, n); n++) {
+    const struct sched_service *other = sched_state_referenced(state, service->project, spec_dependency(revision->spec, n));
+    if (!is_met(state, service, revision, n, other))
+      return other;
+  }
+  return NULL;
+}
+
+/* A run without a node has no time limit of its own: what it waits for decides. */
+static enum dependency_state prospect_of(const struct sched_state *state, const struct sched_service *other) {
+  for (unsigned depth = 0; other && (other->record || job_of(other)) && depth < CHAIN_MAX; depth++) {
+    if (other->record)
+      return prospect_of_service(other);
+    const struct sched_revision *revision = sched_service_revision(other, job_of(other)->revision);
+    const struct sched_instance *instance = active_instance(other);
+    if ((revision && spec_awaits_build(revision->spec)) || (instance && sched_instance_waits_for_secret(instance)))
+      return DEPENDENCY_HELD;
+    if (outcome_of(other) == JOB_OUTCOME_FAILED)
+      return depth ? DEPENDENCY_COMING : DEPENDENCY_FAILED; /* the job before it in the chain fails in its next step */
+    if (!instance || *PB_STR(instance->record->node))
+      return DEPENDENCY_COMING;
+    revision = sched_instance_revision(instance);
+    other = revision ? first_awaited(state, other, revision) : NULL;
+  }
+  return DEPENDENCY_STALLED;
+}
+
+void dependencies_check(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
+                        struct dependency_wait *ret) {
+  ret->state = DEPENDENCY_MET;
+  ret->for_job = false;
+  ret->why[0] = 0;
+  for (size_t n = 0; spec_dependency(revision->spec, n) && ret->state != DEPENDENCY_FAILED; n++) {
+    const char *name = spec_dependency(revision->spec, n);
+    const struct sched_service *other = sched_state_referenced(state, service->project, name);
+    if (is_met(state, service, revision, n, other))
+      continue;
+    enum dependency_state prospect = prospect_of(state, other);
+    bool exists = other && (other->record || job_of(other)), by_start = n >= revision->spec->n_depends_on;
+    if (prospect == DEPENDENCY_FAILED && by_start && *PB_STR(sched_service_revision(other, job_of(other)->revision)->spec->job->schedule))
+      prospect = DEPENDENCY_STALLED;                                                    /* its next tick may start it */
+    if (prospect == DEPENDENCY_FAILED && strcmp(other->project, service->project) != 0) /* whoever reads this may have no access to it */
+      snprintf(ret->why, sizeof ret->why, "job %.130s has failed", name);
+    else if (prospect == DEPENDENCY_FAILED)
+      snprintf(ret->why, sizeof ret->why, "job %.100s has failed: %.200s", name, job_outcome_reason(job_of(other), newest_run(other)));
+    else if (!*ret->why)
+      snprintf(ret->why, sizeof ret->why, "waiting for %.130s%s", name, !exists ? ": there is no such service" : by_start ? " to start" : "");
+    ret->for_job |= job_of(other) && !by_start;
+    ret->state = prospect > ret->state ? prospect : ret->state;
+  }
+}
+
+/* ---- crashes while others start ---- */
+
+static bool may_still_be_starting(const struct sched_instance *instance, int64_t now_ms) {
+  const Model__InstanceStatus *status = sched_instance_status(instance);
+  const struct sched_revision *revision = instance->counted_as;
+  if (!revision || instance->record->desired != MODEL__DESIRED__DESIRED_RUN ||
+      (status && (status->phase == MODEL__PHASE__PHASE_EXITED || status->restarts >= ROLLOUT_CRASHES)))
+    return false;
+  if (revision->spec->job)
+    return !*PB_STR(revision->spec->job->schedule);
+  if (!instance->first_ready_ms)
+    return instance->service->record && is_rolling_out(instance->service);
+  return !revision->spec->readiness && !revision->spec->startup && now_ms - instance->first_ready_ms < UNPROBED_START_MS;
+}
+
+bool dependencies_excuse_crashes(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
+                                 int64_t now_ms) {
+  const Model__ServiceSpec *spec = revision->spec;
+  bool relies = spec->n_starts_after || spec->has_wait_for_ports_ms || spec_restart(spec) == MODEL__RESTART_POLICY__RESTART_ON_FAILURE;
+  for (size_t i = 0; i < state->count; i++) {
+    const struct sched_service *other = state->list[i];
+    for (size_t k = 0; other != service && k < other->instance_count && strcmp(other->project, service->project) == 0; k++)
+      if (may_still_be_starting(other->instances[k], now_ms) && (relies || other->instances[k]->counted_as->spec->has_wait_for_ports_ms))
+        return true;
+  }
+  return false;
+}

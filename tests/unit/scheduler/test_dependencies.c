@@ -1,0 +1,265 @@
+/* depends_on and starts_after, and services that complete: from records to transactions. */
+#include "tests/unit/scheduler/core_rig.h"
+
+#include "common/spec/spec.h"
+
+#define MINUTE INT64_C(60000)
+#define STATE(name) MODEL__ROLLOUT_STATE__ROLLOUT_##name
+#define PHASE(name) MODEL__PHASE__PHASE_##name
+
+/* attempt: the generation of a service, or the runs of a job that were requested. */
+static void deploy(struct rig *r, const char *kind, const char *name, uint64_t revision, uint64_t attempt, const char *keys) {
+  char toml[400], key[KEY_MAX];
+  struct spec_set set;
+  struct spec_faults faults = {0};
+  snprintf(toml, sizeof toml, "[[%s]]\nname = \"%s\"\nimage = \"x\"\n%s\n", kind, name, keys);
+  assert_int_equal(spec_parse_services("f", toml, strlen(toml), "shop", &set, &faults), 0);
+  Model__ServiceSpec spec = *set.services[0];
+  rig_put_revision(r, name, revision, &spec, NOW);
+  Model__Service service = MODEL__SERVICE__INIT;
+  Model__Job job = MODEL__JOB__INIT;
+  PB_SET(&service, revision, revision);
+  PB_SET(&service, generation, attempt);
+  PB_SET(&service, replicas, 1);
+  PB_SET(&job, revision, revision);
+  PB_SET(&job, requested, attempt);
+  PB_SET(&job, created_ms, NOW);
+  key_service(key, KEY_JOBS, "shop", name);
+  if (spec.job)
+    rig_put(r, key, &job.base);
+  else
+    rig_put_service(r, name, &service);
+  spec_set_free(&set);
+}
+
+/* The newest instance that is to run on a node; 0: there is none. */
+static uint64_t placed(struct rig *r, const char *name) {
+  rig_run(r);
+  const struct sched_service *service = rig_service(r, name);
+  for (size_t i = service->instance_count; i-- > 0;)
+    if (service->instances[i]->counted && service->instances[i]->record->desired == MODEL__DESIRED__DESIRED_RUN)
+      return service->instances[i]->number;
+  return 0;
+}
+
+static void report(struct rig *r, const char *name, Model__InstanceStatus status) {
+  uint64_t number = placed(r, name);
+  assert_true(number);
+  status.node = rig_instance(r, name, number)->record->node;
+  PB_SET(&status, epoch, 1);
+  PB_SET(&status, number, number);
+  rig_put_instance_status(r, name, &status);
+  rig_run(r);
+}
+
+static Model__InstanceStatus in_phase(Model__Phase phase, bool ready, uint32_t restarts) {
+  Model__InstanceStatus status = MODEL__INSTANCE_STATUS__INIT;
+  PB_SET(&status, phase, phase);
+  PB_SET(&status, ready, ready);
+  PB_SET(&status, restarts, restarts);
+  return status;
+}
+
+static Model__InstanceStatus ended(int code, bool completed) {
+  Model__InstanceStatus status = in_phase(PHASE(EXITED), false, 0);
+  PB_SET(&status, exit_code, code);
+  PB_SET(&status, ended_ms, NOW);
+  PB_SET(&status, completed, completed);
+  return status;
+}
+
+static Model__RolloutState state_after(struct rig *r, const char *name, int64_t ms) {
+  rig_run(r);
+  r->now += ms;
+  rig_run(r);
+  return rig_service(r, name)->rollout->state;
+}
+
+static void serve(struct rig *r, const char *name) {
+  report(r, name, in_phase(PHASE(RUNNING), true, 0));
+  assert_int_equal(state_after(r, name, 5000), STATE(COMPLETE));
+}
+
+static int setup(void **state) {
+  rig_setup(state);
+  rig_put_node(*state, "n1", true, 1 << 30, 0);
+  return 0;
+}
+
+static void a_slow_chain_uses_up_no_timeout(void **state) {
+  struct rig *r = *state;
+  deploy(r, "service", "app", 1, 1, "depends_on = [\"migrate\"]\n[service.deploy]\ntimeout = \"1m\"");
+  deploy(r, "job", "migrate", 1, 1, "depends_on = [\"db\"]");
+  deploy(r, "service", "db", 1, 1, "");
+  assert_int_equal(state_after(r, "app", 4 * MINUTE), STATE(PROGRESSING));
+  assert_false(placed(r, "migrate"));
+  report(r, "db", in_phase(PHASE(RUNNING), true, 0));
+  report(r, "migrate", in_phase(PHASE(RUNNING), true, 0)); /* without min_ready of db */
+  assert_int_equal(state_after(r, "app", 60 * MINUTE), STATE(PROGRESSING));
+  rig_begin(r, 0);
+  assert_false(placed(r, "app"));
+  report(r, "migrate", ended(0, false));
+  assert_true(placed(r, "app"));
+  assert_int_equal(state_after(r, "app", MINUTE - 1), STATE(PROGRESSING));
+  assert_int_equal(state_after(r, "app", 1), STATE(FAILED));
+}
+
+static void a_job_that_fits_nowhere_is_not_awaited_for_ever(void **state) {
+  struct rig *r = *state;
+  deploy(r, "service", "app", 1, 1, "depends_on = [\"migrate\"]");
+  deploy(r, "job", "migrate", 1, 1, "resources = { memory = \"8Gi\" }");
+  assert_int_equal(state_after(r, "app", 5 * MINUTE), STATE(FAILED));
+}
+
+static void a_failed_job_fails_the_chain_at_once(void **state) {
+  struct rig *r = *state;
+  deploy(r, "job", "migrate", 1, 1, "");
+  deploy(r, "job", "seed", 1, 1, "depends_on = [\"migrate\"]\nretries = 3");
+  deploy(r, "service", "app", 1, 1, "depends_on = [\"seed\"]");
+  report(r, "migrate", ended(3, false));
+  assert_int_equal(state_after(r, "app", 0), STATE(FAILED));
+  assert_string_equal(rig_service(r, "app")->rollout->reason, "job seed has failed: job migrate has failed: exit code 3");
+  deploy(r, "job", "migrate", 1, 2, "");
+  deploy(r, "job", "seed", 1, 2, "depends_on = [\"migrate\"]");
+  deploy(r, "service", "app", 1, 2, "depends_on = [\"seed\"]");
+  assert_int_equal(state_after(r, "app", 0), STATE(PROGRESSING));
+  report(r, "migrate", ended(0, false));
+  assert_false(placed(r, "app"));
+  report(r, "seed", ended(0, false));
+  serve(r, "app");
+}
+
+#define STOP_FIRST "port = 80\nhost_port = 80\ndepends_on = [\"migrate\"]"
+
+static void the_old_instance_serves_until_the_job_has_succeeded(void **state) {
+  struct rig *r = *state;
+  deploy(r, "job", "migrate", 1, 1, "");
+  deploy(r, "service", "app", 1, 1, STOP_FIRST);
+  report(r, "migrate", ended(0, false));
+  serve(r, "app");
+  deploy(r, "service", "app", 2, 1, STOP_FIRST);
+  deploy(r, "job", "migrate", 2, 2, "");
+  assert_int_equal(state_after(r, "app", 10 * MINUTE), STATE(PROGRESSING));
+  assert_string_equal(rig_service(r, "app")->rollout->phase, "waiting for migrate");
+  report(r, "migrate", ended(1, false));
+  assert_int_equal(state_after(r, "app", 0), STATE(ROLLED_BACK));
+  assert_int_equal(placed(r, "app"), 1);
+  deploy(r, "service", "app", 2, 2, STOP_FIRST);
+  deploy(r, "job", "migrate", 2, 3, "");
+  assert_int_equal(placed(r, "app"), 1);
+  report(r, "migrate", ended(0, false));
+  assert_int_equal(rig_instance(r, "app", 1)->record->desired, MODEL__DESIRED__DESIRED_DRAIN);
+}
+
+static void a_success_outlives_its_run(void **state) {
+  struct rig *r = *state;
+  deploy(r, "job", "migrate", 1, 1, "history = 1");
+  report(r, "migrate", ended(0, false));
+  rig_delete(r, "/instance-status/shop/migrate/0000000001");
+  deploy(r, "job", "migrate", 1, 2, "history = 1");
+  report(r, "migrate", ended(1, false));
+  rig_begin(r, 0);
+  assert_null(rig_find(r, "/job-runs/shop/migrate/0000000001"));
+  deploy(r, "service", "app", 1, 1, "depends_on = [\"migrate\"]");
+  serve(r, "app");
+  deploy(r, "job", "migrate", 2, 3, "");
+  deploy(r, "service", "app", 1, 2, "depends_on = [\"migrate\"]"); /* a restart */
+  assert_int_equal(placed(r, "app"), 2);
+}
+
+static void a_run_that_was_stopped_on_its_node_is_repeated(void **state) {
+  struct rig *r = *state;
+  Model__InstanceStatus status = ended(0, false);
+  PB_SET(&status, interrupted, true);
+  deploy(r, "job", "migrate", 1, 1, "");
+  deploy(r, "service", "app", 1, 1, "depends_on = [\"migrate\"]");
+  report(r, "migrate", status);
+  assert_int_equal(state_after(r, "app", 2000), STATE(PROGRESSING));
+  assert_false(placed(r, "app"));
+  assert_int_equal(placed(r, "migrate"), 2);
+}
+
+static void started_is_not_ready(void **state) {
+  struct rig *r = *state;
+  deploy(r, "service", "back", 1, 1, "starts_after = [\"front\", \"task\"]");
+  deploy(r, "service", "front", 1, 1, "");
+  deploy(r, "job", "task", 1, 1, "");
+  report(r, "task", in_phase(PHASE(RUNNING), true, 0));
+  report(r, "front", in_phase(PHASE(STARTING), false, 0));
+  assert_false(placed(r, "back"));
+  report(r, "front", in_phase(PHASE(RUNNING), false, 0));
+  assert_true(placed(r, "back"));
+}
+
+static void crashes_are_excused_while_the_database_starts(void **state) {
+  struct rig *r = *state;
+  deploy(r, "service", "db", 1, 1, "readiness = { exec = [\"ping\"] }");
+  deploy(r, "service", "app", 1, 1, "restart = \"on-failure\"");
+  deploy(r, "service", "plain", 1, 1, "");
+  report(r, "db", in_phase(PHASE(RUNNING), false, 0));
+  report(r, "app", in_phase(PHASE(BACKOFF), false, 8));
+  report(r, "plain", in_phase(PHASE(BACKOFF), false, 8));
+  assert_int_equal(state_after(r, "plain", 0), STATE(FAILED));
+  report(r, "db", in_phase(PHASE(RUNNING), true, 0));
+  report(r, "app", in_phase(PHASE(RUNNING), true, 9));
+  assert_int_equal(state_after(r, "app", 1000), STATE(PROGRESSING));
+  report(r, "app", in_phase(PHASE(BACKOFF), false, 9));
+  assert_int_equal(state_after(r, "app", 0), STATE(FAILED));
+}
+
+static void a_completed_one_does_not_run_again(void **state) {
+  struct rig *r = *state;
+  deploy(r, "service", "seed", 1, 1, "restart = \"never\"");
+  report(r, "seed", ended(0, true));
+  assert_int_equal(state_after(r, "seed", 0), STATE(COMPLETE));
+  rig_put_node(r, "n2", true, 1 << 30, 0);
+  rig_put_node(r, "n3", true, 1 << 30, 0);
+  rig_put_node_status(r, "n1", false, 1 << 30, r->now);
+  assert_int_equal(state_after(r, "seed", 10 * MINUTE), STATE(COMPLETE));
+  rig_delete(r, "/nodes/n1");
+  rig_delete(r, "/instance-status/shop/seed/0000000001");
+  rig_begin(r, 0);
+  deploy(r, "service", "app", 1, 1, "depends_on = [\"seed\"]");
+  assert_true(placed(r, "app"));
+  assert_false(placed(r, "seed"));
+  assert_int_equal(rig_service(r, "seed")->instance_count, 1);
+  deploy(r, "service", "seed", 1, 2, "restart = \"never\"");
+  assert_int_equal(placed(r, "seed"), 2);
+}
+
+static void what_has_ended_otherwise_fails_at_once(void **state) {
+  struct rig *r = *state;
+  deploy(r, "service", "web", 1, 1, "restart = \"on-failure\"\nport = 80");
+  deploy(r, "service", "seed", 1, 1, "restart = \"never\"");
+  report(r, "web", ended(0, true));
+  report(r, "seed", ended(1, false));
+  assert_int_equal(state_after(r, "web", 0), STATE(FAILED));
+  assert_int_equal(state_after(r, "seed", 0), STATE(FAILED));
+}
+
+static void limits_need_not_reserve(void **state) {
+  struct rig *r = *state;
+  deploy(r, "service", "free", 1, 1, "resources = { cpu = 100, cpu_request = 0, memory = \"8Gi\", memory_request = 0 }");
+  deploy(r, "service", "reserves", 1, 1, "resources = { cpu = 100 }");
+  assert_true(placed(r, "free"));
+  assert_false(placed(r, "reserves"));
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      TEST(a_slow_chain_uses_up_no_timeout),
+      TEST(a_job_that_fits_nowhere_is_not_awaited_for_ever),
+      TEST(a_failed_job_fails_the_chain_at_once),
+      TEST(the_old_instance_serves_until_the_job_has_succeeded),
+      TEST(a_success_outlives_its_run),
+      TEST(a_run_that_was_stopped_on_its_node_is_repeated),
+      TEST(started_is_not_ready),
+      TEST(crashes_are_excused_while_the_database_starts),
+      TEST(a_completed_one_does_not_run_again),
+      TEST(what_has_ended_otherwise_fails_at_once),
+      TEST(limits_need_not_reserve),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
