@@ -136,6 +136,11 @@ static int by_name(const void *a, const void *b) {
   return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
+void file_names_sort(char **names, size_t count) {
+  if (count)
+    qsort(names, count, sizeof *names, by_name);
+}
+
 static int list(const struct file_source *source, const char *path, char ***ret, size_t *ret_count, struct err *err) {
   int fd = open_in(folder_of(source), path, O_RDONLY | O_DIRECTORY, err);
   DIR *dir = fd < 0 ? NULL : fdopendir(fd);
@@ -156,8 +161,7 @@ static int list(const struct file_source *source, const char *path, char ***ret,
     free_strings(names, count);
     return err_errno(err, cause, "%s", path);
   }
-  if (count)
-    qsort(names, count, sizeof *names, by_name);
+  file_names_sort(names, count);
   *ret = names;
   *ret_count = count;
   return 0;

@@ -47,6 +47,8 @@ int file_source_read_text(const struct file_source *source, const char *path, st
 /* FILE_KIND_ABSENT also after an error. */
 enum file_kind file_source_kind(const struct file_source *source, const char *path);
 
+void file_names_sort(char **names, size_t count); /* as list() returns them */
+
 /* `path` from `folder` on, without ".", and with ".." only at its beginning: "a/../b" is "b". "." is the folder that relative paths begin at. The
  * caller frees. */
 char *path_join(const char *folder, const char *path);

@@ -32,7 +32,9 @@ void spec_fault_print(const struct spec_fault *fault, struct buf *to) {
   if (*fault->file)
     buf_printf(to, "%s:", fault->file);
   if (fault->line)
-    buf_printf(to, "%u:%u:", fault->line, fault->column);
+    buf_printf(to, "%u:", fault->line);
+  if (fault->line && fault->column)
+    buf_printf(to, "%u:", fault->column);
   if (*fault->file || fault->line)
     buf_add_byte(to, ' ');
   if (*fault->path)

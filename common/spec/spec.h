@@ -36,6 +36,8 @@ struct spec_place { /* where a service was written */
   json_t *keys;       /* likewise, from any Compose file: {KEY: {file, line}}, where keys of the spec were written */
 };
 void spec_place_free(struct spec_place *place);
+/* {file, line} of a key like "volumes[1].target" in such `keys`, or of the nearest one above it. Borrowed; NULL: unknown. */
+const json_t *spec_key_place(const json_t *keys, const char *key);
 struct spec_set {
   Model__ServiceSpec **services; /* and jobs: those have ->job. Owned; as written, defaults not filled in; name and project always set */
   size_t service_count;
@@ -44,14 +46,21 @@ struct spec_set {
   Model__ClusterSpec *cluster; /* NULL when absent */
   struct spec_file *files;
   size_t file_count;
+  /* Of Compose files; each may be NULL. */
+  json_t *secrets;         /* {PROJECT: {NAME: VALUE}}, which the deploy sets */
+  json_t *initial_secrets; /* likewise, but only where the project has no secret of that name */
+  json_t *notes;           /* what differs from Compose: import/import.h. They are not part of the JSON form */
 };
 void spec_set_free(struct spec_set *set);
 
-/* Reads DIR/cluster.toml and DIR/services/PROJECT/service.toml, and the files that mounts name. -1: faults has them all
+/* Reads DIR/cluster.toml and DIR/services/PROJECT/service.toml or compose.yaml, and the files that mounts name. -1: faults has them all
  * (err sums them up, or says what could not be read at all). */
 int spec_read_infra(const char *dir, struct spec_set *ret, struct spec_faults *faults, struct err *err);
-/* The same for an environment: services/PROJECT/service.ENVIRONMENT.toml changes keys of the services that it names. "": none. */
-int spec_read_environment(const char *dir, const char *environment, struct spec_set *ret, struct spec_faults *faults, struct err *err);
+/* The same for an environment: services/PROJECT/service.ENVIRONMENT.toml changes keys of the services that it names. "": none.
+ * variables: {NAME: VALUE} for the projects that have a Compose file; NULL: those projects are not read. */
+int spec_read_environment(const char *dir, const char *environment, const json_t *variables, struct spec_set *ret, struct spec_faults *faults,
+                          struct err *err);
+json_t *spec_own_variables(void); /* this process's environment, as far as it is UTF-8; the caller decrefs */
 #define SPEC_ENCRYPTED_SECRETS "secrets.enc.toml"
 #define SPEC_ENCRYPTED_MAX ((size_t)256 << 10)
 /* The texts of services/PROJECT/secrets.enc.toml of the set's projects, as {PROJECT: TEXT}; the caller decrefs. NULL: err. */

@@ -13,6 +13,19 @@ void spec_place_free(struct spec_place *place) {
   json_decref(place->keys);
 }
 
+const json_t *spec_key_place(const json_t *keys, const char *key) {
+  char *start = xstrdup(key);
+  const json_t *found;
+  while (!(found = json_object_get(keys, start)) && *start) {
+    size_t len = strlen(start) - 1;
+    while (len && !strchr(".[", start[len]))
+      len--;
+    start[len] = 0;
+  }
+  free(start);
+  return found;
+}
+
 void spec_set_free(struct spec_set *set) {
   if (!set)
     return;
@@ -26,6 +39,9 @@ void spec_set_free(struct spec_set *set) {
   for (size_t i = 0; i < set->file_count; i++)
     free(set->files[i].content);
   free(set->files);
+  json_decref(set->secrets);
+  json_decref(set->initial_secrets);
+  json_decref(set->notes);
   *set = (struct spec_set){0};
 }
 

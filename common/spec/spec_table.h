@@ -168,8 +168,6 @@ spec_check_fn spec_check_name, spec_check_env_name, spec_check_host, spec_check_
 /* Lexically: path is dir, or lies below it. One with .. lies nowhere. */
 bool spec_path_below(const char *path, const char *dir);
 bool spec_dns_name(const char *text); /* in small letters */
-/* The nearest of the names, near enough to be meant; NULL when none is. */
-const char *spec_nearest(const char *text, const char *(*name)(const void *list, size_t i), const void *list);
 
 extern const struct spec_table spec_node_file, spec_service_file, spec_cluster_file, spec_service_table, spec_job_table;
 /* The two share their rows: those with this flag are of the other one. */

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/alloc.h"
+#include "common/lookalike.h"
 
 struct mark {
   uint32_t line, column;
@@ -91,39 +92,9 @@ static const char *shown(char out[48], const char *s, size_t len) {
   return out;
 }
 
-/* What word processors and chat programs put in place of the character that was typed. */
-static const char *replaced(const char *at, const char *end) {
-  static const struct {
-    const char *bytes, *text;
-  } list[] = {
-      {"```", "the mark of a code block: remove the line"},
-      {"\r", "a carriage return without a line feed: save the file with line feeds"},
-      {"\u00a0", "a no-break space (U+00A0): write a plain one"},
-      {"\u202f", "a narrow no-break space (U+202F): write a plain one"},
-      {"\u2007", "a figure space (U+2007): write a plain one"},
-      {"\u3000", "a wide space (U+3000): write a plain one"},
-      {"\u200b", "an invisible space (U+200B): remove it"},
-      {"\ufeff", "a byte-order mark within the text (U+FEFF): remove it"},
-      {"\u201c", "a curly quote (U+201C): write \""},
-      {"\u201d", "a curly quote (U+201D): write \""},
-      {"\u201e", "a curly quote (U+201E): write \""},
-      {"\u00ab", "an angle quote (U+00AB): write \""},
-      {"\u00bb", "an angle quote (U+00BB): write \""},
-      {"\u2018", "a curly quote (U+2018): write '"},
-      {"\u2019", "a curly quote (U+2019): write '"},
-      {"\u2013", "a dash (U+2013): write -"},
-      {"\u2014", "a dash (U+2014): write -"},
-      {"\uff1d", "a wide equals sign (U+FF1D): write ="},
-  };
-  for (size_t i = 0; i < sizeof list / sizeof *list; i++)
-    if ((size_t)(end - at) >= strlen(list[i].bytes) && memcmp(at, list[i].bytes, strlen(list[i].bytes)) == 0)
-      return list[i].text;
-  return NULL;
-}
-
 /* Something else should stand here. */
 static int unexpected(struct parser *p, const char *expected) {
-  const char *what = replaced(p->at, p->end);
+  const char *what = lookalike_describe(p->at, p->end);
   return fault_at(p, here(p), "%s", what ? what : expected);
 }
 
@@ -568,7 +539,7 @@ static struct toml_value *scalar(struct parser *p) {
       size_t n = 1;
       while (s + n < p->end && ((uint8_t)s[n] & 0xc0) == 0x80)
         n++;
-      const char *what = replaced(s, p->end);
+      const char *what = lookalike_describe(s, p->end);
       if (what)
         fault_at(p, mark, "%s", what);
       else

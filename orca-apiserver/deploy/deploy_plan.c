@@ -16,6 +16,7 @@
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/access/tokens.h"
+#include "orca-apiserver/deploy/deploy_secrets.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/state/job_runs.h"
@@ -182,6 +183,10 @@ static bool waits_for_other_route(const struct api_cache *cache, const Model__Se
   return false;
 }
 
+static bool needs_new_secrets(const struct api_plan_item *item, const Model__ServiceSpec *spec, const struct api_plan_options *o) {
+  return (item->older_secrets && (o->apply_secrets || deploy_secrets_concern(o->own_secrets, spec))) || deploy_secrets_concern(o->new_secrets, spec);
+}
+
 static bool has_older_secrets(const struct api_cache *cache, const Model__ServiceSpec *spec) {
   struct api_records all = api_records_of(cache, API_INSTANCES, spec->project, spec->name);
   for (const Model__Instance *instance; (instance = api_next(&all));) {
@@ -224,7 +229,7 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
     pushed_images_pin(cache, item->revision);
     if (rebuilt)
       PB_SET(item->revision, image_rebuilt, 1);
-  } else if (had_failed(cache, old) || changes_network(cache, spec, cluster) || (item->older_secrets && o->apply_secrets)) {
+  } else if (had_failed(cache, old) || changes_network(cache, spec, cluster) || needs_new_secrets(item, spec, o)) {
     item->change = API_CHANGE_RETRY;
     PB_SET(s, generation, old->generation + 1);
   } else if (started) {

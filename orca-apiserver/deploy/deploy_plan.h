@@ -53,6 +53,8 @@ struct api_plan_options {
   bool diffs;                      /* fill in `diff` */
   bool dry_run;                    /* the plan is only shown */
   bool apply_secrets;              /* replace the instances that run with older values */
+  const json_t *own_secrets;       /* the set's: instances with older values of these are replaced, too. May be NULL */
+  const json_t *new_secrets;       /* those of them that are still to be set; may be NULL */
   bool by_preview;                 /* the set makes a preview */
   bool by_commit;                  /* the set is about to be committed to the infra repository */
   const struct api_principal *who; /* prune ignores the projects that it can't see */

@@ -40,7 +40,13 @@ json_t *push_hashes(const json_t *deploy, const json_t *encrypted) {
   char id[GIT_STATE_ID_MAX];
   const char *project;
   for (size_t k = 0; k < 2; k++)
-    json_each(spec, json_object_get(deploy, lists[k])) add_hash(hashes, name_of(spec, id), spec);
+    json_each(spec, json_object_get(deploy, lists[k])) {
+      /* A changed value in the .env file of a Compose project changes no spec. */
+      json_t *secrets = json_object_get(json_object_get(deploy, "secrets"), json_text(spec, "project"));
+      json_t *part = secrets ? json_pack("[O, O]", spec, secrets) : json_incref(spec);
+      add_hash(hashes, name_of(spec, id), part);
+      json_decref(part);
+    }
   if (json_object_get(deploy, "cluster"))
     add_hash(hashes, CLUSTER, json_object_get(deploy, "cluster"));
   json_object_foreach((json_t *)PB_BORROW(encrypted), project, text) add_hash(hashes, name_of_secrets(project, id), text);

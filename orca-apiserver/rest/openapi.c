@@ -34,7 +34,10 @@ static const struct { const char *name, *json; } schemas[] = {
   {"SessionEnd", OBJECT(F("ended", BOOL))},
   {"Document", "{\"type\":\"object\"}"},
   {"Deploy", OBJECT(F("services", LIST(REF("ServiceSpec"))) "," F("jobs", LIST(REF("JobSpec"))) "," F("cluster", REF("ClusterSpec")) ","
+      F("compose", REF("ComposeProject")) "," F("secrets", MAP(MAP(STR))) "," F("initial_secrets", MAP(MAP(STR))) ","
       F("files", "{\"type\":\"object\",\"additionalProperties\":{\"type\":\"string\",\"contentEncoding\":\"base64\"}}"))},
+  {"ComposeProject", OBJECT(F("project", STR) "," F("files", MAP("{\"oneOf\":[" STR "," OBJECT(F("base64", STR) "," F("executable", BOOL)) "]}")) ","
+      F("compose_files", LIST(STR)) "," F("environment", MAP(STR)) "," F("profiles", LIST(STR)))},
   {"Plan", OBJECT(F("deployed", LIST(STR)) "," F("unchanged", LIST(STR)) "," F("removed", LIST(STR)) "," F("errors", LIST(STR)) "," F("warnings", LIST(STR)) "," F("dry_run", BOOL) ","
       F("cluster_changed", BOOL) "," F("cluster_diff", STR) "," F("cluster_kept", LIST(STR)) ","
       F("changes", LIST(REF("PlannedChange"))) "," STEPS "," F("deploy", STR) "," F("outdated", LIST(STR)))},

@@ -246,18 +246,27 @@ void api_fault(struct spec_faults *faults, const char *path, const char *message
   spec_fault_add(faults, "", 0, 0, path, "%s", message);
 }
 
+/* That of a Compose file begins with its line. */
+static const char *fault_path(const struct spec_fault *fault, char out[400]) {
+  if (!*fault->file)
+    return fault->path;
+  snprintf(out, 400, "%.150s:%u: %.200s", fault->file, fault->line, fault->path);
+  pb_make_utf8(out);
+  return out;
+}
+
 void api_fail_faults(struct api_request *r, enum err_code code, const struct spec_faults *faults) {
   struct api_json json;
-  char text[512];
+  char text[512], path[400];
   if (faults->count == 1)
-    snprintf(text, sizeof text, "%s: %s", faults->list[0].path, faults->list[0].message);
+    snprintf(text, sizeof text, "%s%s%s", fault_path(&faults->list[0], path), *faults->list[0].path ? ": " : "", faults->list[0].message);
   else
     snprintf(text, sizeof text, "%zu faults", faults->count);
   fail_head(r, &json, code, text);
   api_json_array(&json, "details");
   for (size_t i = 0; i < faults->count && i < FAULTS_MAX; i++) {
     api_json_object(&json, NULL);
-    api_json_str(&json, "path", faults->list[i].path);
+    api_json_str(&json, "path", fault_path(&faults->list[i], path));
     api_json_str(&json, "message", faults->list[i].message);
     api_json_object_end(&json);
   }

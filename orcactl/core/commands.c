@@ -12,8 +12,11 @@
 #define OF_PROJECT {"project", 'p', "PROJECT", "the project of NAME; the same as PROJECT/NAME"}
 #define INSTANCE {"instance", 0, "NUMBER", "only this instance (see `orcactl ps`); the same as NAME.NUMBER"}
 #define CONTAINER {"container", 0, "NAME", "this one of [[service.containers]] instead of the service's own"}
-#define ENVIRONMENT {"env", 0, "NAME", "with the changes of services/PROJECT/service.NAME.toml"}
-#define FROM {"file", 'f', "PATH", "an infra directory, like -C, or one service.toml in it: then only its project"}
+#define ENVIRONMENT {"env", 0, "NAME", "with the changes of services/PROJECT/service.NAME.toml, or of compose.NAME.yaml"}
+#define FROM {"file", 'f', "PATH", "a Compose file, and again for one on top of it; an infra directory, like -C; or one service.toml in it: then only its project"}
+#define PROFILE {"profile", 0, "NAME", "a profile of Compose that is on; may be given several times"}
+#define ENV_FILE {"env-file", 0, "FILE", "variables for a Compose file, in place of its .env"}
+#define VOLUMES {"volumes", 0, "HOW", "copy: new volumes of a Compose file begin with the data that this machine's Docker has for them; empty: without it"}
 #define SECRETS_OF {"project", 'p', "PROJECT", "a secret of this project; without it, the services of every project can read it"}
 #define ALL_PROJECTS {"all-projects", 0, NULL, "a secret for the services of every project, without the note about it"}
 #define OF_CLUSTER {"cluster", 0, NULL, "a secret that only cluster.toml can name"}
@@ -23,18 +26,21 @@
     {"force", 'f', NULL, "replace files that are there"}, {"dry-run", 'n', NULL, "print the files, and write nothing"}
 
 const struct ctl_command ctl_commands[] = {
-  {"deploy", "[NAME...]", 0, -1, cmd_deploy, "apply the infra directory to the cluster",
+  {"deploy", "[NAME...]", 0, -1, cmd_deploy, "apply the infra directory, or a Compose file, to the cluster",
    "Reads cluster.toml and services/PROJECT/service.toml, sends them to the cluster and waits until each service is ready or has failed. Services whose\n"
    "files haven't changed are not restarted. With NAMEs, only those services are deployed. Exit code 1 when a service fails.",
-   "orcactl deploy\norcactl deploy shop/web --no-wait",
+   "orcactl deploy\norcactl deploy -f compose.yaml\norcactl deploy shop/web --no-wait",
    {{"dry-run", 'n', NULL, "show what would change, like `orcactl plan`"},
     FROM,
     ENVIRONMENT,
+    PROFILE,
+    ENV_FILE,
+    VOLUMES,
     {"build", 0, "DIR", "build the image of the one service that is named, or that has [service.build], from this folder"},
     {"atomic", 0, NULL, "when a service fails, return all services of this deploy to what they were"},
     {"no-wait", 0, NULL, "don't wait until the services are ready"},
     {"detach", 'd', NULL, "the same as --no-wait"},
-    {"project", 'p', "PROJECT", "only the services and jobs of this project, without cluster.toml"},
+    {"project", 'p', "PROJECT", "only the services and jobs of this project, without cluster.toml; the name of a Compose file's project"},
     {"confirm", 0, NULL, "deploy the commit of the infra repository that waits because it removes most services, or leaves a volume behind"},
     {"prune", 0, "[=all]", "remove services that are not in the infra directory; without =all, only when every service file in it was read"}}},
   {"deploys", "[ID]", 0, 1, cmd_deploys, "list deploys with their results, or show one",
@@ -43,7 +49,7 @@ const struct ctl_command ctl_commands[] = {
    {PROJECT, {"service", 0, "NAME", "only the deploys of this service"}, {"limit", 'n', "N", "list so many; default: 20"}, UNTIL_DEPLOYED}},
   {"plan", "[NAME...]", 0, -1, cmd_plan, "show what deploy would change, as a diff",
    NULL, "orcactl plan\norcactl plan --prune",
-   {FROM, ENVIRONMENT, {"project", 'p', "PROJECT", "only the services and jobs of this project, without cluster.toml"}, {"prune", 0, "[=all]", "include what deploy --prune would remove"}}},
+   {FROM, ENVIRONMENT, PROFILE, ENV_FILE, VOLUMES, {"project", 'p', "PROJECT", "only the services and jobs of this project, without cluster.toml; the name of a Compose file's project"}, {"prune", 0, "[=all]", "include what deploy --prune would remove"}}},
   {"status", "[NAME...]", 0, -1, cmd_status, "show the state of services and jobs", "The first line summarizes the cluster's health. With NAMEs, only those services and jobs are listed.",
    "orcactl status\norcactl status --watch -p shop",
    {PROJECT, {"watch", 'w', NULL, "keep the table on the screen and update it"}}},
@@ -400,8 +406,7 @@ const struct ctl_command ctl_commands[] = {
   {"import compose", "FILE...", 1, -1, cmd_import_compose, "write a service.toml from Docker Compose files",
    "Later FILEs go on top of the first, as with `docker compose -f`. Values that look like secrets are written to a .env file beside it, for\n"
    "`orcactl secrets import`. Without an infra directory, one is made in ./infra.",
-   "orcactl import compose compose.yaml\norcactl import compose compose.yaml compose.prod.yaml -p shop", {IMPORT_OPTIONS,
-    {"profile", 0, "NAME", "a profile of Compose that is on; may be given several times"}}},
+   "orcactl import compose compose.yaml\norcactl import compose compose.yaml compose.prod.yaml -p shop", {IMPORT_OPTIONS, PROFILE, ENV_FILE}},
   {"import docker", "[NAME...]", 0, -1, cmd_import_docker, "write a service.toml from containers that run on this machine",
    "Reads the containers from Docker's socket; NAMEs choose some. Those of one Compose project, or of Coolify or Dokploy, become one project. Their labels say\n"
    "which domains they have. Nothing that runs is touched.", "orcactl import docker\norcactl import docker web db -p shop", {IMPORT_OPTIONS, ENGINE}},

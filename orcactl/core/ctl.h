@@ -54,6 +54,7 @@ struct ctl {
   const char *context_name, *dir;
   enum ctl_output output;
   bool yes;
+  bool without_infra;    /* Compose files are deployed, whatever infra directory is around them */
   bool applies_secrets;  /* deploys replace the instances that run with older values */
   bool tty, live, color; /* properties of stdout; live: the cursor can be moved */
   bool complain_color;

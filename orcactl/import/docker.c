@@ -32,8 +32,8 @@ static void take_ports(struct importer *im, struct tree_node *service, const jso
     struct tree_node *port = tree_new(&im->tree, TREE_MAP, service);
     tree_set_text(&im->tree, port, "target", tree_copy(&im->tree, key, strcspn(key, "/")));
     tree_set_text(&im->tree, port, "protocol", strstr(key, "/udp") ? "udp" : "tcp");
-    take(im, port, "published", binding, NULL, "HostPort");
-    take(im, port, "host_ip", binding, NULL, "HostIp");
+    take_json(im, port, "published", binding, NULL, "HostPort");
+    take_json(im, port, "host_ip", binding, NULL, "HostIp");
     tree_add(&im->tree, ports, port);
   }
   json_object_foreach((json_t *)(uintptr_t)json_at(container, "Config.ExposedPorts"), key, bindings) if (strstr(key, "/tcp"))
@@ -47,14 +47,14 @@ static void take_mounts(struct importer *im, struct tree_node *service, struct t
   json_each(one, mounts) {
     struct tree_node *volume = tree_new(&im->tree, TREE_MAP, service);
     const char *name = json_text_at(one, "Name"), *target = json_text_at(one, "Destination");
-    take(im, volume, "type", one, NULL, "Type");
-    take(im, volume, "target", one, NULL, "Destination");
+    take_json(im, volume, "type", one, NULL, "Type");
+    take_json(im, volume, "target", one, NULL, "Destination");
     if (json_is_false(json_at(one, "RW")))
       tree_set_text(&im->tree, volume, "read_only", "true");
     if (*name)
       tree_set_text(&im->tree, volume, "source", take_volume(im, volumes, name, target));
     else
-      take(im, volume, "source", one, NULL, "Source");
+      take_json(im, volume, "source", one, NULL, "Source");
     tree_add(&im->tree, list_of, volume);
   }
   tree_set(&im->tree, service, "volumes", list_of);
@@ -71,13 +71,13 @@ static void take_limits(struct importer *im, struct tree_node *service, const js
   size_t i;
   json_t *one;
   for (i = 0; i < sizeof same / sizeof *same; i++)
-    take(im, service, same[i][0], host, NULL, same[i][1]);
+    take_json(im, service, same[i][0], host, NULL, same[i][1]);
   if (cpus > 0)
     tree_set_text(&im->tree, service, "cpus", tree_printf(&im->tree, "%.2f", (double)cpus / 1e9));
   if (pids > 0)
     tree_set_text(&im->tree, service, "pids_limit", tree_printf(&im->tree, "%" JSON_INTEGER_FORMAT, pids));
   if (json_integer_value(json_at(host, "ShmSize")) > 64 << 20)
-    take(im, service, "shm_size", host, NULL, "ShmSize");
+    take_json(im, service, "shm_size", host, NULL, "ShmSize");
   if (strcmp(json_text_at(host, "NetworkMode"), "host") == 0)
     tree_set_text(&im->tree, service, "network_mode", "host");
   json_array_foreach(json_at(host, "Devices"), i, one)
@@ -106,9 +106,9 @@ static struct tree_node *container_tree(struct importer *im, const struct tree_n
                                         {"working_dir", "Config.WorkingDir"},
                                         {"stop_signal", "Config.StopSignal"}};
   struct tree_node *service = tree_new(&im->tree, TREE_MAP, at);
-  take(im, service, "image", container, NULL, "Config.Image");
+  take_json(im, service, "image", container, NULL, "Config.Image");
   for (size_t i = 0; i < sizeof same / sizeof *same; i++)
-    take(im, service, same[i][0], container, image, same[i][1]);
+    take_json(im, service, same[i][0], container, image, same[i][1]);
   const char *name = json_text_at(container, "Name");
   tree_set_text(&im->tree, service, "container_name", tree_copy(&im->tree, name + (*name == '/'), strlen(name + (*name == '/'))));
   take_environment(im, service, json_at(container, "Config.Env"), json_at(image, "Config.Env"));
@@ -121,11 +121,10 @@ static struct tree_node *container_tree(struct importer *im, const struct tree_n
   return service;
 }
 
-int import_containers(const struct import_source *source, const struct import_options *options, const char *project, const json_t *containers,
-                      struct import_project *ret, struct err *err) {
+int import_containers(const struct compose_input *input, const char *project, const json_t *containers, struct import_project *ret, struct err *err) {
   struct importer im;
   struct tree_node *services = NULL, *volumes = NULL;
-  importer_start(&im, source, options, ret, err);
+  importer_start(&im, input, ret, err);
   importer_name(&im, project);
   const struct tree_node *root = new_root(&im, "docker", &services, &volumes);
   json_each(one, containers) {
@@ -135,10 +134,10 @@ int import_containers(const struct import_source *source, const struct import_op
     const struct tree_node *before = tree_get(services, name);
     long count = 1;
     if (before) { /* another instance of the same service */
-      read_number(tree_get_text(before, "scale"), 1, 10000, &count);
+      compose_integer(tree_get_text(before, "scale"), 1, 10000, &count);
       tree_set_text(&im.tree, service, "scale", tree_printf(&im.tree, "%ld", count + 1));
     }
     tree_set(&im.tree, services, tree_copy(&im.tree, name, strlen(name)), service);
   }
-  return importer_end(&im, root ? map_services(&im, root) : -1);
+  return importer_end(&im, map_foreign_services(&im, root));
 }

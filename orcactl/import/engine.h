@@ -2,7 +2,9 @@
 #ifndef ORCA_ORCACTL_ENGINE_H
 #define ORCA_ORCACTL_ENGINE_H
 
-#include "orcactl/import/import.h"
+#include "common/spec/import/import.h"
+
+#define ENGINE_SOCKET "/run/docker.sock"
 
 /* GET of a path of the Engine's API, over its socket. NULL: err. */
 json_t *engine_get(const char *socket, const char *path, struct err *err);
@@ -13,14 +15,12 @@ int engine_post(const char *socket, const char *path, struct err *err);
 const char *engine_project(const json_t *labels);
 
 /* containers: [{container, image}], answers of /containers/ID/json and /images/ID/json. */
-int import_containers(const struct import_source *source, const struct import_options *options, const char *project, const json_t *containers,
-                      struct import_project *ret, struct err *err);
+int import_containers(const struct compose_input *input, const char *project, const json_t *containers, struct import_project *ret, struct err *err);
 /* services: of /services, those of one stack; configs: the answer of /configs. */
-int import_swarm(const struct import_source *source, const struct import_options *options, const char *project, const json_t *services,
-                 const json_t *configs, struct import_project *ret, struct err *err);
+int import_swarm(const struct compose_input *input, const char *project, const json_t *services, const json_t *configs, struct import_project *ret,
+                 struct err *err);
 /* Kamal's deploy.yml; a service of Orbit. */
-typedef int import_file_fn(const struct import_source *source, const struct import_options *options, const char *file, struct import_project *ret,
-                           struct err *err);
+typedef int import_file_fn(const struct compose_input *input, const char *file, struct import_project *ret, struct err *err);
 import_file_fn import_kamal, import_orbit;
 
 #endif

@@ -22,16 +22,8 @@ const char *json_text_at(const json_t *object, const char *path) {
   return text ? text : "";
 }
 
-/* Control characters mark variables, see importer.h. */
-static const char *plain(struct importer *im, const struct tree_node *at, const char *text) {
-  const char *copy = tree_copy(&im->tree, text, strlen(text));
-  if (!strpbrk(copy, "\1\2\3"))
-    return copy;
-  import_note(im, at, "", "text", "control characters in a value became blanks", "write the value by hand");
-  char *clean = tree_alloc(&im->tree, strlen(text) + 1);
-  for (size_t i = 0; clean && text[i]; i++)
-    clean[i] = text[i] >= '\1' && text[i] <= '\3' ? ' ' : text[i];
-  return clean ? clean : "";
+static const char *copied(struct importer *im, const char *text) {
+  return tree_copy(&im->tree, text, strlen(text));
 }
 
 const struct tree_node *tree_from_json(struct importer *im, const struct tree_node *at, const json_t *json) {
@@ -40,7 +32,7 @@ const struct tree_node *tree_from_json(struct importer *im, const struct tree_no
   json_t *value;
   size_t i;
   if (json_is_string(json) && *json_string_value(json))
-    return tree_new_text(&im->tree, at, plain(im, at, json_string_value(json)));
+    return tree_new_text(&im->tree, at, copied(im, json_string_value(json)));
   if (json_is_true(json))
     return tree_new_text(&im->tree, at, "true");
   if (json_is_integer(json) && json_integer_value(json))
@@ -55,13 +47,13 @@ const struct tree_node *tree_from_json(struct importer *im, const struct tree_no
     node = tree_new(&im->tree, TREE_MAP, at);
     json_object_foreach((json_t *)(uintptr_t)json, key, value) {
       const struct tree_node *item = tree_from_json(im, at, value);
-      tree_set(&im->tree, node, plain(im, at, key), item ? item : json_is_string(value) ? tree_new_text(&im->tree, at, "") : NULL);
+      tree_set(&im->tree, node, copied(im, key), item ? item : json_is_string(value) ? tree_new_text(&im->tree, at, "") : NULL);
     }
   }
   return node;
 }
 
-void take(struct importer *im, struct tree_node *to, const char *key, const json_t *from, const json_t *but, const char *path) {
+void take_json(struct importer *im, struct tree_node *to, const char *key, const json_t *from, const json_t *but, const char *path) {
   const json_t *value = json_at(from, path), *usual = but ? json_at(but, path) : NULL;
   if (value && !(usual && json_equal(value, usual)))
     tree_set(&im->tree, to, key, tree_from_json(im, to, value));
@@ -77,8 +69,8 @@ void take_healthcheck(struct importer *im, struct tree_node *service, const json
   struct tree_node *to = tree_new(&im->tree, TREE_MAP, service);
   if (!json_array_size(json_at(check, "Test")))
     return;
-  take(im, to, "test", check, NULL, "Test");
-  take(im, to, "retries", check, NULL, "Retries");
+  take_json(im, to, "test", check, NULL, "Test");
+  take_json(im, to, "retries", check, NULL, "Retries");
   take_nanoseconds(im, to, "interval", check, "Interval");
   take_nanoseconds(im, to, "timeout", check, "Timeout");
   tree_set(&im->tree, service, "healthcheck", to);
@@ -91,7 +83,7 @@ void take_environment(struct importer *im, struct tree_node *service, const json
     bool usual = false;
     json_each(other, of_image) usual |= json_equal(one, other);
     if (equals && !usual)
-      tree_set_text(&im->tree, to, tree_copy(&im->tree, text, (size_t)(equals - text)), plain(im, service, equals + 1));
+      tree_set_text(&im->tree, to, tree_copy(&im->tree, text, (size_t)(equals - text)), copied(im, equals + 1));
   }
   if (to && to->count)
     tree_set(&im->tree, service, "environment", to);
@@ -100,8 +92,6 @@ void take_environment(struct importer *im, struct tree_node *service, const json
 struct tree_node *new_root(struct importer *im, const char *file, struct tree_node **ret_services, struct tree_node **ret_volumes) {
   struct tree_file *from = tree_alloc(&im->tree, sizeof *from);
   struct tree_node *root = tree_new(&im->tree, TREE_MAP, NULL);
-  if (!from || !root)
-    return NULL;
   *from = (struct tree_file){file, "."};
   root->file = from;
   *ret_services = tree_new(&im->tree, TREE_MAP, root);
@@ -119,8 +109,8 @@ const char *take_volume(struct importer *im, struct tree_node *volumes, const ch
   if (strlen(name) == 64 && !name[strspn(name, "0123456789abcdef")]) /* Docker's name for one without a name */
     kept = import_name(&im->tree, target);
   struct tree_node *volume = tree_new(&im->tree, TREE_MAP, volumes);
-  kept = plain(im, volumes, kept);
-  tree_set_text(&im->tree, volume, "name", plain(im, volumes, name));
+  kept = copied(im, kept);
+  tree_set_text(&im->tree, volume, "name", copied(im, name));
   tree_set(&im->tree, volumes, kept, volume);
   return kept;
 }

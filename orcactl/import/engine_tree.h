@@ -2,7 +2,7 @@
 #ifndef ORCA_ORCACTL_ENGINE_TREE_H
 #define ORCA_ORCACTL_ENGINE_TREE_H
 
-#include "orcactl/import/importer.h"
+#include "common/spec/import/importer.h"
 
 /* "HostConfig.Memory" of an object; NULL: absent. */
 const json_t *json_at(const json_t *object, const char *path);
@@ -10,7 +10,7 @@ const char *json_text_at(const json_t *object, const char *path); /* "" when abs
 /* Any JSON as a tree with the place of `at`; NULL for null, "", 0, false, [] and {}. */
 const struct tree_node *tree_from_json(struct importer *im, const struct tree_node *at, const json_t *json);
 /* Sets the key to what stands at the path, unless `but` has the same there (an image's default; may be NULL). */
-void take(struct importer *im, struct tree_node *to, const char *key, const json_t *from, const json_t *but, const char *path);
+void take_json(struct importer *im, struct tree_node *to, const char *key, const json_t *from, const json_t *but, const char *path);
 void take_nanoseconds(struct importer *im, struct tree_node *to, const char *key, const json_t *from, const char *path);
 void take_healthcheck(struct importer *im, struct tree_node *service, const json_t *check);
 /* ["K=V"] without those that the image has. */

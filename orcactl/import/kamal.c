@@ -1,26 +1,34 @@
 /* Kamal's deploy.yml: roles become services with the application's image, accessories services of their own. */
 #include <string.h>
 
+#include "common/yaml/yaml_read.h"
 #include "orcactl/import/engine.h"
 #include "orcactl/import/engine_tree.h"
-#include "orcactl/import/merge.h"
+
+/* A text that stands for a secret, whose value the environment may have. */
+static const struct tree_node *secret_node(struct importer *im, const struct tree_node *at, const char *name) {
+  struct variable_use *use = tree_alloc(&im->tree, sizeof *use);
+  struct tree_node *text = tree_new_text(&im->tree, at, "");
+  *use = (struct variable_use){.name = secret_keep(im, "", name, compose_value(&im->compose, name)), .state = VARIABLE_SECRET};
+  text->uses = use;
+  return text;
+}
 
 /* env: {clear: {K: V}, secret: [K]}, or just {K: V}. */
 static void add_env(struct importer *im, struct tree_node *service, const struct tree_node *env) {
   const struct tree_node *clear = tree_get(env, "clear"), *secret = tree_get(env, "secret"), *old = tree_get(service, "environment");
   struct tree_node *all = tree_new(&im->tree, TREE_MAP, service);
+  tree_each(e, old) tree_set(&im->tree, all, e->key, e->value);
   if (!clear && !secret)
     clear = env;
   for (size_t i = 0; secret && secret->type == TREE_LIST && i < secret->count; i++) {
     const char *name = tree_text(secret->entries[i].value), *colon = name ? strchr(name, ':') : NULL; /* NAME:SECRET */
     if (!name)
       continue;
-    const char *kept = secret_keep(im, "", colon ? colon + 1 : name, variables_value(im, colon ? colon + 1 : name));
-    tree_set_text(&im->tree, all, colon ? tree_copy(&im->tree, name, (size_t)(colon - name)) : name,
-                  tree_printf(&im->tree, "%c%s%c", MARK_SECRET, kept, MARK_END));
+    tree_set(&im->tree, all, colon ? tree_copy(&im->tree, name, (size_t)(colon - name)) : name, secret_node(im, service, colon ? colon + 1 : name));
   }
-  const struct tree_node *merged = clear ? merge_maps(&im->tree, all, clear) : all;
-  tree_set(&im->tree, service, "environment", old ? merge_maps(&im->tree, old, merged) : merged);
+  tree_each(e, clear) if (e->key) tree_set(&im->tree, all, e->key, e->value);
+  tree_set(&im->tree, service, "environment", all);
 }
 
 static void copy_key(struct importer *im, struct tree_node *to, const char *key, const struct tree_node *from, const char *theirs) {
@@ -77,7 +85,7 @@ static struct tree_node *accessory(struct importer *im, const struct tree_node *
   for (size_t k = 0; k < 3; k++)
     for (size_t i = 0; lists[k] && lists[k]->type == TREE_LIST && i < lists[k]->count; i++) {
       const struct tree_node *item = lists[k]->entries[i].value;
-      bool relative = k && tree_text(item) && !strchr("/.~", *item->text);
+      bool relative = k == 1 && tree_text(item) && !strchr("/.~", *item->text);
       tree_add(&im->tree, mounts, relative ? tree_new_text(&im->tree, item, tree_printf(&im->tree, "./%s", item->text)) : item);
     }
   tree_set(&im->tree, service, "volumes", mounts);
@@ -88,7 +96,7 @@ static const struct tree_node *kamal_tree(struct importer *im, const struct tree
   const struct tree_node *servers = tree_get(from, "servers"), *accessories = tree_get(from, "accessories");
   struct tree_node *root = tree_new(&im->tree, TREE_MAP, from), *services = tree_new(&im->tree, TREE_MAP, from);
   if (!tree_get_text(from, "service") || !tree_get_text(from, "image") || !servers) {
-    err_set(im->err, ERR_INVALID, "%s:%u: want `service`, `image` and `servers`: is this Kamal's deploy.yml?", from->file->name, from->line);
+    err_set(im->compose.err, ERR_INVALID, "%s:%u: want `service`, `image` and `servers`: is this Kamal's deploy.yml?", from->file->name, from->line);
     return NULL;
   }
   importer_name(im, tree_get_text(from, "service"));
@@ -106,17 +114,11 @@ static const struct tree_node *kamal_tree(struct importer *im, const struct tree
   return root;
 }
 
-int import_kamal(const struct import_source *source, const struct import_options *options, const char *file, struct import_project *ret,
-                 struct err *err) {
+int import_kamal(const struct compose_input *input, const char *file, struct import_project *ret, struct err *err) {
   struct importer im;
-  struct buf text = BUF_INIT(IMPORT_FILE_MAX);
-  const struct tree_file from = {file, "."}; /* its paths begin where Kamal runs */
-  const struct tree_node *root = NULL;
-  importer_start(&im, source, options, ret, err);
-  if (source->read(source->arg, file, &text, err) == 0)
-    root = yaml_read(&im.tree, &from, buf_str(&text), text.len, err);
-  buf_free(&text);
+  importer_start(&im, input, ret, err);
+  const struct tree_node *root = yaml_read_file(&im.tree, input->source, file, err); /* its paths begin where Kamal runs */
   if (root)
     root = kamal_tree(&im, root);
-  return importer_end(&im, root ? map_services(&im, root) : -1);
+  return importer_end(&im, map_foreign_services(&im, root));
 }

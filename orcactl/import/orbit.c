@@ -4,7 +4,8 @@
 #include "common/json.h"
 #include "common/spec/spec_units.h"
 #include "orcactl/import/engine.h"
-#include "orcactl/import/importer.h"
+#include "common/spec/import/importer.h"
+#include "common/yaml/yaml_read.h"
 
 /* ---- containers, in the form of Docker Compose ---- */
 
@@ -26,7 +27,7 @@ static void add_volume(struct importer *im, const struct tree_node *root, const 
   const struct tree_node *volume = name ? tree_get(tree_get(root, "volumes"), name) : NULL, *files = tree_get(volume, "files");
   const char *host = tree_get_text(volume, "host_path"), *named = tree_get_text(tree_get(volume, "named_volume"), "name");
   if (!name || !path || !volume) {
-    import_note(im, mount, im->there, "volume_mounts", "it names no volume of this file", "write `volumes` or `mounts`");
+    compose_note(&im->compose, mount, im->there, "volume_mounts", true, "it names no volume of this file", "write `volumes` or `mounts`");
     return;
   }
   if (host || named) {
@@ -52,7 +53,7 @@ static void note_limits(struct importer *im, const struct tree_node *container) 
                                         {"resource_thresholds", "the service scales by the figures of all its containers together"}};
   for (size_t i = 0; i < 2; i++)
     if (tree_get(container, lost[i][0]))
-      import_note(im, tree_get(container, lost[i][0]), im->there, lost[i][0], lost[i][1], "it was left out");
+      compose_note(&im->compose, tree_get(container, lost[i][0]), im->there, lost[i][0], true, lost[i][1], "it was left out");
 }
 
 static struct tree_node *container_tree(struct importer *im, const struct tree_node *root, const struct tree_node *from, struct tree_node *contents) {
@@ -82,9 +83,15 @@ static struct tree_node *container_tree(struct importer *im, const struct tree_n
 
 /* ---- what Compose does not have ---- */
 
+static json_t *table(const struct mapping *m, const char *key) {
+  if (!json_object_get(m->out, key))
+    put(m, key, json_object());
+  return json_object_get(m->out, key);
+}
+
 static void add_number(json_t *to, const char *key, const struct tree_node *from, const char *theirs, long most) {
   long n;
-  if (read_number(tree_get_text(from, theirs), 0, most, &n))
+  if (compose_integer(tree_get_text(from, theirs), 0, most, &n))
     json_object_set_new(to, key, json_integer(n));
 }
 
@@ -94,9 +101,9 @@ static void add_share(const struct mapping *m, json_t *scale, const char *key, c
   if (json_object_get(json_object_get(m->out, "resources"), limit))
     add_number(scale, key, limits, theirs, 100);
   else if (tree_get(limits, theirs))
-    import_note(m->im, tree_get(limits, theirs), m->there, theirs,
-                tree_printf(&m->im->tree, "is a share of the limit of %s, which the service does not have; it was left out", limit),
-                tree_printf(&m->im->tree, "write resources.%s, and %s in [service.scale]", limit, key));
+    compose_note(&m->im->compose, tree_get(limits, theirs), m->there, theirs, true,
+                 tree_printf(&m->im->tree, "is a share of the limit of %s, which the service does not have; it was left out", limit),
+                 tree_printf(&m->im->tree, "write resources.%s, and %s in [service.scale]", limit, key));
 }
 
 static void add_scale(const struct mapping *m, const struct tree_node *root) {
@@ -105,8 +112,8 @@ static void add_scale(const struct mapping *m, const struct tree_node *root) {
   long least = 1, most = 1;
   uint64_t ms;
   struct err err;
-  read_number(tree_get_text(count, "min"), 0, 10000, &least);
-  read_number(tree_get_text(count, "max"), 1, 10000, &most);
+  compose_integer(tree_get_text(count, "min"), 0, 10000, &least);
+  compose_integer(tree_get_text(count, "max"), 1, 10000, &most);
   cooldown = cooldown ? cooldown : tree_get_text(tree_get(root, "scaling_policy"), "cooldown_duration");
   json_t *figures = json_object();
   if (most > least) {
@@ -164,9 +171,9 @@ static void add_sidecar(const struct mapping *m, json_t *service) {
     const char *text = json_string_value(volume);
     int len = text ? (int)strcspn(text, ":") : 0;
     if (len) /* sidecars have volumes of the service only */
-      json_array_append_new(list(m, "volumes"), json_sprintf("%.*s:/volumes/%.*s", len, text, len, text));
+      put_item(m, "volumes", json_sprintf("%.*s:/volumes/%.*s", len, text, len, text));
   }
-  json_array_append_new(list(m, "containers"), one);
+  put_item(m, "containers", one);
 }
 
 /* The container that others reach from outside: the service's own. */
@@ -185,7 +192,8 @@ static int map_orbit(struct importer *im, const struct tree_node *from) {
   const struct tree_node *containers = tree_get(tree_get(from, "spec"), "containers");
   const char *name = tree_get_text(from, "name");
   if (!name || !containers || containers->type != TREE_LIST || !containers->count)
-    return err_set(im->err, ERR_INVALID, "%s:%u: want `name` and `spec.containers`: is this a service of Orbit?", from->file->name, from->line);
+    return err_set(im->compose.err, ERR_INVALID, "%s:%u: want `name` and `spec.containers`: is this a service of Orbit?", from->file->name,
+                   from->line);
   struct tree_node *root = tree_new(&im->tree, TREE_MAP, from), *services = tree_new(&im->tree, TREE_MAP, from);
   struct tree_node *contents = tree_new(&im->tree, TREE_MAP, from);
   size_t first = main_container(containers);
@@ -199,15 +207,16 @@ static int map_orbit(struct importer *im, const struct tree_node *from) {
   }
   tree_set(&im->tree, root, "services", services);
   tree_set(&im->tree, root, "configs", contents);
-  if (map_services(im, root) < 0)
+  if (map_foreign_services(im, root) < 0)
     return -1;
-  const struct mapping m = {im, root, from, name, import_name(&im->tree, name), json_array_get(im->out->services, 0)};
+  const struct mapping m = {
+      .im = im, .service = from, .there = name, .name = import_name(&im->tree, name), .out = json_array_get(im->out->services, 0)};
   add_scale(&m, from);
   add_deploy(&m, tree_get(from, "rolling_update_config"));
   add_ports_and_probe(&m, own);
   for (size_t i = 0; i < containers->count; i++) /* as its containers know each other */
     if (tree_get_text(containers->entries[i].value, "name"))
-      json_array_append_new(list(&m, "aliases"), json_sprintf("%s-%s", name, tree_get_text(containers->entries[i].value, "name")));
+      put_item(&m, "aliases", json_sprintf("%s-%s", name, tree_get_text(containers->entries[i].value, "name")));
   while (json_array_size(im->out->services) > 1) {
     add_sidecar(&m, json_array_get(im->out->services, 1));
     json_array_remove(im->out->services, 1);
@@ -215,15 +224,9 @@ static int map_orbit(struct importer *im, const struct tree_node *from) {
   return 0;
 }
 
-int import_orbit(const struct import_source *source, const struct import_options *options, const char *file, struct import_project *ret,
-                 struct err *err) {
+int import_orbit(const struct compose_input *input, const char *file, struct import_project *ret, struct err *err) {
   struct importer im;
-  struct buf text = BUF_INIT(IMPORT_FILE_MAX);
-  const struct tree_file from = {file, "."};
-  const struct tree_node *root = NULL;
-  importer_start(&im, source, options, ret, err);
-  if (source->read(source->arg, file, &text, err) == 0)
-    root = yaml_read(&im.tree, &from, buf_str(&text), text.len, err);
-  buf_free(&text);
+  importer_start(&im, input, ret, err);
+  const struct tree_node *root = yaml_read_file(&im.tree, input->source, file, err);
   return importer_end(&im, root ? map_orbit(&im, root) : -1);
 }

@@ -4,23 +4,16 @@
 #include <string.h>
 
 #include "common/json.h"
-#include "orcactl/import/importer.h"
+#include "common/spec/import/importer.h"
+#include "common/yaml/yaml_read.h"
 
 /* ---- reading ---- */
 
 /* NULL: it is not there, or err says what is wrong. */
-static const struct tree_node *read_yaml(struct tree *tree, const struct import_source *source, const char *folder, const char *name,
-                                         struct err *err) {
-  struct buf text = BUF_INIT(IMPORT_FILE_MAX);
+static const struct tree_node *read_yaml(struct tree *tree, const struct file_source *source, const char *folder, const char *name, struct err *err) {
   const char *path = tree_printf(tree, "%s/%s", folder, name);
-  struct tree_file *file = tree_alloc(tree, sizeof *file);
-  const struct tree_node *root = NULL;
   *err = (struct err){0};
-  if (file && source->kind(source->arg, path) == IMPORT_FILE && source->read(source->arg, path, &text, err) == 0) {
-    *file = (struct tree_file){path, folder};
-    root = yaml_read(tree, file, buf_str(&text), text.len, err);
-  }
-  buf_free(&text);
+  const struct tree_node *root = file_source_kind(source, path) == FILE_KIND_REGULAR ? yaml_read_file(tree, source, path, err) : NULL;
   return root;
 }
 
@@ -49,7 +42,7 @@ static void add_rebalance(const struct tree_node *rules, json_t *cluster) {
   json_t *ours = json_pack("{s:b}", "enabled", 1);
   long n;
   for (size_t i = 0; i < 3; i++)
-    if (read_number(tree_get_text(rules, keys[i][0]), 1, 100000, &n))
+    if (compose_integer(tree_get_text(rules, keys[i][0]), 1, 100000, &n))
       json_object_set_new(ours, keys[i][1], json_sprintf("%ld%s", n, keys[i][2]));
   if (rules)
     json_object_set(cluster, "rebalance", ours);
@@ -70,7 +63,7 @@ static void add_anchors(struct tree *tree, const struct tree_node *anchors, json
   }
 }
 
-int orcastra_read(const struct import_source *source, const char *folder, struct orcastra *ret, struct err *err) {
+int orcastra_read(const struct file_source *source, const char *folder, struct orcastra *ret, struct err *err) {
   struct tree tree = {0};
   const char *const names[] = {"swarm.yml", "nodes.yml", "dependencies.yml", "rebalance_config.yml"};
   const struct tree_node *files[4] = {0};
@@ -88,7 +81,7 @@ int orcastra_read(const struct import_source *source, const char *folder, struct
     add_rebalance(tree_get(files[3], "default"), ret->cluster);
     add_anchors(&tree, files[2], ret->anchors);
     add_anchors(&tree, tree_get(files[0], "dependencies"), ret->anchors);
-    if (tree.failed)
+    if (tree.too_large)
       rc = err_set(err, ERR_MEMORY, "no memory, or the files are too large");
   }
   tree_free(&tree);

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "common/spec/spec.h"
-#include "orcactl/import/import.h"
+#include "orcactl/import/write_project.h"
 
 int import_to_toml(const struct import_project *project, struct buf *to, struct err *err) {
   json_t *root = json_object();

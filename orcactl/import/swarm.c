@@ -14,7 +14,7 @@ static const char *config_text(struct importer *im, const json_t *configs, const
     if (strcmp(json_text_at(one, "ID"), id) != 0)
       continue;
     char *text = tree_alloc(&im->tree, strlen(data) + 1);
-    if (text && crypto_from_base64(data, strlen(data), text, strlen(data), &len) == 0 && !memchr(text, 0, len) && !strpbrk(text, "\1\2\3"))
+    if (text && crypto_from_base64(data, strlen(data), text, strlen(data), &len) == 0 && !memchr(text, 0, len))
       return text;
   }
   return NULL;
@@ -30,15 +30,15 @@ static void take_files(struct importer *im, struct tree_node *root, struct tree_
     tree_set(&im->tree, contents, known->entries[i].key, known->entries[i].value);
   json_array_foreach(json_at(container, "Secrets"), i, one) {
     struct tree_node *item = tree_new(&im->tree, TREE_MAP, service);
-    take(im, item, "source", one, NULL, "SecretName");
-    take(im, item, "target", one, NULL, "File.Name");
+    take_json(im, item, "source", one, NULL, "SecretName");
+    take_json(im, item, "target", one, NULL, "File.Name");
     tree_add(&im->tree, secrets, item);
   }
   json_array_foreach(json_at(container, "Configs"), i, one) {
     struct tree_node *item = tree_new(&im->tree, TREE_MAP, service), *config = tree_new(&im->tree, TREE_MAP, service);
     const char *name = json_text_at(one, "ConfigName"), *text = config_text(im, configs, json_text_at(one, "ConfigID"));
-    take(im, item, "source", one, NULL, "ConfigName");
-    take(im, item, "target", one, NULL, "File.Name");
+    take_json(im, item, "source", one, NULL, "ConfigName");
+    take_json(im, item, "target", one, NULL, "File.Name");
     tree_add(&im->tree, mounted, item);
     if (text)
       tree_set_text(&im->tree, config, "content", text);
@@ -54,17 +54,17 @@ static void take_mounts(struct importer *im, struct tree_node *service, struct t
   json_each(one, mounts) {
     struct tree_node *item = tree_new(&im->tree, TREE_MAP, service);
     const char *source = json_text_at(one, "Source"), *target = json_text_at(one, "Target");
-    take(im, item, "type", one, NULL, "Type");
-    take(im, item, "target", one, NULL, "Target");
-    take(im, item, "read_only", one, NULL, "ReadOnly");
+    take_json(im, item, "type", one, NULL, "Type");
+    take_json(im, item, "target", one, NULL, "Target");
+    take_json(im, item, "read_only", one, NULL, "ReadOnly");
     if (strcmp(json_text_at(one, "Type"), "volume") != 0 || !*source) {
-      take(im, item, "source", one, NULL, "Source");
+      take_json(im, item, "source", one, NULL, "Source");
     } else {
       const char *name = take_volume(im, volumes, source, target);
       struct tree_node *volume = tree_new(&im->tree, TREE_MAP, service);
       tree_set_text(&im->tree, volume, "name", tree_copy(&im->tree, source, strlen(source)));
-      take(im, volume, "driver", one, NULL, "VolumeOptions.DriverConfig.Name");
-      take(im, volume, "driver_opts", one, NULL, "VolumeOptions.DriverConfig.Options");
+      take_json(im, volume, "driver", one, NULL, "VolumeOptions.DriverConfig.Name");
+      take_json(im, volume, "driver_opts", one, NULL, "VolumeOptions.DriverConfig.Options");
       tree_set(&im->tree, volumes, name, volume);
       tree_set_text(&im->tree, item, "source", name);
     }
@@ -77,10 +77,10 @@ static void take_ports(struct importer *im, struct tree_node *service, const jso
   struct tree_node *list_of = tree_new(&im->tree, TREE_LIST, service);
   json_each(one, ports) {
     struct tree_node *item = tree_new(&im->tree, TREE_MAP, service);
-    take(im, item, "target", one, NULL, "TargetPort");
-    take(im, item, "published", one, NULL, "PublishedPort");
-    take(im, item, "mode", one, NULL, "PublishMode");
-    take(im, item, "protocol", one, NULL, "Protocol");
+    take_json(im, item, "target", one, NULL, "TargetPort");
+    take_json(im, item, "published", one, NULL, "PublishedPort");
+    take_json(im, item, "mode", one, NULL, "PublishMode");
+    take_json(im, item, "protocol", one, NULL, "Protocol");
     tree_add(&im->tree, list_of, item);
   }
   tree_set(&im->tree, service, "ports", list_of);
@@ -95,18 +95,18 @@ static void take_deploy(struct importer *im, struct tree_node *service, const js
     tree_set_text(&im->tree, deploy, "mode", "global");
   if (replicas)
     tree_set_text(&im->tree, deploy, "replicas", tree_printf(&im->tree, "%" JSON_INTEGER_FORMAT, json_integer_value(replicas)));
-  take(im, update, "parallelism", spec, NULL, "UpdateConfig.Parallelism");
-  take(im, update, "order", spec, NULL, "UpdateConfig.Order");
-  take(im, placement, "constraints", spec, NULL, "TaskTemplate.Placement.Constraints");
-  take(im, restart, "condition", spec, NULL, "TaskTemplate.RestartPolicy.Condition");
-  take(im, deploy, "labels", spec, NULL, "Labels");
+  take_json(im, update, "parallelism", spec, NULL, "UpdateConfig.Parallelism");
+  take_json(im, update, "order", spec, NULL, "UpdateConfig.Order");
+  take_json(im, placement, "constraints", spec, NULL, "TaskTemplate.Placement.Constraints");
+  take_json(im, restart, "condition", spec, NULL, "TaskTemplate.RestartPolicy.Condition");
+  take_json(im, deploy, "labels", spec, NULL, "Labels");
   tree_set(&im->tree, deploy, "update_config", update);
   tree_set(&im->tree, deploy, "placement", placement);
   tree_set(&im->tree, deploy, "restart_policy", restart);
   tree_set(&im->tree, service, "deploy", deploy);
-  take(im, service, "mem_limit", spec, NULL, "TaskTemplate.Resources.Limits.MemoryBytes");
-  take(im, service, "mem_reservation", spec, NULL, "TaskTemplate.Resources.Reservations.MemoryBytes");
-  take(im, service, "pids_limit", spec, NULL, "TaskTemplate.Resources.Limits.Pids");
+  take_json(im, service, "mem_limit", spec, NULL, "TaskTemplate.Resources.Limits.MemoryBytes");
+  take_json(im, service, "mem_reservation", spec, NULL, "TaskTemplate.Resources.Reservations.MemoryBytes");
+  take_json(im, service, "pids_limit", spec, NULL, "TaskTemplate.Resources.Limits.Pids");
   if (cpus > 0)
     tree_set_text(&im->tree, service, "cpus", tree_printf(&im->tree, "%.2f", (double)cpus / 1e9));
 }
@@ -125,7 +125,7 @@ static struct tree_node *service_tree(struct importer *im, struct tree_node *roo
   bool tagged = digest && memchr(image, ':', (size_t)(digest - image)); /* the swarm has added the digest to what was written */
   tree_set_text(&im->tree, service, "image", tree_copy(&im->tree, image, tagged ? (size_t)(digest - image) : strlen(image)));
   for (size_t i = 0; i < sizeof same / sizeof *same; i++)
-    take(im, service, same[i][0], container, NULL, same[i][1]);
+    take_json(im, service, same[i][0], container, NULL, same[i][1]);
   take_nanoseconds(im, service, "stop_grace_period", container, "StopGracePeriod");
   take_environment(im, service, json_at(container, "Env"), NULL);
   take_healthcheck(im, service, json_at(container, "Healthcheck"));
@@ -136,11 +136,11 @@ static struct tree_node *service_tree(struct importer *im, struct tree_node *roo
   return service;
 }
 
-int import_swarm(const struct import_source *source, const struct import_options *options, const char *project, const json_t *services,
-                 const json_t *configs, struct import_project *ret, struct err *err) {
+int import_swarm(const struct compose_input *input, const char *project, const json_t *services, const json_t *configs, struct import_project *ret,
+                 struct err *err) {
   struct importer im;
   struct tree_node *all = NULL, *volumes = NULL;
-  importer_start(&im, source, options, ret, err);
+  importer_start(&im, input, ret, err);
   importer_name(&im, project);
   struct tree_node *root = new_root(&im, "swarm", &all, &volumes);
   json_each(one, services) {
@@ -150,5 +150,5 @@ int import_swarm(const struct import_source *source, const struct import_options
       name += len + 1;
     tree_set(&im.tree, all, tree_copy(&im.tree, name, strlen(name)), service_tree(&im, root, volumes, json_object_get(one, "Spec"), configs));
   }
-  return importer_end(&im, root ? map_services(&im, root) : -1);
+  return importer_end(&im, map_foreign_services(&im, root));
 }

@@ -138,11 +138,25 @@ static int refuse_twice(const struct spec_set *old, const struct spec_set *new, 
   return 0;
 }
 
+/* A first service.toml would take the place of the project's Compose file, and a push would remove its services. */
+static int refuse_to_hide_compose(const char *path, struct err *err) {
+  struct folder_source folder;
+  if (folder_source_open(&folder, path, false, NULL) < 0)
+    return 0;
+  const char *file = compose_default_file(&folder.source);
+  int rc = file && !import_compose_is_for_orca(&folder.source, file)
+               ? err_set(err, ERR_CONFLICT,
+                         "%s/%s would not be read beside a service.toml: nothing was written; add the line `x-orca: {}` to it first", path, file)
+               : 0;
+  folder_source_close(&folder);
+  return rc;
+}
+
 int template_add(const char *dir, const char *project, const struct buf *text, json_t **ret_written, struct err *err) {
   char folder[PATH_MAX], path[PATH_MAX];
   struct spec_set old = {0}, new = {0};
   struct buf all = BUF_INIT(TEXT_MAX * 2);
-  struct import_project shared = {.secrets = json_object(), .policy = json_object()};
+  struct import_project shared = {.secrets = json_object()};
   *ret_written = json_array();
   snprintf(shared.name, sizeof shared.name, "%s", project);
   int rc = !spec_name_valid(project) ? err_set(err, ERR_INVALID, "a project's name has 1 to 63 small letters, digits and -") : 0;
@@ -151,6 +165,8 @@ int template_add(const char *dir, const char *project, const struct buf *text, j
     rc = err_set(err, ERR_INVALID, "path too long: %s", dir);
   if (rc == 0 && access(path, F_OK) == 0)
     rc = file_read(path, 0, &all, err) < 0 ? -1 : parse(path, &all, project, &old, err);
+  else if (rc == 0)
+    rc = refuse_to_hide_compose(folder, err);
   if (rc == 0)
     rc = parse("the template", text, project, &new, err);
   if (rc == 0)
@@ -167,7 +183,6 @@ int template_add(const char *dir, const char *project, const struct buf *text, j
   if (rc == 0 && (rc = file_write(path, all.data, all.len, 0644, err)) == 0)
     json_array_insert_new(*ret_written, 0, json_sprintf("services/%s/service.toml", project));
   json_decref(shared.secrets);
-  json_decref(shared.policy);
   spec_set_free(&old);
   spec_set_free(&new);
   buf_free(&all);

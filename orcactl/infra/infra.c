@@ -14,6 +14,7 @@
 #include "common/spec/formats/misplaced_files.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "orcactl/core/api.h"
+#include "orcactl/infra/compose_files.h"
 #include "orcactl/infra/key_location.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/infra/module_upload.h"
@@ -111,7 +112,7 @@ static int locate(const char *file, char **ret_dir, char project[64], struct err
   } else if (S_ISDIR(st.st_mode)) {
     *ret_dir = xstrdup(path);
   } else {
-    bool is_service = strcmp(slash, "/service.toml") == 0;
+    bool is_service = strcmp(slash, "/service.toml") == 0 || strstr(slash, "compose.y");
     *slash = 0;
     const char *folder = strrchr(path, '/');
     if (is_service && folder)
@@ -157,7 +158,10 @@ void infra_name_faults(const char *dir, const struct spec_set *set, json_t *deta
     const char *key = end[1] == '.' ? end + 2 : end + 1;
     struct spec_place none = {0}, place = dir && set->place_count == set->service_count ? set->places[of] : none;
     char where[200] = "";
-    if (place.file && *place.file) {
+    const json_t *of_compose = set->place_count == set->service_count ? spec_key_place(set->places[of].keys, key) : NULL;
+    if (of_compose) {
+      snprintf(where, sizeof where, "%.160s:%u: ", json_text(of_compose, "file"), (unsigned)json_int(of_compose, "line"));
+    } else if (place.file && *place.file) {
       key_location_find(dir, &set->places[of], key, &place.line, &place.column);
       snprintf(where, sizeof where, "%.160s:%u:%u: ", place.file, place.line, place.column);
     }
@@ -284,7 +288,7 @@ int infra_check(struct ctl *ctl, const char *dir) {
   struct spec_set set = {0};
   struct spec_faults faults = {0};
   int rc = CTL_OK;
-  if (spec_read_environment(dir, "", &set, &faults, &err) < 0) {
+  if (spec_read_infra(dir, &set, &faults, &err) < 0) {
     key_location_refine(dir, &set, &faults);
     rc = report_conflict(ctl, dir, &faults, &err);
   }
@@ -293,30 +297,62 @@ int infra_check(struct ctl *ctl, const char *dir) {
   return rc;
 }
 
-int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body) {
+/* Reads the infra directory, and keeps what the arguments select. Returns an exit code; the caller frees the results also after a failure. */
+static int read_infra(struct ctl *ctl, struct spec_set *set, char **ret_dir, size_t *ret_unread) {
   struct err err;
-  struct spec_set set = {0};
   struct spec_faults faults = {0};
-  const char *file = ctl_value(ctl, "file");
+  const char *file = ctl_value(ctl, "file"), *environment = ctl_value(ctl, "env");
   static char *located; /* ctl->dir points to it until the program ends */
   char project[64] = "";
-  int rc;
-  *body = NULL;
+  int rc = CTL_OK;
+  if (ctl_value(ctl, "profile") || ctl_value(ctl, "env-file") || ctl_value(ctl, "volumes"))
+    return ctl_usage(ctl,
+                     "--profile, --env-file and --volumes are for a Compose file outside of an infra directory; in one, .env has COMPOSE_PROFILES");
   if (file && locate(file, &located, project, &err) < 0)
     return ctl_fail(ctl, &err);
   if (file)
     ctl->dir = located;
-  char *dir = ctl_infra_dir(ctl, &err);
-  if (!dir) {
+  if (!(*ret_dir = ctl_infra_dir(ctl, &err))) {
     ctl_fail(ctl, &err);
     return CTL_USAGE;
   }
-  const char *environment = ctl_value(ctl, "env");
-  int read = spec_read_environment(dir, environment ? environment : "", &set, &faults, &err);
-  size_t unread = warn_of_unread_files(dir, &set);
-  if (read < 0 || keep_requested(ctl, project, &set, &err) < 0) {
-    key_location_refine(dir, &set, &faults);
-    rc = report_conflict(ctl, dir, &faults, &err);
+  json_t *variables = spec_own_variables();
+  int read = spec_read_environment(*ret_dir, environment ? environment : "", variables, set, &faults, &err);
+  json_decref(variables);
+  *ret_unread = warn_of_unread_files(*ret_dir, set);
+  if (read < 0 || keep_requested(ctl, project, set, &err) < 0) {
+    key_location_refine(*ret_dir, set, &faults);
+    rc = report_conflict(ctl, *ret_dir, &faults, &err);
+  }
+  spec_faults_free(&faults);
+  return rc;
+}
+
+static int read_compose(struct ctl *ctl, struct spec_set *set, char **ret_dir) {
+  struct err err;
+  struct spec_faults faults = {0};
+  const char *file = ctl_value_at(ctl, "file", 0);
+  *ret_dir = xstrdup(file ? file : "the Compose file");
+  ctl->without_infra = true;
+  bool read =
+      compose_files_read(ctl, set, &faults, &err) == 0 && (!ctl->argc || infra_keep(set, (const char *const *)ctl->argv, ctl->argc, &err) == 0);
+  int rc = read ? CTL_OK : report_conflict(ctl, *ret_dir, &faults, &err);
+  spec_faults_free(&faults);
+  return rc;
+}
+
+int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body) {
+  struct err err;
+  struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  char *dir = NULL;
+  size_t unread = 0;
+  *body = NULL;
+  int rc = compose_files_are_meant(ctl) ? read_compose(ctl, &set, &dir) : read_infra(ctl, &set, &dir, &unread);
+  if (rc == CTL_OK)
+    compose_files_print_notes(&set);
+  if (rc != CTL_OK) {
+    /* said */
   } else if (spec_resolve_env(&set, from_environment, &faults) < 0 || faults.count) {
     rc = report_conflict(ctl, dir, &faults, &err);
   } else if ((rc = check_prune(ctl, &set, unread)) != CTL_OK) {

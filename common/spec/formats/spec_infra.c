@@ -1,4 +1,4 @@
-/* The infra directory: cluster.toml and services/PROJECT/service.toml. */
+/* The infra directory: cluster.toml, and services/PROJECT/ with a service.toml or a Compose file. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -10,12 +10,15 @@
 #include "common/alloc.h"
 #include "common/spec/formats/mount_files.h"
 #include "common/spec/formats/read_file.h"
+#include "common/spec/import/import.h"
 
 #define TOML_MAX (1u << 20)
 #define PATH_LEN 4096
 
 struct infra {
+  const char *dir;
   int dir_fd;
+  const json_t *variables;
   struct spec_set *set;
   struct mount_files files;
   const char *environment;
@@ -34,6 +37,41 @@ static int read_layer(struct infra *in, const char *project, char path[PATH_LEN]
     return 0;
   spec_fault_add(faults, "", 0, 0, "", "%s", err.msg); /* which names the file */
   return -1;
+}
+
+/* Beside a service.toml it may be what that was imported from, so there it must show that it is meant for orca. */
+static bool is_meant(struct infra *in, const char *project, const struct file_source *folder, const char *file) {
+  bool meant = file_source_kind(folder, "service.toml") == FILE_KIND_ABSENT || import_compose_is_for_orca(folder, file);
+  if (!meant && !in->set->notes)
+    in->set->notes = json_array();
+  if (!meant)
+    json_array_append_new(in->set->notes,
+                          json_pack("{s:s, s:o, s:s, s:s, s:s, s:b}", "project", project, "file", json_sprintf("services/%s/%s", project, file),
+                                    "key", "services", "meaning", "the file is not read, since a service.toml is beside it", "advice",
+                                    "to deploy both, add the line `x-orca: {}` to it", "left_out", true));
+  return meant;
+}
+
+/* It reads no file outside of its project's folder, since on a master those are not the project's. */
+static void read_compose(struct infra *in, const char *name, struct spec_faults *faults) {
+  char *shown = path_join("services", name), *path = path_join(in->dir, shown);
+  struct folder_source folder = {.fd = -1};
+  struct file_facts facts;
+  bool has_layer = false;
+  const char *file = in->variables && folder_source_open(&folder, path, true, NULL) == 0 ? compose_default_file(&folder.source) : NULL;
+  const struct compose_input input = {.source = &folder.source, .shown = shown, .name = name, .environment = in->variables, .layer = in->environment};
+  if (file && (in->files.source->describe(in->files.source, shown, &facts, NULL) < 0 || facts.kind == FILE_KIND_LINK)) {
+    if (file_source_kind(&folder.source, "service.toml") == FILE_KIND_ABSENT)
+      spec_fault_add(faults, shown, 0, 0, "", "a project with a Compose file must be a folder, not a symbolic link");
+  } else if (file && !spec_name_valid(name)) {
+    spec_fault_add(faults, shown, 0, 0, "", "the folder names a project: it %s", spec_check_name(name));
+  } else if (file && is_meant(in, name, &folder.source, file)) {
+    import_compose_into_set(&input, false, &in->files, &has_layer, faults);
+  }
+  in->layers += has_layer;
+  folder_source_close(&folder);
+  free(path);
+  free(shown);
 }
 
 static void read_project(struct infra *in, const char *name, struct spec_faults *faults) {
@@ -73,18 +111,37 @@ static void read_cluster(struct infra *in, struct spec_faults *faults) {
   buf_free(&text);
 }
 
-int spec_read_infra(const char *dir, struct spec_set *ret, struct spec_faults *faults, struct err *err) {
-  return spec_read_environment(dir, "", ret, faults, err);
+json_t *spec_own_variables(void) {
+  json_t *variables = allocated(json_object());
+  for (char **pair = environ; pair && *pair; pair++) {
+    const char *equals = strchr(*pair, '=');
+    if (equals)
+      json_object_setn_new(variables, *pair, (size_t)(equals - *pair), json_string(equals + 1));
+  }
+  return variables;
 }
 
-int spec_read_environment(const char *dir, const char *environment, struct spec_set *ret, struct spec_faults *faults, struct err *err) {
+int spec_read_infra(const char *dir, struct spec_set *ret, struct spec_faults *faults, struct err *err) {
+  json_t *variables = spec_own_variables();
+  int rc = spec_read_environment(dir, "", variables, ret, faults, err);
+  json_decref(variables);
+  return rc;
+}
+
+int spec_read_environment(const char *dir, const char *environment, const json_t *variables, struct spec_set *ret, struct spec_faults *faults,
+                          struct err *err) {
   struct spec_set set = {0};
   struct folder_source folder, linked; /* services/ and its folders may be links; what is shipped may not */
   size_t first = faults->count, count = 0;
   char **names = NULL;
   if (folder_source_open(&folder, dir, true, err) < 0)
     return -1;
-  struct infra in = {.dir_fd = folder.fd, .set = &set, .files = {.source = &folder.source, .set = &set}, .environment = environment};
+  struct infra in = {.dir = dir,
+                     .variables = variables,
+                     .dir_fd = folder.fd,
+                     .set = &set,
+                     .files = {.source = &folder.source, .set = &set},
+                     .environment = environment};
   linked = folder;
   linked.confined = false;
   read_cluster(&in, faults);
@@ -94,14 +151,16 @@ int spec_read_environment(const char *dir, const char *environment, struct spec_
     rc = linked.source.list(&linked.source, "services", &names, &count, err);
   if (rc < 0)
     err_context(err, "%s", dir);
-  for (size_t i = 0; i < count; i++)
+  for (size_t i = 0; i < count; i++) {
     read_project(&in, names[i], faults);
+    read_compose(&in, names[i], faults);
+  }
   free_strings(names, count);
   folder_source_close(&folder);
   if (rc == 0 && *environment && !spec_name_valid(environment))
     rc = err_set(err, ERR_INVALID, "an environment's name %s", spec_check_name(environment));
   else if (rc == 0 && *environment && !in.layers) /* a misspelled name would deploy the files as they are */
-    rc = err_set(err, ERR_NOT_FOUND, "no project has a file services/PROJECT/service.%s.toml", environment);
+    rc = err_set(err, ERR_NOT_FOUND, "no project has a file services/PROJECT/service.%s.toml or compose.%s.yaml", environment, environment);
   if (rc == 0)
     spec_check_names(&set, faults);
   if (rc == 0 && faults->count > first)

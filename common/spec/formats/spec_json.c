@@ -128,6 +128,10 @@ json_t *spec_set_to_json(const struct spec_set *set) {
     rc = json_array_append_new(set->services[i]->job ? jobs : services, spec_service_to_json(set->services[i]));
   if (rc == 0 && set->cluster)
     rc = json_object_set_new(root, "cluster", spec_cluster_to_json(set->cluster));
+  if (rc == 0 && set->secrets)
+    rc = json_object_set(root, "secrets", set->secrets);
+  if (rc == 0 && set->initial_secrets)
+    rc = json_object_set(root, "initial_secrets", set->initial_secrets);
   if (rc == 0)
     rc = json_object_set_new(root, "files", files);
   else
@@ -185,6 +189,20 @@ static void read_files(struct spec_reader *r, const struct toml_value *files, st
   }
 }
 
+/* Faults never quote a value. */
+static json_t *read_secrets(struct spec_reader *r, const struct toml_value *projects) {
+  bool good = projects->type == TOML_TABLE;
+  for (size_t i = 0; good && i < projects->table.count; i++) {
+    const struct toml_value *secrets = projects->table.entries[i].value;
+    good = secrets->type == TOML_TABLE;
+    for (size_t k = 0; good && k < secrets->table.count; k++)
+      good = secrets->table.entries[k].value->type == TOML_STRING;
+  }
+  if (!good)
+    spec_fault(r, projects, "expected an object of projects, each an object of names and strings");
+  return good ? spec_tree_to_json(projects) : NULL;
+}
+
 static void read_root(struct spec_reader *r, const struct toml_value *root, struct spec_set *set) {
   static const struct spec_key services = {.name = "services", .kind = SPEC_TABLES, .table = &spec_service_table};
   static const struct spec_key jobs = {.name = "jobs", .kind = SPEC_TABLES, .table = &spec_job_table};
@@ -208,8 +226,12 @@ static void read_root(struct spec_reader *r, const struct toml_value *root, stru
       }
     } else if (strcmp(e->key, "files") == 0) {
       read_files(r, e->value, set);
+    } else if (strcmp(e->key, "secrets") == 0) {
+      set->secrets = read_secrets(r, e->value);
+    } else if (strcmp(e->key, "initial_secrets") == 0) {
+      set->initial_secrets = read_secrets(r, e->value);
     } else {
-      spec_fault(r, e->value, "unknown key: known are services, jobs, cluster, files");
+      spec_fault(r, e->value, "unknown key: known are services, jobs, cluster, files, compose, secrets, initial_secrets");
     }
     spec_path_pop(r, mark);
   }

@@ -9,6 +9,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/nearest.h"
 #include "common/spec/ids.h"
 #include "common/spec/spec_units.h"
 
@@ -255,7 +256,7 @@ static void read_choice(struct spec_reader *r, const struct spec_key *key, const
       one = list.len ? "one of " : "";
       buf_printf(&list, "%s\"%s\"", list.len ? ", " : "", c->text);
     }
-  const char *near = spec_nearest(text, choice_name, key->choices);
+  const char *near = nearest_word(text, choice_name, key->choices);
   if (near)
     spec_fault(r, value, "must be %s%s: did you mean \"%s\"?", one, buf_str(&list), near);
   else
@@ -504,7 +505,7 @@ static void unknown_key(struct spec_reader *r, const struct spec_table *table, c
   bool whole = strlen(e->key) == e->key_len;
   if (whole && spec_advise(r, table, e))
     return;
-  const char *near = whole ? spec_nearest(e->key, key_name, table) : NULL;
+  const char *near = whole ? nearest_word(e->key, key_name, table) : NULL;
   if (near) {
     key_fault(r, e, "unknown key: did you mean `%s`?", near);
     return;

@@ -7,6 +7,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/json.h"
 #include "common/spec/spec_set.h"
 
 #define FULL_NAME_MAX 160
@@ -131,7 +132,11 @@ static void set_fault(void *arg, const char *key, const char *fmt, ...) {
     snprintf(path, sizeof path, "%s/%s.%s", s->project, s->name, key);
   else
     snprintf(path, sizeof path, "%s[%zu].%s", s->job ? "jobs" : "services", place_in_body(c), key);
-  spec_fault_add(c->faults, place->file, place->line, place->column, path, "%s", message);
+  const json_t *of_key = spec_key_place(place->keys, key);
+  if (of_key)
+    spec_fault_add(c->faults, json_text(of_key, "file"), (unsigned)json_int(of_key, "line"), 0, path, "%s", message);
+  else
+    spec_fault_add(c->faults, place->file, place->line, place->column, path, "%s", message);
 }
 
 static bool same_service(const Model__ServiceSpec *a, const char *project, size_t project_len, const char *name) {

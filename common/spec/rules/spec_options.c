@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/nearest.h"
 #include "common/spec/keys/spec_keys.h"
 #include "common/spec/spec.h"
 
@@ -64,7 +65,7 @@ static void read_ulimit(struct spec_reader *r, const struct toml_entry *e, Model
   char text[48];
   for (size_t i = 0; ulimit_name(NULL, i); i++)
     known |= is(e->key, ulimit_name(NULL, i)) && strlen(e->key) == e->key_len;
-  const char *near = known ? NULL : spec_nearest(e->key, ulimit_name, NULL);
+  const char *near = known ? NULL : nearest_word(e->key, ulimit_name, NULL);
   if (!known) {
     spec_fault(r, v, "unknown limit: %s `%s`%s", near ? "did you mean" : "names are like", near ? near : "nofile", near ? "?" : "");
   } else if (!is_limit(soft) || !is_limit(hard)) {

@@ -355,7 +355,8 @@ static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
     s->checked = false;
     bool forced = json_is_true(json_object_get(answer, "forced"));
     snprintf(text, sizeof text, "the branch was pushed by force: commit %.*s is no longer in it", SHORT, old ? PB_STR(old->commit) : "");
-    store(s, state, forced ? "git.forced" : NULL, text);
+    const char *differs = json_text_or_null(answer, "differs");
+    store(s, state, forced ? "git.forced" : differs ? "git.differs" : NULL, forced || !differs ? text : differs);
   } else {
     store_result(s, "failed", NULL, "no memory for the deploy");
   }

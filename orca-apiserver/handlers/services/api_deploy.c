@@ -6,13 +6,17 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/json.h"
+#include "common/spec/import/import.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/rule_secrets.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/access/tokens.h"
 #include "orca-apiserver/deploy/cluster_settings.h"
+#include "orca-apiserver/deploy/deploy_body.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
+#include "orca-apiserver/deploy/deploy_secrets.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/network_limits.h"
 #include "orca-apiserver/deploy/network_warnings.h"
@@ -24,6 +28,7 @@
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/streams/deploy_progress.h"
 #include "orca-apiserver/views/deploy_result.h"
@@ -37,6 +42,8 @@ struct deploy {
   bool prune, wait, atomic;
   char id[DEPLOY_ID_MAX]; /* of its record; "": none */
   struct api_rebuilt rebuilt;
+  json_t *new_secrets;         /* of the set, still to be set: deploy_secrets.h */
+  struct own_request *setting; /* those of one project */
   struct api_request *request; /* referenced while agents are asked */
   struct buf plan;             /* the answer's fields, as JSON */
   bool begun;                  /* a part is stored: `plan` stays */
@@ -49,6 +56,7 @@ static void deploy_free(void *ctx) {
   pb_free(d->sent);
   buf_free(&d->plan);
   api_rebuilt_fini(&d->rebuilt);
+  json_decref(d->new_secrets);
   free(d);
 }
 
@@ -96,6 +104,8 @@ static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct
                                      .diffs = diffs,
                                      .dry_run = api_request_flag(r, "dry_run"),
                                      .apply_secrets = api_request_flag(r, "apply_secrets"),
+                                     .own_secrets = d->set.secrets,
+                                     .new_secrets = d->new_secrets,
                                      .by_preview = r->by_preview,
                                      .who = &r->who,
                                      .node = r->api->config,
@@ -199,6 +209,7 @@ static void range_warning(const struct api_cache *cache, const struct spec_set *
 
 struct missing {
   const struct api_cache *cache;
+  const json_t *coming; /* with the deploy */
   struct api_json *json;
   char said[WARNINGS_MAX][320];
   size_t count;
@@ -206,7 +217,7 @@ struct missing {
 
 /* Each secret once, although several services may name it. project "": cluster.toml does. */
 static void missing_secret(struct missing *m, const char *project, const char *name) {
-  if (m->count == WARNINGS_MAX)
+  if (m->count == WARNINGS_MAX || json_object_get(json_object_get(m->coming, project), name))
     return;
   char *text = m->said[m->count];
   if (*project)
@@ -261,14 +272,20 @@ static void outdated_json(const struct api_plan *plan, bool as_warnings, struct 
 }
 
 /* Writes warnings: missing secrets, and settings that have another effect than expected. */
-static void warnings_json(struct api_request *r, const struct spec_set *set, const struct api_plan *plan, struct api_json *json) {
+static void warnings_json(struct api_request *r, const struct deploy *d, const struct api_plan *plan, struct api_json *json) {
+  const struct spec_set *set = &d->set;
   const struct api_cache *cache = &r->api->cache;
-  struct missing missing = {.cache = cache, .json = json};
+  struct missing missing = {.cache = cache, .coming = d->new_secrets, .json = json};
   api_json_array(json, "outdated");
   outdated_json(plan, false, json);
   api_json_array_end(json);
   api_json_array(json, "warnings");
   outdated_json(plan, true, json);
+  json_each(note, set->notes) {
+    char *text = import_note_text(note);
+    api_json_str(json, NULL, text);
+    free(text);
+  }
   if (set->cluster) {
     spec_cluster_secret_names(set->cluster, check_cluster_secret, &missing);
     api_settings_warnings(cache, set->cluster, r->api->config->name, add_name, json);
@@ -562,7 +579,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     struct api_json json = {.out = &d->plan};
     plan_json(&plan, false, &json);
     cluster_json(w->request, d, &plan, &json);
-    warnings_json(w->request, &d->set, &plan, &json);
+    warnings_json(w->request, d, &plan, &json);
   }
   if (changes && (stage_files(w, &d->set, txn) || !put_projects(w, &plan, txn))) {
     api_plan_free(&plan);
@@ -616,7 +633,7 @@ static void answer_plan(struct api_request *r, const struct deploy *d, const str
   struct api_json json = api_reply_json(r, 200);
   plan_json(plan, true, &json);
   cluster_json(r, d, plan, &json);
-  warnings_json(r, &d->set, plan, &json);
+  warnings_json(r, d, plan, &json);
   api_plan_steps(r, json, plan);
 }
 
@@ -643,32 +660,81 @@ static bool may_touch(struct api_request *r, const struct spec_set *set) {
   return true;
 }
 
-static void answer_dry_run(struct api_request *r, struct deploy *d) {
+/* false: the request was answered. */
+static bool try_plan(struct api_request *r, struct deploy *d, bool diffs, struct api_plan *plan) {
   struct spec_faults faults = {0};
-  struct api_plan plan = {0};
   struct err err;
-  if (make_plan(r, d, true, &plan, &faults, &err) == 0)
-    answer_plan(r, d, &plan);
-  else if (faults.count)
+  bool accepted = make_plan(r, d, diffs, plan, &faults, &err) == 0;
+  if (!accepted && faults.count)
     api_fail_faults(r, ERR_UNPROCESSABLE, &faults);
-  else
+  else if (!accepted)
     api_fail(r, &err);
-  api_plan_free(&plan);
   spec_faults_free(&faults);
+  return accepted;
 }
 
-/* Continues when the agents have reported the current images. */
+static void end_unwritten(struct deploy *d) {
+  api_request_unref(d->request);
+  deploy_free(d);
+}
+
+static void write_deploy(struct deploy *d);
+
+static void on_secrets_set(void *arg, int status, const json_t *answer) {
+  struct deploy *d = arg;
+  char why[400];
+  own_request_refusal(answer, why);
+  own_request_free(d->setting);
+  if (status < 400) {
+    write_deploy(d);
+    return;
+  }
+  api_fail_with(d->request, status >= 500 ? ERR_UNAVAILABLE : ERR_UNPROCESSABLE, "the deploy's secrets were not set: %s", why);
+  end_unwritten(d);
+}
+
+/* The secrets first, one project after the other. */
+static void write_deploy(struct deploy *d) {
+  struct api_request *r = d->request;
+  void *first = json_object_iter(d->new_secrets);
+  char query[80];
+  struct err err;
+  if (!first) {
+    api_write_start(r, build, answer, d, deploy_free);
+    api_request_unref(r);
+    return;
+  }
+  const char *project = json_object_iter_key(first);
+  const struct api_principal who = api_principal_of_project(r->who.name, API_ROLE_ADMIN, project); /* as for a secrets.enc.toml */
+  snprintf(query, sizeof query, "project=%.64s", project);
+  d->setting = own_request_new(r->api, &who, "POST", "/api/v1/secrets", json_pack("{s:O}", "secrets", json_object_iter_value(first)),
+                               (const char *const[]){query, NULL}, on_secrets_set, d, &err);
+  json_object_del(d->new_secrets, project);
+  if (!d->setting) {
+    api_fail(r, &err);
+    end_unwritten(d);
+  }
+}
+
+/* Continues when the agents have reported the current images. Secrets replace what running services use, so they are set only for a deploy that will
+ * be accepted. */
 static void continue_deploy(void *arg, struct api_rebuilt *rebuilt) {
   struct deploy *d = arg;
   struct api_request *r = d->request;
+  struct api_plan plan = {0};
+  bool dry_run = api_request_flag(r, "dry_run");
   d->rebuilt = *rebuilt;
-  if (api_request_flag(r, "dry_run")) {
-    answer_dry_run(r, d);
-    deploy_free(d);
-  } else {
-    api_write_start(r, build, answer, d, deploy_free);
-  }
-  api_request_unref(r);
+  d->new_secrets = deploy_secrets_changes(&r->api->cache, &r->api->keyring, &d->set);
+  bool accepted = (!dry_run && !json_object_size(d->new_secrets)) || try_plan(r, d, dry_run, &plan);
+  if (accepted && dry_run)
+    answer_plan(r, d, &plan);
+  if (plan.cluster_changes && !may_change_cluster(r))
+    json_object_clear(d->new_secrets); /* build() refuses it */
+  api_plan_free(&plan);
+  if (accepted && !dry_run)
+    write_deploy(d);
+  else
+    end_unwritten(d);
 }
 
 void api_post_deploy(struct api_request *r) {
@@ -680,7 +746,7 @@ void api_post_deploy(struct api_request *r) {
   if (api_request_flag(r, "dry_run"))
     api_audit_skip(r);
   struct spec_faults faults = {0};
-  if (spec_set_from_json(r->json, &d->set, &faults) < 0) {
+  if (deploy_body_read(r->json, &d->set, &faults) < 0) {
     if (faults.count)
       api_fail_faults(r, ERR_INVALID, &faults);
     else

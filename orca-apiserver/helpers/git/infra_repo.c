@@ -9,9 +9,11 @@
 #include "common/image_ref.h"
 #include "common/json.h"
 #include "common/spec/formats/misplaced_files.h"
+#include "common/spec/import/import.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/helpers/git/branch.h"
+#include "orca-apiserver/helpers/git/compose_builds.h"
 #include "orca-apiserver/helpers/git/git.h"
 #include "orca-apiserver/helpers/git/registry_module.h"
 
@@ -59,6 +61,18 @@ static void list_faults(const struct spec_faults *faults, json_t *answer) {
     buf_free(&text);
   }
   json_object_set_new(answer, "faults", list);
+}
+
+/* The first of what is left out of Compose files, else the first note. */
+static void sum_up_notes(const json_t *notes, json_t *answer) {
+  const json_t *first = json_array_get(notes, 0);
+  json_each(note, notes) if (json_flag(note, "left_out") && !json_flag(first, "left_out")) first = note;
+  if (!first)
+    return;
+  char *text = import_note_text(first);
+  size_t more = json_array_size(notes) - 1;
+  json_object_set_new(answer, "differs", more ? json_sprintf("%s (and %zu more: `orcactl plan` lists them)", text, more) : json_string(text));
+  free(text);
 }
 
 /* The login of a registry for a project: the project's own, else that of all projects. */
@@ -114,7 +128,11 @@ static int read_deploy(const json_t *request, json_t *answer, struct err *err) {
   struct spec_faults faults = {0};
   struct buf unread = BUF_INIT(TEXT_MAX);
   json_t *deploy = NULL;
-  int rc = spec_read_environment("files", of, &set, &faults, err);
+  json_t *none = json_object();
+  int rc = spec_read_environment("files", of, json_is_object(environment) ? environment : none, &set, &faults, err);
+  json_decref(none);
+  if (rc == 0)
+    rc = compose_builds_name_repo(&set, "files", request, err);
   if (rc == 0 && misplaced_files_find("files", &set, &unread)) /* its services would seem to have left the repository */
     rc = err_set(err, ERR_INVALID, "%.*s", (int)strcspn(buf_str(&unread), "\n"), buf_str(&unread));
   if (rc == 0 && spec_resolve_env(&set, from_environment, &faults) < 0) {
@@ -135,6 +153,7 @@ static int read_deploy(const json_t *request, json_t *answer, struct err *err) {
   if (encrypted)
     json_object_set_new(answer, "encrypted", encrypted);
   list_faults(&faults, answer);
+  sum_up_notes(set.notes, answer);
   buf_free(&unread);
   spec_faults_free(&faults);
   spec_set_free(&set);

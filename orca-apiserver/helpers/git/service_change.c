@@ -53,14 +53,15 @@ int service_change_text(const struct buf *file, unsigned line, const char *table
 static int find_place(const json_t *change, char path[300], unsigned *line, struct err *err) {
   struct spec_set set = {0};
   struct spec_faults faults = {0};
-  int rc = spec_read_infra("files", &set, &faults, err);
+  int rc = spec_read_environment("files", "", NULL, &set, &faults, err);
   size_t i = 0;
   while (rc == 0 && i < set.service_count &&
          (strcmp(PB_STR(set.services[i]->name), json_text(change, "name")) != 0 ||
           strcmp(PB_STR(set.services[i]->project), json_text(change, "project")) != 0))
     i++;
   if (rc == 0 && (i == set.service_count || i >= set.place_count))
-    rc = err_set(err, ERR_NOT_FOUND, "the repository has no service %s/%s", json_text(change, "project"), json_text(change, "name"));
+    rc =
+        err_set(err, ERR_NOT_FOUND, "the repository has no service %s/%s in a service.toml", json_text(change, "project"), json_text(change, "name"));
   if (rc == 0) {
     snprintf(path, 300, "%s", set.places[i].file);
     *line = set.places[i].line;

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/bus/pb.h"
+#include "common/file_source.h"
 #include "common/http/http.h"
 #include "common/json.h"
 #include "common/spec/formats/read_file.h"
@@ -297,12 +298,25 @@ static int send_deploy(struct deploy *d, const struct spec_set *set, const json_
   return finish_deploy(d);
 }
 
+/* compose_file: of a project without an infra directory, whose folder stands for services/PROJECT; else NULL. */
+static int read_pem(int dir, const char *path, const char *project, const char *compose_file, struct buf *to, struct err *err) {
+  if (!compose_file)
+    return spec_read_file(dir, path, to, err);
+  char *own = path_join("services", project), *folder = path_join(compose_file, "..");
+  char *found = path_join(folder, path_below(own, path) ? path_below(own, path) : path);
+  int rc = spec_read_file(AT_FDCWD, found, to, err);
+  free(found);
+  free(folder);
+  free(own);
+  return rc;
+}
+
 /* Sends the certificates that the user provides before the services, so that none is ordered for their domains. */
-static int send_certificate(struct ctl *ctl, int dir, const Model__ServiceSpec *spec, struct err *err) {
+static int send_certificate(struct ctl *ctl, int dir, const Model__ServiceSpec *spec, const char *compose_file, struct err *err) {
   struct buf chain = BUF_INIT(TLS_PEM_MAX), key = BUF_INIT(TLS_PEM_MAX);
-  int rc = spec_read_file(dir, spec->tls_cert, &chain, err);
+  int rc = read_pem(dir, spec->tls_cert, spec->project, compose_file, &chain, err);
   if (rc == 0)
-    rc = spec_read_file(dir, spec->tls_key, &key, err);
+    rc = read_pem(dir, spec->tls_key, spec->project, compose_file, &key, err);
   for (size_t i = 0; rc == 0 && i < spec->n_domains; i++) {
     char path[512] = "/api/v1/certificates/";
     json_t *body = json_pack("{s:s, s:s}", "chain", buf_str(&chain), "key", buf_str(&key));
@@ -323,7 +337,8 @@ static int send_certificates(struct ctl *ctl, const struct spec_set *set) {
   int dir = path ? open(path, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1, rc = 0;
   for (size_t i = 0; rc == 0 && i < set->service_count; i++)
     if (set->services[i]->tls_cert)
-      rc = dir < 0 ? err_set(&err, ERR_NOT_FOUND, "the infra directory can't be opened") : send_certificate(ctl, dir, set->services[i], &err);
+      rc = dir < 0 && !ctl->without_infra ? err_set(&err, ERR_NOT_FOUND, "the infra directory can't be opened")
+                                          : send_certificate(ctl, dir, set->services[i], ctl->without_infra ? set->places[i].file : NULL, &err);
   if (dir >= 0)
     close(dir);
   free(path);
@@ -353,8 +368,8 @@ static int send_encrypted(struct ctl *ctl, json_t *all) {
 /* Certificates and secrets replace what running services use, so they are sent only for a deploy that will be accepted. */
 static int send_credentials(struct ctl *ctl, const struct spec_set *set, const json_t *body) {
   struct err err;
-  char *dir = ctl_infra_dir(ctl, &err), path[128];
-  json_t *encrypted = dir ? spec_read_encrypted(dir, set, &err) : NULL;
+  char *dir = ctl->without_infra ? NULL : ctl_infra_dir(ctl, &err), path[128];
+  json_t *encrypted = dir ? spec_read_encrypted(dir, set, &err) : ctl->without_infra ? json_object() : NULL;
   free(dir);
   if (!encrypted)
     return ctl_fail(ctl, &err);

@@ -8,6 +8,7 @@
 #include "common/file.h"
 #include "common/json.h"
 #include "common/spec/spec.h"
+#include "common/yaml/yaml_read.h"
 #include "orcactl/core/ctl.h"
 #include "orcactl/import/orcastra.h"
 #include "orcactl/import/write_project.h"
@@ -15,7 +16,7 @@
 /* The service's file, changed. */
 static int change_file(const struct spec_place *place, const char *dir, const json_t *keys, bool dry, struct err *err) {
   char path[PATH_MAX];
-  struct buf text = BUF_INIT(IMPORT_FILE_MAX), out = BUF_INIT(2 * IMPORT_FILE_MAX);
+  struct buf text = BUF_INIT(YAML_FILE_MAX), out = BUF_INIT(2 * YAML_FILE_MAX);
   snprintf(path, sizeof path, "%s/%s", dir, place->file);
   int rc = file_read(path, 0, &text, err);
   if (rc == 0)
@@ -31,7 +32,7 @@ static int change_file(const struct spec_place *place, const char *dir, const js
 static int add_anchor(const char *dir, const char *name, const json_t *keys, bool dry, struct err *err) {
   struct spec_set set = {0};
   struct spec_faults faults = {0};
-  int rc = spec_read_infra(dir, &set, &faults, err);
+  int rc = spec_read_environment(dir, "", NULL, &set, &faults, err);
   size_t i = 0;
   while (rc == 0 && i < set.service_count && strcmp(PB_STR(set.services[i]->name), name) != 0)
     i++;
@@ -47,7 +48,7 @@ static int add_anchor(const char *dir, const char *name, const json_t *keys, boo
 /* At the end of cluster.toml, when it has no such tables. */
 static int add_settings(const char *dir, const json_t *cluster, bool dry, struct err *err) {
   char path[PATH_MAX];
-  struct buf old = BUF_INIT(IMPORT_FILE_MAX), new = BUF_INIT(IMPORT_FILE_MAX);
+  struct buf old = BUF_INIT(YAML_FILE_MAX), new = BUF_INIT(YAML_FILE_MAX);
   snprintf(path, sizeof path, "%s/cluster.toml", dir);
   int rc = file_read(path, 0, &old, err);
   if (rc == 0 && spec_json_to_toml(cluster, &new) < 0)
@@ -72,7 +73,10 @@ int cmd_import_orcastra(struct ctl *ctl) {
   json_t *keys;
   bool dry = ctl_flag(ctl, "dry-run");
   unsigned left = 0;
-  if (orcastra_read(&import_disk, ctl->argv[0], &found, &err) < 0)
+  struct folder_source here;
+  int read = folder_source_open(&here, ".", false, &err) < 0 ? -1 : orcastra_read(&here.source, ctl->argv[0], &found, &err);
+  folder_source_close(&here);
+  if (read < 0)
     return ctl_fail(ctl, &err);
   char *dir = import_target_dir(ctl->dir);
   int rc = add_settings(dir, found.cluster, dry, &err);

@@ -83,7 +83,7 @@ def test_a_swarm(engine, tmp_path):
     done = run(tmp_path, "import", "swarm", "--docker", engine)
     assert done.returncode == 0, done.stderr
     text = (tmp_path / "infra/services/blog/service.toml").read_text()
-    for line in ['name = "site"', 'image = "shop/site:2"', "replicas = 3", "node_port = 8081", 'stop_grace = "20000ms"', 'secret_files = ["key"]', 'target = "/etc/site.conf"']:
+    for line in ['name = "site"', 'image = "shop/site:2"', "replicas = 3", "node_port = 8081", 'stop_grace = "20s"', 'secret_files = ["key"]', ':/etc/site.conf"']:
         assert line in text
     assert (tmp_path / "infra/services/blog/site_conf").read_text() == "port 80\n"
     assert "orcactl secrets set key -p blog" in done.stdout
@@ -168,7 +168,7 @@ def test_a_real_swarm(cluster, tmp_path):
     assert done.returncode == 0, done.stderr
     text = (tmp_path / "infra/services/blog/service.toml").read_text()
     for line in ['name = "site"', f'image = "{APP}"', "replicas = 2", 'volumes = ["data:/data"]', 'MODE = "full"', 'memory = "64Mi"', 'zone = "eu"',
-                 'secret_files = ["site_key"]', 'target = "/etc/motd"', 'stop_grace = "5000ms"']:
+                 'secret_files = ["site_key"]', ':/etc/motd"', 'stop_grace = "5s"']:
         assert line in text, text
     assert (tmp_path / "infra/services/blog/motd").read_text() == "hello\n"
     assert "blog_data  ->  volume data of project blog" in done.stdout

@@ -40,14 +40,16 @@ def test_secrets_are_ignored_by_git_beside_similar_lines(tmp_path):
 def test_a_secret_that_occurs_twice_stays_out_of_the_spec(tmp_path):
     test = ["CMD-SHELL", "check -p of-the-shop || again -p of-the-shop"]
     _, toml = imported(tmp_path, {"web": {"image": "web", "environment": {"PASSWORD": "of-the-shop"}, "healthcheck": {"test": test}}})
-    assert "of-the-shop" not in toml and toml.count("{PASSWORD}") == 2
+    assert "of-the-shop" not in toml and toml.count("-p ${secrets.PASSWORD}") == 2
 
 
 def test_two_secrets_with_one_target_are_not_mixed_up(tmp_path):
     services = {name: {"image": name, "secrets": [{"source": name, "target": "password"}]} for name in ("db", "web")}
-    said, _ = imported(tmp_path, services, {"shop/db.txt": "of-the-db", "shop/web.txt": "of-the-web"}, secrets={name: {"file": f"{name}.txt"} for name in services})
+    _, toml = imported(tmp_path, services, {"shop/db.txt": "of-the-db", "shop/web.txt": "of-the-web"}, secrets={name: {"file": f"{name}.txt"} for name in services})
     kept = (tmp_path / "infra/services/shop/.env").read_text()
-    assert "of-the-db" in kept and "of-the-web" in kept and "/run/secrets/WEB_password" in said
+    assert 'password="of-the-db"' in kept and 'WEB_password="of-the-web"' in kept
+    assert 'secret_files = ["password"]' in toml and 'source = "services/shop/secret-files/WEB_password"\ntarget = "/run/secrets/password"\ntemplate = true' in toml
+    assert (tmp_path / "infra/services/shop/secret-files/WEB_password").read_text() == "${secrets.WEB_password}"
 
 
 def test_names_of_files_do_not_control_the_terminal(tmp_path):

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/file.h"
 #include "common/spec/spec.h"
 #include "orcactl/import/template.h"
 #include "orcactl/import/write_project.h"
@@ -45,7 +46,7 @@ static void check(const char *path) {
   struct buf text = BUF_INIT((size_t)1 << 20), found = BUF_INIT((size_t)1 << 20);
   struct err err;
   bool secrets = false;
-  assert_int_equal(import_disk.read(NULL, path, &text, &err), 0);
+  assert_int_equal(file_read(path, 0, &text, &err), 0);
   assert_memory_equal(buf_str(&text), "# ", 2);
   if (spec_parse_services(path, buf_str(&text), text.len, "shop", &set, &faults) == 0)
     spec_check_set(&set, NULL, 0, NULL, &faults);

@@ -18,7 +18,7 @@ static const char base[] = "[[service]]\nname = \"api\"\nimage = \"shop/api:1\"\
 static int read_set(const char *environment, const char *layer, struct spec_set *set, struct spec_faults *faults, struct err *err) {
   folder_put_text(root, "services/shop/service.toml", base);
   folder_put_text(root, "services/shop/service.staging.toml", layer);
-  return spec_read_environment(root, environment, set, faults, err);
+  return spec_read_environment(root, environment, NULL, set, faults, err);
 }
 
 static void named_keys_change_and_others_stay(void **state) {

@@ -1,0 +1,189 @@
+/* Texts in the form that service.toml has: what is secret in them becomes a reference. */
+#include <string.h>
+
+#include "common/json.h"
+#include "common/spec/import/importer.h"
+
+#define TEXT_MAX ((size_t)4 << 20)
+#define SEARCHED_MIN 6     /* characters of a secret that is looked for in commands */
+#define SEARCHED_COUNT 200 /* secrets */
+
+struct writer {
+  const struct mapping *m;
+  struct buf out;
+  bool escapes; /* ${ is text */
+  bool has_references;
+};
+
+static void add_text(struct writer *w, const char *text, size_t len) {
+  for (size_t i = 0; i < len; i++) {
+    if (w->escapes && text[i] == '{' && w->out.len && w->out.data[w->out.len - 1] == '$')
+      buf_add_byte(&w->out, '$');
+    buf_add_byte(&w->out, (uint8_t)text[i]);
+  }
+}
+
+/* A $ before a reference would escape it, so it becomes a secret of its own. */
+static void add_reference(struct writer *w, const char *kind, const char *name) {
+  size_t dollars = 0;
+  while (dollars < w->out.len && w->out.data[w->out.len - 1 - dollars] == '$')
+    dollars++;
+  if (dollars) {
+    const char *text = tree_copy(&w->m->im->tree, (const char *)w->out.data + (w->out.len -= dollars), dollars);
+    buf_printf(&w->out, "${secrets.%s}", secret_keep(w->m->im, w->m->name, "DOLLAR_SIGN", text));
+  }
+  buf_printf(&w->out, "${%s.%s}", kind, name);
+  w->has_references = true;
+}
+
+static json_t *finish(struct writer *w) {
+  return json_string(tree_take_buf(&w->m->im->tree, &w->out));
+}
+
+json_t *literal_text(const struct mapping *m, const char *text) {
+  struct writer w = {.m = m, .out = BUF_INIT(TEXT_MAX), .escapes = true};
+  add_text(&w, text, strlen(text));
+  return finish(&w);
+}
+
+json_t *plain_text(const struct mapping *m, const struct tree_node *text, const char *key) {
+  struct writer w = {.m = m, .out = BUF_INIT(TEXT_MAX), .escapes = true};
+  size_t done = 0;
+  for (const struct variable_use *use = text->uses; use; use = use->next) {
+    if (use->state == VARIABLE_RANDOM || (use->state == VARIABLE_REQUIRED && !m->im->compose.input->lenient))
+      note_refused(m, text, key, say(m, "%s is not set, and a secret of the cluster cannot stand here", use->name), "write its value into .env");
+    if (use->state != VARIABLE_REQUIRED)
+      continue;
+    add_text(&w, text->text + done, use->start - done);
+    add_reference(&w, "env", use->name);
+    done = use->start + use->len;
+  }
+  add_text(&w, text->text + done, strlen(text->text + done));
+  return finish(&w);
+}
+
+/* ---- secrets ---- */
+
+/* The name of the secret that stands for a variable; NULL: its value is no secret. */
+static const char *secret_of(const struct mapping *m, const struct variable_use *use, const char *value) {
+  struct importer *im = m->im;
+  switch (use->state) {
+  case VARIABLE_SET:
+    return secret_by_value(use->name, value) ? secret_keep(im, m->name, use->name, value) : NULL;
+  case VARIABLE_UNSET: /* so a checkout without its .env file empties no password */
+    return secret_by_name(use->name) && !im->compose.input->lenient ? secret_keep_initial(im, m->name, use->name, "") : NULL;
+  case VARIABLE_REQUIRED:
+    return secret_by_name(use->name) ? secret_keep(im, m->name, use->name, NULL) : NULL;
+  case VARIABLE_SECRET:
+    return use->name;
+  case VARIABLE_RANDOM:
+    break;
+  }
+  return im->compose.input->lenient ? secret_keep(im, m->name, use->name, value) : secret_keep_initial(im, m->name, use->name, value);
+}
+
+static bool is_border(char c) {
+  return !c || strchr(" \t\r\n\"'=:@;,()", c);
+}
+
+/* A plain word, like `postgres`, is more often a name than the password that happens to equal it: it counts only where a password is expected. */
+static bool is_searched(const json_t *value, const char *begin, const char *at) {
+  const char *text = json_as_text(value), *near = at - begin > 12 ? at - 12 : begin;
+  bool is_expected = memmem(near, (size_t)(at - near), "pass", 4) || memmem(near, (size_t)(at - near), "PASS", 4) ||
+                     (at - begin >= 2 && (at[-1] == ':' || strncmp(at - 2, "-p", 2) == 0));
+  return json_string_length(value) >= SEARCHED_MIN &&
+         (is_expected || (text[strspn(text, "abcdefghijklmnopqrstuvwxyz")] && text[strspn(text, "0123456789")]));
+}
+
+/* The known secret that is written out at `at`, as a whole word or after an option like -p. NULL: none. */
+static const char *secret_at(const struct importer *im, const char *begin, const char *at, const char *end, size_t *ret_len) {
+  bool after_option = at - begin >= 2 && at[-2] == '-' && (at - begin == 2 || at[-3] == ' ');
+  size_t tried = 0;
+  const char *name;
+  json_t *value;
+  if (at > begin && !is_border(at[-1]) && !after_option)
+    return NULL;
+  json_object_foreach(im->out->secrets, name, value) {
+    size_t len = *ret_len = json_string_length(value);
+    if (++tried > SEARCHED_COUNT)
+      break;
+    if (len && len <= (size_t)(end - at) && *at == *json_string_value(value) && len < 256 && memcmp(at, json_string_value(value), len) == 0 &&
+        is_border(at[len]) && is_searched(value, begin, at))
+      return name;
+  }
+  return NULL;
+}
+
+static void add_searched(struct writer *w, const char *begin, const char *at, const char *end) {
+  for (size_t len; at < end; at += len) {
+    const char *name = secret_at(w->m->im, begin, at, end, &len);
+    if (name)
+      add_reference(w, "secrets", name);
+    else
+      add_text(w, at, len = 1);
+  }
+}
+
+/* searches: also for secrets that are written out. */
+static json_t *with_secrets(struct writer *w, const struct tree_node *node, size_t from, const char *name, bool searches) {
+  const struct mapping *m = w->m;
+  const char *text = node->text, *done = text + from, *end = text + strlen(text);
+  add_text(w, text, from);
+  for (const struct variable_use *use = node->uses;; use = use->next) {
+    const char *secret = use && use->start >= from ? secret_of(m, use, tree_copy(&m->im->tree, text + use->start, use->len)) : NULL;
+    if (use && !secret && (use->state != VARIABLE_REQUIRED || use->start < from))
+      continue;
+    if (!use && !w->has_references && name && !strstr(done, "${secrets.") && secret_by_value(name, done)) {
+      add_reference(w, "secrets", secret_keep(m->im, m->name, name, done));
+      return finish(w);
+    }
+    const char *until = use ? text + use->start : end;
+    if (searches)
+      add_searched(w, text, done, until);
+    else
+      add_text(w, done, (size_t)(until - done));
+    if (!use)
+      return finish(w);
+    add_reference(w, secret ? "secrets" : "env", secret ? secret : use->name);
+    done = until + use->len;
+  }
+}
+
+json_t *secret_text(const struct mapping *m, const struct tree_node *text, const char *name) {
+  return with_secrets(&(struct writer){.m = m, .out = BUF_INIT(TEXT_MAX), .escapes = true}, text, 0, name, false);
+}
+
+json_t *template_text(const struct mapping *m, const struct tree_node *text, const char *name, bool *ret_has_secrets) {
+  struct writer w = {.m = m, .out = BUF_INIT(TEXT_MAX)};
+  json_t *made = with_secrets(&w, text, 0, name, false);
+  if (ret_has_secrets)
+    *ret_has_secrets = w.has_references;
+  return made;
+}
+
+/* ---- commands ---- */
+
+/* "--admin-token" as a variable is named: ADMIN_TOKEN */
+static const char *option_name(struct tree *tree, const char *option, size_t len) {
+  size_t dashes = strspn(option, "-");
+  char *name = tree_alloc(tree, len + 1);
+  for (size_t i = dashes; i < len; i++)
+    name[i - dashes] = option[i] >= 'a' && option[i] <= 'z' ? (char)(option[i] - 'a' + 'A') : option[i] == '-' || option[i] == '.' ? '_' : option[i];
+  return name;
+}
+
+/* Secrets are also the values of options such as --password=X and --requirepass X. */
+json_t *command_words(const struct mapping *m, const struct tree_node *words) {
+  json_t *out = json_array();
+  const char *option = NULL;
+  for (size_t i = 0; i < words->count; i++) {
+    const struct tree_node *word = words->entries[i].value;
+    size_t len = strcspn(word->text, "= ");
+    bool is_option = *word->text == '-' && word->text[len] != ' ', has_value = is_option && word->text[len];
+    const char *name = is_option ? option_name(&m->im->tree, word->text, len) : option;
+    struct writer w = {.m = m, .out = BUF_INIT(TEXT_MAX), .escapes = true};
+    json_array_append_new(out, with_secrets(&w, word, has_value ? len + 1 : 0, is_option && !has_value ? NULL : name, i > 0));
+    option = is_option && !has_value ? name : NULL;
+  }
+  return out;
+}

@@ -1,0 +1,15 @@
+/* The secrets that a deploy brings along, from the variables of a Compose file. Only those count that one of its services or jobs names, so a token
+ * sets secrets only in projects that it may deploy to. Threads: the loop's. */
+#ifndef ORCA_APISERVER_DEPLOY_SECRETS_H
+#define ORCA_APISERVER_DEPLOY_SECRETS_H
+
+#include "common/spec/spec.h"
+#include "orca-apiserver/access/keyring.h"
+#include "orca-apiserver/state/cache.h"
+
+/* Those that are new or have another value: {PROJECT: {NAME: VALUE}}. The caller decrefs. */
+json_t *deploy_secrets_changes(const struct api_cache *cache, const struct keyring *ring, const struct spec_set *set);
+/* Whether the spec names one of them. secrets may be NULL. */
+bool deploy_secrets_concern(const json_t *secrets, const Model__ServiceSpec *spec);
+
+#endif

@@ -1,0 +1,10 @@
+/* `build` of a Compose file in the infra repository: its sources are in that repository. Threads: none. */
+#ifndef ORCA_GIT_COMPOSE_BUILDS_H
+#define ORCA_GIT_COMPOSE_BUILDS_H
+
+#include "common/spec/spec.h"
+
+/* Gives such builds the repository and branch of `request`. checkout: the folder that the set was read from. */
+int compose_builds_name_repo(struct spec_set *set, const char *checkout, const json_t *request, struct err *err);
+
+#endif

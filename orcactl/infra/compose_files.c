@@ -1,0 +1,101 @@
+#include "orcactl/infra/compose_files.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "common/alloc.h"
+#include "common/json.h"
+#include "common/spec/formats/mount_files.h"
+#include "common/spec/import/import.h"
+#include "orcactl/import/local_input.h"
+#include "orcactl/infra/earlier_volumes.h"
+#include "orcactl/terminal/text.h"
+
+static bool is_compose_folder(const char *path) {
+  struct folder_source folder;
+  if (folder_source_open(&folder, path, false, NULL) < 0)
+    return false;
+  bool is =
+      compose_default_file(&folder.source) && !file_source_kind(&folder.source, "cluster.toml") && !file_source_kind(&folder.source, "service.toml");
+  folder_source_close(&folder);
+  return is;
+}
+
+/* services/PROJECT of an infra directory, which is read as a whole, as for a service.toml. */
+static bool is_project_of_infra(const char *file) {
+  char *path = realpath(file, NULL), *infra = path ? path_join(path, "../../..") : NULL, *services = path ? path_join(path, "../..") : NULL;
+  char *found = infra ? spec_find_infra(infra) : NULL;
+  struct folder_source folder = {.fd = -1};
+  bool is = found && strcmp(found, infra) == 0 && strcmp(strrchr(services, '/'), "/services") == 0;
+  char *parent = is ? path_join(path, "..") : NULL;
+  const char *name = is && folder_source_open(&folder, parent, false, NULL) == 0 ? compose_default_file(&folder.source) : NULL;
+  is = name && strcmp(name, strrchr(path, '/') + 1) == 0;
+  folder_source_close(&folder);
+  free(parent);
+  free(found);
+  free(services);
+  free(infra);
+  free(path);
+  return is;
+}
+
+bool compose_files_are_meant(struct ctl *ctl) {
+  const char *file = ctl_value_at(ctl, "file", 0), *dot = file ? strrchr(file, '.') : NULL, *given = getenv("ORCA_DIR");
+  struct stat st;
+  if (file && stat(file, &st) == 0 && S_ISDIR(st.st_mode))
+    return is_compose_folder(file);
+  if (file)
+    return dot && (strcasecmp(dot, ".yaml") == 0 || strcasecmp(dot, ".yml") == 0 || strcasecmp(dot, ".json") == 0) &&
+           (ctl_value_at(ctl, "file", 1) || !is_project_of_infra(file));
+  char *infra = ctl->dir || (given && *given) ? xstrdup("") : spec_find_infra(".");
+  bool meant = !infra && is_compose_folder(".");
+  free(infra);
+  return meant;
+}
+
+static int read_input(struct ctl *ctl, const struct compose_input *input, struct spec_set *set, struct spec_faults *faults, struct err *err) {
+  struct import_project project;
+  struct mount_files files = {.set = set};
+  if (input->name && !spec_name_valid(input->name))
+    return err_set(err, ERR_INVALID, "--project %.100s: want 1 to 63 small letters, digits and -", input->name);
+  if (import_compose(input, &project, err) < 0)
+    return -1;
+  int rc = import_add_to_set(&project, input, false, &files, faults) < 0 ? spec_faults_err(faults, err) : 0;
+  if (rc == 0 && input->layer && !project.has_layer)
+    rc = err_set(err, ERR_NOT_FOUND, "there is no file compose.%.64s.yaml", input->layer);
+  if (rc == 0)
+    rc = earlier_volumes_apply(ctl, &project, set, err);
+  import_project_free(&project);
+  return rc;
+}
+
+int compose_files_read(struct ctl *ctl, struct spec_set *ret, struct spec_faults *faults, struct err *err) {
+  const char *files[CTL_GIVEN_MAX];
+  struct local_input local;
+  size_t count = 0;
+  while (count < CTL_GIVEN_MAX && (files[count] = ctl_value_at(ctl, "file", count)))
+    count++;
+  int rc = local_input_open(&local, ctl, files, count, err) < 0 ? -1 : read_input(ctl, &local.input, ret, faults, err);
+  local_input_close(&local);
+  return rc;
+}
+
+static bool has_project(const struct spec_set *set, const char *project) {
+  for (size_t i = 0; i < set->service_count; i++)
+    if (strcmp(set->services[i]->project, project) == 0)
+      return true;
+  return false;
+}
+
+void compose_files_print_notes(const struct spec_set *set) {
+  json_each(note, set->notes) {
+    char *text = import_note_text(note);
+    struct buf clean = BUF_INIT((size_t)1 << 16);
+    text_clean(text, &clean);
+    if (has_project(set, json_text(note, "project")))
+      fprintf(stderr, "%s: %s\n", json_flag(note, "left_out") ? "warning" : "note", buf_str(&clean));
+    buf_free(&clean);
+    free(text);
+  }
+}
