@@ -16,7 +16,7 @@
 #include "common/spec/spec.h"
 #include "orcactl/connect/environment_context.h"
 
-static int home_path(char out[PATH_MAX], const char *below, struct err *err) {
+int context_home_path(char out[PATH_MAX], const char *below, struct err *err) {
   const char *own = getenv("ORCA_HOME"), *home = getenv("HOME");
   int n;
   if (own && *own)
@@ -33,7 +33,7 @@ static int home_path(char out[PATH_MAX], const char *below, struct err *err) {
 /* Returns the content of config.json; an empty object if there is no file. */
 json_t *context_all(struct err *err) {
   char path[PATH_MAX];
-  if (home_path(path, "config.json", err) < 0)
+  if (context_home_path(path, "config.json", err) < 0)
     return NULL;
   struct buf text = BUF_INIT(1 << 20);
   json_t *config = NULL;
@@ -61,7 +61,7 @@ json_t *context_all(struct err *err) {
 static int token_path(char out[PATH_MAX], const char *name, struct err *err) {
   char below[96];
   snprintf(below, sizeof below, "tokens/%s", name);
-  return home_path(out, below, err);
+  return context_home_path(out, below, err);
 }
 
 static int read_token(struct context *c, struct err *err) {
@@ -126,7 +126,7 @@ void context_free(struct context *context) {
 static int write_config(json_t *config, struct err *err) {
   char path[PATH_MAX];
   char *text = allocated(json_dumps(config, JSON_INDENT(2) | JSON_SORT_KEYS));
-  int rc = home_path(path, "config.json", err) < 0 ? -1 : file_write(path, text, strlen(text), 0600, err);
+  int rc = context_home_path(path, "config.json", err) < 0 ? -1 : file_write(path, text, strlen(text), 0600, err);
   json_decref(config);
   free(text);
   return rc;
@@ -141,7 +141,7 @@ static void make_current(json_t *config, const char *name) {
 
 int context_save(const struct context *c, bool use, struct err *err) {
   char path[PATH_MAX], folder[PATH_MAX];
-  if (home_path(folder, "tokens", err) < 0 || file_mkdir_p(folder, 0700, err) < 0 || token_path(path, c->name, err) < 0)
+  if (context_home_path(folder, "tokens", err) < 0 || file_mkdir_p(folder, 0700, err) < 0 || token_path(path, c->name, err) < 0)
     return -1;
   json_t *config = context_all(err);
   if (!config)

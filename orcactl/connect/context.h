@@ -36,6 +36,7 @@ int context_save(const struct context *context, bool use, struct err *err);
 
 /* Returns {"current": …, "contexts": {…}}, without tokens; the caller decrefs it. NULL: err. */
 json_t *context_all(struct err *err);
+int context_home_path(char out[PATH_MAX], const char *below, struct err *err); /* in $ORCA_HOME, else in ~/.orca */
 /* Keeps the masters' URLs for later runs. */
 int context_save_masters(const struct context *context, struct err *err);
 /* Pins this CA in place of the one that the context has; one that pins none stays as it is. */

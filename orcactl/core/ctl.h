@@ -250,6 +250,7 @@ int cmd_import_kamal(struct ctl *ctl);
 int cmd_import_orbit(struct ctl *ctl);
 int cmd_import_orcastra(struct ctl *ctl);
 int cmd_template_list(struct ctl *ctl);
+int cmd_template_source(struct ctl *ctl);
 int cmd_template_show(struct ctl *ctl);
 int cmd_template_add(struct ctl *ctl);
 int cmd_db_create(struct ctl *ctl);

@@ -173,7 +173,7 @@ VERBS = [
     ("keys", "show"), ("keys", "rotate-ca", "-y"), ("keys", "rotate", "--root", "nothing"), ("keys", "fetch", "--root", "nothing"), ("context", "trust", "\x1b[2Jx"),
 ]
 GOES_ON = [("events", "-f"), ("logs", "-f", "web"), ("top",), ("status", "-w"), ("audit", "-f")]
-NOT_OF_THE_CLUSTER = {"setup", "wasm run", "db create", "template list", "template show", "template add", "init", "node address", "install-service", "restore-cluster", "completion", "help", "tui"}  # tui has tests of its own
+NOT_OF_THE_CLUSTER = {"setup", "wasm run", "db create", "template list", "template search", "template source", "template show", "template add", "init", "node address", "install-service", "restore-cluster", "completion", "help", "tui"}  # tui has tests of its own
 
 
 def test_each_verb_is_here():
