@@ -1,0 +1,1 @@
+"""Compares what orca makes of Compose files with what Docker Compose does."""
