@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -63,6 +64,34 @@ static const struct folder_source *folder_of(const struct file_source *source) {
   return (const struct folder_source *)source;
 }
 
+static struct {
+  char *folder; /* NULL: this process has none */
+  char *links;
+  size_t links_len;
+} checkout;
+
+int folder_source_declare_checkout(const char *folder, const char *links, size_t len, struct err *err) {
+  char *real = realpath(folder, NULL);
+  if (!real)
+    return err_errno(err, errno, "%s", folder);
+  free(checkout.folder);
+  free(checkout.links);
+  checkout.folder = real;
+  checkout.links = xmemdup(links, len);
+  checkout.links_len = len;
+  return 0;
+}
+
+static bool is_link_of_checkout(const struct folder_source *folder, const char *path) {
+  char *whole = checkout.links_len ? path_join(folder->path, path) : NULL;
+  const char *below = whole ? path_below(checkout.folder, whole) : NULL;
+  bool found = false;
+  for (size_t at = 0; below && !found && at < checkout.links_len; at += strlen(checkout.links + at) + 1)
+    found = strcmp(checkout.links + at, below) == 0;
+  free(whole);
+  return found;
+}
+
 /* O_NOFOLLOW at every step: a link in a folder that others push to must not lead to this machine's files. -1: errno, which is ELOOP for a link and
  * EXDEV for a path outside. */
 static int open_confined(int dir_fd, const char *path, int flags) {
@@ -120,6 +149,8 @@ static int describe(const struct file_source *source, const char *path, struct f
               : S_ISDIR(st.st_mode) ? FILE_KIND_FOLDER
               : S_ISLNK(st.st_mode) ? FILE_KIND_LINK
                                     : FILE_KIND_OTHER;
+  if (ret->kind == FILE_KIND_REGULAR && is_link_of_checkout(folder, path))
+    ret->kind = FILE_KIND_LINK;
   return 0;
 }
 
@@ -168,7 +199,8 @@ static int list(const struct file_source *source, const char *path, char ***ret,
 }
 
 static char *locate(const struct file_source *source, const char *path) {
-  return path_join(folder_of(source)->path, path);
+  const char *folder = folder_of(source)->path;
+  return checkout.folder && path_below(checkout.folder, folder) ? NULL : path_join(folder, path);
 }
 
 int folder_source_open(struct folder_source *ret, const char *folder, bool confined, struct err *err) {
@@ -190,6 +222,25 @@ void folder_source_close(struct folder_source *folder) {
 }
 
 /* ---- any source ---- */
+
+int file_source_read_link(const struct file_source *source, const char *path, char **ret, struct err *err) {
+  char target[PATH_MAX], *real = source->locate ? source->locate(source, path) : NULL;
+  if (real) {
+    ssize_t len = readlink(real, target, sizeof target);
+    free(real);
+    if (len >= 0) /* what else is wrong with the path, `describe` says */
+      *ret = xstrndup(target, (size_t)len);
+    return len >= 0;
+  }
+  if (file_source_kind(source, path) != FILE_KIND_LINK)
+    return 0;
+  struct buf text = BUF_INIT(PATH_MAX);
+  int rc = source->read(source, path, &text, err) < 0 ? -1 : 1;
+  if (rc == 1)
+    *ret = xstrdup(buf_str(&text));
+  buf_free(&text);
+  return rc;
+}
 
 int file_source_read_text(const struct file_source *source, const char *path, struct buf *to, struct err *err) {
   if (source->read(source, path, to, err) < 0)

@@ -26,7 +26,8 @@ struct file_source {
   int (*read)(const struct file_source *source, const char *path, struct buf *to, struct err *err);
   /* The names in a folder, sorted; the caller frees them with free_strings(). */
   int (*list)(const struct file_source *source, const char *path, char ***ret, size_t *ret_count, struct err *err);
-  /* The absolute path on this machine, which the caller frees. NULL: it is not on a disk. */
+  /* The absolute path on this machine, which the caller frees. NULL: it is not on a disk, or only in a checkout; owners mean nothing then, and
+   * `read` gives the target of a FILE_KIND_LINK. */
   char *(*locate)(const struct file_source *source, const char *path);
 };
 
@@ -42,6 +43,12 @@ struct folder_source {
 int folder_source_open(struct folder_source *ret, const char *folder, bool confined, struct err *err);
 void folder_source_close(struct folder_source *folder);
 
+/* For a program that has checked out a commit with its symbolic links as plain files, as git does with core.symlinks=false: from now on folder
+ * sources locate nothing in that folder, and describe these files as links. links: paths below the folder, each followed by a NUL; copied. */
+int folder_source_declare_checkout(const char *folder, const char *links, size_t len, struct err *err);
+
+/* 1: the path itself is a symbolic link, and *ret is its target, which the caller frees. 0: it is none. */
+int file_source_read_link(const struct file_source *source, const char *path, char **ret, struct err *err);
 /* Appends a text file as UTF-8: what is marked as UTF-16 or UTF-32 is converted. */
 int file_source_read_text(const struct file_source *source, const char *path, struct buf *to, struct err *err);
 /* FILE_KIND_ABSENT also after an error. */

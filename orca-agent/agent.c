@@ -22,6 +22,7 @@
 #include "orca-agent/balancer/balancer.h"
 #include "orca-agent/builds/image_build.h"
 #include "orca-agent/containers/stop_delay.h"
+#include "orca-agent/containers/subpath_hold.h"
 #include "orca-agent/pushes/layer_upload.h"
 #include "orca-agent/keeper/keeper_rpc.h"
 #include "orca-agent/logs/kept_logs.h"
@@ -35,6 +36,7 @@
 #include "orca-agent/node/node_checks.h"
 #include "orca-agent/node/usage.h"
 #include "orca-agent/keeper/verdicts.h"
+#include "orca-agent/volumes/seed_upload.h"
 #include "orca-agent/wasm/wasm_image.h"
 #include "orca-agent/volumes/volume_list.h"
 #include "orca-agent/volumes/volume_sizes.h"
@@ -127,6 +129,8 @@ static void set_tick(struct agent *a) {
 void agent_event(struct agent *a, const struct agent_event *ev) {
   if (a->closing)
     return;
+  if (ev->kind == AGENT_EV_DONE && ev->op)
+    subpath_holds_release(a, ev->op);
   agent_core_step(&a->core, ev, agent_now(a), &a->queue);
   if (a->draining)
     return;
@@ -243,6 +247,8 @@ void agent_close(struct agent *a) {
   node_checks_close(a->checks);
   docker_helpers_close(&a->login_helpers);
   docker_free(a->docker);
+  subpath_holds_release(a, 0);
+  seed_uploads_close(a);
   backup_relay_close(a->backups);
   a->backups = NULL;
   gateway_close(a->gateway);

@@ -58,6 +58,8 @@ struct agent {
   struct volume_list *volume_list;
   struct volume_tasks *volume_tasks;
   struct volume_hold *volume_holds;
+  struct seed_upload *seed_uploads;
+  struct subpath_hold *subpath_holds;
   struct volume_sizes *volume_sizes; /* NULL until it is needed */
   Model__NodeStatus node;            /* owns its strings */
   char docker_version[64], docker_error[256];

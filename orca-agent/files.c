@@ -82,20 +82,6 @@ bool files_have(const struct files *f, const char *sha256) {
   return true;
 }
 
-static int write_file(const char *path, const void *data, size_t len, mode_t mode, struct err *err) {
-  int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
-  if (fd < 0)
-    return err_errno(err, errno, "create %s", path);
-  int rc = file_write_all(fd, data, len) < 0 ? err_errno(err, errno, "write %s", path) : 0;
-  if (rc == 0 && fchmod(fd, mode) < 0)
-    rc = err_errno(err, errno, "chmod %s", path);
-  if (close(fd) < 0 && rc == 0)
-    rc = err_errno(err, errno, "close %s", path);
-  if (rc < 0)
-    unlink(path);
-  return rc;
-}
-
 static bool has_hash(const void *data, size_t len, const char *sha256) {
   uint8_t digest[32];
   char hex[65];
@@ -150,36 +136,110 @@ static int make_parents(const char *root, const char *relative, struct err *err)
 }
 
 static bool is_single(const Model__Mount *mount) {
-  return mount->n_files == 1 && !*PB_STR(mount->files[0]->path);
+  return mount->n_files && !*PB_STR(mount->files[0]->path) && !mount->files[0]->folder;
 }
 
-static int lay_one(struct files *f, const char *root, const Model__Mount *mount, const Model__MountFile *file, struct err *err) {
-  char path[PATH_MAX];
-  const char *relative = is_single(mount) ? "file" : PB_STR(file->path);
-  struct buf content = BUF_INIT(FILES_MAX);
-  if (!relative_valid(relative))
-    return err_set(err, ERR_INVALID, "mount %s: a file's path leaves it", PB_STR(mount->target));
-  if (make_parents(root, relative, err) < 0 || path_join(path, err, "%s/%s", root, relative) < 0)
-    return -1;
-  int rc = read_content(f, PB_STR(file->sha256), &content, err);
-  if (rc == 0)
-    rc = write_file(path, content.data, content.len, PB_GET(file, mode, 0644) & 0777, err);
-  buf_free(&content);
+int files_join(const struct files *f, Model__MountFile *const *entries, size_t count, const char *path, mode_t mode, char sha256[65],
+               struct err *err) {
+  struct crypto_sha256 hash;
+  uint8_t digest[32];
+  int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600), rc = 0;
+  if (fd < 0)
+    return err_errno(err, errno, "create %s", path);
+  crypto_sha256_start(&hash);
+  for (size_t n = 0; rc == 0 && n < count && (!n || entries[n]->has_part); n++) {
+    struct buf content = BUF_INIT(FILES_MAX);
+    if (PB_GET(entries[n], part, 0) != n || strcmp(PB_STR(entries[n]->path), PB_STR(entries[0]->path)) != 0)
+      rc = err_set(err, ERR_INVALID, "the parts of a file are not in their order");
+    else if ((rc = read_content(f, PB_STR(entries[n]->sha256), &content, err)) == 0 && file_write_all(fd, content.data, content.len) < 0)
+      rc = err_errno(err, errno, "write %s", path);
+    if (sha256)
+      crypto_sha256_add(&hash, buf_str(&content), content.len);
+    buf_free(&content);
+  }
+  crypto_sha256_end(&hash, digest);
+  if (sha256)
+    crypto_hex(digest, sizeof digest, sha256);
+  if (rc == 0 && fchmod(fd, mode) < 0)
+    rc = err_errno(err, errno, "chmod %s", path);
+  if (close(fd) < 0 && rc == 0)
+    rc = err_errno(err, errno, "close %s", path);
+  if (rc < 0)
+    unlink(path);
   return rc;
 }
 
-int files_lay(struct files *f, const char *container, size_t index, const Model__Mount *mount, struct err *err) {
-  char folder[PATH_MAX], root[PATH_MAX];
+static int make_folders(const char *root, const char *relative, struct err *err) {
+  char path[PATH_MAX];
+  return make_parents(root, relative, err) < 0 || path_join(path, err, "%s/%s", root, relative) < 0 ? -1 : make_dir(path, 0755, err);
+}
+
+/* Of a link only the folders above it are made. */
+static int lay_one(struct files *f, const char *root, const Model__Mount *mount, size_t n, struct err *err) {
+  char path[PATH_MAX];
+  const Model__MountFile *file = mount->files[n];
+  const char *relative = is_single(mount) ? "file" : PB_STR(file->path);
+  if ((n && file->has_part) || (file->folder && !*relative))
+    return 0;
+  if (!relative_valid(relative))
+    return err_set(err, ERR_INVALID, "mount %s: a file's path leaves it", PB_STR(mount->target));
+  if (file->folder)
+    return make_folders(root, relative, err);
+  if (make_parents(root, relative, err) < 0 || path_join(path, err, "%s/%s", root, relative) < 0)
+    return -1;
+  return file->link ? 0 : files_join(f, mount->files + n, mount->n_files - n, path, PB_GET(file, mode, 0644) & 0777, NULL, err);
+}
+
+/* Docker can't make the mount point of a volume in a folder that is mounted read-only. */
+static int make_mount_points(const char *root, const Model__ServiceSpec *spec, const Model__Mount *mount, struct err *err) {
+  size_t len = strlen(PB_STR(mount->target));
+  for (size_t n = 0; !is_single(mount) && n < spec->n_volumes + spec->n_mounts; n++) {
+    const Model__Mount *inner = n < spec->n_volumes ? NULL : spec->mounts[n - spec->n_volumes];
+    const char *target = PB_STR(inner ? inner->target : spec->volumes[n]->target);
+    bool is_folder = !inner || (inner->n_files && !is_single(inner));
+    if (is_folder && strncmp(target, PB_STR(mount->target), len) == 0 && target[len] == '/' && relative_valid(target + len + 1) &&
+        make_folders(root, target + len + 1, err) < 0)
+      return -1;
+  }
+  return 0;
+}
+
+/* Links come last, so that nothing is written through one. Each takes a name that nothing has, in a folder that was made before. */
+static int lay_links(const char *root, const Model__Mount *mount, struct err *err) {
+  char path[PATH_MAX];
+  for (size_t n = 0; n < mount->n_files; n++) {
+    const Model__MountFile *file = mount->files[n];
+    if (!file->link)
+      continue;
+    if (is_single(mount) || file->has_part || file->folder)
+      return err_set(err, ERR_INVALID, "a link is something else, too");
+    if (path_join(path, err, "%s/%s", root, PB_STR(file->path)) < 0)
+      return -1;
+    if (symlink(file->link, path) < 0)
+      return err_errno(err, errno, "link %s", path);
+  }
+  return 0;
+}
+
+int files_scratch(const struct files *f, const char *container, const char *name, char out[PATH_MAX], struct err *err) {
+  if (path_join(out, err, "%s/mounts/%s", f->dir, container) < 0 || make_dir(out, 0711, err) < 0 ||
+      path_join(out, err, "%s/mounts/%s/%s", f->dir, container, name) < 0)
+    return -1;
+  file_remove_tree(out);
+  return 0;
+}
+
+int files_lay(struct files *f, const char *container, const Model__ServiceSpec *spec, size_t index, struct err *err) {
+  const Model__Mount *mount = spec->mounts[index];
+  char name[24], root[PATH_MAX];
   if (mount->n_files > MAX_FILES)
     return err_set(err, ERR_TOO_LARGE, "mount %s: more than %u files", PB_STR(mount->target), MAX_FILES);
-  if (path_join(folder, err, "%s/mounts/%s", f->dir, container) < 0 || path_join(root, err, "%s/mounts/%s/%zu", f->dir, container, index) < 0)
-    return -1;
-  file_remove_tree(root);
-  if (make_dir(folder, 0711, err) < 0 || make_dir(root, 0755, err) < 0)
-    return -1;
-  for (size_t n = 0; n < mount->n_files; n++)
-    if (lay_one(f, root, mount, mount->files[n], err) < 0)
-      return err_context(err, "mount %s", PB_STR(mount->target));
+  snprintf(name, sizeof name, "%zu", index);
+  int rc = files_scratch(f, container, name, root, err) < 0 ? -1 : make_dir(root, 0755, err);
+  for (size_t n = 0; rc == 0 && n < mount->n_files; n++)
+    rc = lay_one(f, root, mount, n, err);
+  if (rc < 0 || make_mount_points(root, spec, mount, err) < 0 || lay_links(root, mount, err) < 0)
+    return err_context(err, "mount %s", PB_STR(mount->target));
   return 0;
 }
 

@@ -13,11 +13,12 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "common/err.h"
 #include "proto/model.pb-c.h"
 
-#define FILES_MAX ((size_t)1 << 20) /* bytes of one */
+#define FILES_MAX ((size_t)1 << 20) /* bytes of one stored file or part */
 #define FILES_UNUSED_S 3600         /* how long unused content is kept */
 #define FILES_COMPILED_UNUSED_S (7 * 24 * 3600)
 
@@ -29,8 +30,13 @@ const char *files_dir(const struct files *f); /* STATE_DIR/agent */
 bool files_have(const struct files *f, const char *sha256);
 /* Stores content. Fails when its hash is not sha256. */
 int files_put(struct files *f, const char *sha256, const void *content, size_t len, struct err *err);
-/* Creates the files of one mount, replacing earlier ones. container: the container's name. */
-int files_lay(struct files *f, const char *container, size_t index, const Model__Mount *mount, struct err *err);
+/* Creates the files of one mount of the spec, replacing earlier ones. container: the container's name. */
+int files_lay(struct files *f, const char *container, const Model__ServiceSpec *spec, size_t index, struct err *err);
+/* Creates a file with the content of the first entry and of the parts that follow it. sha256 (may be NULL) gets the hash of the whole. */
+int files_join(const struct files *f, Model__MountFile *const *entries, size_t count, const char *path, mode_t mode, char sha256[65],
+               struct err *err);
+/* Sets `out` to a path where nothing is, and which goes with the container's files. name: does not begin with a digit, unless it is a mount's. */
+int files_scratch(const struct files *f, const char *container, const char *name, char out[PATH_MAX], struct err *err);
 /* Sets `out` to the path for Docker to bind: the created files, or an allowed host path after host_path_resolve(). */
 int files_source(const struct files *f, const char *container, size_t index, const Model__Mount *mount, const Model__ClusterSpec *cluster,
                  char out[PATH_MAX], struct err *err);

@@ -9,6 +9,7 @@
 #include "orca-agent/builds/build_limits.h"
 #include "orca-agent/builds/build_planner.h"
 #include "orca-agent/logs/rotate.h"
+#include "orca-agent/volumes/volume_tool.h"
 
 int main(int argc, char **argv) {
   if (argc > 3 && strcmp(argv[1], "rotate") == 0)
@@ -17,6 +18,8 @@ int main(int argc, char **argv) {
     return build_limits_main(argv + 1);
   if (argc == 2 && strcmp(argv[1], "plan-build") == 0)
     return build_planner_main();
+  if (argc > 2 && strcmp(argv[1], "volume") == 0)
+    return volume_tool_main(argc - 2, argv + 2);
   struct daemon d;
   if (!daemon_start(&d, argc, argv, "agent"))
     return d.exit_code;

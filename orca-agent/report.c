@@ -117,6 +117,13 @@ static void add_secret(Model__InstanceStatus *st, const char *name, uint64_t ver
   st->secrets[st->n_secrets++] = one;
 }
 
+static bool awaits_seed(const struct agent_instance *i) {
+  for (size_t n = 0; i->assigned && n < i->assigned->n_volumes; n++)
+    if (i->assigned->volumes[n]->awaits_seed)
+      return true;
+  return false;
+}
+
 /* Adds the secrets of the container, or without a container those that it waits for. */
 static void add_secrets(Model__InstanceStatus *st, const struct agent_instance *i) {
   struct secret_label had;
@@ -188,6 +195,7 @@ Model__InstanceStatus *report_instance(const struct agent_core *core, const stru
   if (i->progress[0])
     st->progress = copy_text(i->progress);
   add_secrets(st, i);
+  st->has_awaits_seed = st->awaits_seed = awaits_seed(i);
   add_sidecars(st, core, i);
   return st;
 }

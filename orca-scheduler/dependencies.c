@@ -145,7 +145,7 @@ static enum dependency_state prospect_of(const struct sched_state *state, const 
       return prospect_of_service(other);
     const struct sched_revision *revision = sched_service_revision(other, job_of(other)->revision);
     const struct sched_instance *instance = active_instance(other);
-    if ((revision && spec_awaits_build(revision->spec)) || (instance && sched_instance_waits_for_secret(instance)))
+    if ((revision && spec_awaits_build(revision->spec)) || (instance && sched_instance_is_held(instance)))
       return DEPENDENCY_HELD;
     if (outcome_of(other) == JOB_OUTCOME_FAILED)
       return depth ? DEPENDENCY_COMING : DEPENDENCY_FAILED; /* the job before it in the chain fails in its next step */

@@ -177,7 +177,7 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
       .reported = status != NULL,
       .running = phase == MODEL__PHASE__PHASE_RUNNING,
       .cannot_start = phase == MODEL__PHASE__PHASE_FAILED,
-      .held = sched_instance_waits_for_secret(instance),
+      .held = sched_instance_is_held(instance),
       .ended = phase == MODEL__PHASE__PHASE_EXITED,
       .backing_off = phase == MODEL__PHASE__PHASE_BACKOFF,
       .ready = status && PB_GET(status, ready, 0),

@@ -408,12 +408,12 @@ const Model__InstanceStatus *sched_instance_status(const struct sched_instance *
   return strcmp(PB_STR(status->node), PB_STR(record->node)) == 0 ? status : NULL;
 }
 
-bool sched_instance_waits_for_secret(const struct sched_instance *instance) {
+bool sched_instance_is_held(const struct sched_instance *instance) {
   const Model__InstanceStatus *status = sched_instance_status(instance);
   for (size_t i = 0; status && i < status->n_secrets; i++)
     if (!PB_GET(status->secrets[i], version, 0))
       return true;
-  return false;
+  return status && status->awaits_seed;
 }
 
 bool sched_instance_has_completed(const struct sched_instance *instance) {

@@ -152,7 +152,7 @@ const struct sched_revision *sched_instance_revision(const struct sched_instance
 
 /* Returns the instance's status if it belongs to the current placement, else NULL. */
 const Model__InstanceStatus *sched_instance_status(const struct sched_instance *instance);
-bool sched_instance_waits_for_secret(const struct sched_instance *instance);
+bool sched_instance_is_held(const struct sched_instance *instance); /* it waits for a missing secret, or for the files of a seed */
 /* Whether it has done its work. One with a domain or a port never has: it is there to serve. */
 bool sched_instance_has_completed(const struct sched_instance *instance);
 

@@ -21,13 +21,19 @@
 
 /* ---- a whole set: what one deploy carries ---- */
 
-#define SPEC_FILE_MAX (1 << 20)  /* bytes of one file that a mount ships */
-#define SPEC_FILES_MAX (8 << 20) /* of all files of a deploy */
+#define SPEC_FILE_MAX (1 << 20)          /* bytes of one stored file; a larger one is stored in parts */
+#define SPEC_FILES_MAX (8 << 20)         /* of the files in the request of a deploy; further ones are sent ahead */
+#define SPEC_DEPLOY_FILES_MAX (64 << 20) /* of all files of a deploy that are not in parts */
 
 struct spec_file { /* content that mounts refer to by hash */
   char sha256[65];
   uint8_t *content;
   size_t len;
+};
+struct spec_seed { /* a folder of this machine whose files are not in the specs */
+  char *seed;      /* Volume.seed */
+  char *folder;    /* its absolute path */
+  char *why;       /* it counts as data: "state.bin is not text" */
 };
 struct spec_place { /* where a service was written */
   char *file;       /* "" for JSON */
@@ -46,6 +52,9 @@ struct spec_set {
   Model__ClusterSpec *cluster; /* NULL when absent */
   struct spec_file *files;
   size_t file_count;
+  bool files_ahead; /* of a request: files that it lacks are sent before the deploy, so a dry run does without them */
+  struct spec_seed *seeds;
+  size_t seed_count;
   /* Of Compose files; each may be NULL. */
   json_t *secrets;         /* {PROJECT: {NAME: VALUE}}, which the deploy sets */
   json_t *initial_secrets; /* likewise, but only where the project has no secret of that name */

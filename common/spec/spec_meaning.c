@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/spec/rules/spec_files.h"
 #include "common/spec/spec_table.h"
 
 /* The default of a row, read by the same reader as what people write. Defaults in words begin with ( and are no values. */
@@ -160,8 +161,12 @@ static Model__ServiceSpec *canonical(const Model__ServiceSpec *spec) {
   }
   if (copy->placement)
     sort(copy->placement->labels, copy->placement->n_labels);
-  for (size_t i = 0; i < copy->n_volumes; i++)
-    sort(copy->volumes[i]->options, copy->volumes[i]->n_options);
+  for (size_t i = 0; i < copy->n_volumes; i++) {
+    Model__Volume *volume = copy->volumes[i];
+    sort(volume->options, volume->n_options);
+    if (spec_seed_is_absent(volume)) /* a folder of data may be deleted once it is in its volume */
+      pb_free(volume->seed_files[--volume->n_seed_files]);
+  }
   return copy;
 }
 

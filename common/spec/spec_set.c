@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/spec/rules/spec_files.h"
 
 void spec_place_free(struct spec_place *place) {
   free(place->file);
@@ -42,6 +43,12 @@ void spec_set_free(struct spec_set *set) {
   json_decref(set->secrets);
   json_decref(set->initial_secrets);
   json_decref(set->notes);
+  for (size_t i = 0; i < set->seed_count; i++) {
+    free(set->seeds[i].seed);
+    free(set->seeds[i].folder);
+    free(set->seeds[i].why);
+  }
+  free(set->seeds);
   *set = (struct spec_set){0};
 }
 
@@ -64,6 +71,7 @@ void spec_set_add(struct spec_reader *r, const struct spec_key *key, const struc
   if (!spec->project)
     spec->project = xstrdup(r->project ? r->project : "default");
   set->services[set->service_count++] = spec;
+  spec_share_seeds(r, value, set);
   set->places[set->place_count++] = (struct spec_place){.file = file, .line = line, .column = value->column};
 }
 
@@ -81,7 +89,7 @@ void spec_set_add_file(struct spec_set *set, const char sha256[65], uint8_t *con
   f->len = len;
 }
 
-void spec_mount_add_file(struct spec_set *set, Model__Mount *mount, const char *path, uint8_t *content, size_t len, uint32_t mode) {
+Model__MountFile *spec_set_store(struct spec_set *set, const char *path, uint8_t *content, size_t len, uint32_t mode) {
   uint8_t hash[32];
   char hex[65];
   Model__MountFile *file = pb_new(&model__mount_file__descriptor);
@@ -91,7 +99,7 @@ void spec_mount_add_file(struct spec_set *set, Model__Mount *mount, const char *
   file->sha256 = xstrdup(hex);
   file->path = *path ? xstrdup(path) : NULL;
   PB_SET(file, mode, mode);
-  spec_repeated_add(&mount->base, "files", file);
+  return file;
 }
 
 /* ---- from TOML text ---- */

@@ -7,8 +7,8 @@
 
 /* Reads one service into a new slot of the set, which is the target; its faults go to the reader. r->project is its default project. */
 void spec_set_add(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target);
-/* Adds a file to the set and to the mount. Takes content. path: below the mount's target; "": it is the target. */
-void spec_mount_add_file(struct spec_set *set, Model__Mount *mount, const char *path, uint8_t *content, size_t len, uint32_t mode);
+/* Adds a file to the set, and returns its entry for a list of files. Takes content. path: below the target; "": it is the target. */
+Model__MountFile *spec_set_store(struct spec_set *set, const char *path, uint8_t *content, size_t len, uint32_t mode);
 /* Takes content. One that is there already is freed. */
 void spec_set_add_file(struct spec_set *set, const char sha256[65], uint8_t *content, size_t len);
 

@@ -110,7 +110,7 @@ struct spec_reader {
   bool partial;        /* the text had faults of syntax: what seems to be missing may only be unread */
   bool resolved;       /* orcactl has been here: no ${env.X} is left */
   const char *project; /* the default of services that name none */
-  /* Called with each mount that has no fault so far (the files of those in the infra directory are collected there). NULL: not wanted. */
+  /* Called with each mount and volume that has no fault so far (the files of those in the infra directory are collected there). NULL: not wanted. */
   void (*collect)(struct spec_reader *r, const struct toml_value *at, ProtobufCMessage *mount);
   void *collect_arg;
   /* Reads a text of the infra directory, for keys that name a file. NULL: there is none. */

@@ -207,3 +207,10 @@ void volume_why_not_ready(const Model__VolumeRecord *record, char out[VOLUME_TEX
     snprintf(out, VOLUME_TEXT, "volume %.70s is lost (%.80s): `orcactl backup restore ID`, or start empty: `orcactl volume reset %.70s`", id,
              PB_STR(record->reason), id);
 }
+
+void volume_why_awaits_seed(const Model__VolumeRecord *record, char out[VOLUME_TEXT]) {
+  char id[VOLUME_ID_MAX];
+  volume_record_id(id, record);
+  snprintf(out, VOLUME_TEXT,
+           "volume %.130s waits for the files of its seed: unless orcactl is sending them, deploy again from the machine that has them", id);
+}

@@ -48,5 +48,6 @@ const Model__VolumeRecord *volume_for_node(const Model__VolumeRecord *itself, co
 const char *volume_state_name(Model__VolumeState state);
 /* Why nothing starts on a volume that is not ready, with the command that helps: "volume shop/data is being moved to n2". */
 void volume_why_not_ready(const Model__VolumeRecord *record, char out[VOLUME_TEXT]);
+void volume_why_awaits_seed(const Model__VolumeRecord *record, char out[VOLUME_TEXT]); /* likewise */
 
 #endif

@@ -1,5 +1,5 @@
-/* Prepares what a container needs before it is created: volumes, files, secrets, and the check of host paths. The steps run one after another; the
- * first error ends them. */
+/* Prepares what a container needs before it is created: volumes, files, seeds, secrets, and the check of host paths. The steps run one after another;
+ * the first error ends them. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,6 +7,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/rules/spec_files.h"
 #include "common/spec/spec.h"
 #include "orca-agent/agent.h"
 #include "orca-agent/assets/assets.h"
@@ -16,6 +17,7 @@
 #include "orca-agent/network/egress.h"
 #include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_prepare.h"
+#include "orca-agent/volumes/volume_seed.h"
 
 struct prepare {
   struct agent *a;
@@ -23,7 +25,7 @@ struct prepare {
   Node__Assignment *assigned; /* a copy: it may change meanwhile */
   Model__ServiceSpec *spec;   /* its spec */
   char container[AGENT_NAME_MAX];
-  size_t volume, mount, file;
+  size_t volume, list, file, seed;
   char *fetching; /* SHA-256 */
 };
 
@@ -60,16 +62,18 @@ static void on_file(void *arg, const uint8_t *content, size_t len, const struct 
 
 /* Returns 1 while a file is being fetched, 0 when none is missing, -1 on failure. */
 static int fetch_missing(struct prepare *p, struct err *err) {
-  for (; p->mount < p->spec->n_mounts; p->mount++, p->file = 0) {
-    const Model__Mount *mount = p->spec->mounts[p->mount];
-    for (; p->file < mount->n_files; p->file++) {
-      char *sha = PB_STR(mount->files[p->file]->sha256)[0] ? mount->files[p->file]->sha256 : NULL;
-      if (!sha)
-        return err_set(err, ERR_INVALID, "mount %s: a file without a hash", PB_STR(mount->target));
-      if (files_have(p->a->files, sha))
+  struct spec_file_list list;
+  for (; spec_file_list(p->spec, p->list, &list); p->list++, p->file = 0) {
+    for (; p->file < list.count; p->file++) {
+      const Model__MountFile *file = list.files[p->file];
+      if (file->folder || file->link)
         continue;
-      p->fetching = sha;
-      gateway_get_file(p->a->gateway, sha, on_file, p);
+      if (!*PB_STR(file->sha256))
+        return err_set(err, ERR_INVALID, "a file without a hash");
+      if (files_have(p->a->files, file->sha256))
+        continue;
+      p->fetching = file->sha256;
+      gateway_get_file(p->a->gateway, file->sha256, on_file, p);
       return 1;
     }
   }
@@ -80,7 +84,7 @@ static int create_files(struct prepare *p, struct err *err) {
   char path[PATH_MAX];
   for (size_t n = 0; n < p->spec->n_mounts; n++) {
     const Model__Mount *mount = p->spec->mounts[n];
-    if (mount->n_files && files_lay(p->a->files, p->container, n, mount, err) < 0)
+    if (mount->n_files && files_lay(p->a->files, p->container, p->spec, n, err) < 0)
       return -1;
     if (files_source(p->a->files, p->container, n, mount, p->a->core.cluster, path, err) < 0)
       return -1;
@@ -107,7 +111,9 @@ static void run_next_step(struct prepare *p) {
   int rc = fetch_missing(p, &err);
   if (rc == 1)
     return;
-  if (rc < 0 || create_files(p, &err) < 0)
+  if (rc == 0 && (p->seed = volume_seed_next(p->spec, p->seed)) < p->spec->n_volumes)
+    volume_seed_start(p->a, p->act.instance, p->assigned, p->spec->volumes[p->seed++], on_step, p);
+  else if (rc < 0 || create_files(p, &err) < 0)
     finish(p, err.code, err.msg);
   else
     assets_fetch(p->a->assets, p->spec, on_assets, p);

@@ -20,6 +20,7 @@
 #include "orca-agent/containers/operation.h"
 #include "orca-agent/containers/start_check.h"
 #include "orca-agent/containers/stop_delay.h"
+#include "orca-agent/containers/subpath_hold.h"
 #include "orca-agent/wasm/wasm_image.h"
 
 #define START_TIMEOUT (120 * NS_PER_SEC) /* enough for a busy machine; Docker itself has no timeout */
@@ -281,6 +282,15 @@ void agent_docker_start_container(struct agent *a, const struct agent_action *ac
     start_check(a, act, start_now);
 }
 
+static void begin_start(struct agent *a, const struct agent_action *act) {
+  if (!agent_secrets_before_start(a, act))
+    agent_docker_start_container(a, act);
+}
+
+static void hold_subpaths(struct agent *a, const struct agent_action *act) {
+  subpath_hold_start(a, act, begin_start);
+}
+
 static void stop_now(struct agent *a, const struct agent_action *act) {
   if (is_in_flight(a, act))
     docker_ask(a->docker, on_simple, operation_new(a, act), (int64_t)act->grace_ms * NS_PER_MS + STOP_MARGIN, NULL, "POST",
@@ -295,8 +305,10 @@ void container_action_do(struct agent *a, const struct agent_action *act) {
     do_create(a, act);
     break;
   case AGENT_OP_START:
-    if (!agent_secrets_before_start(a, act))
-      agent_docker_start_container(a, act);
+    if (subpath_hold_needed(a, act)) /* that mounts the volumes, so their paths of the host are checked first */
+      start_check(a, act, hold_subpaths);
+    else
+      begin_start(a, act);
     break;
   case AGENT_OP_INSPECT:
     docker_ask(a->docker, on_inspected, operation_new(a, act), QUICK, NULL, "GET", "/containers/%s/json", act->container);

@@ -16,6 +16,7 @@
 #include "common/spec/spec_networks.h"
 #include "orca-agent/containers/container_options.h"
 #include "orca-agent/core/probes.h"
+#include "orca-agent/containers/volume_mounts.h"
 #include "orca-agent/network/device_names.h"
 #include "orca-agent/network/egress_rules.h"
 #include "orca-agent/secrets/probe_secrets.h"
@@ -164,13 +165,7 @@ static bool ports(const Model__ServiceSpec *spec, const char *address, json_t *b
 static json_t *mounts(const struct agent_core *core, const struct agent_instance *i, const Model__ServiceSpec *spec,
                       const struct agent_container_source *from, bool *ok) {
   json_t *array = json_array();
-  for (size_t n = 0; n < spec->n_volumes; n++) {
-    const Model__Volume *v = spec->volumes[n];
-    char name[AGENT_NAME_MAX];
-    agent_volume_name(core, i->assigned, PB_STR(v->source), name);
-    add(array, json_pack("{s:s, s:s, s:s, s:b}", "Type", "volume", "Source", name, "Target", PB_STR(v->target), "ReadOnly", PB_GET(v, read_only, 0)),
-        ok);
-  }
+  *ok &= volume_mounts_add(array, core, i, spec, from->files_dir);
   for (size_t n = 0; n < spec->n_mounts; n++) {
     const Model__Mount *m = spec->mounts[n];
     /* Files of the infra directory are read-only: containers must not change them. */

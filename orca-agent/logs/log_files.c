@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "common/alloc.h"
@@ -16,7 +17,8 @@
 #define FIRST (5 * NS_PER_SEC) /* after the start: instances are known then */
 #define EVERY (600 * NS_PER_SEC)
 #define LONGEST (3600 * NS_PER_SEC)
-#define FOLDER "/files" /* where the container has the volumes */
+#define WHOLE "/subpaths/%zu" /* a volume of which the service has only a folder */
+#define FOLDER "/files"       /* where the container has the volumes */
 
 struct log_files {
   struct agent *a;
@@ -30,11 +32,30 @@ static json_t *volumes(const struct agent_core *core, const Node__Assignment *as
   for (size_t i = 0; i < spec->n_volumes; i++) {
     char name[AGENT_NAME_MAX], target[PATH_MAX];
     agent_volume_name(core, assigned, PB_STR(spec->volumes[i]->source), name);
-    snprintf(target, sizeof target, FOLDER "%s", PB_STR(spec->volumes[i]->target));
-    json_array_append_new(mounts,
-                          json_pack("{s:s, s:s, s:s, s:{s:b}}", "Type", "volume", "Source", name, "Target", target, "VolumeOptions", "NoCopy", 1));
+    if (spec->volumes[i]->subpath)
+      snprintf(target, sizeof target, WHOLE, i);
+    else
+      snprintf(target, sizeof target, FOLDER "%s", PB_STR(spec->volumes[i]->target));
+    json_array_append_new(mounts, tool_container_volume(name, target));
   }
   return mounts;
+}
+
+/* Where the tool container has the files that the service has at `pattern`. */
+static json_t *place_of(const Model__ServiceSpec *spec, const char *pattern) {
+  size_t innermost = 0, longest = 0;
+  for (size_t i = 0; i < spec->n_volumes; i++) {
+    const char *target = PB_STR(spec->volumes[i]->target);
+    size_t len = strlen(target);
+    while (len && target[len - 1] == '/')
+      len--;
+    if (len > longest && strncmp(pattern, target, len) == 0 && pattern[len] == '/') {
+      innermost = i;
+      longest = len;
+    }
+  }
+  const char *subpath = longest ? spec->volumes[innermost]->subpath : NULL;
+  return subpath ? json_sprintf(WHOLE "/%s%s", innermost, subpath, pattern + longest) : json_sprintf(FOLDER "%s", pattern);
 }
 
 static json_t *body(const struct agent_core *core, const Node__Assignment *assigned) {
@@ -44,7 +65,7 @@ static json_t *body(const struct agent_core *core, const Node__Assignment *assig
   snprintf(keep, sizeof keep, "%u", PB_GET(rules, keep, SPEC_LOG_FILES_KEPT));
   json_t *words = json_pack("[s, s, s]", "rotate", size, keep);
   for (size_t i = 0; i < rules->n_files; i++)
-    json_array_append_new(words, json_sprintf(FOLDER "%s", rules->files[i]));
+    json_array_append_new(words, place_of(assigned->revision->spec, rules->files[i]));
   json_t *host = json_pack("{s:b, s:[s, s, s]}", "AutoRemove", 1, "CapAdd", "DAC_OVERRIDE", "CHOWN", "FOWNER");
   return tool_container_json(core, NULL, words, volumes(core, assigned), host);
 }

@@ -17,7 +17,7 @@ struct tool {
   json_t *body;
   tool_container_fn *done;
   void *arg;
-  bool imported;
+  bool imported, start;
   char name[AGENT_NAME_MAX], id[AGENT_CONTAINER_ID];
 };
 
@@ -87,7 +87,10 @@ static void on_created(void *arg, const struct docker_reply *reply) {
   } else {
     snprintf(t->id, sizeof t->id, "%s", id);
     snprintf(path, sizeof path, "/containers/%s/start", id);
-    call(t, &(struct docker_options){.method = "POST", .path = path}, on_started);
+    if (t->start)
+      call(t, &(struct docker_options){.method = "POST", .path = path}, on_started);
+    else
+      finish(t, "");
   }
 }
 
@@ -104,15 +107,27 @@ static void on_old_removed(void *arg, const struct docker_reply *reply) {
     finish(arg, reply->message);
 }
 
-void tool_container_start(struct agent *a, const char *name, json_t *body, tool_container_fn *done, void *arg) {
+static void begin(struct agent *a, const char *name, json_t *body, bool start, tool_container_fn *done, void *arg) {
   if (!body) {
     done(arg, "", "a path or argument of its container is not UTF-8");
     return;
   }
   struct tool *t = xcalloc(1, sizeof *t);
   char path[AGENT_NAME_MAX + 64];
-  *t = (struct tool){.a = a, .body = body, .done = done, .arg = arg};
+  *t = (struct tool){.a = a, .body = body, .start = start, .done = done, .arg = arg};
   snprintf(t->name, sizeof t->name, "%s", name);
   snprintf(path, sizeof path, "/containers/%s?force=1&v=1", name); /* of an agent that was killed */
   call(t, &(struct docker_options){.method = "DELETE", .path = path}, on_old_removed);
+}
+
+void tool_container_start(struct agent *a, const char *name, json_t *body, tool_container_fn *done, void *arg) {
+  begin(a, name, body, true, done, arg);
+}
+
+void tool_container_create(struct agent *a, const char *name, json_t *body, tool_container_fn *done, void *arg) {
+  begin(a, name, body, false, done, arg);
+}
+
+json_t *tool_container_volume(const char *name, const char *target) {
+  return json_pack("{s:s, s:s, s:s, s:{s:b}}", "Type", "volume", "Source", name, "Target", target, "VolumeOptions", "NoCopy", 1);
 }

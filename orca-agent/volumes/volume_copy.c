@@ -21,8 +21,8 @@ struct copy {
   struct agent *a;
   json_t *body;
   char from[AGENT_NAME_MAX], to[AGENT_NAME_MAX], id[AGENT_CONTAINER_ID];
-  char marker[PATH_MAX]; /* is there while the volume is not whole */
-  bool synced;
+  char marker[PATH_MAX];  /* is there while the volume is not whole */
+  bool synced, by_caller; /* by_caller: that fills it */
   volume_copy_fn *done;
   void *arg;
 };
@@ -114,6 +114,8 @@ static void run_program(struct copy *c, const char *program, json_t *args) {
 static void on_created(void *arg, const struct docker_reply *reply) {
   if (reply->code != ERR_NONE)
     finish(arg, reply->code, reply->message);
+  else if (((const struct copy *)arg)->by_caller)
+    finish(arg, ERR_NONE, "");
   else
     run_program(arg, "/usr/bin/cp", json_pack("[s, s, s]", "-a", "/from/.", "/to"));
 }
@@ -122,7 +124,7 @@ static void on_dropped(void *arg, const struct docker_reply *reply) {
   struct copy *c = arg;
   if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND)
     finish(c, reply->code, reply->message);
-  else if (*c->from)
+  else if (*c->from || c->by_caller)
     docker_ask(c->a->docker, on_created, c, QUICK, json_incref(c->body), "POST", "/volumes/create");
   else if (remove_marker(c) < 0)
     finish(c, ERR_IO, "the agent's folder can't be written");
@@ -206,7 +208,9 @@ static void on_target(void *arg, const struct docker_reply *reply) {
   if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND) {
     finish(c, reply->code, reply->message);
   } else if (reply->code == ERR_NONE && access(c->marker, F_OK) < 0) {
-    finish(c, ERR_NONE, "");
+    finish(c, c->by_caller ? ERR_CONFLICT : ERR_NONE, c->by_caller ? "it has its content already" : "");
+  } else if (c->by_caller && put_marker(c) < 0) {
+    finish(c, ERR_IO, "the agent's folder can't be written");
   } else if (!*c->from) {
     drop_target(c);
   } else {
@@ -214,10 +218,10 @@ static void on_target(void *arg, const struct docker_reply *reply) {
   }
 }
 
-void volume_copy_start(struct agent *a, const char *from, json_t *body, volume_copy_fn *done, void *arg) {
+static void begin(struct agent *a, const char *from, bool by_caller, json_t *body, volume_copy_fn *done, void *arg) {
   struct copy *c = xcalloc(1, sizeof *c);
   const char *to = json_text(body, "Name");
-  *c = (struct copy){.a = a, .body = body, .done = done, .arg = arg};
+  *c = (struct copy){.a = a, .body = body, .by_caller = by_caller, .done = done, .arg = arg};
   snprintf(c->from, sizeof c->from, "%s", from);
   snprintf(c->to, sizeof c->to, "%s", to);
   marker_path(a, "", c->marker);
@@ -227,4 +231,18 @@ void volume_copy_start(struct agent *a, const char *from, json_t *body, volume_c
   }
   marker_path(a, to, c->marker);
   docker_ask(c->a->docker, on_target, c, QUICK, NULL, "GET", "/volumes/%s", to);
+}
+
+void volume_copy_start(struct agent *a, const char *from, json_t *body, volume_copy_fn *done, void *arg) {
+  begin(a, from, false, body, done, arg);
+}
+
+void volume_copy_create_partial(struct agent *a, json_t *body, volume_copy_fn *done, void *arg) {
+  begin(a, "", true, body, done, arg);
+}
+
+int volume_copy_set_whole(struct agent *a, const char *name) {
+  struct copy c = {.a = a};
+  marker_path(a, name, c.marker);
+  return remove_marker(&c);
 }

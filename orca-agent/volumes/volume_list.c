@@ -9,6 +9,7 @@
 #include "common/spec/spec.h"
 #include "orca-agent/volumes/volume_copy.h"
 #include "orca-agent/volumes/volume_docker.h"
+#include "orca-agent/volumes/volume_seed.h"
 #include "orca-agent/volumes/volume_tasks.h"
 
 #define COPIES_MAX 4096u
@@ -38,6 +39,7 @@ static Model__FoundCopy *read_copy(const struct agent *a, const json_t *volume) 
   found->volume = xstrdup(id);
   found->made_by = strcmp(node, a->core.node) != 0 ? xstrdup(node) : NULL;
   found->has_in_use = found->in_use = agent_core_uses_copy(&a->core, copy);
+  found->seed_conflict = volume_seed_conflict(a, json_text(volume, "Name"));
   return found;
 }
 
@@ -69,6 +71,7 @@ static void set_copies(struct agent *a, const json_t *answer) {
     qsort(now->copies, now->n_copies, sizeof(Model__FoundCopy *), by_name);
   /* Docker warns of a driver that does not answer, and leaves out its volumes. */
   PB_SET(now, listed, json_is_object(answer) && now->n_copies < COPIES_MAX && !json_array_size(json_object_get(answer, "Warnings")));
+  PB_SET(now, seeds, true);
   now->results = old->results;
   now->n_results = old->n_results;
   a->report.node_dirty |= !pb_equal(&old->base, &now->base);
@@ -137,6 +140,7 @@ void volume_list_open(struct agent *a) {
   a->volume_list = xcalloc(1, sizeof *a->volume_list);
   a->volume_list->retry = (struct loop_timer){.cb = on_retry, .arg = a};
   a->node.storage = pb_new(&model__node_volumes__descriptor);
+  PB_SET(a->node.storage, seeds, true);
 }
 
 void volume_list_close(struct agent *a) {

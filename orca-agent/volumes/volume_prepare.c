@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/log.h"
+#include "common/spec/rules/spec_files.h"
 #include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_list.h"
 
@@ -113,6 +114,8 @@ void volume_prepare(struct agent *a, const Node__Assignment *assigned, const Mod
   bool is_new = !binding || PB_GET(binding, fill, false);
   if (!p->wanted)
     finish(p, err.code, err.msg);
+  else if (is_new && spec_seed_is_streamed(volume)) /* a master of an earlier release does not make it wait */
+    finish(p, ERR_CONFLICT, "a new volume waits for the files of its seed: finish `orcactl update`, and deploy again");
   else if (volume_copy_is_partial(a, json_text(p->wanted, "Name")) || (is_new && *PB_STR(volume->copy_from)))
     volume_copy_start(a, PB_STR(volume->copy_from), json_incref(p->wanted), on_copied, p);
   else

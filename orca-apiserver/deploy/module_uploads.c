@@ -3,9 +3,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/bus/pb.h"
-#include "common/spec/rules/spec_wasm.h"
+#include "common/spec/rules/spec_files.h"
 #include "orca-apiserver/state/records.h"
 
 #define RELEASED_MAX 300u /* in one transaction; the rest is left to the next */
@@ -34,7 +35,7 @@ bool api_part_is_known(const struct api_cache *cache, const char *project, const
     return false;
   struct api_records revisions = api_records_of_project(cache, API_REVISIONS, project);
   for (const Model__Revision *revision; (revision = api_next(&revisions));)
-    if (spec_wasm_has_part(revision->spec, sha256))
+    if (spec_mounts_file(revision->spec, sha256))
       return true;
   return api_upload_exists(cache, project, sha256);
 }
@@ -45,7 +46,7 @@ int api_upload_put(const struct api_cache *cache, const char *project, const str
   Model__File file = MODEL__FILE__INIT;
   char key[KEY_MAX];
   if (count_uploads(cache, project, "") >= API_UPLOADS_MAX)
-    return err_set(err, ERR_BUSY, "project %s has %u parts of modules that were sent and not deployed: they are deleted after an hour", project,
+    return err_set(err, ERR_BUSY, "project %s has %u files and parts that were sent and not deployed: they are deleted after an hour", project,
                    API_UPLOADS_MAX);
   snprintf(key, sizeof key, KEY_UPLOADS "%.63s/%.64s/%" PRId64, project, part->sha256, now_ms + API_UPLOAD_KEPT_MS);
   storec_put_message(txn, key, &file.base, 0);
@@ -69,7 +70,7 @@ bool api_upload_from_key(const char *key, struct api_upload *ret) {
 
 static bool is_used(const struct spec_set *set, const struct api_upload *upload) {
   for (size_t i = 0; set && i < set->service_count; i++)
-    if (strcmp(set->services[i]->project, upload->project) == 0 && spec_wasm_has_part(set->services[i], upload->sha256))
+    if (strcmp(set->services[i]->project, upload->project) == 0 && spec_mounts_file(set->services[i], upload->sha256))
       return true;
   return false;
 }
@@ -92,10 +93,11 @@ json_t *api_stored_parts(const struct api_cache *cache, size_t most) {
   struct api_smap parts = {0};
   json_t *list = json_array();
   for (const Model__Revision *revision; (revision = api_next(&revisions));) {
-    const Model__Mount *module = spec_wasm_mount(revision->spec);
-    for (size_t i = 0; module && i < module->n_files && parts.count < most; i++)
-      if (stored_part(cache, PB_STR(module->files[i]->sha256)))
-        api_smap_slot(&parts, PB_STR(module->files[i]->sha256));
+    struct spec_file_list files;
+    for (size_t n = 0; spec_file_list(revision->spec, n, &files); n++)
+      for (size_t i = 0; i < files.count && parts.count < most; i++)
+        if (spec_file_is_part(&files, i) && stored_part(cache, PB_STR(files.files[i]->sha256)))
+          api_smap_slot(&parts, PB_STR(files.files[i]->sha256));
   }
   for (size_t i = 0; i < parts.count; i++)
     json_array_append_new(list, json_string(parts.list[i].key));

@@ -1,17 +1,18 @@
-/* Parts of WebAssembly modules that are sent ahead of their deploy, because they exceed one request.
+/* Parts of WebAssembly modules and large files, and other files, that are sent ahead of their deploy because they exceed one request.
  *
  * A part is stored like any file. The empty record /files/uploads/PROJECT/SHA256/EXPIRY_MS keeps it until a deploy uses it or the time has passed,
  * and proves that the project has had its content: a hash alone gives no access. Threads: pure functions of the cache; they add to a transaction. */
 #ifndef ORCA_APISERVER_MODULE_UPLOADS_H
 #define ORCA_APISERVER_MODULE_UPLOADS_H
 
+#include "common/spec/rules/spec_files.h"
 #include "common/spec/spec.h"
 #include "common/storec/storec.h"
 #include "orca-apiserver/state/cache.h"
 
 #define KEY_UPLOADS KEY_FILES "uploads/"
 #define API_UPLOAD_KEPT_MS (INT64_C(3600) * 1000)
-#define API_UPLOADS_MAX 256u /* parts of one project that wait for a deploy */
+#define API_UPLOADS_MAX SPEC_UPLOADS_MAX
 
 bool api_upload_exists(const struct api_cache *cache, const char *project, const char *sha256);
 /* Whether a deploy of the project may name the part without sending it: it was uploaded, or a revision of the project has it. */

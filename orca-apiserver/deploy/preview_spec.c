@@ -9,6 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/git_address.h"
 #include "common/spec/rules/spec_options.h"
+#include "common/spec/rules/spec_files.h"
 #include "common/spec/spec_reach.h"
 
 const Model__Preview *preview_get(const struct api_cache *cache, const char *name, uint64_t *mod) {
@@ -98,8 +99,13 @@ static bool keeps(void *arg, const struct spec_value *value) {
 
 /* One instance with data of its own, and without what keeps a service alive for long. */
 static void make_small(Model__ServiceSpec *s) {
-  for (size_t i = 0; i < s->n_volumes; i++)
+  for (size_t i = 0; i < s->n_volumes; i++) {
     s->volumes[i]->has_shared = s->volumes[i]->shared = 0;
+    if (spec_seed_is_streamed(s->volumes[i])) { /* nobody would send it */
+      drop_text(&s->volumes[i]->seed);
+      PB_SET(s->volumes[i], nocopy, true);
+    }
+  }
   drop_text(&s->tls_cert);
   drop_text(&s->tls_key);
   pb_free(s->backup);

@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "common/spec/git_address.h"
+#include "common/spec/rules/spec_files.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "orca-apiserver/deploy/module_uploads.h"
 #include "orca-apiserver/access/projects.h"
@@ -149,7 +150,7 @@ static void check_file(const struct check *c) {
   for (size_t i = 0; i < set->file_count; i++)
     if (strcmp(set->files[i].sha256, c->value->text) == 0)
       return;
-  if (c->scope->dry_run && spec_wasm_has_part(c->spec, c->value->text))
+  if (c->scope->dry_run && (set->files_ahead || spec_has_part(c->spec, c->value->text)))
     return;
   key_named(key, KEY_FILES, c->value->text);
   if (!api_cache_object(c->cache, API_FILES, key) ||

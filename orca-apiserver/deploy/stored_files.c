@@ -7,9 +7,11 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/rules/spec_files.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/module_uploads.h"
+#include "orca-apiserver/state/records.h"
 
 #define OPS_MAX 900        /* per transaction; the rest is deleted by the next one */
 #define USERS_LISTED_MAX 3 /* services in one fault */
@@ -39,13 +41,13 @@ static bool add_file(struct files *f, const char *sha256) {
 }
 
 static void add_spec(struct files *f, const struct api_cache *cache, const struct spec_set *set, const Model__ServiceSpec *spec) {
-  const Model__Mount *mount, *module = spec_wasm_mount(spec);
-  for (size_t m = 0; spec && (mount = spec_mount(spec, m)); m++)
-    for (size_t k = 0; k < mount->n_files; k++) {
-      const char *sha256 = PB_STR(mount->files[k]->sha256);
-      if (!add_file(f, sha256))
+  struct spec_file_list list;
+  for (size_t n = 0; spec_file_list(spec, n, &list); n++)
+    for (size_t k = 0; k < list.count; k++) {
+      const char *sha256 = list.files[k]->sha256;
+      if (!sha256 || !add_file(f, sha256))
         continue;
-      if (mount == module) /* a dry run comes before the parts are uploaded */
+      if (spec_file_is_part(&list, k)) /* a dry run comes before the parts are uploaded */
         f->module_bytes += size_of(cache, set, sha256, SPEC_FILE_MAX);
       else
         f->bytes += size_of(cache, set, sha256, 0);
@@ -53,9 +55,9 @@ static void add_spec(struct files *f, const struct api_cache *cache, const struc
 }
 
 static bool has_files(const Model__ServiceSpec *spec) {
-  const Model__Mount *mount;
-  for (size_t m = 0; spec && (mount = spec_mount(spec, m)); m++)
-    if (mount->n_files)
+  struct spec_file_list list;
+  for (size_t n = 0; spec_file_list(spec, n, &list); n++)
+    if (list.count)
       return true;
   return false;
 }
@@ -137,7 +139,28 @@ static void check_modules(const struct spec_set *set, struct spec_faults *faults
   }
 }
 
+/* An agent of an earlier release would leave out what it does not know, and start the service on an empty volume. */
+static void check_agents(const struct api_cache *cache, const struct spec_set *set, struct spec_faults *faults) {
+  struct api_records all = api_records(cache, API_NODE_STATUS);
+  const Model__NodeStatus *node;
+  size_t places[2] = {0, 0}; /* in the request's services and jobs */
+  while ((node = api_next(&all)) && (!node->version || (node->storage && node->storage->seeds)))
+    continue;
+  for (size_t i = 0; node && i < set->service_count; i++) {
+    bool job = set->services[i]->job != NULL;
+    const char *key = spec_needs_seeds(set->services[i]);
+    char path[64];
+    snprintf(path, sizeof path, "%s[%zu].%s", job ? "jobs" : "services", places[job]++, PB_STR(key));
+    if (key)
+      spec_fault_add(faults, "", 0, 0, path,
+                     "node %s runs an earlier release, which knows no seed, nocopy or subpath, and mounts no large files, links or empty folders: "
+                     "finish `orcactl update` first",
+                     PB_STR(node->name));
+  }
+}
+
 void api_files_check(const struct api_cache *cache, const struct spec_set *set, struct spec_faults *faults) {
+  check_agents(cache, set, faults);
   check_modules(set, faults);
   for (size_t i = 0; i < set->service_count; i++) {
     if (!is_first(set, i))
@@ -146,14 +169,18 @@ void api_files_check(const struct api_cache *cache, const struct spec_set *set, 
     struct files f = {0};
     add_needed(&f, cache, set, project, NULL);
     bool modules = f.module_bytes > API_PROJECT_MODULES_MAX;
+    bool is_wasm = modules && spec_is_wasm(set->services[i]);
     if (modules || f.bytes > API_PROJECT_FILES_MAX) {
       struct buf users = BUF_INIT(1024);
       char path[64];
-      snprintf(path, sizeof path, "services[%zu].%s", i, modules ? "module" : "mounts");
+      snprintf(path, sizeof path, "services[%zu].%s", i, is_wasm ? "module" : "mounts");
       list_largest_users(cache, set, project, modules, &users);
-      spec_fault_add(faults, "", 0, 0, path, "the %s of project %s would take %.1f MiB, and %" PRIu64 " MiB is the limit: %s",
-                     modules ? "modules" : "files of all mounts", project, (double)(modules ? f.module_bytes : f.bytes) / MIB,
-                     (modules ? API_PROJECT_MODULES_MAX : API_PROJECT_FILES_MAX) >> 20, buf_str(&users));
+      spec_fault_add(faults, "", 0, 0, path, "the %s of project %s would take %.1f MiB, and %" PRIu64 " MiB is the limit: %s%s",
+                     is_wasm   ? "modules"
+                     : modules ? "large files"
+                               : "files of all mounts",
+                     project, (double)(modules ? f.module_bytes : f.bytes) / MIB, (modules ? API_PROJECT_MODULES_MAX : API_PROJECT_FILES_MAX) >> 20,
+                     buf_str(&users), is_wasm ? "" : "; more fits into a volume with `seed`");
       buf_free(&users);
     }
     api_smap_clear(&f.map, NULL);

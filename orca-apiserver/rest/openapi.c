@@ -34,7 +34,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"SessionEnd", OBJECT(F("ended", BOOL))},
   {"Document", "{\"type\":\"object\"}"},
   {"Deploy", OBJECT(F("services", LIST(REF("ServiceSpec"))) "," F("jobs", LIST(REF("JobSpec"))) "," F("cluster", REF("ClusterSpec")) ","
-      F("compose", REF("ComposeProject")) "," F("secrets", MAP(MAP(STR))) "," F("initial_secrets", MAP(MAP(STR))) ","
+      F("files_ahead", BOOL) "," F("compose", REF("ComposeProject")) "," F("secrets", MAP(MAP(STR))) "," F("initial_secrets", MAP(MAP(STR))) ","
       F("files", "{\"type\":\"object\",\"additionalProperties\":{\"type\":\"string\",\"contentEncoding\":\"base64\"}}"))},
   {"ComposeProject", OBJECT(F("project", STR) "," F("files", MAP("{\"oneOf\":[" STR "," OBJECT(F("base64", STR) "," F("executable", BOOL)) "]}")) ","
       F("compose_files", LIST(STR)) "," F("environment", MAP(STR)) "," F("profiles", LIST(STR)))},
@@ -184,7 +184,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"NewEnvironment", OBJECT(F("name", STR) "," F("from", STR) "," F("branch", STR) "," F("ttl", STR))},
 #define LAST_BACKUP F("last_backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("id", STR) "," F("time", TIME) "}}")
 #define VOLUME_SIZE F("size", "{\"type\":[\"integer\",\"null\"]}")
-#define VOLUME_KEYS F("project", STR) "," F("name", STR) "," F("slot", STR) "," F("node", STR) "," F("state", STR) "," F("services", LIST(STR)) "," F("jobs", LIST(STR)) "," LAST_BACKUP
+#define VOLUME_KEYS F("project", STR) "," F("name", STR) "," F("slot", STR) "," F("node", STR) "," F("state", STR) "," F("awaits_seed", BOOL) "," F("seed_note", STR) "," F("services", LIST(STR)) "," F("jobs", LIST(STR)) "," LAST_BACKUP
 #define VOLUME_OPERATION "{\"type\":[\"object\",\"null\"],\"properties\":{" F("id", STR) "," F("kind", STR) "," F("phase", STR) "," F("node", STR) "," F("by", STR) "," \
       F("backup", STR) "," F("requested", TIME) "," F("ended", TIME) "," F("error", STR) "}}"
   {"Volumes", OBJECT(F("volumes", LIST(OBJECT(VOLUME_KEYS "," F("copy", INT) "," F("in_use", BOOL) "," F("old", BOOL) "," VOLUME_SIZE))))},

@@ -143,6 +143,7 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/api/v1/volumes", API_PERM_VIEW, api_get_volumes, ONE " size:boolean", NULL, "Volumes", "The copies of named volumes, with their nodes, users and last backups")
   ROUTE("GET", "/api/v1/volumes/{name}", API_PERM_VIEW, api_get_volume, ONE " size:boolean", NULL, "Volume", "One volume: its state, copies and operations")
   ROUTE("DELETE", "/api/v1/volumes/{name}", API_PERM_ADMIN, api_delete_volume, ONE " copy:integer", NULL, "Removed", "Delete a volume that nothing uses, or one of its old copies")
+  ROUTE("POST", "/api/v1/volumes/{name}/seed", API_PERM_DEPLOY, api_post_volume_seed, ONE " upload:integer offset:integer last:boolean uid:integer gid:integer mode:integer", API_ARCHIVE, "ReceivedLayer", "A part of a tar archive with the first content of a volume that waits for its seed; the last one names the owner and mode of its top")
   ROUTE("POST", "/api/v1/volumes/{name}/reset", API_PERM_ADMIN, api_post_volume_reset, ONE, "VolumeMove", "VolumeChange", "Give a volume an empty copy; the replaced one is kept: 202")
   ROUTE("POST", "/api/v1/volumes/{name}/revert", API_PERM_ADMIN, api_post_volume_revert, ONE, "VolumeRevert", "VolumeChange", "Make an old copy of a volume the current one: 202")
   ROUTE("POST", "/api/v1/volumes/{name}/rename", API_PERM_ADMIN, api_post_volume_rename, ONE, "VolumeRename", "VolumeChange", "Give a volume that is not in use another name or project")

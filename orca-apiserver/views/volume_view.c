@@ -10,6 +10,7 @@
 
 #define STATE(name) MODEL__VOLUME_STATE__VOLUME_##name
 #define NAMED_IN_REFUSAL 3
+#define SEED_NOTE_MAX 800
 
 /* ---- backups ---- */
 
@@ -63,12 +64,31 @@ static void users_json(const struct api_cache *cache, const Model__VolumeRecord 
   api_json_array_end(json);
 }
 
+/* What is open about its seed, with the remedy; "": nothing. */
+static void seed_note(const struct api_cache *cache, const Model__VolumeRecord *record, char out[SEED_NOTE_MAX]) {
+  char id[VOLUME_ID_MAX];
+  const char *conflict = volume_seed_conflict_of(cache, record);
+  *out = 0;
+  volume_record_id(id, record);
+  if (volume_awaits_seed(cache, record))
+    volume_why_awaits_seed(record, out);
+  else if (conflict)
+    snprintf(out, SEED_NOTE_MAX,
+             "volume %.130s does not have the changes of its seed, because %.300s. Nothing was overwritten. Copy that file into the folder "
+             "(`orcactl cp`) and deploy again, or begin anew with the folder's files: `orcactl volume reset %.130s`",
+             id, conflict, id);
+}
+
 static void common_json(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node, struct api_json *json) {
   api_json_str(json, "project", record->project);
   api_json_str(json, "name", record->name);
   api_json_str(json, "slot", PB_STR(record->slot));
   api_json_str(json, "node", node);
   api_json_str(json, "state", volume_state_name(record->state));
+  char note[SEED_NOTE_MAX];
+  seed_note(cache, record, note);
+  api_json_bool(json, "awaits_seed", volume_awaits_seed(cache, record));
+  api_json_str(json, "seed_note", note);
   users_json(cache, record, "services", true, json);
   users_json(cache, record, "jobs", false, json);
   last_backup_json(cache, record, json);
@@ -200,9 +220,16 @@ void volume_health(const struct api_cache *cache, const Model__VolumeRecord *rec
     volume_why_not_ready(record, why);
     health_summary_add(h, 25, "%s", why);
   }
+  char note[SEED_NOTE_MAX];
+  seed_note(cache, record, note);
+  volume_record_id(id, record);
+  if (*note) {
+    health_summary_add(h, 30, "volume %s %s its seed", id,
+                       record->state == STATE(FILLING) ? "waits for the files of" : "does not have the changes of");
+    api_json_str(problems, NULL, note);
+  }
   if (!lost && !away)
     return;
-  volume_record_id(id, record);
   bool given_up = record->slot && !record->n_services && !api_cache_node(cache, record->slot, NULL); /* a node's own, with its node */
   if (!*volume_first_user(cache, record) || given_up) {
     if (lost && !record->renamed_to)

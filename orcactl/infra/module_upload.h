@@ -1,4 +1,5 @@
-/* Sends the parts of WebAssembly modules ahead of a deploy whose files exceed one request. Threads: none. */
+/* Sends the parts of WebAssembly modules and large files, and the largest other files, ahead of a deploy whose files exceed one request. Threads:
+ * none. */
 #ifndef ORCA_ORCACTL_MODULE_UPLOAD_H
 #define ORCA_ORCACTL_MODULE_UPLOAD_H
 

@@ -8,7 +8,7 @@
 struct mount_files {
   const struct file_source *source; /* its paths are relative to the infra directory */
   struct spec_set *set;
-  size_t bytes; /* of all files so far */
+  size_t bytes, part_bytes; /* of all files so far: of small ones, and of those in parts */
 };
 
 /* Makes the reader add files to the set. `files` must outlive the reading. */

@@ -1,5 +1,5 @@
 /* The API's form. JSON becomes a tree like TOML's, so that the same reader checks both. */
-#include "common/spec/rules/spec_wasm.h"
+#include "common/spec/rules/spec_files.h"
 #include "common/spec/spec_set.h"
 
 #include <stdint.h>
@@ -163,7 +163,8 @@ static void read_files(struct spec_reader *r, const struct toml_value *files, st
     spec_fault(r, files, "expected an object of SHA-256: base64");
     return;
   }
-  size_t all = 0; /* without modules: orca-git, whose deploys alone can be larger, puts the services before the files */
+  size_t all = 0; /* without parts: orca-git, whose deploys alone can be larger, puts the services before the files */
+  json_t *parts = spec_set_parts(set);
   for (size_t i = 0; i < files->table.count; i++) {
     const struct toml_entry *e = &files->table.entries[i];
     const struct toml_value *v = e->value;
@@ -176,8 +177,8 @@ static void read_files(struct spec_reader *r, const struct toml_value *files, st
     }
     if (!content)
       spec_fault(r, v, "must be base64 of at most %d bytes", SPEC_FILE_MAX);
-    else if (len > SPEC_FILE_MAX || (!spec_wasm_is_only_part(set, hex) && (all += len) > SPEC_FILES_MAX))
-      spec_fault(r, v, "larger than %d bytes, or %d bytes of files in all", SPEC_FILE_MAX, SPEC_FILES_MAX);
+    else if (len > SPEC_FILE_MAX || (!json_object_get(parts, hex) && (all += len) > SPEC_DEPLOY_FILES_MAX))
+      spec_fault(r, v, "larger than %d bytes, or %d bytes of files in all", SPEC_FILE_MAX, SPEC_DEPLOY_FILES_MAX);
     else if (strcmp(hex, e->key) != 0)
       spec_fault(r, v, "the content's SHA-256 is another one");
     else {
@@ -187,6 +188,7 @@ static void read_files(struct spec_reader *r, const struct toml_value *files, st
     free(content);
     spec_path_pop(r, mark);
   }
+  json_decref(parts);
 }
 
 /* Faults never quote a value. */
@@ -230,6 +232,8 @@ static void read_root(struct spec_reader *r, const struct toml_value *root, stru
       set->secrets = read_secrets(r, e->value);
     } else if (strcmp(e->key, "initial_secrets") == 0) {
       set->initial_secrets = read_secrets(r, e->value);
+    } else if (strcmp(e->key, "files_ahead") == 0 && e->value->type == TOML_BOOL) {
+      set->files_ahead = e->value->boolean;
     } else {
       spec_fault(r, e->value, "unknown key: known are services, jobs, cluster, files, compose, secrets, initial_secrets");
     }

@@ -21,35 +21,12 @@ const Model__Mount *spec_wasm_mount(const Model__ServiceSpec *spec) {
   return NULL;
 }
 
-static bool mount_has_file(const Model__Mount *mount, const char *sha256) {
-  for (size_t i = 0; mount && i < mount->n_files; i++)
-    if (strcmp(PB_STR(mount->files[i]->sha256), sha256) == 0)
-      return true;
-  return false;
-}
-
-bool spec_wasm_has_part(const Model__ServiceSpec *spec, const char *sha256) {
-  return mount_has_file(spec_wasm_mount(spec), sha256);
-}
-
-bool spec_wasm_is_only_part(const struct spec_set *set, const char *sha256) {
-  bool found = false;
-  for (size_t i = 0; !found && i < set->service_count; i++)
-    found = spec_wasm_has_part(set->services[i], sha256);
-  for (size_t i = 0; found && i < set->service_count; i++) {
-    const Model__Mount *module = spec_wasm_mount(set->services[i]), *mount;
-    for (size_t m = 0; found && (mount = spec_mount(set->services[i], m)); m++)
-      found = mount == module || !mount_has_file(mount, sha256);
-  }
-  return found;
-}
-
 void spec_wasm_add_parts(struct spec_set *set, Model__Mount *mount, const uint8_t *binary, size_t len) {
   for (size_t at = 0; at < len; at += SPEC_FILE_MAX) {
     size_t part = len - at < SPEC_FILE_MAX ? len - at : SPEC_FILE_MAX;
     char name[24];
     snprintf(name, sizeof name, "%04zu", at / SPEC_FILE_MAX);
-    spec_mount_add_file(set, mount, name, xmemdup(binary + at, part), part, 0644);
+    spec_repeated_add(&mount->base, "files", spec_set_store(set, name, xmemdup(binary + at, part), part, 0644));
   }
 }
 

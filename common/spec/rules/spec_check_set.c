@@ -8,6 +8,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
+#include "common/spec/rules/spec_files.h"
 #include "common/spec/spec_set.h"
 
 #define FULL_NAME_MAX 160
@@ -393,6 +394,20 @@ void spec_check_names(const struct spec_set *set, struct spec_faults *faults) {
   free_checker(&c);
 }
 
+/* Those of the set were compared when it was read. */
+static void check_seeds(struct checker *c) {
+  const Model__ServiceSpec *s = service(c, c->at);
+  for (size_t v = 0; v < s->n_volumes; v++)
+    for (size_t i = c->set->service_count; s->volumes[v]->seed && i < c->count; i++) {
+      const Model__ServiceSpec *other = service(c, i);
+      for (size_t k = 0; k < other->n_volumes && strcmp(other->project, s->project) == 0; k++)
+        if (strcmp(other->volumes[k]->source, s->volumes[v]->source) == 0 && spec_seeds_differ(s->volumes[v], other->volumes[k])) {
+          set_fault(c, "volumes", SPEC_SEEDS_DIFFER, s->volumes[v]->source, other->name);
+          return;
+        }
+    }
+}
+
 void spec_check_set(const struct spec_set *set, Model__ServiceSpec *const *others, size_t other_count, const Model__ClusterSpec *cluster,
                     struct spec_faults *faults) {
   struct checker c = {.set = set, .others = others, .count = set->service_count + other_count, .faults = faults};
@@ -405,6 +420,7 @@ void spec_check_set(const struct spec_set *set, Model__ServiceSpec *const *other
     check_ports(&c);
     check_node_ports(&c);
     spec_each_refusal(set, c.at, cluster, &needed, set_fault, &c);
+    check_seeds(&c);
   }
   json_decref(needed);
   check_circles(&c);

@@ -82,15 +82,6 @@ const Model__Mount *spec_mount(const Model__ServiceSpec *spec, size_t n) {
   return NULL;
 }
 
-bool spec_mounts_file(const Model__ServiceSpec *spec, const char *sha256) {
-  const Model__Mount *mount;
-  for (size_t m = 0; (mount = spec_mount(spec, m)); m++)
-    for (size_t f = 0; f < mount->n_files; f++)
-      if (strcmp(PB_STR(mount->files[f]->sha256), sha256) == 0)
-        return true;
-  return false;
-}
-
 static bool has_label(const Model__Sidecar *c, const char *key) {
   for (size_t i = 0; i < c->n_labels; i++)
     if (strcmp(PB_STR(c->labels[i]->key), key) == 0)

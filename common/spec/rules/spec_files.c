@@ -1,8 +1,12 @@
 #include "common/spec/rules/spec_files.h"
 
+#include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/file_source.h"
+#include "common/spec/rules/spec_wasm.h"
 #include "common/spec/volume_record.h"
 
 #define SUBPATH_MAX 1024
@@ -11,17 +15,99 @@ bool spec_file_list(const Model__ServiceSpec *spec, size_t n, struct spec_file_l
   if (!spec)
     return false;
   if (n < spec->n_volumes) {
-    *ret = (struct spec_file_list){spec->volumes[n]->seed_files, spec->volumes[n]->n_seed_files, NULL};
+    *ret = (struct spec_file_list){spec->volumes[n]->seed_files, spec->volumes[n]->n_seed_files, false};
     return true;
   }
   const Model__Mount *mount = spec_mount(spec, n - spec->n_volumes);
   if (mount)
-    *ret = (struct spec_file_list){mount->files, mount->n_files, mount};
+    *ret = (struct spec_file_list){mount->files, mount->n_files, mount == spec_wasm_mount(spec)};
   return mount != NULL;
 }
 
 bool spec_file_is_part(const struct spec_file_list *list, size_t n) {
-  return list->files[n]->has_part || (n + 1 < list->count && list->files[n + 1]->has_part);
+  return list->is_module || list->files[n]->has_part || (n + 1 < list->count && list->files[n + 1]->has_part);
+}
+
+static bool has_file(const Model__ServiceSpec *spec, const char *sha256, bool as_part) {
+  struct spec_file_list list;
+  for (size_t n = 0; spec_file_list(spec, n, &list); n++)
+    for (size_t i = 0; i < list.count; i++)
+      if (list.files[i]->sha256 && strcmp(list.files[i]->sha256, sha256) == 0 && (!as_part || spec_file_is_part(&list, i)))
+        return true;
+  return false;
+}
+
+bool spec_mounts_file(const Model__ServiceSpec *spec, const char *sha256) {
+  return has_file(spec, sha256, false);
+}
+
+bool spec_has_part(const Model__ServiceSpec *spec, const char *sha256) {
+  return has_file(spec, sha256, true);
+}
+
+json_t *spec_set_parts(const struct spec_set *set) {
+  struct spec_file_list list;
+  json_t *parts = allocated(json_object());
+  for (size_t s = 0; s < set->service_count; s++)
+    for (size_t n = 0; spec_file_list(set->services[s], n, &list); n++)
+      for (size_t i = 0; i < list.count; i++)
+        if (spec_file_is_part(&list, i))
+          json_object_set_new(parts, PB_STR(list.files[i]->sha256), json_true());
+  return parts;
+}
+
+/* ---- seeds ---- */
+
+bool spec_seed_is_absent(const Model__Volume *volume) {
+  return volume->n_seed_files == 1 && !volume->seed_files[0]->has_mode;
+}
+
+bool spec_seeds_differ(const Model__Volume *a, const Model__Volume *b) {
+  if (!a->seed || !b->seed)
+    return false;
+  char *x = path_join(".", a->seed), *y = path_join(".", b->seed);
+  bool differ = strcmp(x, y) != 0;
+  free(x);
+  free(y);
+  return differ;
+}
+
+static bool can_have_seed(const Model__Volume *v) {
+  return !v->copy_from && spec_volume_storage(v) == MODEL__VOLUME_STORAGE__STORAGE_DOCKER;
+}
+
+/* Returns false when the two can't have the same seed. */
+static bool share_seed(Model__Volume *a, Model__Volume *b) {
+  Model__Volume *from = a->seed ? a : b, *to = a->seed ? b : a;
+  if (!from->seed || to->seed)
+    return !spec_seeds_differ(a, b);
+  if (!can_have_seed(to))
+    return false;
+  to->seed = xstrdup(from->seed);
+  for (size_t i = 0; i < from->n_seed_files; i++)
+    spec_repeated_add(&to->base, "seed_files", pb_clone(&from->seed_files[i]->base));
+  return true;
+}
+
+/* Returns the volume of `a` whose seed differs in `b`; NULL: none. */
+static const Model__Volume *share_seeds(const Model__ServiceSpec *a, const Model__ServiceSpec *b) {
+  for (size_t i = 0; i < a->n_volumes; i++)
+    for (size_t k = 0; k < b->n_volumes; k++)
+      if (strcmp(PB_STR(a->volumes[i]->source), PB_STR(b->volumes[k]->source)) == 0 && !share_seed(a->volumes[i], b->volumes[k]))
+        return a->volumes[i];
+  return NULL;
+}
+
+void spec_share_seeds(struct spec_reader *r, const struct toml_value *table, struct spec_set *set) {
+  const Model__ServiceSpec *spec = set->services[set->service_count - 1];
+  for (size_t i = set->service_count; spec->n_volumes && i-- > 0;) {
+    const Model__ServiceSpec *other = set->services[i];
+    const Model__Volume *volume = other->n_volumes && strcmp(other->project, spec->project) == 0 ? share_seeds(spec, other) : NULL;
+    if (volume) {
+      spec_fault(r, toml_get(table, "volumes") ? toml_get(table, "volumes") : table, SPEC_SEEDS_DIFFER, PB_STR(volume->source), other->name);
+      return;
+    }
+  }
 }
 
 bool spec_seed_is_streamed(const Model__Volume *volume) {

@@ -84,7 +84,7 @@ static void read_mount(struct spec_reader *r, const struct spec_key *key, const 
   ProtobufCMessage *msg = pb_new(key->table->desc);
   size_t before = r->faults->count;
   spec_read_table(r, key->table, item, msg);
-  if (r->collect && r->faults->count == before && key->table == &spec_mount_table)
+  if (r->collect && r->faults->count == before && (key->table == &spec_mount_table || key->table == &spec_volume_table))
     r->collect(r, item, msg);
   spec_repeated_add(target, spec_key_field(key), msg);
   toml_free(doc);

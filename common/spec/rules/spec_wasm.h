@@ -48,11 +48,8 @@ static inline const char *spec_wasm_image(const char *module) {
 
 /* The mount with the parts of the service's module. NULL: it has none. */
 const Model__Mount *spec_wasm_mount(const Model__ServiceSpec *spec);
-bool spec_wasm_has_part(const Model__ServiceSpec *spec, const char *sha256);
 
 struct spec_set;
-/* Whether the file is a part of a module of the set, and no other mount has it. */
-bool spec_wasm_is_only_part(const struct spec_set *set, const char *sha256);
 /* NULL, or why the bytes are no module that orca can run: "is no WebAssembly module: …". */
 const char *spec_wasm_check(const uint8_t *binary, size_t len);
 /* Adds the module to the files of the set and of the mount, in parts. */

@@ -133,6 +133,9 @@ static const char *name_in_snapshot(const struct backup_order *o, const Model__V
 static void add_volumes(const struct backup_order *o, const Model__ServiceSpec *spec, Node__BackupTask *task) {
   for (size_t i = 0; !o->group && o->backup && i < o->backup->n_volumes; i++) {
     const Model__Volume *volume = api_spec_volume(spec, o->backup->volumes[i]);
+    for (size_t k = 0; volume && volume->subpath && k < spec->n_volumes; k++) /* verify_hook gets the whole volume */
+      if (strcmp(PB_STR(spec->volumes[k]->source), o->backup->volumes[i]) == 0 && !spec->volumes[k]->subpath)
+        volume = spec->volumes[k];
     add_volume(task, o->backup->volumes[i])->target = xstrdup(volume ? volume->target : NULL);
   }
   for (size_t i = 0; o->group && i < o->group->count; i++) {

@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/spec/import/import.h"
+#include "common/spec/rules/spec_files.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/rule_secrets.h"
 #include "orca-apiserver/access/secrets.h"
@@ -453,10 +454,10 @@ static bool is_sent(const struct spec_set *set, const char *sha256) {
 
 /* Requires that files which were not sent are still stored when the transaction commits. */
 static void expect_files(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct spec_set *set, struct storec_txn *txn) {
-  const Model__Mount *mount;
-  for (size_t m = 0; (mount = spec_mount(spec, m)); m++)
-    for (size_t f = 0; f < mount->n_files; f++) {
-      const char *sha256 = PB_STR(mount->files[f]->sha256);
+  struct spec_file_list list;
+  for (size_t n = 0; spec_file_list(spec, n, &list); n++)
+    for (size_t f = 0; f < list.count; f++) {
+      const char *sha256 = PB_STR(list.files[f]->sha256);
       char key[KEY_MAX];
       key_named(key, KEY_FILES, sha256);
       const struct api_object *there = api_cache_object(cache, API_FILES, key);

@@ -8,6 +8,7 @@
 
 #include "common/bus/pb.h"
 #include "common/file.h"
+#include "common/file_source.h"
 #include "common/json.h"
 #include "orca-apiserver/helpers/git/git.h"
 
@@ -173,8 +174,30 @@ int commit_write_into(const char *commit, const char *folder, bool links, uint64
   return rc;
 }
 
+/* The checkout has them as plain files, so that no reader follows one. */
+static int declare_links(const char *commit, const char *folder, struct err *err) {
+  struct buf list = BUF_INIT((size_t)8 << 20), links = BUF_INIT((size_t)8 << 20);
+  const char *const args[] = {"ls-tree", "-r", "-z", "--full-tree", commit, NULL};
+  int rc = git_run(args, false, &list, err);
+  const char *text = buf_str(&list);
+  for (size_t at = 0; rc == 0 && at < list.len; at += strlen(text + at) + 1) {
+    const char *tab = strchr(text + at, '\t'); /* "120000 blob SHA\tPATH" */
+    if (tab && strncmp(text + at, "120000 ", 7) == 0)
+      buf_add(&links, tab + 1, strlen(tab));
+  }
+  if (rc > 0)
+    rc = err_set(err, ERR_IO, "git can't list the files of the commit");
+  if (rc == 0)
+    rc = folder_source_declare_checkout(folder, buf_str(&links), links.len, err);
+  buf_free(&list);
+  buf_free(&links);
+  return rc;
+}
+
 int commit_write_files(const char *commit, struct err *err) {
   uint64_t bytes = 0;
   home_remove("files");
-  return mkdir("files", 0700) < 0 ? err_errno(err, errno, "files") : commit_write_into(commit, "files", false, &bytes, err);
+  if (mkdir("files", 0700) < 0)
+    return err_errno(err, errno, "files");
+  return commit_write_into(commit, "files", false, &bytes, err) < 0 ? -1 : declare_links(commit, "files", err);
 }

@@ -10,6 +10,7 @@
 #include "common/json.h"
 #include "common/spec/formats/misplaced_files.h"
 #include "common/spec/import/import.h"
+#include "common/spec/rules/spec_files.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/helpers/git/branch.h"
@@ -102,11 +103,12 @@ static bool is_listed(const json_t *hashes, const char *sha256) {
   return false;
 }
 
-/* The deploy need not carry the parts of modules that the cluster has. */
+/* The deploy need not carry the parts of modules and large files that the cluster has. */
 static int drop_stored_parts(struct spec_set *set, const json_t *stored, struct err *err) {
   size_t kept = 0, bytes = 0;
+  json_t *parts = spec_set_parts(set);
   for (size_t i = 0; i < set->file_count; i++) {
-    bool part = spec_wasm_is_only_part(set, set->files[i].sha256);
+    bool part = json_object_get(parts, set->files[i].sha256) != NULL;
     if (part && is_listed(stored, set->files[i].sha256)) {
       free(set->files[i].content);
       continue;
@@ -115,10 +117,11 @@ static int drop_stored_parts(struct spec_set *set, const json_t *stored, struct 
     set->files[kept++] = set->files[i];
   }
   set->file_count = kept;
+  json_decref(parts);
   return bytes <= NEW_MODULES_MAX
              ? 0
-             : err_set(err, ERR_TOO_LARGE, "the commit has %zu MiB of new modules, and %zu MiB is the limit: push them one by one", bytes >> 20,
-                       NEW_MODULES_MAX >> 20);
+             : err_set(err, ERR_TOO_LARGE, "the commit has %zu MiB of new modules and large files, and %zu MiB is the limit: push them one by one",
+                       bytes >> 20, NEW_MODULES_MAX >> 20);
 }
 
 static int read_deploy(const json_t *request, json_t *answer, struct err *err) {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/rules/spec_files.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 const Model__VolumeRecord *volume_get(const struct api_cache *cache, const char *project, const char *name, const char *slot, uint64_t *mod) {
@@ -62,6 +63,28 @@ const Model__Volume *volume_definition(const struct api_cache *cache, const char
     if (api_spec_volume(spec, name))
       return api_spec_volume(spec, name);
   return NULL;
+}
+
+const Model__Volume *volume_with_seed(const struct api_cache *cache, const char *project, const char *name) {
+  struct spec_walk walk = specs_of_project(cache, project);
+  for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));) {
+    const Model__Volume *volume = api_spec_volume(spec, name);
+    if (volume && volume->seed)
+      return volume;
+  }
+  return NULL;
+}
+
+bool volume_awaits_seed(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  const Model__Volume *volume = record->state == MODEL__VOLUME_STATE__VOLUME_FILLING ? volume_with_seed(cache, record->project, record->name) : NULL;
+  return volume && spec_seed_is_streamed(volume);
+}
+
+const char *volume_seed_conflict_of(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  const Model__VolumeCopy *current = volume_current(record);
+  const Model__FoundCopy *found = current ? node_found_copy(cache, PB_STR(current->node), current->name) : NULL;
+  const Model__Volume *volume = found && found->seed_conflict ? volume_with_seed(cache, record->project, record->name) : NULL;
+  return volume && volume->n_seed_files ? found->seed_conflict : NULL;
 }
 
 const char *volume_first_user(const struct api_cache *cache, const Model__VolumeRecord *record) {

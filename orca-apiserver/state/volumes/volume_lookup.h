@@ -29,6 +29,12 @@ struct spec_walk specs_of_project(const struct api_cache *cache, const char *pro
 const Model__ServiceSpec *next_spec(struct spec_walk *walk); /* NULL at the end */
 /* How the first service or job that uses the named volume defines it. NULL: none uses it. */
 const Model__Volume *volume_definition(const struct api_cache *cache, const char *project, const char *name);
+/* How the first service or job with a seed for the named volume defines it. NULL: none has one. */
+const Model__Volume *volume_with_seed(const struct api_cache *cache, const char *project, const char *name);
+/* Whether the volume is new, and waits for the files that orcactl sends. */
+bool volume_awaits_seed(const struct api_cache *cache, const Model__VolumeRecord *record);
+/* Why the changes of its seed were left out. NULL: they were not. */
+const char *volume_seed_conflict_of(const struct api_cache *cache, const Model__VolumeRecord *record);
 
 const char *volume_first_user(const struct api_cache *cache, const Model__VolumeRecord *record); /* a service or job; "": none names it */
 /* Iterates over the instances that have a node and use the volume, or the new copy of its operation there. */

@@ -2,10 +2,12 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/rules/spec_files.h"
 
 /* ---- bindings ---- */
 
@@ -37,6 +39,18 @@ static void bind_current(const Model__VolumeRecord *record, const Model__Instanc
   }
 }
 
+/* A service that does not name the seed must not make the volume empty either. */
+static void wait_for_seed(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__Volume *volume, Node__VolumeBinding *b) {
+  char why[VOLUME_TEXT];
+  if (!b->fill || !(volume->seed ? spec_seed_is_streamed(volume) : volume_awaits_seed(cache, record)))
+    return;
+  PB_SET(b, fill, false);
+  PB_SET(b, awaits_seed, true);
+  volume_why_awaits_seed(record, why);
+  free(b->wait);
+  b->wait = xstrdup(why);
+}
+
 void volume_bindings(const struct api_cache *cache, const Model__Instance *instance, const Model__ServiceSpec *spec, Node__Assignment *assignment) {
   if (!spec->n_volumes)
     return;
@@ -53,6 +67,7 @@ void volume_bindings(const struct api_cache *cache, const Model__Instance *insta
       bind_loader(record, instance, b);
     else
       bind_current(record, instance, b);
+    wait_for_seed(cache, record, spec->volumes[i], b);
   }
 }
 

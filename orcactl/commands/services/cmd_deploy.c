@@ -23,9 +23,11 @@
 #include "orcactl/views/progress.h"
 #include "orcactl/views/view.h"
 #include "orcactl/infra/module_upload.h"
+#include "orcactl/infra/seeds.h"
 
 #define LOST_TRIES 60   /* every half second, while the apiserver restarts */
 #define POLL_TRIES 1320 /* likewise: eleven minutes, as the apiserver waits for a deploy */
+#define LONG_UPLOAD_S 300
 
 struct deploy {
   struct ctl *ctl;
@@ -275,26 +277,38 @@ static int confirm_prune(struct ctl *ctl, const json_t *body, const struct spec_
   return rc;
 }
 
-static int send_deploy(struct deploy *d, const struct spec_set *set, const json_t *body) {
+/* The record of a deploy ends when nothing has happened for ten minutes. After a long upload, the same deploy follows the services anew. */
+static int send_seeds(struct deploy *d, json_t *seeds, struct err *err) {
+  time_t began = time(NULL);
+  ctl_set_interrupt_note("new volumes stay filling until the next deploy");
+  if (seeds_send(d->ctl, seeds, json_text(d->plan, "deploy"), err) < 0)
+    return -1;
+  ctl_set_interrupt_note("the deploy continues: `orcactl status --watch` shows its progress");
+  if (time(NULL) - began > LONG_UPLOAD_S)
+    json_object_del(d->plan, "deploy");
+  return 0;
+}
+
+static int send_deploy(struct deploy *d, const struct spec_set *set, const json_t *body, json_t *seeds) {
   struct ctl *ctl = d->ctl;
   struct err err;
   char path[128];
-  bool atomic = ctl_flag(ctl, "atomic");
-  int rc;
-  if (ctl_flag(ctl, "no-wait") || ctl_flag(ctl, "detach")) {
+  bool atomic = ctl_flag(ctl, "atomic"), waits = !ctl_flag(ctl, "no-wait") && !ctl_flag(ctl, "detach");
+  if (!waits || json_array_size(seeds)) {
     infra_deploy_path(ctl, atomic ? "atomic=true" : "", path);
-    rc = api_call(ctl, "POST", path, body, &d->plan, &err);
-    if (rc == 0) {
-      print_plan(d);
-      if (ctl->output != CTL_JSON)
-        print_list(json_object_get(d->plan, "deployed"), "accepted; `orcactl status --watch` shows the progress");
-    }
-  } else {
-    infra_deploy_path(ctl, atomic ? "wait=true&atomic=true" : "wait=true", path);
-    rc = follow(d, path, body, &err);
+    if (api_call(ctl, "POST", path, body, &d->plan, &err) < 0)
+      return infra_refused(ctl, set, &err);
+    print_plan(d);
   }
-  if (rc < 0)
+  if (json_array_size(seeds) && send_seeds(d, seeds, &err) < 0)
+    return ctl_fail(ctl, &err);
+  infra_deploy_path(ctl, atomic ? "wait=true&atomic=true" : "wait=true", path);
+  if (waits && follow(d, path, body, &err) < 0)
     return infra_refused(ctl, set, &err);
+  if (waits)
+    seeds_warn(ctl, set, json_object_get(d->plan, "warnings"));
+  else if (ctl->output != CTL_JSON)
+    print_list(json_object_get(d->plan, "deployed"), "accepted; `orcactl status --watch` shows the progress");
   return finish_deploy(d);
 }
 
@@ -401,7 +415,12 @@ int cmd_deploy(struct ctl *ctl) {
   if (rc != CTL_OK)
     return rc;
   struct deploy d = deploy_of(ctl);
-  rc = ctl_flag(ctl, "prune") ? confirm_prune(ctl, body, &set) : CTL_OK;
+  struct err err;
+  json_t *seeds = NULL;
+  if (seeds_check(ctl, &set, &seeds, &err) < 0)
+    rc = ctl_fail(ctl, &err);
+  else if (ctl_flag(ctl, "prune"))
+    rc = confirm_prune(ctl, body, &set);
   if (rc == CTL_OK)
     rc = send_credentials(ctl, &set, body);
   if (rc == CTL_OK && ctl_value(ctl, "build"))
@@ -411,7 +430,8 @@ int cmd_deploy(struct ctl *ctl) {
   if (rc == CTL_OK && !ctl_value(ctl, "build"))
     infra_choose_secrets(ctl, &set, body);
   if (rc == CTL_OK)
-    rc = send_deploy(&d, &set, body);
+    rc = send_deploy(&d, &set, body, seeds);
+  json_decref(seeds);
   progress_free(&d.progress);
   json_decref(d.plan);
   json_decref(d.done);

@@ -113,6 +113,13 @@ static struct files *open_files(void) {
   return f;
 }
 
+static int lay(struct files *f, const char *container, Model__Mount *mount, struct err *err) {
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  spec.mounts = &mount;
+  spec.n_mounts = 1;
+  return files_lay(f, container, &spec, 0, err);
+}
+
 static void test_files(void **state) {
   (void)state;
   struct err err;
@@ -135,7 +142,7 @@ static void test_files(void **state) {
   mount.files = &list;
   mount.n_files = 1;
   for (int again = 0; again < 2; again++)
-    assert_int_equal(files_lay(f, "c1", 0, &mount, &err), 0);
+    assert_int_equal(lay(f, "c1", &mount, &err), 0);
   assert_int_equal(files_source(f, "c1", 0, &mount, NULL, path, &err), 0);
   char styles[PATH_MAX + 16];
   snprintf(styles, sizeof styles, "%s/theme/a.css", path);
@@ -151,8 +158,16 @@ static void test_files(void **state) {
     two[1].path = bad;
     mount.files = both;
     mount.n_files = 2;
-    assert_int_equal(files_lay(f, "c1", 1, &mount, &err), -1);
+    assert_int_equal(lay(f, "c2", &mount, &err), -1);
   }
+  char theme[] = "theme";
+  Model__MountFile link = MODEL__MOUNT_FILE__INIT, *through[] = {&link, &file};
+  link.path = theme;
+  link.link = path; /* a folder that exists */
+  mount.files = through;
+  assert_int_equal(lay(f, "c2", &mount, &err), -1);
+  snprintf(styles, sizeof styles, "%s/a.css", path);
+  assert_int_equal(stat(styles, &st), -1); /* nothing is written through a link */
   files_drop(f, "../content");
   assert_true(files_have(f, sha));
   files_drop(f, "c1");
@@ -184,7 +199,7 @@ static void test_files_are_swept(void **state) {
   mount.files = &list;
   mount.n_files = 1;
   for (int n = 0; n < 2; n++) {
-    assert_int_equal(files_lay(f, n ? "c2" : "c1", 0, &mount, &err), 0);
+    assert_int_equal(lay(f, n ? "c2" : "c1", &mount, &err), 0);
     assert_int_equal(files_source(f, n ? "c2" : "c1", 0, &mount, NULL, path[n], &err), 0);
   }
   int64_t now = time(NULL);

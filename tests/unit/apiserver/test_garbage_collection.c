@@ -106,8 +106,8 @@ static void old_revisions_are_deleted_for_new_files(void **state) {
   put_instance(w, "shop", "api", 1, 2, "n1", MODEL__DESIRED__DESIRED_RUN);
   api_files_check(&w->api.cache, &set, &faults);
   assert_int_equal(faults.count, 1);
-  assert_string_equal(faults.list[0].message,
-                      "the files of all mounts of project shop would take 70.0 MiB, and 64 MiB is the limit: api 60.0 MiB, web 10.0 MiB");
+  assert_string_equal(faults.list[0].message, "the files of all mounts of project shop would take 70.0 MiB, and 64 MiB is the limit: api 60.0 MiB, "
+                                              "web 10.0 MiB; more fits into a volume with `seed`");
   spec_faults_free(&faults);
 }
 

@@ -442,15 +442,15 @@ static void test_infra(void **state) {
   free(found);
   free(real);
 
-  char *big = calloc(1, SPEC_FILE_MAX + 1);
-  folder_put(root, "services/shop/big/x", big, SPEC_FILE_MAX + 1);
-  for (int i = 0; i < 9; i++) {
-    char path[64];
-    snprintf(path, sizeof path, "services/shop/many/%d", i);
-    big[0] = (char)i;
-    folder_put(root, path, big, SPEC_FILE_MAX);
+  char path[256];
+  folder_put_text(root, "services/shop/big/x", "");
+  snprintf(path, sizeof path, "%s/services/shop/big/x", root);
+  assert_int_equal(truncate(path, 80 * SPEC_FILE_MAX + 1), 0);
+  for (int i = 0; i < 65; i++) {
+    snprintf(path, sizeof path, "%s/services/shop/many/%d", root, i);
+    folder_put_text(root, path + strlen(root) + 1, path);
+    assert_int_equal(truncate(path, SPEC_FILE_MAX), 0);
   }
-  free(big);
   link_to("/etc/passwd", "services/shop/config/link");
   link_to("config", "services/shop/linked");
   folder_put_text(root, "services/shop/service.toml",
@@ -465,12 +465,15 @@ static void test_infra(void **state) {
          "services/UP/service.toml: the folder names a project: it must be 1 to 63 small letters, digits and -, with no - at either end\n"
          "services/blog/service.toml:1:1: service[0]: `image` is missing\n"
          "services/blog/service.toml:2:8: service[0].name: must be 1 to 63 small letters, digits and -, with no - at either end\n"
-         "services/shop/service.toml:5:11: service[0].mounts[0]: link is a symbolic link: links are not shipped\n"
+         "services/shop/service.toml:5:11: service[0].mounts[0]: link is a symbolic link that leads out of the folder: only relative links within it "
+         "are shipped\n"
          "services/shop/service.toml:5:38: service[0].mounts[1]: services/shop/linked/a.conf leads over a symbolic link: links are not shipped\n"
          "services/shop/service.toml:5:72: service[0].mounts[2]: nope: No such file or directory\n"
          "services/shop/service.toml:5:83: service[0].mounts[3]: the whole infra directory cannot be mounted: name a part of it\n"
-         "services/shop/service.toml:6:1: service[0].mounts[4]: services/shop/big/x: larger than 1048576 bytes\n"
-         "services/shop/service.toml:6:25: service[0].mounts[5]: with it, the files of all mounts are larger than 8 MiB\n"
+         "services/shop/service.toml:6:1: service[0].mounts[4]: services/shop/big/x is larger than 80 MiB: put it into a volume, with `seed` in "
+         "[[service.volumes]]\n"
+         "services/shop/service.toml:6:25: service[0].mounts[5]: with it, the files of all mounts are larger than 64 MiB: put it into a volume, with "
+         "`seed` in [[service.volumes]]\n"
          "services/shop/service.toml:7:1: service[0].nope: unknown key");
   folder_remove(root);
 }

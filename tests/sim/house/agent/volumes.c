@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "orca-agent/volumes/volume_copy.h"
 #include "orca-agent/volumes/volume_docker.h"
+#include "orca-agent/volumes/volume_seed.h"
 #include "orca-agent/volumes/volume_tasks.h"
 #include "tests/sim/house/house.h"
 #include "tests/sim/house/parts.h"
@@ -31,6 +32,12 @@ bool volume_copy_is_partial(const struct agent *a, const char *name) {
   (void)a;
   (void)name;
   return false;
+}
+
+char *volume_seed_conflict(const struct agent *a, const char *name) {
+  (void)a;
+  (void)name;
+  return NULL;
 }
 
 static void call_free(struct call *call) {

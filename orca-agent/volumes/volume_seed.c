@@ -1,0 +1,214 @@
+#include "orca-agent/volumes/volume_seed.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/crypto/crypto.h"
+#include "common/file.h"
+#include "common/json.h"
+#include "common/log.h"
+#include "common/spec/rules/spec_files.h"
+#include "orca-agent/secrets/secret_user.h"
+#include "orca-agent/tools/tool_answer.h"
+#include "orca-agent/volumes/volume_list.h"
+#include "orca-agent/volumes/volume_tool.h"
+
+#define QUICK (60 * NS_PER_SEC)
+#define PACKED_MAX ((size_t)16 << 20)
+
+struct seeding {
+  struct agent *a;
+  const Node__Assignment *assigned;
+  const Model__Volume *volume;
+  char container[AGENT_NAME_MAX], name[AGENT_NAME_MAX];
+  char folder[PATH_MAX]; /* with the order and the contents; "": none yet */
+  volume_copy_fn *done;
+  void *arg;
+};
+
+size_t volume_seed_next(const Model__ServiceSpec *spec, size_t from) {
+  for (; from < spec->n_volumes; from++) {
+    size_t first = 0;
+    while (first < from && !(spec->volumes[first]->n_seed_files && strcmp(spec->volumes[first]->source, spec->volumes[from]->source) == 0))
+      first++;
+    if (spec->volumes[from]->n_seed_files && first == from)
+      break;
+  }
+  return from;
+}
+
+static void finish(struct seeding *s, enum err_code code, const char *why) {
+  char text[500];
+  snprintf(text, sizeof text, "the seed of volume %.64s: %.400s", PB_STR(s->volume->source), why);
+  if (*s->folder)
+    file_remove_tree(s->folder);
+  s->done(s->arg, code, code == ERR_NONE ? "" : text);
+  free(s);
+}
+
+/* ---- conflicts ---- */
+
+static void note_path(const struct agent *a, const char *name, char out[PATH_MAX]) {
+  snprintf(out, PATH_MAX, "%.3000s/seed-conflicts/%s", files_dir(a->files), name);
+}
+
+char *volume_seed_conflict(const struct agent *a, const char *name) {
+  char path[PATH_MAX], text[300];
+  note_path(a, name, path);
+  if (file_read_start(path, text, sizeof text) <= 0)
+    return NULL;
+  pb_make_utf8(text);
+  return xstrdup(text);
+}
+
+/* conflict NULL: there is none any more. */
+static int set_note(const struct seeding *s, const char *conflict, struct err *err) {
+  char folder[PATH_MAX], path[PATH_MAX];
+  note_path(s->a, "", folder);
+  note_path(s->a, s->name, path);
+  if (!conflict && unlink(path) < 0)
+    return errno == ENOENT ? 0 : err_errno(err, errno, "%s", path);
+  if (conflict && (file_mkdir_p(folder, 0700, err) < 0 || file_write(path, conflict, strlen(conflict), 0600, err) < 0))
+    return -1;
+  if (conflict)
+    log_warn("the changes of a seed were left out", "volume", s->name, "conflict", conflict);
+  volume_list_refresh(s->a);
+  return 0;
+}
+
+static void on_answer(void *arg, const char *line) {
+  struct seeding *s = arg;
+  struct err err;
+  const char *conflict = strncmp(line, VOLUME_TOOL_CONFLICT, strlen(VOLUME_TOOL_CONFLICT)) == 0 ? line + strlen(VOLUME_TOOL_CONFLICT) : NULL;
+  if (!conflict && strcmp(line, TOOL_OK) != 0 && strcmp(line, VOLUME_TOOL_SKIPPED) != 0)
+    finish(s, ERR_IO, tool_answer_error(line) ? tool_answer_error(line) : line);
+  else if (strcmp(line, VOLUME_TOOL_SKIPPED) != 0 && set_note(s, conflict, &err) < 0)
+    finish(s, ERR_IO, err.msg);
+  else
+    finish(s, ERR_NONE, "");
+}
+
+/* ---- the order ---- */
+
+/* The container's user must be able to write, and so must one that its program changes to. A user's name means something only inside of the image. */
+static void choose_owner(Model__MountFile *file, const char *user) {
+  char name[64];
+  uid_t uid = 0;
+  const char *colon = strchr(user, ':');
+  enum secret_user kind = secret_user_parse(user, &uid, name);
+  bool known = kind == SECRET_USER_NUMBER || (kind == SECRET_USER_NAME && strcmp(name, "root") == 0);
+  PB_SET(file, uid, kind == SECRET_USER_NUMBER ? (uint32_t)uid : 0);
+  PB_SET(file, gid, colon ? (uint32_t)strtoul(colon + 1, NULL, 10) : 0);
+  file->mode |= file->folder ? 0777 : known ? 0 : 0666;
+}
+
+static int add_file(const struct seeding *s, size_t n, const char *user, Model__SeedOrder *order, struct err *err) {
+  const Model__Volume *v = s->volume;
+  char path[PATH_MAX + 24], sha256[65];
+  snprintf(path, sizeof path, "%s/%zu", s->folder, order->n_files);
+  Model__MountFile *file = order->files[order->n_files++] = (Model__MountFile *)(void *)pb_clone(&v->seed_files[n]->base);
+  if (!file->has_mode)
+    PB_SET(file, mode, file->folder ? 0755 : 0644);
+  if (!file->has_uid)
+    choose_owner(file, user);
+  if (strncmp(PB_STR(file->path), SPEC_SEED_STATE, strlen(SPEC_SEED_STATE)) == 0)
+    return err_set(err, ERR_INVALID, "names that begin with " SPEC_SEED_STATE " are orca's");
+  if (!file->sha256)
+    return 0;
+  if (files_join(s->a->files, v->seed_files + n, v->n_seed_files - n, path, 0644, sha256, err) < 0)
+    return -1;
+  free(file->sha256);
+  file->sha256 = xstrdup(sha256);
+  return 0;
+}
+
+/* Of the files as the spec has them, so it is the same for services with different users. */
+static char *digest_of(const Model__Volume *volume) {
+  Model__SeedState files = MODEL__SEED_STATE__INIT;
+  struct buf packed = BUF_INIT(PACKED_MAX);
+  uint8_t digest[32];
+  char hex[65];
+  files.files = volume->seed_files;
+  files.n_files = volume->n_seed_files;
+  if (pb_pack(&files.base, &packed) < 0) /* a revision is far smaller than the limit */
+    out_of_memory();
+  crypto_sha256(buf_str(&packed), packed.len, digest);
+  crypto_hex(digest, sizeof digest, hex);
+  buf_free(&packed);
+  return xstrdup(hex);
+}
+
+static int write_order(struct seeding *s, const char *user, struct err *err) {
+  const Model__Volume *v = s->volume;
+  char path[PATH_MAX + 24];
+  if (files_scratch(s->a->files, s->container, "seed", path, err) < 0)
+    return -1;
+  /* Root of a container with remapped users is nobody here. */
+  if (mkdir(path, docker_engine(s->a->docker)->remaps_users ? 0755 : 0700) < 0)
+    return err_errno(err, errno, "mkdir %s", path);
+  snprintf(s->folder, sizeof s->folder, "%.4095s", path);
+  Model__SeedOrder *order = pb_new(&model__seed_order__descriptor);
+  struct buf packed = BUF_INIT(PACKED_MAX);
+  int rc = 0;
+  PB_SET(order, folder_absent, spec_seed_is_absent(v));
+  order->user = pb_new(&model__seed_user__descriptor);
+  order->user->name = xstrdup(PB_STR(s->assigned->instance->service));
+  order->user->digest = digest_of(v);
+  PB_SET(order->user, revision_ms, s->assigned->revision->created_ms);
+  order->files = xcalloc(v->n_seed_files, sizeof(Model__MountFile *));
+  for (size_t n = 0; rc == 0 && n < v->n_seed_files; n++)
+    rc = v->seed_files[n]->has_part ? 0 : add_file(s, n, user, order, err);
+  snprintf(path, sizeof path, "%s/" VOLUME_TOOL_ORDER, s->folder);
+  if (rc == 0 && pb_pack(&order->base, &packed) < 0)
+    rc = err_set(err, ERR_TOO_LARGE, "it has too many files");
+  if (rc == 0)
+    rc = file_write_unsynced(path, packed.data, packed.len, 0644, err);
+  pb_free(order);
+  buf_free(&packed);
+  return rc;
+}
+
+static void apply(struct seeding *s, const char *user) {
+  char name[AGENT_NAME_MAX];
+  struct err err;
+  if (write_order(s, user, &err) < 0) {
+    finish(s, err.code, err.msg);
+    return;
+  }
+  json_t *mounts = json_pack("[o, o]", tool_container_volume(s->name, VOLUME_TOOL_TOP), tool_container_bind(s->folder, VOLUME_TOOL_SEED, true));
+  snprintf(name, sizeof name, "seed-%.*s", (int)sizeof name - 8, s->container); /* no container of a service begins so */
+  tool_answer_ask(s->a, name, volume_tool_json(&s->a->core, json_pack("[s]", "seed"), mounts), false, on_answer, s);
+}
+
+static void on_image(void *arg, const struct docker_reply *reply) {
+  struct seeding *s = arg;
+  if (reply->code != ERR_NONE || s->a->closing)
+    finish(s, ERR_IO, reply->message);
+  else
+    apply(s, json_text(json_object_get(reply->json, "Config"), "User"));
+}
+
+void volume_seed_start(struct agent *a, const char *instance, const Node__Assignment *assigned, const Model__Volume *volume, volume_copy_fn *done,
+                       void *arg) {
+  const struct agent_instance *i = agent_core_find(&a->core, instance);
+  const struct agent_image *image = i ? agent_core_image(&a->core, i) : NULL;
+  const char *user = PB_STR(assigned->revision->spec->user);
+  struct seeding *s = xmalloc(sizeof *s);
+  *s = (struct seeding){.a = a, .assigned = assigned, .volume = volume, .done = done, .arg = arg};
+  if (!image) {
+    finish(s, ERR_CONFLICT, "no longer assigned");
+    return;
+  }
+  agent_container_name(&a->core, i, s->container);
+  agent_volume_name(&a->core, assigned, PB_STR(volume->source), s->name);
+  if (*user || volume->seed_files[0]->has_uid)
+    apply(s, user);
+  else
+    docker_ask(a->docker, on_image, s, QUICK, NULL, "GET", "/images/%s/json", image->run);
+}

@@ -1,0 +1,16 @@
+/* What a deploy does for the seeds of volumes beside its request: docs/services/volumes.md. Threads: none. */
+#ifndef ORCA_ORCACTL_SEEDS_H
+#define ORCA_ORCACTL_SEEDS_H
+
+#include "common/spec/spec.h"
+#include "orcactl/core/ctl.h"
+
+/* Before a deploy or plan: checks the folders of the volumes that do not exist yet, and says which folders of data are not read again. *ret: the
+ * volumes that seeds_send() has to fill, an array that the caller owns. */
+int seeds_check(struct ctl *ctl, const struct spec_set *set, json_t **ret, struct err *err);
+/* After the deploy is stored: waits until each of them has a node, and sends its folder. deploy: the id of its record; "": it has none. */
+int seeds_send(struct ctl *ctl, json_t *pending, const char *deploy, struct err *err);
+/* After the deploy has ended: warns of the set's volumes that lack changes of their seeds, and appends these texts to `warnings`. */
+void seeds_warn(struct ctl *ctl, const struct spec_set *set, json_t *warnings);
+
+#endif
