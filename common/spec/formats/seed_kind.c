@@ -11,7 +11,7 @@
 
 /* Words with a space before and after each. */
 static const char data_folders[] = " data db database pgdata storage upload uploads backup backups dump dumps log logs ";
-static const char data_files[] = " PG_VERSION acme.json ";
+static const char data_files[] = " PG_VERSION acme.json .env ";
 static const char data_endings[] = " db sqlite sqlite3 log aof rdb wal ";
 static const char asset_endings[] = " png jpg jpeg gif ico webp avif woff woff2 ttf otf eot mo wasm jar so ";
 
@@ -69,5 +69,10 @@ char *seed_listing_is_data(const struct folder_listing *listing) {
 }
 
 char *seed_file_is_data(const char *path, const uint8_t *content, size_t len) {
-  return len && memchr(content, 0, len) && !ends_in(path, asset_endings) ? xasprintf("%.200s is not text", path) : NULL;
+  static const char key[] = " PRIVATE KEY-----";
+  if (!len || ends_in(path, asset_endings))
+    return NULL;
+  if (memchr(content, 0, len))
+    return xasprintf("%.200s is not text", path);
+  return memmem(content, len, key, sizeof key - 1) ? xasprintf("%.200s has a private key", path) : NULL;
 }

@@ -89,6 +89,8 @@ static void test_data_stays_on_the_disk(void **state) {
   } cases[] = {{"a", "notes", "SQLite format 3\0", 16, "notes is not text"},
                {"b", "app.db", "text", 4, "it has app.db"},
                {"c", "acme.json", "{}", 2, "it has acme.json"},
+               {"certs", "a.pem", "-----BEGIN PRIVATE KEY-----", 27, "a.pem has a private key"},
+               {"app", ".env", "A=1", 3, "it has .env"},
                {"my-data", "old.txt", "x", 1, "its name says so"},
                {"metadata", "old.txt", "x", 1, NULL},
                {"uploads", ".gitkeep", "", 0, NULL},
