@@ -137,18 +137,10 @@ static int send_all_but_last(struct upload *u, int archive, struct err *err) {
 
 /* Without the environment, whose TAR_OPTIONS could leave files out. */
 static int start_tar(const char *folder, int out, pid_t *ret, struct err *err) {
-  const char *const argv[] = {"tar",
-                              "--create",
-                              "--file=-",
-                              "--format=gnu",
-                              "--blocking-factor=1",
-                              "--numeric-owner",
-                              "--warning=no-file-ignored",
-                              "--exclude=./" SPEC_SEED_STATE,
-                              "--directory",
-                              folder,
-                              ".",
-                              NULL};
+  static const char exclude[] = "--exclude=./" SPEC_SEED_STATE;
+  const char *const argv[] = {
+      "tar",  "--create", "--file=-", "--format=gnu", "--blocking-factor=1", "--numeric-owner", "--warning=no-file-ignored", exclude, "--directory",
+      folder, ".",        NULL};
   posix_spawn_file_actions_t actions;
   posix_spawn_file_actions_init(&actions);
   posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);

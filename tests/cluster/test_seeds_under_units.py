@@ -39,6 +39,12 @@ def test_seeds_and_a_subpath_are_there_after_a_reboot_without_a_master():
 
         expected = ["page", "rows", "999:998", "999:998", "read-only"]
         assert look() == expected
+        # Docker is killed with the folder mounted; the removal of the container's anonymous volume must not reach into it.
+        before = n.sh("docker ps -q --filter label=orca.service=app").strip()
+        n.sh("systemctl kill --signal=KILL --kill-whom=main docker.service")
+        wait_for(lambda: look() == expected, 120, every=0.5, message="the container runs after Docker's restart")
+        n.sh("orcactl restart shop/app", timeout=120)
+        wait_for(lambda: before not in n.sh("docker ps -aq") and look() == expected, 120, every=0.5, message="another container has the files")
         n.sh("systemctl mask orca-apiserver.service && sync")
         n.cut_power()
         n.power_on()
