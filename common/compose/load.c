@@ -1,4 +1,5 @@
 /* Compose files to one project: which files, their .env, `include` and `extends`. */
+#include <limits.h>
 #include <string.h>
 
 #include "common/compose/shape.h"
@@ -231,7 +232,7 @@ static const struct tree_node *find_files(struct compose *c) {
 
 const char *compose_project_name(struct compose *c, const char *name) {
   char *plain = tree_alloc(c->tree, strlen(name) + 1);
-  for (size_t len = 0; *name; name++) {
+  for (size_t len = 0; *name && len < NAME_MAX; name++) {
     char ch = *name >= 'A' && *name <= 'Z' ? (char)(*name - 'A' + 'a') : *name;
     if ((ch >= 'a' && ch <= 'z') || (ch >= '0' && ch <= '9') || (len && (ch == '-' || ch == '_')))
       plain[len++] = ch;

@@ -5,6 +5,10 @@
 #include "common/compose/values.h"
 #include "common/nearest.h"
 
+/* Both are repeated in many other texts. */
+#define NAME_LEN_MAX 255
+#define PATH_LEN_MAX 1024
+
 struct place {
   const char *service; /* "" outside of one */
   const char *key;     /* "deploy.replicas" */
@@ -49,8 +53,10 @@ static const struct tree_node *apply_scalar(struct compose *c, enum shape_kind k
     return refuse(c, node, place, "want one value, not a list");
   if (kind == SHAPE_TEXT)
     return node;
-  if (kind == SHAPE_PATH)
-    return tree_new_text(c->tree, node, compose_path(c, node, node->text));
+  if (kind == SHAPE_PATH) {
+    const char *path = compose_path(c, node, node->text);
+    return strlen(path) > PATH_LEN_MAX ? refuse(c, node, place, "this path is too long") : tree_new_text(c->tree, node, path);
+  }
   if (!*node->text)
     return tree_new(c->tree, TREE_NULL, node);
   const char *text = (node = resolved(c, node))->text;
@@ -140,6 +146,8 @@ static const struct tree_node *apply_named(struct compose *c, const struct shape
     const char *name = e->key ? e->key : tree_text(e->value);
     if (!name)
       return refuse(c, e->value, place, "want a list of names, or a map");
+    if (strlen(name) > NAME_LEN_MAX)
+      return refuse(c, e->value, place, "this name is too long");
     const struct tree_node *value = e->key && (e->value->type != TREE_NULL || e->value->tag) ? e->value : tree_new(c->tree, TREE_MAP, e->value);
     if (!(value = apply(c, inner, value, of_services ? (struct place){name, ""} : below(c, place, name))))
       return NULL;

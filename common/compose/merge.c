@@ -8,13 +8,8 @@ const struct tree_node *without_repeats(struct tree *tree, identity_fn *identity
   return once;
 }
 
-static bool has_tags(const struct tree_node *node) {
-  tree_each(e, node) if (has_tags(e->value)) return true;
-  return node->tag != TREE_UNTAGGED;
-}
-
 const struct tree_node *without_tags(struct tree *tree, const struct tree_node *node) {
-  if (!has_tags(node))
+  if (node->tag == TREE_UNTAGGED && !node->tags_below)
     return node;
   struct tree_node *copy = tree_new_like(tree, node);
   copy->tag = TREE_UNTAGGED;

@@ -127,6 +127,7 @@ static void append(struct tree *tree, struct tree_node *node, const char *key, c
   if (node->index)
     *slot_of(node, key) = (uint32_t)node->count + 1;
   node->entries[node->count++] = (struct tree_entry){.key = key, .value = value};
+  node->tags_below |= value->tag != TREE_UNTAGGED || value->tags_below;
   node->weight += value->weight + (key ? strlen(key) / 64 : 0);
 }
 
@@ -152,6 +153,7 @@ void tree_set(struct tree *tree, struct tree_node *map, const char *key, const s
   struct tree_entry *old = value ? tree_find(map, key) : NULL;
   if (old) {
     map->weight += value->weight - old->value->weight;
+    map->tags_below |= value->tag != TREE_UNTAGGED || value->tags_below;
     old->value = value;
   } else if (value) {
     append(tree, map, key, value);

@@ -32,6 +32,7 @@ struct tree_node {
   enum tree_tag tag;
   unsigned line;                   /* of a map's value: that of its key. 0: unknown */
   bool plain;                      /* a text without quotes, which may be a number or a boolean */
+  bool tags_below;                 /* a node in it may have a tag */
   bool fixed_keys;                 /* a map whose keys are settings, not names that the user chose */
   const char *text;                /* of a text */
   const struct variable_use *uses; /* of a text: where variables were filled in */

@@ -15,7 +15,8 @@ struct importer {
   /* The meaning of Compose applies: a service may be a task that ends, limits reserve nothing, ports are open on every node. Without it, the
    * services are known to run for good, as orca's do. */
   bool of_compose;
-  bool failed; /* compose.err says why */
+  size_t searches; /* of texts.c */
+  bool failed;     /* compose.err says why */
 
   const struct tree_node *root;
   struct tree_node *jobs;        /* the names of the services that others wait for until they have ended */

@@ -5,8 +5,8 @@
 #include "common/spec/import/importer.h"
 
 #define TEXT_MAX ((size_t)4 << 20)
-#define SEARCHED_MIN 6     /* characters of a secret that is looked for in commands */
-#define SEARCHED_COUNT 200 /* secrets */
+#define SEARCHED_MIN 6        /* characters of a secret that is looked for in commands */
+#define SEARCHES_MAX 20000000 /* comparisons in a project; beyond them, secrets that are written out stay so */
 
 struct writer {
   const struct mapping *m;
@@ -96,16 +96,15 @@ static bool is_searched(const json_t *value, const char *begin, const char *at) 
 }
 
 /* The known secret that is written out at `at`, as a whole word or after an option like -p. NULL: none. */
-static const char *secret_at(const struct importer *im, const char *begin, const char *at, const char *end, size_t *ret_len) {
+static const char *secret_at(struct importer *im, const char *begin, const char *at, const char *end, size_t *ret_len) {
   bool after_option = at - begin >= 2 && at[-2] == '-' && (at - begin == 2 || at[-3] == ' ');
-  size_t tried = 0;
   const char *name;
   json_t *value;
   if (at > begin && !is_border(at[-1]) && !after_option)
     return NULL;
   json_object_foreach(im->out->secrets, name, value) {
     size_t len = *ret_len = json_string_length(value);
-    if (++tried > SEARCHED_COUNT)
+    if (++im->searches > SEARCHES_MAX)
       break;
     if (len && len <= (size_t)(end - at) && *at == *json_string_value(value) && len < 256 && memcmp(at, json_string_value(value), len) == 0 &&
         is_border(at[len]) && is_searched(value, begin, at))
