@@ -1,18 +1,17 @@
 #include "orca-apiserver/helpers/git/compose_builds.h"
 
-#include <errno.h>
-
 #include "common/alloc.h"
 #include "common/file_source.h"
 #include "common/json.h"
 
-static int name_repo(Model__ServiceSpec *spec, const char *folder, const json_t *request, struct err *err) {
+static int name_repo(Model__ServiceSpec *spec, const json_t *request, struct err *err) {
   Model__ServiceBuild *build = spec->build;
   if (json_flag(request, "require_signed"))
     return err_set(err, ERR_DENIED,
                    "%s/%s: a build checks no signatures, and [git] require_signed asks for them: name an image, or another repository", spec->project,
                    spec->name);
-  char *context = path_join(folder, build->context ? build->context : ".");
+  char *folder = path_join("services", spec->project), *context = path_join(folder, build->context ? build->context : ".");
+  free(folder);
   free(build->context);
   free(build->branch);
   build->context = context;
@@ -25,14 +24,9 @@ static int name_repo(Model__ServiceSpec *spec, const char *folder, const json_t 
   return 0;
 }
 
-int compose_builds_name_repo(struct spec_set *set, const char *checkout, const json_t *request, struct err *err) {
-  char *top = realpath(checkout, NULL);
-  int rc = top ? 0 : err_errno(err, errno, "%s", checkout);
-  for (size_t i = 0; rc == 0 && i < set->place_count; i++) {
-    const char *folder = set->places[i].build_folder ? path_below(top, set->places[i].build_folder) : NULL;
-    if (folder && set->services[i]->build && !set->services[i]->build->repo)
-      rc = name_repo(set->services[i], folder, request, err);
-  }
-  free(top);
-  return rc;
+int compose_builds_name_repo(struct spec_set *set, const json_t *request, struct err *err) {
+  for (size_t i = 0; i < set->place_count; i++)
+    if (set->places[i].keys && set->services[i]->build && !set->services[i]->build->repo && name_repo(set->services[i], request, err) < 0)
+      return -1;
+  return 0;
 }

@@ -4,7 +4,7 @@
 
 #include "common/spec/spec.h"
 
-/* Gives such builds the repository and branch of `request`. checkout: the folder that the set was read from. */
-int compose_builds_name_repo(struct spec_set *set, const char *checkout, const json_t *request, struct err *err);
+/* Gives such builds the repository and branch of `request`. */
+int compose_builds_name_repo(struct spec_set *set, const json_t *request, struct err *err);
 
 #endif

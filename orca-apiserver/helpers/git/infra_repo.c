@@ -135,7 +135,7 @@ static int read_deploy(const json_t *request, json_t *answer, struct err *err) {
   int rc = spec_read_environment("files", of, json_is_object(environment) ? environment : none, &set, &faults, err);
   json_decref(none);
   if (rc == 0)
-    rc = compose_builds_name_repo(&set, "files", request, err);
+    rc = compose_builds_name_repo(&set, request, err);
   if (rc == 0 && misplaced_files_find("files", &set, &unread)) /* its services would seem to have left the repository */
     rc = err_set(err, ERR_INVALID, "%.*s", (int)strcspn(buf_str(&unread), "\n"), buf_str(&unread));
   if (rc == 0 && spec_resolve_env(&set, from_environment, &faults) < 0) {
