@@ -403,15 +403,15 @@ static struct counts count_instances(const struct step *s) {
  * revision), then those ready for the shortest time; ties go to the oldest of the old and to the newest of the wanted revision. */
 static int keep_priority(const struct step *s, const struct rollout_instance *i) {
   int value = 0;
-  if (i->placed)
-    value += 8;
+  if (i->placed || i->completed)
+    value += 16;
   if (rollout_available(i, s->now))
-    value += 4;
+    value += 8;
   if (i->ready)
-    value += 2;
+    value += 4;
   if (i->revision == s->rollout->stable_revision)
-    value += 1;
-  return value;
+    value += 2;
+  return value + i->placed;
 }
 
 static bool terminates_before(const struct step *s, const struct rollout_instance *i, const struct rollout_instance *than, bool of_wanted) {

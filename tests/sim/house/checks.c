@@ -10,6 +10,7 @@
 #include "tests/sim/house/cluster.h"
 #include "tests/sim/house/deploys.h"
 #include "tests/sim/house/net.h"
+#include "tests/sim/house/order.h"
 #include "tests/sim/house/storage.h"
 #include "tests/sim/house/store.h"
 #include "tests/sim/house/time.h"
@@ -249,6 +250,7 @@ void checks_changed(const char *key, const uint8_t *value, size_t len) {
   house_say("  %s %s", value ? "put" : "delete", key);
   storage_changed(key, value, len);
   deploys_changed(key, value, len);
+  order_changed(key, value, len);
   if ((s = service_of(key, KEY_INSTANCES, &rest)) && (i = instance_of(s, rest)))
     on_instance(s, i, key, value, len);
   else if ((s = service_of(key, KEY_INSTANCE_STATUS, &rest)) && (i = instance_of(s, rest)))
@@ -314,6 +316,7 @@ void checks_started(const struct engine *engine, struct engine_container *starte
     return;
   house_say("  %s starts, epoch %" PRIu64 ", revision %" PRIu64, c->name, c->epoch, c->revision);
   storage_started(engine, started);
+  order_started(started);
   for (unsigned i = 0; i < cluster.count; i++) {
     const struct engine *other = cluster.nodes[i].engine;
     for (size_t n = 0; n < other->count; n++) {

@@ -103,7 +103,8 @@ static void check_record(const Model__Deploy *deploy) {
     house_say("    %s: %s, revision %" PRIu64 ": result %d, %s, %s", id, entry->action, entry->revision, (int)entry->result, PB_STR(entry->status),
               entry->n_notes ? entry->notes[0] : "");
     has_cause |= entry->result >= MODEL__DEPLOY_RESULT__DEPLOY_BLOCKED;
-    if (!entry->rolls || (deploy->returning && !entry->returned && entry->n_notes && entry->result == MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED))
+    if (!entry->rolls || entry->job ||
+        (deploy->returning && !entry->returned && entry->n_notes && entry->result == MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED))
       continue;
     if (!entry->has_result || !is_true(deploy, entry, target_of(id, entry->revision, entry->generation)))
       house_fault("deploy %s: revision %" PRIu64 " of %s has the result %d (%s), which is not true", deploy->id, entry->revision, id,

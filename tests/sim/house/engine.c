@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "tests/sim/house/house.h"
+#include "tests/sim/house/order.h"
 #include "tests/sim/house/time.h"
 
 #define IMAGE_ID "sha256:%064x"
@@ -84,29 +85,33 @@ static void notify(struct engine *e, enum agent_container_event what, const stru
   loop_timer_at(e->loop, &n->timer, e->last_event);
 }
 
-static void end(struct engine_container *c, int32_t code) {
+static void end(struct engine_container *c, int32_t code, bool by_itself) {
   loop_timer_cancel(time_world(), &c->crash);
   if (c->c.state != AGENT_C_RUNNING)
     return;
   c->c.state = AGENT_C_EXITED;
   c->c.finished_ns = wall_ns(c->engine);
   c->c.exit_code = code;
+  c->c.interrupted = code == 0 && !by_itself;
+  if (code == 0 && by_itself)
+    order_finished(c);
   c->c.address[0] = 0;
   c->c.pid = 0;
   notify(c->engine, AGENT_CE_DIE, &c->c);
 }
 
 void engine_kill(struct engine_container *c, int32_t code) {
-  end(c, code);
+  end(c, code, true);
 }
 
 static void on_crash(void *arg) {
-  end(arg, 1);
+  struct engine_container *c = arg;
+  end(c, c->behaviour == CRASHES, true);
 }
 
 static void remove_container(struct engine_container *c) {
   struct engine *e = c->engine;
-  end(c, 137);
+  end(c, 137, false);
   notify(e, AGENT_CE_DESTROY, &c->c);
   for (size_t i = 0; i < e->count; i++)
     if (e->containers[i] == c)
@@ -125,7 +130,8 @@ static enum err_code create(struct engine_call *call) {
   struct engine_container *c = calloc(1, sizeof *c);
   if (!c || !e->containers)
     abort();
-  *c = (struct engine_container){.c = *call->made, .behaviour = (enum behaviour)(call->image % BEHAVIOURS), .engine = e};
+  *c = (struct engine_container){
+      .c = *call->made, .behaviour = (enum behaviour)(call->image % BEHAVIOURS), .serial = call->image / BEHAVIOURS, .engine = e};
   c->crash = (struct loop_timer){.cb = on_crash, .arg = c};
   c->c.state = AGENT_C_CREATED;
   snprintf(c->c.id, sizeof c->c.id, "%064x", ++all.next_id);
@@ -159,6 +165,8 @@ static enum err_code start(struct engine *e, struct engine_container *c) {
   notify(e, AGENT_CE_START, &c->c);
   if (c->behaviour == CRASHES)
     loop_timer_in(time_world(), &c->crash, sim_delay(0, 4 * NS_PER_SEC));
+  else if (c->serial >= ENGINE_TASK_SERIAL)
+    loop_timer_in(time_world(), &c->crash, (int64_t)sim_random(c->behaviour == BEHAVES_SLOWLY ? 90000 : 3000) * NS_PER_MS);
   all.started(e, c);
   return ERR_NONE;
 }
@@ -175,7 +183,7 @@ static enum err_code effect_on_container(struct engine_call *call) {
   if (op == AGENT_OP_START)
     return start(call->engine, c);
   if (op == AGENT_OP_STOP || op == AGENT_OP_KILL)
-    end(c, op == AGENT_OP_STOP ? 0 : 137);
+    end(c, op == AGENT_OP_STOP ? 0 : 137, false);
   if (op == AGENT_OP_REMOVE)
     remove_container(c);
   return ERR_NONE;
@@ -416,7 +424,9 @@ void engine_stop(struct engine *e, bool with_containers) {
   bool was_up = e->up;
   e->up = false;
   for (size_t i = 0; i < e->count && with_containers; i++)
-    end(e->containers[i], 137);
+    end(e->containers[i], e->containers[i]->c.restart == MODEL__RESTART_POLICY__RESTART_ALWAYS ? 137 : 0, false); /* as at SIGTERM */
+  for (size_t i = 0; i < e->count; i++)                                                                           /* its log of events is gone */
+    e->containers[i]->c.interrupted = e->containers[i]->c.state == AGENT_C_EXITED && e->containers[i]->c.exit_code == 0;
   if (was_up)
     notify_agent(e, AGENT_EV_DOCKER_DOWN);
 }

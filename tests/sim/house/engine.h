@@ -20,6 +20,8 @@ static inline unsigned engine_image_number(unsigned serial, enum behaviour behav
   return serial * BEHAVIOURS + behaviour;
 }
 
+#define ENGINE_TASK_SERIAL 200000u /* from here on, the programs of images end by themselves: with 0, unless they crash */
+
 unsigned engine_number_of(const char *image); /* "NAME:NUMBER", "NAME@sha256:…" or "sha256:…" */
 
 #define ENGINE_VOLUMES_MAX 64
@@ -45,6 +47,7 @@ struct engine_container {
   bool left_behind; /* it runs on such a copy, and its node does not know. For storage.c */
   struct agent_container c;
   enum behaviour behaviour;
+  unsigned serial; /* of its image */
   int64_t ready_at;
   bool answered;      /* a probe, since it started */
   int64_t ends_since; /* since when its agent knows that it is to end; 0: it is not. For checks.c */

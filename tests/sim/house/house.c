@@ -14,6 +14,7 @@
 #include "tests/sim/house/deploys.h"
 #include "tests/sim/house/disk.h"
 #include "tests/sim/house/net.h"
+#include "tests/sim/house/order.h"
 #include "tests/sim/house/storage.h"
 #include "tests/sim/house/store.h"
 #include "tests/sim/house/time.h"
@@ -24,6 +25,7 @@ static struct {
   bool trace;
   bool storage;   /* its services have volumes */
   bool exchanges; /* they exchange domains: deploys.h */
+  bool ordered;   /* they wait for one another: order.h */
   struct house_result *result;
   unsigned images;
   struct kind { /* of a service */
@@ -326,8 +328,15 @@ static void come_to_rest(void) {
     deploys_repair();
   else
     repair();
-  run_until(time_now() + 400 * NS_PER_SEC);
-  if (!h.result->violated)
+  if (h.ordered) {
+    run_until(time_now() + 200 * NS_PER_SEC); /* runs that were asked for may have waited for a node */
+    order_repair();
+  }
+  run_until(time_now() + (h.ordered ? 900 : 400) * NS_PER_SEC);
+  if (h.ordered) {
+    order_settled();
+    deploys_settled();
+  } else if (!h.result->violated)
     checks_settled(h.drained);
   uint64_t revision = store_revision();
   run_until(time_now() + 100 * NS_PER_SEC);
@@ -360,7 +369,7 @@ static void choose_kinds(void) {
 
 void house_run(uint64_t seed, bool trace, struct house_result *ret) {
   *ret = (struct house_result){0};
-  h = (typeof(h)){.trace = trace, .result = ret, .storage = seed % 3 == 0, .exchanges = seed % 6 == 1};
+  h = (typeof(h)){.trace = trace, .result = ret, .storage = seed % 3 == 0, .exchanges = seed % 6 == 1, .ordered = seed % 6 == 5};
   time_begin(seed);
   net_begin();
   unsigned nodes = 1 + (unsigned)sim_random(sim_chance(97) ? 5 : NODES_MAX), masters = nodes >= 3 && sim_chance(60) ? 3 : 1;
@@ -370,6 +379,7 @@ void house_run(uint64_t seed, bool trace, struct house_result *ret) {
     list[i] = i;
   house_say("seed %llu: %u nodes, %u masters", (unsigned long long)seed, nodes, masters);
   deploys_begin(h.exchanges);
+  order_begin(h.ordered);
   store_begin(list, masters, checks_changed);
   engine_begin(checks_started);
   checks_begin(ret);
@@ -398,6 +408,8 @@ void house_run(uint64_t seed, bool trace, struct house_result *ret) {
       exchange_domains(faults);
     else if (sim_chance(faults))
       disturb();
+    else if (h.ordered)
+      order_act();
     else if (h.storage)
       storage_act();
     else
