@@ -78,7 +78,6 @@ def test_a_service_that_ends_well_is_told_to_be_a_job(cluster):
 [[service]]
 name = "migrate"
 image = "%s"
-restart = "on-failure"
 env = { EXIT_AFTER_MS = "1", EXIT_CODE = "0" }
 deploy = { timeout = "8s" }
 """ % APP, check=False)
