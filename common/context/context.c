@@ -12,13 +12,16 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/buf.h"
 #include "common/context/context_filter.h"
 #include "common/context/context_plan.h"
+#include "common/crypto/crypto.h"
 #include "common/file.h"
 #include "common/file_tree.h"
 
-#define LIST_MAX ((size_t)256 << 20) /* names of all files */
+#define LIST_MAX ((size_t)256 << 20)      /* names of all files */
+#define CONTENT_MAX (UINT64_C(256) << 20) /* a master takes no larger archive */
 
 /* Appends the names of all files and folders that belong to the context, each with a NUL behind it. */
 static int list_files(const char *folder, const struct context_filter *filter, struct buf *names, struct err *err) {
@@ -95,34 +98,65 @@ static void remove_plan(struct build_files *files) {
   *files->plan = '\0';
 }
 
-static int make_plan(const char *folder, const char *dockerfile, struct context_filter *filter, struct build_files *files, struct err *err) {
+static int make_folder(struct build_files *files, struct err *err) {
   char path[PATH_MAX];
   const char *parent = getenv("TMPDIR");
-  if (strcmp(dockerfile, "Dockerfile") != 0)
-    return err_set(err, ERR_NOT_FOUND, "there is no %.200s in the build's context: [service.build] dockerfile names it", dockerfile);
   snprintf(path, sizeof path, "%.3900s/orca-plan-XXXXXX", parent && *parent ? parent : "/tmp");
-  if (!mkdtemp(path) || !realpath(path, files->plan)) {
-    *files->plan = '\0';
-    return err_errno(err, errno, "%s", path);
-  }
+  if (mkdtemp(path) && realpath(path, files->plan))
+    return 0;
+  *files->plan = '\0';
+  return err_errno(err, errno, "%s", path);
+}
+
+static int write_added(const struct build_files *files, const char *suffix, const struct buf *text, const char *more, struct err *err) {
+  char *path = xasprintf("%s/" CONTEXT_ADDED_DOCKERFILE "%s", files->plan, suffix);
+  int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+  int rc =
+      fd < 0 || file_write_all(fd, text->data, text->len) < 0 || file_write_all(fd, more, strlen(more)) < 0 ? err_errno(err, errno, "%s", path) : 0;
+  if (fd >= 0)
+    close(fd);
+  free(path);
+  return rc;
+}
+
+/* With an ignore file of its own, which keeps both out of the image. */
+static int add_dockerfile(const struct context_filter *filter, struct build_files *files, struct err *err) {
+  if (make_folder(files, err) < 0 || write_added(files, "", &filter->dockerfile, "", err) < 0)
+    return -1;
+  return write_added(files, IGNORE_FILE, &filter->rules, "\n" CONTEXT_ADDED_DOCKERFILE "\n" CONTEXT_ADDED_DOCKERFILE IGNORE_FILE "\n", err);
+}
+
+static int read_filter(struct context_filter *filter, const struct context_source *source, struct err *err) {
+  if (context_filter_read(filter, source, err) < 0)
+    return -1;
+  if (filter->has_dockerfile || strcmp(context_dockerfile_name(source->dockerfile, source->text), "Dockerfile") == 0)
+    return 0;
+  return err_set(err, ERR_NOT_FOUND, "there is no %.200s %s the build's context: [service.build] dockerfile names it", source->dockerfile,
+                 filter->adds_dockerfile ? "beside" : "in");
+}
+
+static int make_plan(const char *folder, struct context_filter *filter, struct build_files *files, struct err *err) {
+  if (make_folder(files, err) < 0)
+    return -1;
   int rc = context_plan_write(folder, buf_str(&filter->rules), files->plan, err);
   if (rc) {
     remove_plan(files);
     return rc < 0 ? -1 : 0;
   }
   context_filter_free(filter);
-  return context_filter_read(filter, files->plan, dockerfile, err);
+  return context_filter_read(filter, &(struct context_source){.folder = files->plan}, err);
 }
 
-int context_pack(const char *folder, const char *dockerfile, int out, struct build_files *ret, struct err *err) {
+int context_pack(const struct context_source *source, int out, struct build_files *ret, struct err *err) {
+  const char *folder = source->folder;
   struct context_filter filter;
   struct buf names = BUF_INIT(LIST_MAX);
   *ret->plan = '\0';
-  while (strncmp(dockerfile, "./", 2) == 0)
-    dockerfile += 2;
-  int rc = context_filter_read(&filter, folder, dockerfile, err);
+  int rc = read_filter(&filter, source, err);
   if (rc == 0 && !filter.has_dockerfile)
-    rc = make_plan(folder, dockerfile, &filter, ret, err);
+    rc = make_plan(folder, &filter, ret, err);
+  else if (rc == 0 && filter.adds_dockerfile)
+    rc = add_dockerfile(&filter, ret, err);
   if (rc == 0)
     rc = list_files(folder, &filter, &names, err);
   if (rc == 0)
@@ -138,4 +172,77 @@ int context_packed(struct build_files *files, struct err *err) {
   int status = wait_for(files->pid);
   remove_plan(files);
   return status == 0 ? 0 : err_set(err, ERR_IO, "tar could not read all files of the context");
+}
+
+/* ---- the digest ---- */
+
+static void add_part(struct crypto_sha256 *hash, const void *data, uint64_t len) {
+  crypto_sha256_add(hash, &len, sizeof len);
+  crypto_sha256_add(hash, len ? data : "", len);
+}
+
+/* total: bytes of content so far. */
+static int add_content(struct crypto_sha256 *hash, const char *path, uint64_t *total, struct err *err) {
+  uint8_t piece[1 << 16];
+  struct crypto_sha256 content;
+  ssize_t n = -1;
+  int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+  crypto_sha256_start(&content);
+  while (fd >= 0 && (n = read(fd, piece, sizeof piece)) > 0 && (*total += (uint64_t)n) <= CONTENT_MAX)
+    crypto_sha256_add(&content, piece, (size_t)n);
+  int rc = n < 0   ? err_errno(err, errno, "%s", path)
+           : n > 0 ? err_set(err, ERR_TOO_LARGE, "the build's context has more than 256 MiB, at %.200s: is there a .dockerignore?", path)
+                   : 0;
+  if (fd >= 0)
+    close(fd);
+  crypto_sha256_end(&content, piece);
+  add_part(hash, piece, 32);
+  return rc;
+}
+
+static int add_file(struct crypto_sha256 *hash, const char *folder, const char *name, uint64_t *total, struct err *err) {
+  char *path = xasprintf("%s/%s", folder, name), link[PATH_MAX];
+  struct stat st = {0};
+  ssize_t len = 0;
+  int rc = lstat(path, &st) < 0 || (S_ISLNK(st.st_mode) && (len = readlink(path, link, sizeof link)) < 0) ? err_errno(err, errno, "%s", path) : 0;
+  uint32_t mode = st.st_mode;
+  add_part(hash, name, strlen(name));
+  add_part(hash, &mode, sizeof mode);
+  if (rc == 0 && S_ISREG(mode))
+    rc = add_content(hash, path, total, err);
+  else if (rc == 0)
+    add_part(hash, link, (uint64_t)len);
+  free(path);
+  return rc;
+}
+
+static int by_name(const void *a, const void *b) {
+  return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+int context_digest(const struct context_source *source, char out[65], struct err *err) {
+  struct context_filter filter;
+  struct buf names = BUF_INIT(LIST_MAX);
+  struct crypto_sha256 hash;
+  const char **sorted = NULL, *dockerfile = context_dockerfile_name(source->dockerfile, source->text);
+  size_t count = 0, size = 0;
+  uint64_t total = 0;
+  uint8_t digest[32];
+  int rc = read_filter(&filter, source, err) < 0 ? -1 : list_files(source->folder, &filter, &names, err);
+  for (size_t at = 0; rc == 0 && at < names.len; at += strlen((const char *)names.data + at) + 1)
+    ARRAY_PUSH(sorted, count, size) = (const char *)names.data + at;
+  if (count)
+    qsort(sorted, count, sizeof *sorted, by_name);
+  crypto_sha256_start(&hash);
+  add_part(&hash, dockerfile, strlen(dockerfile));
+  add_part(&hash, filter.dockerfile.data, filter.dockerfile.len);
+  add_part(&hash, filter.rules.data, filter.rules.len);
+  for (size_t i = 0; rc == 0 && i < count; i++)
+    rc = add_file(&hash, source->folder, sorted[i], &total, err);
+  crypto_sha256_end(&hash, digest);
+  crypto_hex(digest, sizeof digest, out);
+  free(sorted);
+  buf_free(&names);
+  context_filter_free(&filter);
+  return rc;
 }

@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <sys/types.h>
 
+#include "common/context/context_filter.h"
 #include "common/err.h"
 
 struct build_files {
@@ -13,10 +14,13 @@ struct build_files {
   char plan[PATH_MAX]; /* the folder with a Dockerfile that was made, or "" */
 };
 
-/* Starts tar, which writes the archive to `out`. dockerfile: relative to the folder; it is always part of the archive. -1: err says what is missing.
+/* Starts tar, which writes the archive to `out`. The Dockerfile is always part of it, under context_dockerfile_name(). -1: err says what is missing.
  */
-int context_pack(const char *folder, const char *dockerfile, int out, struct build_files *ret, struct err *err);
+int context_pack(const struct context_source *source, int out, struct build_files *ret, struct err *err);
 /* Waits for tar. -1: it could not read everything. */
 int context_packed(struct build_files *files, struct err *err);
+
+/* Hex SHA-256 of the names, modes and content of what the archive would have: not of their times. */
+int context_digest(const struct context_source *source, char out[65], struct err *err);
 
 #endif

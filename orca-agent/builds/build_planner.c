@@ -39,7 +39,7 @@ int build_planner_main(void) {
   int rc = unpack(&err), out = open(ARCHIVE, O_WRONLY | O_TRUNC | O_CLOEXEC);
   if (out < 0)
     return 1;
-  if (rc == 0 && context_pack(SOURCES, "Dockerfile", out, &files, &err) == 0 && context_packed(&files, &err) == 0)
+  if (rc == 0 && context_pack(&(struct context_source){.folder = SOURCES}, out, &files, &err) == 0 && context_packed(&files, &err) == 0)
     return 0;
   return ftruncate(out, 0) == 0 && lseek(out, 0, SEEK_SET) == 0 && dprintf(out, "%s", err.msg) > 0 ? EXPLAINED : 1;
 }

@@ -3,12 +3,15 @@
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/build_records.h"
 
-static uint64_t add(struct record_writer *writer, const Model__ServiceSpec *spec, const char *by, const char *master, struct storec_txn *txn) {
+/* sources: NULL unless it is for a deploy to come. */
+static uint64_t add(struct record_writer *writer, const Model__ServiceSpec *spec, const char *by, const char *master, const char *sources,
+                    struct storec_txn *txn) {
   char key[KEY_MAX];
   Model__Build *record = build_record_new(writer->cache, spec, by, writer_now_ms(writer));
   uint64_t number = record->number;
   Model__Build led = *record; /* shares its texts */
   led.master = PB_BORROW(master);
+  led.sources = PB_BORROW(sources);
   key_numbered(key, KEY_BUILDS, spec->project, spec->name, number);
   storec_if_mod_revision(txn, key, 0);
   storec_put_message(txn, key, &led.base, 0);
@@ -16,23 +19,27 @@ static uint64_t add(struct record_writer *writer, const Model__ServiceSpec *spec
   return number;
 }
 
-uint64_t build_request(struct record_writer *writer, const Model__Service *service, const char *by, struct storec_txn *txn, struct err *err) {
-  const Model__ServiceSpec *spec = build_spec(writer->cache, service);
-  const Model__Build *last = api_build_get(writer->cache, service->project, service->name, 0, NULL);
+uint64_t build_request(struct record_writer *writer, const char *project, const char *name, const char *by, struct storec_txn *txn, struct err *err) {
+  const Model__ServiceSpec *spec = build_spec(writer->cache, project, name);
+  const Model__Build *last = api_build_get(writer->cache, project, name, 0, NULL);
   if (!spec || !*PB_STR(spec->build->repo)) {
-    err_set(err, ERR_UNPROCESSABLE, "%s/%s has no repository to build, or is stopped: [service.build] repo", service->project, service->name);
+    err_set(err, ERR_UNPROCESSABLE, "%s/%s has no repository to build, or is stopped: [service.build] repo", project, name);
     return 0;
   }
   if (last && last->state == MODEL__BUILD_STATE__BUILD_QUEUED && !*PB_STR(last->commit) && !*PB_STR(last->master))
     return last->number; /* it fetches the newest commit */
-  return add(writer, spec, by, NULL, txn);
+  return add(writer, spec, by, NULL, NULL, txn);
 }
 
-uint64_t build_request_of_files(struct record_writer *writer, const Model__Service *service, const char *by, const char *master,
+uint64_t build_request_of_files(struct record_writer *writer, const char *project, const char *name, const char *by, const char *master,
                                 struct storec_txn *txn, struct err *err) {
-  const Model__ServiceSpec *spec = build_spec(writer->cache, service);
+  const Model__ServiceSpec *spec = build_spec(writer->cache, project, name);
   if (!spec)
-    err_set(err, ERR_UNPROCESSABLE, "%s/%s is not built by the cluster, or is stopped: write [service.build] instead of `image`", service->project,
-            service->name);
-  return spec ? add(writer, spec, by, master, txn) : 0;
+    err_set(err, ERR_UNPROCESSABLE, "%s/%s is not built by the cluster, or is stopped: write [service.build] instead of `image`", project, name);
+  return spec ? add(writer, spec, by, master, NULL, txn) : 0;
+}
+
+uint64_t build_request_for_deploy(struct record_writer *writer, const Model__ServiceSpec *spec, const char *sources, const char *by,
+                                  const char *master, struct storec_txn *txn) {
+  return add(writer, spec, by, master, sources, txn);
 }

@@ -4,10 +4,14 @@
 
 #include "orca-apiserver/state/record_writer.h"
 
-/* Adds a build of the service's repository to txn, unless one waits already. Returns its number; 0: err. by: for the history. */
-uint64_t build_request(struct record_writer *writer, const Model__Service *service, const char *by, struct storec_txn *txn, struct err *err);
+/* Adds a build of the repository of a service or job to txn, unless one waits already. Returns its number; 0: err. by: for the history. */
+uint64_t build_request(struct record_writer *writer, const char *project, const char *name, const char *by, struct storec_txn *txn, struct err *err);
 /* The same for files that `master` has got: builds_take() then gives them to the build. */
-uint64_t build_request_of_files(struct record_writer *writer, const Model__Service *service, const char *by, const char *master,
+uint64_t build_request_of_files(struct record_writer *writer, const char *project, const char *name, const char *by, const char *master,
                                 struct storec_txn *txn, struct err *err);
+
+/* Likewise for a spec that is not deployed yet. Its image is not rolled out: the deploy names it. sources: their digest. */
+uint64_t build_request_for_deploy(struct record_writer *writer, const Model__ServiceSpec *spec, const char *sources, const char *by,
+                                  const char *master, struct storec_txn *txn);
 
 #endif

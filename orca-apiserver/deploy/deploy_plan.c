@@ -197,6 +197,14 @@ static bool has_older_secrets(const struct api_cache *cache, const Model__Servic
   return false;
 }
 
+/* Each build makes a revision itself. Where the current one has an older image, somebody has rolled back. NULL: there is no image yet. */
+static char *built_image(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__Revision *current) {
+  if (current && current->spec && current->spec->build && *PB_STR(current->spec->image))
+    return current->spec->image;
+  const Model__Build *built = api_build_last_good(cache, spec->project, spec->name);
+  return built ? built->image : NULL;
+}
+
 static void plan_service(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster,
                          const struct api_plan_options *o, struct api_plan *plan) {
   uint64_t mod;
@@ -208,11 +216,8 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
     updated.image = current->spec->image;
     spec = &updated;
   }
-  const Model__Build *built = spec->build && !spec->image ? api_build_last_good(cache, spec->project, spec->name) : NULL;
-  /* Each build makes a revision itself. Where the current one has an older image, somebody has rolled back. */
-  bool has_built_image = spec->build && !spec->image && current && current->spec && current->spec->build && *PB_STR(current->spec->image);
-  if (built || has_built_image) {
-    updated.image = has_built_image ? current->spec->image : built->image;
+  if (spec_awaits_build(spec)) {
+    updated.image = built_image(cache, spec, current);
     spec = &updated;
   }
   item->service_mod = mod;
@@ -310,7 +315,7 @@ Model__Job *api_job_new_revision(const struct api_cache *cache, const Model__Job
   PB_SET(job, revision, numbers.revision);
   PB_SET(job, last_revision, numbers.last_revision);
   PB_SET(job, updated_ms, now_ms);
-  if (!*PB_STR(spec->job->schedule))
+  if (!*PB_STR(spec->job->schedule) && !spec_awaits_build(spec))
     PB_SET(job, requested, job->requested + 1);
   *ret_revision = revision;
   return job;
@@ -330,6 +335,10 @@ static void plan_job(const struct api_cache *cache, const Model__ServiceSpec *sp
   struct api_plan_item *item = add_item(plan, spec->project, spec->name);
   const Model__Job *old = api_cache_job(cache, spec->project, spec->name, &item->service_mod);
   const Model__Revision *current = old ? api_cache_revision(cache, spec->project, spec->name, old->revision) : NULL;
+  Model__ServiceSpec updated = *spec; /* shares its parts */
+  if (spec_awaits_build(spec))
+    updated.image = built_image(cache, spec, current);
+  spec = &updated;
   bool same = current && current->spec && spec_same_revision(spec, current->spec);
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
   item->is_job = true;
@@ -346,9 +355,14 @@ static void plan_job(const struct api_cache *cache, const Model__ServiceSpec *sp
   } else if (old->suspended) {
     item->change = API_CHANGE_START;
     item->job = (Model__Job *)(void *)pb_clone(&old->base);
+  } else if (!spec_same_rules(spec, current->spec)) {
+    item->change = API_CHANGE_UPDATE;
+    item->job = (Model__Job *)(void *)pb_clone(&old->base);
   } else {
     return;
   }
+  if (!item->revision && !spec_same_rules(spec, current->spec))
+    item->revision = with_rules(current, spec);
   item->runs = item->job->requested != (old ? old->requested : 0);
   PB_SET(item->job, suspended, 0);
   PB_SET(item->job, updated_ms, o->now_ms);

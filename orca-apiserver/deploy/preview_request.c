@@ -46,8 +46,8 @@ static int build_again(struct record_writer *writer, const char *name, struct st
   const struct api_smap_entry *all = api_cache_all(writer->cache, API_SERVICES, &count);
   for (size_t i = 0; i < count; i++) {
     const Model__Service *s = API_MSG(&all[i], Model__Service);
-    const Model__ServiceSpec *spec = strcmp(s->project, name) == 0 ? build_spec(writer->cache, s) : NULL;
-    if (spec && *PB_STR(spec->build->repo) && !build_request(writer, s, "pull request", txn, err))
+    const Model__ServiceSpec *spec = strcmp(s->project, name) == 0 ? build_spec(writer->cache, name, s->name) : NULL;
+    if (spec && *PB_STR(spec->build->repo) && !build_request(writer, name, s->name, "pull request", txn, err))
       return -1;
   }
   return 0;

@@ -54,7 +54,7 @@ static bool is_ignored(const Model__Webhook *hook, const struct webhook_delivery
 }
 
 static bool has_repository(const struct api_cache *cache, const Model__Service *service) {
-  const Model__ServiceSpec *spec = build_spec(cache, service);
+  const Model__ServiceSpec *spec = build_spec(cache, service->project, service->name);
   return spec && *PB_STR(spec->build->repo);
 }
 
@@ -64,7 +64,7 @@ static int redeploy(struct api_write *w, const Model__Webhook *hook, struct stor
   if (!old)
     return err_set(err, ERR_NOT_FOUND, "there is no service %s/%s", hook->project, hook->service);
   if (has_repository(&w->api->cache, old)) {
-    uint64_t number = build_request(&w->api->writer, old, "webhook", txn, err);
+    uint64_t number = build_request(&w->api->writer, old->project, old->name, "webhook", txn, err);
     snprintf(done, 300, "%s/%s: build %" PRIu64 " has been started", hook->project, hook->service, number);
     return number ? 0 : -1;
   }

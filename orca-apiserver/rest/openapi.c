@@ -178,6 +178,7 @@ static const struct { const char *name, *json; } schemas[] = {
         F("since", TIME) "," F("next_try", TIME) "," F("progress", STR) "," LAST_END "," F("containers", LIST(REF("Sidecar"))) "," F("verdicts", LIST(REF("Verdict")))))))},
   {"Builds", OBJECT(F("builds", LIST(OBJECT(F("number", INT) "," F("state", STR) "," F("by", STR) "," F("commit", STR) "," F("subject", STR) "," F("node", STR) "," F("created", TIME) "," F("started", TIME) "," F("ended", TIME) "," F("image", STR) "," F("error", STR)))))},
   {API_ARCHIVE, "{\"type\":\"string\",\"format\":\"binary\"}"},
+  {"BuildForDeploy", OBJECT(F("build", INT) "," F("image", STR))},
   {"BuildNumber", OBJECT(F("build", INT))},
   {"Environment", OBJECT(F("name", STR) "," F("from", STR) "," F("state", STR) "," F("message", STR) "," F("address", STR) "," F("branch", STR) "," F("commit", STR) "," F("pull_request", INT) "," F("fork", BOOL) "," F("created_by", STR) "," F("created", TIME) "," F("expires", TIME))},
   {"Environments", OBJECT(F("environments", LIST(REF("Environment"))))},

@@ -136,6 +136,7 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/api/v1/services/{name}/builds", API_PERM_VIEW, api_get_builds, ONE, NULL, "Builds", "Builds of the service's image, the newest first")
   ROUTE("POST", "/api/v1/services/{name}/build", API_PERM_DEPLOY, api_post_build, ONE, NULL, "BuildNumber", "Build the newest commit of [service.build] and roll it out")
   ROUTE("POST", "/api/v1/services/{name}/build-files", API_PERM_DEPLOY, api_post_build_files, ONE, API_ARCHIVE, "BuildNumber", "Build the files in the body, a tar archive with a Dockerfile, and roll the image out")
+  ROUTE("POST", "/api/v1/builds", API_PERM_DEPLOY, api_post_builds, "", API_ARCHIVE, "BuildForDeploy", "Build an image for a deploy to come, which names it. The body: one line of JSON with `deploy` (one service or job) and `sources` (a SHA-256), then a tar archive. Without the archive: the image that was built from these sources, if any")
   ROUTE("GET", "/api/v1/services/{name}/build-output", API_PERM_VIEW, api_get_build_output, ONE " build:integer follow:boolean", NULL, "text", "The output of a build, by default of the newest, as events")
   ROUTE("GET", "/api/v1/environments", API_PERM_VIEW, api_get_environments, "", NULL, "Environments", "Previews: copies of projects for a branch or a pull request")
   ROUTE("POST", "/api/v1/environments", API_PERM_DEPLOY, api_post_environment, "", "NewEnvironment", "Environment", "Make a preview of a project")

@@ -163,6 +163,7 @@ void api_post_rebalance(struct api_request *request);
 void api_post_reboot(struct api_request *request);
 void api_get_builds(struct api_request *request); /* api_builds.c */
 void api_post_build(struct api_request *request);
+void api_post_builds(struct api_request *request);
 void api_post_build_files(struct api_request *request);
 void api_get_build_output(struct api_request *request);
 void api_get_images(struct api_request *request); /* api_images.c */

@@ -2,10 +2,15 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/state/records.h"
+
+#define RECENT_MS (INT64_C(3600) * 1000) /* later, nodes may have removed an image that nothing uses */
 
 const char *api_build_state_text(Model__BuildState state) {
   switch (state) {
@@ -65,9 +70,66 @@ void api_build_explain(const struct api_cache *cache, const char *project, const
     snprintf(out, 400, "its image is being built: build %" PRIu64 " is %s", build->number, api_build_state_text(build->state));
 }
 
-const Model__ServiceSpec *build_spec(const struct api_cache *cache, const Model__Service *service) {
-  const Model__Revision *r = service ? api_cache_revision(cache, service->project, service->name, service->revision) : NULL;
-  return r && r->spec && r->spec->build && !PB_GET(service, stopped, false) ? r->spec : NULL;
+const Model__ServiceSpec *build_spec(const struct api_cache *cache, const char *project, const char *name) {
+  const Model__Service *service = api_cache_service(cache, project, name, NULL);
+  const Model__Job *job = service ? NULL : api_cache_job(cache, project, name, NULL);
+  if (service ? service->stopped : !job || job->suspended)
+    return NULL;
+  const Model__ServiceSpec *spec = api_spec(cache, project, name, service ? service->revision : job->revision);
+  return spec && spec->build ? spec : NULL;
+}
+
+static bool runs_image(const struct api_cache *cache, const char *project, const char *name, uint64_t revision, const char *image) {
+  const Model__ServiceSpec *spec = api_spec(cache, project, name, revision);
+  return spec && strcmp(PB_STR(spec->image), image) == 0;
+}
+
+static bool cannot_start(const struct api_cache *cache, const Model__Service *service) {
+  const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
+  struct api_records all = api_records_of(cache, API_INSTANCES, service->project, service->name);
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
+    if (status && status->phase == MODEL__PHASE__PHASE_FAILED)
+      return true;
+  }
+  return rollout && rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK;
+}
+
+bool build_image_is_used(const struct api_cache *cache, const char *project, const char *image, bool *ret_failing) {
+  struct api_records services = api_records_of_project(cache, API_SERVICES, project), jobs = api_records_of_project(cache, API_JOBS, project);
+  bool used = false, failing = false;
+  for (const Model__Service *service; (service = api_next(&services));)
+    if (runs_image(cache, project, service->name, service->revision, image)) {
+      used = true;
+      failing |= cannot_start(cache, service);
+    }
+  for (const Model__Job *job; (job = api_next(&jobs));)
+    if (runs_image(cache, project, job->name, job->revision, image)) {
+      const Model__JobRun *last = api_last_run(cache, project, job->name, true);
+      used = true;
+      failing |= last && last->state == MODEL__RUN_STATE__RUN_FAILED && !last->has_exit_code;
+    }
+  if (ret_failing)
+    *ret_failing = failing;
+  return used;
+}
+
+const Model__Build *build_of_sources(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *sources, int64_t now_ms) {
+  struct api_records all = api_records_of_project(cache, API_BUILDS, spec->project);
+  const Model__ServiceSpec *current = build_spec(cache, spec->project, spec->name);
+  const Model__Build *found = NULL;
+  for (const Model__Build *build; (build = api_next(&all));) {
+    bool failing;
+    if (build->state != MODEL__BUILD_STATE__BUILD_SUCCEEDED || strcmp(PB_STR(build->sources), sources) != 0)
+      continue;
+    bool used = build_image_is_used(cache, spec->project, PB_STR(build->image), &failing);
+    if (failing || (!used && now_ms - build->ended_ms > RECENT_MS))
+      continue;
+    if (current && strcmp(PB_STR(current->image), PB_STR(build->image)) == 0)
+      return build;
+    found = !found || build->ended_ms > found->ended_ms ? build : found;
+  }
+  return found;
 }
 
 void build_settings(const Model__ServiceBuild *build, uint8_t out[32]) {

@@ -15,8 +15,13 @@ bool api_build_is_stuck(const struct api_cache *cache, const Model__ServiceSpec 
 /* Why the service has no image yet: "its first build runs on n1", "build 2 has failed: …". */
 void api_build_explain(const struct api_cache *cache, const char *project, const char *name, char out[400]);
 
-/* The current spec of a service that has [service.build]; NULL: it has none, or is stopped. */
-const Model__ServiceSpec *build_spec(const struct api_cache *cache, const Model__Service *service);
+/* The current spec of a service or job that has [service.build]; NULL: it has none, or is stopped. */
+const Model__ServiceSpec *build_spec(const struct api_cache *cache, const char *project, const char *name);
+/* Whether a service or job of the project is to run the image. *ret_failing (may be NULL): one of them can't, perhaps since no node has it any more.
+ */
+bool build_image_is_used(const struct api_cache *cache, const char *project, const char *image, bool *ret_failing);
+/* The build of these sources whose image a deploy of the spec can name: its own image, another one in use, or a recent one. NULL: there is none. */
+const Model__Build *build_of_sources(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *sources, int64_t now_ms);
 /* SHA-256 of [service.build]: another one needs a new build. */
 void build_settings(const Model__ServiceBuild *build, uint8_t out[32]);
 /* The record of a new build, which waits. The caller frees it. */

@@ -36,7 +36,7 @@ const struct ctl_command ctl_commands[] = {
     PROFILE,
     ENV_FILE,
     VOLUMES,
-    {"build", 0, "DIR", "build the image of the one service that is named, or that has [service.build], from this folder"},
+    {"build", 0, "DIR", "first build the services and jobs with [service.build] from this folder, where their files have changed"},
     {"atomic", 0, NULL, "when a service fails, return all services of this deploy to what they were"},
     {"no-wait", 0, NULL, "don't wait until the services are ready"},
     {"detach", 'd', NULL, "the same as --no-wait"},

@@ -11,9 +11,9 @@
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
-bool build_is_due(const struct api_cache *cache, const Model__Service *service, const Model__ServiceSpec *spec) {
+bool build_is_due(const struct api_cache *cache, const Model__ServiceSpec *spec) {
   uint8_t settings[32];
-  struct api_records list = api_records_of(cache, API_BUILDS, service->project, service->name);
+  struct api_records list = api_records_of(cache, API_BUILDS, spec->project, spec->name);
   if (!*PB_STR(spec->build->repo))
     return false;
   build_settings(spec->build, settings);
@@ -75,6 +75,11 @@ static uint32_t wanted_architectures(const struct api_cache *cache, const Model_
   }
   uint32_t wanted = bound ? bound : allowed ? allowed : ARCHITECTURE_ALL;
   return wanted & running & builders ? wanted & running : wanted;
+}
+
+bool build_fits(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__Build *build) {
+  const Model__NodeStatus *builder = api_cache_node_status(cache, PB_STR(build->node));
+  return !builder || architecture_fits(wanted_architectures(cache, spec), builder);
 }
 
 const char *build_choose_node(const struct api_cache *cache, const Model__ServiceSpec *spec, build_may_use_fn *may_use, void *arg, bool *ret_any) {

@@ -10,18 +10,23 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/context/context_filter.h"
 #include "common/crypto/crypto.h"
 #include "common/image_ref.h"
 #include "common/json.h"
 #include "common/log.h"
+#include "common/spec/git_address.h"
 #include "orca-apiserver/access/registries.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/controllers/builds/build_choice.h"
 #include "orca-apiserver/controllers/builds/build_fetch.h"
+#include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/preview_spec.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/rest/build_files.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/job_runs.h"
 
 #define OUTPUT_MAX ((size_t)64 << 10)
 #define PIECE ((size_t)64 << 10) /* EXEC_INPUT_MAX of agents */
@@ -38,10 +43,12 @@ struct build_run {
   const struct controller_context *ctx;
   struct build_run *next;
   enum stage stage;
-  Model__Build *record; /* NULL: it is not known yet whether there is something to build */
+  Model__Build *record;     /* NULL: it is not known yet whether there is something to build */
+  Model__ServiceSpec *spec; /* of the deploy that it is built for; NULL: the deployed one counts */
   char project[64], name[64], node[64], repo[300];
   struct git_task *fetch;
   int context;                /* the archive; -1: none yet */
+  off_t offset;               /* where it begins in that file */
   struct build_upload upload; /* without bytes: it is fetched from a repository */
   struct bus_call *stream, *input;
   uint64_t session;
@@ -51,6 +58,8 @@ struct build_run {
   bool changed, storing, closing;
   bool new;           /* the record is not stored yet */
   bool skipped;       /* it has the image of the build before, and rolls nothing out */
+  bool jobs_fetched;  /* the branches of the jobs that it waits for were looked at */
+  bool behind_job;    /* one of them is not built yet */
   bool sent;          /* all of the context is on the node */
   int64_t wait_until; /* a node was busy: not before that */
 };
@@ -78,6 +87,7 @@ static void run_free(struct build_run *run) {
   if (run->context >= 0)
     close(run->context);
   pb_free(run->record);
+  pb_free(run->spec);
   buf_free(&run->output);
   free(run);
 }
@@ -105,8 +115,7 @@ static struct build_run *run_new(struct build_runs *all, const Model__ServiceSpe
 }
 
 static const Model__ServiceSpec *spec_of(const struct build_run *run) {
-  const struct api_cache *cache = run->ctx->cache;
-  return build_spec(cache, api_cache_service(cache, run->project, run->name, NULL));
+  return run->spec ? run->spec : build_spec(run->ctx->cache, run->project, run->name);
 }
 
 static void report_status(struct build_run *run, const char *state, const char *text) {
@@ -154,11 +163,21 @@ static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct
   }
 }
 
+/* The last build of an image that is in use says which sources it has. */
+static bool describes_used_image(const struct api_cache *cache, const struct api_smap_entry *list, size_t count, size_t at) {
+  const Model__Build *build = API_MSG(&list[at], Model__Build);
+  for (size_t i = at + 1; i < count; i++)
+    if (strcmp(PB_STR(API_MSG(&list[i], Model__Build)->image), PB_STR(build->image)) == 0)
+      return false;
+  return build->sources && *PB_STR(build->image) && build_image_is_used(cache, build->project, build->image, NULL);
+}
+
 static void forget_old(struct build_run *run, struct storec_txn *txn) {
   size_t count;
   const struct api_smap_entry *list = api_cache_of_service(run->ctx->cache, API_BUILDS, run->project, run->name, &count);
   for (size_t i = 0; i + KEPT < count; i++)
-    if (api_build_is_over(API_MSG(&list[i], Model__Build)) && API_MSG(&list[i], Model__Build)->number != run->record->number)
+    if (api_build_is_over(API_MSG(&list[i], Model__Build)) && API_MSG(&list[i], Model__Build)->number != run->record->number &&
+        !describes_used_image(run->ctx->cache, list, count, i))
       storec_delete(txn, list[i].key);
 }
 
@@ -170,9 +189,11 @@ static void add_revision(struct build_run *run, struct storec_txn *txn) {
   const Model__Service *service = api_cache_service(ctx->cache, run->project, run->name, &mod);
   const Model__ServiceSpec *spec = spec_of(run);
   const Model__Build *newest = api_build_last_good(ctx->cache, run->project, run->name);
-  if (!spec || strcmp(PB_STR(spec->image), run->record->image) == 0 || (newest && newest->number > run->record->number))
+  if (!spec || run->spec || strcmp(PB_STR(spec->image), run->record->image) == 0 || (newest && newest->number > run->record->number))
     return;
-  if (api_deploy_image(ctx->writer, service, mod, run->record->image, PB_STR(run->record->by), txn, &err) < 0)
+  if (spec->job)
+    api_job_put_image(ctx->cache, spec, run->record->image, PB_STR(run->record->by), controller_now_ms(ctx), txn);
+  else if (api_deploy_image(ctx->writer, service, mod, run->record->image, PB_STR(run->record->by), txn, &err) < 0)
     log_error("a built image was not deployed", "project", run->project, "service", run->name, "error", err.msg);
 }
 
@@ -311,11 +332,70 @@ int build_run_fetch(struct build_runs *all, const Model__ServiceSpec *spec, cons
   return -1;
 }
 
-void build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, int archive, uint64_t size) {
+void build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, int archive, uint64_t offset, uint64_t size) {
   struct build_run *run = run_new(all, spec, record);
+  run->spec = record->sources ? (Model__ServiceSpec *)(void *)pb_clone(&spec->base) : NULL;
+  run->offset = (off_t)offset;
   run->context = archive;
   build_upload_hold(&run->upload, PB_STR(record->by), size);
   wait_for_node(run);
+}
+
+/* ---- the jobs that it waits for ---- */
+
+/* The n-th of depends_on, if that is a job of the project that is built from the same branch. */
+static const Model__ServiceSpec *job_of_same_branch(const struct api_cache *cache, const Model__ServiceSpec *spec, size_t n) {
+  const Model__Job *job = api_job_referenced(cache, spec->project, spec->depends_on[n]);
+  const Model__ServiceSpec *other = job && strcmp(job->project, spec->project) == 0 ? build_spec(cache, job->project, job->name) : NULL;
+  if (!other || !other->build->repo || !git_address_same(other->build->repo, PB_STR(spec->build->repo)))
+    return NULL;
+  return strcmp(other->build->branch ? other->build->branch : "main", spec->build->branch ? spec->build->branch : "main") == 0 ? other : NULL;
+}
+
+/* failed: gets the cause if the build of one of them has failed. */
+static bool jobs_are_being_built(const struct build_run *run, const Model__ServiceSpec *spec, char failed[300]) {
+  const struct api_cache *cache = run->ctx->cache;
+  for (size_t n = 0; n < spec->n_depends_on; n++) {
+    const Model__ServiceSpec *job = job_of_same_branch(cache, spec, n);
+    const Model__Build *last = job ? api_build_get(cache, job->project, job->name, 0, NULL) : NULL;
+    if (job && (build_runs_has(run->all, job->project, job->name, 0) || (last && !api_build_is_over(last)) || build_is_due(cache, job)))
+      return true;
+    if (last && last->state == MODEL__BUILD_STATE__BUILD_FAILED)
+      snprintf(failed, 300, "build %" PRIu64 " of job %.63s, which it waits for, has failed", last->number, job->name);
+  }
+  return false;
+}
+
+/* A webhook names only the service, and a job's last build may be of an older commit. */
+static void fetch_jobs(struct build_run *run, const Model__ServiceSpec *spec) {
+  struct err err;
+  for (size_t n = 0; n < spec->n_depends_on; n++) {
+    const Model__ServiceSpec *job = job_of_same_branch(run->ctx->cache, spec, n);
+    run->behind_job |= job != NULL;
+    if (!job || build_runs_has(run->all, job->project, job->name, 0) || build_run_fetch(run->all, job, NULL, &err) == 0)
+      continue;
+    if (err.code != ERR_BUSY)
+      finish(run, "", err.msg);
+    return;
+  }
+  run->jobs_fetched = true;
+}
+
+static void follow_jobs(struct build_run *run, const Model__ServiceSpec *spec) {
+  char failed[300] = "";
+  run->behind_job = jobs_are_being_built(run, spec, failed);
+  if (!run->behind_job && !run->jobs_fetched)
+    fetch_jobs(run, spec);
+  else if (!run->behind_job && *failed)
+    finish(run, "", failed);
+}
+
+void build_runs_follow_jobs(struct build_runs *all) {
+  for (struct build_run *run = all->list; run; run = run->next) /* new runs come before this one, and none ends in here */
+    if (run->stage == WAITING && !run->upload.bytes && spec_of(run))
+      follow_jobs(run, spec_of(run));
+    else
+      run->behind_job = false;
 }
 
 /* ---- the node's work ---- */
@@ -391,6 +471,9 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
       const char *failure = PB_STR(out->failure);
       bool ok = out->exit_code == 0 && image_ref_is_id(PB_STR(out->image));
       snprintf(image, sizeof image, IMAGE_REF_BUILT "%s/%s:%" PRIu64 "@%s", run->project, run->name, run->record->number, PB_STR(out->image));
+      const Model__ServiceSpec *deployed = run->spec && ok ? build_spec(run->ctx->cache, run->project, run->name) : NULL;
+      if (deployed && image_ref_is_built(PB_STR(deployed->image)) && strcmp(strchr(deployed->image, '@') + 1, out->image) == 0)
+        snprintf(image, sizeof image, "%.299s", deployed->image); /* only files that it does not use have changed: no new revision */
       finish(run, ok ? image : "", ok ? "" : *failure ? failure : "the node has built no image");
     }
   }
@@ -420,7 +503,7 @@ static void on_stream_failed(void *arg, const struct err *why) {
 struct build_run *build_run_waiting(const struct build_runs *all, const Model__ServiceSpec **ret_spec) {
   struct build_run *found = NULL;
   for (struct build_run *run = all->list; run; run = run->next)
-    if (run->stage == WAITING && run->wait_until <= loop_now(all->ctx->loop))
+    if (run->stage == WAITING && !run->behind_job && run->wait_until <= loop_now(all->ctx->loop))
       found = run;
   *ret_spec = found ? spec_of(found) : NULL;
   return found;
@@ -505,10 +588,11 @@ static int call_agent(struct build_run *run, const Model__ServiceSpec *spec, str
   run->session |= 1;
   snprintf(name, sizeof name, IMAGE_REF_BUILT "%s/%s:%" PRIu64, run->project, run->name, run->record->number);
   build.name = name;
-  build.dockerfile = spec->build->dockerfile;
+  Model__ServiceSpec *plain = spec_unescaped_copy(spec);
+  build.dockerfile = PB_BORROW(context_dockerfile_name(spec->build->dockerfile, spec->build->dockerfile_inline));
   build.target = spec->build->target;
-  build.args = spec->build->args;
-  build.n_args = spec->build->n_args;
+  build.args = plain->build->args;
+  build.n_args = plain->build->n_args;
   PB_SET(&build, buildkit, true);
   if (limits && limits->has_memory)
     PB_SET(&build, memory, limits->memory);
@@ -525,6 +609,7 @@ static int call_agent(struct build_run *run, const Model__ServiceSpec *spec, str
   if (rc == 0)
     run->stream = bus_call(conn, NODE_CALL(START_EXEC, start_exec, &start), 0, &ops, run);
   wipe_secrets(&build);
+  pb_free(plain);
   return rc;
 }
 
@@ -533,7 +618,7 @@ void build_run_begin(struct build_run *run, const char *node) {
   struct err err;
   char text[200];
   snprintf(run->node, sizeof run->node, "%s", node);
-  if (!spec || lseek(run->context, 0, SEEK_SET) < 0) {
+  if (!spec || lseek(run->context, run->offset, SEEK_SET) < 0) {
     finish(run, "", spec ? "its files can't be read" : "the service has gone");
     return;
   }
@@ -567,10 +652,10 @@ bool build_runs_has(const struct build_runs *all, const char *project, const cha
   return false;
 }
 
-size_t build_runs_count(const struct build_runs *all) {
+size_t build_runs_count(const struct build_runs *all, bool for_job) {
   size_t count = 0;
   for (const struct build_run *run = all->list; run; run = run->next)
-    count += !run->upload.bytes;
+    count += !run->upload.bytes && !(for_job && run->behind_job);
   return count;
 }
 

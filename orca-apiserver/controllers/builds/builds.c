@@ -79,10 +79,10 @@ static bool put_record(struct builds *b, const struct api_smap_entry *entry, boo
 /* A waiting build first gets the name of the master that leads it, then that master starts it. */
 static bool take_record(struct builds *b, const struct api_smap_entry *entry) {
   const Model__Build *build = API_MSG(entry, Model__Build);
-  const Model__ServiceSpec *spec = build_spec(b->ctx->cache, api_cache_service(b->ctx->cache, build->project, build->service, NULL));
+  const Model__ServiceSpec *spec = build_spec(b->ctx->cache, build->project, build->service);
   struct err err;
   if (build->state != MODEL__BUILD_STATE__BUILD_QUEUED || *PB_STR(build->master) || !controller_leads(b->ctx) ||
-      build_runs_count(&b->runs) >= RUNS_MAX)
+      build_runs_count(&b->runs, spec && spec->job) >= RUNS_MAX)
     return false;
   Model__Build record = *build;
   record.master = b->ctx->config->name;
@@ -95,7 +95,7 @@ static bool take_record(struct builds *b, const struct api_smap_entry *entry) {
   return put_record(b, entry, false);
 }
 
-static bool look_due(struct builds *b, const Model__Service *s) {
+static bool look_due(struct builds *b, const Model__ServiceSpec *s) {
   char id[130];
   snprintf(id, sizeof id, "%s/%s", s->project, s->name);
   void **at = api_smap_slot(&b->looked, id);
@@ -108,22 +108,30 @@ static bool look_due(struct builds *b, const Model__Service *s) {
 }
 
 /* true: a transaction is in flight, and its end continues. */
-static bool look_at_services(struct builds *b) {
-  struct api_records all = api_records(b->ctx->cache, API_SERVICES);
-  for (const Model__Service *s; controller_leads(b->ctx) && (s = api_next(&all));) {
-    const Model__ServiceSpec *spec = build_spec(b->ctx->cache, s);
-    struct err err;
-    if (!spec || !*PB_STR(spec->build->repo) || build_runs_has(&b->runs, s->project, s->name, 0))
-      continue;
-    struct storec_txn *txn = build_is_due(b->ctx->cache, s, spec) ? storec_txn_new() : NULL;
-    if (txn && build_request(b->ctx->writer, s, "deploy", txn, &err)) {
-      controller_commit(&b->controller, txn);
-      return true;
-    }
-    storec_txn_free(txn);
-    if (!txn && look_due(b, s) && build_runs_count(&b->runs) < RUNS_MAX && build_run_fetch(&b->runs, spec, NULL, &err) < 0)
-      log_warn("a repository was not looked at", "project", s->project, "service", s->name, "error", err.msg);
+static bool look_at(struct builds *b, const char *project, const char *name) {
+  const Model__ServiceSpec *spec = build_spec(b->ctx->cache, project, name);
+  struct err err;
+  if (!spec || !*PB_STR(spec->build->repo) || build_runs_has(&b->runs, project, name, 0))
+    return false;
+  struct storec_txn *txn = build_is_due(b->ctx->cache, spec) ? storec_txn_new() : NULL;
+  if (txn && build_request(b->ctx->writer, project, name, "deploy", txn, &err)) {
+    controller_commit(&b->controller, txn);
+    return true;
   }
+  storec_txn_free(txn);
+  if (!txn && look_due(b, spec) && build_runs_count(&b->runs, spec->job) < RUNS_MAX && build_run_fetch(&b->runs, spec, NULL, &err) < 0)
+    log_warn("a repository was not looked at", "project", project, "service", name, "error", err.msg);
+  return false;
+}
+
+static bool look_at_all(struct builds *b) {
+  struct api_records jobs = api_records(b->ctx->cache, API_JOBS), services = api_records(b->ctx->cache, API_SERVICES);
+  for (const Model__Job *job; controller_leads(b->ctx) && (job = api_next(&jobs));)
+    if (look_at(b, job->project, job->name))
+      return true;
+  for (const Model__Service *s; controller_leads(b->ctx) && (s = api_next(&services));)
+    if (look_at(b, s->project, s->name))
+      return true;
   return false;
 }
 
@@ -138,8 +146,9 @@ static void on_timer(void *arg) {
   for (size_t i = 0; i < count; i++)
     if (is_lost(b, API_MSG(&all[i], Model__Build)) ? put_record(b, &all[i], true) : take_record(b, &all[i]))
       return; /* the end of the transaction sets the timer */
+  build_runs_follow_jobs(&b->runs);
   use_free_nodes(b);
-  if (!look_at_services(b))
+  if (!look_at_all(b))
     controller_run_within(&b->controller, EVERY);
 }
 
@@ -149,28 +158,32 @@ static void run_soon(void *arg) {
   controller_run_within(arg, SOON);
 }
 
-int builds_take(const struct controller_set *set, const char *project, const char *name, uint64_t number, int archive, struct err *err) {
+int builds_take(const struct controller_set *set, const Model__ServiceSpec *spec, uint64_t number, int archive, uint64_t offset, struct err *err) {
   struct builds *b = controllers_find(set, &builds_controller);
   if (!b) {
     close(archive);
     return err_set(err, ERR_UNAVAILABLE, "the apiserver is stopping");
   }
-  const Model__ServiceSpec *spec = build_spec(b->ctx->cache, api_cache_service(b->ctx->cache, project, name, NULL));
-  const Model__Build *record = api_build_get(b->ctx->cache, project, name, number, NULL);
+  const Model__Build *record = spec ? api_build_get(b->ctx->cache, spec->project, spec->name, number, NULL) : NULL;
   off_t size = lseek(archive, 0, SEEK_END);
-  if (spec && record && size > 0) {
-    build_run_take(&b->runs, spec, record, archive, (uint64_t)size);
+  if (record && size > 0) {
+    build_run_take(&b->runs, spec, record, archive, offset, (uint64_t)size);
     return 0;
   }
   close(archive);
   return size > 0 ? err_set(err, ERR_NOT_FOUND, "the service has gone") : err_set(err, ERR_IO, "the build's files can't be read");
 }
 
+const char *builds_find_image(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *sources, int64_t now_ms) {
+  const Model__Build *build = build_of_sources(cache, spec, sources, now_ms);
+  return build && build_fits(cache, spec, build) ? PB_STR(build->image) : "";
+}
+
 static void on_changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
   (void)key;
   (void)old;
   (void)now;
-  if (kind == API_SERVICES || kind == API_REVISIONS || kind == API_BUILDS)
+  if (kind == API_SERVICES || kind == API_JOBS || kind == API_REVISIONS || kind == API_BUILDS)
     run_soon(arg);
 }
 

@@ -6,14 +6,18 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/json.h"
 #include "orca-apiserver/controllers/builds/builds.h"
 #include "orca-apiserver/deploy/build_request.h"
+#include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/build_records.h"
 
-#define TEXT_MAX 4096 /* of one event of output */
+#define TEXT_MAX 4096              /* of one event of output */
+#define HEAD_MAX ((size_t)1 << 20) /* of the line before an archive */
 
 static void build_json(const Model__Build *b, struct api_json *json) {
   api_json_u64(json, "number", b->number);
@@ -29,10 +33,26 @@ static void build_json(const Model__Build *b, struct api_json *json) {
   api_json_str(json, "error", PB_STR(b->error));
 }
 
+/* The service or job {name}, or else one that was built for a deploy which has not followed. false: the request has been answered. */
+static bool find_built(struct api_request *r, struct api_subject *ret) {
+  const char *project = api_request_query(r, "project");
+  struct api_records all = api_records(&r->api->cache, API_BUILDS);
+  struct err err;
+  if (api_find_subject(r, ret, &err) == 0)
+    return true;
+  for (const Model__Build *b; err.code == ERR_NOT_FOUND && (b = api_next(&all));)
+    if (b->sources && strcmp(b->service, r->param) == 0 && (!project || strcmp(b->project, project) == 0) && api_request_sees(r, b->project)) {
+      *ret = (struct api_subject){.project = b->project, .name = b->service};
+      return true;
+    }
+  api_fail(r, &err);
+  return false;
+}
+
 void api_get_builds(struct api_request *r) {
-  const Model__Service *s = api_find_service(r);
+  struct api_subject subject, *s = &subject;
   size_t count;
-  if (!s)
+  if (!find_built(r, s))
     return;
   const struct api_smap_entry *list = api_cache_of_service(&r->api->cache, API_BUILDS, s->project, s->name, &count);
   struct api_json json = api_reply_json(r, 200);
@@ -51,26 +71,30 @@ void api_get_builds(struct api_request *r) {
 struct asked {
   uint64_t number;
   char project[64], name[64];
-  int archive; /* -1: the repository is built */
+  int archive;         /* -1: the repository is built */
+  uint64_t offset;     /* of the archive in that file */
+  struct spec_set set; /* the one spec of a deploy to come; empty: the deployed one is built */
+  char sources[65];
 };
 
 static void asked_free(void *ctx) {
   struct asked *a = ctx;
   if (a->archive >= 0)
     close(a->archive);
+  spec_set_free(&a->set);
   free(a);
 }
 
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct asked *a = w->ctx;
-  const Model__Service *s = api_find_service_err(w->request, NULL, err);
-  if (!s)
+  struct api_subject subject, *s = &subject;
+  if (api_find_subject(w->request, s, err) < 0)
     return -1;
   api_audit_target(w->request, s->project, "build of %s/%s", s->project, s->name);
   snprintf(a->project, sizeof a->project, "%s", s->project);
   snprintf(a->name, sizeof a->name, "%s", s->name);
-  a->number = a->archive >= 0 ? build_request_of_files(&w->api->writer, s, w->request->who.name, w->api->config->name, txn, err)
-                              : build_request(&w->api->writer, s, w->request->who.name, txn, err);
+  a->number = a->archive >= 0 ? build_request_of_files(&w->api->writer, a->project, a->name, w->request->who.name, w->api->config->name, txn, err)
+                              : build_request(&w->api->writer, a->project, a->name, w->request->who.name, txn, err);
   if (!a->number)
     return -1;
   return storec_txn_ops(txn) ? 0 : 1;
@@ -81,7 +105,8 @@ static void answer(struct api_write *w) {
   struct err err;
   int archive = a->archive;
   a->archive = -1;
-  if (archive >= 0 && builds_take(&w->api->controllers, a->project, a->name, a->number, archive, &err) < 0) {
+  const Model__ServiceSpec *spec = a->set.service_count ? a->set.services[0] : build_spec(&w->api->cache, a->project, a->name);
+  if (archive >= 0 && builds_take(&w->api->controllers, spec, a->number, archive, a->offset, &err) < 0) {
     api_fail(w->request, &err);
     return;
   }
@@ -102,13 +127,89 @@ void api_post_build(struct api_request *r) {
 
 void api_post_build_files(struct api_request *r) {
   int archive = r->archive;
-  if (!api_find_service(r))
+  struct api_subject subject;
+  struct err err;
+  if (api_find_subject(r, &subject, &err) < 0) {
+    api_fail(r, &err);
     return;
+  }
   r->archive = -1;
   if (archive >= 0)
     start(r, archive);
   else
     api_fail_with(r, ERR_INVALID, "body: a tar archive is needed");
+}
+
+/* ---- for a deploy to come ---- */
+
+/* Reads the first line of the body. Returns 1 when an archive follows it, 0 when not, or -1 with faults or err. */
+static int read_head(struct asked *a, struct spec_faults *faults, struct err *err) {
+  char *text = xmalloc(HEAD_MAX + 1);
+  ssize_t len = a->archive < 0 ? 0 : pread(a->archive, text, HEAD_MAX + 1, 0);
+  const char *end = len > 0 ? memchr(text, '\n', (size_t)len - ((size_t)len > HEAD_MAX)) : NULL;
+  json_t *head = end ? json_loadb(text, (size_t)(end - text), 0, NULL) : NULL;
+  int rc = end && end + 1 < text + len;
+  a->offset = end ? (uint64_t)(end + 1 - text) : 0;
+  snprintf(a->sources, sizeof a->sources, "%.64s", json_text(head, "sources"));
+  if (strspn(json_text(head, "sources"), "0123456789abcdef") != 64 || spec_set_from_json(json_object_get(head, "deploy"), &a->set, faults) < 0 ||
+      a->set.service_count != 1 || !a->set.services[0]->build)
+    rc = err_set(err, ERR_INVALID,
+                 "body: must begin with a line of JSON with `sources`, a SHA-256, and `deploy`, with one service or job that is built");
+  json_decref(head);
+  free(text);
+  return rc;
+}
+
+/* Only what the build uses: the deploy checks the rest. */
+static int check_rights(struct api_request *r, const struct spec_set *set, struct spec_faults *faults, struct err *err) {
+  const Model__ServiceSpec *spec = set->services[0];
+  Model__ServiceSpec used = MODEL__SERVICE_SPEC__INIT; /* shares its parts */
+  Model__ServiceBuild build = *spec->build;
+  api_audit_target(r, spec->project, "build of %s/%s", spec->project, spec->name);
+  if (!api_request_sees(r, spec->project))
+    return err_set(err, ERR_DENIED, "token %s has no access to project %s", r->who.name, spec->project);
+  if (preview_get(&r->api->cache, spec->project, NULL))
+    return err_set(err, ERR_UNPROCESSABLE, "%s is a preview: nothing is deployed into it", spec->project);
+  build.repo = NULL;
+  used.project = spec->project;
+  used.name = spec->name;
+  used.build = &build;
+  used.anchor = spec->anchor;
+  scope_check(&(struct scope){.cache = &r->api->cache, .who = &r->who, .set = set}, &used, "", faults);
+  return faults->count ? err_set(err, ERR_UNPROCESSABLE, "%zu faults", faults->count) : 0;
+}
+
+static int build_for_deploy(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  struct asked *a = w->ctx;
+  if (check_rights(w->request, &a->set, &w->faults, err) < 0)
+    return -1;
+  a->number = build_request_for_deploy(&w->api->writer, a->set.services[0], a->sources, w->request->who.name, w->api->config->name, txn);
+  return 0;
+}
+
+void api_post_builds(struct api_request *r) {
+  struct asked *a = xcalloc(1, sizeof *a);
+  struct spec_faults faults = {0};
+  struct err err;
+  a->archive = r->archive;
+  r->archive = -1;
+  int rc = read_head(a, &faults, &err);
+  if (rc > 0) {
+    api_write_start(r, build_for_deploy, answer, a, asked_free);
+    return;
+  }
+  if (rc == 0 && check_rights(r, &a->set, &faults, &err) == 0) {
+    api_audit_skip(r);
+    struct api_json json = api_reply_json(r, 200);
+    api_json_str(&json, "image", builds_find_image(&r->api->cache, a->set.services[0], a->sources, api_now_ms(r->api)));
+    api_reply_end(r);
+  } else if (faults.count) {
+    api_fail_faults(r, err.code, &faults);
+  } else {
+    api_fail(r, &err);
+  }
+  spec_faults_free(&faults);
+  asked_free(a);
 }
 
 /* ---- its output ---- */
@@ -162,9 +263,9 @@ static enum api_piece fill(void *arg, struct buf *out) {
 
 void api_get_build_output(struct api_request *r) {
   static const struct api_stream_ops ops = {.fill = fill, .free = free};
-  const Model__Service *s = api_find_service(r);
+  struct api_subject subject, *s = &subject;
   const char *wanted = api_request_query(r, "build");
-  if (!s)
+  if (!find_built(r, s))
     return;
   const Model__Build *b = api_build_get(&r->api->cache, s->project, s->name, wanted ? strtoull(wanted, NULL, 10) : 0, NULL);
   if (!b) {

@@ -20,17 +20,18 @@
 #define TREE_MAX ((size_t)8 << 20)
 
 static int pack(const json_t *request, struct err *err) {
-  const char *context = json_text(request, "context"), *dockerfile = json_text(request, "dockerfile");
+  const char *context = json_text(request, "context");
   char folder[PATH_MAX];
+  const struct context_source source = checkout_source(request, folder);
   struct context_filter filter;
   struct build_files files;
   if (!checkout_resolve(context, folder))
     return err_set(err, ERR_NOT_FOUND, "the repository has no folder %.200s, which [service.build] context names", context);
-  int rc = context_filter_read(&filter, folder, dockerfile, err);
+  int rc = context_filter_read(&filter, &source, err);
   if (rc == 0 && !filter.has_dockerfile)
     rc = links_check("files", err);
   context_filter_free(&filter);
-  return rc == 0 && context_pack(folder, dockerfile, HELPER_FIRST_FILE, &files, err) == 0 ? context_packed(&files, err) : -1;
+  return rc == 0 && context_pack(&source, HELPER_FIRST_FILE, &files, err) == 0 ? context_packed(&files, err) : -1;
 }
 
 /* Adds "watched" to the answer. Returns 1 when it is that of the request. */

@@ -62,11 +62,16 @@ static int check_no_links(const char *path, struct err *err) {
 
 /* ---- what the build needs ---- */
 
+struct context_source checkout_source(const json_t *request, const char *folder) {
+  return (struct context_source){folder, json_text(request, "dockerfile"), json_text(request, "dockerfile_inline"), "files"};
+}
+
 /* After each repository, since the context or its ignore file may be in a submodule. */
 static int read_filter(struct checkout *c, struct err *err) {
   context_filter_free(&c->filter);
   c->context = checkout_resolve(json_text(c->request, "context"), c->real);
-  return c->context ? context_filter_read(&c->filter, c->real, json_text(c->request, "dockerfile"), err) : 0;
+  const struct context_source source = checkout_source(c->request, c->real);
+  return c->context ? context_filter_read(&c->filter, &source, err) : 0;
 }
 
 static bool is_needed(const struct checkout *c, const char *path, bool is_folder) {
@@ -76,7 +81,9 @@ static bool is_needed(const struct checkout *c, const char *path, bool is_folder
     context_path_clean(named);
     return context_path_is_within(named, path);
   }
-  if (context_path_is_within(c->context, path))
+  snprintf(named, sizeof named, "%.2000s/%.2000s", c->context, json_text(c->request, "dockerfile"));
+  context_path_clean(named);
+  if (context_path_is_within(c->context, path) || (c->filter.adds_dockerfile && context_path_is_within(named, path)))
     return true;
   if (!context_path_is_within(path, c->context))
     return false;

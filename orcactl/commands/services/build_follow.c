@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
@@ -42,7 +43,7 @@ static int print_result(const struct following *f, const char *service) {
   return failed ? CTL_FAILED : CTL_OK;
 }
 
-int build_follow(struct ctl *ctl, const char *service, uint64_t number, bool follow) {
+static int follow_build(struct ctl *ctl, const char *service, uint64_t number, bool follow, char **ret_image) {
   struct following f = {.ctl = ctl};
   char path[512], query[80], no_id[64] = "";
   struct err err;
@@ -52,7 +53,23 @@ int build_follow(struct ctl *ctl, const char *service, uint64_t number, bool fol
   if (api_service_path(service, "/build-output", query, path, &err) < 0 ||
       (api_stream(ctl, "GET", path, NULL, no_id, on_event, &f, &err) < 0 && !f.done))
     return ctl_fail(ctl, &err);
+  if (ret_image && strcmp(json_text(f.done, "state"), "succeeded") == 0) {
+    *ret_image = xstrdup(json_text(f.done, "image"));
+    if (ctl->output != CTL_JSON)
+      view_say(stdout, "build %lld of %s has succeeded", json_int(f.done, "number"), service);
+    json_decref(f.done);
+    return CTL_OK;
+  }
   int rc = f.done ? print_result(&f, service) : ctl_error(ctl, ERR_UNAVAILABLE, "the connection to the cluster is lost; the build goes on");
   json_decref(f.done);
   return rc;
+}
+
+int build_follow(struct ctl *ctl, const char *service, uint64_t number, bool follow) {
+  return follow_build(ctl, service, number, follow, NULL);
+}
+
+int build_await(struct ctl *ctl, const char *service, uint64_t number, char **ret_image) {
+  int rc = follow_build(ctl, service, number, true, ret_image);
+  return rc == CTL_OK && !*ret_image ? CTL_FAILED : rc;
 }

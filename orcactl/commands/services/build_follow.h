@@ -10,4 +10,7 @@
 /* Prints what the build says, with `follow` until it is over, and then its result. number 0: the newest. Returns the exit code. */
 int build_follow(struct ctl *ctl, const char *service, uint64_t number, bool follow);
 
+/* Follows a build for a deploy. When it has succeeded, *ret_image is its image, which the caller frees, and -o json has printed nothing. */
+int build_await(struct ctl *ctl, const char *service, uint64_t number, char **ret_image);
+
 #endif

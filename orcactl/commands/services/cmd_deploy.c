@@ -405,8 +405,6 @@ int cmd_deploy(struct ctl *ctl) {
     return ctl->argc ? ctl_usage(ctl, "--confirm concerns the infra repository and can't be combined with names") : cmd_deploy_confirm(ctl);
   if (ctl_flag(ctl, "dry-run"))
     return cmd_plan(ctl);
-  if (ctl_flag(ctl, "atomic") && ctl_value(ctl, "build"))
-    return ctl_usage(ctl, "--atomic can't be combined with --build, which deploys the files before the image exists: deploy with --build first");
   if (ctl_flag(ctl, "prune") && ctl->argc)
     return ctl_usage(ctl, "--prune applies to the whole infra directory and can't be combined with names");
   struct spec_set set;
@@ -423,11 +421,11 @@ int cmd_deploy(struct ctl *ctl) {
     rc = confirm_prune(ctl, body, &set);
   if (rc == CTL_OK)
     rc = send_credentials(ctl, &set, body);
-  if (rc == CTL_OK && ctl_value(ctl, "build"))
-    rc = deploy_build(ctl, &set, body, ctl_value(ctl, "build"));
+  if (rc == CTL_OK)
+    rc = deploy_build(ctl, &set, body);
   if (rc == CTL_OK)
     rc = module_upload(ctl, &set, body);
-  if (rc == CTL_OK && !ctl_value(ctl, "build"))
+  if (rc == CTL_OK)
     infra_choose_secrets(ctl, &set, body);
   if (rc == CTL_OK)
     rc = send_deploy(&d, &set, body, seeds);

@@ -1,73 +1,211 @@
 #include "orcactl/commands/services/deploy_build.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
+#include "common/bus/pb.h"
 #include "common/context/context.h"
+#include "common/crypto/crypto.h"
+#include "common/file.h"
 #include "common/json.h"
 #include "orcactl/commands/services/build_follow.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/infra.h"
 
-static const Model__ServiceSpec *find_built(const struct spec_set *set, size_t *count) {
-  const Model__ServiceSpec *found = NULL;
-  *count = 0;
-  for (size_t i = 0; i < set->service_count; i++)
-    if (set->services[i]->build) {
-      found = set->services[i];
-      ++*count;
-    }
-  return found;
+#define BUILDS_PATH "/api/v1/builds"
+
+struct built {
+  Model__ServiceSpec *spec;
+  char id[130]; /* PROJECT/NAME */
+  char *folder;
+  struct context_source source;
+  char files[65]; /* their digest */
+  char *head;     /* the line that the request begins with */
+};
+
+struct builder {
+  struct ctl *ctl;
+  struct spec_set *set;
+  json_t *body;
+  struct built *list;
+  size_t count, size;
+  bool prepared; /* the cluster would take the deploy, and has its settings */
+};
+
+/* ---- what is built from where ---- */
+
+/* may_be_top: a context that is not there is `top` itself. */
+static void add_built(struct builder *b, Model__ServiceSpec *spec, const char *top, const char *context, bool may_be_top) {
+  struct built *one = &ARRAY_PUSH(b->list, b->count, b->size);
+  struct stat st;
+  *one = (struct built){.spec = spec, .folder = xasprintf("%s/%s", top, context)};
+  if (may_be_top && (stat(one->folder, &st) < 0 || !S_ISDIR(st.st_mode)))
+    one->folder[strlen(top)] = 0;
+  one->source = (struct context_source){one->folder, spec->build->dockerfile, spec->build->dockerfile_inline, top};
+  snprintf(one->id, sizeof one->id, "%.64s/%.64s", spec->project, spec->name);
 }
 
-/* Packs the folder while it is being sent. */
-static int send_folder(struct ctl *ctl, const char *service, const char *folder, const char *dockerfile, json_t **reply, struct err *err) {
-  char path[512];
-  struct build_files files;
-  int ends[2];
-  if (api_service_path(service, "/build-files", "", path, err) < 0)
-    return -1;
-  if (pipe2(ends, O_CLOEXEC) < 0)
-    return err_errno(err, errno, "pipe");
-  int rc = context_pack(folder, dockerfile, ends[1], &files, err);
-  close(ends[1]);
-  if (rc == 0) {
-    struct err packing;
-    rc = api_upload(ctl, path, ends[0], reply, err);
-    close(ends[0]);
-    ends[0] = -1;
-    if (context_packed(&files, &packing) < 0 && rc == 0) { /* tar also fails when the upload was refused */
-      json_decref(*reply);
-      *err = packing;
-      rc = -1;
-    }
+/* What has a repository is built from the folder only if it is named, or is the only one. */
+static void select_built(struct builder *b, const char *folder) {
+  const struct spec_set *set = b->set;
+  size_t all = 0;
+  for (size_t i = 0; i < set->service_count; i++)
+    all += set->services[i]->build != NULL;
+  for (size_t i = 0; i < set->service_count; i++) {
+    Model__ServiceSpec *spec = set->services[i];
+    const char *own = set->place_count == set->service_count ? set->places[i].build_folder : NULL;
+    if (spec->build && !spec->build->repo && (folder || own))
+      add_built(b, spec, folder ? folder : own, PB_STR(spec->build->context), folder != NULL);
+    else if (spec->build && folder && (b->ctl->argc || all == 1))
+      add_built(b, spec, folder, "", false);
   }
-  if (ends[0] >= 0)
-    close(ends[0]);
+}
+
+static int digest_files(const struct builder *b, struct built *one, struct err *err) {
+  for (const struct built *other = b->list; other < one; other++)
+    if (strcmp(other->folder, one->folder) == 0 && strcmp(PB_STR(other->source.dockerfile), PB_STR(one->source.dockerfile)) == 0 &&
+        strcmp(PB_STR(other->source.text), PB_STR(one->source.text)) == 0) {
+      memcpy(one->files, other->files, sizeof one->files);
+      return 0;
+    }
+  return context_digest(&one->source, one->files, err);
+}
+
+/* The digest of its sources has the files, and all that makes another image of the same files. */
+static int make_head(const struct builder *b, struct built *one, struct err *err) {
+  if (digest_files(b, one, err) < 0)
+    return -1;
+  json_t *spec = spec_service_to_json(one->spec), *build = json_object_get(spec, "build");
+  json_t *how = json_pack("[s, O?, O?, O?, O?]", one->files, json_object_get(build, "target"), json_object_get(build, "args"),
+                          json_object_get(build, "secrets"), json_object_get(build, "node"));
+  char *text = allocated(json_dumps(how, JSON_COMPACT | JSON_SORT_KEYS)), sources[65];
+  uint8_t digest[32];
+  crypto_sha256(text, strlen(text), digest);
+  crypto_hex(digest, sizeof digest, sources);
+  json_t *head = json_pack("{s:s, s:{s:[o]}}", "sources", sources, "deploy", one->spec->job ? "jobs" : "services", spec);
+  one->head = allocated(json_dumps(head, JSON_COMPACT));
+  json_decref(head);
+  json_decref(how);
+  free(text);
+  return 0;
+}
+
+/* ---- requests ---- */
+
+/* head: NULL for none. source: NULL for no archive. */
+static int upload(struct ctl *ctl, const char *path, const char *head, const struct context_source *source, json_t **reply, struct err *err) {
+  struct build_files files;
+  int fd = memfd_create("build", MFD_CLOEXEC), rc = 0;
+  if (fd < 0 || (head && (file_write_all(fd, head, strlen(head)) < 0 || file_write_all(fd, "\n", 1) < 0)))
+    rc = err_errno(err, errno, "the build's files");
+  if (rc == 0 && source)
+    rc = context_pack(source, fd, &files, err) < 0 ? -1 : context_packed(&files, err);
+  if (rc == 0)
+    rc = lseek(fd, 0, SEEK_SET) < 0 ? err_errno(err, errno, "the build's files") : api_upload(ctl, path, fd, reply, err);
+  if (fd >= 0)
+    close(fd);
   return rc;
 }
 
-int deploy_build(struct ctl *ctl, const struct spec_set *set, const json_t *body, const char *folder) {
-  char service[130], path[128];
+/* Nothing is built for a deploy that would be refused. A changed cluster.toml comes first: it has the limits of builds and the labels of nodes. */
+static int prepare(struct builder *b) {
+  char path[128];
+  struct err err;
+  json_t *plan = NULL;
+  if (b->prepared)
+    return CTL_OK;
+  b->prepared = true;
+  infra_deploy_path(b->ctl, "dry_run=true", path);
+  if (api_call(b->ctl, "POST", path, b->body, &plan, &err) < 0)
+    return infra_refused(b->ctl, b->set, &err);
+  json_t *settings = json_flag(plan, "cluster_changed") ? json_pack("{s:[], s:O}", "services", "cluster", json_object_get(b->body, "cluster")) : NULL;
+  /* Settings that are refused for the sake of what runs now come with the services. */
+  int rc = settings && api_call(b->ctl, "POST", "/api/v1/deploy", settings, NULL, &err) < 0 && err.code != ERR_UNPROCESSABLE ? ctl_fail(b->ctl, &err)
+                                                                                                                             : CTL_OK;
+  json_decref(settings);
+  json_decref(plan);
+  return rc;
+}
+
+static void set_image(struct builder *b, const struct built *one, const char *image) {
+  free(one->spec->image);
+  one->spec->image = xstrdup(image);
+  json_each(sent, json_object_get(b->body, one->spec->job ? "jobs" : "services")) {
+    if (strcmp(json_text(sent, "name"), one->spec->name) == 0 && strcmp(json_text(sent, "project"), one->spec->project) == 0)
+      json_object_set_new(PB_BORROW(sent), "image", json_string(image));
+  }
+}
+
+static int build_files(struct builder *b, const struct built *one, const char *path, const char *head) {
   struct err err;
   json_t *reply = NULL;
-  size_t count;
-  const Model__ServiceSpec *spec = find_built(set, &count);
-  if (count != 1)
-    return ctl_usage(ctl, count ? "--build: %zu services have [service.build]: name one" : "--build: none of the services has [service.build]",
-                     count);
-  snprintf(service, sizeof service, "%s/%s", spec->project, spec->name);
-  infra_deploy_path(ctl, "", path);
-  if (api_call(ctl, "POST", path, body, NULL, &err) < 0)
-    return infra_refused(ctl, set, &err);
-  signal(SIGPIPE, SIG_IGN);
-  const char *dockerfile = spec->build->dockerfile && *spec->build->dockerfile ? spec->build->dockerfile : "Dockerfile";
-  if (send_folder(ctl, service, folder, dockerfile, &reply, &err) < 0)
-    return ctl_fail(ctl, &err);
-  uint64_t number = (uint64_t)json_int(reply, "build");
+  char *image = NULL;
+  if (upload(b->ctl, path, head, &one->source, &reply, &err) < 0) {
+    err_context(&err, "%s", one->id);
+    return ctl_fail(b->ctl, &err);
+  }
+  int rc = build_await(b->ctl, one->id, (uint64_t)json_int(reply, "build"), &image);
+  if (rc == CTL_OK)
+    set_image(b, one, image);
+  free(image);
   json_decref(reply);
-  return build_follow(ctl, service, number, true);
+  return rc;
+}
+
+/* A master of an earlier release builds only what is deployed, and rolls the image out. */
+static int build_deployed(struct builder *b, const struct built *one) {
+  char path[512];
+  struct err err;
+  infra_deploy_path(b->ctl, "", path);
+  if (!b->prepared && api_call(b->ctl, "POST", path, b->body, NULL, &err) < 0)
+    return infra_refused(b->ctl, b->set, &err);
+  b->prepared = true;
+  return api_service_path(one->id, "/build-files", "", path, &err) < 0 ? ctl_fail(b->ctl, &err) : build_files(b, one, path, NULL);
+}
+
+static int build_one(struct builder *b, const struct built *one) {
+  struct err err;
+  json_t *known = NULL;
+  int rc = CTL_OK;
+  if (upload(b->ctl, BUILDS_PATH, one->head, NULL, &known, &err) < 0) {
+    if (err.code == ERR_NOT_FOUND)
+      return build_deployed(b, one);
+    rc = b->ctl->unreachable ? CTL_OK : prepare(b); /* the deploy's refusal has the places in the files */
+    return rc == CTL_OK ? ctl_fail(b->ctl, &err) : rc;
+  }
+  if (*json_text(known, "image"))
+    set_image(b, one, json_text(known, "image"));
+  else if ((rc = prepare(b)) == CTL_OK)
+    rc = build_files(b, one, BUILDS_PATH, one->head);
+  json_decref(known);
+  return rc;
+}
+
+int deploy_build(struct ctl *ctl, struct spec_set *set, json_t *body) {
+  struct builder b = {.ctl = ctl, .set = set, .body = body};
+  struct err err;
+  int rc = CTL_OK;
+  select_built(&b, ctl_value(ctl, "build"));
+  if (ctl_value(ctl, "build") && !b.count)
+    return ctl_usage(ctl,
+                     "--build: no service or job has [service.build] without `repo`; name one that has a repository to build it from the folder");
+  for (size_t i = 0; rc == CTL_OK && i < b.count; i++)
+    if (make_head(&b, &b.list[i], &err) < 0) {
+      err_context(&err, "%s", b.list[i].id);
+      rc = ctl_fail(ctl, &err);
+    }
+  for (size_t i = 0; rc == CTL_OK && i < b.count; i++)
+    rc = build_one(&b, &b.list[i]);
+  for (size_t i = 0; i < b.count; i++) {
+    free(b.list[i].folder);
+    free(b.list[i].head);
+  }
+  free(b.list);
+  return rc;
 }

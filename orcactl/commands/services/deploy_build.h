@@ -1,4 +1,4 @@
-/* orcactl deploy --build DIR. Threads: none. */
+/* Builds images from folders of this machine before a deploy: those of `--build DIR`, and of Compose files. Threads: none. */
 #ifndef ORCA_ORCACTL_DEPLOY_BUILD_H
 #define ORCA_ORCACTL_DEPLOY_BUILD_H
 
@@ -7,8 +7,7 @@
 #include "common/spec/spec.h"
 #include "orcactl/core/ctl.h"
 
-/* Deploys the set (body: the request), and lets the cluster build the image of its one service with [service.build] from the folder. Returns an exit
- * code when the build is over. */
-int deploy_build(struct ctl *ctl, const struct spec_set *set, const json_t *body, const char *folder);
+/* Lets the cluster build what has changed, and writes the images into the specs and into `body`, the request of the deploy. Returns an exit code. */
+int deploy_build(struct ctl *ctl, struct spec_set *set, json_t *body);
 
 #endif

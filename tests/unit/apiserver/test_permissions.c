@@ -119,6 +119,7 @@ static const struct {
     {"GET /api/v1/services/{name}/builds", 'v', NAMED, "/api/v1/services/api/builds", NULL, NULL},
     {"POST /api/v1/services/{name}/build", 'd', NAMED, "/api/v1/services/api/build", NULL, NULL},
     {"POST /api/v1/services/{name}/build-files", 'd', NAMED, "/api/v1/services/api/build-files", NULL, NULL},
+    {"POST /api/v1/builds", 'd', SAME, "/api/v1/builds", NULL, NULL},
     {"GET /api/v1/services/{name}/build-output", 'v', NAMED, "/api/v1/services/api/build-output", NULL, NULL},
     {"GET /api/v1/environments", 'v', LIST, "/api/v1/environments", NULL, NULL},
     {"POST /api/v1/environments", 'd', NAMED, "/api/v1/environments", NULL, "{\"name\":\"pr-7\",\"from\":\"shop\"}"},
