@@ -76,6 +76,49 @@ int host_path_resolve(const char *path, const Model__ClusterSpec *cluster, char 
   return err_set(err, ERR_DENIED, "[policy] allow_host_paths does not allow %s", out);
 }
 
+/* resolve() for a path whose end is missing. *ret_existing: the length of the part of `out` that is there. */
+static int resolve_missing(const char *path, char out[PATH_MAX], size_t *ret_existing) {
+  char start[PATH_MAX];
+  size_t len = strlen(path);
+  if (*path != '/' || len >= sizeof start)
+    return fail(EINVAL);
+  memcpy(start, path, len + 1);
+  while (resolve(len ? start : "/", out) < 0) {
+    if (errno != ENOENT || !len)
+      return -1;
+    len = (size_t)(strrchr(start, '/') - start);
+    start[len] = 0;
+  }
+  size_t at = *ret_existing = strcmp(out, "/") == 0 ? 0 : strlen(out);
+  for (const char *rest = path + len; *(rest += strspn(rest, "/"));) {
+    int part = (int)strcspn(rest, "/");
+    if (part == 2 && strncmp(rest, "..", 2) == 0)
+      return fail(EINVAL);
+    if (part != 1 || *rest != '.')
+      at += (size_t)snprintf(out + at, PATH_MAX - at, "/%.*s", part, rest);
+    if (at >= PATH_MAX)
+      return fail(ENAMETOOLONG);
+    rest += part;
+  }
+  return 0;
+}
+
+bool host_path_may_be_missing(const char *path, const Model__ClusterSpec *cluster, char out[PATH_MAX], size_t *ret_seen) {
+  const Model__Policy *policy = cluster ? cluster->policy : NULL;
+  char allowed[PATH_MAX];
+  size_t ignored;
+  struct err err;
+  bool is_allowed = false;
+  if (resolve_missing(path, out, ret_seen) < 0)
+    return false;
+  for (size_t n = 0; policy && n < policy->n_allow_host_paths; n++)
+    is_allowed |= resolve_missing(policy->allow_host_paths[n], allowed, &ignored) == 0 && below(out, allowed);
+  int hidden = host_path_find_link(out, &err);
+  if (hidden > 0)
+    *ret_seen = (size_t)hidden;
+  return is_allowed && hidden >= 0 && out[*ret_seen] && strcmp(out, "/") != 0;
+}
+
 /* Replaces *folder by its entry. Returns 0 or an errno; ELOOP: the entry is a link. */
 static int enter(int *folder, const char *name, size_t len) {
   char copy[NAME_MAX + 1];

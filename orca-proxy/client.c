@@ -11,6 +11,7 @@
 #include "common/crypto/crypto.h"
 #include "orca-proxy/h2/h2.h"
 #include "orca-proxy/l4/proxy_header.h"
+#include "orca-proxy/tls/client_hello.h"
 
 #define LINGER_BYTES ((size_t)1 << 20) /* input discarded before closing the connection of a client that still sends */
 
@@ -279,6 +280,42 @@ static bool check_first_byte(struct worker *w, struct client *c) {
   return false;
 }
 
+static bool passes_tls_on(const struct worker *w, enum front front) {
+  return front == FRONT_HTTPS && w->table && w->table->tls_default.port;
+}
+
+static bool is_own_name(const struct worker *w, struct span name) {
+  char host[TARGET_HOST_MAX];
+  size_t len;
+  return target_host(name, host, &len) && table_lookup(w->table, host, len, (struct span){(const uint8_t *)"/", 1}).host_known;
+}
+
+/* Looks at the ClientHello without taking it, and makes the connection a tunnel unless a service has its name. Returns whether the handshake
+ * continues. */
+static bool check_name(struct worker *w, struct client *c) {
+  struct span name;
+  ssize_t n = recv(c->sock.fd, w->in, IO_MAX, MSG_PEEK | MSG_DONTWAIT);
+  enum client_hello hello = n > 0 ? client_hello_read(w->in, (size_t)n, &name) : CLIENT_HELLO_PARTIAL;
+  if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR) || (hello == CLIENT_HELLO_PARTIAL && n == (ssize_t)IO_MAX)) {
+    client_close(w, c);
+    return false;
+  }
+  if (hello == CLIENT_HELLO_PARTIAL) {
+    c->sock.readable = false;
+    return false;
+  }
+  if (hello == CLIENT_HELLO_NAMED && is_own_name(w, name))
+    return c->hello = true;
+  tls_stream_free(c->sock.tls);
+  c->sock.tls = NULL;
+  c->sock.layered = c->https = false;
+  c->sock.readable = c->sock.writable = true;
+  leave_handshake(w, c);
+  leave_idle_ring(c);
+  (void)stream_adopt(w, c, w->table->tls_default.service, w->table->tls_default.port); /* the caller sees whether it is closed */
+  return false;
+}
+
 static uint64_t certified_for(const struct tls_stream *t) {
   const char *name = tls_certified_for(t);
   char host[TARGET_HOST_MAX];
@@ -293,8 +330,12 @@ static bool continue_handshake(struct worker *w, struct client *c) {
     client_close(w, c);
     return false;
   }
-  if (!c->hello && !check_first_byte(w, c))
+  if (!c->hello && !(passes_tls_on(w, c->front) ? check_name(w, c) : check_first_byte(w, c)))
     return c->state != CLIENT_HANDSHAKE;
+  if (!c->sock.tls) { /* there is no certificate yet */
+    client_close(w, c);
+    return false;
+  }
   c->computing = true;
   c->sock.readable = c->sock.writable = false; /* until there are events that the step may have missed */
   handshakes_add(&w->handshakes, c);
@@ -454,14 +495,14 @@ void client_accept(struct worker *w, int fd, const struct sockaddr *peer, enum f
   if (tls)
     c->sock.tls = tls_stream_new(tls, fd);
   c->sock.layered = c->https = c->sock.tls;
-  if ((front != FRONT_HTTP && !c->sock.tls) || sock_register(w, &c->sock) < 0) {
+  if ((front != FRONT_HTTP && !c->sock.tls && !passes_tls_on(w, front)) || sock_register(w, &c->sock) < 0) {
     tls_stream_free(c->sock.tls);
     close(fd);
     free(c);
     return;
   }
   atomic_store_explicit(&w->clients, atomic_load_explicit(&w->clients, memory_order_relaxed) + 1, memory_order_relaxed);
-  if (c->sock.tls)
+  if (front != FRONT_HTTP)
     begin_handshake(w, c);
   else
     become_idle(w, c);

@@ -157,6 +157,7 @@ struct upstream {
   struct sock sock;
   enum upstream_state state;
   bool reused;
+  uint16_t port; /* that it leads to; 0: the endpoint's */
   struct endpoint *endpoint;
   struct exchange *exchange;
   struct stream *stream; /* instead of an exchange */
@@ -191,6 +192,7 @@ struct exchange {
   uint8_t attempts, tried_count, interim;
   int32_t tried[BALANCE_ATTEMPTS]; /* slots */
   uint32_t service;
+  uint16_t port; /* of the instances, for a name that no service has; 0: that of the route */
   uint64_t timeout_ms;
   struct block *request; /* head as sent, and the part of the body that came with it; at its end the target as it came, for the access log */
   size_t request_len, sent, target_len;
@@ -470,6 +472,8 @@ void upstream_timeout(struct worker *w, struct upstream *u);
 
 /* stream_run.c: a connection to a `node_port` */
 void stream_accept(struct worker *w, int fd, uint32_t service, uint16_t target);
+/* Takes over a client that nothing was read from; the caller runs it. false: it is closed. */
+bool stream_adopt(struct worker *w, struct client *c, uint32_t service, uint16_t target);
 void stream_run(struct worker *w, struct stream *s);
 void stream_end(struct worker *w, struct stream *s);
 int64_t stream_moved_ms(const struct stream *s); /* when it has last carried data */

@@ -146,12 +146,16 @@ static struct upstream *get_with_tls(struct worker *w, struct endpoint *e, const
 }
 
 struct upstream *upstream_get(struct worker *w, struct endpoint *e, const struct exchange *x, bool repeatable, int *sys_errno) {
-  if (e->h2)
+  uint16_t own = ntohs(e->addr.sa.sa_family == AF_INET6 ? e->addr.in6.sin6_port : e->addr.in.sin_port);
+  uint16_t port = x->port == own ? 0 : x->port; /* another port speaks plain HTTP/1 */
+  if (e->h2 && !port)
     return h2_call_open(w, e, sys_errno);
-  if (e->tls)
+  if (e->tls && !port)
     return get_with_tls(w, e, x, repeatable, sys_errno);
   struct upstream *u = e->idle;
-  return u && !u->sock.tls && may_reuse(w, u, repeatable) ? reuse(u) : upstream_open(w, e, 0, sys_errno);
+  while (u && u->port != port)
+    u = u->idle_next;
+  return u && !u->sock.tls && may_reuse(w, u, repeatable) ? reuse(u) : upstream_open(w, e, port, sys_errno);
 }
 
 struct upstream *upstream_open(struct worker *w, struct endpoint *e, uint16_t port, int *sys_errno) {
@@ -175,6 +179,7 @@ struct upstream *upstream_open(struct worker *w, struct endpoint *e, uint16_t po
     return NULL;
   }
   u->state = UPSTREAM_CONNECTING;
+  u->port = port;
   upstream_attach(u, e);
   wheel_set(&w->wheel, &u->sock.timer, w->now_ms + LIMIT_CONNECT);
   return u;

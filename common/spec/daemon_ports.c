@@ -9,6 +9,7 @@
 #include "common/spec/spec.h"
 
 #define DNS_PORT 53 /* of the node's private address, where its proxy answers */
+#define MOVE(key) "set [ports] " key " in node.toml on every node, and restart orca there"
 
 /* Daemons listen on the node's address or on loopback; behind NAT on all addresses. */
 static bool has_daemons(const char *address, const struct node_config *node) {
@@ -30,7 +31,6 @@ static const char *udp_owner(const struct node_config *node, const char *address
     const char *owner;
   } ports[] = {
       {gossips ? node->port_gossip : 0, "orca-agent"},
-      {gossips ? 6884 : 0, "orca-agent"},
       {OVERLAY_UDP_PORT, "orca's private network (VXLAN)"},
       {OVERLAY_WIREGUARD_PORT, "orca's private network (WireGuard)"},
   };
@@ -44,8 +44,7 @@ static const char *udp_owner(const struct node_config *node, const char *address
 
 const char *daemon_port_owner(const struct node_config *node, const Model__ClusterSpec *cluster, const char *address, uint32_t first, uint32_t last,
                               Model__Protocol protocol, uint32_t *ret_port) {
-  /* What orca's ports are by default is refused wherever they were moved: the service may be placed on another node. Not so 80 and 443, which
-   * belong to whoever has them once the proxy listens elsewhere. */
+  /* The API's default is refused wherever it was moved: another master may still have it. The next four are the same on all nodes. */
   const struct {
     uint32_t port;
     const char *owner;
@@ -53,13 +52,9 @@ const char *daemon_port_owner(const struct node_config *node, const Model__Clust
       {node->port_api, "orca's API"},
       {6880, "orca's API"},
       {node->port_gateway, "orca's node gateway"},
-      {6881, "orca's node gateway"},
       {node->port_store, "orca-store"},
-      {6882, "orca-store"},
       {node->port_raft, "orca-store"},
-      {6883, "orca-store"},
       {node->port_gossip, "orca-agent"},
-      {6884, "orca-agent"},
       {cluster ? PB_GET(cluster, http_port, 0) : 0, "orca-proxy (http)"},
       {cluster ? PB_GET(cluster, https_port, 0) : 0, "orca-proxy (https)"},
       {node->port_http, "orca-proxy (http)"},
@@ -84,9 +79,30 @@ const char *daemon_port_owner(const struct node_config *node, const Model__Clust
   return NULL;
 }
 
-static int refuse(uint32_t port, const char *owner, struct err *err) {
-  return err_set(err, ERR_DENIED, "%u is the port of %s: take another one%s", port, owner,
-                 strncmp(owner, "orca-proxy", 10) == 0 ? ", or name a `domain`, which the proxy serves there" : "");
+static const char *remedy(const struct node_config *node, uint32_t port, const char *owner) {
+  if (strcmp(owner, "orca-proxy (http)") == 0 || strcmp(owner, "orca-proxy (https)") == 0)
+    return ", name a `domain`, or write this port alone in `node_ports` for the names that no service has; [ports] in node.toml and [proxy] in "
+           "cluster.toml move the proxy";
+  if (strstr(owner, "DNS"))
+    return ", or write it in `extra_ports`, like \"0.0.0.0:53:53/udp\"";
+  if (strstr(owner, "API"))
+    return port == 6880 ? "; [ports] api in node.toml moves the API, but 6880 stays reserved"
+                        : ", or move the API: [ports] api in node.toml, [api] listen in cluster.toml";
+  return port == node->port_gateway  ? ", or move the gateway: " MOVE("gateway")
+         : port == node->port_store  ? ", or move the store: " MOVE("store")
+         : port == node->port_raft   ? ", or move the store: " MOVE("raft")
+         : port == node->port_gossip ? ", or move the agent: " MOVE("gossip")
+                                     : "; that one can't be moved";
+}
+
+static int refuse(const struct node_config *node, uint32_t port, const char *owner, struct err *err) {
+  return err_set(err, ERR_DENIED, "%u is the port of %s: take another one%s", port, owner, remedy(node, port, owner));
+}
+
+bool daemon_port_is_front(const struct node_config *node, const Model__ClusterSpec *cluster, const Model__PortMap *map) {
+  uint32_t http = cluster ? PB_GET(cluster, http_port, node->port_http) : node->port_http;
+  uint32_t https = cluster ? PB_GET(cluster, https_port, node->port_https) : node->port_https;
+  return map->protocol == MODEL__PROTOCOL__TCP && PB_GET(map, count, 1) == 1 && (map->host_port == http || map->host_port == https);
 }
 
 int daemon_ports_check(const struct node_config *node, const Model__ClusterSpec *cluster, const Model__ServiceSpec *spec, const char **ret_key,
@@ -98,7 +114,7 @@ int daemon_ports_check(const struct node_config *node, const Model__ClusterSpec 
     if (!owner)
       continue;
     *ret_key = spec_port_key(spec, first);
-    return refuse(port, owner, err);
+    return refuse(node, port, owner, err);
   }
   return 0;
 }
@@ -109,8 +125,9 @@ int daemon_ports_check_proxied(const struct node_config *node, const Model__Clus
     uint32_t first = map.host_port, last = first + PB_GET(&map, count, 1) - 1, port = DNS_PORT;
     const char *owner =
         first <= DNS_PORT && last >= DNS_PORT ? "orca's DNS server" : daemon_port_owner(node, cluster, NULL, first, last, map.protocol, &port);
-    if (owner)
-      return refuse(port, owner, err);
+    bool of_node_ports = n || !PB_GET(spec, node_port, 0);
+    if (owner && !(of_node_ports && daemon_port_is_front(node, cluster, &map)))
+      return refuse(node, port, owner, err);
   }
   return 0;
 }

@@ -14,6 +14,8 @@ const char *daemon_port_owner(const struct node_config *node, const Model__Clust
 /* Every port that the spec binds. -1: ERR_DENIED, *ret_key is the key that names one. The cluster may be NULL. */
 int daemon_ports_check(const struct node_config *node, const Model__ClusterSpec *cluster, const Model__ServiceSpec *spec, const char **ret_key,
                        struct err *err);
+/* Whether an entry of `node_ports` is the proxies' port for HTTP or HTTPS: then it gets what comes there for names that no service has. */
+bool daemon_port_is_front(const struct node_config *node, const Model__ClusterSpec *cluster, const Model__PortMap *map);
 /* Its `node_port`, on which the proxies of all nodes listen. -1: ERR_DENIED. */
 int daemon_ports_check_proxied(const struct node_config *node, const Model__ClusterSpec *cluster, const Model__ServiceSpec *spec, struct err *err);
 

@@ -458,8 +458,8 @@ const char *spec_check_alias(const char *s) {
   bool ok = len && len <= 253 && only(s, LOWER UPPER DIGITS "-_.") && s[len - 1] != '.';
   for (const char *label = s; ok && *label; label += *label == '.') {
     size_t n = strcspn(label, ".");
-    ok = n && n <= 63;
+    ok = n && n <= 63 && label[0] != '-' && label[n - 1] != '-';
     label += n;
   }
-  return ok ? NULL : "must be a DNS name: letters, digits, - and _, in parts of at most 63 between dots";
+  return ok ? NULL : "must be a DNS name: letters, digits, - and _, in parts of at most 63 between dots, with no - at either end";
 }

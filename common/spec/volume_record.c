@@ -28,8 +28,7 @@ static bool keeps_data(const Model__Mount *mount) {
   return true;
 }
 
-/* ":srv:box" for /srv/box, which no named volume can be called. A path that is too long or has other letters gets a checksum. */
-static void name_host_path(const char *path, char out[VOLUME_NAME_MAX]) {
+void volume_name_of_host_path(const char *path, char out[VOLUME_NAME_MAX]) {
   size_t whole = strlen(path);
   while (whole > 1 && path[whole - 1] == '/')
     whole--;
@@ -82,7 +81,7 @@ bool spec_next_volume(const Model__ServiceSpec *spec, size_t *at, struct volume_
     if (!keeps_data(mount))
       continue;
     *ret = (struct volume_use){.storage = MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH};
-    name_host_path(mount->source, ret->name);
+    volume_name_of_host_path(mount->source, ret->name);
     return true;
   }
   return false;

@@ -20,6 +20,8 @@ struct volume_use {
 };
 /* Iterates over them: *at is 0 at first. A name comes twice if it is mounted twice. The host paths of a spec with placement.node are among them. */
 bool spec_next_volume(const Model__ServiceSpec *spec, size_t *at, struct volume_use *ret);
+/* ":srv:box" for /srv/box, which no named volume can be called. A path that is too long or has other letters gets a checksum. */
+void volume_name_of_host_path(const char *path, char out[VOLUME_NAME_MAX]);
 Model__VolumeStorage spec_volume_storage(const Model__Volume *volume);
 const char *spec_volume_option(const Model__Volume *volume, const char *key); /* borrowed; "": it has none */
 bool spec_uses_volume(const Model__ServiceSpec *spec, const char *name);      /* false for NULL */

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "orca-agent/network/firewall.h"
+
 #define CHAIN "to-%s" /* of a service, by its address */
 
 /* The first rule takes one connection of N, the next one of the N - 1 that remain, and so on. */
@@ -73,6 +75,8 @@ void balancer_write_all(const struct balancer_table *table, const struct balance
                "    oifname \"%s\" ct original ip daddr %s masquerade\n"
                "  }\n",
                table->bridges, range);
+  if (table->masquerades) /* there is no private network, whose table has these */
+    firewall_write_names_only(table->bridges, NULL, to);
   buf_add_str(to, "}\n");
   balancer_write_changes(table, &(struct balanced){0}, wanted, to);
 }

@@ -1,5 +1,6 @@
 /* Prepares what a container needs before it is created: volumes, files, seeds, secrets, and the check of host paths. The steps run one after another;
  * the first error ends them. */
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +13,7 @@
 #include "orca-agent/agent.h"
 #include "orca-agent/assets/assets.h"
 #include "orca-agent/containers/agent_secrets.h"
+#include "orca-agent/containers/host_folders.h"
 #include "orca-agent/containers/link_check.h"
 #include "orca-agent/gateway/queries.h"
 #include "orca-agent/network/egress.h"
@@ -119,6 +121,12 @@ static void run_next_step(struct prepare *p) {
     assets_fetch(p->a->assets, p->spec, on_assets, p);
 }
 
+static int explain_missing(struct err *err) {
+  const struct err cause = *err;
+  return err_set(err, cause.code, "%.200s; a path that may have held data is not made anew: bring it back, or make the folder on the node",
+                 cause.msg);
+}
+
 /* Docker mounts volumes when it creates the container, and binds when it reads the container's files: both come before the start's own check. */
 static int list_host_paths(const struct prepare *p, json_t *paths, struct err *err) {
   char path[PATH_MAX];
@@ -126,7 +134,7 @@ static int list_host_paths(const struct prepare *p, json_t *paths, struct err *e
     if (p->spec->mounts[n]->n_files)
       continue;
     if (files_source(p->a->files, p->container, n, p->spec->mounts[n], p->a->core.cluster, path, err) < 0)
-      return -1;
+      return err->sys_errno == ENOENT ? explain_missing(err) : -1;
     if (json_array_append_new(paths, json_string(path)) < 0)
       return err_set(err, ERR_UNPROCESSABLE, "mount %s: the path that it leads to is not UTF-8", PB_STR(p->spec->mounts[n]->target));
   }
@@ -141,6 +149,19 @@ static int list_host_paths(const struct prepare *p, json_t *paths, struct err *e
   return 0;
 }
 
+static void check_paths(void *arg, enum err_code code, const char *why) {
+  struct prepare *p = arg;
+  struct err err;
+  json_t *paths = json_array();
+  if (code != ERR_NONE)
+    finish(p, code, why);
+  else if (egress_prepare(p->a->egress, p->spec, &err) < 0 || list_host_paths(p, paths, &err) < 0)
+    finish(p, err.code, err.msg);
+  else
+    link_check(p->a, p->container, json_incref(paths), on_step, p);
+  json_decref(paths);
+}
+
 void agent_prepare(struct agent *a, const struct agent_action *act) {
   const struct agent_instance *i = agent_core_find(&a->core, act->instance);
   const Model__ServiceSpec *spec = i ? agent_instance_spec(i) : NULL;
@@ -152,11 +173,5 @@ void agent_prepare(struct agent *a, const struct agent_action *act) {
   *p = (struct prepare){.a = a, .act = *act, .assigned = (Node__Assignment *)pb_clone(&i->assigned->base)};
   p->spec = p->assigned->revision->spec;
   agent_container_name(&a->core, i, p->container);
-  struct err err;
-  json_t *paths = json_array();
-  if (egress_prepare(a->egress, p->spec, &err) < 0 || list_host_paths(p, paths, &err) < 0)
-    finish(p, err.code, err.msg);
-  else
-    link_check(a, p->container, json_incref(paths), on_step, p);
-  json_decref(paths);
+  host_folders_make(a, p->container, p->assigned, check_paths, p);
 }

@@ -18,6 +18,7 @@
 #include "orca-agent/containers/container_json.h"
 #include "orca-agent/containers/exit_check.h"
 #include "orca-agent/containers/operation.h"
+#include "orca-agent/containers/own_addresses.h"
 #include "orca-agent/containers/start_check.h"
 #include "orca-agent/containers/stop_delay.h"
 #include "orca-agent/containers/subpath_hold.h"
@@ -201,13 +202,16 @@ static void do_create(struct agent *a, const struct agent_action *act) {
   char compiled_dir[PATH_MAX];
   const char *platform = spec_options(spec)->platform;
   bool wasm = wasm_image_is(image->run);
-  if (host_sources(a, i, spec, sources, &err) == 0 && (!wasm || files_compiled(a->files, name, i->project, i->service, compiled_dir, &err) == 0))
+  json_t *own = spec->n_extra_ports ? own_addresses_read(&a->core, &err) : NULL;
+  if ((own || !spec->n_extra_ports) && host_sources(a, i, spec, sources, &err) == 0 &&
+      (!wasm || files_compiled(a->files, name, i->project, i->service, compiled_dir, &err) == 0))
     body = agent_container_json(&a->core, i,
                                 &(struct agent_container_source){image->run, node_listen_address(&a->daemon->config), sources, secrets, secrets_dir,
                                                                  image->health, files_dir(a->files), local_dns, wasm ? compiled_dir : NULL,
-                                                                 balancer_has_addresses(a->balancer), docker_engine(a->docker)->cores},
+                                                                 balancer_has_addresses(a->balancer), docker_engine(a->docker)->cores, own},
                                 &err);
   agent_secrets_drop(a, act->instance);
+  json_decref(own);
   free_strings(sources, spec->n_mounts);
   if (body)
     docker_ask(a->docker, on_created, operation_new(a, act), CREATE_TIMEOUT, body, "POST", "/containers/create?name=%s%s%s", name,

@@ -26,6 +26,7 @@
 #define MAX_VALUE ((size_t)1 << 20)
 #define LOG_SIZE (UINT64_C(10) << 20)
 #define LOG_FILES 3u
+#define DNS_PORT 53u
 
 /* jansson's *_new functions take ownership even on failure, and fail for a NULL value. So the whole tree is built without checks, and a text that is
  * not UTF-8 is detected once, at the end. */
@@ -140,7 +141,20 @@ static void publish(json_t *bindings, json_t *exposed, const char *address, uint
   put(exposed, key, json_object(), ok);
 }
 
-static bool ports(const Model__ServiceSpec *spec, const char *address, json_t *bindings, json_t *exposed, bool *ok) {
+static void publish_extra(const Model__PortMap *map, uint32_t offset, const struct agent_container_source *from, json_t *bindings, json_t *exposed,
+                          bool *ok) {
+  uint32_t host = map->host_port + offset, container = map->container_port + offset;
+  bool udp = PB_GET(map, protocol, MODEL__PROTOCOL__TCP) == MODEL__PROTOCOL__UDP;
+  if (host != DNS_PORT || strcmp(PB_STR(map->address), "0.0.0.0") != 0) {
+    publish(bindings, exposed, map->address ? map->address : from->node_address, host, container, udp, ok);
+    return;
+  }
+  json_each(address, from->own_addresses) {
+    publish(bindings, exposed, json_string_value(address), host, container, udp, ok);
+  }
+}
+
+static bool ports(const Model__ServiceSpec *spec, const struct agent_container_source *from, json_t *bindings, json_t *exposed, bool *ok) {
   uint32_t port = PB_GET(spec, port, 0), host_port = PB_GET(spec, host_port, 0);
   if (port > 65535 || host_port > 65535 || (host_port && !port))
     return false;
@@ -150,14 +164,13 @@ static bool ports(const Model__ServiceSpec *spec, const char *address, json_t *b
     put(exposed, key, json_object(), ok);
   }
   if (host_port)
-    publish(bindings, exposed, address, host_port, port, false, ok);
+    publish(bindings, exposed, from->node_address, host_port, port, false, ok);
   for (size_t n = 0; n < spec->n_extra_ports; n++) {
     const Model__PortMap *map = spec->extra_ports[n];
     if (!spec_port_map_valid(map))
       return false;
     for (uint32_t i = 0; i < PB_GET(map, count, 1); i++)
-      publish(bindings, exposed, map->address ? map->address : address, map->host_port + i, map->container_port + i,
-              PB_GET(map, protocol, MODEL__PROTOCOL__TCP) == MODEL__PROTOCOL__UDP, ok);
+      publish_extra(map, i, from, bindings, exposed, ok);
   }
   return true;
 }
@@ -337,7 +350,7 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
   json_t *bindings = json_object(), *exposed = json_object(), *root = json_object();
   agent_network_name(core, spec, network);
   /* Containers on the host's network use the node's ports: nothing to publish. */
-  if (*network && !is_loading(i) && !ports(spec, from->node_address, bindings, exposed, &ok)) {
+  if (*network && !is_loading(i) && !ports(spec, from, bindings, exposed, &ok)) {
     json_decref(bindings);
     json_decref(exposed);
     json_decref(root);

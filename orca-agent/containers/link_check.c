@@ -7,10 +7,7 @@
 #include "common/alloc.h"
 #include "common/json.h"
 #include "orca-agent/host_path.h"
-#include "orca-agent/tools/tool_container.h"
-
-#define QUICK (30 * NS_PER_SEC)
-#define HIDDEN "/hidden" /* where the container has the folder */
+#include "orca-agent/tools/tool_run.h"
 
 struct check {
   struct agent *a;
@@ -18,7 +15,6 @@ struct check {
   size_t next;
   const char *path; /* that a container examines */
   struct err err;   /* the refusal, unless the container finds no link */
-  bool passed;
   char name[AGENT_NAME_MAX];
   link_check_fn *done;
   void *arg;
@@ -32,48 +28,27 @@ static void finish(struct check *c, enum err_code code, const char *why) {
   free(c);
 }
 
-static void on_removed(void *arg, const struct docker_reply *reply) {
+static void on_tested(void *arg, int exit_code, const char *error) {
   struct check *c = arg;
-  (void)reply; /* one that stays is removed before the next with its name */
-  if (c->passed)
+  if (c->a->closing)
+    err_set(&c->err, ERR_CANCELLED, "the agent ends");
+  else if (exit_code == 1)
+    err_set(&c->err, ERR_DENIED, "%s is missing, or has a symbolic link where the agent can't follow it: name the path that the link leads to",
+            c->path);
+  else if (*error)
+    err_context(&c->err, "%.100s", error);
+  if (exit_code == 0)
     check_next(c);
   else
     finish(c, c->err.code, c->err.msg);
 }
 
-static void remove_container(struct check *c) {
-  if (c->a->closing)
-    finish(c, ERR_CANCELLED, "the agent ends");
-  else
-    docker_ask(c->a->docker, on_removed, c, QUICK, NULL, "DELETE", "/containers/%s?force=1", c->name);
-}
-
-static void on_exit_code(void *arg, const struct docker_reply *reply) {
-  struct check *c = arg;
-  const json_t *status = reply->code == ERR_NONE ? json_object_get(reply->json, "StatusCode") : NULL;
-  c->passed = json_is_integer(status) && json_integer_value(status) == 0;
-  if (json_integer_value(status) == 1)
-    err_set(&c->err, ERR_DENIED, "%s is missing, or has a symbolic link where the agent can't follow it: name the path that the link leads to",
-            c->path);
-  remove_container(c);
-}
-
-static void on_started(void *arg, const char *id, const char *error) {
-  struct check *c = arg;
-  if (*error) {
-    err_context(&c->err, "%.100s", error);
-    remove_container(c);
-  } else {
-    docker_ask(c->a->docker, on_exit_code, c, QUICK, NULL, "POST", "/containers/%s/wait", id);
-  }
-}
-
-/* For test(1): the path exists, and none of its parts is a link. rest: begins with a slash. */
-static json_t *expression(const char *rest) {
-  json_t *args = json_pack("[s, o]", "-e", json_sprintf(HIDDEN "%s", rest));
+/* For test(1). rest: begins with a slash. */
+static json_t *expression(const char *rest, bool exists) {
+  json_t *args = json_pack("[s*, s, o]", exists ? NULL : "!", "-e", json_sprintf(LINK_CHECK_FOLDER "%s", rest));
   for (const char *at = rest; args && *(at += strspn(at, "/"));) {
     at += strcspn(at, "/");
-    json_t *more = json_pack("[s, s, s, o]", "-a", "!", "-L", json_sprintf(HIDDEN "%.*s", (int)(at - rest), rest));
+    json_t *more = json_pack("[s, s, s, o]", "-a", "!", "-L", json_sprintf(LINK_CHECK_FOLDER "%.*s", (int)(at - rest), rest));
     if (json_array_extend(args, more) < 0) {
       json_decref(args);
       args = NULL;
@@ -83,13 +58,15 @@ static json_t *expression(const char *rest) {
   return args;
 }
 
-static void ask_docker(struct check *c, int seen) {
+json_t *link_check_tool(const struct agent_core *core, const char *path, size_t seen, const char *program, json_t *args, bool read_only) {
   char folder[PATH_MAX];
-  snprintf(folder, sizeof folder, "%.*s", seen, c->path);
-  json_t *body = tool_container_json(&c->a->core, "/usr/bin/test", expression(c->path + seen),
-                                     json_pack("[o]", tool_container_bind(folder, HIDDEN, true)), json_pack("{s:[s]}", "CapAdd", "DAC_OVERRIDE"));
-  c->passed = false;
-  tool_container_start(c->a, c->name, body, on_started, c);
+  snprintf(folder, sizeof folder, "%.*s", seen ? (int)seen : 1, path);
+  return tool_container_json(core, program, args, json_pack("[o]", tool_container_bind(folder, LINK_CHECK_FOLDER, read_only)),
+                             json_pack("{s:[s]}", "CapAdd", "DAC_OVERRIDE"));
+}
+
+json_t *link_check_test(const struct agent_core *core, const char *path, size_t seen, bool exists) {
+  return link_check_tool(core, path, seen, "/usr/bin/test", expression(path + seen, exists), true);
 }
 
 static void check_next(struct check *c) {
@@ -97,7 +74,7 @@ static void check_next(struct check *c) {
   while (!seen && (c->path = json_string_value(json_array_get(c->paths, c->next++))))
     seen = host_path_find_link(c->path, &c->err);
   if (seen > 0)
-    ask_docker(c, seen);
+    tool_run(c->a, c->name, link_check_test(&c->a->core, c->path, (size_t)seen, true), on_tested, c);
   else if (seen < 0)
     finish(c, c->err.code, c->err.msg);
   else
@@ -108,6 +85,5 @@ void link_check(struct agent *a, const char *owner, json_t *paths, link_check_fn
   struct check *c = xmalloc(sizeof *c);
   *c = (struct check){.a = a, .paths = paths, .done = done, .arg = arg};
   snprintf(c->name, sizeof c->name, "links-%.*s", (int)sizeof c->name - 8, owner); /* no container of a service begins so */
-  ;
   check_next(c);
 }

@@ -10,4 +10,10 @@ typedef void link_check_fn(void *arg, enum err_code code, const char *why);
  * called before this returns. */
 void link_check(struct agent *a, const char *owner, json_t *paths, link_check_fn *done, void *arg);
 
+#define LINK_CHECK_FOLDER "/hidden"
+/* The body of a tool's container that has the first `seen` bytes of the path, or for 0 the root, at LINK_CHECK_FOLDER. Takes args. */
+json_t *link_check_tool(const struct agent_core *core, const char *path, size_t seen, const char *program, json_t *args, bool read_only);
+/* One that ends with 0 if no part of the rest is a link, and the path exists or not, as the caller expects. */
+json_t *link_check_test(const struct agent_core *core, const char *path, size_t seen, bool exists);
+
 #endif

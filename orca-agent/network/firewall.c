@@ -234,6 +234,15 @@ static void write_dns_shares(const char *name, const struct texts *t, struct buf
              name, name, name, t->own, DNS_QUERIES_PER_SECOND, DNS_QUERIES_BURST);
 }
 
+void firewall_write_names_only(const char *bridges, const char *proxy, struct buf *to) {
+  char match[128];
+  snprintf(match, sizeof match, "ip daddr " OVERLAY_NAMES_ONLY " iifname \"%.15s\" meta l4proto { tcp, udp } th dport 53", bridges);
+  buf_printf(to,
+             "  chain mark_names_only {\n    type filter hook prerouting priority mangle; policy accept;\n    %s ip dscp set %u\n  }\n"
+             "  chain names_only {\n    type nat hook prerouting priority dstnat - 10; policy accept;\n    %s %s%s\n  }\n",
+             match, OVERLAY_NAMES_ONLY_DSCP, match, proxy ? "dnat to " : "redirect", proxy ? proxy : "");
+}
+
 /* ---- IPv6 ---- */
 
 #define METADATA_SERVICE6 "fd00:ec2::254"
@@ -346,6 +355,7 @@ void firewall_write(const struct network_plan *plan, const char *cluster_id, con
   write_forward(plan, &t, to);
   write_input(plan, &t, to);
   write_postrouting(&t, to);
+  firewall_write_names_only(t.bridges, t.own, to);
   if (config->behind_nat)
     write_own_address(plan, to);
   buf_add_str(to, "}\n");

@@ -30,5 +30,7 @@
 void firewall_name(const char *cluster_id, char out[FIREWALL_NAME_SIZE]);
 /* Appends the commands that replace the tables in one transaction. api_is_open: the API's port serves the outside here. */
 void firewall_write(const struct network_plan *plan, const char *cluster_id, const struct node_config *config, bool api_is_open, struct buf *to);
+/* Chains of a table that lead OVERLAY_NAMES_ONLY to the proxy. proxy: its address; NULL: that of the bridge. */
+void firewall_write_names_only(const char *bridges, const char *proxy, struct buf *to);
 
 #endif

@@ -550,13 +550,16 @@ static void check_options(const struct api_cache *cache, const struct spec_set *
 }
 
 /* Where the proxies would listen for HTTP, against the ports of deployed services. */
-static void check_proxy_ports(const struct spec_set *set, Model__ServiceSpec *const *others, size_t count, struct spec_faults *faults) {
+static void check_proxy_ports(const struct scope *scope, Model__ServiceSpec *const *others, size_t count, struct spec_faults *faults) {
+  const struct spec_set *set = scope->set;
   for (size_t i = 0; set->cluster && i < count; i++) {
     Model__PortMap map;
     for (size_t n = 0; spec_proxied_port(others[i], n, &map); n++) {
       uint32_t first = map.host_port, last = first + PB_GET(&map, count, 1) - 1, http = PB_GET(set->cluster, http_port, 0),
                https = PB_GET(set->cluster, https_port, 0);
       bool has_http = http >= first && http <= last;
+      if (daemon_port_is_front(scope->node, api_cache_cluster(scope->cache, NULL), &map)) /* it is the proxies' already */
+        continue;
       if (map.protocol == MODEL__PROTOCOL__TCP && (has_http || (https >= first && https <= last)))
         spec_fault_add(faults, "", 0, 0, has_http ? "proxy.http_port" : "proxy.https_port",
                        "%u is the `node_port` of service %s/%s: take another one", has_http ? http : https, others[i]->project, others[i]->name);
@@ -579,7 +582,7 @@ static void check(struct scope *scope, const struct unsent_list *unsent, const s
   const Model__ClusterSpec *cluster = set->cluster ? set->cluster : api_cache_cluster(cache, NULL);
   spec_check_set(set, list, others, cluster, faults);
   check_ports(set, o->node, cluster, faults);
-  check_proxy_ports(set, list, others, faults);
+  check_proxy_ports(scope, list, others, faults);
   check_options(cache, set, faults);
   api_network_check_count(cache, set, faults);
   check_volume_drivers(cache, set, cluster, faults);
@@ -656,7 +659,7 @@ static void plan_sent(const struct api_cache *cache, const struct spec_set *set,
 int api_plan_make(const struct api_cache *cache, const struct spec_set *set, const struct api_plan_options *o, struct api_plan *plan,
                   struct spec_faults *faults, struct err *err) {
   *plan = (struct api_plan){0};
-  struct scope scope = {.cache = cache, .who = o->who, .set = set, .by_commit = o->by_commit, .dry_run = o->dry_run};
+  struct scope scope = {.cache = cache, .who = o->who, .set = set, .node = o->node, .by_commit = o->by_commit, .dry_run = o->dry_run};
   check_scope(&scope, o, faults);
   if (faults->count) /* the other checks would tell of what the caller may not see */
     return err_set(err, ERR_UNPROCESSABLE, "%zu faults", faults->count);

@@ -2,11 +2,13 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
+#include "common/spec/daemon_ports.h"
 #include "common/spec/git_address.h"
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/rules/spec_wasm.h"
@@ -118,6 +120,25 @@ static void check_service(const struct check *c, const char *reference) {
     refuse(c, "there is no service %s", reference);
 }
 
+static bool has_port(const Model__ServiceSpec *spec, uint32_t port) {
+  for (size_t i = 0; spec && i < spec->n_node_ports; i++)
+    if (spec->node_ports[i]->host_port == port && spec->node_ports[i]->protocol == MODEL__PROTOCOL__TCP)
+      return true;
+  return false;
+}
+
+/* What comes for unknown names may be meant for any project, such as one whose service was just removed. */
+static void check_front_port(const struct check *c) {
+  const Model__Service *service = api_cache_service(c->cache, c->spec->project, c->spec->name, NULL);
+  const char *place = strrchr(c->value->path, '[');
+  if (!c->scope->node || strcmp(c->value->key, "node_ports") != 0 || !place)
+    return;
+  const Model__PortMap *map = c->spec->node_ports[strtoul(place + 1, NULL, 10)];
+  if (daemon_port_is_front(c->scope->node, api_settings(c->cache), map) &&
+      !has_port(service ? api_service_spec(c->cache, service) : NULL, map->host_port))
+    refuse(c, "port %u gets the requests for all names that no service has: write `domain`, " ASK_AN_ADMIN, map->host_port);
+}
+
 static void check_auth_address(const struct check *c) {
   char project[64], name[64];
   if ((route_asked_service(c->spec, project, name) && spec_name_valid(name) && sees(c, project)) || was_given(c))
@@ -221,6 +242,9 @@ static void check_limited(struct check *c) {
   case REACH_AUTH_ADDRESS:
     check_auth_address(c);
     break;
+  case REACH_NODE_PORT:
+    check_front_port(c);
+    break;
   case REACH_DOCKER_VOLUME:
     if (!was_given(c))
       refuse(c, "can read any volume of the node: leave it out and fill the volume with `orcactl cp`, " ASK_AN_ADMIN);
@@ -245,7 +269,6 @@ static void check_limited(struct check *c) {
   case REACH_GPU:
   case REACH_VOLUME_DRIVER:
   case REACH_VOLUME_OPTIONS:
-  case REACH_NODE_PORT:
   case REACH_URL: /* the node checks the address that it connects to */
   case REACH_NOTHING:
   case REACH_PROJECT:

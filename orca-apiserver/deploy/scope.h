@@ -3,15 +3,17 @@
 #ifndef ORCA_APISERVER_SCOPE_H
 #define ORCA_APISERVER_SCOPE_H
 
+#include "common/spec/node_config.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/auth.h"
 
 struct scope {
   const struct api_cache *cache;
   const struct api_principal *who;
-  const struct spec_set *set; /* the files that came with the spec */
-  bool by_commit;             /* the spec goes into the infra repository, and can name its files */
-  bool dry_run;               /* nothing is stored, so the parts of modules need not be there yet */
+  const struct spec_set *set;     /* the files that came with the spec */
+  const struct node_config *node; /* for the ports of the proxies; NULL: the spec is a task's, which has no node_ports */
+  bool by_commit;                 /* the spec goes into the infra repository, and can name its files */
+  bool dry_run;                   /* nothing is stored, so the parts of modules need not be there yet */
 };
 
 /* Adds a fault for each value that the caller may not use. place: begins their paths, like "services[3]."; may be "". */

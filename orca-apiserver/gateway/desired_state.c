@@ -182,6 +182,7 @@ void api_desired_free(Node__DesiredState *state) {
     for (size_t k = 0; k < a->n_volumes; k++)
       pb_free(a->volumes[k]);
     free(a->volumes);
+    free_strings(a->new_paths, a->n_new_paths);
     free(a->status);
     free(a);
   }

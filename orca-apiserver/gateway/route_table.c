@@ -9,6 +9,7 @@
 #include "common/mutant.h"
 #include "common/overlay/local_network.h"
 #include "common/spec/node_faults.h"
+#include "common/spec/rules/spec_options.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_networks.h"
 #include "orca-apiserver/access/api_addresses.h"
@@ -125,6 +126,22 @@ static void add_endpoints(const struct api_cache *cache, const Model__Service *s
 static bool is_unreachable(const struct api_cache *cache, const char *node) {
   const Model__NodeStatus *status = api_cache_node_status(cache, node);
   return status && (PB_GET(status, suspected, false) || node_machine_is_lost(status));
+}
+
+/* For DNS alone. Where a container has its own names in /etc/hosts, only names_before_ready needs them. */
+static void add_starting(const struct api_cache *cache, const Model__ServiceSpec *spec, bool local_dns, Node__Route *route) {
+  struct api_records all = api_records_of(cache, API_INSTANCES, route->project, route->service);
+  size_t size = 0;
+  if (PB_GET(spec, names_before_ready, false))
+    PB_SET(route, names_before_ready, true);
+  if (!local_dns && route->address && !(route->names_before_ready && !route->n_endpoints))
+    return;
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
+    if (!instance->job && !instance->loading && instance->desired == MODEL__DESIRED__DESIRED_RUN && status && !status->ready &&
+        status->phase == MODEL__PHASE__PHASE_RUNNING && *PB_STR(status->address) && !is_unreachable(cache, PB_STR(instance->node)))
+      ARRAY_PUSH(route->starting, route->n_starting, size) = endpoint(instance, status, spec->port);
+  }
 }
 
 static bool has_endpoint(const Node__Route *route, const char *instance) {
@@ -307,6 +324,8 @@ static Node__Route *derive(struct route_table *t, const struct api_cache *cache,
     r->node_ports[r->n_node_ports++] = (Model__PortMap *)(void *)pb_clone(&spec->node_ports[i]->base);
   r->aliases = copy_texts(spec->aliases, spec->n_aliases);
   r->n_aliases = spec->n_aliases;
+  if (spec_options(spec)->hostname) /* Docker tells it to containers of the same node; copy_texts() leaves room for one */
+    r->aliases[r->n_aliases++] = xstrdup(spec->options->hostname);
   size_t paths = spec->n_routes ? spec->n_routes : 1;
   r->paths = copy_texts(spec->n_routes ? spec->routes : default_paths, paths);
   for (; r->n_paths < paths; r->n_paths++)
@@ -321,6 +340,8 @@ static Node__Route *derive(struct route_table *t, const struct api_cache *cache,
     spec_unescape_rules(r->rules);
   add_endpoints(cache, service, r);
   omit_suspected(cache, r);
+  if (network)
+    add_starting(cache, spec, t->local_dns, r);
   if (serves_http || node_port || r->n_node_ports)
     list_unreachable(cache, r);
   if (serves_http || node_port || r->n_node_ports || r->address)
@@ -478,8 +499,9 @@ Node__ServiceTargets *route_table_targets_since(const struct route_table *t, str
     Node__ServiceTarget *target = ARRAY_PUSH(m->services, m->n_services, services) = pb_new(&node__service_target__descriptor);
     target->service = t->routes.list[i].key;
     target->address = h->route->address;
-    target->endpoints = h->route->endpoints;
-    target->n_endpoints = h->route->n_endpoints;
+    bool early = h->route->names_before_ready && !h->route->n_endpoints;
+    target->endpoints = early ? h->route->starting : h->route->endpoints;
+    target->n_endpoints = early ? h->route->n_starting : h->route->n_endpoints;
     PB_SET(target, replacing, h->route->replacing);
   }
   return m;

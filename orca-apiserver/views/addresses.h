@@ -8,8 +8,8 @@
 #include "orca-apiserver/state/cache.h"
 #include "orca-apiserver/state/json_out.h"
 
-/* Writes "addresses": ["http://shop.example.com:8080/api/", "10.0.0.1:5432"]: the service's domains on the proxies, and the host ports of its
- * instances. node: supplies the proxy's ports that cluster.toml doesn't set. */
+/* Writes "addresses": ["http://shop.example.com:8080/api/", "10.0.0.1:5432"]: the service's domains and node ports on the proxies, and the host ports
+ * of its instances. node: supplies the proxy's ports that cluster.toml doesn't set. */
 void api_addresses_json(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct node_config *node, struct api_json *json);
 
 #endif

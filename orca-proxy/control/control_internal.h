@@ -153,8 +153,10 @@ int control_sites_apply(struct control *c, const Node__Sites *message, struct er
 void control_listen_init(struct control *c);
 int control_listen_open(struct control *c, struct err *err); /* before there are workers */
 void control_listen_close(struct control *c);                /* stops following changes; keeps the sockets */
-void control_listen_follow(struct control *c);               /* call it when the configuration may have changed */
-void control_listen_store(const struct control *c);          /* stores copies of the sockets in systemd, for the next process */
+uint16_t control_http_port(const struct control *c);         /* as configured, also while it does not listen there */
+uint16_t control_https_port(const struct control *c);
+void control_listen_follow(struct control *c);      /* call it when the configuration may have changed */
+void control_listen_store(const struct control *c); /* stores copies of the sockets in systemd, for the next process */
 uint16_t control_listen_port(const struct control *c);
 const char *control_listen_fault(const struct control *c);
 

@@ -11,7 +11,12 @@
 #define LOOK_AGAIN (30 * NS_PER_SEC)  /* retry for API addresses that this machine does not have yet */
 #define LISTEN_AGAIN (1 * NS_PER_SEC) /* retry for a port in use */
 
-static uint16_t wanted_port(const struct control *c) {
+uint16_t control_https_port(const struct control *c) {
+  uint16_t port = routes_https_port(c->routes);
+  return port ? port : c->daemon->config.port_https;
+}
+
+uint16_t control_http_port(const struct control *c) {
   uint16_t port = routes_http_port(c->routes);
   return port ? port : c->daemon->config.port_http;
 }
@@ -53,7 +58,7 @@ static int listen_for_http(struct control *c, uint16_t port, bool wait_if_taken,
 /* Applies [proxy] http_port. Returns whether the sockets have changed. */
 static bool follow_http(struct control *c, struct err *fault) {
   struct listen_address keep[2];
-  uint16_t port = wanted_port(c), before = c->listen.port;
+  uint16_t port = control_http_port(c), before = c->listen.port;
   if (port == c->listen.port || listen_for_http(c, port, false, fault) < 0)
     return false;
   c->listen.port = port;
@@ -63,11 +68,12 @@ static bool follow_http(struct control *c, struct err *fault) {
   return true;
 }
 
-/* Listens for HTTPS once there is a certificate, and keeps listening. Returns whether the sockets have changed. */
+/* Listens for HTTPS once there is a certificate or a service for other names, and keeps listening. Returns whether the sockets have changed. */
 static bool follow_https(struct control *c, bool wait_if_taken, struct err *fault) {
   struct listen_address list[2];
-  uint16_t port = routes_https_port(c->routes) ? routes_https_port(c->routes) : c->daemon->config.port_https;
-  if (!c->sites || !sites_tls(c->sites) || port == c->listen.https_port)
+  uint16_t port = control_https_port(c);
+  bool wanted = (c->sites && sites_tls(c->sites)) || (c->tables.newest && c->tables.newest->tls_default.port);
+  if (!wanted || port == c->listen.https_port)
     return false;
   unsigned count = listen_http(c->daemon->config.address, port, list);
   for (unsigned i = 0; i < count; i++) {
@@ -167,7 +173,7 @@ static void take_sockets(struct control *c) {
 
 int control_listen_open(struct control *c, struct err *err) {
   struct err api = {0};
-  uint16_t port = wanted_port(c);
+  uint16_t port = control_http_port(c);
   take_sockets(c);
   int rc = listen_for_http(c, port, true, err);
   if (rc < 0 && port != c->daemon->config.port_http) { /* the saved port is in use by another process: use the one of node.toml */

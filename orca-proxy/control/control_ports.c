@@ -57,6 +57,8 @@ static void collect(const struct control *c, struct wanted_ports *wanted, struct
     ok = add_port(c, wanted, route, PB_GET(route, node_port, 0), 0);
     for (size_t n = 0; n < route->n_node_ports; n++) {
       const Model__PortMap *map = route->node_ports[n];
+      if (PB_GET(map, count, 1) == 1 && (map->host_port == control_http_port(c) || map->host_port == control_https_port(c)))
+        continue; /* struct table_default */
       for (uint32_t k = 0; ok && map->protocol == MODEL__PROTOCOL__TCP && k < PB_GET(map, count, 1); k++)
         ok = add_port(c, wanted, route, map->host_port + k, map->container_port + k);
     }

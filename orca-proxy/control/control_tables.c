@@ -116,6 +116,21 @@ static const Node__Route *api_route_make(struct api_route *r, const struct contr
   return &r->route;
 }
 
+static struct table_default find_default(struct control *c, uint16_t port) {
+  char name[256];
+  for (size_t i = 0; i < routes_count(c->routes); i++) {
+    const Node__Route *r = routes_list(c->routes)[i];
+    for (size_t n = 0; n < r->n_node_ports; n++) {
+      const Model__PortMap *map = r->node_ports[n];
+      if (map->host_port != port || map->protocol != MODEL__PROTOCOL__TCP || PB_GET(map, count, 1) != 1)
+        continue;
+      snprintf(name, sizeof name, "%s/%s", r->project, r->service);
+      return (struct table_default){service_ids_get(c->ids, name), (uint16_t)map->container_port};
+    }
+  }
+  return (struct table_default){0};
+}
+
 static struct table *build_table(struct control *c, const struct table_ids *ids, unsigned *skipped) {
   char *const *trusted;
   size_t trusted_count = routes_trusted(c->routes, &trusted), count = 1;
@@ -132,6 +147,10 @@ static struct table *build_table(struct control *c, const struct table_ids *ids,
     list[count++] = &fallback.route;
   struct table *t = table_build(list, count, trusted, trusted_count, ids, skipped);
   free(list);
+  if (t) {
+    t->http_default = find_default(c, control_http_port(c));
+    t->tls_default = find_default(c, control_https_port(c));
+  }
   return t;
 }
 

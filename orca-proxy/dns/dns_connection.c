@@ -119,14 +119,15 @@ static bool has_room(const struct dns_connections *all, const struct sockaddr_in
   return count < CONNECTIONS_MAX && own < CONNECTIONS_OF_CLIENT;
 }
 
-void dns_connections_add(struct dns_connections *all, int fd, const struct sockaddr_in *from) {
+void dns_connections_add(struct dns_connections *all, int fd, const struct sockaddr_in *from, bool names_only) {
   struct err err;
   struct dns_connection *c = has_room(all, from) ? malloc(sizeof *c) : NULL;
   if (!c) {
     close(fd);
     return;
   }
-  *c = (struct dns_connection){.all = all, .next = all->first, .at = &all->first, .client = {.address = *from, .connection = c}};
+  *c = (struct dns_connection){
+      .all = all, .next = all->first, .at = &all->first, .client = {.address = *from, .connection = c, .names_only = names_only}};
   c->io = (struct loop_io){.cb = on_event, .arg = c, .fd = fd};
   c->idle = (struct loop_timer){.cb = on_idle, .arg = c};
   c->in = BUF_INIT(PREFIX + DNS_QUERY_MAX);

@@ -23,7 +23,7 @@ typedef enum dns_reply dns_answer(void *arg, const struct dns_client *client, co
 struct dns_connections *dns_connections_new(struct loop *loop, dns_answer *answer, void *arg); /* NULL: no memory */
 void dns_connections_free(struct dns_connections *all);                                        /* accepts NULL */
 /* Takes ownership of fd; closes it when there are too many connections. */
-void dns_connections_add(struct dns_connections *all, int fd, const struct sockaddr_in *from);
+void dns_connections_add(struct dns_connections *all, int fd, const struct sockaddr_in *from, bool names_only);
 void dns_connection_answer(struct dns_connection *c, const uint8_t *message, size_t len);
 
 #endif

@@ -17,6 +17,7 @@ struct dns_request;
 struct dns_client {
   struct sockaddr_in address;
   void *connection; /* the caller's; NULL: by UDP */
+  bool names_only;  /* it has asked OVERLAY_NAMES_ONLY */
 };
 /* Gets the answer, which has the query's id; "server failure" when no resolver has answered. The request is gone then. */
 typedef void dns_answered(void *arg, const struct dns_client *client, const uint8_t *answer, size_t len);

@@ -136,9 +136,9 @@ static bool is_reached(const struct search *s, const Node__Route *route, uint32_
 }
 
 /* Leaves out instances that are not on the network (yet): containers of it don't reach them. */
-static void add_endpoints(struct search *s, const Node__Route *route) {
-  for (size_t n = 0; n < route->n_endpoints && s->count < s->size; n++) {
-    const Model__Endpoint *e = route->endpoints[n];
+static void add_endpoints(struct search *s, const Node__Route *route, Model__Endpoint *const *list, size_t count) {
+  for (size_t n = 0; n < count && s->count < s->size; n++) {
+    const Model__Endpoint *e = list[n];
     const char *dot = strrchr(PB_STR(e->instance), '.');
     struct in_addr in;
     if (inet_pton(AF_INET, PB_STR(e->address), &in) != 1 || !is_reached(s, route, ntohl(in.s_addr)))
@@ -150,11 +150,30 @@ static void add_endpoints(struct search *s, const Node__Route *route) {
   }
 }
 
+/* The asking container, where it is an instance of the service that is not ready; else NULL. */
+static Model__Endpoint *const *find_asker(const struct search *s, const Node__Route *route) {
+  struct in_addr in;
+  for (size_t n = 0; n < route->n_starting; n++)
+    if (inet_pton(AF_INET, PB_STR(route->starting[n]->address), &in) == 1 && ntohl(in.s_addr) == s->wanted->source)
+      return &route->starting[n];
+  return NULL;
+}
+
+static void add_instances(struct search *s, const Node__Route *route, Model__Endpoint *const *asker) {
+  bool early = route->names_before_ready && !route->n_endpoints;
+  if (asker && !early && !s->instances)
+    add_endpoints(s, route, asker, 1);
+  add_endpoints(s, route, early ? route->starting : route->endpoints, early ? route->n_starting : route->n_endpoints);
+}
+
 /* A service's address is of IPv4 only. With those of its instances for IPv6, clients would keep these. */
 static void add_service(struct search *s, const Node__Route *route) {
+  Model__Endpoint *const *asker = find_asker(s, route);
   struct in_addr in;
   if (s->instances || inet_pton(AF_INET, PB_STR(route->address), &in) != 1 || (s->wanted->is_local && route->network != s->wanted->network))
-    add_endpoints(s, route);
+    add_instances(s, route, asker);
+  else if (asker)
+    add_endpoints(s, route, asker, 1);
   else if (!s->wanted->v6 && s->count < s->size)
     s->list[s->count++] = (struct dns_instance){.address = ntohl(in.s_addr), .address6 = "", .name = {"", "", ""}};
 }

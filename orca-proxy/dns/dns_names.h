@@ -21,6 +21,7 @@ struct dns_wanted {
   struct overlay_range subnet;
   bool is_local;    /* `subnet` is that of the network, not of the private one */
   uint32_t network; /* the asking container's */
+  uint32_t source;  /* its address */
   const char *name; /* in lower case */
   bool v6;          /* only instances with an IPv6 address */
   bool has_port;

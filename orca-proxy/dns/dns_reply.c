@@ -34,7 +34,7 @@ enum dns_reply dns_reply(const struct dns_view *view, uint32_t source, bool by_t
                          size_t *ret_len) {
   struct dns_query q;
   struct dns_instance list[INSTANCES_MAX];
-  struct dns_wanted wanted = {.subnet = view->subnet, .is_local = view->local_network != 0, .name = q.name};
+  struct dns_wanted wanted = {.subnet = view->subnet, .is_local = view->local_network != 0, .source = source, .name = q.name};
   if (!find_source(view, source, &wanted.network))
     return DNS_REPLY_NONE;
   enum dns_parsed parsed = dns_parse_query(query, len, &q);

@@ -39,11 +39,11 @@ static enum dns_reply answer(void *arg, const struct dns_client *client, const u
   if (!view || crypto_random(&random, sizeof random, &err) < 0)
     return DNS_REPLY_NONE; /* the client asks again */
   enum dns_reply reply = dns_reply(view, ntohl(client->address.sin_addr.s_addr), client->connection, random, query, len, out, ret_len);
-  if (reply != DNS_REPLY_FORWARD || (*ret_request = dns_forward(s->forwarder, client, query, len)))
+  if (reply != DNS_REPLY_FORWARD || (!client->names_only && (*ret_request = dns_forward(s->forwarder, client, query, len))))
     return reply;
   struct dns_query q;
   bool parsed = dns_parse_query(query, len, &q) == DNS_PARSED;
-  *ret_len = dns_write_code(query, parsed ? &q : NULL, DNS_SERVER_FAILURE, out);
+  *ret_len = dns_write_code(query, parsed ? &q : NULL, client->names_only ? DNS_REFUSED : DNS_SERVER_FAILURE, out);
   return DNS_REPLY_WRITTEN;
 }
 
@@ -60,6 +60,24 @@ static void on_answered(void *arg, const struct dns_client *client, const uint8_
     send_datagram(s, &client->address, message, len);
 }
 
+union control {
+  struct cmsghdr header;
+  uint8_t bytes[CMSG_SPACE(sizeof(int))];
+};
+
+/* The field is a byte with a datagram, and an int with a connection. */
+static bool is_marked(const struct msghdr *message) {
+  const struct cmsghdr *c = CMSG_FIRSTHDR(message);
+  int tos = 0;
+  if (!c || c->cmsg_level != IPPROTO_IP || c->cmsg_type != IP_TOS)
+    return false;
+  if (c->cmsg_len == CMSG_LEN(sizeof tos))
+    memcpy(&tos, c + 1, sizeof tos);
+  else
+    tos = *(const uint8_t *)(c + 1);
+  return (unsigned)tos >> 2 == OVERLAY_NAMES_ONLY_DSCP;
+}
+
 static void on_datagrams(void *arg, uint32_t events) {
   (void)events;
   struct dns_server *s = arg;
@@ -67,11 +85,19 @@ static void on_datagrams(void *arg, uint32_t events) {
   for (int i = 0; i < DATAGRAMS; i++) {
     struct dns_client client = {0};
     struct dns_request *request;
-    socklen_t size = sizeof client.address;
+    union control control;
+    struct iovec data = {query, sizeof query};
+    struct msghdr message = {.msg_name = &client.address,
+                             .msg_namelen = sizeof client.address,
+                             .msg_iov = &data,
+                             .msg_iovlen = 1,
+                             .msg_control = &control,
+                             .msg_controllen = sizeof control};
     size_t len;
-    ssize_t n = recvfrom(s->udp.fd, query, sizeof query, 0, (struct sockaddr *)&client.address, &size);
+    ssize_t n = recvmsg(s->udp.fd, &message, 0);
     if (n < 0)
       return;
+    client.names_only = is_marked(&message);
     if (n <= (ssize_t)DNS_QUERY_MAX && answer(s, &client, query, (size_t)n, out, &len, &request) == DNS_REPLY_WRITTEN)
       send_datagram(s, &client.address, out, len);
   }
@@ -83,8 +109,13 @@ static void on_connection(void *arg, uint32_t events) {
   struct sockaddr_in from;
   socklen_t size = sizeof from;
   int fd = accept4(s->tcp.fd, (struct sockaddr *)&from, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
-  if (fd >= 0)
-    dns_connections_add(s->connections, fd, &from);
+  if (fd < 0)
+    return;
+  union control control;
+  size = sizeof control;
+  bool marked =
+      getsockopt(fd, IPPROTO_IP, IP_PKTOPTIONS, &control, &size) == 0 && is_marked(&(struct msghdr){.msg_control = &control, .msg_controllen = size});
+  dns_connections_add(s->connections, fd, &from, marked);
 }
 
 /* ---- life ---- */
@@ -97,8 +128,8 @@ static int open_socket(struct dns_server *s, struct loop_io *io, int type, struc
   int fd = socket(AF_INET, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   /* SO_REUSEADDR: by UDP a DNS server on all addresses, like dnsmasq, may run beside this one. */
   if (fd >= 0 && setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof on) == 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
-      bind(fd, (struct sockaddr *)&at, sizeof at) == 0 && (type == SOCK_DGRAM || listen(fd, BACKLOG) == 0) &&
-      loop_io_add(s->loop, io, fd, EPOLLIN, err) == 0)
+      setsockopt(fd, IPPROTO_IP, IP_RECVTOS, &on, sizeof on) == 0 && bind(fd, (struct sockaddr *)&at, sizeof at) == 0 &&
+      (type == SOCK_DGRAM || listen(fd, BACKLOG) == 0) && loop_io_add(s->loop, io, fd, EPOLLIN, err) == 0)
     return 0;
   int e = errno;
   if (fd >= 0)
@@ -125,9 +156,12 @@ static int open_udp(struct dns_server *s, struct err *err) {
   return -1;
 }
 
-static int enlarge_buffer(int fd, struct err *err) {
-  int size = RECEIVE_BUFFER;
-  return setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size) == 0 ? 0 : err_errno(err, errno, "the buffer for DNS queries");
+/* Also for a socket that an earlier release has opened. */
+static int configure_udp(int fd, struct err *err) {
+  int size = RECEIVE_BUFFER, on = 1;
+  if (setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size) < 0 || setsockopt(fd, IPPROTO_IP, IP_RECVTOS, &on, sizeof on) < 0)
+    return err_errno(err, errno, "the socket for DNS queries");
+  return 0;
 }
 
 static void close_socket(struct dns_server *s, struct loop_io *io) {
@@ -151,7 +185,7 @@ struct dns_server *dns_server_open(struct loop *loop, const struct dns_server_op
   s->connections = dns_connections_new(loop, answer, s);
   if (!s->forwarder || !s->connections)
     err_set(err, ERR_MEMORY, "no memory to answer DNS");
-  else if (open_udp(s, err) == 0 && enlarge_buffer(s->udp.fd, err) == 0)
+  else if (open_udp(s, err) == 0 && configure_udp(s->udp.fd, err) == 0)
     return s;
   dns_server_close(s);
   return NULL;

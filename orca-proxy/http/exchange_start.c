@@ -281,7 +281,10 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
   struct table_match m = {.service = w->table->api};
   if (c->front != FRONT_API)
     m = table_lookup(w->table, t.host, t.host_len, t.path);
-  const struct table_service *s = m.service || m.host_known || c->front == FRONT_API ? m.service : w->table->fallback;
+  const struct table_service *s = m.service;
+  uint16_t port = m.host_known || c->front != FRONT_HTTP ? 0 : w->table->http_default.port;
+  if (!m.host_known && c->front != FRONT_API)
+    s = port ? table_service(w->table, w->table->http_default.service) : w->table->fallback;
   struct serial_peer peer = exchange_peer(w, c);
   if (s && s == w->table->api && !serial_is_https(h, &peer))
     return refused(no, 403, "the API is served over HTTPS only: `orcactl cert list` says whether it has a certificate");
@@ -289,6 +292,8 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
     return refused(no, 404, m.host_known ? "no service has a route to this path" : "no service has this host name");
   m.service = s;
   struct exchange *x = prepare(w, c, h, &t, m, &peer, rest, len, used, no);
+  if (x)
+    x->port = port;
   no->service = s;
   return x;
 }

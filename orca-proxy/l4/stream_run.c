@@ -2,7 +2,7 @@
  *
  * Nothing is read from the client until an instance has accepted the connection, so that another one can be tried. Then each way is a flow: what its
  * receiver does not take waits in one block or one pipe, and nothing more is read meanwhile. The end of one way is passed on, and the other way goes
- * on. Instances that leave the route table keep their connections. */
+ * on. Instances that leave the route table keep their connections. While the only instance is replaced, new connections wait. */
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -15,6 +15,7 @@
 #include "orca-proxy/l4/proxy_header.h"
 
 #define LIMIT_QUIET (24 * INT64_C(3600000)) /* without a byte either way; LIMIT_STREAM where data waits, or one way has ended */
+#define LOOK_AGAIN 50                       /* for a successor, in milliseconds */
 #define KEEPALIVE_IDLE 60                   /* seconds; a peer that has vanished is noticed two minutes later */
 #define KEEPALIVE_EVERY 15
 #define KEEPALIVE_PROBES 8
@@ -31,7 +32,8 @@ struct stream {
   unsigned attempts;
   struct flow in, out; /* to the instance, to the client */
   uint64_t moved;
-  int64_t moved_ms; /* when that has last grown */
+  int64_t moved_ms;   /* when that has last grown */
+  int64_t wait_by_ms; /* for the successor of the only instance; 0: it has not waited */
 };
 
 static int keep_alive(int fd) {
@@ -96,7 +98,18 @@ static void end_stream(struct worker *w, struct stream *s, bool cut) {
 
 /* ---- connecting ---- */
 
-/* Returns false when no instance is left: the stream has ended. */
+static bool waits_for_successor(struct worker *w, struct stream *s) {
+  const struct table_service *service = table_service(w->table, s->service);
+  if (!service || service->count || !service->replacing || !waiting_is_expected(w, service))
+    return false;
+  if (!s->wait_by_ms)
+    s->wait_by_ms = w->now_ms + service->restart_wait_ms;
+  s->attempts = 0;
+  wheel_set(&w->wheel, &s->client->sock.timer, w->now_ms + LOOK_AGAIN);
+  return w->now_ms < s->wait_by_ms;
+}
+
+/* Returns false when there is no instance: the stream has ended, or waits without an upstream. */
 static bool connect_instance(struct worker *w, struct stream *s) {
   while (s->attempts < BALANCE_ATTEMPTS) {
     const struct table_service *service = table_service(w->table, s->service);
@@ -110,7 +123,8 @@ static bool connect_instance(struct worker *w, struct stream *s) {
     s->up = upstream_open(w, e, s->target, &why);
     if (s->up && keep_alive(s->up->sock.fd) == 0) {
       s->up->stream = s;
-      s->up->sock.writable = false; /* until it is connected */
+      wheel_clear(&s->client->sock.timer); /* the upstream's limits the attempt */
+      s->up->sock.writable = false;        /* until it is connected */
       flow_start(&s->in, &s->client->sock, &s->up->sock, BODY_RAW, BODY_RAW, 0);
       flow_start(&s->out, &s->up->sock, &s->client->sock, BODY_RAW, BODY_RAW, 0);
       return true;
@@ -118,7 +132,8 @@ static bool connect_instance(struct worker *w, struct stream *s) {
     balance_failed(&e->streams, w->now_ms);
     leave_instance(w, s);
   }
-  end_stream(w, s, true);
+  if (!waits_for_successor(w, s))
+    end_stream(w, s, true);
   return false;
 }
 
@@ -169,19 +184,17 @@ static bool is_connected(struct worker *w, struct stream *s) {
   return false;
 }
 
-void stream_accept(struct worker *w, int fd, uint32_t service, uint16_t target) {
-  struct client *c = calloc(1, sizeof *c);
-  struct stream *s = calloc(1, sizeof *s);
-  if (c)
-    c->sock = (struct sock){.kind = SOCK_CLIENT, .fd = fd, .readable = true, .writable = true};
-  /* Requests always have room beside them. */
-  if (!c || !s || w->stream_count >= w->shared->clients_max / 2 || blocks_are_scarce(w) || keep_alive(fd) < 0 || sock_register(w, &c->sock) < 0) {
-    free(c);
-    free(s);
-    close(fd);
-    return;
+/* Requests always have room beside them. */
+static bool has_room(const struct worker *w) {
+  return w->stream_count < w->shared->clients_max / 2 && !blocks_are_scarce(w);
+}
+
+bool stream_adopt(struct worker *w, struct client *c, uint32_t service, uint16_t target) {
+  struct stream *s = has_room(w) && keep_alive(c->sock.fd) == 0 ? calloc(1, sizeof *s) : NULL;
+  if (!s) {
+    client_close(w, c);
+    return false;
   }
-  atomic_store_explicit(&w->clients, worker_connections(w) + 1, memory_order_relaxed);
   w->stream_count++;
   c->front = FRONT_PORT;
   c->state = CLIENT_PORT;
@@ -195,8 +208,21 @@ void stream_accept(struct worker *w, int fd, uint32_t service, uint16_t target) 
   if (counters)
     atomic_store_explicit(&counters->port_connections, atomic_load_explicit(&counters->port_connections, memory_order_relaxed) + 1,
                           memory_order_relaxed);
-  if (connect_instance(w, s))
-    stream_run(w, s);
+  return true;
+}
+
+void stream_accept(struct worker *w, int fd, uint32_t service, uint16_t target) {
+  struct client *c = has_room(w) ? calloc(1, sizeof *c) : NULL;
+  if (c)
+    *c = (struct client){.sock = {.kind = SOCK_CLIENT, .fd = fd, .readable = true, .writable = true}, .state = CLIENT_PORT};
+  if (!c || sock_register(w, &c->sock) < 0) {
+    free(c);
+    close(fd);
+    return;
+  }
+  atomic_store_explicit(&w->clients, worker_connections(w) + 1, memory_order_relaxed);
+  if (stream_adopt(w, c, service, target))
+    stream_run(w, c->stream);
 }
 
 /* ---- moving data ---- */
@@ -219,7 +245,11 @@ static bool pump(struct worker *w, struct flow *f, struct flow *back, bool *more
 void stream_run(struct worker *w, struct stream *s) {
   struct client *c = s->client;
   bool more = false;
-  if (!is_connected(w, s))
+  if (!s->up && c->sock.failed) {
+    end_stream(w, s, true);
+    return;
+  }
+  if ((!s->up && !connect_instance(w, s)) || !is_connected(w, s))
     return;
   if (!pump(w, &s->in, &s->out, &more) || !pump(w, &s->out, &s->in, &more)) {
     end_stream(w, s, true);
@@ -241,7 +271,10 @@ void stream_run(struct worker *w, struct stream *s) {
 }
 
 void stream_timeout(struct worker *w, struct stream *s) {
-  end_stream(w, s, true);
+  if (s->up)
+    end_stream(w, s, true);
+  else
+    stream_run(w, s);
 }
 
 void stream_end(struct worker *w, struct stream *s) {

@@ -326,16 +326,19 @@ static int add_route(struct table *t, struct table_index *x, const Node__Route *
   x->strings[x->strings_len - 1] = '/';
   keep_string(x, PB_STR(r->service), strlen(PB_STR(r->service)));
   const Model__ProxyRules *rules = r->rules;
+  /* Requests reach a service without domains only as a table_default. It has asked for a port, which limits nothing. */
+  bool is_port = r->n_node_ports && !r->n_domains;
+  uint64_t timeout_ms = is_port ? TABLE_GRPC_TIMEOUT_MS : TABLE_TIMEOUT_MS, max_body = is_port ? 0 : TABLE_MAX_BODY;
   *s = (struct table_service){
       .id = ids->service(ids->arg, name),
       .name = name,
       .strip_prefix = PB_GET(r, strip_prefix, false),
       .stays_http = r->rules && !PB_GET(r->rules, redirect_https, true),
-      .timeout_ms = rules ? PB_GET(rules, timeout_ms, TABLE_TIMEOUT_MS) : TABLE_TIMEOUT_MS,
+      .timeout_ms = rules ? PB_GET(rules, timeout_ms, timeout_ms) : timeout_ms,
       .restart_wait_ms = (uint32_t)(rules ? PB_GET(rules, restart_wait_ms, TABLE_RESTART_WAIT_MS) : TABLE_RESTART_WAIT_MS),
       .grpc_timeout_ms = rules ? PB_GET(rules, timeout_ms, TABLE_GRPC_TIMEOUT_MS) : TABLE_GRPC_TIMEOUT_MS,
       .grpc_max_body = rules ? PB_GET(rules, max_body, 0) : 0,
-      .max_body = rules ? PB_GET(rules, max_body, TABLE_MAX_BODY) : TABLE_MAX_BODY,
+      .max_body = rules ? PB_GET(rules, max_body, max_body) : max_body,
   };
   Model__ProxyProtocol protocol = rules ? PB_GET(rules, protocol, 0) : MODEL__PROXY_PROTOCOL__PROXY_HTTP;
   s->h2 = protocol == MODEL__PROXY_PROTOCOL__PROXY_H2C || protocol == MODEL__PROXY_PROTOCOL__PROXY_GRPC;

@@ -62,6 +62,12 @@ struct table_service {
   const char *unreachable;  /* for table_is_unreachable(): names, each with its NUL, then an empty one; NULL: none */
 };
 
+/* The service with one of the proxy's own ports among its `node_ports`. */
+struct table_default {
+  uint32_t service; /* its id */
+  uint16_t port;    /* of its instances; 0: there is no such service */
+};
+
 struct table {
   uint64_t version; /* the apiserver's */
   uint64_t seq;     /* number of the table within this process */
@@ -74,6 +80,8 @@ struct table {
   size_t endpoint_count;
   const struct table_service *api;      /* the service for all requests of FRONT_API, whatever their host, and of its own domain; NULL: none */
   const struct table_service *fallback; /* for names that no service has; NULL: none */
+  struct table_default http_default;    /* for those over plain HTTP; it goes before `fallback` */
+  struct table_default tls_default;     /* for TLS connections to such names, which it gets unopened */
   const struct cidr *trusted;
   unsigned trusted_count;
   struct table_index *index;

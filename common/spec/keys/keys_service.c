@@ -221,7 +221,8 @@ static const struct spec_key service_keys[] = {
     {KEY("node_ports", REACH_NODE_PORT), .kind = SPEC_STRINGS, .flags = SPEC_OF_SERVICE, .read = spec_read_node_ports, .write = spec_write_ports,
      .help =
          "More ports of every node's proxy, to any port of the instances, also over UDP: `[\"30053:53/udp\", \"10000-10100:10000-10100/udp\"]`. All "
-         "datagrams of a client's address go to the same instance."},
+         "datagrams of a client's address go to the same instance. `80:PORT` and `443:PORT`, the proxy's own ports, get what comes for names that no "
+         "service has."},
     {KEY("domain", REACH_DOMAIN), .kind = SPEC_STRING, .flags = SPEC_OF_SERVICE | SPEC_SHORT | SPEC_NO_FIELD, .read = spec_read_domain,
      .help = "Short for one of `domains`."},
     {KEY("domains", REACH_DOMAIN), .kind = SPEC_STRINGS, .flags = SPEC_OF_SERVICE, .read = spec_read_domains,

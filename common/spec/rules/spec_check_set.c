@@ -378,7 +378,8 @@ static void check_node_ports(struct checker *c) {
     if (port && a == b)
       set_fault(c, key, "%u is the service's own `%s` too: take another one", port, other);
     else if (port)
-      set_fault(c, key, "port %u is taken on every node by `%s` of %s/%s: take another one", port, other, PB_STR(b->project), PB_STR(b->name));
+      set_fault(c, key, "port %u is taken on every node by `%s` of %s/%s: take another one%s", port, other, PB_STR(b->project), PB_STR(b->name),
+                strcmp(key, "node_ports") == 0 ? ", or write `domain` for HTTP and HTTPS" : "");
   }
   if (spec_proxied_port(a, 0, &map) && ports[0] > SPEC_NODE_PORTS_MAX)
     set_fault(c, proxied_key(a), "the cluster has more than %d such ports: give this service a `domain`, or a `host_port`", SPEC_NODE_PORTS_MAX);

@@ -195,7 +195,7 @@ const char *spec_check_container_label(const char *s) {
     return "labels that begin with orca. are orca's own";
   if (after(s, "com.docker.compose.") || after(s, "com.docker.swarm.") || after(s, "com.docker.stack."))
     return "labels of Compose and Swarm are Docker's own";
-  return *s && strlen(s) <= 512 && !spec_check_header_value(s) ? NULL : "must be 1 to 512 bytes without control characters";
+  return *s && strlen(s) <= 512 && !spec_check_header_value(s) && !strchr(s, '=') ? NULL : "must be 1 to 512 bytes without = and control characters";
 }
 
 /* ---- the network ---- */

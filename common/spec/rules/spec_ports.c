@@ -173,6 +173,8 @@ uint32_t spec_port_maps_overlap(const Model__PortMap *a, const Model__PortMap *b
   uint32_t first = a_first > b_first ? a_first : b_first;
   if (a->protocol != b->protocol || !a_first || !b_first || first - a_first >= PB_GET(a, count, 1) || first - b_first >= PB_GET(b, count, 1))
     return 0;
+  if (a->address && b->address && !strchr(a->address, ':') != !strchr(b->address, ':')) /* IPv4 and IPv6 */
+    return 0;
   return every_address(a->address) || every_address(b->address) || strcmp(a->address, b->address) == 0 ? first : 0;
 }
 

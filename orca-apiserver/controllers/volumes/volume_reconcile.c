@@ -23,6 +23,7 @@ struct usage {
   Model__VolumeStorage storage; /* that its spec has */
   bool mixed;                   /* running instances differ in one of these two */
   bool unpinned;                /* an instance without placement.node has it */
+  bool mounted;                 /* one has a container */
 };
 
 struct round {
@@ -47,6 +48,7 @@ static void create_for(struct round *r, const Model__Instance *instance, const s
   Model__VolumeRecord *record = volume_edit_open(r->edit, project, use->name, slot);
   volume_create(r->edit, record, use->storage, shared || !use->volume ? STATE(READY) : STATE(FILLING));
   volume_add_first_copy(r->edit, record, shared ? "" : node);
+  record->has_unwritten = record->unwritten = use->storage == STORAGE(HOST_PATH);
 }
 
 static void note_use(struct round *r, const Model__Instance *instance, const Model__ServiceSpec *spec, const struct volume_use *use) {
@@ -63,6 +65,7 @@ static void note_use(struct round *r, const Model__Instance *instance, const Mod
   struct usage *u = api_smap_record(&r->usages, id, sizeof *u);
   u->instances++;
   u->unpinned |= !spec->placement || !*PB_STR(spec->placement->node);
+  u->mounted |= status && *PB_STR(status->container_id);
   if (!status || status->phase != MODEL__PHASE__PHASE_RUNNING)
     return;
   u->mixed |= u->running && (u->storage != use->storage || (use->storage != STORAGE(SHARED) && strcmp(u->node, instance->node) != 0));
@@ -277,6 +280,10 @@ static void check_record(struct round *r, const Model__VolumeRecord *cached, con
   else
     check_current(r, cached);
   follow_specs(r, cached, u);
+  if (cached->unwritten && u->mounted) {
+    Model__VolumeRecord *record = volume_edit_record(r->edit, cached);
+    record->has_unwritten = record->unwritten = false;
+  }
   if (cached->slot)
     follow_services(r, cached);
   follow_names(r, cached, api_smap_has(&r->named, name), u);

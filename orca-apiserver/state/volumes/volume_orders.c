@@ -8,6 +8,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/rules/spec_files.h"
+#include "common/spec/spec.h"
 
 /* ---- bindings ---- */
 
@@ -51,7 +52,34 @@ static void wait_for_seed(const struct api_cache *cache, const Model__VolumeReco
   b->wait = xstrdup(why);
 }
 
+/* Also of another project, such as the one that a preview copies: its service would start on the empty folder. */
+static bool has_had_data(const struct api_cache *cache, const Model__Instance *instance, const char *name) {
+  const Model__VolumeRecord *record = volume_on_node(cache, instance->project, instance->service, name, instance->node);
+  if (record && !record->unwritten)
+    return true;
+  for (struct api_records all = api_records(cache, API_VOLUMES); (record = api_next(&all));)
+    if (strcmp(PB_STR(record->name), name) == 0 && volume_exists(record) && !record->unwritten &&
+        strcmp(volume_home(record), PB_STR(instance->node)) == 0)
+      return true;
+  return false;
+}
+
+/* A folder that is missing where data has been is a disk that is not mounted, or a loss. */
+static void list_new_paths(const struct api_cache *cache, const Model__Instance *instance, const Model__ServiceSpec *spec, Node__Assignment *a) {
+  const Model__Mount *mount;
+  char name[VOLUME_NAME_MAX];
+  size_t size = 0;
+  for (size_t i = 0; (mount = spec_mount(spec, i)); i++) {
+    if (*PB_STR(mount->source) != '/')
+      continue;
+    volume_name_of_host_path(mount->source, name);
+    if (!has_had_data(cache, instance, name))
+      ARRAY_PUSH(a->new_paths, a->n_new_paths, size) = xstrdup(mount->source);
+  }
+}
+
 void volume_bindings(const struct api_cache *cache, const Model__Instance *instance, const Model__ServiceSpec *spec, Node__Assignment *assignment) {
+  list_new_paths(cache, instance, spec, assignment);
   if (!spec->n_volumes)
     return;
   assignment->volumes = xcalloc(spec->n_volumes, sizeof(Node__VolumeBinding *));

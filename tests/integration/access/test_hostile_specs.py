@@ -186,7 +186,7 @@ BAD_TASKS = [
     *[("cpu", c) for c in (-1, "all", 10 ** 9, 0, {}, "0.5")],
     *[("retries", r) for r in (-1, 10 ** 9, "3", 1.5, True)],
     *[("timeout", t) for t in ("0", "-1s", "1", "x", 5, "999999999h", "1s\n")],
-    *[("command", c) for c in ("rm -rf /", [1], [["a"]], {"a": 1}, ["${secrets.X}"], ["${env.X}"], ["${x}"])],
+    *[("command", c) for c in ("rm -rf /", [1], [["a"]], {"a": 1}, ["${secrets.../x}"], ["${env.X}"], ["${x}"])],
     *[("env", e) for e in ("A=B", ["A=B"], {"A": 1}, {"A": "${env.HOME}"}, {"A": "${secrets.../x}"}, {"A": "${"})],
     ("user", "0:0:0"), ("workdir", "x"), ("image", None), ("image", 5), ("name", ["x"]), ("project", {}), ("privileged", True), ("mounts", ["/:/x"]), ("volumes", ["/:/x"]), ("network", "host"),
     ("devices", ["/dev/sda"]), ("caps", ["ALL"]), ("Binds", ["/:/x"]), ("HostConfig", {"Privileged": True}), ("secret_files", ["X"]), ("schedule", "* * * * *"), ("job", {}), ("port", 80),

@@ -89,6 +89,31 @@ static void test_lines(void **state) {
   }
 }
 
+#define AT_NOON "2026-11-21T12:00:00.123456789Z "
+
+static void test_lines_of_a_terminal(void **state) {
+  (void)state;
+  static char text[20000];
+  static const size_t lengths[] = {5, 33, 0, 16384, 4, 2};
+  int len =
+      snprintf(text, sizeof text, AT_NOON "hello\r\n" AT_NOON "a" AT_NOON "b\r\n" AT_NOON "\r\n" AT_NOON "%016384d" AT_NOON "rest\r" AT_NOON "$ ", 0);
+  wire.len = (size_t)sprintf((char *)wire.bytes, "%x\r\n%s\r\n0\r\n\r\n", (unsigned)len, text);
+  for (size_t step = 7; step < 30000; step *= 3) {
+    struct log_lines l;
+    struct log_line line;
+    size_t n = 0;
+    log_lines_init(&l, buf);
+    for (size_t at = 0; at < wire.len; at += step) {
+      assert_true(feed(&l, wire.bytes + at, wire.len - at < step ? wire.len - at : step));
+      for (; n < 6 && log_lines_next(&l, &line) == 1; n++) {
+        assert_int_equal(line.len, lengths[n]);
+        assert_true(line.partial == (n == 3) && !line.err && line.ns == INT64_C(1795262400123456789));
+      }
+    }
+    assert_true(n == 6 && log_lines_over(&l));
+  }
+}
+
 /* Docker up to 20.10.27, 23.0.9 and 24.0.7 prints the server's own time, also across the change to and from summer time. */
 static void test_times_of_any_zone(void **state) {
   (void)state;
@@ -382,9 +407,14 @@ static void test_rotated_files(void **state) {
 }
 
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(test_lines),      cmocka_unit_test(test_times_of_any_zone),
-                                     cmocka_unit_test(test_malformed),  cmocka_unit_test(test_marks),
-                                     cmocka_unit_test(test_last_lines), cmocka_unit_test(test_log_tails_of_many_containers),
-                                     cmocka_unit_test(test_records),    cmocka_unit_test(test_rotated_files)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(test_lines),
+                                     cmocka_unit_test(test_lines_of_a_terminal),
+                                     cmocka_unit_test(test_times_of_any_zone),
+                                     cmocka_unit_test(test_malformed),
+                                     cmocka_unit_test(test_marks),
+                                     cmocka_unit_test(test_last_lines),
+                                     cmocka_unit_test(test_log_tails_of_many_containers),
+                                     cmocka_unit_test(test_records),
+                                     cmocka_unit_test(test_rotated_files)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -70,7 +70,8 @@ static void test_specs(void **state) {
   PB_SET(&spec, host_port, 7880);
   assert_int_equal(daemon_ports_check(&node, NULL, &spec, &key, &err), -1);
   assert_string_equal(key, "host_port");
-  assert_string_equal(err.msg, "7880 is the port of orca's API: take another one");
+  assert_string_equal(err.msg,
+                      "7880 is the port of orca's API: take another one, or move the API: [ports] api in node.toml, [api] listen in cluster.toml");
   spec.has_host_port = 0;
   PB_SET(&map, host_port, 8000);
   PB_SET(&map, count, 100);
@@ -90,13 +91,38 @@ static void test_node_port(void **state) {
   assert_int_equal(daemon_ports_check_proxied(&node, NULL, &spec, &err), 0);
   PB_SET(&spec, node_port, 6884);
   assert_int_equal(daemon_ports_check_proxied(&node, NULL, &spec, &err), -1);
-  assert_string_equal(err.msg, "6884 is the port of orca-agent: take another one");
+  assert_string_equal(
+      err.msg,
+      "6884 is the port of orca-agent: take another one, or move the agent: set [ports] gossip in node.toml on every node, and restart orca there");
   PB_SET(&spec, node_port, 53);
   assert_int_equal(daemon_ports_check_proxied(&node, NULL, &spec, &err), -1);
   assert_non_null(strstr(err.msg, "orca's DNS server"));
 }
 
+static void test_ports_of_the_proxy_and_moved_ones(void **state) {
+  (void)state;
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  Model__PortMap map = MODEL__PORT_MAP__INIT, *maps[] = {&map};
+  struct node_config moved = node;
+  struct err err;
+  spec.node_ports = maps;
+  spec.n_node_ports = 1;
+  PB_SET(&map, host_port, 443);
+  assert_int_equal(daemon_ports_check_proxied(&node, NULL, &spec, &err), 0);
+  PB_SET(&map, count, 2);
+  assert_int_equal(daemon_ports_check_proxied(&node, NULL, &spec, &err), -1);
+  PB_SET(&map, protocol, MODEL__PROTOCOL__UDP);
+  assert_int_equal(daemon_ports_check_proxied(&node, NULL, &spec, &err), 0);
+  map = (Model__PortMap)MODEL__PORT_MAP__INIT;
+  PB_SET(&map, host_port, 6881);
+  assert_int_equal(daemon_ports_check_proxied(&node, NULL, &spec, &err), -1);
+  assert_non_null(strstr(err.msg, "set [ports] gateway in node.toml"));
+  moved.port_gateway = 7881;
+  assert_int_equal(daemon_ports_check_proxied(&moved, NULL, &spec, &err), 0);
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(test_owners), cmocka_unit_test(test_specs), cmocka_unit_test(test_node_port)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(test_owners), cmocka_unit_test(test_specs), cmocka_unit_test(test_node_port),
+                                     cmocka_unit_test(test_ports_of_the_proxy_and_moved_ones)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
