@@ -9,6 +9,7 @@ import subprocess
 import tarfile
 import threading
 
+import backups
 import pytest
 import volume_users as users
 from orca import Cluster, docker, wait_for
@@ -125,6 +126,32 @@ def test_a_reset_and_a_revert_and_a_move_keep_the_seed_right(c):
     c.ctl("volume", "move", "again/config", "n1", timeout=120)
     c.ctl("node", "rm", "n2", "--force", "--yes")
     n2.stop()
+
+
+@long
+@pytest.mark.usefixtures("c")
+def test_a_restored_volume_gets_the_changes_that_it_lacks(cluster):
+    (cluster.infra / "cluster.toml").write_text(backups.settings(backups.local(cluster.dir / "disk")))
+    text = service(more=volume("shop"))
+    fill(cluster, "shop", {"a": "one"})
+    cluster.deploy("shop", text)
+    sh(cluster, "shop/db", "echo saved >/config/b")
+    cluster.ctl("backup", "create", "shop/db")
+    sh(cluster, "shop/db", "echo later >/config/b")
+    fill(cluster, "shop", {"a": "two"})
+    cluster.deploy("shop", text)
+    cluster.ctl("backup", "restore", "shop.db.1", "--yes", timeout=120)
+    wait_for(lambda: cluster.ctl("exec", "shop/db", "--", "sh", "-c", "cat /config/*", check=False).stdout.strip() == "twosaved", 60, message="it is restored")
+    assert inspect(cluster, "shop/config")["seed_note"] == ""
+
+
+@long
+def test_log_files_in_a_subpath_are_rotated(c):
+    more = 'volumes = [{ source = "v", target = "/logs", subpath = "a/b" }]\nlogs = { files = ["/logs/*.log"], max_size = "4Ki" }'
+    deploy(c, "rotate", service(more=more))
+    sh(c, "rotate/db", "head -c 5000 /dev/zero >/logs/x.log")
+    c.kill("agent")
+    wait_for(lambda: "x.log.1" in c.ctl("exec", "rotate/db", "--", "sh", "-c", "ls /logs", check=False).stdout, 60, every=0.5, message="it is rotated")
 
 
 @long
