@@ -1,6 +1,5 @@
 #include "orca-apiserver/deploy/deploy_jobs.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,20 +22,6 @@ void api_plan_put_job(const struct api_cache *cache, const struct api_plan_item 
     return;
   api_plan_put_revision(item->revision, txn);
   api_gc_revisions(cache, item->project, item->name, txn);
-}
-
-void api_job_put_image(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *image, const char *actor, int64_t now_ms,
-                       struct storec_txn *txn) {
-  struct api_plan_item item = {.change = API_CHANGE_UPDATE};
-  Model__ServiceSpec changed = *spec; /* shares its parts */
-  changed.image = PB_BORROW(image);
-  snprintf(item.project, sizeof item.project, "%s", spec->project);
-  snprintf(item.name, sizeof item.name, "%s", spec->name);
-  const Model__Job *old = api_cache_job(cache, spec->project, spec->name, &item.service_mod);
-  item.job = api_job_new_revision(cache, old, &changed, actor, now_ms, &item.revision);
-  api_plan_put_job(cache, &item, txn);
-  pb_free(item.job);
-  pb_free(item.revision);
 }
 
 void api_job_suspend(const Model__Job *job, uint64_t mod, int64_t now_ms, struct storec_txn *txn) {

@@ -14,8 +14,4 @@ void api_job_suspend(const Model__Job *job, uint64_t mod, int64_t now_ms, struct
 /* Deletes a job and its revisions. The scheduler deletes its runs and state. */
 void api_job_purge(const struct api_cache *cache, const char *project, const char *name, uint64_t mod, struct storec_txn *txn);
 
-/* Gives the job a new revision with the image. spec: its current one. */
-void api_job_put_image(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *image, const char *actor, int64_t now_ms,
-                       struct storec_txn *txn);
-
 #endif

@@ -1,9 +1,11 @@
 #include "orca-apiserver/deploy/redeploy.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/stored_files.h"
@@ -63,4 +65,18 @@ int api_deploy_image(struct record_writer *writer, const Model__Service *old, ui
   model__revision__free_unpacked(r, NULL);
   model__service__free_unpacked(s, NULL);
   return 0;
+}
+
+void api_deploy_job_image(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *image, const char *actor, int64_t now_ms,
+                          struct storec_txn *txn) {
+  struct api_plan_item item = {.change = API_CHANGE_UPDATE};
+  Model__ServiceSpec changed = *spec; /* shares its parts */
+  changed.image = PB_BORROW(image);
+  snprintf(item.project, sizeof item.project, "%s", spec->project);
+  snprintf(item.name, sizeof item.name, "%s", spec->name);
+  const Model__Job *old = api_cache_job(cache, spec->project, spec->name, &item.service_mod);
+  item.job = api_job_new_revision(cache, old, &changed, actor, now_ms, &item.revision);
+  api_plan_put_job(cache, &item, txn);
+  pb_free(item.job);
+  pb_free(item.revision);
 }

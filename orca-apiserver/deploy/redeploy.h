@@ -16,4 +16,8 @@ int api_redeploy(struct record_writer *writer, const char *actor, Model__Service
 int api_deploy_image(struct record_writer *writer, const Model__Service *old, uint64_t mod, const char *image, const char *actor,
                      struct storec_txn *txn, struct err *err);
 
+/* Gives the job a new revision with the image. spec: its current one. */
+void api_deploy_job_image(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *image, const char *actor, int64_t now_ms,
+                          struct storec_txn *txn);
+
 #endif

@@ -12,7 +12,7 @@
 
 #define DNS_SERVERS_MAX 8u
 #define FIRST_FIELD 400u /* of those that came with ContainerOptions, in any message of a spec */
-#define LAST_FIELD 449u
+#define LAST_FIELD 469u
 
 static const Model__ContainerOptions no_options = MODEL__CONTAINER_OPTIONS__INIT;
 
@@ -260,7 +260,8 @@ void spec_finish_sidecar(struct spec_reader *r, const struct toml_value *table, 
 static void find_option(void *arg, const struct spec_value *v) {
   const char **found = arg;
   const ProtobufCMessageDescriptor *of = v->table->descriptor;
-  const ProtobufCFieldDescriptor *fd = protobuf_c_message_descriptor_get_field_by_name(of, v->key);
+  const char *field = is(v->key, "wait_for_ports") ? "wait_for_ports_ms" : is(v->key, "cpu_request") ? "cpu_request_milli" : v->key;
+  const ProtobufCFieldDescriptor *fd = protobuf_c_message_descriptor_get_field_by_name(of, field);
   if (!*found && (of == &model__container_options__descriptor || (fd && fd->id >= FIRST_FIELD && fd->id <= LAST_FIELD)))
     *found = v->key;
 }

@@ -16,11 +16,11 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/spec/git_address.h"
+#include "common/spec/spec.h"
 #include "orca-apiserver/access/registries.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/controllers/builds/build_choice.h"
 #include "orca-apiserver/controllers/builds/build_fetch.h"
-#include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/preview_spec.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/rest/build_files.h"
@@ -192,7 +192,7 @@ static void add_revision(struct build_run *run, struct storec_txn *txn) {
   if (!spec || run->spec || strcmp(PB_STR(spec->image), run->record->image) == 0 || (newest && newest->number > run->record->number))
     return;
   if (spec->job)
-    api_job_put_image(ctx->cache, spec, run->record->image, PB_STR(run->record->by), controller_now_ms(ctx), txn);
+    api_deploy_job_image(ctx->cache, spec, run->record->image, PB_STR(run->record->by), controller_now_ms(ctx), txn);
   else if (api_deploy_image(ctx->writer, service, mod, run->record->image, PB_STR(run->record->by), txn, &err) < 0)
     log_error("a built image was not deployed", "project", run->project, "service", run->name, "error", err.msg);
 }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/spec/rules/spec_options.h"
 #include "common/spec/spec.h"
 #include "tests/unit/spec/faults.h"
 
@@ -123,6 +124,20 @@ static void refusals(void **state) {
   spec_faults_free(&faults);
 }
 
+static void keys_that_an_earlier_release_ignores(void **state) {
+  (void)state;
+  static const char *const cases[][2] = {
+      {"starts_after", "starts_after = [\"db\"]"}, {"wait_for_ports", "wait_for_ports = \"30s\""}, {"cpu_request", "resources.cpu_request = 0"}};
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    char text[200];
+    snprintf(text, sizeof text, "[[service]]\nname = \"a\"\nimage = \"x\"\n%s\n", cases[i][1]);
+    struct spec_set set = read_set(text);
+    assert_non_null(spec_first_option(set.services[0]));
+    assert_string_equal(spec_first_option(set.services[0]), cases[i][0]);
+    spec_set_free(&set);
+  }
+}
+
 static void with_others(void **state) {
   (void)state;
   struct spec_set set = read_set("[[service]]\nname = \"j\"\nimage = \"y\"\n" JOB), other = read_set(JOB);
@@ -156,6 +171,7 @@ int main(void) {
       cmocka_unit_test(defaults),
       cmocka_unit_test(refusals),
       cmocka_unit_test(with_others),
+      cmocka_unit_test(keys_that_an_earlier_release_ignores),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
