@@ -369,7 +369,7 @@ static void choose_kinds(void) {
 
 void house_run(uint64_t seed, bool trace, struct house_result *ret) {
   *ret = (struct house_result){0};
-  h = (typeof(h)){.trace = trace, .result = ret, .storage = seed % 3 == 0, .exchanges = seed % 6 == 1, .ordered = seed % 6 == 5};
+  h = (typeof(h)){.trace = trace, .result = ret, .storage = seed % 3 == 0, .exchanges = seed % 6 == 1, .ordered = seed % 12 == 11};
   time_begin(seed);
   net_begin();
   unsigned nodes = 1 + (unsigned)sim_random(sim_chance(97) ? 5 : NODES_MAX), masters = nodes >= 3 && sim_chance(60) ? 3 : 1;
