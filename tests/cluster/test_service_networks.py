@@ -128,7 +128,7 @@ def test_an_address_leads_to_each_instance_in_turn_on_every_port(c):
         assert [found[:6] for found in client.resolve("tasks.web")] == ["10.65.", "10.66."]
         assert sorted(client.get("web", times=4)) == sorted(web * 2)
         assert sorted(client.get("web", port=9090, times=2)) == web
-        wait_for(lambda: client.get(name, seconds=2) == [f"{name}-1"], 20, message=f"{name} reaches itself by its name")
+        wait_for(lambda: client.get(f"{name}.shop", seconds=2) == [f"{name}-1"], 20, message=f"{name} reaches itself by its service's address")
     one = c.container("shop/one")
     assert one.get("web", "cgi-bin/client", times=2) == [f"[::ffff:{one.address}]"] * 2, "on its own node too"
 
