@@ -4,6 +4,7 @@
 #include "common/json.h"
 #include "orcactl/import/engine.h"
 #include "orcactl/import/engine_tree.h"
+#include "orcactl/import/other_keys.h"
 
 const char *engine_project(const json_t *labels) {
   static const char *const keys[] = {"coolify.projectName", "com.docker.compose.project", "com.docker.stack.namespace"};
@@ -61,11 +62,11 @@ static void take_mounts(struct importer *im, struct tree_node *service, struct t
 }
 
 static void take_limits(struct importer *im, struct tree_node *service, const json_t *host) {
-  static const char *const same[][2] = {
-      {"privileged", "Privileged"},    {"cap_add", "CapAdd"},     {"cap_drop", "CapDrop"},          {"dns", "Dns"},
-      {"extra_hosts", "ExtraHosts"},   {"group_add", "GroupAdd"}, {"mem_limit", "Memory"},          {"mem_reservation", "MemoryReservation"},
-      {"sysctls", "Sysctls"},          {"tmpfs", "Tmpfs"},        {"ulimits", "Ulimits"},           {"read_only", "ReadonlyRootfs"},
-      {"security_opt", "SecurityOpt"}, {"init", "Init"},          {"restart", "RestartPolicy.Name"}};
+  static const char *const same[][2] = {{"mem_limit", "Memory"},         {"mem_reservation", "MemoryReservation"},
+                                        {"memswap_limit", "MemorySwap"}, {"cpu_shares", "CpuShares"},
+                                        {"cpuset", "CpusetCpus"},        {"cpu_quota", "CpuQuota"},
+                                        {"cpu_period", "CpuPeriod"}};
+  const json_t *swappiness = json_at(host, "MemorySwappiness");
   json_int_t cpus = json_integer_value(json_at(host, "NanoCpus")), pids = json_integer_value(json_at(host, "PidsLimit"));
   struct tree_node *devices = tree_new(&im->tree, TREE_LIST, service);
   size_t i;
@@ -78,8 +79,8 @@ static void take_limits(struct importer *im, struct tree_node *service, const js
     tree_set_text(&im->tree, service, "pids_limit", tree_printf(&im->tree, "%" JSON_INTEGER_FORMAT, pids));
   if (json_integer_value(json_at(host, "ShmSize")) > 64 << 20)
     take_json(im, service, "shm_size", host, NULL, "ShmSize");
-  if (strcmp(json_text_at(host, "NetworkMode"), "host") == 0)
-    tree_set_text(&im->tree, service, "network_mode", "host");
+  if (json_is_integer(swappiness) && json_integer_value(swappiness) >= 0)
+    tree_set_text(&im->tree, service, "mem_swappiness", tree_printf(&im->tree, "%" JSON_INTEGER_FORMAT, json_integer_value(swappiness)));
   json_array_foreach(json_at(host, "Devices"), i, one)
       tree_add(&im->tree, devices,
                tree_new_text(&im->tree, service,
@@ -87,6 +88,95 @@ static void take_limits(struct importer *im, struct tree_node *service, const js
                                          json_text_at(one, "CgroupPermissions"))));
   if (devices && devices->count)
     tree_set(&im->tree, service, "devices", devices);
+}
+
+static bool is_host(const json_t *host, const char *key) {
+  return strcmp(json_text(host, key), "host") == 0;
+}
+
+/* Docker adds label=disable itself where a container has the host's processes, shared memory or rights. */
+static void take_security(struct importer *im, struct tree_node *service, const json_t *host) {
+  bool privileged = json_flag(host, "Privileged"), implied = privileged || is_host(host, "PidMode") || is_host(host, "IpcMode");
+  json_each(option, json_at(host, "SecurityOpt")) {
+    if (!implied || strcmp(json_as_text(option), "label=disable") != 0)
+      append_text(im, service, "security_opt", json_as_text(option));
+  }
+  if (!privileged && json_is_array(json_at(host, "MaskedPaths")) && !json_array_size(json_at(host, "MaskedPaths")))
+    append_text(im, service, "security_opt", "systempaths=unconfined");
+}
+
+/* Without what Docker fills in for every container. */
+static void take_namespaces(struct importer *im, struct tree_node *service, const json_t *container) {
+  const json_t *host = json_at(container, "HostConfig");
+  const char *network = json_text(host, "NetworkMode"), *hostname = json_text_at(container, "Config.Hostname");
+  bool joins = strncmp(network, "container:", 10) == 0;
+  if (joins || is_listed(network, "host none"))
+    take_json(im, service, "network_mode", host, NULL, "NetworkMode");
+  if (!is_listed(json_text(host, "IpcMode"), "private shareable"))
+    take_json(im, service, "ipc", host, NULL, "IpcMode");
+  if (!joins && !is_host(host, "NetworkMode") && !is_host(host, "UTSMode") &&
+      (strlen(hostname) != 12 || strncmp(json_text(container, "Id"), hostname, 12) != 0))
+    take_json(im, service, "hostname", container, NULL, "Config.Hostname");
+}
+
+static void take_options(struct importer *im, struct tree_node *service, const json_t *container) {
+  static const char *const same[][2] = {{"privileged", "Privileged"},
+                                        {"cap_add", "CapAdd"},
+                                        {"cap_drop", "CapDrop"},
+                                        {"dns", "Dns"},
+                                        {"dns_search", "DnsSearch"},
+                                        {"dns_opt", "DnsOptions"},
+                                        {"extra_hosts", "ExtraHosts"},
+                                        {"group_add", "GroupAdd"},
+                                        {"sysctls", "Sysctls"},
+                                        {"read_only", "ReadonlyRootfs"},
+                                        {"init", "Init"},
+                                        {"oom_score_adj", "OomScoreAdj"},
+                                        {"oom_kill_disable", "OomKillDisable"},
+                                        {"device_cgroup_rules", "DeviceCgroupRules"},
+                                        {"pid", "PidMode"},
+                                        {"uts", "UTSMode"},
+                                        {"userns_mode", "UsernsMode"},
+                                        {"runtime", "Runtime"},
+                                        {"restart", "RestartPolicy.Name"}};
+  const json_t *host = json_at(container, "HostConfig"), *grace = json_at(container, "Config.StopTimeout");
+  const char *path;
+  json_t *options;
+  for (size_t i = 0; i < sizeof same / sizeof *same; i++)
+    take_json(im, service, same[i][0], host, NULL, same[i][1]);
+  json_object_foreach((json_t *)(uintptr_t)json_at(host, "Tmpfs"), path, options)
+      append_text(im, service, "tmpfs", tree_printf(&im->tree, "%s%s%s", path, json_string_length(options) ? ":" : "", json_as_text(options)));
+  if (json_is_integer(grace) && json_integer_value(grace) >= 0)
+    tree_set_text(&im->tree, service, "stop_grace_period", tree_printf(&im->tree, "%" JSON_INTEGER_FORMAT "s", json_integer_value(grace)));
+  take_ulimits(im, service, json_at(host, "Ulimits"));
+  take_logging(im, service, host, "LogConfig.Type", "LogConfig.Config");
+  take_security(im, service, host);
+  take_namespaces(im, service, container);
+}
+
+static void note_rest(struct importer *im, const struct tree_node *service, const char *name, const json_t *container) {
+  static const struct consequence consequences[] = {
+      {"DeviceRequests", "it gets no graphics processor", "write [service.resources.gpu]"},
+      {"Links", "the names of these links are unknown", "give the other services `aliases`"},
+      {"PublishAllPorts", "its exposed ports are not published", "write `node_ports`"},
+      {"AutoRemove", "it is a service, and stays when it has ended", "write a [[job]] for what runs once"},
+      {"CgroupParent", "the container is in Docker's own cgroup", "write its limits in [service.resources]"},
+      {"BlkioWeight BlkioWeightDevice BlkioDeviceReadBps BlkioDeviceWriteBps BlkioDeviceReadIOps BlkioDeviceWriteIOps",
+       "its use of disks is not limited", "leave it out"},
+      {"CpuRealtimePeriod CpuRealtimeRuntime", "it gets no time for real-time scheduling", "leave it out"},
+      {"StorageOpt", "the size of its own files is not limited", "keep data in a volume, which can have a `size`"},
+      {"MacAddress", "the container gets another MAC address", "write `mac_address` if it was chosen"},
+      {0}};
+  const struct other_keys of = {im, name, consequences};
+  note_other_keys(
+      &of, "HostConfig.", tree_from_json(im, service, json_at(container, "HostConfig")),
+      "Binds Mounts VolumesFrom PortBindings NetworkMode RestartPolicy LogConfig ContainerIDFile ConsoleSize Privileged CapAdd CapDrop Dns "
+      "DnsSearch DnsOptions ExtraHosts GroupAdd Sysctls Tmpfs Ulimits ReadonlyRootfs SecurityOpt MaskedPaths ReadonlyPaths Init OomScoreAdj "
+      "OomKillDisable Devices DeviceCgroupRules PidMode IpcMode UTSMode UsernsMode CgroupnsMode Runtime ShmSize Memory MemoryReservation "
+      "MemorySwap MemorySwappiness NanoCpus CpuShares CpusetCpus CpuQuota CpuPeriod PidsLimit");
+  note_other_keys(&of, "Config.", tree_from_json(im, service, json_at(container, "Config")),
+                  "Image Cmd Entrypoint User WorkingDir StopSignal StopTimeout Env Labels ExposedPorts Volumes Healthcheck Hostname Domainname Tty "
+                  "OpenStdin StdinOnce AttachStdin AttachStdout AttachStderr ArgsEscaped Shell OnBuild");
 }
 
 static void take_labels(struct importer *im, struct tree_node *service, const json_t *labels, const json_t *of_image) {
@@ -104,7 +194,10 @@ static struct tree_node *container_tree(struct importer *im, const struct tree_n
                                         {"entrypoint", "Config.Entrypoint"},
                                         {"user", "Config.User"},
                                         {"working_dir", "Config.WorkingDir"},
-                                        {"stop_signal", "Config.StopSignal"}};
+                                        {"stop_signal", "Config.StopSignal"},
+                                        {"domainname", "Config.Domainname"},
+                                        {"tty", "Config.Tty"},
+                                        {"stdin_open", "Config.OpenStdin"}};
   struct tree_node *service = tree_new(&im->tree, TREE_MAP, at);
   take_json(im, service, "image", container, NULL, "Config.Image");
   for (size_t i = 0; i < sizeof same / sizeof *same; i++)
@@ -116,6 +209,7 @@ static struct tree_node *container_tree(struct importer *im, const struct tree_n
   take_ports(im, service, container);
   take_mounts(im, service, volumes, json_at(container, "Mounts"));
   take_limits(im, service, json_at(container, "HostConfig"));
+  take_options(im, service, container);
   if (!json_equal(json_at(container, "Config.Healthcheck"), json_at(image, "Config.Healthcheck")))
     take_healthcheck(im, service, json_at(container, "Config.Healthcheck"));
   return service;
@@ -133,6 +227,8 @@ int import_containers(const struct compose_input *input, const char *project, co
     struct tree_node *service = container_tree(&im, root, volumes, container, json_object_get(one, "image"));
     const struct tree_node *before = tree_get(services, name);
     long count = 1;
+    if (!before)
+      note_rest(&im, service, tree_copy(&im.tree, name, strlen(name)), container);
     if (before) { /* another instance of the same service */
       compose_integer(tree_get_text(before, "scale"), 1, 10000, &count);
       tree_set_text(&im.tree, service, "scale", tree_printf(&im.tree, "%ld", count + 1));

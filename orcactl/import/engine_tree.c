@@ -73,7 +73,33 @@ void take_healthcheck(struct importer *im, struct tree_node *service, const json
   take_json(im, to, "retries", check, NULL, "Retries");
   take_nanoseconds(im, to, "interval", check, "Interval");
   take_nanoseconds(im, to, "timeout", check, "Timeout");
+  take_nanoseconds(im, to, "start_period", check, "StartPeriod");
   tree_set(&im->tree, service, "healthcheck", to);
+}
+
+void take_ulimits(struct importer *im, struct tree_node *service, const json_t *ulimits) {
+  struct tree_node *to = tree_new(&im->tree, TREE_MAP, service);
+  json_each(one, ulimits) {
+    struct tree_node *limit = tree_new(&im->tree, TREE_MAP, service);
+    tree_set_text(&im->tree, limit, "soft", tree_printf(&im->tree, "%" JSON_INTEGER_FORMAT, json_int(one, "Soft")));
+    tree_set_text(&im->tree, limit, "hard", tree_printf(&im->tree, "%" JSON_INTEGER_FORMAT, json_int(one, "Hard")));
+    tree_set(&im->tree, to, copied(im, json_text(one, "Name")), limit);
+  }
+  tree_set(&im->tree, service, "ulimits", to->count ? to : NULL);
+}
+
+void take_logging(struct importer *im, struct tree_node *service, const json_t *from, const char *driver, const char *options) {
+  struct tree_node *to = tree_new(&im->tree, TREE_MAP, service);
+  take_json(im, to, "driver", from, NULL, driver);
+  take_json(im, to, "options", from, NULL, options);
+  tree_set(&im->tree, service, "logging", to->count ? to : NULL);
+}
+
+void append_text(struct importer *im, struct tree_node *service, const char *key, const char *text) {
+  const struct tree_node *before = tree_get(service, key);
+  struct tree_node *list = before && before->type == TREE_LIST ? tree_clone(&im->tree, before) : tree_new(&im->tree, TREE_LIST, service);
+  tree_add(&im->tree, list, tree_new_text(&im->tree, service, copied(im, text)));
+  tree_set(&im->tree, service, key, list);
 }
 
 void take_environment(struct importer *im, struct tree_node *service, const json_t *env, const json_t *of_image) {

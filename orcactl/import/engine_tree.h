@@ -13,6 +13,10 @@ const struct tree_node *tree_from_json(struct importer *im, const struct tree_no
 void take_json(struct importer *im, struct tree_node *to, const char *key, const json_t *from, const json_t *but, const char *path);
 void take_nanoseconds(struct importer *im, struct tree_node *to, const char *key, const json_t *from, const char *path);
 void take_healthcheck(struct importer *im, struct tree_node *service, const json_t *check);
+void take_ulimits(struct importer *im, struct tree_node *service, const json_t *ulimits); /* [{Name, Soft, Hard}] */
+void take_logging(struct importer *im, struct tree_node *service, const json_t *from, const char *driver, const char *options); /* two paths */
+void append_text(struct importer *im, struct tree_node *service, const char *key,
+                 const char *text); /* to a list, which it creates; copies the text */
 /* ["K=V"] without those that the image has. */
 void take_environment(struct importer *im, struct tree_node *service, const json_t *env, const json_t *of_image);
 /* Begins the project's tree: an empty map of services and one of volumes. */

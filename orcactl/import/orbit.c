@@ -6,6 +6,25 @@
 #include "orcactl/import/engine.h"
 #include "common/spec/import/importer.h"
 #include "common/yaml/yaml_read.h"
+#include "orcactl/import/other_keys.h"
+
+static const struct consequence consequences[] = {
+    {"network_limit", "its traffic is not limited", "limit requests with rate_limit in [service.proxy]"},
+    {"resource_thresholds", "the service scales by the figures of all its containers together", "write [service.scale]"},
+    {"metrics_strategy", "an instance's figure is the sum over its containers, not their maximum or average",
+     "adjust the percentages in [service.scale]"},
+    {"network", "it is on its project's network", "write `networks`, and [[network]] in cluster.toml for other projects"},
+    {"adopt_orphans", "containers that orca has not started are left alone", "`orcactl adopt` takes them over"},
+    {"image_check_interval", "a new image under the same tag is not noticed", "write [service.update] for new versions, or run `orcactl redeploy`"},
+    {"interval consecutive_intervals max_scale_step", "as many instances as the load needs are added at once",
+     "write `cooldown` and `max` in [service.scale]"},
+    {"scale_down_threshold_percentage", "an instance is removed when every figure is below half of its target",
+     "adjust the targets in [service.scale]"},
+    {"startup_timeout startup_failure_threshold", "a rollout waits for 5 minutes", "write `timeout` in [service.deploy]"},
+    {"liveness_period liveness_failure_threshold", "a container is restarted when it ends, and not when its port closes", "write [service.liveness]"},
+    {"health_check", "a sidecar has no check of its own", "check its port in [service.readiness]"},
+    {"permissions", "the files have the mode that they have in the infra directory", "change it there"},
+    {0}};
 
 /* ---- containers, in the form of Docker Compose ---- */
 
@@ -48,12 +67,31 @@ static void add_volume(struct importer *im, const struct tree_node *root, const 
   }
 }
 
-static void note_limits(struct importer *im, const struct tree_node *container) {
-  static const char *const lost[][2] = {{"network_limit", "limits of the network have no counterpart"},
-                                        {"resource_thresholds", "the service scales by the figures of all its containers together"}};
-  for (size_t i = 0; i < 2; i++)
-    if (tree_get(container, lost[i][0]))
-      compose_note(&im->compose, tree_get(container, lost[i][0]), im->there, lost[i][0], true, lost[i][1], "it was left out");
+/* Orbit's units are binary, and a bare number is GiB. */
+static const struct tree_node *memory_limit(struct importer *im, const struct tree_node *limit) {
+  double gib;
+  bool is_number = compose_number(tree_text(limit), &gib) && gib > 0 && gib < 1e6;
+  return is_number ? tree_new_text(&im->tree, limit, tree_printf(&im->tree, "%.0f", gib * 1024 * 1024 * 1024)) : limit;
+}
+
+static void note_rest(struct importer *im, const struct tree_node *root, const struct tree_node *own) {
+  const struct other_keys of = {im, im->there, consequences};
+  const struct tree_node *containers = tree_get(tree_get(root, "spec"), "containers");
+  note_other_keys(
+      &of, "", root,
+      "name spec volumes pull_policy instance_count memory_limit cpu_limit rolling_update_config resource_thresholds codel scaling_policy");
+  note_other_keys(&of, "resource_thresholds.", tree_get(root, "resource_thresholds"), /* of one container, the strategy changes nothing */
+                  containers->count > 1 ? "cpu_percentage cpu_percentage_relative memory_percentage"
+                                        : "cpu_percentage cpu_percentage_relative memory_percentage metrics_strategy");
+  note_other_keys(&of, "codel.", tree_get(root, "codel"), "target scale_cooldown overload_status_code");
+  note_other_keys(&of, "scaling_policy.", tree_get(root, "scaling_policy"), "cooldown_duration");
+  note_other_keys(&of, "rolling_update_config.", tree_get(root, "rolling_update_config"), "max_unavailable max_surge timeout");
+  note_other_keys(&of, "health_check.", tree_get(own, "health_check"), "tcp_check");
+  tree_each(e, tree_get(root, "volumes")) note_other_keys(&of, "volumes.", e->value, "files host_path named_volume");
+  tree_each(e, containers) {
+    note_other_keys(&of, "containers.", e->value == own ? tree_with(&im->tree, own, "health_check", NULL) : e->value,
+                    "name image command privileged pull_policy ports volume_mounts memory_limit cpu_limit env environment");
+  }
 }
 
 static struct tree_node *container_tree(struct importer *im, const struct tree_node *root, const struct tree_node *from, struct tree_node *contents) {
@@ -65,7 +103,7 @@ static struct tree_node *container_tree(struct importer *im, const struct tree_n
   copy_text(im, out, "privileged", from, "privileged");
   tree_set(&im->tree, out, "command", tree_get(from, "command"));
   tree_set(&im->tree, out, "environment", env ? env : tree_get(from, "environment"));
-  tree_set(&im->tree, out, "mem_limit", either(from, root, "memory_limit"));
+  tree_set(&im->tree, out, "mem_limit", memory_limit(im, either(from, root, "memory_limit")));
   tree_set(&im->tree, out, "cpus", either(from, root, "cpu_limit"));
   if (pull && strcmp(pull, "Always") == 0)
     tree_set_text(&im->tree, out, "pull_policy", "always");
@@ -77,7 +115,6 @@ static struct tree_node *container_tree(struct importer *im, const struct tree_n
   tree_set(&im->tree, out, "expose", expose);
   tree_set(&im->tree, out, "volumes", volumes);
   tree_set(&im->tree, out, "configs", configs);
-  note_limits(im, from);
   return out;
 }
 
@@ -106,6 +143,24 @@ static void add_share(const struct mapping *m, json_t *scale, const char *key, c
                  tree_printf(&m->im->tree, "write resources.%s, and %s in [service.scale]", limit, key));
 }
 
+/* Orbit's cpu_percentage is a share of one core, orca's cpu_percent one of the limit. Of two thresholds the lower one is reached first. */
+static void add_core_share(const struct mapping *m, json_t *scale, const struct tree_node *limits) {
+  const struct tree_node *given = tree_get(limits, "cpu_percentage");
+  double cores = json_number_value(json_object_get(json_object_get(m->out, "resources"), "cpu"));
+  long percent;
+  if (!compose_integer(tree_text(given), 1, 255, &percent))
+    return;
+  json_int_t share = cores > 0 ? (json_int_t)((double)percent / cores + 0.5) : 0, other = json_int(scale, "cpu_percent");
+  if (cores > 0 && share <= 100)
+    json_object_set_new(scale, "cpu_percent", json_integer(other && other < share ? other : share ? share : 1));
+  else
+    compose_note(&m->im->compose, given, m->there, "cpu_percentage", true,
+                 cores > 0 ? "this share of one core is above the container's limit, so it is never reached"
+                           : "orca measures CPU against a limit, which the service does not have; CPU adds no instances",
+                 cores > 0 ? "write cpu_percent in [service.scale], as a share of the limit"
+                           : say(m, "write resources.cpu = 1, and cpu_percent = %ld in [service.scale]", percent));
+}
+
 static void add_scale(const struct mapping *m, const struct tree_node *root) {
   const struct tree_node *count = tree_get(root, "instance_count"), *limits = tree_get(root, "resource_thresholds"), *codel = tree_get(root, "codel");
   const char *latency = tree_get_text(codel, "target"), *cooldown = tree_get_text(codel, "scale_cooldown");
@@ -117,8 +172,8 @@ static void add_scale(const struct mapping *m, const struct tree_node *root) {
   cooldown = cooldown ? cooldown : tree_get_text(tree_get(root, "scaling_policy"), "cooldown_duration");
   json_t *figures = json_object();
   if (most > least) {
-    add_number(figures, "cpu_node_percent", limits, "cpu_percentage", 100);
     add_share(m, figures, "cpu_percent", limits, "cpu_percentage_relative", "cpu");
+    add_core_share(m, figures, limits);
     add_share(m, figures, "memory_percent", limits, "memory_percentage", "memory");
     if (latency && spec_parse_duration(latency, &ms, &err) == 0 && ms)
       json_object_set_new(figures, "latency_ms", json_integer((json_int_t)ms));
@@ -149,20 +204,44 @@ static void add_deploy(const struct mapping *m, const struct tree_node *rules) {
     json_object_set_new(table(m, "deploy"), "timeout", json_string(timeout));
 }
 
-static void add_ports_and_probe(const struct mapping *m, const struct tree_node *container) {
-  const struct tree_node *ports = tree_get(container, "ports"), *check = tree_get(tree_get(container, "health_check"), "tcp_check");
-  for (size_t i = 0; ports && ports->type == TREE_LIST && i < ports->count; i++)
-    add_number(m->out, "node_port", ports->entries[i].value, "node_port", 65535);
+/* Of any container: they share their address. */
+static void add_ports(const struct mapping *m, const struct tree_node *container) {
+  tree_each(e, tree_get(container, "ports")) {
+    const char *protocol = tree_get_text(e->value, "protocol"), *udp = protocol && strcasecmp(protocol, "udp") == 0 ? "/udp" : "";
+    long port, outside;
+    if (!compose_integer(tree_get_text(e->value, "port"), 1, 65535, &port))
+      continue;
+    if (compose_integer(tree_get_text(e->value, "target_port"), 1, 65535, &outside))
+      put_item(m, "extra_ports", json_sprintf("0.0.0.0:%ld:%ld%s", outside, port, udp));
+    if (!compose_integer(tree_get_text(e->value, "node_port"), 1, 65535, &outside))
+      continue;
+    if (!*udp && port == json_int(m->out, "port") && !json_object_get(m->out, "node_port") && outside != 80 && outside != 443)
+      put(m, "node_port", json_integer(outside));
+    else
+      put_item(m, "node_ports", json_sprintf("%ld:%ld%s", outside, port, udp));
+  }
+}
+
+static void add_seconds(json_t *to, const char *key, const struct tree_node *from, const char *theirs) {
+  int64_t ms;
+  if (compose_duration(tree_get_text(from, theirs), &ms) && ms > 0)
+    json_object_set_new(to, key, json_integer((ms + 999) / 1000));
+}
+
+static void add_probe(const struct mapping *m, const struct tree_node *container) {
+  const struct tree_node *check = tree_get(tree_get(container, "health_check"), "tcp_check");
   if (!check)
     return;
   json_object_set_new(table(m, "readiness"), "tcp", json_true());
   add_number(table(m, "readiness"), "port", check, "port", 65535);
   add_number(table(m, "readiness"), "failure_threshold", check, "failure_threshold", 1000);
+  add_seconds(table(m, "readiness"), "interval_secs", check, "period");
+  add_seconds(table(m, "readiness"), "timeout_secs", check, "timeout");
 }
 
 /* Makes a sidecar of what was mapped as a service. */
 static void add_sidecar(const struct mapping *m, json_t *service) {
-  static const char *const same[] = {"name", "image", "command", "entrypoint", "user", "port", "env", "resources", "volumes", "mounts"};
+  static const char *const same[] = {"name", "image", "command", "entrypoint", "user", "port", "env", "resources", "volumes", "mounts", "privileged"};
   json_t *one = json_object();
   for (size_t k = 0; k < sizeof same / sizeof *same; k++)
     if (json_object_get(service, same[k]))
@@ -213,7 +292,9 @@ static int map_orbit(struct importer *im, const struct tree_node *from) {
       .im = im, .service = from, .there = name, .name = import_name(&im->tree, name), .out = json_array_get(im->out->services, 0)};
   add_scale(&m, from);
   add_deploy(&m, tree_get(from, "rolling_update_config"));
-  add_ports_and_probe(&m, own);
+  add_probe(&m, own);
+  tree_each(e, containers) add_ports(&m, e->value);
+  note_rest(im, from, own);
   for (size_t i = 0; i < containers->count; i++) /* as its containers know each other */
     if (tree_get_text(containers->entries[i].value, "name"))
       put_item(&m, "aliases", json_sprintf("%s-%s", name, tree_get_text(containers->entries[i].value, "name")));

@@ -5,6 +5,7 @@
 #include "common/json.h"
 #include "orcactl/import/engine.h"
 #include "orcactl/import/engine_tree.h"
+#include "orcactl/import/other_keys.h"
 
 /* The config's text; NULL: it is none, or unknown. */
 static const char *config_text(struct importer *im, const json_t *configs, const char *id) {
@@ -49,6 +50,24 @@ static void take_files(struct importer *im, struct tree_node *root, struct tree_
   tree_set(&im->tree, root, "configs", contents);
 }
 
+/* pairs: a key, then its path, and so on; NULL ends them. */
+static void take_section(struct importer *im, struct tree_node *to, const char *key, const json_t *from, const char *const *pairs) {
+  struct tree_node *section = tree_new(&im->tree, TREE_MAP, to);
+  for (; *pairs; pairs += 2)
+    take_json(im, section, pairs[0], from, NULL, pairs[1]);
+  tree_set(&im->tree, to, key, section->count ? section : NULL);
+}
+
+/* "ADDRESS NAME…", as in /etc/hosts. */
+static void take_hosts(struct importer *im, struct tree_node *service, const json_t *hosts) {
+  json_each(line, hosts) {
+    const char *address = json_as_text(line);
+    int address_len = (int)strcspn(address, " ");
+    for (const char *name = address + address_len; *(name += strspn(name, " ")); name += strcspn(name, " "))
+      append_text(im, service, "extra_hosts", tree_printf(&im->tree, "%.*s=%.*s", (int)strcspn(name, " "), name, address_len, address));
+  }
+}
+
 static void take_mounts(struct importer *im, struct tree_node *service, struct tree_node *volumes, const json_t *mounts) {
   struct tree_node *list_of = tree_new(&im->tree, TREE_LIST, service);
   json_each(one, mounts) {
@@ -57,6 +76,9 @@ static void take_mounts(struct importer *im, struct tree_node *service, struct t
     take_json(im, item, "type", one, NULL, "Type");
     take_json(im, item, "target", one, NULL, "Target");
     take_json(im, item, "read_only", one, NULL, "ReadOnly");
+    take_section(im, item, "tmpfs", one, (const char *const[]){"size", "TmpfsOptions.SizeBytes", "mode", "TmpfsOptions.Mode", NULL});
+    take_section(im, item, "volume", one, (const char *const[]){"nocopy", "VolumeOptions.NoCopy", "subpath", "VolumeOptions.Subpath", NULL});
+    take_section(im, item, "bind", one, (const char *const[]){"propagation", "BindOptions.Propagation", NULL});
     if (strcmp(json_text_at(one, "Type"), "volume") != 0 || !*source) {
       take_json(im, item, "source", one, NULL, "Source");
     } else {
@@ -97,6 +119,11 @@ static void take_deploy(struct importer *im, struct tree_node *service, const js
     tree_set_text(&im->tree, deploy, "replicas", tree_printf(&im->tree, "%" JSON_INTEGER_FORMAT, json_integer_value(replicas)));
   take_json(im, update, "parallelism", spec, NULL, "UpdateConfig.Parallelism");
   take_json(im, update, "order", spec, NULL, "UpdateConfig.Order");
+  take_json(im, update, "failure_action", spec, NULL, "UpdateConfig.FailureAction");
+  take_nanoseconds(im, update, "delay", spec, "UpdateConfig.Delay");
+  take_nanoseconds(im, update, "monitor", spec, "UpdateConfig.Monitor");
+  take_json(im, deploy, "endpoint_mode", spec, NULL, "EndpointSpec.Mode");
+  take_json(im, placement, "max_replicas_per_node", spec, NULL, "TaskTemplate.Placement.MaxReplicas");
   take_json(im, placement, "constraints", spec, NULL, "TaskTemplate.Placement.Constraints");
   take_json(im, restart, "condition", spec, NULL, "TaskTemplate.RestartPolicy.Condition");
   take_json(im, deploy, "labels", spec, NULL, "Labels");
@@ -113,11 +140,25 @@ static void take_deploy(struct importer *im, struct tree_node *service, const js
 
 static struct tree_node *service_tree(struct importer *im, struct tree_node *root, struct tree_node *volumes, const json_t *spec,
                                       const json_t *configs) {
-  static const char *const same[][2] = {{"command", "Args"},      {"entrypoint", "Command"},     {"user", "User"},
-                                        {"working_dir", "Dir"},   {"stop_signal", "StopSignal"}, {"labels", "Labels"},
-                                        {"hostname", "Hostname"}, {"cap_add", "CapabilityAdd"},  {"cap_drop", "CapabilityDrop"},
-                                        {"sysctls", "Sysctls"},   {"read_only", "ReadOnly"},     {"init", "Init"},
-                                        {"extra_hosts", "Hosts"}, {"ulimits", "Ulimits"}};
+  static const char *const same[][2] = {{"command", "Args"},
+                                        {"entrypoint", "Command"},
+                                        {"user", "User"},
+                                        {"working_dir", "Dir"},
+                                        {"stop_signal", "StopSignal"},
+                                        {"labels", "Labels"},
+                                        {"hostname", "Hostname"},
+                                        {"cap_add", "CapabilityAdd"},
+                                        {"cap_drop", "CapabilityDrop"},
+                                        {"sysctls", "Sysctls"},
+                                        {"read_only", "ReadOnly"},
+                                        {"init", "Init"},
+                                        {"tty", "TTY"},
+                                        {"stdin_open", "OpenStdin"},
+                                        {"group_add", "Groups"},
+                                        {"oom_score_adj", "OomScoreAdj"},
+                                        {"dns", "DNSConfig.Nameservers"},
+                                        {"dns_search", "DNSConfig.Search"},
+                                        {"dns_opt", "DNSConfig.Options"}};
   const json_t *container = json_at(spec, "TaskTemplate.ContainerSpec");
   const char *image = json_text_at(container, "Image");
   struct tree_node *service = tree_new(&im->tree, TREE_MAP, root);
@@ -133,7 +174,43 @@ static struct tree_node *service_tree(struct importer *im, struct tree_node *roo
   take_files(im, root, service, container, configs);
   take_ports(im, service, json_at(spec, "EndpointSpec.Ports"));
   take_deploy(im, service, spec);
+  take_hosts(im, service, json_at(container, "Hosts"));
+  take_ulimits(im, service, json_at(container, "Ulimits"));
+  take_logging(im, service, spec, "TaskTemplate.LogDriver.Name", "TaskTemplate.LogDriver.Options");
+  if (json_is_true(json_at(container, "Privileges.NoNewPrivileges")))
+    append_text(im, service, "security_opt", "no-new-privileges");
   return service;
+}
+
+static void note_rest(struct importer *im, const struct tree_node *at, const char *name, const json_t *spec) {
+  static const struct consequence consequences[] = {
+      {"RollbackConfig", "a rollback goes like a rollout", "leave it out"},
+      {"MaxFailureRatio", "the first instance that fails ends a rollout", "leave it out"},
+      {"Delay MaxAttempts Window", "a container that ends is restarted after a delay that grows, and for good", "write a [[job]] with `retries`"},
+      {"Preferences", "instances are spread over the nodes", "write placement.spread"},
+      {"NanoCPUs", "placement reserves its limit of CPU, if it has one", "write resources.cpu_request"},
+      {"GenericResources", "it gets none of these", "write [service.resources.gpu]"},
+      {"ReplicatedJob GlobalJob", "it is a service, and is started again when it ends", "write a [[job]]"},
+      {"SELinuxContext Seccomp AppArmor", "Docker's default profile applies", "write `security_opt`"},
+      {0}};
+  static const char *const sections[][2] = {
+      {"", "Name Labels TaskTemplate Mode UpdateConfig EndpointSpec"},
+      {"Mode.", "Replicated Global"},
+      {"UpdateConfig.", "Parallelism Order FailureAction Delay Monitor"},
+      {"TaskTemplate.", "ContainerSpec Resources RestartPolicy Placement LogDriver ForceUpdate Runtime Networks"},
+      {"TaskTemplate.RestartPolicy.", "Condition"},
+      {"TaskTemplate.Placement.", "Constraints MaxReplicas Platforms"},
+      {"TaskTemplate.Resources.Reservations.", "MemoryBytes"},
+      {"TaskTemplate.ContainerSpec.Privileges.", "NoNewPrivileges"},
+      {"TaskTemplate.ContainerSpec.",
+       "Image Args Command User Dir StopSignal StopGracePeriod Labels Hostname Hosts CapabilityAdd CapabilityDrop Sysctls "
+       "ReadOnly Init TTY OpenStdin Groups OomScoreAdj DNSConfig Ulimits Env Healthcheck Mounts Secrets Configs Privileges Isolation"}};
+  const struct other_keys of = {im, name, consequences};
+  for (size_t i = 0; i < sizeof sections / sizeof *sections; i++)
+    note_other_keys(&of, sections[i][0], tree_from_json(im, at, json_at(spec, sections[i][0])), sections[i][1]);
+  if (json_array_size(json_at(spec, "TaskTemplate.Networks")) > 1)
+    compose_note(&im->compose, at, name, "TaskTemplate.Networks", true, "it is on its project's network alone",
+                 "write `networks`, and [[network]] in cluster.toml for other projects");
 }
 
 int import_swarm(const struct compose_input *input, const char *project, const json_t *services, const json_t *configs, struct import_project *ret,
@@ -148,7 +225,9 @@ int import_swarm(const struct compose_input *input, const char *project, const j
     size_t len = strlen(project);
     if (strncmp(name, project, len) == 0 && name[len] == '_' && name[len + 1])
       name += len + 1;
-    tree_set(&im.tree, all, tree_copy(&im.tree, name, strlen(name)), service_tree(&im, root, volumes, json_object_get(one, "Spec"), configs));
+    name = tree_copy(&im.tree, name, strlen(name));
+    tree_set(&im.tree, all, name, service_tree(&im, root, volumes, json_object_get(one, "Spec"), configs));
+    note_rest(&im, root, name, json_object_get(one, "Spec"));
   }
   return importer_end(&im, map_foreign_services(&im, root));
 }

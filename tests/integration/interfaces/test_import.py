@@ -108,6 +108,27 @@ def test_a_container_moves_in_with_its_data(cluster):
         docker("volume", "rm", "orca-test-old", check=False)
 
 
+def test_the_options_of_a_real_container(tmp_path):
+    flags = ["--ulimit", "nofile=100:200", "--tmpfs", "/t:size=1m", "--tmpfs", "/u", "--hostname", "queue", "--tty", "--dns-search", "corp.test", "--ipc", "none",
+             "--security-opt", "no-new-privileges", "--cpu-shares", "512", "--stop-timeout", "3", "--publish-all"]
+    found = []
+    for more in ([], flags):
+        name = f"orca-test-options-{os.getpid()}"
+        docker("run", "-d", "--name", name, *more, APP)
+        try:
+            done = run(tmp_path, "import", "docker", name, "--dry-run", "-o", "json")
+        finally:
+            docker("rm", "-fv", name)
+        assert done.returncode == 0, done.stderr
+        found.append(json.loads(done.stdout))
+    plain, [service] = found[0]["services"][0], found[1]["services"]
+    assert {key: value for key, value in service.items() if plain.get(key) != value and key != "aliases"} == {
+        "ulimits": {"nofile": {"soft": 100, "hard": 200}}, "tmpfs": ["/t:size=1m", "/u"], "hostname": "queue", "tty": True, "dns_search": ["corp.test"], "ipc": "none",
+        "security_opt": ["no-new-privileges"], "resources": {"cpu_shares": 512}, "stop_grace": "3s"}
+    assert not {"hostname", "ipc", "oci_runtime", "security_opt"} & set(plain)
+    assert [[note["key"] for note in one["notes"] if "Config." in note["key"]] for one in found] == [[], ["HostConfig.PublishAllPorts"]]
+
+
 def test_no_engine(tmp_path):
     done = run(tmp_path, "import", "docker", "--docker", str(tmp_path / "none.sock"))
     assert done.returncode == 1 and "Docker does not answer at" in done.stderr
