@@ -41,6 +41,7 @@ class Case:
 CASES = {
     "image": Case(f'image = "{BUILT}"', "not an image of the project", task={"image": "sha256:" + "ab" * 32}),
     "containers.image": Case('[[service.containers]]\nname = "side"\nimage = "sha256:abab"', "not an image of the project"),
+    "starts_after": Case('starts_after = ["bank/admin"]', "there is no service bank/admin"),
     "depends_on": Case('depends_on = ["bank/admin"]', "there is no service bank/admin"),
     "anchor": Case('anchor = "bank/admin"', "there is no service bank/admin"),
     "placement.avoid": Case('placement.avoid = ["bank/admin"]', "there is no service bank/admin"),

@@ -81,5 +81,5 @@ image = "%s"
 env = { EXIT_AFTER_MS = "1", EXIT_CODE = "0" }
 deploy = { timeout = "8s" }
 """ % APP, check=False)
-    assert failed.returncode == 1 and "exit code 0" in failed.stdout + failed.stderr and "[[job]]" in failed.stdout + failed.stderr, failed.stdout
-    assert "[[job]]" in cluster.ctl("explain", "migrate").stdout
+    assert failed.returncode == 1, failed.stdout
+    wait_for(lambda: "exit code 0; a program that ends by itself is written as a [[job]]" in cluster.ctl("explain", "migrate").stdout)
