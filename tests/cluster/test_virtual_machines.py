@@ -127,7 +127,6 @@ def test_steps_of_builds_have_their_limits(pair):
     real, user = (int(re.search(rf"{kind}\s+0m ?(\d+)", said)[1]) for kind in ("real", "user"))
     assert real >= 10 and user <= 0.6 * real, said
     pair.n1.sh("rm -r /root/infra/services/made")
-    orcactl(pair, "rm --purge -y made/made")
 
 
 def test_apparmor_confines_containers_and_refuses_orca_nothing(pair):
