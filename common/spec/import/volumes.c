@@ -104,17 +104,18 @@ static bool looks_like_file(const char *path) {
 static void add_folder(struct mapping *m, struct mount *v, enum file_kind kind) {
   const char *folder = volume_folder(m->im, v->source), *shown = compose_shown(&m->im->compose, v->source);
   if (kind == FILE_KIND_ABSENT && (!folder || looks_like_file(v->source)))
-    note_changed(m, v->at, "volumes", say(m, "%s does not exist, so the container gets an empty folder, as under Compose", shown),
+    note_changed(m, v->at, "volumes", say(m, "%s does not exist, so a new volume for it is empty, as under Compose", shown),
                  "create it first if it should have files");
   if (!folder && kind != FILE_KIND_ABSENT) {
     put_shipped(m, ship_path(m->im, v->source), v->target, false);
     return;
   }
   folder = folder ? folder : v->source;
-  bool exists = file_source_kind(m->im->compose.input->source, folder) != FILE_KIND_ABSENT;
+  /* A deploy names an absent folder too: deleting one whose data has gone to the node must change nothing. A service.toml can't name one. */
+  bool has_seed = !m->im->compose.input->lenient || file_source_kind(m->im->compose.input->source, folder) != FILE_KIND_ABSENT;
   v->subpath = path_below(folder, v->source);
-  v->nocopy = !exists;
-  put_volume(m, v, volume_name(m, "folder", folder), "a folder", exists ? json_pack("{s:s}", "seed", ship_path(m->im, folder)) : NULL);
+  v->nocopy = !has_seed;
+  put_volume(m, v, volume_name(m, "folder", folder), "a folder", has_seed ? json_pack("{s:s}", "seed", ship_path(m->im, folder)) : NULL);
 }
 
 static void add_project_path(struct mapping *m, struct mount *v) {

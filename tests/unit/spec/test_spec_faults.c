@@ -488,7 +488,7 @@ static const struct sample jsons[] = {
     {"{\"services\":[{\"name\":\"a\",\"image\":\"i:1\"}]}", ""},
     {"{\"services\":[],\"jobs\":[]}", ""},
     {"[]", "expected an object with `services` or `jobs`"},
-    {"{\"service\":[]}", "service: unknown key: known are services, jobs, cluster, files"},
+    {"{\"service\":[]}", "service: unknown key: known are services, jobs, cluster, files, compose, secrets, initial_secrets"},
     {"{\"services\":{}}", "services: expected an array"},
     {"{\"services\":[3]}", "services[0]: expected a table"},
     {"{\"jobs\":[{}]}", "jobs[0]: `name` is missing\njobs[0]: `image` is missing"},

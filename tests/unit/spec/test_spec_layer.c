@@ -72,7 +72,7 @@ static void an_environment_without_files_is_refused(void **state) {
   struct spec_faults faults = {0};
   struct err err;
   assert_int_equal(read_set("stagign", "", &set, &faults, &err), -1);
-  assert_string_equal(err.msg, "no project has a file services/PROJECT/service.stagign.toml");
+  assert_string_equal(err.msg, "no project has a file services/PROJECT/service.stagign.toml or compose.stagign.yaml");
   assert_int_equal(read_set("../x", "", &set, &faults, &err), -1);
   assert_int_equal(err.code, ERR_INVALID);
 }
