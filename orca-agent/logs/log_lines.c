@@ -175,6 +175,11 @@ static size_t up_to_next_time(struct log_lines *l, const uint8_t *text, size_t l
   return len;
 }
 
+/* A terminal ends lines with CR LF. */
+static void drop_carriage_return(struct log_line *line) {
+  line->len -= !line->partial && line->len && line->text[line->len - 1] == '\r';
+}
+
 /* The log of a container with a terminal has no frames: a message ends with its line, or after a piece. */
 static int next_of_terminal(struct log_lines *l, const uint8_t *head, size_t have, struct log_line *ret) {
   bool over = l->state == LOG_CHUNK_OVER;
@@ -190,7 +195,7 @@ static int next_of_terminal(struct log_lines *l, const uint8_t *head, size_t hav
   ret->err = false;
   ret->partial = l->in_long_line = ret->len == LOG_PIECE;
   l->at += (size_t)(ret->text - head) + ret->len + has_end;
-  ret->len -= !ret->partial && ret->len && ret->text[ret->len - 1] == '\r';
+  drop_carriage_return(ret);
   return 1;
 }
 
@@ -202,6 +207,8 @@ int log_lines_next(struct log_lines *l, struct log_line *ret) {
     if (size < 0)
       return bad(l, "a file has no records that this orca knows") - 1;
     l->at += (size_t)size;
+    if (size)
+      drop_carriage_return(ret);
     return size > 0;
   }
   if (have && l->format == LOG_FORMAT_UNKNOWN)

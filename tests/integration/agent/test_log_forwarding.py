@@ -167,3 +167,18 @@ forward = [{{ type = "loki", url = "http://{c.address}:3100" }}, {{ type = "otlp
         assert c.ctl("logs", "writer").stdout.split("\n")[:6] == [*lines, "w" * 131_080]
         for word, line in ("NEEDLE", lines[0]), ("ACROSS", lines[2]), ("^short$", "short"), ("^u", unfinished):
             assert c.ctl("logs", "writer", "--grep", word).stdout == line + "\n", word
+
+
+@pytest.mark.long
+def test_lines_of_a_terminal(busybox, cluster):
+    c, receiver = cluster, Receiver(cluster.address, 3100, "loki")
+    try:
+        (c.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[logs]\nforward = [{{ type = "loki", url = "http://{c.address}:3100" }}]\n')
+        c.deploy("shop", SERVICE.replace(f"-lt {LINES}", "-lt 3").replace("stop_grace", 'tty = true\nrestart = "never"\nstop_grace'))
+        wait_for(lambda: len(receiver.lines) == 3, message="the lines have arrived")
+        assert receiver.lines == ["line 0", "line 1", "line 2"]
+        # The last lines of a container that has ended come from Docker's API, not from its files.
+        docker("kill", c.running("shop/writer")[0]["Id"])
+        wait_for(lambda: "line 2" in c.ctl("explain", "shop/writer", check=False).stdout, message="its last lines")
+    finally:
+        receiver.stop()

@@ -143,6 +143,6 @@ def test_https_survives_a_new_master_key_and_a_restart_without_masters(served):
     served.ctl("secrets", "rotate-key", "--yes")
     served.kill("apiserver")
     served.kill("store")
-    served.kill("proxy")
+    wait_for(lambda: served.kill("proxy"), 10, message="a proxy runs")  # an earlier test has ended one
     wait_for(lambda: secure(served, "shop.test") == (200, "hello\n"), 10, message="HTTPS after a restart")
     assert b"PRIVATE KEY" not in b"".join(f.read_bytes() for f in (served.run / "state/proxy").rglob("*") if f.is_file())
