@@ -169,16 +169,21 @@ static const struct spec_key service_backup_keys[] = {
     {KEY("restore_hook", REACH_NOTHING), .kind = SPEC_STRINGS, .read = spec_read_command,
      .help = "A command that loads a restored dump, in a ready instance that runs on the restored volumes and gets no requests. If it fails, so does "
              "the restore, and the volumes stay as they were."},
+    {KEY("command", REACH_NOTHING), .kind = SPEC_STRINGS, .read = spec_read_command,
+     .help = "The service backs itself up: this runs in one instance, and no volume is read. The last line of its output may be JSON with `name`, "
+             "`size` and `added`."},
+    {KEY("verify_command", REACH_NOTHING), .kind = SPEC_STRINGS, .read = spec_read_command,
+     .help = "With `command`: runs there when a restore is to be proven. If it fails, so does the proof."},
     {KEY("hook_timeout", REACH_NOTHING), .kind = SPEC_DURATION, .field = "hook_timeout_ms", .min = 1000, .max = 24 * 3600 * 1000,
-     .otherwise = "\"10m\"", .help = "A hook that runs longer is ended, and has failed."},
+     .otherwise = "\"10m\"", .help = "A hook or command that runs longer is ended, and has failed."},
     {KEY("exclude", REACH_PROJECT), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = spec_check_volume_name,
      .help = "Volumes of the service that are left out."},
     {KEY("schedule", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_schedule, .otherwise = "(the cluster's)",
      .help = "Cron, seconds first, in UTC."},
 };
-static const struct spec_table service_backup_table = {"[service.backup]",
-                                                       "How the service's volumes are backed up. `[backup]` of cluster.toml says where to.",
-                                                       &model__service_backup__descriptor, KEYS(service_backup_keys)};
+static const struct spec_table service_backup_table = {
+    "[service.backup]", "How the service's volumes are backed up. `[backup]` of cluster.toml says where to.", &model__service_backup__descriptor,
+    KEYS(service_backup_keys), .finish = spec_finish_service_backup};
 static const char *check_file_owner(const char *text) {
   return spec_check_group(text) ? "must be USER or UID" : NULL;
 }
@@ -208,6 +213,9 @@ static const struct spec_key service_keys[] = {
      .read = spec_read_replicas, .write = spec_write_replicas,
      .help = "How many instances; 0 = none. `\"auto\"`: as many as the load needs, within [service.scale]. `\"per-node\"`: one on every node that "
              "may run it."},
+    {KEY("identity", REACH_PROJECT), .kind = SPEC_BOOL, .flags = SPEC_OF_SERVICE, .otherwise = "(no)",
+     .help =
+         "Its instances are members, numbered from 1: each has the name NAME-N, volumes and a node of its own, and only one is stopped at a time."},
     {KEY("port", REACH_NOTHING), .kind = SPEC_INTEGER, .flags = SPEC_OF_SERVICE, .min = 1, .max = 65535,
      .help = "The container's main port, for routes, probes and host_port."},
     {KEY("host_port", REACH_NODE_PORT), .kind = SPEC_INTEGER, .flags = SPEC_OF_SERVICE, .min = 1, .max = 65535,

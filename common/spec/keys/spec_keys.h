@@ -79,6 +79,7 @@ spec_write_fn spec_write_ports, spec_write_replicas, spec_write_steps;
 void spec_finish_scale(struct spec_reader *r, const struct toml_value *table, void *target);
 /* What concerns `replicas`, [service.scale] and the strategy of [service.deploy] together. */
 void spec_check_scaling(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec);
+void spec_finish_identity(struct spec_reader *r, const struct toml_value *table, Model__ServiceSpec *spec);
 void spec_check_strategy(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec);
 void spec_finish_resources(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_finish_log_files(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec);
@@ -91,6 +92,7 @@ void spec_finish_probe(struct spec_reader *r, const struct toml_value *table, vo
 void spec_finish_service(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_finish_job(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_finish_backup_target(struct spec_reader *r, const struct toml_value *table, void *target);
+void spec_finish_service_backup(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_check_excluded_volumes(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec);
 void spec_finish_observability(struct spec_reader *r, const struct toml_value *table, void *target);
 spec_check_fn spec_check_apprise, spec_check_heartbeat, spec_check_dns_provider, spec_check_dns_variable;

@@ -112,6 +112,17 @@ void spec_finish_backup_target(struct spec_reader *r, const struct toml_value *t
   }
 }
 
+void spec_finish_service_backup(struct spec_reader *r, const struct toml_value *table, void *target) {
+  static const char *const of_volumes[] = {"pre_hook", "post_hook", "verify_hook", "restore_hook", "exclude"};
+  bool by_command = toml_get(table, "command") != NULL;
+  (void)target;
+  if (!by_command && !r->partial && toml_get(table, "verify_command"))
+    KEY_FAULT(r, table, "verify_command", "has no effect without `command`: backups of volumes are checked by `verify_hook`");
+  for (size_t i = 0; by_command && i < sizeof of_volumes / sizeof *of_volumes; i++)
+    if (toml_get(table, of_volumes[i]))
+      KEY_FAULT(r, table, of_volumes[i], "has no effect beside `command`: the service backs itself up, and no volume is read");
+}
+
 void spec_check_excluded_volumes(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
   const struct toml_value *backup = toml_get(table, "backup");
   for (size_t i = 0; spec->backup && i < spec->backup->n_exclude; i++) {

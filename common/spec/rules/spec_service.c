@@ -300,7 +300,9 @@ void spec_finish_service(struct spec_reader *r, const struct toml_value *table, 
     return;
   spec_check_excluded_volumes(r, table, spec);
   without_effect(r, table, spec);
-  spec_check_strategy(r, table, spec);
+  spec_finish_identity(r, table, spec);
+  if (!spec->identity)
+    spec_check_strategy(r, table, spec);
   spec_check_scaling(r, table, spec);
   if (spec->has_port || toml_get(table, "port")) /* a faulty port is one fault, not three */
     return;
