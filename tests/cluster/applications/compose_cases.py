@@ -72,7 +72,7 @@ CASES = {
     "secret-overwritten": Case(app("echo $$DB_PASSWORD", "environment: {DB_PASSWORD: '${DB_PASSWORD:-first-example}'}",
                                    "  other: {<<: *box, command: [sh, -c, 'echo $$DB_PASSWORD; exec sleep 9999'], environment: {DB_PASSWORD: '${DB_PASSWORD:-second-example}'}}"),
                                {"app": "first-example", "other": "second-example"}, imported=True),
-    "secret-files": Case(app("cat /run/secrets/key /etc/key", "user: '1000', secrets: [key, {source: key, target: /etc/key}]", "secrets: {key: {file: key.txt}}"), {"app": "opensopens"},
+    "secret-files": Case(app("cat /run/secrets/key /etc/key; echo", "user: '1000', secrets: [key, {source: key, target: /etc/key}]", "secrets: {key: {file: key.txt}}"), {"app": "opensopens"},
                          "printf opens >key.txt", imported=True),
     "started-is-not-healthy": Case(app("true", "healthcheck: {test: 'timeout 5 wget -qO- http://back:8080/', interval: 5s}",
                                        f"  back: {{<<: *box, command: [sh, -c, '{SERVE}'], depends_on: [app]}}"), {}),
