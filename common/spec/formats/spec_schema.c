@@ -44,7 +44,9 @@ static json_t *type_schema(const struct spec_key *key) {
                              : of_type("string"));
   case SPEC_MAP:
     return json_pack("{s:s, s:o}", "type", "object", "additionalProperties",
-                     key->max ? json_pack("{s:[s,s]}", "type", "integer", "object") : of_type("string"));
+                     key->max ? json_pack("{s:[s,s], s:{s:o, s:o}}", "type", "integer", "object", "properties", "soft", of_type("integer"), "hard",
+                                          of_type("integer"))
+                              : of_type("string"));
   case SPEC_TABLES: /* `read` takes each also as a string */
     return array_of(key->read ? json_pack("{s:[o,o]}", "anyOf", of_type("string"), table_schema(key->table)) : table_schema(key->table));
   case SPEC_TABLE:
