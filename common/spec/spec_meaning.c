@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/spec/roles.h"
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/spec_table.h"
 
@@ -109,6 +110,10 @@ void spec_fill_defaults(Model__ServiceSpec *spec) {
   for (int i = 0; i < 3; i++)
     if (probes[i] && !probes[i]->n_exec && !probes[i]->has_port && spec->has_port)
       PB_SET(probes[i], port, spec->port);
+  Model__Probe *named;
+  for (size_t i = 0; (named = spec_named_probe(spec, i)); i++)
+    if (!named->n_exec && !named->has_port && spec->has_port)
+      PB_SET(named, port, spec->port);
   if (!spec->has_pull && spec->image)
     PB_SET(spec, pull, pull_by_tag(spec->image));
   if (!spec->network && !spec->n_networks && spec->project)

@@ -4,6 +4,7 @@
 
 #include "common/alloc.h"
 #include "common/spec/ids.h"
+#include "common/spec/roles.h"
 #include "common/spec/spec.h"
 
 #define SECRET_REF "${secrets."
@@ -74,6 +75,10 @@ int spec_probe_secret_names(const Model__ServiceSpec *spec, spec_secret_name_fn 
   const Model__Probe *const probes[] = {spec->readiness, spec->startup, spec->liveness};
   for (size_t i = 0; i < sizeof probes / sizeof *probes; i++)
     if (probes[i] && names_in_texts(probes[i]->exec, probes[i]->n_exec, each, arg) < 0)
+      return -1;
+  const Model__Probe *named;
+  for (size_t i = 0; (named = spec_named_probe(spec, i)); i++)
+    if (names_in_texts(named->exec, named->n_exec, each, arg) < 0)
       return -1;
   return 0;
 }

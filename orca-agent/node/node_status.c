@@ -40,6 +40,7 @@ void agent_node_status_init(struct agent *a) {
   PB_SET(st, cgroup, access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0 ? 2 : 1);
   st->version = xstrdup(ORCA_VERSION);
   PB_SET(st, takes_options, true);
+  PB_SET(st, takes_roles, true);
   PB_SET(st, takes_members, true);
   st->boot = boot_of();
   st->docker_version = a->docker_version;

@@ -4,6 +4,7 @@
 #include "common/spec/rules/spec_files.h"
 
 #include "common/spec/keys/option_keys.h"
+#include "common/spec/keys/probe_keys.h"
 
 static const struct spec_choice runtimes[] = {{"container", MODEL__RUNTIME__RUNTIME_CONTAINER, false, false},
                                               {"docker", MODEL__RUNTIME__RUNTIME_CONTAINER, false, true},
@@ -81,25 +82,7 @@ static const struct spec_key placement_keys[] = {
 static const struct spec_table placement_table = {"[service.placement]", "Where instances may run.", &model__placement__descriptor,
                                                   KEYS(placement_keys)};
 
-static const struct spec_key probe_keys[] = {
-    {KEY("path", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_http_path, .help = "HTTP: a GET of this path; 200 to 399 passes."},
-    {KEY("tcp", REACH_NOTHING), .kind = SPEC_BOOL, .help = "TCP: a connection that opens passes."},
-    {KEY("exec", REACH_SECRETS_IN_TEXT), .kind = SPEC_STRINGS, .flags = SPEC_SECRETS,
-     .help = "A command in the container; exit code 0 passes. `${secrets.X}` is filled in."},
-    {KEY("grpc", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_grpc_service,
-     .help = "The gRPC health protocol: SERVING for this service's name passes; \"\" asks for the server as a whole."},
-    {KEY("port", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 65535, .otherwise = "(the service's port)", .help = "Where to."},
-    {KEY("interval_secs", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 86400, .otherwise = "10", .help = "From one probe to the next."},
-    {KEY("timeout_secs", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 3600, .otherwise = "3", .help = "No answer by then is a failure."},
-    {KEY("failure_threshold", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 1000, .otherwise = "3",
-     .help = "Failures in a row that make the verdict."},
-    {KEY("success_threshold", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 1000, .otherwise = "1",
-     .help = "Successes in a row that make the verdict."},
-    {KEY("initial_delay_secs", REACH_NOTHING), .kind = SPEC_INTEGER, .max = 86400, .otherwise = "0",
-     .help = "It is not asked before this much time has passed since the start."},
-    {KEY("headers", REACH_NOTHING), .kind = SPEC_MAP, .check_name = spec_check_header_name, .check = spec_check_header_value,
-     .otherwise = "(Host: the service's first domain)", .help = "With `path`: sent with each request."},
-};
+static const struct spec_key probe_keys[] = {PROBE_TARGET_KEYS, PROBE_FAILURE_KEYS, PROBE_OTHER_KEYS};
 static const struct spec_table readiness_table = {"[service.readiness]", "Traffic only while it passes.", &model__probe__descriptor, KEYS(probe_keys),
                                                   .finish = spec_finish_probe};
 static const struct spec_table startup_table = {"[service.startup]", "Liveness starts when it has passed once.", &model__probe__descriptor,
@@ -324,6 +307,10 @@ static const struct spec_key service_keys[] = {
      .help = "Liveness starts when this probe has passed once."},
     {KEY("liveness", REACH_NOTHING), .kind = SPEC_TABLE, .flags = SPEC_OF_SERVICE, .table = &liveness_table,
      .help = "Restarted when this probe fails."},
+    {KEY("roles", REACH_NOTHING), .kind = SPEC_TABLES, .flags = SPEC_OF_SERVICE, .table = &spec_roles_table,
+     .help = "Names that lead only to the instances which pass a probe."},
+    {KEY("checks", REACH_NOTHING), .kind = SPEC_TABLES, .flags = SPEC_OF_SERVICE, .table = &spec_checks_table,
+     .help = "Probes that only report: while one fails, the service is not healthy."},
     {KEY("scale", REACH_NOTHING), .kind = SPEC_TABLE, .flags = SPEC_OF_SERVICE, .table = &spec_scale_table,
      .help = "How the number of instances follows the load."},
     {KEY("volumes", REACH_NOTHING), .kind = SPEC_TABLES, .table = &spec_volume_table, .read = spec_read_volumes,

@@ -89,6 +89,8 @@ void spec_finish_build(struct spec_reader *r, const struct toml_value *table, co
 void spec_finish_release(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_finish_deploy(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_finish_probe(struct spec_reader *r, const struct toml_value *table, void *target);
+extern const struct spec_table spec_roles_table, spec_checks_table;
+void spec_check_roles(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec); /* and checks */
 void spec_finish_service(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_finish_job(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_finish_backup_target(struct spec_reader *r, const struct toml_value *table, void *target);

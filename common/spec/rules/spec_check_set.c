@@ -8,6 +8,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
+#include "common/spec/roles.h"
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/spec_set.h"
 
@@ -25,6 +26,7 @@ struct index {
 struct checker {
   struct index names, domains;
   size_t *with_ports, with_port_count; /* services that take ports of nodes */
+  size_t *with_roles, with_role_count;
   const struct spec_set *set;
   Model__ServiceSpec *const *others;
   size_t count; /* of both together: the set's come first */
@@ -83,6 +85,7 @@ static void full_name(const char *project, size_t project_len, const char *name,
 static void build_index(struct checker *c) {
   char name[FULL_NAME_MAX];
   c->with_ports = xcalloc(c->count, sizeof *c->with_ports);
+  c->with_roles = xcalloc(c->count, sizeof *c->with_roles);
   for (size_t i = 0; i < c->count; i++) {
     const Model__ServiceSpec *s = service(c, i);
     full_name(PB_STR(s->project), strlen(PB_STR(s->project)), PB_STR(s->name), name);
@@ -94,6 +97,8 @@ static void build_index(struct checker *c) {
     }
     if (takes_ports(s))
       c->with_ports[c->with_port_count++] = i;
+    if (s->n_roles)
+      c->with_roles[c->with_role_count++] = i;
   }
   if (c->names.count)
     qsort(c->names.list, c->names.count, sizeof *c->names.list, by_name);
@@ -105,6 +110,7 @@ static void free_checker(struct checker *c) {
   free_index(&c->names);
   free_index(&c->domains);
   free(c->with_ports);
+  free(c->with_roles);
 }
 
 /* ---- faults ---- */
@@ -346,6 +352,21 @@ static void check_domains(struct checker *c) {
   }
 }
 
+static void check_roles(struct checker *c) {
+  const Model__ServiceSpec *a = service(c, c->at);
+  for (size_t n = 0; n < (a->n_roles ? c->count : c->with_role_count); n++) {
+    size_t i = a->n_roles ? n : c->with_roles[n];
+    const Model__ServiceSpec *b = service(c, i);
+    const char *name;
+    if (!is_compared(c, i))
+      continue;
+    if ((name = spec_role_taken(a, b)))
+      set_fault(c, "roles", "%s is a name of %s/%s already: take another one", name, PB_STR(b->project), PB_STR(b->name));
+    else if ((name = spec_role_taken(b, a)))
+      set_fault(c, "name", "%s is a role of %s/%s already: take another name", name, PB_STR(b->project), PB_STR(b->name));
+  }
+}
+
 static void check_ports(struct checker *c) {
   const Model__ServiceSpec *a = service(c, c->at);
   for (size_t n = 0; takes_ports(a) && n < c->with_port_count; n++) {
@@ -418,6 +439,7 @@ void spec_check_set(const struct spec_set *set, Model__ServiceSpec *const *other
     check_names(&c);
     check_anchor(&c);
     check_domains(&c);
+    check_roles(&c);
     check_ports(&c);
     check_node_ports(&c);
     spec_each_refusal(set, c.at, cluster, &needed, set_fault, &c);

@@ -304,6 +304,7 @@ void spec_finish_service(struct spec_reader *r, const struct toml_value *table, 
   if (!spec->identity)
     spec_check_strategy(r, table, spec);
   spec_check_scaling(r, table, spec);
+  spec_check_roles(r, table, spec);
   if (spec->has_port || toml_get(table, "port")) /* a faulty port is one fault, not three */
     return;
   if (spec->n_domains)
