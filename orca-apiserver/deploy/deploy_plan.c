@@ -336,9 +336,10 @@ static void plan_job(const struct api_cache *cache, const Model__ServiceSpec *sp
   const Model__Job *old = api_cache_job(cache, spec->project, spec->name, &item->service_mod);
   const Model__Revision *current = old ? api_cache_revision(cache, spec->project, spec->name, old->revision) : NULL;
   Model__ServiceSpec updated = *spec; /* shares its parts */
-  if (spec_awaits_build(spec))
+  if (spec_awaits_build(spec)) {
     updated.image = built_image(cache, spec, current);
-  spec = &updated;
+    spec = &updated;
+  }
   bool same = current && current->spec && spec_same_revision(spec, current->spec);
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
   item->is_job = true;
