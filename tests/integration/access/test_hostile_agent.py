@@ -115,7 +115,7 @@ def test_a_revision_of_another_service_a_wrong_image_and_what_only_bytes_can_say
         "memory beyond all": (good + "resources { memory: 18446744073709551615 }", {}, "resources"),
         "a reference in the image": (good.replace(_quote(IMAGE), '"${env.IMAGE}"'), {}, "image"),
         "a reference in a target": (good + 'mounts { source: "./x" target: "${env.X}" }', {}, "mounts"),
-        "a secret in a command": (good + 'command: "${secrets.X}"', {}, "command"),
+        "a secret in a folder": (good + 'workdir: "/${secrets.X}"', {}, "workdir"),
         "a file out of its mount": (good + f'mounts {{ source: "./x" target: "/x" files {{ path: "../../x" sha256: "{"0" * 64}" }} }}', {}, "mounts"),
         "a file without a hash": (good + 'mounts { source: "./x" target: "/x" files { path: "x" sha256: "../../x" } }', {}, "mounts"),
         "a job with a service's keys": (good + 'aliases: "db"', {"job": True}, "aliases"),

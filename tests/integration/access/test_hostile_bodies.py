@@ -141,7 +141,7 @@ def test_every_route_that_takes_a_body_refuses_what_is_none(cluster):
                 answer = cluster.api(method, where, body)
                 plain(answer)
                 archive = "application/x-tar" in operation["requestBody"]["content"]
-                refusal = 400 if path.startswith(("/api/v1/images/layers/", "/api/v1/volumes/")) else 422  # of a layer or seed, for the project that is not named
+                refusal = 400 if path.startswith(("/api/v1/images/layers/", "/api/v1/volumes/", "/api/v1/builds")) else 422  # these name no project
                 if answer.status != ((refusal if archive else 413) if label == "13 MiB" else 401 if signed else 400):
                     wrong.append((method, path, label, answer.status))
     assert seen >= 7, seen
