@@ -325,6 +325,8 @@ static enum place_reason check_node(const struct place_node *node, const struct 
     return PLACE_AVOID;
   if (request->one_per_node && request->own && request->own[node->index])
     return PLACE_HAS_ONE;
+  if (request->members && request->members[node->index])
+    return PLACE_MEMBER;
   Model__Protocol protocol;
   if (need->ports_of && port_conflict(node, need, &protocol))
     return PLACE_PORT;
@@ -413,6 +415,9 @@ static void verdict_text(const struct place_node *node, const struct place_reque
   case PLACE_HAS_ONE:
     snprintf(out, PLACE_TEXT, "has one already");
     return;
+  case PLACE_MEMBER:
+    snprintf(out, PLACE_TEXT, "has member %u, and each needs a node of its own", request->members[node->index]);
+    return;
   case PLACE_PORT: {
     Model__Protocol protocol = MODEL__PROTOCOL__TCP;
     uint32_t port = port_conflict(node, need, &protocol);
@@ -467,6 +472,7 @@ static const char *reason_word(enum place_reason reason) {
                                                         [PLACE_ANCHOR] = "anchor",
                                                         [PLACE_AVOID] = "avoid",
                                                         [PLACE_HAS_ONE] = "has one",
+                                                        [PLACE_MEMBER] = "has another member",
                                                         [PLACE_PORT] = "port",
                                                         [PLACE_GPU] = "gpu",
                                                         [PLACE_MEMORY] = "memory",

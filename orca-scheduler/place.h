@@ -93,6 +93,7 @@ enum place_reason {
   PLACE_ANCHOR,
   PLACE_AVOID,
   PLACE_HAS_ONE,
+  PLACE_MEMBER,
   PLACE_PORT,
   PLACE_GPU,
   PLACE_MEMORY,
@@ -109,6 +110,7 @@ struct place_request {
   const Model__Placement *placement; /* NULL: no placement rules */
   const uint32_t *own;               /* instances of the service that are on the node */
   bool one_per_node;                 /* exclude nodes with one of them */
+  const uint8_t *members;            /* another member of the service that has the node, or 0 */
   const char *const *avoid;          /* the service on that node that excludes it, or NULL */
   const bool *has_volumes;           /* nodes that have the service's volumes; NULL: any node will do */
   const char *volume;                /* for the message: "shop/api-data is on n1" */

@@ -70,6 +70,8 @@ static void gather_avoid(struct placement_constraints *constraints, const struct
 
 static void gather_volumes(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
                            const struct sched_revision *revision) {
+  if (spec_has_members(revision->spec)) /* member_constrain() */
+    return;
   free(constraints->has_volumes);
   constraints->request.has_volumes = constraints->has_volumes = volumes_allow_nodes(state, service, revision, constraints->volume);
   constraints->request.volume = constraints->volume;
@@ -134,6 +136,7 @@ void placement_constraints_add_instance(struct placement_constraints *constraint
 
 void placement_constraints_fini(struct placement_constraints *constraints) {
   free(constraints->own);
+  free(constraints->members);
   free(constraints->avoid);
   free(constraints->has_volumes);
   free(constraints->at_anchor);

@@ -9,6 +9,7 @@
 struct placement_constraints {
   struct place_request request;
   uint32_t *own;
+  uint8_t *members;
   const char **avoid;
   bool *has_volumes;
   bool *at_anchor, *has_services;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/mutant.h"
+#include "orca-scheduler/member_rollout.h"
 
 struct step {
   const struct rollout_input *in;
@@ -18,6 +19,7 @@ struct step {
   uint64_t revision, generation;
   uint32_t wanted;
   const struct rollout_policy *policy;
+  char member_wait[ROLLOUT_TEXT];
 };
 
 static int64_t add_delay(int64_t from, uint64_t delay) {
@@ -65,8 +67,7 @@ static bool is_wanted(const struct step *s, const struct rollout_instance *i) {
   return i->revision == s->revision && i->generation == s->generation && !i->leaving;
 }
 
-/* Starts to terminate an instance: deletes one without a node, stops one that does not run, drains one that does. */
-static void begin_termination(struct rollout_instance *i, const char *why) {
+void rollout_terminate(struct rollout_instance *i, const char *why) {
   if (!i->placed)
     set_action(i, ROLLOUT_DELETE, why);
   else if (!i->reported || !i->running)
@@ -96,7 +97,7 @@ static void step_instance(struct step *s, struct rollout_instance *i) {
     else
       wake_at(s, limit);
   } else if (i->evicted && !i->lost) {
-    begin_termination(i, i->evicted);
+    rollout_terminate(i, i->evicted);
   } else if (i->ready && !ready_long_enough(i, s->now)) {
     wake_at(s, add_delay(i->ready_since_ms, i->min_ready_ms));
   }
@@ -137,7 +138,7 @@ static void end_idle(struct step *s) {
     return; /* return_to_idle() decides */
   for (size_t k = 0; k < s->count && r->idle_revision && r->idle_revision != s->in->revision; k++)
     if (s->list[k].revision == r->idle_revision && keeps_running(&s->list[k]))
-      begin_termination(&s->list[k], "another revision is wanted");
+      rollout_terminate(&s->list[k], "another revision is wanted");
   r->idle_revision = 0;
   r->kept_until_ms = 0;
 }
@@ -198,7 +199,7 @@ static void keep_idle(struct step *s) {
     if (!is_idle(s, i))
       continue;
     if (keeps_running(i) && (over || i->leaving))
-      begin_termination(i, "replaced, and no longer kept for a rollback");
+      rollout_terminate(i, "replaced, and no longer kept for a rollback");
     else if (i->lost && over && i->desired == MODEL__DESIRED__DESIRED_RUN)
       set_action(i, ROLLOUT_STOP, "its node is unreachable, and it is no longer kept for a rollback");
     left |= i->action != ROLLOUT_DELETE;
@@ -352,7 +353,8 @@ static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
              : i->running ? "ready"
                           : "running");
   else
-    snprintf(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s", s->in->policy.timeout_ms / 1000);
+    snprintf(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s%s%.240s", s->in->policy.timeout_ms / 1000, *s->rollout->member_wait ? ": " : "",
+             s->rollout->member_wait);
   return true;
 }
 
@@ -448,7 +450,7 @@ static uint32_t subtract(uint32_t a, uint32_t b) {
 static void terminate_all(struct step *s, bool wanted_too, const char *why) {
   for (size_t k = 0; k < s->count; k++)
     if (keeps_running(&s->list[k]) && (wanted_too || !is_wanted(s, &s->list[k])))
-      begin_termination(&s->list[k], why);
+      rollout_terminate(&s->list[k], why);
 }
 
 static const char *describe_replacement(const struct step *s) {
@@ -465,7 +467,7 @@ static void scale_down(struct step *s, uint32_t keep_available) {
     i = next_to_terminate(s, true, i);
     if (rollout_available(i, s->now) && t.available <= keep_available)
       return;
-    begin_termination(i, s->in->stopped ? "the service is stopped" : "scaled down");
+    rollout_terminate(i, s->in->stopped ? "the service is stopped" : "scaled down");
     t.available -= rollout_available(i, s->now);
   }
 }
@@ -481,7 +483,7 @@ static void remove_old(struct step *s, uint32_t keep_available, uint32_t at_once
       if (rollout_available(i, s->now) && (t.available <= keep_available || t.draining >= at_once))
         return;
     }
-    begin_termination(i, !i->leaving ? why : i->leaving_why ? i->leaving_why : "its node is being drained");
+    rollout_terminate(i, !i->leaving ? why : i->leaving_why ? i->leaving_why : "its node is being drained");
     t.running--;
     t.available -= rollout_available(i, s->now);
     t.draining += is_draining(i);
@@ -520,8 +522,24 @@ static void stop_lost(struct step *s) {
     }
 }
 
+static void replace_members(struct step *s) {
+  const struct member_target target = {.revision = s->revision,
+                                       .generation = s->generation,
+                                       .count = s->wanted,
+                                       .loading_member = s->in->loading_member,
+                                       .recreate = s->policy->strategy == MODEL__DEPLOY_STRATEGY__RECREATE,
+                                       .started_ms = s->rollout->started_ms,
+                                       .why_replaced = describe_replacement(s),
+                                       .why_surplus = s->in->stopped ? "the service is stopped" : "scaled down"};
+  member_rollout_step(&target, s->list, s->count, s->now, s->out, s->member_wait);
+}
+
 static void replace_instances(struct step *s) {
   const struct rollout_policy *p = s->policy;
+  if (p->members) {
+    replace_members(s);
+    return;
+  }
   if (s->wanted == 0) {
     terminate_all(s, true, s->in->stopped ? "the service is stopped" : "scaled down");
     return;
@@ -679,7 +697,9 @@ static void update_state(struct step *s) {
     set_phase(s, "%s", s->in->waiting);
   } else {
     uint32_t available = t.current - t.current_unavailable;
-    if (available < s->wanted)
+    if (*r->member_wait)
+      set_phase(s, "%" PRIu32 " of %" PRIu32 " available; %.240s", available, s->wanted, r->member_wait);
+    else if (available < s->wanted)
       set_phase(s, "%" PRIu32 " of %" PRIu32 " available", available, s->wanted);
     else
       set_phase(s, "%" PRIu32 " of %" PRIu32 " available, %" PRIu32 " old to go", available, s->wanted, t.others);
@@ -732,6 +752,8 @@ void rollout_step(const struct rollout_input *in, struct rollout *rollout, struc
     replace_instances(&s);
     stop_lost(&s);
   }
+  out->changed |= strcmp(rollout->member_wait, s.member_wait) != 0;
+  memcpy(rollout->member_wait, s.member_wait, sizeof s.member_wait);
   update_state(&s);
   out->create_revision = s.revision;
   out->create_generation = s.generation;

@@ -27,6 +27,8 @@
  * Blue-green: the new revision is started completely beside the stable one, without requests. Once it is complete, it gets all of them at once, and
  * the old one stays without requests for keep_ms: a return to it needs no start.
  *
+ * The instances of a revision with `identity` are replaced by the rules of member_rollout.h instead.
+ *
  * A lost instance is not counted as running. It is stopped once another one is available for it, so that a node that returns before that keeps it;
  * one that was not ready, or is fenced, once another one is placed.
  * Available: RUN, ready, and ready for min_ready of its own revision; or completed.
@@ -38,6 +40,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/spec/members.h"
 #include "proto/model.pb-c.h"
 
 #define ROLLOUT_TEXT 320
@@ -82,6 +85,13 @@ struct rollout_instance {
   uint64_t min_ready_ms;     /* of its own revision */
   uint64_t drain_limit_ms;
   const char *detail; /* the last known error; borrowed; may be NULL */
+  /* Of a member. */
+  uint32_t member;          /* 0: it is none */
+  const char *node;         /* borrowed; for messages */
+  bool away;                /* its node does not answer, or its Docker: what it has reported may not hold */
+  bool awaits_volume;       /* an operation is about to stop it */
+  bool goes_last;           /* it has the role with its service's name */
+  int64_t unready_since_ms; /* when it stopped being ready; 0: it is, or was not seen to be */
   /* Output. */
   enum rollout_action action;
   const char *why; /* reason for the action: a literal, or the output's termination_reason */
@@ -94,6 +104,7 @@ struct rollout_policy {
   uint64_t timeout_ms, keep_ms;
   bool auto_rollback;
   bool stop_first; /* binds a host port or a volume */
+  bool members;
 };
 
 struct rollout_input {
@@ -101,6 +112,7 @@ struct rollout_input {
   uint64_t revision, generation;
   uint32_t replicas;
   bool stopped;
+  uint32_t loading_member;           /* runs for a restore, even if the service is stopped; 0: none */
   bool revision_known, stable_known; /* their records are there */
   struct rollout_policy policy, stable_policy;
   const char *waiting;    /* "waiting for shop/db"; NULL when every dependency is ready; borrowed */
@@ -128,7 +140,7 @@ struct rollout {
   bool canary_ready;            /* all its instances are available */
   uint64_t idle_revision;       /* blue-green: its instances get no requests; 0: none */
   int64_t kept_until_ms;        /* when they end; 0: they are the new ones, and being started */
-  char reason[ROLLOUT_TEXT], phase[ROLLOUT_TEXT];
+  char reason[ROLLOUT_TEXT], phase[ROLLOUT_TEXT], member_wait[ROLLOUT_TEXT];
 };
 
 enum rollout_event {
@@ -144,8 +156,9 @@ enum rollout_event {
 struct rollout_output {
   uint32_t create; /* new instances of create_revision */
   uint64_t create_revision, create_generation;
-  bool changed;    /* the caller must store the rollout */
-  int64_t next_ms; /* call again at this time; ROLLOUT_NEVER: only after a change */
+  uint8_t members[MEMBERS_MAX]; /* of these instances; 0: they are no members */
+  bool changed;                 /* the caller must store the rollout */
+  int64_t next_ms;              /* call again at this time; ROLLOUT_NEVER: only after a change */
   enum rollout_event events[ROLLOUT_EVENTS];
   size_t event_count;
   char termination_reason[ROLLOUT_TEXT]; /* why instances of other revisions are terminated */
@@ -154,6 +167,9 @@ struct rollout_output {
 /* list is sorted by number; the function fills in each entry's action and why. rollout is read and updated. */
 void rollout_step(const struct rollout_input *in, struct rollout *rollout, struct rollout_instance *list, size_t count, int64_t now_ms,
                   struct rollout_output *out);
+
+/* Starts to terminate an instance: deletes one without a node, stops one that does not run, drains one that does. */
+void rollout_terminate(struct rollout_instance *instance, const char *why);
 
 /* Returns whether the instance is available at now_ms, as defined above. */
 bool rollout_available(const struct rollout_instance *instance, int64_t now_ms);

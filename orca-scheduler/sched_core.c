@@ -10,6 +10,7 @@
 #include "common/mutant.h"
 #include "orca-scheduler/anchor.h"
 #include "orca-scheduler/image_placement.h"
+#include "orca-scheduler/member_placement.h"
 #include "orca-scheduler/move.h"
 #include "orca-scheduler/needs.h"
 #include "orca-scheduler/release.h"
@@ -115,9 +116,11 @@ static void describe_node(const struct sched_core *core, const struct sched_inst
   if (!ret->placed)
     return;
   bool removed = !node || !node->record, may_move = node_loss_may_move(revision);
-  ret->lost = removed || (node_is_lost(node) && ((may_move && !core->suspicious && !MUTANT(KEEP_LOST)) || volumes_left_node(&core->state, instance)));
   bool is_singleton = revision && PB_GET(revision->spec, on_partition, 0) == MODEL__ON_PARTITION__ON_PARTITION_STOP;
-  int64_t docker_lost_at = !ret->lost && may_move && !is_singleton ? node_loss_docker_at(node) : 0;
+  bool is_replaceable = may_move && (!ret->member || is_singleton); /* a member that may still run gets no second instance */
+  ret->lost = removed || (node_is_lost(node) && ((is_replaceable && !core->suspicious && !MUTANT(KEEP_LOST)) ||
+                                                 volumes_left_node(&core->state, instance) || member_is_given_up(instance)));
+  int64_t docker_lost_at = !ret->lost && is_replaceable && !is_singleton ? node_loss_docker_at(node) : 0;
   if (docker_lost_at > now)
     ret->lost_from_ms = docker_lost_at;
   else if (docker_lost_at)
@@ -128,6 +131,21 @@ static void describe_node(const struct sched_core *core, const struct sched_inst
     ret->lost_from_ms = node->lost_since_ms + NODE_LOSS_STOPPED_MS;
   }
   ret->leaving = !ret->lost && may_move && !MUTANT(KEEP_DRAINED) && (PB_GET(node->record, drain, false) || !place_node_allows(node, project));
+}
+
+static void describe_member(const struct sched_core *core, const struct sched_instance *instance, const struct place_node *node,
+                            struct rollout_instance *ret) {
+  const Model__Service *service = instance->service->record;
+  ret->node = PB_STR(instance->record->node);
+  ret->unready_since_ms = instance->unready_since_ms;
+  if (!ret->placed || ret->lost)
+    return;
+  ret->away = !member_node_answers(node);
+  ret->awaits_volume = member_volumes_are_replaced(&core->state, instance);
+  ret->reported |= ret->away && ret->desired == MODEL__DESIRED__DESIRED_STOP; /* only its node can say that it has ended */
+  ret->leaving |= node->record->drain && service && service->replicas > 1;    /* the others take over, also from one that can't move */
+  if (!ret->evicted && member_is_given_up(instance))
+    ret->evicted = "its member is being replaced";
 }
 
 /* After a change to replicas = "per-node": the node has an older instance of the same kind. */
@@ -168,6 +186,7 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
   Model__Phase phase = status ? PB_GET(status, phase, MODEL__PHASE__PHASE_WAITING) : MODEL__PHASE__PHASE_WAITING;
   *ret = (struct rollout_instance){
       .number = instance->number,
+      .member = record->member,
       .revision = instance->orphan ? 0 : PB_GET(record, revision, 0), /* no service has revision 0: the instance is replaced */
       .generation = PB_GET(record, generation, 0),
       .desired = PB_GET(record, desired, MODEL__DESIRED__DESIRED_RUN),
@@ -192,7 +211,11 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
   describe_node(core, instance, node, revision, now, ret);
   ret->evicted = volumes_evict(&core->state, instance);
   bool by_anchor = false;
-  if (!ret->lost && !ret->leaving) {
+  if (ret->member) {
+    describe_member(core, instance, node, ret);
+    if (!ret->lost && !ret->leaving && (ret->leaving_why = images_replace(&core->state, instance)))
+      ret->leaving = true;
+  } else if (!ret->lost && !ret->leaving) {
     ret->leaving_why = anchor_replaces(&core->state, instance, now, &ret->look_again_ms);
     by_anchor = ret->leaving_why != NULL;
     if (!ret->leaving_why && ret->placed && ret->desired == MODEL__DESIRED__DESIRED_RUN)
@@ -254,6 +277,7 @@ static void read_rollout(const struct sched_service *service, struct rollout *re
   ret->kept_until_ms = PB_GET(r, kept_until_ms, 0);
   copy_text(ret->reason, r->reason);
   copy_text(ret->phase, r->phase);
+  copy_text(ret->member_wait, r->member_wait);
 }
 
 /* Updates the record in place: it keeps fields that this version does not know. */
@@ -267,6 +291,7 @@ static void write_rollout(struct run *run, struct sched_service *service, const 
   run_set_text(&r->service, service->name);
   run_set_text(&r->reason, rollout->reason);
   run_set_text(&r->phase, rollout->phase);
+  run_set_text(&r->member_wait, rollout->member_wait);
   /* Services that wait for it look again. */
   run->state->retry |= r->state != rollout->state || r->revision != rollout->revision || r->generation != rollout->generation;
   PB_SET(r, state, rollout->state);
@@ -355,7 +380,8 @@ static void fill_input(const struct sched_core *core, const struct sched_service
   ret->replicas = PB_GET(service->record, replicas, 1);
   ret->stopped = PB_GET(service->record, stopped, 0);
   ret->watched_from_ms = core->state.synced_ms;
-  if (volumes_await_loader(service) && (ret->stopped || !ret->replicas)) {
+  ret->loading_member = volumes_loading_member(service);
+  if (volumes_await_loader(service) && !ret->loading_member && (ret->stopped || !ret->replicas)) {
     ret->stopped = false;
     ret->replicas = 1;
   }
@@ -411,8 +437,11 @@ static bool advance(struct run *run, struct sched_service *service, struct rollo
     run->actions->more = true;
     want = room;
   }
-  for (size_t i = 0; i < want; i++)
-    run_create_instance(run, service, next++, out->create_revision, out->create_generation);
+  for (size_t i = 0; i < want; i++) {
+    struct sched_instance *instance = run_create_instance(run, service, next++, out->create_revision, out->create_generation);
+    if (out->members[0])
+      PB_SET(instance->record, member, out->members[i]);
+  }
   bool placed = run_place_pending(run, service, false, first);
   if ((out->changed || next != first))
     write_rollout(run, service, rollout, next);

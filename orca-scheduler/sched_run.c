@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-scheduler/anchor.h"
+#include "orca-scheduler/member_placement.h"
 #include "orca-scheduler/placement_constraints.h"
 #include "orca-scheduler/volume_placement.h"
 
@@ -198,13 +199,15 @@ struct placing {
   bool blocked; /* the revision fits on no node, or waits for a dependency; `answer` has the reason */
 };
 
-static void open_placing(struct run *run, struct placing *p, const struct sched_service *service, const struct sched_revision *revision) {
+static void open_placing(struct run *run, struct placing *p, const struct sched_service *service, const struct sched_revision *revision,
+                         uint32_t member) {
   placement_constraints_fini(&p->constraints);
   p->blocked = false;
   placement_constraints_init(&p->constraints, run->state, service, revision);
   p->revision = revision;
   struct dependency_wait wait;
-  if (sched_dependencies_ready(run->state, service, revision, &wait))
+  if (sched_dependencies_ready(run->state, service, revision, &wait) &&
+      (!member || member_constrain(&p->constraints, run->state, service, revision, member, wait.why)))
     return;
   p->blocked = true;
   p->answer.verdict_count = 0;
@@ -228,15 +231,16 @@ static void place_one(struct run *run, struct placing *p, struct sched_instance 
   const struct sched_revision *revision = sched_instance_revision(instance);
   if (!revision)
     return;
-  if (p->revision != revision)
-    open_placing(run, p, service, revision);
+  uint32_t member = instance->record->member;
+  if (p->revision != revision || member)
+    open_placing(run, p, service, revision, member);
   if (p->blocked) {
     keep_pending(run, instance, &p->answer, fresh);
     return;
   }
   place_instance(&state->nodes, &p->constraints.request, &p->answer);
   if (p->answer.node) {
-    bool loads = !revision->spec->job && volumes_await_loader(service) && !volumes_have_loader(service);
+    bool loads = !revision->spec->job && volumes_await_loader(service) && !volumes_have_loader(service) && member == volumes_loading_member(service);
     if (loads)
       PB_SET(instance->record, loading, true);
     assign_node(run, instance, &p->answer);

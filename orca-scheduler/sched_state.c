@@ -312,6 +312,7 @@ static struct sched_revision *new_revision(struct sched_state *state, uint64_t n
       .auto_rollback = PB_GET(deploy, auto_rollback, 1),
       /* Ports of network = "host" are bound on the node too. */
       .stop_first = spec_binds_node_resource(spec) || revision->need.ports_of,
+      .members = spec_has_members(spec),
   };
   revision->min_ready_ms = PB_GET(deploy, min_ready_ms, 5000);
   uint64_t request_limit = spec->proxy ? PB_GET(spec->proxy, timeout_ms, 60000) : 60000;
@@ -475,6 +476,8 @@ void sched_state_put_status(struct sched_state *state, struct sched_service *ser
     instance->ready_since_ms = state->synced || reported_ms <= 0 || reported_ms > now ? now : reported_ms;
   else if (!ready)
     instance->ready_since_ms = 0;
+  if (ready != was_ready)
+    instance->unready_since_ms = ready ? 0 : now;
   if (ready && !instance->first_ready_ms)
     instance->first_ready_ms = instance->ready_since_ms;
   else if (!instance->first_ready_ms && reported_ms > 0)
@@ -611,7 +614,8 @@ void sched_state_set_node_status(struct sched_state *state, const char *name, Mo
   if (room_changed(old, status))
     state->retry = true;
   if (!old || !status || PB_GET(old, state, 0) != PB_GET(status, state, 0) ||
-      PB_GET(old, machine_answers, false) != PB_GET(status, machine_answers, false) || PB_GET(old, docker_ok, 0) != PB_GET(status, docker_ok, 0))
+      PB_GET(old, machine_answers, false) != PB_GET(status, machine_answers, false) || PB_GET(old, docker_ok, 0) != PB_GET(status, docker_ok, 0) ||
+      old->suspected != status->suspected)
     node_changed(state, node, false);
   if (!old || PB_GET(old, docker_ok, 0) || is_unreachable(old))
     node->docker_down_since_ms = now;

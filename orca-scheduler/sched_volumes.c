@@ -67,6 +67,11 @@ const Model__VolumeRecord *sched_volume_slot(const struct sched_volume *volume, 
   return found ? volume->slots[at] : NULL;
 }
 
+const Model__VolumeRecord *sched_volume_of_member(const struct sched_volume *volume, uint32_t member) {
+  char slot[MEMBER_SLOT_MAX];
+  return volume_for_member(volume->itself, sched_volume_slot(volume, member_slot(member, MODEL__VOLUME_STORAGE__STORAGE_DOCKER, slot)), member);
+}
+
 static void set_slot(struct sched_volume *volume, const char *slot, Model__VolumeRecord *record) {
   bool found;
   size_t at = slot_position(volume, slot, &found);

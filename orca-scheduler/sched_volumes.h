@@ -24,6 +24,7 @@ struct sched_volumes {
 void sched_volumes_fini(struct sched_volumes *volumes);
 struct sched_volume *sched_volumes_find(const struct sched_volumes *volumes, const char *project, const char *name); /* NULL: unknown */
 const Model__VolumeRecord *sched_volume_slot(const struct sched_volume *volume, const char *slot);                   /* NULL: there is none */
+const Model__VolumeRecord *sched_volume_of_member(const struct sched_volume *volume, uint32_t member);               /* NULL: it does not exist yet */
 /* Takes record; NULL: it was deleted. Returns the volume, or NULL if nothing is left of it. */
 struct sched_volume *sched_volumes_set(struct sched_volumes *volumes, const char *project, const char *name, const char *slot,
                                        Model__VolumeRecord *record);

@@ -17,10 +17,9 @@ static const char *pinned_node(const Model__ServiceSpec *spec) {
   return spec->placement ? PB_STR(spec->placement->node) : "";
 }
 
-/* The next volume that has a say in where the spec runs. With placement.node, people have said where its host paths are. NULL at the end. */
-static const struct sched_volume *next_volume(const struct sched_state *state, const struct sched_service *service, const Model__ServiceSpec *spec,
-                                              size_t *at, struct volume_use *use) {
-  while (spec_next_volume(spec, at, use)) {
+const struct sched_volume *volumes_next(const struct sched_state *state, const struct sched_service *service, const Model__ServiceSpec *spec,
+                                        size_t *at, struct volume_use *use) {
+  while (spec_volumes_next(spec, at, use)) {
     const struct sched_volume *volume = sched_volumes_find(&state->volumes, service->project, use->name);
     if (volume && (use->volume || !*pinned_node(spec)))
       return volume;
@@ -28,11 +27,15 @@ static const struct sched_volume *next_volume(const struct sched_state *state, c
   return NULL;
 }
 
-static const Model__VolumeRecord *first_slot(const struct sched_volume *volume) {
+static const Model__VolumeRecord *first_slot_of(const struct sched_volume *volume, bool members) {
   for (size_t i = 0; i < volume->slot_count; i++)
-    if (volume_exists(volume->slots[i]))
+    if (volume_exists(volume->slots[i]) && (volume->slots[i]->member != 0) == members)
       return volume->slots[i];
   return NULL;
+}
+
+static const Model__VolumeRecord *first_slot(const struct sched_volume *volume) {
+  return first_slot_of(volume, false);
 }
 
 static const Model__VolumeRecord *slot_of_service(const struct sched_volume *volume, const struct sched_service *service) {
@@ -83,6 +86,14 @@ bool volumes_await_loader(const struct sched_service *service) {
   return find_record(service, volume_awaits_loader) != NULL;
 }
 
+uint32_t volumes_loading_member(const struct sched_service *service) {
+  for (size_t i = 0; i < service->volume_count; i++)
+    for (size_t k = 0; k < service->volumes[i]->slot_count; k++)
+      if (volume_awaits_loader(service->volumes[i]->slots[k], service->name))
+        return service->volumes[i]->slots[k]->member;
+  return 0;
+}
+
 bool volumes_have_loader(const struct sched_service *service) {
   for (size_t i = 0; i < service->instance_count; i++)
     if (service->instances[i]->record && PB_GET(service->instances[i]->record, loading, false))
@@ -95,18 +106,35 @@ static const Model__VolumeRecord *loaded_by(const struct sched_service *service,
   return revision->spec->job || volumes_have_loader(service) ? NULL : find_record(service, volume_awaits_loader);
 }
 
+/* A deploy is refused in these cases; a rollback or an `undo` may still lead to them. */
+static bool is_of_other_kind(const struct sched_volume *volume, const struct volume_use *use, bool members, char why[VOLUME_TEXT]) {
+  if (!use->volume)
+    return false;
+  bool wants_slots = members && use->storage != MODEL__VOLUME_STORAGE__STORAGE_SHARED,
+       has_plain = volume_exists(volume->itself) || first_slot(volume);
+  const Model__VolumeRecord *first = sched_volume_slot(volume, "1");
+  if (wants_slots ? !has_plain || (volume_exists(first) && first->member) : has_plain || !first_slot_of(volume, true))
+    return false;
+  volume_why_other_kind(volume->id, wants_slots, why);
+  return true;
+}
+
 bool volumes_block(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
                    char why[VOLUME_TEXT]) {
   struct volume_use use;
   size_t at = 0;
   if (!service->volume_count || loaded_by(service, revision))
     return false;
-  for (const struct sched_volume *volume; (volume = next_volume(state, service, revision->spec, &at, &use));) {
+  for (const struct sched_volume *volume; (volume = volumes_next(state, service, revision->spec, &at, &use));) {
     const Model__VolumeRecord *own = is_per_node(service) ? NULL : slot_of_service(volume, service), *record = own ? own : volume->itself;
     if (!state->volumes.recorded) {
       snprintf(why, VOLUME_TEXT, "waiting until the cluster's volumes have records");
       return true;
     }
+    if (is_of_other_kind(volume, &use, spec_has_members(revision->spec), why))
+      return true;
+    if (spec_has_members(revision->spec)) /* each waits for its own: member_placement.h */
+      continue;
     if (!volume_exists(record) || is_usable(record) || (is_per_node(service) && record->storage != MODEL__VOLUME_STORAGE__STORAGE_SHARED))
       continue;
     volume_why_not_ready(record, why);
@@ -156,7 +184,7 @@ struct search {
 static void visit_volumes(struct search *s, const struct sched_state *state, const struct sched_service *service, const Model__ServiceSpec *spec) {
   struct volume_use use;
   size_t at = 0;
-  for (const struct sched_volume *volume; (volume = next_volume(state, service, spec, &at, &use));) {
+  for (const struct sched_volume *volume; (volume = volumes_next(state, service, spec, &at, &use));) {
     if (use.storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED || sched_map_get(&s->seen, volume->id))
       continue;
     sched_map_put(&s->seen, volume->id, PB_BORROW(volume));
@@ -236,7 +264,7 @@ bool *volumes_allow_nodes(const struct sched_state *state, const struct sched_se
     snprintf(why, PLACE_TEXT, "%.60s/%.30s is restored on %.50s", loaded->project, loaded->name, PB_STR(loaded->operation->node));
     return only_node(state, PB_STR(loaded->operation->node));
   }
-  for (const struct sched_volume *volume; service->volume_count && (volume = next_volume(state, service, revision->spec, &at, &use));) {
+  for (const struct sched_volume *volume; service->volume_count && (volume = volumes_next(state, service, revision->spec, &at, &use));) {
     const Model__VolumeRecord *own = is_per_node(service) ? NULL : slot_of_service(volume, service);
     bool exists = volume_exists(volume->itself) || first_slot(volume);
     has_new |= !exists && use.storage != MODEL__VOLUME_STORAGE__STORAGE_SHARED;
@@ -253,10 +281,16 @@ bool *volumes_allow_nodes(const struct sched_state *state, const struct sched_se
 
 /* ---- instances that have a node ---- */
 
-static bool has_left(const struct sched_volume *volume, const struct sched_service *service, const char *node) {
-  const Model__VolumeRecord *record = record_on(volume, service, node);
+static const Model__VolumeRecord *record_of(const struct sched_volume *volume, const struct sched_instance *instance) {
+  uint32_t member = instance->record->member;
+  return member ? sched_volume_of_member(volume, member) : record_on(volume, instance->service, instance->counted->name);
+}
+
+static bool has_left(const struct sched_volume *volume, const struct sched_instance *instance) {
+  const Model__VolumeRecord *record = record_of(volume, instance);
+  const char *node = instance->counted->name;
   if (!record)
-    return !is_per_node(service) && first_slot(volume);
+    return !instance->record->member && !is_per_node(instance->service) && first_slot(volume);
   if (volume_stops_users(record) && record->storage != MODEL__VOLUME_STORAGE__STORAGE_SHARED)
     return strcmp(PB_STR(record->operation->node), node) != 0;
   return volume_current(record) && !is_on(record, node);
@@ -267,8 +301,8 @@ bool volumes_left_node(const struct sched_state *state, const struct sched_insta
   size_t at = 0;
   if (!instance->counted || !instance->service->volume_count)
     return false;
-  for (const struct sched_volume *volume; (volume = next_volume(state, instance->service, instance->counted_as->spec, &at, &use));)
-    if (has_left(volume, instance->service, instance->counted->name))
+  for (const struct sched_volume *volume; (volume = volumes_next(state, instance->service, instance->counted_as->spec, &at, &use));)
+    if (has_left(volume, instance))
       return true;
   return false;
 }
@@ -281,8 +315,8 @@ const char *volumes_evict(const struct sched_state *state, const struct sched_in
     return volumes_await_loader(service) ? NULL : "it ran only for the restore of its volumes";
   if (!instance->counted || !service->volume_count)
     return NULL;
-  for (const struct sched_volume *volume; (volume = next_volume(state, service, instance->counted_as->spec, &at, &use));) {
-    const Model__VolumeRecord *record = record_on(volume, service, instance->counted->name);
+  for (const struct sched_volume *volume; (volume = volumes_next(state, service, instance->counted_as->spec, &at, &use));) {
+    const Model__VolumeRecord *record = record_of(volume, instance);
     if (volume_stops_users(record))
       return record->operation->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE ? "its volume moves to another node" : "its volume gets other content";
   }

@@ -7,6 +7,10 @@
 
 #include "orca-scheduler/sched_state.h"
 
+/* The next volume that has a say in where the spec runs; *at is 0 at first. With placement.node, people have said where its host paths are. NULL at
+ * the end. */
+const struct sched_volume *volumes_next(const struct sched_state *state, const struct sched_service *service, const Model__ServiceSpec *spec,
+                                        size_t *at, struct volume_use *use);
 /* The nodes that may run the revision, by index; the caller frees it. NULL: any. why: for the verdicts of the others. */
 bool *volumes_allow_nodes(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
                           char why[PLACE_TEXT]);
@@ -15,6 +19,7 @@ bool volumes_block(const struct sched_state *state, const struct sched_service *
                    char why[VOLUME_TEXT]);
 /* Whether a restore waits for an instance of the service on its new copies. The next one that is placed is that instance. */
 bool volumes_await_loader(const struct sched_service *service);
+uint32_t volumes_loading_member(const struct sched_service *service); /* whose instance that is; 0: no member's */
 bool volumes_have_loader(const struct sched_service *service);
 /* Whether an operation is replacing one of the service's volumes. */
 bool volumes_are_replaced(const struct sched_service *service);

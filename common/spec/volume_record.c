@@ -5,6 +5,7 @@
 
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/spec/members.h"
 #include "common/spec/spec.h"
 
 #define WORD_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
@@ -177,10 +178,17 @@ bool volume_awaits_loader(const Model__VolumeRecord *record, const char *service
 const Model__VolumeRecord *volume_for_node(const Model__VolumeRecord *itself, const Model__VolumeRecord *slot, const char *node, bool per_node) {
   if (volume_exists(itself) && (itself->storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED || strcmp(volume_home(itself), node) == 0))
     return itself;
-  if (volume_exists(slot))
+  if (volume_exists(slot) && !slot->member)
     return slot;
   /* A volume without any current copy may have been on this node. */
   return volume_exists(itself) && (!per_node || !volume_current(itself)) ? itself : NULL;
+}
+
+const Model__VolumeRecord *volume_for_member(const Model__VolumeRecord *itself, const Model__VolumeRecord *slot, uint32_t member) {
+  char name[MEMBER_SLOT_MAX];
+  if (volume_exists(slot) && slot->member)
+    return slot;
+  return volume_exists(itself) && !*member_slot(member, itself->storage, name) ? itself : NULL;
 }
 
 const char *volume_state_name(Model__VolumeState state) {
@@ -212,4 +220,17 @@ void volume_why_awaits_seed(const Model__VolumeRecord *record, char out[VOLUME_T
   volume_record_id(id, record);
   snprintf(out, VOLUME_TEXT,
            "volume %.130s waits for the files of its seed: unless orcactl is sending them, deploy again from the machine that has them", id);
+}
+
+void volume_why_other_kind(const char *id, bool for_members, char out[VOLUME_TEXT]) {
+  if (for_members)
+    snprintf(out, VOLUME_TEXT,
+             "volume %.50s has data, and members would begin with empty ones: stop its service, and give it to member 1 with `orcactl volume rename "
+             "%.50s %.50s@1`",
+             id, id, id);
+  else
+    snprintf(out, VOLUME_TEXT,
+             "volume %.50s has its data in those of members, and would begin empty: stop their service, and take one with `orcactl volume rename "
+             "%.50s@1 %.50s`",
+             id, id, id);
 }

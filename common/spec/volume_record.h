@@ -26,7 +26,7 @@ Model__VolumeStorage spec_volume_storage(const Model__Volume *volume);
 const char *spec_volume_option(const Model__Volume *volume, const char *key); /* borrowed; "": it has none */
 bool spec_uses_volume(const Model__ServiceSpec *spec, const char *name);      /* false for NULL */
 
-/* "shop/data", or "shop/data@n2" with a slot. */
+/* "shop/data", or with the slot of a node or a member "shop/data@n2", "shop/data@2". */
 void volume_id(char out[VOLUME_ID_MAX], const char *project, const char *name, const char *slot);
 void volume_record_id(char out[VOLUME_ID_MAX], const Model__VolumeRecord *record);
 /* The reverse. false: it is no such text. */
@@ -46,10 +46,14 @@ bool volume_awaits_loader(const Model__VolumeRecord *record, const char *service
 /* Which record an instance on the node uses: that of the volume itself if its copy is there, else the node's slot. A per-node instance never uses
  * another node's volume. NULL: its volume does not exist yet. */
 const Model__VolumeRecord *volume_for_node(const Model__VolumeRecord *itself, const Model__VolumeRecord *slot, const char *node, bool per_node);
+/* The same for a member. slot: the record with its number. */
+const Model__VolumeRecord *volume_for_member(const Model__VolumeRecord *itself, const Model__VolumeRecord *slot, uint32_t member);
 
 const char *volume_state_name(Model__VolumeState state);
 /* Why nothing starts on a volume that is not ready, with the command that helps: "volume shop/data is being moved to n2". */
 void volume_why_not_ready(const Model__VolumeRecord *record, char out[VOLUME_TEXT]);
 void volume_why_awaits_seed(const Model__VolumeRecord *record, char out[VOLUME_TEXT]); /* likewise */
+/* Why members can't use the volume PROJECT/NAME, which has data but no slots of members; or others, the reverse. */
+void volume_why_other_kind(const char *id, bool for_members, char out[VOLUME_TEXT]);
 
 #endif

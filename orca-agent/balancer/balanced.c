@@ -19,7 +19,8 @@ static size_t place_of(const Node__ServiceTargets *all, const char *service) {
 }
 
 bool targets_have(const Node__ServiceTargets *all, const char *service) {
-  return place_of(all, service) < all->n_services;
+  size_t at = place_of(all, service);
+  return at < all->n_services && all->services[at]->address;
 }
 
 bool targets_apply(Node__ServiceTargets **all, const Node__ServiceTargets *message) {
@@ -88,6 +89,21 @@ static size_t list_endpoints(const Node__ServiceTarget *target, const struct bal
   return count;
 }
 
+static void add_further_name(const Node__FurtherName *name, const struct balanced_view *view, uint32_t **next, struct balanced *to) {
+  struct balanced_service *s = &to->list[to->count];
+  if (!parse_within(name->address, to->range, &s->address))
+    return;
+  for (size_t i = 0; i < name->n_endpoints; i++) {
+    to->has_doubts |= name->endpoints[i]->unreachable;
+    if (!view->is_gone(view->arg, name->endpoints[i]))
+      s->count += parse_within(name->endpoints[i]->address, view->subnet, *next + s->count);
+  }
+  qsort(*next, s->count, sizeof **next, by_address);
+  s->endpoints = *next;
+  *next += s->count;
+  to->count++;
+}
+
 /* Two have the same address for a moment at most, when it has been given again. */
 static void drop_repeated(struct balanced *b) {
   size_t kept = 0;
@@ -98,16 +114,23 @@ static void drop_repeated(struct balanced *b) {
 }
 
 void balanced_make(const Node__ServiceTargets *targets, const struct balanced_view *view, struct balanced *ret) {
-  size_t endpoints = 0;
+  size_t addresses = 0, endpoints = 0;
   *ret = (struct balanced){.range = range_of(targets)};
   if (!ret->range.prefix)
     return;
-  for (size_t i = 0; i < targets->n_services; i++)
-    endpoints += targets->services[i]->n_endpoints;
-  ret->list = xcalloc(targets->n_services + 1, sizeof *ret->list);
+  for (size_t i = 0; i < targets->n_services; i++) {
+    const Node__ServiceTarget *target = targets->services[i];
+    addresses += 1 + target->n_further_names;
+    endpoints += target->n_endpoints;
+    for (size_t k = 0; k < target->n_further_names; k++)
+      endpoints += target->further_names[k]->n_endpoints;
+  }
+  ret->list = xcalloc(addresses + 1, sizeof *ret->list);
   uint32_t *next = ret->endpoints = xcalloc(endpoints + 1, sizeof *next);
   for (size_t i = 0; i < targets->n_services; i++) {
     const Node__ServiceTarget *target = targets->services[i];
+    for (size_t k = 0; k < target->n_further_names; k++)
+      add_further_name(target->further_names[k], view, &next, ret);
     struct balanced_service *s = &ret->list[ret->count];
     if (!parse_within(target->address, ret->range, &s->address))
       continue;

@@ -22,6 +22,7 @@ struct balanced {
   struct balanced_service *list; /* sorted by address */
   size_t count;
   uint32_t *endpoints; /* of all */
+  bool has_doubts;     /* the masters do not reach an endpoint of a further name: is_gone() may change its mind without them */
 };
 
 struct balanced_view {
@@ -29,6 +30,7 @@ struct balanced_view {
   /* What the node knows better than the targets. Endpoints that are down are left out, unless all are. */
   bool (*is_down)(void *arg, const Model__Endpoint *endpoint);
   void *arg;
+  bool (*is_gone)(void *arg, const Model__Endpoint *endpoint); /* the same for further names, which may be left without any */
 };
 void balanced_make(const Node__ServiceTargets *targets, const struct balanced_view *view, struct balanced *ret); /* targets may be NULL */
 void balanced_fini(struct balanced *b);

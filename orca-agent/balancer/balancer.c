@@ -167,6 +167,18 @@ static bool is_down(void *arg, const Model__Endpoint *endpoint) {
   return a->core.docker == AGENT_DOCKER_UP && !(i && i->ready);
 }
 
+/* Nodes that only the masters do not reach keep their endpoints. A member need not be ready. */
+static bool is_gone(void *arg, const Model__Endpoint *endpoint) {
+  const struct balancer *b = arg;
+  const struct agent *a = b->a;
+  const char *node = PB_STR(endpoint->node);
+  bool alone = b->alone_since && loop_now(a->loop) - b->alone_since >= ALONE_AFTER;
+  if (strcmp(node, a->core.node) != 0)
+    return endpoint->unreachable ? !gossip_answers(a->gossip, node) : alone && gossip_has_failed(a->gossip, node);
+  const struct agent_instance *i = agent_core_find(&a->core, PB_STR(endpoint->instance));
+  return alone && a->core.docker == AGENT_DOCKER_UP && !(i && (i->phase == MODEL__PHASE__PHASE_RUNNING || i->phase == MODEL__PHASE__PHASE_STOPPING));
+}
+
 static int change_kernel(struct balancer *b, const struct balancer_table *table, const struct balanced *wanted, struct err *err) {
   struct buf commands = BUF_INIT(RULES_MAX);
   int64_t now = loop_now(b->a->loop);
@@ -190,7 +202,7 @@ static int compare(struct balancer *b, const struct balancer_table *table, struc
   struct agent *a = b->a;
   struct balanced wanted;
   struct err why;
-  balanced_make(*table->bridges ? b->targets : NULL, &(struct balanced_view){a->core.overlay.subnet, is_down, b}, &wanted);
+  balanced_make(*table->bridges ? b->targets : NULL, &(struct balanced_view){a->core.overlay.subnet, is_down, b, is_gone}, &wanted);
   if (watch_kernel(b, wanted.range.prefix != 0, err) < 0 || change_kernel(b, table, &wanted, err) < 0) {
     balanced_fini(&wanted);
     return -1;
@@ -232,7 +244,7 @@ void balancer_follow(struct balancer *b) {
     report(b, compare(b, &table, &err) < 0 ? &err : NULL);
     b->table = table;
     if (b->failing_since || b->applied.range.prefix)
-      loop_timer_in(b->a->loop, &b->again, b->failing_since || b->alone_since ? AGAIN : REPLACE_EVERY);
+      loop_timer_in(b->a->loop, &b->again, b->failing_since || b->alone_since || b->applied.has_doubts ? AGAIN : REPLACE_EVERY);
   }
   if (!b->ack_is_due)
     return;
@@ -293,5 +305,5 @@ void balancer_close(struct balancer *b) {
 }
 
 bool balancer_has_addresses(const struct balancer *b) {
-  return b->targets && b->targets->range;
+  return b->targets && b->targets->range && !b->targets->only_further_names;
 }

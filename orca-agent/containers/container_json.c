@@ -9,6 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/overlay/local_network.h"
+#include "common/spec/members.h"
 #include "common/spec/rules/spec_options.h"
 #include "orca-agent/assets/assets.h"
 #include "common/spec/rules/spec_wasm.h"
@@ -111,6 +112,13 @@ static json_t *env(const Model__ServiceSpec *spec, const Node__Secrets *secrets,
   if (*ok && probe_secrets_add(spec, secrets, array, err) < 0)
     *ok = false;
   return array;
+}
+
+/* 0: it is no member's. A sidecar has its instance's number. */
+static uint32_t member_of(const struct agent_instance *i, char name[MEMBER_NAME_MAX]) {
+  uint32_t member = i->assigned ? i->assigned->instance->member : 0;
+  member_name(i->service, member, name);
+  return member;
 }
 
 static json_t *arguments(const char *key, char *const *words, size_t count, const Node__Secrets *secrets, bool *ok, struct err *err) {
@@ -289,6 +297,12 @@ static json_t *endpoint(const struct agent_core *core, const struct agent_instan
   }
   if (bond != NETWORKS_OF_PROJECT)
     add(aliases, json_sprintf("%s.%s", i->service, i->project), ok);
+  char member[MEMBER_NAME_MAX];
+  if (member_of(i, member)) {
+    if (bond != NETWORKS_INTERNAL)
+      add(aliases, json_string(member), ok);
+    add(aliases, json_sprintf("%s.%s", member, i->project), ok);
+  }
   return json_pack("{s:o}", "Aliases", aliases);
 }
 
@@ -344,7 +358,8 @@ static struct container_network network_of(const struct agent_core *core, const 
 
 static json_t *container_json(const struct agent_core *core, const struct agent_instance *i, const Model__ServiceSpec *spec,
                               const struct agent_container_source *from, struct err *err) {
-  char network[AGENT_NAME_MAX];
+  char network[AGENT_NAME_MAX], name[MEMBER_NAME_MAX];
+  uint32_t member = member_of(i, name);
   bool ok = true;
   err_set(err, ERR_UNPROCESSABLE, "a path or another text of the container is not UTF-8");
   json_t *bindings = json_object(), *exposed = json_object(), *root = json_object();
@@ -359,7 +374,7 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
   }
   put(root, "Image", json_string(from->image), &ok);
   if (*network && !*i->sidecar) {
-    put(root, "Hostname", json_sprintf("%.40s-%" PRIu64, i->service, i->number), &ok);
+    put(root, "Hostname", member ? json_string(name) : json_sprintf("%.40s-%" PRIu64, i->service, i->number), &ok);
     json_t *endpoints = json_object();
     struct overlay_range range;
     json_t *own = agent_network_subnet(core, network, &range) || from->local_dns ? unnamed_endpoint(core, i, network, &ok)
@@ -385,6 +400,10 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
   if (spec->n_command)
     put(root, "Cmd", arguments("command", spec->command, spec->n_command, from->secrets, &ok, err), &ok);
   put(root, "Env", env(spec, from->secrets, &ok, err), &ok);
+  if (member) {
+    add(json_object_get(root, "Env"), json_sprintf(MEMBER_VARIABLE "=%u", member), &ok);
+    add(json_object_get(root, "Env"), json_sprintf(MEMBER_NAME_VARIABLE "=%s", name), &ok);
+  }
   put(root, "Labels", labels(core, i, spec, from, &ok), &ok);
   put(root, "Healthcheck", json_pack("{s:[s]}", "Test", "NONE"), &ok); /* the keeper runs the image's HEALTHCHECK instead of Docker */
   if (*PB_STR(spec->stop_signal))

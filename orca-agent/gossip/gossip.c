@@ -196,13 +196,21 @@ void gossip_list_silent(const struct gossip *g, struct buf *names) {
   }
 }
 
-bool gossip_has_failed(const struct gossip *g, const char *node) {
+static bool has_state(const struct gossip *g, const char *node, enum swim_state state) {
   for (size_t i = 0; i < g->swim.count; i++) {
-    const struct peer *p = g->swim.members[i].state == SWIM_FAILED ? find_peer(g, g->swim.members[i].id) : NULL;
+    const struct peer *p = g->swim.members[i].state == state ? find_peer(g, g->swim.members[i].id) : NULL;
     if (p && strcmp(p->name, node) == 0)
       return true;
   }
   return false;
+}
+
+bool gossip_has_failed(const struct gossip *g, const char *node) {
+  return has_state(g, node, SWIM_FAILED);
+}
+
+bool gossip_answers(const struct gossip *g, const char *node) {
+  return has_state(g, node, SWIM_ALIVE);
 }
 
 struct gossip *gossip_open(struct daemon *d, gossip_failed_fn *failed, void *arg) {

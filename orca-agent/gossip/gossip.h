@@ -14,6 +14,7 @@ void gossip_follow(struct gossip *g, const Node__GossipGroup *group);
 /* Appends the names of the members that do not answer, with commas. */
 void gossip_list_silent(const struct gossip *g, struct buf *names);
 bool gossip_has_failed(const struct gossip *g, const char *node);
+bool gossip_answers(const struct gossip *g, const char *node); /* false also for a node that this one does not watch */
 
 /* The election of shared addresses uses the same port: it gets all datagrams that are no gossip packets. Addresses are in host order. */
 typedef void gossip_datagram_fn(void *arg, const uint8_t *data, size_t len, uint32_t from);

@@ -17,6 +17,7 @@
 #include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/access/tokens.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
+#include "orca-apiserver/deploy/member_checks.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/state/job_runs.h"
@@ -579,7 +580,10 @@ static void check(struct scope *scope, const struct unsent_list *unsent, const s
   Model__ServiceSpec **list = xcalloc(unsent->count, sizeof(Model__ServiceSpec *)), *copies = xcalloc(unsent->count, sizeof *copies);
   for (size_t i = 0; i < unsent->count; i++)
     if (unsent->list[i].spec && !unsent->list[i].pruned && !(unsent->list[i].service && unsent->list[i].service->leaving))
-      list[others++] = as_seen(scope, &named, unsent->list[i].spec, &copies[i]);
+      list[others++] = unsent->list[i].spec;
+  api_members_check_deploy(cache, set, list, others, faults); /* its messages name nothing of other projects */
+  for (size_t i = 0; i < others; i++)
+    list[i] = as_seen(scope, &named, list[i], &copies[i]);
   const Model__ClusterSpec *cluster = set->cluster ? set->cluster : api_cache_cluster(cache, NULL);
   spec_check_set(set, list, others, cluster, faults);
   check_ports(set, o->node, cluster, faults);

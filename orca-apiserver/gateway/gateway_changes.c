@@ -14,6 +14,7 @@
 #include "orca-apiserver/gateway/node_links.h"
 #include "orca-apiserver/gateway/route_rules.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/state/further_names.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/state/wanted_replicas.h"
@@ -309,10 +310,13 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
     mark_settings(g);
     gw_peers_mark_overlay(&g->peers);
     break;
-  case API_ADDRESSES:
-    api_smap_slot(&g->changes.dirty_services, key + strlen(KEY_ADDRESSES));
+  case API_ADDRESSES: {
+    char service[KEY_MAX];
+    address_owner(key + strlen(KEY_ADDRESSES), service);
+    api_smap_slot(&g->changes.dirty_services, service);
     g->changes.revision = g->api->cache.latest;
     break;
+  }
   case API_ADDRESS_POOL: /* the first one may turn them on */
     break;
   case API_CERTIFICATES:

@@ -107,12 +107,18 @@ static void send_targets(struct gw_peer *p) {
   if (!p->stream || p->no_credit || !p->takes_targets)
     return;
   struct overlay_range range = service_address_range(&p->all->api->cache, table->local_dns);
-  bool same_range = range.address == p->sent_range.address && range.prefix == p->sent_range.prefix;
+  bool only_further_names = !range.prefix && table->with_further_names;
+  if (only_further_names)
+    range = address_pool_range(&p->all->api->cache, table->local_dns);
+  bool same_range =
+      range.address == p->sent_range.address && range.prefix == p->sent_range.prefix && only_further_names == p->sent_only_further_names;
   Node__Item item = NODE__ITEM__INIT;
   item.body_case = NODE__ITEM__BODY_TARGETS;
   if (!(item.targets = route_table_targets_since(table, range, same_range ? p->sent_version : 0)))
     return;
+  item.targets->has_only_further_names = item.targets->only_further_names = only_further_names;
   if (send_item(p, &item, "addresses of services") == 0) {
+    p->sent_only_further_names = only_further_names;
     p->sent_version = item.targets->version;
     p->sent_range = range;
   }

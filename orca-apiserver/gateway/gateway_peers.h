@@ -36,6 +36,7 @@ struct gw_peer {
   struct api_desired desired;
   uint64_t sent_version;           /* of the route table */
   struct overlay_range sent_range; /* agents: of the addresses of services */
+  bool sent_only_further_names;
   uint64_t sites_sent, sites_acked;
   bool takes_sites, takes_targets;
   bool knows_group; /* agents: of gossip */

@@ -17,6 +17,7 @@
 #include "orca-apiserver/gateway/node_links.h"
 #include "orca-apiserver/gateway/overlay_message.h"
 #include "orca-apiserver/gateway/route_rules.h"
+#include "orca-apiserver/state/further_names.h"
 #include "orca-apiserver/state/json_out.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/service_address.h"
@@ -141,6 +142,37 @@ static void add_starting(const struct api_cache *cache, const Model__ServiceSpec
     if (!instance->job && !instance->loading && instance->desired == MODEL__DESIRED__DESIRED_RUN && status && !status->ready &&
         status->phase == MODEL__PHASE__PHASE_RUNNING && *PB_STR(status->address) && !is_unreachable(cache, PB_STR(instance->node)))
       ARRAY_PUSH(route->starting, route->n_starting, size) = endpoint(instance, status, spec->port);
+  }
+}
+
+static Node__FurtherName *derive_further_name(const struct api_cache *cache, const Model__Service *service, const struct further_name *name,
+                                              uint32_t port) {
+  Node__FurtherName *further = pb_new(&node__further_name__descriptor);
+  struct api_records all = api_records_of(cache, API_INSTANCES, service->project, service->name);
+  size_t size = 0;
+  further->name = xstrdup(name->name);
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    if (name->member && instance->member == name->member) /* a successor takes the name from one that was given up with its node */
+      while (further->n_endpoints)
+        pb_free(further->endpoints[--further->n_endpoints]);
+    const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
+    if (!further_name_leads_to(name, instance, status))
+      continue;
+    Model__Endpoint *e = ARRAY_PUSH(further->endpoints, further->n_endpoints, size) = endpoint(instance, status, port);
+    e->has_unreachable = e->unreachable = is_unreachable(cache, e->node);
+  }
+  return further;
+}
+
+static void add_further_names(const struct api_cache *cache, const Model__Service *service, uint32_t port, bool local_dns, Node__Route *route) {
+  char id[KEY_MAX], address[16];
+  struct further_name name;
+  size_t size = 0;
+  for (struct further_names all = further_names_of(cache, service); further_names_next(&all, &name);) {
+    Node__FurtherName *further = ARRAY_PUSH(route->further_names, route->n_further_names, size) = derive_further_name(cache, service, &name, port);
+    further_name_id(service, &name, id);
+    if (further_name_address(cache, local_dns, id, address))
+      further->address = xstrdup(address);
   }
 }
 
@@ -340,8 +372,10 @@ static Node__Route *derive(struct route_table *t, const struct api_cache *cache,
     spec_unescape_rules(r->rules);
   add_endpoints(cache, service, r);
   omit_suspected(cache, r);
-  if (network)
+  if (network) {
     add_starting(cache, spec, t->local_dns, r);
+    add_further_names(cache, service, spec->port, t->local_dns, r);
+  }
   if (serves_http || node_port || r->n_node_ports)
     list_unreachable(cache, r);
   if (serves_http || node_port || r->n_node_ports || r->address)
@@ -395,6 +429,7 @@ bool route_table_update(struct route_table *t, const struct api_cache *cache, co
     t->removed_count--;
   h = api_smap_record(&t->routes, id, sizeof *h);
   t->version = t->next;
+  t->with_further_names += (size_t)(route && route->n_further_names) - (size_t)(old && old->n_further_names);
   pb_free(h->route);
   h->route = route;
   h->changed = t->version;
@@ -489,7 +524,7 @@ Node__ServiceTargets *route_table_targets_since(const struct route_table *t, str
   overlay_print(range, m->range);
   for (size_t i = 0; i < t->routes.count; i++) {
     const struct held *h = t->routes.list[i].value;
-    bool has_address = h->route && h->route->address;
+    bool has_address = h->route && (h->route->address || h->route->n_further_names);
     if (full ? !has_address : h->changed <= since)
       continue;
     if (!has_address) {
@@ -503,6 +538,8 @@ Node__ServiceTargets *route_table_targets_since(const struct route_table *t, str
     target->endpoints = early ? h->route->starting : h->route->endpoints;
     target->n_endpoints = early ? h->route->n_starting : h->route->n_endpoints;
     PB_SET(target, replacing, h->route->replacing);
+    target->further_names = h->route->further_names;
+    target->n_further_names = h->route->n_further_names;
   }
   return m;
 }

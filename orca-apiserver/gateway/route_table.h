@@ -42,6 +42,7 @@ struct route_table {
   bool asked_known;
   bool local_dns; /* of node.toml; set by the owner */
   size_t removed_count;
+  size_t with_further_names; /* routes */
   int64_t began;
 };
 
@@ -64,7 +65,7 @@ void route_table_settings_changed(struct route_table *t);
 /* The changes for a proxy that has version `since`; 0: the full table. NULL: no changes. Borrows from the table and the cache. */
 Node__RouteTable *route_table_changes_since(const struct route_table *t, const struct api_cache *cache, uint64_t since);
 void route_table_changes_free(Node__RouteTable *message);
-/* The same for an agent: where the addresses of services lead. range: by service_address_range(); after its change, ask for all. */
+/* The same for an agent: where the addresses of services lead. range: of the pool, if any address is in use; after its change, ask for all. */
 Node__ServiceTargets *route_table_targets_since(const struct route_table *t, struct overlay_range range, uint64_t since);
 void route_table_targets_free(Node__ServiceTargets *message);
 /* version 0: drains do not wait for this agent. */

@@ -45,7 +45,7 @@ static bool may_move(const struct api_cache *cache, const Model__Service *s, con
   const Model__Rollout *rollout = api_cache_rollout(cache, PB_STR(s->project), PB_STR(s->name));
   const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
   return rollout && rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE && rollout->revision == s->revision && !s->move && status &&
-         status->ready && !spec->anchor && !spec_binds_node_resource(spec) && !spec_volumes_bind(spec) &&
+         status->ready && !spec->anchor && !spec->identity && !spec_binds_node_resource(spec) && !spec_volumes_bind(spec) &&
          !(spec->placement && (*PB_STR(spec->placement->node) || spec->placement->n_labels || spec->placement->n_avoid));
 }
 

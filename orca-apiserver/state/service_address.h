@@ -11,5 +11,8 @@ bool cluster_has_overlay(const struct api_cache *cache);
 struct overlay_range service_address_range(const struct api_cache *cache, bool local_dns);
 /* false: it has none (yet). */
 bool service_address(const struct api_cache *cache, bool local_dns, const char *project, const char *name, char out[16]);
+/* The same for further names, which have addresses whatever the cluster has chosen. id: by further_name_id(). */
+struct overlay_range address_pool_range(const struct api_cache *cache, bool local_dns);
+bool further_name_address(const struct api_cache *cache, bool local_dns, const char *id, char out[16]);
 
 #endif

@@ -469,6 +469,8 @@ static void instance_json(const struct api_cache *cache, const struct one *one, 
   }
   api_json_object(json, NULL);
   api_json_str(json, "id", id);
+  if (instance->member)
+    api_json_u64(json, "member", instance->member);
   api_json_str(json, "state", lost ? "lost" : api_phase_text(instance, status));
   api_json_bool(json, "ready", status && status->ready && wanted && !lost);
   api_json_str(json, "reason", reason);
@@ -538,6 +540,8 @@ void api_view_detail_json(const struct api_cache *cache, const struct api_stats 
   api_json_u64(json, "stable_revision", v.rollout->stable_revision);
   api_json_str(json, "phase", PB_STR(v.rollout->phase));
   api_json_str(json, "reason", PB_STR(v.rollout->reason));
+  if (*PB_STR(v.rollout->member_wait))
+    api_json_str(json, "member_wait", v.rollout->member_wait);
   api_json_time(json, "started", v.rollout->started_ms);
   api_json_time(json, "updated", v.rollout->updated_ms);
   api_json_object_end(json);

@@ -44,7 +44,7 @@ static void add_networks(struct dns_names *n) {
 struct dns_names *dns_names_new(const Node__Route *const *routes, size_t count, const Node__Overlay *overlay) {
   size_t size = 0;
   for (size_t i = 0; i < count; i++)
-    size += PB_GET(routes[i], network, 0) ? 1 + routes[i]->n_aliases : 0;
+    size += PB_GET(routes[i], network, 0) ? 1 + routes[i]->n_aliases + routes[i]->n_further_names : 0;
   struct dns_names *n = calloc(1, sizeof *n + size * sizeof n->list[0]);
   if (!n)
     return NULL;
@@ -56,6 +56,8 @@ struct dns_names *dns_names_new(const Node__Route *const *routes, size_t count, 
     n->list[n->count++] = (struct name){PB_STR(routes[i]->service), routes[i]};
     for (size_t a = 0; a < routes[i]->n_aliases; a++)
       n->list[n->count++] = (struct name){routes[i]->aliases[a], routes[i]};
+    for (size_t f = 0; f < routes[i]->n_further_names; f++)
+      n->list[n->count++] = (struct name){PB_STR(routes[i]->further_names[f]->name), routes[i]};
   }
   qsort(n->list, n->count, sizeof n->list[0], by_name_and_route);
   return n;
@@ -166,16 +168,42 @@ static void add_instances(struct search *s, const Node__Route *route, Model__End
   add_endpoints(s, route, early ? route->starting : route->endpoints, early ? route->n_starting : route->n_endpoints);
 }
 
-/* A service's address is of IPv4 only. With those of its instances for IPv6, clients would keep these. */
+/* Whether the answer is the address of a service or further name, which `ret` gets, and not those of instances. */
+static bool gets_address(const struct search *s, const Node__Route *route, const char *address, struct in_addr *ret) {
+  return !s->instances && inet_pton(AF_INET, PB_STR(address), ret) == 1 && !(s->wanted->is_local && route->network != s->wanted->network);
+}
+
+/* Such an address is of IPv4 only. With those of the instances for IPv6, clients would keep these. */
+static void add_address(struct search *s, struct in_addr in) {
+  if (!s->wanted->v6 && s->count < s->size)
+    s->list[s->count++] = (struct dns_instance){.address = ntohl(in.s_addr), .address6 = "", .name = {"", "", ""}};
+}
+
 static void add_service(struct search *s, const Node__Route *route) {
   Model__Endpoint *const *asker = find_asker(s, route);
   struct in_addr in;
-  if (s->instances || inet_pton(AF_INET, PB_STR(route->address), &in) != 1 || (s->wanted->is_local && route->network != s->wanted->network))
+  if (!gets_address(s, route, route->address, &in))
     add_instances(s, route, asker);
   else if (asker)
     add_endpoints(s, route, asker, 1);
-  else if (!s->wanted->v6 && s->count < s->size)
-    s->list[s->count++] = (struct dns_instance){.address = ntohl(in.s_addr), .address6 = "", .name = {"", "", ""}};
+  else
+    add_address(s, in);
+}
+
+/* A further name goes before the service's own and its aliases. */
+static void add_named(struct search *s, const Node__Route *route, const char *text) {
+  struct in_addr in;
+  for (size_t n = 0; n < route->n_further_names; n++) {
+    const Node__FurtherName *further = route->further_names[n];
+    if (strcasecmp(PB_STR(further->name), text) != 0)
+      continue;
+    if (gets_address(s, route, further->address, &in))
+      add_address(s, in);
+    else
+      add_endpoints(s, route, further->endpoints, further->n_endpoints);
+    return;
+  }
+  add_service(s, route);
 }
 
 static size_t first_named(const struct dns_names *n, const char *text) {
@@ -205,7 +233,7 @@ static bool find(struct search *s, const char *text, const char *project) {
     if (found > closest)
       s->count = 0;
     closest = found;
-    add_service(s, route);
+    add_named(s, route, text);
     last = route;
   }
   return last != NULL;

@@ -1,5 +1,5 @@
 /* The names of services, as containers of each network find them: "db" and its aliases, "db.shop" with the project, "tasks.db" for all instances,
- * "2.db" for one. Threads: one; no I/O. */
+ * "2.db" for one, and further names like "db-2". Threads: one; no I/O. */
 #ifndef ORCA_PROXY_DNS_NAMES_H
 #define ORCA_PROXY_DNS_NAMES_H
 

@@ -1,8 +1,10 @@
 #include "orca-apiserver/controllers/addresses/address_plan.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "orca-apiserver/state/further_names.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/service_address.h"
 
@@ -27,29 +29,59 @@ static uint32_t take_next(struct address_plan *plan, bool taken[OVERLAY_SERVICES
   return 0;
 }
 
-static void give_addresses(const struct api_cache *cache, struct address_plan *plan) {
+static void add_change(struct address_plan *plan, const char *id, uint32_t index) {
+  struct address_change *change = &plan->changes[plan->count++];
+  snprintf(change->service, sizeof change->service, "%s", id);
+  change->index = index;
+}
+
+static void give_address(const struct api_cache *cache, struct address_plan *plan, bool taken[OVERLAY_SERVICES], const char *id) {
+  if (plan->count == ADDRESS_PLAN_MAX || plan->exhausted || api_record(cache, API_ADDRESSES, id, NULL))
+    return;
+  uint32_t index = take_next(plan, taken);
+  plan->exhausted = !index;
+  if (index)
+    add_change(plan, id, index);
+}
+
+static void give_addresses(const struct api_cache *cache, bool to_services, struct address_plan *plan) {
   bool taken[OVERLAY_SERVICES] = {false};
+  char id[KEY_MAX];
+  struct further_name name;
   struct api_records addresses = api_records(cache, API_ADDRESSES), services = api_records(cache, API_SERVICES);
   for (const Model__ServiceAddress *address; (address = api_next(&addresses));)
     taken[address->index % OVERLAY_SERVICES] = true;
-  while (plan->count < ADDRESS_PLAN_MAX && !plan->exhausted && api_next(&services)) {
-    const char *id = services.key + strlen(KEY_SERVICES);
-    if (api_record(cache, API_ADDRESSES, id, NULL))
-      continue;
-    uint32_t index = take_next(plan, taken);
-    plan->exhausted = !index;
-    if (index)
-      plan->changes[plan->count++] = (struct address_change){id, index};
+  for (const Model__Service *service; plan->count < ADDRESS_PLAN_MAX && !plan->exhausted && (service = api_next(&services));) {
+    if (to_services)
+      give_address(cache, plan, taken, services.key + strlen(KEY_SERVICES));
+    for (struct further_names all = further_names_of(cache, service); further_names_next(&all, &name);) {
+      further_name_id(service, &name, id);
+      give_address(cache, plan, taken, id);
+    }
   }
 }
 
-/* A removed service keeps its address while it can come back: its clients may still have it. */
+static bool is_in_use(const struct api_cache *cache, const char *owner, const char *id) {
+  const Model__Service *service = api_record(cache, API_SERVICES, owner, NULL);
+  struct further_name name;
+  if (!service || !id[strlen(owner)])
+    return service != NULL;
+  for (struct further_names all = further_names_of(cache, service); further_names_next(&all, &name);)
+    if (strcmp(name.name, id + strlen(owner) + 1) == 0)
+      return true;
+  return false;
+}
+
+/* A removed service or name keeps its address while it can come back: its clients may still have it. */
 static void free_addresses(const struct api_cache *cache, struct address_plan *plan) {
+  char owner[KEY_MAX];
   struct api_records addresses = api_records(cache, API_ADDRESSES);
   while (plan->count < ADDRESS_PLAN_MAX && api_next(&addresses)) {
     const char *id = addresses.key + strlen(KEY_ADDRESSES);
-    if (!api_record(cache, API_SERVICES, id, NULL) && (plan->exhausted || !api_record(cache, API_REMOVED, id, NULL)))
-      plan->changes[plan->count++] = (struct address_change){id, 0};
+    address_owner(id, owner);
+    if (plan->exhausted ? !is_in_use(cache, owner, id)
+                        : !api_record(cache, API_SERVICES, owner, NULL) && !api_record(cache, API_REMOVED, owner, NULL))
+      add_change(plan, id, 0);
   }
 }
 
@@ -61,8 +93,8 @@ bool address_plan_make(const struct api_cache *cache, bool local_dns, int64_t st
     return true;
   }
   ret->pool = *pool;
-  if (service_address_range(cache, local_dns).prefix)
-    give_addresses(cache, ret);
+  if (address_pool_range(cache, local_dns).prefix)
+    give_addresses(cache, service_address_range(cache, local_dns).prefix != 0, ret);
   free_addresses(cache, ret);
   return ret->count > 0;
 }

@@ -1,4 +1,4 @@
-/* Decides which services get an address, and which addresses are free again. Threads: a pure function. */
+/* Decides which services and further names get an address, and which addresses are free again. Threads: a pure function. */
 #ifndef ORCA_APISERVER_ADDRESS_PLAN_H
 #define ORCA_APISERVER_ADDRESS_PLAN_H
 
@@ -10,8 +10,8 @@ struct address_plan {
   Model__AddressPool pool;
   uint64_t pool_mod;
   struct address_change {
-    const char *service; /* PROJECT/NAME; borrowed from the cache */
-    uint32_t index;      /* 0: its record is deleted */
+    char service[200]; /* PROJECT/NAME, or the id of a further name */
+    uint32_t index;    /* 0: its record is deleted */
   } changes[ADDRESS_PLAN_MAX];
   size_t count;
   bool exhausted; /* a service gets none, since all are taken */

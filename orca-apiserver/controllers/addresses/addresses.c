@@ -50,9 +50,13 @@ static void run_now(void *arg) {
   controller_run_in(arg, 0);
 }
 
+static bool changes_names(const Model__Service *old, const Model__Service *now) {
+  return !old || !now || old->revision != now->revision || old->replicas < now->replicas;
+}
+
 static void changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
   (void)key;
-  bool comes_or_goes = (kind == API_SERVICES || kind == API_REMOVED) && (!old || !now);
+  bool comes_or_goes = kind == API_SERVICES ? changes_names((const void *)old, (const void *)now) : kind == API_REMOVED && (!old || !now);
   if (comes_or_goes || kind == API_ADDRESS_POOL || kind == API_CLUSTER || kind == API_NODES || kind == API_LEADER)
     run_now(arg);
 }

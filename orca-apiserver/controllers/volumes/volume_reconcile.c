@@ -38,15 +38,20 @@ struct round {
 static void create_for(struct round *r, const Model__Instance *instance, const struct volume_use *use, bool per_node) {
   const char *project = instance->project, *node = instance->node;
   bool shared = use->storage == STORAGE(SHARED);
-  const char *slot = per_node && !shared ? node : "";
+  char own[MEMBER_SLOT_MAX];
+  const char *slot = instance->member ? member_slot(instance->member, use->storage, own) : per_node && !shared ? node : "";
   struct api_records slots = volume_slots(r->cache, project, use->name);
   for (const Model__VolumeRecord *other; !*slot && (other = api_next(&slots));)
-    if (volume_exists(other))
-      return; /* the scheduler moves the instance to one of these */
+    if (volume_exists(other) && (use->volume || !other->member))
+      return;                                                              /* the scheduler moves the instance to one of these */
+  if (volume_exists(volume_get(r->cache, project, use->name, slot, NULL))) /* a node's name is a member's number */
+    return;
   if (instance->desired != MODEL__DESIRED__DESIRED_RUN || volume_edit_has(r->edit, project, use->name, slot) || volume_edit_is_full(r->edit))
     return;
   Model__VolumeRecord *record = volume_edit_open(r->edit, project, use->name, slot);
   volume_create(r->edit, record, use->storage, shared || !use->volume ? STATE(READY) : STATE(FILLING));
+  record->member = *slot ? instance->member : 0;
+  record->has_member = record->member != 0;
   volume_add_first_copy(r->edit, record, shared ? "" : node);
   record->has_unwritten = record->unwritten = use->storage == STORAGE(HOST_PATH);
 }
@@ -54,7 +59,7 @@ static void create_for(struct round *r, const Model__Instance *instance, const s
 static void note_use(struct round *r, const Model__Instance *instance, const Model__ServiceSpec *spec, const struct volume_use *use) {
   char id[VOLUME_ID_MAX];
   const Model__Service *service = api_cache_service(r->cache, instance->project, instance->service, NULL);
-  const Model__VolumeRecord *record = volume_on_node(r->cache, instance->project, instance->service, use->name, instance->node);
+  const Model__VolumeRecord *record = volume_of_instance(r->cache, instance, use->name);
   const Model__InstanceStatus *status = api_cache_instance_status(r->cache, instance);
   bool per_node = service_replicas_mode(service) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;
   if (!record) {
@@ -284,7 +289,7 @@ static void check_record(struct round *r, const Model__VolumeRecord *cached, con
     Model__VolumeRecord *record = volume_edit_record(r->edit, cached);
     record->has_unwritten = record->unwritten = false;
   }
-  if (cached->slot)
+  if (cached->slot && !cached->member)
     follow_services(r, cached);
   follow_names(r, cached, api_smap_has(&r->named, name), u);
 }

@@ -10,6 +10,7 @@
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
+#include "orca-apiserver/deploy/member_checks.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/rest/api.h"
@@ -64,6 +65,8 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
     if (old->replicas == c->replicas)
       return 1;
     if (c->replicas > old->replicas && api_revision_allowed(&api->cache, old, old->revision, err) < 0)
+      return -1;
+    if (api_members_check_scale(&api->cache, old, c->replicas, err) < 0)
       return -1;
     PB_SET(s, replicas, c->replicas);
     api_service_event(api, txn, w->request, "service.scaled", p, n, "from %u to %u replicas", old->replicas, c->replicas);

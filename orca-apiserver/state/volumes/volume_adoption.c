@@ -195,8 +195,12 @@ static Model__VolumeRecord *open_owner(struct volume_edit *edit, const char *nod
     return NULL;
   volume_plain_copy(plain, project, name);
   const Model__Instance *user = user_on(cache, node, project, name, &has_container);
-  if (user && strcmp(found->name, plain) == 0 && !cluster_is_held(cache) && !volume_on_node(cache, project, user->service, name, node))
+  if (user && strcmp(found->name, plain) == 0 && !cluster_is_held(cache) && !volume_of_instance(cache, user, name))
     return NULL;
+  if (volume_slot_member(cache, project, name, slot))
+    return volume_edit_open(edit, project, name, slot);
+  if (volume_slot_member(cache, project, name, node) && (*slot || volume_exists(volume_get(cache, project, name, node, NULL))))
+    return NULL; /* the node's name is a member's number */
   bool own = volume_exists(volume_get(cache, project, name, node, NULL)) || has_per_node_user(cache, project, name);
   return volume_edit_open(edit, project, name, own || *slot ? node : "");
 }

@@ -25,10 +25,30 @@ struct api_records volume_slots(const struct api_cache *cache, const char *proje
   return records;
 }
 
-const Model__VolumeRecord *volume_on_node(const struct api_cache *cache, const char *project, const char *service, const char *name,
-                                          const char *node) {
-  bool per_node = service_replicas_mode(api_cache_service(cache, project, service, NULL)) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;
+const Model__VolumeRecord *volume_of_member(const struct api_cache *cache, const char *project, const char *name, uint32_t member) {
+  char slot[MEMBER_SLOT_MAX];
+  member_slot(member, MODEL__VOLUME_STORAGE__STORAGE_DOCKER, slot);
+  return volume_for_member(volume_get(cache, project, name, "", NULL), volume_get(cache, project, name, slot, NULL), member);
+}
+
+const Model__VolumeRecord *volume_of_instance(const struct api_cache *cache, const Model__Instance *instance, const char *name) {
+  const char *project = instance->project, *node = instance->node;
+  if (instance->member)
+    return volume_of_member(cache, project, name, instance->member);
+  bool per_node = service_replicas_mode(api_cache_service(cache, project, instance->service, NULL)) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;
   return volume_for_node(volume_get(cache, project, name, "", NULL), volume_get(cache, project, name, node, NULL), node, per_node);
+}
+
+uint32_t volume_slot_member(const struct api_cache *cache, const char *project, const char *name, const char *slot) {
+  const Model__VolumeRecord *record = volume_get(cache, project, name, slot, NULL);
+  uint32_t member = member_parse(PB_STR(slot));
+  if (!member || volume_exists(record))
+    return member ? record->member : 0;
+  struct spec_walk walk = specs_of_project(cache, project);
+  for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));)
+    if (spec_uses_volume(spec, name) && (spec->identity || service_replicas_mode(walk.service) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE))
+      return spec->identity ? member : 0;
+  return api_cache_node(cache, slot, NULL) ? 0 : member;
 }
 
 const Model__ServiceSpec *instance_spec(const struct api_cache *cache, const Model__Instance *instance) {
@@ -90,7 +110,7 @@ const char *volume_seed_conflict_of(const struct api_cache *cache, const Model__
 const char *volume_first_user(const struct api_cache *cache, const Model__VolumeRecord *record) {
   struct spec_walk walk = specs_of_project(cache, PB_STR(record->project));
   for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));)
-    if (spec_uses_volume(spec, PB_STR(record->name)))
+    if (spec_uses_volume(spec, PB_STR(record->name)) && (!record->member || (spec->identity && record->member <= walk.service->replicas)))
       return walk.name;
   return "";
 }
@@ -103,7 +123,7 @@ const Model__Instance *next_volume_instance(const struct api_cache *cache, const
   for (const Model__Instance *instance; (instance = api_next(instances));) {
     const char *node = PB_STR(instance->node);
     const Model__ServiceSpec *spec = *node ? instance_spec(cache, instance) : NULL;
-    if (spec_uses_volume(spec, PB_STR(record->name)) && volume_on_node(cache, instance->project, instance->service, record->name, node) == record)
+    if (spec_uses_volume(spec, PB_STR(record->name)) && volume_of_instance(cache, instance, record->name) == record)
       return instance;
   }
   return NULL;

@@ -3,6 +3,7 @@
 #ifndef ORCA_APISERVER_STATE_VOLUME_LOOKUP_H
 #define ORCA_APISERVER_STATE_VOLUME_LOOKUP_H
 
+#include "common/spec/members.h"
 #include "common/spec/volume_record.h"
 #include "orca-apiserver/state/records.h"
 
@@ -12,9 +13,11 @@
 const Model__VolumeRecord *volume_get(const struct api_cache *cache, const char *project, const char *name, const char *slot, uint64_t *mod);
 struct api_records volumes_of_project(const struct api_cache *cache, const char *project);
 struct api_records volume_slots(const struct api_cache *cache, const char *project, const char *name);
-/* The record that an instance of the service or job uses on the node. NULL: that volume does not exist yet. */
-const Model__VolumeRecord *volume_on_node(const struct api_cache *cache, const char *project, const char *service, const char *name,
-                                          const char *node);
+/* The record that a member uses, or an instance that has a node. NULL: that volume does not exist yet. */
+const Model__VolumeRecord *volume_of_member(const struct api_cache *cache, const char *project, const char *name, uint32_t member);
+const Model__VolumeRecord *volume_of_instance(const struct api_cache *cache, const Model__Instance *instance, const char *name);
+/* The member whose slot this is, or would be; 0: it is a node's, whose name may be a number too. */
+uint32_t volume_slot_member(const struct api_cache *cache, const char *project, const char *name, const char *slot);
 /* The spec that the instance runs: its revision's. NULL: that is gone. */
 const Model__ServiceSpec *instance_spec(const struct api_cache *cache, const Model__Instance *instance);
 
@@ -36,7 +39,7 @@ bool volume_awaits_seed(const struct api_cache *cache, const Model__VolumeRecord
 /* Why the changes of its seed were left out. NULL: they were not. */
 const char *volume_seed_conflict_of(const struct api_cache *cache, const Model__VolumeRecord *record);
 
-const char *volume_first_user(const struct api_cache *cache, const Model__VolumeRecord *record); /* a service or job; "": none names it */
+const char *volume_first_user(const struct api_cache *cache, const Model__VolumeRecord *record); /* a service or job; "": none has it */
 /* Iterates over the instances that have a node and use the volume, or the new copy of its operation there. */
 struct api_records volume_instances(const struct api_cache *cache, const Model__VolumeRecord *record);
 const Model__Instance *next_volume_instance(const struct api_cache *cache, const Model__VolumeRecord *record, struct api_records *instances);

@@ -54,7 +54,7 @@ static void wait_for_seed(const struct api_cache *cache, const Model__VolumeReco
 
 /* Also of another project, such as the one that a preview copies: its service would start on the empty folder. */
 static bool has_had_data(const struct api_cache *cache, const Model__Instance *instance, const char *name) {
-  const Model__VolumeRecord *record = volume_on_node(cache, instance->project, instance->service, name, instance->node);
+  const Model__VolumeRecord *record = volume_of_instance(cache, instance, name);
   if (record && !record->unwritten)
     return true;
   for (struct api_records all = api_records(cache, API_VOLUMES); (record = api_next(&all));)
@@ -85,7 +85,7 @@ void volume_bindings(const struct api_cache *cache, const Model__Instance *insta
   assignment->volumes = xcalloc(spec->n_volumes, sizeof(Node__VolumeBinding *));
   for (size_t i = 0; i < spec->n_volumes; i++) {
     const char *source = PB_STR(spec->volumes[i]->source);
-    const Model__VolumeRecord *record = volume_on_node(cache, instance->project, instance->service, source, instance->node);
+    const Model__VolumeRecord *record = volume_of_instance(cache, instance, source);
     Node__VolumeBinding *b = assignment->volumes[assignment->n_volumes++] = pb_new(&node__volume_binding__descriptor);
     b->source = xstrdup(source);
     b->slot = record ? xstrdup(record->slot) : NULL;
