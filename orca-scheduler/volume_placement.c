@@ -19,7 +19,7 @@ static const char *pinned_node(const Model__ServiceSpec *spec) {
 
 const struct sched_volume *volumes_next(const struct sched_state *state, const struct sched_service *service, const Model__ServiceSpec *spec,
                                         size_t *at, struct volume_use *use) {
-  while (spec_volumes_next(spec, at, use)) {
+  while (spec_next_volume(spec, at, use)) {
     const struct sched_volume *volume = sched_volumes_find(&state->volumes, service->project, use->name);
     if (volume && (use->volume || !*pinned_node(spec)))
       return volume;

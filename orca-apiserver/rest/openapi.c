@@ -57,6 +57,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"Service", OBJECT(F("project", STR) "," F("name", STR) ","
       F("status", "{\"type\":\"string\",\"enum\":[\"running\",\"deploying\",\"pending\",\"degraded\",\"crashing\",\"failed\",\"rolling_back\",\"rolled_back\",\"canary\",\"stopping\",\"stopped\",\"paused\",\"asleep\",\"completed\"]}") "," F("completed_replicas", INT) ","
       F("replicas", INT) "," F("running_replicas", INT) "," F("ready_replicas", INT) "," F("image", STR) "," F("domain", STR) "," F("revision", INT) ","
+      F("members", LIST(OBJECT(F("member", INT) "," F("name", STR) "," F("node", STR) "," F("state", STR) "," F("ready", BOOL)))) ","
       F("nodes", LIST(STR)) "," F("cpu", NUM) "," F("memory", INT) "," F("last_error", STR) "," F("secrets_newer", BOOL) ","
       F("wanted_revision", INT) "," F("generation", INT) "," F("stopped", BOOL) "," F("created", TIME) "," F("updated", TIME) ","
       F("backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("last", TIME) "," F("error", STR) "," F("proven", TIME) "," F("proof_error", STR) "}}"))},
@@ -65,23 +66,23 @@ static const struct { const char *name, *json; } schemas[] = {
       F("stable", BOOL) "," F("state", STR) "," F("changes", STR))},
   {"History", OBJECT(F("revisions", LIST(REF("Revision"))))},
   {"Sidecar", OBJECT(F("name", STR) "," F("state", STR) "," F("restarts", INT) "," F("reason", STR) "," F("last_end", STR))},
-  {"Instance", OBJECT(F("containers", LIST(REF("Sidecar"))) "," F("id", STR) "," F("state", STR) "," F("ready", BOOL) "," F("reason", STR) "," F("restarts", INT) ","
+  {"Instance", OBJECT(F("member", INT) "," F("containers", LIST(REF("Sidecar"))) "," F("id", STR) "," F("state", STR) "," F("ready", BOOL) "," F("reason", STR) "," F("restarts", INT) ","
       F("exit_code", "{\"type\":[\"integer\",\"null\"]}") "," F("oom_killed", BOOL) "," F("node", STR) "," F("address", STR) "," F("container_id", STR) ","
       F("revision", INT) "," F("epoch", INT) "," F("created", TIME) "," F("started", TIME) "," F("next_try", TIME) "," F("progress", STR) ","
       F("cpu", NUM) "," F("memory", INT))},
   {"ServiceDetail", OBJECT(F("service", REF("Service")) "," F("spec", REF("ServiceSpec")) "," F("revisions", LIST(REF("Revision"))) ","
       F("instances", LIST(REF("Instance"))) ","
       F("rollout", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("state", STR) "," F("revision", INT) "," F("stable_revision", INT) "," F("phase", STR) ","
-        F("reason", STR) "," F("started", TIME) "," F("updated", TIME) "}}"))},
+        F("reason", STR) "," F("member_wait", STR) "," F("started", TIME) "," F("updated", TIME) "}}"))},
   {"Explanation", OBJECT(F("service", STR) "," F("status", STR) "," F("replicas", INT) "," F("ready_replicas", INT) "," F("last_error", STR) ","
-      F("rollout", OBJECT_NULL(F("state", STR) "," F("revision", INT) "," F("stable_revision", INT) "," F("phase", STR) "," F("reason", STR) "," F("output", LIST(STR)))) ","
+      F("rollout", OBJECT_NULL(F("state", STR) "," F("revision", INT) "," F("stable_revision", INT) "," F("phase", STR) "," F("member_wait", STR) "," F("reason", STR) "," F("output", LIST(STR)))) ","
       F("scaling", OBJECT_NULL(F("mode", STR) "," F("min", INT) "," F("max", INT) "," F("reason", STR) "," F("changed", TIME))) ","
       F("depends_on", LIST(OBJECT(F("service", STR) "," F("until", STR) "," F("satisfied", BOOL) "," F("reason", STR)))) ","
       F("route", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("domains", LIST(STR)) "," F("paths", LIST(STR)) "," F("endpoints", INT) "," F("version", INT) ","
         F("node_port", INT) "," F("node_ports", LIST(STR)) "," F("order", LIST(STR)) ","
         F("proxies", LIST(OBJECT(F("node", STR) "," F("connected", BOOL) "," F("up_to_date", BOOL) "," F("fault", STR)))) "}}") "," F("no_route", STR) ","
       F("instances", LIST(OBJECT(F("id", STR) "," F("node", STR) "," F("state", STR) "," F("ready", BOOL) "," F("reason", STR) "," F("receives", BOOL) ","
-        F("receives_not", STR) "," F("revision", INT) "," F("restarts", INT) "," F("since", TIME) "," F("next_try", TIME) "," F("progress", STR) ","
+        F("receives_not", STR) "," F("member", INT) "," F("revision", INT) "," F("restarts", INT) "," F("since", TIME) "," F("next_try", TIME) "," F("progress", STR) ","
         LAST_END "," F("containers", LIST(REF("Sidecar"))) "," F("verdicts", LIST(REF("Verdict")))))))},
   {"Top", OBJECT(F("time", TIME) "," F("services", LIST(OBJECT(F("service", STR) "," F("instances", LIST(OBJECT(F("id", STR) "," F("node", STR) "," F("state", STR) ","
       F("cpu", NUM) "," F("cpu_limit", NUM) "," F("memory", INT) "," F("memory_limit", INT) "," F("pids", INT) "," F("net_rx_rate", INT_NULL) "," F("net_tx_rate", INT_NULL)))) ","
@@ -110,7 +111,7 @@ static const struct { const char *name, *json; } schemas[] = {
       F("labels", "{\"type\":\"object\",\"additionalProperties\":" STR "}") "," F("capacity", OBJECT(F("cpu", NUM) "," F("memory", INT) "," F("pids", INT))) ","
       F("used", OBJECT(F("cpu", NUM) "," F("memory", INT))) "," F("instances", INT) "," F("version", STR) "," F("docker_version", STR) "," F("kernel", STR) ","
       F("suspected", BOOL) "," F("needs_reboot", BOOL) "," F("packages", STR) ","
-      F("reboot", OBJECT(F("state", STR) "," F("work", STR) "," F("version", STR) "," F("requested", TIME) "," F("by", STR) "," F("error", STR))) ","
+      F("reboot", OBJECT(F("state", STR) "," F("work", STR) "," F("version", STR) "," F("requested", TIME) "," F("by", STR) "," F("waits_for", STR) "," F("error", STR))) ","
       F("arch", STR))},
   {"RemovedServices", OBJECT(F("removed", LIST(OBJECT(F("project", STR) "," F("name", STR) "," F("removed", TIME) "," F("spec", REF("ServiceSpec"))))))},
   {"Image", OBJECT(F("project", STR) "," F("name", STR) "," F("id", STR) "," F("architecture", STR) "," F("node", STR) "," F("size", INT) "," F("pushed", TIME) ","
@@ -150,7 +151,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"BackupUse", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("requested", TIME) "," F("ended", TIME) "," F("error", STR) "," F("by", STR) "," F("to", STR) "," F("node", STR) "," F("kept", LIST(STR)) "}}"},
   {"Backup", OBJECT(F("id", STR) "," F("project", STR) "," F("service", STR) ","
       F("state", "{\"type\":\"string\",\"enum\":[\"waiting\",\"running\",\"complete\",\"incomplete\",\"failed\",\"missing\"]}") ","
-      F("incomplete", STR) "," F("excludes", BOOL) "," F("slot", STR) "," F("newest", BOOL) "," F("others", LIST(STR)) "," F("by", STR) "," F("requested", TIME) "," F("ended", TIME) ","
+      F("incomplete", STR) "," F("excludes", BOOL) "," F("slot", STR) "," F("member", INT) "," F("newest", BOOL) "," F("others", LIST(STR)) "," F("by", STR) "," F("requested", TIME) "," F("ended", TIME) ","
       F("error", STR) "," F("node", STR) "," F("volumes", LIST(STR)) "," F("targets", LIST(OBJECT(F("target", STR) "," F("snapshot", STR) "," F("error", STR)))) ","
       F("size", INT) "," F("added", INT) "," F("restore", REF("BackupUse")) "," F("verify", REF("BackupUse")) ","
       F("progress", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("step", STR) "," F("percent", INT) "}}"))},
@@ -185,13 +186,15 @@ static const struct { const char *name, *json; } schemas[] = {
   {"NewEnvironment", OBJECT(F("name", STR) "," F("from", STR) "," F("branch", STR) "," F("ttl", STR))},
 #define LAST_BACKUP F("last_backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("id", STR) "," F("time", TIME) "}}")
 #define VOLUME_SIZE F("size", "{\"type\":[\"integer\",\"null\"]}")
-#define VOLUME_KEYS F("project", STR) "," F("name", STR) "," F("slot", STR) "," F("node", STR) "," F("state", STR) "," F("awaits_seed", BOOL) "," F("seed_note", STR) "," F("services", LIST(STR)) "," F("jobs", LIST(STR)) "," LAST_BACKUP
+#define VOLUME_KEYS F("project", STR) "," F("name", STR) "," F("slot", STR) "," F("member", INT) "," F("node", STR) "," F("state", STR) "," F("awaits_seed", BOOL) "," F("seed_note", STR) "," F("services", LIST(STR)) "," F("jobs", LIST(STR)) "," LAST_BACKUP
 #define VOLUME_OPERATION "{\"type\":[\"object\",\"null\"],\"properties\":{" F("id", STR) "," F("kind", STR) "," F("phase", STR) "," F("node", STR) "," F("by", STR) "," \
       F("backup", STR) "," F("requested", TIME) "," F("ended", TIME) "," F("error", STR) "}}"
   {"Volumes", OBJECT(F("volumes", LIST(OBJECT(VOLUME_KEYS "," F("copy", INT) "," F("in_use", BOOL) "," F("old", BOOL) "," VOLUME_SIZE))))},
   {"Volume", OBJECT(VOLUME_KEYS "," F("id", STR) "," F("reason", STR) "," F("storage", STR) "," F("created", TIME) ","
       F("copies", LIST(OBJECT(F("number", INT) "," F("node", STR) "," F("role", STR) "," F("docker_name", STR) "," F("origin", STR) "," F("since", TIME) ","
       F("expires", TIME) "," VOLUME_SIZE))) "," F("operation", VOLUME_OPERATION) "," F("last_operation", VOLUME_OPERATION))},
+  {"MemberReplacement", OBJECT(F("member", INT) "," F("node", STR) "," F("force", BOOL) "," F("dry_run", BOOL))},
+  {"ReplacedMember", OBJECT(F("member", INT) "," F("from", STR) "," F("node", STR) "," F("volumes", LIST(STR)) "," F("operation", STR))},
   {"VolumeRevert", OBJECT(F("copy", INT))},
   {"VolumeRename", OBJECT(F("to", STR) "," F("replace", BOOL))},
   {"VolumeChange", OBJECT(F("volume", STR) "," F("operation", STR))},

@@ -78,6 +78,10 @@ void instance_lost_reason(const struct api_cache *cache, const Model__Instance *
   const char *bound = !spec                                               ? ""
                       : spec_volumes_bind(spec)                           ? ": it waits for that node, which has its data"
                       : spec->placement && *PB_STR(spec->placement->node) ? ": it waits for that node, which `placement.node` names"
+                      : instance->member                                  ? ": it waits for that node, where it may still run"
                                                                           : "";
-  snprintf(out, size, "its node %.63s is unreachable%s", PB_STR(instance->node), bound);
+  if (instance->member)
+    snprintf(out, size, "member %u: its node %.63s is unreachable%s", instance->member, PB_STR(instance->node), bound);
+  else
+    snprintf(out, size, "its node %.63s is unreachable%s", PB_STR(instance->node), bound);
 }

@@ -8,8 +8,10 @@
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/members.h"
 #include "orca-apiserver/streams/exec_query.h"
 #include "orca-apiserver/streams/exec_relay.h"
+#include "orca-apiserver/streams/member_query.h"
 #include "orca-apiserver/streams/sidecar_query.h"
 
 static int accept_upgrade(struct api_request *r, char accept[WS_ACCEPT_LEN + 1], struct err *err) {
@@ -21,6 +23,21 @@ static int accept_upgrade(struct api_request *r, char accept[WS_ACCEPT_LEN + 1],
                            .origin = api_request_header(r, "Origin"),
                            .host = api_request_header(r, "Host")};
   return ws_accept(&offer, EXEC_PROTOCOL, accept, err);
+}
+
+static const Model__Instance *choose_instance(const struct api_request *r, const struct api_subject *of, struct err *err) {
+  const struct api_cache *cache = &r->api->cache;
+  uint32_t member;
+  if (member_query(r, of->project, of->name, &member, err) < 0)
+    return NULL;
+  if (!member)
+    return exec_query_instance(cache, of->project, of->name, api_request_query(r, "instance"), err);
+  const Model__Instance *instance = member_instance(cache, api_cache_service(cache, of->project, of->name, NULL), member);
+  if (instance && *PB_STR(instance->node))
+    return instance;
+  err_set(err, ERR_CONFLICT, "member %u of %s/%s does not run%s%s", member, of->project, of->name, instance ? ": " : "",
+          instance ? PB_STR(instance->reason) : "");
+  return NULL;
 }
 
 static void open_session(struct api_request *r, Node__StartExec *(*parse)(const struct api_request *r, struct err *err)) {
@@ -37,7 +54,7 @@ static void open_session(struct api_request *r, Node__StartExec *(*parse)(const 
       r->status = 426;
     return;
   }
-  const Model__Instance *one = exec_query_instance(&r->api->cache, of.project, of.name, api_request_query(r, "instance"), &err);
+  const Model__Instance *one = choose_instance(r, &of, &err);
   if (!one) {
     if (of.job && err.code == ERR_CONFLICT)
       err_set(&err, ERR_CONFLICT, "job %s/%s has no active run: start one with `orcactl job run`, or see the last one's output with `orcactl logs`",

@@ -15,6 +15,7 @@
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/streams/log_merge.h"
+#include "orca-apiserver/streams/member_query.h"
 #include "orca-apiserver/streams/sidecar_query.h"
 
 #define SOURCES_MAX 1000u
@@ -50,6 +51,7 @@ struct relay {
   char project[64], name[64];
   char sidecar[64]; /* "": the instances' own containers */
   uint64_t only;    /* only this instance; 0: all */
+  uint32_t member;  /* only its instances; 0: all */
   bool job;         /* its runs are instances; the last lines of finished ones are stored with the run */
   bool follow, events, timestamps, begun, any_output;
   bool previous;      /* what nodes have kept of removed instances */
@@ -435,7 +437,7 @@ static void update_sources(struct relay *r) {
   for (size_t i = 0; i < r->count; i++)
     r->sources[i]->known = false;
   for (const Model__Instance *one; (one = api_next(&all));) {
-    if (!one->node || !*one->node || (r->only && one->number != r->only))
+    if (!one->node || !*one->node || (r->only && one->number != r->only) || (r->member && one->member != r->member))
       continue;
     struct source *s = find_source(r, one->number);
     if (!s && r->run && (!run || one->number != run->instance)) /* each attempt has its own instance */
@@ -662,7 +664,7 @@ static int parse_query(struct api_request *request, struct relay *r, struct err 
   int64_t ms;
   uint64_t age;
   const char *sidecar;
-  if (sidecar_query(request, r->project, r->name, &sidecar, err) < 0)
+  if (sidecar_query(request, r->project, r->name, &sidecar, err) < 0 || member_query(request, r->project, r->name, &r->member, err) < 0)
     return -1;
   api_text_copy(r->sidecar, sizeof r->sidecar, sidecar ? sidecar : "");
   r->follow = api_request_flag(request, "follow");

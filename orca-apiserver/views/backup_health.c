@@ -59,7 +59,11 @@ static void name_volumes(const struct backup_part *part, char *out, size_t size)
 static bool review_part(struct review *r, const struct backup_subject *subject, const struct backup_part *part) {
   char what[200], command[200], volumes[VOLUME_ID_MAX + 60];
   struct backup_summary s;
-  snprintf(what, sizeof what, "%.63s/%.63s%s%.63s", subject->project, subject->name, *part->slot ? " on " : "", part->slot);
+  snprintf(what, sizeof what, "%.63s/%.63s%s%.63s", subject->project, subject->name,
+           part->member  ? ", member "
+           : *part->slot ? " on "
+                         : "",
+           part->slot);
   snprintf(command, sizeof command, "`orcactl backup create %.63s/%.63s`", subject->project, subject->name);
   backup_summary_of_part(r->cache, subject->project, subject->name, part->slot, &s);
   if (review_failures(r, &s, what, command))

@@ -46,6 +46,9 @@ void backup_json(const struct api_cache *cache, const Model__Backup *b, const st
   api_json_str(json, "incomplete", backup_gap_text(b->gap));
   api_json_bool(json, "excludes", b->gap == MODEL__BACKUP_GAP__GAP_EXCLUDED);
   api_json_str(json, "slot", backup_restore_slot(cache, b));
+  uint32_t member = b->n_volumes ? volume_slot_member(cache, b->project, b->volumes[0], backup_restore_slot(cache, b)) : 0;
+  if (member)
+    api_json_u64(json, "member", member);
   api_json_bool(json, "newest", backup_is_newest_whole(cache, b));
   api_json_str(json, "by", PB_STR(b->by));
   api_json_time(json, "requested", b->requested_ms);

@@ -51,6 +51,8 @@ static void end_text(const Model__InstanceStatus *s, char out[160]) {
 }
 
 void api_explain_instance_fields(const Model__Instance *instance, const Model__InstanceStatus *status, struct api_json *json) {
+  if (instance->member)
+    api_json_u64(json, "member", instance->member);
   api_json_u64(json, "revision", instance->revision);
   api_json_u64(json, "restarts", status ? status->restarts : 0);
   api_json_time(json, "since", status && status->since_ms ? status->since_ms : instance->desired_since_ms);
@@ -332,6 +334,8 @@ void api_explain_json(const struct api_cache *cache, const struct api_stats *sta
     api_json_u64(json, "revision", v.rollout->revision);
     api_json_u64(json, "stable_revision", v.rollout->stable_revision);
     api_json_str(json, "phase", PB_STR(v.rollout->phase));
+    if (*PB_STR(v.rollout->member_wait))
+      api_json_str(json, "member_wait", v.rollout->member_wait);
     api_json_str(json, "reason", PB_STR(v.rollout->reason));
     const ProtobufCBinaryData output = api_failed_output(cache, project, name);
     api_lines_json(json, "output", &output);

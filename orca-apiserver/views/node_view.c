@@ -85,6 +85,8 @@ void api_node_json(const struct api_request *r, const Model__Node *node, const c
     api_json_str(json, "version", PB_STR(node->reboot->version));
     api_json_time(json, "requested", node->reboot->requested_ms);
     api_json_str(json, "by", PB_STR(node->reboot->by));
+    bool sees_all = !api_auth_is_limited(&api->cache, &r->who); /* members are named with their projects */
+    api_json_str(json, "waits_for", sees_all ? PB_STR(node->reboot->waits_for) : "");
     api_json_str(json, "error", PB_STR(node->reboot->error));
     api_json_object_end(json);
   }

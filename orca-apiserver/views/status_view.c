@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/members.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/secrets.h"
@@ -12,6 +13,7 @@
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/views/backup_view.h"
+#include "orca-apiserver/views/member_view.h"
 
 const char *api_rollout_state_text(Model__RolloutState state) {
   switch (state) {
@@ -258,8 +260,14 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
     coming |= is_first_start(status);
     if (status && status->phase == MODEL__PHASE__PHASE_BACKOFF && status->restarts >= API_CRASH_LOOP)
       crashing = true;
-    if (!**said)
-      *said = instance_problem(instance, status);
+    if (**said)
+      continue;
+    *said = instance_problem(instance, status);
+    if (instance->member && **said && said == &error) {
+      snprintf(v->member_error, sizeof v->member_error, "member %u: %.400s", instance->member, error);
+      pb_make_utf8(v->member_error);
+      error = v->member_error;
+    }
   }
   v->status = status_word(v, pending, crashing, coming);
   if (!*error && strcmp(v->status, "deploying") != 0) /* during a deploy, errors of the old revision would mislead */
@@ -331,6 +339,8 @@ static void service_fields(const struct api_view *v, struct api_json *json) {
   api_json_str(json, "domain", spec && spec->n_domains ? spec->domains[0] : "");
   api_json_u64(json, "revision", v->revision);
   nodes_json(v, json);
+  if (spec_has_members(spec))
+    members_json(v->cache, v->service, json);
   api_json_milli(json, "cpu", v->cpu_milli);
   api_json_u64(json, "memory", v->memory);
   api_json_str(json, "last_error", v->last_error);

@@ -25,10 +25,11 @@ struct api_view {
   uint64_t cpu_milli, memory, restarts;
   const char *last_error; /* "" when there is none */
   char lost[160];         /* why an instance on an unreachable node is not ready; "": there is none */
-  bool waits_for_secret;  /* a desired instance waits until a missing secret is set */
-  char build[400];        /* why there is no image yet; "": there is one */
-  bool build_failed;      /* the next build needs a push, or somebody who asks for it */
-  bool secrets_newer;     /* secrets have changed since an instance was created; `redeploy` applies them */
+  char member_error[420];
+  bool waits_for_secret; /* a desired instance waits until a missing secret is set */
+  char build[400];       /* why there is no image yet; "": there is one */
+  bool build_failed;     /* the next build needs a push, or somebody who asks for it */
+  bool secrets_newer;    /* secrets have changed since an instance was created; `redeploy` applies them */
 };
 
 void api_view(const struct api_cache *cache, const struct api_stats *stats, const Model__Service *service, struct api_view *ret);

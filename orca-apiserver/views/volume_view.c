@@ -6,6 +6,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/backups/backup_state.h"
+#include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define STATE(name) MODEL__VOLUME_STATE__VOLUME_##name
@@ -83,6 +84,8 @@ static void common_json(const struct api_cache *cache, const Model__VolumeRecord
   api_json_str(json, "project", record->project);
   api_json_str(json, "name", record->name);
   api_json_str(json, "slot", PB_STR(record->slot));
+  if (record->member)
+    api_json_u64(json, "member", record->member);
   api_json_str(json, "node", node);
   api_json_str(json, "state", volume_state_name(record->state));
   char note[SEED_NOTE_MAX];
@@ -230,8 +233,7 @@ void volume_health(const struct api_cache *cache, const Model__VolumeRecord *rec
   }
   if (!lost && !away)
     return;
-  bool given_up = record->slot && !record->n_services && !api_cache_node(cache, record->slot, NULL); /* a node's own, with its node */
-  if (!*volume_first_user(cache, record) || given_up) {
+  if (!*volume_first_user(cache, record) || volume_has_outlived_node(cache, record)) {
     if (lost && !record->renamed_to)
       health_summary_add(h, 12, "volume %s, which nothing uses, is lost: `orcactl volume rm %s` forgets it", id, id);
     return;
@@ -241,8 +243,11 @@ void volume_health(const struct api_cache *cache, const Model__VolumeRecord *rec
   else
     snprintf(why, sizeof why, "volume %s is on %.63s, which does not answer", id, volume_home(record));
   health_summary_add(h, lost ? 95 : 89, "%s", why);
-  if (away && record->slot) /* it can't be anywhere else */
+  if (away && record->slot && !record->member) /* it can't be anywhere else */
     return;
+  if (record->member && !volume_last_backup(cache, record) && record->n_copies <= 1 &&
+      members_wanted(cache, api_cache_service(cache, record->project, volume_first_user(cache, record), NULL)) > 1)
+    return; /* member_health() has the only way back */
   struct buf text = BUF_INIT(8192);
   buf_printf(&text, "%s.%s", why, away ? " If that node is lost for good:" : "");
   way_back(cache, record, id, &text);
@@ -261,7 +266,7 @@ static const Model__VolumeRecord *next_on_node(struct api_records *all, const ch
 
 /* What a per-node service keeps for its node ends with that node. A host path counts while a service has it. */
 static bool is_missed(const struct api_cache *cache, const Model__VolumeRecord *record) {
-  if (record->slot && !record->n_services)
+  if (record->slot && !record->member && !record->n_services)
     return false;
   return record->storage != MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH || *volume_first_user(cache, record);
 }

@@ -131,6 +131,7 @@ int cmd_start(struct ctl *ctl);
 int cmd_volume_list(struct ctl *ctl);
 int cmd_volume_inspect(struct ctl *ctl);
 int cmd_volume_move(struct ctl *ctl);
+int cmd_member_replace(struct ctl *ctl);
 int cmd_volume_reset(struct ctl *ctl);
 int cmd_volume_revert(struct ctl *ctl);
 int cmd_volume_rename(struct ctl *ctl);

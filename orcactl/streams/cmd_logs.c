@@ -305,7 +305,7 @@ static int show(struct ctl *ctl, const char *name) {
   if (ctl_flag(ctl, "requests"))
     buf_add_str(&query, "&requests=true");
   bool fits = add_option(ctl, &query, "tail") == 0 && add_option(ctl, &query, "since") == 0 && add_option(ctl, &query, "instance") == 0 &&
-              add_option(ctl, &query, "container") == 0 && query.len < 256;
+              add_option(ctl, &query, "member") == 0 && add_option(ctl, &query, "container") == 0 && query.len < 256;
   struct reader r = {
       .ctl = ctl, .timestamps = ctl_flag(ctl, "timestamps"), .only = pattern ? &only : NULL, .list = xcalloc(INSTANCES_MAX, sizeof *r.list)};
   int code;

@@ -199,11 +199,10 @@ static const char *dash(const char *s) {
   return *s ? s : "-";
 }
 
-static void view_instance_row(struct table *t, const json_t *in) {
+static void add_instance_cells(struct table *t, const json_t *in) {
   const char *state = json_text(in, "state");
   const json_t *exit_code = json_object_get(in, "exit_code");
   bool ready = json_flag(in, "ready");
-  table_cell(t, TABLE_PLAIN, json_text(in, "id"));
   table_cell(t, view_status_color(state), state);
   table_cell(t, ready ? TABLE_GREEN : TABLE_PLAIN, ready ? "yes" : "no");
   table_cellf(t, TABLE_PLAIN, "%lld", json_int(in, "restarts"));
@@ -224,6 +223,20 @@ static void view_instance_row(struct table *t, const json_t *in) {
               json_text(in, "progress"));
 }
 
+static void view_instance_row(struct table *t, const json_t *in) {
+  table_cell(t, TABLE_PLAIN, json_text(in, "id"));
+  add_instance_cells(t, in);
+}
+
+static void member_row(struct table *t, const json_t *in) {
+  table_cell(t, TABLE_PLAIN, json_text(in, "id"));
+  if (json_int(in, "member"))
+    table_cellf(t, TABLE_PLAIN, "%lld", json_int(in, "member"));
+  else
+    table_cell(t, TABLE_PLAIN, "-");
+  add_instance_cells(t, in);
+}
+
 const struct table_form view_instance_table = {
     view_instance_row,
     {"INSTANCE", "STATE", "READY", ">RESTARTS", "NODE", "ADDRESS", ">REV", ">AGE", "+CONTAINER", "+>CPU", "+>MEMORY", "+>EXIT", "REASON"},
@@ -231,11 +244,23 @@ const struct table_form view_instance_table = {
     .whole = "STATE,NODE,ADDRESS,CONTAINER",
     .remark = "REASON"};
 
+void view_instance_list(const struct ctl *ctl, const json_t *instances, const char *none) {
+  struct table_form form = view_instance_table;
+  bool has_members = false;
+  json_each(one, instances) has_members |= json_int(one, "member") != 0;
+  if (has_members) {
+    form.row = member_row;
+    memmove(form.heads + 2, form.heads + 1, sizeof form.heads - 2 * sizeof *form.heads);
+    form.heads[1] = ">MEMBER";
+  }
+  view_table(ctl, &form, instances, none);
+}
+
 void view_instances(const struct ctl *ctl, const json_t *instances) {
   if (!json_array_size(instances))
     return;
   putchar('\n');
-  view_table(ctl, &view_instance_table, instances, NULL);
+  view_instance_list(ctl, instances, NULL);
 }
 
 /* ---- services ---- */

@@ -24,6 +24,7 @@ void view_spec(const json_t *spec);                                  /* to stdou
 void view_explain_instance(struct ctl *ctl, const json_t *instance); /* cmd_explain.c; to stdout */
 extern const struct table_form view_service_table;
 extern const struct table_form view_instance_table;
+void view_instance_list(const struct ctl *ctl, const json_t *instances, const char *none); /* with a column for members, if there are any */
 void view_instances(const struct ctl *ctl, const json_t *instances); /* to stdout, as a table after an empty line; prints nothing for an empty list */
 /* The output of `orcactl status`: the health summary, the table, and problems. */
 void view_status(const struct ctl *ctl, const json_t *reply, struct buf *to);

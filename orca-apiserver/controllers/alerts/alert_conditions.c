@@ -79,10 +79,14 @@ static void look_at_services(const struct search *s, const struct api_stats *sta
 
 static void look_at_volumes(const struct search *s) {
   struct api_records all = api_records(s->cache, API_VOLUMES);
-  for (const Model__VolumeRecord *v; (v = api_next(&all));)
-    if (v->state == MODEL__VOLUME_STATE__VOLUME_LOST && !v->slot && *volume_first_user(s->cache, v))
-      report(s, "volume-lost", v->project, v->name, 0, "volume %s/%s is lost: %.200s; `orcactl status` shows the way back", v->project, v->name,
-             PB_STR(v->reason));
+  char name[VOLUME_NAME_MAX + MEMBER_SLOT_MAX], id[VOLUME_ID_MAX];
+  for (const Model__VolumeRecord *v; (v = api_next(&all));) {
+    if (v->state != MODEL__VOLUME_STATE__VOLUME_LOST || (v->slot && !v->member) || !*volume_first_user(s->cache, v))
+      continue;
+    snprintf(name, sizeof name, "%.64s%s%.8s", v->name, v->slot ? "." : "", PB_STR(v->slot));
+    volume_record_id(id, v);
+    report(s, "volume-lost", v->project, name, 0, "volume %s is lost: %.200s; `orcactl status` shows the way back", id, PB_STR(v->reason));
+  }
 }
 
 static void look_at_nodes(const struct search *s) {

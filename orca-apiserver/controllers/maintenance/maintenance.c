@@ -12,10 +12,12 @@
 #include "orca-apiserver/controllers/maintenance/orca_update.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/gateway/node_links.h"
+#include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/node_maintenance.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
 #define AGAIN (10 * NS_PER_SEC)
+#define WAIT_TEXT 200
 #define SOON (50 * NS_PER_MS)
 #define WINDOW_MS (UINT64_C(2) * 3600 * 1000)
 
@@ -37,6 +39,24 @@ static size_t movable_on(const struct api_cache *cache, const char *node) {
     movable += strcmp(PB_STR(instance->node), node) == 0 && !bound;
   }
   return movable;
+}
+
+/* Counts the instances on the node that wait for their peers. wait: what one of them waits for; "": nothing is known. */
+static size_t members_on(const struct api_cache *cache, const char *node, char wait[WAIT_TEXT]) {
+  const struct api_smap *all = api_cache_with(cache, API_INSTANCES, node);
+  size_t count = 0;
+  wait[0] = 0;
+  for (size_t i = 0; i < all->count; i++) {
+    const Model__Instance *instance = API_MSG(&all->list[i], Model__Instance);
+    const Model__Service *service = member_has_peers(cache, instance);
+    if (!service)
+      continue;
+    count++;
+    uint32_t down = instance->desired == MODEL__DESIRED__DESIRED_RUN ? member_find_other(cache, service, instance->member, false) : 0;
+    if (down)
+      snprintf(wait, WAIT_TEXT, "member %u of %.63s/%.63s waits until member %u is ready", instance->member, service->project, service->name, down);
+  }
+  return count;
 }
 
 /* Whether the node does its work with the new version of orca: its agent and its proxy are connected, and on a master the apiserver has a store. */
@@ -86,7 +106,7 @@ static bool has_turn(const struct controller_context *ctx, const Model__Node *no
   return name && strcmp(name, node->name) == 0;
 }
 
-static void read_facts(const struct controller_context *ctx, const Model__Node *node, struct reboot_facts *ret) {
+static void read_facts(const struct controller_context *ctx, const Model__Node *node, struct reboot_facts *ret, char wait[WAIT_TEXT]) {
   const struct api_cache *cache = ctx->cache;
   const Model__NodeStatus *status = api_cache_node_status(cache, node->name);
   const Model__PackageWork *said = status ? status->package_work : NULL;
@@ -95,6 +115,8 @@ static void read_facts(const struct controller_context *ctx, const Model__Node *
                                .work = node->reboot->work,
                                .since_ms = node->reboot->since_ms,
                                .movable = movable_on(cache, node->name),
+                               .members = members_on(cache, node->name, wait),
+                               .undrained = !node->drain,
                                .ready = api_node_is_ready(cache, node->name),
                                .booted = status && strcmp(PB_STR(status->boot), PB_STR(node->reboot->boot)) != 0,
                                .is_master = is_master(node),
@@ -149,18 +171,30 @@ static void change_state(const struct controller_context *ctx, const Model__Node
   copy.reboot = &reboot;
   PB_SET(&reboot, state, state);
   PB_SET(&reboot, since_ms, controller_now_ms(ctx));
+  reboot.waits_for = NULL;
   reboot.error = *why ? PB_BORROW(why) : NULL;
   if (order) {
     reboot.boot = status ? status->boot : NULL;
     order->ctx = ctx;
     snprintf(order->node, sizeof order->node, "%s", node->name);
   }
-  if (state == MODEL__REBOOT_STATE__REBOOT_DONE && !reboot.was_drained && reboot.work != MODEL__NODE_WORK__WORK_ORCA)
+  bool untouched = state == MODEL__REBOOT_STATE__REBOOT_FAILED && node->reboot->state == MODEL__REBOOT_STATE__REBOOT_DRAINING;
+  if ((state == MODEL__REBOOT_STATE__REBOOT_DONE || untouched) && !reboot.was_drained && reboot.work != MODEL__NODE_WORK__WORK_ORCA)
     PB_SET(&copy, drain, false);
   api_put(txn, API_NODES, node->name, mod, &copy.base);
   if (!reboot_under_way(state))
     add_event(ctx, node, why, txn);
   ctx->store->commit(ctx->host, txn, order ? on_stored : api_ignore_commit, order);
+}
+
+static void store_wait(const struct controller_context *ctx, const Model__Node *node, uint64_t mod, const char *wait) {
+  struct storec_txn *txn = storec_txn_new();
+  Model__Node copy = *node; /* both share their texts */
+  Model__NodeReboot reboot = *node->reboot;
+  copy.reboot = &reboot;
+  reboot.waits_for = *wait ? PB_BORROW(wait) : NULL;
+  api_put(txn, API_NODES, node->name, mod, &copy.base);
+  ctx->store->commit(ctx->host, txn, api_ignore_commit, NULL);
 }
 
 /* ---- [maintenance] ---- */
@@ -186,7 +220,8 @@ static void begin_next(const struct controller_context *ctx) {
     list[i].wanted = packages || reboots_always(ctx->cache) || (status && PB_GET(status, needs_reboot, false));
   }
   const char *name = list ? reboot_choose(list, count, window) : NULL;
-  if (name) {
+  char wait[WAIT_TEXT];
+  if (name && !(members_on(ctx->cache, name, wait) && *wait)) { /* else its drain might end long after the window */
     struct storec_txn *txn = storec_txn_new();
     reboot_request(ctx->writer, name, "[maintenance]", packages ? MODEL__NODE_WORK__WORK_PACKAGES : MODEL__NODE_WORK__WORK_NONE, txn);
     writer_service_event(ctx->writer, txn, NULL, "node.rebooting", "", "", "node %s is drained, then %s: [maintenance]", name,
@@ -211,12 +246,14 @@ static void advance(struct maintenance *m) {
   struct api_records all = api_records(ctx->cache, API_NODES);
   for (const Model__Node *node; (node = api_next(&all));) {
     struct reboot_facts facts;
-    char why[400];
+    char why[400], wait[WAIT_TEXT];
     if (!node->reboot || !reboot_under_way(node->reboot->state))
       continue;
-    read_facts(ctx, node, &facts);
+    read_facts(ctx, node, &facts, wait);
     Model__RebootState next = reboot_next(&facts, controller_now_ms(ctx), why);
     if (next == facts.state) {
+      if (next == MODEL__REBOOT_STATE__REBOOT_DRAINING && strcmp(wait, PB_STR(node->reboot->waits_for)) != 0)
+        store_wait(ctx, node, all.mod, wait);
       order_next(ctx, node, &facts);
       continue;
     }
@@ -237,10 +274,10 @@ static void run(void *arg) {
 
 static void on_changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
   (void)key;
-  (void)old;
-  (void)now;
   if (kind == API_CLUSTER || kind == API_NODES || kind == API_NODE_STATUS || kind == API_NODE_LINKS)
     controller_run_in(arg, SOON);
+  else if (kind == API_INSTANCES && old && !now && ((const Model__Instance *)(const void *)old)->member)
+    controller_run_within(arg, SOON);
 }
 
 static void start(void *arg) {

@@ -7,11 +7,17 @@
 #include "orca-apiserver/state/node_maintenance.h"
 
 #define DRAIN_MS (INT64_C(600) * 1000)
+#define MEMBERS_MS (INT64_C(3600) * 1000)
 #define REBOOT_MS (INT64_C(900) * 1000)
 #define INSTALL_MS (INT64_C(3600) * 1000)
 
-static Model__RebootState after_drain(const struct reboot_facts *f, int64_t now_ms) {
-  if ((f->is_master && !f->others) || (f->movable && now_ms - f->since_ms < DRAIN_MS))
+static Model__RebootState after_drain(const struct reboot_facts *f, int64_t now_ms, char why[400]) {
+  if (f->members && (f->undrained || now_ms - f->since_ms >= MEMBERS_MS)) {
+    snprintf(why, 400, "not begun, since %s",
+             f->undrained ? "it was undrained" : "a member on it has waited for the others for an hour: see `orcactl status`");
+    return MODEL__REBOOT_STATE__REBOOT_FAILED;
+  }
+  if (f->members || (f->is_master && !f->others) || (f->movable && now_ms - f->since_ms < DRAIN_MS))
     return f->state;
   return f->work == MODEL__NODE_WORK__WORK_PACKAGES ? MODEL__REBOOT_STATE__REBOOT_INSTALLING : MODEL__REBOOT_STATE__REBOOT_REBOOTING;
 }
@@ -51,7 +57,7 @@ Model__RebootState reboot_next(const struct reboot_facts *f, int64_t now_ms, cha
     }
     return f->turn ? MODEL__REBOOT_STATE__REBOOT_INSTALLING : f->state;
   case MODEL__REBOOT_STATE__REBOOT_DRAINING:
-    return after_drain(f, now_ms);
+    return after_drain(f, now_ms, why);
   case MODEL__REBOOT_STATE__REBOOT_INSTALLING:
     return after_packages(f, now_ms, why);
   case MODEL__REBOOT_STATE__REBOOT_REBOOTING:

@@ -4,11 +4,13 @@
  *   WAITING     it is the node's turn (orca's packages only)                            INSTALLING
  *               the update of another node has failed                                   FAILED
  *   DRAINING    no instance is left that may run elsewhere, or 10 minutes are over      INSTALLING with packages, else REBOOTING
+ *               members still wait for their peers after an hour, or it is undrained    FAILED: it takes instances again
  *   INSTALLING  the node says that it is done                                           REBOOTING if it has to, else DONE
  *               the node says that it has failed, or an hour is over                    FAILED
  *   REBOOTING   the node is ready after another boot                                    DONE
  *               15 minutes are over                                                     FAILED: it stays drained, and [maintenance] goes no further
  *
+ * A node with a member that has peers stays DRAINING until the scheduler has stopped that member, however long others take.
  * A master is touched only while all other nodes that are masters are ready. Threads: pure functions. Times: Unix ms. */
 #ifndef ORCA_APISERVER_MAINTENANCE_NODE_REBOOT_H
 #define ORCA_APISERVER_MAINTENANCE_NODE_REBOOT_H
@@ -24,6 +26,8 @@ struct reboot_facts {
   Model__NodeWork work;
   int64_t since_ms;                   /* in that state */
   size_t movable;                     /* instances on the node that may run elsewhere */
+  size_t members;                     /* instances there that stop only while the other members of their service are ready */
+  bool undrained;                     /* by hand, since the request */
   bool ready;                         /* the node */
   bool booted;                        /* since the order */
   bool is_master, others;             /* others: all other masters are ready */

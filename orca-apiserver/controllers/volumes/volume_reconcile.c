@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/mutant.h"
+#include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "orca-apiserver/state/volumes/volume_operation.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
@@ -45,6 +46,8 @@ static void create_for(struct round *r, const Model__Instance *instance, const s
     if (volume_exists(other) && (use->volume || !other->member))
       return;                                                              /* the scheduler moves the instance to one of these */
   if (volume_exists(volume_get(r->cache, project, use->name, slot, NULL))) /* a node's name is a member's number */
+    return;
+  if (member_instance_is_replaced(r->cache, instance))
     return;
   if (instance->desired != MODEL__DESIRED__DESIRED_RUN || volume_edit_has(r->edit, project, use->name, slot) || volume_edit_is_full(r->edit))
     return;

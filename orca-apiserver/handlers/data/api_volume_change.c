@@ -27,6 +27,11 @@ struct change {
   int64_t wait_until;
 };
 
+/* NULL: it keeps its slot. */
+static const char *new_slot(const struct change *c, const Model__VolumeRecord *record) {
+  return *c->to.slot || (*c->of.slot && record && record->member) ? c->to.slot : NULL;
+}
+
 static int apply(struct volume_edit *edit, const struct change *c, const Model__VolumeRecord *record, struct err *err) {
   switch (c->verb) {
   case MOVE:
@@ -36,7 +41,7 @@ static int apply(struct volume_edit *edit, const struct change *c, const Model__
   case REVERT:
     return volume_begin_revert(edit, record, c->operation, c->copy, err);
   case RENAME:
-    return volume_rename(edit, record, c->to.project, c->to.name, c->replace, err);
+    return volume_rename(edit, record, c->to.project, c->to.name, new_slot(c, record), c->replace, err);
   case REMOVE:
     break;
   }
@@ -47,7 +52,7 @@ static int apply(struct volume_edit *edit, const struct change *c, const Model__
 static int apply_to_all(struct volume_edit *edit, const struct change *c, struct err *err) {
   const Model__VolumeRecord *record = api_find_volume(edit->cache, &c->of, err);
   struct api_records slots = volume_slots(edit->cache, c->of.project, c->of.name);
-  bool with_slots = (c->verb == RENAME || c->verb == REMOVE) && !*c->of.slot && !c->copy;
+  bool with_slots = (c->verb == RENAME || c->verb == REMOVE) && !*c->of.slot && !*c->to.slot && !c->copy;
   int rc = record ? apply(edit, c, record, err) : with_slots && err->code != ERR_NOT_FOUND ? 0 : -1;
   while (rc == 0 && with_slots && (record = api_next(&slots)))
     rc = volume_exists(record) ? apply(edit, c, record, err) : 0;
@@ -74,7 +79,8 @@ static void answer(struct api_write *w) {
   const struct volume_name *name = c->verb == RENAME ? &c->to : &c->of;
   bool goes_on = c->verb == RESET || c->verb == REVERT;
   struct api_json json = api_reply_json(w->request, goes_on ? 202 : 200);
-  volume_id(id, name->project, name->name, c->of.slot);
+  bool keeps_slot = c->verb != RENAME || (!*c->to.slot && volume_exists(volume_get(&w->api->cache, name->project, name->name, c->of.slot, NULL)));
+  volume_id(id, name->project, name->name, keeps_slot ? c->of.slot : c->to.slot);
   api_json_str(&json, c->verb == REMOVE ? "removed" : "volume", id);
   if (goes_on)
     api_json_str(&json, "operation", c->operation);
@@ -163,10 +169,11 @@ void api_post_volume_rename(struct api_request *r) {
   if (!api_requires_all_projects(r))
     return;
   if (has_only(r->json, "to", "replace") && (!replace || json_is_boolean(replace)) &&
-      volume_id_parse(json_text(r->json, "to"), c.to.project, c.to.name, c.to.slot) && !*c.to.slot && spec_volume_name_valid(c.to.name))
+      volume_id_parse(json_text(r->json, "to"), c.to.project, c.to.name, c.to.slot) && (!*c.to.slot || member_parse(c.to.slot)) &&
+      spec_volume_name_valid(c.to.name))
     start(r, &c);
   else
-    api_fail_with(r, ERR_INVALID, "want {\"to\": \"PROJECT/NAME\"}, and perhaps \"replace\": true");
+    api_fail_with(r, ERR_INVALID, "want {\"to\": \"PROJECT/NAME\"} or, for a member, PROJECT/NAME@NUMBER, and perhaps \"replace\": true");
 }
 
 void api_delete_volume(struct api_request *r) {

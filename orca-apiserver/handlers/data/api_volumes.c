@@ -37,8 +37,8 @@ const Model__VolumeRecord *api_find_volume(const struct api_cache *cache, const 
   err_set(err, ERR_NOT_FOUND, "no node has the volume %s", id);
   while (!*of->slot && (record = api_next(&slots)))
     if (volume_exists(record))
-      err_set(err, ERR_UNPROCESSABLE, "%s: each node has a volume of its own under this name, as for replicas = \"per-node\": name one, like %s@%s",
-              id, id, record->slot);
+      err_set(err, ERR_UNPROCESSABLE, "%s: each %s has a volume of its own under this name%s: name one, like %s@%s", id,
+              record->member ? "member" : "node", record->member ? "" : ", as for replicas = \"per-node\"", id, record->slot);
   return NULL;
 }
 

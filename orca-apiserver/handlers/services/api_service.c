@@ -14,6 +14,7 @@
 #include "orca-apiserver/views/explain_view.h"
 #include "orca-apiserver/views/health_summary.h"
 #include "orca-apiserver/views/job_view.h"
+#include "orca-apiserver/views/member_view.h"
 #include "orca-apiserver/views/status_view.h"
 #include "orca-apiserver/views/volume_view.h"
 
@@ -84,6 +85,10 @@ void api_get_status(struct api_request *r) {
     api_listeners_problems(r->api->listeners, &json);
   if (r->api->gateway)
     gateway_problems(r->api->gateway, &json);
+  all = project ? api_records_of_project(cache, API_SERVICES, project) : api_records(cache, API_SERVICES);
+  for (const Model__Service *s; (s = api_next(&all));)
+    if (!limited || api_auth_sees(cache, &r->who, PB_STR(s->project)))
+      member_health(cache, s, &h, &json);
   struct api_records volumes = project ? volumes_of_project(cache, project) : api_records(cache, API_VOLUMES);
   for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));)
     if (!limited || api_auth_sees(cache, &r->who, volume->project))

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 /* ---- subjects ---- */
@@ -72,6 +73,8 @@ const Model__Instance *backup_instance_on(const struct api_cache *cache, const c
 
 /* Another service may have slots under the name of this one's volume. */
 static bool uses_slot(const struct api_cache *cache, const struct backup_subject *s, const Model__VolumeRecord *slot) {
+  if (slot->member || s->spec->identity)
+    return slot->member && s->spec->identity;
   return service_replicas_mode(s->service) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE || names_contain(slot->services, slot->n_services, s->name) ||
          backup_instance_on(cache, s->project, s->name, slot->slot, false) || !volume_exists(volume_get(cache, s->project, slot->name, "", NULL));
 }
@@ -83,7 +86,8 @@ static void gather(const struct api_cache *cache, const struct backup_subject *s
     const char *name = PB_STR(s->spec->volumes[i]->source);
     const Model__VolumeRecord *record = volume_get(cache, s->project, name, slot, NULL);
     bool first_mention = api_spec_volume(s->spec, name) == s->spec->volumes[i];
-    if (volume_exists(record) && first_mention && backup_includes(cache, s, name) && (!*slot || uses_slot(cache, s, record)))
+    bool is_own = *slot ? record && uses_slot(cache, s, record) : !s->spec->identity || s->spec->volumes[i]->shared;
+    if (volume_exists(record) && first_mention && backup_includes(cache, s, name) && is_own)
       part->volumes[part->count++] = record;
   }
 }
@@ -102,6 +106,13 @@ bool backup_next_part(const struct api_cache *cache, const struct backup_subject
   if (!part->slot) {
     gather(cache, subject, "", part);
     part->next_node = has_slots(cache, subject) ? 0 : count;
+    if (part->count)
+      return true;
+  }
+  while (spec_has_members(subject->spec)) {
+    if (part->member >= members_wanted(cache, subject->service))
+      return false;
+    gather(cache, subject, member_slot(++part->member, MODEL__VOLUME_STORAGE__STORAGE_DOCKER, part->number), part);
     if (part->count)
       return true;
   }

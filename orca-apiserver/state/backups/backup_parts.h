@@ -1,5 +1,6 @@
 /* What is backed up: the volumes of a service or a job, in one part for each slot. Most have only the part "", a per-node service has one for each
- * node. A part is on one node, and has backups of its own. Results are borrowed from the cache. Threads: pure functions of the cache. */
+ * node, and one with members for each of them. A part is on one node, and has backups of its own. Results are borrowed from the cache. Threads: pure
+ * functions of the cache. */
 #ifndef ORCA_APISERVER_BACKUP_BACKUP_PARTS_H
 #define ORCA_APISERVER_BACKUP_BACKUP_PARTS_H
 
@@ -32,7 +33,9 @@ struct backup_part {
   const char *slot;
   const Model__VolumeRecord *volumes[BACKUP_VOLUMES_MAX];
   size_t count;
-  size_t next_node; /* of the iteration */
+  size_t next_node;             /* of the iteration */
+  uint32_t member;              /* 0: it is no member's */
+  char number[MEMBER_SLOT_MAX]; /* of a member: `slot` points here */
 };
 /* Iterates over the parts that have an existing volume; *part is all zeroes at first. */
 bool backup_next_part(const struct api_cache *cache, const struct backup_subject *subject, struct backup_part *part);

@@ -53,7 +53,7 @@ static void add_recorded(const struct api_cache *cache, struct recovery_plan *pl
     struct recovery_volume *v = add(plan, PB_STR(record->project), PB_STR(record->name), PB_STR(record->slot));
     const char *survivor = MUTANT(RESTORE_OVER_LIVING) ? NULL : survivor_of(cache, record);
     v->record = record;
-    v->node = survivor ? survivor : *v->slot ? v->slot : volume_home(record);
+    v->node = survivor ? survivor : *v->slot && !record->member ? v->slot : volume_home(record);
     v->action = survivor ? RECOVERY_KEEP : RECOVERY_LOST;
   }
 }
@@ -62,10 +62,13 @@ static void add_recorded(const struct api_cache *cache, struct recovery_plan *pl
 static struct recovery_volume *add_unrecorded(const struct api_cache *cache, struct recovery_plan *plan, const Model__Backup *b, const char *name) {
   const Model__Volume *definition = volume_definition(cache, b->project, name);
   const char *slot = backup_restore_slot(cache, b);
+  bool of_member = volume_slot_member(cache, b->project, name, slot) != 0;
   if (!definition || spec_volume_storage(definition) != MODEL__VOLUME_STORAGE__STORAGE_DOCKER ||
-      volume_exists(volume_get(cache, b->project, name, slot, NULL)) || (*slot && !api_cache_node(cache, slot, NULL)))
+      volume_exists(volume_get(cache, b->project, name, slot, NULL)) || (*slot && !of_member && !api_cache_node(cache, slot, NULL)))
     return NULL;
-  return add(plan, b->project, name, slot);
+  struct recovery_volume *v = add(plan, b->project, name, slot);
+  v->node = of_member ? "" : slot;
+  return v;
 }
 
 /* A backup in which something is missing is the last resort. */
@@ -81,7 +84,8 @@ static void choose_backups(const struct api_cache *cache, struct recovery_plan *
       v = v ? v : add_unrecorded(cache, plan, b, b->volumes[i]);
       if (!v || v->action == RECOVERY_KEEP || !is_better(b, v->backup))
         continue;
-      bool own = *v->slot || service_replicas_mode(api_cache_service(cache, b->project, b->service, NULL)) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;
+      bool own = (*v->slot && !volume_slot_member(cache, v->project, v->name, v->slot)) ||
+                 service_replicas_mode(api_cache_service(cache, b->project, b->service, NULL)) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;
       v->backup = b;
       v->action = own && *v->node && node_is_gone(cache, v->node) ? RECOVERY_WAIT : RECOVERY_RESTORE;
     }

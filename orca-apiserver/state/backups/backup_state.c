@@ -84,7 +84,20 @@ const char *backup_gap_text(Model__BackupGap gap) {
   return (size_t)gap < sizeof texts / sizeof *texts ? texts[gap] : "something is missing in it";
 }
 
+/* `volume rename` gives a volume to member 1, or takes it back: its backups follow. NULL: that has not happened. */
+static const char *slot_after_rename(const struct api_cache *cache, const Model__Backup *b) {
+  if (!b->n_volumes || (*PB_STR(b->slot) && strcmp(b->slot, "1") != 0) || volume_exists(volume_get(cache, b->project, b->volumes[0], b->slot, NULL)))
+    return NULL;
+  if (!*PB_STR(b->slot))
+    return volume_slot_member(cache, b->project, b->volumes[0], "1") && volume_exists(volume_get(cache, b->project, b->volumes[0], "1", NULL)) ? "1"
+                                                                                                                                               : NULL;
+  return strcmp(PB_STR(b->node), b->slot) != 0 && volume_exists(volume_get(cache, b->project, b->volumes[0], "", NULL)) ? "" : NULL;
+}
+
 const char *backup_restore_slot(const struct api_cache *cache, const Model__Backup *b) {
+  const char *renamed = slot_after_rename(cache, b);
+  if (renamed)
+    return renamed;
   if (*PB_STR(b->slot) || !b->n_volumes || !*PB_STR(b->node) || volume_exists(volume_get(cache, b->project, b->volumes[0], "", NULL)))
     return PB_STR(b->slot);
   bool per_node = service_replicas_mode(api_cache_service(cache, b->project, b->service, NULL)) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;

@@ -24,11 +24,15 @@ static int add(const struct api_cache *cache, struct volume_links *links, const 
   struct linked_volume *v = &links->volumes[links->count++];
   const Model__VolumeRecord *itself = volume_get(cache, links->project, name, "", NULL);
   *v = (struct linked_volume){.record = itself};
-  if (*links->slot)
+  if (links->member)
+    v->record = volume_of_member(cache, links->project, name, links->member);
+  else if (*links->slot)
     v->record = volume_for_node(itself, volume_get(cache, links->project, name, links->slot, NULL), links->slot, true);
   v->storage = volume_exists(v->record) ? v->record->storage : storage;
   snprintf(v->name, sizeof v->name, "%s", name);
   snprintf(v->slot, sizeof v->slot, "%s", v->record ? PB_STR(v->record->slot) : storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED ? "" : links->slot);
+  if (links->member && !v->record)
+    member_slot(links->member, storage, v->slot);
   return 0;
 }
 
@@ -55,10 +59,20 @@ static int add_volumes_of(const struct api_cache *cache, struct volume_links *li
   return 0;
 }
 
+static uint32_t member_of(const struct api_cache *cache, const char *project, const char *name, const char *slot) {
+  struct spec_walk walk = specs_of_project(cache, project);
+  for (const Model__ServiceSpec *spec; !*slot && *name == ':' && (spec = next_spec(&walk));)
+    if (spec->identity && spec_uses_volume(spec, name))
+      return 1; /* see member_slot() */
+  return volume_slot_member(cache, project, name, slot);
+}
+
 int volume_links_find(const struct api_cache *cache, const char *project, const char *slot, const char *const *names, size_t count,
                       struct volume_links *ret, struct err *err) {
   ret->project = project;
   ret->slot = slot;
+  ret->member = count ? member_of(cache, project, names[0], slot) : 0;
+  ret->leaves_drained = false;
   ret->per_node = "";
   ret->count = 0;
   for (size_t i = 0; i < count; i++) {
@@ -109,6 +123,23 @@ static int check_users(const struct api_cache *cache, const struct volume_links 
   return 0;
 }
 
+/* Another member that runs on the node, or would come back to it. 0: none. */
+static uint32_t other_member_on(const struct api_cache *cache, const struct volume_links *links, const char *node) {
+  struct api_records instances = api_records_of_project(cache, API_INSTANCES, links->project);
+  for (size_t i = 0; i < links->count; i++) {
+    struct api_records slots = volume_slots(cache, links->project, links->volumes[i].name);
+    for (const Model__VolumeRecord *slot; (slot = api_next(&slots));)
+      if (volume_exists(slot) && slot->member && slot->member != links->member &&
+          (strcmp(volume_home(slot), node) == 0 || (volume_replacement(slot) && strcmp(PB_STR(slot->operation->node), node) == 0)))
+        return slot->member;
+  }
+  for (const Model__Instance *instance; (instance = api_next(&instances));)
+    if (instance->member && instance->member != links->member && instance->desired == MODEL__DESIRED__DESIRED_RUN &&
+        strcmp(PB_STR(instance->node), node) == 0 && instance_spec(cache, instance) && is_user(links, instance_spec(cache, instance)))
+      return instance->member;
+  return 0;
+}
+
 static int check_works(const struct api_cache *cache, const char *node, struct err *err) {
   if (!api_cache_node(cache, node, NULL))
     return err_set(err, ERR_UNPROCESSABLE, "node: there is no node %s", node);
@@ -123,6 +154,9 @@ int volume_links_check_node(const struct api_cache *cache, const struct volume_l
     return err_set(err, ERR_UNPROCESSABLE, "node: %s is being drained", name);
   if (!node_takes_project(node, links->project))
     return err_set(err, ERR_UNPROCESSABLE, "node: %s is not for project %s", name, links->project);
+  uint32_t other = links->member ? other_member_on(cache, links, name) : 0;
+  if (other)
+    return err_set(err, ERR_UNPROCESSABLE, "node: %s has member %u or its volumes, and each member needs a node of its own", name, other);
   for (size_t i = 0; i < links->count; i++)
     if (!*links->volumes[i].slot && volume_exists(volume_get(cache, links->project, links->volumes[i].name, name, NULL)))
       return err_set(err, ERR_UNPROCESSABLE, "node: %s has a volume %s/%s of its own", name, links->project, links->volumes[i].name);
@@ -165,8 +199,11 @@ static int choose_emptiest(const struct api_cache *cache, const struct volume_li
 
 int volume_links_choose_node(const struct api_cache *cache, const struct volume_links *links, const char *wanted, char out[64], struct err *err) {
   const Model__VolumeRecord *anchor = anchor_of(cache, links);
-  const char *fixed = *links->slot ? links->slot : volume_home(anchor), *present = present_node(cache, links);
-  if (*links->slot && *wanted && strcmp(wanted, fixed) != 0)
+  bool of_node = *links->slot && !links->member;
+  const char *fixed = of_node ? links->slot : volume_home(anchor), *present = present_node(cache, links);
+  if (links->member && *present && !*wanted && !*fixed && links->leaves_drained && api_cache_node(cache, present, NULL)->drain)
+    present = "";
+  if (of_node && *wanted && strcmp(wanted, fixed) != 0)
     return err_set(err, ERR_UNPROCESSABLE, "node: this volume is %s's own", fixed);
   if (*fixed && *wanted && strcmp(wanted, fixed) != 0)
     return err_set(err, ERR_UNPROCESSABLE, "node: its services also have the volume %s, which is on %s: `orcactl volume move` moves them all",

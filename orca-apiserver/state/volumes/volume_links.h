@@ -14,12 +14,15 @@ struct linked_volume {
 
 struct volume_links {
   const char *project, *slot;
+  uint32_t member;      /* whose volumes they are; 0: no member's */
+  bool leaves_drained;  /* set by the caller: a member's present node does not count while it is drained */
   const char *per_node; /* a user that runs on every node; "": none */
   struct linked_volume volumes[VOLUME_GROUP_MAX];
   size_t count;
 };
 
-/* The named volumes come first, in their order. slot: the node whose own volumes these are, or "". -1: there are more than VOLUME_GROUP_MAX. */
+/* The named volumes come first, in their order. slot: the node or member whose own volumes these are, or "". -1: there are more than
+ * VOLUME_GROUP_MAX. */
 int volume_links_find(const struct api_cache *cache, const char *project, const char *slot, const char *const *names, size_t count,
                       struct volume_links *ret, struct err *err);
 /* Whether the node can take the volumes, and their users may run there. */

@@ -190,6 +190,10 @@ bool volume_is_reachable(const struct api_cache *cache, const Model__VolumeRecor
          (record->storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED || !node_is_gone(cache, volume_home(record)));
 }
 
+bool volume_has_outlived_node(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  return record->slot && !record->member && !record->n_services && !api_cache_node(cache, record->slot, NULL);
+}
+
 bool cluster_is_held(const struct api_cache *cache) {
   const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
   return state && state->held_ms;

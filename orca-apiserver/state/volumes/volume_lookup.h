@@ -58,6 +58,8 @@ bool node_can_work(const struct api_cache *cache, const char *node);
 bool node_is_gone(const struct api_cache *cache, const char *node);
 /* Whether the volume's data can be used now: a copy counts, and is on a node that is not gone. */
 bool volume_is_reachable(const struct api_cache *cache, const Model__VolumeRecord *record);
+/* Whether it was a node's own, for replicas = "per-node", and that node was removed. */
+bool volume_has_outlived_node(const struct api_cache *cache, const Model__VolumeRecord *record);
 
 /* Whether the cluster was restored and is still held. Agents get no desired state then, and nothing is scheduled. */
 bool cluster_is_held(const struct api_cache *cache);

@@ -5,6 +5,7 @@
 
 #include "common/bus/pb.h"
 #include "common/mutant.h"
+#include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/volumes/volume_links.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
@@ -181,19 +182,32 @@ static int check_movable(const struct api_cache *cache, const Model__VolumeRecor
   return volume_check_release(cache, from, err);
 }
 
+/* A move stops the member. */
+static int check_other_members(const struct api_cache *cache, const Model__VolumeRecord *record, struct err *err) {
+  struct spec_walk walk = specs_of_project(cache, record->project);
+  for (const Model__ServiceSpec *spec; record->member && (spec = next_spec(&walk)) && walk.service;) {
+    bool runs = spec_uses_volume(spec, record->name) && member_is_ready(cache, walk.service, record->member);
+    uint32_t down = runs ? member_find_other(cache, walk.service, record->member, false) : 0;
+    if (down)
+      return err_set(err, ERR_CONFLICT, "member %u of %s is not ready, and the move would stop member %u too: wait until it is", down, walk.name,
+                     record->member);
+  }
+  return 0;
+}
+
 int volume_begin_move(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, const char *node, struct err *err) {
   struct volume_links links;
   char origin[100];
   if (find_links(edit->cache, record, &links, err) < 0)
     return -1;
-  if (*links.per_node || record->slot)
+  if (*links.per_node || (record->slot && !record->member))
     return err_set(err, ERR_UNPROCESSABLE, "%s: each node has a volume of its own under this name%s%s: there is nothing to move", record->name,
                    *links.per_node ? ", for " : "", links.per_node);
   if (strcmp(volume_home(record), node) == 0 && !MUTANT(MOVE_EMPTIES))
     return err_set(err, ERR_UNPROCESSABLE, "node: the volume is on %s already", node);
   if (record->storage == STORAGE(SHARED))
     return err_set(err, ERR_UNPROCESSABLE, "%s is shared: every node reaches it, and there is nothing to move", record->name);
-  if (volume_links_check_node(edit->cache, &links, node, err) < 0)
+  if (volume_links_check_node(edit->cache, &links, node, err) < 0 || check_other_members(edit->cache, record, err) < 0)
     return -1;
   const Model__VolumeOperation shared = operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, node);
   for (size_t i = 0; i < links.count; i++) {
@@ -229,6 +243,67 @@ int volume_begin_reset(struct volume_edit *edit, const Model__VolumeRecord *reco
     return -1;
   const Model__VolumeOperation shared = operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, chosen);
   join_empty(edit, volume_edit_record(edit, record), &shared);
+  return 0;
+}
+
+/* Returns whether it has joined the operation. A path of the host stays as it is on the same node. */
+static int join_member_reset(struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeOperation *shared, struct err *err) {
+  bool stays = volume_is_reachable(edit->cache, record) && strcmp(shared->node, volume_home(record)) == 0;
+  if (stays && record->storage == STORAGE(HOST_PATH))
+    return 0;
+  if (stays && record->storage != STORAGE(DOCKER))
+    return err_set(err, ERR_UNPROCESSABLE, "%s/%s is not in Docker's own folder, so orca does not empty it: name another node", record->project,
+                   record->name);
+  if (check_free(edit->cache, record, err) < 0 || check_unused(edit->cache, record, true, err) < 0)
+    return -1;
+  join_empty(edit, volume_edit_record(edit, record), shared);
+  return 1;
+}
+
+/* No container has had a volume that is filling. */
+static void forget_filling(struct volume_edit *edit, const Model__VolumeRecord *cached) {
+  Model__VolumeRecord *record = volume_edit_record(edit, cached);
+  if (volume_current(record))
+    volume_set_role(edit, record, volume_current(record)->number, MODEL__COPY_ROLE__COPY_DISCARDED, false);
+  volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_REMOVED, NULL);
+}
+
+int volume_begin_member_reset(struct volume_edit *edit, const Model__ServiceSpec *spec, uint32_t member, const char *id, const char *node,
+                              struct member_reset *ret, struct err *err) {
+  const Model__VolumeRecord *first = NULL;
+  struct volume_links links;
+  struct volume_use use;
+  *ret = (struct member_reset){0};
+  if (check_cluster(edit->cache, err) < 0)
+    return -1;
+  for (size_t at = 0; spec_next_volume(spec, &at, &use);) {
+    const Model__VolumeRecord *record = volume_of_member(edit->cache, spec->project, use.name, member);
+    if (record && record->state == MODEL__VOLUME_STATE__VOLUME_FILLING)
+      forget_filling(edit, record);
+    else if (record && record->storage != STORAGE(SHARED) && !first)
+      first = record;
+  }
+  if (!first)
+    return *node ? err_set(err, ERR_UNPROCESSABLE, "node: member %u has no volume that would keep it there: leave the node out", member) : 0;
+  if (find_links(edit->cache, first, &links, err) < 0)
+    return -1;
+  links.leaves_drained = true;
+  for (size_t i = 0; i < links.count; i++)
+    links.volumes[i].replaced = spec_uses_volume(spec, links.volumes[i].name);
+  if (volume_links_choose_node(edit->cache, &links, node, ret->node, err) < 0)
+    return *node || err->code != ERR_UNPROCESSABLE ? -1 : err_context(err, "add a server for member %u, or undrain one", member);
+  const Model__VolumeOperation shared = operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, ret->node);
+  for (size_t i = 0; i < links.count; i++) {
+    const Model__VolumeRecord *record = links.volumes[i].record;
+    if (!links.volumes[i].replaced || !volume_exists(record) || record->storage == STORAGE(SHARED) ||
+        record->state == MODEL__VOLUME_STATE__VOLUME_FILLING)
+      continue;
+    int joined = join_member_reset(edit, record, &shared, err);
+    if (joined < 0)
+      return -1;
+    if (joined)
+      ret->records[ret->count++] = record;
+  }
   return 0;
 }
 
@@ -295,7 +370,7 @@ int volume_remove(struct volume_edit *edit, const Model__VolumeRecord *record, u
     return err_set(err, ERR_NOT_FOUND, "volume %s/%s has no old copy %u: `orcactl volume inspect` lists its copies", record->project, record->name,
                    number);
   /* A node's own volume outlives its node for nobody. */
-  if (!number && *user && !(record->slot && !record->n_services && !api_cache_node(edit->cache, record->slot, NULL)))
+  if (!number && *user && !volume_has_outlived_node(edit->cache, record))
     return err_set(err, ERR_CONFLICT,
                    "%s/%s has the volume %s: remove it first with `orcactl rm --purge`, or empty the volume with `orcactl volume reset`",
                    record->project, user, record->name);
@@ -337,15 +412,24 @@ static int check_rename(const struct api_cache *cache, const Model__VolumeRecord
   return check_free(cache, to, err) < 0 ? -1 : check_unused(cache, to, false, err);
 }
 
-int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, const char *project, const char *name, bool replace, struct err *err) {
+int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, const char *project, const char *name, const char *new_slot,
+                  bool replace, struct err *err) {
   char id[VOLUME_ID_MAX], was[VOLUME_ID_MAX];
-  if (check_cluster(edit->cache, err) < 0 ||
-      check_rename(edit->cache, record, volume_get(edit->cache, project, name, record->slot, NULL), project, replace, err) < 0)
+  const char *slot = new_slot ? new_slot : PB_STR(record->slot);
+  uint32_t member = new_slot ? member_parse(new_slot) : record->member;
+  const Model__VolumeRecord *there = volume_get(edit->cache, project, name, slot, NULL);
+  if (check_cluster(edit->cache, err) < 0 || check_rename(edit->cache, record, there, project, replace, err) < 0)
     return -1;
-  Model__VolumeRecord *from = volume_edit_record(edit, record), *to = volume_edit_open(edit, project, name, record->slot);
+  if (member && record->storage == STORAGE(SHARED))
+    return err_set(err, ERR_UNPROCESSABLE, "%s is shared, so it can't be one member's", record->name);
+  if (volume_exists(there) && there->member != member)
+    return err_set(err, ERR_CONFLICT, "%s/%s@%s is the volume of %s %s: take another name", project, name, slot, member ? "node" : "member", slot);
+  Model__VolumeRecord *from = volume_edit_record(edit, record), *to = volume_edit_open(edit, project, name, slot);
   if (volume_current(to))
     volume_set_role(edit, to, volume_current(to)->number, MODEL__COPY_ROLE__COPY_OLD, true);
   volume_create(edit, to, record->storage, record->state);
+  to->member = member;
+  to->has_member = member != 0;
   api_set_text(&to->id, record->id);
   api_set_text(&to->reason, record->reason);
   to->created_ms = record->created_ms;
@@ -360,8 +444,13 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
   }
   volume_record_id(id, to);
   volume_record_id(was, record);
-  volume_set_state(from, MODEL__VOLUME_STATE__VOLUME_LOST, "it was renamed");
-  api_set_text(&from->renamed_to, id);
+  /* Under the same name, the other kind of record keeps its former users from starting empty. */
+  if (!member != !record->member && strcmp(project, record->project) == 0 && strcmp(name, record->name) == 0) {
+    volume_set_state(from, MODEL__VOLUME_STATE__VOLUME_REMOVED, NULL);
+  } else {
+    volume_set_state(from, MODEL__VOLUME_STATE__VOLUME_LOST, "it was renamed");
+    api_set_text(&from->renamed_to, id);
+  }
   pb_free(from->operation);
   from->operation = NULL;
   volume_edit_event(edit, to, "info", "volume.renamed", "was %s", was);

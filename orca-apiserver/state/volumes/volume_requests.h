@@ -24,12 +24,22 @@ int volume_begin_restore(struct volume_edit *edit, const struct volume_restore *
 int volume_begin_move(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, const char *node, struct err *err);
 /* Gives the volume an empty copy. node "": as for a restore. */
 int volume_begin_reset(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, const char *node, struct err *err);
+struct member_reset {
+  const Model__VolumeRecord *records[VOLUME_GROUP_MAX]; /* that the operation holds, as they were; none: there is no operation */
+  size_t count;
+  char node[64];
+};
+/* The same for all volumes of a member. node "": its present one, unless that is gone or drained. */
+int volume_begin_member_reset(struct volume_edit *edit, const Model__ServiceSpec *spec, uint32_t member, const char *id, const char *node,
+                              struct member_reset *ret, struct err *err);
 /* Makes an old copy the current one, together with the copies that the same operation has replaced. number 0: the newest old copy. */
 int volume_begin_revert(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, uint32_t number, struct err *err);
 
 /* Deletes a volume that no spec names, with all its copies. number: only this old copy. */
 int volume_remove(struct volume_edit *edit, const Model__VolumeRecord *record, uint32_t number, struct err *err);
-/* No data is copied. replace: a volume that has the new name already becomes an old copy. */
-int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, const char *project, const char *name, bool replace, struct err *err);
+/* No data is copied. replace: a volume that has the new name already becomes an old copy. new_slot: a member's number, or "" for none; NULL: it keeps
+ * its slot. */
+int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, const char *project, const char *name, const char *new_slot,
+                  bool replace, struct err *err);
 
 #endif

@@ -5,9 +5,10 @@
 #include "common/http/http.h"
 #include "common/json.h"
 #include "orcactl/core/api.h"
+#include "orcactl/views/view.h"
 
 /* Reads the state of the node's reboot. Returns false while the API does not answer: the node may be a master. */
-static bool read_state(struct ctl *ctl, const char *name, char state[16], char error[300]) {
+static bool read_state(struct ctl *ctl, const char *name, char state[16], char error[300], char wait[400]) {
   struct err err;
   json_t *reply;
   if (api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, &err) < 0)
@@ -16,13 +17,14 @@ static bool read_state(struct ctl *ctl, const char *name, char state[16], char e
     const json_t *reboot = json_object_get(node, "reboot");
     snprintf(state, 16, "%s", json_text(reboot, "state"));
     snprintf(error, 300, "%s", json_text(reboot, "error"));
+    snprintf(wait, 400, "%s", json_text(reboot, "waits_for"));
   }
   json_decref(reply);
   return true;
 }
 
 static int reboot_one(struct ctl *ctl, const char *name) {
-  char escaped[256], path[400], state[16] = "", last[16] = "", error[300] = "";
+  char escaped[256], path[400], state[16] = "", last[16] = "", error[300] = "", wait[400] = "", last_wait[400] = "";
   struct err err;
   if (http_escape(name, escaped, sizeof escaped) < 0)
     return ctl_usage(ctl, "not the name of a node: %.80s", name);
@@ -30,17 +32,22 @@ static int reboot_one(struct ctl *ctl, const char *name) {
   if (api_call(ctl, "POST", path, NULL, NULL, &err) < 0)
     return ctl_fail(ctl, &err);
   while (strcmp(state, "done") != 0 && strcmp(state, "failed") != 0) {
-    if (read_state(ctl, name, state, error) && strcmp(state, last) != 0) {
+    if (read_state(ctl, name, state, error, wait) && strcmp(state, last) != 0) {
       if (ctl->output != CTL_JSON && strcmp(state, "failed") != 0)
         printf("%s: %s\n", name, strcmp(state, "done") == 0 ? "is back, and takes instances again" : state);
       fflush(stdout);
       snprintf(last, sizeof last, "%s", state);
     }
+    if (*wait && strcmp(wait, last_wait) != 0 && ctl->output != CTL_JSON) {
+      view_say(stdout, "%s: %s", name, wait);
+      fflush(stdout);
+    }
+    memcpy(last_wait, wait, sizeof wait);
     nanosleep(&(struct timespec){.tv_sec = 1}, NULL);
   }
   if (strcmp(state, "done") == 0)
     return CTL_OK;
-  return ctl_error(ctl, ERR_INTERNAL, "%s: %s; it stays drained", name, error);
+  return ctl_error(ctl, ERR_INTERNAL, "%s: %s%s", name, error, strncmp(error, "not begun", 9) == 0 ? "" : "; it stays drained");
 }
 
 int cmd_node_reboot(struct ctl *ctl) {

@@ -36,7 +36,11 @@ static int confirm(struct ctl *ctl, const json_t *b, bool *ret_asked) {
   if (to)
     snprintf(what, sizeof what, "volume %.63s/%.64s", project, to);
   else
-    snprintf(what, sizeof what, "the volumes of %.63s/%.63s%s%.63s", project, json_text(b, "service"), *slot ? " on " : "", slot);
+    snprintf(what, sizeof what, "the volumes of %.63s/%.63s%s%.63s", project, json_text(b, "service"),
+             json_int(b, "member") ? ", member "
+             : *slot               ? " on "
+                                   : "",
+             slot);
   snprintf(question, sizeof question, "Replace the content of %s by backup %.160s of %s%s%.200s? What uses it is stopped for a moment.", what,
            json_text(b, "id"), WHEN(json_text(b, "ended")), *gap ? ", though " : "", gap);
   return *ret_asked ? ctl_confirm(ctl, question) : CTL_OK;

@@ -6,6 +6,7 @@
 
 #include "common/http/http.h"
 #include "common/json.h"
+#include "orcactl/commands/data/cmd_volume.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
@@ -128,8 +129,7 @@ int cmd_volume_inspect(struct ctl *ctl) {
 
 /* ---- reset, revert, rename, rm ---- */
 
-/* Returns the volume after the operation's end. NULL: err. */
-static json_t *await_operation(struct ctl *ctl, const char *path, const char *id, struct err *err) {
+json_t *volume_await_operation(struct ctl *ctl, const char *path, const char *id, struct err *err) {
   for (unsigned unanswered = 0; unanswered < POLLS_UNANSWERED; usleep(POLL_US)) {
     json_t *volume;
     bool answered = api_call(ctl, "GET", path, NULL, &volume, err) == 0;
@@ -155,7 +155,7 @@ static int switch_copy(struct ctl *ctl, const char *verb, json_t *body, const ch
   json_t *begun = NULL, *volume = NULL;
   bool named = volume_path(ctl, "", path) && volume_path(ctl, verb, change);
   if (named && api_call(ctl, "POST", change, body, &begun, &err) == 0)
-    volume = await_operation(ctl, path, json_text(begun, "operation"), &err);
+    volume = volume_await_operation(ctl, path, json_text(begun, "operation"), &err);
   json_decref(body);
   json_decref(begun);
   if (!volume)

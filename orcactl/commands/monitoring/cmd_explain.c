@@ -68,7 +68,10 @@ static void sidecars(struct ctl *ctl, const json_t *list) {
 static void instance(struct ctl *ctl, const json_t *in, bool routed) {
   struct buf b = BUF_INIT((size_t)1 << 20);
   const char *node = json_text(in, "node"), *state = json_text(in, "state");
-  buf_printf(&b, "%s: ", CLEAN(json_text(in, "id")));
+  text_clean(json_text(in, "id"), &b);
+  if (json_int(in, "member"))
+    buf_printf(&b, " (member %lld)", json_int(in, "member"));
+  buf_add_str(&b, ": ");
   view_colored(ctl, &b, view_status_color(state), state);
   view_after(&b, " on ", node);
   buf_printf(&b, ", revision %lld", json_int(in, "revision"));
@@ -107,6 +110,8 @@ static void head(struct ctl *ctl, const json_t *reply) {
     view_put(&r);
     print_output(json_object_get(rollout, "output"));
   }
+  if (*json_text(rollout, "member_wait") && (*json_text(rollout, "reason") || !*json_text(rollout, "phase")))
+    view_say(stdout, "%s", json_text(rollout, "member_wait"));
 }
 
 static void scaling(const json_t *s) {

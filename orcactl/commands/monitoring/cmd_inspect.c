@@ -21,6 +21,7 @@ static void show(struct ctl *ctl, const json_t *reply) {
     snprintf(text, sizeof text, "%s%s%s", json_text(rollout, "state"), *json_text(rollout, "phase") ? ": " : "", json_text(rollout, "phase"));
     view_line("Rollout", text);
     view_line("", json_text(rollout, "reason"));
+    view_line("", *json_text(rollout, "phase") ? "" : json_text(rollout, "member_wait"));
   }
   view_instances(ctl, json_object_get(reply, "instances"));
   view_spec(json_object_get(reply, "spec"));

@@ -84,7 +84,7 @@ int cmd_ps(struct ctl *ctl) {
     return ctl_fail(ctl, &err);
   }
   if (ctl->output != CTL_JSON)
-    view_table(ctl, &view_instance_table, all, "No instances.\n");
+    view_instance_list(ctl, all, "No instances.\n");
   ctl_print_done(ctl, "instances", all);
   return CTL_OK;
 }

@@ -39,10 +39,32 @@ static int keep_named(const struct ctl *ctl, json_t *reply, struct err *err) {
   return found == ctl->argc ? 0 : err_set(err, ERR_NOT_FOUND, "service or job not found: %s", ctl->argv[found]);
 }
 
+static void add_members(const json_t *services, struct buf *page) {
+  const char *gap = "\n";
+  json_each(service, services) {
+    const json_t *members = json_object_get(service, "members");
+    if (!json_array_size(members))
+      continue;
+    buf_printf(page, "%smembers of %s", gap, CLEAN(json_text(service, "project")));
+    buf_printf(page, "/%s", CLEAN(json_text(service, "name")));
+    json_each(member, members) {
+      buf_printf(page, "%s %lld ", json_int(member, "member") == 1 ? ":" : ",", json_int(member, "member"));
+      text_clean(json_flag(member, "ready")                           ? "ready"
+                 : strcmp(json_text(member, "state"), "running") == 0 ? "not ready"
+                                                                      : json_text(member, "state"),
+                 page);
+      view_after(page, " on ", json_text(member, "node"));
+    }
+    buf_add_str(page, "\n");
+    gap = "";
+  }
+}
+
 static void page_of(const struct ctl *ctl, const json_t *reply, struct buf *page) {
   size_t i;
   json_t *one;
   view_status(ctl, reply, page);
+  add_members(json_object_get(reply, "services"), page);
   backup_summary_print(reply, time(NULL), page);
   json_array_foreach(json_object_get(reply, "problems"), i, one) {
     buf_printf(page, "%s%s\n", i ? "" : "\n", CLEAN(json_as_text(one)));

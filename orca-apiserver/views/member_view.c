@@ -1,0 +1,75 @@
+#include "orca-apiserver/views/member_view.h"
+
+#include <stdio.h>
+
+#include "common/bus/pb.h"
+#include "orca-apiserver/state/members.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
+#include "orca-apiserver/views/status_view.h"
+
+/* Of its volumes, a lost one if there is any. NULL: it has none of its own. */
+static const Model__VolumeRecord *own_volume(const struct api_cache *cache, const Model__Service *service, uint32_t member) {
+  const Model__VolumeRecord *found = NULL;
+  struct volume_use use;
+  for (size_t at = 0; spec_next_volume(api_service_spec(cache, service), &at, &use);) {
+    const Model__VolumeRecord *record = volume_of_member(cache, service->project, use.name, member);
+    if (record && record->storage != MODEL__VOLUME_STORAGE__STORAGE_SHARED && (!found || record->state == MODEL__VOLUME_STATE__VOLUME_LOST))
+      found = record;
+  }
+  return found;
+}
+
+/* Also while it is pending. */
+static const char *node_of(const Model__Instance *instance, const Model__VolumeRecord *volume) {
+  return volume ? volume_home(volume) : instance ? PB_STR(instance->node) : "";
+}
+
+void members_json(const struct api_cache *cache, const Model__Service *service, struct api_json *json) {
+  char name[MEMBER_NAME_MAX];
+  uint32_t count = members_wanted(cache, service);
+  if (!count)
+    return;
+  api_json_array(json, "members");
+  for (uint32_t member = 1; member <= count; member++) {
+    const Model__Instance *instance = member_instance(cache, service, member);
+    member_name(service->name, member, name);
+    api_json_object(json, NULL);
+    api_json_u64(json, "member", member);
+    api_json_str(json, "name", name);
+    api_json_str(json, "node", node_of(instance, own_volume(cache, service, member)));
+    api_json_str(json, "state",
+                 !instance                                 ? service->stopped ? "stopped" : "pending"
+                 : api_instance_is_missed(cache, instance) ? "lost"
+                                                           : api_phase_text(instance, api_cache_instance_status(cache, instance)));
+    api_json_bool(json, "ready", member_is_ready(cache, service, member));
+    api_json_object_end(json);
+  }
+  api_json_array_end(json);
+}
+
+void member_health(const struct api_cache *cache, const Model__Service *service, struct health_summary *h, struct api_json *problems) {
+  char cause[300], text[900];
+  const char *project = PB_STR(service->project), *name = PB_STR(service->name);
+  uint32_t count = members_wanted(cache, service);
+  const Model__Rollout *rollout = count ? api_cache_rollout(cache, project, name) : NULL;
+  if (rollout && *PB_STR(rollout->member_wait)) {
+    health_summary_add(h, 22, "%s/%s: %s", project, name, rollout->member_wait);
+    snprintf(text, sizeof text, "%.63s/%.63s: %.400s", project, name, rollout->member_wait);
+    api_json_str(problems, NULL, text);
+  }
+  for (uint32_t member = 1; member <= count; member++) {
+    const Model__VolumeRecord *volume = own_volume(cache, service, member);
+    const char *node = node_of(member_instance(cache, service, member), volume);
+    if (volume && (count == 1 || volume_replacement(volume) || volume->renamed_to))
+      continue; /* volume_health() says it */
+    if (volume && volume->state == MODEL__VOLUME_STATE__VOLUME_LOST)
+      snprintf(cause, sizeof cause, "has lost its volume %.64s: %.100s.", volume->name, PB_STR(volume->reason));
+    else if (*node && node_is_gone(cache, node))
+      snprintf(cause, sizeof cause, "waits for %.63s, which does not answer. If that node is lost for good:", node);
+    else
+      continue;
+    snprintf(text, sizeof text, "member %u of %.63s/%.63s %s `orcactl member replace %.63s/%.63s %u` lets it begin anew%s.", member, project, name,
+             cause, project, name, member, volume ? ", with empty volumes" : "");
+    api_json_str(problems, NULL, text);
+  }
+}
