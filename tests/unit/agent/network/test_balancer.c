@@ -27,7 +27,7 @@ static bool is_down(void *arg, const Model__Endpoint *endpoint) {
 static bool follows(const char *commands) {
   struct buf written = BUF_INIT(8192);
   struct balanced wanted;
-  balanced_make(targets, &(struct balanced_view){{0x0a400000, 11}, is_down, NULL}, &wanted);
+  balanced_make(targets, &(struct balanced_view){{0x0a400000, 11}, is_down, NULL, is_down}, &wanted);
   balancer_write_changes(&table, &applied, &wanted, &written);
   assert_string_equal(buf_str(&written), commands);
   bool lost = balanced_has_lost(&applied, &wanted);
