@@ -128,7 +128,7 @@ static const struct {
     {"GET /api/v1/volumes/{name}", 'v', ABSENT, "/api/v1/volumes/data", "project=shop", NULL},
     {"DELETE /api/v1/volumes/{name}", 'a', CLUSTER, "/api/v1/volumes/data", NULL, NULL},
     {"POST /api/v1/volumes/{name}/seed", 'd', NAMED, "/api/v1/volumes/data/seed", "project=shop", NULL},
-    {"POST /api/v1/services/{name}/members/replace", 'a', CLUSTER, "/api/v1/services/web/members/replace", NULL, "{\"member\":1}"},
+    {"POST /api/v1/services/{name}/members/replace", 'a', CLUSTER, "/api/v1/services/api/members/replace", NULL, "{\"member\":1}"},
     {"POST /api/v1/volumes/{name}/reset", 'a', CLUSTER, "/api/v1/volumes/data/reset", NULL, "{}"},
     {"POST /api/v1/volumes/{name}/revert", 'a', CLUSTER, "/api/v1/volumes/data/revert", NULL, "{}"},
     {"POST /api/v1/volumes/{name}/rename", 'a', CLUSTER, "/api/v1/volumes/data/rename", NULL, "{\"to\":\"shop/files\"}"},
