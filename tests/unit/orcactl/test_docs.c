@@ -298,7 +298,7 @@ static void test_tables(void **state) {
 
 /* ---- the example with every key ---- */
 
-#define SEEN_MAX 512
+#define SEEN_MAX 1024
 static const struct spec_key *seen[SEEN_MAX];
 static size_t seen_count;
 
