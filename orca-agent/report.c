@@ -8,6 +8,7 @@
 #include "common/loop.h"
 #include "common/mutant.h"
 #include "common/spec/spec_networks.h"
+#include "orca-agent/core/roles.h"
 #include "orca-agent/secrets/secret_values.h"
 
 /* ---- lists; their first entries may be in flight ---- */
@@ -197,6 +198,7 @@ Model__InstanceStatus *report_instance(const struct agent_core *core, const stru
   add_secrets(st, i);
   st->has_awaits_seed = st->awaits_seed = awaits_seed(i);
   add_sidecars(st, core, i);
+  agent_named_report(i, st);
   return st;
 }
 

@@ -9,6 +9,8 @@
 #include "common/log.h"
 #include "orca-keeper/probe_attempt.h"
 
+#define ROLE_INTERVAL_NS (500 * NS_PER_MS)
+
 /* Whether the agent knows a target's verdict. A change while the verdict is IN_FLIGHT makes it PENDING again. */
 enum report_state { ACKED, PENDING, IN_FLIGHT };
 
@@ -28,6 +30,7 @@ struct item {
   struct keeper *keeper;
   Keeper__Target *wire; /* as the agent sent it */
   struct keeper_target target;
+  struct named_probe *named; /* of a role or a check, which has the slot of readiness; NULL: `target` counts */
   struct probe_slot probe_slot[KEEPER_PROBE_KINDS];
   struct loop_timer timer;
   enum report_state report_state;
@@ -85,26 +88,44 @@ static void apply_step(struct item *item, const struct keeper_target_step *step)
 
 static void run_queue(struct keeper *k);
 
-static void on_result(void *arg, bool success, const char *reason) {
-  struct probe_slot *p = arg;
-  struct item *item = p->item;
-  struct keeper *k = item->keeper;
-  p->attempt = NULL;
-  k->running_attempts--;
-  struct keeper_target_step step = keeper_target_result(&item->target, p->kind, success, reason, loop_now(k->loop));
+static void set_pending(struct item *item) {
+  item->report_state = PENDING;
+  item->keeper->config.reports_pending(item->keeper->config.arg);
+}
+
+static void take_named_result(struct item *item, enum keeper_outcome outcome, const char *reason) {
+  struct loop *loop = item->keeper->loop;
+  if (named_probe_result(item->named, outcome, reason, loop_now(loop)))
+    set_pending(item);
+  loop_timer_at(loop, &item->timer, item->named->next_at);
+}
+
+static void take_result(struct item *item, enum keeper_probe_kind kind, bool success, const char *reason) {
+  struct keeper_target_step step = keeper_target_result(&item->target, kind, success, reason, loop_now(item->keeper->loop));
   if (step.changed) {
     const struct keeper_verdict *v = &item->target.verdict;
     log_debug("verdict", "instance", item->wire->instance, "started", v->started ? "yes" : "no", "ready", v->ready ? "yes" : "no", "live",
               v->live ? "yes" : "no", "reason", *v->reason ? v->reason : NULL);
   }
   apply_step(item, &step);
+}
+
+static void on_result(void *arg, enum keeper_outcome outcome, const char *reason) {
+  struct probe_slot *p = arg;
+  struct keeper *k = p->item->keeper;
+  p->attempt = NULL;
+  k->running_attempts--;
+  if (p->item->named)
+    take_named_result(p->item, outcome, reason);
+  else
+    take_result(p->item, p->kind, outcome == KEEPER_PASSED, reason);
   run_queue(k);
 }
 
 static void start_attempt(struct keeper *k, struct probe_slot *p) {
   const struct probe_attempt_context tools = {k->loop, k->http, k->agent};
   const Keeper__Target *wire = p->item->wire;
-  const struct probe_attempt_params what = {p->probe, wire->instance, wire->container_id, PB_STR(wire->address), p->timeout};
+  const struct probe_attempt_params what = {p->probe, wire->instance, wire->container_id, PB_STR(wire->address), p->timeout, wire->check != NULL};
   p->attempt = probe_attempt_start(&tools, &what, on_result, p);
   k->running_attempts++;
 }
@@ -165,16 +186,21 @@ static void apply_step(struct item *item, const struct keeper_target_step *step)
     loop_timer_at(k->loop, &item->timer, step->next_at);
   if (!item->target.verdict.live)
     cancel_attempts(item);
-  if (step->changed) {
-    item->report_state = PENDING;
-    k->config.reports_pending(k->config.arg);
-  }
+  if (step->changed)
+    set_pending(item);
 }
 
 static void on_timer(void *arg) {
   struct item *item = arg;
-  struct keeper_target_step step = keeper_target_time(&item->target, loop_now(item->keeper->loop));
-  apply_step(item, &step);
+  int64_t now = loop_now(item->keeper->loop);
+  if (!item->named) {
+    struct keeper_target_step step = keeper_target_time(&item->target, now);
+    apply_step(item, &step);
+  } else if (named_probe_time(item->named, now)) {
+    enqueue(item->keeper, &item->probe_slot[KEEPER_READINESS]);
+  } else {
+    loop_timer_at(item->keeper->loop, &item->timer, item->named->next_at);
+  }
   run_queue(item->keeper);
 }
 
@@ -187,6 +213,7 @@ static void item_free(struct item *item) {
   DLIST_REMOVE(k->first, item);
   k->count--;
   pb_free(item->wire);
+  free(item->named);
   free(item);
 }
 
@@ -219,6 +246,27 @@ static struct keeper_probe_rules rules_of(const Model__Probe *probe) {
   };
 }
 
+static int64_t age_of(const struct keeper *k, const Keeper__Target *wire) {
+  int64_t age = loop_wall(k->loop) - PB_GET(wire, started_ms, 0) * NS_PER_MS;
+  if (wire->has_started_ms && age < -KEEPER_FRESH_NS) /* the clock was set back since: it is no new container */
+    return KEEPER_FRESH_NS;
+  return !wire->has_started_ms || age < 0 ? 0 : age;
+}
+
+static void start_named(struct item *item) {
+  struct keeper *k = item->keeper;
+  const Model__Probe *role = item->wire->role, *probe = role ? role : item->wire->check;
+  struct keeper_probe_rules rules = rules_of(probe);
+  int64_t now = loop_now(k->loop);
+  if (role && !role->has_interval_secs)
+    rules.interval = ROLE_INTERVAL_NS;
+  item->probe_slot[KEEPER_READINESS] = (struct probe_slot){.item = item, .probe = probe, .timeout = rules.timeout};
+  item->named = xmalloc(sizeof *item->named);
+  named_probe_begin(item->named, &rules, role && !role->has_failure_threshold, now - age_of(k, item->wire), now);
+  item->report_state = ACKED;
+  loop_timer_at(k->loop, &item->timer, item->named->next_at);
+}
+
 static void start_probing(struct item *item) {
   struct keeper *k = item->keeper;
   const Keeper__Target *wire = item->wire;
@@ -239,14 +287,9 @@ static void start_probing(struct item *item) {
     given[kind] = &rules[kind];
     item->probe_slot[kind].timeout = rules[kind].timeout;
   }
-  int64_t age = loop_wall(k->loop) - PB_GET(wire, started_ms, 0) * NS_PER_MS;
-  if (wire->has_started_ms && age < -KEEPER_FRESH_NS) /* the clock was set back since: it is no new container */
-    age = KEEPER_FRESH_NS;
-  else if (!wire->has_started_ms || age < 0)
-    age = 0;
   int64_t now = loop_now(k->loop);
   uint64_t seed = hash_text(wire->instance) ^ hash_text(PB_STR(wire->container_id)) >> 1;
-  struct keeper_target_step step = keeper_target_begin(&item->target, given, now - age, !k->in_full_list, seed, now);
+  struct keeper_target_step step = keeper_target_begin(&item->target, given, now - age_of(k, wire), !k->in_full_list, seed, now);
   item->report_state = ACKED;
   apply_step(item, &step);
 }
@@ -268,6 +311,8 @@ int keeper_set_target(struct keeper *k, const Keeper__Target *target, struct err
     cancel_attempts(item);
     loop_timer_cancel(k->loop, &item->timer);
     pb_free(item->wire);
+    free(item->named);
+    item->named = NULL;
   } else {
     item = xcalloc(1, sizeof *item);
     item->keeper = k;
@@ -278,7 +323,10 @@ int keeper_set_target(struct keeper *k, const Keeper__Target *target, struct err
   }
   item->wire = wire;
   item->list_seen = k->list_number;
-  start_probing(item);
+  if (wire->role || wire->check)
+    start_named(item);
+  else
+    start_probing(item);
   if (k->count > k->bucket_count)
     grow(k);
   return 0;
@@ -299,7 +347,7 @@ void keeper_full_end(struct keeper *k) {
         at = &(*at)->next_in_bucket;
   /* The agent may have dropped verdicts that arrived before it knew these containers. */
   for (struct item *i = k->first; i; i = i->next)
-    if (i->target.verdict.known)
+    if (i->named ? i->named->opinion != KEEPER_UNDECIDED : i->target.verdict.known)
       i->report_state = PENDING;
   k->config.reports_pending(k->config.arg);
   run_queue(k);
@@ -320,7 +368,7 @@ size_t keeper_take_reports(struct keeper *k, struct keeper_report *out, size_t m
   for (struct item *i = k->first; i && n < max; i = i->next)
     if (i->report_state == PENDING) {
       i->report_state = IN_FLIGHT;
-      out[n++] = (struct keeper_report){i->wire->instance, PB_STR(i->wire->container_id), PB_GET(i->wire, started_ms, 0), &i->target.verdict};
+      out[n++] = (struct keeper_report){i->wire->instance, PB_STR(i->wire->container_id), PB_GET(i->wire, started_ms, 0), &i->target.verdict, i->named, i->wire->last_absence_ms};
     }
   return n;
 }

@@ -11,6 +11,7 @@
 #include "common/bus/bus.h"
 #include "common/err.h"
 #include "common/loop.h"
+#include "orca-keeper/named_probe.h"
 #include "orca-keeper/target.h"
 #include "proto/keeper.pb-c.h"
 
@@ -41,6 +42,8 @@ struct keeper_report {
   const char *instance, *container_id; /* borrowed; valid until the next call of a keeper function */
   int64_t started_ms;                  /* tells a restarted container, which keeps its id, from the earlier run */
   const struct keeper_verdict *verdict;
+  const struct named_probe *named; /* of a role or a check, in place of `verdict`; else NULL */
+  int64_t last_absence_ms;         /* the target's */
 };
 /* Writes up to max unacknowledged verdicts to out and marks them as in flight. Returns how many. */
 size_t keeper_take_reports(struct keeper *k, struct keeper_report *out, size_t max);

@@ -107,6 +107,13 @@ static void reports_failed(void *arg, const struct err *why) {
   }
 }
 
+static void set_named(Keeper__Verdict *verdict, const struct keeper_report *report, int64_t now) {
+  PB_SET(verdict, passes, report->named->opinion == KEEPER_PASSES);
+  PB_SET(verdict, last_absence_ms, report->last_absence_ms);
+  PB_SET(verdict, age_ms, (uint64_t)((now - report->named->answered_at) / NS_PER_MS));
+  verdict->reason = PB_BORROW(report->named->reason);
+}
+
 static void send_reports(struct keeper_link *r) {
   static const struct bus_call_ops ops = {.done = reports_done, .failed = reports_failed};
   struct keeper_report reports[VERDICTS_PER_CALL];
@@ -121,6 +128,10 @@ static void send_reports(struct keeper_link *r) {
     verdicts[i].instance = (char *)(uintptr_t)reports[i].instance;
     verdicts[i].container_id = (char *)(uintptr_t)reports[i].container_id;
     PB_SET(&verdicts[i], started_ms, reports[i].started_ms);
+    if (reports[i].named) {
+      set_named(&verdicts[i], &reports[i], loop_now(r->loop));
+      continue;
+    }
     PB_SET(&verdicts[i], started, v->started);
     PB_SET(&verdicts[i], ready, v->ready);
     PB_SET(&verdicts[i], live, v->live);

@@ -18,6 +18,14 @@
 
 enum keeper_probe_kind { KEEPER_STARTUP, KEEPER_READINESS, KEEPER_LIVENESS, KEEPER_PROBE_KINDS };
 
+/* How an attempt has ended. Only roles and checks tell the three failures apart. */
+enum keeper_outcome {
+  KEEPER_PASSED,
+  KEEPER_REFUSED,   /* a definite no: an error status, a refused connection, an exit code */
+  KEEPER_NO_ANSWER, /* in time */
+  KEEPER_NOT_ASKED, /* a command that did not reach the container: the agent or Docker is away */
+};
+
 struct keeper_probe_rules {
   int64_t interval, timeout, initial_delay;      /* ns; interval and timeout above 0 */
   int64_t start_limit;                           /* ns; liveness: before a first success, failures count only in a container older than this */

@@ -42,7 +42,8 @@ struct probe_attempt {
   int64_t port_timeout; /* of each */
   struct bus_call *call;
   struct loop_timer timer; /* the timeout of a TCP attempt, or the delivery of an immediate result */
-  bool immediate, immediate_success;
+  bool immediate, quotes_body;
+  enum keeper_outcome immediate_outcome;
   char immediate_reason[REASON];
 };
 
@@ -64,7 +65,13 @@ static void attempt_free(struct probe_attempt *t) {
 
 static void connect_to(struct probe_attempt *t, uint32_t port);
 
-static void finish(struct probe_attempt *t, bool success, const char *reason) {
+/* why: what the system or a parser has said of a connection that brought no answer. */
+static enum keeper_outcome unanswered(const char *why) {
+  return strstr(why, strerror(ECONNREFUSED)) ? KEEPER_REFUSED : KEEPER_NO_ANSWER;
+}
+
+static void finish(struct probe_attempt *t, enum keeper_outcome outcome, const char *reason) {
+  bool success = outcome == KEEPER_PASSED;
   if (!success && t->other_port_count) {
     close_socket(t);
     t->immediate = false;
@@ -76,13 +83,13 @@ static void finish(struct probe_attempt *t, bool success, const char *reason) {
   char copy[REASON];
   snprintf(copy, sizeof copy, "%s", success ? "" : reason);
   attempt_free(t);
-  done(arg, success, copy);
+  done(arg, outcome, copy);
 }
 
 /* Delivers an immediate result from the loop: probe_attempt_start() must not call done. */
 static void finish_in_loop(struct probe_attempt *t, bool success, const char *reason) {
   t->immediate = true;
-  t->immediate_success = success;
+  t->immediate_outcome = success ? KEEPER_PASSED : unanswered(reason);
   snprintf(t->immediate_reason, sizeof t->immediate_reason, "%.250s", reason);
   loop_timer_in(t->context.loop, &t->timer, 0);
 }
@@ -98,18 +105,31 @@ static bool on_data(void *arg, const uint8_t *data, size_t len) {
   return false;
 }
 
+/* Appends ": " and the first line of an untrusted body, without control characters. */
+static void quote_body(const struct http_answer *answer, char reason[REASON]) {
+  const char *line = (const char *)answer->body + strspn((const char *)answer->body, " \t\r\n");
+  size_t at = strlen(reason), len = strcspn(line, "\r\n");
+  if (len)
+    snprintf(reason + at, REASON - at, ": %.*s", (int)len, line);
+  for (; reason[at]; at++)
+    if ((unsigned char)reason[at] < ' ' || reason[at] == 0x7f)
+      reason[at] = ' ';
+}
+
 static void on_answer(void *arg, const struct http_answer *answer, const struct err *err) {
   struct probe_attempt *t = arg;
   char reason[REASON];
   t->request = NULL;
   if (t->passed || (!err && answer->status >= 200 && answer->status < 400)) {
-    finish(t, true, "");
+    finish(t, KEEPER_PASSED, "");
   } else if (err) {
     snprintf(reason, sizeof reason, "http %.100s: %.120s", t->subject, err->code == ERR_TIMEOUT ? "no answer in time" : err->msg);
-    finish(t, false, reason);
+    finish(t, err->code == ERR_TOO_LARGE ? KEEPER_REFUSED : unanswered(err->msg), reason); /* only the body of an error is collected */
   } else {
     snprintf(reason, sizeof reason, "http %d from %.120s", answer->status, t->subject);
-    finish(t, false, reason);
+    if (t->quotes_body)
+      quote_body(answer, reason);
+    finish(t, KEEPER_REFUSED, reason);
   }
 }
 
@@ -145,7 +165,7 @@ static void on_https_status(void *arg, int status, const char *why) {
     snprintf(reason, sizeof reason, "https %d from %.120s", status, t->subject);
   else
     snprintf(reason, sizeof reason, "https %.100s: %.120s", t->subject, why);
-  finish(t, status >= 200 && status < 400, reason);
+  finish(t, !status ? unanswered(why) : status >= 200 && status < 400 ? KEEPER_PASSED : KEEPER_REFUSED, reason);
 }
 
 /* host: NULL for the address. */
@@ -195,10 +215,10 @@ static void start_http(struct probe_attempt *t, const struct probe_attempt_param
 
 /* ---- tcp ---- */
 
-static void tcp_failed(struct probe_attempt *t, const char *why) {
+static void tcp_failed(struct probe_attempt *t, enum keeper_outcome outcome, const char *why) {
   char reason[REASON];
   snprintf(reason, sizeof reason, "tcp %.60s: %.120s", t->subject, why);
-  finish(t, false, reason);
+  finish(t, outcome, reason);
 }
 
 static void on_connected(void *arg, uint32_t events) {
@@ -210,11 +230,11 @@ static void on_connected(void *arg, uint32_t events) {
   if (getsockopt(t->fd, SOL_SOCKET, SO_ERROR, &error, &len) < 0)
     error = errno;
   if (error == ECONNREFUSED)
-    tcp_failed(t, "connection refused: nothing listens there, or on 127.0.0.1 only");
+    tcp_failed(t, KEEPER_REFUSED, "connection refused: nothing listens there, or on 127.0.0.1 only");
   else if (error)
-    tcp_failed(t, strerror_r(error, text, sizeof text));
+    tcp_failed(t, KEEPER_NO_ANSWER, strerror_r(error, text, sizeof text));
   else
-    finish(t, true, "");
+    finish(t, KEEPER_PASSED, "");
 }
 
 static void connect_to(struct probe_attempt *t, uint32_t port) {
@@ -250,27 +270,30 @@ static void start_tcp(struct probe_attempt *t, const struct probe_attempt_params
   connect_to(t, port);
 }
 
-static void on_health(void *arg, bool serving, const char *why);
+static void grpc_ended(struct probe_attempt *t, enum keeper_outcome outcome, const char *why);
 
 static void on_timer(void *arg) {
   struct probe_attempt *t = arg;
   if (t->immediate)
-    finish(t, t->immediate_success, t->immediate_reason);
+    finish(t, t->immediate_outcome, t->immediate_reason);
   else if (t->https)
     on_https_status(t, 0, "no answer in time");
   else if (t->health)
-    on_health(t, false, "no answer in time");
+    grpc_ended(t, KEEPER_NO_ANSWER, "no answer in time");
   else
-    tcp_failed(t, "no answer in time");
+    tcp_failed(t, KEEPER_NO_ANSWER, "no answer in time");
 }
 
 /* ---- grpc ---- */
 
-static void on_health(void *arg, bool serving, const char *why) {
-  struct probe_attempt *t = arg;
+static void grpc_ended(struct probe_attempt *t, enum keeper_outcome outcome, const char *why) {
   char reason[REASON];
   snprintf(reason, sizeof reason, "grpc %.100s: %.120s", t->subject, why);
-  finish(t, serving, reason);
+  finish(t, outcome, reason);
+}
+
+static void on_health(void *arg, bool serving, const char *why) {
+  grpc_ended(arg, serving ? KEEPER_PASSED : KEEPER_REFUSED, why);
 }
 
 static void start_grpc(struct probe_attempt *t, const struct probe_attempt_params *params, uint32_t port) {
@@ -300,20 +323,20 @@ static void exec_done(void *arg, const uint8_t *body, size_t len) {
   struct err err;
   t->call = NULL;
   Keeper__Reply *reply = (Keeper__Reply *)pb_unpack(&keeper__reply__descriptor, body, len, &err);
-  bool success = false;
+  enum keeper_outcome outcome = KEEPER_NO_ANSWER;
   if (!reply || reply->body_case != KEEPER__REPLY__BODY_EXEC) {
     snprintf(reason, sizeof reason, "exec: the agent's answer is not understood");
   } else {
     const Keeper__ExecResult *result = reply->exec;
     const char *output = PB_STR(result->output);
-    success = !PB_GET(result, timed_out, 0) && PB_GET(result, exit_code, -1) == 0;
+    outcome = PB_GET(result, timed_out, 0) ? KEEPER_NO_ANSWER : PB_GET(result, exit_code, -1) == 0 ? KEEPER_PASSED : KEEPER_REFUSED;
     if (PB_GET(result, timed_out, 0))
       snprintf(reason, sizeof reason, "exec %.60s: not done in time", t->subject);
     else
       snprintf(reason, sizeof reason, "exec %.60s: exit %d%s%.120s", t->subject, PB_GET(result, exit_code, -1), *output ? ": " : "", output);
   }
   pb_free(reply);
-  finish(t, success, reason);
+  finish(t, outcome, reason);
 }
 
 static void exec_failed(void *arg, const struct err *why) {
@@ -321,7 +344,9 @@ static void exec_failed(void *arg, const struct err *why) {
   char reason[REASON];
   t->call = NULL;
   snprintf(reason, sizeof reason, "exec: %.200s", why->msg);
-  finish(t, false, reason);
+  /* An agent that has just started does not know the container or its probes yet. */
+  bool away = !bus_conn_is_up(t->context.agent) || why->code == ERR_UNAVAILABLE || why->code == ERR_NOT_FOUND || why->code == ERR_DENIED;
+  finish(t, away ? KEEPER_NOT_ASKED : KEEPER_NO_ANSWER, reason);
 }
 
 static void start_exec(struct probe_attempt *t, const struct probe_attempt_params *params) {
@@ -348,6 +373,7 @@ struct probe_attempt *probe_attempt_start(const struct probe_attempt_context *co
   t->done = done;
   t->arg = arg;
   t->fd = -1;
+  t->quotes_body = params->quotes_body;
   t->timer = (struct loop_timer){.cb = on_timer, .arg = t};
   uint32_t port = PB_GET(params->probe, port, 0);
   if (params->probe->n_exec)

@@ -12,6 +12,7 @@
 #include "common/bus/bus.h"
 #include "common/http/http.h"
 #include "common/loop.h"
+#include "orca-keeper/probe.h"
 #include "proto/model.pb-c.h"
 
 struct probe_attempt;
@@ -26,10 +27,11 @@ struct probe_attempt_params { /* borrowed until probe_attempt_start() returns */
   const Model__Probe *probe;
   const char *instance, *container_id, *address;
   int64_t timeout; /* ns */
+  bool quotes_body; /* the reason of an HTTP error has the first line of the answer */
 };
 
 /* reason: "" on success; borrowed. The attempt has already been freed. */
-typedef void probe_attempt_done(void *arg, bool success, const char *reason);
+typedef void probe_attempt_done(void *arg, enum keeper_outcome outcome, const char *reason);
 
 /* Never calls done before it returns. */
 struct probe_attempt *probe_attempt_start(const struct probe_attempt_context *context, const struct probe_attempt_params *params,

@@ -10,6 +10,7 @@
 #include "common/json.h"
 #include "common/overlay/local_network.h"
 #include "common/spec/members.h"
+#include "common/spec/roles.h"
 #include "common/spec/rules/spec_options.h"
 #include "orca-agent/assets/assets.h"
 #include "common/spec/rules/spec_wasm.h"
@@ -350,8 +351,8 @@ static struct container_network network_of(const struct agent_core *core, const 
   ret.no_ipv6 = spec_egress(spec, core->cluster) && core->overlay.v6;
   /* The node's proxy finds the ready instances on all nodes. */
   ret.resolver = agent_network_subnet(core, network, &range) ? overlay_node_address(core->overlay.subnet, core->overlay.node) : from->local_dns;
-  /* Without addresses of services a name lists all instances, which a line in /etc/hosts would hide. */
-  if (from->service_addresses && !spec->job && !PB_GET(i->assigned->instance, release, false) && !is_loading(i))
+  /* Without addresses of services a name lists all instances, which a line in /etc/hosts would hide. So would it the holder of a role. */
+  if (from->service_addresses && !spec_own_role(spec) && !spec->job && !PB_GET(i->assigned->instance, release, false) && !is_loading(i))
     ret.own_address = i->fixed_address;
   return ret;
 }

@@ -128,10 +128,10 @@ bool agent_core_all_inspected(const struct agent_core *core) {
 }
 
 int64_t agent_core_next(const struct agent_core *core) {
-  int64_t next = INT64_MAX;
+  int64_t next = core->stale_at ? core->stale_at : INT64_MAX;
   if (core->docker == AGENT_DOCKER_DOWN)
     return next;
-  next = core->compare_at;
+  next = core->compare_at < next ? core->compare_at : next;
   if (core->cut_off_at && !core->cut_off && core->cut_off_at < next)
     next = core->cut_off_at;
   if (core->docker != AGENT_DOCKER_UP)
@@ -405,6 +405,9 @@ void agent_core_step(struct agent_core *core, const struct agent_event *ev, stru
     if (i)
       agent_instance_verdict(&s, i, ev);
     break;
+  case AGENT_EV_NAMED_VERDICT:
+    agent_named_verdict(&s, ev);
+    break;
   case AGENT_EV_IMAGE_INSPECTED:
   case AGENT_EV_IMAGE_PULLED:
   case AGENT_EV_IMAGE_PROGRESS:
@@ -437,5 +440,6 @@ void agent_core_step(struct agent_core *core, const struct agent_event *ev, stru
     agent_sidecars_follow(&s, i);
     agent_slots_run(&s);
   }
+  agent_named_refresh(&s);
   free_removed_instances(core);
 }

@@ -64,6 +64,17 @@ struct agent_verdict {
   char reason[160];
 };
 
+/* A role or a check of the running container (roles.h). */
+struct agent_named {
+  char key[65]; /* "#ROLE" or "?CHECK" */
+  bool known, passes;
+  int64_t last_absence_ms; /* of the target that the verdict is about */
+  int64_t confirmed_at;    /* mono; without a verdict: since when one is expected */
+  char reason[256];
+  bool stale;  /* the verdict was not repeated in time */
+  bool listed; /* in the reported status: a role that it has, a check that fails */
+};
+
 struct agent_instance {
   char id[INSTANCE_ID_MAX];
   char project[64], service[64];
@@ -113,6 +124,10 @@ struct agent_instance {
   int64_t ended_ms;
   char ended_by[200];
   struct agent_verdict verdict; /* of the running container */
+  struct agent_named *named;
+  size_t named_count;
+  int64_t named_run;      /* started_ns of the run that they are about */
+  int64_t roles_since_ms; /* their last change */
 
   Model__Phase phase; /* the reported status: this and the following fields */
   bool ready, started;
@@ -193,6 +208,8 @@ struct agent_core {
   char docker_error[256];
   uint64_t seq, next_op, status_seq, list_op, list_seq;
   int64_t compare_at, first_list_ns;
+  uint64_t roles_seq; /* increases when an instance gets or loses a role */
+  int64_t stale_at;   /* when the next verdict of a role or a check becomes stale; 0: never */
   int64_t cut_off_at; /* when instances with on_partition = "stop" end, since no master has answered; 0: one is connected */
   bool cut_off;       /* they have ended */
   bool counted;       /* a master has stored a report since then: the scheduler knows that this node runs, and they may start */
@@ -214,6 +231,7 @@ enum agent_event_kind {
   AGENT_EV_NETWORK_DONE,    /* op, code, text; ours */
   AGENT_EV_LOG_TAIL,        /* instance, time_ns, text, text_len */
   AGENT_EV_VERDICT,         /* instance, container_id, started_ms, verdict, live */
+  AGENT_EV_NAMED_VERDICT,   /* instance: the key of its target; container_id, started_ms, named; restored */
   AGENT_EV_MASTERS,         /* live: a master is connected; else time_ns: none is, since then (mono) */
   AGENT_EV_REPORTED,        /* a master has stored a report */
   AGENT_EV_TICK,
@@ -251,6 +269,11 @@ struct agent_event {
   int64_t started_ms; /* 0: unknown */
   struct agent_verdict verdict;
   bool live;
+  struct {
+    bool passes;
+    int64_t last_absence_ms, age_ns; /* the reason is `text` */
+  } named;
+  bool restored; /* from an earlier process: it is no news */
 };
 
 /* ---- actions ---- */

@@ -41,6 +41,7 @@ struct agent_instance *agent_instance_add(struct agent_step *s, const char *proj
 void agent_instance_free(struct agent_instance *i) {
   pb_free(i->assigned);
   free(i->last_lines);
+  free(i->named);
   free(i);
 }
 

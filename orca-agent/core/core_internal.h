@@ -62,6 +62,9 @@ void agent_instance_done(struct agent_step *s, struct agent_instance *i, const s
 void agent_instance_container_event(struct agent_step *s, struct agent_instance *i, const struct agent_event *ev);
 void agent_instance_log_tail(struct agent_step *s, struct agent_instance *i, const struct agent_event *ev);
 void agent_instance_verdict(struct agent_step *s, struct agent_instance *i, const struct agent_event *ev);
+/* roles.c. The second brings roles and checks of all instances up to date: call it at the end of each step. */
+void agent_named_verdict(struct agent_step *s, const struct agent_event *ev);
+void agent_named_refresh(struct agent_step *s);
 
 /* core_phase.c */
 void agent_instance_refresh_ready(struct agent_step *s, struct agent_instance *i);

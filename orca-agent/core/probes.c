@@ -188,6 +188,13 @@ static Model__Probe *copy(const Model__ServiceSpec *spec, const Model__Probe *fr
   return probe;
 }
 
+Model__Probe *agent_probe_filled(const struct agent_instance *i, const Model__Probe *named) {
+  Model__Probe *probe = copy(agent_instance_spec(i), named);
+  probe->has_interval_secs = named->has_interval_secs; /* those of a role are not those of readiness */
+  probe->has_failure_threshold = named->has_failure_threshold;
+  return probe;
+}
+
 /* There is no liveness probe by default: a container that never listens keeps running, but its rollout fails and it gets no requests. */
 static Model__Probe *port_probe(const struct agent_instance *i, const Model__ServiceSpec *spec, uint64_t limit_ms) {
   Model__Probe *probe = pb_new(&model__probe__descriptor);

@@ -29,6 +29,8 @@ struct agent_probes {
 /* -1: the container's label with the image's HEALTHCHECK is malformed. */
 int agent_probes_of(const struct agent_instance *i, struct agent_probes *ret);
 void agent_probes_fini(struct agent_probes *probes);
+/* A role or a check of its spec, as the keeper gets it. The caller frees it. */
+Model__Probe *agent_probe_filled(const struct agent_instance *i, const Model__Probe *named);
 
 bool agent_has_startup(const struct agent_instance *i);   /* it counts as started only after a probe has passed */
 bool agent_has_readiness(const struct agent_instance *i); /* likewise as ready */

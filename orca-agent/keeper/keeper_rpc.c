@@ -12,8 +12,10 @@
 #include "common/file.h"
 #include "common/list.h"
 #include "common/log.h"
+#include "common/spec/roles.h"
 #include "orca-agent/backup/backup_relay.h"
 #include "orca-agent/core/probes.h"
+#include "orca-agent/core/roles.h"
 #include "orca-agent/keeper/verdicts.h"
 #include "proto/keeper.pb-c.h"
 
@@ -22,9 +24,9 @@
 
 /* A target as it was last sent on a stream. */
 struct sent_target {
-  char instance[INSTANCE_ID_MAX];
+  char instance[AGENT_TARGET_KEY_MAX];
   char container[AGENT_CONTAINER_ID];
-  int64_t started_ms;
+  int64_t started_ms, last_absence_ms;
   uint64_t revision, epoch;
   bool tls;
   bool seen;
@@ -57,15 +59,20 @@ static bool is_unsure(const struct agent_instance *i) {
   return i->want == AGENT_WANT_RUN && i->phase == MODEL__PHASE__PHASE_RUNNING && !i->c.detailed;
 }
 
+static Keeper__Target *bare_target(const struct agent *a, const struct agent_instance *i, const char *key) {
+  Keeper__Target *t = pb_new(&keeper__target__descriptor);
+  t->instance = xstrdup(key);
+  t->container_id = xstrdup(i->c.id);
+  t->address = xstrdup(i->c.host_network ? a->daemon->config.address : i->c.address);
+  PB_SET(t, started_ms, i->c.started_ns / NS_PER_MS);
+  return t;
+}
+
 static Keeper__Target *target_of(const struct agent *a, const struct agent_instance *i) {
   struct agent_probes probes;
   if (agent_probes_of(i, &probes) < 0)
     return NULL;
-  Keeper__Target *t = pb_new(&keeper__target__descriptor);
-  t->instance = xstrdup(i->id);
-  t->container_id = xstrdup(i->c.id);
-  t->address = xstrdup(i->c.host_network ? a->daemon->config.address : i->c.address);
-  PB_SET(t, started_ms, i->c.started_ns / NS_PER_MS);
+  Keeper__Target *t = bare_target(a, i, i->id);
   t->readiness = probes.readiness;
   t->startup = probes.startup;
   t->liveness = probes.liveness;
@@ -81,6 +88,56 @@ static struct sent_target *find_sent(struct stream *s, const char *instance) {
   return NULL;
 }
 
+/* The targets that the keeper is to have, and those of them that it has to be sent. */
+struct wanted_targets {
+  struct sent_target *list;
+  size_t count, size, set_size;
+  Keeper__Targets *message;
+};
+
+/* Returns whether the keeper lacks the target, or has another one under this key. */
+static bool want(struct stream *s, struct wanted_targets *w, const struct agent_instance *i, const char *key, int64_t last_absence_ms) {
+  struct sent_target *old = find_sent(s, key), entry = {.started_ms = i->c.started_ns / NS_PER_MS,
+                                                        .last_absence_ms = last_absence_ms,
+                                                        .revision = i->c.revision,
+                                                        .epoch = i->c.epoch,
+                                                        .tls = agent_probes_use_tls(i)};
+  snprintf(entry.instance, sizeof entry.instance, "%s", key);
+  memcpy(entry.container, i->c.id, sizeof entry.container);
+  if (old)
+    old->seen = true;
+  ARRAY_PUSH(w->list, w->count, w->size) = entry;
+  return !s->full_sent || !old || strcmp(old->container, entry.container) != 0 || old->started_ms != entry.started_ms ||
+         old->last_absence_ms != entry.last_absence_ms || old->revision != entry.revision || old->tls != entry.tls;
+}
+
+static void want_named(struct stream *s, struct wanted_targets *w, const struct agent_instance *i) {
+  char name[65], key[AGENT_TARGET_KEY_MAX];
+  const Model__Probe *probe;
+  for (size_t n = 0; (probe = agent_named_probe(i, n, name)); n++) {
+    bool is_role = *name == AGENT_ROLE_MARK;
+    snprintf(key, sizeof key, "%s%s", i->id, name);
+    if (!want(s, w, i, key, is_role ? i->assigned->last_absence_ms : 0))
+      continue;
+    Keeper__Target *t = ARRAY_PUSH(w->message->set, w->message->n_set, w->set_size) = bare_target(s->k->a, i, key);
+    *(is_role ? &t->role : &t->check) = agent_probe_filled(i, probe);
+    if (is_role)
+      PB_SET(t, last_absence_ms, i->assigned->last_absence_ms);
+  }
+}
+
+static void want_instance(struct stream *s, struct wanted_targets *w, const struct agent_instance *i) {
+  struct sent_target *old = is_unsure(i) ? find_sent(s, i->id) : NULL;
+  if (old && strcmp(old->container, i->c.id) == 0) {
+    old->seen = true;
+    ARRAY_PUSH(w->list, w->count, w->size) = *old;
+  }
+  Keeper__Target *t = is_probed(i) && want(s, w, i, i->id, 0) ? target_of(s->k->a, i) : NULL;
+  if (t)
+    ARRAY_PUSH(w->message->set, w->message->n_set, w->set_size) = t;
+  want_named(s, w, i);
+}
+
 /* Sends the differences between the current targets and those sent before. */
 static void send_changes(struct stream *s) {
   struct agent *a = s->k->a;
@@ -89,34 +146,13 @@ static void send_changes(struct stream *s) {
   if (s->blocked || (!s->full_sent && !(a->core.have_desired && agent_core_all_inspected(&a->core))))
     return;
   Keeper__Targets targets = KEEPER__TARGETS__INIT;
+  struct wanted_targets wanted = {.message = &targets};
   PB_SET(&targets, full, !s->full_sent);
-  targets.set = xcalloc(a->core.count + 1, sizeof *targets.set);
   targets.removed = xcalloc(s->count + 1, sizeof *targets.removed);
-  struct sent_target *now = xcalloc(a->core.count + 1, sizeof *now);
-  size_t now_count = 0;
   for (size_t n = 0; n < s->count; n++)
     s->sent_target[n].seen = false;
-  for (size_t n = 0; n < a->core.count; n++) {
-    const struct agent_instance *i = a->core.instances[n];
-    struct sent_target *old = find_sent(s, i->id);
-    if (old && is_unsure(i) && strcmp(old->container, i->c.id) == 0) {
-      old->seen = true;
-      now[now_count++] = *old;
-    }
-    if (!is_probed(i))
-      continue;
-    struct sent_target entry = {
-        .started_ms = i->c.started_ns / NS_PER_MS, .revision = i->c.revision, .epoch = i->c.epoch, .tls = agent_probes_use_tls(i)};
-    memcpy(entry.instance, i->id, sizeof entry.instance);
-    memcpy(entry.container, i->c.id, sizeof entry.container);
-    bool same = s->full_sent && old && strcmp(old->container, entry.container) == 0 && old->started_ms == entry.started_ms &&
-                old->revision == entry.revision && old->tls == entry.tls;
-    if (old)
-      old->seen = true;
-    now[now_count++] = entry;
-    if (!same && (targets.set[targets.n_set] = target_of(a, i)))
-      targets.n_set++;
-  }
+  for (size_t n = 0; n < a->core.count; n++)
+    want_instance(s, &wanted, a->core.instances[n]);
   for (size_t n = 0; s->full_sent && n < s->count; n++)
     if (!s->sent_target[n].seen)
       targets.removed[targets.n_removed++] = s->sent_target[n].instance;
@@ -138,15 +174,16 @@ static void send_changes(struct stream *s) {
       if (level_due)
         memcpy(s->log_level, log_level, sizeof s->log_level);
       free(s->sent_target);
-      s->sent_target = xmemdup(now, now_count * sizeof *now);
-      s->count = now_count;
+      s->sent_target = wanted.list;
+      s->count = wanted.count;
+      wanted.list = NULL;
     }
   }
   for (size_t n = 0; n < targets.n_set; n++)
     pb_free(targets.set[n]);
   free(targets.set);
   free(targets.removed);
-  free(now);
+  free(wanted.list);
 }
 
 void keeper_flush(struct keeper_link *k) {
@@ -193,10 +230,14 @@ static void hello(struct keeper_link *k, struct bus_call *call) {
 /* ---- verdicts ---- */
 
 static void verdicts(struct keeper_link *k, const Keeper__Verdicts *m) {
+  bool repeated = false;
   for (size_t n = 0; n < m->n_verdicts; n++) {
     struct agent_event ev = verdict_event(m->verdicts[n]);
     agent_event(k->a, &ev);
+    repeated |= ev.kind == AGENT_EV_NAMED_VERDICT;
   }
+  if (repeated)
+    verdicts_confirmed(k->a->verdicts);
 }
 
 static bool is_command(const Model__Probe *probe, const Keeper__Exec *m) {
@@ -209,6 +250,11 @@ static bool is_command(const Model__Probe *probe, const Keeper__Exec *m) {
 /* The keeper may only run the commands of the instance's probes: its key gives no other access to containers. */
 static bool is_probe(const struct agent_instance *i, const Keeper__Exec *m, bool *ret_of_spec) {
   struct agent_probes probes;
+  const Model__Probe *named;
+  *ret_of_spec = true;
+  for (size_t n = 0; (named = spec_named_probe(agent_instance_spec(i), n)); n++)
+    if (is_command(named, m))
+      return true;
   if (agent_probes_of(i, &probes) < 0)
     return false;
   bool found = is_command(probes.readiness, m) || is_command(probes.startup, m) || is_command(probes.liveness, m);
@@ -220,8 +266,8 @@ static bool is_probe(const struct agent_instance *i, const Keeper__Exec *m, bool
 static void exec(struct keeper_link *k, struct bus_conn *conn, struct bus_call *call, const Keeper__Exec *m) {
   struct err err;
   bool of_spec;
-  const struct agent_instance *i = agent_core_find(&k->a->core, PB_STR(m->instance));
-  if (!i || !i->c.id[0] || strcmp(i->c.id, PB_STR(m->container_id)) != 0)
+  const struct agent_instance *i = *PB_STR(m->container_id) ? agent_core_find_container(&k->a->core, m->container_id) : NULL;
+  if (!i || strcmp(i->c.id, m->container_id) != 0 || strncmp(i->id, PB_STR(m->instance), strlen(i->id)) != 0)
     err_set(&err, ERR_NOT_FOUND, "no such container");
   else if (!m->n_argv || m->n_argv > MAX_ARGS)
     err_set(&err, ERR_INVALID, "an exec needs a command");

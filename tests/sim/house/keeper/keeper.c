@@ -35,7 +35,7 @@ static void on_result(void *arg) {
   struct probe_attempt t = *(struct probe_attempt *)arg;
   free(arg);
   bool answers = engine_answers(t.engine, t.container);
-  t.done(t.arg, answers, answers ? "" : "connection refused");
+  t.done(t.arg, answers ? KEEPER_PASSED : KEEPER_REFUSED, answers ? "" : "connection refused");
 }
 
 struct probe_attempt *probe_attempt_start(const struct probe_attempt_context *context, const struct probe_attempt_params *params,
