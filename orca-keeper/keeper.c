@@ -368,7 +368,8 @@ size_t keeper_take_reports(struct keeper *k, struct keeper_report *out, size_t m
   for (struct item *i = k->first; i && n < max; i = i->next)
     if (i->report_state == PENDING) {
       i->report_state = IN_FLIGHT;
-      out[n++] = (struct keeper_report){i->wire->instance, PB_STR(i->wire->container_id), PB_GET(i->wire, started_ms, 0), &i->target.verdict, i->named, i->wire->last_absence_ms};
+      out[n++] = (struct keeper_report){i->wire->instance, PB_STR(i->wire->container_id), PB_GET(i->wire, started_ms, 0), &i->target.verdict,
+                                        i->named,          i->wire->last_absence_ms};
     }
   return n;
 }

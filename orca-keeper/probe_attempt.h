@@ -26,7 +26,7 @@ struct probe_attempt_context { /* borrowed; must outlive the attempt */
 struct probe_attempt_params { /* borrowed until probe_attempt_start() returns */
   const Model__Probe *probe;
   const char *instance, *container_id, *address;
-  int64_t timeout; /* ns */
+  int64_t timeout;  /* ns */
   bool quotes_body; /* the reason of an HTTP error has the first line of the answer */
 };
 

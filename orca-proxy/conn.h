@@ -138,6 +138,7 @@ struct endpoint {
   uint64_t incarnation;
   bool in_table;
   bool unreachable;      /* it has left the table, and its node does not answer */
+  bool lost_role;        /* it has left the table of a service that follows a role */
   int64_t closing_since; /* it has left the table, and its streams are not waited for; 0: they are */
   bool big;              /* its last answer was long: read less with the head, splice the rest */
   union table_addr addr;
@@ -476,7 +477,8 @@ void stream_accept(struct worker *w, int fd, uint32_t service, uint16_t target);
 bool stream_adopt(struct worker *w, struct client *c, uint32_t service, uint16_t target);
 void stream_run(struct worker *w, struct stream *s);
 void stream_end(struct worker *w, struct stream *s);
-int64_t stream_moved_ms(const struct stream *s); /* when it has last carried data */
+void stream_cut(struct worker *w, struct stream *s); /* both sides get a reset */
+int64_t stream_moved_ms(const struct stream *s);     /* when it has last carried data */
 void stream_timeout(struct worker *w, struct stream *s);
 void stream_connect_timeout(struct worker *w, struct stream *s);
 

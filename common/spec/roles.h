@@ -18,9 +18,11 @@ Model__Probe *spec_named_probe(const Model__ServiceSpec *spec, size_t n); /* its
 /* A role of `a` whose name `b`, another service, has in any way: as its own, an alias, a role or a member. NULL: none. Borrowed. */
 const char *spec_role_taken(const Model__ServiceSpec *a, const Model__ServiceSpec *b);
 
+/* The instances with the best claim have the role. */
 enum role_claim {
   ROLE_NONE,
-  ROLE_WEAK, /* it counts only while no other instance has a firm one: the instance is leaving, or its agent or keeper is silent */
+  ROLE_UNSURE,  /* its agent or keeper has been silent for a while */
+  ROLE_LEAVING, /* it drains or stops */
   ROLE_FIRM,
 };
 /* What an instance's report of a role is worth. Nothing if its node is suspected or lost, or was so after the probe. status and node may be NULL. */

@@ -23,6 +23,14 @@ bool targets_have(const Node__ServiceTargets *all, const char *service) {
   return at < all->n_services && all->services[at]->address;
 }
 
+bool targets_have_roles(const Node__ServiceTargets *message) {
+  for (size_t i = 0; i < message->n_services; i++)
+    for (size_t k = 0; k < message->services[i]->n_further_names; k++)
+      if (message->services[i]->further_names[k]->by_role)
+        return true;
+  return false;
+}
+
 bool targets_apply(Node__ServiceTargets **all, const Node__ServiceTargets *message) {
   Node__ServiceTargets *t = *all;
   if (!t || PB_GET(message, full, false)) {
@@ -95,11 +103,12 @@ static void add_further_name(const Node__FurtherName *name, const struct balance
     return;
   for (size_t i = 0; i < name->n_endpoints; i++) {
     to->has_doubts |= name->endpoints[i]->unreachable;
-    if (!view->is_gone(view->arg, name->endpoints[i]))
+    if (name->by_role ? !view->lacks_role(view->arg, name->endpoints[i], PB_STR(name->name)) : !view->is_gone(view->arg, name->endpoints[i]))
       s->count += parse_within(name->endpoints[i]->address, view->subnet, *next + s->count);
   }
   qsort(*next, s->count, sizeof **next, by_address);
   s->endpoints = *next;
+  s->by_role = name->by_role;
   *next += s->count;
   to->count++;
 }
@@ -132,7 +141,7 @@ void balanced_make(const Node__ServiceTargets *targets, const struct balanced_vi
     for (size_t k = 0; k < target->n_further_names; k++)
       add_further_name(target->further_names[k], view, &next, ret);
     struct balanced_service *s = &ret->list[ret->count];
-    if (!parse_within(target->address, ret->range, &s->address))
+    if (target->by_role || !parse_within(target->address, ret->range, &s->address)) /* then a further name has its address */
       continue;
     s->count = list_endpoints(target, view, false, next);
     if (!s->count)
@@ -167,4 +176,24 @@ bool balanced_has_lost(const struct balanced *before, const struct balanced *now
       if (!balanced_leads(now, before->list[i].address, before->list[i].endpoints[k]))
         return true;
   return false;
+}
+
+bool balanced_roles_moved(const struct balanced *before, const struct balanced *now) {
+  for (size_t i = 0; i < before->count; i++)
+    for (size_t k = 0; before->list[i].by_role && k < before->list[i].count; k++)
+      if (!balanced_leads(now, before->list[i].address, before->list[i].endpoints[k]))
+        return true;
+  for (size_t i = 0; i < now->count; i++) {
+    const struct balanced_service *old = now->list[i].by_role ? balanced_find(before, now->list[i].address) : NULL;
+    if (now->list[i].by_role && !(old && old->by_role))
+      return true;
+  }
+  return false;
+}
+
+bool balanced_ends(const struct balanced *before, const struct balanced *now, uint32_t address, uint32_t endpoint) {
+  const struct balanced_service *s = balanced_find(now, address);
+  if (!s)
+    s = balanced_find(before, address);
+  return s && s->by_role && endpoint != address && !balanced_leads(now, address, endpoint);
 }

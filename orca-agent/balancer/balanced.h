@@ -9,6 +9,7 @@
 /* Makes *all, which may be NULL and which the caller frees with pb_free(), follow a message of the masters. Returns whether more than its version
  * has changed. */
 bool targets_apply(Node__ServiceTargets **all, const Node__ServiceTargets *message);
+bool targets_have_roles(const Node__ServiceTargets *message);
 bool targets_have(const Node__ServiceTargets *all, const char *service); /* PROJECT/NAME */
 
 struct balanced_service {
@@ -16,6 +17,7 @@ struct balanced_service {
   bool waits;                /* without endpoints: a successor is on its way */
   const uint32_t *endpoints; /* sorted */
   size_t count;
+  bool by_role; /* connections to others than the endpoints are ended */
 };
 struct balanced {
   struct overlay_range range;    /* prefix 0: services have no addresses */
@@ -30,7 +32,8 @@ struct balanced_view {
   /* What the node knows better than the targets. Endpoints that are down are left out, unless all are. */
   bool (*is_down)(void *arg, const Model__Endpoint *endpoint);
   void *arg;
-  bool (*is_gone)(void *arg, const Model__Endpoint *endpoint); /* the same for further names, which may be left without any */
+  bool (*is_gone)(void *arg, const Model__Endpoint *endpoint);                      /* the same for further names, which may be left without any */
+  bool (*lacks_role)(void *arg, const Model__Endpoint *endpoint, const char *role); /* and for those that are roles */
 };
 void balanced_make(const Node__ServiceTargets *targets, const struct balanced_view *view, struct balanced *ret); /* targets may be NULL */
 void balanced_fini(struct balanced *b);
@@ -39,5 +42,9 @@ const struct balanced_service *balanced_find(const struct balanced *b, uint32_t 
 bool balanced_leads(const struct balanced *b, uint32_t address, uint32_t endpoint);
 /* Whether an address of `before` no longer leads to one of its endpoints. */
 bool balanced_has_lost(const struct balanced *before, const struct balanced *now);
+/* Whether a role of `before` has lost an endpoint, or `now` has a new role: connections may then have to be ended. */
+bool balanced_roles_moved(const struct balanced *before, const struct balanced *now);
+/* Whether a connection to the address, which the kernel leads to the endpoint, is to be ended. */
+bool balanced_ends(const struct balanced *before, const struct balanced *now, uint32_t address, uint32_t endpoint);
 
 #endif

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fnmatch.h>
 #include <limits.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +15,9 @@
 #include "common/log.h"
 #include "common/overlay/local_network.h"
 #include "orca-agent/balancer/balancer_rules.h"
-#include "orca-agent/balancer/udp_flows.h"
+#include "orca-agent/balancer/flows.h"
+#include "orca-agent/balancer/resets.h"
+#include "orca-agent/core/roles.h"
 #include "orca-agent/gossip/gossip.h"
 #include "orca-agent/network/change_watch.h"
 #include "orca-agent/network/nftables.h"
@@ -23,6 +26,7 @@
 
 #define RULES_MAX ((size_t)16 << 20)
 #define SAVE_AFTER (200 * NS_PER_MS)
+#define SAVE_ROLES_AFTER NS_PER_MS      /* after the kernel has them; a restarted agent must not lead to the former holder */
 #define AGAIN NS_PER_SEC                /* after an error, and while no master answers */
 #define ALONE_AFTER (3 * NS_PER_SEC)    /* until then the agent may not know its own instances yet */
 #define REPLACE_EVERY (60 * NS_PER_SEC) /* undoes what others have changed within the table */
@@ -44,6 +48,10 @@ struct balancer {
   struct change_watch watch; /* while there is a range */
   bool watching;
   struct rtnetlink *rtnetlink;
+  struct resets *resets;
+  uint64_t roles_seq; /* the core's, at the last comparison */
+  bool sweep_is_due;
+  int64_t sweeps_from; /* targets from the disk may be outdated: they end no connections while a master may still answer */
 };
 
 /* ---- on disk ---- */
@@ -179,6 +187,19 @@ static bool is_gone(void *arg, const Model__Endpoint *endpoint) {
   return alone && a->core.docker == AGENT_DOCKER_UP && !(i && (i->phase == MODEL__PHASE__PHASE_RUNNING || i->phase == MODEL__PHASE__PHASE_STOPPING));
 }
 
+/* The node knows first what its own instances have lost. */
+static bool lacks_role(void *arg, const Model__Endpoint *endpoint, const char *role) {
+  const struct balancer *b = arg;
+  const struct agent *a = b->a;
+  if (strcmp(PB_STR(endpoint->node), a->core.node) != 0)
+    return is_down(arg, endpoint);
+  const struct agent_instance *i = agent_core_find(&a->core, PB_STR(endpoint->instance));
+  bool alone = b->alone_since && loop_now(a->loop) - b->alone_since >= ALONE_AFTER;
+  if (alone && a->core.docker == AGENT_DOCKER_UP && agent_core_all_inspected(&a->core))
+    return !i || !agent_has_role(i, role);
+  return i && agent_lacks_role(i, role);
+}
+
 static int change_kernel(struct balancer *b, const struct balancer_table *table, const struct balanced *wanted, struct err *err) {
   struct buf commands = BUF_INIT(RULES_MAX);
   int64_t now = loop_now(b->a->loop);
@@ -198,20 +219,40 @@ static int change_kernel(struct balancer *b, const struct balancer_table *table,
   return rc;
 }
 
+struct change {
+  const struct balanced *before, *now;
+};
+
+static bool has_left(void *arg, const struct flow *flow) {
+  const struct change *c = arg;
+  uint32_t address = flow->service.address, endpoint = flow->endpoint.address;
+  return balanced_leads(c->before, address, endpoint) ? !balanced_leads(c->now, address, endpoint)
+                                                      : balanced_ends(c->before, c->now, address, endpoint);
+}
+
+static int end_flows(struct balancer *b, const struct balanced *wanted, struct err *err) {
+  struct err why;
+  b->sweep_is_due |= balanced_roles_moved(&b->applied, wanted);
+  bool sweeps = b->sweep_is_due && loop_now(b->a->loop) >= b->sweeps_from;
+  int rc = sweeps ? resets_sweep(b->resets, &b->applied, wanted, err) : 0;
+  b->sweep_is_due &= !sweeps || rc < 0;
+  if ((sweeps || balanced_has_lost(&b->applied, wanted)) && flows_forget(IPPROTO_UDP, has_left, &(struct change){&b->applied, wanted}, &why) < 0)
+    log_warn("datagrams may still go to instances that have left", "error", why.msg);
+  return rc;
+}
+
 static int compare(struct balancer *b, const struct balancer_table *table, struct err *err) {
   struct agent *a = b->a;
   struct balanced wanted;
-  struct err why;
-  balanced_make(*table->bridges ? b->targets : NULL, &(struct balanced_view){a->core.overlay.subnet, is_down, b, is_gone}, &wanted);
+  balanced_make(*table->bridges ? b->targets : NULL, &(struct balanced_view){a->core.overlay.subnet, is_down, b, is_gone, lacks_role}, &wanted);
   if (watch_kernel(b, wanted.range.prefix != 0, err) < 0 || change_kernel(b, table, &wanted, err) < 0) {
     balanced_fini(&wanted);
     return -1;
   }
-  if (balanced_has_lost(&b->applied, &wanted) && udp_flows_forget(&b->applied, &wanted, &why) < 0)
-    log_warn("datagrams may still go to instances that have left", "error", why.msg);
+  int rc = end_flows(b, &wanted, err);
   balanced_fini(&b->applied);
   b->applied = wanted;
-  return 0;
+  return rc;
 }
 
 static void report(struct balancer *b, const struct err *error) {
@@ -238,9 +279,10 @@ void balancer_follow(struct balancer *b) {
     return;
   struct balancer_table table = table_of(b->a);
   uint32_t paths = broken_paths(&b->a->node);
-  if (b->changed || paths != b->broken_paths || strcmp(table.bridges, b->table.bridges) != 0) {
+  if (b->changed || b->roles_seq != b->a->core.roles_seq || paths != b->broken_paths || strcmp(table.bridges, b->table.bridges) != 0) {
     b->changed = false;
     b->broken_paths = paths;
+    b->roles_seq = b->a->core.roles_seq;
     report(b, compare(b, &table, &err) < 0 ? &err : NULL);
     b->table = table;
     if (b->failing_since || b->applied.range.prefix)
@@ -262,9 +304,11 @@ static void on_again(void *arg) {
 void balancer_take(struct balancer *b, const Node__ServiceTargets *message) {
   bool changed = targets_apply(&b->targets, message);
   b->ack_is_due |= changed || b->targets->range;
-  b->changed |= changed;
-  if (changed && (!loop_timer_is_set(&b->save) || b->save.at > loop_now(b->a->loop) + SAVE_AFTER))
-    loop_timer_in(b->a->loop, &b->save, SAVE_AFTER);
+  b->changed |= changed || b->sweep_is_due;
+  b->sweeps_from = 0;
+  int64_t delay = targets_have_roles(message) ? SAVE_ROLES_AFTER : SAVE_AFTER;
+  if (changed && (!loop_timer_is_set(&b->save) || b->save.at > loop_now(b->a->loop) + delay))
+    loop_timer_in(b->a->loop, &b->save, delay);
 }
 
 void balancer_set_alone(struct balancer *b, bool alone) {
@@ -282,6 +326,8 @@ struct balancer *balancer_open(struct agent *a, balancer_ack_fn *ack) {
   struct balancer *b = xcalloc(1, sizeof *b);
   *b =
       (struct balancer){.a = a, .ack = ack, .again = {.cb = on_again, .arg = b}, .save = {.cb = save, .arg = b}, .ports = {.cb = on_ports, .arg = b}};
+  b->resets = resets_new(a->loop);
+  b->sweeps_from = loop_now(a->loop) + ALONE_AFTER;
   load(b);
   balancer_set_alone(b, true);
   balancer_follow(b); /* before containers start */
@@ -299,6 +345,7 @@ void balancer_close(struct balancer *b) {
   if (b->watching)
     change_watch_close(&b->watch);
   rtnetlink_close(b->rtnetlink);
+  resets_free(b->resets);
   balanced_fini(&b->applied);
   pb_free(b->targets);
   free(b);

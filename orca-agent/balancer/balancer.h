@@ -3,6 +3,7 @@
  *
  * The rules stay when the agent ends. The targets are kept in STATE_DIR/agent/targets, for a start without a master. The node leaves out instances on
  * nodes that it does not reach; while no master answers also its own that are not ready, and those of nodes that gossip has found dead.
+ * A role it takes from its own instances at once, and it ends the connections to those that have lost one (resets.h).
  * Threads: the loop's. */
 #ifndef ORCA_AGENT_BALANCER_BALANCER_H
 #define ORCA_AGENT_BALANCER_BALANCER_H

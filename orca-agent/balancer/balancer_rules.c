@@ -9,6 +9,8 @@
 /* The first rule takes one connection of N, the next one of the N - 1 that remain, and so on. */
 static void write_rules(const char *table, const struct balanced_service *s, const char *address, struct buf *to) {
   char endpoint[16];
+  if (s->by_role) /* what belongs to an ended connection is not translated again, so it is refused */
+    buf_printf(to, "add rule ip %s " CHAIN " tcp flags & (syn | ack) != syn return\n", table, address);
   if (s->waits)
     buf_printf(to, "add rule ip %s " CHAIN " drop\n", table, address);
   for (size_t i = 0; i < s->count; i++) {
@@ -21,7 +23,8 @@ static void write_rules(const char *table, const struct balanced_service *s, con
 }
 
 static bool is_same(const struct balanced_service *a, const struct balanced_service *b) {
-  return a->waits == b->waits && a->count == b->count && memcmp(a->endpoints, b->endpoints, a->count * sizeof *a->endpoints) == 0;
+  return a->waits == b->waits && a->by_role == b->by_role && a->count == b->count &&
+         memcmp(a->endpoints, b->endpoints, a->count * sizeof *a->endpoints) == 0;
 }
 
 void balancer_write_changes(const struct balancer_table *table, const struct balanced *before, const struct balanced *wanted, struct buf *to) {
@@ -68,6 +71,8 @@ void balancer_write_all(const struct balancer_table *table, const struct balance
              "    reject\n"
              "  }\n",
              table->name, table->bridges, range, table->bridges);
+  /* The packets of resets.h would begin connections of their own. */
+  buf_printf(to, "  chain untracked {\n    type filter hook output priority raw; policy accept;\n    ip saddr %s notrack\n  }\n", range);
   if (table->masquerades) /* else the answer would cross the bridge without being translated back */
     buf_printf(to,
                "  chain postrouting {\n"

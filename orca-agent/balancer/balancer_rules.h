@@ -5,6 +5,8 @@
  *   whose only instance is being replaced                       dropped: the client repeats it until the successor is ready
  *   without endpoints, or to an address of no service           refused
  *
+ * At the address of a role, only the first packet of a TCP connection is translated: any other that the kernel does not know gets a reset.
+ *
  * Whether the client may reach the endpoint is judged after that, like any other connection (network/firewall.h). Each service has a chain, so that a
  * change costs the same however many there are. Threads: pure functions. */
 #ifndef ORCA_AGENT_BALANCER_BALANCER_RULES_H

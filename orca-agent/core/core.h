@@ -127,7 +127,7 @@ struct agent_instance {
   struct agent_named *named;
   size_t named_count;
   int64_t named_run;      /* started_ns of the run that they are about */
-  int64_t roles_since_ms; /* their last change */
+  int64_t roles_since_ms; /* when it last got or lost the role with its service's name */
 
   Model__Phase phase; /* the reported status: this and the following fields */
   bool ready, started;

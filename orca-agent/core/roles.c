@@ -99,10 +99,9 @@ static void set_listed(struct agent_step *s, struct agent_instance *i, struct ag
     return;
   named->listed = listed;
   i->status_seq = ++s->core->status_seq;
-  if (is_role(named)) {
+  s->core->roles_seq += is_role(named);
+  if (is_role(named) && strcmp(named->key + 1, i->service) == 0)
     i->roles_since_ms = s->now.wall_ms;
-    s->core->roles_seq++;
-  }
   if (why)
     record_change(s, i, named, why);
 }

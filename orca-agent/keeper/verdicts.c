@@ -34,7 +34,7 @@ struct verdicts {
   size_t count;
   struct buf written;
   int64_t confirmed_ms; /* the time of the file at the start */
-  bool found; /* all containers have been found since the start: the file may be replaced */
+  bool found;           /* all containers have been found since the start: the file may be replaced */
 };
 
 static void read_lines(struct verdicts *v) {
@@ -50,7 +50,8 @@ static void read_lines(struct verdicts *v) {
     r.ready = ready == 1;
     ARRAY_PUSH(v->list, v->count, size) = r;
   }
-  while (v->count < AGENT_MAX_INSTANCES && fscanf(f, "+%64[0-9a-f] %" SCNd64 " %" SCNd64 " %64s %255[^\n] ", r.container, &r.started_ms, &r.last_absence_ms, r.key, r.reason) == 5)
+  while (v->count < AGENT_MAX_INSTANCES &&
+         fscanf(f, "+%64[0-9a-f] %" SCNd64 " %" SCNd64 " %64s %255[^\n] ", r.container, &r.started_ms, &r.last_absence_ms, r.key, r.reason) == 5)
     ARRAY_PUSH(v->list, v->count, size) = r;
   if (fstat(fileno(f), &st) == 0)
     v->confirmed_ms = st.st_mtim.tv_sec * 1000 + st.st_mtim.tv_nsec / NS_PER_MS;
@@ -106,8 +107,12 @@ void verdicts_confirmed(struct verdicts *v) {
 
 static void restore_named(struct verdicts *v, const struct remembered *r) {
   int64_t age_ms = llabs(loop_wall(v->a->loop) / NS_PER_MS - v->confirmed_ms);
-  struct agent_event ev = {
-      .kind = AGENT_EV_NAMED_VERDICT, .instance = r->key, .container_id = r->container, .started_ms = r->started_ms, .text = r->reason, .restored = true};
+  struct agent_event ev = {.kind = AGENT_EV_NAMED_VERDICT,
+                           .instance = r->key,
+                           .container_id = r->container,
+                           .started_ms = r->started_ms,
+                           .text = r->reason,
+                           .restored = true};
   ev.named.passes = *r->key == AGENT_ROLE_MARK;
   ev.named.last_absence_ms = r->last_absence_ms;
   ev.named.age_ns = (age_ms < MAX_AGE_MS ? age_ms : MAX_AGE_MS) * NS_PER_MS;

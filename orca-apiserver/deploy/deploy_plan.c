@@ -18,6 +18,7 @@
 #include "orca-apiserver/access/tokens.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
 #include "orca-apiserver/deploy/member_checks.h"
+#include "orca-apiserver/deploy/role_checks.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/state/job_runs.h"
@@ -587,6 +588,7 @@ static void check(struct scope *scope, const struct unsent_list *unsent, const s
   const Model__ClusterSpec *cluster = set->cluster ? set->cluster : api_cache_cluster(cache, NULL);
   spec_check_set(set, list, others, cluster, faults);
   check_ports(set, o->node, cluster, faults);
+  api_roles_check_deploy(cache, set, o->node && o->node->local_dns, faults);
   check_proxy_ports(scope, list, others, faults);
   check_options(cache, set, faults);
   api_network_check_count(cache, set, faults);

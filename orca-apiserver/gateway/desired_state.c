@@ -73,6 +73,9 @@ static void add_assignment(Node__DesiredState *state, const struct api_cache *ca
     secrets_versions(cache, revision->spec, &a->secrets, &a->n_secrets);
     volume_bindings(cache, instance, revision->spec, a);
   }
+  const Model__NodeStatus *node = revision && revision->spec && revision->spec->n_roles ? api_cache_node_status(cache, PB_STR(instance->node)) : NULL;
+  if (node)
+    PB_SET(a, last_absence_ms, node->last_absence_ms);
   state->assigned[state->n_assigned++] = a;
   *size += node__assignment__get_packed_size(a);
 }

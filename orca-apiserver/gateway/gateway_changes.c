@@ -217,12 +217,21 @@ static void follow_suspicion(struct gateway *g, const Model__NodeStatus *old, co
   if (!now)
     return;
   gw_suspects_recheck(&g->suspects, PB_STR(now->name)); /* this master may reach what another one does not */
-  if (PB_GET(now, suspected, false) == (old && PB_GET(old, suspected, false)) && node_machine_is_lost(now) == node_machine_is_lost(old))
+  bool was_absent = now->last_absence_ms != (old ? old->last_absence_ms : 0);
+  if (old && PB_GET(now, suspected, false) == PB_GET(old, suspected, false) && node_machine_is_lost(now) == node_machine_is_lost(old) &&
+      now->state == old->state && !was_absent)
     return;
   const struct api_smap *found = api_cache_with(&g->api->cache, API_INSTANCES, PB_STR(now->name));
   for (size_t i = 0; i < found->count; i++) {
     const Model__Instance *instance = API_MSG(&found->list[i], Model__Instance);
+    const Model__ServiceSpec *spec = instance_spec(&g->api->cache, instance);
+    char id[INSTANCE_ID_MAX];
     mark_service(g, PB_STR(instance->project), PB_STR(instance->service));
+    if (!was_absent || !spec || !spec->n_roles)
+      continue;
+    instance_id(id, PB_STR(instance->project), PB_STR(instance->service), instance->number);
+    mark_instance(g, instance, id);
+    g->changes.notify_peers = true;
   }
 }
 

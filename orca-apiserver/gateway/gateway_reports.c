@@ -6,9 +6,12 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
+#include "orca-apiserver/assistant/redact.h"
+#include "orca-apiserver/gateway/node_claims.h"
 #include "orca-apiserver/rest/api.h"
 
 #define REPORTS_MAX 1024 /* that wait for a transaction */
+#define REASON_MAX ((size_t)4096)
 
 struct gw_report { /* one that waits for its transaction */
   struct bus_call *call;
@@ -80,11 +83,33 @@ static void answer_reports(struct gw_batch *batch, const struct err *err) {
   free(batch);
 }
 
+/* The cause of a failed check is the container's text, and alerts take it out of the cluster. */
+static void redact_checks(struct api *api, const Model__InstanceStatus *status) {
+  struct api_principal who = api_principal_of_project("apiserver", API_ROLE_VIEWER, *PB_STR(status->project) ? status->project : "-");
+  struct err err;
+  struct redactor *redactor = redactor_new(&api->cache, &api->keyring, &who, &err);
+  for (size_t i = 0; i < status->n_failed_checks; i++) {
+    Model__FailedCheck *check = status->failed_checks[i];
+    struct buf text = BUF_INIT(REASON_MAX);
+    if (redactor)
+      redact(redactor, PB_STR(check->reason), strlen(PB_STR(check->reason)), &text);
+    free(check->reason);
+    check->reason = xstrdup(redactor && !buf_failed(&text) ? buf_str(&text) : "its cause is not shown: secrets could not be removed from it");
+    pb_make_utf8(check->reason);
+    buf_free(&text);
+  }
+  redactor_free(redactor);
+}
+
 int gw_reports_add(struct gw_reports *r, const char *node, struct bus_call *call, const Node__StatusReport *report, struct err *err) {
   struct gw_batch *batch = current_batch(r);
   r->reports++;
   if (batch->count >= REPORTS_MAX || api_report_batch_is_full(r->round))
     return err_set(err, ERR_BUSY, "reports cannot be taken now");
+  for (size_t i = 0; i < report->n_instances; i++)
+    if (report->instances[i]->n_failed_checks &&
+        node_runs_service(&r->api->cache, node, PB_STR(report->instances[i]->project), PB_STR(report->instances[i]->service)))
+      redact_checks(r->api, report->instances[i]);
   api_report_batch_add(r->round, node, report, api_now_ms(r->api));
   struct gw_report *waits = xmalloc(sizeof *waits);
   *waits = (struct gw_report){.call = call, .batch = batch, .next = batch->reports};

@@ -7,6 +7,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/node_faults.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/gateway/node_claims.h"
 #include "orca-apiserver/state/failed_output.h"
@@ -16,7 +17,7 @@
 #define TAKE_BYTES ((size_t)2 << 20) /* and 4 MiB */
 #define FULL_WRITES 10000u
 #define FULL_EVENTS 2000u
-#define STATUS_MAX ((size_t)8 << 10) /* bytes of an instance's status */
+#define STATUS_MAX ((size_t)12 << 10) /* bytes of an instance's status */
 #define LAST_LINES_MAX 4096u
 #define NODE_STATUS_MAX ((size_t)1 << 20) /* bytes of a node's */
 #define IMAGE_MAX 512u
@@ -233,6 +234,12 @@ static void take_status(struct api_report_batch *r, const char *node, Model__Ins
     sanitize_text(status->containers[i]->reason, 256);
     sanitize_text(status->containers[i]->ended_by, 160);
   }
+  for (size_t i = 0; i < status->n_roles; i++)
+    sanitize_text(status->roles[i], 63);
+  for (size_t i = 0; i < status->n_failed_checks; i++) {
+    sanitize_text(status->failed_checks[i]->name, 63);
+    sanitize_text(status->failed_checks[i]->reason, 200);
+  }
   if (!is_tail_of_log(&status->last_lines)) {
     r->refused++;
     return;
@@ -385,6 +392,18 @@ static void node_event(struct api_report_batch *r, const char *node, const char 
   api_report_batch_add_event(r, &event);
 }
 
+static bool is_absent(const Model__NodeStatus *status) {
+  return PB_GET(status, suspected, false) || node_machine_is_lost(status);
+}
+
+/* Roles that were probed before an absence no longer count. before may be NULL. */
+static void note_absence(Model__NodeStatus *status, const Model__NodeStatus *before, int64_t now_ms) {
+  status->last_absence_ms = before ? before->last_absence_ms : 0;
+  if (before && !is_absent(before) && is_absent(status))
+    status->last_absence_ms = now_ms > before->last_absence_ms ? now_ms : before->last_absence_ms + 1;
+  status->has_last_absence_ms = status->last_absence_ms != 0;
+}
+
 /* Stores the agent's report of its node with the state that the gateway determined. */
 static void put_node(struct api_report_batch *r, const char *node, const Model__NodeStatus *said, Model__NodeState state, const char *reason,
                      int64_t now_ms) {
@@ -404,6 +423,7 @@ static void put_node(struct api_report_batch *r, const char *node, const Model__
   status.reason = why;
   PB_SET(&status, state, state);
   PB_SET(&status, since_ms, same_state && before->since_ms ? before->since_ms : now_ms);
+  note_absence(&status, before, now_ms);
   write_message(r, API_NODE_STATUS, key, &status.base);
   if (same_state)
     return;
@@ -430,6 +450,7 @@ void api_report_batch_set_suspected(struct api_report_batch *r, const char *node
     return;
   Model__NodeStatus status = *before;
   status.has_suspected = status.suspected = suspected;
+  note_absence(&status, before, now_ms);
   write_message(r, API_NODE_STATUS, key, &status.base);
   if (suspected)
     node_event(r, node, "node.suspected", "it answers neither other nodes nor a master: requests go to other instances", "warn", now_ms);

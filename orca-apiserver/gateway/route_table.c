@@ -20,6 +20,7 @@
 #include "orca-apiserver/state/further_names.h"
 #include "orca-apiserver/state/json_out.h"
 #include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/role_holders.h"
 #include "orca-apiserver/state/service_address.h"
 #include "orca-apiserver/state/route_claims.h"
 
@@ -145,14 +146,33 @@ static void add_starting(const struct api_cache *cache, const Model__ServiceSpec
   }
 }
 
+/* Each has the port of its own revision. port: for those without one. */
+static Model__Endpoint **holders_of(const struct api_cache *cache, const Model__Service *service, const char *role, uint32_t port,
+                                    size_t *ret_count) {
+  struct role_holders all = role_holders_of(cache, service->project, service->name, role);
+  Model__Endpoint **list = NULL;
+  size_t count = 0, size = 0;
+  for (const Model__Instance *instance; (instance = role_holders_next(&all));) {
+    const Model__ServiceSpec *spec = api_spec(cache, service->project, service->name, instance->revision);
+    ARRAY_PUSH(list, count, size) = endpoint(instance, api_cache_instance_status(cache, instance), spec && spec->port ? spec->port : port);
+  }
+  *ret_count = count;
+  return list;
+}
+
 static Node__FurtherName *derive_further_name(const struct api_cache *cache, const Model__Service *service, const struct further_name *name,
                                               uint32_t port) {
   Node__FurtherName *further = pb_new(&node__further_name__descriptor);
   struct api_records all = api_records_of(cache, API_INSTANCES, service->project, service->name);
   size_t size = 0;
   further->name = xstrdup(name->name);
+  if (!name->member) {
+    PB_SET(further, by_role, true);
+    further->endpoints = holders_of(cache, service, name->name, port, &further->n_endpoints);
+    return further;
+  }
   for (const Model__Instance *instance; (instance = api_next(&all));) {
-    if (name->member && instance->member == name->member) /* a successor takes the name from one that was given up with its node */
+    if (instance->member == name->member) /* a successor takes the name from one that was given up with its node */
       while (further->n_endpoints)
         pb_free(further->endpoints[--further->n_endpoints]);
     const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
@@ -169,10 +189,15 @@ static void add_further_names(const struct api_cache *cache, const Model__Servic
   struct further_name name;
   size_t size = 0;
   for (struct further_names all = further_names_of(cache, service); further_names_next(&all, &name);) {
+    bool is_own = strcmp(name.name, service->name) == 0;
+    if (is_own && !route->by_role)
+      continue;
     Node__FurtherName *further = ARRAY_PUSH(route->further_names, route->n_further_names, size) = derive_further_name(cache, service, &name, port);
     further_name_id(service, &name, id);
     if (further_name_address(cache, local_dns, id, address))
       further->address = xstrdup(address);
+    if (is_own && further->address && !route->address) /* for its aliases, where other services have no addresses */
+      route->address = xstrdup(address);
   }
 }
 
@@ -370,15 +395,20 @@ static Node__Route *derive(struct route_table *t, const struct api_cache *cache,
   r->rules = spec->proxy ? (Model__ProxyRules *)(void *)pb_clone(&spec->proxy->base) : NULL;
   if (r->rules)
     spec_unescape_rules(r->rules);
-  add_endpoints(cache, service, r);
-  omit_suspected(cache, r);
-  if (network) {
-    add_starting(cache, spec, t->local_dns, r);
-    add_further_names(cache, service, spec->port, t->local_dns, r);
+  if (service_follows_role(cache, service)) {
+    PB_SET(r, by_role, true);
+    r->endpoints = holders_of(cache, service, name, spec->port || !r->n_node_ports ? spec->port : r->node_ports[0]->container_port, &r->n_endpoints);
+  } else {
+    add_endpoints(cache, service, r);
+    omit_suspected(cache, r);
   }
+  if (network && !r->by_role)
+    add_starting(cache, spec, t->local_dns, r);
+  if (network)
+    add_further_names(cache, service, spec->port, t->local_dns, r);
   if (serves_http || node_port || r->n_node_ports)
     list_unreachable(cache, r);
-  if (serves_http || node_port || r->n_node_ports || r->address)
+  if (!r->by_role && (serves_http || node_port || r->n_node_ports || r->address))
     set_replacement(cache, service, spec, before, r);
   if (serves_http)
     set_scaling(cache, service, r);
@@ -538,6 +568,7 @@ Node__ServiceTargets *route_table_targets_since(const struct route_table *t, str
     target->endpoints = early ? h->route->starting : h->route->endpoints;
     target->n_endpoints = early ? h->route->n_starting : h->route->n_endpoints;
     PB_SET(target, replacing, h->route->replacing);
+    target->has_by_role = target->by_role = h->route->by_role;
     target->further_names = h->route->further_names;
     target->n_further_names = h->route->n_further_names;
   }
@@ -642,7 +673,7 @@ bool route_table_drained(const struct route_table *t, const struct api_cache *ca
   instance_id(id, PB_STR(instance->project), PB_STR(instance->service), instance->number);
   snprintf(service, sizeof service, "%s/%s", PB_STR(instance->project), PB_STR(instance->service));
   const struct held *h = api_smap_get(&t->routes, service);
-  if (has_endpoint(h ? h->route : NULL, id))
+  if (h && h->route && !h->route->by_role && has_endpoint(h->route, id)) /* a role is handed over only when its holder is told to stop */
     return false;
   if (!h && !was_ever_routed(cache, instance))
     return true;

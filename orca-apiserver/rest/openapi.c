@@ -23,6 +23,7 @@
 #define MAP(of) "{\"type\":\"object\",\"additionalProperties\":" of "}"
 #define F(name, type) "\"" name "\":" type
 #define STEPS F("steps", "{\"type\":[\"array\",\"null\"],\"items\":" REF("Step") "}") "," F("steps_missing", STR)
+#define ROLES F("roles", LIST(STR)) "," F("failed_checks", LIST(OBJECT(F("name", STR) "," F("reason", STR))))
 #define LAST_END                                                                                                                                     \
   F("last_end", OBJECT_NULL(F("by", STR) "," F("time", TIME) "," F("exit_code", INT_NULL) "," F("oom_killed", BOOL) "," F("lines", LIST(STR))))
 
@@ -66,7 +67,7 @@ static const struct { const char *name, *json; } schemas[] = {
       F("stable", BOOL) "," F("state", STR) "," F("changes", STR))},
   {"History", OBJECT(F("revisions", LIST(REF("Revision"))))},
   {"Sidecar", OBJECT(F("name", STR) "," F("state", STR) "," F("restarts", INT) "," F("reason", STR) "," F("last_end", STR))},
-  {"Instance", OBJECT(F("member", INT) "," F("containers", LIST(REF("Sidecar"))) "," F("id", STR) "," F("state", STR) "," F("ready", BOOL) "," F("reason", STR) "," F("restarts", INT) ","
+  {"Instance", OBJECT(F("member", INT) "," ROLES "," F("containers", LIST(REF("Sidecar"))) "," F("id", STR) "," F("state", STR) "," F("ready", BOOL) "," F("reason", STR) "," F("restarts", INT) ","
       F("exit_code", "{\"type\":[\"integer\",\"null\"]}") "," F("oom_killed", BOOL) "," F("node", STR) "," F("address", STR) "," F("container_id", STR) ","
       F("revision", INT) "," F("epoch", INT) "," F("created", TIME) "," F("started", TIME) "," F("next_try", TIME) "," F("progress", STR) ","
       F("cpu", NUM) "," F("memory", INT))},
@@ -82,7 +83,7 @@ static const struct { const char *name, *json; } schemas[] = {
         F("node_port", INT) "," F("node_ports", LIST(STR)) "," F("order", LIST(STR)) ","
         F("proxies", LIST(OBJECT(F("node", STR) "," F("connected", BOOL) "," F("up_to_date", BOOL) "," F("fault", STR)))) "}}") "," F("no_route", STR) ","
       F("instances", LIST(OBJECT(F("id", STR) "," F("node", STR) "," F("state", STR) "," F("ready", BOOL) "," F("reason", STR) "," F("receives", BOOL) ","
-        F("receives_not", STR) "," F("member", INT) "," F("revision", INT) "," F("restarts", INT) "," F("since", TIME) "," F("next_try", TIME) "," F("progress", STR) ","
+        F("receives_not", STR) "," F("member", INT) "," ROLES "," F("revision", INT) "," F("restarts", INT) "," F("since", TIME) "," F("next_try", TIME) "," F("progress", STR) ","
         LAST_END "," F("containers", LIST(REF("Sidecar"))) "," F("verdicts", LIST(REF("Verdict")))))))},
   {"Top", OBJECT(F("time", TIME) "," F("services", LIST(OBJECT(F("service", STR) "," F("instances", LIST(OBJECT(F("id", STR) "," F("node", STR) "," F("state", STR) ","
       F("cpu", NUM) "," F("cpu_limit", NUM) "," F("memory", INT) "," F("memory_limit", INT) "," F("pids", INT) "," F("net_rx_rate", INT_NULL) "," F("net_tx_rate", INT_NULL)))) ","

@@ -30,8 +30,15 @@ static const Model__Instance *choose_instance(const struct api_request *r, const
   uint32_t member;
   if (member_query(r, of->project, of->name, &member, err) < 0)
     return NULL;
+  const char *wanted = api_request_query(r, "instance"), *role = api_request_query(r, "role");
+  if (role && (member || (wanted && *wanted))) {
+    err_set(err, ERR_INVALID, "name only one of a role, a member and an instance");
+    return NULL;
+  }
+  if (role)
+    return exec_query_holder(cache, of->project, of->name, role, err);
   if (!member)
-    return exec_query_instance(cache, of->project, of->name, api_request_query(r, "instance"), err);
+    return exec_query_instance(cache, of->project, of->name, wanted, err);
   const Model__Instance *instance = member_instance(cache, api_cache_service(cache, of->project, of->name, NULL), member);
   if (instance && *PB_STR(instance->node))
     return instance;

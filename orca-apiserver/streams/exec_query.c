@@ -9,6 +9,8 @@
 #include "common/bus/pb.h"
 #include "common/ws/exec_wire.h"
 #include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/role_holders.h"
+#include "orca-apiserver/state/route_claims.h"
 
 #define WORDS_MAX 256u
 
@@ -166,4 +168,17 @@ const Model__Instance *exec_query_instance(const struct api_cache *cache, const 
   else if (!best)
     err_set(err, ERR_CONFLICT, "no instance of %s/%s is running", project, service);
   return best;
+}
+
+const Model__Instance *exec_query_holder(const struct api_cache *cache, const char *project, const char *service, const char *role, struct err *err) {
+  struct role_holders all = role_holders_of(cache, project, service, role);
+  const Model__Instance *first = role_holders_next(&all);
+  const Model__Service *record = api_cache_service(cache, project, service, NULL);
+  if (first)
+    return first;
+  if (record && (spec_role(routed_spec(cache, record), role) || spec_role(api_service_spec(cache, record), role)))
+    err_set(err, ERR_CONFLICT, "no instance of %s/%s has the role %.63s at the moment", project, service, role);
+  else
+    err_set(err, ERR_NOT_FOUND, "%s/%s has no such role: `orcactl inspect` shows its roles", project, service);
+  return NULL;
 }

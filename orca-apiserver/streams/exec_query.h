@@ -16,5 +16,7 @@ Node__StartExec *exec_query_files(const struct api_request *request, struct err 
  * It is assigned to a node. */
 const Model__Instance *exec_query_instance(const struct api_cache *cache, const char *project, const char *service, const char *wanted,
                                            struct err *err);
+/* The instance of ?role=: of those that have it, the one with the lowest number. */
+const Model__Instance *exec_query_holder(const struct api_cache *cache, const char *project, const char *service, const char *role, struct err *err);
 
 #endif

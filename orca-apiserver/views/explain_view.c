@@ -12,6 +12,7 @@
 #include "orca-apiserver/state/failed_output.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/views/job_view.h"
+#include "orca-apiserver/views/role_view.h"
 #include "orca-apiserver/views/route_order.h"
 
 #define LINE_MAX_BYTES 4096u
@@ -153,7 +154,12 @@ bool api_explain_receives(const struct api_cache *cache, const struct route_tabl
   snprintf(service, sizeof service, "%s/%s", PB_STR(instance->project), PB_STR(instance->service));
   const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
   const char *reason = PB_STR(instance->reason);
+  const Node__Route *route = table ? route_table_get(table, service) : NULL;
   why[0] = 0;
+  if (route && route->by_role && endpoint_of(route, id))
+    return true;
+  if (route && route->by_role && status && status->phase == MODEL__PHASE__PHASE_RUNNING && !instance_is_lost(cache, instance))
+    return not_routed(why, "it does not have the role %s", PB_STR(instance->service));
   if (instance->completed)
     return not_routed(why, "it has completed");
   if (!*PB_STR(instance->node))
@@ -175,7 +181,6 @@ bool api_explain_receives(const struct api_cache *cache, const struct route_tabl
     return not_routed(why, "it runs the release command");
   if (!*PB_STR(status->address))
     return not_routed(why, "it has no address");
-  const Node__Route *route = table ? route_table_get(table, service) : NULL;
   if (!route)
     return not_routed(why, "its service has no route");
   if (!endpoint_of(route, id))
@@ -364,6 +369,7 @@ void api_explain_json(const struct api_cache *cache, const struct api_stats *sta
     api_json_str(json, "reason", *PB_STR(instance->reason) ? instance->reason : status ? PB_STR(status->reason) : "");
     api_json_bool(json, "receives", api_explain_receives(cache, table, instance, why));
     api_json_str(json, "receives_not", why);
+    role_view_json(cache, instance, status, json);
     api_explain_instance_fields(instance, status, json);
     api_json_object_end(json);
   }

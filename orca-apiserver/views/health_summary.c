@@ -6,10 +6,12 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/roles.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/site_certs.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/records.h"
+#include "orca-apiserver/views/role_view.h"
 
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
 #define EXPIRY_WRONG_DAYS 7
@@ -57,6 +59,16 @@ void health_summary_service(struct health_summary *h, const struct api_view *v) 
     health_summary_add(h, 20, "%s/%s is being deployed%s%s", project, name, *v->last_error ? ": " : "", v->last_error);
   else if (v->secrets_newer)
     health_summary_add(h, 10, "%s/%s runs with outdated secrets", project, name);
+}
+
+void health_summary_roles(struct health_summary *h, const struct api_cache *cache, const Model__Service *service, int64_t now_ms) {
+  struct failed_check failed[NAMED_PROBES_MAX];
+  int64_t since = role_vacant_since(cache, service);
+  if (since)
+    health_summary_add(h, now_ms - since >= ROLE_VACANT_MS ? 71 : 15, "no instance of %s/%s has the role %s", service->project, service->name,
+                       service->name);
+  for (size_t i = 0, count = failed_checks_of(cache, service, failed, NAMED_PROBES_MAX); i < count; i++)
+    health_summary_add(h, 61, "%s", failed[i].text);
 }
 
 void health_summary_certificates(struct health_summary *h, const struct api_cache *cache, const Model__ServiceSpec *spec, int64_t now_ms) {

@@ -25,6 +25,8 @@ struct health_summary {
 void health_summary_add(struct health_summary *h, int weight, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* Adds the problems of one service. */
 void health_summary_service(struct health_summary *h, const struct api_view *view);
+/* Adds a service's failed checks, and that no instance has the role with its name. */
+void health_summary_roles(struct health_summary *h, const struct api_cache *cache, const Model__Service *service, int64_t now_ms);
 /* Adds failed orders and expiring certificates of a service's domains. */
 void health_summary_certificates(struct health_summary *h, const struct api_cache *cache, const Model__ServiceSpec *spec, int64_t now_ms);
 /* Adds the problems of one job. run: its newest run that wasn't skipped; NULL: none. instance: a desired instance of it; NULL: none. */

@@ -14,6 +14,7 @@
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/views/backup_view.h"
 #include "orca-apiserver/views/member_view.h"
+#include "orca-apiserver/views/role_view.h"
 
 const char *api_rollout_state_text(Model__RolloutState state) {
   switch (state) {
@@ -194,6 +195,16 @@ static bool next_instance(struct instances *all, struct one *ret) {
   return true;
 }
 
+/* What is wrong although all instances are ready; "": nothing. */
+static const char *role_problem(struct api_view *v, bool checks_fail) {
+  struct failed_check first;
+  if (v->spec && v->spec->n_roles && role_vacant_since(v->cache, v->service))
+    snprintf(v->role_problem, sizeof v->role_problem, "no instance has the role %.63s", PB_STR(v->service->name));
+  else if (checks_fail && failed_checks_of(v->cache, v->service, &first, 1))
+    api_text_copy(v->role_problem, sizeof v->role_problem, first.text);
+  return v->role_problem;
+}
+
 void api_view(const struct api_cache *cache, const struct api_stats *stats, const Model__Service *service, struct api_view *v) {
   const char *project = PB_STR(service->project), *name = PB_STR(service->name);
   *v = (struct api_view){
@@ -208,7 +219,7 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
   struct instances all = instances_of(cache, stats, project, name);
   v->instances = all.instances.list;
   v->instance_count = all.instances.count;
-  bool pending = false, crashing = false, coming = false;
+  bool pending = false, crashing = false, coming = false, checks_fail = false;
   const char *missing = "", *error = "", *old_error = ""; /* errors of desired instances, and of those that they replace */
   for (struct one one; next_instance(&all, &one);) {
     const Model__Instance *instance = one.instance;
@@ -258,6 +269,7 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
     v->has_ended |=
         is_target && status && status->phase == MODEL__PHASE__PHASE_EXITED && current && v->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE;
     coming |= is_first_start(status);
+    checks_fail |= status && status->n_failed_checks;
     if (status && status->phase == MODEL__PHASE__PHASE_BACKOFF && status->restarts >= API_CRASH_LOOP)
       crashing = true;
     if (**said)
@@ -274,6 +286,8 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
     error = old_error;
   if (!*error && v->ready + v->completed < v->replicas)
     error = v->lost;
+  if (!*error && strcmp(v->status, "running") == 0)
+    error = role_problem(v, checks_fail);
   if (v->waits_for_secret)
     error = missing;
   if (!*error && service->leaving)
@@ -501,6 +515,7 @@ static void instance_json(const struct api_cache *cache, const struct one *one, 
   api_json_str(json, "progress", status ? PB_STR(status->progress) : "");
   api_json_milli(json, "cpu", use ? use->cpu_milli : 0);
   api_json_u64(json, "memory", use ? use->memory : 0);
+  role_view_json(cache, instance, status, json);
   api_containers_json(status, json);
   api_json_object_end(json);
 }

@@ -25,6 +25,7 @@ struct api_view {
   uint64_t cpu_milli, memory, restarts;
   const char *last_error; /* "" when there is none */
   char lost[160];         /* why an instance on an unreachable node is not ready; "": there is none */
+  char role_problem[300]; /* a vacant role or a failed check */
   char member_error[420];
   bool waits_for_secret; /* a desired instance waits until a missing secret is set */
   char build[400];       /* why there is no image yet; "": there is one */

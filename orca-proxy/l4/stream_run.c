@@ -281,6 +281,10 @@ void stream_end(struct worker *w, struct stream *s) {
   end_stream(w, s, flow_blocked(&s->in) || flow_blocked(&s->out));
 }
 
+void stream_cut(struct worker *w, struct stream *s) {
+  end_stream(w, s, true);
+}
+
 int64_t stream_moved_ms(const struct stream *s) {
   return s->moved_ms;
 }

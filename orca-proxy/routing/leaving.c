@@ -6,6 +6,8 @@
  *   after LIMIT_OPEN_ENDED   answers of unknown length, gRPC calls, all connections to a `node_port`; requests without an answer, like long polls,
  *                            are repeated if they may be
  *
+ * At an endpoint that has lost its role, all these are closed at once, apart from requests without an answer.
+ *
  * The timer of a busy upstream has no other use, so the check runs from it: outside of the switch of tables, and at no cost to other requests. */
 #include "orca-proxy/conn.h"
 
@@ -16,14 +18,15 @@
 void leaving_table_changed(struct worker *w, struct endpoint *e) {
   const struct table_service *s = table_service(w->table, e->service);
   e->unreachable = s && s->count && table_is_unreachable(s, e->instance);
-  if (!e->unreachable && !(s && s->stop_first)) {
+  e->lost_role = s && s->by_role;
+  if (!e->unreachable && !e->lost_role && !(s && s->stop_first)) {
     e->closing_since = 0;
     return;
   }
   if (!e->closing_since)
     e->closing_since = w->now_ms;
   for (struct upstream *u = e->upstreams; u; u = u->next)
-    if (e->unreachable || u->state != UPSTREAM_CONNECTING) /* the timer of one that connects ends the attempt */
+    if (e->unreachable || e->lost_role || u->state != UPSTREAM_CONNECTING) /* the timer of one that connects ends the attempt */
       wheel_set(&w->wheel, &u->sock.timer, w->now_ms);
 }
 
@@ -31,7 +34,7 @@ static void check_exchange(struct worker *w, struct exchange *x, const struct en
   int64_t age = w->now_ms - e->closing_since;
   bool streams = x->state == EXCHANGE_ANSWERING && !x->length_known;
   bool endless = x->state == EXCHANGE_TUNNEL || (streams && x->event_stream);
-  if ((endless && age >= LIMIT_ENDLESS) || ((streams || x->grpc) && age >= LIMIT_OPEN_ENDED))
+  if ((endless && (e->lost_role || age >= LIMIT_ENDLESS)) || ((streams || x->grpc) && (e->lost_role || age >= LIMIT_OPEN_ENDED)))
     exchange_end_stream(w, x);
   else if (e->unreachable || age >= LIMIT_OPEN_ENDED)
     exchange_try_elsewhere(w, x, e->unreachable ? "its node does not answer" : "it is being replaced");
@@ -39,7 +42,9 @@ static void check_exchange(struct worker *w, struct exchange *x, const struct en
 
 static void check_stream(struct worker *w, struct stream *s, const struct endpoint *e) {
   int64_t age = w->now_ms - e->closing_since;
-  if (age >= LIMIT_OPEN_ENDED || (age >= LIMIT_ENDLESS && w->now_ms - stream_moved_ms(s) >= LIMIT_ENDLESS))
+  if (e->lost_role)
+    stream_cut(w, s);
+  else if (age >= LIMIT_OPEN_ENDED || (age >= LIMIT_ENDLESS && w->now_ms - stream_moved_ms(s) >= LIMIT_ENDLESS))
     stream_end(w, s);
 }
 

@@ -263,6 +263,7 @@ static void add_endpoints(struct table_index *x, struct table_service *s, const 
   s->unreachable = keep_unreachable(x, r, skipped);
   s->replacing = PB_GET(r, replacing, false) && s->restart_wait_ms;
   s->stop_first = PB_GET(r, stop_first, false);
+  s->by_role = PB_GET(r, by_role, false);
   s->wake = PB_GET(r, wake, false);
   s->watched = PB_GET(r, watched, false) || s->wake;
   s->overload_status = (uint16_t)PB_GET(r, overload_status, 0);

@@ -57,6 +57,7 @@ struct table_service {
   bool wake;                /* without endpoints, requests wait for the first one */
   bool replacing;           /* likewise, for a while: its last instance has left for a successor */
   bool stop_first;          /* a successor waits for the end of an instance that drains */
+  bool by_role;             /* its endpoints hold a role: connections to one that leaves are ended */
   struct rules *rules;      /* NULL: none */
   uint16_t overload_status; /* for requests beyond what the instances can work on; 0: they get all */
   const char *unreachable;  /* for table_is_unreachable(): names, each with its NUL, then an empty one; NULL: none */

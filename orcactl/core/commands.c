@@ -182,6 +182,7 @@ const struct ctl_command ctl_commands[] = {
     OF_PROJECT,
     {"instance", 0, "NUMBER", "run in this instance (see `orcactl ps`); the same as NAME.NUMBER"},
     {"member", 0, "NUMBER", "run in this member of a service with identity"},
+    {"role", 0, "NAME", "run in an instance that has this role"},
     CONTAINER,
     {"user", 'u', "USER", "run as this user (NAME, or UID:GID); default: the container's user"},
     {"workdir", 'w', "DIR", "working directory; default: the container's"},

@@ -91,7 +91,7 @@ int cmd_exec(struct ctl *ctl) {
     add_list(&path, "env", env);
   else
     json_decref(env);
-  const char *names[] = {"instance", "member", "container", "user", "workdir"};
+  const char *names[] = {"instance", "member", "role", "container", "user", "workdir"};
   for (size_t i = 0; i < sizeof names / sizeof *names; i++)
     if (ctl_value(ctl, names[i]))
       add_query(&path, names[i], ctl_value(ctl, names[i]));

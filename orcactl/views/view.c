@@ -199,10 +199,23 @@ static const char *dash(const char *s) {
   return *s ? s : "-";
 }
 
+static bool has_roles_column(const struct table *t) {
+  for (size_t i = 0; i < t->columns; i++)
+    if (strcmp(t->heads[i], "ROLES") == 0)
+      return true;
+  return false;
+}
+
 static void add_instance_cells(struct table *t, const json_t *in) {
   const char *state = json_text(in, "state");
   const json_t *exit_code = json_object_get(in, "exit_code");
   bool ready = json_flag(in, "ready");
+  if (has_roles_column(t)) {
+    struct buf roles = BUF_INIT((size_t)1 << 16);
+    view_join(json_object_get(in, "roles"), &roles);
+    table_cell(t, TABLE_PLAIN, dash(buf_str(&roles)));
+    buf_free(&roles);
+  }
   table_cell(t, view_status_color(state), state);
   table_cell(t, ready ? TABLE_GREEN : TABLE_PLAIN, ready ? "yes" : "no");
   table_cellf(t, TABLE_PLAIN, "%lld", json_int(in, "restarts"));
@@ -219,8 +232,12 @@ static void add_instance_cells(struct table *t, const json_t *in) {
     else
       table_cell(t, TABLE_PLAIN, "-");
   }
-  table_cellf(t, TABLE_PLAIN, "%s%s%s", json_text(in, "reason"), *json_text(in, "reason") && *json_text(in, "progress") ? ": " : "",
-              json_text(in, "progress"));
+  const json_t *check = json_array_get(json_object_get(in, "failed_checks"), 0);
+  if (check && !*json_text(in, "reason"))
+    table_cellf(t, TABLE_PLAIN, "the check %s fails: %s", json_text(check, "name"), json_text(check, "reason"));
+  else
+    table_cellf(t, TABLE_PLAIN, "%s%s%s", json_text(in, "reason"), *json_text(in, "reason") && *json_text(in, "progress") ? ": " : "",
+                json_text(in, "progress"));
 }
 
 static void view_instance_row(struct table *t, const json_t *in) {
@@ -246,7 +263,12 @@ const struct table_form view_instance_table = {
 
 void view_instance_list(const struct ctl *ctl, const json_t *instances, const char *none) {
   struct table_form form = view_instance_table;
-  bool has_members = false;
+  bool has_members = false, has_roles = false;
+  json_each(one, instances) has_roles |= json_array_size(json_object_get(one, "roles")) != 0;
+  if (has_roles) {
+    memmove(form.heads + 2, form.heads + 1, sizeof form.heads - 2 * sizeof *form.heads);
+    form.heads[1] = "ROLES";
+  }
   json_each(one, instances) has_members |= json_int(one, "member") != 0;
   if (has_members) {
     form.row = member_row;

@@ -8,7 +8,7 @@ from systemd_node import SystemdNode
 
 DEBS = pathlib.Path(os.environ.get("ORCA_DEBS", ROOT / "build/deb"))
 PATHS = {"open": "/srv/open/data", "closed": "/srv/closed/in/data"}
-CAPABILITIES = "CAP_CHOWN CAP_KILL CAP_NET_ADMIN"
+CAPABILITIES = "CAP_CHOWN CAP_KILL CAP_NET_ADMIN CAP_NET_RAW"
 
 
 @pytest.mark.long

@@ -56,7 +56,8 @@ static void give_addresses(const struct api_cache *cache, bool to_services, stru
       give_address(cache, plan, taken, services.key + strlen(KEY_SERVICES));
     for (struct further_names all = further_names_of(cache, service); further_names_next(&all, &name);) {
       further_name_id(service, &name, id);
-      give_address(cache, plan, taken, id);
+      if (!to_services || strcmp(name.name, PB_STR(service->name)) != 0) /* else it has just got it */
+        give_address(cache, plan, taken, id);
     }
   }
 }

@@ -6,10 +6,12 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/roles.h"
 #include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
+#include "orca-apiserver/views/role_view.h"
 #include "orca-apiserver/views/status_view.h"
 
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
@@ -62,6 +64,16 @@ static void look_at_backups_of_jobs(const struct search *s) {
   }
 }
 
+/* A check has waited for its failure_threshold already. */
+static void look_at_checks(const struct search *s, const Model__Service *service) {
+  struct failed_check failed[NAMED_PROBES_MAX];
+  char name[130];
+  for (size_t i = 0, count = failed_checks_of(s->cache, service, failed, NAMED_PROBES_MAX); i < count; i++) {
+    snprintf(name, sizeof name, "%.63s.%.63s", PB_STR(service->name), failed[i].name);
+    report(s, "check-failed", PB_STR(service->project), name, 0, "%s", failed[i].text);
+  }
+}
+
 static void look_at_services(const struct search *s, const struct api_stats *stats) {
   struct api_records all = api_records(s->cache, API_SERVICES);
   for (const Model__Service *service; (service = api_next(&all));) {
@@ -73,6 +85,9 @@ static void look_at_services(const struct search *s, const struct api_stats *sta
     if (v.replicas > v.completed && !v.ready)
       report(s, "service-down", project, name, MINUTE_MS, "%s is down: none of %" PRIu32 " instances is ready%s%.300s", full, v.replicas,
              *v.last_error ? ": " : "", v.last_error);
+    else if (role_vacant_since(s->cache, service))
+      report(s, "service-down", project, name, MINUTE_MS, "%s is down: no instance has the role %s", full, name);
+    look_at_checks(s, service);
     look_at_backups(s, project, name, service->created_ms, full);
   }
 }

@@ -1,6 +1,7 @@
 /* GET /metrics: Prometheus text (exposition format 0.0.4) for the whole cluster, and for this process. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -15,6 +16,9 @@
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/state/role_holders.h"
+#include "orca-apiserver/state/route_claims.h"
+#include "orca-apiserver/views/role_view.h"
 #include "orca-apiserver/views/status_view.h"
 
 #define LATENCY_BUCKETS 20
@@ -35,6 +39,43 @@ static const Model__Service *next_service(struct api_request *r, struct api_reco
   while (s && !api_request_sees(r, PB_STR(s->project)))
     s = api_next(all);
   return s;
+}
+
+static void roles(struct api_request *r, struct buf *out) {
+  const struct api_cache *cache = &r->api->cache;
+  struct api_records all = api_records(cache, API_SERVICES);
+  metrics_head(out, "orca_service_role_instances", "gauge", "Instances that have the role.");
+  for (const Model__Service *s; (s = next_service(r, &all));) {
+    const Model__ServiceSpec *spec = routed_spec(cache, s);
+    for (size_t i = 0; spec && i < spec->n_roles; i++) {
+      struct role_holders holders = role_holders_of(cache, s->project, s->name, PB_STR(spec->roles[i]->name));
+      size_t count = 0;
+      while (role_holders_next(&holders))
+        count++;
+      of_service(out, "orca_service_role_instances", s);
+      metrics_label(out, "role", holders.role, false);
+      buf_printf(out, "} %zu\n", count);
+    }
+  }
+}
+
+static void checks(struct api_request *r, struct buf *out) {
+  const struct api_cache *cache = &r->api->cache;
+  struct api_records all = api_records(cache, API_SERVICES);
+  struct failed_check failed[NAMED_PROBES_MAX];
+  metrics_head(out, "orca_service_check_failing_instances", "gauge", "Instances on which the check fails.");
+  for (const Model__Service *s; (s = next_service(r, &all));) {
+    const Model__ServiceSpec *spec = routed_spec(cache, s);
+    size_t count = spec && spec->n_checks ? failed_checks_of(cache, s, failed, NAMED_PROBES_MAX) : 0;
+    for (size_t i = 0; spec && i < spec->n_checks; i++) {
+      size_t at = 0;
+      while (at < count && strcmp(failed[at].name, PB_STR(spec->checks[i]->name)) != 0)
+        at++;
+      of_service(out, "orca_service_check_failing_instances", s);
+      metrics_label(out, "check", PB_STR(spec->checks[i]->name), false);
+      buf_printf(out, "} %zu\n", at < count ? failed[at].instances : 0);
+    }
+  }
 }
 
 static void services(struct api_request *r, struct buf *out) {
@@ -67,6 +108,8 @@ static void services(struct api_request *r, struct buf *out) {
     metrics_label(out, "status", v.status, false);
     buf_add_str(out, "} 1\n");
   }
+  roles(r, out);
+  checks(r, out);
 }
 
 /* ---- triggers ---- */

@@ -74,6 +74,7 @@ void api_get_status(struct api_request *r) {
       api_view(cache, &r->api->stats, s, &v);
       api_view_status_json(&v, &json);
       health_summary_service(&h, &v);
+      health_summary_roles(&h, cache, v.service, api_now_ms(r->api));
       health_summary_certificates(&h, cache, v.spec, api_now_ms(r->api));
     }
   }

@@ -65,6 +65,16 @@ static void sidecars(struct ctl *ctl, const json_t *list) {
   }
 }
 
+static void roles(const json_t *in) {
+  json_each(role, json_object_get(in, "roles")) printf("  has the role %s\n", CLEAN(json_string_value(role) ? json_string_value(role) : ""));
+  json_each(check, json_object_get(in, "failed_checks")) {
+    struct buf line = BUF_INIT((size_t)1 << 20);
+    buf_printf(&line, "  the check %s fails", CLEAN(json_text(check, "name")));
+    view_after(&line, ": ", json_text(check, "reason"));
+    view_put(&line);
+  }
+}
+
 static void instance(struct ctl *ctl, const json_t *in, bool routed) {
   struct buf b = BUF_INIT((size_t)1 << 20);
   const char *node = json_text(in, "node"), *state = json_text(in, "state");
@@ -85,6 +95,7 @@ static void instance(struct ctl *ctl, const json_t *in, bool routed) {
     view_after(&line, ": ", json_text(in, "receives_not"));
     view_put(&line);
   }
+  roles(in);
   last_end(in);
   sidecars(ctl, json_object_get(in, "containers"));
   if (json_array_size(json_object_get(in, "verdicts")))

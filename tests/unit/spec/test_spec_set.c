@@ -48,6 +48,36 @@ static void check(const char *text, const char *others, const char *cluster_text
   spec_set_free(&other);
 }
 
+#define ROLE(name) "[[service.roles]]\nname = \"" name "\"\ntcp = true\n"
+
+static void refused(const char *text, const char *part) {
+  struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  struct buf printed = BUF_INIT(65536);
+  spec_parse_services("f", text, strlen(text), "shop", &set, &faults);
+  print_faults(&faults, &printed);
+  if (!strstr(buf_str(&printed), part))
+    fail_msg("no \"%s\" in \"%s\"", part, buf_str(&printed));
+  buf_free(&printed);
+  spec_faults_free(&faults);
+  spec_set_free(&set);
+}
+
+static void test_names_of_roles(void **state) {
+  (void)state;
+  check(SERVICE("db") ROLE("db") ROLE("read"), SERVICE("db") ROLE("read"), "", "");
+  check(SERVICE("db") ROLE("web"), SERVICE("web"), "", "f:1:1: shop/db.roles: web is a name of shop/web already: take another one");
+  check(SERVICE("db") ROLE("read"), SERVICE("b") ROLE("read"), "", "f:1:1: shop/db.roles: read is a name of shop/b already: take another one");
+  check(SERVICE("db") ROLE("b-2"), SERVICE("b") "identity = true\n", "", "f:1:1: shop/db.roles: b-2 is a name of shop/b already: take another one");
+  check(SERVICE("a") "aliases = [\"Read\"]\n", SERVICE("db") ROLE("read"), "",
+        "f:1:1: shop/a.name: read is a role of shop/db already: take another name");
+  refused(SERVICE("db") ROLE("a") ROLE("a"), "two of them have the name a");
+  refused(SERVICE("db") "identity = true\n" ROLE("db-1"), "db-1 is the name of a member");
+  refused(SERVICE("db") "aliases = [\"a\"]\n" ROLE("a"), "a is one of the service's `aliases` too");
+  refused(SERVICE("db") "network = \"host\"\n" ROLE("a"), "there are no names on it");
+  refused("[[service]]\nname = \"db\"\nimage = \"i:1\"\n" ROLE("a"), "a needs a `port`");
+}
+
 static void test_set(void **state) {
   (void)state;
   check(SERVICE("a") SERVICE("b") "depends_on = [\"a\", \"shop/a\"]\n", "", "", "");
@@ -531,17 +561,12 @@ static void test_ids(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_set),
-      cmocka_unit_test(test_policy),
-      cmocka_unit_test(test_volume_drivers),
-      cmocka_unit_test(test_stored),
-      cmocka_unit_test(test_defaults),
-      cmocka_unit_test(test_unescape),
-      cmocka_unit_test(test_unescape_whole_spec),
-      cmocka_unit_test(test_env),
-      cmocka_unit_test(test_infra),
-      cmocka_unit_test(test_node_ports),
-      cmocka_unit_test(test_schema),
+      cmocka_unit_test(test_set),        cmocka_unit_test(test_names_of_roles),
+      cmocka_unit_test(test_policy),     cmocka_unit_test(test_volume_drivers),
+      cmocka_unit_test(test_stored),     cmocka_unit_test(test_defaults),
+      cmocka_unit_test(test_unescape),   cmocka_unit_test(test_unescape_whole_spec),
+      cmocka_unit_test(test_env),        cmocka_unit_test(test_infra),
+      cmocka_unit_test(test_node_ports), cmocka_unit_test(test_schema),
       cmocka_unit_test(test_ids),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,6 +9,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-agent/balancer/balancer_rules.h"
+#include "orca-agent/balancer/tickle.h"
 #include "orca-agent/containers/stop_delay.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(const void *)(s))
@@ -27,7 +28,7 @@ static bool is_down(void *arg, const Model__Endpoint *endpoint) {
 static bool follows(const char *commands) {
   struct buf written = BUF_INIT(8192);
   struct balanced wanted;
-  balanced_make(targets, &(struct balanced_view){{0x0a400000, 11}, is_down, NULL, is_down}, &wanted);
+  balanced_make(targets, &(struct balanced_view){{0x0a400000, 11}, is_down, NULL, is_down, NULL}, &wanted);
   balancer_write_changes(&table, &applied, &wanted, &written);
   assert_string_equal(buf_str(&written), commands);
   bool lost = balanced_has_lost(&applied, &wanted);
@@ -106,6 +107,31 @@ static void test_endpoints_that_are_down_are_left_out_unless_all_are(void **stat
   follows(FLUSH RULE "dnat to 10.65.1.254\n");
 }
 
+static void test_only_connections_by_a_role_are_ended(void **state) {
+  (void)state;
+  enum { ROLE = 1, PLAIN, OLD = 10, NEXT };
+  const uint32_t old = OLD, next = NEXT;
+  struct balanced_service first[] = {{ROLE, false, &old, 1, true}, {PLAIN, false, &old, 1, false}};
+  struct balanced_service second[] = {{ROLE, false, &next, 1, true}, {PLAIN, false, &next, 1, false}};
+  const struct balanced before = {.list = first, .count = 2}, now = {.list = second, .count = 2}, none = {0};
+  assert_false(balanced_roles_moved(&now, &now));
+  assert_true(balanced_roles_moved(&before, &now));
+  assert_true(balanced_roles_moved(&none, &now)); /* while the agent was away */
+  assert_true(balanced_ends(&none, &now, ROLE, OLD));
+  assert_true(balanced_ends(&before, &none, ROLE, OLD));
+  assert_false(balanced_ends(&before, &now, ROLE, NEXT));
+  assert_false(balanced_ends(&before, &now, PLAIN, OLD));
+  assert_false(balanced_ends(&before, &now, OLD, OLD));
+}
+
+static void test_a_tickle(void **state) {
+  (void)state;
+  static const uint8_t tcp[] = {0x15, 0x38, 0x9c, 0x40, 0x80, 0, 0, 0, 0, 0, 0, 0, 0x50, 0x10, 0, 0, 0xe7, 0xdb, 0, 0};
+  struct tickle t = tickle_make((struct flow_end){0x0a408001, 5432}, (struct flow_end){0x0a4101fe, 40000}, TH_ACK, UINT32_C(1) << 31);
+  assert_int_equal(sizeof t, 40);
+  assert_memory_equal(&t.tcp, tcp, sizeof tcp);
+}
+
 #define HEAD "  sl  local_address rem_address   st tx_queue rx_queue\n   0: 00000000:1F90 00000000:0000 0A 00000000:00000000\n"
 
 static void test_only_clients_delay_a_stop(void **state) {
@@ -124,6 +150,8 @@ int main(void) {
       cmocka_unit_test_teardown(test_only_what_has_changed_is_written, end),
       cmocka_unit_test_teardown(test_addresses_outside_of_their_ranges_are_left_out, end),
       cmocka_unit_test_teardown(test_endpoints_that_are_down_are_left_out_unless_all_are, end),
+      cmocka_unit_test(test_only_connections_by_a_role_are_ended),
+      cmocka_unit_test(test_a_tickle),
       cmocka_unit_test(test_only_clients_delay_a_stop),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,8 +1,9 @@
-#include "orca-agent/balancer/udp_flows.h"
+#include "orca-agent/balancer/flows.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
 #include <libmnl/libmnl.h>
+#include <linux/netfilter/nf_conntrack_tcp.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
 #include <string.h>
@@ -13,7 +14,9 @@
 #define FILTER_BY_PROTOCOL (1u << 3) /* CTA_FILTER_F_CTA_PROTO_NUM, which the kernel's headers do not export */
 
 struct sweep {
-  const struct balanced *before, *now;
+  uint8_t protocol;
+  bool (*ends)(void *arg, const struct flow *flow);
+  void *arg;
   struct mnl_socket *deleting; /* the other one is busy with the list */
 };
 
@@ -25,9 +28,15 @@ static const struct nlattr *inner(const struct nlattr *outer, unsigned type) {
   return NULL;
 }
 
-static uint32_t address_in(const struct nlattr *tuple, unsigned type) {
-  const struct nlattr *address = inner(inner(tuple, CTA_TUPLE_IP), type);
-  return address && mnl_attr_get_payload_len(address) == sizeof(uint32_t) ? ntohl(mnl_attr_get_u32(address)) : 0;
+static struct flow_end end_in(const struct nlattr *tuple, unsigned address_type, unsigned port_type) {
+  const struct nlattr *address = inner(inner(tuple, CTA_TUPLE_IP), address_type), *port = inner(inner(tuple, CTA_TUPLE_PROTO), port_type);
+  return (struct flow_end){address && mnl_attr_get_payload_len(address) == sizeof(uint32_t) ? ntohl(mnl_attr_get_u32(address)) : 0,
+                           port && mnl_attr_get_payload_len(port) == sizeof(uint16_t) ? ntohs(mnl_attr_get_u16(port)) : 0};
+}
+
+static bool is_open(const struct nlattr *protocol_info) {
+  const struct nlattr *state = inner(inner(protocol_info, CTA_PROTOINFO_TCP), CTA_PROTOINFO_TCP_STATE);
+  return state && mnl_attr_get_u8(state) >= TCP_CONNTRACK_SYN_RECV && mnl_attr_get_u8(state) <= TCP_CONNTRACK_CLOSE_WAIT;
 }
 
 static struct nlmsghdr *put_request(char space[MESSAGE_SIZE], unsigned type, uint16_t flags) {
@@ -59,23 +68,29 @@ static int delete_flow(const struct sweep *s, const struct nlattr *original) {
 
 static int on_flow(const struct nlmsghdr *message, void *arg) {
   const struct sweep *s = arg;
-  const struct nlattr *attribute, *original = NULL, *reply = NULL;
+  const struct nlattr *attribute, *original = NULL, *reply = NULL, *protocol_info = NULL;
   mnl_attr_for_each(attribute, message, sizeof(struct nfgenmsg)) {
     if (mnl_attr_get_type(attribute) == CTA_TUPLE_ORIG)
       original = attribute;
     if (mnl_attr_get_type(attribute) == CTA_TUPLE_REPLY)
       reply = attribute;
+    if (mnl_attr_get_type(attribute) == CTA_PROTOINFO)
+      protocol_info = attribute;
   }
   const struct nlattr *protocol = inner(inner(original, CTA_TUPLE_PROTO), CTA_PROTO_NUM); /* kernels before 5.8 ignore the filter */
-  if (!protocol || mnl_attr_get_u8(protocol) != IPPROTO_UDP || mnl_attr_get_payload_len(original) > TUPLE_MAX)
+  if (!protocol || mnl_attr_get_u8(protocol) != s->protocol || mnl_attr_get_payload_len(original) > TUPLE_MAX)
     return MNL_CB_OK;
-  uint32_t address = address_in(original, CTA_IP_V4_DST), endpoint = address_in(reply, CTA_IP_V4_SRC);
-  return balanced_leads(s->before, address, endpoint) && !balanced_leads(s->now, address, endpoint) ? delete_flow(s, original) : MNL_CB_OK;
+  const struct flow flow = {.client = end_in(original, CTA_IP_V4_SRC, CTA_PROTO_SRC_PORT),
+                            .service = end_in(original, CTA_IP_V4_DST, CTA_PROTO_DST_PORT),
+                            .peer = end_in(reply, CTA_IP_V4_DST, CTA_PROTO_DST_PORT),
+                            .endpoint = end_in(reply, CTA_IP_V4_SRC, CTA_PROTO_SRC_PORT),
+                            .is_open = is_open(protocol_info)};
+  return s->ends(s->arg, &flow) ? delete_flow(s, original) : MNL_CB_OK;
 }
 
-static void put_filter(struct nlmsghdr *message) {
+static void put_filter(struct nlmsghdr *message, uint8_t number) {
   struct nlattr *tuple = mnl_attr_nest_start(message, CTA_TUPLE_ORIG), *protocol = mnl_attr_nest_start(message, CTA_TUPLE_PROTO);
-  mnl_attr_put_u8(message, CTA_PROTO_NUM, IPPROTO_UDP);
+  mnl_attr_put_u8(message, CTA_PROTO_NUM, number);
   mnl_attr_nest_end(message, protocol);
   mnl_attr_nest_end(message, tuple);
   struct nlattr *filter = mnl_attr_nest_start(message, CTA_FILTER);
@@ -83,12 +98,12 @@ static void put_filter(struct nlmsghdr *message) {
   mnl_attr_nest_end(message, filter);
 }
 
-int udp_flows_forget(const struct balanced *before, const struct balanced *now, struct err *err) {
+int flows_forget(uint8_t protocol, bool (*ends)(void *arg, const struct flow *flow), void *arg, struct err *err) {
   char space[MESSAGE_SIZE];
   struct mnl_socket *listing = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
-  struct sweep s = {before, now, listing ? mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC) : NULL};
+  struct sweep s = {protocol, ends, arg, listing ? mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC) : NULL};
   struct nlmsghdr *message = put_request(space, IPCTNL_MSG_CT_GET, NLM_F_DUMP);
-  put_filter(message);
+  put_filter(message, protocol);
   int rc = !s.deleting || exchange(listing, message, on_flow, &s) < 0 ? err_errno(err, errno, "the kernel's list of connections") : 0;
   if (s.deleting)
     mnl_socket_close(s.deleting);

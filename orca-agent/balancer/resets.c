@@ -1,0 +1,116 @@
+#include "orca-agent/balancer/resets.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "common/alloc.h"
+#include "common/log.h"
+#include "orca-agent/balancer/tickle.h"
+
+/* Linux answers such packets at most every 500 ms, and one may be lost. They do no harm to a new connection from the same port. */
+#define ROUNDS 4u
+#define ROUND_EVERY (600 * NS_PER_MS)
+#define SEND_BUFFER (8 << 20) /* bytes: packets wait in it until the address of a silent client is resolved */
+
+struct ended {
+  struct flow flow;
+  unsigned rounds;
+};
+
+struct resets {
+  struct loop *loop;
+  int fd; /* -1 until the first role */
+  struct ended *list;
+  size_t count, size;
+  struct loop_timer again;
+  const struct balanced *before, *now; /* during a sweep */
+};
+
+static int send_packet(const struct resets *r, struct tickle packet) {
+  const struct sockaddr_in to = {.sin_family = AF_INET, .sin_addr = {packet.ip.daddr}};
+  return sendto(r->fd, &packet, sizeof packet, 0, (const struct sockaddr *)&to, sizeof to) < 0 ? -1 : 0;
+}
+
+/* At most one of the two numbers is within the client's window. A SYN could meet a client that is still connecting, and confuse it. */
+static int tickle_client(const struct resets *r, const struct flow *f) {
+  if (send_packet(r, tickle_make(f->service, f->client, TH_ACK, 0)) < 0)
+    return -1;
+  return send_packet(r, tickle_make(f->service, f->client, TH_ACK, UINT32_C(1) << 31));
+}
+
+static void send_round(void *arg) {
+  struct resets *r = arg;
+  size_t kept = 0;
+  int client_error = 0, instance_error = 0;
+  for (size_t n = 0; n < r->count; n++)
+    if (tickle_client(r, &r->list[n].flow) < 0)
+      client_error = errno;
+  for (size_t n = 0; n < r->count; n++) {
+    struct ended *e = &r->list[n];
+    /* Firewalls on the way let a SYN pass, but not a number outside of the window. */
+    if (!e->rounds && send_packet(r, tickle_make(e->flow.peer, e->flow.endpoint, TH_SYN, 0)) < 0)
+      instance_error = errno;
+    if (++e->rounds < ROUNDS)
+      r->list[kept++] = *e;
+  }
+  r->count = kept;
+  if (client_error)
+    log_warn("a silent client may not notice that its connection has ended", "error", strerror(client_error));
+  if (instance_error)
+    log_debug("an instance may not notice that a connection has ended", "error", strerror(instance_error));
+  if (r->count)
+    loop_timer_in(r->loop, &r->again, ROUND_EVERY);
+}
+
+static bool ends(void *arg, const struct flow *flow) {
+  struct resets *r = arg;
+  if (!balanced_ends(r->before, r->now, flow->service.address, flow->endpoint.address))
+    return false;
+  if (flow->is_open && r->fd >= 0)
+    ARRAY_PUSH(r->list, r->count, r->size) = (struct ended){.flow = *flow};
+  return true;
+}
+
+static int open_socket(struct resets *r, struct err *err) {
+  const int size = SEND_BUFFER;
+  if (r->fd >= 0)
+    return 0;
+  r->fd = socket(AF_INET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, IPPROTO_RAW);
+  if (r->fd < 0)
+    return err_errno(err, errno, "ending connections needs a raw socket, and so CAP_NET_RAW");
+  return setsockopt(r->fd, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof size) < 0 ? err_errno(err, errno, "the buffer of a raw socket") : 0;
+}
+
+int resets_sweep(struct resets *r, const struct balanced *before, const struct balanced *now, struct err *err) {
+  size_t earlier = r->count;
+  int rc = open_socket(r, err); /* without it, clients still get their reset when they speak */
+  r->before = before;
+  r->now = now;
+  if (flows_forget(IPPROTO_TCP, ends, r, err) < 0)
+    rc = -1;
+  r->before = r->now = NULL;
+  if (r->count > earlier) {
+    log_info("ending connections to instances that have lost a role", "count", log_u64(r->count - earlier));
+    send_round(r);
+  }
+  return rc;
+}
+
+struct resets *resets_new(struct loop *loop) {
+  struct resets *r = xmalloc(sizeof *r);
+  *r = (struct resets){.loop = loop, .fd = -1, .again = {.cb = send_round, .arg = r}};
+  return r;
+}
+
+void resets_free(struct resets *r) {
+  if (!r)
+    return;
+  loop_timer_cancel(r->loop, &r->again);
+  if (r->fd >= 0)
+    close(r->fd);
+  free(r->list);
+  free(r);
+}
