@@ -8,6 +8,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/mutant.h"
+#include "common/spec/roles.h"
 #include "orca-scheduler/anchor.h"
 #include "orca-scheduler/image_placement.h"
 #include "orca-scheduler/member_placement.h"
@@ -141,6 +142,7 @@ static void describe_member(const struct sched_core *core, const struct sched_in
   if (!ret->placed || ret->lost)
     return;
   ret->away = !member_node_answers(node);
+  ret->goes_last = role_claim(instance->record, sched_instance_status(instance), node->status, instance->service->name) != ROLE_NONE;
   ret->awaits_volume = member_volumes_are_replaced(&core->state, instance);
   ret->reported |= ret->away && ret->desired == MODEL__DESIRED__DESIRED_STOP; /* only its node can say that it has ended */
   ret->leaving |= node->record->drain && service && service->replicas > 1;    /* the others take over, also from one that can't move */

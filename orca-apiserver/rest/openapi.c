@@ -152,7 +152,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"BackupUse", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("requested", TIME) "," F("ended", TIME) "," F("error", STR) "," F("by", STR) "," F("to", STR) "," F("node", STR) "," F("kept", LIST(STR)) "}}"},
   {"Backup", OBJECT(F("id", STR) "," F("project", STR) "," F("service", STR) ","
       F("state", "{\"type\":\"string\",\"enum\":[\"waiting\",\"running\",\"complete\",\"incomplete\",\"failed\",\"missing\"]}") ","
-      F("incomplete", STR) "," F("excludes", BOOL) "," F("slot", STR) "," F("member", INT) "," F("newest", BOOL) "," F("others", LIST(STR)) "," F("by", STR) "," F("requested", TIME) "," F("ended", TIME) ","
+      F("incomplete", STR) "," F("excludes", BOOL) "," F("slot", STR) "," F("member", INT) "," F("by_command", BOOL) "," F("name", STR) "," F("newest", BOOL) "," F("others", LIST(STR)) "," F("by", STR) "," F("requested", TIME) "," F("ended", TIME) ","
       F("error", STR) "," F("node", STR) "," F("volumes", LIST(STR)) "," F("targets", LIST(OBJECT(F("target", STR) "," F("snapshot", STR) "," F("error", STR)))) ","
       F("size", INT) "," F("added", INT) "," F("restore", REF("BackupUse")) "," F("verify", REF("BackupUse")) ","
       F("progress", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("step", STR) "," F("percent", INT) "}}"))},

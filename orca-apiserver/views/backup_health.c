@@ -46,8 +46,12 @@ static bool review_failures(struct review *r, const struct backup_summary *s, co
   return failed || s->unproven;
 }
 
-static void name_volumes(const struct backup_part *part, char *out, size_t size) {
+static void name_volumes(const struct backup_subject *subject, const struct backup_part *part, char *out, size_t size) {
   char id[VOLUME_ID_MAX];
+  if (!part->count) {
+    snprintf(out, size, "%.63s/%.63s, which backs itself up, has", subject->project, subject->name);
+    return;
+  }
   volume_record_id(id, part->volumes[0]);
   if (part->count == 1)
     snprintf(out, size, "volume %s has", id);
@@ -68,8 +72,8 @@ static bool review_part(struct review *r, const struct backup_subject *subject, 
   backup_summary_of_part(r->cache, subject->project, subject->name, part->slot, &s);
   if (review_failures(r, &s, what, command))
     return s.complete;
-  name_volumes(part, volumes, sizeof volumes);
-  int64_t created_ms = part->volumes[0]->created_ms > subject->created_ms ? part->volumes[0]->created_ms : subject->created_ms;
+  name_volumes(subject, part, volumes, sizeof volumes);
+  int64_t created_ms = part->count && part->volumes[0]->created_ms > subject->created_ms ? part->volumes[0]->created_ms : subject->created_ms;
   /* A schedule that has just been set up has had no time yet: its first backup is under way, or has failed. */
   bool overdue = s.newest && backup_overdue_ms(r->cache, subject->project, subject->name, s.complete ? s.complete->ended_ms : created_ms) < r->now_ms;
   const char *gap = s.newest ? backup_gap_text(s.newest->gap) : "";
@@ -104,7 +108,7 @@ static void review(struct review *r, const char *project) {
   struct backup_subjects all = backup_subjects(r->cache);
   struct backup_subject subject;
   char first[VOLUME_ID_MAX] = "";
-  size_t volumes = 0;
+  size_t volumes = 0, commands = 0;
   bool has_backups = false, has_targets = backup_has_targets(r->cache);
   if (cluster_is_held(r->cache)) {
     note(r, HELD, "`orcactl backup restore --all` continues", "the cluster was restored, and is held");
@@ -114,6 +118,11 @@ static void review(struct review *r, const char *project) {
     if ((project && strcmp(project, subject.project) != 0) || (r->sees && !r->sees(r->arg, subject.project)))
       continue;
     for (struct backup_part part = {0}; backup_next_part(r->cache, &subject, &part); volumes += part.count) {
+      if (!part.count) {
+        review_part(r, &subject, &part);
+        commands++;
+        continue;
+      }
       if (!volumes)
         volume_record_id(first, part.volumes[0]);
       has_backups |= has_targets && review_part(r, &subject, &part);
@@ -124,8 +133,9 @@ static void review(struct review *r, const char *project) {
          volumes > 1 ? " and others have" : " has");
   if (has_targets && !r->sees)
     review_cluster(r, has_backups);
-  if (r->report && volumes && !r->findings)
-    doctor_add(r->report, DOCTOR_WELL, "backups", "", "each volume has a complete backup");
+  if (r->report && (volumes || commands) && !r->findings)
+    doctor_add(r->report, DOCTOR_WELL, "backups", "", "each %s%s%s has a complete backup", volumes ? "volume" : "",
+               volumes && commands ? ", and each " : "", commands ? "service that backs itself up" : "");
 }
 
 void backup_health_summary(struct health_summary *h, const struct api_cache *cache, int64_t now_ms, bool (*sees)(void *arg, const char *project),

@@ -49,6 +49,8 @@ void backup_json(const struct api_cache *cache, const Model__Backup *b, const st
   uint32_t member = b->n_volumes ? volume_slot_member(cache, b->project, b->volumes[0], backup_restore_slot(cache, b)) : 0;
   if (member)
     api_json_u64(json, "member", member);
+  api_json_bool(json, "by_command", b->by_command);
+  api_json_str(json, "name", PB_STR(b->own_name));
   api_json_bool(json, "newest", backup_is_newest_whole(cache, b));
   api_json_str(json, "by", PB_STR(b->by));
   api_json_time(json, "requested", b->requested_ms);

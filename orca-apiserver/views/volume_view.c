@@ -210,6 +210,8 @@ static void way_back(const struct api_cache *cache, const Model__VolumeRecord *r
     backup_id(backup, backup_name);
     minute_text(backup->ended_ms, time);
     buf_printf(text, " `orcactl backup restore %s` restores the backup of %s.", backup_name, time);
+  } else if (backup_is_by_command(api_service_spec(cache, api_cache_service(cache, record->project, volume_first_user(cache, record), NULL)))) {
+    buf_printf(text, " Its service backs itself up, and restores itself.");
   } else {
     buf_printf(text, " It has no backup.");
   }

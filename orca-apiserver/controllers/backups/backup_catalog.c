@@ -6,9 +6,11 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/mutant.h"
+#include "common/spec/retention.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/state/backups/backup_targets.h"
 
+#define EXPIRED_MAX 50u /* records that one transaction deletes; the next backup takes the others */
 #define FAILED_KEPT 10u
 #define FOUND_MAX 500u                  /* records that one listing adds; the next one adds the others */
 #define NUMBER_MAX UINT64_C(1000000000) /* keys have ten digits */
@@ -105,7 +107,8 @@ static bool is_of(const Model__Backup *b, const Node__RepositoryState *opened, c
   const Model__BackupCopy *copy = copy_in(b, opened->target);
   if (s->number)
     return b->requested_ms == s->requested_ms && strcmp(PB_STR(b->slot), PB_STR(s->slot)) == 0;
-  return !copy && !*PB_STR(b->error) && !b->slot && s->time_ms + 1000 > b->requested_ms && (!b->ended_ms || s->time_ms <= b->ended_ms);
+  return !copy && !b->by_command && !*PB_STR(b->error) && !b->slot && s->time_ms + 1000 > b->requested_ms &&
+         (!b->ended_ms || s->time_ms <= b->ended_ms);
 }
 
 static Model__Backup *record_of(const struct backup_catalog *c, const Node__RepositoryState *opened, const Node__BackupSnapshot *s) {
@@ -181,9 +184,34 @@ void backup_catalog_merge(struct backup_catalog *c, const char *node, const Node
   api_smap_clear(&index, NULL);
 }
 
+void backup_catalog_expire_commands(struct backup_catalog *c, const Model__BackupPolicy *policy) {
+  size_t count = 0, all = c->records.count;
+  Node__BackupSnapshot *snapshots = xcalloc(all, sizeof *snapshots), **list = xcalloc(all, sizeof(Node__BackupSnapshot *));
+  Model__Backup **records = xcalloc(all, sizeof(Model__Backup *));
+  bool *expired = xcalloc(all, sizeof *expired);
+  for (size_t i = 0; i < all; i++) {
+    if (!record_at(c, i)->by_command || !backup_is_restorable(record_at(c, i)))
+      continue;
+    records[count] = record_at(c, i);
+    list[count] = &snapshots[count];
+    snapshots[count++].time_ms = record_at(c, i)->ended_ms;
+  }
+  retention_choose(policy, list, count, "", c->now_ms, expired);
+  for (size_t i = 0; i < count && c->expired.count < EXPIRED_MAX; i++)
+    if (expired[i]) {
+      char key[KEY_MAX];
+      backup_key(records[i], key);
+      api_smap_slot(&c->expired, key);
+    }
+  free(snapshots);
+  free(list);
+  free(records);
+  free(expired);
+}
+
 /* The newest record stays in any case: the next number follows from it. */
-static bool is_obsolete(const struct backup_catalog *c, const Model__Backup *b, const Model__Backup *stored) {
-  if (!stored || !b->ended_ms || backup_is_restorable(b) || backup_use_is_open(b->restore) || backup_use_is_open(b->verify) ||
+static bool is_obsolete(const struct backup_catalog *c, const Model__Backup *b, const Model__Backup *stored, bool expired) {
+  if (!stored || !b->ended_ms || (backup_is_restorable(b) && !expired) || backup_use_is_open(b->restore) || backup_use_is_open(b->verify) ||
       b->number == highest_number(c))
     return false;
   return backup_is_restorable(stored) || (stored->ended_ms && b->number + FAILED_KEPT < highest_number(c));
@@ -194,10 +222,11 @@ void backup_catalog_close(struct backup_catalog *c, struct storec_txn *txn) {
     uint64_t mod;
     const char *key = c->records.list[i].key;
     const Model__Backup *stored = api_record_at(c->cache, API_BACKUPS, key, &mod), *b = record_at(c, i);
-    if (is_obsolete(c, b, stored))
+    if (is_obsolete(c, b, stored, api_smap_has(&c->expired, key)))
       api_put_at(txn, key, mod, NULL);
     else if (!stored || !pb_equal(&stored->base, &b->base))
       api_put_at(txn, key, mod, &b->base);
   }
   api_smap_clear(&c->records, pb_free);
+  api_smap_clear(&c->expired, NULL);
 }

@@ -8,6 +8,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-apiserver/controllers/backups/backup_catalog.h"
+#include "orca-apiserver/controllers/backups/backup_command.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
@@ -88,6 +89,8 @@ static void end_backup(const struct controller_context *ctx, const struct backup
   api_set_text(&b->node, run->node[0] ? run->node : NULL);
   if (run->result)
     take_copies(run, b);
+  if (b->by_command && !run->error[0])
+    backup_command_take_result(run, b);
   api_set_text(&b->error, run->error[0] ? run->error : backup_is_restorable(b) ? NULL : "the node names no snapshot");
   backup_operation_id(b, b->requested_ms, 0, operation);
   if (volume_group_find(ctx->cache, b->project, operation, &group))
@@ -106,7 +109,8 @@ static void end_proof(const struct controller_context *ctx, const struct backup_
   if (run->error[0])
     add_event(ctx, txn, b, "backup.proof_failed", "error", "can't be restored", run->error);
   else
-    add_event(ctx, txn, b, "backup.proven", "info", "was restored into scratch volumes, and is the same", "");
+    add_event(ctx, txn, b, "backup.proven", "info",
+              b->by_command ? "has passed its verify_command" : "was restored into scratch volumes, and is the same", "");
 }
 
 static void end_restore_phase(const struct controller_context *ctx, const struct backup_run *run, Model__Backup *b, struct volume_edit *edit) {
@@ -132,6 +136,8 @@ void backup_store_result(const struct controller_context *ctx, const struct back
   else if (run->kind == WORK(RESTORE))
     end_restore_phase(ctx, run, b, &edit);
   read_repositories(run, &catalog, txn);
+  if (run->kind == WORK(BACKUP) && b->by_command)
+    backup_catalog_expire_commands(&catalog, api_settings(ctx->cache)->backup);
   backup_catalog_close(&catalog, txn);
   volume_edit_end(&edit);
 }

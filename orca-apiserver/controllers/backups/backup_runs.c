@@ -42,6 +42,8 @@ void backup_run_reset(struct backup_run *run) {
     bus_call_cancel(run->call);
   pb_free(run->result);
   pb_free(run->task);
+  free(run->command);
+  run->command = NULL;
   run->call = NULL;
   run->result = NULL;
   run->task = NULL;
@@ -99,14 +101,14 @@ static bool is_paused(const struct backup_run *run) {
 
 /* A proof can take hours, and can be begun again at any time. */
 static bool is_in_the_way(struct backup_run *other, const struct backup_run *run, const char *node) {
-  bool same_node = strcmp(other->node, node) == 0;
+  bool same_node = strcmp(other->node, node) == 0 && !other->by_command && !run->by_command;
   bool same_repository = strcmp(other->project, run->project) == 0 && strcmp(other->service, run->service) == 0;
   if (same_node && other->call && other->kind == WORK(VERIFY) && run->kind == WORK(RESTORE))
     backup_run_reset(other);
   if (same_node && (other->call || (other->kind == WORK(RESTORE) && run->kind != WORK(RESTORE))))
     return true;
   bool active = other->call || other->ended || (other->interrupted && is_paused(other));
-  return same_repository && active && (other->kind == WORK(BACKUP) || run->kind == WORK(BACKUP));
+  return same_repository && active && (other->kind == WORK(BACKUP) || run->kind == WORK(BACKUP) || run->by_command);
 }
 
 bool backup_run_may_call(struct backup_run *run, const char *node) {
@@ -158,7 +160,7 @@ static void on_done(void *arg, const uint8_t *body, size_t len) {
 }
 
 /* After ERR_BUSY, and after ERR_UNSUPPORTED of an earlier release's agent, nothing has begun. */
-static void on_failed(void *arg, const struct err *why) {
+void backup_run_on_failed(void *arg, const struct err *why) {
   struct backup_run *run = arg;
   char text[600];
   run->call = NULL;
@@ -193,7 +195,7 @@ static Node__BackupTask *outline_of(Node__BackupTask *task) {
 }
 
 void backup_run_call(struct backup_run *run, const struct backup_order *order) {
-  static const struct bus_call_ops ops = {.done = on_done, .failed = on_failed, .item = on_item};
+  static const struct bus_call_ops ops = {.done = on_done, .failed = backup_run_on_failed, .item = on_item};
   const struct controller_context *ctx = run->all->controller->ctx;
   struct err err;
   char waiting[sizeof run->step];

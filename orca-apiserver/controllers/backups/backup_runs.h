@@ -26,6 +26,7 @@ struct backup_run {
   int64_t waits_since_ms, not_before_ms; /* 0: it does not */
   unsigned interruptions;
   bool interrupted; /* its last call was, and the node may not know that yet */
+  bool by_command;  /* it runs in an instance of the service: backup_command.h */
   bool may_load;    /* this master has set BackupUse.loading, and the hook has not begun */
 
   Node__BackupWork work; /* of the call */
@@ -34,7 +35,8 @@ struct backup_run {
   Node__BackupTask *task; /* only its path, label and targets' names */
   bool ended;
   char error[512];
-  Node__BackupResult *result; /* may be NULL also when it has ended */
+  Node__BackupResult *result;  /* may be NULL also when it has ended */
+  struct command_run *command; /* of a call by command; plain memory */
 };
 
 /* Finds the run, or makes it. */
@@ -44,9 +46,10 @@ void backup_run_reset(struct backup_run *run); /* cancels its call, and forgets 
 void backup_run_free(struct backup_run *run);
 
 /* Whether a call can go to the node now. If not, the run waits, or has ended with an error. One task runs on a node at a time, a backup has its
- * repository for itself, and a restore comes first. */
+ * repository for itself, and a restore comes first. A service's command is no task of its node. */
 bool backup_run_may_call(struct backup_run *run, const char *node);
 void backup_run_call(struct backup_run *run, const struct backup_order *order);
+void backup_run_on_failed(void *run, const struct err *why); /* of its call */
 /* It can't go on now. After a time limit this ends it. */
 void backup_run_wait(struct backup_run *run, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void backup_run_end(struct backup_run *run, const char *error); /* error: "" after a success */

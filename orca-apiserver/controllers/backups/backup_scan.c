@@ -58,7 +58,7 @@ static bool is_home(const struct api_cache *cache, const struct backup_run *run,
   struct backup_part part = {0};
   backup_subject_find(cache, run->project, run->service, &subject);
   while (backup_next_part(cache, &subject, &part))
-    if (strcmp(volume_home(part.volumes[0]), node) == 0)
+    if (part.count && strcmp(volume_home(part.volumes[0]), node) == 0)
       return true;
   return false;
 }

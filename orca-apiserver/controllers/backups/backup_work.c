@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "orca-apiserver/controllers/backups/backup_command.h"
 #include "orca-apiserver/controllers/backups/backup_results.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 
@@ -242,6 +243,10 @@ static const char *proof_node(const struct controller_context *ctx, const Model_
 }
 
 struct storec_txn *backup_work_advance(const struct controller_context *ctx, const Model__Backup *b, struct backup_run *run) {
+  if (b->by_command) {
+    backup_command_advance(b, run);
+    return NULL;
+  }
   if (run->kind == WORK(BACKUP))
     return advance_backup(ctx, b, run);
   if (run->kind == WORK(RESTORE))

@@ -5,6 +5,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/log.h"
+#include "orca-apiserver/controllers/backups/backup_command.h"
 #include "orca-apiserver/controllers/backups/backup_results.h"
 #include "orca-apiserver/controllers/backups/backup_scan.h"
 #include "orca-apiserver/controllers/backups/backup_work.h"
@@ -85,6 +86,7 @@ static bool advance_work(struct backups *b, Node__BackupWork kind) {
     if (!requested_ms)
       continue;
     struct backup_run *run = backup_run_get(&b->runs, kind, PB_STR(record->project), PB_STR(record->service), record->number, requested_ms);
+    backup_command_check_time(run);
     if (!run->call && !run->ended && commit(b, backup_work_advance(b->ctx, record, run)))
       return true;
   }
@@ -213,12 +215,15 @@ static bool request_due(struct backups *b) {
   struct backup_subjects all = backup_subjects(cache);
   struct backup_subject s;
   int64_t now = controller_now_ms(b->ctx);
-  if (!backup_has_targets(cache))
-    return false;
+  bool has_targets = backup_has_targets(cache);
   while (backup_next_subject(&all, &s))
-    for (struct backup_part part = {0}; backup_next_part(cache, &s, &part);)
-      if ((backup_due_ms(cache, &s, part.slot) <= now && request_backup(b, &s, part.slot)) || request_due_proof(b, s.project, s.name, part.slot))
+    for (struct backup_part part = {0}; (has_targets || backup_is_by_command(s.spec)) && backup_next_part(cache, &s, &part);) {
+      int64_t due = backup_due_ms(cache, &s, part.slot);
+      if ((due <= now && request_backup(b, &s, part.slot)) || request_due_proof(b, s.project, s.name, part.slot))
         return true;
+      if (backup_is_by_command(s.spec) && due > now && due - now < AGAIN / NS_PER_MS)
+        controller_run_within(&b->controller, (due - now) * NS_PER_MS);
+    }
   return (backup_cluster_due_ms(cache) <= now && request_backup(b, NULL, "")) ||
          request_due_proof(b, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, "");
 }
@@ -248,8 +253,9 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
   struct backups *b = arg;
   (void)key;
   (void)old;
-  (void)now;
-  bool always = kind == API_CLUSTER || kind == API_BACKUPS || kind == API_BACKUP_SCAN || kind == API_STORAGE || kind == API_LEADER;
+  const Model__Rollout *rollout = kind == API_ROLLOUTS ? (const void *)now : NULL; /* a first backup may follow its end */
+  bool has_command = rollout && backup_is_by_command(api_spec(b->ctx->cache, PB_STR(rollout->project), PB_STR(rollout->service), rollout->revision));
+  bool always = has_command || kind == API_CLUSTER || kind == API_BACKUPS || kind == API_BACKUP_SCAN || kind == API_STORAGE || kind == API_LEADER;
   bool for_runs = kind == API_VOLUMES || kind == API_NODES || kind == API_NODE_STATUS || kind == API_NODE_LINKS;
   if (!b->controller.storing && (always || (for_runs && b->runs.list)))
     controller_run_within(&b->controller, SOON);

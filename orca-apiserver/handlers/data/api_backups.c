@@ -205,12 +205,26 @@ static int check_use(const Model__Backup *b, const struct change *c, struct err 
   return 0;
 }
 
+static int check_command(const struct api_cache *cache, const Model__Backup *b, const struct change *c, struct err *err) {
+  const Model__Service *service = api_cache_service(cache, b->project, b->service, NULL);
+  const Model__ServiceSpec *spec = api_service_spec(cache, service);
+  if (c->restore)
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "%s/%s has made this backup itself, and restores itself with its own tools; for PostgreSQL: `orcactl db restore`", b->project,
+                   b->service);
+  if (!backup_is_by_command(spec) || !spec->backup->n_verify_command)
+    return err_set(err, ERR_UNPROCESSABLE, "nothing proves backup %s: %s/%s needs a `verify_command` in [service.backup]", c->id, b->project,
+                   b->service);
+  return service->stopped || !service->replicas ? err_set(err, ERR_CONFLICT, "its verify_command needs an instance: start the service first") : 0;
+}
+
 static int build_use(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct change *c = w->ctx;
   char key[KEY_MAX];
   uint64_t mod;
   const Model__Backup *b = find(w->request, &mod, err);
-  if (!b || backup_check_cluster(&w->api->cache, err) < 0 || check_use(b, c, err) < 0)
+  if (!b || backup_check_cluster(&w->api->cache, err) < 0 || (b->by_command && check_command(&w->api->cache, b, c, err) < 0) ||
+      check_use(b, c, err) < 0)
     return -1;
   Model__Backup *record = api_copy_or_new(b, &model__backup__descriptor);
   Model__BackupUse **slot = c->restore ? &record->restore : &record->verify, *use = pb_new(&model__backup_use__descriptor);

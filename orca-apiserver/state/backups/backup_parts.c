@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/roles.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
@@ -32,6 +33,10 @@ struct backup_subjects backup_subjects(const struct api_cache *cache) {
   return (struct backup_subjects){cache, api_records(cache, API_SERVICES), api_records(cache, API_JOBS)};
 }
 
+bool backup_is_by_command(const Model__ServiceSpec *spec) {
+  return spec && spec->backup && spec->backup->n_command;
+}
+
 bool backup_is_of_preview(const struct api_cache *cache, const char *project) {
   return api_record(cache, API_PREVIEWS, project, NULL) != NULL;
 }
@@ -46,7 +51,8 @@ bool backup_next_subject(struct backup_subjects *all, struct backup_subject *ret
       of_job(all->cache, job, ret);
     else
       return false;
-    if (ret->spec && ret->spec->n_volumes && !(job && job->task) && !backup_is_of_preview(all->cache, ret->project))
+    if (ret->spec && (ret->spec->n_volumes || backup_is_by_command(ret->spec)) && !(job && job->task) &&
+        !backup_is_of_preview(all->cache, ret->project))
       return true;
   }
 }
@@ -103,6 +109,11 @@ static bool has_slots(const struct api_cache *cache, const struct backup_subject
 bool backup_next_part(const struct api_cache *cache, const struct backup_subject *subject, struct backup_part *part) {
   size_t count;
   const struct api_smap_entry *nodes = api_cache_all(cache, API_NODES, &count);
+  if (backup_is_by_command(subject->spec)) {
+    bool first = !part->slot;
+    part->slot = "";
+    return first;
+  }
   if (!part->slot) {
     gather(cache, subject, "", part);
     part->next_node = has_slots(cache, subject) ? 0 : count;
@@ -140,4 +151,23 @@ const char *backup_volume_node(const struct api_cache *cache, const struct backu
       found = node->name;
   }
   return found;
+}
+
+const Model__Instance *backup_command_instance(const struct api_cache *cache, const struct backup_subject *subject) {
+  struct api_records all = api_records_of(cache, API_INSTANCES, subject->project, subject->name);
+  const Model__Instance *chosen = NULL;
+  int64_t since_ms = INT64_MAX;
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
+    if (!status || instance->job || instance->loading || instance->desired != MODEL__DESIRED__DESIRED_RUN || !node_can_work(cache, instance->node))
+      continue;
+    const Model__NodeStatus *node = api_cache_node_status(cache, instance->node);
+    if (spec_own_role(subject->spec) ? role_claim(instance, status, node, subject->name) != ROLE_FIRM : !status->ready)
+      continue;
+    if (!chosen || status->ready_since_ms < since_ms) {
+      chosen = instance;
+      since_ms = status->ready_since_ms;
+    }
+  }
+  return chosen;
 }

@@ -17,13 +17,14 @@ struct backup_subject {
 /* false: there is no such service or job; *ret then has only the names. */
 bool backup_subject_find(const struct api_cache *cache, const char *project, const char *name, struct backup_subject *ret);
 
-/* Iterates over the services, then the jobs, that have named volumes and are of no preview. */
+/* Iterates over the services, then the jobs, that have named volumes or back themselves up, and are of no preview. */
 struct backup_subjects {
   const struct api_cache *cache;
   struct api_records services, jobs;
 };
 struct backup_subjects backup_subjects(const struct api_cache *cache);
 bool backup_next_subject(struct backup_subjects *all, struct backup_subject *ret);
+bool backup_is_by_command(const Model__ServiceSpec *spec); /* false for NULL. Such a service has one part, without volumes */
 bool backup_is_of_preview(const struct api_cache *cache, const char *project);
 
 /* Whether the subject's backups contain this volume of its spec. A job's leave out what a service has: that one's rules apply to it. */
@@ -44,5 +45,8 @@ bool backup_next_part(const struct api_cache *cache, const struct backup_subject
 const char *backup_volume_node(const struct api_cache *cache, const struct backup_subject *subject, const Model__VolumeRecord *volume);
 /* An instance of the service that is to run on the node, and is no loader; or only a loader. NULL: there is none. */
 const Model__Instance *backup_instance_on(const struct api_cache *cache, const char *project, const char *service, const char *node, bool loader);
+/* The instance in which a service's command runs now: the holder of the role with its name if it has that role, else the one that has been ready
+ * for the longest time. NULL: there is none. */
+const Model__Instance *backup_command_instance(const struct api_cache *cache, const struct backup_subject *subject);
 
 #endif

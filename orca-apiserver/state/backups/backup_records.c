@@ -46,6 +46,23 @@ static void put_new(const Model__Backup *b, struct storec_txn *txn) {
   api_put_at(txn, key, 0, &b->base);
 }
 
+static int add_command_record(const struct api_cache *cache, const struct backup_subject *s, const struct backup_request *request,
+                              struct storec_txn *txn, struct backup_numbers *ret, struct err *err) {
+  Model__Backup b = next_record(cache, s->project, s->name, request->by, request->now_ms);
+  if (request->exclude_count)
+    return err_set(err, ERR_UNPROCESSABLE, "exclude: %s/%s backs itself up, and no volume is read", s->project, s->name);
+  if (s->service->stopped || !s->service->replicas)
+    return err_set(err, ERR_CONFLICT, "%s/%s backs itself up, and has no instance to do so: start it first", s->project, s->name);
+  if (backup_check_cluster(cache, err) < 0)
+    return -1;
+  if (is_under_way(cache, s->project, s->name, ""))
+    return err_set(err, ERR_CONFLICT, "a backup of %s/%s is under way", s->project, s->name);
+  PB_SET(&b, by_command, true);
+  put_new(&b, txn);
+  *ret = (struct backup_numbers){b.number, 1};
+  return 0;
+}
+
 int backup_add_records(const struct api_cache *cache, const struct backup_subject *s, const struct backup_request *request, struct storec_txn *txn,
                        struct backup_numbers *ret, struct err *err) {
   struct backup_part part = {0};
@@ -53,6 +70,8 @@ int backup_add_records(const struct api_cache *cache, const struct backup_subjec
   Model__Backup b = next_record(cache, s->project, s->name, request->by, request->now_ms);
   uint64_t first = b.number;
   bool has_volumes = false;
+  if (backup_is_by_command(s->spec))
+    return add_command_record(cache, s, request, txn, ret, err);
   for (size_t i = 0; i < request->exclude_count; i++)
     if (!api_spec_volume(s->spec, request->exclude[i]))
       return err_set(err, ERR_UNPROCESSABLE, "exclude: %s/%s has no volume %.64s", s->project, s->name, request->exclude[i]);

@@ -13,6 +13,7 @@
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
 #define RETRY_MS (INT64_C(10) * 60 * 1000)
 #define RETRIES 2u
+#define SETTLE_MS 3000 /* from the end of a rollout to the first backup by a command */
 
 void backup_id(const Model__Backup *backup, char out[BACKUP_ID_MAX]) {
   snprintf(out, BACKUP_ID_MAX, "%.63s.%.63s.%" PRIu64, PB_STR(backup->project), PB_STR(backup->service), backup->number);
@@ -53,6 +54,8 @@ bool backup_copy_is_usable(const Model__BackupCopy *copy) {
 }
 
 bool backup_is_restorable(const Model__Backup *backup) {
+  if (backup->by_command)
+    return backup->ended_ms && !is_failed(backup->error);
   for (size_t i = 0; backup->ended_ms && i < backup->n_copies; i++)
     if (backup_copy_is_usable(backup->copies[i]))
       return true;
@@ -111,14 +114,23 @@ bool backup_node_may_read(const struct api_cache *cache, const Model__Backup *ba
                                    : node_takes_project(api_cache_node(cache, node, NULL), PB_STR(backup->project));
 }
 
+/* Backups of volumes say nothing about a service that backs itself up now, nor the reverse, nor what an earlier service of its name has made. */
+static bool is_of_present_kind(const struct api_cache *cache, const Model__Backup *b) {
+  const Model__Service *service = api_cache_service(cache, PB_STR(b->project), PB_STR(b->service), NULL);
+  if (!service)
+    return !b->by_command;
+  return backup_is_by_command(api_service_spec(cache, service)) ? b->by_command && b->requested_ms >= service->created_ms : !b->by_command;
+}
+
 bool backup_is_newest_whole(const struct api_cache *cache, const Model__Backup *backup) {
   size_t count;
   const struct api_smap_entry *list = api_cache_of_service(cache, API_BACKUPS, PB_STR(backup->project), PB_STR(backup->service), &count);
-  if (!backup_is_whole(backup))
+  if (!backup_is_whole(backup) || !is_of_present_kind(cache, backup))
     return false;
   for (size_t i = count; i-- > 0;) {
     const Model__Backup *b = API_MSG(&list[i], Model__Backup);
-    if (backup_is_whole(b) && backup_is_newer(b, backup) && strcmp(backup_restore_slot(cache, b), backup_restore_slot(cache, backup)) == 0)
+    if (backup_is_whole(b) && b->by_command == backup->by_command && backup_is_newer(b, backup) &&
+        strcmp(backup_restore_slot(cache, b), backup_restore_slot(cache, backup)) == 0)
       return false;
   }
   return true;
@@ -135,7 +147,7 @@ void backup_summary_of_part(const struct api_cache *cache, const char *project, 
   *ret = (struct backup_summary){0};
   for (const Model__Backup *b; (b = api_next(&list));) {
     const Model__BackupUse *proof = b->verify && b->verify->ended_ms ? b->verify : NULL;
-    if (!b->ended_ms || strcmp(backup_restore_slot(cache, b), slot) != 0)
+    if (!b->ended_ms || strcmp(backup_restore_slot(cache, b), slot) != 0 || !is_of_present_kind(cache, b))
       continue;
     if ((b->gap != MODEL__BACKUP_GAP__GAP_EXCLUDED || is_failed(b->error)) && backup_is_newer(b, ret->newest))
       ret->newest = b;
@@ -185,7 +197,7 @@ static const Model__Backup *last_scheduled(const struct api_cache *cache, const 
   *ret_failures = 0;
   for (size_t i = count; i-- > 0 && (counting || last->found);) {
     const Model__Backup *b = API_MSG(&list[i], Model__Backup);
-    if (strcmp(PB_STR(b->by), BACKUP_BY_SCHEDULE) != 0 || strcmp(PB_STR(b->slot), slot) != 0)
+    if (strcmp(PB_STR(b->by), BACKUP_BY_SCHEDULE) != 0 || strcmp(PB_STR(b->slot), slot) != 0 || !is_of_present_kind(cache, b))
       continue;
     if (!last || (last->found && b->requested_ms > last->requested_ms)) {
       last = b;
@@ -202,10 +214,11 @@ bool backup_has_targets(const struct api_cache *cache) {
   return policy && policy->n_targets;
 }
 
-/* The policy, when it makes backups by schedule. */
-static const Model__BackupPolicy *active_policy(const struct api_cache *cache) {
-  const Model__BackupPolicy *policy = api_settings(cache)->backup;
-  return policy && policy->n_targets && PB_GET(policy, enabled, true) ? policy : NULL;
+/* The policy, when it makes backups by schedule. spec may be NULL; one that backs itself up needs no target. */
+static const Model__BackupPolicy *active_policy(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+  static const Model__BackupPolicy defaults = MODEL__BACKUP_POLICY__INIT;
+  const Model__BackupPolicy *policy = api_settings(cache)->backup ? api_settings(cache)->backup : &defaults;
+  return (policy->n_targets || backup_is_by_command(spec)) && PB_GET(policy, enabled, true) ? policy : NULL;
 }
 
 static int64_t next_backup(const struct api_cache *cache, const char *project, const char *service, const char *slot, const char *schedule,
@@ -227,15 +240,30 @@ static const char *schedule_of(const Model__BackupPolicy *policy, const Model__S
   return spec && spec->backup && *PB_STR(spec->backup->schedule) ? spec->backup->schedule : PB_STR(policy->schedule);
 }
 
-int64_t backup_due_ms(const struct api_cache *cache, const struct backup_subject *s, const char *slot) {
-  const Model__BackupPolicy *policy = active_policy(cache);
-  if (!policy || backup_is_of_preview(cache, s->project))
+/* INT64_MAX: it has had one, or is not ready. */
+static int64_t first_command_due_ms(const struct api_cache *cache, const struct backup_subject *s) {
+  const Model__Rollout *rollout = api_cache_rollout(cache, s->project, s->name);
+  struct backup_summary summary;
+  unsigned failures;
+  backup_summary_of_part(cache, s->project, s->name, "", &summary);
+  if (summary.complete || last_scheduled(cache, s->project, s->name, "", &failures) || !rollout || rollout->revision != s->service->revision ||
+      rollout->state != MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE || !backup_command_instance(cache, s))
     return INT64_MAX;
-  return next_backup(cache, s->project, s->name, slot, schedule_of(policy, s->spec), s->created_ms);
+  return rollout->updated_ms + SETTLE_MS;
+}
+
+int64_t backup_due_ms(const struct api_cache *cache, const struct backup_subject *s, const char *slot) {
+  const Model__BackupPolicy *policy = active_policy(cache, s->spec);
+  bool by_command = backup_is_by_command(s->spec);
+  if (!policy || backup_is_of_preview(cache, s->project) || (by_command && (s->service->stopped || !s->service->replicas)))
+    return INT64_MAX;
+  int64_t next = next_backup(cache, s->project, s->name, slot, schedule_of(policy, s->spec), s->created_ms);
+  int64_t first = by_command ? first_command_due_ms(cache, s) : INT64_MAX;
+  return first < next ? first : next;
 }
 
 int64_t backup_overdue_ms(const struct api_cache *cache, const char *project, const char *service, int64_t since_ms) {
-  const Model__BackupPolicy *policy = active_policy(cache);
+  const Model__BackupPolicy *policy = active_policy(cache, api_service_spec(cache, api_cache_service(cache, project, service, NULL)));
   struct backup_subject subject = {0};
   struct backup_part part = {0};
   bool cluster = strcmp(project, BACKUP_CLUSTER_PROJECT) == 0;
@@ -255,7 +283,7 @@ int64_t backup_overdue_ms(const struct api_cache *cache, const char *project, co
 }
 
 int64_t backup_cluster_due_ms(const struct api_cache *cache) {
-  const Model__BackupPolicy *policy = active_policy(cache);
+  const Model__BackupPolicy *policy = active_policy(cache, NULL);
   size_t count;
   const struct api_smap_entry *list = api_cache_of_service(cache, API_BACKUPS, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, &count);
   if (!policy || !count) /* the first one is made with its key */
@@ -268,7 +296,10 @@ int64_t backup_proof_due_ms(const struct api_cache *cache, const char *project, 
   static const int64_t intervals[] = {[MODEL__BACKUP_VERIFY__VERIFY_DAILY] = DAY_MS,
                                       [MODEL__BACKUP_VERIFY__VERIFY_WEEKLY] = 7 * DAY_MS,
                                       [MODEL__BACKUP_VERIFY__VERIFY_MONTHLY] = 30 * DAY_MS};
-  const Model__BackupPolicy *policy = active_policy(cache);
+  const Model__Service *of = api_cache_service(cache, project, service, NULL);
+  const Model__ServiceSpec *spec = api_service_spec(cache, of);
+  bool can_prove = !backup_is_by_command(spec) || (spec->backup->n_verify_command && !of->stopped && of->replicas);
+  const Model__BackupPolicy *policy = can_prove ? active_policy(cache, spec) : NULL;
   unsigned how_often = policy ? PB_GET(policy, verify, MODEL__BACKUP_VERIFY__VERIFY_WEEKLY) : MODEL__BACKUP_VERIFY__VERIFY_NEVER;
   struct backup_summary s;
   backup_summary_of_part(cache, project, service, slot, &s);

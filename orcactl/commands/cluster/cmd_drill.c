@@ -179,7 +179,8 @@ static json_t *newest_backups(struct ctl *ctl, struct err *err) {
   }
   json_each(one, json_object_get(reply, "backups")) {
     char name[160];
-    snprintf(name, sizeof name, "%s/%s", json_text(one, "project"), json_text(one, "service"));
+    const char *slot = json_int(one, "member") ? json_text(one, "slot") : "";
+    snprintf(name, sizeof name, "%s/%s%s%s", json_text(one, "project"), json_text(one, "service"), *slot ? "@" : "", slot);
     const json_t *known = json_object_get(newest, name);
     if (strcmp(json_text(one, "state"), "complete") == 0 && *json_text(one, "project") &&
         (!known || strcmp(json_text(one, "requested"), json_text(known, "requested")) > 0))

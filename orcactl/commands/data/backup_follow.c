@@ -107,8 +107,14 @@ static int print_end(struct ctl *ctl, const json_t *b, const char *use, const ch
     return ctl_error(ctl, ERR_IO, "%s was saved, but something is missing in it: %.400s", id, gap);
   if (ctl->output == CTL_JSON)
     return CTL_OK;
-  view_say(stdout, "%s: %s%s%s%s%s%s%s%s", id, *gap ? "saved" : said, *node ? " on " : "", node, json_int(b, "size") ? " (" : "",
-           json_int(b, "size") ? BYTES(json_int(b, "size")) : "", json_int(b, "size") ? ")" : "", *gap ? "; " : "", gap);
+  if (use && json_flag(b, "by_command"))
+    said = "its verify_command has succeeded";
+  view_say(stdout, "%s: %s%s%s%s%s%s%s%s", id, *gap ? "saved" : said,
+           !use && json_int(b, "member") ? " for member "
+           : *node                       ? " on "
+                                         : "",
+           node, json_int(b, "size") ? " (" : "", json_int(b, "size") ? BYTES(json_int(b, "size")) : "", json_int(b, "size") ? ")" : "",
+           *gap ? "; " : "", gap);
   print_kept(json_object_get(ended, "kept"));
   fflush(stdout);
   return CTL_OK;

@@ -29,6 +29,8 @@ static void backups_row(struct table *t, const json_t *b) {
   table_cell(t, TABLE_PLAIN, BYTES(json_int(b, "size")));
   table_cell(t, TABLE_PLAIN, BYTES(json_int(b, "added")));
   table_cell(t, proof_failed ? TABLE_RED : TABLE_PLAIN, proof_failed ? "failed" : proven);
+  if (json_flag(b, "by_command"))
+    buf_printf(&targets, "its own%s%s", *json_text(b, "name") ? ": " : "", json_text(b, "name"));
   table_cell(t, TABLE_PLAIN, buf_str(&targets));
   table_cell(t, TABLE_PLAIN, failed ? json_text(b, "error") : proof_failed ? json_text(proof, "error") : json_text(b, "incomplete"));
   buf_free(&targets);

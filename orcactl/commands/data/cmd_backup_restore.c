@@ -30,8 +30,8 @@ static int confirm(struct ctl *ctl, const json_t *b, bool *ret_asked) {
   const char *to = ctl_value(ctl, "to"), *project = json_text(b, "project"), *gap = json_text(b, "incomplete"), *slot = json_text(b, "slot");
   char what[300], question[900];
   struct err err;
-  *ret_asked = true;
-  if (to && volume_exists(ctl, project, to, ret_asked, &err) < 0)
+  *ret_asked = !json_flag(b, "by_command"); /* the server refuses these, and says what to do */
+  if (to && *ret_asked && volume_exists(ctl, project, to, ret_asked, &err) < 0)
     return ctl_fail(ctl, &err);
   if (to)
     snprintf(what, sizeof what, "volume %.63s/%.64s", project, to);
@@ -104,8 +104,10 @@ static json_t *newest_of(const struct ctl *ctl, const json_t *backups, const jso
   json_t *list = json_array();
   json_each(b, backups) {
     const char *slot = json_text(b, "slot");
-    if (json_flag(b, "newest") && strcmp(json_text(b, "project"), "_") != 0 && !(node && *slot && strcmp(slot, node) != 0) &&
-        (!only || is_among(b, only)))
+    if (json_flag(b, "newest") && json_flag(b, "by_command") && !ctl->argc && !only)
+      view_say(stderr, "%s/%s is left out: it restores itself", json_text(b, "project"), json_text(b, "service"));
+    else if (json_flag(b, "newest") && strcmp(json_text(b, "project"), "_") != 0 &&
+             !(node && *slot && !json_int(b, "member") && strcmp(slot, node) != 0) && (!only || is_among(b, only)))
       json_array_append(list, b);
   }
   return list;
@@ -126,6 +128,9 @@ static int restore_newest(struct ctl *ctl, const json_t *only) {
                       ctl->argv[0], ctl->argv[0]);
   else if (listed && !json_array_size(newest))
     ctl_say(ctl, "There are no backups of volumes.\n");
+  else if (json_array_size(newest) > 1 && json_int(json_array_get(newest, json_array_size(newest) - 1), "member") &&
+           (ctl_value(ctl, "to") || ctl_value(ctl, "node")))
+    worst = ctl_usage(ctl, "each member has backups of its own: name one by its ID");
   else if (json_array_size(newest) > 1 && ctl_value(ctl, "to"))
     worst = ctl_usage(ctl, "each node has backups of its own: name the one that goes to --to by its ID");
   else

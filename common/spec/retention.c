@@ -1,4 +1,4 @@
-#include "orca-keeper/backup/retention.h"
+#include "common/spec/retention.h"
 
 #include <string.h>
 #include <time.h>
