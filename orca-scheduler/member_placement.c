@@ -32,18 +32,19 @@ bool member_volumes_are_replaced(const struct sched_state *state, const struct s
 
 /* ---- nodes of the other members ---- */
 
-static void mark_instances(uint8_t *members, const struct sched_service *service, uint32_t member) {
-  for (size_t k = 0; k < service->instance_count; k++) {
-    const struct sched_instance *other = service->instances[k];
-    if (other->counted && other->record->member && other->record->member != member)
-      members[other->counted->index] = (uint8_t)other->record->member;
-  }
-}
-
 static void mark_node(uint8_t *members, const struct sched_state *state, const char *name, uint32_t member) {
   const struct place_node *node = place_node_find(&state->nodes, name);
   if (node)
     members[node->index] = (uint8_t)member;
+}
+
+/* By their records: an instance whose revision is gone is counted on no node. */
+static void mark_instances(uint8_t *members, const struct sched_state *state, const struct sched_service *service, uint32_t member) {
+  for (size_t k = 0; k < service->instance_count; k++) {
+    const Model__Instance *other = service->instances[k]->record;
+    if (other && other->member && other->member != member)
+      mark_node(members, state, PB_STR(other->node), other->member);
+  }
 }
 
 /* Also of members that do not run now: they come back to their volumes. */
@@ -99,7 +100,7 @@ bool member_constrain(struct placement_constraints *constraints, const struct sc
   if (!find_home(state, service, revision, member, &home, why))
     return false;
   constraints->request.members = constraints->members = xcalloc(state->nodes.count, sizeof *constraints->members);
-  mark_instances(constraints->members, service, member);
+  mark_instances(constraints->members, state, service, member);
   if (!*home) {
     for (const struct sched_volume *volume; (volume = volumes_next(state, service, revision->spec, &at, &use));)
       mark_volumes(constraints->members, state, volume, member);

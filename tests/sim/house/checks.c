@@ -9,6 +9,7 @@
 #include "common/spec/ids.h"
 #include "tests/sim/house/cluster.h"
 #include "tests/sim/house/deploys.h"
+#include "tests/sim/house/members.h"
 #include "tests/sim/house/net.h"
 #include "tests/sim/house/order.h"
 #include "tests/sim/house/storage.h"
@@ -251,6 +252,7 @@ void checks_changed(const char *key, const uint8_t *value, size_t len) {
   storage_changed(key, value, len);
   deploys_changed(key, value, len);
   order_changed(key, value, len);
+  members_changed(key, value, len);
   if ((s = service_of(key, KEY_INSTANCES, &rest)) && (i = instance_of(s, rest)))
     on_instance(s, i, key, value, len);
   else if ((s = service_of(key, KEY_INSTANCE_STATUS, &rest)) && (i = instance_of(s, rest)))
@@ -317,6 +319,7 @@ void checks_started(const struct engine *engine, struct engine_container *starte
   house_say("  %s starts, epoch %" PRIu64 ", revision %" PRIu64, c->name, c->epoch, c->revision);
   storage_started(engine, started);
   order_started(started);
+  members_started(started);
   for (unsigned i = 0; i < cluster.count; i++) {
     const struct engine *other = cluster.nodes[i].engine;
     for (size_t n = 0; n < other->count; n++) {
@@ -324,6 +327,8 @@ void checks_started(const struct engine *engine, struct engine_container *starte
       if (o->state != AGENT_C_RUNNING || *o->sidecar || !is_same_service(o, c))
         continue;
       alive += !is_beyond_its_agent(s, other, o);
+      if (!o->stops_on_partition || !is_beyond_its_agent(s, other, o))
+        members_check_pair(started, other->containers[n]);
       if (other != engine && o->number == c->number && strcmp(o->spec_hash, c->spec_hash) == 0) /* else of a deleted service of that name */
         house_fault("%s starts while %s still runs", c->name, o->name);
     }

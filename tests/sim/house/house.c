@@ -13,6 +13,7 @@
 #include "tests/sim/house/cluster.h"
 #include "tests/sim/house/deploys.h"
 #include "tests/sim/house/disk.h"
+#include "tests/sim/house/members.h"
 #include "tests/sim/house/net.h"
 #include "tests/sim/house/order.h"
 #include "tests/sim/house/storage.h"
@@ -23,9 +24,10 @@
 
 static struct {
   bool trace;
-  bool storage;   /* its services have volumes */
-  bool exchanges; /* they exchange domains: deploys.h */
-  bool ordered;   /* they wait for one another: order.h */
+  bool storage;          /* its services have volumes */
+  bool exchanges;        /* they exchange domains: deploys.h */
+  bool ordered;          /* they wait for one another: order.h */
+  unsigned most_members; /* of a service: members.h; 0: they have none */
   struct house_result *result;
   unsigned images;
   struct kind { /* of a service */
@@ -134,7 +136,7 @@ static void act(void) {
     deploy(service, any_behaviour());
     break;
   case 5:
-    snprintf(body, sizeof body, "{\"replicas\":%u}", (unsigned)sim_random(5));
+    snprintf(body, sizeof body, "{\"replicas\":%u}", (unsigned)sim_random(h.most_members ? h.most_members + 1 : 5));
     ask(body, "POST", "/api/v1/services/s%u/scale", service);
     break;
   case 6:
@@ -311,7 +313,7 @@ static void come_to_rest(void) {
     node_crash(last, NS_PER_SEC);
     last->dead = true;
   }
-  if (cluster.count > 1 && !h.storage && !h.exchanges && sim_chance(30))
+  if (cluster.count > 1 && !h.storage && !h.exchanges && !h.most_members && sim_chance(30))
     h.drained = &cluster.nodes[0];
   store_set_faults(false);
   cluster_heal();
@@ -328,6 +330,10 @@ static void come_to_rest(void) {
     deploys_repair();
   else
     repair();
+  for (int round = 0; h.most_members && last->dead && round < 2; round++) { /* the deploys of the repair may bring members back */
+    run_until(time_now() + 100 * NS_PER_SEC);
+    members_replace_on(last->name);
+  }
   if (h.ordered) {
     run_until(time_now() + 200 * NS_PER_SEC); /* runs that were asked for may have waited for a node */
     order_repair();
@@ -367,6 +373,20 @@ static void choose_kinds(void) {
   }
 }
 
+/* Half of them have volumes. A node that may die is left free. */
+static void choose_members(void) {
+  h.most_members = cluster.count > 5 ? 4 : cluster.count - (cluster.count > 3);
+  for (unsigned i = 0; i < SERVICES; i++) {
+    struct kind *kind = &h.kinds[i];
+    kind->replicas = kind->replicas < h.most_members ? kind->replicas : h.most_members;
+    kind->max_surge = kind->max_unavailable = 1;
+    kind->strategy = sim_chance(15) ? "recreate" : "rolling";
+    snprintf(kind->more, sizeof kind->more, "\"identity\":true,");
+    if (i % 2)
+      snprintf(kind->more, sizeof kind->more, "\"identity\":true,\"volumes\":[\"data%u:/data\"],", i);
+  }
+}
+
 void house_run(uint64_t seed, bool trace, struct house_result *ret) {
   *ret = (struct house_result){0};
   h = (typeof(h)){.trace = trace, .result = ret, .storage = seed % 3 == 0, .exchanges = seed % 6 == 1, .ordered = seed % 12 == 11};
@@ -380,6 +400,7 @@ void house_run(uint64_t seed, bool trace, struct house_result *ret) {
   house_say("seed %llu: %u nodes, %u masters", (unsigned long long)seed, nodes, masters);
   deploys_begin(h.exchanges);
   order_begin(h.ordered);
+  members_begin();
   store_begin(list, masters, checks_changed);
   engine_begin(checks_started);
   checks_begin(ret);
@@ -387,6 +408,8 @@ void house_run(uint64_t seed, bool trace, struct house_result *ret) {
   cluster_begin(nodes, masters);
   run_until(5 * NS_PER_SEC);
   choose_kinds();
+  if (seed % 12 == 5)
+    choose_members();
   if (h.storage) {
     storage_begin();
     storage_deploy();

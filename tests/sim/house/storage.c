@@ -79,7 +79,7 @@ void storage_started(const struct engine *engine, struct engine_container *c) {
       house_fault("%s starts while %s has the same copy", c->c.name, engine->containers[i]->c.name);
   if (copy && c->loading && !copy->is_new)
     house_fault("%s runs restore_hook on a copy that has counted", c->c.name);
-  if (!copy || c->loading)
+  if (!copy || c->loading || !volume_of(copy->volume))
     return;
   struct volume *v = volume_of(copy->volume);
   v->content = v->unknown ? copy->content : v->content;
@@ -91,7 +91,7 @@ void storage_started(const struct engine *engine, struct engine_container *c) {
 
 void storage_check_removal(const struct engine_volume *copy) {
   unsigned copies = 0;
-  if (copy->content != volume_of(copy->volume)->content || copy->content == CONTENT_EMPTY)
+  if (copy->content == CONTENT_EMPTY || copy->content != volume_of(copy->volume)->content)
     return;
   for (unsigned n = 0; n < cluster.count; n++)
     for (size_t i = 0; i < cluster.nodes[n].engine->volume_count; i++)

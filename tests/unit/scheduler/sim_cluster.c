@@ -67,6 +67,7 @@ static void put_revision(struct sim *s, int i, uint64_t number, enum behaviour b
   spec.proxy = &proxy;
   if (s->strategy[i] == 2)
     PB_SET(&spec, host_port, 7000 + (uint32_t)i);
+  spec.has_identity = spec.identity = s->strategy[i] == 3;
   if (i == 0) {
     spec.depends_on = db;
     spec.n_depends_on = 1;
@@ -108,6 +109,17 @@ void sim_deploy(struct sim *s, int i, enum behaviour behaviour, uint32_t replica
   rig_put_service(&s->h.rig, sim_service_name(i), &m);
   sim_set_wanted(s, i, replicas);
   free_message(old);
+}
+
+void sim_drain_node(struct sim *s, int i) {
+  char name[16], key[KEY_MAX];
+  Model__Node node = MODEL__NODE__INIT;
+  snprintf(name, sizeof name, "n%d", i);
+  say(&s->h, "drain %s", name);
+  node.name = name;
+  PB_SET(&node, drain, true);
+  key_named(key, KEY_NODES, name);
+  rig_put(&s->h.rig, key, &node.base);
 }
 
 void sim_delete_node(struct sim *s, int i) {

@@ -42,7 +42,7 @@ struct sim {
   bool reached[SERVICES]; /* the budget was reached, and nothing but the scheduler has taken from it since */
   uint32_t wanted[SERVICES];
   uint32_t surge[SERVICES], unavailable[SERVICES];
-  int strategy[SERVICES]; /* 0 rolling, 1 recreate, 2 stop-first */
+  int strategy[SERVICES]; /* 0 rolling, 1 recreate, 2 stop-first, 3 members */
   uint64_t min_ready;
 };
 
@@ -62,6 +62,7 @@ void sim_set_wanted(struct sim *s, int i, uint32_t n);
 /* The service and its revisions; what runs of it is the scheduler's to clear away. */
 void sim_purge(struct sim *s, int i);
 void sim_deploy(struct sim *s, int i, enum behaviour behaviour, uint32_t replicas);
+void sim_drain_node(struct sim *s, int i); /* until sim_put_node() */
 void sim_delete_node(struct sim *s, int i);
 /* There is room for all on one: a node that was away gets nothing back. */
 void sim_put_node(struct sim *s, int i, bool ready);

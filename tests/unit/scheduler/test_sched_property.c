@@ -84,7 +84,7 @@ static void check_budgets(struct sim *s) {
     uint32_t keep = s->wanted[i] > s->unavailable[i] ? s->wanted[i] - s->unavailable[i] : 0;
     if (s->strategy[i] == 2)
       keep = s->wanted[i] > 1 ? s->wanted[i] - (s->unavailable[i] ? s->unavailable[i] : 1) : 0;
-    if (s->strategy[i] == 1)
+    if (s->strategy[i] == 1 || s->strategy[i] == 3) /* check_member_stop() */
       keep = 0;
     if (n.available >= keep)
       s->reached[i] = s->reached[i] || n.known_available >= keep;
@@ -95,7 +95,7 @@ static void check_budgets(struct sim *s) {
 
 static void check_surge(struct sim *s, const uint32_t before[SERVICES], const bool created[SERVICES]) {
   for (int i = 0; i < SERVICES; i++) {
-    if (!created[i])
+    if (!created[i] || s->strategy[i] == 3)
       continue;
     struct counts n = count_instances(s, i);
     const struct sched_service *service = rig_service(&s->h.rig, sim_service_name(i));
@@ -106,6 +106,45 @@ static void check_surge(struct sim *s, const uint32_t before[SERVICES], const bo
     if (s->strategy[i] == 2)
       CHECK(&s->h, n.existing <= wanted, "%s: %u exist of %u, stop-first", sim_service_name(i), n.existing, wanted);
   }
+}
+
+/* A member is placed where no other is, and only when its former instances have gone, or their nodes were removed. */
+static void check_member_place(struct sim *s, const struct sched_service *service, const Model__Instance *m) {
+  for (size_t k = 0; k < service->instance_count; k++) {
+    const struct sched_instance *other = service->instances[k];
+    const struct place_node *node = other->record ? place_node_find(&sched_core_state(s->h.rig.core)->nodes, PB_STR(other->record->node)) : NULL;
+    if (node && node->record && other->number != m->number)
+      CHECK(&s->h, other->record->member != m->member && strcmp(node->name, m->node) != 0, "%s: member %u is placed on %s beside instance %" PRIu64,
+            service->name, m->member, m->node, other->number);
+  }
+}
+
+/* A ready member that is wanted is stopped only while all others are available, as far as the scheduler knows. */
+static void check_member_stop(struct sim *s, int i, const struct sched_service *service, const Model__Instance *m) {
+  uint32_t wanted = service->record && !service->record->stopped ? service->record->replicas : 0, available = 0;
+  const struct sched_instance *own = sched_service_instance(service, m->number);
+  if (m->member > wanted || !own->ready_since_ms || is_on_lost_node(s, m))
+    return;
+  for (size_t k = 0; k < service->instance_count; k++) {
+    const Model__Instance *other = service->instances[k]->record;
+    available += other && other->desired == MODEL__DESIRED__DESIRED_RUN && other->member <= wanted && !is_on_lost_node(s, other) &&
+                 seen_available(s, i, other->number);
+  }
+  CHECK(&s->h, available == wanted - 1, "%s: member %u is stopped, and %u of the other %u are available", service->name, m->member, available,
+        wanted - 1);
+}
+
+/* Before the action is stored. */
+static void check_member(struct sim *s, int i, const struct sched_action *a) {
+  Model__Instance *m = rig_action_message(a, &model__instance__descriptor), *old = rig_get(&s->h.rig, &model__instance__descriptor, a->key);
+  const struct sched_service *service = rig_service(&s->h.rig, sim_service_name(i));
+  CHECK(&s->h, m->member, "%s has no member", a->key);
+  if (*m->node && !(old && *old->node))
+    check_member_place(s, service, m);
+  if (old && old->desired == MODEL__DESIRED__DESIRED_RUN && m->desired != MODEL__DESIRED__DESIRED_RUN)
+    check_member_stop(s, i, service, m);
+  free_message(m);
+  free_message(old);
 }
 
 static void check_settled(struct sim *s) {
@@ -175,6 +214,8 @@ static void apply(struct sim *s) {
       rig_delete(&s->h.rig, a->key);
       continue;
     }
+    if (service >= 0 && s->strategy[service] == 3)
+      check_member(s, service, a);
     if (service >= 0 && !rig_find(&s->h.rig, a->key))
       created[service] = true;
     rig_put_bytes(&s->h.rig, a->key, a->value, a->len);
@@ -246,7 +287,7 @@ static void user_acts(struct sim *s) {
     break;
   case 2:
     if (m) {
-      PB_SET(m, replicas, (uint32_t)rnd(&s->h, s->strategy[i] == 2 ? NODES + 1 : 6)); /* a host port is there once per node */
+      PB_SET(m, replicas, (uint32_t)rnd(&s->h, s->strategy[i] >= 2 ? NODES + 1 : 6)); /* a node has one host port, and one member */
       say(&s->h, "scale %s to %u", sim_service_name(i), m->replicas);
       rig_put_service(&s->h.rig, sim_service_name(i), m);
       sim_set_wanted(s, i, m->stopped ? 0 : m->replicas);
@@ -311,8 +352,10 @@ static void misfortune(struct sim *s) {
   }
 }
 
-static void one_history(unsigned long seed) {
+static void live(unsigned long seed, bool members) {
   struct sim *s = sim_new(seed);
+  for (int i = 0; members && i < SERVICES; i++)
+    s->strategy[i] = 3;
   for (int i = 0; i < SERVICES; i++)
     sim_deploy(s, i, GOOD, 1 + (uint32_t)rnd(&s->h, 4));
   s->h.faults = chance(&s->h, 80);
@@ -321,6 +364,8 @@ static void one_history(unsigned long seed) {
     advance(s, (int64_t)rnd(&s->h, chance(&s->h, 30) ? 60000 : 4000) + 1);
     if (s->h.faults && chance(&s->h, 40))
       misfortune(s);
+    else if (members && chance(&s->h, 20))
+      sim_drain_node(s, (int)rnd(&s->h, NODES));
     else
       user_acts(s);
   }
@@ -356,6 +401,19 @@ static void one_history(unsigned long seed) {
   history_go_to(&s->h, s->h.now + 3600000);
   CHECK(&s->h, !run(s), "acts on a settled state an hour later");
   sim_free(s);
+}
+
+static void one_history(unsigned long seed) {
+  live(seed, false);
+}
+
+static void one_history_of_members(unsigned long seed) {
+  live(seed, true);
+}
+
+static void test_histories_of_members(void **state) {
+  (void)state;
+  histories(one_history_of_members, 100);
 }
 
 static void test_histories(void **state) {
@@ -419,6 +477,6 @@ static void test_rollbacks(void **state) {
 }
 
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(test_histories), cmocka_unit_test(test_rollbacks)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(test_histories), cmocka_unit_test(test_histories_of_members), cmocka_unit_test(test_rollbacks)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -222,7 +222,7 @@ static struct engine_mount mount_of(const struct agent *a, const struct agent_in
   if (!spec || !spec->n_volumes)
     return mount;
   agent_volume_name(&a->core, i->assigned, spec->volumes[0]->source, mount.name);
-  volume_id(mount.volume, i->project, spec->volumes[0]->source, "");
+  volume_id(mount.volume, i->project, spec->volumes[0]->source, i->assigned->n_volumes ? PB_STR(i->assigned->volumes[0]->slot) : "");
   mount.loading = PB_GET(i->assigned->instance, loading, false);
   mount.may_create = agent_assignment_may_create(i->assigned, spec->volumes[0]);
   return mount;

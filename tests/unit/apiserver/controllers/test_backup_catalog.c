@@ -2,6 +2,7 @@
 #include "tests/unit/apiserver/controllers/backup_world.h"
 
 #include "orca-apiserver/controllers/backups/backup_catalog.h"
+#include "orca-apiserver/controllers/backups/backup_command.h"
 #include "orca-apiserver/controllers/backups/backup_results.h"
 
 struct listed {
@@ -223,6 +224,46 @@ static void test_repositories_of_an_earlier_release_are_expected(void **state) {
   world_free(w);
 }
 
+static void test_records_of_commands_go_by_retention(void **state) {
+  (void)state;
+  struct world *w = backup_world();
+  struct backup_catalog catalog;
+  Model__BackupPolicy policy = MODEL__BACKUP_POLICY__INIT;
+  PB_SET(&policy, retention_days, 2);
+  PB_SET(&policy, keep_min, 1);
+  for (uint64_t number = 1; number <= 5; number++) {
+    Model__Backup *b = new_backup(number, T0 + (int64_t)number * DAY, "aaaaaaaa");
+    PB_SET(b, by_command, number > 1);
+    put_backup(w, b);
+  }
+  struct storec_txn *txn = storec_txn_new();
+  backup_catalog_open(&catalog, &w->api.cache, "shop", "db", T0 + 100 * DAY);
+  backup_catalog_expire_commands(&catalog, &policy);
+  backup_catalog_close(&catalog, txn);
+  commit(w, txn);
+  expect_records(w, "1:aaaaaaaa 4:aaaaaaaa 5:aaaaaaaa ");
+  world_free(w);
+}
+
+static void test_only_the_last_line_of_a_command_describes_its_backup(void **state) {
+  static const struct {
+    const char *output, *name;
+    uint64_t size;
+  } cases[] = {{"", "", 0},
+               {"working\n{\"name\": \"20260102F\", \"size\": 7}\r\n\n", "20260102F", 7},
+               {"{\"name\": \"a\", \"size\": 7}\ndone\n", "", 0},
+               {"{\"name\": 5, \"size\": -7}", "", 0},
+               {"[1]", "", 0}};
+  (void)state;
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    Model__Backup *b = pb_new(&model__backup__descriptor);
+    backup_command_read_output(cases[i].output, strlen(cases[i].output), b);
+    assert_string_equal(PB_STR(b->own_name), cases[i].name);
+    assert_int_equal(b->size, cases[i].size);
+    pb_free(b);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_only_its_own_repository_makes_a_record_go),
@@ -231,6 +272,8 @@ int main(void) {
       cmocka_unit_test(test_an_open_backup_of_a_restored_state_gets_its_snapshot),
       cmocka_unit_test(test_a_result_can_be_stored_again_after_a_failed_commit),
       cmocka_unit_test(test_folders_of_each_node),
+      cmocka_unit_test(test_records_of_commands_go_by_retention),
+      cmocka_unit_test(test_only_the_last_line_of_a_command_describes_its_backup),
       cmocka_unit_test(test_a_folder_that_all_nodes_mount),
       cmocka_unit_test(test_repositories_of_an_earlier_release_are_expected),
   };

@@ -37,6 +37,19 @@ static void a_node_is_drained_rebooted_and_back(void **state) {
   assert_string_equal(why, "it has not come back within 15 minutes");
 }
 
+static void a_reboot_never_takes_a_running_member_with_it(void **state) {
+  (void)state;
+  char why[400];
+  struct reboot_facts f = {.state = DRAINING, .since_ms = NOW, .members = 1, .ready = true};
+  assert_int_equal(reboot_next(&f, NOW + 3599999, why), DRAINING);
+  assert_int_equal(reboot_next(&f, NOW + 3600000, why), FAILED);
+  f.undrained = true;
+  assert_int_equal(reboot_next(&f, NOW, why), FAILED);
+  assert_string_equal(why, "not begun, since it was undrained");
+  f.members = 0;
+  assert_int_equal(reboot_next(&f, NOW, why), REBOOTING);
+}
+
 static void a_window_takes_one_node_after_the_other(void **state) {
   (void)state;
   struct reboot_candidate nodes[] = {
@@ -109,8 +122,9 @@ static void windows_open_and_close(void **state) {
 }
 
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(a_node_is_drained_rebooted_and_back), cmocka_unit_test(a_window_takes_one_node_after_the_other),
-                                     cmocka_unit_test(packages_are_updated_before_a_reboot),
-                                     cmocka_unit_test(an_update_goes_from_workers_to_the_leader), cmocka_unit_test(windows_open_and_close)};
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(a_node_is_drained_rebooted_and_back),       cmocka_unit_test(a_reboot_never_takes_a_running_member_with_it),
+      cmocka_unit_test(a_window_takes_one_node_after_the_other),   cmocka_unit_test(packages_are_updated_before_a_reboot),
+      cmocka_unit_test(an_update_goes_from_workers_to_the_leader), cmocka_unit_test(windows_open_and_close)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
