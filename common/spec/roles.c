@@ -57,7 +57,7 @@ enum role_claim role_claim(const Model__Instance *instance, const Model__Instanc
     return ROLE_NONE;
   if (node->suspected || node_machine_is_lost(node) || status->roles_after_ms != node->last_absence_ms)
     return ROLE_NONE;
-  if (status->roles_unsure || node->state != MODEL__NODE_STATE__NODE_READY)
+  if (status->roles_unsure)
     return ROLE_UNSURE;
   return instance->desired == MODEL__DESIRED__DESIRED_RUN && status->phase == MODEL__PHASE__PHASE_RUNNING ? ROLE_FIRM : ROLE_LEAVING;
 }

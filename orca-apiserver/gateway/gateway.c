@@ -78,6 +78,9 @@ void gw_schedule_check(struct gateway *g, int64_t at) {
 static void on_check_timer(void *arg) {
   struct gateway *g = arg;
   gw_schedule_check(g, gw_node_timeouts_check(&g->lost, &g->round));
+  int64_t doubt_in_ms = api_report_batch_doubt_roles(&g->round, api_now_ms(g->api));
+  if (doubt_in_ms)
+    gw_schedule_check(g, loop_now(g->api->loop) + doubt_in_ms * NS_PER_MS);
   gw_suspects_recheck(&g->suspects, NULL); /* the end of a suspicion may have been in a failed transaction */
   gw_changes_mark_drains(g);
 }

@@ -218,8 +218,7 @@ static void follow_suspicion(struct gateway *g, const Model__NodeStatus *old, co
     return;
   gw_suspects_recheck(&g->suspects, PB_STR(now->name)); /* this master may reach what another one does not */
   bool was_absent = now->last_absence_ms != (old ? old->last_absence_ms : 0);
-  if (old && PB_GET(now, suspected, false) == PB_GET(old, suspected, false) && node_machine_is_lost(now) == node_machine_is_lost(old) &&
-      now->state == old->state && !was_absent)
+  if (old && PB_GET(now, suspected, false) == PB_GET(old, suspected, false) && node_machine_is_lost(now) == node_machine_is_lost(old) && !was_absent)
     return;
   const struct api_smap *found = api_cache_with(&g->api->cache, API_INSTANCES, PB_STR(now->name));
   for (size_t i = 0; i < found->count; i++) {

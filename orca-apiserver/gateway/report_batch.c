@@ -557,3 +557,35 @@ void api_report_batch_add_drained(struct api_report_batch *r, const Model__Insta
   PB_SET(&status, drained, 1);
   write_message(r, API_INSTANCE_STATUS, key, &status.base);
 }
+
+/* Returns whether an instance on the node has roles that are not unsure yet. With `now` they become so. */
+static bool doubt_roles_on(struct api_report_batch *r, const char *node, bool now) {
+  const struct api_smap *found = api_cache_with(r->cache, API_INSTANCE_STATUS, node);
+  bool any = false;
+  for (size_t i = 0; i < found->count; i++) {
+    const Model__InstanceStatus *before = (const Model__InstanceStatus *)(const void *)seen(r, API_INSTANCE_STATUS, found->list[i].key);
+    if (!before || !before->n_roles || before->roles_unsure)
+      continue;
+    Model__InstanceStatus status = *before;
+    PB_SET(&status, roles_unsure, true);
+    if (now)
+      write_message(r, API_INSTANCE_STATUS, found->list[i].key, &status.base);
+    any = true;
+  }
+  return any;
+}
+
+int64_t api_report_batch_doubt_roles(struct api_report_batch *r, int64_t now_ms) {
+  size_t count;
+  const struct api_smap_entry *nodes = api_cache_all(r->cache, API_NODE_STATUS, &count);
+  int64_t next = 0;
+  for (size_t i = 0; i < count; i++) {
+    const Model__NodeStatus *node = (const Model__NodeStatus *)(const void *)seen(r, API_NODE_STATUS, nodes[i].key);
+    if (!node || node->state == MODEL__NODE_STATE__NODE_READY || !node->machine_answers)
+      continue;
+    int64_t left = node->since_ms + API_ROLES_UNSURE_MS - now_ms;
+    if (doubt_roles_on(r, PB_STR(node->name), left <= 0) && left > 0 && (!next || left < next))
+      next = left;
+  }
+  return next < API_ROLES_UNSURE_MS ? next : API_ROLES_UNSURE_MS;
+}

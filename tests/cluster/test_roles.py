@@ -119,7 +119,13 @@ def test_restarts_of_daemons_end_nothing(shop):
                 assert all(session.works() for session in sessions), f"{how} of {daemon}"
                 assert {who_answers(client.socket(), shop.db) for client in shop.clients.values()} == {shop.members["n2"].hostname}, f"{how} of {daemon}"
                 time.sleep(0.05)
+    m.n3.sh("systemctl stop orca-agent")
+    try:
+        wait_for(lambda: "node n3 is unreachable" in m.n1.sh("orcactl status", check=False), every=0.1, message="a slow restart is noticed")
+    finally:
+        m.n3.sh("systemctl start orca-agent")
     wait_for(lambda: m.n1.sh("orcactl status", check=False).startswith("Healthy"), 60, every=0.2)
+    assert all(session.works() for session in sessions)
     assert m.n1.sh("orcactl events").count("no longer has the role") == losses
     for session in sessions:
         session.sock.close()
@@ -142,10 +148,11 @@ def test_without_a_master_a_node_takes_the_role_from_its_own_instance(shop):
     wait_for(lambda: "db" in shop.m.n1.sh("orcactl ps db", check=False), 60, every=0.2)
 
 
-def test_the_role_of_a_silent_keeper_yields(shop):
+@pytest.mark.parametrize("daemon", ["keeper", "agent"])
+def test_a_role_that_nobody_confirms_yields(shop, daemon):
     shop.promote("n3")
     sessions = shop.sessions()
-    shop.m.n3.sh("systemctl stop orca-keeper")
+    shop.m.n3.sh(f"systemctl stop orca-{daemon}")
     try:
         shop.members["n3"].set("primary", False)
         shop.members["n2"].set("primary")
@@ -153,7 +160,8 @@ def test_the_role_of_a_silent_keeper_yields(shop):
             session.wait_for_reset()
         wait_for(lambda: shop.holders("db") == ["n2"], every=0.1)
     finally:
-        shop.m.n3.sh("systemctl start orca-keeper")
+        shop.m.n3.sh(f"systemctl start orca-{daemon}")
+    stays_with(shop, "n2", lambda: shop.m.n1.sh("orcactl status", check=False).startswith("Healthy"))
 
 
 def stays_with(shop, node, until):
@@ -196,6 +204,7 @@ def test_a_power_cut(shop):
     shop.promote("n3")
     sessions = shop.sessions()
     with timed("a power cut, until all clients have a reset"):
+        m.n3.cut_network()  # else the kernel, which the machines share, would close its connections in good order
         m.n3.cut_power()
         for session in sessions:
             session.wait_for_reset()
@@ -204,3 +213,6 @@ def test_a_power_cut(shop):
         shop.members["n1"].set("primary")
         shop.wait_for("n1")
     assert shop.holders("db") == ["n1"]
+    m.n3.power_on()
+    m.n3.sh("systemctl start orca-worker.target")
+    stays_with(shop, "n1", lambda: m.n1.sh("orcactl status", check=False).startswith("Healthy"))

@@ -76,7 +76,7 @@ def test_all_daemons_run_as_their_own_users(node):
         groups = re.search(r"Groups:\s*(.*)", node.sh(f"cat /proc/{node.pid(daemon)}/status")).group(1).split()
         assert (docker in groups) == (daemon == "agent"), (daemon, groups)
         capabilities = int(re.search(r"CapBnd:\s*(\w+)", node.sh(f"cat /proc/{node.pid(daemon)}/status")).group(1), 16)
-        assert capabilities == {"proxy": 1 << 10, "agent": 1 << 0 | 1 << 5 | 1 << 12}.get(daemon, 0), (daemon, hex(capabilities))
+        assert capabilities == {"proxy": 1 << 10, "agent": 1 << 0 | 1 << 5 | 1 << 12 | 1 << 13}.get(daemon, 0), (daemon, hex(capabilities))
         assert re.search(r"Max core file size\s+0\s+0", node.sh(f"cat /proc/{node.pid(daemon)}/limits"))
 
 
@@ -93,7 +93,7 @@ def test_only_the_agent_itself_reads_dockers_log_files(node):
     pid = node.pid("agent")
     wait_for(lambda: "/local-logs/container.log" in node.sh(f"ls -l /proc/{pid}/fd"), message="the log of a container is open")
     inherited = int(re.search(r"CapAmb:\s*(\w+)", node.sh(f"cat /proc/{pid}/status")).group(1), 16)
-    assert inherited == 1 << 0 | 1 << 5 | 1 << 12
+    assert inherited == 1 << 0 | 1 << 5 | 1 << 12 | 1 << 13
     seen = node.sh(f"nsenter -t {pid} -m find /etc/orca/keys /var/lib/orca/store /var/lib/orca/proxy /run/orca/api /root -type f -size +0", check=False).split()
     assert [f for f in seen if not f.endswith((".pub", "/ca.pem"))] == ["/etc/orca/keys/agent.key"]
     node.write(path, text + "\n[logs]\nforward = []\n")

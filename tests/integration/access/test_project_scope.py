@@ -81,6 +81,7 @@ CASES = {
     "command": Case('command = ["${secrets.S3_KEY}"]', "S3_KEY is the cluster's", task={"command": ["${secrets.S3_KEY}"]}),
     "entrypoint": Case('entrypoint = ["${secrets.S3_KEY}"]', "S3_KEY is the cluster's", task={"entrypoint": ["${secrets.S3_KEY}"]}),
     **{f"{probe}.exec": Case(f'{probe}.exec = ["${{secrets.S3_KEY}}"]', "S3_KEY is the cluster's") for probe in ("readiness", "startup", "liveness")},
+    **{f"{key}.exec": Case(f'{key} = [{{ name = "probed", exec = ["${{secrets.S3_KEY}}"] }}]', "S3_KEY is the cluster's") for key in ("roles", "checks")},
 }
 OPTIONS = {
     "security_opt": ('["seccomp:unconfined"]', "allow_security_opts"),
@@ -238,6 +239,7 @@ def test_previews_get_what_the_allow_list_has(cluster, tmp_path):
         w = World(c, host, tmp_path)
         # These name files or modules, which only the infra directory has.
         keys = [key for key in CASES if key not in ("mounts.files.sha256", "mounts.template_secrets", "module", "volumes.seed", "volumes.seed_files.sha256")]
+        keys.remove("roles.exec")  # roles need the proxy's DNS
         names = {key: re.sub(r"[._]", "-", key) for key in keys}
         text = "".join(service(names[key], w.fill(CASES[key].text, 21000 + n)) for n, key in enumerate(keys))
         text = text.replace('placement.node = "nowhere"\nanchor', "anchor")

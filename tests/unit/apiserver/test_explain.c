@@ -289,6 +289,7 @@ static void a_healthy_service(void **state) {
        "   {'node': 'n2', 'connected': false, 'up_to_date': false, 'fault': 'port 443: address already in use'}]},"
        " 'no_route': '',"
        " 'instances': [{'id': 'shop/web.1', 'node': 'n1', 'state': 'running', 'ready': true, 'reason': '', 'receives': true, 'receives_not': '',"
+       " 'roles': [],"
        "   'revision': 1, 'restarts': 0, 'since': '2023-11-14T22:13:20.000Z', 'next_try': null, 'progress': '', 'last_end': null, 'verdicts': ["
        "     {'node': 'n1', 'chosen': true, 'fits': true, 'reason': 'best fit: 81 % full with it'},"
        "     {'node': 'n2', 'chosen': false, 'fits': false, 'reason': 'memory: needs 512 MiB, 128 MiB free'}]}]}");

@@ -109,10 +109,15 @@ static void one_that_leaves_yields_to_another(void **state) {
 
 static void so_does_one_whose_agent_is_away(void **state) {
   api_report_batch_set_unreachable(&batch, "n1", true, T0);
+  assert_int_equal(api_report_batch_doubt_roles(&batch, T0), API_ROLES_UNSURE_MS);
   store(*state);
-  assert_leads_to(*state, "1");
   report(*state, 2, (struct said){.has_role = true});
+  assert_leads_to(*state, "12"); /* it may just be restarting */
+  assert_int_equal(api_report_batch_doubt_roles(&batch, T0 + API_ROLES_UNSURE_MS), 0);
+  store(*state);
   assert_leads_to(*state, "2");
+  report(*state, 2, (struct said){0});
+  assert_leads_to(*state, "1");
 }
 
 static void a_report_from_before_an_absence_never_counts(void **state) {
