@@ -63,6 +63,19 @@ static void mark_volumes(uint8_t *members, const struct sched_state *state, cons
 
 /* ---- its own node ---- */
 
+/* Another service whose member still ends on the volume, such as a removed one that has filled it. NULL: none. */
+static const struct sched_service *former_user(const struct sched_volume *volume, const struct sched_service *service, const char *name,
+                                               const Model__VolumeRecord *record) {
+  for (size_t i = 0; record->member && i < volume->user_count; i++)
+    for (size_t k = 0; volume->users[i] != service && k < volume->users[i]->instance_count; k++) {
+      const struct sched_instance *other = volume->users[i]->instances[k];
+      if (other->counted && other->record->member == record->member && strcmp(other->counted->name, volume_home(record)) == 0 &&
+          (other->record->desired != MODEL__DESIRED__DESIRED_RUN || !other->service->record) && spec_uses_volume(other->counted_as->spec, name))
+        return other->service;
+    }
+  return NULL;
+}
+
 /* *ret: the node of the member's volumes; "": they are new. false: it has to wait for them. */
 static bool find_home(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision, uint32_t member,
                       const char **ret, char why[VOLUME_TEXT]) {
@@ -81,6 +94,11 @@ static bool find_home(const struct sched_state *state, const struct sched_servic
                  PB_STR(record->reason), service->id, member);
       else
         volume_why_not_ready(record, why);
+      return false;
+    }
+    const struct sched_service *former = former_user(volume, service, use.name, record);
+    if (former) {
+      snprintf(why, VOLUME_TEXT, "%.63s still ends on its volume %.64s", former->name, use.name);
       return false;
     }
     if (**ret && *node && strcmp(*ret, node) != 0) {

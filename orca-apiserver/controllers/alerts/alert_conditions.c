@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/roles.h"
 #include "orca-apiserver/state/backups/backup_state.h"
+#include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
@@ -88,6 +89,10 @@ static void look_at_services(const struct search *s, const struct api_stats *sta
     else if (role_vacant_since(s->cache, service))
       report(s, "service-down", project, name, MINUTE_MS, "%s is down: no instance has the role %s", full, name);
     look_at_checks(s, service);
+    uint32_t down = v.ready && v.replicas > 1 ? member_find_other(s->cache, service, 0, false) : 0;
+    if (down)
+      report(s, "member-down", project, name, 10 * MINUTE_MS, "%s has %" PRIu32 " of its %" PRIu32 " members: member %" PRIu32 " is not ready", full,
+             v.ready, v.replicas, down);
     look_at_backups(s, project, name, service->created_ms, full);
   }
 }

@@ -56,7 +56,7 @@ def answers(c):
 @pytest.mark.long
 def test_a_destroyed_database_is_complete_after_following_the_page():
     tables, commands = examples()
-    cluster, service = tables
+    cluster, service = tables[:2]
     with Cluster() as c, S3Server(c.address, c.dir / "s3", "key", "secret") as server:
         (c.dir / "s3/my-backups").mkdir()
         (c.infra / "cluster.toml").write_text(cluster.replace("/mnt/backups", str(c.dir / "disk")).replace("https://s3.example.com", server.endpoint))

@@ -235,6 +235,28 @@ static void a_stopped_member_on_a_silent_node_gets_no_successor(void **state) {
   assert_int_equal(member(r, 1)->number, first);
 }
 
+static void a_member_waits_for_the_end_of_the_service_that_has_filled_its_volume(void **state) {
+  struct rig *r = *state;
+  put_nodes(r, "ab");
+  put_slot(r, "1", 1, "b", READY);
+  deploy(r, 1, 0, true);
+  Model__Service fill = MODEL__SERVICE__INIT;
+  Model__ServiceSpec *spec = (Model__ServiceSpec *)pb_clone(&sched_service_revision(rig_service(r, "db"), 1)->record->spec->base), same = *spec;
+  PB_SET(&fill, revision, 1);
+  rig_put_revision(r, "fill", 1, &same, 0);
+  pb_free(spec);
+  rig_put_service(r, "fill", &fill);
+  rig_run(r);
+  rig_put_running(r, "fill", 1, "b");
+  rig_delete(r, KEY_SERVICES "shop/fill");
+  put_service(r, 1, 2);
+  assert_string_equal(members(r), "?a-");
+  assert_has(member(r, 1)->reason, "fill still ends on its volume data");
+  rig_delete(r, KEY_INSTANCES "shop/fill/0000000001");
+  rig_run(r);
+  assert_string_equal(members(r), "ba-");
+}
+
 static void a_lost_volume_names_the_remedy(void **state) {
   struct rig *r = *state;
   put_nodes(r, "abc");
@@ -271,6 +293,7 @@ int main(void) {
       TEST(a_single_member_stays_on_a_drained_node),
       TEST(a_silent_node_keeps_its_member_until_the_volume_is_elsewhere),
       TEST(a_stopped_member_on_a_silent_node_gets_no_successor),
+      TEST(a_member_waits_for_the_end_of_the_service_that_has_filled_its_volume),
       TEST(a_lost_volume_names_the_remedy),
       TEST(nothing_starts_empty_beside_data_of_the_other_kind),
   };
