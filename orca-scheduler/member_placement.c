@@ -90,8 +90,8 @@ static bool find_home(const struct sched_state *state, const struct sched_servic
     const char *node = loads ? PB_STR(record->operation->node) : volume_home(record);
     if (!loads && record->state != MODEL__VOLUME_STATE__VOLUME_READY && record->state != MODEL__VOLUME_STATE__VOLUME_FILLING) {
       if (record->state == MODEL__VOLUME_STATE__VOLUME_LOST && !record->renamed_to && service->record && service->record->replicas > 1)
-        snprintf(why, VOLUME_TEXT, "its volume %.64s is lost (%.60s): `orcactl member replace %.130s %u` gives it an empty one", use.name,
-                 PB_STR(record->reason), service->id, member);
+        snprintf(why, VOLUME_TEXT, "its volume %.64s is lost: `orcactl member replace %.130s %u` gives it an empty one", use.name, service->id,
+                 member);
       else
         volume_why_not_ready(record, why);
       return false;

@@ -1,7 +1,7 @@
 #include "orca-apiserver/state/members.h"
 
 #include "common/bus/pb.h"
-#include "orca-apiserver/state/volumes/volume_lookup.h"
+#include "common/spec/volume_record.h"
 
 uint32_t members_wanted(const struct api_cache *cache, const Model__Service *service) {
   if (!spec_has_members(api_service_spec(cache, service)))
@@ -17,14 +17,22 @@ const Model__Instance *member_instance(const struct api_cache *cache, const Mode
   return newest;
 }
 
+static bool is_stopped_for_volume(const struct api_cache *cache, const Model__Instance *instance) {
+  const Model__ServiceSpec *spec = api_spec(cache, instance->project, instance->service, instance->revision);
+  char id[VOLUME_ID_MAX], slot[MEMBER_SLOT_MAX];
+  struct volume_use use;
+  for (size_t at = 0; spec && spec_next_volume(spec, &at, &use);) {
+    volume_id(id, instance->project, use.name, member_slot(instance->member, use.storage, slot));
+    if (volume_stops_users(api_record(cache, API_VOLUMES, id, NULL)))
+      return true;
+  }
+  return false;
+}
+
 bool member_is_ready(const struct api_cache *cache, const Model__Service *service, uint32_t member) {
   const Model__Instance *instance = member_instance(cache, service, member);
   const Model__InstanceStatus *status = instance ? api_cache_instance_status(cache, instance) : NULL;
-  struct volume_use use;
-  for (size_t at = 0; status && instance_spec(cache, instance) && spec_next_volume(instance_spec(cache, instance), &at, &use);)
-    if (volume_stops_users(volume_of_instance(cache, instance, use.name)))
-      return false;
-  return status && status->ready && !member_instance_is_replaced(cache, instance) && !instance->loading &&
+  return status && status->ready && !is_stopped_for_volume(cache, instance) && !member_instance_is_replaced(cache, instance) && !instance->loading &&
          instance->desired == MODEL__DESIRED__DESIRED_RUN && api_node_is_ready(cache, PB_STR(instance->node)) &&
          !api_cache_node_status(cache, instance->node)->suspected;
 }

@@ -8,7 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/mutant.h"
 #include "common/spec/ids.h"
-#include "common/spec/retention.h"
+#include "orca-keeper/backup/retention.h"
 #include "orca-keeper/backup/snapshot_tags.h"
 
 #define STEP(name) KEEPER__STEP_KIND__STEP_##name

@@ -54,3 +54,29 @@ def deploy_on(c: Cluster, node: str, text: str, project: str = "shop") -> None:
     c.deploy(project, text)
     for other in others:
         c.api("POST", f"/api/v1/cluster/nodes/{other}/undrain")
+
+
+# ---- members: each serves /data by HTTP, is ready unless /data/sick exists, and notes an orderly end
+
+MEMBER_PROGRAMS = ("sh", "cat", "sleep", "httpd", "wget", "test", "touch", "rm", "hostname", "nslookup", "ls", "nc", "timeout")
+MEMBER_SCRIPT = ("trap 'echo $ORCA_MEMBER >/data/stopped; exit 0' TERM; echo started $ORCA_MEMBER_NAME; test -e /data/name || hostname >/data/name; "
+                 "httpd -p 8080 -h /data; while sleep 0.1; do :; done")
+
+
+def members(image: str, count: int = 3, name: str = "db", more: str = "", ready: str = "test ! -e /data/sick") -> str:
+    return f"""[[service]]
+name = "{name}"
+image = "{image}"
+identity = true
+replicas = {count}
+command = ["sh", "-c", {json.dumps(MEMBER_SCRIPT)}]
+volumes = ["data:/data"]
+deploy = {{ min_ready = "0s" }}
+readiness = {{ exec = ["sh", "-c", {json.dumps(ready)}], interval_secs = 1, failure_threshold = 1 }}
+{more}
+"""
+
+
+def by_member(instances: list[dict[str, Any]]) -> dict[int, dict[str, Any]]:
+    """The newest instance of each."""
+    return {one["member"]: one for one in instances}

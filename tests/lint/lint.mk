@@ -27,7 +27,7 @@ lint-links:
 	@python3 tests/lint/links.py
 lint-cores: all
 	@python3 tests/lint/cores.py $(B)
-TYPED_PYTHON := tests/lib/docker_images/debian_image.py tests/lib/docker_images/built_images.py tests/lib/nixpacks.py tests/lint/changed.py tests/lint/links.py tests/lib/servers/hooks.py tests/lib/member_services.py tests/lib/servers/knot.py tests/lib/node_pair.py tests/lib/nat_router.py tests/lib/docker_images/package_image.py tests/lib/components.py tests/lib/servers/origin.py tests/lib/compose tests/lib/container_probe.py
+TYPED_PYTHON := tests/lib/docker_images/debian_image.py tests/lib/docker_images/built_images.py tests/lib/nixpacks.py tests/lint/changed.py tests/lint/links.py tests/lib/servers/hooks.py tests/lib/servers/knot.py tests/lib/node_pair.py tests/lib/nat_router.py tests/lib/docker_images/package_image.py tests/lib/components.py tests/lib/servers/origin.py tests/lib/compose tests/lib/container_probe.py
 lint-python:
 	@flake8 tests
 	@mypy --strict --cache-dir $(B)/mypy --no-error-summary $(TYPED_PYTHON)

@@ -6,7 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/mutant.h"
-#include "common/spec/retention.h"
+#include "common/spec/backup_expiry.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/state/backups/backup_targets.h"
 
@@ -185,28 +185,12 @@ void backup_catalog_merge(struct backup_catalog *c, const char *node, const Node
 }
 
 void backup_catalog_expire_commands(struct backup_catalog *c, const Model__BackupPolicy *policy) {
-  size_t count = 0, all = c->records.count;
-  Node__BackupSnapshot *snapshots = xcalloc(all, sizeof *snapshots), **list = xcalloc(all, sizeof(Node__BackupSnapshot *));
-  Model__Backup **records = xcalloc(all, sizeof(Model__Backup *));
-  bool *expired = xcalloc(all, sizeof *expired);
-  for (size_t i = 0; i < all; i++) {
-    if (!record_at(c, i)->by_command || !backup_is_restorable(record_at(c, i)))
-      continue;
-    records[count] = record_at(c, i);
-    list[count] = &snapshots[count];
-    snapshots[count++].time_ms = record_at(c, i)->ended_ms;
+  struct backup_expiry expiry = backup_expiry_begin(policy);
+  for (size_t i = c->records.count; i-- > 0 && c->expired.count < EXPIRED_MAX;) {
+    const Model__Backup *b = record_at(c, i);
+    if (b->by_command && backup_is_restorable(b) && b->ended_ms <= c->now_ms && backup_expiry_next(&expiry, b->ended_ms, true))
+      api_smap_slot(&c->expired, c->records.list[i].key);
   }
-  retention_choose(policy, list, count, "", c->now_ms, expired);
-  for (size_t i = 0; i < count && c->expired.count < EXPIRED_MAX; i++)
-    if (expired[i]) {
-      char key[KEY_MAX];
-      backup_key(records[i], key);
-      api_smap_slot(&c->expired, key);
-    }
-  free(snapshots);
-  free(list);
-  free(records);
-  free(expired);
 }
 
 /* The newest record stays in any case: the next number follows from it. */

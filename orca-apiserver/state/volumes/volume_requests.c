@@ -264,7 +264,7 @@ static int join_member_reset(struct volume_edit *edit, const Model__VolumeRecord
 static void forget_filling(struct volume_edit *edit, const Model__VolumeRecord *cached) {
   Model__VolumeRecord *record = volume_edit_record(edit, cached);
   if (volume_current(record))
-    volume_set_role(edit, record, volume_current(record)->number, MODEL__COPY_ROLE__COPY_DISCARDED, false);
+    volume_drop_copy(record, volume_current(record)->number);
   volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_REMOVED, NULL);
 }
 

@@ -6,15 +6,16 @@ import re
 import backups
 import orca
 import pytest
-from member_services import PROGRAMS, by_member, members
 from orca import wait_for
+from volume_users import MEMBER_PROGRAMS, by_member, members
 
 IMAGE = f"orca-test/member-{os.getpid()}:1"
+pytestmark = pytest.mark.long
 
 
 @pytest.fixture(scope="module")
 def three():
-    orca.busybox_image(IMAGE, *PROGRAMS)
+    orca.busybox_image(IMAGE, *MEMBER_PROGRAMS)
     with orca.Cluster() as c:
         c.join("n2")
         c.join("n3")
@@ -80,7 +81,6 @@ def test_members_meet_by_name_before_any_is_ready(db):
         assert refusal in db.deploy(text, check=False).stderr
 
 
-@pytest.mark.long
 def test_scaling_keeps_volumes_and_a_volume_changes_hands(db):
     plain = members(IMAGE, 1).replace("identity = true", "")
     db.deploy(plain)
@@ -107,7 +107,6 @@ def test_scaling_keeps_volumes_and_a_volume_changes_hands(db):
     assert db.c.ctl("exec", db.name, "--", "cat", "/data/name").stdout.strip() == "first"
 
 
-@pytest.mark.long
 def test_rollouts_and_drains_take_one_at_a_time(db):
     db.deploy(members(IMAGE))
     first = db.ready(1, 2, 3)
@@ -138,7 +137,6 @@ def test_rollouts_and_drains_take_one_at_a_time(db):
     assert db.sh(1, "cat /data/stopped") == "1", "it has ended by SIGTERM"
 
 
-@pytest.mark.long
 def test_move_and_replace(db):
     db.deploy(members(IMAGE, 2))
     first = db.ready(1, 2)
@@ -164,7 +162,6 @@ def test_move_and_replace(db):
     assert [(c["role"], c["node"]) for c in copies] == [("old", first[2]["node"]), ("old", free), ("current", first[2]["node"])]
 
 
-@pytest.mark.long
 def test_a_member_without_volumes_waits_for_its_node_until_it_is_replaced(db):
     db.c.ctl("node", "drain", "n1")
     db.deploy(members(IMAGE, 2).replace('volumes = ["data:/data"]', 'tmpfs = ["/data"]'))
@@ -181,7 +178,6 @@ def test_a_member_without_volumes_waits_for_its_node_until_it_is_replaced(db):
     wait_for(lambda: len(db.detail()["instances"]) == 2, 30, message="the old instance is gone")
 
 
-@pytest.mark.long
 def test_a_restore_reaches_its_member(db, tmp_path):
     (db.c.infra / "cluster.toml").write_text(backups.settings(backups.local(tmp_path)))
     db.c.deploy(db.project, members(IMAGE, 2, more='[service.backup]\nrestore_hook = "touch /data/loaded"'))

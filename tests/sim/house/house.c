@@ -330,9 +330,9 @@ static void come_to_rest(void) {
     deploys_repair();
   else
     repair();
-  for (int round = 0; h.most_members && last->dead && round < 2; round++) { /* the deploys of the repair may bring members back */
+  for (int round = 0; h.most_members && round < 2; round++) { /* the deploys of the repair may bring members back */
     run_until(time_now() + 100 * NS_PER_SEC);
-    members_replace_on(last->name);
+    members_replace_on(last->dead ? last->name : "none");
   }
   if (h.ordered) {
     run_until(time_now() + 200 * NS_PER_SEC); /* runs that were asked for may have waited for a node */

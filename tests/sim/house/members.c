@@ -77,7 +77,8 @@ void members_replace_on(const char *node) {
   list = store_range(KEY_VOLUMES, &count);
   for (size_t i = 0; i < count; i++) {
     Model__VolumeRecord *m = (Model__VolumeRecord *)pb_unpack(&model__volume_record__descriptor, list[i]->value, list[i]->len, &err);
-    wanted[(unsigned)(m->name[4] - '0') % SERVICES][m->member] |= strcmp(volume_home(m), node) == 0;
+    wanted[(unsigned)(m->name[4] - '0') % SERVICES][m->member] |=
+        volume_exists(m) && (strcmp(volume_home(m), node) == 0 || m->state == MODEL__VOLUME_STATE__VOLUME_LOST);
     pb_free(m);
   }
   for (unsigned service = 0; service < SERVICES; service++)

@@ -9,8 +9,8 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/spec/retention.h"
 #include "orca-keeper/backup/backup_core.h"
+#include "orca-keeper/backup/retention.h"
 
 #define STEP(name) KEEPER__STEP_KIND__STEP_##name
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name

@@ -1,7 +1,6 @@
-/* Which snapshots retention removes. Only complete ones count for keep_min, keep_daily, keep_weekly and keep_monthly, and retention_days are
- * counted back from the newest complete one: incomplete backups, or none at all, never make a complete one go. Threads: pure functions. */
-#ifndef ORCA_COMMON_SPEC_RETENTION_H
-#define ORCA_COMMON_SPEC_RETENTION_H
+/* Which snapshots retention removes, by the rules of common/spec/backup_expiry.h. Threads: pure functions. */
+#ifndef ORCA_KEEPER_BACKUP_RETENTION_H
+#define ORCA_KEEPER_BACKUP_RETENTION_H
 
 #include <stdbool.h>
 #include <stddef.h>

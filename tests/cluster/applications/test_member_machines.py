@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 from machines import Machines
-from member_services import PROGRAMS, by_member, members
 from orca import busybox_image, docker, wait_for
+from volume_users import MEMBER_PROGRAMS, by_member, members
 
 IMAGE = f"orca-test/member-machines-{os.getpid()}:1"
 CLIENT = f'[[service]]\nname = "client"\nimage = "{IMAGE}"\nstop_grace = "0s"\ndeploy = {{ min_ready = "0s" }}\nplacement = {{ node = "n1" }}\n'
@@ -56,7 +56,7 @@ class Cluster:
 
 @pytest.fixture(scope="module", name="c")
 def cluster():
-    busybox_image(IMAGE, *PROGRAMS)
+    busybox_image(IMAGE, *MEMBER_PROGRAMS)
     with Machines(keep_addresses=True) as m:
         for node in m.all:
             node.load(IMAGE)

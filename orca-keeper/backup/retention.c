@@ -1,0 +1,25 @@
+#include "orca-keeper/backup/retention.h"
+
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "common/spec/backup_expiry.h"
+
+/* A backup that was begun again may have left a snapshot in its first attempt. */
+static bool is_repeated(Node__BackupSnapshot *const *snapshots, size_t count, size_t at) {
+  const Node__BackupSnapshot *s = snapshots[at];
+  for (size_t i = at + 1; s->number && i < count; i++)
+    if (snapshots[i]->number == s->number && snapshots[i]->requested_ms == s->requested_ms && !snapshots[i]->gap)
+      return true;
+  return false;
+}
+
+void retention_choose(const Model__BackupPolicy *policy, Node__BackupSnapshot *const *snapshots, size_t count, const char *slot, int64_t now_ms,
+                      bool *expired) {
+  struct backup_expiry expiry = backup_expiry_begin(policy);
+  for (size_t i = count; i-- > 0;) {
+    const Node__BackupSnapshot *s = snapshots[i];
+    bool counts = strcmp(PB_STR(s->slot), slot) == 0 && s->time_ms <= now_ms;
+    expired[i] = counts && (is_repeated(snapshots, count, i) || backup_expiry_next(&expiry, s->time_ms, !s->gap));
+  }
+}
