@@ -148,6 +148,7 @@ const Model__Instance *exec_query_instance(const struct api_cache *cache, const 
   }
   struct api_records all = api_records_of(cache, API_INSTANCES, project, service);
   const Model__Instance *best = NULL;
+  bool best_is_lost = false;
   for (const Model__Instance *one; (one = api_next(&all));) {
     const Model__InstanceStatus *status = api_cache_instance_status(cache, one);
     if (wanted && *wanted && PB_GET(one, number, 0) == number) {
@@ -158,10 +159,13 @@ const Model__Instance *exec_query_instance(const struct api_cache *cache, const 
     }
     if ((wanted && *wanted) || one->release || !*PB_STR(one->node) || !status || status->phase != MODEL__PHASE__PHASE_RUNNING)
       continue;
-    if (PB_GET(status, ready, false))
+    bool is_lost = api_cache_node_status(cache, one->node) && !api_node_is_ready(cache, one->node); /* its report is from before that */
+    if (PB_GET(status, ready, false) && !is_lost)
       return one;
-    if (!best)
+    if (!best || (best_is_lost && !is_lost)) {
       best = one;
+      best_is_lost = is_lost;
+    }
   }
   if (!best && wanted && *wanted)
     err_set(err, ERR_NOT_FOUND, "instance not found: %s/%s.%" PRIu64, project, service, number);
