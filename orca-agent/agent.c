@@ -39,6 +39,7 @@
 #include "orca-agent/volumes/seed_upload.h"
 #include "orca-agent/wasm/wasm_image.h"
 #include "orca-agent/volumes/volume_list.h"
+#include "orca-agent/volumes/volume_pause.h"
 #include "orca-agent/volumes/volume_sizes.h"
 #include "orca-agent/volumes/volume_tasks.h"
 
@@ -155,6 +156,10 @@ static void on_tick(void *arg) {
   agent_event(arg, &(struct agent_event){.kind = AGENT_EV_TICK});
 }
 
+void agent_notify_of_pauses(struct agent *a) {
+  keeper_flush(a->keeper);
+}
+
 void agent_notify_peers(struct agent *a) {
   if (a->notified_seq != a->core.status_seq) {
     a->notified_seq = a->core.status_seq;
@@ -249,6 +254,7 @@ void agent_close(struct agent *a) {
   docker_free(a->docker);
   subpath_holds_release(a, 0);
   seed_uploads_close(a);
+  volume_pauses_close(a);
   backup_relay_close(a->backups);
   a->backups = NULL;
   gateway_close(a->gateway);

@@ -58,6 +58,7 @@ struct agent {
   struct volume_list *volume_list;
   struct volume_tasks *volume_tasks;
   struct volume_hold *volume_holds;
+  struct volume_pause *volume_pauses;
   struct seed_upload *seed_uploads;
   struct subpath_hold *subpath_holds;
   struct volume_sizes *volume_sizes; /* NULL until it is needed */
@@ -72,6 +73,7 @@ struct agent {
 /* Sends changes of the core's state to the keeper and the gateway. Restores saved verdicts first: without them a report would call running containers
  * not ready. */
 void agent_notify_peers(struct agent *a);
+void agent_notify_of_pauses(struct agent *a); /* a pause of containers is about to begin, or has ended */
 
 int agent_open(struct agent *a, struct daemon *d, struct err *err);
 void agent_close(struct agent *a);

@@ -10,6 +10,7 @@
 #include "orca-keeper/probe_attempt.h"
 
 #define ROLE_INTERVAL_NS (500 * NS_PER_MS)
+#define AGAIN_IN_PAUSE (200 * NS_PER_MS)
 
 /* Whether the agent knows a target's verdict. A change while the verdict is IN_FLIGHT makes it PENDING again. */
 enum report_state { ACKED, PENDING, IN_FLIGHT };
@@ -23,6 +24,8 @@ struct probe_slot { /* one probe of one target; it may be queued or running */
   int64_t timeout;
   struct probe_attempt *attempt;
   bool queued;
+  int64_t begun;           /* the running attempt */
+  struct loop_timer again; /* repeats an attempt that has failed in a pause */
   struct probe_slot *next;
 };
 
@@ -33,6 +36,7 @@ struct item {
   struct named_probe *named; /* of a role or a check, which has the slot of readiness; NULL: `target` counts */
   struct probe_slot probe_slot[KEEPER_PROBE_KINDS];
   struct loop_timer timer;
+  int64_t paused_until; /* the end of its container's last pause; 0: it has had none */
   enum report_state report_state;
   uint64_t list_seen; /* the last full list that contained it */
   struct item *next_in_bucket;
@@ -87,6 +91,7 @@ static void grow(struct keeper *k) {
 static void apply_step(struct item *item, const struct keeper_target_step *step);
 
 static void run_queue(struct keeper *k);
+static void enqueue(struct keeper *k, struct probe_slot *p);
 
 static void set_pending(struct item *item) {
   item->report_state = PENDING;
@@ -110,12 +115,20 @@ static void take_result(struct item *item, enum keeper_probe_kind kind, bool suc
   apply_step(item, &step);
 }
 
+static void on_again(void *arg) {
+  struct probe_slot *p = arg;
+  enqueue(p->item->keeper, p);
+  run_queue(p->item->keeper);
+}
+
 static void on_result(void *arg, enum keeper_outcome outcome, const char *reason) {
   struct probe_slot *p = arg;
   struct keeper *k = p->item->keeper;
   p->attempt = NULL;
   k->running_attempts--;
-  if (p->item->named)
+  if (outcome != KEEPER_PASSED && p->item->paused_until && p->begun <= p->item->paused_until)
+    loop_timer_in(k->loop, &p->again, AGAIN_IN_PAUSE);
+  else if (p->item->named)
     take_named_result(p->item, outcome, reason);
   else
     take_result(p->item, p->kind, outcome == KEEPER_PASSED, reason);
@@ -126,6 +139,8 @@ static void start_attempt(struct keeper *k, struct probe_slot *p) {
   const struct probe_attempt_context tools = {k->loop, k->http, k->agent};
   const Keeper__Target *wire = p->item->wire;
   const struct probe_attempt_params what = {p->probe, wire->instance, wire->container_id, PB_STR(wire->address), p->timeout, wire->check != NULL};
+  p->begun = loop_now(k->loop);
+  p->again = (struct loop_timer){.cb = on_again, .arg = p};
   p->attempt = probe_attempt_start(&tools, &what, on_result, p);
   k->running_attempts++;
 }
@@ -142,7 +157,7 @@ static void run_queue(struct keeper *k) {
 }
 
 static void enqueue(struct keeper *k, struct probe_slot *p) {
-  if (p->queued || p->attempt)
+  if (p->queued || p->attempt || loop_timer_is_set(&p->again))
     return;
   p->queued = true;
   p->next = NULL;
@@ -166,6 +181,7 @@ static void cancel_attempts(struct item *item) {
   for (int kind = 0; kind < KEEPER_PROBE_KINDS; kind++) {
     struct probe_slot *p = &item->probe_slot[kind];
     unqueue(item->keeper, p);
+    loop_timer_cancel(item->keeper->loop, &p->again);
     if (p->attempt) {
       probe_attempt_cancel(p->attempt);
       p->attempt = NULL;
@@ -330,6 +346,13 @@ int keeper_set_target(struct keeper *k, const Keeper__Target *target, struct err
   if (k->count > k->bucket_count)
     grow(k);
   return 0;
+}
+
+void keeper_note_pause(struct keeper *k, const Keeper__Pause *pause) {
+  int64_t ms = pause->at_most_ms < UINT32_MAX ? (int64_t)pause->at_most_ms : UINT32_MAX;
+  for (struct item *i = k->first; i; i = i->next)
+    if (strcmp(PB_STR(i->wire->container_id), PB_STR(pause->container_id)) == 0)
+      i->paused_until = loop_now(k->loop) + ms * NS_PER_MS;
 }
 
 void keeper_full_begin(struct keeper *k) {

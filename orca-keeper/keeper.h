@@ -29,6 +29,7 @@ void keeper_set_agent(struct keeper *k, struct bus_conn *agent); /* for exec pro
 
 /* Adds or replaces a target; an identical one keeps its state. Returns -1 and sets *err when it is invalid or there are too many. */
 int keeper_set_target(struct keeper *k, const Keeper__Target *target, struct err *err);
+void keeper_note_pause(struct keeper *k, const Keeper__Pause *pause); /* attempts that fail during it are repeated, and do not count */
 void keeper_remove_target(struct keeper *k, const char *instance);
 /* A full list of targets, after each connection to the agent: begin, set each target, end. Targets that were not set in between are removed; the
  * verdicts of the others are reported again. */

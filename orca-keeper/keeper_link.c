@@ -44,6 +44,8 @@ static void apply_targets(struct keeper_link *r, const Keeper__Targets *targets)
       log_warn("a target was refused", "error", err.msg);
   if (full)
     keeper_full_end(r->keeper);
+  for (size_t i = 0; targets->pauses && i < targets->pauses->n_list; i++)
+    keeper_note_pause(r->keeper, targets->pauses->list[i]);
   log_debug("targets", "set", log_u64(targets->n_set), "removed", log_u64(targets->n_removed), "all", log_u64(keeper_count(r->keeper)));
 }
 

@@ -88,6 +88,13 @@ bool spec_next_volume(const Model__ServiceSpec *spec, size_t *at, struct volume_
   return false;
 }
 
+bool spec_replicates(const Model__ServiceSpec *spec) {
+  for (size_t i = 0; spec && i < spec->n_volumes; i++)
+    if (spec->volumes[i]->replicate_ms)
+      return true;
+  return false;
+}
+
 bool spec_uses_volume(const Model__ServiceSpec *spec, const char *name) {
   struct volume_use use;
   for (size_t at = 0; spec && spec_next_volume(spec, &at, &use);)
@@ -150,11 +157,23 @@ const Model__VolumeCopy *volume_copy(const Model__VolumeRecord *record, uint32_t
   return NULL;
 }
 
-const Model__VolumeCopy *volume_current(const Model__VolumeRecord *record) {
+static const Model__VolumeCopy *copy_in_role(const Model__VolumeRecord *record, Model__CopyRole role) {
   for (size_t i = 0; record && i < record->n_copies; i++)
-    if (record->copies[i]->role == MODEL__COPY_ROLE__COPY_CURRENT)
+    if (record->copies[i]->role == role)
       return record->copies[i];
   return NULL;
+}
+
+const Model__VolumeCopy *volume_current(const Model__VolumeRecord *record) {
+  return copy_in_role(record, MODEL__COPY_ROLE__COPY_CURRENT);
+}
+
+const Model__VolumeCopy *volume_standby(const Model__VolumeRecord *record) {
+  return copy_in_role(record, MODEL__COPY_ROLE__COPY_STANDBY);
+}
+
+const Model__VolumeCopy *volume_spare(const Model__VolumeRecord *record) {
+  return copy_in_role(record, MODEL__COPY_ROLE__COPY_SPARE);
 }
 
 const char *volume_home(const Model__VolumeRecord *record) {
@@ -210,6 +229,9 @@ void volume_why_not_ready(const Model__VolumeRecord *record, char out[VOLUME_TEX
     snprintf(out, VOLUME_TEXT, "volume %.130s is being created", id);
   else if (record->renamed_to)
     snprintf(out, VOLUME_TEXT, "volume %.130s was renamed to %.130s", id, record->renamed_to);
+  else if (volume_standby(record))
+    snprintf(out, VOLUME_TEXT, "volume %.70s is lost (%.80s): `orcactl volume failover %.70s` takes its standby copy", id, PB_STR(record->reason),
+             id);
   else
     snprintf(out, VOLUME_TEXT, "volume %.70s is lost (%.80s): `orcactl backup restore ID`, or start empty: `orcactl volume reset %.70s`", id,
              PB_STR(record->reason), id);

@@ -25,6 +25,7 @@ void volume_name_of_host_path(const char *path, char out[VOLUME_NAME_MAX]);
 Model__VolumeStorage spec_volume_storage(const Model__Volume *volume);
 const char *spec_volume_option(const Model__Volume *volume, const char *key); /* borrowed; "": it has none */
 bool spec_uses_volume(const Model__ServiceSpec *spec, const char *name);      /* false for NULL */
+bool spec_replicates(const Model__ServiceSpec *spec);                         /* one of its volumes has `replicate`; false for NULL */
 
 /* "shop/data", or with the slot of a node or a member "shop/data@n2", "shop/data@2". */
 void volume_id(char out[VOLUME_ID_MAX], const char *project, const char *name, const char *slot);
@@ -39,6 +40,8 @@ bool volume_copy_name_valid(const char *name);
 bool volume_exists(const Model__VolumeRecord *record);                                    /* it is not removed */
 const Model__VolumeCopy *volume_copy(const Model__VolumeRecord *record, uint32_t number); /* NULL: there is none */
 const Model__VolumeCopy *volume_current(const Model__VolumeRecord *record);               /* NULL: no copy counts */
+const Model__VolumeCopy *volume_standby(const Model__VolumeRecord *record);               /* NULL: it has no standby copy */
+const Model__VolumeCopy *volume_spare(const Model__VolumeRecord *record);                 /* likewise */
 const char *volume_home(const Model__VolumeRecord *record);                               /* the node of the current copy, or "" */
 const Model__VolumeOperation *volume_replacement(const Model__VolumeRecord *record);      /* its operation, unless that is a backup */
 bool volume_stops_users(const Model__VolumeRecord *record);                               /* its operation needs the current copy for itself */

@@ -82,6 +82,8 @@ static json_t *labels(const struct agent_core *core, const struct agent_instance
   put(object, AGENT_LABEL_EPOCH, number_text(inst->epoch), ok);
   put(object, AGENT_LABEL_SPEC, json_string(PB_STR(i->assigned->revision->spec_hash)), ok);
   put(object, AGENT_LABEL_RESTART, json_string(restart_text(agent_instance_restart(i))), ok);
+  if (agent_instance_has_standby(i))
+    put(object, AGENT_LABEL_STANDBY, json_string("true"), ok);
   if (agent_instance_stops_on_partition(i))
     put(object, AGENT_LABEL_PARTITION, json_string("stop"), ok);
   if (from->health && *from->health)

@@ -8,6 +8,7 @@
 #include "orca-agent/gc/cleaner.h"
 #include "orca-agent/volumes/volume_hold.h"
 #include "orca-agent/volumes/volume_list.h"
+#include "orca-agent/volumes/volume_pause.h"
 
 struct listing {
   struct agent *a;
@@ -57,6 +58,7 @@ static void on_containers(void *arg, const struct docker_reply *reply) {
   if (reply->code == ERR_NONE && !l->a->closing) {
     cleaner_note(l->a->cleaner, reply->json);
     volume_holds_remove_leftovers(l->a, reply->json);
+    volume_pauses_remove_leftovers(l->a, reply->json);
   }
   listing_part(l);
 }

@@ -22,6 +22,7 @@
 #define AGENT_LABEL_SPEC "orca.spec"
 #define AGENT_LABEL_RESTART "orca.restart"     /* always | on-failure | never: the restart policy while no master is reachable */
 #define AGENT_LABEL_PARTITION "orca.partition" /* "stop": it may run only while a master answers */
+#define AGENT_LABEL_STANDBY "orca.standby"     /* "true": a volume has a standby copy, so it starts only while a master answers */
 #define AGENT_LABEL_SECRETS "orca.secrets"     /* which versions it was made with: secret_values.h */
 #define AGENT_SECRETS_LABEL_MAX 1024
 #define AGENT_LABEL_HEALTH "orca.health" /* the image's HEALTHCHECK, or "port": probes.h */
@@ -48,7 +49,7 @@ struct agent_container {
   uint64_t number, revision, epoch;
   char spec_hash[65];
   uint8_t restart; /* Model__RestartPolicy by its label */
-  bool stops_on_partition;
+  bool stops_on_partition, has_standby;
   enum agent_cstate state;
   bool host_network;
   char network[AGENT_NAME_MAX];              /* the network it was created on */

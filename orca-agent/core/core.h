@@ -385,6 +385,8 @@ void agent_assignment_copy(const Node__Assignment *assigned, const char *source,
 void agent_volume_name(const struct agent_core *core, const Node__Assignment *assigned, const char *source, char out[AGENT_NAME_MAX]);
 /* Returns whether the copy may be created if Docker lacks it: the volume is new, or its data is not in Docker's folder. */
 bool agent_assignment_may_create(const Node__Assignment *assigned, const Model__Volume *volume);
+/* Returns whether one of its volumes may have been replaced by a standby copy while the node was away. */
+bool agent_instance_has_standby(const struct agent_instance *i);
 /* Returns whether a container of an instance has the copy, or is about to. */
 bool agent_core_uses_copy(const struct agent_core *core, const char *copy);
 

@@ -130,8 +130,20 @@ bool agent_instance_waits_for_predecessor(struct agent_step *s, struct agent_ins
   return false;
 }
 
+bool agent_instance_has_standby(const struct agent_instance *i) {
+  for (size_t n = 0; i->assigned && n < i->assigned->n_volumes; n++)
+    if (i->assigned->volumes[n]->has_standby)
+      return true;
+  return i->assigned ? spec_replicates(agent_instance_spec(i)) : i->c.has_standby;
+}
+
 bool agent_instance_waits_for_masters(struct agent_step *s, struct agent_instance *i) {
   int64_t until = s->core->first_list_ns + AGENT_VOLUMES_WAIT;
+  /* AGENT_EV_REPORTED brings the next try. */
+  if (agent_instance_has_standby(i) && !s->core->counted) {
+    agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "it may run on a standby copy of its volumes by now: it waits for a master");
+    return true;
+  }
   if (i->want != AGENT_WANT_KEEP || !i->c.volume_count || s->now.mono_ns >= until)
     return false;
   agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "its volumes may have been restored elsewhere: it waits for a master");

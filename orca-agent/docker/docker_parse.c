@@ -98,6 +98,7 @@ static void read_labels(const json_t *labels, const struct docker_self *self, st
   copy_whole(c->secrets, sizeof c->secrets, json_text(labels, AGENT_LABEL_SECRETS));
   copy_whole(c->health, sizeof c->health, json_text(labels, AGENT_LABEL_HEALTH));
   c->stops_on_partition = strcmp(json_text(labels, AGENT_LABEL_PARTITION), "stop") == 0;
+  c->has_standby = *json_text(labels, AGENT_LABEL_STANDBY);
   const char *restart = json_text(labels, AGENT_LABEL_RESTART);
   c->restart = strcmp(restart, "never") == 0        ? MODEL__RESTART_POLICY__RESTART_NEVER
                : strcmp(restart, "on-failure") == 0 ? MODEL__RESTART_POLICY__RESTART_ON_FAILURE

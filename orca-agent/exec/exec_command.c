@@ -11,6 +11,7 @@
 #include "orca-agent/docker/docker_frames.h"
 #include "orca-agent/exec/exec_marks.h"
 #include "orca-agent/exec/exec_process.h"
+#include "orca-agent/volumes/volume_pause.h"
 
 #define TAIL EXEC_COMMAND_TAIL
 #define QUICK (10 * NS_PER_SEC)
@@ -20,7 +21,8 @@ struct exec_command {
   struct agent *a;
   struct exec_command_options options; /* container, argv and env are not valid after the start */
   struct docker_call *docker, *inspection;
-  struct loop_timer timer;
+  struct loop_timer timer, pause_timer;
+  json_t *request; /* until Docker has it */
   char container[AGENT_CONTAINER_ID], id[AGENT_CONTAINER_ID];
   struct docker_frames frames;
   char tail[TAIL];
@@ -39,6 +41,8 @@ static void end(struct exec_command *e, const struct err *err, int32_t exit_code
   }
   text[n] = 0;
   loop_timer_cancel(e->a->loop, &e->timer);
+  loop_timer_cancel(e->a->loop, &e->pause_timer);
+  json_decref(e->request);
   docker_cancel(e->docker);
   docker_cancel(e->inspection);
   if (e->id[0] && e->finished)
@@ -170,6 +174,17 @@ static json_t *request(const struct exec_command_options *options) {
   return json_pack("{s:o, s:o, s:b, s:b}", "Cmd", argv, "Env", env, "AttachStdout", 1, "AttachStderr", 1);
 }
 
+/* Docker refuses a command for a paused container. */
+static void create(void *arg) {
+  struct exec_command *e = arg;
+  if (volume_pause_left(e->a, e->container)) {
+    loop_timer_in(e->a->loop, &e->pause_timer, VOLUME_PAUSE_POLL);
+    return;
+  }
+  e->docker = docker_ask(e->a->docker, on_created, e, QUICK, e->request, "POST", "/containers/%s/exec", e->container);
+  e->request = NULL;
+}
+
 struct exec_command *exec_command_start(struct agent *a, const struct exec_command_options *options) {
   struct exec_command *e = xcalloc(1, sizeof *e);
   e->a = a;
@@ -177,6 +192,8 @@ struct exec_command *exec_command_start(struct agent *a, const struct exec_comma
   snprintf(e->container, sizeof e->container, "%s", options->container);
   e->timer = (struct loop_timer){.cb = on_timeout, .arg = e};
   loop_timer_in(a->loop, &e->timer, options->timeout_ns);
-  e->docker = docker_ask(a->docker, on_created, e, QUICK, request(options), "POST", "/containers/%s/exec", e->container);
+  e->pause_timer = (struct loop_timer){.cb = create, .arg = e};
+  e->request = request(options);
+  create(e);
   return e;
 }

@@ -31,6 +31,7 @@
 #include "orca-agent/exec/pipe_session.h"
 #include "orca-agent/replies.h"
 #include "orca-agent/volumes/volume_hold.h"
+#include "orca-agent/volumes/volume_pause.h"
 
 #define QUICK (10 * NS_PER_SEC)
 #define PIECE ((size_t)32 << 10)    /* bytes of one read, and of one item at most */
@@ -53,6 +54,7 @@ struct session {
   struct bus_conn *conn;
   struct bus_call *call, *input;
   struct docker_call *docker, *resizing;
+  json_t *creation; /* the request, until Docker has it */
   char container[AGENT_CONTAINER_ID], exec_id[AGENT_CONTAINER_ID];
   bool tty, stdin_open, eof, half_closed, bad_frames, have_exit;
   bool over; /* no process of it is known to run: remove its mark */
@@ -120,6 +122,7 @@ static void session_free(struct session *s) {
     exec_unmark(execs->a->exec_marks, s->exec_id);
   docker_cancel(s->docker);
   docker_cancel(s->resizing);
+  json_decref(s->creation);
   close_stream(s);
   loop_timer_cancel(execs->a->loop, &s->timer);
   http_upgrade_fini(&s->head);
@@ -467,6 +470,16 @@ static void on_created(void *arg, const struct docker_reply *reply) {
     update_events(s);
 }
 
+/* Docker refuses a command for a paused container. */
+static void create(struct session *s) {
+  if (volume_pause_left(s->execs->a, s->container)) {
+    set_timer(s, VOLUME_PAUSE_POLL);
+    return;
+  }
+  s->docker = docker_ask(s->execs->a->docker, on_created, s, QUICK, s->creation, "POST", "/containers/%s/exec", s->container);
+  s->creation = NULL;
+}
+
 static void on_pid_known(void *arg, const struct docker_reply *reply) {
   struct session *s = arg;
   s->docker = NULL;
@@ -478,6 +491,8 @@ static void on_timer(void *arg) {
   struct session *s = arg;
   switch (s->state) {
   case CREATING:
+    create(s);
+    break;
   case STARTING:
     give_up(s, ERR_TIMEOUT, "Docker does not start it");
     break;
@@ -541,7 +556,8 @@ static int start(struct exec_sessions *execs, struct bus_call *call, const Node_
   s->tty = PB_GET(m, tty, 0);
   s->stdin_open = PB_GET(m, stdin, 0);
   want_size(s, PB_GET(m, rows, 0), PB_GET(m, cols, 0));
-  s->docker = docker_ask(a->docker, on_created, s, QUICK, exec_request_json(m), "POST", "/containers/%s/exec", s->container);
+  s->creation = exec_request_json(m);
+  create(s);
   bus_answer_on(call, &ops, s);
   return 0;
 }

@@ -33,6 +33,7 @@
 #include "orca-agent/replies.h"
 #include "orca-agent/volumes/seed_upload.h"
 #include "orca-agent/volumes/volume_hold.h"
+#include "orca-agent/volumes/volume_pause.h"
 #include "orca-agent/volumes/volume_sizes.h"
 #include "orca-agent/volumes/volume_tasks.h"
 
@@ -462,6 +463,9 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     break;
   case NODE__CALL__BODY_HOLD_VOLUMES:
     volume_hold_start(g->a, call, said->hold_volumes);
+    break;
+  case NODE__CALL__BODY_PAUSE_VOLUMES:
+    volume_pause_answer(g->a, call, said->pause_volumes);
     break;
   case NODE__CALL__BODY_PUT_SEED:
     seed_upload_put(g->a, call, said->put_seed);

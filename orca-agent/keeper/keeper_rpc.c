@@ -17,6 +17,7 @@
 #include "orca-agent/core/probes.h"
 #include "orca-agent/core/roles.h"
 #include "orca-agent/keeper/verdicts.h"
+#include "orca-agent/volumes/volume_pause.h"
 #include "proto/keeper.pb-c.h"
 
 #define MAX_STREAMS 8u
@@ -38,6 +39,7 @@ struct stream {
   struct sent_target *sent_target;
   size_t count;
   bool full_sent, blocked;
+  struct buf paused;  /* ids of the containers that the keeper takes for paused, with a space after each */
   char log_level[16]; /* as it was last sent */
   struct stream *next;
 };
@@ -186,13 +188,47 @@ static void send_changes(struct stream *s) {
   free(wanted.list);
 }
 
+/* Sends the pauses of containers that have begun or ended. */
+static void send_pauses(struct stream *s) {
+  const struct agent *a = s->k->a;
+  if (s->blocked || !s->full_sent || (!a->volume_pauses && !s->paused.len))
+    return;
+  Keeper__Targets targets = KEEPER__TARGETS__INIT;
+  Keeper__Item item = {PROTOBUF_C_MESSAGE_INIT(&keeper__item__descriptor), .body_case = KEEPER__ITEM__BODY_TARGETS, .targets = &targets};
+  Keeper__Pauses *pauses = targets.pauses = pb_new(&keeper__pauses__descriptor);
+  struct buf paused = BUF_INIT(AGENT_MAX_INSTANCES * AGENT_CONTAINER_ID);
+  size_t size = 0;
+  for (size_t n = 0; n < a->core.count; n++) {
+    const char *id = a->core.instances[n]->c.id;
+    int64_t left = volume_pause_left(a, id);
+    if (left)
+      buf_printf(&paused, "%s ", id);
+    if (!*id || (left > 0) == (s->paused.len && strstr(buf_str(&s->paused), id)))
+      continue;
+    Keeper__Pause *pause = ARRAY_PUSH(pauses->list, pauses->n_list, size) = pb_new(&keeper__pause__descriptor);
+    pause->container_id = xstrdup(id);
+    PB_SET(pause, at_most_ms, (uint64_t)(left / NS_PER_MS));
+  }
+  s->blocked = pauses->n_list && bus_push(s->call, &item.base) == 1;
+  buf_free(s->blocked ? &paused : &s->paused);
+  if (!s->blocked)
+    s->paused = paused;
+  pb_free(pauses);
+}
+
+static void flush(struct stream *s) {
+  send_changes(s);
+  send_pauses(s);
+}
+
 void keeper_flush(struct keeper_link *k) {
   for (struct stream *s = k->streams; s; s = s->next)
-    send_changes(s);
+    flush(s);
 }
 
 static void stream_free(struct stream *s) {
   LIST_UNLINK(s->k->streams, s);
+  buf_free(&s->paused);
   free(s->sent_target);
   free(s);
 }
@@ -204,7 +240,7 @@ static void on_cancelled(void *arg) {
 static void on_ready(void *arg) {
   struct stream *s = arg;
   s->blocked = false;
-  send_changes(s);
+  flush(s);
 }
 
 static void hello(struct keeper_link *k, struct bus_call *call) {
@@ -224,7 +260,7 @@ static void hello(struct keeper_link *k, struct bus_call *call) {
   s->next = k->streams;
   k->streams = s;
   bus_answer_on(call, &ops, s);
-  send_changes(s);
+  flush(s);
 }
 
 /* ---- verdicts ---- */

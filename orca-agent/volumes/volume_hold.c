@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
@@ -10,10 +11,12 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/spec/volume_record.h"
+#include "common/spec/volume_tool_words.h"
 #include "orca-agent/replies.h"
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_list.h"
+#include "orca-agent/volumes/volume_pause.h"
 #include "orca-agent/volumes/volume_tasks.h"
 
 #define QUICK (60 * NS_PER_SEC)
@@ -59,6 +62,7 @@ static void end(struct volume_hold *hold) {
   if (hold->starting || hold->removing)
     return;
   hold->removing = true;
+  volume_pause_end(hold->a, hold->operation);
   if (*hold->id && !hold->a->closing) /* else the next process removes it */
     remove_container(hold->a, hold->id, hold);
   else
@@ -88,11 +92,13 @@ static json_t *mounts_of(const struct agent *a, const char *operation, struct er
   char project[64], name[VOLUME_NAME_MAX], slot[64], target[VOLUME_NAME_MAX + 16];
   json_t *mounts = json_array();
   size_t at = 0;
-  err_set(err, ERR_BUSY, "node %s does not know of the move yet", a->core.node);
+  err_set(err, ERR_BUSY, "node %s does not know of the copying yet", a->core.node);
   for (const Node__VolumeTask *permit; (permit = volume_tasks_next_permit(a, operation, &at));) {
     bool write = permit->kind == NODE__VOLUME_TASK_KIND__TASK_WRITE;
+    if (permit->basis && !volume_list_has(a, permit->copy))
+      continue;
     volume_id_parse(permit->volume, project, name, slot);
-    snprintf(target, sizeof target, "/volumes/%s", name);
+    snprintf(target, sizeof target, "%s/%s", permit->basis ? COPY_BASIS : COPY_VOLUMES, name);
     if ((!write && !volume_list_has(a, permit->copy)) || json_array_append_new(mounts, volume_docker_mount(&a->core, permit, target, write)) < 0) {
       err_set(err, volume_list_number(a) ? ERR_NOT_FOUND : ERR_BUSY, "node %s does not have volume %s", a->core.node, permit->volume);
       json_array_clear(mounts);
@@ -105,10 +111,19 @@ static json_t *mounts_of(const struct agent *a, const char *operation, struct er
   return NULL;
 }
 
+/* rsync reads what containers change meanwhile, so a symbolic link could lead it to the node's private keys. */
+static void hide_keys(json_t *mounts) {
+  for (size_t i = json_array_size(mounts); i--;)
+    if (strcmp(json_text(json_array_get(mounts, i), "Target"), "/etc/ssl") == 0)
+      json_array_remove(mounts, i);
+}
+
 static json_t *container_json(const struct agent_core *core, const char *operation, json_t *mounts) {
   json_t *host =
       json_pack("{s:{s:s}, s:[s, s, s, s, s, s]}", "Tmpfs", "/tmp", "", "CapAdd", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID", "SETFCAP", "MKNOD");
-  json_t *body = tool_container_json(core, "/usr/bin/sleep", json_pack("[s]", "infinity"), mounts, host);
+  json_t *body = tool_container_json(core, NULL, json_pack("[s]", "infinity"), mounts, host);
+  json_object_set_new(body, "Entrypoint", json_pack("[s]", "/usr/bin/sleep"));
+  hide_keys(json_object_get(json_object_get(body, "HostConfig"), "Mounts"));
   json_object_update_new(json_object_get(body, "Labels"), json_pack("{s:s, s:s}", AGENT_LABEL_NODE, core->node, LABEL_OPERATION, operation));
   return body;
 }
@@ -117,8 +132,13 @@ void volume_hold_start(struct agent *a, struct bus_call *call, const Node__HoldV
   static const struct bus_answer_ops ops = {.cancelled = on_cancelled};
   const char *operation = PB_STR(request->operation);
   struct err err;
-  if (find(a, operation) || strlen(operation) >= sizeof a->volume_holds->operation) {
-    reply_error(&call, ERR_BUSY, "another master has the volumes of this move");
+  if (access(COPY_RSYNC, X_OK) < 0) {
+    reply_error(&call, ERR_UNSUPPORTED, "rsync is not installed: run `apt-get install rsync` there");
+    return;
+  }
+  /* The programs of a pass that was given up may still write to the same copy. */
+  if (find(a, operation) || volume_holds_ending(a) || strlen(operation) >= sizeof a->volume_holds->operation) {
+    reply_error(&call, ERR_BUSY, "the volumes are still held for another copying");
     return;
   }
   json_t *mounts = mounts_of(a, operation, &err);

@@ -2,11 +2,13 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/spec/spec.h"
+#include "common/spec/volume_tool_words.h"
 #include "orca-agent/volumes/volume_copy.h"
 #include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_seed.h"
@@ -72,6 +74,7 @@ static void set_copies(struct agent *a, const json_t *answer) {
   /* Docker warns of a driver that does not answer, and leaves out its volumes. */
   PB_SET(now, listed, json_is_object(answer) && now->n_copies < COPIES_MAX && !json_array_size(json_object_get(answer, "Warnings")));
   PB_SET(now, seeds, true);
+  PB_SET(now, rsync, access(COPY_RSYNC, X_OK) == 0);
   now->results = old->results;
   now->n_results = old->n_results;
   a->report.node_dirty |= !pb_equal(&old->base, &now->base);
@@ -141,6 +144,7 @@ void volume_list_open(struct agent *a) {
   a->volume_list->retry = (struct loop_timer){.cb = on_retry, .arg = a};
   a->node.storage = pb_new(&model__node_volumes__descriptor);
   PB_SET(a->node.storage, seeds, true);
+  PB_SET(a->node.storage, rsync, access(COPY_RSYNC, X_OK) == 0);
 }
 
 void volume_list_close(struct agent *a) {

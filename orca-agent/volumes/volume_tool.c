@@ -11,6 +11,8 @@
 #include "common/bus/pb.h"
 #include "common/file.h"
 #include "orca-agent/tools/tool_answer.h"
+#include "orca-agent/volumes/copy_tool.h"
+#include "orca-agent/volumes/pause_tool.h"
 #include "orca-agent/volumes/seed_apply.h"
 #include "orca-agent/volumes/volume_paths.h"
 
@@ -79,7 +81,12 @@ static void answer(enum seed_result result, const struct err *err) {
 int volume_tool_main(int argc, char **argv) {
   struct err err;
   bool make = strcmp(argv[0], "make") == 0, seed = argc == 1 && strcmp(argv[0], "seed") == 0;
-  int rc = 0;
+  int rc = copy_tool_main(argc, argv);
+  if (rc >= 0)
+    return rc;
+  if (argc == 2 && strcmp(argv[0], "pause") == 0)
+    return pause_tool_main(argv[1]);
+  rc = 0;
   if (make || strcmp(argv[0], "check") == 0) {
     for (int i = 1; rc == 0 && i < argc; i++)
       rc = prepare_subpath((size_t)i - 1, argv[i], make, &err);

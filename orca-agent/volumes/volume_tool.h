@@ -5,7 +5,8 @@
  *   make SUBPATH…         makes the nth subpath in the volume at VOLUME_TOOL_WHOLE
  *   check SUBPATH…        checks that VOLUME_TOOL_PART is that very folder
  *
- * The last two go on running, so that Docker keeps the volumes mounted. Threads: a process of its own. */
+ * The last two go on running, so that Docker keeps the volumes mounted. copy_tool.h and pause_tool.h have further kinds of work.
+ * Threads: a process of its own. */
 #ifndef ORCA_AGENT_VOLUMES_VOLUME_TOOL_H
 #define ORCA_AGENT_VOLUMES_VOLUME_TOOL_H
 

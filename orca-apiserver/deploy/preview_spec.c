@@ -101,6 +101,8 @@ static bool keeps(void *arg, const struct spec_value *value) {
 static void make_small(Model__ServiceSpec *s) {
   for (size_t i = 0; i < s->n_volumes; i++) {
     s->volumes[i]->has_shared = s->volumes[i]->shared = 0;
+    s->volumes[i]->has_replicate_ms = 0;
+    s->volumes[i]->replicate_ms = 0;
     if (spec_seed_is_streamed(s->volumes[i])) { /* nobody would send it */
       drop_text(&s->volumes[i]->seed);
       PB_SET(s->volumes[i], nocopy, true);

@@ -9,6 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/rules/spec_wasm.h"
+#include "common/spec/volume_record.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/module_uploads.h"
 #include "orca-apiserver/state/records.h"
@@ -159,8 +160,26 @@ static void check_agents(const struct api_cache *cache, const struct spec_set *s
   }
 }
 
+/* An agent of an earlier release would start the service without a master, when it may run on its standby copy. */
+static void check_agents_for_standby(const struct api_cache *cache, const struct spec_set *set, struct spec_faults *faults) {
+  struct api_records all = api_records(cache, API_NODE_STATUS);
+  const Model__NodeStatus *node;
+  size_t places[2] = {0, 0};
+  while ((node = api_next(&all)) && (!node->version || (node->storage && node->storage->has_rsync)))
+    continue;
+  for (size_t i = 0; node && i < set->service_count; i++) {
+    bool job = set->services[i]->job != NULL;
+    char path[64];
+    snprintf(path, sizeof path, "%s[%zu].volumes", job ? "jobs" : "services", places[job]++);
+    if (spec_replicates(set->services[i]))
+      spec_fault_add(faults, "", 0, 0, path, "node %s runs an earlier release, which knows no `replicate`: finish `orcactl update` first",
+                     PB_STR(node->name));
+  }
+}
+
 void api_files_check(const struct api_cache *cache, const struct spec_set *set, struct spec_faults *faults) {
   check_agents(cache, set, faults);
+  check_agents_for_standby(cache, set, faults);
   check_modules(set, faults);
   for (size_t i = 0; i < set->service_count; i++) {
     if (!is_first(set, i))

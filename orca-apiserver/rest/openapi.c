@@ -47,6 +47,8 @@ static const struct { const char *name, *json; } schemas[] = {
   {"Step", OBJECT(F("action", "{\"type\":\"string\",\"enum\":[\"create\",\"stop\",\"move\",\"wait\",\"blocked\",\"more\"]}") ","
         F("instance", STR) "," F("node", STR) "," F("from", STR) "," F("reason", STR) "," F("revision", INT) "," F("verdicts", LIST(REF("Verdict"))))},
   {"Steps", OBJECT(STEPS)},
+  {"WhatIf", OBJECT(STEPS "," F("impact", LIST(OBJECT(F("service", STR) "," F("kind", STR) "," F("away", STR) "," F("loses", STR) ","
+      F("loses_ms", "{\"type\":[\"integer\",\"null\"]}") "," F("command", STR)))) "," F("impact_note", STR))},
   {"DeployRecord", OBJECT(F("id", STR) "," F("kind", STR) "," F("by", STR) "," F("commit", STR) "," F("subject", STR) "," F("atomic", BOOL) "," F("cluster_changed", BOOL) ","
       F("state", "{\"type\":\"string\",\"enum\":[\"running\",\"returning\",\"ended\"]}") "," F("result", REF("DeployResult")) "," F("reason", STR) "," F("started", TIME) "," F("ended", TIME) ","
       F("services", LIST(OBJECT(F("service", STR) "," F("job", BOOL) "," F("action", STR) "," F("revision", INT) "," F("changes", STR) "," F("result", REF("DeployResult")) ","
@@ -187,7 +189,9 @@ static const struct { const char *name, *json; } schemas[] = {
   {"NewEnvironment", OBJECT(F("name", STR) "," F("from", STR) "," F("branch", STR) "," F("ttl", STR))},
 #define LAST_BACKUP F("last_backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("id", STR) "," F("time", TIME) "}}")
 #define VOLUME_SIZE F("size", "{\"type\":[\"integer\",\"null\"]}")
-#define VOLUME_KEYS F("project", STR) "," F("name", STR) "," F("slot", STR) "," F("member", INT) "," F("node", STR) "," F("state", STR) "," F("awaits_seed", BOOL) "," F("seed_note", STR) "," F("services", LIST(STR)) "," F("jobs", LIST(STR)) "," LAST_BACKUP
+#define STANDBY F("standby", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("interval_ms", INT) "," F("node", STR) "," F("time", TIME) "," F("age_ms", "{\"type\":[\"integer\",\"null\"]}") "," \
+      F("copying", BOOL) "," F("error", STR) "," F("problem", STR) "," F("pause_ms", INT) "," F("bytes", INT) "," F("with", LIST(STR)) "," F("without", LIST(STR)) "}}")
+#define VOLUME_KEYS STANDBY "," F("project", STR) "," F("name", STR) "," F("slot", STR) "," F("member", INT) "," F("node", STR) "," F("state", STR) "," F("awaits_seed", BOOL) "," F("seed_note", STR) "," F("services", LIST(STR)) "," F("jobs", LIST(STR)) "," LAST_BACKUP
 #define VOLUME_OPERATION "{\"type\":[\"object\",\"null\"],\"properties\":{" F("id", STR) "," F("kind", STR) "," F("phase", STR) "," F("node", STR) "," F("by", STR) "," \
       F("backup", STR) "," F("requested", TIME) "," F("ended", TIME) "," F("error", STR) "}}"
   {"Volumes", OBJECT(F("volumes", LIST(OBJECT(VOLUME_KEYS "," F("copy", INT) "," F("in_use", BOOL) "," F("old", BOOL) "," VOLUME_SIZE))))},
@@ -197,6 +201,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"MemberReplacement", OBJECT(F("member", INT) "," F("node", STR) "," F("force", BOOL) "," F("dry_run", BOOL))},
   {"ReplacedMember", OBJECT(F("member", INT) "," F("from", STR) "," F("node", STR) "," F("volumes", LIST(STR)) "," F("operation", STR))},
   {"VolumeRevert", OBJECT(F("copy", INT))},
+  {"VolumeFailover", OBJECT(F("allow_empty", BOOL) "," F("dry_run", BOOL))},
   {"VolumeRename", OBJECT(F("to", STR) "," F("replace", BOOL))},
   {"VolumeChange", OBJECT(F("volume", STR) "," F("operation", STR))},
   {"RemovedNode", OBJECT(F("removed", STR) "," F("volumes", LIST(OBJECT(F("volume", STR) "," LAST_BACKUP))))},

@@ -181,6 +181,7 @@ void api_post_volume_seed(struct api_request *request);
 void api_post_member_replace(struct api_request *r);
 void api_post_volume_reset(struct api_request *request);
 void api_post_volume_revert(struct api_request *request);
+void api_post_volume_failover(struct api_request *request);
 void api_post_volume_rename(struct api_request *request);
 void api_delete_volume(struct api_request *request);
 void api_get_exec(struct api_request *request); /* api_exec.c */

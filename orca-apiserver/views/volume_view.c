@@ -8,6 +8,7 @@
 #include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/wanted_replicas.h"
+#include "orca-apiserver/views/standby_view.h"
 
 #define STATE(name) MODEL__VOLUME_STATE__VOLUME_##name
 #define NAMED_IN_REFUSAL 3
@@ -23,12 +24,15 @@ static bool brings_back(const struct api_cache *cache, const Model__Backup *b, c
          (rules && rules->n_restore_hook && names_contain(rules->exclude, rules->n_exclude, volume));
 }
 
+bool volume_is_in_backup(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__Backup *b) {
+  return backup_is_whole(b) && brings_back(cache, b, record->name) && strcmp(backup_restore_slot(cache, b), PB_STR(record->slot)) == 0;
+}
+
 const Model__Backup *volume_last_backup(const struct api_cache *cache, const Model__VolumeRecord *record) {
   const Model__Backup *newest = NULL;
   struct api_records all = api_records_of_project(cache, API_BACKUPS, record->project);
   for (const Model__Backup *b; (b = api_next(&all));)
-    if (backup_is_whole(b) && backup_is_newer(b, newest) && brings_back(cache, b, record->name) &&
-        strcmp(backup_restore_slot(cache, b), PB_STR(record->slot)) == 0)
+    if (volume_is_in_backup(cache, record, b) && backup_is_newer(b, newest))
       newest = b;
   return newest;
 }
@@ -80,7 +84,7 @@ static void seed_note(const struct api_cache *cache, const Model__VolumeRecord *
              id, conflict, id);
 }
 
-static void common_json(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node, struct api_json *json) {
+static void common_json(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node, int64_t now_ms, struct api_json *json) {
   api_json_str(json, "project", record->project);
   api_json_str(json, "name", record->name);
   api_json_str(json, "slot", PB_STR(record->slot));
@@ -95,6 +99,7 @@ static void common_json(const struct api_cache *cache, const Model__VolumeRecord
   users_json(cache, record, "services", true, json);
   users_json(cache, record, "jobs", false, json);
   last_backup_json(cache, record, json);
+  standby_json(cache, record, now_ms, json);
 }
 
 static void size_json(const struct api_smap *sizes, const char *node, const Model__VolumeCopy *copy, struct api_json *json) {
@@ -108,9 +113,9 @@ static void size_json(const struct api_smap *sizes, const char *node, const Mode
 }
 
 static void row_json(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy, const char *node,
-                     const struct api_smap *sizes, struct api_json *json) {
+                     int64_t now_ms, const struct api_smap *sizes, struct api_json *json) {
   api_json_object(json, NULL);
-  common_json(cache, record, node, json);
+  common_json(cache, record, node, now_ms, json);
   api_json_u64(json, "copy", copy ? copy->number : 0);
   api_json_bool(json, "in_use", copy && copy->role == MODEL__COPY_ROLE__COPY_CURRENT && record->state != STATE(LOST));
   api_json_bool(json, "old", copy && copy->role == MODEL__COPY_ROLE__COPY_OLD);
@@ -118,29 +123,31 @@ static void row_json(const struct api_cache *cache, const Model__VolumeRecord *r
   api_json_object_end(json);
 }
 
-static void current_rows_json(const struct api_cache *cache, const Model__VolumeRecord *record, const struct api_smap *sizes, struct api_json *json) {
+static void current_rows_json(const struct api_cache *cache, const Model__VolumeRecord *record, int64_t now_ms, const struct api_smap *sizes,
+                              struct api_json *json) {
   const Model__VolumeCopy *current = volume_current(record);
   struct api_records nodes = api_records(cache, API_NODE_STATUS);
   size_t rows = 0;
   for (const Model__NodeStatus *status; current && !*volume_home(record) && (status = api_next(&nodes));) {
     const Model__FoundCopy *found = node_found_copy(cache, status->name, current->name);
     if (found && (!found->made_by || found->in_use)) {
-      row_json(cache, record, current, status->name, sizes, json);
+      row_json(cache, record, current, status->name, now_ms, sizes, json);
       rows++;
     }
   }
   if (!rows)
-    row_json(cache, record, current, volume_home(record), sizes, json);
+    row_json(cache, record, current, volume_home(record), now_ms, sizes, json);
 }
 
-void volume_rows_json(const struct api_cache *cache, const Model__VolumeRecord *record, const struct api_smap *sizes, struct api_json *json) {
+void volume_rows_json(const struct api_cache *cache, const Model__VolumeRecord *record, int64_t now_ms, const struct api_smap *sizes,
+                      struct api_json *json) {
   if (!volume_exists(record) || (record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH && record->state != STATE(LOST)) ||
       (record->renamed_to && !*volume_first_user(cache, record)))
     return;
-  current_rows_json(cache, record, sizes, json);
+  current_rows_json(cache, record, now_ms, sizes, json);
   for (size_t i = 0; i < record->n_copies; i++)
     if (record->copies[i]->role == MODEL__COPY_ROLE__COPY_OLD)
-      row_json(cache, record, record->copies[i], PB_STR(record->copies[i]->node), sizes, json);
+      row_json(cache, record, record->copies[i], PB_STR(record->copies[i]->node), now_ms, sizes, json);
 }
 
 static void operation_json(const char *key, const Model__VolumeOperation *op, struct api_json *json) {
@@ -163,14 +170,20 @@ static void operation_json(const char *key, const Model__VolumeOperation *op, st
   api_json_object_end(json);
 }
 
-static void copy_json(const char *cluster_id, const Model__VolumeCopy *copy, const struct api_smap *sizes, struct api_json *json) {
+static const char *role_name(Model__CopyRole role) {
   static const char *const roles[] = {"current", "new", "old", "discarded"};
+  if (role == MODEL__COPY_ROLE__COPY_STANDBY || role == MODEL__COPY_ROLE__COPY_SPARE)
+    return role == MODEL__COPY_ROLE__COPY_STANDBY ? "standby" : "spare";
+  return (size_t)role < sizeof roles / sizeof *roles ? roles[role] : "unknown";
+}
+
+static void copy_json(const char *cluster_id, const Model__VolumeCopy *copy, const struct api_smap *sizes, struct api_json *json) {
   char name[VOLUME_COPY_MAX + 16];
   snprintf(name, sizeof name, "orca-%.8s-%s", cluster_id, PB_STR(copy->name));
   api_json_object(json, NULL);
   api_json_u64(json, "number", copy->number);
   api_json_str(json, "node", PB_STR(copy->node));
-  api_json_str(json, "role", (size_t)copy->role < sizeof roles / sizeof *roles ? roles[copy->role] : "unknown");
+  api_json_str(json, "role", role_name(copy->role));
   api_json_str(json, "docker_name", name);
   api_json_str(json, "origin", PB_STR(copy->origin));
   api_json_time(json, "since", copy->since_ms);
@@ -179,10 +192,10 @@ static void copy_json(const char *cluster_id, const Model__VolumeCopy *copy, con
   api_json_object_end(json);
 }
 
-void volume_detail_json(const struct api_cache *cache, const char *cluster_id, const Model__VolumeRecord *record, const struct api_smap *sizes,
-                        struct api_json *json) {
+void volume_detail_json(const struct api_cache *cache, const char *cluster_id, const Model__VolumeRecord *record, int64_t now_ms,
+                        const struct api_smap *sizes, struct api_json *json) {
   static const char *const storages[] = {"docker", "driver", "shared", "host path"};
-  common_json(cache, record, volume_home(record), json);
+  common_json(cache, record, volume_home(record), now_ms, json);
   api_json_str(json, "id", PB_STR(record->id));
   api_json_str(json, "reason", PB_STR(record->reason));
   api_json_str(json, "storage", (size_t)record->storage < sizeof storages / sizeof *storages ? storages[record->storage] : "unknown");
@@ -197,9 +210,15 @@ void volume_detail_json(const struct api_cache *cache, const char *cluster_id, c
 
 /* ---- what is wrong ---- */
 
-static void way_back(const struct api_cache *cache, const Model__VolumeRecord *record, const char *id, struct buf *text) {
-  char backup_name[BACKUP_ID_MAX], time[32];
+static void way_back(const struct api_cache *cache, const Model__VolumeRecord *record, const char *id, int64_t now_ms, struct buf *text) {
+  char backup_name[BACKUP_ID_MAX], time[32], command[FAILOVER_COMMAND_MAX];
   const Model__Backup *backup = volume_last_backup(cache, record);
+  const Model__VolumeCopy *standby = volume_standby(record);
+  if (standby) {
+    standby_failover_command(cache, record, command);
+    buf_printf(text, " `%s` takes the standby copy on %s%s, which is %s old.", command, standby->node,
+               node_can_work(cache, PB_STR(standby->node)) ? "" : " once that is ready", standby_age_text(now_ms - standby->moment_ms, time));
+  }
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
     minute_text(copy->since_ms, time);
@@ -218,7 +237,8 @@ static void way_back(const struct api_cache *cache, const Model__VolumeRecord *r
   buf_printf(text, " `orcactl volume reset %s` starts it empty.", id);
 }
 
-void volume_health(const struct api_cache *cache, const Model__VolumeRecord *record, struct health_summary *h, struct api_json *problems) {
+void volume_health(const struct api_cache *cache, const Model__VolumeRecord *record, int64_t now_ms, struct health_summary *h,
+                   struct api_json *problems) {
   char id[VOLUME_ID_MAX], why[VOLUME_TEXT];
   bool lost = record->state == STATE(LOST), away = record->state == STATE(READY) && !volume_is_reachable(cache, record);
   if (volume_replacement(record)) {
@@ -233,6 +253,7 @@ void volume_health(const struct api_cache *cache, const Model__VolumeRecord *rec
                        record->state == STATE(FILLING) ? "waits for the files of" : "does not have the changes of");
     api_json_str(problems, NULL, note);
   }
+  standby_health(cache, record, now_ms, h, problems);
   if (!lost && !away)
     return;
   if (!*volume_first_user(cache, record) || volume_has_outlived_node(cache, record)) {
@@ -252,7 +273,7 @@ void volume_health(const struct api_cache *cache, const Model__VolumeRecord *rec
     return; /* member_health() has the only way back */
   struct buf text = BUF_INIT(8192);
   buf_printf(&text, "%s.%s", why, away ? " If that node is lost for good:" : "");
-  way_back(cache, record, id, &text);
+  way_back(cache, record, id, now_ms, &text);
   api_json_str(problems, NULL, buf_str(&text));
   buf_free(&text);
 }
@@ -285,7 +306,8 @@ int volumes_check_node_removal(const struct api_cache *cache, const char *node, 
     volume_record_id(id, record);
     if (backup)
       minute_text(backup->ended_ms, time);
-    buf_printf(&list, "%s%.60s (%s%s)", count > 1 ? ", " : "", id, backup ? "last backup " : "no backup", backup ? time : "");
+    buf_printf(&list, "%s%.60s (%s%s%s)", count > 1 ? ", " : "", id, volume_standby(record) ? "but for a standby copy; " : "",
+               backup ? "last backup " : "no backup", backup ? time : "");
   }
   if (count > NAMED_IN_REFUSAL)
     buf_printf(&list, " and %zu more (`orcactl volume list`)", count - NAMED_IN_REFUSAL);

@@ -6,16 +6,20 @@
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/views/health_summary.h"
 
-/* The newest complete backup that has the volume, or a dump for its restore_hook; borrowed. NULL: there is none. */
+/* Whether the backup is complete, and has the volume or a dump for its restore_hook. */
+bool volume_is_in_backup(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__Backup *backup);
+/* The newest such backup; borrowed. NULL: there is none. */
 const Model__Backup *volume_last_backup(const struct api_cache *cache, const Model__VolumeRecord *record);
 
 /* sizes: NODE/COPY → uint64_t, of the copies that were measured. */
-void volume_rows_json(const struct api_cache *cache, const Model__VolumeRecord *record, const struct api_smap *sizes, struct api_json *json);
-void volume_detail_json(const struct api_cache *cache, const char *cluster_id, const Model__VolumeRecord *record, const struct api_smap *sizes,
-                        struct api_json *json);
+void volume_rows_json(const struct api_cache *cache, const Model__VolumeRecord *record, int64_t now_ms, const struct api_smap *sizes,
+                      struct api_json *json);
+void volume_detail_json(const struct api_cache *cache, const char *cluster_id, const Model__VolumeRecord *record, int64_t now_ms,
+                        const struct api_smap *sizes, struct api_json *json);
 
 /* Adds a volume that can't be used to the summary, and the way back to `problems`, an open array. */
-void volume_health(const struct api_cache *cache, const Model__VolumeRecord *record, struct health_summary *h, struct api_json *problems);
+void volume_health(const struct api_cache *cache, const Model__VolumeRecord *record, int64_t now_ms, struct health_summary *h,
+                   struct api_json *problems);
 
 /* -1 with ERR_CONFLICT: volumes would be lost with the node; the message lists them. */
 int volumes_check_node_removal(const struct api_cache *cache, const char *node, struct err *err);

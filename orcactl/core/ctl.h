@@ -134,6 +134,7 @@ int cmd_volume_move(struct ctl *ctl);
 int cmd_member_replace(struct ctl *ctl);
 int cmd_volume_reset(struct ctl *ctl);
 int cmd_volume_revert(struct ctl *ctl);
+int cmd_volume_failover(struct ctl *ctl);
 int cmd_volume_rename(struct ctl *ctl);
 int cmd_volume_rm(struct ctl *ctl);
 int cmd_build(struct ctl *ctl);

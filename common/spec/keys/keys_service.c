@@ -111,6 +111,9 @@ static const struct spec_key volume_keys[] = {
      .help = "It begins empty: Docker does not copy into it what the image has at the target."},
     {KEY("subpath", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_subpath,
      .help = "Only this folder of the volume is mounted. It is made if it is absent, and begins empty."},
+    {KEY("replicate", REACH_NOTHING), .kind = SPEC_DURATION, .field = "replicate_ms", .min = 1000, .max = 24 * 3600 * 1000, .otherwise = "(never)",
+     .help = "A standby copy on a second node is brought up to date this often. After the loss of the node, `orcactl volume failover` starts the "
+             "service on it."},
     {KEY("size", REACH_NOTHING), .kind = SPEC_SIZE, .min = 1 << 20, .max = BYTES_MAX, .otherwise = "(no limit)",
      .help = "How large it may become; set when it is created. Docker's own driver needs its data on XFS with `prjquota` for this: elsewhere the "
              "instance fails and says so."},
@@ -324,6 +327,8 @@ static const struct spec_key service_keys[] = {
     {KEY("proxy", REACH_NOTHING), .kind = SPEC_TABLE, .flags = SPEC_OF_SERVICE | SPEC_ALWAYS, .table = &spec_proxy_table,
      .help = "How its requests are treated."},
     {KEY("backup", REACH_NOTHING), .kind = SPEC_TABLE, .flags = SPEC_OF_SERVICE, .table = &service_backup_table, .help = "Backups of its volumes."},
+    {KEY("standby", REACH_NOTHING), .kind = SPEC_TABLE, .flags = SPEC_OF_SERVICE, .table = &spec_standby_table,
+     .help = "Standby copies of its volumes."},
     {KEY("build", REACH_NOTHING), .kind = SPEC_TABLE, .table = &spec_build_table, .help = "The image is built by the cluster, instead of `image`."},
     {KEY("assets", REACH_NOTHING), .kind = SPEC_TABLES, .table = &spec_assets_table, .help = "Files that nodes fetch."},
     {KEY("logs", REACH_NOTHING), .kind = SPEC_TABLE, .flags = SPEC_OF_SERVICE, .field = "log_files", .table = &spec_log_files_table,

@@ -45,6 +45,7 @@ extern const struct spec_table spec_proxy_table;
 extern const struct spec_table spec_rebalance_table;
 extern const struct spec_table spec_release_table;
 extern const struct spec_table spec_scale_table;
+extern const struct spec_table spec_standby_table;
 extern const struct spec_table spec_update_table;
 extern const struct spec_table spec_volume_table;
 extern const struct spec_table spec_wasm_table;
@@ -95,6 +96,7 @@ void spec_finish_service(struct spec_reader *r, const struct toml_value *table, 
 void spec_finish_job(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_finish_backup_target(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_finish_service_backup(struct spec_reader *r, const struct toml_value *table, void *target);
+void spec_check_standby(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec);
 void spec_check_excluded_volumes(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec);
 void spec_finish_observability(struct spec_reader *r, const struct toml_value *table, void *target);
 spec_check_fn spec_check_apprise, spec_check_heartbeat, spec_check_dns_provider, spec_check_dns_variable;

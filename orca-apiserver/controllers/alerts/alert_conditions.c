@@ -11,7 +11,7 @@
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/records.h"
-#include "orca-apiserver/state/volumes/volume_lookup.h"
+#include "orca-apiserver/state/volumes/volume_standby.h"
 #include "orca-apiserver/views/role_view.h"
 #include "orca-apiserver/views/status_view.h"
 
@@ -109,6 +109,14 @@ static void look_at_volumes(const struct search *s) {
   }
 }
 
+static void look_at_standby_copies(const struct search *s) {
+  char problem[STANDBY_PROBLEM_MAX];
+  struct api_records all = api_records(s->cache, API_VOLUMES);
+  for (const Model__VolumeRecord *v; (v = api_next(&all));)
+    if (standby_problem(s->cache, v, s->now, problem))
+      report(s, "standby-old", v->project, v->name, NODE_GONE_MS, "%.450s", problem);
+}
+
 static void look_at_nodes(const struct search *s) {
   struct api_records all = api_records(s->cache, API_NODE_STATUS);
   for (const Model__NodeStatus *status; (status = api_next(&all));) {
@@ -145,6 +153,7 @@ void alert_conditions(const struct api_cache *cache, const struct api_stats *sta
   const struct search s = {cache, now_ms, each, arg};
   look_at_services(&s, stats);
   look_at_volumes(&s);
+  look_at_standby_copies(&s);
   look_at_nodes(&s);
   look_at_certificates(&s);
   look_at_backups_of_jobs(&s);

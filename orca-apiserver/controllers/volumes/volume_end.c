@@ -9,6 +9,7 @@
 #include "common/crypto/crypto.h"
 #include "orca-apiserver/rest/calls.h"
 
+#define PAUSE_LIMIT (600 * NS_PER_SEC) /* for hooks, which have shorter limits of their own */
 #define TEXT_MAX ((size_t)4096)
 #define LINE_MAX_BYTES ((size_t)64 << 10)
 
@@ -22,8 +23,9 @@ void volume_end_init(struct volume_end *end, const struct controller_context *ct
 void volume_end_fini(struct volume_end *end) {
   bus_call_cancel(end->input);
   bus_call_cancel(end->run);
+  bus_call_cancel(end->pause);
   bus_call_cancel(end->holder);
-  end->input = end->run = end->holder = NULL;
+  end->pause = end->input = end->run = end->holder = NULL;
   buf_free(&end->text);
   buf_free(&end->line);
 }
@@ -77,6 +79,32 @@ int volume_end_open(struct volume_end *end, struct err *err) {
   return 0;
 }
 
+static void on_pause_done(void *arg, const uint8_t *body, size_t len) {
+  struct volume_end *end = arg;
+  (void)body;
+  (void)len;
+  end->pause = NULL;
+  end->changed(end->arg);
+}
+
+static void on_pause_failed(void *arg, const struct err *why) {
+  struct volume_end *end = arg;
+  end->pause = NULL;
+  fail(end, why->msg);
+}
+
+int volume_end_pause(struct volume_end *end, bool resume, struct err *err) {
+  static const struct bus_call_ops ops = {.done = on_pause_done, .failed = on_pause_failed};
+  struct bus_conn *conn = end->ctx->nodes->agent(end->ctx->host, end->node);
+  Node__PauseVolumes pause = NODE__PAUSE_VOLUMES__INIT;
+  if (!conn)
+    return err_set(err, ERR_UNAVAILABLE, "the agent of node %s is not connected", end->node);
+  pause.operation = PB_BORROW(end->operation);
+  PB_SET(&pause, resume, resume);
+  end->pause = bus_call(conn, NODE_CALL(PAUSE_VOLUMES, pause_volumes, &pause), PAUSE_LIMIT, &ops, end);
+  return 0;
+}
+
 /* ---- its programs ---- */
 
 static void digest_lines(struct volume_end *end, const uint8_t *data, size_t len) {
@@ -124,7 +152,7 @@ static void on_input_done(void *arg, const uint8_t *body, size_t len) {
 static void on_input_failed(void *arg, const struct err *why) {
   struct volume_end *from = arg;
   from->to->input = NULL;
-  /* tar can exit before it receives EOF. A write to an exited process is not an error here: the move checks the exit code. */
+  /* A program can exit before it receives EOF. A write to an exited process is not an error here: the transfer checks the exit code. */
   if (why->code == ERR_NOT_FOUND || !from->to->running)
     on_input_done(from, NULL, 0);
   else

@@ -1,4 +1,4 @@
-/* One side of a copy of volumes: a node whose agent keeps a container with them, in which programs of the node run (`tar`, `find`).
+/* One side of a copy of volumes: a node whose agent keeps a container with them, in which programs of the node run (`rsync`, `find`).
  * Threads: the loop's. */
 #ifndef ORCA_APISERVER_VOLUMES_VOLUME_END_H
 #define ORCA_APISERVER_VOLUMES_VOLUME_END_H
@@ -12,8 +12,8 @@ struct volume_end {
   const struct controller_context *ctx;
   char node[64];
   const char *operation;   /* borrowed */
-  struct bus_call *holder; /* open for as long as the container is needed; NULL again if the agent does not know of the move yet */
-  struct bus_call *run, *input;
+  struct bus_call *holder; /* open for as long as the container is needed; NULL again if the agent does not know of the copying yet */
+  struct bus_call *run, *input, *pause;
   uint64_t session;
   bool ready, running;
   int exit_code;
@@ -38,5 +38,7 @@ void volume_end_fini(struct volume_end *end); /* the agent ends the program and 
 int volume_end_open(struct volume_end *end, struct err *err);
 /* argv ends with NULL. `running` is false again when it has ended. */
 int volume_end_run(struct volume_end *end, const char *const *argv, bool with_input, struct err *err);
+/* Pauses the containers that write to the volumes, or resumes them. `pause` is NULL again when the agent has done so. */
+int volume_end_pause(struct volume_end *end, bool resume, struct err *err);
 
 #endif

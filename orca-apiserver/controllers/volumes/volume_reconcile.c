@@ -212,7 +212,9 @@ static void check_other_copies(struct round *r, const Model__VolumeRecord *cache
     if (discarded)
       volume_each_task(r->cache, cached, check_removal, &removals);
     /* A node that returns brings its copies back as found ones. */
-    if ((discarded && !removals.open) || (old && (!api_cache_node(r->cache, PB_STR(copy->node), NULL) || node_has(r->cache, cached, copy) == 0)))
+    bool removed = !api_cache_node(r->cache, PB_STR(copy->node), NULL), whole = old || copy->role == MODEL__COPY_ROLE__COPY_STANDBY;
+    if ((discarded && !removals.open) || (whole && (removed || node_has(r->cache, cached, copy) == 0)) ||
+        (removed && copy->role == MODEL__COPY_ROLE__COPY_SPARE))
       volume_drop_copy(volume_edit_record(r->edit, cached), copy->number);
     else if (old && copy->expires_ms && copy->expires_ms < r->edit->now_ms && volume_is_reachable(r->cache, cached))
       volume_set_role(r->edit, volume_edit_record(r->edit, cached), copy->number, MODEL__COPY_ROLE__COPY_DISCARDED, false);

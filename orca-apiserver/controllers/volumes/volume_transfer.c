@@ -7,34 +7,22 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "orca-apiserver/controllers/volumes/transfer_steps.h"
 #include "orca-apiserver/controllers/volumes/volume_end.h"
 
 #define OPEN_EVERY (50 * NS_PER_MS)
-#define OPEN_LIMIT (30 * NS_PER_SEC) /* for both agents to learn of the move from the masters that they report to */
-
-enum step {
-  OPEN,         /* both agents make their containers */
-  MEASURE,      /* how much there is */
-  ROOM,         /* whether it fits */
-  COPY,         /* everything, while the services run */
-  FLUSH,        /* to the disk, so that the last flush has little to do */
-  COPY_CHANGES, /* what has changed meanwhile */
-  WAIT,         /* for volume_transfer_finish() */
-  COPY_REST,
-  COMPARE,
-  SYNC, /* a power cut after the switch must not take the new copies */
-  OVER,
-};
+#define OPEN_LIMIT (30 * NS_PER_SEC) /* for both agents to learn of it from the masters that they report to */
+#define ARGV(...) ((const char *const[]){__VA_ARGS__, NULL})
 
 struct volume_transfer {
   const struct controller_context *ctx;
   struct transfer_status status;
+  struct transfer_course course;
   char *operation;
-  struct api_smap volumes; /* names */
   struct volume_end source, target;
-  enum step step;
+  enum transfer_step step;
   bool started;
-  int64_t open_until;
+  int64_t open_until, step_began, pause_began;
   struct loop_timer timer;
   void (*changed)(void *arg);
   void *arg;
@@ -47,54 +35,23 @@ static void fail(struct volume_transfer *t, const char *why) {
 
 /* ---- the programs on both nodes ---- */
 
-static void run(struct volume_transfer *t, struct volume_end *end, const char *const *argv, bool with_input) {
+static void run(struct volume_transfer *t, struct volume_end *end, const char *const *argv) {
   struct err err;
-  if (!t->status.error[0] && volume_end_run(end, argv, with_input, &err) < 0)
+  if (!t->status.error[0] && volume_end_run(end, argv, end->to != NULL, &err) < 0)
     fail(t, err.msg);
 }
 
-/* Incremental archives of GNU tar: the first has everything, each further one what has changed since, and what is gone. */
-static void copy(struct volume_transfer *t) {
-  static const char *const options[] = {"tar",
-                                        "--create",
-                                        "--file=-",
-                                        "--listed-incremental=/tmp/snapshot",
-                                        "--no-check-device",
-                                        "--sparse",
-                                        "--xattrs",
-                                        "--numeric-owner",
-                                        "--warning=no-file-changed",
-                                        "--warning=no-file-removed",
-                                        "--warning=no-file-ignored",
-                                        "--directory=/volumes",
-                                        "--"};
-  static const char *const unpack[] = {"tar",
-                                       "--extract",
-                                       "--file=-",
-                                       "--listed-incremental=/dev/null",
-                                       "--xattrs",
-                                       "--numeric-owner",
-                                       "--same-permissions",
-                                       "--same-owner",
-                                       "--delay-directory-restore",
-                                       "--directory=/volumes",
-                                       NULL};
-  const char *pack[VOLUME_END_WORDS_MAX + 1] = {0};
-  size_t count = sizeof options / sizeof *options;
-  memcpy(pack, options, sizeof options);
-  for (size_t i = 0; i < t->volumes.count && count < VOLUME_END_WORDS_MAX; i++)
-    pack[count++] = t->volumes.list[i].key;
+static void run_round(struct volume_transfer *t, const char *kind) {
   t->source.to = &t->target;
-  run(t, &t->target, unpack, true);
-  run(t, &t->source, pack, false);
+  t->target.to = &t->source;
+  t->status.moment_ms = controller_now_ms(t->ctx);
+  run(t, &t->target, ARGV(COPY_TOOL, "receive", COPY_VOLUMES));
+  run(t, &t->source, ARGV(COPY_TOOL, "send", COPY_VOLUMES, kind, t->course.mark));
 }
 
-static void compare(struct volume_transfer *t) {
-  static const char *const sums[] = {"find", "/volumes", "-type", "f", "-exec", "cksum", "{}", "+", NULL};
-  t->source.to = NULL;
-  t->source.digests = t->target.digests = true;
-  run(t, &t->source, sums, false);
-  run(t, &t->target, sums, false);
+static void run_on_both(struct volume_transfer *t, const char *const *argv) {
+  run(t, &t->source, argv);
+  run(t, &t->target, argv);
 }
 
 static void open_ends(struct volume_transfer *t) {
@@ -104,89 +61,127 @@ static void open_ends(struct volume_transfer *t) {
 }
 
 static void begin(struct volume_transfer *t) {
-  static const char *const measure[] = {"du", "--bytes", "--summarize", "/volumes", NULL};
-  char folder[100];
-  const char *const room[] = {"df", "--block-size=1", "--output=avail", folder, NULL}, *const flush[] = {"sync", "--file-system", folder, NULL};
-  snprintf(folder, sizeof folder, "/volumes/%s", t->volumes.list[0].key);
+  struct err err;
   t->started = true;
+  t->step_began = loop_now(t->ctx->loop);
+  t->source.to = t->target.to = NULL;
+  t->source.digests = t->target.digests = t->step == STEP_COMPARE;
   switch (t->step) {
-  case OPEN:
+  case STEP_OPEN:
     open_ends(t);
     break;
-  case MEASURE:
-    run(t, &t->source, measure, false);
+  case STEP_MEASURE:
+    run_on_both(t, ARGV(COPY_TOOL, "measure", COPY_VOLUMES));
     break;
-  case ROOM:
-    run(t, &t->target, room, false);
+  case STEP_PREFILL:
+    run(t, &t->target, ARGV(COPY_TOOL, "prefill", COPY_VOLUMES, COPY_BASIS));
     break;
-  case COPY:
-  case COPY_CHANGES:
-  case COPY_REST:
-    copy(t);
+  case STEP_LIVE:
+    run_round(t, COPY_LIVE);
     break;
-  case COMPARE:
-    compare(t);
+  case STEP_PAUSE:
+  case STEP_RESUME:
+    if (volume_end_pause(&t->source, t->step == STEP_RESUME, &err) < 0)
+      fail(t, err.msg);
     break;
-  case FLUSH:
-  case SYNC:
-    run(t, &t->target, flush, false);
+  case STEP_LAST:
+    run_round(t, t->course.pass && !t->course.hooks ? COPY_PAUSED : COPY_LAST);
     break;
-  case WAIT:
-  case OVER:
+  case STEP_COMPARE:
+    run_on_both(t, ARGV("find", COPY_VOLUMES, "-type", "f", "-exec", "cksum", "{}", "+"));
+    break;
+  case STEP_FLUSH:
+  case STEP_SYNC:
+    run(t, &t->target, ARGV(COPY_TOOL, "sync", COPY_VOLUMES));
+    break;
+  case STEP_WAIT:
+  case STEP_OVER:
     break;
   }
 }
 
+/* ---- their results ---- */
+
 static void check_exit(struct volume_transfer *t, const struct volume_end *end, const char *what) {
   char why[500];
-  snprintf(why, sizeof why, "%s on node %s: exit code %d: %.250s", what, end->node, end->exit_code, end->errors);
-  if (end->exit_code)
+  snprintf(why, sizeof why, "%s on node %s: exit code %d: %.299s", what, end->node, end->exit_code, end->errors);
+  if (!transfer_accepts_exit(&t->course, t->step, end->exit_code))
     fail(t, why);
 }
 
 static void check_room(struct volume_transfer *t) {
-  char why[200];
-  const char *line = strchr(buf_str(&t->target.text), '\n');
-  uint64_t room = line ? strtoull(line, NULL, 10) : 0, size = t->status.size;
+  char why[200], *rest;
+  uint64_t size = t->status.size = strtoull(buf_str(&t->source.text), NULL, 10), there = strtoull(buf_str(&t->target.text), &rest, 10);
+  uint64_t room = strtoull(rest, NULL, 10);
+  check_exit(t, &t->source, "measuring the volumes");
   check_exit(t, &t->target, "measuring the room");
   snprintf(why, sizeof why, "it does not fit: %" PRIu64 " MiB, and %s has %" PRIu64 " MiB free", size >> 20, t->target.node, room >> 20);
-  if (room < size + size / 20)
+  t->status.no_room = !t->status.error[0] && room + there < size + size / 20;
+  if (t->status.no_room)
     fail(t, why);
+}
+
+static void check_round(struct volume_transfer *t) {
+  struct volume_end *a = &t->source, *b = &t->target;
+  bool reports = t->step == STEP_LIVE || (t->course.pass && !t->course.hooks), reported = reports && transfer_take_report(&t->course, a->errors);
+  t->status.copied += a->bytes + b->bytes;
+  t->status.no_room = strstr(a->errors, "No space left") || strstr(b->errors, "No space left");
+  /* When one side fails, so does the other. The sender's rsync prints the errors of both. */
+  if (t->status.no_room) {
+    char why[120];
+    snprintf(why, sizeof why, "it does not fit: the disk of %s is full", b->node);
+    fail(t, why);
+  }
+  check_exit(t, a, "copying the volumes");
+  check_exit(t, b, "writing the volumes");
+  if (reports && !reported)
+    fail(t, "the sender has not reported on its round");
+  t->course.still &= !a->exit_code && !b->exit_code;
 }
 
 /* The programs of the step have ended. */
 static void check_result(struct volume_transfer *t) {
   struct volume_end *a = &t->source, *b = &t->target;
+  int64_t now = loop_now(t->ctx->loop);
   switch (t->step) {
-  case MEASURE:
-    t->status.size = strtoull(buf_str(&a->text), NULL, 10);
-    if (!t->status.size) /* du also fails when a file of a running service has vanished */
-      check_exit(t, a, "measuring the volumes");
-    break;
-  case ROOM:
+  case STEP_MEASURE:
     check_room(t);
     break;
-  case COPY:
-  case COPY_CHANGES:
-  case COPY_REST:
-    t->status.copied += a->bytes;
-    if (t->step == COPY_REST || a->exit_code != 1) /* 1: a file has changed while it was read; it comes again */
-      check_exit(t, a, "reading the volumes");
-    check_exit(t, b, "writing the volumes");
+  case STEP_PREFILL:
+    t->status.no_room = strstr(b->errors, "No space left") && b->exit_code;
+    check_exit(t, b, "copying from an earlier copy");
     break;
-  case COMPARE:
+  case STEP_LIVE:
+    check_round(t);
+    t->course.rounds++;
+    t->course.before_ns = t->course.round_ns;
+    t->course.round_ns = now - t->step_began;
+    break;
+  case STEP_PAUSE:
+    t->pause_began = now;
+    break;
+  case STEP_LAST:
+    check_round(t);
+    t->status.pause_ms = (uint64_t)((now - t->pause_began) / NS_PER_MS);
+    break;
+  case STEP_RESUME: /* the node's own reason for an early end comes first */
+    if (!t->course.still && !t->course.hooks)
+      fail(t, "files have changed during the pause: a container has started meanwhile, or something else writes to the volumes");
+    break;
+  case STEP_COMPARE:
     check_exit(t, a, "comparing the volumes");
     check_exit(t, b, "comparing the volumes");
     if (a->lines != b->lines || memcmp(a->digest, b->digest, sizeof a->digest) != 0)
       fail(t, "the copy is not the same");
     break;
-  case FLUSH:
-  case SYNC:
+  case STEP_FLUSH:
+  case STEP_SYNC:
     check_exit(t, b, "writing the volumes to the disk");
+    snprintf(t->status.mark, sizeof t->status.mark, "%s", t->course.mark);
     break;
-  case OPEN:
-  case WAIT:
-  case OVER:
+  case STEP_OPEN:
+  case STEP_WAIT:
+  case STEP_OVER:
     break;
   }
 }
@@ -195,33 +190,33 @@ static void check_result(struct volume_transfer *t) {
 
 static bool has_ended(struct volume_transfer *t) {
   const struct volume_end *a = &t->source, *b = &t->target;
-  if (t->step == OPEN && (!a->holder || !b->holder)) {
+  if (t->step == STEP_OPEN && (!a->holder || !b->holder)) {
     if (loop_now(t->ctx->loop) > t->open_until)
-      fail(t, "a node has not learned of the move");
+      fail(t, "a node has not learned of the copying");
     t->started = false;
     loop_timer_in(t->ctx->loop, &t->timer, OPEN_EVERY);
   }
-  if (t->step == OPEN)
+  if (t->step == STEP_OPEN)
     return a->ready && b->ready;
-  return t->step != WAIT && t->step != OVER && !a->running && !b->running &&
-         !b->input; /* a write to stdin completes before the next program starts */
+  /* A write to stdin completes before the next program starts. */
+  return t->step != STEP_WAIT && t->step != STEP_OVER && !a->running && !b->running && !a->input && !b->input && !a->pause;
 }
 
 static enum transfer_state state_of(const struct volume_transfer *t) {
   if (t->status.error[0])
     return TRANSFER_FAILED;
-  return t->step < COPY    ? TRANSFER_MEASURING
-         : t->step < WAIT  ? TRANSFER_COPYING
-         : t->step == WAIT ? TRANSFER_COPIED
-         : t->step < OVER  ? TRANSFER_FINISHING
-                           : TRANSFER_DONE;
+  return t->step <= STEP_MEASURE ? TRANSFER_MEASURING
+         : t->step < STEP_WAIT   ? TRANSFER_COPYING
+         : t->step == STEP_WAIT  ? TRANSFER_COPIED
+         : t->step < STEP_OVER   ? TRANSFER_FINISHING
+                                 : TRANSFER_DONE;
 }
 
 static void go_on(void *arg) {
   struct volume_transfer *t = arg;
   enum transfer_state before = t->status.state;
   const char *broken = t->source.failure[0] ? t->source.failure : t->target.failure;
-  if (*broken && t->step != OVER)
+  if (*broken && t->step != STEP_OVER)
     fail(t, broken);
   while (!t->status.error[0]) {
     if (!t->started)
@@ -229,10 +224,14 @@ static void go_on(void *arg) {
     if (t->status.error[0] || !has_ended(t))
       break;
     check_result(t);
-    t->step++;
+    t->step = transfer_next_step(&t->course, t->step);
     t->started = false;
   }
   t->status.state = state_of(t);
+  if (t->status.state == TRANSFER_FAILED) { /* a pause must not wait until the failure is stored */
+    volume_end_fini(&t->source);
+    volume_end_fini(&t->target);
+  }
   if (t->status.state != before)
     t->changed(t->arg);
 }
@@ -243,25 +242,39 @@ static void on_end_changed(void *arg) {
     loop_timer_in(t->ctx->loop, &t->timer, 0);
 }
 
-struct volume_transfer *volume_transfer_start(const struct controller_context *ctx, const struct volume_group *group, void (*changed)(void *arg),
-                                              void *arg) {
+static struct volume_transfer *start(const struct controller_context *ctx, const char *id, const char *from, const char *to,
+                                     void (*changed)(void *arg), void *arg) {
   struct volume_transfer *t = xcalloc(1, sizeof *t);
   *t = (struct volume_transfer){.ctx = ctx,
-                                .operation = xstrdup(PB_STR(group->operation->id)),
+                                .course = {.mark = COPY_NO_MARK},
+                                .operation = xstrdup(id),
                                 .open_until = loop_now(ctx->loop) + OPEN_LIMIT,
                                 .timer = {.cb = go_on, .arg = t},
                                 .changed = changed,
                                 .arg = arg};
-  for (size_t i = 0; i < group->count; i++)
-    api_smap_slot(&t->volumes, PB_STR(group->records[i]->name));
-  volume_end_init(&t->source, ctx, volume_home(group->records[0]), t->operation, on_end_changed, t);
-  volume_end_init(&t->target, ctx, PB_STR(group->operation->node), t->operation, on_end_changed, t);
+  volume_end_init(&t->source, ctx, from, t->operation, on_end_changed, t);
+  volume_end_init(&t->target, ctx, to, t->operation, on_end_changed, t);
   loop_timer_in(ctx->loop, &t->timer, 0);
   return t;
 }
 
+struct volume_transfer *volume_transfer_start(const struct controller_context *ctx, const struct volume_group *group, void (*changed)(void *arg),
+                                              void *arg) {
+  return start(ctx, PB_STR(group->operation->id), volume_home(group->records[0]), PB_STR(group->operation->node), changed, arg);
+}
+
+struct volume_transfer *volume_transfer_start_pass(const struct controller_context *ctx, const struct transfer_pass *pass, void (*changed)(void *arg),
+                                                   void *arg) {
+  struct volume_transfer *t = start(ctx, pass->id, pass->from, pass->to, changed, arg);
+  t->course.pass = true;
+  t->course.hooks = pass->hooks;
+  if (pass->mark)
+    snprintf(t->course.mark, sizeof t->course.mark, "%s", pass->mark);
+  return t;
+}
+
 void volume_transfer_finish(struct volume_transfer *t) {
-  t->step = COPY_REST;
+  t->step = transfer_next_step(&t->course, STEP_WAIT);
   t->started = false;
   t->status.state = TRANSFER_FINISHING;
   loop_timer_in(t->ctx->loop, &t->timer, 0);
@@ -277,7 +290,6 @@ void volume_transfer_free(struct volume_transfer *t) {
   loop_timer_cancel(t->ctx->loop, &t->timer);
   volume_end_fini(&t->source);
   volume_end_fini(&t->target);
-  api_smap_clear(&t->volumes, NULL);
   free(t->operation);
   free(t);
 }

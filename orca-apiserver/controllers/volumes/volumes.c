@@ -1,8 +1,9 @@
-/* The controller of volumes: on the leading master it keeps the records equal to what exists, and takes operations through their phases.
- * Threads: the loop's. */
+/* The controller of volumes: on the leading master it keeps the records equal to what exists, takes operations through their phases, and
+ * keeps standby copies up to date. Threads: the loop's. */
 #include "common/bus/pb.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/controllers/volumes/volume_moves.h"
+#include "orca-apiserver/controllers/volumes/volume_passes.h"
 #include "orca-apiserver/controllers/volumes/volume_reconcile.h"
 
 #define SOON (2 * NS_PER_MS)            /* a new service waits for two rounds */
@@ -13,6 +14,7 @@
 struct volumes {
   struct controller controller;
   struct volume_moves moves;
+  struct volume_passes passes;
 };
 
 static void run_soon(void *arg) {
@@ -29,19 +31,32 @@ static bool has_operations(const struct api_cache *cache) {
   return false;
 }
 
+static void stop(void *arg) {
+  struct volumes *v = arg;
+  volume_moves_fini(&v->moves);
+  volume_passes_fini(&v->passes);
+}
+
+static void copy_volumes(struct volumes *v, struct volume_edit *edit) {
+  volume_moves_step(&v->moves, edit);
+  int64_t next_ms = volume_passes_step(&v->passes, edit);
+  if (next_ms != INT64_MAX)
+    controller_run_within(&v->controller, (next_ms - edit->now_ms) * NS_PER_MS);
+}
+
 static void run(void *arg) {
   struct volumes *v = arg;
   const struct controller_context *ctx = v->controller.ctx;
   bool leads = ctx->store->is_connected(ctx->host) && ctx->nodes->can_connect(ctx->host) && controller_leads(ctx);
   controller_run_in(&v->controller, leads && !has_operations(ctx->cache) ? IDLE : BUSY);
   if (ctx->store->is_connected(ctx->host) && !controller_leads(ctx))
-    volume_moves_fini(&v->moves);
+    stop(v);
   if (!leads || v->controller.storing || ctx->cache->revision < v->controller.revision) /* the change of the cache starts the next round */
     return;
   struct storec_txn *txn = storec_txn_new();
   struct volume_edit edit = volume_edit_begin(ctx->writer, txn, "apiserver");
   if (!cluster_is_held(ctx->cache))
-    volume_moves_step(&v->moves, &edit);
+    copy_volumes(v, &edit);
   volumes_reconcile(&edit);
   volume_edit_end(&edit);
   if (storec_txn_ops(txn))
@@ -58,8 +73,8 @@ static bool has_volumes(const struct api_cache *cache, const char *project, cons
 }
 
 static bool node_status_matters(const Model__NodeStatus *old, const Model__NodeStatus *now) {
-  return !old || !now || old->state != now->state || old->machine_answers != now->machine_answers || old->n_volumes != now->n_volumes ||
-         !pb_equal((const ProtobufCMessage *)old->storage, (const ProtobufCMessage *)now->storage);
+  return !old || !now || old->state != now->state || old->machine_answers != now->machine_answers || old->docker_ok != now->docker_ok ||
+         old->n_volumes != now->n_volumes || !pb_equal((const ProtobufCMessage *)old->storage, (const ProtobufCMessage *)now->storage);
 }
 
 static bool matters(const struct api_cache *cache, enum api_kind kind, const void *old, const void *now) {
@@ -84,11 +99,6 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
     run_soon(v);
 }
 
-static void stop(void *arg) {
-  struct volumes *v = arg;
-  volume_moves_fini(&v->moves);
-}
-
 static void on_stored(void *arg, bool succeeded, const struct err *err) {
   (void)succeeded;
   if (!err)
@@ -98,6 +108,7 @@ static void on_stored(void *arg, bool succeeded, const struct err *err) {
 static void start(void *arg) {
   struct volumes *v = arg;
   volume_moves_init(&v->moves, v->controller.ctx, run_soon, v);
+  v->passes = (struct volume_passes){.ctx = v->controller.ctx, .changed = run_soon, .arg = v};
   controller_run_in(&v->controller, SOON);
 }
 

@@ -1,4 +1,5 @@
-/* Changes of one volume: move, reset, revert, rename and removal. volumes/volume_requests.h decides; this reads requests and answers them. */
+/* Changes of one volume: move, reset, revert, failover, rename and removal. volumes/volume_requests.h decides; this reads requests and answers them.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,8 +15,8 @@
 
 #define BACKUP_WAIT (30 * NS_PER_SEC) /* for a backup to let go of the volume; less than clients wait */
 
-enum verb { MOVE, RESET, REVERT, RENAME, REMOVE };
-static const char *const verbs[] = {"move", "reset", "revert", "rename", "remove"};
+enum verb { MOVE, RESET, REVERT, FAILOVER, RENAME, REMOVE };
+static const char *const verbs[] = {"move", "reset", "revert", "failover", "rename", "remove"};
 
 struct change {
   struct api_request *request; /* counted while it waits for a backup */
@@ -23,7 +24,7 @@ struct change {
   struct volume_name of, to;
   char node[64], operation[128];
   uint32_t copy;
-  bool replace;
+  bool replace, allow_empty;
   int64_t wait_until;
 };
 
@@ -40,6 +41,8 @@ static int apply(struct volume_edit *edit, const struct change *c, const Model__
     return volume_begin_reset(edit, record, c->operation, c->node, err);
   case REVERT:
     return volume_begin_revert(edit, record, c->operation, c->copy, err);
+  case FAILOVER:
+    return volume_begin_failover(edit, record, c->operation, c->allow_empty, err);
   case RENAME:
     return volume_rename(edit, record, c->to.project, c->to.name, new_slot(c, record), c->replace, err);
   case REMOVE:
@@ -77,7 +80,7 @@ static void answer(struct api_write *w) {
     return;
   }
   const struct volume_name *name = c->verb == RENAME ? &c->to : &c->of;
-  bool goes_on = c->verb == RESET || c->verb == REVERT;
+  bool goes_on = c->verb == RESET || c->verb == REVERT || c->verb == FAILOVER;
   struct api_json json = api_reply_json(w->request, goes_on ? 202 : 200);
   bool keeps_slot = c->verb != RENAME || (!*c->to.slot && volume_exists(volume_get(&w->api->cache, name->project, name->name, c->of.slot, NULL)));
   volume_id(id, name->project, name->name, keeps_slot ? c->of.slot : c->to.slot);
@@ -87,14 +90,19 @@ static void answer(struct api_write *w) {
   api_reply_end(w->request);
 }
 
-static bool waits_for_backup(const struct change *c) {
-  struct err err;
+/* Nothing is stored. */
+static int try_change(struct api_request *r, const struct change *c, struct err *err) {
   struct storec_txn *txn = storec_txn_new();
-  struct volume_edit edit = volume_edit_begin(&c->request->api->writer, txn, c->request->who.name);
-  bool busy = apply_to_all(&edit, c, &err) < 0 && err.code == ERR_BUSY;
+  struct volume_edit edit = volume_edit_begin(&r->api->writer, txn, r->who.name);
+  int rc = apply_to_all(&edit, c, err);
   volume_edit_end(&edit);
   storec_txn_free(txn);
-  return busy;
+  return rc;
+}
+
+static bool waits_for_backup(const struct change *c) {
+  struct err err;
+  return try_change(c->request, c, &err) < 0 && err.code == ERR_BUSY;
 }
 
 static void write_when_free(void *arg) {
@@ -161,6 +169,35 @@ void api_post_volume_revert(struct api_request *r) {
     start(r, &c);
   else
     api_fail_with(r, ERR_INVALID, "want {} for the newest old copy, or {\"copy\": 2}");
+}
+
+static void check_only(struct api_request *r, struct change *c) {
+  struct err err;
+  if (!api_volume_name(r, &c->of))
+    return;
+  if (try_change(r, c, &err) < 0) {
+    api_fail(r, &err);
+    return;
+  }
+  struct api_json json = api_reply_json(r, 200);
+  api_json_id(&json, "volume", c->of.project, c->of.name);
+  api_reply_end(r);
+}
+
+static bool is_flag(const json_t *body, const char *key) {
+  return !json_object_get(body, key) || json_is_boolean(json_object_get(body, key));
+}
+
+void api_post_volume_failover(struct api_request *r) {
+  struct change c = {.verb = FAILOVER, .allow_empty = json_flag(r->json, "allow_empty")};
+  if (!api_requires_all_projects(r))
+    return;
+  if (!has_only(r->json, "allow_empty", "dry_run") || !is_flag(r->json, "allow_empty") || !is_flag(r->json, "dry_run"))
+    api_fail_with(r, ERR_INVALID, "want {}, and perhaps \"allow_empty\": true or \"dry_run\": true");
+  else if (json_flag(r->json, "dry_run"))
+    check_only(r, &c);
+  else
+    start(r, &c);
 }
 
 void api_post_volume_rename(struct api_request *r) {

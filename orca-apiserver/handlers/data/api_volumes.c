@@ -115,7 +115,7 @@ static void answer_list(struct api_request *r, const struct api_smap *sizes) {
   api_json_array(&json, "volumes");
   for (const Model__VolumeRecord *record; (record = api_next(&all));)
     if ((!only || !*only || strcmp(only, record->project) == 0) && api_request_sees(r, record->project))
-      volume_rows_json(cache, record, sizes, &json);
+      volume_rows_json(cache, record, api_now_ms(r->api), sizes, &json);
   api_json_array_end(&json);
   api_reply_end(r);
 }
@@ -135,7 +135,7 @@ static void answer_one(struct api_request *r, const struct api_smap *sizes) {
     return;
   }
   struct api_json json = api_reply_json(r, 200);
-  volume_detail_json(&r->api->cache, r->api->config->cluster_id, record, sizes, &json);
+  volume_detail_json(&r->api->cache, r->api->config->cluster_id, record, api_now_ms(r->api), sizes, &json);
   api_reply_end(r);
 }
 

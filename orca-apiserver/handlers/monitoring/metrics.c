@@ -19,6 +19,7 @@
 #include "orca-apiserver/state/role_holders.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/views/role_view.h"
+#include "orca-apiserver/state/volumes/volume_standby.h"
 #include "orca-apiserver/views/status_view.h"
 
 #define LATENCY_BUCKETS 20
@@ -197,6 +198,26 @@ static void backups(struct api_request *r, struct buf *out) {
         buf_printf(out, "} %" PRId64 "\n", (g == 0 ? s.complete->ended_ms : s.proven->verify->ended_ms) / 1000);
       else
         buf_printf(out, "} %" PRIu64 "\n", g == 2 ? s.complete->size : (uint64_t)(*PB_STR(s.newest->error) != 0));
+    }
+  }
+}
+
+/* ---- standby copies ---- */
+
+static void standby_copies(struct api_request *r, struct buf *out) {
+  static const struct metric gauges[] = {{"orca_volume_standby_timestamp_seconds", "Moment of a volume's standby copy; 0 if it has none yet."},
+                                         {"orca_volume_standby_pause_seconds", "How long its containers were paused for that copy."}};
+  for (size_t g = 0; g < sizeof gauges / sizeof gauges[0]; g++) {
+    metrics_head(out, gauges[g].name, "gauge", gauges[g].help);
+    struct api_records all = api_records(&r->api->cache, API_VOLUMES);
+    for (const Model__VolumeRecord *volume; (volume = api_next(&all));) {
+      if (!volume->standby || !api_request_sees(r, volume->project))
+        continue;
+      int64_t ms = g ? (int64_t)volume->standby->pause_ms : volume_standby(volume) ? volume_standby(volume)->moment_ms : 0;
+      buf_add_str(out, gauges[g].name);
+      metrics_label(out, "project", volume->project, true);
+      metrics_label(out, "volume", volume->name, false);
+      buf_printf(out, "} %" PRId64 ".%03d\n", ms / 1000, (int)(ms % 1000));
     }
   }
 }
@@ -387,6 +408,7 @@ void api_get_metrics(struct api_request *r) {
   triggers(r, out);
   jobs(r, out);
   backups(r, out);
+  standby_copies(r, out);
   certificates(r, out);
   nodes(r->api, out);
   proxies(r, out);

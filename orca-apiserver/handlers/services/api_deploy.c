@@ -33,6 +33,7 @@
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/streams/deploy_progress.h"
 #include "orca-apiserver/views/deploy_result.h"
+#include "orca-apiserver/views/standby_view.h"
 
 #define WARNINGS_MAX 32u
 #define PLAN_MAX ((size_t)32 << 20)
@@ -306,6 +307,7 @@ static void warnings_json(struct api_request *r, const struct deploy *d, const s
   }
   api_network_warnings(cache, set, api_request_sees, r, add_name, json);
   range_warning(cache, set, json);
+  standby_warnings(set, json);
   renamed_volumes_find(cache, set, &(struct renamed_volumes){plan_removes, warn_of_volume, &(struct volume_warnings){plan, json}});
   api_json_array_end(json);
 }

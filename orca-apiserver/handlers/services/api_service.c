@@ -93,7 +93,7 @@ void api_get_status(struct api_request *r) {
   struct api_records volumes = project ? volumes_of_project(cache, project) : api_records(cache, API_VOLUMES);
   for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));)
     if (!limited || api_auth_sees(cache, &r->who, volume->project))
-      volume_health(cache, volume, &h, &json);
+      volume_health(cache, volume, api_now_ms(r->api), &h, &json);
   api_json_array_end(&json);
   if (!limited) /* of the cluster's state and keys */
     backup_summary_json(cache, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, &json);

@@ -7,6 +7,7 @@
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/wanted_replicas.h"
+#include "orca-apiserver/views/node_impact.h"
 
 #define REPLICAS_MAX 10000
 
@@ -67,7 +68,10 @@ void api_get_whatif(struct api_request *r) {
     plan.n_nodes = 1;
     add_per_node_changes(cache, &plan);
   }
-  api_ask_steps(r, api_reply_json(r, 200), &plan);
+  struct api_json json = api_reply_json(r, 200);
+  if (down)
+    node_impact_json(cache, down, api_now_ms(r->api), api_request_sees, r, &json);
+  api_ask_steps(r, json, &plan);
   for (size_t i = 0; i < plan.n_changes; i++)
     pb_free(plan.changes[i]);
   free(plan.changes);

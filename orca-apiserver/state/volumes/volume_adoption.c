@@ -290,7 +290,7 @@ const char *volume_survives_on(const struct api_cache *cache, const Model__Volum
 static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *cached) {
   bool undecided;
   const Model__VolumeCopy *current = volume_current(cached), *counts = survivor(edit->cache, cached, &undecided);
-  bool pending = false;
+  bool pending = cached->standby != NULL;
   for (size_t i = 0; i < cached->n_copies; i++)
     pending |= cached->copies[i]->role == MODEL__COPY_ROLE__COPY_DISCARDED || cached->copies[i]->expires_ms;
   if (!cached->operation && !pending && !undecided && (!counts || counts == current))
@@ -300,6 +300,11 @@ static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *
     PB_SET(record, state, record->operation->state_before);
   pb_free(record->operation);
   record->operation = NULL;
+  pb_free(record->standby);
+  record->standby = NULL;
+  for (size_t i = 0; i < record->n_copies; i++) /* they may have changed roles any number of times */
+    if (record->copies[i]->role == MODEL__COPY_ROLE__COPY_STANDBY || record->copies[i]->role == MODEL__COPY_ROLE__COPY_SPARE)
+      api_set_text(&record->copies[i]->origin, "replicated, perhaps only in part");
   /* Any of them may have come into use after the state was saved, on a node that does not answer now: none is deleted by itself. */
   for (size_t i = 0; i < cached->n_copies; i++)
     if (cached->copies[i] != current || undecided || (counts && counts != current))

@@ -103,6 +103,13 @@ int volume_check_release(const struct api_cache *cache, const char *node, struct
   return 0;
 }
 
+int volume_check_copying(const struct api_cache *cache, const char *node, struct err *err) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, node);
+  if (!status || !status->storage || !status->storage->has_rsync)
+    return err_set(err, ERR_CONFLICT, "node %s runs an earlier release of orca, which does not copy with rsync: finish `orcactl update` first", node);
+  return volume_check_release(cache, node, err);
+}
+
 static int check_users(const struct api_cache *cache, const struct volume_links *links, const Model__Node *node, struct err *err) {
   struct spec_walk walk = specs_of_project(cache, links->project);
   for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));) {

@@ -31,5 +31,7 @@ int volume_links_check_node(const struct api_cache *cache, const struct volume_l
 int volume_links_choose_node(const struct api_cache *cache, const struct volume_links *links, const char *wanted, char out[64], struct err *err);
 /* -1: the node, or a master, has to be updated before a volume can get another copy. */
 int volume_check_release(const struct api_cache *cache, const char *node, struct err *err);
+/* -1: the node has to be updated before volumes are copied from it, or to it. */
+int volume_check_copying(const struct api_cache *cache, const char *node, struct err *err);
 
 #endif

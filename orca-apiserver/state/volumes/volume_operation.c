@@ -5,6 +5,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
+#include "orca-apiserver/state/volumes/volume_standby.h"
 
 #define STOP_LIMIT_MS INT64_C(600000)      /* for the users to end; a job may take longer than any service */
 #define MOVE_STOP_LIMIT_MS INT64_C(100000) /* a move that keeps its services stopped for longer is given up */
@@ -38,6 +39,8 @@ Model__VolumeOperation *volume_operation_join(const struct volume_edit *edit, Mo
   Model__VolumeOperation *op = (Model__VolumeOperation *)(void *)pb_clone(&shared->base);
   pb_free(record->operation); /* a backup on a node that is gone */
   record->operation = op;
+  if (op->work != MODEL__VOLUME_WORK__VOLUME_WORK_BACKUP)
+    standby_give_up_pass(record);
   api_set_text(&op->by, edit->by);
   PB_SET(op, requested_ms, edit->now_ms);
   PB_SET(op, since_ms, edit->now_ms);
@@ -109,6 +112,10 @@ void volume_operation_fail(struct volume_edit *edit, const struct volume_group *
   }
 }
 
+static bool is_failover(const Model__VolumeRecord *record) {
+  return volume_standby(record) && volume_standby(record)->number == record->operation->copy;
+}
+
 static void announce_switch(struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeRecord *before) {
   const Model__VolumeOperation *op = record->operation;
   bool is_reset = volume_copy(before, op->copy)->role == MODEL__COPY_ROLE__COPY_NEW;
@@ -120,6 +127,8 @@ static void announce_switch(struct volume_edit *edit, const Model__VolumeRecord 
                       : op->fill == MODEL__VOLUME_FILL__FILL_CLONE ? "was changed by the restore of"
                                                                    : "began anew, for the restore of",
                       PB_STR(op->backup), op->node);
+  else if (is_failover(before))
+    volume_edit_event(edit, record, "warn", "volume.failed_over", "has its standby copy on %s now, as %s has asked", op->node, PB_STR(op->by));
   else if (is_reset)
     volume_edit_event(edit, record, "warn", "volume.reset", "begins anew on %s, as %s has asked", op->node, PB_STR(op->by));
   else
@@ -130,12 +139,14 @@ static void announce_switch(struct volume_edit *edit, const Model__VolumeRecord 
 static void replace_current(const struct volume_edit *edit, Model__VolumeRecord *record, uint32_t number) {
   const Model__VolumeCopy *current = volume_current(record);
   const Model__VolumeOperation *op = record->operation;
+  bool expires =
+      current && op->state_before == MODEL__VOLUME_STATE__VOLUME_READY && !node_is_gone(edit->cache, current->node) && !is_failover(record);
   if (current && current->number != number && record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH)
     volume_drop_copy(record, current->number);
   else if (current && current->number != number)
-    volume_set_replaced(edit, record, current->number, op->id,
-                        op->state_before == MODEL__VOLUME_STATE__VOLUME_READY && !node_is_gone(edit->cache, current->node));
+    volume_set_replaced(edit, record, current->number, op->id, expires);
   volume_set_role(edit, record, number, MODEL__COPY_ROLE__COPY_CURRENT, false);
+  standby_follow_switch(edit, record, op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, expires);
 }
 
 static void switch_copies(struct volume_edit *edit, const struct volume_group *group) {

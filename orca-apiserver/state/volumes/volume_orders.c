@@ -9,6 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/state/volumes/volume_standby.h"
 
 /* ---- bindings ---- */
 
@@ -89,6 +90,7 @@ void volume_bindings(const struct api_cache *cache, const Model__Instance *insta
     Node__VolumeBinding *b = assignment->volumes[assignment->n_volumes++] = pb_new(&node__volume_binding__descriptor);
     b->source = xstrdup(source);
     b->slot = record ? xstrdup(record->slot) : NULL;
+    b->has_has_standby = b->has_standby = volume_standby(record) || volume_replicate_ms(cache, record);
     if (!record)
       b->wait = xasprintf("volume %s/%s is being created", instance->project, source);
     else if (PB_GET(instance, loading, false) && record->operation)
@@ -136,6 +138,29 @@ static void order(const struct orders *o, const char *node, Node__VolumeTaskKind
   o->each(o->arg, PB_STR(node), &task);
 }
 
+/* Lets the container of a move's or a pass's transfer mount the copy. */
+static void permit(const struct orders *o, const char *transfer, Node__VolumeTaskKind kind, const Model__VolumeCopy *copy, bool basis) {
+  char id[400], volume[VOLUME_ID_MAX];
+  if (!copy)
+    return;
+  snprintf(id, sizeof id, "%.127s.%d.%.223s", transfer, (int)kind, PB_STR(copy->name));
+  volume_record_id(volume, o->record);
+  Node__VolumeTask task = NODE__VOLUME_TASK__INIT;
+  task.id = id;
+  PB_SET(&task, kind, kind);
+  task.copy = copy->name;
+  task.volume = volume;
+  task.operation = PB_BORROW(transfer);
+  task.has_basis = task.basis = basis;
+  o->each(o->arg, PB_STR(copy->node), &task);
+}
+
+static void permit_transfer(const struct orders *o, const char *transfer, const Model__VolumeCopy *into) {
+  permit(o, transfer, NODE__VOLUME_TASK_KIND__TASK_READ, volume_current(o->record), false);
+  permit(o, transfer, NODE__VOLUME_TASK_KIND__TASK_WRITE, into, false);
+  permit(o, transfer, NODE__VOLUME_TASK_KIND__TASK_READ, standby_basis(o->record, into), true);
+}
+
 static void order_removal(const struct orders *o, const Model__VolumeCopy *copy) {
   if (*PB_STR(copy->node)) {
     order(o, copy->node, NODE__VOLUME_TASK_KIND__TASK_REMOVE, copy, NULL);
@@ -164,10 +189,8 @@ static void order_operation(const struct orders *o, const Model__VolumeOperation
     order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_READ, current, NULL);
     return;
   }
-  if (op->fill == MODEL__VOLUME_FILL__FILL_TRANSFER) {
-    order(o, home, NODE__VOLUME_TASK_KIND__TASK_READ, current, NULL);
-    order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_WRITE, copy, NULL);
-  }
+  if (op->fill == MODEL__VOLUME_FILL__FILL_TRANSFER)
+    permit_transfer(o, PB_STR(op->id), copy);
   if (op->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_STOP && copy && copy->role == MODEL__COPY_ROLE__COPY_OLD) /* its node may just have returned */
     order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_RELEASE, copy, NULL);
   if (op->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_FILL && op->fill == MODEL__VOLUME_FILL__FILL_BACKUP)
@@ -191,6 +214,8 @@ void volume_each_task(const struct api_cache *cache, const Model__VolumeRecord *
       order_removal(&o, record->copies[i]);
   if (record->operation)
     order_operation(&o, record->operation);
+  if (record->standby && record->standby->pass)
+    permit_transfer(&o, record->standby->pass, volume_spare(record));
 }
 
 struct collected {

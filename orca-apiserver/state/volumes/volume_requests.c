@@ -7,6 +7,7 @@
 #include "common/mutant.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/volumes/volume_links.h"
+#include "orca-apiserver/state/volumes/volume_standby.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define STORAGE(name) MODEL__VOLUME_STORAGE__STORAGE_##name
@@ -58,7 +59,14 @@ static Model__VolumeOperation operation_of(const char *id, Model__VolumeWork wor
   return op;
 }
 
+/* A move to the standby copy's node fills the spare copy, which has most of the files already. */
 static uint32_t add_new_copy(const struct volume_edit *edit, Model__VolumeRecord *record, const char *origin) {
+  Model__VolumeCopy *spare = PB_BORROW(volume_spare(record));
+  if (spare && record->operation->fill == FILL(TRANSFER) && strcmp(PB_STR(spare->node), record->operation->node) == 0) {
+    volume_set_role(edit, record, spare->number, MODEL__COPY_ROLE__COPY_NEW, false);
+    api_set_text(&spare->origin, origin);
+    return spare->number;
+  }
   return volume_add_copy(edit, record, record->operation->node, NULL, MODEL__COPY_ROLE__COPY_NEW, origin)->number;
 }
 
@@ -179,7 +187,7 @@ static int check_movable(const struct api_cache *cache, const Model__VolumeRecor
   }
   if (!node_can_work(cache, from))
     return err_set(err, ERR_UNPROCESSABLE, "volume %s/%s is on %s, which is not ready", record->project, record->name, from);
-  return volume_check_release(cache, from, err);
+  return volume_check_copying(cache, from, err) < 0 ? -1 : volume_check_copying(cache, to, err);
 }
 
 /* A move stops the member. */
@@ -359,6 +367,69 @@ int volume_begin_revert(struct volume_edit *edit, const Model__VolumeRecord *rec
   return 0;
 }
 
+/* ---- failover ---- */
+
+static int check_failover(const struct api_cache *cache, const Model__VolumeRecord *record, struct err *err) {
+  char id[VOLUME_ID_MAX];
+  const Model__VolumeCopy *standby = volume_standby(record);
+  const char *home = volume_home(record);
+  volume_record_id(id, record);
+  if (volume_is_reachable(cache, record) && node_can_work(cache, home))
+    return err_set(err, ERR_CONFLICT, "volume %s is on %s, which answers: `orcactl volume move %s %s` moves it, and loses nothing", id, home, id,
+                   standby ? standby->node : "NODE");
+  if (!standby)
+    return err_set(err, ERR_NOT_FOUND, "volume %s has no standby copy: `orcactl status` shows other ways back", id);
+  if (volume_is_reachable(cache, record))
+    return err_set(
+        err, ERR_CONFLICT,
+        "volume %s is on %s, which is not ready but still answers, so containers may write there: repair it and use `orcactl volume move`, "
+        "or switch it off first",
+        id, home);
+  if (!node_can_work(cache, standby->node) || !node_found_copy(cache, standby->node, standby->name))
+    return err_set(err, ERR_CONFLICT, "the standby copy of volume %s is on %s, which is not ready", id, standby->node);
+  return 0;
+}
+
+bool volume_fails_over_with(const Model__VolumeRecord *linked, const Model__VolumeRecord *record) {
+  const Model__VolumeCopy *own = volume_standby(linked), *first = volume_standby(record);
+  return volume_exists(linked) && own && first && strcmp(PB_STR(own->node), PB_STR(first->node)) == 0;
+}
+
+bool volume_begins_empty_with(const struct api_cache *cache, const Model__VolumeRecord *linked, const Model__VolumeRecord *record) {
+  return volume_exists(linked) && !volume_fails_over_with(linked, record) && !volume_is_reachable(cache, linked);
+}
+
+int volume_begin_failover(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, bool allow_empty, struct err *err) {
+  struct volume_links links;
+  char node[64];
+  if (find_links(edit->cache, record, &links, err) < 0 || check_failover(edit->cache, record, err) < 0)
+    return -1;
+  for (size_t i = 0; i < links.count; i++)
+    links.volumes[i].replaced = volume_fails_over_with(links.volumes[i].record, record);
+  if (volume_links_choose_node(edit->cache, &links, volume_standby(record)->node, node, err) < 0)
+    return -1;
+  const Model__VolumeOperation shared = operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, node);
+  for (size_t i = 0; i < links.count; i++) {
+    const Model__VolumeRecord *linked = links.volumes[i].record;
+    bool empty = volume_begins_empty_with(edit->cache, linked, record);
+    if (!empty && !links.volumes[i].replaced)
+      continue;
+    if (empty && !allow_empty)
+      return err_set(err, ERR_CONFLICT, "its services also have %s/%s, which has no standby copy on %s: with --allow-empty that begins empty",
+                     linked->project, linked->name, node);
+    if (check_free(edit->cache, linked, err) < 0 || check_unused(edit->cache, linked, true, err) < 0)
+      return -1;
+    if (empty) {
+      join_empty(edit, volume_edit_record(edit, linked), &shared);
+      continue;
+    }
+    Model__VolumeOperation *op = volume_operation_join(edit, volume_edit_record(edit, linked), &shared);
+    PB_SET(op, fill, FILL(NONE));
+    PB_SET(op, copy, volume_standby(linked)->number);
+  }
+  return 0;
+}
+
 /* ---- removal and renaming ---- */
 
 int volume_remove(struct volume_edit *edit, const Model__VolumeRecord *record, uint32_t number, struct err *err) {
@@ -389,6 +460,7 @@ int volume_remove(struct volume_edit *edit, const Model__VolumeRecord *record, u
   }
   volume_edit_event(edit, record, "warn", "volume.removed", "was removed with all its copies");
   volume_set_state(changed, MODEL__VOLUME_STATE__VOLUME_REMOVED, NULL);
+  standby_discard(edit, changed);
   pb_free(changed->operation);
   changed->operation = NULL;
   return 0;
@@ -425,6 +497,9 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
   if (volume_exists(there) && there->member != member)
     return err_set(err, ERR_CONFLICT, "%s/%s@%s is the volume of %s %s: take another name", project, name, slot, member ? "node" : "member", slot);
   Model__VolumeRecord *from = volume_edit_record(edit, record), *to = volume_edit_open(edit, project, name, slot);
+  standby_discard(edit, to);
+  pb_free(from->standby);
+  from->standby = NULL;
   if (volume_current(to))
     volume_set_role(edit, to, volume_current(to)->number, MODEL__COPY_ROLE__COPY_OLD, true);
   volume_create(edit, to, record->storage, record->state);
@@ -437,6 +512,8 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
     const Model__VolumeCopy *copy = record->copies[i];
     Model__VolumeCopy *moved = volume_add_copy(edit, to, PB_STR(copy->node), copy->name, copy->role, copy->origin);
     moved->since_ms = copy->since_ms;
+    moved->has_moment_ms = copy->has_moment_ms;
+    moved->moment_ms = copy->moment_ms;
     moved->has_expires_ms = copy->has_expires_ms;
     moved->expires_ms = copy->expires_ms;
     PB_SET(moved, content_only, copy->content_only);

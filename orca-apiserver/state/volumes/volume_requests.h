@@ -34,6 +34,12 @@ int volume_begin_member_reset(struct volume_edit *edit, const Model__ServiceSpec
                               struct member_reset *ret, struct err *err);
 /* Makes an old copy the current one, together with the copies that the same operation has replaced. number 0: the newest old copy. */
 int volume_begin_revert(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, uint32_t number, struct err *err);
+/* Makes the standby copy the current one, for a volume that can't be reached, and those of its users' other volumes likewise. allow_empty: those
+ * without one get an empty copy. */
+int volume_begin_failover(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, bool allow_empty, struct err *err);
+/* What the failover of `record` does to a volume that is linked with it. */
+bool volume_fails_over_with(const Model__VolumeRecord *linked, const Model__VolumeRecord *record);
+bool volume_begins_empty_with(const struct api_cache *cache, const Model__VolumeRecord *linked, const Model__VolumeRecord *record);
 
 /* Deletes a volume that no spec names, with all its copies. number: only this old copy. */
 int volume_remove(struct volume_edit *edit, const Model__VolumeRecord *record, uint32_t number, struct err *err);

@@ -1,4 +1,4 @@
-/* orcactl volume list | inspect | move | reset | revert | rename | rm. */
+/* orcactl volume list | inspect | move | reset | revert | failover | rename | rm. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -41,6 +41,16 @@ static void add_users(const json_t *volume, struct buf *to) {
     json_each(user, json_object_get(volume, kinds[i])) buf_printf(to, "%s%s", to->len ? ", " : "", json_as_text(user));
 }
 
+/* "n2, 3m ago" */
+static void standby_cell(struct table *t, const json_t *standby) {
+  char when[32];
+  enum table_color color = *json_text(standby, "problem") ? TABLE_RED : TABLE_PLAIN;
+  if (*json_text(standby, "node"))
+    table_cellf(t, color, "%s, %s", json_text(standby, "node"), view_when(json_text(standby, "time"), when));
+  else
+    table_cell(t, color, json_is_object(standby) ? "none yet" : "");
+}
+
 static void row(struct table *t, const json_t *v) {
   char size[16], when[32];
   struct buf users = BUF_INIT(8192);
@@ -62,11 +72,12 @@ static void row(struct table *t, const json_t *v) {
   table_cell(t, TABLE_PLAIN, buf_str(&users));
   table_cell(t, TABLE_PLAIN, size_text(v, size));
   table_cell(t, TABLE_PLAIN, old ? "" : json_is_object(backup) ? view_when(json_text(backup, "time"), when) : "none");
+  standby_cell(t, old ? NULL : json_object_get(v, "standby"));
   buf_free(&users);
 }
 
 int cmd_volume_list(struct ctl *ctl) {
-  static const struct table_form form = {row, .heads = {"VOLUME", "NODE", "COPY", "SERVICES", "SIZE", "BACKUP"}};
+  static const struct table_form form = {row, .heads = {"VOLUME", "NODE", "COPY", "SERVICES", "SIZE", "BACKUP", "STANDBY"}};
   char path[300] = "/api/v1/volumes?size=true", escaped[200];
   if (ctl_value(ctl, "project") && http_escape(ctl_value(ctl, "project"), escaped, sizeof escaped) == 0)
     snprintf(path, sizeof path, "/api/v1/volumes?size=true&project=%s", escaped);
@@ -94,6 +105,17 @@ static void print_operation(const char *name, const json_t *op) {
     view_line(name, text);
 }
 
+static void print_standby(const json_t *standby) {
+  char text[400], when[32], size[16];
+  if (!json_is_object(standby))
+    return;
+  snprintf(text, sizeof text, "on %.63s, of %s; its pass sent %s, with a pause of %.1f s", json_text(standby, "node"),
+           view_when(json_text(standby, "time"), when), text_bytes((uint64_t)json_int(standby, "bytes"), size),
+           (double)json_int(standby, "pause_ms") / 1000);
+  view_line("standby", *json_text(standby, "node") ? text : "none yet");
+  view_line("problem", json_text(standby, *json_text(standby, "problem") ? "problem" : "error"));
+}
+
 static void print_volume(struct ctl *ctl, const json_t *v) {
   static const struct table_form form = {copy_row, .heads = {"COPY", "ROLE", "NODE", "SIZE", "SINCE", "EXPIRES", "ORIGIN", "IN DOCKER"}};
   const json_t *backup = json_object_get(v, "last_backup");
@@ -112,6 +134,7 @@ static void print_volume(struct ctl *ctl, const json_t *v) {
   view_line("used by", users.len ? buf_str(&users) : "nothing");
   snprintf(text, sizeof text, "%s, %s", json_text(backup, "id"), view_when(json_text(backup, "time"), when));
   view_line("backup", json_is_object(backup) ? text : "none");
+  print_standby(json_object_get(v, "standby"));
   print_operation("held by", json_object_get(v, "operation"));
   print_operation("last change", json_object_get(v, "last_operation"));
   putchar('\n');
@@ -127,7 +150,7 @@ int cmd_volume_inspect(struct ctl *ctl) {
   return api_show(ctl, "GET", sized, NULL, print_volume);
 }
 
-/* ---- reset, revert, rename, rm ---- */
+/* ---- reset, revert, failover, rename, rm ---- */
 
 json_t *volume_await_operation(struct ctl *ctl, const char *path, const char *id, struct err *err) {
   for (unsigned unanswered = 0; unanswered < POLLS_UNANSWERED; usleep(POLL_US)) {
@@ -184,6 +207,56 @@ int cmd_volume_revert(struct ctl *ctl) {
   if (ctl->argc > 1 && !copy)
     return ctl_usage(ctl, "%s: want the number of a copy, as `orcactl volume inspect` shows it", ctl->argv[1]);
   return switch_copy(ctl, "/revert", copy ? json_pack("{s:I}", "copy", copy) : json_object(), "has its earlier content again");
+}
+
+static void add_names(struct buf *to, const char *before, const json_t *names, const char *after) {
+  if (!json_array_size(names))
+    return;
+  buf_add_str(to, before);
+  view_join(names, to);
+  buf_add_str(to, after);
+}
+
+/* Also with --yes it says what is given up. */
+static int confirm_failover(struct ctl *ctl, const json_t *volume) {
+  char age[16];
+  const json_t *standby = json_object_get(volume, "standby");
+  struct buf text = BUF_INIT(16384);
+  text_age(json_int(standby, "age_ms") / 1000, age);
+  buf_printf(&text, "The standby copy of %s on %s is %s old: what was written after %s is given up", ctl->argv[0], json_text(standby, "node"), age,
+             json_text(standby, "time"));
+  add_names(&text, ", also in ", json_object_get(standby, "with"), "");
+  add_names(&text, ". All that is in ", json_object_get(standby, "without"), " is given up");
+  view_say(stderr, "%s.", buf_str(&text));
+  buf_free(&text);
+  return ctl_confirm_arguments(ctl, "Start the services of", " on it?");
+}
+
+/* Nobody is asked to confirm what would be refused. */
+static int check_failover(struct ctl *ctl, json_t **ret_volume, struct err *err) {
+  char path[PATH_SIZE], change[PATH_SIZE];
+  json_t *body = json_pack("{s:b, s:b}", "allow_empty", ctl_flag(ctl, "allow-empty"), "dry_run", 1), *reply = NULL;
+  volume_path(ctl, "", path);
+  volume_path(ctl, "/failover", change);
+  int rc = api_call(ctl, "POST", change, body, &reply, err) < 0 ? -1 : api_call(ctl, "GET", path, NULL, ret_volume, err);
+  json_decref(body);
+  json_decref(reply);
+  return rc;
+}
+
+int cmd_volume_failover(struct ctl *ctl) {
+  char path[PATH_SIZE];
+  struct err err;
+  json_t *volume;
+  if (!volume_path(ctl, "", path))
+    return CTL_USAGE;
+  if (check_failover(ctl, &volume, &err) < 0)
+    return ctl_fail(ctl, &err);
+  int code = confirm_failover(ctl, volume);
+  json_decref(volume);
+  if (code != CTL_OK)
+    return code;
+  return switch_copy(ctl, "/failover", json_pack("{s:b}", "allow_empty", ctl_flag(ctl, "allow-empty")), "has its standby copy now");
 }
 
 static void print_renamed(struct ctl *ctl, const json_t *reply) {

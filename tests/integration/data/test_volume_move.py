@@ -66,7 +66,9 @@ def move(size_mb, engine):
         c.ctl("node", "undrain", "n2")
         database = Database(c, engine)
         orca.wait_for(lambda: database.sql("create table orders (number int)") is not None, 60, message="the database answers")
-        database.sql(f"create table ballast as select g, md5(g::text) || repeat('x', 8000) as t from generate_series(1, {size_mb * 128}) g; alter table ballast alter t set storage plain", 300)
+        database.sql("create table ballast (g int, t text); alter table ballast alter t set storage plain")
+        database.sql(f"insert into ballast select g, md5(g::text) || repeat('x', 8000) from generate_series(1, {size_mb * 128}) g", 300)
+        assert int(database.sql("select pg_relation_size('ballast')")) >= size_mb << 20
         database.sql("checkpoint", 60)
         refused = c.ctl("volume", "move", "shop/data", "n1", check=False)
         assert "the volume is on n1 already" in refused.stderr

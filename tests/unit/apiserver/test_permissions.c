@@ -131,6 +131,7 @@ static const struct {
     {"POST /api/v1/services/{name}/members/replace", 'a', CLUSTER, "/api/v1/services/api/members/replace", NULL, "{\"member\":1}"},
     {"POST /api/v1/volumes/{name}/reset", 'a', CLUSTER, "/api/v1/volumes/data/reset", NULL, "{}"},
     {"POST /api/v1/volumes/{name}/revert", 'a', CLUSTER, "/api/v1/volumes/data/revert", NULL, "{}"},
+    {"POST /api/v1/volumes/{name}/failover", 'a', CLUSTER, "/api/v1/volumes/data/failover", NULL, "{}"},
     {"POST /api/v1/volumes/{name}/rename", 'a', CLUSTER, "/api/v1/volumes/data/rename", NULL, "{\"to\":\"shop/files\"}"},
     {"POST /api/v1/volumes/{name}/move", 'a', CLUSTER, "/api/v1/volumes/data/move", NULL, "{\"node\":\"n1\"}"},
     {"POST /api/v1/cluster/rebalance", 'a', CLUSTER, "/api/v1/cluster/rebalance", NULL, NULL},

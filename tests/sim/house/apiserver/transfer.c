@@ -1,4 +1,4 @@
-/* Replaces volume_transfer.c, which runs tar on two nodes: each pass takes a while, leaves half a copy meanwhile, and needs both agents. */
+/* Replaces volume_transfer.c, which runs rsync on two nodes: each pass takes a while, leaves half a copy meanwhile, and needs both agents. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,0 +1,283 @@
+#include "orca-agent/volumes/volume_pause.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/crypto/crypto.h"
+#include "common/json.h"
+#include "common/list.h"
+#include "orca-agent/replies.h"
+#include "orca-agent/tools/tool_answer.h"
+#include "orca-agent/volumes/pause_tool.h"
+#include "orca-agent/volumes/volume_hold.h"
+#include "orca-agent/volumes/volume_tasks.h"
+
+#define QUICK (60 * NS_PER_SEC)
+#define DEFAULT_LIMIT_MS UINT64_C(10000)
+#define START_MARGIN (10 * NS_PER_SEC) /* for the tool's container to start, and to undo the pause */
+#define LABEL_PAUSED "orca.paused"     /* of the tool's container: the ids, with a space after each */
+
+enum state { STARTING, HOLDING, ENDING, OVER };
+
+struct volume_pause {
+  struct agent *a;
+  enum state state;
+  struct bus_call *call; /* waits for the beginning, or for the end */
+  char operation[128], name[AGENT_NAME_MAX], error[400];
+  struct buf paused; /* as LABEL_PAUSED */
+  uint64_t limit_ms;
+  int64_t until; /* no container is paused any more then */
+  bool unwanted;
+  struct volume_pause *next;
+};
+
+static struct volume_pause *find(const struct agent *a, const char *operation) {
+  struct volume_pause *p = a->volume_pauses;
+  while (p && strcmp(p->operation, operation) != 0)
+    p = p->next;
+  return p;
+}
+
+static void forget(struct volume_pause *p) {
+  LIST_UNLINK(p->a->volume_pauses, p);
+  buf_free(&p->paused);
+  free(p);
+}
+
+int64_t volume_pause_left(const struct agent *a, const char *container) {
+  for (struct volume_pause *p = a->volume_pauses; p && *container; p = p->next)
+    if (p->state != OVER && p->until > loop_now(a->loop) && strstr(buf_str(&p->paused), container))
+      return p->until - loop_now(a->loop);
+  return 0;
+}
+
+/* ---- the end ---- */
+
+static void ignore_reply(void *arg, const struct docker_reply *reply) {
+  (void)arg;
+  (void)reply; /* a container that is not paused refuses; one that stays is found by the next list */
+}
+
+/* In place of a tool that was killed, or did not reach Docker. */
+static void unpause(struct agent *a, const char *ids) {
+  for (size_t len; (len = strspn(ids, "0123456789abcdef")) && ids[len] == ' '; ids += len + 1)
+    docker_ask(a->docker, ignore_reply, NULL, QUICK, NULL, "POST", "/containers/%.*s/unpause", (int)len, ids);
+}
+
+static bool has_undone_it(json_int_t code) {
+  return code == PAUSE_TOOL_HELD || code == PAUSE_TOOL_EXPIRED || code == PAUSE_TOOL_BROKEN || code == PAUSE_TOOL_HOOK_FAILED;
+}
+
+static void answer_end(struct volume_pause *p) {
+  if (*p->error)
+    reply_error(&p->call, ERR_CONFLICT, "%s", p->error);
+  else
+    reply_done(&p->call);
+  forget(p);
+}
+
+static void note_exit(struct volume_pause *p, json_int_t code) {
+  if (code == PAUSE_TOOL_EXPIRED)
+    snprintf(p->error, sizeof p->error, "the last changes were not copied within %g s: raise `max_pause` in [service.standby]",
+             (double)p->limit_ms / 1000);
+  else if (code == PAUSE_TOOL_HOOK_FAILED)
+    snprintf(p->error, sizeof p->error, "post_hook has failed");
+  else if (code != PAUSE_TOOL_HELD)
+    snprintf(p->error, sizeof p->error, "a container was stopped or resumed during the pause");
+}
+
+static void on_tool_ended(void *arg, const struct docker_reply *reply) {
+  struct volume_pause *p = arg;
+  struct agent *a = p->a;
+  json_int_t code = reply->code == ERR_NONE ? json_int(reply->json, "StatusCode") : -1;
+  p->state = OVER;
+  if (a->closing)
+    return;
+  if (!has_undone_it(code))
+    unpause(a, buf_str(&p->paused));
+  if (code >= 0)
+    docker_ask(a->docker, ignore_reply, NULL, QUICK, NULL, "DELETE", "/containers/%s", p->name);
+  if (!*p->error)
+    note_exit(p, code);
+  agent_notify_of_pauses(a);
+  if (p->call || p->unwanted)
+    answer_end(p);
+}
+
+static void resume(struct volume_pause *p) {
+  if (p->state == OVER) {
+    answer_end(p);
+  } else if (p->state == HOLDING) {
+    p->state = ENDING;
+    docker_ask(p->a->docker, ignore_reply, NULL, QUICK, NULL, "POST", "/containers/%s/kill?signal=TERM", p->name);
+  }
+}
+
+void volume_pause_end(struct agent *a, const char *operation) {
+  struct volume_pause *p = find(a, operation);
+  if (!p || a->closing)
+    return;
+  p->unwanted = true;
+  resume(p);
+}
+
+/* ---- the beginning ---- */
+
+static void on_begun(void *arg, const char *line) {
+  struct volume_pause *p = arg;
+  const char *error = tool_answer_error(line);
+  if (p->a->closing)
+    return;
+  p->state = HOLDING;
+  snprintf(p->error, sizeof p->error, "%s", PB_STR(error));
+  p->unwanted |= error || !p->call;
+  if (error)
+    reply_error(&p->call, ERR_CONFLICT, "%s", error);
+  else
+    reply_done(&p->call);
+  docker_ask(p->a->docker, on_tool_ended, p, 0, NULL, "POST", "/containers/%s/wait", p->name);
+  if (p->unwanted)
+    resume(p);
+}
+
+static bool writes_to(const struct agent *a, const struct agent_instance *i, const char *operation) {
+  char copy[VOLUME_COPY_MAX];
+  const Model__ServiceSpec *spec = agent_instance_spec(i);
+  for (size_t n = 0; spec && n < spec->n_volumes; n++) {
+    size_t at = 0;
+    agent_assignment_copy(i->assigned, PB_STR(spec->volumes[n]->source), copy);
+    /* A sidecar may write to what its instance only reads. */
+    for (const Node__VolumeTask *permit; (permit = volume_tasks_next_permit(a, operation, &at));)
+      if (strcmp(permit->copy, copy) == 0 && (!spec->volumes[n]->read_only || spec->n_containers))
+        return true;
+  }
+  return false;
+}
+
+static void add_container(struct volume_pause *p, json_t *plan, const struct agent_instance *i) {
+  if (i->c.state != AGENT_C_RUNNING || !*i->c.id)
+    return;
+  buf_printf(&p->paused, "%s ", i->c.id);
+  json_array_append_new(json_object_get(plan, "pause"), json_string(i->c.id));
+}
+
+static void add_instance(struct volume_pause *p, json_t *plan, const struct agent_instance *i) {
+  const Model__ServiceStandby *rules = agent_instance_spec(i)->standby;
+  size_t at = 0;
+  if (rules && rules->max_pause_ms && (!p->limit_ms || rules->max_pause_ms < p->limit_ms))
+    p->limit_ms = rules->max_pause_ms;
+  if (rules && rules->n_pre_hook) {
+    json_array_append_new(json_object_get(plan, "hooks"),
+                          json_pack("{s:s, s:s, s:o, s:o}", "id", i->c.id, "name", i->id, "pre", json_strings(rules->pre_hook, rules->n_pre_hook),
+                                    "post", json_strings(rules->post_hook, rules->n_post_hook)));
+    return;
+  }
+  add_container(p, plan, i);
+  for (const struct agent_instance *sidecar; (sidecar = agent_core_next_sidecar(&p->a->core, i, &at));)
+    add_container(p, plan, sidecar);
+}
+
+/* NULL: nothing writes to the volumes. A container that starts later is not paused: the sender notices what it changes. */
+static json_t *plan_of(struct volume_pause *p) {
+  const struct agent_core *core = &p->a->core;
+  json_t *plan = json_pack("{s:[], s:[]}", "pause", "hooks");
+  for (size_t n = 0; n < core->count; n++)
+    if (!*core->instances[n]->sidecar && core->instances[n]->c.state == AGENT_C_RUNNING && writes_to(p->a, core->instances[n], p->operation))
+      add_instance(p, plan, core->instances[n]);
+  size_t hooks = json_array_size(json_object_get(plan, "hooks"));
+  p->limit_ms = p->limit_ms ? p->limit_ms : DEFAULT_LIMIT_MS;
+  p->until = loop_now(p->a->loop) + (int64_t)p->limit_ms * NS_PER_MS + (int64_t)hooks * PAUSE_TOOL_HOOK_S * NS_PER_SEC + START_MARGIN;
+  json_object_set_new(plan, "limit_ms", json_integer((json_int_t)p->limit_ms));
+  if (hooks || p->paused.len)
+    return plan;
+  json_decref(plan);
+  return NULL;
+}
+
+static json_t *container_json(struct volume_pause *p, const json_t *plan) {
+  const struct agent *a = p->a;
+  char *text = json_dumps(plan, JSON_COMPACT);
+  json_t *mounts = json_pack("[o]", tool_container_bind(a->daemon->config.docker, PAUSE_TOOL_SOCKET, false));
+  json_t *body = tool_container_json(&a->core, NULL, json_pack("[s, s, s]", "volume", "pause", text), mounts, json_object());
+  json_object_update_new(json_object_get(body, "Labels"), json_pack("{s:s, s:s}", AGENT_LABEL_NODE, a->core.node, LABEL_PAUSED, buf_str(&p->paused)));
+  free(text);
+  return body;
+}
+
+static void begin(struct agent *a, struct bus_call *call, const char *operation) {
+  struct volume_pause *p = xmalloc(sizeof *p);
+  *p = (struct volume_pause){.a = a, .paused = BUF_INIT(AGENT_MAX_INSTANCES * AGENT_CONTAINER_ID), .next = a->volume_pauses};
+  a->volume_pauses = p;
+  snprintf(p->operation, sizeof p->operation, "%s", operation);
+  snprintf(p->name, sizeof p->name, "orca-%s-%s-pause-%08x", a->core.cluster8, a->core.node, crypto_crc32c(0, operation, strlen(operation)));
+  json_t *plan = plan_of(p);
+  if (!plan) {
+    p->state = OVER;
+    reply_done(&call);
+    return;
+  }
+  reply_later(&p->call, call);
+  agent_notify_of_pauses(a);
+  tool_answer_ask(a, p->name, container_json(p, plan), true, on_begun, p);
+  json_decref(plan);
+}
+
+void volume_pause_answer(struct agent *a, struct bus_call *call, const Node__PauseVolumes *request) {
+  const char *operation = PB_STR(request->operation);
+  struct volume_pause *p = find(a, operation);
+  if (!volume_hold_container(a, operation)) {
+    reply_error(&call, ERR_NOT_FOUND, "it does not hold the volumes any more");
+  } else if (request->resume ? !p || p->call : p != NULL) {
+    reply_error(&call, ERR_CONFLICT, "its containers are %s", p ? "paused already" : "not paused");
+  } else if (p) {
+    reply_later(&p->call, call);
+    resume(p);
+  } else {
+    begin(a, call, operation);
+  }
+}
+
+/* ---- what is left ---- */
+
+static bool is_followed(const struct agent *a, const json_t *container) {
+  const char *name = json_as_text(json_array_get(json_object_get(container, "Names"), 0));
+  for (const struct volume_pause *p = a->volume_pauses; p; p = p->next)
+    if (strcmp(name + (*name == '/'), p->name) == 0)
+      return true;
+  return false;
+}
+
+/* Ends the pause as one that is no longer wanted. */
+static void adopt(struct agent *a, const json_t *container, const char *ids) {
+  const char *name = json_as_text(json_array_get(json_object_get(container, "Names"), 0));
+  struct volume_pause *p = xmalloc(sizeof *p);
+  *p = (struct volume_pause){.a = a,
+                             .state = HOLDING,
+                             .paused = BUF_INIT(AGENT_MAX_INSTANCES * AGENT_CONTAINER_ID),
+                             .until = loop_now(a->loop) + START_MARGIN,
+                             .unwanted = true,
+                             .next = a->volume_pauses};
+  a->volume_pauses = p;
+  snprintf(p->name, sizeof p->name, "%s", name + (*name == '/'));
+  buf_add_str(&p->paused, ids);
+  docker_ask(a->docker, on_tool_ended, p, 0, NULL, "POST", "/containers/%s/wait", p->name);
+  resume(p);
+}
+
+void volume_pauses_remove_leftovers(struct agent *a, const json_t *containers) {
+  json_each(container, containers) {
+    const char *ids = json_text_or_null(json_object_get(container, "Labels"), LABEL_PAUSED);
+    if (ids && !json_object_get(json_object_get(container, "Labels"), AGENT_LABEL_INSTANCE) && !is_followed(a, container))
+      adopt(a, container, ids);
+  }
+}
+
+void volume_pauses_close(struct agent *a) {
+  while (a->volume_pauses) {
+    reply_error(&a->volume_pauses->call, ERR_UNAVAILABLE, "its agent was stopped");
+    forget(a->volume_pauses);
+  }
+}

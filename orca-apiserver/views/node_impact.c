@@ -1,0 +1,181 @@
+#include "orca-apiserver/views/node_impact.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "common/spec/roles.h"
+#include "orca-apiserver/state/backups/backup_state.h"
+#include "orca-apiserver/state/wanted_replicas.h"
+#include "orca-apiserver/views/standby_view.h"
+#include "orca-apiserver/views/volume_view.h"
+
+#define EVERYTHING INT64_MAX
+#define UNTIL_BACK "until the node is back"
+
+struct impact {
+  const char *kind, *away;
+  int64_t loses_ms; /* the age of what is left; EVERYTHING: nothing is, or nobody can tell */
+  char loses[400], command[FAILOVER_COMMAND_MAX];
+};
+
+struct question {
+  const struct api_cache *cache;
+  const char *node;
+  int64_t now_ms;
+  bool quorum; /* without the node */
+};
+
+struct presence {
+  size_t here, elsewhere; /* instances on the node; ready ones on others */
+  bool has_role;          /* one on the node has the role with the service's name */
+};
+
+static bool keeps_quorum(const struct api_cache *cache, const char *node) {
+  struct api_records masters = api_records(cache, API_MASTERS);
+  size_t witnesses = cache->tables[API_WITNESSES].count, all = witnesses, left = 0;
+  if (!api_record(cache, API_MASTERS, node, NULL))
+    return true;
+  for (const Model__Master *master; (master = api_next(&masters)); all++)
+    left += strcmp(PB_STR(master->name), node) != 0 && !node_is_gone(cache, PB_STR(master->name));
+  return left && 2 * (left + witnesses) > all;
+}
+
+static struct presence presence_of(const struct question *q, const Model__Service *service) {
+  struct presence p = {0};
+  struct api_records all = api_records_of(q->cache, API_INSTANCES, service->project, service->name);
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    const Model__InstanceStatus *status = api_cache_instance_status(q->cache, instance);
+    bool here = strcmp(PB_STR(instance->node), q->node) == 0;
+    if (instance->job || instance->completed || instance->desired != MODEL__DESIRED__DESIRED_RUN)
+      continue;
+    p.here += here;
+    p.elsewhere += !here && status && status->ready && !node_is_gone(q->cache, instance->node);
+    p.has_role |= here && status && names_contain(status->roles, status->n_roles, service->name);
+  }
+  return p;
+}
+
+/* ---- data ---- */
+
+/* A folder may be another machine's disk, but nothing says so. */
+static bool survives(const struct question *q, const Model__Backup *backup) {
+  for (size_t i = 0; i < backup->n_copies; i++) {
+    const Model__BackupCopy *copy = backup->copies[i];
+    if (backup_copy_is_usable(copy) && !*PB_STR(copy->error) && (*PB_STR(copy->target) != '/' || strcmp(PB_STR(backup->node), q->node) != 0))
+      return true;
+  }
+  return false;
+}
+
+static const Model__Backup *surviving_backup(const struct question *q, const Model__VolumeRecord *record) {
+  const Model__Backup *newest = NULL;
+  struct api_records all = api_records_of_project(q->cache, API_BACKUPS, record->project);
+  for (const Model__Backup *b; (b = api_next(&all));)
+    if (volume_is_in_backup(q->cache, record, b) && survives(q, b) && backup_is_newer(b, newest))
+      newest = b;
+  return newest;
+}
+
+static struct impact impact_on_volume(const struct question *q, const Model__VolumeRecord *record) {
+  char id[VOLUME_ID_MAX], age[24], backup_name[BACKUP_ID_MAX];
+  const Model__VolumeCopy *standby = volume_standby(record);
+  const Model__Backup *backup = surviving_backup(q, record), *local = volume_last_backup(q->cache, record);
+  struct impact i = {"unprotected", UNTIL_BACK, EVERYTHING, "", ""};
+  volume_record_id(id, record);
+  if (standby && strcmp(PB_STR(standby->node), q->node) != 0 && !node_is_gone(q->cache, standby->node)) {
+    i = (struct impact){"standby", "until a failover", q->now_ms - standby->moment_ms, "", ""};
+    snprintf(i.loses, sizeof i.loses, "the last %s of %s", standby_age_text(i.loses_ms, age), id);
+    standby_failover_command(q->cache, record, i.command);
+  } else if (backup) {
+    i = (struct impact){"backup", "until a restore", q->now_ms - backup->requested_ms, "", ""};
+    backup_id(backup, backup_name);
+    snprintf(i.loses, sizeof i.loses, "the last %s of %s", standby_age_text(i.loses_ms, age), id);
+    snprintf(i.command, sizeof i.command, "orcactl backup restore %s", backup_name);
+  } else if (local) {
+    snprintf(i.loses, sizeof i.loses, "all of %s; the last %s if its backups' folder is another machine's disk", id,
+             standby_age_text(q->now_ms - local->requested_ms, age));
+  } else {
+    snprintf(i.loses, sizeof i.loses, "all of %s", id);
+  }
+  i.loses_ms = i.loses_ms < 0 ? 0 : i.loses_ms;
+  return i;
+}
+
+/* Of the volume that is worst off. false: the service has no data on the node. */
+static bool impact_on_data(const struct question *q, const Model__ServiceSpec *spec, const char *project, struct impact *ret) {
+  struct api_records all = volumes_of_project(q->cache, project);
+  bool any = false;
+  for (const Model__VolumeRecord *record; (record = api_next(&all));) {
+    if (!volume_exists(record) || strcmp(volume_home(record), q->node) != 0 || !spec_uses_volume(spec, record->name))
+      continue;
+    struct impact one = impact_on_volume(q, record);
+    if (!any || one.loses_ms > ret->loses_ms)
+      *ret = one;
+    any = true;
+  }
+  return any;
+}
+
+/* ---- services ---- */
+
+static struct impact impact_on_members(const Model__ServiceSpec *spec, struct presence p) {
+  const char *away = spec_own_role(spec) && p.has_role ? "until another member takes its role" : "no: the other members go on";
+  return (struct impact){"members", away, EVERYTHING, "what its program has not copied to other members", ""};
+}
+
+static void note_own_backups(const struct question *q, const Model__Service *service, struct impact *i) {
+  char age[24];
+  struct backup_summary backups;
+  backup_summary(q->cache, service->project, service->name, &backups);
+  if (!backups.complete || !backups.complete->by_command)
+    return;
+  *i = (struct impact){"backup", "until a restore", q->now_ms - backups.complete->requested_ms, "", ""};
+  snprintf(i->loses, sizeof i->loses, "the last %s, if its command keeps its backups on another machine", standby_age_text(i->loses_ms, age));
+}
+
+static struct impact impact_on(const struct question *q, const Model__Service *service, const Model__ServiceSpec *spec) {
+  struct presence p = presence_of(q, service);
+  struct impact i = {p.here ? "stateless" : "unaffected", "no", 0, "nothing", ""};
+  bool has_data = impact_on_data(q, spec, service->project, &i), pinned = spec->placement && *PB_STR(spec->placement->node);
+  if (spec->identity && p.elsewhere && (has_data || p.here))
+    return impact_on_members(spec, p);
+  if (has_data && i.loses_ms == EVERYTHING && spec->backup && spec->backup->n_command)
+    note_own_backups(q, service, &i);
+  if (p.here && p.elsewhere)
+    i.away = "no: other instances go on";
+  else if (p.here && !has_data)
+    i.away = pinned || q->cache->tables[API_NODES].count == 1 ? UNTIL_BACK
+             : q->quorum                                      ? "seconds, if another node has room"
+                                                              : "until the masters are back";
+  return i;
+}
+
+void node_impact_json(const struct api_cache *cache, const char *node, int64_t now_ms, bool (*sees)(void *arg, const char *project), void *arg,
+                      struct api_json *json) {
+  const struct question q = {cache, node, now_ms, keeps_quorum(cache, node)};
+  struct api_records all = api_records(cache, API_SERVICES);
+  api_json_array(json, "impact");
+  for (const Model__Service *service; (service = api_next(&all));) {
+    const Model__ServiceSpec *spec = api_service_spec(cache, service);
+    if (!spec || !sees(arg, PB_STR(service->project)))
+      continue;
+    struct impact i = impact_on(&q, service, spec);
+    api_json_object(json, NULL);
+    api_json_id(json, "service", service->project, service->name);
+    api_json_str(json, "kind", i.kind);
+    api_json_str(json, "away", i.away);
+    api_json_str(json, "loses", i.loses);
+    if (i.loses_ms == EVERYTHING)
+      api_json_null(json, "loses_ms");
+    else
+      api_json_i64(json, "loses_ms", i.loses_ms);
+    api_json_str(json, "command", i.command);
+    api_json_object_end(json);
+  }
+  api_json_array_end(json);
+  api_json_str(json, "impact_note",
+               q.quorum ? ""
+                        : "Without this node the masters have no majority: what runs on other nodes goes on, but nothing is replaced, failed over "
+                          "or restored until it is back or the cluster is recovered.");
+}

@@ -1,0 +1,168 @@
+"""`orca-agent volume send` and `receive` with the real rsync, on two folders: what a round copies, and what it reports."""
+import mmap
+import os
+import pathlib
+import shutil
+import stat
+import subprocess
+import tempfile
+import threading
+import time
+
+import orca
+import pytest
+
+AGENT = str(orca.BIN / "orca-agent")
+MIB = 1 << 20
+
+
+class Pair:
+    def __init__(self, top):
+        self.source, self.target = top / "source/data", top / "target/data"
+        self.source.mkdir(parents=True)
+        self.target.mkdir(parents=True)
+        self.mark, self.still, self.sent = "-", False, 0
+
+    def _relay(self, reader, writer):
+        while piece := os.read(reader.fileno(), 65536):
+            self.sent += len(piece)
+            writer.write(piece)
+        writer.close()
+
+    def round(self, kind="live"):
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "bufsize": 0}
+        self.sent = 0
+        with subprocess.Popen([AGENT, "volume", "receive", self.target.parent], **pipes) as receiver, \
+                subprocess.Popen([AGENT, "volume", "send", self.source.parent, kind, self.mark], **pipes) as sender:
+            back = threading.Thread(target=self._relay, args=(receiver.stdout, sender.stdin))
+            back.start()
+            self._relay(sender.stdout, receiver.stdin)
+            back.join()
+            said = sender.stderr.read().decode() + receiver.stderr.read().decode()
+        assert (sender.returncode, receiver.returncode) == (0, 0), said
+        self.mark, word = said.split("orca-round: ")[1].split()
+        self.still = word == "still"
+
+    def settle(self):
+        """After this round, only what changes from now on counts as changed."""
+        orca.wait_for(lambda: self.round() or self.still, every=0.5, message="a round in which nothing has changed")
+
+    def check(self):
+        assert described(self.target) == described(self.source)
+
+
+def described(top):
+    found, inodes = {}, {}
+    for path in [top, *sorted(top.rglob("*"))]:
+        st, name = path.lstat(), str(path.relative_to(top))
+        content = path.read_bytes() if stat.S_ISREG(st.st_mode) else os.readlink(path) if stat.S_ISLNK(st.st_mode) else None
+        attributes = {key: os.getxattr(path, key, follow_symlinks=False) for key in os.listxattr(path, follow_symlinks=False)}
+        found[name] = (st.st_mode, st.st_uid, st.st_gid, st.st_mtime_ns, hash(content), attributes, inodes.setdefault(st.st_ino, name))
+    return found
+
+
+def change_in_place(path, at, data):
+    """Keeps the size and the modification time."""
+    before = path.stat()
+    with open(path, "r+b") as f:
+        f.seek(at)
+        f.write(data)
+    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+
+@pytest.fixture
+def pair():
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as top:  # /tmp may be a tmpfs, where every file counts as changed
+        yield Pair(pathlib.Path(top))
+
+
+def test_a_round_copies_what_sizes_and_times_do_not_show(pair):
+    s = pair.source
+    (s / "large").write_bytes(os.urandom(8 * MIB))
+    for name in ("same", "mapped", "linked", "gone", "kind", "line\nbreak", "a/file", "b/file"):
+        (s / name).parent.mkdir(exist_ok=True)
+        (s / name).write_bytes(os.urandom(4096))
+        os.utime(s / name, ns=(1, 1))
+    os.link(s / "linked", s / "linked-too")
+    os.symlink("/etc/passwd", s / "link")
+    os.mkfifo(s / "fifo")
+    os.chown(s / "same", 1234, 5678)
+    os.chmod(s / "same", 0o6750)
+    os.setxattr(s / "same", "user.colour", b"red")
+    os.chown(s, 999, 999)
+    with open(s / "holes", "wb") as f:
+        f.write(os.urandom(MIB))
+        f.truncate(32 * MIB)
+    with open(s / "mapped", "r+b") as f, mmap.mmap(f.fileno(), 0) as mapped:
+        mapped[:5] = b"first"
+        pair.settle()
+        pair.check()
+        assert (pair.target / "holes").stat().st_blocks * 512 < 2 * MIB
+        mapped[:6] = b"second"  # the same page again, which sets no time while it is dirty
+        change_in_place(s / "large", 7 * MIB, b"new")
+        change_in_place(s / "holes", 0, bytes(MIB // 2))
+        change_in_place(s / "same", 0, b"new")
+        change_in_place(s / "line\nbreak", 0, b"new")
+        os.removexattr(s / "same", "user.colour")
+        (s / "linked-too").unlink()
+        (s / "linked-too").write_bytes(os.urandom(4096))
+        (s / "gone").unlink()
+        (s / "kind").unlink()
+        (s / "kind").mkdir()
+        for old, new in (("a", "c"), ("b", "a"), ("c", "b")):
+            (s / old).rename(s / new)
+        pair.round("paused")
+        pair.check()
+    assert pair.still and pair.sent < MIB
+
+
+@pytest.mark.long
+def test_a_round_leaves_unchanged_files_alone_and_reports_a_writer(pair):
+    (pair.source / "large").write_bytes(os.urandom(8 * MIB))
+    pair.settle()
+    written = (pair.target / "large").stat().st_ctime_ns
+    ending = threading.Event()
+
+    def write():
+        while not ending.wait(0.001):
+            change_in_place(pair.source / "busy", 0, time.ctime().encode())
+
+    (pair.source / "busy").write_bytes(bytes(100))
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        for kind in ("live", "paused"):
+            pair.round(kind)
+            assert not pair.still
+    finally:
+        ending.set()
+        writer.join()
+    assert (pair.target / "large").stat().st_ctime_ns == written
+    pair.mark = pair.mark.split(".")[0] + ".1"  # of another boot
+    change_in_place(pair.target / "large", 0, b"damage")
+    pair.round()
+    pair.check()
+
+
+def test_a_link_in_the_copy_leads_the_receiver_nowhere(pair):
+    outside = pair.target.parents[1] / "outside"
+    outside.mkdir()
+    (outside / "file").write_text("not of the volume")
+    before = described(outside)
+    os.symlink(outside, pair.target / "folder")
+    (pair.source / "folder").mkdir()
+    (pair.source / "folder/file").write_text("of the volume")
+    pair.round()
+    pair.check()
+    assert described(outside) == before
+
+
+def test_files_of_an_earlier_copy_are_not_sent_again(pair):
+    (pair.source / "large").write_bytes(os.urandom(8 * MIB))
+    basis = pair.target.parents[1] / "basis"
+    shutil.copytree(pair.source, basis / "data")
+    change_in_place(pair.source / "large", MIB, b"new")
+    subprocess.run([AGENT, "volume", "prefill", pair.target.parent, basis], check=True)
+    pair.round()
+    pair.check()
+    assert pair.sent < MIB
