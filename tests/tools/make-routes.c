@@ -9,7 +9,7 @@
  * A table is lines of words:
  *   version N | delta | trusted CIDR… | removed PROJECT/NAME… |
  *   route PROJECT/NAME [domain=NAME]… [path=PATTERN]… [strip] [timeout=MS] [max_body=BYTES] [watched] [wake] [overload=STATUS] [rules=FILE]
- *         [tcp=PORT:TARGET]… [udp=PORT:TARGET]… [to=INSTANCE@ADDRESS@PORT[@REVISION]]… [unreachable=INSTANCE]… [replacing] [stop_first]
+ *         [tcp=PORT:TARGET]… [udp=PORT:TARGET]… [to=INSTANCE@ADDRESS@PORT[@REVISION]]… [unreachable=INSTANCE]… [replacing] [stop_first] [by_role]
  * A file of rules is a service.toml, of whose first service [service.proxy] counts.
  * `serve` also takes `site NAME CHAIN_FILE KEY_FILE [CLIENT_CA_FILE]`, a certificate that is new or replaces one: all of them are pushed after the
  * table, and "sites VERSION" is printed once the proxy uses them. */
@@ -118,6 +118,8 @@ static Node__Route *parse_route(char **save) {
       PB_SET(r, replacing, 1);
     else if (strcmp(word, "stop_first") == 0)
       PB_SET(r, stop_first, 1);
+    else if (strcmp(word, "by_role") == 0)
+      PB_SET(r, by_role, 1);
     else if (strcmp(word, "wake") == 0)
       PB_SET(r, wake, 1);
     else if (strncmp(word, "overload=", 9) == 0)

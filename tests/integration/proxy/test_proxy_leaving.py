@@ -1,5 +1,6 @@
 """What is in flight at an instance when it leaves the routes because its node has fallen silent, or because a successor waits for its end."""
 import resource
+import select
 import selectors
 import signal
 import socket
@@ -174,6 +175,25 @@ def test_endless_streams_are_closed_for_a_successor():
         publish(g, 2, tcp, "replacing", "stop_first")
         assert ws.rest() == b"" and raw.rest() == b"" and events.answer().body == b"x"
         assert g.acks()[-1] == (2, ["shop/api.1"]), "an ordinary request is waited for"
+        old.gate.set()
+        assert post.answer().body == b"late"
+        g.wait_ack(2, [])
+
+
+def test_connections_end_with_a_role():
+    port = free_port()
+    with with_gateway() as (p, g), Origin(streaming) as old, Origin(name="shop/api.2") as new:
+        old.gate = threading.Event()
+        tcp = f"tcp={port}:{old.port}"
+        publish(g, 1, tcp, old, "by_role")
+        events, post = sent(p, "GET", "/events"), sent(p, "POST")
+        with socket.create_connection(("127.0.0.1", port), 10) as raw:
+            wait_for(lambda: len(old.requests) == 2 and old.connections == 3)
+            assert select.select([events.sock], [], [], 10)[0], "the stream has begun"
+            publish(g, 2, tcp, new, "by_role")
+            with pytest.raises(ConnectionResetError):
+                raw.recv(1)
+        assert events.answer().body == b"x"
         old.gate.set()
         assert post.answer().body == b"late"
         g.wait_ack(2, [])
