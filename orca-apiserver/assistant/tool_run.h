@@ -2,7 +2,7 @@
 #ifndef ORCA_APISERVER_TOOL_RUN_H
 #define ORCA_APISERVER_TOOL_RUN_H
 
-#include "orca-apiserver/assistant/redact.h"
+#include "orca-apiserver/access/redact.h"
 #include "orca-apiserver/assistant/tools.h"
 #include "orca-apiserver/rest/api.h"
 

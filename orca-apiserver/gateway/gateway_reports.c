@@ -6,7 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
-#include "orca-apiserver/assistant/redact.h"
+#include "orca-apiserver/access/redact.h"
 #include "orca-apiserver/gateway/node_claims.h"
 #include "orca-apiserver/rest/api.h"
 

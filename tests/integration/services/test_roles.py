@@ -1,4 +1,4 @@
-"""docs/services/roles.md on one machine. tests/cluster/test_roles.py has nodes that fail."""
+"""docs/services/roles.md on one machine. tests/cluster/applications/test_role_machines.py has nodes that fail."""
 import os
 import socket
 import subprocess
@@ -6,7 +6,7 @@ import subprocess
 import pytest
 from container_probe import service
 from orca import Cluster, busybox_image, docker, wait_for
-from role_probe import APPLETS, Container, Session, address_in, database, timed, who_answers
+from servers.role_service import APPLETS, Container, Session, address_in, database, timed, who_answers
 
 IMAGE = f"orca-test/roles:run-{os.getpid()}"
 NODE_PORT = 31432

@@ -1,7 +1,7 @@
 /* What is removed from text before it leaves the cluster, and what stays. */
 #include "tests/unit/apiserver/world.h"
 
-#include "orca-apiserver/assistant/redact.h"
+#include "orca-apiserver/access/redact.h"
 
 static void check(const char *text, const char *expected) {
   struct api_cache cache = {0};

@@ -1,4 +1,4 @@
-#include "orca-apiserver/assistant/redact.h"
+#include "orca-apiserver/access/redact.h"
 
 #include <ctype.h>
 #include <jansson.h>

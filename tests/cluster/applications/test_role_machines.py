@@ -7,7 +7,7 @@ import pytest
 from container_probe import service
 from machines import Machines
 from orca import busybox_image, docker, wait_for
-from role_probe import APPLETS, Container, Session, address_in, database, timed, who_answers
+from servers.role_service import APPLETS, Container, Session, address_in, database, timed, who_answers
 from systemd_node import host_docker
 
 pytestmark = pytest.mark.long

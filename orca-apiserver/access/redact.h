@@ -1,4 +1,4 @@
-/* Removes secrets from text that leaves the cluster: what tools answer to MCP clients, and what the model gets.
+/* Removes secrets from text that leaves the cluster: what tools answer to MCP clients, what the model gets, and why a check fails.
  *
  * Known values are the secrets within the caller's reach, also their former values, with their lines, passwords in URLs, and their forms in JSON,
  * base64 and URLs, and the values of variables like DB_PASSWORD in specs. What only looks like a secret is removed too: orca's tokens, PEM keys,
