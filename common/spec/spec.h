@@ -38,7 +38,7 @@ struct spec_seed { /* a folder of this machine whose files are not in the specs 
 struct spec_place { /* where a service was written */
   char *file;       /* "" for JSON */
   unsigned line, column;
-  char *build_folder; /* of a service from a Compose file on this machine: the absolute path that its [service.build] context begins at. Else NULL */
+  char *build_folder; /* with in_infra, or from a Compose file on this machine: the path that its [service.build] context begins at. Else NULL */
   json_t *keys;       /* likewise, from any Compose file: {KEY: {file, line}}, where keys of the spec were written */
 };
 void spec_place_free(struct spec_place *place);

@@ -98,6 +98,16 @@ static void read_project(struct infra *in, const char *name, struct spec_faults 
   buf_free(&layer_text);
 }
 
+static void locate_builds(struct infra *in) {
+  for (size_t i = 0; i < in->set->place_count; i++) {
+    const Model__ServiceBuild *build = in->set->services[i]->build;
+    if (!build || !build->in_infra)
+      continue;
+    free(in->set->places[i].build_folder);
+    in->set->places[i].build_folder = xstrdup(in->dir);
+  }
+}
+
 static void read_cluster(struct infra *in, struct spec_faults *faults) {
   struct buf text = BUF_INIT(TOML_MAX);
   struct err err;
@@ -155,6 +165,7 @@ int spec_read_environment(const char *dir, const char *environment, const json_t
     read_project(&in, names[i], faults);
     read_compose(&in, names[i], faults);
   }
+  locate_builds(&in);
   free_strings(names, count);
   folder_source_close(&folder);
   if (rc == 0 && *environment && !spec_name_valid(environment))

@@ -43,6 +43,8 @@ static void finish_keys(struct spec_reader *r, const struct toml_value *table, v
   size_t parents;
   if (build->dockerfile && build->dockerfile_inline)
     KEY_FAULT(r, table, "dockerfile_inline", "takes the place of `dockerfile`: write only one of the two");
+  if (build->repo && build->in_infra)
+    KEY_FAULT(r, table, "in_infra", "takes the place of `repo`: write only one of the two");
   skip_parents(PB_STR(build->dockerfile), &parents);
   if (!r->partial && parents > depth_of(PB_STR(build->context)))
     KEY_FAULT(r, table, "dockerfile", "leads out of the repository, or of the folder that is sent");
@@ -67,6 +69,8 @@ static const struct spec_key build_keys[] = {
      .help = "The text of its Dockerfile, instead of a file."},
     {KEY("context", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = check_context, .otherwise = "\".\"",
      .help = "The folder of the repository that the build gets, without what its `.dockerignore` names."},
+    {KEY("in_infra", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false",
+     .help = "In place of `repo`: `context` is a folder of the infra directory, which a deploy builds if it has changed."},
     {KEY("watch", REACH_NOTHING), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = check_watch, .otherwise = "(every push is built)",
      .help = "Paths from the top of the repository, with the patterns of `.dockerignore`. A push that changes none of them is not built."},
     {KEY("target", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_nonempty, .otherwise = "(the last one)",

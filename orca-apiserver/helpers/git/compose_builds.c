@@ -10,11 +10,13 @@ static int name_repo(Model__ServiceSpec *spec, const json_t *request, struct err
     return err_set(err, ERR_DENIED,
                    "%s/%s: a build checks no signatures, and [git] require_signed asks for them: name an image, or another repository", spec->project,
                    spec->name);
-  char *folder = path_join("services", spec->project), *context = path_join(folder, build->context ? build->context : ".");
+  char *folder = build->in_infra ? xstrdup(".") : path_join("services", spec->project),
+       *context = path_join(folder, build->context ? build->context : ".");
   free(folder);
   free(build->context);
   free(build->branch);
   build->context = context;
+  build->in_infra = build->has_in_infra = false;
   build->repo = xstrdup(json_text(request, "repo"));
   build->branch = xstrdup(json_text(request, "branch"));
   if (!build->n_watch) {
@@ -25,8 +27,10 @@ static int name_repo(Model__ServiceSpec *spec, const json_t *request, struct err
 }
 
 int compose_builds_name_repo(struct spec_set *set, const json_t *request, struct err *err) {
-  for (size_t i = 0; i < set->place_count; i++)
-    if (set->places[i].keys && set->services[i]->build && !set->services[i]->build->repo && name_repo(set->services[i], request, err) < 0)
+  for (size_t i = 0; i < set->place_count; i++) {
+    const Model__ServiceBuild *build = set->services[i]->build;
+    if (build && !build->repo && (set->places[i].keys || build->in_infra) && name_repo(set->services[i], request, err) < 0)
       return -1;
+  }
   return 0;
 }

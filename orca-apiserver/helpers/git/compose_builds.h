@@ -1,4 +1,4 @@
-/* `build` of a Compose file in the infra repository: its sources are in that repository. Threads: none. */
+/* `build` of a Compose file in the infra repository, and `in_infra`: the sources are in that repository. Threads: none. */
 #ifndef ORCA_GIT_COMPOSE_BUILDS_H
 #define ORCA_GIT_COMPOSE_BUILDS_H
 

@@ -56,11 +56,13 @@ static void select_built(struct builder *b, const char *folder) {
   const struct spec_set *set = b->set;
   size_t all = 0;
   for (size_t i = 0; i < set->service_count; i++)
-    all += set->services[i]->build != NULL;
+    all += set->services[i]->build && !set->services[i]->build->in_infra;
   for (size_t i = 0; i < set->service_count; i++) {
     Model__ServiceSpec *spec = set->services[i];
     const char *own = set->place_count == set->service_count ? set->places[i].build_folder : NULL;
-    if (spec->build && !spec->build->repo && (folder || own))
+    if (spec->build && spec->build->in_infra && own)
+      add_built(b, spec, own, PB_STR(spec->build->context), false);
+    else if (spec->build && !spec->build->repo && (folder || own))
       add_built(b, spec, folder ? folder : own, PB_STR(spec->build->context), folder != NULL);
     else if (spec->build && folder && (b->ctl->argc || all == 1))
       add_built(b, spec, folder, "", false);
