@@ -9,6 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/mutant.h"
 #include "common/spec/roles.h"
+#include "common/spec/postgres_version.h"
 #include "orca-scheduler/anchor.h"
 #include "orca-scheduler/image_placement.h"
 #include "orca-scheduler/member_placement.h"
@@ -407,6 +408,10 @@ static void fill_input(const struct sched_core *core, const struct sched_service
   }
   if (ret->stable_known)
     ret->stable_policy = stable->policy;
+  /* The old version has its own volume, without what clients have written to the new one meanwhile. */
+  if (ret->revision_known && ret->stable_known && target->spec && stable->spec && postgres_majors_differ(target->spec, stable->spec) &&
+      !postgres_shared_data(target->spec, stable->spec))
+    ret->policy.auto_rollback = false;
   if (core->ignore_deadlines) {
     ret->policy.timeout_ms = ret->stable_policy.timeout_ms = UINT64_MAX;
     ret->promoted = true;

@@ -19,6 +19,7 @@
 #include "orca-apiserver/deploy/deploy_secrets.h"
 #include "orca-apiserver/deploy/member_checks.h"
 #include "orca-apiserver/deploy/role_checks.h"
+#include "orca-apiserver/deploy/major_versions.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/state/job_runs.h"
@@ -591,6 +592,7 @@ static void check(struct scope *scope, const struct unsent_list *unsent, const s
   api_roles_check_deploy(cache, set, o->node && o->node->local_dns, faults);
   check_proxy_ports(scope, list, others, faults);
   check_options(cache, set, faults);
+  major_versions_check_set(cache, set, faults);
   api_network_check_count(cache, set, faults);
   check_volume_drivers(cache, set, cluster, faults);
   check_domains(scope, cluster, faults);

@@ -18,9 +18,10 @@ static int check_count(const struct api_cache *cache, const Model__Service *old,
     return err_set(err, ERR_UNPROCESSABLE, "a service has at most %u members", MEMBERS_MAX);
   if (members <= nodes || members == 1 || (spec_has_members(api_service_spec(cache, old)) && members <= old->replicas))
     return 0;
-  return err_set(err, ERR_UNPROCESSABLE,
-                 "%u members need %u nodes, and the cluster has %zu: add servers (`orcactl token create --join` prints the command), or ask for fewer",
-                 members, members, nodes);
+  return err_set(
+      err, ERR_UNPROCESSABLE,
+      "%u members need %u nodes, and the cluster has %zu: add servers (`orcactl token create --join` prints the command), or ask for fewer", members,
+      members, nodes);
 }
 
 /* ---- names ---- */

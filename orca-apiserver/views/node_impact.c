@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/postgres_version.h"
 #include "common/spec/roles.h"
 #include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/wanted_replicas.h"
@@ -11,6 +12,7 @@
 #include "orca-apiserver/views/volume_view.h"
 
 #define EVERYTHING INT64_MAX
+#define WAL_ARCHIVED_WITHIN_MS 60000
 #define UNTIL_BACK "until the node is back"
 
 struct impact {
@@ -119,12 +121,20 @@ static bool impact_on_data(const struct question *q, const Model__ServiceSpec *s
 
 /* ---- services ---- */
 
-static struct impact impact_on_members(const Model__ServiceSpec *spec, struct presence p) {
+static struct impact impact_on_members(const struct question *q, const Model__ServiceSpec *spec, struct presence p) {
+  if (postgres_has_members(spec) && p.elsewhere < 2)
+    return (struct impact){"members", "until two members are ready", EVERYTHING, "commits that only it and the absent members have", ""};
+  if (postgres_has_members(spec))
+    return (struct impact){"members",
+                           !p.has_role ? "no: the primary goes on"
+                           : q->quorum ? "up to 30 seconds"
+                                       : "until the masters are back",
+                           0, "no acknowledged commit", ""};
   const char *away = spec_own_role(spec) && p.has_role ? "until another member takes its role" : "no: the other members go on";
   return (struct impact){"members", away, EVERYTHING, "what its program has not copied to other members", ""};
 }
 
-static void note_own_backups(const struct question *q, const Model__Service *service, struct impact *i) {
+static void note_own_backups(const struct question *q, const Model__Service *service, const Model__ServiceSpec *spec, struct impact *i) {
   char age[24];
   struct backup_summary backups;
   backup_summary(q->cache, service->project, service->name, &backups);
@@ -132,6 +142,11 @@ static void note_own_backups(const struct question *q, const Model__Service *ser
     return;
   *i = (struct impact){"backup", "until a restore", q->now_ms - backups.complete->requested_ms, "", ""};
   snprintf(i->loses, sizeof i->loses, "the last %s, if its command keeps its backups on another machine", standby_age_text(i->loses_ms, age));
+  if (!postgres_has_members(spec))
+    return;
+  i->loses_ms = i->loses_ms < WAL_ARCHIVED_WITHIN_MS ? i->loses_ms : WAL_ARCHIVED_WITHIN_MS;
+  snprintf(i->loses, sizeof i->loses, "about the last minute, if its archive works and is on another machine");
+  snprintf(i->command, sizeof i->command, "orcactl db restore %.63s/%.63s --to latest", service->project, service->name);
 }
 
 static struct impact impact_on(const struct question *q, const Model__Service *service, const Model__ServiceSpec *spec) {
@@ -139,9 +154,9 @@ static struct impact impact_on(const struct question *q, const Model__Service *s
   struct impact i = {p.here ? "stateless" : "unaffected", "no", 0, "nothing", ""};
   bool has_data = impact_on_data(q, spec, service->project, &i), pinned = spec->placement && *PB_STR(spec->placement->node);
   if (spec->identity && p.elsewhere && (has_data || p.here))
-    return impact_on_members(spec, p);
+    return impact_on_members(q, spec, p);
   if (has_data && i.loses_ms == EVERYTHING && spec->backup && spec->backup->n_command)
-    note_own_backups(q, service, &i);
+    note_own_backups(q, service, spec, &i);
   if (p.here && p.elsewhere)
     i.away = "no: other instances go on";
   else if (p.here && !has_data)

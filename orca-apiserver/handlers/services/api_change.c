@@ -11,6 +11,7 @@
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/member_checks.h"
+#include "orca-apiserver/deploy/major_versions.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/rest/api.h"
@@ -134,7 +135,8 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
       return err_set(err, ERR_UNPROCESSABLE, "%s/%s has no earlier revision", p, n);
     if (to == old->revision)
       return err_set(err, ERR_UNPROCESSABLE, "%s/%s is at revision %" PRIu64 " already", p, n, to);
-    if (api_revision_allowed(&api->cache, old, to, err) < 0)
+    if (api_revision_allowed(&api->cache, old, to, err) < 0 ||
+        major_version_check(&api->cache, api_cache_revision(&api->cache, p, n, to)->spec, err) < 0)
       return -1;
     if (api_domains_free(&api->cache, api_cache_revision(&api->cache, p, n, to)->spec, api_request_sees, w->request, err) < 0)
       return -1;

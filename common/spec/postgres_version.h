@@ -1,0 +1,22 @@
+/* Which major version of PostgreSQL a service runs. One can't open the data of another. Threads: pure functions. */
+#ifndef ORCA_COMMON_SPEC_POSTGRES_VERSION_H
+#define ORCA_COMMON_SPEC_POSTGRES_VERSION_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "proto/model.pb-c.h"
+
+/* Of Docker's image and those that are named like it, or have "pg17" in their tag. 0: it is none, or its tag does not say.
+ * *ret_at, *ret_len: where the whole version stands in the name; both may be NULL. */
+unsigned postgres_image_major(const char *image, size_t *ret_at, size_t *ret_len);
+/* Whether `orcactl db create --replicas` has written it. */
+bool postgres_has_members(const Model__ServiceSpec *spec);
+unsigned postgres_major(const Model__ServiceSpec *spec); /* 0: unknown */
+/* Whether both are known, and differ. */
+bool postgres_majors_differ(const Model__ServiceSpec *a, const Model__ServiceSpec *b);
+bool postgres_path_is_within(const char *path, const char *folder); /* or is that folder */
+/* A volume or host path that both have where PostgreSQL keeps its data. Borrowed; NULL: none. */
+const char *postgres_shared_data(const Model__ServiceSpec *a, const Model__ServiceSpec *b);
+
+#endif

@@ -1,0 +1,51 @@
+#include "orca-apiserver/deploy/major_versions.h"
+
+#include <stdio.h>
+
+#include "common/spec/postgres_version.h"
+
+/* The spec that the data is of: the newest that has run, or one with other data that is being rolled out, and may have taken writes. */
+static const Model__ServiceSpec *spec_in_use(const struct api_cache *cache, const Model__Service *service) {
+  const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
+  const Model__Revision *stable = rollout ? api_cache_revision(cache, service->project, service->name, rollout->stable_revision) : NULL;
+  const Model__Revision *wanted = api_cache_revision(cache, service->project, service->name, service->revision);
+  if (!stable || !stable->spec)
+    return NULL;
+  return wanted && wanted->spec && postgres_majors_differ(stable->spec, wanted->spec) && !postgres_shared_data(stable->spec, wanted->spec)
+             ? wanted->spec
+             : stable->spec;
+}
+
+int major_version_check(const struct api_cache *cache, const Model__ServiceSpec *spec, struct err *err) {
+  const Model__Service *service = postgres_major(spec) ? api_cache_service(cache, spec->project, spec->name, NULL) : NULL;
+  const Model__ServiceSpec *old = service ? spec_in_use(cache, service) : NULL;
+  if (!old || !postgres_majors_differ(old, spec))
+    return 0;
+  unsigned from = postgres_major(old), to = postgres_major(spec);
+  const char *data = postgres_shared_data(old, spec);
+  if (data && to > from)
+    return err_set(err, ERR_UNPROCESSABLE, "PostgreSQL %u can't open the data of %u in %.64s: `orcactl db upgrade %s/%s --to %u` converts it", to,
+                   from, data, spec->project, spec->name, to);
+  if (data)
+    return err_set(err, ERR_UNPROCESSABLE, "PostgreSQL %u can't open the data of %u in %.64s, and `orcactl db upgrade` goes only forward: keep %u",
+                   to, from, data, from);
+  if (to < from && !service->stopped)
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "PostgreSQL %u would run on another volume, without what was written since the upgrade to %u. If that is meant, "
+                   "`orcactl stop %s/%s` first",
+                   to, from, spec->project, spec->name);
+  return 0;
+}
+
+void major_versions_check_set(const struct api_cache *cache, const struct spec_set *set, struct spec_faults *faults) {
+  for (size_t i = 0, place = 0; i < set->service_count; i++) {
+    const Model__ServiceSpec *spec = set->services[i];
+    struct err err;
+    char path[64];
+    if (spec->job)
+      continue;
+    snprintf(path, sizeof path, "services[%zu].%s", place++, postgres_has_members(spec) ? "build.args" : "image");
+    if (major_version_check(cache, spec, &err) < 0)
+      spec_fault_add(faults, "", 0, 0, path, "%s", err.msg);
+  }
+}
