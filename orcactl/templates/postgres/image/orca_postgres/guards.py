@@ -1,0 +1,78 @@
+"""When a member may begin something new. Pure functions.
+
+etcd and Patroni both take an empty folder for a new cluster. After the loss of a disk that would give a second etcd, or an empty database beside the
+real one. So members ask each other what they have, and begin anew only if all have answered."""
+from dataclasses import dataclass, field
+from typing import Literal, Optional
+
+
+@dataclass
+class EtcdState:
+    nonce: str  # names this emptiness of the folder: a member that has lost its data has another one
+    token: str = ""  # of the etcd cluster that it has started in
+    founders: dict[str, str] = field(default_factory=dict)  # the nonce of each member that the cluster began with
+
+
+@dataclass
+class Facts:
+    name: str
+    etcd: EtcdState
+    data: Literal["none", "primary", "standby"] = "none"
+    etcd_healthy: bool = False
+    marker: str = ""  # what it has written into the archive's folder
+
+
+Peers = dict[str, Optional[Facts]]  # None: no answer
+
+
+@dataclass(frozen=True)
+class Plan:
+    action: Literal["wait", "found", "join", "create", "start"]
+    why: str = ""
+    founders: dict[str, str] = field(default_factory=dict)
+    through: Optional[Facts] = None
+
+
+def _silent(peers: Peers) -> Optional[Plan]:
+    names = [name for name, facts in peers.items() if not facts]
+    return Plan("wait", f"waiting for an answer of {', '.join(names)}") if names else None
+
+
+def plan_empty_etcd(me: Facts, peers: Peers) -> Plan:
+    started = [peer for peer in peers.values() if peer and peer.etcd.token]
+    for peer in started:
+        if peer.etcd.founders.get(me.name) == me.etcd.nonce:
+            return Plan("found", founders=peer.etcd.founders)
+    for peer in started:
+        if peer.etcd_healthy:
+            return Plan("join", through=peer)
+    if started:
+        return Plan("wait", "waiting until the other members' etcd has a majority")
+    return _silent(peers) or Plan("found", founders={one.name: one.etcd.nonce for one in [me, *peers.values()] if one})
+
+
+def etcd_is_abandoned(me: Facts, peers: Peers) -> bool:
+    """Whether so many members have lost their part of this etcd that it can never have a majority again."""
+    gone = [peer for peer in peers.values() if peer and peer.etcd.token != me.etcd.token and me.etcd.founders.get(peer.name) != peer.etcd.nonce]
+    count = len(peers) + 1
+    return count - len(gone) <= count // 2
+
+
+def etcd_can_be_copied(peers: Peers) -> bool:
+    """Whether this member's etcd may be thrown away, because the others have a majority without it. A single member's has nothing to keep."""
+    return not peers or sum(1 for peer in peers.values() if peer and peer.etcd_healthy) > (len(peers) + 1) // 2
+
+
+def plan_unknown_database(me: Facts, peers: Peers, is_first: bool) -> Plan:
+    """etcd knows of no database, so Patroni would make whichever member starts first the primary, however old its data is."""
+    silent = _silent(peers)
+    if silent:
+        return silent
+    holders = [one for one in [me, *peers.values()] if one and one.data != "none"]
+    primaries = [one.name for one in holders if one.data == "primary" or not peers]
+    if not holders:
+        return Plan("create") if is_first else Plan("wait", "waiting until the first member has created the database")
+    if len(primaries) == 1:
+        return Plan("start") if primaries == [me.name] else Plan("wait", f"waiting for {primaries[0]}, which was the primary")
+    return Plan("wait", f"etcd has lost its data, and it is not known which of {', '.join(one.name for one in holders)} has all commits: "
+                "restore the archive, or run `orca-postgres accept` in the member to go on with")

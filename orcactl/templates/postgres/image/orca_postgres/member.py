@@ -1,0 +1,301 @@
+"""The container's main process: runs etcd and Patroni, tends the archive, and answers probes and the other members."""
+import dataclasses
+import http.server
+import json
+import os
+import shutil
+import signal
+import subprocess
+import threading
+import time
+import traceback
+from typing import Any, Callable, Optional
+
+from . import archive, etcd, guards, patroni, recovery
+from .settings import DATA, MEMBER_PORT, RUN, SOCKETS, VOLUME, Failure, Settings, variable
+from .tools import request, say
+
+ACCEPTED = RUN / "accepted"
+ETCD_CRASHES = 5  # in a row, after which its data counts as damaged
+ETCD_PATIENCE = 20  # seconds without a majority, before the members are asked whether one can come back
+ARCHIVE_INTERVAL = 10  # seconds
+ARCHIVE_VERDICT_LASTS = 180  # seconds; a folder whose server is gone may never answer
+BACKUP_PAUSE = 60  # seconds after one has failed
+
+
+def ask(name: str) -> Optional[guards.Facts]:
+    status, body = request(name, MEMBER_PORT, "/facts")
+    if status != 200 or not isinstance(body, dict) or body.get("name") != name:
+        return None
+    known = {key: value for key, value in body.items() if key in guards.Facts.__annotations__}  # it may have a newer image
+    known["etcd"] = guards.EtcdState(**body["etcd"])
+    return guards.Facts(**known)
+
+
+def has_data() -> bool:
+    return (DATA / "PG_VERSION").exists()
+
+
+def remove_unfinished_copy() -> None:
+    """pg_basebackup writes backup_label first and pg_control last. Patroni would leave what an interrupted one has written."""
+    if (DATA / "backup_label").exists() and not (DATA / "global/pg_control").exists():
+        say("removing an unfinished copy of the database")
+        shutil.rmtree(DATA)
+
+
+def check_major_version(service: str) -> None:
+    file, major = DATA / "PG_VERSION", variable("PG_MAJOR")
+    if file.exists() and file.read_text().strip() != major:
+        raise Failure(f"the data is of PostgreSQL {file.read_text().strip()}: go back to that, and run `orcactl db upgrade {service} --to {major}`")
+
+
+class Member:
+    def __init__(self, settings: Settings) -> None:
+        self.settings = settings
+        self.etcd = etcd.Etcd(settings)
+        self.etcd_process: Optional["subprocess.Popen[bytes]"] = None
+        self.patroni_process: Optional["subprocess.Popen[bytes]"] = None
+        self.etcd_healthy = False
+        self.settings_applied = False
+        self.marker = ""
+        self.backup: Optional[threading.Thread] = None
+        self.backup_error = ""
+        self.archive_verdict = ("", time.monotonic())
+        self.waits = {"database": "it is starting"}  # why, for each task that does
+        self.ending = False
+        self.failed = False
+
+    def facts(self) -> guards.Facts:
+        facts = guards.Facts(self.settings.name, self.etcd.state, etcd_healthy=self.etcd_healthy, marker=self.marker)
+        if has_data():
+            facts.data = "standby" if (DATA / "standby.signal").exists() or (DATA / "backup_label").exists() else "primary"
+        return facts
+
+    def peers(self) -> guards.Peers:
+        return {name: ask(name) for name in self.settings.peers}
+
+    def note(self, task: str, why: str) -> None:
+        if why and self.waits.get(task) != why:
+            say(why)
+        self.waits[task] = why
+
+    def spawn(self, task: Callable[[], None]) -> threading.Thread:
+        def guarded() -> None:
+            try:
+                task()
+            except Exception as error:  # the container ends, and is started again
+                say(str(error) if isinstance(error, Failure) else traceback.format_exc())
+                self.failed = True
+        thread = threading.Thread(target=guarded, daemon=True)
+        thread.start()
+        return thread
+
+    # ---- etcd
+
+    def start_etcd(self) -> Optional["subprocess.Popen[bytes]"]:
+        self.etcd.load()
+        if self.etcd.state.token:
+            return self.etcd.resume()
+        peers = self.peers()
+        plan = guards.plan_empty_etcd(self.facts(), peers)
+        has_primary = any(one and one.data == "primary" for one in [self.facts(), *peers.values()])
+        if plan.action == "found" and self.patroni_process and peers and not has_primary:
+            raise Failure("etcd has lost its data: restarting, since Patroni might promote this replica although it lacks commits")
+        try:
+            process = self.etcd.found(plan.founders) if plan.action == "found" else self.etcd.join(plan.through) if plan.through else None
+            self.note("etcd", plan.why)
+            return process
+        except Failure as refusal:
+            self.note("etcd", str(refusal))
+            return None
+
+    def keep_etcd(self) -> None:
+        crashes = 0
+        while not self.ending:
+            process = self.etcd_process = self.start_etcd()
+            healthy_at, is_abandoned = time.monotonic(), False
+            while process and process.poll() is None:
+                self.etcd_healthy = etcd.is_healthy()
+                if self.etcd_healthy:
+                    healthy_at, crashes = time.monotonic(), 0
+                elif time.monotonic() - healthy_at > ETCD_PATIENCE and guards.etcd_is_abandoned(self.facts(), self.peers()):
+                    is_abandoned = True
+                    process.kill()
+                time.sleep(1)
+            self.etcd_healthy = False
+            crashes += bool(process)
+            if not self.ending and (is_abandoned or crashes >= ETCD_CRASHES and guards.etcd_can_be_copied(self.peers())):
+                say("this member's etcd can't go on with its data, and begins again without")
+                self.etcd.discard()
+                crashes = 0
+            time.sleep(0.5)
+
+    # ---- the database
+
+    def plan_database(self) -> guards.Plan:
+        try:
+            if etcd.knows_database(self.settings.service) or ACCEPTED.exists():
+                return guards.Plan("start")
+        except Failure as wait:
+            return guards.Plan("wait", str(wait))
+        return guards.plan_unknown_database(self.facts(), self.peers(), self.settings.number == 1)
+
+    def keep_database(self) -> None:
+        while (plan := self.plan_database()).action == "wait":
+            self.note("database", plan.why)
+            time.sleep(0.5)
+        if plan.action == "create":
+            archive.mark_folder(self.settings.name)
+            archive.check_folder_is_shared(self.peers())
+            if os.environ.get("POSTGRES_RESTORE_STANZA"):
+                self.note("database", "it is being restored from the archive")
+                recovery.restore_first_data()
+        (DATA / "patroni.dynamic.json").unlink(missing_ok=True)  # it may be of a database with one member, which waited for no replica
+        ACCEPTED.unlink(missing_ok=True)
+        self.note("database", "")
+        self.patroni_process = patroni.start(self.settings, archive.parameters())
+        while self.patroni_process.poll() is None:
+            if not patroni.is_primary():
+                self.settings_applied = False
+            elif not self.settings_applied:
+                self.apply_settings()
+            time.sleep(1)
+        if not self.ending:
+            raise Failure(f"Patroni has ended with {self.patroni_process.returncode}")
+
+    def apply_settings(self) -> None:
+        try:
+            self.settings_applied = patroni.apply_settings(self.settings)
+        except Failure as error:
+            self.note("settings", str(error))
+
+    # ---- the archive
+
+    def back_up(self) -> None:
+        try:
+            say(f"the archive has the new backup {archive.back_up()['label']}")
+            self.backup_error = ""
+        except (Failure, OSError) as error:
+            self.backup_error = str(error)
+            time.sleep(BACKUP_PAUSE)
+
+    def tend_archive(self) -> None:
+        self.marker = archive.mark_folder(self.settings.name)
+        if not self.settings_applied:
+            return
+        archive.check_folder_is_shared(self.peers())
+        if not archive.was_created():
+            archive.create()
+        existing = archive.backups()
+        archive.check_wal_leaves()
+        due = archive.why_backup_is_due(existing)
+        if due and not (self.backup and self.backup.is_alive()):
+            self.backup = self.spawn(self.back_up)
+        if due and (self.backup_error or archive.GAP.exists()):
+            raise Failure(f"{due}; {self.backup_error or 'one is being made'}")
+
+    def keep_archive(self) -> None:
+        while True:
+            was_primary, problem = self.settings_applied, ""
+            try:
+                self.tend_archive()
+            except (Failure, OSError) as error:
+                problem = str(error)
+            self.note("archive", problem)
+            self.archive_verdict = (problem, time.monotonic())
+            time.sleep(ARCHIVE_INTERVAL if was_primary else 2)
+
+    # ---- probes: each returns what is wrong
+
+    def why_not_live(self) -> str:
+        return "Patroni does not answer" if self.patroni_process and patroni.call("/liveness")[0] != 200 else ""
+
+    def why_not_ready(self) -> str:
+        if self.ending:
+            return "it is stopping"
+        if not self.etcd_healthy:
+            return self.waits.get("etcd") or "its etcd has no majority"
+        return self.waits["database"] or patroni.why_not_ready()
+
+    def why_not_archived(self) -> str:
+        problem, since = self.archive_verdict
+        return "the archive does not answer" if archive.is_wanted() and time.monotonic() - since > ARCHIVE_VERDICT_LASTS else problem
+
+    def answer(self, path: str) -> tuple[int, str]:
+        if path == "/facts":
+            return 200, json.dumps(dataclasses.asdict(self.facts()))
+        probe = {"/live": self.why_not_live, "/ready": self.why_not_ready, "/archive": self.why_not_archived}.get(path)
+        problem = probe() if probe else "there is no such probe"
+        return 503 if problem else 200, problem
+
+    def serve(self) -> None:
+        answer = self.answer
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            timeout = 5
+
+            def do_GET(self) -> None:
+                status, text = answer(self.path)
+                self.send_response(status)
+                self.send_header("Content-Length", str(len(text.encode())))
+                self.end_headers()
+                self.wfile.write(text.encode())
+
+            def log_message(self, *_: Any, **__: Any) -> None:
+                pass
+
+        class Server(http.server.ThreadingHTTPServer):
+            def handle_error(self, *_: Any) -> None:
+                pass  # the client has gone, or gets no answer and so knows
+        Server(("", MEMBER_PORT), Handler).serve_forever()
+
+    # ---- its life
+
+    def hand_over(self) -> None:
+        time.sleep(0.3)  # if all members are stopped at once, the others know by then
+        ready = [name for name in self.settings.peers if request(name, MEMBER_PORT, "/ready")[0] == 200]
+        if ready:
+            say("switching over before the stop")
+            try:
+                patroni.switch_over(self.settings.name, ready[0] if len(ready) == 1 else "", 20)
+            except Failure as error:
+                say(str(error))
+
+    def stop(self) -> None:
+        """What does not end here ends with the container: beside a Patroni that hangs, PostgreSQL must not run on."""
+        if self.patroni_process and self.patroni_process.poll() is None and not self.why_not_live():
+            if self.settings.peers and patroni.is_primary():
+                self.hand_over()
+            self.patroni_process.terminate()
+            self.patroni_process.wait()
+        if self.etcd_process:
+            self.etcd_process.terminate()  # a leader hands over to another member
+            try:
+                self.etcd_process.wait(3)
+            except subprocess.TimeoutExpired:
+                self.etcd_process.kill()
+
+    def run(self) -> int:
+        for number in (signal.SIGTERM, signal.SIGINT):
+            signal.signal(number, lambda *_: setattr(self, "ending", True))
+        self.spawn(self.serve)
+        for task in (self.keep_etcd, self.keep_database, *([self.keep_archive] if archive.is_wanted() else [])):
+            self.spawn(task)
+        while not self.ending and not self.failed:
+            time.sleep(0.1)
+        self.ending = True
+        self.stop()
+        return int(self.failed)
+
+
+def run(settings: Settings) -> int:
+    if not os.access(VOLUME, os.W_OK):
+        raise Failure(f"{VOLUME} has to belong to user {os.getuid()}")
+    remove_unfinished_copy()
+    check_major_version(settings.service)
+    RUN.mkdir(mode=0o700, exist_ok=True)
+    etcd.make_certificates(settings.name)
+    # A restarted container has new processes with the old ids, which PostgreSQL would take for a running server.
+    for lock in (DATA / "postmaster.pid", SOCKETS / ".s.PGSQL.5432.lock"):
+        lock.unlink(missing_ok=True)
+    return Member(settings).run()

@@ -1,0 +1,75 @@
+"""Restores the archive into a folder beside the database: as the first data of a new one, or as a proof."""
+import contextlib
+import os
+import pathlib
+import secrets
+import shutil
+import signal
+import subprocess
+import tempfile
+import time
+from typing import Iterator
+
+from . import archive
+from .settings import DATA, VOLUME, Failure, variable
+from .tools import run, say, sql, sync_folder
+
+ROOM_TO_SPARE = 1 << 30  # bytes, for the running database
+RECOVERY_PARAMETERS = ("restore_command", "recovery_target_time", "recovery_target_name", "recovery_target_action")
+
+
+def _has_recovered(socket: str) -> bool:
+    try:
+        return sql("select pg_is_in_recovery()", socket) == "f"
+    except Failure:
+        return False  # it takes no connections yet
+
+
+@contextlib.contextmanager
+def _recovered(folder: pathlib.Path, stanza: str, *target: str) -> Iterator[str]:
+    """Yields the folder with the socket of a PostgreSQL that nobody else reaches, and that archives nothing."""
+    env = os.environ | {"PGBACKREST_STANZA": stanza, "PGBACKREST_PG1_PATH": str(folder), "PGBACKREST_ARCHIVE_ASYNC": "n"}
+    if folder.exists():
+        shutil.rmtree(folder)
+    folder.mkdir(mode=0o700)
+    run("pgbackrest", "restore", *target, *(["--target-action=promote"] if target else []), env=env, timeout=None)
+    with tempfile.TemporaryDirectory() as socket, tempfile.TemporaryFile("w+") as log:
+        pathlib.Path(socket, "hba").write_text("local all all trust\n")
+        options = {"listen_addresses": "", "unix_socket_directories": socket, "hba_file": f"{socket}/hba", "ident_file": "/dev/null", "archive_mode": "off",
+                   "synchronous_standby_names": "", "shared_buffers": "128MB", "max_logical_replication_workers": "0", "logging_collector": "off"}
+        server = subprocess.Popen(["postgres", "-D", str(folder), *(f"--{name}={value}" for name, value in options.items())], env=env, stdout=log, stderr=log)
+        try:
+            while not _has_recovered(socket):
+                if server.poll() is not None:
+                    log.seek(0)
+                    causes = [line.strip() for line in log if "FATAL" in line and "database system is" not in line or "last completed" in line]
+                    raise Failure(f"the recovery has failed: {' '.join(causes[-3:])}")
+                time.sleep(0.3)
+            yield socket
+        finally:
+            server.send_signal(signal.SIGINT)
+            server.wait()
+
+
+def restore_first_data() -> None:
+    stanza, moment, folder = variable("POSTGRES_RESTORE_STANZA"), variable("POSTGRES_RESTORE_TO"), VOLUME / "restoring"
+    say(f"restoring {stanza} to {moment}")
+    with _recovered(folder, stanza, *([] if moment == "latest" else ["--type=time", f"--target={moment}"])) as socket:
+        say(f"the last restored commit is of {sql('select pg_last_xact_replay_timestamp()', socket) or 'the backup'}")
+        sql("".join(f"alter system reset {name};" for name in RECOVERY_PARAMETERS), socket)
+    folder.rename(DATA)
+    sync_folder(VOLUME)
+
+
+def prove() -> None:
+    """Restores the newest backup with all WAL up to now, and reads every table."""
+    folder, point, needed = VOLUME / "proof", f"proof-{secrets.token_hex(8)}", archive.data_size() + ROOM_TO_SPARE
+    if shutil.disk_usage(VOLUME).free < needed:
+        raise Failure(f"the proof needs {needed >> 20} MiB of free disk on the primary's node")
+    sql(f"select pg_create_restore_point('{point}')")
+    archive.flush()
+    try:
+        with _recovered(folder, variable("PGBACKREST_STANZA"), "--type=name", f"--target={point}") as socket:
+            run("pg_dumpall", "-h", socket, "-U", "postgres", "--no-sync", "-f", "/dev/null", timeout=None)
+    finally:
+        shutil.rmtree(folder, ignore_errors=True)  # the next proof removes what stays, and reports its error

@@ -1,0 +1,66 @@
+"""What the service's variables say, and where things are."""
+import hashlib
+import hmac
+import os
+import pathlib
+from dataclasses import dataclass
+
+VOLUME = pathlib.Path("/var/lib/postgresql")
+DATA = VOLUME / "data"
+RUN = pathlib.Path("/tmp/orca-postgres")
+SOCKETS = pathlib.Path("/var/run/postgresql")
+PATRONI_PORT = 8008
+MEMBER_PORT = 8009
+
+
+class Failure(Exception):
+    """Its text is for people: the cause, and what to do."""
+
+
+@dataclass(frozen=True)
+class Settings:
+    service: str
+    number: int
+    count: int
+    parameters: dict[str, str]
+
+    @property
+    def name(self) -> str:
+        return f"{self.service}-{self.number}"
+
+    @property
+    def names(self) -> list[str]:
+        return [f"{self.service}-{number}" for number in range(1, self.count + 1)]
+
+    @property
+    def peers(self) -> list[str]:
+        return [name for name in self.names if name != self.name]
+
+
+def variable(name: str) -> str:
+    if not os.environ.get(name):
+        raise Failure(f"the variable {name} is not set: compare the service with one that `orcactl db create postgres NAME --replicas 3` writes")
+    return os.environ[name]
+
+
+def parse_parameters(text: str) -> dict[str, str]:
+    parameters = {}
+    for line in filter(None, map(str.strip, text.splitlines())):
+        name, equals, value = map(str.strip, line.partition("="))
+        if not equals or not name or not value:
+            raise Failure(f"POSTGRES_PARAMETERS has the line {line!r}: want NAME = VALUE")
+        parameters[name] = value.strip("'")
+    return parameters
+
+
+def load() -> Settings:
+    service, _, number = variable("ORCA_MEMBER_NAME").rpartition("-")
+    count = variable("POSTGRES_MEMBERS")
+    if not count.isdigit() or int(count) == 2 or int(count) < int(number):
+        raise Failure(f"this is member {number}, and POSTGRES_MEMBERS is {count}: it has to equal `replicas`, which is 1, or 3 and more")
+    return Settings(service, int(number), int(count), parse_parameters(os.environ.get("POSTGRES_PARAMETERS", "")))
+
+
+def derived(purpose: str) -> bytes:
+    """A secret that all members share, and no client has."""
+    return hmac.digest(variable("POSTGRES_MEMBER_KEY").encode(), purpose.encode(), hashlib.sha256)
