@@ -425,10 +425,14 @@ int api_follow(struct ctl *ctl, const char *path, char last_id[64], bool (*on_ev
   return stream(&t, "GET", path, NULL, last_id, err);
 }
 
-void api_end(struct ctl *ctl) {
+void api_disconnect(struct ctl *ctl) {
   if (ctl->curl)
     curl_easy_cleanup(ctl->curl);
   ctl->curl = NULL;
+}
+
+void api_end(struct ctl *ctl) {
+  api_disconnect(ctl);
   json_decref(ctl->details);
   ctl->details = NULL;
   context_free(&ctl->context);

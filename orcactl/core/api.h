@@ -35,6 +35,7 @@ int api_stream(struct ctl *ctl, const char *method, const char *path, const json
 /* The same for a GET stream without an end. Also returns 0 when stdout is closed. */
 int api_follow(struct ctl *ctl, const char *path, char last_id[64], bool (*on_event)(void *arg, const char *event, const char *data), void *arg,
                struct err *err);
+void api_disconnect(struct ctl *ctl); /* the next request connects again */
 void api_end(struct ctl *ctl);
 
 /* Writes "/api/v1/services/NAME" (or jobs) + tail + "?project=P&QUERY", from NAME or PROJECT/NAME. -1: invalid name. */

@@ -256,6 +256,12 @@ int cmd_template_source(struct ctl *ctl);
 int cmd_template_show(struct ctl *ctl);
 int cmd_template_add(struct ctl *ctl);
 int cmd_db_create(struct ctl *ctl);
+int cmd_db_status(struct ctl *ctl);
+int cmd_db_switchover(struct ctl *ctl);
+int cmd_db_shell(struct ctl *ctl);
+int cmd_db_restore(struct ctl *ctl);
+int cmd_db_upgrade(struct ctl *ctl);
+int cmd_db_import(struct ctl *ctl);
 int cmd_help(struct ctl *ctl);
 
 #endif

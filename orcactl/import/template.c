@@ -7,11 +7,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/envfile/envfile.h"
 #include "common/file.h"
 #include "common/spec/spec.h"
+#include "orcactl/import/copy_tree.h"
 #include "orcactl/import/write_project.h"
 
 #define TEXT_MAX ((size_t)1 << 20)
@@ -106,16 +108,21 @@ static int keep_secret(void *arg, const char *name, const char *value, size_t le
 }
 
 /* Those of the .env file that is there, and new ones for the services. */
-static int collect_secrets(const char *folder, const struct spec_set *set, json_t *secrets, struct err *err) {
+static int collect_secrets(const char *folder, const struct spec_set *set, json_t *given, json_t *secrets, struct err *err) {
   char path[PATH_MAX + 8];
   struct buf old = BUF_INIT(TEXT_MAX);
   int rc = 0;
   snprintf(path, sizeof path, "%s/.env", folder);
   if (access(path, F_OK) == 0)
     rc = file_read(path, 0, &old, err) < 0 || envfile_parse(buf_str(&old), old.len, keep_secret, secrets, err) < 0 ? err_context(err, "%s", path) : 0;
+  json_t *random = json_object();
   for (size_t i = 0; rc == 0 && i < set->service_count; i++)
-    if (spec_secret_names(set->services[i], add_secret, secrets) < 0)
+    if (spec_secret_names(set->services[i], add_secret, random) < 0)
       rc = err_set(err, ERR_INTERNAL, "cannot make a random secret");
+  for (void *at = json_object_iter(given); at; at = json_object_iter_next(given, at))
+    json_object_del(random, json_object_iter_key(at));
+  json_object_update_missing(secrets, random);
+  json_decref(random);
   buf_wipe(&old);
   return rc;
 }
@@ -152,7 +159,26 @@ static int refuse_to_hide_compose(const char *path, struct err *err) {
   return rc;
 }
 
-int template_add(const char *dir, const char *project, const struct buf *text, json_t **ret_written, struct err *err) {
+static int copy_files(const char *dir, const struct template_addition *addition, json_t *written, struct err *err) {
+  char root[PATH_MAX];
+  if (find_folder(root, err) < 0)
+    return -1;
+  char *from = xasprintf("%s/%s", root, addition->files), *below = xasprintf("services/%s/%s", addition->project, addition->as);
+  char *to = xasprintf("%s/%s", dir, below);
+  json_t *each = json_array();
+  int rc =
+      access(to, F_OK) == 0 ? err_set(err, ERR_CONFLICT, "%s is there already: nothing was written", to) : copy_tree(from, dir, below, each, err);
+  json_array_append_new(written, json_string(below));
+  json_decref(each);
+  free(to);
+  free(below);
+  free(from);
+  return rc;
+}
+
+int template_add(const char *dir, const struct template_addition *addition, json_t **ret_written, struct err *err) {
+  const char *project = addition->project;
+  const struct buf *text = addition->text;
   char folder[PATH_MAX], path[PATH_MAX];
   struct spec_set old = {0}, new = {0};
   struct buf all = BUF_INIT(TEXT_MAX * 2);
@@ -171,13 +197,15 @@ int template_add(const char *dir, const char *project, const struct buf *text, j
     rc = parse("the template", text, project, &new, err);
   if (rc == 0)
     rc = refuse_twice(&old, &new, path, err);
-  if (rc == 0)
-    rc = collect_secrets(folder, &new, shared.secrets, err);
+  if (rc == 0 && !addition->has_secrets)
+    rc = collect_secrets(folder, &new, addition->given, shared.secrets, err);
   if (rc == 0) {
     buf_add_str(&all, all.len ? "\n" : "");
     buf_add(&all, text->data, text->len);
     rc = buf_failed(&all) ? err_set(err, ERR_TOO_LARGE, "%s is too large", path) : file_mkdir_p(folder, 0755, err);
   }
+  if (rc == 0 && addition->files)
+    rc = copy_files(dir, addition, *ret_written, err);
   if (rc == 0)
     rc = import_write_shared(&shared, dir, *ret_written, err);
   if (rc == 0 && (rc = file_write(path, all.data, all.len, 0644, err)) == 0)

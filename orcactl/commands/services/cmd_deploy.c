@@ -400,6 +400,32 @@ static int send_credentials(struct ctl *ctl, const struct spec_set *set, const j
   return rc;
 }
 
+int deploy_set(struct ctl *ctl, struct spec_set *set, json_t *body) {
+  struct deploy d = deploy_of(ctl);
+  struct err err;
+  json_t *seeds = NULL;
+  int rc = CTL_OK;
+  if (seeds_check(ctl, set, &seeds, &err) < 0)
+    rc = ctl_fail(ctl, &err);
+  else if (ctl_flag(ctl, "prune"))
+    rc = confirm_prune(ctl, body, set);
+  if (rc == CTL_OK)
+    rc = send_credentials(ctl, set, body);
+  if (rc == CTL_OK)
+    rc = deploy_build(ctl, set, body);
+  if (rc == CTL_OK)
+    rc = module_upload(ctl, set, body);
+  if (rc == CTL_OK)
+    infra_choose_secrets(ctl, set, body);
+  if (rc == CTL_OK)
+    rc = send_deploy(&d, set, body, seeds);
+  json_decref(seeds);
+  progress_free(&d.progress);
+  json_decref(d.plan);
+  json_decref(d.done);
+  return rc;
+}
+
 int cmd_deploy(struct ctl *ctl) {
   if (ctl_flag(ctl, "confirm"))
     return ctl->argc ? ctl_usage(ctl, "--confirm concerns the infra repository and can't be combined with names") : cmd_deploy_confirm(ctl);
@@ -412,27 +438,7 @@ int cmd_deploy(struct ctl *ctl) {
   int rc = infra_load(ctl, &set, &body);
   if (rc != CTL_OK)
     return rc;
-  struct deploy d = deploy_of(ctl);
-  struct err err;
-  json_t *seeds = NULL;
-  if (seeds_check(ctl, &set, &seeds, &err) < 0)
-    rc = ctl_fail(ctl, &err);
-  else if (ctl_flag(ctl, "prune"))
-    rc = confirm_prune(ctl, body, &set);
-  if (rc == CTL_OK)
-    rc = send_credentials(ctl, &set, body);
-  if (rc == CTL_OK)
-    rc = deploy_build(ctl, &set, body);
-  if (rc == CTL_OK)
-    rc = module_upload(ctl, &set, body);
-  if (rc == CTL_OK)
-    infra_choose_secrets(ctl, &set, body);
-  if (rc == CTL_OK)
-    rc = send_deploy(&d, &set, body, seeds);
-  json_decref(seeds);
-  progress_free(&d.progress);
-  json_decref(d.plan);
-  json_decref(d.done);
+  rc = deploy_set(ctl, &set, body);
   json_decref(body);
   spec_set_free(&set);
   return rc;

@@ -1,15 +1,14 @@
-/* template list, search, show, add, source; db create: services that begin as templates. */
+/* template list, search, show, add, source: services that begin as templates. */
+#include "orcactl/commands/services/cmd_template.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"
 #include "common/json.h"
-#include "common/spec/spec.h"
 #include "orcactl/catalogues/template_project.h"
-#include "orcactl/core/ctl.h"
 #include "orcactl/import/finish.h"
-#include "orcactl/import/template.h"
 #include "orcactl/import/write_project.h"
 #include "orcactl/terminal/table.h"
 #include "orcactl/terminal/text.h"
@@ -143,21 +142,23 @@ int cmd_template_source(struct ctl *ctl) {
   return CTL_OK;
 }
 
-/* Writes the services and says what to do next. Frees text. */
-static int add(struct ctl *ctl, const char *project, struct buf *text) {
+int template_write(struct ctl *ctl, const struct template_addition *addition) {
   struct err err;
   json_t *written = NULL;
+  const char *project = addition->project;
   char *dir = import_target_dir(ctl->dir);
-  int rc = template_add(dir, project, text, &written, &err);
+  int rc = template_add(dir, addition, &written, &err);
   if (rc == 0 && ctl->output == CTL_JSON) {
     ctl_print_done(ctl, "written", json_incref(written));
   } else if (rc == 0) {
     json_each(one, written) printf("%s/%s\n", dir, json_string_value(one));
-    printf("\nNext:\n  orcactl secrets import -f %s/services/%s/.env -p %s\n  orcactl -C %s deploy -p %s\n", dir, project, project, dir, project);
+    printf("\nNext:\n  orcactl secrets import -f %s/services/%s/.env -p %s\n", dir, project, project);
+    for (void *at = json_object_iter(addition->given); at; at = json_object_iter_next(addition->given, at))
+      printf("  orcactl secrets set %s -p %s\n", json_object_iter_key(at), project);
+    printf("  orcactl -C %s deploy -p %s\n", dir, project);
   }
   json_decref(written);
   free(dir);
-  buf_free(text);
   return rc < 0 ? ctl_fail(ctl, &err) : CTL_OK;
 }
 
@@ -175,24 +176,7 @@ int cmd_template_add(struct ctl *ctl) {
     template_replace(&text, EXAMPLE_DOMAIN, domain);
   else if (ctl->output != CTL_JSON)
     fputs(WITHOUT_DOMAIN, stderr);
-  return add(ctl, project ? project : ctl->argv[0], &text);
-}
-
-int cmd_db_create(struct ctl *ctl) {
-  struct err err;
-  struct buf text = BUF_INIT(TEXT_MAX);
-  const char *name = ctl->argv[1], *project = ctl_value(ctl, "project");
-  char secret[64];
-  if (!spec_name_valid(name) || strlen(name) > 50)
-    return ctl_usage(ctl, "%s: want a name of at most 50 small letters, digits and -", name);
-  if (template_read("db", ctl->argv[0], &text, &err) < 0) {
-    buf_free(&text);
-    return ctl_usage(ctl, "%s: want postgres, mysql, mariadb, redis or mongodb", ctl->argv[0]);
-  }
-  snprintf(secret, sizeof secret, "%s%s", *name >= '0' && *name <= '9' ? "_" : "", name);
-  for (char *c = secret; *c; c++)
-    *c = *c == '-' ? '_' : *c >= 'a' && *c <= 'z' ? (char)(*c - 'a' + 'A') : *c;
-  template_replace(&text, "db-name", name);
-  template_replace(&text, "DB_NAME", secret);
-  return add(ctl, project ? project : name, &text);
+  int code = template_write(ctl, &(struct template_addition){.project = project ? project : ctl->argv[0], .text = &text});
+  buf_free(&text);
+  return code;
 }

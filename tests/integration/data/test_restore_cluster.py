@@ -51,7 +51,7 @@ def on(node):
     return f'[service.placement]\nnode = "{node}"'
 
 
-@pytest.mark.long  # tests/cluster/test_restored_machine.py does it with the packages
+@pytest.mark.long  # tests/cluster/data/test_restored_machine.py does it with the packages
 @pytest.mark.parametrize("backend", ["raft", "etcd"])
 def test_an_empty_machine_becomes_the_lost_cluster(backend, monkeypatch):
     monkeypatch.setenv("ORCA_TEST_STORE", backend)

@@ -1,0 +1,107 @@
+#include "orcactl/databases/database_copy.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define RULES_LOADED "select pg_conf_load_time()"
+
+/* The server keeps the rule in memory until its next reload, so the file is as before at once. Replicas are no clients of a database, and stay. */
+static const char lock_script[] =
+    DATABASE_SCRIPT "file=$(q 'show hba_file'); rules=$(cat \"$file\"); before=$(q '" RULES_LOADED "'); "
+                    "put() { printf '%s\\n' \"$@\" >\"$file.orca\"; chmod 644 \"$file.orca\"; [ \"$(id -u)\" != 0 ] || chown \"$(stat -c %u:%g "
+                    "\"$file\")\" \"$file.orca\"; "
+                    "mv \"$file.orca\" \"$file\"; }; "
+                    "trap 'put \"$rules\"; q \"select pg_reload_conf()\" >/dev/null' EXIT; trap exit HUP INT TERM PIPE; "
+                    "put 'host all all all reject' \"$rules\"; q 'select pg_reload_conf()' >/dev/null; "
+                    "while [ \"$(q '" RULES_LOADED "')\" = \"$before\" ]; do sleep 0.1; done; put \"$rules\"; sleep 1; "
+                    "while [ \"$(q \"select count(pg_terminate_backend(pid)) from pg_stat_activity "
+                    "where backend_type = 'client backend' and client_addr is not null\")\" != 0 ]; do sleep 0.1; done; "
+                    "q '" RULES_LOADED "'; exec >/dev/null; cat";
+
+/* A new database has some users already. Members have to keep the passwords of theirs. */
+static const char load_script[] = DATABASE_SCRIPT
+    "LC_ALL=C sed -E '1,/^\\\\connect/ s/^(CREATE ROLE .*;)$/DO $role$ BEGIN \\1 EXCEPTION WHEN duplicate_object THEN NULL; END $role$;/' "
+    "| psql -Xq -d postgres -v ON_ERROR_STOP=1 -v VERBOSITY=terse >/dev/null; "
+    "[ -z \"$POSTGRES_MEMBERS\" ] || orca-postgres apply-settings; vacuumdb -q --all --analyze-only; q checkpoint";
+
+static const char count_contents[] = "select (select count(*) from pg_database where datname not in ('postgres', 'template0', 'template1')) + "
+                                     "(select count(*) from pg_class where oid >= 16384)";
+
+struct lock {
+  pid_t pid;
+  int holder;      /* the lock ends when this is closed */
+  char loaded[64]; /* when the server has loaded the rule */
+};
+
+static int take_lock(const struct database *db, json_int_t instance, struct lock *lock, struct err *err) {
+  int in[2], out[2];
+  if (pipe2(in, O_CLOEXEC) < 0)
+    return err_errno(err, errno, "pipe");
+  lock->holder = in[1];
+  if (pipe2(out, O_CLOEXEC) < 0) {
+    close(in[0]);
+    return err_errno(err, errno, "pipe");
+  }
+  lock->pid = database_start(db, instance, WORDS("sh", "-c", lock_script), in[0], out[1], in[1], err);
+  close(in[0]);
+  close(out[1]);
+  size_t len = 0;
+  for (char c; len + 1 < sizeof lock->loaded && read(out[0], &c, 1) == 1 && c != '\n';)
+    lock->loaded[len++] = c;
+  close(out[0]);
+  return lock->pid < 0 ? -1 : len ? 0 : err_set(err, ERR_UNPROCESSABLE, "%s: its clients could not be locked out", db->id);
+}
+
+static int check_lock(const struct database *db, json_int_t instance, const struct lock *lock, struct err *err) {
+  struct buf loaded = BUF_INIT(256);
+  int rc = database_query(db, instance, RULES_LOADED " where not pg_is_in_recovery()", &loaded, err);
+  if (rc == 0 && strcmp(buf_str(&loaded), lock->loaded) != 0)
+    rc = err_set(err, ERR_CONFLICT, "%s was reloaded or restarted during the copy, so clients may have written to it: try again", db->id);
+  buf_free(&loaded);
+  return rc;
+}
+
+static int dump_and_load(const struct database *from, json_int_t source, const struct database *to, json_int_t target, struct err *err) {
+  int ends[2];
+  if (pipe2(ends, O_CLOEXEC) < 0)
+    return err_errno(err, errno, "pipe");
+  pid_t dump = database_start(from, source, WORDS("sh", "-c", DATABASE_SCRIPT "exec pg_dumpall"), -1, ends[1], ends[0], err);
+  close(ends[1]);
+  pid_t load = dump < 0 ? -1 : database_start(to, target, WORDS("sh", "-c", load_script), ends[0], STDERR_FILENO, -1, err);
+  close(ends[0]);
+  bool loaded = load >= 0 && database_succeeds(load);
+  if (dump >= 0 && !loaded)
+    kill(dump, SIGTERM);
+  bool dumped = dump >= 0 && database_succeeds(dump);
+  if (load < 0)
+    return -1;
+  return loaded && dumped ? 0
+                          : err_set(err, ERR_UNPROCESSABLE, "%s %s has failed", loaded ? "the dump of" : "loading into", loaded ? from->id : to->id);
+}
+
+int database_copy(const struct database *from, const struct database *to, bool *ret_copied, struct err *err) {
+  struct buf contents = BUF_INIT(256);
+  struct lock lock = {.pid = -1, .holder = -1};
+  json_int_t source = database_primary(from, false, err), target = source ? database_primary(to, false, err) : 0;
+  int rc = target ? database_query(to, target, count_contents, &contents, err) : -1;
+  if (rc == 0 && strcmp(buf_str(&contents), "0") != 0)
+    rc = err_set(err, ERR_CONFLICT, "%s has tables or databases already: the copy needs a new database", to->id);
+  if (rc == 0) {
+    fprintf(stderr, "%s refuses its clients while it is copied\n", from->id);
+    rc = take_lock(from, source, &lock, err);
+  }
+  *ret_copied = rc == 0 && dump_and_load(from, source, to, target, err) == 0 && check_lock(from, source, &lock, err) == 0;
+  rc = *ret_copied ? database_stop(from, err) : -1;
+  if (rc == 0)
+    kill(lock.pid, SIGKILL); /* its container is gone */
+  if (lock.holder >= 0)
+    close(lock.holder);
+  if (lock.pid >= 0 && !database_succeeds(lock.pid) && rc < 0 && *lock.loaded)
+    fprintf(stderr, "If %s still refuses its clients: orcactl db shell %s -- -c 'select pg_reload_conf()'\n", from->id, from->id);
+  buf_free(&contents);
+  return rc;
+}

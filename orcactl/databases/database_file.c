@@ -1,0 +1,64 @@
+#include "orcactl/databases/database_file.h"
+
+#include <stdlib.h>
+
+#include "common/alloc.h"
+#include "common/json.h"
+#include "orcactl/commands/services/cmd_deploy.h"
+#include "orcactl/infra/infra.h"
+
+int database_file_load(struct database_file *file, struct ctl *ctl, const char *name) {
+  char *names[] = {xstrdup(name)}, **argv = ctl->argv;
+  int argc = ctl->argc;
+  *file = (struct database_file){0};
+  ctl->argv = names;
+  ctl->argc = 1;
+  int code = infra_load(ctl, &file->set, &file->body);
+  ctl->argv = argv;
+  ctl->argc = argc;
+  free(names[0]);
+  if (code == CTL_OK && (file->set.service_count != 1 || file->set.services[0]->job))
+    return ctl_usage(ctl, "%s: want one service: PROJECT/NAME", name);
+  file->spec = code == CTL_OK ? file->set.services[0] : NULL;
+  return code;
+}
+
+void database_file_free(struct database_file *file) {
+  spec_set_free(&file->set);
+  json_decref(file->body);
+  *file = (struct database_file){0};
+}
+
+json_t *database_file_json(const struct database_file *file) {
+  return allocated(spec_service_to_json(file->spec));
+}
+
+void database_detach(json_t *service, const char *name) {
+  static const char *const keys[] = {"domain",  "domains",   "routes",      "strip_prefix", "proxy",      "tls_cert",
+                                     "tls_key", "host_port", "extra_ports", "node_port",    "node_ports", "aliases",
+                                     "roles",   "checks",    "backup",      "release",      "update",     "containers"};
+  for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+    json_object_del(service, keys[i]);
+  json_object_set_new(service, "name", json_string(name));
+}
+
+int database_file_deploy(const struct database_file *file, struct ctl *ctl, json_t *service) {
+  struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  struct err err;
+  json_t *body = allocated(json_copy(file->body));
+  json_object_set_new(body, "services", json_pack("[O]", service));
+  int code = CTL_OK;
+  if (spec_set_from_json(body, &set, &faults) < 0) {
+    spec_faults_err(&faults, &err);
+    code = ctl_fail(ctl, &err);
+  } else {
+    if (file->set.place_count && file->set.places[0].build_folder && set.place_count)
+      set.places[0].build_folder = xstrdup(file->set.places[0].build_folder);
+    code = deploy_set(ctl, &set, body);
+  }
+  spec_set_free(&set);
+  spec_faults_free(&faults);
+  json_decref(body);
+  return code;
+}

@@ -1,0 +1,197 @@
+#include "orcactl/databases/upgrade_plan.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/json.h"
+#include "common/spec/postgres_version.h"
+#include "orcactl/import/template.h"
+
+#define TEXT_MAX ((size_t)1 << 20)
+#define HOME "/var/lib/postgresql"
+#define FIRST_WITH_DATA_BY_MAJOR 18 /* from here on, Docker's image refuses a volume at HOME/data */
+
+static char *renamed(const char *name, const struct upgrade_plan *plan) {
+  char tail[16];
+  size_t len = strlen(name), tail_len = (size_t)snprintf(tail, sizeof tail, "-%u", plan->from);
+  if (len > tail_len && strcmp(name + len - tail_len, tail) == 0)
+    len -= tail_len;
+  return xasprintf("%.*s-%u", (int)len, name, plan->to);
+}
+
+static const char *variable(const Model__ServiceSpec *spec, const char *name) {
+  for (size_t i = 0; i < spec->n_env; i++)
+    if (strcmp(PB_STR(spec->env[i]->key), name) == 0)
+      return PB_STR(spec->env[i]->value);
+  return NULL;
+}
+
+static const Model__Volume *volume_with(const Model__ServiceSpec *spec, const char *data) {
+  const Model__Volume *found = NULL;
+  for (size_t i = 0; i < spec->n_volumes; i++)
+    if (postgres_path_is_within(data, spec->volumes[i]->target) && (!found || strlen(spec->volumes[i]->target) > strlen(found->target)))
+      found = spec->volumes[i];
+  return found;
+}
+
+int upgrade_plan_make(struct upgrade_plan *plan, const Model__ServiceSpec *spec, const char *data, unsigned from, unsigned to, struct err *err) {
+  const Model__Volume *volume = volume_with(spec, data);
+  const char *stanza = variable(spec, "PGBACKREST_STANZA");
+  size_t at, len;
+  *plan = (struct upgrade_plan){.from = from, .to = to};
+  if (to <= from)
+    return err_set(err, ERR_UNPROCESSABLE, "it runs PostgreSQL %u: --to has to be higher", from);
+  if (!volume || volume->driver || volume->n_options)
+    return err_set(err, ERR_UNPROCESSABLE, "%.200s is not in a plain volume: make a new database, and fill it with `orcactl db import`", data);
+  if (!postgres_has_members(spec) && (spec->build || !postgres_image_major(PB_STR(spec->image), &at, &len)))
+    return err_set(err, ERR_UNPROCESSABLE, "the name of its image has no version: write one, like postgres:%u, or use `orcactl db import`", from);
+  if (!postgres_has_members(spec)) {
+    const char *rest = spec->image + at + len;
+    plan->old_image = xstrdup(spec->image);
+    plan->new_image = xasprintf("%.*s%u%.*s", (int)at, spec->image, to, (int)strcspn(rest, "@"), rest);
+  }
+  bool moves_up = plan->new_image && to >= FIRST_WITH_DATA_BY_MAJOR && !variable(spec, "PGDATA") && postgres_path_is_within(volume->target, HOME);
+  plan->old_volume = xstrdup(volume->source);
+  plan->new_volume = renamed(volume->source, plan);
+  plan->old_target = xstrdup(volume->target);
+  plan->new_target = xstrdup(moves_up ? HOME : volume->target);
+  plan->old_stanza = stanza ? xstrdup(stanza) : NULL;
+  plan->new_stanza = stanza ? renamed(stanza, plan) : NULL;
+  return 0;
+}
+
+void upgrade_plan_free(struct upgrade_plan *plan) {
+  char *texts[] = {plan->old_volume, plan->new_volume, plan->old_target, plan->new_target,
+                   plan->old_image,  plan->new_image,  plan->old_stanza, plan->new_stanza};
+  for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+    free(texts[i]);
+  *plan = (struct upgrade_plan){0};
+}
+
+static void rename_volume(const struct upgrade_plan *plan, json_t *volumes) {
+  json_each(volume, volumes) {
+    if (strcmp(json_text(volume, "source"), plan->old_volume) != 0)
+      continue;
+    json_object_set_new(volume, "source", json_string(plan->new_volume));
+    if (strcmp(json_text(volume, "target"), plan->old_target) == 0)
+      json_object_set_new(volume, "target", json_string(plan->new_target));
+    json_object_del(volume, "seed");
+    json_object_del(volume, "seed_files");
+    json_object_del(volume, "copy_from");
+  }
+}
+
+void upgrade_plan_apply(const struct upgrade_plan *plan, json_t *service) {
+  rename_volume(plan, json_object_get(service, "volumes"));
+  json_each(sidecar, json_object_get(service, "containers")) rename_volume(plan, json_object_get(sidecar, "volumes"));
+  json_each(name, json_object_get(json_object_get(service, "backup"), "exclude")) {
+    if (strcmp(json_as_text(name), plan->old_volume) == 0)
+      json_string_set(name, plan->new_volume);
+  }
+  if (plan->new_image)
+    json_object_set_new(service, "image", json_string(plan->new_image));
+  else
+    json_object_set_new(json_object_get(json_object_get(service, "build"), "args"), "MAJOR", json_sprintf("%u", plan->to));
+  if (plan->new_stanza)
+    json_object_set_new(json_object_get(service, "env"), "PGBACKREST_STANZA", json_string(plan->new_stanza));
+}
+
+static void drop_scripts(json_t *list) {
+  for (size_t i = json_array_size(list); i-- > 0;)
+    if (postgres_path_is_within(json_text(json_array_get(list, i), "target"), "/docker-entrypoint-initdb.d"))
+      json_array_remove(list, i);
+}
+
+void upgrade_plan_reduce(const struct upgrade_plan *plan, json_t *service) {
+  json_t *env = json_object_get(service, "env");
+  json_object_set_new(service, "replicas", json_integer(1));
+  drop_scripts(json_object_get(service, "volumes"));
+  drop_scripts(json_object_get(service, "mounts"));
+  if (plan->new_image) {
+    /* While Docker's image sets up a new database, only its socket is open. */
+    json_object_set_new(service, "readiness", json_pack("{s:[s,s,s], s:i}", "exec", "pg_isready", "-h", "127.0.0.1", "interval_secs", 1));
+    json_object_del(service, "liveness");
+    json_object_set_new(env, "POSTGRES_DB", json_string("postgres"));
+    return;
+  }
+  json_object_set_new(env, "POSTGRES_MEMBERS", json_string("1"));
+  json_object_del(env, "PGBACKREST_STANZA");
+  json_object_del(env, "POSTGRES_RESTORE_STANZA");
+}
+
+static void replace(struct buf *text, char *from, char *to) {
+  template_replace(text, from, to);
+  free(from);
+  free(to);
+}
+
+static void edit_section(const struct upgrade_plan *p, const Model__ServiceSpec *spec, struct buf *text) {
+  replace(text, xasprintf("\"%s:%s", p->old_volume, p->old_target), xasprintf("\"%s:%s", p->new_volume, p->new_target));
+  replace(text, xasprintf("target = \"%s\"", p->old_target), xasprintf("target = \"%s\"", p->new_target));
+  if (p->new_stanza)
+    replace(text, xasprintf("STANZA = \"%s\"", p->old_stanza), xasprintf("STANZA = \"%s\"", p->new_stanza));
+  replace(text, xasprintf("\"%s\"", p->old_volume), xasprintf("\"%s\"", p->new_volume));
+  replace(text, xasprintf("name = \"%s\"", p->new_volume), xasprintf("name = \"%s\"", p->old_volume)); /* a service may be named like its volume */
+  if (p->new_image)
+    replace(text, xasprintf("\"%s\"", p->old_image), xasprintf("\"%s\"", p->new_image));
+  else
+    replace(text, xasprintf("MAJOR = \"%u\"", postgres_major(spec)), xasprintf("MAJOR = \"%u\"", p->to));
+}
+
+/* The service as the text has it, or NULL; the caller decrefs. Its lines are from *ret_first to before *ret_end, which is 0 for the last one. */
+static json_t *find(const char *text, const Model__ServiceSpec *spec, unsigned *ret_first, unsigned *ret_end) {
+  struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  json_t *found = NULL;
+  *ret_first = *ret_end = 0;
+  if (spec_parse_services("service.toml", text, strlen(text), spec->project, &set, &faults) == 0)
+    for (size_t i = 0; i < set.place_count; i++)
+      if (strcmp(set.services[i]->name, spec->name) == 0) {
+        found = spec_service_to_json(set.services[i]);
+        *ret_first = set.places[i].line;
+      }
+  for (size_t i = 0; found && i < set.place_count; i++)
+    if (set.places[i].line > *ret_first && (!*ret_end || set.places[i].line < *ret_end))
+      *ret_end = set.places[i].line;
+  spec_set_free(&set);
+  spec_faults_free(&faults);
+  return found;
+}
+
+static const char *line_at(const char *text, unsigned line) {
+  for (; *text && line != 1; text++)
+    line -= *text == '\n' && line;
+  return text;
+}
+
+bool upgrade_plan_edit(const struct upgrade_plan *plan, const Model__ServiceSpec *spec, const char *text, struct buf *to) {
+  struct buf section = BUF_INIT(TEXT_MAX);
+  unsigned first, end;
+  json_t *wanted = find(text, spec, &first, &end);
+  if (!wanted)
+    return false;
+  const char *from = line_at(text, first), *until = line_at(text, end);
+  buf_add(&section, from, (size_t)(until - from));
+  edit_section(plan, spec, &section);
+  buf_printf(to, "%.*s%s%s", (int)(from - text), text, buf_str(&section), until);
+  upgrade_plan_apply(plan, wanted);
+  json_t *edited = find(buf_str(to), spec, &first, &end);
+  bool same = !buf_failed(to) && json_equal(wanted, edited);
+  json_decref(edited);
+  json_decref(wanted);
+  buf_free(&section);
+  return same;
+}
+
+void upgrade_plan_describe(const struct upgrade_plan *plan, struct buf *to) {
+  if (plan->new_image)
+    buf_printf(to, "  image: %s\n", plan->new_image);
+  else
+    buf_printf(to, "  build argument MAJOR: %u\n", plan->to);
+  buf_printf(to, "  volume: %s at %s, in place of %s\n", plan->new_volume, plan->new_target, plan->old_volume);
+  if (plan->new_stanza)
+    buf_printf(to, "  PGBACKREST_STANZA: %s\n", plan->new_stanza);
+}
