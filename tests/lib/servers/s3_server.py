@@ -40,18 +40,20 @@ def fetch(program):
 class S3Server:
     """with S3Server("127.9.0.1", folder, "key", "secret") as s3: s3.endpoint; its buckets are the folders in `folder`."""
 
-    def __init__(self, address, folder, key, secret):
+    def __init__(self, address, folder, key, secret, tls=None):
+        """tls: the files of a certificate and its key."""
         self.folder = pathlib.Path(folder)
         with socket.socket() as free:
             free.bind((address, 0))
             self.port = free.getsockname()[1]
-        self.address, self.endpoint = address, f"http://{address}:{self.port}"
+        self.address, self.endpoint = address, f"{'https' if tls else 'http'}://{address}:{self.port}"
+        self.options = ["--cert", str(tls[0]), "--key", str(tls[1])] if tls else []
         self.keys = f"{key},{secret}"
         self.process = None
 
     def __enter__(self):
         self.folder.mkdir(parents=True, exist_ok=True)
-        self.process = subprocess.Popen([str(rclone()), "serve", "s3", "--addr", f"{self.address}:{self.port}", "--auth-key", self.keys, str(self.folder)],
+        self.process = subprocess.Popen([str(rclone()), "serve", "s3", "--addr", f"{self.address}:{self.port}", "--auth-key", self.keys, *self.options, str(self.folder)],
                                         stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         wait_for(self._answers, message="the S3 server answers")
         return self
