@@ -69,6 +69,7 @@ def move(size_mb, engine):
         database.sql("create table ballast (g int, t text); alter table ballast alter t set storage plain")
         database.sql(f"insert into ballast select g, md5(g::text) || repeat('x', 8000) from generate_series(1, {size_mb * 128}) g", 300)
         assert int(database.sql("select pg_relation_size('ballast')")) >= size_mb << 20
+        database.sql("vacuum (freeze, analyze) ballast", 300)  # else autovacuum rewrites all of it during the move
         database.sql("checkpoint", 60)
         refused = c.ctl("volume", "move", "shop/data", "n1", check=False)
         assert "the volume is on n1 already" in refused.stderr
