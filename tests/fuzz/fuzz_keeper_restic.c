@@ -4,8 +4,8 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/spec/retention.h"
 #include "orca-keeper/backup/restic_output.h"
+#include "orca-keeper/backup/retention.h"
 #include "tests/fuzz/fuzz.h"
 
 static void read_save(const uint8_t *data, size_t size) {

@@ -10,8 +10,7 @@ from servers.role_service import APPLETS, Container, Session, address_in, databa
 
 IMAGE = f"orca-test/roles:run-{os.getpid()}"
 NODE_PORT = 31432
-ARCHIVE = r"""mkdir -p /www/cgi-bin; cat >/www/cgi-bin/archive <<'END'
-#!/bin/sh
+ARCHIVE = r"""mkdir -p /www/cgi-bin; echo '#!/bin/sh' >/www/cgi-bin/archive; cat >>/www/cgi-bin/archive <<'END'
 if test -e /www/broken; then printf 'HTTP/1.0 503 No\r\n\r\nno \033bucket for %s\nsecond line\n' "$WORD"; else printf 'HTTP/1.0 200 OK\r\n\r\n'; fi
 END
 busybox chmod 755 /www/cgi-bin/archive; exec httpd -f -p 8080 -h /www"""
