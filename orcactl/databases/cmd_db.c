@@ -66,7 +66,7 @@ int cmd_db_status(struct ctl *ctl) {
   json_t *status = NULL;
   json_int_t instance =
       database_open(&db, ctl, ctl->argv[0], &err) < 0 || database_need_members(&db, &err) < 0 ? 0 : database_primary(&db, true, &err);
-  if (instance && database_run(&db, instance, WORDS("orca-postgres", "status"), "asking its members", &text, &err) == 0 &&
+  if (instance && database_run(&db, instance, COMMAND_LINE("orca-postgres", "status"), "asking its members", &text, &err) == 0 &&
       !(status = json_loads(buf_str(&text), 0, NULL)))
     err_set(&err, ERR_UNPROCESSABLE, "%s has not answered with JSON", db.id);
   int code = !status ? ctl_fail(ctl, &err) : complete(&db, status) ? CTL_OK : CTL_FAILED;
@@ -107,7 +107,7 @@ int cmd_db_switchover(struct ctl *ctl) {
   json_int_t primary =
       database_open(&db, ctl, ctl->argv[0], &err) < 0 || database_need_members(&db, &err) < 0 ? 0 : database_primary(&db, false, &err);
   char *candidate = !to ? NULL : strchr(to, '-') ? xstrdup(to) : xasprintf("%s-%s", db.name, to);
-  if (primary && database_run(&db, primary, WORDS("orca-postgres", "switchover", candidate), "the switchover", NULL, &err) == 0)
+  if (primary && database_run(&db, primary, COMMAND_LINE("orca-postgres", "switchover", candidate), "the switchover", NULL, &err) == 0)
     member = await_successor(&db, primary, &err);
   if (member) {
     ctl_say(ctl, "%s-%" JSON_INTEGER_FORMAT " is the primary\n", db.name, member);

@@ -61,7 +61,7 @@ static void flush(struct ctl *ctl, const char *id) {
   struct database db;
   struct err err;
   json_int_t primary = database_open(&db, ctl, id, &err) < 0 ? 0 : database_primary(&db, false, &err);
-  if (!primary || database_run(&db, primary, WORDS("orca-postgres", "flush"), "archiving", NULL, &err) < 0)
+  if (!primary || database_run(&db, primary, COMMAND_LINE("orca-postgres", "flush"), "archiving", NULL, &err) < 0)
     fprintf(stderr, "%s has not sent its newest WAL: the restore reaches as far as the archive does.\n", id);
   database_close(&db);
 }

@@ -9,7 +9,7 @@
 
 /* The start of a script for `sh -c`: PostgreSQL's programs then act as the superuser, in Docker's image as in orca's. */
 #define DATABASE_SCRIPT "set -e; export PGUSER=\"${POSTGRES_USER:-postgres}\"; q() { psql -XqAt -d postgres -v ON_ERROR_STOP=1 -c \"$1\"; }; "
-#define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define COMMAND_LINE(...) ((const char *const[]){__VA_ARGS__, NULL})
 
 struct database {
   struct ctl *ctl;

@@ -46,7 +46,7 @@ static int take_lock(const struct database *db, json_int_t instance, struct lock
     close(in[0]);
     return err_errno(err, errno, "pipe");
   }
-  lock->pid = database_start(db, instance, WORDS("sh", "-c", lock_script), in[0], out[1], in[1], err);
+  lock->pid = database_start(db, instance, COMMAND_LINE("sh", "-c", lock_script), in[0], out[1], in[1], err);
   close(in[0]);
   close(out[1]);
   size_t len = 0;
@@ -69,9 +69,9 @@ static int dump_and_load(const struct database *from, json_int_t source, const s
   int ends[2];
   if (pipe2(ends, O_CLOEXEC) < 0)
     return err_errno(err, errno, "pipe");
-  pid_t dump = database_start(from, source, WORDS("sh", "-c", DATABASE_SCRIPT "exec pg_dumpall"), -1, ends[1], ends[0], err);
+  pid_t dump = database_start(from, source, COMMAND_LINE("sh", "-c", DATABASE_SCRIPT "exec pg_dumpall"), -1, ends[1], ends[0], err);
   close(ends[1]);
-  pid_t load = dump < 0 ? -1 : database_start(to, target, WORDS("sh", "-c", load_script), ends[0], STDERR_FILENO, -1, err);
+  pid_t load = dump < 0 ? -1 : database_start(to, target, COMMAND_LINE("sh", "-c", load_script), ends[0], STDERR_FILENO, -1, err);
   close(ends[0]);
   bool loaded = load >= 0 && database_succeeds(load);
   if (dump >= 0 && !loaded)
