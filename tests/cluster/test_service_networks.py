@@ -12,6 +12,8 @@ from agent_node import IMAGE, make_image
 from orca import APP, ROOT, wait_for
 from systemd_node import SystemdNode
 
+pytestmark = pytest.mark.long
+
 DEBS = pathlib.Path(os.environ.get("ORCA_DEBS", ROOT / "build/deb"))
 CLUSTER = """[cluster]
 name = "test"
@@ -186,7 +188,6 @@ def test_an_address_that_was_looked_up_once_survives_rollouts(c):
     assert set(before) <= set(answers) <= {*before, *after} and sorted(two.get(address, times=2)) == after != before
 
 
-@pytest.mark.long
 def test_a_stopped_service_refuses_and_a_removed_one_comes_back_with_its_address(c):
     two = c.container("shop/two")
     address = two.resolve("one")
@@ -199,7 +200,6 @@ def test_a_stopped_service_refuses_and_a_removed_one_comes_back_with_its_address
     assert two.resolve("one") == address and two.reaches("one")
 
 
-@pytest.mark.long
 def test_datagrams_of_one_socket_follow_a_rollout(c):
     for n in c.all:
         n.load()
@@ -217,7 +217,6 @@ def test_datagrams_of_one_socket_follow_a_rollout(c):
             c.n2.sh("touch /root/stop")
 
 
-@pytest.mark.long
 def test_a_deleted_table_returns_and_a_node_that_cannot_write_it_says_so(c):
     table = re.search(r"table (ip orca-\w+-svc)", c.n2.sh("nft list tables"))[1]
     c.n2.sh(f"nft delete table {table}")
@@ -232,7 +231,6 @@ def test_a_deleted_table_returns_and_a_node_that_cannot_write_it_says_so(c):
     assert sorted(c.container("shop/two").get("web", times=2)) == hosts(c, "shop/web")
 
 
-@pytest.mark.long
 def test_the_cluster_may_choose_the_addresses_of_instances(c):
     two = c.container("shop/two")
     address = two.resolve("web")
@@ -242,7 +240,6 @@ def test_the_cluster_may_choose_the_addresses_of_instances(c):
     wait_for(lambda: two.resolve("web") == address and two.reaches("web"), 20, message="the address is back")
 
 
-@pytest.mark.long
 def test_without_masters(c):
     """After a reboot the node has the addresses from its disk; then it leaves out the instances of a node that dies."""
     c.deploy(shop=SHOP.replace("replicas = 2", 'replicas = "per-node"'))

@@ -26,19 +26,20 @@ CMD [ -s $PGDATA/PG_VERSION ] || { runuser -u postgres -- initdb -A trust && ech
 
 
 def test_another_major_version_on_the_same_volume_is_refused():
+    service = SERVICE + 'stop_grace = "0s"\n'
     names = [f"{REPOSITORY}:{tag}" for tag in ("16.3", "16.4", "17")]
     for name in names:
         docker("tag", APP, name)
     try:
         with Cluster() as c:
-            c.deploy("shop", SERVICE % names[0])
-            c.deploy("shop", SERVICE % names[1])
-            refused = c.deploy("shop", SERVICE % names[2], check=False)
+            c.deploy("shop", service % names[0])
+            c.deploy("shop", service % names[1])
+            refused = c.deploy("shop", service % names[2], check=False)
             assert refused.returncode == 1 and "service.toml:3" in refused.stderr and "`orcactl db upgrade shop/db --to 17`" in refused.stderr
-            c.deploy("shop", SERVICE.replace('"data:', '"data-17:') % names[2])
-            assert "without what was written since" in c.deploy("shop", SERVICE % names[1], check=False).stderr
+            c.deploy("shop", service.replace('"data:', '"data-17:') % names[2])
+            assert "without what was written since" in c.deploy("shop", service % names[1], check=False).stderr
             c.ctl("stop", "shop/db")
-            c.deploy("shop", SERVICE % names[1])
+            c.deploy("shop", service % names[1])
     finally:
         docker("image", "rm", *names)
 
