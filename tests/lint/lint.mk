@@ -43,7 +43,7 @@ lint-docs: $(B)/tests/spec-reference
 TIDY = xargs -r -n 8 -P $$(nproc) sh -c 'exec tests/lint/tidy $(1) "$$@" -- $(CPPFLAGS) $(LLHTTP_CPPFLAGS) -std=gnu17' tidy
 lint-tidy: $(GEN_H)
 	@set -o pipefail; git ls-files '*.c' | $(call TIDY)
-# What is new since this release, without the analyzer.
-LINTED_RELEASE := e7d9312
+# What is new since this commit, which has passed, without the analyzer.
+LINTED_COMMIT := 88ef670
 lint-changed: $(GEN_H)
-	@set -o pipefail; python3 tests/lint/changed.py $(LINTED_RELEASE) | $(call TIDY,--checks=-clang-analyzer-*)
+	@set -o pipefail; python3 tests/lint/changed.py $(LINTED_COMMIT) | $(call TIDY,--checks=-clang-analyzer-*)
