@@ -110,7 +110,8 @@ def switchover(databases, chance):
 def drain_of_the_primary(databases, chance):
     old = member(databases, chance, True)
     databases.ctl(f"node drain {old['node']}")
-    wait_for(lambda: databases.primary()["name"] != old["name"], 90, every=1, message="another member is the primary")
+    wait_for(lambda: any(one["role"] == "primary" and one["name"] != old["name"] for one in databases.status()["members"]), 90, every=1,
+             message="another member is the primary")
     databases.ctl(f"node undrain {old['node']}")
     return old["node"]
 

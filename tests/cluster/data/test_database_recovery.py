@@ -20,7 +20,9 @@ def databases(tmp_path_factory):
         machines.join(machines.n2)
         assert "3 members need 3 nodes" in machines.n1.sh("orcactl -C /root/infra db create postgres db --replicas 3 2>&1", check=False)
         machines.join(machines.n3)
-        yield Databases(machines.all)
+        databases = Databases(machines.all)
+        databases.ctl("deploy 2>&1")  # the policy
+        yield databases
 
 
 def backups(databases, name):
