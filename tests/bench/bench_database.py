@@ -50,7 +50,7 @@ def pgbench(databases: Databases, *options: str) -> float:
     client = next(one["id"].rpartition(".")[2] for one in instances("writer") if one["node"] != primary["node"])
 
     def run(host: str, *words: str) -> str:
-        return databases.ctl(f"exec shop/writer --instance {client} -- pgbench -h {host} -U postgres {' '.join(words)} 2>&1")
+        return databases.ctl(f"exec shop/writer --instance {client} -- pgbench -h {host} -U postgres {' '.join(words)} postgres 2>&1")
 
     def rate(host: str) -> float:
         return float(re.findall(r"tps = ([\d.]+)", run(host, "-c 4 -T 5", *options))[0])
