@@ -6,6 +6,7 @@
 #define COPY_RSYNC "/usr/bin/rsync"
 #define COPY_VOLUMES "/volumes" /* has a folder for each volume */
 #define COPY_BASIS "/basis"     /* likewise, for earlier copies on the receiving node */
+#define COPY_SUMS "/tmp/sums"
 
 /* The kinds of a round. */
 #define COPY_LIVE "live"     /* containers write meanwhile */

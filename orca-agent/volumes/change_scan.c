@@ -14,7 +14,7 @@
 
 #include "common/loop.h"
 
-#define SLACK NS_PER_SEC /* for coarse timestamps, and for a write that has set ctime and is still copying its data */
+#define SLACK (CHANGE_SLACK_S * NS_PER_SEC)
 #define CLOCK_TOLERANCE (100 * NS_PER_MS)
 
 static int64_t nanoseconds(struct timespec t) {
@@ -39,6 +39,10 @@ int64_t change_mark_since(const char *text, struct change_mark now) {
   return !*end && same_clock && wall > SLACK && wall <= now.wall_ns ? wall - SLACK : 0;
 }
 
+int64_t change_time_of(const struct stat *st) {
+  return nanoseconds(st->st_ctim);
+}
+
 /* tmpfs never cleans a page, so mmap sets ctime only once there. */
 static bool tracks_changes(const struct statfs *fs) {
   uint32_t type = (uint32_t)fs->f_type;
@@ -48,7 +52,7 @@ static bool tracks_changes(const struct statfs *fs) {
 /* fts_number of a folder: it, or one above it, may have been renamed, which leaves the ctime of its files as it was. */
 static void visit(struct change_scan *scan, FTSENT *entry, size_t root_len) {
   const struct stat *st = entry->fts_statp;
-  int64_t ctime = nanoseconds(st->st_ctim);
+  int64_t ctime = change_time_of(st);
   bool changed = ctime >= scan->since_ns && ctime <= scan->until_ns, moved = entry->fts_level > 0 && entry->fts_parent->fts_number;
   scan->changes += changed;
   if (S_ISDIR(st->st_mode))
@@ -57,8 +61,8 @@ static void visit(struct change_scan *scan, FTSENT *entry, size_t root_len) {
   if (!S_ISREG(st->st_mode))
     return;
   scan->sparse |= st->st_blocks * 512 + st->st_blksize < st->st_size;
-  if (scan->found && (changed || moved || scan->untracked))
-    scan->found(scan->arg, entry->fts_path + root_len + 1);
+  if (scan->found && (changed || moved || scan->untracked || !scan->since_ns))
+    scan->found(scan->arg, entry->fts_path + root_len + 1, st);
 }
 
 int change_scan_walk(struct change_scan *scan, const char *root, const char *name, struct err *err) {

@@ -7,9 +7,12 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/stat.h>
 
 #include "common/err.h"
 #include "common/spec/volume_tool_words.h"
+
+#define CHANGE_SLACK_S 1 /* for coarse timestamps, and for a write that has set ctime and is still copying its data */
 
 struct change_mark {
   int64_t wall_ns;
@@ -20,10 +23,11 @@ struct change_mark change_mark_now(void);
 void change_mark_text(struct change_mark mark, char out[COPY_MARK_MAX]);
 /* The ctime from which on files count as changed since the mark. 0, which means all, for a text that is no mark, and for a mark of another clock. */
 int64_t change_mark_since(const char *text, struct change_mark now);
+int64_t change_time_of(const struct stat *st); /* its ctime in nanoseconds */
 
 struct change_scan {
   int64_t since_ns, until_ns;
-  void (*found)(void *arg, const char *path); /* each regular file that may have changed, as NAME/…; may be NULL */
+  void (*found)(void *arg, const char *path, const struct stat *st); /* each regular file that may have changed, as NAME/…; may be NULL */
   void *arg;
   /* Results, which add up over several calls. */
   uint64_t changes; /* of files and folders */

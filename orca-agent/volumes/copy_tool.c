@@ -18,6 +18,7 @@
 #include "common/alloc.h"
 #include "common/file.h"
 #include "orca-agent/volumes/change_scan.h"
+#include "orca-agent/volumes/file_sums.h"
 #include "orca-agent/volumes/volume_paths.h"
 
 #define FAILED 1
@@ -124,11 +125,16 @@ static int prefill(const struct volumes *basis, const char *root, struct err *er
 
 /* ---- texts before rsync's protocol: a length in two bytes, then the bytes; an empty one ends a list ---- */
 
-static void put_text(void *to, const char *text) {
+static void put_text(FILE *to, const char *text) {
   size_t len = strlen(text);
   fputc((int)(len >> 8), to);
   fputc((int)(len & 0xff), to);
   fputs(text, to);
+}
+
+static void put_path(void *to, const char *path, const struct stat *st) {
+  (void)st;
+  put_text(to, path);
 }
 
 /* Reads no byte more: the rest is rsync's. */
@@ -179,7 +185,7 @@ static int send_round(const struct volumes *v, const char *kind, const char *mar
   char self[PATH_MAX] = "", rsh[PATH_MAX + 32], to[PATH_MAX];
   bool live = strcmp(kind, COPY_LIVE) == 0;
   struct change_mark begun = change_mark_now();
-  struct change_scan scan = {.since_ns = change_mark_since(mark, begun), .until_ns = INT64_MAX, .found = put_text, .arg = stdout};
+  struct change_scan scan = {.since_ns = change_mark_since(mark, begun), .until_ns = INT64_MAX, .found = put_path, .arg = stdout};
   if ((live && write_to_disk(v, err) < 0) || scan_all(v, &scan, err) < 0)
     return -1;
   put_text(stdout, "");
@@ -264,6 +270,31 @@ static int receive(const char *root_path, struct err *err) {
   return -1;
 }
 
+/* ---- comparing both sides ---- */
+
+static int read_ahead(const struct volumes *v, const char *path, struct err *err) {
+  sleep(CHANGE_SLACK_S); /* what the last round has written is to count as settled */
+  struct change_mark mark = change_mark_now();
+  if (write_to_disk(v, err) < 0)
+    return -1;
+  struct file_sums *sums = file_sums_new(mark);
+  int rc = 0;
+  for (int i = 0; rc == 0 && i < v->count; i++)
+    rc = file_sums_read_ahead(sums, v->root, v->list[i]->d_name, err);
+  rc = rc < 0 ? rc : file_sums_save(sums, path, err);
+  file_sums_free(sums);
+  return rc;
+}
+
+static int print_sums(const struct volumes *v, const char *path, struct err *err) {
+  struct file_sums *sums = file_sums_load(path, err);
+  int rc = sums ? 0 : -1;
+  for (int i = 0; rc == 0 && i < v->count; i++)
+    rc = file_sums_print(sums, v->root, v->list[i]->d_name, stdout, err);
+  file_sums_free(sums);
+  return rc == 0 && (fflush(stdout) != 0 || ferror(stdout)) ? err_errno(err, errno, "printing the checksums") : rc;
+}
+
 int copy_tool_main(int argc, char **argv) {
   struct err err;
   struct volumes v = {0};
@@ -276,6 +307,10 @@ int copy_tool_main(int argc, char **argv) {
     code = volumes_init(&v, argv[1], &err) < 0 ? -1 : send_round(&v, argv[2], argv[3], &err);
   else if (argc == 2 && strcmp(argv[0], "sync") == 0)
     code = volumes_init(&v, argv[1], &err) < 0 ? -1 : write_to_disk(&v, &err);
+  else if (argc == 3 && strcmp(argv[0], "read-ahead") == 0)
+    code = volumes_init(&v, argv[1], &err) < 0 ? -1 : read_ahead(&v, argv[2], &err);
+  else if (argc == 3 && strcmp(argv[0], "sums") == 0)
+    code = volumes_init(&v, argv[1], &err) < 0 ? -1 : print_sums(&v, argv[2], &err);
   else if (argc == 2 && strcmp(argv[0], "receive") == 0)
     code = receive(argv[1], &err);
   else if (argc > 3 && strcmp(argv[0], "relay") == 0)

@@ -5,6 +5,8 @@
  *   send ROOT KIND MARK     one round, whose stdin and stdout are connected to those of `receive`; the exit code is rsync's
  *   receive ROOT
  *   sync ROOT               writes them to the disk
+ *   read-ahead ROOT FILE    keeps checksums of their files in FILE (file_sums.h)
+ *   sums ROOT FILE          prints a checksum for each of their files, and reads only those that FILE does not know
  *   relay HOST COMMAND…     what the sending rsync starts in place of ssh
  *
  * rsync passes over a file whose size and modification time are equal on both sides. So a round begins with the names of the files that may have

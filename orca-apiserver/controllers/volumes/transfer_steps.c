@@ -16,7 +16,7 @@ static bool gains_from_another_round(const struct transfer_course *c) {
 
 static enum transfer_step after_live_round(const struct transfer_course *c) {
   if (!c->pass)
-    return c->rounds == 1 ? STEP_FLUSH : gains_from_another_round(c) ? STEP_LIVE : STEP_WAIT;
+    return c->rounds == 1 ? STEP_FLUSH : gains_from_another_round(c) ? STEP_LIVE : c->read_ahead ? STEP_READ_AHEAD : STEP_WAIT;
   if (c->still && !c->hooks)
     return STEP_SYNC;
   return gains_from_another_round(c) ? STEP_LIVE : STEP_PAUSE;
@@ -27,6 +27,7 @@ enum transfer_step transfer_next_step(const struct transfer_course *c, enum tran
   case STEP_LIVE:
     return after_live_round(c);
   case STEP_FLUSH:
+  case STEP_READ_AHEAD:
     return STEP_LIVE;
   case STEP_WAIT:
     return STEP_LAST;

@@ -1,4 +1,4 @@
-/* One side of a copy of volumes: a node whose agent keeps a container with them, in which programs of the node run (`rsync`, `find`).
+/* One side of a copy of volumes: a node whose agent keeps a container with them, in which programs of the node run (copy_tool.h).
  * Threads: the loop's. */
 #ifndef ORCA_APISERVER_VOLUMES_VOLUME_END_H
 #define ORCA_APISERVER_VOLUMES_VOLUME_END_H

@@ -12,6 +12,7 @@
 
 #define OPEN_EVERY (50 * NS_PER_MS)
 #define OPEN_LIMIT (30 * NS_PER_SEC) /* for both agents to learn of it from the masters that they report to */
+#define LARGE (64u << 20)            /* bytes that take longer to compare than to skip */
 #define ARGV(...) ((const char *const[]){__VA_ARGS__, NULL})
 
 struct volume_transfer {
@@ -87,8 +88,9 @@ static void begin(struct volume_transfer *t) {
   case STEP_LAST:
     run_round(t, t->course.pass && !t->course.hooks ? COPY_PAUSED : COPY_LAST);
     break;
+  case STEP_READ_AHEAD:
   case STEP_COMPARE:
-    run_on_both(t, ARGV("find", COPY_VOLUMES, "-type", "f", "-exec", "cksum", "{}", "+"));
+    run_on_both(t, ARGV(COPY_TOOL, t->step == STEP_COMPARE ? "sums" : "read-ahead", COPY_VOLUMES, COPY_SUMS));
     break;
   case STEP_FLUSH:
   case STEP_SYNC:
@@ -146,6 +148,7 @@ static void check_result(struct volume_transfer *t) {
   switch (t->step) {
   case STEP_MEASURE:
     check_room(t);
+    t->course.read_ahead = t->status.size > LARGE;
     break;
   case STEP_PREFILL:
     t->status.no_room = strstr(b->errors, "No space left") && b->exit_code;
@@ -156,6 +159,11 @@ static void check_result(struct volume_transfer *t) {
     t->course.rounds++;
     t->course.before_ns = t->course.round_ns;
     t->course.round_ns = now - t->step_began;
+    break;
+  case STEP_READ_AHEAD:
+    check_exit(t, a, "reading the volumes");
+    check_exit(t, b, "reading the volumes");
+    t->course.read_ahead = false;
     break;
   case STEP_PAUSE:
     t->pause_began = now;

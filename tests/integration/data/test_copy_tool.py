@@ -166,3 +166,34 @@ def test_files_of_an_earlier_copy_are_not_sent_again(pair):
     pair.round()
     pair.check()
     assert pair.sent < MIB
+
+
+def sums(root, *before):
+    """The lines, and the bytes that were read for them."""
+    for work in (*before, "sums"):
+        with subprocess.Popen([AGENT, "volume", work, root.parent, root.parent.with_suffix(".sums")], stdout=subprocess.PIPE) as tool:
+            lines = sorted(tool.stdout.read().splitlines())
+            os.waitid(os.P_PID, tool.pid, os.WEXITED | os.WNOWAIT)
+            read = int(pathlib.Path(f"/proc/{tool.pid}/io").read_text().split()[1])
+        assert tool.returncode == 0
+    return lines, read
+
+
+def test_checksums_that_were_read_ahead_hide_no_change(pair):
+    for name in ("written", "mapped", "one/same", "two/same"):
+        (pair.source / name).parent.mkdir(exist_ok=True)
+        (pair.source / name).write_bytes(os.urandom(4096))
+    (pair.source / "large").write_bytes(os.urandom(16 * MIB))
+    with open(pair.source / "mapped", "r+b") as f, mmap.mmap(f.fileno(), 0) as mapped:
+        mapped[0:4] = b"once"
+        pair.round()
+        before, read = sums(pair.source, "read-ahead")
+        assert len(before) == 5 and before == sums(pair.target)[0] and read < 4 * MIB
+        mapped[0:4] = b"more"
+    change_in_place(pair.source / "written", 100, b"changed")
+    for old, new in (("one", "three"), ("two", "one"), ("three", "two")):
+        (pair.source / old).rename(pair.source / new)
+    after, read = sums(pair.source)
+    assert [line.split()[2] for line in set(after) & set(before)] == [b"data/large"] and read < 4 * MIB
+    pair.round()
+    assert after == sums(pair.target)[0]

@@ -14,7 +14,8 @@ static void expect_steps(struct transfer_course course, const int *seconds, cons
   char letters[32] = "";
   size_t count = 0;
   for (enum transfer_step step = STEP_OPEN; step != STEP_OVER && count < sizeof letters - 1; step = transfer_next_step(&course, step)) {
-    letters[count++] = "OMBlfWPLRCS"[step];
+    letters[count++] = "OMBlfaWPLRCS"[step];
+    course.read_ahead &= step != STEP_READ_AHEAD;
     if (step == STEP_LIVE) {
       course.before_ns = course.round_ns;
       course.round_ns = seconds[course.rounds++] * NS_PER_SEC;
@@ -41,6 +42,7 @@ static void a_move_waits_for_its_services_and_compares(void **state) {
   (void)state;
   expect_steps((struct transfer_course){.still = true}, (int[]){0, 0}, "OMBlflWLCS");
   expect_steps((struct transfer_course){0}, (int[]){100, 10, 1}, "OMBlfllWLCS");
+  expect_steps((struct transfer_course){.read_ahead = true}, (int[]){100, 10, 1, 1}, "OMBlfllalWLCS");
 }
 
 static void only_a_live_round_may_be_partial(void **state) {
