@@ -127,7 +127,7 @@ def test_twenty_power_cuts(machines):
 def test_a_machine_is_drained_and_reboots(machines):
     n1, n2 = machines.n1, machines.n2
     n1.sh("orcactl node reboot n2 >/root/said 2>&1 & echo $!")
-    wait_for(lambda: not n2.sh("echo there", check=False), 120, every=0.2, message="the machine goes down")
+    wait_for(n2.is_off, 120, every=0.2, message="the machine goes down")
     assert len(machines.ready_on("shop")) == 3 and "n2" not in machines.ready_on("shop")
     n2.power_on()
     wait_for(lambda: "is back" in n1.sh("cat /root/said"), 120, every=0.2, message="the node is back")
@@ -151,7 +151,7 @@ def test_a_window_updates_packages_and_reboots_who_needs_it(machines, tmp_path):
         window = f'[maintenance]\nwindow = "0 {now.tm_min} {now.tm_hour} * * *"\nlength = "2h"\npackages = true\n'
         n1.write("/root/infra/cluster.toml", f'[cluster]\nname = "test"\n{window}')
         n1.sh("orcactl -C /root/infra deploy 2>&1")
-        wait_for(lambda: not n3.sh("echo there", check=False), 150, every=0.2, message="n3 reboots")
+        wait_for(n3.is_off, 150, every=0.2, message="n3 reboots")
         assert n3.name not in machines.ready_on("shop")
         n3.power_on()
 

@@ -171,6 +171,10 @@ class SystemdNode(Machine):
         """Every process of the machine ends at once, and its address answers nobody."""
         host_docker("kill", self.container)
 
+    def is_off(self):
+        """Commands fail a moment earlier, while power_on() would still do nothing."""
+        return host_docker("inspect", "-f", "{{.State.Running}}", self.container) == "false"
+
     def power_on(self):
         host_docker("start", self.container)
         wait_for(lambda: self.sh("systemctl is-system-running", check=False) in ("running", "degraded"), 60, every=0.2, message="systemd in a container")

@@ -109,13 +109,13 @@ def test_the_second_reboot_waits_for_the_first_member(c):
     first, second = c.on(n2), c.on(n3)
     c.inside(n2, "db", "rm /data/stopped")
     c.n1.sh("orcactl node reboot n2 n3 >/root/said 2>&1 &")
-    wait_for(lambda: not n2.sh("echo there", check=False), 120, every=0.2, message="n2 goes down")
+    wait_for(n2.is_off, 120, every=0.2, message="n2 goes down")
     assert c.now()[first]["state"] == "pending"
     c.n1.sh("orcactl node reboot n3 >/root/also 2>&1 &")
     wait_for(lambda: f"member {second} of shop/db waits until member {first} is ready" in c.n1.sh("cat /root/also"), 60, every=0.3, message="n3 waits")
     assert c.get(f"db-{second}") == f"db-{second}"
     n2.power_on()
-    wait_for(lambda: not n3.sh("echo there", check=False), 180, every=0.2, message="n3 goes down")
+    wait_for(n3.is_off, 180, every=0.2, message="n3 goes down")
     assert c.now()[first]["ready"] and c.inside(n2, "db", "cat /data/stopped") == str(first)
     n3.power_on()
     wait_for(lambda: "n3: is back" in c.n1.sh("cat /root/said"), 180, every=0.3, message="n3 is back")
