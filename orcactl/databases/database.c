@@ -140,7 +140,8 @@ int database_run(const struct database *db, json_int_t instance, const char *con
 }
 
 int database_query(const struct database *db, json_int_t instance, const char *sql, struct buf *to, struct err *err) {
-  return database_run(db, instance, COMMAND_LINE("sh", "-c", DATABASE_SCRIPT "q \"$0\"", sql), "a query", to, err);
+  static const char script[] = DATABASE_SCRIPT "q \"$0\"";
+  return database_run(db, instance, COMMAND_LINE("sh", "-c", script, sql), "a query", to, err);
 }
 
 static int change(const struct database *db, const char *method, const char *tail, const char *query, struct err *err) {

@@ -349,13 +349,12 @@ int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body) {
   size_t unread = 0;
   *body = NULL;
   int rc = compose_files_are_meant(ctl) ? read_compose(ctl, &set, &dir) : read_infra(ctl, &set, &dir, &unread);
-  if (rc == CTL_OK)
+  if (rc == CTL_OK) {
     compose_files_print_notes(&set);
+    bool resolved = spec_resolve_env(&set, from_environment, &faults) >= 0 && !faults.count;
+    rc = resolved ? check_prune(ctl, &set, unread) : report_conflict(ctl, dir, &faults, &err);
+  }
   if (rc != CTL_OK) {
-    /* said */
-  } else if (spec_resolve_env(&set, from_environment, &faults) < 0 || faults.count) {
-    rc = report_conflict(ctl, dir, &faults, &err);
-  } else if ((rc = check_prune(ctl, &set, unread)) != CTL_OK) {
     /* said */
   } else if (spec_get_modules(&set, get_module, ctl, &err) < 0) {
     rc = ctl_fail(ctl, &err);
