@@ -189,7 +189,7 @@ wasm: orca-wasm
 WEB := $(B)/share/orca/web/index.html
 .PHONY: web
 web: $(WEB)
-$(WEB): orca-apiserver/web/build orca-apiserver/web/bundle.js orca-apiserver/web/package-lock.json $(wildcard orca-apiserver/web/src/*.* orca-apiserver/web/src/*/*.*)
+$(WEB): orca-apiserver/web/build orca-apiserver/web/bundle.js orca-apiserver/web/package-lock.json $(call below,orca-apiserver/web/src,*.*)
 	$(call say,WEB)
 	$(Q)orca-apiserver/web/build $(abspath $(@D))
 

@@ -31,8 +31,11 @@ TOOL_C := $(wildcard tests/tools/*.c)
 TOOLS := $(patsubst tests/tools/%.c,$(B)/tests/%,$(TOOL_C))
 $(TOOLS): $(B)/tests/%: $(B)/tests/tools/%.o $(B)/libcommon.a
 	$(call say,LD)
-	$(Q)$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
+	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter-out %/libcommon.a,$^) $(B)/libcommon.a $(LIBS)
 OBJECTS += $(TOOL_C:%.c=$(B)/%.o)
+$(B)/tests/openapi: $(B)/orca-apiserver.a
+$(B)/openapi.json: $(B)/tests/openapi
+	@$< >$@
 
 SIMS := $(patsubst tests/sim/%/,$(B)/tests/%-sim,$(sort $(dir $(wildcard tests/sim/*/*.c))))
 sim_parts = $(or $(SIM_PARTS_$(1)),$(DAEMONS:%=$(B)/%.a))

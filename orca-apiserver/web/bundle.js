@@ -8,7 +8,7 @@ const out = process.argv[2];
 rmSync(out, { recursive: true, force: true });
 mkdirSync(out, { recursive: true });
 const { metafile } = await build({
-  entryPoints: ["src/main.ts", "src/style.css", "src/icon.svg"],
+  entryPoints: ["src/main.tsx", "src/style.css", "src/icon.svg"],
   outdir: out,
   entryNames: "[name]-[hash]",
   chunkNames: "[name]-[hash]",
@@ -24,7 +24,7 @@ const { metafile } = await build({
 let page = readFileSync("src/index.html", "utf8");
 for (const [path, { entryPoint, imports }] of Object.entries(metafile.outputs)) {
   if (entryPoint) page = page.replace(`@${basename(entryPoint)}@`, `/web/${basename(path)}`);
-  if (entryPoint !== "src/main.ts") continue;
+  if (entryPoint !== "src/main.tsx") continue;
   const early = imports.filter(({ kind }) => kind === "import-statement").map((one) => `<link rel="modulepreload" href="/web/${basename(one.path)}">\n`);
   page = page.replace("</head>", `${early.join("")}</head>`);
 }

@@ -16,7 +16,8 @@ from websocket import WebSocket
 
 FLAGS = ["--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--disable-quic", "--no-first-run", "--disable-background-networking",
          "--disable-component-update", "--disable-sync", "--hide-scrollbars", "--remote-debugging-port=0"]
-KEYS = {"Tab": 9, "Enter": 13, "Escape": 27, " ": 32}
+KEYS = {"Tab": 9, "Enter": 13, "Escape": 27, " ": 32, "ArrowUp": 38, "ArrowDown": 40, "Backspace": 8, "/": 191, "k": 75}
+CONTROL = 2
 
 
 def refuse_netlink():
@@ -35,6 +36,8 @@ class Browser:
         self.folder = pathlib.Path(folder) / "browser"
         self.size, self.dark, self.flags = (width, height), dark, flags
         self.errors, self.requests, self.number = [], [], 0
+        self.changes = []  # the requests other than GET, as "METHOD URL"
+        self.clicks = 0  # by click() and click_on()
 
     def __enter__(self):
         flags = [*FLAGS, *self.flags, f"--user-data-dir={self.folder}", f"--window-size={self.size[0]},{self.size[1]}"]
@@ -71,6 +74,8 @@ class Browser:
             self.errors.append(json.dumps(params["args"])[:500])
         elif method == "Network.requestWillBeSent":
             self.requests.append(params["request"]["url"])
+            if params["request"]["method"] != "GET":
+                self.changes.append(f"{params['request']['method']} {params['request']['url']}")
 
     def call(self, method, **params):
         self.number += 1
@@ -99,22 +104,36 @@ class Browser:
         return self.run("document.body ? document.body.innerText : ''")
 
     def sees(self, *texts, timeout=10):
-        wait_for(lambda: all(text in self.text() for text in texts), timeout, 0.05, f"{texts} on the page, which has {self.text()[:1500]!r};")
+        try:
+            wait_for(lambda: (now := self.text()) and all(text in now for text in texts), timeout, 0.05, f"{texts} on the page")
+        except AssertionError as error:
+            raise AssertionError(f"{error}, which has {self.text()[-2500:]!r}") from None
 
-    def click(self, label):
-        """A button or link with exactly this text."""
-        script = f"(() => {{ const e = [...document.querySelectorAll('button, a, summary')].filter(e => e.innerText === {json.dumps(label)} && !e.disabled).pop(); e?.click(); return !!e }})()"
-        wait_for(lambda: self.run(script), message=f"a button {label!r}")
+    def click(self, label, timeout=10):
+        """The last button or link with exactly this text or aria-label."""
+        self.click_on("button, a, summary", label, timeout)
+
+    def click_on(self, selector, label=None, timeout=10):
+        """The last element of these that a person can click: it is shown, enabled, and not behind a dialog."""
+        script = f"""((label) => {{
+            const e = [...([...document.querySelectorAll('dialog:modal')].pop() ?? document).querySelectorAll({json.dumps(selector)})]
+                .filter(e => e.checkVisibility() && !e.disabled && (label === null || e.innerText.trim() === label || e.ariaLabel === label)).pop();
+            e?.click();
+            return !!e
+        }})({json.dumps(label)})"""
+        wait_for(lambda: self.run(script), timeout, 0.05, f"a button {label or selector!r}")
+        self.clicks += 1
 
     def fill(self, selector, text):
         wait_for(lambda: self.run(f"(() => {{ const e = document.querySelector({json.dumps(selector)}); e?.focus(); e?.select?.(); return !!e }})()"), message=selector)
         self.call("Input.insertText", text=text)
 
-    def press(self, key, times=1):
+    def press(self, key, times=1, control=False):
         for _ in range(times):
             text = {"Enter": "\r", " ": " "}.get(key, "")
             for kind in ("keyDown", "keyUp"):
-                self.call("Input.dispatchKeyEvent", type=kind, key=key, code=key, windowsVirtualKeyCode=KEYS[key], **({"text": text} if text and kind == "keyDown" else {}))
+                self.call("Input.dispatchKeyEvent", type=kind, key=key, code=key, windowsVirtualKeyCode=KEYS[key], modifiers=CONTROL if control else 0,
+                          **({"text": text} if text and kind == "keyDown" else {}))
 
     def type(self, text):
         """Key by key, for what does not take a whole text."""

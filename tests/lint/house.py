@@ -17,7 +17,7 @@ INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.M)
 TOP_LEVEL = {"Makefile", "README.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE", "orca-apiserver", "orca-scheduler", "orca-agent", "orca-proxy", "orca-store", "orca-keeper",
              "orcactl", "common", "proto", "deploy", "tests", "docs", "examples"}
 MODULES_MAX = 32
-SOURCE = re.compile(r"(.*)\.(?:c|h|py|ts|js)")
+SOURCE = re.compile(r"(.*)\.(?:c|h|py|tsx?|js)")
 API = "orca-apiserver/rest/api.h"
 CONTROLLERS = "orca-apiserver/controllers/"
 TABLE = CONTROLLERS + "table.h"

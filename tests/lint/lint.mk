@@ -8,8 +8,8 @@ fmt:
 # All of it; `lint-quick` is what `make test` runs. clang-tidy's analyzer takes ten times as long as its other checks: it is a part of `make test-long`.
 lint: lint-quick
 	@$(MAKE) --no-print-directory lint-tidy
-lint-web:
-	@orca-apiserver/web/build --check
+lint-web: $(B)/openapi.json
+	@orca-apiserver/web/build --check $(abspath $<)
 lint-quick: $(B)/bin/orcactl
 	@deploy/local/deps lint
 	@$(MAKE) --no-print-directory -k -j$$(nproc) lint-house lint-shell lint-docs lint-links lint-units lint-format lint-python lint-comments lint-names lint-acl lint-cores lint-changed lint-web
@@ -33,7 +33,7 @@ lint-python:
 	@mypy --strict --cache-dir $(B)/mypy --no-error-summary $(TYPED_PYTHON)
 	@# These build on modules without annotations.
 	@MYPYPATH=tests/lib:tests/bench mypy --strict --follow-imports=silent --allow-untyped-calls --cache-dir $(B)/mypy-on-untyped --no-error-summary tests/lib/virtual_machine.py \
-	  tests/lib/databases tests/bench/bench_database.py tests/lib/docker_images/crafted_images.py tests/lib/pypi_tools.py tests/lib/servers/role_service.py tests/bench/bench_rollout.py
+	  tests/lib/databases tests/bench/bench_database.py tests/lib/docker_images/crafted_images.py tests/lib/pypi_tools.py tests/lib/servers/role_service.py tests/bench/bench_rollout.py tests/lib/web_page.py
 lint-format:
 	@git ls-files '*.[ch]' | xargs clang-format --dry-run --Werror
 lint-shell:

@@ -1,10 +1,10 @@
 /** A shell in a container: xterm.js over the exec protocol. */
 import { FitAddon } from "@xterm/addon-fit";
 import { Terminal } from "@xterm/xterm";
-import { pathOf } from "../api.js";
-import { h } from "../dom.js";
-import { address, type Place, type View } from "../page.js";
-import { permitStyles } from "../permitted_styles.js";
+import { pathOf } from "./api.js";
+import { h } from "./dom.js";
+import { address, type Place, type View } from "./page.js";
+import { permitStyles } from "../ui/permitted_styles.js";
 
 const INPUT = 0;
 const CONTROL = 3;

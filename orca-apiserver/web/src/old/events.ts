@@ -1,9 +1,9 @@
 /** What happened in the cluster, newest first. */
-import { get } from "../api.js";
-import { h, table, type Column } from "../dom.js";
-import { age } from "../format.js";
-import { address, badge, type Place, type View } from "../page.js";
-import type { ClusterEvent } from "../types.js";
+import { get } from "./api.js";
+import { h, table, type Column } from "./dom.js";
+import { age } from "./format.js";
+import { address, badge, type Place, type View } from "./page.js";
+import type { ClusterEvent } from "./types.js";
 
 const COLUMNS: readonly Column<ClusterEvent>[] = [
   { title: "Time", cell: (e) => age(e.time) },

@@ -35,7 +35,7 @@ const GOOD = ["running", "ready", "complete", "completed", "succeeded", "valid",
 const BAD = ["failed", "crashing", "degraded", "unreachable", "error", "timed_out", "rolled_back", "rolling_back", "expired"];
 
 export function badge(state: string): HTMLElement {
-  const kind = GOOD.includes(state) ? "good" : BAD.includes(state) ? "bad" : "other";
+  const kind = GOOD.includes(state) ? "good" : BAD.includes(state) ? "bad" : "neutral";
   return h("span", { class: `badge ${kind}` }, state.replaceAll("_", " ") || "unknown");
 }
 

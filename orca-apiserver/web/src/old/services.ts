@@ -1,9 +1,9 @@
 /** All services, those with problems first, below what is wrong. */
-import { get } from "../api.js";
-import { h, table, type Column } from "../dom.js";
-import { cores, size } from "../format.js";
-import { address, badge, isBad, type Place, type View } from "../page.js";
-import type { Service, Status } from "../types.js";
+import { get } from "./api.js";
+import { h, table, type Column } from "./dom.js";
+import { cores, size } from "./format.js";
+import { address, badge, isBad, type Place, type View } from "./page.js";
+import type { Service, Status } from "./types.js";
 
 const COLUMNS: readonly Column<Service>[] = [
   { title: "Service", cell: (s) => h("a", { href: address("service", s.project, s.name) }, `${s.project}/${s.name}`) },

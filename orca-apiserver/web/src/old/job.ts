@@ -1,9 +1,9 @@
 /** One job: its runs with their results. */
-import { get, pathOf } from "../api.js";
-import { h, table } from "../dom.js";
-import { age } from "../format.js";
-import { address, badge, type Place, type View } from "../page.js";
-import type { Job } from "../types.js";
+import { get, pathOf } from "./api.js";
+import { h, table } from "./dom.js";
+import { age } from "./format.js";
+import { address, badge, type Place, type View } from "./page.js";
+import type { Job } from "./types.js";
 
 export async function jobPage({ parts, signal }: Place): Promise<View> {
   const [project = "", name = ""] = parts;

@@ -1,7 +1,7 @@
 /** The log of a service, live. */
-import { pathOf } from "../api.js";
-import { h } from "../dom.js";
-import { address, type Place, type View } from "../page.js";
+import { pathOf } from "./api.js";
+import { h } from "./dom.js";
+import { address, type Place, type View } from "./page.js";
 
 const LINES_MAX = 5000;
 /* Colors and other commands for terminals. */

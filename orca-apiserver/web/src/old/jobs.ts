@@ -1,10 +1,10 @@
 /** Jobs with their schedules and last runs. */
-import { actionButton } from "../actions.js";
-import { get, pathOf } from "../api.js";
-import { h, table, type Column } from "../dom.js";
-import { age } from "../format.js";
-import { address, badge, may, type Place, type View } from "../page.js";
-import type { Job } from "../types.js";
+import { actionButton } from "./actions.js";
+import { get, pathOf } from "./api.js";
+import { h, table, type Column } from "./dom.js";
+import { age } from "./format.js";
+import { address, badge, may, type Place, type View } from "./page.js";
+import type { Job } from "./types.js";
 
 export async function jobsPage(place: Place): Promise<View> {
   const { jobs } = await get<{ jobs: readonly Job[] }>("/jobs", place.signal);

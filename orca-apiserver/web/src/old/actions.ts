@@ -1,18 +1,9 @@
 /** Buttons that change something, questions before they do, and messages about the result. */
+import { notify } from "../ui/action.js";
 import { ApiError, send } from "./api.js";
 import { h } from "./dom.js";
 
-const messages = h("div", { class: "messages", role: "status", "aria-live": "polite" });
-
-export function messageArea(): HTMLElement {
-  return messages;
-}
-
-export function notify(text: string, bad = false): void {
-  const line = h("p", { class: bad ? "bad" : "good" }, text);
-  messages.replaceChildren(line);
-  setTimeout(() => { line.remove(); }, bad ? 15000 : 5000);
-}
+export { notify };
 
 export function errorText(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
@@ -29,7 +20,7 @@ export interface Question {
 export function ask(question: Question): Promise<string | null> {
   return new Promise((resolve) => {
     const field = question.field && h("input", { type: question.field.type, value: question.field.value, min: 0, required: true });
-    const dialog = h("dialog", { "aria-labelledby": "question" },
+    const dialog = h("dialog", { class: "dialog old", "aria-labelledby": "question" },
       h("form", { method: "dialog" },
         h("p", { id: "question" }, question.text),
         question.field && h("label", null, question.field.label, field),

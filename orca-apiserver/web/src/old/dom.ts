@@ -74,7 +74,7 @@ export interface Column<T> {
 export function table<T>(label: string, columns: readonly Column<T>[], rows: readonly T[], none: string): HTMLElement {
   if (!rows.length) return h("p", { class: "none" }, none);
   const kind = (column: Column<T>): string | undefined => (column.minor ? "minor" : undefined);
-  return h("div", { class: "scroll", tabindex: 0, role: "region", "aria-label": label },
+  return h("div", { class: "table", tabindex: 0, role: "region", "aria-label": label },
     h("table", null,
       h("thead", null, h("tr", null, columns.map((column) => h("th", { scope: "col", class: kind(column) }, column.title)))),
       h("tbody", null, rows.map((row) => h("tr", null, columns.map((column) => h("td", { class: kind(column), "data-title": column.title }, column.cell(row))))))));

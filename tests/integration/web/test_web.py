@@ -1,15 +1,11 @@
 """The web page in headless Chromium, as people use it."""
-import json
 import os
-import subprocess
 
 import pytest
-
-from browser import Browser
-from orca import BIN, ROOT, Cluster, busybox_image, docker, wait_for
+from orca import busybox_image, docker, wait_for
+from web_page import HOSTILE, axe_findings, go, log_in, token_of, url
 
 IMAGE = f"orca-test/web:{os.getpid()}"
-HOSTILE = "<img src=x onerror=alert(1)>"
 SERVICE = f"""
 [[service]]
 name = "box"
@@ -31,44 +27,11 @@ pull = "never"
 
 
 @pytest.fixture(scope="module")
-def c():
-    subprocess.run(["make", "-s", "web", f"B={os.path.relpath(BIN.parent, ROOT)}"], cwd=ROOT, check=True)
+def c(c):
     busybox_image(IMAGE, "sh", "sleep")
-    with Cluster() as cluster:
-        cluster.deploy("shop", SERVICE, "--no-wait", check=False)
-        yield cluster
+    c.deploy("shop", SERVICE, "--no-wait", check=False)
+    yield c
     docker("rmi", "-f", IMAGE, check=False)
-
-
-@pytest.fixture(scope="module")
-def browser(c):
-    with Browser(c.dir) as b:
-        yield b
-
-
-@pytest.fixture
-def b(browser, c):
-    """The page, logged out."""
-    browser.open("about:blank")
-    browser.call("Storage.clearDataForOrigin", origin=url(c), storageTypes="all")
-    browser.errors.clear()
-    browser.requests.clear()
-    browser.open(url(c))
-    browser.sees("Log in")
-    yield browser
-    assert not browser.errors
-    assert all(r.startswith((url(c), "about:")) for r in browser.requests), browser.requests
-    assert browser.run("document.querySelectorAll('img').length") == 0
-
-
-def url(c):
-    return f"http://{c.address}:{c.ports['api']}/"
-
-
-def log_in(b, token):
-    b.fill("#token", token)
-    b.press("Enter")
-    b.sees("Log out")
 
 
 def test_an_admin_edits_a_service_and_reads_its_log(b, c):
@@ -107,8 +70,7 @@ def test_a_shell(b, c):
 
 
 def test_a_viewer_changes_nothing(b, c):
-    viewer = json.loads(c.ctl("token", "create", "--name", "helpdesk", "--role", "viewer", "-o", "json").stdout)["value"]
-    log_in(b, viewer)
+    log_in(b, token_of(c, "viewer"))
     b.click("shop/box")
     b.sees("Revisions")
     assert b.run("[...document.querySelectorAll('main button')].map(e => e.innerText)") == []
@@ -136,12 +98,8 @@ def test_without_a_mouse_on_a_phone(b, c):
         b.sees("Instances")
         assert b.run("document.activeElement.innerText") == "shop/box"  # the heading, which screen readers then say
         assert b.run("document.documentElement.scrollWidth") <= 360
-        b.run((ROOT / "orca-apiserver/web/node_modules/axe-core/axe.min.js").read_text())
         for page in ("services", "service/shop/box", "nodes", "deploy", "tokens", "logs/shop/box"):
-            b.run(f"location.hash = '#/{page}'")
-            b.sees("Log out")
-            wait_for(lambda: b.run("document.querySelector('main h1').innerText !== '' && document.querySelector('main').innerText.length > 30"))
-            found = b.run("axe.run().then(r => r.violations.filter(v => ['serious', 'critical'].includes(v.impact)).map(v => v.id + ': ' + v.nodes.map(n => n.html).join(' ').slice(0, 300)))")
-            assert found == [], page
+            go(b, page)
+            assert axe_findings(b) == [], page
     finally:
         b.resize(1280, 900)

@@ -1,11 +1,11 @@
 /** Edits a service.toml and deploys it: the plan first, then exactly what was planned. */
 import { parse, stringify, TomlError } from "smol-toml";
-import { errorText } from "../actions.js";
-import { ApiError, follow, get, pathOf, send } from "../api.js";
-import { diffView, h } from "../dom.js";
-import { address, badge, type Place, type View } from "../page.js";
-import { keyPaths, lineOf, schemaAt, type Schema } from "../spec_keys.js";
-import type { Plan, ServiceDetail } from "../types.js";
+import { errorText } from "./actions.js";
+import { ApiError, follow, get, pathOf, send } from "./api.js";
+import { diffView, h } from "./dom.js";
+import { address, badge, type Place, type View } from "./page.js";
+import { keyPaths, lineOf, schemaAt, type Schema } from "./spec_keys.js";
+import type { Plan, ServiceDetail } from "./types.js";
 
 const TEMPLATE = `[[service]]
 project = ""

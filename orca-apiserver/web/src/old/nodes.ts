@@ -1,10 +1,10 @@
 /** The nodes, and what runs on each. */
-import { actionButton } from "../actions.js";
-import { get } from "../api.js";
-import { h } from "../dom.js";
-import { cores, size } from "../format.js";
-import { address, badge, may, type Place, type View } from "../page.js";
-import type { ClusterNode, Top } from "../types.js";
+import { actionButton } from "./actions.js";
+import { get } from "./api.js";
+import { h } from "./dom.js";
+import { cores, size } from "./format.js";
+import { address, badge, may, type Place, type View } from "./page.js";
+import type { ClusterNode, Top } from "./types.js";
 
 function meter(label: string, used: number, of: number, text: string): HTMLElement {
   return h("label", { class: "meter" }, h("span", null, label), h("span", null, text), h("meter", { min: 0, max: of || 1, value: Math.min(used, of), high: of * 0.9 }));

@@ -1,9 +1,9 @@
 /** Names of secrets and who uses them; values can be set, never read. */
-import { actionButton, errorText, notify } from "../actions.js";
-import { get, send } from "../api.js";
-import { h, table } from "../dom.js";
-import { age } from "../format.js";
-import type { Place, View } from "../page.js";
+import { actionButton, errorText, notify } from "./actions.js";
+import { get, send } from "./api.js";
+import { h, table } from "./dom.js";
+import { age } from "./format.js";
+import type { Place, View } from "./page.js";
 
 interface Secret {
   readonly name: string;

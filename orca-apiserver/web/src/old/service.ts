@@ -1,11 +1,11 @@
 /** One service: its instances, its revisions, its use of resources, and what one can do with it. */
-import { actionButton } from "../actions.js";
-import { get, pathOf } from "../api.js";
-import { h, table, type Column } from "../dom.js";
-import { age, cores, size } from "../format.js";
-import { address, badge, may, type Place, type View } from "../page.js";
-import type { Instance, Revision, ServiceDetail } from "../types.js";
-import { reasonsOf, usageView } from "../usage.js";
+import { actionButton } from "./actions.js";
+import { get, pathOf } from "./api.js";
+import { h, table, type Column } from "./dom.js";
+import { age, cores, size } from "./format.js";
+import { address, badge, may, type Place, type View } from "./page.js";
+import type { Instance, Revision, ServiceDetail } from "./types.js";
+import { reasonsOf, usageView } from "./usage.js";
 
 function buttons(detail: ServiceDetail, place: Place): HTMLElement | null {
   const { service } = detail;

@@ -1,9 +1,9 @@
 /** Pages that are a list each: alerts, backups, certificates, webhooks, tokens, audit log. */
-import { actionButton, errorText, notify } from "../actions.js";
-import { get, send } from "../api.js";
-import { h, table } from "../dom.js";
-import { age, size } from "../format.js";
-import { badge, may, type Place, type View } from "../page.js";
+import { actionButton, errorText, notify } from "./actions.js";
+import { get, send } from "./api.js";
+import { h, table } from "./dom.js";
+import { age, size } from "./format.js";
+import { badge, may, type Place, type View } from "./page.js";
 
 interface Alert { readonly id: string; readonly text: string; readonly since: string | null; readonly told: string | null; readonly silenced_by: string; readonly error: string }
 interface Backup { readonly id: string; readonly project: string; readonly service: string; readonly state: string; readonly requested: string | null; readonly error: string; readonly size: number; readonly verify: { readonly state?: string } | null }

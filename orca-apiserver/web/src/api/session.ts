@@ -1,0 +1,63 @@
+/** Who is logged in. The API decides what it permits; the role only decides what the page offers. */
+import { apiEvents, get, request, send } from "./client.js";
+import { forgetAnswers } from "./live.js";
+import type { Role, Session } from "./types.js";
+
+/** The session of the last visit is stored under this key, since its cookie can't be read here. */
+const KEY = "orca";
+const ROLES: readonly Role[] = ["viewer", "deployer", "admin"];
+
+/** Dispatches "change" when session() has another value. */
+export const sessionEvents = new EventTarget();
+
+function stored(): Session | undefined {
+  try {
+    const last = JSON.parse(localStorage.getItem(KEY) ?? "") as Session;
+    return ROLES.includes(last.role) && Array.isArray(last.projects) ? last : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+let current = stored();
+
+function setSession(next: Session | undefined): void {
+  if (JSON.stringify(next) === JSON.stringify(current)) return;
+  current = next;
+  if (next) localStorage.setItem(KEY, JSON.stringify(next));
+  else localStorage.removeItem(KEY);
+  forgetAnswers();
+  sessionEvents.dispatchEvent(new Event("change"));
+}
+
+export function session(): Session | undefined {
+  return current;
+}
+
+/** Whether the token has this role or a higher one. */
+export function may(role: Role): boolean {
+  return current !== undefined && ROLES.indexOf(current.role) >= ROLES.indexOf(role);
+}
+
+/** Whether the token is not limited to projects. */
+export function hasAllProjects(): boolean {
+  return current?.projects.length === 0;
+}
+
+/** Asks whom the cookie stands for. */
+export async function refreshSession(): Promise<void> {
+  setSession(await get("/session", {}));
+}
+
+export async function logIn(token: string): Promise<void> {
+  if (!/^[!-~]+$/.test(token)) throw new Error("A token has no spaces and no letters beyond ASCII. Copy it again.");
+  await request("POST", "/api/v1/session", { headers: { Authorization: `Bearer ${token}` } });
+  await refreshSession();
+}
+
+export async function logOut(): Promise<void> {
+  await send("DELETE", "/session", {});
+  setSession(undefined);
+}
+
+apiEvents.addEventListener("unauthorized", () => { setSession(undefined); });

@@ -1,0 +1,25 @@
+/** Shows the login or the frame, whichever the session asks for. */
+import { render } from "preact";
+import { ApiError } from "./api/client.js";
+import { refreshSession, session, sessionEvents } from "./api/session.js";
+import { Frame } from "./frame/frame.js";
+import { Login } from "./frame/login.js";
+import { applyTheme } from "./frame/theme.js";
+
+/** `error` is why a login that began elsewhere has failed. */
+function show(error?: unknown): void {
+  const who = session();
+  render(who ? <Frame key={JSON.stringify(who)} session={who} /> : <Login error={error} />, document.body);
+}
+
+applyTheme();
+sessionEvents.addEventListener("change", () => { show(); });
+if (location.hash === "#signed-on") {
+  /* Single sign-on has set the cookie, maybe for another person than the last. */
+  history.replaceState(null, "", "/");
+  refreshSession().then(() => { show(); }, show);
+} else {
+  show();
+  /* Any other error is also that of the page's own requests, which show it. */
+  if (session()) refreshSession().catch((error: unknown) => { if (!(error instanceof ApiError)) throw error; });
+}

@@ -1,0 +1,54 @@
+"""What tests and tools need to use orca's web page with a Browser."""
+import json
+import os
+import re
+import subprocess
+
+from browser import Browser
+from orca import BIN, ROOT, Cluster, wait_for
+
+WEB = ROOT / "orca-apiserver/web"
+HOSTILE = "<img src=x onerror=alert(1)>"
+
+
+def build_page() -> None:
+    subprocess.run(["make", "-s", "web", f"B={os.path.relpath(BIN.parent, ROOT)}"], cwd=ROOT, check=True, timeout=600)
+
+
+def url(c: Cluster) -> str:
+    return f"http://{c.address}:{c.ports['api']}/"
+
+
+def token_of(c: Cluster, role: str, name: str = "", *options: str) -> str:
+    return str(json.loads(c.ctl("token", "create", "--name", name or role, "--role", role, *options, "-o", "json").stdout)["value"])
+
+
+def log_in(b: Browser, token: str) -> None:
+    b.fill("#token", token)
+    b.press("Enter")
+    wait_for(lambda: b.run("!!document.querySelector('.frame main h1')"), message="the first page")
+
+
+def go(b: Browser, address: str) -> None:
+    """Opens `#/ADDRESS`, and waits until the page has its heading and nothing on it is loading."""
+    b.run(f"location.hash = {json.dumps('#/' + address)}; new Promise(done => setTimeout(done, 50))")
+    wait_for(lambda: b.run("!!document.querySelector('main h1') && !document.querySelector('.loading')"), 30, 0.05, f"#/{address}")
+
+
+def addresses(**names: str) -> list[str]:
+    """Of all pages in routes.ts, with `names` for their parts, as in project="shop". Optional parts are left out; a required one must be named."""
+    found = re.findall(r'^  \{ address: "([^"]+)"', (WEB / "src/routes.ts").read_text(), re.M)
+    assert found
+    return ["/".join(names[part[1:]] if part.startswith(":") else part for part in address.split("/") if not part.endswith("?")) for address in found]
+
+
+def tabs(b: Browser) -> list[str]:
+    """The addresses of the other tabs of the open page."""
+    return list(b.run("[...document.querySelectorAll('.tabs a:not([aria-current])')].map(a => a.hash.slice(2))"))
+
+
+def axe_findings(b: Browser) -> list[str]:
+    """All that axe-core finds on the open page."""
+    if not b.run("'axe' in window"):
+        b.run((WEB / "node_modules/axe-core/axe.min.js").read_text())
+    return list(b.run("axe.run({resultTypes: ['violations'], preload: false}).then(r => r.violations.map(v => v.id + ': ' + v.nodes.map(n => n.html).join(' ').slice(0, 300)))"))
