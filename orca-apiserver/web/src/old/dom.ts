@@ -76,7 +76,7 @@ export function table<T>(label: string, columns: readonly Column<T>[], rows: rea
   const kind = (column: Column<T>): string | undefined => (column.minor ? "minor" : undefined);
   return h("div", { class: "table", tabindex: 0, role: "region", "aria-label": label },
     h("table", null,
-      h("thead", null, h("tr", null, columns.map((column) => h("th", { scope: "col", class: kind(column) }, column.title)))),
+      h("thead", null, h("tr", null, columns.map((column) => h("th", { scope: "col", class: kind(column) }, column.title || h("span", { class: "unseen" }, "Actions"))))),
       h("tbody", null, rows.map((row) => h("tr", null, columns.map((column) => h("td", { class: kind(column), "data-title": column.title }, column.cell(row))))))));
 }
 
