@@ -9,7 +9,7 @@ const plots = new WeakMap<HTMLElement, readonly uPlot[]>();
 function create(box: HTMLElement, series: Series): uPlot {
   const style = getComputedStyle(document.documentElement);
   const axis = { stroke: style.getPropertyValue("--dim"), grid: { stroke: style.getPropertyValue("--line"), width: 1 } };
-  const figure = h("figure", { role: "img", "aria-label": series.title }, h("figcaption", null, series.title));
+  const figure = h("figure", { "aria-label": series.title }, h("figcaption", null, series.title));
   box.append(figure);
   const plot = new uPlot({
     width: 200, height: HEIGHT, legend: { show: false }, cursor: { show: false },
