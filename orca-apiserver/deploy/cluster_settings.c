@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/state/records.h"
 
 /* The cluster's settings with the declared tokens, which the store keeps as separate records. Borrows from the cache. */
 struct settings {
@@ -102,4 +103,12 @@ void api_cluster_kept(const struct api_cache *cache, const Model__ClusterSpec *s
   }
   json_decref(sections);
   settings_free(&now);
+}
+
+json_t *api_backup_section(const struct api_cache *cache) {
+  Model__ClusterSpec only = MODEL__CLUSTER_SPEC__INIT;
+  only.backup = api_settings(cache)->backup;
+  json_t *settings = allocated(spec_cluster_to_json(&only)), *section = json_incref(json_object_get(settings, "backup"));
+  json_decref(settings);
+  return section ? section : allocated(json_object());
 }

@@ -5,6 +5,8 @@
 #ifndef ORCA_APISERVER_CLUSTER_SETTINGS_H
 #define ORCA_APISERVER_CLUSTER_SETTINGS_H
 
+#include <jansson.h>
+
 #include "common/buf.h"
 #include "orca-apiserver/state/cache.h"
 
@@ -15,5 +17,7 @@ Model__ClusterSpec *api_cluster_after(const struct api_cache *cache, const Model
 int api_cluster_diff(const struct api_cache *cache, const Model__ClusterSpec *after, struct buf *to);
 /* Calls `each` for every section that has settings now and is missing in `sent`. */
 void api_cluster_kept(const struct api_cache *cache, const Model__ClusterSpec *sent, void (*each)(void *arg, const char *section), void *arg);
+/* [backup] as POST /deploy takes it; empty if the cluster has none. The caller frees it. */
+json_t *api_backup_section(const struct api_cache *cache);
 
 #endif

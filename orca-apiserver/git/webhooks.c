@@ -25,6 +25,7 @@ const Model__Webhook *webhook_get(const struct api_cache *cache, const char *id,
 void webhook_delivery_json(const Model__WebhookDelivery *d, struct api_json *json) {
   api_json_time(json, "time", d->ms);
   api_json_str(json, "host", PB_STR(d->host));
+  api_json_str(json, "event", PB_STR(d->event));
   api_json_str(json, "branch", PB_STR(d->branch));
   api_json_str(json, "sha", PB_STR(d->sha));
   api_json_str(json, "result", PB_STR(d->result));
@@ -123,6 +124,7 @@ static void add_entry(Model__Webhook *hook, const struct webhook_delivery *d, in
   Model__WebhookDelivery *entry = pb_new(&model__webhook_delivery__descriptor);
   PB_SET(entry, ms, now_ms);
   entry->host = xstrdup(d->host);
+  entry->event = xstrdup(d->is_test ? "test" : d->event.is_push ? "push" : d->event.number ? "pull request" : "other");
   entry->branch = xstrdup(d->event.branch);
   entry->sha = xstrdup(d->event.sha);
   entry->result = xstrdup(result);

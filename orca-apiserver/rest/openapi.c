@@ -107,7 +107,7 @@ static const struct { const char *name, *json; } schemas[] = {
       F("store", OBJECT(F("reachable", BOOL) "," F("seen_revision", INT) "," F("node", STR) "," F("version", STR) "," F("backend", STR) "," F("leader", STR) "," F("term", INT) ","
         F("revision", INT) "," F("commit_index", INT) "," F("applied_index", INT) "," F("compact_revision", INT) "," F("keys", INT) "," F("db_size", INT) "," F("db_used", INT) ","
         F("log_size", INT) "," F("watchers", INT) "," F("fault", STR))) ","
-      F("nodes", INT) "," F("services", INT) "," F("instances", INT))},
+      F("nodes", INT) "," F("services", INT) "," F("instances", INT) "," F("assistant", BOOL))},
   {"Node", OBJECT(F("name", STR) "," F("address", STR) "," F("role", STR) ","
       F("state", "{\"type\":\"string\",\"enum\":[\"ready\",\"degraded\",\"draining\",\"unreachable\"]}") "," F("reason", STR) "," F("since", TIME) ","
       F("problems", LIST(OBJECT(F("check", STR) "," F("text", STR) "," F("remedy", STR)))) ","
@@ -159,7 +159,11 @@ static const struct { const char *name, *json; } schemas[] = {
       F("size", INT) "," F("added", INT) "," F("restore", REF("BackupUse")) "," F("verify", REF("BackupUse")) ","
       F("progress", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("step", STR) "," F("percent", INT) "}}"))},
   {"BackupKey", OBJECT(F("key", STR) "," F("backup", STR))},
-  {"Backups", OBJECT(F("backups", LIST(REF("Backup"))))},
+  {"Backups", OBJECT(F("backups", LIST(REF("Backup"))) "," F("has_targets", BOOL))},
+  {"BackupTarget", OBJECT(F("type", "{\"type\":\"string\",\"enum\":[\"local\",\"s3\"]}") "," F("path", STR) "," F("endpoint", STR) "," F("bucket", STR) "," F("region", STR) ","
+      F("access_key", STR) "," F("secret_key", STR))},
+  {"BackupSettings", OBJECT(F("has_key", BOOL) "," F("backup", OBJECT(F("enabled", BOOL) "," F("schedule", STR) "," F("retention_days", INT) "," F("keep_daily", INT) ","
+      F("keep_weekly", INT) "," F("keep_monthly", INT) "," F("keep_min", INT) "," F("verify", STR) "," F("targets", LIST(REF("BackupTarget"))))))},
   {"Secret", OBJECT(F("name", STR) "," F("project", "{\"type\":[\"string\",\"null\"]}") "," F("version", INT) "," F("updated", TIME) "," F("updated_by", STR) ","
       F("cluster", BOOL) "," F("used_by", LIST(STR)))},
   {"Secrets", OBJECT(F("secrets", LIST(REF("Secret"))))},
@@ -187,7 +191,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"Environment", OBJECT(F("name", STR) "," F("from", STR) "," F("state", STR) "," F("message", STR) "," F("address", STR) "," F("branch", STR) "," F("commit", STR) "," F("pull_request", INT) "," F("fork", BOOL) "," F("created_by", STR) "," F("created", TIME) "," F("expires", TIME))},
   {"Environments", OBJECT(F("environments", LIST(REF("Environment"))))},
   {"NewEnvironment", OBJECT(F("name", STR) "," F("from", STR) "," F("branch", STR) "," F("ttl", STR))},
-#define LAST_BACKUP F("last_backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("id", STR) "," F("time", TIME) "}}")
+#define LAST_BACKUP F("last_backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("id", STR) "," F("time", TIME) "," F("by_command", BOOL) "}}")
 #define VOLUME_SIZE F("size", "{\"type\":[\"integer\",\"null\"]}")
 #define STANDBY F("standby", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("interval_ms", INT) "," F("node", STR) "," F("time", TIME) "," F("age_ms", "{\"type\":[\"integer\",\"null\"]}") "," \
       F("copying", BOOL) "," F("error", STR) "," F("problem", STR) "," F("pause_ms", INT) "," F("bytes", INT) "," F("with", LIST(STR)) "," F("without", LIST(STR)) "}}")
@@ -242,14 +246,16 @@ static const struct { const char *name, *json; } schemas[] = {
   {"Tokens", OBJECT(F("tokens", LIST(REF("Token"))))},
   {"OneToken", OBJECT(F("token", REF("Token")))},
   {"CreatedToken", OBJECT(F("value", STR) "," F("token", REF("Token")))},
-  {"NewWebhook", "{\"type\":\"object\",\"required\":[\"secret\"],\"additionalProperties\":false,\"properties\":{" F("previews", STR) "," F("repo", STR) ","
-      F("service_name", STR) "," F("project", STR) "," F("branch", STR) "," F("infra", BOOL) "," F("secret", "{\"type\":\"string\",\"minLength\":16,\"maxLength\":256}") "}}"},
-  {"WebhookDelivery", OBJECT(F("webhook", STR) "," F("service", STR) "," F("time", TIME) "," F("host", STR) "," F("branch", STR) "," F("sha", STR) ","
+#define WEBHOOK_KEYS "\"additionalProperties\":false,\"properties\":{" F("previews", STR) "," F("repo", STR) "," F("service_name", STR) "," F("project", STR) "," \
+      F("branch", STR) "," F("infra", BOOL) "," F("secret", "{\"type\":\"string\",\"minLength\":16,\"maxLength\":256}") "," F("new_secret", BOOL) "}"
+  {"NewWebhook", "{\"type\":\"object\",\"description\":\"Needs secret, or new_secret: the response then has one.\"," WEBHOOK_KEYS "}"},
+  {"WebhookChange", "{\"type\":\"object\",\"description\":\"One of service_name, previews and infra replaces what is deployed; an empty branch stands for each.\"," WEBHOOK_KEYS "}"},
+  {"WebhookDelivery", OBJECT(F("webhook", STR) "," F("service", STR) "," F("time", TIME) "," F("host", STR) "," F("event", STR) "," F("branch", STR) "," F("sha", STR) ","
       F("result", "{\"type\":\"string\",\"enum\":[\"deployed\",\"ignored\",\"failed\"]}") "," F("message", STR))},
-  {"Webhook", OBJECT(F("id", STR) "," F("repo", STR) "," F("service", STR) "," F("infra", BOOL) "," F("branch", "{\"type\":[\"string\",\"null\"]}") "," F("created", TIME) ","
+  {"Webhook", OBJECT(F("id", STR) "," F("repo", STR) "," F("service", STR) "," F("infra", BOOL) "," F("previews", "{\"type\":[\"string\",\"null\"]}") "," F("branch", "{\"type\":[\"string\",\"null\"]}") "," F("created", TIME) ","
       F("created_by", STR) "," F("deliveries", LIST(REF("WebhookDelivery"))))},
   {"Webhooks", OBJECT(F("webhooks", LIST(REF("Webhook"))) "," F("url", STR))},
-  {"OneWebhook", OBJECT(F("webhook", REF("Webhook")) "," F("url", STR))},
+  {"OneWebhook", OBJECT(F("webhook", REF("Webhook")) "," F("url", STR) "," F("secret", STR))},
   {"Delivery", "{\"type\":\"object\",\"description\":\"As the host sends it; a CI job sends repo, ref and sha.\",\"properties\":{" F("repo", STR) "," F("ref", STR) "," F("sha", STR) "}}"},
   {"Deliveries", OBJECT(F("deliveries", LIST(REF("WebhookDelivery"))))},
   {"Git", OBJECT(F("repo", "{\"type\":[\"string\",\"null\"]}") "," F("branch", "{\"type\":[\"string\",\"null\"]}") "," F("commit", STR) "," F("subject", STR) ","

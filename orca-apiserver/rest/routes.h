@@ -88,6 +88,7 @@ void api_post_backup_restore(struct api_request *request);
 void api_post_backup_verify(struct api_request *request);
 void api_get_backup_scan(struct api_request *request); /* api_backup_targets.c */
 void api_post_backup_scan(struct api_request *request);
+void api_get_backup_settings(struct api_request *request);
 void api_post_backup_init(struct api_request *request);
 void api_get_recovery(struct api_request *request); /* api_recovery.c */
 void api_post_recovery(struct api_request *request);
@@ -126,6 +127,7 @@ void api_delete_token(struct api_request *request);
 void api_get_audit(struct api_request *request);    /* api_audit.c */
 void api_get_webhooks(struct api_request *request); /* api_webhooks.c */
 void api_post_webhook(struct api_request *request);
+void api_put_webhook(struct api_request *request);
 void api_delete_webhook(struct api_request *request);
 void api_post_webhook_github(struct api_request *request); /* api_deliveries.c */
 void api_post_webhook_gitlab(struct api_request *request);

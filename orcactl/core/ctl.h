@@ -227,6 +227,7 @@ int cmd_git_key(struct ctl *ctl);
 int cmd_deploy_confirm(struct ctl *ctl); /* deploy --confirm */
 int cmd_drift(struct ctl *ctl);
 int cmd_webhooks_add(struct ctl *ctl);
+int cmd_webhooks_edit(struct ctl *ctl);
 int cmd_webhooks_list(struct ctl *ctl);
 int cmd_webhooks_test(struct ctl *ctl);
 int cmd_webhooks_rm(struct ctl *ctl);

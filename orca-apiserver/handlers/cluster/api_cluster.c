@@ -2,6 +2,7 @@
 
 #include "common/bus/pb.h"
 #include "common/daemon/daemon.h"
+#include "orca-apiserver/assistant/conversation.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/routes.h"
@@ -44,6 +45,7 @@ static void info_json(struct api *api, struct api_request *r, const Store__Statu
   api_json_str(&json, "version", ORCA_VERSION);
   api_json_str(&json, "node", config->name);
   api_json_time(&json, "started", api->started_ms);
+  api_json_bool(&json, "assistant", conversation_settings(&api->cache) != NULL);
   api_json_array(&json, "masters");
   for (size_t i = 0; i < config->master_count; i++) {
     api_json_object(&json, NULL);

@@ -1,4 +1,4 @@
-/* /backup-scan and /backup-init: reading the repositories into the records, and declaring a target new. */
+/* /backup-settings, /backup-scan and /backup-init: the targets, reading their repositories into the records, and declaring a target new. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,6 +7,8 @@
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/access/backup_keys.h"
+#include "orca-apiserver/deploy/cluster_settings.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/backups/backup_records.h"
@@ -26,6 +28,19 @@ static bool take_name(struct api_request *r, const char *key, char out[64], size
     return true;
   api_fail_with(r, ERR_INVALID, "%s: not a name", key);
   return false;
+}
+
+void api_get_backup_settings(struct api_request *r) {
+  if (!api_requires_all_projects(r))
+    return;
+  json_t *section = api_backup_section(&r->api->cache);
+  char *text = allocated(json_dumps(section, JSON_COMPACT));
+  struct api_json json = api_reply_json(r, 200);
+  api_json_raw(&json, "backup", text);
+  api_json_bool(&json, "has_key", backup_has_cluster_key(&r->api->cache));
+  api_reply_end(r);
+  free(text);
+  json_decref(section);
 }
 
 /* ---- scans ---- */

@@ -40,6 +40,7 @@ void api_get_backups(struct api_request *r) {
     api_json_object_end(&json);
   }
   api_json_array_end(&json);
+  api_json_bool(&json, "has_targets", backup_has_targets(cache));
   api_reply_end(r);
 }
 

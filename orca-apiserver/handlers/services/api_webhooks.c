@@ -1,4 +1,4 @@
-/* GET, POST, DELETE /webhooks: which pushes deploy which service. Their secrets are never shown again. */
+/* GET, POST, PUT, DELETE /webhooks: which pushes deploy which service. Their secrets are never shown again. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/json.h"
 #include "common/spec/git_address.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/secrets.h"
@@ -22,6 +23,7 @@ static void webhook_json(const Model__Webhook *hook, const char *key, struct api
   api_json_str(json, "repo", PB_STR(hook->repo));
   api_json_str(json, "service", service);
   api_json_bool(json, "infra", hook->infra);
+  api_json_str(json, "previews", hook->previews ? PB_STR(hook->project) : NULL);
   api_json_str(json, "branch", *PB_STR(hook->branch) ? hook->branch : NULL);
   api_json_time(json, "created", hook->created_ms);
   api_json_str(json, "created_by", PB_STR(hook->created_by));
@@ -55,22 +57,25 @@ void api_get_webhooks(struct api_request *r) {
   api_reply_end(r);
 }
 
-/* ---- creating one ---- */
+/* ---- creating and changing one ---- */
+
+#define NEW_SECRET_LEN 40
 
 struct making {
   struct keyring *ring;
-  Model__Webhook hook; /* owns its strings, without created_by */
-  struct buf secret;
+  char id[WEBHOOK_ID_MAX];
+  bool is_new, has_target; /* has_target: the request says what is deployed */
+  bool made_secret;        /* the response shows it */
+  Model__Webhook *sent;    /* what the request names; the rest is absent */
+  Model__Webhook *result;  /* of the last attempt */
+  struct buf secret;       /* empty: it stays */
 };
 
 static void making_free(void *ctx) {
   struct making *m = ctx;
   m->ring->sealing--;
-  free(m->hook.id);
-  free(m->hook.repo);
-  free(m->hook.branch);
-  free(m->hook.project);
-  free(m->hook.service);
+  pb_free(m->sent);
+  pb_free(m->result);
   buf_wipe(&m->secret);
   free(m);
 }
@@ -89,115 +94,185 @@ static int set_service(struct api_request *r, const char *text, const char *proj
   return slash || *project ? api_request_add_query(r, "project", slash ? before : project) : 0;
 }
 
-static void read_body(struct api_request *r, struct making *m, struct spec_faults *faults) {
-  const char *key, *service = "", *project = "";
-  json_t *value;
-  bool infra = false;
-  json_object_foreach(r->json, key, value) {
-    const char *text = json_string_value(value);
-    char repo[GIT_NAME_MAX];
-    bool is_known = strcmp(key, "repo") == 0 || strcmp(key, "service_name") == 0 || strcmp(key, "project") == 0 || strcmp(key, "branch") == 0 ||
-                    strcmp(key, "secret") == 0 || strcmp(key, "previews") == 0;
-    if (strcmp(key, "infra") == 0 && json_is_boolean(value)) {
-      infra = json_is_true(value);
-    } else if (!is_known) {
-      api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?",
-                "unknown key: repo, service_name, project, branch, infra, previews and secret are known");
-    } else if (!text) {
-      api_fault(faults, key, "must be a string");
-    } else if (strcmp(key, "repo") == 0) {
-      if (git_address_name(text, repo))
-        m->hook.repo = xstrdup(repo);
-      else
-        api_fault(faults, key, "must be the repository's name (acme/shop) or its URL");
-    } else if (strcmp(key, "previews") == 0) {
-      if (spec_name_valid(text))
-        m->hook.project = xstrdup(text);
-      else
-        api_fault(faults, key, "must be the project that pull requests get a preview of");
-      PB_SET(&m->hook, previews, 1);
-    } else if (strcmp(key, "service_name") == 0) {
-      service = text;
-    } else if (strcmp(key, "project") == 0) {
-      project = text;
-    } else if (strcmp(key, "branch") == 0) {
-      if (strlen(text) < PUSH_TEXT_MAX)
-        m->hook.branch = xstrdup(text);
-      else
-        api_fault(faults, key, "is too long");
-    } else {
-      if (strlen(text) < WEBHOOK_SECRET_MIN || strlen(text) > WEBHOOK_SECRET_MAX)
-        api_fault(faults, key, "must have from 16 to 256 characters");
-      buf_add_str(&m->secret, text);
-    }
+static void read_text(struct making *m, const char *key, const char *text, struct spec_faults *faults) {
+  char repo[GIT_NAME_MAX];
+  if (strcmp(key, "repo") == 0) {
+    if (git_address_name(text, repo))
+      m->sent->repo = xstrdup(repo);
+    else
+      api_fault(faults, key, "must be the repository's name (acme/shop) or its URL");
+  } else if (strcmp(key, "previews") == 0) {
+    if (spec_name_valid(text))
+      m->sent->project = xstrdup(text);
+    else
+      api_fault(faults, key, "must be the project that pull requests get a preview of");
+    PB_SET(m->sent, previews, 1);
+  } else if (strcmp(key, "branch") == 0) {
+    if (strlen(text) < PUSH_TEXT_MAX)
+      m->sent->branch = xstrdup(text);
+    else
+      api_fault(faults, key, "is too long");
+  } else if (strcmp(key, "secret") == 0) {
+    if (strlen(text) < WEBHOOK_SECRET_MIN || strlen(text) > WEBHOOK_SECRET_MAX)
+      api_fault(faults, key, "must have from 16 to 256 characters");
+    buf_add_str(&m->secret, text);
   }
-  infra |= strcmp(service, WEBHOOK_INFRA) == 0;
-  if (infra)
-    PB_SET(&m->hook, infra, 1);
+}
+
+static void read_keys(json_t *body, struct making *m, struct spec_faults *faults) {
+  static const char *const texts[] = {"repo", "service_name", "project", "branch", "secret", "previews"};
+  const char *key;
+  json_t *value;
+  json_object_foreach(body, key, value) {
+    bool is_text = false, is_flag = strcmp(key, "infra") == 0 || strcmp(key, "new_secret") == 0;
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+      is_text |= strcmp(key, texts[i]) == 0;
+    if (!is_text && !is_flag)
+      api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?",
+                "unknown key: repo, service_name, project, branch, infra, previews, secret and new_secret are known");
+    else if (is_flag ? !json_is_boolean(value) : !json_is_string(value))
+      api_fault(faults, key, is_flag ? "must be true or false" : "must be a string");
+    else if (is_text)
+      read_text(m, key, json_string_value(value), faults);
+  }
+}
+
+static void read_target(struct api_request *r, struct making *m, struct spec_faults *faults) {
+  const char *service = json_text(r->json, "service_name");
+  bool names_infra = strcmp(service, WEBHOOK_INFRA) == 0, infra = names_infra || json_flag(r->json, "infra");
   const Model__GitRepo *repo = infra ? git_repo(&r->api->cache) : NULL;
   char name[GIT_NAME_MAX];
-  if (repo && !m->hook.repo && git_address_name(repo->repo, name))
-    m->hook.repo = xstrdup(name);
-  if (!faults->count && !m->hook.repo)
+  if (infra)
+    PB_SET(m->sent, infra, 1);
+  if (repo && !m->sent->repo && git_address_name(repo->repo, name))
+    m->sent->repo = xstrdup(name);
+  if (!m->sent->repo && (m->is_new || infra))
     api_fault(faults, "repo", infra ? "is missing, and cluster.toml has no infra repository: [git] repo" : "is missing");
-  bool one = !infra && !m->hook.previews;
-  if (!faults->count && one && !*service)
+  else if (!m->is_new && (*service && !names_infra) + infra + (m->sent->previews != 0) > 1)
+    api_fault(faults, "service_name", "a webhook has only one of service_name, previews and infra");
+  else if (infra || m->sent->previews)
+    return;
+  else if (!*service)
     api_fault(faults, "service_name", "is missing");
-  if (!faults->count && !m->secret.len)
-    api_fault(faults, "secret", "is missing: the deliveries are signed with it");
-  if (!faults->count && one && set_service(r, service, project, faults) < 0)
+  else if (set_service(r, service, json_text(r->json, "project"), faults) < 0)
     api_fault(faults, "project", "no memory for it");
 }
 
-static int build_new(struct api_write *w, struct storec_txn *txn, struct err *err) {
-  struct making *m = w->ctx;
-  const Model__Service *s = m->hook.infra || m->hook.previews ? NULL : api_find_service_err(w->request, NULL, err);
-  if (!s && !m->hook.infra && !m->hook.previews)
+static void read_body(struct api_request *r, struct making *m, struct spec_faults *faults) {
+  m->made_secret = json_flag(r->json, "new_secret");
+  m->has_target = m->is_new || json_object_get(r->json, "service_name") || json_object_get(r->json, "project") ||
+                  json_object_get(r->json, "previews") || json_object_get(r->json, "infra");
+  read_keys(r->json, m, faults);
+  if (!faults->count && m->has_target)
+    read_target(r, m, faults);
+  if (!faults->count && m->made_secret && m->secret.len)
+    api_fault(faults, "secret", "can't be given with new_secret, which makes one");
+  if (!faults->count && m->is_new && !m->made_secret && !m->secret.len)
+    api_fault(faults, "secret", "is missing: the deliveries are signed with it");
+}
+
+static int set_target(struct api_write *w, const Model__Webhook *sent, Model__Webhook *hook, struct err *err) {
+  const Model__Service *s = sent->infra || sent->previews ? NULL : api_find_service_err(w->request, NULL, err);
+  if (!s && !sent->infra && !sent->previews)
     return -1;
-  if (m->hook.previews && !api_auth_sees(&w->api->cache, &w->request->who, m->hook.project))
-    return err_set(err, ERR_NOT_FOUND, "project not found: %s", m->hook.project);
-  if (m->hook.infra && api_auth_is_limited(&w->api->cache, &w->request->who))
+  if (sent->previews && !api_auth_sees(&w->api->cache, &w->request->who, sent->project))
+    return err_set(err, ERR_NOT_FOUND, "project not found: %s", sent->project);
+  if (sent->infra && api_auth_is_limited(&w->api->cache, &w->request->who))
     return err_set(err, ERR_DENIED, "token %s is limited to some projects: the infra repository needs one for all projects", w->request->who.name);
-  if (api_records(&w->api->cache, API_WEBHOOKS).count >= WEBHOOKS_MAX)
-    return err_set(err, ERR_TOO_LARGE, "there can be at most %u webhooks", WEBHOOKS_MAX);
-  if (!m->hook.previews)
-    api_set_text(&m->hook.project, s ? s->project : "");
-  api_set_text(&m->hook.service, s ? s->name : "");
-  PB_SET(&m->hook, created_ms, api_now_ms(w->api));
-  if (secrets_put_internal(&w->api->cache, m->ring, SECRETS_OF_WEBHOOKS, m->hook.id, &m->secret, m->hook.created_ms, txn, err) < 0)
-    return -1;
-  api_put(txn, API_WEBHOOKS, m->hook.id, 0, &m->hook.base);
-  api_service_event(w->api, txn, w->request, "webhook.created", m->hook.project, m->hook.service,
-                    m->hook.previews ? "pull requests of %s get previews" : "pushes to %s deploy it", m->hook.repo);
+  hook->has_infra = hook->infra = sent->infra;
+  hook->has_previews = hook->previews = sent->previews;
+  api_set_text(&hook->project, sent->previews ? sent->project : s ? s->project : "");
+  api_set_text(&hook->service, s ? s->name : "");
   return 0;
 }
 
-static void answer_new(struct api_write *w) {
+/* Writes `old`, or a new record for NULL, with what the request names. */
+static int put_webhook(struct api_write *w, const Model__Webhook *old, uint64_t mod, struct storec_txn *txn, struct err *err) {
+  struct making *m = w->ctx;
+  pb_free(m->result);
+  Model__Webhook *hook = m->result = api_copy_or_new(old, &model__webhook__descriptor);
+  if (m->has_target && set_target(w, m->sent, hook, err) < 0)
+    return -1;
+  if (m->sent->repo)
+    api_set_text(&hook->repo, m->sent->repo);
+  if (m->sent->branch)
+    api_set_text(&hook->branch, m->sent->branch);
+  if (!old) {
+    api_set_text(&hook->id, m->id);
+    api_set_text(&hook->created_by, w->request->who.name);
+    PB_SET(hook, created_ms, api_now_ms(w->api));
+  }
+  if (m->secret.len && secrets_put_internal(&w->api->cache, m->ring, SECRETS_OF_WEBHOOKS, m->id, &m->secret, api_now_ms(w->api), txn, err) < 0)
+    return -1;
+  api_put(txn, API_WEBHOOKS, m->id, mod, &hook->base);
+  api_service_event(w->api, txn, w->request, old ? "webhook.changed" : "webhook.created", PB_STR(hook->project), PB_STR(hook->service),
+                    hook->previews ? "pull requests of %s get previews%s" : "pushes to %s deploy it%s", hook->repo,
+                    old && m->secret.len ? "; the secret is new" : "");
+  return 0;
+}
+
+static int build_new(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  if (api_records(&w->api->cache, API_WEBHOOKS).count >= WEBHOOKS_MAX)
+    return err_set(err, ERR_TOO_LARGE, "there can be at most %u webhooks", WEBHOOKS_MAX);
+  return put_webhook(w, NULL, 0, txn, err);
+}
+
+static const Model__Webhook *find_webhook(struct api_request *r, const char *id, uint64_t *mod, struct err *err) {
+  const Model__Webhook *hook = webhook_get(&r->api->cache, id, mod);
+  if (hook && api_auth_sees(&r->api->cache, &r->who, PB_STR(hook->project)))
+    return hook;
+  err_set(err, ERR_NOT_FOUND, "webhook not found: %s", id);
+  return NULL;
+}
+
+static int build_change(struct api_write *w, struct storec_txn *txn, struct err *err) {
   const struct making *m = w->ctx;
+  uint64_t mod;
+  const Model__Webhook *old = find_webhook(w->request, m->id, &mod, err);
+  if (!old)
+    return -1;
+  int rc = put_webhook(w, old, mod, txn, err);
+  api_audit_target(w->request, PB_STR(old->project), "webhook %s", m->id);
+  return rc;
+}
+
+static void answer_webhook(struct api_write *w) {
+  struct making *m = w->ctx;
   struct api_json json = api_reply_json(w->request, 200);
-  webhook_json(&m->hook, "webhook", &json);
+  webhook_json(m->result, "webhook", &json);
   url_json(w->api, &json);
+  if (m->made_secret)
+    api_json_str(&json, "secret", buf_str(&m->secret));
   api_reply_end(w->request);
 }
 
-void api_post_webhook(struct api_request *r) {
+static int make_secret(struct buf *secret, struct err *err) {
+  char text[NEW_SECRET_LEN + 1];
+  if (crypto_random_id(text, NEW_SECRET_LEN, err) < 0)
+    return -1;
+  int rc = buf_add_str(secret, text);
+  crypto_wipe(text, sizeof text);
+  return rc == 0 ? 0 : err_set(err, ERR_MEMORY, "no memory for a secret");
+}
+
+/* id: NULL for a new one. */
+static void start_making(struct api_request *r, const char *id) {
   struct making *m = xcalloc(1, sizeof *m);
   struct spec_faults faults = {0};
   struct err err;
-  char id[WEBHOOK_ID_MAX];
-  model__webhook__init(&m->hook);
+  m->is_new = !id;
+  api_text_copy(m->id, sizeof m->id, id ? id : "");
+  m->sent = pb_new(&model__webhook__descriptor);
   m->secret = BUF_INIT(SECRETS_VALUE_MAX);
   m->ring = &r->api->keyring;
   m->ring->sealing++;
-  m->hook.created_by = r->who.name;
   read_body(r, m, &faults);
   if (faults.count) {
     api_fail_faults(r, ERR_INVALID, &faults);
-  } else if (crypto_random_id(id, 8, &err) < 0) {
+  } else if ((m->is_new && crypto_random_id(m->id, 8, &err) < 0) || (m->made_secret && make_secret(&m->secret, &err) < 0)) {
     api_fail(r, &err);
   } else {
-    m->hook.id = xstrdup(id);
-    api_write_start(r, build_new, answer_new, m, making_free);
+    api_write_start(r, m->is_new ? build_new : build_change, answer_webhook, m, making_free);
     m = NULL;
   }
   if (m)
@@ -205,13 +280,26 @@ void api_post_webhook(struct api_request *r) {
   spec_faults_free(&faults);
 }
 
+void api_post_webhook(struct api_request *r) {
+  start_making(r, NULL);
+}
+
+void api_put_webhook(struct api_request *r) {
+  struct err err;
+  const Model__Webhook *hook = find_webhook(r, r->param, NULL, &err);
+  if (hook)
+    start_making(r, hook->id);
+  else
+    api_fail(r, &err);
+}
+
 /* ---- deleting one ---- */
 
 static int build_removal(struct api_write *w, struct storec_txn *txn, struct err *err) {
   uint64_t mod;
-  const Model__Webhook *hook = webhook_get(&w->api->cache, w->request->param, &mod);
-  if (!hook || !api_auth_sees(&w->api->cache, &w->request->who, PB_STR(hook->project)))
-    return err_set(err, ERR_NOT_FOUND, "webhook not found: %s", w->request->param);
+  const Model__Webhook *hook = find_webhook(w->request, w->request->param, &mod, err);
+  if (!hook)
+    return -1;
   api_audit_target(w->request, PB_STR(hook->project), "webhook %s", hook->id);
   api_put(txn, API_WEBHOOKS, hook->id, mod, NULL);
   secrets_delete_internal(SECRETS_OF_WEBHOOKS, hook->id, txn);

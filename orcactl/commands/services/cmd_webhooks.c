@@ -1,4 +1,4 @@
-/* webhooks add, list, test, rm. `add` makes up a secret unless one is given on stdin, and prints it once. */
+/* webhooks add, edit, list, test, rm. `add` makes up a secret unless one is given on stdin, and prints it once. */
 #include <stdio.h>
 #include <string.h>
 
@@ -16,7 +16,7 @@
 
 static const struct api_collection webhooks = {"/api/v1/webhooks", "the ID of a webhook"};
 
-/* ---- add ---- */
+/* ---- add, edit ---- */
 
 static int make_secret(struct buf *secret, struct err *err) {
   char text[SECRET_LEN + 1];
@@ -27,7 +27,7 @@ static int make_secret(struct buf *secret, struct err *err) {
   return rc == 0 ? 0 : err_set(err, ERR_MEMORY, "no memory for a secret");
 }
 
-static void print_new(const json_t *reply, struct buf *made) {
+static void print_webhook(const json_t *reply, struct buf *made) {
   const json_t *hook = json_object_get(reply, "webhook");
   const char *url = json_text(reply, "url");
   printf("Webhook %s: pushes to %s\n", CLEAN(json_text(hook, "id")), CLEAN(json_text(hook, "repo")));
@@ -43,46 +43,70 @@ static void print_new(const json_t *reply, struct buf *made) {
     fputs("The secret is shown only once.\n", stderr);
 }
 
-static json_t *new_webhook(const struct ctl *ctl, struct buf *secret) {
+static json_t *webhook_body(const struct ctl *ctl, struct buf *secret) {
   static const char *const options[][2] = {
       {"repo", "repo"}, {"service", "service_name"}, {"project", "project"}, {"branch", "branch"}, {"previews", "previews"}};
-  json_t *body = json_pack("{s:s}", "secret", buf_str(secret));
+  json_t *body = secret->len ? json_pack("{s:s}", "secret", buf_str(secret)) : json_object();
   for (size_t i = 0; body && i < sizeof options / sizeof *options; i++)
-    if (ctl_value(ctl, options[i][0]))
-      json_object_set_new(body, options[i][1], json_string(ctl_value(ctl, options[i][0])));
+    if (ctl_value(ctl, options[i][0]) && json_object_set_new(body, options[i][1], json_string(ctl_value(ctl, options[i][0]))) < 0) {
+      json_decref(body);
+      return NULL;
+    }
+  if (!ctl_value(ctl, "service"))
+    json_object_del(body, "project");
   if (body && ctl_flag(ctl, "infra"))
     json_object_set_new(body, "infra", json_true());
   return body;
 }
 
-int cmd_webhooks_add(struct ctl *ctl) {
+/* given: the secret is read; made: it is made up, and printed. With neither, none is sent. */
+static int send_webhook(struct ctl *ctl, const char *method, const char *path, bool given, bool made) {
   struct err err;
   struct buf secret = BUF_INIT(SECRET_MAX), none = {0};
-  bool given = ctl_flag(ctl, "secret-stdin");
   json_t *reply = NULL;
-  bool service = ctl_value(ctl, "service") != NULL, previews = ctl_value(ctl, "previews") != NULL;
-  if (ctl_flag(ctl, "infra") ? service || previews : !ctl_value(ctl, "repo") || service == previews)
-    return ctl_usage(ctl, "want --repo REPOSITORY and --service NAME or --previews PROJECT, or --infra");
-  int rc = given ? prompt_hidden("Secret of the webhook (input is not shown): ", &secret, &err) : make_secret(&secret, &err);
-  json_t *body = rc == 0 ? new_webhook(ctl, &secret) : NULL;
+  int rc = given ? prompt_hidden("Secret of the webhook (input is not shown): ", &secret, &err) : made ? make_secret(&secret, &err) : 0;
+  if (rc == 0 && given && !secret.len)
+    rc = err_set(&err, ERR_INVALID, "the secret is empty: it must have from 16 to 256 characters");
+  json_t *body = rc == 0 ? webhook_body(ctl, &secret) : NULL;
   if (rc == 0 && !body)
-    rc = err_set(&err, ERR_INVALID, "the secret is not UTF-8 text");
+    rc = err_set(&err, ERR_INVALID, "the secret or an argument is not UTF-8 text");
   if (rc == 0)
-    rc = api_call(ctl, "POST", "/api/v1/webhooks", body, &reply, &err);
+    rc = api_call(ctl, method, path, body, &reply, &err);
   json_decref(body);
   int code = CTL_OK;
   if (rc < 0) {
     code = ctl_fail(ctl, &err);
   } else if (ctl->output == CTL_JSON) {
-    if (!given)
+    if (made)
       json_object_set_new(reply, "secret", json_string(buf_str(&secret)));
     code = ctl_print_json(ctl, reply);
   } else {
-    print_new(reply, given ? &none : &secret);
+    print_webhook(reply, made ? &secret : &none);
   }
   json_decref(reply);
   buf_wipe(&secret);
   return code;
+}
+
+int cmd_webhooks_add(struct ctl *ctl) {
+  bool given = ctl_flag(ctl, "secret-stdin"), service = ctl_value(ctl, "service") != NULL, previews = ctl_value(ctl, "previews") != NULL;
+  if (ctl_flag(ctl, "infra") ? service || previews : !ctl_value(ctl, "repo") || service == previews)
+    return ctl_usage(ctl, "want --repo REPOSITORY and --service NAME or --previews PROJECT, or --infra");
+  return send_webhook(ctl, "POST", webhooks.path, given, !given);
+}
+
+int cmd_webhooks_edit(struct ctl *ctl) {
+  struct err err;
+  char path[512];
+  bool given = ctl_flag(ctl, "secret-stdin"), made = ctl_flag(ctl, "new-secret");
+  int targets = ctl_flag(ctl, "infra") + (ctl_value(ctl, "service") != NULL) + (ctl_value(ctl, "previews") != NULL);
+  if (targets > 1)
+    return ctl_usage(ctl, "want only one of --service, --previews and --infra");
+  if (given && made)
+    return ctl_usage(ctl, "want only one of --secret-stdin and --new-secret");
+  if (!targets && !given && !made && !ctl_value(ctl, "repo") && !ctl_value(ctl, "branch"))
+    return ctl_usage(ctl, "name what changes: --repo, --branch, --service, --previews, --infra, --new-secret or --secret-stdin");
+  return api_item_path(&webhooks, ctl->argv[0], "", path, &err) < 0 ? ctl_fail(ctl, &err) : send_webhook(ctl, "PUT", path, given, made);
 }
 
 /* ---- list ---- */
@@ -112,13 +136,14 @@ const struct table_form webhooks_table = {
 static void deliveries_row(struct table *t, const json_t *delivery) {
   table_cell(t, TABLE_PLAIN, WHEN(json_text(delivery, "time")));
   table_cell(t, TABLE_PLAIN, json_text(delivery, "host"));
+  table_cell(t, TABLE_PLAIN, json_text(delivery, "event"));
   table_cell(t, TABLE_PLAIN, json_text(delivery, "branch"));
   table_cellf(t, TABLE_PLAIN, "%.12s", json_text(delivery, "sha"));
   table_cell(t, result_color(json_text(delivery, "result")), json_text(delivery, "result"));
   table_cell(t, TABLE_PLAIN, json_text(delivery, "message"));
 }
 
-const struct table_form deliveries_table = {deliveries_row, {"WHEN", "HOST", "BRANCH", "COMMIT", "RESULT", "MESSAGE"}, .remark = "MESSAGE"};
+const struct table_form deliveries_table = {deliveries_row, {"WHEN", "HOST", "EVENT", "BRANCH", "COMMIT", "RESULT", "MESSAGE"}, .remark = "MESSAGE"};
 
 int cmd_webhooks_list(struct ctl *ctl) {
   struct err err;

@@ -120,3 +120,36 @@ def test_a_form_is_the_same_delivery_as_its_json(cluster):
     assert result(deliver(c, "github", form, as_form)) == [("shop/api", "deployed")]
     by_gitea = {**as_form, "X-Gitea-Signature": hmac.new(SECRET.encode(), payload, hashlib.sha256).hexdigest()}  # which signs the payload alone
     assert result(deliver(c, "gitea", form, by_gitea, signature=None)) == result(deliver(c, "github", payload)) == [("shop/api", "ignored")]
+
+
+def test_a_webhook_is_edited(cluster):
+    c = cluster
+    for project in ("shop", "blog"):
+        c.deploy(project, SERVICE.format("api"), "--no-wait")
+    made = c.api("POST", "/api/v1/webhooks", {"repo": "acme/shop", "service_name": "shop/api", "branch": "main", "secret": SECRET}).json()["webhook"]
+    name, path = made["id"], f"/api/v1/webhooks/{made['id']}"
+    assert result(deliver(c, "github", {"zen": "Keep it logically awesome.", "hook_id": 7})) == [("shop/api", "ignored")]
+
+    assert "Secret" not in c.ctl("webhooks", "edit", name, "--branch", "next").stdout
+    assert result(deliver(c, "github", github())) == [("shop/api", "ignored")]
+    assert result(deliver(c, "github", github(branch="next"))) == [("shop/api", "deployed")]
+    c.ctl("webhooks", "edit", name, "--branch", "", "--service", "blog/api", "--repo", "git@example.com:acme/blog.git")
+    assert result(deliver(c, "github", github(repo="acme/blog", branch="any"))) == [("blog/api", "deployed")]
+    secret = json.loads(c.ctl("webhooks", "edit", name, "--new-secret", "-o", "json").stdout)["secret"]
+    assert deliver(c, "github", github("1" * 40, repo="acme/blog")).status == 401
+    assert result(deliver(c, "github", github("1" * 40, repo="acme/blog"), secret=secret)) == [("blog/api", "deployed")]
+    changed = c.api("PUT", path, {"previews": "shop", "new_secret": True}).json()
+    assert result(deliver(c, "github", github(repo="acme/blog"), secret=changed["secret"])) == [("previews of shop", "ignored")]
+    hook = c.api("PUT", path, {"service_name": "api", "project": "shop"}).json()["webhook"]
+    assert (hook["service"], hook["previews"], hook["created"]) == ("shop/api", None, made["created"])
+    assert [d["event"] for d in hook["deliveries"]] == ["push"] * 5 + ["other"]
+
+    for body in ({"secret": "short"}, {"repo": ""}, {"project": "blog"}, {"infra": False}, {"infra": True}, {"previews": "shop", "service_name": "shop/api"},
+                 {"secret": SECRET, "new_secret": True}, {"colour": "red"}, {"branch": None}):
+        assert c.api("PUT", path, body).status == 400, body
+    assert c.api("PUT", "/api/v1/webhooks/none", {"branch": "b"}).status == 404
+    tokens = {project: c.api("POST", "/api/v1/tokens", {"name": project, "role": "admin", "projects": [project]}).json()["value"] for project in ("shop", "blog")}
+    for body, status in (({"service_name": "blog/api"}, 404), ({"previews": "blog"}, 404), ({"infra": True, "repo": "acme/infra"}, 403)):
+        assert c.api("PUT", path, body, token=tokens["shop"]).status == status, body
+    assert c.api("PUT", path, {"service_name": "blog/api"}, token=tokens["blog"]).status == 404
+    assert c.api("GET", "/api/v1/webhooks").json()["webhooks"] == [hook]
