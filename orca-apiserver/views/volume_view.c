@@ -37,6 +37,18 @@ const Model__Backup *volume_last_backup(const struct api_cache *cache, const Mod
   return newest;
 }
 
+/* Also among those that a service which has the volume has made by its own command: they name no volumes, and orca can't restore them. */
+static const Model__Backup *last_backup_of_any_kind(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  const Model__Backup *newest = volume_last_backup(cache, record);
+  struct api_records all = api_records_of_project(cache, API_BACKUPS, record->project);
+  for (const Model__Backup *b; (b = api_next(&all));) {
+    const Model__ServiceSpec *spec = b->by_command ? api_service_spec(cache, api_cache_service(cache, b->project, b->service, NULL)) : NULL;
+    if (spec && spec_uses_volume(spec, record->name) && backup_is_whole(b) && backup_is_newer(b, newest))
+      newest = b;
+  }
+  return newest;
+}
+
 /* "2026-01-02 03:04 UTC" */
 static void minute_text(int64_t ms, char out[32]) {
   api_time_text(ms, out);
@@ -46,7 +58,7 @@ static void minute_text(int64_t ms, char out[32]) {
 
 static void last_backup_json(const struct api_cache *cache, const Model__VolumeRecord *record, struct api_json *json) {
   char id[BACKUP_ID_MAX];
-  const Model__Backup *backup = volume_last_backup(cache, record);
+  const Model__Backup *backup = last_backup_of_any_kind(cache, record);
   if (!backup) {
     api_json_null(json, "last_backup");
     return;
@@ -55,6 +67,7 @@ static void last_backup_json(const struct api_cache *cache, const Model__VolumeR
   api_json_object(json, "last_backup");
   api_json_str(json, "id", id);
   api_json_time(json, "time", backup->ended_ms);
+  api_json_bool(json, "by_command", backup->by_command);
   api_json_object_end(json);
 }
 
@@ -302,7 +315,7 @@ int volumes_check_node_removal(const struct api_cache *cache, const char *node, 
   for (const Model__VolumeRecord *record; (record = next_on_node(&all, node));) {
     if (!is_missed(cache, record) || ++count > NAMED_IN_REFUSAL)
       continue;
-    const Model__Backup *backup = volume_last_backup(cache, record);
+    const Model__Backup *backup = last_backup_of_any_kind(cache, record);
     volume_record_id(id, record);
     if (backup)
       minute_text(backup->ended_ms, time);

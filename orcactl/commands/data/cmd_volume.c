@@ -71,7 +71,10 @@ static void row(struct table *t, const json_t *v) {
                          : "unused");
   table_cell(t, TABLE_PLAIN, buf_str(&users));
   table_cell(t, TABLE_PLAIN, size_text(v, size));
-  table_cell(t, TABLE_PLAIN, old ? "" : json_is_object(backup) ? view_when(json_text(backup, "time"), when) : "none");
+  if (!old && json_is_object(backup))
+    table_cellf(t, TABLE_PLAIN, "%s%s", view_when(json_text(backup, "time"), when), json_flag(backup, "by_command") ? ", its own" : "");
+  else
+    table_cell(t, TABLE_PLAIN, old ? "" : "none");
   standby_cell(t, old ? NULL : json_object_get(v, "standby"));
   buf_free(&users);
 }
