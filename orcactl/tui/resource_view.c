@@ -7,6 +7,7 @@
 #include "common/json.h"
 #include "orcactl/commands/tables.h"
 #include "orcactl/core/api.h"
+#include "orcactl/tui/backup_rows.h"
 #include "orcactl/tui/resource_rows.h"
 #include "orcactl/views/job_view.h"
 #include "orcactl/views/view.h"
@@ -17,6 +18,9 @@
   { 's', "shell", .kind = TUI_RUN, .words = "exec -it %s -- sh" }
 #define POST(key_, help_, tail_, question_, said_)                                                                                                   \
   { key_, help_, .kind = TUI_REQUEST, .method = "POST", .tail = tail_, .question = question_, .said = said_ }
+#define VERIFY POST('y', "verify", "/verify", NULL, "is being read and compared")
+#define RESTORE                                                                                                                                      \
+  { 'R', "restore", .kind = TUI_RESTORE, .words = "backup restore %s --yes", .pauses = true }
 
 // clang-format off
 const struct tui_view tui_views[] = {
@@ -37,7 +41,8 @@ const struct tui_view tui_views[] = {
   {"nodes", "nodes", TUI_OF_CLUSTER, "/api/v1/nodes", "nodes", "cluster/nodes",
    .table = &nodes_table, .is_bad = rows_node_is_bad, .graphs = {"cpu", "memory"},
    .commands = {POST('d', "drain", "/drain", "Move all instances away from %s?", "is draining"),
-    POST('u', "undrain", "/undrain", NULL, "takes instances again")}},
+    POST('u', "undrain", "/undrain", NULL, "takes instances again"),
+    {'b', "backups", .kind = TUI_OPEN, .view = "volumes"}}},
   {"jobs", "jobs and tasks", TUI_OF_STATUS, .list = "jobs", .objects = "jobs", .table = &job_table, .is_bad = rows_job_is_bad,
    .commands = {{'h', "runs", .kind = TUI_OPEN, .view = "runs"}, LOGS,
     POST('r', "run now", "/run", "Run %s now?", "was started"),
@@ -51,13 +56,17 @@ const struct tui_view tui_views[] = {
    .commands = {{'x', "explain", .kind = TUI_RUN, .words = "cert explain %s", .pauses = true},
     POST('r', "retry", "/retry", NULL, "is being ordered")}},
   {"backups", "backups of volumes", TUI_OF_CLUSTER, "/api/v1/backups", "backups", "backups", .table = &backups_table,
-   .commands = {POST('y', "verify", "/verify", NULL, "is being read and compared"),
-    {'R', "restore", .kind = TUI_RUN, .words = "backup restore %s", .pauses = true}}},
+   .commands = {VERIFY, RESTORE}},
+  {"node-backups", "each node's volumes, and how old their backups are", TUI_OF_CLUSTER, "/api/v1/volumes", .items = backup_rows_of_nodes,
+   .table = &backup_nodes_table, .is_bad = backup_row_lacks_backup,
+   .commands = {{'i', "volumes", .kind = TUI_OPEN, .view = "volumes"}, {'h', "backups", .kind = TUI_OPEN, .view = "backups-of"},
+    {'B', "back up all", .kind = TUI_BACK_UP, .question = "Back up every service that has volumes on %s now?"}}},
   {"webhooks", "webhooks and their last deliveries", TUI_OF_CLUSTER, "/api/v1/webhooks", "webhooks", "webhooks",
    .table = &webhooks_table,
    .commands = {{'h', "deliveries", .kind = TUI_OPEN, .view = "deliveries"},
+    {'a', "add", .kind = TUI_ADD_WEBHOOK, .method = "POST"}, {'e', "edit", .kind = TUI_EDIT_WEBHOOK, .method = "PUT"},
     POST('t', "test", "/test", "Do what a push to the repository of %s would do?", "was tested"),
-    {'D', "delete", .kind = TUI_REQUEST, .method = "DELETE", .tail = "", .question = "Delete webhook %s?", .said = "is deleted"}}},
+    {'D', "delete", .kind = TUI_REQUEST, .method = "DELETE", .tail = "", .question = "Delete webhook %s, with its secret and deliveries?", .said = "is deleted"}}},
   {"secrets", "names of secrets", TUI_OF_CLUSTER, "/api/v1/secrets", "secrets", "secrets", .table = &secrets_table},
   {"masters", "masters and their stores", TUI_OF_CLUSTER, "/api/v1/cluster/masters", "masters", "cluster/masters",
    .table = &masters_table,
@@ -66,6 +75,11 @@ const struct tui_view tui_views[] = {
    .table = &view_instance_table, .is_bad = rows_instance_is_bad, .graphs = {"cpu", "memory"}, .commands = {LOGS, SHELL}},
   {"runs", "runs of a job", TUI_OF_JOB, .items = rows_runs_of, .table = &job_run_table},
   {"deliveries", "the last deliveries of a webhook", TUI_OF_ROW, "/api/v1/webhooks", .items = rows_deliveries_of, .table = &deliveries_table},
+  {"volumes", "the services that have volumes on a node", TUI_OF_ROW, "/api/v1/volumes", .items = backup_rows_of_users,
+   .table = &backup_users_table, .is_bad = backup_row_lacks_backup,
+   .commands = {{'h', "backups", .kind = TUI_OPEN, .view = "backups-of"}, {'B', "back up now", .kind = TUI_BACK_UP}}},
+  {"backups-of", "the backups of a service, or those made on a node", TUI_OF_ROW, "/api/v1/backups", .objects = "backups",
+   .items = backup_rows_made, .table = &backups_table, .commands = {VERIFY, RESTORE}},
   {"logs", "the log of a service, job or instance", .source = TUI_OF_LOG},
   {"details", "all fields of a row", .source = TUI_OF_TEXT},
 };

@@ -17,6 +17,10 @@ enum tui_command_kind {
   TUI_REQUEST, /* sends a request to the API */
   TUI_SCALE,   /* the same, after asking for a number of instances */
   TUI_RUN,     /* leaves the screen while another verb of orcactl runs */
+  TUI_BACK_UP, /* requests a backup for each of the row's `subjects` */
+  TUI_RESTORE, /* TUI_RUN, after a question that names what the backup replaces */
+  TUI_ADD_WEBHOOK,
+  TUI_EDIT_WEBHOOK,
 };
 struct tui_command {
   int key;

@@ -87,8 +87,10 @@ int screen_key(void) {
   static const struct {
     wint_t curses;
     int key;
-  } keys[] = {{KEY_UP, TUI_KEY_UP},     {KEY_DOWN, TUI_KEY_DOWN}, {KEY_PPAGE, TUI_KEY_PAGE_UP}, {KEY_NPAGE, TUI_KEY_PAGE_DOWN},
-              {KEY_HOME, TUI_KEY_HOME}, {KEY_END, TUI_KEY_END},   {KEY_ENTER, TUI_KEY_ENTER},   {KEY_BACKSPACE, TUI_KEY_BACKSPACE}};
+  } keys[] = {{KEY_UP, TUI_KEY_UP},           {KEY_DOWN, TUI_KEY_DOWN},          {KEY_PPAGE, TUI_KEY_PAGE_UP},
+              {KEY_NPAGE, TUI_KEY_PAGE_DOWN}, {KEY_LEFT, TUI_KEY_LEFT},          {KEY_RIGHT, TUI_KEY_RIGHT},
+              {KEY_BTAB, TUI_KEY_UP},         {KEY_HOME, TUI_KEY_HOME},          {KEY_END, TUI_KEY_END},
+              {KEY_ENTER, TUI_KEY_ENTER},     {KEY_BACKSPACE, TUI_KEY_BACKSPACE}};
   wint_t c;
   int kind = get_wch(&c);
   if (kind == ERR)

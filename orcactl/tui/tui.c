@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/crypto/crypto.h"
 #include "common/json.h"
 
 #define REFRESH_MS 5000 /* usage and ages change without events */
@@ -172,7 +173,37 @@ static void change_done(struct tui *t, const struct tui_event *e) {
   feed_hurry(&t->list);
 }
 
-static void take_reply(struct tui *t, const struct tui_event *e, int64_t now) {
+static void end_batch(struct tui *t) {
+  struct tui_batch *b = &t->batch;
+  size_t count = json_array_size(b->subjects);
+  if (!b->failed)
+    tui_say(t, false, "%s: %zu backup%s requested", b->of, count, count == 1 ? " is" : "s are");
+  else if (count == 1)
+    tui_say(t, true, "%s", b->error);
+  else
+    tui_say(t, true, "%zu of %zu backups were refused: %s", b->failed, count, b->error);
+  json_decref(b->subjects);
+  *b = (struct tui_batch){0};
+}
+
+void tui_batch_step(struct tui *t, const struct tui_event *reply, struct tui_actions *ret) {
+  struct tui_batch *b = &t->batch;
+  if (reply && reply->err && !b->failed++)
+    snprintf(b->error, sizeof b->error, "%.128s: %.168s", json_as_text(json_array_get(b->subjects, b->next - 1)), reply->err->msg);
+  const char *subject = json_as_text(json_array_get(b->subjects, b->next++)), *slash = strchr(subject, '/');
+  if (!slash) {
+    end_batch(t);
+    return;
+  }
+  struct tui_action *a = tui_add_action(ret, TUI_CALL);
+  a->request = b->request = ++t->last_request;
+  a->method = "POST";
+  a->body = json_pack("{s:s}", "service", slash + 1);
+  snprintf(a->path, sizeof a->path, "/api/v1/backups?project=%.*s", (int)(slash - subject), subject);
+  tui_say(t, false, "%s: back up…", subject);
+}
+
+static void take_reply(struct tui *t, const struct tui_event *e, int64_t now, struct tui_actions *ret) {
   if (e->request == t->status.request) {
     feed_take(&t->status, e, now);
     t->stale |= tui_here(t)->view->source == TUI_OF_STATUS;
@@ -183,6 +214,12 @@ static void take_reply(struct tui *t, const struct tui_event *e, int64_t now) {
     feed_take(&t->top, e, now);
     t->usage = e->err ? t->usage : usage_add(t->usage, e->json);
     t->stale |= tui_here(t)->view->source == TUI_OF_TOP;
+  } else if (e->request == t->batch.request) {
+    tui_batch_step(t, e, ret);
+  } else if (e->request == t->change && t->mode == TUI_IN_FORM) {
+    t->change = 0;
+    feed_hurry(&t->list);
+    tui_form_answered(t, e, ret);
   } else if (e->request == t->change) {
     change_done(t, e);
   }
@@ -236,6 +273,9 @@ void tui_free(struct tui *t) {
   feed_free(&t->list);
   feed_free(&t->top);
   json_decref(t->usage);
+  json_decref(t->asked_row);
+  json_decref(t->batch.subjects);
+  crypto_wipe(&t->form, sizeof t->form);
   tui_text_free(&t->text);
   json_decref(t->items);
   free(t->shown);
@@ -261,7 +301,7 @@ void tui_step(struct tui *t, const struct tui_event *e, int64_t now_ms, struct t
     t->stale = true;
     break;
   case TUI_REPLY:
-    take_reply(t, e, now_ms);
+    take_reply(t, e, now_ms, ret);
     break;
   case TUI_DATA:
     if (e->request == t->events)

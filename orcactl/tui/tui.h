@@ -10,6 +10,7 @@
 
 #include "common/buf.h"
 #include "common/err.h"
+#include "orcactl/tui/form.h"
 #include "orcactl/tui/grid.h"
 #include "orcactl/tui/resource_view.h"
 #include "orcactl/tui/usage.h"
@@ -18,6 +19,8 @@
 enum tui_key {
   TUI_KEY_UP = 0x110000,
   TUI_KEY_DOWN,
+  TUI_KEY_LEFT,
+  TUI_KEY_RIGHT,
   TUI_KEY_PAGE_UP,
   TUI_KEY_PAGE_DOWN,
   TUI_KEY_HOME,
@@ -28,6 +31,8 @@ enum tui_key {
   TUI_KEY_REDRAW,
   TUI_KEY_NONE, /* one that has no meaning here */
 };
+
+#define TUI_CTRL(key) ((key)&0x1f)
 
 enum tui_event_type {
   TUI_KEY,    /* key */
@@ -96,7 +101,16 @@ struct tui_row {
   size_t item;      /* index in `items` or in the text */
 };
 
-enum tui_mode { TUI_BROWSE, TUI_ASK_VIEW, TUI_ASK_FILTER, TUI_ASK_NUMBER, TUI_ASK_WORDS, TUI_ASK_CONFIRM, TUI_SHOW_KEYS };
+enum tui_mode { TUI_BROWSE, TUI_ASK_VIEW, TUI_ASK_FILTER, TUI_ASK_NUMBER, TUI_ASK_WORDS, TUI_ASK_CONFIRM, TUI_IN_FORM, TUI_SHOW_KEYS };
+
+/* Backups that are requested one after the other. */
+struct tui_batch {
+  json_t *subjects; /* "PROJECT/NAME"; NULL: there is no batch */
+  size_t next, failed;
+  char error[300]; /* the first one */
+  char of[TUI_NAME_MAX];
+  unsigned request;
+};
 
 #define TUI_DEPTH 8
 struct tui {
@@ -118,7 +132,11 @@ struct tui {
   char input[200];
   const struct tui_command *asked; /* the command that waits for an answer */
   char target[TUI_NAME_MAX];       /* the row that it is about */
-  const char *said;                /* of the change on its way */
+  json_t *asked_row;               /* that row, as it was when the key was pressed */
+  char question[1000];
+  struct form form;
+  struct tui_batch batch;
+  const char *said; /* of the change on its way */
   char message[400];
   bool message_is_error;
 };
@@ -141,6 +159,10 @@ void tui_draw(struct tui *t, struct grid *to);
 struct tui_place *tui_here(struct tui *t);
 struct tui_action *tui_add_action(struct tui_actions *actions, enum tui_action_type type);
 void tui_key_pressed(struct tui *t, int key, int64_t now_ms, struct tui_actions *ret);
+/* The response to the request of the form, which stays open after an error. */
+void tui_form_answered(struct tui *t, const struct tui_event *reply, struct tui_actions *ret);
+/* Requests the next backup of the batch, or says how it has ended. reply: to the one before; NULL: this is the first. */
+void tui_batch_step(struct tui *t, const struct tui_event *reply, struct tui_actions *ret);
 /* Opens a view of a subject, or with "" in place of all open ones. */
 void tui_open(struct tui *t, const struct tui_view *view, const char *subject, int64_t now_ms, struct tui_actions *ret);
 /* Returns to the view before this one; there must be one. */

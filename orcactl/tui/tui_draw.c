@@ -160,6 +160,31 @@ static void draw_view_input(const struct tui *t, struct grid *g, unsigned row) {
       column = grid_put(g, row, column, dim, tui_views[i].name) + 1;
 }
 
+/* Over as many of the last rows as it needs: what it names must not be cut off. */
+static void draw_question(const struct tui *t, struct grid *g) {
+  char text[sizeof t->question + 8];
+  struct buf wrapped = BUF_INIT((size_t)1 << 20);
+  unsigned rows = 1;
+  snprintf(text, sizeof text, "%s [y/N]", t->question);
+  text_wrap(CLEAN(text), 0, 0, g->columns, &wrapped);
+  for (const char *c = buf_str(&wrapped); *c; c++)
+    rows += *c == '\n' && c[1];
+  buf_free(&wrapped);
+  rows = rows < g->rows ? rows : g->rows;
+  for (unsigned row = g->rows - rows; row < g->rows; row++)
+    for (unsigned column = 0; column < g->columns; column++)
+      grid_put(g, row, column, plain, " ");
+  put_wrapped(g, g->rows - rows, rows, bold, text);
+}
+
+static void draw_form_keys(struct grid *g, unsigned row) {
+  unsigned column = 0;
+  draw_key(g, row, &column, "Enter", "save");
+  draw_key(g, row, &column, "Esc", "cancel");
+  draw_key(g, row, &column, "Tab", "next field");
+  draw_key(g, row, &column, "Space", "next choice");
+}
+
 static void draw_last_line(const struct tui *t, struct grid *g) {
   unsigned row = t->rows - 1;
   char text[TUI_NAME_MAX + 100];
@@ -177,14 +202,12 @@ static void draw_last_line(const struct tui *t, struct grid *g) {
     snprintf(text, sizeof text, "Number of instances of %s: ", t->target);
     draw_input(t, g, row, text);
     break;
-  case TUI_ASK_CONFIRM: {
-    struct buf question = BUF_INIT(4096);
-    const char *mark = strstr(t->asked->question, "%s");
-    buf_printf(&question, "%.*s%s%s [y/N]", (int)(mark - t->asked->question), t->asked->question, t->target, mark + 2);
-    put_clean(g, row, 0, bold, buf_str(&question));
-    buf_free(&question);
+  case TUI_ASK_CONFIRM:
+    draw_question(t, g);
     break;
-  }
+  case TUI_IN_FORM:
+    draw_form_keys(g, row);
+    break;
   case TUI_BROWSE:
   case TUI_SHOW_KEYS:
     if (*t->message)
@@ -193,6 +216,39 @@ static void draw_last_line(const struct tui *t, struct grid *g) {
       draw_key_line(t, g, row);
     break;
   }
+}
+
+/* ---- a form ---- */
+
+#define VALUES_AT 14 /* column */
+
+static void draw_field(struct grid *g, unsigned row, const struct form_field *f, bool has_focus) {
+  char stars[FORM_TEXT_MAX] = "";
+  unsigned at = VALUES_AT, width;
+  grid_put(g, row, 0, bold, has_focus ? ">" : "");
+  grid_put(g, row, 2, has_focus ? bold : plain, f->label);
+  if (f->choices) {
+    at = grid_put(g, row, at, dim, "< ");
+    at = grid_put(g, row, at, (struct grid_style){.reversed = has_focus}, f->choices[f->choice]);
+    grid_put(g, row, at, dim, " >");
+    return;
+  }
+  memset(stars, '*', f->masked ? strlen(f->text) : 0);
+  const char *text = f->masked ? stars : f->text;
+  while (*text && at + text_width(text) >= g->columns) /* the end is shown */
+    text += text_next(text, &width);
+  at = put_clean(g, row, at, plain, text);
+  at = grid_put(g, row, at, (struct grid_style){.reversed = has_focus}, " ");
+  grid_put(g, row, at + 1, dim, has_focus || !*f->text ? f->hint : "");
+}
+
+static void draw_form(const struct tui *t, struct grid *g) {
+  unsigned row = tui_headline_rows(t) + 1;
+  put_clean(g, row++, 0, bold, t->form.title);
+  for (size_t i = 0; i < t->form.count; i++)
+    if (!t->form.fields[i].hidden)
+      draw_field(g, ++row, &t->form.fields[i], i == t->form.focus);
+  put_wrapped(g, row + 2, 4, t->message_is_error ? red : bold, t->message);
 }
 
 /* ---- the keys ---- */
@@ -233,8 +289,13 @@ void tui_draw(struct tui *t, struct grid *to) {
     return;
   }
   draw_headline(t, to);
-  draw_title(t, to);
-  draw_rows(t, to);
-  draw_reason(t, to);
+  if (t->mode == TUI_IN_FORM) {
+    draw_form(t, to);
+  } else {
+    draw_title(t, to);
+    draw_rows(t, to);
+    if (t->mode != TUI_ASK_CONFIRM)
+      draw_reason(t, to);
+  }
   draw_last_line(t, to);
 }

@@ -4,11 +4,15 @@
 #include <string.h>
 
 #include "common/alloc.h"
+#include "common/crypto/crypto.h"
+#include "common/json.h"
 #include "orcactl/terminal/text.h"
+#include "orcactl/tui/backup_rows.h"
 #include "orcactl/tui/tui.h"
+#include "orcactl/tui/webhook_form.h"
 
-#define CTRL(key) ((key)&0x1f)
 #define REPLICAS_MAX 10000
+#define BUSY "the change before this one is still on its way"
 
 /* ---- commands of a view ---- */
 
@@ -16,7 +20,7 @@ static void send_change(struct tui *t, const char *tail, json_t *body, struct tu
   struct err err;
   char path[512];
   if (t->change || tui_object_path(tui_here(t)->view, t->target, tail, path, &err) < 0) {
-    tui_say(t, true, "%s", t->change ? "the change before this one is still on its way" : err.msg);
+    tui_say(t, true, "%s", t->change ? BUSY : err.msg);
     json_decref(body);
     return;
   }
@@ -41,30 +45,79 @@ static void run_words(const struct tui *t, const char *words, bool pauses, struc
       json_array_append_new(a->body, json_string(strcmp(word, "%s") == 0 ? t->target : word));
 }
 
-static void run_command(struct tui *t, const struct tui_command *c, int64_t now, struct tui_actions *ret) {
-  const json_t *row = tui_selected(t);
-  if (!row)
+static void start_batch(struct tui *t, struct tui_actions *ret) {
+  if (t->batch.subjects) {
+    tui_say(t, true, BUSY);
     return;
-  tui_row_name(row, t->target);
-  t->asked = c;
-  t->input[0] = 0;
+  }
+  t->batch.subjects = json_incref(json_object_get(t->asked_row, "subjects"));
+  snprintf(t->batch.of, sizeof t->batch.of, "%s", t->target);
+  tui_batch_step(t, NULL, ret);
+}
+
+static void open_form(struct tui *t, const json_t *hook) {
+  if (t->change) {
+    tui_say(t, true, BUSY);
+    return;
+  }
+  webhook_form_open(&t->form, hook);
+  t->mode = TUI_IN_FORM;
+}
+
+/* After its question, if it has one. */
+static void carry_out(struct tui *t, int64_t now, struct tui_actions *ret) {
+  const struct tui_command *c = t->asked;
   switch (c->kind) {
   case TUI_OPEN:
     tui_open(t, tui_view_find(c->view), t->target, now, ret);
     break;
   case TUI_RUN:
+  case TUI_RESTORE:
     run_words(t, c->words, c->pauses, ret);
     break;
   case TUI_SCALE:
     t->mode = TUI_ASK_NUMBER;
     break;
   case TUI_REQUEST:
-    if (c->question)
-      t->mode = TUI_ASK_CONFIRM;
-    else
-      send_change(t, c->tail, NULL, ret);
+    send_change(t, c->tail, NULL, ret);
+    break;
+  case TUI_BACK_UP:
+    start_batch(t, ret);
+    break;
+  case TUI_ADD_WEBHOOK:
+  case TUI_EDIT_WEBHOOK:
+    open_form(t, c->kind == TUI_EDIT_WEBHOOK ? t->asked_row : NULL);
     break;
   }
+}
+
+/* A webhook's ID says nothing to people. */
+static void put_question(struct tui *t, const char *question, const json_t *row) {
+  const char *mark = strstr(question, "%s");
+  char about[300] = "";
+  if (*json_text(row, "repo"))
+    snprintf(about, sizeof about, " (%.140s, %.140s)", json_text(row, "repo"), json_text(row, "service"));
+  snprintf(t->question, sizeof t->question, "%.*s%s%s%.200s", (int)(mark - question), question, t->target, about, mark + 2);
+}
+
+static void run_command(struct tui *t, const struct tui_command *c, int64_t now, struct tui_actions *ret) {
+  const json_t *row = tui_selected(t);
+  struct err err;
+  if (!row && c->kind != TUI_ADD_WEBHOOK)
+    return;
+  tui_row_name(row, t->target);
+  json_decref(t->asked_row);
+  t->asked_row = json_deep_copy(row);
+  t->asked = c;
+  t->input[0] = t->question[0] = 0;
+  if (c->question)
+    put_question(t, c->question, row);
+  if (c->kind == TUI_RESTORE && backup_restore_question(row, t->question, sizeof t->question, &err) < 0)
+    tui_say(t, true, "%s", err.msg);
+  else if (*t->question)
+    t->mode = TUI_ASK_CONFIRM;
+  else
+    carry_out(t, now, ret);
 }
 
 /* Adds a line, cut into pieces that fit the screen. */
@@ -84,21 +137,9 @@ static void add_folded(struct tui *t, const char *line) {
   buf_free(&piece);
 }
 
-/* Shows all fields of the row as JSON, or a whole line of a log. */
-static void show_details(struct tui *t, int64_t now, struct tui_actions *ret) {
-  const struct tui_place *here = tui_here(t);
-  const json_t *row = tui_selected(t);
-  char name[TUI_NAME_MAX] = "", *text = NULL, *rest;
-  if (row) {
-    tui_row_name(row, name);
-    text = json_dumps(row, JSON_INDENT(2));
-  } else if (here->view->source == TUI_OF_LOG && here->row < t->shown_count) {
-    snprintf(name, sizeof name, "%s", here->subject);
-    text = xstrdup(t->shown[here->row].text);
-  }
-  if (!text)
-    return;
-  rest = text;
+/* Takes the text. */
+static void show_text(struct tui *t, const char *name, char *text, int64_t now, struct tui_actions *ret) {
+  char *rest = text;
   tui_text_free(&t->text);
   for (char *line; (line = strsep(&rest, "\n"));) {
     char *clean = text_cleaned(line);
@@ -107,6 +148,73 @@ static void show_details(struct tui *t, int64_t now, struct tui_actions *ret) {
   }
   free(text);
   tui_open(t, tui_view_find("details"), name, now, ret);
+}
+
+/* Shows all fields of the row as JSON, or a whole line of a log. */
+static void show_details(struct tui *t, int64_t now, struct tui_actions *ret) {
+  const struct tui_place *here = tui_here(t);
+  const json_t *row = tui_selected(t);
+  char name[TUI_NAME_MAX] = "", *text = NULL;
+  if (row) {
+    tui_row_name(row, name);
+    text = json_dumps(row, JSON_INDENT(2));
+  } else if (here->view->source == TUI_OF_LOG && here->row < t->shown_count) {
+    snprintf(name, sizeof name, "%s", here->subject);
+    text = xstrdup(t->shown[here->row].text);
+  }
+  if (text)
+    show_text(t, name, text, now, ret);
+}
+
+/* ---- the form ---- */
+
+static void close_form(struct tui *t) {
+  crypto_wipe(&t->form, sizeof t->form);
+  t->mode = TUI_BROWSE;
+  t->message[0] = 0;
+}
+
+static void send_form(struct tui *t, struct tui_actions *ret) {
+  struct err err;
+  char path[512];
+  snprintf(path, sizeof path, "%s", tui_here(t)->view->path);
+  bool has_path = t->asked->kind == TUI_ADD_WEBHOOK || tui_object_path(tui_here(t)->view, t->target, "", path, &err) == 0;
+  json_t *body = has_path ? webhook_form_body(&t->form, &err) : NULL;
+  if (!body) {
+    tui_say(t, true, "%s", err.msg);
+    return;
+  }
+  struct tui_action *a = tui_add_action(ret, TUI_CALL);
+  a->request = t->change = ++t->last_request;
+  a->method = t->asked->method;
+  a->body = body;
+  memcpy(a->path, path, sizeof a->path);
+  tui_say(t, false, "Saving…");
+}
+
+void tui_form_answered(struct tui *t, const struct tui_event *reply, struct tui_actions *ret) {
+  const char *id = json_text(json_object_get(reply->json, "webhook"), "id");
+  if (reply->err) {
+    tui_say(t, true, "%s", reply->err->msg);
+    return;
+  }
+  close_form(t);
+  snprintf(tui_here(t)->selected, TUI_NAME_MAX, "%s", id);
+  if (t->asked->kind == TUI_ADD_WEBHOOK || *json_text(reply->json, "secret"))
+    show_text(t, id, webhook_form_result(reply->json), t->now, ret);
+  tui_say(t, false, "webhook %s is saved", id);
+}
+
+/* The form stays until its response has come, which may have the only copy of a secret. */
+static void edit_form(struct tui *t, int key, struct tui_actions *ret) {
+  if (t->change)
+    return;
+  if (key == TUI_KEY_ENTER)
+    send_form(t, ret);
+  else if (key == TUI_KEY_ESCAPE)
+    close_form(t);
+  else
+    webhook_form_key(&t->form, key);
 }
 
 /* ---- lines that are typed ---- */
@@ -138,29 +246,6 @@ static void use_filter(struct tui *t) {
   t->stale = true;
 }
 
-static void delete_last(char *text) {
-  size_t len = strlen(text);
-  while (len && ((unsigned char)text[len - 1] & 0xc0) == 0x80)
-    len--;
-  text[len ? len - 1 : 0] = 0;
-}
-
-static void append(char *text, size_t size, int key) {
-  unsigned c = (unsigned)key;
-  size_t used = strlen(text);
-  if (c < 0x20 || (c >= 0x7f && c < 0xa0) || c >= TUI_KEY_UP || used + 5 > size)
-    return;
-  if (c < 0x80)
-    snprintf(text + used, size - used, "%c", (char)c);
-  else if (c < 0x800)
-    snprintf(text + used, size - used, "%c%c", (char)(0xc0 | c >> 6), (char)(0x80 | (c & 0x3f)));
-  else if (c < 0x10000)
-    snprintf(text + used, size - used, "%c%c%c", (char)(0xe0 | c >> 12), (char)(0x80 | (c >> 6 & 0x3f)), (char)(0x80 | (c & 0x3f)));
-  else
-    snprintf(text + used, size - used, "%c%c%c%c", (char)(0xf0 | c >> 18), (char)(0x80 | (c >> 12 & 0x3f)), (char)(0x80 | (c >> 6 & 0x3f)),
-             (char)(0x80 | (c & 0x3f)));
-}
-
 static void edit_input(struct tui *t, int key, int64_t now, struct tui_actions *ret) {
   if (key == TUI_KEY_ENTER) {
     finish_input(t, now, ret);
@@ -173,12 +258,7 @@ static void edit_input(struct tui *t, int key, int64_t now, struct tui_actions *
     t->mode = TUI_BROWSE;
     return;
   }
-  if (key == TUI_KEY_BACKSPACE)
-    delete_last(t->input);
-  else if (key == CTRL('u'))
-    t->input[0] = 0;
-  else
-    append(t->input, sizeof t->input, key);
+  form_edit_text(t->input, sizeof t->input, key);
   if (t->mode == TUI_ASK_FILTER)
     use_filter(t);
 }
@@ -197,11 +277,11 @@ static bool move_selection(struct tui *t, int key) {
     tui_move(t, row + 1);
     return true;
   case TUI_KEY_PAGE_UP:
-  case CTRL('b'):
+  case TUI_CTRL('b'):
     tui_move(t, row > page ? row - page : 0);
     return true;
   case TUI_KEY_PAGE_DOWN:
-  case CTRL('f'):
+  case TUI_CTRL('f'):
   case ' ':
     tui_move(t, row + page);
     return true;
@@ -279,11 +359,11 @@ static void browse(struct tui *t, int key, int64_t now, struct tui_actions *ret)
 }
 
 void tui_key_pressed(struct tui *t, int key, int64_t now_ms, struct tui_actions *ret) {
-  if (key == CTRL('c')) {
+  if (key == TUI_CTRL('c')) {
     tui_add_action(ret, TUI_QUIT);
     return;
   }
-  if (key == CTRL('l') || key == TUI_KEY_REDRAW) {
+  if (key == TUI_CTRL('l') || key == TUI_KEY_REDRAW) {
     tui_add_action(ret, TUI_CLEAR);
     return;
   }
@@ -297,7 +377,10 @@ void tui_key_pressed(struct tui *t, int key, int64_t now_ms, struct tui_actions 
   case TUI_ASK_CONFIRM:
     t->mode = TUI_BROWSE;
     if (key == 'y' || key == 'Y')
-      send_change(t, t->asked->tail, NULL, ret);
+      carry_out(t, now_ms, ret);
+    break;
+  case TUI_IN_FORM:
+    edit_form(t, key, ret);
     break;
   case TUI_ASK_VIEW:
   case TUI_ASK_FILTER:

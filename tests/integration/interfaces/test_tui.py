@@ -2,6 +2,7 @@
 import os
 import re
 
+import backups
 import pytest
 from orca import busybox_image, wait_for
 from terminal import Terminal
@@ -95,3 +96,40 @@ def test_a_token_sees_only_what_it_may_do(shop):
         t.program.terminate()
         assert t.end() == 0
         assert t.raw.isascii() and not re.search(rb"\033\[[0-9;]*3[0-7]m", t.raw)
+
+
+@pytest.mark.long
+def test_webhooks_are_edited_and_a_node_is_backed_up_and_restored(cluster, tmp_path):
+    c = cluster
+    image = "orca-test/tui-data:1"
+    busybox_image(image, *backups.PROGRAMS)
+    backups.deploy(c, backups.settings(backups.local(tmp_path)), backups.service(image, more='deploy = { min_ready = "0s" }'))
+    backups.write(c, "before")
+
+    def hooks():
+        return [(hook["repo"], hook["service"], hook["branch"]) for hook in c.api("GET", "/api/v1/webhooks").json()["webhooks"]]
+
+    with Terminal(c, "tui") as t:
+        t.sees("shop/db")
+        t.type(":webhooks\r", "REPOSITORY")
+        t.type("ashop/dc\tacme/shop\r", "service not found: shop/dc")
+        t.type("\t\t\t\t\x7fb\r", "/api/v1/webhooks/github", "Secret:  ", "shown only once")
+        assert hooks() == [("acme/shop", "shop/db", None)]
+        t.type(ESC, "(each)")
+        t.type("e\t\tmain\r", "is saved")
+        assert hooks() == [("acme/shop", "shop/db", "main")]
+        t.type("D", "(acme/shop, shop/db)")
+        t.type("y", "is deleted")
+        assert hooks() == []
+
+        t.type(":node-backups\r", "WITHOUT BACKUP", "shop/db")
+        t.type("By", "n1: 1 backup is requested")
+        wait_for(lambda: backups.states(c) == {"shop.db.1": "complete"}, 120)
+        backups.write(c, "after")
+        t.type(ENTER, "shop/data", " ago")
+        t.type(ENTER, "shop.db.1", "complete")
+        t.type("R", "shop/db (shop/data)", "[y/N]")
+        os.write(t.fd, b"y")
+        wait_for(lambda: (backups.backups(c)[0]["restore"] or {}).get("ended"), 120)
+        t.sees("restored", "Enter returns")
+        assert backups.read(c) == "before"

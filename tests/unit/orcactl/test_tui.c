@@ -248,8 +248,8 @@ static void test_every_size_is_drawn(void **state) {
   (void)state;
   struct screen s;
   start(&s, 24, 80);
-  static const char *const views[] = {"services",     "instances", "nodes",    "jobs",    "events", "alerts",
-                                      "certificates", "backups",   "webhooks", "secrets", "masters"};
+  static const char *const views[] = {"services",     "instances", "nodes",        "jobs",     "events",  "alerts",
+                                      "certificates", "backups",   "node-backups", "webhooks", "secrets", "masters"};
   for (size_t v = 0; v < sizeof views / sizeof *views; v++) {
     type(&s, ":");
     type(&s, views[v]);
@@ -346,6 +346,153 @@ static void test_cells(void **state) {
   grid_free(&g);
 }
 
+static void open_view(struct screen *s, const char *name, const char *list) {
+  type(s, ":");
+  type(s, name);
+  press(s, TUI_KEY_ENTER);
+  reply(s, s->tui.list.request, list);
+}
+
+/* Returns the request's number. */
+static unsigned has_sent(const struct screen *s, const char *method, const char *path, const char *body) {
+  const struct tui_action *call = action(s, TUI_CALL);
+  json_t *wanted = json_of(body);
+  assert_non_null(call);
+  assert_string_equal(call->method, method);
+  assert_string_equal(call->path, path);
+  if (!json_equal(call->body, wanted))
+    fail_msg("the body is %s", json_dumps(call->body, 0));
+  json_decref(wanted);
+  return call->request;
+}
+
+static void refuse(struct screen *s, unsigned request, const char *why) {
+  struct err err;
+  err_set(&err, ERR_CONFLICT, "%s", why);
+  step(s, &(struct tui_event){.type = TUI_REPLY, .request = request, .err = &err});
+}
+
+static void test_a_webhook_is_added(void **state) {
+  (void)state;
+  struct screen s;
+  start(&s, 24, 80);
+  open_view(&s, "webhooks", "{'webhooks': []}");
+  type(&s, "e");
+  sees_not(&s, "Edit webhook");
+  type(&s, "ashop/apu");
+  press(&s, TUI_KEY_ENTER);
+  assert_null(action(&s, TUI_CALL));
+  sees(&s, "Repository is missing");
+  type(&s, "acme/q\tmain");
+  press(&s, TUI_KEY_ENTER);
+  unsigned request = has_sent(&s, "POST", "/api/v1/webhooks", "{'repo': 'acme/q', 'service_name': 'shop/apu', 'branch': 'main', 'new_secret': true}");
+  press(&s, TUI_KEY_ENTER);
+  assert_null(action(&s, TUI_CALL));
+  refuse(&s, request, "service not found: shop/apu");
+  sees(&s, "service not found: shop/apu");
+  press(&s, TUI_KEY_UP);
+  press(&s, TUI_KEY_UP);
+  press(&s, TUI_KEY_BACKSPACE);
+  type(&s, "i");
+  press(&s, TUI_KEY_ENTER);
+  request = has_sent(&s, "POST", "/api/v1/webhooks", "{'repo': 'acme/q', 'service_name': 'shop/api', 'branch': 'main', 'new_secret': true}");
+  reply(&s, request, "{'webhook': {'id': 'k3', 'repo': 'acme/q'}, 'url': 'https://orca.example.com/api/v1/webhooks/', 'secret': 'made-up'}");
+  sees(&s, "https://orca.example.com/api/v1/webhooks/github");
+  sees(&s, "Secret:  made-up");
+  press(&s, TUI_KEY_ESCAPE);
+  sees_not(&s, "made-up");
+  end(&s);
+}
+
+static void test_a_webhook_is_edited_and_deleted(void **state) {
+  (void)state;
+  struct screen s;
+  start(&s, 24, 80);
+  open_view(&s, "webhooks", "{'webhooks': [{'id': 'k3', 'repo': 'acme/shop', 'service': 'previews of shop', 'previews': 'shop', 'branch': 'main'}]}");
+  type(&s, "e\t\t\025");
+  press(&s, TUI_KEY_ENTER);
+  reply(&s, has_sent(&s, "PUT", "/api/v1/webhooks/k3", "{'repo': 'acme/shop', 'previews': 'shop', 'branch': ''}"), "{'webhook': {'id': 'k3'}}");
+  sees(&s, "webhook k3 is saved");
+
+  type(&s, "e");
+  press(&s, TUI_KEY_UP);
+  type(&s, " \t\t\t");
+  press(&s, TUI_KEY_LEFT);
+  type(&s, "\tnot-to-be-seen");
+  sees(&s, "**************");
+  sees_not(&s, "not-to");
+  for (unsigned size = 1; size < 40; size += 3) {
+    step(&s, &(struct tui_event){.type = TUI_RESIZE, .rows = size, .columns = 2 * size});
+    drawn(&s);
+  }
+  press(&s, TUI_KEY_ENTER);
+  refuse(&s, has_sent(&s, "PUT", "/api/v1/webhooks/k3", "{'repo': 'acme/shop', 'infra': true, 'branch': 'main', 'secret': 'not-to-be-seen'}"), "no");
+  press(&s, TUI_KEY_ESCAPE);
+  type(&s, "D");
+  sees(&s, "Delete webhook k3 (acme/shop, previews of shop)");
+  type(&s, "y");
+  assert_string_equal(action(&s, TUI_CALL)->method, "DELETE");
+  end(&s);
+}
+
+#define VOLUMES                                                                                                                                      \
+  "{'volumes': [{'project': 'shop', 'name': 'files', 'node': 'n1', 'services': ['web'], 'last_backup': {'time': '2020-01-02T03:04:05Z'}},"           \
+  "{'project': 'shop', 'name': 'data', 'node': 'n2', 'services': ['db'], 'jobs': ['report'], 'last_backup': null},"                                  \
+  "{'project': 'shop', 'name': 'dump', 'node': 'n2', 'services': ['db'], 'last_backup': {'time': '2020-01-02T03:04:05Z'}},"                          \
+  "{'project': 'blog', 'name': 'out', 'node': 'n2', 'services': [], 'jobs': ['export'], 'last_backup': null},"                                       \
+  "{'project': 'shop', 'name': 'files', 'node': 'n2', 'services': ['web'], 'old': true}]}"
+
+static void test_a_node_is_backed_up(void **state) {
+  (void)state;
+  struct screen s;
+  start(&s, 24, 100);
+  open_view(&s, "node-backups", VOLUMES);
+  sees(&s, "shop/db,blog/export");
+  assert_true(strstr(s.text, "\nn2 ") < strstr(s.text, "\nn1 ")); /* it lacks backups */
+  type(&s, "B");
+  sees(&s, "volumes on n2 now?");
+  type(&s, "y");
+  refuse(&s, has_sent(&s, "POST", "/api/v1/backups?project=shop", "{'service': 'db'}"), "one is under way");
+  reply(&s, has_sent(&s, "POST", "/api/v1/backups?project=blog", "{'service': 'export'}"), "{}");
+  assert_null(action(&s, TUI_CALL));
+  sees(&s, "1 of 2 backups were refused: shop/db: one is under way");
+
+  press(&s, TUI_KEY_ENTER);
+  reply(&s, s.tui.list.request, VOLUMES);
+  sees(&s, "not of each volume");
+  sees_not(&s, "shop/files");
+  type(&s, "B");
+  reply(&s, has_sent(&s, "POST", "/api/v1/backups?project=shop", "{'service': 'db'}"), "{}");
+  sees(&s, "shop/db: 1 backup is requested");
+  end(&s);
+}
+
+static void test_a_restore_names_what_it_replaces(void **state) {
+  (void)state;
+  struct screen s;
+  start(&s, 24, 60);
+  open_view(&s, "node-backups", VOLUMES);
+  type(&s, "h");
+  reply(&s, s.tui.list.request,
+        "{'backups': [{'id': 'shop.db.1', 'project': 'shop', 'service': 'db', 'node': 'n2', 'volumes': ['data', 'dump'],"
+        " 'requested': '2020-01-01T00:00:00Z', 'ended': '2020-01-01T00:00:09Z'},"
+        "{'id': 'shop.pg.1', 'project': 'shop', 'service': 'pg', 'node': 'n2', 'by_command': true, 'requested': '2020-01-02T00:00:00Z'},"
+        "{'id': 'shop.web.1', 'project': 'shop', 'service': 'web', 'node': 'n1'}]}");
+  sees_not(&s, "shop.web.1");
+  type(&s, "R");
+  sees(&s, "shop/pg restores itself");
+  type(&s, "jR");
+  sees(&s, "shop/db (shop/data, shop/dump)");
+  sees(&s, "[y/N]");
+  type(&s, "n");
+  assert_null(action(&s, TUI_PROGRAM));
+  type(&s, "Ry");
+  json_t *words = json_of("['--context', 'test', 'backup', 'restore', 'shop.db.1', '--yes']");
+  assert_true(json_equal(action(&s, TUI_PROGRAM)->body, words));
+  json_decref(words);
+  end(&s);
+}
+
 int main(void) {
   setenv("LC_ALL", "C.UTF-8", 1);
   text_init();
@@ -362,6 +509,10 @@ int main(void) {
       cmocka_unit_test(test_graphs),
       cmocka_unit_test(test_verbs_run_in_this_context),
       cmocka_unit_test(test_cells),
+      cmocka_unit_test(test_a_webhook_is_added),
+      cmocka_unit_test(test_a_webhook_is_edited_and_deleted),
+      cmocka_unit_test(test_a_node_is_backed_up),
+      cmocka_unit_test(test_a_restore_names_what_it_replaces),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
