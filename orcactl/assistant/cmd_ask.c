@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "common/json.h"
+#include "common/spec/templates/template.h"
 #include "orcactl/assistant/ask.h"
 #include "orcactl/core/api.h"
-#include "orcactl/import/template.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
 

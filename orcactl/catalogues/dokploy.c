@@ -3,9 +3,9 @@
 
 #include "common/alloc.h"
 #include "common/json.h"
+#include "common/spec/templates/template.h"
 #include "common/yaml/yaml_read.h"
 #include "orcactl/catalogues/dokploy_helpers.h"
-#include "orcactl/import/template.h"
 
 #define FOLDER "blueprints"
 #define REPAIRS_MAX 100

@@ -6,7 +6,7 @@
 #include "common/alloc.h"
 #include "common/file.h"
 #include "common/json.h"
-#include "orcactl/import/template.h"
+#include "common/spec/templates/template.h"
 
 #define TEXT_MAX ((size_t)4 << 20)
 #define SECRET_MIN 8 /* characters: a shorter value may occur in a text by chance */

@@ -5,47 +5,41 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
-#include "common/spec/spec.h"
 #include "orcactl/commands/services/cmd_template.h"
 #include "orcactl/databases/postgres_files.h"
 #include "orcactl/import/template.h"
 
 #define TEXT_MAX ((size_t)1 << 20)
-#define DEBIAN_MAJOR 17
-#define OLDEST_MAJOR 14
 
 static int create_single(struct ctl *ctl, const char *project, const char *name) {
   struct err err;
   struct buf text = BUF_INIT(TEXT_MAX);
-  char prefix[64];
-  if (template_read("db", ctl->argv[0], &text, &err) < 0) {
-    buf_free(&text);
-    return ctl_usage(ctl, "%s: want postgres, mysql, mariadb, redis or mongodb", ctl->argv[0]);
-  }
-  database_secret_prefix(name, prefix);
-  template_replace(&text, "db-name", name);
-  template_replace(&text, "DB_NAME", prefix);
-  int code = template_write(ctl, &(struct template_addition){.project = project, .text = &text});
+  int code = database_text(ctl->argv[0], name, &text, &err) < 0 ? ctl_usage(ctl, "%s", err.msg)
+                                                                : template_write(ctl, &(struct template_addition){.project = project, .text = &text});
   buf_free(&text);
   return code;
 }
 
 static int create_members(struct ctl *ctl, const char *project, const char *name) {
   const char *major = ctl_value(ctl, "major");
-  struct postgres_wish wish = {
-      project, name, 0, major ? (unsigned)strtoul(major, NULL, 10) : DEBIAN_MAJOR, ctl_value(ctl, "archive"), ctl_value(ctl, "region")};
+  struct postgres_wish wish = {project,
+                               name,
+                               0,
+                               !major               ? POSTGRES_DEFAULT_MAJOR
+                               : strlen(major) == 2 ? (unsigned)strtoul(major, NULL, 10)
+                                                    : 0,
+                               ctl_value(ctl, "archive"),
+                               ctl_value(ctl, "region")};
   if (strcmp(ctl->argv[0], "postgres") != 0)
     return ctl_usage(ctl, "--replicas, --archive and --major are for postgres; `replicate` keeps a standby copy of any volume");
-  if (strlen(name) > DATABASE_NAME_MAX)
-    return ctl_usage(ctl, "%s: want a name of at most %d small letters, digits and -", name, DATABASE_NAME_MAX);
-  if (major && (strlen(major) != 2 || wish.major < OLDEST_MAJOR))
-    return ctl_usage(ctl, "--major: want a version from %d on, like %d", OLDEST_MAJOR, DEBIAN_MAJOR);
   if (!(wish.members = postgres_members_option(ctl)))
     return CTL_USAGE;
   struct err err;
+  if (postgres_check_wish(&wish, &err) < 0)
+    return ctl_usage(ctl, "%s", err.msg);
   struct buf text = BUF_INIT(TEXT_MAX);
   char *folder = xasprintf("%s-image", name);
-  struct template_addition addition = {.project = project, .text = &text, .given = json_object(), .files = "postgres/image", .as = folder};
+  struct template_addition addition = {.project = project, .text = &text, .given = json_object(), .files = POSTGRES_IMAGE_FILES, .as = folder};
   int code = postgres_text(&wish, &text, addition.given, &err) < 0 ? ctl_usage(ctl, "%s", err.msg)
              : postgres_check_nodes(ctl, wish.members, &err) < 0   ? ctl_fail(ctl, &err)
                                                                    : template_write(ctl, &addition);
@@ -62,8 +56,6 @@ static int create_members(struct ctl *ctl, const char *project, const char *name
 
 int cmd_db_create(struct ctl *ctl) {
   const char *name = ctl->argv[1], *project = ctl_value(ctl, "project") ? ctl_value(ctl, "project") : name;
-  if (!spec_name_valid(name) || strlen(name) > 50)
-    return ctl_usage(ctl, "%s: want a name of at most 50 small letters, digits and -", name);
   bool has_members = ctl_value(ctl, "replicas") || ctl_value(ctl, "archive") || ctl_value(ctl, "major");
   return has_members ? create_members(ctl, project, name) : create_single(ctl, project, name);
 }

@@ -1,18 +1,11 @@
-/* Templates: plain service.toml files that a project starts with. In them, app.example.com stands for the domain, db-name and DB_NAME for the name of
- * a database, and each ${secrets.X} gets a random value. Threads: none. */
+/* Adds a template to the infra directory. Threads: none. */
 #ifndef ORCA_ORCACTL_TEMPLATE_H
 #define ORCA_ORCACTL_TEMPLATE_H
 
 #include <jansson.h>
 
-#include "common/buf.h"
-#include "common/err.h"
+#include "common/spec/templates/template.h"
 
-/* [{name, summary}] of a folder: "" or "db". NULL: err. The caller decrefs. */
-json_t *template_list(const char *folder, struct err *err);
-int template_read(const char *folder, const char *name, struct buf *to, struct err *err);
-/* The text with each `from` replaced. */
-void template_replace(struct buf *text, const char *from, const char *to);
 struct template_addition {
   const char *project;
   const struct buf *text;

@@ -15,8 +15,7 @@
 #include "orcactl/views/view.h"
 
 #define TEXT_MAX ((size_t)1 << 20)
-#define EXAMPLE_DOMAIN "app.example.com"
-#define WITHOUT_DOMAIN "Without --domain, the service has the domain " EXAMPLE_DOMAIN ": change it in service.toml.\n"
+#define WITHOUT_DOMAIN "Without --domain, the service has the domain " TEMPLATE_DOMAIN ": change it in service.toml.\n"
 
 static void row(struct table *t, const json_t *one) {
   table_cell(t, TABLE_PLAIN, json_text(one, "name"));
@@ -73,7 +72,7 @@ static char *find_in_catalogues(const char *name, struct err *err) {
 int cmd_template_show(struct ctl *ctl) {
   struct err err;
   struct buf text = BUF_INIT(TEXT_MAX);
-  struct template_use use = {.domain = EXAMPLE_DOMAIN};
+  struct template_use use = {.domain = TEMPLATE_DOMAIN};
   int rc = template_read("", ctl->argv[0], &text, &err);
   char *name = rc < 0 ? find_in_catalogues(ctl->argv[0], &err) : NULL;
   if (rc == 0)
@@ -88,7 +87,7 @@ int cmd_template_show(struct ctl *ctl) {
 
 /* `err` says that there is no such template among those that are built in. */
 static int add_from_catalogue(struct ctl *ctl, const char *domain, struct err *err) {
-  struct template_use use = {.domain = domain ? domain : EXAMPLE_DOMAIN};
+  struct template_use use = {.domain = domain ? domain : TEMPLATE_DOMAIN};
   struct template_project made = {.folder.fd = -1};
   char *name = find_in_catalogues(ctl->argv[0], err);
   const char *project = ctl_value(ctl, "project");
@@ -166,14 +165,14 @@ int cmd_template_add(struct ctl *ctl) {
   struct err err;
   struct buf text = BUF_INIT(TEXT_MAX);
   const char *domain = ctl_value(ctl, "domain"), *project = ctl_value(ctl, "project");
-  if (domain && (!*domain || strpbrk(domain, "\"'$\\\n\r/ ")))
+  if (domain && !template_takes_domain(domain))
     return ctl_usage(ctl, "--domain %s: want a domain, like blog.example.com", domain);
   if (template_read("", ctl->argv[0], &text, &err) < 0) {
     buf_free(&text);
     return add_from_catalogue(ctl, domain, &err);
   }
   if (domain)
-    template_replace(&text, EXAMPLE_DOMAIN, domain);
+    template_replace(&text, TEMPLATE_DOMAIN, domain);
   else if (ctl->output != CTL_JSON)
     fputs(WITHOUT_DOMAIN, stderr);
   int code = template_write(ctl, &(struct template_addition){.project = project ? project : ctl->argv[0], .text = &text});
