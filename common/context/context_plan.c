@@ -41,10 +41,17 @@ static bool has_file(const char *folder, const char *name) {
 }
 
 /* Sources with an index.html are not a site yet, and must not be published. */
-static int plan_static(const char *folder, const char *rules, const char *plan, struct err *err) {
+bool context_plan_is_static(const char *folder) {
   static const char *const sources[] = {"package.json",   "deno.json",   "composer.json", "index.php",  "requirements.txt",
                                         "pyproject.toml", "Gemfile",     "go.mod",        "Cargo.toml", "pom.xml",
                                         "build.gradle",   "_config.yml", "nixpacks.toml"};
+  for (size_t i = 0; i < sizeof sources / sizeof *sources; i++)
+    if (has_file(folder, sources[i]))
+      return false;
+  return has_file(folder, "index.html");
+}
+
+static int plan_static(const char *folder, const char *rules, const char *plan, struct err *err) {
   static const char dockerfile[] =
       "FROM busybox:1.37\n"
       "RUN printf '.%s\\n' mjs:text/javascript json:application/json webmanifest:application/manifest+json wasm:application/wasm xml:application/xml"
@@ -54,11 +61,8 @@ static int plan_static(const char *folder, const char *rules, const char *plan, 
       "EXPOSE 8080\n"
       "STOPSIGNAL SIGKILL\n" /* as process 1, httpd ignores SIGTERM */
       "CMD [\"httpd\", \"-f\", \"-p\", \"8080\", \"-h\", \"/site\", \"-c\", \"/httpd.conf\"]\n";
-  if (!has_file(folder, "index.html"))
+  if (!context_plan_is_static(folder))
     return 1;
-  for (size_t i = 0; i < sizeof sources / sizeof *sources; i++)
-    if (has_file(folder, sources[i]))
-      return 1;
   return write_files(plan, dockerfile, "**/.*\n!.well-known", rules, "cgi-bin", err); /* httpd would run what is in cgi-bin */
 }
 

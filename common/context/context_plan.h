@@ -2,8 +2,12 @@
 #ifndef ORCA_COMMON_CONTEXT_CONTEXT_PLAN_H
 #define ORCA_COMMON_CONTEXT_CONTEXT_PLAN_H
 
+#include <stdbool.h>
+
 #include "common/buf.h"
 #include "common/err.h"
+
+bool context_plan_is_static(const char *folder); /* its files are served as they are */
 
 /* Writes Dockerfile, Dockerfile.dockerignore and what else they need into the empty folder `plan`, whose files are added to the context.
  * rules: the text of the folder's own ignore file. Returns 1 when nixpacks is needed, and is not installed here. */

@@ -85,7 +85,7 @@ main() {
   }
   rm -f "$log"
   case " $* " in
-  *' orca-master '*) printf 'orca is installed. To begin a cluster:\n  orcactl init --address ADDRESS    # at which other machines reach this one\n  systemctl enable --now orca-master.target\n' ;;
+  *' orca-master '*) printf 'orca is installed. To begin a cluster:\n  orcactl init --address ADDRESS    # at which other machines reach this one\n  systemctl enable --now orca-master.target\n  orcactl web                       # prints a link to its web page\n' ;;
   *' orca-worker '*) echo 'orca is installed. To join a cluster, run `orcactl token create --join` on its master.' ;;
   *) echo 'orcactl is installed. To use a cluster: orcactl login HOST' ;;
   esac

@@ -7,6 +7,7 @@
 #include "common/memory_source.h"
 #include "common/spec/formats/mount_files.h"
 #include "common/spec/import/import.h"
+#include "common/spec/import/outline.h"
 
 #define LIST_MAX 32 /* of files on top of each other, and of profiles */
 
@@ -34,21 +35,38 @@ static int check_keys(json_t *request, struct err *err) {
   return good ? 0 : err_set(err, ERR_INVALID, "`environment`: want an object of strings");
 }
 
+struct project {
+  const char *files[LIST_MAX + 1], *profiles[LIST_MAX + 1];
+  struct memory_source memory; /* to be closed, also after a failure */
+  struct compose_input input;
+};
+
+static int open_project(json_t *request, struct project *p, struct err *err) {
+  *p = (struct project){.input = {.source = &p->memory.source,
+                                  .name = json_text(request, "project"),
+                                  .environment = json_object_get(request, "environment"),
+                                  .files = p->files,
+                                  .profiles = p->profiles}};
+  if (check_keys(request, err) < 0 || read_list(request, "compose_files", p->files, err) < 0 || read_list(request, "profiles", p->profiles, err) < 0)
+    return -1;
+  return memory_source_open(&p->memory, json_object_get(request, "files"), err);
+}
+
 static void read_project(json_t *request, struct spec_set *set, struct spec_faults *faults) {
-  const char *files[LIST_MAX + 1] = {0}, *profiles[LIST_MAX + 1] = {0};
-  struct memory_source memory = {0};
+  struct project p;
   struct err err;
-  const struct compose_input input = {.source = &memory.source,
-                                      .name = json_text(request, "project"),
-                                      .environment = json_object_get(request, "environment"),
-                                      .files = files,
-                                      .profiles = profiles};
-  if (check_keys(request, &err) < 0 || read_list(request, "compose_files", files, &err) < 0 || read_list(request, "profiles", profiles, &err) < 0 ||
-      memory_source_open(&memory, json_object_get(request, "files"), &err) < 0)
+  if (open_project(request, &p, &err) < 0)
     spec_fault_add(faults, "", 0, 0, "compose", "%s", err.msg);
   else
-    import_compose_into_set(&input, true, &(struct mount_files){.set = set}, NULL, faults);
-  memory_source_close(&memory);
+    import_compose_into_set(&p.input, true, &(struct mount_files){.set = set}, NULL, faults);
+  memory_source_close(&p.memory);
+}
+
+json_t *deploy_body_outline(json_t *compose, struct err *err) {
+  struct project p;
+  json_t *outline = open_project(compose, &p, err) < 0 ? NULL : import_outline(&p.input, err);
+  memory_source_close(&p.memory);
+  return outline;
 }
 
 int deploy_body_read(const json_t *body, struct spec_set *ret, struct spec_faults *faults) {

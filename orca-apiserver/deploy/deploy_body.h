@@ -6,5 +6,7 @@
 
 /* The caller frees the set, also after faults. */
 int deploy_body_read(const json_t *body, struct spec_set *ret, struct spec_faults *faults);
+/* import_outline() of what a body has as `compose`. */
+json_t *deploy_body_outline(json_t *compose, struct err *err);
 
 #endif

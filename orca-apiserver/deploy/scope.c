@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "common/bus/pb.h"
+#include "common/file_source.h"
 #include "common/image_ref.h"
 #include "common/spec/daemon_ports.h"
 #include "common/spec/git_address.h"
@@ -191,6 +192,30 @@ static void check_infra_path(const struct check *c) {
     refuse(c, "%.200s is outside of the project's folder: name a file below ./%s", path, folder);
 }
 
+static bool is_in_project_folder(const struct check *c, const char *path) {
+  char *folder = path_join("services", c->spec->project);
+  bool is_in = path_below(folder, path) != NULL;
+  free(folder);
+  return is_in;
+}
+
+/* So can a build without a repository of its own: from the top with in_infra, and for a Compose file from the project's folder. */
+static void check_infra_build(struct check *c) {
+  const Model__ServiceBuild *build = c->spec->build;
+  if (!c->scope->by_commit || !build || build->repo || api_auth_is_cluster_admin(c->cache, c->scope->who))
+    return;
+  char *top = path_join(build->in_infra ? "." : "services", build->in_infra ? "." : c->spec->project),
+       *context = path_join(top, build->context ? build->context : "."),
+       *dockerfile = path_join(context, build->dockerfile ? build->dockerfile : ".");
+  c->value = &(struct spec_value){.path = "build.context"};
+  if (!is_in_project_folder(c, context) || !is_in_project_folder(c, dockerfile))
+    refuse(c, "the build reads outside of the project's folder: name a folder and a Dockerfile below services/%s", c->spec->project);
+  c->value = NULL;
+  free(top);
+  free(context);
+  free(dockerfile);
+}
+
 /* ---- the cluster's credentials ---- */
 
 static int check_secret(void *arg, const char *name, bool file) {
@@ -300,6 +325,7 @@ static struct check check_of(const struct scope *scope, const Model__ServiceSpec
 void scope_check(const struct scope *scope, const Model__ServiceSpec *spec, const char *place, struct spec_faults *faults) {
   struct check c = check_of(scope, spec, place, faults);
   spec_walk(spec, check_value, &c);
+  check_infra_build(&c);
 }
 
 void scope_check_template(const struct scope *scope, const Model__ServiceSpec *spec, const char *text, const char *place,

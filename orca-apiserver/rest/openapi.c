@@ -32,6 +32,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"Error", OBJECT(F("error", STR) "," F("code", STR) "," F("details", LIST(OBJECT(F("path", STR) "," F("message", STR)))))},
   {"Health", OBJECT(F("status", "{\"type\":\"string\",\"enum\":[\"ok\",\"unavailable\"]}") "," F("version", STR) "," F("single_sign_on", BOOL) "," F("error", STR))},
   {"Session", OBJECT(F("name", STR) "," F("role", "{\"type\":\"string\",\"enum\":[\"admin\",\"deployer\",\"viewer\"]}") "," F("projects", LIST(STR)))},
+  {"SessionLink", OBJECT(F("code", STR) "," F("url", STR) "," F("expires", TIME))},
   {"SessionEnd", OBJECT(F("ended", BOOL))},
   {"Document", "{\"type\":\"object\"}"},
   {"Deploy", OBJECT(F("services", LIST(REF("ServiceSpec"))) "," F("jobs", LIST(REF("JobSpec"))) "," F("cluster", REF("ClusterSpec")) ","
@@ -263,6 +264,18 @@ static const struct { const char *name, *json; } schemas[] = {
       F("fetch_error", STR) "," F("busy", BOOL) "," F("services", LIST(STR)))},
   {"GitKey", OBJECT(F("public_key", STR))},
   {"GitChange", OBJECT(F("toml", STR) "," F("message", STR))},
+  {"GitProject", OBJECT(F("has_repo", BOOL) "," F("repo", STR) "," F("require_signed", BOOL) "," F("has_key", BOOL) "," F("services", LIST(STR)) ","
+      F("commit", STR) "," F("result", STR) "," F("message", STR))},
+  {"GitAddition", OBJECT(F("files", MAP(STR)) "," F("environment", MAP(STR)) "," F("secrets", MAP(STR)) "," F("initial_secrets", MAP(STR)) "," F("message", STR))},
+  {"RepositoryQuestion", OBJECT(F("project", STR) "," F("build", OBJECT(F("repo", STR) "," F("branch", STR) "," F("context", STR))))},
+  {"RepositoryOutline", OBJECT(F("branch", STR) "," F("commit", STR) "," F("subject", STR) "," F("builder", "{\"type\":\"string\",\"enum\":[\"dockerfile\",\"static\",\"nixpacks\"]}") "," F("port", INT))},
+  {"Template", OBJECT(F("name", STR) "," F("summary", STR))},
+  {"Templates", OBJECT(F("templates", LIST(REF("Template"))) "," F("databases", LIST(REF("Template"))))},
+  {"TemplateUse", OBJECT(F("project", STR) "," F("domain", STR))},
+  {"DatabaseUse", OBJECT(F("project", STR) "," F("name", STR) "," F("replicas", INT) "," F("major", INT) "," F("archive", STR) "," F("region", STR))},
+  {"TemplateFiles", OBJECT(F("files", MAP(STR)) "," F("initial_secrets", MAP(STR)) "," F("kept_secrets", LIST(STR)) "," F("needed_secrets", LIST(STR)))},
+  {"ComposeOutline", OBJECT(F("services", LIST(OBJECT(F("key", STR) "," F("name", STR) "," F("image", STR) "," F("port", INT) "," F("domain", STR) "," F("builds_folder", BOOL)))) ","
+      F("unset", LIST(OBJECT(F("name", STR) "," F("required", BOOL) "," F("secret", BOOL)))) "," F("secrets", LIST(STR)))},
   {"GitCommit", OBJECT(F("commit", STR))},
   {"Drift", OBJECT(F("commit", STR) "," F("subject", STR) "," F("changes", LIST(REF("PlannedChange"))) "," F("cluster_changed", BOOL) "," F("by_hand", LIST(OBJECT(F("service", STR) "," F("change", STR)))))},
   {"RegistryLogin", "{\"type\":\"object\",\"required\":[\"host\",\"username\",\"password\"],\"additionalProperties\":false,\"properties\":{" F("host", STR) ","

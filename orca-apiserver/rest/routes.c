@@ -21,6 +21,8 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/web/{name}", API_PERM_OPEN, api_get_page_file, "", NULL, "text", "A file of the web page")
   ROUTE("GET", "/api/v1/session", API_PERM_VIEW, api_get_session, "", NULL, "Session", "The token of this request: its name, role and projects")
   ROUTE("POST", "/api/v1/session", API_PERM_VIEW, api_post_session, "", NULL, "Session", "Log the web page in: the response sets a cookie that stands for the token for seven days")
+  ROUTE("POST", "/api/v1/session/link", API_PERM_VIEW, api_post_session_link, "", NULL, "SessionLink", "Make the code of a link, /#login=CODE, that logs the web page in with this token: once, within ten minutes")
+  ROUTE("POST", "/api/v1/session/by-link", API_PERM_OPEN, api_post_session_by_link, "", NULL, "Session", "Log the web page in with the code in the header Orca-Link: the response sets the session's cookie")
   ROUTE("GET", "/api/v1/session/login", API_PERM_OPEN, api_get_login, "", NULL, "text", "Single sign-on: redirects to the provider of [oidc]")
   ROUTE("GET", "/api/v1/session/callback", API_PERM_OPEN, api_get_callback, "code state error", NULL, "text", "Where the provider sends a person back: the response sets the session's cookie")
   ROUTE("DELETE", "/api/v1/session", API_PERM_OPEN, api_delete_session, "", NULL, "SessionEnd", "Log the web page out: its session ends on every master, and the response deletes the cookie")
@@ -28,8 +30,12 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/metrics/nodes", API_PERM_METRICS, api_get_metrics_nodes, "", NULL, "text", "Prometheus text for nodes and instances, under the names of node_exporter and cAdvisor")
   ROUTE("GET", "/api/v1/metrics/history", API_PERM_VIEW, api_get_metrics_history, ONE " service:string node:string metric:string since:string", NULL, "MetricsHistory", "Figures of nodes and services over the last hour, or with since over up to a day")
   ROUTE("GET", "/api/v1/openapi.json", API_PERM_OPEN, api_get_openapi, "", NULL, "Document", "This document")
-  ROUTE("POST", "/api/v1/deploy", API_PERM_DEPLOY, api_post_deploy, "dry_run:boolean wait:boolean prune:boolean allow_empty:boolean atomic:boolean apply_secrets:boolean", "Deploy", "Plan",
-        "Deploy an infra directory; with wait, report progress as events; with atomic, return all its services when one fails; with apply_secrets, replace instances that run with older values")
+  ROUTE("POST", "/api/v1/deploy", API_PERM_DEPLOY, api_post_deploy, "dry_run:boolean wait:boolean prune:boolean allow_empty:boolean atomic:boolean apply_secrets:boolean only_new:boolean", "Deploy", "Plan",
+        "Deploy an infra directory; with wait, report progress as events; with atomic, return all its services when one fails; with apply_secrets, replace instances that run with older values; with only_new, refuse to change a service that exists, or its secrets")
+  ROUTE("GET", "/api/v1/templates", API_PERM_VIEW, api_get_templates, "", NULL, "Templates", "The built-in templates of applications and databases")
+  ROUTE("POST", "/api/v1/templates/{name}", API_PERM_DEPLOY, api_post_template, "", "TemplateUse", "TemplateFiles", "The files of a template for a project, with random values for the secrets that it lacks; nothing is stored")
+  ROUTE("POST", "/api/v1/templates/databases/{name}", API_PERM_DEPLOY, api_post_database_template, "", "DatabaseUse", "TemplateFiles", "The same for a database of this kind, as `orcactl db create` writes it")
+  ROUTE("POST", "/api/v1/compose/outline", API_PERM_DEPLOY, api_post_compose_outline, "", "ComposeProject", "ComposeOutline", "The services of a Compose file, and the variables that it lacks; nothing is stored")
   ROUTE("GET", "/api/v1/deploys", API_PERM_VIEW, api_get_deploys, ONE " service:string limit:integer", NULL, "DeployRecords", "Deploys with their results, newest first")
   ROUTE("GET", "/api/v1/deploys/{name}", API_PERM_VIEW, api_get_deploy, "wait:boolean", NULL, "DeployRecord", "One deploy; with wait, its progress as events until it ends")
   ROUTE("GET", "/api/v1/status", API_PERM_VIEW, api_get_status, ONE, NULL, "Status", "State of all services and jobs")
@@ -100,6 +106,9 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/api/v1/git", API_PERM_VIEW, api_get_git, "", NULL, "Git", "The infra repository: the last commit and its result")
   ROUTE("POST", "/api/v1/git/deploy", API_PERM_ADMIN, api_post_git_deploy, "confirm:boolean", NULL, "Git", "Deploy the branch now; with confirm, although the commit that waits removes most services")
   ROUTE("POST", "/api/v1/git/services/{name}", API_PERM_DEPLOY, api_post_git_service, "project:string", "GitChange", "GitCommit", "Commit a changed service to the infra repository, and deploy that")
+  ROUTE("GET", "/api/v1/git/projects/{name}", API_PERM_VIEW, api_get_git_project, "", NULL, "GitProject", "What the infra repository has of a project, and whether new services can be committed")
+  ROUTE("POST", "/api/v1/git/projects/{name}", API_PERM_DEPLOY, api_post_git_project, "", "GitAddition", "GitCommit", "Commit new services to the infra repository, set their secrets, and deploy that; nothing that is there is replaced")
+  ROUTE("POST", "/api/v1/git/outline", API_PERM_DEPLOY, api_post_git_outline, "", "RepositoryQuestion", "RepositoryOutline", "What a build would find in a repository: its default branch, how it is built, and the port of its Dockerfile")
   ROUTE("POST", "/api/v1/git/key", API_PERM_ADMIN, api_post_git_key, ONE " new:boolean forget_host:boolean", NULL, "GitKey", "The public key that reads the infra repository, or a project's repositories; created when there is none, or with new")
   ROUTE("GET", "/api/v1/drift", API_PERM_VIEW, api_get_drift, "", NULL, "Drift", "What differs between the infra repository and the cluster, and what was changed by hand")
   ROUTE("GET", "/api/v1/audit", API_PERM_ADMIN, api_get_audit, "since:string limit:integer project:string actor:string follow:boolean", NULL, "Audit",

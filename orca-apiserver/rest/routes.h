@@ -144,11 +144,20 @@ void api_get_drift(struct api_request *request);
 void api_get_page(struct api_request *request); /* api_page.c */
 void api_get_page_file(struct api_request *request);
 void api_post_git_service(struct api_request *request); /* api_git_change.c */
-void api_get_login(struct api_request *request);        /* api_sign_on.c */
+void api_get_git_project(struct api_request *request);
+void api_post_git_project(struct api_request *request);
+void api_post_git_outline(struct api_request *request); /* api_git_outline.c */
+void api_get_templates(struct api_request *request);    /* api_templates.c */
+void api_post_template(struct api_request *request);
+void api_post_database_template(struct api_request *request);
+void api_post_compose_outline(struct api_request *request); /* api_compose.c */
+void api_get_login(struct api_request *request);            /* api_sign_on.c */
 void api_get_callback(struct api_request *request);
 void api_get_session(struct api_request *request); /* api_session.c */
 void api_post_session(struct api_request *request);
 void api_delete_session(struct api_request *request);
+void api_post_session_link(struct api_request *request);
+void api_post_session_by_link(struct api_request *request);
 
 void api_get_addresses(struct api_request *request); /* api_drill.c */
 void api_post_address_drill(struct api_request *request);

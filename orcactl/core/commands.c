@@ -392,6 +392,9 @@ const struct ctl_command ctl_commands[] = {
    "which `orcactl init` printed on the master.",
    "orcactl login orca.example.com\norcactl login 10.0.0.1 --ca-hash sha256:HASH",
    {{"ca-hash", 0, "SHA256", "expected hash of the cluster's CA, sha256:…; without it, orcactl shows the hash and asks (--yes does not answer that)"}}},
+  {"web", "", 0, 0, cmd_web, "print a link that logs in to the web page",
+   "The link works once, within ten minutes. The login has the rights of the context's token, and ends with it. The link leads to orca.DOMAIN when that\n"
+   "has a certificate, otherwise to the context's address.", "orcactl web", {{0}}},
   {"context", "VERB", 0, 0, NULL, "clusters that orcactl can connect to", NULL, NULL, {{0}}},
   {"context list", "", 0, 0, cmd_context_list, "list contexts; * marks the current one", NULL, "orcactl context list", {{0}}},
   {"context use", "NAME", 1, 1, cmd_context_use, "set the current context", NULL, "orcactl context use production", {{0}}},
@@ -454,9 +457,9 @@ const struct ctl_command ctl_commands[] = {
    "orcactl template source add https://github.com/Dokploy/templates\norcactl template source update\norcactl template source rm dokploy",
    {{"name", 0, "NAME", "with add: what the source is called; default: by its address"}}},
   {"template show", "NAME", 1, 1, cmd_template_show, "print a template", NULL, "orcactl template show wordpress", {{0}}},
-  {"template add", "NAME", 1, 1, cmd_template_add, "add the services of a template to the infra directory",
+  {"template add", "TEMPLATE", 1, 1, cmd_template_add, "add the services of a template to the infra directory",
    "Passwords and keys get random values, in a .env file for `orcactl secrets import`.", "orcactl template add wordpress --domain blog.example.com",
-   {{"project", 'p', "PROJECT", "the project that gets them; default: NAME"}, {"domain", 0, "DOMAIN", "the domain that leads to it"}}},
+   {{"project", 'p', "PROJECT", "the project that gets them; default: TEMPLATE"}, {"domain", 0, "DOMAIN", "the domain that leads to it"}}},
   {"db", "VERB", 0, 0, NULL, "databases", NULL, NULL, {{0}}},
   {"db create", "KIND NAME", 2, 2, cmd_db_create, "add a database to the infra directory: postgres, mysql, mariadb, redis or mongodb",
    "It has a volume, a probe, a dump before each backup, and a random password in a .env file for `orcactl secrets import`.\n"

@@ -237,6 +237,7 @@ int cmd_cert_explain(struct ctl *ctl);
 int cmd_cert_retry(struct ctl *ctl);
 int cmd_cert_renew(struct ctl *ctl);
 int cmd_login(struct ctl *ctl);
+int cmd_web(struct ctl *ctl);
 int cmd_context_list(struct ctl *ctl);
 int cmd_context_use(struct ctl *ctl);
 int cmd_context_rm(struct ctl *ctl);

@@ -91,7 +91,7 @@ static const struct {
     {"Commands, files and jobs", "exec run cp port-forward job queue wasm"},
     {"Volumes and backups", "volume member backup restore-cluster cleanup drill"},
     {"Git and registries", "git drift webhooks registry image"},
-    {"Secrets and access", "secrets token keys audit login context cert"},
+    {"Secrets and access", "secrets token keys audit login web context cert"},
     {"Nodes", "nodes node master setup init join install-service update rebalance whatif"},
     {"Moving in from other systems", "import adopt"},
     {"orcactl", "version completion help mcp"},

@@ -47,7 +47,7 @@ int cmd_init(struct ctl *ctl) {
   printf("This machine is a master now: %s\n", made.node_toml);
   printf("The CA's hash, for `orcactl login` on other machines: sha256:%s\n", made.ca_hash);
   if (!options.node.root)
-    printf("Start it: systemctl enable --now orca-master.target\n");
+    printf("Start it: systemctl enable --now orca-master.target\nThen `orcactl web` prints a link that logs in to its web page.\n");
   json_t *contexts = context_all(&err);
   const char *current = contexts ? json_text(contexts, "current") : made.context;
   if (strcmp(current, made.context) != 0)

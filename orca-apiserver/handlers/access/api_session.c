@@ -1,6 +1,13 @@
-/* /session: the web page logs in with a token, and gets a cookie that stands for it. */
+/* /session: the web page logs in with a token, and gets a cookie that stands for it. A link does so once in the token's place. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
+#include "common/alloc.h"
+#include "common/crypto/crypto.h"
+#include "common/spec/spec.h"
 #include "orca-apiserver/access/session.h"
+#include "orca-apiserver/access/site_certs.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/page_session.h"
 #include "orca-apiserver/rest/routes.h"
@@ -70,4 +77,82 @@ void api_delete_session(struct api_request *r) {
     api_audit_skip(r);
     reply_ended(r);
   }
+}
+
+/* ---- links ---- */
+
+/* https://orca.DOMAIN, once browsers accept its certificate; else "". */
+static void public_url(const struct api *api, char out[SPEC_DOMAIN_MAX + 16]) {
+  const Model__ClusterSpec *cluster = api_settings(&api->cache);
+  char domain[SPEC_DOMAIN_MAX];
+  const Model__Certificate *cert = spec_api_domain(cluster, domain) ? site_cert_get(&api->cache, domain, NULL) : NULL;
+  unsigned port = cluster->has_https_port ? cluster->https_port : api->config->port_https;
+  out[0] = 0;
+  if (cert && cert->chain_pem.len && port == 443)
+    snprintf(out, SPEC_DOMAIN_MAX + 16, "https://%s", domain);
+  else if (cert && cert->chain_pem.len)
+    snprintf(out, SPEC_DOMAIN_MAX + 16, "https://%s:%u", domain, (uint16_t)port);
+}
+
+void api_post_session_link(struct api_request *r) {
+  char code[SESSION_TEXT_MAX], url[SPEC_DOMAIN_MAX + 16];
+  struct err err;
+  const Model__Token *token = api_auth_token(&r->api->cache, &r->who);
+  int64_t now = api_now_ms(r->api), expires_ms = now + SESSION_LINK_MS;
+  api_audit_target(r, "", "link to the web page");
+  if (r->who.session) { /* the new login would outlive this one, and its Log out */
+    api_fail_with(r, ERR_DENIED, "a link needs the token itself: `orcactl web` prints one");
+    return;
+  }
+  if (session_link_make(&r->api->cache, &r->api->keyring, &r->who, now, code, &err) < 0) {
+    api_fail(r, &err);
+    return;
+  }
+  public_url(r->api, url);
+  api_audit_record(r, 200, "ok");
+  struct api_json json = api_reply_json(r, 200);
+  api_json_str(&json, "code", code);
+  api_json_str(&json, "url", url);
+  api_json_time(&json, "expires", token->expires_ms && token->expires_ms < expires_ms ? token->expires_ms : expires_ms);
+  api_reply_end(r);
+}
+
+/* Of two masters that get the same code, the second one's transaction conflicts, and its next try finds the code used. */
+static int build_use(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  struct api_principal who = {0};
+  w->request->who = who;
+  if (!session_link_check(&w->api->cache, &w->api->keyring, w->ctx, api_now_ms(w->api), &who))
+    return err_set(err, ERR_UNAUTHENTICATED, "this link has been used, or has expired: `orcactl web` prints a new one");
+  w->request->who = who;
+  return build_end(w, txn, err);
+}
+
+static void answer_use(struct api_write *w) {
+  struct api_request *r = w->request;
+  char text[SESSION_TEXT_MAX];
+  struct err err;
+  r->who.session = 0;
+  if (session_make(&w->api->cache, &w->api->keyring, &r->who, api_now_ms(w->api) + SESSION_MS, text, &err) < 0) {
+    api_fail(r, &err);
+    return;
+  }
+  page_session_set_cookie(r, text, SESSION_MS / 1000);
+  api_get_session(r);
+}
+
+static void free_code(void *code) {
+  crypto_wipe(code, strlen(code));
+  free(code);
+}
+
+/* The code is in a header, which pages of other hosts can't send and no log has. */
+void api_post_session_by_link(struct api_request *r) {
+  const char *code = api_request_header(r, "Orca-Link");
+  api_audit_target(r, "", "session of the web page");
+  if (!code || strlen(code) >= SESSION_TEXT_MAX)
+    api_fail_with(r, ERR_INVALID, "the header Orca-Link must have the code of a link");
+  else if (!r->api->synced)
+    api_fail_with(r, ERR_UNAVAILABLE, "not ready: %s", r->api->not_ready_reason);
+  else
+    api_write_start(r, build_use, answer_use, xstrdup(code), free_code);
 }

@@ -23,6 +23,7 @@
 #include "orca-apiserver/deploy/network_warnings.h"
 #include "orca-apiserver/deploy/settings_warnings.h"
 #include "orca-apiserver/deploy/module_uploads.h"
+#include "orca-apiserver/deploy/only_new.h"
 #include "orca-apiserver/deploy/plan_steps.h"
 #include "orca-apiserver/deploy/removal.h"
 #include "orca-apiserver/deploy/renamed_volumes.h"
@@ -42,6 +43,7 @@ struct deploy {
   struct spec_set set;      /* its `cluster`: all settings after the deploy, computed again for each plan */
   Model__ClusterSpec *sent; /* the sections of cluster.toml that came with the request */
   bool prune, wait, atomic;
+  bool only_new;          /* until a part is stored */
   char id[DEPLOY_ID_MAX]; /* of its record; "": none */
   struct api_rebuilt rebuilt;
   json_t *new_secrets;         /* of the set, still to be set: deploy_secrets.h */
@@ -100,7 +102,7 @@ static bool labels_differ(const struct api_cache *cache, const struct deploy *d,
 
 static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct api_plan *plan, struct spec_faults *faults, struct err *err) {
   *plan = (struct api_plan){0};
-  if (merge_cluster(r, d, err) < 0)
+  if (merge_cluster(r, d, err) < 0 || (d->only_new && only_new_check(&r->api->cache, &d->set, d->new_secrets, err) < 0))
     return -1;
   struct api_plan_options options = {.prune = d->prune,
                                      .diffs = diffs,
@@ -564,6 +566,7 @@ static bool put_projects(struct api_write *w, const struct api_plan *plan, struc
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct deploy *d = w->ctx;
   struct api_plan plan;
+  d->only_new &= !(w->more && *d->id);
   if (make_plan(w->request, d, false, &plan, &w->faults, err) < 0)
     return -1;
   if (plan.cluster_changes && !may_change_cluster(w->request)) {
@@ -746,6 +749,7 @@ void api_post_deploy(struct api_request *r) {
   d->prune = api_request_flag(r, "prune");
   d->wait = api_request_flag(r, "wait");
   d->atomic = api_request_flag(r, "atomic");
+  d->only_new = api_request_flag(r, "only_new");
   if (api_request_flag(r, "dry_run"))
     api_audit_skip(r);
   struct spec_faults faults = {0};

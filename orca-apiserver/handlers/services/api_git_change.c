@@ -1,20 +1,27 @@
-/* POST /git/services/{name}: a service that was edited in the browser becomes a commit of the infra repository, which then is deployed like a push.
- */
+/* What people write in the browser becomes a commit of the infra repository, which then is deployed like a push. POST /git/services/{name}: a changed
+ * service. /git/projects/{name}: new ones. */
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/json.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/controllers/git/infra_sync.h"
+#include "orca-apiserver/deploy/deploy_body.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
+#include "orca-apiserver/deploy/deploy_secrets.h"
+#include "orca-apiserver/deploy/only_new.h"
 #include "orca-apiserver/deploy/scope.h"
+#include "orca-apiserver/git/addition.h"
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/git_task.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/lookup.h"
+#include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/rest/routes.h"
 
 #define TEXT_MAX ((size_t)256 << 10)
@@ -30,39 +37,47 @@ static const char *find_variable(const char *name) {
   return NULL;
 }
 
-static void plan_as_caller(struct api_request *r, const struct spec_set *set, const char *toml, struct spec_faults *faults) {
-  const struct api_cache *cache = &r->api->cache;
-  const struct api_plan_options options = {.by_commit = true, .who = &r->who, .node = r->api->config, .now_ms = api_now_ms(r->api)};
-  struct api_plan plan;
-  struct err err;
-  if (api_plan_make(cache, set, &options, &plan, faults, &err) == 0) /* service.toml can mount itself as a template, comments included */
-    scope_check_template(&(struct scope){.cache = cache, .who = &r->who, .set = set}, set->services[0], toml, "toml", faults);
-  api_plan_free(&plan);
+static int resolve_variables(struct api_request *r, const Model__GitRepo *repo, struct spec_set *set, struct spec_faults *faults, struct err *err) {
+  static const Model__GitRepo none = MODEL__GIT_REPO__INIT;
+  variables = api_auth_is_cluster_admin(&r->api->cache, &r->who) ? repo : &none; /* [git] env may hold tokens */
+  if (spec_resolve_env(set, find_variable, faults) == 0)
+    return 0;
+  return variables == repo ? spec_faults_err(faults, err)
+                           : err_set(err, ERR_DENIED, "${env.X} reads [git] env, which needs an admin token for all projects: write the value");
 }
 
-/* false: the request was answered. */
-static bool may_commit(struct api_request *r, const Model__GitRepo *repo, const char *project, const char *toml) {
-  static const Model__GitRepo none = MODEL__GIT_REPO__INIT;
-  struct spec_set set = {0};
+/* files: {PATH: TEXT}. Each can be mounted as a template, service.toml itself too, comments included. false: the request was answered. */
+static bool plan_as_caller(struct api_request *r, const struct spec_set *set, json_t *files) {
+  const struct api_cache *cache = &r->api->cache;
+  const struct api_plan_options options = {.by_commit = true, .who = &r->who, .node = r->api->config, .now_ms = api_now_ms(r->api)};
   struct spec_faults faults = {0};
+  struct api_plan plan;
   struct err err;
-  int rc = spec_parse_services("service.toml", toml, strlen(toml), project, &set, &faults) < 0 ? spec_faults_err(&faults, &err) : 0;
-  if (rc == 0 && (set.service_count != 1 || strcmp(set.services[0]->name, r->param) != 0 || strcmp(set.services[0]->project, project) != 0))
-    rc = err_set(&err, ERR_INVALID, "the text must be the service %s/%s, and nothing else", project, r->param);
-  variables = api_auth_is_cluster_admin(&r->api->cache, &r->who) ? repo : &none; /* [git] env may hold tokens */
-  if (rc == 0 && spec_resolve_env(&set, find_variable, &faults) < 0)
-    rc = variables == repo ? spec_faults_err(&faults, &err)
-                           : err_set(&err, ERR_DENIED, "${env.X} reads [git] env, which needs an admin token for all projects: write the value");
-  if (rc == 0)
-    plan_as_caller(r, &set, toml, &faults);
+  const char *path;
+  json_t *text;
+  int rc = api_plan_make(cache, set, &options, &plan, &faults, &err);
+  json_object_foreach(rc == 0 ? files : NULL, path, text)
+      scope_check_template(&(struct scope){.cache = cache, .who = &r->who, .set = set}, set->services[0], json_as_text(text), path, &faults);
   const bool may = rc == 0 && !faults.count;
-  if (rc < 0)
-    api_fail_with(r, ERR_UNPROCESSABLE, "%s", err.msg);
-  else if (!may)
+  if (faults.count)
     api_fail_faults(r, ERR_UNPROCESSABLE, &faults);
-  spec_set_free(&set);
+  else if (!may)
+    api_fail(r, &err);
+  api_plan_free(&plan);
   spec_faults_free(&faults);
   return may;
+}
+
+/* NULL: the request was answered. */
+static const Model__GitRepo *writable_repo(struct api_request *r) {
+  const Model__GitRepo *repo = git_repo(&r->api->cache);
+  if (!repo)
+    api_fail_with(r, ERR_UNPROCESSABLE, "cluster.toml has no infra repository: [git] repo");
+  else if (repo->require_signed)
+    api_fail_with(r, ERR_UNPROCESSABLE, "[git] require_signed: commits need a person's signature, which the page can't make");
+  else if (r->api->changes_git)
+    api_fail_with(r, ERR_BUSY, "another change is being committed: try again in a moment");
+  return r->answered ? NULL : repo;
 }
 
 /* ---- the commit ---- */
@@ -82,47 +97,195 @@ static void on_pushed(void *arg, json_t *answer, const struct err *err) {
   api_request_unref(r);
 }
 
-static json_t *task_of(struct api_request *r, const Model__GitRepo *repo, const char *project, struct err *err) {
+/* Takes task, which gets the keys that every commit has. kind: of the request to orca-git. */
+static void start_commit(struct api_request *r, const char *kind, json_t *task) {
+  const Model__GitRepo *repo = writable_repo(r);
   const Model__GitState *state = git_state(&r->api->cache, NULL);
-  const char *toml = json_string_value(json_object_get(r->json, "toml")), *message = json_string_value(json_object_get(r->json, "message"));
-  char home[PATH_MAX], subject[200];
+  char home[PATH_MAX];
   struct buf key = BUF_INIT(SECRETS_VALUE_MAX);
-  json_t *task = NULL;
-  snprintf(subject, sizeof subject, "Change %.60s/%.60s", project, r->param);
-  if (git_home(r->api->config, home, err) == 0 && deploy_key_private(&r->api->cache, &r->api->keyring, "", &key, err) == 0 &&
-      !(task =
-            json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}}", "change", "home", home, "repo", repo->repo, "branch",
-                      *PB_STR(repo->branch) ? repo->branch : "main", "key", buf_str(&key), "known_hosts", state ? PB_STR(state->known_hosts) : "",
-                      "project", project, "name", r->param, "toml", toml, "author", r->who.name, "message", message && *message ? message : subject)))
-    err_set(err, ERR_MEMORY, "no memory for a change");
+  struct err err;
+  bool started = repo && git_home(r->api->config, home, &err) == 0 && deploy_key_private(&r->api->cache, &r->api->keyring, "", &key, &err) == 0;
+  if (started) {
+    json_object_update_new(task, allocated(json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "home", home, "repo", repo->repo, "branch",
+                                                     *PB_STR(repo->branch) ? repo->branch : "main", "key", buf_str(&key), "known_hosts",
+                                                     state ? PB_STR(state->known_hosts) : "", "author", r->who.name)));
+    started = git_task_start(r->api->loop, json_pack("{s:O}", kind, task), on_pushed, r, &err) != NULL;
+  }
+  if (started) {
+    r->api->changes_git = true;
+    api_request_ref(r);
+  } else if (repo) {
+    api_fail(r, &err);
+  }
   buf_wipe(&key);
-  return task;
+  json_decref(task);
+}
+
+/* ---- a changed service ---- */
+
+/* false: the request was answered. */
+static bool may_change(struct api_request *r, const Model__GitRepo *repo, const char *project, const char *toml) {
+  struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  struct err err;
+  json_t *files = allocated(json_pack("{s:s}", "toml", toml));
+  int rc = spec_parse_services("service.toml", toml, strlen(toml), project, &set, &faults) < 0 ? spec_faults_err(&faults, &err) : 0;
+  if (rc == 0 && (set.service_count != 1 || strcmp(set.services[0]->name, r->param) != 0 || strcmp(set.services[0]->project, project) != 0))
+    rc = err_set(&err, ERR_INVALID, "the text must be the service %s/%s, and nothing else", project, r->param);
+  if (rc < 0 || resolve_variables(r, repo, &set, &faults, &err) < 0)
+    api_fail_with(r, ERR_UNPROCESSABLE, "%s", err.msg);
+  const bool may = !r->answered && plan_as_caller(r, &set, files);
+  json_decref(files);
+  spec_set_free(&set);
+  spec_faults_free(&faults);
+  return may;
 }
 
 void api_post_git_service(struct api_request *r) {
-  const Model__GitRepo *repo = git_repo(&r->api->cache);
   const Model__Service *service = api_find_service(r);
-  struct err err;
   if (!service)
     return;
-  const char *project = PB_STR(service->project);
-  const char *toml = json_string_value(json_object_get(r->json, "toml")), *message = json_string_value(json_object_get(r->json, "message"));
+  const char *project = PB_STR(service->project), *toml = json_text_or_null(r->json, "toml"), *message = json_text(r->json, "message");
   api_audit_target(r, project, "%s/%s in the infra repository", project, r->param);
-  if (!repo) {
-    api_fail_with(r, ERR_UNPROCESSABLE, "cluster.toml has no infra repository: [git] repo");
-  } else if (repo->require_signed) {
-    api_fail_with(r, ERR_UNPROCESSABLE, "[git] require_signed: commits need a person's signature, which the page can't make");
-  } else if (r->api->changes_git) {
-    api_fail_with(r, ERR_BUSY, "another change is being committed: try again in a moment");
-  } else if (!toml || strlen(toml) > TEXT_MAX || (message && strlen(message) > 2000)) {
+  const Model__GitRepo *repo = writable_repo(r);
+  if (repo && (!toml || strlen(toml) > TEXT_MAX || strlen(message) > 2000))
     api_fail_with(r, ERR_INVALID, "`toml` must be the service's text, at most 256 KiB; `message` may have 2,000 characters");
-  } else if (may_commit(r, repo, project, toml)) {
-    json_t *task = task_of(r, repo, project, &err);
-    if (task && git_task_start(r->api->loop, task, on_pushed, r, &err)) {
-      r->api->changes_git = true;
-      api_request_ref(r);
-    } else {
-      api_fail(r, &err);
-    }
+  else if (repo && may_change(r, repo, project, toml))
+    start_commit(r, "change",
+                 allocated(json_pack("{s:s, s:s, s:s, s:o}", "project", project, "name", r->param, "toml", toml, "message",
+                                     *message ? json_string(message) : json_sprintf("Change %s/%s", project, r->param))));
+}
+
+/* ---- new services ---- */
+
+/* false: the request was answered. */
+static bool sees_project(struct api_request *r) {
+  if (!spec_name_valid(r->param))
+    api_fail_with(r, ERR_INVALID, "a project's name has 1 to 63 small letters, digits and -");
+  else if (!api_request_sees(r, r->param))
+    api_fail_with(r, ERR_DENIED, "token %s has no access to project %s", r->who.name, r->param);
+  return !r->answered;
+}
+
+/* The repository's address and its messages may be about any project. */
+void api_get_git_project(struct api_request *r) {
+  static const Model__GitState none = MODEL__GIT_STATE__INIT;
+  const struct api_cache *cache = &r->api->cache;
+  const Model__GitRepo *repo = git_repo(cache);
+  const Model__GitState *found = git_state(cache, NULL), *state = found ? found : &none;
+  bool sees_all = !api_auth_is_limited(cache, &r->who);
+  size_t len = strlen(r->param);
+  if (!sees_project(r))
+    return;
+  struct api_json json = api_reply_json(r, 200);
+  api_json_bool(&json, "has_repo", repo != NULL);
+  api_json_str(&json, "repo", repo && sees_all ? repo->repo : "");
+  api_json_bool(&json, "require_signed", repo && repo->require_signed);
+  api_json_bool(&json, "has_key", secrets_has_git_key(cache, r->param));
+  api_json_array(&json, "services");
+  for (size_t i = 0; i < state->n_services; i++)
+    if (strncmp(state->services[i], r->param, len) == 0 && state->services[i][len] == '/')
+      api_json_str(&json, NULL, state->services[i] + len + 1);
+  api_json_array_end(&json);
+  api_json_str(&json, "commit", PB_STR(state->commit));
+  api_json_str(&json, "result", PB_STR(state->result));
+  api_json_str(&json, "message", sees_all ? PB_STR(state->message) : "");
+  api_reply_end(r);
+}
+
+/* -1: faults, or else err. */
+static int read_addition(struct api_request *r, const Model__GitRepo *repo, struct spec_set *set, struct spec_faults *faults, struct err *err) {
+  if (git_addition_check(r->json, err) < 0)
+    return -1;
+  int rc;
+  if (git_addition_is_compose(r->json)) {
+    json_t *body = allocated(json_pack("{s:{s:s, s:O, s:O*}}", "compose", "project", r->param, "files", json_object_get(r->json, "files"),
+                                       "environment", json_object_get(r->json, "environment")));
+    rc = deploy_body_read(body, set, faults);
+    json_decref(body);
+  } else if ((rc = git_addition_read_toml(r->json, r->param, set, faults)) == 0 && (rc = resolve_variables(r, repo, set, faults, err)) < 0) {
+    spec_faults_free(faults);
+    *faults = (struct spec_faults){0};
   }
+  for (size_t i = 0; rc == 0 && i < set->service_count; i++)
+    if (strcmp(set->services[i]->project, r->param) != 0)
+      rc = err_set(err, ERR_INVALID, "%s is of another project than %s", set->services[i]->name, r->param);
+  return rc == 0 && !set->service_count ? err_set(err, ERR_INVALID, "the files have no service or job") : rc;
+}
+
+static json_t *addition_task(struct api_request *r, const Model__GitRepo *repo, const struct spec_set *set) {
+  json_t *env = allocated(json_object());
+  const char *message = json_text(r->json, "message");
+  for (size_t i = 0; i < repo->n_env; i++)
+    json_object_set_new(env, repo->env[i]->key, json_string(PB_STR(repo->env[i]->value)));
+  return allocated(json_pack("{s:s, s:s, s:o, s:O, s:b, s:o, s:O*, s:o}", "project", r->param, "environment", PB_STR(repo->environment), "env", env,
+                             "files", json_object_get(r->json, "files"), "compose", git_addition_is_compose(r->json), "services",
+                             git_addition_services(set), "secrets", json_object_get(set->secrets, r->param), "message",
+                             *message ? json_string(message)
+                                      : json_sprintf("Add %s/%s%s", r->param, set->services[0]->name, set->service_count > 1 ? " and others" : "")));
+}
+
+struct setting {
+  struct api_request *request;
+  struct own_request *own;
+  json_t *task;
+};
+
+static void on_secrets_set(void *arg, int status, const json_t *answer) {
+  struct setting *s = arg;
+  char why[400];
+  own_request_refusal(answer, why);
+  if (status < 400)
+    start_commit(s->request, "addition", json_incref(s->task));
+  else
+    api_fail_with(s->request, status >= 500 ? ERR_UNAVAILABLE : ERR_UNPROCESSABLE, "the secrets were not set: %s", why);
+  own_request_free(s->own);
+  api_request_unref(s->request);
+  json_decref(s->task);
+  free(s);
+}
+
+/* The secrets come first: a database that starts without its password keeps the empty one. Takes task. */
+static void set_secrets_and_commit(struct api_request *r, json_t *secrets, json_t *task) {
+  if (!secrets) {
+    start_commit(r, "addition", task);
+    return;
+  }
+  const struct api_principal who = api_principal_of_project(r->who.name, API_ROLE_ADMIN, r->param); /* as for a deploy */
+  struct setting *s = xmalloc(sizeof *s);
+  char query[80];
+  struct err err;
+  snprintf(query, sizeof query, "project=%.64s", r->param);
+  *s = (struct setting){.request = api_request_ref(r), .task = task};
+  s->own = own_request_new(r->api, &who, "POST", "/api/v1/secrets", json_pack("{s:O}", "secrets", secrets), (const char *const[]){query, NULL},
+                           on_secrets_set, s, &err);
+  if (s->own)
+    return;
+  api_fail(r, &err);
+  api_request_unref(r);
+  json_decref(task);
+  free(s);
+}
+
+void api_post_git_project(struct api_request *r) {
+  if (!sees_project(r))
+    return;
+  api_audit_target(r, r->param, "new services of %s in the infra repository", r->param);
+  const Model__GitRepo *repo = writable_repo(r);
+  if (!repo)
+    return;
+  struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  struct err err;
+  int rc = read_addition(r, repo, &set, &faults, &err);
+  json_t *secrets = rc == 0 ? deploy_secrets_changes(&r->api->cache, &r->api->keyring, &set) : NULL;
+  if (faults.count)
+    api_fail_faults(r, ERR_UNPROCESSABLE, &faults);
+  else if (rc < 0 || only_new_check(&r->api->cache, &set, secrets, &err) < 0)
+    api_fail(r, &err);
+  else if (plan_as_caller(r, &set, json_object_get(r->json, "files")))
+    set_secrets_and_commit(r, json_object_get(secrets, r->param), addition_task(r, repo, &set));
+  json_decref(secrets);
+  spec_faults_free(&faults);
+  spec_set_free(&set);
 }

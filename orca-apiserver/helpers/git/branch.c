@@ -118,6 +118,22 @@ int branch_is_at(const json_t *request, const char *commit, json_t *answer, stru
   return rc;
 }
 
+int branch_find_default(const json_t *request, char out[256], struct err *err) {
+  if (write_keys(request, err) < 0)
+    return -1;
+  struct buf output = BUF_INIT(TEXT_MAX);
+  const char *const args[] = {"ls-remote", "--symref", "--", json_text(request, "repo"), "HEAD", NULL};
+  int rc = git_run(args, true, &output, err);
+  unlink("key");
+  const char *line = strstr(buf_str(&output), "ref: refs/heads/");
+  if (rc > 0)
+    rc = git_explain(json_text(request, "repo"), "", &output, err);
+  else if (rc == 0 && (!line || sscanf(line, "ref: refs/heads/%255s", out) != 1))
+    snprintf(out, 256, "main");
+  buf_free(&output);
+  return rc;
+}
+
 int branch_fetch(const json_t *request, unsigned commits, json_t *answer, char commit[GIT_COMMIT_MAX], struct err *err) {
   const char *const parse[] = {"rev-parse", "--verify", REF "^{commit}", NULL};
   if (write_keys(request, err) < 0)

@@ -16,6 +16,8 @@
 int branch_fetch(const json_t *request, unsigned commits, json_t *answer, char commit[GIT_COMMIT_MAX], struct err *err);
 /* Asks the host without fetching. 1: `commit` is the branch's newest, and the answer has the same as after a fetch. 0: it is not, or is "". */
 int branch_is_at(const json_t *request, const char *commit, json_t *answer, struct err *err);
+/* The branch that the repository's HEAD names. */
+int branch_find_default(const json_t *request, char out[256], struct err *err);
 void commit_add_subject(const char *commit, json_t *answer); /* as "subject" */
 /* Writes them to an existing folder, and adds their size to *bytes, which may reach GIT_FILES_MAX. links: symbolic links become such; else files with
  * their target as text. */

@@ -10,6 +10,9 @@
  *            {"build": {"home", "repo", "branch", "key", "known_hosts", "context", "dockerfile", "last", "fork", "submodules", "watch", "watched"}}:
  * pack the context of an image's build into descriptor 3, unless the digest of the files of "watch" is "watched"
  *            {"change": {"home", "repo", "branch", "key", "known_hosts", "project", "name", "toml", "author", "message"}}: commit a changed service
+ *            {"addition": {"home", "repo", "branch", "key", "known_hosts", "project", "author", "message", "environment", "env", "files", "compose",
+ * "services", "secrets"}}: commit the files of new services; services: {"PROJECT/NAME": SPEC}, and secrets: {NAME: VALUE}, as they were planned
+ *            {"outline": {"home", "repo", "branch", "key", "context"}}: how a folder would be built; branch "": the default one
  *            {"decrypt": {"home", "key", "text"}}: read a secrets.enc.toml, which was encrypted for the key
  *   stdout   {"commit", "subject", "forced", "known_hosts", "deploy", "encrypted", "faults", "error"}; deploy: the body of POST /deploy; without it
  * and "error": the commit is the last one. For a status {} or {"error"}, for tags {"tags"} or {"error"}, for a module {"module": BASE64} or
@@ -28,6 +31,8 @@
 #include "orca-apiserver/helpers/git/infra_repo.h"
 #include "orca-apiserver/helpers/git/registry_module.h"
 #include "orca-apiserver/helpers/git/registry_tags.h"
+#include "orca-apiserver/helpers/git/repo_outline.h"
+#include "orca-apiserver/helpers/git/service_addition.h"
 #include "orca-apiserver/helpers/git/service_change.h"
 
 #define REQUEST_MAX ((size_t)1 << 20)
@@ -69,13 +74,16 @@ int main(int argc, char **argv) {
   buf_wipe(&input);
   const json_t *status = json_object_get(request, "status"), *tags = json_object_get(request, "tags"),
                *encrypted = json_object_get(request, "decrypt"), *module = json_object_get(request, "module"),
-               *build = json_object_get(request, "build"), *change = json_object_get(request, "change");
+               *build = json_object_get(request, "build"), *change = json_object_get(request, "change"),
+               *addition = json_object_get(request, "addition"), *outline = json_object_get(request, "outline");
   json_t *answer = !request    ? json_pack("{s:s}", "error", "orca-git got no request")
                    : status    ? commit_status_post(status)
                    : tags      ? registry_tags_read(tags)
                    : module    ? registry_module_read(module)
                    : build     ? build_context_read(build)
                    : change    ? service_change_push(change)
+                   : addition  ? service_addition_push(addition)
+                   : outline   ? repo_outline_read(outline)
                    : encrypted ? encrypted_secrets_read(encrypted)
                                : infra_repo_read(request);
   int rc = answer && json_dumpf(answer, stdout, JSON_COMPACT) == 0 && fflush(stdout) == 0 ? 0 : 1;

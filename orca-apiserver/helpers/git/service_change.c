@@ -7,12 +7,11 @@
 #include "common/json.h"
 #include "common/spec/formats/read_file.h"
 #include "common/spec/spec.h"
-#include "orca-apiserver/helpers/git/branch.h"
 #include "orca-apiserver/helpers/git/git.h"
+#include "orca-apiserver/helpers/git/infra_commit.h"
 
 #include <fcntl.h>
 
-#define SECONDS_MAX 60
 #define TEXT_MAX ((size_t)1 << 20)
 
 /* ---- the text ---- */
@@ -60,8 +59,8 @@ static int find_place(const json_t *change, char path[300], unsigned *line, stru
           strcmp(PB_STR(set.services[i]->project), json_text(change, "project")) != 0))
     i++;
   if (rc == 0 && (i == set.service_count || i >= set.place_count))
-    rc =
-        err_set(err, ERR_NOT_FOUND, "the repository has no service %s/%s in a service.toml", json_text(change, "project"), json_text(change, "name"));
+    rc = err_set(err, ERR_NOT_FOUND, "the repository has no service %s/%s in a service.toml: one of a Compose file is changed in that file",
+                 json_text(change, "project"), json_text(change, "name"));
   if (rc == 0) {
     snprintf(path, 300, "%s", set.places[i].file);
     *line = set.places[i].line;
@@ -85,52 +84,14 @@ static int write_change(const json_t *change, const char *path, unsigned line, s
   return rc;
 }
 
-static int run(const char *const *args, const char *what, struct err *err) {
-  struct buf output = BUF_INIT(TEXT_MAX);
-  int rc = git_run(args, true, &output, err);
-  if (rc > 0 && (strstr(buf_str(&output), "fetch first") || strstr(buf_str(&output), "non-fast-forward")))
-    rc = err_set(err, ERR_CONFLICT, "the branch has changed meanwhile: try again");
-  else if (rc > 0 && (strcasestr(buf_str(&output), "denied") || strcasestr(buf_str(&output), "read only") || strcasestr(buf_str(&output), "403")))
-    rc = err_set(err, ERR_DENIED, "the host refuses the change: give the key of `orcactl git key` write access there");
-  else if (rc > 0)
-    rc = err_set(err, ERR_UNAVAILABLE, "%s: %.300s", what, buf_str(&output));
-  buf_free(&output);
-  return rc;
-}
-
-static int commit(const json_t *change, const char *parent, const char *path, char hash[GIT_COMMIT_MAX], struct err *err) {
-  char author[200], tree[GIT_COMMIT_MAX];
-  snprintf(author, sizeof author, "user.name=%.150s", json_text(change, "author"));
-  const char *const add[] = {"--work-tree=files", "add", "--", path, NULL}, *const write[] = {"write-tree", NULL};
-  if (run(add, "the change", err) < 0 || git_line(write, tree, sizeof tree) < 0)
-    return err->msg[0] ? -1 : err_set(err, ERR_INTERNAL, "git makes no tree");
-  const char *const make[] = {"-c", author, "-c", "user.email=orca@localhost", "commit-tree", "-p", parent, "-m", json_text(change, "message"),
-                              tree, NULL};
-  return git_line(make, hash, GIT_COMMIT_MAX) < 0 ? err_set(err, ERR_INTERNAL, "git makes no commit") : 0;
-}
-
-static int push(const json_t *change, json_t *answer, struct err *err) {
-  char parent[GIT_COMMIT_MAX], hash[GIT_COMMIT_MAX], path[300], refs[400];
+static int edit(const json_t *change, json_t *paths, struct err *err) {
+  char path[300];
   unsigned line = 0;
-  if (git_open(json_text(change, "home"), SECONDS_MAX, err) < 0 || branch_fetch(change, 1, answer, parent, err) < 0 ||
-      commit_write_files(parent, err) < 0 || find_place(change, path, &line, err) < 0 || write_change(change, path, line, err) < 0 ||
-      find_place(change, path, &line, err) < 0 || commit(change, parent, path, hash, err) < 0)
+  if (find_place(change, path, &line, err) < 0 || write_change(change, path, line, err) < 0 || find_place(change, path, &line, err) < 0)
     return -1;
-  snprintf(refs, sizeof refs, "%s:refs/heads/%.250s", hash, json_text(change, "branch"));
-  const char *const args[] = {"push", "--quiet", "--", json_text(change, "repo"), refs, NULL};
-  int rc = home_write("key", json_text(change, "key"), err) < 0 ? -1 : run(args, "the push", err);
-  home_remove("key");
-  json_object_set_new(answer, "commit", json_string(hash));
-  return rc;
+  return json_array_append_new(paths, json_string(path)) < 0 ? err_set(err, ERR_MEMORY, "no memory for a change") : 0;
 }
 
 json_t *service_change_push(const json_t *change) {
-  struct err err = {0};
-  json_t *answer = json_object();
-  if (answer && push(change, answer, &err) < 0) {
-    pb_make_utf8(err.msg);
-    json_object_set_new(answer, "error", json_string(err.msg));
-  }
-  home_remove("files");
-  return answer;
+  return infra_commit_push(change, edit);
 }

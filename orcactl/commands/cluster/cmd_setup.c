@@ -12,6 +12,7 @@
 #include "common/file.h"
 #include "common/json.h"
 #include "common/spec/spec_table.h"
+#include "orcactl/commands/access/cmd_web.h"
 #include "orcactl/commands/access/token_join.h"
 #include "orcactl/connect/context.h"
 #include "orcactl/core/api.h"
@@ -434,6 +435,19 @@ static int check_servers(struct ctl *ctl, struct server *servers) {
   return failed;
 }
 
+/* The cluster is set up also without a link. */
+static void say_link(struct ctl *ctl) {
+  struct err err;
+  json_t *link = web_link(ctl, &err);
+  if (link) {
+    say(ctl, "", "The web page; this link logs in once, and `orcactl web` prints another:");
+    say(ctl, "", json_text(link, "url"));
+  } else {
+    say(ctl, "No link to the web page", err.msg);
+  }
+  json_decref(link);
+}
+
 static int set_up(struct ctl *ctl, struct server *servers) {
   struct err err;
   const struct server *node = NULL;
@@ -450,6 +464,8 @@ static int set_up(struct ctl *ctl, struct server *servers) {
     return code;
   if (write_infra(ctl, infra_dir(ctl), &err) < 0 || deploy(ctl, infra_dir(ctl), &err) < 0 || wait_for_certificates(ctl, &err) < 0)
     return ctl_fail(ctl, &err);
+  if (ctl->output != CTL_JSON)
+    say_link(ctl);
   ctl_print_done(ctl, "context", json_string(ctl->context.name));
   return CTL_OK;
 }

@@ -198,6 +198,7 @@ def test_a_deployer_is_refused_by_every_way(world, key):
 
 @pytest.mark.parametrize("text, refusal", [
     ('mounts = ["./services/bank:/m"]', "outside of the project's folder"),
+    ('build = { in_infra = true, context = "services/bank" }', "outside of the project's folder"),
     ('mounts = ["./services/shop/../../cluster.toml:/m"]', "outside of the project's folder"),
     (SIDECAR + 'mounts = ["./cluster.toml:/m"]', "outside of the project's folder"),
     (VOLUME + 'seed = "services/bank"', "outside of the project's folder"),

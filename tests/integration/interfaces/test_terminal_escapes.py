@@ -169,7 +169,7 @@ VERBS = [
     ("db", "import", "web", "--from", "nothing"),
     ("changes",), ("whatif", "node-down", "n1"), ("whatif", "drain", "n1"), ("whatif", "node-add"), ("whatif", "scale", "web", "2"), ("pause", "web"), ("resume", "web"), ("rebalance", "--dry-run"), ("node", "reboot", "nothing"), ("update", "--check"), ("cleanup", "--dry-run"),
     ("env", "create", "x", "--no-wait"), ("env", "list"), ("env", "rm", "x", "-y"), ("build", "web"), ("build", "web", "--list"), ("build", "web", "--logs"), ("queue", "push", "q", "x"), ("queue", "list"), ("queue", "rm", "q"), ("volume", "list"), ("volume", "inspect", "p/x"), ("volume", "reset", "p/x", "-y"), ("volume", "revert", "p/x"), ("volume", "failover", "p/x", "-y"), ("volume", "rename", "p/x", "y"),
-    ("member", "replace", "web", "1", "-y"),
+    ("member", "replace", "web", "1", "-y"), ("web",),
     ("volume", "rm", "p/x", "-y"), ("volume", "move", "x", "n1"), ("cp", "web:/app", "x.app"), ("port-forward", "nothing", "0:80"),
     ("registry", "login", "r.test", "-u", "a", "--no-verify"), ("registry", "list"), ("registry", "logout", "r.test"),
     ("image", "push", "orca-test/app:dev", "-p", "shop"), ("image", "list"), ("image", "rm", "web:1", "-p", "shop"),

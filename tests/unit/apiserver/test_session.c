@@ -5,7 +5,7 @@
 #define HOUR (INT64_C(3600) * 1000)
 
 struct browser {
-  const char *cookie, *proto, *site, *page;
+  const char *cookie, *proto, *site, *page, *link;
 };
 static struct browser browser; /* what the request's headers contain */
 
@@ -14,6 +14,7 @@ static const char *header(struct api_request *r, const char *name) {
   return strcmp(name, "Cookie") == 0              ? browser.cookie
          : strcmp(name, "X-Forwarded-Proto") == 0 ? browser.proto
          : strcmp(name, "Sec-Fetch-Site") == 0    ? browser.site
+         : strcmp(name, "Orca-Link") == 0         ? browser.link
          : strcmp(name, "Orca-Page") == 0         ? browser.page
                                                   : NULL;
 }
@@ -106,6 +107,34 @@ static void altered_and_expired_sessions_are_refused(void **state) {
   assert_int_equal(session_make(&w->api.cache, &w->api.keyring, &who, T0 + HOUR, text, &err), -1);
 }
 
+static void a_link_is_no_session_and_expires(void **state) {
+  struct world *w = *state;
+  struct api_principal who = {0}, of_link = {0};
+  struct err err;
+  char code[SESSION_TEXT_MAX], session[SESSION_TEXT_MAX];
+  assert_true(api_auth_check(&w->api.cache, "Bearer secret-viewer", T0, &who));
+  assert_int_equal(session_link_make(&w->api.cache, &w->api.keyring, &who, T0, code, &err), 0);
+  assert_int_equal(session_make(&w->api.cache, &w->api.keyring, &who, T0 + SESSION_MS, session, &err), 0);
+  assert_false(session_check(&w->api.cache, &w->api.keyring, code, strlen(code), T0, &of_link));
+  assert_false(session_link_check(&w->api.cache, &w->api.keyring, session, T0, &of_link));
+  assert_true(session_link_check(&w->api.cache, &w->api.keyring, code, T0 + SESSION_LINK_MS - 1, &of_link));
+  assert_int_equal(of_link.role, API_ROLE_VIEWER);
+  assert_false(session_link_check(&w->api.cache, &w->api.keyring, code, T0 + SESSION_LINK_MS, &of_link));
+  put_token(w, "anna", "secret-viewer", "viewer", NULL, T0 + 1000);
+  assert_false(session_link_check(&w->api.cache, &w->api.keyring, code, T0 + 1000, &of_link));
+  api_cache_del(&w->api.cache, KEY_TOKENS "anna");
+  assert_false(session_link_check(&w->api.cache, &w->api.keyring, code, T0, &of_link));
+}
+
+static void a_login_makes_no_link(void **state) {
+  struct world *w = *state;
+  char cookie[256];
+  log_in(w, "secret-admin", NULL, cookie);
+  assert_int_equal(status_of(w, "POST", "/api/v1/session/link", (struct browser){.cookie = cookie, .page = "1"}), 403);
+  assert_int_equal(status_of(w, "POST", "/api/v1/session/by-link", (struct browser){.cookie = cookie, .page = "1"}), 400);
+  assert_int_equal(status_of(w, "POST", "/api/v1/session/by-link", (struct browser){.link = strstr(cookie, "orca=") + 5}), 401);
+}
+
 static void a_token_remembers_a_limited_number_of_ended_sessions(void **state) {
   (void)state;
   int64_t lists[2][SESSIONS_ENDED_MAX];
@@ -128,6 +157,8 @@ int main(void) {
       cmocka_unit_test_setup_teardown(a_session_has_the_rights_of_its_token, setup, world_teardown),
       cmocka_unit_test_setup_teardown(forged_requests_are_refused, setup, world_teardown),
       cmocka_unit_test_setup_teardown(altered_and_expired_sessions_are_refused, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(a_link_is_no_session_and_expires, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(a_login_makes_no_link, setup, world_teardown),
       cmocka_unit_test(a_token_remembers_a_limited_number_of_ended_sessions),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,90 @@
+#include "orca-apiserver/helpers/git/repo_outline.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/context/context_plan.h"
+#include "common/file.h"
+#include "common/file_source.h"
+#include "common/json.h"
+#include "orca-apiserver/helpers/git/branch.h"
+#include "orca-apiserver/helpers/git/git.h"
+
+#define SECONDS_MAX 40
+#define DOCKERFILE_MAX ((size_t)1 << 20)
+
+static bool is_instruction(const char *line, const char *name) {
+  size_t len = strlen(name);
+  return strncasecmp(line, name, len) == 0 && (line[len] == ' ' || line[len] == '\t');
+}
+
+static unsigned first_port(const char *words) {
+  for (; *(words += strspn(words, " \t")) && !strchr("\r\n", *words); words += strcspn(words, " \t\r\n")) {
+    char *end;
+    unsigned long port = *words >= '1' && *words <= '9' ? strtoul(words, &end, 10) : 0;
+    if (port && port <= 65535 && (strchr(" \t\r\n", *end) || strncasecmp(end, "/tcp", 4) == 0))
+      return (unsigned)port;
+  }
+  return 0;
+}
+
+unsigned repo_outline_port(const char *dockerfile) {
+  unsigned port = 0, of_stage = 0;
+  for (const char *line = dockerfile; *(line += strspn(line, " \t\r\n")); line += strcspn(line, "\n")) {
+    if (is_instruction(line, "FROM"))
+      of_stage = 0;
+    else if (!of_stage && is_instruction(line, "EXPOSE"))
+      of_stage = first_port(line + strlen("EXPOSE"));
+    port = of_stage ? of_stage : port;
+  }
+  return port;
+}
+
+/* The checkout has no links, and the apiserver has checked that `context` stays in it. */
+static int describe(const char *context, json_t *answer, struct err *err) {
+  char *folder = path_join("files", context), *path = path_join(folder, "Dockerfile");
+  struct buf text = BUF_INIT(DOCKERFILE_MAX);
+  bool has_dockerfile = access(path, F_OK) == 0;
+  int rc = access(folder, F_OK) < 0 ? err_set(err, ERR_NOT_FOUND, "the repository has no folder %.200s", context)
+           : has_dockerfile         ? file_read(path, 0, &text, err)
+                                    : 0;
+  json_object_set_new(answer, "builder", json_string(has_dockerfile ? "dockerfile" : context_plan_is_static(folder) ? "static" : "nixpacks"));
+  json_object_set_new(answer, "port", json_integer(repo_outline_port(buf_str(&text))));
+  buf_free(&text);
+  free(path);
+  free(folder);
+  return rc;
+}
+
+static int read_outline(json_t *request, json_t *answer, struct err *err) {
+  char commit[GIT_COMMIT_MAX], branch[256];
+  if (git_open(json_text(request, "home"), SECONDS_MAX, err) < 0)
+    return -1;
+  if (!*json_text(request, "branch")) {
+    if (branch_find_default(request, branch, err) < 0)
+      return -1;
+    pb_make_utf8(branch);
+    json_object_set_new(request, "branch", json_string(branch));
+  }
+  json_object_set(answer, "branch", json_object_get(request, "branch"));
+  if (branch_fetch(request, 1, answer, commit, err) < 0 || commit_write_files(commit, err) < 0)
+    return -1;
+  commit_add_subject(commit, answer);
+  return describe(json_text(request, "context"), answer, err);
+}
+
+json_t *repo_outline_read(const json_t *request) {
+  struct err err = {0};
+  json_t *answer = allocated(json_object()), *own = allocated(json_deep_copy(request));
+  if (read_outline(own, answer, &err) < 0) {
+    pb_make_utf8(err.msg);
+    json_object_set_new(answer, "error", json_string(err.msg));
+  }
+  json_decref(own);
+  home_remove("files");
+  return answer;
+}
