@@ -9,6 +9,7 @@ from orca import BIN, ROOT, Cluster, wait_for
 
 WEB = ROOT / "orca-apiserver/web"
 HOSTILE = "<img src=x onerror=alert(1)>"
+EDITOR = "document.querySelector('.editor-text')?.shadowRoot?.querySelector('.cm-content')"
 
 
 def build_page() -> None:
@@ -45,6 +46,20 @@ def addresses(**names: str) -> list[str]:
 def tabs(b: Browser) -> list[str]:
     """The addresses of the other tabs of the open page."""
     return list(b.run("[...document.querySelectorAll('.tabs a:not([aria-current])')].map(a => a.hash.slice(2))"))
+
+
+def write_in_editor(b: Browser, text: str) -> None:
+    """Replaces the text of CodeMirror, as by pasting."""
+    wait_for(lambda: b.run(f"!!{EDITOR}"), message="the editor")
+    b.run(f"{EDITOR}.focus()")
+    for kind in ("keyDown", "keyUp"):
+        b.call("Input.dispatchKeyEvent", type=kind, key="a", code="KeyA", windowsVirtualKeyCode=65, modifiers=2)
+    b.run(f"(data => (data.setData('text/plain', {json.dumps(text)}), {EDITOR}.dispatchEvent(new ClipboardEvent('paste', {{clipboardData: data}}))))(new DataTransfer())")
+
+
+def editor_text(b: Browser) -> str:
+    """Of a short text: CodeMirror draws only the lines near the screen."""
+    return str(wait_for(lambda: b.run(f"[...{EDITOR}?.querySelectorAll('.cm-line') ?? []].map(line => line.textContent).join('\\n')"), message="the editor"))
 
 
 def axe_findings(b: Browser) -> list[str]:

@@ -18,7 +18,7 @@ sys.path.insert(0, str(ROOT / "tests/lib"))
 from browser import Browser  # noqa: E402
 from orca import Cluster, Loop  # noqa: E402
 from web_demo import NAMES, damage, fill  # noqa: E402
-from web_page import addresses, axe_findings, go, log_in, tabs, url  # noqa: E402
+from web_page import addresses, axe_findings, editor_text, go, log_in, tabs, url  # noqa: E402, write_in_editor
 
 SERVICE = """
 [[service]]
@@ -51,10 +51,9 @@ def for_the_docs():
         time.sleep(2)  # the graphs are drawn once they have their width
         browser.picture(ROOT / "docs/cluster/web.png")
         browser.click("Edit")
-        browser.sees("[service]")
-        browser.run("(() => { const t = document.querySelector('textarea'); t.value = t.value.replace('replicas = 3', 'replicas = 4'); t.dispatchEvent(new Event('input')) })()")
+        write_in_editor(browser, editor_text(browser).replace("replicas = 3", "replicas = 4"))
         browser.click("Plan")
-        browser.sees("as written")
+        browser.sees("of the scheduler")
         browser.picture(ROOT / "docs/cluster/web-deploy.png")
 
 

@@ -1,10 +1,11 @@
 /** Shows the login or the frame, whichever the session asks for. */
 import { render } from "preact";
-import { ApiError } from "./api/client.js";
-import { refreshSession, session, sessionEvents } from "./api/session.js";
+import { ApiError, errorText } from "./api/client.js";
+import { logInByLink, refreshSession, session, sessionEvents } from "./api/session.js";
 import { Frame } from "./frame/frame.js";
 import { Login } from "./frame/login.js";
 import { applyTheme } from "./frame/theme.js";
+import { notify } from "./ui/action.js";
 
 /** `error` is why a login that began elsewhere has failed. */
 function show(error?: unknown): void {
@@ -12,13 +13,26 @@ function show(error?: unknown): void {
   render(who ? <Frame key={JSON.stringify(who)} session={who} /> : <Login error={error} />, document.body);
 }
 
+/** False: the address is no link that logs in. Its code leaves the address and the history at once. */
+function followLink(): boolean {
+  const code = /^#login=(.*)$/.exec(location.hash)?.[1];
+  if (code === undefined) return false;
+  history.replaceState(null, "", "/");
+  logInByLink(code).then(() => { show(); }, (error: unknown) => {
+    show(error);
+    if (session()) notify(`You are logged in as before: ${errorText(error)}`, true);
+  });
+  return true;
+}
+
 applyTheme();
+addEventListener("hashchange", followLink);
 sessionEvents.addEventListener("change", () => { show(); });
 if (location.hash === "#signed-on") {
   /* Single sign-on has set the cookie, maybe for another person than the last. */
   history.replaceState(null, "", "/");
   refreshSession().then(() => { show(); }, show);
-} else {
+} else if (!followLink()) {
   show();
   /* Any other error is also that of the page's own requests, which show it. */
   if (session()) refreshSession().catch((error: unknown) => { if (!(error instanceof ApiError)) throw error; });

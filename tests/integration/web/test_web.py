@@ -3,7 +3,7 @@ import os
 
 import pytest
 from orca import busybox_image, docker, wait_for
-from web_page import HOSTILE, axe_findings, go, log_in, token_of, url
+from web_page import HOSTILE, axe_findings, editor_text, go, log_in, token_of, url, write_in_editor
 
 IMAGE = f"orca-test/web:{os.getpid()}"
 SERVICE = f"""
@@ -41,14 +41,13 @@ def test_an_admin_edits_a_service_and_reads_its_log(b, c):
     b.click("shop/box")
     b.sees("Revisions", "1 of 1 ready")
     b.click("Edit")
-    b.sees("[service]")
-    b.run("(() => { const t = document.querySelector('textarea'); t.value = t.value.replace('stop_grace = ', 'stop_grase = '); t.dispatchEvent(new Event('input')) })()")
+    text = editor_text(b)
+    write_in_editor(b, text.replace("stop_grace = ", "stop_grase = "))
     b.click("Plan")
     b.sees("Line ", "stop_grase: ", "did you mean `stop_grace`")
     assert [error for error in b.errors if "/deploy?dry_run=true" in error] == b.errors  # Chromium reports every refusal
     b.errors.clear()
-    b.run("(() => { const t = document.querySelector('textarea'); t.value = t.value.replace('grase', 'grace').replace('[service.env]', '[service.env]\\nCOLOR = \"red\"'); "
-          "t.dispatchEvent(new Event('input')) })()")
+    write_in_editor(b, text.replace("[service.env]", '[service.env]\nCOLOR = "red"'))
     b.click("Plan")
     b.sees('+COLOR = "red"', f'GREETING = "{HOSTILE}"')
     assert len(c.service("box")["revisions"]) == 1

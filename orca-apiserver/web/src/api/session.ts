@@ -55,6 +55,18 @@ export async function logIn(token: string): Promise<void> {
   await refreshSession();
 }
 
+/** With the code of a link from `orcactl web`. If the link is refused, a login that this browser has goes on. */
+export async function logInByLink(code: string): Promise<void> {
+  const hadSession = current !== undefined;
+  try {
+    await request("POST", "/api/v1/session/by-link", { headers: { "Orca-Link": encodeURIComponent(code) } });
+  } catch (error) {
+    if (hadSession) await refreshSession().catch(() => undefined);
+    throw error;
+  }
+  await refreshSession();
+}
+
 export async function logOut(): Promise<void> {
   await send("DELETE", "/session", {});
   setSession(undefined);

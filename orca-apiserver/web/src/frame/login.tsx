@@ -26,8 +26,8 @@ export function Login({ error }: { readonly error: unknown }): VNode {
         </Form>
         {health.data?.single_sign_on && <a class="button" href="/api/v1/session/login">Single sign-on</a>}
       </div>
-      <p class="dim">No token? This prints one:</p>
-      <Command text="orcactl token create --name NAME --role viewer" />
+      <p class="dim">No token? This prints a link that logs in:</p>
+      <Command text="orcactl web" />
     </main>
   );
 }

@@ -1,0 +1,117 @@
+/** The last step of every form that changes services: the file and its plan, then the deploy or commit of exactly that, live. */
+import type { ComponentChildren, VNode } from "preact";
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { may } from "../api/session.js";
+import { Notice } from "../ui/notice.js";
+import { Loading } from "../ui/use_live.js";
+import { writtenText, type Draft } from "./draft.js";
+import { Faults } from "./faults.js";
+import { isSamePlan, makePlan, type Planned, type Way } from "./plan.js";
+import { Files, PlanView } from "./plan_view.js";
+import { carryOut, NO_ROLLOUT, type Rollout } from "./rollout.js";
+import { isSuccess, RolloutView } from "./rollout_view.js";
+
+export interface Outcome {
+  readonly ok: boolean;
+  /** The cluster or the repository has the change, also if it has failed. */
+  readonly isStored: boolean;
+  readonly isCommitted: boolean;
+  /** As "project/name". */
+  readonly services: readonly string[];
+}
+
+interface ChangeReviewProps extends Draft {
+  /** After a deploy that has succeeded. Its result stays on the page. */
+  readonly onDone?: () => void;
+  /** After any deploy. */
+  readonly onEnd?: (outcome: Outcome) => void;
+  /** With what a plan was refused for. */
+  readonly onRefused?: (error: unknown) => void;
+  /** Adds a button, until the deploy begins. */
+  readonly onCancel?: () => void;
+  readonly cancelTitle?: string;
+  /** The API refuses to change a service that exists, or its secrets. */
+  readonly onlyNew?: boolean;
+  /** For a page that shows the text itself. */
+  readonly hideFiles?: boolean;
+  /** Shown below the plan. */
+  readonly children?: ComponentChildren;
+}
+
+/** A new text is planned again, until its deploy begins. */
+export function ChangeReview(props: ChangeReviewProps): VNode {
+  const { project, text, format, files, secrets, initialSecrets, onlyNew = false, hideFiles, onCancel, cancelTitle = "Cancel", children } = props;
+  const asText = JSON.stringify({ project, text, format, files, secrets, initialSecrets });
+  const draft = useMemo(() => JSON.parse(asText) as Draft, [asText]);
+  const [answer, setAnswer] = useState<{ readonly of: Draft; readonly planned?: Planned; readonly error?: unknown; readonly hasMoved?: boolean }>();
+  const [attempt, setAttempt] = useState(0);
+  const [rollout, setRollout] = useState<Rollout>();
+  const [failure, setFailure] = useState<unknown>();
+  const [end] = useState(() => new AbortController());
+  const latest = useRef(props);
+  latest.current = props;
+  useLayoutEffect(() => () => { end.abort(); }, [end]);
+  const hasBegun = useRef(false);
+  useEffect(() => {
+    let isCurrent = true;
+    if (!hasBegun.current)
+      makePlan(draft, onlyNew).then((planned) => { if (isCurrent) setAnswer({ of: draft, planned }); }, (error: unknown) => {
+        if (!isCurrent) return;
+        setAnswer({ of: draft, error });
+        latest.current.onRefused?.(error);
+      });
+    return () => { isCurrent = false; };
+  }, [draft, onlyNew, attempt]);
+
+  const start = async (shown: Planned, way: Way): Promise<void> => {
+    if (hasBegun.current) return;
+    let now = NO_ROLLOUT;
+    const update = (change: (old: Rollout) => Partial<Rollout>): void => { setRollout((now = { ...now, ...change(now) })); };
+    const undo = (): void => { hasBegun.current = false; setRollout(undefined); };
+    hasBegun.current = true;
+    setRollout(now);
+    setFailure(undefined);
+    try {
+      const planned = await makePlan(shown.draft, shown.onlyNew);
+      if (!isSamePlan(planned, shown)) {
+        setAnswer({ of: shown.draft, planned, hasMoved: true });
+        undo();
+        return;
+      }
+      const result = await carryOut({ planned, signal: end.signal, update }, way);
+      update(() => ({ result }));
+    } catch (error) {
+      if (end.signal.aborted) return;
+      setFailure(error);
+      if (!now.isStored && !Object.keys(now.builds).length) {
+        undo();
+        return;
+      }
+    }
+    latest.current.onEnd?.({ ok: isSuccess(now), isStored: now.isStored ?? false, isCommitted: now.commit !== undefined, services: shown.plan.deployed });
+    if (isSuccess(now)) latest.current.onDone?.();
+  };
+
+  if (rollout) return <RolloutView rollout={rollout} error={failure} />;
+  const { planned, error, hasMoved } = answer?.of === draft ? answer : {};
+  const mayStart = planned && planned.way !== "none" && planned.plan.changes.length > 0 && may("deployer");
+  return (
+    <div class="stack review">
+      <div class={hideFiles ? "stack" : "columns"}>
+        {!hideFiles && <Files draft={planned?.way === "change" ? { ...draft, text: writtenText(text) } : draft} />}
+        <div class="stack" aria-live="polite">
+          {hasMoved && <Notice tone="warning" title="The plan has changed">Somebody has changed the cluster meanwhile. Nothing was deployed: read the new plan.</Notice>}
+          {planned ? <PlanView plan={planned.plan} draft={draft} /> : error === undefined ? <Loading /> : <Faults error={error} draft={draft} onRetry={() => { setAnswer(undefined); setAttempt(attempt + 1); }} />}
+          {planned?.reason && planned.plan.changes.length > 0 && <Notice tone={planned.way === "none" ? "warning" : "neutral"}>{planned.reason}</Notice>}
+          {planned && children}
+        </div>
+      </div>
+      {failure !== undefined && <Faults error={failure} draft={draft} />}
+      <div class="row form-buttons">
+        {onCancel && <button type="button" onClick={onCancel}>{cancelTitle}</button>}
+        {mayStart && planned.way === "add" && <button type="button" onClick={() => void start(planned, "deploy")}>Deploy without a commit</button>}
+        {mayStart && <button type="button" class="primary" onClick={() => void start(planned, planned.way)}>{planned.way === "deploy" ? "Deploy" : "Commit and deploy"}</button>}
+      </div>
+    </div>
+  );
+}

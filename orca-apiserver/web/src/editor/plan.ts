@@ -1,0 +1,55 @@
+/** What a draft would change, and the way by which it gets into the cluster. */
+import { get, send } from "../api/client.js";
+import type { Schema } from "../api/types.js";
+import { deployBody, type DeployBody, type Draft } from "./draft.js";
+
+/** "change" and "add" are commits to the infra repository. */
+export type Way = "deploy" | "change" | "add" | "none";
+
+export interface Planned {
+  readonly draft: Draft;
+  /** No service that exists may be changed. */
+  readonly onlyNew: boolean;
+  readonly body: DeployBody;
+  readonly plan: Schema<"Plan">;
+  readonly way: Way;
+  /** Why it takes this way, if that needs saying. */
+  readonly reason: string;
+}
+
+export function partsOf(id: string): { readonly project: string; readonly name: string } {
+  const [project = "", name = ""] = id.split("/");
+  return { project, name };
+}
+
+async function wayOf(draft: Draft, plan: Schema<"Plan">): Promise<Pick<Planned, "way" | "reason">> {
+  const all = [...plan.deployed, ...plan.unchanged];
+  const projects = [...new Set(all.map((id) => partsOf(id).project))];
+  const answers = await Promise.all(projects.map((name) => get("/git/projects/{name}", { name })));
+  const [git] = answers;
+  if (!git?.has_repo) return { way: "deploy", reason: "" };
+  const repo = git.repo || "the infra repository";
+  const inGit = new Set(answers.flatMap((one, i) => one.services.map((name) => `${projects[i] ?? ""}/${name}`)));
+  const ofGit = plan.changes.find((change) => inGit.has(change.service));
+  if (ofGit) {
+    const obstacle = git.require_signed ? "Its commits need a signature, so change it there."
+      : ofGit.job || draft.format === "yaml" ? "Jobs and Compose files are changed there."
+      : all.length > 1 ? "Edit it by itself, or change it there." : "";
+    return { way: obstacle ? "none" : "change", reason: `${ofGit.service} comes from ${repo}. ${obstacle || "Your change becomes a commit there."}` };
+  }
+  if (plan.unchanged.length || projects.length > 1 || plan.changes.some((change) => change.action !== "create"))
+    return { way: "deploy", reason: `This is deployed without a commit: ${repo} has none of what changes.` };
+  if (git.require_signed) return { way: "deploy", reason: `This is deployed without a commit, since those of ${repo} need a signature.` };
+  return { way: "add", reason: `The files become a commit of ${repo}, in services/${projects[0] ?? ""}/. Secrets are not committed.` };
+}
+
+export async function makePlan(draft: Draft, onlyNew: boolean): Promise<Planned> {
+  const body = deployBody(draft);
+  const plan = await send("POST", "/deploy", { dry_run: true, only_new: onlyNew || undefined }, body);
+  return { draft, onlyNew, body, plan, ...(await wayOf(draft, plan)) };
+}
+
+/** Whether both do the same. The nodes that the scheduler would choose don't count. */
+export function isSamePlan(a: Planned, b: Planned): boolean {
+  return a.way === b.way && JSON.stringify(a.plan.changes) === JSON.stringify(b.plan.changes);
+}

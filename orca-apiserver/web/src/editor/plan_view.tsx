@@ -1,0 +1,62 @@
+/** The files of a draft, and its plan. */
+import type { VNode } from "preact";
+import type { Schema } from "../api/types.js";
+import { Badge } from "../ui/badge.js";
+import { CodeBlock, Diff } from "../ui/code.js";
+import { count } from "../ui/format.js";
+import { Notice } from "../ui/notice.js";
+import { filesOf, type Draft } from "./draft.js";
+
+export function Files({ draft }: { readonly draft: Draft }): VNode {
+  const files = Object.entries(filesOf(draft));
+  const inFolders = files.filter(([path]) => path.includes("/"));
+  const block = ([path, text]: readonly [string, string]): VNode => <CodeBlock key={path} title={`services/${draft.project}/${path}`} text={text} />;
+  return (
+    <div class="stack">
+      {files.filter(([path]) => !path.includes("/")).map(block)}
+      {inFolders.length > 0 && <details><summary>{count(inFolders.length, "further file")}</summary><div class="stack">{inFolders.map(block)}</div></details>}
+    </div>
+  );
+}
+
+/** The API leaves out what does not apply. */
+function Change({ change }: { readonly change: Partial<Schema<"PlannedChange">> }): VNode {
+  const { service, action, job, replicas, stop_first: stopsFirst, diff } = change;
+  const isNew = action === "create";
+  return (
+    <li class="stack tight">
+      <div class="row">
+        <Badge tone={isNew ? "good" : action === "remove" ? "bad" : "busy"}>{action}</Badge>
+        <strong>{service}</strong>
+        <span class="dim">{job ? "job" : replicas !== undefined && count(replicas, "instance")}</span>
+      </div>
+      {stopsFirst && action === "update" && <p class="warning-text">It stops before the new version starts, so it is away for a moment.</p>}
+      {diff && (isNew ? <details><summary>As the cluster reads it</summary><Diff text={diff} /></details> : <Diff text={diff} />)}
+    </li>
+  );
+}
+
+export function PlanView({ plan, draft }: { readonly plan: Schema<"Plan">; readonly draft: Draft }): VNode {
+  const steps = plan.steps ?? [];
+  const blocked = steps.filter(({ action }) => action === "blocked");
+  const secrets = Object.keys({ ...draft.initialSecrets, ...draft.secrets });
+  return (
+    <div class="stack">
+      {plan.changes.length ? <ul class="plan-changes">{plan.changes.map((change) => <Change key={change.service} change={change} />)}</ul> : <p>Nothing would change.</p>}
+      {secrets.length > 0 && <p class="dim">Stored as secrets of the project: {secrets.join(", ")}.</p>}
+      {blocked.length > 0 && <Notice tone="warning" title="Not all of it can start now">{blocked.map(({ instance, reason }) => <p key={instance}>{instance}: {reason}</p>)}</Notice>}
+      {plan.warnings.length > 0 && (
+        <Notice tone="warning" title={draft.format === "yaml" ? "What differs from Compose" : undefined}>
+          <div class="stack tight">{plan.warnings.map((warning) => <p key={warning}>{warning}</p>)}</div>
+        </Notice>
+      )}
+      {steps.length > 0 && (
+        <details>
+          <summary>{count(steps.length, "step")} of the scheduler</summary>
+          <ol>{steps.map(({ action, instance, node, reason }, i) => <li key={i}>{action} {instance}{node && ` on ${node}`}{reason && `: ${reason}`}</li>)}</ol>
+        </details>
+      )}
+      {plan.steps_missing && <p class="dim">{plan.steps_missing}</p>}
+    </div>
+  );
+}
