@@ -34,6 +34,7 @@ export const ROUTES: readonly Route[] = [
   { address: "job/:project/:job", title: "Job", under: "jobs", load: async () => oldPage((await import("./old/job.js")).jobPage, true) },
   { address: "events", title: "Events", group: "", icon: "pulse", load: async () => oldPage((await import("./old/events.js")).eventsPage, true) },
 
+  { address: "new/:source?/:template?", title: "New application", group: "Applications", icon: "plus", role: "deployer", load: async () => (await import("./pages/create/new_application.js")).NewApplication },
   { address: "deploy/:project?/:service?", title: "Deploy a file", group: "Applications", icon: "file", role: "deployer", load: async () => (await import("./editor/deploy_page.js")).DeployPage },
 
   { address: "backups", title: "Backups", group: "Data", icon: "archive", load: async () => oldPage((await import("./old/lists.js")).backupsPage, true) },

@@ -1,5 +1,5 @@
 /** The last step of every form that changes services: the file and its plan, then the deploy or commit of exactly that, live. */
-import type { ComponentChildren, VNode } from "preact";
+import type { VNode } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { may } from "../api/session.js";
 import { Notice } from "../ui/notice.js";
@@ -23,6 +23,8 @@ export interface Outcome {
 interface ChangeReviewProps extends Draft {
   /** After a deploy that has succeeded. Its result stays on the page. */
   readonly onDone?: () => void;
+  /** With true when a deploy begins, and with false when it is refused and the plan is shown again. */
+  readonly onBegin?: (hasBegun: boolean) => void;
   /** After any deploy. */
   readonly onEnd?: (outcome: Outcome) => void;
   /** With what a plan was refused for. */
@@ -34,13 +36,11 @@ interface ChangeReviewProps extends Draft {
   readonly onlyNew?: boolean;
   /** For a page that shows the text itself. */
   readonly hideFiles?: boolean;
-  /** Shown below the plan. */
-  readonly children?: ComponentChildren;
 }
 
 /** A new text is planned again, until its deploy begins. */
 export function ChangeReview(props: ChangeReviewProps): VNode {
-  const { project, text, format, files, secrets, initialSecrets, onlyNew = false, hideFiles, onCancel, cancelTitle = "Cancel", children } = props;
+  const { project, text, format, files, secrets, initialSecrets, onlyNew = false, hideFiles, onCancel, cancelTitle = "Cancel" } = props;
   const asText = JSON.stringify({ project, text, format, files, secrets, initialSecrets });
   const draft = useMemo(() => JSON.parse(asText) as Draft, [asText]);
   const [answer, setAnswer] = useState<{ readonly of: Draft; readonly planned?: Planned; readonly error?: unknown; readonly hasMoved?: boolean }>();
@@ -67,8 +67,9 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
     if (hasBegun.current) return;
     let now = NO_ROLLOUT;
     const update = (change: (old: Rollout) => Partial<Rollout>): void => { setRollout((now = { ...now, ...change(now) })); };
-    const undo = (): void => { hasBegun.current = false; setRollout(undefined); };
+    const undo = (): void => { hasBegun.current = false; setRollout(undefined); latest.current.onBegin?.(false); };
     hasBegun.current = true;
+    latest.current.onBegin?.(true);
     setRollout(now);
     setFailure(undefined);
     try {
@@ -103,7 +104,6 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
           {hasMoved && <Notice tone="warning" title="The plan has changed">Somebody has changed the cluster meanwhile. Nothing was deployed: read the new plan.</Notice>}
           {planned ? <PlanView plan={planned.plan} draft={draft} /> : error === undefined ? <Loading /> : <Faults error={error} draft={draft} onRetry={() => { setAnswer(undefined); setAttempt(attempt + 1); }} />}
           {planned?.reason && planned.plan.changes.length > 0 && <Notice tone={planned.way === "none" ? "warning" : "neutral"}>{planned.reason}</Notice>}
-          {planned && children}
         </div>
       </div>
       {failure !== undefined && <Faults error={failure} draft={draft} />}

@@ -1,0 +1,91 @@
+/** The steps that every new application takes: its form, the review of its files, the deploy. */
+import type { ComponentChildren, VNode } from "preact";
+import { useLayoutEffect, useState } from "preact/hooks";
+import { ChangeReview, type Outcome } from "../../editor/change_review.js";
+import type { Draft, Texts } from "../../editor/draft.js";
+import { address, parseAddress, serviceAddress, withQuery } from "../../ui/address.js";
+import { Command } from "../../ui/code.js";
+import { Form } from "../../ui/form.js";
+import { Card, PageHeader, type Link } from "../../ui/layout.js";
+import type { Names } from "./names.js";
+
+export interface Proposal {
+  readonly draft: Draft;
+  /** Shown when it runs. */
+  readonly next?: ComponentChildren;
+}
+
+interface FlowProps {
+  readonly title: string;
+  readonly description: string;
+  readonly crumb?: Link;
+  readonly names: Names;
+  /** What it throws is shown in the form. */
+  readonly propose: () => Promise<Proposal> | Proposal;
+  readonly children: ComponentChildren;
+}
+
+const STEPS = ["Settings", "Review", "Deploy"];
+
+/** An address below #/new, for the same project as the present one. */
+export function newAddress(...parts: readonly string[]): string {
+  return withQuery(address("new", ...parts), { project: parseAddress(location.hash).query.get("project") ?? undefined });
+}
+
+function Passwords({ values }: { readonly values: Texts }): VNode {
+  return (
+    <Card title="Generated passwords" description="They are stored as secrets, which nobody can read again. Copy those that you need to log in.">
+      <details>
+        <summary>Show {Object.keys(values).join(", ")}</summary>
+        <div class="stack tight">{Object.entries(values).map(([name, value]) => <div key={name}><div class="mono">{name}</div><Command text={value} what={name} /></div>)}</div>
+      </details>
+    </Card>
+  );
+}
+
+export function Flow({ title, description, crumb, names, propose, children }: FlowProps): VNode {
+  const [proposal, setProposal] = useState<Proposal & { readonly onlyNew: boolean }>();
+  const [hasBegun, setBegun] = useState(false);
+  const [outcome, setOutcome] = useState<Outcome>();
+  /** A deploy of this form that has failed. The next one may change its services. */
+  const [failed, setFailed] = useState<{ readonly place: string; readonly passwords: Texts }>();
+  const place = `${names.project}/${names.name}`;
+  const step = !proposal ? 0 : hasBegun ? 2 : 1;
+  useLayoutEffect(() => {
+    scrollTo(0, 0);
+    document.querySelector<HTMLElement>("main h1")?.focus({ preventScroll: true });
+  }, [step]);
+  const passwords = { ...(failed?.place === place ? failed.passwords : {}), ...proposal?.draft.initialSecrets };
+  const back = (): void => {
+    if (outcome?.isStored) setFailed({ place, passwords });
+    setProposal(undefined);
+    setOutcome(undefined);
+    setBegun(false);
+  };
+  const [first = ""] = outcome?.services ?? [];
+  return (
+    <div class="stack flow">
+      <PageHeader title={title} description={description} crumbs={[{ title: "New application", href: newAddress() }, ...(crumb ? [crumb] : [])]} />
+      <ol class="steps" aria-label="Steps">{STEPS.map((name, i) => <li key={name} aria-current={i === step ? "step" : undefined} class={i < step ? "past" : undefined}>{name}</li>)}</ol>
+      <div hidden={step > 0}>
+        <Card><Form submit="Review" disabled={names.isLoading} onSubmit={async () => { setProposal({ ...(await propose()), onlyNew: failed?.place !== place }); }}>{children}</Form></Card>
+      </div>
+      {proposal && (
+        <Card>
+          <ChangeReview {...proposal.draft} onlyNew={proposal.onlyNew} onCancel={back} cancelTitle="Back" onBegin={setBegun} onEnd={setOutcome} />
+          {outcome && (
+            <div class="row">
+              {!outcome.ok && !outcome.isCommitted && <button type="button" class="primary" onClick={back}>Change the settings</button>}
+              {!outcome.ok && outcome.isCommitted && proposal.draft.format === "toml" && <a class="button primary" href={address("deploy", ...first.split("/"))}>Edit {first}</a>}
+              {outcome.isStored && (outcome.services.length > 1
+                ? <a class="button" href={withQuery(address("services"), { project: proposal.draft.project })}>Open its services</a>
+                : <a class="button" href={serviceAddress(first)}>Open the service</a>)}
+            </div>
+          )}
+        </Card>
+      )}
+      {step > 0 && Object.keys(passwords).length > 0 && <Passwords values={passwords} />}
+      {outcome?.ok && proposal?.next}
+    </div>
+  );
+}

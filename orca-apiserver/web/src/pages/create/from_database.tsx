@@ -1,0 +1,73 @@
+/** A database, as `orcactl db create` writes it. */
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { send } from "../../api/client.js";
+import { Command } from "../../ui/code.js";
+import { Choice, SelectField, TextField } from "../../ui/form.js";
+import { Card } from "../../ui/layout.js";
+import { ONCE, useLive } from "../../ui/use_live.js";
+import { Flow, type Proposal } from "./flow.js";
+import { draftOf } from "./from_template.js";
+import { NameField, ProjectField, useNames } from "./names.js";
+
+/** In `url`, @ stands for the password and the host. */
+const KINDS = {
+  postgres: { title: "PostgreSQL", url: "postgres://postgres:@:5432/postgres" },
+  mysql: { title: "MySQL", url: "mysql://root:@:3306/app" },
+  mariadb: { title: "MariaDB", url: "mysql://root:@:3306/app" },
+  redis: { title: "Redis", url: "redis://:@:6379" },
+  mongodb: { title: "MongoDB", url: "mongodb://root:@:27017/?authSource=admin" },
+} as const;
+type Kind = keyof typeof KINDS;
+
+const MEMBERS = [["", "One instance"], ["1", "One member, with an archive"], ["3", "Three members, with failover"], ["5", "Five members, with failover"]] as const;
+
+export function FromDatabase(): VNode {
+  const [kind, setKind] = useState<Kind>("postgres");
+  const [chosenMembers, setMembers] = useState<(typeof MEMBERS)[number][0]>("");
+  const [typedArchive, setArchive] = useState("");
+  const [bucket, setBucket] = useState({ region: "", ACCESS_KEY: "", SECRET_KEY: "" });
+  const nodes = useLive("/cluster/info", {}, ONCE).data?.nodes ?? Infinity;
+  const names = useNames(kind === "redis" ? "redis" : "db");
+  const members = kind === "postgres" ? Number(chosenMembers) : 0;
+  const archive = members ? typedArchive.trim() : "";
+  const isBucket = archive.startsWith("https://");
+  const tooFew = members > nodes ? `${members} members need ${members} nodes, and the cluster has ${nodes}.` : undefined;
+  const propose = async (): Promise<Proposal> => {
+    if (tooFew) throw new Error(tooFew);
+    const { name, project } = names;
+    const wish = { project, name, replicas: members || undefined, archive: archive || undefined, region: (isBucket && bucket.region.trim()) || undefined };
+    const files = await send("POST", "/templates/databases/{name}", { name: kind }, wish);
+    const all = [...Object.keys(files.initial_secrets), ...files.kept_secrets, ...files.needed_secrets];
+    const secrets = (["ACCESS_KEY", "SECRET_KEY"] as const).flatMap((key) => all.filter((one) => one.endsWith(`_S3_${key}`)).map((one) => [one, bucket[key].trim()] as const));
+    const url = KINDS[kind].url.replace("@", () => `\${secrets.${all.find((one) => one.endsWith("_PASSWORD")) ?? ""}}@${name}`);
+    return {
+      draft: { ...draftOf(project, files), secrets: Object.fromEntries(secrets) },
+      next: <Card title="Connect to it" description={`Give this variable to other services of ${project}. The cluster fills in the password.`}><Command text={`DATABASE_URL=${url}`} what="the variable" /></Card>,
+    };
+  };
+  return (
+    <Flow title="New database" description="With a volume, a generated password and a dump before each backup." names={names} propose={propose}>
+      <div><Choice label="Kind" value={kind} onChange={setKind} options={(Object.keys(KINDS) as Kind[]).map((one) => [one, KINDS[one].title] as const)} /></div>
+      <div class="fields">
+        <NameField names={names} />
+        <ProjectField names={names} />
+        {kind === "postgres" && (
+          <SelectField id="members" label="Availability" value={chosenMembers} onChange={setMembers} options={MEMBERS} error={tooFew}
+            hint={members > 1 ? "Each runs on a node of its own. Another takes over when the primary fails." : "It is away while its node is."} />
+        )}
+        {members > 0 && (
+          <TextField id="archive" label={members > 1 ? "Archive (optional)" : "Archive"} required={members === 1} placeholder="https://s3.example.com/bucket" value={typedArchive} onChange={setArchive}
+            hint="A bucket, or a folder that all nodes mount. With it you can go back to any second." />
+        )}
+        {isBucket && (
+          <>
+            <TextField id="access-key" label="Access key" required value={bucket.ACCESS_KEY} onChange={(value) => { setBucket({ ...bucket, ACCESS_KEY: value }); }} />
+            <TextField id="secret-key" label="Secret key" type="password" required value={bucket.SECRET_KEY} onChange={(value) => { setBucket({ ...bucket, SECRET_KEY: value }); }} />
+            <TextField id="region" label="Region (optional)" placeholder="us-east-1" value={bucket.region} onChange={(region) => { setBucket({ ...bucket, region }); }} />
+          </>
+        )}
+      </div>
+    </Flow>
+  );
+}

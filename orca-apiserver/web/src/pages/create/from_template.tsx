@@ -1,0 +1,76 @@
+/** The built-in templates, and an application from one of them. */
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { send } from "../../api/client.js";
+import type { Schema } from "../../api/types.js";
+import type { Draft } from "../../editor/draft.js";
+import { Command } from "../../ui/code.js";
+import { Filter, matches } from "../../ui/form.js";
+import { Empty, PageHeader } from "../../ui/layout.js";
+import { Loaded, ONCE, useLive } from "../../ui/use_live.js";
+import { Flow, newAddress, type Proposal } from "./flow.js";
+import { DomainField, ProjectField, useNames } from "./names.js";
+
+export function draftOf(project: string, { files: { "service.toml": text = "", ...files }, initial_secrets: initialSecrets }: Schema<"TemplateFiles">): Draft {
+  return { project, format: "toml", text, files, initialSecrets };
+}
+
+/** A summary reads "Gitea, a git server, with PostgreSQL". */
+export function partsOfSummary({ name, summary }: Schema<"Template">): { readonly title: string; readonly rest: string } {
+  const [, title = "", rest = ""] = /^([^,;]*)[,;]? *(.*)$/.exec(summary) ?? [];
+  return { title: title || name, rest: rest.charAt(0).toUpperCase() + rest.slice(1) };
+}
+
+export function Templates(): VNode {
+  const [filter, setFilter] = useState("");
+  const templates = useLive("/templates", {}, ONCE);
+  const tile = (template: Schema<"Template">): VNode => {
+    const { title, rest } = partsOfSummary(template);
+    return (
+      <a key={template.name} class="card source" aria-label={title} href={newAddress("template", template.name)}>
+        <span class="empty-icon" aria-hidden="true">{title.charAt(0).toUpperCase()}</span>
+        <span><strong>{title}</strong><span class="dim">{rest}</span></span>
+      </a>
+    );
+  };
+  return (
+    <>
+      <PageHeader title="Templates" description="Well-known applications with their databases, passwords and backups." crumbs={[{ title: "New application", href: newAddress() }]} />
+      <div class="row"><Filter label="Search templates" value={filter} onChange={setFilter} /></div>
+      <Loaded of={templates}>{(data) => {
+        const found = data.templates.filter(({ name, summary }) => matches(filter, name, summary));
+        return found.length ? <div class="grid">{found.map(tile)}</div>
+          : <Empty icon="search" title="No template has these words" action={<a class="button" href={newAddress("compose")}>Use its Compose file</a>} />;
+      }}</Loaded>
+      <div class="stack tight more-templates">
+        <p class="dim">The collections of Dokploy and Coolify have hundreds more, for <code>orcactl template add</code>:</p>
+        <Command text="orcactl template source add https://github.com/Dokploy/templates" />
+      </div>
+    </>
+  );
+}
+
+function TemplateForm({ template }: { readonly template: Schema<"Template"> }): VNode {
+  const names = useNames(template.name, false);
+  const { title, rest } = partsOfSummary(template);
+  const propose = async (): Promise<Proposal> => ({
+    draft: draftOf(names.project, await send("POST", "/templates/{name}", { name: template.name }, { project: names.project, domain: names.domain })),
+  });
+  return (
+    <Flow title={title} description={rest} crumb={{ title: "Templates", href: newAddress("template") }} names={names} propose={propose}>
+      <div class="fields"><ProjectField names={names} /><DomainField names={names} required /></div>
+    </Flow>
+  );
+}
+
+export function FromTemplate({ name }: { readonly name: string }): VNode {
+  const templates = useLive("/templates", {}, ONCE);
+  const template = templates.data?.templates.find((one) => one.name === name);
+  if (template) return <TemplateForm template={template} />;
+  return (
+    <>
+      <PageHeader title="Template" />
+      <Loaded of={templates}>{() => <Empty icon="search" title={`There is no template ${name}`} action={<a class="button" href={newAddress("template")}>See all templates</a>} />}</Loaded>
+    </>
+  );
+}

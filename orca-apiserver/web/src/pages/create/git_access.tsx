@@ -1,0 +1,61 @@
+/** What a git host needs to know: the key that reads a private repository, and the webhook. */
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { get, send } from "../../api/client.js";
+import { hasAllProjects, may } from "../../api/session.js";
+import { randomHex } from "../../editor/draft.js";
+import { Command } from "../../ui/code.js";
+import { SelectField } from "../../ui/form.js";
+import { Card } from "../../ui/layout.js";
+import { ErrorNotice, Notice } from "../../ui/notice.js";
+
+/** A first key of its own would take the cluster's away from the builds that a project has. */
+async function keyFor(project: string, exists: boolean): Promise<string> {
+  const usesClusterKey = exists && hasAllProjects() && !(await get("/git/projects/{name}", { name: project })).has_key;
+  return (await send("POST", "/git/key", { project: usesClusterKey ? undefined : project })).public_key;
+}
+
+export function DeployKey({ project, exists }: { readonly project: string; readonly exists: boolean }): VNode {
+  const [key, setKey] = useState("");
+  const [error, setError] = useState<unknown>();
+  const show = <button type="button" class="small" onClick={() => { setError(undefined); keyFor(project, exists).then(setKey, setError); }}>Show the deploy key</button>;
+  return (
+    <>
+      <Notice title="A private repository needs a deploy key" actions={may("admin") && !key && project && show}>
+        {may("admin") ? "Add the key to the repository, under Settings → Deploy keys. Read access is enough." : "An admin gets the project's key with this command, for the repository's Settings → Deploy keys."}
+        {key && <Command text={key} what="the deploy key" />}
+        {!may("admin") && <Command text={`orcactl git key -p ${project || "PROJECT"}`} />}
+      </Notice>
+      <ErrorNotice error={error} />
+    </>
+  );
+}
+
+const HOSTS = [["github", "GitHub"], ["gitlab", "GitLab"], ["gitea", "Gitea or Forgejo"], ["generic", "Bitbucket or another"]] as const;
+
+export function WebhookOffer({ repo, branch, project, name }: Readonly<Record<"repo" | "branch" | "project" | "name", string>>): VNode {
+  const [host, setHost] = useState(HOSTS.find(([one]) => repo.includes(one))?.[0] ?? (repo.includes("bitbucket") ? "generic" : "gitea"));
+  const [made, setMade] = useState<{ readonly url: string; readonly secret: string }>();
+  const [isBusy, setBusy] = useState(false);
+  const [error, setError] = useState<unknown>();
+  const create = (): void => {
+    const secret = randomHex(20);
+    setBusy(true);
+    setError(undefined);
+    send("POST", "/webhooks", {}, { repo, branch, project, service_name: name, secret }).then(({ url }) => { setMade({ url, secret }); }, setError).finally(() => { setBusy(false); });
+  };
+  return (
+    <Card title="Deploy on each push" description={`Pushes to ${branch} are built within five minutes. With a webhook, they are built at once.`}>
+      {made ? (
+        <>
+          <SelectField label="Git host" value={host} onChange={setHost} options={HOSTS} hint="Enter both under Settings → Webhooks, for push events. The secret is shown only now." />
+          <div class="stack tight"><strong>URL</strong><Command text={new URL(made.url + host, location.href).href} what="the URL" /></div>
+          <div class="stack tight"><strong>Secret</strong><Command text={made.secret} what="the secret" /></div>
+          {made.url.startsWith("/") && <Notice tone="warning">The cluster has no domain, so this URL is the one of your browser. The git host may not reach it.</Notice>}
+        </>
+      ) : may("admin") ? <div class="row"><button type="button" disabled={isBusy} onClick={create}>Create a webhook</button></div>
+        : <><p>An admin creates it with this command.</p><Command text={`orcactl webhooks add --repo ${repo} --service ${project}/${name} --branch ${branch}`} /></>}
+      <ErrorNotice error={error} />
+    </Card>
+  );
+}

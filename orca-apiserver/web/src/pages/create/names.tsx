@@ -1,0 +1,65 @@
+/** The name, project and domain of a new application. Each follows what is typed above it, until it is edited itself. */
+import type { VNode } from "preact";
+import { useId, useState } from "preact/hooks";
+import { session } from "../../api/session.js";
+import { parseAddress } from "../../ui/address.js";
+import { TextField } from "../../ui/form.js";
+import { ONCE, useLive } from "../../ui/use_live.js";
+import { baseDomain, domainFrom, firstFree, NAME_PATTERN } from "./proposals.js";
+
+type Key = "name" | "project" | "domain";
+
+export interface Names extends Readonly<Record<Key, string>> {
+  /** The proposals need two answers of the API. */
+  readonly isLoading: boolean;
+  readonly typedDomain: string;
+  readonly domainHint: string;
+  readonly projects: readonly string[];
+  readonly set: (key: Key) => (value: string) => void;
+}
+
+/** With `hasName` false, the files name the services, and a project of their own is proposed. */
+export function useNames(wish: string, hasName = true): Names {
+  const [typed, setTyped] = useState<Partial<Record<Key, string>>>({});
+  const status = useLive("/status", {}, ONCE);
+  const cluster = useLive("/cluster/info", {}, ONCE);
+  const all = [...(status.data?.services ?? []), ...(status.data?.jobs ?? [])];
+  const allowed = session()?.projects ?? [];
+  const projects = allowed.length ? allowed : [...new Set(all.map(({ project }) => project))];
+  const given = typed.project ?? parseAddress(location.hash).query.get("project") ?? allowed[0];
+  const name = typed.name ?? firstFree(wish, (one) => (given === undefined ? projects.includes(one) : hasName && all.some((other) => other.project === given && other.name === one)));
+  const project = given ?? name;
+  const { base, hint } = baseDomain(cluster.data?.domain ?? "", location.hostname, cluster.data?.masters[0]?.address ?? "");
+  const label = firstFree(hasName || wish ? name : project, (one) => one === "orca" || (status.data?.services ?? []).some(({ domain }) => domain === `${one}.${base}`));
+  const typedDomain = typed.domain ?? (label && `${label}.${base}`);
+  return {
+    name, project, domain: domainFrom(typedDomain), typedDomain, projects,
+    isLoading: [status, cluster].some(({ data, error }) => !data && !error),
+    domainHint: domainFrom(typedDomain).endsWith(`.${base}`) ? hint : "It needs a DNS record that leads to the cluster.",
+    set: (key) => (value) => { setTyped((old) => ({ ...old, [key]: value })); },
+  };
+}
+
+export function NameField({ names }: { readonly names: Names }): VNode {
+  return <TextField id="name" label="Name" required pattern={NAME_PATTERN} value={names.name} onChange={names.set("name")} hint="Small letters, digits and -" />;
+}
+
+export function ProjectField({ names }: { readonly names: Names }): VNode {
+  const list = useId();
+  const hint = names.projects.includes(names.project) ? "Its services reach each other by name." : "A new project. Small letters, digits and -";
+  return (
+    <div>
+      <TextField id="project" label="Project" required pattern={NAME_PATTERN} list={list} value={names.project} onChange={names.set("project")} hint={hint} />
+      <datalist id={list}>{names.projects.map((project) => <option key={project} value={project} />)}</datalist>
+    </div>
+  );
+}
+
+export function DomainField({ names, required }: { readonly names: Names; readonly required?: boolean }): VNode {
+  const hint = names.domain || !names.project ? names.domainHint : "Without a domain, only other services of the project reach it.";
+  return <TextField id="domain" label="Domain" required={required} value={names.typedDomain} onChange={names.set("domain")} hint={hint} />;
+}
+
+export function PortField({ value, onChange, hint, required }: { readonly value: string; readonly onChange: (value: string) => void; readonly hint?: string; readonly required: boolean }): VNode {
+  return <TextField id="port" label="Port" type="number" min={1} max={65535} required={required} value={value} onChange={onChange} hint={hint ?? "Where the program listens in its container."} />;
+}

@@ -1,0 +1,99 @@
+/** What the forms propose and write. Pure functions. */
+import { stringify } from "smol-toml";
+import type { Texts } from "../../editor/draft.js";
+
+const NAME_MAX = 40;
+/** For the attribute `pattern`. */
+export const NAME_PATTERN = "[a-z0-9]([a-z0-9\\-]{0,61}[a-z0-9])?";
+
+/** A service's name from the last part of a repository or an image. */
+export function nameFrom(source: string): string {
+  const last = source.replace(/@sha256:.*$/, "").replace(/\/+$/, "").split("/").at(-1) ?? "";
+  return last.replace(/\.git$|:[^:]*$/, "").toLowerCase().replace(/[^a-z0-9]+/g, "-").slice(0, NAME_MAX).replace(/^-|-$/g, "");
+}
+
+export function firstFree(name: string, isTaken: (name: string) => boolean): string {
+  let free = name;
+  for (let number = 2; name && isTaken(free); number++) free = `${name}-${number}`;
+  return free;
+}
+
+const isLoopback = (host: string): boolean => /^127\.|^\[?::1\]?$|(^|\.)localhost$/.test(host);
+const isIPv4 = (host: string): boolean => /^\d+(\.\d+){3}$/.test(host);
+
+/** What proposed domains end in. Without a domain of the cluster: a name that leads to the master without any DNS record. */
+export function baseDomain(ofCluster: string, pageHost: string, masterAddress: string): { readonly base: string; readonly hint: string } {
+  if (ofCluster) return { base: ofCluster, hint: `It needs a DNS record that leads to the cluster, such as one for *.${ofCluster}.` };
+  const address = [pageHost, masterAddress].find((host) => isIPv4(host) && !isLoopback(host));
+  if (!address) return { base: "localhost", hint: "The cluster has no domain. A name that ends in .localhost works in a browser on the master itself." };
+  return { base: `${address.replaceAll(".", "-")}.sslip.io`, hint: `The cluster has no domain. The public DNS service sslip.io leads this name to ${address}.` };
+}
+
+/** What people paste: an address with its scheme or a path. */
+export function domainFrom(text: string): string {
+  return text.trim().toLowerCase().replace(/^https?:\/\//, "").replace(/\/$/, "");
+}
+
+/** "github.com/acme/shop" becomes an address. */
+export function repoFrom(text: string): string {
+  const repo = text.trim();
+  return /^[\w-]+(\.[\w-]+)+\//.test(repo) ? `https://${repo}` : repo;
+}
+
+export function sshAddressOf(repo: string): string | undefined {
+  const [, host, path] = /^https:\/\/([\w.-]+)\/(.+?)(?:\.git)?\/?$/.exec(repo) ?? [];
+  return host && path ? `git@${host}:${path}.git` : undefined;
+}
+
+/* ---- variables ---- */
+
+export interface Variable {
+  readonly name: string;
+  readonly value: string;
+  /** Undefined: as its name and value suggest. */
+  readonly isSecret?: boolean;
+  /** A Compose file names it. */
+  readonly asked?: "required" | "optional";
+}
+
+export function isSecret(variable: Variable): boolean {
+  return variable.isSecret ?? (/PASS|SECRET|TOKEN|CREDENTIAL|(_KEY|_SALT|_DSN)$/i.test(variable.name) || /:\/\/[^/@:]*:(?!\$\{secrets\.)[^/@]+@/.test(variable.value));
+}
+
+/** The lines NAME=VALUE of a .env file. */
+export function parseEnvFile(text: string): Variable[] {
+  return [...text.replaceAll("\r", "").matchAll(/^[ \t]*(?:export )?([\w.-]+)[ \t]*=[ \t]*(?:"((?:[^"\\]|\\[^])*)"|'([^']*)'|(.*))/gm)].map(([, name = "", double, single, plain = ""]) => ({
+    name,
+    value: double?.replace(/\\([n"\\$])/g, (_, letter: string) => (letter === "n" ? "\n" : letter)) ?? single ?? plain.replace(/\s+#.*$/, "").trim(),
+  }));
+}
+
+export function envFile(values: Texts): string {
+  return Object.entries(values).map(([name, value]) => `${name}=${/^[\w./:@,+-]*$/.test(value) ? value : `"${value.replace(/["\\$]/g, "\\$&").replaceAll("\n", "\\n")}"`}\n`).join("");
+}
+
+/** Throws if a name is missing or comes twice. */
+export function named(variables: readonly Variable[]): readonly Variable[] {
+  const used = variables.filter(({ name, value }) => name || value);
+  const twice = used.find(({ name }, i) => used.findIndex((other) => other.name === name) < i);
+  if (used.some(({ name }) => !name)) throw new Error("A variable has no name.");
+  if (twice) throw new Error(`The variable ${twice.name} is there twice.`);
+  return used;
+}
+
+/** `[service.env]`, and the secrets that it names. One without a value is a secret that the project has already. */
+export function environmentOf(variables: readonly Variable[]): { readonly env: Texts; readonly secrets: Texts } {
+  const used = named(variables);
+  const isStored = (one: Variable): boolean => isSecret(one) && !one.value.includes("${secrets.");
+  return {
+    env: Object.fromEntries(used.map((one) => [one.name, isStored(one) ? `\${secrets.${one.name}}` : one.value.replace(/\$\{(?!secrets\.)/g, "$$$&")])),
+    secrets: Object.fromEntries(used.filter((one) => isStored(one) && one.value).map(({ name, value }) => [name, value])),
+  };
+}
+
+/** Keys without a value are left out. */
+export function serviceText(service: Readonly<Record<string, unknown>>): string {
+  const filled = (table: object): object => Object.fromEntries(Object.entries(table).filter(([, value]) => Boolean(value) && JSON.stringify(value) !== "{}"));
+  const { build } = service;
+  return stringify({ service: [filled({ ...service, build: typeof build === "object" && build && filled(build) })] }).replaceAll("\n\n[service.", "\n[service.");
+}
