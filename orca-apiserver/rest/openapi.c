@@ -128,7 +128,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"Alerts", OBJECT(F("alerts", LIST(OBJECT(F("id", STR) "," F("project", STR) "," F("text", STR) "," F("since", TIME) "," F("told", TIME) ","
       F("silenced_by", STR) "," F("error", STR) "," F("diagnosis", STR)))) ","
       F("notices", LIST(OBJECT(F("id", STR) "," F("project", STR) "," F("text", STR) "," F("since", TIME) "," F("next_try", TIME) "," F("error", STR)))) ","
-      F("heartbeat", OBJECT(F("enabled", BOOL) "," F("sent", TIME) "," F("error", STR))) "," F("warnings", LIST(STR)))},
+      F("heartbeat", OBJECT(F("enabled", BOOL) "," F("sent", TIME) "," F("error", STR))) "," F("warnings", LIST(STR)) "," F("has_receivers", BOOL))},
   {"SharedAddresses", OBJECT(F("addresses", LIST(OBJECT(F("ip", STR) "," F("method", STR) "," F("node", "{\"type\":[\"string\",\"null\"]}") "," F("nodes", LIST(STR))))))},
   {"AddressDrill", OBJECT(F("node", STR) "," F("seconds", INT))},
   {"Question", "{\"type\":\"object\",\"required\":[\"question\"],\"additionalProperties\":false,\"properties\":{\"question\":" STR "}}"},
@@ -164,7 +164,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"BackupTarget", OBJECT(F("type", "{\"type\":\"string\",\"enum\":[\"local\",\"s3\"]}") "," F("path", STR) "," F("endpoint", STR) "," F("bucket", STR) "," F("region", STR) ","
       F("access_key", STR) "," F("secret_key", STR))},
   {"BackupSettings", OBJECT(F("has_key", BOOL) "," F("backup", OBJECT(F("enabled", BOOL) "," F("schedule", STR) "," F("retention_days", INT) "," F("keep_daily", INT) ","
-      F("keep_weekly", INT) "," F("keep_monthly", INT) "," F("keep_min", INT) "," F("verify", STR) "," F("targets", LIST(REF("BackupTarget"))))))},
+      F("keep_weekly", INT) "," F("keep_monthly", INT) "," F("keep_min", INT) "," F("verify", "{\"type\":\"string\",\"enum\":[\"never\",\"daily\",\"weekly\",\"monthly\"]}") "," F("targets", LIST(REF("BackupTarget"))))))},
   {"Secret", OBJECT(F("name", STR) "," F("project", "{\"type\":[\"string\",\"null\"]}") "," F("version", INT) "," F("updated", TIME) "," F("updated_by", STR) ","
       F("cluster", BOOL) "," F("used_by", LIST(STR)))},
   {"Secrets", OBJECT(F("secrets", LIST(REF("Secret"))))},

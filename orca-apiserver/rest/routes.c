@@ -109,6 +109,7 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/api/v1/git/projects/{name}", API_PERM_VIEW, api_get_git_project, "", NULL, "GitProject", "What the infra repository has of a project, and whether new services can be committed")
   ROUTE("POST", "/api/v1/git/projects/{name}", API_PERM_DEPLOY, api_post_git_project, "", "GitAddition", "GitCommit", "Commit new services to the infra repository, set their secrets, and deploy that; nothing that is there is replaced")
   ROUTE("POST", "/api/v1/git/outline", API_PERM_DEPLOY, api_post_git_outline, "", "RepositoryQuestion", "RepositoryOutline", "What a build would find in a repository: its default branch, how it is built, and the port of its Dockerfile")
+  ROUTE("POST", "/api/v1/git/backup-targets", API_PERM_ADMIN, api_post_git_backup_target, "", "BackupTarget", "GitCommit", "Commit one more target of backups to cluster.toml in the infra repository, and deploy that")
   ROUTE("POST", "/api/v1/git/key", API_PERM_ADMIN, api_post_git_key, ONE " new:boolean forget_host:boolean", NULL, "GitKey", "The public key that reads the infra repository, or a project's repositories; created when there is none, or with new")
   ROUTE("GET", "/api/v1/drift", API_PERM_VIEW, api_get_drift, "", NULL, "Drift", "What differs between the infra repository and the cluster, and what was changed by hand")
   ROUTE("GET", "/api/v1/audit", API_PERM_ADMIN, api_get_audit, "since:string limit:integer project:string actor:string follow:boolean", NULL, "Audit",

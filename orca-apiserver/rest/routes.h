@@ -145,6 +145,7 @@ void api_get_page(struct api_request *request); /* api_page.c */
 void api_get_page_file(struct api_request *request);
 void api_post_git_service(struct api_request *request); /* api_git_change.c */
 void api_get_git_project(struct api_request *request);
+void api_post_git_backup_target(struct api_request *request);
 void api_post_git_project(struct api_request *request);
 void api_post_git_outline(struct api_request *request); /* api_git_outline.c */
 void api_get_templates(struct api_request *request);    /* api_templates.c */

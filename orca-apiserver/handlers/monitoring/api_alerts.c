@@ -82,6 +82,7 @@ void api_get_alerts(struct api_request *r) {
   }
   api_json_array_end(&json);
   const Model__AlertTargets *settings = api_auth_is_limited(&r->api->cache, &r->who) ? NULL : api_settings(&r->api->cache)->alerts;
+  api_json_bool(&json, "has_receivers", settings && (settings->n_webhook || settings->n_apprise || *PB_STR(settings->email)));
   notices_json(r, &json);
   heartbeat_json(r, settings, &json);
   warnings_json(r, settings, &json);

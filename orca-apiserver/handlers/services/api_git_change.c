@@ -1,5 +1,5 @@
 /* What people write in the browser becomes a commit of the infra repository, which then is deployed like a push. POST /git/services/{name}: a changed
- * service. /git/projects/{name}: new ones. */
+ * service. /git/projects/{name}: new ones. /git/backup-targets: one more target in cluster.toml. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +10,7 @@
 #include "common/json.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/controllers/git/infra_sync.h"
+#include "orca-apiserver/deploy/cluster_settings.h"
 #include "orca-apiserver/deploy/deploy_body.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
@@ -288,4 +289,32 @@ void api_post_git_project(struct api_request *r) {
   json_decref(secrets);
   spec_faults_free(&faults);
   spec_set_free(&set);
+}
+
+/* ---- a target of backups ---- */
+
+/* The cluster's [backup] with the request's target; the caller frees it. NULL: the request was answered. */
+static json_t *section_with_target(struct api_request *r) {
+  struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  json_t *section = api_backup_section(&r->api->cache), *body = allocated(json_pack("{s:{s:O}}", "cluster", "backup", section));
+  if (!json_object_get(section, "targets"))
+    json_object_set_new(section, "targets", json_array());
+  json_array_append_new(json_object_get(section, "targets"), r->json ? json_incref(r->json) : json_object());
+  if (spec_set_from_json(body, &set, &faults) < 0) {
+    api_fail_faults(r, ERR_INVALID, &faults);
+    json_decref(section);
+    section = NULL;
+  }
+  json_decref(body);
+  spec_set_free(&set);
+  spec_faults_free(&faults);
+  return section;
+}
+
+void api_post_git_backup_target(struct api_request *r) {
+  api_audit_target(r, "", "cluster.toml in the infra repository");
+  json_t *section = api_requires_all_projects(r) && writable_repo(r) ? section_with_target(r) : NULL;
+  if (section)
+    start_commit(r, "target", allocated(json_pack("{s:o, s:s}", "backup", section, "message", "Add a target of backups")));
 }

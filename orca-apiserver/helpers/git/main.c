@@ -13,6 +13,7 @@
  *            {"addition": {"home", "repo", "branch", "key", "known_hosts", "project", "author", "message", "environment", "env", "files", "compose",
  * "services", "secrets"}}: commit the files of new services; services: {"PROJECT/NAME": SPEC}, and secrets: {NAME: VALUE}, as they were planned
  *            {"outline": {"home", "repo", "branch", "key", "context"}}: how a folder would be built; branch "": the default one
+ *            {"target": {"home", "repo", "branch", "key", "known_hosts", "author", "message", "backup"}}: commit the last target of that [backup]
  *            {"decrypt": {"home", "key", "text"}}: read a secrets.enc.toml, which was encrypted for the key
  *   stdout   {"commit", "subject", "forced", "known_hosts", "deploy", "encrypted", "faults", "error"}; deploy: the body of POST /deploy; without it
  * and "error": the commit is the last one. For a status {} or {"error"}, for tags {"tags"} or {"error"}, for a module {"module": BASE64} or
@@ -34,6 +35,7 @@
 #include "orca-apiserver/helpers/git/repo_outline.h"
 #include "orca-apiserver/helpers/git/service_addition.h"
 #include "orca-apiserver/helpers/git/service_change.h"
+#include "orca-apiserver/helpers/git/target_change.h"
 
 #define REQUEST_MAX ((size_t)1 << 20)
 #define SSH_ARGS_MAX 64
@@ -75,7 +77,8 @@ int main(int argc, char **argv) {
   const json_t *status = json_object_get(request, "status"), *tags = json_object_get(request, "tags"),
                *encrypted = json_object_get(request, "decrypt"), *module = json_object_get(request, "module"),
                *build = json_object_get(request, "build"), *change = json_object_get(request, "change"),
-               *addition = json_object_get(request, "addition"), *outline = json_object_get(request, "outline");
+               *addition = json_object_get(request, "addition"), *target = json_object_get(request, "target"),
+               *outline = json_object_get(request, "outline");
   json_t *answer = !request    ? json_pack("{s:s}", "error", "orca-git got no request")
                    : status    ? commit_status_post(status)
                    : tags      ? registry_tags_read(tags)
@@ -84,6 +87,7 @@ int main(int argc, char **argv) {
                    : change    ? service_change_push(change)
                    : addition  ? service_addition_push(addition)
                    : outline   ? repo_outline_read(outline)
+                   : target    ? target_change_push(target)
                    : encrypted ? encrypted_secrets_read(encrypted)
                                : infra_repo_read(request);
   int rc = answer && json_dumpf(answer, stdout, JSON_COMPACT) == 0 && fflush(stdout) == 0 ? 0 : 1;

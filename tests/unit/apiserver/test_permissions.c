@@ -122,6 +122,7 @@ static const struct {
     {"POST /api/v1/templates/databases/{name}", 'd', MAKES, "/api/v1/templates/databases/redis", NULL, "{\"project\":\"shop\",\"name\":\"db\"}"},
     {"POST /api/v1/compose/outline", 'd', SAME, "/api/v1/compose/outline", NULL, NULL},
     {"POST /api/v1/git/services/{name}", 'd', NAMED, "/api/v1/git/services/api", NULL, "{\"toml\":\"\"}"},
+    {"POST /api/v1/git/backup-targets", 'a', CLUSTER, "/api/v1/git/backup-targets", NULL, "{\"type\":\"local\",\"path\":\"/mnt\"}"},
     {"POST /api/v1/git/key", 'a', CLUSTER, "/api/v1/git/key", NULL, NULL},
     {"GET /api/v1/drift", 'v', CLUSTER, "/api/v1/drift", NULL, NULL},
     {"GET /api/v1/audit", 'a', LIST, "/api/v1/audit", NULL, NULL},
