@@ -37,14 +37,24 @@ export const ROUTES: readonly Route[] = [
   { address: "new/:source?/:template?", title: "New application", group: "Applications", icon: "plus", role: "deployer", load: async () => (await import("./pages/create/new_application.js")).NewApplication },
   { address: "deploy/:project?/:service?", title: "Deploy a file", group: "Applications", icon: "file", role: "deployer", load: async () => (await import("./editor/deploy_page.js")).DeployPage },
 
-  { address: "backups", title: "Backups", group: "Data", icon: "archive", load: async () => oldPage((await import("./old/lists.js")).backupsPage, true) },
+  { address: "previews", title: "Previews", group: "Applications", icon: "branch", load: async () => (await import("./pages/cluster/previews.js")).Previews },
+  { address: "webhooks/:id?", title: "Webhooks", group: "Applications", icon: "hook", role: "admin", load: async () => (await import("./pages/cluster/webhooks.js")).Webhooks },
 
-  { address: "nodes", title: "Nodes", group: "Cluster", icon: "server", load: async () => oldPage((await import("./old/nodes.js")).nodesPage, true) },
-  { address: "alerts", title: "Alerts", group: "Cluster", icon: "bell", load: async () => oldPage((await import("./old/lists.js")).alertsPage, true) },
-  { address: "certificates", title: "Certificates", group: "Cluster", icon: "shield", load: async () => oldPage((await import("./old/lists.js")).certificatesPage, true) },
+  { address: "databases", title: "Databases", group: "Data", icon: "database", load: async () => (await import("./pages/data/databases.js")).Databases },
+  { address: "volumes", title: "Volumes", group: "Data", icon: "disk", load: async () => (await import("./pages/data/volumes.js")).Volumes },
+  { address: "volume/:project/:volume", title: "Volume", under: "volumes", load: async () => (await import("./pages/data/volumes.js")).VolumePage },
+  { address: "backups", title: "Backups", group: "Data", icon: "archive", load: async () => (await import("./pages/data/backups.js")).Backups },
 
-  { address: "secrets", title: "Secrets", group: "Access", icon: "lock", role: "admin", load: async () => oldPage((await import("./old/secrets.js")).secretsPage) },
-  { address: "webhooks", title: "Webhooks", group: "Access", icon: "hook", role: "admin", load: async () => oldPage((await import("./old/lists.js")).webhooksPage) },
-  { address: "tokens", title: "Tokens", group: "Access", icon: "key", role: "admin", load: async () => oldPage((await import("./old/lists.js")).tokensPage) },
-  { address: "audit", title: "Audit log", group: "Access", icon: "list", role: "admin", load: async () => oldPage((await import("./old/lists.js")).auditPage, true) },
+  { address: "nodes", title: "Nodes", group: "Cluster", icon: "server", load: async () => (await import("./pages/cluster/nodes.js")).Nodes },
+  { address: "node/:node", title: "Node", under: "nodes", load: async () => (await import("./pages/cluster/node.js")).NodePage },
+  { address: "alerts", title: "Alerts", group: "Cluster", icon: "bell", load: async () => (await import("./pages/cluster/alerts.js")).Alerts },
+  { address: "certificates", title: "Certificates", group: "Cluster", icon: "shield", load: async () => (await import("./pages/cluster/certificates.js")).Certificates },
+  { address: "certificate/:domain", title: "Certificate", under: "certificates", load: async () => (await import("./pages/cluster/certificates.js")).CertificatePage },
+  { address: "doctor", title: "Doctor", group: "Cluster", icon: "tool", role: "admin", allProjects: true, load: async () => (await import("./pages/cluster/doctor.js")).Doctor },
+  { address: "assistant", title: "Assistant", group: "Cluster", icon: "chat", load: async () => (await import("./pages/cluster/assistant.js")).Assistant },
+
+  { address: "secrets", title: "Secrets", group: "Access", icon: "lock", role: "admin", load: async () => (await import("./pages/access/secrets.js")).Secrets },
+  { address: "tokens", title: "Tokens", group: "Access", icon: "key", role: "admin", load: async () => (await import("./pages/access/tokens.js")).Tokens },
+  { address: "registries", title: "Registries", group: "Access", icon: "layers", role: "admin", load: async () => (await import("./pages/access/registries.js")).Registries },
+  { address: "audit", title: "Audit log", group: "Access", icon: "list", role: "admin", load: async () => (await import("./pages/access/audit.js")).Audit },
 ];

@@ -1,0 +1,79 @@
+/** Previews: copies of a project for a branch or a pull request. */
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { send } from "../../api/client.js";
+import { may } from "../../api/session.js";
+import type { Schema } from "../../api/types.js";
+import { ActionButton, notify } from "../../ui/action.js";
+import { address, withQuery } from "../../ui/address.js";
+import { Badge } from "../../ui/badge.js";
+import { Dialog } from "../../ui/dialog.js";
+import { Form, SelectField, TextField } from "../../ui/form.js";
+import { Time } from "../../ui/format.js";
+import { Icon } from "../../ui/icon.js";
+import { Empty, PageHeader } from "../../ui/layout.js";
+import { NameField } from "../../ui/name_field.js";
+import { Table, type Column } from "../../ui/table.js";
+import { Loaded, useLive } from "../../ui/use_live.js";
+
+type Preview = Schema<"Environment">;
+
+function Site({ preview }: { readonly preview: Preview }): VNode {
+  const [, scheme, host] = /^(https?):\/\/([a-z0-9.:-]+)\/?$/i.exec(preview.address) ?? [];
+  return scheme && host ? <a href={`${scheme}://${host}/`} target="_blank" rel="noreferrer">{host}</a> : <span>{preview.address || "–"}</span>;
+}
+
+const COLUMNS: readonly Column<Preview>[] = [
+  { title: "Preview", cell: (p) => <div><strong>{p.name}</strong> {p.fork && <span class="tag">fork</span>}<div class="remark dim">{[`of ${p.from}`, p.pull_request > 0 && `pull request ${p.pull_request}`, p.branch, p.commit.slice(0, 7)].filter(Boolean).join(" · ")}</div></div> },
+  { title: "State", cell: (p) => <div><Badge state={p.state} />{p.state !== "running" && <div class={p.state === "failed" ? "remark bad-text" : "remark dim"}>{p.message}</div>}</div> },
+  { title: "Address", cell: (p) => <Site preview={p} /> },
+  { title: "Made", minor: true, cell: (p) => <span><Time of={p.created} /> by {p.created_by}</span> },
+  { title: "Ends", cell: (p) => <Time of={p.expires} /> },
+  { title: "", cell: ({ name, from }) => (
+    <ActionButton role="deployer" class="small danger" label={`Remove ${name}`} run={() => send("DELETE", "/environments/{name}", { name })} done={`${name} is being removed.`}
+      question={{ title: `Remove the preview ${name}?`, text: `Its services, secrets and volumes are deleted. The project ${from} stays as it is.`, button: "Remove the preview", typedName: name }}>Remove</ActionButton>
+  ) },
+];
+
+function NewPreview({ onClose }: { readonly onClose: () => void }): VNode {
+  const [from, setFrom] = useState("");
+  const [name, setName] = useState("");
+  const [branch, setBranch] = useState("");
+  const [ttl, setTtl] = useState("72h");
+  const create = async (): Promise<void> => {
+    await send("POST", "/environments", {}, { name, from, branch: branch || undefined, ttl: ttl || undefined });
+    notify(`${name} is being made.`);
+    onClose();
+  };
+  return (
+    <Dialog title="New preview" onClose={onClose}>
+      <Form submit="Make the preview" onSubmit={create} onCancel={onClose}>
+        <NameField of="projects" label="Copy of the project" name="from" required value={from} onChange={setFrom} />
+        <TextField label="Name" name="name" required placeholder="new-checkout" value={name} onChange={setName} hint="It comes in front of the project's domains." />
+        <TextField label="Branch" name="branch" value={branch} onChange={setBranch} hint="Without one, it has the images that the project runs now." />
+        <SelectField label="Remove it" value={ttl} onChange={setTtl} options={[["24h", "after a day"], ["72h", "after 3 days"], ["168h", "after a week"], ["", "by hand"]]} />
+      </Form>
+    </Dialog>
+  );
+}
+
+export function Previews(): VNode {
+  const live = useLive("/environments", {});
+  const [adding, setAdding] = useState(false);
+  const actions = may("deployer") && (
+    <>
+      {may("admin") && <a class="button" href={withQuery(address("webhooks"), { add: "previews" })}>For each pull request</a>}
+      <button type="button" class="primary" onClick={() => { setAdding(true); }}><Icon name="plus" />New preview</button>
+    </>
+  );
+  return (
+    <>
+      <PageHeader title="Previews" description="Copies of a project for a branch or a pull request.">{Boolean(live.data?.environments.length) && actions}</PageHeader>
+      <Loaded of={live}>{({ environments }) => (
+        <Table label="Previews" columns={COLUMNS} rows={environments} rowKey={(p) => p.name}
+          empty={<Empty icon="branch" title="No previews" action={actions}>A preview has its own domains, secrets and data, and all of it goes with it.</Empty>} />
+      )}</Loaded>
+      {adding && <NewPreview onClose={() => { setAdding(false); }} />}
+    </>
+  );
+}
