@@ -62,20 +62,21 @@ static const struct { const char *name, *json; } schemas[] = {
       F("status", "{\"type\":\"string\",\"enum\":[\"running\",\"deploying\",\"pending\",\"degraded\",\"crashing\",\"failed\",\"rolling_back\",\"rolled_back\",\"canary\",\"stopping\",\"stopped\",\"paused\",\"asleep\",\"completed\"]}") "," F("completed_replicas", INT) ","
       F("replicas", INT) "," F("running_replicas", INT) "," F("ready_replicas", INT) "," F("image", STR) "," F("domain", STR) "," F("revision", INT) ","
       F("members", LIST(OBJECT(F("member", INT) "," F("name", STR) "," F("node", STR) "," F("state", STR) "," F("ready", BOOL)))) ","
-      F("nodes", LIST(STR)) "," F("cpu", NUM) "," F("memory", INT) "," F("last_error", STR) "," F("secrets_newer", BOOL) ","
+      F("nodes", LIST(STR)) "," F("cpu", NUM) "," F("memory", INT) "," F("last_error", STR) "," F("secrets_newer", BOOL) "," F("urls", LIST(STR)) "," F("depends_on", LIST(STR)) ","
       F("wanted_revision", INT) "," F("generation", INT) "," F("stopped", BOOL) "," F("created", TIME) "," F("updated", TIME) ","
       F("backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("last", TIME) "," F("error", STR) "," F("proven", TIME) "," F("proof_error", STR) "}}"))},
   {"Status", OBJECT(F("services", LIST(REF("Service"))) "," F("jobs", LIST(REF("Job"))) "," F("problems", LIST(STR)) "," F("backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("last", TIME) "," F("error", STR) "," F("proven", TIME) "," F("proof_error", STR) "}}") "," F("well", BOOL) "," F("summary", STR) "," F("reasons", LIST(STR)))},
   {"Revision", OBJECT(F("number", INT) "," F("created", TIME) "," F("created_by", STR) "," F("image", STR) "," F("resolved", STR) "," F("rollout", OBJECT_NULL(F("requests", INT) "," F("failed", INT))) "," F("current", BOOL) ","
       F("stable", BOOL) "," F("state", STR) "," F("changes", STR))},
-  {"History", OBJECT(F("revisions", LIST(REF("Revision"))))},
+  {"History", OBJECT(F("revisions", LIST(REF("Revision"))) ","
+      F("revision", OBJECT(F("compared_with", INT) "," F("diff", STR) "," F("output", LIST(STR)) "," F("spec", REF("ServiceSpec")))))},
   {"Sidecar", OBJECT(F("name", STR) "," F("state", STR) "," F("restarts", INT) "," F("reason", STR) "," F("last_end", STR))},
   {"Instance", OBJECT(F("member", INT) "," ROLES "," F("containers", LIST(REF("Sidecar"))) "," F("id", STR) "," F("state", STR) "," F("ready", BOOL) "," F("reason", STR) "," F("restarts", INT) ","
       F("exit_code", "{\"type\":[\"integer\",\"null\"]}") "," F("oom_killed", BOOL) "," F("node", STR) "," F("address", STR) "," F("container_id", STR) ","
       F("revision", INT) "," F("epoch", INT) "," F("created", TIME) "," F("started", TIME) "," F("next_try", TIME) "," F("progress", STR) ","
       F("cpu", NUM) "," F("memory", INT))},
   {"ServiceDetail", OBJECT(F("service", REF("Service")) "," F("spec", REF("ServiceSpec")) "," F("revisions", LIST(REF("Revision"))) ","
-      F("instances", LIST(REF("Instance"))) ","
+      F("instances", LIST(REF("Instance"))) "," F("addresses", LIST(STR)) ","
       F("rollout", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("state", STR) "," F("revision", INT) "," F("stable_revision", INT) "," F("phase", STR) ","
         F("reason", STR) "," F("member_wait", STR) "," F("started", TIME) "," F("updated", TIME) "}}"))},
   {"Explanation", OBJECT(F("service", STR) "," F("status", STR) "," F("replicas", INT) "," F("ready_replicas", INT) "," F("last_error", STR) ","
@@ -185,7 +186,9 @@ static const struct { const char *name, *json; } schemas[] = {
   {"JobExplanation", OBJECT(F("job", REF("Job")) "," F("last_run", INT) ","
       F("instances", LIST(OBJECT(F("id", STR) "," F("node", STR) "," F("state", STR) "," F("reason", STR) "," F("revision", INT) "," F("restarts", INT) ","
         F("since", TIME) "," F("next_try", TIME) "," F("progress", STR) "," LAST_END "," F("containers", LIST(REF("Sidecar"))) "," F("verdicts", LIST(REF("Verdict")))))))},
-  {"Builds", OBJECT(F("builds", LIST(OBJECT(F("number", INT) "," F("state", STR) "," F("by", STR) "," F("commit", STR) "," F("subject", STR) "," F("node", STR) "," F("created", TIME) "," F("started", TIME) "," F("ended", TIME) "," F("image", STR) "," F("error", STR)))))},
+#define BUILD_KEYS F("number", INT) "," F("state", STR) "," F("by", STR) "," F("commit", STR) "," F("subject", STR) "," F("node", STR) "," F("created", TIME) "," F("started", TIME) "," F("ended", TIME) "," F("image", STR) "," F("error", STR)
+  {"Builds", OBJECT(F("builds", LIST(OBJECT(BUILD_KEYS))))},
+  {"AllBuilds", OBJECT(F("builds", LIST(OBJECT(F("project", STR) "," F("service", STR) "," BUILD_KEYS))))},
   {API_ARCHIVE, "{\"type\":\"string\",\"format\":\"binary\"}"},
   {"BuildForDeploy", OBJECT(F("build", INT) "," F("image", STR))},
   {"BuildNumber", OBJECT(F("build", INT))},
@@ -242,6 +245,8 @@ static const struct { const char *name, *json; } schemas[] = {
       F("own", BOOL) "," F("issued", TIME) "," F("expires", TIME) "," F("renews", TIME) "," F("error", STR) "," F("next_try", TIME) ","
       F("served_by", STR) "," F("issuer", STR) "," F("challenge", STR) ","
       F("checks", LIST(OBJECT(F("check", STR) "," F("level", STR) "," F("text", STR)))) "," F("renewal_reason", STR) "," F("failures", INT) "," F("advice", STR))},
+  {"DomainDns", OBJECT(F("state", "{\"type\":\"string\",\"enum\":[\"ok\",\"proxy\",\"elsewhere\",\"missing\",\"unknown\"]}") ","
+      F("addresses", LIST(OBJECT(F("address", STR) "," F("of", "{\"type\":\"string\",\"enum\":[\"node\",\"proxy\",\"other\"]}")))) "," F("expected", STR) "," F("error", STR))},
   {"OwnCertificate", OBJECT(F("chain", STR) "," F("key", STR))},
   {"Certificates", OBJECT(F("certificates", LIST(REF("Certificate"))))},
   {"Tokens", OBJECT(F("tokens", LIST(REF("Token"))))},

@@ -118,6 +118,7 @@ void api_put_certificate(struct api_request *request);
 void api_delete_certificate(struct api_request *request);
 void api_get_certificates(struct api_request *request); /* api_certificates.c */
 void api_get_certificate(struct api_request *request);
+void api_get_domain_dns(struct api_request *request); /* api_domain_dns.c */
 void api_post_certificate_retry(struct api_request *request);
 void api_post_certificate_renew(struct api_request *request);
 void api_get_tokens(struct api_request *request); /* api_tokens.c */
@@ -174,6 +175,7 @@ void api_post_update(struct api_request *request);
 void api_post_rebalance(struct api_request *request);
 void api_post_reboot(struct api_request *request);
 void api_get_builds(struct api_request *request); /* api_builds.c */
+void api_get_all_builds(struct api_request *request);
 void api_post_build(struct api_request *request);
 void api_post_builds(struct api_request *request);
 void api_post_build_files(struct api_request *request);

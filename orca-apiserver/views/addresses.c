@@ -54,17 +54,33 @@ static bool is_https(const struct api_cache *cache, const char *domain) {
   return cert && cert->chain_pem.len;
 }
 
-void api_addresses_json(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct node_config *node, struct api_json *json) {
+static unsigned proxy_port(const struct api_cache *cache, const struct node_config *node, bool https) {
   const Model__ClusterSpec *cluster = api_cache_cluster(cache, NULL);
-  unsigned http_port = cluster && cluster->has_http_port ? cluster->http_port : node->port_http;
-  unsigned https_port = cluster && cluster->has_https_port ? cluster->https_port : node->port_https;
+  if (https)
+    return cluster && cluster->has_https_port ? cluster->https_port : node->port_https;
+  return cluster && cluster->has_http_port ? cluster->http_port : node->port_http;
+}
+
+static void domains_json(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct node_config *node, bool all_routes,
+                         struct api_json *json) {
+  for (size_t i = 0; spec && i < spec->n_domains; i++) {
+    bool https = is_https(cache, spec->domains[i]);
+    for (size_t k = 0; k < (all_routes && spec->n_routes ? spec->n_routes : 1); k++)
+      domain_json(spec->domains[i], spec->n_routes ? spec->routes[k] : "/", proxy_port(cache, node, https), https, json);
+  }
+}
+
+void api_urls_json(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct node_config *node, struct api_json *json) {
+  api_json_array(json, "urls");
+  domains_json(cache, spec, node, false, json);
+  api_json_array_end(json);
+}
+
+void api_addresses_json(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct node_config *node, struct api_json *json) {
   api_json_array(json, "addresses");
-  for (size_t i = 0; spec && i < spec->n_domains; i++)
-    for (size_t k = 0; k < (spec->n_routes ? spec->n_routes : 1); k++)
-      domain_json(spec->domains[i], spec->n_routes ? spec->routes[k] : "/", is_https(cache, spec->domains[i]) ? https_port : http_port,
-                  is_https(cache, spec->domains[i]), json);
+  domains_json(cache, spec, node, true, json);
   if (spec)
-    node_ports_json(spec, node, http_port, https_port, json);
+    node_ports_json(spec, node, proxy_port(cache, node, false), proxy_port(cache, node, true), json);
   if (spec && PB_GET(spec, host_port, 0)) {
     Model__PortMap port = MODEL__PORT_MAP__INIT;
     PB_SET(&port, host_port, spec->host_port);

@@ -340,7 +340,7 @@ static void nodes_json(const struct api_view *v, struct api_json *json) {
   api_json_array_end(json);
 }
 
-static void service_fields(const struct api_view *v, struct api_json *json) {
+void api_view_status_json(const struct api_view *v, struct api_json *json) {
   const Model__ServiceSpec *spec = v->spec;
   api_json_str(json, "project", PB_STR(v->service->project));
   api_json_str(json, "name", PB_STR(v->service->name));
@@ -360,12 +360,6 @@ static void service_fields(const struct api_view *v, struct api_json *json) {
   api_json_str(json, "last_error", v->last_error);
   api_json_bool(json, "secrets_newer", v->secrets_newer);
   backup_summary_json(v->cache, PB_STR(v->service->project), PB_STR(v->service->name), json);
-}
-
-void api_view_status_json(const struct api_view *v, struct api_json *json) {
-  api_json_object(json, NULL);
-  service_fields(v, json);
-  api_json_object_end(json);
 }
 
 /* How a revision stands: what runs, what is on its way, what the scheduler gave up. "": it is of the past. */
@@ -545,7 +539,7 @@ void api_view_detail_json(const struct api_cache *cache, const struct api_stats 
   api_view(cache, stats, service, &v);
   const char *project = PB_STR(service->project), *name = PB_STR(service->name);
   api_json_object(json, "service");
-  service_fields(&v, json);
+  api_view_status_json(&v, json);
   api_json_u64(json, "wanted_revision", service->revision);
   api_json_u64(json, "generation", service->generation);
   api_json_bool(json, "stopped", service->stopped);

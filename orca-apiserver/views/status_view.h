@@ -42,6 +42,7 @@ const char *api_rollout_state_text(Model__RolloutState state);
 void api_containers_json(const Model__InstanceStatus *status, struct api_json *json); /* "containers", when it has sidecars; status may be NULL */
 const char *api_phase_text(const Model__Instance *instance, const Model__InstanceStatus *status);
 
+/* Writes the fields of a service's entry in `status`; the caller opens and ends the object. */
 void api_view_status_json(const struct api_view *view, struct api_json *json);
 void api_view_detail_json(const struct api_cache *cache, const struct api_stats *stats, const Model__Service *service, struct api_json *json);
 /* Writes "instances": all instances of a service or job. */

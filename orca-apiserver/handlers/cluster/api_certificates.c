@@ -13,6 +13,7 @@
 #include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/access/site_certs.h"
+#include "orca-apiserver/handlers/cluster/api_certificates.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/views/certificate_view.h"
@@ -65,12 +66,11 @@ static void wanting_service(void *arg, const char *name, const Model__Service *s
     api_json_str(w->json, NULL, id);
 }
 
-void api_get_certificate(struct api_request *r) {
+bool api_find_domain(struct api_request *r, char name[SPEC_DOMAIN_MAX]) {
   const struct api_cache *cache = &r->api->cache;
-  char name[SPEC_DOMAIN_MAX];
   if (!spec_domain_ascii(r->param, name)) {
     api_fail_with(r, ERR_INVALID, "not a domain: %.100s", r->param);
-    return;
+    return false;
   }
   for (char *c = name; *c; c++) /* stored names are in lower case */
     *c = (char)tolower(*c);
@@ -78,10 +78,18 @@ void api_get_certificate(struct api_request *r) {
   site_certs_each(cache, wanting_service, &who);
   if (!who.found && (api_auth_is_limited(cache, &r->who) || !site_cert_get(cache, name, NULL))) {
     api_fail_with(r, ERR_NOT_FOUND, "no service has the domain %s", name);
-    return;
+    return false;
   }
+  return true;
+}
+
+void api_get_certificate(struct api_request *r) {
+  const struct api_cache *cache = &r->api->cache;
+  char name[SPEC_DOMAIN_MAX];
+  if (!api_find_domain(r, name))
+    return;
   struct api_json json = api_reply_json(r, 200);
-  who.json = &json;
+  struct wanting who = {.request = r, .name = name, .json = &json};
   api_json_str(&json, "name", name);
   api_json_array(&json, "services");
   site_certs_each(cache, wanting_service, &who);

@@ -16,6 +16,7 @@
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/build_records.h"
 
+#define LISTED_MAX 200u            /* of the builds of all services */
 #define TEXT_MAX 4096              /* of one event of output */
 #define HEAD_MAX ((size_t)1 << 20) /* of the line before an archive */
 
@@ -64,6 +65,34 @@ void api_get_builds(struct api_request *r) {
   }
   api_json_array_end(&json);
   api_reply_end(r);
+}
+
+static int newest_first(const void *a, const void *b) {
+  const Model__Build *x = *(const Model__Build *const *)a, *y = *(const Model__Build *const *)b;
+  return x->created_ms == y->created_ms ? 0 : x->created_ms > y->created_ms ? -1 : 1;
+}
+
+void api_get_all_builds(struct api_request *r) {
+  const char *project = api_request_query(r, "project");
+  struct api_records all = api_records(&r->api->cache, API_BUILDS);
+  const Model__Build **list = (const Model__Build **)xcalloc(all.count + 1, sizeof *list);
+  size_t count = 0;
+  for (const Model__Build *b; (b = api_next(&all));)
+    if ((!project || strcmp(PB_STR(b->project), project) == 0) && api_request_sees(r, PB_STR(b->project)))
+      list[count++] = b;
+  qsort((void *)list, count, sizeof *list, newest_first);
+  struct api_json json = api_reply_json(r, 200);
+  api_json_array(&json, "builds");
+  for (size_t i = 0; i < count && i < LISTED_MAX; i++) {
+    api_json_object(&json, NULL);
+    api_json_str(&json, "project", PB_STR(list[i]->project));
+    api_json_str(&json, "service", PB_STR(list[i]->service));
+    build_json(list[i], &json);
+    api_json_object_end(&json);
+  }
+  api_json_array_end(&json);
+  api_reply_end(r);
+  free((void *)list);
 }
 
 /* ---- a new one ---- */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/spec.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/listeners.h"
@@ -9,6 +10,7 @@
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/views/addresses.h"
 #include "orca-apiserver/views/backup_health.h"
 #include "orca-apiserver/views/backup_view.h"
 #include "orca-apiserver/views/explain_view.h"
@@ -17,6 +19,8 @@
 #include "orca-apiserver/views/member_view.h"
 #include "orca-apiserver/views/status_view.h"
 #include "orca-apiserver/views/volume_view.h"
+
+#define DIFF_MAX ((size_t)1 << 20)
 
 static void summary_json(const struct api *api, struct health_summary *h, struct api_json *json) {
   char text[3 * HEALTH_TEXT_MAX];
@@ -60,6 +64,17 @@ static void jobs_json(struct api_request *r, const char *project, struct health_
   api_json_array_end(json);
 }
 
+static void service_json(const struct api *api, const struct api_view *v, struct api_json *json) {
+  api_json_object(json, NULL);
+  api_view_status_json(v, json);
+  api_urls_json(&api->cache, v->spec, api->config, json);
+  api_json_array(json, "depends_on");
+  for (size_t i = 0; v->spec && i < v->spec->n_depends_on; i++)
+    api_json_str(json, NULL, v->spec->depends_on[i]);
+  api_json_array_end(json);
+  api_json_object_end(json);
+}
+
 void api_get_status(struct api_request *r) {
   const struct api_cache *cache = &r->api->cache;
   const char *project = api_request_query(r, "project");
@@ -72,7 +87,7 @@ void api_get_status(struct api_request *r) {
     if ((!project || strcmp(project, PB_STR(s->project)) == 0) && (!limited || api_auth_sees(cache, &r->who, PB_STR(s->project)))) {
       struct api_view v;
       api_view(cache, &r->api->stats, s, &v);
-      api_view_status_json(&v, &json);
+      service_json(r->api, &v, &json);
       health_summary_service(&h, &v);
       health_summary_roles(&h, cache, v.service, api_now_ms(r->api));
       health_summary_certificates(&h, cache, v.spec, api_now_ms(r->api));
@@ -108,7 +123,29 @@ void api_get_service(struct api_request *r) {
     return;
   struct api_json json = api_reply_json(r, 200);
   api_view_detail_json(&r->api->cache, &r->api->stats, s, &json);
+  struct api_view v;
+  api_view(&r->api->cache, &r->api->stats, s, &v);
+  api_addresses_json(&r->api->cache, v.spec, r->api->config, &json);
   api_reply_end(r);
+}
+
+/* What a revision has changed since the newest older one that is kept, and its last output if its rollout has failed. */
+static void revision_json(const struct api_cache *cache, const Model__Revision *revision, struct api_json *json) {
+  struct api_records all = api_records_of(cache, API_REVISIONS, revision->project, revision->name);
+  const Model__Revision *before = NULL;
+  for (const Model__Revision *one; (one = api_next(&all)) && one->number < revision->number;)
+    before = one;
+  const Model__RevisionStatus *status = api_cache_revision_status(cache, revision->project, revision->name, revision->number);
+  const ProtobufCBinaryData none = {0};
+  struct buf diff = BUF_INIT(DIFF_MAX);
+  bool compared = before && before->spec && revision->spec && spec_diff(before->spec, revision->spec, &diff) == 0;
+  api_json_object(json, "revision");
+  api_json_u64(json, "compared_with", compared ? before->number : 0);
+  api_json_str(json, "diff", compared && diff.len ? buf_str(&diff) : "");
+  api_lines_json(json, "output", status && status->has_last_lines ? &status->last_lines : &none);
+  api_view_spec_json(revision->spec, json);
+  api_json_object_end(json);
+  buf_free(&diff);
 }
 
 void api_get_history(struct api_request *r) {
@@ -121,8 +158,18 @@ void api_get_history(struct api_request *r) {
     api_fail(r, &err);
     return;
   }
+  const char *asked = api_request_query(r, "revision");
+  uint64_t number = 0;
+  const Model__Revision *revision =
+      asked && api_parse_number(asked, &number) ? api_cache_revision(&r->api->cache, of.project, of.name, number) : NULL;
+  if (asked && !revision) {
+    api_fail_with(r, ERR_NOT_FOUND, "%s/%s keeps no revision %.20s", of.project, of.name, asked);
+    return;
+  }
   struct api_json json = api_reply_json(r, 200);
   api_view_revisions_json(&r->api->cache, s, true, &json);
+  if (revision)
+    revision_json(&r->api->cache, revision, &json);
   api_reply_end(r);
 }
 

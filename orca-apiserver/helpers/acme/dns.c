@@ -4,6 +4,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <resolv.h>
+#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -90,4 +91,9 @@ int dns_caa(struct dns *dns, const char *name, struct dns_caa *list, struct err 
     return len;
   int count = dns_answer_caa(dns->answer, (size_t)len, list, DNS_CAA_MAX);
   return count < 0 ? malformed(name, err) : count;
+}
+
+void dns_address_text(const uint8_t address[16], char text[INET6_ADDRSTRLEN]) {
+  bool v4 = memcmp(address, "\0\0\0\0\0\0\0\0\0\0\xff\xff", 12) == 0;
+  inet_ntop(v4 ? AF_INET : AF_INET6, address + (v4 ? 12 : 0), text, INET6_ADDRSTRLEN);
 }

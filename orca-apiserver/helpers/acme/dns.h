@@ -2,6 +2,8 @@
 #ifndef ORCA_ACME_DNS_H
 #define ORCA_ACME_DNS_H
 
+#include <netinet/in.h>
+
 #include "common/err.h"
 #include "orca-apiserver/helpers/acme/dns_answer.h"
 
@@ -17,5 +19,8 @@ void dns_free(struct dns *dns); /* accepts NULL */
 /* Return how many there are; -1: the server does not answer, or not as it should. */
 int dns_addresses(struct dns *dns, const char *name, uint8_t (*list)[16], struct err *err);
 int dns_caa(struct dns *dns, const char *name, struct dns_caa *list, struct err *err);
+
+/* Of an address from dns_addresses(). */
+void dns_address_text(const uint8_t address[16], char text[INET6_ADDRSTRLEN]);
 
 #endif

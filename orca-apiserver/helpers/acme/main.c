@@ -10,6 +10,7 @@
  *            {"binding"} when the key of [acme] eab_hmac_key is needed · in the end one of
  *            {"chain", "key", "renewal"}, {"renewal"}: {"start", "end", "explanation", "retry_after"}, or {} where the authority suggests nothing
  *            {"error", "retry_after", "preflight"}; preflight: it was not ordered, because of a wrong finding
+ * Or it only asks DNS for the addresses of a name: {"lookup", "resolver"} is answered by {"addresses"} or {"error"}.
  * Keys travel through these pipes only, never through arguments. */
 #include <curl/curl.h>
 #include <stdio.h>
@@ -24,6 +25,7 @@
 #include "common/daemon/daemon.h"
 #include "common/json.h"
 #include "common/tls/cert.h"
+#include "orca-apiserver/helpers/acme/dns.h"
 #include "orca-apiserver/helpers/acme/dns_hook.h"
 #include "orca-apiserver/helpers/acme/lego.h"
 #include "orca-apiserver/helpers/acme/order.h"
@@ -260,6 +262,23 @@ static int carry_out(const json_t *request) {
   return rc;
 }
 
+static int look_up(const json_t *request) {
+  uint8_t list[DNS_ADDRESSES_MAX][16];
+  struct err err;
+  struct dns *dns = dns_open(json_text(request, "resolver"), &err);
+  int count = dns ? dns_addresses(dns, json_text(request, "lookup"), list, &err) : -1;
+  dns_free(dns);
+  if (count < 0)
+    return say(json_pack("{s:s}", "error", err.msg));
+  json_t *addresses = json_array();
+  for (int i = 0; i < count; i++) {
+    char text[INET6_ADDRSTRLEN];
+    dns_address_text(list[i], text);
+    json_array_append_new(addresses, json_string(text));
+  }
+  return say(json_pack("{s:o}", "addresses", addresses));
+}
+
 int main(int argc, char **argv) {
   if (argc > 1) {
     bool version = strcmp(argv[1], "--version") == 0;
@@ -272,7 +291,9 @@ int main(int argc, char **argv) {
   curl_global_init(CURL_GLOBAL_DEFAULT);
   ssize_t len = getline(&line, &size, stdin);
   json_t *request = len > 0 ? json_loadb(line, (size_t)len, 0, NULL) : NULL;
-  int rc = json_is_object(request) ? carry_out(request) : say(json_pack("{s:s}", "error", "the order is not JSON"));
+  int rc = !json_is_object(request)             ? say(json_pack("{s:s}", "error", "the order is not JSON"))
+           : json_object_get(request, "lookup") ? look_up(request)
+                                                : carry_out(request);
   if (line)
     crypto_wipe(line, size);
   free(line);

@@ -1,6 +1,5 @@
 #include "orca-apiserver/helpers/acme/preflight_run.h"
 
-#include <arpa/inet.h>
 #include <string.h>
 
 #include "common/cidr.h"
@@ -100,8 +99,7 @@ static int ask_addresses(const struct preflight_run *run, const uint8_t (*list)[
                : run->publish(run->arg, run->name, buf_str(&token), buf_str(&content), err);
   for (size_t i = 0; rc == 0 && i < count; i++) {
     struct preflight_address *a = &addresses[i];
-    bool v4 = memcmp(list[i], "\0\0\0\0\0\0\0\0\0\0\xff\xff", 12) == 0;
-    inet_ntop(v4 ? AF_INET : AF_INET6, list[i] + (v4 ? 12 : 0), a->text, sizeof a->text);
+    dns_address_text(list[i], a->text);
     a->of_node = is_in(json_object_get(run->settings, "nodes"), list[i]);
     a->of_proxy = is_in(json_object_get(run->settings, "proxies"), list[i]);
     if (!a->of_node && is_local(list[i]))
