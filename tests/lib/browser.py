@@ -49,7 +49,7 @@ class Browser:
             port = wait_for(lambda: int((self.folder / "DevToolsActivePort").read_text().splitlines()[0]), message="chromium")
             with urllib.request.urlopen(f"http://127.0.0.1:{port}/json/list", timeout=10) as reply:
                 target = next(t for t in json.load(reply) if t["type"] == "page")
-            self.socket = WebSocket("127.0.0.1", port, f"/devtools/page/{target['id']}", "", {"Authorization": None, "Sec-WebSocket-Protocol": None}, timeout=30)
+            self.socket = WebSocket("127.0.0.1", port, f"/devtools/page/{target['id']}", "", {"Authorization": None, "Sec-WebSocket-Protocol": None}, timeout=120)
             for domain in ("Page", "Runtime", "Log", "Network"):
                 self.call(f"{domain}.enable")
             self.resize(*self.size)

@@ -1,5 +1,8 @@
 """Fills a cluster with something for every page of the web page, and breaks it."""
+import socket
+
 from orca import APP, Cluster, wait_for
+from servers.dns import A, Dns
 from web_page import HOSTILE
 
 # For the parts of the addresses in routes.ts.
@@ -23,7 +26,11 @@ def shop(text: str = "one", env: str = "") -> str:
 def fill(c: Cluster, services: int = 0, nodes: int = 1) -> None:
     """The project shop with two deploys, a backup and a run of its job. Of the further services only one runs."""
     (c.dir / "backups").mkdir()
-    (c.infra / "cluster.toml").write_text(f'[cluster]\nname = "production"\n[backup]\nenabled = false\n[[backup.targets]]\ntype = "local"\npath = "{c.dir}/backups"\n')
+    dns = Dns(c.address)  # ends with this process
+    dns.records["shop.test", A] = [socket.inet_aton(c.address)]
+    dns.start()
+    (c.infra / "cluster.toml").write_text(f'[cluster]\nname = "production"\n[acme]\nresolver = "{dns.server}"\n'
+                                          f'[backup]\nenabled = false\n[[backup.targets]]\ntype = "local"\npath = "{c.dir}/backups"\n')
     c.ctl("secrets", "set", "API_KEY", "not-shown-anywhere", "-p", "shop")
     if services:
         c.write(LONG_PROJECT, service(LONG_NAME, f'domain = "{LONG_NAME}.{LONG_PROJECT}.example.test"'))

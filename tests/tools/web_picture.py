@@ -18,7 +18,7 @@ sys.path.insert(0, str(ROOT / "tests/lib"))
 from browser import Browser  # noqa: E402
 from orca import Cluster, Loop  # noqa: E402
 from web_demo import NAMES, damage, fill  # noqa: E402
-from web_page import addresses, axe_findings, editor_text, go, log_in, tabs, url  # noqa: E402, write_in_editor
+from web_page import addresses, axe_findings, editor_text, go, log_in, tabs, url, write_in_editor  # noqa: E402
 
 SERVICE = """
 [[service]]

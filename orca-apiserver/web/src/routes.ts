@@ -2,6 +2,8 @@
 import type { ComponentType } from "preact";
 import type { Role } from "./api/types.js";
 import { oldPage } from "./old/adapter.js";
+import { Overview } from "./pages/applications/overview.js";
+import { Services } from "./pages/applications/services.js";
 import type { PageProps } from "./ui/address.js";
 import type { IconName } from "./ui/icon.js";
 
@@ -23,16 +25,20 @@ export interface Route {
   readonly load: () => Promise<ComponentType<PageProps>>;
 }
 
-export const HOME = "services";
+export const HOME = "overview";
 
 export const ROUTES: readonly Route[] = [
-  { address: "services", title: "Services", group: "Applications", icon: "box", load: async () => oldPage((await import("./old/services.js")).servicesPage, true) },
-  { address: "service/:project/:service", title: "Service", under: "services", load: async () => oldPage((await import("./old/service.js")).servicePage, true) },
-  { address: "logs/:project/:service", title: "Log", under: "services", load: async () => oldPage((await import("./old/logs.js")).logsPage) },
-  { address: "shell/:project/:service", title: "Shell", under: "services", role: "deployer", load: async () => oldPage((await import("./old/shell.js")).shellPage) },
-  { address: "jobs", title: "Jobs", group: "Applications", icon: "clock", load: async () => oldPage((await import("./old/jobs.js")).jobsPage, true) },
-  { address: "job/:project/:job", title: "Job", under: "jobs", load: async () => oldPage((await import("./old/job.js")).jobPage, true) },
-  { address: "events", title: "Events", group: "", icon: "pulse", load: async () => oldPage((await import("./old/events.js")).eventsPage, true) },
+  { address: "overview", title: "Overview", group: "", icon: "gauge", load: () => Promise.resolve(Overview) },
+  { address: "events", title: "Events", group: "", icon: "pulse", load: async () => (await import("./pages/applications/events.js")).Events },
+  { address: "projects", title: "Projects", group: "Applications", icon: "folder", load: async () => (await import("./pages/applications/projects.js")).Projects },
+  { address: "project/:project", title: "Project", under: "projects", load: async () => (await import("./pages/applications/project.js")).Project },
+  { address: "services", title: "Services", group: "Applications", icon: "box", load: () => Promise.resolve(Services) },
+  { address: "service/:project/:service/:tab?", title: "Service", under: "services", load: async () => (await import("./pages/service/service.js")).Service },
+  { address: "logs/:project/:service", title: "Log", under: "services", load: async () => (await import("./pages/service/logs.js")).LogPage },
+  { address: "shell/:project/:service", title: "Shell", under: "services", role: "deployer", load: async () => (await import("./pages/service/service.js")).ShellPage },
+  { address: "jobs", title: "Jobs", group: "Applications", icon: "clock", load: async () => (await import("./pages/applications/jobs.js")).Jobs },
+  { address: "job/:project/:job", title: "Job", under: "jobs", load: async () => (await import("./pages/applications/job.js")).Job },
+  { address: "builds", title: "Builds", group: "Applications", icon: "tool", load: async () => (await import("./pages/applications/builds.js")).Builds },
 
   { address: "new/:source?/:template?", title: "New application", group: "Applications", icon: "plus", role: "deployer", load: async () => (await import("./pages/create/new_application.js")).NewApplication },
   { address: "deploy/:project?/:service?", title: "Deploy a file", group: "Applications", icon: "file", role: "deployer", load: async () => (await import("./editor/deploy_page.js")).DeployPage },

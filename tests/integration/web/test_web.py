@@ -36,10 +36,12 @@ def c(c):
 
 def test_an_admin_edits_a_service_and_reads_its_log(b, c):
     log_in(b, c.token())
-    b.sees("shop/absent has failed", "shop/box")
-    assert b.text().index("shop/absent\t") < b.text().index("shop/box\t")  # problems first
+    b.sees("shop/absent has failed")
+    b.click_on(".pages a", "Services")
+    b.sees("2 services")
+    assert b.text().index("shop/absent\n") < b.text().index("shop/box\n")  # problems first
     b.click("shop/box")
-    b.sees("Revisions", "1 of 1 ready")
+    b.sees("Revision 1", "1 of 1 ready")
     b.click("Edit")
     text = editor_text(b)
     write_in_editor(b, text.replace("stop_grace = ", "stop_grase = "))
@@ -70,8 +72,8 @@ def test_a_shell(b, c):
 
 def test_a_viewer_changes_nothing(b, c):
     log_in(b, token_of(c, "viewer"))
-    b.click("shop/box")
-    b.sees("Revisions")
+    go(b, "service/shop/box")
+    b.sees("Instances")
     assert b.run("[...document.querySelectorAll('main button')].map(e => e.innerText)") == []
     assert b.run("fetch('/api/v1/services/box/restart', {method: 'POST', headers: {'Orca-Page': '1'}}).then(r => r.status)") == 403
     assert b.run("fetch('/api/v1/services/box/restart', {method: 'POST'}).then(r => r.status)") == 401
@@ -82,23 +84,49 @@ def test_a_viewer_changes_nothing(b, c):
     b.sees("Log in")
 
 
+def tab_to(b, name):
+    for _ in range(60):
+        b.press("Tab")
+        if name in b.run("[document.activeElement.innerText.trim(), document.activeElement.ariaLabel]"):
+            return b.press("Enter")
+    raise AssertionError(f"the keyboard does not reach {name}")
+
+
 @pytest.mark.long
 def test_without_a_mouse_on_a_phone(b, c):
     b.resize(360, 740)
-    try:
-        log_in(b, c.token())
-        b.sees("shop/box")
-        assert b.run("document.documentElement.scrollWidth") <= 360
-        for _ in range(40):
-            b.press("Tab")
-            if b.run("document.activeElement.innerText") == "shop/box":
-                break
-        b.press("Enter")
-        b.sees("Instances")
-        assert b.run("document.activeElement.innerText") == "shop/box"  # the heading, which screen readers then say
-        assert b.run("document.documentElement.scrollWidth") <= 360
-        for page in ("services", "service/shop/box", "nodes", "deploy", "tokens", "logs/shop/box"):
-            go(b, page)
-            assert axe_findings(b) == [], page
-    finally:
-        b.resize(1280, 900)
+    log_in(b, c.token())
+    tab_to(b, "Menu")
+    b.sees("Log out")
+    assert axe_findings(b) == []
+    tab_to(b, "Services")
+    b.sees("2 services")
+    assert b.run("document.documentElement.scrollWidth") <= 360
+    tab_to(b, "shop/box")
+    b.sees("Instances")
+    assert b.run("document.activeElement.innerText") == "shop/box"  # the heading, which screen readers then say
+    assert b.run("document.documentElement.scrollWidth") <= 360
+    tab_to(b, "Restart")
+    b.sees("Restart shop/box?")
+    assert axe_findings(b) == []
+    b.press("Escape")
+    wait_for(lambda: b.run("!document.querySelector('dialog') && document.activeElement.innerText") == "Restart", message="the focus is back")
+    tab_to(b, "Logs")
+    b.sees(HOSTILE)
+    assert axe_findings(b) == []
+    assert b.clicks == 0 and [change for change in b.changes if not change.endswith("/session")] == []
+
+
+@pytest.mark.long
+def test_a_chosen_theme_stays(b, c):
+    log_in(b, c.token())
+    background = "getComputedStyle(document.documentElement).backgroundColor"
+    light = b.run(background)
+    b.click("Dark")
+    dark = b.run(background)
+    b.open("about:blank")
+    b.open(url(c))
+    b.sees("Log out")
+    assert b.run(background) == dark != light
+    b.click("As the system")
+    assert b.run(background) == light

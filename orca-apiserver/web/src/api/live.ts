@@ -3,6 +3,8 @@
 import { ApiError, apiEvents, errorText, request } from "./client.js";
 
 export const REFRESH_MS = 5000;
+/** Answers with an interval up to this one are also loaded after events of the cluster. */
+export const ON_EVENTS = 30000;
 /** Events come in bursts: one request follows each burst, and at most one a second. */
 const AFTER_EVENT_MS = 250;
 const MIN_GAP_MS = 1000;
@@ -59,7 +61,7 @@ async function load(url: string, resource: Resource): Promise<void> {
   resource.loading = true;
   resource.asked = Date.now();
   try {
-    const text = await (await request("GET", url, { signal: AbortSignal.timeout(TIMEOUT_MS * (intervalOf(resource) > REFRESH_MS ? 4 : 1)) })).text();
+    const text = await (await request("GET", url, { signal: AbortSignal.timeout(TIMEOUT_MS * (intervalOf(resource) > ON_EVENTS ? 4 : 1)) })).text();
     resource.snapshot = { data: text === resource.text ? resource.snapshot.data : JSON.parse(text), error: undefined, time: Date.now() };
     resource.text = text;
   } catch (cause) {
@@ -75,7 +77,7 @@ async function load(url: string, resource: Resource): Promise<void> {
 }
 
 function watchEvents(): void {
-  const isWanted = !document.hidden && [...resources.values()].some((one) => intervalOf(one) <= REFRESH_MS && !one.snapshot.error);
+  const isWanted = !document.hidden && [...resources.values()].some((one) => intervalOf(one) <= ON_EVENTS && !one.snapshot.error);
   if (!isWanted || events?.readyState === EventSource.CLOSED) {
     events?.close();
     events = undefined;
@@ -84,7 +86,7 @@ function watchEvents(): void {
   events = new EventSource("/api/v1/events?follow=true");
   events.addEventListener("event", () => {
     for (const [url, resource] of resources)
-      if (intervalOf(resource) <= REFRESH_MS) schedule(url, resource, Math.max(AFTER_EVENT_MS, resource.asked + MIN_GAP_MS - Date.now()));
+      if (intervalOf(resource) <= ON_EVENTS) schedule(url, resource, Math.max(AFTER_EVENT_MS, resource.asked + MIN_GAP_MS - Date.now()));
   });
 }
 

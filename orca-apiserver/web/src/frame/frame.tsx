@@ -12,6 +12,7 @@ import { Notice } from "../ui/notice.js";
 import { ONCE, useLive, useRedraw } from "../ui/use_live.js";
 import { NoPage, Page } from "./page.js";
 import { findRoute, pageKey } from "./routing.js";
+import { Search, useSearchKeys } from "./search.js";
 import { Brand, SideBar } from "./side_bar.js";
 
 function useHash(): string {
@@ -42,9 +43,12 @@ export function Frame({ session }: { readonly session: Session }): VNode {
   const hash = useHash();
   const { name, parts, query } = useMemo(() => parseAddress(hash), [hash]);
   const [isDrawerOpen, setDrawerOpen] = useState(false);
+  const [isSearching, setSearching] = useState(false);
+  useSearchKeys(setSearching);
   const cluster = useLive("/cluster/info", {}, ONCE).data?.name;
   const route = findRoute(name || HOME, parts);
   const closeDrawer = (): void => { setDrawerOpen(false); };
+  const search = (): void => { setSearching(true); };
   const sideBar = <SideBar session={session} current={route?.under ?? (name || HOME)} />;
   return (
     <div class="frame">
@@ -53,8 +57,14 @@ export function Frame({ session }: { readonly session: Session }): VNode {
         <div class="top">
           <button type="button" class="quiet" aria-label="Menu" aria-haspopup="dialog" onClick={() => { setDrawerOpen(true); }}><Icon name="menu" /></button>
           <Brand cluster={cluster} />
+          <button type="button" class="quiet" aria-label="Search" aria-haspopup="dialog" onClick={search}><Icon name="search" /></button>
         </div>
-        <div class="side"><Brand cluster={cluster} />{sideBar}</div>
+        <div class="side">
+          <Brand cluster={cluster} />
+          <button type="button" class="search-button" aria-haspopup="dialog" aria-keyshortcuts="/ Control+K Meta+K" onClick={search}><Icon name="search" />Search<kbd aria-hidden="true">/</kbd></button>
+          {sideBar}
+        </div>
+        {isSearching && <Search onClose={() => { setSearching(false); }} />}
         {isDrawerOpen && (
           <Drawer onClose={closeDrawer}>
             <div class="row spread"><Brand cluster={cluster} /><button type="button" class="quiet" aria-label="Close the menu" onClick={closeDrawer}><Icon name="close" /></button></div>

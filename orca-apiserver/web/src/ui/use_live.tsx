@@ -16,6 +16,8 @@ export interface Live<T> {
   readonly reload: () => void;
 }
 
+/** For `every`: what changes only with an event of the cluster. */
+export { ON_EVENTS } from "../api/live.js";
 /** For `every`: one request, and others only by reload(). */
 export const ONCE = Infinity;
 /** For `every`: what seldom changes, or is costly. Events of the cluster don't load it again; changes from this page do. */

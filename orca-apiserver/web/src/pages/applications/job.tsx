@@ -1,0 +1,71 @@
+/** One job: its runs with their results, and the log of one. */
+import type { VNode } from "preact";
+import { send } from "../../api/client.js";
+import type { Schema } from "../../api/types.js";
+import { ActionButton } from "../../ui/action.js";
+import { address, navigate, setQuery, type PageProps } from "../../ui/address.js";
+import { Badge } from "../../ui/badge.js";
+import { between, Time } from "../../ui/format.js";
+import { Card, Facts, PageHeader } from "../../ui/layout.js";
+import { Words } from "../../ui/links.js";
+import { Notice } from "../../ui/notice.js";
+import { Table, type Column } from "../../ui/table.js";
+import { Loaded, useLive } from "../../ui/use_live.js";
+import { Log } from "../service/logs.js";
+import { RunNow } from "./jobs.js";
+import { idOf } from "./service_table.js";
+
+const COLUMNS: readonly Column<Schema<"Run">>[] = [
+  { title: "Run", cell: (r) => <strong class="nowrap">Run {r.run}</strong> },
+  { title: "Result", cell: (r) => <><Badge state={r.state} />{(r.reason || Boolean(r.exit_code)) && <div class="second dim">{r.reason || `exit code ${r.exit_code ?? ""}`}</div>}</> },
+  { title: "Started", cell: (r) => <Time of={r.started} /> },
+  { title: "Took", numeric: true, cell: (r) => between(r.started, r.ended) },
+  { title: "By", minor: true, cell: (r) => r.by },
+  { title: "Node", minor: true, cell: (r) => r.node },
+  { title: "", cell: ({ run, started }) => run !== null && started && <button type="button" class="small" aria-label={`Log of run ${run}`} onClick={() => { setQuery("run", String(run)); }}>Log</button> },
+];
+
+function Actions({ job }: { readonly job: Schema<"Job"> }): VNode {
+  const at = { name: job.name, project: job.project };
+  const id = idOf(job);
+  const remove = async (): Promise<void> => {
+    await send("DELETE", "/jobs/{name}", at);
+    navigate(address("jobs"));
+  };
+  return (
+    <>
+      <ActionButton role="deployer" class="danger" run={remove} done={`${id} is deleted.`}
+        question={{ title: `Delete the job ${id}?`, text: "Its schedule, its runs and their logs are deleted. Its volumes stay.", button: "Delete", danger: true }}>Delete</ActionButton>
+      {job.stopped ? <ActionButton role="deployer" run={() => send("POST", "/jobs/{name}/start", at)} done={`The schedule of ${id} continues.`}>Start</ActionButton> : (
+        <ActionButton role="deployer" run={() => send("POST", "/jobs/{name}/stop", at)} done={`${id} is stopped.`}
+          question={{ title: `Stop ${id}?`, text: "Its runs end now, and its schedule rests until you start it.", button: "Stop", danger: true }}>Stop</ActionButton>
+      )}
+      {!job.task && <RunNow job={job} class="primary" />}
+    </>
+  );
+}
+
+export function Job({ parts: [project = "", name = ""], query }: PageProps): VNode {
+  const detail = useLive("/jobs/{name}", { name, project });
+  const job = detail.data?.job;
+  const run = Number(query.get("run")) || job?.runs.find((one) => one.started)?.run;
+  return (
+    <>
+      <PageHeader title={`${project}/${name}`} crumbs={[{ title: "Jobs", href: address("jobs") }, { title: project, href: address("project", project) }]} badge={job && <Badge state={job.status} />}>
+        {job && <Actions job={job} />}
+      </PageHeader>
+      <Loaded of={detail}>
+        {({ job: { error, schedule, tz, next, last_success: lastSuccess, image, runs } }) => (
+          <>
+            {error && <Notice tone="bad"><Words text={error} /></Notice>}
+            <Card>
+              <Facts of={{ Schedule: schedule ? <><code>{schedule}</code> {tz}</> : "by hand", "Next run": <Time of={next} />, "Last success": <Time of={lastSuccess} none="never" />, Image: image }} />
+            </Card>
+            {run && <Card title={`Log of run ${run}`}><Log key={run} label={`Log of run ${run}`} source={{ name, project, run }} short /></Card>}
+            <Card title="Runs" flush><Table label="Runs" columns={COLUMNS} rows={runs} rowKey={(r) => r.run ?? 0} empty="It has not run yet." /></Card>
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}

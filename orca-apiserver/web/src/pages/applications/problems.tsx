@@ -1,0 +1,33 @@
+/** What is wrong, as the API says it, with links to where it is explained. */
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import type { Schema } from "../../api/types.js";
+import { address } from "../../ui/address.js";
+import { count } from "../../ui/format.js";
+import { Words } from "../../ui/links.js";
+import { Notice } from "../../ui/notice.js";
+import { idOf } from "./service_table.js";
+
+const SHOWN_AT_FIRST = 6;
+
+function Problem({ text, status }: { readonly text: string; readonly status: Schema<"Status"> }): VNode {
+  const [, before = "", subject = "", after = ""] = /^(.*?)([\w-]+\/[\w-]+|\bnode [\w.-]*\w)(.*)$/s.exec(text) ?? [];
+  const service = status.services.find((one) => idOf(one) === subject);
+  const job = status.jobs.find((one) => idOf(one) === subject);
+  const href = service ? address("service", service.project, service.name) : job ? address("job", job.project, job.name) : subject.startsWith("node ") && address("nodes");
+  return <li>{href && !before.includes("`") ? <>{before}<a href={href}>{subject}</a><Words text={after} /></> : <Words text={text} />}</li>;
+}
+
+/** Nothing if all is well. */
+export function Problems({ status }: { readonly status: Schema<"Status"> }): VNode | null {
+  const [showsAll, setShowsAll] = useState(false);
+  const all = [...new Set([...status.reasons, ...status.problems])];
+  if (status.well && !all.length) return null;
+  const shown = showsAll || all.length <= SHOWN_AT_FIRST + 2 ? all : all.slice(0, SHOWN_AT_FIRST);
+  return (
+    <Notice tone={status.well ? "warning" : "bad"} title={all.length ? `${count(all.length, "thing needs", "things need")} attention` : status.summary}>
+      <ul class="problems">{shown.map((text) => <Problem key={text} text={text} status={status} />)}</ul>
+      {shown.length < all.length && <button type="button" class="small" onClick={() => { setShowsAll(true); }}>Show all</button>}
+    </Notice>
+  );
+}

@@ -1,0 +1,38 @@
+/** How well a volume is protected against the loss of its node. */
+import type { Schema } from "../../api/types.js";
+import { toneOf, type Tone } from "../../ui/badge.js";
+import { duration } from "../../ui/format.js";
+import type { ServiceSummary } from "./service_table.js";
+
+export type Volume = Schema<"Volumes">["volumes"][number];
+
+/** A backup or standby copy that is older than this does not count as protection. */
+const OLD_SECONDS = 8 * 86400;
+
+export function volumeId({ project, name, slot }: Volume): string {
+  return `${project}/${name}${slot && `@${slot}`}`;
+}
+
+/** One row for each volume, without its old copies. */
+export function currentVolumes(copies: readonly Volume[]): readonly Volume[] {
+  return [...new Map(copies.filter((copy) => !copy.old).map((copy) => [volumeId(copy), copy])).values()];
+}
+
+function secondsSince(time: string | null | undefined): number {
+  return time ? Math.max(0, Date.now() - Date.parse(time)) / 1000 : Infinity;
+}
+
+export function protectionOf(volume: Volume, services: readonly ServiceSummary[]): { readonly tone: Tone; readonly text: string } {
+  const backups = services.filter((s) => s.backup && s.project === volume.project && volume.services.includes(s.name)).map((s) => s.backup);
+  const failure = backups.find((backup) => backup?.error)?.error;
+  const failedProof = backups.find((backup) => backup?.proof_error)?.proof_error;
+  const standbyFault = volume.standby?.problem || volume.standby?.error;
+  const backupAge = secondsSince(volume.last_backup?.time);
+  const standbyAge = secondsSince(volume.standby?.time);
+  if (toneOf(volume.state) === "bad") return { tone: "bad", text: `it is ${volume.state}` };
+  if (failure) return { tone: "bad", text: `its last backup has failed: ${failure}` };
+  if (failedProof) return { tone: "bad", text: `its backup could not be restored in a test: ${failedProof}` };
+  if (standbyFault) return { tone: "bad", text: `standby copy: ${standbyFault}` };
+  const has = [backupAge < Infinity && `backup ${duration(backupAge)} old`, standbyAge < Infinity && `standby copy ${duration(standbyAge)} old`].filter(Boolean);
+  return { tone: Math.min(backupAge, standbyAge) < OLD_SECONDS ? "good" : "warning", text: has.join(", ") || "no backup, no standby copy" };
+}

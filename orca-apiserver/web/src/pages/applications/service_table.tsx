@@ -1,0 +1,41 @@
+/** Services in a table, and the way to a new one. */
+import type { ComponentChildren, VNode } from "preact";
+import { may } from "../../api/session.js";
+import type { Schema } from "../../api/types.js";
+import { address, withQuery } from "../../ui/address.js";
+import { Badge, toneOf } from "../../ui/badge.js";
+import { cores, size } from "../../ui/format.js";
+import { Icon } from "../../ui/icon.js";
+import { ServiceLink, SiteLink } from "../../ui/links.js";
+import { Table, type Column } from "../../ui/table.js";
+
+export type ServiceSummary = Schema<"Service">;
+
+export function idOf({ project, name }: { readonly project: string; readonly name: string }): string {
+  return `${project}/${name}`;
+}
+
+/** 2: it has failed; 1: it waits, or reports an error; 0: neither. */
+export function trouble(service: ServiceSummary): number {
+  const tone = toneOf(service.status);
+  return tone === "bad" ? 2 : Number(tone === "warning" || (tone === "busy" && service.last_error !== ""));
+}
+
+export function NewApplication({ project }: { readonly project?: string }): VNode | null {
+  return may("deployer") ? <a class="button primary" href={withQuery(address("new"), { project })}><Icon name="plus" />New application</a> : null;
+}
+
+const COLUMNS: readonly Column<ServiceSummary>[] = [
+  { title: "Service", cell: (s) => <><ServiceLink id={idOf(s)} />{trouble(s) && s.last_error ? <div class="second bad-text">{s.last_error}</div> : <div class="second dim clipped" title={s.image}>{s.image}</div>}</> },
+  { title: "Status", cell: (s) => <Badge state={s.status} /> },
+  { title: "Ready", numeric: true, cell: (s) => `${s.ready_replicas}/${s.replicas}` },
+  { title: "Domain", cell: ({ urls }) => urls[0] && <><SiteLink url={urls[0]} />{urls.length > 1 && <div class="second dim">and {urls.length - 1} more</div>}</> },
+  { title: "Nodes", minor: true, cell: ({ nodes }) => <span class="clipped nodes" title={nodes.join(", ")}>{nodes.length > 2 ? `${nodes.length} nodes` : nodes.join(", ")}</span> },
+  { title: "CPU", minor: true, numeric: true, cell: (s) => (s.running_replicas ? cores(s.cpu) : "–") },
+  { title: "Memory", minor: true, numeric: true, cell: (s) => (s.running_replicas ? size(s.memory) : "–") },
+];
+
+/** Those with problems first. */
+export function ServiceTable({ services, empty }: { readonly services: readonly ServiceSummary[]; readonly empty: ComponentChildren }): VNode {
+  return <Table label="Services" columns={COLUMNS} rows={services.toSorted((a, b) => trouble(b) - trouble(a))} rowKey={idOf} empty={empty} />;
+}

@@ -1,0 +1,90 @@
+/** Graphs of what a service has used, from the history that the masters keep, with its deploys marked. */
+import type { VNode } from "preact";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { Schema } from "../../api/types.js";
+import { setQuery } from "../../ui/address.js";
+import { Choice } from "../../ui/form.js";
+import { size } from "../../ui/format.js";
+import { Loaded, useLive } from "../../ui/use_live.js";
+import { createPlot, type PlotData } from "./plot.js";
+import type { TabProps } from "./tab.js";
+
+/** The history gets a value in this time. */
+const HISTORY_MS = 15000;
+/** A new service's graph is not stretched over fewer values. */
+const VALUES_MIN = 16;
+
+const figure = (unit: string) => (value: number): string => `${Number(value.toPrecision(value < 100 ? 2 : 3))}${unit}`;
+const METRICS = {
+  requests_rate: { title: "Requests", format: figure("/s"), least: 1, binary: false },
+  errors_rate: { title: "Failed requests", format: figure("/s"), least: 1, binary: false },
+  p99_ms: { title: "Slowest 1 % of requests", format: figure(" ms"), least: 10, binary: false },
+  cpu: { title: "CPU, in cores", format: figure(""), least: 0.1, binary: false },
+  memory: { title: "Memory", format: size, least: 1 << 20, binary: true },
+  net_rx_rate: { title: "Received per second", format: size, least: 1024, binary: true },
+  net_tx_rate: { title: "Sent per second", format: size, least: 1024, binary: true },
+} as const;
+
+type Metric = keyof typeof METRICS;
+
+function Graph({ metric, data }: { readonly metric: Metric; readonly data: PlotData }): VNode {
+  const box = useRef<HTMLDivElement>(null);
+  const plot = useRef<ReturnType<typeof createPlot>>();
+  const [hovered, setHovered] = useState<number>();
+  const { title, format } = METRICS[metric];
+  useLayoutEffect(() => {
+    if (box.current) plot.current = createPlot(box.current, { ...METRICS[metric], onHover: setHovered });
+    return plot.current?.destroy;
+  }, [metric]);
+  useLayoutEffect(() => { plot.current?.show(data); }, [data]);
+  const known = data.values.filter((one) => one !== null);
+  const value = hovered === undefined ? data.values.slice(-3).findLast((one) => one !== null) : data.values[hovered];
+  const time = hovered === undefined ? undefined : data.times[hovered];
+  const summary = `${title}: ${known.length ? `at most ${format(Math.max(...known))}` : "no values"}${data.marks.length ? `; deploys: ${data.marks.map((mark) => mark.label).join(", ")}` : ""}`;
+  return (
+    <figure class="card graph">
+      <figcaption>
+        <span class="dim">{title}</span>
+        <span>{time !== undefined && <span class="dim">{new Date(time * 1000).toLocaleTimeString()} </span>}<strong>{typeof value === "number" ? format(value) : "–"}</strong></span>
+      </figcaption>
+      <div class="plot" ref={box} role="img" aria-label={summary} />
+    </figure>
+  );
+}
+
+function dataOf(history: Schema<"MetricsHistory">, metric: Metric, revisions: readonly Schema<"Revision">[]): PlotData {
+  const start = Date.parse(history.start ?? "") / 1000;
+  const length = history.series[0]?.values.length ?? 0;
+  const firstKnown = Math.min(length, ...history.series.map(({ values }) => values.findIndex((value) => value !== null)).filter((index) => index >= 0));
+  const first = Math.max(0, Math.min(firstKnown - 2, length - VALUES_MIN));
+  /* One step more, for a deploy after the last value. */
+  const times = Array.from({ length: length && length - first + 1 }, (_, i) => start + (first + i) * history.interval);
+  const all = history.series.find((series) => series.metric === metric)?.values ?? [];
+  const marks = revisions.map(({ number, created }) => ({ time: Date.parse(created ?? "") / 1000, label: `r${number}` })).filter(({ time }) => time >= (times[0] ?? Infinity) && time <= (times.at(-1) ?? 0));
+  return { times, values: times.map((_, i) => all[first + i] ?? null), marks: marks.reverse() };
+}
+
+export function Graphs({ id, at, detail, since, metrics }: TabProps & { readonly since: string; readonly metrics: readonly Metric[] }): VNode {
+  const history = useLive("/metrics/history", { service: id, project: at.project, since }, HISTORY_MS);
+  return (
+    <Loaded of={history}>
+      {(data) => (data.series.length
+        ? <div class={metrics.length > 3 ? "graphs large" : "graphs"}>{metrics.map((metric) => <Graph key={metric} metric={metric} data={dataOf(data, metric, detail.revisions)} />)}</div>
+        : <p class="table none">No figures yet. They are taken every 15 seconds while an instance runs.</p>)}
+    </Loaded>
+  );
+}
+
+export function GraphsTab(props: TabProps): VNode {
+  const since = props.query.get("since") ?? "1h";
+  const ofRequests: readonly Metric[] = props.detail.addresses.length ? ["requests_rate", "errors_rate", "p99_ms"] : [];
+  return (
+    <>
+      <div class="row spread">
+        <Choice label="Period" value={since} onChange={(next) => { setQuery("since", next); }} options={[["1h", "Last hour"], ["6h", "6 hours"], ["24h", "Last day"]]} />
+        <span class="second dim">A dashed line marks a deploy, with its revision.</span>
+      </div>
+      <Graphs {...props} since={since} metrics={[...ofRequests, "cpu", "memory", "net_rx_rate", "net_tx_rate"]} />
+    </>
+  );
+}

@@ -1,0 +1,128 @@
+/** The log of a service or job and the requests to a service: live, with a search. */
+import type { ComponentChildren, VNode } from "preact";
+import { useState } from "preact/hooks";
+import { urlOf } from "../../api/client.js";
+import type { Parameters } from "../../api/types.js";
+import { address, setQuery, type PageProps } from "../../ui/address.js";
+import { Badge } from "../../ui/badge.js";
+import { Choice, Filter, matches, type Option } from "../../ui/form.js";
+import { count } from "../../ui/format.js";
+import { PageHeader } from "../../ui/layout.js";
+import { Notice } from "../../ui/notice.js";
+import { Output, plain, useStream } from "./stream.js";
+import { numberOf, type TabProps } from "./tab.js";
+
+const LINES_AT_FIRST = 200;
+const LINES_SEARCHED = 5000;
+const LINES_SHOWN = 1000;
+const CLOCK = new Intl.DateTimeFormat(undefined, { hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
+
+/** The data of the events "log" and "note". */
+interface LogEvent {
+  readonly instance: string;
+  readonly time?: string;
+  readonly stream?: string;
+  readonly text?: string;
+  readonly base64?: string;
+}
+
+interface Line {
+  readonly text: string;
+  readonly isError: boolean;
+  /** Made once, so that a new line does not redraw the others. */
+  readonly view: VNode;
+}
+
+let lineCount = 0;
+
+function lineOf(event: LogEvent, text: string, isError: boolean, source: string): Line {
+  const time = event.time ? <time class="dim" dateTime={event.time} title={event.time}>{CLOCK.format(new Date(event.time))} </time> : null;
+  return { text: `${source} ${text}`, isError, view: <div key={lineCount++} class={isError ? "log-line bad-text" : "log-line"}>{time}{source && <span class="dim">{source} </span>}{text}</div> };
+}
+
+function textOf({ text, base64 = "" }: LogEvent): string {
+  return plain(text ?? new TextDecoder().decode(Uint8Array.from(atob(base64), (c) => c.charCodeAt(0))));
+}
+
+function parseOutput(name: string, data: unknown): Line | undefined {
+  const event = data as LogEvent;
+  if (name === "note") return lineOf(event, textOf(event), true, "orca:");
+  return name === "log" ? lineOf(event, textOf(event), event.stream === "stderr", event.instance.split("/").pop() ?? "") : undefined;
+}
+
+/** A request's line is: time, client, status, method, address, duration, size, instance. */
+function parseRequest(name: string, data: unknown): Line | undefined {
+  if (name !== "log") return parseOutput(name, data);
+  const event = data as LogEvent;
+  const text = textOf(event).replace(/^\d{4}-\S+Z /, "");
+  return lineOf(event, text, !/^\S+ [123]\d\d /.test(text), "");
+}
+
+interface LogProps {
+  readonly label: string;
+  readonly source: Parameters<"GET", "/services/{name}/logs">;
+  readonly short?: boolean;
+  /** More controls. */
+  readonly children?: ComponentChildren;
+}
+
+export function Log({ label, source, short, children }: LogProps): VNode {
+  const [filter, setFilter] = useState("");
+  const [onlyErrors, setOnlyErrors] = useState(false);
+  const isSearch = filter !== "" || onlyErrors;
+  const isOver = Boolean(source.previous) || Boolean(source.release);
+  const url = urlOf("GET", "/services/{name}/logs", { ...source, ...(isOver ? { events: true } : { follow: true }), tail: isSearch ? LINES_SEARCHED : LINES_AT_FIRST });
+  const { items, state, error } = useStream(url, { parse: source.requests ? parseRequest : parseOutput, max: LINES_SEARCHED, endless: !isOver && !source.run });
+  const found = items.filter((line) => (!onlyErrors || line.isError) && matches(filter, line.text));
+  const none = state === "connecting" ? "" : isSearch ? "No line matches." : source.requests ? "No requests yet." : "No output.";
+  return (
+    <>
+      <div class="row">
+        <Filter label={source.requests ? "Search the requests" : "Search the log"} value={filter} onChange={setFilter} />
+        {children}
+        <label class="check"><input type="checkbox" checked={onlyErrors} onChange={(event) => { setOnlyErrors(event.currentTarget.checked); }} />{source.requests ? "Only failed" : "Only stderr"}</label>
+        <span class="row total" role="status">
+          {isSearch && <span class="dim">{found.length} of the last {count(items.length, "line")}</span>}
+          <Badge tone={state === "live" ? "good" : error ? "warning" : "neutral"}>{state}</Badge>
+        </span>
+      </div>
+      {error && <Notice tone={state === "refused" ? "bad" : "warning"} alert>{error}</Notice>}
+      <Output label={label} short={short}>{found.length ? found.slice(-LINES_SHOWN).map((line) => line.view) : <div class="log-line dim">{none}</div>}</Output>
+    </>
+  );
+}
+
+function Select({ label, name, all, options, query }: { readonly label: string; readonly name: string; readonly all: string; readonly options: readonly string[]; readonly query: URLSearchParams }): VNode {
+  const value = query.get(name) ?? "";
+  return (
+    <select aria-label={label} value={value} onChange={(event) => { setQuery(name, event.currentTarget.value); }}>
+      <option value="">{all}</option>
+      {[...new Set([...options, value])].filter(Boolean).map((one) => <option key={one} value={one}>{label} {one}</option>)}
+    </select>
+  );
+}
+
+export function LogsTab({ at, id, detail, spec, query }: TabProps): VNode {
+  const kinds: readonly Option<string>[] = [["", "Output"], ["requests", "Requests"], ["previous", "Removed instances"], ...(spec.release ? [["release", "Release command"] as const] : [])];
+  const kind = query.get("show") ?? "";
+  const sidecars = (spec.containers ?? []).map((one) => one.name ?? "");
+  const source = kind === "requests" ? { requests: true } : kind === "previous" ? { previous: true } : kind === "release" ? { release: true }
+    : { instance: query.get("instance") ?? undefined, container: query.get("container") ?? undefined };
+  return (
+    <>
+      <div class="row"><Choice label="Which log" value={kind} onChange={(next) => { setQuery("show", next); }} options={kinds} /></div>
+      <Log key={kind} label={`Log of ${id}`} source={{ ...at, ...source }}>
+        {!kind && <Select label="Instance" name="instance" all="All instances" options={detail.instances.map(numberOf)} query={query} />}
+        {!kind && sidecars.length > 0 && <Select label="Sidecar" name="container" all="Main container" options={sidecars} query={query} />}
+      </Log>
+    </>
+  );
+}
+
+/** The log alone, of a service or of a job. */
+export function LogPage({ parts: [project = "", name = ""], query }: PageProps): VNode {
+  const instance = query.get("instance") ?? undefined;
+  const run = Number(query.get("run")) || undefined;
+  const title = `Log of ${project}/${name}${instance ? `.${instance}` : ""}${run ? ` (run ${run})` : ""}`;
+  return <><PageHeader title={title} crumbs={[{ title: "Projects", href: address("projects") }, { title: project, href: address("project", project) }]} /><Log label={title} source={{ name, project, instance, run }} /></>;
+}

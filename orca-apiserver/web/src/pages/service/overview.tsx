@@ -1,0 +1,109 @@
+/** The first tab of a service: what is wrong, its instances and its use of resources. */
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { send } from "../../api/client.js";
+import { may } from "../../api/session.js";
+import type { Schema, ServiceSpec, Sparse } from "../../api/types.js";
+import { ActionButton, notify } from "../../ui/action.js";
+import { address, navigate, serviceAddress, withQuery } from "../../ui/address.js";
+import { Badge } from "../../ui/badge.js";
+import { CheckField, TextField } from "../../ui/form.js";
+import { cores, size, Time } from "../../ui/format.js";
+import { Card, Facts } from "../../ui/layout.js";
+import { Table, type Column } from "../../ui/table.js";
+import { Graphs } from "./graphs.js";
+import { SpecChange } from "./spec_change.js";
+import { numberOf, type TabProps } from "./tab.js";
+import { Trouble } from "./trouble.js";
+
+type Instance = Schema<"Instance">;
+
+function Scale({ id, at, spec, detail, onClose }: TabProps & { readonly onClose: () => void }): VNode {
+  const [replicas, setReplicas] = useState(String(detail.service.replicas));
+  const [isTemporary, setTemporary] = useState(false);
+  const change = async (): Promise<ServiceSpec | undefined> => {
+    if (!isTemporary) return { ...spec, replicas: Number(replicas) };
+    await send("POST", "/services/{name}/scale", at, { replicas: Number(replicas) });
+    notify(`${id} is scaled.`);
+    return undefined;
+  };
+  return (
+    <SpecChange title={`Scale ${id}`} project={at.project} change={change} submit={isTemporary ? "Scale" : "Review"} onClose={onClose}>
+      <TextField label="Instances" name="replicas" type="number" min={0} max={10000} required value={replicas} onChange={setReplicas} />
+      <CheckField label="Only for now" hint="Its file stays as it is, and sets the number again when it is deployed." value={isTemporary} onChange={setTemporary} />
+    </SpecChange>
+  );
+}
+
+function InstanceState({ instance }: { readonly instance: Instance }): VNode {
+  const { state, ready, reason, progress } = instance;
+  const { failed_checks: checks = [], containers = [] } = instance as Sparse<Instance>;
+  const notes = [reason || progress, ...checks.map((check) => `${check.name ?? ""}: ${check.reason ?? ""}`), ...containers.map((c) => c.state !== "running" && `sidecar ${c.name ?? ""}: ${c.reason || (c.state ?? "")}`)];
+  return <>{state === "running" && !ready ? <Badge tone="warning">not ready</Badge> : <Badge state={state} />}{notes.filter(Boolean).map((note) => <div key={note} class="second dim">{note}</div>)}</>;
+}
+
+function instanceColumns(id: string): readonly Column<Instance>[] {
+  const link = (tab: string, title: string, i: Instance): VNode => <a class="button small quiet" href={withQuery(serviceAddress(id, tab), { instance: numberOf(i) })} aria-label={`${title} of ${i.id}`}>{title}</a>;
+  return [
+    { title: "Instance", cell: (i) => <span class="row"><strong>{i.id.slice(i.id.indexOf("/") + 1)}</strong>{i.member > 0 && <span class="tag">member {i.member}</span>}{i.roles.map((role) => <span key={role} class="tag">{role}</span>)}</span> },
+    { title: "State", cell: (i) => <InstanceState instance={i} /> },
+    { title: "Node", cell: (i) => <span class="clipped nodes" title={i.node}>{i.node || "–"}</span> },
+    { title: "Revision", minor: true, numeric: true, cell: (i) => i.revision },
+    { title: "Restarts", minor: true, numeric: true, cell: (i) => i.restarts },
+    { title: "CPU", minor: true, numeric: true, cell: (i) => (i.state === "running" ? cores(i.cpu) : "–") },
+    { title: "Memory", numeric: true, cell: (i) => (i.state === "running" ? size(i.memory) : "–") },
+    { title: "Started", minor: true, numeric: true, cell: (i) => <Time of={i.started} /> },
+    { title: "", cell: (i) => i.node && <>{link("logs", "Log", i)}{i.state === "running" && may("deployer") && link("shell", "Shell", i)}</> },
+  ];
+}
+
+const MEMBER_COLUMNS: readonly Column<Schema<"Service">["members"][number] & { readonly roles: string }>[] = [
+  { title: "Member", cell: (m) => <strong>{m.name}</strong> },
+  { title: "State", cell: (m) => (m.state === "running" && !m.ready ? <Badge tone="warning">not ready</Badge> : <Badge state={m.state} />) },
+  { title: "Roles", cell: (m) => m.roles || "–" },
+  { title: "Node", cell: (m) => m.node || "–" },
+];
+
+function Members({ detail: { service, instances } }: TabProps): VNode | null {
+  if (!(service as Sparse<typeof service>).members) return null;
+  const rows = service.members.map((m) => ({ ...m, roles: instances.filter((i) => i.member === m.member).flatMap((i) => i.roles).join(", ") }));
+  return <Card title="Members" description="Each keeps its name and its volumes when its instance is replaced." flush><Table label="Members" columns={MEMBER_COLUMNS} rows={rows} rowKey={(m) => m.member} empty="" /></Card>;
+}
+
+function Details({ id, at, detail: { service }, spec }: TabProps): VNode {
+  const remove = async (): Promise<void> => {
+    await send("DELETE", "/services/{name}", { ...at, purge: true });
+    navigate(address("services"));
+  };
+  const actions = (
+    <>
+      <a class="button small" href={withQuery(address("events"), { project: at.project, service: at.name })}>Events</a>
+      <ActionButton role="deployer" class="small danger" run={remove} done={`${id} is deleted.`}
+        question={{ title: `Delete the service ${id}?`, text: "Its containers and revisions are deleted, and its domains answer no more. Its volumes and backups stay.", button: "Delete", typedName: at.name }}>Delete</ActionButton>
+    </>
+  );
+  return (
+    <Card title="Details" actions={actions}>
+      <Facts of={{
+        Image: service.image, Repository: spec.build?.repo, Branch: spec.build?.branch, Revision: <a href={serviceAddress(id, "deployments")}>Revision {service.revision}</a>, Port: spec.port,
+        "Depends on": spec.depends_on?.join(", "), "Memory limit": spec.resources?.memory, "CPU limit": spec.resources?.cpu, Changed: <Time of={service.updated} />, Created: <Time of={service.created} />,
+      }} />
+    </Card>
+  );
+}
+
+export function OverviewTab(props: TabProps): VNode {
+  const { id, detail, spec } = props;
+  const [isScaling, setScaling] = useState(false);
+  const scale = may("deployer") && typeof spec.replicas !== "string" && <button type="button" class="small" onClick={() => { setScaling(true); }}>Scale</button>;
+  return (
+    <>
+      <Trouble {...props} />
+      <Members {...props} />
+      <Card title="Instances" flush actions={scale}><Table label="Instances" columns={instanceColumns(id)} rows={detail.instances} rowKey={(i) => i.id} empty="No instance runs." /></Card>
+      <Graphs {...props} since="1h" metrics={detail.addresses.length ? ["requests_rate", "cpu", "memory"] : ["cpu", "memory"]} />
+      <Details {...props} />
+      {isScaling && <Scale {...props} onClose={() => { setScaling(false); }} />}
+    </>
+  );
+}

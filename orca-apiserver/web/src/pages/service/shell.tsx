@@ -1,0 +1,56 @@
+/** A shell in a container of a service. */
+import type { VNode } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { errorText } from "../../api/client.js";
+import { Badge } from "../../ui/badge.js";
+import { Empty } from "../../ui/layout.js";
+import { Notice } from "../../ui/notice.js";
+import { numberOf, type TabProps } from "./tab.js";
+import type { Target } from "./terminal.js";
+
+function Session({ target }: { readonly target: Target }): VNode {
+  const box = useRef<HTMLDivElement>(null);
+  const [isOpen, setOpen] = useState(false);
+  const [end, setEnd] = useState<{ readonly text: string; readonly isFault: boolean }>();
+  useEffect(() => {
+    const leaving = new AbortController();
+    const listener = { onOpen: () => { setOpen(true); }, onEnd: (text: string, isFault: boolean) => { setEnd({ text, isFault }); } };
+    setOpen(false);
+    setEnd(undefined);
+    import("./terminal.js").then(({ openTerminal }) => { if (box.current && !leaving.signal.aborted) openTerminal(box.current, target, listener, leaving.signal); })
+      .catch((error: unknown) => { listener.onEnd(errorText(error), true); });
+    return () => { leaving.abort(); };
+  }, [target]);
+  return (
+    <>
+      {end ? <Notice tone={end.isFault ? "bad" : "neutral"} alert>{end.text}</Notice>
+        : <div class="row" role="status"><Badge tone={isOpen ? "good" : "neutral"}>{isOpen ? "connected" : "connecting"}</Badge><span class="second dim">Shift+Tab leaves the terminal.</span></div>}
+      <div class="shell"><div ref={box} /></div>
+    </>
+  );
+}
+
+export function ShellTab({ id, at, detail, spec, query }: TabProps): VNode {
+  const running = detail.instances.filter(({ state }) => state === "running").map(numberOf);
+  const [chosen, setChosen] = useState(query.get("instance") ?? "");
+  const [container, setContainer] = useState("");
+  const [cmd, setCmd] = useState("sh");
+  const [target, setTarget] = useState<Target | undefined>(query.has("instance") ? { ...at, cmd, instance: chosen } : undefined);
+  const instance = running.includes(chosen) ? chosen : running[0];
+  if (!instance && !target) return <Empty icon="terminal" title="No instance runs">A shell needs a running container of {id}.</Empty>;
+  return (
+    <>
+      <form class="row" onSubmit={(event) => { event.preventDefault(); setTarget({ ...at, cmd, instance, container }); }}>
+        <select aria-label="Instance" value={instance} onChange={(event) => { setChosen(event.currentTarget.value); }}>{running.map((one) => <option key={one} value={one}>Instance {one}</option>)}</select>
+        {spec.containers && (
+          <select aria-label="Container" value={container} onChange={(event) => { setContainer(event.currentTarget.value); }}>
+            <option value="">Main container</option>{spec.containers.map(({ name }) => <option key={name} value={name}>Sidecar {name}</option>)}
+          </select>
+        )}
+        <input type="text" class="mono" aria-label="Program" size={10} required spellcheck={false} autocapitalize="off" value={cmd} onInput={(event) => { setCmd(event.currentTarget.value); }} />
+        <button type="submit" class={target ? undefined : "primary"}>{target ? "Connect again" : "Connect"}</button>
+      </form>
+      {target ? <Session target={target} /> : <Empty icon="terminal" title="A shell in the container">What you change there outside of volumes is gone with the instance. The audit log records who opens one.</Empty>}
+    </>
+  );
+}

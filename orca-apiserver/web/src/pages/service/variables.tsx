@@ -1,0 +1,158 @@
+/** The environment variables of a service, and the secrets that it uses. */
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { get, send } from "../../api/client.js";
+import { hasAllProjects, may } from "../../api/session.js";
+import type { Schema, ServiceSpec } from "../../api/types.js";
+import { ActionButton, notify } from "../../ui/action.js";
+import { Badge } from "../../ui/badge.js";
+import { Dialog } from "../../ui/dialog.js";
+import { CheckField, Field, Form, TextField } from "../../ui/form.js";
+import { Time } from "../../ui/format.js";
+import { Icon } from "../../ui/icon.js";
+import { Card, Empty } from "../../ui/layout.js";
+import { ErrorNotice, Notice } from "../../ui/notice.js";
+import { Table, type Column } from "../../ui/table.js";
+import { ON_EVENTS, useLive } from "../../ui/use_live.js";
+import { parseEnv, VARIABLE_NAME } from "./env_text.js";
+import { SpecChange } from "./spec_change.js";
+import type { TabProps } from "./tab.js";
+
+type Variable = readonly [name: string, value: string];
+type DialogProps = TabProps & { readonly onClose: () => void };
+type Secret = Schema<"Secret">;
+
+function variablesOf(spec: ServiceSpec): readonly Variable[] {
+  return Object.entries(spec.env ?? {}).map(([name, value]) => [name, String(value)]);
+}
+
+function withVariables(spec: ServiceSpec, variables: Iterable<Variable>, without?: string): ServiceSpec {
+  return { ...spec, env: Object.fromEntries([...variablesOf(spec).filter(([name]) => name !== without), ...variables]) };
+}
+
+/** The one that a service of the project gets by this name: the project's own, or else that of all projects. */
+function findSecret(secrets: readonly Secret[], project: string, name: string): Secret | undefined {
+  const named = secrets.filter((one) => one.name === name && !one.cluster);
+  return named.find((one) => one.project === project) ?? named.find((one) => one.project === null);
+}
+
+function ValueField({ value, onChange, hint }: { readonly value: string; readonly onChange: (value: string) => void; readonly hint?: string }): VNode {
+  return (
+    <Field label="Value" hint={hint}>
+      {(control) => <textarea {...control} name="value" rows={value.includes("\n") ? 6 : 2} spellcheck={false} autocomplete="off" autocapitalize="off" value={value} onInput={(event) => { onChange(event.currentTarget.value); }} />}
+    </Field>
+  );
+}
+
+function EditVariable({ id, at, spec, variable, onClose }: DialogProps & { readonly variable?: Variable }): VNode {
+  const [name, setName] = useState(variable?.[0] ?? "");
+  const [value, setValue] = useState(variable?.[1] ?? "");
+  const [isSecret, setSecret] = useState(false);
+  const [stored, setStored] = useState("");
+  const change = async (): Promise<ServiceSpec> => {
+    if (!VARIABLE_NAME.test(name)) throw new Error("A name has letters, digits and _, and does not begin with a digit.");
+    if (name !== variable?.[0] && variablesOf(spec).some(([other]) => other === name)) throw new Error(`${id} has a variable ${name} already: edit that one.`);
+    if (isSecret) {
+      /* Other services may use a secret of this name, and would get the value too. */
+      const other = findSecret((await get("/secrets", {})).secrets, at.project, name);
+      if (other && stored !== name) throw new Error(`There is a secret ${name} already. To use it, make \${secrets.${name}} the value, and don't tick the box.`);
+      await send("PUT", "/secrets/{name}", { name, project: at.project }, { value });
+      setStored(name);
+    }
+    return withVariables(spec, [[name, isSecret ? `\${secrets.${name}}` : value]], name === variable?.[0] ? undefined : variable?.[0]);
+  };
+  return (
+    <SpecChange title={variable ? `Edit ${variable[0]}` : "Add a variable"} project={at.project} change={change} onClose={onClose}>
+      <TextField label="Name" name="name" required value={name} onChange={(text) => { setName(text.trim()); }} />
+      <ValueField value={value} onChange={setValue} hint={isSecret ? undefined : "It is written into the service's file. ${secrets.NAME} stands for a secret."} />
+      {may("admin") && <CheckField label="Keep the value secret" name="secret" hint={`It is stored now, encrypted, as a secret of ${at.project}. The file only names it.`} value={isSecret} onChange={setSecret} />}
+    </SpecChange>
+  );
+}
+
+function PasteVariables({ at, spec, onClose }: DialogProps): VNode {
+  const [text, setText] = useState("");
+  return (
+    <SpecChange title="Paste variables" project={at.project} change={() => withVariables(spec, parseEnv(text))} onClose={onClose}>
+      <Field label="Lines of a .env file" hint="They replace variables of the same names, and are written into the service's file: add passwords as secrets instead.">
+        {(control) => <textarea {...control} name="variables" rows={8} required spellcheck={false} placeholder="NAME=value" value={text} onInput={(event) => { setText(event.currentTarget.value); }} />}
+      </Field>
+    </SpecChange>
+  );
+}
+
+function SetSecret({ at, name, secret, onClose }: DialogProps & { readonly name: string; readonly secret: Secret | undefined }): VNode {
+  const [value, setValue] = useState("");
+  const isShared = secret?.project === null && hasAllProjects();
+  const set = async (): Promise<void> => {
+    if (!value) throw new Error("The value is empty.");
+    await send("PUT", "/secrets/{name}", { name, project: isShared ? undefined : at.project }, { value });
+    notify(`${name} is set.`);
+    onClose();
+  };
+  return (
+    <Dialog title={`Set the secret ${name}`} onClose={onClose}>
+      <Form submit="Set" onSubmit={set} onCancel={onClose}>
+        {secret && <p>{isShared ? "It belongs to all projects. " : ""}Its present value can't be read, and is lost. These use it: {secret.used_by.join(", ") || "none yet"}.</p>}
+        <ValueField value={value} onChange={setValue} />
+      </Form>
+    </Dialog>
+  );
+}
+
+function Secrets({ onSet, ...props }: TabProps & { readonly onSet: (name: string, secret: Secret | undefined) => void }): VNode | null {
+  const { at, spec } = props;
+  const names = [...new Set([...[...JSON.stringify(spec).matchAll(/(?<!\$)\$\{secrets\.([\w.-]+)/g)].map((found) => found[1] ?? ""), ...(spec.secret_files ?? []).map((file) => file.replace(/[:=].*/, ""))])];
+  const secrets = useLive("/secrets", may("admin") && names.length ? {} : null, ON_EVENTS);
+  if (!names.length) return null;
+  const rows = names.map((name) => ({ name, secret: findSecret(secrets.data?.secrets ?? [], at.project, name) }));
+  const columns: readonly Column<(typeof rows)[number]>[] = [
+    { title: "Name", cell: ({ name }) => <code>{name}</code> },
+    { title: "Belongs to", cell: ({ secret }) => secret && (secret.project ?? "all projects") },
+    { title: "Set", cell: ({ secret }) => (secret ? <span><Time of={secret.updated} /> by {secret.updated_by}</span> : <Badge state="missing" />) },
+    { title: "", cell: ({ name, secret }) => <button type="button" class="small" aria-label={`Set ${name}`} onClick={() => { onSet(name, secret); }}>Set</button> },
+  ];
+  return (
+    <Card title="Secrets" description="Their values can be set by an admin, and read by nobody." flush>
+      {!secrets.data && <ErrorNotice error={secrets.error} />}
+      <Table label="Secrets" columns={secrets.data ? columns : columns.slice(0, 1)} rows={rows} rowKey={({ name }) => name} empty="" />
+    </Card>
+  );
+}
+
+export function VariablesTab(props: TabProps): VNode {
+  const { id, at, spec, detail } = props;
+  const [dialog, setDialog] = useState<(current: DialogProps) => VNode>();
+  const open = (render: (current: DialogProps) => VNode) => (): void => { setDialog(() => render); };
+  const variables = variablesOf(spec);
+  const removal = (name: string) => (p: DialogProps): VNode => (
+    <SpecChange title={`Remove ${name}?`} project={at.project} change={() => withVariables(p.spec, [], name)} onClose={p.onClose}>The instances of {id} are replaced by ones without it.</SpecChange>
+  );
+  const columns: readonly Column<Variable>[] = [
+    { title: "Name", cell: ([name]) => <code class="variable-name">{name}</code> },
+    { title: "Value", cell: ([, value]) => <code class="variable-value dim">{value.includes("${secrets.") && <><Icon name="lock" /> </>}{value}</code> },
+    { title: "", cell: (variable) => may("deployer") && (
+      <>
+        <button type="button" class="small quiet" aria-label={`Edit ${variable[0]}`} onClick={open((p) => <EditVariable {...p} variable={variable} />)}>Edit</button>
+        <button type="button" class="small quiet" aria-label={`Remove ${variable[0]}`} onClick={open(removal(variable[0]))}>Remove</button>
+      </>
+    ) },
+  ];
+  const actions = may("deployer") && (
+    <>
+      <button type="button" class="small" onClick={open((p) => <PasteVariables {...p} />)}>Paste .env</button>
+      <button type="button" class="small" onClick={open((p) => <EditVariable {...p} />)}><Icon name="plus" />Add a variable</button>
+    </>
+  );
+  const restart = <ActionButton role="deployer" class="small" run={() => send("POST", "/services/{name}/restart", at)} done={`${id} restarts.`}>Restart with the new values</ActionButton>;
+  return (
+    <>
+      {detail.service.secrets_newer && <Notice tone="warning" actions={restart}>A secret has changed since the instances started. They still have its older value.</Notice>}
+      <Card title="Variables" flush actions={actions}>
+        <Table label="Variables" columns={columns} rows={variables} rowKey={([name]) => name} empty={<Empty icon="list" title="No variables">Its containers get them as their environment.</Empty>} />
+      </Card>
+      <Secrets {...props} onSet={(name, secret) => { open((p) => <SetSecret {...p} name={name} secret={secret} />)(); }} />
+      {dialog?.({ ...props, onClose: () => { setDialog(undefined); } })}
+    </>
+  );
+}
