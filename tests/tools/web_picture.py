@@ -31,7 +31,7 @@ pull = "never"
 [service.deploy]
 min_ready = "0s"
 """
-TRAFFIC_SECONDS = 90  # the graphs have a value every 15 seconds
+TRAFFIC_SECONDS = 210  # the graphs have a value every 15 seconds
 STATES = ["empty", "full", "broken"]
 HEIGHT, HEIGHT_MAX = 860, 1700
 
@@ -39,15 +39,15 @@ HEIGHT, HEIGHT_MAX = 860, 1700
 def for_the_docs():
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(Cluster())
-        cluster.deploy("shop", SERVICE.format(name="web", replicas=3) + SERVICE.format(name="api", replicas=2))
-        for pause in (0.02, 0.05):
+        (cluster.infra / "cluster.toml").write_text('[cluster]\nname = "production"\n')
+        for version, pause in ((1, 0.02), (1, 0.05), (2, 0.03)):
+            cluster.deploy("shop", SERVICE.format(name="web", replicas=3) + f'[service.env]\nVERSION = "{version}"\n' + SERVICE.format(name="api", replicas=2))
             stack.enter_context(Loop(cluster, "web.test", pause=pause))
-            time.sleep(TRAFFIC_SECONDS / 2)
-        browser = stack.enter_context(Browser(cluster.dir, 1180, 760))
+            time.sleep(TRAFFIC_SECONDS / 3)
+        browser = stack.enter_context(Browser(cluster.dir, 1280, 860))
         browser.open(url(cluster))
         log_in(browser, cluster.token())
-        browser.click("shop/web")
-        browser.sees("Revisions")
+        go(browser, "service/shop/web")
         time.sleep(2)  # the graphs are drawn once they have their width
         browser.picture(ROOT / "docs/cluster/web.png")
         browser.click("Edit")

@@ -1,7 +1,6 @@
 /** The pages, one on each line. The browser tests read this file, and visit every address in it. */
 import type { ComponentType } from "preact";
 import type { Role } from "./api/types.js";
-import { oldPage } from "./old/adapter.js";
 import { Overview } from "./pages/applications/overview.js";
 import { Services } from "./pages/applications/services.js";
 import type { PageProps } from "./ui/address.js";

@@ -44,7 +44,7 @@ function entriesOf(status: Schema<"Status"> | undefined, nodes: readonly Schema<
     ...[...new Set([...services, ...jobs].map((one) => one.project))].map((title): Entry => ({ kind: "Project", icon: "folder", title, href: address("project", title) })),
     ...services.map((s): Entry => ({ kind: "Service", icon: "box", title: `${s.project}/${s.name}`, href: address("service", s.project, s.name) })),
     ...jobs.map((j): Entry => ({ kind: "Job", icon: "clock", title: `${j.project}/${j.name}`, href: address("job", j.project, j.name) })),
-    ...nodes.map((n): Entry => ({ kind: "Node", icon: "server", title: n.name, href: findRoute("node", [n.name]) ? address("node", n.name) : address("nodes") })),
+    ...nodes.map((n): Entry => ({ kind: "Node", icon: "server", title: n.name, href: address("node", n.name) })),
     ...services.flatMap((s) => s.urls.map((url): Entry => ({ kind: "Domain", icon: "globe", title: shortUrl(url), href: address("service", s.project, s.name, "domains") }))),
   ];
 }

@@ -1,6 +1,6 @@
 /** The pages in their groups, and who is logged in. */
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { errorText } from "../api/client.js";
 import { logOut } from "../api/session.js";
 import type { Session } from "../api/types.js";
@@ -33,9 +33,15 @@ function Account({ session }: { readonly session: Session }): VNode {
 }
 
 export function SideBar({ session, current }: { readonly session: Session; readonly current: string }): VNode {
+  const list = useRef<HTMLElement>(null);
+  useLayoutEffect(() => {
+    /* Not by scrollIntoView(), which also moves the place where Tab begins. */
+    const [box, link] = [list.current, list.current?.querySelector("[aria-current]")].map((one) => one?.getBoundingClientRect());
+    if (box && link) list.current?.scrollBy(0, Math.max(0, link.bottom + link.height - box.bottom) + Math.min(0, link.top - box.top));
+  }, [current]);
   return (
     <>
-      <nav class="pages" aria-label="Pages">
+      <nav class="pages" aria-label="Pages" ref={list}>
         {GROUPS.map((group) => {
           const routes = ROUTES.filter((route) => route.group === group && isPermitted(route));
           return routes.length > 0 && (

@@ -10,12 +10,13 @@ import { Card, Empty, PageHeader } from "../../ui/layout.js";
 import { Words } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
 import { Loaded, ON_EVENTS, useLive, type Live } from "../../ui/use_live.js";
+import { volumeAddress, volumeId } from "../data/volume.js";
 import { Problems } from "./problems.js";
-import { currentVolumes, protectionOf, volumeId } from "./protection.js";
+import { currentVolumes, protectionOf } from "./protection.js";
 import { RecentChanges } from "./recent_changes.js";
 import { NewApplication, trouble } from "./service_table.js";
 
-/** Twice the usual interval pays for this page's other requests. Events load it at once. */
+/** The longer interval pays for this page's other requests. Events load it at once. */
 const STATUS_MS = 12000;
 const VOLUMES_SHOWN = 5;
 const WORST_FIRST: readonly Tone[] = ["bad", "warning", "good"];
@@ -72,12 +73,10 @@ function DataSafety({ status }: { readonly status: Status }): VNode {
         <li>
           <strong>{!all.length ? "No service has a volume." : exposed ? `${exposed} of ${count(all.length, "volume")} ${exposed === 1 ? "is" : "are"} at risk.` : "Every volume has a backup or a standby copy."}</strong>
         </li>
-        {all.slice(0, VOLUMES_SHOWN).map(({ volume, tone, text }) => {
-          const [user] = volume.services;
-          const id = volumeId(volume);
-          return <Finding key={id} tone={tone} title={user ? <a href={address("service", volume.project, user, "volumes")}>{id}</a> : id}><Words text={text} /></Finding>;
-        })}
-        {all.length > VOLUMES_SHOWN && <li class="dim">and {all.length - VOLUMES_SHOWN} more</li>}
+        {all.slice(0, VOLUMES_SHOWN).map(({ volume, tone, text }) => (
+          <Finding key={volumeId(volume)} tone={tone} title={<a href={volumeAddress(volume)}>{volumeId(volume)}</a>}><Words text={text} /></Finding>
+        ))}
+        {all.length > VOLUMES_SHOWN && <li><a href={address("volumes")}>All {all.length} volumes</a></li>}
         {hasAllProjects() && <ClusterBackup backup={status.backup} />}
       </ul>
     );

@@ -11,10 +11,10 @@ import { idOf } from "./service_table.js";
 const SHOWN_AT_FIRST = 6;
 
 function Problem({ text, status }: { readonly text: string; readonly status: Schema<"Status"> }): VNode {
-  const [, before = "", subject = "", after = ""] = /^(.*?)([\w-]+\/[\w-]+|\bnode [\w.-]*\w)(.*)$/s.exec(text) ?? [];
+  const [, before = "", subject = "", after = ""] = /^(.*?)([\w-]+\/[\w-]+|(?<=^|\bon |\bof )node [\w.-]*\w)(.*)$/s.exec(text) ?? [];
   const service = status.services.find((one) => idOf(one) === subject);
   const job = status.jobs.find((one) => idOf(one) === subject);
-  const href = service ? address("service", service.project, service.name) : job ? address("job", job.project, job.name) : subject.startsWith("node ") && address("nodes");
+  const href = service ? address("service", service.project, service.name) : job ? address("job", job.project, job.name) : subject.startsWith("node ") && address("node", subject.slice("node ".length));
   return <li>{href && !before.includes("`") ? <>{before}<a href={href}>{subject}</a><Words text={after} /></> : <Words text={text} />}</li>;
 }
 

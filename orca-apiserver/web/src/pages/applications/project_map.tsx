@@ -5,8 +5,9 @@ import { address, serviceAddress } from "../../ui/address.js";
 import { toneOf, type Tone } from "../../ui/badge.js";
 import { Icon, type IconName } from "../../ui/icon.js";
 import { shortUrl } from "../../ui/links.js";
+import { volumeAddress, volumeId, volumeName } from "../data/volume.js";
 import { layOut, type Cell, type Edge } from "./map_layout.js";
-import { currentVolumes, protectionOf, volumeId, type Volume } from "./protection.js";
+import { currentVolumes, protectionOf, type Volume } from "./protection.js";
 import { idOf, trouble } from "./service_table.js";
 
 /** In pixels; a column is as wide as the page permits, and its box takes this share of it. */
@@ -52,8 +53,7 @@ function graphOf({ services, jobs }: Schema<"Status">, volumes: readonly Volume[
   for (const volume of currentVolumes(volumes)) {
     const id = volumeId(volume);
     const { tone, text } = protectionOf(volume, services);
-    const [user] = volume.services;
-    boxes.set(`volume ${id}`, { kind: "Volume", title: id.slice(volume.project.length + 1), state: text, tone, href: user ? address("service", volume.project, user, "volumes") : address("backups") });
+    boxes.set(`volume ${id}`, { kind: "Volume", title: volumeName(volume), state: text, tone, href: volumeAddress(volume) });
     for (const name of [...volume.services, ...volume.jobs]) if (boxes.has(`${volume.project}/${name}`)) edges.push([`${volume.project}/${name}`, `volume ${id}`]);
   }
   return { boxes, edges };

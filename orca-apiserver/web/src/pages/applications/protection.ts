@@ -2,16 +2,13 @@
 import type { Schema } from "../../api/types.js";
 import { toneOf, type Tone } from "../../ui/badge.js";
 import { duration } from "../../ui/format.js";
+import { volumeId } from "../data/volume.js";
 import type { ServiceSummary } from "./service_table.js";
 
 export type Volume = Schema<"Volumes">["volumes"][number];
 
 /** A backup or standby copy that is older than this does not count as protection. */
 const OLD_SECONDS = 8 * 86400;
-
-export function volumeId({ project, name, slot }: Volume): string {
-  return `${project}/${name}${slot && `@${slot}`}`;
-}
 
 /** One row for each volume, without its old copies. */
 export function currentVolumes(copies: readonly Volume[]): readonly Volume[] {

@@ -5,6 +5,7 @@ import { send } from "../../api/client.js";
 import { may } from "../../api/session.js";
 import type { Schema, ServiceSpec } from "../../api/types.js";
 import { ActionButton } from "../../ui/action.js";
+import { address } from "../../ui/address.js";
 import { Badge } from "../../ui/badge.js";
 import { TextField } from "../../ui/form.js";
 import { Time } from "../../ui/format.js";
@@ -45,7 +46,7 @@ function Certificate({ name, certificate }: { readonly name: string; readonly ce
   const { state, issuer, expires, renews, own, error, advice, checks, next_try: nextTry } = certificate;
   const retry = state === "failed" && <ActionButton role="deployer" class="small quiet" run={() => send("POST", "/certificates/{name}/retry", { name })} done={`A certificate for ${name} is ordered.`}>Try again</ActionButton>;
   return (
-    <Check title="Certificate" badge={<Badge state={state} />} action={retry}>
+    <Check title="Certificate" badge={<Badge state={state} />} action={<>{retry}<a class="button small quiet" href={address("certificate", name)} aria-label={`Details of the certificate of ${name}`}>Details</a></>}>
       {expires && <p>{own ? "Your own" : issuer && `From ${issuer}`}{(own || issuer) && ". "}{state === "expired" ? "Expired" : "Expires"} <Time of={expires} />{renews && <>; renewed <Time of={renews} /></>}.</p>}
       {state === "none" && <p>It is served by plain HTTP.</p>}
       {error && <p class={state === "none" ? undefined : "bad-text"}><Words text={error} /></p>}

@@ -47,7 +47,7 @@ function instanceColumns(id: string): readonly Column<Instance>[] {
   return [
     { title: "Instance", cell: (i) => <span class="row"><strong>{i.id.slice(i.id.indexOf("/") + 1)}</strong>{i.member > 0 && <span class="tag">member {i.member}</span>}{i.roles.map((role) => <span key={role} class="tag">{role}</span>)}</span> },
     { title: "State", cell: (i) => <InstanceState instance={i} /> },
-    { title: "Node", cell: (i) => <span class="clipped nodes" title={i.node}>{i.node || "–"}</span> },
+    { title: "Node", cell: (i) => (i.node ? <a class="clipped nodes" href={address("node", i.node)} title={i.node}>{i.node}</a> : "–") },
     { title: "Revision", minor: true, numeric: true, cell: (i) => i.revision },
     { title: "Restarts", minor: true, numeric: true, cell: (i) => i.restarts },
     { title: "CPU", minor: true, numeric: true, cell: (i) => (i.state === "running" ? cores(i.cpu) : "–") },

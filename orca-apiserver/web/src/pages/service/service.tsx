@@ -10,6 +10,7 @@ import { Icon } from "../../ui/icon.js";
 import { Empty, PageHeader, Tabs } from "../../ui/layout.js";
 import { SiteLink } from "../../ui/links.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
+import { ServiceData } from "../data/service_data.js";
 import { DeploymentsTab } from "./deployments.js";
 import { DomainsTab } from "./domains.js";
 import { GraphsTab } from "./graphs.js";
@@ -27,6 +28,7 @@ const TABS: readonly { readonly name: string; readonly title: string; readonly C
   { name: "graphs", title: "Graphs", Content: GraphsTab },
   { name: "variables", title: "Variables", Content: VariablesTab },
   { name: "domains", title: "Domains", Content: DomainsTab },
+  { name: "volumes", title: "Volumes", Content: ({ at }) => <ServiceData project={at.project} service={at.name} /> },
   { name: "shell", title: "Shell", Content: ShellTab, role: "deployer" },
 ];
 
