@@ -153,12 +153,26 @@ static void answer(struct api_request *r, const char *keys, int (*write)(struct 
   spec_set_free(&set);
 }
 
+/* A name of this machine gets no certificate, and programs redirect to the address that they are told. */
+static void write_local_address(const struct api *api, const char *domain, struct buf *text) {
+  const Model__ClusterSpec *cluster = api_settings(&api->cache);
+  const char *last = strrchr(domain, '.');
+  unsigned port = cluster->has_http_port ? cluster->http_port : api->config->port_http;
+  if (!last || strcmp(last, ".localhost") != 0)
+    return;
+  char *url = port == 80 ? xstrdup("http://" TEMPLATE_DOMAIN) : xasprintf("http://" TEMPLATE_DOMAIN ":%u", port);
+  template_replace(text, "https://" TEMPLATE_DOMAIN, url);
+  template_replace(text, "= \"https\"", "= \"http\"");
+  free(url);
+}
+
 static int write_application(struct api_request *r, struct use *use, struct err *err) {
   const char *domain = json_text(r->json, "domain");
   if (!template_takes_domain(domain))
     return err_set(err, ERR_INVALID, "`domain`: want a domain, like blog.example.com");
   if (template_read("", r->param, &use->text, err) < 0)
     return -1;
+  write_local_address(r->api, domain, &use->text);
   template_replace(&use->text, TEMPLATE_DOMAIN, domain);
   return 0;
 }

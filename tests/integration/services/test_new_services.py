@@ -21,7 +21,7 @@ class World:
         self.c, self.host, self.folder = c, host, folder
         url = host.create("acme/infra")
         self.repo = Checkout(host, "acme/infra", folder / "infra")
-        commit = self.repo.push({"cluster.toml": f'[cluster]\nname = "test"\n[git]\nrepo = "{url}"\nenv = {{ PRIVATE = "of-the-cluster" }}\n', ".gitignore": ".env\n",
+        commit = self.repo.push({"cluster.toml": f'[cluster]\nname = "test"\n[git]\nrepo = "{url}"\nenv = {{ PRIVATE = "of-the-cluster", API_TOKEN = "of-the-cluster" }}\n', ".gitignore": ".env\n",
                                  "services/shop/service.toml": "# the shop\n" + service("api", 'env.KEY = "${secrets.API_KEY}"'),
                                  "services/mail/compose.yaml": compose()})
         c.api("PUT", "/api/v1/secrets/API_KEY?project=shop", {"value": "first"})
@@ -66,6 +66,8 @@ def test_templates_are_what_orcactl_writes(w, tmp_path, path, body, command):
 def test_templates_keep_secrets_and_refuse_bad_input(w):
     listed = w.c.api("GET", "/api/v1/templates").json()
     assert {"name": "n8n", "summary": "n8n, automation of workflows"} in listed["templates"] and len(listed["databases"]) == 5
+    local = w.c.api("POST", "/api/v1/templates/n8n", {"project": "shop", "domain": "n8n.localhost"}).json()["files"]["service.toml"]
+    assert '"http://n8n.localhost:8080/"' in local and "https" not in local
     w.c.api("PUT", "/api/v1/secrets/OLD_PASSWORD?project=shop", {"value": "kept"})
     answer = w.c.api("POST", "/api/v1/templates/databases/mysql", {"project": "shop", "name": "old"}).json()
     assert answer["kept_secrets"] == ["OLD_PASSWORD"] and not answer["initial_secrets"]
@@ -107,6 +109,7 @@ def test_new_services_become_commits(w):
     assert w.secret_version("blog", "DB_PASSWORD") == 1 and "not-for-git" not in w.show("log", "-p")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("project, files, more, refusal", [
     ("shop", {"service.toml": service("api")}, {}, "shop/api exists already"),
     ("shop", {"service.toml": service("x", 'project = "mail"')}, {}, "project"),
@@ -122,6 +125,7 @@ def test_new_services_become_commits(w):
     ("mail", {"service.toml": service("x")}, {}, "would hide mail/web"),
     ("wiki", {"compose.yaml": compose('    environment: {A: "${PRIVATE}"}')}, {}, "would not be as planned"),
     ("wiki", {"compose.yaml": compose('    environment: {A: "${URL}"}')}, {"environment": {"URL": "postgres://a:b@db/x"}}, "would not be as planned"),
+    ("wiki", {"compose.yaml": compose('    environment: {A: "${API_TOKEN}"}')}, {}, "the secret API_TOKEN another value"),
     ("wiki", {"compose.yaml": "services: {web: {build: ../shop}}"}, {}, "outside"),
     ("bank", {"service.toml": service("x")}, {}, "no access to project bank"),
 ])
@@ -142,6 +146,7 @@ def test_the_outline_of_a_compose_file(w):
     assert broken.status == 400 and "compose.yaml:" in broken.text
 
 
+@pytest.mark.long
 def test_the_outline_of_a_repository(w):
     url = w.host.create("acme/app")
     app = Checkout(w.host, "acme/app", w.folder / "app")

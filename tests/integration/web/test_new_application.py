@@ -230,9 +230,7 @@ def test_a_private_repository_whose_first_build_fails(b, c, host, tmp_path):
         b.click("Deploy")
         b.sees("Not deployed", "Build of private/private", "absent", timeout=120)
         app.push({"Dockerfile": dockerfile("repaired")})
-        b.click("Change the settings")
-        b.click("Review")
-        b.click("Deploy")
+        b.click("Build again")
         b.sees("Deployed", timeout=120)
     assert fetch_link(b, c)[1].startswith("repaired")
     expect_refusals(b, "/git/outline")
@@ -302,6 +300,31 @@ def test_the_editor_completes_keys_and_deploys_only_the_plan_that_it_shows(b, c)
     expect_refusals(b, "/deploy?dry_run=true")
 
 
+@pytest.mark.long
+@DIRECT
+def test_a_first_deploy_that_fails_is_understood_and_corrected(b, c):
+    begin(b, c, "Image")
+    b.fill("#image", APP)
+    b.fill("#name", "crashes")
+    b.fill("#port", "8080")
+    b.click("Add a variable")
+    paste = "data => (data.setData('text/plain', 'export TEXT=\"last words\"\\nEXIT_AFTER_MS=1 # soon\\nAPI_TOKEN=a b'), new ClipboardEvent('paste', {clipboardData: data}))"
+    wait_for(lambda: b.run(f"document.querySelector('[name=variable]')?.dispatchEvent(({paste})(new DataTransfer())) !== undefined"))
+    wait_for(lambda: value(b, "[name=value-EXIT_AFTER_MS]") == "1")
+    b.click("Review")
+    b.sees('API_TOKEN = "${secrets.API_TOKEN}"')
+    b.click("Deploy")
+    b.sees("Not deployed", "last words starting", timeout=180)
+    b.click("Change the settings")
+    b.click("Remove EXIT_AFTER_MS")
+    b.click("Review")
+    b.sees('-EXIT_AFTER_MS = "1"')
+    b.click("Deploy")
+    b.sees("Deployed", timeout=120)
+    assert fetch_link(b, c, "env?API_TOKEN") == ("crashes.localhost", "a b")
+
+
+@pytest.mark.long
 @DIRECT
 def test_a_viewer_is_offered_no_new_application(b, c):
     log_in(b, token_of(c, "viewer"))

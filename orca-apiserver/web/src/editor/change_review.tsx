@@ -8,7 +8,7 @@ import { writtenText, type Draft } from "./draft.js";
 import { Faults } from "./faults.js";
 import { isSamePlan, makePlan, type Planned, type Way } from "./plan.js";
 import { Files, PlanView } from "./plan_view.js";
-import { carryOut, NO_ROLLOUT, type Rollout } from "./rollout.js";
+import { buildAgain, carryOut, NO_ROLLOUT, rebuildable, type Result, type Rollout, type Run } from "./rollout.js";
 import { isSuccess, RolloutView } from "./rollout_view.js";
 
 export interface Outcome {
@@ -45,7 +45,7 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
   const draft = useMemo(() => JSON.parse(asText) as Draft, [asText]);
   const [answer, setAnswer] = useState<{ readonly of: Draft; readonly planned?: Planned; readonly error?: unknown; readonly hasMoved?: boolean }>();
   const [attempt, setAttempt] = useState(0);
-  const [rollout, setRollout] = useState<Rollout>();
+  const [begun, setBegun] = useState<{ readonly planned: Planned; readonly rollout: Rollout }>();
   const [failure, setFailure] = useState<unknown>();
   const [end] = useState(() => new AbortController());
   const latest = useRef(props);
@@ -63,37 +63,50 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
     return () => { isCurrent = false; };
   }, [draft, onlyNew, attempt]);
 
-  const start = async (shown: Planned, way: Way): Promise<void> => {
-    if (hasBegun.current) return;
-    let now = NO_ROLLOUT;
-    const update = (change: (old: Rollout) => Partial<Rollout>): void => { setRollout((now = { ...now, ...change(now) })); };
-    const undo = (): void => { hasBegun.current = false; setRollout(undefined); latest.current.onBegin?.(false); };
+  /** `work` has no result if it finds that it must not begin. */
+  const perform = async (shown: Planned, from: Rollout, work: (run: Run) => Promise<Result | undefined>): Promise<void> => {
+    let now = from;
+    const update = (change: (old: Rollout) => Partial<Rollout>): void => { setBegun({ planned: shown, rollout: (now = { ...now, ...change(now) }) }); };
+    let result: Result | undefined;
     hasBegun.current = true;
     latest.current.onBegin?.(true);
-    setRollout(now);
     setFailure(undefined);
+    update(() => ({}));
     try {
-      const planned = await makePlan(shown.draft, shown.onlyNew);
-      if (!isSamePlan(planned, shown)) {
-        setAnswer({ of: shown.draft, planned, hasMoved: true });
-        undo();
-        return;
-      }
-      const result = await carryOut({ planned, signal: end.signal, update }, way);
+      result = await work({ planned: shown, signal: end.signal, update });
       update(() => ({ result }));
     } catch (error) {
       if (end.signal.aborted) return;
       setFailure(error);
-      if (!now.isStored && !Object.keys(now.builds).length) {
-        undo();
-        return;
-      }
+    }
+    if (!result && !now.isStored && !Object.keys(now.builds).length) {
+      hasBegun.current = false;
+      setBegun(undefined);
+      latest.current.onBegin?.(false);
+      return;
     }
     latest.current.onEnd?.({ ok: isSuccess(now), isStored: now.isStored ?? false, isCommitted: now.commit !== undefined, services: shown.plan.deployed });
     if (isSuccess(now)) latest.current.onDone?.();
   };
+  const start = (shown: Planned, way: Way): void => {
+    if (hasBegun.current) return;
+    void perform(shown, NO_ROLLOUT, async (run) => {
+      const planned = await makePlan(shown.draft, shown.onlyNew);
+      if (isSamePlan(planned, shown)) return carryOut(run, way);
+      setAnswer({ of: shown.draft, planned, hasMoved: true });
+      return undefined;
+    });
+  };
 
-  if (rollout) return <RolloutView rollout={rollout} error={failure} />;
+  if (begun) {
+    const { planned: done, rollout } = begun;
+    const again = (id: string): void => { void perform(done, { ...NO_ROLLOUT, step: "Building", isStored: true, commit: rollout.commit }, (run) => buildAgain(run, id)); };
+    const hasEnded = rollout.result !== undefined || failure !== undefined;
+    const actions = hasEnded && rebuildable(done, rollout).map((id, _, all) => (
+      <button key={id} type="button" class="small" title="Builds the newest commit" onClick={() => { again(id); }}>{all.length > 1 ? `Build ${id} again` : "Build again"}</button>
+    ));
+    return <RolloutView rollout={rollout} error={failure} actions={actions} />;
+  }
   const { planned, error, hasMoved } = answer?.of === draft ? answer : {};
   const mayStart = planned && planned.way !== "none" && planned.plan.changes.length > 0 && may("deployer");
   return (
@@ -109,8 +122,8 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
       {failure !== undefined && <Faults error={failure} draft={draft} />}
       <div class="row form-buttons">
         {onCancel && <button type="button" onClick={onCancel}>{cancelTitle}</button>}
-        {mayStart && planned.way === "add" && <button type="button" onClick={() => void start(planned, "deploy")}>Deploy without a commit</button>}
-        {mayStart && <button type="button" class="primary" onClick={() => void start(planned, planned.way)}>{planned.way === "deploy" ? "Deploy" : "Commit and deploy"}</button>}
+        {mayStart && planned.way === "add" && <button type="button" onClick={() => { start(planned, "deploy"); }}>Deploy without a commit</button>}
+        {mayStart && <button type="button" class="primary" onClick={() => { start(planned, planned.way); }}>{planned.way === "deploy" ? "Deploy" : "Commit and deploy"}</button>}
       </div>
     </div>
   );

@@ -7,6 +7,7 @@ import { tar } from "./tar.js";
 
 const POLL_MS = 1000;
 const COMMIT_WAIT_MS = 180000;
+const ROLLOUT_WAIT_MS = 15000;
 const LOG_MAX = 200000;
 
 /** The events "progress" and "done" of a deploy. */
@@ -53,7 +54,7 @@ export interface Rollout {
 
 export const NO_ROLLOUT: Rollout = { step: "Checking the plan", progress: {}, builds: {} };
 
-interface Run {
+export interface Run {
   readonly planned: Planned;
   readonly signal: AbortSignal;
   readonly update: (change: (old: Rollout) => Partial<Rollout>) => void;
@@ -183,4 +184,25 @@ export async function carryOut(run: Run, way: Way): Promise<Result> {
     ...builtServices(run.planned).map((service) => watchBuild(run, service, record, () => isOver)),
   ]);
   return result;
+}
+
+/** The services that have not come up, and that are built from a repository. */
+export function rebuildable(planned: Planned, { isStored, builds, result }: Rollout): readonly string[] {
+  const hasFailed = (id: string): boolean => builds[id]?.state === "failed" || (result?.services.some(({ service, ok }) => service === id && !ok) ?? false);
+  return isStored && !Object.keys(planned.draft.files ?? {}).some((path) => path.includes("/")) ? builtServices(planned).filter(hasFailed) : [];
+}
+
+/** Builds the newest commit, and follows the deploy of its image. */
+export async function buildAgain(run: Run, id: string): Promise<Result> {
+  const { project, name } = partsOf(id);
+  const newestDeploy = async (): Promise<string | undefined> => (await get("/deploys", { project, service: name, limit: 1 }, run.signal)).deploys[0]?.id;
+  const before = await newestDeploy();
+  const built = await followBuild(run, id, (await send("POST", "/services/{name}/build", { project, name })).build);
+  if (built.state !== "succeeded") return { ok: false, services: [], notes: [] };
+  const end = Date.now() + ROLLOUT_WAIT_MS;
+  const next = await persist(run, async () => {
+    const newest = await newestDeploy();
+    return newest !== before ? newest : Date.now() > end ? "" : undefined;
+  });
+  return next ? followDeploy(run, next) : { ok: false, services: [], notes: ["The build has given the image that the service has already."] };
 }

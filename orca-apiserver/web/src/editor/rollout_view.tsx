@@ -1,5 +1,5 @@
 /** A deploy while it runs, and its result. */
-import type { VNode } from "preact";
+import type { ComponentChildren, VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { errorText } from "../api/client.js";
 import { serviceAddress } from "../ui/address.js";
@@ -31,7 +31,7 @@ function Service({ id, progress, ended }: { readonly id: string; readonly progre
   return (
     <li class="stack tight">
       <div class="row">
-        <Badge state={ended?.state ?? progress?.state} tone={ended && !ended.ok ? "bad" : undefined} />
+        <Badge state={ended?.state ?? progress?.state} tone={ended ? (ended.ok ? undefined : "bad") : progress?.state === "pending" ? "busy" : undefined} />
         <a class="name" href={serviceAddress(id)}>{id}</a>
         {progress && (!ended || ended.ok) && <span class="dim">{progress.ready} of {progress.replicas} ready{!ended && progress.phase && progress.phase !== reason && `, ${progress.phase}`}</span>}
       </div>
@@ -50,22 +50,29 @@ export function isSuccess({ result, builds }: Rollout): boolean {
   return result?.ok === true && Object.values(builds).every((build) => build.state !== "failed");
 }
 
-function Summary({ rollout, error }: { readonly rollout: Rollout; readonly error: unknown }): VNode {
+interface RolloutProps {
+  readonly rollout: Rollout;
+  readonly error: unknown;
+  /** Offered after a failure. */
+  readonly actions: ComponentChildren;
+}
+
+function Summary({ rollout, error, actions }: RolloutProps): VNode {
   const { result, commit, step } = rollout;
   const details = <>{commit && <p>Commit <code>{commit.slice(0, 10)}</code> of the infra repository.</p>}{result?.notes.map((note) => <p key={note}>{note}</p>)}</>;
-  if (error !== undefined) return <Notice tone="bad" title={rollout.isStored ? "The deploy is not complete" : "Not deployed"}><p>{errorText(error)}</p>{details}</Notice>;
+  if (error !== undefined) return <Notice tone="bad" actions={actions} title={rollout.isStored ? "The deploy is not complete" : "Not deployed"}><p>{errorText(error)}</p>{details}</Notice>;
   if (!result) return <Notice tone="busy" title={`${step} …`}>{details}{rollout.isStored && <p>It goes on if you leave this page.</p>}</Notice>;
-  if (!isSuccess(rollout)) return <Notice tone="bad" title={result.ok ? "The build has failed" : "Not deployed"}>{details}</Notice>;
+  if (!isSuccess(rollout)) return <Notice tone="bad" actions={actions} title={result.ok ? "The build has failed" : "Not deployed"}>{details}</Notice>;
   const addresses = result.services.flatMap((one) => one.addresses);
   return <Notice tone="good" title="Deployed">{addresses.map((address) => <p key={address}><Address address={address} /></p>)}{details}</Notice>;
 }
 
-export function RolloutView({ rollout, error }: { readonly rollout: Rollout; readonly error: unknown }): VNode {
+export function RolloutView({ rollout, error, actions }: RolloutProps): VNode {
   const { progress, builds, result } = rollout;
   const ids = [...new Set([...Object.keys(progress), ...(result?.services.map(({ service }) => service) ?? [])])];
   return (
     <div class="stack">
-      <div role="status"><Summary rollout={rollout} error={error} /></div>
+      <div role="status"><Summary rollout={rollout} error={error} actions={actions} /></div>
       {ids.length > 0 && <ul class="plan-changes">{ids.map((id) => <Service key={id} id={id} progress={progress[id]} ended={result?.services.find(({ service }) => service === id)} />)}</ul>}
       {Object.entries(builds).map(([id, build]) => <BuildLog key={id} id={id} build={build} />)}
     </div>

@@ -72,7 +72,7 @@ export function Flow({ title, description, crumb, names, propose, children }: Fl
       </div>
       {proposal && (
         <Card>
-          <ChangeReview {...proposal.draft} onlyNew={proposal.onlyNew} onCancel={back} cancelTitle="Back" onBegin={setBegun} onEnd={setOutcome} />
+          <ChangeReview {...proposal.draft} onlyNew={proposal.onlyNew} onCancel={back} cancelTitle="Back" onBegin={(is) => { setBegun(is); setOutcome(undefined); }} onEnd={setOutcome} />
           {outcome && (
             <div class="row">
               {!outcome.ok && !outcome.isCommitted && <button type="button" class="primary" onClick={back}>Change the settings</button>}

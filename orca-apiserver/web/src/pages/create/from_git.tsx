@@ -79,11 +79,14 @@ export function FromGit(): VNode {
         </div>
       </div>
       <div class="stack findings" role="status">
-        {look && !outline && look.error === undefined && <Notice tone="busy">Looking at the repository …</Notice>}
+        {!look && <Notice title="The repository is read first">That finds its default branch, how it is built, and its port.</Notice>}
+        {look && !outline && look.error === undefined && <Notice tone="busy" title="Reading the repository …">That finds its default branch, how it is built, and its port.</Notice>}
         {outline && <Notice tone="good" title={BUILDERS[outline.builder]}>{outline.branch} is at <code>{outline.commit.slice(0, 10)}</code> {outline.subject}</Notice>}
         {look?.error !== undefined && (
           <Notice tone="bad" actions={ssh ? <button type="button" class="small" onClick={() => { setRepo(ssh); }}>Use its SSH address</button>
-            : <button type="button" class="small" onClick={() => { ask().catch(() => undefined); }}>Try again</button>}>{errorText(look.error)}</Notice>
+            : <button type="button" class="small" onClick={() => { ask().catch(() => undefined); }}>Try again</button>}>
+            {errorText(look.error).replace(/add that of `orcactl git key` there as a deploy key$/, "add the deploy key below to it")}
+          </Notice>
         )}
       </div>
       {/^(ssh:\/\/|[\w.-]+@)/.test(repo) && !outline && <DeployKey key={names.project} project={names.project} exists={names.projects.includes(names.project)} />}

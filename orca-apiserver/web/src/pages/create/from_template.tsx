@@ -10,13 +10,14 @@ import { Empty, PageHeader } from "../../ui/layout.js";
 import { Loaded, ONCE, useLive } from "../../ui/use_live.js";
 import { Flow, newAddress, type Proposal } from "./flow.js";
 import { DomainField, ProjectField, useNames } from "./names.js";
+import { Tile } from "./tile.js";
 
 export function draftOf(project: string, { files: { "service.toml": text = "", ...files }, initial_secrets: initialSecrets }: Schema<"TemplateFiles">): Draft {
   return { project, format: "toml", text, files, initialSecrets };
 }
 
 /** A summary reads "Gitea, a git server, with PostgreSQL". */
-export function partsOfSummary({ name, summary }: Schema<"Template">): { readonly title: string; readonly rest: string } {
+function partsOfSummary({ name, summary }: Schema<"Template">): { readonly title: string; readonly rest: string } {
   const [, title = "", rest = ""] = /^([^,;]*)[,;]? *(.*)$/.exec(summary) ?? [];
   return { title: title || name, rest: rest.charAt(0).toUpperCase() + rest.slice(1) };
 }
@@ -26,12 +27,7 @@ export function Templates(): VNode {
   const templates = useLive("/templates", {}, ONCE);
   const tile = (template: Schema<"Template">): VNode => {
     const { title, rest } = partsOfSummary(template);
-    return (
-      <a key={template.name} class="card source" aria-label={title} href={newAddress("template", template.name)}>
-        <span class="empty-icon" aria-hidden="true">{title.charAt(0).toUpperCase()}</span>
-        <span><strong>{title}</strong><span class="dim">{rest}</span></span>
-      </a>
-    );
+    return <Tile key={template.name} href={newAddress("template", template.name)} title={title} text={rest}>{title.charAt(0).toUpperCase()}</Tile>;
   };
   return (
     <>

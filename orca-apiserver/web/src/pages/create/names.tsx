@@ -1,7 +1,9 @@
 /** The name, project and domain of a new application. Each follows what is typed above it, until it is edited itself. */
 import type { VNode } from "preact";
-import { useId, useState } from "preact/hooks";
+import { useEffect, useId, useState } from "preact/hooks";
+import { get } from "../../api/client.js";
 import { session } from "../../api/session.js";
+import type { Schema } from "../../api/types.js";
 import { parseAddress } from "../../ui/address.js";
 import { TextField } from "../../ui/form.js";
 import { ONCE, useLive } from "../../ui/use_live.js";
@@ -21,20 +23,22 @@ export interface Names extends Readonly<Record<Key, string>> {
 /** With `hasName` false, the files name the services, and a project of their own is proposed. */
 export function useNames(wish: string, hasName = true): Names {
   const [typed, setTyped] = useState<Partial<Record<Key, string>>>({});
-  const status = useLive("/status", {}, ONCE);
+  /* Not live: the proposals must not change when this form's own deploy takes the names. Without an answer, the plan finds those that are taken. */
+  const [taken, setTaken] = useState<Pick<Schema<"Status">, "services" | "jobs">>();
+  useEffect(() => { get("/status", {}).then(setTaken, () => { setTaken({ services: [], jobs: [] }); }); }, []);
   const cluster = useLive("/cluster/info", {}, ONCE);
-  const all = [...(status.data?.services ?? []), ...(status.data?.jobs ?? [])];
+  const all = [...(taken?.services ?? []), ...(taken?.jobs ?? [])];
   const allowed = session()?.projects ?? [];
   const projects = allowed.length ? allowed : [...new Set(all.map(({ project }) => project))];
   const given = typed.project ?? parseAddress(location.hash).query.get("project") ?? allowed[0];
   const name = typed.name ?? firstFree(wish, (one) => (given === undefined ? projects.includes(one) : hasName && all.some((other) => other.project === given && other.name === one)));
   const project = given ?? name;
   const { base, hint } = baseDomain(cluster.data?.domain ?? "", location.hostname, cluster.data?.masters[0]?.address ?? "");
-  const label = firstFree(hasName || wish ? name : project, (one) => one === "orca" || (status.data?.services ?? []).some(({ domain }) => domain === `${one}.${base}`));
+  const label = firstFree(hasName ? name : typed.project ?? name, (one) => one === "orca" || (taken?.services ?? []).some(({ domain }) => domain === `${one}.${base}`));
   const typedDomain = typed.domain ?? (label && `${label}.${base}`);
   return {
     name, project, domain: domainFrom(typedDomain), typedDomain, projects,
-    isLoading: [status, cluster].some(({ data, error }) => !data && !error),
+    isLoading: !taken || (!cluster.data && !cluster.error),
     domainHint: domainFrom(typedDomain).endsWith(`.${base}`) ? hint : "It needs a DNS record that leads to the cluster.",
     set: (key) => (value) => { setTyped((old) => ({ ...old, [key]: value })); },
   };

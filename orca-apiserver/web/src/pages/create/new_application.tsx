@@ -9,6 +9,7 @@ import { FromDatabase } from "./from_database.js";
 import { FromGit } from "./from_git.js";
 import { FromImage } from "./from_image.js";
 import { FromTemplate, Templates } from "./from_template.js";
+import { Tile } from "./tile.js";
 
 interface Source {
   readonly name: string;
@@ -19,21 +20,12 @@ interface Source {
 }
 
 const SOURCES: readonly Source[] = [
-  { name: "git", title: "Git repository", text: "Built by the cluster after each push, with or without a Dockerfile.", icon: "branch", Page: FromGit },
+  { name: "git", title: "Git repository", text: "Built after each push, with or without a Dockerfile.", icon: "branch", Page: FromGit },
   { name: "image", title: "Image", text: "From Docker Hub or any other registry.", icon: "box", Page: FromImage },
   { name: "compose", title: "Compose file", text: "Several services from a compose.yaml, as it is.", icon: "layers", Page: FromCompose },
   { name: "template", title: "Template", text: "WordPress, Gitea, n8n and others, with their databases.", icon: "globe", Page: Templates },
   { name: "database", title: "Database", text: "PostgreSQL, MySQL, MariaDB, Redis or MongoDB.", icon: "database", Page: FromDatabase },
 ];
-
-function Tile({ href, title, text, icon }: Pick<Source, "title" | "text" | "icon"> & { readonly href: string }): VNode {
-  return (
-    <a class="card source" aria-label={title} href={href}>
-      <span class="empty-icon"><Icon name={icon} /></span>
-      <span><strong>{title}</strong><span class="dim">{text}</span></span>
-    </a>
-  );
-}
 
 export function NewApplication({ parts: [kind, template], query }: PageProps): VNode {
   const source = SOURCES.find(({ name }) => name === kind);
@@ -44,8 +36,8 @@ export function NewApplication({ parts: [kind, template], query }: PageProps): V
     <>
       <PageHeader title="New application" description={`${project ? `In the project ${project}. ` : ""}Where does it come from? You see its files and the plan before anything changes.`} />
       <div class="grid">
-        {SOURCES.map(({ name, title, text, icon }) => <Tile key={name} href={newAddress(name)} title={title} text={text} icon={icon} />)}
-        <Tile href={project ? address("deploy", project) : address("deploy")} title="service.toml" text="Write the file yourself, with help for every key." icon="file" />
+        {SOURCES.map(({ name, title, text, icon }) => <Tile key={name} href={newAddress(name)} title={title} text={text}><Icon name={icon} /></Tile>)}
+        <Tile href={project ? address("deploy", project) : address("deploy")} title="service.toml" text="Write the file yourself, with help for every key."><Icon name="file" /></Tile>
       </div>
     </>
   );
