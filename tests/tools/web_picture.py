@@ -18,7 +18,7 @@ sys.path.insert(0, str(ROOT / "tests/lib"))
 from browser import Browser  # noqa: E402
 from orca import Cluster, Loop  # noqa: E402
 from web_demo import NAMES, damage, fill  # noqa: E402
-from web_page import addresses, axe_findings, editor_text, go, log_in, tabs, url, write_in_editor  # noqa: E402
+from web_page import addresses, axe_findings, go, log_in, tabs, url  # noqa: E402
 
 SERVICE = """
 [[service]]
@@ -36,6 +36,15 @@ STATES = ["empty", "full", "broken"]
 HEIGHT, HEIGHT_MAX = 860, 1700
 
 
+def picture_of_review(b):
+    go(b, "new/template/umami")
+    b.fill("#domain", "stats.example.com")
+    b.click("Review")
+    b.sees("of the scheduler")
+    b.resize(1180, 800)
+    b.picture(ROOT / "docs/cluster/web-deploy.png")
+
+
 def for_the_docs():
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(Cluster())
@@ -50,11 +59,7 @@ def for_the_docs():
         go(browser, "service/shop/web")
         time.sleep(2)  # the graphs are drawn once they have their width
         browser.picture(ROOT / "docs/cluster/web.png")
-        browser.click("Edit")
-        write_in_editor(browser, editor_text(browser).replace("replicas = 3", "replicas = 4"))
-        browser.click("Plan")
-        browser.sees("of the scheduler")
-        browser.picture(ROOT / "docs/cluster/web-deploy.png")
+        picture_of_review(browser)
 
 
 def take(b, name, options):

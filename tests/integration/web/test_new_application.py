@@ -72,6 +72,9 @@ def c(infra):
             cluster.ctl("-C", str(infra.path), "deploy")
             wait_for(lambda: cluster.api("GET", "/api/v1/git").json()["result"] == "deployed")
         yield cluster
+    built = docker("images", "-q", "--filter", f"label=test={os.getpid()}", "--filter", "reference=orca.internal/*/*").split()
+    if built:
+        docker("rmi", "-f", *set(built), check=False)
 
 
 def begin(b, c, source, token=None):

@@ -47,17 +47,25 @@ export function Flow({ title, description, crumb, names, propose, children }: Fl
   const [proposal, setProposal] = useState<Proposal & { readonly onlyNew: boolean }>();
   const [hasBegun, setBegun] = useState(false);
   const [outcome, setOutcome] = useState<Outcome>();
-  /** A deploy of this form that has failed. The next one may change its services. */
-  const [failed, setFailed] = useState<{ readonly place: string; readonly passwords: Texts }>();
+  /** The project and name of a deploy of this form that has failed. The next one may change its services. */
+  const [failed, setFailed] = useState<string>();
+  /** Of earlier attempts, by project. The cluster may have stored them although the deploy was refused. */
+  const [sent, setSent] = useState<Readonly<Record<string, Texts>>>({});
   const place = `${names.project}/${names.name}`;
   const step = !proposal ? 0 : hasBegun ? 2 : 1;
   useLayoutEffect(() => {
     scrollTo(0, 0);
     document.querySelector<HTMLElement>("main h1")?.focus({ preventScroll: true });
   }, [step]);
-  const passwords = { ...(failed?.place === place ? failed.passwords : {}), ...proposal?.draft.initialSecrets };
+  const earlier = Object.entries(sent[names.project] ?? {}).filter(([name]) => proposal?.draft.text.includes(`\${secrets.${name}}`));
+  const passwords = { ...Object.fromEntries(earlier), ...proposal?.draft.initialSecrets };
+  const begin = (is: boolean): void => {
+    setBegun(is);
+    setOutcome(undefined);
+    setSent({ ...sent, [names.project]: passwords });
+  };
   const back = (): void => {
-    if (outcome?.isStored) setFailed({ place, passwords });
+    if (outcome?.isStored) setFailed(place);
     setProposal(undefined);
     setOutcome(undefined);
     setBegun(false);
@@ -68,11 +76,11 @@ export function Flow({ title, description, crumb, names, propose, children }: Fl
       <PageHeader title={title} description={description} crumbs={[{ title: "New application", href: newAddress() }, ...(crumb ? [crumb] : [])]} />
       <ol class="steps" aria-label="Steps">{STEPS.map((name, i) => <li key={name} aria-current={i === step ? "step" : undefined} class={i < step ? "past" : undefined}>{name}</li>)}</ol>
       <div hidden={step > 0}>
-        <Card><Form submit="Review" disabled={names.isLoading} onSubmit={async () => { setProposal({ ...(await propose()), onlyNew: failed?.place !== place }); }}>{children}</Form></Card>
+        <Card><Form submit="Review" disabled={names.isLoading} onSubmit={async () => { setProposal({ ...(await propose()), onlyNew: failed !== place }); }}>{children}</Form></Card>
       </div>
       {proposal && (
         <Card>
-          <ChangeReview {...proposal.draft} onlyNew={proposal.onlyNew} onCancel={back} cancelTitle="Back" onBegin={(is) => { setBegun(is); setOutcome(undefined); }} onEnd={setOutcome} />
+          <ChangeReview {...proposal.draft} onlyNew={proposal.onlyNew} onCancel={back} cancelTitle="Back" onBegin={begin} onEnd={setOutcome} />
           {outcome && (
             <div class="row">
               {!outcome.ok && !outcome.isCommitted && <button type="button" class="primary" onClick={back}>Change the settings</button>}

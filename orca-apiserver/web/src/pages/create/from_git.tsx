@@ -57,7 +57,7 @@ export function FromGit(): VNode {
     const outline = await ask().catch(() => { throw new Error("The repository can't be read: see the message below its address."); });
     const { name, project, domain } = names;
     const port = Number(typedPort ?? (outline.port || USUAL_PORT));
-    const { env, secrets } = environmentOf(variables);
+    const { env, secrets } = environmentOf(variables, names);
     /* What nixpacks builds listens where PORT says. */
     const withPort = outline.builder === "dockerfile" || !port ? env : { PORT: String(port), ...env };
     const text = serviceText({ name, port, domain, build: { ...build, branch: outline.branch }, env: withPort });

@@ -15,7 +15,7 @@ export function FromImage(): VNode {
   const names = useNames(nameFrom(image.trim()));
   const propose = (): Proposal => {
     const { name, project, domain } = names;
-    const { env, secrets } = environmentOf(variables);
+    const { env, secrets } = environmentOf(variables, names);
     const text = serviceText({ name, image: image.trim(), port: Number(port), domain, volumes: folder.trim() && [`${name}-data:${folder.trim()}`], env });
     return { draft: { project, format: "toml", text, secrets } };
   };

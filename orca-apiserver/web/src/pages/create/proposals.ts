@@ -81,13 +81,16 @@ export function named(variables: readonly Variable[]): readonly Variable[] {
   return used;
 }
 
-/** `[service.env]`, and the secrets that it names. One without a value is a secret that the project has already. */
-export function environmentOf(variables: readonly Variable[]): { readonly env: Texts; readonly secrets: Texts } {
+/** `[service.env]`, and the secrets that it names. One without a value is a secret that the project has already. In a project with other services,
+ * the names of new secrets begin with that of the service. */
+export function environmentOf(variables: readonly Variable[], { name: service, project, projects }: { readonly name: string; readonly project: string; readonly projects: readonly string[] }): { readonly env: Texts; readonly secrets: Texts } {
   const used = named(variables);
+  const prefix = projects.includes(project) ? `${service.toUpperCase().replaceAll("-", "_").replace(/^\d/, "_$&")}_` : "";
   const isStored = (one: Variable): boolean => isSecret(one) && !one.value.includes("${secrets.");
+  const secretOf = ({ name, value }: Variable): string => (value ? prefix + name : name);
   return {
-    env: Object.fromEntries(used.map((one) => [one.name, isStored(one) ? `\${secrets.${one.name}}` : one.value.replace(/\$\{(?!secrets\.)/g, "$$$&")])),
-    secrets: Object.fromEntries(used.filter((one) => isStored(one) && one.value).map(({ name, value }) => [name, value])),
+    env: Object.fromEntries(used.map((one) => [one.name, isStored(one) ? `\${secrets.${secretOf(one)}}` : one.value.replace(/\$\{(?!secrets\.)/g, "$$$&")])),
+    secrets: Object.fromEntries(used.filter((one) => isStored(one) && one.value).map((one) => [secretOf(one), one.value])),
   };
 }
 
