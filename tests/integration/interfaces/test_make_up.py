@@ -26,6 +26,7 @@ def place(tmp_path):
     def local(script, **more):
         done = subprocess.run([ROOT / "deploy/local" / script], env={**env, **more}, capture_output=True, text=True, timeout=120, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
 
     yield run, env, local
     local("down", VOLUMES="1")
@@ -48,7 +49,8 @@ def test_make_up_adds_nodes_and_keeps_them(place):
     before = processes()
     assert len(before) == 6 + 3 + 3
     local("up", WORKERS="2")
-    local("up")
+    has_page = (ROOT / "build/share/orca/web/index.html").exists()
+    assert ("/#login=" in local("up").splitlines()[-1]) == has_page
     assert processes() == before and nodes() == three
     cluster = (run / "node.toml").read_text().split('id = "')[1].split('"')[0]
     local("down", VOLUMES="1")

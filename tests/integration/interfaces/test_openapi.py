@@ -39,7 +39,7 @@ image = "side:1"
 BROKEN = '[[service]]\nname = "crash"\nimage = "side:1"\ncommand = ["/busybox", "ls", "/none"]\n[[service]]\nname = "built"\n[service.build]\n'
 # By the segment before {name}.
 NAMES = {"services": ["web", "db", "crash", "built"], "jobs": ["once"], "certificates": ["web.test"], "tokens": ["admin"], "secrets": ["KEY"], "volumes": ["data"],
-         "backups": ["shop.db.1"], "join": ["n2"]}
+         "backups": ["shop.db.1"], "join": ["n2"], "projects": ["shop"]}
 QUERIES = {"/api/v1/services/{name}/whatif": "replicas=3", "/api/v1/whatif": "drain=n1", "/api/v1/secrets/{name}": "project=shop",
            "/api/v1/volumes/{name}": "project=shop"}
 NEEDS_PACKAGES = {"/api/v1/cluster/update"}  # asks a node that was installed from a package repository
