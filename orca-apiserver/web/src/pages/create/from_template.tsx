@@ -18,7 +18,7 @@ export function draftOf(project: string, { files: { "service.toml": text = "", .
 
 /** A summary reads "Gitea, a git server, with PostgreSQL". */
 function partsOfSummary({ name, summary }: Schema<"Template">): { readonly title: string; readonly rest: string } {
-  const [, title = "", rest = ""] = /^([^,;]*)[,;]? *(.*)$/.exec(summary) ?? [];
+  const [, title = "", rest = ""] = /^([^,;]*)[,;]? *(?:which )?(.*)$/.exec(summary) ?? [];
   return { title: title || name, rest: rest.charAt(0).toUpperCase() + rest.slice(1) };
 }
 
