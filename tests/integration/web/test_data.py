@@ -72,6 +72,8 @@ def test_from_no_target_to_a_restored_volume(b, c):
     b.click("Show the plan")
     b.sees(f'+path = "{c.dir}/disk"')
     assert "targets" not in section(c) and axe_findings(b) == []
+    b.click("Change the target")
+    b.click("Show the plan")
     b.click("Deploy")
     b.click("Make the recovery key")
     b.sees("shown only once")
@@ -97,7 +99,9 @@ def test_from_no_target_to_a_restored_volume(b, c):
     b.sees("Restored ", timeout=120)
     serves(c, "before")
 
-    go(b, "volume/shop/data")
+    go(b, "service/shop/db/volumes")
+    b.sees("shop.db.1", "Back up now")
+    b.click("data")
     b.click("Return to it")
     confirm(b, "shop/data", "Return to this copy")
     serves(c, "after")
@@ -201,10 +205,11 @@ roles = [{{ name = "db", exec = ["test", "-e", "/primary"] }}]"""), "--no-wait")
     b.click("Log out")
 
     log_in(b, token_of(c, "deployer"))
+    b.errors[:] = [error for error in b.errors if "status of 401" not in error]  # of requests that the logout has overtaken
     go(b, "databases")
     b.sees("synchronous replica", "3.0 KiB", f"The archive does not work\n{HOSTILE}", "Restores reach back to")
     assert axe_findings(b) == []
-    b.click("Make db-2 the primary")
+    b.click("Make primary: db-2")
     b.click("Switch over")
     b.sees("shop/db has switched over")
     assert "switchover db-2" in in_first("cat /asked").splitlines()

@@ -36,7 +36,7 @@ function Revoke({ token: { name, yours, role } }: { readonly token: Token }): VN
 
 const COLUMNS: readonly Column<Token>[] = [
   { title: "Name", cell: (t) => <div><strong>{t.name}</strong> {t.yours && <span class="tag">yours</span>}</div> },
-  { title: "Role", cell: (t) => (t.role === "node" ? "joins a node" : t.role) },
+  { title: "Role", cell: (t) => (t.role !== "node" ? t.role : t.uses ? "joins a node" : "has joined a node") },
   { title: "Projects", cell: (t) => <span>{t.projects.join(", ") || (t.role === "node" ? "–" : "all")}</span> },
   { title: "Last used", cell: (t) => <Time of={t.last_used} none="never" /> },
   { title: "Expires", cell: (t) => (t.expired ? <Badge state="expired" /> : <Time of={t.expires} none="never" />) },

@@ -6,6 +6,7 @@ import { ActionButton } from "../../ui/action.js";
 import { CodeBlock, Command } from "../../ui/code.js";
 import { Time } from "../../ui/format.js";
 import { Card, Empty, PageHeader } from "../../ui/layout.js";
+import { Words } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
@@ -14,16 +15,16 @@ import { isClusterAdmin } from "../data/volume.js";
 type Answer = Schema<"Alerts">;
 
 const ALERTS: readonly Column<Answer["alerts"][number]>[] = [
-  { title: "What is wrong", cell: (a) => <div>{a.text}{a.diagnosis && <div class="dim answer">{a.diagnosis}</div>}</div> },
+  { title: "What is wrong", cell: (a) => <div><Words text={a.text} />{a.diagnosis && <div class="dim answer">{a.diagnosis}</div>}</div> },
   { title: "Since", cell: (a) => <Time of={a.since} /> },
-  { title: "Told", cell: (a) => (a.error ? <div class="remark bad-text">{a.error}</div> : <span class="nowrap"><Time of={a.told} none="not yet" /></span>) },
+  { title: "Told", cell: (a) => (a.error ? <div class="remark bad-text">{a.error}</div> : <span class="nowrap"><Time of={a.told} none="no" /></span>) },
   { title: "", cell: (a) => (a.silenced_by ? <span class="dim">muted by {a.silenced_by}</span> : (
     <ActionButton role="deployer" class="small" label={`Mute ${a.id}`} run={() => send("POST", "/alerts/{name}/silence", { name: a.id })} done="No message is sent about it until it has ended.">Mute</ActionButton>
   )) },
 ];
 
 const NOTICES: readonly Column<Answer["notices"][number]>[] = [
-  { title: "Message", cell: (n) => <div>{n.text}{n.error && <div class="remark bad-text">{n.error}</div>}</div> },
+  { title: "Message", cell: (n) => <div><Words text={n.text} />{n.error && <div class="remark bad-text">{n.error}</div>}</div> },
   { title: "Since", cell: (n) => <Time of={n.since} /> },
   { title: "Next try", cell: (n) => <Time of={n.next_try} /> },
 ];
@@ -47,7 +48,7 @@ export function Alerts(): VNode {
       <Loaded of={live}>{({ alerts, notices, heartbeat, warnings, has_receivers: hasReceivers }) => (
         <>
           {warnings.map((text) => <Notice key={text} tone="warning">{text}</Notice>)}
-          {heartbeat.error && <Notice tone="bad" title="The heartbeat does not reach its monitor">{heartbeat.error}</Notice>}
+          {heartbeat.error && <Notice tone="bad" title="The heartbeat does not reach its monitor"><Words text={heartbeat.error} /></Notice>}
           <Table label="Alerts" columns={ALERTS} rows={alerts} rowKey={(a) => a.id}
             empty={<Empty icon="bell" title={live.stale ? "It is not known whether there are alerts" : "No alerts"}>A problem appears here when it has lasted for a while. The overview shows it at once.</Empty>} />
           {notices.length > 0 && <Card title="Messages that wait to be sent" flush><Table label="Messages" columns={NOTICES} rows={notices} rowKey={(n) => n.id} empty={null} /></Card>}

@@ -10,6 +10,7 @@ import { Badge } from "../../ui/badge.js";
 import { Filter, matches } from "../../ui/form.js";
 import { Time } from "../../ui/format.js";
 import { Card, Empty, Facts, PageHeader } from "../../ui/layout.js";
+import { Words } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
@@ -20,15 +21,15 @@ function Retry({ name, kind }: { readonly name: string; readonly kind?: string }
   return <ActionButton role="deployer" class={kind} label={`Try again for ${name}`} run={() => send("POST", "/certificates/{name}/retry", { name })} done={`A certificate for ${name} is ordered.`}>Try again</ActionButton>;
 }
 
-function ServiceLink({ id }: { readonly id: string }): VNode {
+function Owner({ id }: { readonly id: string }): VNode {
   return id.includes("/") ? <a href={serviceAddress(id)}>{id}</a> : <>{id}</>;
 }
 
 const COLUMNS: readonly Column<Certificate>[] = [
   { title: "Domain", cell: (c) => <div><a class="name" href={address("certificate", c.name)}>{c.name}</a> {c.own && <span class="tag">your own</span>}</div> },
-  { title: "State", cell: (c) => <div><Badge state={c.state} />{c.error && <div class={c.state === "none" ? "remark dim" : "remark bad-text"}>{c.error}</div>}</div> },
+  { title: "State", cell: (c) => <div><Badge state={c.state} />{c.error && <div class={c.state === "none" ? "remark dim" : "remark bad-text"}><Words text={c.error} /></div>}</div> },
   { title: "Expires", cell: (c) => <Time of={c.expires} /> },
-  { title: "Service", minor: true, cell: (c) => <ServiceLink id={c.service} /> },
+  { title: "Service", minor: true, cell: (c) => <Owner id={c.service} /> },
   { title: "", cell: (c) => c.state === "failed" && <Retry name={c.name} kind="small" /> },
 ];
 
@@ -68,10 +69,10 @@ export function CertificatePage({ parts: [name = ""] }: PageProps): VNode {
       </PageHeader>
       <Loaded of={live}>{(c) => (
         <>
-          {(c.error || c.advice) && <Notice tone={c.state === "expired" || (c.error && c.state !== "none") ? "bad" : "neutral"} title={c.error}>{c.advice}</Notice>}
+          {(c.error || c.advice) && <Notice tone={c.state === "expired" || (c.error && c.state !== "none") ? "bad" : "neutral"} title={c.error}><Words text={c.advice} /></Notice>}
           <Card>
             <Facts of={{
-              Services: c.services.length > 0 && c.services.map((id) => <div key={id}><ServiceLink id={id} /></div>), Issuer: c.issuer, "Served by": c.served_by !== name && c.served_by,
+              Services: c.services.length > 0 && <span class="row names">{c.services.map((id) => <Owner key={id} id={id} />)}</span>, Issuer: c.issuer, "Served by": c.served_by !== name && c.served_by,
               Challenge: c.challenge, Issued: c.issued && <Time of={c.issued} />, Expires: <Time of={c.expires} />, Renewal: c.renews && <Time of={c.renews} />, "Next try": c.next_try && <Time of={c.next_try} />,
             }} />
           </Card>

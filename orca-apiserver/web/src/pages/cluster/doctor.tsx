@@ -7,6 +7,7 @@ import { address } from "../../ui/address.js";
 import { Badge } from "../../ui/badge.js";
 import { count } from "../../ui/format.js";
 import { Card, PageHeader } from "../../ui/layout.js";
+import { Words } from "../../ui/links.js";
 import { ErrorNotice, Notice } from "../../ui/notice.js";
 import { Loading } from "../../ui/use_live.js";
 
@@ -33,8 +34,8 @@ function Findings({ findings }: { readonly findings: readonly Finding[] }): VNod
         <li key={i} class="finding">
           <span><Badge state={level}>{check}</Badge></span>
           <div>
-            {text}
-            {level !== "well" && advice && <div class="dim">{advice}</div>}
+            <Words text={text} />
+            {level !== "well" && advice && <div class="dim"><Words text={advice} /></div>}
             {nodes.length > 0 && <div class="row names">{nodes.map((node) => <a key={node} href={address("node", node)}>{node}</a>)}</div>}
           </div>
         </li>

@@ -10,6 +10,7 @@ import { Dialog } from "../../ui/dialog.js";
 import { CheckField, Form, TextField } from "../../ui/form.js";
 import { cores, count, size, Time } from "../../ui/format.js";
 import { Card, Empty, Facts, PageHeader } from "../../ui/layout.js";
+import { Words } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
@@ -76,8 +77,8 @@ function Troubles({ node }: { readonly node: Node }): VNode {
   const maintenance = maintenanceOf(node);
   return (
     <>
-      {node.problems.map(({ check, text, remedy }) => <Notice key={check + text} tone="bad" title={text}>{remedy}</Notice>)}
-      {!node.problems.length && node.reason && <Notice tone={node.state === "unreachable" ? "bad" : "warning"}>{node.reason}</Notice>}
+      {node.problems.map(({ check, text, remedy }) => <Notice key={check + text} tone="bad" title={text}><Words text={remedy} /></Notice>)}
+      {!node.problems.length && node.reason && <Notice tone={node.state === "unreachable" ? "bad" : "warning"}><Words text={node.reason} /></Notice>}
       {maintenance && <Notice tone={reboot?.state === "failed" ? "bad" : "busy"} title={maintenance}>{reboot?.error || reboot?.waits_for}</Notice>}
       {node.needs_reboot && !maintenance && <Notice tone="warning">Updated packages need a reboot.</Notice>}
     </>
@@ -93,7 +94,7 @@ function Details({ node, volumes }: { readonly node: Node; readonly volumes: rea
       <Troubles node={node} />
       <Card>
         <div class="columns"><Usage node={node} of="cpu" label="CPU" /><Usage node={node} of="memory" label="Memory" /></div>
-        <Facts of={{ Role: node.role, Address: node.address, [isAway ? "Away since" : "Answers since"]: <Time of={node.since} />, orca: node.version, Docker: node.docker_version, Kernel: `${node.kernel} ${node.arch}`.trim() }} />
+        <Facts of={{ Address: node.address, [isAway ? "Away since" : "Answers since"]: <Time of={node.since} />, orca: node.version, Docker: node.docker_version, Kernel: `${node.kernel} ${node.arch}`.trim() }} />
         {labels.length > 0 && <div class="row">{labels.map(([key, value]) => <span key={key} class="tag clipped">{key}={value}</span>)}</div>}
       </Card>
       <NodeLoss name={node.name} />
@@ -115,7 +116,7 @@ export function NodePage({ parts: [name = ""] }: PageProps): VNode {
   const node = live.data?.nodes.find((one) => one.name === name);
   return (
     <>
-      <PageHeader title={name} crumbs={[{ title: "Nodes", href: address("nodes") }]} badge={node && <NodeState node={node} />}>
+      <PageHeader title={name} crumbs={[{ title: "Nodes", href: address("nodes") }]} badge={node && <><NodeState node={node} />{node.role === "master" && <span class="tag">master</span>}</>}>
         {node && isClusterAdmin() && <Actions node={node} hasVolumes={volumes.length > 0} onRemove={() => { setRemoving(true); }} />}
       </PageHeader>
       <Loaded of={live}>{() => (node ? <Details node={node} volumes={volumes} /> : <Empty icon="server" title="There is no node of this name" action={<a class="button" href={address("nodes")}>All nodes</a>} />)}</Loaded>

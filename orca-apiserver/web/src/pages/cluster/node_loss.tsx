@@ -1,9 +1,9 @@
 /** What the loss of a node would cost, as `orcactl whatif node-down` says it. */
 import type { VNode } from "preact";
 import type { Schema, Sparse } from "../../api/types.js";
-import { serviceAddress } from "../../ui/address.js";
 import { count } from "../../ui/format.js";
 import { Card } from "../../ui/layout.js";
+import { ServiceLink } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, SLOWLY, useLive } from "../../ui/use_live.js";
@@ -15,11 +15,11 @@ function lossOf({ loses_ms: ms }: Impact): number {
 }
 
 const COLUMNS: readonly Column<Impact>[] = [
-  { title: "Service", cell: (i) => <a class="name" href={serviceAddress(i.service)}>{i.service}</a> },
+  { title: "Service", cell: (i) => <ServiceLink id={i.service} /> },
   { title: "Away", cell: (i) => i.away },
   { title: "Data that is lost", cell: (i) => <div class={i.loses_ms === null ? "bad-text" : i.loses_ms ? "warning-text" : "dim"}>{i.loses}</div> },
-  { title: "The way back", minor: true, cell: (i) => i.command && <code>{i.command}</code> },
 ];
+const WAY_BACK: Column<Impact> = { title: "The way back", cell: (i) => i.command && <code>{i.command}</code> };
 
 function Steps({ answer: { steps, steps_missing: missing } }: { readonly answer: Sparse<Schema<"WhatIf">> }): VNode | null {
   const stuck = steps?.filter(({ action }) => action === "wait" || action === "blocked") ?? [];
@@ -34,12 +34,12 @@ function Steps({ answer: { steps, steps_missing: missing } }: { readonly answer:
 export function NodeLoss({ name }: { readonly name: string }): VNode {
   const live = useLive("/whatif", { node_down: name }, SLOWLY);
   return (
-    <Card title="If this node were lost" description="For good, and now." flush>
+    <Card title="If this node were lost" description="How long each service would be away, and what could not be brought back." flush>
       <Loaded of={live}>{(answer) => (
         <>
           {answer.impact_note && <Notice tone="warning">{answer.impact_note}</Notice>}
           <Steps answer={answer} />
-          <Table label="What its loss would cost" columns={COLUMNS} rows={answer.impact.filter(({ kind }) => kind !== "unaffected").sort((a, b) => lossOf(b) - lossOf(a))} rowKey={(i) => i.service}
+          <Table label="What its loss would cost" columns={answer.impact.some(({ command }) => command) ? [...COLUMNS, WAY_BACK] : COLUMNS} rows={answer.impact.filter(({ kind }) => kind !== "unaffected").sort((a, b) => lossOf(b) - lossOf(a))} rowKey={(i) => i.service}
             empty="No service has an instance or data on it." />
         </>
       )}</Loaded>

@@ -7,6 +7,7 @@ import { Badge } from "../../ui/badge.js";
 import { cores, count, size } from "../../ui/format.js";
 import { Icon } from "../../ui/icon.js";
 import { Meter, PageHeader } from "../../ui/layout.js";
+import { Words } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
@@ -37,7 +38,7 @@ const COLUMNS: readonly Column<Node>[] = [
   { title: "State", cell: (n) => (
     <div>
       <NodeState node={n} /> {n.needs_reboot && <span class="tag">needs a reboot</span>}
-      <div class={n.state === "ready" || n.state === "draining" ? "remark dim" : "remark bad-text"}>{n.reason || maintenanceOf(n)}</div>
+      <div class={n.state === "ready" || n.state === "draining" ? "remark dim" : "remark bad-text"}><Words text={n.reason || maintenanceOf(n)} /></div>
     </div>
   ) },
   { title: "CPU", cell: (n) => <div class="usage"><Usage node={n} of="cpu" label="" /></div> },

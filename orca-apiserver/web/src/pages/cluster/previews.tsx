@@ -12,21 +12,17 @@ import { Form, SelectField, TextField } from "../../ui/form.js";
 import { Time } from "../../ui/format.js";
 import { Icon } from "../../ui/icon.js";
 import { Empty, PageHeader } from "../../ui/layout.js";
+import { SiteLink } from "../../ui/links.js";
 import { NameField } from "../../ui/name_field.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
 
 type Preview = Schema<"Environment">;
 
-function Site({ preview }: { readonly preview: Preview }): VNode {
-  const [, scheme, host] = /^(https?):\/\/([a-z0-9.:-]+)\/?$/i.exec(preview.address) ?? [];
-  return scheme && host ? <a href={`${scheme}://${host}/`} target="_blank" rel="noreferrer">{host}</a> : <span>{preview.address || "–"}</span>;
-}
-
 const COLUMNS: readonly Column<Preview>[] = [
   { title: "Preview", cell: (p) => <div><strong>{p.name}</strong> {p.fork && <span class="tag">fork</span>}<div class="remark dim">{[`of ${p.from}`, p.pull_request > 0 && `pull request ${p.pull_request}`, p.branch, p.commit.slice(0, 7)].filter(Boolean).join(" · ")}</div></div> },
   { title: "State", cell: (p) => <div><Badge state={p.state} />{p.state !== "running" && <div class={p.state === "failed" ? "remark bad-text" : "remark dim"}>{p.message}</div>}</div> },
-  { title: "Address", cell: (p) => <Site preview={p} /> },
+  { title: "Address", cell: (p) => (p.address ? <SiteLink url={p.address} /> : "–") },
   { title: "Made", minor: true, cell: (p) => <span><Time of={p.created} /> by {p.created_by}</span> },
   { title: "Ends", cell: (p) => <Time of={p.expires} /> },
   { title: "", cell: ({ name, from }) => (
@@ -71,7 +67,7 @@ export function Previews(): VNode {
       <PageHeader title="Previews" description="Copies of a project for a branch or a pull request.">{Boolean(live.data?.environments.length) && actions}</PageHeader>
       <Loaded of={live}>{({ environments }) => (
         <Table label="Previews" columns={COLUMNS} rows={environments} rowKey={(p) => p.name}
-          empty={<Empty icon="branch" title="No previews" action={actions}>A preview has its own domains, secrets and data, and all of it goes with it.</Empty>} />
+          empty={<Empty icon="branch" title="No previews" action={actions}>A preview has domains, secrets and data of its own.</Empty>} />
       )}</Loaded>
       {adding && <NewPreview onClose={() => { setAdding(false); }} />}
     </>

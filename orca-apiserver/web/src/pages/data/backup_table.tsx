@@ -9,6 +9,7 @@ import { address } from "../../ui/address.js";
 import { Badge } from "../../ui/badge.js";
 import { size, Time } from "../../ui/format.js";
 import { Card, Empty } from "../../ui/layout.js";
+import { Words } from "../../ui/links.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
 import { RestoreDialog } from "./restore.js";
@@ -34,8 +35,8 @@ function State({ backup: { state, error, incomplete, restore, progress } }: { re
     <div>
       {isOpen(restore) ? <Badge tone="busy">restoring</Badge> : <Badge state={state} tone={isBusy ? "busy" : undefined} />}
       {progress?.step && <div class="remark dim">{progress.step}{progress.percent > 0 && `, ${progress.percent}%`}</div>}
-      {(error || incomplete) && <div class={error ? "remark bad-text" : "remark dim"}>{error || incomplete}</div>}
-      {restore?.error && <div class="remark bad-text">The restore of <Time of={restore.requested} /> failed: {restore.error}</div>}
+      {(error || incomplete) && <div class={error ? "remark bad-text" : "remark dim"}><Words text={error || incomplete} /></div>}
+      {restore?.error && <div class="remark bad-text">The restore of <Time of={restore.requested} /> failed: <Words text={restore.error} /></div>}
       {restore?.ended && !restore.error && <div class="remark dim">Restored {restore.to && `into ${restore.to} `}<Time of={restore.ended} /></div>}
     </div>
   );
@@ -71,7 +72,7 @@ export function BackupTable({ backups, named, empty }: { readonly backups: reado
     { title: "State", cell: (b) => <State backup={b} /> },
     { title: "Made", cell: (b) => <Time of={b.requested} /> },
     { title: "Node", minor: true, cell: (b) => b.node },
-    { title: "Size", numeric: true, cell: (b) => size(b.ended && b.size ? b.size : null) },
+    { title: "Size", numeric: true, cell: (b) => size(b.size || (b.state === "complete" && !b.by_command) ? b.size : null) },
     { title: "Verified", cell: (b) => <Proof backup={b} /> },
     { title: "", cell: (b) => <Actions backup={b} onRestore={() => { restore(b); }} /> },
   ];

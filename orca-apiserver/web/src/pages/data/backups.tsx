@@ -81,7 +81,7 @@ export function Backups(): VNode {
   const [filter, setFilter] = useState("");
   const open = (name: typeof dialog) => () => { setDialog(name); };
   const setUp = isClusterAdmin() && <button type="button" class="primary" onClick={open("target")}>Set up backups</button>;
-  const why = `Volumes are backed up every night, encrypted, to a folder or an S3 bucket${isClusterAdmin() ? "" : ". An admin of all projects can set that up"}.`;
+  const why = `Name a folder or an S3 bucket, and each volume goes there every night${isClusterAdmin() ? "" : ". This needs an admin of all projects"}.`;
   return (
     <>
       <PageHeader title="Backups" description="Encrypted copies of volumes, and of the cluster itself.">

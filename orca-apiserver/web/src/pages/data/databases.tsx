@@ -90,7 +90,7 @@ function Replicated({ detail }: { readonly detail: Schema<"ServiceDetail"> }): V
     { title: "Node", cell: (m) => (m.node ? <a href={address("node", m.node)}>{m.node}</a> : "–") },
     ...may("deployer") ? [{ title: "Lag", numeric: true, cell: (m: Member) => size(reportOf(m)?.lag_bytes ?? null) }] : [],
     { title: "", cell: (m) => primary && m.ready && m.member !== primary.member && (
-      <ActionButton role="deployer" class="small" label={`Make ${m.name} the primary`} run={() => runCommand(project, name, primary.id, ["orca-postgres", "switchover", m.name])} done={`${project}/${name} has switched over.`}
+      <ActionButton role="deployer" class="small" label={`Make primary: ${m.name}`} run={() => runCommand(project, name, primary.id, ["orca-postgres", "switchover", m.name])} done={`${project}/${name} has switched over.`}
         question={{ title: `Make ${m.name} the primary of ${project}/${name}?`, text: "Writes pause for a few seconds, and clients have to connect again. No commit is lost.", button: "Switch over" }}>Make primary</ActionButton>
     ) },
   ];

@@ -82,12 +82,19 @@ function TargetForm({ taken, onPlan, onClose }: { readonly taken: readonly strin
   );
 }
 
-/** onDone gets the commit, or "" after a deploy. */
-function Review({ planned: { target, secrets, before, plan, repo }, onBack, onDone }: { readonly planned: Planned; readonly onBack: () => void; readonly onDone: (commit: string) => void }): VNode {
+interface ReviewProps {
+  readonly planned: Planned;
+  readonly onBack: () => void;
+  readonly onClose: () => void;
+  /** It gets the commit, or "" after a deploy. */
+  readonly onDone: (commit: string) => void;
+}
+
+function Review({ planned: { target, secrets, before, plan, repo }, onBack, onClose, onDone }: ReviewProps): VNode {
   const names = Object.keys(secrets);
   const warnings = plan.warnings?.filter((text) => !names.some((name) => text.includes(`secret ${name} `))) ?? [];
   const apply = async (): Promise<void> => {
-    if (JSON.stringify((await get("/backup-settings", {})).backup) !== JSON.stringify(before)) throw new Error("[backup] has changed since this plan was made. Go back, and look at the plan again.");
+    if (JSON.stringify((await get("/backup-settings", {})).backup) !== JSON.stringify(before)) throw new Error("[backup] has changed since this plan was made. Change the target, and look at the plan again.");
     if (names.length) await send("POST", "/secrets", { cluster: true }, { secrets });
     if (repo) {
       onDone((await send("POST", "/git/backup-targets", {}, target)).commit);
@@ -97,7 +104,8 @@ function Review({ planned: { target, secrets, before, plan, repo }, onBack, onDo
     }
   };
   return (
-    <Form submit={repo ? "Commit" : "Deploy"} onSubmit={apply} onCancel={onBack}>
+    <Form submit={repo ? "Commit" : "Deploy"} onSubmit={apply} onCancel={onClose}>
+      <div class="row spread"><strong>The plan</strong><button type="button" class="small" onClick={onBack}>Change the target</button></div>
       <Diff text={plan.cluster_diff ?? ""} />
       {warnings.map((text) => <Notice key={text} tone="warning">{text}</Notice>)}
       <p>
@@ -139,7 +147,7 @@ export function NewTargetDialog({ onClose }: { readonly onClose: () => void }): 
       <div hidden={planned !== undefined}>
         <Loaded of={secrets}>{(data) => <TargetForm taken={data.secrets.map(({ name }) => name)} onPlan={setPlanned} onClose={onClose} />}</Loaded>
       </div>
-      {planned && (commit === undefined ? <Review planned={planned} onBack={() => { setPlanned(undefined); }} onDone={setCommit} /> : <Result target={planned.target} commit={commit} onClose={onClose} />)}
+      {planned && (commit === undefined ? <Review planned={planned} onBack={() => { setPlanned(undefined); }} onClose={onClose} onDone={setCommit} /> : <Result target={planned.target} commit={commit} onClose={onClose} />)}
     </Dialog>
   );
 }

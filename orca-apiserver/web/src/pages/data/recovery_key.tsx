@@ -28,7 +28,7 @@ export function RecoveryKey({ replaces, onClose }: { readonly replaces: boolean;
   }
   return (
     <Form key="save" submit="Done" disabled={!saved} onSubmit={() => { onClose(); return undefined; }}>
-      <Notice tone="warning" title="This key is shown only once">Keep it outside of the cluster, as in a password manager. Whoever has it and a target can read all data and secrets.</Notice>
+      <Notice tone="warning" title="The recovery key is shown only once">Keep it outside of the cluster, as in a password manager. Whoever has it and a target can read all data and secrets.</Notice>
       <Command text={key} what="the recovery key" />
       <div class="row"><button type="button" onClick={() => { download(key); }}>Save as a file</button></div>
       <CheckField name="saved" label="I have saved the key" value={saved} onChange={setSaved} />

@@ -5,6 +5,7 @@ import type { Schema } from "../../api/types.js";
 import { address } from "../../ui/address.js";
 import { Badge } from "../../ui/badge.js";
 import { size, Time } from "../../ui/format.js";
+import { Words } from "../../ui/links.js";
 import { Table, type Column } from "../../ui/table.js";
 import { SLOWLY, useLive } from "../../ui/use_live.js";
 import { usersOf, volumeAddress, volumeId, volumeName, type Volume, type VolumeRow } from "./volume.js";
@@ -26,7 +27,7 @@ export function LastBackup({ volume }: { readonly volume: Volume }): VNode {
 export function Standby({ volume: { standby } }: { readonly volume: Volume }): VNode {
   if (!standby) return <span class="dim">–</span>;
   const problem = standby.problem || standby.error;
-  return <div>{standby.node ? <>{standby.node}, <Time of={standby.time} /></> : "none yet"}{problem && <div class="bad-text remark">{problem}</div>}</div>;
+  return <div>{standby.node ? <>{standby.node}, <Time of={standby.time} /></> : "none yet"}{problem && <div class="bad-text remark"><Words text={problem} /></div>}</div>;
 }
 
 export function Users({ volume: { project, services, jobs } }: { readonly volume: Volume }): VNode {

@@ -10,6 +10,7 @@ import { Badge } from "../../ui/badge.js";
 import { Filter, matches } from "../../ui/form.js";
 import { count, size, Time } from "../../ui/format.js";
 import { Card, Empty, Facts, PageHeader } from "../../ui/layout.js";
+import { Words } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, SLOWLY, useLive } from "../../ui/use_live.js";
@@ -47,9 +48,9 @@ function Operations({ volume: { operation, last_operation: last, reason, seed_no
   return (
     <>
       {reason && <Notice tone={state === "lost" ? "bad" : "neutral"}>{reason}</Notice>}
-      {seed && <Notice tone="warning">{seed}</Notice>}
+      {seed && <Notice tone="warning"><Words text={seed} /></Notice>}
       {operation && <Notice tone="busy">A {operation.kind} on {operation.node} is under way: {operation.phase}. {operation.by} asked for it <Time of={operation.requested} />.</Notice>}
-      {!operation && last?.error && <Notice tone="bad" title={<>The {last.kind} of <Time of={last.requested} /> failed</>}>{last.error}</Notice>}
+      {!operation && last?.error && <Notice tone="bad" title={<>The {last.kind} of <Time of={last.requested} /> failed</>}><Words text={last.error} /></Notice>}
     </>
   );
 }
@@ -78,7 +79,7 @@ export function VolumePage({ parts: [project = "", name = ""] }: PageProps): VNo
     { title: "Node", cell: (c) => c.node || "–" },
     { title: "Size", numeric: true, cell: (c) => sizeOf(({ number }) => number === c.number) },
     { title: "Since", cell: (c) => <Time of={c.since} /> },
-    { title: "Deleted", cell: (c) => <Time of={c.expires} /> },
+    { title: "Expires", cell: (c) => <Time of={c.expires} /> },
     { title: "Origin", minor: true, cell: (c) => c.origin },
     { title: "", cell: (c) => c.role === "old" && isClusterAdmin() && <OldCopyActions volume={volume} copy={c} /> },
   ];
@@ -93,7 +94,7 @@ export function VolumePage({ parts: [project = "", name = ""] }: PageProps): VNo
           <Card>
             <Facts of={{
               "Used by": usersOf(volume).length ? <Users volume={volume} /> : "nothing", Node: volume.node && <a href={address("node", volume.node)}>{volume.node}</a>,
-              Size: sizeOf(({ role }) => role === "current"), "Last backup": <LastBackup volume={volume} />, "Standby copy": volume.standby ? <Standby volume={volume} /> : "none", Created: <Time of={volume.created} />,
+              Size: sizeOf(({ role }) => role === "current"), "Last backup": <LastBackup volume={volume} />, "Standby copy": volume.standby ? <Standby volume={volume} /> : "none",
             }} />
           </Card>
           <Card title="Copies" description="A restore or a move keeps what it has replaced for a week." flush>
