@@ -107,7 +107,7 @@ def test_domains_with_their_dns(b, c):
         b.sees("no record", f"add an A record for new.test with the public address of a node, such as {c.address}")
         assert c.get("new.test").status == 200
         dns.records["new.test", A] = [socket.inet_aton(c.address)]
-        b.click("Check new.test again")
+        b.click("Check again: new.test")
         wait_for(lambda: "no record" not in b.text())
         b.click("Remove away.test")
         review_and_deploy(b, "away.test")

@@ -52,8 +52,8 @@ function DeploymentDetails(props: RowProps): VNode {
       {part?.notes.map((note) => <Notice key={note}><Words text={note} /></Notice>)}
       {details && details.output.length > 0 && <CodeBlock title="Its last output" text={plain(details.output.join("\n"))} />}
       {!details && <ErrorNotice error={history.error} />}
-      {details?.diff && <div class="stack tight"><h3>Difference from revision {details.compared_with}</h3><Diff text={details.diff.replace(/^--- .*\n\+\+\+ .*\n/, "")} /></div>}
-      {build && <div class="stack tight"><h3>Log of build {build.number}</h3><BuildOutput {...at} build={build.number} /></div>}
+      {details?.diff && <div class="stack tight"><h2>Difference from revision {details.compared_with}</h2><Diff text={details.diff.replace(/^--- .*\n\+\+\+ .*\n/, "")} /></div>}
+      {build && <div class="stack tight"><h2>Log of build {build.number}</h2><BuildOutput {...at} build={build.number} /></div>}
       <Facts of={{
         Image: revision?.image, Commit: (build?.commit || deploy?.commit) && <code>{(build?.commit || deploy?.commit)?.slice(0, 12)}</code>,
         Took: deploy ? between(deploy.started, deploy.ended) : build && between(build.started, build.ended),

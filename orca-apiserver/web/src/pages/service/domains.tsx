@@ -39,7 +39,7 @@ function Dns({ domain }: { readonly domain: string }): VNode {
   const dns = useLive("/certificates/{name}/dns", LOCAL.test(domain) ? null : { name: domain }, SLOWLY);
   if (LOCAL.test(domain)) return <Check title="DNS" badge={<Badge>local</Badge>}>It needs no record, and works only in a browser on the node itself.</Check>;
   const [badge, text] = dns.data ? dnsTexts(domain, dns.data) : dns.error ? [<Badge tone="warning">unknown</Badge>, dns.error.message] : [<Badge>checking</Badge>, ""];
-  return <Check title="DNS" badge={badge} action={<button type="button" class="small quiet" aria-label={`Check ${domain} again`} onClick={dns.reload}>Check again</button>}><p><Words text={text} /></p></Check>;
+  return <Check title="DNS" badge={badge} action={<button type="button" class="small quiet" aria-label={`Check again: ${domain}`} onClick={dns.reload}>Check again</button>}><p><Words text={text} /></p></Check>;
 }
 
 function Certificate({ name, certificate }: { readonly name: string; readonly certificate: Schema<"CertificateDetail"> }): VNode {
