@@ -82,6 +82,9 @@ def test_a_viewer_changes_nothing(b, c):
     assert "orca=" not in b.run("document.cookie")
     b.click("Log out")
     b.sees("Log in")
+    b.open("about:blank")
+    b.text()
+    b.errors[:] = [error for error in b.errors if "status of 401" not in error]  # of a refresh that was under way
 
 
 def tab_to(b, name):

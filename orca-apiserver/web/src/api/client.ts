@@ -44,7 +44,7 @@ export async function request(method: Method, url: string, init: RequestInit = {
   });
   if (response.status === 401) apiEvents.dispatchEvent(new Event("unauthorized"));
   if (!response.ok) throw await failure(response);
-  if (method !== "GET" && !url.includes("dry_run=true")) apiEvents.dispatchEvent(new Event("changed"));
+  if (method !== "GET" && !url.includes("dry_run=true") && url !== "/api/v1/session") apiEvents.dispatchEvent(new Event("changed"));
   return response;
 }
 
