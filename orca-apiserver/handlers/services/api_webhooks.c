@@ -285,12 +285,7 @@ void api_post_webhook(struct api_request *r) {
 }
 
 void api_put_webhook(struct api_request *r) {
-  struct err err;
-  const Model__Webhook *hook = find_webhook(r, r->param, NULL, &err);
-  if (hook)
-    start_making(r, hook->id);
-  else
-    api_fail(r, &err);
+  start_making(r, r->param);
 }
 
 /* ---- deleting one ---- */
