@@ -34,14 +34,16 @@ def test_each_master_loses_power_in_turn(masters):
         node = masters.all[(number + 1) % 3]
         node.sh("orcactl scale shop/web 3")
         wait_for(lambda: len(masters.ready_on("shop")) == 3, 30, message="three instances")
-        before = {name: facts for name, facts in node.containers().items() if facts[2]}
+        others = [n for n in masters.all if n is not dead]
+        before = {name: facts for n in others for name, facts in n.containers().items() if facts[2]}
         dead.cut_power()
         slowest = deploy_from(node, 10)
         print(f"{dead.name} without power: the slowest change took {slowest:.2f} s")
-        after = node.containers()
+        after = {name: facts for n in others for name, facts in n.containers().items()}
         assert before and all(after[name] == facts for name, facts in before.items() if name in after), "a container of another machine was restarted"
         dead.power_on()
         wait_for(lambda n=node: n.sh("orcactl master list").count("not connected") == 0, 60, every=0.2, message="the master is back")
+        wait_for(lambda n=node: n.sh("orcactl nodes").count(" ready ") == 3, 60, every=0.2, message="its node takes instances again")
 
 
 def test_all_masters_lose_power_and_return(masters):
