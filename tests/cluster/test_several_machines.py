@@ -134,6 +134,7 @@ def test_a_machine_is_drained_and_reboots(machines):
     assert n1.sh("cat /root/said").splitlines() == ["n2: draining", "n2: rebooting", "n2: is back, and takes instances again"]
 
 
+@pytest.mark.long
 def test_a_window_updates_packages_and_reboots_who_needs_it(machines, tmp_path):
     n1, n3 = machines.n1, machines.n3
     for version in (1, 2):

@@ -44,6 +44,6 @@ TIDY = xargs -r -n 8 -P $$(nproc) sh -c 'exec tests/lint/tidy $(1) "$$@" -- $(CP
 lint-tidy: $(GEN_H)
 	@set -o pipefail; git ls-files '*.c' | $(call TIDY)
 # What is new since this commit, which has passed, without the analyzer.
-LINTED_COMMIT := 88ef670
+LINTED_COMMIT := 31667dd
 lint-changed: $(GEN_H)
 	@set -o pipefail; python3 tests/lint/changed.py $(LINTED_COMMIT) | $(call TIDY,--checks=-clang-analyzer-*)
