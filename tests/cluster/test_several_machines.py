@@ -136,6 +136,7 @@ def test_a_machine_is_drained_and_reboots(machines):
 
 @pytest.mark.long
 def test_a_window_updates_packages_and_reboots_who_needs_it(machines, tmp_path):
+    join_all(machines)
     n1, n3 = machines.n1, machines.n3
     for version in (1, 2):
         (tmp_path / str(version)).mkdir()
