@@ -122,6 +122,7 @@ int spec_parse_cluster(const char *file, const char *text, size_t len, Model__Cl
 int spec_set_from_json(const json_t *json, struct spec_set *ret, struct spec_faults *faults);
 json_t *spec_set_to_json(const struct spec_set *set);         /* what orcactl sends */
 json_t *spec_service_to_json(const Model__ServiceSpec *spec); /* of a service or a job: keys as in TOML */
+json_t *spec_services_by_id(const struct spec_set *set);      /* {"PROJECT/NAME": SPEC} */
 json_t *spec_cluster_to_json(const Model__ClusterSpec *cluster);
 int spec_cluster_to_toml(const Model__ClusterSpec *cluster, struct buf *to);
 int spec_service_to_toml(const Model__ServiceSpec *spec, struct buf *to); /* print → parse gives the same message */

@@ -69,13 +69,3 @@ int git_addition_read_toml(const json_t *body, const char *project, struct spec_
   ret->initial_secrets = of_project(project, json_object_get(body, "initial_secrets"));
   return 0;
 }
-
-json_t *git_addition_services(const struct spec_set *set) {
-  json_t *services = allocated(json_object());
-  for (size_t i = 0; i < set->service_count; i++) {
-    char *id = xasprintf("%s/%s", set->services[i]->project, set->services[i]->name);
-    json_object_set_new(services, id, spec_service_to_json(set->services[i]));
-    free(id);
-  }
-  return services;
-}

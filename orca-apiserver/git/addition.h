@@ -10,7 +10,5 @@ bool git_addition_is_compose(const json_t *body);
 int git_addition_check(json_t *body, struct err *err);
 /* The services of a service.toml, with the body's secrets. -1: faults. */
 int git_addition_read_toml(const json_t *body, const char *project, struct spec_set *ret, struct spec_faults *faults);
-/* {"PROJECT/NAME": SPEC}; the caller decrefs. */
-json_t *git_addition_services(const struct spec_set *set);
 
 #endif

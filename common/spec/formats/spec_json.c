@@ -107,6 +107,16 @@ json_t *spec_service_to_json(const Model__ServiceSpec *spec) {
   return message_to_json(spec_table_of(spec), &spec->base);
 }
 
+json_t *spec_services_by_id(const struct spec_set *set) {
+  json_t *services = allocated(json_object());
+  for (size_t i = 0; i < set->service_count; i++) {
+    char *id = xasprintf("%s/%s", set->services[i]->project, set->services[i]->name);
+    json_object_set_new(services, id, spec_service_to_json(set->services[i]));
+    free(id);
+  }
+  return services;
+}
+
 json_t *spec_cluster_to_json(const Model__ClusterSpec *cluster) {
   return message_to_json(&spec_cluster_file, &cluster->base);
 }

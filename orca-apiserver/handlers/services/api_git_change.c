@@ -221,7 +221,7 @@ static json_t *addition_task(struct api_request *r, const Model__GitRepo *repo, 
     json_object_set_new(env, repo->env[i]->key, json_string(PB_STR(repo->env[i]->value)));
   return allocated(json_pack("{s:s, s:s, s:o, s:O, s:b, s:o, s:O*, s:o}", "project", r->param, "environment", PB_STR(repo->environment), "env", env,
                              "files", json_object_get(r->json, "files"), "compose", git_addition_is_compose(r->json), "services",
-                             git_addition_services(set), "secrets", json_object_get(set->secrets, r->param), "message",
+                             spec_services_by_id(set), "secrets", json_object_get(set->secrets, r->param), "message",
                              *message ? json_string(message)
                                       : json_sprintf("Add %s/%s%s", r->param, set->services[0]->name, set->service_count > 1 ? " and others" : "")));
 }

@@ -26,12 +26,7 @@ static json_t *read_checkout(const json_t *addition, struct err *err) {
   if (rc == 0 && misplaced_files_find("files", &set, &unread))
     err_set(err, ERR_INVALID, "%.*s", (int)strcspn(buf_str(&unread), "\n"), buf_str(&unread));
   else if (rc == 0)
-    services = allocated(json_object());
-  for (size_t i = 0; services && i < set.service_count; i++) {
-    char *id = xasprintf("%s/%s", set.services[i]->project, set.services[i]->name);
-    json_object_set_new(services, id, spec_service_to_json(set.services[i]));
-    free(id);
-  }
+    services = spec_services_by_id(&set);
   json_t *read =
       services ? json_pack("{s:o, s:O*}", "services", services, "secrets", json_object_get(set.secrets, json_text(addition, "project"))) : NULL;
   buf_free(&unread);
