@@ -199,7 +199,8 @@ static bool is_in_project_folder(const struct check *c, const char *path) {
   return is_in;
 }
 
-/* So can a build without a repository of its own: from the top with in_infra, and for a Compose file from the project's folder. */
+/* A build without a repository of its own reads the infra repository, which has the files of all projects. Its paths begin at the top with in_infra,
+ * and otherwise at the project's folder. */
 static void check_infra_build(struct check *c) {
   const Model__ServiceBuild *build = c->spec->build;
   if (!c->scope->by_commit || !build || build->repo || api_auth_is_cluster_admin(c->cache, c->scope->who))

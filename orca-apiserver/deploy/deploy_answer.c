@@ -1,0 +1,193 @@
+#include "orca-apiserver/deploy/deploy_answer.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "common/json.h"
+#include "common/spec/import/import.h"
+#include "orca-apiserver/access/rule_secrets.h"
+#include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/deploy/network_limits.h"
+#include "orca-apiserver/deploy/network_warnings.h"
+#include "orca-apiserver/deploy/renamed_volumes.h"
+#include "orca-apiserver/deploy/settings_warnings.h"
+#include "orca-apiserver/state/route_claims.h"
+#include "orca-apiserver/views/standby_view.h"
+
+#define WARNINGS_MAX 32u
+
+/* ---- what changes ---- */
+
+static void write_names(struct api_json *json, const char *key, const struct api_plan *plan, bool (*which)(enum api_change change)) {
+  api_json_array(json, key);
+  for (size_t i = 0; i < plan->count; i++) {
+    if (!which(plan->items[i].change))
+      continue;
+    api_json_id(json, NULL, plan->items[i].project, plan->items[i].name);
+  }
+  api_json_array_end(json);
+}
+
+static bool is_unchanged(enum api_change c) {
+  return c == API_CHANGE_NONE;
+}
+static bool is_removal(enum api_change c) {
+  return c == API_CHANGE_REMOVE;
+}
+static bool is_deployed(enum api_change c) {
+  return c != API_CHANGE_NONE && c != API_CHANGE_REMOVE;
+}
+
+void deploy_answer_plan(const struct api_plan *plan, bool dry_run, struct api_json *json) {
+  write_names(json, "deployed", plan, is_deployed);
+  write_names(json, "unchanged", plan, is_unchanged);
+  write_names(json, "removed", plan, is_removal);
+  api_json_array(json, "errors");
+  api_json_array_end(json);
+  api_json_bool(json, "dry_run", dry_run);
+  api_json_bool(json, "cluster_changed", plan->cluster_changes);
+  api_json_array(json, "changes");
+  for (size_t i = 0; i < plan->count; i++) {
+    const struct api_plan_item *item = &plan->items[i];
+    if (item->change == API_CHANGE_NONE)
+      continue;
+    api_json_object(json, NULL);
+    api_json_id(json, "service", item->project, item->name);
+    api_json_bool(json, "job", item->is_job);
+    api_json_str(json, "action", api_change_text(item->change));
+    if (item->job) {
+      api_json_u64(json, "revision", item->job->revision);
+      api_json_bool(json, "runs", item->runs);
+    }
+    if (item->service) {
+      api_json_u64(json, "revision", item->service->revision);
+      api_json_u64(json, "replicas", item->service->replicas);
+      api_json_bool(json, "stop_first", item->stop_first);
+      api_json_bool(json, "release", item->revision && item->revision->spec && item->revision->spec->release);
+    }
+    if (item->diff)
+      api_json_str(json, "diff", item->diff);
+    api_json_object_end(json);
+  }
+  api_json_array_end(json);
+}
+
+/* ---- warnings ---- */
+
+static void add_text(void *json, const char *text) {
+  api_json_str(json, NULL, text);
+}
+
+/* After a change of the private network's range. Only an administrator of all projects sends cluster.toml. */
+static void range_warning(const struct api_cache *cache, const struct spec_set *set, struct api_json *json) {
+  char names[400], text[600];
+  if (!set->cluster || strcmp(PB_STR(set->cluster->overlay_subnet), PB_STR(api_settings(cache)->overlay_subnet)) == 0 ||
+      !api_network_outside(cache, set->cluster, names, sizeof names))
+    return;
+  snprintf(text, sizeof text, "[overlay] subnet changes: these services reach no other node until `orcactl restart %s`", names);
+  api_json_str(json, NULL, text);
+}
+
+struct missing {
+  const struct api_cache *cache;
+  const json_t *coming; /* with the deploy */
+  struct api_json *json;
+  char said[WARNINGS_MAX][320];
+  size_t count;
+};
+
+/* Each secret once, although several services may name it. project "": cluster.toml does. */
+static void missing_secret(struct missing *m, const char *project, const char *name) {
+  if (m->count == WARNINGS_MAX || json_object_get(json_object_get(m->coming, project), name))
+    return;
+  char *text = m->said[m->count];
+  if (*project)
+    snprintf(text, sizeof *m->said, "secret %.64s/%.64s is missing: orcactl secrets set %.64s --project %.64s", project, name, name, project);
+  else
+    snprintf(text, sizeof *m->said, "secret %.64s of cluster.toml is missing: orcactl secrets set %.64s --cluster", name, name);
+  for (size_t other = 0; other < m->count; other++)
+    if (strcmp(m->said[other], text) == 0)
+      return;
+  m->count++;
+  api_json_str(m->json, NULL, text);
+}
+
+static int check_cluster_secret(void *arg, const char *name, bool file) {
+  struct missing *m = arg;
+  (void)file;
+  if (!secrets_find_for_cluster(m->cache, name))
+    missing_secret(m, "", name);
+  return 0;
+}
+
+struct volume_warnings {
+  const struct api_plan *plan;
+  struct api_json *json;
+};
+
+static bool plan_removes(void *arg, const char *project, const char *name) {
+  const struct api_plan *plan = ((const struct volume_warnings *)arg)->plan;
+  for (size_t i = 0; i < plan->count; i++)
+    if (plan->items[i].change == API_CHANGE_REMOVE && strcmp(plan->items[i].project, project) == 0 && strcmp(plan->items[i].name, name) == 0)
+      return true;
+  return false;
+}
+
+static void warn_of_volume(void *arg, const char *text, bool with_service) {
+  char whole[RENAMED_VOLUME_TEXT + 80];
+  (void)with_service;
+  snprintf(whole, sizeof whole, "%s. After the deploy, stop the new one's service and add --replace", text);
+  api_json_str(((struct volume_warnings *)arg)->json, NULL, whole);
+}
+
+/* The services that run with older values of secrets, and go on so. */
+static void outdated_json(const struct api_plan *plan, bool as_warnings, struct api_json *json) {
+  char id[SERVICE_ID_MAX], text[2 * SERVICE_ID_MAX + 100];
+  for (size_t i = 0; i < plan->count; i++) {
+    if (!plan->items[i].older_secrets || plan->items[i].replaces)
+      continue;
+    service_id(id, plan->items[i].project, plan->items[i].name);
+    snprintf(text, sizeof text, "%s goes on running with an older value of a secret: `orcactl deploy %s` replaces its instances", id, id);
+    api_json_str(json, NULL, as_warnings ? text : id);
+  }
+}
+
+void deploy_answer_warnings(struct api_request *r, const struct spec_set *set, const json_t *new_secrets, const struct api_plan *plan,
+                            struct api_json *json) {
+  const struct api_cache *cache = &r->api->cache;
+  struct missing missing = {.cache = cache, .coming = new_secrets, .json = json};
+  api_json_array(json, "outdated");
+  outdated_json(plan, false, json);
+  api_json_array_end(json);
+  api_json_array(json, "warnings");
+  outdated_json(plan, true, json);
+  json_each(note, set->notes) {
+    char *text = import_note_text(note);
+    api_json_str(json, NULL, text);
+    free(text);
+  }
+  if (set->cluster) {
+    spec_cluster_secret_names(set->cluster, check_cluster_secret, &missing);
+    api_settings_warnings(cache, set->cluster, r->api->config->name, add_text, json);
+  }
+  for (size_t i = 0; i < set->service_count; i++) {
+    Model__SecretVersion **list = NULL;
+    size_t n = 0;
+    const char *project = PB_STR(set->services[i]->project);
+    char of_rule[65];
+    if (rule_secret_name(set->services[i], of_rule) && !secrets_find(cache, project, of_rule))
+      missing_secret(&missing, project, of_rule);
+    secrets_versions(cache, set->services[i], &list, &n);
+    for (size_t k = 0; k < n; k++)
+      if (!list[k]->version)
+        missing_secret(&missing, project, PB_STR(list[k]->name));
+    secrets_versions_free(list, n);
+  }
+  api_network_warnings(cache, set, api_request_sees, r, add_text, json);
+  range_warning(cache, set, json);
+  standby_warnings(set, json);
+  renamed_volumes_find(cache, set, &(struct renamed_volumes){plan_removes, warn_of_volume, &(struct volume_warnings){plan, json}});
+  api_json_array_end(json);
+}
