@@ -104,7 +104,8 @@ export function subscribe(url: string, interval: number, listener: () => void): 
   const resource = resources.get(url) ?? { snapshot: NOTHING, text: "", listeners: new Map<() => void, number>(), timer: 0, due: Infinity, asked: 0, loading: false, again: false };
   resources.set(url, resource);
   resource.listeners.set(listener, interval);
-  if (!resource.asked) void load(url, resource);
+  /* A single answer that the frame has kept since the login may be days old. */
+  if (!resource.asked || (interval === Infinity && Date.now() - resource.asked > KEEP_MS)) void load(url, resource);
   else if (!resource.loading) schedule(url, resource, Math.max(0, resource.asked + interval - Date.now()));
   return () => {
     resource.listeners.delete(listener);
