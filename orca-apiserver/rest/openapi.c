@@ -195,7 +195,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"Environment", OBJECT(F("name", STR) "," F("from", STR) "," F("state", STR) "," F("message", STR) "," F("address", STR) "," F("branch", STR) "," F("commit", STR) "," F("pull_request", INT) "," F("fork", BOOL) "," F("created_by", STR) "," F("created", TIME) "," F("expires", TIME))},
   {"Environments", OBJECT(F("environments", LIST(REF("Environment"))))},
   {"NewEnvironment", OBJECT(F("name", STR) "," F("from", STR) "," F("branch", STR) "," F("ttl", STR))},
-#define LAST_BACKUP F("last_backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("id", STR) "," F("time", TIME) "," F("by_command", BOOL) "}}")
+#define LAST_BACKUP F("last_backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("id", STR) "," F("time", TIME) "," F("by_command", BOOL) "," F("only_on_node", BOOL) "}}")
 #define VOLUME_SIZE F("size", "{\"type\":[\"integer\",\"null\"]}")
 #define STANDBY F("standby", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("interval_ms", INT) "," F("node", STR) "," F("time", TIME) "," F("age_ms", "{\"type\":[\"integer\",\"null\"]}") "," \
       F("copying", BOOL) "," F("error", STR) "," F("problem", STR) "," F("pause_ms", INT) "," F("bytes", INT) "," F("with", LIST(STR)) "," F("without", LIST(STR)) "}}")

@@ -60,21 +60,11 @@ static struct presence presence_of(const struct question *q, const Model__Servic
 
 /* ---- data ---- */
 
-/* A folder may be another machine's disk, but nothing says so. */
-static bool survives(const struct question *q, const Model__Backup *backup) {
-  for (size_t i = 0; i < backup->n_copies; i++) {
-    const Model__BackupCopy *copy = backup->copies[i];
-    if (backup_copy_is_usable(copy) && !*PB_STR(copy->error) && (*PB_STR(copy->target) != '/' || strcmp(PB_STR(backup->node), q->node) != 0))
-      return true;
-  }
-  return false;
-}
-
 static const Model__Backup *surviving_backup(const struct question *q, const Model__VolumeRecord *record) {
   const Model__Backup *newest = NULL;
   struct api_records all = api_records_of_project(q->cache, API_BACKUPS, record->project);
   for (const Model__Backup *b; (b = api_next(&all));)
-    if (volume_is_in_backup(q->cache, record, b) && survives(q, b) && backup_is_newer(b, newest))
+    if (volume_is_in_backup(q->cache, record, b) && backup_outlives_node(b, q->node) && backup_is_newer(b, newest))
       newest = b;
   return newest;
 }

@@ -68,6 +68,7 @@ static void last_backup_json(const struct api_cache *cache, const Model__VolumeR
   api_json_str(json, "id", id);
   api_json_time(json, "time", backup->ended_ms);
   api_json_bool(json, "by_command", backup->by_command);
+  api_json_bool(json, "only_on_node", !backup->by_command && !backup_outlives_node(backup, volume_home(record)));
   api_json_object_end(json);
 }
 

@@ -62,6 +62,15 @@ bool backup_is_restorable(const Model__Backup *backup) {
   return false;
 }
 
+bool backup_outlives_node(const Model__Backup *backup, const char *node) {
+  for (size_t i = 0; i < backup->n_copies; i++) {
+    const Model__BackupCopy *copy = backup->copies[i];
+    if (backup_copy_is_usable(copy) && !*PB_STR(copy->error) && (*PB_STR(copy->target) != '/' || strcmp(PB_STR(backup->node), node) != 0))
+      return true;
+  }
+  return false;
+}
+
 bool backup_is_whole(const Model__Backup *backup) {
   return !backup->gap && backup_is_restorable(backup);
 }

@@ -20,7 +20,9 @@ bool backup_use_is_open(const Model__BackupUse *use);      /* false for NULL */
 bool backup_copy_is_usable(const Model__BackupCopy *copy); /* it names a snapshot that is not known to be gone */
 bool backup_is_restorable(const Model__Backup *backup);    /* it has ended, and has such a copy; or its command has succeeded */
 bool backup_is_whole(const Model__Backup *backup);         /* and nothing is missing in that copy, whatever has failed in other targets */
-bool backup_is_complete(const Model__Backup *backup);      /* and nothing has failed */
+/* It has a good copy that is not in a folder of this node. Such a folder may be another machine's disk, but nothing says so. */
+bool backup_outlives_node(const Model__Backup *backup, const char *node);
+bool backup_is_complete(const Model__Backup *backup);                         /* and nothing has failed */
 bool backup_is_newer(const Model__Backup *backup, const Model__Backup *than); /* of two that have ended; true if `than` is NULL */
 const char *backup_gap_text(Model__BackupGap gap);                            /* "its pre_hook was skipped: …"; "" for none */
 

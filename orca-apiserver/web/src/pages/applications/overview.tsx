@@ -19,7 +19,7 @@ import { NewApplication, trouble } from "./service_table.js";
 /** The longer interval pays for this page's other requests. Events load it at once. */
 const STATUS_MS = 12000;
 const VOLUMES_SHOWN = 5;
-const WORST_FIRST: readonly Tone[] = ["bad", "warning", "good"];
+const WORST_FIRST: readonly Tone[] = ["bad", "warning", "neutral", "good"];
 
 type Status = Schema<"Status">;
 
@@ -51,7 +51,7 @@ function Figures({ status, nodes }: { readonly status: Status; readonly nodes: r
 }
 
 function Finding({ tone, title, children }: { readonly tone: Tone; readonly title: ComponentChildren; readonly children: ComponentChildren }): VNode {
-  return <li class={`line-item ${tone}`}><Icon name={tone === "good" ? "good" : "alert"} /><div>{title}<div class="second dim">{children}</div></div></li>;
+  return <li class={`line-item ${tone}`}><Icon name={tone === "good" ? "good" : tone === "neutral" ? "info" : "alert"} /><div>{title}<div class="second dim">{children}</div></div></li>;
 }
 
 function ClusterBackup({ backup }: { readonly backup: Status["backup"] }): VNode {
@@ -67,7 +67,7 @@ function DataSafety({ status }: { readonly status: Status }): VNode {
   const volumes = useLive("/volumes", {}, ON_EVENTS);
   const list = (copies: Schema<"Volumes">["volumes"]): VNode => {
     const all = currentVolumes(copies).map((volume) => ({ volume, ...protectionOf(volume, status.services) })).sort((a, b) => WORST_FIRST.indexOf(a.tone) - WORST_FIRST.indexOf(b.tone));
-    const exposed = all.filter(({ tone }) => tone !== "good").length;
+    const exposed = all.filter(({ tone }) => tone === "bad" || tone === "warning").length;
     return (
       <ul class="items">
         <li>

@@ -31,5 +31,7 @@ export function protectionOf(volume: Volume, services: readonly ServiceSummary[]
   if (failedProof) return { tone: "bad", text: `its backup could not be restored in a test: ${failedProof}` };
   if (standbyFault) return { tone: "bad", text: `standby copy: ${standbyFault}` };
   const has = [backupAge < Infinity && `backup ${duration(backupAge)} old`, standbyAge < Infinity && `standby copy ${duration(standbyAge)} old`].filter(Boolean);
+  if (volume.last_backup?.only_on_node && backupAge < OLD_SECONDS && standbyAge >= OLD_SECONDS)
+    return { tone: "neutral", text: `${has.join(", ")}; the backup is in a folder of the same node, and lost with it unless that is another machine's disk` };
   return { tone: Math.min(backupAge, standbyAge) < OLD_SECONDS ? "good" : "warning", text: has.join(", ") || "no backup, no standby copy" };
 }
