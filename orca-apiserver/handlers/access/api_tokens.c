@@ -187,6 +187,10 @@ static void drop_expired(const struct api_cache *cache, int64_t now_ms, struct s
 }
 
 static void scope_text(const Model__Token *t, char out[200]) {
+  if (api_role_from_text(t->role) == API_ROLE_NODE) {
+    snprintf(out, 200, "lets servers join");
+    return;
+  }
   size_t used = (size_t)snprintf(out, 200, "%s of %s", t->role, t->n_projects ? "" : "all projects");
   for (size_t i = 0; i < t->n_projects && used < 180; i++)
     used += (size_t)snprintf(out + used, 200 - used, "%s%s", i ? ", " : "", t->projects[i]);

@@ -38,3 +38,10 @@ export function cores(cpu: number): string {
 export function count(number: number, one: string, many = `${one}s`): string {
   return `${number.toLocaleString("en")} ${number === 1 ? one : many}`;
 }
+
+const NUMERIC = new Intl.Collator("en", { numeric: true });
+
+/** Compares names as people count: n2 comes before n10. */
+export function byName(a: string, b: string): number {
+  return NUMERIC.compare(a, b);
+}

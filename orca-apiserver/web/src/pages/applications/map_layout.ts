@@ -19,7 +19,7 @@ export function layOut(nodes: readonly string[], edges: readonly Edge[]): { read
     }
     return depths.get(node) ?? 0;
   };
-  /* A node without parents stands right before its nearest child. */
+  /* A box that no edge leads to stands one column left of the leftmost box that it points to, which keeps its edges short. */
   const columnOf = (node: string): number => (parents.get(node)?.length ? depthOf(node) : Math.min(...(children.get(node) ?? []).map(depthOf)) - 1);
 
   const cells = new Map<string, Cell>();

@@ -5,7 +5,7 @@ import type { Schema } from "../../api/types.js";
 import { address } from "../../ui/address.js";
 import { Badge, toneOf } from "../../ui/badge.js";
 import { Filter, matches } from "../../ui/form.js";
-import { count, size } from "../../ui/format.js";
+import { byName, count, size } from "../../ui/format.js";
 import { Empty, PageHeader } from "../../ui/layout.js";
 import { SiteLink } from "../../ui/links.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
@@ -39,7 +39,7 @@ function projectsOf(status: Schema<"Status">): readonly (readonly [string, Membe
   };
   for (const service of status.services) of(service.project).services.push(service);
   for (const job of status.jobs) of(job.project).jobs.push(job);
-  return [...projects].sort(([a, ofA], [b, ofB]) => Math.sign(troubled(ofB)) - Math.sign(troubled(ofA)) || a.localeCompare(b, "en", { numeric: true }));
+  return [...projects].sort(([a, ofA], [b, ofB]) => Math.sign(troubled(ofB)) - Math.sign(troubled(ofA)) || byName(a, b));
 }
 
 function ProjectCard({ name, members }: { readonly name: string; readonly members: Members }): VNode {
@@ -51,7 +51,7 @@ function ProjectCard({ name, members }: { readonly name: string; readonly member
       <div class="project-head"><h2><a class="name" href={address("project", name)}>{name}</a></h2><ProjectBadge members={members} /></div>
       {url && <div><SiteLink url={url} /></div>}
       <div class="row">
-        {services.toSorted((a, b) => trouble(b) - trouble(a)).slice(0, NAMED_MAX).map((s) => (
+        {services.toSorted((a, b) => trouble(b) - trouble(a) || byName(a.name, b.name)).slice(0, NAMED_MAX).map((s) => (
           <a key={s.name} class="chip" href={address("service", name, s.name)} title={s.status}>
             <span class={`dot ${s.replicas ? toneOf(s.status) : "neutral"}`} /><span class="clipped">{s.name}</span><span class="unseen">, {s.status}</span>
           </a>

@@ -4,7 +4,7 @@ import { may } from "../../api/session.js";
 import type { Schema } from "../../api/types.js";
 import { address, withQuery } from "../../ui/address.js";
 import { Badge, toneOf } from "../../ui/badge.js";
-import { cores, size } from "../../ui/format.js";
+import { byName, cores, size } from "../../ui/format.js";
 import { Icon } from "../../ui/icon.js";
 import { ServiceLink, SiteLink } from "../../ui/links.js";
 import { Table, type Column } from "../../ui/table.js";
@@ -37,5 +37,5 @@ const COLUMNS: readonly Column<ServiceSummary>[] = [
 
 /** Those with problems first. */
 export function ServiceTable({ services, empty }: { readonly services: readonly ServiceSummary[]; readonly empty: ComponentChildren }): VNode {
-  return <Table label="Services" columns={COLUMNS} rows={services.toSorted((a, b) => trouble(b) - trouble(a))} rowKey={idOf} empty={empty} />;
+  return <Table label="Services" columns={COLUMNS} rows={services.toSorted((a, b) => trouble(b) - trouble(a) || byName(a.project, b.project) || byName(a.name, b.name))} rowKey={idOf} empty={empty} />;
 }

@@ -2,7 +2,6 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { send } from "../../api/client.js";
-import { may } from "../../api/session.js";
 import type { Schema } from "../../api/types.js";
 import { ActionButton } from "../../ui/action.js";
 import { address, serviceAddress, type PageProps } from "../../ui/address.js";
@@ -14,6 +13,7 @@ import { Words } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
+import { NewApplication } from "../applications/service_table.js";
 
 type Certificate = Schema<"Certificate">;
 
@@ -47,7 +47,7 @@ export function Certificates(): VNode {
             empty="No domain matches the filter." />
         </>
       ) : (
-        <Empty icon="shield" title="No service has a domain yet" action={may("deployer") && <a class="button primary" href={address("new")}>New application</a>}>
+        <Empty icon="shield" title="No service has a domain yet" action={<NewApplication />}>
           A service gets one by naming it: <code>domain = "app.example.com"</code>
         </Empty>
       ))}</Loaded>

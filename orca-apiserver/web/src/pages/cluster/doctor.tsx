@@ -5,7 +5,7 @@ import { get } from "../../api/client.js";
 import type { Schema } from "../../api/types.js";
 import { address } from "../../ui/address.js";
 import { Badge } from "../../ui/badge.js";
-import { count } from "../../ui/format.js";
+import { byName, count } from "../../ui/format.js";
 import { Card, PageHeader } from "../../ui/layout.js";
 import { Words } from "../../ui/links.js";
 import { ErrorNotice, Notice } from "../../ui/notice.js";
@@ -36,7 +36,7 @@ function Findings({ findings }: { readonly findings: readonly Finding[] }): VNod
           <div>
             <Words text={text} />
             {level !== "well" && advice && <div class="dim"><Words text={advice} /></div>}
-            {nodes.length > 0 && <div class="row names">{nodes.map((node) => <a key={node} href={address("node", node)}>{node}</a>)}</div>}
+            {nodes.length > 0 && <div class="row names">{nodes.toSorted(byName).map((node) => <a key={node} href={address("node", node)}>{node}</a>)}</div>}
           </div>
         </li>
       ))}

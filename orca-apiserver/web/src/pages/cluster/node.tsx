@@ -93,7 +93,7 @@ function Details({ node, volumes }: { readonly node: Node; readonly volumes: rea
     <>
       <Troubles node={node} />
       <Card>
-        <div class="columns"><Usage node={node} of="cpu" label="CPU" /><Usage node={node} of="memory" label="Memory" /></div>
+        <div class="columns meters"><Usage node={node} of="cpu" label="CPU" /><Usage node={node} of="memory" label="Memory" /></div>
         <Facts of={{ Address: node.address, [isAway ? "Away since" : "Answers since"]: <Time of={node.since} />, orca: node.version, Docker: node.docker_version, Kernel: `${node.kernel} ${node.arch}`.trim() }} />
         {labels.length > 0 && <div class="row">{labels.map(([key, value]) => <span key={key} class="tag clipped">{key}={value}</span>)}</div>}
       </Card>

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import type { Schema, Sparse } from "../../api/types.js";
 import { address } from "../../ui/address.js";
 import { Badge } from "../../ui/badge.js";
-import { cores, count, size } from "../../ui/format.js";
+import { byName, cores, count, size } from "../../ui/format.js";
 import { Icon } from "../../ui/icon.js";
 import { Meter, PageHeader } from "../../ui/layout.js";
 import { Words } from "../../ui/links.js";
@@ -58,7 +58,7 @@ export function Nodes(): VNode {
       </PageHeader>
       <Loaded of={live}>{({ nodes }) => (
         <>
-          <Table label="Nodes" columns={COLUMNS} rows={nodes.toSorted((a, b) => rank(a) - rank(b) || a.name.localeCompare(b.name, "en", { numeric: true }))} rowKey={(n) => n.name} empty="No node has joined yet." />
+          <Table label="Nodes" columns={COLUMNS} rows={nodes.toSorted((a, b) => rank(a) - rank(b) || byName(a.name, b.name))} rowKey={(n) => n.name} empty="No node has joined yet." />
           {nodes.length === 1 && <Notice>With one server, everything is away while it is down. Its page shows what its loss would cost.</Notice>}
           {adding && <AddServerDialog nodes={nodes} onClose={() => { setAdding(false); }} />}
         </>

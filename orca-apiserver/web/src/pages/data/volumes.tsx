@@ -2,7 +2,6 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { send } from "../../api/client.js";
-import { may } from "../../api/session.js";
 import type { Schema } from "../../api/types.js";
 import { ActionButton } from "../../ui/action.js";
 import { address, type PageProps } from "../../ui/address.js";
@@ -14,6 +13,7 @@ import { Words } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, SLOWLY, useLive } from "../../ui/use_live.js";
+import { NewApplication } from "../applications/service_table.js";
 import { BackupsCard } from "./backup_table.js";
 import { backedUpWith, isClusterAdmin, usersOf, volumeId, volumeRoute } from "./volume.js";
 import { MoveDialog, VolumeActions } from "./volume_actions.js";
@@ -36,7 +36,7 @@ export function Volumes(): VNode {
           <VolumeTable volumes={volumes.filter((v) => matches(filter, volumeId(v), v.node, ...usersOf(v)))} empty="No volume matches the filter." />
         </>
       ) : (
-        <Empty icon="disk" title="No volumes yet" action={may("deployer") && <a class="button primary" href={address("new")}>New application</a>}>
+        <Empty icon="disk" title="No volumes yet" action={<NewApplication />}>
           A service gets one by naming it: <code>volumes = ["data:/var/lib/app"]</code>
         </Empty>
       ))}</Loaded>

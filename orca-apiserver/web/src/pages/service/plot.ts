@@ -60,7 +60,7 @@ export function createPlot(box: HTMLElement, { format, least, binary, onHover }:
   let marks: readonly Mark[] = [];
   const axis = { stroke: () => token("--dim"), font: `${FONT_PIXELS}px ${token("--font")}`, ticks: { show: false } };
   const plot = new uPlot({
-    width: box.clientWidth, height: box.clientHeight, padding: [16, 16, 0, 0], legend: { show: false }, cursor: { y: false, drag: { x: false, y: false } },
+    width: box.clientWidth, height: box.clientHeight, padding: [16, 24, 0, 0], legend: { show: false }, cursor: { y: false, drag: { x: false, y: false } },
     scales: { y: { range: (_plot, _min, max) => [0, Math.max(max * 1.15, least)] } },
     axes: [
       { ...axis, size: 24, space: 64, grid: { show: false }, incrs: TIME_STEPS, values: (_plot, times) => times.map((time) => CLOCK.format(time * 1000)) },
