@@ -17,7 +17,7 @@ sys.path[:0] = [str(ROOT / "tests/lib"), str(ROOT / "tests/integration/web")]
 
 from browser import Browser  # noqa: E402
 from orca import Cluster, Loop  # noqa: E402
-from web_demo import NAMES, damage, fill  # noqa: E402
+from web_demo import FORMS, NAMES, damage, fill  # noqa: E402
 from web_page import addresses, axe_findings, go, log_in, tabs, url  # noqa: E402
 
 SERVICE = """
@@ -84,7 +84,7 @@ def take_all(page, token, state, options):
         if re.search(options.only, "login"):
             take(b, f"{state}-login", options)
         log_in(b, token)
-        pages = options.pages.split(",") if options.pages else [one for one in addresses(**NAMES) if re.search(options.only, one)]
+        pages = options.pages.split(",") if options.pages else [one for one in addresses(**NAMES) + FORMS if re.search(options.only, one)]
         for address in pages:
             go(b, address)
             take(b, f"{state}-{re.sub('[^a-z0-9]+', '_', address)}", options)

@@ -13,8 +13,8 @@ def c():
 
 
 @pytest.fixture(scope="module")
-def browser(c):
-    with Browser(c.dir) as b:
+def browser(tmp_path_factory):
+    with Browser(tmp_path_factory.mktemp("web")) as b:
         yield b
 
 

@@ -5,7 +5,6 @@ import os
 import backups
 import pytest
 import volume_users
-from browser import Browser
 from orca import Cluster, busybox_image, docker, wait_for
 from servers.git_host import Checkout, GitHost, git
 from servers.s3_server import S3Server
@@ -34,12 +33,6 @@ def c(request):
         config.write_text(config.read_text().replace("[node]\n", "[node]\n" + getattr(request, "param", "")))
         cluster.start()
         yield cluster
-
-
-@pytest.fixture
-def browser(c):
-    with Browser(c.dir) as b:
-        yield b
 
 
 def section(c):

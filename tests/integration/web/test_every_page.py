@@ -3,7 +3,7 @@ import json
 
 import pytest
 from orca import wait_for
-from web_demo import NAMES, damage, fill
+from web_demo import FORMS, NAMES, damage, fill
 from web_page import HOSTILE, addresses, axe_findings, go, log_in, tabs, token_of
 
 pytestmark = pytest.mark.long
@@ -23,7 +23,7 @@ def c(c):
 
 def every_page(b):
     """Opens each, and yields its address."""
-    pages = addresses(**NAMES) + ["service/shop/db", "service/shop/api", "project/blog", "service/blog/large"]
+    pages = addresses(**NAMES) + FORMS + ["service/shop/db", "service/shop/api", "project/blog", "service/blog/large"]
     for address in pages:
         go(b, address)
         pages += [tab for tab in tabs(b) if tab not in pages]
@@ -100,7 +100,8 @@ def test_markup_stays_text(b, c):
 
 def test_the_overview_says_what_is_wrong_and_unprotected(b, c):
     log_in(b, c.token())
-    b.sees("need attention", "node n2 is unreachable", "shop/web was rolled back", "1 of 2 volumes is at risk", "shop/uploads\nno backup, no standby copy", "shop/data\nbackup ", "Deploy of shop/web")
+    b.sees("need attention", "node n2 is unreachable", "shop/web was rolled back", "1 of 2 volumes is at risk", "shop/uploads\nno backup, no standby copy", "shop/data\nbackup ",
+           "in a folder of the same node", "Deploy of shop/web")
     go(b, "project/shop")
     assert b.run("Object.fromEntries([...document.querySelectorAll('.map-box')].map(e => [e.title.split(':')[0], e.offsetLeft]))").keys() >= {"Service web", "Volume data", "Job report"}
     left = b.run("['Domain shop.test', 'Service web', 'Service api', 'Service db', 'Volume data'].map(t => document.querySelector(`.map-box[title^=\"${t}\"]`).offsetLeft)")

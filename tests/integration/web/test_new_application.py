@@ -52,20 +52,21 @@ def host():
         yield one
 
 
-@pytest.fixture(scope="module")
-def infra(request, host, tmp_path_factory):
+@pytest.fixture
+def infra(request, host, tmp_path):
     """A checkout of the infra repository, or None for a cluster without one."""
     if not request.param:
         return None
-    settings = f'[cluster]\nname = "test"\ndomain = "example.test"\n[git]\nrepo = "{host.create("acme/infra")}"\n'
-    repo = Checkout(host, "acme/infra", tmp_path_factory.mktemp("infra"))
+    name = f"{tmp_path.name}/infra"
+    settings = f'[cluster]\nname = "test"\ndomain = "example.test"\n[git]\nrepo = "{host.create(name)}"\n'
+    repo = Checkout(host, name, tmp_path / "infra")
     repo.push({"cluster.toml": settings, ".gitignore": ".env\n"})
     return repo
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def c(infra):
-    """Each test has a project of its own in it."""
+    """Each test begins with an empty cluster."""
     build_page()
     with Cluster() as cluster:
         if infra:

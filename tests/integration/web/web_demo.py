@@ -7,6 +7,7 @@ from web_page import HOSTILE
 
 # For the parts of the addresses in routes.ts.
 NAMES = {"project": "shop", "service": "web", "job": "report", "node": "n1", "volume": "data", "backup": "shop.db.1", "domain": "shop.test", "name": "web"}
+FORMS = ["new/git", "new/image", "new/compose", "new/template", "new/template/grafana", "new/database"]
 LONG_PROJECT = "customer-relationship-management"
 LONG_NAME = "quarterly-invoice-reconciliation"
 
@@ -21,6 +22,17 @@ def shop(text: str = "one", env: str = "") -> str:
     api = f'domain = "api.shop.test"\ndepends_on = ["db", "cache"]\nvolumes = ["uploads:/uploads"]\nenv = {{ KEY = "${{secrets.API_KEY}}", GREETING = "{HOSTILE}" }}'
     job = f'[[job]]\nname = "report"\nimage = "{APP}"\npull = "never"\nschedule = "0 3 * * *"\nenv = {{ EXIT_AFTER_MS = "100", EXIT_CODE = "0", LOG_LINES = "3" }}\n'
     return service("web", web) + service("api", api) + service("db", 'volumes = ["data:/data"]') + service("cache") + job
+
+
+def fill_tools(c: Cluster) -> None:
+    """A service that is built, a preview of it, and a database that does not run."""
+    c.write("tools", '[[service]]\nname = "wiki"\nport = 8080\ndomain = "wiki.test"\nstop_signal = "KILL"\ndeploy = { min_ready = "0s" }\n'
+            'build = { in_infra = true, context = "services/tools/wiki" }\n')
+    (c.infra / "services/tools/wiki").mkdir()
+    (c.infra / "services/tools/wiki/Dockerfile").write_text(f"FROM {APP}\n")
+    c.ctl("-C", str(c.infra), "deploy", "-p", "tools", timeout=300)
+    c.ctl("env", "create", "new-editor", "--from", "tools", timeout=300)
+    c.deploy("store", service("postgres", "replicas = 0", image="postgres:17"), "-p", "store")
 
 
 def fill(c: Cluster, services: int = 0, nodes: int = 1) -> None:
@@ -41,6 +53,8 @@ def fill(c: Cluster, services: int = 0, nodes: int = 1) -> None:
     c.ctl("backup", "create", "shop/db", timeout=300)
     assert c.api("POST", "/api/v1/jobs/report/run?project=shop").status == 202
     c.ctl("webhooks", "add", "--repo", "acme/shop", "--service", "shop/web", "--branch", "main")
+    assert c.api("POST", "/api/v1/registries", {"host": "registry.example.test", "username": "deploy", "password": "not-shown-anywhere"}).status == 200
+    fill_tools(c)
     for _ in range(20):
         c.get("shop.test", "/healthz")
     for n in range(2, nodes + 1):
