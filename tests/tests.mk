@@ -9,6 +9,9 @@
 # lld links unit tests and replays in a third of the time; `make test` installs it.
 TEST_LDFLAGS := $(if $(shell command -v ld.lld),-fuse-ld=lld $(subst $(comma)-z$(comma)pack-relative-relocs,,$(LDFLAGS)),$(LDFLAGS))
 
+# The code of unit tests is compiled in half the time so. What they test is linked as it ships.
+$(B)/tests/unit/%.o: CFLAGS += $(if $(SAN)$(COV),,-Og)
+
 UNIT_C := $(call below,tests/unit,test_*.c)
 UNIT := $(UNIT_C:%.c=$(B)/%)
 TEST_LIB_O := $(patsubst %.c,$(B)/%.o,$(wildcard tests/lib/*.c))

@@ -6,7 +6,6 @@ from databases.cluster import cut_power, three_members
 from machines import Machines
 
 
-@pytest.mark.long
 @pytest.mark.timeout(900)
 def test_a_power_cut_of_the_primary_loses_no_row():
     with Machines(keep_addresses=True) as machines:
