@@ -1,5 +1,5 @@
 /** CodeMirror for TOML and YAML. In a shadow root it uses constructed style sheets, which the content security policy permits. */
-import { acceptCompletion, autocompletion, closeBrackets, type CompletionContext, type CompletionResult } from "@codemirror/autocomplete";
+import { acceptCompletion, autocompletion, closeBrackets, completionStatus, type CompletionContext, type CompletionResult } from "@codemirror/autocomplete";
 import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
 import { yaml } from "@codemirror/lang-yaml";
 import { bracketMatching, HighlightStyle, StreamLanguage, syntaxHighlighting } from "@codemirror/language";
@@ -53,6 +53,11 @@ const THEME = EditorView.theme({
   ".cm-diagnostic-error": { borderLeftColor: "var(--bad)" },
 });
 
+/** A list that has only just opened accepts nothing. Tab must not leave the editor then. */
+function completeByTab(view: EditorView): boolean {
+  return acceptCompletion(view) || completionStatus(view.state) !== null;
+}
+
 function complete(context: CompletionContext, format: Format, root: KeySchema): CompletionResult | null {
   const before = context.state.sliceDoc(0, context.pos);
   const line = before.slice(before.lastIndexOf("\n") + 1);
@@ -82,7 +87,7 @@ export function createEditor(host: HTMLElement, format: Format, doc: string, hin
       format === "toml" ? StreamLanguage.define(toml) : yaml(),
       lineNumbers(), highlightActiveLineGutter(), history(), bracketMatching(), closeBrackets(), placeholder(hint), EditorView.lineWrapping, syntaxHighlighting(COLORS), THEME,
       autocompletion({ icons: false, override: [(context) => complete(context, format, events.schema())] }),
-      keymap.of([{ key: "Mod-Enter", run: () => { events.onSubmit(); return true; } }, { key: "Tab", run: acceptCompletion }, ...defaultKeymap, ...historyKeymap]),
+      keymap.of([{ key: "Mod-Enter", run: () => { events.onSubmit(); return true; } }, { key: "Tab", run: completeByTab }, ...defaultKeymap, ...historyKeymap]),
       EditorView.contentAttributes.of({ "aria-label": FILE_NAMES[format], tabindex: "0" }),
       /* Outside of the shadow root nobody sees that a key was typed into a text. */
       EditorView.domEventObservers({ keydown: (event) => { if (!event.ctrlKey && !event.metaKey) event.stopPropagation(); } }),
