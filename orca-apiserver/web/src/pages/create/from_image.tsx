@@ -1,6 +1,7 @@
 /** A service from an image in a registry. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
+import { address } from "../../ui/address.js";
 import { TextField } from "../../ui/form.js";
 import { Flow, type Proposal } from "./flow.js";
 import { DomainField, NameField, PortField, ProjectField, useNames } from "./names.js";
@@ -21,7 +22,7 @@ export function FromImage(): VNode {
   };
   return (
     <Flow title="From an image" description="Runs an image of a registry." names={names} propose={propose}>
-      <TextField id="image" label="Image" required placeholder="ghcr.io/acme/shop:1.4" value={image} onChange={setImage} hint={<>A private one needs <code>orcactl registry login</code> first.</>} />
+      <TextField id="image" label="Image" required placeholder="ghcr.io/acme/shop:1.4" value={image} onChange={setImage} hint={<>A private one needs a login, which an admin adds in <a href={address("registries")}>Registries</a>.</>} />
       <div class="fields">
         <NameField names={names} />
         <ProjectField names={names} />
