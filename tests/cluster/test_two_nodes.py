@@ -141,6 +141,10 @@ def test_services_find_each_other_by_name(machines):
 
 
 def test_an_update_without_a_package_repository_is_no_reason_to_wait(machines):
-    wait_for(lambda: "not connected" not in machines[0].sh("orcactl update --check 2>&1", check=False), 30, every=0.3, message="the agent is back")
-    done = machines[0].run("orcactl", "update", "--check", check=False)
+    def answer():
+        """None while the API or the agent is not back after the test before, which is exit code 3."""
+        done = machines[0].run("orcactl", "update", "--check", check=False)
+        return done if done.returncode != 3 else None
+
+    done = wait_for(answer, 30, every=0.3, message="the API and the agent are back")
     assert done.returncode == 1 and b"no package repository" in done.stderr and b"Try again" not in done.stderr, done
