@@ -22,15 +22,15 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 BIN = pathlib.Path(os.environ.get("ORCA_BIN", ROOT / "build/bin"))
 DAEMONS = ["store", "apiserver", "scheduler", "agent", "proxy", "keeper"]
 APP = os.environ.get("ORCA_TEST_IMAGE", "orca-test/app:1")
-LONGEST_PAUSE = 0.1 if "PYTEST_XDIST_WORKER" in os.environ else 0.02  # seconds; tests that run beside each other need the processors
+SLOWER_POLLING = 5 if "PYTEST_XDIST_WORKER" in os.environ else 1  # tests that run beside each other need the processors
 _numbers = itertools.count(1)
 open_clusters = []  # whose logs a test that fails shows
 
 
-def wait_for(what, timeout=20.0, every=None, message=None):
+def wait_for(what, timeout=20.0, every=0.02, message=None):
     """Calls what() until it returns something true, which is returned; AssertionError when the time is over.
 
-    Without `every`, its pauses grow from 20 ms to LONGEST_PAUSE."""
+    In a long wait its pauses grow from `every` to SLOWER_POLLING times that."""
     began = time.monotonic()
     end = began + timeout
     last = None
@@ -43,7 +43,8 @@ def wait_for(what, timeout=20.0, every=None, message=None):
             last = error
         if time.monotonic() > end:
             raise AssertionError(f"{message or 'condition'} not met in {timeout} s; last: {last!r}")
-        time.sleep(min(0.02 + (time.monotonic() - began) / 10, LONGEST_PAUSE) if every is None else every)
+        now = time.monotonic()
+        time.sleep(max(every, min(every + (now - began) / 10, every * SLOWER_POLLING, end - now)))
 
 
 def docker(*args, check=True):

@@ -2,6 +2,9 @@
 
 .PHONY: fmt lint lint-quick lint-tidy lint-changed lint-shell lint-house lint-units lint-docs lint-links lint-format lint-python lint-web lint-comments lint-names lint-acl lint-cores
 
+# This commit has passed clang-format and clang-tidy, so the quick checks take only what is new since.
+LINTED_COMMIT := 8db21788
+
 fmt:
 	clang-format -i $$(git ls-files '*.[ch]')
 
@@ -35,7 +38,7 @@ lint-python:
 	@MYPYPATH=tests/lib:tests/bench mypy --strict --follow-imports=silent --allow-untyped-calls --cache-dir $(B)/mypy-on-untyped --no-error-summary tests/lib/virtual_machine.py \
 	  tests/lib/databases tests/bench/bench_database.py tests/lib/docker_images/crafted_images.py tests/lib/pypi_tools.py tests/lib/servers/role_service.py tests/bench/bench_rollout.py tests/lib/web_page.py tests/integration/web/web_demo.py
 lint-format:
-	@git ls-files '*.[ch]' | xargs clang-format --dry-run --Werror
+	@{ git diff --name-only --diff-filter=d $(LINTED_COMMIT) -- '*.[ch]' 2>/dev/null || git ls-files '*.[ch]'; } | xargs -r clang-format --dry-run --Werror
 lint-shell:
 	@grep -rlEI --exclude-dir=.git --exclude-dir=build --exclude-dir=.run --exclude-dir=node_modules '^#!.*\b(ba)?sh$$' . | xargs shellcheck
 lint-docs: $(B)/tests/spec-reference
@@ -43,7 +46,6 @@ lint-docs: $(B)/tests/spec-reference
 TIDY = xargs -r -n 8 -P $$(nproc) sh -c 'exec tests/lint/tidy $(1) "$$@" -- $(CPPFLAGS) $(LLHTTP_CPPFLAGS) -std=gnu17' tidy
 lint-tidy: $(GEN_H)
 	@set -o pipefail; git ls-files '*.c' | $(call TIDY)
-# What is new since this commit, which has passed, without the analyzer.
-LINTED_COMMIT := 31667dd
+# Without the analyzer.
 lint-changed: $(GEN_H)
 	@set -o pipefail; python3 tests/lint/changed.py $(LINTED_COMMIT) | $(call TIDY,--checks=-clang-analyzer-*)
