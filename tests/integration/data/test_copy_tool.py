@@ -72,7 +72,8 @@ def change_in_place(path, at, data):
 
 @pytest.fixture
 def pair():
-    with tempfile.TemporaryDirectory(dir="/var/tmp") as top:  # /tmp may be a tmpfs, where every file counts as changed
+    """On the file system of volumes: /tmp and /var/tmp may be on a tmpfs or an overlay, where every file counts as changed."""
+    with tempfile.TemporaryDirectory(dir=orca.docker("info", "-f", "{{.DockerRootDir}}") + "/tmp") as top:
         yield Pair(pathlib.Path(top))
 
 
