@@ -4,7 +4,6 @@ import contextlib
 import io
 import json
 import os
-import pathlib
 import re
 import shutil
 import subprocess
@@ -14,6 +13,7 @@ import time
 import pytest
 from machines import Machines
 from orca import docker, wait_for
+from systemd_node import CGROUPS
 
 pytestmark = pytest.mark.long
 IMAGE = f"orca-test/sqlite-app-{os.getpid()}:1"
@@ -136,14 +136,12 @@ def hold_still(node, moment):
 
 def cut_power(node):
     """With cgroup v1 a paused process dies only when it is thawed, and the machine's container waits for that."""
-    mounts = json.loads(docker("inspect", "-f", "{{json .Mounts}}", node.container))
-    containers = pathlib.Path(next(mount["Source"] for mount in mounts if mount["Destination"] == "/var/lib/docker"), "containers")
     with concurrent.futures.ThreadPoolExecutor() as pool:
         cut = pool.submit(node.cut_power)
         while concurrent.futures.wait([cut], 2).not_done:
-            for container in containers.iterdir():
+            for state in CGROUPS.glob(f"freezer/orca-test/{node.container}/*/freezer.state"):
                 with contextlib.suppress(FileNotFoundError):
-                    pathlib.Path("/sys/fs/cgroup/freezer/docker", container.name, "freezer.state").write_text("THAWED")
+                    state.write_text("THAWED")
         cut.result()
 
 

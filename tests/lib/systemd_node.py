@@ -1,6 +1,7 @@
 """A machine with systemd and Docker for a test: a container made of tests/cluster/node-image.
 
 ORCA_TEST_SYSTEM (debian13, debian12) and ORCA_TEST_FIREWALL (ufw, firewalld, none) choose for the machines whose test does not."""
+import contextlib
 import itertools
 import json
 import os
@@ -21,6 +22,7 @@ PARTITION = """table inet partition {
 SYSTEM = os.environ.get("ORCA_TEST_SYSTEM", "debian13")
 FIREWALL = os.environ.get("ORCA_TEST_FIREWALL", "ufw")
 OPEN_PORTS = ("22/tcp", "80/tcp", "443/tcp", "6880/tcp", "6881/tcp", "6883/tcp", "6884-6886/udp")  # as the manual says
+CGROUPS = pathlib.Path("/sys/fs/cgroup")
 _numbers = itertools.count(1)
 
 
@@ -152,11 +154,15 @@ class SystemdNode(Machine):
             args += ["-v", volume]
         if pathlib.Path("/dev/net/tun").exists():  # for the agent's checks, and for wireguard-go
             args += ["--device", "/dev/net/tun"]
-        name = image(self.system)
+        name, boot = image(self.system), ["/sbin/init"]
+        # With version 1 of control groups all engines would share /docker, where a build gets only the time that every machine leaves.
+        if (CGROUPS / "cpu").is_dir():
+            args += ["--cgroup-parent", "/orca-test"]
+            boot += [f"systemd.setenv=DOCKER_OPTS=--cgroup-parent=/orca-test/{self.container}"]
         try:
             if self.keeps_address:
                 args += ["--ip", Network.address(), "--network", Network.name]
-            host_docker(*args, name)
+            host_docker(*args, name, *boot)
             wait_for(lambda: self.sh("systemctl is-system-running", check=False) in ("running", "degraded"), 60, every=0.2, message="systemd in a container")
             wait_for(lambda: self.sh("docker version -f '{{.Server.Version}}'", check=False), 30, every=0.2, message="Docker in a container")
             self.address = host_docker("inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", self.container)
@@ -181,6 +187,10 @@ class SystemdNode(Machine):
 
     def __exit__(self, *_):
         host_docker("rm", "-fv", self.container, check=False)
+        for groups in CGROUPS.glob(f"*/orca-test/{self.container}"):
+            for group, _, _ in os.walk(groups, topdown=False):
+                with contextlib.suppress(OSError):  # a process that is still ending holds it; an empty group costs nothing
+                    os.rmdir(group)
         Network.remove()
 
     def command(self, args, with_input):

@@ -100,6 +100,7 @@ def test_nixpacks_gives_the_sources_and_variables_to_the_image(n):
 def test_a_step_is_limited_with_the_cgroup_driver_of_systemd(n):
     """Last, since it changes the machine's Docker."""
     n.write("/etc/docker/daemon.json", '{"exec-opts": ["native.cgroupdriver=systemd"]}')
+    n.write("/etc/default/docker", "DOCKER_OPTS=")  # this driver takes no folder as the parent of its groups
     n.sh("systemctl restart docker")
     wait_for(lambda: "has succeeded" in build(n, ""), 60, every=1, message="the agent has found Docker again")
     said = build(n, "RUN cat /proc/self/cgroup && sleep 1 && head -c 300000000 /dev/zero | tail >/dev/null\n")
