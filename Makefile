@@ -23,6 +23,7 @@ CC := gcc
 endif
 WERROR ?= 0
 SAN ?=
+SAN_OPT ?= -O1
 COV ?=
 comma := ,
 B := build$(if $(SAN),/san-$(subst $(comma),-,$(SAN)))$(if $(COV),/cov)$(if $(findstring clang,$(CC)),/clang)
@@ -48,7 +49,7 @@ ifneq ($(filter 1,$(WERROR)),)
 CFLAGS += -Werror
 endif
 ifneq ($(SAN),)
-CFLAGS += -fsanitize=$(SAN) -fno-sanitize-recover=all -fno-omit-frame-pointer -O1
+CFLAGS += -fsanitize=$(SAN) -fno-sanitize-recover=all -fno-omit-frame-pointer $(SAN_OPT)
 LDFLAGS += -fsanitize=$(SAN)
 # As shared libraries, gcc's two sanitizers ignore UBSan's log_path, where tests look for its findings.
 LDFLAGS += $(if $(findstring clang,$(CC)),,$(if $(findstring undefined,$(SAN)),-static-libasan -static-libubsan))
