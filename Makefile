@@ -24,6 +24,8 @@ endif
 WERROR ?= 0
 SAN ?=
 SAN_OPT ?= -O1
+# Enough for backtraces. With variables, the build takes an eighth longer.
+DEBUG ?= -g1
 COV ?=
 comma := ,
 B := build$(if $(SAN),/san-$(subst $(comma),-,$(SAN)))$(if $(COV),/cov)$(if $(findstring clang,$(CC)),/clang)
@@ -43,7 +45,7 @@ SMALL := $(addsuffix /%,orca-agent orca-keeper orcactl orca-store/storectl $(add
 FAST := orca-agent/helpers/wasm/%
 endif
 CPPFLAGS := -D_GNU_SOURCE -I. -I$(B)/gen
-CFLAGS := -std=gnu17 -O2 -g -ffunction-sections -fdata-sections $(WARN) $(HARDEN)
+CFLAGS := -std=gnu17 -O2 $(DEBUG) -ffunction-sections -fdata-sections $(WARN) $(HARDEN)
 LDFLAGS := -pie -Wl,-z,relro,-z,now,-z,noexecstack$(if $(filter x86_64%,$(MACHINE)),$(comma)-z$(comma)pack-relative-relocs) -Wl,--gc-sections -Wl,--as-needed
 ifneq ($(filter 1,$(WERROR)),)
 CFLAGS += -Werror
@@ -86,7 +88,7 @@ $(B)/gen/%.pb-c.h $(B)/gen/%.pb-c.c &: %.proto | $(B)/packages-found
 
 $(B)/gen/%.pb-c.o: $(B)/gen/%.pb-c.c $(GEN_H)
 	$(call say,CC)
-	$(Q)$(CC) $(CPPFLAGS) -std=gnu17 -Os -g -ffunction-sections -fdata-sections $(HARDEN) $(if $(SAN),-fsanitize=$(SAN)) -c -o $@ $<
+	$(Q)$(CC) $(CPPFLAGS) -std=gnu17 -Os $(DEBUG) -ffunction-sections -fdata-sections $(HARDEN) $(if $(SAN),-fsanitize=$(SAN)) -c -o $@ $<
 
 $(B)/llhttp/%.o: $(LLHTTP)/%.c | $(B)/packages-found
 	@mkdir -p $(@D)

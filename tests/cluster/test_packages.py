@@ -3,6 +3,7 @@ import os
 import pathlib
 import subprocess
 
+import pytest
 from orca import ROOT
 
 DEBS = pathlib.Path(os.environ.get("ORCA_DEBS", ROOT / "build/deb"))
@@ -18,6 +19,7 @@ def said(*args):
     return subprocess.run(args, check=True, capture_output=True, text=True).stdout
 
 
+@pytest.mark.long
 def test_lintian():
     done = subprocess.run(["lintian", "--allow-root", "--fail-on", "error,warning", *map(deb, PACKAGES)], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout

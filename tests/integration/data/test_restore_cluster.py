@@ -90,7 +90,8 @@ def test_an_empty_machine_becomes_the_lost_cluster(backend, monkeypatch):
         assert not list((c.run / "keys/apiserver").glob("restored-token"))
 
 
-@pytest.mark.parametrize("target", ["mounted", pytest.param("mounted too late", marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("target", ["mounted", "mounted too late"])
 def test_a_living_worker_keeps_its_volume_and_the_master_gets_its_newest_backup(cluster, target):
     c = cluster
     c.join("n2")

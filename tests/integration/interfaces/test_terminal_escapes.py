@@ -188,7 +188,8 @@ def test_each_verb_is_here():
     assert not missing, missing
 
 
-@pytest.mark.parametrize("how", ["errors", *(pytest.param(how, marks=pytest.mark.long) for how in ("free", "all", "garbage"))])
+@pytest.mark.long
+@pytest.mark.parametrize("how", ["errors", "free", "all", "garbage"])
 def test_nothing_hostile_gets_to_the_terminal(liar, how):
     liar.how, failures, seen = how, [], 0
     infra = str(liar.cluster.infra)
