@@ -142,6 +142,7 @@ def test_newer_versions_in_the_range_are_rolled_out(cluster):
         # Without a login neither the node nor the master gets anything, and the events say so once.
         [failed] = wait_for(lambda: [e for e in c.api("GET", "/api/v1/events?since=0&kind=service.update_failed").json()["events"]], 30)
         assert "orcactl registry login" in failed["message"]
+        wait_for(lambda: c.service("api")["service"]["status"] == "failed", 30)  # else the last try races with the login
         assert login(c, registry, "-p", "shop").returncode == 0
         c.deploy("shop", spec)
         newest = registry.push("shop/api:1.10.0", APP)
