@@ -24,7 +24,7 @@ endif
 WERROR ?= 0
 SAN ?=
 SAN_OPT ?= -O1
-# Enough for backtraces. With variables, the build takes an eighth longer.
+# -g1 gives backtraces their line numbers. -g also describes variables, and makes the build an eighth slower.
 DEBUG ?= -g1
 COV ?=
 comma := ,

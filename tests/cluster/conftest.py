@@ -5,8 +5,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 
 from interrupts import take_sigterm  # noqa: E402
 
-# The three files that take longest begin first, so that none runs alone at the end. A worker whose file has one test is given its next file at once:
-# the fourth, which is short, waits behind the first.
+# The three slowest test files start first, so that none of them runs alone at the end.
+# pytest-xdist queues the fourth file behind the first, which is the slowest, so the fourth must be short.
 FIRST = ("test_database_failover.py", "test_django.py", "test_three_masters.py", "test_packages.py")
 
 

@@ -155,7 +155,7 @@ class SystemdNode(Machine):
         if pathlib.Path("/dev/net/tun").exists():  # for the agent's checks, and for wireguard-go
             args += ["--device", "/dev/net/tun"]
         name, boot = image(self.system), ["/sbin/init"]
-        # With version 1 of control groups all engines would share /docker, where a build gets only the time that every machine leaves.
+        # With cgroup v1 each machine's Docker needs its own parent cgroup: in a shared one, other machines starve its low-priority builds.
         if (CGROUPS / "cpu").is_dir():
             args += ["--cgroup-parent", "/orca-test"]
             boot += [f"systemd.setenv=DOCKER_OPTS=--cgroup-parent=/orca-test/{self.container}"]
