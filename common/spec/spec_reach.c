@@ -51,7 +51,7 @@ static void clear_field(ProtobufCMessage *msg, const ProtobufCFieldDescriptor *f
 
 /* item: a string or a message; NULL for numbers and flags. Returns whether it stays. */
 static bool walk_value(struct walk *w, const struct spec_key *key, const ProtobufCFieldDescriptor *fd, ProtobufCMessage *msg, void *item) {
-  struct spec_value value = {.reaches = key->reaches, .path = w->path, .key = key->name, .label = "", .text = "", .table = msg};
+  struct spec_value value = {.reaches = key->reaches, .level = key->level, .path = w->path, .key = key->name, .label = "", .text = "", .table = msg};
   if (fd->type == PROTOBUF_C_TYPE_STRING) {
     value.text = item;
   } else if (item && fd->descriptor == &model__pair__descriptor) {

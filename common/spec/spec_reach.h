@@ -8,6 +8,8 @@
 #include <protobuf-c/protobuf-c.h>
 #include <stdbool.h>
 
+#include "common/spec/feature_level.h"
+
 struct Model__ServiceSpec;
 
 enum spec_reach {
@@ -53,6 +55,7 @@ const char *spec_reach_text(enum spec_reach reach);
 /* One value of a spec. Its parts are borrowed for the visit. */
 struct spec_value {
   enum spec_reach reaches;
+  enum feature_level level;
   const char *path;        /* "containers[0].mounts[1].source" */
   const char *key;         /* "source" */
   const char *label;       /* in a table of strings: the name of the entry; else "" */

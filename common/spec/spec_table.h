@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "common/spec/faults.h"
+#include "common/spec/feature_level.h"
 #include "common/spec/spec_reach.h"
 #include "common/toml/toml.h"
 
@@ -62,7 +63,8 @@ typedef struct toml_value *spec_write_fn(struct toml_doc *doc, const struct spec
 
 struct spec_key {
   const char *name;
-  enum spec_reach reaches; /* of the keys of service.toml: see service_key.h */
+  enum spec_reach reaches;  /* of the keys of service.toml: see service_key.h */
+  enum feature_level level; /* of the keys of service.toml: a deploy is refused until all nodes have it */
   enum spec_kind kind;
   unsigned flags;
   const char *field;     /* of the table's message; NULL: it has the key's name. Read it with spec_key_field() */

@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/file.h"
 #include "common/json.h"
+#include "common/spec/feature_level.h"
 #include "orca-agent/agent.h"
 #include "orca-agent/node/faults.h"
 
@@ -42,6 +43,7 @@ void agent_node_status_init(struct agent *a) {
   PB_SET(st, takes_options, true);
   PB_SET(st, takes_roles, true);
   PB_SET(st, takes_members, true);
+  PB_SET(st, feature_level, FEATURE_LEVEL_CURRENT);
   st->boot = boot_of();
   st->docker_version = a->docker_version;
   st->docker_error = a->docker_error;

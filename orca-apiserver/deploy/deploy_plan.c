@@ -22,6 +22,7 @@
 #include "orca-apiserver/deploy/major_versions.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/deploy/stored_files.h"
+#include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/pushed_images.h"
@@ -590,6 +591,7 @@ static void check(struct scope *scope, const struct unsent_list *unsent, const s
   spec_check_set(set, list, others, cluster, faults);
   check_ports(set, o->node, cluster, faults);
   api_roles_check_deploy(cache, set, o->node && o->node->local_dns, faults);
+  feature_levels_check_deploy(cache, set, faults);
   check_proxy_ports(scope, list, others, faults);
   check_options(cache, set, faults);
   major_versions_check_set(cache, set, faults);

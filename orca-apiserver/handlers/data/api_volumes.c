@@ -69,7 +69,7 @@ static void finish_one(struct measuring *m) {
 static void on_sizes(void *arg, const uint8_t *body, size_t len) {
   struct measured_node *node = arg;
   struct err err;
-  char key[KEY_MAX];
+  char key[KEY_MAX + 64];
   Node__Reply *reply = (Node__Reply *)(void *)pb_unpack(&node__reply__descriptor, body, len, &err);
   for (size_t i = 0; reply && reply->body_case == NODE__REPLY__BODY_VOLUME_SIZES && i < reply->volume_sizes->n_sizes; i++) {
     snprintf(key, sizeof key, "%s/%.223s", node->name, PB_STR(reply->volume_sizes->sizes[i]->copy));

@@ -1,0 +1,13 @@
+/* Feature levels for rolling upgrades. Each node reports the level of its release, and a key, record or call that earlier releases would ignore or
+ * misread declares the level that it needs. A released level never changes its meaning. Threads: constant data. */
+#ifndef ORCA_COMMON_SPEC_FEATURE_LEVEL_H
+#define ORCA_COMMON_SPEC_FEATURE_LEVEL_H
+
+enum feature_level {
+  FEATURE_LEVEL_NONE = 0,     /* releases that report no level */
+  FEATURE_LEVEL_RECOVERY = 1, /* backup snapshots, database engines, sandboxes, operations, image replicas and image volumes */
+
+  FEATURE_LEVEL_CURRENT = FEATURE_LEVEL_RECOVERY,
+};
+
+#endif
