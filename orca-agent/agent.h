@@ -52,6 +52,7 @@ struct agent {
   struct assets *assets;
   struct image_build *build; /* NULL: none runs */
   struct layer_upload *uploads;
+  struct image_backup *image_backup;
   struct log_files *log_files;
   struct packages *packages;
   struct backup_relay *backups;

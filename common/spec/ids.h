@@ -33,6 +33,8 @@
 #define KEY_BACKUP_SCAN "/backup-scan"
 #define KEY_BUILDS "/builds/"
 #define KEY_IMAGES "/images/"
+#define KEY_IMAGE_COPIES "/image-copies/"
+#define KEY_OPERATIONS "/operations/"
 #define KEY_PROJECTS "/projects/"
 #define KEY_PREVIEWS "/previews/"
 #define KEY_REMOVED "/removed/"

@@ -356,6 +356,8 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
   case API_BACKUP_SCAN:
   case API_BUILDS:
   case API_IMAGES:
+  case API_IMAGE_COPIES:
+  case API_OPERATIONS:
   case API_PROJECTS:
   case API_PREVIEWS:
   case API_ALERTS:
