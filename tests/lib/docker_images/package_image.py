@@ -10,7 +10,7 @@ USERS = b"root:x:0:0::/:/bin/sh\nwww-data:x:33:33::/:/bin/sh\nnobody:x:65534:655
 GROUPS = b"root:x:0:\nwww-data:x:33:\nnogroup:x:65534:\n"
 
 
-def _output(*command: str) -> str:
+def output_of(*command: str) -> str:
     return subprocess.run(command, capture_output=True, text=True, check=True, timeout=60).stdout
 
 
@@ -19,16 +19,21 @@ def _is_elf(path: str) -> bool:
         return file.read(4) == b"\x7fELF"
 
 
-def _files(packages: tuple[str, ...]) -> list[str]:
-    files = [path for path in _output("dpkg", "-L", *packages).splitlines() if os.path.isfile(path) and not LEFT_OUT.search(path)]
+def shared_libraries(files: list[str]) -> list[str]:
+    return re.findall(r"(/\S+\.so[.\d]*) \(", output_of("ldd", *filter(_is_elf, files)))
+
+
+def package_files(packages: tuple[str, ...], unused: re.Pattern[str] | None = None) -> list[str]:
+    files = [path for path in output_of("dpkg", "-L", *packages).splitlines() if os.path.isfile(path) and not LEFT_OUT.search(path)]
+    files = [path for path in files if not (unused and unused.search(path))]
     compiled = [f"{os.path.dirname(path)}/__pycache__/{os.path.basename(path)[:-3]}.cpython-311.pyc" for path in files if path.endswith(".py")]
-    libraries = re.findall(r"(/\S+\.so[.\d]*) \(", _output("ldd", *filter(_is_elf, files)))
-    return sorted({*files, *filter(os.path.isfile, compiled), *libraries, "/bin/busybox"})
+    return sorted({*files, *filter(os.path.isfile, compiled), *shared_libraries(files), "/bin/busybox"})
 
 
-def _add(tar: tarfile.TarFile, name: str, kind: bytes, mode: int, data: bytes = b"", target: str = "") -> None:
+def add_entry(tar: tarfile.TarFile, name: str, kind: bytes, mode: int, data: bytes = b"", target: str = "", owner: int = 0) -> None:
     info = tarfile.TarInfo(name)
     info.type, info.mode, info.size, info.linkname = kind, mode, len(data), target
+    info.uid = info.gid = owner
     tar.addfile(info, io.BytesIO(data))
 
 
@@ -36,12 +41,12 @@ def package_image(tag: str, *packages: str) -> str:
     """Their dependencies are not followed, but for libraries."""
     with subprocess.Popen(["docker", "import", "--change", "ENV PATH=/usr/sbin:/usr/bin:/bin", "-", tag], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as docker:
         with tarfile.open(fileobj=docker.stdin, mode="w|", dereference=True) as tar:
-            for path in _files(packages):
+            for path in package_files(packages):
                 tar.add(path)
             for name in ("sh", "mkdir", "chown", "id", "cat", "sleep"):
-                _add(tar, f"bin/{name}", tarfile.SYMTYPE, 0o777, target="busybox")
-            _add(tar, "tmp", tarfile.DIRTYPE, 0o1777)
-            _add(tar, "etc/passwd", tarfile.REGTYPE, 0o644, USERS)
-            _add(tar, "etc/group", tarfile.REGTYPE, 0o644, GROUPS)
+                add_entry(tar, f"bin/{name}", tarfile.SYMTYPE, 0o777, target="busybox")
+            add_entry(tar, "tmp", tarfile.DIRTYPE, 0o1777)
+            add_entry(tar, "etc/passwd", tarfile.REGTYPE, 0o644, USERS)
+            add_entry(tar, "etc/group", tarfile.REGTYPE, 0o644, GROUPS)
     assert docker.returncode == 0, f"docker import of {tag} has failed"
     return tag
