@@ -12,6 +12,7 @@
 #include "orca-agent/exec/exec_marks.h"
 #include "orca-agent/exec/exec_process.h"
 #include "orca-agent/volumes/volume_pause.h"
+#include "orca-agent/exec/server_command.h"
 
 #define TAIL EXEC_COMMAND_TAIL
 #define QUICK (10 * NS_PER_SEC)
@@ -174,11 +175,29 @@ static json_t *request(const struct exec_command_options *options) {
   return json_pack("{s:o, s:o, s:b, s:b}", "Cmd", argv, "Env", env, "AttachStdout", 1, "AttachStderr", 1);
 }
 
+static void create(void *arg);
+
+static void on_container_inspected(void *arg, const struct docker_reply *reply) {
+  struct exec_command *e = arg;
+  e->docker = NULL;
+  if (reply->code != ERR_NONE) {
+    fail(e, reply->code, reply->message);
+    return;
+  }
+
+  server_command_add(e->request, reply->json);
+  create(e);
+}
+
 /* Docker refuses a command for a paused container. */
 static void create(void *arg) {
   struct exec_command *e = arg;
   if (volume_pause_left(e->a, e->container)) {
     loop_timer_in(e->a->loop, &e->pause_timer, VOLUME_PAUSE_POLL);
+    return;
+  }
+  if (server_command_is_missing(e->request)) {
+    e->docker = docker_ask(e->a->docker, on_container_inspected, e, QUICK, NULL, "GET", "/containers/%s/json", e->container);
     return;
   }
   e->docker = docker_ask(e->a->docker, on_created, e, QUICK, e->request, "POST", "/containers/%s/exec", e->container);

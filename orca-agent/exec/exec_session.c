@@ -32,6 +32,7 @@
 #include "orca-agent/replies.h"
 #include "orca-agent/volumes/volume_hold.h"
 #include "orca-agent/volumes/volume_pause.h"
+#include "orca-agent/exec/server_command.h"
 
 #define QUICK (10 * NS_PER_SEC)
 #define PIECE ((size_t)32 << 10)    /* bytes of one read, and of one item at most */
@@ -470,10 +471,28 @@ static void on_created(void *arg, const struct docker_reply *reply) {
     update_events(s);
 }
 
+static void create(struct session *s);
+
+static void on_container_inspected(void *arg, const struct docker_reply *reply) {
+  struct session *s = arg;
+  s->docker = NULL;
+  if (reply->code != ERR_NONE) {
+    give_up(s, reply->code, reply->message);
+    return;
+  }
+
+  server_command_add(s->creation, reply->json);
+  create(s);
+}
+
 /* Docker refuses a command for a paused container. */
 static void create(struct session *s) {
   if (volume_pause_left(s->execs->a, s->container)) {
     set_timer(s, VOLUME_PAUSE_POLL);
+    return;
+  }
+  if (server_command_is_missing(s->creation)) {
+    s->docker = docker_ask(s->execs->a->docker, on_container_inspected, s, QUICK, NULL, "GET", "/containers/%s/json", s->container);
     return;
   }
   s->docker = docker_ask(s->execs->a->docker, on_created, s, QUICK, s->creation, "POST", "/containers/%s/exec", s->container);

@@ -75,7 +75,7 @@ static const struct { const char *name, *json; } schemas[] = {
       F("exit_code", "{\"type\":[\"integer\",\"null\"]}") "," F("oom_killed", BOOL) "," F("node", STR) "," F("address", STR) "," F("container_id", STR) ","
       F("revision", INT) "," F("epoch", INT) "," F("created", TIME) "," F("started", TIME) "," F("next_try", TIME) "," F("progress", STR) ","
       F("cpu", NUM) "," F("memory", INT))},
-  {"ServiceDetail", OBJECT(F("service", REF("Service")) "," F("spec", REF("ServiceSpec")) "," F("revisions", LIST(REF("Revision"))) ","
+  {"ServiceDetail", OBJECT(F("service", REF("Service")) "," F("engine", STR) "," F("spec", REF("ServiceSpec")) "," F("revisions", LIST(REF("Revision"))) ","
       F("instances", LIST(REF("Instance"))) "," F("addresses", LIST(STR)) ","
       F("rollout", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("state", STR) "," F("revision", INT) "," F("stable_revision", INT) "," F("phase", STR) ","
         F("reason", STR) "," F("member_wait", STR) "," F("started", TIME) "," F("updated", TIME) "}}"))},

@@ -15,6 +15,7 @@
 #include "orca-apiserver/views/backup_view.h"
 #include "orca-apiserver/views/member_view.h"
 #include "orca-apiserver/views/role_view.h"
+#include "common/spec/engines/engine.h"
 
 const char *api_rollout_state_text(Model__RolloutState state) {
   switch (state) {
@@ -547,6 +548,8 @@ void api_view_detail_json(const struct api_cache *cache, const struct api_stats 
   api_json_time(json, "updated", service->updated_ms);
   api_json_object_end(json);
   api_view_spec_json(v.spec, json);
+  const struct engine *engine = engine_of_service(v.spec);
+  api_json_str(json, "engine", engine ? engine_name(engine) : "");
   api_view_revisions_json(cache, service, false, json);
   api_view_instances_json(cache, stats, project, name, json);
   if (!v.rollout) {

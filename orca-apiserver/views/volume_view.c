@@ -9,6 +9,7 @@
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/views/standby_view.h"
+#include "common/spec/engines/backup_rules.h"
 
 #define STATE(name) MODEL__VOLUME_STATE__VOLUME_##name
 #define NAMED_IN_REFUSAL 3
@@ -16,12 +17,11 @@
 
 /* ---- backups ---- */
 
-/* A database's files are left out of its backups, and come back through restore_hook. */
+/* A database's files may be left out of its backups, and be rebuilt from a dump. */
 static bool brings_back(const struct api_cache *cache, const Model__Backup *b, const char *volume) {
   const Model__ServiceSpec *spec = api_service_spec(cache, api_cache_service(cache, b->project, b->service, NULL));
-  const Model__ServiceBackup *rules = spec ? spec->backup : NULL;
-  return names_contain(b->volumes, b->n_volumes, volume) ||
-         (rules && rules->n_restore_hook && names_contain(rules->exclude, rules->n_exclude, volume));
+  const struct restore_rules rules = restore_rules_of(spec, b);
+  return names_contain(b->volumes, b->n_volumes, volume) || restore_rules_rebuild(&rules, volume);
 }
 
 bool volume_is_in_backup(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__Backup *b) {

@@ -1,4 +1,4 @@
-/* orcactl db status | switchover | shell. */
+/* orcactl db status | switchover. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,8 +7,6 @@
 #include "common/alloc.h"
 #include "common/json.h"
 #include "orcactl/databases/database.h"
-#include "orcactl/streams/exec_client.h"
-#include "orcactl/terminal/terminal.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
 
@@ -116,32 +114,4 @@ int cmd_db_switchover(struct ctl *ctl) {
   free(candidate);
   database_close(&db);
   return member ? CTL_OK : ctl_fail(ctl, &err);
-}
-
-int cmd_db_shell(struct ctl *ctl) {
-  struct database db;
-  struct err err;
-  struct buf path = BUF_INIT((size_t)30 << 10);
-  bool tty = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
-  uint32_t rows = 24, columns = 80;
-  char more[96] = "&stdin=true";
-  const char **argv = xcalloc((size_t)ctl->argc + 4, sizeof *argv);
-  argv[0] = "sh";
-  argv[1] = "-c";
-  argv[2] = DATABASE_SCRIPT "PGDATABASE=\"${POSTGRES_DB:-$PGUSER}\" exec psql \"$@\"";
-  argv[3] = "psql";
-  for (int i = 1; i < ctl->argc; i++)
-    argv[3 + i] = ctl->argv[i];
-  if (tty) {
-    terminal_size(&rows, &columns);
-    snprintf(more, sizeof more, "&stdin=true&tty=true&rows=%u&cols=%u", rows, columns);
-  }
-  json_int_t primary = database_open(&db, ctl, ctl->argv[0], &err) < 0 ? 0 : database_primary(&db, false, &err);
-  int code = !primary || database_exec_path(&db, primary, argv, more, &path, &err) < 0
-                 ? ctl_fail(ctl, &err)
-                 : exec_client_run(ctl, buf_str(&path), &(struct exec_options){.stdin_open = true, .tty = tty, .raw = tty});
-  free((void *)argv);
-  buf_free(&path);
-  database_close(&db);
-  return code;
 }

@@ -2,10 +2,9 @@
 
 #include <unistd.h>
 
-/* Embeds a file with the assembler and appends a NUL. */
-#define FILE_TEXT(symbol, file)                                                                                                                      \
-  __asm__(".pushsection .rodata\n.balign 8\n" #symbol ":\n.incbin \"deploy/systemd/" file "\"\n.byte 0\n.popsection\n");                             \
-  extern const char symbol[] __attribute__((visibility("hidden")))
+#include "common/embed.h"
+
+#define FILE_TEXT(symbol, file) EMBED_TEXT(symbol, "deploy/systemd/" file)
 
 FILE_TEXT(unit_store, "orca-store.service");
 FILE_TEXT(unit_apiserver, "orca-apiserver.service");

@@ -8,6 +8,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CORES = {
+    "common/spec/engines": ["engine.o", "backup_rules.o", "template_hooks.o"],
     "orca-apiserver/helpers/acme": ["preflight.o", "dns_answer.o", "lego_error.o"],
     "orca-apiserver/helpers/git": ["submodule.o", "watched_files.o"],
     "orca-agent": ["swim.o", "core.o", "core_assigned.o", "core_facts.o", "core_image.o", "core_instance.o", "core_network.o", "core_phase.o", "backoff.o", "probes.o", "roles.o", "tickle.o", "network_plan.o", "firewall.o", "host_chains.o", "check_core.o", "check_packet.o", "device_names.o", "backup_commands.o", "mount_table.o", "build_cgroup.o", "context_index.o", "file_sync.o", "gc_choice.o", "disk_usage.o", "log_format.o"],

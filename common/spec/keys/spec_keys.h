@@ -97,6 +97,8 @@ void spec_finish_job(struct spec_reader *r, const struct toml_value *table, void
 void spec_finish_backup_target(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_finish_service_backup(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_check_standby(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec);
+const char *spec_check_engine(const char *text);
+void spec_check_dump_volume(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec);
 void spec_check_excluded_volumes(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec);
 void spec_finish_observability(struct spec_reader *r, const struct toml_value *table, void *target);
 spec_check_fn spec_check_apprise, spec_check_heartbeat, spec_check_dns_provider, spec_check_dns_variable;

@@ -5,6 +5,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/keys/spec_keys.h"
 #include "common/spec/spec.h"
+#include "common/spec/engines/backup_rules.h"
 
 #define BLANK " \t\r\n"
 #define TEXT_MAX 4096u
@@ -113,7 +114,7 @@ void spec_finish_backup_target(struct spec_reader *r, const struct toml_value *t
 }
 
 void spec_finish_service_backup(struct spec_reader *r, const struct toml_value *table, void *target) {
-  static const char *const of_volumes[] = {"pre_hook", "post_hook", "verify_hook", "restore_hook", "exclude"};
+  static const char *const of_volumes[] = {"pre_hook", "post_hook", "verify_hook", "restore_hook", "exclude", "dump_volume"};
   bool by_command = toml_get(table, "command") != NULL;
   (void)target;
   if (!by_command && !r->partial && toml_get(table, "verify_command"))
@@ -132,4 +133,23 @@ void spec_check_excluded_volumes(struct spec_reader *r, const struct toml_value 
     if (!found)
       spec_fault(r, backup ? backup : table, "`exclude` names %s, which is not a volume of this service", spec->backup->exclude[i]);
   }
+}
+
+void spec_check_dump_volume(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
+  if (!spec->backup || !spec->backup->dump_volume)
+    return;
+
+  const struct toml_value *backup = toml_get(table, "backup");
+  const struct toml_value *place = backup ? backup : table;
+  struct err err;
+  if (spec->backup->n_pre_hook || spec->backup->n_restore_hook)
+    spec_fault(r, place, "`dump_volume` replaces `pre_hook` and `restore_hook`: remove the hooks");
+  else if (backup_rules_check_dump_volume(spec, &err) < 0)
+    spec_fault(r, place, "`dump_volume`: %s", err.msg);
+}
+
+const char *spec_check_engine(const char *text) {
+  if (engine_by_name(text) || strcmp(text, ENGINE_NONE) == 0)
+    return NULL;
+  return "must be postgres, mysql, mariadb, mongodb, redis, valkey or none";
 }

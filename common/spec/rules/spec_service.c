@@ -299,6 +299,7 @@ void spec_finish_service(struct spec_reader *r, const struct toml_value *table, 
   if (r->partial)
     return;
   spec_check_excluded_volumes(r, table, spec);
+  spec_check_dump_volume(r, table, spec);
   spec_check_standby(r, table, spec);
   without_effect(r, table, spec);
   spec_finish_identity(r, table, spec);

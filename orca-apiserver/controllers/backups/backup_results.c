@@ -67,6 +67,8 @@ static void take_copies(const struct backup_run *run, Model__Backup *b) {
   }
   PB_SET(b, size, result->size);
   PB_SET(b, added, result->added);
+  PB_SET(b, method, run->task->label->method);
+  api_set_text(&b->engine, run->task->label->engine);
   PB_SET(b, gap, result->gap ? MODEL__BACKUP_GAP__GAP_FILES : run->task->label->gap);
 }
 

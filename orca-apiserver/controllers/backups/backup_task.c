@@ -7,6 +7,8 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/spec/engines/backup_rules.h"
+#include "common/spec/members.h"
 
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
 
@@ -148,12 +150,12 @@ static void add_volumes(const struct backup_order *o, const Model__ServiceSpec *
   }
 }
 
-static void add_label(const struct backup_order *o, bool skips_hook, Node__BackupTask *task) {
+static void add_label(const struct backup_order *o, Node__BackupTask *task) {
   const Model__Backup *b = o->backup;
   Node__BackupSnapshot *label = task->label = pb_new(&node__backup_snapshot__descriptor);
   PB_SET(label, number, b->number);
   PB_SET(label, requested_ms, b->requested_ms);
-  PB_SET(label, gap, skips_hook ? MODEL__BACKUP_GAP__GAP_HOOK : b->gap);
+  PB_SET(label, gap, b->gap);
   label->by = xstrdup(b->by);
   label->node = xstrdup(o->work == WORK(BACKUP) ? o->node : b->node);
   label->slot = xstrdup(b->slot);
@@ -162,13 +164,44 @@ static void add_label(const struct backup_order *o, bool skips_hook, Node__Backu
     label->volumes[label->n_volumes] = xstrdup(task->volumes[label->n_volumes]->name);
 }
 
+/* The volumes were chosen when the backup was requested. A deploy may have changed the method since. */
+static bool lacks_database(const struct backup_rules *rules, const Model__Backup *backup) {
+  const Model__Volume *needed = rules->dump ? rules->dump : rules->data;
+  if (!needed || backup_rules_exclude(rules, needed->source))
+    return false;
+  return !names_contain(backup->volumes, backup->n_volumes, needed->source);
+}
+
+static void add_backup_method(const struct api_cache *cache, const struct backup_order *o, const struct backup_subject *subject,
+                              Node__BackupTask *task) {
+  const struct backup_rules rules = backup_rules_of(subject->spec);
+  bool has_instance = backup_instance_on(cache, o->project, o->service, o->node, false) != NULL;
+  task->rules = backup_rules_hooks(&rules, has_instance);
+
+  PB_SET(task->label, method, rules.method);
+  if (!subject->service)
+    return;
+  if (rules.engine)
+    task->label->engine = xstrdup(engine_name(rules.engine));
+
+  bool is_shared_part = spec_has_members(subject->spec) && !*PB_STR(o->backup->slot);
+  if (!has_instance && backup_rules_need_instance(&rules))
+    PB_SET(task->label, gap, MODEL__BACKUP_GAP__GAP_HOOK);
+  else if (!task->label->gap && !is_shared_part && lacks_database(&rules, o->backup))
+    PB_SET(task->label, gap, MODEL__BACKUP_GAP__GAP_EXCLUDED);
+}
+
 static void add_rules(const struct api_cache *cache, const struct backup_order *o, const struct backup_subject *subject, Node__BackupTask *task) {
-  const Model__ServiceBackup *rules = subject->spec ? subject->spec->backup : NULL;
   const Model__BackupPolicy *policy = api_settings(cache)->backup;
-  bool without_instance = o->work == WORK(BACKUP) && !backup_instance_on(cache, o->project, o->service, o->node, false);
-  add_label(o, without_instance && rules && rules->n_pre_hook, task);
-  if (rules && !without_instance)
-    task->rules = (Model__ServiceBackup *)(void *)pb_clone(&rules->base);
+  add_label(o, task);
+
+  if (o->work != WORK(BACKUP)) {
+    const struct restore_rules rules = restore_rules_of(subject->spec, o->backup);
+    task->rules = restore_rules_hooks(&rules);
+  } else if (!task->cluster) {
+    add_backup_method(cache, o, subject, task);
+  }
+
   if (policy) {
     Model__BackupPolicy retention = *policy;
     retention.n_targets = 0;

@@ -8,6 +8,7 @@
 #include "orca-apiserver/controllers/backups/backup_command.h"
 #include "orca-apiserver/controllers/backups/backup_results.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
+#include "common/spec/engines/backup_rules.h"
 
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
 #define PHASE(name) MODEL__VOLUME_PHASE__VOLUME_PHASE_##name
@@ -95,8 +96,8 @@ static int choose_node(const struct api_cache *cache, const Model__Backup *b, co
 
 static bool awaits_instance(const struct controller_context *ctx, const Model__Backup *b, const struct backup_subject *s,
                             const struct backup_run *run) {
-  bool hooks = s->spec && s->spec->backup && s->spec->backup->n_pre_hook;
-  return hooks && s->service && !s->service->stopped && s->service->replicas &&
+  const struct backup_rules rules = backup_rules_of(s->spec);
+  return backup_rules_need_instance(&rules) && s->service && !s->service->stopped && s->service->replicas &&
          !backup_instance_on(ctx->cache, b->project, b->service, run->node, false) &&
          (!run->waits_since_ms || controller_now_ms(ctx) - run->waits_since_ms < INSTANCE_WAIT_MS);
 }

@@ -12,6 +12,7 @@
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/state/backups/backup_records.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
+#include "orca-apiserver/state/backups/partial_backups.h"
 
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
 #define AGAIN (10 * NS_PER_SEC)
@@ -244,6 +245,8 @@ static void run_round(void *arg) {
   }
   drop_finished_runs(b);
   if (store_results(b) || make_password(b) || adopt_repositories(b) || advance_scan(b) || cluster_is_held(ctx->cache))
+    return;
+  if (commit(b, partial_backups_mark(ctx->cache)))
     return;
   if (!end_abandoned_operation(b) && !advance_work(b, WORK(RESTORE)) && !advance_work(b, WORK(BACKUP)) && !advance_work(b, WORK(VERIFY)))
     request_due(b);

@@ -6,6 +6,7 @@
 #include "common/spec/roles.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/wanted_replicas.h"
+#include "common/spec/engines/backup_rules.h"
 
 /* ---- subjects ---- */
 
@@ -58,12 +59,12 @@ bool backup_next_subject(struct backup_subjects *all, struct backup_subject *ret
 }
 
 bool backup_includes(const struct api_cache *cache, const struct backup_subject *subject, const char *volume) {
-  const Model__ServiceBackup *rules = subject->spec->backup;
+  const struct backup_rules rules = backup_rules_of(subject->spec);
   struct api_records services = api_records_of_project(cache, API_SERVICES, subject->project);
   for (const Model__Service *service; !subject->service && (service = api_next(&services));)
     if (api_spec_volume(api_service_spec(cache, service), volume))
       return false;
-  return !rules || !names_contain(rules->exclude, rules->n_exclude, volume);
+  return !backup_rules_exclude(&rules, volume);
 }
 
 /* ---- parts ---- */

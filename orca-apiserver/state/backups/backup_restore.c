@@ -10,6 +10,7 @@
 #include "common/crypto/crypto.h"
 #include "common/mutant.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
+#include "common/spec/engines/backup_rules.h"
 
 #define ATTEMPTS_MAX 4u
 #define LOADER_LIMIT_MS (INT64_C(15) * 60 * 1000) /* its image may have to be pulled, and a database created */
@@ -46,18 +47,31 @@ static bool is_chosen(const Model__BackupUse *use, const char *name) {
   return !*PB_STR(use->volume) || strcmp(use->volume, name) == 0;
 }
 
-/* The hook may need any volume of the backup, and may change any of the service. */
-static const char *loader_of(const struct api_cache *cache, const Model__Backup *b, size_t chosen) {
+/* A load may need any volume of the backup, and may change any volume of the service. */
+static int choose_loader(const struct api_cache *cache, const Model__Backup *b, struct volume_restore *request, struct err *err) {
   const Model__ServiceSpec *spec = api_service_spec(cache, api_cache_service(cache, b->project, b->service, NULL));
-  bool uses_one = false;
-  if (!spec || !spec->backup || !spec->backup->n_restore_hook || *PB_STR(b->restore->to) || chosen < b->n_volumes)
-    return "";
-  for (size_t i = 0; i < spec->n_volumes; i++) {
+  const struct restore_rules rules = restore_rules_of(spec, b);
+  if (rules.load == RESTORE_FILES || *PB_STR(b->restore->to) || request->count < b->n_volumes)
+    return 0;
+
+  bool mounts_backup = false;
+  for (size_t i = 0; spec && i < spec->n_volumes; i++) {
     if (is_living(cache, b, PB_STR(spec->volumes[i]->source)))
-      return "";
-    uses_one |= names_contain(b->volumes, b->n_volumes, PB_STR(spec->volumes[i]->source));
+      return 0;
+    mounts_backup |= names_contain(b->volumes, b->n_volumes, PB_STR(spec->volumes[i]->source));
   }
-  return uses_one ? b->service : "";
+
+  /* Disaster recovery also restores dump volumes that no service uses any more. */
+  bool wants_only_files = b->restore->n_lost_volumes || *PB_STR(b->restore->volume) || rules.load == RESTORE_HOOK;
+  if (!mounts_backup && wants_only_files)
+    return 0;
+  if (restore_rules_check(&rules, err) < 0)
+    return -1;
+
+  request->loader = b->service;
+  if (rules.load == RESTORE_DUMP)
+    request->emptied = rules.data->source;
+  return 0;
 }
 
 int backup_restore_begin(struct volume_edit *edit, Model__Backup *b, struct err *err) {
@@ -84,8 +98,10 @@ int backup_restore_begin(struct volume_edit *edit, Model__Backup *b, struct err 
                                    .names = names,
                                    .count = count,
                                    .node = beside && backup_node_may_read(edit->cache, b, PB_STR(b->node)) ? b->node : PB_STR(use->node),
-                                   .loader = loader_of(edit->cache, b, count),
+                                   .loader = "",
                                    .stop = use->stop};
+  if (choose_loader(edit->cache, b, &request, err) < 0)
+    return -1;
   if (check_still_lost(edit->cache, b, err) < 0 || volume_begin_restore(edit, &request, err) < 0)
     return -1;
   api_set_text(&use->operation, operation);
@@ -152,9 +168,16 @@ int backup_restore_check_loader(const struct api_cache *cache, const Model__Back
   const Model__Instance *instance = backup_instance_on(cache, b->project, PB_STR(op->loader), PB_STR(op->node), true);
   const Model__InstanceStatus *status = instance ? api_cache_instance_status(cache, instance) : NULL;
   const char *why = !status ? "it was not started" : *PB_STR(status->ended_by) ? status->ended_by : PB_STR(status->reason);
-  if (!spec || !spec->backup || !spec->backup->n_restore_hook)
+  const struct restore_rules rules = restore_rules_of(spec, b);
+  if (!spec || rules.load == RESTORE_FILES)
     return err_set(err, ERR_CONFLICT, "the service or its restore_hook was removed meanwhile");
+  if (restore_rules_check(&rules, err) < 0)
+    return -1;
   if (status && status->ready)
+    return 0;
+
+  /* The readiness probe may depend on data that is not loaded yet. The engine's command waits for the server itself. */
+  if (restore_rules_use_engine(&rules) && status && status->phase == MODEL__PHASE__PHASE_RUNNING && !status->restarts)
     return 0;
   if (now_ms - op->since_ms > LOADER_LIMIT_MS || (status && (status->restarts >= LOADER_RESTARTS_MAX || status->phase == MODEL__PHASE__PHASE_FAILED)))
     return err_set(err, ERR_TIMEOUT, "the instance for restore_hook does not become ready%s%.300s", *why ? ": " : "", why);

@@ -72,11 +72,12 @@ bool backup_outlives_node(const Model__Backup *backup, const char *node) {
 }
 
 bool backup_is_whole(const Model__Backup *backup) {
-  return !backup->gap && backup_is_restorable(backup);
+  /* A partial dump has all that its release saved, so restores and verifications still choose it. */
+  return (!backup->gap || backup->gap == MODEL__BACKUP_GAP__GAP_PARTIAL) && backup_is_restorable(backup);
 }
 
 bool backup_is_complete(const Model__Backup *backup) {
-  return !is_failed(backup->error) && backup_is_whole(backup);
+  return !is_failed(backup->error) && !backup->gap && backup_is_restorable(backup);
 }
 
 /* Numbers are safe from a wrong clock, but one that was found may have got its number late. */
@@ -89,6 +90,8 @@ bool backup_is_newer(const Model__Backup *backup, const Model__Backup *than) {
 
 const char *backup_gap_text(Model__BackupGap gap) {
   static const char *const texts[] = {[MODEL__BACKUP_GAP__GAP_NONE] = "",
+                                      [MODEL__BACKUP_GAP__GAP_PARTIAL] =
+                                          "it is a partial dump by an earlier template, and may lack databases, users or routines",
                                       [MODEL__BACKUP_GAP__GAP_HOOK] = "its pre_hook was skipped, since no instance of the service ran",
                                       [MODEL__BACKUP_GAP__GAP_EXCLUDED] = "volumes were left out on request",
                                       [MODEL__BACKUP_GAP__GAP_VOLUMES] = "some of the volumes are on another node",
@@ -266,6 +269,13 @@ int64_t backup_due_ms(const struct api_cache *cache, const struct backup_subject
   bool by_command = backup_is_by_command(s->spec);
   if (!policy || backup_is_of_preview(cache, s->project) || (by_command && (s->service->stopped || !s->service->replicas)))
     return INT64_MAX;
+
+  /* A partial backup is followed by a complete one immediately. */
+  struct backup_summary summary;
+  backup_summary_of_part(cache, s->project, s->name, slot, &summary);
+  if (summary.newest && summary.newest->gap == MODEL__BACKUP_GAP__GAP_PARTIAL && s->service && !s->service->stopped)
+    return summary.newest->ended_ms;
+
   int64_t next = next_backup(cache, s->project, s->name, slot, schedule_of(policy, s->spec), s->created_ms);
   int64_t first = by_command ? first_command_due_ms(cache, s) : INT64_MAX;
   return first < next ? first : next;

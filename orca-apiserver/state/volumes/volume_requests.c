@@ -109,6 +109,10 @@ static bool is_named(const struct volume_restore *request, const char *name) {
   return false;
 }
 
+static bool is_emptied(const struct volume_restore *request, const char *name) {
+  return request->emptied && strcmp(request->emptied, name) == 0;
+}
+
 /* What the loader has besides the restored volumes is changed by its hook, so it gets copies of these too. */
 static bool is_loaders(const struct api_cache *cache, const struct volume_restore *request, const char *name) {
   return *request->loader && api_spec_volume(api_service_spec(cache, api_cache_service(cache, request->project, request->loader, NULL)), name);
@@ -134,7 +138,7 @@ static int join_restore(struct volume_edit *edit, const struct volume_restore *r
   if (named)
     join_filled(edit, open_or_create(edit, links, at), shared, FILL(BACKUP), origin);
   else if (exists && volume_is_reachable(edit->cache, v->record))
-    join_filled(edit, open_or_create(edit, links, at), shared, FILL(CLONE), origin);
+    join_filled(edit, open_or_create(edit, links, at), shared, is_emptied(request, v->name) ? FILL(EMPTY) : FILL(CLONE), origin);
   else if (v->storage != STORAGE(DOCKER) && loaders)
     return err_set(err, ERR_CONFLICT, "volume %s/%s has a driver, and is not there: first `orcactl volume reset %s/%s`, or deploy the service",
                    links->project, v->name, links->project, v->name);
@@ -150,7 +154,7 @@ int volume_begin_restore(struct volume_edit *edit, const struct volume_restore *
       volume_links_find(edit->cache, request->project, PB_STR(request->slot), request->names, request->count, &links, err) < 0)
     return -1;
   for (size_t i = 0; i < links.count; i++)
-    links.volumes[i].replaced = is_named(request, links.volumes[i].name);
+    links.volumes[i].replaced = is_named(request, links.volumes[i].name) || is_emptied(request, links.volumes[i].name);
   if (volume_links_choose_node(edit->cache, &links, request->node, node, err) < 0)
     return -1;
   Model__VolumeOperation shared = operation_of(request->id, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, node);

@@ -12,9 +12,10 @@ struct volume_restore {
   const char *project, *slot;
   const char *const *names; /* the volumes that get the backup's content; those that don't exist are created */
   size_t count;
-  const char *node;   /* "": where the volumes are, or, if that node is gone, one that their users may run on */
-  const char *loader; /* the service whose restore_hook runs; "": none */
-  bool stop;          /* false: it is refused while an instance uses one of the volumes */
+  const char *node;    /* "": where the volumes are, or, if that node is gone, one that their users may run on */
+  const char *loader;  /* the service whose restore_hook runs; "": none */
+  const char *emptied; /* a volume of the loader whose new copy starts empty; may be NULL */
+  bool stop;           /* false: it is refused while an instance uses one of the volumes */
 };
 /* In the phase FILL, each named volume has operation.fill = FILL_BACKUP, and operation.copy is the copy to fill, on operation.node.
  * Further volumes join the operation: those of the same users that are not reachable start empty on that node, and the loader's others are cloned. */

@@ -1,0 +1,154 @@
+#!/bin/sh
+# Functions for all engines. README.md describes how an engine's script is assembled.
+set -e
+
+fail() {
+  printf '%s\n' "$*" >&2
+  exit 1
+}
+
+# Exit code 77 means that the action could not be attempted. It says nothing about the data.
+unable() {
+  printf '%s\n' "$*" >&2
+  exit 77
+}
+
+# Prints the first of the given programs that is installed.
+program() {
+  for candidate; do
+    if command -v "$candidate"; then return; fi
+  done
+  unable "the image does not contain $1"
+}
+
+# Prints the first of the given variables that has a value, directly or through NAME_FILE.
+setting() {
+  for variable; do
+    value='' file=''
+    eval "value=\${$variable:-} file=\${${variable}_FILE:-}"
+    if [ -z "$value" ] && [ -r "$file" ]; then value=$(cat "$file"); fi
+    if [ -n "$value" ]; then
+      printf '%s\n' "$value"
+      return
+    fi
+  done
+}
+
+# Prints the values of a server option, written as "--name value" or "--name=value", also inside a shell command.
+server_option() {
+  printf '%s\n' "${ORCA_SERVER_COMMAND:-}" | sed -n -e "/^--$1\$/{n;p;d;}" \
+    -e "s/.*--$1[ =] *\"\([^\"]*\)\".*/\1/p;t" -e "s/.*--$1[ =] *'\([^']*\)'.*/\1/p;t" -e "s/.*--$1[ =] *\([^ ]*\).*/\1/p"
+}
+
+# ---- backups ----
+
+# Runs a command silently. If it fails, exits with the start of its output as a single line.
+quietly() {
+  output=$("$@" 2>&1) || fail "$(printf '%s\n' "${output:-$1 failed}" | head -n 4 | tr -s '\n ' ' ' | cut -c 1-400)"
+}
+
+await_server() {
+  deadline=$(($(date +%s) + 600))
+  while [ "$(date +%s)" -lt "$deadline" ]; do
+    status=0
+    reason=$(ready 2>&1) || status=$?
+    case $status in
+    0) return ;;
+    77) unable "$reason" ;;
+    esac
+    sleep 1
+  done
+  fail "the server did not accept connections within 10 minutes: $reason"
+}
+
+# dump DIRECTORY [OBSOLETE_FILE...]: replaces DIRECTORY/orca-dump once the new dump is complete.
+dump() {
+  cd "$1"
+  [ -w . ] || fail "user $(id -u) cannot write to $1: change the owner of the dump volume"
+  unfinished=$PWD/orca-dump.new
+  shift
+
+  await_server
+  umask 077
+  rm -rf "$unfinished" orca-dump.old
+  trap 'rm -rf "$unfinished"' EXIT
+  mkdir "$unfinished"
+  cd "$unfinished"
+  write_dump
+  checksums=$(find . -type f -exec sha256sum {} +)
+  printf '%s\n' "$checksums" >SHA256SUMS
+
+  cd ..
+  if [ -d orca-dump ]; then mv orca-dump orca-dump.old; fi
+  mv "$unfinished" orca-dump
+  rm -rf orca-dump.old "$@"
+}
+
+# Prints the most recently modified of the given files that exist.
+newest() {
+  found=
+  for file; do
+    if [ ! -f "$file" ]; then continue; fi
+    if [ -z "$found" ] || [ -n "$(find "$file" -newer "$found")" ]; then found=$file; fi
+  done
+  printf '%s\n' "$found"
+}
+
+# A load deletes databases. Only the restore's own copy of the data volume may be changed.
+prepare_load() {
+  await_server
+  connect
+  directory=$(data_directory)
+  case $directory/ in
+  "${1%/}"/*) ;;
+  *) fail "the server stores its data in $directory, outside of the volume at $1: mount the data volume there" ;;
+  esac
+}
+
+# load DATA_MOUNT DIRECTORY...: replaces the server's contents with the newest complete dump in the directories.
+load() {
+  mount=$1 manifest=
+  shift
+  for directory; do
+    manifest=$(newest "$manifest" "$directory/orca-dump/SHA256SUMS")
+  done
+  [ -n "$manifest" ] || fail "the backup has no database dump in $*: restore another backup"
+
+  cd "${manifest%/*}"
+  sha256sum -c SHA256SUMS >/dev/null 2>&1 || fail "the dump in $PWD is truncated or damaged: restore another backup"
+  prepare_load "$mount"
+  read_dump
+}
+
+# load_partial DATA_MOUNT DIRECTORY...: loads a dump written by the hooks of earlier templates, and keeps the databases that it lacks.
+load_partial() {
+  partial=$(newest /dump/orca-dump/SHA256SUMS /dump/db.dump /dump/db.sql /dump/all.sql /dump/all.archive)
+  case $partial in
+  '' | */SHA256SUMS) load "$@" ;;
+  *)
+    prepare_load "$1"
+    read_partial_dump "$partial"
+    ;;
+  esac
+}
+
+# Fails if the file starts like a plain SQL dump, but lacks the comment that its program writes last.
+check_sql_dump() {
+  case $(head -c 300 "$1" | tr -d '\0') in
+  *'-- PostgreSQL database cluster dump'*) trailer='-- PostgreSQL database cluster dump complete' ;;
+  *'-- PostgreSQL database dump'*) trailer='-- PostgreSQL database dump complete' ;;
+  *'-- MySQL dump '* | *'-- MariaDB dump '*) trailer='-- Dump completed' ;;
+  *) return 0 ;;
+  esac
+  tail -c 500 "$1" | grep -q -e "^$trailer" || fail "$1 is truncated: it does not end with \"$trailer\""
+}
+
+# check_dumps DIRECTORY...
+check_dumps() {
+  for tool in find head tail tr grep; do program "$tool" >/dev/null; done
+  files=$(find "$@" -maxdepth 2 -type f \( -name '*.sql' -o -name '*dump*' -o -name '*.bak' \)) || unable "cannot list the files in $*"
+
+  printf '%s\n' "$files" | while IFS= read -r file; do
+    if [ -r "$file" ]; then check_sql_dump "$file"; fi
+  done
+}

@@ -1,0 +1,302 @@
+#include "common/spec/engines/engine.h"
+
+#include <assert.h>
+#include <fnmatch.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/embed.h"
+#include "common/spec/engines/template_hooks.h"
+#include "common/spec/postgres_version.h"
+
+#define BACKUP_SECTION "# ---- backups ----"
+#define RUN_ACTION "\"$@\"\n"
+
+EMBED_TEXT(engine_common, "common/spec/engines/common.sh");
+EMBED_TEXT(engine_postgres, "common/spec/engines/postgres.sh");
+EMBED_TEXT(engine_mysql, "common/spec/engines/mysql.sh");
+EMBED_TEXT(engine_mariadb, "common/spec/engines/mariadb.sh");
+EMBED_TEXT(engine_mysql_family, "common/spec/engines/mysql_family.sh");
+EMBED_TEXT(engine_mongodb, "common/spec/engines/mongodb.sh");
+EMBED_TEXT(engine_redis, "common/spec/engines/redis.sh");
+
+struct engine {
+  const char *name; /* stored in backup records */
+  const char *file;
+  const char *family; /* functions shared with another engine */
+};
+
+static const struct engine engines[] = {
+    {"postgres", engine_postgres, ""},
+    {"mysql", engine_mysql, engine_mysql_family},
+    {"mariadb", engine_mariadb, engine_mysql_family},
+    {"mongodb", engine_mongodb, ""},
+    {"redis", engine_redis, ""},
+};
+#define ENGINE_COUNT (sizeof engines / sizeof *engines)
+
+/* ---- properties ---- */
+
+/* Returns the start of the property's value, which ends at a single quote, or "" if the engine lacks the property. */
+static const char *property(const struct engine *engine, const char *name) {
+  char prefix[ENGINE_WORD_MAX];
+  snprintf(prefix, sizeof prefix, "\n%s='", name);
+
+  const char *line = strstr(engine->file, prefix);
+  return line ? line + strlen(prefix) : "";
+}
+
+static bool next_word(const char **cursor, char ret[ENGINE_WORD_MAX]) {
+  const char *word = *cursor + strspn(*cursor, " ");
+  size_t len = strcspn(word, " '");
+  assert(len < ENGINE_WORD_MAX);
+
+  memcpy(ret, word, len);
+  ret[len] = 0;
+  *cursor = word + len;
+  return len > 0;
+}
+
+static bool has_word(const char *words, const char *text, size_t len) {
+  char word[ENGINE_WORD_MAX];
+  while (next_word(&words, word))
+    if (strlen(word) == len && memcmp(word, text, len) == 0)
+      return true;
+  return false;
+}
+
+const struct engine *engine_by_name(const char *name) {
+  for (size_t i = 0; i < ENGINE_COUNT; i++)
+    if (strcmp(engines[i].name, name) == 0 || has_word(property(&engines[i], "aliases"), name, strlen(name)))
+      return &engines[i];
+  return NULL;
+}
+
+const char *engine_name(const struct engine *engine) {
+  return engine->name;
+}
+
+static bool defines(const struct engine *engine, const char *definition) {
+  return strstr(engine->file, definition) || strstr(engine->family, definition);
+}
+
+bool engine_can_flush(const struct engine *engine) {
+  return defines(engine, "\nflush() {");
+}
+
+bool engine_can_dump(const struct engine *engine) {
+  return defines(engine, "\nwrite_dump() {");
+}
+
+void engine_url(const struct engine *engine, char ret[ENGINE_WORD_MAX]) {
+  const char *url = property(engine, "url");
+  next_word(&url, ret);
+}
+
+/* ---- recognition ---- */
+
+/* Returns an argument of the entrypoint followed by the command, or NULL after the last one. */
+static const char *argument_at(const Model__ServiceSpec *spec, size_t index) {
+  if (index < spec->n_entrypoint)
+    return spec->entrypoint[index];
+
+  index -= spec->n_entrypoint;
+  return index < spec->n_command ? spec->command[index] : NULL;
+}
+
+static bool command_contains(const Model__ServiceSpec *spec, const char *text) {
+  const char *argument;
+  for (size_t i = 0; (argument = argument_at(spec, i)); i++)
+    if (strstr(argument, text))
+      return true;
+  return false;
+}
+
+enum command_position { AT_PROGRAM, AT_USER, AT_ARGUMENT };
+
+static enum command_position position_after_program(const char *name, size_t len) {
+  if (has_word("gosu su-exec", name, len))
+    return AT_USER;
+  if (*name == '-' || has_word("sh bash ash dash exec env nice tini then else docker-entrypoint.sh entrypoint.sh", name, len))
+    return AT_PROGRAM;
+  return AT_ARGUMENT;
+}
+
+/* The argument may be a shell script. A server's name counts only where a program is expected, so not in `psql -U postgres`. */
+static bool argument_starts_server(const struct engine *engine, const char *text, enum command_position *position) {
+  while (*text) {
+    size_t len = strcspn(text, " \t\"'\n;&|");
+    if (!len) {
+      if (strchr("\n;&|", *text))
+        *position = AT_PROGRAM;
+      text++;
+      continue;
+    }
+
+    const char *slash = memrchr(text, '/', len);
+    const char *name = slash ? slash + 1 : text;
+    bool is_assignment = memchr(text, '=', len) != NULL;
+    text += len;
+
+    if (*position == AT_USER) {
+      *position = AT_PROGRAM;
+    } else if (*position == AT_PROGRAM && !is_assignment) {
+      if (has_word(property(engine, "servers"), name, (size_t)(text - name)))
+        return true;
+      *position = position_after_program(name, (size_t)(text - name));
+    }
+  }
+  return false;
+}
+
+static bool starts_server(const struct engine *engine, const Model__ServiceSpec *spec) {
+  char option[ENGINE_WORD_MAX];
+  for (const char *modes = property(engine, "other_modes"); next_word(&modes, option);)
+    if (command_contains(spec, option))
+      return false;
+
+  /* The images' entrypoints pass options and configuration files to the server. */
+  const char *argument = argument_at(spec, 0);
+  if (!argument || *argument == '-' || fnmatch("*.conf", argument, 0) == 0)
+    return true;
+
+  enum command_position position = AT_PROGRAM;
+  for (size_t i = 0; (argument = argument_at(spec, i)); i++)
+    if (argument_starts_server(engine, argument, &position))
+      return true;
+  return false;
+}
+
+static const struct engine *engine_of_image(const char *image) {
+  const char *slash = memrchr(image, '/', strcspn(image, "@"));
+  const char *name = slash ? slash + 1 : image;
+
+  for (size_t i = 0; i < ENGINE_COUNT; i++)
+    if (has_word(property(&engines[i], "images"), name, strcspn(name, ":@")))
+      return &engines[i];
+  return NULL;
+}
+
+const struct engine *engine_of_service(const Model__ServiceSpec *spec) {
+  if (!spec)
+    return NULL;
+  if (spec->backup && spec->backup->engine)
+    return engine_by_name(spec->backup->engine);
+
+  /* A built image is named after its service, whatever it contains. */
+  const struct engine *engine = spec->build ? NULL : engine_of_image(PB_STR(spec->image));
+  if (engine)
+    return starts_server(engine, spec) ? engine : NULL;
+
+  const struct template_hooks *hooks = template_hooks_find(spec->backup);
+  return hooks ? engine_by_name(hooks->engine) : NULL;
+}
+
+/* ---- data ---- */
+
+static const char *variable(const Model__ServiceSpec *spec, const char *name) {
+  for (size_t i = 0; i < spec->n_env; i++)
+    if (strcmp(PB_STR(spec->env[i]->key), name) == 0)
+      return PB_STR(spec->env[i]->value);
+  return "";
+}
+
+bool engine_dump_conflict(const struct engine *engine, const Model__ServiceSpec *spec, char ret[ENGINE_WORD_MAX]) {
+  for (const char *conflicts = property(engine, "dump_conflicts"); next_word(&conflicts, ret);)
+    if (*variable(spec, ret) || command_contains(spec, ret) || strstr(PB_STR(spec->image), ret))
+      return true;
+  return false;
+}
+
+static bool covers(const char *target, const char *directory) {
+  return postgres_path_is_within(directory, target) || fnmatch(directory, target, FNM_PATHNAME) == 0;
+}
+
+/* Returns whether anything is mounted at or above the directory. *ret is NULL if the innermost mount is not a named volume. */
+static bool find_mount(const Model__ServiceSpec *spec, const char *directory, const Model__Volume **ret) {
+  size_t depth = 0;
+  for (size_t i = 0; i < spec->n_volumes; i++) {
+    const char *target = PB_STR(spec->volumes[i]->target);
+    if (covers(target, directory) && strlen(target) > depth) {
+      depth = strlen(target);
+      *ret = spec->volumes[i];
+    }
+  }
+
+  for (size_t i = 0; i < spec->n_mounts; i++) {
+    const char *target = PB_STR(spec->mounts[i]->target);
+    if (covers(target, directory) && strlen(target) > depth) {
+      *ret = NULL;
+      return true;
+    }
+  }
+  return depth > 0;
+}
+
+const Model__Volume *engine_data_volume(const struct engine *engine, const Model__ServiceSpec *spec) {
+  const Model__Volume *volume = NULL;
+  char word[ENGINE_WORD_MAX];
+
+  const char *name = property(engine, "data_variable");
+  if (next_word(&name, word) && *variable(spec, word))
+    return find_mount(spec, variable(spec, word), &volume) ? volume : NULL;
+
+  for (const char *directories = property(engine, "data_directories"); next_word(&directories, word);)
+    if (find_mount(spec, word, &volume))
+      return volume;
+  return NULL;
+}
+
+/* ---- commands ---- */
+
+/* Copies a file without its comments and indentation, and returns the end of the copy. */
+static char *append_code(char *end, const char *file, enum engine_action action) {
+  while (*file) {
+    file += strspn(file, " \n");
+    if (action == ENGINE_SHELL && strncmp(file, BACKUP_SECTION, strlen(BACKUP_SECTION)) == 0)
+      break;
+
+    size_t len = strcspn(file, "\n");
+    len += file[len] == '\n';
+    if (*file != '#')
+      end = mempcpy(end, file, len);
+    file += len;
+  }
+  return end;
+}
+
+static char *script(const struct engine *engine, enum engine_action action) {
+  const char *family = engine ? engine->family : "";
+  const char *file = engine ? engine->file : "";
+  char *text = xmalloc(strlen(engine_common) + strlen(family) + strlen(file) + sizeof RUN_ACTION);
+
+  char *end = append_code(text, engine_common, action);
+  end = append_code(end, family, action);
+  end = append_code(end, file, action);
+  memcpy(end, RUN_ACTION, sizeof RUN_ACTION);
+  return text;
+}
+
+struct engine_command engine_command(const struct engine *engine, enum engine_action action, const char *const *arguments, size_t count) {
+  static const char *const functions[] = {
+      [ENGINE_READY] = "ready", [ENGINE_CHECK] = "check", [ENGINE_CHECK_DUMPS] = "check_dumps",   [ENGINE_FLUSH] = "flush",
+      [ENGINE_DUMP] = "dump",   [ENGINE_LOAD] = "load",   [ENGINE_LOAD_PARTIAL] = "load_partial", [ENGINE_SHELL] = "shell",
+  };
+  assert(engine || action == ENGINE_CHECK_DUMPS);
+
+  char *prefix[] = {xstrdup("sh"), xstrdup("-c"), script(engine, action), xstrdup(ENGINE_SCRIPT_NAME), xstrdup(functions[action])};
+  struct engine_command command = {.argc = sizeof prefix / sizeof *prefix};
+  command.argv = xcalloc(command.argc + count + 1, sizeof *command.argv);
+  memcpy(command.argv, prefix, sizeof prefix);
+
+  for (size_t i = 0; i < count; i++)
+    command.argv[command.argc++] = xstrdup(arguments[i]);
+  return command;
+}
+
+void engine_command_fini(struct engine_command *command) {
+  free_strings(command->argv, command->argc);
+  *command = (struct engine_command){0};
+}

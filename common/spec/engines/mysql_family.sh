@@ -1,0 +1,145 @@
+#!/bin/sh
+# Commands for MySQL and MariaDB.
+
+sql() {
+  "$client" --host=localhost --user="$user" --batch --raw --skip-column-names --default-character-set=utf8mb4 "$@"
+}
+
+try_login() {
+  user=$1
+  export MYSQL_PWD="$2"
+  [ -n "$user" ] && sql -e 'select 1' >/dev/null 2>&1
+}
+
+# Logs in as root, or else as the application's user: the root password may be random.
+log_in() {
+  client=$(program mariadb mysql) || exit
+  try_login root "$(setting MARIADB_ROOT_PASSWORD MYSQL_ROOT_PASSWORD)" || try_login root '' ||
+    try_login "$(setting MARIADB_USER MYSQL_USER)" "$(setting MARIADB_PASSWORD MYSQL_PASSWORD)"
+}
+
+connect() {
+  log_in || unable "cannot log in to the database: set MYSQL_ROOT_PASSWORD or MARIADB_ROOT_PASSWORD to the current root password"
+}
+
+shell() {
+  # The arguments may contain other credentials.
+  log_in || user=root
+  database=$(setting MARIADB_DATABASE MYSQL_DATABASE)
+  if [ -n "$database" ] && sql --database="$database" -e 'select 1' >/dev/null 2>&1; then set -- --database="$database" "$@"; fi
+  exec "$client" --user="$user" "$@"
+}
+
+# ---- backups ----
+
+system_schemas="('mysql', 'sys', 'information_schema', 'performance_schema')"
+
+# Prints an SQL expression that quotes the identifier in the given column.
+quoted() {
+  echo "concat('\`', replace($1, '\`', '\`\`'), '\`')"
+}
+
+table_name="$(quoted table_schema), '.', $(quoted table_name)"
+
+# The server that initializes a new data directory does not listen on TCP. A ping also succeeds if the login is denied.
+ready() {
+  if log_in; then
+    [ "$(sql -e 'select @@skip_networking')" = 0 ]
+    return
+  fi
+  admin=$(program mariadb-admin mysqladmin) || exit
+  port=$(server_option port)
+  "$admin" --host=127.0.0.1 ${port:+"--port=$port"} --connect-timeout=5 ping
+}
+
+require_root() {
+  [ "$user" = root ] || fail "a complete dump requires the current root password in MYSQL_ROOT_PASSWORD or MARIADB_ROOT_PASSWORD"
+}
+
+data_directory() {
+  sql -e 'select @@datadir'
+}
+
+check() {
+  connect
+  statements=$(sql -e "select concat('check table ', $table_name, ' extended;') from information_schema.tables
+    where table_type in ('BASE TABLE', 'SYSTEM VERSIONED') and table_schema <> 'performance_schema'")
+  report=$(printf '%s\n' "$statements" | sql)
+
+  # The columns are table, operation, message type and message.
+  problem=$(printf '%s\n' "$report" | awk -F '\t' 'tolower($3) == "error" || ($3 == "status" && $4 != "OK") { print $1 ": " $4; exit }')
+  [ -z "$problem" ] || fail "$problem"
+  echo "CHECK TABLE found no corruption in the tables that $user can read"
+}
+
+write_dump() {
+  connect
+  require_root
+  dumper=$(program mariadb-dump mysqldump)
+  options=$(dump_options "$dumper")
+
+  # A transaction isolates only InnoDB tables from concurrent writes.
+  isolation=$(sql -e "select if(count(*), '--lock-all-tables', '--single-transaction') from information_schema.tables
+    where engine in ('MyISAM', 'Aria') and table_schema not in $system_schemas")
+  # The server writes the two statistics tables during a load, which would cause duplicate keys.
+  "$dumper" --host=localhost --user=root --all-databases --routines --events --triggers --hex-blob --flush-privileges --comments \
+    --default-character-set=utf8mb4 --max-allowed-packet=1G "$isolation" ${options:+"$options"} \
+    --ignore-table=mysql.innodb_table_stats --ignore-table=mysql.innodb_index_stats --result-file=all.sql
+
+  # SET PERSIST writes this file.
+  directory=$(data_directory)
+  if [ -f "$directory/mysqld-auto.cnf" ]; then cp -p "$directory/mysqld-auto.cnf" .; fi
+}
+
+# load_as_root FILE [CLIENT_OPTION]: uses a single session, because the dump replaces the passwords. The settings end with this container.
+load_as_root() {
+  require_root
+  directory=$(data_directory)
+  sql -e 'set global max_allowed_packet = 1073741824, global log_bin_trust_function_creators = 1'
+  if [ "$(sql -e 'select @@event_scheduler')" = ON ]; then sql -e 'set global event_scheduler = OFF'; fi
+
+  last_line=$({
+    echo 'set sql_log_bin = 0;' && cat "$1" && statements_after_load "$directory" && echo "commit; flush logs; select 'loaded';"
+  } | sql --binary-mode --comments --max-allowed-packet=1G ${2:+"$2"} | tail -n 1)
+  [ "$last_line" = loaded ] || fail "the server did not load the dump"
+}
+
+# Runs the statements that the given query returns.
+run_generated() {
+  statements=$(sql -e "$1")
+  printf 'set foreign_key_checks = 0;\n%s\n' "$statements" | sql
+}
+
+read_dump() {
+  check_sql_dump all.sql
+  require_root
+  run_generated "select concat('drop database ', $(quoted schema_name), ';') from information_schema.schemata
+    where schema_name not in $system_schemas and schema_name not like '%lost+found'"
+
+  load_as_root all.sql
+  if [ -f mysqld-auto.cnf ]; then cp -p mysqld-auto.cnf "$directory"; fi
+}
+
+# Drops the tables and views of the databases named on standard input. Routines and events stay, because partial dumps lack them.
+drop_tables() {
+  schemas=$(sed "s/['\\\\]/&&/g; s/.*/'&',/")
+  run_generated "select concat('drop ', if(table_type = 'VIEW', 'view ', 'table '), $table_name, ';') from information_schema.tables
+    where cast(table_schema as binary) in ($schemas '') and table_schema not in $system_schemas"
+}
+
+read_partial_dump() {
+  tail -n 1 "$1" | grep -q '^-- Dump completed' || fail "$1 is truncated: restore another backup"
+
+  if [ "$1" = /dump/db.sql ]; then
+    database=$(sed -n 's/^-- Host: .* Database: //p; 10q' "$1")
+    printf '%s\n' "$database" | drop_tables
+    sql --binary-mode --max-allowed-packet=1G --database="$database" <"$1"
+    return
+  fi
+
+  LC_ALL=C sed -n "s/^-- Current Database: \`\(.*\)\`\$/\1/p" "$1" | drop_tables
+  # Errors 1305 and 1356 come from views that call a function which the dump lacks. They must not prevent the restore of the tables.
+  errors=$(load_as_root "$1" --force 2>&1) || fail "$errors"
+  problem=$(printf '%s\n' "$errors" | sed -n '/^ERROR 1305/d; /^ERROR 1356/d; /^ERROR/{p;q;}')
+  [ -z "$problem" ] || fail "$problem"
+}

@@ -1,0 +1,151 @@
+#!/bin/sh
+# PostgreSQL.
+# shellcheck disable=SC2034 # engine.c reads the properties
+images='postgres postgresql postgis pgvector pgvecto-rs pgautoupgrade timescaledb timescaledb-ha'
+servers='postgres'
+data_variable='PGDATA'
+data_directories='/var/lib/postgresql/data /var/lib/postgresql/*/docker /bitnami/postgresql/data /home/postgres/pgdata/data'
+dump_conflicts='POSTGRES_INITDB_WALDIR timescaledb'
+url='postgres://postgres:PASSWORD@HOST:5432/postgres'
+
+# The fourth line of postmaster.pid is the port.
+find_port() {
+  port=$(sed -n 4p "${PGDATA:-}/postmaster.pid" 2>/dev/null) || port=
+  export PGPORT="${port:-${PGPORT:-5432}}"
+}
+
+find_credentials() {
+  find_port
+  user=$(setting POSTGRES_USER POSTGRESQL_USERNAME)
+  PGPASSWORD=$(setting POSTGRES_PASSWORD POSTGRESQL_PASSWORD PGPASSWORD)
+  export PGUSER="${user:-postgres}" PGPASSWORD
+}
+
+shell() {
+  command -v psql >/dev/null || fail "the image does not contain psql: for another database, set engine in [service.backup]"
+  find_credentials
+  database=$(setting POSTGRES_DB POSTGRESQL_DATABASE)
+  PGDATABASE=${database:-$PGUSER} exec psql "$@"
+}
+
+# ---- backups ----
+
+sql() {
+  psql -XqAtw -v ON_ERROR_STOP=1 -v VERBOSITY=terse "$@"
+}
+
+# The server that initializes a new data directory does not listen on TCP.
+ready() {
+  program pg_isready >/dev/null
+  find_credentials
+  pg_isready -h 127.0.0.1 -d postgres
+}
+
+connect() {
+  program psql >/dev/null
+  find_credentials
+  # These could point to another server.
+  unset PGHOSTADDR PGSERVICE
+  case ${PGHOST:-} in /*) ;; *) unset PGHOST ;; esac
+  export PGOPTIONS='-c statement_timeout=0 -c default_transaction_read_only=off -c client_min_messages=error'
+
+  for PGUSER in "$PGUSER" postgres; do
+    for PGDATABASE in postgres template1; do
+      export PGDATABASE
+      if reply=$(sql -c 'show is_superuser' 2>&1) && [ "${reply##*[!a-z]}" = on ]; then return; fi
+      case $reply in *'invalid page'* | *'could not read'* | *'could not open'* | *corrupt*) fail "$reply" ;; esac
+    done
+  done
+  unable "cannot log in to PostgreSQL as a superuser: set POSTGRES_USER and POSTGRES_PASSWORD"
+}
+
+data_directory() {
+  sql -c 'show data_directory'
+}
+
+major_version() {
+  sql -c "select current_setting('server_version_num')::int / 10000"
+}
+
+check() {
+  connect
+  quietly sh -c 'exec pg_dumpall -w >/dev/null'
+
+  has_amcheck=$(sql -c "select 1 from pg_available_extensions where name = 'amcheck' and not pg_is_in_recovery()")
+  if [ -z "$has_amcheck" ] || ! command -v pg_amcheck >/dev/null; then
+    echo "all tables are readable; indexes were not checked, because pg_amcheck is unavailable"
+    return
+  fi
+  unset PGDATABASE
+  quietly pg_amcheck -w --all --install-missing --heapallindexed
+  echo "pg_amcheck found no corruption"
+}
+
+write_dump() {
+  connect
+  pg_dumpall -w --clean --if-exists --no-tablespaces -f all.sql
+  sql -c 'select rolname from pg_roles where oid = 10' >bootstrap-user
+
+  # ALTER SYSTEM, pg_hba.conf and certificates are stored in the data directory, but are in no SQL dump.
+  directory=$(data_directory)
+  configuration=configuration-$(major_version)
+  mkdir "$configuration"
+  for file in "$directory"/*.conf "$directory"/*.crt "$directory"/*.key "$directory"/*.pem "$directory"/conf.d; do
+    if [ -e "$file" ]; then cp -a "$file" "$configuration"; fi
+  done
+}
+
+# Removes everything that the image's first start and its init scripts have created.
+reset_server() {
+  sql -c 'create database orca_reset template template0'
+  sql -d orca_reset >/dev/null <<'SQL'
+select format('alter database %I is_template false allow_connections false', datname),
+       format('select pg_terminate_backend(pid) from pg_stat_activity where datname = %L', datname),
+       format('drop database %I', datname)
+  from pg_database where datname not in ('template0', 'orca_reset') \gexec
+create temporary view generated_roles as select rolname from pg_roles where oid >= 16384 and rolname <> current_user;
+select format('drop owned by %I', rolname) from generated_roles \gexec
+select format('drop role %I', rolname) from generated_roles \gexec
+alter role current_user reset all;
+create database template1 template template0 is_template true;
+create database postgres template template0;
+SQL
+  sql -c 'drop database orca_reset'
+}
+
+read_dump() {
+  check_sql_dump all.sql
+  directory=$(data_directory)
+  configuration=configuration-$(major_version)
+  reset_server
+
+  # Role statements precede the first \connect. The current user exists already, and its password changes last, because psql reconnects.
+  self=$(sql -c 'select quote_ident(current_user)' | sed 's/[][\/.*^$]/\\&/g')
+  edits="/^DROP ROLE /d; /^CREATE ROLE $self;/d; /^ALTER ROLE $self WITH /d;"
+  if [ "$(cat bootstrap-user)" != "$PGUSER" ]; then edits="$edits /^GRANT /s/ GRANTED BY .*;/;/;"; fi
+  last_line=$({
+    LC_ALL=C sed "1,/^\\\\connect/{ $edits }" all.sql &&
+      LC_ALL=C sed -n "/^ALTER ROLE $self WITH /p; /^\\\\connect/q" all.sql &&
+      echo "checkpoint; select 'loaded';"
+  } | sql -d postgres | tail -n 1)
+  [ "$last_line" = loaded ] || fail "PostgreSQL did not load the dump"
+
+  # Another major version may reject the settings.
+  for file in "$configuration"/*; do
+    if [ -e "$file" ]; then cp -a "$file" "$directory"; fi
+  done
+}
+
+# Prints statements that create the roles which a custom-format dump refers to.
+referenced_roles() {
+  pg_restore --create --schema-only -f - "$1" |
+    sed -nE 's/ WITH GRANT OPTION;$/;/; /TO (PUBLIC|pg_.*);$/d; s/^(ALTER .* OWNER|(ALTER DEFAULT .* )?GRANT .*) TO (.*);$/CREATE ROLE \3;/p' | sort -u
+}
+
+read_partial_dump() {
+  # Roles that exist already are not an error. pg_restore fails if one is still missing.
+  if [ -f /dump/roles.sql ]; then sql -v ON_ERROR_STOP=0 -f /dump/roles.sql 2>/dev/null; fi
+  referenced_roles "$1" | sql -v ON_ERROR_STOP=0 2>/dev/null
+
+  pg_restore -w -d template1 --create --clean --if-exists --exit-on-error "$1"
+}

@@ -1,0 +1,211 @@
+"""An engine's dump contains the whole server, and a restore returns exactly to it. The hooks of earlier templates mean the same."""
+import os
+import pathlib
+import subprocess
+
+import pytest
+from backups import backups, folder_of, local, settings
+from databases.engines import PASSWORD, Database
+from earlier_release import packages_of
+from orca import BIN, Cluster, docker, wait_for
+
+pytestmark = pytest.mark.timeout(900)
+
+MYSQL = {
+    "init": ("init.sql", "create database seeded; create user seeded; create table app.seeded (id int);"),
+    "fill": """drop database if exists seeded; drop user if exists seeded; drop table if exists seeded;
+        create database `c rm`; create table `c rm`.customers (name varchar(20), photo blob); insert into `c rm`.customers values ('ada', 0x00ff0d0a);
+        create user clerk identified by 'word'; grant all on app.* to clerk; grant select on `c rm`.* to clerk;
+        create definer = clerk function twice(n int) returns int deterministic return 2 * n; create procedure tidy() select 1;
+        create definer = clerk view doubled as select twice(id) as id from orders; create view largest as select max(id) from doubled;
+        create event nightly on schedule every 1 day do call tidy(); create trigger noted before insert on orders for each row set new.note = 'new';""",
+    "change": "drop database `c rm`; delete from orders; drop event nightly; create table later (id int); create database later; create user later;",
+    "state": """show databases; show tables; select name, hex(photo) from `c rm`.customers; select * from largest; show grants for clerk;
+        select distinct user from mysql.user order by 1; select routine_name from information_schema.routines where routine_schema = 'app' order by 1;
+        select event_name, status from information_schema.events; select trigger_name from information_schema.triggers where trigger_schema = 'app';""",
+    "tables": "show tables;",
+    "databases": "show databases;",
+}
+STATEMENTS = {
+    "mysql": MYSQL,
+    "mariadb": MYSQL,
+    "postgres": {
+        "init": ("init.sql", "create role seeded; create database seeded owner seeded is_template true; create table seeded ();"),
+        "fill": r"""update pg_database set datistemplate = false where datname = 'seeded'; drop database if exists seeded;
+            drop role if exists seeded; drop table if exists seeded; create role clerk login password 'word'; grant pg_read_all_data to clerk;
+            alter table orders owner to clerk; alter system set work_mem = '7MB'; select pg_reload_conf(); create database "c rm" owner clerk;
+            \c "c rm"
+            create table customers as select 'DROP ROLE ada;' as name; create function twice(int) returns int return 2 * $1;""",
+        "change": 'drop database "c rm"; delete from orders; create table later (); create database later; create role later; alter system reset all;',
+        "state": r"""select datname, datistemplate, datdba::regrole from pg_database order by 1; select rolname, rolpassword from pg_authid order by 1;
+            select tablename, tableowner from pg_tables where schemaname = 'public'; show work_mem; select pg_has_role('clerk', 'pg_read_all_data', 'member');
+            \c "c rm"
+            select name, twice(2) from customers;""",
+        "tables": "select tablename from pg_tables where schemaname = 'public';",
+        "databases": "select datname from pg_database;",
+    },
+    "mongodb": {
+        "init": ("init.js", "db.getSiblingDB('seeded').seeded.insertOne({}); db.getSiblingDB('admin').createUser({user: 'seeded', pwd: 'word', roles: []})\n"),
+        "fill": """db.getSiblingDB('seeded').dropDatabase(); if (db.getSiblingDB('admin').getUser('seeded')) db.getSiblingDB('admin').dropUser('seeded');
+            db.getSiblingDB('crm').customers.insertOne({name: 'ada'}); db.createView('every', 'orders', []);
+            db.createRole({role: 'reader', privileges: [], roles: ['read']}); db.createUser({user: 'clerk', pwd: 'word', roles: ['reader']})""",
+        "change": """db.getSiblingDB('crm').dropDatabase(); db.orders.deleteMany({}); db.later.insertOne({}); db.getSiblingDB('later').later.insertOne({});
+            db.createUser({user: 'later', pwd: 'word', roles: []})""",
+        "state": """print(db.getMongo().getDBNames().filter(name => name != 'config'), db.getCollectionNames().sort(), db.orders.getIndexes(),
+            db.getSiblingDB('crm').customers.findOne(), db.getSiblingDB('admin').system.users.distinct('user'), db.getRole('reader').roles)""",
+        "tables": "print(db.getCollectionNames().join(' '))",
+        "databases": "print(db.getMongo().getDBNames().join(' '))",
+    },
+}
+
+
+def long(*values):
+    return pytest.param(*values, marks=pytest.mark.long)
+
+
+def deploy(c, services):
+    (c.infra / "cluster.toml").write_text(settings(local(c.dir / "disk")))
+    c.deploy("shop", services, timeout=300)
+
+
+def with_init_script(db, service):
+    name, script = STATEMENTS[db.engine]["init"]
+    (db.cluster.infra / name).write_text(script)
+    return service.replace("volumes =", f'mounts = ["./{name}:/docker-entrypoint-initdb.d/{name}"]\nvolumes =')
+
+
+def stop(db):
+    db.cluster.ctl("stop", db.id)
+    wait_for(lambda: not db.cluster.containers(db.id), 60, message="the container is removed")
+
+
+def lose_volumes(db):
+    c = db.cluster
+    names = [mount["Name"] for mount in db.container()["Mounts"] if mount["Destination"] in (db.dialect.directory, "/dump")]
+    stop(db)
+    docker("volume", "rm", *names)
+    wait_for(lambda: [volume["state"] for volume in c.api("GET", "/api/v1/volumes").json()["volumes"]].count("lost") == 2, 90, every=0.5)
+    c.ctl("start", db.id, check=False)
+
+
+def wait_until_ready(db):
+    wait_for(lambda: any(instance["ready"] for instance in db.cluster.instances(db.name)), 90, every=0.2, message="the readiness probe passes")
+
+
+@pytest.mark.parametrize("engine, place", [("postgres", "in_place"), ("mariadb", "in_place"), long("mysql", "in_place"), long("mongodb", "in_place"),
+                                           *(long(engine, "lost_volumes") for engine in STATEMENTS)])
+def test_template_hooks_restore_exactly_the_whole_server(cluster, engine, place):
+    db, statements = Database(cluster, engine), STATEMENTS[engine]
+    deploy(cluster, with_init_script(db, db.service_with_template_hooks()))
+    db.create_orders(3)
+    assert "seeded" in db.query(statements["databases"])
+    db.query(statements["fill"])
+    state = db.query(statements["state"])
+
+    backup = db.back_up()
+    db.query(statements["change"])
+    if place == "lost_volumes":
+        lose_volumes(db)
+    db.restore(backup)
+
+    wait_until_ready(db)
+    assert db.query(statements["state"]) == state
+    assert db.orders() == {0, 1, 2}
+    assert backups(cluster)[0]["volumes"] == [f"{engine}-dump"]
+
+
+@pytest.mark.long
+def test_a_dump_replaces_corrupt_data_and_a_truncated_one_changes_nothing(cluster):
+    db = Database(cluster, "postgres")
+    credentials = 'env = { POSTGRES_USER = "Shop.Owner", POSTGRES_PASSWORD_FILE = "/run/secrets/PASSWORD", POSTGRES_INITDB_ARGS = "--auth=scram-sha-256" }'
+    deploy(cluster, db.service(credentials + '\nsecret_files = ["PASSWORD"]\nsecret_files_mode = "0444"', dump=True))
+    db.create_orders(3)
+    good = db.back_up()
+    db.query("delete from orders where id = 0;")
+
+    # The backup of a stopped service contains the dump that is in the volume.
+    stop(db)
+    data, dump = pathlib.Path(folder_of(cluster, "postgres-data")), pathlib.Path(folder_of(cluster, "postgres-dump"), "orca-dump/all.sql")
+    os.truncate(dump, dump.read_bytes().index(b"COPY public.orders"))
+    assert "something is missing" in cluster.ctl("backup", "create", db.id, check=False).stderr
+    cluster.ctl("start", db.id)
+    refused = cluster.ctl("backup", "restore", "shop.postgres.2", "--yes", check=False, timeout=300)
+    assert refused.returncode == 1 and "truncated or damaged" in refused.stderr
+    assert db.orders() == {1, 2}
+
+    stop(db)
+    (data / "global/pg_control").write_bytes(b"garbage")
+    cluster.ctl("start", db.id, check=False)
+    db.restore(good)
+    assert db.orders() == {0, 1, 2}
+
+
+@pytest.mark.long
+def test_a_restore_follows_the_method_of_the_backup(cluster):
+    db = Database(cluster, "postgres")
+    with_dump = db.service(dump=True)
+    with_snapshot = with_dump.replace('dump_volume = "postgres-dump"', 'engine = "postgres"')
+    deploy(cluster, with_dump)
+    db.create_orders(3)
+    dump = db.back_up()
+    db.query("delete from orders where id = 0;")
+    deploy(cluster, with_snapshot)
+    db.wait()
+    snapshot = db.back_up()
+
+    db.restore(dump)
+    assert db.orders() == {0, 1, 2}
+    deploy(cluster, with_dump)
+    db.restore(snapshot)
+    assert db.orders() == {1, 2}
+
+    deploy(cluster, db.service())
+    assert "mount its dump volume" in cluster.ctl("backup", "restore", dump, "--yes", check=False).stderr
+
+
+@pytest.fixture(scope="module")
+def released_programs(tmp_path_factory):
+    root, programs = tmp_path_factory.mktemp("release"), tmp_path_factory.mktemp("bin")
+    for package in packages_of("2da409d9").glob("*.deb"):
+        subprocess.run(["dpkg", "-x", package, root], check=True, timeout=120)
+    for path in root.rglob("orca*"):
+        if path.is_file() and not path.is_symlink() and os.access(path, os.X_OK):
+            path.rename(programs / path.name)
+    return programs
+
+
+@pytest.mark.long
+@pytest.mark.timeout(2400)
+@pytest.mark.parametrize("engine, name", [*((engine, engine) for engine in STATEMENTS), ("postgres", "gitea-db"), ("mariadb", "wordpress-db"), ("mysql", "ghost-db")])
+def test_backups_of_the_earlier_release_are_partial_and_still_restore(released_programs, engine, name):
+    statements = STATEMENTS[engine]
+    has_root = name not in ("wordpress-db", "ghost-db")
+    with Cluster(programs=released_programs) as c:
+        db = Database(c, engine, name)
+        deploy(c, db.service_with_template_hooks())
+        db.create_orders(3)
+        if has_root:
+            db.query(statements["fill"])
+        db.back_up()
+        container = db.container()["Id"]
+
+        c.stop()
+        c.programs = BIN
+        c.start()
+        partial, = wait_for(lambda: [backup["id"] for backup in backups(c) if "partial" in backup["incomplete"]], 60, message="the backup is marked")
+        assert db.container()["Id"] == container
+
+        db.query(statements["change"] if has_root else "delete from orders; create table later (id int);")
+        complete = db.back_up()
+        db.restore(partial)
+        assert db.orders() == {0, 1, 2} and "later" not in db.query(statements["tables"])
+        assert not has_root or "later" in db.query(statements["databases"])
+
+        lose_volumes(db)
+        db.restore(partial)
+        wait_until_ready(db)
+        assert db.orders() == {0, 1, 2}
+
+        db.restore(complete)
+        assert db.orders() == set() and "later" in db.query(statements["tables"])
+        assert PASSWORD not in c.logs()
