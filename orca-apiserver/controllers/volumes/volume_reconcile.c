@@ -150,7 +150,23 @@ static void check_filling(struct round *r, const Model__VolumeRecord *cached, co
     volume_set_state(volume_edit_record(r->edit, cached), STATE(READY), NULL);
     volume_edit_event(r->edit, cached, "info", "volume.created", "was created on %s", current->node);
   } else if (!current || !u->instances) {
-    forget(volume_edit_record(r->edit, cached));
+    volume_abandon(r->edit, volume_edit_record(r->edit, cached));
+  }
+}
+
+/* A late report of the copy has the same result as a timely one. */
+static void check_abandoned(struct round *r, const Model__VolumeRecord *cached) {
+  const Model__VolumeCopy *copy = volume_abandoned_copy(cached);
+  if (!copy)
+    return;
+
+  if (!api_cache_node(r->cache, PB_STR(copy->node), NULL) || copy->since_ms < r->edit->now_ms - VOLUME_UNUSED_MS) {
+    volume_drop_copy(volume_edit_record(r->edit, cached), copy->number);
+  } else if (node_has(r->cache, cached, copy) == 1) {
+    Model__VolumeRecord *record = volume_edit_record(r->edit, cached);
+    volume_set_role(r->edit, record, copy->number, MODEL__COPY_ROLE__COPY_CURRENT, false);
+    volume_set_state(record, STATE(READY), NULL);
+    volume_edit_event(r->edit, record, "info", "volume.created", "was created on %s", copy->node);
   }
 }
 
@@ -278,6 +294,7 @@ static void check_record(struct round *r, const Model__VolumeRecord *cached, con
   volume_id(name, cached->project, cached->name, "");
   check_other_copies(r, cached);
   if (!volume_exists(cached)) {
+    check_abandoned(r, cached);
     if (cached->last_operation && cached->last_operation->ended_ms < r->edit->now_ms - RESULT_KEPT_MS) {
       Model__VolumeRecord *record = volume_edit_record(r->edit, cached);
       pb_free(record->last_operation);

@@ -95,9 +95,25 @@ void volume_set_state(Model__VolumeRecord *record, Model__VolumeState state, con
   api_set_text(&record->reason, reason);
 }
 
+void volume_abandon(const struct volume_edit *edit, Model__VolumeRecord *record) {
+  if (volume_current(record))
+    volume_set_role(edit, record, volume_current(record)->number, MODEL__COPY_ROLE__COPY_NEW, false);
+  volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_REMOVED, NULL);
+}
+
+const Model__VolumeCopy *volume_abandoned_copy(const Model__VolumeRecord *record) {
+  for (size_t i = 0; !volume_exists(record) && i < record->n_copies; i++)
+    if (record->copies[i]->role == MODEL__COPY_ROLE__COPY_NEW)
+      return record->copies[i];
+  return NULL;
+}
+
 void volume_create(const struct volume_edit *edit, Model__VolumeRecord *record, Model__VolumeStorage storage, Model__VolumeState state) {
   char id[VOLUME_ID_MAX], seed[VOLUME_ID_MAX + 48], hex[17];
   uint8_t hash[32];
+  if (volume_abandoned_copy(record))
+    volume_drop_copy(record, volume_abandoned_copy(record)->number);
+
   volume_record_id(id, record);
   int len = snprintf(seed, sizeof seed, "%s %" PRIi64 " %" PRIu64, id, edit->now_ms, edit->cache->revision);
   crypto_sha256(seed, (size_t)len, hash);

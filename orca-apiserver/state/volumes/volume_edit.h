@@ -31,6 +31,10 @@ Model__VolumeRecord *volume_edit_record(struct volume_edit *edit, const Model__V
 void volume_edit_event(struct volume_edit *edit, const Model__VolumeRecord *record, const char *severity, const char *kind, const char *fmt, ...)
     __attribute__((format(printf, 5, 6)));
 
+/* Removes a volume that is filling. Its node may still finish the copy, so the record remembers it: an unknown copy would make the volume lost. */
+void volume_abandon(const struct volume_edit *edit, Model__VolumeRecord *record);
+const Model__VolumeCopy *volume_abandoned_copy(const Model__VolumeRecord *record); /* NULL: there is none */
+
 /* Makes a removed volume a new one, with an identity and no current copy. */
 void volume_create(const struct volume_edit *edit, Model__VolumeRecord *record, Model__VolumeStorage storage, Model__VolumeState state);
 /* name NULL: one that no copy has ever had. The result is valid until a copy is dropped. */

@@ -272,14 +272,6 @@ static int join_member_reset(struct volume_edit *edit, const Model__VolumeRecord
   return 1;
 }
 
-/* No container has had a volume that is filling. */
-static void forget_filling(struct volume_edit *edit, const Model__VolumeRecord *cached) {
-  Model__VolumeRecord *record = volume_edit_record(edit, cached);
-  if (volume_current(record))
-    volume_drop_copy(record, volume_current(record)->number);
-  volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_REMOVED, NULL);
-}
-
 int volume_begin_member_reset(struct volume_edit *edit, const Model__ServiceSpec *spec, uint32_t member, const char *id, const char *node,
                               struct member_reset *ret, struct err *err) {
   const Model__VolumeRecord *first = NULL;
@@ -291,7 +283,7 @@ int volume_begin_member_reset(struct volume_edit *edit, const Model__ServiceSpec
   for (size_t at = 0; spec_next_volume(spec, &at, &use);) {
     const Model__VolumeRecord *record = volume_of_member(edit->cache, spec->project, use.name, member);
     if (record && record->state == MODEL__VOLUME_STATE__VOLUME_FILLING)
-      forget_filling(edit, record);
+      volume_abandon(edit, volume_edit_record(edit, record)); /* no container has had it */
     else if (record && record->storage != STORAGE(SHARED) && !first)
       first = record;
   }

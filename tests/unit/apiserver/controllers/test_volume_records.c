@@ -192,6 +192,26 @@ static void of_two_idle_copies_none_counts_unless_one_was_moved_away(void **stat
 
 /* ---- reports ---- */
 
+static void a_copy_that_is_reported_after_its_instance_has_left_is_not_lost(void **state) {
+  struct world *w = *state;
+  now = T0;
+  put_node(w, "n2", NULL, NULL);
+  report(w, "n2", true, NO_COPIES, NULL);
+  put_database(w, NULL);
+  put_instance(w, "shop", "db", 1, 1, "n2", MODEL__DESIRED__DESIRED_RUN);
+  reconcile(w);
+  assert_int_equal(data(w)->state, STATE(FILLING));
+
+  put_instance(w, "shop", "db", 1, 1, "", MODEL__DESIRED__DESIRED_RUN);
+  reconcile(w);
+  assert_false(volume_exists(data(w)));
+
+  report(w, "n2", true, COPIES("shop.data"), NULL);
+  reconcile(w);
+  assert_int_equal(data(w)->state, STATE(READY));
+  assert_string_equal(volume_home(data(w)), "n2");
+}
+
 static void a_report_claims_no_volume(void **state) {
   struct world *w = *state;
   put_ready(w, NULL);
@@ -316,6 +336,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       IN_WORLD(of_two_copies_the_one_in_use_counts),
       cmocka_unit_test(of_two_idle_copies_none_counts_unless_one_was_moved_away),
+      IN_WORLD(a_copy_that_is_reported_after_its_instance_has_left_is_not_lost),
       IN_WORLD(a_report_claims_no_volume),
       IN_WORLD(only_a_whole_list_loses_a_volume),
       IN_WORLD(a_restore_waits_for_the_users_and_keeps_what_it_replaces),
