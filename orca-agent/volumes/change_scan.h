@@ -17,19 +17,26 @@
 struct change_mark {
   int64_t wall_ns;
   int64_t boot_ns; /* when the machine has started, by that clock: it differs after a reboot, and after the clock was set */
+  uint64_t layout; /* change_scan.layout of a scan since this mark */
 };
 
 struct change_mark change_mark_now(void);
 void change_mark_text(struct change_mark mark, char out[COPY_MARK_MAX]);
 /* The ctime from which on files count as changed since the mark. 0, which means all, for a text that is no mark, and for a mark of another clock. */
 int64_t change_mark_since(const char *text, struct change_mark now);
+/* Returns false if a directory that is older than the mark has been renamed or removed. */
+bool change_mark_has_layout(const char *text, uint64_t layout);
 int64_t change_time_of(const struct stat *st); /* its ctime in nanoseconds */
+bool change_is_tracked(int fd);                /* whether its file system sets ctime as described above */
 
 struct change_scan {
   int64_t since_ns, until_ns;
   void (*found)(void *arg, const char *path, const struct stat *st); /* each regular file that may have changed, as NAME/…; may be NULL */
   void *arg;
+  bool wants_layout;
+  bool layout_changed; /* since the mark */
   /* Results, which add up over several calls. */
+  uint64_t layout;  /* a digest of the paths and inodes of the directories that were created before since_ns */
   uint64_t changes; /* of files and folders */
   uint64_t bytes;   /* that all files take on the disk */
   bool sparse;      /* a file has holes */

@@ -181,12 +181,39 @@ static int report(const struct volumes *v, bool live, struct change_mark begun, 
   return 0;
 }
 
+/* Call it before looking for changes, so that either this round or the next one notices a concurrent rename. */
+static int complete_mark(const struct volumes *v, struct change_mark *mark, struct err *err) {
+  char text[COPY_MARK_MAX];
+  if (write_to_disk(v, err) < 0)
+    return -1;
+
+  change_mark_text(*mark, text);
+  struct change_scan scan = {.since_ns = change_mark_since(text, *mark), .wants_layout = true};
+  if (scan_all(v, &scan, err) < 0)
+    return -1;
+
+  mark->layout = scan.layout;
+  return 0;
+}
+
+/* Needs a second scan only after a directory was renamed or removed. The receiver accepts a name twice. */
+static int find_changes(const struct volumes *v, const char *mark, struct change_scan *scan, struct err *err) {
+  scan->wants_layout = true;
+  if (scan_all(v, scan, err) < 0)
+    return -1;
+
+  scan->layout_changed = scan->since_ns && !change_mark_has_layout(mark, scan->layout);
+  return scan->layout_changed ? scan_all(v, scan, err) : 0;
+}
+
 static int send_round(const struct volumes *v, const char *kind, const char *mark, struct err *err) {
   char self[PATH_MAX] = "", rsh[PATH_MAX + 32], to[PATH_MAX];
   bool live = strcmp(kind, COPY_LIVE) == 0;
   struct change_mark begun = change_mark_now();
   struct change_scan scan = {.since_ns = change_mark_since(mark, begun), .until_ns = INT64_MAX, .found = put_path, .arg = stdout};
-  if ((live && write_to_disk(v, err) < 0) || scan_all(v, &scan, err) < 0)
+  if (live && complete_mark(v, &begun, err) < 0)
+    return -1;
+  if (find_changes(v, mark, &scan, err) < 0)
     return -1;
   put_text(stdout, "");
   if (fflush(stdout) != 0 || ferror(stdout) || readlink("/proc/self/exe", self, sizeof self - 1) < 0)

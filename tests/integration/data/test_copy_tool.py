@@ -3,7 +3,6 @@ import mmap
 import os
 import pathlib
 import shutil
-import stat
 import subprocess
 import tempfile
 import threading
@@ -11,6 +10,7 @@ import time
 
 import orca
 import pytest
+from file_trees import change_in_place, described
 
 AGENT = str(orca.BIN / "orca-agent")
 MIB = 1 << 20
@@ -49,25 +49,6 @@ class Pair:
 
     def check(self):
         assert described(self.target) == described(self.source)
-
-
-def described(top):
-    found, inodes = {}, {}
-    for path in [top, *sorted(top.rglob("*"))]:
-        st, name = path.lstat(), str(path.relative_to(top))
-        content = path.read_bytes() if stat.S_ISREG(st.st_mode) else os.readlink(path) if stat.S_ISLNK(st.st_mode) else None
-        attributes = {key: os.getxattr(path, key, follow_symlinks=False) for key in os.listxattr(path, follow_symlinks=False)}
-        found[name] = (st.st_mode, st.st_uid, st.st_gid, st.st_mtime_ns, hash(content), attributes, inodes.setdefault(st.st_ino, name))
-    return found
-
-
-def change_in_place(path, at, data):
-    """Keeps the size and the modification time."""
-    before = path.stat()
-    with open(path, "r+b") as f:
-        f.seek(at)
-        f.write(data)
-    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
 
 
 @pytest.fixture
@@ -117,6 +98,27 @@ def test_a_round_copies_what_sizes_and_times_do_not_show(pair):
     assert pair.still and pair.sent < MIB
 
 
+def test_a_directory_that_replaces_another_and_gains_an_entry_is_copied(pair):
+    s = pair.source
+    for name in ("live/deep/file", "next/deep/file", "uploads/file"):
+        (s / name).parent.mkdir(parents=True)
+        (s / name).write_bytes(os.urandom(4096))
+        os.utime(s / name, ns=(1, 1))
+    pair.settle()
+
+    copied = (pair.target / "uploads/file").stat().st_ctime_ns
+    (s / "journal").touch()
+    (s / "uploads/new").mkdir()
+    pair.round("paused")
+    assert (pair.target / "uploads/file").stat().st_ctime_ns == copied, "new entries alone are no rename"
+
+    (s / "live").rename(s / "previous")
+    (s / "next").rename(s / "live")
+    (s / "live/lock").touch()
+    pair.round("paused")
+    pair.check()
+
+
 @pytest.mark.long
 def test_a_round_leaves_unchanged_files_alone_and_reports_a_writer(pair):
     (pair.source / "large").write_bytes(os.urandom(8 * MIB))
@@ -139,7 +141,7 @@ def test_a_round_leaves_unchanged_files_alone_and_reports_a_writer(pair):
         ending.set()
         writer.join()
     assert (pair.target / "large").stat().st_ctime_ns == written
-    pair.mark = pair.mark.split(".")[0] + ".1"  # of another boot
+    pair.mark = pair.mark.split(".")[0] + ".1.0"  # of another boot
     change_in_place(pair.target / "large", 0, b"damage")
     pair.round()
     pair.check()
