@@ -36,6 +36,7 @@
 #include "orca-agent/node/node_checks.h"
 #include "orca-agent/node/usage.h"
 #include "orca-agent/keeper/verdicts.h"
+#include "orca-agent/snapshots/snapshot.h"
 #include "orca-agent/volumes/seed_upload.h"
 #include "orca-agent/wasm/wasm_image.h"
 #include "orca-agent/volumes/volume_list.h"
@@ -210,6 +211,7 @@ int agent_open(struct agent *a, struct daemon *d, struct err *err) {
   a->usage = usage_open(a);
   a->checks = node_checks_open(a, keeper_is_connected);
   a->packages = packages_open(a);
+  a->snapshot_store = snapshot_store_open(a->loop, a->docker, &a->core);
   a->backups = backup_relay_open(a);
   a->logs = log_streams_open(a);
   a->log_tail = log_tail_open(a);
@@ -255,6 +257,8 @@ void agent_close(struct agent *a) {
   subpath_holds_release(a, 0);
   seed_uploads_close(a);
   volume_pauses_close(a);
+  snapshot_free(a->backup_snapshot);
+  snapshot_store_close(a->snapshot_store);
   backup_relay_close(a->backups);
   a->backups = NULL;
   gateway_close(a->gateway);

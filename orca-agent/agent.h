@@ -56,6 +56,9 @@ struct agent {
   struct log_files *log_files;
   struct packages *packages;
   struct backup_relay *backups;
+  struct snapshot *backup_snapshot; /* of the current task; NULL: none */
+  struct snapshot_store *snapshot_store;
+  struct image_volumes *image_volumes;
   struct volume_list *volume_list;
   struct volume_tasks *volume_tasks;
   struct volume_hold *volume_holds;

@@ -9,6 +9,7 @@
 #include "orca-agent/builds/build_limits.h"
 #include "orca-agent/builds/build_planner.h"
 #include "orca-agent/logs/rotate.h"
+#include "orca-agent/snapshots/snapshot_tool.h"
 #include "orca-agent/volumes/volume_tool.h"
 
 int main(int argc, char **argv) {
@@ -20,6 +21,8 @@ int main(int argc, char **argv) {
     return build_planner_main();
   if (argc > 2 && strcmp(argv[1], "volume") == 0)
     return volume_tool_main(argc - 2, argv + 2);
+  if (argc == 5 && strcmp(argv[1], "snapshot") == 0)
+    return snapshot_tool_main(argv[2], argv[3], argv[4]);
   struct daemon d;
   if (!daemon_start(&d, argc, argv, "agent"))
     return d.exit_code;

@@ -7,8 +7,10 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/spec/backup_method.h"
 #include "common/spec/ids.h"
 #include "common/spec/spec.h"
+#include "orca-agent/snapshots/mirror_tree.h"
 
 #define STEP(name) KEEPER__STEP_KIND__STEP_##name
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
@@ -41,6 +43,9 @@ static const struct {
     [STEP(SAVE)] = {IN_BACKUP, 0, STEP_WORDS_MAX},
     [STEP(FIND_FILES)] = {IN_BACKUP, 1, STEP_WORDS_MAX},
     [STEP(TAG)] = {IN_BACKUP, 2, 2},
+    [STEP(UNTAG)] = {IN_BACKUP, 2, 2},
+    [STEP(SNAPSHOT)] = {IN_BACKUP, 0, 0},
+    [STEP(CHECK_UNCHANGED)] = {IN_BACKUP, 0, 0},
     [STEP(LIST)] = {IN_READING, 0, 0},
     [STEP(LIST_VOLUMES)] = {IN_READING, 1, 1},
     [STEP(FORGET)] = {IN_BACKUP, 1, STEP_WORDS_MAX},
@@ -99,6 +104,10 @@ static bool is_snapshot(const char *word) {
   return len >= 8 && len <= 64 && !word[len];
 }
 
+static bool changes_tag(const Keeper__BackupStep *step) {
+  return step->kind == STEP(TAG) || step->kind == STEP(UNTAG);
+}
+
 static bool is_word_allowed(const Node__BackupTask *task, const Keeper__BackupStep *step, size_t at) {
   const char *word = step->words[at];
   const Node__BackupRepository *r = task->repositories[step->repository];
@@ -106,7 +115,7 @@ static bool is_word_allowed(const Node__BackupTask *task, const Keeper__BackupSt
     return names_contain(r->witnesses, r->n_witnesses, word);
   if (step->kind == STEP(FIND_FILES))
     return strncmp(word, "/volumes/", 9) == 0;
-  if (step->kind == STEP(SAVE) || (step->kind == STEP(TAG) && at == 1))
+  if (step->kind == STEP(SAVE) || (changes_tag(step) && at == 1))
     return strncmp(word, "orca.", 5) == 0;
   return is_snapshot(word) && (step->kind != STEP(RESTORE) || names_contain(task->snapshots, task->n_snapshots, word));
 }
@@ -116,7 +125,7 @@ int backup_step_check(const Node__BackupTask *task, const Keeper__BackupStep *st
   char **hook;
   if (kind >= sizeof allowed / sizeof *allowed || !(allowed[kind].works & work_bit(task)) ||
       (task->interrupted && !(allowed[kind].works & IN_INTERRUPTED)) || (kind == STEP(COPY_STATE) && !task->cluster) ||
-      (step->create && task->work != WORK(BACKUP)) ||
+      (kind == STEP(SNAPSHOT) && !backup_needs_snapshot(task)) || (step->create && task->work != WORK(BACKUP)) ||
       ((backup_step_is_hook(step) || kind == STEP(VERIFY_HOOK)) && !hook_words(task, step->kind, &hook)))
     return err_set(err, ERR_DENIED, "step %zu is not one of this task", kind);
   if (step->repository >= (task->n_repositories ? task->n_repositories : 1) || step->n_words < allowed[kind].least_words ||
@@ -130,6 +139,10 @@ int backup_step_check(const Node__BackupTask *task, const Keeper__BackupStep *st
 
 bool backup_step_is_hook(const Keeper__BackupStep *step) {
   return step->kind == STEP(PRE_HOOK) || step->kind == STEP(POST_HOOK) || step->kind == STEP(RESTORE_HOOK);
+}
+
+bool backup_needs_snapshot(const Node__BackupTask *task) {
+  return task->work == WORK(BACKUP) && !task->cluster && task->label && backup_method_needs_snapshot(task->label->method, task->n_volumes);
 }
 
 bool backup_task_fills_volumes(const Node__BackupTask *task) {
@@ -203,6 +216,7 @@ static void add_restic_step(struct backup_command *c, const Node__BackupTask *ta
       [STEP(UNLOCK)] = "unlock --remove-all",
       [STEP(SAVE)] = "backup --json --host=orca --exclude=/volumes/*/.orca-restore /volumes", /* an earlier release's restore may have left it */
       [STEP(TAG)] = "tag",
+      [STEP(UNTAG)] = "tag",
       [STEP(LIST)] = "snapshots --json --no-lock",
       [STEP(LIST_VOLUMES)] = "ls --json --no-lock",
       [STEP(FORGET)] = "forget --prune --quiet",
@@ -216,9 +230,11 @@ static void add_restic_step(struct backup_command *c, const Node__BackupTask *ta
   else if (kind == STEP(SAVE))
     add_each(c, "--tag=", step->words, step->n_words);
   else
-    add_each(c, "", step->words, kind == STEP(TAG) ? 1 : step->n_words);
-  if (kind == STEP(TAG))
-    add_each(c, "--add=", step->words + 1, 1);
+    add_each(c, "", step->words, changes_tag(step) ? 1 : step->n_words);
+  if (kind == STEP(SAVE) && backup_needs_snapshot(task))
+    add_words(c, "--exclude=/volumes/" MIRROR_INDEX);
+  if (changes_tag(step))
+    add_each(c, kind == STEP(TAG) ? "--add=" : "--remove=", step->words + 1, 1);
   if (kind == STEP(LIST_VOLUMES))
     add_words(c, "/volumes");
   for (size_t i = 0; kind == STEP(RESTORE) && i < task->n_volumes; i++)

@@ -17,6 +17,7 @@ int backup_task_check(const Node__BackupTask *task, struct err *err);
 int backup_step_check(const Node__BackupTask *task, const Keeper__BackupStep *step, struct err *err);
 
 bool backup_step_is_hook(const Keeper__BackupStep *step); /* it runs in a container of the service's instance */
+bool backup_needs_snapshot(const Node__BackupTask *task);
 bool backup_task_fills_volumes(const Node__BackupTask *task);
 const char *backup_folder(const Node__BackupTask *task, const Keeper__BackupStep *step);                /* of the step's target; "": it has none */
 void backup_volume_path(const Node__BackupTask *task, const Node__BackupVolume *volume, char out[128]); /* in the task's container */

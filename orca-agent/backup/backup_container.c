@@ -4,6 +4,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-agent/backup/backup_commands.h"
+#include "orca-agent/snapshots/snapshot.h"
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_tasks.h"
@@ -32,7 +33,7 @@ static json_t *own_volume(const struct agent_core *core, const char *name, const
                    AGENT_LABEL_CLUSTER, core->cluster_id);
 }
 
-static json_t *volumes(const struct agent *a, const Node__BackupTask *task, struct err *err) {
+json_t *backup_container_volumes(const struct agent *a, const Node__BackupTask *task, struct err *err) {
   json_t *mounts = json_array();
   bool write = backup_task_fills_volumes(task);
   for (size_t i = 0; i < task->n_volumes; i++) {
@@ -51,6 +52,16 @@ static json_t *volumes(const struct agent *a, const Node__BackupTask *task, stru
     }
   }
   return mounts;
+}
+
+static json_t *volumes(const struct agent *a, const Node__BackupTask *task, struct err *err) {
+  const char *snapshot = snapshot_volume(a->backup_snapshot);
+  if (!snapshot)
+    return backup_container_volumes(a, task, err);
+
+  json_t *mount = tool_container_volume(snapshot, "/volumes");
+  json_object_set_new(mount, "ReadOnly", json_true());
+  return json_pack("[o]", mount);
 }
 
 /* Docker creates a missing folder for an item of Binds, and refuses it for one of Mounts. */

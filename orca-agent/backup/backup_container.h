@@ -13,6 +13,9 @@ void backup_container_name(const struct agent_core *core, char out[AGENT_NAME_MA
 /* Docker's name of the volume that a proof restores into. */
 void backup_scratch_name(const struct agent_core *core, const Node__BackupVolume *volume, char out[AGENT_NAME_MAX]);
 
+/* Returns the items of HostConfig.Mounts for the task's volumes, or NULL on failure. */
+json_t *backup_container_volumes(const struct agent *a, const Node__BackupTask *task, struct err *err);
+
 struct backup_files { /* of this master, for a backup of the cluster */
   const char *node_toml, *key_dir, *storectl, *secret;
 };

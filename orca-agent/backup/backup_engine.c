@@ -13,6 +13,7 @@
 #include "common/subprocess.h"
 #include "orca-agent/backup/backup_commands.h"
 #include "orca-agent/backup/backup_container.h"
+#include "orca-agent/backup/backup_snapshot.h"
 #include "orca-agent/backup/mount_table.h"
 #include "orca-agent/backup/verify_hook.h"
 #include "orca-agent/exec/exec_command.h"
@@ -115,13 +116,25 @@ static void on_removed(void *arg, const struct docker_reply *reply) {
   finish(arg, is_gone(reply) ? "" : reply->message);
 }
 
+static void on_done(void *arg, const char *error) {
+  finish(arg, error);
+}
+
+static void on_container_removed(void *arg, const struct docker_reply *reply) {
+  struct backup_engine_step *s = arg;
+  if (is_gone(reply) && backup_needs_snapshot(s->task))
+    backup_snapshot_release(s->a, s->task, on_done, s);
+  else
+    on_removed(s, reply);
+}
+
 static int remove_container(struct backup_engine_step *s, struct err *err) {
   char name[AGENT_NAME_MAX], secret[PATH_MAX];
   secret_path(s->a, secret);
   if (s->task->cluster && unlink(secret) < 0 && errno != ENOENT)
     return err_errno(err, errno, "%s", secret);
   backup_container_name(&s->a->core, name);
-  docker_ask(s->a->docker, on_removed, s, QUICK, NULL, "DELETE", "/containers/%s?force=1&v=1", name);
+  docker_ask(s->a->docker, on_container_removed, s, QUICK, NULL, "DELETE", "/containers/%s?force=1&v=1", name);
   return 0;
 }
 
@@ -169,8 +182,10 @@ static void run_command(struct backup_engine_step *s, const char *container) {
   backup_command_fini(&command);
 }
 
-static void on_hook_ended(void *arg, const char *error) {
-  finish(arg, error);
+static void on_snapshot_taken(void *arg, const char *error) {
+  struct backup_engine_step *s = arg;
+  PB_SET(&s->end, pause_ms, snapshot_pause_ms(s->a->backup_snapshot));
+  finish(s, error);
 }
 
 struct backup_engine_step *backup_engine_run(struct agent *a, const Node__BackupTask *task, const Keeper__BackupStep *step, const char *container,
@@ -193,7 +208,13 @@ struct backup_engine_step *backup_engine_run(struct agent *a, const Node__Backup
     docker_ask(a->docker, remove_next_scratch, s, QUICK, NULL, "DELETE", "/containers/%s?force=1&v=1", name);
     break;
   case KEEPER__STEP_KIND__STEP_VERIFY_HOOK:
-    s->hook = verify_hook_run(a, task, on_hook_ended, s);
+    s->hook = verify_hook_run(a, task, on_done, s);
+    break;
+  case KEEPER__STEP_KIND__STEP_SNAPSHOT:
+    rc = backup_snapshot_take(a, task, on_snapshot_taken, s, &err);
+    break;
+  case KEEPER__STEP_KIND__STEP_CHECK_UNCHANGED:
+    rc = snapshot_check_unchanged(a->backup_snapshot, on_done, s, &err);
     break;
   default:
     run_command(s, container);
@@ -209,4 +230,5 @@ void backup_engine_abort(struct backup_engine_step *s) {
     exec_command_end(s->command);
   if (s->hook)
     verify_hook_abort(s->hook);
+  snapshot_abort(s->a->backup_snapshot);
 }

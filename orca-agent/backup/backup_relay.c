@@ -156,6 +156,10 @@ static void interrupt(struct backup_relay *r, const char *why) {
   tidy_up(r);
 }
 
+void backup_relay_interrupt(struct backup_relay *r, const char *why) {
+  interrupt(r, why);
+}
+
 /* ---- the master ---- */
 
 static void on_master_cancelled(void *arg) {
@@ -344,7 +348,7 @@ static int check_step(const struct backup_relay *r, const Keeper__BackupStep *st
     return err_set(err, ERR_CANCELLED, "that task is over");
   if (r->running || r->step)
     return err_set(err, ERR_BUSY, "another step runs");
-  if (step->kind >= STEP(READ_CONFIG) && (!r->container[0] || step->repository != r->repository))
+  if (step->kind >= STEP(READ_CONFIG) && step->kind != STEP(SNAPSHOT) && (!r->container[0] || step->repository != r->repository))
     return err_set(err, ERR_CONFLICT, "the task has no container for this target");
   return backup_step_check(r->task, step, err);
 }
@@ -362,7 +366,7 @@ static void run_step(struct backup_relay *r, struct bus_call *call, const Keeper
   const char *container = container_for(r, step);
   if (!container)
     return;
-  if (step->kind == STEP(START) || step->kind == STEP(REMOVE)) {
+  if (step->kind == STEP(START) || step->kind == STEP(REMOVE) || step->kind == STEP(SNAPSHOT)) {
     r->container[0] = 0;
     r->repository = step->repository;
     r->left_container = true;

@@ -11,7 +11,8 @@
 #include "proto/keeper.pb-c.h"
 
 struct backup_relay *backup_relay_open(struct agent *a);
-void backup_relay_close(struct backup_relay *relay); /* after Docker's calls have ended; accepts NULL */
+void backup_relay_close(struct backup_relay *relay);                      /* after Docker's calls have ended; accepts NULL */
+void backup_relay_interrupt(struct backup_relay *relay, const char *why); /* the master repeats the task */
 bool backup_relay_is_busy(const struct backup_relay *relay);
 
 /* Each of these answers the call, now or later. With a relay that is NULL they refuse it. */

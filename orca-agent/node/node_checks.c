@@ -42,7 +42,7 @@ static unsigned used_percent(const struct statvfs *fs) {
 }
 
 /* The agent may not enter Docker's root, and with remapped users that has a further folder: the nearest one that can be measured counts. */
-static bool measure(const char *path, struct statvfs *ret) {
+bool disk_measure(const char *path, struct statvfs *ret) {
   char folder[PATH_MAX];
   snprintf(folder, sizeof folder, "%s", path);
   for (char *slash; statvfs(folder, ret) < 0; *slash = 0)
@@ -62,7 +62,7 @@ static void check_disks(struct node_checks *c) {
   unsigned most = 0;
   for (size_t i = 0; i < DISKS; i++) {
     struct statvfs fs;
-    if (!paths[i] || !measure(paths[i], &fs))
+    if (!paths[i] || !disk_measure(paths[i], &fs))
       continue;
     most = used_percent(&fs) > most ? used_percent(&fs) : most;
     full = !full && disk_is_full(&fs, c->disk_failures >= FAILURES) ? paths[i] : full;

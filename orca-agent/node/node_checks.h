@@ -10,6 +10,8 @@
 struct node_checks *node_checks_open(struct agent *a, bool (*keeper_probes)(const struct keeper_link *k));
 void node_checks_close(struct node_checks *c); /* before docker_free() */
 
+/* Measures the path, or its nearest accessible parent other than "/". */
+bool disk_measure(const char *path, struct statvfs *ret);
 /* Whether too few bytes or inodes are left to start a container. A disk that was full needs twice as many. */
 bool disk_is_full(const struct statvfs *fs, bool was_full);
 

@@ -1,11 +1,13 @@
 #include "orca-agent/volumes/volume_pause.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "common/list.h"
@@ -20,17 +22,21 @@
 #define START_MARGIN (10 * NS_PER_SEC) /* for the tool's container to start, and to undo the pause */
 #define LABEL_PAUSED "orca.paused"     /* of the tool's container: the ids, with a space after each */
 
-enum state { STARTING, HOLDING, ENDING, OVER };
+enum state { QUEUED, STARTING, HOLDING, ENDING, OVER };
 
 struct volume_pause {
   struct agent *a;
   enum state state;
   struct bus_call *call; /* waits for the beginning, or for the end */
-  char operation[128], name[AGENT_NAME_MAX], error[400];
+  volume_pause_fn *done; /* likewise, for a pause of the agent itself */
+  void *arg;
+  json_t *copies;
+  char operation[AGENT_NAME_MAX], name[AGENT_NAME_MAX], error[400];
   struct buf paused; /* as LABEL_PAUSED */
   uint64_t limit_ms;
   int64_t until; /* no container is paused any more then */
-  bool unwanted;
+  bool unwanted, expired;
+  bool for_standby; /* [service.standby] applies */
   struct volume_pause *next;
 };
 
@@ -44,8 +50,25 @@ static struct volume_pause *find(const struct agent *a, const char *operation) {
 static void forget(struct volume_pause *p) {
   LIST_UNLINK(p->a->volume_pauses, p);
   buf_free(&p->paused);
+  json_decref(p->copies);
   free(p);
 }
+
+static void answer(struct volume_pause *p, enum err_code code) {
+  volume_pause_fn *done = p->done;
+  struct err err;
+  p->done = NULL;
+
+  err_set(&err, code, "%s", p->error);
+  if (done)
+    done(p->arg, *p->error ? &err : NULL);
+  else if (*p->error)
+    reply_error(&p->call, code, "%s", p->error);
+  else
+    reply_done(&p->call);
+}
+
+static void start_queued(struct agent *a);
 
 int64_t volume_pause_left(const struct agent *a, const char *container) {
   for (struct volume_pause *p = a->volume_pauses; p && *container; p = p->next)
@@ -72,15 +95,14 @@ static bool has_undone_it(json_int_t code) {
 }
 
 static void answer_end(struct volume_pause *p) {
-  if (*p->error)
-    reply_error(&p->call, ERR_CONFLICT, "%s", p->error);
-  else
-    reply_done(&p->call);
+  LIST_UNLINK(p->a->volume_pauses, p); /* the callback may end the pause again */
+  answer(p, p->expired && !p->for_standby ? ERR_TIMEOUT : ERR_CONFLICT);
   forget(p);
 }
 
 static void note_exit(struct volume_pause *p, json_int_t code) {
-  if (code == PAUSE_TOOL_EXPIRED)
+  p->expired = code == PAUSE_TOOL_EXPIRED;
+  if (p->expired)
     snprintf(p->error, sizeof p->error, "the last changes were not copied within %g s: raise `max_pause` in [service.standby]",
              (double)p->limit_ms / 1000);
   else if (code == PAUSE_TOOL_HOOK_FAILED)
@@ -103,8 +125,9 @@ static void on_tool_ended(void *arg, const struct docker_reply *reply) {
   if (!*p->error)
     note_exit(p, code);
   agent_notify_of_pauses(a);
-  if (p->call || p->unwanted)
+  if (p->call || p->done || p->unwanted)
     answer_end(p);
+  start_queued(a);
 }
 
 static void resume(struct volume_pause *p) {
@@ -133,27 +156,41 @@ static void on_begun(void *arg, const char *line) {
     return;
   p->state = HOLDING;
   snprintf(p->error, sizeof p->error, "%s", PB_STR(error));
-  p->unwanted |= error || !p->call;
-  if (error)
-    reply_error(&p->call, ERR_CONFLICT, "%s", error);
-  else
-    reply_done(&p->call);
+  p->unwanted |= error || (!p->call && !p->done);
+  answer(p, ERR_CONFLICT);
   docker_ask(p->a->docker, on_tool_ended, p, 0, NULL, "POST", "/containers/%s/wait", p->name);
   if (p->unwanted)
     resume(p);
 }
 
-static bool writes_to(const struct agent *a, const struct agent_instance *i, const char *operation) {
+static bool has_copy(const json_t *copies, const char *copy) {
+  json_each(item, copies) {
+    if (strcmp(json_as_text(item), copy) == 0)
+      return true;
+  }
+  return false;
+}
+
+static bool is_writer(const struct agent_instance *i, const json_t *copies) {
   char copy[VOLUME_COPY_MAX];
   const Model__ServiceSpec *spec = agent_instance_spec(i);
-  for (size_t n = 0; spec && n < spec->n_volumes; n++) {
-    size_t at = 0;
-    agent_assignment_copy(i->assigned, PB_STR(spec->volumes[n]->source), copy);
+  if (!spec || *i->sidecar || i->c.state != AGENT_C_RUNNING)
+    return false;
+
+  struct volume_use use;
+  for (size_t at = 0; spec_next_volume(spec, &at, &use);) {
+    agent_assignment_copy(i->assigned, use.name, copy);
     /* A sidecar may write to what its instance only reads. */
-    for (const Node__VolumeTask *permit; (permit = volume_tasks_next_permit(a, operation, &at));)
-      if (strcmp(permit->copy, copy) == 0 && (!spec->volumes[n]->read_only || spec->n_containers))
-        return true;
+    if (has_copy(copies, copy) && (!use.volume || !use.volume->read_only || spec->n_containers))
+      return true;
   }
+  return false;
+}
+
+bool volume_pause_has_writers(const struct agent *a, const json_t *copies) {
+  for (size_t n = 0; n < a->core.count; n++)
+    if (is_writer(a->core.instances[n], copies))
+      return true;
   return false;
 }
 
@@ -165,7 +202,7 @@ static void add_container(struct volume_pause *p, json_t *plan, const struct age
 }
 
 static void add_instance(struct volume_pause *p, json_t *plan, const struct agent_instance *i) {
-  const Model__ServiceStandby *rules = agent_instance_spec(i)->standby;
+  const Model__ServiceStandby *rules = p->for_standby ? agent_instance_spec(i)->standby : NULL;
   size_t at = 0;
   if (rules && rules->max_pause_ms && (!p->limit_ms || rules->max_pause_ms < p->limit_ms))
     p->limit_ms = rules->max_pause_ms;
@@ -185,7 +222,7 @@ static json_t *plan_of(struct volume_pause *p) {
   const struct agent_core *core = &p->a->core;
   json_t *plan = json_pack("{s:[], s:[]}", "pause", "hooks");
   for (size_t n = 0; n < core->count; n++)
-    if (!*core->instances[n]->sidecar && core->instances[n]->c.state == AGENT_C_RUNNING && writes_to(p->a, core->instances[n], p->operation))
+    if (is_writer(core->instances[n], p->copies))
       add_instance(p, plan, core->instances[n]);
   size_t hooks = json_array_size(json_object_get(plan, "hooks"));
   p->limit_ms = p->limit_ms ? p->limit_ms : DEFAULT_LIMIT_MS;
@@ -207,22 +244,88 @@ static json_t *container_json(struct volume_pause *p, const json_t *plan) {
   return body;
 }
 
-static void begin(struct agent *a, struct bus_call *call, const char *operation) {
-  struct volume_pause *p = xmalloc(sizeof *p);
-  *p = (struct volume_pause){.a = a, .paused = BUF_INIT(AGENT_MAX_INSTANCES * AGENT_CONTAINER_ID), .next = a->volume_pauses};
-  a->volume_pauses = p;
-  snprintf(p->operation, sizeof p->operation, "%s", operation);
-  snprintf(p->name, sizeof p->name, "orca-%s-%s-pause-%08x", a->core.cluster8, a->core.node, crypto_crc32c(0, operation, strlen(operation)));
-  json_t *plan = plan_of(p);
-  if (!plan) {
-    p->state = OVER;
-    reply_done(&call);
+/* Docker refuses to pause a paused container, so a backup and a standby pass take turns. */
+static bool must_wait(const struct volume_pause *p) {
+  const struct agent_core *core = &p->a->core;
+  for (const struct volume_pause *other = p->a->volume_pauses; other; other = other->next)
+    for (size_t n = 0; other->state != OVER && other->paused.len && n < core->count; n++)
+      if (is_writer(core->instances[n], p->copies) &&
+          memmem(other->paused.data, other->paused.len, core->instances[n]->c.id, strlen(core->instances[n]->c.id)))
+        return true;
+  return false;
+}
+
+static void start(struct volume_pause *p) {
+  if (p->unwanted) {
+    snprintf(p->error, sizeof p->error, "the pause was cancelled");
+    answer_end(p);
     return;
   }
+
+  AUTO_JSON json_t *plan = plan_of(p);
+  p->state = plan ? STARTING : OVER;
+  if (!plan) {
+    answer(p, ERR_NONE);
+    return;
+  }
+
+  agent_notify_of_pauses(p->a);
+  tool_answer_ask(p->a, p->name, container_json(p, plan), true, on_begun, p);
+}
+
+static void start_queued(struct agent *a) {
+  for (struct volume_pause *p = a->volume_pauses, *next; p; p = next) {
+    next = p->next;
+    if (p->state == QUEUED && !must_wait(p))
+      start(p);
+  }
+}
+
+/* Takes copies. */
+static struct volume_pause *enqueue(struct agent *a, const char *operation, json_t *copies) {
+  struct volume_pause *p = xmalloc(sizeof *p);
+  *p = (struct volume_pause){.a = a, .copies = copies, .paused = BUF_INIT(AGENT_MAX_INSTANCES * AGENT_CONTAINER_ID), .next = a->volume_pauses};
+  a->volume_pauses = p;
+
+  snprintf(p->operation, sizeof p->operation, "%s", operation);
+  /* The container of the operation's previous pause may still be being removed. */
+  snprintf(p->name, sizeof p->name, "orca-%s-%s-pause-%08x", a->core.cluster8, a->core.node,
+           crypto_crc32c((uint32_t)loop_now(a->loop), operation, strlen(operation)));
+  return p;
+}
+
+static void begin(struct agent *a, struct bus_call *call, const char *operation) {
+  struct volume_pause *p = enqueue(a, operation, json_array());
+  size_t at = 0;
+  for (const Node__VolumeTask *permit; (permit = volume_tasks_next_permit(a, operation, &at));)
+    json_array_append_new(p->copies, json_string(permit->copy));
+
+  p->for_standby = true;
   reply_later(&p->call, call);
-  agent_notify_of_pauses(a);
-  tool_answer_ask(a, p->name, container_json(p, plan), true, on_begun, p);
-  json_decref(plan);
+  start_queued(a);
+}
+
+bool volume_pause_exists(const struct agent *a, const char *operation) {
+  return find(a, operation) != NULL;
+}
+
+void volume_pause_begin(struct agent *a, const char *operation, json_t *copies, uint64_t limit_ms, volume_pause_fn *done, void *arg) {
+  assert(!find(a, operation));
+
+  struct volume_pause *p = enqueue(a, operation, json_incref(copies));
+  p->limit_ms = limit_ms;
+  p->done = done;
+  p->arg = arg;
+  start_queued(a);
+}
+
+void volume_pause_resume(struct agent *a, const char *operation, volume_pause_fn *done, void *arg) {
+  struct volume_pause *p = find(a, operation);
+  assert(p && !p->done);
+
+  p->done = done;
+  p->arg = arg;
+  resume(p);
 }
 
 void volume_pause_answer(struct agent *a, struct bus_call *call, const Node__PauseVolumes *request) {

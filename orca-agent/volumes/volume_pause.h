@@ -1,10 +1,21 @@
-/* Pauses the containers that can write to the volumes of a pass (PauseVolumes in node.proto), by pause_tool.h. Threads: the loop's. */
+/* Pauses the containers that can write to the volumes of a snapshot or a pass (PauseVolumes in node.proto), by pause_tool.h. Threads: the loop's. */
 #ifndef ORCA_AGENT_VOLUMES_VOLUME_PAUSE_H
 #define ORCA_AGENT_VOLUMES_VOLUME_PAUSE_H
 
 #include "orca-agent/agent.h"
 
 #define VOLUME_PAUSE_POLL (50 * NS_PER_MS) /* for what waits until a container is no longer paused */
+
+/* err is NULL on success, and has ERR_TIMEOUT if the pause has ended at its limit. May be called before the request returns, and is not called once
+ * the agent closes. */
+typedef void volume_pause_fn(void *arg, const struct err *err);
+
+/* Pauses the writers of these copies, an array of VolumeCopy.name. No pause of the operation may exist. */
+void volume_pause_begin(struct agent *a, const char *operation, json_t *copies, uint64_t limit_ms, volume_pause_fn *done, void *arg);
+/* Ends a pause that has begun successfully. Fails unless the pause has lasted until now. */
+void volume_pause_resume(struct agent *a, const char *operation, volume_pause_fn *done, void *arg);
+bool volume_pause_exists(const struct agent *a, const char *operation);
+bool volume_pause_has_writers(const struct agent *a, const json_t *copies);
 
 void volume_pause_answer(struct agent *a, struct bus_call *call, const Node__PauseVolumes *request);
 void volume_pause_end(struct agent *a, const char *operation); /* nobody needs it any more */

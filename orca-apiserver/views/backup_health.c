@@ -76,7 +76,7 @@ static bool review_part(struct review *r, const struct backup_subject *subject, 
   int64_t created_ms = part->count && part->volumes[0]->created_ms > subject->created_ms ? part->volumes[0]->created_ms : subject->created_ms;
   /* A schedule that has just been set up has had no time yet: its first backup is under way, or has failed. */
   bool overdue = s.newest && backup_overdue_ms(r->cache, subject->project, subject->name, s.complete ? s.complete->ended_ms : created_ms) < r->now_ms;
-  const char *gap = s.newest ? backup_gap_text(s.newest->gap) : "";
+  const char *gap = s.newest ? backup_gap_reason(s.newest) : "";
   enum weight weight = !overdue ? NOT_YET : subject->service && subject->service->stopped ? STOPPED : OVERDUE;
   bool covered = s.complete;
   for (size_t i = 0; covered && i < part->count; i++) /* a volume may have been added since */

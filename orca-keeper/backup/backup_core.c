@@ -6,7 +6,9 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/mutant.h"
+#include "common/spec/backup_method.h"
 #include "common/spec/ids.h"
 #include "orca-keeper/backup/retention.h"
 #include "orca-keeper/backup/snapshot_tags.h"
@@ -36,6 +38,9 @@ static const char *const step_names[] = {
     [STEP(SAVE)] = "saving",
     [STEP(FIND_FILES)] = "looking for files that were not read",
     [STEP(TAG)] = "marking the snapshot as incomplete",
+    [STEP(UNTAG)] = "marking the backup as consistent",
+    [STEP(SNAPSHOT)] = "taking a snapshot",
+    [STEP(CHECK_UNCHANGED)] = "checking for changed files",
     [STEP(LIST)] = "listing the snapshots",
     [STEP(LIST_VOLUMES)] = "listing a snapshot's volumes",
     [STEP(FORGET)] = "removing old backups",
@@ -146,7 +151,7 @@ static void begin_target(struct backup_core *c, uint32_t place) {
     return;
   }
   PB_SET(&c->step, repository, place);
-  c->created = c->mounted = false;
+  c->created = c->mounted = c->retagged = false;
   c->opened = NULL;
   c->chosen = NULL;
   c->tries = 0;
@@ -160,6 +165,35 @@ static void next_target(struct backup_core *c) {
 static void fail_target(struct backup_core *c, char *text) {
   note_target_error(c, text);
   next_target(c);
+}
+
+static void begin_reading(struct backup_core *c) {
+  if (is_work(c, WORK(BACKUP)) && !c->task->cluster && backup_method_needs_snapshot(label(c)->method, c->task->n_volumes))
+    run(c, STEP(SNAPSHOT));
+  else
+    begin_target(c, 0);
+}
+
+/* What the database has written to disk earlier is still worth a backup. */
+static void flush_failed(struct backup_core *c, const Keeper__StepEnd *end) {
+  AUTO_FREE char *cause = failure(c, end);
+  set_error(&c->result->gap_detail, xasprintf("the database did not flush its data to disk (%s)", cause));
+  PB_SET(c->result, gap, MODEL__BACKUP_GAP__GAP_INCONSISTENT);
+
+  c->gap = c->gap ? c->gap : MODEL__BACKUP_GAP__GAP_INCONSISTENT;
+  begin_reading(c);
+}
+
+/* Without a snapshot, the backup reads the volumes directly. */
+static void snapshot_ended(struct backup_core *c, const Keeper__StepEnd *end) {
+  c->live = !succeeded(end);
+  PB_SET(c->result, pause_ms, end->pause_ms);
+  if (c->live)
+    set_error(&c->result->gap_detail, xstrdup(PB_STR(end->error)));
+  if (c->live && c->result->method == MODEL__BACKUP_METHOD__METHOD_SNAPSHOT)
+    PB_SET(c->result, method, MODEL__BACKUP_METHOD__METHOD_LIVE);
+
+  begin_target(c, 0);
 }
 
 static void after_removal(struct backup_core *c) {
@@ -181,6 +215,10 @@ static void hook_ended(struct backup_core *c, const Keeper__StepEnd *end) {
     PB_SET(&c->step, last_try, ++c->tries + 1 >= BACKUP_HOOK_TRIES);
     return;
   }
+  if (!succeeded(end) && kind == STEP(PRE_HOOK) && label(c)->method == MODEL__BACKUP_METHOD__METHOD_SNAPSHOT) {
+    flush_failed(c, end);
+    return;
+  }
   if (!succeeded(end))
     set_error(&c->result->error, failure(c, end));
   if (kind == STEP(POST_HOOK))
@@ -192,7 +230,7 @@ static void hook_ended(struct backup_core *c, const Keeper__StepEnd *end) {
   else if (kind == STEP(RESTORE_HOOK))
     run(c, STEP(START));
   else
-    begin_target(c, 0);
+    begin_reading(c);
 }
 
 /* ---- opening a repository ---- */
@@ -292,17 +330,37 @@ static void config_ended(struct backup_core *c, const Keeper__StepEnd *end) {
 
 /* ---- saving ---- */
 
+/* A backup that reads the volumes directly is saved as inconsistent, so that no interruption can leave it marked as complete. */
 static void save(struct backup_core *c) {
+  Node__BackupSnapshot tags = *label(c);
+  tags.method = c->result->method;
+  tags.gap = c->live && !c->gap ? MODEL__BACKUP_GAP__GAP_INCONSISTENT : c->gap;
+
   restic_save_fini(&c->save);
   run(c, STEP(SAVE));
-  c->step.words = snapshot_tags(label(c), &c->step.n_words);
+  c->step.words = snapshot_tags(&tags, &c->step.n_words);
+}
+
+/* Handles STEP_CHECK_UNCHANGED and STEP_UNTAG. */
+static void consistency_step_ended(struct backup_core *c, const Keeper__StepEnd *end) {
+  if (succeeded(end) && c->step.kind == STEP(CHECK_UNCHANGED) && !c->gap) {
+    c->retagged = true;
+    run_with(c, STEP(UNTAG), c->save.snapshot);
+    add_word(c, snapshot_gap_tag(MODEL__BACKUP_GAP__GAP_INCONSISTENT));
+    return;
+  }
+
+  if (!succeeded(end) && !c->result->gap)
+    PB_SET(c->result, gap, MODEL__BACKUP_GAP__GAP_INCONSISTENT);
+  run(c, STEP(LIST));
 }
 
 static void judge_files(struct backup_core *c) {
   if (!c->save.unreadable) {
-    run(c, STEP(LIST));
+    run(c, c->live ? STEP(CHECK_UNCHANGED) : STEP(LIST));
     return;
   }
+  c->retagged = true;
   note_target_error(c, xasprintf("saving: %zu of the files can't be read, first %s", c->save.unreadable, c->save.first_unreadable));
   PB_SET(c->result, gap, MODEL__BACKUP_GAP__GAP_FILES);
   run_with(c, STEP(TAG), c->save.snapshot);
@@ -420,7 +478,7 @@ static void choose_snapshot(struct backup_core *c) {
 /* A tag gives a snapshot another id. */
 static void follow_tagged_snapshot(struct backup_core *c) {
   Model__BackupCopy *copy = c->result->copies[c->step.repository];
-  for (size_t i = 0; copy->snapshot && c->save.unreadable && i < c->opened->n_snapshots; i++) {
+  for (size_t i = 0; copy->snapshot && c->retagged && i < c->opened->n_snapshots; i++) {
     const Node__BackupSnapshot *s = c->opened->snapshots[i];
     if (s->number == label(c)->number && s->requested_ms == label(c)->requested_ms) {
       free(copy->snapshot);
@@ -518,6 +576,10 @@ static void step_ended(struct backup_core *c, const Keeper__StepEnd *end) {
     witness_ended(c, end);
   else if (kind == STEP(SAVE))
     save_ended(c, end);
+  else if (kind == STEP(SNAPSHOT))
+    snapshot_ended(c, end);
+  else if (kind == STEP(CHECK_UNCHANGED) || kind == STEP(UNTAG))
+    consistency_step_ended(c, end);
   else if (kind == STEP(FIND_FILES))
     files_found(c, end);
   else if (kind == STEP(FORGET))
@@ -551,7 +613,7 @@ void backup_core_feed(struct backup_core *c, const Keeper__StepOutput *output) {
 }
 
 void backup_core_describe(const struct backup_core *c, char *out, size_t size) {
-  bool in_target = c->task->n_repositories && (c->step.kind == STEP(START) || c->step.kind >= STEP(READ_CONFIG));
+  bool in_target = c->task->n_repositories && c->step.kind != STEP(SNAPSHOT) && (c->step.kind == STEP(START) || c->step.kind >= STEP(READ_CONFIG));
   snprintf(out, size, "%s%s%s", step_names[c->step.kind], in_target ? ": " : "", in_target ? PB_STR(repository(c)->target) : "");
   pb_make_utf8(out);
 }
@@ -567,6 +629,8 @@ void backup_core_init(struct backup_core *c, const Node__BackupTask *task) {
     result->copies[i] = pb_new(&model__backup_copy__descriptor);
     result->copies[i]->target = xstrdup(PB_STR(task->repositories[i]->target));
   }
+  c->gap = label(c)->gap;
+  PB_SET(result, method, label(c)->method);
   if (task->interrupted)
     run(c, STEP(REMOVE));
   else if (is_work(c, WORK(LOAD)))
@@ -574,7 +638,7 @@ void backup_core_init(struct backup_core *c, const Node__BackupTask *task) {
   else if (is_work(c, WORK(BACKUP)) && rules(c)->n_pre_hook)
     run_hook(c, STEP(PRE_HOOK));
   else
-    begin_target(c, 0);
+    begin_reading(c);
 }
 
 void backup_core_fini(struct backup_core *c) {

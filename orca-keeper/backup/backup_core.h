@@ -1,6 +1,6 @@
 /* Decides the steps of a task (node.proto: BackupTask), one after another, from the ends of the steps before.
  *
- *   backup    pre_hook; in each target: open or create, unlock, save, list, forget; post_hook, which follows in any case
+ *   backup    pre_hook; snapshot; in each target: open or create, unlock, save, list, forget; post_hook, which follows in any case
  *   restore   open, list, clear, restore, sync: the first target that has the whole backup is enough
  *   verify    in each target: open, list, check, clear, restore; then verify_hook, and the scratch volumes are removed
  *   scan      in each target: open, list
@@ -39,8 +39,10 @@ struct backup_core {
   struct buf out, errors;
   bool no_space; /* the step has said so; the end of restic's errors may be only a stack trace */
   struct restic_save save;
+  Model__BackupGap gap; /* known before the volumes are read */
+  bool live;            /* the snapshot has failed */
   /* Of the current target: */
-  bool mounted, created;
+  bool mounted, created, retagged;
   Node__RepositoryState *opened; /* in the result; NULL: not yet */
   Node__BackupSnapshot *chosen;  /* in `opened`: the one that is looked into or restored */
   size_t listed_volumes;         /* snapshots without tags that were looked into */

@@ -15,15 +15,24 @@
 static const char *const gaps[] = {[MODEL__BACKUP_GAP__GAP_HOOK] = "hook",
                                    [MODEL__BACKUP_GAP__GAP_EXCLUDED] = "excluded",
                                    [MODEL__BACKUP_GAP__GAP_VOLUMES] = "volumes",
-                                   [MODEL__BACKUP_GAP__GAP_FILES] = "files"};
+                                   [MODEL__BACKUP_GAP__GAP_FILES] = "files",
+                                   [MODEL__BACKUP_GAP__GAP_INCONSISTENT] = "inconsistent",
+                                   [MODEL__BACKUP_GAP__GAP_PARTIAL] = "partial",
+                                   [MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME] = "image-volume"};
 #define GAP_COUNT (sizeof gaps / sizeof *gaps)
+
+static const char *const methods[] = {[MODEL__BACKUP_METHOD__METHOD_SNAPSHOT] = "snapshot",
+                                      [MODEL__BACKUP_METHOD__METHOD_DUMP] = "dump",
+                                      [MODEL__BACKUP_METHOD__METHOD_HOOKS] = "hooks",
+                                      [MODEL__BACKUP_METHOD__METHOD_LIVE] = "live"};
+#define METHOD_COUNT (sizeof methods / sizeof *methods)
 
 char *snapshot_gap_tag(Model__BackupGap gap) {
   return xasprintf("orca.incomplete=%s", gaps[gap && (size_t)gap < GAP_COUNT ? gap : MODEL__BACKUP_GAP__GAP_FILES]);
 }
 
 char **snapshot_tags(const Node__BackupSnapshot *s, size_t *ret_count) {
-  char **tags = xcalloc(s->n_volumes + 6, sizeof *tags);
+  char **tags = xcalloc(s->n_volumes + 8, sizeof *tags);
   size_t count = 0;
   tags[count++] = xasprintf("orca.number=%" PRIu64, s->number);
   tags[count++] = xasprintf("orca.requested=%" PRId64, s->requested_ms);
@@ -33,6 +42,10 @@ char **snapshot_tags(const Node__BackupSnapshot *s, size_t *ret_count) {
     tags[count++] = xasprintf("orca.volume=%s", s->volumes[i]);
   if (*PB_STR(s->slot))
     tags[count++] = xasprintf("orca.slot=%s", s->slot);
+  if (s->method && (size_t)s->method < METHOD_COUNT)
+    tags[count++] = xasprintf("orca.method=%s", methods[s->method]);
+  if (*PB_STR(s->engine))
+    tags[count++] = xasprintf("orca.engine=%.*s", (int)strspn(s->engine, LETTERS), s->engine);
   if (s->gap)
     tags[count++] = snapshot_gap_tag(s->gap);
   *ret_count = count;
@@ -70,6 +83,13 @@ static Model__BackupGap gap_of(const char *word) {
   return MODEL__BACKUP_GAP__GAP_FILES;
 }
 
+static Model__BackupMethod method_of(const char *word) {
+  for (size_t i = 1; i < METHOD_COUNT; i++)
+    if (strcmp(methods[i], word) == 0)
+      return (Model__BackupMethod)i;
+  return MODEL__BACKUP_METHOD__METHOD_UNKNOWN;
+}
+
 void snapshot_read_tag(const char *tag, Node__BackupSnapshot *to) {
   const char *value;
   if ((value = value_of(tag, "orca.number=")))
@@ -82,8 +102,12 @@ void snapshot_read_tag(const char *tag, Node__BackupSnapshot *to) {
     set_once(&to->node, value);
   else if ((value = value_of(tag, "orca.slot=")))
     set_once(&to->slot, value);
+  else if ((value = value_of(tag, "orca.method=")))
+    PB_SET(to, method, method_of(value));
+  else if ((value = value_of(tag, "orca.engine=")))
+    set_once(&to->engine, value);
   else if ((value = value_of(tag, "orca.volume=")))
     snapshot_add_volume(to, value);
-  else if ((value = value_of(tag, "orca.incomplete=")))
+  else if ((value = value_of(tag, "orca.incomplete=")) && to->gap != MODEL__BACKUP_GAP__GAP_HOOK)
     PB_SET(to, gap, gap_of(value));
 }

@@ -12,8 +12,8 @@ import traceback
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-sys.path[:0] = [str(HERE), str(ROOT / "tests/lib")]
-BENCHES = ["deploy", "rollout", "compose", "handover", "push", "build", "image_push", "api", "proxy", "tls", "h2", "fairness", "ports", "store", "masters", "logs", "forwarding", "exec", "volume_move", "upgrade", "network", "service_address", "power_cut", "database", "gossip", "wasm", "web", "scale", "placement", "footprint"]
+sys.path[:0] = [str(HERE), str(HERE / "data"), str(ROOT / "tests/lib")]
+BENCHES = ["deploy", "rollout", "compose", "handover", "push", "build", "image_push", "api", "proxy", "tls", "h2", "fairness", "ports", "store", "masters", "logs", "forwarding", "exec", "volume_move", "backup", "upgrade", "network", "service_address", "power_cut", "database", "gossip", "wasm", "web", "scale", "placement", "footprint"]
 
 
 def main():

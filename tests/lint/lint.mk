@@ -31,11 +31,12 @@ lint-links:
 lint-cores: all
 	@python3 tests/lint/cores.py $(B)
 TYPED_PYTHON := orcactl/templates/postgres/image/orca_postgres tests/lib/docker_images/debian_image.py tests/lib/docker_images/built_images.py tests/lib/nixpacks.py tests/lint/changed.py tests/lint/links.py tests/lib/servers/hooks.py tests/lib/servers/knot.py tests/lib/node_pair.py tests/lib/nat_router.py tests/lib/docker_images/package_image.py tests/lib/components.py tests/lib/servers/origin.py tests/lib/compose tests/lib/container_probe.py
+TYPED_PYTHON += tests/integration/data/file_trees.py
 lint-python:
 	@flake8 tests orcactl/templates
 	@mypy --strict --cache-dir $(B)/mypy --no-error-summary $(TYPED_PYTHON)
 	@# These build on modules without annotations.
-	@MYPYPATH=tests/lib:tests/bench mypy --strict --follow-imports=silent --allow-untyped-calls --cache-dir $(B)/mypy-on-untyped --no-error-summary tests/lib/virtual_machine.py tests/lib/docker_images/engine_images.py \
+	@MYPYPATH=tests/lib:tests/bench mypy --strict --follow-imports=silent --allow-untyped-calls --cache-dir $(B)/mypy-on-untyped --no-error-summary tests/lib/virtual_machine.py tests/lib/docker_images/engine_images.py tests/bench/data/bench_backup.py \
 	  tests/lib/databases tests/bench/bench_database.py tests/lib/docker_images/crafted_images.py tests/lib/pypi_tools.py tests/lib/servers/role_service.py tests/bench/bench_rollout.py tests/lib/web_page.py tests/integration/web/web_demo.py
 lint-format:
 	@{ git diff --name-only --diff-filter=d $(LINTED_COMMIT) -- '*.[ch]' 2>/dev/null || git ls-files '*.[ch]'; } | xargs -r clang-format --dry-run --Werror

@@ -123,6 +123,8 @@ static void take_snapshot(Model__Backup *b, const char *node, const Node__Backup
   PB_SET(b, ended_ms, s->time_ms > b->requested_ms ? s->time_ms : b->requested_ms);
   PB_SET(b, size, s->size);
   PB_SET(b, gap, s->gap);
+  PB_SET(b, method, s->method);
+  api_set_text(&b->engine, spec_name_valid(PB_STR(s->engine)) ? s->engine : NULL);
   if (s->node || !b->node)
     api_set_text(&b->node, s->node ? s->node : node);
   free_strings(b->volumes, b->n_volumes);

@@ -7,6 +7,8 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "common/spec/backup_method.h"
 #include "orca-apiserver/controllers/backups/backup_catalog.h"
 #include "orca-apiserver/controllers/backups/backup_command.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
@@ -50,6 +52,39 @@ static const Node__RepositoryState *opened_in(const Node__BackupResult *result, 
   return NULL;
 }
 
+/* A node of an earlier release takes no snapshot, and reports no method. */
+static void take_method(const struct backup_run *run, Model__Backup *b) {
+  const Node__BackupSnapshot *label = run->task->label;
+  bool live = label->method == MODEL__BACKUP_METHOD__METHOD_SNAPSHOT && run->result->method != label->method;
+
+  PB_SET(b, method, live ? MODEL__BACKUP_METHOD__METHOD_LIVE : label->method);
+  PB_SET(b, pause_ms, run->result->pause_ms);
+  api_set_text(&b->engine, label->engine);
+}
+
+static void set_inconsistent(Model__Backup *b, const char *node, const char *cause) {
+  char text[600];
+  AUTO_FREE char *whole = xasprintf("inconsistent: on %s, %s", node, cause);
+  api_text_copy(text, sizeof text, whole);
+
+  PB_SET(b, gap, MODEL__BACKUP_GAP__GAP_INCONSISTENT);
+  api_set_text(&b->gap_detail, text);
+}
+
+static void take_gap(const struct backup_run *run, Model__Backup *b) {
+  const Node__BackupResult *result = run->result;
+  if (run->task->label->gap == MODEL__BACKUP_GAP__GAP_HOOK) /* a restore must know that the dump is outdated */
+    PB_SET(b, gap, MODEL__BACKUP_GAP__GAP_HOOK);
+  else if (result->gap == MODEL__BACKUP_GAP__GAP_INCONSISTENT)
+    set_inconsistent(b, run->node, PB_STR(result->gap_detail));
+  else if (result->gap)
+    PB_SET(b, gap, MODEL__BACKUP_GAP__GAP_FILES);
+  else if (backup_method_needs_snapshot(run->task->label->method, run->task->n_volumes) && !result->has_method)
+    set_inconsistent(b, run->node, "an earlier release takes no snapshots: finish `orcactl update`");
+  else
+    PB_SET(b, gap, run->task->label->gap);
+}
+
 static void take_copies(const struct backup_run *run, Model__Backup *b) {
   const Node__BackupResult *result = run->result;
   b->copies = xreallocarray(b->copies, b->n_copies + run->task->n_repositories, sizeof *b->copies);
@@ -67,9 +102,8 @@ static void take_copies(const struct backup_run *run, Model__Backup *b) {
   }
   PB_SET(b, size, result->size);
   PB_SET(b, added, result->added);
-  PB_SET(b, method, run->task->label->method);
-  api_set_text(&b->engine, run->task->label->engine);
-  PB_SET(b, gap, result->gap ? MODEL__BACKUP_GAP__GAP_FILES : run->task->label->gap);
+  take_method(run, b);
+  take_gap(run, b);
 }
 
 static void read_repositories(const struct backup_run *run, struct backup_catalog *catalog, struct storec_txn *txn) {
@@ -100,7 +134,7 @@ static void end_backup(const struct controller_context *ctx, const struct backup
   if (b->error)
     add_event(ctx, edit->txn, b, "backup.failed", "error", "failed", b->error);
   else if (b->gap)
-    add_event(ctx, edit->txn, b, "backup.incomplete", "warn", "is not complete", backup_gap_text(b->gap));
+    add_event(ctx, edit->txn, b, "backup.incomplete", "warn", "is not complete", backup_gap_reason(b));
   else
     add_event(ctx, edit->txn, b, "backup.completed", "info", "is complete", "");
 }

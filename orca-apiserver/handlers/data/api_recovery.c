@@ -53,7 +53,7 @@ static void volume_json(const char *id, const struct recovery_volume *v, struct 
   api_json_str(json, "node", v->node);
   api_json_str(json, "backup", backup);
   api_json_time(json, "from", v->backup ? v->backup->ended_ms : 0);
-  api_json_str(json, "incomplete", v->backup ? backup_gap_text(v->backup->gap) : "");
+  api_json_str(json, "incomplete", v->backup ? backup_gap_reason(v->backup) : "");
   api_json_object_end(json);
 }
 

@@ -95,8 +95,15 @@ const char *backup_gap_text(Model__BackupGap gap) {
                                       [MODEL__BACKUP_GAP__GAP_HOOK] = "its pre_hook was skipped, since no instance of the service ran",
                                       [MODEL__BACKUP_GAP__GAP_EXCLUDED] = "volumes were left out on request",
                                       [MODEL__BACKUP_GAP__GAP_VOLUMES] = "some of the volumes are on another node",
+                                      [MODEL__BACKUP_GAP__GAP_INCONSISTENT] = "inconsistent, since files were read while in use",
+                                      [MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME] =
+                                          "the service has data in a VOLUME of its image, which is not backed up: mount a named volume there",
                                       [MODEL__BACKUP_GAP__GAP_FILES] = "some files could not be read"};
   return (size_t)gap < sizeof texts / sizeof *texts ? texts[gap] : "something is missing in it";
+}
+
+const char *backup_gap_reason(const Model__Backup *backup) {
+  return backup->gap && backup->gap_detail ? backup->gap_detail : backup_gap_text(backup->gap);
 }
 
 /* `volume rename` gives a volume to member 1, or takes it back: its backups follow. NULL: that has not happened. */

@@ -104,7 +104,7 @@ static int print_end(struct ctl *ctl, const json_t *b, const char *use, const ch
   if (*json_text(ended, "error"))
     return ctl_error(ctl, ERR_IO, "%s: %.480s", id, json_text(ended, "error"));
   if (*gap && !json_flag(b, "excludes"))
-    return ctl_error(ctl, ERR_IO, "%s was saved, but something is missing in it: %.400s", id, gap);
+    return ctl_error(ctl, ERR_IO, "%s was saved, but is not complete: %.400s", id, gap);
   if (ctl->output == CTL_JSON)
     return CTL_OK;
   if (use && json_flag(b, "by_command"))

@@ -115,7 +115,7 @@ json_t *restic_run(const Node__BackupTask *task, const Keeper__BackupStep *step,
     copy->content = CONTENT_PARTIAL;
   } else if (step->kind == STEP(INIT) && !find_repository(path)) {
     create_repository(path);
-  } else if (step->kind >= STEP(READ_CONFIG) && step->kind != STEP(CLEAR) && step->kind != STEP(SYNC)) {
+  } else if (step->kind >= STEP(READ_CONFIG) && step->kind != STEP(CLEAR) && step->kind != STEP(SYNC) && step->kind != STEP(SNAPSHOT)) {
     return find_repository(path) ? run_in_repository(path, step, copy, wall_ms, end)
                                  : fail(end, "Fatal: no such file or directory Is there a repository at the following location?");
   }

@@ -11,6 +11,7 @@
 #include "common/bus/pb.h"
 #include "orca-keeper/backup/backup_core.h"
 #include "orca-keeper/backup/retention.h"
+#include "orca-keeper/backup/snapshot_tags.h"
 
 #define STEP(name) KEEPER__STEP_KIND__STEP_##name
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
@@ -115,6 +116,46 @@ static void test_hooks(void **state) {
          "pre_hook: exit code 2: no");
   expect(task_of(WORK(LOAD), 0, true), NULL, "RESTORE_HOOK START SYNC REMOVE", NULL);
   expect(task_of(WORK(LOAD), 0, true), ANSWERS({STEP(RESTORE_HOOK), .exit_code = 1}), "RESTORE_HOOK REMOVE", "restore_hook: exit code 1");
+}
+
+static Node__BackupTask *snapshot_task(bool hooks) {
+  Node__BackupTask *task = task_of(WORK(BACKUP), 1, hooks);
+  PB_SET(task->label, method, MODEL__BACKUP_METHOD__METHOD_SNAPSHOT);
+  return task;
+}
+
+static void test_a_failed_snapshot_or_flush_still_gives_a_backup(void **state) {
+  (void)state;
+  expect(snapshot_task(false), NULL, "SNAPSHOT START READ_CONFIG UNLOCK SAVE LIST REMOVE", NULL);
+  expect(snapshot_task(false), ANSWERS({STEP(SNAPSHOT), .exit_code = 1}), "SNAPSHOT START READ_CONFIG UNLOCK SAVE CHECK_UNCHANGED UNTAG LIST REMOVE",
+         NULL);
+  expect(snapshot_task(false), ANSWERS({STEP(SNAPSHOT), .exit_code = 1}, {STEP(CHECK_UNCHANGED), .exit_code = 1}),
+         "SNAPSHOT START READ_CONFIG UNLOCK SAVE CHECK_UNCHANGED LIST REMOVE", NULL);
+
+  /* Unchanged files do not make up for the flush. */
+  expect(snapshot_task(true), ANSWERS({STEP(PRE_HOOK), .exit_code = 1}, {STEP(SNAPSHOT), .exit_code = 1}),
+         "PRE_HOOK SNAPSHOT START READ_CONFIG UNLOCK SAVE CHECK_UNCHANGED LIST REMOVE POST_HOOK", NULL);
+}
+
+static void test_tags_carry_every_gap_and_method(void **state) {
+  (void)state;
+  for (unsigned n = 0; n <= MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME; n++) {
+    Node__BackupSnapshot label = NODE__BACKUP_SNAPSHOT__INIT, *parsed = pb_new(&node__backup_snapshot__descriptor);
+    label.gap = (Model__BackupGap)n;
+    label.method = (Model__BackupMethod)(n % model__backup_method__descriptor.n_values);
+    label.engine = PB_BORROW("redis");
+
+    size_t count;
+    char **tags = snapshot_tags(&label, &count);
+    for (size_t i = 0; i < count; i++)
+      snapshot_read_tag(tags[i], parsed);
+
+    assert_int_equal(parsed->gap, label.gap);
+    assert_int_equal(parsed->method, label.method);
+    assert_string_equal(parsed->engine, "redis");
+    free_strings(tags, count);
+    pb_free(parsed);
+  }
 }
 
 static void test_an_interrupted_task_only_ends(void **state) {
@@ -261,6 +302,8 @@ static void test_retention(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_hooks),
+      cmocka_unit_test(test_a_failed_snapshot_or_flush_still_gives_a_backup),
+      cmocka_unit_test(test_tags_carry_every_gap_and_method),
       cmocka_unit_test(test_an_interrupted_task_only_ends),
       cmocka_unit_test(test_a_target_that_fails_does_not_stop_the_next),
       cmocka_unit_test(test_missing_is_new_only_in_a_target_that_is_known_to_be_right),

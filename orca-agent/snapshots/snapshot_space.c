@@ -1,0 +1,53 @@
+#include "orca-agent/snapshots/snapshot_space.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <sys/param.h>
+
+#define RESERVE_MAX (UINT64_C(20) << 30)
+#define RESERVE_INODES_MAX 100000u
+#define CACHE_FREE_PERCENT 30u
+
+static uint64_t free_bytes(const struct statvfs *fs) {
+  return (uint64_t)fs->f_bavail * fs->f_frsize;
+}
+
+/* Excludes the blocks that are reserved for root, as df(1) does. */
+static uint64_t usable_bytes(const struct statvfs *fs) {
+  return (uint64_t)(fs->f_blocks - fs->f_bfree) * fs->f_frsize + free_bytes(fs);
+}
+
+static uint64_t reserved_bytes(const struct statvfs *fs) {
+  return MIN(usable_bytes(fs) / 10, RESERVE_MAX);
+}
+
+static uint64_t reserved_inodes(const struct statvfs *fs) {
+  return MIN(fs->f_files / 10, RESERVE_INODES_MAX);
+}
+
+int snapshot_space_check(const struct statvfs *fs, uint64_t bytes, struct err *err) {
+  uint64_t needed = bytes + reserved_bytes(fs);
+  if (free_bytes(fs) < needed)
+    return err_set(err, ERR_NO_SPACE, "there is no disk space for a snapshot: free at least %" PRIu64 " MiB on Docker's disk",
+                   ((needed - free_bytes(fs)) >> 20) + 1);
+
+  if (fs->f_favail < reserved_inodes(fs))
+    return err_set(err, ERR_NO_SPACE, "there are too few inodes for a snapshot: delete files on Docker's disk");
+  return 0;
+}
+
+int snapshot_space_check_fd(int fd, uint64_t bytes, struct err *err) {
+  struct statvfs fs;
+  if (fstatvfs(fd, &fs) < 0)
+    return err_errno(err, errno, "measuring the free disk space");
+
+  return snapshot_space_check(&fs, bytes, err);
+}
+
+bool snapshot_space_is_critical(const struct statvfs *fs) {
+  return free_bytes(fs) < reserved_bytes(fs) / 2 || fs->f_favail < reserved_inodes(fs) / 2;
+}
+
+bool snapshot_space_allows_cache(const struct statvfs *fs) {
+  return free_bytes(fs) >= usable_bytes(fs) / 100 * CACHE_FREE_PERCENT && fs->f_favail >= fs->f_files / 100 * CACHE_FREE_PERCENT;
+}

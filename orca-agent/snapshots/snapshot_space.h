@@ -1,0 +1,21 @@
+/* How much of a disk snapshots may use. They leave a reserve for applications: a tenth of the disk, at most 20 GiB. Threads: any. */
+#ifndef ORCA_AGENT_SNAPSHOTS_SNAPSHOT_SPACE_H
+#define ORCA_AGENT_SNAPSHOTS_SNAPSHOT_SPACE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/statvfs.h>
+
+#include "common/err.h"
+
+/* Fails with ERR_NO_SPACE if writing so many bytes would use the reserve. */
+int snapshot_space_check(const struct statvfs *fs, uint64_t bytes, struct err *err);
+int snapshot_space_check_fd(int fd, uint64_t bytes, struct err *err);
+
+/* Returns whether half of the reserve is used up. Even a snapshot that is being read must be removed then. */
+bool snapshot_space_is_critical(const struct statvfs *fs);
+
+/* Returns whether snapshots may stay as the basis of later ones. */
+bool snapshot_space_allows_cache(const struct statvfs *fs);
+
+#endif

@@ -1,0 +1,125 @@
+#include "orca-agent/snapshots/snapshot_tool.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/cleanup.h"
+#include "common/file.h"
+#include "common/loop.h"
+#include "orca-agent/snapshots/mirror_tree.h"
+#include "orca-agent/volumes/change_scan.h"
+
+#define PASSES_MAX 4u
+
+static void close_directory(DIR **directory) {
+  if (*directory)
+    closedir(*directory);
+}
+
+static int flush_volume(DIR *root, const char *name, struct err *err) {
+  AUTO_CLOSE int fd = openat(dirfd(root), name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (fd < 0)
+    return err_errno(err, errno, "%s", name);
+
+  return syncfs(fd) < 0 ? err_errno(err, errno, "flushing %s", name) : 0;
+}
+
+/* Scans each volume, or flushes it if scan is NULL. */
+static int visit_volumes(const char *root, struct change_scan *scan, struct err *err) {
+  AUTO(close_directory) DIR *directory = opendir(root);
+  if (!directory)
+    return err_errno(err, errno, "%s", root);
+
+  for (const struct dirent *entry; (errno = 0, entry = readdir(directory));) {
+    if (*entry->d_name == '.')
+      continue;
+
+    int rc = scan ? change_scan_walk(scan, root, entry->d_name, err) : flush_volume(directory, entry->d_name, err);
+    if (rc < 0)
+      return -1;
+  }
+  return errno ? err_errno(err, errno, "%s", root) : 0;
+}
+
+static int64_t uptime_ms(void) {
+  struct change_mark now = change_mark_now();
+  return (now.wall_ns - now.boot_ns) / NS_PER_MS;
+}
+
+static int copy_live(const char *from, const char *to, struct err *err) {
+  struct change_scan source = {0}, copy = {0};
+  if (visit_volumes(from, &source, err) < 0)
+    return -1;
+  if (visit_volumes(to, &copy, err) < 0)
+    return -1;
+
+  struct mirror_pass pass = {.missing_bytes = source.bytes > copy.bytes ? source.bytes - copy.bytes : 0};
+  int64_t previous_ms = INT64_MAX;
+  for (unsigned n = 1;; n++) {
+    int64_t begun_ms = uptime_ms();
+    if (mirror_tree(from, to, &pass, err) < 0)
+      return -1;
+    int64_t duration_ms = uptime_ms() - begun_ms;
+
+    /* Another pass may show that the volumes are idle, or leave less work for the pause. */
+    bool idle = !pass.unsettled && !pass.compared;
+    bool converging = duration_ms > CHANGE_SLACK_S * INT64_C(1000) && duration_ms < previous_ms / 2;
+    if (idle || n == PASSES_MAX || (pass.unsettled && !converging)) {
+      printf("%" PRIu64 " %" PRId64 "\n", source.bytes, duration_ms);
+      return idle ? SNAPSHOT_TOOL_OK : SNAPSHOT_TOOL_CHANGED;
+    }
+
+    previous_ms = duration_ms;
+    pass = (struct mirror_pass){0};
+  }
+}
+
+static int copy_paused(const char *from, const char *to, struct err *err) {
+  struct mirror_pass pass = {.paused = true};
+  if (mirror_tree(from, to, &pass, err) < 0)
+    return -1;
+
+  return pass.disturbed ? SNAPSHOT_TOOL_CHANGED : SNAPSHOT_TOOL_OK;
+}
+
+static int abandon(const char *from, const char *to, struct err *err) {
+  char mark[COPY_MARK_MAX];
+  if (mirror_clear(to, err) < 0)
+    return -1;
+
+  sleep(CHANGE_SLACK_S); /* so that earlier writes, such as a hook's, do not count as changes */
+  change_mark_text(change_mark_now(), mark);
+  if (visit_volumes(from, NULL, err) < 0)
+    return -1;
+
+  printf("%s", mark);
+  return SNAPSHOT_TOOL_OK;
+}
+
+static int check_unchanged(const char *from, const char *mark, struct err *err) {
+  struct change_scan scan = {.since_ns = change_mark_since(mark, change_mark_now()), .until_ns = INT64_MAX};
+  if (visit_volumes(from, &scan, err) < 0)
+    return -1;
+
+  return scan.changes || scan.untracked ? SNAPSHOT_TOOL_CHANGED : SNAPSHOT_TOOL_OK;
+}
+
+int snapshot_tool_main(const char *work, const char *from, const char *argument) {
+  static const struct {
+    const char *name;
+    int (*run)(const char *from, const char *argument, struct err *err);
+  } commands[] = {{"copy", copy_live}, {"finish", copy_paused}, {"abandon", abandon}, {"unchanged", check_unchanged}};
+  struct err err;
+
+  int code = err_set(&err, ERR_INVALID, "unknown command: snapshot %.40s", work);
+  for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
+    if (strcmp(commands[i].name, work) == 0)
+      code = commands[i].run(from, argument, &err);
+  if (code >= 0)
+    return code;
+
+  fputs(err.msg, stderr);
+  return err.code == ERR_NO_SPACE ? SNAPSHOT_TOOL_NO_SPACE : EXIT_FAILURE;
+}
