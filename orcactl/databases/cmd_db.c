@@ -21,11 +21,23 @@ static const char *or_dash(const char *text) {
 static void member_row(struct table *t, const json_t *member) {
   char size[16];
   const json_t *lag = json_object_get(member, "lag_bytes");
+  const json_t *free_bytes = json_object_get(member, "free_bytes");
   table_cell(t, TABLE_PLAIN, json_text(member, "name"));
   table_cell(t, TABLE_PLAIN, or_dash(json_text(member, "node")));
   table_cell(t, TABLE_PLAIN, or_dash(json_text(member, "role")));
   table_cell(t, TABLE_PLAIN, json_is_integer(lag) ? text_bytes((uint64_t)json_integer_value(lag), size) : "-");
+  table_cell(t, *json_text(member, "disk_problem") ? TABLE_RED : TABLE_PLAIN,
+             json_is_integer(free_bytes) ? BYTES(json_integer_value(free_bytes)) : "-");
   table_cell(t, json_flag(member, "ready") ? TABLE_GREEN : TABLE_RED, json_flag(member, "ready") ? "ready" : json_text(member, "problem"));
+}
+
+static void print_disk_problems(const json_t *members) {
+  json_each(member, members) {
+    if (*json_text(member, "disk_problem"))
+      view_say(stdout, "%s: %s", json_text(member, "name"), json_text(member, "disk_problem"));
+  }
+  if (!json_object_get(json_array_get(members, 0), "free_bytes"))
+    puts("This database's image does not monitor free space: see \"Update the member image\" in docs/services/databases.md.");
 }
 
 static void print_archive(const json_t *archive) {
@@ -47,7 +59,7 @@ static void print_archive(const json_t *archive) {
 static bool complete(const struct database *db, json_t *status) {
   bool all_ready = true, has_primary = false;
   json_each(member, json_object_get(status, "members")) {
-    all_ready = all_ready && json_flag(member, "ready");
+    all_ready = all_ready && json_flag(member, "ready") && !*json_text(member, "disk_problem");
     has_primary = has_primary || strcmp(json_text(member, "role"), "primary") == 0;
     json_each(instance, json_object_get(db->service, "instances")) {
       if (json_int(instance, "member") == (json_int_t)member_at + 1)
@@ -71,7 +83,9 @@ int cmd_db_status(struct ctl *ctl) {
   if (status && ctl->output == CTL_JSON) {
     ctl_print_json(ctl, status);
   } else if (status) {
-    view_table(ctl, &(struct table_form){member_row, .heads = {"MEMBER", "NODE", "ROLE", ">LAG", "STATE"}}, json_object_get(status, "members"), "");
+    view_table(ctl, &(struct table_form){member_row, .heads = {"MEMBER", "NODE", "ROLE", ">LAG", ">FREE", "STATE"}},
+               json_object_get(status, "members"), "");
+    print_disk_problems(json_object_get(status, "members"));
     print_archive(json_object_get(status, "archive"));
   }
   json_decref(status);

@@ -38,9 +38,19 @@ static int take_new_parts(json_t *service, const struct postgres_wish *wish, str
   return rc;
 }
 
+/* Returns the position of the disk check, or -1. */
+static int find_disk_check(const json_t *service) {
+  json_each(check, json_object_get(service, "checks")) {
+    if (strcmp(json_text(check, "path"), "/disk") == 0)
+      return (int)check_at;
+  }
+  return -1;
+}
+
 /* The new database has the old one's image, settings and secrets. It writes to the archive only as a stanza of its own. */
 static int describe(json_t *service, const struct postgres_wish *wish, const char *moment, struct err *err) {
   json_t *env = json_object_get(service, "env");
+  bool checks_disk = find_disk_check(service) >= 0;
   database_detach(service, wish->name);
   json_object_del(service, "project");
   json_object_set_new(service, "replicas", json_integer(wish->members));
@@ -53,7 +63,16 @@ static int describe(json_t *service, const struct postgres_wish *wish, const cha
     json_object_set_new(env, "PGBACKREST_STANZA", json_sprintf("%s-%u", wish->name, wish->major));
   else
     json_object_del(env, "PGBACKREST_STANZA");
-  return take_new_parts(service, wish, err);
+  if (take_new_parts(service, wish, err) < 0)
+    return -1;
+
+  /* The image of an earlier release would fail that check. */
+  json_t *checks = json_object_get(service, "checks");
+  if (!checks_disk)
+    json_array_remove(checks, (size_t)find_disk_check(service));
+  if (!json_array_size(checks))
+    json_object_del(service, "checks");
+  return 0;
 }
 
 /* The newest commits are in the archive only a minute later. A database that is gone has none to send. */

@@ -9,6 +9,13 @@ from .settings import MEMBER_PORT, Failure
 from .tools import request, say
 
 
+def disk_status(name: str) -> dict[str, Any]:
+    code, free = request(name, MEMBER_PORT, "/free")
+    if code != 200:  # it is down, or still runs an earlier image
+        return {"free_bytes": None, "disk_problem": ""}
+    return {"free_bytes": free, "disk_problem": request(name, MEMBER_PORT, "/disk")[1]}
+
+
 def status() -> dict[str, Any]:
     code, cluster = patroni.call("/cluster", timeout=10)
     known = {one["name"]: one for one in cluster["members"]} if code == 200 else {}
@@ -19,6 +26,7 @@ def status() -> dict[str, Any]:
         role = {"leader": "primary", "quorum_standby": "synchronous replica", "replica": "replica"}.get(one.get("role", ""))
         members.append({"name": name, "role": role if code else None, "timeline": one.get("timeline"), "ready": code == 200,
                         "lag_bytes": one["lag"] if isinstance(one.get("lag"), int) and code else None, "problem": problem if code else "it does not answer"})
+        members[-1] |= disk_status(name)
     primary = "".join(name for name, one in known.items() if one["role"] == "leader")
     return {"major": int(settings.variable("PG_MAJOR")), "members": members, "archive": archive_status(primary) if archive.is_wanted() else None}
 

@@ -11,7 +11,7 @@ import time
 import traceback
 from typing import Any, Callable, Optional
 
-from . import archive, etcd, guards, patroni, recovery
+from . import archive, catch_up, disk, etcd, guards, patroni, recovery
 from .settings import DATA, MEMBER_PORT, RUN, SOCKETS, VOLUME, Failure, Settings, variable
 from .tools import request, say
 
@@ -153,7 +153,7 @@ class Member:
         (DATA / "patroni.dynamic.json").unlink(missing_ok=True)  # it may be of a database with one member, which waited for no replica
         ACCEPTED.unlink(missing_ok=True)
         self.note("database", "")
-        self.patroni_process = patroni.start(self.settings, archive.parameters())
+        self.patroni_process = patroni.start(self.settings, archive.parameters(), catch_up.RESTORE_COMMAND if archive.is_wanted() else "")
         while self.patroni_process.poll() is None:
             if not patroni.is_primary():
                 self.settings_applied = False
@@ -183,6 +183,7 @@ class Member:
         self.marker = archive.mark_folder(self.settings.name)
         if not self.settings_applied:
             return
+        catch_up.renew_lost_slots(self.settings)
         archive.check_folder_is_shared(self.peers())
         if not archive.was_created():
             archive.create()
@@ -224,7 +225,9 @@ class Member:
     def answer(self, path: str) -> tuple[int, str]:
         if path == "/facts":
             return 200, json.dumps(dataclasses.asdict(self.facts()))
-        probe = {"/live": self.why_not_live, "/ready": self.why_not_ready, "/archive": self.why_not_archived}.get(path)
+        if path == "/free":
+            return 200, str(disk.free_bytes())
+        probe = {"/live": self.why_not_live, "/ready": self.why_not_ready, "/archive": self.why_not_archived, "/disk": disk.why_nearly_full}.get(path)
         problem = probe() if probe else "there is no such probe"
         return 503 if problem else 200, problem
 
@@ -281,6 +284,8 @@ class Member:
         self.spawn(self.serve)
         for task in (self.keep_etcd, self.keep_database, *([self.keep_archive] if archive.is_wanted() else [])):
             self.spawn(task)
+        if archive.is_wanted() and self.settings.peers:
+            self.spawn(lambda: catch_up.watch(self.settings))
         while not self.ending and not self.failed:
             time.sleep(0.1)
         self.ending = True

@@ -42,7 +42,7 @@ def _pass_log_on(lines: Iterable[bytes]) -> None:
         last = state or last
 
 
-def start(settings: Settings, archive_parameters: dict[str, str]) -> "subprocess.Popen[bytes]":
+def start(settings: Settings, archive_parameters: dict[str, str], restore_command: str) -> "subprocess.Popen[bytes]":
     users = {"superuser": {"username": "postgres", "password": variable("POSTGRES_PASSWORD")},
              "replication": {"username": "replicator", "password": _password("replicator")},
              "rewind": {"username": "rewinder", "password": _password("rewinder")}}
@@ -55,6 +55,7 @@ def start(settings: Settings, archive_parameters: dict[str, str]) -> "subprocess
         "postgresql": {
             "listen": "*:5432", "connect_address": f"{settings.name}:5432", "data_dir": str(DATA), "pgpass": str(RUN / "pgpass"),
             "authentication": users, "use_unix_socket": True, "use_unix_socket_repl": True, "basebackup": {"checkpoint": "fast"},
+            "recovery_conf": {"restore_command": restore_command} if restore_command else {},
             "pg_hba": ["local all all trust", "local replication all trust", "host replication replicator all scram-sha-256",
                        "host all all all scram-sha-256"],
             "parameters": {"unix_socket_directories": str(SOCKETS), "wal_receiver_timeout": "10s", "wal_sender_timeout": "10s",

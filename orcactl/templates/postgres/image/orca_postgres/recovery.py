@@ -26,8 +26,10 @@ def _has_recovered(socket: str) -> bool:
 
 
 @contextlib.contextmanager
-def _recovered(folder: pathlib.Path, stanza: str, *target: str) -> Iterator[str]:
-    """Yields the folder with the socket of a PostgreSQL that nobody else reaches, and that archives nothing."""
+def _recovered(folder: pathlib.Path, stanza: str, *target: str, keep_wal: bool = False) -> Iterator[str]:
+    """Yields the folder with the socket of a PostgreSQL that nobody else reaches, and that archives nothing.
+
+    keep_wal: the new timeline's history and WAL are queued, and archived when the database starts."""
     env = os.environ | {"PGBACKREST_STANZA": stanza, "PGBACKREST_PG1_PATH": str(folder), "PGBACKREST_ARCHIVE_ASYNC": "n"}
     if folder.exists():
         shutil.rmtree(folder)
@@ -37,6 +39,8 @@ def _recovered(folder: pathlib.Path, stanza: str, *target: str) -> Iterator[str]
         pathlib.Path(socket, "hba").write_text("local all all trust\n")
         options = {"listen_addresses": "", "unix_socket_directories": socket, "hba_file": f"{socket}/hba", "ident_file": "/dev/null", "archive_mode": "off",
                    "synchronous_standby_names": "", "shared_buffers": "128MB", "max_logical_replication_workers": "0", "logging_collector": "off"}
+        if keep_wal:
+            options |= {"archive_mode": "on", "archive_command": ""}
         server = subprocess.Popen(["postgres", "-D", str(folder), *(f"--{name}={value}" for name, value in options.items())], env=env, stdout=log, stderr=log)
         try:
             while not _has_recovered(socket):
@@ -54,7 +58,8 @@ def _recovered(folder: pathlib.Path, stanza: str, *target: str) -> Iterator[str]
 def restore_first_data() -> None:
     stanza, moment, folder = variable("POSTGRES_RESTORE_STANZA"), variable("POSTGRES_RESTORE_TO"), VOLUME / "restoring"
     say(f"restoring {stanza} to {moment}")
-    with _recovered(folder, stanza, *([] if moment == "latest" else ["--type=time", f"--target={moment}"])) as socket:
+    target = [] if moment == "latest" else ["--type=time", f"--target={moment}"]
+    with _recovered(folder, stanza, *target, keep_wal=stanza == os.environ.get("PGBACKREST_STANZA")) as socket:
         say(f"the last restored commit is of {sql('select pg_last_xact_replay_timestamp()', socket) or 'the backup'}")
         sql("".join(f"alter system reset {name};" for name in RECOVERY_PARAMETERS), socket)
     folder.rename(DATA)
