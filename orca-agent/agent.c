@@ -9,6 +9,7 @@
 #include "common/log.h"
 #include "orca-agent/assets/assets.h"
 #include "orca-agent/gossip/gossip.h"
+#include "orca-agent/images/image_backup.h"
 #include "orca-agent/node/packages.h"
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/exec/exec_marks.h"
@@ -185,6 +186,16 @@ static bool on_round(void *arg) {
 
 /* ---- life ---- */
 
+static struct bus_conn *master_connection(void *arg) {
+  const struct agent *a = arg;
+  return gateway_for_call(a->gateway);
+}
+
+static void on_images_prepared(void *arg, struct bus_call *call, const Node__BackupTask *task) {
+  const struct agent *a = arg;
+  backup_relay_assign(a->backups, call, task);
+}
+
 int agent_open(struct agent *a, struct daemon *d, struct err *err) {
   *a = (struct agent){.daemon = d, .loop = d->loop, .login_helpers.loop = d->loop};
   const struct node_config *config = &d->config;
@@ -213,6 +224,7 @@ int agent_open(struct agent *a, struct daemon *d, struct err *err) {
   a->packages = packages_open(a);
   a->snapshot_store = snapshot_store_open(a->loop, a->docker, &a->core);
   a->backups = backup_relay_open(a);
+  a->image_backup = image_backup_open(&(struct image_backup_context){a->loop, files_dir(a->files), master_connection, on_images_prepared, a});
   a->logs = log_streams_open(a);
   a->log_tail = log_tail_open(a);
   a->kept_logs = kept_logs_open(a);
@@ -259,6 +271,7 @@ void agent_close(struct agent *a) {
   volume_pauses_close(a);
   snapshot_free(a->backup_snapshot);
   snapshot_store_close(a->snapshot_store);
+  image_backup_close(a->image_backup);
   backup_relay_close(a->backups);
   a->backups = NULL;
   gateway_close(a->gateway);

@@ -5,6 +5,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/postgres_version.h"
 #include "orca-scheduler/volume_placement.h"
 
 bool member_node_answers(const struct place_node *node) {
@@ -89,7 +90,10 @@ static bool find_home(const struct sched_state *state, const struct sched_servic
     bool loads = volume_awaits_loader(record, service->name) && !volumes_have_loader(service) && volumes_loading_member(service) == member;
     const char *node = loads ? PB_STR(record->operation->node) : volume_home(record);
     if (!loads && record->state != MODEL__VOLUME_STATE__VOLUME_READY && record->state != MODEL__VOLUME_STATE__VOLUME_FILLING) {
-      if (record->state == MODEL__VOLUME_STATE__VOLUME_LOST && !record->renamed_to && service->record && service->record->replicas > 1)
+      bool lost = record->state == MODEL__VOLUME_STATE__VOLUME_LOST && !record->renamed_to;
+      if (lost && postgres_archive_stanza(revision->spec))
+        snprintf(why, VOLUME_TEXT, "its volume %.64s is lost: `orcactl status` shows how to recover the database", use.name);
+      else if (lost && service->record && service->record->replicas > 1)
         snprintf(why, VOLUME_TEXT, "its volume %.64s is lost: `orcactl member replace %.130s %u` gives it an empty one", use.name, service->id,
                  member);
       else

@@ -46,6 +46,14 @@ bool postgres_has_members(const Model__ServiceSpec *spec) {
   return spec->build && value_of(spec->env, spec->n_env, "POSTGRES_MEMBERS") && value_of(spec->build->args, spec->build->n_args, "MAJOR");
 }
 
+const char *postgres_archive_stanza(const Model__ServiceSpec *spec) {
+  if (!spec || !spec->identity || !postgres_has_members(spec))
+    return NULL;
+
+  const char *stanza = value_of(spec->env, spec->n_env, "PGBACKREST_STANZA");
+  return stanza && *stanza ? stanza : NULL;
+}
+
 unsigned postgres_major(const Model__ServiceSpec *spec) {
   return postgres_has_members(spec) ? major_at(value_of(spec->build->args, spec->build->n_args, "MAJOR"))
                                     : postgres_image_major(PB_STR(spec->image), NULL, NULL);

@@ -12,6 +12,8 @@
 unsigned postgres_image_major(const char *image, size_t *ret_at, size_t *ret_len);
 /* Whether `orcactl db create --replicas` has written it. */
 bool postgres_has_members(const Model__ServiceSpec *spec);
+/* Returns the pgBackRest stanza that such a database archives to. NULL: it has no archive, or spec is NULL. */
+const char *postgres_archive_stanza(const Model__ServiceSpec *spec);
 unsigned postgres_major(const Model__ServiceSpec *spec); /* 0: unknown */
 /* Whether both are known, and differ. */
 bool postgres_majors_differ(const Model__ServiceSpec *a, const Model__ServiceSpec *b);

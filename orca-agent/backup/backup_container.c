@@ -5,6 +5,7 @@
 #include "common/bus/pb.h"
 #include "orca-agent/backup/backup_commands.h"
 #include "orca-agent/snapshots/snapshot.h"
+#include "orca-agent/images/image_backup.h"
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_tasks.h"
@@ -85,6 +86,8 @@ json_t *backup_container_json(const struct agent *a, const Node__BackupTask *tas
   json_t *mounts = task->cluster ? cluster_files(files) : volumes(a, task, err);
   if (!mounts)
     return NULL;
+  if (task->cluster && task->images)
+    json_array_append_new(mounts, tool_container_bind(image_backup_directory(a->image_backup), "/volumes/cluster/images", true));
   /* DAC_OVERRIDE: files of volumes, and a target's folder, may be any user's. What is not to be changed is mounted read-only. */
   json_t *capabilities = fills ? json_pack("[s, s, s, s]", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID") : json_pack("[s]", "DAC_OVERRIDE");
   json_t *host = json_pack("{s:{s:s, s:s*, s:s*}, s:o}", "Tmpfs", "/tmp", "", "/volumes/cluster", task->cluster ? "" : NULL, BACKUP_RESTORE_ROOT,

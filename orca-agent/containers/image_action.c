@@ -14,6 +14,7 @@
 #include "orca-agent/docker/docker_auth.h"
 #include "orca-agent/docker/docker_lines.h"
 #include "orca-agent/docker/image_copies.h"
+#include "orca-agent/gateway/gateway_rpc.h"
 #include "orca-agent/gateway/queries.h"
 #include "orca-agent/images/image_fetch.h"
 #include "orca-agent/wasm/wasm_image.h"
@@ -164,7 +165,7 @@ static void on_registry_answer(void *arg, const struct docker_reply *reply) {
     pull_end(p, ERR_DENIED,
              "another node has its own image with a name that the registry has too: write pull = \"always\", or give yours another name");
   else
-    image_fetch(p->a, at ? at + 1 : p->act.name, on_fetched, p);
+    image_fetch(p->a, gateway_for_call(p->a->gateway), at ? at + 1 : p->act.name, on_fetched, p);
 }
 
 /* p->ref: the name in the spec. */
@@ -280,7 +281,7 @@ void image_action_pull(struct agent *a, const struct agent_action *act) {
     return;
   }
   if (image_ref_is_id(act->name) && (image_ref_is_id(name) || strchr(name, '@') || wasm_image_is(name))) { /* no tag of a registry */
-    image_fetch(a, act->name, on_image_made, operation_new(a, act));
+    image_fetch(a, gateway_for_call(a->gateway), act->name, on_image_made, operation_new(a, act));
     return;
   }
   struct pulling *p = xcalloc(1, sizeof *p);

@@ -59,6 +59,13 @@ void image_ids_add_blob(struct image_ids *ids, const char *content, size_t len) 
   json_decref(json);
 }
 
+bool image_ids_contain(const struct image_ids *ids, const char *id) {
+  for (size_t n = 0; n < ids->count; n++)
+    if (strcmp(ids->links[n].from, id) == 0 || strcmp(ids->links[n].to, id) == 0)
+      return true;
+  return false;
+}
+
 static bool leads_to(const struct image_ids *ids, const char *from, const char *to) {
   unsigned char steps[LINKS_MAX] = {0}; /* after how many each link is reached; 0: not yet */
   for (size_t n = 0; n < ids->count; n++)

@@ -21,6 +21,8 @@ bool image_json_has_only(const json_t *object, const char *const *keys);
 void image_id_of(const void *content, size_t len, char out[IMAGE_ID_SIZE]);
 /* Records what a blob refers to, if it is a manifest or an index. */
 void image_ids_add_blob(struct image_ids *ids, const char *content, size_t len);
+/* Returns whether the ID is that of a manifest or index, or of something that one refers to. */
+bool image_ids_contain(const struct image_ids *ids, const char *id);
 /* Returns whether the image that Docker has loaded is the wanted one, as far as the blobs prove it. */
 bool image_ids_match(const struct image_ids *ids, const char *wanted, const char *loaded);
 

@@ -17,6 +17,8 @@
 #include "orca-agent/forward/forwarder.h"
 #include "orca-agent/gc/cleaner.h"
 #include "orca-agent/gossip/gossip.h"
+#include "orca-agent/images/image_backup.h"
+#include "orca-agent/images/image_fetch.h"
 #include "orca-agent/pushes/image_load.h"
 #include "orca-agent/pushes/layer_upload.h"
 #include "orca-agent/node/diagnose.h"
@@ -417,6 +419,8 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
   case NODE__CALL__BODY_START_EXEC:
     if (said->start_exec->build)
       image_build_start(g->a, call, said->start_exec);
+    else if (said->start_exec->from_cache)
+      image_backup_serve(g->a->image_backup, call, PB_STR(said->start_exec->image));
     else
       exec_sessions_start(g->a->execs, call, said->start_exec);
     break;
@@ -446,6 +450,9 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
   case NODE__CALL__BODY_LOOK_AT_IMAGES:
     image_query(g->a, said->look_at_images, call);
     break;
+  case NODE__CALL__BODY_COPY_IMAGE:
+    image_fetch_copy(g->a, conn, call, PB_STR(said->copy_image->image));
+    break;
   case NODE__CALL__BODY_FIND_LAYERS:
     layer_upload_find(g->a, call, said->find_layers);
     break;
@@ -459,7 +466,10 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     reboot_run(g->a, call, said->run_backup);
     break;
   case NODE__CALL__BODY_BACKUP_TASK:
-    backup_relay_assign(g->a->backups, call, said->backup_task);
+    if (said->backup_task->images && !backup_relay_is_busy(g->a->backups))
+      image_backup_prepare(g->a->image_backup, call, said->backup_task);
+    else
+      backup_relay_assign(g->a->backups, call, said->backup_task);
     break;
   case NODE__CALL__BODY_HOLD_VOLUMES:
     volume_hold_start(g->a, call, said->hold_volumes);

@@ -10,6 +10,8 @@
 #include "common/json.h"
 #include "orca-agent/docker/docker_auth.h"
 #include "orca-agent/docker/image_copies.h"
+#include "orca-agent/images/image_backup.h"
+#include "orca-agent/images/image_cache.h"
 #include "orca-agent/replies.h"
 
 #define LOOK_TIMEOUT (2 * NS_PER_SEC)
@@ -57,6 +59,10 @@ static void on_image(void *arg, const struct docker_reply *reply) {
     PB_SET(found, local, agent_image_may_be_local(id, *digest ? digest : NULL));
     add_architecture(found, json_text(reply->json, "Os"), json_text(reply->json, "Architecture"));
   }
+  if (!found->image && reply->code != ERR_NOT_FOUND)
+    PB_SET(found, unknown, true);
+  if (!q->a->closing && image_cache_has(image_backup_directory(q->a->image_backup), q->list[q->at].name))
+    PB_SET(found, cached, true);
   q->at++;
   ask_next(q);
 }

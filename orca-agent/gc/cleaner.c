@@ -349,6 +349,10 @@ void cleaner_note(struct cleaner *c, const json_t *containers) {
     log_warn("unused images were not removed", "error", err.msg);
 }
 
+void cleaner_adopt_image(struct cleaner *c, const char *id) {
+  gc_record_use(&c->record, id, "", loop_wall(c->a->loop) / NS_PER_MS);
+}
+
 struct cleaner *cleaner_open(struct agent *a, cleaner_ask_fn *ask) {
   struct cleaner *c = xcalloc(1, sizeof *c);
   c->a = a;

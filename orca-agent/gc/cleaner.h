@@ -17,6 +17,8 @@ void cleaner_close(struct cleaner *c); /* once Docker's and the masters' calls h
 
 /* Takes Docker's list of this node's containers (GET /containers/json): records which images are in use, and starts what [gc] schedule says. */
 void cleaner_note(struct cleaner *c, const json_t *containers);
+/* Records an image that no container may ever use, so that it is removed once the cluster no longer needs it. */
+void cleaner_adopt_image(struct cleaner *c, const char *id);
 /* Answers the call when everything is done. */
 void cleaner_run(struct cleaner *c, const Node__CleanUp *what, struct bus_call *call);
 

@@ -11,8 +11,9 @@
 #include "common/log.h"
 #include "orca-agent/docker/docker_lines.h"
 #include "orca-agent/docker/image_copies.h"
-#include "orca-agent/gateway/gateway_rpc.h"
+#include "orca-agent/gc/cleaner.h"
 #include "orca-agent/images/image_archive.h"
+#include "orca-agent/replies.h"
 
 #define LOADED "Loaded image ID: "
 
@@ -121,11 +122,11 @@ static void on_stream_failed(void *arg, const struct err *why) {
   struct fetch *f = arg;
   char text[400];
   f->stream = NULL;
-  snprintf(text, sizeof text, "it is in no registry, and was not taken from another node: %.300s", why->msg);
+  snprintf(text, sizeof text, "fetching it from another node: %.300s", why->msg);
   end(f, why->code, text);
 }
 
-void image_fetch(struct agent *a, const char *id, image_fetch_fn *done, void *arg) {
+void image_fetch(struct agent *a, struct bus_conn *master, const char *id, image_fetch_fn *done, void *arg) {
   static const struct bus_call_ops ops = {.done = on_stream_done, .failed = on_stream_failed, .item = on_item};
   struct fetch *f = xcalloc(1, sizeof *f);
   Node__FetchImage fetch = NODE__FETCH_IMAGE__INIT;
@@ -136,9 +137,43 @@ void image_fetch(struct agent *a, const char *id, image_fetch_fn *done, void *ar
   fetch.image = (char *)(uintptr_t)id;
   call.body_case = NODE__CALL__BODY_FETCH_IMAGE;
   call.fetch_image = &fetch;
-  f->stream = bus_call(gateway_for_call(a->gateway), &call.base, 0, &ops, f);
+  f->stream = bus_call(master, &call.base, 0, &ops, f);
   f->load = docker_call(
       a->docker,
       &(struct docker_options){.method = "POST", .path = "/images/load?quiet=1", .room = on_room, .data = on_answer, .done = on_loaded, .arg = f});
   bus_call_hold(f->stream); /* until Docker takes it */
+}
+
+/* ---- spare copies ---- */
+
+struct spare_copy {
+  struct agent *a;
+  struct bus_call *call; /* NULL once it was cancelled */
+  char id[IMAGE_ID_SIZE];
+};
+
+static void on_copied(void *arg, enum err_code code, const char *why) {
+  struct spare_copy *copy = arg;
+  char local[IMAGE_ID_SIZE];
+
+  if (code == ERR_NONE) {
+    cleaner_adopt_image(copy->a->cleaner, image_copies_find(files_dir(copy->a->files), copy->id, local));
+    reply_done(&copy->call);
+  } else {
+    reply_error(&copy->call, code, "%s", why);
+  }
+  free(copy);
+}
+
+void image_fetch_copy(struct agent *a, struct bus_conn *master, struct bus_call *call, const char *id) {
+  if (!image_ref_is_id(id)) {
+    reply_error(&call, ERR_INVALID, "not an image ID");
+    return;
+  }
+
+  struct spare_copy *copy = xcalloc(1, sizeof *copy);
+  copy->a = a;
+  snprintf(copy->id, sizeof copy->id, "%.71s", id);
+  reply_later(&copy->call, call);
+  image_fetch(a, master, id, on_copied, copy);
 }

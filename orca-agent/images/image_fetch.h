@@ -6,6 +6,8 @@
 
 /* `done` is called once, never before this returns. id: "sha256:…"; image_copies.h has the image's id on this node afterwards. */
 typedef void image_fetch_fn(void *arg, enum err_code code, const char *why);
-void image_fetch(struct agent *a, const char *id, image_fetch_fn *done, void *arg);
+void image_fetch(struct agent *a, struct bus_conn *master, const char *id, image_fetch_fn *done, void *arg);
+/* Fetches a spare copy at a master's request, and answers its call. */
+void image_fetch_copy(struct agent *a, struct bus_conn *master, struct bus_call *call, const char *id);
 
 #endif

@@ -10,6 +10,7 @@
   X(addresses)                                                                                                                                       \
   X(volumes)                                                                                                                                         \
   X(backups)                                                                                                                                         \
+  X(operations)                                                                                                                                      \
   X(rebalancing)                                                                                                                                     \
   X(maintenance)                                                                                                                                     \
   X(deploys)                                                                                                                                         \
@@ -18,6 +19,7 @@
   X(notices)                                                                                                                                         \
   X(heartbeat)                                                                                                                                       \
   X(images)                                                                                                                                          \
+  X(replication)                                                                                                                                     \
   X(platforms)                                                                                                                                       \
   X(builds)                                                                                                                                          \
   X(previews)                                                                                                                                        \

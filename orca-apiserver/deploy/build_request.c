@@ -23,7 +23,8 @@ uint64_t build_request(struct record_writer *writer, const char *project, const 
   const Model__ServiceSpec *spec = build_spec(writer->cache, project, name);
   const Model__Build *last = api_build_get(writer->cache, project, name, 0, NULL);
   if (!spec || !*PB_STR(spec->build->repo)) {
-    err_set(err, ERR_UNPROCESSABLE, "%s/%s has no repository to build, or is stopped: [service.build] repo", project, name);
+    err_set(err, ERR_UNPROCESSABLE,
+            "%s/%s has no repository to build, or is stopped: set [service.build] repo, or build local files with `orcactl deploy`", project, name);
     return 0;
   }
   if (last && last->state == MODEL__BUILD_STATE__BUILD_QUEUED && !*PB_STR(last->commit) && !*PB_STR(last->master))

@@ -80,7 +80,5 @@ Model__Job *api_job_new_revision(const struct api_cache *cache, const Model__Job
 void api_plan_put_revision(const Model__Revision *revision, struct storec_txn *txn);
 /* The highest revision number in use for this name, including instances of a removed service or job; new numbers follow it. */
 uint64_t api_plan_last_revision(const struct api_cache *cache, const char *project, const char *name);
-/* The target of a rollback without a number: the last revision that completed, else the previous one; 0: none. */
-uint64_t api_plan_rollback_target(const struct api_cache *cache, const Model__Service *service);
 
 #endif

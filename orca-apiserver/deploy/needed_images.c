@@ -9,6 +9,7 @@
 #include "common/image_ref.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
+#include "orca-apiserver/state/rollback_target.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
 #define NAME_MAX_LEN 700

@@ -10,6 +10,7 @@
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/gateway/masters_message.h"
 #include "orca-apiserver/gateway/overlay_message.h"
+#include "orca-apiserver/state/backups/archived_databases.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 
 void api_desired_init(struct api_desired *d, const char *node) {
@@ -57,10 +58,18 @@ static void free_release(Model__Revision *revision) {
   free(revision);
 }
 
+struct assignment {
+  Node__Assignment message;   /* first: freed through it */
+  Model__Revision *restoring; /* see archived_database_revision() */
+};
+
 static void add_assignment(Node__DesiredState *state, const struct api_cache *cache, const Model__Instance *instance, size_t *size) {
   const Model__Revision *revision = api_cache_revision(cache, PB_STR(instance->project), PB_STR(instance->service), instance->revision);
   const Model__RevisionStatus *resolved = api_cache_revision_status(cache, PB_STR(instance->project), PB_STR(instance->service), instance->revision);
-  Node__Assignment *a = pb_new(&node__assignment__descriptor);
+  struct assignment *own = xmalloc(sizeof *own);
+  *own = (struct assignment){NODE__ASSIGNMENT__INIT, archived_database_revision(cache, instance, revision)};
+  revision = own->restoring ? own->restoring : revision;
+  Node__Assignment *a = &own->message;
   a->instance = PB_BORROW(instance);
   bool release = is_release(instance) && revision && revision->spec && revision->spec->release;
   a->revision = release ? release_of(revision) : PB_BORROW(revision);
@@ -187,6 +196,7 @@ void api_desired_free(Node__DesiredState *state) {
     free(a->volumes);
     free_strings(a->new_paths, a->n_new_paths);
     free(a->status);
+    pb_free(((struct assignment *)a)->restoring);
     free(a);
   }
   free(state->assigned);

@@ -10,13 +10,18 @@
 #include "common/image_ref.h"
 #include "common/log.h"
 #include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/state/feature_levels.h"
+#include "orca-apiserver/state/image_copies.h"
 
 struct transfer {
   struct api *api;
   char image[80], to[64], from[64];
+  char error[200];         /* of the last node that may have it */
   struct bus_call *call;   /* of the agent that needs it */
   struct bus_call *source; /* of the one that sends it */
   Node__Item *held;        /* it waits for credit */
+  bool from_cache;         /* no Docker has supplied it, so the masters' image caches are asked */
+  bool started;            /* a part of the archive was passed on */
   struct api_smap tried;   /* nodes */
 };
 
@@ -47,6 +52,10 @@ static bool runs_image(const struct api_cache *cache, const Model__Instance *one
 }
 
 static bool is_needed(const struct api_cache *cache, const char *node, const char *id) {
+  const Model__ImageCopies *copies = image_copies_get(cache, id);
+  if (api_record(cache, API_MASTERS, node, NULL) || (copies && strcmp(PB_STR(copies->copying_to), node) == 0))
+    return true;
+
   size_t count;
   const struct api_smap_entry *all = api_cache_all(cache, API_INSTANCES, &count);
   for (size_t i = 0; i < count; i++)
@@ -69,6 +78,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   struct transfer *t = arg;
   struct err err;
   Node__Item *item = (Node__Item *)(void *)pb_unpack(&node__item__descriptor, body, len, &err);
+  t->started |= item && item->body_case == NODE__ITEM__BODY_EXEC && item->exec->out.len;
   if (!item || item->body_case != NODE__ITEM__BODY_EXEC) {
     err_set(&err, ERR_INTERNAL, "node %s: its answer is not understood", t->from);
     bus_fail(t->call, &err);
@@ -105,12 +115,19 @@ static void on_done(void *arg, const uint8_t *body, size_t len) {
 static void on_failed(void *arg, const struct err *why) {
   struct transfer *t = arg;
   t->source = NULL;
-  try_next(t, why->msg);
+  if (t->started) {
+    bus_fail(t->call, why);
+    transfer_free(t);
+    return;
+  }
+  try_next(t, why->code == ERR_NOT_FOUND ? "" : why->msg);
 }
 
 static bool ask(struct transfer *t, const char *node) {
   static const struct bus_call_ops ops = {.done = on_done, .failed = on_failed, .item = on_item};
-  struct bus_conn *conn = strcmp(node, t->to) == 0 || api_smap_get(&t->tried, node) ? NULL : gateway_agent(t->api->gateway, node);
+  /* A master also moves images between its own Docker and its image cache. */
+  bool is_requester = strcmp(node, t->to) == 0 && !api_record(&t->api->cache, API_MASTERS, node, NULL);
+  struct bus_conn *conn = is_requester || api_smap_get(&t->tried, node) ? NULL : gateway_agent(t->api->gateway, node);
   Node__StartExec start = NODE__START_EXEC__INIT;
   Node__Call call = NODE__CALL__INIT;
   uint64_t session;
@@ -121,6 +138,7 @@ static bool ask(struct transfer *t, const char *node) {
   *tried = t;
   snprintf(t->from, sizeof t->from, "%s", node);
   start.image = t->image;
+  PB_SET(&start, from_cache, t->from_cache);
   PB_SET(&start, session, session | 1);
   call.body_case = NODE__CALL__BODY_START_EXEC;
   call.start_exec = &start;
@@ -129,22 +147,43 @@ static bool ask(struct transfer *t, const char *node) {
 }
 
 /* The nodes that run it first. */
-static void try_next(struct transfer *t, const char *why) {
+static bool ask_next_docker(struct transfer *t) {
   const struct api_cache *cache = &t->api->cache;
   size_t count;
   const struct api_smap_entry *all = api_cache_all(cache, API_INSTANCE_STATUS, &count);
-  struct err err;
   for (size_t i = 0; i < count; i++) {
     const Model__InstanceStatus *status = API_MSG(&all[i], Model__InstanceStatus);
     const Model__Instance *one = api_cache_instance(cache, PB_STR(status->project), PB_STR(status->service), status->number);
     if (status->phase == MODEL__PHASE__PHASE_RUNNING && one && runs_image(cache, one, t->image) && ask(t, PB_STR(status->node)))
-      return;
+      return true;
   }
   all = api_cache_all(cache, API_NODES, &count);
   for (size_t i = 0; i < count; i++)
     if (ask(t, PB_STR(API_MSG(&all[i], Model__Node)->name)))
-      return;
-  err_set(&err, ERR_NOT_FOUND, "no connected node has this image, and no registry: build it again%s%.200s", *why ? "; the last one says: " : "", why);
+      return true;
+  return false;
+}
+
+static bool ask_next_cache(struct transfer *t) {
+  if (!t->from_cache)
+    api_smap_clear(&t->tried, NULL);
+  t->from_cache = true;
+
+  struct api_records masters = api_records(&t->api->cache, API_MASTERS);
+  for (const Model__Master *master; (master = api_next(&masters));)
+    if (node_has_feature_level(&t->api->cache, master->name, FEATURE_LEVEL_RECOVERY) && ask(t, master->name))
+      return true;
+  return false;
+}
+
+static void try_next(struct transfer *t, const char *why) {
+  if (*why)
+    snprintf(t->error, sizeof t->error, "; node %s: %.120s", t->from, why);
+  if ((!t->from_cache && ask_next_docker(t)) || ask_next_cache(t))
+    return;
+
+  struct err err;
+  err_set(&err, ERR_NOT_FOUND, "no connected node has this image: `orcactl deploy` rebuilds it, `orcactl image push` uploads it%s", t->error);
   bus_fail(t->call, &err);
   transfer_free(t);
 }

@@ -6,7 +6,8 @@
 #include "orca-apiserver/rest/api.h"
 #include "proto/node.pb-c.h"
 
-/* Answers the call of the node's agent with the archive, now or later. An agent gets only images of instances that are bound to its node. */
+/* Answers the call of the node's agent with the archive, now or later. A worker gets only the images of its instances, and those that it was told to
+ * copy. */
 void gw_image_fetch(struct api *api, const char *node, struct bus_call *call, const Node__FetchImage *what);
 
 #endif

@@ -120,7 +120,7 @@ static const struct { const char *name, *json; } schemas[] = {
       F("arch", STR))},
   {"RemovedServices", OBJECT(F("removed", LIST(OBJECT(F("project", STR) "," F("name", STR) "," F("removed", TIME) "," F("spec", REF("ServiceSpec"))))))},
   {"Image", OBJECT(F("project", STR) "," F("name", STR) "," F("id", STR) "," F("architecture", STR) "," F("node", STR) "," F("size", INT) "," F("pushed", TIME) ","
-      F("pushed_by", STR) "," F("in_use", BOOL))},
+      F("pushed_by", STR) "," F("nodes", "{\"type\":[\"array\",\"null\"],\"items\":" STR "}") "," F("in_backup", BOOL) "," F("in_use", BOOL))},
   {"Images", OBJECT(F("images", LIST(REF("Image"))))},
   {"OneImage", OBJECT(F("image", REF("Image")))},
   {"NewImage", "{\"type\":\"object\",\"required\":[\"name\",\"config\"],\"additionalProperties\":false,\"properties\":{" F("name", STR) "," F("config", STR) "}}"},
@@ -148,10 +148,17 @@ static const struct { const char *name, *json; } schemas[] = {
   {"BackupScan", OBJECT(F("requested", TIME) "," F("ended", TIME) "," F("problems", LIST(STR)))},
   {"BackupInit", "{\"type\":\"object\",\"required\":[\"target\"],\"additionalProperties\":false,\"properties\":{" F("target", STR) "," F("node", STR) "}}"},
   {"BackupInitDone", OBJECT(F("target", STR) "," F("missing", INT))},
+  {"Operation", OBJECT(F("id", STR) "," F("kind", STR) "," F("state", STR) "," F("phase", STR) "," F("error", STR) "," F("cancel_requested", BOOL) "," F("by", STR) ","
+      F("created", TIME) "," F("ended", TIME) "," F("progress", OBJECT(F("done", INT) "," F("total", INT))) ","
+      F("steps", LIST(OBJECT(F("kind", STR) "," F("subject", STR) "," F("state", STR) "," F("detail", STR)))))},
+  {"Operations", OBJECT(F("operations", LIST(REF("Operation"))))},
   {"RecoveryOrder", "{\"type\":\"object\",\"additionalProperties\":false,\"properties\":{" F("restores", LIST(STR)) "}}"},
   {"Recovery", OBJECT(F("held", BOOL) "," F("waits_for", STR) "," F("silent_nodes", LIST(STR)) "," F("problems", LIST(STR)) "," F("restores", LIST(STR)) ","
+      F("unused_backups", LIST(OBJECT(F("volume", STR) "," F("backup", STR) "," F("reason", STR)))) ","
+      F("operation", STR) "," F("state_saved", TIME) "," F("images", LIST(OBJECT(F("service", STR) "," F("available", BOOL) "," F("remedy", STR)))) ","
       F("failed", LIST(OBJECT(F("project", STR) "," F("service", STR) "," F("slot", STR)))) ","
-      F("volumes", LIST(OBJECT(F("volume", STR) "," F("action", "{\"type\":\"string\",\"enum\":[\"keep\",\"restore\",\"anew\",\"wait\",\"lost\"]}") ","
+      F("volumes", LIST(OBJECT(F("volume", STR) "," F("action", "{\"type\":\"string\",\"enum\":[\"keep\",\"restore\",\"anew\",\"wait\",\"lost\",\"archive\",\"replica\"]}") ","
+      F("database", STR) "," F("member", INT) "," F("archive", STR) ","
       F("node", STR) "," F("backup", STR) "," F("from", TIME) "," F("incomplete", STR)))))},
   {"BackupUse", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("requested", TIME) "," F("ended", TIME) "," F("error", STR) "," F("by", STR) "," F("to", STR) "," F("node", STR) "," F("kept", LIST(STR)) "}}"},
   {"Backup", OBJECT(F("id", STR) "," F("project", STR) "," F("service", STR) ","

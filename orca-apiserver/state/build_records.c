@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "orca-apiserver/state/image_copies.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/records.h"
 
@@ -114,6 +115,11 @@ bool build_image_is_used(const struct api_cache *cache, const char *project, con
   return used;
 }
 
+bool build_image_is_unavailable(const struct api_cache *cache, const Model__Build *build) {
+  const char *id = built_image_id(PB_STR(build->image));
+  return id && image_is_unavailable(cache, id, PB_STR(build->node));
+}
+
 const Model__Build *build_of_sources(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *sources, int64_t now_ms) {
   struct api_records all = api_records_of_project(cache, API_BUILDS, spec->project);
   const Model__ServiceSpec *current = build_spec(cache, spec->project, spec->name);
@@ -123,7 +129,7 @@ const Model__Build *build_of_sources(const struct api_cache *cache, const Model_
     if (build->state != MODEL__BUILD_STATE__BUILD_SUCCEEDED || strcmp(PB_STR(build->sources), sources) != 0)
       continue;
     bool used = build_image_is_used(cache, spec->project, PB_STR(build->image), &failing);
-    if (failing || (!used && now_ms - build->ended_ms > RECENT_MS))
+    if (failing || build_image_is_unavailable(cache, build) || (!used && now_ms - build->ended_ms > RECENT_MS))
       continue;
     if (current && strcmp(PB_STR(current->image), PB_STR(build->image)) == 0)
       return build;

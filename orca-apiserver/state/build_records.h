@@ -20,6 +20,7 @@ const Model__ServiceSpec *build_spec(const struct api_cache *cache, const char *
 /* Whether a service or job of the project is to run the image. *ret_failing (may be NULL): one of them can't, perhaps since no node has it any more.
  */
 bool build_image_is_used(const struct api_cache *cache, const char *project, const char *image, bool *ret_failing);
+bool build_image_is_unavailable(const struct api_cache *cache, const Model__Build *build); /* no reachable node has it */
 /* The build of these sources whose image a deploy of the spec can name: its own image, another one in use, or a recent one. NULL: there is none. */
 const Model__Build *build_of_sources(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *sources, int64_t now_ms);
 /* SHA-256 of [service.build]: another one needs a new build. */

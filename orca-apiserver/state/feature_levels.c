@@ -26,6 +26,15 @@ const char *feature_level_blocker(const struct api_cache *cache, enum feature_le
   return first_below(cache, level, true);
 }
 
+bool masters_have_feature_level(const struct api_cache *cache, enum feature_level level) {
+  struct api_records masters = api_records(cache, API_MASTERS);
+
+  for (const Model__Master *master; (master = api_next(&masters));)
+    if (api_node_is_ready(cache, master->name) && !node_has_feature_level(cache, master->name, level))
+      return false;
+  return true;
+}
+
 struct newest_key {
   enum feature_level level;
   char path[160];

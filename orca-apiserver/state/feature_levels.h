@@ -11,6 +11,9 @@ bool node_has_feature_level(const struct api_cache *cache, const char *node, enu
 /* Returns the name of a reachable node below the level, or NULL. Unreachable nodes do not count, so that they cannot block a recovery. */
 const char *feature_level_blocker(const struct api_cache *cache, enum feature_level level);
 
+/* Returns whether every reachable master has the level, so that new kinds of records can be written. */
+bool masters_have_feature_level(const struct api_cache *cache, enum feature_level level);
+
 /* Adds a fault for each spec with a key that some node, reachable or not, would ignore. */
 void feature_levels_check_deploy(const struct api_cache *cache, const struct spec_set *set, struct spec_faults *faults);
 

@@ -5,6 +5,7 @@
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
+#include "orca-apiserver/views/recovery_health.h"
 #include "orca-apiserver/views/status_view.h"
 
 /* Of its volumes, a lost one if there is any. NULL: it has none of its own. */
@@ -52,6 +53,10 @@ void member_health(const struct api_cache *cache, const Model__Service *service,
   const char *project = PB_STR(service->project), *name = PB_STR(service->name);
   uint32_t count = members_wanted(cache, service);
   const Model__Rollout *rollout = count ? api_cache_rollout(cache, project, name) : NULL;
+  if (database_needs_archive(cache, service)) {
+    database_archive_problem(cache, service, problems);
+    return;
+  }
   if (rollout && *PB_STR(rollout->member_wait)) {
     health_summary_add(h, 22, "%s/%s: %s", project, name, rollout->member_wait);
     snprintf(text, sizeof text, "%.63s/%.63s: %.400s", project, name, rollout->member_wait);

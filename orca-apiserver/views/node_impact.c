@@ -7,6 +7,7 @@
 #include "common/spec/postgres_version.h"
 #include "common/spec/roles.h"
 #include "orca-apiserver/state/backups/backup_state.h"
+#include "orca-apiserver/state/image_copies.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/views/standby_view.h"
 #include "orca-apiserver/views/volume_view.h"
@@ -139,6 +140,21 @@ static void note_own_backups(const struct question *q, const Model__Service *ser
   snprintf(i->command, sizeof i->command, "orcactl db restore %.63s/%.63s --to latest", service->project, service->name);
 }
 
+static void note_only_image_copy(const struct question *q, const Model__Service *service, bool has_data, struct impact *i) {
+  struct api_records instances = api_records_of(q->cache, API_INSTANCES, service->project, service->name);
+  bool depends = false;
+  for (const Model__Instance *instance; (instance = api_next(&instances));)
+    if (instance->desired == MODEL__DESIRED__DESIRED_RUN)
+      depends |= revision_images_depend_on(q->cache, api_cache_revision(q->cache, service->project, service->name, instance->revision), q->node);
+  if (!depends)
+    return;
+
+  size_t used = has_data ? strlen(i->loses) : 0;
+  snprintf(i->loses + used, sizeof i->loses - used, "%sthe only copy of its image", has_data ? ", and " : "");
+  if (!has_data)
+    i->away = "until its image is built or pushed again";
+}
+
 static struct impact impact_on(const struct question *q, const Model__Service *service, const Model__ServiceSpec *spec) {
   struct presence p = presence_of(q, service);
   struct impact i = {p.here ? "stateless" : "unaffected", "no", 0, "nothing", ""};
@@ -153,6 +169,8 @@ static struct impact impact_on(const struct question *q, const Model__Service *s
     i.away = pinned || q->cache->tables[API_NODES].count == 1 ? UNTIL_BACK
              : q->quorum                                      ? "seconds, if another node has room"
                                                               : "until the masters are back";
+  if (p.here && !p.elsewhere && !pinned && q->cache->tables[API_NODES].count > 1)
+    note_only_image_copy(q, service, has_data, &i);
   return i;
 }
 

@@ -5,9 +5,12 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "orca-apiserver/state/backups/archived_databases.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/wanted_replicas.h"
+#include "orca-apiserver/views/recovery_health.h"
 #include "orca-apiserver/views/standby_view.h"
 #include "common/spec/engines/backup_rules.h"
 
@@ -280,6 +283,8 @@ void volume_health(const struct api_cache *cache, const Model__VolumeRecord *rec
   else
     snprintf(why, sizeof why, "volume %s is on %.63s, which does not answer", id, volume_home(record));
   health_summary_add(h, lost ? 95 : 89, "%s", why);
+  if (database_needs_archive(cache, archived_database_of_volume(cache, record)))
+    return;                                    /* member_health() names the archive */
   if (away && record->slot && !record->member) /* it can't be anywhere else */
     return;
   if (record->member && !volume_last_backup(cache, record) && record->n_copies <= 1 &&
@@ -303,6 +308,8 @@ static const Model__VolumeRecord *next_on_node(struct api_records *all, const ch
 
 /* What a per-node service keeps for its node ends with that node. A host path counts while a service has it. */
 static bool is_missed(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  if (node_is_gone(cache, volume_home(record)) && recovery_restores_volume(cache, record))
+    return false;
   if (record->slot && !record->member && !record->n_services)
     return false;
   return record->storage != MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH || *volume_first_user(cache, record);

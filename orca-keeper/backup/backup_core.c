@@ -625,6 +625,7 @@ void backup_core_init(struct backup_core *c, const Node__BackupTask *task) {
   result->repositories = xcalloc(task->n_repositories, sizeof *result->repositories);
   result->silent_targets = xcalloc(task->n_repositories, sizeof *result->silent_targets);
   result->n_copies = task->n_repositories;
+  result->images = task->images ? (Node__BackupImages *)(void *)pb_clone(&task->images->base) : NULL;
   for (size_t i = 0; i < task->n_repositories; i++) {
     result->copies[i] = pb_new(&model__backup_copy__descriptor);
     result->copies[i]->target = xstrdup(PB_STR(task->repositories[i]->target));

@@ -12,13 +12,10 @@
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
 #define NAME_LETTERS LETTERS "@:+" /* no comma, at which restic splits tags */
 
-static const char *const gaps[] = {[MODEL__BACKUP_GAP__GAP_HOOK] = "hook",
-                                   [MODEL__BACKUP_GAP__GAP_EXCLUDED] = "excluded",
-                                   [MODEL__BACKUP_GAP__GAP_VOLUMES] = "volumes",
-                                   [MODEL__BACKUP_GAP__GAP_FILES] = "files",
-                                   [MODEL__BACKUP_GAP__GAP_INCONSISTENT] = "inconsistent",
-                                   [MODEL__BACKUP_GAP__GAP_PARTIAL] = "partial",
-                                   [MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME] = "image-volume"};
+static const char *const gaps[] = {[MODEL__BACKUP_GAP__GAP_IMAGES] = "images",     [MODEL__BACKUP_GAP__GAP_HOOK] = "hook",
+                                   [MODEL__BACKUP_GAP__GAP_EXCLUDED] = "excluded", [MODEL__BACKUP_GAP__GAP_VOLUMES] = "volumes",
+                                   [MODEL__BACKUP_GAP__GAP_FILES] = "files",       [MODEL__BACKUP_GAP__GAP_INCONSISTENT] = "inconsistent",
+                                   [MODEL__BACKUP_GAP__GAP_PARTIAL] = "partial",   [MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME] = "image-volume"};
 #define GAP_COUNT (sizeof gaps / sizeof *gaps)
 
 static const char *const methods[] = {[MODEL__BACKUP_METHOD__METHOD_SNAPSHOT] = "snapshot",
@@ -78,7 +75,7 @@ static void set_once(char **field, const char *text) {
 /* A reason of a later release counts as unreadable files: the snapshot is not complete. */
 static Model__BackupGap gap_of(const char *word) {
   for (size_t i = 1; i < GAP_COUNT; i++)
-    if (strcmp(gaps[i], word) == 0)
+    if (gaps[i] && strcmp(gaps[i], word) == 0)
       return (Model__BackupGap)i;
   return MODEL__BACKUP_GAP__GAP_FILES;
 }

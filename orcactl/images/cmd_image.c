@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/cleanup.h"
 #include "common/image_ref.h"
 #include "common/json.h"
 #include "common/spec/spec.h"
@@ -95,20 +96,36 @@ int cmd_image_push(struct ctl *ctl) {
   return code;
 }
 
+static void nodes_cell(struct table *t, const json_t *image) {
+  const json_t *nodes = json_object_get(image, "nodes");
+  AUTO_BUF struct buf names = BUF_INIT(4096);
+  view_join(nodes, &names);
+
+  if (!json_is_array(nodes))
+    table_cell(t, TABLE_PLAIN, json_text(image, "node"));
+  else if (names.len)
+    table_cell(t, TABLE_PLAIN, buf_str(&names));
+  else
+    table_cell(t, TABLE_RED, "none: push it again");
+}
+
 static void row(struct table *t, const json_t *one) {
   table_cell(t, TABLE_PLAIN, json_text(one, "project"));
   table_cell(t, TABLE_PLAIN, json_text(one, "name"));
   table_cell(t, TABLE_PLAIN, json_text(one, "architecture"));
   table_cell(t, TABLE_PLAIN, BYTES(json_int(one, "size")));
   table_cell(t, TABLE_PLAIN, json_flag(one, "in_use") ? "yes" : "no");
-  table_cell(t, TABLE_PLAIN, json_text(one, "node"));
+  nodes_cell(t, one);
+  table_cell(t, TABLE_PLAIN, json_flag(one, "in_backup") ? "yes" : "no");
   table_cell(t, TABLE_PLAIN, AGE(json_text(one, "pushed")));
   table_cell(t, TABLE_PLAIN, json_text(one, "pushed_by"));
-  table_cell(t, TABLE_PLAIN, json_text(one, "id"));
+  if (t->wide)
+    table_cell(t, TABLE_PLAIN, json_text(one, "id"));
 }
 
 int cmd_image_list(struct ctl *ctl) {
-  static const struct table_form form = {row, {"PROJECT", "IMAGE", "ARCH", ">SIZE", "USED", "NODE", "AGE", "BY", "+ID"}, .minor = "BY,NODE,ARCH"};
+  static const struct table_form form = {
+      row, {"PROJECT", "IMAGE", "ARCH", ">SIZE", "USED", "NODES", "BACKUP", "AGE", "BY", "+ID"}, .minor = "BY,ARCH,BACKUP"};
   char project[64] = "", path[128];
   int code = ctl_value(ctl, "project") ? find_project(ctl, project) : CTL_OK;
   snprintf(path, sizeof path, "/api/v1/images%s%s", *project ? "?project=" : "", project);

@@ -72,7 +72,7 @@ static int plan_root_dirs(struct node_setup *plan, const char *root, struct err 
              : 0;
 }
 
-static int plan_paths(struct node_setup *plan, const char *root, struct err *err) {
+int node_setup_paths(struct node_setup *plan, const char *root, struct err *err) {
   if (plan_root_dirs(plan, root, err) < 0 || join_text(plan->api_dir, plan->key_dir, "apiserver", err) < 0 ||
       join_text(plan->store_mark_dir, plan->key_dir, NODE_STORE_MARK_DIR, err) < 0)
     return -1;
@@ -333,7 +333,7 @@ int node_setup_plan(const struct node_setup_options *options, struct node_setup 
   *ret = (struct node_setup){.worker = options->worker};
   if (!options->root && geteuid() != 0)
     return err_set(err, ERR_DENIED, "a node's files in /etc/orca are root's to make: run it with sudo, or in a folder of your own: --root DIR");
-  if (plan_paths(ret, options->root, err) < 0)
+  if (node_setup_paths(ret, options->root, err) < 0)
     return -1;
   if (access(ret->node_toml, F_OK) == 0)
     return err_set(err, ERR_CONFLICT, "%s exists: this node has been initialised already", ret->node_toml);
@@ -351,7 +351,7 @@ int node_setup_again(const struct node_setup_options *options, const char *maste
   struct node_config config;
   struct spec_faults faults = {0};
   *ret = (struct node_setup){.worker = true};
-  if (plan_paths(ret, options->root, err) < 0)
+  if (node_setup_paths(ret, options->root, err) < 0)
     return -1;
   if (access(ret->node_toml, F_OK) != 0)
     return 0;

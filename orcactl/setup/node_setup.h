@@ -42,6 +42,8 @@ struct node_setup_master {
   char key[BUS_KEY_LEN + 1], store_key[BUS_KEY_LEN + 1]; /* store_key "": this node is a worker */
 };
 
+/* Fills in only the paths; creates `root`, which may be NULL. */
+int node_setup_paths(struct node_setup *plan, const char *root, struct err *err);
 /* Checks the options and this machine; creates only `root`. ERR_CONFLICT: it is a node already, or a port is in use. */
 int node_setup_plan(const struct node_setup_options *options, struct node_setup *ret, struct err *err);
 /* For `join` on a machine that has joined the cluster of this master before, and was removed from it since, or lost the answer. Returns 1 with its

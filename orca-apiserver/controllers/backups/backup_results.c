@@ -11,6 +11,7 @@
 #include "common/spec/backup_method.h"
 #include "orca-apiserver/controllers/backups/backup_catalog.h"
 #include "orca-apiserver/controllers/backups/backup_command.h"
+#include "orca-apiserver/controllers/backups/backup_images.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
@@ -125,6 +126,8 @@ static void end_backup(const struct controller_context *ctx, const struct backup
   api_set_text(&b->node, run->node[0] ? run->node : NULL);
   if (run->result)
     take_copies(run, b);
+  if (run->result && backup_is_cluster(b))
+    backup_images_record(ctx->cache, run->result->images, b);
   if (b->by_command && !run->error[0])
     backup_command_take_result(run, b);
   api_set_text(&b->error, run->error[0] ? run->error : backup_is_restorable(b) ? NULL : "the node names no snapshot");

@@ -9,6 +9,7 @@
 #include "common/crypto/crypto.h"
 #include "common/spec/engines/backup_rules.h"
 #include "common/spec/members.h"
+#include "orca-apiserver/controllers/backups/backup_images.h"
 
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
 
@@ -233,6 +234,7 @@ Node__BackupTask *backup_task(const struct api_cache *cache, const struct keyrin
   backup_subject_find(cache, o->project, o->service, &subject);
   PB_SET(task, work, o->work);
   PB_SET(task, cluster, is_cluster(o->project) && o->work == WORK(BACKUP));
+  task->images = task->cluster ? backup_images_wanted(cache) : NULL;
   task->project = xstrdup(o->project);
   task->service = xstrdup(o->service);
   task->node = xstrdup(o->node);

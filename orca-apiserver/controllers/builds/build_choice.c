@@ -7,9 +7,12 @@
 #include "common/spec/architecture.h"
 #include "common/spec/volume_record.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/image_copies.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/state/wanted_replicas.h"
+
+#define REBUILD_INTERVAL_MS (INT64_C(15) * 60 * 1000)
 
 bool build_is_due(const struct api_cache *cache, const Model__ServiceSpec *spec) {
   uint8_t settings[32];
@@ -21,6 +24,25 @@ bool build_is_due(const struct api_cache *cache, const Model__ServiceSpec *spec)
     if (build->settings.len == sizeof settings && memcmp(build->settings.data, settings, sizeof settings) == 0)
       return false;
   return true;
+}
+
+bool build_must_replace_image(const struct api_cache *cache, const Model__ServiceSpec *spec, int64_t now_ms) {
+  const char *id = built_image_id(PB_STR(spec->image));
+  const Model__ImageCopies *copies = id ? image_copies_get(cache, id) : NULL;
+  if (!copies || image_source(cache, copies, "") || cluster_is_held(cache))
+    return false;
+
+  /* After a rollback the branch has the code that was rolled back, which must not return automatically. */
+  const Model__Build *good = api_build_last_good(cache, spec->project, spec->name);
+  if (!good || strcmp(PB_STR(good->image), spec->image) != 0 || !*PB_STR(good->commit))
+    return false;
+
+  const Model__Build *last = api_build_get(cache, spec->project, spec->name, 0, NULL);
+  if (!api_build_is_over(last) || (strcmp(PB_STR(last->by), BUILD_BY_RECOVERY) == 0 && now_ms - last->ended_ms < REBUILD_INTERVAL_MS))
+    return false;
+
+  bool failing;
+  return build_image_is_used(cache, spec->project, spec->image, &failing) && failing;
 }
 
 /* ---- nodes ---- */

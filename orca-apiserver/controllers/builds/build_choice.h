@@ -7,6 +7,10 @@
 /* Whether the service's repository was never built with its present settings. */
 bool build_is_due(const struct api_cache *cache, const Model__ServiceSpec *spec);
 
+#define BUILD_BY_RECOVERY "recovery"
+/* Returns whether the repository must be built again: an instance cannot start, and no reachable node has its image. */
+bool build_must_replace_image(const struct api_cache *cache, const Model__ServiceSpec *spec, int64_t now_ms);
+
 typedef bool build_may_use_fn(void *arg, const char *node); /* its agent is connected, and it builds nothing */
 /* A node of an architecture on which the service may run: where its last build ran, since Docker has its steps there, else the node with the least
  * memory in use. NULL: no node is free now. *ret_any: whether there is one at all. */

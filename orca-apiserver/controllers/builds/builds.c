@@ -113,8 +113,9 @@ static bool look_at(struct builds *b, const char *project, const char *name) {
   struct err err;
   if (!spec || !*PB_STR(spec->build->repo) || build_runs_has(&b->runs, project, name, 0))
     return false;
-  struct storec_txn *txn = build_is_due(b->ctx->cache, spec) ? storec_txn_new() : NULL;
-  if (txn && build_request(b->ctx->writer, project, name, "deploy", txn, &err)) {
+  bool lost = build_must_replace_image(b->ctx->cache, spec, controller_now_ms(b->ctx));
+  struct storec_txn *txn = lost || build_is_due(b->ctx->cache, spec) ? storec_txn_new() : NULL;
+  if (txn && build_request(b->ctx->writer, project, name, lost ? BUILD_BY_RECOVERY : "deploy", txn, &err)) {
     controller_commit(&b->controller, txn);
     return true;
   }

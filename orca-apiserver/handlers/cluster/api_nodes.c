@@ -208,7 +208,7 @@ static int build_removal(struct api_write *w, struct storec_txn *txn, struct err
   if (!node)
     return err_set(err, ERR_NOT_FOUND, "node not found: %s", r->param);
   if (strcmp(PB_STR(node->role), "master") == 0)
-    return err_set(err, ERR_CONFLICT, "%s is a master: it holds the cluster's state", r->param);
+    return err_set(err, ERR_CONFLICT, "%s is a master: it holds the cluster's state. Remove it with `orcactl master rm %s`", r->param, r->param);
   if (api_give_up_volumes(r, err) < 0)
     return -1;
   size_t left = api_instances_on(r, r->param);

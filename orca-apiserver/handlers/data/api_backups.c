@@ -169,6 +169,19 @@ static int build_new(struct api_write *w, struct storec_txn *txn, struct err *er
   return 0;
 }
 
+static int build_cluster_backup(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  struct change *c = w->ctx;
+  uint64_t number;
+  api_audit_target(w->request, "", "backup of the cluster");
+  if (!backup_has_cluster_key(&w->api->cache))
+    return err_set(err, ERR_CONFLICT, "the cluster has no recovery key: `orcactl backup key` creates one, and the first backup");
+  if (backup_add_cluster_record(&w->api->cache, w->request->who.name, api_now_ms(w->api), txn, &number, err) < 0)
+    return -1;
+
+  snprintf(c->id, sizeof c->id, BACKUP_CLUSTER_PROJECT "." BACKUP_CLUSTER_NAME ".%llu", (unsigned long long)number);
+  return 0;
+}
+
 static bool is_list_of_volumes(const json_t *list) {
   json_each(name, list) if (!spec_volume_name_valid(json_as_text(name))) return false;
   return json_is_array(list) && json_array_size(list) <= BACKUP_VOLUMES_MAX;
@@ -183,6 +196,11 @@ void api_post_backup(struct api_request *r) {
   }
   if (exclude && !is_list_of_volumes(exclude)) {
     api_fail_with(r, ERR_INVALID, "exclude: not a list of volumes' names");
+    return;
+  }
+  if (!exclude && strcmp(PB_STR(api_request_query(r, "project")), BACKUP_CLUSTER_PROJECT) == 0 && strcmp(service, BACKUP_CLUSTER_NAME) == 0) {
+    if (api_requires_all_projects(r))
+      api_write_start(r, build_cluster_backup, answer, xcalloc(1, sizeof(struct change)), free_change);
     return;
   }
   struct change *c = xcalloc(1, sizeof *c);

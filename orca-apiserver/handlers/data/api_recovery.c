@@ -4,11 +4,15 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/backups/archived_databases.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
+#include "orca-apiserver/state/kept_images.h"
+#include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 
 #define NODES_WAIT_MS 15000  /* an agent tries to connect every second, and reports within five */
@@ -30,6 +34,16 @@ static bool waits_for_node(const struct api *api, const char *node) {
   return waited >= 0 && waited < (cannot_report ? NODES_WAIT_MS : DOUBT_WAIT_MS);
 }
 
+static bool waits_for_images(const struct api *api, int64_t held_ms) {
+  int64_t waited = api_now_ms(api) - (held_ms > api->started_ms ? held_ms : api->started_ms);
+  AUTO(kept_images_fini) struct kept_images kept = kept_images_find(&api->cache);
+
+  for (size_t i = 0; i < kept.count; i++)
+    if (!kept.list[i].copies || kept.list[i].copies->observed_ms < held_ms)
+      return waited >= 0 && waited < DOUBT_WAIT_MS;
+  return false;
+}
+
 /* Of a cluster that is held. "": its plan is final. */
 static const char *waits_for(const struct api *api) {
   const Model__StorageState *state = api_record_at(&api->cache, API_STORAGE, KEY_STORAGE, NULL);
@@ -40,10 +54,12 @@ static const char *waits_for(const struct api *api) {
       return "nodes that may still run";
   if (!state->recorded_ms)
     return "the records of the volumes";
+  if (waits_for_images(api, state->held_ms))
+    return "the locations of images";
   return scan && scan->held_ms == state->held_ms && scan->ended_ms ? "" : "the lists of backups in the targets";
 }
 
-static void volume_json(const char *id, const struct recovery_volume *v, struct api_json *json) {
+static void volume_json(const struct api_cache *cache, const char *id, const struct recovery_volume *v, struct api_json *json) {
   char backup[BACKUP_ID_MAX] = "";
   if (v->backup)
     backup_id(v->backup, backup);
@@ -54,7 +70,59 @@ static void volume_json(const char *id, const struct recovery_volume *v, struct 
   api_json_str(json, "backup", backup);
   api_json_time(json, "from", v->backup ? v->backup->ended_ms : 0);
   api_json_str(json, "incomplete", v->backup ? backup_gap_reason(v->backup) : "");
+  if (v->database) {
+    char archive[ARCHIVE_NAME_MAX];
+    archived_database_location(archived_database_spec(cache, v->database), archive);
+    api_json_id(json, "database", v->database->project, v->database->name);
+    api_json_u64(json, "member", v->record->member);
+    api_json_str(json, "archive", archive);
+  }
   api_json_object_end(json);
+}
+
+static void images_json(const struct api_cache *cache, struct api_json *json) {
+  AUTO(kept_images_fini) struct kept_images kept = kept_images_find(cache);
+
+  for (size_t i = 0; i < kept.count; i++) {
+    const struct kept_image *image = &kept.list[i];
+    char remedy[IMAGE_REMEDY_MAX] = "";
+    if (!image->in_use)
+      continue;
+    if (!image_source(cache, image->copies, ""))
+      kept_image_remedy(image, remedy);
+
+    api_json_object(json, NULL);
+    api_json_id(json, "service", image->revision->project, image->revision->name);
+    api_json_bool(json, "available", !*remedy);
+    api_json_str(json, "remedy", remedy);
+    api_json_object_end(json);
+  }
+}
+
+static int64_t state_saved_ms(const struct api_cache *cache) {
+  const Model__Backup *backup = backup_newest_of_cluster(cache);
+  return backup ? backup->requested_ms : 0;
+}
+
+static void unused_backups_json(const struct api_cache *cache, const struct recovery_plan *plan, struct api_json *json) {
+  struct api_smap unused = {0};
+  recovery_unused_backups(cache, plan, state_saved_ms(cache), &unused);
+
+  for (size_t i = 0; i < unused.count; i++) {
+    const char *volume = unused.list[i].key;
+    const Model__Backup *backup = unused.list[i].value;
+    char id[BACKUP_ID_MAX];
+    backup_id(backup, id);
+
+    api_json_object(json, NULL);
+    api_json_str(json, "volume", volume);
+    api_json_str(json, "backup", id);
+    api_json_str(json, "reason",
+                 api_smap_has(&plan->volumes, volume) ? backup_gap_reason(backup)
+                                                      : "the saved state does not know this volume, so deploy its service first");
+    api_json_object_end(json);
+  }
+  api_smap_clear(&unused, NULL);
 }
 
 static void add_open_restores(const struct api_cache *cache, struct api_smap *ids) {
@@ -106,13 +174,24 @@ static void reply(struct api_request *r, const struct api_smap *released) {
   api_json_strings(&json, "problems", final ? scan->problems : NULL, final ? scan->n_problems : 0);
   api_json_array(&json, "volumes");
   for (size_t i = 0; i < plan.volumes.count; i++)
-    volume_json(plan.volumes.list[i].key, plan.volumes.list[i].value, &json);
+    volume_json(cache, plan.volumes.list[i].key, plan.volumes.list[i].value, &json);
   api_json_array_end(&json);
   api_json_array(&json, "restores");
   for (size_t i = 0; i < (released ? released : &ids)->count; i++)
     api_json_str(&json, NULL, (released ? released : &ids)->list[i].key);
   api_json_array_end(&json);
   failed_json(cache, &json);
+  api_json_array(&json, "images");
+  if (final)
+    images_json(cache, &json);
+  api_json_array_end(&json);
+  api_json_array(&json, "unused_backups");
+  if (final)
+    unused_backups_json(cache, &plan, &json);
+  api_json_array_end(&json);
+  api_json_time(&json, "state_saved", final ? state_saved_ms(cache) : 0);
+  const Model__Operation *operation = released ? operation_newest(cache, OPERATION_RESTORE_CLUSTER) : recovery_unfinished(cache);
+  api_json_str(&json, "operation", operation && !held ? operation->id : "");
   api_reply_end(r);
   api_smap_clear(&ids, NULL);
   recovery_plan_fini(&plan);

@@ -11,6 +11,7 @@
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/pushed_images.h"
+#include "orca-apiserver/views/image_health.h"
 
 #define LOAD_TIMEOUT (1800 * NS_PER_SEC)
 
@@ -25,6 +26,7 @@ static void image_json(const struct api_cache *cache, const Model__PushedImage *
   api_json_time(json, "pushed", image->pushed_ms);
   api_json_str(json, "pushed_by", PB_STR(image->by));
   api_json_bool(json, "in_use", pushed_image_user(cache, image, false) != NULL);
+  image_copies_json(cache, PB_STR(image->id), json);
   api_json_object_end(json);
 }
 

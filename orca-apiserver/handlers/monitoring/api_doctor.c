@@ -17,6 +17,7 @@
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/views/backup_health.h"
+#include "orca-apiserver/views/image_health.h"
 #include "orca-apiserver/views/role_view.h"
 
 #define AGENT_TIMEOUT (8 * NS_PER_SEC)
@@ -266,6 +267,7 @@ void api_get_doctor(struct api_request *r) {
   doctor_listen_check(&e->own, &r->api->cache, doctor_listen_is_here);
   doctor_network_check(&e->own, &r->api->cache);
   backup_health_check(&e->own, &r->api->cache, api_now_ms(r->api));
+  image_health_check(&e->own, &r->api->cache);
   role_view_doctor(&e->own, &r->api->cache, api_now_ms(r->api));
   for (size_t i = 0; i < count; i++)
     ask_agent(e, &list[i]);

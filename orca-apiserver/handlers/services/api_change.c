@@ -17,6 +17,7 @@
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/rollback_target.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define REPLICAS_MAX 10000

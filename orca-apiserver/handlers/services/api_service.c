@@ -15,8 +15,10 @@
 #include "orca-apiserver/views/backup_view.h"
 #include "orca-apiserver/views/explain_view.h"
 #include "orca-apiserver/views/health_summary.h"
+#include "orca-apiserver/views/image_health.h"
 #include "orca-apiserver/views/job_view.h"
 #include "orca-apiserver/views/member_view.h"
+#include "orca-apiserver/views/recovery_health.h"
 #include "orca-apiserver/views/status_view.h"
 #include "orca-apiserver/views/volume_view.h"
 
@@ -109,9 +111,12 @@ void api_get_status(struct api_request *r) {
   for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));)
     if (!limited || api_auth_sees(cache, &r->who, volume->project))
       volume_health(cache, volume, api_now_ms(r->api), &h, &json);
+  image_health_summary(&h, cache, limited ? api_request_sees : NULL, r, &json);
   api_json_array_end(&json);
   if (!limited) /* of the cluster's state and keys */
     backup_summary_json(cache, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, &json);
+  if (!limited)
+    recovery_health_summary(&h, cache);
   backup_health_summary(&h, cache, api_now_ms(r->api), limited ? api_request_sees : NULL, r);
   summary_json(r->api, &h, &json);
   api_reply_end(r);

@@ -5,14 +5,18 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/mutant.h"
+#include "orca-apiserver/state/backups/archived_databases.h"
+#include "orca-apiserver/state/feature_levels.h"
+#include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define NOT_FOUND "no node had it when the cluster was restored"
 
 const char *recovery_action_name(enum recovery_action action) {
-  static const char *const names[] = {"keep", "restore", "anew", "wait", "lost"};
+  static const char *const names[] = {"keep", "restore", "anew", "wait", "lost", "archive", "replica"};
   return names[action];
 }
 
@@ -72,7 +76,7 @@ static struct recovery_volume *add_unrecorded(const struct api_cache *cache, str
 }
 
 /* A backup in which something is missing is the last resort. */
-static bool is_better(const Model__Backup *b, const Model__Backup *than) {
+bool recovery_prefers(const Model__Backup *b, const Model__Backup *than) {
   return !than || (backup_is_whole(b) != backup_is_whole(than) ? backup_is_whole(b) : backup_is_newer(b, than));
 }
 
@@ -82,7 +86,7 @@ static void choose_backups(const struct api_cache *cache, struct recovery_plan *
     for (size_t i = 0; !backup_is_cluster(b) && backup_is_restorable(b) && i < b->n_volumes; i++) {
       struct recovery_volume *v = find(plan, b->project, b->volumes[i], backup_restore_slot(cache, b));
       v = v ? v : add_unrecorded(cache, plan, b, b->volumes[i]);
-      if (!v || v->action == RECOVERY_KEEP || !is_better(b, v->backup))
+      if (!v || v->action == RECOVERY_KEEP || !recovery_prefers(b, v->backup))
         continue;
       bool own = (*v->slot && !volume_slot_member(cache, v->project, v->name, v->slot)) ||
                  service_replicas_mode(api_cache_service(cache, b->project, b->service, NULL)) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;
@@ -104,10 +108,35 @@ static void mark_companions(const struct api_cache *cache, const struct recovery
     }
 }
 
+static bool has_surviving_member(const struct api_cache *cache, const struct recovery_plan *plan, const Model__Service *database) {
+  const Model__ServiceSpec *spec = archived_database_spec(cache, database);
+
+  for (uint32_t member = 1; member <= database->replicas; member++) {
+    const Model__VolumeRecord *data = archived_database_volume(cache, spec, member);
+    const struct recovery_volume *v = data ? find(plan, data->project, data->name, PB_STR(data->slot)) : NULL;
+    if (v && v->action == RECOVERY_KEEP)
+      return true;
+  }
+  return false;
+}
+
+static void choose_archives(const struct api_cache *cache, const struct recovery_plan *plan) {
+  for (size_t i = 0; i < plan->volumes.count; i++) {
+    struct recovery_volume *v = volume_at(plan, i);
+    v->database = v->record && v->action != RECOVERY_KEEP ? archived_database_of_volume(cache, v->record) : NULL;
+    if (!v->database)
+      continue;
+
+    v->backup = NULL;
+    v->action = has_surviving_member(cache, plan, v->database) ? RECOVERY_REPLICA : RECOVERY_ARCHIVE;
+  }
+}
+
 void recovery_plan(const struct api_cache *cache, struct recovery_plan *plan) {
   *plan = (struct recovery_plan){0};
   add_recorded(cache, plan);
   choose_backups(cache, plan);
+  choose_archives(cache, plan);
   for (size_t i = 0; i < plan->volumes.count; i++)
     if (volume_at(plan, i)->action == RECOVERY_RESTORE)
       mark_companions(cache, plan, volume_at(plan, i));
@@ -127,6 +156,21 @@ void recovery_backups(const struct recovery_plan *plan, struct api_smap *ids) {
   }
 }
 
+void recovery_unused_backups(const struct api_cache *cache, const struct recovery_plan *plan, int64_t saved_ms, struct api_smap *unused) {
+  struct api_records all = api_records(cache, API_BACKUPS);
+
+  for (const Model__Backup *b; (b = api_next(&all));)
+    for (size_t i = 0; !backup_is_cluster(b) && backup_is_restorable(b) && i < b->n_volumes; i++) {
+      char id[VOLUME_ID_MAX];
+      volume_id(id, b->project, b->volumes[i], backup_restore_slot(cache, b));
+      const struct recovery_volume *v = api_smap_get(&plan->volumes, id);
+
+      bool left_out = v ? v->action == RECOVERY_RESTORE && backup_is_newer(b, v->backup) : b->requested_ms > saved_ms;
+      if (left_out && backup_is_newer(b, api_smap_get(unused, id)))
+        *api_smap_slot(unused, id) = PB_BORROW(b);
+    }
+}
+
 bool recovery_has_failed(const struct api_cache *cache, const Model__Backup *b) {
   const Model__BackupUse *use = b->restore;
   for (size_t i = 0; use && use->ended_ms && *PB_STR(use->error) && i < use->n_lost_volumes; i++) {
@@ -136,6 +180,68 @@ bool recovery_has_failed(const struct api_cache *cache, const Model__Backup *b) 
       return true;
   }
   return false;
+}
+
+/* ---- the operation ---- */
+
+const Model__Operation *recovery_unfinished(const struct api_cache *cache) {
+  const Model__Operation *operation = operation_newest(cache, OPERATION_RESTORE_CLUSTER);
+  return operation && operation->state != OPERATION(SUCCEEDED) ? operation : NULL;
+}
+
+bool recovery_restores_database(const struct api_cache *cache, const Model__Service *service) {
+  const Model__Operation *operation = recovery_unfinished(cache);
+  if (!operation)
+    return false;
+
+  AUTO_FREE char *subject = xasprintf("%s/%s", service->project, service->name);
+  const Model__OperationStep *step = operation_find_step(operation, RECOVERY_STEP_DATABASE, subject);
+  return step && step->state != OPERATION(SUCCEEDED);
+}
+
+bool recovery_restores_volume(const struct api_cache *cache, const Model__VolumeRecord *volume) {
+  const Model__Operation *operation = recovery_unfinished(cache);
+  if (!operation)
+    return false;
+
+  const Model__Service *database = archived_database_of_volume(cache, volume);
+  if (database)
+    return recovery_restores_database(cache, database);
+
+  for (size_t i = 0; i < operation->n_steps; i++) {
+    const Model__OperationStep *step = operation->steps[i];
+    if (step->state != OPERATION(RUNNING) || !names_contain(step->items, step->n_items, volume->name))
+      continue;
+    const Model__Backup *backup = backup_by_id(cache, step->subject, NULL);
+    if (backup && strcmp(backup->project, volume->project) == 0 && strcmp(backup_restore_slot(cache, backup), PB_STR(volume->slot)) == 0)
+      return true;
+  }
+  return false;
+}
+
+static void add_step(Model__Operation *operation, const struct recovery_volume *v) {
+  if (v->action == RECOVERY_ARCHIVE) {
+    AUTO_FREE char *subject = xasprintf("%s/%s", v->database->project, v->database->name);
+    operation_add_step(operation, RECOVERY_STEP_DATABASE, subject);
+  } else if (v->action == RECOVERY_RESTORE) {
+    char id[BACKUP_ID_MAX];
+    backup_id(v->backup, id);
+    Model__OperationStep *step = operation_add_step(operation, RECOVERY_STEP_VOLUMES, id);
+    size_t capacity = step->n_items;
+    ARRAY_PUSH(step->items, step->n_items, capacity) = xstrdup(v->name);
+  }
+}
+
+/* Operations of the restored state belong to the lost cluster, and must be neither continued nor retried. */
+static void start_operation(const struct volume_edit *edit, const struct recovery_plan *plan) {
+  struct api_records earlier = api_records(edit->cache, API_OPERATIONS);
+  while (api_next(&earlier))
+    api_put_at(edit->txn, earlier.key, earlier.mod, NULL);
+
+  AUTO_PB Model__Operation *operation = operation_new(edit->cache, OPERATION_RESTORE_CLUSTER, edit->by, edit->now_ms);
+  for (size_t i = 0; i < plan->volumes.count; i++)
+    add_step(operation, volume_at(plan, i));
+  operation_put(edit->cache, operation, edit->txn);
 }
 
 /* ---- the release ---- */
@@ -148,7 +254,7 @@ static void mark_lost(struct volume_edit *edit, const struct recovery_volume *v)
   Model__VolumeRecord *record = volume_edit_open(edit, v->project, v->name, v->slot);
   if (!volume_exists(record))
     volume_create(edit, record, MODEL__VOLUME_STORAGE__STORAGE_DOCKER, MODEL__VOLUME_STATE__VOLUME_LOST);
-  if (record->state != MODEL__VOLUME_STATE__VOLUME_FILLING || v->backup)
+  if (record->state != MODEL__VOLUME_STATE__VOLUME_FILLING || v->backup || v->database)
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, NOT_FOUND);
 }
 
@@ -178,6 +284,8 @@ static void drop_use(Model__BackupUse **use) {
 void recovery_release(struct volume_edit *edit, const struct recovery_plan *plan) {
   struct api_records all = api_records(edit->cache, API_BACKUPS);
   volumes_release_cluster(edit);
+  if (masters_have_feature_level(edit->cache, FEATURE_LEVEL_RECOVERY))
+    start_operation(edit, plan);
   for (size_t i = 0; i < plan->volumes.count; i++)
     mark_lost(edit, volume_at(plan, i));
   for (const Model__Backup *b; (b = api_next(&all));) {

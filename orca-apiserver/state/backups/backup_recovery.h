@@ -12,6 +12,8 @@ enum recovery_action {
   RECOVERY_ANEW,    /* no backup has it, and it begins empty with the restore of `backup`, whose restore_hook may fill it */
   RECOVERY_WAIT,    /* it is the own one of a node that does not answer */
   RECOVERY_LOST,    /* no backup has it: it stays lost */
+  RECOVERY_ARCHIVE, /* `database` is restored from its archive */
+  RECOVERY_REPLICA, /* another member of `database` has survived */
 };
 const char *recovery_action_name(enum recovery_action action);
 
@@ -21,6 +23,7 @@ struct recovery_volume { /* pointers are borrowed from the cache */
   enum recovery_action action;
   const char *node; /* that keeps it, or that had it; may be "" */
   const Model__Backup *backup;
+  const Model__Service *database;
 };
 struct recovery_plan {
   struct api_smap volumes; /* PROJECT/NAME[@SLOT] → struct recovery_volume */
@@ -29,11 +32,28 @@ void recovery_plan(const struct api_cache *cache, struct recovery_plan *ret);
 void recovery_plan_fini(struct recovery_plan *plan);
 /* Adds the ids of the backups that the plan restores, as keys. */
 void recovery_backups(const struct recovery_plan *plan, struct api_smap *ids);
+/* Adds newer data that the plan leaves out, as PROJECT/NAME[@SLOT] → the newest such Model__Backup: incomplete backups of a volume that gets an older
+ * one, and volumes that were deployed after the state was saved. */
+void recovery_unused_backups(const struct api_cache *cache, const struct recovery_plan *plan, int64_t saved_ms, struct api_smap *unused);
 
 /* Whether a plan's restore of this backup has failed, and a volume that it was for is still not there. */
 bool recovery_has_failed(const struct api_cache *cache, const Model__Backup *backup);
 
-/* Ends the hold, drops the work that the restored state has as open, and requests the plan's restores, which the controller carries out. */
+/* Ends the hold, drops the work that the restored state has as open, requests the plan's restores, and starts the operation that sees them through.
+ */
 void recovery_release(struct volume_edit *edit, const struct recovery_plan *plan);
+
+/* Kinds of the operation's steps. */
+#define RECOVERY_STEP_VOLUMES "volumes"   /* subject: a backup's ID; items: its volumes to restore */
+#define RECOVERY_STEP_DATABASE "database" /* subject: PROJECT/NAME */
+#define RECOVERY_STEP_SERVICE "service"   /* likewise */
+
+/* Returns the newest recovery unless it has succeeded, else NULL. */
+const Model__Operation *recovery_unfinished(const struct api_cache *cache);
+/* Returns whether the unfinished recovery has yet to restore this database. */
+bool recovery_restores_database(const struct api_cache *cache, const Model__Service *service);
+/* Returns whether the unfinished recovery has yet to replace this volume, so that its lost node can be removed. */
+bool recovery_restores_volume(const struct api_cache *cache, const Model__VolumeRecord *volume);
+bool recovery_prefers(const Model__Backup *backup, const Model__Backup *than); /* true if `than` is NULL */
 
 #endif

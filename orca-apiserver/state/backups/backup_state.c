@@ -13,7 +13,9 @@
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
 #define RETRY_MS (INT64_C(10) * 60 * 1000)
 #define RETRIES 2u
-#define SETTLE_MS 3000 /* from the end of a rollout to the first backup by a command */
+#define CHANGE_DELAY_MS (INT64_C(60) * 1000)         /* from a deploy to the backup of the cluster */
+#define CHANGE_INTERVAL_MS (INT64_C(15) * 60 * 1000) /* between such backups */
+#define SETTLE_MS 3000                               /* from the end of a rollout to the first backup by a command */
 
 void backup_id(const Model__Backup *backup, char out[BACKUP_ID_MAX]) {
   snprintf(out, BACKUP_ID_MAX, "%.63s.%.63s.%" PRIu64, PB_STR(backup->project), PB_STR(backup->service), backup->number);
@@ -89,16 +91,16 @@ bool backup_is_newer(const Model__Backup *backup, const Model__Backup *than) {
 }
 
 const char *backup_gap_text(Model__BackupGap gap) {
-  static const char *const texts[] = {[MODEL__BACKUP_GAP__GAP_NONE] = "",
-                                      [MODEL__BACKUP_GAP__GAP_PARTIAL] =
-                                          "it is a partial dump by an earlier template, and may lack databases, users or routines",
-                                      [MODEL__BACKUP_GAP__GAP_HOOK] = "its pre_hook was skipped, since no instance of the service ran",
-                                      [MODEL__BACKUP_GAP__GAP_EXCLUDED] = "volumes were left out on request",
-                                      [MODEL__BACKUP_GAP__GAP_VOLUMES] = "some of the volumes are on another node",
-                                      [MODEL__BACKUP_GAP__GAP_INCONSISTENT] = "inconsistent, since files were read while in use",
-                                      [MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME] =
-                                          "the service has data in a VOLUME of its image, which is not backed up: mount a named volume there",
-                                      [MODEL__BACKUP_GAP__GAP_FILES] = "some files could not be read"};
+  static const char *const texts[] = {
+      [MODEL__BACKUP_GAP__GAP_NONE] = "",
+      [MODEL__BACKUP_GAP__GAP_PARTIAL] = "it is a partial dump by an earlier template, and may lack databases, users or routines",
+      [MODEL__BACKUP_GAP__GAP_IMAGES] = "built or pushed images are missing",
+      [MODEL__BACKUP_GAP__GAP_HOOK] = "its pre_hook was skipped, since no instance of the service ran",
+      [MODEL__BACKUP_GAP__GAP_EXCLUDED] = "volumes were left out on request",
+      [MODEL__BACKUP_GAP__GAP_VOLUMES] = "some of the volumes are on another node",
+      [MODEL__BACKUP_GAP__GAP_INCONSISTENT] = "inconsistent, since files were read while in use",
+      [MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME] = "the service has data in a VOLUME of its image, which is not backed up: mount a named volume there",
+      [MODEL__BACKUP_GAP__GAP_FILES] = "some files could not be read"};
   return (size_t)gap < sizeof texts / sizeof *texts ? texts[gap] : "something is missing in it";
 }
 
@@ -202,6 +204,21 @@ void backup_summary(const struct api_cache *cache, const char *project, const ch
     if (other.unproven)
       ret->unproven = other.unproven;
   }
+}
+
+const Model__Backup *backup_newest_of_cluster(const struct api_cache *cache) {
+  struct api_records all = api_records_of(cache, API_BACKUPS, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME);
+  const Model__Backup *newest = NULL;
+
+  for (const Model__Backup *backup; (backup = api_next(&all));)
+    if (backup_is_restorable(backup) && backup_is_newer(backup, newest))
+      newest = backup;
+  return newest;
+}
+
+bool backup_project_is_temporary(const struct api_cache *cache, const char *project) {
+  const Model__Project *record = api_record(cache, API_PROJECTS, project, NULL);
+  return (record && record->sandbox) || backup_is_of_preview(cache, project);
 }
 
 /* ---- the schedule ---- */
@@ -308,14 +325,56 @@ int64_t backup_overdue_ms(const struct api_cache *cache, const char *project, co
   return next * 1000;
 }
 
+/* Returns the time of the first deploy, new volume or secret change after since_ms, or INT64_MAX. Temporary projects and one-off tasks do not count.
+ */
+static int64_t first_change_after(const struct api_cache *cache, int64_t since_ms) {
+  int64_t first = INT64_MAX;
+
+  struct api_records revisions = api_records(cache, API_REVISIONS);
+  for (const Model__Revision *revision; (revision = api_next(&revisions));) {
+    if (revision->created_ms <= since_ms || revision->created_ms >= first || backup_project_is_temporary(cache, revision->project))
+      continue;
+    const Model__Job *job = api_cache_job(cache, revision->project, revision->name, NULL);
+    if (!job || !job->task)
+      first = revision->created_ms;
+  }
+
+  struct api_records volumes = api_records(cache, API_VOLUMES);
+  for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));)
+    if (volume->created_ms > since_ms && volume->created_ms < first && !backup_project_is_temporary(cache, volume->project))
+      first = volume->created_ms;
+
+  struct api_records secrets = api_records(cache, API_SECRETS);
+  for (const Model__Secret *secret; (secret = api_next(&secrets));) {
+    const char *project = PB_STR(secret->project);
+    if (secret->updated_ms > since_ms && secret->updated_ms < first && *project != '.' && !backup_project_is_temporary(cache, project))
+      first = secret->updated_ms;
+  }
+  return first;
+}
+
+/* Without this, a recovery would start yesterday's revisions on data that today's have migrated. */
+static int64_t due_after_change_ms(const struct api_cache *cache, const Model__Backup *last) {
+  int64_t changed_ms = first_change_after(cache, last->requested_ms);
+  if (changed_ms == INT64_MAX || !last->ended_ms)
+    return INT64_MAX;
+
+  int64_t due = changed_ms + CHANGE_DELAY_MS;
+  int64_t earliest = strcmp(PB_STR(last->by), BACKUP_BY_SCHEDULE) == 0 ? last->requested_ms + CHANGE_INTERVAL_MS : 0;
+  return due > earliest ? due : earliest;
+}
+
 int64_t backup_cluster_due_ms(const struct api_cache *cache) {
   const Model__BackupPolicy *policy = active_policy(cache, NULL);
   size_t count;
   const struct api_smap_entry *list = api_cache_of_service(cache, API_BACKUPS, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, &count);
   if (!policy || !count) /* the first one is made with its key */
     return INT64_MAX;
-  return next_backup(cache, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, "", PB_STR(policy->schedule),
-                     API_MSG(&list[0], Model__Backup)->requested_ms);
+
+  int64_t scheduled =
+      next_backup(cache, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, "", PB_STR(policy->schedule), API_MSG(&list[0], Model__Backup)->requested_ms);
+  int64_t after_change = due_after_change_ms(cache, API_MSG(&list[count - 1], Model__Backup));
+  return after_change < scheduled ? after_change : scheduled;
 }
 
 int64_t backup_proof_due_ms(const struct api_cache *cache, const char *project, const char *service, const char *slot, const Model__Backup **ret) {

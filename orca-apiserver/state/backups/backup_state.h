@@ -50,6 +50,9 @@ struct backup_progress {
   bool running; /* a node works on it */
 };
 
+const Model__Backup *backup_newest_of_cluster(const struct api_cache *cache);         /* the one that restore-cluster reads; NULL: none */
+bool backup_project_is_temporary(const struct api_cache *cache, const char *project); /* a preview or a sandbox */
+
 bool backup_has_targets(const struct api_cache *cache);
 /* When the next backup of a part is due by the schedule; INT64_MAX: never. In the past: now. */
 int64_t backup_due_ms(const struct api_cache *cache, const struct backup_subject *subject, const char *slot);

@@ -1,12 +1,18 @@
 /* orcactl restore-cluster: makes an empty machine the master of a lost cluster, from a backup of its state and keys. */
 #include <errno.h>
+#include <fcntl.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "common/file.h"
 #include "common/spec/faults.h"
+#include "common/spec/image_cache_dir.h"
 #include "common/spec/node_config.h"
 #include "common/subprocess.h"
 #include "orcactl/commands/data/recovery.h"
@@ -17,6 +23,8 @@
 #include "orcactl/terminal/prompt.h"
 
 #define KEY_ID_LEN 8
+#define IMAGES "/volumes/cluster/images" /* in the snapshot */
+#define RESTIC "restic", "--quiet", "--no-cache", "--no-lock"
 #define START_LIMIT 60 /* seconds until the API answers */
 
 struct lost {
@@ -56,19 +64,54 @@ static int fetch(struct lost *lost, struct err *err) {
   }
   snprintf(lost->files, sizeof lost->files, "%s/volumes/cluster", lost->folder);
   snprintf(path, sizeof path, "%s/node.toml", lost->files);
-  if (RUN(err, "restic", "--quiet", "--no-cache", "--no-lock", "restore", "latest", "--verify", "--target", lost->folder) < 0)
+  if (RUN(err, RESTIC, "restore", "latest", "--verify", "--exclude", IMAGES, "--target", lost->folder) < 0)
     return -1;
   int rc = node_config_read(path, &lost->config, &faults, err);
   spec_faults_free(&faults);
   return rc;
 }
 
+/* restic checks each blob that it reads. */
+static int read_whole_backup(struct err *err) {
+  AUTO_CLOSE int sink = open("/dev/null", O_WRONLY | O_CLOEXEC);
+  if (sink < 0)
+    return err_errno(err, errno, "/dev/null");
+  return run_program_into((const char *const[]){RESTIC, "dump", "latest", "/volumes/cluster", NULL}, sink, err);
+}
+
+static int install_image_cache(const struct node_setup *setup, const char *restored, struct err *err) {
+  AUTO_FREE char *agent = xasprintf("%s/agent", setup->state_dir);
+  AUTO_FREE char *cache = xasprintf("%s/" NODE_IMAGE_CACHE_DIR, agent);
+
+  if (file_mkdir_p(agent, 0711, err) < 0)
+    return -1;
+  if (RUN(err, "rm", "-rf", cache) < 0)
+    return -1;
+  if (RUN(err, "mv", restored, cache) < 0)
+    return -1;
+  if (setup->system_wide && getpwnam("orca-agent") && RUN(err, "chown", "-R", "orca-agent:", cache) < 0)
+    return -1;
+  return RUN(err, "sync", "--file-system", cache);
+}
+
+/* The images go into the agent's image cache, from which nodes fetch them. */
+static int restore_images(const struct node_setup *setup, struct err *err) {
+  AUTO_FREE char *staging = xasprintf("%s/restored-images", setup->state_dir);
+  AUTO_FREE char *restored = xasprintf("%s" IMAGES, staging);
+  if (file_mkdir_p(staging, 0700, err) < 0)
+    return -1;
+
+  if (RUN(err, RESTIC, "restore", "latest", "--verify", "--include", IMAGES, "--target", staging) < 0)
+    return err_context(err, "restoring the images (run the command again, or add --skip-images)");
+  if (access(restored, F_OK) == 0 && install_image_cache(setup, restored, err) < 0)
+    return -1;
+  return RUN(err, "rm", "-rf", staging);
+}
+
 /* Keys that are there already are kept by init_run(), so the daemons and nodes know each other again. */
-static int copy_keys(const struct lost *lost, const struct node_setup_options *options, struct node_setup *setup, struct err *err) {
+static int copy_keys(const struct lost *lost, const struct node_setup *setup, struct err *err) {
   char from[200];
   snprintf(from, sizeof from, "%s/keys/.", lost->files);
-  if (node_setup_plan(options, setup, err) < 0)
-    return -1;
   return RUN(err, "mkdir", "-p", setup->key_dir) < 0 ? -1 : RUN(err, "cp", "-a", from, setup->key_dir);
 }
 
@@ -125,13 +168,57 @@ static int rebuild(struct ctl *ctl, const struct lost *lost, struct err *err) {
                                  .cluster_id = lost->config.cluster_id};
   struct node_setup setup;
   struct init_result made;
+  if (node_setup_plan(&options.node, &setup, err) < 0)
+    return ctl_fail(ctl, err);
+
+  if (!ctl_flag(ctl, "skip-images")) {
+    say(ctl, "Restoring the images");
+    if (restore_images(&setup, err) < 0)
+      return ctl_fail(ctl, err);
+  }
+
   say(ctl, "Writing keys and node.toml");
-  if (copy_keys(lost, &options.node, &setup, err) < 0 || init_run(&options, &made, err) < 0 || keep_token(&setup, err) < 0)
+  if (copy_keys(lost, &setup, err) < 0 || init_run(&options, &made, err) < 0 || keep_token(&setup, err) < 0)
     return ctl_fail(ctl, err);
   say(ctl, "Restoring the state");
   if (restore_state(lost, made.node_toml, err) < 0)
     return ctl_fail(ctl, err);
   return start(ctl, setup.system_wide, err);
+}
+
+static bool is_same_cluster(const struct lost *lost, const char *node_toml) {
+  struct node_config config;
+  struct spec_faults faults = {0};
+  struct err err;
+  int rc = node_config_read(node_toml, &config, &faults, &err);
+  spec_faults_free(&faults);
+  if (rc < 0)
+    return false;
+
+  bool same = strcmp(config.cluster_id, lost->config.cluster_id) == 0;
+  node_config_free(&config);
+  return same;
+}
+
+/* Continues an earlier run on this machine, and never overwrites its state. */
+static int resume(struct ctl *ctl, const struct lost *lost, const struct node_setup *setup, struct err *err) {
+  AUTO_FREE char *never_started = xasprintf("%s/restored-state", setup->api_dir);
+  AUTO_FREE char *store_log = xasprintf("%s/store/log", setup->state_dir);
+  if (access(never_started, F_OK) == 0) {
+    if (access(store_log, F_OK) < 0 && restore_state(lost, setup->node_toml, err) < 0)
+      return ctl_fail(ctl, err);
+    return start(ctl, setup->system_wide, err);
+  }
+
+  bool unfinished;
+  AUTO_JSON json_t *failed = NULL;
+  if (recovery_read(ctl, &unfinished, &failed, err) < 0) {
+    err_context(err, "%s exists, so this machine is a node already", setup->node_toml);
+    return ctl_fail(ctl, err);
+  }
+  if (!unfinished)
+    return ctl_error(ctl, ERR_CONFLICT, "%.200s exists, and the cluster has no unfinished recovery: see `orcactl status`", setup->node_toml);
+  return recovery_continue(ctl);
 }
 
 static int restore(struct ctl *ctl, struct lost *lost, struct err *err) {
@@ -142,10 +229,19 @@ static int restore(struct ctl *ctl, struct lost *lost, struct err *err) {
   snprintf(question, sizeof question, "Make this machine %.64s (%.64s), the master of cluster %.40s?", lost->config.name,
            ctl_value(ctl, "address") ? ctl_value(ctl, "address") : lost->config.address, lost->config.cluster_id);
   if (ctl_flag(ctl, "dry-run")) {
+    if (read_whole_backup(err) < 0)
+      return ctl_fail(ctl, err);
     printf("The backup is whole. It would make this machine %s (%s), the master of cluster %s, and then restore the volumes that no node has.\n",
            lost->config.name, lost->config.address, lost->config.cluster_id);
     return CTL_OK;
   }
+
+  struct node_setup setup = {0};
+  if (node_setup_paths(&setup, ctl_value(ctl, "root"), err) < 0)
+    return ctl_fail(ctl, err);
+  if (is_same_cluster(lost, setup.node_toml))
+    return resume(ctl, lost, &setup, err);
+
   int rc = ctl_confirm(ctl, question);
   return rc == CTL_OK ? rebuild(ctl, lost, err) : rc;
 }

@@ -3,8 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "orcactl/commands/data/backup_follow.h"
+#include "orcactl/commands/data/operation_follow.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
@@ -17,7 +19,7 @@ int recovery_read(struct ctl *ctl, bool *ret_open, json_t **ret_failed, struct e
   /* A master of an earlier release holds nothing, and a token for some projects ends no hold. */
   if (api_call(ctl, "GET", PATH, NULL, &state, err) < 0 && err->code != ERR_NOT_FOUND && err->code != ERR_DENIED)
     return -1;
-  *ret_open = json_flag(state, "held") || json_array_size(json_object_get(state, "restores"));
+  *ret_open = json_flag(state, "held") || *json_text(state, "operation") || json_array_size(json_object_get(state, "restores"));
   *ret_failed = json_array_size(json_object_get(state, "failed")) ? json_incref(json_object_get(state, "failed")) : NULL;
   json_decref(state);
   return 0;
@@ -61,10 +63,30 @@ static void volume_row(struct table *t, const json_t *v) {
                 from, strlen(from) > 11 ? from + 11 : "", WHEN(from), *json_text(v, "incomplete") ? "; " : "", json_text(v, "incomplete"));
   else if (strcmp(action, "anew") == 0)
     table_cellf(t, TABLE_YELLOW, "in no backup: begins empty with the restore of %s", json_text(v, "backup"));
+  else if (strcmp(action, "archive") == 0)
+    table_cellf(t, TABLE_PLAIN, "restored from the archive %s", json_text(v, "archive"));
+  else if (strcmp(action, "replica") == 0)
+    table_cellf(t, TABLE_YELLOW, "another member has the database: `orcactl member replace %s %lld` copies it", json_text(v, "database"),
+                json_int(v, "member"));
   else if (strcmp(action, "wait") == 0)
     table_cellf(t, TABLE_YELLOW, "waits for %s, whose own it is", node);
   else
     table_cellf(t, TABLE_RED, "in no backup: nothing starts on it until its node is back, or `orcactl volume reset %s`", volume);
+}
+
+static void print_state_age(const json_t *plan) {
+  const char *saved = json_text(plan, "state_saved");
+  if (strlen(saved) > 11)
+    view_say(stdout, "The cluster's state is from %.10s %.8s UTC (%s). Repeat any later deploys and secret changes.", saved, saved + 11, WHEN(saved));
+}
+
+static void print_images(const json_t *plan) {
+  json_each(image, json_object_get(plan, "images")) {
+    if (json_flag(image, "available"))
+      view_say(stdout, "The image of %s is available.", json_text(image, "service"));
+    else
+      view_say(stdout, "The image of %s is lost: run %s", json_text(image, "service"), json_text(image, "remedy"));
+  }
 }
 
 /* Not cut to the terminal's width: nothing of it may be missed. */
@@ -74,6 +96,12 @@ static void print_plan(struct ctl *ctl, const json_t *plan) {
   if (ctl->output == CTL_JSON) {
     ctl_print_json(ctl, plan);
     return;
+  }
+  print_state_age(plan);
+  print_images(plan);
+  json_each(one, json_object_get(plan, "unused_backups")) {
+    view_say(stdout, "A newer backup of %s is not restored: %s. To use it afterwards: `orcactl backup restore %s`", json_text(one, "volume"),
+             json_text(one, "reason"), json_text(one, "backup"));
   }
   json_each(node, json_object_get(plan, "silent_nodes")) view_say(stdout, "Node %s does not answer.", json_as_text(node));
   json_each(problem, json_object_get(plan, "problems")) view_say(stdout, "Backups may be missing from the plan: %s", json_as_text(problem));
@@ -90,7 +118,7 @@ static int release(struct ctl *ctl, const json_t *plan, json_t **ret) {
   struct err err;
   json_t *restores = json_object_get(plan, "restores");
   print_plan(ctl, plan);
-  int rc = ctl_confirm(ctl, json_array_size(restores) ? "Restore these volumes, and let the cluster run?" : "Let the cluster run?");
+  int rc = ctl_confirm(ctl, "Carry out this plan, and let the cluster run?");
   if (rc != CTL_OK) {
     fputs("The cluster stays held: " CONTINUE ".\n", stderr);
     return rc;
@@ -101,23 +129,48 @@ static int release(struct ctl *ctl, const json_t *plan, json_t **ret) {
   return rc;
 }
 
-int recovery_continue(struct ctl *ctl) {
-  struct err err;
-  json_t *begun = NULL;
-  ctl_set_interrupt_note(CONTINUE " while `orcactl status` says that the cluster is held; restores that have begun go on by themselves");
-  json_t *plan = scan_again(ctl, &err) < 0 ? NULL : wait_for_plan(ctl, &err);
-  if (!plan)
-    return ctl_fail(ctl, &err);
-  int worst = json_flag(plan, "held") ? release(ctl, plan, &begun) : CTL_OK;
-  json_each(id, worst == CTL_OK || begun ? json_object_get(begun ? begun : plan, "restores") : NULL) {
+/* Masters of earlier releases have no operations, and only restore volumes. */
+static int follow_restores(struct ctl *ctl, const json_t *state) {
+  int worst = CTL_OK;
+  json_each(id, json_object_get(state, "restores")) {
     int rc = backup_follow(ctl, json_as_text(id), "restore", "restored");
     worst = rc == CTL_OK ? worst : rc;
   }
+
   if (worst == CTL_OK)
-    ctl_say(ctl, "The cluster runs.\n");
-  else if (begun || !json_flag(plan, "held"))
-    fputs("The cluster runs, but not all volumes are back: `orcactl backup restore --all` tries only those again.\n", stderr);
-  json_decref(plan);
-  json_decref(begun);
+    ctl_say(ctl, "The volumes are restored: `orcactl status` shows whether the services are ready.\n");
   return worst;
+}
+
+static int follow(struct ctl *ctl, const json_t *state) {
+  const char *id = json_text(state, "operation");
+  int rc = *id ? operation_follow(ctl, id) : follow_restores(ctl, state);
+
+  if (rc != CTL_OK)
+    fputs("Some steps are not finished: fix their cause, then `orcactl backup restore --all` tries only those again.\n", stderr);
+  else if (*id)
+    ctl_say(ctl, "The cluster runs, and all services are ready.\n");
+  return rc;
+}
+
+int recovery_continue(struct ctl *ctl) {
+  struct err err;
+  ctl_set_interrupt_note(CONTINUE " the recovery");
+  if (scan_again(ctl, &err) < 0)
+    return ctl_fail(ctl, &err);
+  AUTO_JSON json_t *plan = wait_for_plan(ctl, &err);
+  if (!plan)
+    return ctl_fail(ctl, &err);
+
+  if (json_flag(plan, "held")) {
+    AUTO_JSON json_t *begun = NULL;
+    int rc = release(ctl, plan, &begun);
+    return rc == CTL_OK ? follow(ctl, begun) : rc;
+  }
+
+  const char *id = json_text(plan, "operation");
+  ctl_say(ctl, "Resuming the recovery. Only what the cluster still lacks is restored.\n");
+  if (*id && operation_request(ctl, id, "/retry", &err) < 0)
+    return ctl_fail(ctl, &err);
+  return follow(ctl, plan);
 }

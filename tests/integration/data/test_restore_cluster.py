@@ -1,11 +1,12 @@
 """A team loses its only master: state, keys, containers and volumes come back on an empty machine, and living nodes keep theirs."""
+import json
 import os
 import shutil
 import subprocess
 import time
 
 import pytest
-from backups import backups, container, deploy, inside, local, read, service, settings, write
+from backups import backups, container, deploy, in_background, inside, local, read, service, settings, write
 from orca import BIN, Cluster, busybox_image, docker, wait_for
 
 IMAGE = f"orca-test/keeper-{os.getpid()}:1"
@@ -145,8 +146,70 @@ def test_after_the_loss_of_all_machines_the_last_scheduled_backups_are_restored(
     c.remove_docker()
     return_held(c, key)
 
-    said = c.ctl("backup", "restore", "--all", "--yes", timeout=120).stdout
+    done = c.ctl("backup", "restore", "--all", "--yes", timeout=120, check=False)
+    said = done.stdout
+    assert done.returncode == 1 and "no reachable node has its volume shop/unsaved" in done.stderr, said + done.stderr
     assert "Node n2 does not answer" in said and "restored from shop.db.2" in said and "orcactl volume reset shop/unsaved" in said, said
     assert read(c, node="n1") == "last-night"
     assert not c.containers("shop/cache")
     assert [(b["id"], b["state"]) for b in backups(c)] == [("shop.db.1", "complete"), ("shop.db.2", "complete")]
+
+    c.ctl("volume", "reset", "shop/unsaved", "--yes")
+    write(c, "after-the-recovery")
+    assert "all services are ready" in c.ctl("backup", "restore", "--all", "--yes").stdout
+    assert read(c) == "after-the-recovery"
+
+
+def operation(c):
+    return json.loads(c.ctl("operations", "list", "-o", "json").stdout)["operations"][0]
+
+
+@pytest.mark.long
+def test_a_recovery_waits_for_a_server_and_survives_its_client_its_master_and_a_cancellation(cluster):
+    c = cluster
+    n2 = c.join("n2")
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE, more=on("n2")))
+    write(c, "precious")
+    c.ctl("backup", "create", "shop/db")
+    key = c.ctl("backup", "key").stdout.split()[0]
+    n2.cut_power()
+    lose_master(c)
+    c.remove_docker()
+    shutil.rmtree(n2.run)
+    assert restore_cluster(c, key).returncode == 0
+    return_held(c, key)
+
+    with in_background(c, "backup", "restore", "--all", "--yes") as client:
+        try:
+            wait_for(lambda: "waiting for a server" in operation(c)["steps"][0]["detail"], 90, every=0.5)
+        finally:
+            client.kill()
+    assert "is being recovered" in c.ctl("status").stdout
+    c.ctl("node", "rm", "n2", "--yes")
+
+    name = operation(c)["id"]
+    c.ctl("operations", "cancel", name)
+    assert "cancelled" in c.ctl("operations", "follow", name, check=False).stderr
+    assert c.api("POST", f"/api/v1/operations/{name}/retry").status == 202
+    c.stop()
+    c.start()
+    c.join("n2")
+
+    resumed = restore_cluster(c, key)
+    assert "all services are ready" in resumed.stdout, resumed.stdout + resumed.stderr
+    assert read(c, node="n2") == "precious"
+    assert "no unfinished recovery" in restore_cluster(c, key).stderr
+
+
+@pytest.mark.long
+def test_a_recovery_fails_if_a_service_crashes_on_its_restored_data(cluster):
+    c = cluster
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE, more='command = ["sh", "-c", "[ ! -e /data/words ] && sleep 100000"]'))
+    write(c, "poison")
+    c.ctl("backup", "create", "shop/db")
+    key = c.ctl("backup", "key").stdout.split()[0]
+    lose_master(c)
+    return_held(c, key)
+
+    done = c.ctl("backup", "restore", "--all", "--yes", timeout=180, check=False)
+    assert done.returncode == 1 and "service shop/db: crash-looping" in done.stderr, done.stdout + done.stderr

@@ -193,6 +193,10 @@ static const struct {
     {"POST /api/v1/backup-init", 'a', CLUSTER, "/api/v1/backup-init", NULL, "{\"target\":\"/mnt\"}"},
     {"GET /api/v1/recovery", 'a', CLUSTER, "/api/v1/recovery", NULL, NULL},
     {"POST /api/v1/recovery", 'a', CLUSTER, "/api/v1/recovery", NULL, "{}"},
+    {"GET /api/v1/operations", 'a', CLUSTER, "/api/v1/operations", NULL, NULL},
+    {"GET /api/v1/operations/{name}", 'a', CLUSTER, "/api/v1/operations/restore-cluster-1", NULL, NULL},
+    {"POST /api/v1/operations/{name}/cancel", 'a', CLUSTER, "/api/v1/operations/restore-cluster-1/cancel", NULL, NULL},
+    {"POST /api/v1/operations/{name}/retry", 'a', CLUSTER, "/api/v1/operations/restore-cluster-1/retry", NULL, NULL},
     {"GET /api/v1/secrets", 'a', LIST, "/api/v1/secrets", NULL, NULL},
     {"POST /api/v1/secrets", 'a', NAMED, "/api/v1/secrets", "project=shop", "{\"secrets\":{\"A\":\"b\"}}"},
     {"POST /api/v1/secrets/encrypted", 'd', NAMED, "/api/v1/secrets/encrypted", "project=shop", "{\"file\":\"x\"}"},
@@ -313,6 +317,9 @@ static void fill(struct world *w) {
   deploy.services = entries;
   deploy.n_services = 1;
   put(w, KEY_DEPLOYS "0a1b2c3d", &deploy.base);
+  Model__Operation operation = MODEL__OPERATION__INIT;
+  operation.id = TEXT("restore-cluster-1");
+  put(w, KEY_OPERATIONS "restore-cluster-1", &operation.base);
   Model__Alert alert = MODEL__ALERT__INIT;
   alert.id = TEXT("service-down.shop.api");
   alert.project = TEXT("shop");

@@ -129,9 +129,30 @@ static void test_a_node_that_claims_a_volume_does_not_get_its_backup(void **stat
   world_free(w);
 }
 
+static void test_the_plan_names_newer_data_that_it_leaves_out(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  Model__Backup *later = new_backup(5, T0 + 4 * DAY, "dddddddd");
+  api_set_text(&later->volumes[0], "added");
+  put_backup(w, later);
+
+  struct recovery_plan plan;
+  struct api_smap unused = {0};
+  recovery_plan(&w->api.cache, &plan);
+  recovery_unused_backups(&w->api.cache, &plan, T0 + 3 * DAY, &unused);
+  assert_int_equal(unused.count, 2);
+  assert_ptr_equal(api_smap_get(&unused, "shop/data"), backup_number(w, 3));
+  assert_ptr_equal(api_smap_get(&unused, "shop/added"), backup_number(w, 5));
+
+  api_smap_clear(&unused, NULL);
+  recovery_plan_fini(&plan);
+  world_free(w);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_living_nodes_volume_is_kept),
+      cmocka_unit_test(test_the_plan_names_newer_data_that_it_leaves_out),
       cmocka_unit_test(test_the_newest_whole_backup_is_restored_unless_the_node_returns),
       cmocka_unit_test(test_a_volume_that_the_state_does_not_know_does_not_start_empty),
       cmocka_unit_test(test_a_nodes_own_volume_waits_for_it),

@@ -1,0 +1,27 @@
+/* What a kind of stored operation implements. To add one, define its struct and list it in operations.c. Threads: the loop's. */
+#ifndef ORCA_APISERVER_CONTROLLERS_OPERATIONS_OPERATION_KIND_H
+#define ORCA_APISERVER_CONTROLLERS_OPERATIONS_OPERATION_KIND_H
+
+#include "orca-apiserver/state/operations/operation.h"
+#include "orca-apiserver/state/record_writer.h"
+#include "orca-apiserver/state/stats.h"
+
+struct operation_round {
+  const struct api_cache *cache;
+  const struct api_stats *stats;
+  struct record_writer *writer;
+  int64_t now_ms;
+  Model__Operation *operation; /* a copy to change */
+  struct storec_txn *txn;      /* is committed together with that copy, so a new leader never repeats or misses a step */
+};
+
+/* Both callbacks are called repeatedly until they end the operation. They keep no state outside of the records. */
+struct operation_kind {
+  const char *name;
+  void (*advance)(const struct operation_round *round);
+  void (*cancel)(const struct operation_round *round); /* NULL: there is nothing to clean up */
+};
+
+extern const struct operation_kind restore_cluster_kind;
+
+#endif

@@ -1,0 +1,154 @@
+/* The operation that follows the confirmation of a recovery plan.
+ *
+ *   phase     ends when
+ *   data      every volume and database step has succeeded or failed. Steps wait for servers that have yet to join
+ *   services  all services are ready at the same time, or the others have no prospect of it
+ */
+#include <assert.h>
+
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "orca-apiserver/controllers/operations/restore_steps.h"
+#include "orca-apiserver/state/backups/backup_records.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
+
+#define PHASE_DATA "data"
+#define PHASE_SERVICES "services"
+#define ATTEMPT_TIMEOUT_MS (INT64_C(24) * 3600 * 1000)
+#define START_TIMEOUT_MS (INT64_C(15) * 60 * 1000)
+#define SETTLE_MS 5000 /* an instance without a probe is ready before it has opened its data */
+
+static bool is_kind(const Model__OperationStep *step, const char *kind) {
+  return strcmp(PB_STR(step->kind), kind) == 0;
+}
+
+static void conclude(const struct operation_round *round, const char *prefix) {
+  Model__Operation *operation = round->operation;
+  size_t unfinished = operation->n_steps - operation_count_steps(operation, OPERATION(SUCCEEDED));
+
+  for (size_t i = 0; i < operation->n_steps; i++) {
+    const Model__OperationStep *step = operation->steps[i];
+    if (step->state == OPERATION(SUCCEEDED))
+      continue;
+
+    AUTO_FREE char *error = xasprintf("%s%zu of %zu steps are unfinished; %s %s: %s", prefix, unfinished, operation->n_steps, step->kind,
+                                      step->subject, PB_STR(step->detail));
+    operation_end(operation, OPERATION(FAILED), error, round->now_ms);
+    return;
+  }
+
+  assert(strcmp(operation->phase, PHASE_SERVICES) == 0);
+  operation_end(operation, OPERATION(SUCCEEDED), NULL, round->now_ms);
+}
+
+/* ---- services ---- */
+
+static void begin_services(const struct operation_round *round) {
+  struct api_records services = api_records(round->cache, API_SERVICES);
+
+  for (const Model__Service *service; (service = api_next(&services));) {
+    struct api_view view;
+    api_view(round->cache, round->stats, service, &view);
+    if (!view.replicas || backup_project_is_temporary(round->cache, service->project))
+      continue;
+
+    AUTO_FREE char *subject = xasprintf("%s/%s", service->project, service->name);
+    Model__OperationStep *step = operation_add_step(round->operation, RECOVERY_STEP_SERVICE, subject);
+    PB_SET(step, restarts, view.restarts);
+  }
+  operation_set_phase(round->operation, PHASE_SERVICES, round->now_ms);
+}
+
+/* step->started_ms: since when the service has been ready without interruption. */
+static enum restored_service check_service(const struct operation_round *round, Model__OperationStep *step) {
+  const Model__Service *service = api_record(round->cache, API_SERVICES, step->subject, NULL);
+  if (!service || service->stopped) {
+    operation_set_step(step, OPERATION(SUCCEEDED), "skipped: it was stopped or removed");
+    return RESTORED_READY;
+  }
+
+  struct api_view view;
+  api_view(round->cache, round->stats, service, &view);
+  enum restored_service result = restore_service_judge(round, &view, step);
+  if (result != RESTORED_READY) {
+    PB_SET(step, started_ms, 0);
+    return result;
+  }
+
+  if (!step->started_ms)
+    PB_SET(step, started_ms, round->now_ms);
+  if (round->now_ms - step->started_ms < SETTLE_MS)
+    return RESTORED_STARTING;
+
+  operation_set_step(step, OPERATION(SUCCEEDED), "ready");
+  return RESTORED_READY;
+}
+
+static void advance_services(const struct operation_round *round) {
+  Model__Operation *operation = round->operation;
+  size_t count[RESTORED_BROKEN + 1] = {0};
+  for (size_t i = 0; i < operation->n_steps; i++)
+    if (is_kind(operation->steps[i], RECOVERY_STEP_SERVICE))
+      count[check_service(round, operation->steps[i])]++;
+
+  /* A broken service may only lack one that has yet to start. Time spent waiting for servers does not count. */
+  int64_t waited = round->now_ms - operation->phase_ms;
+  if (count[RESTORED_UNPLACED]) {
+    if (waited > START_TIMEOUT_MS / 10)
+      PB_SET(operation, phase_ms, round->now_ms);
+  } else if (!count[RESTORED_STARTING]) {
+    conclude(round, "");
+  } else if (waited > START_TIMEOUT_MS) {
+    conclude(round, "timed out: ");
+  }
+}
+
+/* ---- data ---- */
+
+static void begin_attempt(const struct operation_round *round) {
+  Model__Operation *operation = round->operation;
+  while (operation->n_steps && is_kind(operation->steps[operation->n_steps - 1], RECOVERY_STEP_SERVICE))
+    pb_free(operation->steps[--operation->n_steps]);
+
+  /* A target that was unreadable in the last attempt may have newer backups. */
+  if (operation->attempt_ms != operation->created_ms && operation_count_steps(operation, OPERATION(RUNNING)))
+    backup_add_scan(round->cache, NULL, NULL, round->now_ms, round->txn);
+  operation_set_phase(operation, PHASE_DATA, round->now_ms);
+}
+
+static void advance_data(const struct operation_round *round) {
+  Model__Operation *operation = round->operation;
+
+  for (size_t i = 0; i < operation->n_steps && !storec_txn_ops(round->txn); i++) {
+    Model__OperationStep *step = operation->steps[i];
+    if (step->state != OPERATION(RUNNING))
+      continue;
+    if (is_kind(step, RECOVERY_STEP_DATABASE))
+      restore_database_advance(round, step);
+    else
+      restore_volumes_advance(round, step);
+  }
+
+  if (operation_count_steps(operation, OPERATION(RUNNING)))
+    return;
+  if (operation_count_steps(operation, OPERATION(FAILED)))
+    conclude(round, "");
+  else
+    begin_services(round);
+}
+
+static void advance(const struct operation_round *round) {
+  const Model__Operation *operation = round->operation;
+
+  if (!operation->phase)
+    begin_attempt(round);
+  else if (strcmp(operation->phase, PHASE_DATA) == 0)
+    advance_data(round);
+  else
+    advance_services(round);
+
+  if (operation_count_steps(operation, OPERATION(RUNNING)) && round->now_ms - operation->attempt_ms > ATTEMPT_TIMEOUT_MS)
+    conclude(round, "timed out after 24 hours: ");
+}
+
+const struct operation_kind restore_cluster_kind = {.name = OPERATION_RESTORE_CLUSTER, .advance = advance};

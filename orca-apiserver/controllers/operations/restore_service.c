@@ -1,0 +1,101 @@
+/* Decides whether a service of a recovered cluster is ready. */
+#include "common/cleanup.h"
+#include "orca-apiserver/controllers/operations/restore_steps.h"
+#include "orca-apiserver/state/kept_images.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
+#include "orca-apiserver/views/role_view.h"
+
+#define CRASHES_MAX 4u
+
+/* The restored state has the instances as they were before the loss. A status counts once the node has rewritten it, or has measured the container.
+ */
+static bool is_observed(const struct operation_round *round, const Model__Instance *instance) {
+  char key[KEY_MAX];
+  uint64_t mod;
+  key_numbered(key, KEY_INSTANCE_STATUS, instance->project, instance->service, instance->number);
+  api_record_at(round->cache, API_INSTANCE_STATUS, key, &mod);
+
+  return mod > round->operation->created_revision || api_stats_instance(round->stats, instance->project, instance->service, instance->number);
+}
+
+static bool is_ready(const struct operation_round *round, const struct api_view *view) {
+  if (view->ready + view->completed < view->replicas || role_vacant_since(round->cache, view->service))
+    return false;
+
+  for (size_t i = 0; i < view->instance_count; i++) {
+    const Model__Instance *instance = API_MSG(&view->instances[i], Model__Instance);
+    const Model__InstanceStatus *status = api_cache_instance_status(round->cache, instance);
+    bool counted = status && status->ready && instance->desired == MODEL__DESIRED__DESIRED_RUN && !api_instance_is_missed(round->cache, instance);
+    if (counted && !is_observed(round, instance))
+      return false;
+  }
+  return true;
+}
+
+static bool lacks_volume(const struct api_view *view, Model__OperationStep *step) {
+  struct api_records volumes = volumes_of_project(view->cache, view->service->project);
+
+  for (const Model__VolumeRecord *volume; view->spec && (volume = api_next(&volumes));) {
+    bool settled = volume->state == MODEL__VOLUME_STATE__VOLUME_LOST || volume->state == MODEL__VOLUME_STATE__VOLUME_READY;
+    bool unused_slot = volume->member > view->replicas || volume_has_outlived_node(view->cache, volume);
+    if (!settled || unused_slot || !spec_uses_volume(view->spec, volume->name) || volume_is_reachable(view->cache, volume))
+      continue;
+
+    char id[VOLUME_ID_MAX];
+    volume_record_id(id, volume);
+    operation_set_step(step, OPERATION(RUNNING), "no reachable node has its volume %s: `orcactl status` shows the options", id);
+    return true;
+  }
+  return false;
+}
+
+/* An image with a repository is rebuilt automatically. */
+static bool lacks_image(const struct api_view *view, Model__OperationStep *step) {
+  const Model__Revision *revision = api_cache_revision(view->cache, view->service->project, view->service->name, view->revision);
+
+  for (size_t i = 0; view->spec && i <= view->spec->n_containers; i++) {
+    const char *id = revision_image_id(revision, i);
+    const Model__ImageCopies *copies = id ? image_copies_get(view->cache, id) : NULL;
+    if (!copies || image_source(view->cache, copies, "") || (!i && view->spec->build && *PB_STR(view->spec->build->repo)))
+      continue;
+
+    char remedy[IMAGE_REMEDY_MAX];
+    kept_image_remedy(&(struct kept_image){.revision = revision, .container = i}, remedy);
+    operation_set_step(step, OPERATION(RUNNING), "its image is lost: run %s", remedy);
+    return true;
+  }
+  return false;
+}
+
+enum restored_service restore_service_judge(const struct operation_round *round, const struct api_view *view, Model__OperationStep *step) {
+  if (view->restarts < step->restarts) /* instances were replaced */
+    PB_SET(step, restarts, view->restarts);
+
+  if (is_ready(round, view)) {
+    operation_set_step(step, OPERATION(RUNNING), "starting");
+    return RESTORED_READY;
+  }
+  if (lacks_volume(view, step) || lacks_image(view, step))
+    return RESTORED_BROKEN;
+
+  if (view->restarts >= step->restarts + (uint64_t)CRASHES_MAX && view->running < view->replicas) {
+    operation_set_step(step, OPERATION(RUNNING), "crash-looping: see `orcactl logs %s`", step->subject);
+    return RESTORED_BROKEN;
+  }
+  if (view->has_ended || strcmp(view->status, "failed") == 0) {
+    operation_set_step(step, OPERATION(RUNNING), "failed: %s", view->last_error);
+    return RESTORED_BROKEN;
+  }
+
+  if (*view->lost) {
+    operation_set_step(step, OPERATION(RUNNING), "waiting: %s. Remove lost servers with `orcactl node rm` or `orcactl master rm`", view->lost);
+    return RESTORED_UNPLACED;
+  }
+  if (strcmp(view->status, "pending") == 0) {
+    operation_set_step(step, OPERATION(RUNNING), "waiting: %s", view->last_error);
+    return RESTORED_UNPLACED;
+  }
+
+  operation_set_step(step, OPERATION(RUNNING), "starting%s%s", *view->last_error ? ": " : "", view->last_error);
+  return RESTORED_STARTING;
+}

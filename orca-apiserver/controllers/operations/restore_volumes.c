@@ -1,0 +1,111 @@
+/* Sees the restore of one backup through. The backup controller does the work; this requests it again once a suitable server has joined. */
+#include <assert.h>
+
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "orca-apiserver/controllers/operations/restore_steps.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
+#include "orca-apiserver/state/backups/backup_restore.h"
+
+static bool is_present(const struct api_cache *cache, const Model__Backup *backup, const char *name, int64_t before_ms) {
+  const Model__VolumeRecord *volume = volume_get(cache, backup->project, name, backup_restore_slot(cache, backup), NULL);
+  return volume_is_reachable(cache, volume) && volume_current(volume)->since_ms <= before_ms;
+}
+
+static bool all_present(const struct api_cache *cache, const Model__Backup *backup, const Model__OperationStep *step, int64_t before_ms) {
+  for (size_t i = 0; i < step->n_items; i++)
+    if (!is_present(cache, backup, step->items[i], before_ms))
+      return false;
+  return true;
+}
+
+static const Model__Backup *best_backup(const struct api_cache *cache, const Model__Backup *planned, const Model__OperationStep *step) {
+  struct api_records all = api_records_of(cache, API_BACKUPS, planned->project, planned->service);
+  const Model__Backup *best = planned;
+
+  for (const Model__Backup *backup; (backup = api_next(&all));) {
+    bool fits = backup_is_restorable(backup) && strcmp(backup_restore_slot(cache, backup), backup_restore_slot(cache, planned)) == 0;
+    for (size_t i = 0; fits && i < step->n_items; i++)
+      fits = names_contain(backup->volumes, backup->n_volumes, step->items[i]);
+    if (fits && recovery_prefers(backup, best))
+      best = backup;
+  }
+  return best;
+}
+
+static Model__BackupUse *new_request(const struct operation_round *round, const Model__Backup *backup, const Model__OperationStep *step) {
+  Model__BackupUse *use = pb_new(&model__backup_use__descriptor);
+  use->by = xstrdup(round->operation->by);
+  PB_SET(use, requested_ms, round->now_ms);
+  PB_SET(use, stop, true);
+
+  use->lost_volumes = xcalloc(step->n_items, sizeof *use->lost_volumes);
+  for (size_t i = 0; i < step->n_items; i++)
+    if (!is_present(round->cache, backup, step->items[i], INT64_MAX))
+      use->lost_volumes[use->n_lost_volumes++] = xstrdup(step->items[i]);
+  return use;
+}
+
+static int dry_run(const struct operation_round *round, const Model__Backup *requested, struct err *err) {
+  AUTO_PB Model__Backup *copy = api_copy_or_new(requested, &model__backup__descriptor);
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(round->writer, txn, round->operation->by);
+
+  int rc = backup_restore_begin(&edit, copy, err);
+  volume_edit_end(&edit);
+  storec_txn_free(txn);
+  return rc;
+}
+
+/* At least one of the step's volumes must be missing: a request without lost_volumes would replace them all. */
+static void request(const struct operation_round *round, const Model__Backup *backup, Model__OperationStep *step) {
+  AUTO_PB Model__Backup *requested = api_copy_or_new(backup, &model__backup__descriptor);
+  pb_free(requested->restore);
+  requested->restore = new_request(round, backup, step);
+  assert(requested->restore->n_lost_volumes);
+
+  struct err err;
+  if (dry_run(round, requested, &err) < 0) {
+    operation_set_step(step, OPERATION(RUNNING), "waiting%s: %s", err.code == ERR_UNPROCESSABLE ? " for a server (`orcactl node add`)" : "", err.msg);
+    return;
+  }
+
+  char id[BACKUP_ID_MAX], key[KEY_MAX];
+  uint64_t mod;
+  backup_id(backup, id);
+  backup_key(backup, key);
+  api_record_at(round->cache, API_BACKUPS, key, &mod);
+  api_put_at(round->txn, key, mod, &requested->base);
+  api_set_text(&step->subject, id);
+}
+
+void restore_volumes_advance(const struct operation_round *round, Model__OperationStep *step) {
+  const struct api_cache *cache = round->cache;
+  const Model__Backup *backup = backup_by_id(cache, step->subject, NULL);
+  if (!backup && round->operation->attempt_ms != round->operation->created_ms) {
+    operation_set_step(step, OPERATION(SUCCEEDED), "skipped: the backup has expired"); /* a missing volume still fails its service's step */
+    return;
+  }
+  if (!backup) {
+    operation_set_step(step, OPERATION(FAILED), "the backup no longer exists: see `orcactl backup list`");
+    return;
+  }
+
+  const Model__BackupUse *use = backup->restore;
+  const Model__BackupScan *scan = api_record_at(cache, API_BACKUP_SCAN, KEY_BACKUP_SCAN, NULL);
+  bool has_run = use && use->n_lost_volumes && use->attempts && use->requested_ms >= round->operation->created_ms;
+
+  if (backup_use_is_open(use))
+    operation_set_step(step, OPERATION(RUNNING), "restoring");
+  else if (has_run && !*PB_STR(use->error))
+    operation_set_step(step, OPERATION(SUCCEEDED), "restored on %s", PB_STR(use->done_on));
+  else if (has_run && use->ended_ms >= round->operation->attempt_ms && !all_present(cache, backup, step, use->requested_ms))
+    operation_set_step(step, OPERATION(FAILED), "%s", use->error);
+  else if (all_present(cache, backup, step, INT64_MAX))
+    operation_set_step(step, OPERATION(SUCCEEDED), "not restored: a node has these volumes again. `orcactl backup restore %s` replaces them",
+                       step->subject);
+  else if (scan && !scan->ended_ms)
+    operation_set_step(step, OPERATION(RUNNING), "listing the backups in the targets");
+  else
+    request(round, best_backup(cache, backup, step), step);
+}

@@ -1,0 +1,94 @@
+#include "orca-apiserver/state/backups/archived_databases.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "common/spec/postgres_version.h"
+#include "common/spec/spec_table.h"
+
+/* A preview has production's archive in its variables, and must not restore it. */
+const Model__ServiceSpec *archived_database_spec(const struct api_cache *cache, const Model__Service *service) {
+  const Model__ServiceSpec *spec = api_service_spec(cache, service);
+  if (!service || !postgres_archive_stanza(spec) || api_record(cache, API_PREVIEWS, service->project, NULL))
+    return NULL;
+  return spec;
+}
+
+const Model__VolumeRecord *archived_database_volume(const struct api_cache *cache, const Model__ServiceSpec *spec, uint32_t member) {
+  const char *name = postgres_shared_data(spec, spec);
+  return name ? volume_of_member(cache, spec->project, name, member) : NULL;
+}
+
+const Model__Service *archived_database_of_volume(const struct api_cache *cache, const Model__VolumeRecord *volume) {
+  struct api_records services = api_records_of_project(cache, API_SERVICES, volume->project);
+
+  for (const Model__Service *service; volume->member && (service = api_next(&services));) {
+    const Model__ServiceSpec *spec = archived_database_spec(cache, service);
+    if (spec && spec_uses_volume(spec, volume->name))
+      return service;
+  }
+  return NULL;
+}
+
+bool archived_database_is_lost(const struct api_cache *cache, const Model__Service *service) {
+  const Model__ServiceSpec *spec = archived_database_spec(cache, service);
+  bool had_data = false;
+
+  for (uint32_t member = 1; spec && member <= service->replicas; member++) {
+    const Model__VolumeRecord *volume = archived_database_volume(cache, spec, member);
+    if (volume_is_reachable(cache, volume))
+      return false;
+    had_data |= volume && volume->state != MODEL__VOLUME_STATE__VOLUME_FILLING && !volume->renamed_to;
+  }
+  return had_data;
+}
+
+static Model__Pair *find_variable(const Model__ServiceSpec *spec, const char *name) {
+  for (size_t i = 0; i < spec->n_env; i++)
+    if (strcmp(PB_STR(spec->env[i]->key), name) == 0)
+      return spec->env[i];
+  return NULL;
+}
+
+static const char *variable(const Model__ServiceSpec *spec, const char *name) {
+  const Model__Pair *pair = find_variable(spec, name);
+  return pair ? PB_STR(pair->value) : "";
+}
+
+void archived_database_location(const Model__ServiceSpec *spec, char out[ARCHIVE_NAME_MAX]) {
+  const char *bucket = variable(spec, "PGBACKREST_REPO1_S3_BUCKET");
+  const char *path = variable(spec, "PGBACKREST_REPO1_PATH");
+  for (size_t i = 0; !*bucket && i < spec->n_mounts; i++)
+    if (strcmp(PB_STR(spec->mounts[i]->target), path) == 0) {
+      path = PB_STR(spec->mounts[i]->source);
+      break;
+    }
+
+  snprintf(out, ARCHIVE_NAME_MAX, "%.120s%s%.63s%.120s (stanza %.70s)", variable(spec, "PGBACKREST_REPO1_S3_ENDPOINT"), *bucket ? "/" : "", bucket,
+           path, postgres_archive_stanza(spec));
+  pb_make_utf8(out);
+}
+
+static void set_variable(Model__ServiceSpec *spec, const char *name, const char *value) {
+  Model__Pair *pair = find_variable(spec, name);
+  if (pair)
+    api_set_text(&pair->value, value);
+  else
+    spec_pairs_add(&spec->base, "env", name, value);
+}
+
+Model__Revision *archived_database_revision(const struct api_cache *cache, const Model__Instance *instance, const Model__Revision *revision) {
+  const char *stanza = revision && instance->member ? postgres_archive_stanza(revision->spec) : NULL;
+  if (!stanza)
+    return NULL;
+  const Model__VolumeCopy *copy = volume_current(archived_database_volume(cache, revision->spec, instance->member));
+  if (!copy || !copy->from_archive)
+    return NULL;
+
+  /* A database from `db restore` has these variables already, with the archive and the time that it started from. */
+  Model__Revision *restoring = api_copy_or_new(revision, &model__revision__descriptor);
+  set_variable(restoring->spec, "POSTGRES_RESTORE_STANZA", stanza);
+  set_variable(restoring->spec, "POSTGRES_RESTORE_TO", "latest");
+  return restoring;
+}

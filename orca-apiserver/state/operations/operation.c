@@ -1,0 +1,120 @@
+#include "orca-apiserver/state/operations/operation.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+
+#define DETAIL_MAX 600
+
+/* Two operations that are planned on the same revision get the same ID, so one of them conflicts and is planned again. */
+Model__Operation *operation_new(const struct api_cache *cache, const char *kind, const char *by, int64_t now_ms) {
+  Model__Operation *operation = pb_new(&model__operation__descriptor);
+  operation->id = xasprintf("%s-%" PRIu64, kind, cache->revision);
+  operation->kind = xstrdup(kind);
+  operation->by = xstrdup(by);
+
+  PB_SET(operation, created_ms, now_ms);
+  PB_SET(operation, attempt_ms, now_ms);
+  PB_SET(operation, created_revision, cache->revision);
+  return operation;
+}
+
+void operation_put(const struct api_cache *cache, const Model__Operation *operation, struct storec_txn *txn) {
+  uint64_t mod;
+  api_record(cache, API_OPERATIONS, operation->id, &mod);
+  api_put(txn, API_OPERATIONS, operation->id, mod, &operation->base);
+}
+
+const Model__Operation *operation_newest(const struct api_cache *cache, const char *kind) {
+  struct api_records all = api_records(cache, API_OPERATIONS);
+  const Model__Operation *newest = NULL;
+
+  for (const Model__Operation *operation; (operation = api_next(&all));)
+    if (strcmp(PB_STR(operation->kind), kind) == 0 && (!newest || operation->created_revision > newest->created_revision))
+      newest = operation;
+  return newest;
+}
+
+const char *operation_state_name(Model__OperationState state) {
+  static const char *const names[] = {"running", "succeeded", "failed", "cancelled"};
+  return (size_t)state < sizeof names / sizeof *names ? names[state] : "unknown";
+}
+
+void operation_set_phase(Model__Operation *operation, const char *phase, int64_t now_ms) {
+  api_set_text(&operation->phase, phase);
+  PB_SET(operation, phase_ms, now_ms);
+}
+
+void operation_end(Model__Operation *operation, Model__OperationState state, const char *error, int64_t now_ms) {
+  assert(operation->state == OPERATION(RUNNING) && state != OPERATION(RUNNING));
+  PB_SET(operation, state, state);
+  PB_SET(operation, ended_ms, now_ms);
+  api_set_text(&operation->error, error);
+
+  for (size_t i = 0; i < operation->n_steps; i++)
+    if (operation->steps[i]->state == OPERATION(RUNNING))
+      PB_SET(operation->steps[i], state, state);
+}
+
+void operation_retry(Model__Operation *operation, int64_t now_ms) {
+  assert(operation->state == OPERATION(FAILED) || operation->state == OPERATION(CANCELLED));
+  PB_SET(operation, state, OPERATION(RUNNING));
+  PB_SET(operation, attempt_ms, now_ms);
+  PB_SET(operation, ended_ms, 0);
+  PB_SET(operation, cancel_requested, false);
+  api_set_text(&operation->error, NULL);
+  operation_set_phase(operation, NULL, now_ms);
+
+  for (size_t i = 0; i < operation->n_steps; i++) {
+    Model__OperationStep *step = operation->steps[i];
+    if (step->state == OPERATION(SUCCEEDED))
+      continue;
+    PB_SET(step, state, OPERATION(RUNNING));
+    PB_SET(step, started_ms, 0);
+    api_set_text(&step->detail, NULL);
+  }
+}
+
+Model__OperationStep *operation_find_step(const Model__Operation *operation, const char *kind, const char *subject) {
+  for (size_t i = 0; i < operation->n_steps; i++)
+    if (strcmp(PB_STR(operation->steps[i]->kind), kind) == 0 && strcmp(PB_STR(operation->steps[i]->subject), subject) == 0)
+      return operation->steps[i];
+  return NULL;
+}
+
+Model__OperationStep *operation_add_step(Model__Operation *operation, const char *kind, const char *subject) {
+  Model__OperationStep *step = operation_find_step(operation, kind, subject);
+  if (step)
+    return step;
+
+  step = pb_new(&model__operation_step__descriptor);
+  step->kind = xstrdup(kind);
+  step->subject = xstrdup(subject);
+
+  size_t capacity = operation->n_steps;
+  ARRAY_PUSH(operation->steps, operation->n_steps, capacity) = step;
+  return step;
+}
+
+size_t operation_count_steps(const Model__Operation *operation, Model__OperationState state) {
+  size_t count = 0;
+  for (size_t i = 0; i < operation->n_steps; i++)
+    count += operation->steps[i]->state == state;
+  return count;
+}
+
+void operation_set_step(Model__OperationStep *step, Model__OperationState state, const char *fmt, ...) {
+  char detail[DETAIL_MAX];
+  va_list args;
+  va_start(args, fmt);
+  vsnprintf(detail, sizeof detail, fmt, args);
+  va_end(args);
+
+  PB_SET(step, state, state);
+  api_set_text(&step->detail, detail);
+}

@@ -1,0 +1,10 @@
+/* Finds the revision that a rollback returns to. Threads: a pure function of the cache. */
+#ifndef ORCA_APISERVER_STATE_ROLLBACK_TARGET_H
+#define ORCA_APISERVER_STATE_ROLLBACK_TARGET_H
+
+#include "orca-apiserver/state/cache.h"
+
+/* The target of a rollback without a number: the last revision that completed, else the previous one; 0: none. */
+uint64_t api_plan_rollback_target(const struct api_cache *cache, const Model__Service *service);
+
+#endif

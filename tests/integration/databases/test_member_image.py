@@ -1,0 +1,141 @@
+"""The PostgreSQL member image with the real Patroni and pgBackRest: full volumes, absent replicas, and the recovery from its archive."""
+import json
+import os
+import shutil
+import subprocess
+
+import pytest
+from backups import inside, local, settings
+from docker_images.debian_image import debian_13_image
+from orca import BIN, Cluster, docker, wait_for
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
+
+
+@pytest.fixture(scope="module")
+def image():
+    """It is kept, so that later runs reuse its layers."""
+    with Cluster(start=False) as c:
+        c.ctl("-C", str(c.infra), "db", "create", "postgres", "db", "-p", "shop", "--replicas", "1")
+        file = c.infra / "services/shop/db-image/Dockerfile"
+        file.write_text(file.read_text().replace("debian:13", debian_13_image()))
+        subprocess.run(["docker", "build", "-q", "--network", "host", "-t", "orca-test/member", file.parent], check=True, timeout=1200)
+    return "orca-test/member"
+
+
+@pytest.fixture
+def archive(tmp_path):
+    os.chown(tmp_path, 999, 999)
+    return tmp_path
+
+
+def create(c, image, *options):
+    """Returns the text of service.toml."""
+    project = c.infra / "services/shop"
+    c.ctl("-C", str(c.infra), "db", "create", "postgres", "db", "-p", "shop", "--replicas", "1", *options)
+    c.ctl("secrets", "import", "-f", str(project / ".env"), "-p", "shop")
+    (project / "db-image/Dockerfile").write_text(f"FROM {image}\n")
+    return (project / "service.toml").read_text()
+
+
+def sql(c, statement):
+    return inside(c, "psql", "-XqAtc", statement)
+
+
+def test_a_nearly_full_volume_is_reported_while_writes_still_work(cluster, image):
+    c = cluster
+    small = 'tmpfs = ["/var/lib/postgresql:size=400m,uid=999"]'
+    c.deploy("shop", create(c, image).replace('volumes = ["db-data-17:/var/lib/postgresql"]', small), timeout=300)
+    assert "FREE" in c.ctl("db", "status", "shop/db").stdout
+    free = json.loads(c.ctl("db", "status", "shop/db", "-o", "json").stdout)["members"][0]["free_bytes"]
+
+    inside(c, "fallocate", "-l", str(free - (40 << 20)), "/var/lib/postgresql/filler")
+    status = c.ctl("db", "status", "shop/db", check=False)
+    assert status.returncode == 1 and "db-1: its volume is nearly full" in status.stdout, status.stdout
+    wait_for(lambda: "the check disk fails" in c.ctl("status", check=False).stdout, 150, every=2)
+    sql(c, "create table still_works ()")
+
+    inside(c, "rm", "/var/lib/postgresql/filler")
+    c.ctl("db", "status", "shop/db")
+
+
+def lose_cluster(c, key):
+    inside(c, "orca-postgres", "flush")
+    c.stop()
+    c.remove_docker()
+    shutil.rmtree(c.run)
+    shutil.rmtree(c.dir / "home")
+    subprocess.run([BIN / "orcactl", "restore-cluster", c.dir / "disk", "--root", c.run, "--yes"], input=key, text=True, env=c.env, timeout=200, check=True)
+    c.start()
+
+
+def test_a_recovery_never_starts_an_empty_database_and_can_be_repeated(cluster, image, archive):
+    c = cluster
+    (c.infra / "cluster.toml").write_text(settings(local(c.dir / "disk")) + f'[policy]\nallow_host_paths = ["{archive}"]\n')
+    text = create(c, image, "--archive", str(archive))
+    c.deploy("shop", text, timeout=300)
+    wait_for(lambda: "The archive has 1 backup" in c.ctl("db", "status", "shop/db", check=False).stdout, 180, every=3)
+    key = c.ctl("backup", "key", timeout=400).stdout.split()[0]
+    sql(c, "create table orders as select 1 as id")
+
+    lose_cluster(c, key)
+    (archive / "backup").rename(archive / "away")
+    failed = c.ctl("backup", "restore", "--all", "--yes", check=False, timeout=300)
+    assert f"restored from the archive {archive} (stanza db-17)" in failed.stdout, failed.stdout
+    assert failed.returncode == 1 and "database shop/db: crash-looping" in failed.stderr, failed.stdout + failed.stderr
+    status = c.ctl("status", check=False).stdout
+    assert str(archive) in status and "volume reset" not in status, status
+
+    (archive / "away").rename(archive / "backup")
+    c.ctl("backup", "restore", "--all", "--yes", timeout=400)
+    assert "Nothing to change" in c.deploy("shop", text).stdout
+    sql(c, "insert into orders values (2)")
+
+    c.ctl("backup", "create", "_/cluster", timeout=400)
+    lose_cluster(c, key)
+    c.ctl("backup", "restore", "--all", "--yes", timeout=400)
+    assert sql(c, "select sum(id) from orders") == "3"
+
+
+@pytest.fixture
+def members(image, archive):
+    """Three containers, without orca. The primary keeps little WAL for the others."""
+    network = f"orca-test-members-{os.getpid()}"
+    names = [f"{network}-{number}" for number in (1, 2, 3)]
+    variables = ["POSTGRES_MEMBERS=3", "POSTGRES_PASSWORD=password", "POSTGRES_MEMBER_KEY=key", "PGBACKREST_STANZA=db", "PGBACKREST_REPO1_PATH=/archive",
+                 "POSTGRES_PARAMETERS=max_slot_wal_keep_size = 32MB\nwal_keep_size = 16MB"]
+    docker("network", "create", network)
+    try:
+        for number, name in enumerate(names, 1):
+            docker("run", "-d", "--init", "--name", name, "--network", network, "--network-alias", f"db-{number}", "-v", f"{archive}:/archive",
+                   "-v", "/var/lib/postgresql", f"--env=ORCA_MEMBER_NAME=db-{number}", *(f"--env={one}" for one in variables), image)
+        yield names
+    finally:
+        for name in names:
+            subprocess.run(["docker", "logs", "--tail", "20", name], check=False, timeout=30)
+        docker("rm", "-fv", *names, check=False)
+        docker("network", "rm", network)
+
+
+def test_a_replica_catches_up_from_the_archive(members):
+    def query(statement, member=members[0]):
+        return docker("exec", member, "psql", "-XqAtc", statement)
+
+    def is_well():
+        status = json.loads(docker("exec", members[0], "orca-postgres", "status", check=False))
+        return all(one["ready"] for one in status["members"]) and status["archive"]["backups"]
+
+    wait_for(is_well, 300, every=3)
+    docker("stop", members[2])
+    needed = query("create table orders (id int); select pg_walfile_name(pg_current_wal_lsn())")
+    for number in range(10):
+        query(f"insert into orders values ({number})")
+        query("select pg_switch_wal()")
+    docker("exec", members[0], "orca-postgres", "flush")
+    wait_for(lambda: query(f"checkpoint; select count(*) from pg_ls_waldir() where name = '{needed}'") == "0", 60, every=2)
+
+    docker("start", members[2])
+    wait_for(is_well, 150, every=3, message="the replica streams again")
+    assert query("select count(*) from orders", members[2]) == "10"
+    assert query("select active, wal_status from pg_replication_slots where slot_name = 'db_3'") == "t|reserved"
+    wait_for(lambda: "catch-up" not in docker("exec", members[2], "ls", "/tmp/orca-postgres"), every=1, message="a failover does not read the archive")

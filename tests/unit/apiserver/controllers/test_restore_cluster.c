@@ -1,0 +1,209 @@
+/* The recovery of an archived PostgreSQL cluster, and when a recovery counts as successful. */
+#include "tests/unit/apiserver/controllers/backup_world.h"
+
+#include "common/cleanup.h"
+#include "common/spec/spec.h"
+#include "orca-apiserver/controllers/operations/operation_kind.h"
+#include "orca-apiserver/state/backups/archived_databases.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
+#include "orca-apiserver/views/member_view.h"
+#include "orca-apiserver/views/volume_view.h"
+
+static const char database[] = "[[service]]\nname = 'db'\nidentity = true\nreplicas = 3\nvolumes = ['pg:/var/lib/postgresql']\n"
+                               "build = { in_infra = true, context = 'image', args = { MAJOR = '17' } }\n"
+                               "[service.env]\nPOSTGRES_MEMBERS = '3'\nPGBACKREST_STANZA = 'db-17'\nPGBACKREST_REPO1_PATH = '/wal'\n"
+                               "POSTGRES_RESTORE_STANZA = 'ancestor-17'\nPOSTGRES_RESTORE_TO = '2020-01-01'\n";
+
+static const Model__Service *service_of(const struct world *w) {
+  return api_cache_service(&w->api.cache, "shop", "db", NULL);
+}
+
+static const Model__VolumeRecord *member_volume(const struct world *w, uint32_t member) {
+  return volume_of_member(&w->api.cache, "shop", "pg", member);
+}
+
+static void set_replicas_to(struct world *w, uint32_t count) {
+  Model__Service service = *service_of(w);
+  PB_SET(&service, replicas, count);
+  put(w, KEY_SERVICES "shop/db", &service.base);
+}
+
+/* The members were on n2, n3 and n4. */
+static struct world *lost_database(void) {
+  struct world *w = backup_world();
+  struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  assert_int_equal(spec_parse_services("service.toml", database, strlen(database), "shop", &set, &faults), 0);
+  put_spec(w, 1, set.services[0]);
+  spec_set_free(&set);
+  spec_faults_free(&faults);
+  set_replicas_to(w, 3);
+  put_node(w, "n1", true, "shop.data");
+
+  for (uint32_t member = 1; member <= 3; member++) {
+    const char slot[] = {(char)('0' + member), 0}, node[] = {'n', (char)('1' + member), 0};
+    put_node(w, node, false, NULL);
+    put_volume(w, "pg", slot, node);
+
+    AUTO_FREE char *key = xasprintf(KEY_VOLUMES "shop/pg@%s", slot);
+    Model__VolumeRecord record = *volume_get(&w->api.cache, "shop", "pg", slot, NULL);
+    PB_SET(&record, member, member);
+    put(w, key, &record.base);
+  }
+  return w;
+}
+
+static void confirm_plan(struct world *w) {
+  struct recovery_plan plan;
+  struct storec_txn *txn = storec_txn_new();
+  put_storage(w, T0);
+  recovery_plan(&w->api.cache, &plan);
+
+  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+  recovery_release(&edit, &plan);
+  volume_edit_end(&edit);
+  recovery_plan_fini(&plan);
+  commit(w, txn);
+}
+
+/* Runs a few rounds at this time after the operation's start. */
+static const Model__Operation *advance(struct world *w, int64_t after_ms) {
+  const struct api_cache *cache = &w->api.cache;
+
+  for (int i = 0; i < 4 && !operation_newest(cache, OPERATION_RESTORE_CLUSTER)->ended_ms; i++) {
+    AUTO_PB Model__Operation *operation = api_copy_or_new(operation_newest(cache, OPERATION_RESTORE_CLUSTER), &model__operation__descriptor);
+    struct storec_txn *txn = storec_txn_new();
+    restore_cluster_kind.advance(&(struct operation_round){cache, &w->api.stats, &w->api.writer, operation->created_ms + after_ms, operation, txn});
+    operation_put(cache, operation, txn);
+    commit(w, txn);
+  }
+  return operation_newest(cache, OPERATION_RESTORE_CLUSTER);
+}
+
+static void expect_advice(const struct world *w, const char *command) {
+  AUTO_BUF struct buf text = BUF_INIT(8192);
+  struct api_json json = {.out = &text};
+  struct health_summary summary = {0};
+  member_health(&w->api.cache, service_of(w), &summary, &json);
+  volume_health(&w->api.cache, member_volume(w, 2), T0, &summary, &json);
+
+  assert_non_null(strstr(buf_str(&text), "/wal (stanza db-17)"));
+  assert_non_null(strstr(buf_str(&text), command));
+  assert_null(strstr(buf_str(&text), "empty"));
+}
+
+static void finish_volume_switch(struct world *w) {
+  AUTO_PB Model__VolumeRecord *record = api_copy_or_new(member_volume(w, 1), &model__volume_record__descriptor);
+  PB_SET(record->copies[0], role, MODEL__COPY_ROLE__COPY_OLD);
+  PB_SET(record->copies[1], role, MODEL__COPY_ROLE__COPY_CURRENT);
+  PB_SET(record, state, MODEL__VOLUME_STATE__VOLUME_READY);
+  pb_free(TAKE(record->operation));
+  put(w, KEY_VOLUMES "shop/pg@1", &record->base);
+}
+
+static void test_members_get_volumes_as_servers_join(void **state) {
+  (void)state;
+  struct world *w = lost_database();
+  struct err err;
+  expect_advice(w, "orcactl db restore shop/db");
+  assert_int_equal(volumes_check_node_removal(&w->api.cache, "n3", &err), -1);
+
+  confirm_plan(w);
+  advance(w, 0);
+  finish_volume_switch(w);
+  assert_non_null(strstr(advance(w, 0)->steps[0]->detail, "add a server for member 2"));
+  expect_advice(w, "orcactl backup restore --all");
+  assert_int_equal(volumes_check_node_removal(&w->api.cache, "n3", &err), 0);
+
+  put_node(w, "n5", true, NULL);
+  advance(w, 0);
+  assert_string_equal(member_volume(w, 2)->operation->node, "n5");
+  assert_int_equal(advance(w, 2 * DAY)->state, OPERATION(FAILED));
+  world_free(w);
+}
+
+static void test_a_new_member_restores_the_end_of_its_own_archive(void **state) {
+  (void)state;
+  struct world *w = lost_database();
+  const Model__Instance instance = {.member = 1};
+  const Model__Revision *stored = api_cache_revision(&w->api.cache, "shop", "db", 1);
+  assert_null(archived_database_revision(&w->api.cache, &instance, stored));
+
+  confirm_plan(w);
+  advance(w, 0);
+  finish_volume_switch(w);
+  AUTO_PB Model__Revision *revision = archived_database_revision(&w->api.cache, &instance, stored);
+  AUTO_JSON json_t *spec = spec_service_to_json(revision->spec);
+  const json_t *env = json_object_get(spec, "env");
+  assert_string_equal(json_string_value(json_object_get(env, "POSTGRES_RESTORE_STANZA")), "db-17");
+  assert_string_equal(json_string_value(json_object_get(env, "POSTGRES_RESTORE_TO")), "latest");
+  world_free(w);
+}
+
+static void test_the_archive_never_replaces_a_surviving_member(void **state) {
+  (void)state;
+  for (int returns_late = 0; returns_late < 2; returns_late++) {
+    struct world *w = lost_database();
+    put_node(w, "n3", !returns_late, "shop.pg");
+    confirm_plan(w);
+    put_node(w, "n3", true, "shop.pg");
+
+    assert_int_equal(advance(w, 0)->state, OPERATION(FAILED));
+    for (uint32_t member = 1; member <= 3; member++)
+      assert_int_equal(member_volume(w, member)->n_copies, 1);
+    world_free(w);
+  }
+}
+
+static void test_readiness_from_before_the_loss_does_not_count(void **state) {
+  (void)state;
+  struct world *w = backup_world();
+  Model__Instance instance = MODEL__INSTANCE__INIT;
+  Model__InstanceStatus status = MODEL__INSTANCE_STATUS__INIT;
+  instance.project = status.project = TEXT("shop");
+  instance.service = status.service = TEXT("db");
+  instance.node = status.node = TEXT("n1");
+  PB_SET(&status, phase, MODEL__PHASE__PHASE_RUNNING);
+  PB_SET(&status, ready, true);
+  put(w, KEY_INSTANCES "shop/db/0000000000", &instance.base);
+  put(w, KEY_INSTANCE_STATUS "shop/db/0000000000", &status.base);
+  put_node(w, "n1", true, "shop.data");
+  set_replicas_to(w, 1);
+
+  confirm_plan(w);
+  advance(w, 0);
+  assert_int_equal(advance(w, 60000)->state, OPERATION(RUNNING));
+
+  put(w, KEY_INSTANCE_STATUS "shop/db/0000000000", &status.base);
+  assert_int_equal(advance(w, 61000)->state, OPERATION(RUNNING));
+  assert_int_equal(advance(w, 70000)->state, OPERATION(SUCCEEDED));
+  world_free(w);
+}
+
+static void test_a_deploy_makes_a_backup_of_the_state_due(void **state) {
+  (void)state;
+  struct world *w = backup_world();
+  const int64_t saved = MIDNIGHT + DAY + 3 * HOUR;
+  Model__Backup *backup = new_backup(1, saved, "aaaaaaaa");
+  api_set_text(&backup->project, BACKUP_CLUSTER_PROJECT);
+  api_set_text(&backup->service, BACKUP_CLUSTER_NAME);
+  put_backup(w, backup);
+
+  const int64_t deployed_and_due[][2] = {{-1, DAY}, {1, HOUR / 4}, {HOUR, HOUR + 60000}};
+  for (size_t i = 0; i < sizeof deployed_and_due / sizeof *deployed_and_due; i++) {
+    Model__Revision revision = *api_cache_revision(&w->api.cache, "shop", "db", 1);
+    PB_SET(&revision, created_ms, saved + deployed_and_due[i][0]);
+    put(w, KEY_REVISIONS "shop/db/0000000001", &revision.base);
+    assert_int_equal(backup_cluster_due_ms(&w->api.cache), saved + deployed_and_due[i][1]);
+  }
+  world_free(w);
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(test_members_get_volumes_as_servers_join),           cmocka_unit_test(test_a_new_member_restores_the_end_of_its_own_archive),
+      cmocka_unit_test(test_the_archive_never_replaces_a_surviving_member), cmocka_unit_test(test_readiness_from_before_the_loss_does_not_count),
+      cmocka_unit_test(test_a_deploy_makes_a_backup_of_the_state_due),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
