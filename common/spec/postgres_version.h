@@ -7,6 +7,8 @@
 
 #include "proto/model.pb-c.h"
 
+#define POSTGRES_INIT_SCRIPTS "/docker-entrypoint-initdb.d" /* the official image runs them in a new data directory */
+
 /* Of Docker's image and those that are named like it, or have "pg17" in their tag. 0: it is none, or its tag does not say.
  * *ret_at, *ret_len: where the whole version stands in the name; both may be NULL. */
 unsigned postgres_image_major(const char *image, size_t *ret_at, size_t *ret_len);

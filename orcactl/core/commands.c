@@ -468,7 +468,7 @@ const struct ctl_command ctl_commands[] = {
    {{"project", 'p', "PROJECT", "the project that gets them; default: TEMPLATE"}, {"domain", 0, "DOMAIN", "the domain that leads to it"}}},
   {"db", "VERB", 0, 0, NULL, "databases", NULL, NULL, {{0}}},
   {"db create", "KIND NAME", 2, 2, cmd_db_create, "add a database to the infra directory: postgres, mysql, mariadb, redis or mongodb",
-   "It has a volume, a probe, a dump before each backup, and a random password in a .env file for `orcactl secrets import`.\n"
+   "It has a volume, a probe, complete backups, and a random password in a .env file for `orcactl secrets import`.\n"
    "With --replicas, --archive or --major, PostgreSQL runs under Patroni, in an image that the cluster builds.",
    "orcactl db create postgres db -p shop\norcactl db create postgres db -p shop --replicas 3 --archive https://s3.example.com/my-archive",
    {{"project", 'p', "PROJECT", "the project that gets it; default: NAME"},
@@ -491,7 +491,7 @@ const struct ctl_command ctl_commands[] = {
     {"replicas", 0, "N", "its members; it then archives too. Default: one, without an archive"}}},
   {"db upgrade", "NAME", 1, 1, cmd_db_upgrade, "bring a PostgreSQL to a newer major version",
    "Dumps it into a new volume while it refuses its clients, changes its service.toml, and deploys that. The old volume stays.",
-   "orcactl db upgrade shop/db --to 18", {{"to", 0, "MAJOR", "the new version"}}},
+   "orcactl db upgrade shop/db --to 18", {{"to", 0, "MAJOR", "the new version"}, {"image", 0, "IMAGE", "the new image; default: the current one with MAJOR in its tag"}}},
   {"db import", "NAME", 1, 1, cmd_db_import, "fill a new PostgreSQL with all of another one, and stop that",
    "The old one refuses its clients during the copy. If that fails, it serves again.", "orcactl db import shop/db2 --from shop/db",
    {{"from", 0, "NAME", "the old database"}}},

@@ -45,11 +45,14 @@ static int need_no_service(struct ctl *ctl, const char *id, struct err *err) {
 }
 
 static int prepare(struct upgrade *u, unsigned to, struct err *err) {
+  if (database_check_source(&u->old, err) < 0)
+    return -1;
+
   struct buf data = BUF_INIT(4096);
   unsigned from = 0;
   snprintf(u->filler, sizeof u->filler, "%s/%.50s-upgrade", u->old.project, u->old.name);
   int rc = ask_server(&u->old, &from, &data, err);
-  if (rc == 0 && upgrade_plan_make(&u->plan, u->file.spec, buf_str(&data), from, to, err) < 0)
+  if (rc == 0 && upgrade_plan_make(&u->plan, u->file.spec, buf_str(&data), from, to, ctl_value(u->ctl, "image"), err) < 0)
     rc = err_context(err, "%s", u->old.id);
   buf_free(&data);
   return rc < 0 || need_no_service(u->ctl, u->filler, err) < 0 ? -1 : database_need_no_volume(u->ctl, u->old.project, u->plan.new_volume, err);

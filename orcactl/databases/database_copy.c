@@ -7,6 +7,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/cleanup.h"
+#include "common/spec/engines/engine.h"
+#include "common/spec/postgres_version.h"
+
 #define RULES_LOADED "select pg_conf_load_time()"
 
 /* The server keeps the rule in memory until its next reload, so the file is as before at once. Replicas are no clients of a database, and stay. */
@@ -22,9 +26,11 @@ static const char lock_script[] =
                     "where backend_type = 'client backend' and client_addr is not null\")\" != 0 ]; do sleep 0.1; done; "
                     "q '" RULES_LOADED "'; exec >/dev/null; cat";
 
-/* A new database has some users already. Members have to keep the passwords of theirs. */
+/* A new database has some users already. Members have to keep the passwords of theirs.
+ * From version 16, only the first superuser and a role's administrators can be its grantors. */
 static const char load_script[] = DATABASE_SCRIPT
-    "LC_ALL=C sed -E '1,/^\\\\connect/ s/^(CREATE ROLE .*;)$/DO $role$ BEGIN \\1 EXCEPTION WHEN duplicate_object THEN NULL; END $role$;/' "
+    "LC_ALL=C sed -E '1,/^\\\\connect/ s/^(CREATE ROLE .*;)$/DO $role$ BEGIN \\1 EXCEPTION WHEN duplicate_object THEN NULL; END $role$;/; "
+    "1,/^\\\\connect/ s/^(GRANT .*) GRANTED BY .*;$/DO $role$ BEGIN & EXCEPTION WHEN insufficient_privilege THEN \\1; END $role$;/' "
     "| psql -Xq -d postgres -v ON_ERROR_STOP=1 -v VERBOSITY=terse >/dev/null; "
     "[ -z \"$POSTGRES_MEMBERS\" ] || orca-postgres apply-settings; vacuumdb -q --all --analyze-only; q checkpoint";
 
@@ -83,18 +89,75 @@ static int dump_and_load(const struct database *from, json_int_t source, const s
                           : err_set(err, ERR_UNPROCESSABLE, "%s %s has failed", loaded ? "the dump of" : "loading into", loaded ? from->id : to->id);
 }
 
+int database_check_source(const struct database *db, struct err *err) {
+  json_int_t primary = database_primary(db, false, err);
+  if (!primary)
+    return -1;
+
+  AUTO_BUF struct buf libraries = BUF_INIT(4096);
+  if (database_query(db, primary, "show shared_preload_libraries", &libraries, err) < 0)
+    return -1;
+  if (strstr(buf_str(&libraries), "timescaledb"))
+    return err_set(err, ERR_UNPROCESSABLE, "%s runs TimescaleDB, which a plain dump cannot copy: follow TimescaleDB's upgrade guide", db->id);
+  return 0;
+}
+
+static int check_empty(const struct database *db, json_int_t instance, struct err *err) {
+  AUTO_BUF struct buf contents = BUF_INIT(256);
+  if (database_query(db, instance, count_contents, &contents, err) < 0)
+    return -1;
+
+  if (strcmp(buf_str(&contents), "0") == 0)
+    return 0;
+  return err_set(err, ERR_CONFLICT,
+                 "%s has tables or databases already: the copy needs a new database. If its image creates them, deploy it on a new volume "
+                 "with tmpfs = [\"" POSTGRES_INIT_SCRIPTS "\"]",
+                 db->id);
+}
+
+static int check_no_md5_passwords(const struct database *db, json_int_t instance, struct err *err) {
+  static const char query[] = "select left(string_agg(rolname, ', '), 100) from pg_authid where rolcanlogin and rolpassword like 'md5%'";
+  AUTO_BUF struct buf users = BUF_INIT(1024);
+  if (database_query(db, instance, query, &users, err) < 0)
+    return -1;
+
+  if (!users.len)
+    return 0;
+  return err_set(err, ERR_UNPROCESSABLE,
+                 "%s has users with MD5 passwords, which members reject: %s. In `orcactl db shell %s`, run "
+                 "`set password_encryption = 'scram-sha-256';` and then `\\password USER` for each",
+                 db->id, buf_str(&users), db->id);
+}
+
+static int check_copy(const struct database *from, json_int_t source, const struct database *to, json_int_t target, struct err *err) {
+  if (database_check_source(from, err) < 0)
+    return -1;
+  if (check_empty(to, target, err) < 0)
+    return -1;
+
+  /* Patroni rewrites pg_hba.conf, so the copy cannot adjust it. */
+  return to->has_members && !from->has_members ? check_no_md5_passwords(from, source, err) : 0;
+}
+
+static int copy_contents(const struct database *from, json_int_t source, const struct database *to, json_int_t target, struct err *err) {
+  if (dump_and_load(from, source, to, target, err) < 0)
+    return -1;
+  if (to->has_members)
+    return 0;
+
+  AUTO(engine_command_fini) struct engine_command command = engine_command(engine_by_name("postgres"), ENGINE_ACCEPT_MD5, NULL, 0);
+  return database_run(to, target, (const char *const *)command.argv, "checking the password hashes", NULL, err);
+}
+
 int database_copy(const struct database *from, const struct database *to, bool *ret_copied, struct err *err) {
-  struct buf contents = BUF_INIT(256);
   struct lock lock = {.pid = -1, .holder = -1};
   json_int_t source = database_primary(from, false, err), target = source ? database_primary(to, false, err) : 0;
-  int rc = target ? database_query(to, target, count_contents, &contents, err) : -1;
-  if (rc == 0 && strcmp(buf_str(&contents), "0") != 0)
-    rc = err_set(err, ERR_CONFLICT, "%s has tables or databases already: the copy needs a new database", to->id);
+  int rc = target ? check_copy(from, source, to, target, err) : -1;
   if (rc == 0) {
     fprintf(stderr, "%s refuses its clients while it is copied\n", from->id);
     rc = take_lock(from, source, &lock, err);
   }
-  *ret_copied = rc == 0 && dump_and_load(from, source, to, target, err) == 0 && check_lock(from, source, &lock, err) == 0;
+  *ret_copied = rc == 0 && copy_contents(from, source, to, target, err) == 0 && check_lock(from, source, &lock, err) == 0;
   rc = *ret_copied ? database_stop(from, err) : -1;
   if (rc == 0)
     kill(lock.pid, SIGKILL); /* its container is gone */
@@ -102,6 +165,5 @@ int database_copy(const struct database *from, const struct database *to, bool *
     close(lock.holder);
   if (lock.pid >= 0 && !database_succeeds(lock.pid) && rc < 0 && *lock.loaded)
     fprintf(stderr, "If %s still refuses its clients: orcactl db shell %s -- -c 'select pg_reload_conf()'\n", from->id, from->id);
-  buf_free(&contents);
   return rc;
 }

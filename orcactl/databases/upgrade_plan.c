@@ -37,22 +37,45 @@ static const Model__Volume *volume_with(const Model__ServiceSpec *spec, const ch
   return found;
 }
 
-int upgrade_plan_make(struct upgrade_plan *plan, const Model__ServiceSpec *spec, const char *data, unsigned from, unsigned to, struct err *err) {
+static int choose_image(struct upgrade_plan *plan, const Model__ServiceSpec *spec, const char *image, struct err *err) {
+  if (spec->build && image)
+    return err_set(err, ERR_UNPROCESSABLE, "the cluster builds its image: omit --image");
+  if (postgres_has_members(spec))
+    return 0;
+
+  plan->old_image = xstrdup(spec->image);
+  if (image) {
+    unsigned major = postgres_image_major(image, NULL, NULL);
+    if (major && major != plan->to)
+      return err_set(err, ERR_UNPROCESSABLE, "--image has PostgreSQL %u, but --to is %u", major, plan->to);
+    plan->new_image = xstrdup(image);
+    return 0;
+  }
+
+  size_t at, len;
+  if (spec->build || !postgres_image_major(PB_STR(spec->image), &at, &len))
+    return err_set(err, ERR_UNPROCESSABLE, "the name of its image has no version: specify the new image with --image, or use `orcactl db import`");
+
+  /* As in postgis:17-3.5. That combination may not exist for the new major version. */
+  const char *rest = spec->image + at + len;
+  if (rest[0] == '-' && rest[1] >= '0' && rest[1] <= '9')
+    return err_set(err, ERR_UNPROCESSABLE, "the tag of %.200s includes an extension's version: specify the new image with --image", spec->image);
+
+  plan->new_image = xasprintf("%.*s%u%.*s", (int)at, spec->image, plan->to, (int)strcspn(rest, "@"), rest);
+  return 0;
+}
+
+int upgrade_plan_make(struct upgrade_plan *plan, const Model__ServiceSpec *spec, const char *data, unsigned from, unsigned to, const char *image,
+                      struct err *err) {
   const Model__Volume *volume = volume_with(spec, data);
   const char *stanza = variable(spec, "PGBACKREST_STANZA");
-  size_t at, len;
   *plan = (struct upgrade_plan){.from = from, .to = to};
   if (to <= from)
     return err_set(err, ERR_UNPROCESSABLE, "it runs PostgreSQL %u: --to has to be higher", from);
   if (!volume || volume->driver || volume->n_options)
     return err_set(err, ERR_UNPROCESSABLE, "%.200s is not in a plain volume: make a new database, and fill it with `orcactl db import`", data);
-  if (!postgres_has_members(spec) && (spec->build || !postgres_image_major(PB_STR(spec->image), &at, &len)))
-    return err_set(err, ERR_UNPROCESSABLE, "the name of its image has no version: write one, like postgres:%u, or use `orcactl db import`", from);
-  if (!postgres_has_members(spec)) {
-    const char *rest = spec->image + at + len;
-    plan->old_image = xstrdup(spec->image);
-    plan->new_image = xasprintf("%.*s%u%.*s", (int)at, spec->image, to, (int)strcspn(rest, "@"), rest);
-  }
+  if (choose_image(plan, spec, image, err) < 0)
+    return -1;
   bool moves_up = plan->new_image && to >= FIRST_WITH_DATA_BY_MAJOR && !variable(spec, "PGDATA") && postgres_path_is_within(volume->target, HOME);
   plan->old_volume = xstrdup(volume->source);
   plan->new_volume = renamed(volume->source, plan);
@@ -101,8 +124,18 @@ void upgrade_plan_apply(const struct upgrade_plan *plan, json_t *service) {
 
 static void drop_scripts(json_t *list) {
   for (size_t i = json_array_size(list); i-- > 0;)
-    if (postgres_path_is_within(json_text(json_array_get(list, i), "target"), "/docker-entrypoint-initdb.d"))
+    if (postgres_path_is_within(json_text(json_array_get(list, i), "target"), POSTGRES_INIT_SCRIPTS))
       json_array_remove(list, i);
+}
+
+/* Images such as PostGIS contain init scripts. The dump already has what they create. */
+static void hide_image_scripts(json_t *service) {
+  json_t *tmpfs = json_pack("[s]", POSTGRES_INIT_SCRIPTS);
+  json_each(mount, json_object_get(service, "tmpfs")) {
+    if (strncmp(json_as_text(mount), POSTGRES_INIT_SCRIPTS, strlen(POSTGRES_INIT_SCRIPTS)) != 0)
+      json_array_append(tmpfs, mount);
+  }
+  json_object_set_new(service, "tmpfs", tmpfs);
 }
 
 void upgrade_plan_reduce(const struct upgrade_plan *plan, json_t *service) {
@@ -115,6 +148,8 @@ void upgrade_plan_reduce(const struct upgrade_plan *plan, json_t *service) {
     json_object_set_new(service, "readiness", json_pack("{s:[s,s,s], s:i}", "exec", "pg_isready", "-h", "127.0.0.1", "interval_secs", 1));
     json_object_del(service, "liveness");
     json_object_set_new(env, "POSTGRES_DB", json_string("postgres"));
+    json_object_del(env, "POSTGRES_DB_FILE");
+    hide_image_scripts(service);
     return;
   }
   json_object_set_new(env, "POSTGRES_MEMBERS", json_string("1"));

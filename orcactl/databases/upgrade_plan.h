@@ -11,8 +11,10 @@ struct upgrade_plan {
   char *old_stanza, *new_stanza; /* NULL: it has no archive */
 };
 
-/* data: the folder that the running server has its data in. The caller frees the plan, also after a failure. */
-int upgrade_plan_make(struct upgrade_plan *plan, const Model__ServiceSpec *spec, const char *data, unsigned from, unsigned to, struct err *err);
+/* data: the folder that the running server has its data in. image: the new one, or NULL to change the version in the tag.
+ * The caller frees the plan, also after a failure. */
+int upgrade_plan_make(struct upgrade_plan *plan, const Model__ServiceSpec *spec, const char *data, unsigned from, unsigned to, const char *image,
+                      struct err *err);
 void upgrade_plan_free(struct upgrade_plan *plan);
 void upgrade_plan_apply(const struct upgrade_plan *plan, json_t *service);
 /* Makes of the upgraded service one that only fills the new volume: with one instance, no archive and no scripts that fill a new database. */

@@ -25,6 +25,7 @@ enum engine_action {
   ENGINE_DUMP,         /* DIRECTORY [OBSOLETE_FILE...] */
   ENGINE_LOAD,         /* DATA_MOUNT DIRECTORY...: replaces all of the server's contents */
   ENGINE_LOAD_PARTIAL, /* DATA_MOUNT DIRECTORY...: also accepts the dumps of earlier templates */
+  ENGINE_ACCEPT_MD5,   /* PostgreSQL only: lets users with MD5 password hashes log in */
   ENGINE_SHELL,        /* CLIENT_ARGUMENT... */
 };
 

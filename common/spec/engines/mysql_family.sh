@@ -63,7 +63,8 @@ data_directory() {
 check() {
   connect
   statements=$(sql -e "select concat('check table ', $table_name, ' extended;') from information_schema.tables
-    where table_type in ('BASE TABLE', 'SYSTEM VERSIONED') and table_schema <> 'performance_schema'")
+    where table_type in ('BASE TABLE', 'SYSTEM VERSIONED') and table_schema <> 'performance_schema'
+    and coalesce(engine, '') not in ('FEDERATED', 'CONNECT', 'SPIDER')")
   report=$(printf '%s\n' "$statements" | sql)
 
   # The columns are table, operation, message type and message.

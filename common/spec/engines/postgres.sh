@@ -84,7 +84,6 @@ check() {
 write_dump() {
   connect
   pg_dumpall -w --clean --if-exists --no-tablespaces -f all.sql
-  sql -c 'select rolname from pg_roles where oid = 10' >bootstrap-user
 
   # ALTER SYSTEM, pg_hba.conf and certificates are stored in the data directory, but are in no SQL dump.
   directory=$(data_directory)
@@ -113,6 +112,21 @@ SQL
   sql -c 'drop database orca_reset'
 }
 
+# Versions before 14 hash passwords with MD5, which the method scram-sha-256 rejects. The method md5 accepts both kinds of hash.
+accept_md5() {
+  connect
+  rules=$(sql -c "select current_setting('hba_file') where exists (select from pg_authid where rolcanlogin and rolpassword like 'md5%')")
+  if [ -z "$rules" ] || ! grep -q '^[^#]*scram-sha-256' "$rules"; then return 0; fi
+  [ "$rules" = "$(data_directory)/pg_hba.conf" ] || fail "some users have MD5 passwords: change scram-sha-256 to md5 in $rules"
+
+  cp -p "$rules" "$rules.orca"
+  sed '/^#/!s/scram-sha-256/md5/' "$rules" >"$rules.orca"
+  sync "$rules.orca"
+  mv "$rules.orca" "$rules"
+  sql -c 'select pg_reload_conf()' >/dev/null
+  echo "Some users have MD5 passwords, so pg_hba.conf uses the method md5, which also accepts SCRAM." >&2
+}
+
 read_dump() {
   check_sql_dump all.sql
   directory=$(data_directory)
@@ -122,7 +136,8 @@ read_dump() {
   # Role statements precede the first \connect. The current user exists already, and its password changes last, because psql reconnects.
   self=$(sql -c 'select quote_ident(current_user)' | sed 's/[][\/.*^$]/\\&/g')
   edits="/^DROP ROLE /d; /^CREATE ROLE $self;/d; /^ALTER ROLE $self WITH /d;"
-  if [ "$(cat bootstrap-user)" != "$PGUSER" ]; then edits="$edits /^GRANT /s/ GRANTED BY .*;/;/;"; fi
+  # From version 16, only the first superuser and a role's administrators can be its grantors.
+  edits="$edits s/^\(GRANT .*\) GRANTED BY .*;/DO \$do\$ BEGIN & EXCEPTION WHEN insufficient_privilege THEN \1; END \$do\$;/;"
   last_line=$({
     LC_ALL=C sed "1,/^\\\\connect/{ $edits }" all.sql &&
       LC_ALL=C sed -n "/^ALTER ROLE $self WITH /p; /^\\\\connect/q" all.sql &&
@@ -131,6 +146,7 @@ read_dump() {
   [ "$last_line" = loaded ] || fail "PostgreSQL did not load the dump"
 
   # Another major version may reject the settings.
+  if [ ! -d "$configuration" ]; then accept_md5; fi
   for file in "$configuration"/*; do
     if [ -e "$file" ]; then cp -a "$file" "$directory"; fi
   done

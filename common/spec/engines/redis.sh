@@ -20,7 +20,7 @@ configuration() {
   done
 }
 
-# Prints the candidate values of a directive. A shell may have expanded $NAME or $(cat FILE) in the server's command.
+# Prints the candidate values of a directive. A shell may have expanded $NAME in the server's command.
 directive() {
   {
     server_option "$1"
@@ -94,7 +94,10 @@ save() {
     case $reply in
     'Background saving started'*) break ;;
     *'in progress'* | *'child process'* | LOADING*) sleep 1 ;;
-    *) unable "the server refused BGSAVE: $reply" ;;
+    *)
+      [ "$(persistence aof_enabled)" = 1 ] || unable "the server refused BGSAVE: $reply"
+      return
+      ;;
     esac
   done
 

@@ -4,7 +4,9 @@ import subprocess
 import threading
 
 import pytest
+from backups import local, settings
 from docker_images.debian_image import debian_13_image
+from docker_images.engine_images import ENTRYPOINTS
 from orca import APP, BIN, Cluster, docker, wait_for
 
 REPOSITORY = f"orca-test/{os.getpid()}/postgres"
@@ -111,3 +113,91 @@ def test_after_a_failed_or_killed_upgrade_the_old_database_serves(shop):
     failed = shop.ctl(*upgrade, check=False, timeout=300)
     assert failed.returncode == 1 and "violates check constraint" in failed.stderr and "unchanged and in use" in failed.stderr
     assert by_network(shop, "insert into orders values (1)").returncode == 0
+
+
+@pytest.fixture(scope="module")
+def official_images(images, tmp_path_factory):
+    """They start like the official image. Those with a second version in their tag contain an init script, as PostGIS does."""
+    context = tmp_path_factory.mktemp("context")
+    (context / "start").write_text((ENTRYPOINTS / "common.sh").read_text() + (ENTRYPOINTS / "postgres.sh").read_text())
+    (context / "start").chmod(0o755)
+    (context / "init.sql").write_text("create database template_gis is_template true; create extension pg_buffercache;")
+    tags = ("15-plain", "17-plain", "15-3.5", "17-3.6")
+    for tag in tags:
+        script = "" if "plain" in tag else "COPY init.sql /docker-entrypoint-initdb.d/"
+        (context / "Dockerfile").write_text(f'FROM {REPOSITORY}:{tag[:2]}\nCOPY start /\n{script}\nENTRYPOINT ["/start"]\nCMD ["-h", "0.0.0.0"]\n')
+        docker("build", "-qt", f"{REPOSITORY}:{tag}", str(context))
+    yield
+    docker("image", "rm", *(f"{REPOSITORY}:{tag}" for tag in tags))
+
+
+def official_service(tag, name="db", variables=""):
+    return ((SERVICE % f"{REPOSITORY}:{tag}").replace('"db"', f'"{name}"').replace('"data:', f'"{name}-data:')
+            + f'readiness = {{ exec = ["pg_isready", "-h", "127.0.0.1"], interval_secs = 1 }}\n[service.env]\nPOSTGRES_PASSWORD = "word"\n{variables}\n')
+
+
+def run_upgrade(c, *options, check=True):
+    return c.ctl("-C", str(c.infra), "db", "upgrade", "shop/db", "--to", "17", "--yes", *options, check=check, timeout=300)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_md5_passwords_work_after_an_upgrade_and_members_refuse_them(official_images, cluster):
+    cluster.deploy("shop", official_service("15-plain") + official_service("17-plain", "members", 'POSTGRES_MEMBERS = "1"'))
+    sql(cluster, "set password_encryption = md5; create role app login password 'old'")
+    run_upgrade(cluster)
+
+    def logs_in(password):
+        command = f"PGPASSWORD={password} psql -h $(hostname) -U app -c 'select 1' postgres"
+        return cluster.ctl("exec", "shop/db", "--", "sh", "-c", command, check=False).returncode == 0
+    assert logs_in("old") and not logs_in("wrong")
+
+    refused = cluster.ctl("db", "import", "shop/members", "--from", "shop/db", "--yes", check=False)
+    assert refused.returncode == 1 and "MD5 passwords, which members reject: app" in refused.stderr
+    assert logs_in("old")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_an_image_with_init_scripts_is_upgraded(official_images, cluster):
+    cluster.deploy("shop", official_service("15-3.5"))
+    sql(cluster, "create table orders as select 7 as id")
+    assert "specify the new image with --image" in run_upgrade(cluster, check=False).stderr
+    assert "--to is 17" in run_upgrade(cluster, "--image", f"{REPOSITORY}:15-plain", check=False).stderr
+
+    run_upgrade(cluster, "--image", f"{REPOSITORY}:17-3.6")
+    assert sql(cluster, "select id, left(version(), 13) from orders, pg_database where datname = 'template_gis'") == "7|PostgreSQL 17"
+    assert ":17-3.6" in (cluster.infra / "services/shop/service.toml").read_text()
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_timescaledb_is_refused_before_anything_is_created(official_images, cluster):
+    command = "cd /usr/lib/postgresql/15/lib && cp auto_explain.so timescaledb.so && exec /start -c shared_preload_libraries=timescaledb"
+    cluster.deploy("shop", official_service("15-plain").replace("readiness", f'command = ["sh", "-c", "{command}"]\nreadiness'))
+    assert "runs TimescaleDB" in run_upgrade(cluster, check=False).stderr
+    assert "data-17" not in cluster.ctl("volume", "list").stdout
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_an_import_keeps_roles_that_another_superuser_has_granted(official_images, cluster):
+    cluster.deploy("shop", official_service("17-plain") + official_service("17-plain", "old", 'POSTGRES_USER = "app"'))
+    cluster.ctl("db", "shell", "shop/old", "--", "-c", "create role reader; grant pg_read_all_data to reader")
+    cluster.ctl("db", "import", "shop/db", "--from", "shop/old", "--yes", timeout=300)
+    assert sql(cluster, "select pg_has_role('reader', 'pg_read_all_data', 'member')") == "t"
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_a_dump_from_before_an_upgrade_restores(official_images, cluster):
+    (cluster.infra / "cluster.toml").write_text(settings(local(cluster.dir / "disk")))
+    cluster.deploy("shop", official_service("15-plain").replace("volumes = [", 'backup.dump_volume = "dump"\nvolumes = ["dump:/dump", '))
+    sql(cluster, "create table orders as select 7 as id; create role boss superuser; create role reader; set role boss; grant pg_monitor to reader")
+    cluster.ctl("backup", "create", "shop/db", timeout=300)
+    run_upgrade(cluster)
+
+    sql(cluster, "drop table orders")
+    cluster.ctl("backup", "restore", "shop.db.1", "--yes", timeout=300)
+    wait_for(lambda: by_network(cluster, "select 1").returncode == 0 and any(one["ready"] for one in cluster.instances("db")), 60, every=0.2)
+    assert sql(cluster, "select id, pg_has_role('reader', 'pg_monitor', 'member') from orders") == "7|t"

@@ -86,7 +86,7 @@ static void check_edit(const char *text, size_t place, unsigned to, const char *
   struct upgrade_plan plan;
   struct buf edited = BUF_INIT(4096);
   struct err err;
-  assert_int_equal(upgrade_plan_make(&plan, set.services[place], "/var/lib/postgresql/data", 16, to, &err), 0);
+  assert_int_equal(upgrade_plan_make(&plan, set.services[place], "/var/lib/postgresql/data", 16, to, NULL, &err), 0);
   assert_int_equal(upgrade_plan_edit(&plan, set.services[place], text, &edited), expected != NULL);
   if (expected)
     assert_string_equal(buf_str(&edited), expected);
