@@ -161,6 +161,17 @@ int template_write(struct ctl *ctl, const struct template_addition *addition) {
   return rc < 0 ? ctl_fail(ctl, &err) : CTL_OK;
 }
 
+/* The comment at the top of a template explains the first login, and warns if the setup is open to any visitor. */
+static void print_introduction(const char *text) {
+  fputc('\n', stderr);
+  while (*text == '#') {
+    text += strspn(text, "# ");
+    size_t len = strcspn(text, "\n");
+    fprintf(stderr, "%.*s\n", (int)len, text);
+    text += len + (text[len] == '\n');
+  }
+}
+
 int cmd_template_add(struct ctl *ctl) {
   struct err err;
   struct buf text = BUF_INIT(TEXT_MAX);
@@ -176,6 +187,8 @@ int cmd_template_add(struct ctl *ctl) {
   else if (ctl->output != CTL_JSON)
     fputs(WITHOUT_DOMAIN, stderr);
   int code = template_write(ctl, &(struct template_addition){.project = project ? project : ctl->argv[0], .text = &text});
+  if (code == CTL_OK && ctl->output != CTL_JSON)
+    print_introduction(buf_str(&text));
   buf_free(&text);
   return code;
 }

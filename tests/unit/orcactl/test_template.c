@@ -65,8 +65,8 @@ static void check(const char *path) {
       fail_msg("%s: %s has no probe", path, s->name);
     if (s->n_volumes > 1 && !s->backup)
       fail_msg("%s: %s has a volume for dumps, and no [service.backup]", path, s->name);
-    if (s->backup && s->backup->n_exclude && !s->backup->n_restore_hook)
-      fail_msg("%s: %s saves a dump, and has no restore_hook", path, s->name);
+    if (s->backup && (!s->backup->engine || s->backup->n_pre_hook || s->backup->n_exclude))
+      fail_msg("%s: %s must leave its backups to the engine", path, s->name);
   }
   assert_true(secrets || strstr(path, "uptime-kuma"));
   spec_set_free(&set);
