@@ -227,6 +227,21 @@ void volume_detail_json(const struct api_cache *cache, const char *cluster_id, c
 
 /* ---- what is wrong ---- */
 
+static const Model__Backup *last_partial_backup(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  const Model__Backup *newest = NULL;
+  struct api_records all = api_records_of_project(cache, API_BACKUPS, record->project);
+
+  for (const Model__Backup *b; (b = api_next(&all));) {
+    if (!backup_is_whole(b) || !backup_is_newer(b, newest) || strcmp(backup_restore_slot(cache, b), PB_STR(record->slot)) != 0)
+      continue;
+    const Model__ServiceSpec *spec = api_service_spec(cache, api_cache_service(cache, b->project, b->service, NULL));
+    const struct restore_rules rules = restore_rules_of(spec, b);
+    if (rules.load == RESTORE_PARTIAL_DUMP && rules.data && strcmp(rules.data->source, record->name) == 0)
+      newest = b;
+  }
+  return newest;
+}
+
 static void way_back(const struct api_cache *cache, const Model__VolumeRecord *record, const char *id, int64_t now_ms, struct buf *text) {
   char backup_name[BACKUP_ID_MAX], time[32], command[FAILOVER_COMMAND_MAX];
   const Model__Backup *backup = volume_last_backup(cache, record);
@@ -242,10 +257,13 @@ static void way_back(const struct api_cache *cache, const Model__VolumeRecord *r
     if (copy->role == MODEL__COPY_ROLE__COPY_OLD && node_can_work(cache, PB_STR(copy->node)))
       buf_printf(text, " `orcactl volume revert %s %u` takes the copy on %s, which is old since %s.", id, copy->number, copy->node, time);
   }
+  const char *kind = backup ? "backup" : "partial backup";
+  if (!backup)
+    backup = last_partial_backup(cache, record);
   if (backup) {
     backup_id(backup, backup_name);
     minute_text(backup->ended_ms, time);
-    buf_printf(text, " `orcactl backup restore %s` restores the backup of %s.", backup_name, time);
+    buf_printf(text, " `orcactl backup restore %s` restores the %s of %s.", backup_name, kind, time);
   } else if (backup_is_by_command(api_service_spec(cache, api_cache_service(cache, record->project, volume_first_user(cache, record), NULL)))) {
     buf_printf(text, " Its service backs itself up, and restores itself.");
   } else {

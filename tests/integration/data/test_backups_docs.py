@@ -1,25 +1,16 @@
 """docs/services/backups.md, followed from its first line to its last, with PostgreSQL under write load; and the template of that database."""
-import os
 import re
 import shlex
 import subprocess
 
 import pytest
 from backups import deploy, local, settings
+from docker_images.engine_images import engine_image
 from orca import BIN, ROOT, Cluster, docker, wait_for
-from servers.postgres_image import postgres_image
 from servers.s3_server import S3Server
 
-IMAGE = f"orca-test/postgres-{os.getpid()}:1"
 # pgbench moves money: all four sums are the same in every consistent copy.
 SUMS = "select sum(abalance) from pgbench_accounts union all select sum(tbalance) from pgbench_tellers union all select sum(bbalance) from pgbench_branches union all select sum(delta) from pgbench_history"
-
-
-@pytest.fixture(scope="module", autouse=True)
-def image():
-    postgres_image(IMAGE)
-    yield
-    docker("rmi", "-f", IMAGE, check=False)
 
 
 def examples():
@@ -60,7 +51,8 @@ def test_a_destroyed_database_is_complete_after_following_the_page():
     with Cluster() as c, S3Server(c.address, c.dir / "s3", "key", "secret") as server:
         (c.dir / "s3/my-backups").mkdir()
         (c.infra / "cluster.toml").write_text(cluster.replace("/mnt/backups", str(c.dir / "disk")).replace("https://s3.example.com", server.endpoint))
-        c.write("shop", service.replace("postgres:15", IMAGE))
+        c.write("shop", service.replace("postgres:15", engine_image("postgres")))
+        c.ctl("secrets", "set", "DB_PASSWORD", "word", "-p", "shop")
         reader = Reader(c)
         keys = {"S3_ACCESS_KEY": "key", "S3_SECRET_KEY": "secret"}
         setting_up = commands.index("orcactl backup create shop/db")
@@ -97,7 +89,7 @@ def test_a_destroyed_database_is_complete_after_following_the_page():
 @pytest.mark.long
 def test_the_template_of_postgresql_loads_its_dump(cluster):
     c = cluster
-    template = (ROOT / "orcactl/templates/db/postgres.toml").read_text().replace("postgres:16", IMAGE).replace("db-name", "db")
+    template = (ROOT / "orcactl/templates/db/postgres.toml").read_text().replace("postgres:16", engine_image("postgres")).replace("db-name", "db")
     c.ctl("secrets", "set", "DB_NAME_PASSWORD", "word", "-p", "shop")
     deploy(c, settings(local(c.dir / "disk")), template)
     sql(c, "create role app; create table orders (id int primary key); alter table orders owner to app; insert into orders values (1)")

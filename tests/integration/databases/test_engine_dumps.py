@@ -4,7 +4,7 @@ import pathlib
 import subprocess
 
 import pytest
-from backups import backups, folder_of, local, settings
+from backups import backups, folder_of, local, settings, states
 from databases.engines import PASSWORD, Database
 from earlier_release import packages_of
 from orca import BIN, Cluster, docker, wait_for
@@ -84,7 +84,7 @@ def lose_volumes(db):
     names = [mount["Name"] for mount in db.container()["Mounts"] if mount["Destination"] in (db.dialect.directory, "/dump")]
     stop(db)
     docker("volume", "rm", *names)
-    wait_for(lambda: [volume["state"] for volume in c.api("GET", "/api/v1/volumes").json()["volumes"]].count("lost") == 2, 90, every=0.5)
+    wait_for(lambda: [volume["state"] for volume in c.api("GET", "/api/v1/volumes").json()["volumes"] if not volume["old"]].count("lost") == 2, 90, every=0.5)
     c.ctl("start", db.id, check=False)
 
 
@@ -174,6 +174,12 @@ def released_programs(tmp_path_factory):
     return programs
 
 
+def upgrade(c):
+    c.stop()
+    c.programs = BIN
+    c.start()
+
+
 @pytest.mark.long
 @pytest.mark.timeout(2400)
 @pytest.mark.parametrize("engine, name", [*((engine, engine) for engine in STATEMENTS), ("postgres", "gitea-db"), ("mariadb", "wordpress-db"), ("mysql", "ghost-db")])
@@ -189,23 +195,40 @@ def test_backups_of_the_earlier_release_are_partial_and_still_restore(released_p
         db.back_up()
         container = db.container()["Id"]
 
-        c.stop()
-        c.programs = BIN
-        c.start()
+        upgrade(c)
         partial, = wait_for(lambda: [backup["id"] for backup in backups(c) if "partial" in backup["incomplete"]], 60, message="the backup is marked")
         assert db.container()["Id"] == container
 
-        db.query(statements["change"] if has_root else "delete from orders; create table later (id int);")
-        complete = db.back_up()
-        db.restore(partial)
+        change = statements["change"] if has_root else "delete from orders; create table later (id int);"
+        db.query(change)
+        db.restore(db.id)
         assert db.orders() == {0, 1, 2} and "later" not in db.query(statements["tables"])
         assert not has_root or "later" in db.query(statements["databases"])
 
         lose_volumes(db)
+        data = f"{name}-data" if name == engine else name
+        assert "restores the partial backup" in c.ctl("volume", "inspect", f"shop/{data}").stdout
         db.restore(partial)
         wait_until_ready(db)
         assert db.orders() == {0, 1, 2}
 
+        db.query(db.dialect.write.replace("NUMBER", "3"))
+        complete = db.back_up()
+        db.query(db.dialect.write.replace("NUMBER", "4"))
         db.restore(complete)
-        assert db.orders() == set() and "later" in db.query(statements["tables"])
+        assert db.orders() == {0, 1, 2, 3}
         assert PASSWORD not in c.logs()
+
+
+@pytest.mark.long
+@pytest.mark.timeout(2400)
+def test_a_complete_backup_follows_the_upgrade(released_programs):
+    with Cluster(programs=released_programs) as c:
+        db = Database(c, "postgres")
+        (c.infra / "cluster.toml").write_text(settings(local(c.dir / "disk"), more='verify = "never"\nschedule = "0 0 0 1 1 *"'))
+        c.deploy("shop", db.service_with_template_hooks())
+        db.back_up()
+
+        upgrade(c)
+        wait_for(lambda: states(c) == {"shop.postgres.1": "incomplete", "shop.postgres.2": "complete"}, 90, every=0.5)
+        assert os.listdir(folder_of(c, "postgres-dump")) == ["orca-dump"]
