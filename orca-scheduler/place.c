@@ -9,6 +9,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/architecture.h"
+#include "common/spec/sandbox_name.h"
 #include "common/spec/spec.h"
 #include "orca-scheduler/place_index.h"
 #include "orca-scheduler/sched_map.h"
@@ -289,6 +290,8 @@ static uint32_t port_conflict(const struct place_node *node, const struct place_
 }
 
 bool place_node_allows(const struct place_node *node, const char *project) {
+  if (project_is_sandbox(project)) /* a sandbox is pinned to a node that its origin may use */
+    return true;
   for (size_t i = 0; project && i < node->record->n_excluded_projects; i++)
     if (strcmp(node->record->excluded_projects[i], project) == 0)
       return false;

@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/sandbox_name.h"
 #include "orca-scheduler/anchor.h"
 #include "orca-scheduler/member_placement.h"
 #include "orca-scheduler/placement_constraints.h"
@@ -60,6 +61,9 @@ void run_set_text(char **field, const char *text) {
 
 void run_record_event(struct run *run, const struct sched_service *service, uint64_t number, const char *severity, const char *kind, const char *fmt,
                       ...) {
+  if (project_is_sandbox(service->project)) /* its owner reports the result */
+    return;
+
   struct sched_state *state = run->state;
   struct sched_event_key key = {run->now, 0};
   if (state->history_count) {

@@ -53,6 +53,7 @@ static const struct {
     [STEP(CLEAR)] = {IN_RESTORE | IN_VERIFY, 0, 0},
     [STEP(RESTORE)] = {IN_RESTORE | IN_VERIFY, 1, 1},
     [STEP(SYNC)] = {IN_RESTORE | IN_LOAD, 0, 0},
+    [STEP(CHECK_SQLITE)] = {IN_VERIFY, 0, 0},
 };
 
 static unsigned work_bit(const Node__BackupTask *task) {

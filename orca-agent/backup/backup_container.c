@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-agent/backup/backup_commands.h"
 #include "orca-agent/snapshots/snapshot.h"
@@ -9,8 +10,10 @@
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_tasks.h"
+#include "orca-agent/volumes/volume_tool.h"
 
-#define LONGEST "86400" /* seconds: a container that its agent has forgotten ends by itself */
+#define LONGEST "86400"                  /* seconds: a container that its agent has forgotten ends by itself */
+#define SQLITE_MEMORY (INT64_C(2) << 30) /* a project controls the files that the check parses */
 
 void backup_container_name(const struct agent_core *core, char out[AGENT_NAME_MAX]) {
   snprintf(out, AGENT_NAME_MAX, "orca-%s-%s-backup", core->cluster8, core->node);
@@ -97,5 +100,15 @@ json_t *backup_container_json(const struct agent *a, const Node__BackupTask *tas
   json_t *body = tool_container_json(&a->core, "/usr/bin/sleep", json_pack("[s]", LONGEST), mounts, host);
   if (!body)
     err_set(err, ERR_INVALID, "a path of its container is not UTF-8");
+  return body;
+}
+
+json_t *backup_sqlite_container_json(const struct agent *a, const Node__BackupTask *task, struct err *err) {
+  json_t *mounts = volumes(a, task, err);
+  if (!mounts)
+    return NULL;
+
+  json_t *body = allocated(volume_tool_json(&a->core, json_pack("[s, s]", "check-sqlite", BACKUP_RESTORE_ROOT "/volumes"), mounts));
+  json_object_set_new(json_object_get(body, "HostConfig"), "Memory", json_integer(SQLITE_MEMORY));
   return body;
 }

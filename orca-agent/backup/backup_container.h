@@ -22,5 +22,7 @@ struct backup_files { /* of this master, for a backup of the cluster */
 /* The body of POST /containers/create for STEP_START. NULL: err. */
 json_t *backup_container_json(const struct agent *a, const Node__BackupTask *task, const Keeper__BackupStep *step, const struct backup_files *files,
                               struct err *err);
+/* The same for STEP_CHECK_SQLITE: it has only the scratch volumes. */
+json_t *backup_sqlite_container_json(const struct agent *a, const Node__BackupTask *task, struct err *err);
 
 #endif

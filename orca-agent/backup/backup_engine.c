@@ -10,6 +10,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/file.h"
+#include "common/log.h"
 #include "common/subprocess.h"
 #include "orca-agent/backup/backup_commands.h"
 #include "orca-agent/backup/backup_container.h"
@@ -17,7 +18,9 @@
 #include "orca-agent/backup/mount_table.h"
 #include "orca-agent/backup/verify_hook.h"
 #include "orca-agent/exec/exec_command.h"
+#include "orca-agent/tools/tool_answer.h"
 #include "orca-agent/tools/tool_container.h"
+#include "orca-agent/volumes/sqlite_check.h"
 
 #define QUICK (60 * NS_PER_SEC)
 #define MOUNT_TABLE_MAX ((size_t)16 << 20)
@@ -32,7 +35,7 @@ struct backup_engine_step {
   struct verify_hook *hook;
   struct loop_timer later;
   Keeper__StepEnd end;
-  char error[512];
+  char error[512], output[512];
   bool returned;  /* backup_engine_run() has */
   size_t removed; /* scratch volumes */
 };
@@ -188,6 +191,43 @@ static void on_snapshot_taken(void *arg, const char *error) {
   finish(s, error);
 }
 
+/* A check that could not run says nothing about the backup. */
+static void on_sqlite_checked(void *arg, const char *line) {
+  struct backup_engine_step *s = arg;
+  if (strncmp(line, SQLITE_CHECK_CORRUPT, strlen(SQLITE_CHECK_CORRUPT)) == 0) {
+    finish(s, line + strlen(SQLITE_CHECK_CORRUPT));
+    return;
+  }
+
+  snprintf(s->output, sizeof s->output, "%s%s", tool_answer_error(line) ? "0 the SQLite check could not run: " : "", line);
+  s->end.output = s->output;
+  finish(s, "");
+}
+
+/* Its container has the name of verify_hook's, so that STEP_REMOVE_SCRATCH removes either. */
+static int check_sqlite(struct backup_engine_step *s, struct err *err) {
+  json_t *body = backup_sqlite_container_json(s->a, s->task, err);
+  if (!body)
+    return -1;
+
+  char name[AGENT_NAME_MAX];
+  verify_hook_container_name(&s->a->core, name);
+  tool_answer_ask(s->a, name, body, false, on_sqlite_checked, s);
+  return 0;
+}
+
+static void on_sqlite_killed(void *arg, const struct docker_reply *reply) {
+  (void)arg;
+  if (!is_gone(reply) && reply->code != ERR_CONFLICT)
+    log_warn("the SQLite check of a cancelled verification keeps running", "error", reply->message);
+}
+
+static void abort_sqlite_check(const struct backup_engine_step *s) {
+  char name[AGENT_NAME_MAX];
+  verify_hook_container_name(&s->a->core, name);
+  docker_ask(s->a->docker, on_sqlite_killed, NULL, QUICK, NULL, "POST", "/containers/%s/kill", name);
+}
+
 struct backup_engine_step *backup_engine_run(struct agent *a, const Node__BackupTask *task, const Keeper__BackupStep *step, const char *container,
                                              const struct backup_engine_ops *ops, void *arg) {
   struct backup_engine_step *s = xcalloc(1, sizeof *s);
@@ -210,6 +250,9 @@ struct backup_engine_step *backup_engine_run(struct agent *a, const Node__Backup
   case KEEPER__STEP_KIND__STEP_VERIFY_HOOK:
     s->hook = verify_hook_run(a, task, on_done, s);
     break;
+  case KEEPER__STEP_KIND__STEP_CHECK_SQLITE:
+    rc = check_sqlite(s, &err);
+    break;
   case KEEPER__STEP_KIND__STEP_SNAPSHOT:
     rc = backup_snapshot_take(a, task, on_snapshot_taken, s, &err);
     break;
@@ -226,6 +269,8 @@ struct backup_engine_step *backup_engine_run(struct agent *a, const Node__Backup
 }
 
 void backup_engine_abort(struct backup_engine_step *s) {
+  if (s->step->kind == KEEPER__STEP_KIND__STEP_CHECK_SQLITE)
+    abort_sqlite_check(s);
   if (s->command)
     exec_command_end(s->command);
   if (s->hook)

@@ -348,7 +348,8 @@ static int check_step(const struct backup_relay *r, const Keeper__BackupStep *st
     return err_set(err, ERR_CANCELLED, "that task is over");
   if (r->running || r->step)
     return err_set(err, ERR_BUSY, "another step runs");
-  if (step->kind >= STEP(READ_CONFIG) && step->kind != STEP(SNAPSHOT) && (!r->container[0] || step->repository != r->repository))
+  if (step->kind >= STEP(READ_CONFIG) && step->kind != STEP(SNAPSHOT) && step->kind != STEP(CHECK_SQLITE) &&
+      (!r->container[0] || step->repository != r->repository))
     return err_set(err, ERR_CONFLICT, "the task has no container for this target");
   return backup_step_check(r->task, step, err);
 }

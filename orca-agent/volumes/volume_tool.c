@@ -14,6 +14,7 @@
 #include "orca-agent/volumes/copy_tool.h"
 #include "orca-agent/volumes/pause_tool.h"
 #include "orca-agent/volumes/seed_apply.h"
+#include "orca-agent/volumes/sqlite_check.h"
 #include "orca-agent/volumes/volume_paths.h"
 
 #define ORDER_MAX ((size_t)16 << 20)
@@ -86,6 +87,8 @@ int volume_tool_main(int argc, char **argv) {
     return rc;
   if (argc == 2 && strcmp(argv[0], "pause") == 0)
     return pause_tool_main(argv[1]);
+  if (argc == 2 && strcmp(argv[0], "check-sqlite") == 0)
+    return sqlite_check_main(argv[1]);
   rc = 0;
   if (make || strcmp(argv[0], "check") == 0) {
     for (int i = 1; rc == 0 && i < argc; i++)

@@ -133,6 +133,8 @@ const char *api_project_origin(const struct api_cache *cache, const char *projec
 }
 
 bool api_auth_sees(const struct api_cache *cache, const struct api_principal *who, const char *project) {
+  if (project_is_sandbox(project))
+    return false;
   if (!who->token_id[0]) /* metrics on loopback, and the apiserver's own requests */
     return who->local && (!who->project[0] || strcmp(who->project, project) == 0 || strcmp(who->project, api_project_origin(cache, project)) == 0);
   const Model__Token *token = api_auth_token(cache, who);

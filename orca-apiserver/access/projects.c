@@ -49,7 +49,7 @@ bool project_name_is_taken(const struct api_cache *cache, const char *name) {
     if (volume_exists(volume))
       return true;
   const Model__Project *record = project_get(cache, name, NULL);
-  return (record && !record->preview_of) || is_expected(cache, name);
+  return project_is_sandbox(name) || (record && !record->preview_of) || is_expected(cache, name);
 }
 
 /* ---- what it gets ---- */

@@ -17,7 +17,7 @@ const Model__Registry *registry_get(const struct api_cache *cache, const char *p
 }
 
 const Model__Registry *registry_for(const struct api_cache *cache, const char *project, const char *host) {
-  const Model__Registry *own = registry_get(cache, project, host, NULL);
+  const Model__Registry *own = registry_get(cache, api_sandbox_origin(cache, project), host, NULL);
   return own ? own : registry_get(cache, "", host, NULL);
 }
 

@@ -24,6 +24,7 @@ const Model__Secret *secrets_get(const struct api_cache *cache, const char *proj
 }
 
 const Model__Secret *secrets_find(const struct api_cache *cache, const char *project, const char *name) {
+  project = api_sandbox_origin(cache, project);
   const Model__Secret *own = *project ? secrets_get(cache, project, name, NULL) : NULL;
   const Model__Secret *global = own ? NULL : secrets_get(cache, "", name, NULL);
   return global && project_gets_global_secret(cache, project, name) ? global : own;

@@ -11,6 +11,7 @@
   X(volumes)                                                                                                                                         \
   X(backups)                                                                                                                                         \
   X(operations)                                                                                                                                      \
+  X(sandboxes)                                                                                                                                       \
   X(rebalancing)                                                                                                                                     \
   X(maintenance)                                                                                                                                     \
   X(deploys)                                                                                                                                         \

@@ -415,6 +415,8 @@ static void add_unsent(struct unsent_list *to, const struct api_cache *cache, bo
     const Model__Service *service = jobs ? NULL : API_MSG(&all[i], Model__Service);
     const Model__Job *job = jobs ? API_MSG(&all[i], Model__Job) : NULL;
     struct unsent u = {.project = jobs ? job->project : service->project, .name = jobs ? job->name : service->name, .service = service};
+    if (project_is_sandbox(u.project))
+      continue;
     const Model__Revision *r = api_cache_revision(cache, u.project, u.name, jobs ? job->revision : service->revision);
     u.spec = r ? r->spec : NULL;
     u.mod = ((const struct api_object *)all[i].value)->mod;

@@ -113,7 +113,7 @@ static bool is_collectable(const struct search *s, const Model__VolumeRecord *re
 
 /* A copy that no record has is needed: nobody has looked at it yet. */
 static bool is_copy_needed(const struct search *s, const char *name, int64_t now_ms) {
-  struct api_records all = api_records(s->cache, API_VOLUMES);
+  struct api_records all = api_records_with_sandboxes(s->cache, API_VOLUMES);
   bool recorded = false;
   for (const Model__VolumeRecord *record; (record = api_next(&all));)
     for (size_t i = 0; i < record->n_copies; i++) {

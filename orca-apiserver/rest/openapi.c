@@ -64,8 +64,8 @@ static const struct { const char *name, *json; } schemas[] = {
       F("members", LIST(OBJECT(F("member", INT) "," F("name", STR) "," F("node", STR) "," F("state", STR) "," F("ready", BOOL)))) ","
       F("nodes", LIST(STR)) "," F("cpu", NUM) "," F("memory", INT) "," F("last_error", STR) "," F("secrets_newer", BOOL) "," F("urls", LIST(STR)) "," F("depends_on", LIST(STR)) ","
       F("wanted_revision", INT) "," F("generation", INT) "," F("stopped", BOOL) "," F("created", TIME) "," F("updated", TIME) ","
-      F("backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("last", TIME) "," F("error", STR) "," F("proven", TIME) "," F("proof_error", STR) "}}"))},
-  {"Status", OBJECT(F("services", LIST(REF("Service"))) "," F("jobs", LIST(REF("Job"))) "," F("problems", LIST(STR)) "," F("backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("last", TIME) "," F("error", STR) "," F("proven", TIME) "," F("proof_error", STR) "}}") "," F("well", BOOL) "," F("summary", STR) "," F("reasons", LIST(STR)))},
+      F("backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("last", TIME) "," F("error", STR) "," F("proven", TIME) "," F("proven_depth", STR) "," F("proof_error", STR) "}}"))},
+  {"Status", OBJECT(F("services", LIST(REF("Service"))) "," F("jobs", LIST(REF("Job"))) "," F("problems", LIST(STR)) "," F("backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("last", TIME) "," F("error", STR) "," F("proven", TIME) "," F("proven_depth", STR) "," F("proof_error", STR) "}}") "," F("well", BOOL) "," F("summary", STR) "," F("reasons", LIST(STR)))},
   {"Revision", OBJECT(F("number", INT) "," F("created", TIME) "," F("created_by", STR) "," F("image", STR) "," F("resolved", STR) "," F("rollout", OBJECT_NULL(F("requests", INT) "," F("failed", INT))) "," F("current", BOOL) ","
       F("stable", BOOL) "," F("state", STR) "," F("changes", STR))},
   {"History", OBJECT(F("revisions", LIST(REF("Revision"))) ","
@@ -160,7 +160,8 @@ static const struct { const char *name, *json; } schemas[] = {
       F("volumes", LIST(OBJECT(F("volume", STR) "," F("action", "{\"type\":\"string\",\"enum\":[\"keep\",\"restore\",\"anew\",\"wait\",\"lost\",\"archive\",\"replica\"]}") ","
       F("database", STR) "," F("member", INT) "," F("archive", STR) ","
       F("node", STR) "," F("backup", STR) "," F("from", TIME) "," F("incomplete", STR)))))},
-  {"BackupUse", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("requested", TIME) "," F("ended", TIME) "," F("error", STR) "," F("by", STR) "," F("to", STR) "," F("node", STR) "," F("kept", LIST(STR)) "}}"},
+  {"BackupUse", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("requested", TIME) "," F("ended", TIME) "," F("error", STR) "," F("by", STR) "," F("to", STR) "," F("node", STR) "," F("kept", LIST(STR)) "," F("note", STR) ","
+      F("depth", STR) "," F("summary", STR) "," F("checks", LIST(STR)) "," F("recovery_ms", INT) "}}"},
   {"Backup", OBJECT(F("id", STR) "," F("project", STR) "," F("service", STR) ","
       F("state", "{\"type\":\"string\",\"enum\":[\"waiting\",\"running\",\"complete\",\"incomplete\",\"failed\",\"missing\"]}") ","
       F("incomplete", STR) "," F("excludes", BOOL) "," F("slot", STR) "," F("member", INT) "," F("by_command", BOOL) "," F("name", STR) "," F("newest", BOOL) "," F("others", LIST(STR)) "," F("by", STR) "," F("requested", TIME) "," F("ended", TIME) ","

@@ -4,6 +4,7 @@
 
 #include "common/bus/pb.h"
 #include "common/log.h"
+#include "common/spec/sandbox_name.h"
 #include "orca-apiserver/state/json_out.h"
 
 #define TRIM_AT_ONCE 64
@@ -13,6 +14,9 @@ int64_t writer_now_ms(const struct record_writer *writer) {
 }
 
 void writer_event(struct record_writer *writer, struct storec_txn *txn, const Model__Event *event) {
+  if (project_is_sandbox(event->project)) /* its owner reports the result */
+    return;
+
   char key[KEY_MAX];
   key_event(key, KEY_HISTORY_APISERVER, event->ms, writer->event_seq++);
   storec_put_message(txn, key, &event->base, 0);

@@ -1,14 +1,40 @@
 #include "orca-apiserver/state/records.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 
-struct api_records api_records(const struct api_cache *cache, enum api_kind kind) {
+struct api_records api_records_with_sandboxes(const struct api_cache *cache, enum api_kind kind) {
   struct api_records records = {0};
   records.list = api_cache_all(cache, kind, &records.count);
   return records;
+}
+
+struct api_records api_records_of_sandboxes(const struct api_cache *cache, enum api_kind kind) {
+  char prefix[KEY_MAX];
+  snprintf(prefix, sizeof prefix, "%s" SANDBOX_PREFIX, api_kind_prefix(kind));
+
+  struct api_records records = {0};
+  records.list = api_smap_prefix(&cache->tables[kind], prefix, &records.count);
+  return records;
+}
+
+struct api_records api_records(const struct api_cache *cache, enum api_kind kind) {
+  struct api_records records = api_records_with_sandboxes(cache, kind);
+  if (kind != API_SERVICES && kind != API_VOLUMES && kind != API_BACKUPS)
+    return records;
+
+  struct api_records sandboxes = api_records_of_sandboxes(cache, kind);
+  records.hidden = sandboxes.list;
+  records.hidden_count = sandboxes.count;
+  return records;
+}
+
+const char *api_sandbox_origin(const struct api_cache *cache, const char *project) {
+  const Model__Project *record = project_is_sandbox(project) ? api_record(cache, API_PROJECTS, project, NULL) : NULL;
+  return record && record->sandbox ? PB_STR(record->sandbox->origin) : project;
 }
 
 struct api_records api_records_of(const struct api_cache *cache, enum api_kind kind, const char *project, const char *name) {
@@ -26,6 +52,8 @@ struct api_records api_records_of_project(const struct api_cache *cache, enum ap
 }
 
 const void *api_next(struct api_records *records) {
+  if (records->hidden_count && records->list + records->at == records->hidden)
+    records->at += records->hidden_count;
   if (records->at == records->count)
     return NULL;
   const struct api_smap_entry *entry = &records->list[records->at++];

@@ -3,6 +3,7 @@
 #ifndef ORCA_APISERVER_RECORDS_H
 #define ORCA_APISERVER_RECORDS_H
 
+#include "common/spec/sandbox_name.h"
 #include "common/storec/storec.h"
 #include "orca-apiserver/state/cache.h"
 
@@ -10,10 +11,15 @@
 struct api_records {
   const struct api_smap_entry *list;
   size_t count, at;
+  const struct api_smap_entry *hidden; /* the first of hidden_count entries that api_next() skips */
+  size_t hidden_count;
   const char *key; /* of the record that api_next() has returned last */
   uint64_t mod;    /* its revision in the store */
 };
+/* Skips the services, volumes and backups of sandboxes, so that nothing reports, schedules or changes them by accident. */
 struct api_records api_records(const struct api_cache *cache, enum api_kind kind);
+struct api_records api_records_with_sandboxes(const struct api_cache *cache, enum api_kind kind);
+struct api_records api_records_of_sandboxes(const struct api_cache *cache, enum api_kind kind);
 struct api_records api_records_of(const struct api_cache *cache, enum api_kind kind, const char *project, const char *name); /* a service or job */
 struct api_records api_records_of_project(const struct api_cache *cache, enum api_kind kind, const char *project);
 const void *api_next(struct api_records *records); /* NULL at the end */
@@ -30,6 +36,8 @@ const Model__Volume *api_spec_volume(const Model__ServiceSpec *spec, const char 
 /* What cluster.toml says. Never NULL: before its first deploy every field is absent. */
 const Model__ClusterSpec *api_settings(const struct api_cache *cache);
 bool api_node_is_ready(const struct api_cache *cache, const char *name);
+/* For a sandbox, the project whose secrets, registry credentials and backups it uses. For any other project, that project. */
+const char *api_sandbox_origin(const struct api_cache *cache, const char *project);
 
 /* These write a record, or delete it for NULL. The transaction conflicts unless the key still has the revision mod; 0: it must not exist. */
 void api_put(struct storec_txn *txn, enum api_kind kind, const char *name, uint64_t mod, const ProtobufCMessage *record);

@@ -4,6 +4,7 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/architecture.h"
+#include "common/spec/sandbox_name.h"
 #include "orca-apiserver/state/records.h"
 
 #define FIXED MODEL__REPLICAS_MODE__REPLICAS_FIXED
@@ -27,6 +28,8 @@ bool node_has_labels(const Model__Node *node, Model__Pair *const *labels, size_t
 }
 
 bool node_takes_project(const Model__Node *node, const char *project) {
+  if (project_is_sandbox(project)) /* a sandbox is pinned to a node that its origin may use */
+    return true;
   return (!node->n_projects || names_contain(node->projects, node->n_projects, project)) &&
          !names_contain(node->excluded_projects, node->n_excluded_projects, project);
 }

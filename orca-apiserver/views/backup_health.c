@@ -89,6 +89,8 @@ static bool review_part(struct review *r, const struct backup_subject *subject, 
     note(r, NOT_YET, command, "%s has a volume that is in no backup yet", what);
   else if (*gap)
     note(r, NOT_YET, command, "the last backup of %s is not complete: %s", what, gap);
+  else if (s.proven && s.proven->verify->note && s.proven->verify->depth == MODEL__VERIFY_DEPTH__DEPTH_FILES && !part->member)
+    note(r, NOT_YET, "see `orcactl backup list`", "only the files of the backup of %s were verified: %.300s", what, s.proven->verify->note);
   return s.complete;
 }
 

@@ -1,8 +1,19 @@
 #include "orca-apiserver/views/backup_view.h"
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "orca-apiserver/views/verification_view.h"
 
-static void use_json(const char *key, const Model__BackupUse *use, struct api_json *json) {
+static void verification_json(const Model__Backup *b, struct api_json *json) {
+  AUTO_FREE char *summary = verification_summary(b);
+  api_json_str(json, "depth", verification_depth(b));
+  api_json_str(json, "summary", summary);
+  api_json_strings(json, "checks", b->verify->checks, b->verify->n_checks);
+  api_json_u64(json, "recovery_ms", b->verify->recovery_ms);
+}
+
+static void use_json(const char *key, const Model__Backup *b, const Model__BackupUse *use, struct api_json *json) {
   if (!use) {
     api_json_null(json, key);
     return;
@@ -10,11 +21,15 @@ static void use_json(const char *key, const Model__BackupUse *use, struct api_js
   api_json_object(json, key);
   api_json_time(json, "requested", use->requested_ms);
   api_json_time(json, "ended", use->ended_ms);
-  api_json_str(json, "error", use->ended_ms ? PB_STR(use->error) : "");
+  AUTO_FREE char *error = use->start_error ? xasprintf("the data was restored, but %s", use->start_error) : xstrdup(PB_STR(use->error));
+  api_json_str(json, "error", use->ended_ms ? error : "");
+  api_json_str(json, "note", PB_STR(use->note));
   api_json_str(json, "by", PB_STR(use->by));
   api_json_str(json, "to", PB_STR(use->to));
   api_json_str(json, "node", PB_STR(use->done_on));
   api_json_strings(json, "kept", use->kept, use->n_kept);
+  if (use == b->verify)
+    verification_json(b, json);
   api_json_object_end(json);
 }
 
@@ -61,8 +76,8 @@ void backup_json(const struct api_cache *cache, const Model__Backup *b, const st
   copies_json(b, json);
   api_json_u64(json, "size", b->size);
   api_json_u64(json, "added", b->added);
-  use_json("restore", b->restore, json);
-  use_json("verify", b->verify, json);
+  use_json("restore", b, b->restore, json);
+  use_json("verify", b, b->verify, json);
   if (!progress) {
     api_json_null(json, "progress");
     return;
@@ -84,6 +99,7 @@ void backup_summary_json(const struct api_cache *cache, const char *project, con
   api_json_time(json, "last", s.complete ? s.complete->ended_ms : 0);
   api_json_str(json, "error", PB_STR(s.newest->error));
   api_json_time(json, "proven", s.proven ? s.proven->verify->ended_ms : 0);
+  api_json_str(json, "proven_depth", verification_depth(s.proven));
   api_json_str(json, "proof_error", s.unproven ? PB_STR(s.unproven->verify->error) : "");
   api_json_object_end(json);
 }

@@ -48,6 +48,7 @@ static const char *const step_names[] = {
     [STEP(CLEAR)] = "emptying the new volumes",
     [STEP(RESTORE)] = "restoring",
     [STEP(SYNC)] = "writing to disk",
+    [STEP(CHECK_SQLITE)] = "checking SQLite databases",
 };
 
 /* ---- steps and errors ---- */
@@ -196,6 +197,23 @@ static void snapshot_ended(struct backup_core *c, const Keeper__StepEnd *end) {
   begin_target(c, 0);
 }
 
+/* The check changes the scratch volumes, so it follows verify_hook. */
+static void check_sqlite(struct backup_core *c) {
+  bool files_only = rules(c)->has_verify && rules(c)->verify == MODEL__VERIFY_DEPTH__DEPTH_FILES;
+  run(c, c->task->interrupted || c->result->error || files_only ? STEP(REMOVE_SCRATCH) : STEP(CHECK_SQLITE));
+}
+
+/* The output is "PASSED UNCHECKED": a count, and why a database was not checked. */
+static void sqlite_checked(struct backup_core *c, const Keeper__StepEnd *end) {
+  char *unchecked;
+  PB_SET(c->result, sqlite_files, (uint32_t)strtoul(PB_STR(end->output), &unchecked, 10));
+  c->result->unchecked = xstrdup(unchecked + strspn(unchecked, " "));
+
+  if (!succeeded(end))
+    set_error(&c->result->error, failure(c, end));
+  run(c, STEP(REMOVE_SCRATCH));
+}
+
 static void after_removal(struct backup_core *c) {
   bool verify = is_work(c, WORK(VERIFY));
   if (is_work(c, WORK(BACKUP)) && rules(c)->n_post_hook)
@@ -203,7 +221,7 @@ static void after_removal(struct backup_core *c) {
   else if (verify && !c->task->interrupted && !c->result->error && rules(c)->n_verify_hook)
     run(c, STEP(VERIFY_HOOK));
   else if (verify)
-    run(c, STEP(REMOVE_SCRATCH));
+    check_sqlite(c);
   else
     c->over = true;
 }
@@ -224,7 +242,7 @@ static void hook_ended(struct backup_core *c, const Keeper__StepEnd *end) {
   if (kind == STEP(POST_HOOK))
     c->over = true;
   else if (kind == STEP(VERIFY_HOOK))
-    run(c, STEP(REMOVE_SCRATCH));
+    check_sqlite(c);
   else if (!succeeded(end))
     run(c, STEP(REMOVE));
   else if (kind == STEP(RESTORE_HOOK))
@@ -576,6 +594,8 @@ static void step_ended(struct backup_core *c, const Keeper__StepEnd *end) {
     witness_ended(c, end);
   else if (kind == STEP(SAVE))
     save_ended(c, end);
+  else if (kind == STEP(CHECK_SQLITE))
+    sqlite_checked(c, end);
   else if (kind == STEP(SNAPSHOT))
     snapshot_ended(c, end);
   else if (kind == STEP(CHECK_UNCHANGED) || kind == STEP(UNTAG))
@@ -613,7 +633,8 @@ void backup_core_feed(struct backup_core *c, const Keeper__StepOutput *output) {
 }
 
 void backup_core_describe(const struct backup_core *c, char *out, size_t size) {
-  bool in_target = c->task->n_repositories && c->step.kind != STEP(SNAPSHOT) && (c->step.kind == STEP(START) || c->step.kind >= STEP(READ_CONFIG));
+  bool in_target = c->task->n_repositories && c->step.kind != STEP(SNAPSHOT) && c->step.kind != STEP(CHECK_SQLITE) &&
+                   (c->step.kind == STEP(START) || c->step.kind >= STEP(READ_CONFIG));
   snprintf(out, size, "%s%s%s", step_names[c->step.kind], in_target ? ": " : "", in_target ? PB_STR(repository(c)->target) : "");
   pb_make_utf8(out);
 }

@@ -1,5 +1,7 @@
 #include "orcactl/views/backup_summary.h"
 
+#include <string.h>
+
 #include "common/json.h"
 #include "orcactl/terminal/text.h"
 
@@ -72,5 +74,7 @@ void backup_summary_print(const json_t *reply, int64_t now, struct buf *to) {
     const json_t *backup = json_object_get(service, "backup");
     print_failure(service, "the last backup failed", json_text(backup, "error"), to);
     print_failure(service, "the backup can't be restored", json_text(backup, "proof_error"), to);
+    if (strcmp(json_text(backup, "proven_depth"), "files") == 0)
+      print_failure(service, "only the backup's files were verified", "the service was not tested", to);
   }
 }

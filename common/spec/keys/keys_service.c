@@ -142,6 +142,8 @@ static const struct spec_key mount_keys[] = {
 const struct spec_table spec_mount_table = {"[[service.mounts]]", "Files and directories from the infra directory, or host paths.",
                                             &model__mount__descriptor, KEYS(mount_keys), .finish = spec_finish_mount_target};
 
+static const struct spec_choice verify_depths[] = {
+    {"application", MODEL__VERIFY_DEPTH__DEPTH_APPLICATION, false, false}, {"files", MODEL__VERIFY_DEPTH__DEPTH_FILES, false, false}, END};
 static const struct spec_key service_backup_keys[] = {
     {KEY("engine", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_engine, .level = FEATURE_LEVEL_RECOVERY,
      .otherwise = "(from the image)", .help = "The database engine: `postgres`, `mysql`, `mariadb`, `mongodb`, `redis`, `valkey` or `none`."},
@@ -156,6 +158,9 @@ static const struct spec_key service_backup_keys[] = {
      .help = "The longest pause for a snapshot. If that is not enough, the backup reads the files while they are in use, and is inconsistent."},
     {KEY("post_hook", REACH_NOTHING), .kind = SPEC_STRINGS, .read = spec_read_command,
      .help = "Likewise afterwards, also when the backup has failed."},
+    {KEY("verify", REACH_NOTHING), .level = FEATURE_LEVEL_RECOVERY, .kind = SPEC_CHOICE, .choices = verify_depths, .otherwise = "(`application`)",
+     .help = "`application` starts the service on the restored data in a sandbox and runs integrity checks. `files` only compares checksums and runs "
+             "`verify_hook`."},
     {KEY("verify_hook", REACH_NOTHING), .kind = SPEC_STRINGS, .read = spec_read_command,
      .help =
          "A command in a container of the service's image that has the restored volumes, when a restore is proven. If it fails, so does the proof."},

@@ -9,7 +9,7 @@
 #include "orca-apiserver/state/service_address.h"
 
 static bool has_older_service(const struct api_cache *cache, int64_t started_ms) {
-  struct api_records services = api_records(cache, API_SERVICES);
+  struct api_records services = api_records_with_sandboxes(cache, API_SERVICES);
   for (const Model__Service *service; (service = api_next(&services));)
     if (service->created_ms < started_ms)
       return true;
@@ -48,7 +48,7 @@ static void give_addresses(const struct api_cache *cache, bool to_services, stru
   bool taken[OVERLAY_SERVICES] = {false};
   char id[KEY_MAX];
   struct further_name name;
-  struct api_records addresses = api_records(cache, API_ADDRESSES), services = api_records(cache, API_SERVICES);
+  struct api_records addresses = api_records(cache, API_ADDRESSES), services = api_records_with_sandboxes(cache, API_SERVICES);
   for (const Model__ServiceAddress *address; (address = api_next(&addresses));)
     taken[address->index % OVERLAY_SERVICES] = true;
   for (const Model__Service *service; plan->count < ADDRESS_PLAN_MAX && !plan->exhausted && (service = api_next(&services));) {

@@ -10,24 +10,17 @@
 #include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "common/spec/roles.h"
+#include "orca-apiserver/controllers/backups/command_output.h"
 #include "orca-apiserver/rest/calls.h"
 
 #define TIMEOUT_MS UINT64_C(600000)
-#define TAIL 4096u
 #define QUOTED 350u /* bytes of the output in an error */
 #define NAME_MAX_LEN 128
 
-struct tail { /* the end of a stream */
-  char text[TAIL + 1];
-  size_t len;
-};
-
 struct command_run {
-  struct tail out, errors;
+  struct command_output output;
   uint64_t timeout_ms;
   int64_t until; /* the loop's time */
-  bool has_exit_code;
-  int exit_code;
 };
 
 static const char *key_of(const struct backup_run *run) {
@@ -36,15 +29,6 @@ static const char *key_of(const struct backup_run *run) {
 
 /* ---- its output ---- */
 
-static void tail_add(struct tail *t, const ProtobufCBinaryData *piece) {
-  size_t len = piece->len < TAIL ? piece->len : TAIL, kept = t->len < TAIL - len ? t->len : TAIL - len;
-  if (!len)
-    return;
-  memmove(t->text, t->text + t->len - kept, kept);
-  memcpy(t->text + kept, piece->data + piece->len - len, len);
-  t->len = kept + len;
-}
-
 static size_t trimmed(const char *text, size_t len) {
   while (len && (unsigned char)text[len - 1] <= ' ')
     len--;
@@ -52,8 +36,8 @@ static size_t trimmed(const char *text, size_t len) {
 }
 
 /* As one line. */
-static void quote(const struct command_run *c, char out[QUOTED + 1]) {
-  const struct tail *t = trimmed(c->errors.text, c->errors.len) ? &c->errors : &c->out;
+static void quote(const struct command_output *c, char out[QUOTED + 1]) {
+  const struct command_tail *t = trimmed(c->errors.text, c->errors.len) ? &c->errors : &c->out;
   size_t end = trimmed(t->text, t->len), len = end < QUOTED ? end : QUOTED;
   for (size_t i = 0; i < len; i++) {
     char letter = t->text[end - len + i];
@@ -81,28 +65,20 @@ void backup_command_read_output(const char *text, size_t len, Model__Backup *b) 
 
 void backup_command_take_result(const struct backup_run *run, Model__Backup *b) {
   if (run->command)
-    backup_command_read_output(run->command->out.text, run->command->out.len, b);
+    backup_command_read_output(run->command->output.out.text, run->command->output.out.len, b);
 }
 
 /* ---- the call ---- */
 
 static void on_item(void *arg, const uint8_t *body, size_t len) {
   struct backup_run *run = arg;
-  struct err err;
-  Node__Item *item = (Node__Item *)(void *)pb_unpack(&node__item__descriptor, body, len, &err);
-  if (item && item->body_case == NODE__ITEM__BODY_EXEC) {
+  if (command_output_add(&run->command->output, body, len))
     run->waits_since_ms = 0;
-    tail_add(&run->command->out, &item->exec->out);
-    tail_add(&run->command->errors, &item->exec->err);
-    run->command->has_exit_code |= item->exec->has_exit_code;
-    run->command->exit_code = item->exec->has_exit_code ? item->exec->exit_code : run->command->exit_code;
-  }
-  pb_free(item);
 }
 
 static void on_done(void *arg, const uint8_t *body, size_t len) {
   struct backup_run *run = arg;
-  const struct command_run *c = run->command;
+  const struct command_output *c = &run->command->output;
   char output[QUOTED + 1], error[500] = "";
   (void)body;
   (void)len;
@@ -118,7 +94,7 @@ static void on_done(void *arg, const uint8_t *body, size_t len) {
 static void on_failed(void *arg, const struct err *why) {
   struct backup_run *run = arg;
   struct err cause = *why;
-  if (run->command->has_exit_code) {
+  if (run->command->output.has_exit_code) {
     on_done(run, NULL, 0);
     return;
   }

@@ -12,7 +12,9 @@
 #include "orca-apiserver/controllers/backups/backup_catalog.h"
 #include "orca-apiserver/controllers/backups/backup_command.h"
 #include "orca-apiserver/controllers/backups/backup_images.h"
+#include "orca-apiserver/controllers/backups/backup_verify.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
+#include "orca-apiserver/views/verification_view.h"
 
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
 
@@ -36,8 +38,20 @@ static void add_event(const struct controller_context *ctx, struct storec_txn *t
 void backup_announce_restore(const struct controller_context *ctx, const Model__Backup *b, struct storec_txn *txn) {
   if (b->restore->error)
     add_event(ctx, txn, b, "backup.restore_failed", "error", "was not restored", b->restore->error);
+  else if (b->restore->start_error)
+    add_event(ctx, txn, b, "backup.restore_failed", "error", "was restored, but its service does not work", b->restore->start_error);
   else
-    add_event(ctx, txn, b, "backup.restored", "info", "was restored", "");
+    add_event(ctx, txn, b, "backup.restored", "info", "was restored", PB_STR(b->restore->note));
+}
+
+void backup_announce_verification(const struct controller_context *ctx, const Model__Backup *b, struct storec_txn *txn) {
+  if (b->verify->error) {
+    add_event(ctx, txn, b, "backup.proof_failed", "error", "can't be restored", b->verify->error);
+    return;
+  }
+
+  AUTO_FREE char *summary = verification_summary(b);
+  add_event(ctx, txn, b, "backup.proven", b->verify->note ? "warn" : "info", "was checked", summary);
 }
 
 /* ---- what a node says is taken only for the targets of its task ---- */
@@ -142,16 +156,6 @@ static void end_backup(const struct controller_context *ctx, const struct backup
     add_event(ctx, edit->txn, b, "backup.completed", "info", "is complete", "");
 }
 
-static void end_proof(const struct controller_context *ctx, const struct backup_run *run, Model__Backup *b, struct storec_txn *txn) {
-  PB_SET(b->verify, ended_ms, controller_now_ms(ctx));
-  api_set_text(&b->verify->error, run->error[0] ? run->error : NULL);
-  if (run->error[0])
-    add_event(ctx, txn, b, "backup.proof_failed", "error", "can't be restored", run->error);
-  else
-    add_event(ctx, txn, b, "backup.proven", "info",
-              b->by_command ? "has passed its verify_command" : "was restored into scratch volumes, and is the same", "");
-}
-
 static void end_restore_phase(const struct controller_context *ctx, const struct backup_run *run, Model__Backup *b, struct volume_edit *edit) {
   struct volume_group group;
   if (volume_group_find(ctx->cache, b->project, PB_STR(b->restore->operation), &group)) {
@@ -171,10 +175,11 @@ void backup_store_result(const struct controller_context *ctx, const struct back
   if (run->kind == WORK(BACKUP))
     end_backup(ctx, run, b, &edit);
   else if (run->kind == WORK(VERIFY))
-    end_proof(ctx, run, b, txn);
+    backup_verify_take_files(run, b, txn);
   else if (run->kind == WORK(RESTORE))
     end_restore_phase(ctx, run, b, &edit);
-  read_repositories(run, &catalog, txn);
+  if (!project_is_sandbox(run->project))
+    read_repositories(run, &catalog, txn);
   if (run->kind == WORK(BACKUP) && b->by_command)
     backup_catalog_expire_commands(&catalog, api_settings(ctx->cache)->backup);
   backup_catalog_close(&catalog, txn);

@@ -9,5 +9,6 @@
 void backup_store_result(const struct controller_context *ctx, const struct backup_run *run, struct storec_txn *txn);
 /* The event for the end of record->restore. */
 void backup_announce_restore(const struct controller_context *ctx, const Model__Backup *record, struct storec_txn *txn);
+void backup_announce_verification(const struct controller_context *ctx, const Model__Backup *backup, struct storec_txn *txn);
 
 #endif

@@ -53,6 +53,7 @@ void backup_run_reset(struct backup_run *run) {
 }
 
 void backup_run_free(struct backup_run *run) {
+  engine_checks_free(run->checks);
   backup_run_reset(run);
   LIST_UNLINK(run->all->list, run);
   free(run);
@@ -99,14 +100,23 @@ static bool is_paused(const struct backup_run *run) {
   return true;
 }
 
-/* A proof can take hours, and can be begun again at any time. */
+static bool is_production_restore(const struct backup_run *run) {
+  return run->kind == WORK(RESTORE) && !project_is_sandbox(run->project);
+}
+
+/* A verification can take hours, and can be started again at any time. */
 static bool is_in_the_way(struct backup_run *other, const struct backup_run *run, const char *node) {
+  const struct api_cache *cache = run->all->controller->ctx->cache;
   bool same_node = strcmp(other->node, node) == 0 && !other->by_command && !run->by_command;
-  bool same_repository = strcmp(other->project, run->project) == 0 && strcmp(other->service, run->service) == 0;
-  if (same_node && other->call && other->kind == WORK(VERIFY) && run->kind == WORK(RESTORE))
+  bool same_repository =
+      strcmp(other->service, run->service) == 0 && strcmp(api_sandbox_origin(cache, other->project), api_sandbox_origin(cache, run->project)) == 0;
+  bool verifies = other->kind == WORK(VERIFY) || project_is_sandbox(other->project);
+
+  if (same_node && other->call && verifies && is_production_restore(run))
     backup_run_reset(other);
-  if (same_node && (other->call || (other->kind == WORK(RESTORE) && run->kind != WORK(RESTORE))))
+  if (same_node && (other->call || (is_production_restore(other) && !is_production_restore(run))))
     return true;
+
   bool active = other->call || other->ended || (other->interrupted && is_paused(other));
   return same_repository && active && (other->kind == WORK(BACKUP) || run->kind == WORK(BACKUP) || run->by_command);
 }
@@ -126,7 +136,8 @@ bool backup_run_may_call(struct backup_run *run, const char *node) {
   }
   for (struct backup_run *other = run->all->list; other; other = other->next)
     if (other != run && is_in_the_way(other, run, node)) {
-      snprintf(run->step, sizeof run->step, "waiting: a task of %s/%s runs on %s", other->project, other->service, other->node);
+      snprintf(run->step, sizeof run->step, "waiting: a task of %s/%s runs on %s", api_sandbox_origin(ctx->cache, other->project), other->service,
+               other->node);
       run->waits_since_ms = 0;
       return false;
     }
@@ -210,6 +221,7 @@ void backup_run_call(struct backup_run *run, const struct backup_order *order) {
     backup_run_end(run, task ? "" : err.msg);
   } else {
     run->task = outline_of(task);
+    run->has_verify_hook = task->rules && task->rules->n_verify_hook;
     run->call = bus_call(ctx->nodes->agent(ctx->host, order->node), NODE_CALL(BACKUP_TASK, backup_task, task), 0, &ops, run);
   }
   backup_task_free(task);

@@ -4,6 +4,7 @@
 #define ORCA_APISERVER_BACKUP_BACKUP_RUNS_H
 
 #include "orca-apiserver/controllers/backups/backup_task.h"
+#include "orca-apiserver/controllers/backups/engine_checks.h"
 #include "orca-apiserver/controllers/controller.h"
 #include "orca-apiserver/state/backups/backup_restore.h"
 
@@ -34,9 +35,11 @@ struct backup_run {
   struct bus_call *call;
   Node__BackupTask *task; /* only its path, label and targets' names */
   bool ended;
+  bool has_verify_hook;
   char error[512];
-  Node__BackupResult *result;  /* may be NULL also when it has ended */
-  struct command_run *command; /* of a call by command; plain memory */
+  Node__BackupResult *result;   /* may be NULL also when it has ended */
+  struct command_run *command;  /* of a call by command; plain memory */
+  struct engine_checks *checks; /* of the service that was started on the restored data */
 };
 
 /* Finds the run, or makes it. */

@@ -29,7 +29,7 @@ static char *open_secret(const struct api_cache *cache, const struct keyring *ri
 int backup_repository_path(const struct api_cache *cache, const struct keyring *ring, const char *project, const char *service,
                            char out[BACKUP_PATH_MAX], struct err *err) {
   if (!is_cluster(project)) {
-    snprintf(out, BACKUP_PATH_MAX, "%.63s/%.63s", project, service);
+    snprintf(out, BACKUP_PATH_MAX, "%.63s/%.63s", api_sandbox_origin(cache, project), service);
     return 0;
   }
   char *key = open_secret(cache, ring, BACKUP_CLUSTER_KEY, err);

@@ -7,6 +7,8 @@
 #include "common/bus/pb.h"
 #include "orca-apiserver/controllers/backups/backup_command.h"
 #include "orca-apiserver/controllers/backups/backup_results.h"
+#include "orca-apiserver/controllers/backups/backup_verify.h"
+#include "orca-apiserver/controllers/backups/restore_startup.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "common/spec/engines/backup_rules.h"
 
@@ -22,8 +24,15 @@ int64_t backup_open_since(const Model__Backup *b, Node__BackupWork kind) {
   return backup_use_is_open(use) ? use->requested_ms : 0;
 }
 
+/* The node's task is done, and the service is being started on the restored data. */
+static bool is_starting_service(const Model__Backup *b, const struct backup_run *run) {
+  return (run->kind == WORK(RESTORE) && b->restore->files_ms) || (run->kind == WORK(VERIFY) && b->verify->files_ms);
+}
+
 bool backup_work_is_current(const struct api_cache *cache, const Model__Backup *b, const struct backup_run *run) {
   struct volume_group group;
+  if (is_starting_service(b, run))
+    return false;
   if (!run->operation[0])
     return run->kind != WORK(RESTORE) || !b->restore->operation;
   if (!volume_group_find(cache, b->project, run->operation, &group))
@@ -200,21 +209,31 @@ static struct storec_txn *advance_load(const struct controller_context *ctx, con
   return change_end(&c);
 }
 
+static struct storec_txn *conclude_operation(const struct controller_context *ctx, const Model__Backup *b) {
+  struct change c;
+  change_begin(&c, ctx, b, b->restore->by);
+  if (!backup_restore_conclude(ctx->cache, c.record, c.edit.now_ms))
+    return change_end(&c);
+
+  if (restore_startup_applies(c.record)) {
+    PB_SET(c.record->restore, files_ms, c.edit.now_ms);
+    PB_SET(c.record->restore, ended_ms, 0);
+  } else {
+    backup_announce_restore(ctx, c.record, c.txn);
+  }
+  return change_end(&c);
+}
+
 static struct storec_txn *advance_restore(const struct controller_context *ctx, const Model__Backup *b, struct backup_run *run) {
   static const char *const phases[] = {[PHASE(STOP)] = "stopping the services",
                                        [PHASE(FINISH)] = "preparing the other volumes",
                                        [PHASE(UNLOAD)] = "stopping the instance of restore_hook",
                                        [PHASE(WRITE_BACK)] = "writing into the volumes' own storage"};
   struct volume_group group;
-  struct change c;
   if (!b->restore->operation)
     return begin_restore(ctx, b, run);
-  if (!volume_group_find(ctx->cache, b->project, b->restore->operation, &group)) {
-    change_begin(&c, ctx, b, b->restore->by);
-    if (backup_restore_conclude(ctx->cache, c.record, c.edit.now_ms))
-      backup_announce_restore(ctx, c.record, c.txn);
-    return change_end(&c);
-  }
+  if (!volume_group_find(ctx->cache, b->project, b->restore->operation, &group))
+    return conclude_operation(ctx, b);
   Model__VolumePhase phase = group.operation->phase;
   run->work = phase == PHASE(LOAD) ? WORK(LOAD) : WORK(RESTORE);
   snprintf(run->operation, sizeof run->operation, "%s", b->restore->operation);
@@ -243,7 +262,28 @@ static const char *proof_node(const struct controller_context *ctx, const Model_
   return backup_node_may_read(cache, b, home) ? home : ctx->config->name;
 }
 
+/* ---- starting the service on restored data ---- */
+
+static struct storec_txn *advance_start(const struct controller_context *ctx, const Model__Backup *b, struct backup_run *run) {
+  run->node[0] = 0; /* the node is free for other tasks */
+  controller_run_within(run->all->controller, LOADER_POLL);
+
+  struct change c;
+  change_begin(&c, ctx, b, "apiserver");
+  if (run->kind == WORK(VERIFY) && backup_verify_advance(run, c.record, proof_node(ctx, b), c.txn))
+    return change_end(&c);
+  if (run->kind == WORK(RESTORE) && restore_startup_advance(run, c.record)) {
+    backup_announce_restore(ctx, c.record, c.txn);
+    return change_end(&c);
+  }
+
+  storec_txn_free(change_end(&c));
+  return NULL;
+}
+
 struct storec_txn *backup_work_advance(const struct controller_context *ctx, const Model__Backup *b, struct backup_run *run) {
+  if (is_starting_service(b, run))
+    return advance_start(ctx, b, run);
   if (b->by_command) {
     backup_command_advance(b, run);
     return NULL;

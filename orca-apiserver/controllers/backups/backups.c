@@ -8,6 +8,7 @@
 #include "orca-apiserver/controllers/backups/backup_command.h"
 #include "orca-apiserver/controllers/backups/backup_results.h"
 #include "orca-apiserver/controllers/backups/backup_scan.h"
+#include "orca-apiserver/controllers/backups/backup_verify.h"
 #include "orca-apiserver/controllers/backups/backup_work.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/state/backups/backup_records.h"
@@ -81,7 +82,7 @@ static bool store_results(struct backups *b) {
 }
 
 static bool advance_work(struct backups *b, Node__BackupWork kind) {
-  struct api_records all = api_records(b->ctx->cache, API_BACKUPS);
+  struct api_records all = api_records_with_sandboxes(b->ctx->cache, API_BACKUPS);
   for (const Model__Backup *record; (record = api_next(&all));) {
     int64_t requested_ms = backup_open_since(record, kind);
     if (!requested_ms)
@@ -120,7 +121,7 @@ static bool is_abandoned(const struct api_cache *cache, const Model__VolumeOpera
 
 static bool end_abandoned_operation(struct backups *b) {
   const struct api_cache *cache = b->ctx->cache;
-  struct api_records all = api_records(cache, API_VOLUMES);
+  struct api_records all = api_records_with_sandboxes(cache, API_VOLUMES);
   struct volume_group group;
   for (const Model__VolumeRecord *volume; (volume = api_next(&all));) {
     if (!volume->operation || !is_abandoned(cache, volume->operation) ||
@@ -133,6 +134,12 @@ static bool end_abandoned_operation(struct backups *b) {
     return commit(b, txn);
   }
   return false;
+}
+
+static bool release_sandboxes(struct backups *b) {
+  struct storec_txn *txn = storec_txn_new();
+  backup_verify_release_sandboxes(b->ctx->cache, txn);
+  return commit(b, txn);
 }
 
 /* ---- what has to exist first ---- */
@@ -244,7 +251,7 @@ static void run_round(void *arg) {
     return;
   }
   drop_finished_runs(b);
-  if (store_results(b) || make_password(b) || adopt_repositories(b) || advance_scan(b) || cluster_is_held(ctx->cache))
+  if (store_results(b) || make_password(b) || adopt_repositories(b) || advance_scan(b) || cluster_is_held(ctx->cache) || release_sandboxes(b))
     return;
   if (commit(b, partial_backups_mark(ctx->cache)))
     return;

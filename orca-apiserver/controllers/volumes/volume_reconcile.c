@@ -327,7 +327,7 @@ void volumes_reconcile(struct volume_edit *edit) {
   const char *project = "";
   if (volumes_migrate(edit))
     return;
-  struct api_records statuses = api_records(r.cache, API_NODE_STATUS), all = api_records(r.cache, API_VOLUMES);
+  struct api_records statuses = api_records(r.cache, API_NODE_STATUS), all = api_records_with_sandboxes(r.cache, API_VOLUMES);
   for (const Model__NodeStatus *status; (status = api_next(&statuses));)
     volumes_adopt_found(edit, status);
   if (cluster_is_held(r.cache))

@@ -24,7 +24,7 @@ static void run_soon(void *arg) {
 }
 
 static bool has_operations(const struct api_cache *cache) {
-  struct api_records all = api_records(cache, API_VOLUMES);
+  struct api_records all = api_records_with_sandboxes(cache, API_VOLUMES);
   for (const Model__VolumeRecord *record; (record = api_next(&all));)
     if (volume_replacement(record))
       return true;

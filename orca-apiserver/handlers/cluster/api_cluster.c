@@ -26,7 +26,7 @@ static size_t count_seen(const struct api_request *r, enum api_kind kind) {
   size_t seen = 0;
   struct api_records all = api_records(&r->api->cache, kind);
   if (!api_auth_is_limited(&r->api->cache, &r->who))
-    return all.count;
+    return all.count - api_records_of_sandboxes(&r->api->cache, kind).count;
   for (const void *one; (one = api_next(&all));)
     seen += api_auth_sees(&r->api->cache, &r->who,
                           PB_STR(kind == API_SERVICES ? ((const Model__Service *)one)->project : ((const Model__Instance *)one)->project));

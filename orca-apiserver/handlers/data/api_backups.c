@@ -213,7 +213,7 @@ void api_post_backup(struct api_request *r) {
 
 /* A restore does not wait for a proof, which gives way to it. */
 static int check_use(const Model__Backup *b, const struct change *c, struct err *err) {
-  if (!b->ended_ms || backup_use_is_open(b->restore) || (!c->restore && backup_use_is_open(b->verify)))
+  if (!b->ended_ms || (c->restore && backup_use_is_open(b->restore)))
     return err_set(err, ERR_CONFLICT, "backup %s is in use: wait until that has ended", c->id);
   if (!backup_is_restorable(b) && *PB_STR(b->error))
     return err_set(err, ERR_CONFLICT, "backup %s has failed: %.300s", c->id, b->error);
@@ -245,6 +245,14 @@ static int build_use(struct api_write *w, struct storec_txn *txn, struct err *er
   if (!b || backup_check_cluster(&w->api->cache, err) < 0 || (b->by_command && check_command(&w->api->cache, b, c, err) < 0) ||
       check_use(b, c, err) < 0)
     return -1;
+  if (!c->restore && backup_use_is_open(b->verify)) {
+    backup_key(b, key);
+    storec_if_mod_revision(txn, key, mod);
+    api_service_event(w->api, txn, w->request, "backup.proof_requested", b->project, b->service, "of backup %s, which is already being verified",
+                      c->id);
+    return 0;
+  }
+
   Model__Backup *record = api_copy_or_new(b, &model__backup__descriptor);
   Model__BackupUse **slot = c->restore ? &record->restore : &record->verify, *use = pb_new(&model__backup_use__descriptor);
   pb_free(*slot);

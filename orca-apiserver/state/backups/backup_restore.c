@@ -179,6 +179,8 @@ int backup_restore_check_loader(const struct api_cache *cache, const Model__Back
   /* The readiness probe may depend on data that is not loaded yet. The engine's command waits for the server itself. */
   if (restore_rules_use_engine(&rules) && status && status->phase == MODEL__PHASE__PHASE_RUNNING && !status->restarts)
     return 0;
+  if (project_is_sandbox(b->project) && status && !status->ended_ms && status->phase != MODEL__PHASE__PHASE_RUNNING)
+    return err_set(err, ERR_BUSY, "the sandbox cannot start an instance yet"); /* it reports that as its own failure */
   if (now_ms - op->since_ms > LOADER_LIMIT_MS || (status && (status->restarts >= LOADER_RESTARTS_MAX || status->phase == MODEL__PHASE__PHASE_FAILED)))
     return err_set(err, ERR_TIMEOUT, "the instance for restore_hook does not become ready%s%.300s", *why ? ": " : "", why);
   return err_set(err, ERR_BUSY, "starting an instance for restore_hook");

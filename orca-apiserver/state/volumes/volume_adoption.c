@@ -118,7 +118,7 @@ static void collect_names(const struct api_cache *cache, struct api_smap *names)
 
 /* A move of an earlier release stopped services by pausing them, and only its own leader resumed them. */
 static void resume_moved_services(struct volume_edit *edit) {
-  struct api_records all = api_records(edit->cache, API_SERVICES);
+  struct api_records all = api_records_with_sandboxes(edit->cache, API_SERVICES);
   for (const Model__Service *service; (service = api_next(&all));) {
     if (strncmp(PB_STR(service->paused_with), "volume ", 7) != 0)
       continue;
@@ -173,7 +173,7 @@ static const Model__VolumeCopy *copy_on(const Model__VolumeRecord *record, const
 /* The labels of a copy name the volume that it was made for; it may have been renamed since. NULL: no record has it. */
 static const Model__VolumeRecord *record_with(const struct api_cache *cache, const char *node, const Model__FoundCopy *found) {
   const Model__VolumeRecord *record = api_record(cache, API_VOLUMES, PB_STR(found->volume), NULL);
-  struct api_records all = api_records(cache, API_VOLUMES);
+  struct api_records all = api_records_with_sandboxes(cache, API_VOLUMES);
   while (!copy_on(record, node, PB_STR(found->name)))
     if (!(record = api_next(&all)))
       return NULL;
@@ -321,7 +321,7 @@ static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *
 }
 
 void volumes_release_cluster(struct volume_edit *edit) {
-  struct api_records all = api_records(edit->cache, API_VOLUMES);
+  struct api_records all = api_records_with_sandboxes(edit->cache, API_VOLUMES);
   for (const Model__VolumeRecord *record; (record = api_next(&all));)
     release_volume(edit, record);
   put_storage(edit->cache, 0, 0, edit->txn);

@@ -156,7 +156,7 @@ static bool has_copy_on_docker_of(const struct api_cache *cache, const Model__Vo
 }
 
 static bool is_name_taken(const struct volume_edit *edit, const char *node, const char *name) {
-  struct api_records all = api_records(edit->cache, API_VOLUMES);
+  struct api_records all = api_records_with_sandboxes(edit->cache, API_VOLUMES);
   for (const Model__VolumeRecord *record; (record = api_next(&all));)
     if (has_copy_on_docker_of(edit->cache, record, node, name))
       return true;

@@ -58,7 +58,7 @@ static bool has_had_data(const struct api_cache *cache, const Model__Instance *i
   const Model__VolumeRecord *record = volume_of_instance(cache, instance, name);
   if (record && !record->unwritten)
     return true;
-  for (struct api_records all = api_records(cache, API_VOLUMES); (record = api_next(&all));)
+  for (struct api_records all = api_records_with_sandboxes(cache, API_VOLUMES); (record = api_next(&all));)
     if (strcmp(PB_STR(record->name), name) == 0 && volume_exists(record) && !record->unwritten &&
         strcmp(volume_home(record), PB_STR(instance->node)) == 0)
       return true;
@@ -232,7 +232,7 @@ static void collect(void *arg, const char *node, const Node__VolumeTask *task) {
 
 Node__VolumeTasks *volume_tasks_of_node(const struct api_cache *cache, const char *node) {
   struct collected c = {.node = node, .tasks = pb_new(&node__volume_tasks__descriptor)};
-  struct api_records all = api_records(cache, API_VOLUMES);
+  struct api_records all = api_records_with_sandboxes(cache, API_VOLUMES);
   for (const Model__VolumeRecord *record; (record = api_next(&all));)
     volume_each_task(cache, record, collect, &c);
   return c.tasks;

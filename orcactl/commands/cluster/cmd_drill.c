@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/cleanup.h"
 #include "common/clock.h"
 #include "common/http/http.h"
 #include "common/json.h"
@@ -190,8 +191,8 @@ static json_t *newest_backups(struct ctl *ctl, struct err *err) {
   return newest;
 }
 
-/* "": it can be restored. */
-static int prove(struct ctl *ctl, const char *id, char why[300], struct err *err) {
+/* Waits for a verification, and returns its JSON. */
+static int prove(struct ctl *ctl, const char *id, json_t **ret, struct err *err) {
   char path[300], asked[40];
   json_t *reply;
   snprintf(path, sizeof path, "/api/v1/backups/%.100s/verify", id);
@@ -203,9 +204,10 @@ static int prove(struct ctl *ctl, const char *id, char why[300], struct err *err
   for (int64_t began = monotonic_ms(); monotonic_ms() - began < PROOF_SECONDS * 1000; pause_ms(500)) {
     if (api_call(ctl, "GET", path, NULL, &reply, err) < 0)
       return -1;
-    const json_t *proof = json_object_get(reply, "verify");
+    json_t *proof = json_object_get(reply, "verify");
     bool over = *json_text(proof, "ended") && strcmp(json_text(proof, "requested"), asked) >= 0;
-    snprintf(why, 300, "%s", json_text(proof, "error"));
+    if (over)
+      *ret = json_incref(proof);
     json_decref(reply);
     if (over)
       return 0;
@@ -223,10 +225,14 @@ int cmd_drill_backup(struct ctl *ctl) {
   if (!json_object_size(newest))
     printf("There are no complete backups.\n");
   json_object_foreach(newest, name, backup) {
-    char why[300];
-    if (prove(ctl, json_text(backup, "id"), why, &err) < 0)
-      snprintf(why, sizeof why, "%.290s", err.msg);
-    view_say(stdout, "%s: the backup of %s %s%s", name, WHEN(json_text(backup, "ended")), *why ? "can't be restored: " : "can be restored", why);
+    AUTO_JSON json_t *result = NULL;
+    const char *why = prove(ctl, json_text(backup, "id"), &result, &err) < 0 ? err.msg : json_text(result, "error");
+    const char *summary = json_text(result, "summary");
+
+    if (*why)
+      view_say(stdout, "%s: the backup of %s can't be restored: %s", name, WHEN(json_text(backup, "ended")), why);
+    else
+      view_say(stdout, "%s: the backup of %s can be restored%s%s", name, WHEN(json_text(backup, "ended")), *summary ? ": " : "", summary);
     fflush(stdout);
     failed += *why != 0;
   }

@@ -101,20 +101,28 @@ static int print_end(struct ctl *ctl, const json_t *b, const char *use, const ch
   const char *id = json_text(b, "id"), *gap = use ? "" : json_text(b, "incomplete"), *node = use ? json_text(ended, "node") : json_text(b, "slot");
   if (ctl->output == CTL_JSON)
     ctl_print_json(ctl, b);
-  if (*json_text(ended, "error"))
-    return ctl_error(ctl, ERR_IO, "%s: %.480s", id, json_text(ended, "error"));
+  if (*json_text(ended, "error")) {
+    int rc = ctl_error(ctl, ERR_IO, "%s: %.480s", id, json_text(ended, "error"));
+    if (ctl->output != CTL_JSON)
+      print_kept(json_object_get(ended, "kept"));
+    return rc;
+  }
   if (*gap && !json_flag(b, "excludes"))
     return ctl_error(ctl, ERR_IO, "%s was saved, but is not complete: %.400s", id, gap);
   if (ctl->output == CTL_JSON)
     return CTL_OK;
   if (use && json_flag(b, "by_command"))
     said = "its verify_command has succeeded";
+  if (*json_text(ended, "summary"))
+    said = json_text(ended, "summary");
   view_say(stdout, "%s: %s%s%s%s%s%s%s%s", id, *gap ? "saved" : said,
            !use && json_int(b, "member") ? " for member "
            : *node                       ? " on "
                                          : "",
            node, json_int(b, "size") ? " (" : "", json_int(b, "size") ? BYTES(json_int(b, "size")) : "", json_int(b, "size") ? ")" : "",
            *gap ? "; " : "", gap);
+  if (*json_text(ended, "note") && !*json_text(ended, "summary"))
+    view_say(stderr, "Warning: %s", json_text(ended, "note"));
   print_kept(json_object_get(ended, "kept"));
   fflush(stdout);
   return CTL_OK;

@@ -13,13 +13,15 @@
 
 static void backups_row(struct table *t, const json_t *b) {
   const json_t *proof = json_object_get(b, "verify");
-  char name[210], proven[40] = "no";
+  char name[210], proven[60] = "no";
   const char *state = json_text(b, "state");
   bool failed = strcmp(state, "failed") == 0, proof_failed = *json_text(proof, "error") != 0;
   struct buf targets = BUF_INIT(8192);
   snprintf(name, sizeof name, "%s/%s%s%s", json_text(b, "project"), json_text(b, "service"), *json_text(b, "slot") ? "@" : "", json_text(b, "slot"));
   if (*json_text(proof, "ended"))
     view_when(json_text(proof, "ended"), proven);
+  if (strcmp(json_text(proof, "depth"), "files") == 0)
+    snprintf(proven + strlen(proven), sizeof proven - strlen(proven), " (files only)");
   json_each(target, json_object_get(b, "targets")) if (*json_text(target, "snapshot"))
       buf_printf(&targets, "%s%s", targets.len ? "," : "", json_text(target, "target"));
   table_cell(t, TABLE_PLAIN, json_text(b, "id"));

@@ -257,7 +257,7 @@ static void test_restores_and_proofs(void **state) {
          ANSWERS({STEP(LIST), .out = "[" SNAPSHOT("aaaaaaaa", "2020-01-01", "") "]"},
                  {STEP(LIST_VOLUMES), .out = "{\"type\":\"dir\",\"path\":\"/volumes/other\"}\n"}),
          "START READ_CONFIG LIST LIST_VOLUMES REMOVE", "has no volume data");
-  expect(task_of(WORK(VERIFY), 1, true), NULL, "START READ_CONFIG LIST CHECK CLEAR RESTORE REMOVE VERIFY_HOOK REMOVE_SCRATCH", NULL);
+  expect(task_of(WORK(VERIFY), 1, true), NULL, "START READ_CONFIG LIST CHECK CLEAR RESTORE REMOVE VERIFY_HOOK CHECK_SQLITE REMOVE_SCRATCH", NULL);
   expect(task_of(WORK(VERIFY), 1, true), ANSWERS(damaged), "START READ_CONFIG LIST CHECK CLEAR RESTORE REMOVE REMOVE_SCRATCH", "There were 1 errors");
 }
 

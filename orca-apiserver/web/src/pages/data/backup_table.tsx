@@ -38,6 +38,7 @@ function State({ backup: { state, error, incomplete, restore, progress } }: { re
       {(error || incomplete) && <div class={error ? "remark bad-text" : "remark dim"}><Words text={error || incomplete} /></div>}
       {restore?.error && <div class="remark bad-text">The restore of <Time of={restore.requested} /> failed: <Words text={restore.error} /></div>}
       {restore?.ended && !restore.error && <div class="remark dim">Restored {restore.to && `into ${restore.to} `}<Time of={restore.ended} /></div>}
+      {restore?.note && <div class="remark dim"><Words text={restore.note} /></div>}
     </div>
   );
 }
@@ -45,7 +46,9 @@ function State({ backup: { state, error, incomplete, restore, progress } }: { re
 function Proof({ backup: { verify } }: { readonly backup: Backup }): VNode {
   if (!verify) return <span class="dim">no</span>;
   if (!verify.ended) return <Badge tone="busy">verifying</Badge>;
-  return verify.error ? <div><Badge state="failed" /><div class="remark bad-text">{verify.error}</div></div> : <Time of={verify.ended} />;
+  if (verify.error) return <div><Badge state="failed" /><div class="remark bad-text">{verify.error}</div></div>;
+
+  return <div><Time of={verify.ended} />{verify.depth === "files" && " (files only)"}<div class="remark dim"><Words text={verify.summary} /></div></div>;
 }
 
 function contentOf(backup: Backup): string {
@@ -58,7 +61,7 @@ function Actions({ backup, onRestore }: { readonly backup: Backup; readonly onRe
   return (
     <>
       {!isOpen(backup.verify) && (
-        <ActionButton role="admin" class="small" label={`Verify ${backup.id}`} run={() => send("POST", "/backups/{name}/verify", { name: backup.id })} done={`${backup.id} is being read and compared.`}>Verify</ActionButton>
+        <ActionButton role="admin" class="small" label={`Verify ${backup.id}`} run={() => send("POST", "/backups/{name}/verify", { name: backup.id })} done={`${backup.id} is being verified.`}>Verify</ActionButton>
       )}
       {!backup.by_command && !isOfCluster(backup) && <button type="button" class="small" aria-label={`Restore ${backup.id}`} onClick={onRestore}>Restore</button>}
     </>

@@ -1,0 +1,177 @@
+#include "orca-apiserver/controllers/backups/engine_checks.h"
+
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "common/crypto/crypto.h"
+#include "common/spec/engines/backup_rules.h"
+#include "orca-apiserver/access/quoted_output.h"
+#include "orca-apiserver/controllers/backups/command_output.h"
+#include "orca-apiserver/rest/calls.h"
+#include "orca-apiserver/state/service_startup.h"
+
+#define RETRY NS_PER_SEC
+#define CHECK_TIMEOUT (INT64_C(12) * 3600 * NS_PER_SEC)
+#define INTERRUPTIONS_MAX 10u
+#define EXIT_NOT_EXECUTABLE 126
+#define EXIT_NOT_FOUND 127
+
+struct engine_checks {
+  struct controller *controller;
+  bool integrity;
+  enum engine_verdict verdict;
+  char *reason;
+
+  enum engine_action action;
+  int64_t since, not_before; /* of the action, by the loop's clock */
+  unsigned interruptions;
+
+  struct bus_call *call;
+  bool ended;
+  struct command_output output;
+  struct err failure; /* why the command has no exit code */
+};
+
+static void begin_action(struct engine_checks *c, enum engine_action action) {
+  c->action = action;
+  c->since = loop_now(c->controller->ctx->loop);
+}
+
+struct engine_checks *engine_checks_new(struct controller *controller, bool integrity) {
+  struct engine_checks *c = xcalloc(1, sizeof *c);
+  c->controller = controller;
+  c->integrity = integrity;
+  begin_action(c, ENGINE_READY);
+  return c;
+}
+
+void engine_checks_free(struct engine_checks *c) {
+  if (!c)
+    return;
+
+  if (c->call)
+    bus_call_cancel(c->call);
+  free(c->reason);
+  free(c);
+}
+
+const char *engine_checks_reason(const struct engine_checks *c) {
+  return PB_STR(c->reason);
+}
+
+/* ---- one command ---- */
+
+static void on_item(void *arg, const uint8_t *body, size_t len) {
+  struct engine_checks *c = arg;
+  if (!command_output_add(&c->output, body, len))
+    err_set(&c->failure, ERR_INVALID, "the agent's response is invalid");
+}
+
+static void on_done(void *arg, const uint8_t *body, size_t len) {
+  struct engine_checks *c = arg;
+  (void)body;
+  (void)len;
+
+  c->call = NULL;
+  c->ended = true;
+  controller_run_within(c->controller, 0);
+}
+
+static void on_failed(void *arg, const struct err *why) {
+  struct engine_checks *c = arg;
+  c->failure = *why;
+  on_done(c, NULL, 0);
+}
+
+static struct engine_command command_for(enum engine_action action, const Model__ServiceSpec *spec) {
+  AUTO_FREE const char **directories = xcalloc(spec->n_volumes, sizeof *directories);
+  for (size_t i = 0; i < spec->n_volumes; i++)
+    directories[i] = PB_STR(spec->volumes[i]->target);
+
+  return engine_command(engine_of_service(spec), action, directories, action == ENGINE_CHECK_DUMPS ? spec->n_volumes : 0);
+}
+
+static int start_command(struct engine_checks *c, const Model__ServiceSpec *spec, const Model__Instance *instance, struct err *err) {
+  static const struct bus_call_ops ops = {.done = on_done, .failed = on_failed, .item = on_item};
+  const struct controller_context *ctx = c->controller->ctx;
+  c->output = (struct command_output){0};
+
+  struct bus_conn *agent = ctx->nodes->agent(ctx->host, instance->node);
+  if (!agent)
+    return err_set(err, ERR_UNAVAILABLE, "node %s is not connected", instance->node);
+
+  uint64_t session;
+  if (crypto_random(&session, sizeof session, err) < 0)
+    return -1;
+
+  char id[INSTANCE_ID_MAX];
+  instance_id(id, instance->project, instance->service, instance->number);
+  AUTO(engine_command_fini) struct engine_command command = command_for(c->action, spec);
+
+  Node__StartExec start = NODE__START_EXEC__INIT;
+  start.instance = id;
+  start.argv = command.argv;
+  start.n_argv = command.argc;
+  PB_SET(&start, session, session | 1);
+  c->call = bus_call(agent, NODE_CALL(START_EXEC, start_exec, &start), 0, &ops, c);
+  return 0;
+}
+
+/* ---- verdicts ---- */
+
+static void conclude(struct engine_checks *c, const Model__ServiceSpec *spec, enum engine_verdict verdict, const char *what) {
+  const struct controller_context *ctx = c->controller->ctx;
+  const struct command_output *o = &c->output;
+  AUTO_FREE char *message = xasprintf("%s: %s", engine_name(engine_of_service(spec)), what);
+  AUTO_FREE char *output =
+      o->has_exit_code ? xasprintf("%.*s%.*s", (int)o->out.len, o->out.text, (int)o->errors.len, o->errors.text) : xstrdup(c->failure.msg);
+
+  c->verdict = verdict;
+  c->reason = with_quoted_output(ctx->cache, ctx->keyring, api_sandbox_origin(ctx->cache, spec->project), message,
+                                 (ProtobufCBinaryData){.len = strlen(output), .data = (uint8_t *)output});
+}
+
+static void next_action(struct engine_checks *c, const Model__ServiceSpec *spec) {
+  if (!c->integrity || c->action == ENGINE_CHECK)
+    c->verdict = ENGINE_PASSED;
+  else if (c->action == ENGINE_READY && backup_rules_of(spec).method == MODEL__BACKUP_METHOD__METHOD_HOOKS)
+    begin_action(c, ENGINE_CHECK_DUMPS);
+  else
+    begin_action(c, ENGINE_CHECK);
+}
+
+static void take_result(struct engine_checks *c, const Model__ServiceSpec *spec, int64_t now) {
+  int code = c->output.exit_code;
+  c->ended = false;
+
+  if (!c->output.has_exit_code && ++c->interruptions <= INTERRUPTIONS_MAX) {
+    begin_action(c, ENGINE_READY);
+    c->not_before = now + RETRY * c->interruptions;
+    return;
+  }
+
+  if (!c->output.has_exit_code || code == ENGINE_EXIT_UNABLE || code == EXIT_NOT_EXECUTABLE || code == EXIT_NOT_FOUND)
+    conclude(c, spec, ENGINE_UNCHECKED, "the database could not be checked");
+  else if (!code)
+    next_action(c, spec);
+  else if (c->action != ENGINE_READY)
+    conclude(c, spec, ENGINE_FAILED, "the integrity check fails");
+  else if (now - c->since > startup_timeout_ms(spec) * NS_PER_MS)
+    conclude(c, spec, ENGINE_FAILED, "the server does not accept connections");
+  else
+    c->not_before = now + RETRY;
+}
+
+enum engine_verdict engine_checks_advance(struct engine_checks *c, const Model__ServiceSpec *spec, const Model__Instance *instance) {
+  int64_t now = loop_now(c->controller->ctx->loop);
+  if (c->verdict == ENGINE_PENDING && c->ended)
+    take_result(c, spec, now);
+  if (c->verdict != ENGINE_PENDING)
+    return c->verdict;
+
+  int64_t timeout = c->action == ENGINE_READY ? 2 * startup_timeout_ms(spec) * NS_PER_MS : CHECK_TIMEOUT;
+  if (c->call && now - c->since > timeout)
+    conclude(c, spec, ENGINE_UNCHECKED, "the check has timed out");
+  else if (!c->call && now >= c->not_before)
+    c->ended = start_command(c, spec, instance, &c->failure) < 0;
+  return c->verdict;
+}

@@ -1,0 +1,30 @@
+/* A sandbox is a temporary project with isolated copies of services on restored volumes. The ordinary scheduler, agents and restore operation do
+ * its work. All of its state is in Project.sandbox, so any leader can continue.
+ *
+ *   phase     what happens                                                         next
+ *   STARTING  each service in turn is restored, started and awaited                RUNNING, FAILED
+ *   RUNNING   the owner runs its checks                                            REMOVING when the owner releases it; FAILED
+ *   FAILED    the owner reads the error                                            REMOVING when the owner releases it, or after the deadline
+ *   REMOVING  services, backup records and volumes are deleted, then the project
+ *
+ * controllers/sandboxes/ advances it. Threads: pure functions. */
+#ifndef ORCA_APISERVER_SANDBOXES_SANDBOX_H
+#define ORCA_APISERVER_SANDBOXES_SANDBOX_H
+
+#include "orca-apiserver/sandboxes/sandbox_plan.h"
+#include "orca-apiserver/state/record_writer.h"
+
+/* Whether a sandbox can run on the node. */
+int sandbox_check_node(const struct api_cache *cache, const char *node, struct err *err);
+/* A node runs one sandbox at a time, which bounds the memory and disk space that production loses. */
+bool sandbox_is_on(const struct api_cache *cache, const char *node);
+
+/* Adds a new sandbox to the transaction, and returns its name. The node must not have one. */
+int sandbox_create(struct record_writer *writer, const struct sandbox_plan *plan, const char *owner, const char *node, struct storec_txn *txn,
+                   char ret_name[64], struct err *err);
+
+const Model__Project *sandbox_get(const struct api_cache *cache, const char *name); /* NULL: there is no such sandbox */
+void sandbox_put(const struct api_cache *cache, const Model__Project *project, const Model__Sandbox *changed, struct storec_txn *txn);
+void sandbox_release(const struct api_cache *cache, const Model__Project *project, struct storec_txn *txn);
+
+#endif

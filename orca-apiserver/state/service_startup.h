@@ -1,0 +1,32 @@
+/* Decides whether a service works after it was started on restored data. Threads: pure functions of the cache. */
+#ifndef ORCA_APISERVER_STATE_SERVICE_STARTUP_H
+#define ORCA_APISERVER_STATE_SERVICE_STARTUP_H
+
+#include "orca-apiserver/state/records.h"
+
+enum startup_result {
+  STARTUP_PENDING,
+  STARTUP_READY,   /* every new instance has been ready for a few seconds, or has completed */
+  STARTUP_FAILED,  /* an instance ran, and crashed or did not become ready */
+  STARTUP_BLOCKED, /* the cluster could not start it, which says nothing about its data */
+};
+
+struct startup {
+  enum startup_result result;
+  char reason[300];                /* STARTUP_FAILED, STARTUP_BLOCKED: continues a sentence whose subject is the service */
+  ProtobufCBinaryData output;      /* STARTUP_FAILED: its last lines, not redacted; borrowed */
+  const Model__Instance *instance; /* STARTUP_READY: a running one; NULL: all have completed */
+};
+
+struct startup_times {
+  int64_t created_ms; /* older instances are ignored */
+  int64_t started_ms; /* timeouts count from here */
+  int64_t now_ms;
+};
+
+struct startup service_startup(const struct api_cache *cache, const Model__Service *service, struct startup_times times);
+/* The same for the instance that loads a restored dump. */
+struct startup loader_startup(const struct api_cache *cache, const Model__Service *service, struct startup_times times);
+int64_t startup_timeout_ms(const Model__ServiceSpec *spec);
+
+#endif
