@@ -383,7 +383,7 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
     json_t *own = agent_network_subnet(core, network, &range) || from->local_dns ? unnamed_endpoint(core, i, network, &ok)
                                                                                  : endpoint(core, i, spec, network, &ok);
     char limited[EGRESS_MAC_SIZE]; /* the firewall knows the container by it */
-    egress_mac(i->id, limited);
+    egress_mac(core->cluster_id, i->id, limited);
     const char *mac = spec_egress(spec, core->cluster)                ? limited
                       : PB_GET(i->assigned->instance, release, false) ? NULL
                                                                       : spec_options(spec)->mac_address;

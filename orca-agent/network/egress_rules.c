@@ -5,11 +5,21 @@
 
 #include "common/crypto/crypto.h"
 
-#define MAC_START "02:e6"
+#define EARLIER_MAC_PREFIX "02:e6" /* of containers that earlier releases have created */
+#define MAC_PREFIX_SIZE 9
 
-void egress_mac(const char *instance, char out[EGRESS_MAC_SIZE]) {
+/* A cluster rejects unknown containers with its prefix, so clusters on one machine need different ones. */
+static void mac_prefix(const char *cluster_id, char out[MAC_PREFIX_SIZE]) {
+  uint32_t hash = crypto_crc32c(0, cluster_id, strlen(cluster_id));
+  snprintf(out, MAC_PREFIX_SIZE, "06:%02x:%02x", hash >> 8 & 255, hash & 255);
+}
+
+void egress_mac(const char *cluster_id, const char *instance, char out[EGRESS_MAC_SIZE]) {
+  char prefix[MAC_PREFIX_SIZE];
+  mac_prefix(cluster_id, prefix);
+
   uint32_t hash = crypto_crc32c(0, instance, strlen(instance));
-  snprintf(out, EGRESS_MAC_SIZE, MAC_START ":%02x:%02x:%02x:%02x", hash >> 24, hash >> 16 & 255, hash >> 8 & 255, hash & 255);
+  snprintf(out, EGRESS_MAC_SIZE, "%s:%02x:%02x:%02x", prefix, hash >> 16 & 255, hash >> 8 & 255, hash & 255);
 }
 
 void egress_table(const char *cluster_id, char out[EGRESS_TABLE_SIZE]) {
@@ -41,14 +51,18 @@ static void write_container(const struct egress_container *c, size_t number, str
 }
 
 /* In the forward chain come packets to elsewhere, in the input chain those to this machine. */
-static void write_hook(const char *hook, struct buf *to) {
+static void write_hook(const char *cluster_id, const char *hook, struct buf *to) {
+  char prefix[MAC_PREFIX_SIZE];
+  mac_prefix(cluster_id, prefix);
+
   buf_printf(to,
              "  chain %s {\n"
              "    type filter hook %s priority filter - 20; policy accept;\n"
-             "    ether saddr & ff:ff:00:00:00:00 == " MAC_START ":00:00:00:00 jump limited\n"
+             "    ether saddr & ff:ff:00:00:00:00 == " EARLIER_MAC_PREFIX ":00:00:00:00 jump limited\n"
+             "    ether saddr & ff:ff:ff:00:00:00 == %s:00:00:00 jump limited\n"
              "    ip saddr @containers jump limited\n"
              "  }\n",
-             hook, hook);
+             hook, hook, prefix);
 }
 
 void egress_write(const char *cluster_id, const struct egress_container *list, size_t count, struct buf *to) {
@@ -70,7 +84,7 @@ void egress_write(const char *cluster_id, const struct egress_container *list, s
     buf_printf(to, "%s%s : jump container%zu%s", i ? ", " : "    ip saddr vmap { ", address, i, i + 1 == count ? " }\n" : "");
   }
   buf_add_str(to, "    reject with icmp type admin-prohibited\n  }\n");
-  write_hook("forward", to);
-  write_hook("input", to);
+  write_hook(cluster_id, "forward", to);
+  write_hook(cluster_id, "input", to);
   buf_add_str(to, "}\n");
 }

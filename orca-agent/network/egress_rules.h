@@ -29,7 +29,7 @@ struct egress_container {
 };
 
 /* The MAC address of an instance's container. */
-void egress_mac(const char *instance, char out[EGRESS_MAC_SIZE]);
+void egress_mac(const char *cluster_id, const char *instance, char out[EGRESS_MAC_SIZE]);
 /* "orca-CLUSTER8-out" */
 void egress_table(const char *cluster_id, char out[EGRESS_TABLE_SIZE]);
 /* Appends the commands that replace the table in one transaction. */

@@ -297,6 +297,9 @@ class Cluster:
                 self.etcd.__exit__()
 
     def remove_docker(self):
+        if os.geteuid() == 0:  # leftover egress rules would block the next container that gets the same address
+            table = f"table ip orca-{self.id[:8]}-out"
+            subprocess.run(["nft", f"add {table}; delete {table}"], check=True, timeout=60)
         with contextlib.suppress(OSError, AssertionError):  # the test has failed already if Docker is away
             remove_from_docker(self.id)
         for left in pathlib.Path("/dev/shm").glob(f"orca-{self.id[:8]}-*"):  # files of secrets, of containers that no agent has seen go
