@@ -53,6 +53,7 @@ struct agent {
   struct image_build *build; /* NULL: none runs */
   struct layer_upload *uploads;
   struct image_backup *image_backup;
+  struct image_fetch *image_fetches;
   struct log_files *log_files;
   struct packages *packages;
   struct backup_relay *backups;

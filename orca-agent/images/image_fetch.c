@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "common/json.h"
+#include "common/list.h"
 #include "common/log.h"
 #include "orca-agent/docker/docker_lines.h"
 #include "orca-agent/docker/image_copies.h"
@@ -16,8 +17,15 @@
 #include "orca-agent/replies.h"
 
 #define LOADED "Loaded image ID: "
+#define STALL_TIMEOUT (1200 * NS_PER_SEC) /* Docker is silent while it exports or unpacks an image */
 
-struct fetch {
+struct waiter {
+  image_fetch_fn *done;
+  void *arg;
+};
+
+struct image_fetch {
+  struct image_fetch *next;
   struct agent *a;
   char id[IMAGE_ID_SIZE], loaded[IMAGE_ID_SIZE]; /* what is wanted, and what Docker has made of the archive */
   struct bus_call *stream;
@@ -26,11 +34,12 @@ struct fetch {
   struct image_archive archive;
   char error[300];
   uint64_t bytes;
-  image_fetch_fn *done;
-  void *arg;
+  struct loop_timer stall;
+  struct waiter *waiters;
+  size_t waiter_count, waiter_capacity;
 };
 
-static void end(struct fetch *f, enum err_code code, const char *why) {
+static void end(struct image_fetch *f, enum err_code code, const char *why) {
   char text[400];
   snprintf(text, sizeof text, "%.390s", why);
   if (f->stream)
@@ -38,14 +47,23 @@ static void end(struct fetch *f, enum err_code code, const char *why) {
   docker_cancel(f->load);
   docker_lines_fini(&f->lines);
   image_archive_fini(&f->archive);
-  f->done(f->arg, code, text);
+  loop_timer_cancel(f->a->loop, &f->stall);
+  LIST_UNLINK(f->a->image_fetches, f);
+
+  for (size_t i = 0; i < f->waiter_count; i++)
+    f->waiters[i].done(f->waiters[i].arg, code, text);
+  free(f->waiters);
   free(f);
+}
+
+static void on_stalled(void *arg) {
+  end(arg, ERR_TIMEOUT, "its transfer from another node made no progress for 20 minutes");
 }
 
 /* ---- Docker, which loads it ---- */
 
 static bool on_line(void *arg, const char *text, size_t len) {
-  struct fetch *f = arg;
+  struct image_fetch *f = arg;
   json_t *json = docker_parse_json(text, len);
   const char *error = json_text_or_null(json, "error"), *said = json_text(json, "stream");
   if (strncmp(said, LOADED, strlen(LOADED)) == 0)
@@ -57,12 +75,12 @@ static bool on_line(void *arg, const char *text, size_t len) {
 }
 
 static bool on_answer(void *arg, const uint8_t *data, size_t len) {
-  struct fetch *f = arg;
+  struct image_fetch *f = arg;
   return docker_lines_feed(&f->lines, data, len, on_line, f);
 }
 
 static void on_loaded(void *arg, const struct docker_reply *reply) {
-  struct fetch *f = arg;
+  struct image_fetch *f = arg;
   struct err err;
   f->load = NULL;
   log_info("an image was taken from another node", "bytes", log_u64(f->bytes), "error", f->error[0] ? f->error : NULL);
@@ -79,7 +97,7 @@ static void on_loaded(void *arg, const struct docker_reply *reply) {
 }
 
 static void on_room(void *arg) {
-  struct fetch *f = arg;
+  struct image_fetch *f = arg;
   if (f->stream)
     bus_call_resume(f->stream);
 }
@@ -87,11 +105,12 @@ static void on_room(void *arg) {
 /* ---- the master, which sends it on ---- */
 
 static void on_item(void *arg, const uint8_t *body, size_t len) {
-  struct fetch *f = arg;
+  struct image_fetch *f = arg;
   struct err err;
   Node__Item *item = (Node__Item *)(void *)pb_unpack(&node__item__descriptor, body, len, &err);
   const Node__ExecOutput *out = item && item->body_case == NODE__ITEM__BODY_EXEC ? item->exec : NULL;
   int rc = -1;
+  loop_timer_in(f->a->loop, &f->stall, STALL_TIMEOUT);
   if (out)
     rc = image_archive_check(&f->archive, out->out.data, out->out.len, &err);
   else if (item)
@@ -115,23 +134,25 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
 static void on_stream_done(void *arg, const uint8_t *body, size_t len) {
   (void)body;
   (void)len;
-  ((struct fetch *)arg)->stream = NULL; /* Docker's answer is the end */
+  ((struct image_fetch *)arg)->stream = NULL; /* Docker's answer is the end */
 }
 
 static void on_stream_failed(void *arg, const struct err *why) {
-  struct fetch *f = arg;
+  struct image_fetch *f = arg;
   char text[400];
   f->stream = NULL;
-  snprintf(text, sizeof text, "fetching it from another node: %.300s", why->msg);
+  snprintf(text, sizeof text, "it was not taken from another node: %.300s", why->msg);
   end(f, why->code, text);
 }
 
-void image_fetch(struct agent *a, struct bus_conn *master, const char *id, image_fetch_fn *done, void *arg) {
+static struct image_fetch *start(struct agent *a, struct bus_conn *master, const char *id) {
   static const struct bus_call_ops ops = {.done = on_stream_done, .failed = on_stream_failed, .item = on_item};
-  struct fetch *f = xcalloc(1, sizeof *f);
+  struct image_fetch *f = xcalloc(1, sizeof *f);
   Node__FetchImage fetch = NODE__FETCH_IMAGE__INIT;
   Node__Call call = NODE__CALL__INIT;
-  *f = (struct fetch){.a = a, .lines = DOCKER_LINES_INIT, .done = done, .arg = arg};
+  *f = (struct image_fetch){.a = a, .lines = DOCKER_LINES_INIT, .stall = {.cb = on_stalled, .arg = f}, .next = a->image_fetches};
+  a->image_fetches = f;
+  loop_timer_in(a->loop, &f->stall, STALL_TIMEOUT);
   snprintf(f->id, sizeof f->id, "%.71s", id);
   image_archive_init(&f->archive);
   fetch.image = (char *)(uintptr_t)id;
@@ -142,6 +163,17 @@ void image_fetch(struct agent *a, struct bus_conn *master, const char *id, image
       a->docker,
       &(struct docker_options){.method = "POST", .path = "/images/load?quiet=1", .room = on_room, .data = on_answer, .done = on_loaded, .arg = f});
   bus_call_hold(f->stream); /* until Docker takes it */
+  return f;
+}
+
+void image_fetch(struct agent *a, struct bus_conn *master, const char *id, image_fetch_fn *done, void *arg) {
+  struct image_fetch *f = a->image_fetches;
+  while (f && strcmp(f->id, id) != 0)
+    f = f->next;
+  if (!f)
+    f = start(a, master, id);
+
+  ARRAY_PUSH(f->waiters, f->waiter_count, f->waiter_capacity) = (struct waiter){done, arg};
 }
 
 /* ---- spare copies ---- */

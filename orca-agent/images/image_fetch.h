@@ -4,7 +4,8 @@
 
 #include "orca-agent/agent.h"
 
-/* `done` is called once, never before this returns. id: "sha256:…"; image_copies.h has the image's id on this node afterwards. */
+/* Concurrent requests for one image share a transfer. `done` is called once, never before this returns. id: "sha256:…"; image_copies.h has the
+ * image's id on this node afterwards. */
 typedef void image_fetch_fn(void *arg, enum err_code code, const char *why);
 void image_fetch(struct agent *a, struct bus_conn *master, const char *id, image_fetch_fn *done, void *arg);
 /* Fetches a spare copy at a master's request, and answers its call. */

@@ -17,13 +17,20 @@ static void an_item_of_another_kind_ends_the_fetch_with_its_reason(void **state)
   uint8_t body[64];
   Node__Done held = NODE__DONE__INIT;
   Node__Item item = {.base = PROTOBUF_C_MESSAGE_INIT(&node__item__descriptor), .body_case = NODE__ITEM__BODY_HELD, .held = &held};
-  struct fetch *f = xmalloc(sizeof *f);
+  struct image_fetch *f = xmalloc(sizeof *f);
+  struct err also_ended = {0};
+  struct agent a = {.loop = loop_new(NULL, &ended), .image_fetches = f};
   (void)state;
-  *f = (struct fetch){.lines = DOCKER_LINES_INIT, .done = on_fetched, .arg = &ended};
+  *f = (struct image_fetch){.a = &a, .id = "sha256:1", .lines = DOCKER_LINES_INIT, .stall = {.cb = on_stalled, .arg = f}};
+  image_fetch(&a, NULL, "sha256:1", on_fetched, &ended);
+  image_fetch(&a, NULL, "sha256:1", on_fetched, &also_ended);
   image_archive_init(&f->archive);
   on_item(f, body, node__item__pack(&item, body));
   assert_int_equal(ended.code, ERR_INVALID);
   assert_string_equal(ended.msg, "the master sent something else than a part of the image");
+  assert_string_equal(also_ended.msg, ended.msg);
+  assert_null(a.image_fetches);
+  loop_free(a.loop);
 }
 
 int main(void) {
