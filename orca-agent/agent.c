@@ -10,6 +10,7 @@
 #include "orca-agent/assets/assets.h"
 #include "orca-agent/gossip/gossip.h"
 #include "orca-agent/images/image_backup.h"
+#include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/node/packages.h"
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/exec/exec_marks.h"
@@ -222,6 +223,7 @@ int agent_open(struct agent *a, struct daemon *d, struct err *err) {
   a->usage = usage_open(a);
   a->checks = node_checks_open(a, keeper_is_connected);
   a->packages = packages_open(a);
+  a->image_volumes = image_volumes_open(a, volume_list_refresh);
   a->snapshot_store = snapshot_store_open(a->loop, a->docker, &a->core);
   a->backups = backup_relay_open(a);
   a->image_backup = image_backup_open(&(struct image_backup_context){a->loop, files_dir(a->files), master_connection, on_images_prepared, a});
@@ -269,6 +271,8 @@ void agent_close(struct agent *a) {
   subpath_holds_release(a, 0);
   seed_uploads_close(a);
   volume_pauses_close(a);
+  image_volumes_close(a->image_volumes);
+  a->image_volumes = NULL;
   snapshot_free(a->backup_snapshot);
   snapshot_store_close(a->snapshot_store);
   image_backup_close(a->image_backup);

@@ -8,6 +8,7 @@
 #include "orca-agent/agent.h"
 #include "orca-agent/builds/build_limits.h"
 #include "orca-agent/builds/build_planner.h"
+#include "orca-agent/image_volumes/write_tool.h"
 #include "orca-agent/logs/rotate.h"
 #include "orca-agent/snapshots/snapshot_tool.h"
 #include "orca-agent/volumes/volume_tool.h"
@@ -23,6 +24,8 @@ int main(int argc, char **argv) {
     return volume_tool_main(argc - 2, argv + 2);
   if (argc == 5 && strcmp(argv[1], "snapshot") == 0)
     return snapshot_tool_main(argv[2], argv[3], argv[4]);
+  if (argc == 3 && strcmp(argv[1], "find-writes") == 0)
+    return write_tool_main(argv[2]);
   struct daemon d;
   if (!daemon_start(&d, argc, argv, "agent"))
     return d.exit_code;

@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/members.h"
 #include "common/spec/spec.h"
@@ -41,6 +43,25 @@ void volume_name_of_host_path(const char *path, char out[VOLUME_NAME_MAX]) {
   out[len] = 0;
   if (!exact)
     snprintf(out + len, VOLUME_NAME_MAX - len, "-%08x", crypto_crc32c(0, path, whole));
+}
+
+void volume_name_of_path(const char *prefix, const char *path, char name[VOLUME_NAME_MAX]) {
+  char hex[9];
+  uint8_t hash[32];
+  size_t len = (size_t)snprintf(name, VOLUME_NAME_MAX, "%.30s.", prefix);
+  bool exact = true;
+  for (const char *p = path; *p; p++) {
+    bool plain = strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-", *p);
+    exact &= (plain || *p == '/') && len < VOLUME_NAME_MAX - 10;
+    if ((plain || name[len - 1] != '.') && len < VOLUME_NAME_MAX - 10)
+      name[len++] = plain ? *p : '.';
+  }
+
+  AUTO_FREE char *whole = xasprintf("%s/%s", prefix, path);
+  crypto_sha256(whole, strlen(whole), hash);
+  crypto_hex(hash, 4, hex);
+  exact &= strlen(prefix) <= 30;
+  snprintf(name + len, VOLUME_NAME_MAX - len, "%s%s", exact || name[len - 1] == '.' ? "" : ".", exact ? "" : hex);
 }
 
 /* The mounts of the service, then those of its sidecars. NULL: there are no more. */

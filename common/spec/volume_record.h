@@ -22,6 +22,8 @@ struct volume_use {
 bool spec_next_volume(const Model__ServiceSpec *spec, size_t *at, struct volume_use *ret);
 /* ":srv:box" for /srv/box, which no named volume can be called. A path that is too long or has other letters gets a checksum. */
 void volume_name_of_host_path(const char *path, char out[VOLUME_NAME_MAX]);
+/* "db.var.lib.mysql" for the prefix "db" and the relative path var/lib/mysql. Different paths get different names, if necessary by a checksum. */
+void volume_name_of_path(const char *prefix, const char *path, char name[VOLUME_NAME_MAX]);
 Model__VolumeStorage spec_volume_storage(const Model__Volume *volume);
 const char *spec_volume_option(const Model__Volume *volume, const char *key); /* borrowed; "": it has none */
 bool spec_uses_volume(const Model__ServiceSpec *spec, const char *name);      /* false for NULL */

@@ -16,12 +16,14 @@
 #include "orca-agent/balancer/balancer.h"
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/containers/container_json.h"
+#include "orca-agent/containers/container_removal.h"
 #include "orca-agent/containers/exit_check.h"
 #include "orca-agent/containers/operation.h"
 #include "orca-agent/containers/own_addresses.h"
 #include "orca-agent/containers/start_check.h"
 #include "orca-agent/containers/stop_delay.h"
 #include "orca-agent/containers/subpath_hold.h"
+#include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/wasm/wasm_image.h"
 
 #define START_TIMEOUT (120 * NS_PER_SEC) /* enough for a busy machine; Docker itself has no timeout */
@@ -113,6 +115,7 @@ static void on_created(void *arg, const struct docker_reply *reply) {
     operation_answer(d->a, &d->act, AGENT_EV_DONE, ERR_CONFLICT, "Docker's answer names no container");
   } else {
     snprintf(d->act.container, sizeof d->act.container, "%s", id);
+    image_volumes_note_created(d->a->image_volumes, id);
     if (!join_earlier_network(d))
       operation_answer(d->a, &d->act, AGENT_EV_DONE, ERR_NONE, id);
   }
@@ -129,6 +132,8 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
     ev.code = err.code;
     ev.text = err.msg;
   }
+  if (ev.code == ERR_NONE && c.ours)
+    image_volumes_note_inspected(d->a->image_volumes, reply->json, agent_core_find(&d->a->core, d->act.instance));
   if (ev.code == ERR_NONE && exit_check_needed(d->a, &d->act, &c))
     exit_check(d->a, &d->act, &c);
   else
@@ -324,8 +329,7 @@ void container_action_do(struct agent *a, const struct agent_action *act) {
     docker_ask(a->docker, on_simple, operation_new(a, act), QUICK, NULL, "POST", "/containers/%s/kill?signal=SIGKILL", act->container);
     break;
   case AGENT_OP_REMOVE:
-    /* v: with its anonymous volumes; named ones stay. */
-    docker_ask(a->docker, on_simple, operation_new(a, act), CREATE_TIMEOUT, NULL, "DELETE", "/containers/%s?v=1&force=1", act->container);
+    container_remove(a, act, on_simple, operation_new(a, act));
     break;
   case AGENT_OP_PREPARE:
   case AGENT_OP_NONE:
@@ -340,5 +344,5 @@ static void on_stray(void *arg, const struct docker_reply *reply) {
 }
 
 void container_action_remove_stray(struct agent *a, const struct agent_action *act) {
-  docker_ask(a->docker, on_stray, operation_new(a, act), CREATE_TIMEOUT, NULL, "DELETE", "/containers/%s?v=1&force=1", act->container);
+  container_remove(a, act, on_stray, operation_new(a, act));
 }

@@ -6,6 +6,7 @@
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/containers/operation.h"
 #include "orca-agent/gc/cleaner.h"
+#include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/volumes/volume_hold.h"
 #include "orca-agent/volumes/volume_list.h"
 #include "orca-agent/volumes/volume_pause.h"
@@ -57,6 +58,7 @@ static void on_containers(void *arg, const struct docker_reply *reply) {
     listing_note(l, err.code, err.msg);
   if (reply->code == ERR_NONE && !l->a->closing) {
     cleaner_note(l->a->cleaner, reply->json);
+    image_volumes_note_listed(l->a->image_volumes, reply->json);
     volume_holds_remove_leftovers(l->a, reply->json);
     volume_pauses_remove_leftovers(l->a, reply->json);
   }

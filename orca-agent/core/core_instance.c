@@ -129,9 +129,9 @@ bool agent_instance_is_of_assigned(const struct agent_instance *i) {
          !(rev && rev->spec_hash && i->c.spec_hash[0] && strcmp(rev->spec_hash, i->c.spec_hash) != 0);
 }
 
-/* Returns whether the container belongs to another epoch or revision than the assigned one: it must be removed first. */
+/* Returns whether the container belongs to another epoch or revision than the assigned one, or lacks its data: it must be removed first. */
 bool agent_instance_mismatch(const struct agent_instance *i) {
-  return i->want == AGENT_WANT_RUN && i->assigned && !agent_instance_is_of_assigned(i);
+  return i->want == AGENT_WANT_RUN && i->assigned && (!agent_instance_is_of_assigned(i) || agent_instance_lacks_image_volume(i));
 }
 
 /* Stops the container; if that hangs kills it, then removes it by force. */

@@ -49,6 +49,8 @@ bool agent_instance_waits_for_volume(struct agent_step *s, struct agent_instance
 bool agent_instance_waits_for_predecessor(struct agent_step *s, struct agent_instance *i);
 bool agent_instance_waits_for_masters(struct agent_step *s, struct agent_instance *i);
 bool agent_instance_has_other_copies(const struct agent_core *core, const struct agent_instance *i); /* its container, than those that count */
+/* Returns whether the container of an assigned instance was created before the masters adopted its predecessor's image volume. */
+bool agent_instance_lacks_image_volume(const struct agent_instance *i);
 
 /* core_assigned.c */
 void agent_instance_assign(struct agent_step *s, struct agent_instance *i, const Node__Assignment *assigned);

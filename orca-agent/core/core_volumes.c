@@ -4,11 +4,15 @@
 
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/spec/rules/spec_image_volumes.h"
 #include "common/spec/volume_record.h"
 #include "orca-agent/core/core_internal.h"
 
 void agent_copy_name(const struct agent_core *core, const char *copy, char out[AGENT_NAME_MAX]) {
-  snprintf(out, AGENT_NAME_MAX, "orca-%s-%.223s", core->cluster8, copy);
+  if (image_volume_is_anonymous(copy))
+    snprintf(out, AGENT_NAME_MAX, "%.64s", copy);
+  else
+    snprintf(out, AGENT_NAME_MAX, "orca-%s-%.223s", core->cluster8, copy);
 }
 
 const Node__VolumeBinding *agent_assignment_binding(const Node__Assignment *assigned, const char *source) {
@@ -84,6 +88,15 @@ bool agent_instance_has_other_copies(const struct agent_core *core, const struct
     agent_volume_name(core, i->assigned, PB_STR(spec->volumes[n]->source), name);
     if (!has_volume(&i->c, name))
       return true;
+  }
+  return false;
+}
+
+bool agent_instance_lacks_image_volume(const struct agent_instance *i) {
+  for (size_t n = 0; !*i->sidecar && i->c.volume_count && n < i->assigned->n_volumes; n++) {
+    const char *copy = PB_STR(i->assigned->volumes[n]->copy);
+    if (image_volume_is_anonymous(copy) && !has_volume(&i->c, copy))
+      return !agent_instance_is_job(i) && !i->completed;
   }
   return false;
 }

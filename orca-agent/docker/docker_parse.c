@@ -10,6 +10,7 @@
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/loop.h"
+#include "common/spec/rules/spec_image_volumes.h"
 #include "common/spec/spec.h"
 #include "common/image_ref.h"
 
@@ -155,8 +156,9 @@ static void read_network(const json_t *networks, const char *mode, struct agent_
 
 static void read_volumes(const json_t *mounts, struct agent_container *c) {
   json_each(mount, mounts) {
-    if (strcmp(json_text(mount, "Type"), "volume") == 0 && strncmp(json_text(mount, "Name"), "orca-", 5) == 0) /* not those of an image's VOLUME */
-      agent_container_add_volume(c, json_text(mount, "Name"));
+    const char *name = json_text(mount, "Name");
+    if (strcmp(json_text(mount, "Type"), "volume") == 0 && (strncmp(name, "orca-", 5) == 0 || image_volume_is_anonymous(name)))
+      agent_container_add_volume(c, name);
   }
 }
 

@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
+#include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/tools/tool_container.h"
 
 #define QUICK (60 * NS_PER_SEC)
@@ -32,7 +33,10 @@ struct run {
 };
 
 void volume_docker_list(struct agent *a, docker_done_fn *done, void *arg) {
-  docker_list(a->docker, done, arg, "/volumes?", a->core.cluster_id, NULL);
+  if (image_volumes_exist(a->image_volumes)) /* they have no labels */
+    docker_ask(a->docker, done, arg, QUICK, NULL, "GET", "/volumes");
+  else
+    docker_list(a->docker, done, arg, "/volumes?", a->core.cluster_id, NULL);
 }
 
 static void finish(struct run *run, const char *error) {

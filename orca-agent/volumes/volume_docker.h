@@ -18,7 +18,7 @@ json_t *volume_docker_json(const struct agent_core *core, const char *copy, cons
  * definition. NULL: the cluster does not allow its device, or the device is hidden from the agent; the log says which. */
 json_t *volume_docker_mount(const struct agent_core *core, const Node__VolumeTask *permit, const char *target, bool write);
 
-void volume_docker_list(struct agent *a, docker_done_fn *done, void *arg); /* GET /volumes, of this cluster */
+void volume_docker_list(struct agent *a, docker_done_fn *done, void *arg); /* GET /volumes, at least of this cluster */
 
 typedef void volume_docker_fn(void *arg, const char *error); /* "": it has succeeded */
 /* Carries out a TASK_CREATE, TASK_MIRROR or TASK_REMOVE. The task is borrowed until the callback, which is never called before this returns. */

@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/log.h"
+#include "common/spec/rules/spec_image_volumes.h"
 #include "common/spec/spec.h"
 #include "common/spec/volume_record.h"
 #include "orca-agent/host_path.h"
@@ -18,6 +19,9 @@ void volume_docker_name(const struct agent_core *core, const char *copy, char ou
 
 const char *volume_docker_copy(const struct agent_core *core, const char *name) {
   char prefix[AGENT_NAME_MAX];
+  if (image_volume_is_anonymous(name))
+    return name;
+
   agent_copy_name(core, "", prefix);
   size_t len = strlen(prefix);
   return strncmp(name, prefix, len) == 0 && volume_copy_name_valid(name + len) ? name + len : NULL;

@@ -9,12 +9,14 @@
 #include "common/json.h"
 #include "common/spec/spec.h"
 #include "common/spec/volume_tool_words.h"
+#include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/volumes/volume_copy.h"
 #include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_seed.h"
 #include "orca-agent/volumes/volume_tasks.h"
 
 #define COPIES_MAX 4096u
+#define IMAGE_REPORT_MAX ((size_t)128 << 10)
 #define AGAIN NS_PER_SEC /* after a list has failed */
 
 struct volume_list {
@@ -45,6 +47,30 @@ static Model__FoundCopy *read_copy(const struct agent *a, const json_t *volume) 
   return found;
 }
 
+static Model__FoundCopy *read_image_volume(const struct agent *a, const Model__ImageVolume *volume) {
+  Model__FoundCopy *found = pb_new(&model__found_copy__descriptor);
+  found->name = xstrdup(volume->name);
+  found->volume = xstrdup(volume->adopted_as);
+  found->has_in_use = found->in_use = agent_core_uses_copy(&a->core, volume->name);
+  found->image = volume->adopted_as ? NULL : (void *)pb_clone(&volume->base);
+  return found;
+}
+
+/* Image volumes must not crowd the copies of named volumes out of the report. budget: the bytes left for those in use, and for retired ones. */
+static Model__FoundCopy *read_any(const struct agent *a, const json_t *volume, size_t budget[2]) {
+  const Model__ImageVolume *image = image_volumes_find(a->image_volumes, json_text(volume, "Name"));
+  if (!image)
+    return read_copy(a, volume);
+  if (!image->written)
+    return NULL;
+
+  size_t size = image->adopted_as ? 0 : protobuf_c_message_get_packed_size(&image->base);
+  if (size > budget[image->retired_ms != 0])
+    return NULL;
+  budget[image->retired_ms != 0] -= size;
+  return read_image_volume(a, image);
+}
+
 static void set_plain_names(Model__NodeStatus *status) {
   char project[64], name[VOLUME_NAME_MAX], slot[64], plain[VOLUME_COPY_MAX];
   free_strings(status->volumes, status->n_volumes);
@@ -52,7 +78,7 @@ static void set_plain_names(Model__NodeStatus *status) {
   status->n_volumes = 0;
   for (size_t i = 0; i < status->storage->n_copies; i++) {
     const Model__FoundCopy *found = status->storage->copies[i];
-    if (found->made_by || !volume_id_parse(found->volume, project, name, slot))
+    if (found->made_by || !volume_id_parse(PB_STR(found->volume), project, name, slot))
       continue;
     volume_plain_copy(plain, project, name);
     if (strcmp(plain, found->name) == 0)
@@ -63,9 +89,9 @@ static void set_plain_names(Model__NodeStatus *status) {
 static void set_copies(struct agent *a, const json_t *answer) {
   Model__NodeVolumes *old = a->node.storage, *now = pb_new(&model__node_volumes__descriptor);
   const json_t *volumes = json_object_get(answer, "Volumes");
-  size_t size = 0;
+  size_t size = 0, budget[2] = {IMAGE_REPORT_MAX, IMAGE_REPORT_MAX};
   json_each(volume, volumes) {
-    Model__FoundCopy *found = now->n_copies < COPIES_MAX ? read_copy(a, volume) : NULL;
+    Model__FoundCopy *found = now->n_copies < COPIES_MAX ? read_any(a, volume, budget) : NULL;
     if (found)
       ARRAY_PUSH(now->copies, now->n_copies, size) = found;
   }

@@ -9,6 +9,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/spec/rules/spec_files.h"
+#include "common/spec/rules/spec_image_volumes.h"
 #include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_list.h"
 
@@ -55,7 +56,8 @@ static void check(struct prepare *p, const json_t *found) {
   char why[500];
   bool same = strcmp(json_text(found, "Driver"), json_text(p->wanted, "Driver")) == 0 &&
               same_options(json_object_get(found, "Options"), json_object_get(p->wanted, "DriverOpts"));
-  if (strcmp(json_text(json_object_get(found, "Labels"), AGENT_LABEL_CLUSTER), p->a->core.cluster_id) != 0) {
+  if (!image_volume_is_anonymous(json_text(found, "Name")) &&
+      strcmp(json_text(json_object_get(found, "Labels"), AGENT_LABEL_CLUSTER), p->a->core.cluster_id) != 0) {
     finish(p, ERR_CONFLICT, "a volume's name is taken by one that is not this cluster's");
   } else if (same) {
     finish(p, ERR_NONE, "");

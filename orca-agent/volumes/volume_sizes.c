@@ -5,6 +5,8 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
+#include "common/spec/rules/spec_image_volumes.h"
+#include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/replies.h"
 #include "orca-agent/volumes/volume_docker.h"
 
@@ -30,7 +32,7 @@ static void read_sizes(struct volume_sizes *s, const json_t *answer) {
   json_each(volume, json_object_get(answer, "Volumes")) {
     const char *copy = volume_docker_copy(&s->a->core, json_text(volume, "Name"));
     json_int_t bytes = json_int(json_object_get(volume, "UsageData"), "Size"); /* -1: of a driver */
-    if (!copy || bytes < 0)
+    if (!copy || bytes < 0 || (image_volume_is_anonymous(copy) && !image_volumes_find(s->a->image_volumes, copy)))
       continue;
     Node__VolumeSize *one = ARRAY_PUSH(s->known->sizes, s->known->n_sizes, size) = pb_new(&node__volume_size__descriptor);
     one->copy = xstrdup(copy);

@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/spec/volume_record.h"
+#include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_hold.h"
 #include "orca-agent/volumes/volume_list.h"
@@ -53,6 +54,8 @@ static void on_ended(void *arg, const char *error) {
   t->ended = true;
   snprintf(t->error, sizeof t->error, "%s", error);
   t->retry_at = *error ? loop_now(t->a->loop) + RETRY : 0;
+  if (!*error && t->order->kind == KIND(REMOVE))
+    image_volumes_forget(t->a->image_volumes, t->order->copy);
   t->list = volume_list_refresh(t->a);
   if (*error)
     log_warn("a task on a volume has failed", "volume", t->order->volume, "copy", t->order->copy, "error", error);
@@ -167,6 +170,7 @@ void volume_tasks_follow(struct agent *a, const Node__DesiredState *desired) {
       want(a, orders->tasks[i]);
     else
       log_warn("refused from the master", "error", "a task on a volume that is not valid");
+  image_volumes_follow(a->image_volumes, orders);
   volume_holds_follow(a);
   volume_tasks_step(a);
 }

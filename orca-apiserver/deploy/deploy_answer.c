@@ -14,6 +14,7 @@
 #include "orca-apiserver/deploy/renamed_volumes.h"
 #include "orca-apiserver/deploy/settings_warnings.h"
 #include "orca-apiserver/state/route_claims.h"
+#include "orca-apiserver/views/image_volume_view.h"
 #include "orca-apiserver/views/standby_view.h"
 
 #define WARNINGS_MAX 32u
@@ -188,6 +189,7 @@ void deploy_answer_warnings(struct api_request *r, const struct spec_set *set, c
   api_network_warnings(cache, set, api_request_sees, r, add_text, json);
   range_warning(cache, set, json);
   standby_warnings(set, json);
+  image_volumes_deploy_warnings(cache, set, json);
   renamed_volumes_find(cache, set, &(struct renamed_volumes){plan_removes, warn_of_volume, &(struct volume_warnings){plan, json}});
   api_json_array_end(json);
 }

@@ -1,5 +1,6 @@
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "common/alloc.h"
+#include "common/cleanup.h"
 #include "orca-apiserver/deploy/network_limits.h"
 
 #include <stdio.h>
@@ -27,6 +28,7 @@
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/pushed_images.h"
 #include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/volumes/image_volume_lookup.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define DIFF_MAX ((size_t)1 << 20)
@@ -215,6 +217,8 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   const Model__Service *old = api_cache_service(cache, spec->project, spec->name, &mod);
   const Model__Revision *current = old ? api_cache_revision(cache, spec->project, spec->name, old->revision) : NULL;
   struct api_plan_item *item = add_item(plan, spec->project, spec->name);
+  AUTO_PB Model__ServiceSpec *with_volumes = image_volumes_add_to_spec(cache, spec);
+  spec = with_volumes;
   Model__ServiceSpec updated = *spec;
   if (current && has_newer_image(current->spec, spec) && !had_failed(cache, old)) {
     updated.image = current->spec->image;

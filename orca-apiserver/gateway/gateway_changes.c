@@ -6,6 +6,7 @@
 #include "common/log.h"
 #include "common/mutant.h"
 #include "common/spec/node_faults.h"
+#include "common/spec/rules/spec_image_volumes.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/rule_secrets.h"
 #include "orca-apiserver/access/secrets.h"
@@ -145,8 +146,20 @@ static void volume_changed(struct gateway *g, const Model__VolumeRecord *old, co
     volume_each_task(&g->api->cache, old, mark_volume_task, g);
   if (now)
     volume_each_task(&g->api->cache, now, mark_volume_task, g);
+  for (size_t i = 0; now && i < now->n_copies; i++)
+    if (image_volume_is_anonymous(PB_STR(now->copies[i]->name)))
+      gw_peers_mark_volume_tasks(&g->peers, PB_STR(now->copies[i]->node));
   if (any)
     mark_volume_users(g, volume_instances(&g->api->cache, any), PB_STR(any->name));
+}
+
+/* Its successor may be waiting for it: see image_volume_has_older_user(). */
+static void instance_left_node(struct gateway *g, const Model__Instance *instance) {
+  const struct api_cache *cache = &g->api->cache;
+  struct api_records all = volumes_of_project(cache, PB_STR(instance->project));
+  for (const Model__VolumeRecord *record; (record = api_next(&all));)
+    if (volume_current(record) && image_volume_is_anonymous(PB_STR(volume_current(record)->name)))
+      mark_volume_users(g, api_records_of(cache, API_INSTANCES, instance->project, PB_STR(instance->service)), record->name);
 }
 
 /* Whether the same daemons may connect. */
@@ -244,6 +257,8 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
   switch (kind) {
   case API_INSTANCES:
     instance_changed(g, (const Model__Instance *)(const void *)old, (const Model__Instance *)(const void *)now);
+    if (old && !now)
+      instance_left_node(g, (const void *)old);
     break;
   case API_INSTANCE_STATUS: {
     const Model__InstanceStatus *s = (const Model__InstanceStatus *)(const void *)any;

@@ -518,8 +518,14 @@ static const Model__NodeStatus *sanitize_node(struct api_report_batch *r, const 
     sanitize_text(said->volumes[i], INSTANCE_ID_MAX);
   for (size_t i = 0; said->storage && i < said->storage->n_results; i++)
     sanitize_text(said->storage->results[i]->error, 400);
-  for (size_t i = 0; said->storage && i < said->storage->n_copies; i++)
-    sanitize_text(said->storage->copies[i]->seed_conflict, 300);
+  for (size_t i = 0; said->storage && i < said->storage->n_copies; i++) {
+    const Model__FoundCopy *copy = said->storage->copies[i];
+    sanitize_text(copy->seed_conflict, 300);
+    if (copy->image) {
+      sanitize_text(copy->image->path, 4096);
+      sanitize_text(copy->image->sidecar, 63);
+    }
+  }
   node_check_volumes(said->storage);
   node_limit_capacity(said, node_status(r, node, key));
   if (protobuf_c_message_get_packed_size(&said->base) <= NODE_STATUS_MAX)

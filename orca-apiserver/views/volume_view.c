@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/backups/archived_databases.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
+#include "common/spec/rules/spec_image_volumes.h"
 #include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/wanted_replicas.h"
@@ -196,7 +197,10 @@ static const char *role_name(Model__CopyRole role) {
 
 static void copy_json(const char *cluster_id, const Model__VolumeCopy *copy, const struct api_smap *sizes, struct api_json *json) {
   char name[VOLUME_COPY_MAX + 16];
-  snprintf(name, sizeof name, "orca-%.8s-%s", cluster_id, PB_STR(copy->name));
+  if (image_volume_is_anonymous(PB_STR(copy->name)))
+    snprintf(name, sizeof name, "%s", copy->name);
+  else
+    snprintf(name, sizeof name, "orca-%.8s-%s", cluster_id, PB_STR(copy->name));
   api_json_object(json, NULL);
   api_json_u64(json, "number", copy->number);
   api_json_str(json, "node", PB_STR(copy->node));

@@ -7,6 +7,7 @@ import itertools
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import socket
@@ -302,6 +303,9 @@ class Cluster:
             subprocess.run(["nft", f"add {table}; delete {table}"], check=True, timeout=60)
         with contextlib.suppress(OSError, AssertionError):  # the test has failed already if Docker is away
             remove_from_docker(self.id)
+            for ledger in self.dir.rglob("agent/image-volumes"):  # these volumes have no labels
+                for name in re.findall(rb"\n@([0-9a-f]{64})", ledger.read_bytes()):
+                    _docker_request("DELETE", f"/volumes/{name.decode()}")
         for left in pathlib.Path("/dev/shm").glob(f"orca-{self.id[:8]}-*"):  # files of secrets, of containers that no agent has seen go
             shutil.rmtree(left, ignore_errors=True)
 

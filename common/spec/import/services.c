@@ -168,6 +168,15 @@ static void add_to_project(struct mapping *m) {
   json_object_set(out->places, m->name, m->places);
 }
 
+/* Only a service on the host's network can lack both keys from which spec_keeps_image_volume() takes its default. */
+static void keep_image_volumes(struct mapping *m) {
+  if (!m->im->of_compose || m->is_job || sidecar_host(m->im, m->there))
+    return;
+
+  if (!json_object_get(m->out, "names_before_ready") && !json_object_get(m->out, "wait_for_ports") && !json_object_get(m->out, "keep_image_volumes"))
+    put(m, "keep_image_volumes", json_true());
+}
+
 static void map_all(struct importer *im, struct mapping *all, size_t count) {
   const struct tree_node *services = tree_get(im->root, "services");
   for (size_t i = 0; i < count && !im->tree.too_large; i++)
@@ -177,6 +186,7 @@ static void map_all(struct importer *im, struct mapping *all, size_t count) {
     if (all[i].is_job)
       finish_job(&all[i]);
     map_own_keys(&all[i]);
+    keep_image_volumes(&all[i]);
     note_left_over(&all[i]);
   }
   for (size_t i = 0; i < count && !im->tree.too_large; i++) {

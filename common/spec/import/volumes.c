@@ -2,11 +2,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "common/spec/import/importer.h"
+#include "common/spec/volume_record.h"
 
-#define VOLUME_NAME_MAX 64
 #define BORROWED_DEPTH_MAX 8 /* of volumes_from */
 
 struct mount {
@@ -59,23 +58,10 @@ static const char *volume_folder(struct importer *im, const char *folder) {
   return found;
 }
 
-/* The same for one path whatever else the file says, and another one for each path: data must not change its owner when the file changes. */
 static const char *volume_name(const struct mapping *m, const char *prefix, const char *path) {
-  char name[VOLUME_NAME_MAX + 1], hex[9];
-  uint8_t hash[32];
-  size_t len = (size_t)snprintf(name, sizeof name, "%.30s.", prefix);
-  bool exact = true;
-  for (const char *p = path; *p; p++) {
-    bool plain = strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-", *p);
-    exact &= (plain || *p == '/') && len < VOLUME_NAME_MAX - 9;
-    if ((plain || name[len - 1] != '.') && len < VOLUME_NAME_MAX - 9)
-      name[len++] = plain ? *p : '.';
-  }
-  const char *whole = say(m, "%s/%s", prefix, path);
-  crypto_sha256(whole, strlen(whole), hash);
-  crypto_hex(hash, 4, hex);
-  exact &= strlen(prefix) <= 30;
-  return say(m, "%.*s%s%s", (int)len, name, exact || name[len - 1] == '.' ? "" : ".", exact ? "" : hex);
+  char name[VOLUME_NAME_MAX];
+  volume_name_of_path(prefix, path, name);
+  return say(m, "%s", name);
 }
 
 /* kind: what it is in the file. Takes `more`, which may be NULL: further keys of [[service.volumes]]. */

@@ -265,6 +265,9 @@ static const struct spec_key service_keys[] = {
      .help = "Several, in place of `network`; `default` is the project's own. At most 16."},
     {KEY("aliases", REACH_PROJECT), .kind = SPEC_STRINGS, .flags = SPEC_OF_SERVICE, .check = spec_check_alias,
      .help = "Further DNS names on its networks. They may have underscores and dots; case does not matter."},
+    {KEY("keep_image_volumes", REACH_NOTHING), .kind = SPEC_BOOL, .level = FEATURE_LEVEL_RECOVERY, .otherwise = "(yes for Compose services)",
+     .help = "`true`: a `VOLUME` of the image without a mount becomes a named volume once it is written to. `false`: its data is deleted with the "
+             "container, without a warning."},
     {KEY("names_before_ready", REACH_NOTHING), .kind = SPEC_BOOL, .flags = SPEC_OF_SERVICE, .otherwise = "(no)",
      .help = "While no instance is ready, its names and address lead to those that run. Its domains and node ports still wait."},
     {KEY("internal", REACH_INTERNAL_NETWORK), .kind = SPEC_BOOL, .otherwise = "(no)",

@@ -13,6 +13,7 @@
 #include "orca-apiserver/controllers/backups/backup_command.h"
 #include "orca-apiserver/controllers/backups/backup_images.h"
 #include "orca-apiserver/controllers/backups/backup_verify.h"
+#include "orca-apiserver/state/volumes/image_volume_lookup.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/views/verification_view.h"
 
@@ -142,6 +143,8 @@ static void end_backup(const struct controller_context *ctx, const struct backup
     take_copies(run, b);
   if (run->result && backup_is_cluster(b))
     backup_images_record(ctx->cache, run->result->images, b);
+  if (!b->by_command && !b->gap && image_volumes_missing_in(ctx->cache, b)) /* the first write was noticed during the backup */
+    PB_SET(b, gap, MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME);
   if (b->by_command && !run->error[0])
     backup_command_take_result(run, b);
   api_set_text(&b->error, run->error[0] ? run->error : backup_is_restorable(b) ? NULL : "the node names no snapshot");

@@ -10,6 +10,7 @@
 #include "common/spec/engines/backup_rules.h"
 #include "common/spec/members.h"
 #include "orca-apiserver/controllers/backups/backup_images.h"
+#include "orca-apiserver/state/volumes/image_volume_lookup.h"
 
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
 
@@ -241,6 +242,8 @@ Node__BackupTask *backup_task(const struct api_cache *cache, const struct keyrin
   add_volumes(o, subject.spec, task);
   if (o->backup)
     add_rules(cache, o, &subject, task);
+  if (o->work == WORK(BACKUP) && o->backup && !task->label->gap && image_volumes_missing_in(cache, o->backup))
+    PB_SET(task->label, gap, MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME);
   if (o->work == WORK(LOAD) || add_access(cache, ring, o, task, err) == 0)
     return task;
   backup_task_free(task);

@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/mutant.h"
+#include "orca-apiserver/controllers/volumes/image_volume_adoption.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "orca-apiserver/state/volumes/volume_operation.h"
@@ -330,7 +331,7 @@ void volumes_reconcile(struct volume_edit *edit) {
   struct api_records statuses = api_records(r.cache, API_NODE_STATUS), all = api_records_with_sandboxes(r.cache, API_VOLUMES);
   for (const Model__NodeStatus *status; (status = api_next(&statuses));)
     volumes_adopt_found(edit, status);
-  if (cluster_is_held(r.cache))
+  if (cluster_is_held(r.cache) || image_volumes_adopt(edit))
     return;
   note_instances(&r);
   for (const Model__VolumeRecord *record; (record = api_next(&all)) && !volume_edit_is_full(edit);) {

@@ -74,7 +74,8 @@ static bool has_volumes(const struct api_cache *cache, const char *project, cons
 
 static bool node_status_matters(const Model__NodeStatus *old, const Model__NodeStatus *now) {
   return !old || !now || old->state != now->state || old->machine_answers != now->machine_answers || old->docker_ok != now->docker_ok ||
-         old->n_volumes != now->n_volumes || !pb_equal((const ProtobufCMessage *)old->storage, (const ProtobufCMessage *)now->storage);
+         old->feature_level != now->feature_level || old->n_volumes != now->n_volumes ||
+         !pb_equal((const ProtobufCMessage *)old->storage, (const ProtobufCMessage *)now->storage);
 }
 
 static bool matters(const struct api_cache *cache, enum api_kind kind, const void *old, const void *now) {
@@ -87,9 +88,9 @@ static bool matters(const struct api_cache *cache, enum api_kind kind, const voi
     return volumes_of_project(cache, PB_STR(status->project)).count != 0;
   if (kind == API_NODE_STATUS)
     return node_status_matters(old, now);
-  if (kind == API_SERVICES || kind == API_JOBS || kind == API_NODES)
+  if (kind == API_JOBS || kind == API_NODES)
     return cache->tables[API_VOLUMES].count != 0;
-  return kind == API_VOLUMES || kind == API_STORAGE || kind == API_LEADER;
+  return kind == API_SERVICES || kind == API_VOLUMES || kind == API_STORAGE || kind == API_LEADER;
 }
 
 static void on_changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {

@@ -16,6 +16,7 @@
 #include "orca-apiserver/views/explain_view.h"
 #include "orca-apiserver/views/health_summary.h"
 #include "orca-apiserver/views/image_health.h"
+#include "orca-apiserver/views/image_volume_view.h"
 #include "orca-apiserver/views/job_view.h"
 #include "orca-apiserver/views/member_view.h"
 #include "orca-apiserver/views/recovery_health.h"
@@ -112,6 +113,7 @@ void api_get_status(struct api_request *r) {
     if (!limited || api_auth_sees(cache, &r->who, volume->project))
       volume_health(cache, volume, api_now_ms(r->api), &h, &json);
   image_health_summary(&h, cache, limited ? api_request_sees : NULL, r, &json);
+  image_volumes_health(cache, api_request_sees, r, &h, &json);
   api_json_array_end(&json);
   if (!limited) /* of the cluster's state and keys */
     backup_summary_json(cache, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, &json);

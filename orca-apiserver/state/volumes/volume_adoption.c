@@ -228,7 +228,7 @@ void volumes_adopt_found(struct volume_edit *edit, const Model__NodeStatus *stat
   const char *node = PB_STR(status->name);
   for (size_t i = 0; status->storage && i < status->storage->n_copies && !volume_edit_is_full(edit); i++) {
     const Model__FoundCopy *found = status->storage->copies[i];
-    Model__VolumeRecord *record = record_with(edit->cache, node, found) ? NULL : open_owner(edit, node, found);
+    Model__VolumeRecord *record = found->image || record_with(edit->cache, node, found) ? NULL : open_owner(edit, node, found);
     if (record && !copy_on(record, node, found->name))
       adopt(edit, record, node, found);
   }

@@ -120,6 +120,8 @@ void volume_create(const struct volume_edit *edit, Model__VolumeRecord *record, 
   crypto_hex(hash, 8, hex);
   api_set_text(&record->id, hex);
   api_set_text(&record->renamed_to, NULL);
+  api_set_text(&record->image_service, NULL);
+  api_set_text(&record->image_path, NULL);
   record->member = volume_slot_member(edit->cache, record->project, record->name, record->slot);
   record->has_member = record->member != 0;
   PB_SET(record, storage, storage);

@@ -9,6 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/state/volumes/image_volume_lookup.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
 
 /* ---- bindings ---- */
@@ -97,6 +98,8 @@ void volume_bindings(const struct api_cache *cache, const Model__Instance *insta
       bind_loader(record, instance, b);
     else
       bind_current(record, instance, b);
+    if (!b->wait && image_volume_has_older_user(cache, instance, PB_STR(b->copy)))
+      b->wait = xasprintf("the previous instance still uses volume %s/%s", instance->project, source);
     wait_for_seed(cache, record, spec->volumes[i], b);
   }
 }
@@ -221,7 +224,7 @@ void volume_each_task(const struct api_cache *cache, const Model__VolumeRecord *
 struct collected {
   const char *node;
   Node__VolumeTasks *tasks;
-  size_t size;
+  size_t size, adopted_size;
 };
 
 static void collect(void *arg, const char *node, const Node__VolumeTask *task) {
@@ -230,10 +233,26 @@ static void collect(void *arg, const char *node, const Node__VolumeTask *task) {
     ARRAY_PUSH(c->tasks->tasks, c->tasks->n_tasks, c->size) = (Node__VolumeTask *)(void *)pb_clone(&task->base);
 }
 
+static void collect_adopted(struct collected *c, const Model__VolumeRecord *record) {
+  char id[VOLUME_ID_MAX];
+  for (size_t i = 0; i < record->n_copies; i++) {
+    const Model__VolumeCopy *copy = record->copies[i];
+    if (!image_volume_is_anonymous(PB_STR(copy->name)) || copy->role == MODEL__COPY_ROLE__COPY_DISCARDED || strcmp(PB_STR(copy->node), c->node) != 0)
+      continue;
+
+    Model__Pair *pair = ARRAY_PUSH(c->tasks->adopted, c->tasks->n_adopted, c->adopted_size) = pb_new(&model__pair__descriptor);
+    volume_record_id(id, record);
+    pair->key = xstrdup(copy->name);
+    pair->value = xstrdup(id);
+  }
+}
+
 Node__VolumeTasks *volume_tasks_of_node(const struct api_cache *cache, const char *node) {
   struct collected c = {.node = node, .tasks = pb_new(&node__volume_tasks__descriptor)};
   struct api_records all = api_records_with_sandboxes(cache, API_VOLUMES);
-  for (const Model__VolumeRecord *record; (record = api_next(&all));)
+  for (const Model__VolumeRecord *record; (record = api_next(&all));) {
     volume_each_task(cache, record, collect, &c);
+    collect_adopted(&c, record);
+  }
   return c.tasks;
 }

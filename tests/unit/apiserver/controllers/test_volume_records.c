@@ -1,4 +1,6 @@
 /* Records of volumes: the upgrade, what reports can and can't change, and the phases of operations. */
+#include "common/cleanup.h"
+#include "common/spec/feature_level.h"
 #include "orca-apiserver/controllers/volumes/volume_reconcile.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
@@ -212,6 +214,62 @@ static void a_copy_that_is_reported_after_its_instance_has_left_is_not_lost(void
   assert_string_equal(volume_home(data(w)), "n2");
 }
 
+#define ANONYMOUS "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+
+static void report_image_volume(struct world *w, const char *node) {
+  Model__ImageVolume image = MODEL__IMAGE_VOLUME__INIT;
+  Model__FoundCopy found = MODEL__FOUND_COPY__INIT, *copies[] = {&found};
+  image.name = found.name = TEXT(ANONYMOUS);
+  image.project = TEXT("shop");
+  image.service = TEXT("db");
+  image.path = TEXT("/data");
+  found.image = &image;
+
+  Model__NodeVolumes storage = MODEL__NODE_VOLUMES__INIT;
+  Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
+  storage.copies = copies;
+  storage.n_copies = 1;
+  status.storage = &storage;
+  PB_SET(&status, feature_level, FEATURE_LEVEL_RECOVERY);
+  put_node(w, node, NULL, NULL);
+  put_node_status(w, node, &status);
+}
+
+static bool waits_for_volume(struct world *w, uint64_t number) {
+  Model__Instance instance = MODEL__INSTANCE__INIT;
+  instance.project = TEXT("shop");
+  instance.service = TEXT("db");
+  instance.node = TEXT("n2");
+  instance.number = number;
+
+  AUTO_PB Node__Assignment *assignment = pb_new(&node__assignment__descriptor);
+  volume_bindings(&w->api.cache, &instance, api_spec(&w->api.cache, "shop", "db", 1), assignment);
+  assert_int_equal(assignment->n_volumes, 1);
+  assert_string_equal(assignment->volumes[0]->copy, ANONYMOUS);
+  return assignment->volumes[0]->wait != NULL;
+}
+
+static void an_image_volume_is_adopted_only_where_its_service_runs_and_has_one_user(void **state) {
+  struct world *w = *state;
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  spec.project = TEXT("shop");
+  spec.name = TEXT("db");
+  spec.image = TEXT("db:1");
+  PB_SET(&spec, keep_image_volumes, true);
+  put_spec(w, 1, &spec);
+  put_service(w, "shop", "db", 1, 1);
+
+  report_image_volume(w, "n2");
+  reconcile(w);
+  assert_null(volume_get(&w->api.cache, "shop", "db.data", "", NULL));
+
+  put_instance(w, "shop", "db", 1, 1, "n2", MODEL__DESIRED__DESIRED_RUN);
+  put_instance(w, "shop", "db", 2, 1, "n2", MODEL__DESIRED__DESIRED_RUN);
+  reconcile(w);
+  assert_false(waits_for_volume(w, 1));
+  assert_true(waits_for_volume(w, 2));
+}
+
 static void a_report_claims_no_volume(void **state) {
   struct world *w = *state;
   put_ready(w, NULL);
@@ -337,6 +395,7 @@ int main(void) {
       IN_WORLD(of_two_copies_the_one_in_use_counts),
       cmocka_unit_test(of_two_idle_copies_none_counts_unless_one_was_moved_away),
       IN_WORLD(a_copy_that_is_reported_after_its_instance_has_left_is_not_lost),
+      IN_WORLD(an_image_volume_is_adopted_only_where_its_service_runs_and_has_one_user),
       IN_WORLD(a_report_claims_no_volume),
       IN_WORLD(only_a_whole_list_loses_a_volume),
       IN_WORLD(a_restore_waits_for_the_users_and_keeps_what_it_replaces),

@@ -1,0 +1,180 @@
+"""Data in a VOLUME of an image: kept for Compose services, and never deleted silently for others."""
+import os
+import pathlib
+import re
+import subprocess
+
+import pytest
+from backups import PROGRAMS, backups, container, inside, local, read, service, settings, write
+from orca import busybox_image, docker, docker_get, wait_for
+
+BASE, IMAGE = (f"orca-test/{name}-{os.getpid()}:1" for name in ("volume-base", "image-volume"))
+WORDS = "/srv/data/words"
+QUICK = 'deploy = { min_ready = "0s" }\n'
+
+
+@pytest.fixture(scope="module", autouse=True)
+def image():
+    busybox_image(BASE, *PROGRAMS)
+    recipe = f"FROM {BASE}\nRUN mkdir -p /srv/data/sub && echo shipped >/srv/data/sub/default\nVOLUME /srv/data\n"
+    subprocess.run(["docker", "build", "-q", "--network=none", "-t", IMAGE, "-"], input=recipe, text=True, check=True, capture_output=True)
+    yield
+    docker("rmi", "-f", IMAGE, BASE, check=False)
+
+
+@pytest.fixture
+def c(cluster):
+    (cluster.infra / "cluster.toml").write_text(settings(local(cluster.dir / "disk")))
+    cluster.ctl("deploy", cwd=cluster.infra)
+    return cluster
+
+
+def compose(c, version, more="stop_signal: SIGKILL"):
+    project = c.dir / "shop"
+    project.mkdir(exist_ok=True)
+    (project / "app.conf").write_text("setting")
+    (project / "compose.yaml").write_text(f"""services:
+  db:
+    image: {IMAGE}
+    environment: {{VERSION: "{version}"}}
+    volumes: ["./app.conf:/srv/data/app.conf:ro"]
+    x-orca: {{deploy: {{min_ready: 0s}}}}
+    {more}
+""")
+    return c.ctl("deploy", "-f", "compose.yaml", cwd=project, timeout=120)
+
+
+def plain(c, version, volumes=(), more=""):
+    return c.deploy("shop", service(IMAGE, volumes=volumes, more=f'{QUICK}env = {{ VERSION = "{version}" }}\n{more}'))
+
+
+def volumes(c):
+    return sorted(v["name"] for v in c.api("GET", "/api/v1/volumes").json()["volumes"])
+
+
+def anonymous(c):
+    return next(m["Name"] for m in container(c)["Mounts"] if m["Destination"] == "/srv/data")
+
+
+def settled(c):
+    wait_for(lambda: len(c.containers("shop/db")) == 1 and len(c.instances("db")) == 1, 60)
+
+
+def test_a_compose_service_keeps_and_backs_up_its_volume(c):
+    compose(c, 1)
+    first = container(c)["Id"]
+    write(c, "saved", WORDS)
+    wait_for(lambda: volumes(c) == ["db.srv.data"])
+    assert "Nothing to change" in compose(c, 1).stdout
+    assert ": complete" in c.ctl("backup", "create", "shop/db").stdout
+    assert container(c)["Id"] == first
+
+    write(c, "later", WORDS)
+    compose(c, 2)
+    assert container(c)["Id"] != first and read(c, WORDS) == "later"
+    c.ctl("rollback", "shop/db", "--wait")
+    assert read(c, WORDS) == "later"
+
+    c.ctl("backup", "restore", "shop/db", "--yes")
+    assert read(c, WORDS) == "saved"
+
+
+def test_another_service_is_warned_and_gets_its_data_back(c):
+    plain(c, 1, ["other"])
+    write(c, "first", WORDS)
+    kept = anonymous(c)
+    wait_for(lambda: "has data in VOLUME /srv/data" in c.api("GET", "/api/v1/status").json()["summary"])
+    assert kept in c.ctl("status").stdout
+    assert "VOLUME" in c.ctl("backup", "create", "shop/db", check=False).stderr and backups(c)[0]["state"] == "incomplete"
+
+    assert "has written to its image's VOLUME /srv/data" in plain(c, 2, ["other"]).stderr
+    write(c, "second", WORDS)
+    wait_for(lambda: anonymous(c) in c.ctl("status").stdout)
+
+    c.deploy("shop", service(IMAGE, more=QUICK).replace(":/data", ":/srv/data"))
+    assert read(c, WORDS) == "second" and "VOLUME /srv/data" not in c.ctl("status").stdout
+    c.ctl("volume", "revert", "shop/data", "--yes")
+    assert read(c, WORDS) == "first"
+
+    c.ctl("rm", "shop/db", "--purge", "--yes")
+    wait_for(lambda: c.ctl("volume", "rm", "shop/data", "--yes", check=False).returncode == 0)
+    wait_for(lambda: not docker_get(f"/volumes/{kept}"))
+
+
+def test_an_unwritten_volume_keeps_rolling_updates_and_leaves_nothing(c):
+    compose(c, 1)
+    inside(c, "sh", "-c", "chown -R 7 /srv/data/sub && mkdir /srv/data/cache")
+    first, unused = container(c), anonymous(c)
+    compose(c, 2)
+    settled(c)
+
+    events = docker("events", "--since", first["Created"], "--until", "0s", "--format", "{{.Action}}", "--filter", "event=start", "--filter", "event=die",
+                    "--filter", f"label=orca.cluster={c.id}", "--filter", "label=orca.service=db")
+    assert events.split()[-2:] == ["start", "die"]
+    wait_for(lambda: not docker_get(f"/volumes/{unused}"))
+    assert not volumes(c) and "VOLUME" not in c.ctl("status").stdout
+
+
+def test_a_volume_below_a_named_one_is_kept(c):
+    plain(c, 1, ["srv"])
+    write(c, "nested", WORDS)
+    plain(c, 2, ["srv"])
+    assert read(c, WORDS) == "nested" and volumes(c) == ["db.srv.data", "srv"]
+
+
+@pytest.mark.parametrize("nodes", [1, pytest.param(2, marks=pytest.mark.long)])
+def test_data_that_is_first_written_on_shutdown_reaches_the_successor(c, nodes):
+    saves = f"""command: [sh, -c, "trap 'echo $$VERSION >{WORDS}; exit' TERM; while :; do sleep 0.1; done"]"""
+    compose(c, 1, saves)
+    if nodes == 2:
+        c.join("n2")
+    compose(c, 2, saves)
+    assert read(c, WORDS) == "1" and "VERSION=2" in container(c)["Config"]["Env"]
+
+
+@pytest.mark.long
+def test_a_write_just_before_a_restart_is_kept(c):
+    compose(c, 1)
+    inside(c, "cp", "-p", "/srv/data/sub/default", WORDS)
+    first = container(c)["Id"]
+    c.ctl("restart", "shop/db")
+    wait_for(lambda: not docker_get(f"/containers/{first}/json"), 60)
+    assert read(c, WORDS) == "shipped"
+
+
+@pytest.mark.long
+def test_an_adopted_volume_moves_and_survives_the_loss_of_the_agents_list(c):
+    compose(c, 1)
+    write(c, "kept", WORDS)
+    wait_for(lambda: volumes(c))
+    c.ctl("stop", "shop/db")
+    wait_for(lambda: not c.instances("db"))
+
+    ledger, = c.run.rglob("image-volumes")
+    ledger.unlink()
+    c.kill("agent")
+    wait_for(ledger.exists)
+    compose(c, 2)
+    assert read(c, WORDS) == "kept"
+
+    c.join("n2")
+    c.ctl("volume", "move", "shop/db.srv.data", "n2")
+    compose(c, 3)
+    assert read(c, WORDS, node="n2") == "kept"
+
+
+@pytest.mark.long
+def test_replicas_do_not_share_a_volume_and_disposable_data_is_deleted(c):
+    plain(c, 1, more="replicas = 2\nkeep_image_volumes = true")
+    write(c, "own", WORDS)
+    kept = wait_for(lambda: re.search(r"[0-9a-f]{64}", c.ctl("status").stdout))[0]
+    assert not volumes(c)
+
+    plain(c, 2, more="replicas = 1\nkeep_image_volumes = false")
+    settled(c)
+    write(c, "scratch", WORDS)
+    scratch = anonymous(c)
+    c.ctl("restart", "shop/db")
+    wait_for(lambda: not docker_get(f"/volumes/{scratch}"))
+    assert "VOLUME" not in c.ctl("status").stdout
+    assert pathlib.Path(docker_get(f"/volumes/{kept}")["Mountpoint"], "words").read_text() == "own\n"
