@@ -21,7 +21,7 @@ const struct sched_volume *volumes_next(const struct sched_state *state, const s
                                         size_t *at, struct volume_use *use) {
   while (spec_next_volume(spec, at, use)) {
     const struct sched_volume *volume = sched_volumes_find(&state->volumes, service->project, use->name);
-    if (volume && (use->volume || !*pinned_node(spec)))
+    if (volume && (use->volume || !*pinned_node(spec) || volume_replacement(volume->itself)))
       return volume;
   }
   return NULL;

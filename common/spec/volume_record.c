@@ -64,6 +64,37 @@ void volume_name_of_path(const char *prefix, const char *path, char name[VOLUME_
   snprintf(name + len, VOLUME_NAME_MAX - len, "%s%s", exact || name[len - 1] == '.' ? "" : ".", exact ? "" : hex);
 }
 
+bool volume_name_valid(const char *name) {
+  if (*name != ':')
+    return spec_volume_name_valid(name);
+
+  size_t len = strspn(name, WORD_LETTERS ":");
+  return len < VOLUME_NAME_MAX && !name[len];
+}
+
+void volume_portable_name(const char *name, char out[VOLUME_NAME_MAX]) {
+  if (*name == ':')
+    volume_name_of_path("host-path", name, out);
+  else
+    snprintf(out, VOLUME_NAME_MAX, "%s", name);
+}
+
+void volume_host_copy(char out[VOLUME_COPY_MAX], const char *project, const char *name) {
+  char plain[VOLUME_NAME_MAX];
+  volume_portable_name(name, plain);
+  snprintf(out, VOLUME_COPY_MAX, VOLUME_HOST_COPY_PREFIX "%.63s.%s", project, plain);
+}
+
+bool spec_backs_up_host_path(const Model__ServiceSpec *spec, const char *name) {
+  char listed[VOLUME_NAME_MAX];
+  for (size_t i = 0; spec && spec->backup && i < spec->backup->n_host_paths; i++) {
+    volume_name_of_host_path(spec->backup->host_paths[i], listed);
+    if (strcmp(listed, name) == 0)
+      return true;
+  }
+  return false;
+}
+
 /* The mounts of the service, then those of its sidecars. NULL: there are no more. */
 static const Model__Mount *mount_at(const Model__ServiceSpec *spec, size_t at) {
   if (at < spec->n_mounts)
@@ -102,7 +133,7 @@ bool spec_next_volume(const Model__ServiceSpec *spec, size_t *at, struct volume_
     ++*at;
     if (!keeps_data(mount))
       continue;
-    *ret = (struct volume_use){.storage = MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH};
+    *ret = (struct volume_use){.storage = MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH, .path = mount->source};
     volume_name_of_host_path(mount->source, ret->name);
     return true;
   }

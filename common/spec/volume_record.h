@@ -17,6 +17,7 @@ struct volume_use {
   char name[VOLUME_NAME_MAX];
   Model__VolumeStorage storage;
   const Model__Volume *volume; /* borrowed from the spec; NULL for a host path */
+  const char *path;            /* likewise; NULL for a named volume */
 };
 /* Iterates over them: *at is 0 at first. A name comes twice if it is mounted twice. The host paths of a spec with placement.node are among them. */
 bool spec_next_volume(const Model__ServiceSpec *spec, size_t *at, struct volume_use *ret);
@@ -24,6 +25,15 @@ bool spec_next_volume(const Model__ServiceSpec *spec, size_t *at, struct volume_
 void volume_name_of_host_path(const char *path, char out[VOLUME_NAME_MAX]);
 /* "db.var.lib.mysql" for the prefix "db" and the relative path var/lib/mysql. Different paths get different names, if necessary by a checksum. */
 void volume_name_of_path(const char *prefix, const char *path, char name[VOLUME_NAME_MAX]);
+/* Returns whether the name is that of a named volume or of a host path. */
+bool volume_name_valid(const char *name);
+/* The name itself; for a host path, the name of a volume that stands in for it, in Docker and in sandboxes. */
+void volume_portable_name(const char *name, char out[VOLUME_NAME_MAX]);
+/* The copy that stands for the host path itself in a volume task. No Docker volume has this name. */
+#define VOLUME_HOST_COPY_PREFIX "-host-"
+void volume_host_copy(char out[VOLUME_COPY_MAX], const char *project, const char *name);
+/* Returns whether [service.backup] host_paths lists the host path with this name. spec may be NULL. */
+bool spec_backs_up_host_path(const Model__ServiceSpec *spec, const char *name);
 Model__VolumeStorage spec_volume_storage(const Model__Volume *volume);
 const char *spec_volume_option(const Model__Volume *volume, const char *key); /* borrowed; "": it has none */
 bool spec_uses_volume(const Model__ServiceSpec *spec, const char *name);      /* false for NULL */

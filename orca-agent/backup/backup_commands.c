@@ -10,6 +10,7 @@
 #include "common/spec/backup_method.h"
 #include "common/spec/ids.h"
 #include "common/spec/spec.h"
+#include "common/spec/volume_record.h"
 #include "orca-agent/snapshots/mirror_tree.h"
 
 #define STEP(name) KEEPER__STEP_KIND__STEP_##name
@@ -81,7 +82,7 @@ int backup_task_check(const Node__BackupTask *task, struct err *err) {
   if (task->n_volumes > VOLUMES_MAX || (task->work == WORK(SCAN)) != !task->n_volumes)
     return err_set(err, ERR_INVALID, "a backup has 1 to %u volumes", VOLUMES_MAX);
   for (size_t i = 0; i < task->n_volumes; i++)
-    if (!spec_volume_name_valid(PB_STR(task->volumes[i]->name)))
+    if (!volume_name_valid(PB_STR(task->volumes[i]->name)))
       return err_set(err, ERR_INVALID, "not a volume's name: %.64s", PB_STR(task->volumes[i]->name));
   return 0;
 }

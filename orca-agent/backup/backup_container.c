@@ -4,6 +4,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/volume_record.h"
 #include "orca-agent/backup/backup_commands.h"
 #include "orca-agent/snapshots/snapshot.h"
 #include "orca-agent/images/image_backup.h"
@@ -20,7 +21,9 @@ void backup_container_name(const struct agent_core *core, char out[AGENT_NAME_MA
 }
 
 void backup_scratch_name(const struct agent_core *core, const Node__BackupVolume *volume, char out[AGENT_NAME_MAX]) {
-  snprintf(out, AGENT_NAME_MAX, "orca-%s-%s-verify-%s", core->cluster8, core->node, PB_STR(volume->name));
+  char name[VOLUME_NAME_MAX];
+  volume_portable_name(PB_STR(volume->name), name);
+  snprintf(out, AGENT_NAME_MAX, "orca-%s-%s-verify-%s", core->cluster8, core->node, name);
 }
 
 /* The node's files are in the only volume, beside the state's copy; orca-storectl finds the keys where node.toml says. */

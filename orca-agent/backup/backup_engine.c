@@ -15,7 +15,7 @@
 #include "orca-agent/backup/backup_commands.h"
 #include "orca-agent/backup/backup_container.h"
 #include "orca-agent/backup/backup_snapshot.h"
-#include "orca-agent/backup/mount_table.h"
+#include "orca-agent/volumes/mount_table.h"
 #include "orca-agent/backup/verify_hook.h"
 #include "orca-agent/exec/exec_command.h"
 #include "orca-agent/tools/tool_answer.h"

@@ -123,7 +123,8 @@ static void run_next_step(struct prepare *p) {
 
 static int explain_missing(struct err *err) {
   const struct err cause = *err;
-  return err_set(err, cause.code, "%.200s; a path that may have held data is not made anew: bring it back, or make the folder on the node",
+  return err_set(err, cause.code,
+                 "%.200s; a path that may have held data is not made anew: bring it back or restore its backup, or make the folder on the node",
                  cause.msg);
 }
 

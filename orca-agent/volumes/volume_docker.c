@@ -9,6 +9,7 @@
 #include "common/json.h"
 #include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/tools/tool_container.h"
+#include "orca-agent/volumes/host_directory.h"
 
 #define QUICK (60 * NS_PER_SEC)
 #define LONGEST (24 * 3600 * NS_PER_SEC)
@@ -90,11 +91,35 @@ static void on_step_started(void *arg, const char *id, const char *error) {
   }
 }
 
+/* Docker creates a missing directory only for an item of Binds. A restore on a new node needs that. */
+static json_t *extract_binds(json_t *mounts) {
+  json_t *binds = json_array();
+  for (size_t i = json_array_size(mounts); i-- > 0;) {
+    const json_t *mount = json_array_get(mounts, i);
+    if (strcmp(json_text(mount, "Type"), "bind") != 0)
+      continue;
+
+    json_array_append_new(
+        binds, json_sprintf("%s:%s:%s", json_text(mount, "Source"), json_text(mount, "Target"), json_flag(mount, "ReadOnly") ? "ro" : "rw"));
+    json_array_remove(mounts, i);
+  }
+  return binds;
+}
+
 static void start_step(struct run *run) {
   const struct agent_core *core = &run->a->core;
   Node__VolumeTask source = *run->task; /* shares its texts */
   source.copy = source.from;
   source.from_defined = !source.from_defined;
+
+  char path[PATH_MAX];
+  struct err err;
+  if ((host_directory_is_copy_of(&source) || host_directory_is_copy_of(run->task)) &&
+      host_directory_resolve(run->task, core->cluster, path, &err) < 0) {
+    on_step_started(run, "", err.msg);
+    return;
+  }
+
   json_t *mounts = json_pack("[o, o]", volume_docker_mount(core, &source, "/from", false), volume_docker_mount(core, run->task, "/to", true));
   if (!mounts) {
     on_step_started(run, "", "its device is not allowed by [security] of cluster.toml");
@@ -104,6 +129,7 @@ static void start_step(struct run *run) {
   for (const char *const *arg = mirror_steps[run->step].args; *arg; arg++)
     json_array_append_new(args, json_string(*arg));
   json_t *host = json_pack("{s:[s, s, s, s, s, s]}", "CapAdd", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID", "SETFCAP", "MKNOD");
+  json_object_set_new(host, "Binds", extract_binds(mounts));
   tool_container_start(run->a, run->container, tool_container_json(core, mirror_steps[run->step].program, args, mounts, host), on_step_started, run);
 }
 

@@ -11,6 +11,8 @@
 #include "common/spec/spec.h"
 #include "common/spec/volume_record.h"
 #include "orca-agent/host_path.h"
+#include "orca-agent/tools/tool_container.h"
+#include "orca-agent/volumes/host_directory.h"
 #include "orca-agent/volumes/volume_docker.h"
 
 void volume_docker_name(const struct agent_core *core, const char *copy, char out[AGENT_NAME_MAX]) {
@@ -88,7 +90,20 @@ json_t *volume_docker_json(const struct agent_core *core, const char *copy, cons
   return body;
 }
 
+static json_t *host_directory_mount(const struct agent_core *core, const Node__VolumeTask *permit, const char *target, bool write) {
+  char path[PATH_MAX];
+  struct err err;
+  if (host_directory_resolve(permit, core->cluster, path, &err) == 0)
+    return tool_container_bind(path, target, !write);
+
+  log_warn("a host path is not mounted for a task", "volume", PB_STR(permit->volume), "error", err.msg);
+  return NULL;
+}
+
 json_t *volume_docker_mount(const struct agent_core *core, const Node__VolumeTask *permit, const char *target, bool write) {
+  if (host_directory_is_copy_of(permit))
+    return host_directory_mount(core, permit, target, write);
+
   struct err err;
   json_t *body = volume_docker_json(core, PB_STR(permit->copy), PB_STR(permit->volume), permit->from_defined ? NULL : permit->definition, &err);
   const char *path = volume_docker_host_path(json_object_get(body, "DriverOpts"));

@@ -179,7 +179,10 @@ static bool is_writer(const struct agent_instance *i, const json_t *copies) {
 
   struct volume_use use;
   for (size_t at = 0; spec_next_volume(spec, &at, &use);) {
-    agent_assignment_copy(i->assigned, use.name, copy);
+    if (use.volume)
+      agent_assignment_copy(i->assigned, use.name, copy);
+    else
+      volume_host_copy(copy, i->project, use.name);
     /* A sidecar may write to what its instance only reads. */
     if (has_copy(copies, copy) && (!use.volume || !use.volume->read_only || spec->n_containers))
       return true;

@@ -171,10 +171,17 @@ static void add_service(struct planner *p, const Model__Service *service, const 
 
 /* ---- the backup's own service ---- */
 
+/* sandbox_spec() replaces only the mounts of the main container with volumes. */
+static bool is_replaced_host_path(const Model__ServiceSpec *spec, const char *name) {
+  Model__ServiceSpec main_container = *spec;
+  main_container.n_containers = 0;
+  return spec_backs_up_host_path(spec, name) && spec_uses_volume(&main_container, name);
+}
+
 /* A service that starts without the backup's data would pass every check. */
 static int check_data_is_used(const Model__Backup *backup, const Model__ServiceSpec *spec, struct err *err) {
   for (size_t i = 0; i < backup->n_volumes; i++)
-    if (!api_spec_volume(spec, backup->volumes[i]))
+    if (!api_spec_volume(spec, backup->volumes[i]) && !is_replaced_host_path(spec, backup->volumes[i]))
       return err_set(err, ERR_UNPROCESSABLE, "the service does not mount %s as a named volume", backup->volumes[i]);
 
   if (restore_rules_of(spec, backup).load != RESTORE_FILES)

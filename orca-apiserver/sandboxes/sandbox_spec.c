@@ -8,6 +8,7 @@
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/rules/spec_options.h"
 #include "common/spec/spec_reach.h"
+#include "common/spec/volume_record.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/service_startup.h"
 
@@ -30,6 +31,7 @@ static bool is_for_production(const char *key) {
                                      "egress",
                                      "labels",
                                      "standby",
+                                     "host_paths",
                                      "replicate",
                                      "shared",
                                      "size",
@@ -155,11 +157,42 @@ static void yield_memory(Model__ContainerOptions **options) {
   PB_SET(*options, oom_score_adj, OOM_KILL_FIRST);
 }
 
+/* The backup of a host path is restored into a volume. Mounts of sidecars are withheld like other host paths. */
+static Model__ServiceSpec *replace_backed_up_paths(const Model__ServiceSpec *spec) {
+  Model__ServiceSpec *copy = (void *)pb_clone(&spec->base);
+  size_t kept = 0;
+
+  for (size_t i = 0; i < copy->n_mounts; i++) {
+    Model__Mount *mount = copy->mounts[i];
+    char name[VOLUME_NAME_MAX], portable[VOLUME_NAME_MAX];
+    volume_name_of_host_path(PB_STR(mount->source), name);
+    if (!spec_backs_up_host_path(spec, name)) {
+      copy->mounts[kept++] = mount;
+      continue;
+    }
+
+    Model__Volume *volume = pb_new(&model__volume__descriptor);
+    volume_portable_name(name, portable);
+    volume->source = xstrdup(portable);
+    volume->target = xstrdup(mount->target);
+    PB_SET(volume, read_only, mount->read_only);
+    PB_SET(volume, nocopy, true);
+    copy->volumes = xreallocarray(copy->volumes, copy->n_volumes + 1, sizeof *copy->volumes);
+    copy->volumes[copy->n_volumes++] = volume;
+    pb_free(mount);
+  }
+
+  copy->n_mounts = kept;
+  return copy;
+}
+
 Model__ServiceSpec *sandbox_spec(const Model__ServiceSpec *spec, const char *sandbox, const char *node, char limitation[SANDBOX_LIMITATION_MAX]) {
-  Model__ServiceSpec *copy = spec_filter(spec, keeps, &(struct filter){.service = spec->name, .limitation = limitation});
+  AUTO_PB Model__ServiceSpec *portable = replace_backed_up_paths(spec);
+  Model__ServiceSpec *copy = spec_filter(portable, keeps, &(struct filter){.service = spec->name, .limitation = limitation});
   api_set_text(&copy->project, sandbox);
   isolate_network(copy, spec);
 
+  PB_SET(copy, keep_image_volumes, false);
   PB_SET(copy, replicas, 1);
   copy->has_replicas_mode = false;
   copy->replicas_mode = MODEL__REPLICAS_MODE__REPLICAS_FIXED;

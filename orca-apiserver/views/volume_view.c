@@ -222,8 +222,9 @@ void volume_detail_json(const struct api_cache *cache, const char *cluster_id, c
   api_json_str(json, "storage", (size_t)record->storage < sizeof storages / sizeof *storages ? storages[record->storage] : "unknown");
   api_json_time(json, "created", record->created_ms);
   api_json_array(json, "copies");
-  for (size_t i = 0; i < record->n_copies && record->storage != MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH; i++)
-    copy_json(cluster_id, record->copies[i], sizes, json);
+  for (size_t i = 0; i < record->n_copies; i++)
+    if (record->storage != MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH || record->copies[i]->content_only)
+      copy_json(cluster_id, record->copies[i], sizes, json);
   api_json_array_end(json);
   operation_json("operation", record->operation, json);
   operation_json("last_operation", record->last_operation, json);

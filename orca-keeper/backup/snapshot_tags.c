@@ -50,7 +50,7 @@ char **snapshot_tags(const Node__BackupSnapshot *s, size_t *ret_count) {
 }
 
 void snapshot_add_volume(Node__BackupSnapshot *to, const char *name) {
-  size_t len = strspn(name, LETTERS);
+  size_t len = strspn(name, *name == ':' ? LETTERS ":" : LETTERS);
   if (!len || len > 64 || name[len] || to->n_volumes == VOLUMES_MAX || names_contain(to->volumes, to->n_volumes, name))
     return;
   to->volumes = xreallocarray(to->volumes, to->n_volumes + 1, sizeof *to->volumes);

@@ -174,6 +174,8 @@ static const struct spec_key service_backup_keys[] = {
      .help = "With `command`: runs there when a restore is to be proven. If it fails, so does the proof."},
     {KEY("hook_timeout", REACH_NOTHING), .kind = SPEC_DURATION, .field = "hook_timeout_ms", .min = 1000, .max = 24 * 3600 * 1000,
      .otherwise = "\"10m\"", .help = "A hook or command that runs longer is ended, and has failed."},
+    {KEY("host_paths", REACH_NOTHING), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .level = FEATURE_LEVEL_RECOVERY,
+     .help = "Directories of the host that are backed up and restored with the volumes. Each must be the source of a writable mount of the service."},
     {KEY("exclude", REACH_PROJECT), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = spec_check_volume_name,
      .help = "Volumes of the service that are left out."},
     {KEY("schedule", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_schedule, .otherwise = "(the cluster's)",

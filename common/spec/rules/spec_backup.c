@@ -6,6 +6,7 @@
 #include "common/spec/keys/spec_keys.h"
 #include "common/spec/spec.h"
 #include "common/spec/engines/backup_rules.h"
+#include "common/spec/volume_record.h"
 
 #define BLANK " \t\r\n"
 #define TEXT_MAX 4096u
@@ -114,7 +115,7 @@ void spec_finish_backup_target(struct spec_reader *r, const struct toml_value *t
 }
 
 void spec_finish_service_backup(struct spec_reader *r, const struct toml_value *table, void *target) {
-  static const char *const of_volumes[] = {"pre_hook", "post_hook", "verify_hook", "restore_hook", "exclude", "dump_volume"};
+  static const char *const of_volumes[] = {"pre_hook", "post_hook", "verify_hook", "restore_hook", "exclude", "host_paths", "dump_volume"};
   bool by_command = toml_get(table, "command") != NULL;
   (void)target;
   if (!by_command && !r->partial && toml_get(table, "verify_command"))
@@ -124,8 +125,22 @@ void spec_finish_service_backup(struct spec_reader *r, const struct toml_value *
       KEY_FAULT(r, table, of_volumes[i], "has no effect beside `command`: the service backs itself up, and no volume is read");
 }
 
+static void check_host_paths(struct spec_reader *r, const struct toml_value *at, const Model__ServiceSpec *spec) {
+  for (size_t i = 0; spec->backup && i < spec->backup->n_host_paths; i++) {
+    const char *path = spec->backup->host_paths[i];
+    char name[VOLUME_NAME_MAX];
+    volume_name_of_host_path(path, name);
+
+    if (spec->identity)
+      spec_fault(r, at, "`host_paths` cannot be combined with `identity`: use a named volume");
+    else if (*path != '/' || strchr(path, ':') || !spec_uses_volume(spec, name))
+      spec_fault(r, at, "`host_paths` lists %s: it must be the source of a writable mount of this service, without `shared` or a colon", path);
+  }
+}
+
 void spec_check_excluded_volumes(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
   const struct toml_value *backup = toml_get(table, "backup");
+  check_host_paths(r, backup ? backup : table, spec);
   for (size_t i = 0; spec->backup && i < spec->backup->n_exclude; i++) {
     bool found = false;
     for (size_t k = 0; k < spec->n_volumes && !found; k++)

@@ -8,6 +8,7 @@
 #include "common/mutant.h"
 #include "common/spec/backup_expiry.h"
 #include "common/spec/spec.h"
+#include "common/spec/volume_record.h"
 #include "orca-apiserver/state/backups/backup_targets.h"
 
 #define EXPIRED_MAX 50u /* records that one transaction deletes; the next backup takes the others */
@@ -95,7 +96,7 @@ static void drop_copies(const struct backup_catalog *c, const char *node, const 
 static bool is_plausible(const struct backup_catalog *c, const Node__BackupSnapshot *s) {
   const char *id = PB_STR(s->id);
   for (size_t i = 0; i < s->n_volumes; i++)
-    if (!spec_volume_name_valid(s->volumes[i]))
+    if (!volume_name_valid(s->volumes[i]))
       return false;
   return !s->forgotten && strlen(id) == 8 && strspn(id, "0123456789abcdef") == 8 && s->time_ms > 0 && s->time_ms <= c->now_ms + AHEAD_MAX_MS &&
          s->requested_ms >= 0 && s->requested_ms <= c->now_ms + AHEAD_MAX_MS && s->number <= NUMBER_MAX && s->n_volumes <= BACKUP_VOLUMES_MAX &&

@@ -9,6 +9,7 @@
 #include "common/crypto/crypto.h"
 #include "common/spec/engines/backup_rules.h"
 #include "common/spec/members.h"
+#include "common/spec/sandbox_name.h"
 #include "orca-apiserver/controllers/backups/backup_images.h"
 #include "orca-apiserver/state/volumes/image_volume_lookup.h"
 
@@ -131,6 +132,13 @@ static Node__BackupVolume *add_volume(Node__BackupTask *task, const char *name) 
 /* With `to`, one volume of the backup goes into a volume of another name. */
 static const char *name_in_snapshot(const struct backup_order *o, const Model__VolumeRecord *record) {
   const Model__BackupUse *use = o->work == WORK(RESTORE) ? o->backup->restore : NULL;
+  for (size_t i = 0; use && project_is_sandbox(o->project) && i < o->backup->n_volumes; i++) { /* the volume may stand in for a host path */
+    char portable[VOLUME_NAME_MAX];
+    volume_portable_name(o->backup->volumes[i], portable);
+    if (strcmp(portable, record->name) == 0)
+      return o->backup->volumes[i];
+  }
+
   return !use || !*PB_STR(use->to) ? record->name : *PB_STR(use->volume) ? use->volume : o->backup->volumes[0];
 }
 
@@ -147,8 +155,11 @@ static void add_volumes(const struct backup_order *o, const Model__ServiceSpec *
     const Model__VolumeCopy *copy = o->work == WORK(BACKUP) ? volume_current(record) : volume_copy(record, record->operation->copy);
     bool wanted = o->work == WORK(RESTORE) ? record->operation->fill == MODEL__VOLUME_FILL__FILL_BACKUP
                                            : o->work == WORK(BACKUP) || record->operation->fill != MODEL__VOLUME_FILL__FILL_NONE;
+    char host_copy[VOLUME_COPY_MAX];
+    bool reads_host = o->work == WORK(BACKUP) && record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH;
+    volume_host_copy(host_copy, record->project, record->name);
     if (copy && wanted)
-      add_volume(task, name_in_snapshot(o, record))->copy = xstrdup(copy->name);
+      add_volume(task, name_in_snapshot(o, record))->copy = xstrdup(reads_host ? host_copy : copy->name);
   }
 }
 

@@ -288,7 +288,8 @@ void api_post_backup_verify(struct api_request *r) {
 static bool take_name(struct api_request *r, const char *key, bool of_node, char *out, size_t size) {
   const json_t *value = json_object_get(r->json, key);
   const char *text = json_as_text(value);
-  if (!value || (strlen(text) < size && (of_node ? spec_name_valid(text) : spec_volume_name_valid(text)))) {
+  bool is_volume = strcmp(key, "to") == 0 ? spec_volume_name_valid(text) : volume_name_valid(text);
+  if (!value || (strlen(text) < size && (of_node ? spec_name_valid(text) : is_volume))) {
     api_text_copy(out, size, text);
     return true;
   }

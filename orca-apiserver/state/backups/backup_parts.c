@@ -52,8 +52,8 @@ bool backup_next_subject(struct backup_subjects *all, struct backup_subject *ret
       of_job(all->cache, job, ret);
     else
       return false;
-    if (ret->spec && (ret->spec->n_volumes || backup_is_by_command(ret->spec)) && !(job && job->task) &&
-        !backup_is_of_preview(all->cache, ret->project))
+    if (ret->spec && (ret->spec->n_volumes || (ret->spec->backup && ret->spec->backup->n_host_paths) || backup_is_by_command(ret->spec)) &&
+        !(job && job->task) && !backup_is_of_preview(all->cache, ret->project))
       return true;
   }
 }
@@ -86,22 +86,30 @@ static bool uses_slot(const struct api_cache *cache, const struct backup_subject
          backup_instance_on(cache, s->project, s->name, slot->slot, false) || !volume_exists(volume_get(cache, s->project, slot->name, "", NULL));
 }
 
+static bool has_record(const struct backup_part *part, const Model__VolumeRecord *record) {
+  for (size_t i = 0; i < part->count; i++)
+    if (part->volumes[i] == record)
+      return true;
+  return false;
+}
+
 static void gather(const struct api_cache *cache, const struct backup_subject *s, const char *slot, struct backup_part *part) {
+  struct volume_use use;
   part->slot = slot;
   part->count = 0;
-  for (size_t i = 0; s->spec && i < s->spec->n_volumes && part->count < BACKUP_VOLUMES_MAX; i++) {
-    const char *name = PB_STR(s->spec->volumes[i]->source);
-    const Model__VolumeRecord *record = volume_get(cache, s->project, name, slot, NULL);
-    bool first_mention = api_spec_volume(s->spec, name) == s->spec->volumes[i];
-    bool is_own = *slot ? record && uses_slot(cache, s, record) : !s->spec->identity || s->spec->volumes[i]->shared;
-    if (volume_exists(record) && first_mention && backup_includes(cache, s, name) && is_own)
+  for (size_t at = 0; s->spec && part->count < BACKUP_VOLUMES_MAX && spec_next_volume(s->spec, &at, &use);) {
+    const Model__VolumeRecord *record = volume_get(cache, s->project, use.name, slot, NULL);
+    bool included = use.volume ? backup_includes(cache, s, use.name) : spec_backs_up_host_path(s->spec, use.name);
+    bool is_own = *slot ? record && uses_slot(cache, s, record) : !s->spec->identity || use.storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED;
+    if (volume_exists(record) && !has_record(part, record) && included && is_own)
       part->volumes[part->count++] = record;
   }
 }
 
 static bool has_slots(const struct api_cache *cache, const struct backup_subject *s) {
-  for (size_t i = 0; s->spec && i < s->spec->n_volumes; i++)
-    if (volume_slots(cache, s->project, PB_STR(s->spec->volumes[i]->source)).count)
+  struct volume_use use;
+  for (size_t at = 0; s->spec && spec_next_volume(s->spec, &at, &use);)
+    if (volume_slots(cache, s->project, use.name).count)
       return true;
   return false;
 }

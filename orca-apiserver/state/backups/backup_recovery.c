@@ -49,10 +49,20 @@ static const char *survivor_of(const struct api_cache *cache, const Model__Volum
   return volume_survives_on(cache, record);
 }
 
+/* Nodes do not report host paths. On a node that answers, the path is neither overwritten nor claimed to be intact. */
+static bool is_lost_host_path(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  struct spec_walk walk = specs_of_project(cache, record->project);
+  for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));)
+    if (spec_backs_up_host_path(spec, record->name))
+      return node_is_gone(cache, volume_home(record));
+  return false;
+}
+
 static void add_recorded(const struct api_cache *cache, struct recovery_plan *plan) {
   struct api_records all = api_records(cache, API_VOLUMES);
   for (const Model__VolumeRecord *record; (record = api_next(&all));) {
-    if (!volume_exists(record) || record->renamed_to || record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH)
+    if (!volume_exists(record) || record->renamed_to ||
+        (record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH && !is_lost_host_path(cache, record)))
       continue;
     struct recovery_volume *v = add(plan, PB_STR(record->project), PB_STR(record->name), PB_STR(record->slot));
     const char *survivor = MUTANT(RESTORE_OVER_LIVING) ? NULL : survivor_of(cache, record);

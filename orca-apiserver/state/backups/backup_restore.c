@@ -9,6 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/mutant.h"
+#include "common/spec/sandbox_name.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 #include "common/spec/engines/backup_rules.h"
 
@@ -85,6 +86,13 @@ int backup_restore_begin(struct volume_edit *edit, Model__Backup *b, struct err 
       names[count++] = *to ? to : b->volumes[i];
   if (!count)
     return err_set(err, ERR_NOT_FOUND, "backup %s has no volume %s", id, PB_STR(use->volume));
+
+  char portable[BACKUP_VOLUMES_MAX][VOLUME_NAME_MAX];
+  for (size_t i = 0; project_is_sandbox(b->project) && i < count; i++) {
+    volume_portable_name(names[i], portable[i]);
+    names[i] = portable[i];
+  }
+
   if (*to && count > 1)
     return err_set(err, ERR_INVALID, "backup %s has %zu volumes: name the one that goes to %s", id, count, to);
   backup_operation_id(b, use->requested_ms, use->attempts + 1, operation);

@@ -142,9 +142,11 @@ Model__VolumeCopy *volume_add_copy(const struct volume_edit *edit, Model__Volume
   PB_SET(copy, since_ms, edit->now_ms);
   copy->node = xstrdup(node);
   api_set_text(&copy->origin, origin);
+  char plain[VOLUME_NAME_MAX];
+  volume_portable_name(record->name, plain);
   /* No project begins with "-". The time keeps names apart where the numbers begin anew, or the state was restored. */
   copy->name = name ? xstrdup(name)
-                    : xasprintf("-%" PRIx64 "-%" PRIu32 "-%s.%s%s%s", (uint64_t)edit->now_ms, copy->number, record->project, record->name,
+                    : xasprintf("-%" PRIx64 "-%" PRIu32 "-%s.%s%s%s", (uint64_t)edit->now_ms, copy->number, record->project, plain,
                                 record->slot ? "." : "", PB_STR(record->slot));
   record->copies = xreallocarray(record->copies, record->n_copies + 1, sizeof(Model__VolumeCopy *));
   return record->copies[record->n_copies++] = copy;

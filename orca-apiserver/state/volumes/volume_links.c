@@ -77,7 +77,8 @@ int volume_links_find(const struct api_cache *cache, const char *project, const 
   ret->count = 0;
   for (size_t i = 0; i < count; i++) {
     const Model__Volume *definition = volume_definition(cache, project, names[i]);
-    if (add(cache, ret, names[i], definition ? spec_volume_storage(definition) : MODEL__VOLUME_STORAGE__STORAGE_DOCKER, err) < 0)
+    Model__VolumeStorage otherwise = *names[i] == ':' ? MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH : MODEL__VOLUME_STORAGE__STORAGE_DOCKER;
+    if (add(cache, ret, names[i], definition ? spec_volume_storage(definition) : otherwise, err) < 0)
       return -1;
   }
   for (size_t before = 0; before != ret->count;) {

@@ -85,6 +85,16 @@ const Model__Volume *volume_definition(const struct api_cache *cache, const char
   return NULL;
 }
 
+const char *volume_host_path(const struct api_cache *cache, const char *project, const char *name) {
+  struct spec_walk walk = specs_of_project(cache, project);
+  struct volume_use use;
+  for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));)
+    for (size_t at = 0; spec_next_volume(spec, &at, &use);)
+      if (strcmp(use.name, name) == 0)
+        return use.path;
+  return NULL;
+}
+
 const Model__Volume *volume_with_seed(const struct api_cache *cache, const char *project, const char *name) {
   struct spec_walk walk = specs_of_project(cache, project);
   for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));) {

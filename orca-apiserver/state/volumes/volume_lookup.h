@@ -32,6 +32,8 @@ struct spec_walk specs_of_project(const struct api_cache *cache, const char *pro
 const Model__ServiceSpec *next_spec(struct spec_walk *walk); /* NULL at the end */
 /* How the first service or job that uses the named volume defines it. NULL: none uses it. */
 const Model__Volume *volume_definition(const struct api_cache *cache, const char *project, const char *name);
+/* Returns the host path with this name that a service or job mounts for writing, or NULL. */
+const char *volume_host_path(const struct api_cache *cache, const char *project, const char *name);
 /* How the first service or job with a seed for the named volume defines it. NULL: none has one. */
 const Model__Volume *volume_with_seed(const struct api_cache *cache, const char *project, const char *name);
 /* Whether the volume is new, and waits for the files that orcactl sends. */

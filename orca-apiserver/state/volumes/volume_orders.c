@@ -119,6 +119,26 @@ static bool is_defined(const Model__VolumeRecord *record, const Model__VolumeCop
          (copy->role == MODEL__COPY_ROLE__COPY_CURRENT || (record->operation && copy->number == record->operation->into));
 }
 
+/* The task reads or writes the host path itself, which its definition has as `device`. Without one, the agent refuses the task. */
+static void order_on_host_path(const struct orders *o, const char *node, Node__VolumeTask task) {
+  char copy[VOLUME_COPY_MAX];
+  volume_host_copy(copy, o->record->project, o->record->name);
+  if (task.from_defined)
+    task.from = copy;
+  else
+    task.copy = copy;
+
+  Model__Pair device = MODEL__PAIR__INIT, *options[] = {&device};
+  device.key = PB_BORROW("device");
+  device.value = PB_BORROW(volume_host_path(o->cache, o->record->project, o->record->name));
+  Model__Volume definition = MODEL__VOLUME__INIT;
+  definition.options = options;
+  definition.n_options = 1;
+  task.definition = &definition;
+
+  o->each(o->arg, node, &task);
+}
+
 static void order(const struct orders *o, const char *node, Node__VolumeTaskKind kind, const Model__VolumeCopy *copy, const Model__VolumeCopy *from) {
   const Model__VolumeOperation *operation = kind == NODE__VOLUME_TASK_KIND__TASK_REMOVE ? NULL : o->record->operation;
   char id[400], volume[VOLUME_ID_MAX];
@@ -136,9 +156,13 @@ static void order(const struct orders *o, const char *node, Node__VolumeTaskKind
   task.from = from ? from->name : NULL;
   task.operation = operation ? operation->id : NULL;
   PB_SET(&task, from_defined, from && is_defined(o->record, from));
-  if (operation && (task.from_defined || is_defined(o->record, copy)))
+  bool defined = operation && (task.from_defined || is_defined(o->record, copy));
+  if (defined)
     task.definition = PB_BORROW(volume_definition(o->cache, o->record->project, o->record->name));
-  o->each(o->arg, PB_STR(node), &task);
+  if (defined && o->record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH)
+    order_on_host_path(o, PB_STR(node), task);
+  else
+    o->each(o->arg, PB_STR(node), &task);
 }
 
 /* Lets the container of a move's or a pass's transfer mount the copy. */

@@ -134,6 +134,9 @@ static int join_restore(struct volume_edit *edit, const struct volume_restore *r
     return 0;
   if (check_free(edit->cache, v->record, err) < 0 || (exists && check_unused(edit->cache, v->record, request->stop, err) < 0))
     return -1;
+  if (named && v->storage == STORAGE(HOST_PATH) && !volume_host_path(edit->cache, links->project, v->name))
+    return err_set(err, ERR_UNPROCESSABLE, "no service mounts the host path %s: deploy the service first, or use `--volume %s --to VOLUME`", v->name,
+                   v->name);
   snprintf(origin, sizeof origin, "backup %s", request->backup);
   if (named)
     join_filled(edit, open_or_create(edit, links, at), shared, FILL(BACKUP), origin);
@@ -327,6 +330,8 @@ static int join_revert(struct volume_edit *edit, const Model__VolumeRecord *cach
                        const Model__VolumeOperation *shared, struct err *err) {
   if (check_free(edit->cache, cached, err) < 0 || check_unused(edit->cache, cached, true, err) < 0)
     return -1;
+  if (cached->storage == STORAGE(HOST_PATH) && !volume_host_path(edit->cache, cached->project, cached->name))
+    return err_set(err, ERR_UNPROCESSABLE, "no service mounts the host path %s: deploy the service first", cached->name);
   if (!node_found_copy(edit->cache, copy->node, copy->name))
     return err_set(err, ERR_CONFLICT, "node %s does not have copy %u of %s/%s", copy->node, copy->number, cached->project, cached->name);
   Model__VolumeRecord *record = volume_edit_record(edit, cached);
@@ -445,7 +450,7 @@ int volume_remove(struct volume_edit *edit, const Model__VolumeRecord *record, u
     return -1;
   Model__VolumeRecord *changed = volume_edit_record(edit, record);
   for (size_t i = 0; i < record->n_copies; i++) {
-    if (record->storage == STORAGE(HOST_PATH))
+    if (!number && record->storage == STORAGE(HOST_PATH) && record->copies[i] == volume_current(record))
       volume_drop_copy(changed, record->copies[i]->number);
     else if ((!number || record->copies[i] == copy) && record->copies[i]->role != MODEL__COPY_ROLE__COPY_DISCARDED)
       volume_set_role(edit, changed, record->copies[i]->number, MODEL__COPY_ROLE__COPY_DISCARDED, false);

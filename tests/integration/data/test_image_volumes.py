@@ -136,9 +136,7 @@ def test_data_that_is_first_written_on_shutdown_reaches_the_successor(c, nodes):
 def test_a_write_just_before_a_restart_is_kept(c):
     compose(c, 1)
     inside(c, "cp", "-p", "/srv/data/sub/default", WORDS)
-    first = container(c)["Id"]
-    c.ctl("restart", "shop/db")
-    wait_for(lambda: not docker_get(f"/containers/{first}/json"), 60)
+    c.ctl("restart", "shop/db", "--wait")
     assert read(c, WORDS) == "shipped"
 
 

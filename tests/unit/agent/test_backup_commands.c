@@ -8,7 +8,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-agent/backup/backup_commands.h"
-#include "orca-agent/backup/mount_table.h"
+#include "orca-agent/volumes/mount_table.h"
 
 #define STEP(name) KEEPER__STEP_KIND__STEP_##name
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
@@ -77,6 +77,11 @@ static void test_mounted_folders(void **state) {
   assert_false(mount_table_is_mounted(table, "/mnt/my disks"));
   assert_false(mount_table_is_mounted(table, "/mnt"));
   assert_false(mount_table_is_mounted(table, "/var/lib/orca/backups"));
+
+  assert_true(mount_table_has_mount_below(table, "/mnt"));
+  assert_true(mount_table_has_mount_below(table, "/"));
+  assert_false(mount_table_has_mount_below(table, "/mnt/my disk"));
+  assert_false(mount_table_has_mount_below(table, "/mn"));
 }
 
 int main(void) {

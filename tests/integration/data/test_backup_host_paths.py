@@ -1,0 +1,77 @@
+"""Host paths that a service lists in [service.backup] are backed up and restored with its volumes."""
+import os
+import pathlib
+import shutil
+
+import pytest
+from backups import PROGRAMS, backups, container, deploy, folder_of, local, read, service, settings, write
+from orca import busybox_image, docker, wait_for
+
+IMAGE = f"orca-test/host-paths-{os.getpid()}:1"
+
+
+@pytest.fixture(scope="module", autouse=True)
+def image():
+    busybox_image(IMAGE, *PROGRAMS)
+    yield
+    docker("rmi", "-f", IMAGE, check=False)
+
+
+def deploy_box(c, volumes=(), more="", target="disk"):
+    box = c.dir / "box"
+    more += f'\nmounts = ["{box}:/box", "{c.dir}/unlisted:/unlisted"]\nbackup = {{ host_paths = ["{box}"] }}\ndeploy = {{ min_ready = "0s" }}'
+    deploy(c, settings(local(c.dir / target)) + f'[policy]\nallow_host_paths = ["{c.dir}"]\n', service(IMAGE, volumes=volumes, more=more))
+    return box, str(box).replace("/", ":")
+
+
+def test_a_host_path_is_backed_up_and_restored(cluster):
+    c = cluster
+    box, name = deploy_box(c, more='placement = { node = "n1" }\ncommand = ["sh", "-c", "while :; do echo >>/box/busy; sleep 0.01; done"]')
+    write(c, "saved", "/box/words")
+    assert ": complete" in c.ctl("backup", "create", "shop/db").stdout and backups(c)[0]["volumes"] == [name]
+
+    write(c, "later", "/box/words")
+    (box / "added").touch()
+    c.ctl("backup", "restore", "shop/db", "--yes")
+    assert read(c, "/box/words") == "saved" and not (box / "added").exists()
+
+    c.ctl("volume", "revert", f"shop/{name}", "--yes")
+    assert read(c, "/box/words") == "later" and (box / "added").exists()
+
+
+@pytest.mark.long
+def test_a_host_path_is_verified_and_restored_on_another_node(cluster):
+    c = cluster
+    worker = c.join("n2")
+    c.ctl("node", "drain", "n1")
+    box, name = deploy_box(c, ["data"], 'command = ["sh", "-c", "test ! -e /data/words || test -s /box/words && sleep 1000"]')
+    c.ctl("node", "undrain", "n1")
+    write(c, "on-host", "/box/words")
+    write(c, "in-volume")
+    os.chown(box, 70, 71)
+    c.ctl("backup", "create", "shop/db")
+
+    write(c, "later", "/box/words")
+    c.ctl("backup", "verify", "shop.db.1", timeout=120)
+    assert backups(c)[0]["verify"]["depth"] == "application"
+    c.ctl("backup", "restore", "shop.db.1", "--volume", name, "--to", "copy", "--yes")
+    assert pathlib.Path(folder_of(c, "copy"), "words").read_text() == "on-host\n" and read(c, "/box/words") == "later"
+
+    lost = container(c)["Id"]
+    worker.stop()
+    docker("rm", "-f", lost)
+    shutil.rmtree(box)
+    wait_for(lambda: "backup restore shop.db.1" in " ".join(c.ctl("status", check=False).stdout.split()), 90, every=1)
+    c.ctl("backup", "restore", "shop/db", "--yes", timeout=180)
+    assert (read(c, "/box/words", node="n1"), read(c, node="n1"), box.stat().st_uid) == ("on-host", "in-volume", 70)
+
+
+def test_unsuitable_host_paths_are_refused(cluster):
+    c = cluster
+    refused = c.deploy("shop", service(IMAGE, more=f'backup = {{ host_paths = ["{c.dir}"] }}'), check=False)
+    assert "must be the source of a writable mount" in refused.stderr
+
+    box, _ = deploy_box(c, target="box/backups")
+    assert "contains a backup target" in c.ctl("backup", "create", "shop/db", check=False).stderr
+    box.rmdir()
+    assert "No such file" in c.ctl("backup", "create", "shop/db", check=False).stderr and not box.exists()
