@@ -152,8 +152,10 @@ static const struct { const char *name, *json; } schemas[] = {
       F("created", TIME) "," F("ended", TIME) "," F("progress", OBJECT(F("done", INT) "," F("total", INT))) ","
       F("steps", LIST(OBJECT(F("kind", STR) "," F("subject", STR) "," F("state", STR) "," F("detail", STR)))))},
   {"Operations", OBJECT(F("operations", LIST(REF("Operation"))))},
+  {"LostPath", OBJECT(F("volume", STR))},
   {"RecoveryOrder", "{\"type\":\"object\",\"additionalProperties\":false,\"properties\":{" F("restores", LIST(STR)) "}}"},
   {"Recovery", OBJECT(F("held", BOOL) "," F("waits_for", STR) "," F("silent_nodes", LIST(STR)) "," F("problems", LIST(STR)) "," F("restores", LIST(STR)) ","
+      F("kept_host_paths", LIST(OBJECT(F("volume", STR) "," F("path", STR) "," F("node", STR) "," F("service", STR)))) ","
       F("unused_backups", LIST(OBJECT(F("volume", STR) "," F("backup", STR) "," F("reason", STR)))) ","
       F("operation", STR) "," F("state_saved", TIME) "," F("images", LIST(OBJECT(F("service", STR) "," F("available", BOOL) "," F("remedy", STR)))) ","
       F("failed", LIST(OBJECT(F("project", STR) "," F("service", STR) "," F("slot", STR)))) ","

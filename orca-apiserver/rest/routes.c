@@ -147,6 +147,7 @@ const struct api_route api_routes[] = {
   ROUTE("POST", "/api/v1/backup-init", API_PERM_ADMIN, api_post_backup_init, "", "BackupInit", "BackupInitDone", "Declare that a target of backups is new or empty now")
   ROUTE("GET", "/api/v1/recovery", API_PERM_ADMIN, api_get_recovery, "", NULL, "Recovery", "Of a restored cluster that is held: which volumes are kept, and which are restored")
   ROUTE("POST", "/api/v1/recovery", API_PERM_ADMIN, api_post_recovery, "", "RecoveryOrder", "Recovery", "End the hold of a restored cluster, and restore the volumes that no node has: 202")
+  ROUTE("POST", "/api/v1/recovery/lost-path", API_PERM_ADMIN, api_post_recovery_lost_path, "", "LostPath", "Recovery", "Of a held cluster: report that a host path is missing on its node, so that the plan restores it")
   ROUTE("GET", "/api/v1/operations", API_PERM_ADMIN, api_get_operations, "", NULL, "Operations", "Long-running operations, and those that ended in the last 7 days")
   ROUTE("GET", "/api/v1/operations/{name}", API_PERM_ADMIN, api_get_operation, "", NULL, "Operation", "One operation with its steps")
   ROUTE("POST", "/api/v1/operations/{name}/cancel", API_PERM_ADMIN, api_post_operation_cancel, "", NULL, "Operation", "Cancel a running operation: 202")

@@ -92,6 +92,7 @@ void api_get_backup_settings(struct api_request *request);
 void api_post_backup_init(struct api_request *request);
 void api_get_recovery(struct api_request *request); /* api_recovery.c */
 void api_post_recovery(struct api_request *request);
+void api_post_recovery_lost_path(struct api_request *request);
 void api_get_operations(struct api_request *request); /* api_operations.c */
 void api_get_operation(struct api_request *request);
 void api_post_operation_cancel(struct api_request *request);

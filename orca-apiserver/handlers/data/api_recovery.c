@@ -125,6 +125,25 @@ static void unused_backups_json(const struct api_cache *cache, const struct reco
   api_smap_clear(&unused, NULL);
 }
 
+static void kept_host_paths_json(const struct api_cache *cache, struct api_json *json) {
+  struct api_records all = api_records(cache, API_VOLUMES);
+
+  for (const Model__VolumeRecord *record; (record = api_next(&all));) {
+    const char *path = recovery_host_path(cache, record);
+    if (!path || !volume_is_reachable(cache, record))
+      continue;
+
+    char id[VOLUME_ID_MAX];
+    volume_record_id(id, record);
+    api_json_object(json, NULL);
+    api_json_str(json, "volume", id);
+    api_json_str(json, "path", path);
+    api_json_str(json, "node", volume_home(record));
+    api_json_id(json, "service", record->project, volume_first_user(cache, record));
+    api_json_object_end(json);
+  }
+}
+
 static void add_open_restores(const struct api_cache *cache, struct api_smap *ids) {
   struct api_records all = api_records(cache, API_BACKUPS);
   char id[BACKUP_ID_MAX];
@@ -188,6 +207,10 @@ static void reply(struct api_request *r, const struct api_smap *released) {
   api_json_array(&json, "unused_backups");
   if (final)
     unused_backups_json(cache, &plan, &json);
+  api_json_array_end(&json);
+  api_json_array(&json, "kept_host_paths");
+  if (final)
+    kept_host_paths_json(cache, &json);
   api_json_array_end(&json);
   api_json_time(&json, "state_saved", final ? state_saved_ms(cache) : 0);
   const Model__Operation *operation = released ? operation_newest(cache, OPERATION_RESTORE_CLUSTER) : recovery_unfinished(cache);
@@ -257,4 +280,31 @@ void api_post_recovery(struct api_request *r) {
   release->confirmed = json_incref(confirmed);
   api_audit_target(r, "", "hold of the restored cluster");
   api_write_start(r, build_release, answer_release, release, free_release);
+}
+
+static int build_lost_path(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  const struct api_cache *cache = &w->api->cache;
+  const char *id = json_text(w->ctx, "volume");
+  api_audit_target(w->request, "", "volume %.200s", id);
+  if (!*id || json_object_size(w->ctx) != 1)
+    return err_set(err, ERR_INVALID, "expected one key, volume");
+  if (!cluster_is_held(cache))
+    return err_set(err, ERR_CONFLICT, "the cluster is not held");
+
+  const Model__VolumeRecord *record = api_record(cache, API_VOLUMES, id, NULL);
+  if (!recovery_host_path(cache, record))
+    return err_set(err, ERR_INVALID, "volume: expected one of the plan's kept_host_paths");
+
+  struct volume_edit edit = volume_edit_begin(&w->api->writer, txn, w->request->who.name);
+  volume_set_state(volume_edit_record(&edit, record), MODEL__VOLUME_STATE__VOLUME_LOST, "it was missing or empty when the cluster was restored");
+  return volume_edit_end(&edit) ? 0 : 1;
+}
+
+static void answer_lost_path(struct api_write *w) {
+  reply(w->request, NULL);
+}
+
+void api_post_recovery_lost_path(struct api_request *r) {
+  if (api_requires_all_projects(r))
+    api_write_body(r, build_lost_path, answer_lost_path);
 }

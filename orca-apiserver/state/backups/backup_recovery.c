@@ -49,13 +49,24 @@ static const char *survivor_of(const struct api_cache *cache, const Model__Volum
   return volume_survives_on(cache, record);
 }
 
-/* Nodes do not report host paths. On a node that answers, the path is neither overwritten nor claimed to be intact. */
-static bool is_lost_host_path(const struct api_cache *cache, const Model__VolumeRecord *record) {
+const char *recovery_host_path(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  if (!volume_exists(record) || record->storage != MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH)
+    return NULL;
+
   struct spec_walk walk = specs_of_project(cache, record->project);
   for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));)
-    if (spec_backs_up_host_path(spec, record->name))
-      return node_is_gone(cache, volume_home(record));
-  return false;
+    for (size_t i = 0; spec->backup && i < spec->backup->n_host_paths; i++) {
+      char name[VOLUME_NAME_MAX];
+      volume_name_of_host_path(spec->backup->host_paths[i], name);
+      if (strcmp(name, record->name) == 0)
+        return spec->backup->host_paths[i];
+    }
+  return NULL;
+}
+
+/* Nodes do not report host paths. On a node that answers, a path is restored only if restore-cluster has found it missing or empty there. */
+static bool is_lost_host_path(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  return recovery_host_path(cache, record) && (record->state == MODEL__VOLUME_STATE__VOLUME_LOST || node_is_gone(cache, volume_home(record)));
 }
 
 static void add_recorded(const struct api_cache *cache, struct recovery_plan *plan) {
@@ -65,7 +76,7 @@ static void add_recorded(const struct api_cache *cache, struct recovery_plan *pl
         (record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH && !is_lost_host_path(cache, record)))
       continue;
     struct recovery_volume *v = add(plan, PB_STR(record->project), PB_STR(record->name), PB_STR(record->slot));
-    const char *survivor = MUTANT(RESTORE_OVER_LIVING) ? NULL : survivor_of(cache, record);
+    const char *survivor = MUTANT(RESTORE_OVER_LIVING) || is_lost_host_path(cache, record) ? NULL : survivor_of(cache, record);
     v->record = record;
     v->node = survivor ? survivor : *v->slot && !record->member ? v->slot : volume_home(record);
     v->action = survivor ? RECOVERY_KEEP : RECOVERY_LOST;

@@ -166,7 +166,7 @@ int cmd_backup_restore(struct ctl *ctl) {
     return ctl_usage(ctl, "--to, --volume and --node are for one backup, not for --all");
   if (recovery_read(ctl, &recovering, &failed, &err) < 0)
     return ctl_fail(ctl, &err);
-  int rc = recovering ? recovery_continue(ctl) : failed ? restore_failed(ctl, failed) : restore_newest(ctl, NULL);
+  int rc = recovering ? recovery_continue(ctl, NULL) : failed ? restore_failed(ctl, failed) : restore_newest(ctl, NULL);
   json_decref(failed);
   return rc;
 }

@@ -142,7 +142,7 @@ static int wait_for_api(struct ctl *ctl, struct err *err) {
   return err_context(err, "the daemons were started, but");
 }
 
-static int start(struct ctl *ctl, bool system_wide, struct err *err) {
+static int start(struct ctl *ctl, const struct lost *lost, bool system_wide, struct err *err) {
   if (!system_wide || !systemd_units_installed()) {
     say(ctl, "Start the daemons. The cluster is held, and starts nothing, until you restore the volumes: orcactl backup restore --all");
     return CTL_OK;
@@ -151,7 +151,7 @@ static int start(struct ctl *ctl, bool system_wide, struct err *err) {
   if (RUN(err, "systemd-tmpfiles", "--create", "orca.conf") < 0 || /* gives each key to its daemon's user on this machine */
       RUN(err, "systemctl", "enable", "--now", "--quiet", "orca-master.target") < 0 || wait_for_api(ctl, err) < 0)
     return ctl_fail(ctl, err);
-  return recovery_continue(ctl);
+  return recovery_continue(ctl, lost->config.name);
 }
 
 static int rebuild(struct ctl *ctl, const struct lost *lost, struct err *err) {
@@ -183,10 +183,10 @@ static int rebuild(struct ctl *ctl, const struct lost *lost, struct err *err) {
   say(ctl, "Restoring the state");
   if (restore_state(lost, made.node_toml, err) < 0)
     return ctl_fail(ctl, err);
-  return start(ctl, setup.system_wide, err);
+  return start(ctl, lost, setup.system_wide, err);
 }
 
-static bool is_same_cluster(const struct lost *lost, const char *node_toml) {
+static bool is_restored_master(const struct lost *lost, const char *node_toml) {
   struct node_config config;
   struct spec_faults faults = {0};
   struct err err;
@@ -195,7 +195,7 @@ static bool is_same_cluster(const struct lost *lost, const char *node_toml) {
   if (rc < 0)
     return false;
 
-  bool same = strcmp(config.cluster_id, lost->config.cluster_id) == 0;
+  bool same = strcmp(config.cluster_id, lost->config.cluster_id) == 0 && strcmp(config.name, lost->config.name) == 0;
   node_config_free(&config);
   return same;
 }
@@ -207,7 +207,7 @@ static int resume(struct ctl *ctl, const struct lost *lost, const struct node_se
   if (access(never_started, F_OK) == 0) {
     if (access(store_log, F_OK) < 0 && restore_state(lost, setup->node_toml, err) < 0)
       return ctl_fail(ctl, err);
-    return start(ctl, setup->system_wide, err);
+    return start(ctl, lost, setup->system_wide, err);
   }
 
   bool unfinished;
@@ -218,7 +218,7 @@ static int resume(struct ctl *ctl, const struct lost *lost, const struct node_se
   }
   if (!unfinished)
     return ctl_error(ctl, ERR_CONFLICT, "%.200s exists, and the cluster has no unfinished recovery: see `orcactl status`", setup->node_toml);
-  return recovery_continue(ctl);
+  return recovery_continue(ctl, lost->config.name);
 }
 
 static int restore(struct ctl *ctl, struct lost *lost, struct err *err) {
@@ -239,7 +239,7 @@ static int restore(struct ctl *ctl, struct lost *lost, struct err *err) {
   struct node_setup setup = {0};
   if (node_setup_paths(&setup, ctl_value(ctl, "root"), err) < 0)
     return ctl_fail(ctl, err);
-  if (is_same_cluster(lost, setup.node_toml))
+  if (is_restored_master(lost, setup.node_toml))
     return resume(ctl, lost, &setup, err);
 
   int rc = ctl_confirm(ctl, question);

@@ -1,5 +1,7 @@
 #include "orcactl/commands/data/recovery.h"
 
+#include <dirent.h>
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -53,6 +55,38 @@ static json_t *wait_for_plan(struct ctl *ctl, struct err *err) {
   }
 }
 
+/* A directory that cannot be read may have data. */
+static bool is_missing_or_empty(const char *path) {
+  DIR *directory = opendir(path);
+  if (!directory)
+    return errno == ENOENT;
+
+  bool empty = true;
+  errno = 0;
+  for (const struct dirent *entry; empty && (entry = readdir(directory));)
+    empty = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 || strcmp(entry->d_name, "lost+found") == 0;
+  empty = empty && !errno;
+  closedir(directory);
+  return empty;
+}
+
+/* A new server takes the lost master's name, so the cluster cannot tell that its host paths are gone. */
+static int report_lost_paths(struct ctl *ctl, const char *local_node, struct err *err) {
+  AUTO_JSON json_t *plan = wait_for_plan(ctl, err);
+  if (!plan)
+    return -1;
+
+  json_each(one, json_object_get(plan, "kept_host_paths")) {
+    if (strcmp(json_text(one, "node"), local_node) != 0 || !is_missing_or_empty(json_text(one, "path")))
+      continue;
+
+    AUTO_JSON json_t *body = json_pack("{s:s}", "volume", json_text(one, "volume"));
+    if (api_call(ctl, "POST", PATH "/lost-path", body, NULL, err) < 0)
+      return -1;
+  }
+  return 0;
+}
+
 static void volume_row(struct table *t, const json_t *v) {
   const char *action = json_text(v, "action"), *node = json_text(v, "node"), *volume = json_text(v, "volume"), *from = json_text(v, "from");
   table_cell(t, TABLE_PLAIN, volume);
@@ -99,6 +133,10 @@ static void print_plan(struct ctl *ctl, const json_t *plan) {
   }
   print_state_age(plan);
   print_images(plan);
+  json_each(one, json_object_get(plan, "kept_host_paths")) {
+    view_say(stdout, "The host path %s on %s is left as it is. If it lacks its data, run `orcactl backup restore %s` afterwards.",
+             json_text(one, "path"), json_text(one, "node"), json_text(one, "service"));
+  }
   json_each(one, json_object_get(plan, "unused_backups")) {
     view_say(stdout, "A newer backup of %s is not restored: %s. To use it afterwards: `orcactl backup restore %s`", json_text(one, "volume"),
              json_text(one, "reason"), json_text(one, "backup"));
@@ -153,11 +191,14 @@ static int follow(struct ctl *ctl, const json_t *state) {
   return rc;
 }
 
-int recovery_continue(struct ctl *ctl) {
+int recovery_continue(struct ctl *ctl, const char *local_node) {
   struct err err;
   ctl_set_interrupt_note(CONTINUE " the recovery");
   if (scan_again(ctl, &err) < 0)
     return ctl_fail(ctl, &err);
+  if (local_node && report_lost_paths(ctl, local_node, &err) < 0)
+    return ctl_fail(ctl, &err);
+
   AUTO_JSON json_t *plan = wait_for_plan(ctl, &err);
   if (!plan)
     return ctl_fail(ctl, &err);

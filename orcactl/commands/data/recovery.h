@@ -8,6 +8,6 @@
  * restore has failed then; NULL: there are none. The caller decrefs it. */
 int recovery_read(struct ctl *ctl, bool *ret_open, json_t **ret_failed, struct err *err);
 /* Continues wherever it is. Returns the exit code: the worst of all. */
-int recovery_continue(struct ctl *ctl);
+int recovery_continue(struct ctl *ctl, const char *local_node); /* the name of this machine's node; NULL: unknown */
 
 #endif

@@ -29,7 +29,7 @@ def image():
 
 def restore_cluster(c, key, *options):
     return subprocess.run([str(BIN / "orcactl"), "restore-cluster", str(c.dir / "disk"), "--root", str(c.run), "--yes", *options], input=key, capture_output=True,
-                          text=True, env=c.env, timeout=60, check=False)
+                          text=True, env=c.env, timeout=180, check=False)
 
 
 def lose_master(c):
@@ -213,3 +213,23 @@ def test_a_recovery_fails_if_a_service_crashes_on_its_restored_data(cluster):
 
     done = c.ctl("backup", "restore", "--all", "--yes", timeout=180, check=False)
     assert done.returncode == 1 and "service shop/db: crash-looping" in done.stderr, done.stdout + done.stderr
+
+
+@pytest.mark.long
+def test_a_missing_host_path_of_the_master_is_restored_and_one_with_data_is_kept(cluster):
+    c = cluster
+    names = ("lost", "kept")
+    services = [service(IMAGE, name, [], f'mounts = ["{c.dir}/{name}:/data"]\nbackup = {{ host_paths = ["{c.dir}/{name}"] }}') for name in names]
+    deploy(c, settings(local(c.dir / "disk")) + f'[policy]\nallow_host_paths = ["{c.dir}"]\n', "".join(services))
+    for name in names:
+        write(c, "saved", name=name)
+        c.ctl("backup", "create", f"shop/{name}")
+        write(c, "newer", name=name)
+    key = c.ctl("backup", "key").stdout.split()[0]
+    lose_master(c)
+    shutil.rmtree(c.dir / "lost")
+    return_held(c, key)
+
+    done = restore_cluster(c, key)
+    assert done.returncode == 0 and f"{c.dir}/kept on n1 is left as it is" in done.stdout, done.stdout + done.stderr
+    assert [read(c, name=name) for name in names] == ["saved", "newer"]

@@ -74,6 +74,14 @@ def fill(c, host, registry, folder):
     return "project=shop&image=" + registry.push_artifact("module:1", [("application/wasm", b"\0asm\1\0\0\0")]).removeprefix("oci://")
 
 
+def start_recovery(c):
+    """Returns the ID of its operation."""
+    c.stop()
+    (c.run / "keys/apiserver/restored-state").touch()
+    c.start()
+    return wait_for(lambda: c.api("POST", "/api/v1/recovery", {}).json()["operation"], 120, every=1)
+
+
 def closed(schema):
     """With no other properties than it names."""
     if isinstance(schema, list):
@@ -98,6 +106,7 @@ def test_answers_match_their_schemas(tmp_path):
     with Cluster() as c, GitHost() as host, Registry() as registry:
         queries = {**QUERIES, "/api/v1/modules": fill(c, host, registry, tmp_path)}
         names = {**NAMES, "deploys": [deploy["id"] for deploy in c.api("GET", "/api/v1/deploys").json()["deploys"]]}
+        names["operations"] = [start_recovery(c)]
         document = c.api("GET", "/api/v1/openapi.json").json()
         for path, methods in document["paths"].items():
             content = methods.get("get", {}).get("responses", {}).get("200", {}).get("content", {}).get("application/json")

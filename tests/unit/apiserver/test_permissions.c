@@ -193,6 +193,7 @@ static const struct {
     {"POST /api/v1/backup-init", 'a', CLUSTER, "/api/v1/backup-init", NULL, "{\"target\":\"/mnt\"}"},
     {"GET /api/v1/recovery", 'a', CLUSTER, "/api/v1/recovery", NULL, NULL},
     {"POST /api/v1/recovery", 'a', CLUSTER, "/api/v1/recovery", NULL, "{}"},
+    {"POST /api/v1/recovery/lost-path", 'a', CLUSTER, "/api/v1/recovery/lost-path", NULL, "{}"},
     {"GET /api/v1/operations", 'a', CLUSTER, "/api/v1/operations", NULL, NULL},
     {"GET /api/v1/operations/{name}", 'a', CLUSTER, "/api/v1/operations/restore-cluster-1", NULL, NULL},
     {"POST /api/v1/operations/{name}/cancel", 'a', CLUSTER, "/api/v1/operations/restore-cluster-1/cancel", NULL, NULL},
