@@ -243,6 +243,20 @@ static void add_restic_step(struct backup_command *c, const Node__BackupTask *ta
     add_each(c, "--include=/volumes/", &task->volumes[i]->name, 1);
 }
 
+/* Each run of restic spends half a second on deriving its key. In a directory, deleting the lock files needs no key. */
+static void add_unlock(struct backup_command *c, const Node__BackupTask *task, const Keeper__BackupStep *step) {
+  if (!*backup_folder(task, step)) {
+    add_restic_step(c, task, step);
+    return;
+  }
+
+  add_words(c, "find -H");
+  add_taken(c, xasprintf(BACKUP_TARGET_MOUNT "/%s", PB_STR(task->path)));
+  add_words(c, "-maxdepth 2 -path");
+  add_taken(c, xasprintf(BACKUP_TARGET_MOUNT "/%s/locks/*", PB_STR(task->path)));
+  add_words(c, "-type f -delete");
+}
+
 void backup_command_init(struct backup_command *c, const Node__BackupTask *task, const Keeper__BackupStep *step) {
   char **hook = NULL;
   *c = (struct backup_command){.timeout_ms = LONGEST_MS};
@@ -260,6 +274,9 @@ void backup_command_init(struct backup_command *c, const Node__BackupTask *task,
   case STEP(FIND_FILES):
     add_words(c, "stat --format=%W:%Y:%n /dev");
     add_each(c, "", step->words, step->n_words);
+    break;
+  case STEP(UNLOCK):
+    add_unlock(c, task, step);
     break;
   case STEP(CLEAR):
     add_words(c, "find");

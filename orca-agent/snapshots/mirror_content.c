@@ -3,10 +3,10 @@
 #include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <string.h>
 #include <sys/param.h>
+#include <unistd.h>
 
-#include "common/alloc.h"
-#include "common/cleanup.h"
 #include "orca-agent/snapshots/snapshot_space.h"
 
 #define SEGMENT ((off_t)8 << 20)  /* a thread's unit of work */
@@ -50,7 +50,7 @@ static int write_range(int fd, const uint8_t *data, size_t len, off_t at, struct
 
 static int mirror_chunk(const struct job *job, uint8_t *buffer, off_t at, struct err *err) {
   size_t len = (size_t)MIN((off_t)CHUNK, job->size - at);
-  uint8_t *wanted = buffer, *present = buffer + len;
+  uint8_t *wanted = buffer, *present = buffer + CHUNK;
   if (read_chunk(job->source, wanted, len, at, err) < 0)
     return -1;
   if (at >= job->copy_size)
@@ -93,7 +93,7 @@ static int mirror_segment(const struct job *job, uint8_t *buffer, off_t start, s
 
 static void *work(void *arg) {
   struct job *job = arg;
-  AUTO_FREE uint8_t *buffer = xmalloc(2 * (size_t)MIN((off_t)CHUNK, job->size));
+  _Alignas(BLOCK) uint8_t buffer[2 * CHUNK]; /* the kernel copies much faster into page-aligned memory */
   struct err err;
 
   while (!job->failed) {

@@ -16,6 +16,7 @@
 #define COPY_MOUNT "/snapshot"
 #define COMMAND_TIMEOUT (INT64_C(20) * 3600 * NS_PER_SEC)
 #define POLL (200 * NS_PER_MS)
+#define CPU_SHARES 8192 /* eight times the default, so that busy neighbors do not prolong the pause */
 #define PAUSES_MAX 3u
 #define LIVE_SLOWDOWN 3u                /* a pass that competes with the application may be this much slower than one in the pause */
 #define CACHED_MIN (UINT64_C(64) << 20) /* bytes; a smaller snapshot is quickly copied again */
@@ -231,6 +232,7 @@ static void on_started(void *arg, const char *id, const char *error) {
 static void start_container(struct snapshot *s) {
   json_array_append_new(s->mounts, snapshot_store_claim(s->a->snapshot_store, s->name, s->owner, COPY_MOUNT));
   json_t *host = json_pack("{s:[s, s, s, s, s, s]}", "CapAdd", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID", "SETFCAP", "MKNOD");
+  json_object_set_new(host, "CpuShares", json_integer(CPU_SHARES));
   json_t *body = tool_container_json(&s->a->core, NULL, json_pack("[s]", "infinity"), TAKE(s->mounts), host);
   json_object_set_new(body, "Entrypoint", json_pack("[s]", "/usr/bin/sleep"));
 
