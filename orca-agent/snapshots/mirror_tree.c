@@ -160,6 +160,10 @@ static int copy_file(struct walk *w, struct pair *e) {
   AUTO_CLOSE int source = openat(e->source_directory, e->name, O_RDONLY | OPEN_FLAGS);
   if (source < 0)
     return source_failed(w, errno);
+
+  /* A slow write sets ctime when it begins. Seeking for data waits for the inode lock that the write holds; on XFS, reading does. */
+  if (e->tracked && lseek(source, 0, SEEK_DATA) < 0 && errno != ENXIO && errno != ESPIPE)
+    return source_failed(w, errno);
   if (fstat(source, &opened) < 0)
     return source_failed(w, errno);
   if (!S_ISREG(opened.st_mode) || opened.st_ino != e->source.st_ino)
@@ -194,7 +198,7 @@ static int mirror_file(struct walk *w, struct pair *e) {
   if (find_linked(w, &e->copy) && remove_copy(w, e) < 0)
     return -1;
 
-  if (e->copy.st_mode && mirror_index_has(&w->known, &e->source, &e->copy))
+  if (e->copy.st_mode && e->copy.st_size == e->source.st_size && mirror_index_has(&w->known, &e->source, &e->copy))
     mirror_index_add(&w->verified, &e->source, &e->copy);
   else if (copy_file(w, e) < 0)
     return -1;

@@ -3,6 +3,7 @@ import json
 import os
 import pathlib
 import shutil
+import signal
 
 import pytest
 from backups import PROGRAMS, backups, container, deploy, folder_of, in_background, local, password, restic, service, settings
@@ -98,14 +99,14 @@ def test_a_repeated_backup_skips_only_unchanged_files(cluster):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("daemon", ["agent", "keeper", "apiserver"])
-def test_an_interrupted_snapshot_leaves_nothing_paused_or_behind(cluster, daemon):
+@pytest.mark.parametrize("daemon, how", [("agent", signal.SIGTERM), *((name, signal.SIGKILL) for name in ("agent", "keeper", "apiserver"))])
+def test_an_interrupted_snapshot_leaves_nothing_paused_or_behind(cluster, daemon, how):
     c = cluster
     deploy_writer(c)
     identity = container(c)["Id"]
     with in_background(c, "backup", "create", "shop/db") as asked:
         wait_for(lambda: docker_get("/containers/json", label=[f"orca.cluster={c.id}", "orca.paused"]), 60)
-        c.kill(daemon)
+        c.kill(daemon, how)
         assert ": complete" in asked.communicate(timeout=120)[0]
     wait_for(lambda: not leftovers(c))
     assert not is_paused(identity)
@@ -139,3 +140,19 @@ def test_snapshots_give_way_on_a_disk_that_fills_up():
         (data / "second").unlink()
         c.ctl("backup", "restore", "shop.db.2", "--to", "restored", "--yes")
         assert [p.stat().st_size for p in disk.glob("volumes/*restored/_data/second")] == [110 * MIB]
+
+
+@pytest.mark.long
+def test_a_snapshot_that_is_being_read_is_removed_before_the_disk_is_full():
+    engine = PrivateDocker()
+    with small_disk(engine.dir / "data", 400, "mkfs.ext4") as disk, engine, Cluster(docker_socket=engine.socket) as c:
+        engine.load(IMAGE)
+        deploy(c, settings(local(c.dir / "disk")), service(IMAGE))
+        data, = disk.glob("volumes/*-shop.data/_data")
+        (data / "first").write_bytes(b"x" * 80 * MIB)
+
+        with in_background(c, "backup", "create", "shop/db") as asked, open(disk / "filler", "wb") as filler:
+            wait_for((c.dir / "disk").exists, 60, message="restic starts")
+            os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(disk).free - 10 * MIB)
+            assert ": complete" in asked.communicate(timeout=120)[0]
+        assert "the disk is nearly full" in c.log("agent") and not list(disk.glob("volumes/*-snapshot-*"))
