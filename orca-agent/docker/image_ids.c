@@ -31,7 +31,7 @@ bool image_json_has_only(const json_t *object, const char *const *keys) {
 void image_id_of(const void *content, size_t len, char out[IMAGE_ID_SIZE]) {
   uint8_t hash[32];
   crypto_sha256(content, len, hash);
-  strcpy(out, "sha256:");
+  memcpy(out, "sha256:", sizeof "sha256:");
   crypto_hex(hash, sizeof hash, out + strlen(out));
 }
 

@@ -59,6 +59,19 @@ def test_a_nearly_full_volume_is_reported_while_writes_still_work(cluster, image
     c.ctl("db", "status", "shop/db")
 
 
+@pytest.mark.parametrize("has_check", [True, False])
+def test_db_restore_adds_no_disk_check_to_an_earlier_image(cluster, has_check):
+    """Only the written file matters, so the image need not build."""
+    c = cluster
+    text = create(c, "scratch", "--archive", str(c.dir / "archive"))
+    c.write("shop", text if has_check else text.replace('[[service.checks]]\nname = "disk"\npath = "/disk"\nport = 8009\n', ""))
+    (c.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[policy]\nallow_host_paths = ["{c.dir}"]\n')
+
+    c.ctl("-C", str(c.infra), "db", "restore", "shop/db", "--to", "latest", check=False)
+    restored = (c.infra / "services/shop/service.toml").read_text().split("restored to latest")[1]
+    assert ('"/disk"' in restored) == has_check
+
+
 def lose_cluster(c, key):
     inside(c, "orca-postgres", "flush")
     c.stop()

@@ -102,7 +102,7 @@ def test_images_come_back_from_the_backup_of_the_cluster(site):
     c.deploy("shop", PUSHED + BUILT)
     assert not site.listed()["in_backup"]
     c.ctl("backup", "create", "_/cluster")
-    assert site.listed()["in_backup"]
+    assert site.listed()["in_backup"], c.ctl("backup", "list").stdout + c.ctl("events").stdout
     assert len([part for part in (c.run / "state/agent/image-cache").iterdir() if part.stat().st_size > 8 << 20]) == 1
 
     n2.cut_power()
@@ -131,6 +131,7 @@ def test_a_single_server_backs_up_its_image_and_gets_it_back(site):
     site.stack.callback(docker, "rmi", image, check=False)
     c.deploy("shop", PUSHED)
     c.ctl("backup", "key")
+    c.ctl("backup", "verify", "_.cluster.1")
 
     c.ctl("stop", "shop/pushed")
     wait_for(lambda: not c.containers("shop/pushed"))
