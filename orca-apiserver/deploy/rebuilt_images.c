@@ -129,9 +129,14 @@ void api_rebuilt_fini(struct api_rebuilt *rebuilt) {
   *rebuilt = (struct api_rebuilt){0};
 }
 
+/* A plan works on copies of the specs. */
+static bool is_same_image_user(const Model__ServiceSpec *a, const Model__ServiceSpec *b) {
+  return strcmp(a->project, b->project) == 0 && strcmp(a->name, b->name) == 0 && strcmp(PB_STR(a->image), PB_STR(b->image)) == 0;
+}
+
 const struct api_rebuilt_service *api_rebuilt_of(const struct api_rebuilt *rebuilt, const Model__ServiceSpec *spec, uint64_t revision) {
   for (size_t n = 0; rebuilt && n < rebuilt->count; n++)
-    if (rebuilt->list[n].spec == spec && rebuilt->list[n].revision == revision && *rebuilt->list[n].now)
+    if (is_same_image_user(rebuilt->list[n].spec, spec) && rebuilt->list[n].revision == revision && *rebuilt->list[n].now)
       return &rebuilt->list[n];
   return NULL;
 }
