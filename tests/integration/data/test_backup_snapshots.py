@@ -156,3 +156,16 @@ def test_a_snapshot_that_is_being_read_is_removed_before_the_disk_is_full():
             os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(disk).free - 10 * MIB)
             assert ": complete" in asked.communicate(timeout=120)[0]
         assert "the disk is nearly full" in c.log("agent") and not list(disk.glob("volumes/*-snapshot-*"))
+
+
+@pytest.mark.long
+def test_backups_and_standby_passes_take_turns_to_pause(cluster):
+    c = cluster
+    mounts = ", ".join(f'{{ source = "{name}", target = "/{name}", replicate = "1s" }}' for name in ("data", "log"))
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE, volumes=[], more=WRITER).replace("[]", f"[{mounts}]"))
+    c.join("n2")
+    wait_for(lambda: "volume.standby " in c.ctl("events").stdout, 90, every=0.5)
+
+    for _ in range(6):
+        assert ": complete" in c.ctl("backup", "create", "shop/db").stdout
+    assert "volume.standby_failed" not in c.ctl("events").stdout
