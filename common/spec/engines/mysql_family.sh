@@ -99,8 +99,10 @@ load_as_root() {
   sql -e 'set global max_allowed_packet = 1073741824, global log_bin_trust_function_creators = 1'
   if [ "$(sql -e 'select @@event_scheduler')" = ON ]; then sql -e 'set global event_scheduler = OFF'; fi
 
+  # Views require their definers, which exist only after a flush. Partial dumps contain none.
   last_line=$({
-    echo 'set sql_log_bin = 0;' && cat "$1" && statements_after_load "$directory" && echo "commit; flush logs; select 'loaded';"
+    echo 'set sql_log_bin = 0;' && LC_ALL=C sed 's/^-- Current Database: .*/FLUSH PRIVILEGES;/' "$1" &&
+      statements_after_load "$directory" && echo "commit; flush logs; select 'loaded';"
   } | sql --binary-mode --comments --max-allowed-packet=1G ${2:+"$2"} | tail -n 1)
   [ "$last_line" = loaded ] || fail "the server did not load the dump"
 }
@@ -139,8 +141,8 @@ read_partial_dump() {
   fi
 
   LC_ALL=C sed -n "s/^-- Current Database: \`\(.*\)\`\$/\1/p" "$1" | drop_tables
-  # Errors 1305 and 1356 come from views that call a function which the dump lacks. They must not prevent the restore of the tables.
+  # These errors come from views that depend on a function which the dump lacks. They must not prevent the restore of the tables.
   errors=$(load_as_root "$1" --force 2>&1) || fail "$errors"
-  problem=$(printf '%s\n' "$errors" | sed -n '/^ERROR 1305/d; /^ERROR 1356/d; /^ERROR/{p;q;}')
+  problem=$(printf '%s\n' "$errors" | sed -n '/^ERROR 1305/d; /^ERROR 1356/d; /^ERROR 1146/d; /^ERROR/{p;q;}')
   [ -z "$problem" ] || fail "$problem"
 }

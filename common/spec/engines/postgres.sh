@@ -67,17 +67,26 @@ major_version() {
   sql -c "select current_setting('server_version_num')::int / 10000"
 }
 
+# A server that starts on a snapshot runs crash recovery, which empties unlogged tables.
+check_unlogged_tables() {
+  databases=$(sql -c 'select datname from pg_database where datallowconn and datconnlimit <> -2')
+  printf '%s\n' "$databases" | while IFS= read -r database; do
+    table=$(PGDATABASE=$database sql -c "select min(relname::text) from pg_class where relpersistence = 'u' and relkind = 'r' and pg_relation_size(oid) = 0")
+    [ -z "$table" ] || unable "unlogged tables such as $database.$table are empty after restoring a snapshot: set dump_volume to keep their rows"
+  done
+}
+
+# check [snapshot]
 check() {
   connect
   quietly sh -c 'exec pg_dumpall -w >/dev/null'
 
   has_amcheck=$(sql -c "select 1 from pg_available_extensions where name = 'amcheck' and not pg_is_in_recovery()")
-  if [ -z "$has_amcheck" ] || ! command -v pg_amcheck >/dev/null; then
-    echo "all tables are readable; indexes were not checked, because pg_amcheck is unavailable"
-    return
-  fi
-  unset PGDATABASE
-  quietly pg_amcheck -w --all --install-missing --heapallindexed
+  command -v pg_amcheck >/dev/null || has_amcheck=
+  if [ -n "$has_amcheck" ]; then quietly pg_amcheck -w --all --install-missing --heapallindexed; fi
+
+  if [ "${1:-}" = snapshot ]; then check_unlogged_tables; fi
+  [ -n "$has_amcheck" ] || unable "all tables are readable, but checking the indexes requires pg_amcheck"
   echo "pg_amcheck found no corruption"
 }
 

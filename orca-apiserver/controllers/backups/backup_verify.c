@@ -134,7 +134,7 @@ static bool check_service(const struct verification *v, struct backup_run *run, 
   if (engine) {
     snprintf(run->step, sizeof run->step, "running the %s integrity check", engine_name(engine));
     if (!run->checks)
-      run->checks = engine_checks_new(run->all->controller, true);
+      run->checks = engine_checks_new(run->all->controller, true, v->record->method);
 
     switch (engine_checks_advance(run->checks, spec, startup.instance)) {
     case ENGINE_PENDING:

@@ -18,6 +18,7 @@
 struct engine_checks {
   struct controller *controller;
   bool integrity;
+  Model__BackupMethod method;
   enum engine_verdict verdict;
   char *reason;
 
@@ -36,10 +37,11 @@ static void begin_action(struct engine_checks *c, enum engine_action action) {
   c->since = loop_now(c->controller->ctx->loop);
 }
 
-struct engine_checks *engine_checks_new(struct controller *controller, bool integrity) {
+struct engine_checks *engine_checks_new(struct controller *controller, bool integrity, Model__BackupMethod method) {
   struct engine_checks *c = xcalloc(1, sizeof *c);
   c->controller = controller;
   c->integrity = integrity;
+  c->method = method;
   begin_action(c, ENGINE_READY);
   return c;
 }
@@ -82,7 +84,11 @@ static void on_failed(void *arg, const struct err *why) {
   on_done(c, NULL, 0);
 }
 
-static struct engine_command command_for(enum engine_action action, const Model__ServiceSpec *spec) {
+static struct engine_command command_for(enum engine_action action, Model__BackupMethod method, const Model__ServiceSpec *spec) {
+  bool is_file_copy = method == MODEL__BACKUP_METHOD__METHOD_SNAPSHOT || method == MODEL__BACKUP_METHOD__METHOD_LIVE;
+  if (action == ENGINE_CHECK && is_file_copy)
+    return engine_command(engine_of_service(spec), action, (const char *const[]){"snapshot"}, 1);
+
   AUTO_FREE const char **directories = xcalloc(spec->n_volumes, sizeof *directories);
   for (size_t i = 0; i < spec->n_volumes; i++)
     directories[i] = PB_STR(spec->volumes[i]->target);
@@ -105,7 +111,7 @@ static int start_command(struct engine_checks *c, const Model__ServiceSpec *spec
 
   char id[INSTANCE_ID_MAX];
   instance_id(id, instance->project, instance->service, instance->number);
-  AUTO(engine_command_fini) struct engine_command command = command_for(c->action, spec);
+  AUTO(engine_command_fini) struct engine_command command = command_for(c->action, c->method, spec);
 
   Node__StartExec start = NODE__START_EXEC__INIT;
   start.instance = id;
@@ -150,7 +156,7 @@ static void take_result(struct engine_checks *c, const Model__ServiceSpec *spec,
   }
 
   if (!c->output.has_exit_code || code == ENGINE_EXIT_UNABLE || code == EXIT_NOT_EXECUTABLE || code == EXIT_NOT_FOUND)
-    conclude(c, spec, ENGINE_UNCHECKED, "the database could not be checked");
+    conclude(c, spec, ENGINE_UNCHECKED, "the database could not be fully checked");
   else if (!code)
     next_action(c, spec);
   else if (c->action != ENGINE_READY)

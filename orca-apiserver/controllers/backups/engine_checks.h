@@ -9,8 +9,9 @@ enum engine_verdict { ENGINE_PENDING, ENGINE_PASSED, ENGINE_FAILED, ENGINE_UNCHE
 
 struct engine_checks;
 
-/* Waits until the server accepts connections. With `integrity`, which is only for sandboxes, it then checks dumps and all data. */
-struct engine_checks *engine_checks_new(struct controller *controller, bool integrity);
+/* Waits until the server accepts connections. With `integrity`, which is only for sandboxes, it then checks dumps and all data.
+ * `method` is that of the restored backup. */
+struct engine_checks *engine_checks_new(struct controller *controller, bool integrity, Model__BackupMethod method);
 void engine_checks_free(struct engine_checks *checks); /* cancels the running command; accepts NULL */
 
 /* Call it in every round until it returns another verdict than ENGINE_PENDING. The spec must have an engine. */

@@ -26,7 +26,7 @@ static bool uses_restored_volume(const struct api_cache *cache, const Model__Bac
 /* A database without a probe counts as ready while it still recovers. Returns whether the wait has ended. */
 static bool await_database(struct backup_run *run, Model__BackupUse *use, const Model__ServiceSpec *spec, const Model__Instance *instance) {
   if (!run->checks)
-    run->checks = engine_checks_new(run->all->controller, false);
+    run->checks = engine_checks_new(run->all->controller, false, MODEL__BACKUP_METHOD__METHOD_UNKNOWN);
 
   enum engine_verdict verdict = engine_checks_advance(run->checks, spec, instance);
   if (verdict == ENGINE_FAILED)

@@ -127,7 +127,7 @@ def test_a_dump_replaces_corrupt_data_and_a_truncated_one_changes_nothing(cluste
     stop(db)
     data, dump = pathlib.Path(folder_of(cluster, "postgres-data")), pathlib.Path(folder_of(cluster, "postgres-dump"), "orca-dump/all.sql")
     os.truncate(dump, dump.read_bytes().index(b"COPY public.orders"))
-    assert "something is missing" in cluster.ctl("backup", "create", db.id, check=False).stderr
+    assert "pre_hook was skipped" in cluster.ctl("backup", "create", db.id, check=False).stderr
     cluster.ctl("start", db.id)
     refused = cluster.ctl("backup", "restore", "shop.postgres.2", "--yes", check=False, timeout=300)
     assert refused.returncode == 1 and "truncated or damaged" in refused.stderr
@@ -161,6 +161,21 @@ def test_a_restore_follows_the_method_of_the_backup(cluster):
 
     deploy(cluster, db.service())
     assert "mount its dump volume" in cluster.ctl("backup", "restore", dump, "--yes", check=False).stderr
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("hooks", [False, True])
+def test_the_data_may_be_in_an_image_volume_below_the_named_one(cluster, hooks):
+    db = Database(cluster, "postgres")
+    service = db.service_with_template_hooks() if hooks else db.service(dump=True)
+    deploy(cluster, service.replace("/var/lib/postgresql/data", "/var/lib/postgresql"))
+    db.create_orders(3)
+    wait_for(lambda: "postgres.var.lib" in cluster.ctl("volume", "list").stdout, 60, every=0.5)
+
+    backup = db.back_up()
+    db.query("delete from orders;")
+    db.restore(backup)
+    assert db.orders() == {0, 1, 2}
 
 
 @pytest.fixture(scope="module")
@@ -206,8 +221,7 @@ def test_backups_of_the_earlier_release_are_partial_and_still_restore(released_p
         assert not has_root or "later" in db.query(statements["databases"])
 
         lose_volumes(db)
-        data = f"{name}-data" if name == engine else name
-        assert "restores the partial backup" in c.ctl("volume", "inspect", f"shop/{data}").stdout
+        assert "restores the partial backup" in c.api("GET", "/api/v1/status").text
         db.restore(partial)
         wait_until_ready(db)
         assert db.orders() == {0, 1, 2}

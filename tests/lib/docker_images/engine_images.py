@@ -65,7 +65,7 @@ def _install_conda(recipe: Recipe, prefix: pathlib.Path) -> list[str]:
 
     programs = [str(prefix / "bin" / name) for name in recipe.programs]
     directories = [str(prefix / name) for name in ("share/mysql", "mongosh") if (prefix / name).exists()]
-    return [*programs, *directories, *map(os.path.normpath, shared_libraries(programs))]
+    return [*programs, *directories, *(os.path.normpath(path) for path in shared_libraries(programs))]
 
 
 def _generated_files(recipe: Recipe, prefix: pathlib.Path) -> dict[str, str]:
