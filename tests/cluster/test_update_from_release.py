@@ -14,16 +14,17 @@ import ssl
 import types
 
 import pytest
+from docker_images.engine_images import engine_image
 from earlier_release import packages_of
 from load import Load
 from machines import NEWER, Machines
-from orca import APP, busybox_image, docker, wait_for
+from orca import APP, ROOT, busybox_image, docker, wait_for
 from servers.package_repo import PackageRepo
 from servers.pebble import Pebble
 from writer import Writer, https_get
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
-RELEASE = "e7d9312"
+CLUSTERS = [("e7d9312", 3), ("e7d9312", 1), ("2da409d9", 3)]  # release, masters
 BOX = f"orca-test/update:run-{os.getpid()}"
 HOOK_SECRET = "0123456789abcdef-of-the-test"
 QUICK = 'deploy = { min_ready = "100ms" }\nstop_grace = "1s"\n'
@@ -134,6 +135,33 @@ def webhook_and_preview(c):
     c.inside("draft/pages", "echo a draft >/data/words")
 
 
+def sql(c, statement, database="postgres", service="crm/postgres"):
+    return c.inside(service, f"psql -U postgres -XqAt -d {database} -c {shlex.quote(statement)}")
+
+
+@before_update
+def databases(c):
+    """One has the hooks of the released template. The other is a Compose service with its data in the image's VOLUME."""
+    if c.release == "e7d9312":  # it has neither restore_hook nor Compose deploys
+        return
+    image = engine_image("postgres")
+    for node in c.all:
+        node.load(image)
+
+    template, = (text for text in (ROOT / "tests/lib/databases/template_hooks.toml").read_text().split("\n\n") if 'name = "postgres"' in text)
+    c.ctl("secrets set PASSWORD -p crm", data="of-the-test")
+    c.deploy_project("crm", template.replace("postgres:16", image) + "\n")
+    sql(c, "create database crm")
+    for database in ("postgres", "crm"):
+        sql(c, "create table customers as select generate_series(1, 1000)", database)
+    c.ctl("backup create crm/postgres")
+
+    compose = {"image": image, "environment": {"POSTGRES_HOST_AUTH_METHOD": "trust"}, "healthcheck": {"test": "pg_isready -h 127.0.0.1", "interval": "2s"}}
+    c.n1.write("/root/infra/services/wiki/compose.yaml", json.dumps({"services": {"db": compose}}))
+    c.ctl("deploy -p wiki")
+    sql(c, "create table pages as select generate_series(1, 50)", service="wiki/db")
+
+
 def certificates(c):
     return {one["name"]: one["issued"] for one in c.json("cert list")["certificates"] if one["name"] in ("shop.example.test", "ledger.example.test")}
 
@@ -169,17 +197,19 @@ def update_under_load(c, repo, masters):
         wait_for(lambda: len(c.facts.writer.stored) > enough or c.facts.writer.failed, 120, every=0.5, message="writes after the update")
 
 
-@pytest.fixture(scope="module", params=[3, 1], ids=["three masters", "one master"])
+@pytest.fixture(scope="module", params=CLUSTERS, ids=[f"{release}-{masters}" for release, masters in CLUSTERS])
 def c(request):
-    debs = packages_of(RELEASE)
+    release, masters = request.param
+    debs = packages_of(release)
     busybox_image(BOX, "sh", "cat", "chmod", "httpd", "mkdir", "sync", "wc")
     try:
         with Cluster(debs) as cluster, PackageRepo(cluster.n1.gateway()) as repo, Pebble(types.SimpleNamespace(address=cluster.n1.gateway(), ports={})) as acme:
-            cluster.masters = cluster.all[:request.param]
-            form_cluster(cluster, request.param, acme)
+            cluster.release = release
+            cluster.masters = cluster.all[:masters]
+            form_cluster(cluster, masters, acme)
             for prepare in PREPARATIONS:
                 prepare(cluster)
-            update_under_load(cluster, repo, request.param)
+            update_under_load(cluster, repo, masters)
             yield cluster
     finally:
         docker("image", "rm", BOX, check=False)
@@ -198,7 +228,7 @@ def test_no_request_has_failed(c):
 
 
 def test_no_container_was_restarted(c):
-    assert len(c.facts.containers) == 13 and c.containers() == c.facts.containers
+    assert len(c.facts.containers) == (13 if c.release == "e7d9312" else 15) and c.containers() == c.facts.containers
 
 
 def test_certificates_are_served_and_not_ordered_again(c):
@@ -253,7 +283,7 @@ def test_the_key_is_rotated_and_opens_what_was_there(c):
 def test_old_backups_are_listed_proven_and_restored(c):
     assert {"data.files.1", "data.files.2", "data.moved.1"} <= c.facts.backups <= {b["id"] for b in c.json("backup list")["backups"]}
     for backup in ("data.files.1", "data.moved.1"):
-        c.ctl(f"backup verify {backup}")
+        assert c.json(f"backup verify {backup}")["verify"]["depth"] == "application"
     assert c.inside("data/files", "cat /data/words") == "third"
     c.ctl("backup restore data.files.1 --yes")
     c.wait_ready("data/files")
@@ -269,6 +299,30 @@ def test_new_backups_are_made_beside_the_old_ones(c):
         c.ctl(f"backup restore {backup} --yes")
         c.wait_ready("data/files")
         assert c.inside("data/files", "cat /data/words") == words
+
+
+def test_template_hooks_make_complete_backups_and_the_earlier_one_is_partial(c):
+    if c.release == "e7d9312":
+        pytest.skip("this release has no restore_hook")
+    old, = c.backups("crm/postgres")
+    assert old["state"] == "incomplete" and "partial" in old["incomplete"]
+    c.ctl("backup create crm/postgres")
+    assert c.json("backup verify crm.postgres.2")["verify"]["checks"] == ["postgres"]
+
+    for backup, database in (("crm.postgres.1", "postgres"), ("crm.postgres.2", "crm")):
+        sql(c, "drop table customers", database)
+        c.ctl(f"backup restore {backup} --yes")
+        assert [sql(c, "select count(*) from customers", name) for name in ("postgres", "crm")] == ["1000", "1000"]
+
+
+def test_the_image_volume_of_a_running_container_is_adopted(c):
+    if c.release == "e7d9312":
+        pytest.skip("this release does not deploy Compose files")
+    c.ctl("backup create wiki/db")
+    assert c.json("backup verify wiki.db.1")["verify"]["checks"] == ["postgres"]
+
+    restart(c, "wiki/db")
+    assert sql(c, "select count(*) from pages", service="wiki/db") == "50"
 
 
 def test_the_old_backup_of_the_cluster_is_proven_whichever_master_leads(c):
