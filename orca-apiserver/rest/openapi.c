@@ -166,6 +166,7 @@ static const struct { const char *name, *json; } schemas[] = {
       F("depth", STR) "," F("summary", STR) "," F("checks", LIST(STR)) "," F("recovery_ms", INT) "}}"},
   {"Backup", OBJECT(F("id", STR) "," F("project", STR) "," F("service", STR) ","
       F("state", "{\"type\":\"string\",\"enum\":[\"waiting\",\"running\",\"complete\",\"incomplete\",\"failed\",\"missing\"]}") ","
+      F("method", STR) "," F("engine", STR) "," F("pause_ms", INT) ","
       F("incomplete", STR) "," F("excludes", BOOL) "," F("slot", STR) "," F("member", INT) "," F("by_command", BOOL) "," F("name", STR) "," F("newest", BOOL) "," F("others", LIST(STR)) "," F("by", STR) "," F("requested", TIME) "," F("ended", TIME) ","
       F("error", STR) "," F("node", STR) "," F("volumes", LIST(STR)) "," F("targets", LIST(OBJECT(F("target", STR) "," F("snapshot", STR) "," F("error", STR)))) ","
       F("size", INT) "," F("added", INT) "," F("restore", REF("BackupUse")) "," F("verify", REF("BackupUse")) ","

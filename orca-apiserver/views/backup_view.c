@@ -51,6 +51,15 @@ static const char *state_of(const Model__Backup *b, bool running) {
   return *PB_STR(b->error) ? "failed" : !backup_is_restorable(b) ? "missing" : b->gap ? "incomplete" : "complete";
 }
 
+static const char *method_of(const Model__Backup *b) {
+  static const char *const names[] = {[MODEL__BACKUP_METHOD__METHOD_UNKNOWN] = "",
+                                      [MODEL__BACKUP_METHOD__METHOD_SNAPSHOT] = "snapshot",
+                                      [MODEL__BACKUP_METHOD__METHOD_DUMP] = "dump",
+                                      [MODEL__BACKUP_METHOD__METHOD_HOOKS] = "hooks",
+                                      [MODEL__BACKUP_METHOD__METHOD_LIVE] = "live"};
+  return (size_t)b->method < sizeof names / sizeof *names ? names[b->method] : "";
+}
+
 void backup_json(const struct api_cache *cache, const Model__Backup *b, const struct backup_progress *progress, struct api_json *json) {
   char id[BACKUP_ID_MAX];
   backup_id(b, id);
@@ -65,6 +74,9 @@ void backup_json(const struct api_cache *cache, const Model__Backup *b, const st
   if (member)
     api_json_u64(json, "member", member);
   api_json_bool(json, "by_command", b->by_command);
+  api_json_str(json, "method", method_of(b));
+  api_json_str(json, "engine", PB_STR(b->engine));
+  api_json_u64(json, "pause_ms", b->pause_ms);
   api_json_str(json, "name", PB_STR(b->own_name));
   api_json_bool(json, "newest", backup_is_newest_whole(cache, b));
   api_json_str(json, "by", PB_STR(b->by));

@@ -124,6 +124,7 @@ def test_sqlite_files_are_checked(cluster):
         db.executemany("INSERT INTO t VALUES (?)", ((str(n),) for n in range(5000)))
         db.commit()
         c.ctl("backup", "create", "shop/db")
+    assert backups(c)[0]["method"] == "snapshot"
     result = verified(c, "shop.db.1")
     assert (result["depth"], result["checks"], result["note"]) == ("application", ["sqlite"], "")
 
