@@ -175,13 +175,19 @@ static void begin_reading(struct backup_core *c) {
     begin_target(c, 0);
 }
 
+/* Retention and restores accept such a backup, so an inconsistency must override its gap. */
+static bool counts_as_whole(const struct backup_core *c) {
+  return !c->gap || c->gap == MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME;
+}
+
 /* What the database has written to disk earlier is still worth a backup. */
 static void flush_failed(struct backup_core *c, const Keeper__StepEnd *end) {
   AUTO_FREE char *cause = failure(c, end);
   set_error(&c->result->gap_detail, xasprintf("the database did not flush its data to disk (%s)", cause));
   PB_SET(c->result, gap, MODEL__BACKUP_GAP__GAP_INCONSISTENT);
 
-  c->gap = c->gap ? c->gap : MODEL__BACKUP_GAP__GAP_INCONSISTENT;
+  if (counts_as_whole(c))
+    c->gap = MODEL__BACKUP_GAP__GAP_INCONSISTENT;
   begin_reading(c);
 }
 
@@ -352,16 +358,18 @@ static void config_ended(struct backup_core *c, const Keeper__StepEnd *end) {
 static void save(struct backup_core *c) {
   Node__BackupSnapshot tags = *label(c);
   tags.method = c->result->method;
-  tags.gap = c->live && !c->gap ? MODEL__BACKUP_GAP__GAP_INCONSISTENT : c->gap;
+  tags.gap = c->gap;
 
   restic_save_fini(&c->save);
   run(c, STEP(SAVE));
   c->step.words = snapshot_tags(&tags, &c->step.n_words);
+  if (c->live && counts_as_whole(c))
+    add_word(c, snapshot_gap_tag(MODEL__BACKUP_GAP__GAP_INCONSISTENT));
 }
 
 /* Handles STEP_CHECK_UNCHANGED and STEP_UNTAG. */
 static void consistency_step_ended(struct backup_core *c, const Keeper__StepEnd *end) {
-  if (succeeded(end) && c->step.kind == STEP(CHECK_UNCHANGED) && !c->gap) {
+  if (succeeded(end) && c->step.kind == STEP(CHECK_UNCHANGED) && counts_as_whole(c)) {
     c->retagged = true;
     run_with(c, STEP(UNTAG), c->save.snapshot);
     add_word(c, snapshot_gap_tag(MODEL__BACKUP_GAP__GAP_INCONSISTENT));

@@ -5,11 +5,16 @@
 #include "common/bus/pb.h"
 #include "common/spec/backup_expiry.h"
 
+/* An image's VOLUME is missing from every backup of its service, so an older one is no better. */
+static bool is_whole(const Node__BackupSnapshot *snapshot) {
+  return !snapshot->gap || snapshot->gap == MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME;
+}
+
 /* A backup that was begun again may have left a snapshot in its first attempt. */
 static bool is_repeated(Node__BackupSnapshot *const *snapshots, size_t count, size_t at) {
   const Node__BackupSnapshot *s = snapshots[at];
   for (size_t i = at + 1; s->number && i < count; i++)
-    if (snapshots[i]->number == s->number && snapshots[i]->requested_ms == s->requested_ms && !snapshots[i]->gap)
+    if (snapshots[i]->number == s->number && snapshots[i]->requested_ms == s->requested_ms && is_whole(snapshots[i]))
       return true;
   return false;
 }
@@ -20,6 +25,6 @@ void retention_choose(const Model__BackupPolicy *policy, Node__BackupSnapshot *c
   for (size_t i = count; i-- > 0;) {
     const Node__BackupSnapshot *s = snapshots[i];
     bool counts = strcmp(PB_STR(s->slot), slot) == 0 && s->time_ms <= now_ms;
-    expired[i] = counts && (is_repeated(snapshots, count, i) || backup_expiry_next(&expiry, s->time_ms, !s->gap));
+    expired[i] = counts && (is_repeated(snapshots, count, i) || backup_expiry_next(&expiry, s->time_ms, is_whole(s)));
   }
 }

@@ -80,6 +80,13 @@ static Model__BackupGap gap_of(const char *word) {
   return MODEL__BACKUP_GAP__GAP_FILES;
 }
 
+/* Of several gaps, a skipped hook matters most and an image's VOLUME least. */
+static void add_gap(Node__BackupSnapshot *to, Model__BackupGap gap) {
+  if (to->gap == MODEL__BACKUP_GAP__GAP_HOOK || (to->gap && gap == MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME))
+    return;
+  PB_SET(to, gap, gap);
+}
+
 static Model__BackupMethod method_of(const char *word) {
   for (size_t i = 1; i < METHOD_COUNT; i++)
     if (strcmp(methods[i], word) == 0)
@@ -105,6 +112,6 @@ void snapshot_read_tag(const char *tag, Node__BackupSnapshot *to) {
     set_once(&to->engine, value);
   else if ((value = value_of(tag, "orca.volume=")))
     snapshot_add_volume(to, value);
-  else if ((value = value_of(tag, "orca.incomplete=")) && to->gap != MODEL__BACKUP_GAP__GAP_HOOK)
-    PB_SET(to, gap, gap_of(value));
+  else if ((value = value_of(tag, "orca.incomplete=")))
+    add_gap(to, gap_of(value));
 }

@@ -74,8 +74,10 @@ bool backup_outlives_node(const Model__Backup *backup, const char *node) {
 }
 
 bool backup_is_whole(const Model__Backup *backup) {
-  /* A partial dump has all that its release saved, so restores and verifications still choose it. */
-  return (!backup->gap || backup->gap == MODEL__BACKUP_GAP__GAP_PARTIAL) && backup_is_restorable(backup);
+  /* A partial dump has all that its release saved, so restores and verifications still choose it. An image's VOLUME is missing from the
+   * older backups too, even if they are marked as complete. */
+  bool tolerated = backup->gap == MODEL__BACKUP_GAP__GAP_PARTIAL || backup->gap == MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME;
+  return (!backup->gap || tolerated) && backup_is_restorable(backup);
 }
 
 bool backup_is_complete(const Model__Backup *backup) {
@@ -99,7 +101,8 @@ const char *backup_gap_text(Model__BackupGap gap) {
       [MODEL__BACKUP_GAP__GAP_EXCLUDED] = "volumes were left out on request",
       [MODEL__BACKUP_GAP__GAP_VOLUMES] = "some of the volumes are on another node",
       [MODEL__BACKUP_GAP__GAP_INCONSISTENT] = "inconsistent, since files were read while in use",
-      [MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME] = "the service has data in a VOLUME of its image, which is not backed up: mount a named volume there",
+      [MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME] =
+          "data in a VOLUME of the image is not backed up: mount a named volume there, or set `keep_image_volumes = false`",
       [MODEL__BACKUP_GAP__GAP_FILES] = "some files could not be read"};
   return (size_t)gap < sizeof texts / sizeof *texts ? texts[gap] : "something is missing in it";
 }

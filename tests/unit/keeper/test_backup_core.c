@@ -124,6 +124,28 @@ static Node__BackupTask *snapshot_task(bool hooks) {
   return task;
 }
 
+static void test_inconsistency_overrides_a_missing_image_volume(void **state) {
+  (void)state;
+  Node__BackupTask *task = snapshot_task(false);
+  PB_SET(task->label, gap, MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME);
+
+  struct backup_core core;
+  backup_core_init(&core, task);
+  while (!core.over && core.step.kind != STEP(SAVE))
+    feed(&core, &(struct answer){.kind = core.step.kind, .exit_code = core.step.kind == STEP(SNAPSHOT)});
+
+  for (int reversed = 0; reversed < 2; reversed++) {
+    Node__BackupSnapshot *parsed = pb_new(&node__backup_snapshot__descriptor);
+    for (size_t i = 0; i < core.step.n_words; i++)
+      snapshot_read_tag(core.step.words[reversed ? core.step.n_words - 1 - i : i], parsed);
+    assert_int_equal(parsed->gap, MODEL__BACKUP_GAP__GAP_INCONSISTENT);
+    pb_free(parsed);
+  }
+  backup_core_fini(&core);
+
+  expect(task, ANSWERS({STEP(SNAPSHOT), .exit_code = 1}), "SNAPSHOT START READ_CONFIG UNLOCK SAVE CHECK_UNCHANGED UNTAG LIST REMOVE", NULL);
+}
+
 static void test_a_failed_snapshot_or_flush_still_gives_a_backup(void **state) {
   (void)state;
   expect(snapshot_task(false), NULL, "SNAPSHOT START READ_CONFIG UNLOCK SAVE LIST REMOVE", NULL);
@@ -261,8 +283,8 @@ static void test_restores_and_proofs(void **state) {
   expect(task_of(WORK(VERIFY), 1, true), ANSWERS(damaged), "START READ_CONFIG LIST CHECK CLEAR RESTORE REMOVE REMOVE_SCRATCH", "There were 1 errors");
 }
 
-/* One letter for each day, the last of which is today: c complete, i incomplete, o of another slot, r the day before's again. Expired ones become "."
- */
+/* One letter for each day, the last of which is today: c complete, i incomplete, v lacks an image volume,
+ * o of another slot, r the day before's again. Expired ones become "." */
 static void expect_retention(const Model__BackupPolicy *policy, const char *days, int64_t now, const char *expected) {
   Node__BackupSnapshot snapshots[80], *list[80] = {NULL};
   bool expired[80];
@@ -273,6 +295,8 @@ static void expect_retention(const Model__BackupPolicy *policy, const char *days
     list[i]->time_ms = NOW - (int64_t)(count - 1 - i) * DAY;
     list[i]->number = days[i] == 'r' ? i : i + 1;
     list[i]->gap = days[i] == 'i' ? MODEL__BACKUP_GAP__GAP_HOOK : MODEL__BACKUP_GAP__GAP_NONE;
+    if (days[i] == 'v')
+      list[i]->gap = MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME;
     list[i]->slot = PB_BORROW(days[i] == 'o' ? "n2" : NULL);
   }
   retention_choose(policy, list, count, "", now, expired);
@@ -289,11 +313,13 @@ static void test_retention(void **state) {
   expect_retention(&policy, "cccccc", NOW, "...ccc");
   expect_retention(&policy, "cccccc", NOW + 100 * DAY, "...ccc");
   expect_retention(&policy, "cccciiiiiiii", NOW, ".ccc.....iii");
+  expect_retention(&policy, "ccccvvvvvvvv", NOW, ".........vvv");
   expect_retention(&policy, "ccoooooooooc", NOW, ".coooooooooc");
   expect_retention(&policy, "cccccc", NOW - 3 * DAY, "cccccc");
   expect_retention(&policy, "ciiiiicr", NOW, "c....i.r");
   PB_SET(&policy, keep_weekly, 3); /* today is Friday, October 4 */
   expect_retention(&policy, "cccccccccccccccccccc", NOW, ".......c......c..ccc");
+  expect_retention(&policy, "cvvvvvvvvvvvvvvvvvvv", NOW, ".......v......v..vvv");
   PB_SET(&policy, keep_weekly, 0);
   PB_SET(&policy, keep_monthly, 2);
   expect_retention(&policy, "cccccccc", NOW, "...c.ccc");
@@ -303,6 +329,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_hooks),
       cmocka_unit_test(test_a_failed_snapshot_or_flush_still_gives_a_backup),
+      cmocka_unit_test(test_inconsistency_overrides_a_missing_image_volume),
       cmocka_unit_test(test_tags_carry_every_gap_and_method),
       cmocka_unit_test(test_an_interrupted_task_only_ends),
       cmocka_unit_test(test_a_target_that_fails_does_not_stop_the_next),

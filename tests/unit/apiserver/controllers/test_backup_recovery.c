@@ -56,6 +56,18 @@ static int begin_restore(struct world *w, struct err *err) {
   return rc;
 }
 
+static void test_a_missing_image_volume_does_not_favor_an_older_backup(void **state) {
+  (void)state;
+  Model__Backup *older = new_backup(1, T0, "aaaaaaaa");
+  Model__Backup *newer = new_backup(2, T0 + DAY, "bbbbbbbb");
+  PB_SET(newer, gap, MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME);
+
+  assert_true(recovery_prefers(newer, older));
+  assert_false(backup_is_complete(newer));
+  pb_free(older);
+  pb_free(newer);
+}
+
 static void test_a_living_nodes_volume_is_kept(void **state) {
   (void)state;
   struct world *w = held(true);
@@ -151,6 +163,7 @@ static void test_the_plan_names_newer_data_that_it_leaves_out(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test(test_a_missing_image_volume_does_not_favor_an_older_backup),
       cmocka_unit_test(test_a_living_nodes_volume_is_kept),
       cmocka_unit_test(test_the_plan_names_newer_data_that_it_leaves_out),
       cmocka_unit_test(test_the_newest_whole_backup_is_restored_unless_the_node_returns),
