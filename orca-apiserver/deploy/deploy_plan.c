@@ -18,6 +18,7 @@
 #include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/access/tokens.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
+#include "orca-apiserver/deploy/image_volume_checks.h"
 #include "orca-apiserver/deploy/member_checks.h"
 #include "orca-apiserver/deploy/role_checks.h"
 #include "orca-apiserver/deploy/major_versions.h"
@@ -601,6 +602,7 @@ static void check(struct scope *scope, const struct unsent_list *unsent, const s
   check_proxy_ports(scope, list, others, faults);
   check_options(cache, set, faults);
   major_versions_check_set(cache, set, faults);
+  image_volumes_check_deploy(cache, set, faults);
   api_network_check_count(cache, set, faults);
   check_volume_drivers(cache, set, cluster, faults);
   check_domains(scope, cluster, faults);

@@ -26,11 +26,6 @@ static bool runs_on(const struct api_cache *cache, const Model__Service *service
   return false;
 }
 
-/* Replicas have separate image volumes, but would share a named one. */
-static bool has_single_instance(const Model__Service *service, const Model__ServiceSpec *spec) {
-  return service->replicas <= 1 && !service->scale && !spec->identity && service_replicas_mode(service) == MODEL__REPLICAS_MODE__REPLICAS_FIXED;
-}
-
 static bool is_new(const struct volume_edit *edit, const char *project, const char *name) {
   return !volume_exists(volume_get(edit->cache, project, name, "", NULL)) && !volume_slots(edit->cache, project, name).count &&
          !volume_edit_has(edit, project, name, "");
@@ -94,7 +89,7 @@ static bool adopt_as_active(struct volume_edit *edit, const struct image_volume_
   uint64_t mod;
   const Model__Service *service = api_cache_service(edit->cache, volume->project, volume->service, &mod);
   const Model__ServiceSpec *spec = api_service_spec(edit->cache, service);
-  if (!spec || volume->sidecar || volume->job || !has_single_instance(service, spec) || !runs_on(edit->cache, service, c->node))
+  if (!spec || volume->sidecar || volume->job || !image_volume_has_single_user(service, spec) || !runs_on(edit->cache, service, c->node))
     return false;
   if (volume->retired_ms && volume->retired_ms < service->created_ms) /* of an earlier service with this name */
     return false;

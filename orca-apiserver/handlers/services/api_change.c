@@ -10,6 +10,7 @@
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
+#include "orca-apiserver/deploy/image_volume_checks.h"
 #include "orca-apiserver/deploy/member_checks.h"
 #include "orca-apiserver/deploy/major_versions.h"
 #include "orca-apiserver/deploy/redeploy.h"
@@ -71,6 +72,8 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
     if (api_members_check_scale(&api->cache, old, c->replicas, err) < 0)
       return -1;
     PB_SET(s, replicas, c->replicas);
+    if (c->replicas > old->replicas && image_volumes_check_service(&api->cache, s, api_service_spec(&api->cache, old), err) < 0)
+      return -1;
     api_service_event(api, txn, w->request, "service.scaled", p, n, "from %u to %u replicas", old->replicas, c->replicas);
     return 0;
   case VERB_STOP:
@@ -138,6 +141,8 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
       return err_set(err, ERR_UNPROCESSABLE, "%s/%s is at revision %" PRIu64 " already", p, n, to);
     if (api_revision_allowed(&api->cache, old, to, err) < 0 ||
         major_version_check(&api->cache, api_cache_revision(&api->cache, p, n, to)->spec, err) < 0)
+      return -1;
+    if (image_volumes_check_service(&api->cache, old, api_spec(&api->cache, p, n, to), err) < 0)
       return -1;
     if (api_domains_free(&api->cache, api_cache_revision(&api->cache, p, n, to)->spec, api_request_sees, w->request, err) < 0)
       return -1;

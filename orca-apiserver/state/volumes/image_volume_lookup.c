@@ -73,7 +73,11 @@ const Model__ServiceSpec *image_volume_owner_spec(const struct api_cache *cache,
   return api_service_spec(cache, api_cache_service(cache, volume->project, volume->service, NULL));
 }
 
-static bool belongs_to(const Model__VolumeRecord *record, const char *service) {
+bool image_volume_has_single_user(const Model__Service *service, const Model__ServiceSpec *spec) {
+  return service->replicas <= 1 && !service->scale && !spec->identity && service_replicas_mode(service) == MODEL__REPLICAS_MODE__REPLICAS_FIXED;
+}
+
+bool image_volume_belongs_to(const Model__VolumeRecord *record, const char *service) {
   return record && volume_exists(record) && !record->renamed_to && strcmp(PB_STR(record->image_service), service) == 0;
 }
 
@@ -84,13 +88,13 @@ Model__ServiceSpec *image_volumes_add_to_spec(const struct api_cache *cache, con
   /* A different order would be a new revision. */
   for (size_t i = 0; deployed && i < deployed->n_volumes; i++) {
     const Model__VolumeRecord *record = volume_get(cache, spec->project, PB_STR(deployed->volumes[i]->source), "", NULL);
-    if (belongs_to(record, spec->name))
+    if (image_volume_belongs_to(record, spec->name))
       spec_add_image_volume(result, record->name, PB_STR(record->image_path));
   }
 
   struct api_records all = volumes_of_project(cache, spec->project);
   for (const Model__VolumeRecord *record; (record = api_next(&all));)
-    if (belongs_to(record, spec->name))
+    if (image_volume_belongs_to(record, spec->name))
       spec_add_image_volume(result, record->name, PB_STR(record->image_path));
   return result;
 }
@@ -110,7 +114,7 @@ bool image_volumes_missing_in(const struct api_cache *cache, const Model__Backup
   /* The backup's volumes were chosen when it was requested. */
   struct api_records all = volumes_of_project(cache, backup->project);
   for (const Model__VolumeRecord *record; (record = api_next(&all));)
-    if (belongs_to(record, backup->service) && record->created_ms >= backup->requested_ms &&
+    if (image_volume_belongs_to(record, backup->service) && record->created_ms >= backup->requested_ms &&
         !names_contain(backup->volumes, backup->n_volumes, record->name))
       return true;
   return false;

@@ -26,6 +26,11 @@ void image_volumes_choose(const struct api_cache *cache, struct api_smap *ret);
 /* Returns the current spec of the volume's service or job, or NULL. */
 const Model__ServiceSpec *image_volume_owner_spec(const struct api_cache *cache, const Model__ImageVolume *volume);
 
+/* Replicas have separate image volumes, but would share a named one. */
+bool image_volume_has_single_user(const Model__Service *service, const Model__ServiceSpec *spec);
+/* Returns whether orca has added the volume to the service. record may be NULL. */
+bool image_volume_belongs_to(const Model__VolumeRecord *record, const char *service);
+
 /* Returns a copy of a spec that is being deployed, with the volumes that were added to its service. The caller frees it. */
 Model__ServiceSpec *image_volumes_add_to_spec(const struct api_cache *cache, const Model__ServiceSpec *spec);
 

@@ -122,6 +122,29 @@ def test_a_volume_below_a_named_one_is_kept(c):
     assert read(c, WORDS) == "nested" and volumes(c) == ["db.srv.data", "srv"]
 
 
+def adopt(c):
+    plain(c, 1, more="keep_image_volumes = true")
+    write(c, "kept", WORDS)
+    wait_for(lambda: volumes(c) == ["db.srv.data"])
+
+
+def refusal(result):
+    assert result.returncode != 0
+    return " ".join(result.stderr.split())
+
+
+def test_an_adopted_volume_is_never_shared(c):
+    adopt(c)
+    first = container(c)["Id"]
+    for more in ("replicas = 3", 'replicas = "per-node"', 'deploy = { strategy = "blue-green" }'):
+        assert "keep_image_volumes = false" in refusal(c.deploy("shop", service(IMAGE, volumes=(), more=more), check=False))
+    assert "single replica" in refusal(c.ctl("scale", "shop/db", "3", check=False))
+    assert container(c)["Id"] == first
+
+    plain(c, 2, more="replicas = 2\nkeep_image_volumes = false")
+    assert "single replica" in refusal(c.ctl("rollback", "shop/db", check=False))
+
+
 @pytest.mark.parametrize("nodes", [1, pytest.param(2, marks=pytest.mark.long)])
 def test_data_that_is_first_written_on_shutdown_reaches_the_successor(c, nodes):
     saves = f"""command: [sh, -c, "trap 'echo $$VERSION >{WORDS}; exit' TERM; while :; do sleep 0.1; done"]"""

@@ -1,0 +1,79 @@
+#include "orca-apiserver/deploy/image_volume_checks.h"
+
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "orca-apiserver/state/wanted_replicas.h"
+
+/* Returns the record of the spec's volume if orca has added it, or NULL. */
+static const Model__VolumeRecord *added_volume(const struct api_cache *cache, const Model__ServiceSpec *spec, size_t index) {
+  const Model__VolumeRecord *record = volume_get(cache, spec->project, PB_STR(spec->volumes[index]->source), "", NULL);
+  return image_volume_belongs_to(record, spec->name) ? record : NULL;
+}
+
+static int check_single_user(const Model__Service *service, const Model__ServiceSpec *spec, const Model__VolumeRecord *record, struct err *err) {
+  const Model__DeployPolicy *deploy = spec->deploy;
+  if (deploy && (deploy->strategy == MODEL__DEPLOY_STRATEGY__CANARY || deploy->strategy == MODEL__DEPLOY_STRATEGY__BLUE_GREEN))
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "volume %s/%s keeps the data of the image's VOLUME, so two revisions cannot run side by side: remove `strategy`, or set "
+                   "`keep_image_volumes = false` to run without the data",
+                   record->project, record->name);
+
+  if (!image_volume_has_single_user(service, spec))
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "volume %s/%s keeps the data of the image's VOLUME for a single replica: mount a volume of your own at %.100s, or set "
+                   "`keep_image_volumes = false` to run without the data",
+                   record->project, record->name, PB_STR(record->image_path));
+  return 0;
+}
+
+int image_volumes_check_service(const struct api_cache *cache, const Model__Service *service, const Model__ServiceSpec *spec, struct err *err) {
+  if (!spec || spec_discards_image_volumes(spec))
+    return 0;
+
+  AUTO_PB Model__ServiceSpec *amended = image_volumes_add_to_spec(cache, spec);
+  for (size_t i = 0; i < amended->n_volumes; i++) {
+    const Model__VolumeRecord *record = added_volume(cache, amended, i);
+    if (record)
+      return check_single_user(service, amended, record, err);
+  }
+  return 0;
+}
+
+/* Applies the remaining rules for volumes, as the agent will. */
+static int check_amended(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster, struct err *err) {
+  AUTO_PB Model__ServiceSpec *amended = image_volumes_add_to_spec(cache, spec);
+  struct err cause;
+  if (amended->n_volumes == spec->n_volumes || spec_check_all(spec, cluster, &cause) < 0) /* other checks report the spec's own faults */
+    return 0;
+
+  if (spec_check_all(amended, cluster, &cause) < 0)
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "invalid with the volume for the image's VOLUME (%.250s): change that, or set `keep_image_volumes = false`", cause.msg);
+  return 0;
+}
+
+static int check_spec(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster, struct err *err) {
+  const Model__Service *old = api_cache_service(cache, spec->project, spec->name, NULL);
+  AUTO_PB Model__Service *planned = old ? (void *)pb_clone(&old->base) : pb_new(&model__service__descriptor);
+  if (replicas_change(cache, spec, old))
+    set_replicas(cache, spec, old, planned);
+
+  if (image_volumes_check_service(cache, planned, spec, err) < 0)
+    return -1;
+  return check_amended(cache, spec, cluster, err);
+}
+
+void image_volumes_check_deploy(const struct api_cache *cache, const struct spec_set *set, struct spec_faults *faults) {
+  const Model__ClusterSpec *cluster = set->cluster ? set->cluster : api_cache_cluster(cache, NULL);
+  size_t index = 0;
+
+  for (size_t i = 0; i < set->service_count; i++) {
+    if (set->services[i]->job)
+      continue;
+
+    struct err err;
+    AUTO_FREE char *path = xasprintf("services[%zu]", index++);
+    if (check_spec(cache, set->services[i], cluster, &err) < 0)
+      spec_fault_add(faults, "", 0, 0, path, "%s", err.msg);
+  }
+}
