@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
+#include "common/spec/spec_table.h"
 #include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/volumes/host_directory.h"
@@ -106,16 +107,27 @@ static json_t *extract_binds(json_t *mounts) {
   return binds;
 }
 
+/* The old contents are saved first, so this fails the operation before it has changed anything. */
+static int check_host_path(const struct run *run, struct err *err) {
+  const struct agent *a = run->a;
+  char path[PATH_MAX];
+  if (host_directory_resolve(run->task, a->core.cluster, path, err) < 0)
+    return -1;
+
+  if (spec_path_below(docker_engine(a->docker)->root, path) || spec_path_below(a->daemon->config.state_dir, path))
+    return err_set(err, ERR_UNPROCESSABLE, "%.150s contains the data of Docker or orca: restore into a volume with `--volume NAME --to VOLUME`",
+                   path);
+  return 0;
+}
+
 static void start_step(struct run *run) {
   const struct agent_core *core = &run->a->core;
   Node__VolumeTask source = *run->task; /* shares its texts */
   source.copy = source.from;
   source.from_defined = !source.from_defined;
 
-  char path[PATH_MAX];
   struct err err;
-  if ((host_directory_is_copy_of(&source) || host_directory_is_copy_of(run->task)) &&
-      host_directory_resolve(run->task, core->cluster, path, &err) < 0) {
+  if ((host_directory_is_copy_of(&source) || host_directory_is_copy_of(run->task)) && check_host_path(run, &err) < 0) {
     on_step_started(run, "", err.msg);
     return;
   }

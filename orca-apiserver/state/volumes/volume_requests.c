@@ -5,6 +5,7 @@
 
 #include "common/bus/pb.h"
 #include "common/mutant.h"
+#include "common/spec/spec_table.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/volumes/volume_links.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
@@ -46,6 +47,18 @@ static int check_unused(const struct api_cache *cache, const Model__VolumeRecord
     if (!instance->job && !jobs_only)
       return err_set(err, ERR_CONFLICT, "%s/%s uses the volume %s: stop it first", instance->project, instance->service, record->name);
   }
+  return 0;
+}
+
+/* A restore or revert empties the host path. */
+static int check_no_backup_target(const struct api_cache *cache, const char *project, const char *name, struct err *err) {
+  const char *path = volume_host_path(cache, project, name);
+  const Model__BackupPolicy *policy = api_settings(cache)->backup;
+
+  for (size_t i = 0; path && policy && i < policy->n_targets; i++)
+    if (spec_path_below(PB_STR(policy->targets[i]->path), path))
+      return err_set(err, ERR_UNPROCESSABLE, "%.150s contains a backup target, which would be deleted: move %.150s elsewhere first", path,
+                     policy->targets[i]->path);
   return 0;
 }
 
@@ -137,6 +150,8 @@ static int join_restore(struct volume_edit *edit, const struct volume_restore *r
   if (named && v->storage == STORAGE(HOST_PATH) && !volume_host_path(edit->cache, links->project, v->name))
     return err_set(err, ERR_UNPROCESSABLE, "no service mounts the host path %s: deploy the service first, or use `--volume %s --to VOLUME`", v->name,
                    v->name);
+  if (named && v->storage == STORAGE(HOST_PATH) && check_no_backup_target(edit->cache, links->project, v->name, err) < 0)
+    return -1;
   snprintf(origin, sizeof origin, "backup %s", request->backup);
   if (named)
     join_filled(edit, open_or_create(edit, links, at), shared, FILL(BACKUP), origin);
@@ -332,6 +347,8 @@ static int join_revert(struct volume_edit *edit, const Model__VolumeRecord *cach
     return -1;
   if (cached->storage == STORAGE(HOST_PATH) && !volume_host_path(edit->cache, cached->project, cached->name))
     return err_set(err, ERR_UNPROCESSABLE, "no service mounts the host path %s: deploy the service first", cached->name);
+  if (cached->storage == STORAGE(HOST_PATH) && check_no_backup_target(edit->cache, cached->project, cached->name, err) < 0)
+    return -1;
   if (!node_found_copy(edit->cache, copy->node, copy->name))
     return err_set(err, ERR_CONFLICT, "node %s does not have copy %u of %s/%s", copy->node, copy->number, cached->project, cached->name);
   Model__VolumeRecord *record = volume_edit_record(edit, cached);

@@ -38,6 +38,13 @@ def test_a_host_path_is_backed_up_and_restored(cluster):
     c.ctl("volume", "revert", f"shop/{name}", "--yes")
     assert read(c, "/box/words") == "later" and (box / "added").exists()
 
+    config = c.infra / "cluster.toml"
+    config.write_text(config.read_text() + "[[backup.targets]]\n" + local(box / "backups"))
+    c.ctl("deploy", cwd=c.infra)
+    for command in (("backup", "restore", "shop/db"), ("volume", "revert", f"shop/{name}")):
+        assert "contains a backup target" in " ".join(c.ctl(*command, "--yes", check=False).stderr.split())
+    assert (box / "added").exists()
+
 
 @pytest.mark.long
 def test_a_host_path_is_verified_and_restored_on_another_node(cluster):
