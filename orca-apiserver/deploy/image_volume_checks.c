@@ -52,6 +52,28 @@ static int check_amended(const struct api_cache *cache, const Model__ServiceSpec
   return 0;
 }
 
+/* A new volume in place of an added one would start empty. */
+static int check_replacement(const struct api_cache *cache, const Model__ServiceSpec *deployed, const Model__ServiceSpec *spec, struct err *err) {
+  if (!deployed || spec_discards_image_volumes(spec))
+    return 0;
+
+  for (size_t i = 0; i < deployed->n_volumes; i++) {
+    const Model__VolumeRecord *record = added_volume(cache, deployed, i);
+    if (!record || spec_uses_volume(spec, record->name))
+      continue;
+
+    const Model__Volume *named = spec_volume_at(spec, PB_STR(deployed->volumes[i]->target));
+    if (!named || named->copy_from || volume_exists(volume_get(cache, spec->project, named->source, "", NULL)))
+      continue;
+
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "volume %s would start empty: to keep the data, first run `orcactl stop %s/%s` and `orcactl volume rename %s/%s %s/%s%s`; "
+                   "otherwise set `keep_image_volumes = false`",
+                   named->source, spec->project, spec->name, spec->project, record->name, spec->project, named->source, spec->identity ? "@1" : "");
+  }
+  return 0;
+}
+
 static int check_spec(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster, struct err *err) {
   const Model__Service *old = api_cache_service(cache, spec->project, spec->name, NULL);
   AUTO_PB Model__Service *planned = old ? (void *)pb_clone(&old->base) : pb_new(&model__service__descriptor);
@@ -59,6 +81,8 @@ static int check_spec(const struct api_cache *cache, const Model__ServiceSpec *s
     set_replicas(cache, spec, old, planned);
 
   if (image_volumes_check_service(cache, planned, spec, err) < 0)
+    return -1;
+  if (check_replacement(cache, api_service_spec(cache, old), spec, err) < 0)
     return -1;
   return check_amended(cache, spec, cluster, err);
 }

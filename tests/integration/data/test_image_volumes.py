@@ -145,6 +145,18 @@ def test_an_adopted_volume_is_never_shared(c):
     assert "single replica" in refusal(c.ctl("rollback", "shop/db", check=False))
 
 
+def test_a_new_volume_replaces_an_adopted_one_only_by_renaming(c):
+    adopt(c)
+    named = service(IMAGE, more=QUICK).replace(":/data", ":/srv/data")
+    stop, rename = re.findall(r"`orcactl ([^`]+)`", refusal(c.deploy("shop", named, check=False)))
+
+    c.ctl(*stop.split())
+    wait_for(lambda: not c.instances("db"))
+    c.ctl(*rename.split())
+    c.deploy("shop", named)
+    assert read(c, WORDS) == "kept"
+
+
 @pytest.mark.parametrize("nodes", [1, pytest.param(2, marks=pytest.mark.long)])
 def test_data_that_is_first_written_on_shutdown_reaches_the_successor(c, nodes):
     saves = f"""command: [sh, -c, "trap 'echo $$VERSION >{WORDS}; exit' TERM; while :; do sleep 0.1; done"]"""
