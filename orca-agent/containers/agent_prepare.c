@@ -124,7 +124,7 @@ static void run_next_step(struct prepare *p) {
 static int explain_missing(struct err *err) {
   const struct err cause = *err;
   return err_set(err, cause.code,
-                 "%.200s; a path that may have held data is not made anew: bring it back or restore its backup, or make the folder on the node",
+                 "%.200s; a path that may have held data is not recreated: mount it again, restore its backup, or create the directory on the node",
                  cause.msg);
 }
 

@@ -20,7 +20,7 @@
 #define PAUSES_MAX 3u
 #define LIVE_SLOWDOWN 3u                /* a pass that competes with the application may be this much slower than one in the pause */
 #define CACHED_MIN (UINT64_C(64) << 20) /* bytes; a smaller snapshot is quickly copied again */
-#define HOOK_REMEDY "write a dump with `pre_hook`"
+#define HOOK_REMEDY "write a dump with `dump_volume` or `pre_hook`"
 
 struct snapshot {
   struct agent *a;
@@ -207,10 +207,13 @@ static void on_copied(void *arg, const struct exec_result *result) {
 
   char *rest;
   s->bytes = strtoull(result->output, &rest, 10);
-  uint64_t pass_ms = strtoull(rest, NULL, 10);
+  uint64_t pass_ms = strtoull(rest, &rest, 10);
+  bool untracked = strtoull(rest, NULL, 10) != 0;
+  uint64_t slowdown = untracked ? 1 : LIVE_SLOWDOWN; /* without tracking, the pause repeats the whole pass */
+
   if (code == SNAPSHOT_TOOL_OK)
     succeed(s);
-  else if (pass_ms > LIVE_SLOWDOWN * s->max_pause_ms && volume_pause_has_writers(s->a, s->copies))
+  else if (pass_ms > slowdown * s->max_pause_ms && volume_pause_has_writers(s->a, s->copies))
     abandon_as_too_slow(s);
   else
     begin_pause(s);

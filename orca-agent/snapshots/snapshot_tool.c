@@ -67,7 +67,7 @@ static int copy_live(const char *from, const char *to, struct err *err) {
     bool idle = !pass.unsettled && !pass.compared;
     bool converging = duration_ms > CHANGE_SLACK_S * INT64_C(1000) && duration_ms < previous_ms / 2;
     if (idle || n == PASSES_MAX || (pass.unsettled && !converging)) {
-      printf("%" PRIu64 " %" PRId64 "\n", source.bytes, duration_ms);
+      printf("%" PRIu64 " %" PRId64 " %d\n", source.bytes, duration_ms, source.untracked);
       return idle ? SNAPSHOT_TOOL_OK : SNAPSHOT_TOOL_CHANGED;
     }
 

@@ -114,6 +114,14 @@ def test_a_writer_that_was_not_paused_is_noticed(trees):
             writer.kill()
 
 
+def test_the_copy_reports_a_file_system_that_does_not_track_changes(trees):
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as top:
+        for one, untracked in ((trees, "0"), (Trees(pathlib.Path(top)), "1")):
+            (one.source / "file").write_text("data")
+            one.run("copy")
+            assert one.output.split()[2] == untracked
+
+
 def test_a_copy_that_does_not_fit_leaves_the_disk_free(tmp_path):
     with small_disk(tmp_path / "disk", 128, "mkfs.ext4") as disk:
         trees = Trees(disk)

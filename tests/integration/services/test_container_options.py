@@ -199,7 +199,7 @@ def test_a_missing_host_path_is_made_only_while_it_has_had_no_data(c, tmp_path):
     wait_for((box / "file").exists, message="its data")
     box.rename(box.with_name("away"))
     c.ctl("restart", "paths/app")
-    wait_for(lambda: any("is not made anew" in one["reason"] for one in c.instances("app?project=paths")), message="a refusal")
+    wait_for(lambda: any("is not recreated" in one["reason"] for one in c.instances("app?project=paths")), message="a refusal")
     c.deploy("paths", service(IMAGE, "link", f'mounts = ["{tmp_path}/linked/link/new:/box"]'), "--no-wait")
     wait_for(lambda: any("prepare" in one["reason"] for one in c.instances("link?project=paths")), message="a link that leads nowhere is refused")
     assert not box.exists() and not (tmp_path / "outside").exists()
