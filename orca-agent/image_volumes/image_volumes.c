@@ -10,6 +10,7 @@
 #include "common/log.h"
 #include "common/spec/rules/spec_image_volumes.h"
 #include "orca-agent/image_volumes/ledger.h"
+#include "orca-agent/image_volumes/prune_guard.h"
 #include "orca-agent/image_volumes/write_tool.h"
 #include "orca-agent/tools/tool_answer.h"
 
@@ -38,6 +39,7 @@ struct image_volumes {
   json_t *populated; /* id of a container that has not been inspected yet → when its creation finished */
   struct loop_timer timer;
   struct waiter *waiters;
+  struct prune_guard *guards;
   bool unsaved;
 
   json_t *scanned; /* {name, retired} of each volume in the running tool; NULL: none runs */
@@ -197,6 +199,10 @@ static void on_killed(void *arg, const struct docker_reply *reply) {
 
 /* ---- deletion ---- */
 
+void image_volumes_release(struct image_volumes *all, const char *name, docker_done_fn *done, void *arg) {
+  prune_guard_release(&all->guards, all->a, name, done, arg);
+}
+
 void image_volumes_forget(struct image_volumes *all, const char *name) {
   Model__ImageVolume *volume = all ? ledger_find(all->ledger, name) : NULL;
   if (!volume)
@@ -243,6 +249,10 @@ static void step(void *arg) {
 
   if (now >= all->next_deletion)
     delete_expired(all);
+
+  for (size_t i = 0; i < all->ledger->n_list; i++)
+    if (all->ledger->list[i]->adopted_as)
+      prune_guard_ensure(&all->guards, all->a, all->ledger->list[i]->name);
 
   if (!all->scanned && (all->outdated || now >= all->next_scan)) {
     start_scan(all);
@@ -391,6 +401,7 @@ void image_volumes_close(struct image_volumes *all) {
 
   loop_timer_cancel(all->a->loop, &all->timer);
   json_decref(all->populated);
+  prune_guards_free(all->guards);
   pb_free(all->ledger);
   free(all->path);
   free(all);

@@ -5,12 +5,13 @@
  *   written     reported to the masters                          kept for 7 days
  *   adopted     a copy of a named volume: only a volume task deletes it
  *
- * All functions accept NULL, for an agent that does not track them. Threads: the loop's. */
+ * Unless noted, functions accept NULL, for an agent that does not track them. Threads: the loop's. */
 #ifndef ORCA_AGENT_IMAGE_VOLUMES_IMAGE_VOLUMES_H
 #define ORCA_AGENT_IMAGE_VOLUMES_IMAGE_VOLUMES_H
 
 #include <jansson.h>
 
+#include "orca-agent/docker/docker.h"
 #include "orca-agent/core/core.h"
 
 struct agent;
@@ -33,5 +34,8 @@ void image_volumes_forget(struct image_volumes *all, const char *name); /* the v
 
 bool image_volumes_exist(const struct image_volumes *all);
 const Model__ImageVolume *image_volumes_find(const struct image_volumes *all, const char *name); /* borrowed; NULL: it is not tracked */
+
+/* Allows Docker to delete an adopted volume. `all` must not be NULL. */
+void image_volumes_release(struct image_volumes *all, const char *name, docker_done_fn *done, void *arg);
 
 #endif

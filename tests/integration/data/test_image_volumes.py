@@ -157,6 +157,18 @@ def test_a_new_volume_replaces_an_adopted_one_only_by_renaming(c):
     assert read(c, WORDS) == "kept"
 
 
+def test_an_adopted_volume_cannot_be_pruned_but_can_be_removed(c):
+    adopt(c)
+    name = anonymous(c)
+    c.ctl("rm", "shop/db", "--purge", "--yes")
+    wait_for(lambda: not c.containers("shop/db"))
+    wait_for(lambda: docker_get(f"/containers/orca-keep-{name}/json"))
+    assert docker_get(f"/volumes/{name}") and name not in docker("volume", "ls", "-q", "--filter", "dangling=true")
+
+    wait_for(lambda: c.ctl("volume", "rm", "shop/db.srv.data", "--yes", check=False).returncode == 0)
+    wait_for(lambda: not docker_get(f"/volumes/{name}"))
+
+
 @pytest.mark.parametrize("nodes", [1, pytest.param(2, marks=pytest.mark.long)])
 def test_data_that_is_first_written_on_shutdown_reaches_the_successor(c, nodes):
     saves = f"""command: [sh, -c, "trap 'echo $$VERSION >{WORDS}; exit' TERM; while :; do sleep 0.1; done"]"""
