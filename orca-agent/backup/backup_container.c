@@ -92,7 +92,7 @@ json_t *backup_container_json(const struct agent *a, const Node__BackupTask *tas
   json_t *mounts = task->cluster ? cluster_files(files) : volumes(a, task, err);
   if (!mounts)
     return NULL;
-  if (task->cluster && task->images)
+  if (task->cluster && task->images && task->images->n_ids)
     json_array_append_new(mounts, tool_container_bind(image_backup_directory(a->image_backup), "/volumes/cluster/images", true));
   /* DAC_OVERRIDE: files of volumes, and a target's folder, may be any user's. What is not to be changed is mounted read-only. */
   json_t *capabilities = fills ? json_pack("[s, s, s, s]", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID") : json_pack("[s]", "DAC_OVERRIDE");

@@ -14,16 +14,21 @@
 
 #define STALL_TIMEOUT (600 * NS_PER_SEC) /* Docker exports a whole image before it sends the first byte */
 #define EVICTED_AT_ONCE 200u
+#define FILES_MAX 65536u
+#define DIGEST_DIGITS 64u
 #define TOOL_OUTPUT_MAX 4096u
 #define CHUNK ((size_t)64 << 10)
 
-/* Unused files are evicted first and after every failure, so a part that a writer finds has been synced. */
+/* Unused files are evicted first and after every failure, so a part that a writer finds has been synced. Damaged parts are deleted before the first
+ * fetch, so it is also intact. */
 struct image_backup {
   struct image_backup_context context;
   char *directory;
 
   Node__BackupTask *task; /* NULL: idle. The agent's heap wipes its secrets when it is freed */
   struct bus_call *call;
+  char **unverified; /* paths in the cache, verified from the last; NULL: not listed yet */
+  size_t unverified_count;
   size_t at; /* the image that is being fetched */
   struct bus_call *stream;
   struct image_cache_writer *writer;
@@ -33,6 +38,7 @@ struct image_backup {
 
 static void evict(struct image_backup *backup);
 static void fetch_next(struct image_backup *backup);
+static void verify_next(struct image_backup *backup);
 
 static void end_fetch(struct image_backup *backup) {
   if (backup->stream)
@@ -46,20 +52,49 @@ static void reset(void *arg) {
   end_fetch(backup);
   child_cancel(&backup->tool);
   pb_free(TAKE(backup->task));
+  free_strings(TAKE(backup->unverified), backup->unverified_count);
+  backup->unverified_count = 0;
   backup->call = NULL;
   backup->at = 0;
 }
 
-static void fail(struct image_backup *backup, const char *why) {
-  reply_error(&backup->call, ERR_IO, "preparing the image cache: %s", why);
+static void finish(struct image_backup *backup) {
+  backup->context.prepared(backup->context.arg, backup->call, backup->task);
   reset(backup);
+}
+
+static void report_progress(struct image_backup *backup, const char *step, uint32_t percent) {
+  Node__BackupItem progress = NODE__BACKUP_ITEM__INIT;
+  progress.step = PB_BORROW(step);
+  PB_SET(&progress, percent, percent);
+  bus_push(backup->call, NODE_ITEM(BACKUP, .backup = &progress)); /* dropped without credit */
+}
+
+static void mark_incomplete(struct image_backup *backup, const char *why) {
+  Node__BackupImages *images = backup->task->images;
+  if (!images->error) {
+    images->error = xstrdup(why);
+    pb_make_utf8(images->error);
+  }
+  PB_SET(backup->task->label, gap, MODEL__BACKUP_GAP__GAP_IMAGES);
+}
+
+/* The state and the keys are saved even if the cache is unusable. A task without images does not read it. */
+static void skip_all_images(struct image_backup *backup, const char *why) {
+  Node__BackupImages *images = backup->task->images;
+  log_warn("the image cache is unusable, so the cluster's backup contains no images", "error", why);
+  mark_incomplete(backup, why);
+
+  while (images->n_ids)
+    free(images->ids[--images->n_ids]);
+  finish(backup);
 }
 
 static void run_tool(struct image_backup *backup, const char *const *argv, child_fn *done) {
   const struct subprocess_options options = {.argv = argv, .output_max = TOOL_OUTPUT_MAX, .errors_too = true};
   struct err err;
   if (child_start(&backup->tool, backup->context.loop, &options, STALL_TIMEOUT, done, backup, &err) < 0)
-    fail(backup, err.msg);
+    skip_all_images(backup, err.msg);
 }
 
 /* ---- fetching ---- */
@@ -70,11 +105,7 @@ static void skip_image(struct image_backup *backup, const char *why) {
   assert(backup->at < images->n_ids);
   log_warn("an image is missing from the cluster's backup", "image", images->ids[backup->at], "error", why);
 
-  if (!images->error) {
-    images->error = xstrdup(why);
-    pb_make_utf8(images->error);
-  }
-  PB_SET(backup->task->label, gap, MODEL__BACKUP_GAP__GAP_IMAGES);
+  mark_incomplete(backup, why);
   free(images->ids[backup->at]);
   images->ids[backup->at] = images->ids[--images->n_ids];
 
@@ -142,15 +173,11 @@ static void fetch_next(struct image_backup *backup) {
   while (backup->at < images->n_ids && image_cache_has(backup->directory, images->ids[backup->at]))
     backup->at++;
   if (backup->at == images->n_ids) {
-    backup->context.prepared(backup->context.arg, backup->call, backup->task);
-    reset(backup);
+    finish(backup);
     return;
   }
 
-  Node__BackupItem progress = NODE__BACKUP_ITEM__INIT;
-  progress.step = PB_BORROW("collecting images");
-  PB_SET(&progress, percent, (uint32_t)(100 * backup->at / images->n_ids));
-  bus_push(backup->call, NODE_ITEM(BACKUP, .backup = &progress)); /* dropped without credit */
+  report_progress(backup, "collecting images", (uint32_t)(100 * backup->at / images->n_ids));
 
   Node__FetchImage fetch = NODE__FETCH_IMAGE__INIT;
   Node__Call call = NODE__CALL__INIT;
@@ -163,11 +190,66 @@ static void fetch_next(struct image_backup *backup) {
   loop_timer_in(backup->context.loop, &backup->stall, STALL_TIMEOUT);
 }
 
+/* ---- verification ---- */
+
+static const char *name_of(const char *path) {
+  return strrchr(path, '/') + 1;
+}
+
+static void on_damaged_part_deleted(void *arg, const struct child_result *result) {
+  if (result->status)
+    skip_all_images(arg, result->late ? "rm timed out" : result->output);
+  else
+    verify_next(arg);
+}
+
+/* An unreadable part is kept: it may be intact, and the last copy. */
+static void on_hashed(void *arg, const struct child_result *result) {
+  struct image_backup *backup = arg;
+  if (result->status) {
+    skip_all_images(backup, result->late ? "sha256sum timed out" : result->output);
+    return;
+  }
+
+  AUTO_FREE char *path = backup->unverified[--backup->unverified_count];
+  if (strncmp(result->output, name_of(path), DIGEST_DIGITS) == 0) {
+    verify_next(backup);
+    return;
+  }
+
+  log_warn("deleting a damaged part of a cached image", "path", path);
+  run_tool(backup, (const char *const[]){"rm", "-f", "--", path, NULL}, on_damaged_part_deleted);
+}
+
+static void verify_next(struct image_backup *backup) {
+  for (; backup->unverified_count; backup->unverified_count--) {
+    char *path = backup->unverified[backup->unverified_count - 1];
+    if (strlen(name_of(path)) == DIGEST_DIGITS) {
+      report_progress(backup, "verifying images", 0);
+      run_tool(backup, (const char *const[]){"sha256sum", "--zero", "--", path, NULL}, on_hashed);
+      return;
+    }
+    free(path);
+  }
+  fetch_next(backup);
+}
+
+/* Hashes each part once per backup. With no image IDs, every file counts as unused. */
+static void verify(struct image_backup *backup) {
+  struct err err;
+  if (!backup->unverified && image_cache_unused(backup->directory, NULL, 0, FILES_MAX, &backup->unverified, &backup->unverified_count, &err) < 0)
+    skip_all_images(backup, err.msg);
+  else if (backup->unverified_count == FILES_MAX)
+    skip_all_images(backup, "the image cache has too many files");
+  else
+    verify_next(backup);
+}
+
 /* ---- eviction ---- */
 
 static void on_evicted(void *arg, const struct child_result *result) {
   if (result->status)
-    fail(arg, result->late ? "rm timed out" : result->output);
+    skip_all_images(arg, result->late ? "rm timed out" : result->output);
   else
     evict(arg);
 }
@@ -178,7 +260,7 @@ static void evict(struct image_backup *backup) {
   size_t count;
   struct err err;
   if (image_cache_unused(backup->directory, images->ids, images->n_ids, EVICTED_AT_ONCE, &paths, &count, &err) < 0) {
-    fail(backup, err.msg);
+    skip_all_images(backup, err.msg);
     return;
   }
 
@@ -188,7 +270,7 @@ static void evict(struct image_backup *backup) {
   if (count)
     run_tool(backup, argv, on_evicted);
   else
-    fetch_next(backup);
+    verify(backup);
   free_strings(paths, count);
 }
 
@@ -217,7 +299,7 @@ void image_backup_prepare(struct image_backup *backup, struct bus_call *call, co
   bus_answer_on(call, &ops, backup);
 
   if (file_mkdir_p(backup->directory, 0700, &err) < 0)
-    fail(backup, err.msg);
+    skip_all_images(backup, err.msg);
   else
     evict(backup);
 }

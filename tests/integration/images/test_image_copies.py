@@ -1,5 +1,6 @@
 """Built and pushed images outlive their node and their cluster. Each worker has a Docker Engine of its own."""
 import contextlib
+import hashlib
 import json
 import os
 import shutil
@@ -138,6 +139,26 @@ def test_a_single_server_backs_up_its_image_and_gets_it_back(site):
     docker("rmi", image)
     c.deploy("shop", PUSHED)
     assert [one["Image"] for one in c.running("shop/pushed")] == [image]
+
+
+def test_a_backup_repairs_a_damaged_cache_and_survives_an_unusable_one(site):
+    c = site.c
+    (c.infra / "cluster.toml").write_text(settings(local(c.dir / "disk")))
+    site.stack.callback(docker, "rmi", site.push(), check=False)
+    c.deploy("shop", PUSHED)
+    c.ctl("backup", "key")
+
+    cache = c.run / "state/agent/image-cache"
+    part = max(cache.iterdir(), key=lambda path: path.stat().st_size)
+    part.write_bytes(bytes(part.stat().st_size))
+    c.ctl("backup", "create", "_/cluster")
+    assert hashlib.sha256(part.read_bytes()).hexdigest() == part.name
+
+    shutil.rmtree(cache)
+    cache.write_text("not a directory")
+    done = c.ctl("backup", "create", "_/cluster", check=False)
+    assert "images are missing" in done.stdout + done.stderr
+    assert [one["state"] for one in c.api("GET", "/api/v1/backups").json()["backups"] if one["id"] == "_.cluster.3"] == ["incomplete"]
 
 
 @pytest.mark.long
