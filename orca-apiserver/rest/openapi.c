@@ -150,7 +150,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"BackupInitDone", OBJECT(F("target", STR) "," F("missing", INT))},
   {"Operation", OBJECT(F("id", STR) "," F("kind", STR) "," F("state", STR) "," F("phase", STR) "," F("error", STR) "," F("cancel_requested", BOOL) "," F("by", STR) ","
       F("created", TIME) "," F("ended", TIME) "," F("progress", OBJECT(F("done", INT) "," F("total", INT))) ","
-      F("steps", LIST(OBJECT(F("kind", STR) "," F("subject", STR) "," F("state", STR) "," F("detail", STR)))))},
+      F("steps", LIST(OBJECT(F("kind", STR) "," F("subject", STR) "," F("state", STR) "," F("blocked", BOOL) "," F("detail", STR)))))},
   {"Operations", OBJECT(F("operations", LIST(REF("Operation"))))},
   {"LostPath", OBJECT(F("volume", STR))},
   {"RecoveryOrder", "{\"type\":\"object\",\"additionalProperties\":false,\"properties\":{" F("restores", LIST(STR)) "}}"},

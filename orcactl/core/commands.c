@@ -272,12 +272,12 @@ const struct ctl_command ctl_commands[] = {
   {"operations", "VERB", 0, 0, NULL, "long-running operations, such as a disaster recovery", "They run in the cluster, and continue when orcactl exits or a master restarts.", NULL, {{0}}},
   {"operations list", "", 0, 0, cmd_operations_list, "list running operations, and those of the last 7 days", NULL, "orcactl operations list", {{0}}},
   {"operations follow", "ID", 1, 1, cmd_operations_follow, "print an operation's progress until it ends", "The exit code is 0 only if it succeeds.", "orcactl operations follow restore-cluster-812", {{0}}},
-  {"operations cancel", "ID", 1, 1, cmd_operations_cancel, "stop an operation from starting further steps", NULL, "orcactl operations cancel restore-cluster-812", {{0}}},
+  {"operations cancel", "ID", 1, 1, cmd_operations_cancel, "stop an operation from starting further steps, or close a failed one", NULL, "orcactl operations cancel restore-cluster-812", {{0}}},
   {"operations retry", "ID", 1, 1, cmd_operations_retry, "resume a failed or cancelled operation", "Steps that have succeeded are not repeated.", "orcactl operations retry restore-cluster-812", {{0}}},
   {"restore-cluster", "TARGET", 1, 1, cmd_restore_cluster, "make an empty machine the master of a lost cluster",
    "TARGET is a folder or https://ENDPOINT/BUCKET of [[backup.targets]]; for a bucket, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY must be set. Asks for the\n"
    "recovery key, restores keys, state and images, and shows a plan. After confirmation it restores volumes and archived PostgreSQL clusters,\n"
-   "and waits until all services are ready. Add new servers meanwhile. Run it as root; run it again to resume.",
+   "and waits until all services are ready, or the recovery needs more servers. Run it as root; run it again to resume.",
    "orcactl restore-cluster /mnt/backups --dry-run\norcactl restore-cluster https://s3.example.com/my-backups --address 10.0.0.9",
    {{"dry-run", 'n', NULL, "read and check the backup, and change nothing"},
     {"skip-images", 0, NULL, "do not restore built and pushed images, for example if they are damaged"},

@@ -43,9 +43,9 @@ static void advance(const struct controller_context *ctx, const Model__Operation
     operation_put(ctx->cache, operation, txn);
 }
 
-/* An unfinished operation stays, because only its record can resume it. */
+/* An open operation stays, because only its record can resume it. */
 static bool has_expired(const Model__Operation *operation, int64_t now_ms) {
-  return operation->state == OPERATION(SUCCEEDED) && now_ms - operation->ended_ms > KEPT_MS;
+  return !operation_is_open(operation) && now_ms - operation->ended_ms > KEPT_MS;
 }
 
 static void run(void *arg) {

@@ -7,17 +7,13 @@
 #include "orca-apiserver/controllers/operations/restore_steps.h"
 #include "orca-apiserver/state/backups/archived_databases.h"
 #include "orca-apiserver/state/backups/backup_records.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 
 #define BACKUP_ATTEMPTS 3u
 #define BACKUP_RETRY_MS 10000
 
 /* ---- volumes ---- */
-
-static bool is_new(const struct operation_round *round, const Model__VolumeRecord *volume) {
-  const Model__VolumeCopy *copy = volume_current(volume);
-  return copy && copy->from_archive && copy->since_ms >= round->operation->created_ms && volume->state != MODEL__VOLUME_STATE__VOLUME_LOST;
-}
 
 static int reset_member(const struct operation_round *round, const Model__ServiceSpec *spec, const Model__VolumeRecord *volume,
                         struct storec_txn *txn, struct err *err) {
@@ -51,7 +47,7 @@ static void place_member(const struct operation_round *round, const Model__Servi
   if (rc == 0)
     rc = reset_member(round, spec, volume, round->txn, &err);
   if (rc < 0)
-    operation_set_step(step, OPERATION(RUNNING), "waiting: %s", err.msg);
+    operation_set_step(step, OPERATION(RUNNING), "%s: %s", err.code == ERR_UNPROCESSABLE ? STEP_BLOCKED : "delayed", err.msg);
 }
 
 /* Its data may be newer than the archive. */
@@ -73,7 +69,7 @@ static bool place_members(const struct operation_round *round, const Model__Serv
       operation_set_step(step, OPERATION(RUNNING), "creating the volume of member %u", member);
       return false;
     }
-    if (!volume || is_new(round, volume) || volume_is_reachable(round->cache, volume))
+    if (!volume || recovery_volume_is_new(round->operation, volume) || volume_is_reachable(round->cache, volume))
       continue;
 
     const Model__VolumeOperation *last = volume->last_operation;
@@ -111,7 +107,7 @@ static void back_up(const struct operation_round *round, const Model__Service *s
   }
 
   if (failures >= BACKUP_ATTEMPTS)
-    operation_set_step(step, OPERATION(FAILED), "it runs, but cannot write to its archive: %s", PB_STR(failed->error));
+    operation_set_step(step, OPERATION(FAILED), "the database is running, but cannot write to its archive: %s", PB_STR(failed->error));
   if (failures >= BACKUP_ATTEMPTS || (failed && round->now_ms - failed->ended_ms < BACKUP_RETRY_MS))
     return;
 
@@ -121,7 +117,7 @@ static void back_up(const struct operation_round *round, const Model__Service *s
   struct err err;
   backup_subject_find(round->cache, service->project, service->name, &subject);
   if (backup_add_records(round->cache, &subject, &request, round->txn, &numbers, &err) < 0)
-    operation_set_step(step, OPERATION(FAILED), "it runs, but its backup was refused: %s", err.msg);
+    operation_set_step(step, OPERATION(FAILED), "the database is running, but its backup was refused: %s", err.msg);
 }
 
 void restore_database_advance(const struct operation_round *round, Model__OperationStep *step) {

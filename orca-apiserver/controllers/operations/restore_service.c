@@ -88,11 +88,11 @@ enum restored_service restore_service_judge(const struct operation_round *round,
   }
 
   if (*view->lost) {
-    operation_set_step(step, OPERATION(RUNNING), "waiting: %s. Remove lost servers with `orcactl node rm` or `orcactl master rm`", view->lost);
+    operation_set_step(step, OPERATION(RUNNING), STEP_BLOCKED ": %s. Remove lost servers with `orcactl node rm` or `orcactl master rm`", view->lost);
     return RESTORED_UNPLACED;
   }
   if (strcmp(view->status, "pending") == 0) {
-    operation_set_step(step, OPERATION(RUNNING), "waiting: %s", view->last_error);
+    operation_set_step(step, OPERATION(RUNNING), STEP_BLOCKED ": %s", view->last_error);
     return RESTORED_UNPLACED;
   }
 

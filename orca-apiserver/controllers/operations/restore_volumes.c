@@ -19,6 +19,15 @@ static bool all_present(const struct api_cache *cache, const Model__Backup *back
   return true;
 }
 
+static bool has_unreachable_new_volume(const struct operation_round *round, const Model__Backup *backup, const Model__OperationStep *step) {
+  for (size_t i = 0; i < step->n_items; i++) {
+    const Model__VolumeRecord *volume = volume_get(round->cache, backup->project, step->items[i], backup_restore_slot(round->cache, backup), NULL);
+    if (recovery_volume_is_new(round->operation, volume) && !volume_is_reachable(round->cache, volume))
+      return true;
+  }
+  return false;
+}
+
 static const Model__Backup *best_backup(const struct api_cache *cache, const Model__Backup *planned, const Model__OperationStep *step) {
   struct api_records all = api_records_of(cache, API_BACKUPS, planned->project, planned->service);
   const Model__Backup *best = planned;
@@ -66,7 +75,8 @@ static void request(const struct operation_round *round, const Model__Backup *ba
 
   struct err err;
   if (dry_run(round, requested, &err) < 0) {
-    operation_set_step(step, OPERATION(RUNNING), "waiting%s: %s", err.code == ERR_UNPROCESSABLE ? " for a server (`orcactl node add`)" : "", err.msg);
+    operation_set_step(step, OPERATION(RUNNING), "%s: %s",
+                       err.code == ERR_UNPROCESSABLE ? STEP_BLOCKED " for a server (`orcactl node add`)" : "delayed", err.msg);
     return;
   }
 
@@ -104,6 +114,11 @@ void restore_volumes_advance(const struct operation_round *round, Model__Operati
   else if (all_present(cache, backup, step, INT64_MAX))
     operation_set_step(step, OPERATION(SUCCEEDED), "not restored: a node has these volumes again. `orcactl backup restore %s` replaces them",
                        step->subject);
+  else if (has_unreachable_new_volume(round, backup, step))
+    operation_set_step(
+        step, OPERATION(FAILED),
+        "a volume was restored or reset since the recovery began, and is unreachable: start its node, or replace it with `orcactl backup restore %s`",
+        step->subject);
   else if (scan && !scan->ended_ms)
     operation_set_step(step, OPERATION(RUNNING), "listing the backups in the targets");
   else

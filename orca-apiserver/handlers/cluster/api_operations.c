@@ -28,6 +28,7 @@ static void operation_json(const Model__Operation *operation, struct api_json *j
     api_json_str(json, "subject", PB_STR(step->subject));
     api_json_str(json, "state", operation_state_name(step->state));
     api_json_str(json, "detail", PB_STR(step->detail));
+    api_json_bool(json, "blocked", operation_step_is_blocked(step));
     api_json_object_end(json);
   }
   api_json_array_end(json);
@@ -83,11 +84,11 @@ static int build_cancel(struct api_write *w, struct storec_txn *txn, struct err 
   const Model__Operation *stored = find(w->request, err);
   if (!stored)
     return -1;
-  if (stored->state != OPERATION(RUNNING))
+  if (!operation_is_open(stored))
     return err_set(err, ERR_CONFLICT, "operation %s has already ended (%s)", stored->id, operation_state_name(stored->state));
 
   Model__Operation operation = *stored;
-  PB_SET(&operation, cancel_requested, true);
+  operation_cancel(&operation);
   operation_put(&w->api->cache, &operation, txn);
   return 0;
 }

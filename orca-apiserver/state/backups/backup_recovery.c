@@ -207,7 +207,12 @@ bool recovery_has_failed(const struct api_cache *cache, const Model__Backup *b) 
 
 const Model__Operation *recovery_unfinished(const struct api_cache *cache) {
   const Model__Operation *operation = operation_newest(cache, OPERATION_RESTORE_CLUSTER);
-  return operation && operation->state != OPERATION(SUCCEEDED) ? operation : NULL;
+  return operation && operation_is_open(operation) ? operation : NULL;
+}
+
+bool recovery_volume_is_new(const Model__Operation *recovery, const Model__VolumeRecord *volume) {
+  const Model__VolumeCopy *copy = volume_current(volume);
+  return copy && copy->since_ms >= recovery->created_ms && volume->state != MODEL__VOLUME_STATE__VOLUME_LOST;
 }
 
 bool recovery_restores_database(const struct api_cache *cache, const Model__Service *service) {
@@ -222,7 +227,7 @@ bool recovery_restores_database(const struct api_cache *cache, const Model__Serv
 
 bool recovery_restores_volume(const struct api_cache *cache, const Model__VolumeRecord *volume) {
   const Model__Operation *operation = recovery_unfinished(cache);
-  if (!operation)
+  if (!operation || recovery_volume_is_new(operation, volume))
     return false;
 
   const Model__Service *database = archived_database_of_volume(cache, volume);

@@ -50,8 +50,10 @@ void recovery_release(struct volume_edit *edit, const struct recovery_plan *plan
 #define RECOVERY_STEP_DATABASE "database" /* subject: PROJECT/NAME */
 #define RECOVERY_STEP_SERVICE "service"   /* likewise */
 
-/* Returns the newest recovery unless it has succeeded, else NULL. */
+/* Returns the newest recovery if it is running or has failed, else NULL. */
 const Model__Operation *recovery_unfinished(const struct api_cache *cache);
+/* Returns whether the volume was restored or reset since the recovery began. The recovery must not replace it, even if its node is down. */
+bool recovery_volume_is_new(const Model__Operation *recovery, const Model__VolumeRecord *volume);
 /* Returns whether the unfinished recovery has yet to restore this database. */
 bool recovery_restores_database(const struct api_cache *cache, const Model__Service *service);
 /* Returns whether the unfinished recovery has yet to replace this volume, so that its lost node can be removed. */

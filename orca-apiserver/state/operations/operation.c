@@ -80,6 +80,21 @@ void operation_retry(Model__Operation *operation, int64_t now_ms) {
   }
 }
 
+bool operation_is_open(const Model__Operation *operation) {
+  return operation->state != OPERATION(SUCCEEDED) && operation->state != OPERATION(CANCELLED);
+}
+
+void operation_cancel(Model__Operation *operation) {
+  assert(operation_is_open(operation));
+  PB_SET(operation, state, OPERATION(RUNNING));
+  PB_SET(operation, ended_ms, 0);
+  PB_SET(operation, cancel_requested, true);
+}
+
+bool operation_step_is_blocked(const Model__OperationStep *step) {
+  return step->state == OPERATION(RUNNING) && strncmp(PB_STR(step->detail), STEP_BLOCKED, strlen(STEP_BLOCKED)) == 0;
+}
+
 Model__OperationStep *operation_find_step(const Model__Operation *operation, const char *kind, const char *subject) {
   for (size_t i = 0; i < operation->n_steps; i++)
     if (strcmp(PB_STR(operation->steps[i]->kind), kind) == 0 && strcmp(PB_STR(operation->steps[i]->subject), subject) == 0)

@@ -166,6 +166,11 @@ int cmd_backup_restore(struct ctl *ctl) {
     return ctl_usage(ctl, "--to, --volume and --node are for one backup, not for --all");
   if (recovery_read(ctl, &recovering, &failed, &err) < 0)
     return ctl_fail(ctl, &err);
+
+  /* With no failed restore to repeat, a retry could report success without restoring anything. */
+  if (recovering && !failed && recovery_check_not_failed(ctl, &err) < 0)
+    return ctl_fail(ctl, &err);
+
   int rc = recovering ? recovery_continue(ctl, NULL) : failed ? restore_failed(ctl, failed) : restore_newest(ctl, NULL);
   json_decref(failed);
   return rc;

@@ -2,10 +2,13 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "common/clock.h"
 #include "common/json.h"
 #include "orcactl/commands/data/backup_follow.h"
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
+
+#define BLOCKED_MS 10000 /* an instance is also pending briefly before it is scheduled */
 
 static const struct api_collection operations = {"/api/v1/operations", "an operation's ID"};
 
@@ -40,22 +43,38 @@ static int report_end(struct ctl *ctl, const json_t *operation) {
   return ctl_error(ctl, ERR_IO, "operation %s %s%s%s", json_text(operation, "id"), state, *error ? ": " : "", error);
 }
 
-int operation_follow(struct ctl *ctl, const char *id) {
+int operation_get(struct ctl *ctl, const char *id, json_t **ret, struct err *err) {
   char path[512];
+  if (api_item_path(&operations, id, "", path, err) < 0)
+    return -1;
+  return backup_get(ctl, path, ret, err);
+}
+
+int operation_follow_until(struct ctl *ctl, const char *id, bool (*is_blocked)(const json_t *operation), json_t **ret_blocked) {
   struct err err;
-  if (api_item_path(&operations, id, "", path, &err) < 0)
-    return ctl_fail(ctl, &err);
+  int64_t last_active = monotonic_ms();
 
   AUTO_JSON json_t *shown = json_object();
   ctl_set_interrupt_note("the operation continues in the cluster: see `orcactl operations list`");
   for (;; backup_pause()) {
     AUTO_JSON json_t *operation = NULL;
-    if (backup_get(ctl, path, &operation, &err) < 0)
+    if (operation_get(ctl, id, &operation, &err) < 0)
       return ctl_fail(ctl, &err);
 
     if (ctl->output != CTL_JSON)
       print_changes(operation, shown);
     if (*json_text(operation, "ended"))
       return report_end(ctl, operation);
+
+    if (!is_blocked || !is_blocked(operation)) {
+      last_active = monotonic_ms();
+    } else if (monotonic_ms() - last_active >= BLOCKED_MS) {
+      *ret_blocked = TAKE(operation);
+      return CTL_OK;
+    }
   }
+}
+
+int operation_follow(struct ctl *ctl, const char *id) {
+  return operation_follow_until(ctl, id, NULL, NULL);
 }

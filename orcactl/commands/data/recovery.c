@@ -177,23 +177,83 @@ static int follow_restores(struct ctl *ctl, const json_t *state) {
 
   if (worst == CTL_OK)
     ctl_say(ctl, "The volumes are restored: `orcactl status` shows whether the services are ready.\n");
+  else
+    fputs("Some restores failed: fix their cause, then `orcactl backup restore PROJECT/NAME` retries them.\n", stderr);
   return worst;
+}
+
+/* Services may depend on a blocked one, so only steps that restore data count as progress. */
+static bool is_blocked(const json_t *operation) {
+  bool blocked = false;
+  json_each(step, json_object_get(operation, "steps")) {
+    if (json_flag(step, "blocked"))
+      blocked = true;
+    else if (strcmp(json_text(step, "state"), "running") == 0 && strcmp(json_text(step, "kind"), "service") != 0)
+      return false;
+  }
+  return blocked;
+}
+
+/* Scripts add the other servers after this command, so waiting for them is not a failure. */
+static int report_blocked(struct ctl *ctl, const json_t *operation) {
+  if (ctl->output == CTL_JSON)
+    ctl_print_json(ctl, operation);
+
+  int rc = CTL_OK;
+  view_say(stderr, "The recovery is NOT finished. These steps remain:");
+  json_each(step, json_object_get(operation, "steps")) {
+    const char *state = json_text(step, "state");
+    if (strcmp(state, "succeeded") != 0)
+      view_say(stderr, "  %s %s: %s", json_text(step, "kind"), json_text(step, "subject"), json_text(step, "detail"));
+    if (strcmp(state, "failed") == 0)
+      rc = CTL_FAILED;
+  }
+
+  view_say(stderr, "It continues in the cluster. Add the missing servers, then run `orcactl operations follow %s`", json_text(operation, "id"));
+  return rc;
 }
 
 static int follow(struct ctl *ctl, const json_t *state) {
   const char *id = json_text(state, "operation");
-  int rc = *id ? operation_follow(ctl, id) : follow_restores(ctl, state);
+  if (!*id)
+    return follow_restores(ctl, state);
 
-  if (rc != CTL_OK)
-    fputs("Some steps are not finished: fix their cause, then `orcactl backup restore --all` tries only those again.\n", stderr);
-  else if (*id)
+  AUTO_JSON json_t *blocked = NULL;
+  int rc = operation_follow_until(ctl, id, is_blocked, &blocked);
+  if (blocked)
+    return report_blocked(ctl, blocked);
+
+  if (rc == CTL_OK)
     ctl_say(ctl, "The cluster runs, and all services are ready.\n");
+  else
+    view_say(stderr, "Some steps are not finished: fix their cause, then `orcactl operations retry %s` retries them.", id);
   return rc;
+}
+
+int recovery_check_not_failed(struct ctl *ctl, struct err *err) {
+  AUTO_JSON json_t *state = NULL;
+  if (backup_get(ctl, PATH, &state, err) < 0)
+    return -1;
+
+  const char *id = json_text(state, "operation");
+  if (!*id)
+    return 0;
+
+  AUTO_JSON json_t *operation = NULL;
+  if (operation_get(ctl, id, &operation, err) < 0)
+    return -1;
+  if (strcmp(json_text(operation, "state"), "failed") != 0)
+    return 0;
+
+  return err_set(err, ERR_CONFLICT,
+                 "nothing was restored: a failed recovery is still open. Run `orcactl operations retry %s` or `orcactl operations cancel %s`. After "
+                 "that, --all replaces the volumes of every service",
+                 id, id);
 }
 
 int recovery_continue(struct ctl *ctl, const char *local_node) {
   struct err err;
-  ctl_set_interrupt_note(CONTINUE " the recovery");
+  ctl_set_interrupt_note("`orcactl status` shows how to continue the recovery");
   if (scan_again(ctl, &err) < 0)
     return ctl_fail(ctl, &err);
   if (local_node && report_lost_paths(ctl, local_node, &err) < 0)

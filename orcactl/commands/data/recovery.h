@@ -7,6 +7,8 @@
 /* *ret_open: the cluster is held, or the restores that ended its hold are not over. *ret_failed: the services, as {project, service, slot}, whose
  * restore has failed then; NULL: there are none. The caller decrefs it. */
 int recovery_read(struct ctl *ctl, bool *ret_open, json_t **ret_failed, struct err *err);
+/* Fails with the remedy if a failed recovery is still open. */
+int recovery_check_not_failed(struct ctl *ctl, struct err *err);
 /* Continues wherever it is. Returns the exit code: the worst of all. */
 int recovery_continue(struct ctl *ctl, const char *local_node); /* the name of this machine's node; NULL: unknown */
 

@@ -1,5 +1,4 @@
 """Three servers are destroyed, and the steps of docs/cluster/recovery.md bring everything back from one S3 bucket."""
-import concurrent.futures
 import contextlib
 import json
 import subprocess
@@ -154,27 +153,26 @@ def add_server(master, node, command):
 
 
 def recover(stack, remains):
-    background = stack.enter_context(concurrent.futures.ThreadPoolExecutor())
     first, *others = (stack.enter_context(SystemdNode(name)) for name in ("new1", "new2", "n3"))
     for node in (first, *others):
         trust(node, remains.ca)
     first.install(DEBS)
-    restore, remove, add = command_blocks("cluster/recovery.md", "All machines are lost", {
+    restore, remove, add, follow = command_blocks("cluster/recovery.md", "All machines are lost", {
         "https://s3.example.com/my-backups": remains.bucket, "ACCESS-KEY": ACCESS_KEY, "SECRET-KEY": SECRET_KEY,
-        "192.0.2.20": first.address, "192.0.2.21": others[0].address, "192.0.2.22": others[1].address})[:3]
+        "192.0.2.20": first.address, "192.0.2.21": others[0].address, "192.0.2.22": others[1].address})[:4]
 
-    command = background.submit(first.run, "sh", "-c", f"exec >/root/output 2>&1\n{restore}", data=remains.key.encode(), check=False, timeout=1500)
+    command = first.run("sh", "-c", f"exec >/root/output 2>&1\n{restore}", data=remains.key.encode(), check=False, timeout=1500)
     stack.callback(lambda: print(first.sh("cat /root/output; orcactl status", check=False)))
-    wait_for(lambda: command.done() or "add a server for member 2" in first.sh("cat /root/output", check=False), 600, every=2)
     plan = first.sh("cat /root/output")
-    assert not command.done(), plan
+    assert command.returncode == 0 and "NOT finished" in plan and "add a server for member 2" in plan, plan
 
     first.sh("set -e\n" + (remove if "Node n2 does not answer" in plan else remove.replace("n2", "n1")))
     for text in (plan, first.sh("orcactl status", check=False)):
         assert f"{remains.bucket}/wal" in text and "volume reset shop/" not in text and "member replace" not in text, text
     for node, line in zip(others, add.splitlines()):
         add_server(first, node, line)
-    assert command.result().returncode == 0
+    operation = json.loads(first.sh("orcactl operations list -o json"))["operations"][0]["id"]
+    first.sh("exec >>/root/output 2>&1\n" + follow.replace("restore-cluster-812", operation), timeout=1500)
     return first
 
 

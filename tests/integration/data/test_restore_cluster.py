@@ -6,7 +6,7 @@ import subprocess
 import time
 
 import pytest
-from backups import backups, container, deploy, in_background, inside, local, read, service, settings, write
+from backups import backups, container, deploy, inside, local, read, service, settings, write
 from orca import BIN, Cluster, busybox_image, docker, wait_for
 
 IMAGE = f"orca-test/keeper-{os.getpid()}:1"
@@ -118,7 +118,7 @@ def test_a_living_worker_keeps_its_volume_and_the_master_gets_its_newest_backup(
     assert not c.containers("shop/db")
     if target != "mounted":
         assert "Backups may be missing from the plan" in asked.stdout
-        assert "tries only those again" in c.ctl("backup", "restore", "--all", "--yes", check=False).stderr
+        assert "orcactl operations retry restore-cluster-" in c.ctl("backup", "restore", "--all", "--yes", check=False).stderr
         (c.dir / "away").rename(c.dir / "disk/shop")
     c.ctl("backup", "restore", "--all", "--yes")
     assert read(c) == "after-the-state"
@@ -156,7 +156,7 @@ def test_after_the_loss_of_all_machines_the_last_scheduled_backups_are_restored(
 
     c.ctl("volume", "reset", "shop/unsaved", "--yes")
     write(c, "after-the-recovery")
-    assert "all services are ready" in c.ctl("backup", "restore", "--all", "--yes").stdout
+    assert "all services are ready" in restore_cluster(c, key).stdout
     assert read(c) == "after-the-recovery"
 
 
@@ -179,11 +179,8 @@ def test_a_recovery_waits_for_a_server_and_survives_its_client_its_master_and_a_
     assert restore_cluster(c, key).returncode == 0
     return_held(c, key)
 
-    with in_background(c, "backup", "restore", "--all", "--yes") as client:
-        try:
-            wait_for(lambda: "waiting for a server" in operation(c)["steps"][0]["detail"], 90, every=0.5)
-        finally:
-            client.kill()
+    said = c.ctl("backup", "restore", "--all", "--yes", timeout=120).stderr
+    assert "NOT finished" in said and "waiting for a server" in said and f"operations follow {operation(c)['id']}" in said, said
     assert "is being recovered" in c.ctl("status").stdout
     c.ctl("node", "rm", "n2", "--yes")
 
@@ -213,6 +210,20 @@ def test_a_recovery_fails_if_a_service_crashes_on_its_restored_data(cluster):
 
     done = c.ctl("backup", "restore", "--all", "--yes", timeout=180, check=False)
     assert done.returncode == 1 and "service shop/db: crash-looping" in done.stderr, done.stdout + done.stderr
+    assert "restore --all" not in done.stderr
+
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE))
+    write(c, "newer")
+    name = operation(c)["id"]
+    refused = c.ctl("backup", "restore", "--all", "--yes", check=False)
+    assert refused.returncode and f"operations retry {name}" in refused.stderr and f"operations cancel {name}" in refused.stderr, refused
+    assert read(c) == "newer"
+
+    c.ctl("operations", "cancel", name)
+    wait_for(lambda: operation(c)["state"] == "cancelled")
+    assert name not in c.ctl("status").stdout
+    c.ctl("backup", "restore", "--all", "--yes", timeout=120)
+    assert read(c) == "poison"
 
 
 @pytest.mark.long

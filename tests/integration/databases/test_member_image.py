@@ -100,7 +100,7 @@ def test_a_recovery_never_starts_an_empty_database_and_can_be_repeated(cluster, 
     assert str(archive) in status and "volume reset" not in status, status
 
     (archive / "away").rename(archive / "backup")
-    c.ctl("backup", "restore", "--all", "--yes", timeout=400)
+    c.ctl("operations", "retry", c.api("GET", "/api/v1/operations").json()["operations"][0]["id"], timeout=400)
     assert "Nothing to change" in c.deploy("shop", text).stdout
     sql(c, "insert into orders values (2)")
 

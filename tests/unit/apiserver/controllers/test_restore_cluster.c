@@ -112,7 +112,8 @@ static void test_members_get_volumes_as_servers_join(void **state) {
   advance(w, 0);
   finish_volume_switch(w);
   assert_non_null(strstr(advance(w, 0)->steps[0]->detail, "add a server for member 2"));
-  expect_advice(w, "orcactl backup restore --all");
+  assert_true(operation_step_is_blocked(advance(w, 0)->steps[0]));
+  expect_advice(w, "orcactl operations follow restore-cluster-");
   assert_int_equal(volumes_check_node_removal(&w->api.cache, "n3", &err), 0);
 
   put_node(w, "n5", true, NULL);
@@ -153,6 +154,49 @@ static void test_the_archive_never_replaces_a_surviving_member(void **state) {
       assert_int_equal(member_volume(w, member)->n_copies, 1);
     world_free(w);
   }
+}
+
+/* Fails the recovery, gives the volume a newer copy on a node that is down, and retries. */
+static void retry_after_reset(struct world *w, const char *key) {
+  AUTO_PB Model__Operation *operation = api_copy_or_new(recovery_unfinished(&w->api.cache), &model__operation__descriptor);
+  operation_end(operation, OPERATION(FAILED), "failed", operation->created_ms);
+
+  AUTO_PB Model__VolumeRecord *volume = api_copy_or_new(api_record_at(&w->api.cache, API_VOLUMES, key, NULL), &model__volume_record__descriptor);
+  PB_SET(volume->copies[0], since_ms, operation->created_ms + 1);
+  put(w, key, &volume->base);
+
+  struct storec_txn *txn = storec_txn_new();
+  operation_retry(operation, operation->created_ms + HOUR);
+  operation_put(&w->api.cache, operation, txn);
+  commit(w, txn);
+}
+
+static void test_a_retry_keeps_a_reset_volume_whose_node_is_down(void **state) {
+  (void)state;
+  struct world *w = backup_world();
+  put_node(w, "n1", false, NULL);
+  put_node(w, "n2", true, NULL);
+  put_backup(w, new_backup(1, T0, "aaaaaaaa"));
+  confirm_plan(w);
+  put_backup(w, new_backup(1, T0, "aaaaaaaa")); /* drops the plan's request */
+
+  retry_after_reset(w, KEY_VOLUMES "shop/data");
+  assert_non_null(strstr(PB_STR(advance(w, HOUR)->error), "restored or reset since the recovery began"));
+  assert_null(backup_number(w, 1)->restore);
+  world_free(w);
+}
+
+static void test_a_retry_keeps_a_reset_member_whose_node_is_down(void **state) {
+  (void)state;
+  struct world *w = lost_database();
+  struct err err;
+  confirm_plan(w);
+
+  retry_after_reset(w, KEY_VOLUMES "shop/pg@1");
+  advance(w, HOUR);
+  assert_int_equal(member_volume(w, 1)->n_copies, 1);
+  assert_int_equal(volumes_check_node_removal(&w->api.cache, "n2", &err), -1);
+  world_free(w);
 }
 
 static void test_readiness_from_before_the_loss_does_not_count(void **state) {
@@ -201,9 +245,13 @@ static void test_a_deploy_makes_a_backup_of_the_state_due(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_members_get_volumes_as_servers_join),           cmocka_unit_test(test_a_new_member_restores_the_end_of_its_own_archive),
-      cmocka_unit_test(test_the_archive_never_replaces_a_surviving_member), cmocka_unit_test(test_readiness_from_before_the_loss_does_not_count),
+      cmocka_unit_test(test_members_get_volumes_as_servers_join),
+      cmocka_unit_test(test_a_new_member_restores_the_end_of_its_own_archive),
+      cmocka_unit_test(test_the_archive_never_replaces_a_surviving_member),
+      cmocka_unit_test(test_readiness_from_before_the_loss_does_not_count),
       cmocka_unit_test(test_a_deploy_makes_a_backup_of_the_state_due),
+      cmocka_unit_test(test_a_retry_keeps_a_reset_volume_whose_node_is_down),
+      cmocka_unit_test(test_a_retry_keeps_a_reset_member_whose_node_is_down),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
