@@ -65,7 +65,7 @@ def test_an_empty_machine_becomes_the_lost_cluster(backend, monkeypatch):
         shown = c.ctl("backup", "key").stdout
         key = shown.split()[0]
         assert "the state and the keys are saved" in shown
-        assert "the same" in c.ctl("backup", "verify", "_.cluster.1").stdout
+        assert "the checksums match" in c.ctl("backup", "verify", "_.cluster.1").stdout
         assert key not in c.logs() + c.ctl("events").stdout + c.ctl("audit").stdout
 
         c.stop()
