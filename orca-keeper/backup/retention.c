@@ -10,6 +10,11 @@ static bool is_whole(const Node__BackupSnapshot *snapshot) {
   return !snapshot->gap || snapshot->gap == MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME;
 }
 
+/* These gaps may recur in every backup, which must not end the daily, weekly and monthly history. */
+static bool belongs_in_history(const Node__BackupSnapshot *snapshot) {
+  return is_whole(snapshot) || snapshot->gap == MODEL__BACKUP_GAP__GAP_INCONSISTENT || snapshot->gap == MODEL__BACKUP_GAP__GAP_IMAGES;
+}
+
 /* A backup that was begun again may have left a snapshot in its first attempt. */
 static bool is_repeated(Node__BackupSnapshot *const *snapshots, size_t count, size_t at) {
   const Node__BackupSnapshot *s = snapshots[at];
@@ -22,9 +27,16 @@ static bool is_repeated(Node__BackupSnapshot *const *snapshots, size_t count, si
 void retention_choose(const Model__BackupPolicy *policy, Node__BackupSnapshot *const *snapshots, size_t count, const char *slot, int64_t now_ms,
                       bool *expired) {
   struct backup_expiry expiry = backup_expiry_begin(policy);
+  struct backup_expiry history = expiry;
+
   for (size_t i = count; i-- > 0;) {
     const Node__BackupSnapshot *s = snapshots[i];
     bool counts = strcmp(PB_STR(s->slot), slot) == 0 && s->time_ms <= now_ms;
-    expired[i] = counts && (is_repeated(snapshots, count, i) || backup_expiry_next(&expiry, s->time_ms, is_whole(s)));
+    expired[i] = counts && is_repeated(snapshots, count, i);
+    if (!counts || expired[i])
+      continue;
+
+    bool leaves_history = backup_expiry_next(&history, s->time_ms, belongs_in_history(s));
+    expired[i] = backup_expiry_next(&expiry, s->time_ms, is_whole(s)) && leaves_history;
   }
 }

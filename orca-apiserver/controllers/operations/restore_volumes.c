@@ -36,7 +36,7 @@ static const Model__Backup *best_backup(const struct api_cache *cache, const Mod
     bool fits = backup_is_restorable(backup) && strcmp(backup_restore_slot(cache, backup), backup_restore_slot(cache, planned)) == 0;
     for (size_t i = 0; fits && i < step->n_items; i++)
       fits = names_contain(backup->volumes, backup->n_volumes, step->items[i]);
-    if (fits && recovery_prefers(backup, best))
+    if (fits && recovery_prefers(cache, backup, best))
       best = backup;
   }
   return best;

@@ -97,8 +97,18 @@ static struct recovery_volume *add_unrecorded(const struct api_cache *cache, str
 }
 
 /* A backup in which something is missing is the last resort. */
-bool recovery_prefers(const Model__Backup *b, const Model__Backup *than) {
-  return !than || (backup_is_whole(b) != backup_is_whole(than) ? backup_is_whole(b) : backup_is_newer(b, than));
+bool recovery_prefers(const struct api_cache *cache, const Model__Backup *b, const Model__Backup *than) {
+  if (!than)
+    return true;
+
+  bool live = backup_is_live_copy(cache, b);
+  bool other_live = backup_is_live_copy(cache, than);
+  if (live && other_live)
+    return backup_is_newer(b, than);
+
+  if (backup_is_whole(b) != backup_is_whole(than))
+    return backup_is_whole(b);
+  return live != other_live && !backup_is_whole(b) ? live : backup_is_newer(b, than);
 }
 
 static void choose_backups(const struct api_cache *cache, struct recovery_plan *plan) {
@@ -107,7 +117,7 @@ static void choose_backups(const struct api_cache *cache, struct recovery_plan *
     for (size_t i = 0; !backup_is_cluster(b) && backup_is_restorable(b) && i < b->n_volumes; i++) {
       struct recovery_volume *v = find(plan, b->project, b->volumes[i], backup_restore_slot(cache, b));
       v = v ? v : add_unrecorded(cache, plan, b, b->volumes[i]);
-      if (!v || v->action == RECOVERY_KEEP || !recovery_prefers(b, v->backup))
+      if (!v || v->action == RECOVERY_KEEP || !recovery_prefers(cache, b, v->backup))
         continue;
       bool own = (*v->slot && !volume_slot_member(cache, v->project, v->name, v->slot)) ||
                  service_replicas_mode(api_cache_service(cache, b->project, b->service, NULL)) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;

@@ -58,6 +58,6 @@ bool recovery_volume_is_new(const Model__Operation *recovery, const Model__Volum
 bool recovery_restores_database(const struct api_cache *cache, const Model__Service *service);
 /* Returns whether the unfinished recovery has yet to replace this volume, so that its lost node can be removed. */
 bool recovery_restores_volume(const struct api_cache *cache, const Model__VolumeRecord *volume);
-bool recovery_prefers(const Model__Backup *backup, const Model__Backup *than); /* true if `than` is NULL */
+bool recovery_prefers(const struct api_cache *cache, const Model__Backup *backup, const Model__Backup *than); /* true if `than` is NULL */
 
 #endif

@@ -146,18 +146,34 @@ static bool is_of_present_kind(const struct api_cache *cache, const Model__Backu
   return backup_is_by_command(api_service_spec(cache, service)) ? b->by_command && b->requested_ms >= service->created_ms : !b->by_command;
 }
 
-bool backup_is_newest_whole(const struct api_cache *cache, const Model__Backup *backup) {
-  size_t count;
-  const struct api_smap_entry *list = api_cache_of_service(cache, API_BACKUPS, PB_STR(backup->project), PB_STR(backup->service), &count);
-  if (!backup_is_whole(backup) || !is_of_present_kind(cache, backup))
+bool backup_is_live_copy(const struct api_cache *cache, const Model__Backup *backup) {
+  if (backup->by_command || !backup_is_restorable(backup))
     return false;
-  for (size_t i = count; i-- > 0;) {
-    const Model__Backup *b = API_MSG(&list[i], Model__Backup);
-    if (backup_is_whole(b) && b->by_command == backup->by_command && backup_is_newer(b, backup) &&
-        strcmp(backup_restore_slot(cache, b), backup_restore_slot(cache, backup)) == 0)
+  if (backup->gap || backup->method)
+    return backup->gap == MODEL__BACKUP_GAP__GAP_INCONSISTENT;
+
+  const Model__ServiceSpec *spec = api_service_spec(cache, api_cache_service(cache, PB_STR(backup->project), PB_STR(backup->service), NULL));
+  return spec && (!spec->backup || (!spec->backup->n_pre_hook && !spec->backup->dump_volume));
+}
+
+bool backup_is_newest_whole(const struct api_cache *cache, const Model__Backup *backup) {
+  bool live = backup_is_live_copy(cache, backup);
+  if ((!backup_is_whole(backup) && !live) || !is_of_present_kind(cache, backup))
+    return false;
+
+  const Model__Backup *newest_whole = NULL;
+  struct api_records all = api_records_of(cache, API_BACKUPS, PB_STR(backup->project), PB_STR(backup->service));
+  for (const Model__Backup *b; (b = api_next(&all));) {
+    if (b->by_command != backup->by_command || strcmp(backup_restore_slot(cache, b), backup_restore_slot(cache, backup)) != 0)
+      continue;
+    if (backup_is_newer(b, backup) && (backup_is_whole(b) || (live && backup_is_live_copy(cache, b))))
       return false;
+    if (backup_is_whole(b) && backup_is_newer(b, newest_whole))
+      newest_whole = b;
   }
-  return true;
+
+  /* An inconsistent backup takes the place of an older one that is no more consistent. */
+  return backup_is_whole(backup) || (newest_whole && backup_is_live_copy(cache, newest_whole));
 }
 
 /* ---- summaries ---- */

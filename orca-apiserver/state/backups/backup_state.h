@@ -62,4 +62,7 @@ int64_t backup_overdue_ms(const struct api_cache *cache, const char *project, co
 /* ret: the backup that is to be proven. */
 int64_t backup_proof_due_ms(const struct api_cache *cache, const char *project, const char *service, const char *slot, const Model__Backup **ret);
 
+/* Returns whether files were read while in use: in an inconsistent backup, or by a release without snapshots for a service without a dump. */
+bool backup_is_live_copy(const struct api_cache *cache, const Model__Backup *backup);
+
 #endif

@@ -283,7 +283,7 @@ static void test_restores_and_proofs(void **state) {
   expect(task_of(WORK(VERIFY), 1, true), ANSWERS(damaged), "START READ_CONFIG LIST CHECK CLEAR RESTORE REMOVE REMOVE_SCRATCH", "There were 1 errors");
 }
 
-/* One letter for each day, the last of which is today: c complete, i incomplete, v lacks an image volume,
+/* One letter for each day, the last of which is today: c complete, i incomplete, l read live, v lacks an image volume,
  * o of another slot, r the day before's again. Expired ones become "." */
 static void expect_retention(const Model__BackupPolicy *policy, const char *days, int64_t now, const char *expected) {
   Node__BackupSnapshot snapshots[80], *list[80] = {NULL};
@@ -297,6 +297,8 @@ static void expect_retention(const Model__BackupPolicy *policy, const char *days
     list[i]->gap = days[i] == 'i' ? MODEL__BACKUP_GAP__GAP_HOOK : MODEL__BACKUP_GAP__GAP_NONE;
     if (days[i] == 'v')
       list[i]->gap = MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME;
+    if (days[i] == 'l')
+      list[i]->gap = MODEL__BACKUP_GAP__GAP_INCONSISTENT;
     list[i]->slot = PB_BORROW(days[i] == 'o' ? "n2" : NULL);
   }
   retention_choose(policy, list, count, "", now, expired);
@@ -320,6 +322,7 @@ static void test_retention(void **state) {
   PB_SET(&policy, keep_weekly, 3); /* today is Friday, October 4 */
   expect_retention(&policy, "cccccccccccccccccccc", NOW, ".......c......c..ccc");
   expect_retention(&policy, "cvvvvvvvvvvvvvvvvvvv", NOW, ".......v......v..vvv");
+  expect_retention(&policy, "clllllllllllllllllll", NOW, "c......l......l..lll");
   PB_SET(&policy, keep_weekly, 0);
   PB_SET(&policy, keep_monthly, 2);
   expect_retention(&policy, "cccccccc", NOW, "...c.ccc");

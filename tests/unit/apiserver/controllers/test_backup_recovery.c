@@ -58,14 +58,35 @@ static int begin_restore(struct world *w, struct err *err) {
 
 static void test_a_missing_image_volume_does_not_favor_an_older_backup(void **state) {
   (void)state;
+  struct world *w = backup_world();
   Model__Backup *older = new_backup(1, T0, "aaaaaaaa");
   Model__Backup *newer = new_backup(2, T0 + DAY, "bbbbbbbb");
   PB_SET(newer, gap, MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME);
 
-  assert_true(recovery_prefers(newer, older));
+  assert_true(recovery_prefers(&w->api.cache, newer, older));
   assert_false(backup_is_complete(newer));
   pb_free(older);
   pb_free(newer);
+  world_free(w);
+}
+
+static void test_an_inconsistent_backup_supersedes_only_an_older_live_copy(void **state) {
+  (void)state;
+  for (int snapshot = 0; snapshot < 2; snapshot++) {
+    struct world *w = backup_world();
+    Model__Backup *older = new_backup(1, T0, "aaaaaaaa");
+    Model__Backup *newer = new_backup(2, T0 + DAY, "bbbbbbbb");
+    if (snapshot)
+      PB_SET(older, method, MODEL__BACKUP_METHOD__METHOD_SNAPSHOT);
+    PB_SET(newer, gap, MODEL__BACKUP_GAP__GAP_INCONSISTENT);
+    put_backup(w, older);
+    put_backup(w, newer);
+
+    assert_int_equal(recovery_prefers(&w->api.cache, backup_number(w, 2), backup_number(w, 1)), !snapshot);
+    assert_int_equal(backup_is_newest_whole(&w->api.cache, backup_number(w, 1)), snapshot);
+    assert_int_equal(backup_is_newest_whole(&w->api.cache, backup_number(w, 2)), !snapshot);
+    world_free(w);
+  }
 }
 
 static void test_a_living_nodes_volume_is_kept(void **state) {
@@ -164,6 +185,7 @@ static void test_the_plan_names_newer_data_that_it_leaves_out(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_missing_image_volume_does_not_favor_an_older_backup),
+      cmocka_unit_test(test_an_inconsistent_backup_supersedes_only_an_older_live_copy),
       cmocka_unit_test(test_a_living_nodes_volume_is_kept),
       cmocka_unit_test(test_the_plan_names_newer_data_that_it_leaves_out),
       cmocka_unit_test(test_the_newest_whole_backup_is_restored_unless_the_node_returns),
