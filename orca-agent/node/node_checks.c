@@ -11,9 +11,10 @@
 
 #define EVERY (5 * NS_PER_SEC)
 #define DOCKER_SILENCE_S 12
-#define FAILURES 2u                      /* in a row make a fault: a restart of the keeper is none */
-#define FULL_BYTES (UINT64_C(256) << 20) /* and less than a fiftieth of the disk */
-#define FULL_INODES 1000u                /* the same */
+#define DISK_SIZE_ROUNDING ((UINT64_C(64) << 20) - 1) /* the size varies slightly on some file systems */
+#define FAILURES 2u                                   /* in a row make a fault: a restart of the keeper is none */
+#define FULL_BYTES (UINT64_C(256) << 20)              /* and less than a fiftieth of the disk */
+#define FULL_INODES 1000u                             /* the same */
 #define DISKS 4u
 
 struct node_checks {
@@ -65,6 +66,8 @@ static void check_disks(struct node_checks *c) {
     if (!paths[i] || !disk_measure(paths[i], &fs))
       continue;
     most = used_percent(&fs) > most ? used_percent(&fs) : most;
+    if (i == 0) /* the disk of volumes */
+      PB_SET(&a->node, docker_disk_size, (uint64_t)(fs.f_blocks - fs.f_bfree + fs.f_bavail) * fs.f_frsize & ~DISK_SIZE_ROUNDING);
     full = !full && disk_is_full(&fs, c->disk_failures >= FAILURES) ? paths[i] : full;
   }
   a->report.node_dirty |= PB_GET(&a->node, disk_percent, 0) != most;

@@ -6,11 +6,14 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/crypto/crypto.h"
+#include "common/spec/engines/backup_rules.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
 #define LIFETIME_MS (INT64_C(24) * 3600 * 1000)
 #define DISK_PERCENT_MAX 95u
+#define DISK_PERCENT_PLANNED 90u
+#define DUMP_GROWTH 3u /* the dump, the loaded tables with their indexes, and the write-ahead log */
 #define ID_LEN 10
 
 const Model__Project *sandbox_get(const struct api_cache *cache, const char *name) {
@@ -60,6 +63,22 @@ bool sandbox_is_on(const struct api_cache *cache, const char *node) {
   return false;
 }
 
+static int check_disk_space(const Model__NodeStatus *node, const struct sandbox_plan *plan, struct err *err) {
+  uint64_t needed = 0;
+  for (const struct sandbox_entry *entry = plan->entries; entry < plan->entries + plan->count; entry++) {
+    if (!entry->backup)
+      continue;
+
+    bool is_dump = restore_rules_of(entry->revision->spec, entry->backup).load != RESTORE_FILES;
+    needed += entry->backup->size * (is_dump ? DUMP_GROWTH : 1);
+  }
+
+  if (node->docker_disk_size && node->disk_percent + needed * 100 / node->docker_disk_size >= DISK_PERCENT_PLANNED)
+    return err_set(err, ERR_NO_SPACE, "a sandbox needs about %llu MiB, which would fill more than %u %% of the disk of node %s",
+                   (unsigned long long)(needed >> 20) + 1, DISK_PERCENT_PLANNED, node->name);
+  return 0;
+}
+
 /* The copy runs exactly the image that production has resolved. It is stopped until its turn. */
 static void put_service(const struct api_cache *cache, const Model__Revision *original, Model__ServiceSpec *spec, int64_t now_ms,
                         struct storec_txn *txn) {
@@ -103,6 +122,8 @@ int sandbox_create(struct record_writer *writer, const struct sandbox_plan *plan
   if (outdated)
     return err_set(err, ERR_CONFLICT, "node %s runs an earlier release: finish `orcactl update`", outdated);
   if (sandbox_check_node(cache, node, err) < 0)
+    return -1;
+  if (check_disk_space(api_cache_node_status(cache, node), plan, err) < 0)
     return -1;
 
   char id[ID_LEN + 1];

@@ -184,10 +184,17 @@ static int check_data_is_used(const Model__Backup *backup, const Model__ServiceS
     if (!api_spec_volume(spec, backup->volumes[i]) && !is_replaced_host_path(spec, backup->volumes[i]))
       return err_set(err, ERR_UNPROCESSABLE, "the service does not mount %s as a named volume", backup->volumes[i]);
 
-  if (restore_rules_of(spec, backup).load != RESTORE_FILES)
-    return 0;
-
   const struct backup_rules rules = backup_rules_of(spec);
+  const struct restore_rules restore = restore_rules_of(spec, backup);
+  for (size_t i = 0; i < spec->n_volumes; i++) {
+    const char *name = PB_STR(spec->volumes[i]->source);
+    bool is_optional = spec->volumes[i] == rules.dump || backup_rules_exclude(&rules, name) || restore_rules_rebuild(&restore, name);
+    if (!is_optional && !names_contain(backup->volumes, backup->n_volumes, name))
+      return err_set(err, ERR_UNPROCESSABLE, "the backup does not contain the service's volume %s", name);
+  }
+
+  if (restore.load != RESTORE_FILES)
+    return 0;
   if (rules.engine && (!rules.data || !names_contain(backup->volumes, backup->n_volumes, rules.data->source)))
     return err_set(err, ERR_UNPROCESSABLE, "the backup does not contain the database's data directory, and no restore_hook loads a dump");
   if (!rules.engine && rules.written->n_pre_hook && rules.written->n_exclude)

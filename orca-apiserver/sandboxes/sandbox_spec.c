@@ -31,7 +31,6 @@ static bool is_for_production(const char *key) {
                                      "egress",
                                      "labels",
                                      "standby",
-                                     "host_paths",
                                      "replicate",
                                      "shared",
                                      "size",

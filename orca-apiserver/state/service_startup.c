@@ -29,6 +29,10 @@ int64_t startup_timeout_ms(const Model__ServiceSpec *spec) {
   return spec->deploy && spec->deploy->has_timeout_ms ? (int64_t)spec->deploy->timeout_ms : DEFAULT_TIMEOUT_MS;
 }
 
+bool startup_blames_data(const struct startup *startup) {
+  return startup->result == STARTUP_FAILED && !startup->out_of_memory;
+}
+
 static struct startup not_started(bool gives_up, const char *reason) {
   return outcome(gives_up ? STARTUP_BLOCKED : STARTUP_PENDING, "could not be started: %s", *PB_STR(reason) ? reason : "it has no running container");
 }
@@ -56,7 +60,9 @@ static struct startup judge_instance(const Model__ServiceSpec *spec, const Model
   /* Failed attempts to create the container count as restarts too. */
   if (!status->ended_ms && status->phase != PHASE(RUNNING)) {
     bool stuck = status->restarts || status->phase == PHASE(WAITING) || status->phase == PHASE(FAILED);
-    return not_started(timed_out || (stuck && waited > BLOCKED_MS), status->reason);
+    struct startup waiting = not_started(timed_out || (stuck && waited > BLOCKED_MS), status->reason);
+    waiting.attempted = status->restarts || status->phase == PHASE(FAILED);
+    return waiting;
   }
 
   bool crash_looping = status->restarts >= CRASHES_MAX && status->phase == PHASE(BACKOFF);
@@ -64,14 +70,17 @@ static struct startup judge_instance(const Model__ServiceSpec *spec, const Model
     bool awaits_output = !status->last_lines.len && !timed_out && times.now_ms - status->ended_ms < OUTPUT_MS;
     struct startup crashed = outcome(awaits_output ? STARTUP_PENDING : STARTUP_FAILED, "crashes (%s)", PB_STR(status->ended_by));
     crashed.output = status->last_lines;
+    crashed.out_of_memory = status->oom_killed;
     return crashed;
   }
 
   if (spec->identity && waited > BLOCKED_MS)
     return outcome(STARTUP_BLOCKED, "runs, but member %u is not ready yet; it may need the other members", instance->member);
 
-  return outcome(timed_out ? STARTUP_FAILED : STARTUP_PENDING, "is not ready after %lld s (%s)", (long long)startup_timeout_ms(spec) / 1000,
-                 *PB_STR(status->reason) ? status->reason : "its probe does not pass");
+  struct startup unready = outcome(timed_out ? STARTUP_FAILED : STARTUP_PENDING, "is not ready after %lld s (%s)",
+                                   (long long)startup_timeout_ms(spec) / 1000, *PB_STR(status->reason) ? status->reason : "its probe does not pass");
+  unready.running = status->ended_ms ? NULL : instance;
+  return unready;
 }
 
 static struct startup judge_service(const struct api_cache *cache, const Model__Service *service, bool loader, struct startup_times times) {

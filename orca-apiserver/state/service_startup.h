@@ -16,6 +16,9 @@ struct startup {
   char reason[300];                /* STARTUP_FAILED, STARTUP_BLOCKED: continues a sentence whose subject is the service */
   ProtobufCBinaryData output;      /* STARTUP_FAILED: its last lines, not redacted; borrowed */
   const Model__Instance *instance; /* STARTUP_READY: a running one; NULL: all have completed */
+  const Model__Instance *running;  /* an instance that has never exited, but is not ready; may be NULL */
+  bool out_of_memory;              /* STARTUP_FAILED: the kernel killed it */
+  bool attempted;                  /* STARTUP_BLOCKED: its node has tried to create the container, and failed */
 };
 
 struct startup_times {
@@ -28,5 +31,7 @@ struct startup service_startup(const struct api_cache *cache, const Model__Servi
 /* The same for the instance that loads a restored dump. */
 struct startup loader_startup(const struct api_cache *cache, const Model__Service *service, struct startup_times times);
 int64_t startup_timeout_ms(const Model__ServiceSpec *spec);
+/* For sandboxes, whose processes are the first that a node without memory kills. */
+bool startup_blames_data(const struct startup *startup);
 
 #endif

@@ -10,7 +10,7 @@
 #include "orca-apiserver/state/service_startup.h"
 
 #define OWNER_PREFIX "verify "
-#define FAILURE_ADVICE "If the service needs something outside its sandbox, add that to depends_on, or set verify = \"files\" in [service.backup]"
+#define FAILURE_ADVICE "List the services that it needs in depends_on; if it needs the internet, set verify = \"files\" in [service.backup]"
 
 struct verification {
   const struct controller_context *ctx;
@@ -38,9 +38,10 @@ static bool finish(const struct verification *v, const char *error) {
   return true;
 }
 
+/* The service was not tested, so an earlier failure stands. */
 static bool finish_with_note(const struct verification *v, const char *note) {
   add_note(v->record->verify, note);
-  return finish(v, NULL);
+  return finish(v, v->record->verify->earlier_error);
 }
 
 /* A failure counts against the backup only if the service had everything that it is known to need. A database needs nothing but its data. */
@@ -119,17 +120,19 @@ static bool check_service(const struct verification *v, struct backup_run *run, 
   /* A database without a probe can still crash during its recovery, or during the check. */
   struct startup startup =
       service_startup(cache, service, (struct startup_times){.started_ms = project->sandbox->since_ms, .now_ms = controller_now_ms(v->ctx)});
+  if (run->checks && startup.running) /* the load of the check can fail the readiness probe */
+    startup = (struct startup){.result = STARTUP_READY, .instance = startup.running};
   if (startup.result == STARTUP_PENDING)
     return false;
   if (startup.result != STARTUP_READY) {
     AUTO_FREE char *message = xasprintf("%s %s", service->name, startup.reason);
     AUTO_FREE char *error = with_quoted_output(cache, v->ctx->keyring, v->record->project, message, startup.output);
-    return finish_failed_start(v, project, startup.result == STARTUP_FAILED ? service->name : NULL, error);
+    return finish_failed_start(v, project, startup_blames_data(&startup) ? service->name : NULL, error);
   }
 
   const struct engine *engine = engine_of_service(spec);
   if (engine && !startup.instance)
-    return finish(v, "on the restored data, the database server exits");
+    return finish(v, "on the restored data, the database server exited");
 
   if (engine) {
     snprintf(run->step, sizeof run->step, "running the %s integrity check", engine_name(engine));
@@ -142,6 +145,8 @@ static bool check_service(const struct verification *v, struct backup_run *run, 
     case ENGINE_FAILED:
       return finish(v, engine_checks_reason(run->checks));
     case ENGINE_UNCHECKED:
+      if (use->earlier_error)
+        return finish_with_note(v, engine_checks_reason(run->checks));
       add_note(use, engine_checks_reason(run->checks));
       break;
     case ENGINE_PASSED:

@@ -199,6 +199,7 @@ static bool request_due_proof(struct backups *b, const char *project, const char
   Model__BackupUse verify = MODEL__BACKUP_USE__INIT;
   PB_SET(&verify, requested_ms, controller_now_ms(b->ctx));
   verify.by = by;
+  verify.earlier_error = PB_BORROW(backup_sandbox_error(backup));
   record.verify = &verify;
   api_put_at(txn, key, mod, &record.base);
   return commit(b, txn);

@@ -14,6 +14,7 @@
 #define INTERRUPTIONS_MAX 10u
 #define EXIT_NOT_EXECUTABLE 126
 #define EXIT_NOT_FOUND 127
+#define EXIT_KILLED 137
 
 struct engine_checks {
   struct controller *controller;
@@ -145,7 +146,13 @@ static void next_action(struct engine_checks *c, const Model__ServiceSpec *spec)
     begin_action(c, ENGINE_CHECK);
 }
 
-static void take_result(struct engine_checks *c, const Model__ServiceSpec *spec, int64_t now) {
+/* A server that aborts on a corrupt page kills the command too, so the exit code alone does not tell. */
+static bool was_oom_killed(const struct engine_checks *c, const Model__Instance *instance) {
+  const Model__InstanceStatus *status = api_cache_instance_status(c->controller->ctx->cache, instance);
+  return status && status->oom_killed;
+}
+
+static void take_result(struct engine_checks *c, const Model__ServiceSpec *spec, const Model__Instance *instance, int64_t now) {
   int code = c->output.exit_code;
   c->ended = false;
 
@@ -155,12 +162,13 @@ static void take_result(struct engine_checks *c, const Model__ServiceSpec *spec,
     return;
   }
 
-  if (!c->output.has_exit_code || code == ENGINE_EXIT_UNABLE || code == EXIT_NOT_EXECUTABLE || code == EXIT_NOT_FOUND)
+  if (!c->output.has_exit_code || code == ENGINE_EXIT_UNABLE || code == EXIT_NOT_EXECUTABLE || code == EXIT_NOT_FOUND ||
+      (code == EXIT_KILLED && was_oom_killed(c, instance)))
     conclude(c, spec, ENGINE_UNCHECKED, "the database could not be fully checked");
   else if (!code)
     next_action(c, spec);
   else if (c->action != ENGINE_READY)
-    conclude(c, spec, ENGINE_FAILED, "the integrity check fails");
+    conclude(c, spec, ENGINE_FAILED, "the integrity check failed");
   else if (now - c->since > startup_timeout_ms(spec) * NS_PER_MS)
     conclude(c, spec, ENGINE_FAILED, "the server does not accept connections");
   else
@@ -170,7 +178,7 @@ static void take_result(struct engine_checks *c, const Model__ServiceSpec *spec,
 enum engine_verdict engine_checks_advance(struct engine_checks *c, const Model__ServiceSpec *spec, const Model__Instance *instance) {
   int64_t now = loop_now(c->controller->ctx->loop);
   if (c->verdict == ENGINE_PENDING && c->ended)
-    take_result(c, spec, now);
+    take_result(c, spec, instance, now);
   if (c->verdict != ENGINE_PENDING)
     return c->verdict;
 

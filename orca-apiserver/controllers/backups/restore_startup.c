@@ -25,6 +25,11 @@ static bool uses_restored_volume(const struct api_cache *cache, const Model__Bac
 
 /* A database without a probe counts as ready while it still recovers. Returns whether the wait has ended. */
 static bool await_database(struct backup_run *run, Model__BackupUse *use, const Model__ServiceSpec *spec, const Model__Instance *instance) {
+  if (!instance) {
+    api_set_text(&use->start_error, "the database server exited");
+    return true;
+  }
+
   if (!run->checks)
     run->checks = engine_checks_new(run->all->controller, false, MODEL__BACKUP_METHOD__METHOD_UNKNOWN);
 
@@ -46,13 +51,13 @@ static bool await_service(struct backup_run *run, Model__Backup *record, const M
   if (startup.result == STARTUP_PENDING)
     return false;
   if (startup.result == STARTUP_READY) {
-    bool is_database = startup.instance && strcmp(service->name, record->service) == 0 && engine_of_service(spec);
+    bool is_database = strcmp(service->name, record->service) == 0 && engine_of_service(spec);
     return !is_database || await_database(run, use, spec, startup.instance);
   }
 
   AUTO_FREE char *message = xasprintf("%s/%s %s", service->project, service->name, startup.reason);
   AUTO_FREE char *quoted = with_quoted_output(ctx->cache, ctx->keyring, service->project, message, startup.output);
-  api_set_text(startup.result == STARTUP_FAILED ? &use->start_error : &use->note, quoted);
+  api_set_text(startup.result == STARTUP_FAILED || startup.attempted ? &use->start_error : &use->note, quoted);
   return true;
 }
 

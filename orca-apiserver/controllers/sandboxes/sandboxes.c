@@ -38,7 +38,7 @@ static void fail(const struct step *s, const char *service, const char *error) {
 static void fail_startup(const struct step *s, const char *service, const struct startup *startup) {
   AUTO_FREE char *message = xasprintf("%s %s", service, startup->reason);
   AUTO_FREE char *error = with_quoted_output(s->ctx->cache, s->ctx->keyring, s->sandbox->origin, message, startup->output);
-  fail(s, startup->result == STARTUP_FAILED ? service : NULL, error);
+  fail(s, startup_blames_data(startup) ? service : NULL, error);
 }
 
 /* ---- starting ---- */
@@ -101,7 +101,7 @@ static bool advance_restore(const struct step *s, const Model__SandboxService *e
   if (!*PB_STR(copy->restore->error))
     return true;
 
-  AUTO_FREE char *error = xasprintf("the restore of %s fails: %s", entry->name, copy->restore->error);
+  AUTO_FREE char *error = xasprintf("the restore of %s failed: %s", entry->name, copy->restore->error);
   fail(s, copy->restore->attempts ? entry->name : NULL, error);
   return false;
 }

@@ -260,6 +260,7 @@ static int build_use(struct api_write *w, struct storec_txn *txn, struct err *er
   PB_SET(use, requested_ms, api_now_ms(w->api));
   PB_SET(use, stop, c->stop);
   use->by = xstrdup(w->request->who.name);
+  use->earlier_error = c->restore ? NULL : xstrdup(backup_sandbox_error(b));
   use->to = *c->to ? xstrdup(c->to) : NULL;
   use->volume = *c->volume ? xstrdup(c->volume) : NULL;
   use->node = *c->node ? xstrdup(c->node) : NULL;

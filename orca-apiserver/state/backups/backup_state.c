@@ -178,6 +178,16 @@ bool backup_is_newest_whole(const struct api_cache *cache, const Model__Backup *
 
 /* ---- summaries ---- */
 
+const char *backup_sandbox_error(const Model__Backup *backup) {
+  return backup->verify && backup->verify->files_ms ? backup->verify->error : NULL;
+}
+
+/* Matching checksums do not show that a service which failed in a sandbox works now. */
+static bool clears_failure(const Model__Backup *passed, const Model__Backup *failed) {
+  bool untested = passed->verify->files_ms && passed->verify->depth != MODEL__VERIFY_DEPTH__DEPTH_APPLICATION;
+  return !untested || !backup_sandbox_error(failed);
+}
+
 static bool is_proven_later(const Model__Backup *b, const Model__Backup *than) {
   return !than || b->verify->ended_ms > than->verify->ended_ms;
 }
@@ -198,7 +208,7 @@ void backup_summary_of_part(const struct api_cache *cache, const char *project, 
     if (proof && is_failed(proof->error) && backup_is_restorable(b) && is_proven_later(b, ret->unproven))
       ret->unproven = b;
   }
-  if (ret->unproven && ret->proven && is_proven_later(ret->proven, ret->unproven))
+  if (ret->unproven && ret->proven && is_proven_later(ret->proven, ret->unproven) && clears_failure(ret->proven, ret->unproven))
     ret->unproven = NULL;
 }
 
@@ -412,6 +422,6 @@ int64_t backup_proof_due_ms(const struct api_cache *cache, const char *project, 
       backup_use_is_open(s.complete->verify))
     return INT64_MAX;
   if (s.unproven)
-    return s.unproven->verify->ended_ms + DAY_MS;
+    return (is_proven_later(s.unproven, s.proven) ? s.unproven : s.proven)->verify->ended_ms + DAY_MS;
   return s.proven ? s.proven->verify->ended_ms + intervals[how_often] : 0;
 }

@@ -33,6 +33,9 @@ bool backup_is_newest_whole(const struct api_cache *cache, const Model__Backup *
 /* Whether the node can work now, and may get the backup's password. */
 bool backup_node_may_read(const struct api_cache *cache, const Model__Backup *backup, const char *node);
 
+/* Why the backup has failed its last test in a sandbox. NULL: it has not. */
+const char *backup_sandbox_error(const Model__Backup *backup);
+
 struct backup_summary {          /* pointers are borrowed from the cache, and NULL when there is none */
   const Model__Backup *newest;   /* that has ended, but for those that left volumes out on request */
   const Model__Backup *complete; /* the newest complete one */

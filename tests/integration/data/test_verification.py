@@ -108,6 +108,11 @@ def test_data_that_crashes_the_service_fails_verification_and_restore(cluster):
     assert "can't be restored" in c.ctl("status", check=False).stdout
     wait_until_removed(c)
 
+    c.ctl("node", "drain", "n1", "--yes")
+    done = c.ctl("backup", "verify", "shop.db.1", "-o", "json", check=False)
+    assert done.returncode == 1 and "drained" in json.loads(done.stdout)["verify"]["note"], "without a sandbox, the failure stands"
+    c.ctl("node", "undrain", "n1")
+
     done = c.ctl("backup", "restore", "shop.db.1", "--yes", check=False, timeout=120)
     assert done.returncode == 1 and "shop/db crashes" in done.stderr and "orcactl volume revert shop/data" in done.stdout, done.stdout + done.stderr
     c.ctl("volume", "revert", "shop/data", "--yes")

@@ -106,6 +106,63 @@ static void dependencies_come_first_and_cycles_end(void **state) {
   assert_string_equal(plan.limitation, "the dependency search has no complete backup");
 }
 
+static void a_backup_without_a_current_volume_is_not_started(void **state) {
+  struct world *w = *state;
+  AUTO(spec_set_free) struct spec_set set = parse(SERVICE("db") "volumes = ['data:/data', 'added:/added']\n");
+  put_spec(w, 1, set.services[0]);
+
+  struct sandbox_plan plan;
+  struct err err;
+  assert_int_equal(sandbox_plan_for_backup(&w->api.cache, &w->api.keyring, backup_number(w, 1), &plan, &err), -1);
+  assert_non_null(strstr(err.msg, "volume added"));
+}
+
+static void a_sandbox_must_fit_on_the_disk(void **state) {
+  struct world *w = *state;
+  Model__Backup *large = new_backup(1, T0, "aaaaaaaa");
+  PB_SET(large, size, UINT64_C(45) << 30);
+  put_backup(w, large);
+
+  AUTO_PB Model__NodeStatus *node = api_copy_or_new(api_cache_node_status(&w->api.cache, "n1"), &model__node_status__descriptor);
+  PB_SET(node, docker_disk_size, UINT64_C(100) << 30);
+  PB_SET(node, disk_percent, 50);
+  put(w, KEY_NODE_STATUS "n1", &node->base);
+
+  struct sandbox_plan plan = plan_of(w, SERVICE("db") "volumes = ['data:/data']\n");
+  struct storec_txn *txn = storec_txn_new();
+  char name[64];
+  struct err err;
+  assert_int_equal(sandbox_create(&w->api.writer, &plan, "test", "n1", txn, name, &err), -1);
+  assert_int_equal(err.code, ERR_NO_SPACE);
+  storec_txn_free(txn);
+}
+
+static void put_verified(struct world *w, uint64_t number, Model__VerifyDepth depth, const char *error) {
+  Model__Backup *backup = new_backup(number, T0, "aaaaaaaa");
+  backup->verify = pb_new(&model__backup_use__descriptor);
+  backup->verify->error = xstrdup(error);
+  PB_SET(backup->verify, files_ms, T0);
+  PB_SET(backup->verify, ended_ms, T0 + (int64_t)number * DAY);
+  PB_SET(backup->verify, depth, depth);
+  put_backup(w, backup);
+}
+
+static void only_a_test_of_the_service_clears_its_failure(void **state) {
+  struct world *w = *state;
+  struct backup_summary summary;
+  const Model__Backup *next;
+
+  put_verified(w, 1, MODEL__VERIFY_DEPTH__DEPTH_FILES, "db crashes");
+  put_verified(w, 2, MODEL__VERIFY_DEPTH__DEPTH_FILES, NULL);
+  backup_summary(&w->api.cache, "shop", "db", &summary);
+  assert_non_null(summary.unproven);
+  assert_int_equal(backup_proof_due_ms(&w->api.cache, "shop", "db", "", &next), T0 + 3 * DAY);
+
+  put_verified(w, 3, MODEL__VERIFY_DEPTH__DEPTH_APPLICATION, NULL);
+  backup_summary(&w->api.cache, "shop", "db", &summary);
+  assert_null(summary.unproven);
+}
+
 static void hostnames_are_whole_words(void **state) {
   (void)state;
   assert_true(sandbox_text_has_host("postgres://user@DB.shop:5432/app", "db"));
@@ -182,6 +239,9 @@ int main(void) {
       cmocka_unit_test(a_copy_reaches_nothing),
       cmocka_unit_test(copies_of_every_key_are_valid),
       cmocka_unit_test(hostnames_are_whole_words),
+      cmocka_unit_test_setup_teardown(a_backup_without_a_current_volume_is_not_started, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(a_sandbox_must_fit_on_the_disk, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(only_a_test_of_the_service_clears_its_failure, setup, world_teardown),
       cmocka_unit_test_setup_teardown(dependencies_come_first_and_cycles_end, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_sandbox_is_hidden_and_its_name_reserved, setup, world_teardown),
       cmocka_unit_test_setup_teardown(only_a_service_that_ran_can_fail, setup, world_teardown),
