@@ -168,10 +168,20 @@ static bool is_file_copy(const Model__Backup *backup) {
   return backup->method == METHOD(SNAPSHOT) || backup->method == METHOD(LIVE);
 }
 
+/* No snapshot was possible, but the template's hook has written a dump beside the torn data files. */
+static bool has_fallback_dump(const Model__ServiceSpec *spec, const struct backup_rules *current, const Model__Backup *backup) {
+  if (backup->method != METHOD(LIVE) || backup->gap != GAP(INCONSISTENT) || !current->inherited)
+    return false;
+  return engine_can_dump(current->engine) && is_in_backup(backup, find_dump_volume(spec));
+}
+
 static enum restore_load choose_load(const Model__ServiceSpec *spec, const struct backup_rules *current, const Model__Backup *backup) {
   /* If no dump was made, the volume has an older one, which may be partial. */
   if (backup->method == METHOD(DUMP))
     return backup->gap == GAP(HOOK) ? RESTORE_PARTIAL_DUMP : RESTORE_DUMP;
+
+  if (has_fallback_dump(spec, current, backup))
+    return RESTORE_PARTIAL_DUMP;
 
   /* A restore_hook beside a pre_hook would load a stale dump over the restored files. */
   bool has_hook = current->written->n_restore_hook > 0;
@@ -200,6 +210,10 @@ struct restore_rules restore_rules_of(const Model__ServiceSpec *spec, const Mode
   if (spec && rules.engine)
     rules.data = engine_data_volume(rules.engine, spec);
   return rules;
+}
+
+bool restore_rules_skip(const struct restore_rules *rules, const char *volume) {
+  return rules->load == RESTORE_PARTIAL_DUMP && rules->backup->method == METHOD(LIVE) && is_named(rules->data, volume);
 }
 
 bool restore_rules_use_engine(const struct restore_rules *rules) {

@@ -45,6 +45,8 @@ struct restore_rules {
 
 struct restore_rules restore_rules_of(const Model__ServiceSpec *spec, const Model__Backup *backup);
 bool restore_rules_use_engine(const struct restore_rules *rules);
+/* Returns whether the files of this volume are inconsistent, so that a dump is loaded instead of them. */
+bool restore_rules_skip(const struct restore_rules *rules, const char *volume);
 /* Fails with the cause and the remedy if the backup has a dump that the service cannot load. */
 int restore_rules_check(const struct restore_rules *rules, struct err *err);
 /* Returns whether the load recreates all contents of a volume that is not in the backup. */

@@ -74,7 +74,7 @@ dump() {
   trap 'rm -rf "$unfinished"' EXIT
   mkdir "$unfinished"
   cd "$unfinished"
-  write_dump
+  write_dump "$@"
   checksums=$(find . -type f -exec sha256sum {} +)
   printf '%s\n' "$checksums" >SHA256SUMS
 

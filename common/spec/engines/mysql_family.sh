@@ -82,6 +82,8 @@ write_dump() {
   # A transaction isolates only InnoDB tables from concurrent writes.
   isolation=$(sql -e "select if(count(*), '--lock-all-tables', '--single-transaction') from information_schema.tables
     where engine in ('MyISAM', 'Aria') and table_schema not in $system_schemas")
+  # Arguments are the files of an earlier template's hook, which never blocked all writes.
+  if [ $# -gt 0 ]; then isolation=--single-transaction; fi
   # The server writes the two statistics tables during a load, which would cause duplicate keys.
   "$dumper" --host=localhost --user=root --all-databases --routines --events --triggers --hex-blob --flush-privileges --comments \
     --default-character-set=utf8mb4 --max-allowed-packet=1G "$isolation" ${options:+"$options"} \

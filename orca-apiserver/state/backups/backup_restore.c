@@ -49,10 +49,10 @@ static bool is_chosen(const Model__BackupUse *use, const char *name) {
 }
 
 /* A load may need any volume of the backup, and may change any volume of the service. */
-static int choose_loader(const struct api_cache *cache, const Model__Backup *b, struct volume_restore *request, struct err *err) {
+static int choose_loader(const struct api_cache *cache, const Model__Backup *b, bool is_whole, struct volume_restore *request, struct err *err) {
   const Model__ServiceSpec *spec = api_service_spec(cache, api_cache_service(cache, b->project, b->service, NULL));
   const struct restore_rules rules = restore_rules_of(spec, b);
-  if (rules.load == RESTORE_FILES || *PB_STR(b->restore->to) || request->count < b->n_volumes)
+  if (rules.load == RESTORE_FILES || !is_whole)
     return 0;
 
   bool mounts_backup = false;
@@ -81,8 +81,14 @@ int backup_restore_begin(struct volume_edit *edit, Model__Backup *b, struct err 
   char id[BACKUP_ID_MAX], operation[BACKUP_OPERATION_MAX];
   size_t count = 0;
   backup_id(b, id);
+
+  bool is_whole = !*to;
+  for (size_t i = 0; i < b->n_volumes; i++)
+    is_whole &= is_chosen(use, b->volumes[i]);
+
+  const struct restore_rules rules = restore_rules_of(api_service_spec(edit->cache, api_cache_service(edit->cache, b->project, b->service, NULL)), b);
   for (size_t i = 0; i < b->n_volumes && count < BACKUP_VOLUMES_MAX; i++)
-    if (is_chosen(use, b->volumes[i]))
+    if (is_chosen(use, b->volumes[i]) && !(is_whole && restore_rules_skip(&rules, b->volumes[i])))
       names[count++] = *to ? to : b->volumes[i];
   if (!count)
     return err_set(err, ERR_NOT_FOUND, "backup %s has no volume %s", id, PB_STR(use->volume));
@@ -108,7 +114,7 @@ int backup_restore_begin(struct volume_edit *edit, Model__Backup *b, struct err 
                                    .node = beside && backup_node_may_read(edit->cache, b, PB_STR(b->node)) ? b->node : PB_STR(use->node),
                                    .loader = "",
                                    .stop = use->stop};
-  if (choose_loader(edit->cache, b, &request, err) < 0)
+  if (choose_loader(edit->cache, b, is_whole, &request, err) < 0)
     return -1;
   if (check_still_lost(edit->cache, b, err) < 0 || volume_begin_restore(edit, &request, err) < 0)
     return -1;

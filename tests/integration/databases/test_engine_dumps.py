@@ -115,6 +115,21 @@ def test_template_hooks_restore_exactly_the_whole_server(cluster, engine, place)
 
 
 @pytest.mark.long
+def test_without_a_snapshot_the_dump_of_the_template_is_restored(cluster):
+    db = Database(cluster, "mariadb", "wordpress-db")
+    deploy(cluster, db.service_with_template_hooks() + 'max_pause = "10ms"\n')
+    db.create_orders()
+    with db.writing() as acknowledged:
+        wait_for(lambda: len(acknowledged) > 10)
+        assert "inconsistent" in cluster.ctl("backup", "create", db.id, check=False, timeout=300).stderr
+
+    lose_volumes(db)
+    db.restore("shop.wordpress-db.1")
+    assert db.orders() >= set(range(10))
+    assert "began anew" in cluster.api("GET", "/api/v1/events").text, "the torn data files were not restored"
+
+
+@pytest.mark.long
 def test_a_dump_replaces_corrupt_data_and_a_truncated_one_changes_nothing(cluster):
     db = Database(cluster, "postgres")
     credentials = 'env = { POSTGRES_USER = "Shop.Owner", POSTGRES_PASSWORD_FILE = "/run/secrets/PASSWORD", POSTGRES_INITDB_ARGS = "--auth=scram-sha-256" }'
