@@ -47,6 +47,10 @@ quietly() {
   output=$("$@" 2>&1) || fail "$(printf '%s\n' "${output:-$1 failed}" | head -n 4 | tr -s '\n ' ' ' | cut -c 1-400)"
 }
 
+stale_password() {
+  unable "the restored data rejects the current password of $1. Set the secret to its value at the time of the backup, or change the password in the database"
+}
+
 await_server() {
   deadline=$(($(date +%s) + 600))
   while [ "$(date +%s)" -lt "$deadline" ]; do

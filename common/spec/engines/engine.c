@@ -281,15 +281,11 @@ static char *script(const struct engine *engine, enum engine_action action) {
 
 struct engine_command engine_command(const struct engine *engine, enum engine_action action, const char *const *arguments, size_t count) {
   static const char *const functions[] = {
-      [ENGINE_READY] = "ready",
-      [ENGINE_CHECK] = "check",
-      [ENGINE_CHECK_DUMPS] = "check_dumps",
-      [ENGINE_FLUSH] = "flush",
-      [ENGINE_DUMP] = "dump",
-      [ENGINE_LOAD] = "load",
-      [ENGINE_LOAD_PARTIAL] = "load_partial",
-      [ENGINE_SHELL] = "shell",
-      [ENGINE_ACCEPT_MD5] = "accept_md5",
+      [ENGINE_READY] = "ready", [ENGINE_CHECK_RESTORE] = "check_restore",
+      [ENGINE_CHECK] = "check", [ENGINE_CHECK_DUMPS] = "check_dumps",
+      [ENGINE_FLUSH] = "flush", [ENGINE_DUMP] = "dump",
+      [ENGINE_LOAD] = "load",   [ENGINE_LOAD_PARTIAL] = "load_partial",
+      [ENGINE_SHELL] = "shell", [ENGINE_ACCEPT_MD5] = "accept_md5",
   };
   assert(engine || action == ENGINE_CHECK_DUMPS);
 

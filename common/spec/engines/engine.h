@@ -18,15 +18,16 @@ struct engine;
 
 /* The last output line of a command is the reason for its result. */
 enum engine_action {
-  ENGINE_READY,        /* exits with 0 if the final server, not that of the first start, accepts connections; does not wait */
-  ENGINE_CHECK,        /* [snapshot]: reads all data, and fails if it is corrupt. It may write, so it must run only in a sandbox */
-  ENGINE_CHECK_DUMPS,  /* DIRECTORY...: fails for a truncated plain SQL dump. The engine may be NULL */
-  ENGINE_FLUSH,        /* writes all acknowledged data to the volume */
-  ENGINE_DUMP,         /* DIRECTORY [OBSOLETE_FILE...] */
-  ENGINE_LOAD,         /* DATA_MOUNT DIRECTORY...: replaces all of the server's contents */
-  ENGINE_LOAD_PARTIAL, /* DATA_MOUNT DIRECTORY...: also accepts the dumps of earlier templates */
-  ENGINE_ACCEPT_MD5,   /* PostgreSQL only: lets users with MD5 password hashes log in */
-  ENGINE_SHELL,        /* CLIENT_ARGUMENT... */
+  ENGINE_READY,         /* exits with 0 if the final server, not that of the first start, accepts connections; does not wait */
+  ENGINE_CHECK,         /* [snapshot]: reads all data, and fails if it is corrupt. It may write, so it must run only in a sandbox */
+  ENGINE_CHECK_DUMPS,   /* DIRECTORY...: fails for a truncated plain SQL dump. The engine may be NULL */
+  ENGINE_FLUSH,         /* writes all acknowledged data to the volume */
+  ENGINE_DUMP,          /* DIRECTORY [OBSOLETE_FILE...] */
+  ENGINE_LOAD,          /* DATA_MOUNT DIRECTORY...: replaces all of the server's contents */
+  ENGINE_LOAD_PARTIAL,  /* DATA_MOUNT DIRECTORY...: also accepts the dumps of earlier templates */
+  ENGINE_ACCEPT_MD5,    /* PostgreSQL only: lets users with MD5 password hashes log in */
+  ENGINE_SHELL,         /* CLIENT_ARGUMENT... */
+  ENGINE_CHECK_RESTORE, /* only reads: fails if the server has ignored the restored files; "unable" if it rejects the current password */
 };
 
 struct engine_command {

@@ -82,6 +82,11 @@ check() {
   echo "validate found no corruption"
 }
 
+check_restore() {
+  find_credentials
+  [ -z "$ORCA_PASSWORD" ] || javascript true >/dev/null 2>&1 || stale_password "$ORCA_USER"
+}
+
 write_dump() {
   find_credentials
   tool mongodump --archive=all.archive

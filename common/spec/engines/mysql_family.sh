@@ -73,6 +73,18 @@ check() {
   echo "CHECK TABLE found no corruption in the tables that $user can read"
 }
 
+check_password() {
+  if [ -n "$1" ] && [ -n "$2" ] && ! try_login "$1" "$2"; then stale_password "$1"; fi
+}
+
+check_restore() {
+  client=$(program mariadb mysql) || exit
+  check_password "$(setting MARIADB_USER MYSQL_USER)" "$(setting MARIADB_PASSWORD MYSQL_PASSWORD)"
+  if [ -z "$(setting MARIADB_RANDOM_ROOT_PASSWORD MYSQL_RANDOM_ROOT_PASSWORD)" ]; then
+    check_password root "$(setting MARIADB_ROOT_PASSWORD MYSQL_ROOT_PASSWORD)"
+  fi
+}
+
 write_dump() {
   connect
   require_root

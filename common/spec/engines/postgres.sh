@@ -90,6 +90,15 @@ check() {
   echo "pg_amcheck found no corruption"
 }
 
+# The image trusts loopback connections, so this connects to the container's own address.
+check_restore() {
+  find_credentials
+  [ -n "$PGPASSWORD" ] || return 0
+
+  reply=$(PGCONNECT_TIMEOUT=5 sql -h "$(cat /etc/hostname)" -d postgres -c 'select 1' 2>&1) ||
+    case $reply in *'password authentication failed'*) stale_password "$PGUSER" ;; esac
+}
+
 write_dump() {
   connect
   pg_dumpall -w --clean --if-exists --no-tablespaces -f all.sql

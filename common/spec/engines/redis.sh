@@ -105,8 +105,28 @@ save() {
   [ "$(persistence rdb_last_bgsave_status)" = ok ] || fail "the server could not save its data: see its log"
 }
 
+# Prints the path of the file that marks a backup without an append-only file. Prints nothing if CONFIG is disabled.
+rdb_marker() {
+  cli config get dir | sed -n '2s|^/.*|&/.orca-rdb-only|p'
+}
+
+update_rdb_marker() {
+  marker=$(rdb_marker)
+  [ -w "${marker%/*}" ] || return 0
+  if [ "$(persistence aof_enabled)" = 1 ]; then rm -f "$marker"; else : >"$marker"; fi
+}
+
+# With appendonly enabled, the server ignores the RDB file even if there is no append-only file.
+check_restore() {
+  connect
+  if [ -f "$(rdb_marker)" ] && [ "$(persistence aof_enabled)" = 1 ]; then
+    fail "the backup was made without appendonly, so the server has ignored its keys. Deploy with appendonly no, restore again, then run CONFIG SET appendonly yes"
+  fi
+}
+
 flush() {
   connect
+  update_rdb_marker
   if [ "$(persistence aof_enabled)" = 1 ]; then
     [ "$(persistence aof_last_write_status)" = ok ] || fail "the server cannot write its append-only file: see its log"
     # A slow fsync delays the write of acknowledged commands for up to two seconds.

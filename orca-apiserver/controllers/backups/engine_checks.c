@@ -138,8 +138,10 @@ static void conclude(struct engine_checks *c, const Model__ServiceSpec *spec, en
 }
 
 static void next_action(struct engine_checks *c, const Model__ServiceSpec *spec) {
-  if (!c->integrity || c->action == ENGINE_CHECK)
+  if (c->action == ENGINE_CHECK_RESTORE)
     c->verdict = ENGINE_PASSED;
+  else if (!c->integrity || c->action == ENGINE_CHECK)
+    begin_action(c, ENGINE_CHECK_RESTORE);
   else if (c->action == ENGINE_READY && backup_rules_of(spec).method == MODEL__BACKUP_METHOD__METHOD_HOOKS)
     begin_action(c, ENGINE_CHECK_DUMPS);
   else
@@ -162,8 +164,12 @@ static void take_result(struct engine_checks *c, const Model__ServiceSpec *spec,
     return;
   }
 
-  if (!c->output.has_exit_code || code == ENGINE_EXIT_UNABLE || code == EXIT_NOT_EXECUTABLE || code == EXIT_NOT_FOUND ||
-      (code == EXIT_KILLED && was_oom_killed(c, instance)))
+  if (c->action == ENGINE_CHECK_RESTORE && code == ENGINE_EXIT_UNABLE)
+    conclude(c, spec, ENGINE_UNCHECKED, "clients may be unable to log in");
+  else if (c->action == ENGINE_CHECK_RESTORE && code == EXIT_FAILURE)
+    conclude(c, spec, ENGINE_FAILED, "the data was not loaded");
+  else if (!c->output.has_exit_code || code == ENGINE_EXIT_UNABLE || code == EXIT_NOT_EXECUTABLE || code == EXIT_NOT_FOUND ||
+           (code == EXIT_KILLED && was_oom_killed(c, instance)))
     conclude(c, spec, ENGINE_UNCHECKED, "the database could not be fully checked");
   else if (!code)
     next_action(c, spec);
@@ -182,7 +188,7 @@ enum engine_verdict engine_checks_advance(struct engine_checks *c, const Model__
   if (c->verdict != ENGINE_PENDING)
     return c->verdict;
 
-  int64_t timeout = c->action == ENGINE_READY ? 2 * startup_timeout_ms(spec) * NS_PER_MS : CHECK_TIMEOUT;
+  int64_t timeout = !c->integrity || c->action == ENGINE_READY ? 2 * startup_timeout_ms(spec) * NS_PER_MS : CHECK_TIMEOUT;
   if (c->call && now - c->since > timeout)
     conclude(c, spec, ENGINE_UNCHECKED, "the check has timed out");
   else if (!c->call && now >= c->not_before)

@@ -9,8 +9,8 @@ enum engine_verdict { ENGINE_PENDING, ENGINE_PASSED, ENGINE_FAILED, ENGINE_UNCHE
 
 struct engine_checks;
 
-/* Waits until the server accepts connections. With `integrity`, which is only for sandboxes, it then checks dumps and all data.
- * `method` is that of the restored backup. */
+/* Waits until the server accepts connections, and checks that it uses the restored files and accepts the current password. With `integrity`, which is
+ * only for sandboxes, it also checks dumps and all data. `method` is that of the restored backup. */
 struct engine_checks *engine_checks_new(struct controller *controller, bool integrity, Model__BackupMethod method);
 void engine_checks_free(struct engine_checks *checks); /* cancels the running command; accepts NULL */
 

@@ -95,7 +95,8 @@ int backup_add_records(const struct api_cache *cache, const struct backup_subjec
     b.number++;
   }
   if (b.number == first)
-    return err_set(err, ERR_UNPROCESSABLE, "%s/%s has no volumes to back up%s", s->project, s->name, has_volumes ? " besides the excluded ones" : "");
+    return err_set(err, ERR_UNPROCESSABLE, "%s/%s has no volumes to back up%s", s->project, s->name,
+                   has_volumes ? " besides the excluded ones" : ": mount a named volume where it keeps its data");
   *ret = (struct backup_numbers){first, b.number - first};
   return 0;
 }
