@@ -388,6 +388,12 @@ static int64_t due_after_change_ms(const struct api_cache *cache, const Model__B
   if (changed_ms == INT64_MAX || !last->ended_ms)
     return INT64_MAX;
 
+  /* A backup that was made after the change may not work with the saved secrets and images. */
+  struct api_records all = api_records(cache, API_BACKUPS);
+  for (const Model__Backup *backup; (backup = api_next(&all));)
+    if (!backup_is_cluster(backup) && !backup->found && backup->ended_ms > changed_ms && backup_is_restorable(backup))
+      return backup->ended_ms;
+
   int64_t due = changed_ms + CHANGE_DELAY_MS;
   int64_t earliest = strcmp(PB_STR(last->by), BACKUP_BY_SCHEDULE) == 0 ? last->requested_ms + CHANGE_INTERVAL_MS : 0;
   return due > earliest ? due : earliest;
@@ -423,5 +429,7 @@ int64_t backup_proof_due_ms(const struct api_cache *cache, const char *project, 
     return INT64_MAX;
   if (s.unproven)
     return (is_proven_later(s.unproven, s.proven) ? s.unproven : s.proven)->verify->ended_ms + DAY_MS;
+  if (s.proven && s.proven->verify->sandbox && s.proven->verify->depth != MODEL__VERIFY_DEPTH__DEPTH_APPLICATION)
+    return s.proven->verify->ended_ms + DAY_MS; /* its sandbox failed, perhaps only this once */
   return s.proven ? s.proven->verify->ended_ms + intervals[how_often] : 0;
 }

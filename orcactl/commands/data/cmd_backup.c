@@ -22,6 +22,8 @@ static void backups_row(struct table *t, const json_t *b) {
     view_when(json_text(proof, "ended"), proven);
   if (strcmp(json_text(proof, "depth"), "files") == 0)
     snprintf(proven + strlen(proven), sizeof proven - strlen(proven), " (files only)");
+  else if (*json_text(proof, "note"))
+    snprintf(proven + strlen(proven), sizeof proven - strlen(proven), " (partly)");
   json_each(target, json_object_get(b, "targets")) if (*json_text(target, "snapshot"))
       buf_printf(&targets, "%s%s", targets.len ? "," : "", json_text(target, "target"));
   table_cell(t, TABLE_PLAIN, json_text(b, "id"));

@@ -96,7 +96,7 @@ static void volume_row(struct table *t, const json_t *v) {
     table_cellf(t, *json_text(v, "incomplete") ? TABLE_YELLOW : TABLE_PLAIN, "restored from %s of %.10s %.8s UTC (%s)%s%s", json_text(v, "backup"),
                 from, strlen(from) > 11 ? from + 11 : "", WHEN(from), *json_text(v, "incomplete") ? "; " : "", json_text(v, "incomplete"));
   else if (strcmp(action, "anew") == 0)
-    table_cellf(t, TABLE_YELLOW, "in no backup: begins empty with the restore of %s", json_text(v, "backup"));
+    table_cellf(t, TABLE_YELLOW, "recreated by the restore of %s: loaded from its dump, or empty if it has none", json_text(v, "backup"));
   else if (strcmp(action, "archive") == 0)
     table_cellf(t, TABLE_PLAIN, "restored from the archive %s", json_text(v, "archive"));
   else if (strcmp(action, "replica") == 0)

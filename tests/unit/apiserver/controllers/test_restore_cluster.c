@@ -240,6 +240,9 @@ static void test_a_deploy_makes_a_backup_of_the_state_due(void **state) {
     put(w, KEY_REVISIONS "shop/db/0000000001", &revision.base);
     assert_int_equal(backup_cluster_due_ms(&w->api.cache), saved + deployed_and_due[i][1]);
   }
+
+  put_backup(w, new_backup(1, saved + HOUR + 1000, "bbbbbbbb"));
+  assert_int_equal(backup_cluster_due_ms(&w->api.cache), saved + HOUR + 1000);
   world_free(w);
 }
 
