@@ -2,6 +2,7 @@
 #ifndef ORCA_APISERVER_CONTROLLERS_OPERATIONS_OPERATION_KIND_H
 #define ORCA_APISERVER_CONTROLLERS_OPERATIONS_OPERATION_KIND_H
 
+#include "orca-apiserver/controllers/operations/database_checks.h"
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/record_writer.h"
 #include "orca-apiserver/state/stats.h"
@@ -13,6 +14,7 @@ struct operation_round {
   int64_t now_ms;
   Model__Operation *operation; /* a copy to change */
   struct storec_txn *txn;      /* is committed together with that copy, so a new leader never repeats or misses a step */
+  struct database_checks *checks;
 };
 
 /* Both callbacks are called repeatedly until they end the operation. They keep no state outside of the records. */

@@ -13,6 +13,7 @@ static const struct operation_kind *const kinds[] = {&restore_cluster_kind};
 
 struct operations {
   struct controller controller;
+  struct database_checks checks;
   bool any_running;
 };
 
@@ -23,13 +24,14 @@ static const struct operation_kind *kind_of(const Model__Operation *operation) {
   return NULL;
 }
 
-static void advance(const struct controller_context *ctx, const Model__Operation *stored, struct storec_txn *txn) {
+static void advance(struct operations *self, const Model__Operation *stored, struct storec_txn *txn) {
+  const struct controller_context *ctx = self->controller.ctx;
   const struct operation_kind *kind = kind_of(stored);
   if (!kind) /* a master of a later release continues it */
     return;
 
   AUTO_PB Model__Operation *operation = api_copy_or_new(stored, &model__operation__descriptor);
-  const struct operation_round round = {ctx->cache, ctx->stats, ctx->writer, controller_now_ms(ctx), operation, txn};
+  const struct operation_round round = {ctx->cache, ctx->stats, ctx->writer, controller_now_ms(ctx), operation, txn, &self->checks};
   if (!operation->cancel_requested)
     kind->advance(&round);
   else if (kind->cancel)
@@ -58,18 +60,21 @@ static void run(void *arg) {
   controller_run_in(&self->controller, POLL);
   if (self->controller.storing || !ctx->store->is_connected(ctx->host) || ctx->cache->revision < self->controller.revision)
     return;
-  if (!controller_leads(ctx) || cluster_is_held(ctx->cache))
+  if (!controller_leads(ctx) || cluster_is_held(ctx->cache)) {
+    database_checks_clear(&self->checks);
     return;
+  }
 
   struct storec_txn *txn = storec_txn_new();
   self->any_running = false;
   for (const Model__Operation *operation; !storec_txn_ops(txn) && (operation = api_next(&all));) {
     self->any_running |= operation->state == OPERATION(RUNNING);
     if (operation->state == OPERATION(RUNNING))
-      advance(ctx, operation, txn);
+      advance(self, operation, txn);
     else if (has_expired(operation, controller_now_ms(ctx)))
       api_put_at(txn, all.key, all.mod, NULL);
   }
+  database_checks_sweep(&self->checks);
 
   if (storec_txn_ops(txn)) {
     controller_commit(&self->controller, txn);
@@ -90,9 +95,21 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
     controller_run_within(&self->controller, SOON);
 }
 
+static void start(void *arg) {
+  struct operations *self = arg;
+  self->checks.controller = &self->controller;
+}
+
+static void stop(void *arg) {
+  struct operations *self = arg;
+  database_checks_clear(&self->checks);
+}
+
 const struct controller_ops operations_controller = {
     .size = sizeof(struct operations),
+    .start = start,
     .run = run,
+    .stop = stop,
     .changed = on_changed,
     .not_stored = "an operation's progress was not stored",
     .after_commit = SOON,

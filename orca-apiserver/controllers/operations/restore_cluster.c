@@ -80,8 +80,7 @@ static enum restored_service check_service(const struct operation_round *round, 
   if (round->now_ms - step->started_ms < SETTLE_MS)
     return RESTORED_STARTING;
 
-  operation_set_step(step, OPERATION(SUCCEEDED), "ready");
-  return RESTORED_READY;
+  return restore_service_confirm(round, &view, step);
 }
 
 static void advance_services(const struct operation_round *round) {

@@ -18,15 +18,18 @@ static bool is_observed(const struct operation_round *round, const Model__Instan
   return mod > round->operation->created_revision || api_stats_instance(round->stats, instance->project, instance->service, instance->number);
 }
 
+static bool counts_as_ready(const struct api_cache *cache, const Model__Instance *instance) {
+  const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
+  return status && status->ready && instance->desired == MODEL__DESIRED__DESIRED_RUN && !api_instance_is_missed(cache, instance);
+}
+
 static bool is_ready(const struct operation_round *round, const struct api_view *view) {
   if (view->ready + view->completed < view->replicas || role_vacant_since(round->cache, view->service))
     return false;
 
   for (size_t i = 0; i < view->instance_count; i++) {
     const Model__Instance *instance = API_MSG(&view->instances[i], Model__Instance);
-    const Model__InstanceStatus *status = api_cache_instance_status(round->cache, instance);
-    bool counted = status && status->ready && instance->desired == MODEL__DESIRED__DESIRED_RUN && !api_instance_is_missed(round->cache, instance);
-    if (counted && !is_observed(round, instance))
+    if (counts_as_ready(round->cache, instance) && !is_observed(round, instance))
       return false;
   }
   return true;
@@ -98,4 +101,33 @@ enum restored_service restore_service_judge(const struct operation_round *round,
 
   operation_set_step(step, OPERATION(RUNNING), "starting%s%s", *view->last_error ? ": " : "", view->last_error);
   return RESTORED_STARTING;
+}
+
+enum restored_service restore_service_confirm(const struct operation_round *round, const struct api_view *view, Model__OperationStep *step) {
+  const char *warning = NULL;
+
+  for (size_t i = 0; i < view->instance_count; i++) {
+    const Model__Instance *instance = API_MSG(&view->instances[i], Model__Instance);
+    const Model__ServiceSpec *spec = api_spec(round->cache, instance->project, instance->service, instance->revision);
+    if (!spec || !spec->n_volumes || spec->identity || !engine_of_service(spec) || instance->job || !counts_as_ready(round->cache, instance))
+      continue;
+
+    struct engine_checks *checks = database_checks_of(round->checks, instance);
+    switch (engine_checks_advance(checks, spec, instance)) {
+    case ENGINE_PENDING:
+      operation_set_step(step, OPERATION(RUNNING), "starting: the database does not accept connections yet");
+      return RESTORED_STARTING;
+    case ENGINE_FAILED:
+      operation_set_step(step, OPERATION(RUNNING), "failed: %s", engine_checks_reason(checks));
+      return RESTORED_BROKEN;
+    case ENGINE_UNCHECKED:
+      warning = engine_checks_reason(checks);
+      break;
+    case ENGINE_PASSED:
+      break;
+    }
+  }
+
+  operation_set_step(step, OPERATION(SUCCEEDED), "ready%s%s", warning ? ". Warning: " : "", PB_STR(warning));
+  return RESTORED_READY;
 }

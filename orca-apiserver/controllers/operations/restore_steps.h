@@ -17,5 +17,7 @@ enum restored_service {
 };
 /* Writes the reason into step->detail. step->restarts: those that predate the attempt. */
 enum restored_service restore_service_judge(const struct operation_round *round, const struct api_view *view, Model__OperationStep *step);
+/* Completes the step of a ready service. A database must also accept connections and have loaded its data. */
+enum restored_service restore_service_confirm(const struct operation_round *round, const struct api_view *view, Model__OperationStep *step);
 
 #endif

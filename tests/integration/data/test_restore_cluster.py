@@ -7,6 +7,7 @@ import time
 
 import pytest
 from backups import backups, container, deploy, inside, local, read, service, settings, write
+from databases.engines import Database
 from orca import BIN, Cluster, busybox_image, docker, wait_for
 
 IMAGE = f"orca-test/keeper-{os.getpid()}:1"
@@ -244,3 +245,20 @@ def test_a_missing_host_path_of_the_master_is_restored_and_one_with_data_is_kept
     done = restore_cluster(c, key)
     assert done.returncode == 0 and f"{c.dir}/kept on n1 is left as it is" in done.stdout, done.stdout + done.stderr
     assert [read(c, name=name) for name in names] == ["saved", "newer"]
+
+
+def test_a_database_that_runs_without_its_data_fails_the_recovery(cluster):
+    c = cluster
+    good, empty = Database(c, "redis", "good"), Database(c, "redis", "empty")
+    deploy(c, settings(local(c.dir / "disk")), good.service() + empty.service())
+    for db in (good, empty):
+        db.create_orders(3)
+        db.back_up()
+    c.deploy("shop", good.service() + empty.service().replace('["--requirepass"', '["--appendonly", "yes", "--requirepass"'))
+    key = c.ctl("backup", "key").stdout.split()[0]
+    lose_master(c)
+    return_held(c, key)
+
+    done = c.ctl("backup", "restore", "--all", "--yes", check=False, timeout=200)
+    assert done.returncode == 1 and "shop/empty: failed: redis: the data was not loaded" in done.stderr, done.stdout + done.stderr
+    assert "shop/good: ready\n" in done.stdout and good.orders() == {0, 1, 2}
