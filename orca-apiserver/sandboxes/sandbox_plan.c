@@ -117,9 +117,9 @@ static void add_dependency(struct planner *p, const Model__Service *service) {
 
   struct backup_summary backups;
   backup_summary(p->cache, service->project, service->name, &backups);
-  if (!backups.complete && revision->spec->n_volumes)
+  if ((!backups.testable || backups.testable->gap) && revision->spec->n_volumes)
     note_missing(p, service->name, "has no complete backup");
-  add_service(p, service, revision, backups.complete);
+  add_service(p, service, revision, backups.testable);
 }
 
 /* Jobs are left out: their work is already in the restored data. */
@@ -211,7 +211,7 @@ int sandbox_plan_for_backup(const struct api_cache *cache, const struct keyring 
     return err_set(err, ERR_NOT_FOUND, "%s/%s is not a deployed service", backup->project, backup->service);
   if (revision->spec->identity)
     return err_set(err, ERR_UNPROCESSABLE, "a member cannot start without the other members");
-  if (backup->gap && backup->gap != MODEL__BACKUP_GAP__GAP_INCONSISTENT)
+  if (backup->gap && backup->gap != MODEL__BACKUP_GAP__GAP_INCONSISTENT && backup->gap != MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME)
     return err_set(err, ERR_UNPROCESSABLE, "the backup is incomplete");
   if (check_data_is_used(backup, revision->spec, err) < 0)
     return -1;

@@ -162,6 +162,10 @@ static bool check_service(const struct verification *v, struct backup_run *run, 
     AUTO_FREE char *note = xasprintf("in the sandbox, %s", project->sandbox->limitation);
     add_note(use, note);
   }
+  if (v->record->gap) {
+    AUTO_FREE char *note = xasprintf("the backup is incomplete: %s", backup_gap_reason(v->record));
+    add_note(use, note);
+  }
   return finish(v, NULL);
 }
 

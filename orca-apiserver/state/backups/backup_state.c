@@ -192,6 +192,10 @@ static bool is_proven_later(const Model__Backup *b, const Model__Backup *than) {
   return !than || b->verify->ended_ms > than->verify->ended_ms;
 }
 
+static bool is_testable(const Model__Backup *b) {
+  return !is_failed(b->error) && backup_is_whole(b) && b->gap != MODEL__BACKUP_GAP__GAP_PARTIAL;
+}
+
 void backup_summary_of_part(const struct api_cache *cache, const char *project, const char *service, const char *slot, struct backup_summary *ret) {
   struct api_records list = api_records_of(cache, API_BACKUPS, project, service);
   *ret = (struct backup_summary){0};
@@ -203,6 +207,8 @@ void backup_summary_of_part(const struct api_cache *cache, const char *project, 
       ret->newest = b;
     if (backup_is_complete(b) && backup_is_newer(b, ret->complete))
       ret->complete = b;
+    if (is_testable(b) && backup_is_newer(b, ret->testable))
+      ret->testable = b;
     if (proof && !is_failed(proof->error) && backup_is_whole(b) && is_proven_later(b, ret->proven))
       ret->proven = b;
     if (proof && is_failed(proof->error) && backup_is_restorable(b) && is_proven_later(b, ret->unproven))
@@ -423,9 +429,9 @@ int64_t backup_proof_due_ms(const struct api_cache *cache, const char *project, 
   unsigned how_often = policy ? PB_GET(policy, verify, MODEL__BACKUP_VERIFY__VERIFY_WEEKLY) : MODEL__BACKUP_VERIFY__VERIFY_NEVER;
   struct backup_summary s;
   backup_summary_of_part(cache, project, service, slot, &s);
-  *ret = s.complete;
-  if (!policy || !s.complete || how_often == MODEL__BACKUP_VERIFY__VERIFY_NEVER || how_often >= sizeof intervals / sizeof *intervals ||
-      backup_use_is_open(s.complete->verify))
+  *ret = s.testable;
+  if (!policy || !s.testable || how_often == MODEL__BACKUP_VERIFY__VERIFY_NEVER || how_often >= sizeof intervals / sizeof *intervals ||
+      backup_use_is_open(s.testable->verify))
     return INT64_MAX;
   if (s.unproven)
     return (is_proven_later(s.unproven, s.proven) ? s.unproven : s.proven)->verify->ended_ms + DAY_MS;

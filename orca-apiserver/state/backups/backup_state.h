@@ -39,6 +39,7 @@ const char *backup_sandbox_error(const Model__Backup *backup);
 struct backup_summary {          /* pointers are borrowed from the cache, and NULL when there is none */
   const Model__Backup *newest;   /* that has ended, but for those that left volumes out on request */
   const Model__Backup *complete; /* the newest complete one */
+  const Model__Backup *testable; /* the newest that is complete, or lacks only an image's VOLUME; of the first part */
   const Model__Backup *proven;   /* whose proof succeeded last */
   const Model__Backup *unproven; /* whose proof failed, later than any that succeeded */
 };

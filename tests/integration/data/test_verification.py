@@ -5,6 +5,7 @@ import os
 import pathlib
 import socket
 import sqlite3
+import subprocess
 
 import pytest
 from backups import PROGRAMS, backups, container, deploy, folder_of, in_background, local, read, service, settings, write
@@ -172,3 +173,19 @@ def test_a_node_without_capacity_is_not_a_fault_of_the_backup(cluster):
     result = verified(c, "shop.db.1")
     assert result["depth"] == "files" and "could not be started" in result["note"]
     wait_until_removed(c)
+
+
+def test_a_backup_that_lacks_an_image_volume_is_still_verified_automatically(cluster):
+    c, image = cluster, IMAGE + "-volume"
+    subprocess.run(["docker", "build", "-q", "-t", image, "-"], input=f"FROM {IMAGE}\nVOLUME /cache\n", text=True, check=True, capture_output=True, timeout=120)
+    try:
+        deploy(c, settings(local(c.dir / "disk"), more='schedule = "0 0 29 2 *"'), service(image, more=QUICK))
+        write(c, "unsaved", "/cache/words")
+        wait_for(lambda: "has data in VOLUME" in c.ctl("status", check=False).stdout, 60, every=0.5)
+        assert c.ctl("backup", "create", "shop/db", check=False).returncode == 1
+
+        wait_for(lambda: (backups(c)[0].get("verify") or {}).get("ended"), 120, every=0.5, message="the verification ends")
+        result = backups(c)[0]["verify"]
+        assert result["depth"] == "application" and "the backup is incomplete" in result["summary"]
+    finally:
+        docker("rmi", "-f", image, check=False)
