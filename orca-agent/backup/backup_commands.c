@@ -37,6 +37,7 @@ static const struct {
     [STEP(RESTORE_HOOK)] = {IN_LOAD, 0, 0},
     [STEP(VERIFY_HOOK)] = {IN_VERIFY, 0, 0},
     [STEP(READ_CONFIG)] = {IN_READING, 0, 0},
+    [STEP(HASH_CONFIG)] = {IN_BACKUP, 0, 0},
     [STEP(FIND_WITNESS)] = {IN_BACKUP, 1, 1},
     [STEP(INIT)] = {IN_BACKUP, 0, 0},
     [STEP(UNLOCK)] = {IN_BACKUP, 0, 0},
@@ -274,6 +275,11 @@ void backup_command_init(struct backup_command *c, const Node__BackupTask *task,
   case STEP(FIND_FILES):
     add_words(c, "stat --format=%W:%Y:%n /dev");
     add_each(c, "", step->words, step->n_words);
+    break;
+  case STEP(HASH_CONFIG):
+    add_words(c, "sha256sum");
+    add_taken(c, xasprintf(BACKUP_TARGET_MOUNT "/%s/config", PB_STR(task->path)));
+    c->timeout_ms = OPEN_MS;
     break;
   case STEP(UNLOCK):
     add_unlock(c, task, step);

@@ -9,6 +9,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/file.h"
 #include "common/log.h"
 #include "common/subprocess.h"
@@ -24,6 +25,7 @@
 
 #define QUICK (60 * NS_PER_SEC)
 #define MOUNT_TABLE_MAX ((size_t)16 << 20)
+#define LISTING_MAX ((size_t)256 << 10) /* it must fit into one message */
 
 struct backup_engine_step {
   struct agent *a;
@@ -32,10 +34,12 @@ struct backup_engine_step {
   const struct backup_engine_ops *ops;
   void *arg;
   struct exec_command *command;
+  struct exec_command *lister; /* runs beside STEP_SAVE */
+  struct buf listing;
   struct verify_hook *hook;
   struct loop_timer later;
   Keeper__StepEnd end;
-  char error[512], output[512];
+  char error[512], output[EXEC_COMMAND_TAIL + 1];
   bool returned;  /* backup_engine_run() has */
   size_t removed; /* scratch volumes */
 };
@@ -46,6 +50,7 @@ static void on_end(void *arg) {
   s->end.error = s->error;
   s->ops->ended(s->arg, &s->end);
   pb_free(s->step);
+  buf_free(&s->listing);
   free(s);
 }
 
@@ -53,6 +58,9 @@ static void finish(struct backup_engine_step *s, const char *error) {
   snprintf(s->error, sizeof s->error, "%s", error);
   s->command = NULL;
   s->hook = NULL;
+  if (s->lister) /* on_listed() ends the step */
+    return;
+
   if (s->returned)
     on_end(s);
   else
@@ -164,25 +172,58 @@ static void on_command_ended(void *arg, const struct exec_result *result) {
   struct backup_engine_step *s = arg;
   PB_SET(&s->end, exit_code, result->exit_code);
   PB_SET(&s->end, timed_out, result->timed_out);
-  s->end.output = PB_BORROW(result->output);
+  snprintf(s->output, sizeof s->output, "%s", PB_STR(result->output));
+  s->end.output = s->output;
   finish(s, result->err ? result->err->msg : "");
 }
 
+/* options: the container and the callbacks. */
+static struct exec_command *start_command(struct backup_engine_step *s, const Keeper__BackupStep *step, struct exec_command_options options) {
+  AUTO(backup_command_fini) struct backup_command command;
+  backup_command_init(&command, s->task, step);
+
+  options.argv = command.argv;
+  options.argc = command.argc;
+  options.env = (const char *const *)command.env;
+  options.timeout_ns = command.timeout_ms * NS_PER_MS;
+  options.errors_only = !backup_step_is_hook(step);
+  options.arg = s;
+  return exec_command_start(s->a, &options);
+}
+
 static void run_command(struct backup_engine_step *s, const char *container) {
-  struct backup_command command;
-  bool hook = backup_step_is_hook(s->step);
-  backup_command_init(&command, s->task, s->step);
-  const struct exec_command_options options = {.container = container,
-                                               .argv = command.argv,
-                                               .argc = command.argc,
-                                               .env = (const char *const *)command.env,
-                                               .timeout_ns = command.timeout_ms * NS_PER_MS,
-                                               .errors_only = !hook,
-                                               .output = hook ? NULL : on_output,
-                                               .done = on_command_ended,
-                                               .arg = s};
-  s->command = exec_command_start(s->a, &options);
-  backup_command_fini(&command);
+  const struct exec_command_options options = {
+      .container = container, .output = backup_step_is_hook(s->step) ? NULL : on_output, .done = on_command_ended};
+  s->command = start_command(s, s->step, options);
+}
+
+static void on_listing(void *arg, int stream, const uint8_t *data, size_t len) {
+  struct backup_engine_step *s = arg;
+  if (stream == 1)
+    buf_add(&s->listing, data, len);
+}
+
+/* Without a listing, the keeper requests STEP_LIST, which reports any error. */
+static void on_listed(void *arg, const struct exec_result *result) {
+  struct backup_engine_step *s = arg;
+  if (!result->err && !result->timed_out && !result->exit_code && !*result->output && !buf_failed(&s->listing))
+    PB_SET(&s->end, listing, ((ProtobufCBinaryData){.len = s->listing.len, .data = s->listing.data}));
+
+  s->lister = NULL;
+  if (!s->command)
+    on_end(s);
+}
+
+/* Each run of restic first derives its key on one core, so the listing takes no extra time here. */
+static void save_and_list(struct backup_engine_step *s, const char *container) {
+  Keeper__BackupStep list = KEEPER__BACKUP_STEP__INIT;
+  PB_SET(&list, kind, KEEPER__STEP_KIND__STEP_LIST);
+  PB_SET(&list, repository, s->step->repository);
+  PB_SET(&s->end, started_ms, loop_wall(s->a->loop) / NS_PER_MS);
+  s->listing = BUF_INIT(LISTING_MAX);
+
+  run_command(s, container);
+  s->lister = start_command(s, &list, (struct exec_command_options){.container = container, .output = on_listing, .done = on_listed});
 }
 
 static void on_snapshot_taken(void *arg, const char *error) {
@@ -259,6 +300,9 @@ struct backup_engine_step *backup_engine_run(struct agent *a, const Node__Backup
   case KEEPER__STEP_KIND__STEP_CHECK_UNCHANGED:
     rc = snapshot_check_unchanged(a->backup_snapshot, on_done, s, &err);
     break;
+  case KEEPER__STEP_KIND__STEP_SAVE:
+    save_and_list(s, container);
+    break;
   default:
     run_command(s, container);
   }
@@ -273,6 +317,8 @@ void backup_engine_abort(struct backup_engine_step *s) {
     abort_sqlite_check(s);
   if (s->command)
     exec_command_end(s->command);
+  if (s->lister)
+    exec_command_end(s->lister);
   if (s->hook)
     verify_hook_abort(s->hook);
   snapshot_abort(s->a->backup_snapshot);

@@ -112,6 +112,11 @@ static void begin(struct agent *a, const char *name, json_t *body, bool start, t
     done(arg, "", "a path or argument of its container is not UTF-8");
     return;
   }
+
+  /* The container still gets an empty network namespace, but starts in half the time. */
+  if (strcmp(json_text(body, "Image"), IMAGE) == 0 && strcmp(json_text(json_object_get(body, "HostConfig"), "NetworkMode"), "none") == 0)
+    json_object_set_new(body, "NetworkDisabled", json_true());
+
   struct tool *t = xcalloc(1, sizeof *t);
   char path[AGENT_NAME_MAX + 64];
   *t = (struct tool){.a = a, .body = body, .start = start, .done = done, .arg = arg};

@@ -1,5 +1,6 @@
 #include "orca-keeper/backup/backup_core.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,6 +8,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/json.h"
 #include "common/mutant.h"
 #include "common/spec/backup_method.h"
 #include "common/spec/ids.h"
@@ -17,6 +19,7 @@
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
 #define OUTPUT_MAX ((size_t)32 << 20)
 #define NO_SPACE "no space left on device"
+#define INVALID_LIST "restic's list of snapshots is not understood"
 #define UNTAGGED_MAX 100u /* snapshots that one task looks into: each takes a second */
 #define FORGOTTEN_MAX 500u
 #define CLOCK_SLACK_MS (INT64_C(24) * 3600 * 1000) /* a backup may be saved so long after its request */
@@ -31,6 +34,7 @@ static const char *const step_names[] = {
     [STEP(RESTORE_HOOK)] = "restore_hook",
     [STEP(VERIFY_HOOK)] = "verify_hook",
     [STEP(READ_CONFIG)] = "opening the repository",
+    [STEP(HASH_CONFIG)] = "opening the repository",
     [STEP(FIND_WITNESS)] = "looking for other repositories",
     [STEP(INIT)] = "creating the repository",
     [STEP(UNLOCK)] = "removing stale locks",
@@ -154,6 +158,7 @@ static void begin_target(struct backup_core *c, uint32_t place) {
   PB_SET(&c->step, repository, place);
   c->created = c->mounted = c->retagged = false;
   c->opened = NULL;
+  c->config_hash[0] = 0;
   c->chosen = NULL;
   c->tries = 0;
   run(c, STEP(START));
@@ -322,6 +327,14 @@ static void witness_ended(struct backup_core *c, const Keeper__StepEnd *end) {
     refuse_target(c, "the repositories of other services are missing");
 }
 
+static void use_repository(struct backup_core *c, const char *id) {
+  c->opened = c->result->repositories[c->result->n_repositories++] = pb_new(&node__repository_state__descriptor);
+  c->opened->target = xstrdup(PB_STR(repository(c)->target));
+  c->opened->id = xstrdup(id);
+  PB_SET(c->opened, mounted, c->mounted);
+  run(c, is_work(c, WORK(BACKUP)) ? STEP(UNLOCK) : STEP(LIST));
+}
+
 static void config_ended(struct backup_core *c, const Keeper__StepEnd *end) {
   const Node__BackupRepository *r = repository(c);
   Node__BackupResult *result = c->result;
@@ -345,11 +358,30 @@ static void config_ended(struct backup_core *c, const Keeper__StepEnd *end) {
     refuse_repository(c, "is another one than before");
     return;
   }
-  c->opened = result->repositories[result->n_repositories++] = pb_new(&node__repository_state__descriptor);
-  c->opened->target = xstrdup(PB_STR(r->target));
-  c->opened->id = xstrdup(id);
-  PB_SET(c->opened, mounted, c->mounted);
-  run(c, is_work(c, WORK(BACKUP)) ? STEP(UNLOCK) : STEP(LIST));
+  if (*c->config_hash)
+    json_object_set_new(c->known_configs, id, json_string(c->config_hash));
+  use_repository(c, id);
+}
+
+static void open_repository(struct backup_core *c) {
+  bool may_be_known = is_work(c, WORK(BACKUP)) && is_folder(c) && *PB_STR(repository(c)->id);
+  run(c, may_be_known ? STEP(HASH_CONFIG) : STEP(READ_CONFIG));
+}
+
+/* restic needs half a second to derive its key. The same encrypted config file has the same ID; in every other case, restic decides. */
+static void config_hashed(struct backup_core *c, const Keeper__StepEnd *end) {
+  if (end->timed_out) {
+    config_ended(c, end);
+    return;
+  }
+
+  if (succeeded(end) && strspn(buf_str(&c->out), "0123456789abcdef") == sizeof c->config_hash - 1)
+    snprintf(c->config_hash, sizeof c->config_hash, "%.64s", buf_str(&c->out));
+
+  if (*c->config_hash && strcmp(c->config_hash, json_text(c->known_configs, repository(c)->id)) == 0)
+    use_repository(c, repository(c)->id);
+  else
+    run(c, STEP(READ_CONFIG));
 }
 
 /* ---- saving ---- */
@@ -393,6 +425,8 @@ static void judge_files(struct backup_core *c) {
   add_word(c, snapshot_gap_tag(MODEL__BACKUP_GAP__GAP_FILES));
 }
 
+static void take_listing(struct backup_core *c, const Keeper__StepEnd *end);
+
 /* A file that was deleted while restic read its folder is no loss, but restic before 0.18 ends with an error for it. */
 static void save_ended(struct backup_core *c, const Keeper__StepEnd *end) {
   struct restic_save *s = &c->save;
@@ -408,6 +442,10 @@ static void save_ended(struct backup_core *c, const Keeper__StepEnd *end) {
   PB_SET(c->result, size, s->size);
   if (!c->result->has_added)
     PB_SET(c->result, added, s->added);
+  if (!partial && !c->live && end->listing.len) { /* its tags are final */
+    take_listing(c, end);
+    return;
+  }
   if (!partial)
     s->unreadable = 0;
   else if (!s->vanished && !s->doubt_count && !s->unreadable++)
@@ -515,7 +553,7 @@ static void follow_tagged_snapshot(struct backup_core *c) {
 
 static void list_ended(struct backup_core *c) {
   if (buf_failed(&c->out) || !restic_read_snapshots(buf_str(&c->out), c->opened)) {
-    fail_target(c, xstrdup("restic's list of snapshots is not understood"));
+    fail_target(c, xstrdup(INVALID_LIST));
     return;
   }
   /* restic leaves out snapshots that it can't read, with a warning. */
@@ -527,12 +565,27 @@ static void list_ended(struct backup_core *c) {
     complete_catalogue(c);
 }
 
+static void take_listing(struct backup_core *c, const Keeper__StepEnd *end) {
+  assert(c->step.kind == STEP(SAVE));
+  AUTO_FREE char *text = xstrndup((const char *)end->listing.data, end->listing.len);
+  if (!restic_read_snapshots(text, c->opened)) {
+    fail_target(c, xstrdup(INVALID_LIST));
+    return;
+  }
+
+  restic_add_saved(&c->save, c->step.words, c->step.n_words, end->started_ms, c->opened);
+  PB_SET(c->opened, listed, true);
+  complete_catalogue(c);
+}
+
 /* ---- events ---- */
 
 /* Of a step in a target that has succeeded. */
 static void advance(struct backup_core *c) {
   switch (c->step.kind) {
   case STEP(START):
+    open_repository(c);
+    break;
   case STEP(INIT):
     run(c, STEP(READ_CONFIG));
     break;
@@ -596,6 +649,8 @@ static void step_ended(struct backup_core *c, const Keeper__StepEnd *end) {
     load_step_ended(c, end);
   else if (kind == STEP(START) && end->missing && !c->step.create)
     repository_missing(c, false);
+  else if (kind == STEP(HASH_CONFIG))
+    config_hashed(c, end);
   else if (kind == STEP(READ_CONFIG))
     config_ended(c, end);
   else if (kind == STEP(FIND_WITNESS))
@@ -647,8 +702,9 @@ void backup_core_describe(const struct backup_core *c, char *out, size_t size) {
   pb_make_utf8(out);
 }
 
-void backup_core_init(struct backup_core *c, const Node__BackupTask *task) {
-  *c = (struct backup_core){.task = task, .step = KEEPER__BACKUP_STEP__INIT, .out = BUF_INIT(OUTPUT_MAX), .errors = BUF_INIT(OUTPUT_MAX)};
+void backup_core_init(struct backup_core *c, const Node__BackupTask *task, json_t *known_configs) {
+  *c = (struct backup_core){
+      .task = task, .known_configs = known_configs, .step = KEEPER__BACKUP_STEP__INIT, .out = BUF_INIT(OUTPUT_MAX), .errors = BUF_INIT(OUTPUT_MAX)};
   Node__BackupResult *result = c->result = pb_new(&node__backup_result__descriptor);
   result->copies = xcalloc(task->n_repositories, sizeof *result->copies);
   result->repositories = xcalloc(task->n_repositories, sizeof *result->repositories);

@@ -16,6 +16,7 @@
 #ifndef ORCA_KEEPER_BACKUP_BACKUP_CORE_H
 #define ORCA_KEEPER_BACKUP_BACKUP_CORE_H
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -33,6 +34,7 @@ struct backup_core {
   uint32_t delay_ms;
   bool over; /* there is no further step, and the result is whole */
   Node__BackupResult *result;
+  json_t *known_configs;
 
   const char *target_error; /* the first one; in the result */
   size_t tries;             /* of the hook; or witnesses that were missing */
@@ -43,13 +45,16 @@ struct backup_core {
   bool live;            /* the snapshot has failed */
   /* Of the current target: */
   bool mounted, created, retagged;
+  char config_hash[65];          /* empty: unknown */
   Node__RepositoryState *opened; /* in the result; NULL: not yet */
   Node__BackupSnapshot *chosen;  /* in `opened`: the one that is looked into or restored */
   size_t listed_volumes;         /* snapshots without tags that were looked into */
   bool restored;
 };
 
-void backup_core_init(struct backup_core *core, const Node__BackupTask *task);
+/* known_configs is a borrowed object that outlives the task. It maps a repository's ID to the hash of its config file, which saves a later backup
+ * one run of restic. */
+void backup_core_init(struct backup_core *core, const Node__BackupTask *task, json_t *known_configs);
 void backup_core_fini(struct backup_core *core);
 /* Takes what the step has written. With its end, the core has the next step, or is over. */
 void backup_core_feed(struct backup_core *core, const Keeper__StepOutput *output);

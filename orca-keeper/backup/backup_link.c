@@ -19,6 +19,7 @@ struct backup_link {
   struct loop_timer retry, next;
   Keeper__BackupOrder *order; /* NULL: there is nothing to do */
   struct backup_core core;
+  json_t *known_configs;
   bool step_ended;
 };
 
@@ -138,7 +139,7 @@ static void on_order(void *arg, const uint8_t *body, size_t len) {
   } else if (item->body_case == KEEPER__ITEM__BODY_ORDER && item->order->task) {
     drop_order(l);
     l->order = (Keeper__BackupOrder *)pb_clone(&item->order->base);
-    backup_core_init(&l->core, l->order->task);
+    backup_core_init(&l->core, l->order->task, l->known_configs);
     loop_timer_in(l->loop, &l->next, 0);
   }
   pb_free(item);
@@ -176,6 +177,7 @@ static void on_retry(void *arg) {
 struct backup_link *backup_link_new(struct loop *loop, struct bus_conn *agent) {
   struct backup_link *l = xcalloc(1, sizeof *l);
   *l = (struct backup_link){.loop = loop, .agent = agent, .retry = {.cb = on_retry, .arg = l}, .next = {.cb = on_next, .arg = l}};
+  l->known_configs = allocated(json_object());
   return l;
 }
 
@@ -186,5 +188,6 @@ void backup_link_free(struct backup_link *l) {
   loop_timer_cancel(l->loop, &l->retry);
   if (l->orders)
     bus_call_cancel(l->orders);
+  json_decref(l->known_configs);
   free(l);
 }

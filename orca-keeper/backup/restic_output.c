@@ -120,6 +120,23 @@ bool restic_read_snapshots(const char *text, Node__RepositoryState *to) {
   return valid;
 }
 
+void restic_add_saved(const struct restic_save *save, char *const *tags, size_t tag_count, int64_t started_ms, Node__RepositoryState *to) {
+  for (size_t i = 0; i < to->n_snapshots; i++)
+    if (strcmp(to->snapshots[i]->id, save->snapshot) == 0)
+      return;
+
+  Node__BackupSnapshot *s = pb_new(&node__backup_snapshot__descriptor);
+  s->id = xstrdup(save->snapshot);
+  PB_SET(s, time_ms, started_ms);
+  PB_SET(s, size, save->size);
+  for (size_t i = 0; i < tag_count; i++)
+    snapshot_read_tag(tags[i], s);
+
+  to->snapshots = xreallocarray(to->snapshots, to->n_snapshots + 1, sizeof *to->snapshots);
+  to->snapshots[to->n_snapshots++] = s;
+  qsort(to->snapshots, to->n_snapshots, sizeof *to->snapshots, by_time);
+}
+
 void restic_read_volumes(const char *text, Node__BackupSnapshot *to) {
   for (size_t len; *text; text += len + (text[len] != 0)) {
     len = strcspn(text, "\n");

@@ -32,6 +32,8 @@ void restic_read_save(struct restic_save *save, struct buf *text);
 bool restic_read_config(const char *text, char id[RESTIC_ID_LEN + 1]);
 /* Sets the snapshots of `to`, which has none, to orca's from `restic snapshots`, oldest first. false: the text is no such list. */
 bool restic_read_snapshots(const char *text, Node__RepositoryState *to);
+/* Adds the saved snapshot to a list that was read during the save, unless the list has it. */
+void restic_add_saved(const struct restic_save *save, char *const *tags, size_t tag_count, int64_t started_ms, Node__RepositoryState *to);
 /* Adds the volumes that `restic ls SNAPSHOT /volumes` shows. */
 void restic_read_volumes(const char *text, Node__BackupSnapshot *to);
 

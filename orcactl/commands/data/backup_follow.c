@@ -10,7 +10,9 @@
 #include "orcactl/views/view.h"
 
 #define POLL_NS 200000000
-#define QUIET_POLLS 25u /* without a terminal, why it waits is printed after so many */
+#define FAST_POLL_NS 25000000
+#define FAST_POLLS 200u              /* most backups end within these */
+#define QUIET_NS INT64_C(5000000000) /* without a terminal, the reason for a wait is printed after this time */
 
 int backup_path(const char *id, const char *tail, char out[512], struct err *err) {
   static const struct api_collection backups = {"/api/v1/backups", "a backup's ID"};
@@ -45,7 +47,8 @@ int backup_get(struct ctl *ctl, const char *path, json_t **ret, struct err *err)
 
 struct progress {
   char line[400];
-  unsigned polls; /* that have shown it */
+  int64_t unchanged_ns;
+  long interval_ns; /* since the previous request */
 };
 
 static void show_progress(const struct ctl *ctl, const json_t *b, struct progress *shown) {
@@ -54,12 +57,13 @@ static void show_progress(const struct ctl *ctl, const json_t *b, struct progres
   snprintf(line, sizeof line, "%.300s", CLEAN(*json_text(progress, "step") ? json_text(progress, "step") : "in progress"));
   if (json_int(progress, "percent"))
     snprintf(line + strlen(line), sizeof line - strlen(line), ", %lld %%", json_int(progress, "percent"));
-  shown->polls = strcmp(line, shown->line) == 0 ? shown->polls + 1 : 0;
+  bool was_quiet = shown->unchanged_ns < QUIET_NS;
+  shown->unchanged_ns = strcmp(line, shown->line) == 0 ? shown->unchanged_ns + shown->interval_ns : 0;
   memcpy(shown->line, line, sizeof line);
-  if (ctl->live && !shown->polls) {
+  if (ctl->live && !shown->unchanged_ns) {
     printf("\r\033[K%.*s", ctl->width > 1 ? (int)ctl->width - 1 : 79, line);
     fflush(stdout);
-  } else if (!ctl->live && shown->polls == QUIET_POLLS && strncmp(line, "waiting: ", 9) == 0) {
+  } else if (!ctl->live && was_quiet && shown->unchanged_ns >= QUIET_NS && strncmp(line, "waiting: ", 9) == 0) {
     view_say(stderr, "%s: %s", json_text(b, "id"), line);
   }
 }
@@ -72,13 +76,16 @@ static json_t *wait_for_end(struct ctl *ctl, const char *id, const char *use, st
   if (backup_path(id, "", path, err) < 0)
     return NULL;
   ctl_set_interrupt_note("it continues in the cluster: see `orcactl backup list`");
-  for (;; backup_pause()) {
+  for (unsigned polls = 0;; polls++) {
     if (backup_get(ctl, path, &b, err) < 0)
       return NULL;
     if (*json_text(use ? json_object_get(b, use) : b, "ended"))
       break;
     show_progress(ctl, b, &shown);
     json_decref(b);
+
+    shown.interval_ns = polls < FAST_POLLS ? FAST_POLL_NS : POLL_NS;
+    nanosleep(&(struct timespec){.tv_nsec = shown.interval_ns}, NULL);
   }
   if (ctl->live)
     fputs("\r\033[K", stdout);

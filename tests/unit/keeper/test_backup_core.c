@@ -18,20 +18,24 @@
 #define DAY INT64_C(86400000)
 #define NOW (20000 * DAY)
 #define ID "1111111111111111111111111111111111111111111111111111111111111111"
+#define OTHER "2222222222222222222222222222222222222222222222222222222222222222"
 #define NO_CONFIG "Is there a repository at the following location?"
 #define MISSING                                                                                                                                      \
   "Fatal: unable to open config file: stat /target/shop/db/config: no such file or directory Is there a repository at the following location?"
 #define SUMMARY "{\"message_type\":\"summary\",\"total_bytes_processed\":5,\"snapshot_id\":\"aaaaaaaa\"}\n"
 #define SNAPSHOT(id, time, tags) "{\"time\":\"" time "T10:00:00.5+01:00\",\"hostname\":\"orca\",\"id\":\"" id "\",\"tags\":[" tags "]}"
 #define NEW SNAPSHOT("aaaaaaaa", "2024-10-03", "\"orca.number=7\",\"orca.requested=5\",\"orca.volume=data\"")
+#define OLD SNAPSHOT("bbbbbbbb", "2020-01-01", "\"orca.volume=data\"")
 
 struct answer { /* to the first step of this kind that has not got it yet; other steps succeed */
   Keeper__StepKind kind;
   int exit_code;
-  const char *out, *errors;
+  const char *out, *errors, *listing;
   bool missing, not_ready;
 };
 #define ANSWERS(...) ((const struct answer[]){__VA_ARGS__, {.exit_code = -1}})
+
+static json_t *known_configs;
 
 static char **one(const char *word) {
   char **list = xcalloc(1, sizeof *list);
@@ -83,6 +87,8 @@ static void feed(struct backup_core *core, const struct answer *a) {
   PB_SET(&end, not_ready, a->not_ready);
   end.error = PB_BORROW(a->missing || a->not_ready ? "it is not there" : NULL);
   end.output = PB_BORROW(a->errors);
+  end.listing = (ProtobufCBinaryData){strlen(PB_STR(a->listing)), PB_BORROW(a->listing)};
+  end.started_ms = NOW;
   output.end = &end;
   backup_core_feed(core, &output);
 }
@@ -91,7 +97,7 @@ static void feed(struct backup_core *core, const struct answer *a) {
 static void expect(Node__BackupTask *task, const struct answer *answers, const char *steps, const char *error) {
   struct backup_core core;
   struct buf done = BUF_INIT(4096);
-  backup_core_init(&core, task);
+  backup_core_init(&core, task, known_configs);
   while (!core.over && !buf_failed(&done)) {
     const char *name = protobuf_c_enum_descriptor_get_value(&keeper__step_kind__descriptor, (int)core.step.kind)->name + strlen("STEP_");
     buf_printf(&done, "%s%s%s", done.len ? " " : "", name, core.step.create ? "+" : "");
@@ -130,7 +136,7 @@ static void test_inconsistency_overrides_a_missing_image_volume(void **state) {
   PB_SET(task->label, gap, MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME);
 
   struct backup_core core;
-  backup_core_init(&core, task);
+  backup_core_init(&core, task, known_configs);
   while (!core.over && core.step.kind != STEP(SAVE))
     feed(&core, &(struct answer){.kind = core.step.kind, .exit_code = core.step.kind == STEP(SNAPSHOT)});
 
@@ -211,7 +217,7 @@ static void test_missing_is_new_only_in_a_target_that_is_known_to_be_right(void 
   expect(known(false, NULL, NULL, false), ANSWERS(no_folder, no_config), "START START+ READ_CONFIG INIT READ_CONFIG UNLOCK SAVE LIST REMOVE", NULL);
   expect(known(true, ID, NULL, false), ANSWERS(no_folder), "START REMOVE", "shop/db is missing on n1: mount its disk");
   expect(known(true, NULL, NULL, false), ANSWERS(no_config), "START READ_CONFIG REMOVE", "`orcactl backup init /mnt/0`");
-  expect(known(true, "22222222", NULL, false), NULL, "START READ_CONFIG REMOVE", "is another one than before");
+  expect(known(true, "22222222", NULL, false), NULL, "START HASH_CONFIG READ_CONFIG REMOVE", "is another one than before");
   expect(known(false, NULL, NULL, true), ANSWERS(no_config), "START READ_CONFIG REMOVE", "no disk is mounted");
   expect(known(false, NULL, "shop/web", false), ANSWERS(no_folder), "START REMOVE", "the folder is missing");
   expect(known(false, NULL, "shop/web", false), ANSWERS(no_config, {STEP(FIND_WITNESS), .exit_code = 1, .errors = MISSING}),
@@ -222,6 +228,38 @@ static void test_missing_is_new_only_in_a_target_that_is_known_to_be_right(void 
   expect(known(false, NULL, NULL, false),
          ANSWERS({STEP(READ_CONFIG), .exit_code = 1, .errors = "Fatal: Access Denied. Is there a repository at the following location?"}),
          "START READ_CONFIG REMOVE", "opening the repository: Access Denied.");
+}
+
+static void test_only_an_unchanged_config_file_identifies_a_repository(void **state) {
+  (void)state;
+  const struct answer same = {STEP(HASH_CONFIG), .out = ID "  config"}, changed = {STEP(HASH_CONFIG), .out = OTHER "  config"};
+  const struct answer other_id = {STEP(READ_CONFIG), .out = "{\"id\":\"" OTHER "\"}"};
+
+  expect(known(true, ID, NULL, false), ANSWERS(same), "START HASH_CONFIG READ_CONFIG UNLOCK SAVE LIST REMOVE", NULL);
+  expect(known(true, ID, NULL, false), ANSWERS(same), "START HASH_CONFIG UNLOCK SAVE LIST REMOVE", NULL);
+
+  for (int attempt = 0; attempt < 2; attempt++)
+    expect(known(true, ID, NULL, false), ANSWERS(changed, other_id), "START HASH_CONFIG READ_CONFIG REMOVE", "is another one than before");
+  expect(known(true, OTHER, NULL, false), ANSWERS(same), "START HASH_CONFIG READ_CONFIG REMOVE", "is another one than before");
+  expect(known(true, ID, NULL, false), ANSWERS({STEP(HASH_CONFIG), .exit_code = 1}, {STEP(READ_CONFIG), .exit_code = 1, .errors = MISSING}),
+         "START HASH_CONFIG READ_CONFIG REMOVE", "is missing");
+}
+
+static void test_a_listing_from_the_save_counts_the_new_snapshot(void **state) {
+  (void)state;
+  const char *const listings[] = {"[" OLD "]", "[" OLD "," NEW "]"};
+  for (size_t i = 0; i < sizeof listings / sizeof *listings; i++) {
+    Node__BackupTask *task = task_of(WORK(BACKUP), 1, false);
+    task->policy = pb_new(&model__backup_policy__descriptor);
+    PB_SET(task->policy, keep_min, 1);
+    expect(task, ANSWERS({STEP(SAVE), .listing = listings[i]}), "START READ_CONFIG UNLOCK SAVE FORGET:bbbbbbbb REMOVE", NULL);
+  }
+
+  /* A changed tag gives the snapshot another ID, and a failed save must expire nothing. */
+  expect(task_of(WORK(BACKUP), 1, false), ANSWERS({STEP(SAVE), .exit_code = 3, .listing = listings[0]}),
+         "START READ_CONFIG UNLOCK SAVE TAG LIST REMOVE", "can't be read");
+  expect(task_of(WORK(BACKUP), 1, false), ANSWERS({STEP(SAVE), .exit_code = 1, .listing = listings[0]}), "START READ_CONFIG UNLOCK SAVE LIST REMOVE",
+         "saving");
 }
 
 static void test_a_key_that_does_not_exist_is_no_missing_repository(void **state) {
@@ -337,11 +375,17 @@ int main(void) {
       cmocka_unit_test(test_an_interrupted_task_only_ends),
       cmocka_unit_test(test_a_target_that_fails_does_not_stop_the_next),
       cmocka_unit_test(test_missing_is_new_only_in_a_target_that_is_known_to_be_right),
+      cmocka_unit_test(test_a_listing_from_the_save_counts_the_new_snapshot),
+      cmocka_unit_test(test_only_an_unchanged_config_file_identifies_a_repository),
       cmocka_unit_test(test_a_key_that_does_not_exist_is_no_missing_repository),
       cmocka_unit_test(test_vanished_and_unreadable_files),
       cmocka_unit_test(test_old_snapshots_are_looked_into_and_forgotten),
       cmocka_unit_test(test_restores_and_proofs),
       cmocka_unit_test(test_retention),
   };
-  return cmocka_run_group_tests(tests, NULL, NULL);
+
+  known_configs = json_object();
+  int failed = cmocka_run_group_tests(tests, NULL, NULL);
+  json_decref(known_configs);
+  return failed;
 }
