@@ -51,7 +51,7 @@ static const struct {
     [STEP(LIST)] = {IN_READING, 0, 0},
     [STEP(LIST_VOLUMES)] = {IN_READING, 1, 1},
     [STEP(FORGET)] = {IN_BACKUP, 1, STEP_WORDS_MAX},
-    [STEP(CHECK)] = {IN_VERIFY, 0, 0},
+    [STEP(CHECK)] = {IN_VERIFY | IN_BACKUP, 0, 0},
     [STEP(CLEAR)] = {IN_RESTORE | IN_VERIFY, 0, 0},
     [STEP(RESTORE)] = {IN_RESTORE | IN_VERIFY, 1, 1},
     [STEP(SYNC)] = {IN_RESTORE | IN_LOAD, 0, 0},
@@ -206,7 +206,7 @@ static void set_environment(struct backup_command *c, const Node__BackupTask *ta
 
 /* A folder needs no cache. A proof must read the target, and not what the node remembers of it. */
 static void add_restic(struct backup_command *c, const Node__BackupTask *task, const Keeper__BackupStep *step, const char *words) {
-  add_words(c, *backup_folder(task, step) || task->work == WORK(VERIFY) ? "restic --no-cache" : "restic");
+  add_words(c, *backup_folder(task, step) || task->work == WORK(VERIFY) || step->kind == STEP(CHECK) ? "restic --no-cache" : "restic");
   add_words(c, words);
   set_environment(c, task, step);
 }

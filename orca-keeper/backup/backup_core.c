@@ -156,7 +156,7 @@ static void begin_target(struct backup_core *c, uint32_t place) {
     return;
   }
   PB_SET(&c->step, repository, place);
-  c->created = c->mounted = c->retagged = false;
+  c->created = c->mounted = c->retagged = c->damaged = false;
   c->opened = NULL;
   c->config_hash[0] = 0;
   c->chosen = NULL;
@@ -399,6 +399,33 @@ static void save(struct backup_core *c) {
     add_word(c, snapshot_gap_tag(MODEL__BACKUP_GAP__GAP_INCONSISTENT));
 }
 
+static void begin_saving(struct backup_core *c) {
+  if (c->task->cluster)
+    run(c, STEP(COPY_STATE));
+  else
+    save(c);
+}
+
+/* A backup is still saved into a damaged repository, because it may not need the damaged data. */
+static void check_ended(struct backup_core *c, const Keeper__StepEnd *end) {
+  c->damaged = !succeeded(end);
+  if (c->damaged) {
+    AUTO_FREE char *cause = failure(c, end);
+    note_target_error(c,
+                      xasprintf("%.160s. If this persists, new backups may reuse damaged data: move %s out of the target, then run `orcactl backup "
+                                "init %s%s%s`",
+                                cause, PB_STR(c->task->path), PB_STR(repository(c)->target), repository(c)->declare_for_node ? " --node " : "",
+                                repository(c)->declare_for_node ? PB_STR(c->task->node) : ""));
+  }
+
+  if (is_work(c, WORK(BACKUP)))
+    begin_saving(c);
+  else if (c->damaged)
+    next_target(c);
+  else
+    run(c, STEP(CLEAR));
+}
+
 /* Handles STEP_CHECK_UNCHANGED and STEP_UNTAG. */
 static void consistency_step_ended(struct backup_core *c, const Keeper__StepEnd *end) {
   if (succeeded(end) && c->step.kind == STEP(CHECK_UNCHANGED) && counts_as_whole(c)) {
@@ -511,7 +538,7 @@ static void complete_catalogue(struct backup_core *c) {
     }
     passed = passed || s == c->chosen;
   }
-  if (is_work(c, WORK(BACKUP)))
+  if (is_work(c, WORK(BACKUP)) && !c->damaged)
     forget(c);
   else
     next_target(c);
@@ -590,10 +617,10 @@ static void advance(struct backup_core *c) {
     run(c, STEP(READ_CONFIG));
     break;
   case STEP(UNLOCK):
-    if (c->task->cluster)
-      run(c, STEP(COPY_STATE));
+    if (c->task->check_first)
+      run(c, STEP(CHECK));
     else
-      save(c);
+      begin_saving(c);
     break;
   case STEP(COPY_STATE):
     save(c);
@@ -610,9 +637,6 @@ static void advance(struct backup_core *c) {
       begin_restore(c);
     else
       complete_catalogue(c);
-    break;
-  case STEP(CHECK):
-    run(c, STEP(CLEAR));
     break;
   case STEP(CLEAR):
     run_with(c, STEP(RESTORE), c->chosen->id);
@@ -655,6 +679,8 @@ static void step_ended(struct backup_core *c, const Keeper__StepEnd *end) {
     config_ended(c, end);
   else if (kind == STEP(FIND_WITNESS))
     witness_ended(c, end);
+  else if (kind == STEP(CHECK))
+    check_ended(c, end);
   else if (kind == STEP(SAVE))
     save_ended(c, end);
   else if (kind == STEP(CHECK_SQLITE))

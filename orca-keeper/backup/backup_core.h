@@ -44,7 +44,7 @@ struct backup_core {
   Model__BackupGap gap; /* known before the volumes are read */
   bool live;            /* the snapshot has failed */
   /* Of the current target: */
-  bool mounted, created, retagged;
+  bool mounted, created, retagged, damaged;
   char config_hash[65];          /* empty: unknown */
   Node__RepositoryState *opened; /* in the result; NULL: not yet */
   Node__BackupSnapshot *chosen;  /* in `opened`: the one that is looked into or restored */

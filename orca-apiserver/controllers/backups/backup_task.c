@@ -246,6 +246,7 @@ Node__BackupTask *backup_task(const struct api_cache *cache, const struct keyrin
   backup_subject_find(cache, o->project, o->service, &subject);
   PB_SET(task, work, o->work);
   PB_SET(task, cluster, is_cluster(o->project) && o->work == WORK(BACKUP));
+  PB_SET(task, check_first, o->work == WORK(BACKUP) && backup_repository_is_suspect(cache, o->project, o->service));
   task->images = task->cluster ? backup_images_wanted(cache) : NULL;
   task->project = xstrdup(o->project);
   task->service = xstrdup(o->service);

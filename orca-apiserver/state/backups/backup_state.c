@@ -241,6 +241,22 @@ void backup_summary(const struct api_cache *cache, const char *project, const ch
   }
 }
 
+static bool failed_to_read_after(const Model__BackupUse *use, int64_t since_ms) {
+  return use && is_failed(use->error) && !use->files_ms && use->ended_ms >= since_ms;
+}
+
+bool backup_repository_is_suspect(const struct api_cache *cache, const char *project, const char *service) {
+  struct backup_summary summary;
+  backup_summary(cache, project, service, &summary);
+  int64_t sound_ms = summary.complete ? summary.complete->requested_ms : 0;
+
+  struct api_records all = api_records_of(cache, API_BACKUPS, project, service);
+  for (const Model__Backup *backup; (backup = api_next(&all));)
+    if (failed_to_read_after(backup->verify, sound_ms) || failed_to_read_after(backup->restore, sound_ms))
+      return true;
+  return false;
+}
+
 const Model__Backup *backup_newest_of_cluster(const struct api_cache *cache) {
   struct api_records all = api_records_of(cache, API_BACKUPS, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME);
   const Model__Backup *newest = NULL;

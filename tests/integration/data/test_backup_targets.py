@@ -167,3 +167,27 @@ def test_restic_alone_opens_a_backup():
         script, = command_blocks("cluster/recovery.md", "Open a backup with restic alone", {"/mnt/backups": c.dir / "disk", "/root/shop-db": c.dir / "out"})
         assert "orca.number=1" in shell(c, script, key + "\n")
         assert (c.dir / "out/volumes/data/words").read_text() == "precious\n"
+
+
+@pytest.mark.parametrize("use", [["verify"], pytest.param(["restore", "--yes"], marks=pytest.mark.long)], ids=["verify", "restore"])
+def test_no_backup_is_complete_while_it_may_reuse_damaged_data(cluster, use):
+    c, disk = cluster, cluster.dir / "disk"
+    deploy(c, settings(local(disk)), service(IMAGE, more='backup = { verify = "files" }') + service(IMAGE, "web", ["files"]))
+    write(c, os.urandom(20000).hex())
+    c.ctl("backup", "create", "shop/db")
+    c.ctl("backup", "create", "shop/web")
+    with open(max((disk / "shop/db/data").glob("*/*"), key=os.path.getsize), "r+b") as pack:
+        pack.seek(1000)
+        pack.write(bytes(8))
+    assert c.ctl("backup", *use, "shop.db.1", check=False, timeout=200).returncode == 1
+
+    for _ in range(2):
+        done = c.ctl("backup", "create", "shop/db", check=False, timeout=200)
+        assert done.returncode == 1 and f"move shop/db out of the target, then run `orcactl backup init {disk}" in done.stderr, done.stdout + done.stderr
+
+    (disk / "shop/db").rename(c.dir / "damaged")
+    c.ctl("backup", "init", str(disk), "--yes")
+    c.ctl("backup", "create", "shop/db")
+    c.ctl("backup", "verify", "shop.db.4")
+    assert "can't be restored" not in c.ctl("status", check=False).stdout
+    assert backups(c, "web")[0]["state"] == "complete"
