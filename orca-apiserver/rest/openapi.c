@@ -161,13 +161,13 @@ static const struct { const char *name, *json; } schemas[] = {
       F("failed", LIST(OBJECT(F("project", STR) "," F("service", STR) "," F("slot", STR)))) ","
       F("volumes", LIST(OBJECT(F("volume", STR) "," F("action", "{\"type\":\"string\",\"enum\":[\"keep\",\"restore\",\"anew\",\"wait\",\"lost\",\"archive\",\"replica\"]}") ","
       F("database", STR) "," F("member", INT) "," F("archive", STR) ","
-      F("node", STR) "," F("backup", STR) "," F("from", TIME) "," F("incomplete", STR)))))},
+      F("node", STR) "," F("backup", STR) "," F("from", TIME) "," F("incomplete", STR) "," F("restore_warning", STR)))))},
   {"BackupUse", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("requested", TIME) "," F("ended", TIME) "," F("error", STR) "," F("by", STR) "," F("to", STR) "," F("node", STR) "," F("kept", LIST(STR)) "," F("note", STR) ","
       F("depth", STR) "," F("summary", STR) "," F("checks", LIST(STR)) "," F("recovery_ms", INT) "}}"},
   {"Backup", OBJECT(F("id", STR) "," F("project", STR) "," F("service", STR) ","
       F("state", "{\"type\":\"string\",\"enum\":[\"waiting\",\"running\",\"complete\",\"incomplete\",\"failed\",\"missing\"]}") ","
       F("method", STR) "," F("engine", STR) "," F("pause_ms", INT) ","
-      F("incomplete", STR) "," F("excludes", BOOL) "," F("slot", STR) "," F("member", INT) "," F("by_command", BOOL) "," F("name", STR) "," F("newest", BOOL) "," F("others", LIST(STR)) "," F("by", STR) "," F("requested", TIME) "," F("ended", TIME) ","
+      F("incomplete", STR) "," F("restore_warning", STR) "," F("excludes", BOOL) "," F("slot", STR) "," F("member", INT) "," F("by_command", BOOL) "," F("name", STR) "," F("newest", BOOL) "," F("others", LIST(STR)) "," F("by", STR) "," F("requested", TIME) "," F("ended", TIME) ","
       F("error", STR) "," F("node", STR) "," F("volumes", LIST(STR)) "," F("targets", LIST(OBJECT(F("target", STR) "," F("snapshot", STR) "," F("error", STR)))) ","
       F("size", INT) "," F("added", INT) "," F("restore", REF("BackupUse")) "," F("verify", REF("BackupUse")) ","
       F("progress", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("step", STR) "," F("percent", INT) "}}"))},

@@ -80,7 +80,8 @@ static bool review_part(struct review *r, const struct backup_subject *subject, 
   enum weight weight = !overdue ? NOT_YET : subject->service && subject->service->stopped ? STOPPED : OVERDUE;
   bool covered = s.complete;
   for (size_t i = 0; covered && i < part->count; i++) /* a volume may have been added since */
-    covered = names_contain(s.complete->volumes, s.complete->n_volumes, part->volumes[i]->name);
+    covered = names_contain(s.complete->volumes, s.complete->n_volumes, part->volumes[i]->name) &&
+              !backup_predates_volume(r->cache, s.complete, part->volumes[i]);
   if (!s.complete)
     note(r, weight, command, "%s no %sbackup%s%s", volumes, *gap ? "complete " : "", *gap ? ": " : "", gap);
   else if (overdue)

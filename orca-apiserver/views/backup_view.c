@@ -68,6 +68,8 @@ void backup_json(const struct api_cache *cache, const Model__Backup *b, const st
   api_json_str(json, "service", PB_STR(b->service));
   api_json_str(json, "state", state_of(b, progress && progress->running));
   api_json_str(json, "incomplete", backup_gap_reason(b));
+  AUTO_FREE char *warning = verification_warning(cache, b);
+  api_json_str(json, "restore_warning", warning);
   api_json_bool(json, "excludes", b->gap == MODEL__BACKUP_GAP__GAP_EXCLUDED);
   api_json_str(json, "slot", backup_restore_slot(cache, b));
   uint32_t member = b->n_volumes ? volume_slot_member(cache, b->project, b->volumes[0], backup_restore_slot(cache, b)) : 0;

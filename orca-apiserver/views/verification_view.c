@@ -43,3 +43,17 @@ char *verification_summary(const Model__Backup *backup) {
     buf_printf(&text, "; %s", use->note);
   return xstrdup(buf_str(&text));
 }
+
+char *verification_warning(const struct api_cache *cache, const Model__Backup *backup) {
+  if (!backup || !backup->verify || !*PB_STR(backup->verify->error))
+    return xstrdup("");
+
+  struct backup_summary summary;
+  char passed[BACKUP_ID_MAX] = "";
+  backup_summary_of_part(cache, backup->project, backup->service, backup_restore_slot(cache, backup), &summary);
+  if (summary.proven)
+    backup_id(summary.proven, passed);
+
+  return xasprintf("this backup has failed its verification (%s)%s%s", backup->verify->error, *passed ? ". The last verified backup is " : "",
+                   passed);
+}

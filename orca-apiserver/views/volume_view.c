@@ -29,7 +29,8 @@ static bool brings_back(const struct api_cache *cache, const Model__Backup *b, c
 }
 
 bool volume_is_in_backup(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__Backup *b) {
-  return backup_is_whole(b) && brings_back(cache, b, record->name) && strcmp(backup_restore_slot(cache, b), PB_STR(record->slot)) == 0;
+  return backup_is_whole(b) && !backup_predates_volume(cache, b, record) && brings_back(cache, b, record->name) &&
+         strcmp(backup_restore_slot(cache, b), PB_STR(record->slot)) == 0;
 }
 
 const Model__Backup *volume_last_backup(const struct api_cache *cache, const Model__VolumeRecord *record) {

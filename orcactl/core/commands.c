@@ -263,8 +263,8 @@ const struct ctl_command ctl_commands[] = {
    "Backups fail while a target lacks what it had, as when its disk is not mounted. After this command they go to whatever is there. TARGET is a folder or\n"
    "https://ENDPOINT/BUCKET of [[backup.targets]]. Nothing in it is deleted.",
    "orcactl backup init /mnt/backups\norcactl backup init /var/backups/orca --node n2", {{"node", 0, "NODE", "only this node's folder, which is its own"}}},
-  {"backup verify", "ID", 1, 1, cmd_backup_verify, "prove that a backup can be restored",
-   "Reads every byte of it in each target, restores it into scratch volumes, compares, and runs the service's verify_hook. Of a service that backs\n"
+  {"backup verify", "ID", 1, 1, cmd_backup_verify, "test that a backup restores a working service",
+   "Reads the whole backup in each target, restores it into a sandbox, starts the service there and checks its database. For a service that backs\n"
    "itself up, runs its verify_command.", "orcactl backup verify shop.db.7", {{0}}},
   {"backup key", "", 0, 0, cmd_backup_key, "make a key for backups of the cluster's state and keys, and show it once",
    "From then on they are saved with the volumes. Whoever has the key and a target can restore the cluster, and read its secrets. A new key starts new\n"

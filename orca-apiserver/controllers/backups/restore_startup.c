@@ -61,6 +61,23 @@ static bool await_service(struct backup_run *run, Model__Backup *record, const M
   return true;
 }
 
+static void note_unmounted_volume(const struct api_cache *cache, Model__Backup *record) {
+  Model__BackupUse *use = record->restore;
+  const Model__ServiceSpec *spec = api_service_spec(cache, api_cache_service(cache, record->project, record->service, NULL));
+
+  for (size_t i = 0; spec && !use->to && i < record->n_volumes; i++) {
+    const char *name = record->volumes[i];
+    if (spec_uses_volume(spec, name) || (use->volume && strcmp(use->volume, name) != 0))
+      continue;
+
+    AUTO_FREE char *note =
+        xasprintf("%s%s%s/%s no longer mounts the restored volume %s. To restore it into another volume, add `--volume %s --to VOLUME`",
+                  PB_STR(use->note), use->note ? "; " : "", record->project, record->service, name, name);
+    api_set_text(&use->note, note);
+    return;
+  }
+}
+
 bool restore_startup_advance(struct backup_run *run, Model__Backup *record) {
   const struct controller_context *ctx = run->all->controller->ctx;
   struct api_records all = api_records_of_project(ctx->cache, API_SERVICES, record->project);
@@ -79,6 +96,7 @@ bool restore_startup_advance(struct backup_run *run, Model__Backup *record) {
   if (pending && !record->restore->start_error)
     return false;
 
+  note_unmounted_volume(ctx->cache, record);
   PB_SET(record->restore, ended_ms, controller_now_ms(ctx));
   return true;
 }

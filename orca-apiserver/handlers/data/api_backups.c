@@ -214,7 +214,8 @@ void api_post_backup(struct api_request *r) {
 /* A restore does not wait for a proof, which gives way to it. */
 static int check_use(const Model__Backup *b, const struct change *c, struct err *err) {
   if (!b->ended_ms || (c->restore && backup_use_is_open(b->restore)))
-    return err_set(err, ERR_CONFLICT, "backup %s is in use: wait until that has ended", c->id);
+    return err_set(err, ERR_CONFLICT, "backup %s is in use: it is still being %s. `orcactl backup list` shows the progress", c->id,
+                   b->ended_ms ? "restored" : "created");
   if (!backup_is_restorable(b) && *PB_STR(b->error))
     return err_set(err, ERR_CONFLICT, "backup %s has failed: %.300s", c->id, b->error);
   if (!backup_is_restorable(b))

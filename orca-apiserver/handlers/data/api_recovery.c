@@ -14,6 +14,7 @@
 #include "orca-apiserver/state/kept_images.h"
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
+#include "orca-apiserver/views/verification_view.h"
 
 #define NODES_WAIT_MS 15000  /* an agent tries to connect every second, and reports within five */
 #define DOUBT_WAIT_MS 120000 /* for a node that neither reports its volumes nor counts as unreachable; they are kept after that */
@@ -70,6 +71,8 @@ static void volume_json(const struct api_cache *cache, const char *id, const str
   api_json_str(json, "backup", backup);
   api_json_time(json, "from", v->backup ? v->backup->ended_ms : 0);
   api_json_str(json, "incomplete", v->backup ? backup_gap_reason(v->backup) : "");
+  AUTO_FREE char *warning = verification_warning(cache, v->backup);
+  api_json_str(json, "restore_warning", warning);
   if (v->database) {
     char archive[ARCHIVE_NAME_MAX];
     archived_database_location(archived_database_spec(cache, v->database), archive);

@@ -176,6 +176,17 @@ bool backup_is_newest_whole(const struct api_cache *cache, const Model__Backup *
   return backup_is_whole(backup) || (newest_whole && backup_is_live_copy(cache, newest_whole));
 }
 
+/* The records of volumes from before recorded_ms, and of those in a backup that a scan has found, may be younger than their data. */
+bool backup_predates_volume(const struct api_cache *cache, const Model__Backup *backup, const Model__VolumeRecord *volume) {
+  const Model__StorageState *storage = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
+  if (!storage || backup->found || backup->ended_ms <= storage->recorded_ms || backup->ended_ms >= volume->created_ms)
+    return false;
+
+  const Model__BackupUse *use = backup->restore;
+  bool restored = use && !is_failed(use->error) && !*PB_STR(use->to) && use->ended_ms >= volume->created_ms;
+  return !restored;
+}
+
 /* ---- summaries ---- */
 
 const char *backup_sandbox_error(const Model__Backup *backup) {

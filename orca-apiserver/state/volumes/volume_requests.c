@@ -44,6 +44,9 @@ static int check_unused(const struct api_cache *cache, const Model__VolumeRecord
     if (instance->job && !node_is_gone(cache, instance->node))
       return err_set(err, ERR_CONFLICT, "job %s/%s runs with the volume %s: wait until it has ended", instance->project, instance->service,
                      record->name);
+    if (!instance->job && !jobs_only && instance->desired != MODEL__DESIRED__DESIRED_RUN)
+      return err_set(err, ERR_CONFLICT, "%s/%s uses the volume %s, and is still stopping: retry in a moment", instance->project, instance->service,
+                     record->name);
     if (!instance->job && !jobs_only)
       return err_set(err, ERR_CONFLICT, "%s/%s uses the volume %s: stop it first", instance->project, instance->service, record->name);
   }

@@ -130,6 +130,8 @@ static int print_end(struct ctl *ctl, const json_t *b, const char *use, const ch
            *gap ? "; " : "", gap);
   if (*json_text(ended, "note") && !*json_text(ended, "summary"))
     view_say(stderr, "Warning: %s", json_text(ended, "note"));
+  if (*json_text(ended, "to"))
+    view_say(stdout, "The data is in volume %s/%s.", json_text(b, "project"), json_text(ended, "to"));
   print_kept(json_object_get(ended, "kept"));
   fflush(stdout);
   return CTL_OK;

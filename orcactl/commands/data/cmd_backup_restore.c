@@ -63,6 +63,9 @@ static int restore(struct ctl *ctl, const json_t *b) {
   static const char *const options[] = {"to", "volume", "node"};
   struct err err;
   bool asked;
+  if (*json_text(b, "restore_warning"))
+    view_say(stderr, "Warning: %s: %s", json_text(b, "id"), json_text(b, "restore_warning"));
+
   int rc = confirm(ctl, b, &asked);
   if (rc != CTL_OK)
     return rc;

@@ -137,6 +137,11 @@ static void print_plan(struct ctl *ctl, const json_t *plan) {
     view_say(stdout, "The host path %s on %s is left as it is. If it lacks its data, run `orcactl backup restore %s` afterwards.",
              json_text(one, "path"), json_text(one, "node"), json_text(one, "service"));
   }
+  json_each(one, json_object_get(plan, "volumes")) {
+    if (*json_text(one, "restore_warning"))
+      view_say(stdout, "Warning: %s is restored from %s, but %s", json_text(one, "volume"), json_text(one, "backup"),
+               json_text(one, "restore_warning"));
+  }
   json_each(one, json_object_get(plan, "unused_backups")) {
     view_say(stdout, "A newer backup of %s is not restored: %s. To use it afterwards: `orcactl backup restore %s`", json_text(one, "volume"),
              json_text(one, "reason"), json_text(one, "backup"));

@@ -93,3 +93,22 @@ exclude = ["data"]
         assert ("restore_hook: exit code 3" if code else "restored") in said
         wait_for(lambda: loader not in [one["Id"] for one in c.running("shop/db")])
         assert read(c) == words
+
+
+def test_a_backup_does_not_stand_for_the_volume_that_replaced_its_own(cluster):
+    c, quick = cluster, 'deploy = { min_ready = "0s" }'
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE, more=quick))
+    c.ctl("backup", "create", "shop/db")
+    c.deploy("shop", service(IMAGE, volumes=["other"], more=quick))
+    assert "no longer mounts the restored volume data" in c.ctl("backup", "restore", "shop/db", "--yes").stderr
+
+    def is_backed_up():
+        return c.api("GET", "/api/v1/volumes/data?project=shop").json()["last_backup"] is not None
+
+    c.ctl("volume", "rm", "shop/data", "--yes")
+    wait_for(lambda: c.api("GET", "/api/v1/volumes/data?project=shop").status == 404, 60)
+    c.deploy("shop", service(IMAGE, more=quick))
+    assert not is_backed_up() and "in no backup yet" in c.ctl("doctor", check=False).stdout
+
+    assert "Warning" not in c.ctl("backup", "restore", "shop/db", "--yes").stderr
+    assert is_backed_up() and "in no backup yet" not in c.ctl("doctor", check=False).stdout
