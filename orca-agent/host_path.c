@@ -119,6 +119,23 @@ bool host_path_may_be_missing(const char *path, const Model__ClusterSpec *cluste
   return is_allowed && hidden >= 0 && out[*ret_seen] && strcmp(out, "/") != 0;
 }
 
+int host_path_contains(const char *directory, const char *path, struct err *err) {
+  char prefix[PATH_MAX], resolved[PATH_MAX] = "/";
+  size_t existing;
+
+  for (size_t len = 0; path[len];) {
+    len += strspn(path + len, "/");
+    len += strcspn(path + len, "/");
+    snprintf(prefix, sizeof prefix, "%.*s", (int)len, path);
+
+    if (resolve_missing(prefix, resolved, &existing) < 0)
+      return errno == ENOTDIR ? 0 : err_errno(err, errno, "%s", prefix);
+    if (below(resolved, directory))
+      return 1;
+  }
+  return host_path_find_link(resolved, err) == 0 ? 0 : -1;
+}
+
 /* Replaces *folder by its entry. Returns 0 or an errno; ELOOP: the entry is a link. */
 static int enter(int *folder, const char *name, size_t len) {
   char copy[NAME_MAX + 1];

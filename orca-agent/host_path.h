@@ -18,6 +18,10 @@ int host_path_resolve(const char *path, const Model__ClusterSpec *cluster, char 
  * none for the root. */
 bool host_path_may_be_missing(const char *path, const Model__ClusterSpec *cluster, char out[PATH_MAX], size_t *ret_seen);
 
+/* Returns 1 if emptying the directory, a resolved path, would delete `path` or a symbolic link that it names, and 0 if not. `path` need not exist.
+ * Fails if a part of it is hidden. */
+int host_path_contains(const char *directory, const char *path, struct err *err);
+
 /* Looks for symbolic links in an absolute path. 0: it has none, or is missing, which Docker reports. -1: it has one, or can't be examined.
  * Above 0: so many bytes of it name a folder that hides the rest, and err is the refusal for a caller that can't look there. */
 int host_path_find_link(const char *path, struct err *err);

@@ -8,7 +8,6 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/log.h"
-#include "common/spec/spec_table.h"
 #include "orca-agent/backup/backup_commands.h"
 #include "orca-agent/backup/backup_engine.h"
 #include "orca-agent/backup/backup_journal.h"
@@ -189,22 +188,6 @@ static void send_result(void *arg) {
   r->master = NULL;
 }
 
-/* A restore replaces the whole directory, so it must contain neither backups nor the node's own data. */
-static int check_host_path(const struct agent *a, const Node__BackupTask *task, const Node__VolumeTask *permit, struct err *err) {
-  char path[PATH_MAX];
-  if (host_directory_resolve(permit, a->core.cluster, path, err) < 0)
-    return -1;
-
-  bool overlaps = spec_path_below(docker_engine(a->docker)->root, path) || spec_path_below(a->daemon->config.state_dir, path);
-  for (size_t i = 0; i < task->n_repositories; i++) {
-    const char *target = PB_STR(task->repositories[i]->target);
-    overlaps |= spec_path_below(target, path) || spec_path_below(target, spec_volume_option(permit->definition, "device"));
-  }
-  if (overlaps)
-    return err_set(err, ERR_UNPROCESSABLE, "%.200s contains a backup target or the data of Docker or orca: remove it from `host_paths`", path);
-  return 0;
-}
-
 static int check_volumes(const struct agent *a, const Node__BackupTask *task, struct err *err) {
   bool write = backup_task_fills_volumes(task);
   for (size_t i = 0; !task->cluster && task->work != WORK(VERIFY) && i < task->n_volumes; i++) {
@@ -212,7 +195,8 @@ static int check_volumes(const struct agent *a, const Node__BackupTask *task, st
     const Node__VolumeTask *permit = volume_tasks_permit(a, copy, write);
     if (!permit)
       return err_set(err, ERR_BUSY, "it has not been told yet that volume %s/%s is held for this", PB_STR(task->project), name);
-    if (host_directory_is_copy_of(permit) && check_host_path(a, task, permit, err) < 0)
+    if (host_directory_is_copy_of(permit) &&
+        host_directory_check_contents(permit, a->core.cluster, docker_engine(a->docker)->root, a->daemon->config.state_dir, err) < 0)
       return -1;
     if (!write && !permit->definition && !volume_list_has(a, copy)) /* Docker would make an empty one */
       return err_set(err, ERR_NOT_FOUND, "it has no volume %s/%s", PB_STR(task->project), name);

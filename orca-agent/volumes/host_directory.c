@@ -46,3 +46,29 @@ int host_directory_resolve(const Node__VolumeTask *task, const Model__ClusterSpe
 
   return missing ? 0 : check_replaceable(out, err);
 }
+
+static int check_outside(const char *directory, const char *path, const char *what, struct err *err) {
+  int contains = host_path_contains(directory, path, err);
+  if (contains <= 0)
+    return contains;
+
+  return err_set(err, ERR_UNPROCESSABLE, "%.100s contains %s, which a restore would delete: move %.100s elsewhere, or change `host_paths`", directory,
+                 what, path);
+}
+
+int host_directory_check_contents(const Node__VolumeTask *task, const Model__ClusterSpec *cluster, const char *docker_root, const char *state_dir,
+                                  struct err *err) {
+  char directory[PATH_MAX];
+  if (host_directory_resolve(task, cluster, directory, err) < 0)
+    return -1;
+
+  if (check_outside(directory, docker_root, "Docker's data", err) < 0)
+    return -1;
+  if (check_outside(directory, state_dir, "orca's data", err) < 0)
+    return -1;
+
+  for (size_t i = 0; cluster->backup && i < cluster->backup->n_targets; i++)
+    if (check_outside(directory, PB_STR(cluster->backup->targets[i]->path), "a backup target", err) < 0)
+      return -1;
+  return 0;
+}

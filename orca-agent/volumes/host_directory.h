@@ -13,4 +13,8 @@ bool host_directory_is_copy_of(const Node__VolumeTask *task);
 /* Resolves the path. Fails unless [policy] allows it and a restore could replace its contents. Only a mirror task accepts a missing directory. */
 int host_directory_resolve(const Node__VolumeTask *task, const Model__ClusterSpec *cluster, char out[PATH_MAX], struct err *err);
 
+/* A restore empties the directory, so this fails if it contains a local backup target, or Docker's or orca's data directory. */
+int host_directory_check_contents(const Node__VolumeTask *task, const Model__ClusterSpec *cluster, const char *docker_root, const char *state_dir,
+                                  struct err *err);
+
 #endif

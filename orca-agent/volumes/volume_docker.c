@@ -8,7 +8,6 @@
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/spec/rules/spec_image_volumes.h"
-#include "common/spec/spec_table.h"
 #include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/volumes/host_directory.h"
@@ -111,14 +110,7 @@ static json_t *extract_binds(json_t *mounts) {
 /* The old contents are saved first, so this fails the operation before it has changed anything. */
 static int check_host_path(const struct run *run, struct err *err) {
   const struct agent *a = run->a;
-  char path[PATH_MAX];
-  if (host_directory_resolve(run->task, a->core.cluster, path, err) < 0)
-    return -1;
-
-  if (spec_path_below(docker_engine(a->docker)->root, path) || spec_path_below(a->daemon->config.state_dir, path))
-    return err_set(err, ERR_UNPROCESSABLE, "%.150s contains the data of Docker or orca: restore into a volume with `--volume NAME --to VOLUME`",
-                   path);
-  return 0;
+  return host_directory_check_contents(run->task, a->core.cluster, docker_engine(a->docker)->root, a->daemon->config.state_dir, err);
 }
 
 static void start_step(struct run *run) {

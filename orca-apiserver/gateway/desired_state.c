@@ -99,11 +99,29 @@ static const Model__Instance *assigned(const struct api_desired *d, const struct
 }
 
 /* An allow-list of what agents act on: other sections hold tokens, URLs with keys in them, and names of the cluster's credentials. The parts are
- * borrowed. */
+ * borrowed, except `backup`. */
 struct node_settings {
   Model__ClusterSpec cluster; /* first: freed through it */
   Model__Acme acme;
 };
+
+/* Returns only the paths of the local targets, which a restore of a host path must not delete, or NULL. The caller frees the result. */
+static Model__BackupPolicy *local_backup_targets(const Model__BackupPolicy *all) {
+  Model__BackupPolicy *local = NULL;
+  size_t capacity = 0;
+
+  for (size_t i = 0; all && i < all->n_targets; i++) {
+    if (*PB_STR(all->targets[i]->path) != '/')
+      continue;
+    if (!local)
+      local = pb_new(&model__backup_policy__descriptor);
+
+    Model__BackupTarget *target = pb_new(&model__backup_target__descriptor);
+    target->path = xstrdup(all->targets[i]->path);
+    ARRAY_PUSH(local->targets, local->n_targets, capacity) = target;
+  }
+  return local;
+}
 
 static void add_cluster(Node__DesiredState *state, const Model__ClusterSpec *all) {
   if (!all)
@@ -122,6 +140,7 @@ static void add_cluster(Node__DesiredState *state, const Model__ClusterSpec *all
   c->policy = all->policy;
   c->logs = all->logs;
   c->gc = all->gc;
+  c->backup = local_backup_targets(all->backup);
   c->rebalance = all->rebalance;
   c->networks = all->networks;
   c->n_networks = all->n_networks;
@@ -182,6 +201,8 @@ Node__DesiredState *api_desired_build(const struct api_desired *d, const struct 
 }
 
 void api_desired_free(Node__DesiredState *state) {
+  if (state->cluster)
+    pb_free(state->cluster->backup);
   free(state->cluster);
   pb_free(state->volume_tasks);
   api_overlay_free(state->overlay);

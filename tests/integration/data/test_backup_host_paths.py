@@ -46,6 +46,19 @@ def test_a_host_path_is_backed_up_and_restored(cluster):
     assert (box / "added").exists()
 
 
+def test_a_backup_target_behind_a_symbolic_link_is_not_deleted(cluster):
+    c = cluster
+    box, _ = deploy_box(c)
+    write(c, "saved", "/box/words")
+    c.ctl("backup", "create", "shop/db")
+
+    (c.dir / "disk").rename(box / "backups")
+    (c.dir / "disk").symlink_to(box / "backups")
+    for verb in (("restore", "--yes"), ("create",)):
+        assert "contains a backup target" in " ".join(c.ctl("backup", *verb, "shop/db", check=False).stderr.split())
+    assert list((box / "backups").rglob("snapshots/*"))
+
+
 @pytest.mark.long
 def test_a_host_path_is_verified_and_restored_on_another_node(cluster):
     c = cluster
