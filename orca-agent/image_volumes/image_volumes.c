@@ -39,7 +39,7 @@ struct image_volumes {
   json_t *populated; /* id of a container that has not been inspected yet → when its creation finished */
   struct loop_timer timer;
   struct waiter *waiters;
-  struct prune_guard *guards;
+  struct prune_guard *guard;
   bool unsaved;
 
   json_t *scanned; /* {name, retired} of each volume in the running tool; NULL: none runs */
@@ -109,6 +109,25 @@ static void mark_written(struct image_volumes *all, Model__ImageVolume *volume) 
   PB_SET(volume, written, true);
   all->adoption_deadline = loop_now(all->a->loop) + ADOPTION_TIME;
   announce_kept(all, volume);
+}
+
+/* Redis has data in memory long before it writes a file, and a backup needs the volume to save that data. */
+static void mark_databases(struct image_volumes *all) {
+  for (size_t i = 0; i < all->ledger->n_list; i++) {
+    Model__ImageVolume *volume = all->ledger->list[i];
+    if (volume->written || volume->retired_ms || volume->sidecar || volume->job)
+      continue;
+
+    char id[INSTANCE_ID_MAX];
+    agent_instance_id(id, PB_STR(volume->project), PB_STR(volume->service), volume->instance, "");
+    const struct agent_instance *instance = agent_core_find(&all->a->core, id);
+    if (!instance || !spec_adopts_unwritten_volume(agent_instance_spec(instance), PB_STR(volume->path)))
+      continue;
+
+    mark_written(all, volume);
+    all->outdated = true;
+    changed(all);
+  }
 }
 
 /* Only a scan that began after the container was removed proves that a volume has no data. */
@@ -199,8 +218,18 @@ static void on_killed(void *arg, const struct docker_reply *reply) {
 
 /* ---- deletion ---- */
 
+static void protect_written(struct image_volumes *all) {
+  json_t *names = allocated(json_object());
+  for (size_t i = 0; i < all->ledger->n_list; i++)
+    if (all->ledger->list[i]->written)
+      json_object_set_new(names, all->ledger->list[i]->name, json_true());
+
+  prune_guard_protect(all->guard, names);
+}
+
 void image_volumes_release(struct image_volumes *all, const char *name, docker_done_fn *done, void *arg) {
-  prune_guard_release(&all->guards, all->a, name, done, arg);
+  protect_written(all); /* after a start of the agent, the guard may not know the other volumes yet */
+  prune_guard_release(all->guard, name, done, arg);
 }
 
 void image_volumes_forget(struct image_volumes *all, const char *name) {
@@ -220,6 +249,18 @@ static void on_deleted(void *arg, const struct docker_reply *reply) {
     log_warn("an expired image volume was not removed", "volume", deletion->name, "error", reply->message);
 }
 
+static void delete_now(struct deletion *deletion) {
+  docker_ask(deletion->all->a->docker, on_deleted, deletion, QUICK, NULL, "DELETE", "/volumes/%s", deletion->name);
+}
+
+/* The guard logs its failures, and the next step retries. */
+static void on_released(void *arg, const struct docker_reply *reply) {
+  AUTO_FREE struct deletion *deletion = arg;
+  const Model__ImageVolume *volume = ledger_find(deletion->all->ledger, deletion->name);
+  if (reply->code == ERR_NONE && volume && !volume->adopted_as)
+    delete_now(TAKE(deletion));
+}
+
 /* Without a master the agent cannot know whether a written volume has been adopted. */
 static void delete_expired(struct image_volumes *all) {
   bool informed = all->a->core.have_desired && all->a->core.counted;
@@ -233,7 +274,10 @@ static void delete_expired(struct image_volumes *all) {
     struct deletion *deletion = xmalloc(sizeof *deletion);
     deletion->all = all;
     snprintf(deletion->name, sizeof deletion->name, "%s", volume->name);
-    docker_ask(all->a->docker, on_deleted, deletion, QUICK, NULL, "DELETE", "/volumes/%s", volume->name);
+    if (volume->written)
+      image_volumes_release(all, volume->name, on_released, deletion);
+    else
+      delete_now(deletion);
   }
 }
 
@@ -250,9 +294,8 @@ static void step(void *arg) {
   if (now >= all->next_deletion)
     delete_expired(all);
 
-  for (size_t i = 0; i < all->ledger->n_list; i++)
-    if (all->ledger->list[i]->adopted_as)
-      prune_guard_ensure(&all->guards, all->a, all->ledger->list[i]->name);
+  mark_databases(all);
+  protect_written(all);
 
   if (!all->scanned && (all->outdated || now >= all->next_scan)) {
     start_scan(all);
@@ -377,6 +420,7 @@ const Model__ImageVolume *image_volumes_find(const struct image_volumes *all, co
 struct image_volumes *image_volumes_open(struct agent *a, uint64_t (*refresh)(struct agent *a)) {
   struct image_volumes *all = xmalloc(sizeof *all);
   *all = (struct image_volumes){.a = a, .refresh = refresh, .populated = allocated(json_object()), .timer = {.cb = step, .arg = all}};
+  all->guard = prune_guard_new(a);
   all->path = xasprintf("%s/image-volumes", files_dir(a->files));
   snprintf(all->tool, sizeof all->tool, "orca-%s-%s-image-volumes", a->core.cluster8, a->core.node);
 
@@ -401,7 +445,7 @@ void image_volumes_close(struct image_volumes *all) {
 
   loop_timer_cancel(all->a->loop, &all->timer);
   json_decref(all->populated);
-  prune_guards_free(all->guards);
+  prune_guard_free(all->guard);
   pb_free(all->ledger);
   free(all->path);
   free(all);

@@ -10,8 +10,11 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/log.h"
+#include "orca-agent/image_volumes/image_volumes.h"
+#include "orca-agent/image_volumes/prune_guard.h"
 #include "orca-agent/tools/tool_container.h"
 
 #define QUICK (60 * NS_PER_SEC)
@@ -145,15 +148,25 @@ static void drop_target(struct copy *c) {
   docker_ask(c->a->docker, on_leftover_removed, c, QUICK, NULL, "DELETE", "/containers/%s-copy?force=1", c->to);
 }
 
+/* Returns the name of a listed container that may write to its volumes, or NULL. */
+static const char *first_writer(const json_t *containers) {
+  json_each(container, containers) {
+    const char *name = json_as_text(json_array_get(json_object_get(container, "Names"), 0));
+    name += *name == '/';
+    if (strncmp(name, PRUNE_GUARD_PREFIX, strlen(PRUNE_GUARD_PREFIX)) != 0)
+      return name;
+  }
+  return NULL;
+}
+
 /* What still writes there would make a copy that fits together with nothing. */
 static void on_users(void *arg, const struct docker_reply *reply) {
   struct copy *c = arg;
-  const char *name = json_string_value(json_array_get(json_object_get(json_array_get(reply->json, 0), "Names"), 0));
+  const char *name = first_writer(reply->json);
   char why[400];
   if (reply->code != ERR_NONE) {
     finish(c, reply->code, reply->message);
   } else if (name) {
-    name += *name == '/';
     snprintf(why, sizeof why, "volume %.100s is in use: stop its container, `docker stop %.100s`, and its data is copied", c->from, name);
     finish(c, ERR_CONFLICT, why);
   } else if (put_marker(c) < 0) {
@@ -161,6 +174,16 @@ static void on_users(void *arg, const struct docker_reply *reply) {
   } else {
     drop_target(c);
   }
+}
+
+/* An image volume has no labels. After the loss of the agent's list, only `adopted_as` has its project. */
+static bool is_foreign_image_volume(const struct copy *c, const char *project) {
+  const Model__ImageVolume *volume = image_volumes_find(c->a->image_volumes, c->from);
+  if (!volume)
+    return false;
+
+  const char *owner = volume->adopted_as ? volume->adopted_as : PB_STR(volume->project);
+  return strcspn(owner, "/") != strlen(project) || strncmp(owner, project, strlen(project)) != 0;
 }
 
 /* Returns why a service may not have the source's data, or NULL. The agent's own volumes, such as those of a backup's proof, have no project. */
@@ -174,6 +197,8 @@ static const char *refusal(const struct copy *c, const json_t *source) {
   json_object_foreach(json_object_get(source, "Labels"), key, value) is_orcas |= strncmp(key, "orca.", 5) == 0;
   if (strcmp(json_text(source, "Name"), c->from) != 0)
     return "is not described by Docker";
+  if (is_foreign_image_volume(c, json_text(own, AGENT_LABEL_PROJECT)))
+    return "belongs to another project: remove copy_from, and copy the data with `orcactl cp`";
   if (is_orcas &&
       (strcmp(json_text(labels, AGENT_LABEL_CLUSTER), json_text(own, AGENT_LABEL_CLUSTER)) != 0 ||
        strcmp(json_text(labels, AGENT_LABEL_PROJECT), json_text(own, AGENT_LABEL_PROJECT)) != 0 || !*json_text(labels, AGENT_LABEL_VOLUME)))

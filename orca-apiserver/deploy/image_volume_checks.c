@@ -2,6 +2,7 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "common/spec/engines/engine.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 /* Returns the record of the spec's volume if orca has added it, or NULL. */
@@ -52,24 +53,57 @@ static int check_amended(const struct api_cache *cache, const Model__ServiceSpec
   return 0;
 }
 
-/* A new volume in place of an added one would start empty. */
-static int check_replacement(const struct api_cache *cache, const Model__ServiceSpec *deployed, const Model__ServiceSpec *spec, struct err *err) {
-  if (!deployed || spec_discards_image_volumes(spec))
+static int refuse_hiding(const Model__VolumeRecord *record, struct err *err) {
+  return err_set(err, ERR_UNPROCESSABLE,
+                 "this change would hide the data in %.100s, which is in volume %s/%s: copy the data to its new location if you need it "
+                 "(`orcactl cp`), then set `keep_image_volumes = false`",
+                 PB_STR(record->image_path), record->project, record->name);
+}
+
+/* The spec mounts something else at the path of an added volume. */
+static int check_other_mount(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__VolumeRecord *record, struct err *err) {
+  const Model__Volume *named = spec_volume_at(spec, PB_STR(record->image_path));
+  if (!named || volume_exists(volume_get(cache, spec->project, named->source, "", NULL)))
+    return refuse_hiding(record, err);
+  if (named->copy_from)
     return 0;
 
-  for (size_t i = 0; i < deployed->n_volumes; i++) {
-    const Model__VolumeRecord *record = added_volume(cache, deployed, i);
-    if (!record || spec_uses_volume(spec, record->name))
+  bool deployed = api_cache_service(cache, spec->project, spec->name, NULL) != NULL;
+  AUTO_FREE char *stop = deployed ? xasprintf("`orcactl stop %s/%s` and ", spec->project, spec->name) : NULL;
+  return err_set(err, ERR_UNPROCESSABLE,
+                 "volume %s would start empty: to keep the data, first run %s`orcactl volume rename %s/%s %s/%s%s`; "
+                 "otherwise set `keep_image_volumes = false`",
+                 named->source, PB_STR(stop), spec->project, record->name, spec->project, named->source, spec->identity ? "@1" : "");
+}
+
+/* A database's data directory may be below the VOLUME, where a mount hides it too. */
+static bool moves_data_directory(const Model__ServiceSpec *deployed, const Model__ServiceSpec *amended, const char *volume) {
+  const struct engine *engine = engine_of_service(deployed);
+  if (!engine || engine != engine_of_service(amended))
+    return false;
+
+  const Model__Volume *before = engine_data_volume(engine, deployed), *after = engine_data_volume(engine, amended);
+  return before && strcmp(before->source, volume) == 0 && (!after || strcmp(after->source, volume) != 0);
+}
+
+/* deployed is NULL for a service that was removed: its volumes still exist. */
+static int check_replacement(const struct api_cache *cache, const Model__ServiceSpec *deployed, const Model__ServiceSpec *spec, struct err *err) {
+  if (spec_discards_image_volumes(spec))
+    return 0;
+
+  AUTO_PB Model__ServiceSpec *amended = image_volumes_add_to_spec(cache, spec);
+  struct api_records all = volumes_of_project(cache, spec->project);
+  for (const Model__VolumeRecord *record; (record = api_next(&all));) {
+    if (!image_volume_belongs_to(record, spec->name) || spec_uses_volume(spec, record->name))
+      continue;
+    if (deployed && !spec_uses_volume(deployed, record->name))
       continue;
 
-    const Model__Volume *named = spec_volume_at(spec, PB_STR(deployed->volumes[i]->target));
-    if (!named || named->copy_from || volume_exists(volume_get(cache, spec->project, named->source, "", NULL)))
-      continue;
-
-    return err_set(err, ERR_UNPROCESSABLE,
-                   "volume %s would start empty: to keep the data, first run `orcactl stop %s/%s` and `orcactl volume rename %s/%s %s/%s%s`; "
-                   "otherwise set `keep_image_volumes = false`",
-                   named->source, spec->project, spec->name, spec->project, record->name, spec->project, named->source, spec->identity ? "@1" : "");
+    bool replaced = spec_mounts_path(spec, PB_STR(record->image_path));
+    if (replaced && check_other_mount(cache, spec, record, err) < 0)
+      return -1;
+    if (!replaced && moves_data_directory(deployed, amended, record->name))
+      return refuse_hiding(record, err);
   }
   return 0;
 }

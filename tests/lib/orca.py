@@ -76,12 +76,14 @@ def docker_get(path, **filters):
 def remove_from_docker(cluster_id):
     """The containers, networks and volumes of a cluster, as far as Docker lets them go."""
     label = [f"orca.cluster={cluster_id}"]
-    containers = [f"/containers/{one['Id']}?force=1&v=1" for one in docker_get("/containers/json", label=label)]
+    listed = docker_get("/containers/json", label=label)
+    containers = [f"/containers/{one['Id']}?force=1&v=1" for one in listed]
+    unlabelled = [mount for one in listed if "/orca-keep-" in "".join(one["Names"]) for mount in one["Mounts"] if mount["Type"] == "volume"]
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         list(pool.map(lambda path: _docker_request("DELETE", path), containers))
     for one in docker_get("/networks", label=label):
         _docker_request("DELETE", f"/networks/{one['Id']}")
-    for one in docker_get("/volumes", label=label)["Volumes"] or []:
+    for one in unlabelled + (docker_get("/volumes", label=label)["Volumes"] or []):
         _docker_request("DELETE", f"/volumes/{one['Name']}?force=1")
 
 

@@ -168,12 +168,16 @@ static void add_to_project(struct mapping *m) {
   json_object_set(out->places, m->name, m->places);
 }
 
-/* Only a service on the host's network can lack both keys from which spec_keeps_image_volume() takes its default. */
+/* `x-orca` can remove the keys by which spec_keeps_image_volume() recognizes a Compose service. To always set the key would replace the containers
+ * of unchanged files after an upgrade. */
 static void keep_image_volumes(struct mapping *m) {
   if (!m->im->of_compose || m->is_job || sidecar_host(m->im, m->there))
     return;
 
-  if (!json_object_get(m->out, "names_before_ready") && !json_object_get(m->out, "wait_for_ports") && !json_object_get(m->out, "keep_image_volumes"))
+  bool has_probe = json_object_get(m->out, "readiness") || json_object_get(m->out, "startup") || json_object_get(m->out, "health");
+  bool on_host = strcmp(json_text(m->out, "network"), "host") == 0;
+  bool recognized = json_flag(m->out, "names_before_ready") || json_object_get(m->out, "wait_for_ports") || (on_host && has_probe);
+  if (!recognized && !json_object_get(m->out, "keep_image_volumes"))
     put(m, "keep_image_volumes", json_true());
 }
 

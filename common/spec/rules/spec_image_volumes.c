@@ -2,6 +2,7 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "common/spec/engines/engine.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_table.h"
 
@@ -44,17 +45,46 @@ bool spec_discards_image_volumes(const Model__ServiceSpec *spec) {
   return spec && spec->has_keep_image_volumes && !spec->keep_image_volumes;
 }
 
-/* Every release has set at least one of these two keys for a Compose service, so services that are already deployed need no new revision. */
+/* Stored specs do not record their origin. A Compose service has names_before_ready unless it is on the host's network, and wait_for_ports unless
+ * it has a probe. */
+static bool may_be_from_compose(const Model__ServiceSpec *spec) {
+  if (spec->has_names_before_ready || spec->has_wait_for_ports_ms)
+    return true;
+
+  return strcmp(PB_STR(spec->network), "host") == 0 && (spec->readiness || spec->startup);
+}
+
 bool spec_keeps_image_volume(const Model__ServiceSpec *spec, const char *path) {
   if (spec->has_keep_image_volumes)
     return spec->keep_image_volumes;
-  if (spec->has_names_before_ready || spec->has_wait_for_ports_ms)
+  if (may_be_from_compose(spec))
     return true;
 
   for (size_t i = 0; i < spec->n_volumes; i++)
     if (!spec->volumes[i]->read_only && spec_path_below(path, PB_STR(spec->volumes[i]->target)))
       return true;
   return false;
+}
+
+/* `--save ""` makes Redis a cache, which stays stateless. */
+static bool disables_saving(const Model__ServiceSpec *spec) {
+  for (size_t i = 0; i < spec->n_command; i++) {
+    const char *word = spec->command[i];
+    if (strstr(word, "--save \"\"") || strstr(word, "--save ''"))
+      return true;
+    if (i && !*word && strcmp(spec->command[i - 1], "--save") == 0)
+      return true;
+  }
+  return false;
+}
+
+bool spec_adopts_unwritten_volume(const Model__ServiceSpec *spec, const char *path) {
+  const struct engine *engine = engine_of_service(spec);
+  if (!engine || !spec_keeps_image_volume(spec, path) || disables_saving(spec))
+    return false;
+
+  AUTO_PB Model__ServiceSpec *amended = (void *)pb_clone(&spec->base);
+  return spec_add_image_volume(amended, "data", path) && engine_data_volume(engine, amended) == spec_volume_at(amended, path);
 }
 
 bool spec_add_image_volume(Model__ServiceSpec *spec, const char *name, const char *path) {

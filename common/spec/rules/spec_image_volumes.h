@@ -20,6 +20,8 @@ bool spec_mounts_path(const Model__ServiceSpec *spec, const char *path);
 
 /* Returns whether the VOLUME becomes a named volume once it is written to. */
 bool spec_keeps_image_volume(const Model__ServiceSpec *spec, const char *path);
+/* Returns whether it does so even before, because it is the data directory of a database. False for NULL. */
+bool spec_adopts_unwritten_volume(const Model__ServiceSpec *spec, const char *path);
 bool spec_discards_image_volumes(const Model__ServiceSpec *spec); /* false for NULL */
 
 /* Mounts the named volume, unless the spec discards image volumes or mounts something else there. Returns whether the spec has changed. */

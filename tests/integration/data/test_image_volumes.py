@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 from backups import PROGRAMS, backups, container, inside, local, read, service, settings, write
+from docker_images.engine_images import engine_image
 from orca import busybox_image, docker, docker_get, wait_for
 
 BASE, IMAGE = (f"orca-test/{name}-{os.getpid()}:1" for name in ("volume-base", "image-volume"))
@@ -157,16 +158,99 @@ def test_a_new_volume_replaces_an_adopted_one_only_by_renaming(c):
     assert read(c, WORDS) == "kept"
 
 
-def test_an_adopted_volume_cannot_be_pruned_but_can_be_removed(c):
-    adopt(c)
-    name = anonymous(c)
-    c.ctl("rm", "shop/db", "--purge", "--yes")
+def test_no_mount_hides_an_adopted_volume(c):
+    with (c.infra / "cluster.toml").open("a") as file:
+        file.write(f'[policy]\nallow_host_paths = ["{c.dir}"]\n')
+    plain(c, 1, ["other"], "keep_image_volumes = true")
+    write(c, "kept", WORDS)
+    wait_for(lambda: volumes(c) == ["db.srv.data", "other"])
+
+    bound = service(IMAGE, volumes=(), more=f'{QUICK}mounts = ["{c.dir}/box:/srv/data"]')
+    existing = service(IMAGE, volumes=["other"]).replace(":/other", ":/srv/data")
+    for spec in (bound, existing, service(IMAGE, volumes=(), more='tmpfs = ["/srv/data"]')):
+        assert "would hide the data in /srv/data" in refusal(c.deploy("shop", spec, check=False))
+    assert read(c, WORDS) == "kept"
+
+    c.ctl("rm", "shop/db", "--yes")
     wait_for(lambda: not c.containers("shop/db"))
-    wait_for(lambda: docker_get(f"/containers/orca-keep-{name}/json"))
-    assert docker_get(f"/volumes/{name}") and name not in docker("volume", "ls", "-q", "--filter", "dangling=true")
+    assert "would hide" in refusal(c.deploy("shop", bound, check=False))
+    c.deploy("shop", bound + "keep_image_volumes = false\n")
+    assert "db.srv.data" in volumes(c)
+
+
+def guards(c, **filters):
+    return docker_get("/containers/json", label=[f"orca.cluster={c.id}"], name=["orca-keep-"], **filters)
+
+
+def survives_system_prune(c, name):
+    """That command removes the stopped containers, and then the dangling volumes."""
+    docker("container", "prune", "-f", "--filter", f"label=orca.cluster={c.id}")
+    return docker_get(f"/volumes/{name}") and name not in docker("volume", "ls", "-q", "--filter", "dangling=true")
+
+
+def test_adopted_and_kept_volumes_cannot_be_pruned_but_can_be_removed_and_copied(c):
+    c.deploy("shop", service(IMAGE, volumes=(), more=QUICK + "keep_image_volumes = true") + service(IMAGE, "web", (), QUICK))
+    write(c, "adopted", WORDS)
+    write(c, "kept", WORDS, name="web")
+    adopted, kept = anonymous(c), container(c, "web")["Mounts"][0]["Name"]
+    wait_for(lambda: volumes(c) and kept in c.ctl("status").stdout)
+    for name in ("shop/db", "shop/web"):
+        c.ctl("rm", name, "--purge", "--yes")
+    wait_for(lambda: not c.containers("shop/db") and not c.containers("shop/web") and len(guards(c)) == 1)
+    assert survives_system_prune(c, adopted) and survives_system_prune(c, kept)
 
     wait_for(lambda: c.ctl("volume", "rm", "shop/db.srv.data", "--yes", check=False).returncode == 0)
-    wait_for(lambda: not docker_get(f"/volumes/{name}"))
+    wait_for(lambda: not docker_get(f"/volumes/{adopted}"))
+    assert survives_system_prune(c, kept)
+
+    copier = service(IMAGE, "copier", (), QUICK).replace("[]", f'[{{ source = "copy", target = "/copy", copy_from = "{kept}" }}]')
+    c.deploy("shop", copier)
+    assert read(c, "/copy/words", name="copier") == "kept"
+    c.deploy("other", copier, "--no-wait")
+    wait_for(lambda: "belongs to another project" in c.api("GET", "/api/v1/services/copier?project=other").text)
+
+
+@pytest.mark.long
+def test_a_stopped_guard_and_that_of_an_earlier_agent_are_replaced(c):
+    adopt(c)
+    name = anonymous(c)
+    docker("stop", wait_for(lambda: guards(c, status=["running"]))[0]["Id"])
+    docker("create", "--name", f"orca-keep-{name}", "--label", f"orca.cluster={c.id}", "-v", f"{name}:/volume", BASE)
+    wait_for(lambda: [one["State"] for one in guards(c)] == ["running"], 60, every=1)
+
+
+def test_redis_is_backed_up_before_its_first_save(c):
+    project = c.dir / "shop"
+    project.mkdir()
+    redis = f"image: {engine_image('redis')}, x-orca: {{deploy: {{min_ready: 0s}}}}"
+    (project / "compose.yaml").write_text(f'services:\n  db: {{{redis}}}\n  cache: {{{redis}, command: redis-server --save ""}}\n')
+    c.ctl("deploy", "-f", "compose.yaml", cwd=project, timeout=120)
+    inside(c, "redis-cli", "set", "word", "saved")
+    assert ": complete" in c.ctl("backup", "create", "shop/db").stdout and volumes(c) == ["db.data"]
+
+    inside(c, "redis-cli", "set", "word", "later")
+    c.ctl("backup", "restore", "shop/db", "--yes")
+    assert inside(c, "redis-cli", "get", "word") == "saved"
+
+
+def test_compose_services_without_the_usual_keys_are_recognized(c):
+    with (c.infra / "cluster.toml").open("a") as file:
+        file.write('[policy]\nallow_host_network = true\n')
+    as_released = 'network = "host"\nreadiness = { exec = ["ls"], interval_secs = 1 }'
+    c.deploy("old", service(IMAGE, "host", (), QUICK + as_released))
+    docker("exec", c.running("old/host")[0]["Id"], "touch", WORDS)
+
+    project = c.dir / "shop"
+    project.mkdir()
+    (project / "compose.yaml").write_text(f"""services:
+  db:
+    image: {IMAGE}
+    healthcheck: {{test: [CMD, ls], interval: 1s}}
+    x-orca: {{names_before_ready: false, deploy: {{min_ready: 0s}}}}
+""")
+    c.ctl("deploy", "-f", "compose.yaml", cwd=project)
+    write(c, "kept", WORDS)
+    wait_for(lambda: volumes(c) == ["db.srv.data", "host.srv.data"])
 
 
 @pytest.mark.parametrize("nodes", [1, pytest.param(2, marks=pytest.mark.long)])
