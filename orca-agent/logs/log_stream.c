@@ -353,6 +353,8 @@ static void after_reading(struct log_stream *s) {
   if (s->fresh) {
     stop_waking(s);
     again_in(s, took * 4 < AGAIN_MIN ? AGAIN_MIN : took * 4 > AGAIN_MAX ? AGAIN_MAX : took * 4);
+  } else if (i && ended_for_good(i) && i->c.state != s->seen_state) {
+    again_in(s, 0); /* the read may predate the last lines */
   } else if (ended_for_good(i)) {
     end_stream(s, NULL);
   } else if (i->c.state == AGENT_C_RUNNING && strcmp(i->c.id, s->container) == 0) {

@@ -105,12 +105,21 @@ static void finish(struct reading *r) {
   report_tail(w->a, &act, lines.text, lines.len);
 }
 
+/* On a busy node Docker timestamps a line long after the exit. Only a later start can make it a line of another run. */
+static bool may_have_restarted(const struct reading *r) {
+  const struct agent_instance *i = agent_core_find(&r->all->a->core, r->act.instance);
+  if (!i)
+    return true;
+
+  return !agent_instance_is_job(i) && (i->c.state != AGENT_C_EXITED || i->op != AGENT_OP_NONE);
+}
+
 static bool on_readable(void *arg, struct docker_logs *logs) {
   struct reading *r = arg;
   struct log_line line;
   int rc;
   while ((rc = log_lines_next(docker_logs_lines(logs), &line)) == 1)
-    if (line.ns <= (int64_t)r->act.number + LATE)
+    if (line.ns <= (int64_t)r->act.number + LATE || !may_have_restarted(r))
       log_tail_lines_add(&r->lines, line.text, line.len, line.partial);
   if (rc < 0)
     finish(r);
