@@ -46,6 +46,7 @@ static void on_up(void *arg, const char *version) {
   a->docker_error[0] = 0;
   a->node.has_docker_ok = 1;
   a->node.docker_ok = 1;
+  a->node.has_containerd_store = a->node.containerd_store = docker_engine(a->docker)->containerd_store;
   a->report.node_dirty = true;
   daemon_status(a->daemon, "running");
   agent_event(a, &(struct agent_event){.kind = AGENT_EV_DOCKER_UP});

@@ -448,6 +448,8 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     diagnose(g->a, call);
     break;
   case NODE__CALL__BODY_LOOK_AT_IMAGES:
+    if (said->look_at_images->keep_cached && !backup_relay_is_busy(g->a->backups))
+      image_backup_trim(g->a->image_backup, said->look_at_images->keep_cached);
     image_query(g->a, said->look_at_images, call);
     break;
   case NODE__CALL__BODY_COPY_IMAGE:

@@ -57,6 +57,8 @@ static void on_image(void *arg, const struct docker_reply *reply) {
   if (reply->code == ERR_NONE && docker_parse_image(reply->json, q->list[q->at].name, id, digest, NULL) == 0) {
     found->image = xstrdup(*digest ? digest : id);
     PB_SET(found, local, agent_image_may_be_local(id, *digest ? digest : NULL));
+    if (image_ref_is_id(q->list[q->at].name) && strcmp(q->list[q->at].name, id) != 0 && !docker_engine(q->a->docker)->containerd_store)
+      PB_SET(found, converted, true);
     add_architecture(found, json_text(reply->json, "Os"), json_text(reply->json, "Architecture"));
   }
   if (!found->image && reply->code != ERR_NOT_FOUND)

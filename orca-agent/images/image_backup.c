@@ -1,6 +1,7 @@
 #include "orca-agent/images/image_backup.h"
 
 #include <assert.h>
+#include <errno.h>
 
 #include "common/alloc.h"
 #include "common/child.h"
@@ -90,10 +91,14 @@ static void skip_all_images(struct image_backup *backup, const char *why) {
   finish(backup);
 }
 
-static void run_tool(struct image_backup *backup, const char *const *argv, child_fn *done) {
+static int start_tool(struct image_backup *backup, const char *const *argv, child_fn *done, struct err *err) {
   const struct subprocess_options options = {.argv = argv, .output_max = TOOL_OUTPUT_MAX, .errors_too = true};
+  return child_start(&backup->tool, backup->context.loop, &options, STALL_TIMEOUT, done, backup, err);
+}
+
+static void run_tool(struct image_backup *backup, const char *const *argv, child_fn *done) {
   struct err err;
-  if (child_start(&backup->tool, backup->context.loop, &options, STALL_TIMEOUT, done, backup, &err) < 0)
+  if (start_tool(backup, argv, done, &err) < 0)
     skip_all_images(backup, err.msg);
 }
 
@@ -254,24 +259,43 @@ static void on_evicted(void *arg, const struct child_result *result) {
     evict(arg);
 }
 
-static void evict(struct image_backup *backup) {
-  const Node__BackupImages *images = backup->task->images;
+/* Starts the tool only if there is something to delete. */
+static int delete_unused(struct image_backup *backup, const Node__BackupImages *keep, child_fn *done, struct err *err) {
   char **paths;
   size_t count;
-  struct err err;
-  if (image_cache_unused(backup->directory, images->ids, images->n_ids, EVICTED_AT_ONCE, &paths, &count, &err) < 0) {
-    skip_all_images(backup, err.msg);
-    return;
-  }
+  if (image_cache_unused(backup->directory, keep->ids, keep->n_ids, EVICTED_AT_ONCE, &paths, &count, err) < 0)
+    return -1;
 
   const char *argv[EVICTED_AT_ONCE + 4] = {"rm", "-f", "--"};
   for (size_t i = 0; i < count; i++)
     argv[3 + i] = paths[i];
-  if (count)
-    run_tool(backup, argv, on_evicted);
-  else
-    verify(backup);
+
+  int rc = count ? start_tool(backup, argv, done, err) : 0;
   free_strings(paths, count);
+  return rc;
+}
+
+static void evict(struct image_backup *backup) {
+  struct err err;
+  if (delete_unused(backup, backup->task->images, on_evicted, &err) < 0)
+    skip_all_images(backup, err.msg);
+  else if (!backup->tool.running)
+    verify(backup);
+}
+
+static void on_trimmed(void *arg, const struct child_result *result) {
+  (void)arg;
+  if (result->status)
+    log_warn("unused images were not deleted from the image cache", "error", result->late ? "rm timed out" : result->output);
+}
+
+void image_backup_trim(struct image_backup *backup, const Node__BackupImages *keep) {
+  struct err err;
+  if (backup->task || backup->tool.running)
+    return;
+
+  if (delete_unused(backup, keep, on_trimmed, &err) < 0 && err.sys_errno != ENOENT) /* most masters have no cache */
+    log_warn("unused images were not deleted from the image cache", "error", err.msg);
 }
 
 static int check_task(const struct image_backup *backup, const Node__BackupTask *task, struct err *err) {
@@ -294,6 +318,7 @@ void image_backup_prepare(struct image_backup *backup, struct bus_call *call, co
     return;
   }
 
+  child_cancel(&backup->tool); /* of image_backup_trim() */
   backup->task = (Node__BackupTask *)(void *)pb_clone(&task->base);
   backup->call = call;
   bus_answer_on(call, &ops, backup);

@@ -20,6 +20,8 @@ const char *image_backup_directory(const struct image_backup *backup);
 
 /* Makes the cache hold exactly task->images, as far as possible, then calls `prepared` or fails the call. No backup may be reading the cache. */
 void image_backup_prepare(struct image_backup *backup, struct bus_call *call, const Node__BackupTask *task);
+/* Starts to delete one batch of the files that none of these images needs. No backup may be reading the cache. */
+void image_backup_trim(struct image_backup *backup, const Node__BackupImages *keep);
 /* Answers the call with the image's archive, as a stream of Item.exec. */
 void image_backup_serve(const struct image_backup *backup, struct bus_call *call, const char *id);
 

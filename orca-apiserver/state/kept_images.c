@@ -45,19 +45,19 @@ static bool can_start(const struct api_cache *cache, const Model__Revision *revi
   return service->revision == revision->number || (rollout && rollout->stable_revision == revision->number);
 }
 
+bool revision_keeps_images(const struct api_cache *cache, const Model__Revision *revision) {
+  return !is_short_lived(cache, revision) && (can_start(cache, revision) || is_rollback_target(cache, revision));
+}
+
 struct kept_images kept_images_find(const struct api_cache *cache) {
   struct kept_images images = {0};
   struct api_records revisions = api_records(cache, API_REVISIONS);
 
   for (const Model__Revision *revision; (revision = api_next(&revisions));)
     for (size_t i = 0; revision->spec && i <= revision->spec->n_containers; i++) {
-      const char *id = revision_image_id(revision, i);
-      if (!id || is_short_lived(cache, revision))
-        continue;
-
-      bool in_use = can_start(cache, revision);
-      if (in_use || is_rollback_target(cache, revision))
-        add(&images, &(struct kept_image){id, revision, i, in_use, image_copies_get(cache, id)});
+      const char *id = revision_image_id(cache, revision, i);
+      if (id && revision_keeps_images(cache, revision))
+        add(&images, &(struct kept_image){id, revision, i, can_start(cache, revision), image_copies_get(cache, id)});
     }
   return images;
 }

@@ -1,4 +1,4 @@
-/* Lists the built and pushed images that are replicated and backed up: those in use, and those that a rollback returns to.
+/* Lists the images without a registry, which are replicated and backed up: those in use, and those that a rollback returns to.
  * Threads: pure functions of the cache; results are valid until it changes. */
 #ifndef ORCA_APISERVER_STATE_KEPT_IMAGES_H
 #define ORCA_APISERVER_STATE_KEPT_IMAGES_H
@@ -19,6 +19,7 @@ struct kept_images { /* an image has one entry per service or job */
   size_t count, capacity;
 };
 
+bool revision_keeps_images(const struct api_cache *cache, const Model__Revision *revision);
 struct kept_images kept_images_find(const struct api_cache *cache);
 void kept_images_fini(struct kept_images *images);
 

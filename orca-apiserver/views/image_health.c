@@ -14,11 +14,11 @@ struct finding {
   char text[600], remedy[IMAGE_REMEDY_MAX];
 };
 
-static void describe_missing(const struct kept_image *image, struct finding *ret) {
+static void describe_missing(const struct api_cache *cache, const struct kept_image *image, struct finding *ret) {
   const Model__Revision *revision = image->revision;
   ret->weight = image->in_use ? NO_COPY : NO_ROLLBACK;
-  snprintf(ret->text, sizeof ret->text, "no reachable node has the %simage of %.63s/%.63s", image->in_use ? "" : "rollback ", revision->project,
-           revision->name);
+  snprintf(ret->text, sizeof ret->text, "no reachable node %s the %simage of %.63s/%.63s",
+           image_converted_holder(cache, image->copies) ? "can supply" : "has", image->in_use ? "" : "rollback ", revision->project, revision->name);
 
   if (image->in_use)
     kept_image_remedy(image, ret->remedy);
@@ -34,7 +34,7 @@ static bool review(const struct api_cache *cache, const struct kept_image *image
 
   const char *source = image_source(cache, copies, "");
   if (!source) {
-    describe_missing(image, ret);
+    describe_missing(cache, image, ret);
     return true;
   }
   if (image_source(cache, copies, source))
@@ -42,11 +42,16 @@ static bool review(const struct api_cache *cache, const struct kept_image *image
 
   const char *remedy = "add a node with free disk space that the project may use: `orcactl node add`";
   if (cache->tables[API_NODES].count == 1) {
-    if (!image->in_use || image_is_in_backup(backup_newest_of_cluster(cache), image->id))
+    const Model__Backup *backup = backup_newest_of_cluster(cache);
+    if (!image->in_use || image_is_in_backup(backup, image->id))
+      return false;
+    if (!backup && revision_manual_image_id(cache, image->revision, image->container)) /* its owner knows where it is, and expects no backup */
       return false;
     remedy = "add a node, or back up the cluster: `orcactl backup key` once, later `orcactl backup create _/cluster`";
   } else if (copies->copying_to) {
     remedy = "wait for the copy that is in progress";
+  } else if (copies->n_converted_on) {
+    remedy = "Docker's classic image store cannot supply this image: use the containerd image store on a second node, or back up the cluster";
   }
 
   ret->weight = ONE_COPY;
@@ -59,7 +64,7 @@ static bool review(const struct api_cache *cache, const struct kept_image *image
 /* Returns NULL if no image is missing. The caller frees the text. */
 static char *backup_problem(const struct api_cache *cache) {
   const Model__Backup *backup = backup_newest_of_cluster(cache);
-  if (!backup || !backup->missing_images)
+  if (!backup || !backup->missing_images || !backup->gap) /* without a gap, the next backup is already due */
     return NULL;
   return xasprintf("the cluster's last backup lacks an image: %s", backup->missing_images);
 }
@@ -114,7 +119,7 @@ void image_copies_json(const struct api_cache *cache, const char *id, struct api
   struct api_records nodes = api_records(cache, API_NODES);
   api_json_array(json, "nodes");
   for (const Model__Node *node; (node = api_next(&nodes));) {
-    bool has_it = names_contain(copies->nodes, copies->n_nodes, node->name) || names_contain(copies->cached_on, copies->n_cached_on, node->name);
+    bool has_it = image_is_in_docker_of(copies, node->name) || names_contain(copies->cached_on, copies->n_cached_on, node->name);
     if (has_it && api_node_is_ready(cache, node->name))
       api_json_str(json, NULL, node->name);
   }

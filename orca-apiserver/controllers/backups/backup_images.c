@@ -34,7 +34,8 @@ void backup_images_record(const struct api_cache *cache, const Node__BackupImage
   for (size_t i = 0; saved && i < saved->n_ids; i++)
     ARRAY_PUSH(backup->images, backup->n_images, capacity) = xstrndup(image_id_digits(saved->ids[i]), IMAGE_BACKUP_DIGITS);
 
-  /* The state is copied after the images, so it may include a deploy that the task did not know. */
+  /* The state is copied after the images, so it may include a deploy that the task did not know. That is no fault if backups are
+   * automatic: missing_images without a gap makes the next one due. */
   const char *error = saved ? saved->error : NULL;
   AUTO(kept_images_fini) struct kept_images kept = kept_images_find(cache);
   for (size_t i = 0; i < kept.count; i++) {
@@ -44,7 +45,10 @@ void backup_images_record(const struct api_cache *cache, const Node__BackupImage
 
     AUTO_FREE char *reason =
         xasprintf("%s/%s: %.300s", image->revision->project, image->revision->name, error ? error : "deployed during the backup");
-    mark_incomplete(backup, reason);
+    if (!error && backup_cluster_due_ms(cache) != INT64_MAX)
+      api_set_text(&backup->missing_images, reason);
+    else
+      mark_incomplete(backup, reason);
     return;
   }
 

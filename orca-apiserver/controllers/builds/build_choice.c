@@ -37,6 +37,11 @@ bool build_must_replace_image(const struct api_cache *cache, const Model__Servic
   if (!good || strcmp(PB_STR(good->image), spec->image) != 0 || !*PB_STR(good->commit))
     return false;
 
+  /* After an automatic rollback, the spec is still that of the failed revision. */
+  const Model__Rollout *rollout = api_cache_rollout(cache, spec->project, spec->name);
+  if (rollout && rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK)
+    return false;
+
   const Model__Build *last = api_build_get(cache, spec->project, spec->name, 0, NULL);
   if (!api_build_is_over(last) || (strcmp(PB_STR(last->by), BUILD_BY_RECOVERY) == 0 && now_ms - last->ended_ms < REBUILD_INTERVAL_MS))
     return false;

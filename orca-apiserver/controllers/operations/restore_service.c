@@ -57,7 +57,7 @@ static bool lacks_image(const struct api_view *view, Model__OperationStep *step)
   const Model__Revision *revision = api_cache_revision(view->cache, view->service->project, view->service->name, view->revision);
 
   for (size_t i = 0; view->spec && i <= view->spec->n_containers; i++) {
-    const char *id = revision_image_id(revision, i);
+    const char *id = revision_image_id(view->cache, revision, i);
     const Model__ImageCopies *copies = id ? image_copies_get(view->cache, id) : NULL;
     if (!copies || image_source(view->cache, copies, "") || (!i && view->spec->build && *PB_STR(view->spec->build->repo)))
       continue;

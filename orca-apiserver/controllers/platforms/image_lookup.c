@@ -10,6 +10,7 @@
 #include "common/log.h"
 #include "orca-apiserver/access/registries.h"
 #include "orca-apiserver/rest/calls.h"
+#include "orca-apiserver/state/image_copies.h"
 #include "orca-apiserver/state/pushed_images.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
@@ -141,22 +142,13 @@ static void on_timer(void *arg) {
   image_lookup_cancel(l);
 }
 
-const char *image_lookup_resolved(const Model__RevisionStatus *status, const char *container) {
-  if (status && !*container)
-    return *PB_STR(status->image) ? status->image : NULL;
-  for (size_t n = 0; status && n < status->n_containers; n++)
-    if (strcmp(PB_STR(status->containers[n]->key), container) == 0)
-      return PB_STR(status->containers[n]->value);
-  return NULL;
-}
-
 static void add_findings(struct image_lookup *l, const Model__Revision *revision) {
   const Model__RevisionStatus *status = api_cache_revision_status(l->ctx->cache, revision->project, revision->name, revision->number);
   l->count = revision->spec->n_containers + 1;
   l->findings = xcalloc(l->count, sizeof *l->findings);
   l->names = xcalloc(l->count, sizeof *l->names);
   for (size_t n = 0; n < l->count; n++) {
-    const char *resolved = image_lookup_resolved(status, container_name(revision->spec, n));
+    const char *resolved = revision_resolved_image(status, container_name(revision->spec, n));
     const char *name = resolved ? resolved : container_image(revision->spec, n);
     l->findings[n].is_resolved = resolved != NULL;
     l->names[n] = l->findings[n].name;

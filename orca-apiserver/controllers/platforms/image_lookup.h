@@ -15,7 +15,4 @@ struct image_lookup *image_lookup_start(const struct controller_context *ctx, co
                                         void *arg);
 void image_lookup_cancel(struct image_lookup *lookup); /* without a callback; takes NULL */
 
-/* What the revision's container was resolved to; NULL: nothing yet. status may be NULL. */
-const char *image_lookup_resolved(const Model__RevisionStatus *status, const char *container);
-
 #endif

@@ -10,7 +10,9 @@
 #include "common/spec/architecture.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/controllers/platforms/image_lookup.h"
+#include "orca-apiserver/controllers/platforms/image_origins.h"
 #include "orca-apiserver/controllers/table.h"
+#include "orca-apiserver/state/image_copies.h"
 #include "orca-apiserver/state/pushed_images.h"
 
 #define SOON (10 * NS_PER_MS)
@@ -34,6 +36,7 @@ struct platforms {
   struct api_smap subjects; /* by their keys */
   unsigned busy;            /* subjects with a lookup or a transaction */
   bool mixed;               /* the cluster had several architectures at the last run */
+  struct image_origins origins;
 };
 
 /* ---- the result ---- */
@@ -62,7 +65,7 @@ static void resolve_local_images(const struct controller_context *ctx, const Mod
   Model__RevisionStatus *status = api_copy_or_new(api_record_at(ctx->cache, API_REVISION_STATUS, key, &mod), &model__revision_status__descriptor);
   size_t size = status->n_containers;
   for (size_t n = 0; n <= spec->n_containers; n++) {
-    if (!image_finding_is_local(&findings[n]) || image_lookup_resolved(status, container_name(spec, n)))
+    if (!image_finding_is_local(&findings[n]) || revision_resolved_image(status, container_name(spec, n)))
       continue;
     changed = true;
     if (n) {
@@ -187,8 +190,10 @@ static void forget_unwanted(struct platforms *p) {
 
 static void run(void *arg) {
   struct platforms *p = arg;
-  if (p->ctx->store->is_connected(p->ctx->host) && p->ctx->nodes->can_connect(p->ctx->host) && controller_leads(p->ctx))
+  if (p->ctx->store->is_connected(p->ctx->host) && p->ctx->nodes->can_connect(p->ctx->host) && controller_leads(p->ctx)) {
     consider_all(p);
+    image_origins_step(&p->origins);
+  }
   forget_unwanted(p);
   controller_run_in(&p->controller, EVERY);
 }
@@ -212,12 +217,15 @@ static void subject_free(void *value) {
 }
 
 static void stop(void *arg) {
-  api_smap_clear(&((struct platforms *)arg)->subjects, subject_free);
+  struct platforms *p = arg;
+  image_origins_fini(&p->origins);
+  api_smap_clear(&p->subjects, subject_free);
 }
 
 static void start(void *arg) {
   struct platforms *p = arg;
   p->ctx = p->controller.ctx;
+  p->origins.controller = &p->controller;
   controller_run_in(&p->controller, EVERY);
 }
 
@@ -227,4 +235,5 @@ const struct controller_ops platforms_controller = {
     .run = run,
     .stop = stop,
     .changed = on_changed,
+    .not_stored = "the origins of a revision's images were not stored",
 };

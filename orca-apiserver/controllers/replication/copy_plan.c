@@ -15,7 +15,7 @@ static bool may_have(const struct api_cache *cache, const Model__Node *node, con
     return true;
 
   const Model__ImageCopies *copies = image_copies_get(cache, id);
-  return copies && names_contain(copies->nodes, copies->n_nodes, node->name);
+  return copies && image_is_in_docker_of(copies, node->name);
 }
 
 void copy_plan_observed(const struct api_cache *cache, const struct kept_images *kept, const Model__Node *node, struct api_smap *ids) {
@@ -55,6 +55,9 @@ const char *copy_plan_target(const struct api_cache *cache, const struct kept_im
     }
 
     const Model__NodeStatus *status = api_cache_node_status(cache, node->name);
+    if (image->copies->n_converted_on && !status->containerd_store) /* it would convert the image too */
+      continue;
+
     AUTO_FREE char *pair = xasprintf("%s %s", image->id, node->name);
     if (status->disk_percent >= DISK_PERCENT_MAX || api_smap_has(failed, pair) || !node_has_feature_level(cache, node->name, FEATURE_LEVEL_RECOVERY))
       continue;

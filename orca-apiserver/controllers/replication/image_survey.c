@@ -6,6 +6,7 @@
 #include "common/cleanup.h"
 #include "orca-apiserver/controllers/replication/copy_plan.h"
 #include "orca-apiserver/rest/calls.h"
+#include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
 #define QUERY_IMAGES_MAX 256u /* the limit of LookAtImages */
@@ -42,7 +43,8 @@ static void on_failed(void *arg, const struct err *why) {
   end_query(arg);
 }
 
-static void query_node(struct image_survey *survey, const char *node, const struct api_smap_entry *ids, size_t count) {
+static void query_node(struct image_survey *survey, const char *node, const struct api_smap_entry *ids, size_t count,
+                       Node__BackupImages *keep_cached) {
   static const struct bus_call_ops ops = {.done = on_reply, .failed = on_failed};
   const struct controller_context *ctx = survey->controller->ctx;
   struct survey_query *query = xmalloc(sizeof *query);
@@ -52,6 +54,7 @@ static void query_node(struct image_survey *survey, const char *node, const stru
   char *names[QUERY_IMAGES_MAX];
   Node__LookAtImages request = NODE__LOOK_AT_IMAGES__INIT;
   request.images = names;
+  request.keep_cached = keep_cached;
   for (size_t i = 0; i < count && i < QUERY_IMAGES_MAX; i++) {
     names[request.n_images++] = ids[i].key;
     api_smap_slot(&query->found, ids[i].key);
@@ -64,12 +67,32 @@ static void query_node(struct image_survey *survey, const char *node, const stru
   survey->pending++;
 }
 
+/* Each backup of the cluster cleans the leader's image cache, but not that of a former leader. */
+static void trim_other_caches(struct image_survey *survey, const struct kept_images *kept) {
+  const struct controller_context *ctx = survey->controller->ctx;
+  if (cluster_is_held(ctx->cache))
+    return;
+
+  AUTO_FREE char **ids = xcalloc(kept->count + 1, sizeof *ids);
+  Node__BackupImages keep = NODE__BACKUP_IMAGES__INIT;
+  keep.ids = ids;
+  for (size_t i = 0; i < kept->count; i++)
+    ids[keep.n_ids++] = PB_BORROW(kept->list[i].id);
+
+  struct api_records masters = api_records(ctx->cache, API_MASTERS);
+  for (const Model__Master *master; (master = api_next(&masters));)
+    if (strcmp(master->name, ctx->config->name) != 0 && node_can_work(ctx->cache, master->name) &&
+        node_has_feature_level(ctx->cache, master->name, FEATURE_LEVEL_RECOVERY))
+      query_node(survey, master->name, NULL, 0, &keep);
+}
+
 void image_survey_start(struct image_survey *survey, struct controller *controller) {
   assert(!survey->controller);
   const struct api_cache *cache = controller->ctx->cache;
   AUTO(kept_images_fini) struct kept_images kept = kept_images_find(cache);
   survey->controller = controller;
   copy_plan_observed(cache, &kept, NULL, &survey->images);
+  trim_other_caches(survey, &kept);
 
   struct api_records nodes = api_records(cache, API_NODES);
   for (const Model__Node *node; (node = api_next(&nodes));) {
@@ -79,7 +102,7 @@ void image_survey_start(struct image_survey *survey, struct controller *controll
     struct api_smap ids = {0};
     copy_plan_observed(cache, &kept, node, &ids);
     for (size_t at = 0; at < ids.count; at += QUERY_IMAGES_MAX)
-      query_node(survey, node->name, ids.list + at, ids.count - at);
+      query_node(survey, node->name, ids.list + at, ids.count - at, NULL);
     api_smap_clear(&ids, NULL);
   }
 }
@@ -117,7 +140,8 @@ bool image_survey_apply(const struct image_survey *survey, Model__ImageCopies *c
       continue;
     }
 
-    set_member(&copies->nodes, &copies->n_nodes, query->node, *PB_STR(found->image));
+    set_member(&copies->nodes, &copies->n_nodes, query->node, *PB_STR(found->image) && !found->converted);
+    set_member(&copies->converted_on, &copies->n_converted_on, query->node, found->converted);
     set_member(&copies->cached_on, &copies->n_cached_on, query->node, found->cached && api_record(cache, API_MASTERS, query->node, NULL));
     if (!copies->architecture && found->n_architectures) {
       copies->architecture = xstrndup(found->architectures[0], 32);
@@ -127,6 +151,7 @@ bool image_survey_apply(const struct image_survey *survey, Model__ImageCopies *c
 
   drop_removed_nodes(cache, &copies->nodes, &copies->n_nodes);
   drop_removed_nodes(cache, &copies->cached_on, &copies->n_cached_on);
+  drop_removed_nodes(cache, &copies->converted_on, &copies->n_converted_on);
   return complete;
 }
 

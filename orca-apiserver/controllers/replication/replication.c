@@ -226,6 +226,8 @@ static bool may_change_copies(enum api_kind kind, const void *old, const void *n
     const Model__InstanceStatus *before = old, *after = now;
     return before && after && before->phase == MODEL__PHASE__PHASE_PULLING && after->phase != before->phase;
   }
+  if (kind == API_REVISION_STATUS)
+    return now && (!old || ((const Model__RevisionStatus *)now)->n_unpublished);
   if (kind == API_BUILDS)
     return now && ((const Model__Build *)now)->image;
   if (kind == API_BACKUPS)

@@ -14,6 +14,7 @@
 #define RETRY_MS (INT64_C(10) * 60 * 1000)
 #define RETRIES 2u
 #define CHANGE_DELAY_MS (INT64_C(60) * 1000)         /* from a deploy to the backup of the cluster */
+#define FOLLOW_UP_DELAY_MS (INT64_C(10) * 1000)      /* after one that lacks the image of a concurrent deploy */
 #define CHANGE_INTERVAL_MS (INT64_C(15) * 60 * 1000) /* between such backups */
 #define SETTLE_MS 3000                               /* from the end of a rollout to the first backup by a command */
 
@@ -441,7 +442,9 @@ int64_t backup_cluster_due_ms(const struct api_cache *cache) {
 
   int64_t scheduled =
       next_backup(cache, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, "", PB_STR(policy->schedule), API_MSG(&list[0], Model__Backup)->requested_ms);
-  int64_t after_change = due_after_change_ms(cache, API_MSG(&list[count - 1], Model__Backup));
+  const Model__Backup *last = API_MSG(&list[count - 1], Model__Backup);
+  bool overtaken_by_deploy = last->missing_images && !last->gap && !last->error;
+  int64_t after_change = overtaken_by_deploy ? last->ended_ms + FOLLOW_UP_DELAY_MS : due_after_change_ms(cache, last);
   return after_change < scheduled ? after_change : scheduled;
 }
 

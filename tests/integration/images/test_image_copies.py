@@ -9,9 +9,11 @@ import subprocess
 import pytest
 from backups import local, settings
 from docker_images.crafted_images import Image
-from orca import BIN, Cluster, docker, docker_get, wait_for
+from orca import APP, BIN, Cluster, busybox_image, docker, docker_get, wait_for
+from servers.fake_engine import FakeEngine
 from servers.git_host import Checkout, GitHost
 from servers.private_docker import PrivateDocker
+from servers.registry import Registry
 
 COMMON = 'stop_signal = "SIGKILL"\ndeploy = { min_ready = "0s" }\n'
 PUSHED = f'[[service]]\nname = "pushed"\nimage = "shop/pushed:1"\n{COMMON}'
@@ -203,3 +205,81 @@ def test_a_lost_image_of_a_repository_is_rebuilt(site, tmp_path):
         site.join("n3")
         site.wait_until_ready_on("built", ["n3"])
         assert [one["by"] for one in c.api("GET", "/api/v1/services/built/builds").json()["builds"]] == ["recovery", "deploy"]
+
+
+def test_a_manually_loaded_image_is_copied_and_backed_up(site):
+    c = site.c
+    n2 = site.join("n2")
+    site.reserve_master()
+    image, name = Image(), f"{site.stack.enter_context(Registry()).name}/manual:1"
+    (c.dir / "image.tar").write_bytes(image.archive(name))
+    site.engines["n2"].docker("load", "-i", c.dir / "image.tar")
+    c.deploy("shop", f'[[service]]\nname = "manual"\nimage = "{name}"\n{COMMON}')
+    site.wait_for_status("the image of shop/manual has one copy, on n2")
+
+    c.ctl("backup", "key")
+    n2.cut_power()
+    site.join("n3")
+    site.wait_until_ready_on("manual", ["n3"])
+    assert "n3" in site.holders(image.id)
+
+
+class ContainerdEngine(FakeEngine):
+    def changed(self, method, path):
+        response = super().changed(method, path)
+        if path == "/info":
+            response[1]["DriverStatus"] = [["driver-type", "io.containerd.snapshotter.v1"]]
+        if path.startswith("/distribution/") and "/pulled@" in path:
+            return 200, {"Platforms": [{"os": "linux", "architecture": "amd64"}]}
+        return response
+
+
+@pytest.mark.long
+def test_the_registry_tells_manual_from_pulled_images_in_the_containerd_store(site):
+    c = site.c
+    registry = site.stack.enter_context(Registry()).name
+    c.join("n2", docker_socket=site.stack.enter_context(ContainerdEngine(containerd=True)).socket)
+    site.reserve_master()
+    images = {"first": f"{registry}/pulled:1", "second": f"{registry}/manual:1"}
+    for image in images.values():
+        busybox_image(image)
+        site.stack.callback(docker, "rmi", "-f", image, check=False)
+    c.deploy("shop", "".join(f'[[service]]\nname = "{name}"\nimage = "{image}"\n{COMMON}' for name, image in images.items()))
+    c.ctl("backup", "key", check=False)
+
+    def saved():
+        c.ctl("backup", "create", "_/cluster", check=False)
+        return [f"sha256:{path.stem}" for path in (c.run / "state/agent/image-cache").glob("*.parts")]
+    assert wait_for(saved, 60, every=2) == [docker_get(f"/images/{images['second']}/json")["Id"]]
+
+
+@pytest.mark.long
+def test_a_copy_that_the_classic_store_has_converted_is_no_source(site):
+    c = site.c
+    site.join("n2")
+    site.reserve_master()
+    image = site.push()
+    n3 = site.join("n3")
+    site.engines["n3"].load()
+    links = n3.run / "state/agent/images"
+    links.mkdir(exist_ok=True)
+    (links / image).symlink_to(docker_get(f"/images/{APP}/json")["Id"])
+
+    c.deploy("shop", PUSHED + 'placement = { node = "n2" }\n')
+    wait_for(lambda: "classic image store cannot supply" in " ".join(c.ctl("doctor", check=False).stdout.split()), 30, every=1)
+
+
+@pytest.mark.long
+def test_the_cache_of_a_former_leader_keeps_only_needed_images(site):
+    c = site.c
+    (c.infra / "cluster.toml").write_text(settings(local(c.dir / "disk")))
+    site.stack.callback(docker, "rmi", site.push(), check=False)
+    c.deploy("shop", PUSHED)
+    c.ctl("backup", "key")
+
+    leaders = c.run / "state/agent/image-cache"
+    cache = shutil.copytree(leaders, c.join("n2", "--master").run / "state/agent/image-cache")
+    unused = cache / ("0" * 64)
+    unused.write_text("a layer of an old image")
+    wait_for(lambda: not unused.exists(), 90, every=0.5)
+    assert sorted(os.listdir(cache)) == sorted(os.listdir(leaders))

@@ -73,7 +73,7 @@ class FakeEngine:
             head += got
         head, rest = head.split(b"\r\n\r\n", 1)
         request, *headers = head.decode().split("\r\n")
-        method, path, _ = request.split(" ")
+        method, path, protocol = request.split(" ")
         self.asked.append((method, path))
         asked = re.match(r"/v1\.(\d+)(/.*)", path)
         if asked:
@@ -93,7 +93,7 @@ class FakeEngine:
             headers.append("Connection: close")  # each request is looked at
         with socket.socket(socket.AF_UNIX) as real:
             real.connect("/run/docker.sock")
-            real.sendall("\r\n".join([f"{method} /v1.41{path} HTTP/1.1", *headers]).encode() + b"\r\n\r\n" + rest)
+            real.sendall("\r\n".join([f"{method} /v1.41{path} {protocol}", *headers]).encode() + b"\r\n\r\n" + rest)
             back = threading.Thread(target=self.copy, args=(client, real), daemon=True)
             back.start()
             self.copy(real, client)
