@@ -8,6 +8,7 @@
 #include "orca-apiserver/access/backup_keys.h"
 #include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/backups/backup_targets.h"
+#include "orca-apiserver/views/volume_view.h"
 
 enum weight { NO_TARGET = 4, NOT_YET = 12, STOPPED = 14, NO_KEY = 35, OVERDUE = 52, FAILED = 54, UNPROVEN = 56, HELD = 97 };
 
@@ -59,6 +60,14 @@ static void name_volumes(const struct backup_subject *subject, const struct back
     snprintf(out, size, "volume %s and %zu more have", id, part->count - 1);
 }
 
+/* A shared volume may be in the backup of another service. */
+static bool all_volumes_have_backups(const struct api_cache *cache, const struct backup_part *part) {
+  for (size_t i = 0; i < part->count; i++)
+    if (!volume_last_backup(cache, part->volumes[i]))
+      return false;
+  return part->count > 0;
+}
+
 /* Returns whether the part has a backup. */
 static bool review_part(struct review *r, const struct backup_subject *subject, const struct backup_part *part) {
   char what[200], command[200], volumes[VOLUME_ID_MAX + 60];
@@ -82,7 +91,9 @@ static bool review_part(struct review *r, const struct backup_subject *subject, 
   for (size_t i = 0; covered && i < part->count; i++) /* a volume may have been added since */
     covered = names_contain(s.complete->volumes, s.complete->n_volumes, part->volumes[i]->name) &&
               !backup_predates_volume(r->cache, s.complete, part->volumes[i]);
-  if (!s.complete)
+  if (!s.complete && !*gap && all_volumes_have_backups(r->cache, part))
+    note(r, weight, command, "%s has no backup of its own: its volumes are only in those of other services", what);
+  else if (!s.complete)
     note(r, weight, command, "%s no %sbackup%s%s", volumes, *gap ? "complete " : "", *gap ? ": " : "", gap);
   else if (overdue)
     note(r, weight, command, "%s no complete backup of the last two intervals of the schedule%s%s", volumes, *gap ? ": " : "", gap);

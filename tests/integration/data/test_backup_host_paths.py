@@ -95,3 +95,11 @@ def test_unsuitable_host_paths_are_refused(cluster):
     assert "contains a backup target" in c.ctl("backup", "create", "shop/db", check=False).stderr
     box.rmdir()
     assert "No such file" in c.ctl("backup", "create", "shop/db", check=False).stderr and not box.exists()
+
+
+@pytest.mark.long
+def test_a_shared_volume_in_another_services_backup_is_not_reported_as_missing(cluster):
+    deploy(cluster, settings(local(cluster.dir / "disk")), service(IMAGE) + service(IMAGE, "web"))
+    cluster.ctl("backup", "create", "shop/web")
+    report = " ".join(cluster.ctl("doctor", check=False).stdout.split())
+    assert "shop/db has no backup of its own" in report and "shop/data has no backup" not in report
