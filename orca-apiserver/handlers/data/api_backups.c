@@ -17,6 +17,7 @@
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/backups/backup_records.h"
 #include "orca-apiserver/state/backups/backup_restore.h"
+#include "orca-apiserver/state/backups/member_restore.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/views/backup_view.h"
 
@@ -266,7 +267,9 @@ static int build_use(struct api_write *w, struct storec_txn *txn, struct err *er
   use->volume = *c->volume ? xstrdup(c->volume) : NULL;
   use->node = *c->node ? xstrdup(c->node) : NULL;
   struct volume_edit edit = volume_edit_begin(&w->api->writer, txn, w->request->who.name);
-  int rc = c->restore ? backup_restore_begin(&edit, record, err) : 0;
+  int rc = c->restore ? member_restore_check(&w->api->cache, record, err) : 0;
+  if (c->restore && rc == 0)
+    rc = backup_restore_begin(&edit, record, err);
   volume_edit_end(&edit);
   backup_key(b, key);
   api_put_at(txn, key, mod, &record->base);

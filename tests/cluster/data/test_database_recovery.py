@@ -4,7 +4,7 @@ import time
 
 import pytest
 from certificates import Authority
-from databases.cluster import FILE, Databases
+from databases.cluster import CLUSTER, FILE, Databases
 from machines import Machines
 from orca import wait_for
 from servers.s3_server import S3Server
@@ -125,3 +125,19 @@ def test_one_member_becomes_three(databases):
     databases.ctl("db switchover shop/three")
     assert databases.sql("select id from orders", "three") == "7"
     assert json.loads(databases.ctl("inspect shop/grown -o json"))["instances"] == []
+
+
+def test_members_without_an_archive_are_restored_together(databases):
+    databases.first.write("/root/infra/cluster.toml", CLUSTER + '[backup]\nenabled = false\n[[backup.targets]]\ntype = "local"\npath = "/mnt/archive/restic"\n')
+    databases.create("plain", "--replicas 3")
+    databases.ctl("deploy 2>&1")
+    databases.wait_until_well("plain")
+    databases.sql("create table orders as select 7 as id", "plain")
+    databases.ctl("backup create shop/plain")
+    databases.sql("drop table orders", "plain")
+    assert "orcactl stop shop/plain" in databases.ctl("backup restore shop/plain --yes 2>&1; test $? = 1")
+
+    for command in ("stop", "backup restore --yes", "start"):
+        databases.ctl(f"{command} shop/plain 2>&1")
+    databases.wait_until_well("plain")
+    assert databases.sql("select id from orders", "plain") == "7"

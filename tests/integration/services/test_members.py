@@ -187,6 +187,6 @@ def test_a_restore_reaches_its_member(db, tmp_path):
     assert {n: b["node"] for n, b in made.items()} == {n: i["node"] for n, i in first.items()}
     for n in (1, 2):
         db.sh(n, "echo later >/data/name")
-    db.c.ctl("backup", "restore", made[2]["id"], "-y")
+    assert "the other members keep running" in db.c.ctl("backup", "restore", made[2]["id"], "-y").stderr
     assert db.ready(1, 2)[1]["id"] == first[1]["id"]
     assert [db.sh(n, "cat /data/name; ls /data/loaded 2>/dev/null || true") for n in (1, 2)] == ["later", "db-2\n/data/loaded"]

@@ -1,0 +1,11 @@
+/* A member that is restored beside running members gets their newer data back by replication. Threads: pure functions of the cache. */
+#ifndef ORCA_APISERVER_STATE_BACKUPS_MEMBER_RESTORE_H
+#define ORCA_APISERVER_STATE_BACKUPS_MEMBER_RESTORE_H
+
+#include "orca-apiserver/state/records.h"
+
+/* Checks the restore that a user requests in backup->restore. It is refused for a running PostgreSQL cluster, and gets a note for other members,
+ * which may not replicate. */
+int member_restore_check(const struct api_cache *cache, Model__Backup *backup, struct err *err);
+
+#endif
