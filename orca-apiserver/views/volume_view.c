@@ -248,6 +248,23 @@ static const Model__Backup *last_partial_backup(const struct api_cache *cache, c
   return newest;
 }
 
+/* Backups know a volume by the name that it had then. */
+static void suggest_former_name(const struct api_cache *cache, const Model__VolumeRecord *record, struct buf *text) {
+  struct backup_summary summary;
+  backup_summary(cache, record->project, volume_first_user(cache, record), &summary);
+
+  for (size_t i = 0; summary.complete && i < summary.complete->n_volumes; i++) {
+    const char *name = summary.complete->volumes[i];
+    if (volume_definition(cache, record->project, name))
+      continue;
+
+    char id[BACKUP_ID_MAX];
+    backup_id(summary.complete, id);
+    buf_printf(text, " If it was renamed from %s, run `orcactl backup restore %s --volume %s --to %s`.", name, id, name, record->name);
+    return;
+  }
+}
+
 static void way_back(const struct api_cache *cache, const Model__VolumeRecord *record, const char *id, int64_t now_ms, struct buf *text) {
   char backup_name[BACKUP_ID_MAX], time[32], command[FAILOVER_COMMAND_MAX];
   const Model__Backup *backup = volume_last_backup(cache, record);
@@ -274,6 +291,7 @@ static void way_back(const struct api_cache *cache, const Model__VolumeRecord *r
     buf_printf(text, " Its service backs itself up, and restores itself.");
   } else {
     buf_printf(text, " It has no backup.");
+    suggest_former_name(cache, record, text);
   }
   buf_printf(text, " `orcactl volume reset %s` starts it empty.", id);
 }
@@ -307,6 +325,8 @@ void volume_health(const struct api_cache *cache, const Model__VolumeRecord *rec
   else
     snprintf(why, sizeof why, "volume %s is on %.63s, which does not answer", id, volume_home(record));
   health_summary_add(h, lost ? 95 : 89, "%s", why);
+  if (recovery_restores_volume(cache, record))
+    return; /* the recovery reports its own progress */
   if (database_needs_archive(cache, archived_database_of_volume(cache, record)))
     return;                                    /* member_health() names the archive */
   if (away && record->slot && !record->member) /* it can't be anywhere else */

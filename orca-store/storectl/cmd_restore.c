@@ -258,7 +258,7 @@ static int restore_map(struct sctl *ctl, const char *file, int fd, uint64_t size
     rc = is_keys(fd) ? write_map(ctl, &place, fd, size, &meta, &err) : write_snapshot(&place, file, fd, size, trailer, &meta, &err);
   if (rc < 0 || write_log(&place, &meta, &err) < 0 || set_owner(&place, &err) < 0)
     return sctl_fail(&err);
-  printf(ctl->json ? "{\"revision\":%" PRIu64 "}\n" : "the state is that of revision %" PRIu64 ": start orca-store\n", meta.revision);
+  printf(ctl->json ? "{\"revision\":%" PRIu64 "}\n" : "the state is that of revision %" PRIu64 "\n", meta.revision);
   return 0;
 }
 

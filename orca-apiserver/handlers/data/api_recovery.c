@@ -72,7 +72,8 @@ static void volume_json(const struct api_cache *cache, const char *id, const str
   api_json_time(json, "from", v->backup ? v->backup->ended_ms : 0);
   api_json_str(json, "incomplete", v->backup ? backup_gap_reason(v->backup) : "");
   AUTO_FREE char *warning = verification_warning(cache, v->backup);
-  api_json_str(json, "restore_warning", warning);
+  bool recreated = v->action == RECOVERY_RESTORE && v->record && backup_predates_volume(cache, v->backup, v->record);
+  api_json_str(json, "restore_warning", recreated && !*warning ? "the volume was deleted and created again after this backup" : warning);
   if (v->database) {
     char archive[ARCHIVE_NAME_MAX];
     archived_database_location(archived_database_spec(cache, v->database), archive);
@@ -107,6 +108,12 @@ static int64_t state_saved_ms(const struct api_cache *cache) {
   return backup ? backup->requested_ms : 0;
 }
 
+static const char *why_unused(const struct recovery_plan *plan, const char *volume, const Model__Backup *backup) {
+  if (!api_smap_has(&plan->volumes, volume))
+    return "the saved state does not know this volume, so deploy its service first";
+  return backup->gap ? backup_gap_reason(backup) : "the volume is restored together with a database's dump";
+}
+
 static void unused_backups_json(const struct api_cache *cache, const struct recovery_plan *plan, struct api_json *json) {
   struct api_smap unused = {0};
   recovery_unused_backups(cache, plan, state_saved_ms(cache), &unused);
@@ -120,9 +127,7 @@ static void unused_backups_json(const struct api_cache *cache, const struct reco
     api_json_object(json, NULL);
     api_json_str(json, "volume", volume);
     api_json_str(json, "backup", id);
-    api_json_str(json, "reason",
-                 api_smap_has(&plan->volumes, volume) ? backup_gap_reason(backup)
-                                                      : "the saved state does not know this volume, so deploy its service first");
+    api_json_str(json, "reason", why_unused(plan, volume, backup));
     api_json_object_end(json);
   }
   api_smap_clear(&unused, NULL);

@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/mutant.h"
+#include "common/spec/engines/backup_rules.h"
 #include "orca-apiserver/state/backups/archived_databases.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/operations/operation.h"
@@ -126,6 +127,65 @@ static void choose_backups(const struct api_cache *cache, struct recovery_plan *
     }
 }
 
+static bool is_from_same_service(const struct recovery_volume *v, const Model__Backup *b) {
+  return v->backup != b && strcmp(v->backup->service, b->service) == 0;
+}
+
+static bool overwrites_volume_of(const struct restore_rules *rules, const Model__Backup *other) {
+  for (size_t i = 0; i < other->n_volumes; i++)
+    if (restore_rules_rebuild(rules, other->volumes[i]))
+      return true;
+  return false;
+}
+
+/* A dump is loaded only if its backup is restored as a whole, and it then replaces the data volume. So the service's best backup decides for all
+ * volumes: no other backup may take one of its volumes, bring older files, or load an older dump. */
+static void follow_best_backup(const struct api_cache *cache, const struct recovery_plan *plan, const Model__Backup *best) {
+  const Model__ServiceSpec *spec = api_service_spec(cache, api_cache_service(cache, best->project, best->service, NULL));
+  const struct restore_rules rules = restore_rules_of(spec, best);
+  const char *slot = backup_restore_slot(cache, best);
+  if (!spec)
+    return;
+
+  bool mounted = false;
+  for (size_t i = 0; i < best->n_volumes; i++)
+    mounted |= spec_uses_volume(spec, best->volumes[i]);
+  if (!mounted)
+    return;
+
+  for (size_t i = 0; rules.load != RESTORE_FILES && i < best->n_volumes; i++) {
+    struct recovery_volume *v = find(plan, best->project, best->volumes[i], slot);
+    if (v && v->action == RECOVERY_RESTORE)
+      v->backup = best;
+  }
+
+  for (size_t i = 0; i < spec->n_volumes; i++) {
+    struct recovery_volume *v = find(plan, best->project, PB_STR(spec->volumes[i]->source), slot);
+    if (!v || v->action != RECOVERY_RESTORE || !is_from_same_service(v, best))
+      continue;
+
+    const struct restore_rules older = restore_rules_of(spec, v->backup);
+    if (restore_rules_rebuild(&rules, v->name) || overwrites_volume_of(&older, best)) {
+      v->action = RECOVERY_ANEW;
+      v->backup = best;
+    }
+  }
+}
+
+static void choose_dumps(const struct api_cache *cache, const struct recovery_plan *plan) {
+  struct api_smap best = {0}; /* PROJECT/SERVICE@SLOT → Model__Backup */
+  struct api_records all = api_records(cache, API_BACKUPS);
+  for (const Model__Backup *b; (b = api_next(&all));) {
+    AUTO_FREE char *key = xasprintf("%s/%s@%s", b->project, b->service, backup_restore_slot(cache, b));
+    if (backup_is_restorable(b) && recovery_prefers(cache, b, api_smap_get(&best, key)))
+      *api_smap_slot(&best, key) = PB_BORROW(b);
+  }
+
+  for (size_t i = 0; i < best.count; i++)
+    follow_best_backup(cache, plan, best.list[i].value);
+  api_smap_clear(&best, NULL);
+}
+
 /* A restore gives the lost volumes of the same service or job an empty copy: see volume_begin_restore(). */
 static void mark_companions(const struct api_cache *cache, const struct recovery_plan *plan, const struct recovery_volume *restored) {
   struct spec_walk walk = specs_of_project(cache, restored->project);
@@ -167,6 +227,7 @@ void recovery_plan(const struct api_cache *cache, struct recovery_plan *plan) {
   *plan = (struct recovery_plan){0};
   add_recorded(cache, plan);
   choose_backups(cache, plan);
+  choose_dumps(cache, plan);
   choose_archives(cache, plan);
   for (size_t i = 0; i < plan->volumes.count; i++)
     if (volume_at(plan, i)->action == RECOVERY_RESTORE)

@@ -262,3 +262,23 @@ def test_a_database_that_runs_without_its_data_fails_the_recovery(cluster):
     done = c.ctl("backup", "restore", "--all", "--yes", check=False, timeout=200)
     assert done.returncode == 1 and "shop/empty: failed: redis: the data was not loaded" in done.stderr, done.stdout + done.stderr
     assert "shop/good: ready\n" in done.stdout and good.orders() == {0, 1, 2}
+
+
+def test_the_newest_dump_wins_over_an_older_snapshot_and_another_service_with_its_volume(cluster):
+    c = cluster
+    db = Database(c, "postgres")
+    deploy(c, settings(local(c.dir / "disk")), db.service())
+    db.create_orders(2)
+    db.back_up()
+    c.deploy("shop", db.service(dump=True) + service(IMAGE, "uploader", ["postgres-dump"], 'deploy = { min_ready = "0s" }'))
+    db.wait()
+    db.query("insert into orders values (2, '')")
+    db.back_up()
+    c.ctl("backup", "create", "shop/uploader")
+    key = c.ctl("backup", "key").stdout.split()[0]
+    lose_master(c)
+    return_held(c, key)
+
+    said = c.ctl("backup", "restore", "--all", "--yes", timeout=300).stdout
+    assert db.orders() == {0, 1, 2}, said
+    assert "shop.postgres.1" not in said
