@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/bus/pb.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/views/recovery_health.h"
@@ -65,7 +66,7 @@ void member_health(const struct api_cache *cache, const Model__Service *service,
   for (uint32_t member = 1; member <= count; member++) {
     const Model__VolumeRecord *volume = own_volume(cache, service, member);
     const char *node = node_of(member_instance(cache, service, member), volume);
-    if (volume && (count == 1 || volume_replacement(volume) || volume->renamed_to))
+    if (volume && (count == 1 || volume_replacement(volume) || volume->renamed_to || recovery_restores_volume(cache, volume)))
       continue; /* volume_health() says it */
     if (volume && volume->state == MODEL__VOLUME_STATE__VOLUME_LOST)
       snprintf(cause, sizeof cause, "has lost its volume %.64s: %.100s.", volume->name, PB_STR(volume->reason));
