@@ -10,7 +10,7 @@
 #include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "common/spec/roles.h"
-#include "orca-apiserver/controllers/command_output.h"
+#include "orca-apiserver/exec/command_output.h"
 #include "orca-apiserver/rest/calls.h"
 
 #define TIMEOUT_MS UINT64_C(600000)

@@ -4,7 +4,7 @@
 #define ORCA_APISERVER_BACKUP_BACKUP_RUNS_H
 
 #include "orca-apiserver/controllers/backups/backup_task.h"
-#include "orca-apiserver/controllers/engine_checks.h"
+#include "orca-apiserver/exec/engine_checks.h"
 #include "orca-apiserver/controllers/controller.h"
 #include "orca-apiserver/state/backups/backup_restore.h"
 

@@ -2,7 +2,7 @@
 #ifndef ORCA_APISERVER_CONTROLLERS_OPERATIONS_DATABASE_CHECKS_H
 #define ORCA_APISERVER_CONTROLLERS_OPERATIONS_DATABASE_CHECKS_H
 
-#include "orca-apiserver/controllers/engine_checks.h"
+#include "orca-apiserver/exec/engine_checks.h"
 
 struct database_checks {
   struct controller *controller;

@@ -1,11 +1,11 @@
-#include "orca-apiserver/controllers/engine_checks.h"
+#include "orca-apiserver/exec/engine_checks.h"
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/engines/backup_rules.h"
 #include "orca-apiserver/access/quoted_output.h"
-#include "orca-apiserver/controllers/command_output.h"
+#include "orca-apiserver/exec/command_output.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/state/service_startup.h"
 

@@ -1,6 +1,6 @@
 /* Collects the end of the output, and the exit code, of a command that runs in an instance. Threads: pure functions. */
-#ifndef ORCA_APISERVER_CONTROLLERS_COMMAND_OUTPUT_H
-#define ORCA_APISERVER_CONTROLLERS_COMMAND_OUTPUT_H
+#ifndef ORCA_APISERVER_EXEC_COMMAND_OUTPUT_H
+#define ORCA_APISERVER_EXEC_COMMAND_OUTPUT_H
 
 #include "common/bus/pb.h"
 

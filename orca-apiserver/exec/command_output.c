@@ -1,4 +1,4 @@
-#include "orca-apiserver/controllers/command_output.h"
+#include "orca-apiserver/exec/command_output.h"
 
 #include "common/cleanup.h"
 #include "proto/node.pb-c.h"

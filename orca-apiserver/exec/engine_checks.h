@@ -1,6 +1,6 @@
 /* Runs a database engine's checks in an instance, one command after the other. A new leader starts them again. Threads: the loop's. */
-#ifndef ORCA_APISERVER_CONTROLLERS_ENGINE_CHECKS_H
-#define ORCA_APISERVER_CONTROLLERS_ENGINE_CHECKS_H
+#ifndef ORCA_APISERVER_EXEC_ENGINE_CHECKS_H
+#define ORCA_APISERVER_EXEC_ENGINE_CHECKS_H
 
 #include "common/spec/engines/engine.h"
 #include "orca-apiserver/controllers/controller.h"
