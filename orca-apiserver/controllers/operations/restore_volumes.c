@@ -28,18 +28,64 @@ static bool has_unreachable_new_volume(const struct operation_round *round, cons
   return false;
 }
 
+static bool can_replace(const struct api_cache *cache, const Model__Backup *backup, const Model__Backup *planned, const Model__OperationStep *step) {
+  bool fits = backup_is_restorable(backup) && strcmp(backup_restore_slot(cache, backup), backup_restore_slot(cache, planned)) == 0;
+  for (size_t i = 0; fits && i < step->n_items; i++)
+    fits = names_contain(backup->volumes, backup->n_volumes, step->items[i]);
+  return fits;
+}
+
 static const Model__Backup *best_backup(const struct api_cache *cache, const Model__Backup *planned, const Model__OperationStep *step) {
   struct api_records all = api_records_of(cache, API_BACKUPS, planned->project, planned->service);
   const Model__Backup *best = planned;
 
+  for (const Model__Backup *backup; (backup = api_next(&all));)
+    if (can_replace(cache, backup, planned, step) && recovery_prefers(cache, backup, best))
+      best = backup;
+  return best;
+}
+
+static bool is_in_target(const Model__Backup *backup, const char *target) {
+  for (size_t i = 0; i < backup->n_copies; i++)
+    if (backup_copy_is_usable(backup->copies[i]) && strcmp(PB_STR(backup->copies[i]->target), target) == 0)
+      return true;
+  return false;
+}
+
+static const Model__Backup *best_in_other_target(const struct api_cache *cache, const Model__Backup *failed, const Model__OperationStep *step) {
+  struct api_records all = api_records_of(cache, API_BACKUPS, failed->project, failed->service);
+  const Model__Backup *best = NULL;
+
   for (const Model__Backup *backup; (backup = api_next(&all));) {
-    bool fits = backup_is_restorable(backup) && strcmp(backup_restore_slot(cache, backup), backup_restore_slot(cache, planned)) == 0;
-    for (size_t i = 0; fits && i < step->n_items; i++)
-      fits = names_contain(backup->volumes, backup->n_volumes, step->items[i]);
-    if (fits && recovery_prefers(cache, backup, best))
+    bool elsewhere = false;
+    for (size_t i = 0; i < backup->n_copies; i++)
+      elsewhere |= backup_copy_is_usable(backup->copies[i]) && !is_in_target(failed, PB_STR(backup->copies[i]->target));
+
+    if (elsewhere && can_replace(cache, backup, failed, step) && recovery_prefers(cache, backup, best))
       best = backup;
   }
   return best;
+}
+
+/* Only the user knows whether a target is lost or merely not mounted, so older data is never chosen automatically. */
+static void fail(const struct api_cache *cache, const Model__Backup *failed, Model__OperationStep *step) {
+  const Model__Backup *other = best_in_other_target(cache, failed, step);
+  if (!other) {
+    operation_set_step(step, OPERATION(FAILED), "%s", failed->restore->error);
+    return;
+  }
+
+  char id[BACKUP_ID_MAX];
+  backup_id(other, id);
+  operation_set_step(step, OPERATION(FAILED), "%.300s. If that target is lost, run `orcactl backup restore %s`, an older backup in another target",
+                     failed->restore->error, id);
+}
+
+static bool all_removed(const struct api_cache *cache, const Model__Backup *backup, const Model__OperationStep *step) {
+  for (size_t i = 0; i < step->n_items; i++)
+    if (volume_exists(volume_get(cache, backup->project, step->items[i], backup_restore_slot(cache, backup), NULL)))
+      return false;
+  return true;
 }
 
 static Model__BackupUse *new_request(const struct operation_round *round, const Model__Backup *backup, const Model__OperationStep *step) {
@@ -110,7 +156,9 @@ void restore_volumes_advance(const struct operation_round *round, Model__Operati
   else if (has_run && !*PB_STR(use->error))
     operation_set_step(step, OPERATION(SUCCEEDED), "restored on %s", PB_STR(use->done_on));
   else if (has_run && use->ended_ms >= round->operation->attempt_ms && !all_present(cache, backup, step, use->requested_ms))
-    operation_set_step(step, OPERATION(FAILED), "%s", use->error);
+    fail(cache, backup, step);
+  else if (has_run && all_removed(cache, backup, step))
+    operation_set_step(step, OPERATION(SUCCEEDED), "skipped: its volumes were removed");
   else if (all_present(cache, backup, step, INT64_MAX))
     operation_set_step(step, OPERATION(SUCCEEDED), "not restored: a node has these volumes again. `orcactl backup restore %s` replaces them",
                        step->subject);

@@ -282,3 +282,28 @@ def test_the_newest_dump_wins_over_an_older_snapshot_and_another_service_with_it
     said = c.ctl("backup", "restore", "--all", "--yes", timeout=300).stdout
     assert db.orders() == {0, 1, 2}, said
     assert "shop.postgres.1" not in said
+
+
+@pytest.mark.long
+def test_a_backup_in_a_lost_target_points_to_the_newest_one_in_another(cluster):
+    c, quick = cluster, 'deploy = { min_ready = "0s" }'
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE, more=quick))
+    write(c, "older")
+    c.ctl("backup", "create", "shop/db")
+    deploy(c, settings(local(c.dir / "lost")), service(IMAGE, more=quick) + service(IMAGE, "gone", ["unused"], quick))
+    c.ctl("backup", "create", "shop/db")
+    c.ctl("backup", "create", "shop/gone")
+    c.ctl("rm", "--purge", "--yes", "shop/gone")
+    deploy(c, settings(local(c.dir / "disk"), local(c.dir / "lost")), service(IMAGE, more=quick))
+    key = c.ctl("backup", "key").stdout.split()[0]
+    lose_master(c)
+    shutil.rmtree(c.dir / "lost")
+    return_held(c, key)
+
+    done = c.ctl("backup", "restore", "--all", "--yes", check=False, timeout=200)
+    assert done.returncode == 1 and "run `orcactl backup restore shop.db.1`" in done.stdout, done.stdout + done.stderr
+
+    c.ctl("backup", "restore", "shop.db.1", "--yes")
+    c.ctl("volume", "rm", "shop/unused", "--yes")
+    c.ctl("operations", "retry", operation(c)["id"], timeout=200)
+    assert read(c) == "older"
