@@ -21,6 +21,7 @@ def databases(tmp_path_factory):
         assert "3 members need 3 nodes" in machines.n1.sh("orcactl -C /root/infra db create postgres db --replicas 3 2>&1", check=False)
         machines.join(machines.n3)
         databases = Databases(machines.all)
+        databases.first.write("/root/infra/cluster.toml", CLUSTER + '[backup]\n[[backup.targets]]\ntype = "local"\npath = "/mnt/archive/restic"\n')
         databases.ctl("deploy 2>&1")  # the policy
         yield databases
 
@@ -128,9 +129,8 @@ def test_one_member_becomes_three(databases):
 
 
 def test_members_without_an_archive_are_restored_together(databases):
-    databases.first.write("/root/infra/cluster.toml", CLUSTER + '[backup]\nenabled = false\n[[backup.targets]]\ntype = "local"\npath = "/mnt/archive/restic"\n')
     databases.create("plain", "--replicas 3")
-    databases.ctl("deploy 2>&1")
+    databases.ctl("deploy shop/plain 2>&1")
     databases.wait_until_well("plain")
     databases.sql("create table orders as select 7 as id", "plain")
     databases.ctl("backup create shop/plain")

@@ -110,6 +110,17 @@ def test_a_recovery_never_starts_an_empty_database_and_can_be_repeated(cluster, 
     assert sql(c, "select sum(id) from orders") == "3"
 
 
+def test_a_backup_restores_if_patroni_rewrote_the_configuration_during_it(cluster, image, archive):
+    c = cluster
+    (c.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[backup]\nenabled = false\n[policy]\nallow_host_paths = ["{archive}"]\n')
+    c.deploy("shop", create(c, image, "--archive", str(archive)), timeout=300)
+    wait_for(lambda: "The archive has 1 backup" in c.ctl("db", "status", "shop/db", check=False).stdout, 180, every=3)
+
+    inside(c, "truncate", "--size=-10", sql(c, "show config_file"))
+    c.ctl("backup", "create", "shop/db", timeout=300)
+    assert "has succeeded" in c.ctl("backup", "verify", "shop.db.1", timeout=300).stdout
+
+
 @pytest.fixture
 def members(image, archive):
     """Three containers, without orca. The primary keeps little WAL for the others."""

@@ -25,6 +25,12 @@ def _has_recovered(socket: str) -> bool:
         return False  # it takes no connections yet
 
 
+def _drop_partial_line(config: pathlib.Path) -> None:
+    """pgBackRest copies a file up to the size that it had when the backup began, and Patroni rewrites this one whenever a replica joins."""
+    text = config.read_bytes()
+    config.write_bytes(text[:text.rfind(b"\n") + 1])
+
+
 @contextlib.contextmanager
 def _recovered(folder: pathlib.Path, stanza: str, *target: str, keep_wal: bool = False) -> Iterator[str]:
     """Yields the folder with the socket of a PostgreSQL that nobody else reaches, and that archives nothing.
@@ -35,10 +41,12 @@ def _recovered(folder: pathlib.Path, stanza: str, *target: str, keep_wal: bool =
         shutil.rmtree(folder)
     folder.mkdir(mode=0o700)
     run("pgbackrest", "restore", *target, *(["--target-action=promote"] if target else []), env=env, timeout=None)
+    _drop_partial_line(folder / "postgresql.conf")
     with tempfile.TemporaryDirectory() as socket, tempfile.TemporaryFile("w+") as log:
         pathlib.Path(socket, "hba").write_text("local all all trust\n")
         options = {"listen_addresses": "", "unix_socket_directories": socket, "hba_file": f"{socket}/hba", "ident_file": "/dev/null", "archive_mode": "off",
-                   "synchronous_standby_names": "", "shared_buffers": "128MB", "max_logical_replication_workers": "0", "logging_collector": "off"}
+                   "synchronous_standby_names": "", "shared_buffers": "128MB", "max_logical_replication_workers": "0", "logging_collector": "off",
+                   "hot_standby": "off"}  # a hot standby needs limits as high as the primary ever had
         if keep_wal:
             options |= {"archive_mode": "on", "archive_command": ""}
         server = subprocess.Popen(["postgres", "-D", str(folder), *(f"--{name}={value}" for name, value in options.items())], env=env, stdout=log, stderr=log)
@@ -46,7 +54,7 @@ def _recovered(folder: pathlib.Path, stanza: str, *target: str, keep_wal: bool =
             while not _has_recovered(socket):
                 if server.poll() is not None:
                     log.seek(0)
-                    causes = [line.strip() for line in log if "FATAL" in line and "database system is" not in line or "last completed" in line]
+                    causes = [line.strip() for line in log if "FATAL" in line and "database system is" not in line or "last completed" in line or " in file " in line]
                     raise Failure(f"the recovery has failed: {' '.join(causes[-3:])}")
                 time.sleep(0.3)
             yield socket
