@@ -85,9 +85,15 @@ static void on_failed(void *arg, const struct err *why) {
   on_done(c, NULL, 0);
 }
 
+static bool may_lose_unlogged_rows(Model__BackupMethod method, const Model__ServiceSpec *spec) {
+  const Model__ServiceBackup *written = backup_rules_of(spec).written;
+  if (method == MODEL__BACKUP_METHOD__METHOD_DUMP || written->ignore_unlogged_tables)
+    return false;
+  return method == MODEL__BACKUP_METHOD__METHOD_SNAPSHOT || method == MODEL__BACKUP_METHOD__METHOD_LIVE || !written->n_restore_hook;
+}
+
 static struct engine_command command_for(enum engine_action action, Model__BackupMethod method, const Model__ServiceSpec *spec) {
-  bool is_file_copy = method == MODEL__BACKUP_METHOD__METHOD_SNAPSHOT || method == MODEL__BACKUP_METHOD__METHOD_LIVE;
-  if (action == ENGINE_CHECK && is_file_copy)
+  if (action == ENGINE_CHECK && may_lose_unlogged_rows(method, spec))
     return engine_command(engine_of_service(spec), action, (const char *const[]){"snapshot"}, 1);
 
   AUTO_FREE const char **directories = xcalloc(spec->n_volumes, sizeof *directories);
@@ -165,7 +171,7 @@ static void take_result(struct engine_checks *c, const Model__ServiceSpec *spec,
   }
 
   if (c->action == ENGINE_CHECK_RESTORE && code == ENGINE_EXIT_UNABLE)
-    conclude(c, spec, ENGINE_UNCHECKED, "clients may be unable to log in");
+    conclude(c, spec, ENGINE_UNCHECKED, "the server needs attention");
   else if (c->action == ENGINE_CHECK_RESTORE && code == EXIT_FAILURE)
     conclude(c, spec, ENGINE_FAILED, "the data was not loaded");
   else if (!c->output.has_exit_code || code == ENGINE_EXIT_UNABLE || code == EXIT_NOT_EXECUTABLE || code == EXIT_NOT_FOUND ||

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "common/cleanup.h"
+#include "common/spec/backup_method.h"
 #include "common/spec/engines/backup_rules.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_reach.h"
@@ -211,7 +212,7 @@ int sandbox_plan_for_backup(const struct api_cache *cache, const struct keyring 
     return err_set(err, ERR_NOT_FOUND, "%s/%s is not a deployed service", backup->project, backup->service);
   if (revision->spec->identity)
     return err_set(err, ERR_UNPROCESSABLE, "a member cannot start without the other members");
-  if (backup->gap && backup->gap != MODEL__BACKUP_GAP__GAP_INCONSISTENT && backup->gap != MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME)
+  if (backup->gap && backup->gap != MODEL__BACKUP_GAP__GAP_INCONSISTENT && !backup_gap_is_inherent(backup->gap))
     return err_set(err, ERR_UNPROCESSABLE, "the backup is incomplete");
   if (check_data_is_used(backup, revision->spec, err) < 0)
     return -1;

@@ -11,6 +11,7 @@
 #include "common/json.h"
 #include "common/mutant.h"
 #include "common/spec/backup_method.h"
+#include "common/spec/engines/engine_hook.h"
 #include "common/spec/ids.h"
 #include "orca-keeper/backup/retention.h"
 #include "orca-keeper/backup/snapshot_tags.h"
@@ -95,6 +96,21 @@ static const Model__ServiceBackup *rules(const struct backup_core *c) {
   return c->task->rules ? c->task->rules : &none;
 }
 
+static struct engine_hook current_hook(const struct backup_core *c) {
+  if (c->step.kind == STEP(PRE_HOOK))
+    return ENGINE_HOOK(rules(c), pre_hook);
+  if (c->step.kind == STEP(RESTORE_HOOK))
+    return ENGINE_HOOK(rules(c), restore_hook);
+  if (c->step.kind == STEP(VERIFY_HOOK))
+    return ENGINE_HOOK(rules(c), verify_hook);
+  return (struct engine_hook){0};
+}
+
+static const char *step_name(const struct backup_core *c) {
+  const char *title = current_hook(c).title;
+  return title ? title : step_names[c->step.kind];
+}
+
 static const Node__BackupSnapshot *label(const struct backup_core *c) {
   static const Node__BackupSnapshot none = NODE__BACKUP_SNAPSHOT__INIT;
   return c->task->label ? c->task->label : &none;
@@ -127,11 +143,11 @@ static char *failure(const struct backup_core *c, const Keeper__StepEnd *end) {
   bool of_restic = kind >= STEP(READ_CONFIG) && kind != STEP(COPY_STATE) && kind != STEP(FIND_FILES) && kind != STEP(CLEAR) && kind != STEP(SYNC);
   restic_reason(c->no_space ? NO_SPACE : PB_STR(end->output), reason);
   if (end->timed_out)
-    return xasprintf("%s: it took too long, and was ended%s%s", step_names[kind], of_restic && *PB_STR(end->output) ? ": " : "",
+    return xasprintf("%s: it took too long, and was ended%s%s", step_name(c), of_restic && *PB_STR(end->output) ? ": " : "",
                      of_restic && *PB_STR(end->output) ? reason : "");
   if (*PB_STR(end->error) || of_restic)
-    return xasprintf("%s: %.380s", step_names[kind], *PB_STR(end->error) ? end->error : reason);
-  return xasprintf("%s: exit code %d: %.340s", step_names[kind], end->exit_code, PB_STR(end->output));
+    return xasprintf("%s: %.380s", step_name(c), *PB_STR(end->error) ? end->error : reason);
+  return xasprintf("%s: exit code %d: %.340s", step_name(c), end->exit_code, PB_STR(end->output));
 }
 
 /* Takes the text. */
@@ -182,7 +198,7 @@ static void begin_reading(struct backup_core *c) {
 
 /* Retention and restores accept such a backup, so an inconsistency must override its gap. */
 static bool counts_as_whole(const struct backup_core *c) {
-  return !c->gap || c->gap == MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME;
+  return !c->gap || backup_gap_is_inherent(c->gap);
 }
 
 /* What the database has written to disk earlier is still worth a backup. */
@@ -218,7 +234,9 @@ static void check_sqlite(struct backup_core *c) {
 static void sqlite_checked(struct backup_core *c, const Keeper__StepEnd *end) {
   char *unchecked;
   PB_SET(c->result, sqlite_files, (uint32_t)strtoul(PB_STR(end->output), &unchecked, 10));
-  c->result->unchecked = xstrdup(unchecked + strspn(unchecked, " "));
+  unchecked += strspn(unchecked, " ");
+  AUTO_FREE char *earlier = c->result->unchecked;
+  c->result->unchecked = xasprintf("%s%s%s", PB_STR(earlier), earlier && *unchecked ? "; " : "", unchecked);
 
   if (!succeeded(end))
     set_error(&c->result->error, failure(c, end));
@@ -237,11 +255,38 @@ static void after_removal(struct backup_core *c) {
     c->over = true;
 }
 
+static void take_engine_warning(struct backup_core *c, const Keeper__StepEnd *end) {
+  char *warning = engine_hook_warning(PB_STR(end->output));
+  if (!warning)
+    return;
+
+  set_error(&c->result->unchecked, warning);
+  if (c->step.kind == STEP(PRE_HOOK) && !c->gap)
+    c->gap = MODEL__BACKUP_GAP__GAP_UNLOGGED;
+}
+
+/* The image may have no shell, for example. */
+static void skip_inspection(struct backup_core *c, const Keeper__StepEnd *end) {
+  if (c->step.kind == STEP(PRE_HOOK)) {
+    begin_reading(c);
+    return;
+  }
+
+  set_error(&c->result->unchecked, xasprintf("dumps were not checked for truncation (%.250s)", PB_STR(end->error)));
+  check_sqlite(c);
+}
+
 static void hook_ended(struct backup_core *c, const Keeper__StepEnd *end) {
   Keeper__StepKind kind = c->step.kind;
   if (end->not_ready && !c->step.last_try) {
     c->delay_ms = BACKUP_HOOK_WAIT_MS;
     PB_SET(&c->step, last_try, ++c->tries + 1 >= BACKUP_HOOK_TRIES);
+    return;
+  }
+  if (succeeded(end) && current_hook(c).title)
+    take_engine_warning(c, end);
+  if (!succeeded(end) && current_hook(c).only_inspects && !engine_hook_found_damage(PB_STR(end->error))) {
+    skip_inspection(c, end);
     return;
   }
   if (!succeeded(end) && kind == STEP(PRE_HOOK) && label(c)->method == MODEL__BACKUP_METHOD__METHOD_SNAPSHOT) {
@@ -724,7 +769,7 @@ void backup_core_feed(struct backup_core *c, const Keeper__StepOutput *output) {
 void backup_core_describe(const struct backup_core *c, char *out, size_t size) {
   bool in_target = c->task->n_repositories && c->step.kind != STEP(SNAPSHOT) && c->step.kind != STEP(CHECK_SQLITE) &&
                    (c->step.kind == STEP(START) || c->step.kind >= STEP(READ_CONFIG));
-  snprintf(out, size, "%s%s%s", step_names[c->step.kind], in_target ? ": " : "", in_target ? PB_STR(repository(c)->target) : "");
+  snprintf(out, size, "%s%s%s", step_name(c), in_target ? ": " : "", in_target ? PB_STR(repository(c)->target) : "");
   pb_make_utf8(out);
 }
 

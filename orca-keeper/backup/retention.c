@@ -4,10 +4,10 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/backup_expiry.h"
+#include "common/spec/backup_method.h"
 
-/* An image's VOLUME is missing from every backup of its service, so an older one is no better. */
 static bool is_whole(const Node__BackupSnapshot *snapshot) {
-  return !snapshot->gap || snapshot->gap == MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME;
+  return !snapshot->gap || backup_gap_is_inherent(snapshot->gap);
 }
 
 /* These gaps may recur in every backup, which must not end the daily, weekly and monthly history. */

@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/backup_method.h"
 #include "common/spec/ids.h"
 
 #define VOLUMES_MAX 64u
@@ -15,7 +16,8 @@
 static const char *const gaps[] = {[MODEL__BACKUP_GAP__GAP_IMAGES] = "images",     [MODEL__BACKUP_GAP__GAP_HOOK] = "hook",
                                    [MODEL__BACKUP_GAP__GAP_EXCLUDED] = "excluded", [MODEL__BACKUP_GAP__GAP_VOLUMES] = "volumes",
                                    [MODEL__BACKUP_GAP__GAP_FILES] = "files",       [MODEL__BACKUP_GAP__GAP_INCONSISTENT] = "inconsistent",
-                                   [MODEL__BACKUP_GAP__GAP_PARTIAL] = "partial",   [MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME] = "image-volume"};
+                                   [MODEL__BACKUP_GAP__GAP_PARTIAL] = "partial",   [MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME] = "image-volume",
+                                   [MODEL__BACKUP_GAP__GAP_UNLOGGED] = "unlogged"};
 #define GAP_COUNT (sizeof gaps / sizeof *gaps)
 
 static const char *const methods[] = {[MODEL__BACKUP_METHOD__METHOD_SNAPSHOT] = "snapshot",
@@ -80,9 +82,9 @@ static Model__BackupGap gap_of(const char *word) {
   return MODEL__BACKUP_GAP__GAP_FILES;
 }
 
-/* Of several gaps, a skipped hook matters most and an image's VOLUME least. */
+/* Of several gaps, a skipped hook matters most and an inherent one least. */
 static void add_gap(Node__BackupSnapshot *to, Model__BackupGap gap) {
-  if (to->gap == MODEL__BACKUP_GAP__GAP_HOOK || (to->gap && gap == MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME))
+  if (to->gap == MODEL__BACKUP_GAP__GAP_HOOK || (to->gap && backup_gap_is_inherent(gap)))
     return;
   PB_SET(to, gap, gap);
 }

@@ -105,7 +105,7 @@ struct backup_rules backup_rules_of(const Model__ServiceSpec *spec) {
   if (rules.written->n_pre_hook && !rules.inherited) {
     rules.method = METHOD(HOOKS);
   } else if (spec->backup && wants_dump(&rules) && backup_rules_check_dump_volume(spec, &obstacle) == 0) {
-    rules.method = METHOD(DUMP);
+    rules.method = engine_dump_is_isolated(rules.engine) ? METHOD(DUMP) : METHOD(SNAPSHOT);
     rules.dump = find_dump_volume(spec);
   }
   return rules;
@@ -131,8 +131,14 @@ static struct engine_command dump_command(const struct backup_rules *rules) {
   return engine_command(rules->engine, ENGINE_DUMP, arguments, count);
 }
 
-static bool needs_flush(const struct backup_rules *rules) {
-  if (rules->method != METHOD(SNAPSHOT) || !rules->engine || !engine_can_flush(rules->engine))
+static struct engine_command find_unlogged_command(const struct backup_rules *rules) {
+  const Model__ServiceBackup *written = rules->written;
+  enum engine_action action = written->n_pre_hook ? ENGINE_FIND_UNLOGGED_AFTER : ENGINE_FIND_UNLOGGED;
+  return engine_command(rules->engine, action, (const char *const *)written->pre_hook, written->n_pre_hook);
+}
+
+static bool snapshots_database(const struct backup_rules *rules) {
+  if (rules->method != METHOD(SNAPSHOT) || !rules->engine)
     return false;
   return !rules->data || !backup_rules_exclude(rules, PB_STR(rules->data->source));
 }
@@ -144,8 +150,10 @@ Model__ServiceBackup *backup_rules_hooks(const struct backup_rules *rules, bool 
     set_hook(&hooks->pre_hook, &hooks->n_pre_hook, NO_HOOK);
   else if (rules->dump)
     set_hook(&hooks->pre_hook, &hooks->n_pre_hook, dump_command(rules));
-  else if (needs_flush(rules))
+  else if (snapshots_database(rules) && engine_can_flush(rules->engine))
     set_hook(&hooks->pre_hook, &hooks->n_pre_hook, engine_command(rules->engine, ENGINE_FLUSH, NULL, 0));
+  else if (snapshots_database(rules) && engine_has_unlogged_tables(rules->engine) && !hooks->ignore_unlogged_tables)
+    set_hook(&hooks->pre_hook, &hooks->n_pre_hook, find_unlogged_command(rules));
 
   if (rules->dump && !hooks->has_hook_timeout_ms)
     PB_SET(hooks, hook_timeout_ms, DUMP_TIMEOUT_MS);
@@ -168,9 +176,11 @@ static bool is_file_copy(const Model__Backup *backup) {
   return backup->method == METHOD(SNAPSHOT) || backup->method == METHOD(LIVE);
 }
 
-/* No snapshot was possible, but the template's hook has written a dump beside the torn data files. */
+/* No snapshot was possible, but the engine or the template's hook has written a dump beside the torn data files. */
 static bool has_fallback_dump(const Model__ServiceSpec *spec, const struct backup_rules *current, const Model__Backup *backup) {
-  if (backup->method != METHOD(LIVE) || backup->gap != GAP(INCONSISTENT) || !current->inherited)
+  if (backup->method != METHOD(LIVE) || backup->gap != GAP(INCONSISTENT))
+    return false;
+  if (!current->inherited && (!current->dump || current->method != METHOD(SNAPSHOT)))
     return false;
   return engine_can_dump(current->engine) && is_in_backup(backup, find_dump_volume(spec));
 }
@@ -248,16 +258,40 @@ bool restore_rules_rebuild(const struct restore_rules *rules, const char *volume
   return rules->load == RESTORE_DUMP && is_named(rules->data, volume);
 }
 
-static struct engine_command load_command(const struct restore_rules *rules) {
-  const Model__ServiceSpec *spec = rules->spec;
-  AUTO_FREE const char **arguments = xcalloc(spec->n_volumes + 1, sizeof *arguments);
-  size_t count = 0;
+static bool may_have_own_dump(const struct restore_rules *rules) {
+  struct backup_rules current = backup_rules_of(rules->spec);
+  if (!rules->spec || (current.engine && !engine_can_dump(current.engine)))
+    return false;
 
-  arguments[count++] = rules->data->target;
-  for (size_t i = 0; i < spec->n_volumes; i++)
-    if (is_in_backup(rules->backup, spec->volumes[i]))
-      arguments[count++] = spec->volumes[i]->target;
+  Model__BackupMethod method = rules->backup->method ? rules->backup->method : current.method;
+  return method == METHOD(HOOKS);
+}
+
+bool restore_rules_ignore_dump(const struct restore_rules *rules) {
+  return rules->load == RESTORE_FILES && may_have_own_dump(rules);
+}
+
+/* Writes the mount points of the backup's volumes, and returns their number. */
+static size_t list_mount_points(const struct restore_rules *rules, const char **ret) {
+  size_t count = 0;
+  for (size_t i = 0; i < rules->spec->n_volumes; i++)
+    if (is_in_backup(rules->backup, rules->spec->volumes[i]))
+      ret[count++] = rules->spec->volumes[i]->target;
+  return count;
+}
+
+static struct engine_command load_command(const struct restore_rules *rules) {
+  AUTO_FREE const char **arguments = xcalloc(rules->spec->n_volumes + 1, sizeof *arguments);
+  arguments[0] = rules->data->target;
+
+  size_t count = 1 + list_mount_points(rules, arguments + 1);
   return engine_command(rules->engine, rules->load == RESTORE_DUMP ? ENGINE_LOAD : ENGINE_LOAD_PARTIAL, arguments, count);
+}
+
+static struct engine_command check_dumps_command(const struct restore_rules *rules) {
+  AUTO_FREE const char **directories = xcalloc(rules->spec->n_volumes, sizeof *directories);
+  size_t count = list_mount_points(rules, directories);
+  return count ? engine_command(engine_of_service(rules->spec), ENGINE_CHECK_DUMPS, directories, count) : NO_HOOK;
 }
 
 Model__ServiceBackup *restore_rules_hooks(const struct restore_rules *rules) {
@@ -271,9 +305,13 @@ Model__ServiceBackup *restore_rules_hooks(const struct restore_rules *rules) {
     PB_SET(hooks, hook_timeout_ms, LOAD_TIMEOUT_MS);
 
   /* A verify_hook beside a pre_hook checks files that only that pre_hook writes. */
-  bool pre_hook_still_runs = current.inherited && current.method == METHOD(SNAPSHOT);
+  bool pre_hook_still_runs = current.inherited && !current.dump;
   bool made_without_pre_hook = rules->backup->method == METHOD(DUMP) || (is_file_copy(rules->backup) && !pre_hook_still_runs);
   if (hooks->n_pre_hook && made_without_pre_hook)
     set_hook(&hooks->verify_hook, &hooks->n_verify_hook, NO_HOOK);
+
+  bool files_only = hooks->has_verify && hooks->verify == MODEL__VERIFY_DEPTH__DEPTH_FILES;
+  if (!hooks->n_verify_hook && !files_only && may_have_own_dump(rules))
+    set_hook(&hooks->verify_hook, &hooks->n_verify_hook, check_dumps_command(rules));
   return hooks;
 }

@@ -10,7 +10,7 @@ struct backup_rules {
   Model__BackupMethod method;             /* METHOD_SNAPSHOT, METHOD_DUMP or METHOD_HOOKS */
   const struct engine *engine;            /* NULL: the service is not a database */
   const Model__Volume *data;              /* contains the engine's data directory; may be NULL */
-  const Model__Volume *dump;              /* only with METHOD_DUMP */
+  const Model__Volume *dump;              /* receives the engine's dump; may be NULL. With METHOD_SNAPSHOT, the dump is only a fallback */
   const struct template_hooks *inherited; /* NULL: the hooks, if any, are the user's */
   const Model__ServiceBackup *written;    /* never NULL */
 };
@@ -51,6 +51,8 @@ bool restore_rules_skip(const struct restore_rules *rules, const char *volume);
 int restore_rules_check(const struct restore_rules *rules, struct err *err);
 /* Returns whether the load recreates all contents of a volume that is not in the backup. */
 bool restore_rules_rebuild(const struct restore_rules *rules, const char *volume);
+/* Returns whether the user's pre_hook may have written a dump into the backup that no restore loads. */
+bool restore_rules_ignore_dump(const struct restore_rules *rules);
 /* Returns [service.backup] with the hooks that restore and verify the backup. The caller frees it. */
 Model__ServiceBackup *restore_rules_hooks(const struct restore_rules *rules);
 

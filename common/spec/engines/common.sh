@@ -47,6 +47,11 @@ quietly() {
   output=$("$@" 2>&1) || fail "$(printf '%s\n' "${output:-$1 failed}" | head -n 4 | tr -s '\n ' ' ' | cut -c 1-400)"
 }
 
+# Reports a limitation of an action that has succeeded. This must be the action's last output.
+warn() {
+  printf 'orca-warning: %.450s' "$*" >&2
+}
+
 stale_password() {
   unable "the restored data rejects the current password of $1. Set the secret to its value at the time of the backup, or change the password in the database"
 }
@@ -78,7 +83,7 @@ dump() {
   trap 'rm -rf "$unfinished"' EXIT
   mkdir "$unfinished"
   cd "$unfinished"
-  write_dump "$@"
+  write_dump
   checksums=$(find . -type f -exec sha256sum {} +)
   printf '%s\n' "$checksums" >SHA256SUMS
 
@@ -136,23 +141,55 @@ load_partial() {
   esac
 }
 
-# Fails if the file starts like a plain SQL dump, but lacks the comment that its program writes last.
+truncated() {
+  printf '%s is truncated: %s\n' "$1" "$2" >&2
+  exit 65
+}
+
+# Prints standard input as hexadecimal bytes, each after a space.
+hex() {
+  od -An -v -tx1 | tr -d '\n'
+}
+
+# check_sql_dump FILE [DECOMPRESSOR]: fails if the file starts like an SQL dump, but lacks the comment that its program writes last.
 check_sql_dump() {
-  case $(head -c 300 "$1" | tr -d '\0') in
+  case $("${2:-cat}" <"$1" 2>/dev/null | head -c 300 | tr -d '\0') in
   *'-- PostgreSQL database cluster dump'*) trailer='-- PostgreSQL database cluster dump complete' ;;
   *'-- PostgreSQL database dump'*) trailer='-- PostgreSQL database dump complete' ;;
   *'-- MySQL dump '* | *'-- MariaDB dump '*) trailer='-- Dump completed' ;;
   *) return 0 ;;
   esac
-  tail -c 500 "$1" | grep -q -e "^$trailer" || fail "$1 is truncated: it does not end with \"$trailer\""
+
+  if [ $# -gt 1 ]; then "$2" <"$1" | tail -c 500; else tail -c 500 "$1"; fi |
+    grep -q -e "^$trailer" || truncated "$1" "it does not end with \"$trailer\""
+}
+
+# Recognizes gzip, pg_dump's custom format and mongodump's archive by their magic numbers.
+check_dump() {
+  case $(head -c 4 "$1" | hex) in
+  ' 1f 8b'*)
+    program zcat >/dev/null
+    zcat <"$1" >/dev/null 2>&1 || truncated "$1" "gzip cannot decompress it"
+    check_sql_dump "$1" zcat
+    ;;
+  ' 50 47 44 4d')
+    reply=$(LC_ALL=C pg_restore -f /dev/null "$1" 2>&1) ||
+      case $reply in *'end of file'* | *'too short'* | *compress' data'*) truncated "$1" "$reply" ;; *) unable "$reply" ;; esac
+    ;;
+  ' 6d e2 99 81') [ "$(tail -c 4 "$1" | hex)" = ' ff ff ff ff' ] || truncated "$1" "the archive has no terminator" ;;
+  # An application's volume may contain empty SQL files for other reasons.
+  '') case ${servers:+$1} in *.sql | *.sql.gz | *.dump | *.archive) truncated "$1" "it is empty" ;; esac ;;
+  *) check_sql_dump "$1" ;;
+  esac
 }
 
 # check_dumps DIRECTORY...
 check_dumps() {
-  for tool in find head tail tr grep; do program "$tool" >/dev/null; done
-  files=$(find "$@" -maxdepth 2 -type f \( -name '*.sql' -o -name '*dump*' -o -name '*.bak' \)) || unable "cannot list the files in $*"
+  for tool in find head tail tr grep od; do program "$tool" >/dev/null; done
+  files=$(find "$@" -maxdepth 2 -type f \( -name '*.sql' -o -name '*.sql.gz' -o -name '*dump*' -o -name '*.archive*' -o -name '*.bak' \)) ||
+    unable "cannot list the files in $*"
 
   printf '%s\n' "$files" | while IFS= read -r file; do
-    if [ -r "$file" ]; then check_sql_dump "$file"; fi
+    if [ -r "$file" ]; then check_dump "$file"; fi
   done
 }

@@ -90,6 +90,14 @@ bool engine_can_dump(const struct engine *engine) {
   return defines(engine, "\nwrite_dump() {");
 }
 
+bool engine_has_unlogged_tables(const struct engine *engine) {
+  return defines(engine, "\nfind_unlogged() {");
+}
+
+bool engine_dump_is_isolated(const struct engine *engine) {
+  return !has_word(property(engine, "dump_isolation"), "none", strlen("none"));
+}
+
 void engine_url(const struct engine *engine, char ret[ENGINE_WORD_MAX]) {
   const char *url = property(engine, "url");
   next_word(&url, ret);
@@ -281,11 +289,18 @@ static char *script(const struct engine *engine, enum engine_action action) {
 
 struct engine_command engine_command(const struct engine *engine, enum engine_action action, const char *const *arguments, size_t count) {
   static const char *const functions[] = {
-      [ENGINE_READY] = "ready", [ENGINE_CHECK_RESTORE] = "check_restore",
-      [ENGINE_CHECK] = "check", [ENGINE_CHECK_DUMPS] = "check_dumps",
-      [ENGINE_FLUSH] = "flush", [ENGINE_DUMP] = "dump",
-      [ENGINE_LOAD] = "load",   [ENGINE_LOAD_PARTIAL] = "load_partial",
-      [ENGINE_SHELL] = "shell", [ENGINE_ACCEPT_MD5] = "accept_md5",
+      [ENGINE_READY] = "ready",
+      [ENGINE_CHECK_RESTORE] = "check_restore",
+      [ENGINE_CHECK] = "check",
+      [ENGINE_CHECK_DUMPS] = "check_dumps",
+      [ENGINE_FLUSH] = "flush",
+      [ENGINE_DUMP] = "dump",
+      [ENGINE_LOAD] = "load",
+      [ENGINE_LOAD_PARTIAL] = "load_partial",
+      [ENGINE_SHELL] = "shell",
+      [ENGINE_ACCEPT_MD5] = "accept_md5",
+      [ENGINE_FIND_UNLOGGED] = "find_unlogged",
+      [ENGINE_FIND_UNLOGGED_AFTER] = "find_unlogged_after",
   };
   assert(engine || action == ENGINE_CHECK_DUMPS);
 

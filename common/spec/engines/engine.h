@@ -18,16 +18,18 @@ struct engine;
 
 /* The last output line of a command is the reason for its result. */
 enum engine_action {
-  ENGINE_READY,         /* exits with 0 if the final server, not that of the first start, accepts connections; does not wait */
-  ENGINE_CHECK,         /* [snapshot]: reads all data, and fails if it is corrupt. It may write, so it must run only in a sandbox */
-  ENGINE_CHECK_DUMPS,   /* DIRECTORY...: fails for a truncated plain SQL dump. The engine may be NULL */
-  ENGINE_FLUSH,         /* writes all acknowledged data to the volume */
-  ENGINE_DUMP,          /* DIRECTORY [OBSOLETE_FILE...] */
-  ENGINE_LOAD,          /* DATA_MOUNT DIRECTORY...: replaces all of the server's contents */
-  ENGINE_LOAD_PARTIAL,  /* DATA_MOUNT DIRECTORY...: also accepts the dumps of earlier templates */
-  ENGINE_ACCEPT_MD5,    /* PostgreSQL only: lets users with MD5 password hashes log in */
-  ENGINE_SHELL,         /* CLIENT_ARGUMENT... */
-  ENGINE_CHECK_RESTORE, /* only reads: fails if the server has ignored the restored files; "unable" if it rejects the current password */
+  ENGINE_READY,               /* exits with 0 if the final server, not that of the first start, accepts connections; does not wait */
+  ENGINE_CHECK,               /* [snapshot]: reads all data, and fails if it is corrupt. It may write, so it must run only in a sandbox */
+  ENGINE_CHECK_DUMPS,         /* DIRECTORY...: fails for a truncated dump. The engine may be NULL */
+  ENGINE_FLUSH,               /* writes all acknowledged data to the volume */
+  ENGINE_FIND_UNLOGGED,       /* warns with the name of a table whose rows a snapshot loses */
+  ENGINE_FIND_UNLOGGED_AFTER, /* COMMAND...: runs the command first */
+  ENGINE_DUMP,                /* DIRECTORY [OBSOLETE_FILE...] */
+  ENGINE_LOAD,                /* DATA_MOUNT DIRECTORY...: replaces all of the server's contents */
+  ENGINE_LOAD_PARTIAL,        /* DATA_MOUNT DIRECTORY...: also accepts the dumps of earlier templates */
+  ENGINE_ACCEPT_MD5,          /* PostgreSQL only: lets users with MD5 password hashes log in */
+  ENGINE_SHELL,               /* CLIENT_ARGUMENT... */
+  ENGINE_CHECK_RESTORE,       /* only reads: fails if the server has ignored the restored files; "unable" if it rejects the current password */
 };
 
 struct engine_command {
@@ -43,6 +45,9 @@ const char *engine_name(const struct engine *engine);
 
 bool engine_can_flush(const struct engine *engine);
 bool engine_can_dump(const struct engine *engine);
+bool engine_has_unlogged_tables(const struct engine *engine);
+/* Returns whether a dump is consistent even if clients write during it. */
+bool engine_dump_is_isolated(const struct engine *engine);
 /* Returns whether a variable, option or image of the service rules out a complete dump, and writes its name. */
 bool engine_dump_conflict(const struct engine *engine, const Model__ServiceSpec *spec, char ret[ENGINE_WORD_MAX]);
 /* Returns the named volume that contains the data directory, borrowed from the spec, or NULL. */

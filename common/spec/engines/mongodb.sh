@@ -5,6 +5,8 @@ images='mongo mongodb mongodb-community-server mongodb-enterprise-server percona
 servers='mongod'
 data_directories='/data/db /bitnami/mongodb/data'
 dump_conflicts='--replSet --dbpath --configsvr --shardsvr'
+# A standalone server has no oplog, and an fsyncLock would outlive a dump that is killed.
+dump_isolation='none'
 url='mongodb://root:PASSWORD@HOST:27017/?authSource=admin'
 
 # The credentials reach mongosh, and the older mongo shell, through the environment.

@@ -23,8 +23,13 @@ connect() {
 }
 
 shell() {
-  # The arguments may contain other credentials.
-  log_in || user=root
+  # The arguments may contain other credentials. Otherwise the client reports why the service's password fails.
+  if ! log_in; then
+    password=$(setting MARIADB_ROOT_PASSWORD MYSQL_ROOT_PASSWORD)
+    if [ -n "$password" ] || [ -z "$user" ]; then user=root MYSQL_PWD=$password; fi
+    echo "Cannot log in as $user with the service's variables. If the password has changed, update its secret, or add: -- -p" >&2
+  fi
+
   database=$(setting MARIADB_DATABASE MYSQL_DATABASE)
   if [ -n "$database" ] && sql --database="$database" -e 'select 1' >/dev/null 2>&1; then set -- --database="$database" "$@"; fi
   exec "$client" --user="$user" "$@"
@@ -93,9 +98,7 @@ write_dump() {
 
   # A transaction isolates only InnoDB tables from concurrent writes.
   isolation=$(sql -e "select if(count(*), '--lock-all-tables', '--single-transaction') from information_schema.tables
-    where engine in ('MyISAM', 'Aria') and table_schema not in $system_schemas")
-  # Arguments are the files of an earlier template's hook, which never blocked all writes.
-  if [ $# -gt 0 ]; then isolation=--single-transaction; fi
+    where engine in ('MyISAM', 'Aria', 'ARCHIVE', 'CSV') and table_schema not in $system_schemas")
   # The server writes the two statistics tables during a load, which would cause duplicate keys.
   "$dumper" --host=localhost --user=root --all-databases --routines --events --triggers --hex-blob --flush-privileges --comments \
     --default-character-set=utf8mb4 --max-allowed-packet=1G "$isolation" ${options:+"$options"} \
@@ -144,19 +147,45 @@ drop_tables() {
     where cast(table_schema as binary) in ($schemas '') and table_schema not in $system_schemas"
 }
 
+# view_definitions FILE LINES: prints the definitions of the views that contain the lines of a dump. Fails if a line is in no view.
+view_definitions() {
+  LC_ALL=C awk -v lines="$2" '
+    function finish() { if (failed) printf "%s\n%s", use, text; failed = 0; text = "" }
+    BEGIN { count = split(lines, list, " "); for (i = 1; i <= count; i++) wanted[list[i]] = 1 }
+    /^-- [A-Z]/ || /=@OLD_/ { finish(); in_view = /^-- Final view structure/ }
+    /^USE / { use = $0 }
+    in_view { text = text $0 "\n" }
+    NR in wanted { if (!in_view) exit 1; failed = 1 }
+    END { finish() }' "$1"
+}
+
+# report_skipped_views FILE OFFSET ERRORS: views that need a function which the dump lacks must not prevent the restore of the tables.
+# Any other error fails the load. The client has read OFFSET lines before the file.
+report_skipped_views() {
+  errors=$(printf '%s\n' "$3" | sed -n '/^ERROR/p')
+  [ -n "$errors" ] || return 0
+  problem=$(printf '%s\n' "$errors" | sed -nE '/^ERROR (1146|1305|1356|1630) [^ ]* at line /!{p;q;}')
+  [ -z "$problem" ] || fail "$problem"
+
+  lines=$(printf '%s\n' "$errors" | awk -v offset="$2" '{ printf "%d ", $6 - offset }')
+  view_definitions "$1" "$lines" >/dump/skipped-views.sql || fail "$errors"
+  views=$(sed -n 's/^-- Final view structure for view //p' /dump/skipped-views.sql | tr '\n' ' ' | cut -c 1-150)
+  cause=$(printf '%s\n' "$errors" | sed 's/^[^:]*: //; q' | cut -c 1-120)
+  warn "these views were not restored: ${views% } ($cause). The partial dump has no stored functions: create them, then run /dump/skipped-views.sql"
+}
+
 read_partial_dump() {
   tail -n 1 "$1" | grep -q '^-- Dump completed' || fail "$1 is truncated: restore another backup"
 
   if [ "$1" = /dump/db.sql ]; then
     database=$(sed -n 's/^-- Host: .* Database: //p; 10q' "$1")
     printf '%s\n' "$database" | drop_tables
-    sql --binary-mode --max-allowed-packet=1G --database="$database" <"$1"
+    errors=$(sql --binary-mode --max-allowed-packet=1G --force --database="$database" <"$1" 2>&1) || fail "$errors"
+    report_skipped_views "$1" 0 "$errors"
     return
   fi
 
   LC_ALL=C sed -n "s/^-- Current Database: \`\(.*\)\`\$/\1/p" "$1" | drop_tables
-  # These errors come from views that depend on a function which the dump lacks. They must not prevent the restore of the tables.
   errors=$(load_as_root "$1" --force 2>&1) || fail "$errors"
-  problem=$(printf '%s\n' "$errors" | sed -n '/^ERROR 1305/d; /^ERROR 1356/d; /^ERROR 1146/d; /^ERROR/{p;q;}')
-  [ -z "$problem" ] || fail "$problem"
+  report_skipped_views "$1" 1 "$errors"
 }

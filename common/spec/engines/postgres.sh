@@ -67,6 +67,33 @@ major_version() {
   sql -c "select current_setting('server_version_num')::int / 10000"
 }
 
+# Prints the name of the table that is stored in the given file.
+table_of_file() {
+  directory=${1%/*}
+  export PGCONNECT_TIMEOUT=5
+  connect
+  PGDATABASE=$(sql -c "select datname from pg_database where oid = ${directory##*/}") &&
+    sql -c "select current_database() || '.' || relname from pg_class where relfilenode = ${1##*/}"
+}
+
+# Warns if an unlogged table has data. Only such a table has an empty initialization fork, so this needs no credentials.
+find_unlogged() {
+  for directory in "${PGDATA:-}" $data_directories; do
+    for fork in "$directory"/base/*/*_init "$directory"/pg_tblspc/*/*/*/*_init; do
+      if [ ! -f "$fork" ] || [ -s "$fork" ] || [ ! -s "${fork%_init}" ]; then continue; fi
+
+      table=$(table_of_file "${fork%_init}" 2>/dev/null) || table=
+      warn "${table:-${fork%_init}}"
+      return
+    done
+  done
+}
+
+find_unlogged_after() {
+  "$@"
+  find_unlogged
+}
+
 # A server that starts on a snapshot runs crash recovery, which empties unlogged tables.
 check_unlogged_tables() {
   databases=$(sql -c 'select datname from pg_database where datallowconn and datconnlimit <> -2')

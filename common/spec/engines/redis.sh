@@ -47,7 +47,7 @@ cli() {
 }
 
 is_logged_in() {
-  case $(cli ping) in PONG | LOADING*) ;; *) return 1 ;; esac
+  case $(cli ping) in PONG | LOADING* | MISCONF*) ;; *) return 1 ;; esac
 }
 
 log_in() {
@@ -87,6 +87,17 @@ persistence() {
   cli info persistence | sed -n "s/^$1://p"
 }
 
+# Succeeds if the next start reads the append-only file. It does not if only CONFIG SET has enabled that file.
+starts_from_aof() {
+  [ "$(persistence aof_enabled)" = 1 ] || return 1
+
+  file=$(cli info server | sed -n 's/^config_file://p')
+  configured=$(ORCA_SERVER_COMMAND="$ORCA_SERVER_COMMAND
+    $file" && directive appendonly)
+  option=$(server_option appendonly | tail -n 1)
+  [ "$option" != no ] && printf '%s\n' "$configured" | grep -qix yes
+}
+
 # A save that is already running lacks the latest writes, so this starts a new one. BGSAVE does not block clients.
 save() {
   while :; do
@@ -95,33 +106,63 @@ save() {
     'Background saving started'*) break ;;
     *'in progress'* | *'child process'* | LOADING*) sleep 1 ;;
     *)
-      [ "$(persistence aof_enabled)" = 1 ] || unable "the server refused BGSAVE: $reply"
+      starts_from_aof || unable "the server refused BGSAVE: $reply"
       return
       ;;
     esac
   done
 
   while [ "$(persistence rdb_bgsave_in_progress)" = 1 ]; do sleep 0.1; done
-  [ "$(persistence rdb_last_bgsave_status)" = ok ] || fail "the server could not save its data: see its log"
+  [ "$(persistence rdb_last_bgsave_status)" = ok ] || starts_from_aof || fail "the server could not save its data: see its log"
 }
 
-# Prints the path of the file that marks a backup without an append-only file. Prints nothing if CONFIG is disabled.
-rdb_marker() {
-  cli config get dir | sed -n '2s|^/.*|&/.orca-rdb-only|p'
+# config NAME DEFAULT: prints a setting of the server, even if CONFIG is disabled.
+config() {
+  value=$(cli config get "$1" | sed -n "1{/^$1\$/!q;}; 2p")
+  [ -n "$value" ] || value=$(directive "$1" | head -n 1)
+  printf '%s\n' "${value:-$2}"
 }
 
+# The marker says that any append-only file in the backup is stale.
 update_rdb_marker() {
-  marker=$(rdb_marker)
-  [ -w "${marker%/*}" ] || return 0
-  if [ "$(persistence aof_enabled)" = 1 ]; then rm -f "$marker"; else : >"$marker"; fi
+  directory=$(config dir /data)
+  [ -w "$directory" ] || return 0
+  if [ "$(persistence aof_enabled)" = 1 ]; then rm -f "$directory/.orca-rdb-only"; else : >"$directory/.orca-rdb-only"; fi
+}
+
+# An RDB file without data has only a short header. Keys follow the opcodes SELECTDB (fe) and RESIZEDB (fb).
+rdb_has_data() {
+  [ -f "$1" ] || return 1
+  [ "$(wc -c <"$1")" -gt 512 ] || hex <"$1" | grep -q ' fe .. fb'
 }
 
 # With appendonly enabled, the server ignores the RDB file even if there is no append-only file.
+ignored_rdb() {
+  if [ -f "$directory/.orca-rdb-only" ]; then return 0; fi
+
+  # Backups of earlier releases and of stopped servers have no marker. Clients' writes do not change the size that was loaded.
+  [ "$(persistence aof_base_size)" = 0 ] || return 1
+  if [ -f "$parts.manifest" ] && [ "$(newest "$parts.manifest" "$rdb")" = "$rdb" ] && [ ! -s "$parts.1.base.rdb" ]; then return 1; fi
+  rdb_has_data "$rdb"
+}
+
 check_restore() {
   connect
-  if [ -f "$(rdb_marker)" ] && [ "$(persistence aof_enabled)" = 1 ]; then
+  directory=$(config dir /data)
+  rdb=$directory/$(config dbfilename dump.rdb)
+  aof=$(config appendfilename appendonly.aof)
+  parts=$directory/$(config appenddirname appendonlydir)/$aof
+
+  if [ "$(persistence aof_enabled)" = 1 ]; then
+    ignored_rdb || return 0
     fail "the backup was made without appendonly, so the server has ignored its keys. Deploy with appendonly no, restore again, then run CONFIG SET appendonly yes"
   fi
+
+  latest=$(newest "$rdb" "$directory/$aof" "$parts".*)
+  if [ "${latest:-$rdb}" = "$rdb" ]; then return 0; fi
+  problem="the server has ignored the backup's append-only file, which has the latest writes. Deploy with appendonly yes, and restore again"
+  rdb_has_data "$rdb" || fail "$problem"
+  unable "$problem"
 }
 
 flush() {
@@ -133,7 +174,7 @@ flush() {
     if [ "$(persistence aof_buffer_length)" != 0 ]; then sleep 3; fi
   fi
 
-  # Also with an append-only file: CONFIG SET may have enabled it, and then the next start reads the RDB file.
+  # Also with an append-only file: the server that the backup is restored into may read only the RDB file.
   save
 }
 

@@ -148,7 +148,10 @@ static const struct spec_key service_backup_keys[] = {
     {KEY("engine", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_engine, .level = FEATURE_LEVEL_RECOVERY,
      .otherwise = "(from the image)", .help = "The database engine: `postgres`, `mysql`, `mariadb`, `mongodb`, `redis`, `valkey` or `none`."},
     {KEY("dump_volume", REACH_PROJECT), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_volume_name, .level = FEATURE_LEVEL_RECOVERY,
-     .help = "The engine writes a complete dump into this volume of the service. The dump is backed up instead of the data volume."},
+     .help = "The engine writes a complete dump into this volume of the service. The dump is backed up instead of the data volume; for MongoDB, in "
+             "addition to it."},
+    {KEY("ignore_unlogged_tables", REACH_NOTHING), .kind = SPEC_BOOL, .level = FEATURE_LEVEL_RECOVERY,
+     .help = "PostgreSQL: the rows of unlogged tables are disposable, so a snapshot is complete without them."},
     {KEY("pre_hook", REACH_NOTHING), .kind = SPEC_STRINGS, .read = spec_read_command,
      .help =
          "A command in a container of the service before its volumes are read, as a string of words or an array. No shell runs it. If it fails, so "

@@ -42,7 +42,7 @@ void backup_announce_restore(const struct controller_context *ctx, const Model__
   else if (b->restore->start_error)
     add_event(ctx, txn, b, "backup.restore_failed", "error", "was restored, but its service does not work", b->restore->start_error);
   else
-    add_event(ctx, txn, b, "backup.restored", "info", "was restored", PB_STR(b->restore->note));
+    add_event(ctx, txn, b, "backup.restored", b->restore->note ? "warn" : "info", "was restored", PB_STR(b->restore->note));
 }
 
 void backup_announce_verification(const struct controller_context *ctx, const Model__Backup *b, struct storec_txn *txn) {
@@ -87,6 +87,15 @@ static void set_inconsistent(Model__Backup *b, const char *node, const char *cau
   api_set_text(&b->gap_detail, text);
 }
 
+static void set_unlogged(Model__Backup *b, const char *table) {
+  char name[160];
+  api_text_copy(name, sizeof name, table);
+  AUTO_FREE char *detail = xasprintf("%s is unlogged, and %s", name, backup_gap_text(MODEL__BACKUP_GAP__GAP_UNLOGGED));
+
+  PB_SET(b, gap, MODEL__BACKUP_GAP__GAP_UNLOGGED);
+  api_set_text(&b->gap_detail, detail);
+}
+
 static void take_gap(const struct backup_run *run, Model__Backup *b) {
   const Node__BackupResult *result = run->result;
   if (run->task->label->gap == MODEL__BACKUP_GAP__GAP_HOOK) /* a restore must know that the dump is outdated */
@@ -97,6 +106,8 @@ static void take_gap(const struct backup_run *run, Model__Backup *b) {
     PB_SET(b, gap, MODEL__BACKUP_GAP__GAP_FILES);
   else if (backup_method_needs_snapshot(run->task->label->method, run->task->n_volumes) && !result->has_method)
     set_inconsistent(b, run->node, "an earlier release takes no snapshots: finish `orcactl update`");
+  else if (!run->task->label->gap && *PB_STR(result->unchecked))
+    set_unlogged(b, result->unchecked);
   else
     PB_SET(b, gap, run->task->label->gap);
 }
@@ -162,6 +173,8 @@ static void end_backup(const struct controller_context *ctx, const struct backup
 static void end_restore_phase(const struct controller_context *ctx, const struct backup_run *run, Model__Backup *b, struct volume_edit *edit) {
   struct volume_group group;
   if (volume_group_find(ctx->cache, b->project, PB_STR(b->restore->operation), &group)) {
+    if (run->result)
+      backup_use_add_note(b->restore, PB_STR(run->result->unchecked));
     backup_restore_end_phase(edit, b, &group, run->error);
     return;
   }

@@ -8,6 +8,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/list.h"
+#include "common/spec/engines/engine_hook.h"
 #include "orca-apiserver/rest/calls.h"
 
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
@@ -221,7 +222,7 @@ void backup_run_call(struct backup_run *run, const struct backup_order *order) {
     backup_run_end(run, task ? "" : err.msg);
   } else {
     run->task = outline_of(task);
-    run->has_verify_hook = task->rules && task->rules->n_verify_hook;
+    run->has_verify_hook = task->rules && task->rules->n_verify_hook && !ENGINE_HOOK(task->rules, verify_hook).title;
     run->call = bus_call(ctx->nodes->agent(ctx->host, order->node), NODE_CALL(BACKUP_TASK, backup_task, task), 0, &ops, run);
   }
   backup_task_free(task);

@@ -179,7 +179,7 @@ static void add_label(const struct backup_order *o, Node__BackupTask *task) {
 
 /* The volumes were chosen when the backup was requested. A deploy may have changed the method since. */
 static bool lacks_database(const struct backup_rules *rules, const Model__Backup *backup) {
-  const Model__Volume *needed = rules->dump ? rules->dump : rules->data;
+  const Model__Volume *needed = rules->method == MODEL__BACKUP_METHOD__METHOD_DUMP ? rules->dump : rules->data;
   if (!needed || backup_rules_exclude(rules, needed->source))
     return false;
   return !names_contain(backup->volumes, backup->n_volumes, needed->source);

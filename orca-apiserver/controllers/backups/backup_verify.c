@@ -4,6 +4,7 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "common/spec/engines/backup_rules.h"
 #include "orca-apiserver/access/quoted_output.h"
 #include "orca-apiserver/controllers/backups/backup_results.h"
 #include "orca-apiserver/sandboxes/sandbox.h"
@@ -25,11 +26,6 @@ static void add_check(Model__BackupUse *use, const char *name) {
   use->checks[use->n_checks++] = xstrdup(name);
 }
 
-static void add_note(Model__BackupUse *use, const char *note) {
-  AUTO_FREE char *joined = xasprintf("%s%s%.800s", PB_STR(use->note), use->note ? "; " : "", note);
-  api_set_text(&use->note, joined);
-}
-
 /* error NULL: everything that was checked has passed. */
 static bool finish(const struct verification *v, const char *error) {
   PB_SET(v->record->verify, ended_ms, controller_now_ms(v->ctx));
@@ -40,7 +36,7 @@ static bool finish(const struct verification *v, const char *error) {
 
 /* The service was not tested, so an earlier failure stands. */
 static bool finish_with_note(const struct verification *v, const char *note) {
-  add_note(v->record->verify, note);
+  backup_use_add_note(v->record->verify, note);
   return finish(v, v->record->verify->earlier_error);
 }
 
@@ -73,7 +69,7 @@ void backup_verify_take_files(const struct backup_run *run, Model__Backup *recor
   if (run->result && run->result->sqlite_files)
     add_check(record->verify, "sqlite");
   if (run->result && *PB_STR(run->result->unchecked))
-    add_note(record->verify, run->result->unchecked);
+    backup_use_add_note(record->verify, run->result->unchecked);
   if (run->has_verify_hook)
     add_check(record->verify, "verify_hook");
 
@@ -147,7 +143,7 @@ static bool check_service(const struct verification *v, struct backup_run *run, 
     case ENGINE_UNCHECKED:
       if (use->earlier_error)
         return finish_with_note(v, engine_checks_reason(run->checks));
-      add_note(use, engine_checks_reason(run->checks));
+      backup_use_add_note(use, engine_checks_reason(run->checks));
       break;
     case ENGINE_PASSED:
       add_check(use, engine_name(engine));
@@ -155,16 +151,20 @@ static bool check_service(const struct verification *v, struct backup_run *run, 
     }
   }
 
+  const struct restore_rules rules = restore_rules_of(spec, v->record);
+  if (restore_rules_ignore_dump(&rules))
+    backup_use_add_note(use, "any dump written by pre_hook was not loaded or tested, because the service has no restore_hook");
+
   PB_SET(use, depth, MODEL__VERIFY_DEPTH__DEPTH_APPLICATION);
   if (project->sandbox->since_ms > project->created_ms)
     PB_SET(use, recovery_ms, (uint64_t)(project->sandbox->since_ms - project->created_ms));
   if (project->sandbox->limitation) {
     AUTO_FREE char *note = xasprintf("in the sandbox, %s", project->sandbox->limitation);
-    add_note(use, note);
+    backup_use_add_note(use, note);
   }
   if (v->record->gap) {
     AUTO_FREE char *note = xasprintf("the backup is incomplete: %s", backup_gap_reason(v->record));
-    add_note(use, note);
+    backup_use_add_note(use, note);
   }
   return finish(v, NULL);
 }

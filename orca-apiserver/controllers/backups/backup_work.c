@@ -160,7 +160,7 @@ static struct storec_txn *advance_backup(const struct controller_context *ctx, c
   if (!backup_run_may_call(run, node))
     return NULL;
   if (awaits_instance(ctx, b, &subject, run))
-    backup_run_wait(run, "no instance of the service runs, and its pre_hook needs one");
+    backup_run_wait(run, "no instance of the service runs, and the backup needs one");
   else if (cluster || held)
     call(run, WORK(BACKUP), b, held ? &group : NULL);
   else
@@ -227,7 +227,7 @@ static struct storec_txn *conclude_operation(const struct controller_context *ct
 static struct storec_txn *advance_restore(const struct controller_context *ctx, const Model__Backup *b, struct backup_run *run) {
   static const char *const phases[] = {[PHASE(STOP)] = "stopping the services",
                                        [PHASE(FINISH)] = "preparing the other volumes",
-                                       [PHASE(UNLOAD)] = "stopping the instance of restore_hook",
+                                       [PHASE(UNLOAD)] = "stopping the instance that loaded the dump",
                                        [PHASE(WRITE_BACK)] = "writing into the volumes' own storage"};
   struct volume_group group;
   if (!b->restore->operation)

@@ -37,7 +37,7 @@ static bool await_database(struct backup_run *run, Model__BackupUse *use, const 
   if (verdict == ENGINE_FAILED)
     api_set_text(&use->start_error, engine_checks_reason(run->checks));
   else if (verdict == ENGINE_UNCHECKED)
-    api_set_text(&use->note, engine_checks_reason(run->checks));
+    backup_use_add_note(use, engine_checks_reason(run->checks));
   return verdict != ENGINE_PENDING;
 }
 
@@ -57,7 +57,10 @@ static bool await_service(struct backup_run *run, Model__Backup *record, const M
 
   AUTO_FREE char *message = xasprintf("%s/%s %s", service->project, service->name, startup.reason);
   AUTO_FREE char *quoted = with_quoted_output(ctx->cache, ctx->keyring, service->project, message, startup.output);
-  api_set_text(startup.result == STARTUP_FAILED || startup.attempted ? &use->start_error : &use->note, quoted);
+  if (startup.result == STARTUP_FAILED || startup.attempted)
+    api_set_text(&use->start_error, quoted);
+  else
+    backup_use_add_note(use, quoted);
   return true;
 }
 

@@ -7,6 +7,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/mutant.h"
 #include "common/spec/sandbox_name.h"
@@ -139,7 +140,7 @@ void backup_restore_end_phase(struct volume_edit *edit, Model__Backup *b, const 
 
 void backup_restore_repeat(struct volume_edit *edit, Model__Backup *b, const struct volume_group *group) {
   PB_SET(b->restore, again, b->restore->attempts < ATTEMPTS_MAX);
-  volume_operation_fail(edit, group, "restore_hook was interrupted");
+  volume_operation_fail(edit, group, "loading the dump was interrupted");
 }
 
 static void note_kept(const struct api_cache *cache, Model__Backup *b) {
@@ -156,6 +157,18 @@ static void note_kept(const struct api_cache *cache, Model__Backup *b) {
     }
 }
 
+static void note_missing_data(const struct api_cache *cache, Model__Backup *b) {
+  if (b->gap && b->gap != MODEL__BACKUP_GAP__GAP_EXCLUDED) {
+    AUTO_FREE char *note = xasprintf("the backup is incomplete: %s", backup_gap_reason(b));
+    backup_use_add_note(b->restore, note);
+  }
+
+  const Model__ServiceSpec *spec = api_service_spec(cache, api_cache_service(cache, b->project, b->service, NULL));
+  const struct restore_rules rules = restore_rules_of(spec, b);
+  if (engine_of_service(spec) && !*PB_STR(b->restore->to) && restore_rules_ignore_dump(&rules))
+    backup_use_add_note(b->restore, "any dump written by pre_hook was not loaded: load it manually, or add a restore_hook");
+}
+
 bool backup_restore_conclude(const struct api_cache *cache, Model__Backup *b, int64_t now_ms) {
   Model__BackupUse *use = b->restore;
   const Model__VolumeOperation *result = volume_operation_result(cache, b->project, use->operation);
@@ -169,8 +182,10 @@ bool backup_restore_conclude(const struct api_cache *cache, Model__Backup *b, in
     api_set_text(&use->error, "how it has ended is not known any more: see `orcactl events`");
   if (result)
     api_set_text(&use->done_on, result->node);
-  if (!use->error)
+  if (!use->error) {
     note_kept(cache, b);
+    note_missing_data(cache, b);
+  }
   PB_SET(use, ended_ms, now_ms);
   return true;
 }
@@ -184,7 +199,7 @@ int backup_restore_check_loader(const struct api_cache *cache, const Model__Back
   const char *why = !status ? "it was not started" : *PB_STR(status->ended_by) ? status->ended_by : PB_STR(status->reason);
   const struct restore_rules rules = restore_rules_of(spec, b);
   if (!spec || rules.load == RESTORE_FILES)
-    return err_set(err, ERR_CONFLICT, "the service or its restore_hook was removed meanwhile");
+    return err_set(err, ERR_CONFLICT, "the service was removed or changed during the restore, and cannot load the dump");
   if (restore_rules_check(&rules, err) < 0)
     return -1;
   if (status && status->ready)
@@ -196,6 +211,6 @@ int backup_restore_check_loader(const struct api_cache *cache, const Model__Back
   if (project_is_sandbox(b->project) && status && !status->ended_ms && status->phase != MODEL__PHASE__PHASE_RUNNING)
     return err_set(err, ERR_BUSY, "the sandbox cannot start an instance yet"); /* it reports that as its own failure */
   if (now_ms - op->since_ms > LOADER_LIMIT_MS || (status && (status->restarts >= LOADER_RESTARTS_MAX || status->phase == MODEL__PHASE__PHASE_FAILED)))
-    return err_set(err, ERR_TIMEOUT, "the instance for restore_hook does not become ready%s%.300s", *why ? ": " : "", why);
-  return err_set(err, ERR_BUSY, "starting an instance for restore_hook");
+    return err_set(err, ERR_TIMEOUT, "the instance that loads the dump does not become ready%s%.300s", *why ? ": " : "", why);
+  return err_set(err, ERR_BUSY, "starting an instance to load the dump");
 }

@@ -5,8 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/cron/cron.h"
+#include "common/spec/backup_method.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
@@ -75,9 +78,8 @@ bool backup_outlives_node(const Model__Backup *backup, const char *node) {
 }
 
 bool backup_is_whole(const Model__Backup *backup) {
-  /* A partial dump has all that its release saved, so restores and verifications still choose it. An image's VOLUME is missing from the
-   * older backups too, even if they are marked as complete. */
-  bool tolerated = backup->gap == MODEL__BACKUP_GAP__GAP_PARTIAL || backup->gap == MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME;
+  /* A partial dump has all that its release saved, so restores and verifications still choose it. */
+  bool tolerated = backup->gap == MODEL__BACKUP_GAP__GAP_PARTIAL || backup_gap_is_inherent(backup->gap);
   return (!backup->gap || tolerated) && backup_is_restorable(backup);
 }
 
@@ -93,6 +95,15 @@ bool backup_is_newer(const Model__Backup *backup, const Model__Backup *than) {
   return by_number || backup->ended_ms / 1000 == than->ended_ms / 1000 ? backup->number > than->number : backup->ended_ms > than->ended_ms;
 }
 
+void backup_use_add_note(Model__BackupUse *use, const char *note) {
+  if (strstr(PB_STR(use->note), note))
+    return;
+
+  AUTO_FREE char *joined = xasprintf("%s%s%.800s", PB_STR(use->note), use->note ? "; " : "", note);
+  pb_make_utf8(joined);
+  api_set_text(&use->note, joined);
+}
+
 const char *backup_gap_text(Model__BackupGap gap) {
   static const char *const texts[] = {
       [MODEL__BACKUP_GAP__GAP_NONE] = "",
@@ -104,11 +115,15 @@ const char *backup_gap_text(Model__BackupGap gap) {
       [MODEL__BACKUP_GAP__GAP_INCONSISTENT] = "inconsistent, since files were read while in use",
       [MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME] =
           "data in a VOLUME of the image is not backed up: mount a named volume there, or set `keep_image_volumes = false`",
+      [MODEL__BACKUP_GAP__GAP_UNLOGGED] =
+          "unlogged tables are restored empty: set `dump_volume` to back up their rows, or `ignore_unlogged_tables = true`",
       [MODEL__BACKUP_GAP__GAP_FILES] = "some files could not be read"};
   return (size_t)gap < sizeof texts / sizeof *texts ? texts[gap] : "something is missing in it";
 }
 
 const char *backup_gap_reason(const Model__Backup *backup) {
+  if (backup->gap == MODEL__BACKUP_GAP__GAP_HOOK && backup->method == MODEL__BACKUP_METHOD__METHOD_DUMP)
+    return "no new dump was made, because the database was not running";
   return backup->gap && backup->gap_detail ? backup->gap_detail : backup_gap_text(backup->gap);
 }
 

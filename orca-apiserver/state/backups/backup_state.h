@@ -25,6 +25,7 @@ bool backup_outlives_node(const Model__Backup *backup, const char *node);
 bool backup_is_complete(const Model__Backup *backup);                         /* and nothing has failed */
 bool backup_is_newer(const Model__Backup *backup, const Model__Backup *than); /* of two that have ended; true if `than` is NULL */
 const char *backup_gap_reason(const Model__Backup *backup);                   /* with the cause and remedy, if they are known */
+void backup_use_add_note(Model__BackupUse *use, const char *note);            /* copies it; ignores an empty or repeated one */
 const char *backup_gap_text(Model__BackupGap gap);                            /* "its pre_hook was skipped: …"; "" for none */
 
 /* The slot whose volumes a restore in place fills. Backups of an earlier release name only their node. */

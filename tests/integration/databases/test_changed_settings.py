@@ -1,6 +1,8 @@
 """A restore reports settings that have changed since the backup and no longer fit its data."""
+import pathlib
+
 import pytest
-from backups import deploy, local, settings
+from backups import deploy, folder_of, local, settings
 from databases.engines import Database
 
 
@@ -21,6 +23,42 @@ def test_redis_that_ignores_the_restored_keys_fails_the_restore(cluster):
     cluster.deploy("shop", db.service())
     db.restore(backup)
     assert db.orders() == {0, 1, 2}
+
+
+def break_bgsave(db):
+    """The server cannot rename its temporary file to a directory."""
+    pathlib.Path(folder_of(db.cluster, f"{db.name}-data"), "dump.rdb").mkdir()
+
+
+@pytest.mark.parametrize("engine", ["redis", pytest.param("valkey", marks=pytest.mark.long)])
+def test_the_append_only_file_suffices_if_bgsave_fails(cluster, engine):
+    db = Database(cluster, engine)
+    service = db.service('command = ["--requirepass", "${secrets.PASSWORD}", "--appendonly", "yes"]\nstop_signal = "SIGKILL"')
+    deploy(cluster, settings(local(cluster.dir / "disk")), service)
+    db.create_orders(3)
+    break_bgsave(db)
+
+    db.back_up()
+    assert "rdb_last_bgsave_status:err" in db.query("info persistence")
+    backup = db.back_up()
+    db.restore(backup)
+    assert db.orders() == {0, 1, 2}
+
+    cluster.deploy("shop", service.replace('"--appendonly", "yes"', '"--dbfilename", "other.rdb"'))
+    done = cluster.ctl("backup", "restore", backup, "--yes", check=False, timeout=200)
+    assert done.returncode == 1 and "appendonly yes" in done.stderr, done.stdout + done.stderr
+
+
+@pytest.mark.long
+def test_an_append_only_file_that_the_next_start_ignores_does_not_suffice(cluster):
+    db = Database(cluster, "redis")
+    deploy(cluster, settings(local(cluster.dir / "disk")), db.service())
+    db.create_orders(3)
+    db.query("config set appendonly yes")
+    break_bgsave(db)
+
+    done = cluster.ctl("backup", "create", db.id, check=False)
+    assert done.returncode == 1 and "could not save" in done.stderr and "hook" not in done.stderr
 
 
 @pytest.mark.long

@@ -1,4 +1,5 @@
 """An engine's dump contains the whole server, and a restore returns exactly to it. The hooks of earlier templates mean the same."""
+import dataclasses
 import os
 import pathlib
 import subprocess
@@ -111,20 +112,21 @@ def test_template_hooks_restore_exactly_the_whole_server(cluster, engine, place)
     wait_until_ready(db)
     assert db.query(statements["state"]) == state
     assert db.orders() == {0, 1, 2}
-    assert backups(cluster)[0]["volumes"] == [f"{engine}-dump"]
+    assert backups(cluster)[0]["volumes"] == (["mongodb-data", "mongodb-dump"] if engine == "mongodb" else [f"{engine}-dump"])
 
 
 @pytest.mark.long
-def test_without_a_snapshot_the_dump_of_the_template_is_restored(cluster):
-    db = Database(cluster, "mariadb", "wordpress-db")
+@pytest.mark.parametrize("engine, name", [("mariadb", "wordpress-db"), ("mongodb", "mongodb")])
+def test_without_a_snapshot_the_dump_of_the_template_is_restored(cluster, engine, name):
+    db = Database(cluster, engine, name)
     deploy(cluster, db.service_with_template_hooks() + 'max_pause = "10ms"\n')
     db.create_orders()
     with db.writing() as acknowledged:
-        wait_for(lambda: len(acknowledged) > 10)
+        wait_for(lambda: len(acknowledged) > 10, 90)
         assert "inconsistent" in cluster.ctl("backup", "create", db.id, check=False, timeout=300).stderr
 
     lose_volumes(db)
-    db.restore("shop.wordpress-db.1")
+    db.restore(f"shop.{name}.1")
     assert db.orders() >= set(range(10))
     assert "began anew" in cluster.api("GET", "/api/v1/events").text, "the torn data files were not restored"
 
@@ -142,10 +144,10 @@ def test_a_dump_replaces_corrupt_data_and_a_truncated_one_changes_nothing(cluste
     stop(db)
     data, dump = pathlib.Path(folder_of(cluster, "postgres-data")), pathlib.Path(folder_of(cluster, "postgres-dump"), "orca-dump/all.sql")
     os.truncate(dump, dump.read_bytes().index(b"COPY public.orders"))
-    assert "pre_hook was skipped" in cluster.ctl("backup", "create", db.id, check=False).stderr
+    assert "no new dump was made" in cluster.ctl("backup", "create", db.id, check=False).stderr
     cluster.ctl("start", db.id)
     refused = cluster.ctl("backup", "restore", "shop.postgres.2", "--yes", check=False, timeout=300)
-    assert refused.returncode == 1 and "truncated or damaged" in refused.stderr
+    assert refused.returncode == 1 and "truncated or damaged" in refused.stderr and "hook" not in refused.stderr
     assert db.orders() == {1, 2}
 
     stop(db)
@@ -191,6 +193,50 @@ def test_the_data_may_be_in_an_image_volume_below_the_named_one(cluster, hooks):
     db.query("delete from orders;")
     db.restore(backup)
     assert db.orders() == {0, 1, 2}
+
+
+def sql_tables(storage):
+    """The dump reads the large table between the two that the writer changes."""
+    return {"create": f"""create table orders (id int primary key) engine {storage}; create table receipts like orders;
+                create table padding as select repeat('x', 300) as text from information_schema.collations a, information_schema.collations b limit 50000;""",
+            "write": "insert into orders values (NUMBER); insert into receipts values (NUMBER); select 'ack NUMBER';",
+            "read": "select (select count(*) from orders) - (select count(*) from receipts);"}
+
+
+# mongodump reads four collections at a time, the largest first.
+COLLECTIONS = {"create": """for (const name of 'abcd') db[name].insertMany(Array.from({length: 2000}, () => ({text: 'x'.repeat(4000)})));
+                   db.orders.insertMany(Array.from({length: 3000}, () => ({})))""",
+               "write": "db.orders.insertOne({}); db.receipts.insertOne({}); print('ack', NUMBER)",
+               "read": "print(db.orders.countDocuments() - 3000 - db.receipts.countDocuments())"}
+
+
+@pytest.mark.parametrize("engine, storage, hooks", [("mariadb", "MyISAM", True), long("mariadb", "Aria", False),
+                                                    long("mysql", "MyISAM", False), long("mongodb", None, True), long("mongodb", None, False)])
+def test_tables_without_transactions_are_consistent_under_writes(cluster, engine, storage, hooks):
+    db = Database(cluster, engine)
+    db.dialect = dataclasses.replace(db.dialect, **(sql_tables(storage) if storage else COLLECTIONS))
+    deploy(cluster, db.service_with_template_hooks() if hooks else db.service(dump=True))
+    db.create_orders()
+    with db.writing() as acknowledged:
+        wait_for(lambda: len(acknowledged) > 10, 90)
+        backup = db.back_up()
+
+    db.query(db.dialect.write.replace("NUMBER", "-1").split(";")[1])
+    db.restore(backup)
+    assert db.query(db.dialect.read) in (["0"], ["1"]), "every receipt has an order, and only the last order may lack its receipt"
+
+
+def test_errors_of_the_engine_name_the_dump_and_the_password(cluster):
+    db = Database(cluster, "mariadb")
+    deploy(cluster, db.service(dump=True))
+    db.wait()
+    db.query("alter user root@localhost identified by 'changed';")
+
+    backup = cluster.ctl("backup", "create", db.id, check=False, timeout=120).stderr
+    assert "dumping the database" in backup and "hook" not in backup
+    shell = cluster.ctl("db", "shell", db.id, "--", "-e", "select 1", check=False).stderr
+    assert "using password: YES" in shell and "update its secret" in shell
+    assert "42" in cluster.ctl("db", "shell", db.id, "--", "-pchanged", "-e", "select 6 * 7").stdout
 
 
 @pytest.fixture(scope="module")
@@ -261,3 +307,44 @@ def test_a_complete_backup_follows_the_upgrade(released_programs):
         upgrade(c)
         wait_for(lambda: states(c) == {"shop.postgres.1": "incomplete", "shop.postgres.2": "complete"}, 90, every=0.5)
         assert os.listdir(folder_of(c, "postgres-dump")) == ["orca-dump"]
+
+
+@pytest.mark.long
+@pytest.mark.timeout(2400)
+@pytest.mark.parametrize("engine, name", [("mysql", "mysql"), ("mariadb", "wordpress-db")])
+def test_views_that_a_partial_dump_cannot_restore_are_reported_and_kept(released_programs, engine, name):
+    function = "create function twice(n int) returns int deterministic return 2 * n;"
+    with Cluster(programs=released_programs) as c:
+        db = Database(c, engine, name)
+        deploy(c, db.service_with_template_hooks())
+        db.create_orders(3)
+        db.query(function + """create view doubled as select twice(id) as id from orders; create view largest as select max(id) from doubled;
+            create view plain as select count(*) from orders;""")
+        backup = db.back_up()
+        db.query("drop function twice; delete from orders;")
+
+        upgrade(c)
+        warning = c.ctl("backup", "restore", backup, "--yes", timeout=400).stderr
+        assert "views were not restored: `doubled` `largest` (" in warning and "/dump/skipped-views.sql" in warning
+        assert db.query("select * from plain;") == ["3"]
+        assert db.query(function + "\nsource /dump/skipped-views.sql\nselect * from largest;") == ["4"]
+
+
+@pytest.mark.long
+@pytest.mark.timeout(2400)
+def test_redis_does_not_silently_ignore_a_backup_of_the_earlier_release(released_programs):
+    with Cluster(programs=released_programs) as c:
+        db = Database(c, "redis")
+        deploy(c, db.service())
+        db.wait()
+        db.query("save")
+        empty = db.back_up()
+        db.create_orders(3)
+        db.query("save")
+        backup = db.back_up()
+
+        upgrade(c)
+        deploy(c, db.service().replace('["--requirepass"', '["--appendonly", "yes", "--requirepass"'))
+        done = c.ctl("backup", "restore", backup, "--yes", check=False, timeout=200)
+        assert done.returncode == 1 and "appendonly no" in done.stderr, done.stdout + done.stderr
+        db.restore(empty)

@@ -112,14 +112,82 @@ def test_verification_fails_for_a_truncated_dump(cluster, engine):
     assert failed.returncode == 1 and "own.sql is truncated" in failed.stderr
 
 
+OWN_DUMPS = {
+    "own.sql": ("postgres", "pg_dump -U postgres"),
+    "own.sql.gz": ("postgres", "pg_dump -U postgres | gzip"),
+    "own.dump": ("postgres", "pg_dump -U postgres -F c"),
+    "own.archive": ("mongodb", "mongodump -u root -p $MONGO_INITDB_ROOT_PASSWORD --archive"),
+}
+
+
+def with_own_dump(cluster, file, more=""):
+    """Returns a database without a restore_hook, and a file with the percentage of the dump that its pre_hook keeps."""
+    engine, program = OWN_DUMPS[file]
+    db = Database(cluster, engine)
+    script = f"{program} >/tmp/all && head -c $(($(wc -c </tmp/all) * $(cat /dump/percent) / 100)) /tmp/all >/dump/{file}"
+    service = db.service(dump=True).replace(f'dump_volume = "{engine}-dump"', f'pre_hook = ["sh", "-c", "{script}"]{more}')
+    deploy(cluster, settings(local(cluster.dir / "disk")), service)
+    db.create_orders(3)
+
+    percent = pathlib.Path(folder_of(cluster, f"{engine}-dump"), "percent")
+    percent.write_text("100")
+    return db, percent
+
+
+@pytest.mark.parametrize("file", [pytest.param(file, marks=() if file == "own.sql" else pytest.mark.long) for file in OWN_DUMPS])
+def test_a_dump_without_a_restore_hook_is_checked_for_truncation(cluster, file):
+    db, percent = with_own_dump(cluster, file, f', exclude = ["{OWN_DUMPS[file][0]}-data"]')
+    passed = verify(db, db.back_up()).stdout
+    assert "the service was not tested" in passed and "verify_hook" not in passed and "truncation" not in passed
+
+    for kept in ("80", "0"):
+        percent.write_text(kept)
+        failed = verify(db, db.back_up())
+        assert failed.returncode == 1 and f"{file} is truncated" in failed.stderr, failed.stdout + failed.stderr
+
+
 @pytest.mark.long
-def test_verification_reports_unlogged_tables_only_for_a_snapshot(cluster):
+def test_a_dump_beside_the_data_files_is_reported_as_not_loaded(cluster):
+    db, _ = with_own_dump(cluster, "own.sql")
+    backup = db.back_up()
+    assert "pre_hook was not loaded or tested" in verify(db, backup).stdout
+    assert "pre_hook was not loaded" in cluster.ctl("backup", "restore", backup, "--yes", timeout=200).stderr
+
+
+def back_up_unlogged_rows(db):
+    db.wait()
+    db.query("create database crm;\n\\c crm\ncreate unlogged table sessions as select 1;")
+    done = db.cluster.ctl("backup", "create", db.id, check=False, timeout=200)
+    assert done.returncode == 1 and "crm.sessions is unlogged" in done.stderr and "dump_volume" in done.stderr, done.stdout + done.stderr
+
+
+def test_a_snapshot_with_unlogged_rows_is_incomplete_but_restorable(cluster):
     db = Database(cluster, "postgres")
     deploy(cluster, settings(local(cluster.dir / "disk")), db.service())
     db.wait()
-    db.query("create database crm;\n\\c crm\ncreate unlogged table sessions as select 1; create unlogged table unused ();")
-    done = verify(db, db.back_up())
-    assert "crm.sessions" in done.stdout + done.stderr and "dump_volume" in done.stdout + done.stderr
+    db.query("create unlogged table unused (id serial primary key, note text);")
+    db.back_up()
+
+    db.create_orders(3)
+    back_up_unlogged_rows(db)
+    assert "crm.sessions is unlogged" in cluster.ctl("backup", "restore", db.id, "--yes", timeout=200).stderr
+    assert db.orders() == {0, 1, 2}
+
+
+@pytest.mark.long
+def test_both_remedies_for_unlogged_tables_give_verified_backups(cluster):
+    db = Database(cluster, "postgres")
+    deploy(cluster, settings(local(cluster.dir / "disk")), db.service_with_template_hooks() + 'post_hook = "test -s /dump/db.dump"\n')
+    back_up_unlogged_rows(db)
+    summary = verify(db, "shop.postgres.1").stdout
+    assert "ready in a sandbox" in summary and "crm.sessions" in summary and "dump_volume" in summary
+
+    cluster.deploy("shop", db.service() + "backup.ignore_unlogged_tables = true\n")
+    db.wait()
+    assert_verified(db, db.back_up())
 
     cluster.deploy("shop", db.service(dump=True))
-    assert_verified(db, db.back_up())
+    backup = db.back_up()
+    assert_verified(db, backup)
+    db.restore(backup)
+    assert db.query("\\c crm\ntable sessions;") == ["1"]

@@ -133,7 +133,7 @@ static void the_hooks_of_all_templates_are_recognized(void **state) {
 
   for (size_t i = 0; i < set.service_count; i++) {
     struct backup_rules rules = backup_rules_of(set.services[i]);
-    bool can_dump = !strstr("redis ghost-db nextcloud-db wordpress-db", set.services[i]->name);
+    bool can_dump = !strstr("mongodb redis ghost-db nextcloud-db wordpress-db", set.services[i]->name);
     assert_non_null(rules.inherited);
     assert_int_equal(rules.method, can_dump ? METHOD(DUMP) : METHOD(SNAPSHOT));
     assert_int_equal(backup_rules_exclude(&rules, rules.data->source), can_dump);
