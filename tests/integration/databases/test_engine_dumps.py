@@ -116,6 +116,33 @@ def test_template_hooks_restore_exactly_the_whole_server(cluster, engine, place)
 
 
 @pytest.mark.long
+def test_mariadb_passes_its_health_check_after_a_restore_on_a_new_volume(cluster):
+    db = Database(cluster, "mariadb")
+    deploy(cluster, db.service_with_template_hooks())
+    db.create_orders(3)
+    backup = db.back_up()
+
+    lose_volumes(db)
+    db.restore(backup)
+    assert db.orders() == {0, 1, 2}
+    probe = cluster.ctl("exec", db.id, "--", "healthcheck.sh", "--connect", "--innodb_initialized", check=False)
+    assert probe.returncode == 0, probe.stdout + probe.stderr
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("engine, name", [("mariadb", "mariadb"), ("mariadb", "wordpress-db"), ("mysql", "mysql"), ("mongodb", "mongodb")])
+def test_a_restore_in_place_removes_newer_tables(cluster, engine, name):
+    db = Database(cluster, engine, name)
+    deploy(cluster, db.service_with_template_hooks())
+    db.create_orders(3)
+    backup = db.back_up()
+
+    db.query("db.later.insertOne({})" if engine == "mongodb" else "create table later (id int);")
+    db.restore(backup)
+    assert db.query(STATEMENTS[engine]["tables"]) == ["orders"]
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("engine, name", [("mariadb", "wordpress-db"), ("mongodb", "mongodb")])
 def test_without_a_snapshot_the_dump_of_the_template_is_restored(cluster, engine, name):
     db = Database(cluster, engine, name)

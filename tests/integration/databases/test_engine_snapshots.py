@@ -1,4 +1,5 @@
 """Databases without hooks are backed up under continuous writes, and restored on another node. Verification notices damaged data."""
+import dataclasses
 import pathlib
 
 import pytest
@@ -59,6 +60,41 @@ def test_backups_under_writes_restore_on_another_node(cluster, engine, count):
         restored = db.orders()
         assert rows <= restored and restored == set(range(len(restored)))
         assert db.query(statement)[-1] == intact
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("engine", ["mariadb", "sqlite"])
+def test_a_database_that_rewrites_its_files_during_the_backup_restores_intact(cluster, engine):
+    db = Database(cluster, engine)
+    random, numbers, options = {"mariadb": ("hex(random_bytes(120))", "seq_1_to_60000", 'command = ["--innodb-buffer-pool-size=16M"]\n'),
+                                "sqlite": ("hex(randomblob(120))", "(select value as seq from generate_series(1, 60000))", "")}[engine]
+    db.dialect = dataclasses.replace(db.dialect, write=f"update orders set note = {random} where id % 100 = NUMBER % 100; select 'ack NUMBER';")
+    deploy(cluster, settings(local(cluster.dir / "disk")), db.service() + options)
+    db.create_orders()
+    db.query(f"insert into orders select seq, {random} from {numbers};")
+
+    with db.writing() as acknowledged:
+        wait_for(lambda: len(acknowledged) > 3, 120)
+        made = [db.back_up() for _ in range(3)]
+
+    statement, intact = INTEGRITY[engine]
+    for backup in made:
+        db.restore(backup)
+        assert db.query(statement)[-1] == intact
+        assert db.query("select count(*) from orders;") == ["60000"]
+
+
+@pytest.mark.long
+def test_verify_waits_for_the_automatic_verification_of_the_first_backup(cluster):
+    db = Database(cluster, "redis")
+    deploy(cluster, settings(local(cluster.dir / "disk"), more='schedule = "0 0 0 1 1 *"'), db.service() + 'backup.verify_hook = "sleep 5"\n')
+    backup = db.back_up()
+    automatic = wait_for(lambda: backups(cluster)[0]["verify"], 90, message="the automatic verification starts")
+    assert not automatic["ended"]
+
+    done = verify(db, backup)
+    assert done.returncode == 0, done.stderr
+    assert backups(cluster)[0]["verify"]["ended"]
 
 
 def data_file(db):

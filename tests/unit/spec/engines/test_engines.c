@@ -14,6 +14,7 @@
 #include "common/spec/spec.h"
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
+#define PICK(array, generator) (array)[(size_t)rand_r(&(generator)) % COUNT(array)]
 #define METHOD(name) MODEL__BACKUP_METHOD__METHOD_##name
 #define GAP(name) MODEL__BACKUP_GAP__GAP_##name
 #define AUTO_SET AUTO(spec_set_free) struct spec_set
@@ -88,6 +89,39 @@ static void a_random_script_is_a_server_only_if_it_starts_one(void **state) {
     free(*script);
     *script = xasprintf("%s\nexec postgres", buf_str(&text));
     assert_non_null(engine_of_service(set.services[0]));
+  }
+}
+
+static void only_the_last_path_component_of_a_random_image_decides(void **state) {
+  static const char *const registries[] = {"", "docker.io/", "mysql:5000/", "redis.example.com/", "[::1]:5000/"};
+  static const char *const namespaces[] = {"", "library/", "postgres/", "mongo/mariadb/"};
+  static const char *const prefixes[] = {"", "", "", "my", "redis-", "_"};
+  static const char *const suffixes[] = {"", "", "", "-exporter", "2", ".backup"};
+  static const char *const tags[] = {"", ":17", ":redis", ":8-mysql"};
+  static const char *const digests[] = {"", "@sha256:0123456789abcdef"};
+  static const char *const names[][2] = {{"postgres", "postgres"},
+                                         {"timescaledb-ha", "postgres"},
+                                         {"percona-server", "mysql"},
+                                         {"mariadb", "mariadb"},
+                                         {"percona-server-mongodb", "mongodb"},
+                                         {"valkey", "redis"},
+                                         {"postgre", ""},
+                                         {"wordpress", ""},
+                                         {"", ""}};
+  (void)state;
+
+  for (unsigned seed = 0; seed < 20000; seed++) {
+    unsigned generator = seed;
+    const char *const *name = PICK(names, generator);
+    const char *prefix = PICK(prefixes, generator), *suffix = PICK(suffixes, generator);
+    const char *registry = PICK(registries, generator), *path = PICK(namespaces, generator), *tag = PICK(tags, generator);
+    AUTO_FREE char *image = xasprintf("%s%s%s%s%s%s%s", registry, path, prefix, name[0], suffix, tag, PICK(digests, generator));
+
+    Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+    spec.image = image;
+    const struct engine *engine = engine_of_service(&spec);
+    if (strcmp(engine ? engine_name(engine) : "", *prefix || *suffix ? "" : name[1]) != 0)
+      fail_msg("seed %u: %s", seed, image);
   }
 }
 
@@ -213,6 +247,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(servers_are_recognized_and_clients_are_not),
       cmocka_unit_test(a_random_script_is_a_server_only_if_it_starts_one),
+      cmocka_unit_test(only_the_last_path_component_of_a_random_image_decides),
       cmocka_unit_test(the_data_volume_is_left_out_only_for_a_complete_dump_or_own_hooks),
       cmocka_unit_test(the_hooks_of_all_templates_are_recognized),
       cmocka_unit_test(a_dump_volume_that_cannot_work_is_refused),
