@@ -13,7 +13,7 @@ static inline bool backup_method_needs_snapshot(Model__BackupMethod method, size
 
 /* Returns whether every backup of the service lacks the same data, so that an older one is no better. */
 static inline bool backup_gap_is_inherent(Model__BackupGap gap) {
-  return gap == MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME || gap == MODEL__BACKUP_GAP__GAP_UNLOGGED;
+  return gap == MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME || gap == MODEL__BACKUP_GAP__GAP_LOSSY;
 }
 
 #endif

@@ -262,7 +262,7 @@ static void take_engine_warning(struct backup_core *c, const Keeper__StepEnd *en
 
   set_error(&c->result->unchecked, warning);
   if (c->step.kind == STEP(PRE_HOOK) && !c->gap)
-    c->gap = MODEL__BACKUP_GAP__GAP_UNLOGGED;
+    c->gap = MODEL__BACKUP_GAP__GAP_LOSSY;
 }
 
 /* The image may have no shell, for example. */

@@ -17,7 +17,7 @@ static const char *const gaps[] = {[MODEL__BACKUP_GAP__GAP_IMAGES] = "images",  
                                    [MODEL__BACKUP_GAP__GAP_EXCLUDED] = "excluded", [MODEL__BACKUP_GAP__GAP_VOLUMES] = "volumes",
                                    [MODEL__BACKUP_GAP__GAP_FILES] = "files",       [MODEL__BACKUP_GAP__GAP_INCONSISTENT] = "inconsistent",
                                    [MODEL__BACKUP_GAP__GAP_PARTIAL] = "partial",   [MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME] = "image-volume",
-                                   [MODEL__BACKUP_GAP__GAP_UNLOGGED] = "unlogged"};
+                                   [MODEL__BACKUP_GAP__GAP_LOSSY] = "lossy"};
 #define GAP_COUNT (sizeof gaps / sizeof *gaps)
 
 static const char *const methods[] = {[MODEL__BACKUP_METHOD__METHOD_SNAPSHOT] = "snapshot",

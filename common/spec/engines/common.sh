@@ -83,6 +83,7 @@ dump() {
   trap 'rm -rf "$unfinished"' EXIT
   mkdir "$unfinished"
   cd "$unfinished"
+  losses=
   write_dump
   checksums=$(find . -type f -exec sha256sum {} +)
   printf '%s\n' "$checksums" >SHA256SUMS
@@ -91,6 +92,7 @@ dump() {
   if [ -d orca-dump ]; then mv orca-dump orca-dump.old; fi
   mv "$unfinished" orca-dump
   rm -rf orca-dump.old "$@"
+  [ -z "$losses" ] || warn "$losses"
 }
 
 # Prints the most recently modified of the given files that exist.

@@ -6,7 +6,7 @@
 #include "common/spec/engines/engine.h"
 
 #define ACTION_INDEX (ENGINE_SCRIPT_NAME_INDEX + 1)
-/* See warn() and truncated() in common.sh. */
+/* common.sh defines the prefix and the exit code. */
 #define WARNING_PREFIX "orca-warning: "
 #define DAMAGE_PREFIX "exit code 65"
 

@@ -90,11 +90,34 @@ check_restore() {
   fi
 }
 
+# The server prints a FLOAT with six digits. Prints a column in which that changes a value by more than half a unit in the last place.
+rounded_column() {
+  column=$(quoted column_name)
+  statements=$(sql -e "select concat('select 0x', hex(concat_ws('.', table_schema, table_name, column_name)), ' from ', $table_name,
+    ' where abs(', $column, ' - concat(', $column, ')) > pow(2, floor(log2(abs(', $column, '))) - 24) limit 1;')
+    from information_schema.columns where data_type = 'float' and numeric_scale is null and table_schema not in $system_schemas
+    and (table_schema, table_name) not in (select table_schema, table_name from information_schema.views)") || exit
+  columns=$(printf '%s\n' "$statements" | sql) || exit
+  printf '%s\n' "$columns" | sed -n 1p
+}
+
 write_dump() {
   connect
   require_root
   dumper=$(program mariadb-dump mysqldump)
   options=$(dump_options "$dumper")
+
+  # A view whose table or function is gone would abort the dump, and could not be created again. MariaDB lists no columns for it.
+  views=$(sql -e "select concat(table_schema, '.', table_name) from information_schema.tables
+    where table_type = 'VIEW' and table_schema not in $system_schemas and (table_comment like '%references invalid%'
+    or (table_schema, table_name) not in (select table_schema, table_name from information_schema.columns))")
+  while IFS= read -r view; do
+    [ -n "$view" ] || continue
+    set -- "$@" "--ignore-table=$view"
+    losses="invalid views such as $view were left out: repair or drop them"
+  done <<VIEWS
+$views
+VIEWS
 
   # A transaction isolates only InnoDB tables from concurrent writes.
   isolation=$(sql -e "select if(count(*), '--lock-all-tables', '--single-transaction') from information_schema.tables
@@ -102,7 +125,12 @@ write_dump() {
   # The server writes the two statistics tables during a load, which would cause duplicate keys.
   "$dumper" --host=localhost --user=root --all-databases --routines --events --triggers --hex-blob --flush-privileges --comments \
     --default-character-set=utf8mb4 --max-allowed-packet=1G "$isolation" ${options:+"$options"} \
-    --ignore-table=mysql.innodb_table_stats --ignore-table=mysql.innodb_index_stats --result-file=all.sql
+    --ignore-table=mysql.innodb_table_stats --ignore-table=mysql.innodb_index_stats "$@" --result-file=all.sql
+
+  column=$(rounded_column)
+  if [ -n "$column" ]; then
+    losses="a dump rounds FLOAT columns such as $column to 6 digits: for an exact snapshot, remove dump_volume, or the hooks and exclude${losses:+; $losses}"
+  fi
 
   # SET PERSIST writes this file.
   directory=$(data_directory)

@@ -83,7 +83,7 @@ find_unlogged() {
       if [ ! -f "$fork" ] || [ -s "$fork" ] || [ ! -s "${fork%_init}" ]; then continue; fi
 
       table=$(table_of_file "${fork%_init}" 2>/dev/null) || table=
-      warn "${table:-${fork%_init}}"
+      warn "${table:-${fork%_init}} is unlogged, and is restored empty: set dump_volume to back up such tables, or ignore_unlogged_tables = true"
       return
     done
   done

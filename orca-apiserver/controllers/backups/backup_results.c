@@ -87,12 +87,11 @@ static void set_inconsistent(Model__Backup *b, const char *node, const char *cau
   api_set_text(&b->gap_detail, text);
 }
 
-static void set_unlogged(Model__Backup *b, const char *table) {
-  char name[160];
-  api_text_copy(name, sizeof name, table);
-  AUTO_FREE char *detail = xasprintf("%s is unlogged, and %s", name, backup_gap_text(MODEL__BACKUP_GAP__GAP_UNLOGGED));
+static void set_lossy(Model__Backup *b, const char *warning) {
+  char detail[600];
+  api_text_copy(detail, sizeof detail, warning);
 
-  PB_SET(b, gap, MODEL__BACKUP_GAP__GAP_UNLOGGED);
+  PB_SET(b, gap, MODEL__BACKUP_GAP__GAP_LOSSY);
   api_set_text(&b->gap_detail, detail);
 }
 
@@ -107,7 +106,7 @@ static void take_gap(const struct backup_run *run, Model__Backup *b) {
   else if (backup_method_needs_snapshot(run->task->label->method, run->task->n_volumes) && !result->has_method)
     set_inconsistent(b, run->node, "an earlier release takes no snapshots: finish `orcactl update`");
   else if (!run->task->label->gap && *PB_STR(result->unchecked))
-    set_unlogged(b, result->unchecked);
+    set_lossy(b, result->unchecked);
   else
     PB_SET(b, gap, run->task->label->gap);
 }

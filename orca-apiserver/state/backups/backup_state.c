@@ -115,8 +115,7 @@ const char *backup_gap_text(Model__BackupGap gap) {
       [MODEL__BACKUP_GAP__GAP_INCONSISTENT] = "inconsistent, since files were read while in use",
       [MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME] =
           "data in a VOLUME of the image is not backed up: mount a named volume there, or set `keep_image_volumes = false`",
-      [MODEL__BACKUP_GAP__GAP_UNLOGGED] =
-          "unlogged tables are restored empty: set `dump_volume` to back up their rows, or `ignore_unlogged_tables = true`",
+      [MODEL__BACKUP_GAP__GAP_LOSSY] = "it lacks the rows of unlogged tables (PostgreSQL), or invalid views or exact FLOAT values (MySQL, MariaDB)",
       [MODEL__BACKUP_GAP__GAP_FILES] = "some files could not be read"};
   return (size_t)gap < sizeof texts / sizeof *texts ? texts[gap] : "something is missing in it";
 }

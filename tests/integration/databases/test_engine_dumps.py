@@ -253,6 +253,24 @@ def test_tables_without_transactions_are_consistent_under_writes(cluster, engine
     assert db.query(db.dialect.read) in (["0"], ["1"]), "every receipt has an order, and only the last order may lack its receipt"
 
 
+@pytest.mark.parametrize("engine", ["mariadb", long("mysql")])
+def test_a_dump_with_rounded_floats_or_without_invalid_views_is_incomplete(cluster, engine):
+    db = Database(cluster, engine)
+    deploy(cluster, db.service(dump=True))
+    db.wait()
+    db.query("""create table sizes (`a b` float, price float(9, 2)); create view valid as select count(*) from sizes;
+        insert into sizes values (0.1, 1234567.89), (0, 0), (null, 1), (-19.99, 2), (1.23456e30, 3), (8, 4);""")
+    db.back_up()
+
+    db.query("insert into sizes values (1234567.89, 0); create table gone (id int); create view `st ale` as select id from gone; drop table gone;")
+    done = cluster.ctl("backup", "create", db.id, check=False, timeout=200)
+    assert done.returncode == 1 and "was saved" in done.stderr and "app.sizes.a b" in done.stderr and "app.st ale" in done.stderr, done.stderr
+
+    db.query("delete from sizes;")
+    assert "rounds FLOAT" in cluster.ctl("backup", "restore", db.id, "--yes", timeout=400).stderr
+    assert db.query("select * from valid;") == ["7"]
+
+
 def test_errors_of_the_engine_name_the_dump_and_the_password(cluster):
     db = Database(cluster, "mariadb")
     deploy(cluster, db.service(dump=True))

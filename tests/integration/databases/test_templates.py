@@ -39,5 +39,5 @@ def test_two_versions_of_keycloak_never_run_together(tmp_path):
 
 def test_db_create_refers_to_the_engine_and_prints_the_url(tmp_path):
     service, output = run(tmp_path, "db", "create", "mariadb", "host-db")
-    assert service["backup"] == {"engine": "mariadb", "dump_volume": "host-db-dump"}
+    assert service["backup"] == {"engine": "mariadb"}
     assert "mysql://root:${secrets.HOST_DB_PASSWORD}@host-db:3306/app" in output
