@@ -4,15 +4,9 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/pairs.h"
 
 #define DIGITS "0123456789"
-
-static const char *value_of(Model__Pair *const *pairs, size_t count, const char *key) {
-  for (size_t i = 0; i < count; i++)
-    if (strcmp(PB_STR(pairs[i]->key), key) == 0)
-      return PB_STR(pairs[i]->value);
-  return NULL;
-}
 
 static unsigned major_at(const char *text) {
   size_t digits = strspn(text, DIGITS);
@@ -43,19 +37,19 @@ unsigned postgres_image_major(const char *image, size_t *ret_at, size_t *ret_len
 }
 
 bool postgres_has_members(const Model__ServiceSpec *spec) {
-  return spec->build && value_of(spec->env, spec->n_env, "POSTGRES_MEMBERS") && value_of(spec->build->args, spec->build->n_args, "MAJOR");
+  return spec->build && pairs_value(spec->env, spec->n_env, "POSTGRES_MEMBERS") && pairs_value(spec->build->args, spec->build->n_args, "MAJOR");
 }
 
 const char *postgres_archive_stanza(const Model__ServiceSpec *spec) {
   if (!spec || !spec->identity || !postgres_has_members(spec))
     return NULL;
 
-  const char *stanza = value_of(spec->env, spec->n_env, "PGBACKREST_STANZA");
+  const char *stanza = pairs_value(spec->env, spec->n_env, "PGBACKREST_STANZA");
   return stanza && *stanza ? stanza : NULL;
 }
 
 unsigned postgres_major(const Model__ServiceSpec *spec) {
-  return postgres_has_members(spec) ? major_at(value_of(spec->build->args, spec->build->n_args, "MAJOR"))
+  return postgres_has_members(spec) ? major_at(pairs_value(spec->build->args, spec->build->n_args, "MAJOR"))
                                     : postgres_image_major(PB_STR(spec->image), NULL, NULL);
 }
 
@@ -72,7 +66,7 @@ bool postgres_path_is_within(const char *path, const char *folder) {
 }
 
 static bool holds_data(const Model__ServiceSpec *spec, const char *target) {
-  const char *data = value_of(spec->env, spec->n_env, "PGDATA");
+  const char *data = pairs_value(spec->env, spec->n_env, "PGDATA");
   return data ? postgres_path_is_within(data, target)
               : postgres_path_is_within(target, "/var/lib/postgresql") || postgres_path_is_within(target, "/bitnami") ||
                     postgres_path_is_within(target, "/home/postgres/pgdata");

@@ -9,10 +9,9 @@
 #include "common/json.h"
 #include "orca-agent/agent.h"
 #include "orca-agent/docker/docker_frames.h"
+#include "orca-agent/exec/exec_create.h"
 #include "orca-agent/exec/exec_marks.h"
 #include "orca-agent/exec/exec_process.h"
-#include "orca-agent/volumes/volume_pause.h"
-#include "orca-agent/exec/server_command.h"
 
 #define TAIL EXEC_COMMAND_TAIL
 #define QUICK (10 * NS_PER_SEC)
@@ -22,8 +21,8 @@ struct exec_command {
   struct agent *a;
   struct exec_command_options options; /* container, argv and env are not valid after the start */
   struct docker_call *docker, *inspection;
-  struct loop_timer timer, pause_timer;
-  json_t *request; /* until Docker has it */
+  struct loop_timer timer;
+  struct exec_create *creation;
   char container[AGENT_CONTAINER_ID], id[AGENT_CONTAINER_ID];
   struct docker_frames frames;
   char tail[TAIL];
@@ -42,8 +41,7 @@ static void end(struct exec_command *e, const struct err *err, int32_t exit_code
   }
   text[n] = 0;
   loop_timer_cancel(e->a->loop, &e->timer);
-  loop_timer_cancel(e->a->loop, &e->pause_timer);
-  json_decref(e->request);
+  exec_create_free(e->creation);
   docker_cancel(e->docker);
   docker_cancel(e->inspection);
   if (e->id[0] && e->finished)
@@ -137,7 +135,6 @@ static void on_ended(void *arg, const struct docker_reply *reply) {
 
 static void on_created(void *arg, const struct docker_reply *reply) {
   struct exec_command *e = arg;
-  e->docker = NULL;
   const char *id = json_text_or_null(reply->json, "Id");
   if (reply->code != ERR_NONE || !id || strlen(id) >= sizeof e->id || strspn(id, "0123456789abcdef") != strlen(id)) {
     fail(e, reply->code != ERR_NONE ? reply->code : ERR_INVALID, reply->code != ERR_NONE ? reply->message : "Docker's answer names no exec");
@@ -175,35 +172,6 @@ static json_t *request(const struct exec_command_options *options) {
   return json_pack("{s:o, s:o, s:b, s:b}", "Cmd", argv, "Env", env, "AttachStdout", 1, "AttachStderr", 1);
 }
 
-static void create(void *arg);
-
-static void on_container_inspected(void *arg, const struct docker_reply *reply) {
-  struct exec_command *e = arg;
-  e->docker = NULL;
-  if (reply->code != ERR_NONE) {
-    fail(e, reply->code, reply->message);
-    return;
-  }
-
-  server_command_add(e->request, reply->json);
-  create(e);
-}
-
-/* Docker refuses a command for a paused container. */
-static void create(void *arg) {
-  struct exec_command *e = arg;
-  if (volume_pause_left(e->a, e->container)) {
-    loop_timer_in(e->a->loop, &e->pause_timer, VOLUME_PAUSE_POLL);
-    return;
-  }
-  if (server_command_is_missing(e->request)) {
-    e->docker = docker_ask(e->a->docker, on_container_inspected, e, QUICK, NULL, "GET", "/containers/%s/json", e->container);
-    return;
-  }
-  e->docker = docker_ask(e->a->docker, on_created, e, QUICK, e->request, "POST", "/containers/%s/exec", e->container);
-  e->request = NULL;
-}
-
 struct exec_command *exec_command_start(struct agent *a, const struct exec_command_options *options) {
   struct exec_command *e = xcalloc(1, sizeof *e);
   e->a = a;
@@ -211,8 +179,6 @@ struct exec_command *exec_command_start(struct agent *a, const struct exec_comma
   snprintf(e->container, sizeof e->container, "%s", options->container);
   e->timer = (struct loop_timer){.cb = on_timeout, .arg = e};
   loop_timer_in(a->loop, &e->timer, options->timeout_ns);
-  e->pause_timer = (struct loop_timer){.cb = create, .arg = e};
-  e->request = request(options);
-  create(e);
+  e->creation = exec_create_start(a, e->container, request(options), on_created, e);
   return e;
 }

@@ -5,6 +5,7 @@
  *   RUNNING   bytes go both ways
  *   ENDED     Docker has closed the stream: its exit code is asked for until there is one, then said
  *   HANGUP    nobody listens any more (call is NULL): the process is ended, in all states it may have got into */
+#include "orca-agent/exec/exec_create.h"
 #include "orca-agent/exec/exec_session.h"
 
 #include <errno.h>
@@ -31,8 +32,6 @@
 #include "orca-agent/exec/pipe_session.h"
 #include "orca-agent/replies.h"
 #include "orca-agent/volumes/volume_hold.h"
-#include "orca-agent/volumes/volume_pause.h"
-#include "orca-agent/exec/server_command.h"
 
 #define QUICK (10 * NS_PER_SEC)
 #define PIECE ((size_t)32 << 10)    /* bytes of one read, and of one item at most */
@@ -55,7 +54,7 @@ struct session {
   struct bus_conn *conn;
   struct bus_call *call, *input;
   struct docker_call *docker, *resizing;
-  json_t *creation; /* the request, until Docker has it */
+  struct exec_create *creation;
   char container[AGENT_CONTAINER_ID], exec_id[AGENT_CONTAINER_ID];
   bool tty, stdin_open, eof, half_closed, bad_frames, have_exit;
   bool over; /* no process of it is known to run: remove its mark */
@@ -123,7 +122,7 @@ static void session_free(struct session *s) {
     exec_unmark(execs->a->exec_marks, s->exec_id);
   docker_cancel(s->docker);
   docker_cancel(s->resizing);
-  json_decref(s->creation);
+  exec_create_free(s->creation);
   close_stream(s);
   loop_timer_cancel(execs->a->loop, &s->timer);
   http_upgrade_fini(&s->head);
@@ -444,7 +443,6 @@ static void on_io(void *arg, uint32_t events) {
 static void on_created(void *arg, const struct docker_reply *reply) {
   struct session *s = arg;
   struct err err;
-  s->docker = NULL;
   const char *id = json_text_or_null(reply->json, "Id");
   if (reply->code != ERR_NONE) {
     bool ended = reply->code == ERR_CONFLICT && strstr(reply->message, "is not running"); /* since find() */
@@ -471,34 +469,6 @@ static void on_created(void *arg, const struct docker_reply *reply) {
     update_events(s);
 }
 
-static void create(struct session *s);
-
-static void on_container_inspected(void *arg, const struct docker_reply *reply) {
-  struct session *s = arg;
-  s->docker = NULL;
-  if (reply->code != ERR_NONE) {
-    give_up(s, reply->code, reply->message);
-    return;
-  }
-
-  server_command_add(s->creation, reply->json);
-  create(s);
-}
-
-/* Docker refuses a command for a paused container. */
-static void create(struct session *s) {
-  if (volume_pause_left(s->execs->a, s->container)) {
-    set_timer(s, VOLUME_PAUSE_POLL);
-    return;
-  }
-  if (server_command_is_missing(s->creation)) {
-    s->docker = docker_ask(s->execs->a->docker, on_container_inspected, s, QUICK, NULL, "GET", "/containers/%s/json", s->container);
-    return;
-  }
-  s->docker = docker_ask(s->execs->a->docker, on_created, s, QUICK, s->creation, "POST", "/containers/%s/exec", s->container);
-  s->creation = NULL;
-}
-
 static void on_pid_known(void *arg, const struct docker_reply *reply) {
   struct session *s = arg;
   s->docker = NULL;
@@ -509,8 +479,7 @@ static void on_pid_known(void *arg, const struct docker_reply *reply) {
 static void on_timer(void *arg) {
   struct session *s = arg;
   switch (s->state) {
-  case CREATING:
-    create(s);
+  case CREATING: /* has no timer */
     break;
   case STARTING:
     give_up(s, ERR_TIMEOUT, "Docker does not start it");
@@ -575,8 +544,7 @@ static int start(struct exec_sessions *execs, struct bus_call *call, const Node_
   s->tty = PB_GET(m, tty, 0);
   s->stdin_open = PB_GET(m, stdin, 0);
   want_size(s, PB_GET(m, rows, 0), PB_GET(m, cols, 0));
-  s->creation = exec_request_json(m);
-  create(s);
+  s->creation = exec_create_start(s->execs->a, s->container, exec_request_json(m), on_created, s);
   bus_answer_on(call, &ops, s);
   return 0;
 }

@@ -289,7 +289,8 @@ static const struct { const char *name, *json; } schemas[] = {
   {"Templates", OBJECT(F("templates", LIST(REF("Template"))) "," F("databases", LIST(REF("Template"))))},
   {"TemplateUse", OBJECT(F("project", STR) "," F("domain", STR))},
   {"DatabaseUse", OBJECT(F("project", STR) "," F("name", STR) "," F("replicas", INT) "," F("major", INT) "," F("archive", STR) "," F("region", STR))},
-  {"TemplateFiles", OBJECT(F("files", MAP(STR)) "," F("initial_secrets", MAP(STR)) "," F("kept_secrets", LIST(STR)) "," F("needed_secrets", LIST(STR)))},
+  {"TemplateFiles", OBJECT(F("files", MAP(STR)) "," F("initial_secrets", MAP(STR)) "," F("kept_secrets", LIST(STR)) "," F("needed_secrets", LIST(STR)) ","
+      F("connection_url", STR))},
   {"ComposeOutline", OBJECT(F("services", LIST(OBJECT(F("key", STR) "," F("name", STR) "," F("image", STR) "," F("port", INT) "," F("domain", STR) "," F("builds_folder", BOOL)))) ","
       F("unset", LIST(OBJECT(F("name", STR) "," F("required", BOOL) "," F("secret", BOOL)))) "," F("secrets", LIST(STR)))},
   {"GitCommit", OBJECT(F("commit", STR))},

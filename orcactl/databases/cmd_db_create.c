@@ -9,22 +9,8 @@
 #include "orcactl/databases/postgres_files.h"
 #include "orcactl/import/template.h"
 #include "common/cleanup.h"
-#include "common/spec/engines/engine.h"
 
 #define TEXT_MAX ((size_t)1 << 20)
-
-static void print_url(const struct engine *engine, const char *name) {
-  char pattern[ENGINE_WORD_MAX], prefix[64];
-  engine_url(engine, pattern);
-  database_secret_prefix(name, prefix);
-
-  AUTO_FREE char *secret = xasprintf("${secrets.%s_PASSWORD}", prefix);
-  AUTO_BUF struct buf url = BUF_INIT(TEXT_MAX);
-  buf_add_str(&url, pattern);
-  template_replace(&url, "HOST", name);
-  template_replace(&url, "PASSWORD", secret);
-  printf("\nServices in the project connect to:\n  %s\n", buf_str(&url));
-}
 
 static int create_single(struct ctl *ctl, const char *project, const char *name) {
   struct err err;
@@ -33,9 +19,10 @@ static int create_single(struct ctl *ctl, const char *project, const char *name)
                                                                 : template_write(ctl, &(struct template_addition){.project = project, .text = &text});
   buf_free(&text);
 
-  const struct engine *engine = engine_by_name(ctl->argv[0]);
-  if (code == CTL_OK && engine && ctl->output != CTL_JSON)
-    print_url(engine, name);
+  if (code == CTL_OK && ctl->output != CTL_JSON) {
+    AUTO_FREE char *url = database_url(ctl->argv[0], name);
+    printf("\nServices in the project connect to:\n  %s\n", url);
+  }
   return code;
 }
 

@@ -26,14 +26,6 @@ static const char lock_script[] =
                     "where backend_type = 'client backend' and client_addr is not null\")\" != 0 ]; do sleep 0.1; done; "
                     "q '" RULES_LOADED "'; exec >/dev/null; cat";
 
-/* A new database has some users already. Members have to keep the passwords of theirs.
- * From version 16, only the first superuser and a role's administrators can be its grantors. */
-static const char load_script[] = DATABASE_SCRIPT
-    "LC_ALL=C sed -E '1,/^\\\\connect/ s/^(CREATE ROLE .*;)$/DO $role$ BEGIN \\1 EXCEPTION WHEN duplicate_object THEN NULL; END $role$;/; "
-    "1,/^\\\\connect/ s/^(GRANT .*) GRANTED BY .*;$/DO $role$ BEGIN & EXCEPTION WHEN insufficient_privilege THEN \\1; END $role$;/' "
-    "| psql -Xq -d postgres -v ON_ERROR_STOP=1 -v VERBOSITY=terse >/dev/null; "
-    "[ -z \"$POSTGRES_MEMBERS\" ] || orca-postgres apply-settings; vacuumdb -q --all --analyze-only; q checkpoint";
-
 static const char count_contents[] = "select (select count(*) from pg_database where datname not in ('postgres', 'template0', 'template1')) + "
                                      "(select count(*) from pg_class where oid >= 16384)";
 
@@ -77,7 +69,8 @@ static int dump_and_load(const struct database *from, json_int_t source, const s
     return err_errno(err, errno, "pipe");
   pid_t dump = database_start(from, source, COMMAND_LINE("sh", "-c", DATABASE_SCRIPT "exec pg_dumpall"), -1, ends[1], ends[0], err);
   close(ends[1]);
-  pid_t load = dump < 0 ? -1 : database_start(to, target, COMMAND_LINE("sh", "-c", load_script), ends[0], STDERR_FILENO, -1, err);
+  AUTO(engine_command_fini) struct engine_command import = engine_command(engine_by_name("postgres"), ENGINE_IMPORT, NULL, 0);
+  pid_t load = dump < 0 ? -1 : database_start(to, target, (const char *const *)import.argv, ends[0], STDERR_FILENO, -1, err);
   close(ends[0]);
   bool loaded = load >= 0 && database_succeeds(load);
   if (dump >= 0 && !loaded)

@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
+#include "common/spec/pairs.h"
 #include "common/spec/postgres_version.h"
 #include "orcactl/import/template.h"
 
@@ -20,13 +21,6 @@ static char *renamed(const char *name, const struct upgrade_plan *plan) {
   if (len > tail_len && strcmp(name + len - tail_len, tail) == 0)
     len -= tail_len;
   return xasprintf("%.*s-%u", (int)len, name, plan->to);
-}
-
-static const char *variable(const Model__ServiceSpec *spec, const char *name) {
-  for (size_t i = 0; i < spec->n_env; i++)
-    if (strcmp(PB_STR(spec->env[i]->key), name) == 0)
-      return PB_STR(spec->env[i]->value);
-  return NULL;
 }
 
 static const Model__Volume *volume_with(const Model__ServiceSpec *spec, const char *data) {
@@ -68,7 +62,7 @@ static int choose_image(struct upgrade_plan *plan, const Model__ServiceSpec *spe
 int upgrade_plan_make(struct upgrade_plan *plan, const Model__ServiceSpec *spec, const char *data, unsigned from, unsigned to, const char *image,
                       struct err *err) {
   const Model__Volume *volume = volume_with(spec, data);
-  const char *stanza = variable(spec, "PGBACKREST_STANZA");
+  const char *stanza = pairs_value(spec->env, spec->n_env, "PGBACKREST_STANZA");
   *plan = (struct upgrade_plan){.from = from, .to = to};
   if (to <= from)
     return err_set(err, ERR_UNPROCESSABLE, "it runs PostgreSQL %u: --to has to be higher", from);
@@ -76,7 +70,8 @@ int upgrade_plan_make(struct upgrade_plan *plan, const Model__ServiceSpec *spec,
     return err_set(err, ERR_UNPROCESSABLE, "%.200s is not in a plain volume: make a new database, and fill it with `orcactl db import`", data);
   if (choose_image(plan, spec, image, err) < 0)
     return -1;
-  bool moves_up = plan->new_image && to >= FIRST_WITH_DATA_BY_MAJOR && !variable(spec, "PGDATA") && postgres_path_is_within(volume->target, HOME);
+  bool moves_up = plan->new_image && to >= FIRST_WITH_DATA_BY_MAJOR && !pairs_value(spec->env, spec->n_env, "PGDATA") &&
+                  postgres_path_is_within(volume->target, HOME);
   plan->old_volume = xstrdup(volume->source);
   plan->new_volume = renamed(volume->source, plan);
   plan->old_target = xstrdup(volume->target);

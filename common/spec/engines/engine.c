@@ -9,6 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/embed.h"
 #include "common/spec/engines/template_hooks.h"
+#include "common/spec/pairs.h"
 #include "common/spec/postgres_version.h"
 
 #define BACKUP_SECTION "# ---- backups ----"
@@ -204,16 +205,9 @@ const struct engine *engine_of_service(const Model__ServiceSpec *spec) {
 
 /* ---- data ---- */
 
-static const char *variable(const Model__ServiceSpec *spec, const char *name) {
-  for (size_t i = 0; i < spec->n_env; i++)
-    if (strcmp(PB_STR(spec->env[i]->key), name) == 0)
-      return PB_STR(spec->env[i]->value);
-  return "";
-}
-
 bool engine_dump_conflict(const struct engine *engine, const Model__ServiceSpec *spec, char ret[ENGINE_WORD_MAX]) {
   for (const char *conflicts = property(engine, "dump_conflicts"); next_word(&conflicts, ret);)
-    if (*variable(spec, ret) || command_contains(spec, ret) || strstr(PB_STR(spec->image), ret))
+    if (*spec_env(spec, ret) || command_contains(spec, ret) || strstr(PB_STR(spec->image), ret))
       return true;
   return false;
 }
@@ -248,8 +242,8 @@ const Model__Volume *engine_data_volume(const struct engine *engine, const Model
   char word[ENGINE_WORD_MAX];
 
   const char *name = property(engine, "data_variable");
-  if (next_word(&name, word) && *variable(spec, word))
-    return find_mount(spec, variable(spec, word), &volume) ? volume : NULL;
+  if (next_word(&name, word) && *spec_env(spec, word))
+    return find_mount(spec, spec_env(spec, word), &volume) ? volume : NULL;
 
   for (const char *directories = property(engine, "data_directories"); next_word(&directories, word);)
     if (find_mount(spec, word, &volume))
@@ -260,10 +254,10 @@ const Model__Volume *engine_data_volume(const struct engine *engine, const Model
 /* ---- commands ---- */
 
 /* Copies a file without its comments and indentation, and returns the end of the copy. */
-static char *append_code(char *end, const char *file, enum engine_action action) {
+static char *append_code(char *end, const char *file, bool with_backups) {
   while (*file) {
     file += strspn(file, " \n");
-    if (action == ENGINE_SHELL && strncmp(file, BACKUP_SECTION, strlen(BACKUP_SECTION)) == 0)
+    if (!with_backups && strncmp(file, BACKUP_SECTION, strlen(BACKUP_SECTION)) == 0)
       break;
 
     size_t len = strcspn(file, "\n");
@@ -280,9 +274,10 @@ static char *script(const struct engine *engine, enum engine_action action) {
   const char *file = engine ? engine->file : "";
   char *text = xmalloc(strlen(engine_common) + strlen(family) + strlen(file) + sizeof RUN_ACTION);
 
-  char *end = append_code(text, engine_common, action);
-  end = append_code(end, family, action);
-  end = append_code(end, file, action);
+  bool is_sent_in_url = action == ENGINE_SHELL || action == ENGINE_IMPORT || action == ENGINE_ACCEPT_MD5;
+  char *end = append_code(text, engine_common, !is_sent_in_url);
+  end = append_code(end, family, action != ENGINE_SHELL);
+  end = append_code(end, file, action != ENGINE_SHELL);
   memcpy(end, RUN_ACTION, sizeof RUN_ACTION);
   return text;
 }
@@ -299,6 +294,7 @@ struct engine_command engine_command(const struct engine *engine, enum engine_ac
       [ENGINE_LOAD_PARTIAL] = "load_partial",
       [ENGINE_SHELL] = "shell",
       [ENGINE_ACCEPT_MD5] = "accept_md5",
+      [ENGINE_IMPORT] = "import_dump",
       [ENGINE_FIND_UNLOGGED] = "find_unlogged",
       [ENGINE_FIND_UNLOGGED_AFTER] = "find_unlogged_after",
   };

@@ -27,6 +27,7 @@ enum engine_action {
   ENGINE_DUMP,                /* DIRECTORY [OBSOLETE_FILE...] */
   ENGINE_LOAD,                /* DATA_MOUNT DIRECTORY...: replaces all of the server's contents */
   ENGINE_LOAD_PARTIAL,        /* DATA_MOUNT DIRECTORY...: also accepts the dumps of earlier templates */
+  ENGINE_IMPORT,              /* PostgreSQL only: loads the output of pg_dumpall from standard input */
   ENGINE_ACCEPT_MD5,          /* PostgreSQL only: lets users with MD5 password hashes log in */
   ENGINE_SHELL,               /* CLIENT_ARGUMENT... */
   ENGINE_CHECK_RESTORE,       /* only reads: fails if the server has ignored the restored files; "unable" if it rejects the current password */

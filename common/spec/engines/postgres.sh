@@ -172,6 +172,20 @@ accept_md5() {
   echo "Some users have MD5 passwords, so pg_hba.conf uses the method md5, which also accepts SCRAM." >&2
 }
 
+# From version 16, only the first superuser and a role's administrators can be its grantors.
+any_grantor="s/^\(GRANT .*\) GRANTED BY .*;/DO \$do\$ BEGIN & EXCEPTION WHEN insufficient_privilege THEN \1; END \$do\$;/;"
+
+# Loads the output of pg_dumpall from standard input into a new server, which has some roles already. Members must keep the passwords of theirs.
+import_dump() {
+  export PGUSER="${POSTGRES_USER:-postgres}"
+  edits="s/^CREATE ROLE .*;\$/DO \$do\$ BEGIN & EXCEPTION WHEN duplicate_object THEN NULL; END \$do\$;/;"
+  LC_ALL=C sed "1,/^\\\\connect/{ $edits $any_grantor }" | sql -d postgres >/dev/null
+
+  [ -z "${POSTGRES_MEMBERS:-}" ] || orca-postgres apply-settings
+  vacuumdb -q --all --analyze-only
+  sql -d postgres -c checkpoint
+}
+
 read_dump() {
   check_sql_dump all.sql
   directory=$(data_directory)
@@ -181,10 +195,8 @@ read_dump() {
   # Role statements precede the first \connect. The current user exists already, and its password changes last, because psql reconnects.
   self=$(sql -c 'select quote_ident(current_user)' | sed 's/[][\/.*^$]/\\&/g')
   edits="/^DROP ROLE /d; /^CREATE ROLE $self;/d; /^ALTER ROLE $self WITH /d;"
-  # From version 16, only the first superuser and a role's administrators can be its grantors.
-  edits="$edits s/^\(GRANT .*\) GRANTED BY .*;/DO \$do\$ BEGIN & EXCEPTION WHEN insufficient_privilege THEN \1; END \$do\$;/;"
   last_line=$({
-    LC_ALL=C sed "1,/^\\\\connect/{ $edits }" all.sql &&
+    LC_ALL=C sed "1,/^\\\\connect/{ $edits $any_grantor }" all.sql &&
       LC_ALL=C sed -n "/^ALTER ROLE $self WITH /p; /^\\\\connect/q" all.sql &&
       echo "checkpoint; select 'loaded';"
   } | sql -d postgres | tail -n 1)

@@ -3,6 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "common/spec/engines/engine.h"
 #include "common/spec/templates/template.h"
 
 #define OLDEST_MAJOR 14
@@ -106,4 +109,21 @@ int database_text(const char *kind, const char *name, struct buf *to, struct err
   template_replace(to, "db-name", name);
   template_replace(to, "DB_NAME", prefix);
   return 0;
+}
+
+char *database_url(const char *kind, const char *name) {
+  const struct engine *engine = engine_by_name(kind);
+  if (!engine)
+    return xstrdup("");
+
+  char pattern[ENGINE_WORD_MAX], prefix[64];
+  engine_url(engine, pattern);
+  database_secret_prefix(name, prefix);
+
+  AUTO_FREE char *secret = xasprintf("${secrets.%s_PASSWORD}", prefix);
+  AUTO_BUF struct buf url = BUF_INIT(1024);
+  buf_add_str(&url, pattern);
+  template_replace(&url, "HOST", name);
+  template_replace(&url, "PASSWORD", secret);
+  return xstrdup(buf_str(&url));
 }

@@ -29,5 +29,7 @@ int postgres_check_members(unsigned members, struct err *err);
 int postgres_check_wish(const struct postgres_wish *wish, struct err *err); /* its name, version and members */
 /* One instance of a kind such as "redis". ERR_NOT_FOUND: there is no such kind. */
 int database_text(const char *kind, const char *name, struct buf *to, struct err *err);
+/* Returns the connection URL, which refers to the password's secret, or "" for an unknown kind. The caller frees it. */
+char *database_url(const char *kind, const char *name);
 
 #endif

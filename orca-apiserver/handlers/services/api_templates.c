@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/file_source.h"
 #include "common/json.h"
 #include "common/spec/templates/database_text.h"
@@ -112,6 +113,9 @@ static void reply_files(struct api_request *r, const struct use *use, json_t *ra
   api_json_array(&json, "needed_secrets");
   names_json(r, use, use->given, false, &json);
   api_json_array_end(&json);
+
+  AUTO_FREE char *url = database_url(r->param, json_text(r->json, "name"));
+  api_json_str(&json, "connection_url", url);
   api_reply_end(r);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/pairs.h"
 #include "common/spec/postgres_version.h"
 #include "common/spec/spec_table.h"
 
@@ -44,34 +45,22 @@ bool archived_database_is_lost(const struct api_cache *cache, const Model__Servi
   return had_data;
 }
 
-static Model__Pair *find_variable(const Model__ServiceSpec *spec, const char *name) {
-  for (size_t i = 0; i < spec->n_env; i++)
-    if (strcmp(PB_STR(spec->env[i]->key), name) == 0)
-      return spec->env[i];
-  return NULL;
-}
-
-static const char *variable(const Model__ServiceSpec *spec, const char *name) {
-  const Model__Pair *pair = find_variable(spec, name);
-  return pair ? PB_STR(pair->value) : "";
-}
-
 void archived_database_location(const Model__ServiceSpec *spec, char out[ARCHIVE_NAME_MAX]) {
-  const char *bucket = variable(spec, "PGBACKREST_REPO1_S3_BUCKET");
-  const char *path = variable(spec, "PGBACKREST_REPO1_PATH");
+  const char *bucket = spec_env(spec, "PGBACKREST_REPO1_S3_BUCKET");
+  const char *path = spec_env(spec, "PGBACKREST_REPO1_PATH");
   for (size_t i = 0; !*bucket && i < spec->n_mounts; i++)
     if (strcmp(PB_STR(spec->mounts[i]->target), path) == 0) {
       path = PB_STR(spec->mounts[i]->source);
       break;
     }
 
-  snprintf(out, ARCHIVE_NAME_MAX, "%.120s%s%.63s%.120s (stanza %.70s)", variable(spec, "PGBACKREST_REPO1_S3_ENDPOINT"), *bucket ? "/" : "", bucket,
+  snprintf(out, ARCHIVE_NAME_MAX, "%.120s%s%.63s%.120s (stanza %.70s)", spec_env(spec, "PGBACKREST_REPO1_S3_ENDPOINT"), *bucket ? "/" : "", bucket,
            path, postgres_archive_stanza(spec));
   pb_make_utf8(out);
 }
 
 static void set_variable(Model__ServiceSpec *spec, const char *name, const char *value) {
-  Model__Pair *pair = find_variable(spec, name);
+  Model__Pair *pair = pairs_find(spec->env, spec->n_env, name);
   if (pair)
     api_set_text(&pair->value, value);
   else

@@ -10,14 +10,7 @@ import { Flow, type Proposal } from "./flow.js";
 import { draftOf } from "./from_template.js";
 import { NameField, ProjectField, useNames } from "./names.js";
 
-/** In `url`, @ stands for the password and the host. */
-const KINDS = {
-  postgres: { title: "PostgreSQL", url: "postgres://postgres:@:5432/postgres" },
-  mysql: { title: "MySQL", url: "mysql://root:@:3306/app" },
-  mariadb: { title: "MariaDB", url: "mysql://root:@:3306/app" },
-  redis: { title: "Redis", url: "redis://:@:6379" },
-  mongodb: { title: "MongoDB", url: "mongodb://root:@:27017/?authSource=admin" },
-} as const;
+const KINDS = { postgres: "PostgreSQL", mysql: "MySQL", mariadb: "MariaDB", redis: "Redis", mongodb: "MongoDB" } as const;
 type Kind = keyof typeof KINDS;
 
 const MEMBERS = [["", "One instance"], ["1", "One member, with an archive"], ["3", "Three members, with failover"], ["5", "Five members, with failover"]] as const;
@@ -40,15 +33,14 @@ export function FromDatabase(): VNode {
     const files = await send("POST", "/templates/databases/{name}", { name: kind }, wish);
     const all = [...Object.keys(files.initial_secrets), ...files.kept_secrets, ...files.needed_secrets];
     const secrets = (["ACCESS_KEY", "SECRET_KEY"] as const).flatMap((key) => all.filter((one) => one.endsWith(`_S3_${key}`)).map((one) => [one, bucket[key].trim()] as const));
-    const url = KINDS[kind].url.replace("@", () => `\${secrets.${all.find((one) => one.endsWith("_PASSWORD")) ?? ""}}@${name}`);
     return {
       draft: { ...draftOf(project, files), secrets: Object.fromEntries(secrets) },
-      next: <Card title="Connect to it" description={`Give this variable to other services of ${project}. The cluster fills in the password.`}><Command text={`DATABASE_URL=${url}`} what="the variable" /></Card>,
+      next: <Card title="Connect to it" description={`Give this variable to other services of ${project}. The cluster fills in the password.`}><Command text={`DATABASE_URL=${files.connection_url}`} what="the variable" /></Card>,
     };
   };
   return (
-    <Flow title="New database" description="With a volume, a generated password and a dump before each backup." names={names} propose={propose}>
-      <div><Choice label="Kind" value={kind} onChange={setKind} options={(Object.keys(KINDS) as Kind[]).map((one) => [one, KINDS[one].title] as const)} /></div>
+    <Flow title="New database" description="With a volume, a generated password and consistent backups." names={names} propose={propose}>
+      <div><Choice label="Kind" value={kind} onChange={setKind} options={(Object.keys(KINDS) as Kind[]).map((one) => [one, KINDS[one]] as const)} /></div>
       <div class="fields">
         <NameField names={names} />
         <ProjectField names={names} />
