@@ -56,6 +56,20 @@ stale_password() {
   unable "the restored data rejects the current password of $1. Set the secret to its value at the time of the backup, or change the password in the database"
 }
 
+# Succeeds if no file in the directory is older than the container. Restored files keep their times, and a dump is loaded by an earlier container.
+is_newly_initialized() {
+  [ -r "$1" ] && command -v find >/dev/null || return 1
+  started=$(stat -c %Y /etc/hostname 2>/dev/null) || return 1
+  find "$1/" -type f -exec stat -c %Y {} + 2>/dev/null | awk -v started="$started" '$1 < started { exit 1 }'
+}
+
+# The image initializes an empty database if the backup's files are in another directory. The caller reports a failed login.
+check_data_directory() {
+  directory=$({ connect && data_directory; } 2>/dev/null) || return 0
+  is_newly_initialized "$directory" || return 0
+  fail "the server has initialized a new database in $directory. Deploy with the data directory and mounts that the backup was made with"
+}
+
 await_server() {
   deadline=$(($(date +%s) + 600))
   while [ "$(date +%s)" -lt "$deadline" ]; do

@@ -85,6 +85,7 @@ check() {
 }
 
 check_restore() {
+  check_data_directory
   find_credentials
   [ -z "$ORCA_PASSWORD" ] || javascript true >/dev/null 2>&1 || stale_password "$ORCA_USER"
 }

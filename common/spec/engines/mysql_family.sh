@@ -83,6 +83,7 @@ check_password() {
 }
 
 check_restore() {
+  check_data_directory
   client=$(program mariadb mysql) || exit
   check_password "$(setting MARIADB_USER MYSQL_USER)" "$(setting MARIADB_PASSWORD MYSQL_PASSWORD)"
   if [ -z "$(setting MARIADB_RANDOM_ROOT_PASSWORD MYSQL_RANDOM_ROOT_PASSWORD)" ]; then

@@ -106,6 +106,8 @@ check_unlogged_tables() {
 # check [snapshot]
 check() {
   connect
+  # No further check follows one that ends as "unable".
+  check_data_directory
   quietly sh -c 'exec pg_dumpall -w >/dev/null'
 
   has_amcheck=$(sql -c "select 1 from pg_available_extensions where name = 'amcheck' and not pg_is_in_recovery()")
@@ -119,6 +121,7 @@ check() {
 
 # The image trusts loopback connections, so this connects to the container's own address.
 check_restore() {
+  check_data_directory
   find_credentials
   [ -n "$PGPASSWORD" ] || return 0
 

@@ -146,9 +146,7 @@ ignored_rdb() {
   rdb_has_data "$rdb"
 }
 
-check_restore() {
-  connect
-  directory=$(config dir /data)
+check_persistence_mode() {
   rdb=$directory/$(config dbfilename dump.rdb)
   aof=$(config appendfilename appendonly.aof)
   parts=$directory/$(config appenddirname appendonlydir)/$aof
@@ -163,6 +161,15 @@ check_restore() {
   problem="the server has ignored the backup's append-only file, which has the latest writes. Deploy with appendonly yes, and restore again"
   rdb_has_data "$rdb" || fail "$problem"
   unable "$problem"
+}
+
+check_restore() {
+  connect
+  directory=$(config dir /data)
+  check_persistence_mode
+
+  # This is no failure, because a backup of an earlier release has no files if the server had never saved.
+  if is_newly_initialized "$directory"; then unable "the server has started empty: the backup has no files for $directory"; fi
 }
 
 flush() {

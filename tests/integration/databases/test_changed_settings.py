@@ -25,6 +25,19 @@ def test_redis_that_ignores_the_restored_keys_fails_the_restore(cluster):
     assert db.orders() == {0, 1, 2}
 
 
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("engine", ["postgres", pytest.param("mariadb", marks=pytest.mark.long)])
+def test_a_server_that_initializes_a_new_database_does_not_pass(cluster, engine):
+    db, backup = backed_up(cluster, engine)
+    old, new = {"postgres": ("env = {", 'env = { PGDATA = "/var/lib/postgresql/data/pgdata",'), "mariadb": (":/var/lib/mysql", ":/srv")}[engine]
+    cluster.deploy("shop", db.service().replace(old, new))
+
+    verification = cluster.ctl("backup", "verify", backup, check=False, timeout=300)
+    assert "initialized a new database" in verification.stderr or "was not tested" in verification.stdout, verification.stdout + verification.stderr
+    done = cluster.ctl("backup", "restore", backup, "--yes", check=False, timeout=300)
+    assert done.returncode == 1 and "initialized a new database" in done.stderr, done.stdout + done.stderr
+
+
 def break_bgsave(db):
     """The server cannot rename its temporary file to a directory."""
     pathlib.Path(folder_of(db.cluster, f"{db.name}-data"), "dump.rdb").mkdir()
