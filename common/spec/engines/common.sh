@@ -184,9 +184,9 @@ check_sql_dump() {
 check_dump() {
   case $(head -c 4 "$1" | hex) in
   ' 1f 8b'*)
-    program zcat >/dev/null
-    zcat <"$1" >/dev/null 2>&1 || truncated "$1" "gzip cannot decompress it"
-    check_sql_dump "$1" zcat
+    program gunzip >/dev/null
+    gunzip <"$1" >/dev/null 2>&1 || truncated "$1" "gzip cannot decompress it"
+    check_sql_dump "$1" gunzip
     ;;
   ' 50 47 44 4d')
     reply=$(LC_ALL=C pg_restore -f /dev/null "$1" 2>&1) ||
