@@ -34,7 +34,8 @@ def _image(name: str, changes: list[str], fill: Callable[[tarfile.TarFile, pathl
         root = pathlib.Path(directory, "root.tar")
         with tarfile.open(root, "w", dereference=True) as tar:
             tools = ["/bin/dash", "/usr/bin/setpriv", "/usr/bin/xargs"]
-            for path in sorted({*map(os.path.normpath, fill(tar, root.parent)), *tools, *shared_libraries(tools), "/bin/busybox"}):
+            needed = [os.path.normpath(path) for path in fill(tar, root.parent)]
+            for path in sorted({*needed, *tools, *shared_libraries(tools), "/bin/busybox"}):
                 tar.add(path)
             for applet in set(output_of("busybox", "--list").split()) - {"busybox"}:
                 add_entry(tar, f"bin/{applet}", tarfile.SYMTYPE, 0o777, target="dash" if applet == "sh" else "busybox")
