@@ -307,3 +307,15 @@ def test_replicas_do_not_share_a_volume_and_disposable_data_is_deleted(c):
     wait_for(lambda: not docker_get(f"/volumes/{scratch}"))
     assert "VOLUME" not in c.ctl("status").stdout
     assert pathlib.Path(docker_get(f"/volumes/{kept}")["Mountpoint"], "words").read_text() == "own\n"
+
+
+@pytest.mark.long
+def test_a_protected_volume_is_deleted_when_it_expires(c):
+    c.deploy("shop", f'[[job]]\nname = "once"\nimage = "{IMAGE}"\ncommand = ["touch", "{WORDS}"]\n')
+    first, = (mount["Name"] for mount in wait_for(lambda: guards(c))[0]["Mounts"] if mount["Type"] == "volume")
+    wait_for(lambda: not c.containers("shop/once"))
+
+    for _ in range(20):
+        c.ctl("job", "run", "shop/once")
+    wait_for(lambda: not docker_get(f"/volumes/{first}"), 90, every=1)
+    wait_for(lambda: [sum(mount["Type"] == "volume" for mount in guard["Mounts"]) for guard in guards(c)] == [20])
