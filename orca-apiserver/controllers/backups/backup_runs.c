@@ -137,8 +137,8 @@ bool backup_run_may_call(struct backup_run *run, const char *node) {
   }
   for (struct backup_run *other = run->all->list; other; other = other->next)
     if (other != run && is_in_the_way(other, run, node)) {
-      snprintf(run->step, sizeof run->step, "waiting: a task of %s/%s runs on %s", api_sandbox_origin(ctx->cache, other->project), other->service,
-               other->node);
+      /* The other task may belong to a project that the reader cannot see. */
+      snprintf(run->step, sizeof run->step, "waiting: another backup, restore or verification runs on %s", other->node);
       run->waits_since_ms = 0;
       return false;
     }
