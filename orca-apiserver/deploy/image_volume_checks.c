@@ -21,7 +21,8 @@ static int check_single_user(const Model__Service *service, const Model__Service
 
   if (!image_volume_has_single_user(service, spec))
     return err_set(err, ERR_UNPROCESSABLE,
-                   "volume %s/%s keeps the data of the image's VOLUME for a single replica: mount a volume of your own at %.100s, or set "
+                   "volume %s/%s keeps the data of the image's VOLUME for a single replica: rename it with `orcactl volume rename` and mount it at "
+                   "%.100s, or set "
                    "`keep_image_volumes = false` to run without the data",
                    record->project, record->name, PB_STR(record->image_path));
   return 0;

@@ -18,7 +18,7 @@
 
 struct engine_checks {
   struct controller *controller;
-  bool integrity;
+  bool integrity, integrity_passed;
   Model__BackupMethod method;
   enum engine_verdict verdict;
   char *reason;
@@ -59,6 +59,10 @@ void engine_checks_free(struct engine_checks *c) {
 
 const char *engine_checks_reason(const struct engine_checks *c) {
   return PB_STR(c->reason);
+}
+
+bool engine_checks_integrity_passed(const struct engine_checks *c) {
+  return c->integrity_passed;
 }
 
 /* ---- one command ---- */
@@ -139,13 +143,19 @@ static void conclude(struct engine_checks *c, const Model__ServiceSpec *spec, en
       o->has_exit_code ? xasprintf("%.*s%.*s", (int)o->out.len, o->out.text, (int)o->errors.len, o->errors.text) : xstrdup(c->failure.msg);
 
   c->verdict = verdict;
+  if (c->reason && verdict != ENGINE_FAILED)
+    return;
+
+  free(c->reason);
   c->reason = with_quoted_output(ctx->cache, ctx->keyring, api_sandbox_origin(ctx->cache, spec->project), message,
                                  (ProtobufCBinaryData){.len = strlen(output), .data = (uint8_t *)output});
 }
 
 static void next_action(struct engine_checks *c, const Model__ServiceSpec *spec) {
+  c->integrity_passed |= c->action == ENGINE_CHECK;
+
   if (c->action == ENGINE_CHECK_RESTORE)
-    c->verdict = ENGINE_PASSED;
+    c->verdict = c->reason ? ENGINE_UNCHECKED : ENGINE_PASSED;
   else if (!c->integrity || c->action == ENGINE_CHECK)
     begin_action(c, ENGINE_CHECK_RESTORE);
   else if (c->action == ENGINE_READY && backup_rules_of(spec).method == MODEL__BACKUP_METHOD__METHOD_HOOKS)
@@ -162,6 +172,7 @@ static bool was_oom_killed(const struct engine_checks *c, const Model__Instance 
 
 static void take_result(struct engine_checks *c, const Model__ServiceSpec *spec, const Model__Instance *instance, int64_t now) {
   int code = c->output.exit_code;
+  enum engine_action action = c->action;
   c->ended = false;
 
   if (!c->output.has_exit_code && ++c->interruptions <= INTERRUPTIONS_MAX) {
@@ -171,7 +182,7 @@ static void take_result(struct engine_checks *c, const Model__ServiceSpec *spec,
   }
 
   if (c->action == ENGINE_CHECK_RESTORE && code == ENGINE_EXIT_UNABLE)
-    conclude(c, spec, ENGINE_UNCHECKED, "the server needs attention");
+    conclude(c, spec, ENGINE_UNCHECKED, "restore check warning");
   else if (c->action == ENGINE_CHECK_RESTORE && code == EXIT_FAILURE)
     conclude(c, spec, ENGINE_FAILED, "the data was not loaded");
   else if (!c->output.has_exit_code || code == ENGINE_EXIT_UNABLE || code == EXIT_NOT_EXECUTABLE || code == EXIT_NOT_FOUND ||
@@ -185,6 +196,12 @@ static void take_result(struct engine_checks *c, const Model__ServiceSpec *spec,
     conclude(c, spec, ENGINE_FAILED, "the server does not accept connections");
   else
     c->not_before = now + RETRY;
+
+  /* A database that cannot be checked may also have ignored the restored files. */
+  if (action == ENGINE_CHECK && code == ENGINE_EXIT_UNABLE) {
+    c->verdict = ENGINE_PENDING;
+    begin_action(c, ENGINE_CHECK_RESTORE);
+  }
 }
 
 enum engine_verdict engine_checks_advance(struct engine_checks *c, const Model__ServiceSpec *spec, const Model__Instance *instance) {

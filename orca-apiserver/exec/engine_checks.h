@@ -16,6 +16,7 @@ void engine_checks_free(struct engine_checks *checks); /* cancels the running co
 
 /* Call it in every round until it returns another verdict than ENGINE_PENDING. The spec must have an engine. */
 enum engine_verdict engine_checks_advance(struct engine_checks *checks, const Model__ServiceSpec *spec, const Model__Instance *instance);
-const char *engine_checks_reason(const struct engine_checks *checks); /* of ENGINE_FAILED and ENGINE_UNCHECKED; without secrets */
+const char *engine_checks_reason(const struct engine_checks *checks);    /* of ENGINE_FAILED and ENGINE_UNCHECKED; without secrets */
+bool engine_checks_integrity_passed(const struct engine_checks *checks); /* even if a later check has a warning */
 
 #endif

@@ -118,7 +118,7 @@ static void add_dependency(struct planner *p, const Model__Service *service) {
 
   struct backup_summary backups;
   backup_summary(p->cache, service->project, service->name, &backups);
-  if ((!backups.testable || backups.testable->gap) && revision->spec->n_volumes)
+  if ((!backups.testable || backups.testable->gap == MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME) && revision->spec->n_volumes)
     note_missing(p, service->name, "has no complete backup");
   add_service(p, service, revision, backups.testable);
 }

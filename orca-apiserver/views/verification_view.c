@@ -45,8 +45,10 @@ char *verification_summary(const Model__Backup *backup) {
 }
 
 char *verification_warning(const struct api_cache *cache, const Model__Backup *backup) {
-  if (!backup || !backup->verify || !*PB_STR(backup->verify->error))
+  if (!backup || has_passed(backup))
     return xstrdup("");
+  if (!backup->verify || !*PB_STR(backup->verify->error))
+    return *PB_STR(backup->error) ? xasprintf("this backup ended with an error (%s)", backup->error) : xstrdup("");
 
   struct backup_summary summary;
   char passed[BACKUP_ID_MAX] = "";

@@ -9,7 +9,7 @@
 const char *verification_depth(const Model__Backup *backup);
 /* A sentence for people; "" unless the backup has passed a verification. The caller frees it. */
 char *verification_summary(const Model__Backup *backup);
-/* What to know before restoring the backup, which may be NULL. Empty unless its verification has failed. The caller frees it. */
+/* What to know before restoring the backup, which may be NULL. Empty unless it or its verification has failed. The caller frees it. */
 char *verification_warning(const struct api_cache *cache, const Model__Backup *backup);
 
 #endif

@@ -141,7 +141,9 @@ static bool check_service(const struct verification *v, struct backup_run *run, 
     case ENGINE_FAILED:
       return finish(v, engine_checks_reason(run->checks));
     case ENGINE_UNCHECKED:
-      if (use->earlier_error)
+      if (engine_checks_integrity_passed(run->checks))
+        add_check(use, engine_name(engine));
+      else if (use->earlier_error)
         return finish_with_note(v, engine_checks_reason(run->checks));
       backup_use_add_note(use, engine_checks_reason(run->checks));
       break;

@@ -74,9 +74,9 @@ static void note_unmounted_volume(const struct api_cache *cache, Model__Backup *
       continue;
 
     AUTO_FREE char *note =
-        xasprintf("%s%s%s/%s no longer mounts the restored volume %s. To restore it into another volume, add `--volume %s --to VOLUME`",
-                  PB_STR(use->note), use->note ? "; " : "", record->project, record->service, name, name);
-    api_set_text(&use->note, note);
+        xasprintf("%s/%s no longer mounts the restored volume %s. To restore it into another volume, add `--volume %s --to VOLUME`", record->project,
+                  record->service, name, name);
+    backup_use_add_note(use, note);
     return;
   }
 }

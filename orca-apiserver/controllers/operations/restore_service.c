@@ -1,6 +1,8 @@
 /* Decides whether a service of a recovered cluster is ready. */
 #include "common/cleanup.h"
+#include "common/spec/engines/backup_rules.h"
 #include "orca-apiserver/controllers/operations/restore_steps.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/kept_images.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/views/role_view.h"
@@ -103,13 +105,22 @@ enum restored_service restore_service_judge(const struct operation_round *round,
   return RESTORED_STARTING;
 }
 
+/* A database that was reset or newly deployed is meant to start empty. */
+static bool is_restored_database(const struct operation_round *round, const Model__ServiceSpec *spec) {
+  const Model__Volume *data = backup_rules_of(spec).data;
+  const Model__VolumeRecord *volume = data ? volume_get(round->cache, spec->project, data->source, "", NULL) : NULL;
+
+  return volume && volume->last_operation && volume->last_operation->work == MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE &&
+         recovery_volume_is_new(round->operation, volume);
+}
+
 enum restored_service restore_service_confirm(const struct operation_round *round, const struct api_view *view, Model__OperationStep *step) {
   const char *warning = NULL;
 
   for (size_t i = 0; i < view->instance_count; i++) {
     const Model__Instance *instance = API_MSG(&view->instances[i], Model__Instance);
     const Model__ServiceSpec *spec = api_spec(round->cache, instance->project, instance->service, instance->revision);
-    if (!spec || !spec->n_volumes || spec->identity || !engine_of_service(spec) || instance->job || !counts_as_ready(round->cache, instance))
+    if (!is_restored_database(round, spec) || instance->job || !counts_as_ready(round->cache, instance))
       continue;
 
     struct engine_checks *checks = database_checks_of(round->checks, instance);
@@ -118,7 +129,7 @@ enum restored_service restore_service_confirm(const struct operation_round *roun
       operation_set_step(step, OPERATION(RUNNING), "starting: the database does not accept connections yet");
       return RESTORED_STARTING;
     case ENGINE_FAILED:
-      operation_set_step(step, OPERATION(RUNNING), "failed: %s", engine_checks_reason(checks));
+      operation_set_step(step, OPERATION(FAILED), "failed: %s", engine_checks_reason(checks));
       return RESTORED_BROKEN;
     case ENGINE_UNCHECKED:
       warning = engine_checks_reason(checks);

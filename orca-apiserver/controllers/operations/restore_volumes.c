@@ -6,6 +6,7 @@
 #include "orca-apiserver/controllers/operations/restore_steps.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/backups/backup_restore.h"
+#include "orca-apiserver/state/volumes/volume_links.h"
 
 static bool is_present(const struct api_cache *cache, const Model__Backup *backup, const char *name, int64_t before_ms) {
   const Model__VolumeRecord *volume = volume_get(cache, backup->project, name, backup_restore_slot(cache, backup), NULL);
@@ -112,6 +113,20 @@ static int dry_run(const struct operation_round *round, const Model__Backup *req
   return rc;
 }
 
+static bool lacks_server(const struct api_cache *cache, const Model__Backup *requested) {
+  const Model__BackupUse *use = requested->restore;
+  struct volume_links links;
+  struct err err;
+  if (volume_links_find(cache, requested->project, backup_restore_slot(cache, requested), (const char *const *)use->lost_volumes, use->n_lost_volumes,
+                        &links, &err) < 0)
+    return false;
+
+  char node[64];
+  for (size_t i = 0; i < links.count; i++)
+    links.volumes[i].replaced = names_contain(use->lost_volumes, use->n_lost_volumes, links.volumes[i].name);
+  return volume_links_choose_node(cache, &links, "", node, &err) < 0;
+}
+
 /* At least one of the step's volumes must be missing: a request without lost_volumes would replace them all. */
 static void request(const struct operation_round *round, const Model__Backup *backup, Model__OperationStep *step) {
   AUTO_PB Model__Backup *requested = api_copy_or_new(backup, &model__backup__descriptor);
@@ -121,8 +136,12 @@ static void request(const struct operation_round *round, const Model__Backup *ba
 
   struct err err;
   if (dry_run(round, requested, &err) < 0) {
-    operation_set_step(step, OPERATION(RUNNING), "%s: %s",
-                       err.code == ERR_UNPROCESSABLE ? STEP_BLOCKED " for a server (`orcactl node add`)" : "delayed", err.msg);
+    if (err.code != ERR_UNPROCESSABLE)
+      operation_set_step(step, OPERATION(RUNNING), "delayed: %s", err.msg);
+    else if (lacks_server(round->cache, requested))
+      operation_set_step(step, OPERATION(RUNNING), STEP_BLOCKED " for a server (`orcactl node add`): %s", err.msg);
+    else
+      operation_set_step(step, OPERATION(FAILED), "%s", err.msg);
     return;
   }
 

@@ -131,6 +131,15 @@ static bool is_from_same_service(const struct recovery_volume *v, const Model__B
   return v->backup != b && strcmp(v->backup->service, b->service) == 0;
 }
 
+static bool is_restored_whole(const struct recovery_plan *plan, const Model__Backup *b, const char *slot) {
+  for (size_t i = 0; i < b->n_volumes; i++) {
+    const struct recovery_volume *v = find(plan, b->project, b->volumes[i], slot);
+    if (!v || v->action != RECOVERY_RESTORE || v->backup != b)
+      return false;
+  }
+  return true;
+}
+
 static bool overwrites_volume_of(const struct restore_rules *rules, const Model__Backup *other) {
   for (size_t i = 0; i < other->n_volumes; i++)
     if (restore_rules_rebuild(rules, other->volumes[i]))
@@ -165,7 +174,8 @@ static void follow_best_backup(const struct api_cache *cache, const struct recov
       continue;
 
     const struct restore_rules older = restore_rules_of(spec, v->backup);
-    if (restore_rules_rebuild(&rules, v->name) || overwrites_volume_of(&older, best)) {
+    bool loads_older_dump = is_restored_whole(plan, v->backup, slot) && overwrites_volume_of(&older, best);
+    if (restore_rules_rebuild(&rules, v->name) || loads_older_dump) {
       v->action = RECOVERY_ANEW;
       v->backup = best;
     }

@@ -211,6 +211,10 @@ const char *backup_sandbox_error(const Model__Backup *backup) {
 /* Matching checksums do not show that a service which failed in a sandbox works now. */
 static bool clears_failure(const Model__Backup *passed, const Model__Backup *failed) {
   bool untested = passed->verify->files_ms && passed->verify->depth != MODEL__VERIFY_DEPTH__DEPTH_APPLICATION;
+
+  /* The check of a lossy backup always ends with a warning. */
+  if (passed->verify->files_ms && *PB_STR(passed->engine) && passed->gap != MODEL__BACKUP_GAP__GAP_LOSSY)
+    untested |= !names_contain(passed->verify->checks, passed->verify->n_checks, passed->engine);
   return !untested || !backup_sandbox_error(failed);
 }
 
@@ -272,11 +276,13 @@ static bool failed_to_read_after(const Model__BackupUse *use, int64_t since_ms) 
 }
 
 bool backup_repository_is_suspect(const struct api_cache *cache, const char *project, const char *service) {
-  struct backup_summary summary;
-  backup_summary(cache, project, service, &summary);
-  int64_t sound_ms = summary.complete ? summary.complete->requested_ms : 0;
-
   struct api_records all = api_records_of(cache, API_BACKUPS, project, service);
+  int64_t sound_ms = 0;
+  for (const Model__Backup *backup; (backup = api_next(&all));)
+    if (!backup->found && !is_failed(backup->error) && backup_is_restorable(backup) && backup->requested_ms > sound_ms)
+      sound_ms = backup->requested_ms;
+
+  all = api_records_of(cache, API_BACKUPS, project, service);
   for (const Model__Backup *backup; (backup = api_next(&all));)
     if (failed_to_read_after(backup->verify, sound_ms) || failed_to_read_after(backup->restore, sound_ms))
       return true;

@@ -40,14 +40,14 @@ const char *backup_sandbox_error(const Model__Backup *backup);
 struct backup_summary {          /* pointers are borrowed from the cache, and NULL when there is none */
   const Model__Backup *newest;   /* that has ended, but for those that left volumes out on request */
   const Model__Backup *complete; /* the newest complete one */
-  const Model__Backup *testable; /* the newest that is complete, or lacks only an image's VOLUME; of the first part */
+  const Model__Backup *testable; /* the newest that is complete, or has only an inherent gap; of the first part */
   const Model__Backup *proven;   /* whose proof succeeded last */
   const Model__Backup *unproven; /* whose proof failed, later than any that succeeded */
 };
 void backup_summary_of_part(const struct api_cache *cache, const char *project, const char *service, const char *slot, struct backup_summary *ret);
 /* Of all parts, for each field that of the part which is worst off. */
 void backup_summary(const struct api_cache *cache, const char *project, const char *service, struct backup_summary *ret);
-/* Returns whether a verification or restore has failed to read a backup since the newest complete one. */
+/* Returns whether a verification or restore has failed to read a backup since the newest successful one. */
 bool backup_repository_is_suspect(const struct api_cache *cache, const char *project, const char *service);
 
 /* Of open work, which is not stored: only the leading master knows it. */

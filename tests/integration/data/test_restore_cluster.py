@@ -263,6 +263,9 @@ def test_a_database_that_runs_without_its_data_fails_the_recovery(cluster):
     assert done.returncode == 1 and "shop/empty: failed: redis: the data was not loaded" in done.stderr, done.stdout + done.stderr
     assert "shop/good: ready\n" in done.stdout and good.orders() == {0, 1, 2}
 
+    c.ctl("volume", "reset", "shop/empty-data", "--yes")
+    c.ctl("operations", "retry", operation(c)["id"], timeout=200)
+
 
 def test_the_newest_dump_wins_over_an_older_snapshot_and_another_service_with_its_volume(cluster):
     c = cluster

@@ -73,7 +73,7 @@ export function RestoreDialog({ backup, onClose }: Props): VNode {
     <Dialog title={`Restore ${backup.project}/${backup.service}`} onClose={onClose}>
       <p class="dim">Backup {backup.id} of {new Date(backup.requested ?? 0).toLocaleString()}, <Time of={backup.requested} /></p>
       {(backup.incomplete || backup.error) && <Notice tone="warning" title="This backup is not complete">{backup.incomplete || backup.error}</Notice>}
-      {backup.restore_warning && <Notice tone="warning" title="Verification failed">{backup.restore_warning}</Notice>}
+      {backup.verify?.error && <Notice tone="warning" title="Verification failed">{backup.restore_warning}</Notice>}
       <div><Choice label="Where to" value={how} onChange={setHow} options={[["place", "Replace the data"], ["beside", "Into a new volume"]]} /></div>
       <Loaded of={live}>{({ volumes }) => <Way backup={backup} volumes={volumes} onClose={onClose} />}</Loaded>
     </Dialog>
