@@ -87,9 +87,13 @@ int backup_restore_begin(struct volume_edit *edit, Model__Backup *b, struct err 
   for (size_t i = 0; i < b->n_volumes; i++)
     is_whole &= is_chosen(use, b->volumes[i]);
 
+  struct volume_restore request = {.id = operation, .backup = id, .project = b->project, .names = names, .loader = "", .stop = use->stop};
+  if (choose_loader(edit->cache, b, is_whole, &request, err) < 0)
+    return -1;
+
   const struct restore_rules rules = restore_rules_of(api_service_spec(edit->cache, api_cache_service(edit->cache, b->project, b->service, NULL)), b);
   for (size_t i = 0; i < b->n_volumes && count < BACKUP_VOLUMES_MAX; i++)
-    if (is_chosen(use, b->volumes[i]) && !(is_whole && restore_rules_skip(&rules, b->volumes[i])))
+    if (is_chosen(use, b->volumes[i]) && !(*request.loader && restore_rules_skip(&rules, b->volumes[i])))
       names[count++] = *to ? to : b->volumes[i];
   if (!count)
     return err_set(err, ERR_NOT_FOUND, "backup %s has no volume %s", id, PB_STR(use->volume));
@@ -106,17 +110,10 @@ int backup_restore_begin(struct volume_edit *edit, Model__Backup *b, struct err 
   /* A volume of another name goes to the node that is sure to see the backup's folder. */
   bool beside = *to && !*PB_STR(use->node) && !volume_exists(volume_get(edit->cache, b->project, to, "", NULL)) &&
                 !volume_definition(edit->cache, b->project, to);
-  struct volume_restore request = {.id = operation,
-                                   .backup = id,
-                                   .project = b->project,
-                                   .slot = *to ? "" : backup_restore_slot(edit->cache, b),
-                                   .names = names,
-                                   .count = count,
-                                   .node = beside && backup_node_may_read(edit->cache, b, PB_STR(b->node)) ? b->node : PB_STR(use->node),
-                                   .loader = "",
-                                   .stop = use->stop};
-  if (choose_loader(edit->cache, b, is_whole, &request, err) < 0)
-    return -1;
+  request.slot = *to ? "" : backup_restore_slot(edit->cache, b);
+  request.count = count;
+  request.node = beside && backup_node_may_read(edit->cache, b, PB_STR(b->node)) ? b->node : PB_STR(use->node);
+
   if (check_still_lost(edit->cache, b, err) < 0 || volume_begin_restore(edit, &request, err) < 0)
     return -1;
   api_set_text(&use->operation, operation);

@@ -1,6 +1,8 @@
 /* Which volumes a restored cluster keeps and restores, and which node gets a backup's secrets. */
 #include "tests/unit/apiserver/controllers/backup_world.h"
 
+#include "common/cleanup.h"
+#include "common/spec/spec.h"
 #include "orca-apiserver/controllers/backups/backup_work.h"
 #include "orca-apiserver/state/backups/backup_records.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
@@ -122,6 +124,46 @@ static void test_a_volume_that_the_state_does_not_know_does_not_start_empty(void
   world_free(w);
 }
 
+static void test_data_files_are_skipped_only_if_the_fallback_dump_is_loaded(void **state) {
+  (void)state;
+  static const char text[] = "[[service]]\nname = 'db'\nimage = 'mongo:7'\nvolumes = ['data:/data/db', 'dump:/dump', 'logs:/logs']\n"
+                             "backup = { dump_volume = 'dump', exclude = ['logs'] }\n";
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
+  AUTO(spec_set_free) struct spec_set set = {0};
+  assert_int_equal(spec_parse_services("service.toml", text, strlen(text), "shop", &set, &faults), 0);
+
+  for (int living = 0; living < 2; living++) {
+    struct world *w = held(false);
+    put_spec(w, 1, set.services[0]);
+    put_node(w, "n1", true, living ? "shop.logs" : NULL);
+    put_volume(w, "dump", "", "n2");
+    put_volume(w, "logs", "", living ? "n1" : "n2");
+    put_storage(w, 0);
+
+    char *names[] = {TEXT("data"), TEXT("dump")};
+    Model__BackupUse use = MODEL__BACKUP_USE__INIT;
+    Model__Backup backup = *backup_number(w, 2);
+    backup.volumes = use.lost_volumes = names;
+    backup.n_volumes = use.n_lost_volumes = 2;
+    backup.method = MODEL__BACKUP_METHOD__METHOD_LIVE;
+    backup.gap = MODEL__BACKUP_GAP__GAP_INCONSISTENT;
+    backup.restore = &use;
+
+    struct err err;
+    struct storec_txn *txn = storec_txn_new();
+    struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+    assert_int_equal(backup_restore_begin(&edit, &backup, &err), 0);
+    volume_edit_end(&edit);
+    commit(w, txn);
+
+    const Model__VolumeOperation *operation = volume_get(&w->api.cache, "shop", "data", "", NULL)->operation;
+    assert_string_equal(PB_STR(operation->loader), living ? "" : "db");
+    assert_int_equal(operation->fill == MODEL__VOLUME_FILL__FILL_BACKUP, living);
+    free(use.operation);
+    world_free(w);
+  }
+}
+
 static void test_a_nodes_own_volume_waits_for_it(void **state) {
   (void)state;
   struct world *w = held(false);
@@ -190,6 +232,7 @@ int main(void) {
       cmocka_unit_test(test_the_plan_names_newer_data_that_it_leaves_out),
       cmocka_unit_test(test_the_newest_whole_backup_is_restored_unless_the_node_returns),
       cmocka_unit_test(test_a_volume_that_the_state_does_not_know_does_not_start_empty),
+      cmocka_unit_test(test_data_files_are_skipped_only_if_the_fallback_dump_is_loaded),
       cmocka_unit_test(test_a_nodes_own_volume_waits_for_it),
       cmocka_unit_test(test_no_backup_is_made_while_the_cluster_is_held),
       cmocka_unit_test(test_a_node_that_claims_a_volume_does_not_get_its_backup),
