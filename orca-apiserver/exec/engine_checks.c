@@ -104,7 +104,8 @@ static struct engine_command command_for(enum engine_action action, Model__Backu
   for (size_t i = 0; i < spec->n_volumes; i++)
     directories[i] = PB_STR(spec->volumes[i]->target);
 
-  return engine_command(engine_of_service(spec), action, directories, action == ENGINE_CHECK_DUMPS ? spec->n_volumes : 0);
+  return engine_command(engine_of_service(spec), action, directories,
+                        action == ENGINE_CHECK_DUMPS || action == ENGINE_CHECK_RESTORE ? spec->n_volumes : 0);
 }
 
 static int start_command(struct engine_checks *c, const Model__ServiceSpec *spec, const Model__Instance *instance, struct err *err) {

@@ -123,7 +123,7 @@ config() {
   printf '%s\n' "${value:-$2}"
 }
 
-# The marker says that any append-only file in the backup is stale.
+# The marker says that any append-only file older than the marker is stale.
 update_rdb_marker() {
   directory=$(config dir /data)
   [ -w "$directory" ] || return 0
@@ -136,11 +136,18 @@ rdb_has_data() {
   [ "$(wc -c <"$1")" -gt 512 ] || hex <"$1" | grep -q ' fe .. fb'
 }
 
+# restored_files PATH... [TEST...]: prints the matching files that are older than the container.
+restored_files() {
+  find "$@" -type f ! -newer /etc/hostname 2>/dev/null || true
+}
+
 # With appendonly enabled, the server ignores the RDB file even if there is no append-only file.
 ignored_rdb() {
-  if [ -f "$directory/.orca-rdb-only" ]; then return 0; fi
+  # A stopped server keeps the marker of its last flush, even if it has written an append-only file since.
+  marker=$directory/.orca-rdb-only
+  if [ -f "$marker" ] && [ -z "$(restored_files "$directory/$aof" "$parts".* -newer "$marker")" ]; then return 0; fi
 
-  # Backups of earlier releases and of stopped servers have no marker. Clients' writes do not change the size that was loaded.
+  # A server that was never flushed has no marker. Clients' writes do not change the size that was loaded.
   [ "$(persistence aof_base_size)" = 0 ] || return 1
   if [ -f "$parts.manifest" ] && [ "$(newest "$parts.manifest" "$rdb")" = "$rdb" ] && [ ! -s "$parts.1.base.rdb" ]; then return 1; fi
   rdb_has_data "$rdb"
@@ -163,12 +170,42 @@ check_persistence_mode() {
   unable "$problem"
 }
 
+# Redis 6 does not report how many keys it has loaded.
+has_started_empty() {
+  loaded=$(persistence rdb_last_load_keys_loaded)
+  if [ -z "$loaded" ]; then
+    is_newly_initialized "$directory"
+  else
+    [ "$loaded" = 0 ] && [ -z "$(restored_files "$rdb" "$directory/$aof" "$parts".*)" ]
+  fi
+}
+
+# Prints a restored file with data from the given directories. An RDB file may have any name.
+find_data_file() {
+  [ $# -gt 0 ] || return 0
+  restored_files "$@" -maxdepth 4 -size +0 | while IFS= read -r file; do
+    case $(head -c 6 "$file" 2>/dev/null | tr -d '\0'):$file in
+    REDIS0:* | VALKEY:*) rdb_has_data "$file" || continue ;;
+    *.aof) ;;
+    *) continue ;;
+    esac
+    printf '%s\n' "$file"
+    break
+  done
+}
+
+# check_restore MOUNT...
 check_restore() {
   connect
   directory=$(config dir /data)
   check_persistence_mode
+  has_started_empty || return 0
 
-  # This is no failure, because a backup of an earlier release has no files if the server had never saved.
+  ignored=$(find_data_file "$@")
+  [ -z "$ignored" ] ||
+    fail "the server has started empty in $directory, and has ignored $ignored. Deploy with the dir, file names and mounts that the backup was made with"
+
+  # This is no failure: a backup without a flush has no files if the server had never saved.
   if is_newly_initialized "$directory"; then unable "the server has started empty: the backup has no files for $directory"; fi
 }
 

@@ -4,6 +4,7 @@ import pathlib
 import pytest
 from backups import deploy, folder_of, local, settings
 from databases.engines import Database
+from orca import wait_for
 
 
 def backed_up(c, engine):
@@ -82,3 +83,28 @@ def test_a_password_that_was_rotated_since_is_reported(cluster, engine):
 
     cluster.ctl("secrets", "set", "PASSWORD", "rotated-word", "-p", "shop")
     assert "rejects the current password" in cluster.ctl("backup", "restore", backup, "--yes", timeout=200).stderr
+
+
+@pytest.mark.parametrize("option", ['"--dir", "/tmp"', pytest.param('"--dbfilename", "other.rdb"', marks=pytest.mark.long)], ids=["dir", "dbfilename"])
+def test_redis_that_starts_empty_beside_the_restored_files_does_not_pass(cluster, option):
+    db, backup = backed_up(cluster, "redis")
+    cluster.deploy("shop", db.service().replace('["--requirepass"', f'[{option}, "--requirepass"'))
+
+    for command in (("verify", backup), ("restore", backup, "--yes")):
+        done = cluster.ctl("backup", *command, check=False, timeout=200)
+        assert done.returncode == 1 and "/data/dump.rdb" in done.stderr, done.stdout + done.stderr
+
+
+def test_a_stopped_redis_restores_after_a_switch_to_appendonly(cluster):
+    db, _ = backed_up(cluster, "redis")
+    db.query("config set appendonly yes")
+    wait_for(lambda: {"aof_rewrite_in_progress:0", "aof_rewrite_scheduled:0"} <= set(db.query("info persistence")), 30)
+    cluster.deploy("shop", db.service().replace('["--requirepass"', '["--appendonly", "yes", "--requirepass"'))
+
+    cluster.ctl("stop", db.id)
+    wait_for(lambda: not cluster.containers(db.id), 60)
+    backup = db.back_up()
+    cluster.ctl("start", db.id)
+
+    db.restore(backup)
+    assert db.orders() == {0, 1, 2}
