@@ -20,7 +20,7 @@
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
 #define OUTPUT_MAX ((size_t)32 << 20)
 #define NO_SPACE "no space left on device"
-#define INVALID_LIST "restic's list of snapshots is not understood"
+#define INVALID_LIST "cannot parse restic's snapshot list"
 #define UNTAGGED_MAX 100u /* snapshots that one task looks into: each takes a second */
 #define FORGOTTEN_MAX 500u
 #define CLOCK_SLACK_MS (INT64_C(24) * 3600 * 1000) /* a backup may be saved so long after its request */
@@ -212,12 +212,27 @@ static void flush_failed(struct backup_core *c, const Keeper__StepEnd *end) {
   begin_reading(c);
 }
 
+static void fallback_dump_failed(struct backup_core *c, const Keeper__StepEnd *end) {
+  AUTO_FREE char *cause = failure(c, end);
+  set_error(&c->result->gap_detail, xasprintf("the fallback dump failed (%s)", cause));
+  c->stale_dump = true;
+  begin_reading(c);
+}
+
+/* Returns the gap for files that changed while they were read. With GAP_INCONSISTENT, a restore loads the fallback dump instead of them. */
+static Model__BackupGap live_gap(const struct backup_core *c) {
+  return c->stale_dump ? MODEL__BACKUP_GAP__GAP_HOOK : MODEL__BACKUP_GAP__GAP_INCONSISTENT;
+}
+
 /* Without a snapshot, the backup reads the volumes directly. */
 static void snapshot_ended(struct backup_core *c, const Keeper__StepEnd *end) {
   c->live = !succeeded(end);
   PB_SET(c->result, pause_ms, end->pause_ms);
-  if (c->live)
-    set_error(&c->result->gap_detail, xstrdup(PB_STR(end->error)));
+  if (c->live) {
+    AUTO_FREE char *earlier = c->result->gap_detail;
+    c->result->gap_detail = xasprintf("%s%s%s", PB_STR(end->error), earlier ? "; " : "", PB_STR(earlier));
+    pb_make_utf8(c->result->gap_detail);
+  }
   if (c->live && c->result->method == MODEL__BACKUP_METHOD__METHOD_SNAPSHOT)
     PB_SET(c->result, method, MODEL__BACKUP_METHOD__METHOD_LIVE);
 
@@ -283,14 +298,19 @@ static void hook_ended(struct backup_core *c, const Keeper__StepEnd *end) {
     PB_SET(&c->step, last_try, ++c->tries + 1 >= BACKUP_HOOK_TRIES);
     return;
   }
-  if (succeeded(end) && current_hook(c).title)
+
+  bool precedes_snapshot = kind == STEP(PRE_HOOK) && label(c)->method == MODEL__BACKUP_METHOD__METHOD_SNAPSHOT;
+  if ((succeeded(end) || precedes_snapshot) && current_hook(c).title)
     take_engine_warning(c, end);
   if (!succeeded(end) && current_hook(c).only_inspects && !engine_hook_found_damage(PB_STR(end->error))) {
     skip_inspection(c, end);
     return;
   }
-  if (!succeeded(end) && kind == STEP(PRE_HOOK) && label(c)->method == MODEL__BACKUP_METHOD__METHOD_SNAPSHOT) {
-    flush_failed(c, end);
+  if (!succeeded(end) && precedes_snapshot) {
+    if (current_hook(c).flushes)
+      flush_failed(c, end);
+    else
+      fallback_dump_failed(c, end);
     return;
   }
   if (!succeeded(end))
@@ -441,7 +461,7 @@ static void save(struct backup_core *c) {
   run(c, STEP(SAVE));
   c->step.words = snapshot_tags(&tags, &c->step.n_words);
   if (c->live && counts_as_whole(c))
-    add_word(c, snapshot_gap_tag(MODEL__BACKUP_GAP__GAP_INCONSISTENT));
+    add_word(c, snapshot_gap_tag(live_gap(c)));
 }
 
 static void begin_saving(struct backup_core *c) {
@@ -476,12 +496,12 @@ static void consistency_step_ended(struct backup_core *c, const Keeper__StepEnd 
   if (succeeded(end) && c->step.kind == STEP(CHECK_UNCHANGED) && counts_as_whole(c)) {
     c->retagged = true;
     run_with(c, STEP(UNTAG), c->save.snapshot);
-    add_word(c, snapshot_gap_tag(MODEL__BACKUP_GAP__GAP_INCONSISTENT));
+    add_word(c, snapshot_gap_tag(live_gap(c)));
     return;
   }
 
   if (!succeeded(end) && !c->result->gap)
-    PB_SET(c->result, gap, MODEL__BACKUP_GAP__GAP_INCONSISTENT);
+    PB_SET(c->result, gap, live_gap(c));
   run(c, STEP(LIST));
 }
 
@@ -787,6 +807,7 @@ void backup_core_init(struct backup_core *c, const Node__BackupTask *task, json_
     result->copies[i]->target = xstrdup(PB_STR(task->repositories[i]->target));
   }
   c->gap = label(c)->gap;
+  c->stale_dump = label(c)->method == MODEL__BACKUP_METHOD__METHOD_SNAPSHOT && rules(c)->dump_volume && !rules(c)->n_pre_hook;
   PB_SET(result, method, label(c)->method);
   if (task->interrupted)
     run(c, STEP(REMOVE));

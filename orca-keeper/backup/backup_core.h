@@ -43,6 +43,7 @@ struct backup_core {
   struct restic_save save;
   Model__BackupGap gap; /* known before the volumes are read */
   bool live;            /* the snapshot has failed */
+  bool stale_dump;      /* the snapshot's fallback dump has failed or was skipped */
   /* Of the current target: */
   bool mounted, created, retagged, damaged;
   char config_hash[65];          /* empty: unknown */

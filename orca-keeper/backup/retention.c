@@ -12,6 +12,8 @@ static bool is_whole(const Node__BackupSnapshot *snapshot) {
 
 /* These gaps may recur in every backup, which must not end the daily, weekly and monthly history. */
 static bool belongs_in_history(const Node__BackupSnapshot *snapshot) {
+  if (snapshot->gap == MODEL__BACKUP_GAP__GAP_HOOK)
+    return snapshot->method == MODEL__BACKUP_METHOD__METHOD_LIVE;
   return is_whole(snapshot) || snapshot->gap == MODEL__BACKUP_GAP__GAP_INCONSISTENT || snapshot->gap == MODEL__BACKUP_GAP__GAP_IMAGES;
 }
 

@@ -1,5 +1,6 @@
 #include "common/spec/engines/backup_rules.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "common/alloc.h"
@@ -12,6 +13,7 @@
 #define GAP(name) MODEL__BACKUP_GAP__GAP_##name
 #define DUMP_TIMEOUT_MS (UINT64_C(3600) * 1000)
 #define LOAD_TIMEOUT_MS (6 * DUMP_TIMEOUT_MS) /* a load also rebuilds the indexes */
+#define CLOCK_SKEW_MS 5000                    /* between the master and the node */
 #define NO_HOOK ((struct engine_command){0})
 
 static const Model__ServiceBackup defaults = MODEL__SERVICE_BACKUP__INIT;
@@ -99,6 +101,8 @@ struct backup_rules backup_rules_of(const Model__ServiceSpec *spec) {
     rules.data = engine_data_volume(rules.engine, spec);
   if (rules.data)
     rules.inherited = template_hooks_find(rules.written);
+  if (rules.inherited && engine_can_dump(rules.engine))
+    rules.inherited_dump = find_dump_volume(spec);
 
   /* Where the engine's dump cannot replace template hooks, a snapshot of the data volume completes the backup. */
   struct err obstacle;
@@ -155,6 +159,8 @@ Model__ServiceBackup *backup_rules_hooks(const struct backup_rules *rules, bool 
   else if (snapshots_database(rules) && engine_has_unlogged_tables(rules->engine) && !hooks->ignore_unlogged_tables)
     set_hook(&hooks->pre_hook, &hooks->n_pre_hook, find_unlogged_command(rules));
 
+  if (rules->inherited_dump && !hooks->dump_volume)
+    hooks->dump_volume = xstrdup(rules->inherited_dump->source);
   if (rules->dump && !hooks->has_hook_timeout_ms)
     PB_SET(hooks, hook_timeout_ms, DUMP_TIMEOUT_MS);
   if (!has_instance || (rules->dump && rules->inherited))
@@ -169,14 +175,15 @@ bool backup_rules_made_partial(const Model__ServiceSpec *spec, const Model__Back
     return false;
 
   struct backup_rules rules = backup_rules_of(spec);
-  return rules.inherited && engine_can_dump(rules.engine) && is_in_backup(backup, find_dump_volume(spec)) && !is_in_backup(backup, rules.data);
+  return is_in_backup(backup, rules.inherited_dump) && !is_in_backup(backup, rules.data);
 }
 
 static bool is_file_copy(const Model__Backup *backup) {
   return backup->method == METHOD(SNAPSHOT) || backup->method == METHOD(LIVE);
 }
 
-/* No snapshot was possible, but the engine or the template's hook has written a dump beside the torn data files. */
+/* No snapshot was possible, but the engine or the template's hook has written a dump beside the torn data files. Without a new dump, the gap is
+ * GAP_HOOK. */
 static bool has_fallback_dump(const Model__ServiceSpec *spec, const struct backup_rules *current, const Model__Backup *backup) {
   if (backup->method != METHOD(LIVE) || backup->gap != GAP(INCONSISTENT))
     return false;
@@ -289,9 +296,17 @@ static struct engine_command load_command(const struct restore_rules *rules) {
 }
 
 static struct engine_command check_dumps_command(const struct restore_rules *rules) {
-  AUTO_FREE const char **directories = xcalloc(rules->spec->n_volumes, sizeof *directories);
-  size_t count = list_mount_points(rules, directories);
-  return count ? engine_command(engine_of_service(rules->spec), ENGINE_CHECK_DUMPS, directories, count) : NO_HOOK;
+  const struct engine *engine = engine_of_service(rules->spec);
+  const Model__Backup *backup = rules->backup;
+
+  /* An application's older files, such as uploads, are not from pre_hook. A scan may date an earlier release's backup after its hook. */
+  bool only_new = !engine && (backup->method || !backup->found);
+  AUTO_FREE char *since = xasprintf("--since=%" PRId64, only_new ? (backup->requested_ms - CLOCK_SKEW_MS) / 1000 : 0);
+
+  AUTO_FREE const char **arguments = xcalloc(rules->spec->n_volumes + 1, sizeof *arguments);
+  arguments[0] = since;
+  size_t count = list_mount_points(rules, arguments + 1);
+  return count ? engine_command(engine, ENGINE_CHECK_DUMPS, arguments, count + 1) : NO_HOOK;
 }
 
 Model__ServiceBackup *restore_rules_hooks(const struct restore_rules *rules) {
@@ -307,7 +322,9 @@ Model__ServiceBackup *restore_rules_hooks(const struct restore_rules *rules) {
   /* A verify_hook beside a pre_hook checks files that only that pre_hook writes. */
   bool pre_hook_still_runs = current.inherited && !current.dump;
   bool made_without_pre_hook = rules->backup->method == METHOD(DUMP) || (is_file_copy(rules->backup) && !pre_hook_still_runs);
-  if (hooks->n_pre_hook && made_without_pre_hook)
+  bool checks_unused_dump = current.inherited && is_file_copy(rules->backup) && rules->load == RESTORE_FILES &&
+                            !template_hooks_are_extended(current.inherited, current.written);
+  if (hooks->n_pre_hook && (made_without_pre_hook || checks_unused_dump))
     set_hook(&hooks->verify_hook, &hooks->n_verify_hook, NO_HOOK);
 
   bool files_only = hooks->has_verify && hooks->verify == MODEL__VERIFY_DEPTH__DEPTH_FILES;

@@ -11,6 +11,7 @@ struct backup_rules {
   const struct engine *engine;            /* NULL: the service is not a database */
   const Model__Volume *data;              /* contains the engine's data directory; may be NULL */
   const Model__Volume *dump;              /* receives the engine's dump; may be NULL. With METHOD_SNAPSHOT, the dump is only a fallback */
+  const Model__Volume *inherited_dump;    /* receives the dump of the inherited hooks; may be NULL */
   const struct template_hooks *inherited; /* NULL: the hooks, if any, are the user's */
   const Model__ServiceBackup *written;    /* never NULL */
 };
@@ -19,7 +20,7 @@ struct backup_rules backup_rules_of(const Model__ServiceSpec *spec);
 bool backup_rules_exclude(const struct backup_rules *rules, const char *volume);
 /* Returns whether a backup is incomplete without a running instance. */
 bool backup_rules_need_instance(const struct backup_rules *rules);
-/* Returns [service.backup] with the hooks that a new backup runs. The caller frees it. */
+/* Returns [service.backup] with the hooks that a new backup runs, and with `dump_volume` also for inherited hooks. The caller frees it. */
 Model__ServiceBackup *backup_rules_hooks(const struct backup_rules *rules, bool has_instance);
 /* Fails with the cause and the remedy if the service's `dump_volume` cannot work. */
 int backup_rules_check_dump_volume(const Model__ServiceSpec *spec, struct err *err);

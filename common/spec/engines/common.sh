@@ -199,13 +199,17 @@ check_dump() {
   esac
 }
 
-# check_dumps DIRECTORY...
+# check_dumps [--since=UNIX_TIME] DIRECTORY...: skips the files that were last modified before that time.
 check_dumps() {
+  since=0
+  case ${1:-} in --since=*) since=${1#*=} && shift ;; esac
+
   for tool in find head tail tr grep od; do program "$tool" >/dev/null; done
   files=$(find "$@" -maxdepth 2 -type f \( -name '*.sql' -o -name '*.sql.gz' -o -name '*dump*' -o -name '*.archive*' -o -name '*.bak' \)) ||
     unable "cannot list the files in $*"
 
   printf '%s\n' "$files" | while IFS= read -r file; do
-    if [ -r "$file" ]; then check_dump "$file"; fi
+    modified=$(stat -c %Y "$file" 2>/dev/null) || modified=$since
+    if [ -r "$file" ] && [ "$modified" -ge "$since" ]; then check_dump "$file"; fi
   done
 }

@@ -20,7 +20,7 @@ struct engine;
 enum engine_action {
   ENGINE_READY,               /* exits with 0 if the final server, not that of the first start, accepts connections; does not wait */
   ENGINE_CHECK,               /* [snapshot]: reads all data, and fails if it is corrupt. It may write, so it must run only in a sandbox */
-  ENGINE_CHECK_DUMPS,         /* DIRECTORY...: fails for a truncated dump. The engine may be NULL */
+  ENGINE_CHECK_DUMPS,         /* [--since=UNIX_TIME] DIRECTORY...: fails for a truncated dump. The engine may be NULL */
   ENGINE_FLUSH,               /* writes all acknowledged data to the volume */
   ENGINE_FIND_UNLOGGED,       /* warns with the name of a table whose rows a snapshot loses */
   ENGINE_FIND_UNLOGGED_AFTER, /* COMMAND...: runs the command first */
@@ -30,7 +30,7 @@ enum engine_action {
   ENGINE_IMPORT,              /* PostgreSQL only: loads the output of pg_dumpall from standard input */
   ENGINE_ACCEPT_MD5,          /* PostgreSQL only: lets users with MD5 password hashes log in */
   ENGINE_SHELL,               /* CLIENT_ARGUMENT... */
-  ENGINE_CHECK_RESTORE,       /* only reads: fails if the server has ignored the restored files; "unable" if it rejects the current password */
+  ENGINE_CHECK_RESTORE,       /* MOUNT...: only reads. Fails if the server has ignored the restored files; "unable" for a stale password */
 };
 
 struct engine_command {

@@ -15,7 +15,7 @@ static const struct {
   struct engine_hook hook;
 } hooks[] = {
     {"dump", {.title = "dumping the database"}},
-    {"flush", {.title = "flushing the database"}},
+    {"flush", {.title = "flushing the database", .flushes = true}},
     {"load", {.title = "loading the dump"}},
     {"load_partial", {.title = "loading the dump"}},
     {"find_unlogged", {.title = "looking for unlogged tables", .only_inspects = true}},

@@ -90,8 +90,10 @@ find_unlogged() {
 }
 
 find_unlogged_after() {
-  "$@"
+  hook_status=0
+  "$@" || hook_status=$?
   find_unlogged
+  return "$hook_status"
 }
 
 # A server that starts on a snapshot runs crash recovery, which empties unlogged tables.

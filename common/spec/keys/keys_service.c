@@ -155,7 +155,7 @@ static const struct spec_key service_backup_keys[] = {
     {KEY("pre_hook", REACH_NOTHING), .kind = SPEC_STRINGS, .read = spec_read_command,
      .help =
          "A command in a container of the service before its volumes are read, as a string of words or an array. No shell runs it. If it fails, so "
-         "does the backup."},
+         "does the backup, unless it is the unedited hook of an earlier template and the backup includes the data volume."},
     {KEY("max_pause", REACH_NOTHING), .kind = SPEC_DURATION, .field = "max_pause_ms", .min = 10, .max = 600 * 1000, .otherwise = "\"10s\"",
      .level = FEATURE_LEVEL_RECOVERY,
      .help = "The longest pause for a snapshot. If that is not enough, the backup reads the files while they are in use, and is inconsistent."},

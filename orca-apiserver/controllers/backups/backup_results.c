@@ -78,12 +78,12 @@ static void take_method(const struct backup_run *run, Model__Backup *b) {
   api_set_text(&b->engine, label->engine);
 }
 
-static void set_inconsistent(Model__Backup *b, const char *node, const char *cause) {
+static void set_inconsistent(Model__Backup *b, Model__BackupGap gap, const char *node, const char *cause) {
   char text[600];
-  AUTO_FREE char *whole = xasprintf("inconsistent: on %s, %s", node, cause);
+  AUTO_FREE char *whole = xasprintf("inconsistent%s: on %s, %s", gap == MODEL__BACKUP_GAP__GAP_HOOK ? " and without a new dump" : "", node, cause);
   api_text_copy(text, sizeof text, whole);
 
-  PB_SET(b, gap, MODEL__BACKUP_GAP__GAP_INCONSISTENT);
+  PB_SET(b, gap, gap);
   api_set_text(&b->gap_detail, text);
 }
 
@@ -99,12 +99,12 @@ static void take_gap(const struct backup_run *run, Model__Backup *b) {
   const Node__BackupResult *result = run->result;
   if (run->task->label->gap == MODEL__BACKUP_GAP__GAP_HOOK) /* a restore must know that the dump is outdated */
     PB_SET(b, gap, MODEL__BACKUP_GAP__GAP_HOOK);
-  else if (result->gap == MODEL__BACKUP_GAP__GAP_INCONSISTENT)
-    set_inconsistent(b, run->node, PB_STR(result->gap_detail));
+  else if (result->gap == MODEL__BACKUP_GAP__GAP_INCONSISTENT || result->gap == MODEL__BACKUP_GAP__GAP_HOOK)
+    set_inconsistent(b, result->gap, run->node, PB_STR(result->gap_detail));
   else if (result->gap)
     PB_SET(b, gap, MODEL__BACKUP_GAP__GAP_FILES);
   else if (backup_method_needs_snapshot(run->task->label->method, run->task->n_volumes) && !result->has_method)
-    set_inconsistent(b, run->node, "an earlier release takes no snapshots: finish `orcactl update`");
+    set_inconsistent(b, MODEL__BACKUP_GAP__GAP_INCONSISTENT, run->node, "an earlier release takes no snapshots: finish `orcactl update`");
   else if (!run->task->label->gap && *PB_STR(result->unchecked))
     set_lossy(b, result->unchecked);
   else
@@ -165,6 +165,8 @@ static void end_backup(const struct controller_context *ctx, const struct backup
     add_event(ctx, edit->txn, b, "backup.failed", "error", "failed", b->error);
   else if (b->gap)
     add_event(ctx, edit->txn, b, "backup.incomplete", "warn", "is not complete", backup_gap_reason(b));
+  else if (run->result && b->method == MODEL__BACKUP_METHOD__METHOD_SNAPSHOT && *PB_STR(run->result->gap_detail))
+    add_event(ctx, edit->txn, b, "backup.completed", "warn", "is complete, with a warning", run->result->gap_detail);
   else
     add_event(ctx, edit->txn, b, "backup.completed", "info", "is complete", "");
 }

@@ -123,6 +123,8 @@ const char *backup_gap_text(Model__BackupGap gap) {
 const char *backup_gap_reason(const Model__Backup *backup) {
   if (backup->gap == MODEL__BACKUP_GAP__GAP_HOOK && backup->method == MODEL__BACKUP_METHOD__METHOD_DUMP)
     return "no new dump was made, because the database was not running";
+  if (backup->gap == MODEL__BACKUP_GAP__GAP_HOOK && backup->method == MODEL__BACKUP_METHOD__METHOD_LIVE && !backup->gap_detail)
+    return "inconsistent and without a new dump";
   return backup->gap && backup->gap_detail ? backup->gap_detail : backup_gap_text(backup->gap);
 }
 

@@ -1,5 +1,6 @@
 """Databases without hooks are backed up under continuous writes, and restored on another node. Verification notices damaged data."""
 import dataclasses
+import os
 import pathlib
 
 import pytest
@@ -188,6 +189,39 @@ def test_a_dump_beside_the_data_files_is_reported_as_not_loaded(cluster):
     backup = db.back_up()
     assert "pre_hook was not loaded or tested" in verify(db, backup).stdout
     assert "pre_hook was not loaded" in cluster.ctl("backup", "restore", backup, "--yes", timeout=200).stderr
+
+
+@pytest.mark.long
+def test_old_files_of_an_application_are_not_checked_as_dumps(cluster):
+    app = Database(cluster, "redis", "app")
+    deploy(cluster, settings(local(cluster.dir / "disk")), app.service() + 'backup = { engine = "none", pre_hook = "touch -c /data/own.sql" }\n')
+    upload = pathlib.Path(folder_of(cluster, "app-data"), "schema.sql")
+    upload.write_text("-- PostgreSQL database dump\n")
+    os.utime(upload, (0, upload.stat().st_mtime - 60))
+
+    passed = verify(app, app.back_up())
+    assert passed.returncode == 0 and "truncation" not in passed.stdout, passed.stdout + passed.stderr
+
+    upload.rename(upload.with_name("own.sql"))
+    failed = verify(app, app.back_up())
+    assert failed.returncode == 1 and "own.sql is truncated" in failed.stderr, failed.stdout + failed.stderr
+
+
+@pytest.mark.long
+def test_a_failed_fallback_dump_matters_only_without_a_snapshot(cluster):
+    db = Database(cluster, "mariadb", "wordpress-db")
+    deploy(cluster, settings(local(cluster.dir / "disk")), db.service_with_template_hooks())
+    db.create_orders()
+    pathlib.Path(folder_of(cluster, "wordpress-dump"), "db.sql").symlink_to("missing/db.sql")
+
+    assert_verified(db, db.back_up())
+    assert "fallback dump failed" in cluster.api("GET", "/api/v1/events").text
+
+    cluster.deploy("shop", db.service_with_template_hooks() + 'max_pause = "10ms"\n')
+    with db.writing() as acknowledged:
+        wait_for(lambda: len(acknowledged) > 10, 90)
+        done = cluster.ctl("backup", "create", db.id, check=False, timeout=300)
+    assert done.returncode == 1 and "without a new dump" in done.stderr and "max_pause" in done.stderr, done.stdout + done.stderr
 
 
 def back_up_unlogged_rows(db):

@@ -9,12 +9,15 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "common/spec/engines/engine.h"
 #include "orca-keeper/backup/backup_core.h"
 #include "orca-keeper/backup/retention.h"
 #include "orca-keeper/backup/snapshot_tags.h"
 
 #define STEP(name) KEEPER__STEP_KIND__STEP_##name
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
+#define GAP(name) MODEL__BACKUP_GAP__GAP_##name
 #define DAY INT64_C(86400000)
 #define NOW (20000 * DAY)
 #define ID "1111111111111111111111111111111111111111111111111111111111111111"
@@ -130,6 +133,69 @@ static Node__BackupTask *snapshot_task(bool hooks) {
   return task;
 }
 
+static Node__BackupTask *engine_task(const char *engine, enum engine_action action) {
+  Node__BackupTask *task = snapshot_task(true);
+  struct engine_command command = engine_command(engine_by_name(engine), action, NULL, 0);
+
+  free_strings(task->rules->pre_hook, task->rules->n_pre_hook);
+  task->rules->pre_hook = command.argv;
+  task->rules->n_pre_hook = command.argc;
+  return task;
+}
+
+/* Takes the task. Checks the gap in the final tags and in the result, which reports a lossy backup as a warning. */
+static void expect_gap(Node__BackupTask *task, const struct answer *answers, Model__BackupGap gap) {
+  AUTO_PB Node__BackupSnapshot *saved = pb_new(&node__backup_snapshot__descriptor);
+  struct backup_core core;
+  backup_core_init(&core, task, known_configs);
+
+  while (!core.over) {
+    for (size_t i = 0; core.step.kind == STEP(SAVE) && i < core.step.n_words; i++)
+      snapshot_read_tag(core.step.words[i], saved);
+    if (core.step.kind == STEP(UNTAG)) {
+      AUTO_FREE char *tag = snapshot_gap_tag(saved->gap);
+      assert_string_equal(core.step.words[1], tag);
+      saved->gap = GAP(NONE);
+    }
+
+    bool scripted = answers->exit_code >= 0 && answers->kind == core.step.kind;
+    feed(&core, scripted ? answers++ : &(struct answer){.kind = core.step.kind});
+  }
+
+  assert_null(core.result->error);
+  assert_int_equal(saved->gap, gap);
+  assert_int_equal(core.result->unchecked ? GAP(LOSSY) : core.result->gap, gap);
+  backup_core_fini(&core);
+  pb_free(task);
+}
+
+static void test_a_snapshot_needs_its_flush_but_not_its_fallback_dump(void **state) {
+  (void)state;
+  const struct answer failed = {STEP(PRE_HOOK), .exit_code = 1};
+  const struct answer unlogged = {STEP(PRE_HOOK), .exit_code = 1, .errors = "denied orca-warning: sessions is unlogged"};
+
+  expect_gap(engine_task("redis", ENGINE_FLUSH), ANSWERS(failed), GAP(INCONSISTENT));
+  expect_gap(engine_task("mongodb", ENGINE_DUMP), ANSWERS(failed), GAP(NONE));
+  expect_gap(snapshot_task(true), ANSWERS(failed), GAP(NONE));
+  expect_gap(engine_task("postgres", ENGINE_FIND_UNLOGGED_AFTER), ANSWERS(unlogged), GAP(LOSSY));
+}
+
+static void test_a_live_backup_records_that_its_dump_is_stale(void **state) {
+  (void)state;
+  const struct answer no_dump = {STEP(PRE_HOOK), .exit_code = 1};
+  const struct answer no_snapshot = {STEP(SNAPSHOT), .exit_code = 1};
+  const struct answer changed = {STEP(CHECK_UNCHANGED), .exit_code = 1};
+
+  expect_gap(engine_task("mongodb", ENGINE_DUMP), ANSWERS(no_snapshot, changed), GAP(INCONSISTENT));
+  expect_gap(engine_task("mongodb", ENGINE_DUMP), ANSWERS(no_dump, no_snapshot, changed), GAP(HOOK));
+  expect_gap(engine_task("mongodb", ENGINE_DUMP), ANSWERS(no_dump, no_snapshot), GAP(NONE));
+
+  Node__BackupTask *stopped = snapshot_task(false);
+  stopped->rules = pb_new(&model__service_backup__descriptor);
+  stopped->rules->dump_volume = xstrdup("dump");
+  expect_gap(stopped, ANSWERS(no_snapshot, changed), GAP(HOOK));
+}
+
 static void test_inconsistency_overrides_a_missing_image_volume(void **state) {
   (void)state;
   Node__BackupTask *task = snapshot_task(false);
@@ -161,7 +227,7 @@ static void test_a_failed_snapshot_or_flush_still_gives_a_backup(void **state) {
          "SNAPSHOT START READ_CONFIG UNLOCK SAVE CHECK_UNCHANGED LIST REMOVE", NULL);
 
   /* Unchanged files do not make up for the flush. */
-  expect(snapshot_task(true), ANSWERS({STEP(PRE_HOOK), .exit_code = 1}, {STEP(SNAPSHOT), .exit_code = 1}),
+  expect(engine_task("redis", ENGINE_FLUSH), ANSWERS({STEP(PRE_HOOK), .exit_code = 1}, {STEP(SNAPSHOT), .exit_code = 1}),
          "PRE_HOOK SNAPSHOT START READ_CONFIG UNLOCK SAVE CHECK_UNCHANGED LIST REMOVE POST_HOOK", NULL);
 }
 
@@ -369,6 +435,8 @@ static void test_retention(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_hooks),
+      cmocka_unit_test(test_a_snapshot_needs_its_flush_but_not_its_fallback_dump),
+      cmocka_unit_test(test_a_live_backup_records_that_its_dump_is_stale),
       cmocka_unit_test(test_a_failed_snapshot_or_flush_still_gives_a_backup),
       cmocka_unit_test(test_inconsistency_overrides_a_missing_image_volume),
       cmocka_unit_test(test_tags_carry_every_gap_and_method),

@@ -207,6 +207,7 @@ static void a_restore_follows_the_backup(void **state) {
       {DUMP, METHOD(SNAPSHOT), GAP(NONE), RESTORE_FILES},
       {OWN_HOOKS, METHOD(LIVE), GAP(INCONSISTENT), RESTORE_FILES},
       {TEMPLATE, METHOD(LIVE), GAP(INCONSISTENT), RESTORE_PARTIAL_DUMP},
+      {TEMPLATE, METHOD(LIVE), GAP(HOOK), RESTORE_FILES},
       {TEMPLATE, METHOD(LIVE), GAP(NONE), RESTORE_FILES},
       {BACKUP "restore_hook = 'reindex'", METHOD(SNAPSHOT), GAP(NONE), RESTORE_HOOK},
       {OWN_HOOKS, METHOD(UNKNOWN), GAP(NONE), RESTORE_HOOK},
@@ -243,8 +244,19 @@ static void a_restore_follows_the_backup(void **state) {
   assert_int_equal(restore_rules_check(&rules, &err), -1);
 }
 
+static void a_skipped_template_hook_still_declares_its_dump(void **state) {
+  (void)state;
+  AUTO_SET set = parse("postgres:16", TEMPLATE "post_hook = 'notify'", NULL);
+  struct backup_rules rules = backup_rules_of(set.services[0]);
+  AUTO_PB Model__ServiceBackup *hooks = backup_rules_hooks(&rules, false);
+
+  assert_int_equal(hooks->n_pre_hook, 0);
+  assert_string_equal(PB_STR(hooks->dump_volume), "dump");
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test(a_skipped_template_hook_still_declares_its_dump),
       cmocka_unit_test(servers_are_recognized_and_clients_are_not),
       cmocka_unit_test(a_random_script_is_a_server_only_if_it_starts_one),
       cmocka_unit_test(only_the_last_path_component_of_a_random_image_decides),
