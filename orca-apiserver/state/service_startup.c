@@ -57,6 +57,13 @@ static struct startup judge_instance(const Model__ServiceSpec *spec, const Model
       return (struct startup){.result = STARTUP_PENDING};
   }
 
+  /* After a failed pull, the image may still come from another node. */
+  if (status->phase == PHASE(PULLING) && !status->ended_ms) {
+    struct startup pulling = not_started(timed_out, "its image is still being pulled");
+    pulling.attempted = status->restarts;
+    return pulling;
+  }
+
   /* Failed attempts to create the container count as restarts too. */
   if (!status->ended_ms && status->phase != PHASE(RUNNING)) {
     bool stuck = status->restarts || status->phase == PHASE(WAITING) || status->phase == PHASE(FAILED);

@@ -142,13 +142,23 @@ static const char *name_in_snapshot(const struct backup_order *o, const Model__V
   return !use || !*PB_STR(use->to) ? record->name : *PB_STR(use->volume) ? use->volume : o->backup->volumes[0];
 }
 
+static const char *host_path_target(const Model__ServiceSpec *spec, const char *volume) {
+  for (size_t i = 0; spec && i < spec->n_mounts; i++) {
+    char name[VOLUME_NAME_MAX];
+    volume_name_of_host_path(PB_STR(spec->mounts[i]->source), name);
+    if (strcmp(name, volume) == 0)
+      return spec->mounts[i]->target;
+  }
+  return NULL;
+}
+
 static void add_volumes(const struct backup_order *o, const Model__ServiceSpec *spec, Node__BackupTask *task) {
   for (size_t i = 0; !o->group && o->backup && i < o->backup->n_volumes; i++) {
     const Model__Volume *volume = api_spec_volume(spec, o->backup->volumes[i]);
     for (size_t k = 0; volume && volume->subpath && k < spec->n_volumes; k++) /* verify_hook gets the whole volume */
       if (strcmp(PB_STR(spec->volumes[k]->source), o->backup->volumes[i]) == 0 && !spec->volumes[k]->subpath)
         volume = spec->volumes[k];
-    add_volume(task, o->backup->volumes[i])->target = xstrdup(volume ? volume->target : NULL);
+    add_volume(task, o->backup->volumes[i])->target = xstrdup(volume ? volume->target : host_path_target(spec, o->backup->volumes[i]));
   }
   for (size_t i = 0; o->group && i < o->group->count; i++) {
     const Model__VolumeRecord *record = o->group->records[i];

@@ -90,6 +90,8 @@ int cmd_backup_create(struct ctl *ctl) {
 int cmd_backup_verify(struct ctl *ctl) {
   char path[512];
   struct err err;
+  if (strchr(ctl->argv[0], '/'))
+    return ctl_error(ctl, ERR_NOT_FOUND, "specify a backup ID: `orcactl backup list %.130s` prints them", ctl->argv[0]);
   if (backup_path(ctl->argv[0], "/verify", path, &err) < 0 || api_call(ctl, "POST", path, NULL, NULL, &err) < 0)
     return ctl_fail(ctl, &err);
   return backup_follow(ctl, ctl->argv[0], "verify", "every byte was read, and the restored files are the same");

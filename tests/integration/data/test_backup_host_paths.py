@@ -19,7 +19,7 @@ def image():
 
 def deploy_box(c, volumes=(), more="", target="disk"):
     box = c.dir / "box"
-    more += f'\nmounts = ["{box}:/box", "{c.dir}/unlisted:/unlisted"]\nbackup = {{ host_paths = ["{box}"] }}\ndeploy = {{ min_ready = "0s" }}'
+    more += f'\nmounts = ["{box}:/box", "{c.dir}/unlisted:/unlisted"]\nbackup = {{ host_paths = ["{box}"], verify_hook = "cat /box/words" }}\ndeploy = {{ min_ready = "0s" }}'
     deploy(c, settings(local(c.dir / target)) + f'[policy]\nallow_host_paths = ["{c.dir}"]\n', service(IMAGE, volumes=volumes, more=more))
     return box, str(box).replace("/", ":")
 
