@@ -26,6 +26,18 @@ static bool runs_on(const struct api_cache *cache, const Model__Service *service
   return false;
 }
 
+/* A later container without the named volume may have newer data that its node has yet to report. */
+static bool is_superseded(const struct api_cache *cache, const Model__ImageVolume *volume) {
+  struct api_records all = api_records_of(cache, API_INSTANCES, volume->project, volume->service);
+
+  for (const Model__Instance *instance; volume->retired_ms && (instance = api_next(&all));) {
+    const Model__ServiceSpec *spec = api_spec(cache, instance->project, instance->service, instance->revision);
+    if (spec && !instance->job && instance->number > volume->instance && !spec_volume_at(spec, volume->path))
+      return true;
+  }
+  return false;
+}
+
 static bool is_new(const struct volume_edit *edit, const char *project, const char *name) {
   return !volume_exists(volume_get(edit->cache, project, name, "", NULL)) && !volume_slots(edit->cache, project, name).count &&
          !volume_edit_has(edit, project, name, "");
@@ -99,7 +111,7 @@ static bool adopt_as_active(struct volume_edit *edit, const struct image_volume_
     return spec_keeps_image_volume(spec, volume->path) && add_to_service(edit, c, service, mod);
 
   bool has_other_source = named->copy_from || volume_with_seed(edit->cache, volume->project, named->source);
-  if (!is_plain(named) || has_other_source || !is_new(edit, volume->project, named->source))
+  if (!is_plain(named) || has_other_source || is_superseded(edit->cache, volume) || !is_new(edit, volume->project, named->source))
     return false;
   create_record(edit, c, named->source);
   return true;

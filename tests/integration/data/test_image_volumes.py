@@ -319,3 +319,14 @@ def test_a_protected_volume_is_deleted_when_it_expires(c):
         c.ctl("job", "run", "shop/once")
     wait_for(lambda: not docker_get(f"/volumes/{first}"), 90, every=1)
     wait_for(lambda: [sum(mount["Type"] == "volume" for mount in guard["Mounts"]) for guard in guards(c)] == [20])
+
+
+def test_a_new_volume_takes_over_the_last_containers_data_even_if_that_is_written_on_exit(c):
+    plain(c, 1)
+    write(c, "earlier", WORDS)
+    saves_on_exit = f'command = ["sh", "-c", "trap \'echo late >{WORDS}; exit\' TERM; sleep 9999 & wait"]'
+    c.deploy("shop", service(IMAGE, volumes=(), more=QUICK + saves_on_exit).replace("SIGKILL", "SIGTERM"))
+    wait_for(lambda: "volume.image_kept" in c.ctl("events").stdout, 60, every=0.5)
+
+    c.deploy("shop", service(IMAGE, more=QUICK).replace(":/data", ":/srv/data"))
+    assert read(c, WORDS) == "late"
