@@ -5,7 +5,6 @@
  *   RUNNING   bytes go both ways
  *   ENDED     Docker has closed the stream: its exit code is asked for until there is one, then said
  *   HANGUP    nobody listens any more (call is NULL): the process is ended, in all states it may have got into */
-#include "orca-agent/exec/exec_create.h"
 #include "orca-agent/exec/exec_session.h"
 
 #include <errno.h>
@@ -29,6 +28,7 @@
 #include "orca-agent/exec/exec_marks.h"
 #include "orca-agent/exec/exec_process.h"
 #include "orca-agent/exec/exec_request.h"
+#include "orca-agent/exec/exec_create.h"
 #include "orca-agent/exec/pipe_session.h"
 #include "orca-agent/replies.h"
 #include "orca-agent/volumes/volume_hold.h"

@@ -164,9 +164,9 @@ def test_a_session_on_a_terminal(cluster):
 
 
 def asked_size(t):
-    t.type(b"echo S$(stty size)E\n")
-    t.expect(b"stty size)E")
-    t.expect(b"S")
+    # The shell redraws its input after a resize, so only the output is matched.
+    t.type(b"echo size-$((40 + 2))=$(stty size)E\n")
+    t.expect(b"size-42=")
     end = time.monotonic() + 5
     while b"E" not in t.got and time.monotonic() < end:
         t.got += os.read(t.fd, 65536)
