@@ -55,6 +55,26 @@ static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct
   controller_run_within(&s->owner->controller, SOON);
 }
 
+/* Copies of a manually built image have no tag, so the tag is lost with the node that built it. The image in use then stays. */
+static void find_previous_image(const struct controller_context *ctx, const Model__Revision *revision, size_t container,
+                                struct image_finding *finding, struct storec_txn *txn) {
+  const Model__Rollout *rollout = api_cache_rollout(ctx->cache, revision->project, revision->name);
+  const Model__Revision *previous =
+      api_cache_revision(ctx->cache, revision->project, revision->name, rollout ? rollout->stable_revision : revision->number - 1);
+  if (!previous || !previous->spec || container > previous->spec->n_containers || *finding->local || finding->is_resolved ||
+      !image_finding_needs_registry(finding))
+    return;
+  if (strcmp(container_image(previous->spec, container), finding->name) != 0 || !revision_manual_image_id(ctx->cache, previous, container))
+    return;
+
+  const Model__RevisionStatus *status = api_cache_revision_status(ctx->cache, previous->project, previous->name, previous->number);
+  api_text_copy(finding->local, sizeof finding->local, revision_resolved_image(status, container_name(previous->spec, container)));
+  api_text_copy(finding->local_node, sizeof finding->local_node, PB_STR(status->node));
+  writer_service_event(ctx->writer, txn, NULL, "image.not_pulled", revision->project, revision->name,
+                       "no registry or connected node has the tag %.200s, so the image of revision %llu stays", finding->name,
+                       (unsigned long long)previous->number);
+}
+
 static void resolve_local_images(const struct controller_context *ctx, const Model__Revision *revision, const struct image_finding *findings,
                                  struct storec_txn *txn) {
   const Model__ServiceSpec *spec = revision->spec;
@@ -65,16 +85,18 @@ static void resolve_local_images(const struct controller_context *ctx, const Mod
   Model__RevisionStatus *status = api_copy_or_new(api_record_at(ctx->cache, API_REVISION_STATUS, key, &mod), &model__revision_status__descriptor);
   size_t size = status->n_containers;
   for (size_t n = 0; n <= spec->n_containers; n++) {
-    if (!image_finding_is_local(&findings[n]) || revision_resolved_image(status, container_name(spec, n)))
+    struct image_finding finding = findings[n];
+    find_previous_image(ctx, revision, n, &finding, txn);
+    if (!image_finding_is_local(&finding) || revision_resolved_image(status, container_name(spec, n)))
       continue;
     changed = true;
     if (n) {
       Model__Pair *pair = ARRAY_PUSH(status->containers, status->n_containers, size) = pb_new(&model__pair__descriptor);
       pair->key = xstrdup(container_name(spec, n));
-      pair->value = xstrdup(findings[n].local);
+      pair->value = xstrdup(finding.local);
     } else {
-      api_set_text(&status->image, findings[n].local);
-      api_set_text(&status->node, findings[n].local_node);
+      api_set_text(&status->image, finding.local);
+      api_set_text(&status->node, finding.local_node);
       PB_SET(status, resolved_ms, controller_now_ms(ctx));
     }
   }

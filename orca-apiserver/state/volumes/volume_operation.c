@@ -157,6 +157,8 @@ static void switch_copies(struct volume_edit *edit, const struct volume_group *g
     if (op->saved)
       volume_set_replaced(edit, record, op->saved, op->id, true);
     discard_new_copies(edit, record); /* what was written back */
+    if (record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH && op->work == MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH && !op->into)
+      PB_SET(record, unwritten, true); /* after a reset, the node may create the directory */
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);
     api_set_text(&record->renamed_to, NULL);
     announce_switch(edit, record, group->records[i]);

@@ -103,3 +103,19 @@ def test_a_shared_volume_in_another_services_backup_is_not_reported_as_missing(c
     cluster.ctl("backup", "create", "shop/web")
     report = " ".join(cluster.ctl("doctor", check=False).stdout.split())
     assert "shop/db has no backup of its own" in report and "shop/data has no backup" not in report
+
+
+def test_a_reset_host_path_is_created_on_its_new_node(cluster):
+    c, box = cluster, cluster.dir / "box"
+    n2 = c.join("n2")
+    c.ctl("node", "drain", "n1", "--yes")
+    deploy(c, f'[cluster]\nname = "test"\n[policy]\nallow_host_paths = ["{c.dir}"]\n', service(IMAGE, volumes=(), more=f'mounts = ["{box}:/box"]'))
+    write(c, "lost", "/box/words")
+    n2.cut_power()
+    box.rename(c.dir / "lost")
+    c.ctl("node", "undrain", "n1")
+    c.ctl("node", "rm", "n2", "--force", "--yes")
+
+    c.ctl("volume", "reset", "shop/" + str(box).replace("/", ":"), "--yes", timeout=200)
+    write(c, "new", "/box/words")
+    assert (box / "words").read_text() == "new\n"

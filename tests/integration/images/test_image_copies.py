@@ -223,6 +223,9 @@ def test_a_manually_loaded_image_is_copied_and_backed_up(site):
     site.wait_until_ready_on("manual", ["n3"])
     assert "n3" in site.holders(image.id)
 
+    c.deploy("shop", f'[[service]]\nname = "manual"\nimage = "{name}"\nenv = {{ CHANGED = "1" }}\n{COMMON}', timeout=120)
+    assert "the image of revision 1 stays" in c.api("GET", "/api/v1/events").text
+
 
 class ContainerdEngine(FakeEngine):
     def changed(self, method, path):
