@@ -270,7 +270,10 @@ min_ready = "0s"
     done = shared.ctl("queue", "push", "order", "x", check=False)
     assert done.returncode == 1 and 'no service has the trigger "queue:order"' in done.stderr
     lines = ["queue:orders attempt 1: one", "queue:orders attempt 3: fail", "cron:* * * * * * attempt 1: ", 'event:service.scaled attempt 1: {"time"']
-    wait_for(lambda: all(line in shared.ctl("logs", "worker").stdout for line in lines), message=f"{lines} in the log")
+    try:
+        wait_for(lambda: all(line in shared.ctl("logs", "worker").stdout for line in lines), message=f"{lines} in the log")
+    finally:
+        print(shared.ctl("logs", "worker").stdout)  # pytest shows it after a failure
     wait_for(lambda: "orders" not in shared.ctl("queue", "list").stdout, message="taken messages are gone")
     lines = [line.split() for line in shared.api("GET", "/metrics").text.splitlines()]
     delivered, failed, seconds = (next(float(value) for name, *_, value in lines if name == f'orca_trigger_{what}_total{{project="work",service="worker"}}')

@@ -39,6 +39,9 @@ int main(int argc, char **argv) {
   if (getenv("ORCA_TRIGGER")) { /* a message that says "fail" fails twice */
     size_t n = fread(body, 1, sizeof body - 1, stdin);
     body[n] = 0;
+    /* One write for the line, so that a concurrent call cannot split it. */
+    static char line[4096];
+    setvbuf(stderr, line, _IOFBF, sizeof line);
     fprintf(stderr, "%s attempt %s: %s\n", getenv("ORCA_TRIGGER"), getenv("ORCA_ATTEMPT"), body);
     return strcmp(body, "fail") == 0 && atoi(variable("ORCA_ATTEMPT")) < 3 ? 5 : 0;
   }
