@@ -214,7 +214,7 @@ static void on_listed(void *arg, const struct exec_result *result) {
     on_end(s);
 }
 
-/* Each run of restic first derives its key on one core, so the listing takes no extra time here. */
+/* Lists the snapshots in parallel with the save, so that restic's two slow key derivations overlap. */
 static void save_and_list(struct backup_engine_step *s, const char *container) {
   Keeper__BackupStep list = KEEPER__BACKUP_STEP__INIT;
   PB_SET(&list, kind, KEEPER__STEP_KIND__STEP_LIST);

@@ -79,7 +79,7 @@ static void remove_obsolete(struct prune_guard *guard) {
   docker_ask(guard->a->docker, on_removed, guard, QUICK, NULL, "DELETE", "/containers/%s?force=1", json_as_text(id));
 }
 
-/* No container starts on a full disk, where deleting a volume must still work. */
+/* On a full disk the new guard container cannot start. The old one is still removed if a volume deletion waits for that. */
 static void on_started(void *arg, const char *id, const char *error) {
   struct prune_guard *guard = arg;
   (void)id;

@@ -105,7 +105,7 @@ static void finish(struct reading *r) {
   report_tail(w->a, &act, lines.text, lines.len);
 }
 
-/* On a busy node Docker timestamps a line long after the exit. Only a later start can make it a line of another run. */
+/* Docker may timestamp a log line after the container's exit. Such a line belongs to another run only if the container has restarted. */
 static bool may_have_restarted(const struct reading *r) {
   const struct agent_instance *i = agent_core_find(&r->all->a->core, r->act.instance);
   if (!i)
