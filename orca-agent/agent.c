@@ -39,6 +39,7 @@
 #include "orca-agent/node/usage.h"
 #include "orca-agent/keeper/verdicts.h"
 #include "orca-agent/snapshots/snapshot.h"
+#include "orca-agent/volumes/prune_guard.h"
 #include "orca-agent/volumes/seed_upload.h"
 #include "orca-agent/wasm/wasm_image.h"
 #include "orca-agent/volumes/volume_list.h"
@@ -223,7 +224,8 @@ int agent_open(struct agent *a, struct daemon *d, struct err *err) {
   a->usage = usage_open(a);
   a->checks = node_checks_open(a, keeper_is_connected);
   a->packages = packages_open(a);
-  a->image_volumes = image_volumes_open(a, volume_list_refresh);
+  a->prune_guard = prune_guard_new(a);
+  a->image_volumes = image_volumes_open(a, volume_list_refresh, prune_guard_delete);
   a->snapshot_store = snapshot_store_open(a->loop, a->docker, &a->core);
   a->backups = backup_relay_open(a);
   a->image_backup = image_backup_open(&(struct image_backup_context){a->loop, files_dir(a->files), master_connection, on_images_prepared, a});
@@ -273,6 +275,7 @@ void agent_close(struct agent *a) {
   volume_pauses_close(a);
   image_volumes_close(a->image_volumes);
   a->image_volumes = NULL;
+  prune_guard_free(a->prune_guard);
   snapshot_free(a->backup_snapshot);
   snapshot_store_close(a->snapshot_store);
   image_backup_close(a->image_backup);

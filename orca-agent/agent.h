@@ -60,6 +60,7 @@ struct agent {
   struct snapshot *backup_snapshot; /* of the current task; NULL: none */
   struct snapshot_store *snapshot_store;
   struct image_volumes *image_volumes;
+  struct prune_guard *prune_guard;
   struct volume_list *volume_list;
   struct volume_tasks *volume_tasks;
   struct volume_hold *volume_holds;

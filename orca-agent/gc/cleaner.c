@@ -14,6 +14,7 @@
 #include "orca-agent/gc/disk_usage.h"
 #include "orca-agent/pushes/layer_files.h"
 #include "orca-agent/replies.h"
+#include "orca-agent/volumes/prune_guard.h"
 
 #define SCHEDULE "0 0 */4 * * *"
 #define USAGE_TIMEOUT (600 * NS_PER_SEC) /* Docker reads every file of every volume */
@@ -225,8 +226,10 @@ static void remove_next(struct cleaning *run) {
   const struct gc_item *item = &run->usage.items[run->at];
   if (item->kind == GC_IMAGE)
     remove_name(run);
+  else if (item->kind == GC_VOLUME)
+    prune_guard_delete(run->cleaner->a, item->id, REMOVE_TIMEOUT, NULL, on_removed, run);
   else
-    remove_item(run, item->kind == GC_VOLUME ? "volumes" : "containers", item->id);
+    remove_item(run, "containers", item->id);
 }
 
 /* ---- choosing ---- */

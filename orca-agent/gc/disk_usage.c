@@ -6,9 +6,11 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/image_ref.h"
 #include "common/json.h"
 #include "orca-agent/docker/docker_parse.h"
+#include "orca-agent/volumes/prune_guard.h"
 #include "orca-agent/volumes/volume_docker.h"
 
 static uint64_t bytes_of(const json_t *object, const char *key) {
@@ -121,11 +123,27 @@ const char *disk_usage_image_name(const struct disk_usage *u, const char *id, si
 
 /* ---- volumes and containers ---- */
 
-static void read_volume(struct gc_item *item, const json_t *volume, const struct agent_core *core, struct gc_record *record, int64_t now_ms) {
+/* Returns a new object: name of a volume → number of prune guards that mount it. */
+static json_t *count_guards(const json_t *containers) {
+  json_t *counts = allocated(json_object());
+  json_each(container, containers) {
+    if (!prune_guard_is_container(container))
+      continue;
+
+    json_each(mount, json_object_get(container, "Mounts")) {
+      const char *name = json_text(mount, "Name");
+      json_object_set_new(counts, name, json_integer(json_int(counts, name) + 1));
+    }
+  }
+  return counts;
+}
+
+static void read_volume(struct gc_item *item, const json_t *volume, const json_t *guards, const struct agent_core *core, struct gc_record *record,
+                        int64_t now_ms) {
   char key[400];
   const json_t *usage = json_object_get(volume, "UsageData"), *labels = json_object_get(volume, "Labels");
   *item = (struct gc_item){.kind = GC_VOLUME, .id = json_text(volume, "Name"), .bytes = bytes_of(usage, "Size"), .used_ms = now_ms};
-  item->in_use = !usage || json_int(usage, "RefCount") != 0;
+  item->in_use = !usage || json_int(usage, "RefCount") != json_int(guards, item->id);
   item->ours = is_ours(core, labels) && *json_text(labels, AGENT_LABEL_VOLUME) && *json_text(labels, AGENT_LABEL_PROJECT);
   snprintf(key, sizeof key, "volume:%.300s", item->id);
   if (item->ours)
@@ -196,11 +214,12 @@ int disk_usage_read(struct disk_usage *ret, json_t *answer, const struct agent_c
   ret->answer = json_incref(answer);
   for (size_t i = 0; i < record->count; i++)
     record->list[i].exists = false;
+  AUTO_JSON json_t *guards = count_guards(json_object_get(answer, "Containers"));
   struct gc_item *to = ret->items;
   for (size_t i = 0; i < ret->images; i++)
     read_image(to++, json_array_get(json_object_get(answer, "Images"), i), core, record, now_ms);
   for (size_t i = 0; i < ret->volumes; i++)
-    read_volume(to++, json_array_get(json_object_get(answer, "Volumes"), i), core, record, now_ms);
+    read_volume(to++, json_array_get(json_object_get(answer, "Volumes"), i), guards, core, record, now_ms);
   for (size_t i = 0; i < ret->containers; i++)
     read_container(to++, json_array_get(json_object_get(answer, "Containers"), i), core, record, now_ms);
   mark_parents(ret);

@@ -10,7 +10,6 @@
 #include "common/log.h"
 #include "common/spec/rules/spec_image_volumes.h"
 #include "orca-agent/image_volumes/ledger.h"
-#include "orca-agent/image_volumes/prune_guard.h"
 #include "orca-agent/image_volumes/write_tool.h"
 #include "orca-agent/tools/tool_answer.h"
 
@@ -34,12 +33,12 @@ struct waiter {
 struct image_volumes {
   struct agent *a;
   uint64_t (*refresh)(struct agent *a);
+  image_volume_delete_fn *delete_protected;
   char *path, tool[AGENT_NAME_MAX];
   Model__ImageVolumes *ledger;
   json_t *populated; /* id of a container that has not been inspected yet → when its creation finished */
   struct loop_timer timer;
   struct waiter *waiters;
-  struct prune_guard *guard;
   bool unsaved;
 
   json_t *scanned; /* {name, retired} of each volume in the running tool; NULL: none runs */
@@ -218,20 +217,6 @@ static void on_killed(void *arg, const struct docker_reply *reply) {
 
 /* ---- deletion ---- */
 
-static void protect_written(struct image_volumes *all) {
-  json_t *names = allocated(json_object());
-  for (size_t i = 0; i < all->ledger->n_list; i++)
-    if (all->ledger->list[i]->written)
-      json_object_set_new(names, all->ledger->list[i]->name, json_true());
-
-  prune_guard_protect(all->guard, names);
-}
-
-void image_volumes_release(struct image_volumes *all, const char *name, docker_done_fn *done, void *arg) {
-  protect_written(all); /* after a start of the agent, the guard may not know the other volumes yet */
-  prune_guard_release(all->guard, name, done, arg);
-}
-
 void image_volumes_forget(struct image_volumes *all, const char *name) {
   Model__ImageVolume *volume = all ? ledger_find(all->ledger, name) : NULL;
   if (!volume)
@@ -249,16 +234,10 @@ static void on_deleted(void *arg, const struct docker_reply *reply) {
     log_warn("an expired image volume was not removed", "volume", deletion->name, "error", reply->message);
 }
 
-static void delete_now(struct deletion *deletion) {
-  docker_ask(deletion->all->a->docker, on_deleted, deletion, QUICK, NULL, "DELETE", "/volumes/%s", deletion->name);
-}
-
-/* The guard logs its failures, and the next step retries. */
-static void on_released(void *arg, const struct docker_reply *reply) {
-  AUTO_FREE struct deletion *deletion = arg;
+static bool is_still_unadopted(void *arg) {
+  const struct deletion *deletion = arg;
   const Model__ImageVolume *volume = ledger_find(deletion->all->ledger, deletion->name);
-  if (reply->code == ERR_NONE && volume && !volume->adopted_as)
-    delete_now(TAKE(deletion));
+  return volume && !volume->adopted_as;
 }
 
 /* Without a master the agent cannot know whether a written volume has been adopted. */
@@ -275,9 +254,9 @@ static void delete_expired(struct image_volumes *all) {
     deletion->all = all;
     snprintf(deletion->name, sizeof deletion->name, "%s", volume->name);
     if (volume->written)
-      image_volumes_release(all, volume->name, on_released, deletion);
+      all->delete_protected(all->a, volume->name, QUICK, is_still_unadopted, on_deleted, deletion);
     else
-      delete_now(deletion);
+      docker_ask(all->a->docker, on_deleted, deletion, QUICK, NULL, "DELETE", "/volumes/%s", volume->name);
   }
 }
 
@@ -295,7 +274,6 @@ static void step(void *arg) {
     delete_expired(all);
 
   mark_databases(all);
-  protect_written(all);
 
   if (!all->scanned && (all->outdated || now >= all->next_scan)) {
     start_scan(all);
@@ -417,10 +395,10 @@ const Model__ImageVolume *image_volumes_find(const struct image_volumes *all, co
   return all ? ledger_find(all->ledger, name) : NULL;
 }
 
-struct image_volumes *image_volumes_open(struct agent *a, uint64_t (*refresh)(struct agent *a)) {
+struct image_volumes *image_volumes_open(struct agent *a, uint64_t (*refresh)(struct agent *a), image_volume_delete_fn *delete_protected) {
   struct image_volumes *all = xmalloc(sizeof *all);
   *all = (struct image_volumes){.a = a, .refresh = refresh, .populated = allocated(json_object()), .timer = {.cb = step, .arg = all}};
-  all->guard = prune_guard_new(a);
+  all->delete_protected = delete_protected;
   all->path = xasprintf("%s/image-volumes", files_dir(a->files));
   snprintf(all->tool, sizeof all->tool, "orca-%s-%s-image-volumes", a->core.cluster8, a->core.node);
 
@@ -445,7 +423,6 @@ void image_volumes_close(struct image_volumes *all) {
 
   loop_timer_cancel(all->a->loop, &all->timer);
   json_decref(all->populated);
-  prune_guard_free(all->guard);
   pb_free(all->ledger);
   free(all->path);
   free(all);

@@ -11,13 +11,17 @@
 
 #include <jansson.h>
 
-#include "orca-agent/docker/docker.h"
 #include "orca-agent/core/core.h"
+#include "orca-agent/docker/docker.h"
 
 struct agent;
 
+/* See prune_guard_delete(). */
+typedef void image_volume_delete_fn(struct agent *a, const char *volume, int64_t timeout_ns, bool (*confirm)(void *arg), docker_done_fn *done,
+                                    void *arg);
+
 /* refresh updates the node's report after a change. */
-struct image_volumes *image_volumes_open(struct agent *a, uint64_t (*refresh)(struct agent *a));
+struct image_volumes *image_volumes_open(struct agent *a, uint64_t (*refresh)(struct agent *a), image_volume_delete_fn *delete_protected);
 void image_volumes_close(struct image_volumes *all); /* after Docker's calls have ended */
 
 /* These take Docker's responses about the containers of this node. instance may be NULL. */
@@ -34,8 +38,5 @@ void image_volumes_forget(struct image_volumes *all, const char *name); /* the v
 
 bool image_volumes_exist(const struct image_volumes *all);
 const Model__ImageVolume *image_volumes_find(const struct image_volumes *all, const char *name); /* borrowed; NULL: it is not tracked */
-
-/* Allows Docker to delete an adopted volume. `all` must not be NULL. */
-void image_volumes_release(struct image_volumes *all, const char *name, docker_done_fn *done, void *arg);
 
 #endif

@@ -14,8 +14,8 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "orca-agent/image_volumes/image_volumes.h"
-#include "orca-agent/image_volumes/prune_guard.h"
 #include "orca-agent/tools/tool_container.h"
+#include "orca-agent/volumes/prune_guard.h"
 
 #define QUICK (60 * NS_PER_SEC)
 #define LONGEST (24 * 3600 * NS_PER_SEC)
@@ -140,7 +140,7 @@ static void on_leftover_removed(void *arg, const struct docker_reply *reply) {
   if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND)
     finish(c, reply->code, reply->message);
   else
-    docker_ask(c->a->docker, on_dropped, c, QUICK, NULL, "DELETE", "/volumes/%s", c->to);
+    prune_guard_delete(c->a, c->to, QUICK, NULL, on_dropped, c);
 }
 
 /* With half of the data, or none. The container of an interrupted copy still has it. */
@@ -153,7 +153,7 @@ static const char *first_writer(const json_t *containers) {
   json_each(container, containers) {
     const char *name = json_as_text(json_array_get(json_object_get(container, "Names"), 0));
     name += *name == '/';
-    if (strncmp(name, PRUNE_GUARD_PREFIX, strlen(PRUNE_GUARD_PREFIX)) != 0)
+    if (!prune_guard_is_container(container))
       return name;
   }
   return NULL;

@@ -7,10 +7,10 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
-#include "common/spec/rules/spec_image_volumes.h"
 #include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/volumes/host_directory.h"
+#include "orca-agent/volumes/prune_guard.h"
 
 #define QUICK (60 * NS_PER_SEC)
 #define LONGEST (24 * 3600 * NS_PER_SEC)
@@ -149,14 +149,6 @@ static void on_source(void *arg, const struct docker_reply *reply) {
 
 /* ---- tasks ---- */
 
-static void on_released(void *arg, const struct docker_reply *reply) {
-  struct run *run = arg;
-  if (reply->code == ERR_NONE || reply->code == ERR_NOT_FOUND)
-    docker_ask(run->a->docker, on_last_call, run, LONGEST, NULL, "DELETE", "/volumes/%s", run->name);
-  else
-    finish(run, reply->message);
-}
-
 static void on_leftover_removed(void *arg, const struct docker_reply *reply) {
   struct run *run = arg;
   const Node__VolumeTask *task = run->task;
@@ -165,10 +157,8 @@ static void on_leftover_removed(void *arg, const struct docker_reply *reply) {
   volume_docker_name(&run->a->core, PB_STR(task->from), from);
   if (run->a->closing || (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND))
     finish(run, run->a->closing ? "the agent has ended" : reply->message);
-  else if (task->kind == NODE__VOLUME_TASK_KIND__TASK_REMOVE && run->a->image_volumes && image_volume_is_anonymous(run->name))
-    image_volumes_release(run->a->image_volumes, run->name, on_released, run);
   else if (task->kind == NODE__VOLUME_TASK_KIND__TASK_REMOVE)
-    docker_ask(run->a->docker, on_last_call, run, LONGEST, NULL, "DELETE", "/volumes/%s", run->name);
+    prune_guard_delete(run->a, run->name, LONGEST, NULL, on_last_call, run);
   else if (task->kind == NODE__VOLUME_TASK_KIND__TASK_MIRROR)
     docker_ask(run->a->docker, on_source, run, QUICK, NULL, "GET", "/volumes/%s", from);
   else if ((body = volume_docker_json(&run->a->core, task->copy, task->volume, task->definition, &run->err)))

@@ -10,6 +10,7 @@
 #include "common/spec/spec.h"
 #include "common/spec/volume_tool_words.h"
 #include "orca-agent/image_volumes/image_volumes.h"
+#include "orca-agent/volumes/prune_guard.h"
 #include "orca-agent/volumes/volume_copy.h"
 #include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_seed.h"
@@ -120,6 +121,7 @@ static void on_list(void *arg, const struct docker_reply *reply) {
   if (reply->code == ERR_NONE) {
     list->arrived = list->begun;
     set_copies(a, reply->json);
+    prune_guard_follow(a->prune_guard, json_object_get(reply->json, "Volumes"));
     volume_tasks_step(a);
   }
   if (reply->code == ERR_NONE && list->again)

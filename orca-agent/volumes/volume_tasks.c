@@ -193,6 +193,15 @@ const Node__VolumeTask *volume_tasks_next_permit(const struct agent *a, const ch
   return NULL;
 }
 
+const char *volume_tasks_next_removal(const struct agent *a, size_t *at) {
+  while (*at < a->volume_tasks->count) {
+    const struct task *t = a->volume_tasks->list[(*at)++];
+    if (t->wanted && t->order->kind == KIND(REMOVE) && (!t->ended || t->retry_at))
+      return t->order->copy;
+  }
+  return NULL;
+}
+
 void volume_tasks_open(struct agent *a) {
   a->volume_tasks = xcalloc(1, sizeof *a->volume_tasks);
   a->volume_tasks->timer = (struct loop_timer){.cb = on_timer, .arg = a};

@@ -16,5 +16,7 @@ void volume_tasks_step(struct agent *a);                                      /*
 const Node__VolumeTask *volume_tasks_permit(const struct agent *a, const char *copy, bool write);
 /* Iterates over such tasks of an operation: *at is 0 at first. */
 const Node__VolumeTask *volume_tasks_next_permit(const struct agent *a, const char *operation, size_t *at);
+/* Iterates over the copies that are still to be deleted. *at starts at 0. */
+const char *volume_tasks_next_removal(const struct agent *a, size_t *at);
 
 #endif

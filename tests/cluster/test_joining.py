@@ -93,7 +93,7 @@ def test_a_worker_gets_another_address(c):
     n1.write("/root/infra/cluster.toml", f'[[node]]\naddress = "{n2.address}"\nprojects = ["shop"]\n')
     n1.write("/root/infra/services/shop/service.toml", SERVICE)
     n1.sh("orcactl node label n2 disk=fast && orcactl -C /root/infra deploy 2>&1")
-    data = n2.sh("docker inspect -f '{{(index .Mounts 0).Source}}' $(docker ps -q)")
+    data = n2.sh("docker inspect -f '{{(index .Mounts 0).Source}}' $(docker ps -q --filter label=orca.service)")
     n2.write(f"{data}/words", "precious")
     before = n2.sh("cat /etc/orca/node.toml")
     renumber(n2)
@@ -109,7 +109,7 @@ def test_a_worker_gets_another_address(c):
     wait_for(lambda: is_ready_at(c, "n2", n2.address), 60, every=0.2, message="n2 is ready at its new address")
     answers(c)
     assert nodes(c)["n2"]["labels"] == {"disk": "fast"} and "node.address_changed" in n1.sh("orcactl events -o json")
-    assert n2.sh("cat $(docker inspect -f '{{(index .Mounts 0).Source}}' $(docker ps -q))/words") == "precious"
+    assert n2.sh("cat $(docker inspect -f '{{(index .Mounts 0).Source}}' $(docker ps -q --filter label=orca.service))/words") == "precious"
 
 
 def test_the_only_master_gets_another_address(c):

@@ -73,6 +73,17 @@ def docker_get(path, **filters):
     return json.loads(body) if status == 200 else None
 
 
+def destroy_volumes(*names):
+    """Simulates the loss of volumes, despite their protection from pruning. Fails if any other container uses them."""
+    def destroy(name):
+        for guard in docker_get("/containers/json", name=["orca-keep-"], volume=[name]):
+            _docker_request("DELETE", f"/containers/{guard['Id']}?force=1")
+        return _docker_request("DELETE", f"/volumes/{name}")[0] == 204
+
+    for name in names:
+        wait_for(lambda name=name: destroy(name), message=f"volume {name} is deleted")
+
+
 def remove_from_docker(cluster_id):
     """The containers, networks and volumes of a cluster, as far as Docker lets them go."""
     label = [f"orca.cluster={cluster_id}"]

@@ -93,12 +93,12 @@ class Machine:
         return self.sh("DEBIAN_FRONTEND=noninteractive dpkg -i /root/debs/*.deb 2>&1", timeout=180)
 
     def containers(self):
-        """Of orca: {name: (id, when it was started, pid)}"""
+        """Of orca, without the prune guard: {name: (id, when it was started, pid)}"""
         ids = self.sh("docker ps -q --filter label=orca.cluster").split()
         if not ids:
             return {}
         found = json.loads(self.sh(f"docker inspect {' '.join(ids)}", check=False) or "[]")  # one may be gone by now
-        return {c["Name"]: (c["Id"], c["State"]["StartedAt"], c["State"]["Pid"]) for c in found}
+        return {c["Name"]: (c["Id"], c["State"]["StartedAt"], c["State"]["Pid"]) for c in found if not c["Name"].startswith("/orca-keep-")}
 
     def gateway(self):
         """The address of this machine's host, for servers that a test starts."""

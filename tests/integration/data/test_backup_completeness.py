@@ -4,7 +4,7 @@ import pathlib
 
 import pytest
 from backups import PROGRAMS, backups, container, deploy, folder_of, local, read, service, settings, states, write
-from orca import busybox_image, docker, wait_for
+from orca import busybox_image, destroy_volumes, docker, wait_for
 
 IMAGE = f"orca-test/complete-{os.getpid()}:1"
 
@@ -80,7 +80,7 @@ def test_a_volume_that_is_lost_is_not_backed_up(cluster):
     copy = container(c)["Mounts"][0]["Name"]
     c.ctl("stop", "shop/db")
     wait_for(lambda: not c.containers("shop/db"))
-    docker("volume", "rm", copy)
+    destroy_volumes(copy)
     c.ctl("start", "shop/db", check=False)
     assert c.ctl("backup", "create", "shop/db", check=False).returncode == 1
     wait_for(lambda: "is lost" in c.ctl("backup", "create", "shop/db", check=False).stderr, 60, every=1)

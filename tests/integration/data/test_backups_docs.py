@@ -6,7 +6,7 @@ import subprocess
 import pytest
 from backups import deploy, local, settings
 from docker_images.engine_images import engine_image
-from orca import BIN, ROOT, Cluster, docker, wait_for
+from orca import BIN, ROOT, Cluster, destroy_volumes, docker, wait_for
 from servers.s3_server import S3Server
 
 # pgbench moves money: all four sums are the same in every consistent copy.
@@ -70,7 +70,7 @@ def test_a_destroyed_database_is_complete_after_following_the_page():
             load.wait(30)
         wait_for(lambda: not c.instances("db"))
         for name in ("data", "dump"):  # the disk is gone
-            docker("volume", "rm", f"orca-{c.id[:8]}-shop.{name}")
+            destroy_volumes(f"orca-{c.id[:8]}-shop.{name}")
         wait_for(lambda: "shop/data is lost" in c.ctl("volume", "inspect", "shop/data").stdout + c.ctl("status").stdout, 60, every=0.5)
         c.ctl("start", "shop/db", check=False)
         for line in commands[setting_up + 1:]:

@@ -197,6 +197,7 @@ def test_adopted_and_kept_volumes_cannot_be_pruned_but_can_be_removed_and_copied
     for name in ("shop/db", "shop/web"):
         c.ctl("rm", name, "--purge", "--yes")
     wait_for(lambda: not c.containers("shop/db") and not c.containers("shop/web") and len(guards(c)) == 1)
+    wait_for(lambda: all(guards(c, volume=[name], status=["running"]) for name in (adopted, kept)))
     assert survives_system_prune(c, adopted) and survives_system_prune(c, kept)
 
     wait_for(lambda: c.ctl("volume", "rm", "shop/db.srv.data", "--yes", check=False).returncode == 0)

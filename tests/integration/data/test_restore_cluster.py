@@ -8,7 +8,7 @@ import time
 import pytest
 from backups import backups, container, deploy, inside, local, read, service, settings, write
 from databases.engines import Database
-from orca import BIN, Cluster, busybox_image, docker, wait_for
+from orca import BIN, Cluster, busybox_image, destroy_volumes, docker, wait_for
 
 IMAGE = f"orca-test/keeper-{os.getpid()}:1"
 SERVICE = f'''[[service]]
@@ -36,9 +36,9 @@ def restore_cluster(c, key, *options):
 def lose_master(c):
     c.stop()
     mine = ["--filter", f"label=orca.cluster={c.id}", "--filter", "label=orca.node=n1"]
-    for listing, removal in ((["ps", "-aq"], ["rm", "-f"]), (["volume", "ls", "-q"], ["volume", "rm"])):
-        for one in docker(*listing, *mine).split():
-            docker(*removal, one)
+    for one in docker("ps", "-aq", *mine).split():
+        docker("rm", "-f", one)
+    destroy_volumes(*docker("volume", "ls", "-q", *mine).split())
     shutil.rmtree(c.run)
     shutil.rmtree(c.dir / "home")
 

@@ -8,7 +8,7 @@ import pytest
 import volume_users as users
 from doc_pages import command_blocks
 from servers.git_host import Checkout, GitHost
-from orca import BIN, Cluster, docker, wait_for
+from orca import BIN, Cluster, destroy_volumes, docker, wait_for
 from volume_users import deploy_on, inspect, read, ready_nodes, runs_on, service, shell, write
 
 
@@ -70,7 +70,7 @@ def test_a_pruned_volume_is_lost(cluster):
     c.deploy("shop", service())
     write(c, "kept")
     stop(c)
-    docker("volume", "rm", *docker_volumes(c))
+    destroy_volumes(*docker_volumes(c))
     c.api("POST", "/api/v1/services/db/start")
     wait_for(lambda: is_pending_for_its_volume(c), 45, message="the service waits")
     assert not docker_volumes(c)

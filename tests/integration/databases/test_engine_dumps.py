@@ -8,7 +8,7 @@ import pytest
 from backups import backups, folder_of, local, settings, states
 from databases.engines import PASSWORD, Database
 from earlier_release import packages_of
-from orca import BIN, Cluster, docker, wait_for
+from orca import BIN, Cluster, destroy_volumes, wait_for
 
 pytestmark = pytest.mark.timeout(900)
 
@@ -84,7 +84,7 @@ def lose_volumes(db):
     c = db.cluster
     names = [mount["Name"] for mount in db.container()["Mounts"] if mount["Destination"] in (db.dialect.directory, "/dump")]
     stop(db)
-    docker("volume", "rm", *names)
+    destroy_volumes(*names)
     wait_for(lambda: [volume["state"] for volume in c.api("GET", "/api/v1/volumes").json()["volumes"] if not volume["old"]].count("lost") == 2, 90, every=0.5)
     c.ctl("start", db.id, check=False)
 

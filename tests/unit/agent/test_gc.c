@@ -246,9 +246,29 @@ static void built_images_go_even_if_they_never_ran_here(void **state) {
   gc_record_free(&record);
 }
 
+static void the_prune_guard_is_no_user_of_a_volume(void **state) {
+  static struct agent_core core;
+  struct gc_record record = {.count = 0};
+  struct disk_usage u;
+  struct err err;
+  (void)state;
+
+  for (int users = 0; users < 2; users++) {
+    json_t *volume = json_pack("{s:s, s:{s:i}}", "Name", "data", "UsageData", "RefCount", users + 1);
+    json_t *guard = json_pack("{s:[s], s:[{s:s}]}", "Names", "/orca-keep-c-n1.0", "Mounts", "Name", "data");
+    json_t *json = json_pack("{s:[], s:[o], s:[o]}", "Images", "Volumes", volume, "Containers", guard);
+
+    assert_int_equal(disk_usage_read(&u, json, &core, &record, NOW, &err), 0);
+    assert_int_equal(u.items[0].in_use, users > 0);
+    disk_usage_free(&u);
+    json_decref(json);
+  }
+  gc_record_free(&record);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(a_filling_disk_makes_the_rules_stricter), cmocka_unit_test(an_image_in_use_is_never_removed),
-                                     cmocka_unit_test(what_docker_stores_is_told_apart),
+                                     cmocka_unit_test(what_docker_stores_is_told_apart), cmocka_unit_test(the_prune_guard_is_no_user_of_a_volume),
                                      cmocka_unit_test(built_images_go_even_if_they_never_ran_here)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
