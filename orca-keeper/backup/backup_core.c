@@ -456,6 +456,7 @@ static void save(struct backup_core *c) {
   Node__BackupSnapshot tags = *label(c);
   tags.method = c->result->method;
   tags.gap = c->gap;
+  tags.damaged = c->damaged;
 
   restic_save_fini(&c->save);
   run(c, STEP(SAVE));

@@ -10,6 +10,7 @@
 #include "common/spec/ids.h"
 
 #define VOLUMES_MAX 64u
+#define DAMAGED_TAG "orca.repository=damaged"
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
 #define NAME_LETTERS LETTERS "@:+" /* no comma, at which restic splits tags */
 
@@ -31,7 +32,7 @@ char *snapshot_gap_tag(Model__BackupGap gap) {
 }
 
 char **snapshot_tags(const Node__BackupSnapshot *s, size_t *ret_count) {
-  char **tags = xcalloc(s->n_volumes + 8, sizeof *tags);
+  char **tags = xcalloc(s->n_volumes + 9, sizeof *tags);
   size_t count = 0;
   tags[count++] = xasprintf("orca.number=%" PRIu64, s->number);
   tags[count++] = xasprintf("orca.requested=%" PRId64, s->requested_ms);
@@ -45,6 +46,8 @@ char **snapshot_tags(const Node__BackupSnapshot *s, size_t *ret_count) {
     tags[count++] = xasprintf("orca.method=%s", methods[s->method]);
   if (*PB_STR(s->engine))
     tags[count++] = xasprintf("orca.engine=%.*s", (int)strspn(s->engine, LETTERS), s->engine);
+  if (s->damaged)
+    tags[count++] = xstrdup(DAMAGED_TAG);
   if (s->gap)
     tags[count++] = snapshot_gap_tag(s->gap);
   *ret_count = count;
@@ -116,4 +119,6 @@ void snapshot_read_tag(const char *tag, Node__BackupSnapshot *to) {
     snapshot_add_volume(to, value);
   else if ((value = value_of(tag, "orca.incomplete=")))
     add_gap(to, gap_of(value));
+  else if (strcmp(tag, DAMAGED_TAG) == 0)
+    PB_SET(to, damaged, true);
 }

@@ -5,6 +5,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/mutant.h"
 #include "common/spec/backup_expiry.h"
 #include "common/spec/spec.h"
@@ -59,6 +60,12 @@ static void set_copy(Model__Backup *b, const Node__RepositoryState *opened, cons
   api_set_text(&copy->snapshot, s->id);
   api_set_text(&copy->repository, opened->id);
   copy->has_lost = copy->lost = false;
+
+  if (!s->damaged || !b->found)
+    return;
+  AUTO_FREE char *error = xasprintf("%.100s: it was saved into a repository that had failed its check, and may reuse damaged data", opened->target);
+  api_set_text(&copy->error, error);
+  api_set_text(&b->error, error);
 }
 
 /* snapshot's id → the record that names it in any target */

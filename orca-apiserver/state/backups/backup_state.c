@@ -285,9 +285,11 @@ bool backup_repository_is_suspect(const struct api_cache *cache, const char *pro
       sound_ms = backup->requested_ms;
 
   all = api_records_of(cache, API_BACKUPS, project, service);
-  for (const Model__Backup *backup; (backup = api_next(&all));)
-    if (failed_to_read_after(backup->verify, sound_ms) || failed_to_read_after(backup->restore, sound_ms))
+  for (const Model__Backup *backup; (backup = api_next(&all));) {
+    bool found_damaged = backup->found && is_failed(backup->error) && backup->requested_ms > sound_ms;
+    if (found_damaged || failed_to_read_after(backup->verify, sound_ms) || failed_to_read_after(backup->restore, sound_ms))
       return true;
+  }
   return false;
 }
 

@@ -47,7 +47,7 @@ struct backup_summary {          /* pointers are borrowed from the cache, and NU
 void backup_summary_of_part(const struct api_cache *cache, const char *project, const char *service, const char *slot, struct backup_summary *ret);
 /* Of all parts, for each field that of the part which is worst off. */
 void backup_summary(const struct api_cache *cache, const char *project, const char *service, struct backup_summary *ret);
-/* Returns whether a verification or restore has failed to read a backup since the newest successful one. */
+/* Returns whether a verification or restore has failed to read a backup, or a scan has found a damaged one, since the last success. */
 bool backup_repository_is_suspect(const struct api_cache *cache, const char *project, const char *service);
 
 /* Of open work, which is not stored: only the leading master knows it. */
