@@ -156,6 +156,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"RecoveryOrder", "{\"type\":\"object\",\"additionalProperties\":false,\"properties\":{" F("restores", LIST(STR)) "}}"},
   {"Recovery", OBJECT(F("held", BOOL) "," F("waits_for", STR) "," F("silent_nodes", LIST(STR)) "," F("problems", LIST(STR)) "," F("restores", LIST(STR)) ","
       F("kept_host_paths", LIST(OBJECT(F("volume", STR) "," F("path", STR) "," F("node", STR) "," F("service", STR)))) ","
+      F("unsaved_host_paths", LIST(OBJECT(F("volume", STR) "," F("path", STR) "," F("node", STR) "," F("service", STR)))) ","
       F("unused_backups", LIST(OBJECT(F("volume", STR) "," F("backup", STR) "," F("reason", STR)))) ","
       F("operation", STR) "," F("state_saved", TIME) "," F("images", LIST(OBJECT(F("service", STR) "," F("available", BOOL) "," F("remedy", STR)))) ","
       F("failed", LIST(OBJECT(F("project", STR) "," F("service", STR) "," F("slot", STR)))) ","
@@ -223,7 +224,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"VolumeFailover", OBJECT(F("allow_empty", BOOL) "," F("dry_run", BOOL))},
   {"VolumeRename", OBJECT(F("to", STR) "," F("replace", BOOL))},
   {"VolumeChange", OBJECT(F("volume", STR) "," F("operation", STR))},
-  {"RemovedNode", OBJECT(F("removed", STR) "," F("volumes", LIST(OBJECT(F("volume", STR) "," LAST_BACKUP))))},
+  {"RemovedNode", OBJECT(F("removed", STR) "," F("volumes", LIST(OBJECT(F("volume", STR) "," F("recovering", BOOL) "," LAST_BACKUP))))},
   {"VolumeMove", OBJECT(F("node", STR))},
   {"Rebalance", OBJECT(F("moves", LIST(OBJECT(F("instance", STR) "," F("from", STR) "," F("to", STR) "," F("memory", INT)))) "," F("reason", STR))},
   {"MetricsHistory", OBJECT(F("interval", INT) "," F("start", TIME) "," F("series", LIST(OBJECT(F("node", STR) "," F("service", STR) "," F("metric", STR) ","

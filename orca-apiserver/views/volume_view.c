@@ -350,9 +350,13 @@ static const Model__VolumeRecord *next_on_node(struct api_records *all, const ch
   return NULL;
 }
 
+static bool is_being_recovered(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  return node_is_gone(cache, volume_home(record)) && recovery_restores_volume(cache, record);
+}
+
 /* What a per-node service keeps for its node ends with that node. A host path counts while a service has it. */
 static bool is_missed(const struct api_cache *cache, const Model__VolumeRecord *record) {
-  if (node_is_gone(cache, volume_home(record)) && recovery_restores_volume(cache, record))
+  if (is_being_recovered(cache, record))
     return false;
   if (record->slot && !record->member && !record->n_services)
     return false;
@@ -392,6 +396,8 @@ void volumes_of_node_json(const struct api_cache *cache, const char *node, struc
     volume_record_id(id, record);
     api_json_object(json, NULL);
     api_json_str(json, "volume", id);
+    if (is_being_recovered(cache, record))
+      api_json_bool(json, "recovering", true);
     last_backup_json(cache, record, json);
     api_json_object_end(json);
   }

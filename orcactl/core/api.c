@@ -368,7 +368,9 @@ int api_item_path(const struct api_collection *of, const char *name, const char 
 void api_say_lost_volumes(const json_t *reply) {
   json_each(lost, json_object_get(reply, "volumes")) {
     const json_t *backup = json_object_get(lost, "last_backup");
-    if (json_is_object(backup))
+    if (json_flag(lost, "recovering"))
+      fprintf(stderr, "volume %s will be restored by the recovery\n", CLEAN(json_text(lost, "volume")));
+    else if (json_is_object(backup))
       fprintf(stderr, "volume %s is given up; its last backup is %s, of %s\n", CLEAN(json_text(lost, "volume")), CLEAN(json_text(backup, "id")),
               CLEAN(json_text(backup, "time")));
     else

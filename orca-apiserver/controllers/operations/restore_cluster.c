@@ -1,7 +1,8 @@
 /* The operation that follows the confirmation of a recovery plan.
  *
  *   phase     ends when
- *   data      every volume and database step has succeeded or failed. Steps wait for servers that have yet to join
+ *   data      every volume and database step has succeeded or failed. Steps wait for servers that have yet to join;
+ *             meanwhile, the services that have their data are checked
  *   services  all services are ready at the same time, or the others have no prospect of it
  */
 #include <assert.h>
@@ -43,7 +44,16 @@ static void conclude(const struct operation_round *round, const char *prefix) {
 
 /* ---- services ---- */
 
-static void begin_services(const struct operation_round *round) {
+static bool waits_for_data(const struct api_view *view) {
+  struct api_records volumes = volumes_of_project(view->cache, view->service->project);
+
+  for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));)
+    if (spec_uses_volume(view->spec, volume->name) && recovery_restores_volume(view->cache, volume))
+      return true;
+  return recovery_restores_database(view->cache, view->service);
+}
+
+static void add_service_steps(const struct operation_round *round, bool only_with_data) {
   struct api_records services = api_records(round->cache, API_SERVICES);
 
   for (const Model__Service *service; (service = api_next(&services));) {
@@ -53,10 +63,17 @@ static void begin_services(const struct operation_round *round) {
       continue;
 
     AUTO_FREE char *subject = xasprintf("%s/%s", service->project, service->name);
+    if (operation_find_step(round->operation, RECOVERY_STEP_SERVICE, subject) || (only_with_data && waits_for_data(&view)))
+      continue;
+
     Model__OperationStep *step = operation_add_step(round->operation, RECOVERY_STEP_SERVICE, subject);
     PB_SET(step, restarts, view.restarts);
   }
-  operation_set_phase(round->operation, PHASE_SERVICES, round->now_ms);
+}
+
+static void remove_service_steps(Model__Operation *operation) {
+  while (operation->n_steps && is_kind(operation->steps[operation->n_steps - 1], RECOVERY_STEP_SERVICE))
+    pb_free(operation->steps[--operation->n_steps]);
 }
 
 /* step->started_ms: since when the service has been ready without interruption. */
@@ -106,8 +123,7 @@ static void advance_services(const struct operation_round *round) {
 
 static void begin_attempt(const struct operation_round *round) {
   Model__Operation *operation = round->operation;
-  while (operation->n_steps && is_kind(operation->steps[operation->n_steps - 1], RECOVERY_STEP_SERVICE))
-    pb_free(operation->steps[--operation->n_steps]);
+  remove_service_steps(operation);
 
   /* A target that was unreadable in the last attempt may have newer backups. */
   if (operation->attempt_ms != operation->created_ms && operation_count_steps(operation, OPERATION(RUNNING)))
@@ -115,12 +131,38 @@ static void begin_attempt(const struct operation_round *round) {
   operation_set_phase(operation, PHASE_DATA, round->now_ms);
 }
 
+static bool is_running_data_step(const Model__OperationStep *step) {
+  return step->state == OPERATION(RUNNING) && !is_kind(step, RECOVERY_STEP_SERVICE);
+}
+
+static bool only_waits_for_servers(const Model__Operation *operation) {
+  bool blocked = false;
+
+  for (size_t i = 0; i < operation->n_steps; i++) {
+    if (!is_running_data_step(operation->steps[i]))
+      continue;
+    if (!operation_step_is_blocked(operation->steps[i]))
+      return false;
+    blocked = true;
+  }
+  return blocked;
+}
+
+/* These results are provisional: a service may crash only because it needs one that waits for a server. */
+static void check_services_with_data(const struct operation_round *round) {
+  add_service_steps(round, true);
+
+  for (size_t i = 0; i < round->operation->n_steps; i++)
+    if (is_kind(round->operation->steps[i], RECOVERY_STEP_SERVICE))
+      check_service(round, round->operation->steps[i]);
+}
+
 static void advance_data(const struct operation_round *round) {
   Model__Operation *operation = round->operation;
 
   for (size_t i = 0; i < operation->n_steps && !storec_txn_ops(round->txn); i++) {
     Model__OperationStep *step = operation->steps[i];
-    if (step->state != OPERATION(RUNNING))
+    if (!is_running_data_step(step))
       continue;
     if (is_kind(step, RECOVERY_STEP_DATABASE))
       restore_database_advance(round, step);
@@ -128,12 +170,21 @@ static void advance_data(const struct operation_round *round) {
       restore_volumes_advance(round, step);
   }
 
+  if (only_waits_for_servers(operation)) {
+    check_services_with_data(round);
+    return;
+  }
+
+  remove_service_steps(operation);
   if (operation_count_steps(operation, OPERATION(RUNNING)))
     return;
-  if (operation_count_steps(operation, OPERATION(FAILED)))
+  if (operation_count_steps(operation, OPERATION(FAILED))) {
     conclude(round, "");
-  else
-    begin_services(round);
+    return;
+  }
+
+  add_service_steps(round, false);
+  operation_set_phase(operation, PHASE_SERVICES, round->now_ms);
 }
 
 static void advance(const struct operation_round *round) {

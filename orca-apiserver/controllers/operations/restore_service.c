@@ -83,12 +83,16 @@ enum restored_service restore_service_judge(const struct operation_round *round,
   if (lacks_volume(view, step) || lacks_image(view, step))
     return RESTORED_BROKEN;
 
-  if (view->restarts >= step->restarts + (uint64_t)CRASHES_MAX && view->running < view->replicas) {
-    operation_set_step(step, OPERATION(RUNNING), "crash-looping: see `orcactl logs %s`", step->subject);
-    return RESTORED_BROKEN;
+  /* A crash loop that began before this step is reported at its next crash, but gets as many restarts as a new one. */
+  bool exhausted = view->restarts >= step->restarts + (uint64_t)CRASHES_MAX;
+  bool unplaced = *view->lost || strcmp(view->status, "pending") == 0;
+  bool still_crashing = !unplaced && view->restarts >= CRASHES_MAX && view->restarts > step->restarts;
+  if ((exhausted || still_crashing) && view->running < view->replicas) {
+    operation_set_step(step, OPERATION(FAILED), "crash-looping: see `orcactl logs %s`", step->subject);
+    return exhausted ? RESTORED_BROKEN : RESTORED_STARTING;
   }
   if (view->has_ended || strcmp(view->status, "failed") == 0) {
-    operation_set_step(step, OPERATION(RUNNING), "failed: %s", view->last_error);
+    operation_set_step(step, OPERATION(FAILED), "failed: %s", view->last_error);
     return RESTORED_BROKEN;
   }
 

@@ -133,12 +133,12 @@ static void unused_backups_json(const struct api_cache *cache, const struct reco
   api_smap_clear(&unused, NULL);
 }
 
-static void kept_host_paths_json(const struct api_cache *cache, struct api_json *json) {
+static void host_paths_json(const struct api_cache *cache, bool backed_up, struct api_json *json) {
   struct api_records all = api_records(cache, API_VOLUMES);
 
   for (const Model__VolumeRecord *record; (record = api_next(&all));) {
-    const char *path = recovery_host_path(cache, record);
-    if (!path || !volume_is_reachable(cache, record))
+    const char *path = backed_up ? recovery_host_path(cache, record) : recovery_unsaved_host_path(cache, record);
+    if (!path || (!backed_up && record->unwritten) || !volume_is_reachable(cache, record))
       continue;
 
     char id[VOLUME_ID_MAX];
@@ -218,7 +218,11 @@ static void reply(struct api_request *r, const struct api_smap *released) {
   api_json_array_end(&json);
   api_json_array(&json, "kept_host_paths");
   if (final)
-    kept_host_paths_json(cache, &json);
+    host_paths_json(cache, true, &json);
+  api_json_array_end(&json);
+  api_json_array(&json, "unsaved_host_paths");
+  if (final)
+    host_paths_json(cache, false, &json);
   api_json_array_end(&json);
   api_json_time(&json, "state_saved", final ? state_saved_ms(cache) : 0);
   const Model__Operation *operation = released ? operation_newest(cache, OPERATION_RESTORE_CLUSTER) : recovery_unfinished(cache);

@@ -65,9 +65,23 @@ const char *recovery_host_path(const struct api_cache *cache, const Model__Volum
   return NULL;
 }
 
+const char *recovery_unsaved_host_path(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  if (!volume_exists(record) || record->storage != MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH || recovery_host_path(cache, record))
+    return NULL;
+
+  struct volume_use use;
+  struct spec_walk walk = specs_of_project(cache, record->project);
+  for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));)
+    for (size_t at = 0; spec_next_volume(spec, &at, &use);)
+      if (strcmp(use.name, record->name) == 0)
+        return use.path;
+  return NULL;
+}
+
 /* Nodes do not report host paths. On a node that answers, a path is restored only if restore-cluster has found it missing or empty there. */
 static bool is_lost_host_path(const struct api_cache *cache, const Model__VolumeRecord *record) {
-  return recovery_host_path(cache, record) && (record->state == MODEL__VOLUME_STATE__VOLUME_LOST || node_is_gone(cache, volume_home(record)));
+  bool mounted = recovery_host_path(cache, record) || recovery_unsaved_host_path(cache, record);
+  return mounted && (record->state == MODEL__VOLUME_STATE__VOLUME_LOST || node_is_gone(cache, volume_home(record)));
 }
 
 static void add_recorded(const struct api_cache *cache, struct recovery_plan *plan) {
@@ -118,7 +132,7 @@ static void choose_backups(const struct api_cache *cache, struct recovery_plan *
     for (size_t i = 0; !backup_is_cluster(b) && backup_is_restorable(b) && i < b->n_volumes; i++) {
       struct recovery_volume *v = find(plan, b->project, b->volumes[i], backup_restore_slot(cache, b));
       v = v ? v : add_unrecorded(cache, plan, b, b->volumes[i]);
-      if (!v || v->action == RECOVERY_KEEP || !recovery_prefers(cache, b, v->backup))
+      if (!v || v->action == RECOVERY_KEEP || recovery_unsaved_host_path(cache, v->record) || !recovery_prefers(cache, b, v->backup))
         continue;
       bool own = (*v->slot && !volume_slot_member(cache, v->project, v->name, v->slot)) ||
                  service_replicas_mode(api_cache_service(cache, b->project, b->service, NULL)) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;
@@ -224,7 +238,8 @@ static bool has_surviving_member(const struct api_cache *cache, const struct rec
 static void choose_archives(const struct api_cache *cache, const struct recovery_plan *plan) {
   for (size_t i = 0; i < plan->volumes.count; i++) {
     struct recovery_volume *v = volume_at(plan, i);
-    v->database = v->record && v->action != RECOVERY_KEEP ? archived_database_of_volume(cache, v->record) : NULL;
+    bool may_be_archived = v->record && v->action != RECOVERY_KEEP && !recovery_unsaved_host_path(cache, v->record);
+    v->database = may_be_archived ? archived_database_of_volume(cache, v->record) : NULL;
     if (!v->database)
       continue;
 

@@ -32,6 +32,8 @@ void recovery_plan(const struct api_cache *cache, struct recovery_plan *ret);
 void recovery_plan_fini(struct recovery_plan *plan);
 /* Returns the path if the record is that of a host path which a service backs up, else NULL. Accepts NULL. */
 const char *recovery_host_path(const struct api_cache *cache, const Model__VolumeRecord *record);
+/* Likewise for a writable host path that is mounted but not backed up. */
+const char *recovery_unsaved_host_path(const struct api_cache *cache, const Model__VolumeRecord *record);
 /* Adds the ids of the backups that the plan restores, as keys. */
 void recovery_backups(const struct recovery_plan *plan, struct api_smap *ids);
 /* Adds newer data that the plan leaves out, as PROJECT/NAME[@SLOT] → the newest such Model__Backup: incomplete backups of a volume that gets an older

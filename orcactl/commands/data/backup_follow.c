@@ -4,6 +4,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
@@ -145,21 +146,27 @@ int backup_follow(struct ctl *ctl, const char *id, const char *use, const char *
   return rc;
 }
 
+json_t *backup_wait_for_scan(struct ctl *ctl, struct err *err) {
+  ctl_set_interrupt_note("it continues in the cluster: see `orcactl backup list`");
+
+  for (;; backup_pause()) {
+    AUTO_JSON json_t *scan = NULL;
+    if (backup_get(ctl, "/api/v1/backup-scan", &scan, err) < 0)
+      return NULL;
+    if (*json_text(scan, "ended"))
+      return TAKE(scan);
+  }
+}
+
 int backup_follow_scan(struct ctl *ctl) {
   struct err err;
-  json_t *scan;
+  AUTO_JSON json_t *scan = backup_wait_for_scan(ctl, &err);
+  if (!scan)
+    return ctl_fail(ctl, &err);
+
   int rc = CTL_OK;
-  ctl_set_interrupt_note("it continues in the cluster: see `orcactl backup list`");
-  for (;; backup_pause()) {
-    if (backup_get(ctl, "/api/v1/backup-scan", &scan, &err) < 0)
-      return ctl_fail(ctl, &err);
-    if (*json_text(scan, "ended"))
-      break;
-    json_decref(scan);
-  }
   if (ctl->output == CTL_JSON)
     ctl_print_json(ctl, scan);
   json_each(problem, json_object_get(scan, "problems")) rc = ctl_error(ctl, ERR_IO, "%s", json_as_text(problem));
-  json_decref(scan);
   return rc;
 }

@@ -18,5 +18,7 @@ void backup_pause(void); /* between two requests for the same thing */
 /* These return the exit code. use: "restore" or "verify"; NULL: the backup itself. said: what is printed after a success. */
 int backup_follow(struct ctl *ctl, const char *id, const char *use, const char *said);
 int backup_follow_scan(struct ctl *ctl);
+/* Returns the finished scan, which the caller releases, or NULL on error. */
+json_t *backup_wait_for_scan(struct ctl *ctl, struct err *err);
 
 #endif

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "orcactl/commands/data/backup_follow.h"
 #include "orcactl/commands/tables.h"
@@ -120,6 +121,20 @@ int cmd_backup_scan(struct ctl *ctl) {
   return rc;
 }
 
+/* A problem may concern another target, so it does not fail `backup init`. */
+static int wait_for_remaining_backups(struct ctl *ctl) {
+  struct err err;
+  ctl_say(ctl, "Scanning the targets. Backups are listed as missing until the scan finds them.\n");
+  fflush(stdout);
+
+  AUTO_JSON json_t *scan = backup_wait_for_scan(ctl, &err);
+  if (!scan)
+    return ctl_fail(ctl, &err);
+
+  json_each(problem, json_object_get(scan, "problems")) view_say(stderr, "Warning: %s", json_as_text(problem));
+  return CTL_OK;
+}
+
 int cmd_backup_init(struct ctl *ctl) {
   const char *node = ctl_value(ctl, "node");
   char question[900];
@@ -129,10 +144,12 @@ int cmd_backup_init(struct ctl *ctl) {
   int rc = ctl_confirm(ctl, question);
   if (rc == CTL_OK)
     rc = post(ctl, "/api/v1/backup-init", json_pack("{s:s, s:s*}", "target", ctl->argv[0], "node", node), &reply);
+  if (rc == CTL_OK)
+    rc = wait_for_remaining_backups(ctl);
   if (rc == CTL_OK && ctl->output == CTL_JSON)
     ctl_print_json(ctl, reply);
   else if (rc == CTL_OK)
-    view_say(stdout, "%s counts as new. Backups that it still has are found again; `orcactl backup create NAME` makes a new one.",
+    view_say(stdout, "%s counts as new. `orcactl backup list` shows the backups that it still has; `orcactl backup create NAME` makes a new one.",
              json_text(reply, "target"));
   json_decref(reply);
   return rc;

@@ -8,8 +8,6 @@
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
 
-#define BLOCKED_MS 10000 /* an instance is also pending briefly before it is scheduled */
-
 static const struct api_collection operations = {"/api/v1/operations", "an operation's ID"};
 
 int operation_request(struct ctl *ctl, const char *id, const char *action, struct err *err) {
@@ -50,7 +48,7 @@ int operation_get(struct ctl *ctl, const char *id, json_t **ret, struct err *err
   return backup_get(ctl, path, ret, err);
 }
 
-int operation_follow_until(struct ctl *ctl, const char *id, bool (*is_blocked)(const json_t *operation), json_t **ret_blocked) {
+int operation_follow_until(struct ctl *ctl, const char *id, int64_t (*blocked_timeout_ms)(const json_t *operation), json_t **ret_blocked) {
   struct err err;
   int64_t last_active = monotonic_ms();
 
@@ -66,9 +64,10 @@ int operation_follow_until(struct ctl *ctl, const char *id, bool (*is_blocked)(c
     if (*json_text(operation, "ended"))
       return report_end(ctl, operation);
 
-    if (!is_blocked || !is_blocked(operation)) {
+    int64_t timeout_ms = blocked_timeout_ms ? blocked_timeout_ms(operation) : 0;
+    if (!timeout_ms) {
       last_active = monotonic_ms();
-    } else if (monotonic_ms() - last_active >= BLOCKED_MS) {
+    } else if (monotonic_ms() - last_active >= timeout_ms) {
       *ret_blocked = TAKE(operation);
       return CTL_OK;
     }

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/cleanup.h"
 #include "common/json.h"
@@ -15,6 +16,8 @@
 
 #define PATH "/api/v1/recovery"
 #define CONTINUE "`orcactl backup restore --all` continues"
+#define BLOCKED_MS 10000  /* an instance is also pending briefly before it is scheduled */
+#define STARTING_MS 75000 /* a crash loop needs several restarts to show */
 
 int recovery_read(struct ctl *ctl, bool *ret_open, json_t **ret_failed, struct err *err) {
   json_t *state = NULL;
@@ -123,8 +126,37 @@ static void print_images(const json_t *plan) {
   }
 }
 
+static void print_unsaved_host_paths(const json_t *plan, const char *local_node) {
+  json_each(one, json_object_get(plan, "unsaved_host_paths")) {
+    const char *path = json_text(one, "path"), *node = json_text(one, "node"), *service = json_text(one, "service");
+    bool is_local = local_node && strcmp(node, local_node) == 0;
+
+    if (is_local && access(path, F_OK) < 0 && errno == ENOENT)
+      view_say(stdout, "Warning: the host path %s on %s is missing and has no backup. %s cannot start until you mount or create it.", path, node,
+               service);
+    else
+      view_say(stdout, "The host path %s on %s has no backup. Check that it has the data of %s.", path, node, service);
+  }
+}
+
+/* A lost target has one problem per repository. The list is sorted, and these problems start with "TARGET: ". */
+static void print_problems(const json_t *problems) {
+  for (size_t first = 0, next; first < json_array_size(problems); first = next) {
+    const char *text = json_as_text(json_array_get(problems, first));
+    const char *colon = strstr(text, ": ");
+
+    next = first + 1;
+    while (colon && strncmp(text, json_as_text(json_array_get(problems, next)), (size_t)(colon - text) + 2) == 0)
+      next++;
+
+    view_say(stdout, "Backups may be missing from the plan: %s", text);
+    if (next - first > 1)
+      view_say(stdout, "  and %zu more there: `orcactl backup scan` lists them", next - first - 1);
+  }
+}
+
 /* Not cut to the terminal's width: nothing of it may be missed. */
-static void print_plan(struct ctl *ctl, const json_t *plan) {
+static void print_plan(struct ctl *ctl, const json_t *plan, const char *local_node) {
   static const struct table_form form = {volume_row, .heads = {"VOLUME", "PLAN"}};
   struct buf text = BUF_INIT((size_t)16 << 20);
   if (ctl->output == CTL_JSON) {
@@ -133,6 +165,7 @@ static void print_plan(struct ctl *ctl, const json_t *plan) {
   }
   print_state_age(plan);
   print_images(plan);
+  print_unsaved_host_paths(plan, local_node);
   json_each(one, json_object_get(plan, "kept_host_paths")) {
     view_say(stdout, "The host path %s on %s is left as it is. If it lacks its data, run `orcactl backup restore %s` afterwards.",
              json_text(one, "path"), json_text(one, "node"), json_text(one, "service"));
@@ -147,7 +180,7 @@ static void print_plan(struct ctl *ctl, const json_t *plan) {
              json_text(one, "reason"), json_text(one, "backup"));
   }
   json_each(node, json_object_get(plan, "silent_nodes")) view_say(stdout, "Node %s does not answer.", json_as_text(node));
-  json_each(problem, json_object_get(plan, "problems")) view_say(stdout, "Backups may be missing from the plan: %s", json_as_text(problem));
+  print_problems(json_object_get(plan, "problems"));
   struct table table = table_of(&form, json_object_get(plan, "volumes"), false);
   table_print(&table, 0, ctl->color, &text);
   fputs(table.count ? buf_str(&text) : "There are no volumes.\n", stdout);
@@ -157,10 +190,10 @@ static void print_plan(struct ctl *ctl, const json_t *plan) {
 }
 
 /* *ret: the answer with the restores that have begun. */
-static int release(struct ctl *ctl, const json_t *plan, json_t **ret) {
+static int release(struct ctl *ctl, const json_t *plan, const char *local_node, json_t **ret) {
   struct err err;
   json_t *restores = json_object_get(plan, "restores");
-  print_plan(ctl, plan);
+  print_plan(ctl, plan, local_node);
   int rc = ctl_confirm(ctl, "Carry out this plan, and let the cluster run?");
   if (rc != CTL_OK) {
     fputs("The cluster stays held: " CONTINUE ".\n", stderr);
@@ -199,6 +232,20 @@ static bool is_blocked(const json_t *operation) {
   return blocked;
 }
 
+/* The wait for starting services is limited, because they may need a blocked one. */
+static int64_t blocked_timeout_ms(const json_t *operation) {
+  if (!is_blocked(operation))
+    return 0;
+
+  bool starting = false;
+  json_each(step, json_object_get(operation, "steps")) {
+    if (strcmp(json_text(step, "state"), "failed") == 0)
+      return BLOCKED_MS;
+    starting |= strncmp(json_text(step, "detail"), "starting", strlen("starting")) == 0;
+  }
+  return starting ? STARTING_MS : BLOCKED_MS;
+}
+
 /* Scripts add the other servers after this command, so waiting for them is not a failure. */
 static int report_blocked(struct ctl *ctl, const json_t *operation) {
   if (ctl->output == CTL_JSON)
@@ -214,7 +261,10 @@ static int report_blocked(struct ctl *ctl, const json_t *operation) {
       rc = CTL_FAILED;
   }
 
-  view_say(stderr, "It continues in the cluster. Add the missing servers, then run `orcactl operations follow %s`", json_text(operation, "id"));
+  if (rc != CTL_OK)
+    view_say(stderr, "Some steps have failed. A service that only needs one of the waiting services recovers when that one runs.");
+  view_say(stderr, "The recovery continues in the cluster. Add the missing servers, then run `orcactl operations follow %s`",
+           json_text(operation, "id"));
   return rc;
 }
 
@@ -224,7 +274,7 @@ static int follow(struct ctl *ctl, const json_t *state) {
     return follow_restores(ctl, state);
 
   AUTO_JSON json_t *blocked = NULL;
-  int rc = operation_follow_until(ctl, id, is_blocked, &blocked);
+  int rc = operation_follow_until(ctl, id, blocked_timeout_ms, &blocked);
   if (blocked)
     return report_blocked(ctl, blocked);
 
@@ -270,7 +320,7 @@ int recovery_continue(struct ctl *ctl, const char *local_node) {
 
   if (json_flag(plan, "held")) {
     AUTO_JSON json_t *begun = NULL;
-    int rc = release(ctl, plan, &begun);
+    int rc = release(ctl, plan, local_node, &begun);
     return rc == CTL_OK ? follow(ctl, begun) : rc;
   }
 

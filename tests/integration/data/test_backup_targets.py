@@ -68,7 +68,7 @@ def test_another_repository_is_refused_and_an_earlier_one_is_found_again(cluster
     (c.dir / "away").rename(disk)
     assert "another one than before" in refused(c)
     c.ctl("backup", "init", str(disk), "--yes")
-    wait_for(lambda: states(c)["shop.db.1"] == "complete")
+    assert states(c)["shop.db.1"] == "complete"
     # A target that is added is new, and one that has another path is recognised.
     disk.rename(c.dir / "moved")
     deploy(c, settings(local(second), local(c.dir / "moved")), service(IMAGE))

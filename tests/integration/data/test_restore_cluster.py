@@ -183,7 +183,7 @@ def test_a_recovery_waits_for_a_server_and_survives_its_client_its_master_and_a_
     said = c.ctl("backup", "restore", "--all", "--yes", timeout=120).stderr
     assert "NOT finished" in said and "waiting for a server" in said and f"operations follow {operation(c)['id']}" in said, said
     assert "is being recovered" in c.ctl("status").stdout
-    c.ctl("node", "rm", "n2", "--yes")
+    assert "shop/data will be restored by the recovery" in c.ctl("node", "rm", "n2", "--yes").stderr
 
     name = operation(c)["id"]
     c.ctl("operations", "cancel", name)
@@ -305,8 +305,69 @@ def test_a_backup_in_a_lost_target_points_to_the_newest_one_in_another(cluster):
 
     done = c.ctl("backup", "restore", "--all", "--yes", check=False, timeout=200)
     assert done.returncode == 1 and "run `orcactl backup restore shop.db.1`" in done.stdout, done.stdout + done.stderr
+    assert done.stdout.count("Backups may be missing") == 1 and "more there" in done.stdout, done.stdout
 
     c.ctl("backup", "restore", "shop.db.1", "--yes")
     c.ctl("volume", "rm", "shop/unused", "--yes")
     c.ctl("operations", "retry", operation(c)["id"], timeout=200)
     assert read(c) == "older"
+
+
+@pytest.mark.long
+def test_a_crash_loop_fails_a_recovery_that_waits_for_a_server(cluster):
+    c = cluster
+    n2 = c.join("n2")
+    fragile = 'command = ["sh", "-c", "[ ! -e /data/words ] && sleep 100000"]\n'
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE, more=fragile + on("n1")) + service(IMAGE, "web", ["files"], on("n2")))
+    write(c, "poison")
+    for name in ("db", "web"):
+        c.ctl("backup", "create", f"shop/{name}")
+    key = c.ctl("backup", "key").stdout.split()[0]
+    n2.cut_power()
+    lose_master(c)
+    return_held(c, key)
+
+    done = restore_cluster(c, key)
+    assert done.returncode == 1 and "service shop/db: crash-looping" in done.stderr, done.stdout + done.stderr
+    assert "waiting for a server" in done.stderr and "service shop/web" not in done.stderr
+    assert operation(c)["state"] == "running"
+
+
+@pytest.mark.long
+def test_the_plan_names_lost_host_paths_that_have_no_backup(cluster):
+    c = cluster
+    n2 = c.join("n2")
+    services = [service(IMAGE, f"on-{node}", [], f'mounts = ["{c.dir}/up-{node}:/data"]\n' + on(node)) for node in ("n1", "n2")]
+    deploy(c, settings(local(c.dir / "disk")) + f'[policy]\nallow_host_paths = ["{c.dir}"]\n', "".join(services))
+    key = c.ctl("backup", "key").stdout.split()[0]
+    n2.cut_power()
+    lose_master(c)
+    shutil.rmtree(c.dir / "up-n1")
+    return_held(c, key)
+
+    done = restore_cluster(c, key)
+    assert f"{c.dir}/up-n1 on n1 is missing and has no backup. shop/on-n1 cannot start" in done.stdout, done.stdout + done.stderr
+    assert done.returncode == 1 and done.stdout.count("in no backup") == 1, done.stdout + done.stderr
+
+
+@pytest.mark.long
+def test_a_backup_in_a_damaged_repository_is_not_complete_when_a_scan_finds_it(cluster):
+    c = cluster
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE, more='backup = { verify = "files" }'))
+    write(c, os.urandom(20000).hex())
+    c.ctl("backup", "create", "shop/db")
+    key = c.ctl("backup", "key").stdout.split()[0]
+    with open(max((c.dir / "disk/shop/db/data").glob("*/*"), key=os.path.getsize), "r+b") as pack:
+        pack.seek(1000)
+        pack.write(bytes(8))
+    assert c.ctl("backup", "verify", "shop.db.1", check=False, timeout=200).returncode == 1
+    write(c, "newer")
+    assert c.ctl("backup", "create", "shop/db", check=False, timeout=200).returncode == 1
+    before = backups(c)[1]["state"]
+    lose_master(c)
+    return_held(c, key)
+
+    said = c.ctl("backup", "restore", "--all", "--yes", timeout=120).stdout
+    assert backups(c)[1]["state"] == before != "complete"
+    assert "saved into a repository that had failed its check" in said, said
+    assert "may reuse damaged data" in c.ctl("backup", "create", "shop/db", check=False, timeout=200).stderr
