@@ -1,5 +1,6 @@
 """An orca-proxy of its own for a test, with a routes file or a played gateway, and origins whose every byte the test decides."""
 import base64
+import collections
 import contextlib
 import hashlib
 import json
@@ -19,10 +20,18 @@ MAKE_ROUTES = BIN.parent / "tests/make-routes"
 HOST = "shop.test"
 
 
+RECENT_PORTS = collections.deque(maxlen=100)
+
+
 def free_port(address="127.0.0.1"):
-    with socket.socket() as s:
-        s.bind((address, 0))
-        return s.getsockname()[1]
+    """The kernel may return a port again until something binds it."""
+    while True:
+        with socket.socket() as s:
+            s.bind((address, 0))
+            port = s.getsockname()[1]
+        if port not in RECENT_PORTS:
+            RECENT_PORTS.append(port)
+            return port
 
 
 def wait_for(what, timeout=10.0, every=0.01, message="condition"):
