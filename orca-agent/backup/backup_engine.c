@@ -26,6 +26,9 @@
 #define QUICK (60 * NS_PER_SEC)
 #define MOUNT_TABLE_MAX ((size_t)16 << 20)
 #define LISTING_MAX ((size_t)256 << 10) /* it must fit into one message */
+#define CPU_PERIOD_US 10000
+#define INIT_CPU_QUOTA_US 2000
+#define NO_CPU_QUOTA (-1)
 
 struct backup_engine_step {
   struct agent *a;
@@ -36,11 +39,13 @@ struct backup_engine_step {
   struct exec_command *command;
   struct exec_command *lister; /* runs beside STEP_SAVE */
   struct buf listing;
+  char throttled[AGENT_CONTAINER_ID]; /* the container of STEP_INIT, while it has a CPU quota */
   struct verify_hook *hook;
   struct loop_timer later;
   Keeper__StepEnd end;
   char error[512], output[EXEC_COMMAND_TAIL + 1];
-  bool returned;  /* backup_engine_run() has */
+  bool returned; /* backup_engine_run() has */
+  bool aborted;
   size_t removed; /* scratch volumes */
 };
 
@@ -168,13 +173,29 @@ static void on_output(void *arg, int stream, const uint8_t *data, size_t len) {
   s->ops->output(s->arg, stream, data, len);
 }
 
+static void set_cpu_quota(struct backup_engine_step *s, int quota_us, docker_done_fn *done) {
+  json_t *body = json_pack("{s:i, s:i}", "CpuPeriod", CPU_PERIOD_US, "CpuQuota", quota_us);
+  docker_ask(s->a->docker, done, s, QUICK, body, "POST", "/containers/%s/update", s->throttled);
+}
+
+static void on_unthrottled(void *arg, const struct docker_reply *reply) {
+  if (reply->code != ERR_NONE)
+    log_warn("the CPU quota of a backup's container was not removed", "error", reply->message);
+  finish(arg, "");
+}
+
 static void on_command_ended(void *arg, const struct exec_result *result) {
   struct backup_engine_step *s = arg;
   PB_SET(&s->end, exit_code, result->exit_code);
   PB_SET(&s->end, timed_out, result->timed_out);
   snprintf(s->output, sizeof s->output, "%s", PB_STR(result->output));
   s->end.output = s->output;
-  finish(s, result->err ? result->err->msg : "");
+  s->command = NULL;
+
+  if (*s->throttled && !result->err && !s->a->closing)
+    set_cpu_quota(s, NO_CPU_QUOTA, on_unthrottled);
+  else
+    finish(s, result->err ? result->err->msg : "");
 }
 
 /* options: the container and the callbacks. */
@@ -195,6 +216,30 @@ static void run_command(struct backup_engine_step *s, const char *container) {
   const struct exec_command_options options = {
       .container = container, .output = backup_step_is_hook(s->step) ? NULL : on_output, .done = on_command_ended};
   s->command = start_command(s, s->step, options);
+}
+
+static void on_throttled(void *arg, const struct docker_reply *reply) {
+  struct backup_engine_step *s = arg;
+  if (s->aborted || s->a->closing) {
+    finish(s, "the backup was cancelled");
+    return;
+  }
+
+  if (reply->code != ERR_NONE)
+    log_info("a backup repository gets restic's default key derivation cost", "error", reply->message);
+  run_command(s, s->throttled);
+}
+
+/* `restic init` calibrates scrypt to half a second, which every later command pays, and has no option for that. A service's password has 256 random
+ * bits, so stretching adds no security. Under a CPU quota, restic chooses a proportionally lower cost. */
+static void init_repository(struct backup_engine_step *s, const char *container) {
+  if (s->task->cluster) {
+    run_command(s, container);
+    return;
+  }
+
+  snprintf(s->throttled, sizeof s->throttled, "%s", container);
+  set_cpu_quota(s, INIT_CPU_QUOTA_US, on_throttled);
 }
 
 static void on_listing(void *arg, int stream, const uint8_t *data, size_t len) {
@@ -300,6 +345,9 @@ struct backup_engine_step *backup_engine_run(struct agent *a, const Node__Backup
   case KEEPER__STEP_KIND__STEP_CHECK_UNCHANGED:
     rc = snapshot_check_unchanged(a->backup_snapshot, on_done, s, &err);
     break;
+  case KEEPER__STEP_KIND__STEP_INIT:
+    init_repository(s, container);
+    break;
   case KEEPER__STEP_KIND__STEP_SAVE:
     save_and_list(s, container);
     break;
@@ -313,6 +361,7 @@ struct backup_engine_step *backup_engine_run(struct agent *a, const Node__Backup
 }
 
 void backup_engine_abort(struct backup_engine_step *s) {
+  s->aborted = true;
   if (s->step->kind == KEEPER__STEP_KIND__STEP_CHECK_SQLITE)
     abort_sqlite_check(s);
   if (s->command)

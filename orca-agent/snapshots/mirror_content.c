@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "orca-agent/snapshots/snapshot_space.h"
@@ -13,6 +14,8 @@
 #define CHUNK ((size_t)128 << 10) /* read at once; two of them fit into the processor's cache */
 #define BLOCK ((size_t)4096)      /* written only if it differs */
 #define THREADS_MAX 8
+#define SAMPLES 256
+#define CHANGED_SAMPLES_MAX (SAMPLES / 32)
 
 struct job {
   int source, copy;
@@ -122,4 +125,24 @@ int mirror_content(int source, off_t size, int copy, off_t copy_size, struct err
   while (started)
     pthread_join(helpers[--started], NULL);
   return job.failed ? -1 : 0;
+}
+
+static bool read_cached_block(int fd, void *data, off_t at) {
+  return preadv2(fd, &(struct iovec){.iov_base = data, .iov_len = BLOCK}, 1, at, RWF_NOWAIT) == (ssize_t)BLOCK;
+}
+
+bool mirror_content_is_warm(int source, off_t size, int copy) {
+  if (size < SEGMENT)
+    return false;
+
+  unsigned changed = 0;
+  for (off_t n = 0; n < SAMPLES; n++) {
+    uint8_t wanted[BLOCK], present[BLOCK];
+    off_t at = size / (off_t)BLOCK * n / SAMPLES * (off_t)BLOCK;
+    if (!read_cached_block(source, wanted, at) || !read_cached_block(copy, present, at))
+      return false;
+
+    changed += memcmp(wanted, present, BLOCK) != 0;
+  }
+  return changed <= CHANGED_SAMPLES_MAX;
 }

@@ -20,7 +20,8 @@
 #include "orca-agent/snapshots/snapshot_space.h"
 #include "orca-agent/volumes/change_scan.h"
 
-#define DEPTH_MAX 400u /* each level holds two descriptors */
+#define DEPTH_MAX 400u                /* each level holds two descriptors */
+#define DEFERRED_MAX ((off_t)4 << 30) /* bytes; the duration of a live pass must still predict that of the pause */
 #define OPEN_FLAGS (O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC)
 
 /* A file with several hard links that this pass has mirrored. */
@@ -36,6 +37,7 @@ struct walk {
   void *linked;                        /* tsearch(3) tree of struct linked_file: sources and their copies */
   int64_t begun_ns;
   uint64_t missing_bytes;
+  off_t deferred_bytes;
   char path[PATH_MAX]; /* of the current entry in the copy */
   unsigned depth;
   struct err *err;
@@ -138,6 +140,14 @@ static int mirror_hard_link(struct walk *w, struct pair *e, const struct linked_
 
 /* ---- regular files ---- */
 
+/* The pause compares every unsettled file again. A live pass only saves it from disk reads and many writes. */
+static bool can_defer(const struct walk *w, const struct pair *e, int source, int copy) {
+  if (w->pass->paused || !e->tracked || is_settled(w, e, &e->source))
+    return false;
+
+  return e->source.st_size <= DEFERRED_MAX - w->deferred_bytes && mirror_content_is_warm(source, e->source.st_size, copy);
+}
+
 static int copy_content(struct walk *w, const struct pair *e, int source, int copy) {
   if (e->copy.st_size > e->source.st_size && ftruncate(copy, e->source.st_size) < 0)
     return err_errno(w->err, errno, "setting the size");
@@ -152,6 +162,10 @@ static int copy_content(struct walk *w, const struct pair *e, int source, int co
     return -1;
   w->missing_bytes = 0;
 
+  if (can_defer(w, e, source, copy)) {
+    w->deferred_bytes += e->source.st_size;
+    return 0;
+  }
   return mirror_content(source, e->source.st_size, copy, e->copy.st_size, w->err);
 }
 

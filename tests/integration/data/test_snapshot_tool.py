@@ -147,3 +147,24 @@ def test_reflinks_need_no_space(tmp_path):
         os.truncate(trees.source / "large", 69 * MIB + 1)
         assert trees.run("finish") != NO_SPACE
         trees.check()
+
+
+def test_changes_that_the_live_pass_defers_are_not_lost(trees):
+    database = trees.source / "database"
+    database.write_bytes(os.urandom(16 * MIB))
+    trees.settle()
+
+    change_in_place(database, 5000, b"few changes")
+    trees.run("copy")
+    trees.run("finish")
+    trees.check()
+
+    # Many changes would prolong the pause, so the live pass copies them.
+    change_in_place(database, 0, os.urandom(8 * MIB))
+    trees.run("copy")
+    trees.check()
+
+    # A file that becomes idle needs no pause, and must then be complete.
+    change_in_place(database, 5000, b"last changes")
+    trees.settle()
+    trees.check()
