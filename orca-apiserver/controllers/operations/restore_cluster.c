@@ -44,13 +44,19 @@ static void conclude(const struct operation_round *round, const char *prefix) {
 
 /* ---- services ---- */
 
+/* Any service of a project may need its database, and crash without it. */
 static bool waits_for_data(const struct api_view *view) {
   struct api_records volumes = volumes_of_project(view->cache, view->service->project);
 
   for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));)
     if (spec_uses_volume(view->spec, volume->name) && recovery_restores_volume(view->cache, volume))
       return true;
-  return recovery_restores_database(view->cache, view->service);
+
+  struct api_records services = api_records_of_project(view->cache, API_SERVICES, view->service->project);
+  for (const Model__Service *service; (service = api_next(&services));)
+    if (recovery_restores_database(view->cache, service))
+      return true;
+  return false;
 }
 
 static void add_service_steps(const struct operation_round *round, bool only_with_data) {
