@@ -179,9 +179,7 @@ static void set_cpu_quota(struct backup_engine_step *s, int quota_us, docker_don
 }
 
 static void on_unthrottled(void *arg, const struct docker_reply *reply) {
-  if (reply->code != ERR_NONE)
-    log_warn("the CPU quota of a backup's container was not removed", "error", reply->message);
-  finish(arg, "");
+  finish(arg, reply->code == ERR_NONE ? "" : reply->message);
 }
 
 static void on_command_ended(void *arg, const struct exec_result *result) {
@@ -225,9 +223,11 @@ static void on_throttled(void *arg, const struct docker_reply *reply) {
     return;
   }
 
-  if (reply->code != ERR_NONE)
-    log_info("a backup repository gets restic's default key derivation cost", "error", reply->message);
   run_command(s, s->throttled);
+  if (reply->code != ERR_NONE) {
+    log_info("a backup repository gets restic's default key derivation cost", "error", reply->message);
+    s->throttled[0] = 0;
+  }
 }
 
 /* `restic init` calibrates scrypt to half a second, which every later command pays, and has no option for that. A service's password has 256 random

@@ -37,7 +37,6 @@ struct walk {
   void *linked;                        /* tsearch(3) tree of struct linked_file: sources and their copies */
   int64_t begun_ns;
   uint64_t missing_bytes;
-  off_t deferred_bytes;
   char path[PATH_MAX]; /* of the current entry in the copy */
   unsigned depth;
   struct err *err;
@@ -140,12 +139,12 @@ static int mirror_hard_link(struct walk *w, struct pair *e, const struct linked_
 
 /* ---- regular files ---- */
 
-/* The pause compares every unsettled file again. A live pass only saves it from disk reads and many writes. */
+/* The pause compares every unsettled file again. A live pass only warms the page cache and reduces the writes during the pause. */
 static bool can_defer(const struct walk *w, const struct pair *e, int source, int copy) {
   if (w->pass->paused || !e->tracked || is_settled(w, e, &e->source))
     return false;
 
-  return e->source.st_size <= DEFERRED_MAX - w->deferred_bytes && mirror_content_is_warm(source, e->source.st_size, copy);
+  return e->source.st_size <= DEFERRED_MAX - w->pass->deferred_bytes && mirror_content_is_warm(source, e->source.st_size, copy);
 }
 
 static int copy_content(struct walk *w, const struct pair *e, int source, int copy) {
@@ -163,7 +162,7 @@ static int copy_content(struct walk *w, const struct pair *e, int source, int co
   w->missing_bytes = 0;
 
   if (can_defer(w, e, source, copy)) {
-    w->deferred_bytes += e->source.st_size;
+    w->pass->deferred_bytes += e->source.st_size;
     return 0;
   }
   return mirror_content(source, e->source.st_size, copy, e->copy.st_size, w->err);

@@ -20,6 +20,8 @@ struct mirror_pass {
   uint64_t compared;  /* files that the previous pass had not verified */
   uint64_t unsettled; /* entries that have changed recently, or whose file system does not track changes */
   bool disturbed;     /* an entry has changed between the start of the pass and being read */
+
+  int64_t deferred_bytes; /* of unsettled files that a live pass left to the pause */
 };
 
 int mirror_tree(const char *from, const char *to, struct mirror_pass *pass, struct err *err);

@@ -12,6 +12,7 @@
 #include "orca-agent/volumes/change_scan.h"
 
 #define PASSES_MAX 4u
+#define CACHED_BYTES_PER_MS (2 << 20) /* what one core compares in the page cache */
 
 static void close_directory(DIR **directory) {
   if (*directory)
@@ -67,7 +68,7 @@ static int copy_live(const char *from, const char *to, struct err *err) {
     bool idle = !pass.unsettled && !pass.compared;
     bool converging = duration_ms > CHANGE_SLACK_S * INT64_C(1000) && duration_ms < previous_ms / 2;
     if (idle || n == PASSES_MAX || (pass.unsettled && !converging)) {
-      printf("%" PRIu64 " %" PRId64 " %d\n", source.bytes, duration_ms, source.untracked);
+      printf("%" PRIu64 " %" PRId64 " %d\n", source.bytes, duration_ms + pass.deferred_bytes / CACHED_BYTES_PER_MS, source.untracked);
       return idle ? SNAPSHOT_TOOL_OK : SNAPSHOT_TOOL_CHANGED;
     }
 

@@ -1,6 +1,6 @@
 /* `orca-agent snapshot WORK FROM ARGUMENT`, which runs in a snapshot's container. FROM and TO have a directory for each volume.
  *
- *   copy FROM TO          copies while the writers run; prints the size in bytes, the duration of the last pass in ms,
+ *   copy FROM TO          copies while the writers run; prints the size in bytes, the estimated duration of a pass in ms,
  *                         and 1 if a file system does not track changes, else 0
  *   finish FROM TO        copies the last changes while the writers are paused
  *   abandon FROM TO       empties TO, and prints a mark

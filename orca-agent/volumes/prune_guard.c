@@ -44,6 +44,7 @@ struct prune_guard {
   struct deletion *deletions;
   struct loop_timer debounce, check;
   bool busy;
+  bool retried; /* the current round has listed the volumes again after a failed start */
 
   /* The current round. */
   json_t *wanted;   /* a subset of select_volumes() */
@@ -52,6 +53,7 @@ struct prune_guard {
 };
 
 static void start_round(struct prune_guard *guard);
+static void on_volumes(void *arg, const struct docker_reply *reply);
 
 static void schedule_round(struct prune_guard *guard) {
   if (!loop_timer_is_set(&guard->debounce))
@@ -137,8 +139,16 @@ static void on_started(void *arg, const char *id, const char *error) {
     return;
   }
 
-  if (*error)
+  if (*error && !guard->retried) { /* a listed volume may have vanished */
+    guard->retried = true;
+    volume_docker_list(guard->a, on_volumes, guard);
+    return;
+  }
+
+  if (*error) {
     log_warn("volumes are not protected from pruning", "error", error);
+    schedule_round(guard);
+  }
   remove_obsolete(guard);
 }
 
@@ -324,6 +334,7 @@ static void on_volumes(void *arg, const struct docker_reply *reply) {
 static void start_round(struct prune_guard *guard) {
   assert(!guard->busy);
   guard->busy = true;
+  guard->retried = false;
   for (struct deletion *deletion = guard->deletions; deletion; deletion = deletion->next)
     if (deletion->state == WAITING)
       deletion->state = UNMOUNTING;

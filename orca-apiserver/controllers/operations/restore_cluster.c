@@ -158,9 +158,16 @@ static bool only_waits_for_servers(const Model__Operation *operation) {
 static void check_services_with_data(const struct operation_round *round) {
   add_service_steps(round, true);
 
-  for (size_t i = 0; i < round->operation->n_steps; i++)
-    if (is_kind(round->operation->steps[i], RECOVERY_STEP_SERVICE))
-      check_service(round, round->operation->steps[i]);
+  for (size_t i = 0; i < round->operation->n_steps; i++) {
+    Model__OperationStep *step = round->operation->steps[i];
+    if (!is_kind(step, RECOVERY_STEP_SERVICE))
+      continue;
+
+    /* A crash-looping service runs briefly between its crashes. */
+    AUTO_FREE char *failure = step->state == OPERATION(FAILED) ? xstrdup(PB_STR(step->detail)) : NULL;
+    if (check_service(round, step) == RESTORED_STARTING && failure)
+      operation_set_step(step, OPERATION(FAILED), "%s", failure);
+  }
 }
 
 static void advance_data(const struct operation_round *round) {

@@ -151,6 +151,8 @@ void restore_database_advance(const struct operation_round *round, Model__Operat
   enum restored_service result = restore_service_judge(round, &view, step);
   if (result == RESTORED_BROKEN)
     PB_SET(step, state, OPERATION(FAILED));
+  else if (result == RESTORED_STARTING) /* a failed data step would not be checked again */
+    PB_SET(step, state, OPERATION(RUNNING));
   else if (result == RESTORED_READY && backup_is_by_command(spec))
     back_up(round, service, step);
   else if (result == RESTORED_READY)

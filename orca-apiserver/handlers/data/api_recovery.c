@@ -109,8 +109,11 @@ static int64_t state_saved_ms(const struct api_cache *cache) {
 }
 
 static const char *why_unused(const struct recovery_plan *plan, const char *volume, const Model__Backup *backup) {
-  if (!api_smap_has(&plan->volumes, volume))
+  const struct recovery_volume *v = api_smap_get(&plan->volumes, volume);
+  if (!v)
     return "the saved state does not know this volume, so deploy its service first";
+  if (v->action != RECOVERY_RESTORE)
+    return "the saved state does not back up this host path, so deploy its service first";
   return backup->gap ? backup_gap_reason(backup) : "the volume is restored together with a database's dump";
 }
 

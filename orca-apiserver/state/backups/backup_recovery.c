@@ -283,6 +283,7 @@ void recovery_unused_backups(const struct api_cache *cache, const struct recover
       const struct recovery_volume *v = api_smap_get(&plan->volumes, id);
 
       bool left_out = v ? v->action == RECOVERY_RESTORE && backup_is_newer(b, v->backup) : b->requested_ms > saved_ms;
+      left_out |= v && recovery_unsaved_host_path(cache, v->record) && b->requested_ms > saved_ms;
       if (left_out && backup_is_newer(b, api_smap_get(unused, id)))
         *api_smap_slot(unused, id) = PB_BORROW(b);
     }

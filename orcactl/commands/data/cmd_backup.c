@@ -149,8 +149,7 @@ int cmd_backup_init(struct ctl *ctl) {
   if (rc == CTL_OK && ctl->output == CTL_JSON)
     ctl_print_json(ctl, reply);
   else if (rc == CTL_OK)
-    view_say(stdout, "%s counts as new. `orcactl backup list` shows the backups that it still has; `orcactl backup create NAME` makes a new one.",
-             json_text(reply, "target"));
+    view_say(stdout, "Initialized %s. Run `orcactl backup list` to see its remaining backups.", json_text(reply, "target"));
   json_decref(reply);
   return rc;
 }

@@ -151,7 +151,7 @@ static void print_problems(const json_t *problems) {
 
     view_say(stdout, "Backups may be missing from the plan: %s", text);
     if (next - first > 1)
-      view_say(stdout, "  and %zu more there: `orcactl backup scan` lists them", next - first - 1);
+      view_say(stdout, "  and %zu more errors for this target: `orcactl backup scan` lists them", next - first - 1);
   }
 }
 
@@ -262,7 +262,7 @@ static int report_blocked(struct ctl *ctl, const json_t *operation) {
   }
 
   if (rc != CTL_OK)
-    view_say(stderr, "Some steps have failed. A service that only needs one of the waiting services recovers when that one runs.");
+    view_say(stderr, "Some steps failed. A service that depends on a waiting service recovers once that dependency starts.");
   view_say(stderr, "The recovery continues in the cluster. Add the missing servers, then run `orcactl operations follow %s`",
            json_text(operation, "id"));
   return rc;

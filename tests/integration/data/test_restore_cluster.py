@@ -305,7 +305,7 @@ def test_a_backup_in_a_lost_target_points_to_the_newest_one_in_another(cluster):
 
     done = c.ctl("backup", "restore", "--all", "--yes", check=False, timeout=200)
     assert done.returncode == 1 and "run `orcactl backup restore shop.db.1`" in done.stdout, done.stdout + done.stderr
-    assert done.stdout.count("Backups may be missing") == 1 and "more there" in done.stdout, done.stdout
+    assert done.stdout.count("Backups may be missing") == 1 and "more errors" in done.stdout, done.stdout
 
     c.ctl("backup", "restore", "shop.db.1", "--yes")
     c.ctl("volume", "rm", "shop/unused", "--yes")
