@@ -1,10 +1,12 @@
 """When a member of a PostgreSQL may begin a new etcd or a new database."""
 import sys
+import time
 
 from orca import ROOT
 
 sys.path.insert(0, str(ROOT / "orcactl/templates/postgres/image"))
 
+from orca_postgres import member  # noqa: E402
 from orca_postgres.guards import EtcdState, Facts, etcd_can_be_copied, etcd_is_abandoned, plan_empty_etcd, plan_unknown_database  # noqa: E402
 
 FOUNDERS = {"db-1": "a", "db-2": "b", "db-3": "c"}
@@ -58,3 +60,19 @@ def test_without_etcd_only_the_one_former_primary_starts():
     assert "accept" in plan_unknown_database(empty(1, data="primary"), peers(empty(2, data="primary"), empty(3)), True).why
     assert "accept" in plan_unknown_database(empty(1, data="standby"), peers(empty(2), empty(3)), True).why
     assert plan_unknown_database(empty(1, data="standby"), {}, True).action == "start"
+
+
+def test_a_slow_start_of_patroni_is_not_a_hang(monkeypatch):
+    def is_live(status):
+        monkeypatch.setattr(member.patroni, "call", lambda _: (status, ""))
+        return not one.why_not_live()
+
+    monkeypatch.setattr(member.etcd, "Etcd", lambda _: None)
+    one = member.Member(None)
+    one.patroni_process = object()
+    one.patroni_startup_deadline = time.monotonic() + 100
+    assert is_live(0) and is_live(200)
+    assert not is_live(0)
+
+    one.patroni_startup_deadline = time.monotonic() - 1
+    assert not is_live(0)

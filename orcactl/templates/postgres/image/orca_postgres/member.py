@@ -18,6 +18,7 @@ from .tools import request, say
 ACCEPTED = RUN / "accepted"
 ETCD_CRASHES = 5  # in a row, after which its data counts as damaged
 ETCD_PATIENCE = 20  # seconds without a majority, before the members are asked whether one can come back
+PATRONI_STARTUP_TIMEOUT = 180  # seconds until its first response; a busy server needs longer than the liveness probe allows
 ARCHIVE_INTERVAL = 10  # seconds
 ARCHIVE_VERDICT_LASTS = 180  # seconds; a folder whose server is gone may never answer
 BACKUP_PAUSE = 60  # seconds after one has failed
@@ -56,6 +57,7 @@ class Member:
         self.etcd_process: Optional["subprocess.Popen[bytes]"] = None
         self.patroni_process: Optional["subprocess.Popen[bytes]"] = None
         self.etcd_healthy = False
+        self.patroni_startup_deadline = 0.0
         self.settings_applied = False
         self.marker = ""
         self.backup: Optional[threading.Thread] = None
@@ -153,6 +155,7 @@ class Member:
         (DATA / "patroni.dynamic.json").unlink(missing_ok=True)  # it may be of a database with one member, which waited for no replica
         ACCEPTED.unlink(missing_ok=True)
         self.note("database", "")
+        self.patroni_startup_deadline = time.monotonic() + PATRONI_STARTUP_TIMEOUT
         self.patroni_process = patroni.start(self.settings, archive.parameters(), catch_up.RESTORE_COMMAND if archive.is_wanted() else "")
         while self.patroni_process.poll() is None:
             if not patroni.is_primary():
@@ -209,7 +212,14 @@ class Member:
     # ---- probes: each returns what is wrong
 
     def why_not_live(self) -> str:
-        return "Patroni does not answer" if self.patroni_process and patroni.call("/liveness")[0] != 200 else ""
+        if not self.patroni_process:
+            return ""
+
+        status = patroni.call("/liveness")[0]
+        if status:
+            self.patroni_startup_deadline = 0.0
+        starting = not self.ending and time.monotonic() < self.patroni_startup_deadline
+        return "" if status == 200 or starting else "Patroni does not answer"
 
     def why_not_ready(self) -> str:
         if self.ending:
