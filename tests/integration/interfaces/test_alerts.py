@@ -100,7 +100,7 @@ enabled = true
         assert hooks.of("/ntfy") == ["[test] this is a test of orca's alerts"]
 
         assert c.ctl("backup", "create", "shop/db", check=False).returncode == 1
-        wait_for(lambda: hooks.of("/slack")[1:], 90, message="the alert")
+        wait_for(lambda: hooks.of("/slack")[1:] and hooks.of("/json")[1:], 90, message="the alert")
         begun = json.loads(hooks.of("/json")[1])
         assert begun["id"] == "backup-failed.shop.db" and begun["state"] == "begun" and "pre_hook" in begun["text"]
         assert begun["diagnosis"] == "The command false in pre_hook\nalways fails." and begun["diagnosis"] in json.loads(hooks.of("/slack")[1])["text"]
@@ -113,5 +113,6 @@ enabled = true
         ended = json.loads(wait_for(lambda: hooks.of("/json")[2:], 90, message="its end")[0])
         assert ended["id"] == begun["id"] and ended["state"] == "ended" and ended["text"].startswith("Ended: ")
         wait_for(lambda: "No alerts" in c.ctl("alerts", "list").stdout)
+        wait_for(lambda: hooks.of("/slack")[2:] and hooks.of("/discord")[2:], message="the other receivers")
         assert "Ended: " in json.loads(hooks.of("/slack")[2])["text"] and json.loads(hooks.of("/discord")[2])["allowed_mentions"] == {"parse": []}
         assert len(hooks.of("/json")) == 3 and hooks.url not in c.logs()
