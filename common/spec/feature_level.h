@@ -4,10 +4,11 @@
 #define ORCA_COMMON_SPEC_FEATURE_LEVEL_H
 
 enum feature_level {
-  FEATURE_LEVEL_NONE = 0,     /* releases that report no level */
-  FEATURE_LEVEL_RECOVERY = 1, /* backup snapshots, database engines, sandboxes, operations, image replicas and image volumes */
+  FEATURE_LEVEL_NONE = 0,         /* releases that report no level */
+  FEATURE_LEVEL_RECOVERY = 1,     /* backup snapshots, database engines, sandboxes, operations, image replicas and image volumes */
+  FEATURE_LEVEL_SAFE_DEPLOYS = 2, /* secrets of deploys and previews */
 
-  FEATURE_LEVEL_CURRENT = FEATURE_LEVEL_RECOVERY,
+  FEATURE_LEVEL_CURRENT = FEATURE_LEVEL_SAFE_DEPLOYS,
 };
 
 #endif
