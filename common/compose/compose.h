@@ -33,6 +33,7 @@ struct compose_input {
 
 enum variable_state {
   VARIABLE_SET,
+  VARIABLE_DEFAULT,  /* unset, so the default in the file applies */
   VARIABLE_UNSET,    /* and has no default, so nothing stands there */
   VARIABLE_REQUIRED, /* ${NAME:?}, and unset; only where `missing` allows it */
   VARIABLE_RANDOM,   /* unset, so `missing` has made a value */
@@ -44,7 +45,8 @@ struct variable_use {
   const char *name;
   enum variable_state state;
   size_t start, len;
-  bool inherited; /* no text named it: `environment: [NAME]` */
+  const char *outer; /* the unset variable in whose default this one appears; may be NULL */
+  bool inherited;    /* no text named it: `environment: [NAME]` */
 };
 
 struct compose {

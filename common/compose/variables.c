@@ -11,6 +11,7 @@ struct filler {
   const struct scope *scope;
   const struct tree_node *at;
   struct buf out;
+  const char *outer; /* the variable whose default is being expanded */
   const struct variable_use *first, **last;
 };
 
@@ -57,6 +58,7 @@ struct tree_node *text_part(struct compose *c, const struct tree_node *text, siz
   for (const struct variable_use *use = text->uses; use; use = use->next)
     if (use->start >= start && use->start + use->len <= start + len) {
       struct variable_use *copy = new_use(c, use->name, use->state, use->start - start, use->len);
+      copy->outer = use->outer;
       *last = copy;
       last = &copy->next;
     }
@@ -73,6 +75,7 @@ static int refuse(const struct filler *f, const char *why) {
 /* The variable stands in the output from `start` on. */
 static void add_use(struct filler *f, const char *name, enum variable_state state, size_t start) {
   struct variable_use *use = new_use(f->c, name, state, start, f->out.len - start);
+  use->outer = f->outer;
   *f->last = use;
   f->last = &use->next;
 }
@@ -140,10 +143,16 @@ static int expand_braces(struct filler *f, const char *p, const char *end, unsig
   }
   if (p + len == end || *op == '?')
     return add_missing(f, name, p + len == end ? NULL : tree_copy(f->c->tree, op + 1, (size_t)(end - op) - 1));
+
+  const char *outer = f->outer;
+  f->outer = outer ? outer : name;
   if (expand(f, op + 1, end, depth + 1) < 0)
     return -1;
+  f->outer = outer;
+
+  bool explicitly_empty = value && f->out.len == start;
   if (f->last == before) /* else the default is made of other variables */
-    add_use(f, name, VARIABLE_SET, start);
+    add_use(f, name, explicitly_empty ? VARIABLE_SET : VARIABLE_DEFAULT, start);
   return 0;
 }
 

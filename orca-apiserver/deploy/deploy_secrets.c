@@ -1,7 +1,11 @@
 #include "orca-apiserver/deploy/deploy_secrets.h"
 
 #include "common/alloc.h"
+#include "common/cleanup.h"
+#include "common/compose/generated.h"
 #include "common/crypto/crypto.h"
+#include "common/json.h"
+#include "common/spec/import/secret_hints.h"
 #include "orca-apiserver/access/secrets.h"
 
 struct search {
@@ -12,7 +16,7 @@ struct search {
   json_t *changes;
 };
 
-static bool has_value(const struct keyring *ring, const Model__Secret *secret, const json_t *value) {
+bool deploy_secrets_has_value(const struct keyring *ring, const Model__Secret *secret, const json_t *value) {
   struct buf old = BUF_INIT(SECRETS_VALUE_MAX);
   struct err err;
   bool same = secrets_open(ring, secret, &old, &err) == 0 && old.len == json_string_length(value) &&
@@ -28,7 +32,7 @@ static int add_change(void *arg, const char *name, bool file) {
   (void)file;
   if (!value && !old)
     value = json_object_get(json_object_get(s->set->initial_secrets, s->project), name);
-  if (!value || (old && has_value(s->ring, old, value)))
+  if (!value || (old && deploy_secrets_has_value(s->ring, old, value)))
     return 0;
   if (!json_object_get(s->changes, s->project))
     json_object_set_new(s->changes, s->project, json_object());
@@ -56,4 +60,64 @@ static int stop_at_one(void *names, const char *name, bool file) {
 bool deploy_secrets_concern(const json_t *secrets, const Model__ServiceSpec *spec) {
   json_t *names = json_object_get(secrets, spec->project);
   return names && spec_secret_names(spec, stop_at_one, names) < 0;
+}
+
+/* ---- notes ---- */
+
+static void add_note(struct spec_set *set, const char *project, const char *name, const char *meaning, const char *advice) {
+  AUTO_FREE char *key = xasprintf("secret %s/%s", project, name);
+  json_each(note, set->notes) {
+    if (strcmp(json_text(note, "key"), key) == 0)
+      return;
+  }
+
+  if (!set->notes)
+    set->notes = allocated(json_array());
+  json_array_append_new(set->notes, json_pack("{s:s, s:s, s:s, s:s}", "project", project, "key", key, "meaning", meaning, "advice", advice));
+}
+
+void deploy_secrets_note_changed(struct spec_set *set, const char *project, const char *name) {
+  add_note(set, project, name, "its value changes", "the services in this deploy that use it are restarted");
+}
+
+void deploy_secrets_note_kept(struct spec_set *set, const char *project, const char *name) {
+  add_note(set, project, name, "the cluster's value is kept because the variable is not set",
+           "to change it, set the variable or run `orcactl secrets set`");
+}
+
+struct review {
+  const struct api_cache *cache;
+  const struct keyring *ring;
+  struct spec_set *set;
+  const char *project;
+};
+
+static int review_secret(void *arg, const char *name, bool file) {
+  struct review *r = arg;
+  (void)file;
+  const Model__Secret *stored = secrets_get(r->cache, r->project, name, NULL);
+  if (!stored)
+    return 0;
+
+  const json_t *value = json_object_get(json_object_get(r->set->secrets, r->project), name);
+  if (value) {
+    if (!deploy_secrets_has_value(r->ring, stored, value))
+      deploy_secrets_note_changed(r->set, r->project, name);
+    return 0;
+  }
+
+  const json_t *initial = json_object_get(json_object_get(r->set->initial_secrets, r->project), name);
+  bool from_compose = json_object_get(json_object_get(r->set->initial_secrets, SECRET_HINTS), r->project) != NULL;
+  if (from_compose && json_string_length(initial) && !coolify_generates(name) && !deploy_secrets_has_value(r->ring, stored, initial))
+    deploy_secrets_note_kept(r->set, r->project, name);
+  return 0;
+}
+
+static void review_value(void *arg, const struct spec_value *value) {
+  spec_value_secrets(value, review_secret, arg);
+}
+
+void deploy_secrets_add_notes(const struct api_cache *cache, const struct keyring *ring, struct spec_set *set) {
+  for (size_t i = 0; (set->secrets || set->initial_secrets) && i < set->service_count; i++)
+    spec_walk(set->services[i], review_value, &(struct review){cache, ring, set, set->services[i]->project});
 }

@@ -13,6 +13,7 @@ struct import_project {
   json_t *notes;           /* [{file, line, service, key, meaning, advice, left_out}]: what differs from before */
   json_t *secrets;         /* {NAME: VALUE}; null: its value is unknown */
   json_t *initial_secrets; /* {NAME: VALUE} that count only while the project has no secret of that name */
+  json_t *secret_hints;    /* see secret_hints.h */
   json_t *files;           /* {PATH in the infra directory: {from: PATH in the input's source} or {content, mode}} */
   json_t *volumes;         /* [{volume, from}]: the volume of Docker that has the data */
   json_t *builds;          /* {SERVICE: the folder of the input's source that its build's context begins at} */

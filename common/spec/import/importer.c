@@ -9,7 +9,8 @@
 #include "common/json.h"
 
 void import_project_free(struct import_project *p) {
-  json_t *const parts[] = {p->services, p->jobs, p->notes, p->secrets, p->initial_secrets, p->files, p->volumes, p->builds, p->places, p->cluster};
+  json_t *const parts[] = {p->services, p->jobs,    p->notes,  p->secrets, p->initial_secrets, p->secret_hints,
+                           p->files,    p->volumes, p->builds, p->places,  p->cluster};
   for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
     json_decref(parts[i]);
   *p = (struct import_project){0};
@@ -17,8 +18,8 @@ void import_project_free(struct import_project *p) {
 
 void importer_start(struct importer *im, const struct compose_input *input, struct import_project *out, struct err *err) {
   json_t **const lists[] = {&out->services, &out->jobs, &out->notes, &out->volumes};
-  json_t **const objects[] = {&out->secrets, &out->initial_secrets, &out->files, &out->builds, &out->places, &out->cluster};
-  struct tree_node **const maps[] = {&im->jobs, &im->written, &im->mounted, &im->middlewares, &im->generated, &im->said};
+  json_t **const objects[] = {&out->secrets, &out->initial_secrets, &out->secret_hints, &out->files, &out->builds, &out->places, &out->cluster};
+  struct tree_node **const maps[] = {&im->jobs, &im->written, &im->mounted, &im->middlewares, &im->generated, &im->own_secrets, &im->said};
   *out = (struct import_project){0};
   for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
     *lists[i] = allocated(json_array());

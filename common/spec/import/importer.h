@@ -24,6 +24,7 @@ struct importer {
   struct tree_node *mounted;     /* the folders of the project that are mounted */
   struct tree_node *middlewares; /* of Traefik: {NAME: {SETTING: VALUE}} */
   struct tree_node *generated;   /* {VARIABLE: VALUE} */
+  struct tree_node *own_secrets; /* {SERVICE.NAME: NAME} */
   struct tree_node *said;        /* what is noted once in a project */
 };
 
@@ -78,6 +79,8 @@ json_t *literal_text(const struct mapping *m, const char *text); /* ${ becomes $
 json_t *plain_text(const struct mapping *m, const struct tree_node *text, const char *key);
 /* For one that does: secrets become ${secrets.NAME}. name: what the text is called, if that says whether it is one; may be NULL. */
 json_t *secret_text(const struct mapping *m, const struct tree_node *text, const char *name);
+/* Records that `environment: [NAME]` is omitted because the variable is not set. */
+void hint_omitted_variable(const struct mapping *m, const char *name);
 /* The same for a text that may have references already: of x-orca, or of a file. *ret_has_secrets may be NULL. */
 json_t *template_text(const struct mapping *m, const struct tree_node *text, const char *name, bool *ret_has_secrets);
 json_t *command_words(const struct mapping *m, const struct tree_node *words);
@@ -89,6 +92,18 @@ bool secret_by_value(const char *name, const char *value); /* the same, when the
 /* Keeps a secret and returns its name: `name`, or SERVICE_NAME when another value has that. value NULL: unknown. */
 const char *secret_keep(struct importer *im, const char *service, const char *name, const char *value);
 const char *secret_keep_initial(struct importer *im, const char *service, const char *name, const char *value);
+/* For a value that belongs to one service instead of a project variable. A Compose deploy names it SERVICE.NAME. */
+const char *secret_keep_own(struct importer *im, const char *service, const char *name, const char *value, bool initial);
+/* Returns the name under which `service` uses the value of `secret`, which may belong to another service. */
+const char *secret_share(struct importer *im, const char *service, const char *secret);
+/* Also provides SERVICE.NAME as NAME if x-orca references that name. Call it after all services are mapped. */
+void secret_provide_short_names(struct importer *im);
+/* Records the names that an earlier deploy may have derived from `name` as aliases of `secret`. */
+void secret_add_aliases(struct importer *im, const char *secret, const char *service, const char *name);
+/* Returns secret_hints[section][key], borrowed, and creates it if necessary. */
+json_t *secret_hint(struct importer *im, const char *section, const char *key);
+/* Finds the password, which may be empty, in "SCHEME://USER:PASSWORD@HOST". */
+bool secret_find_password(const char *value, size_t *ret_start, size_t *ret_end);
 
 /* ---- the mapping ---- */
 

@@ -2,7 +2,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/compose/generated.h"
+#include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "common/spec/ids.h"
 #include "common/spec/import/importer.h"
@@ -36,12 +39,21 @@ bool secret_by_name(const char *name) {
   return false;
 }
 
-/* "postgres://USER:PASSWORD@HOST" */
-static bool has_login(const char *value) {
+bool secret_find_password(const char *value, size_t *ret_start, size_t *ret_end) {
   const char *scheme = strstr(value, "://"), *end = scheme ? scheme + 3 + strcspn(scheme + 3, "/?#") : NULL;
   const char *at = scheme ? memchr(scheme + 3, '@', (size_t)(end - scheme) - 3) : NULL;
   const char *colon = at ? memchr(scheme + 3, ':', (size_t)(at - scheme) - 3) : NULL;
-  return colon && colon + 1 < at;
+  if (!colon)
+    return false;
+
+  *ret_start = (size_t)(colon + 1 - value);
+  *ret_end = (size_t)(at - value);
+  return true;
+}
+
+static bool has_login(const char *value) {
+  size_t start, end;
+  return secret_find_password(value, &start, &end) && start < end;
 }
 
 bool secret_by_value(const char *name, const char *value) {
@@ -71,14 +83,55 @@ static bool fits(const struct importer *im, const json_t *among, const char *nam
   return !old || !value || (strcmp(old, value) == 0 && json_object_get(among, name));
 }
 
-static const char *keep(struct importer *im, json_t *among, const char *service, const char *name, const char *value) {
-  const char *kept = valid_name(im, name);
+/* The nth alternative for a name that is taken: SERVICE_NAME, SERVICE_2_NAME and so on. */
+static const char *prefixed_name(struct importer *im, const char *service, const char *name, unsigned n) {
   char prefix[24];
   snprintf(prefix, sizeof prefix, "%s", service);
   for (char *c = prefix; *c; c++)
-    *c = *c == '-' ? '_' : *c >= 'a' && *c <= 'z' ? (char)(*c - 'a' + 'A') : *c;
+    *c = *c >= 'a' && *c <= 'z' ? (char)(*c - 'a' + 'A') : *c;
+  for (char *dash = prefix; (dash = strchr(dash, '-'));)
+    *dash = '_';
+
+  return valid_name(im, n == 1 ? tree_printf(&im->tree, "%s_%s", prefix, name) : tree_printf(&im->tree, "%s_%u_%s", prefix, n, name));
+}
+
+/* SERVICE.NAME. Neither services nor interpolated variables contain a dot, so it is unique. A hash keeps it unique if it must be altered. */
+static const char *own_name(struct importer *im, const char *service, const char *name) {
+  const char *full = tree_printf(&im->tree, "%s.%s", service, name);
+  if (spec_secret_name_valid(full, strlen(full)))
+    return full;
+
+  uint8_t hash[32];
+  char suffix[9] = "";
+  crypto_sha256(full, strlen(full), hash);
+  crypto_hex(hash, sizeof suffix / 2, suffix);
+  return tree_printf(&im->tree, "%.*s.%s", (int)(SPEC_SECRET_NAME_MAX - sizeof suffix), valid_name(im, full), suffix);
+}
+
+static json_t *child_object(json_t *parent, const char *key) {
+  if (!json_object_get(parent, key))
+    json_object_set_new(parent, key, json_object());
+  return json_object_get(parent, key);
+}
+
+json_t *secret_hint(struct importer *im, const char *section, const char *key) {
+  return child_object(child_object(im->out->secret_hints, section), key);
+}
+
+void secret_add_aliases(struct importer *im, const char *secret, const char *service, const char *name) {
+  const char *const names[] = {valid_name(im, name), own_name(im, service, name), prefixed_name(im, service, name, 1),
+                               prefixed_name(im, service, name, 2)};
+  json_t *aliases = secret_hint(im, "aliases", secret);
+
+  for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    json_object_set_new(aliases, names[i], json_true());
+}
+
+static const char *keep(struct importer *im, json_t *among, const char *service, const char *name, const char *value) {
+  const char *kept = valid_name(im, name);
   for (unsigned n = 1; !fits(im, among, kept, value) && !im->tree.too_large; n++)
-    kept = valid_name(im, n == 1 ? tree_printf(&im->tree, "%s_%s", prefix, name) : tree_printf(&im->tree, "%s_%u_%s", prefix, n, name));
+    kept = prefixed_name(im, service, name, n);
+
   if (value || !json_object_get(among, kept))
     json_object_set_new(among, kept, value ? json_string(value) : json_null());
   return kept;
@@ -90,4 +143,70 @@ const char *secret_keep(struct importer *im, const char *service, const char *na
 
 const char *secret_keep_initial(struct importer *im, const char *service, const char *name, const char *value) {
   return keep(im, im->out->initial_secrets, service, name, value);
+}
+
+const char *secret_keep_own(struct importer *im, const char *service, const char *name, const char *value, bool initial) {
+  /* An import writes its names to service.toml once, so they cannot change later. */
+  if (!im->of_compose || im->compose.input->lenient)
+    return secret_keep(im, service, name, value);
+
+  const char *variable = compose_value(&im->compose, name);
+  bool shared = variable && strcmp(variable, value) == 0; /* as with `env_file: .env` */
+  json_t *among = initial ? im->out->initial_secrets : im->out->secrets;
+  const char *kept = keep(im, among, service, shared ? name : own_name(im, service, name), value);
+
+  if (!shared)
+    tree_set_text(&im->tree, im->own_secrets, kept, name);
+  secret_add_aliases(im, kept, service, name);
+  return kept;
+}
+
+/* The table that holds the value of a secret that has been kept. */
+static json_t *table_of(const struct importer *im, const char *secret) {
+  return json_text_or_null(im->out->secrets, secret) ? im->out->secrets : im->out->initial_secrets;
+}
+
+const char *secret_share(struct importer *im, const char *service, const char *secret) {
+  const char *name = tree_get_text(im->own_secrets, secret);
+  if (!name)
+    return secret;
+
+  json_t *table = table_of(im, secret);
+  AUTO_JSON json_t *value = json_incref(json_object_get(table, secret));
+  const char *kept = secret_keep_own(im, service, name, json_as_text(value), table == im->out->initial_secrets);
+
+  json_object_update_missing(secret_hint(im, "aliases", kept), secret_hint(im, "aliases", secret));
+  return kept;
+}
+
+static int provide_short_name(void *arg, const char *name, bool file) {
+  struct importer *im = arg;
+  (void)file;
+  if (json_object_get(im->out->secrets, name) || json_object_get(im->out->initial_secrets, name))
+    return 0;
+
+  tree_each(own, im->own_secrets) {
+    if (!tree_is(own->value, name))
+      continue;
+
+    json_t *table = table_of(im, own->key);
+    json_object_set(table, name, json_object_get(table, own->key));
+    break;
+  }
+  return 0;
+}
+
+void secret_provide_short_names(struct importer *im) {
+  if (!tree_count(im->own_secrets))
+    return;
+
+  const json_t *const lists[] = {im->out->services, im->out->jobs};
+  for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
+    AUTO_FREE char *text = allocated(json_dumps(lists[i], JSON_COMPACT));
+    spec_template_secrets(text, strlen(text), provide_short_name, im);
+
+    json_each(service, lists[i]) {
+      json_each(name, json_object_get(service, "secret_files")) provide_short_name(im, json_as_text(name), true);
+    }
+  }
 }

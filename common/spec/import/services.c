@@ -16,6 +16,8 @@ static void map_environment(struct mapping *m) {
     m->at = e->value;
     if (tree_text(e->value))
       put_in(m, "env", e->key, secret_text(m, e->value, e->key));
+    else
+      hint_omitted_variable(m, e->key);
   }
 }
 
@@ -217,6 +219,7 @@ int map_services(struct importer *im, const struct tree_node *root) {
   for (size_t i = 0; i < count; i++)
     begin_service(im, &services->entries[i], &all[i]);
   map_all(im, all, count);
+  secret_provide_short_names(im);
   for (size_t i = 0; i < count; i++) {
     json_decref(all[i].out);
     json_decref(all[i].places);

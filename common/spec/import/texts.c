@@ -1,6 +1,8 @@
 /* Texts in the form that service.toml has: what is secret in them becomes a reference. */
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/import/importer.h"
 
@@ -13,6 +15,7 @@ struct writer {
   struct buf out;
   bool escapes; /* ${ is text */
   bool has_references;
+  json_t *gaps; /* see secret_hints.h; NULL unless the text is an environment value */
 };
 
 static void add_text(struct writer *w, const char *text, size_t len) {
@@ -64,12 +67,26 @@ json_t *plain_text(const struct mapping *m, const struct tree_node *text, const 
 
 /* ---- secrets ---- */
 
+static const char *secret_of_default(const struct writer *w, const char *name, const char *value) {
+  struct importer *im = w->m->im;
+  bool secret = secret_by_value(name, value);
+  if (im->compose.input->lenient)
+    return secret ? secret_keep(im, w->m->name, name, value) : NULL;
+
+  /* The apiserver fills gaps only in the environment. Elsewhere an empty default needs a reference. */
+  secret |= !w->gaps && !*value && secret_by_name(name);
+  return secret ? secret_keep_initial(im, w->m->name, name, value) : NULL;
+}
+
 /* The name of the secret that stands for a variable; NULL: its value is no secret. */
-static const char *secret_of(const struct mapping *m, const struct variable_use *use, const char *value) {
+static const char *secret_of(const struct writer *w, const struct variable_use *use, const char *value) {
+  const struct mapping *m = w->m;
   struct importer *im = m->im;
   switch (use->state) {
   case VARIABLE_SET:
     return secret_by_value(use->name, value) ? secret_keep(im, m->name, use->name, value) : NULL;
+  case VARIABLE_DEFAULT:
+    return secret_of_default(w, use->name, value);
   case VARIABLE_UNSET: /* so a checkout without its .env file empties no password */
     return secret_by_name(use->name) && !im->compose.input->lenient ? secret_keep_initial(im, m->name, use->name, "") : NULL;
   case VARIABLE_REQUIRED:
@@ -96,13 +113,13 @@ static bool is_searched(const json_t *value, const char *begin, const char *at) 
 }
 
 /* The known secret that is written out at `at`, as a whole word or after an option like -p. NULL: none. */
-static const char *secret_at(struct importer *im, const char *begin, const char *at, const char *end, size_t *ret_len) {
+static const char *secret_at(struct importer *im, json_t *among, const char *begin, const char *at, const char *end, size_t *ret_len) {
   bool after_option = at - begin >= 2 && at[-2] == '-' && (at - begin == 2 || at[-3] == ' ');
   const char *name;
   json_t *value;
   if (at > begin && !is_border(at[-1]) && !after_option)
     return NULL;
-  json_object_foreach(im->out->secrets, name, value) {
+  json_object_foreach(among, name, value) {
     size_t len = *ret_len = json_string_length(value);
     if (++im->searches > SEARCHES_MAX)
       break;
@@ -115,41 +132,122 @@ static const char *secret_at(struct importer *im, const char *begin, const char 
 
 static void add_searched(struct writer *w, const char *begin, const char *at, const char *end) {
   for (size_t len; at < end; at += len) {
-    const char *name = secret_at(w->m->im, begin, at, end, &len);
+    struct importer *im = w->m->im;
+    const char *name = secret_at(im, im->out->secrets, begin, at, end, &len);
+    if (!name)
+      name = secret_at(im, im->out->initial_secrets, begin, at, end, &len);
+
     if (name)
-      add_reference(w, "secrets", name);
+      add_reference(w, "secrets", secret_share(im, w->m->name, name));
     else
       add_text(w, at, len = 1);
   }
 }
 
+static bool is_unset(const struct variable_use *use) {
+  return use->state == VARIABLE_UNSET || use->state == VARIABLE_DEFAULT;
+}
+
+/* Whether the confidential part of a value, which is a URL's password or else all of it, uses variables of which none is set. */
+static bool secret_part_is_unset(const struct tree_node *node, const char *name) {
+  size_t start = 0, end = strlen(node->text);
+  if (!secret_find_password(node->text, &start, &end) && !secret_by_name(name))
+    return false;
+
+  bool unset = false;
+  for (const struct variable_use *use = node->uses; use; use = use->next) {
+    if (use->start > end || use->start + use->len < start)
+      continue;
+    if (!is_unset(use))
+      return false;
+    unset = true;
+  }
+  return unset;
+}
+
+static void add_variable_aliases(const struct mapping *m, const char *secret, const struct variable_use *use) {
+  secret_add_aliases(m->im, secret, m->name, use->name);
+  if (use->outer)
+    secret_add_aliases(m->im, secret, m->name, use->outer);
+}
+
+static json_t *new_gap(const char *secret, size_t start, size_t length, bool whole) {
+  return json_pack("{s:s, s:I, s:I, s:b}", "secret", secret, "start", (json_int_t)start, "length", (json_int_t)length, "whole", whole);
+}
+
+static void add_plain(struct writer *w, const char *begin, const char *at, const char *end, bool searches) {
+  if (searches)
+    add_searched(w, begin, at, end);
+  else
+    add_text(w, at, (size_t)(end - at));
+}
+
+/* Writes the default of a variable that may have held a secret in an earlier deploy. */
+static void add_gap(struct writer *w, const struct variable_use *use, const char *value) {
+  size_t start = w->out.len;
+  add_text(w, value, use->len);
+
+  json_array_append_new(w->gaps, new_gap(use->name, start, w->out.len - start, false));
+  add_variable_aliases(w->m, use->name, use);
+}
+
 /* searches: also for secrets that are written out. */
 static json_t *with_secrets(struct writer *w, const struct tree_node *node, size_t from, const char *name, bool searches) {
   const struct mapping *m = w->m;
-  const char *text = node->text, *done = text + from, *end = text + strlen(text);
+  const char *text = node->text, *done = text + from;
   add_text(w, text, from);
-  for (const struct variable_use *use = node->uses;; use = use->next) {
-    const char *secret = use && use->start >= from ? secret_of(m, use, tree_copy(&m->im->tree, text + use->start, use->len)) : NULL;
-    if (use && !secret && (use->state != VARIABLE_REQUIRED || use->start < from))
+  size_t prefix_len = w->out.len;
+
+  for (const struct variable_use *use = node->uses; use; use = use->next) {
+    if (use->start < from)
       continue;
-    if (!use && !w->has_references && name && !strstr(done, "${secrets.") && secret_by_value(name, done)) {
-      add_reference(w, "secrets", secret_keep(m->im, m->name, name, done));
-      return finish(w);
+
+    const char *value = tree_copy(&m->im->tree, text + use->start, use->len);
+    const char *secret = secret_of(w, use, value);
+    bool is_gap = w->gaps && is_unset(use);
+    if (!secret && !is_gap && use->state != VARIABLE_REQUIRED)
+      continue;
+
+    add_plain(w, text, done, text + use->start, searches);
+    done = text + use->start + use->len;
+    if (secret) {
+      add_variable_aliases(m, secret, use);
+      add_reference(w, "secrets", secret);
+    } else if (is_gap) {
+      add_gap(w, use, value);
+    } else {
+      add_reference(w, "env", use->name);
     }
-    const char *until = use ? text + use->start : end;
-    if (searches)
-      add_searched(w, text, done, until);
-    else
-      add_text(w, done, (size_t)(until - done));
-    if (!use)
-      return finish(w);
-    add_reference(w, secret ? "secrets" : "env", secret ? secret : use->name);
-    done = until + use->len;
   }
+
+  if (!w->has_references && name && !strstr(text + from, "${secrets.") && secret_by_value(name, text + from)) {
+    w->out.len = prefix_len;
+    json_array_clear(w->gaps);
+    add_reference(w, "secrets", secret_keep_own(m->im, m->name, name, text + from, secret_part_is_unset(node, name)));
+  } else {
+    add_plain(w, text, done, text + strlen(text), searches);
+  }
+  return finish(w);
 }
 
 json_t *secret_text(const struct mapping *m, const struct tree_node *text, const char *name) {
-  return with_secrets(&(struct writer){.m = m, .out = BUF_INIT(TEXT_MAX), .escapes = true}, text, 0, name, false);
+  AUTO_JSON json_t *gaps = allocated(json_array());
+  struct writer w = {.m = m, .out = BUF_INIT(TEXT_MAX), .escapes = true, .gaps = gaps};
+  json_t *value = with_secrets(&w, text, 0, name, false);
+  if (!json_array_size(gaps))
+    return value;
+
+  if (!w.has_references && secret_part_is_unset(text, name)) {
+    json_array_insert_new(gaps, 0, new_gap(name, 0, json_string_length(value), true));
+    secret_add_aliases(m->im, name, m->name, name);
+  }
+  json_object_set_new(secret_hint(m->im, "unset", m->name), name, json_pack("{s:O, s:O}", "text", value, "gaps", gaps));
+  return value;
+}
+
+void hint_omitted_variable(const struct mapping *m, const char *name) {
+  secret_add_aliases(m->im, name, m->name, name);
+  json_object_set_new(secret_hint(m->im, "unset", m->name), name, json_pack("{s:[o]}", "gaps", new_gap(name, 0, 0, true)));
 }
 
 json_t *template_text(const struct mapping *m, const struct tree_node *text, const char *name, bool *ret_has_secrets) {

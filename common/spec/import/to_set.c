@@ -3,9 +3,11 @@
 #include <string.h>
 
 #include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/formats/mount_files.h"
 #include "common/spec/import/importer.h"
+#include "common/spec/import/secret_hints.h"
 
 void read_specs(const struct import_project *project, bool resolved, struct mount_files *files, struct spec_set *set, struct spec_faults *faults) {
   struct spec_reader r = {.faults = faults, .file = "", .project = project->name, .path = BUF_INIT(1024), .resolved = resolved};
@@ -122,6 +124,19 @@ static void add_secrets(json_t **all, const char *project, json_t *secrets) {
   json_decref(known);
 }
 
+static void add_secret_hints(struct spec_set *set, const struct import_project *project) {
+  if (!json_object_size(project->secret_hints))
+    return;
+
+  if (!set->initial_secrets)
+    set->initial_secrets = allocated(json_object());
+  if (!json_object_get(set->initial_secrets, SECRET_HINTS))
+    json_object_set_new(set->initial_secrets, SECRET_HINTS, json_object());
+
+  AUTO_FREE char *text = allocated(json_dumps(project->secret_hints, JSON_COMPACT));
+  json_object_set_new(json_object_get(set->initial_secrets, SECRET_HINTS), project->name, json_string(text));
+}
+
 int import_add_to_set(const struct import_project *project, const struct compose_input *input, bool resolved, struct mount_files *files,
                       struct spec_faults *faults) {
   struct project_source source = {{describe, read_file, list, locate}, input->source, project};
@@ -141,6 +156,7 @@ int import_add_to_set(const struct import_project *project, const struct compose
   json_array_extend(set->notes, project->notes);
   add_secrets(&set->secrets, project->name, project->secrets);
   add_secrets(&set->initial_secrets, project->name, project->initial_secrets);
+  add_secret_hints(set, project);
   return faults->count > first_fault ? -1 : 0;
 }
 

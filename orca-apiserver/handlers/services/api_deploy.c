@@ -17,6 +17,7 @@
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
+#include "orca-apiserver/deploy/deployed_secrets.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/network_limits.h"
 #include "orca-apiserver/deploy/module_uploads.h"
@@ -558,6 +559,7 @@ static void continue_deploy(void *arg, struct api_rebuilt *rebuilt) {
   bool dry_run = api_request_flag(r, "dry_run");
   d->rebuilt = *rebuilt;
   d->new_secrets = deploy_secrets_changes(&r->api->cache, &r->api->keyring, &d->set);
+  deploy_secrets_add_notes(&r->api->cache, &r->api->keyring, &d->set);
   bool accepted = (!dry_run && !json_object_size(d->new_secrets)) || try_plan(r, d, dry_run, &plan);
   if (accepted && dry_run)
     answer_plan(r, d, &plan);
@@ -591,6 +593,7 @@ void api_post_deploy(struct api_request *r) {
     api_fail_with(r, ERR_UNPROCESSABLE, "the deploy has no services or jobs, so prune would remove all: to remove all, add allow_empty=true");
   } else {
     d->request = api_request_ref(r);
+    deployed_secrets_keep(&r->api->cache, &r->api->keyring, &d->set);
     api_rebuilt_find(r->api, &d->set, continue_deploy, d);
     d = NULL;
   }

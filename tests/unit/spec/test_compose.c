@@ -156,16 +156,20 @@ static void test_secrets_stay_out_of_specs(void **state) {
   (void)state;
   GIVES(WEB("    environment: {URL: 'db://u:${DB_PASSWORD}@db', API_TOKEN: t0ken, NAME: $NAME}\n    command: run -p$DB_PASSWORD "
             "--admin-token=s3cr3t\n"),
-        LIST(".env", "DB_PASSWORD=Of-the-db\nNAME=plain\n"), "'URL':'db://u:${secrets.DB_PASSWORD}@db'", "'API_TOKEN':'${secrets.API_TOKEN}'",
-        "'NAME':'plain'", "['run','-p${secrets.DB_PASSWORD}','--admin-token=${secrets.ADMIN_TOKEN}']",
-        "'secrets':{'shop':{'DB_PASSWORD':'Of-the-db','API_TOKEN':'t0ken','ADMIN_TOKEN':'s3cr3t'}}");
+        LIST(".env", "DB_PASSWORD=Of-the-db\nNAME=plain\n"), "'URL':'db://u:${secrets.DB_PASSWORD}@db'", "'API_TOKEN':'${secrets.web.API_TOKEN}'",
+        "'NAME':'plain'", "['run','-p${secrets.DB_PASSWORD}','--admin-token=${secrets.web.ADMIN_TOKEN}']",
+        "'secrets':{'shop':{'DB_PASSWORD':'Of-the-db','web.API_TOKEN':'t0ken','web.ADMIN_TOKEN':'s3cr3t'}}");
   GIVES(WEB("    environment: {A: '${DB_PASSWORD:-one-1}', B: '${DB_PASSWORD:-two-2}'}\n"), NULL,
         "{'DB_PASSWORD':'one-1','WEB_DB_PASSWORD':'two-2'}");
   GIVES(WEB("    environment: {DB_PASSWORD: garden}\n    command: [garden-worker, /srv/garden, garden]\n"), NULL,
         "['garden-worker','/srv/garden','garden']");
-  GIVES(WEB("    environment: {MAIL_PASSWORD: $MAIL_PASSWORD}\n"), NULL, "'initial_secrets':{'shop':{'MAIL_PASSWORD':''}}", "!'secrets':");
-  GIVES(WEB("    environment: {A: '${DB_PASSWORD:?}'}\n"), NULL, "'A':'${secrets.DB_PASSWORD}'", "!secrets':");
-  GIVES(WEB("    environment: {A: $SERVICE_PASSWORD_64_DB}\n"), NULL, "'A':'${secrets.SERVICE_PASSWORD_64_DB}'", "'initial_secrets'");
+  GIVES(WEB("    environment: {MAIL_PASSWORD: $MAIL_PASSWORD}\n"), NULL, "'initial_secrets':{'shop':{'MAIL_PASSWORD':''},", "!'secrets':");
+  GIVES(WEB("    environment: {A: '${DB_PASSWORD:?}'}\n"), NULL, "'A':'${secrets.DB_PASSWORD}'", "!'shop':{");
+  GIVES(WEB("    environment: {A: '${DB_PASSWORD:-first}'}\n"), NULL, "'initial_secrets':{'shop':{'DB_PASSWORD':'first'}", "!'secrets':");
+  GIVES(WEB("    command: [run, '${DB_PASSWORD:-}']\n"), NULL, "['run','${secrets.DB_PASSWORD}']", "!'secrets':");
+  GIVES(WEB("    environment: {A: 'db://u:written@${HOST:-db}'}\n"), NULL, "'secrets':{'shop':{'web.A':'db://u:written@db'}}");
+  GIVES(WEB("    environment: {A_KEY: written}\n    x-orca: {env: {B: '$${secrets.A_KEY}'}}\n"), NULL, "{'web.A_KEY':'written','A_KEY':'written'}");
+  GIVES(WEB("    environment: {A: $SERVICE_PASSWORD_64_DB}\n"), NULL, "'A':'${secrets.SERVICE_PASSWORD_64_DB}'", "'initial_secrets':{'shop'");
   GIVES(WEB("    environment: {A: '$${secrets.OTHER}'}\n    x-orca: {env: {B: '$${secrets.OTHER}'}}\n"), NULL,
         "'A':'$${secrets.OTHER}','B':'${secrets.OTHER}'");
 }

@@ -1,0 +1,92 @@
+"""The secrets of a Compose project survive a missing .env file, new services and rollbacks."""
+import json
+
+import pytest
+from orca import APP, Cluster
+
+
+@pytest.fixture(scope="module")
+def c():
+    with Cluster() as cluster:
+        yield cluster
+
+
+class Project:
+    def __init__(self, cluster, directory):
+        self.cluster, self.directory, self.name = cluster, directory, directory.name
+        directory.mkdir()
+
+    def write(self, **environments):
+        common = {"image": APP, "expose": [8080], "x-orca": {"deploy": {"min_ready": "0s"}}}
+        services = {name: {**common, "environment": environment} for name, environment in environments.items()}
+        (self.directory / "compose.yaml").write_text(json.dumps({"services": services}))
+
+    def variables(self, **values):
+        (self.directory / ".env").write_text("".join(f"{name}={value}\n" for name, value in values.items()))
+
+    def ctl(self, *args, **options):
+        return self.cluster.ctl(*args, cwd=self.directory, **options)
+
+    def container(self, service):
+        return max(self.cluster.containers(f"{self.name}/{service}", everything=False), key=lambda container: container["Created"])
+
+    def environment(self, service):
+        return dict(entry.split("=", 1) for entry in self.container(service)["Config"]["Env"])
+
+
+def test_unset_variables_keep_the_deployed_values(c, tmp_path):
+    project = Project(c, tmp_path / "defaults")
+    forms = {"A": "${DB_PASSWORD:-changeme}", "B": "${S_KEY:-}", "MAIL_PASSWORD": None, "C": "${DATABASE_URL}", "D": "${CACHE_URL:-memory}?pool=${POOL:-5}",
+             "E_PASSWORD": "${E:-changeme}", "F": "db://u:${P}@db", "G": "${DB_PASSWORD:-other}", "H": "${H_TOKEN:-${OTHER_TOKEN}}", "NEVER_SET_TOKEN": None}
+    values = {"DB_PASSWORD": "Real-1", "S_KEY": "Real-2", "MAIL_PASSWORD": "Real-3", "DATABASE_URL": "db://u:Real-4@db", "CACHE_URL": "db://u:Real-5@db",
+              "E": "Real-6", "P": "Real-7", "H_TOKEN": "Real-8"}
+    project.write(web=forms)
+    project.variables(**values)
+    project.ctl("deploy")
+    before = project.environment("web")
+
+    (project.directory / ".env").unlink()
+    again = project.ctl("deploy")
+    assert "Nothing to change" in again.stdout
+    assert "secret defaults/DB_PASSWORD: the cluster's value is kept" in again.stderr
+
+    del forms["B"]
+    project.write(web=forms)
+    project.variables(POOL="9", MAIL_PASSWORD="Real-9")
+    for verb in ("plan", "deploy"):
+        done = project.ctl(verb)
+        assert "secret defaults/MAIL_PASSWORD: its value changes" in done.stderr and done.stderr.count("its value changes") == 1
+        assert "Real-" not in done.stdout + done.stderr
+
+    after = project.environment("web")
+    assert "B" not in after and "NEVER_SET_TOKEN" not in after
+    assert {key: after.get(key) for key in forms} == {key: before.get(key) for key in forms} | {"D": "db://u:Real-5@db?pool=9", "MAIL_PASSWORD": "Real-9"}
+
+
+def test_a_new_service_does_not_take_over_a_secret(c, tmp_path):
+    project = Project(c, tmp_path / "names")
+    project.write(orders={"DB_PASSWORD": "orders-pw-1"})
+    project.ctl("deploy")
+    container = project.container("orders")["Id"]
+
+    project.write(audit={"DB_PASSWORD": "audit-pw-2"}, orders={"DB_PASSWORD": "orders-pw-1"})
+    project.ctl("deploy")
+    assert project.container("orders")["Id"] == container
+    assert project.environment("audit")["DB_PASSWORD"] == "audit-pw-2"
+
+
+def test_names_from_earlier_releases_are_kept(c, tmp_path):
+    project = Project(c, tmp_path / "earlier")
+    project.write(orders={"DB_PASSWORD": "${DB_PASSWORD}"}, audit={"DB_PASSWORD": "${AUDIT_DB_PASSWORD}"})  # the names that those releases generate
+    project.variables(DB_PASSWORD="orders-pw-1", AUDIT_DB_PASSWORD="audit-pw-2")
+    project.ctl("deploy")
+
+    project.write(audit={"DB_PASSWORD": "${DB_PASSWORD}"}, orders={"DB_PASSWORD": "orders-pw-1"})
+    project.variables(DB_PASSWORD="audit-pw-2")
+    assert "Nothing to change" in project.ctl("deploy").stdout
+
+    project.write(audit={"DB_PASSWORD": "audit-pw-2"}, orders={"DB_PASSWORD": "orders-pw-3"})
+    project.variables()
+    plan = json.loads(project.ctl("plan", "-o", "json").stdout)
+    assert plan["deployed"] == ["earlier/orders"]
+    assert any("secret earlier/orders.DB_PASSWORD: its value changes" in warning for warning in plan["warnings"])
