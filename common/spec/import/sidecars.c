@@ -7,6 +7,20 @@
 
 #define CHAIN_MAX 8
 
+/* Returns the service whose network a `network_mode` refers to, or NULL. */
+static const char *network_owner(const struct tree_node *services, const char *mode) {
+  if (strncmp(mode, "service:", strlen("service:")) == 0)
+    return mode + strlen("service:");
+  if (strncmp(mode, "container:", strlen("container:")) != 0)
+    return NULL;
+
+  tree_each(service, services) {
+    if (tree_is(tree_get(service->value, "container_name"), mode + strlen("container:")))
+      return service->key;
+  }
+  return NULL;
+}
+
 const char *sidecar_host(const struct importer *im, const char *service) {
   const struct tree_node *services = tree_get(im->root, "services");
   const char *host = service;
@@ -14,9 +28,11 @@ const char *sidecar_host(const struct importer *im, const char *service) {
     const char *mode = tree_get_text(tree_get(services, host), "network_mode");
     if (tree_get(im->jobs, host) || !tree_get(services, host))
       return NULL;
-    if (!mode || strncmp(mode, "service:", 8) != 0)
+
+    const char *owner = mode ? network_owner(services, mode) : NULL;
+    if (!owner)
       return n ? host : NULL;
-    host = mode + 8;
+    host = owner;
   }
   return NULL;
 }
