@@ -52,6 +52,7 @@ static void on_image(void *arg, const struct docker_reply *reply) {
     ev.text = err.msg;
   }
   ev.image_digest = *digest ? digest : NULL;
+  ev.image_was_pulled = *id && image_copies_was_pulled(files_dir(d->a->files), id);
   agent_health_label(reply->json, health);
   ev.image_health = health;
   agent_event(d->a, &ev);
@@ -190,6 +191,21 @@ static void on_pull_failed(struct pulling *p, enum err_code code, const char *wh
   ask_registry(p);
 }
 
+/* The image is usable without the record, so a failure does not fail the pull. */
+static void on_pulled_image(void *arg, const struct docker_reply *reply) {
+  struct pulling *p = arg;
+  struct err err;
+  if (reply->code != ERR_NONE || image_copies_mark_pulled(files_dir(p->a->files), json_text(reply->json, "Id"), &err) < 0)
+    log_warn("an image was not recorded as pulled", "image", p->act.name, "error", reply->code != ERR_NONE ? reply->message : err.msg);
+
+  pull_end(p, ERR_NONE, "");
+}
+
+static void record_pull(struct pulling *p) {
+  loop_timer_cancel(p->a->loop, &p->idle);
+  docker_ask(p->a->docker, on_pulled_image, p, QUICK, NULL, "GET", "/images/%s/json", p->act.name);
+}
+
 static void on_pull_done(void *arg, const struct docker_reply *reply) {
   struct pulling *p = arg;
   if (reply->code == ERR_CANCELLED)
@@ -198,6 +214,8 @@ static void on_pull_done(void *arg, const struct docker_reply *reply) {
     on_pull_failed(p, reply->code, reply->message);
   else if (p->pull.error[0])
     on_pull_failed(p, ERR_NOT_FOUND, p->pull.error);
+  else if (docker_engine(p->a->docker)->containerd_store)
+    record_pull(p);
   else
     pull_end(p, ERR_NONE, "");
 }

@@ -263,6 +263,7 @@ struct agent_event {
   int64_t time_ns;
   int32_t exit_code;
   const char *image_id, *image_digest; /* "sha256:…"; "NAME@sha256:…" or NULL for a local image */
+  bool image_was_pulled;               /* by this node, at any time */
   const char *image_health;            /* AGENT_LABEL_HEALTH of its containers */
   bool ours;
   const char *instance;

@@ -201,7 +201,7 @@ static void warn_not_pulled(struct agent_step *s, const struct agent_image *imag
 static void on_inspected(struct agent_step *s, struct agent_image *image, const struct agent_event *ev) {
   if (ev->code == ERR_NONE) {
     /* Only a local build can replace a failed pull; an image from a registry must be pulled again. */
-    if (image->fallback && !agent_image_may_be_local(ev->image_id, ev->image_digest)) {
+    if (image->fallback && (ev->image_was_pulled || !agent_image_may_be_local(ev->image_id, ev->image_digest))) {
       on_failed(s, image, image->error);
       return;
     }

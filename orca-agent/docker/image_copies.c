@@ -11,6 +11,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/file.h"
 #include "common/image_ref.h"
 #include "common/log.h"
@@ -48,13 +49,14 @@ static bool add_name(Node__FindNeeded *stored, const char *local, const char *na
     size_t size = image->n_names;
     if (strcmp(PB_STR(image->id), local) != 0)
       continue;
-    ARRAY_PUSH(image->names, image->n_names, size) = xstrdup(name);
+    if (strcmp(name, local) != 0)
+      ARRAY_PUSH(image->names, image->n_names, size) = xstrdup(name);
     return true;
   }
   return false;
 }
 
-void image_copies_name(const char *dir, Node__FindNeeded *stored) {
+static void name_and_expire(const char *dir, Node__FindNeeded *stored) {
   char path[PATH_MAX], local[IMAGE_ID_SIZE];
   struct stat link;
   snprintf(path, sizeof path, FOLDER, dir);
@@ -69,4 +71,30 @@ void image_copies_name(const char *dir, Node__FindNeeded *stored) {
       log_warn("the record of a removed image stays", "image", entry->d_name, "error", strerror(errno));
   }
   closedir(folder);
+}
+
+/* These links point to their own name. The caller frees the result. */
+static char *pulled_dir(const char *dir) {
+  return xasprintf("%s/pulled", dir);
+}
+
+int image_copies_mark_pulled(const char *dir, const char *id, struct err *err) {
+  if (!image_ref_is_id(id))
+    return err_set(err, ERR_INVALID, "Docker's response has no image ID");
+
+  AUTO_FREE char *pulled = pulled_dir(dir);
+  return image_copies_was_pulled(dir, id) ? 0 : image_copies_add(pulled, id, id, err);
+}
+
+bool image_copies_was_pulled(const char *dir, const char *id) {
+  char target[IMAGE_ID_SIZE];
+  AUTO_FREE char *pulled = pulled_dir(dir);
+  return image_copies_find(pulled, id, target) == target;
+}
+
+void image_copies_name(const char *dir, Node__FindNeeded *stored) {
+  name_and_expire(dir, stored);
+
+  AUTO_FREE char *pulled = pulled_dir(dir);
+  name_and_expire(pulled, stored);
 }

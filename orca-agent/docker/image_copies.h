@@ -14,4 +14,8 @@ const char *image_copies_find(const char *dir, const char *image, char out[IMAGE
 /* Adds the cluster's ids to the names of this node's images, and removes old links to images that are not among these. */
 void image_copies_name(const char *dir, Node__FindNeeded *stored);
 
+/* Records that a registry supplied the image, in STATE_DIR/agent/pulled. The containerd image store does not distinguish it from a local build. */
+int image_copies_mark_pulled(const char *dir, const char *id, struct err *err);
+bool image_copies_was_pulled(const char *dir, const char *id);
+
 #endif

@@ -56,7 +56,7 @@ static void on_image(void *arg, const struct docker_reply *reply) {
   char id[AGENT_IMAGE_MAX], digest[AGENT_IMAGE_MAX];
   if (reply->code == ERR_NONE && docker_parse_image(reply->json, q->list[q->at].name, id, digest, NULL) == 0) {
     found->image = xstrdup(*digest ? digest : id);
-    PB_SET(found, local, agent_image_may_be_local(id, *digest ? digest : NULL));
+    PB_SET(found, local, agent_image_may_be_local(id, *digest ? digest : NULL) && !image_copies_was_pulled(files_dir(q->a->files), id));
     if (image_ref_is_id(q->list[q->at].name) && strcmp(q->list[q->at].name, id) != 0 && !docker_engine(q->a->docker)->containerd_store)
       PB_SET(found, converted, true);
     add_architecture(found, json_text(reply->json, "Os"), json_text(reply->json, "Architecture"));
