@@ -4,7 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/import/import.h"
 #include "orca-apiserver/access/rule_secrets.h"
@@ -143,6 +145,19 @@ static void warn_of_volume(void *arg, const char *text, bool with_service) {
   api_json_str(((struct volume_warnings *)arg)->json, NULL, whole);
 }
 
+static void item_warnings(const struct api_plan_item *item, struct api_json *json) {
+  if (item->removes) {
+    AUTO_FREE char *text = xasprintf("this deploy removes from %s/%s: %s", item->project, item->name, item->removes);
+    api_json_str(json, NULL, text);
+  }
+
+  if (item->stale_image) {
+    AUTO_FREE char *text = xasprintf("%s/%s: `image` is ignored, because it is not the current build of the repository. Remove it from the file",
+                                     item->project, item->name);
+    api_json_str(json, NULL, text);
+  }
+}
+
 /* The services that run with older values of secrets, and go on so. */
 static void outdated_json(const struct api_plan *plan, bool as_warnings, struct api_json *json) {
   char id[SERVICE_ID_MAX], text[2 * SERVICE_ID_MAX + 100];
@@ -188,6 +203,8 @@ void deploy_answer_warnings(struct api_request *r, const struct spec_set *set, c
   }
   api_network_warnings(cache, set, api_request_sees, r, add_text, json);
   range_warning(cache, set, json);
+  for (size_t i = 0; i < plan->count; i++)
+    item_warnings(&plan->items[i], json);
   standby_warnings(set, json);
   image_volumes_deploy_warnings(cache, set, json);
   renamed_volumes_find(cache, set, &(struct renamed_volumes){plan_removes, warn_of_volume, &(struct volume_warnings){plan, json}});

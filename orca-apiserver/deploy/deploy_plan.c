@@ -22,7 +22,8 @@
 #include "orca-apiserver/deploy/member_checks.h"
 #include "orca-apiserver/deploy/role_checks.h"
 #include "orca-apiserver/deploy/major_versions.h"
-#include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/deploy/built_image.h"
+#include "orca-apiserver/deploy/removed_settings.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/job_runs.h"
@@ -64,6 +65,7 @@ void api_plan_free(struct api_plan *plan) {
     if (item->revision)
       model__revision__free_unpacked(item->revision, NULL);
     free(item->diff);
+    free(item->removes);
   }
   free(plan->items);
   *plan = (struct api_plan){0};
@@ -204,14 +206,6 @@ static bool has_older_secrets(const struct api_cache *cache, const Model__Servic
   return false;
 }
 
-/* Each build makes a revision itself. Where the current one has an older image, somebody has rolled back. NULL: there is no image yet. */
-static char *built_image(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__Revision *current) {
-  if (current && current->spec && current->spec->build && *PB_STR(current->spec->image))
-    return current->spec->image;
-  const Model__Build *built = api_build_last_good(cache, spec->project, spec->name);
-  return built ? built->image : NULL;
-}
-
 static void plan_service(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster,
                          const struct api_plan_options *o, struct api_plan *plan) {
   uint64_t mod;
@@ -225,8 +219,9 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
     updated.image = current->spec->image;
     spec = &updated;
   }
-  if (spec_awaits_build(spec)) {
-    updated.image = built_image(cache, spec, current);
+  item->stale_image = built_image_is_stale(cache, spec, current);
+  if (spec_awaits_build(spec) || item->stale_image) {
+    updated.image = built_image_current(cache, spec, current);
     spec = &updated;
   }
   item->service_mod = mod;
@@ -234,6 +229,7 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   item->service = s;
 
   bool rescaled = replicas_change(cache, spec, old), started = old && old->stopped && !old->paused;
+  item->removes = current && current->spec ? removed_settings_text(current->spec, spec) : NULL;
   bool same = current && current->spec && spec_same_revision(spec, current->spec);
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
   item->older_secrets = has_older_secrets(cache, spec);
@@ -345,10 +341,12 @@ static void plan_job(const struct api_cache *cache, const Model__ServiceSpec *sp
   const Model__Job *old = api_cache_job(cache, spec->project, spec->name, &item->service_mod);
   const Model__Revision *current = old ? api_cache_revision(cache, spec->project, spec->name, old->revision) : NULL;
   Model__ServiceSpec updated = *spec; /* shares its parts */
-  if (spec_awaits_build(spec)) {
-    updated.image = built_image(cache, spec, current);
+  item->stale_image = built_image_is_stale(cache, spec, current);
+  if (spec_awaits_build(spec) || item->stale_image) {
+    updated.image = built_image_current(cache, spec, current);
     spec = &updated;
   }
+  item->removes = current && current->spec ? removed_settings_text(current->spec, spec) : NULL;
   bool same = current && current->spec && spec_same_revision(spec, current->spec);
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
   item->is_job = true;

@@ -40,6 +40,8 @@ struct api_plan_item {
   bool replaces;             /* its instances */
   bool older_secrets;        /* an instance runs with an older value of one */
   char *diff;                /* unified diff in TOML; NULL: none */
+  char *removes;             /* see removed_settings.h */
+  bool stale_image;          /* its `image` is ignored: see built_image.h */
 };
 struct api_plan {
   struct api_plan_item *items;

@@ -227,7 +227,7 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
     const Model__InstanceStatus *status = one.status;
     const char **said = instance->revision == v->revision ? &error : &old_error;
     if (instance->release) { /* it is none of the replicas */
-      if (status && secrets_is_waiting(status)) {
+      if (status && instance->revision == v->revision && secrets_is_waiting(status)) {
         v->waits_for_secret = true;
         missing = PB_STR(status->reason);
       }
@@ -257,7 +257,7 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
       continue;
     }
     pending = pending || !*PB_STR(instance->node);
-    if (status && secrets_is_waiting(status) && !v->waits_for_secret) {
+    if (status && instance->revision == v->revision && secrets_is_waiting(status) && !v->waits_for_secret) {
       v->waits_for_secret = true;
       missing = PB_STR(status->reason);
     }

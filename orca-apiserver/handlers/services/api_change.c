@@ -139,6 +139,9 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
       return err_set(err, ERR_UNPROCESSABLE, "%s/%s has no earlier revision", p, n);
     if (to == old->revision)
       return err_set(err, ERR_UNPROCESSABLE, "%s/%s is at revision %" PRIu64 " already", p, n, to);
+    if (revision_awaits_build(api_cache_revision(&api->cache, p, n, to)))
+      return err_set(err, ERR_UNPROCESSABLE, "revision %" PRIu64 " of %s/%s never had an image: choose another from `orcactl history %s/%s`", to, p,
+                     n, p, n);
     if (api_revision_allowed(&api->cache, old, to, err) < 0 ||
         major_version_check(&api->cache, api_cache_revision(&api->cache, p, n, to)->spec, err) < 0)
       return -1;

@@ -96,7 +96,7 @@ function Row(props: RowProps & { readonly isFirstOfRevision: boolean; readonly s
         </button>
         <div class="row">
           {isFirstOfRevision && revision?.state === "running" && <span class="tag">running now</span>}
-          {isFirstOfRevision && revision && !revision.current && toneOf(state) !== "bad" && <RollBack id={id} at={at} to={revision.number} class="small" />}
+          {isFirstOfRevision && revision && revision.image !== "" && !revision.current && toneOf(state) !== "bad" && <RollBack id={id} at={at} to={revision.number} class="small" />}
           <Badge state={state} />
         </div>
       </div>

@@ -1,0 +1,43 @@
+#include "orca-apiserver/deploy/removed_settings.h"
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/cleanup.h"
+
+#define TEXT_MAX ((size_t)16 << 20)
+
+static void add(json_t *settings, const char *kind, const char *name, const char *sidecar) {
+  AUTO_FREE char *key = xasprintf("%s %s%s%s", kind, PB_STR(name), sidecar ? " of sidecar " : "", PB_STR(sidecar));
+  json_object_set_new_nocheck(settings, key, json_true());
+}
+
+/* Returns an object with a key for each setting. */
+static json_t *list_settings(const Model__ServiceSpec *spec) {
+  json_t *settings = allocated(json_object());
+
+  for (size_t i = 0; i < spec->n_env; i++)
+    add(settings, "variable", spec->env[i]->key, NULL);
+  for (size_t n = 0; n < spec->n_containers; n++)
+    for (size_t i = 0; i < spec->containers[n]->n_env; i++)
+      add(settings, "variable", spec->containers[n]->env[i]->key, spec->containers[n]->name);
+
+  for (size_t i = 0; i < spec->n_volumes; i++)
+    add(settings, "volume", spec->volumes[i]->source, NULL);
+  for (size_t i = 0; i < spec->n_domains; i++)
+    add(settings, "domain", spec->domains[i], NULL);
+  return settings;
+}
+
+char *removed_settings_text(const Model__ServiceSpec *before, const Model__ServiceSpec *after) {
+  AUTO_JSON json_t *present = list_settings(before);
+  AUTO_JSON json_t *wanted = list_settings(after);
+  AUTO_BUF struct buf text = BUF_INIT(TEXT_MAX);
+
+  const char *setting;
+  json_t *value;
+  json_object_foreach(present, setting, value) {
+    if (!json_object_get(wanted, setting))
+      buf_printf(&text, "%s%s", text.len ? ", " : "", setting);
+  }
+  return text.len ? xstrdup(buf_str(&text)) : NULL;
+}

@@ -1,0 +1,89 @@
+"""A second deploy or a rollback neither restores old code nor removes settings silently."""
+import shutil
+import subprocess
+
+from orca import APP, BIN, ROOT, docker, wait_for
+from servers.git_host import Checkout, GitHost
+from servers.registry import Registry
+from test_builds import builds, dockerfile, service
+from test_image_copies import ContainerdEngine
+
+WEB = f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\ndeploy = {{ min_ready = "0s" }}\n'
+
+
+def deploy_repository(c, host, directory):
+    text = service(host.create("acme/shop"), 'target = "base"\n')
+    repo = Checkout(host, "acme/shop", directory)
+    shutil.copy(ROOT / "build/tests/image/app", directory / "app")
+    repo.push({"Dockerfile": dockerfile("first")})
+    c.deploy("shop", text)
+    return repo, text
+
+
+def test_a_revision_without_an_image_is_not_a_rollback_target(cluster, tmp_path):
+    with GitHost() as host:
+        deploy_repository(cluster, host, tmp_path / "shop")
+
+        assert "no earlier revision" in cluster.ctl("rollback", "shop/web", check=False).stderr
+        assert "never had an image" in cluster.ctl("rollback", "shop/web", "--to", "1", check=False).stderr
+        assert cluster.get("shop.example.com").text == "first none\n"
+
+
+def test_a_file_with_an_earlier_built_image_does_not_restore_it(cluster, tmp_path):
+    c = cluster
+    with GitHost() as host:
+        repo, text = deploy_repository(c, host, tmp_path / "shop")
+        copied = text.replace('name = "web"', f'name = "web"\nimage = "{builds(c)[0]["image"]}"')
+        repo.push({"Dockerfile": dockerfile("second")})
+        c.ctl("build", "shop/web")
+        wait_for(lambda: c.get("shop.example.com").text == "second none\n")
+
+        done = c.deploy("shop", copied)
+        assert c.get("shop.example.com").text == "second none\n"
+        assert "`image` is ignored" in done.stderr
+
+
+def test_the_deploy_that_removes_a_missing_secret_succeeds(cluster):
+    c = cluster
+    c.write("shop", WEB + 'env = { KEY = "${secrets.ABSENT}" }\n')
+    assert c.ctl("-C", str(c.infra), "deploy", check=False).returncode == 1
+
+    c.deploy("shop", WEB)
+    assert any(one["ready"] for one in c.instances("web"))
+
+
+def test_a_deploy_lists_what_it_removes(cluster):
+    c = cluster
+    c.deploy("shop", WEB + 'domains = ["a.test", "b.test"]\nvolumes = ["data:/data"]\nenv = { KEPT = "1", GONE = "private" }\n')
+
+    smaller = WEB + 'domains = ["a.test"]\nenv = { KEPT = "2" }\n'
+    assert "removes from shop/web: variable GONE, volume data, domain b.test\n" in c.deploy("shop", smaller).stderr
+    assert "removes" not in c.deploy("shop", smaller).stderr
+
+
+class RateLimitedEngine(ContainerdEngine):
+    limited = False
+
+    def changed(self, method, path):
+        if self.limited and path.startswith(("/images/create?fromImage", "/distribution/")):
+            return 500, {"message": "toomanyrequests"}
+        return super().changed(method, path)
+
+
+def test_a_failed_pull_fails_the_deploy_in_the_containerd_store(cluster):
+    c = cluster
+    with Registry() as registry, RateLimitedEngine(containerd=True) as engine:
+        image = registry.push("web:latest", APP)
+        try:
+            subprocess.run([BIN / "orcactl", "registry", "login", registry.name, "-u", registry.user, "-p", "shop"],
+                           input=registry.password, text=True, env=c.env, check=True, timeout=30)
+            c.join("n2", docker_socket=engine.socket)
+            text = WEB.replace(APP, image) + 'placement = { node = "n2" }\n'
+            c.deploy("shop", text)
+
+            engine.limited = True
+            c.write("shop", text.replace('"0s"', '"0s", timeout = "10s"') + 'env = { CHANGED = "1" }\n')
+            done = c.ctl("-C", str(c.infra), "deploy", check=False, timeout=120)
+            assert done.returncode == 1 and "toomanyrequests" in done.stdout + done.stderr, done.stdout + done.stderr
+        finally:
+            docker("rmi", "-f", image, check=False)
