@@ -152,6 +152,8 @@ static Model__ServiceSpec *canonical(const Model__ServiceSpec *spec) {
   copy->proxy = NULL;
   pb_free(copy->build);
   copy->build = NULL;
+  pb_free(copy->preview);
+  copy->preview = NULL;
   copy->has_replicas_mode = 0;
   copy->replicas_mode = MODEL__REPLICAS_MODE__REPLICAS_FIXED;
   pb_free(copy->scale);
@@ -196,6 +198,7 @@ bool spec_same_revision(const Model__ServiceSpec *a, const Model__ServiceSpec *b
 
 bool spec_same_rules(const Model__ServiceSpec *a, const Model__ServiceSpec *b) {
   return pb_equal(a->proxy ? &a->proxy->base : NULL, b->proxy ? &b->proxy->base : NULL) &&
+         pb_equal(a->preview ? &a->preview->base : NULL, b->preview ? &b->preview->base : NULL) &&
          pb_equal(a->build ? &a->build->base : NULL, b->build ? &b->build->base : NULL);
 }
 

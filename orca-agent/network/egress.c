@@ -41,6 +41,8 @@ struct name {
   } list[ADDRESSES_MAX];
   size_t count;
   int64_t looked_up; /* 0: not yet */
+  int64_t used;      /* when a rule last needed it */
+  bool answered;     /* a lookup has finished, with or without addresses */
 };
 
 struct limited { /* a container, with the memory that its rules borrow */
@@ -86,6 +88,7 @@ static void on_found(void *arg, const struct child_result *result) {
     n->list[i].found = now;
   }
   free(lines);
+  n->answered |= !result->late && !result->not_started;
   egress_follow(e);
   look_up_next(e);
 }
@@ -93,10 +96,16 @@ static void on_found(void *arg, const struct child_result *result) {
 static void look_up_next(struct egress *e) {
   int64_t now = loop_now(e->a->loop);
   struct err err;
+
+  /* New names go first, because containers wait for them. */
+  bool has_new = false;
+  for (size_t i = 0; i < e->name_count; i++)
+    has_new |= !e->names[i].looked_up;
+
   for (size_t i = 0; i < e->name_count && !e->lookup.running; i++) {
     struct name *n = &e->names[i];
     const char *const argv[] = {"getent", "ahostsv4", n->text, NULL};
-    if (n->looked_up && now < n->looked_up + LOOKUP_EVERY)
+    if (n->looked_up && (has_new || now < n->looked_up + LOOKUP_EVERY))
       continue;
     n->looked_up = now;
     if (child_start(&e->lookup, e->a->loop, &(struct subprocess_options){.argv = argv, .output_max = 65536}, LOOKUP_LIMIT, on_found, e, &err) < 0) {
@@ -107,14 +116,25 @@ static void look_up_next(struct egress *e) {
   }
 }
 
+static struct name *free_slot(struct egress *e) {
+  for (size_t i = 0; i < e->name_count; i++)
+    if (&e->names[i] != e->asked && e->names[i].used + ADDRESS_VALID < loop_now(e->a->loop))
+      return &e->names[i];
+
+  return e->name_count < NAMES_MAX ? &e->names[e->name_count++] : NULL;
+}
+
 /* NULL: there are too many. The list doesn't move while a name is looked up. */
 static struct name *name_of(struct egress *e, const char *text) {
   for (size_t i = 0; i < e->name_count; i++)
     if (strcmp(e->names[i].text, text) == 0)
       return &e->names[i];
-  if (e->name_count == NAMES_MAX)
+
+  struct name *n = free_slot(e);
+  if (!n)
     return NULL;
-  struct name *n = &e->names[e->name_count++];
+
+  *n = (struct name){0};
   snprintf(n->text, sizeof n->text, "%s", text);
   return n;
 }
@@ -127,21 +147,28 @@ static void add_target(struct limited *l, struct egress_container *c, uint32_t a
     l->targets[c->target_count++] = (struct egress_target){{address & mask, prefix}, port};
 }
 
-static void add_allowed(struct egress *e, const char *text, struct limited *l, struct egress_container *c) {
+/* Returns false if the addresses of a hostname are not known yet. */
+static bool add_entry(struct egress *e, const char *text, struct limited *l, struct egress_container *c) {
   char host[SPEC_EGRESS_HOST];
   uint32_t port, address;
   struct cidr range;
   if (!spec_egress_parse(text, host, &port, &range))
-    return;
+    return false;
   if (range.bits) {
     memcpy(&address, range.addr + 12, sizeof address);
     add_target(l, c, ntohl(address), range.bits - 96u, port);
-    return;
+    return true;
   }
-  const struct name *n = name_of(e, host);
-  for (size_t i = 0; n && i < n->count; i++)
+
+  struct name *n = name_of(e, host);
+  if (!n)
+    return false;
+
+  n->used = loop_now(e->a->loop);
+  for (size_t i = 0; i < n->count; i++)
     if (n->list[i].found + ADDRESS_VALID > loop_now(e->a->loop))
       add_target(l, c, n->list[i].address, 32, port);
+  return n->answered;
 }
 
 /* Where Docker answers names itself, it asks the node's resolvers from inside of the container. */
@@ -179,13 +206,20 @@ static void describe(struct egress *e, const Model__Egress *egress, bool has_way
   *c = (struct egress_container){.address = address, .targets = l->targets, .networks = l->networks};
   device_of(address, l->bridge);
   c->bridge = l->bridge[0] ? l->bridge : NULL;
+
+  /* Denied targets come first, so that a full list can only lose allowed ones. */
+  for (size_t i = 0; i < egress->n_deny; i++)
+    if (!add_entry(e, egress->deny[i], l, c))
+      c->incomplete = true;
+  c->denied_count = c->target_count;
+
   if (overlay->subnet.prefix && overlay_find(overlay->subnet, address, &node, &network)) {
     add_networks(overlay, network, l, c);
   } else if (has_way_out) {
     add_resolvers(l, c);
   }
   for (size_t i = 0; i < egress->n_allow; i++)
-    add_allowed(e, egress->allow[i], l, c);
+    add_entry(e, egress->allow[i], l, c);
 }
 
 /* Writes the table for the containers that run. *ret_needed: whether any instance is limited. */

@@ -7,6 +7,7 @@
 
 #define EARLIER_MAC_PREFIX "02:e6" /* of containers that earlier releases have created */
 #define MAC_PREFIX_SIZE 9
+#define REJECT "reject with icmp type admin-prohibited\n"
 
 /* A cluster rejects unknown containers with its prefix, so clusters on one machine need different ones. */
 static void mac_prefix(const char *cluster_id, char out[MAC_PREFIX_SIZE]) {
@@ -35,6 +36,17 @@ static void write_target(const struct egress_target *t, struct buf *to) {
   buf_add_str(to, "accept\n");
 }
 
+/* Matches the destination before NAT, because Docker rewrites that of a published port. */
+static void write_denied(const struct egress_target *t, struct buf *to) {
+  char range[20];
+  overlay_print(t->range, range);
+
+  buf_printf(to, "    ct original ip daddr %s ", range);
+  if (t->port)
+    buf_printf(to, "meta l4proto { tcp, udp } ct original proto-dst %u ", t->port);
+  buf_add_str(to, REJECT);
+}
+
 static void write_container(const struct egress_container *c, size_t number, struct buf *to) {
   buf_printf(to, "  chain container%zu {\n", number);
   if (c->bridge)
@@ -45,9 +57,15 @@ static void write_container(const struct egress_container *c, size_t number, str
     overlay_print_address(c->networks[i].address, address);
     buf_printf(to, "    ip daddr & %s == %s fib daddr type != local accept\n", mask, address);
   }
-  for (size_t i = 0; i < c->target_count; i++)
+
+  for (size_t i = 0; i < c->denied_count; i++)
+    write_denied(&c->targets[i], to);
+  if (c->incomplete)
+    buf_add_str(to, "    drop\n");
+
+  for (size_t i = c->denied_count; i < c->target_count; i++)
     write_target(&c->targets[i], to);
-  buf_add_str(to, "  }\n");
+  buf_add_str(to, "    " REJECT "  }\n");
 }
 
 /* In the forward chain come packets to elsewhere, in the input chain those to this machine. */
@@ -83,7 +101,8 @@ void egress_write(const char *cluster_id, const struct egress_container *list, s
     overlay_print_address(list[i].address, address);
     buf_printf(to, "%s%s : jump container%zu%s", i ? ", " : "    ip saddr vmap { ", address, i, i + 1 == count ? " }\n" : "");
   }
-  buf_add_str(to, "    reject with icmp type admin-prohibited\n  }\n");
+  /* A container that has just started has no chain yet. TCP retransmits a dropped packet, but fails on a rejected one. */
+  buf_add_str(to, "    drop\n  }\n");
   write_hook(cluster_id, "forward", to);
   write_hook(cluster_id, "input", to);
   buf_add_str(to, "}\n");

@@ -5,6 +5,7 @@
 #ifndef ORCA_AGENT_NETWORK_EGRESS_RULES_H
 #define ORCA_AGENT_NETWORK_EGRESS_RULES_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -26,6 +27,8 @@ struct egress_container {
   uint32_t node_bits;
   const struct egress_target *targets;
   size_t target_count;
+  size_t denied_count; /* the first targets are denied, the others allowed */
+  bool incomplete;     /* a denied hostname has not been looked up, so no target is allowed yet */
 };
 
 /* The MAC address of an instance's container. */

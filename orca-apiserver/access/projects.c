@@ -56,7 +56,7 @@ bool project_name_is_taken(const struct api_cache *cache, const char *name) {
 
 bool project_gets_global_secret(const struct api_cache *cache, const char *project, const char *name) {
   const Model__Preview *preview = api_record(cache, API_PREVIEWS, project, NULL);
-  if (preview && preview->fork)
+  if (preview && (preview->fork || preview->no_production_secrets))
     return false;
   const Model__Project *record = project_get(cache, api_project_origin(cache, project), NULL);
   return !record || names_contain(record->global_secrets, record->n_global_secrets, name) || !secrets_cluster_uses(api_settings(cache), name);

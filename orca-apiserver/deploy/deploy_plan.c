@@ -178,6 +178,7 @@ static Model__Revision *with_rules(const Model__Revision *current, const Model__
   Model__Revision shallow = *current;
   changed.proxy = spec->proxy;
   changed.build = spec->build;
+  changed.preview = spec->preview;
   shallow.spec = &changed;
   return (Model__Revision *)(void *)pb_clone(&shallow.base);
 }

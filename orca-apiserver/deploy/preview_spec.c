@@ -7,10 +7,14 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/spec/git_address.h"
+#include "common/spec/pairs.h"
 #include "common/spec/rules/spec_options.h"
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/spec_reach.h"
+#include "orca-apiserver/deploy/preview_database.h"
+#include "orca-apiserver/state/records.h"
 
 const Model__Preview *preview_get(const struct api_cache *cache, const char *name, uint64_t *mod) {
   char key[KEY_MAX];
@@ -19,6 +23,26 @@ const Model__Preview *preview_get(const struct api_cache *cache, const char *nam
   if (mod)
     *mod = object ? object->mod : 0;
   return object ? (const Model__Preview *)(const void *)object->msg : NULL;
+}
+
+const Model__ServiceSpec **preview_source_specs(const struct api_cache *cache, const char *project) {
+  struct api_records services = api_records_of_project(cache, API_SERVICES, project);
+  struct api_records jobs = api_records_of_project(cache, API_JOBS, project);
+  const Model__ServiceSpec **specs = xcalloc(services.count + jobs.count + 1, sizeof *specs);
+  size_t count = 0;
+
+  for (const Model__Service *service; (service = api_next(&services));) {
+    const Model__ServiceSpec *spec = api_service_spec(cache, service);
+    if (spec)
+      specs[count++] = spec;
+  }
+
+  for (const Model__Job *job; (job = api_next(&jobs));) {
+    const Model__ServiceSpec *spec = api_spec(cache, project, job->name, job->revision);
+    if (spec && !job->task)
+      specs[count++] = spec;
+  }
+  return specs;
 }
 
 void preview_domain(const char *domain, const char *name, char out[PREVIEW_DOMAIN_MAX]) {
@@ -131,6 +155,28 @@ static void set_build(Model__ServiceSpec *s, const Model__Preview *preview) {
   set_text(&s->build->branch, preview->branch);
 }
 
+static bool replace_variable(Model__Pair *const *env, size_t count, const Model__Pair *variable) {
+  Model__Pair *present = pairs_find(env, count, variable->key);
+  if (present)
+    set_text(&present->value, PB_STR(variable->value));
+  return present != NULL;
+}
+
+static void apply_preview_variables(Model__ServiceSpec *spec) {
+  AUTO_PB Model__PreviewRules *rules = TAKE(spec->preview);
+
+  for (size_t i = 0; rules && i < rules->n_env; i++) {
+    const Model__Pair *variable = rules->env[i];
+    for (size_t k = 0; k < spec->n_containers; k++)
+      replace_variable(spec->containers[k]->env, spec->containers[k]->n_env, variable);
+    if (replace_variable(spec->env, spec->n_env, variable))
+      continue;
+
+    spec->env = xreallocarray(spec->env, spec->n_env + 1, sizeof *spec->env);
+    spec->env[spec->n_env++] = (void *)pb_clone(&variable->base);
+  }
+}
+
 Model__ServiceSpec *preview_spec(const Model__ServiceSpec *spec, const Model__Preview *preview) {
   Model__ServiceSpec *s = spec_filter(spec, keeps, PB_BORROW(preview));
   const char *from = PB_STR(preview->from);
@@ -149,5 +195,7 @@ Model__ServiceSpec *preview_spec(const Model__ServiceSpec *spec, const Model__Pr
   set_build(s, preview);
   set_text(&s->project, preview->name);
   make_small(s);
+  preview_database_detach(s);
+  apply_preview_variables(s);
   return s;
 }

@@ -13,6 +13,9 @@ void preview_domain(const char *domain, const char *name, char out[PREVIEW_DOMAI
 /* Whether the service is built from the repository of the preview's pull request, or from any when it has none. */
 bool preview_builds(const Model__ServiceSpec *spec, const Model__Preview *preview);
 
+/* Returns the current specs of the project's services and jobs, followed by NULL. The caller frees the array; the specs are borrowed. */
+const Model__ServiceSpec **preview_source_specs(const struct api_cache *cache, const char *project);
+
 const Model__Preview *preview_get(const struct api_cache *cache, const char *name, uint64_t *mod);
 
 #endif

@@ -29,6 +29,7 @@ static bool is_for_production(const char *key) {
                                      "placement",
                                      "deploy",
                                      "egress",
+                                     "preview",
                                      "labels",
                                      "standby",
                                      "replicate",

@@ -31,7 +31,7 @@ bool spec_egress_parse(const char *text, char host[SPEC_EGRESS_HOST], uint32_t *
   return is_name(host);
 }
 
-static const char *check_allowed(const char *text) {
+const char *spec_check_egress_target(const char *text) {
   char host[SPEC_EGRESS_HOST];
   uint32_t port;
   struct cidr range;
@@ -39,9 +39,11 @@ static const char *check_allowed(const char *text) {
 }
 
 static const struct spec_key egress_keys[] = {
-    {KEY("allow", REACH_NOTHING), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = check_allowed, .otherwise = "[]",
+    {KEY("allow", REACH_NOTHING), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = spec_check_egress_target, .otherwise = "[]",
      .help =
          "IPv4 addresses, ranges and names outside of the service's own network, each alone or with a port: `10.0.0.0/8`, `api.example.com:443`."},
+    {KEY("deny", REACH_NOTHING), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = spec_check_egress_target, .level = FEATURE_LEVEL_SAFE_DEPLOYS,
+     .help = "Exceptions to `allow`, in the same format."},
 };
 const struct spec_table spec_egress_table = {
     "[service.egress]",

@@ -363,6 +363,8 @@ static const struct spec_key service_keys[] = {
              "`queue:NAME`, messages of `orcactl queue push`; `event:KIND`, events of its project, like `event:rollout.failed`."},
     {KEY("wasm", REACH_NOTHING), .kind = SPEC_TABLE, .flags = SPEC_OF_SERVICE, .table = &spec_wasm_table, .help = "Limits of the module."},
     {KEY("egress", REACH_NOTHING), .kind = SPEC_TABLE, .table = &spec_egress_table, .help = "What its containers may reach."},
+    {KEY("preview", REACH_NOTHING), .kind = SPEC_TABLE, .table = &spec_preview_table, .level = FEATURE_LEVEL_SAFE_DEPLOYS,
+     .help = "Settings for previews."},
     {KEY("schedule", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_OF_JOB | SPEC_NO_REFS, .within = "job", .check = spec_check_schedule,
      .otherwise = "(once at each deploy that changes it, and on demand)",
      .help = "When it runs: cron with six fields (seconds first) or five, or @hourly, @daily, @weekly, @monthly, @yearly."},

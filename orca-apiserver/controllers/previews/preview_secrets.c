@@ -2,19 +2,24 @@
 
 #include <string.h>
 
-#include "common/bus/pb.h"
+#include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/spec.h"
-#include "orca-apiserver/access/rule_secrets.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/deploy/preview_database.h"
+#include "orca-apiserver/deploy/preview_spec.h"
 
 #define RANDOM_LEN 32 /* characters */
+#define PREVIEW_SUFFIX ".preview"
 
 struct adding {
   const struct controller_context *ctx;
   const Model__Preview *preview;
   struct storec_txn *txn;
   struct api_smap names; /* those that are added */
+  struct api_smap archive_secrets;
+  bool failed;
   struct secrets_room room;
   struct err *err;
 };
@@ -30,55 +35,100 @@ static int add(struct adding *a, const char *name, const struct buf *value) {
   return secrets_put_internal(a->ctx->cache, a->ctx->keyring, a->preview->name, name, value, controller_now_ms(a->ctx), a->txn, a->err);
 }
 
-static int copy_secrets(struct adding *a) {
-  struct api_records all = api_records(a->ctx->cache, API_SECRETS);
-  int rc = 0;
-  for (const Model__Secret *secret; rc == 0 && (secret = api_next(&all));) {
-    struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
-    if (!*PB_STR(secret->name) || strcmp(PB_STR(secret->project), a->preview->from) != 0)
-      continue;
-    rc = secrets_open(a->ctx->keyring, secret, &value, a->err);
-    if (rc == 0)
-      rc = add(a, secret->name, &value);
-    buf_wipe(&value);
-  }
-  return rc;
+static bool is_preview_value(const char *name) {
+  const char *suffix = strrchr(name, '.');
+  return suffix && strcmp(suffix, PREVIEW_SUFFIX) == 0;
 }
 
-/* Also for those of the whole cluster: one of the project comes before them. */
-static int add_random(void *arg, const char *name, bool file) {
-  struct adding *a = arg;
-  struct buf value = BUF_INIT(RANDOM_LEN + 1);
+static int add_copy(struct adding *a, const char *name, const Model__Secret *source) {
+  AUTO(buf_wipe) struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
+  if (secrets_open(a->ctx->keyring, source, &value, a->err) < 0)
+    return -1;
+
+  return add(a, name, &value);
+}
+
+static int add_random(struct adding *a, const char *name) {
+  AUTO(buf_wipe) struct buf value = BUF_INIT(RANDOM_LEN + 1);
   char text[RANDOM_LEN + 1];
-  (void)file;
-  void **slot = api_smap_slot(&a->names, name);
-  if (*slot)
-    return 0;
-  *slot = a;
   if (crypto_random_id(text, RANDOM_LEN, a->err) < 0)
     return -1;
+
   buf_add_str(&value, text);
-  int rc = add(a, name, &value);
-  buf_wipe(&value);
-  return rc;
+  return add(a, name, &value);
 }
 
-static int make_secrets(struct adding *a) {
-  struct api_records all = api_records(a->ctx->cache, API_SERVICES);
-  for (const Model__Service *s; (s = api_next(&all));) {
-    const Model__Revision *r = api_cache_revision(a->ctx->cache, s->project, s->name, s->revision);
-    char rule[65];
-    if (strcmp(s->project, a->preview->from) != 0 || !r || !r->spec)
-      continue;
-    if (spec_secret_names(r->spec, add_random, a) < 0 || (rule_secret_name(r->spec, rule) && add_random(a, rule, false) < 0))
-      return -1;
-  }
+/* A secret of the preview hides the global secret of the same name. */
+static int provide(void *arg, const char *name, bool file) {
+  struct adding *a = arg;
+  (void)file;
+  if (api_smap_has(&a->names, name))
+    return 0;
+  api_smap_slot(&a->names, name);
+
+  if (a->preview->fork)
+    return add_random(a, name);
+
+  AUTO_FREE char *preview_name = xasprintf("%s%s", name, is_preview_value(name) ? "" : PREVIEW_SUFFIX);
+  const Model__Secret *source = secrets_find(a->ctx->cache, a->preview->from, preview_name);
+  if (source)
+    return add_copy(a, name, source);
+
+  if (a->preview->no_production_secrets || api_smap_has(&a->archive_secrets, name))
+    return add_random(a, name);
+
+  source = secrets_get(a->ctx->cache, a->preview->from, name, NULL);
+  return source ? add_copy(a, name, source) : 0;
+}
+
+static void provide_referenced(void *arg, const struct spec_value *value) {
+  struct adding *a = arg;
+  if (!a->failed)
+    a->failed = spec_value_secrets(value, provide, a) < 0;
+}
+
+/* Tasks in the preview can use secrets that no service refers to. */
+static void provide_unreferenced(struct adding *a) {
+  struct api_records all = api_records_of_project(a->ctx->cache, API_SECRETS, a->preview->from);
+
+  for (const Model__Secret *secret; !a->failed && (secret = api_next(&all));)
+    if (*PB_STR(secret->name) && !is_preview_value(secret->name))
+      a->failed = provide(a, secret->name, false) < 0;
+}
+
+static int note_name(void *names, const char *name, bool file) {
+  (void)file;
+  api_smap_slot(names, name);
   return 0;
+}
+
+static void note_archive_secrets(void *names, const struct spec_value *value) {
+  if (preview_is_archive_variable(value->label))
+    spec_value_secrets(value, note_name, names);
+}
+
+bool preview_copies_secrets(const struct api_cache *cache, const char *project) {
+  AUTO_FREE const Model__ServiceSpec **specs = preview_source_specs(cache, project);
+
+  for (size_t i = 0; specs[i]; i++)
+    if (specs[i]->preview && !PB_GET(specs[i]->preview, copy_secrets, true))
+      return false;
+  return true;
 }
 
 int preview_add_secrets(const struct controller_context *ctx, const Model__Preview *preview, struct storec_txn *txn, struct err *err) {
   struct adding a = {.ctx = ctx, .preview = preview, .txn = txn, .room = secrets_room_used(ctx->cache), .err = err};
-  int rc = preview->fork ? make_secrets(&a) : copy_secrets(&a);
+  AUTO_FREE const Model__ServiceSpec **specs = preview_source_specs(ctx->cache, preview->from);
+
+  for (size_t i = 0; specs[i]; i++)
+    spec_walk(specs[i], note_archive_secrets, &a.archive_secrets);
+
+  for (size_t i = 0; specs[i]; i++)
+    spec_walk(specs[i], provide_referenced, &a);
+  if (!preview->fork && !preview->no_production_secrets)
+    provide_unreferenced(&a);
+
   api_smap_clear(&a.names, NULL);
-  return rc;
+  api_smap_clear(&a.archive_secrets, NULL);
+  return a.failed ? -1 : 0;
 }

@@ -1,8 +1,11 @@
-/* The secrets of a preview: copies of its project's, or random values where the code is a stranger's. Threads: the loop's. */
+/* The secrets of a preview: preview values, copies of production's, or random values. Threads: the loop's. */
 #ifndef ORCA_APISERVER_PREVIEW_SECRETS_H
 #define ORCA_APISERVER_PREVIEW_SECRETS_H
 
 #include "orca-apiserver/controllers/controller.h"
+
+/* Returns false if any service or job of the project has copy_secrets = false. */
+bool preview_copies_secrets(const struct api_cache *cache, const char *project);
 
 /* Adds them to txn. Commit it with controller_commit_secrets(). */
 int preview_add_secrets(const struct controller_context *ctx, const Model__Preview *preview, struct storec_txn *txn, struct err *err);

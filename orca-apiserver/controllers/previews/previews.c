@@ -11,6 +11,7 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/projects.h"
+#include "orca-apiserver/controllers/previews/preview_egress.h"
 #include "orca-apiserver/controllers/previews/preview_secrets.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/preview_request.h"
@@ -64,7 +65,8 @@ static void add_secrets(struct previews *p, const Model__Preview *preview) {
   struct err err;
   Model__Preview changed = *preview;
   PB_SET(&changed, has_secrets, 1);
-  if (preview_add_secrets(p->ctx, preview, txn, &err) == 0) {
+  PB_SET(&changed, no_production_secrets, !preview_copies_secrets(p->ctx->cache, preview->from));
+  if (preview_add_secrets(p->ctx, &changed, txn, &err) == 0) {
     put(p, &changed, txn);
     controller_commit_secrets(&p->controller, txn);
     return;
@@ -89,14 +91,15 @@ static void on_deployed(void *arg, int status, const json_t *answer) {
 
 /* Appends the preview's copy of the spec to "services" or "jobs", and the jobs that it waits for. seen: the names of those that are there. */
 static void add_spec(const struct api_cache *cache, const Model__Preview *preview, const Model__ServiceSpec *first, struct api_smap *seen,
-                     json_t *body) {
+                     const struct api_smap *servers, json_t *body) {
   const Model__ServiceSpec **left = NULL;
   size_t count = 0, size = 0;
   ARRAY_PUSH(left, count, size) = first;
   while (count) {
     const Model__ServiceSpec *from = left[--count];
     Model__ServiceSpec *spec = preview_spec(from, preview);
-    json_array_append_new(json_object_get(body, from->job ? "jobs" : "services"), spec ? spec_service_to_json(spec) : NULL);
+    preview_deny_servers(spec, from->preview, servers);
+    json_array_append_new(json_object_get(body, from->job ? "jobs" : "services"), spec_service_to_json(spec));
     pb_free(spec);
     for (size_t i = 0; spec_dependency(from, i); i++) {
       const Model__Job *job = api_job_referenced(cache, preview->from, spec_dependency(from, i));
@@ -111,7 +114,13 @@ static void add_spec(const struct api_cache *cache, const Model__Preview *previe
   free(left);
 }
 
-static json_t *body_of(const struct previews *p, const Model__Preview *preview) {
+static json_t *body_of(const struct previews *p, const Model__Preview *preview, struct err *err) {
+  struct api_smap servers = {0};
+  if (preview_find_servers(p->ctx, preview->from, &servers, err) < 0) {
+    api_smap_clear(&servers, NULL);
+    return NULL;
+  }
+
   const struct api_cache *cache = p->ctx->cache;
   struct api_records all = api_records(cache, API_SERVICES);
   struct api_smap jobs = {0};
@@ -119,25 +128,26 @@ static json_t *body_of(const struct previews *p, const Model__Preview *preview) 
   for (const Model__Service *s; (s = api_next(&all));) {
     const Model__Revision *r = api_cache_revision(cache, s->project, s->name, s->revision);
     if (strcmp(s->project, preview->from) == 0 && !s->stopped && !s->leaving && r && r->spec)
-      add_spec(cache, preview, r->spec, &jobs, body);
+      add_spec(cache, preview, r->spec, &jobs, &servers, body);
   }
   api_smap_clear(&jobs, NULL);
+  api_smap_clear(&servers, NULL);
   return body;
 }
 
 static void deploy(struct previews *p, const Model__Preview *preview) {
   static const char *const query[] = {NULL};
   struct err err;
+  json_t *body = body_of(p, preview, &err);
+  if (!body) {
+    store_state(p, preview, MODEL__PREVIEW_STATE__PREVIEW_FAILED, err.msg);
+    return;
+  }
+
   snprintf(p->name, sizeof p->name, "%s", preview->name);
   const struct api_principal who = api_principal_of_project(PB_STR(preview->by), API_ROLE_DEPLOYER, PB_STR(preview->from));
-  const struct controller_request request = {.who = &who,
-                                             .method = "POST",
-                                             .path = "/api/v1/deploy",
-                                             .body = body_of(p, preview),
-                                             .query = query,
-                                             .by_preview = true,
-                                             .done = on_deployed,
-                                             .arg = p};
+  const struct controller_request request = {
+      .who = &who, .method = "POST", .path = "/api/v1/deploy", .body = body, .query = query, .by_preview = true, .done = on_deployed, .arg = p};
   p->request = p->ctx->requests->start(p->ctx->host, &request, &err);
   if (!p->request)
     store_state(p, preview, MODEL__PREVIEW_STATE__PREVIEW_FAILED, err.msg);

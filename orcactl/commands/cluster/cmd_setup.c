@@ -334,7 +334,8 @@ static int write_infra(struct ctl *ctl, const char *dir, struct err *err) {
            "image = \"nginx:alpine\"\n"
            "port = 80\n"
            "domain = \"hello.%s\"\n"
-           "replicas = 2\n",
+           "replicas = 2\n"
+           "preview.copy_secrets = false # previews of this project get no production secrets\n",
            domain);
   if (write_file(dir, "services/hello/service.toml", text, err) < 0)
     return -1;

@@ -71,6 +71,7 @@ CASES = {
     "assets.url": Case('assets = [{ url = "https://files.invalid/a", target = "/a" }]', None),
     "module": Case('runtime = "wasm"\nmodule = "./services/bank/f"', "module"),
     "env": Case('env.X = "${secrets.S3_KEY}"', "S3_KEY is the cluster's", task={"env": {"X": "${secrets.S3_KEY}"}}),
+    "preview.env": Case('preview.env.X = "${secrets.S3_KEY}"', "S3_KEY is the cluster's", "preview"),
     "containers.env": Case(SIDECAR + 'env.X = "${secrets.S3_KEY}"', "S3_KEY is the cluster's"),
     "secret_files": Case('secret_files = ["S3_KEY"]', "S3_KEY is the cluster's"),
     "mounts.template_secrets": Case('mounts = [{ source = "./services/shop/f", target = "/f", template = true, template_secrets = ["S3_KEY"] }]', "S3_KEY is the cluster's"),

@@ -72,6 +72,20 @@ def test_db_restore_adds_no_disk_check_to_an_earlier_image(cluster, has_check):
     assert ('"/disk"' in restored) == has_check
 
 
+def test_the_preview_of_a_restored_database_starts_empty_and_archives_nothing(cluster, image, archive):
+    c = cluster
+    (c.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[backup]\nenabled = false\n[policy]\nallow_host_paths = ["{archive}"]\n')
+    text = create(c, image, "--archive", str(archive))
+    c.deploy("shop", text, timeout=300)
+    sql(c, "create table orders ()")
+    c.deploy("shop", text.replace("[service.env]", '[service.env]\nPOSTGRES_RESTORE_STANZA = "db-17"\nPOSTGRES_RESTORE_TO = "latest"'), timeout=300)
+
+    c.ctl("env", "create", "try", "--from", "shop", timeout=200)
+    preview = docker("ps", "-q", "--filter", f"label=orca.cluster={c.id}", "--filter", "label=orca.project=try")
+    assert docker("exec", preview, "psql", "-XqAtc", "select current_setting('archive_mode'), to_regclass('orders') is null") == "off|t"
+    assert str(archive) not in docker("inspect", preview)
+
+
 def lose_cluster(c, key):
     inside(c, "orca-postgres", "flush")
     c.stop()

@@ -1,0 +1,16 @@
+/* Keys of [service.preview]. */
+#include "common/spec/spec.h"
+
+#include "common/spec/keys/service_key.h" /* last: it forbids the identifier `name` */
+
+static const struct spec_key preview_keys[] = {
+    {KEY("env", REACH_SECRETS_IN_TEXT), .kind = SPEC_MAP, .flags = SPEC_SECRETS, .check_name = spec_check_env_name,
+     .help = "Variables that replace or extend `[service.env]` in a preview. They also replace a sidecar's variables of the same name."},
+    {KEY("copy_secrets", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "true",
+     .help = "If false in any service or job, the project's previews get no production secret, including global secrets. "
+             "A secret without a preview value gets a random value."},
+    {KEY("allow", REACH_NOTHING), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = spec_check_egress_target, .otherwise = "[]",
+     .help = "External servers of production that this service may reach in a preview: hostnames, IPv4 addresses or ranges, with an optional port."},
+};
+const struct spec_table spec_preview_table = {"[service.preview]", "Settings for new previews. Changing them restarts no container.",
+                                              &model__preview_rules__descriptor, KEYS(preview_keys)};

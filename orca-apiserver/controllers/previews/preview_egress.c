@@ -1,0 +1,160 @@
+#include "orca-apiserver/controllers/previews/preview_egress.h"
+
+#include <strings.h>
+
+#include "common/alloc.h"
+#include "common/cidr.h"
+#include "common/cleanup.h"
+#include "common/spec/server_addresses.h"
+#include "common/spec/spec.h"
+#include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/deploy/preview_spec.h"
+
+#define RESOLVED_MAX ((size_t)4 << 20)
+
+struct address {
+  char host[SPEC_EGRESS_HOST];
+  uint32_t port;
+  struct cidr range;
+};
+
+struct search {
+  const struct controller_context *ctx;
+  const char *project;
+  const Model__ServiceSpec **specs;
+  struct api_smap *servers;
+  struct buf secret; /* the one that was opened last */
+  bool failed;
+  struct err *err;
+};
+
+static bool parse(const char *text, struct address *ret) {
+  return spec_egress_parse(text, ret->host, &ret->port, &ret->range);
+}
+
+static bool covers(const char *rule, const char *server) {
+  struct address wide, narrow;
+  if (!parse(rule, &wide) || !parse(server, &narrow))
+    return false;
+  if (wide.port && wide.port != narrow.port)
+    return false;
+
+  if (strcmp(wide.host, "0.0.0.0/0") == 0)
+    return true;
+  if (wide.range.bits && narrow.range.bits)
+    return cidr_has(&wide.range, 1, narrow.range.addr);
+  return strcasecmp(wide.host, narrow.host) == 0;
+}
+
+static bool is_name_of(const Model__ServiceSpec *spec, const char *server) {
+  AUTO_FREE char *qualified = xasprintf("%s.%s", spec->name, spec->project);
+  bool found = covers(spec->name, server) || covers(qualified, server);
+
+  for (size_t i = 0; i < spec->n_aliases; i++)
+    found |= covers(spec->aliases[i], server);
+  for (size_t i = 0; i < spec->n_roles; i++)
+    found |= covers(PB_STR(spec->roles[i]->name), server);
+  return found;
+}
+
+static void add_server(void *arg, const char *server) {
+  struct search *search = arg;
+  if (covers("localhost", server) || covers("127.0.0.0/8", server) || covers("0.0.0.0", server))
+    return;
+
+  for (size_t i = 0; search->specs[i]; i++)
+    if (is_name_of(search->specs[i], server))
+      return;
+  api_smap_slot(search->servers, server);
+}
+
+/* A missing secret is empty. Binary data ends at its first NUL. */
+static const char *open_secret(struct search *search, const char *name) {
+  const Model__Secret *secret = secrets_find(search->ctx->cache, search->project, name);
+  buf_wipe(&search->secret);
+  search->secret = BUF_INIT(SECRETS_VALUE_MAX + 1);
+
+  if (secret && secrets_open(search->ctx->keyring, secret, &search->secret, search->err) < 0)
+    search->failed = true;
+  return buf_str(&search->secret);
+}
+
+static bool look_up(void *arg, const char *name, const uint8_t **ret, size_t *ret_len) {
+  const char *text = open_secret(arg, name);
+  *ret = (const uint8_t *)text;
+  *ret_len = strlen(text);
+  return true;
+}
+
+static void scan_value(void *arg, const struct spec_value *value) {
+  struct search *search = arg;
+  if (value->table->descriptor == &model__preview_rules__descriptor)
+    return;
+
+  if (value->reaches == REACH_SECRET)
+    server_addresses_find(value->text, open_secret(search, value->text), add_server, search);
+  if (value->reaches != REACH_SECRETS_IN_TEXT)
+    return;
+
+  AUTO(buf_wipe) struct buf text = BUF_INIT(RESOLVED_MAX);
+  if (spec_fill_template(value->text, look_up, search, &text, search->err) < 0)
+    search->failed = true;
+  else
+    server_addresses_find(value->label, buf_str(&text), add_server, search);
+}
+
+int preview_find_servers(const struct controller_context *ctx, const char *project, struct api_smap *servers, struct err *err) {
+  AUTO_FREE const Model__ServiceSpec **specs = preview_source_specs(ctx->cache, project);
+  struct search search = {.ctx = ctx, .project = project, .specs = specs, .servers = servers, .err = err};
+
+  for (size_t i = 0; specs[i]; i++)
+    spec_walk(specs[i], scan_value, &search);
+  buf_wipe(&search.secret);
+
+  return search.failed ? err_context(err, "cannot determine the external servers of %s", project) : 0;
+}
+
+static bool is_allowed(const Model__PreviewRules *rules, const char *server) {
+  for (size_t i = 0; rules && i < rules->n_allow; i++)
+    if (covers(rules->allow[i], server))
+      return true;
+  return false;
+}
+
+static void append(char ***list, size_t *count, const char *text) {
+  *list = xreallocarray(*list, *count + 1, sizeof **list);
+  (*list)[(*count)++] = xstrdup(text);
+}
+
+/* The node's firewall cannot resolve a hostname that only the container's /etc/hosts has. */
+static void remove_extra_host(Model__ContainerOptions *options, const char *server) {
+  if (!options)
+    return;
+
+  size_t kept = 0;
+  for (size_t i = 0; i < options->n_extra_hosts; i++) {
+    char *entry = options->extra_hosts[i];
+    AUTO_FREE char *host = xstrndup(entry, strcspn(entry, ":="));
+    if (covers(host, server))
+      free(entry);
+    else
+      options->extra_hosts[kept++] = entry;
+  }
+  options->n_extra_hosts = kept;
+}
+
+void preview_deny_servers(Model__ServiceSpec *copy, const Model__PreviewRules *rules, const struct api_smap *servers) {
+  for (size_t i = 0; i < servers->count; i++) {
+    const char *server = servers->list[i].key;
+    if (is_allowed(rules, server))
+      continue;
+
+    remove_extra_host(copy->options, server);
+    if (!copy->egress) {
+      copy->egress = pb_new(&model__egress__descriptor);
+      append(&copy->egress->allow, &copy->egress->n_allow, "0.0.0.0/0");
+    }
+    if (!names_contain(copy->egress->deny, copy->egress->n_deny, server))
+      append(&copy->egress->deny, &copy->egress->n_deny, server);
+  }
+}

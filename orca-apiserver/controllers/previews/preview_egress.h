@@ -1,0 +1,13 @@
+/* Blocks the external servers that production's variables and secrets point to. Threads: the loop's. */
+#ifndef ORCA_APISERVER_PREVIEW_EGRESS_H
+#define ORCA_APISERVER_PREVIEW_EGRESS_H
+
+#include "orca-apiserver/controllers/controller.h"
+
+/* Adds the project's external servers as keys, "HOST" or "HOST:PORT". The caller clears the map, also after an error. */
+int preview_find_servers(const struct controller_context *ctx, const char *project, struct api_smap *servers, struct err *err);
+
+/* Denies the servers to the copy, except those that the rules (may be NULL) allow. */
+void preview_deny_servers(Model__ServiceSpec *copy, const Model__PreviewRules *rules, const struct api_smap *servers);
+
+#endif

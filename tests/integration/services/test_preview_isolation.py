@@ -1,0 +1,107 @@
+"""A preview gets neither production's archive nor its external servers, and only the secrets that the project allows."""
+import http.server
+import os
+import socket
+import threading
+import tomllib
+
+import pytest
+from agent_node import IMAGE, make_image
+from orca import APP, docker, wait_for
+
+WEB = f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\ndomain = "shop.test"\ndeploy.min_ready = "0s"\n'
+
+
+def variable(c, name, domain="try.shop.test"):
+    return c.get(domain, f"/env?{name}").text.strip()
+
+
+def test_a_replicated_database_becomes_one_member_without_an_archive(cluster):
+    """Only the spec matters here. test_member_image.py runs the database."""
+    c = cluster
+    c.ctl("-C", str(c.infra), "db", "create", "postgres", "db", "-p", "shop", "--replicas", "1", "--archive", "/srv/orca-test")
+    [db] = tomllib.loads((c.infra / "services/shop/service.toml").read_text())["service"]
+    del db["build"]
+    db |= {"project": "shop", "image": APP, "placement": {"labels": {"absent": "true"}}}
+    db["env"] |= {"POSTGRES_MEMBERS": "3", "POSTGRES_RESTORE_STANZA": "old-17", "POSTGRES_RESTORE_TO": "latest"}
+    deployed = c.api("POST", "/api/v1/deploy", {"services": [db], "cluster": {"policy": {"allow_host_paths": ["/srv/orca-test"]}}})
+    assert deployed.status == 200, deployed.text
+
+    c.api("POST", "/api/v1/environments", {"name": "try", "from": "shop"})
+    spec = wait_for(lambda: c.api("GET", "/api/v1/services/db?project=try").json().get("spec"))
+    assert spec["env"]["POSTGRES_MEMBERS"] == "1"
+    assert not [name for name in spec["env"] if name.startswith(("PGBACKREST_", "POSTGRES_RESTORE_"))]
+    assert not spec.get("mounts") and [check["name"] for check in spec["checks"]] == ["disk"]
+
+
+def test_preview_values_and_withheld_secrets(cluster):
+    c = cluster
+    for name in ("OWN", "PAY", "PAY.preview", "ARCHIVE"):
+        c.ctl("secrets", "set", name, f"value-of-{name}", "-p", "shop")
+    c.ctl("secrets", "set", "GLOBAL", "value-of-GLOBAL", "--all-projects")
+    text = WEB + '[service.env]\nMODE = "live"\nPGBACKREST_REPO1_CIPHER_PASS = "${secrets.ARCHIVE}"\n'
+    text += "".join(f'{name} = "${{secrets.{name}}}"\n' for name in ("OWN", "PAY", "ARCHIVE", "GLOBAL"))
+    c.deploy("shop", text)
+    container = variable(c, "HOSTNAME", "shop.test")
+
+    c.ctl("env", "create", "copy", "--from", "shop")
+    assert [variable(c, name, "copy.shop.test") for name in ("OWN", "GLOBAL", "PAY")] == ["value-of-OWN", "value-of-GLOBAL", "value-of-PAY.preview"]
+    assert len(variable(c, "ARCHIVE", "copy.shop.test")) == 32
+
+    c.deploy("shop", text + '[service.preview]\ncopy_secrets = false\nenv = { MODE = "test", EXTRA = "${secrets.PAY}" }\n')
+    assert [variable(c, name, "shop.test") for name in ("HOSTNAME", "MODE", "PAY")] == [container, "live", "value-of-PAY"]
+
+    c.ctl("env", "create", "try", "--from", "shop")
+    assert [variable(c, name) for name in ("MODE", "PAY", "EXTRA")] == ["test", "value-of-PAY.preview", "value-of-PAY.preview"]
+    assert [len(variable(c, name)) for name in ("OWN", "GLOBAL")] == [32, 32]
+
+
+class Recorder(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.server.paths.append(self.path)
+        self.send_response(200)
+        self.end_headers()
+
+
+@pytest.fixture
+def servers():
+    """Three HTTP servers outside the cluster."""
+    address = docker("network", "inspect", "bridge", "-f", "{{(index .IPAM.Config 0).Gateway}}")
+    started = [http.server.HTTPServer((address, 0), Recorder) for _ in range(3)]
+    for server in started:
+        server.paths = []
+        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+    yield started
+    for server in started:
+        server.shutdown()
+        server.server_close()
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="nftables needs root")
+@pytest.mark.parametrize("by", ["address", pytest.param("hostname", marks=pytest.mark.long), pytest.param("extra_hosts", marks=pytest.mark.long)])
+def test_a_preview_cannot_reach_the_servers_of_production(cluster, servers, by):
+    c = cluster
+    make_image()
+    database, live, test = servers
+    address = database.server_address[0]
+    # orca takes the hexadecimal form for a hostname, and the C library resolves it without DNS.
+    host = {"address": address, "hostname": "0x" + socket.inet_aton(address).hex(), "extra_hosts": "database.invalid"}[by]
+    c.ctl("secrets", "set", "DATABASE_URL", f"http://{host}:{database.server_port}", "-p", "shop")
+
+    def command(path, then):
+        return f'command = ["/bin/busybox", "sh", "-c", "for url in $DATABASE_URL $API; do busybox timeout 8 busybox wget -qO- $url/{path}; done; {then}"]\n'
+
+    common = f'image = "{IMAGE}"\nextra_hosts = ["database.invalid:{address}"]\n'
+    common += f'env = {{ DATABASE_URL = "${{secrets.DATABASE_URL}}", API = "http://{address}:{live.server_port}" }}\n'
+    text = '[[job]]\nname = "migrate"\n' + common + command("job", "true") + f'preview.allow = ["{address}:{live.server_port}"]\n'
+    text += '[[service]]\nname = "web"\ndepends_on = ["migrate"]\ndeploy.min_ready = "0s"\n' + common + command("service", "busybox sleep 1000")
+    text += f'preview.env.API = "http://{address}:{test.server_port}"\n[service.release]\n' + command("release", "true")
+    c.deploy("shop", text)
+    wait_for(lambda: len(live.paths) == 3)
+    assert sorted(database.paths) == ["/job", "/release", "/service"]
+    database.paths.clear()
+    live.paths.clear()
+
+    c.ctl("env", "create", "try", "--from", "shop")
+    wait_for(lambda: test.paths == ["/release", "/service"], 20)
+    assert live.paths == ["/job"] and not database.paths

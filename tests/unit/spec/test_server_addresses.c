@@ -1,0 +1,70 @@
+/* Which servers a variable points to. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "common/spec/server_addresses.h"
+
+static void note(void *arg, const char *address) {
+  struct buf *found = arg;
+  buf_printf(found, "%s%s", found->len ? " " : "", address);
+}
+
+static void expect(const char *name, const char *value, const char *addresses) {
+  AUTO_BUF struct buf found = BUF_INIT(4096);
+  server_addresses_find(name, value, note, &found);
+  assert_string_equal(buf_str(&found), addresses);
+}
+
+static void connection_strings_are_recognized(void **state) {
+  (void)state;
+  expect("URL", "postgres://u:p@DB.test/shop", "db.test");
+  expect("URL", "postgres://u:p/q@db.test/shop", "db.test");
+  expect("URL", "postgres:///shop?host=db.test&user=u", "db.test");
+  expect("URL", "mongodb://a.test:1,b.test:2/x", "a.test:1 b.test:2");
+  expect("URL", "http://192.0.2.1,https://b.test", "192.0.2.1:80 b.test:443");
+  expect("URL", "jdbc:sqlserver://db.test:1433;user=u", "db.test:1433");
+  expect("DSN", "host=db.test password=a.b", "db.test");
+  expect("DSN", "host='db.test' password='a.b'", "db.test");
+  expect("DSN", "Server=db.test;Password=a.b", "db.test");
+  expect("DSN", "u:p@tcp(db.test:3306)/shop", "db.test:3306");
+  expect("FILE", "{\"host\": \"db.test\", \"password\": \"a.b\"}", "db.test");
+  expect("FILE", "host: db.test\npassword: a.b", "db.test");
+  expect("PGHOST", "db", "db");
+  expect("PEERS", "192.0.2.1,b.test:9092", "192.0.2.1 b.test:9092");
+}
+
+static void other_values_are_not_servers(void **state) {
+  (void)state;
+  expect("TOKEN", "header.claims.signature", "");
+  expect("LOGIN", "admin:1234", "");
+  expect("FROM_ADDRESS", "shop@example.test", "");
+  expect("TRUSTED", "10.0.0.0/8", "");
+  expect("URL", "sqlite:///data/shop.db", "");
+}
+
+static void a_password_never_hides_the_host_or_is_reported(void **state) {
+  static const char letters[] = "abcXYZ019.-_:@,;=&%+!()";
+  unsigned seed = 1;
+  (void)state;
+
+  for (int round = 0; round < 5000; round++) {
+    char password[17] = "";
+    for (size_t i = 0; i + 1 < sizeof password; i++)
+      password[i] = letters[(size_t)rand_r(&seed) % strlen(letters)];
+
+    AUTO_FREE char *url = xasprintf("postgres://user:%s@db.test:5432/shop", password);
+    expect("URL", url, "db.test:5432");
+  }
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {cmocka_unit_test(connection_strings_are_recognized), cmocka_unit_test(other_values_are_not_servers),
+                                     cmocka_unit_test(a_password_never_hides_the_host_or_is_reported)};
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
