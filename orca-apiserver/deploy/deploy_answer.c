@@ -147,12 +147,13 @@ static void warn_of_volume(void *arg, const char *text, bool with_service) {
 
 static void item_warnings(const struct api_plan_item *item, struct api_json *json) {
   if (item->removes) {
-    AUTO_FREE char *text = xasprintf("this deploy removes from %s/%s: %s", item->project, item->name, item->removes);
+    AUTO_FREE char *text = xasprintf("%s/%s: this deploy removes %s", item->project, item->name, item->removes);
     api_json_str(json, NULL, text);
   }
 
   if (item->stale_image) {
-    AUTO_FREE char *text = xasprintf("%s/%s: `image` is ignored, because it is not the current build of the repository. Remove it from the file",
+    AUTO_FREE char *text = xasprintf("%s/%s: `image` is ignored, because it is not the current build of the repository. Remove it from the file; "
+                                     "`orcactl rollback` reverts to an earlier build",
                                      item->project, item->name);
     api_json_str(json, NULL, text);
   }
