@@ -11,6 +11,7 @@
 #include "common/file.h"
 #include "common/log.h"
 #include "orca-apiserver/rest/page_session.h"
+#include "orca-apiserver/rest/preconditions.h"
 #include "orca-apiserver/rest/routes.h"
 
 #define TRIES 32
@@ -263,7 +264,7 @@ static void call_handler(struct api_request *r) {
     return;
   if (read_request(r, &err) < 0)
     api_fail(r, &err);
-  else
+  else if (preconditions_check(r, NULL))
     r->route->handler(r);
   json_decref(r->json); /* an answer may take long, and its reader longer */
   r->json = NULL;
@@ -343,6 +344,12 @@ static void try_write(void *arg) {
   struct api_write *w = arg;
   struct err err;
   struct storec_txn *txn = storec_txn_new();
+  if (!preconditions_check(w->request, txn)) {
+    storec_txn_free(txn);
+    free_write(w);
+    return;
+  }
+
   int rc = w->build(w, txn, &err);
   w->more = rc == 2;
   if (rc == 0)

@@ -87,6 +87,8 @@ static void add_headers(struct MHD_Response *response, const struct api_request 
     MHD_add_response_header(response, "Set-Cookie", r->set_cookie);
   if (r->location)
     MHD_add_response_header(response, "Location", r->location);
+  if (r->etag)
+    MHD_add_response_header(response, "ETag", r->etag);
   MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
   /* libmicrohttpd keeps what it read as long as the connection */
   if (r->last || carries_secret(r->route))
@@ -273,6 +275,19 @@ static void set_from(struct api_request *r, struct MHD_Connection *c) {
   r->who.local = r->from.local && api_host_is_local(MHD_lookup_connection_value(c, MHD_HEADER_KIND, MHD_HTTP_HEADER_HOST));
 }
 
+static enum MHD_Result add_if_match(void *arg, enum MHD_ValueKind kind, const char *name, const char *value) {
+  struct api_request *r = arg;
+  (void)kind;
+  if (strcasecmp(name, "If-Match") != 0)
+    return MHD_YES;
+
+  const char *tags = value ? value : "";
+  char *list = r->if_match ? xasprintf("%s, %s", r->if_match, tags) : xstrdup(tags);
+  free(r->if_match);
+  r->if_match = list;
+  return MHD_YES;
+}
+
 static const char *header(struct api_request *r, const char *name) {
   return MHD_lookup_connection_value(((struct exchange *)r->transport)->connection, MHD_HEADER_KIND, name);
 }
@@ -301,6 +316,7 @@ static struct exchange *exchange_new(struct api_http *h, struct MHD_Connection *
   x->request->header = header;
   set_from(x->request, c);
   MHD_get_connection_values(c, MHD_GET_ARGUMENT_KIND, add_query, x->request);
+  MHD_get_connection_values(c, MHD_HEADER_KIND, add_if_match, x->request);
   const char *last = MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Last-Event-ID");
   if (last && strlen(last) < 64)
     x->request->last_event_id = xstrdup(last);

@@ -7,6 +7,7 @@
 
 #include "common/daemon/daemon.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/rest/preconditions.h"
 #include "orca-apiserver/rest/routes.h"
 
 #define STR "{\"type\":\"string\"}"
@@ -75,7 +76,7 @@ static const struct { const char *name, *json; } schemas[] = {
       F("exit_code", "{\"type\":[\"integer\",\"null\"]}") "," F("oom_killed", BOOL) "," F("node", STR) "," F("address", STR) "," F("container_id", STR) ","
       F("revision", INT) "," F("epoch", INT) "," F("created", TIME) "," F("started", TIME) "," F("next_try", TIME) "," F("progress", STR) ","
       F("cpu", NUM) "," F("memory", INT))},
-  {"ServiceDetail", OBJECT(F("service", REF("Service")) "," F("engine", STR) "," F("spec", REF("ServiceSpec")) "," F("revisions", LIST(REF("Revision"))) ","
+  {"ServiceDetail", OBJECT(F("etag", STR) "," F("service", REF("Service")) "," F("engine", STR) "," F("spec", REF("ServiceSpec")) "," F("revisions", LIST(REF("Revision"))) ","
       F("instances", LIST(REF("Instance"))) "," F("addresses", LIST(STR)) ","
       F("rollout", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("state", STR) "," F("revision", INT) "," F("stable_revision", INT) "," F("phase", STR) ","
         F("reason", STR) "," F("member_wait", STR) "," F("started", TIME) "," F("updated", TIME) "}}"))},
@@ -194,7 +195,7 @@ static const struct { const char *name, *json; } schemas[] = {
       F("schedule", STR) "," F("tz", STR) "," F("overlap", STR) "," F("next", TIME) "," F("last_success", TIME) "," F("error", STR) "," F("running", INT) "," F("runs", LIST(REF("Run"))))},
   {"Jobs", OBJECT(F("jobs", LIST(REF("Job"))))},
   {"Tasks", OBJECT(F("tasks", LIST(REF("Job"))))},
-  {"JobDetail", OBJECT(F("job", REF("Job")) "," F("spec", REF("JobSpec")) "," F("instances", LIST(REF("Instance"))))},
+  {"JobDetail", OBJECT(F("etag", STR) "," F("job", REF("Job")) "," F("spec", REF("JobSpec")) "," F("instances", LIST(REF("Instance"))))},
   {"JobExplanation", OBJECT(F("job", REF("Job")) "," F("last_run", INT) ","
       F("instances", LIST(OBJECT(F("id", STR) "," F("node", STR) "," F("state", STR) "," F("reason", STR) "," F("revision", INT) "," F("restarts", INT) ","
         F("since", TIME) "," F("next_try", TIME) "," F("progress", STR) "," LAST_END "," F("containers", LIST(REF("Sidecar"))) "," F("verdicts", LIST(REF("Verdict")))))))},
@@ -397,6 +398,8 @@ static json_t *parameters(const struct api_route *route) {
   json_t *list = json_array();
   if (strchr(route->path, '{'))
     json_array_append_new(list, json_pack("{s:s,s:s,s:b,s:{s:s}}", "name", "name", "in", "path", "required", 1, "schema", "type", "string"));
+  if (preconditions_supported(route))
+    json_array_append_new(list, json_pack("{s:s,s:s,s:{s:s}}", "name", "If-Match", "in", "header", "schema", "type", "string"));
   for (const char *p = route->query; *p;) {
     char name[32], type[16];
     int used = 0;

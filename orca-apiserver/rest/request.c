@@ -47,6 +47,8 @@ void api_request_unref(struct api_request *r) {
     close(r->archive);
   buf_free(&r->out);
   free(r->last_event_id);
+  free(r->if_match);
+  free(r->etag);
   free(r->location);
   free(r->method);
   free(r->path);
@@ -204,12 +206,12 @@ void api_stream_wake(struct api_request *r) {
     r->wake(r);
 }
 
-static void fail_head(struct api_request *r, struct api_json *json, enum err_code code, const char *text) {
-  *json = api_reply_json(r, err_code_http(code));
+static void begin_error(struct api_request *r, struct api_json *json, int status, const char *code, const char *text) {
+  *json = api_reply_json(r, status);
   if ((r->status == 503 || r->status == 429) && !r->retry_after)
     r->retry_after = 1;
   char line[sizeof r->audit.result];
-  snprintf(line, sizeof line, "%s: %s", err_code_text(code), text);
+  snprintf(line, sizeof line, "%s: %s", code, text);
   if (pb_utf8_valid(text, strlen(text))) {
     api_json_str(json, "error", text);
   } else { /* invalid UTF-8 from the client: return only its ASCII characters */
@@ -219,10 +221,20 @@ static void fail_head(struct api_request *r, struct api_json *json, enum err_cod
       if ((unsigned char)*p >= 0x80)
         *p = '?';
     api_json_str(json, "error", ascii);
-    snprintf(line, sizeof line, "%s: %.100s", err_code_text(code), ascii);
+    snprintf(line, sizeof line, "%s: %.100s", code, ascii);
   }
   api_text_copy(r->audit.result, sizeof r->audit.result, line);
-  api_json_str(json, "code", err_code_text(code));
+  api_json_str(json, "code", code);
+}
+
+static void fail_head(struct api_request *r, struct api_json *json, enum err_code code, const char *text) {
+  begin_error(r, json, err_code_http(code), err_code_text(code), text);
+}
+
+void api_fail_precondition(struct api_request *r, const char *message) {
+  struct api_json json;
+  begin_error(r, &json, 412, "precondition_failed", message);
+  api_reply_end(r);
 }
 
 void api_fail(struct api_request *r, const struct err *err) {

@@ -54,6 +54,7 @@ struct api_request {
   bool query_cut;            /* there were too many parameters: the request is refused */
   char param[API_PARAM_MAX]; /* the value of {name} in the path */
   char *last_event_id;       /* header, NULL when absent */
+  char *if_match;            /* all If-Match headers as one list, NULL when absent */
   struct buf body;
   int archive;  /* on disk, of a route that takes one; the handler may take it, and leaves -1. -1: none */
   json_t *json; /* the body, if the route has one; freed when the handler returns */
@@ -78,6 +79,7 @@ struct api_request {
   char allow[48];             /* header of a 405 response */
   const char *const *headers; /* further ones, name and value in turn, ending with NULL: static text. NULL: only Cache-Control: no-store */
   char set_cookie[256];
+  char *etag;     /* NULL: no header */
   char *location; /* of a redirect */
   const struct api_stream_ops *stream;
   void *stream_arg;
@@ -121,6 +123,7 @@ void api_reply_upgrade(struct api_request *request, const char *accept, const ch
 void api_socket_close(struct api_socket *socket); /* doesn't flush; closes the descriptor */
 void api_fail(struct api_request *request, const struct err *err);
 void api_fail_with(struct api_request *request, enum err_code code, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+void api_fail_precondition(struct api_request *request, const char *message);      /* 412 */
 void api_fault(struct spec_faults *faults, const char *path, const char *message); /* of a key of the body */
 void api_fail_faults(struct api_request *request, enum err_code code, const struct spec_faults *faults);
 

@@ -80,6 +80,16 @@ Model__ServiceSpec spec_as_scaled(const Model__ServiceSpec *spec, const Model__S
   return ret;
 }
 
+Model__ServiceSpec spec_with_declared_replicas(const Model__ServiceSpec *spec, const Model__Service *service) {
+  if (!service || !service->has_spec_replicas)
+    return *spec;
+
+  Model__ServiceSpec declared = spec_as_scaled(spec, service);
+  declared.has_replicas_mode = declared.replicas_mode != FIXED;
+  declared.has_replicas = !declared.has_replicas_mode && (spec->has_replicas || declared.replicas != 1);
+  return declared;
+}
+
 bool replicas_change(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__Service *old) {
   Model__ReplicasMode mode = PB_GET(spec, replicas_mode, FIXED);
   if (!old || service_replicas_mode(old) != mode || !pb_equal((const ProtobufCMessage *)spec->scale, (const ProtobufCMessage *)old->scale))

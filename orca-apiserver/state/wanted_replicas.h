@@ -15,6 +15,8 @@ uint32_t eligible_nodes(const struct api_cache *cache, const Model__ServiceSpec 
 uint32_t service_architectures(const struct api_cache *cache, const char *project, const char *name);
 /* The revision's spec with the numbers and rules that the service has since. Borrows from both. */
 Model__ServiceSpec spec_as_scaled(const Model__ServiceSpec *spec, const Model__Service *service);
+/* The same as a file would declare it: without counts that orca computes, or a default that was omitted. service: NULL for a job. */
+Model__ServiceSpec spec_with_declared_replicas(const Model__ServiceSpec *spec, const Model__Service *service);
 
 /* old: the service as it is; NULL: it is new. */
 uint32_t wanted_replicas(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__Service *old);

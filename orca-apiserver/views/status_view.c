@@ -547,7 +547,12 @@ void api_view_detail_json(const struct api_cache *cache, const struct api_stats 
   api_json_time(json, "created", service->created_ms);
   api_json_time(json, "updated", service->updated_ms);
   api_json_object_end(json);
-  api_view_spec_json(v.spec, json);
+  if (v.spec) { /* a deploy that only scales creates no revision */
+    const Model__ServiceSpec declared = spec_with_declared_replicas(v.spec, service);
+    api_view_spec_json(&declared, json);
+  } else {
+    api_view_spec_json(NULL, json);
+  }
   const struct engine *engine = engine_of_service(v.spec);
   api_json_str(json, "engine", engine ? engine_name(engine) : "");
   api_view_revisions_json(cache, service, false, json);

@@ -28,6 +28,7 @@
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/own_request.h"
+#include "orca-apiserver/rest/preconditions.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/streams/deploy_progress.h"
 #include "orca-apiserver/views/deploy_result.h"
@@ -425,6 +426,10 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     begin_part(w, &plan, &part);
     all = put_items(w, &plan, &part, txn);
     end_part(w, &plan, &part, all, txn);
+    if (w->request->if_match && !all) { /* the first part would invalidate the tags for the second */
+      api_plan_free(&plan);
+      return err_set(err, ERR_UNPROCESSABLE, "If-Match: this deploy is too large for one transaction: deploy fewer services at a time");
+    }
     if (d->atomic && (!all || changes > DEPLOY_ATOMIC_MAX)) {
       api_plan_free(&plan);
       return err_set(err, ERR_UNPROCESSABLE, "an atomic deploy changes at most %u services, with 2 MiB of specs: deploy some of them first",
@@ -558,6 +563,11 @@ static void continue_deploy(void *arg, struct api_rebuilt *rebuilt) {
   struct api_plan plan = {0};
   bool dry_run = api_request_flag(r, "dry_run");
   d->rebuilt = *rebuilt;
+  if (!preconditions_check(r, NULL)) {
+    end_unwritten(d);
+    return;
+  }
+
   d->new_secrets = deploy_secrets_changes(&r->api->cache, &r->api->keyring, &d->set);
   deploy_secrets_add_notes(&r->api->cache, &r->api->keyring, &d->set);
   bool accepted = (!dry_run && !json_object_size(d->new_secrets)) || try_plan(r, d, dry_run, &plan);

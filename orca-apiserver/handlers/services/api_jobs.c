@@ -4,6 +4,7 @@
 #include "common/bus/pb.h"
 #include "orca-apiserver/rest/audit.h"
 #include "orca-apiserver/rest/lookup.h"
+#include "orca-apiserver/rest/preconditions.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/streams/run_relay.h"
@@ -54,6 +55,7 @@ void api_get_job(struct api_request *r) {
     return;
   }
   struct api_json json = api_reply_json(r, 200);
+  preconditions_add_etag(r, job->project, job->name, &json);
   api_json_object(&json, "job");
   api_job_json(&r->api->cache, job, SIZE_MAX, true, &json);
   api_json_object_end(&json);

@@ -7,6 +7,7 @@
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/listeners.h"
 #include "orca-apiserver/rest/lookup.h"
+#include "orca-apiserver/rest/preconditions.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/job_runs.h"
@@ -129,6 +130,7 @@ void api_get_service(struct api_request *r) {
   if (!s)
     return;
   struct api_json json = api_reply_json(r, 200);
+  preconditions_add_etag(r, s->project, s->name, &json);
   api_view_detail_json(&r->api->cache, &r->api->stats, s, &json);
   struct api_view v;
   api_view(&r->api->cache, &r->api->stats, s, &v);

@@ -10,6 +10,11 @@ export class ApiError extends Error {
   }
 }
 
+/** Whether a request was refused because its If-Match is stale. */
+export function isConflict(error: unknown): error is ApiError {
+  return error instanceof ApiError && error.status === 412;
+}
+
 export function errorText(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
@@ -52,8 +57,9 @@ export async function get<P extends Path<"GET">>(path: P, parameters: Parameters
   return (await (await request("GET", urlOf("GET", path, parameters), { signal: signal ?? null })).json()) as Answer<"GET", P>;
 }
 
-export async function send<M extends Exclude<Method, "GET">, P extends Path<M>>(method: M, path: P, parameters: Parameters<M, P>, body?: Body<M, P>): Promise<Answer<M, P>> {
-  return (await (await request(method, urlOf(method, path, parameters), { body: body ? JSON.stringify(body) : null })).json()) as Answer<M, P>;
+export async function send<M extends Exclude<Method, "GET">, P extends Path<M>>(method: M, path: P, parameters: Parameters<M, P>, body?: Body<M, P>, etag?: string): Promise<Answer<M, P>> {
+  const headers: Record<string, string> = etag ? { "If-Match": etag } : {};
+  return (await (await request(method, urlOf(method, path, parameters), { headers, body: body ? JSON.stringify(body) : null })).json()) as Answer<M, P>;
 }
 
 /** Passes on the server-sent events of a request, and returns when the server ends it. `url` is from urlOf(). */

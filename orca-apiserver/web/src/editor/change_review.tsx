@@ -1,6 +1,7 @@
 /** The last step of every form that changes services: the file and its plan, then the deploy or commit of exactly that, live. */
 import type { VNode } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { isConflict } from "../api/client.js";
 import { may } from "../api/session.js";
 import { Notice } from "../ui/notice.js";
 import { Loading } from "../ui/use_live.js";
@@ -29,6 +30,8 @@ interface ChangeReviewProps extends Draft {
   readonly onEnd?: (outcome: Outcome) => void;
   /** With what a plan was refused for. */
   readonly onRefused?: (error: unknown) => void;
+  /** With the message of the API, when `etag` is stale. Nothing was deployed. */
+  readonly onConflict?: (message: string) => void;
   /** Adds a button, until the deploy begins. */
   readonly onCancel?: () => void;
   readonly cancelTitle?: string;
@@ -40,8 +43,8 @@ interface ChangeReviewProps extends Draft {
 
 /** A new text is planned again, until its deploy begins. */
 export function ChangeReview(props: ChangeReviewProps): VNode {
-  const { project, text, format, files, secrets, initialSecrets, onlyNew = false, hideFiles, onCancel, cancelTitle = "Cancel" } = props;
-  const asText = JSON.stringify({ project, text, format, files, secrets, initialSecrets });
+  const { project, text, format, files, secrets, initialSecrets, etag, onlyNew = false, hideFiles, onCancel, cancelTitle = "Cancel" } = props;
+  const asText = JSON.stringify({ project, text, format, files, secrets, initialSecrets, etag });
   const draft = useMemo(() => JSON.parse(asText) as Draft, [asText]);
   const [answer, setAnswer] = useState<{ readonly of: Draft; readonly planned?: Planned; readonly error?: unknown; readonly hasMoved?: boolean }>();
   const [attempt, setAttempt] = useState(0);
@@ -58,7 +61,8 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
       makePlan(draft, onlyNew).then((planned) => { if (isCurrent) setAnswer({ of: draft, planned }); }, (error: unknown) => {
         if (!isCurrent) return;
         setAnswer({ of: draft, error });
-        latest.current.onRefused?.(error);
+        if (isConflict(error)) latest.current.onConflict?.(error.message);
+        else latest.current.onRefused?.(error);
       });
     return () => { isCurrent = false; };
   }, [draft, onlyNew, attempt]);
@@ -78,6 +82,7 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
     } catch (error) {
       if (end.signal.aborted) return;
       setFailure(error);
+      if (isConflict(error)) latest.current.onConflict?.(error.message);
     }
     if (!result && !now.isStored && !Object.keys(now.builds).length) {
       hasBegun.current = false;

@@ -1,15 +1,18 @@
 /** Edits a service.toml or a Compose file, or a service that runs, and deploys it. */
 import type { VNode } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { parse, stringify } from "smol-toml";
+import { parse } from "smol-toml";
 import { session } from "../api/session.js";
+import { ActionButton } from "../ui/action.js";
 import { address, type PageProps } from "../ui/address.js";
 import { Choice, TextField } from "../ui/form.js";
 import { Card, PageHeader } from "../ui/layout.js";
-import { Loaded, ONCE, useLive } from "../ui/use_live.js";
+import { ErrorNotice, Notice } from "../ui/notice.js";
+import { Loading } from "../ui/use_live.js";
 import { ChangeReview } from "./change_review.js";
 import { CodeEditor } from "./code_editor.js";
 import type { Format } from "./draft.js";
+import { loadBase, specText, tagIfUnchanged, type EditBase, type ServiceName } from "./edit_base.js";
 import { Faults, faultsOf } from "./faults.js";
 
 const EXAMPLES: Readonly<Record<Format, string>> = {
@@ -26,20 +29,44 @@ function syntaxError(text: string): unknown {
   }
 }
 
-/** `own` is the text of a service that runs. */
-function Editing({ project: given, own }: { readonly project: string; readonly own?: string }): VNode {
+interface Existing extends EditBase {
+  readonly service: ServiceName;
+  readonly reload: () => void;
+}
+
+function Editing({ project: given, own }: { readonly project: string; readonly own?: Existing }): VNode {
   const [project, setProject] = useState(given);
   const [format, setFormat] = useState<Format>("toml");
-  const [texts, setTexts] = useState({ ...EXAMPLES, toml: own ?? EXAMPLES.toml });
+  const [texts, setTexts] = useState({ ...EXAMPLES, toml: own ? specText(own.spec) : EXAMPLES.toml });
   const text = texts[format];
   /** Each press of Plan has another number; any edit ends it. */
   const [review, setReview] = useState(0);
   const [refusal, setRefusal] = useState<unknown>();
+  const [etag, setEtag] = useState(own?.etag);
+  const [conflict, setConflict] = useState<string>();
+  const [failure, setFailure] = useState<unknown>();
+  const deployedText = useRef<string>();
   const result = useRef<HTMLDivElement>(null);
   const wrong = useMemo(() => (format === "toml" ? syntaxError(text) : undefined), [format, text]);
   const faults = useMemo(() => ((wrong ?? refusal) === undefined ? [] : faultsOf(wrong ?? refusal, { text, format })), [wrong, refusal, text, format]);
   const edited = (): void => { setReview(0); setRefusal(undefined); };
-  const plan = (): void => { if (wrong === undefined) { setReview(review + 1); setRefusal(undefined); } };
+  const plan = (): void => { if (wrong === undefined) { setReview(review + 1); setRefusal(undefined); setConflict(undefined); setFailure(undefined); } };
+  const planAgainst = (tag: string): void => { setEtag(tag); plan(); };
+
+  /* An earlier deploy from this editor also changes the tag, and is not a conflict. */
+  const handleConflict = async (message: string): Promise<void> => {
+    setReview(0);
+    const tag = own && deployedText.current && await tagIfUnchanged(own.service, deployedText.current);
+    if (tag && tag !== etag) planAgainst(tag);
+    else setConflict(message);
+  };
+  const conflictActions = own && (
+    <>
+      <button type="button" class="small" onClick={own.reload}>Discard my edits and reload</button>
+      <ActionButton role="deployer" class="small" run={async () => { planAgainst((await loadBase(own.service)).etag); }}>Review overwriting it</ActionButton>
+    </>
+  );
+
   useLayoutEffect(() => { if (review) result.current?.scrollIntoView({ block: "nearest" }); }, [review]);
   return (
     <>
@@ -52,13 +79,38 @@ function Editing({ project: given, own }: { readonly project: string; readonly o
       <CodeEditor key={format} format={format} value={text} faults={faults} onSubmit={plan} onChange={(next) => { setTexts({ ...texts, [format]: next }); edited(); }} />
       {wrong !== undefined && <Faults error={wrong} draft={{ text, format }} />}
       <div class="row"><button type="button" class={review ? undefined : "primary"} title="Ctrl+Enter" disabled={wrong !== undefined} onClick={plan}>Plan</button></div>
-      {review > 0 && <div ref={result} class="editor-plan"><Card><ChangeReview key={review} project={project} text={text} format={format} hideFiles onRefused={setRefusal} /></Card></div>}
+      {conflict && <Notice tone="warning" alert title="Nothing was deployed" actions={conflictActions}>{conflict}</Notice>}
+      <ErrorNotice error={failure} />
+      {review > 0 && (
+        <div ref={result} class="editor-plan">
+          <Card>
+            <ChangeReview key={review} project={project} text={text} format={format} etag={etag} hideFiles onRefused={setRefusal}
+              onBegin={() => { deployedText.current = text; }}
+              onConflict={(message) => { handleConflict(message).catch((error: unknown) => { setConflict(message); setFailure(error); }); }} />
+          </Card>
+        </div>
+      )}
     </>
   );
 }
 
+function EditService({ project, name }: ServiceName): VNode {
+  const [base, setBase] = useState<EditBase>();
+  const [error, setError] = useState<unknown>();
+  const [attempt, setAttempt] = useState(0);
+  useLayoutEffect(() => { loadBase({ project, name }).then(setBase, setError); }, [project, name, attempt]);
+
+  const reload = (): void => {
+    setBase(undefined);
+    setError(undefined);
+    setAttempt(attempt + 1);
+  };
+
+  if (error !== undefined) return <ErrorNotice error={error} onRetry={reload} />;
+  return base ? <Editing project={project} own={{ ...base, service: { project, name }, reload }} /> : <Loading />;
+}
+
 export function DeployPage({ parts: [project, name] }: PageProps): VNode {
-  const service = useLive("/services/{name}", project && name ? { project, name } : null, ONCE);
   if (!project || !name) {
     return (
       <>
@@ -70,7 +122,7 @@ export function DeployPage({ parts: [project, name] }: PageProps): VNode {
   return (
     <>
       <PageHeader title={`Edit ${project}/${name}`} crumbs={[{ title: "Services", href: address("services") }, { title: name, href: address("service", project, name) }]} />
-      <Loaded of={service}>{({ spec }) => <Editing project={project} own={stringify({ service: [spec] })} />}</Loaded>
+      <EditService key={`${project}/${name}`} project={project} name={name} />
     </>
   );
 }

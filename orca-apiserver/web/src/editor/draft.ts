@@ -17,6 +17,8 @@ export interface Draft {
   readonly secrets?: Texts;
   /** For a service.toml: values that count only while the project has no secret of that name. */
   readonly initialSecrets?: Texts;
+  /** The ETag of the service that the text was derived from. */
+  readonly etag?: string;
 }
 
 export type DeployBody = Body<"POST", "/deploy">;
@@ -26,9 +28,16 @@ export function filesOf(draft: Draft): Texts {
   return { [FILE_NAMES[draft.format]]: draft.text, ...draft.files };
 }
 
+/** The cluster chooses the image of a service that it builds from a repository. Sending one back would deploy old code. */
+export function withoutBuiltImage(spec: ServiceSpec): ServiceSpec {
+  const copy = { ...spec };
+  if (copy.build?.repo) delete copy.image;
+  return copy;
+}
+
 function tablesOf(value: unknown, key: string, project: string): ServiceSpec[] {
   if (!Array.isArray(value)) throw new Error(`Write [[${key}]], with two brackets on each side.`);
-  return (value as ServiceSpec[]).map((one) => ({ project, ...one }));
+  return (value as ServiceSpec[]).map((one) => withoutBuiltImage({ project, ...one }));
 }
 
 /** Throws what is wrong with the text; the API checks the keys. */

@@ -45,7 +45,7 @@ async function wayOf(draft: Draft, plan: Schema<"Plan">): Promise<Pick<Planned, 
 
 export async function makePlan(draft: Draft, onlyNew: boolean): Promise<Planned> {
   const body = deployBody(draft);
-  const plan = await send("POST", "/deploy", { dry_run: true, only_new: onlyNew || undefined }, body);
+  const plan = await send("POST", "/deploy", { dry_run: true, only_new: onlyNew || undefined }, body, draft.etag);
   return { draft, onlyNew, body, plan, ...(await wayOf(draft, plan)) };
 }
 

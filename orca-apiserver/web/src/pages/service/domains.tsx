@@ -75,13 +75,13 @@ function AddDomain({ at, spec, onClose }: TabProps & { readonly onClose: () => v
   const { domains = [] } = spec;
   const proposal = ofCluster ? [`${at.name}.${ofCluster}`, `${at.name}-${at.project}.${ofCluster}`].find((one) => !domains.includes(one)) : undefined;
   const text = typed ?? proposal ?? "";
-  const change = (): ServiceSpec => {
+  const change = (latest: ServiceSpec): ServiceSpec => {
     const domain = text.trim().toLowerCase().replace(/^https?:\/\//, "").replace(/\/$/, "");
-    if (domains.includes(domain)) throw new Error(`It has the domain ${domain} already.`);
-    return { ...spec, domains: [...domains, domain], ...(port && { port: Number(port) }) };
+    if (latest.domains?.includes(domain)) throw new Error(`It has the domain ${domain} already.`);
+    return { ...latest, domains: [...(latest.domains ?? []), domain], ...(port && { port: Number(port) }) };
   };
   return (
-    <SpecChange title="Add a domain" project={at.project} change={change} onClose={onClose}>
+    <SpecChange title="Add a domain" at={at} change={change} onClose={onClose}>
       <TextField label="Domain" name="domain" required placeholder="app.example.com" value={text} onChange={setTyped} hint="Its DNS record must lead to a node. This tab checks that afterwards." />
       {!spec.port && !spec.module && <TextField label="Port" name="port" type="number" min={1} max={65535} required value={port} onChange={setPort} hint="Where the container listens for HTTP." />}
     </SpecChange>
@@ -90,7 +90,8 @@ function AddDomain({ at, spec, onClose }: TabProps & { readonly onClose: () => v
 
 function withoutDomain(spec: ServiceSpec, domain: string): ServiceSpec {
   const { domains = [], ...rest } = spec;
-  return domains.length > 1 ? { ...spec, domains: domains.filter((one) => one !== domain) } : rest;
+  const kept = domains.filter((one) => one !== domain);
+  return kept.length ? { ...spec, domains: kept } : rest;
 }
 
 export function DomainsTab(props: TabProps): VNode {
@@ -109,7 +110,7 @@ export function DomainsTab(props: TabProps): VNode {
       {ports.length > 0 && <Card title="Ports" flush><ul class="items">{ports.map((port) => <li key={port}><SiteLink url={port} /></li>)}</ul></Card>}
       {isAdding && <AddDomain {...props} onClose={() => { setAdding(false); }} />}
       {removed && (
-        <SpecChange title={`Remove ${removed}?`} project={at.project} change={() => withoutDomain(spec, removed)} onClose={() => { setRemoved(undefined); }}>Requests for {removed} no longer reach {id}.</SpecChange>
+        <SpecChange title={`Remove ${removed}?`} at={at} change={(latest) => withoutDomain(latest, removed)} onClose={() => { setRemoved(undefined); }}>Requests for {removed} no longer reach {id}.</SpecChange>
       )}
     </>
   );

@@ -18,17 +18,17 @@ import { Trouble } from "./trouble.js";
 
 type Instance = Schema<"Instance">;
 
-function Scale({ id, at, spec, detail, onClose }: TabProps & { readonly onClose: () => void }): VNode {
+function Scale({ id, at, detail, onClose }: TabProps & { readonly onClose: () => void }): VNode {
   const [replicas, setReplicas] = useState(String(detail.service.replicas));
   const [isTemporary, setTemporary] = useState(false);
-  const change = async (): Promise<ServiceSpec | undefined> => {
+  const change = async (spec: ServiceSpec): Promise<ServiceSpec | undefined> => {
     if (!isTemporary) return { ...spec, replicas: Number(replicas) };
     await send("POST", "/services/{name}/scale", at, { replicas: Number(replicas) });
     notify(`${id} is scaled.`);
     return undefined;
   };
   return (
-    <SpecChange title={`Scale ${id}`} project={at.project} change={change} submit={isTemporary ? "Scale" : "Review"} onClose={onClose}>
+    <SpecChange title={`Scale ${id}`} at={at} change={change} submit={isTemporary ? "Scale" : "Review"} onClose={onClose}>
       <TextField label="Instances" name="replicas" type="number" min={0} max={10000} required value={replicas} onChange={setReplicas} />
       <CheckField label="Only for now" hint="Its file stays as it is, and sets the number again when it is deployed." value={isTemporary} onChange={setTemporary} />
     </SpecChange>

@@ -1,36 +1,55 @@
 /** A dialog that changes a service's spec in two steps: a form, then the file with its plan. */
 import type { ComponentChildren, VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import type { ServiceSpec } from "../../api/types.js";
+import type { ServiceName } from "../../editor/edit_base.js";
 import { notify } from "../../ui/action.js";
 import { Dialog } from "../../ui/dialog.js";
 import { Form } from "../../ui/form.js";
+import { ErrorNotice, Notice } from "../../ui/notice.js";
 
 interface SpecChangeProps {
   readonly title: string;
-  readonly project: string;
-  /** The spec with the form's change; undefined if nothing is left to deploy. What it throws is shown in the form. */
-  readonly change: () => ServiceSpec | undefined | Promise<ServiceSpec | undefined>;
+  readonly at: ServiceName;
+  /** Applies the form's change to the latest spec, and again after a conflict. Returns undefined if nothing is left to deploy. What it throws is shown in the form. */
+  readonly change: (latest: ServiceSpec) => ServiceSpec | undefined | Promise<ServiceSpec | undefined>;
   readonly submit?: string;
   readonly onClose: () => void;
   readonly children: ComponentChildren;
 }
 
-export function SpecChange({ title, project, change, submit = "Review", onClose, children }: SpecChangeProps): VNode {
+export function SpecChange({ title, at, change, submit = "Review", onClose, children }: SpecChangeProps): VNode {
   const [review, setReview] = useState<VNode>();
+  const [isReapplied, setReapplied] = useState(false);
+  const [failure, setFailure] = useState<unknown>();
+  const currentChange = useRef(change);
+  currentChange.current = change;
+
+  const back = (): void => { setReview(undefined); };
   const done = (): void => {
     notify("The change is deployed.");
     onClose();
   };
-  const next = async (): Promise<void> => {
-    const [{ ChangeReview }, { stringify }] = await Promise.all([import("../../editor/change_review.js"), import("smol-toml")]);
-    const spec = await change();
-    if (spec) setReview(<ChangeReview project={project} text={stringify({ service: [spec] })} format="toml" onDone={done} onCancel={() => { setReview(undefined); }} cancelTitle="Back" />);
-    else onClose();
+
+  const prepare = async (afterConflict: boolean): Promise<void> => {
+    setFailure(undefined);
+    const [{ ChangeReview }, { loadBase, specText }] = await Promise.all([import("../../editor/change_review.js"), import("../../editor/edit_base.js")]);
+    const base = await loadBase(at);
+    const spec = await currentChange.current(base.spec);
+    if (!spec) {
+      onClose();
+      return;
+    }
+
+    const reapply = (): void => { prepare(true).catch((error: unknown) => { back(); setFailure(error); }); };
+    setReapplied(afterConflict);
+    setReview(<ChangeReview key={base.etag} project={at.project} text={specText(spec)} format="toml" etag={base.etag} onConflict={reapply} onDone={done} onCancel={back} cancelTitle="Back" />);
   };
+
   return (
     <Dialog title={title} wide={review !== undefined} onClose={onClose}>
-      {review ?? <Form submit={submit} onSubmit={next} onCancel={onClose}>{children}</Form>}
+      {review && isReapplied && <Notice tone="warning" title="The plan has changed">Somebody else changed this service. The new plan applies your change to their version.</Notice>}
+      {review ?? <Form submit={submit} onSubmit={() => prepare(false)} onCancel={onClose}>{children}<ErrorNotice error={failure} /></Form>}
     </Dialog>
   );
 }

@@ -44,12 +44,12 @@ function ValueField({ value, onChange, hint }: { readonly value: string; readonl
   );
 }
 
-function EditVariable({ id, at, spec, variable, onClose }: DialogProps & { readonly variable?: Variable }): VNode {
+function EditVariable({ id, at, variable, onClose }: DialogProps & { readonly variable?: Variable }): VNode {
   const [name, setName] = useState(variable?.[0] ?? "");
   const [value, setValue] = useState(variable?.[1] ?? "");
   const [isSecret, setSecret] = useState(false);
   const [stored, setStored] = useState("");
-  const change = async (): Promise<ServiceSpec> => {
+  const change = async (spec: ServiceSpec): Promise<ServiceSpec> => {
     if (!VARIABLE_NAME.test(name)) throw new Error("A name has letters, digits and _, and does not begin with a digit.");
     if (name !== variable?.[0] && variablesOf(spec).some(([other]) => other === name)) throw new Error(`${id} has a variable ${name} already: edit that one.`);
     if (isSecret) {
@@ -62,7 +62,7 @@ function EditVariable({ id, at, spec, variable, onClose }: DialogProps & { reado
     return withVariables(spec, [[name, isSecret ? `\${secrets.${name}}` : value]], name === variable?.[0] ? undefined : variable?.[0]);
   };
   return (
-    <SpecChange title={variable ? `Edit ${variable[0]}` : "Add a variable"} project={at.project} change={change} onClose={onClose}>
+    <SpecChange title={variable ? `Edit ${variable[0]}` : "Add a variable"} at={at} change={change} onClose={onClose}>
       <TextField label="Name" name="name" required value={name} onChange={(text) => { setName(text.trim()); }} />
       <ValueField value={value} onChange={setValue} hint={isSecret ? undefined : "It is written into the service's file. ${secrets.NAME} stands for a secret."} />
       {may("admin") && <CheckField label="Keep the value secret" name="secret" hint={`It is stored now, encrypted, as a secret of ${at.project}. The file only names it.`} value={isSecret} onChange={setSecret} />}
@@ -70,10 +70,10 @@ function EditVariable({ id, at, spec, variable, onClose }: DialogProps & { reado
   );
 }
 
-function PasteVariables({ at, spec, onClose }: DialogProps): VNode {
+function PasteVariables({ at, onClose }: DialogProps): VNode {
   const [text, setText] = useState("");
   return (
-    <SpecChange title="Paste variables" project={at.project} change={() => withVariables(spec, parseEnv(text))} onClose={onClose}>
+    <SpecChange title="Paste variables" at={at} change={(spec) => withVariables(spec, parseEnv(text))} onClose={onClose}>
       <Field label="Lines of a .env file" hint="They replace variables of the same names, and are written into the service's file: add passwords as secrets instead.">
         {(control) => <textarea {...control} name="variables" rows={8} required spellcheck={false} placeholder="NAME=value" value={text} onInput={(event) => { setText(event.currentTarget.value); }} />}
       </Field>
@@ -126,7 +126,7 @@ export function VariablesTab(props: TabProps): VNode {
   const open = (render: (current: DialogProps) => VNode) => (): void => { setDialog(() => render); };
   const variables = variablesOf(spec);
   const removal = (name: string) => (p: DialogProps): VNode => (
-    <SpecChange title={`Remove ${name}?`} project={at.project} change={() => withVariables(p.spec, [], name)} onClose={p.onClose}>The instances of {id} are replaced by ones without it.</SpecChange>
+    <SpecChange title={`Remove ${name}?`} at={at} change={(latest) => withVariables(latest, [], name)} onClose={p.onClose}>The instances of {id} are replaced by ones without it.</SpecChange>
   );
   const columns: readonly Column<Variable>[] = [
     { title: "Name", cell: ([name]) => <code class="variable-name">{name}</code> },
