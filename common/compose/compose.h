@@ -60,6 +60,7 @@ struct compose {
   const char *name;                  /* as Compose calls the project */
   const struct tree_node *variables; /* of .env */
   struct tree_node *unset;           /* {NAME: "required" or "", with the place that names it first} */
+  bool standalone;                   /* see dotenv_read_standalone() */
   bool has_layer;
   size_t files_read, bytes_read;
 };
@@ -68,6 +69,10 @@ struct compose {
 const struct tree_node *compose_load(struct compose *c);
 /* Checks a project that was not read from Compose files, and gives it the same form. */
 const struct tree_node *compose_long_form(struct compose *c, const struct tree_node *project);
+
+/* Reads the source's .env outside of a Compose project, as {NAME: TEXT} in `tree`. Unlike in Compose, an unset variable and a name without a value
+ * are errors, ${secrets.NAME} is kept, and `NAME= # comment` is empty. NULL: err has the line, and never a part of a value. */
+const struct tree_node *dotenv_read_standalone(const struct file_source *source, struct tree *tree, struct err *err);
 
 /* The first of compose.yaml, compose.yml, docker-compose.yml and docker-compose.yaml that the source has. NULL: none. */
 const char *compose_default_file(const struct file_source *source);

@@ -94,6 +94,8 @@ static const struct tree_node *read_quoted(struct parser *s) {
 static const struct tree_node *read_unquoted(struct parser *s) {
   size_t line = strcspn(s->p, "\n");
   const char *comment = memmem(s->p, line, " #", 2);
+  if (s->c->standalone && *s->p == '#' && blank_length(s->p - 1))
+    comment = s->p;
   const char *text = tree_copy(s->c->tree, s->p, without_last_blanks(s->p, comment ? (size_t)(comment - s->p) : line));
   s->p += line;
   return variables_fill_text(s->c, &s->scope, tree_new_text(s->c->tree, &s->at, text));
@@ -115,7 +117,8 @@ static int read_line(struct parser *s, bool raw) {
   const char *name = tree_copy(s->c->tree, s->p, without_last_blanks(s->p, len));
   const struct tree_node *value;
   s->p += len;
-  if (!raw && !is_name(name)) {
+  bool incomplete = !*name || !*s->p || *s->p == '\n';
+  if ((!raw && !is_name(name)) || (s->c->standalone && incomplete)) {
     compose_refuse(s->c, &s->at, "want NAME=VALUE, with a name of letters, digits, _ . and -");
     return -1;
   }
@@ -168,4 +171,16 @@ int dotenv_read(struct compose *c, const char *path, bool raw, const struct tree
     rc = c->tree->too_large ? err_set(c->err, ERR_TOO_LARGE, "%s: " COMPOSE_TOO_LARGE, file->name) : read_line(&s, raw);
   buf_wipe(&text);
   return rc;
+}
+
+const struct tree_node *dotenv_read_standalone(const struct file_source *source, struct tree *tree, struct err *err) {
+  const struct compose_input input = {.source = source};
+  struct compose c = {.tree = tree, .input = &input, .err = err, .standalone = true};
+  struct tree_node *variables = tree_new(tree, TREE_MAP, NULL);
+  if (dotenv_read(&c, ".env", false, NULL, variables) < 0)
+    return NULL;
+  if (tree->too_large)
+    return compose_refuse(&c, NULL, ".env: too large after its variables are expanded");
+
+  return variables;
 }

@@ -94,6 +94,9 @@ static size_t name_length(const char *p, const char *end) {
 /* message: of ${NAME:?message}; NULL: the variable may be unset. */
 static int add_missing(struct filler *f, const char *name, const char *message) {
   struct compose *c = f->c;
+  if (c->standalone) /* the name may be the rest of a password */
+    return refuse(f, "the value refers to a variable that no earlier line sets: set it, or use single quotes for a literal $");
+
   enum variable_state state = VARIABLE_UNSET;
   const char *value = c->missing ? c->missing(c, name, message != NULL, &state) : NULL;
   if (!value && message && state != VARIABLE_REQUIRED)
@@ -129,7 +132,11 @@ static int expand_braces(struct filler *f, const char *p, const char *end, unsig
   size_t len = name_length(p, end), start = f->out.len;
   bool colon = p + len < end && p[len] == ':';
   const char *name = tree_copy(f->c->tree, p, len), *op = p + len + colon, *value = value_of(f->c, f->scope, name);
-  if (p + len < end && p[len] == '.' && (strcmp(name, "secrets") == 0 || strcmp(name, "env") == 0))
+  if (f->c->standalone && p + len < end && p[len] == '.' && strcmp(name, "secrets") == 0) {
+    buf_printf(&f->out, "${%.*s}", (int)(end - p), p);
+    return 0;
+  }
+  if (!f->c->standalone && p + len < end && p[len] == '.' && (strcmp(name, "secrets") == 0 || strcmp(name, "env") == 0))
     return refuse(f, "Compose reads ${…} as a variable of its own: in x-orca, write $${secrets.NAME} for a secret of the cluster");
   if (!len || (p + len < end && (op >= end || !strchr("-?+", *op))))
     return refuse(f, "a variable must be written ${NAME} or ${NAME:-default}; for a $ itself, write $$");

@@ -295,6 +295,8 @@ static const struct { const char *name, *json; } schemas[] = {
       F("connection_url", STR))},
   {"ComposeOutline", OBJECT(F("services", LIST(OBJECT(F("key", STR) "," F("name", STR) "," F("image", STR) "," F("port", INT) "," F("domain", STR) "," F("builds_folder", BOOL)))) ","
       F("unset", LIST(OBJECT(F("name", STR) "," F("required", BOOL) "," F("secret", BOOL)))) "," F("secrets", LIST(STR)))},
+  {"EnvFile", OBJECT(F("text", STR))},
+  {"EnvVariables", OBJECT(F("variables", LIST(OBJECT(F("name", STR) "," F("value", STR) "," F("uses", LIST(STR))))))},
   {"GitCommit", OBJECT(F("commit", STR))},
   {"Drift", OBJECT(F("commit", STR) "," F("subject", STR) "," F("changes", LIST(REF("PlannedChange"))) "," F("cluster_changed", BOOL) "," F("by_hand", LIST(OBJECT(F("service", STR) "," F("change", STR)))))},
   {"RegistryLogin", "{\"type\":\"object\",\"required\":[\"host\",\"username\",\"password\"],\"additionalProperties\":false,\"properties\":{" F("host", STR) ","

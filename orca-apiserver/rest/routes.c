@@ -36,6 +36,7 @@ const struct api_route api_routes[] = {
   ROUTE("POST", "/api/v1/templates/{name}", API_PERM_DEPLOY, api_post_template, "", "TemplateUse", "TemplateFiles", "The files of a template for a project, with random values for the secrets that it lacks; nothing is stored")
   ROUTE("POST", "/api/v1/templates/databases/{name}", API_PERM_DEPLOY, api_post_database_template, "", "DatabaseUse", "TemplateFiles", "The same for a database of this kind, as `orcactl db create` writes it")
   ROUTE("POST", "/api/v1/compose/outline", API_PERM_DEPLOY, api_post_compose_outline, "", "ComposeProject", "ComposeOutline", "The services of a Compose file, and the variables that it lacks; nothing is stored")
+  ROUTE("POST", "/api/v1/env-file/parse", API_PERM_DEPLOY, api_post_env_file, "", "EnvFile", "EnvVariables", "Parse a .env file; nothing is stored")
   ROUTE("GET", "/api/v1/deploys", API_PERM_VIEW, api_get_deploys, ONE " service:string limit:integer", NULL, "DeployRecords", "Deploys with their results, newest first")
   ROUTE("GET", "/api/v1/deploys/{name}", API_PERM_VIEW, api_get_deploy, "wait:boolean", NULL, "DeployRecord", "One deploy; with wait, its progress as events until it ends")
   ROUTE("GET", "/api/v1/status", API_PERM_VIEW, api_get_status, ONE, NULL, "Status", "State of all services and jobs")

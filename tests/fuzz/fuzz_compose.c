@@ -46,6 +46,20 @@ static void import(const struct compose_input *input) {
   import_project_free(&project);
 }
 
+static void read_standalone(const struct file_source *source) {
+  struct tree tree = {0};
+  struct err err = {0};
+  const struct tree_node *variables = dotenv_read_standalone(source, &tree, &err);
+  if (!variables && !*err.msg)
+    abort();
+
+  tree_each(entry, variables) {
+    if (!*entry->key || !tree_text(entry->value))
+      abort();
+  }
+  tree_free(&tree);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   if (!size || size > 1 << 14)
     return 0;
@@ -59,6 +73,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   if (memory_source_open(&memory, files, &err) < 0)
     abort();
   struct compose_input input = {.source = &memory.source, .folder_name = "shop", .environment = environment};
+  read_standalone(&memory.source);
   deploy(&input);
   input.lenient = true;
   import(&input);

@@ -1,4 +1,6 @@
 """Edits in the web UI preserve other people's changes, built images and secrets."""
+import json
+
 import pytest
 from orca import APP, wait_for
 from web_page import editor_text, go, log_in, write_in_editor
@@ -63,3 +65,55 @@ def test_the_editor_reports_only_changes_by_others(b, c):
     b.sees('B = "3"')
     expect_env(c, "edited", {"B": "3"})
     expect_status(b, 412)
+
+
+ENV_FILE = """APP_NAME=Shop
+STRIPE_KEY=hidden-1
+SIGNING_KEY="hidden-2
+second line"
+MAIL_FROM_NAME="${APP_NAME}"
+TPL='hi ${user}'
+MAIL_PASSWORD=
+A= # fill in later
+HEADER="Bearer ${STRIPE_KEY}"
+"""
+ENV_VALUES = {"STRIPE_KEY": "hidden-1", "SIGNING_KEY": "hidden-2\nsecond line", "MAIL_FROM_NAME": "Shop", "TPL": "hi ${user}", "HEADER": "Bearer hidden-1"}
+
+
+def expect_env_file(c, name, **more):
+    for variable, value in {**ENV_VALUES, **more}.items():
+        wait_for(lambda variable=variable, value=value: c.get(f"{name}.test", f"/env?{variable}").text.strip() == value, 60, message=variable)
+    env = c.service(name)["spec"]["env"]
+    assert env["A"] == env["MAIL_PASSWORD"] == ""
+    assert "hidden" not in json.dumps(env)
+
+
+def test_pasting_keeps_secrets_and_spares_shared_ones(b, c):
+    for secret in ("STRIPE_KEY", "SHARED"):
+        assert c.api("PUT", f"/api/v1/secrets/{secret}?project=shop", {"value": "old"}).status == 200
+    deploy(c, "neighbour", env={"LICENSE": "${secrets.SHARED}"})
+    deploy(c, "pasted", replicas=1, pull="never", port=8080, domain="pasted.test", env={"STRIPE_KEY": "${secrets.STRIPE_KEY}", "LICENSE": "${secrets.SHARED}"})
+
+    log_in(b, c.token())
+    go(b, "service/shop/pasted/variables")
+    b.click("Paste .env")
+    b.fill("[name=variables]", ENV_FILE + "LICENSE=hidden-3\nPREVIOUS=${secrets.SHARED}")
+    b.click("Continue")
+    b.click("Review")
+    b.click("Deploy")
+    expect_env_file(c, "pasted", LICENSE="hidden-3", PREVIOUS="old")
+    assert c.service("pasted")["spec"]["env"]["STRIPE_KEY"] == "${secrets.STRIPE_KEY}"
+
+
+def test_a_new_application_reads_the_same_file(b, c):
+    log_in(b, c.token())
+    go(b, "new/image")
+    for field, value in {"image": APP, "name": "created", "port": "8080", "domain": "created.test"}.items():
+        b.fill(f"#{field}", value)
+    b.click("Add a variable")
+    paste = f"data => (data.setData('text/plain', {json.dumps(ENV_FILE)}), new ClipboardEvent('paste', {{clipboardData: data}}))"
+    wait_for(lambda: b.run(f"document.querySelector('[name=variable]')?.dispatchEvent(({paste})(new DataTransfer())) !== undefined"))
+    wait_for(lambda: b.run("!!document.querySelector('[name=value-HEADER]')"))
+    b.click("Review")
+    b.click("Deploy")
+    expect_env_file(c, "created")

@@ -121,6 +121,7 @@ static const struct {
     {"GET /api/v1/templates", 'v', SAME, "/api/v1/templates", NULL, NULL},
     {"POST /api/v1/templates/{name}", 'd', MAKES, "/api/v1/templates/gitea", NULL, "{\"project\":\"shop\",\"domain\":\"a.test\"}"},
     {"POST /api/v1/templates/databases/{name}", 'd', MAKES, "/api/v1/templates/databases/redis", NULL, "{\"project\":\"shop\",\"name\":\"db\"}"},
+    {"POST /api/v1/env-file/parse", 'd', SAME, "/api/v1/env-file/parse", NULL, NULL},
     {"POST /api/v1/compose/outline", 'd', SAME, "/api/v1/compose/outline", NULL, NULL},
     {"POST /api/v1/git/services/{name}", 'd', NAMED, "/api/v1/git/services/api", NULL, "{\"toml\":\"\"}"},
     {"POST /api/v1/git/backup-targets", 'a', CLUSTER, "/api/v1/git/backup-targets", NULL, "{\"type\":\"local\",\"path\":\"/mnt\"}"},

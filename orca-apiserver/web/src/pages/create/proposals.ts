@@ -60,12 +60,8 @@ export function isSecret(variable: Variable): boolean {
   return variable.isSecret ?? (/PASS|SECRET|TOKEN|CREDENTIAL|(_KEY|_SALT|_DSN)$/i.test(variable.name) || /:\/\/[^/@:]*:(?!\$\{secrets\.)[^/@]+@/.test(variable.value));
 }
 
-/** The lines NAME=VALUE of a .env file. */
-export function parseEnvFile(text: string): Variable[] {
-  return [...text.replaceAll("\r", "").matchAll(/^[ \t]*(?:export )?([\w.-]+)[ \t]*=[ \t]*(?:"((?:[^"\\]|\\[^])*)"|'([^']*)'|(.*))/gm)].map(([, name = "", double, single, plain = ""]) => ({
-    name,
-    value: double?.replace(/\\([n"\\$])/g, (_, letter: string) => (letter === "n" ? "\n" : letter)) ?? single ?? plain.replace(/\s+#.*$/, "").trim(),
-  }));
+export function namesSecret(value: string): boolean {
+  return value.includes("${secrets.");
 }
 
 export function envFile(values: Texts): string {
@@ -81,17 +77,40 @@ export function named(variables: readonly Variable[]): readonly Variable[] {
   return used;
 }
 
-/** `[service.env]`, and the secrets that it names. One without a value is a secret that the project has already. In a project with other services,
- * the names of new secrets begin with that of the service. */
-export function environmentOf(variables: readonly Variable[], { name: service, project, projects }: { readonly name: string; readonly project: string; readonly projects: readonly string[] }): { readonly env: Texts; readonly secrets: Texts } {
-  const used = named(variables);
-  const prefix = projects.includes(project) ? `${service.toUpperCase().replaceAll("-", "_").replace(/^\d/, "_$&")}_` : "";
-  const isStored = (one: Variable): boolean => isSecret(one) && !one.value.includes("${secrets.");
-  const secretOf = ({ name, value }: Variable): string => (value ? prefix + name : name);
-  return {
-    env: Object.fromEntries(used.map((one) => [one.name, isStored(one) ? `\${secrets.${secretOf(one)}}` : one.value.replace(/\$\{(?!secrets\.)/g, "$$$&")])),
-    secrets: Object.fromEntries(used.filter((one) => isStored(one) && one.value).map((one) => [secretOf(one), one.value])),
-  };
+interface Environment {
+  readonly env: Texts;
+  readonly secrets: Texts;
+}
+
+export function secretName(text: string): string {
+  return text.replace(/\W/g, "_").replace(/^\d/, "_$&");
+}
+
+/** `[service.env]`, and the new secrets that it refers to. An empty value stays empty. */
+export function splitSecrets(variables: readonly Variable[], secretOf: (variable: string) => string): Environment {
+  const env = new Map<string, string>();
+  const secrets = new Map<string, string>();
+
+  for (const variable of named(variables)) {
+    const { name, value } = variable;
+    if (!value || !isSecret(variable) || namesSecret(value)) {
+      env.set(name, value.replace(/\$\{(?!secrets\.)/g, "$$$&"));
+      continue;
+    }
+
+    const secret = secretOf(name);
+    if (secrets.has(secret)) throw new Error(`${name} and another variable would share the secret ${secret}. Rename one of them.`);
+    secrets.set(secret, value);
+    env.set(name, `\${secrets.${secret}}`);
+  }
+
+  return { env: Object.fromEntries(env), secrets: Object.fromEntries(secrets) };
+}
+
+/** For a new service. In a project with other services, the names of its secrets start with its own name. */
+export function environmentOf(variables: readonly Variable[], { name: service, project, projects }: { readonly name: string; readonly project: string; readonly projects: readonly string[] }): Environment {
+  const prefix = projects.includes(project) ? `${service.toUpperCase()}_` : "";
+  return splitSecrets(variables, (name) => secretName(prefix + name));
 }
 
 /** Keys without a value are left out. */

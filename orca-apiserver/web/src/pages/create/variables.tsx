@@ -1,9 +1,12 @@
 /** Rows of variables. A pasted .env file becomes rows. */
 import type { VNode } from "preact";
+import { useRef, useState } from "preact/hooks";
 import { randomHex } from "../../editor/draft.js";
 import { CheckField } from "../../ui/form.js";
 import { Icon } from "../../ui/icon.js";
-import { isSecret, parseEnvFile, type Variable } from "./proposals.js";
+import { ErrorNotice } from "../../ui/notice.js";
+import { readEnvFile } from "./env_file.js";
+import { isSecret, type Variable } from "./proposals.js";
 
 interface VariablesProps {
   readonly value: readonly Variable[];
@@ -14,13 +17,22 @@ interface VariablesProps {
 }
 
 export function Variables({ value: rows, onChange, hint, fixedSecrets }: VariablesProps): VNode {
+  const [error, setError] = useState<unknown>();
+  const currentRows = useRef(rows);
+  currentRows.current = rows;
+
   const change = (at: number, part: Partial<Variable>): void => { onChange(rows.map((row, i) => (i === at ? { ...row, ...part } : row))); };
-  const pasteFile = (event: ClipboardEvent, at: number): void => {
-    const pasted = parseEnvFile(event.clipboardData?.getData("text/plain") ?? "");
-    if (!pasted.length) return;
-    event.preventDefault();
-    const kept = rows.filter((row, i) => i !== at || row.name).map((row) => ({ ...row, ...pasted.find(({ name }) => name === row.name) }));
+  const merge = (pasted: readonly Variable[], at: number): void => {
+    const kept = currentRows.current.filter((row, i) => i !== at || row.name).map((row) => ({ ...row, ...pasted.find(({ name }) => name === row.name) }));
     onChange([...kept, ...pasted.filter(({ name }) => !kept.some((row) => row.name === name))]);
+  };
+  const pasteFile = (event: ClipboardEvent, at: number): void => {
+    const text = event.clipboardData?.getData("text/plain") ?? "";
+    if (!text.includes("=")) return;
+
+    event.preventDefault();
+    setError(undefined);
+    readEnvFile(text, rows.filter(isSecret).map(({ name }) => name)).then((pasted) => { merge(pasted, at); }, setError);
   };
   /* A field of one line would turn the line ends of a key into spaces. */
   const pasteLines = (event: ClipboardEvent, at: number): void => {
@@ -46,6 +58,7 @@ export function Variables({ value: rows, onChange, hint, fixedSecrets }: Variabl
           </div>
         </div>
       ))}
+      <ErrorNotice error={error} />
       <div class="row">
         <button type="button" class="small" onClick={() => { onChange([...rows, { name: "", value: "" }]); }}><Icon name="plus" />Add a variable</button>
         <span class="field-note dim">{rows.length > 0 && "Paste a .env file into a name for several. "}{hint}</span>

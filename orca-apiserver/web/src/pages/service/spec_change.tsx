@@ -2,6 +2,7 @@
 import type { ComponentChildren, VNode } from "preact";
 import { useRef, useState } from "preact/hooks";
 import type { ServiceSpec } from "../../api/types.js";
+import type { Texts } from "../../editor/draft.js";
 import type { ServiceName } from "../../editor/edit_base.js";
 import { notify } from "../../ui/action.js";
 import { Dialog } from "../../ui/dialog.js";
@@ -13,12 +14,15 @@ interface SpecChangeProps {
   readonly at: ServiceName;
   /** Applies the form's change to the latest spec, and again after a conflict. Returns undefined if nothing is left to deploy. What it throws is shown in the form. */
   readonly change: (latest: ServiceSpec) => ServiceSpec | undefined | Promise<ServiceSpec | undefined>;
+  /** The values of the new secrets in the last result of `change`. */
+  readonly secrets?: () => Texts;
+  readonly wide?: boolean;
   readonly submit?: string;
   readonly onClose: () => void;
   readonly children: ComponentChildren;
 }
 
-export function SpecChange({ title, at, change, submit = "Review", onClose, children }: SpecChangeProps): VNode {
+export function SpecChange({ title, at, change, secrets, wide = false, submit = "Review", onClose, children }: SpecChangeProps): VNode {
   const [review, setReview] = useState<VNode>();
   const [isReapplied, setReapplied] = useState(false);
   const [failure, setFailure] = useState<unknown>();
@@ -43,11 +47,11 @@ export function SpecChange({ title, at, change, submit = "Review", onClose, chil
 
     const reapply = (): void => { prepare(true).catch((error: unknown) => { back(); setFailure(error); }); };
     setReapplied(afterConflict);
-    setReview(<ChangeReview key={base.etag} project={at.project} text={specText(spec)} format="toml" etag={base.etag} onConflict={reapply} onDone={done} onCancel={back} cancelTitle="Back" />);
+    setReview(<ChangeReview key={base.etag} project={at.project} text={specText(spec)} format="toml" etag={base.etag} secrets={secrets?.()} onConflict={reapply} onDone={done} onCancel={back} cancelTitle="Back" />);
   };
 
   return (
-    <Dialog title={title} wide={review !== undefined} onClose={onClose}>
+    <Dialog title={title} wide={wide || review !== undefined} onClose={onClose}>
       {review && isReapplied && <Notice tone="warning" title="The plan has changed">Somebody else changed this service. The new plan applies your change to their version.</Notice>}
       {review ?? <Form submit={submit} onSubmit={() => prepare(false)} onCancel={onClose}>{children}<ErrorNotice error={failure} /></Form>}
     </Dialog>

@@ -14,9 +14,11 @@ import { Card, Empty } from "../../ui/layout.js";
 import { ErrorNotice, Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
 import { ON_EVENTS, useLive } from "../../ui/use_live.js";
-import { parseEnv, VARIABLE_NAME } from "./env_text.js";
+import { PasteVariables } from "./paste_variables.js";
 import { SpecChange } from "./spec_change.js";
 import type { TabProps } from "./tab.js";
+
+const VARIABLE_NAME = /^[A-Za-z_][\w.-]*$/;
 
 type Variable = readonly [name: string, value: string];
 type DialogProps = TabProps & { readonly onClose: () => void };
@@ -66,17 +68,6 @@ function EditVariable({ id, at, variable, onClose }: DialogProps & { readonly va
       <TextField label="Name" name="name" required value={name} onChange={(text) => { setName(text.trim()); }} />
       <ValueField value={value} onChange={setValue} hint={isSecret ? undefined : "It is written into the service's file. ${secrets.NAME} stands for a secret."} />
       {may("admin") && <CheckField label="Keep the value secret" name="secret" hint={`It is stored now, encrypted, as a secret of ${at.project}. The file only names it.`} value={isSecret} onChange={setSecret} />}
-    </SpecChange>
-  );
-}
-
-function PasteVariables({ at, onClose }: DialogProps): VNode {
-  const [text, setText] = useState("");
-  return (
-    <SpecChange title="Paste variables" at={at} change={(spec) => withVariables(spec, parseEnv(text))} onClose={onClose}>
-      <Field label="Lines of a .env file" hint="They replace variables of the same names, and are written into the service's file: add passwords as secrets instead.">
-        {(control) => <textarea {...control} name="variables" rows={8} required spellcheck={false} placeholder="NAME=value" value={text} onInput={(event) => { setText(event.currentTarget.value); }} />}
-      </Field>
     </SpecChange>
   );
 }
