@@ -12,7 +12,6 @@
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/wanted_replicas.h"
-#include "orca-apiserver/views/deploy_result.h"
 
 #define HASH_BYTES 12
 #define SEPARATORS ", \t"
@@ -82,6 +81,16 @@ void preconditions_add_etag(struct api_request *request, const char *project, co
   api_json_str(json, "etag", request->etag);
 }
 
+/* Unlike deploy_find_service(), also finds jobs. */
+static const Model__DeployedService *find_entry(const Model__Deploy *deploy, const char *project, const char *name) {
+  for (size_t i = 0; i < deploy->n_services; i++) {
+    const Model__DeployedService *entry = deploy->services[i];
+    if (strcmp(PB_STR(entry->project), project) == 0 && strcmp(PB_STR(entry->name), name) == 0)
+      return entry;
+  }
+  return NULL;
+}
+
 static bool changes_configuration(const Model__Deploy *deploy, const Model__DeployedService *entry, const Model__Revision *current) {
   static const char *const actions[] = {"create", "update", "scale", "rollback"};
   if (strcmp(PB_STR(deploy->kind), "image") == 0)
@@ -99,7 +108,7 @@ static void reject_changed(struct api_request *request, const struct version *ve
   const char *change = "";
   struct api_records deploys = api_records(&request->api->cache, API_DEPLOYS);
   for (const Model__Deploy *deploy; (deploy = api_next(&deploys));) {
-    const Model__DeployedService *entry = deploy_find_service(deploy, project, name);
+    const Model__DeployedService *entry = find_entry(deploy, project, name);
     if (!entry || !changes_configuration(deploy, entry, version->revision) || (newest && newest->order > deploy->order))
       continue;
 

@@ -57,6 +57,10 @@ def write_in_editor(b: Browser, text: str) -> None:
     b.run(f"(data => (data.setData('text/plain', {json.dumps(text)}), {EDITOR}.dispatchEvent(new ClipboardEvent('paste', {{clipboardData: data}}))))(new DataTransfer())")
 
 
+def editor_shows(b: Browser, text: str) -> None:
+    wait_for(lambda: b.run(f"!!{EDITOR}") and text in editor_text(b), message=f"{text} in the editor")
+
+
 def editor_text(b: Browser) -> str:
     """Of a short text: CodeMirror draws only the lines near the screen."""
     return str(wait_for(lambda: b.run(f"[...{EDITOR}?.querySelectorAll('.cm-line') ?? []].map(line => line.textContent).join('\\n')"), message="the editor"))

@@ -3,7 +3,7 @@ import json
 
 import pytest
 from orca import APP, wait_for
-from web_page import editor_text, go, log_in, write_in_editor
+from web_page import editor_shows, editor_text, go, log_in, write_in_editor
 
 pytestmark = pytest.mark.long
 
@@ -44,7 +44,7 @@ def test_the_editor_reports_only_changes_by_others(b, c):
     deploy(c, "edited", env={"A": "first"})
     log_in(b, c.token())
     go(b, "deploy/shop/edited")
-    b.sees('"first"')
+    editor_shows(b, '"first"')
     text = editor_text(b)
     for value in ("second", "third"):
         write_in_editor(b, text.replace("first", value))
@@ -62,7 +62,7 @@ def test_the_editor_reports_only_changes_by_others(b, c):
     deploy(c, "edited", env={"B": "3"})
     b.click("Deploy")
     b.click("Discard my edits and reload")
-    b.sees('B = "3"')
+    editor_shows(b, 'B = "3"')
     expect_env(c, "edited", {"B": "3"})
     expect_status(b, 412)
 

@@ -8,7 +8,7 @@ from orca import Loop, wait_for
 from servers.dns import A, Dns
 from servers.git_host import Checkout, GitHost
 from web_demo import service
-from web_page import HOSTILE, axe_findings, go, log_in
+from web_page import HOSTILE, axe_findings, editor_shows, editor_text, go, log_in
 
 pytestmark = pytest.mark.long
 
@@ -163,8 +163,8 @@ def test_builds_with_their_commits_and_logs(b, c, tmp_path):
         b.click_on("li:has(.tag) .deployment-title")
         b.sees("Log of build 1", "Successfully built")
         go(b, "deploy/made/built")
-        b.sees("[service.build]")
-        assert c.service("built")["spec"]["image"] and "image =" not in b.text()
+        editor_shows(b, "[service.build]")
+        assert c.service("built")["spec"]["image"] and "image =" not in editor_text(b)
         go(b, "service/made/built/deployments")
         repo.push({"Dockerfile": "FROM scratch\nCOPY nothing /\n"}, "break it")
         b.click("Build and deploy")
