@@ -80,6 +80,13 @@ HEADER="Bearer ${STRIPE_KEY}"
 ENV_VALUES = {"STRIPE_KEY": "hidden-1", "SIGNING_KEY": "hidden-2\nsecond line", "MAIL_FROM_NAME": "Shop", "TPL": "hi ${user}", "HEADER": "Bearer hidden-1"}
 
 
+def paste_and_review(b, text):
+    b.click("Paste .env")
+    b.fill("[name=variables]", text)
+    b.click("Continue")
+    b.click("Review")
+
+
 def expect_env_file(c, name, **more):
     for variable, value in {**ENV_VALUES, **more}.items():
         wait_for(lambda variable=variable, value=value: c.get(f"{name}.test", f"/env?{variable}").text.strip() == value, 60, message=variable)
@@ -96,13 +103,25 @@ def test_pasting_keeps_secrets_and_spares_shared_ones(b, c):
 
     log_in(b, c.token())
     go(b, "service/shop/pasted/variables")
-    b.click("Paste .env")
-    b.fill("[name=variables]", ENV_FILE + "LICENSE=hidden-3\nPREVIOUS=${secrets.SHARED}")
-    b.click("Continue")
-    b.click("Review")
+    paste_and_review(b, ENV_FILE + "LICENSE=hidden-3\nPREVIOUS=${secrets.SHARED}")
     b.click("Deploy")
     expect_env_file(c, "pasted", LICENSE="hidden-3", PREVIOUS="old")
     assert c.service("pasted")["spec"]["env"]["STRIPE_KEY"] == "${secrets.STRIPE_KEY}"
+
+    wait_for(lambda: not b.run("!!document.querySelector('dialog')"), 60, message="the end of the deploy")
+    paste_and_review(b, "STRIPE_KEY=rotated")
+    b.click("Deploy")
+    expect_env_file(c, "pasted", STRIPE_KEY="rotated")
+
+
+def test_a_deployer_pastes_a_secret(b, c):
+    deploy(c, "limited", env={"A": "1"})
+    log_in(b, c.api("POST", "/api/v1/tokens", {"name": "bob", "role": "deployer"}).json()["value"])
+    go(b, "service/shop/limited/variables")
+    paste_and_review(b, "API_TOKEN=hidden")
+    b.click("Deploy")
+    wait_for(lambda: c.service("limited")["spec"]["env"].get("API_TOKEN", "").startswith("${secrets.LIMITED_API_TOKEN_"))
+    assert "LIMITED_API_TOKEN_" in c.api("GET", "/api/v1/secrets").text
 
 
 def test_a_new_application_reads_the_same_file(b, c):

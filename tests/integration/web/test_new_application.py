@@ -335,3 +335,21 @@ def test_a_viewer_is_offered_no_new_application(b, c):
     assert "New application" not in b.text()
     b.open(f"{url(c)}#/new/git")
     b.sees("This page needs the role deployer")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("infra", [True], indirect=True)
+def test_a_pasted_secret_is_stored_and_not_committed(b, c, infra):
+    infra.push({"services/shop/service.toml": f'[[service]]\nname = "web"\nimage = "{APP}"\npull = "never"\nport = 8080\ndomain = "web.test"\n'})
+    assert c.api("POST", "/api/v1/git/deploy").status < 300
+    wait_for(lambda: c.get("web.test").status == 200, 60)
+
+    log_in(b, c.token())
+    go(b, "service/shop/web/variables")
+    b.click("Paste .env")
+    b.fill("[name=variables]", "API_TOKEN=hidden")
+    b.click("Continue")
+    b.click("Review")
+    b.click("Commit and deploy")
+    wait_for(lambda: c.get("web.test", "/env?API_TOKEN").text.strip() == "hidden", 60)
+    assert "hidden" not in git("log", "-p", "main", cwd=infra.bare)
